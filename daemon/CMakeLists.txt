@@ -1,1 +1,1 @@
-chordfs_folders(state ring store tree arc node)
+chordfs_folders(state ring store tree arc web node)

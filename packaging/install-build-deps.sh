@@ -9,7 +9,10 @@ packages=(
   cmake ninja-build pkg-config ccache git ca-certificates
   # libraries
   libboost1.81-dev libboost-json1.81-dev libprotobuf-dev protobuf-compiler libssl-dev
-  libfuse3-dev fuse3 librocksdb-dev libisal-dev libjemalloc-dev libspdlog-dev libfmt-dev libcli11-dev
+  libfuse3-dev fuse3 librocksdb-dev libisal-dev libjemalloc-dev libspdlog-dev libfmt-dev libcli11-dev libsystemd-dev
+  prometheus-cpp-dev
+  # manual pages, the package
+  help2man lintian dpkg-dev file
   # tests
   libgtest-dev libgmock-dev librapidcheck-dev python3 acl attr fio iproute2 openssl procps tar
   # programs that tests/mount runs on a ring

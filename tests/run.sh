@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# The test command: installs what is needed (as root), builds, runs every test, and once more those that are worth it under
-# the address, undefined-behaviour and thread sanitizers, and the fuzz targets. The last line says how many passed and failed.
+# The test command: installs what is needed (as root), builds, and runs every test: the unit tests and fuzz targets under the
+# address, undefined-behaviour and thread sanitizers, the others without, and some simulations once more with them. The last
+# line says how many passed and failed.
 #
 #   tests/run.sh [--quick] [CTEST-OPTIONS...]     --quick: no sanitizers. For example:  tests/run.sh --quick -R mount_git
 #
@@ -24,8 +25,8 @@ build() {  # build DIR SANITIZERS TARGET...: the targets that exist; a folder wi
   local dir=$1 sanitizers=$2 known target targets=()
   shift 2
   say "building $dir: $*"
-  cmake -S . -B "$dir" -G Ninja -DCHORDFS_SANITIZE="$sanitizers" >"$dir.log" || { cat "$dir.log"; return 1; }
-  rm "$dir.log"
+  mkdir -p "$dir"
+  cmake -S . -B "$dir" -G Ninja -DCHORDFS_SANITIZE="$sanitizers" >"$dir/cmake.log" || { cat "$dir/cmake.log"; return 1; }
   known=$(ninja -C "$dir" -t targets all)
   for target in "$@"; do
     if grep -q "^$target: phony" <<<"$known"; then targets+=("$target"); fi
@@ -59,18 +60,32 @@ run() {  # run DIR CTEST-OPTIONS...
 }
 
 packaging/install-build-deps.sh
-build build "" all
-if [ -z "$quick" ]; then
-  build build-asan address,undefined,fuzzer-no-link tests_unit tests_sim tests_fuzz
-  build build-tsan thread tests_tsan
+if [ -n "$quick" ]; then
+  build build "" all
+else
+  # Each unit test is compiled once, for the sanitizers.
+  build build "" chordfs-node chordfs-mount chordfs chordfs-sim tests_sim
+  # Tests on mounts mostly wait: the compiler works beside them, and gives way.
+  sanitized() {
+    renice -n 19 "$BASHPID" >/dev/null
+    build build-asan address,undefined,fuzzer-no-link tests_unit tests_sim tests_fuzz &&
+      build build-tsan thread tests_tsan
+  }
+  sanitized >build/sanitizers.log 2>&1 &
+  sanitized=$!
 fi
 
 export ASAN_OPTIONS=detect_stack_use_after_return=1:detect_leaks=1 UBSAN_OPTIONS=print_stacktrace=1
 export TSAN_OPTIONS=suppressions=$PWD/tests/tsan.supp
-run build "$@"
-if [ -z "$quick" ]; then
+if [ -n "$quick" ]; then
+  run build "$@"
+else
+  run build -LE unit "$@"
+  wait "$sanitized" || { cat build/sanitizers.log; exit 1; }
+  cat build/sanitizers.log
+  rm build/sanitizers.log
   # The seeds were all run without sanitizers; here a tenth of the speed buys another look at a few of them.
-  CHORDFS_SIM_SEEDS=${CHORDFS_SIM_SEEDS:-1} run build-asan -L 'unit|sim' -LE 'mount|slow' "$@"
+  CHORDFS_SIM_SEEDS=${CHORDFS_SIM_SEEDS:-1} run build-asan -L 'unit|sim' "$@"
   run build-asan -L fuzz "$@"
   run build-tsan -L tsan "$@"
 fi

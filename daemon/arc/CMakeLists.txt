@@ -8,5 +8,5 @@ add_custom_command(OUTPUT ${to}.cc ${to}.h
   DEPENDS ${from} COMMENT "protoc arc.proto")
 
 chordfs_library(chordfs_arc
-  SOURCES applier.cc arc_records.cc arcs.cc arcs_drive.cc arcs_replicas.cc log_writer.cc messenger.cc room_watch.cc seeker.cc snapshots.cc view_changer.cc ${to}.cc
+  SOURCES applier.cc arc_records.cc arcs.cc arcs_drive.cc arcs_replicas.cc log_writer.cc messenger.cc news_log.cc node_news.cc room_watch.cc seeker.cc snapshots.cc view_changer.cc ${to}.cc
   DEPENDS chordfs_copies chordfs_raft chordfs_rpc chordfs_store)

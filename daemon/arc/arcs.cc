@@ -31,7 +31,8 @@ Arcs::Arcs(Runtime& runtime, Disk& disk, BlockStore& blocks, std::shared_ptr<con
       options_(std::move(options)),
       hooks_(std::move(hooks)),
       messenger_(options_.self, hooks_.post),
-      room_(runtime, disk),
+      news_log_(runtime),
+      room_(runtime, disk, news_log_),
       writer_(runtime, disk, {.written = [this](const ArcPtr& arc) { touch(arc); }, .fatal = hooks_.fatal}),
       applier_(runtime, disk, machine_,
                {.applied = [this](const ArcPtr& arc) { touch(arc); },
@@ -57,6 +58,7 @@ Arcs::Arcs(Runtime& runtime, Disk& disk, BlockStore& blocks, std::shared_ptr<con
                 .desired = hooks_.desired,
                 .room_of = [this](const Uuid& node) { return room_of(node); },
                 .touch = [this](const ArcPtr& arc) { touch(arc); }}),
+      news_(options_.evict_after),
       tasks_(runtime) {
   writer_.set_relaxed(options_.raft.relaxed);
   Uuid::parse(options_.self.node(), self_);
@@ -317,7 +319,7 @@ Result<void> Arcs::check_room(const Arc& arc, Room purpose) const {
 
 bool Arcs::has_room(ArcNumber number) const {
   const auto arc = find(number);
-  return !arc || !arc->leads() || check_room(*arc, Room::growth).has_value();
+  return !arc || !arc->leads() || (room_.room() == Room::blocks && check_room(*arc, Room::growth).has_value());
 }
 
 awaitable<Result<std::string>> Arcs::propose(ArcNumber number, std::string operation, EntryKind kind,

@@ -20,6 +20,8 @@
 #include "daemon/arc/copies/copies.h"
 #include "daemon/arc/log_writer.h"
 #include "daemon/arc/messenger.h"
+#include "daemon/arc/news_log.h"
+#include "daemon/arc/node_news.h"
 #include "daemon/arc/room_watch.h"
 #include "daemon/arc/seeker.h"
 #include "daemon/arc/snapshots.h"
@@ -59,6 +61,8 @@ class Arcs {
     std::function<void(const Endpoint&)> silent;
     /// An operation of an arc led here was applied after its proposer had given up.
     std::function<void(ArcNumber)> answer_lost;
+    /// A node was lost, and others have made the copies that it shared with this one.
+    std::function<void(const Uuid&, const Endpoint&, Duration silent_for)> lost;
     /// The disk failed for good: the node must stop.
     std::function<void(Error)> fatal;
   };
@@ -117,7 +121,7 @@ class Arcs {
   awaitable<Result<void>> put_block(ArcNumber arc, std::string block, Bytes contents, std::uint32_t crc);
   awaitable<Result<void>> drop_blocks(ArcNumber arc, std::vector<std::string> blocks);
 
-  /// An arc led here may grow: most members have room for that.
+  /// An arc led here may grow: most members have room for that, and this disk also for data, which is refused first.
   bool has_room(ArcNumber arc) const;
   /// Who leads the arc, as far as this node knows.
   std::optional<wire::Peer> hint(ArcNumber arc) const;
@@ -137,6 +141,8 @@ class Arcs {
   /// For `chordfs verify`.
   awaitable<Result<Reply>> hash(wire::ArcHashRequest request);
   void add_status(wire::Status& status) const;
+  /// What graphs show of it.
+  void add_work(wire::NodeWork& work) const;
 
  private:
   void make_replica(const ArcPtr& arc, Raft::Start start);
@@ -172,6 +178,7 @@ class Arcs {
   awaitable<std::optional<std::pair<ArcView, std::uint64_t>>> ask_view(ArcNumber arc);
   /// Members that should have said something lately, and have not.
   std::set<Uuid> silent_members() const;
+  void tell_news();
 
   Runtime& runtime_;
   Disk& disk_;
@@ -182,6 +189,7 @@ class Arcs {
   Hooks hooks_;
   ArcMap map_;
   Messenger messenger_;
+  NewsLog news_log_;
   RoomWatch room_;
   LogWriter writer_;
   Applier applier_;
@@ -189,6 +197,8 @@ class Arcs {
   Copies copies_;
   Seeker seeker_;
   ViewChanger changer_;
+  NodeNews news_;
+  std::uint64_t elections_ = 0;  ///< In which this node became a leader.
   std::map<ArcNumber, ArcPtr> arcs_;
   std::vector<ArcPtr> queued_;
   Signal queue_;

@@ -8,6 +8,7 @@ namespace chordfs {
 namespace {
 /// A new leader reports members that were silent for so long: a live one has just answered it.
 constexpr Duration kSilentSince = 500ms;
+constexpr int kTicksPerNews = 20;
 
 /// True if a flush after this tick would do nothing, as for most arcs that a node only follows. A follower that hears
 /// its leader sends nothing by itself, and every other event calls touch().
@@ -21,8 +22,9 @@ bool is_quiet(const Arc& arc) {
 }  // namespace
 
 awaitable<void> Arcs::tick() {
-  for (;;) {
+  for (int ticks = 1;; ++ticks) {
     co_await runtime_.sleep(kRaftTick);
+    if (ticks % kTicksPerNews == 0) tell_news();
     if (messenger_.set_room(room_of(self_))) changer_.nudge();
     // While the disk is full, replicas here cannot acknowledge anything. Empty frames show others that it lives.
     if (is_full()) messenger_.greet_all();
@@ -101,6 +103,7 @@ void Arcs::look_at_role(const ArcPtr& arc) {
   fail_waiting(*arc, {Errc::timed_out, fmt::format("leadership of arc {} was lost meanwhile", arc->number)});
   arc->led_term = arc->raft->term();
   arc->led_since = runtime_.now();
+  ++elections_;
   arc->complete.clear();
   arc->changed.notify_all();
   for (const auto& member : arc->raft->view().everybody())

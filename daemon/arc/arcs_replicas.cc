@@ -11,6 +11,7 @@
 #include "daemon/store/log_record.h"
 #include "proto/base/at_end.h"
 #include "proto/wire/times.h"
+#include "proto/wire/work.h"
 
 namespace chordfs {
 
@@ -229,6 +230,32 @@ std::set<Uuid> Arcs::silent_members() const {
       if (!in_touch) silent.insert(member.node);
     }
   return silent;
+}
+
+void Arcs::tell_news() {
+  const auto silent = silent_members();
+  if (silent.empty() && news_.lost() == 0) return;
+  std::map<Uuid, NodeNews::Member> members;
+  for (const auto& arc : all())
+    for (const auto& member : arc->raft->view().everybody())
+      if (member.node != self_ && !members.contains(member.node))
+        members[member.node] = {messenger_.address_of(member),
+                                std::max(started_at_, messenger_.last_heard(member.node)), silent.contains(member.node),
+                                messenger_.is_leaving(member.node)};
+  const auto now = runtime_.now();
+  for (auto& line : news_.look(members, now))
+    line.warns ? news_log_.warn(std::move(line.text)) : news_log_.inform(std::move(line.text));
+  for (const auto& [node, lost] : news_.take_replaced()) hooks_.lost(node, lost.at, now - lost.since);
+}
+
+void Arcs::add_work(wire::NodeWork& work) const {
+  *work.mutable_syncs() = wire::to_wire("sync", writer_.syncs(), wire::Parts::all);
+  work.set_log_entries(writer_.entries());
+  work.set_block_bytes_read(blocks_.traffic().read);
+  work.set_block_bytes_written(blocks_.traffic().written);
+  work.set_elections(elections_);
+  work.set_nodes_lost(news_.lost());
+  work.mutable_news()->Add(news_log_.lines().begin(), news_log_.lines().end());
 }
 
 void Arcs::add_status(wire::Status& status) const {

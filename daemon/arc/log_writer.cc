@@ -118,11 +118,12 @@ awaitable<void> LogWriter::write_loop() {
     Batch batch;
     auto group = take_group(batch);
     if (group.empty()) continue;
-    runtime_.counts().of("log entries") +=
+    runtime_.counts().of(kEntriesCount) +=
         std::accumulate(group.begin(), group.end(), std::uint64_t{0},
                         [](auto sum, const Job& job) { return sum + job.write.entries.size(); });
     ++runtime_.counts().of("writes of the log");
     const bool late = relaxed_ && std::ranges::all_of(group, [](const Job& job) { return job.write.may_be_late(); });
+    const auto begun = runtime_.now();
     auto written = co_await commit_when_room(
         runtime_, disk_, std::move(batch), late ? Sync::no : Sync::yes, hooks_.fatal, [this](const Error& error) {
           if (!std::exchange(full_, true))
@@ -130,6 +131,7 @@ awaitable<void> LogWriter::write_loop() {
                           error.text());
         });
     if (!written) co_return;
+    if (!late) syncs_.add(runtime_.now() - begun);
     if (std::exchange(full_, false)) spdlog::info("the disk has room for the log again");
     for (auto& job : group) {
       job.raft->persisted(job.write.id);

@@ -28,8 +28,13 @@ class LogWriter {
 
   void add(ArcPtr arc, Raft::Write write);
   bool full() const { return full_; }
+  /// Writes since the start, from their beginning until they are durable; and the entries in all of them.
+  const Latencies& syncs() const { return syncs_; }
+  std::uint64_t entries() const { return runtime_.counts().of(kEntriesCount); }
 
  private:
+  static constexpr std::string_view kEntriesCount = "log entries";
+
   struct Job {
     ArcPtr arc;
     std::shared_ptr<Raft> raft;  ///< Another may have taken its place: then this is not written.
@@ -45,6 +50,7 @@ class LogWriter {
   Signal added_;
   bool full_ = false;
   bool relaxed_ = false;
+  Latencies syncs_;
   TaskGroup tasks_;
 };
 

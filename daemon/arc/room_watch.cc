@@ -1,7 +1,5 @@
 #include "daemon/arc/room_watch.h"
 
-#include <spdlog/spdlog.h>
-
 namespace chordfs {
 
 namespace {
@@ -27,13 +25,13 @@ void RoomWatch::saw(Room room) {
   const auto now = runtime_.now();
   if (room > Room::blocks) {
     if (!seen_full_)
-      spdlog::warn(
+      news_.warn(
           "this node's disk is full: it takes no more data, and soon no new names. Reading and deleting go on. Delete "
           "files, add a node, or give this one a larger disk");
     seen_full_ = now;
   } else if (seen_full_ && *seen_full_ + kSettled <= now) {
     seen_full_.reset();
-    spdlog::info("this node's disk has room for data again");
+    news_.inform("this node's disk has room for data again");
   }
 }
 

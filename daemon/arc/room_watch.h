@@ -11,7 +11,8 @@ namespace chordfs {
 
 class RoomWatch {
  public:
-  RoomWatch(Runtime& runtime, Disk& disk) : runtime_(runtime), disk_(disk), tasks_(runtime) {}
+  RoomWatch(Runtime& runtime, Disk& disk, NewsLog& news)
+      : runtime_(runtime), disk_(disk), news_(news), tasks_(runtime) {}
 
   void start() { tasks_.spawn("watch the disk's room", watch()); }
   awaitable<void> stop();
@@ -24,6 +25,7 @@ class RoomWatch {
 
   Runtime& runtime_;
   Disk& disk_;
+  NewsLog& news_;
   Room room_ = Room::blocks;
   std::optional<Time> seen_full_;  ///< When it was last full, as long as the log says that it is.
   TaskGroup tasks_;

@@ -41,13 +41,29 @@ awaitable<void> ViewChanger::rounds() {
   for (;;) {
     co_await wake_.wait_for(runtime_, runtime_.jitter(kRoundEvery));
     for (const auto& arc : hooks_.arcs()) {
-      if (!arc->leads()) hooks_.check_membership(arc);
+      if (!arc->leads())
+        hooks_.check_membership(arc);
+      else if (!arc->serves())
+        hand_over_if_full(arc);
       // An arc that is as it should be is not looked at each time.
       if (!arc->serves() || arc->looking || (arc->looked == news_ && runtime_.now() < arc->calm_until)) continue;
       arc->looking = true;
       tasks_.spawn("look at an arc", look(arc));
     }
   }
+}
+
+/// A new leader serves once it has applied what was there before. Without room for that it would wait, and nothing in
+/// the arc could be deleted, which is what makes room.
+void ViewChanger::hand_over_if_full(const ArcPtr& arc) {
+  auto& raft = *arc->raft;
+  if (hooks_.room_of(raft.self().node) != Room::none) return;
+  for (const auto& voter : raft.view().voters)
+    if (!(voter == raft.self()) && raft.live(voter) && hooks_.room_of(voter.node) != Room::none) {
+      raft.transfer(voter.node);
+      hooks_.touch(arc);
+      return;
+    }
 }
 
 awaitable<void> ViewChanger::look(ArcPtr arc) {

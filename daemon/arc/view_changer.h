@@ -55,6 +55,7 @@ class ViewChanger {
 
  private:
   awaitable<void> rounds();
+  void hand_over_if_full(const ArcPtr& arc);
   awaitable<void> look(ArcPtr arc);
   awaitable<void> round(ArcPtr arc);
   /// The view with the addresses that its members have now, if it names others.

@@ -4,7 +4,7 @@ chordfs_library(chordfs_order
   DEPENDS chordfs_ring)
 
 chordfs_library(chordfs_node
-  SOURCES belongs.cc chores.cc garbage.cc key_list.cc key_service.cc leases.cc lock_queue.cc lock_service.cc node.cc node_requests.cc outboxes.cc propose.cc ring_level.cc
+  SOURCES belongs.cc chores.cc garbage.cc key_list.cc key_service.cc leases.cc lock_queue.cc lock_service.cc lost_nodes.cc mount_reports.cc node.cc node_requests.cc outboxes.cc propose.cc ring_level.cc
     session_owners.cc session_watch.cc soft_state.cc splitter.cc transactions.cc tree_queries.cc tree_service.cc tree_waits.cc
   DEPENDS chordfs_arc chordfs_client chordfs_order chordfs_ring chordfs_tree)
 
@@ -15,4 +15,4 @@ chordfs_library(chordfs_entrance
 
 chordfs_program(chordfs-node
   SOURCES main.cc options.cc
-  DEPENDS chordfs_entrance)
+  DEPENDS chordfs_entrance chordfs_web PkgConfig::SYSTEMD)

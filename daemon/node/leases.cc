@@ -29,6 +29,13 @@ void Leases::let_go(Incarnation incarnation, Holder& holder, std::uint64_t ino) 
   if (found->second.empty()) held_.erase(found);
 }
 
+void Leases::end(Incarnation incarnation) {
+  auto& holder = *holders_.at(incarnation);
+  while (!holder.inos.empty()) let_go(incarnation, holder, holder.inos.begin()->first);
+  holders_.erase(incarnation);
+  let_go_.notify_all();
+}
+
 awaitable<Result<Reply>> Leases::renew(wire::RenewLeases request) {
   const auto came = runtime_.now();
   auto incarnation = request.incarnation();
@@ -38,6 +45,12 @@ awaitable<Result<Reply>> Leases::renew(wire::RenewLeases request) {
   if (auto found = holders_.find(incarnation);
       found != holders_.end() && found->second->session == request.session() && runs(*found->second))
     holder = found->second;
+  if (request.over()) {
+    if (holder) end(incarnation);
+    Reply reply;
+    reply.header.mutable_leases();
+    co_return reply;
+  }
   if (!holder || holder->full) {
     incarnation = runtime_.random() | 1;
     told = 0;  // The mount counted the recalls of its former incarnation.
@@ -185,7 +198,7 @@ Leases::Change::Change(Leases& leases, ArcNumber arc, const google::protobuf::Re
     : leases_(leases), arc_(arc) {
   for (const auto& step : steps) {
     if (auto ino = changed_inode(step); ino != 0) inos_.insert(ino);
-    unlinks_ |= step.has_unlink();
+    unlinks_ |= step.has_unlink() || step.has_reserve();
   }
   auto& state = leases_.states_[arc_];
   for (auto ino : inos_) {
@@ -327,6 +340,13 @@ void Leases::began_to_lead(ArcNumber number) {
                      .floor = changes_,
                      .changed = {},
                      .changing = std::move(states_[number].changing)};
+}
+
+std::size_t Leases::granted() const {
+  std::size_t sum = 0;
+  for (const auto& [incarnation, holder] : holders_)
+    if (runs(*holder)) sum += holder->inos.size();
+  return sum;
 }
 
 void Leases::expire() {

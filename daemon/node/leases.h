@@ -116,6 +116,8 @@ class Leases {
   std::uint64_t term_of(ArcNumber arc) const;
 
   void began_to_lead(ArcNumber arc);
+  /// Leases that mounts have at the moment, one for each inode.
+  std::size_t granted() const;
   /// Ends leases that nobody renewed.
   void expire();
 
@@ -160,6 +162,8 @@ class Leases {
   std::uint64_t ask_back(Holder& holder, std::uint64_t ino, bool writing);
   bool runs(const Holder& holder) const { return runtime_.now() < holder.renewed + kLeaseHold; }
   void let_go(Incarnation incarnation, Holder& holder, std::uint64_t ino);
+  /// The mount has said that it uses none of them.
+  void end(Incarnation incarnation);
   void note_change(ArcState& state, std::uint64_t ino);
 
   Runtime& runtime_;

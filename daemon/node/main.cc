@@ -1,11 +1,14 @@
 // chordfs-node: wires the real Runtime, Transport and Disk to a Node, and ends it on SIGTERM, SIGINT or by itself.
 #include <spdlog/sinks/stdout_color_sinks.h>
 #include <spdlog/spdlog.h>
+#include <systemd/sd-daemon.h>
 #include <unistd.h>
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/signal_set.hpp>
 #include <cstdio>
+#include <map>
+#include <string>
 
 #include "daemon/node/entrance.h"
 #include "daemon/node/node.h"
@@ -14,7 +17,9 @@
 #include "daemon/node/start.h"
 #include "daemon/node/twins.h"
 #include "daemon/store/data_directory.h"
+#include "daemon/web/web.h"
 #include "proto/base/log_format.h"
+#include "proto/base/memory.h"
 #include "proto/base/printable.h"
 #include "proto/base/private_process.h"
 #include "proto/rpc/asio_runtime.h"
@@ -61,6 +66,33 @@ awaitable<void> wait_for_twin(Twins& twins, const Node& node, OneShot<Result<voi
   ended.set(co_await twins.watch(node));
 }
 
+/// Options that were given and that say something else than the ring, which was made otherwise.
+std::string without_effect(const NodeOptions& options, const Ring& ring) {
+  const std::map<std::string, bool> differs = {{"--arcs", options.arc_bits != ring.arc_bits()},
+                                               {"--positions", options.positions != ring.positions()},
+                                               {"--replicas", options.replicas != ring.replicas()},
+                                               {"--durability", options.relaxed != ring.relaxed()}};
+  std::string names;
+  for (const auto& name : options.of_new_rings)
+    if (differs.at(name)) names.append(names.empty() ? "" : ", ").append(name);
+  return names;
+}
+
+/// A node works as well without its page, so it does not end for that.
+std::unique_ptr<Web> show_on_web(Runtime& runtime, Node& node, const NodeOptions& options) {
+  if (!options.web) return nullptr;
+  char host[256] = "";
+  gethostname(host, sizeof host - 1);
+  auto web = std::make_unique<Web>(
+      runtime, std::vector<std::string>{host, options.self.host, options.web->host},
+      Web::Sources{.client = node.make_client(), .status = [&node] { return node.status({}); }, .memory = memory_held});
+  if (auto listens = web->listen(*options.web); !listens)
+    spdlog::warn("no web page and no metrics: {} (see --web)", listens.error().context);
+  else
+    spdlog::info("web page on http://{}/", options.web->text());
+  return web;
+}
+
 awaitable<int> run(Runtime& runtime, TcpTransport& transport, Disk& disk, Node& node, const NodeOptions& options,
                    const IdentityNote& note, std::vector<Endpoint> served_at) {
   asio::signal_set signals(runtime.executor(), SIGTERM, SIGINT);
@@ -71,6 +103,7 @@ awaitable<int> run(Runtime& runtime, TcpTransport& transport, Disk& disk, Node& 
   if (started) started = co_await node.start();
   Result<void> result = started;
   std::optional<Twins> twins;
+  std::unique_ptr<Web> web;
   NoteKeeper notes(runtime, node, note);
   if (started) {
     spdlog::set_level(options.verbose ? spdlog::level::debug : spdlog::level::info);
@@ -80,15 +113,20 @@ awaitable<int> run(Runtime& runtime, TcpTransport& transport, Disk& disk, Node& 
     twins.emplace(runtime, transport, identity, options.self, std::move(served_at));
     if (auto kept = co_await remember_addresses(disk, twins->addresses()); !kept)
       spdlog::warn("{}", kept.error().text());
+    web = show_on_web(runtime, node, options);
     const auto reach = reach_note(options.self.host, address_here(options.self.host), own_addresses());
     spdlog::info("node {} serving on {}, {}, ring {}, data in {}{}{}",
                  node.self().node().empty() ? "" : hex(node.self().node()).substr(0, 8), options.self.text(),
                  node.how_started(), node.ring_id().brief(), options.data.string(), reach.empty() ? "" : "; ", reach);
+    if (const auto names = without_effect(options, *node.ring()); !names.empty())
+      spdlog::warn("{}: ring {} was made with another value, which stays: only a new ring takes this", names,
+                   node.ring_id().brief());
     if (node.ring()->admission() == wire::EVERYBODY)
       spdlog::warn(
           "whoever reaches this port can read, change and delete everything in ring {}: \"chordfs secure\" gives "
           "it keys",
           node.ring_id().brief());
+    sd_notify(0, "READY=1");  // Does nothing unless systemd has started this program.
     waiting.spawn("note the ring", notes.keep());
     waiting.spawn("look for twins", wait_for_twin(*twins, node, ended));
     waiting.spawn("wait for the node", wait_for_node(node, ended));
@@ -96,6 +134,7 @@ awaitable<int> run(Runtime& runtime, TcpTransport& transport, Disk& disk, Node& 
     notes.write();
     if (notes.noted().left) std::ignore = co_await remember_left(disk, notes.noted().ring, notes.noted().peers);
   }
+  if (web) co_await web->stop();
   co_await transport.stop();
   co_await node.stop();
   waiting.stop();

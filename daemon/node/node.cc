@@ -31,6 +31,7 @@ Node::Node(Runtime& runtime, Transport& transport, Disk& disk, NodeConfig config
       level_(runtime, transport_, disk, [this](std::uint32_t level) { return keep_level(level); }),
       keys_(runtime, transport_, disk, config_.guard,
             [this](wire::Admission admission) { return keep_admission(admission); }),
+      lost_(runtime, disk, [this](Uuid node) -> awaitable<void> { std::ignore = co_await ring_->find_node(node); }),
       tasks_(runtime) {}
 
 Node::~Node() = default;
@@ -86,6 +87,8 @@ awaitable<Result<void>> Node::start() {
   level_.start(*arcs_);
   keys_.start(*client_);
   garbage_->start();
+  CO_TRY_VOID(co_await lost_.load());
+  lost_.start();
   tasks_.spawn("save peers", save_peers());
   serving_ = true;
   co_return Result<void>();
@@ -199,13 +202,13 @@ void Node::make_ring(const wire::RingInfo& info) {
   };
   config.on_met = [this](const Uuid& node, const Endpoint& at) {
     if (arcs_) arcs_->met(node, at);
+    lost_.met(node, at);
   };
   ring_ = std::make_unique<Ring>(runtime_, transport_, std::move(config));
 }
 
 void Node::make_layers() {
-  client_ = std::make_unique<RingClient>(runtime_, transport_, std::vector<Endpoint>{config_.self});
-  client_->adopt(ring_id_, map_);
+  client_ = make_client();
   order_ = std::make_unique<Order>(runtime_, transport_, *ring_);
   arcs_ = std::make_unique<Arcs>(
       runtime_, disk_, *blocks_, std::make_shared<const Tree>(map_, config_.level, config_.founder),
@@ -227,12 +230,20 @@ void Node::make_layers() {
                       },
                   .silent = [this](const Endpoint& node) { client_->was_silent(node); },
                   .answer_lost = [this](ArcNumber arc) { trees_->answer_lost(arc); },
+                  .lost = [this](const Uuid& node, const Endpoint& at,
+                                 Duration silent_for) { lost_.add(node, at, silent_for); },
                   .fatal = [this](Error error) { fail(std::move(error)); }});
   // Where they were last: perhaps not where they were when they became members.
   for (const auto& peer : ring_->known_peers())
     if (Uuid node; Uuid::parse(peer.node(), node)) arcs_->met(node, endpoint_of(peer));
   trees_ = std::make_unique<TreeService>(runtime_, *arcs_, *client_, config_.entries_max);
   garbage_ = std::make_unique<Garbage>(runtime_, *blocks_, *client_, config_.sweep_every);
+}
+
+std::unique_ptr<RingClient> Node::make_client() {
+  auto client = std::make_unique<RingClient>(runtime_, transport_, std::vector<Endpoint>{config_.self});
+  client->adopt(ring_id_, map_);
+  return client;
 }
 
 bool Node::is_alone() const {
@@ -250,6 +261,7 @@ awaitable<void> Node::stop() {
   if (garbage_) co_await garbage_->stop();
   co_await level_.stop();
   co_await keys_.stop();
+  co_await lost_.stop();
   if (trees_) co_await trees_->stop();
   if (client_) co_await client_->stop();
   if (arcs_) co_await arcs_->stop();

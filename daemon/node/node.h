@@ -15,6 +15,7 @@
 #include "daemon/node/belongs.h"
 #include "daemon/node/garbage.h"
 #include "daemon/node/key_service.h"
+#include "daemon/node/lost_nodes.h"
 #include "daemon/node/order.h"
 #include "daemon/node/ring_level.h"
 #include "daemon/node/tree_service.h"
@@ -61,6 +62,11 @@ class Node {
   /// Returns when the node is to end by itself: nothing if it has left the ring, or what broke.
   awaitable<Result<void>> ended();
 
+  /// What this node says of itself to whoever asks. After start().
+  awaitable<Result<wire::Status>> status(wire::StatusRequest request);
+  /// Asks the ring through this node. After start(); stop it before the node.
+  std::unique_ptr<RingClient> make_client();
+
   const Ring* ring() const { return ring_.get(); }
   const Arcs* arcs() const { return arcs_.get(); }
   const BlockStore* blocks() const { return blocks_.get(); }
@@ -86,11 +92,12 @@ class Node {
   awaitable<Result<Reply>> dispatch(Request request, Sender sender);
   awaitable<Result<Reply>> dispatch_arcs(Request request, Sender sender);
   awaitable<Result<Reply>> operation(wire::ArcOperation request, Sender sender, Duration within);
+  awaitable<Result<Reply>> renew_leases(wire::RenewLeases request);
   awaitable<Result<Reply>> put_block(wire::PutBlock put, Bytes contents);
   awaitable<Result<Bytes>> fetch_block(ArcNumber leads, wire::GetBlock get);
   awaitable<Result<Reply>> get_block(wire::GetBlock get);
   awaitable<Result<Reply>> drop_blocks(wire::DropBlock drop);
-  awaitable<Result<Reply>> status(wire::StatusRequest request);
+  void add_work(wire::NodeWork& work) const;
   awaitable<Result<Reply>> leave(bool force);
   /// How many nodes would hold the arcs if this one left.
   awaitable<std::size_t> nodes_without_me();
@@ -119,6 +126,7 @@ class Node {
   std::unique_ptr<Garbage> garbage_;
   RingLevel level_;
   KeyService keys_;
+  LostNodes lost_;
   bool serving_ = false;
   bool leaving_ = false;
   bool left_ = false;

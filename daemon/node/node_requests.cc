@@ -10,6 +10,7 @@
 #include "proto/wire/limits.h"
 #include "proto/wire/request_words.h"
 #include "proto/wire/times.h"
+#include "proto/wire/work.h"
 
 namespace chordfs {
 
@@ -64,6 +65,7 @@ std::optional<ArcNumber> led_arc(const wire::Request& request) {
     case wire::Request::kUpgrade:
     case wire::Request::kEnrol:
     case wire::Request::kSecure:
+    case wire::Request::kForgetNode:
     case wire::Request::KIND_NOT_SET:
       break;
   }
@@ -91,12 +93,13 @@ awaitable<Reply> Node::handle(Request request, Sender sender) {
     co_return error_reply({Errc::wrong_ring, "this node belongs to another ring"});
   }
   const auto arc = led_arc(request.header).value_or(map_.count());
-  const auto answer =
-      waits_for(runtime_, co_await asio::this_coro::cancellation_state, [this, arc, kind = request.header.kind_case()] {
-        const auto what = wire::words_of(kind);
-        return arc < map_.count() ? fmt::format("arc {} to answer: {}", arc, what) : "this node to answer: " + what;
-      });
+  const auto kind = request.header.kind_case();
+  const auto answer = waits_for(runtime_, co_await asio::this_coro::cancellation_state, [this, arc, kind] {
+    const auto what = wire::words_of(kind);
+    return arc < map_.count() ? fmt::format("arc {} to answer: {}", arc, what) : "this node to answer: " + what;
+  });
   auto result = co_await dispatch(std::move(request), std::move(sender));
+  runtime_.counts().answers(wire::name_of(kind)).add(runtime_.now() - answer.begun());
   if (result && !result->header.has_arc_view()) co_return std::move(*result);
   auto reply = result ? std::move(*result) : error_reply(result.error());
   if (arcs_)
@@ -138,12 +141,19 @@ awaitable<Result<Reply>> Node::dispatch(Request request, Sender sender) {
     case wire::Request::kUpgrade:
     case wire::Request::kEnrol:
     case wire::Request::kSecure:
+    case wire::Request::kForgetNode:
     case wire::Request::KIND_NOT_SET:
       break;
   }
   // not_owner sends the client on to other nodes: they have led the arcs while this one was away.
   if (!serving_ && !arcs_) co_return Error{Errc::not_owner, "this node is starting"};
   co_return co_await dispatch_arcs(std::move(request), std::move(sender));
+}
+
+awaitable<Result<Reply>> Node::renew_leases(wire::RenewLeases request) {
+  CO_TRY(auto reply, co_await trees_->renew_leases(std::move(request)));
+  reply.header.mutable_leases()->set_peers(ring_->peer_changes());
+  co_return reply;
 }
 
 /// What is not for the ring's own maintenance.
@@ -164,7 +174,7 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
     case wire::Request::kAssertOpens:
       co_return co_await trees_->assert_opens(std::move(*header.mutable_assert_opens()), answer_within(header));
     case wire::Request::kRenewLeases:
-      co_return co_await trees_->renew_leases(std::move(*header.mutable_renew_leases()));
+      co_return co_await renew_leases(std::move(*header.mutable_renew_leases()));
     case wire::Request::kSyncArc:
       CO_TRY_VOID(co_await arcs_->sync(header.sync_arc().arc()));
       co_return reply;
@@ -195,12 +205,20 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
              co_await arcs_->copies().compare(std::move(*header.mutable_compare_blocks())));
       co_return reply;
     }
-    case wire::Request::kStatus:
-      co_return co_await status(header.status());
+    case wire::Request::kStatus: {
+      CO_TRY(*reply.header.mutable_status(), co_await status(header.status()));
+      co_return reply;
+    }
     case wire::Request::kUpgrade:
       co_return co_await level_.upgrade(header.upgrade());
     case wire::Request::kEnrol:
       co_return co_await keys_.enrol(std::move(*header.mutable_enrol()));
+    case wire::Request::kForgetNode: {
+      Uuid node;
+      if (!Uuid::parse(header.forget_node().node(), node)) co_return Error{Errc::bad_message, "no node to forget"};
+      CO_TRY_VOID(co_await lost_.forget(node));
+      co_return reply;
+    }
     case wire::Request::kSecure:
       if (level_.level() < kLevelCurrent)
         co_return Error{Errc::not_supported,
@@ -288,11 +306,10 @@ awaitable<Result<Reply>> Node::drop_blocks(wire::DropBlock drop) {
   co_return Reply{};
 }
 
-awaitable<Result<Reply>> Node::status(wire::StatusRequest request) {
+awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   // This node runs on only to tell `chordfs leave` that it is done.
   if (left_) co_return Error{Errc::not_owner, "this node has left the ring"};
-  Reply reply;
-  auto& status = *reply.header.mutable_status();
+  wire::Status status;
   *status.mutable_peer() = self_;
   status.set_version(config_.version);
   status.set_leaving(leaving_);
@@ -306,7 +323,10 @@ awaitable<Result<Reply>> Node::status(wire::StatusRequest request) {
   status.set_replicas(static_cast<std::uint32_t>(ring_->replicas()));
   status.set_relaxed(ring_->relaxed());
   status.set_zone(config_.zone);
+  status.set_clock(runtime_.wall_now());
+  *status.mutable_lost() = lost_.list().nodes();
   arcs_->add_status(status);
+  add_work(*status.mutable_work());
   if (request.blocks())
     for (auto& row : *status.mutable_arcs()) {
       if (row.state() != "leader") continue;
@@ -318,7 +338,14 @@ awaitable<Result<Reply>> Node::status(wire::StatusRequest request) {
         status.set_files_total(status.files_total() + counted->inodes());
       }
     }
-  co_return reply;
+  co_return status;
+}
+
+void Node::add_work(wire::NodeWork& work) const {
+  for (const auto& [kind, latencies] : runtime_.counts().all_answers())
+    *work.add_requests() = wire::to_wire(kind, latencies, wire::Parts::all);
+  arcs_->add_work(work);
+  trees_->add_work(work);
 }
 
 }  // namespace chordfs

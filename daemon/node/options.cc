@@ -31,9 +31,26 @@ int refuse(const std::string& line) {
   return 2;
 }
 
+/// Only this machine reaches it. Near the end of all ports it is 10000 below the node's.
+Result<Endpoint> web_default(std::uint16_t port) {
+  constexpr std::uint16_t kAbove = 10000, kPortMax = 65535;
+  return Endpoint{std::string(kHostDefault),
+                  static_cast<std::uint16_t>(port <= kPortMax - kAbove ? port + kAbove : port - kAbove)};
+}
+
 bool is_power_of_two(int number) {
   return number > 0 && (number & (number - 1)) == 0;
 }
+
+/// As editors on Windows save it: with a byte order mark.
+class ConfigFile final : public CLI::ConfigTOML {
+ public:
+  std::vector<CLI::ConfigItem> from_config(std::istream& input) const override {
+    constexpr std::string_view kMark = "\xef\xbb\xbf";
+    for (std::size_t i = 0; i < kMark.size() && input.peek() == static_cast<unsigned char>(kMark[i]); ++i) input.get();
+    return CLI::ConfigTOML::from_config(input);
+  }
+};
 
 constexpr std::int64_t kSecondsMax = 366 * std::int64_t{86400};
 
@@ -44,7 +61,7 @@ bool is_label(const std::string& zone) {
 
 std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
   NodeOptions options;
-  std::string port, peer, data, notes, listen = "127.0.0.1", durability = "full";
+  std::string port, peer, data, notes, web, listen = "127.0.0.1", durability = "full";
   int arcs = 1 << ArcMap::kBitsDefault;
   auto evict_after = std::chrono::duration_cast<std::chrono::seconds>(options.evict_after).count();
   auto sweep_every = std::chrono::duration_cast<std::chrono::seconds>(options.sweep_every).count();
@@ -70,6 +87,10 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
                  "Address to listen on, under which others reach this node (default: 127.0.0.1, which no other machine "
                  "reaches)")
       ->type_name("ADDR");
+  app.add_option("--web", web,
+                 "Where a page about the ring, and /metrics for Prometheus, are shown over HTTP: [HOST:]PORT, or off "
+                 "(default: this machine only, port 10000 above PORT)")
+      ->type_name("WHERE");
   app.add_flag("--new-ring", options.new_ring,
                "Found a ring although another one was served from DIR, which is empty now");
   app.add_option("--ring", options.ring, "Serve this ring and no other: its 8 digits in `chordfs ring`")
@@ -108,9 +129,19 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
          "Entries that a directory may have in one arc; one that has more is spread over several (default: 8192)")
       ->check(CLI::Range(std::uint64_t{2}, std::uint64_t{kEntriesMax}))
       ->type_name("ENTRIES");
+  auto* config = app.set_config(
+      "--config", "", "Take options from this file, a line each: listen = \"10.0.0.8\"; the command line wins");
+  config->type_name("FILE");
+  app.config_formatter(std::make_shared<ConfigFile>());
+  app.allow_config_extras(CLI::config_extras_mode::error);
   app.add_flag("--verbose", options.verbose, "Log more");
   app.set_version_flag("--version", "chordfs-node " CHORDFS_VERSION);
-  app.failure_message([](const CLI::App*, const CLI::Error& error) {
+  app.failure_message([config](const CLI::App*, const CLI::Error& error) {
+    if (error.get_name() == "ConfigError") {
+      std::string_view what = error.what();  // "INI was not able to parse NAME"
+      return fmt::format("chordfs-node: {}: {} is no option of chordfs-node\n", printable(config->as<std::string>()),
+                         printable(what.substr(what.rfind(' ') + 1)));
+    }
     return std::string("chordfs-node: ") + error.what() + " (see chordfs-node --help)\n";
   });
   try {
@@ -119,6 +150,8 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
     return std::unexpected(app.exit(error) == 0 ? 0 : 2);
   }
 
+  for (const auto* name : {"--arcs", "--positions", "--replicas", "--durability"})
+    if (app.count(name) > 0) options.of_new_rings.emplace_back(name);
   options.relaxed = durability == "relaxed";
   if (listen.starts_with('[') && listen.ends_with(']')) listen = listen.substr(1, listen.size() - 2);
   auto self = parse_endpoint(listen.find(':') == std::string::npos ? listen + ":" + port : "[" + listen + "]:" + port);
@@ -127,6 +160,11 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
   if (listen == "0.0.0.0" || listen == "::")
     return std::unexpected(
         refuse("--listen " + listen + ": name the one address under which other nodes reach this one"));
+  if (web != "off") {
+    auto parsed = web.empty() ? web_default(options.self.port) : parse_endpoint(web);
+    if (!parsed) return std::unexpected(refuse("--web: " + parsed.error().context));
+    options.web = *std::move(parsed);
+  }
   if (!peer.empty()) {
     auto parsed = parse_endpoint(peer);
     if (!parsed) return std::unexpected(refuse(parsed.error().context));

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "daemon/node/splitter.h"
 #include "proto/base/result.h"
@@ -16,13 +17,15 @@ namespace chordfs {
 struct NodeOptions {
   Endpoint self;
   std::optional<Endpoint> peer;
+  std::optional<Endpoint> web;  ///< Where it shows its page and metrics; nothing: nowhere.
   std::filesystem::path data;
   std::filesystem::path notes;  ///< Where it is noted what was served from which data directory.
   std::string ring;             ///< --ring, as parse_ring gives it; empty: any.
   bool new_ring = false;
   bool new_ring_key = false;
-  bool plain = false;   ///< Calls a ring without keys, though this user has a key of another.
-  std::string command;  ///< This command line, for a shell.
+  bool plain = false;                     ///< Calls a ring without keys, though this user has a key of another.
+  std::string command;                    ///< This command line, for a shell.
+  std::vector<std::string> of_new_rings;  ///< Options that were given and that only a new ring takes.
   int arc_bits = ArcMap::kBitsDefault;
   int positions = 8;
   int replicas = 3;

@@ -39,6 +39,8 @@ class SessionWatch {
   void expect(ArcNumber arc) { watched_.try_emplace(arc, runtime_.now()); }
   /// The mount of a session whose home is led here lives: it said so at that time.
   void heard(Session session, Time at) { known_.heard(session, at); }
+  /// How many of these mounts live.
+  std::size_t heard_lately() const { return known_.heard_lately(); }
 
   /// The session is open, as far as the arc knows; its home is asked the first time. session_closed: it has ended.
   awaitable<Result<void>> verify(ArcNumber arc, Session session);

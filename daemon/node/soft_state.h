@@ -57,6 +57,7 @@ class KnownSessions {
     return found != arcs_.end() && found->second.contains(session);
   }
   void heard(Session session, Time now) { heard_[session] = now; }
+  std::size_t heard_lately() const { return heard_.size(); }
   /// Forgets sessions that have been silent for kSessionTtl: unknown ones count as silent, too.
   void expire(Time now);
   /// Silent for kSessionTtl, counted from `led_since` at the earliest.

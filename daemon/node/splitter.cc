@@ -73,13 +73,14 @@ awaitable<void> Splitter::stop() {
   co_await tasks_.join();
 }
 
-void Splitter::look_at(ArcNumber arc, wire::Answer& answer) {
+void Splitter::look_at(ArcNumber arc, bool owned, wire::Answer& answer) {
+  const auto entries_max = owned ? kOwnedTimes * entries_max_ : entries_max_;
   for (auto& place : *answer.mutable_places()) {
     if (client_.arc_of_ino(place.dir()) != arc) untold_[arc].insert(place.dir());
     const Key key{arc, place.dir(), place.from()};
     auto wait = not_before_.find(key);
     const bool may = wait == not_before_.end() || wait->second <= runtime_.now();
-    if (place.entries() > entries_max_ && client_.arcs().count() > 1 && may && splitting_.insert(key).second)
+    if (place.entries() > entries_max && client_.arcs().count() > 1 && may && splitting_.insert(key).second)
       tasks_.spawn("split a directory", split(arc, std::move(place)));
   }
   answer.clear_places();

@@ -19,6 +19,9 @@ namespace chordfs {
 
 /// Entries of one directory in one arc.
 inline constexpr std::uint64_t kEntriesMax = 8192;
+/// As long as a mount owns the directory, it may have so many times as many: others hear of none of them, and to split
+/// it would end that.
+inline constexpr std::uint64_t kOwnedTimes = 16;
 
 class Splitter {
  public:
@@ -30,8 +33,9 @@ class Splitter {
   awaitable<void> stop();
   /// This node began to lead the arc, or missed an answer: tell() then looks at all partitions in the arc.
   void look_at_all(ArcNumber arc) { untold_[arc].insert(0); }
-  /// Looks at the places where entries came or went, and takes them out of the answer. `arc` is led here.
-  void look_at(ArcNumber arc, wire::Answer& answer);
+  /// Looks at the places where entries came or went, and takes them out of the answer. `arc` is led here. `owned`: a
+  /// mount owns the directories.
+  void look_at(ArcNumber arc, bool owned, wire::Answer& answer);
   /// Tells the directories' inodes what has changed in the partitions here. Call now and then.
   void tell();
 

@@ -87,12 +87,12 @@ awaitable<void> TreeService::look_around(ArcNumber arc) {
 }
 
 awaitable<Result<wire::Answer>> TreeService::propose(ArcNumber arc, wire::Operation operation, Duration within) {
-  const bool prepares = operation.has_prepare();
+  const bool prepares = operation.has_prepare(), owned = !operation.execute().owned().empty();
   auto answer = co_await chordfs::propose(runtime_, arcs_, arc, std::move(operation), within);
   if (prepares && answer.code() == Errc::timed_out) transactions_.unanswered(arc);
   // Also without an answer: the operation may have happened, and have filled the outbox.
   if (!answer || answer->pending_outbox()) outboxes_.expect(arc);
-  if (answer) splitter_.look_at(arc, *answer);
+  if (answer) splitter_.look_at(arc, owned, *answer);
   co_return answer;
 }
 
@@ -254,6 +254,12 @@ awaitable<Result<Reply>> TreeService::operation(wire::ArcOperation request, Dura
   co_return reply_with(std::move(answer));
 }
 
+void TreeService::add_work(wire::NodeWork& work) const {
+  work.set_sessions(sessions_.heard_lately());
+  work.set_leases(leases_.granted());
+  mounts_.add_to(work, runtime_.now());
+}
+
 awaitable<Result<Reply>> TreeService::assert_opens(wire::AssertOpens request, Duration within) {
   auto arc = request.arc();
   if (!arcs_.leads(arc)) co_return arcs_.not_owner(arc);
@@ -266,6 +272,7 @@ awaitable<Result<Reply>> TreeService::assert_opens(wire::AssertOpens request, Du
     if (state && !state->session_open()) co_return Error{Errc::session_closed, "the session has expired"};
     // The mount lives, also if the arc is too slow to say whether it knows the session.
     sessions_.heard(session, came);
+    if (request.has_work()) mounts_.take(session, std::move(*request.mutable_work()), came);
     if (!state) co_return state.error();
   }
   for (auto ino : request.inos()) open_files_.opened(arc, ino, session, runtime_.now());

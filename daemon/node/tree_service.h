@@ -12,6 +12,7 @@
 #include "daemon/node/chores.h"
 #include "daemon/node/leases.h"
 #include "daemon/node/lock_service.h"
+#include "daemon/node/mount_reports.h"
 #include "daemon/node/outboxes.h"
 #include "daemon/node/session_owners.h"
 #include "daemon/node/session_watch.h"
@@ -40,6 +41,9 @@ class TreeService {
     return owners_.check(sender, sessions_of(request));
   }
   awaitable<Result<Reply>> renew_leases(wire::RenewLeases request) { return leases_.renew(std::move(request)); }
+
+  /// What graphs show of the mounts whose sessions have their arcs here.
+  void add_work(wire::NodeWork& work) const;
 
   /// This node began to lead the arc.
   void began_to_lead(ArcNumber arc);
@@ -109,6 +113,7 @@ class TreeService {
   Transactions transactions_;
   SessionWatch sessions_;
   SessionOwners owners_;
+  MountReports mounts_;
   Outboxes outboxes_;
   Splitter splitter_;
   TaskGroup tasks_;

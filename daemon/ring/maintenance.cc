@@ -341,6 +341,7 @@ awaitable<void> Ring::merge() {
     // A position that has lost all others has nothing better to do than to look for them.
     co_await runtime_.sleep(runtime_.jitter(lonely() ? config_.stabilize_every : config_.merge_every));
     if (members().empty()) continue;
+    co_await try_doors();
     compare_positions();
     std::vector<Uuid> tried;
     while (tried.size() < kMergePeersMax) {

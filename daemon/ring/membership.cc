@@ -37,6 +37,7 @@ awaitable<Result<void>> Ring::join(std::vector<Endpoint> via) {
 }
 
 awaitable<Result<void>> Ring::resume(std::vector<Endpoint> via) {
+  doors_ = via;
   if (!via.empty()) {
     auto named = co_await introduce(via, runtime_.now());
     const auto code = named.code();
@@ -60,6 +61,15 @@ awaitable<Result<void>> Ring::resume(std::vector<Endpoint> via) {
   create();
   start();
   co_return Result<void>();
+}
+
+// All nodes may have moved, and the one that was named may have been slower to start than this one was to wait for it.
+// Nobody else knows where it is.
+awaitable<void> Ring::try_doors() {
+  for (const auto& door : std::vector<Endpoint>(doors_)) {
+    const auto told = co_await ask_ring_info(door);
+    if (told || told.code() == Errc::wrong_ring) std::erase(doors_, door);
+  }
 }
 
 awaitable<Result<std::vector<Endpoint>>> Ring::introduce(std::vector<Endpoint> via, Time deadline) {

@@ -7,21 +7,28 @@ void Peers::met(const Uuid& node, const Endpoint& at) {
   suspects_.erase(node);
   if (auto known = peers_.get<1>().find(node); known != peers_.get<1>().end()) {
     peers_.get<1>().modify(known, [&](Peer& peer) {
+      changes_ += peer.at == at ? 0 : 1;
       peer.at = at;
       peer.certain = true;
     });
     peers_.relocate(peers_.begin(), peers_.project<0>(known));
     return;
   }
-  if (peers_.size() >= kPeersMax) peers_.pop_back();
+  if (peers_.size() >= kPeersMax)
+    peers_.pop_back();
+  else
+    ++changes_;
   peers_.push_front({node, at, true});
 }
 
 void Peers::heard_of(const Uuid& node, const Endpoint& at) {
   if (node == self_) return;
   if (auto known = peers_.get<1>().find(node); known == peers_.get<1>().end()) {
-    if (peers_.size() < kPeersMax) peers_.push_front({node, at});
-  } else if (!known->certain) {
+    if (peers_.size() >= kPeersMax) return;
+    ++changes_;
+    peers_.push_front({node, at});
+  } else if (!known->certain && known->at != at) {
+    ++changes_;
     peers_.get<1>().modify(known, [&](Peer& peer) { peer.at = at; });
   }
 }

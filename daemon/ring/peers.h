@@ -42,10 +42,13 @@ class Peers {
     return found != suspects_.end() && found->second.until > now && found->second.at == at;
   }
   void clear_old_suspicions(Time now);
+  /// Counts addresses that were new. Not those of nodes that replace others in a full list: there are always more.
+  std::uint64_t changes() const { return changes_; }
 
  private:
   using Nodes = boost::multi_index::ordered_unique<boost::multi_index::member<Peer, Uuid, &Peer::node>>;
   Uuid self_;
+  std::uint64_t changes_ = 1;
   /// Latest heard of first, and by node.
   boost::multi_index_container<Peer, boost::multi_index::indexed_by<boost::multi_index::sequenced<>, Nodes>> peers_;
   struct Suspicion {

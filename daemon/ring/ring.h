@@ -116,6 +116,8 @@ class Ring {
   bool joined() const;
   /// Remembered peers, latest heard of first: for the address book.
   std::vector<wire::Peer> known_peers() const;
+  /// Another number than before: there are new addresses among them.
+  std::uint64_t peer_changes() const { return peers_.changes(); }
   /// All positions that are members, as others see them: for the checker.
   std::vector<View> members() const;
   /// All positions: for Status.
@@ -210,6 +212,7 @@ class Ring {
   // membership.cc: join, leave
   awaitable<Result<std::vector<Endpoint>>> introduce(std::vector<Endpoint> via, Time deadline);
   awaitable<Result<std::vector<Endpoint>>> ask_ring_info(Endpoint at);
+  awaitable<void> try_doors();
   Result<std::vector<Endpoint>> learn_ring(const wire::RingInfo& info, const Endpoint& at);
   awaitable<Result<void>> enter(std::vector<Endpoint> seeds, Time deadline);
   awaitable<Result<void>> insert(Slot& slot, std::vector<Endpoint> seeds);
@@ -226,6 +229,7 @@ class Ring {
   Endpoint at_;
   Uuid ring_;
   Peers peers_;
+  std::vector<Endpoint> doors_;  ///< Named by whoever restarted this node, and not heard of since.
   Locations locations_;
   LookupCounters lookups_;
   std::set<Uuid> looked_for_;  ///< Being asked now whether they live.

@@ -36,6 +36,10 @@ constexpr DefectName kDefects[] = {
     {Defect::rights_not_asked, "rights_not_asked"},
     {Defect::revocation_not_told, "revocation_not_told"},
     {Defect::sure_for_long, "sure_for_long"},
+    {Defect::names_swapped, "names_swapped"},
+    {Defect::fsync_without_names, "fsync_without_names"},
+    {Defect::owner_goes_on, "owner_goes_on"},
+    {Defect::former_owner_believed, "former_owner_believed"},
     {Defect::writer_not_waited_for, "writer_not_waited_for"},
     {Defect::written_behind_others, "written_behind_others"},
 };

@@ -43,6 +43,10 @@ enum class Defect : std::uint8_t {
   rights_not_asked,
   revocation_not_told,
   sure_for_long,
+  names_swapped,
+  fsync_without_names,
+  owner_goes_on,
+  former_owner_believed,
 };
 
 struct DefectName {

@@ -125,6 +125,7 @@ awaitable<Result<void>> BlockStore::put(ArcNumber arc, std::string id, Bytes con
   auto written = co_await disk_.put_file(name.file(), {std::move(header), std::move(contents)}, purpose);
   if (written.code() == Errc::disk_full && is_new && find(arc, id, change)) forget(arc, id);
   CO_TRY_VOID(std::move(written));
+  traffic_.written += length;
   if (auto* entry = find(arc, id, change)) {
     set_state(arc, *entry, State::suspect);
     entry->length = length;
@@ -193,6 +194,7 @@ awaitable<Result<BlockStore::Part>> BlockStore::get(ArcNumber arc, std::string i
   auto* now = find(arc, id, change);
   if (now && part.code() == Errc::no_block) forget(arc, id);
   if (now && part.code() == Errc::corrupt) set_state(arc, *now, State::suspect);
+  if (part) traffic_.read += part->bytes.size();
   co_return part;
 }
 

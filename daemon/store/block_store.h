@@ -37,6 +37,11 @@ class BlockStore {
     std::uint64_t blocks = 0, bytes = 0;
   };
 
+  /// Bytes of blocks since the start.
+  struct Traffic {
+    std::uint64_t read = 0, written = 0;
+  };
+
   /// Lists the disk's files. Those that are not blocks are left alone.
   static awaitable<Result<std::unique_ptr<BlockStore>>> open(Disk& disk);
 
@@ -60,6 +65,7 @@ class BlockStore {
   Usage usage(ArcNumber arc) const;
   /// Arcs of which anything is held or suspect, in order.
   std::vector<ArcNumber> arcs() const;
+  const Traffic& traffic() const { return traffic_; }
 
  private:
   enum class State { held, suspect };
@@ -99,6 +105,7 @@ class BlockStore {
   Disk& disk_;
   std::map<ArcNumber, Arc> arcs_;
   std::uint64_t last_change_ = 0;
+  Traffic traffic_;
   /// Of blocks that are read here and there: one file is opened for each such read, not two.
   Lru<std::pair<ArcNumber, std::string>, Header> headers_{kHeaderBytesMax};
 };

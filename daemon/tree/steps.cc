@@ -67,6 +67,8 @@ Outcome StepRunner::run(const wire::Step& step) {
       return accessed(step.accessed());
     case wire::Step::kOwn:
       return own_directory(step.own());
+    case wire::Step::kReserve:
+      return reserve(step.reserve());
     case wire::Step::kPartitionDirectory:
       return partition_directory(step.partition_directory());
     case wire::Step::kSplitPartition:
@@ -110,11 +112,12 @@ Outcome StepRunner::check_directory(std::uint64_t dir) {
 // ---- Owners ----
 
 Outcome StepRunner::check_owned(const google::protobuf::RepeatedPtrField<wire::Owned>& owned) {
+  if (planted(Defect::former_owner_believed)) return {};
   for (const auto& one : owned) {
-    const auto* inode = state_.inode(one.dir());
+    const auto* inode = state_.inode(one.ino());
     const bool still =
         inode && writer_ && inode->attr().writer() == *writer_ && inode->attr().written_as() == one.written_as();
-    if (!still) return refusal(Errc::overtaken, "the session owns the directory no longer");
+    if (!still) return refusal(Errc::overtaken, "the session owns it no longer");
   }
   return {};
 }
@@ -129,8 +132,20 @@ Outcome StepRunner::own_directory(const wire::Own& step) {
     if (auto holder = entry_lock_within(state_.records(), step.dir(), 0, kNameHashMax)) return locked_by(*holder);
   }
   auto& inode = *state_.inode(step.dir());
-  if (inode.attr().version() != step.version() || inode.entries() > 0 || inode.partitioned())
-    return refusal(Errc::stale, "the directory is not as it was made");
+  if (inode.attr().version() != step.version() || (inode.entries() > 0 && !step.filled()) || inode.partitioned())
+    return refusal(Errc::stale, "the directory is not as the session knows it");
+  state_.set_writer(inode, *writer_);
+  return {};
+}
+
+Outcome StepRunner::reserve(const wire::Reserve& step) {
+  if (state_.level() < kLevelCurrent) return refusal(Errc::bad_message, "a step of unknown kind");
+  if (writer_.value_or(0) == 0) return refusal(Errc::invalid, "an inode for no session");
+  TRY_VOID(check_named(step.ino()));
+  TRY_VOID(check_writer(step.ino()));
+  auto& inode = *state_.inode(step.ino());
+  // The session may still have to say that it has written the file: that must not end what begins here.
+  if (inode.attr().writer() == *writer_) state_.changed(inode);
   state_.set_writer(inode, *writer_);
   return {};
 }

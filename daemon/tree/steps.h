@@ -30,7 +30,7 @@ class StepRunner {
   StepRunner(State& state, Locks locks, Writer writer = {}) : state_(state), locks_(locks), writer_(writer) {}
 
   Outcome run(const Steps& steps);
-  /// Whether the session still owns these directories.
+  /// Whether the session still owns these directories and inodes.
   Outcome check_owned(const google::protobuf::RepeatedPtrField<wire::Owned>& owned);
   Outcome run(const wire::Step& step);
 
@@ -42,6 +42,7 @@ class StepRunner {
   Outcome insert_entry(const wire::InsertEntry& step);
   Outcome remove_entry(const wire::RemoveEntry& step);
   Outcome own_directory(const wire::Own& step);
+  Outcome reserve(const wire::Reserve& step);
   Outcome take_dirmove();
   Outcome check_directory(std::uint64_t dir);
   Outcome check_name(std::uint64_t dir, std::string_view name);

@@ -1,5 +1,6 @@
 #include "fuse/fs/filesystem.h"
 
+#include "daemon/state/defects.h"
 #include "fuse/fs/data/attributes.h"
 #include "fuse/fs/data/copying.h"
 #include "fuse/fs/data/holes.h"
@@ -23,7 +24,7 @@ class FileSystem::Impl {
   fs::Coherence coherence{core, writes, locks};
   fs::Reader reader{core};
   fs::Attributes attributes{core, writes};
-  fs::Namespace names{core, attributes};
+  fs::Namespace names{core, writes, attributes};
   fs::Holes holes{core, writes, attributes};
   fs::Copying copying{core, writes};
   fs::Files files{core, names, writes, reader, holes, copying, locks, coherence};
@@ -145,7 +146,7 @@ awaitable<Result<void>> FileSystem::sync(Handle handle, Ino ino) {
   co_return co_await sync_directory(ino);
 }
 awaitable<Result<void>> FileSystem::sync_directory(Ino ino) {
-  CO_TRY_VOID(co_await impl_->core.names_sent());
+  if (!planted(Defect::fsync_without_names)) CO_TRY_VOID(co_await impl_->core.names_synced(ino));
   co_return co_await client().sync(client().arc_of_ino(ino));
 }
 awaitable<Result<void>> FileSystem::allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how) {

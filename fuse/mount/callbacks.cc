@@ -62,12 +62,15 @@ template <class... Parameters, class... Arguments>
 void begin(Activity::Kind kind, Target& target, Request request,
            awaitable<void> (Operations::*member)(Request, Parameters...), Arguments&&... arguments) {
   const char* name = request.name();
+  // A call that waits for a lock takes as long as others keep it.
+  if (kind == Activity::Kind::call) request.count_time(target.runtime);
   auto words = [ino = target.buffer.ino(), process = request.process(), named = name_among(arguments...)] {
     return words_of(ino, process, named);
   };
-  target.calls.spawn(
-      kind, name, std::move(words),
-      (target.operations.*member)(std::move(request), Parameters(std::forward<Arguments>(arguments))...));
+  const auto process = request.process();
+  auto call = (target.operations.*member)(std::move(request), Parameters(std::forward<Arguments>(arguments))...);
+  if (target.killed.runs()) call = target.killed.watch(target.buffer.number(), process, std::move(call));
+  target.calls.spawn(kind, name, std::move(words), std::move(call));
 }
 
 template <class... Parameters, class... Arguments>

@@ -3,6 +3,7 @@
 // state at all is answered on the spot. Thread: the Runtime's.
 
 #include "fuse/mount/kernel_inodes.h"
+#include "fuse/mount/killed_calls.h"
 #include "fuse/mount/libfuse.h"
 #include "fuse/mount/operations.h"
 #include "fuse/mount/receive_buffer.h"
@@ -12,10 +13,12 @@ namespace chordfs::mount {
 
 /// The session's userdata.
 struct Target {
+  Runtime& runtime;
   TaskGroup& calls;
   Operations& operations;
   ReceiveBuffer& buffer;
   KernelInodes& inodes;
+  KilledCalls& killed;
   bool initialised = false;  ///< The kernel and libfuse have agreed on the protocol.
 };
 

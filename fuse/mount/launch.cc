@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <spdlog/sinks/basic_file_sink.h>
 #include <spdlog/sinks/stdout_sinks.h>
+#include <spdlog/sinks/syslog_sink.h>
 #include <spdlog/spdlog.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
@@ -73,6 +74,15 @@ void leave_terminal(const std::string& log_file) {
   if (nothing > STDERR_FILENO) close(nothing);
 }
 
+/// To the journal, or wherever syslog(3) goes on this machine.
+void log_to_system() {
+  auto sink = std::make_shared<spdlog::sinks::syslog_sink_mt>("chordfs-mount", LOG_PID, LOG_DAEMON, true);
+  auto logger = std::make_shared<spdlog::logger>("chordfs-mount", std::move(sink));
+  logger->set_level(spdlog::get_level());
+  spdlog::set_default_logger(std::move(logger));
+  set_log_pattern("%*");
+}
+
 }  // namespace
 
 Launch Launch::begin(const Options& options) {
@@ -111,6 +121,7 @@ void Launch::serving() {
   if (spdlog::get_level() == kLevelBeforeServing) spdlog::set_level(spdlog::level::info);
   if (to_parent_ < 0) return;
   prctl(PR_SET_PDEATHSIG, 0);
+  if (log_file_.empty()) log_to_system();
   leave_terminal(log_file_);
   send(std::exchange(to_parent_, -1), std::string(1, static_cast<char>(Exit::ok)));
 }

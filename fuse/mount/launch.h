@@ -17,8 +17,8 @@ class Launch {
   Launch(Launch&& other) noexcept;
   ~Launch();
 
-  /// Lets the parent end well, and leaves the terminal: session of its own, directory /, no standard streams (or the
-  /// log file). Nothing in the foreground.
+  /// Lets the parent end well, and leaves the terminal: session of its own, directory /, no standard streams, its log
+  /// in the system's unless it has a file. Nothing in the foreground.
   void serving();
   /// Tells the parent, which prints it; in the foreground prints it. Once it serves: logs it.
   void failed(const Failure& failure);

@@ -18,6 +18,7 @@
 #include "fuse/mount/mount_point.h"
 #include "fuse/mount/options.h"
 #include "fuse/mount/serve.h"
+#include "fuse/mount/work.h"
 #include "proto/base/memory.h"
 #include "proto/base/private_process.h"
 #include "proto/client/introductions.h"
@@ -64,9 +65,11 @@ std::string session_name(const Options& options) {
 awaitable<Problem> run_filesystem(Runtime& runtime, Client& client, asio::signal_set& signals, const Options& options,
                                   Launch& launch) {
   FileSystem files(client, options.cache_bytes);
+  if (!(mount_flags(options.fuse) & (MS_DIRSYNC | MS_SYNCHRONOUS))) files.own_directories();
   auto started = co_await files.start(session_name(options));
   if (started && !(mount_flags(options.fuse) & (MS_NOATIME | MS_RDONLY))) files.keep_access_times();
   Problem problem;
+  client.wait_for_majorities(started && options.hard);
   if (started)
     problem = co_await serve(runtime, files, signals, options.mount_point, libfuse_options(options, geteuid() == 0),
                              [&launch] { launch.serving(); });
@@ -93,6 +96,7 @@ awaitable<Problem> run_client(Runtime& runtime, Transport& transport, Guard& gua
     via = *std::move(doors);
   }
   RingClient client(runtime, transport, std::move(via));
+  client.tell_work([&runtime, name = session_name(options)] { return work_of(runtime.counts(), name); });
   auto connected = co_await client.connect();
   Problem problem;
   if (connected)
@@ -103,13 +107,26 @@ awaitable<Problem> run_client(Runtime& runtime, Transport& transport, Guard& gua
   co_return problem;
 }
 
-awaitable<Problem> run_transport(Runtime& runtime, asio::signal_set& signals, const Options& options, Launch& launch) {
+/// For whoever moves log files away: after SIGHUP a new one is begun.
+awaitable<void> reopen_log(asio::signal_set& hangups, Options options) {
+  for (;;) {
+    co_await hangups.async_wait(asio::use_awaitable);
+    if (options.log_file.empty()) continue;
+    const auto level = spdlog::get_level();
+    if (auto problem = start_log(options)) spdlog::error("{}", problem->text);
+    spdlog::set_level(level);
+  }
+}
+
+awaitable<Problem> run_transport(Runtime& runtime, asio::signal_set& signals, asio::signal_set& hangups,
+                                 const Options& options, Launch& launch) {
   Keyring keyring(Keyring::usual_directory());
   Guard guard(runtime, keyring);
   guard.speak_plain(options.plain);
   TcpTransport transport(runtime, "chordfs-mount " CHORDFS_VERSION, &guard);
   TaskGroup upkeep(runtime);
   upkeep.spawn("keep memory while busy", keep_memory_while_busy(runtime));
+  upkeep.spawn("wait for a new log", reopen_log(hangups, options));
   auto problem = co_await run_client(runtime, transport, guard, signals, options, launch);
   upkeep.stop();
   co_await upkeep.join();
@@ -123,14 +140,17 @@ Problem run(const Options& options, Launch& launch) {
   const Inspection inspection(runtime);
   // From here on these signals do not kill the process, but make it unmount. One that comes before the mount exists
   // waits until it does, which takes only a limited time.
-  asio::signal_set signals(io, SIGINT, SIGTERM, SIGHUP);
+  asio::signal_set signals(io, SIGINT, SIGTERM), hangups(io);
+  // Who shows its log on a terminal ends with that.
+  (options.foreground && options.log_file.empty() ? signals : hangups).add(SIGHUP);
   Problem problem;
   std::exception_ptr thrown;
-  asio::co_spawn(io, run_transport(runtime, signals, options, launch), [&](std::exception_ptr error, Problem result) {
-    thrown = error;
-    problem = std::move(result);
-    io.stop();
-  });
+  asio::co_spawn(io, run_transport(runtime, signals, hangups, options, launch),
+                 [&](std::exception_ptr error, Problem result) {
+                   thrown = error;
+                   problem = std::move(result);
+                   io.stop();
+                 });
   io.run();
   if (thrown) std::rethrow_exception(thrown);
   return problem;

@@ -10,6 +10,7 @@
 #include "fuse/mount/interruptible.h"
 #include "fuse/mount/owners.h"
 #include "fuse/mount/rights.h"
+#include "fuse/mount/work.h"
 #include "proto/wire/acl.h"
 
 namespace chordfs::mount {
@@ -193,6 +194,7 @@ awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, 
   }
   if (!bytes) co_return request.fail(bytes.error());
   if (!(info.flags & O_NOATIME)) files_.accessed(ino);
+  files_.client().runtime().counts().of(kBytesRead) += bytes->size();
   request.data(bytes->view());
 }
 
@@ -236,6 +238,7 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
   // After a write through its pages the kernel sends a request to sync by itself.
   if (done && (info.flags & O_DSYNC) && past_pages && rest == 0) done = co_await files_.sync(info.fh, ino);
   if (!done) co_return request.fail(done.error());
+  files_.client().runtime().counts().of(kBytesWritten) += size;
   request.written(size);
 }
 

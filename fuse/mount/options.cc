@@ -17,6 +17,7 @@ namespace {
 constexpr const char* kFooter = R"(
 PEER is PORT (on this machine), HOST:PORT or [IPV6]:PORT; of several with commas between them one must answer, and those
 that answer must belong to one ring.
+With -o dirsync, names that programs change are on the nodes' disks before each call returns.
 It returns once the file system serves. Unmount with: fusermount3 -u MOUNTPOINT (or umount, as root).
 
 Exit codes:
@@ -34,8 +35,8 @@ SOURCE is PEER[,PEER...]: PORT, HOST:PORT or [IPV6]:PORT. The same in fstab(5):
 ring=ID (as `chordfs ring` shows it) keeps any other ring from being mounted there.)";
 
 constexpr const char* kOptionHelp =
-    "Mount options as of mount(8) and mount.fuse3(8); also nonempty, verbose, log-file=FILE, cache-size=SIZE, ring=ID, "
-    "plain";
+    "Mount options as of mount(8) and mount.fuse3(8); also hard (calls wait for nodes that are gone, as with NFS, "
+    "instead of failing), nonempty, verbose, log-file=FILE, cache-size=SIZE, ring=ID, plain";
 
 /// Under a name that begins so (mount.fuse.chordfs) the program is called by mount(8), with the arguments that it gives
 /// to every helper: /sbin/mount.TYPE SOURCE DIRECTORY [-sfnv] [-o …].
@@ -63,7 +64,9 @@ void describe_command(CLI::App& app, Given& given) {
   app.add_option("--cache-size", given.cache_size,
                  "Memory for what was read and what is not yet sent, at least 16M; 256M unless said otherwise")
       ->type_name("SIZE");
-  app.add_option("--log-file", options.log_file, "Append the log to this file")->type_name("FILE");
+  app.add_option("--log-file", options.log_file,
+                 "Append the log to this file (default: in the background to the journal, by syslog)")
+      ->type_name("FILE");
   app.add_flag("--verbose", options.verbose, "Log each call that failed, and more");
 }
 

@@ -23,6 +23,7 @@ struct Options {
   bool nothing = false;   ///< mount -f: only look at the options.
   bool remount = false;   ///< -o remount: the flags of a mount that exists.
   bool nonempty = false;  ///< -o nonempty: ours, libfuse 3 does not know it.
+  bool hard = false;      ///< -o hard: calls wait for nodes that are gone.
   bool verbose = false;
   bool plain = false;                              ///< The ring has no keys, though this user has a key of another one.
   std::vector<std::string> fuse;                   ///< -o: each one option, for libfuse and the kernel.

@@ -48,6 +48,11 @@ ReceiveBuffer::Served ReceiveBuffer::serve_one(fuse_session* session, int& error
   std::memcpy(&header, buffer_.mem, std::min<std::size_t>(buffer_.size, sizeof header));
   ino_ = header.nodeid;
   opcode_ = header.opcode;
+  number_ = header.unique;
+  fuse_interrupt_in signal{};
+  if (opcode_ == FUSE_INTERRUPT && buffer_.size >= sizeof header + sizeof signal)
+    std::memcpy(&signal, static_cast<const char*>(buffer_.mem) + sizeof header, sizeof signal);
+  interrupted_ = signal.unique;
   fuse_session_process_buf(session, &buffer_);
   taken_.reset();
   return fuse_session_exited(session) ? Served::over : Served::one;

@@ -48,6 +48,11 @@ class ReceiveBuffer {
   /// Within a callback: the inode in the request's header. If the request also has a name, this is the directory of
   /// that name.
   std::uint64_t ino() const { return ino_; }
+  /// Within a callback: by which number the kernel knows the request.
+  std::uint64_t number() const { return number_; }
+  /// The last request that was served told that the program of another one, of this number, has got a signal. 0: it did
+  /// not.
+  std::uint64_t interrupted() const { return interrupted_; }
   /// The last request that was served is one for which a program waits.
   bool was_call() const;
   /// Within a callback: the bytes of the write that is being handled.
@@ -56,7 +61,7 @@ class ReceiveBuffer {
  private:
   std::shared_ptr<Spares> spares_ = std::make_shared<Spares>();  ///< Shared with every Bytes of a write.
   fuse_buf buffer_{};
-  std::uint64_t ino_ = 0;
+  std::uint64_t ino_ = 0, number_ = 0, interrupted_ = 0;
   std::uint32_t opcode_ = 0;
   std::shared_ptr<void> taken_;  ///< Set while a Bytes may refer to the memory.
 };

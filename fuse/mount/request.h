@@ -1,7 +1,7 @@
 #pragma once
 // Request: one call of the kernel that is owed exactly one reply. If it is destroyed without one (its coroutine was
 // cancelled), it answers EIO, so that no program waits for ever.
-// Owner: the coroutine that serves it. Thread: any; replies are one write to the device.
+// Owner: the coroutine that serves it. Thread: the Runtime's.
 
 #include <functional>
 #include <optional>
@@ -17,6 +17,7 @@
 #include "fuse/mount/whole_write.h"
 #include "proto/base/bytes.h"
 #include "proto/base/result.h"
+#include "proto/base/runtime.h"
 
 namespace chordfs::mount {
 
@@ -34,11 +35,19 @@ class Request {
   Request(Request&& other) noexcept
       : request_(std::exchange(other.request_, nullptr)),
         name_(other.name_),
+        runtime_(std::exchange(other.runtime_, nullptr)),
+        begun_(other.begun_),
         inodes_(other.inodes_),
         dir_(other.dir_),
         entry_(std::move(other.entry_)),
         done_(std::move(other.done_)) {}
   ~Request();
+
+  /// Counts how long the answer takes from here on.
+  void count_time(Runtime& runtime) {
+    runtime_ = &runtime;
+    begun_ = runtime.now();
+  }
 
   const char* name() const { return name_; }
   /// The process that made the call; 0 if the kernel made it by itself.
@@ -80,10 +89,16 @@ class Request {
 
  private:
   friend class Interruptible;
-  fuse_req_t take() { return std::exchange(request_, nullptr); }
+  /// For the reply.
+  fuse_req_t take() {
+    if (auto* runtime = std::exchange(runtime_, nullptr)) runtime->counts().answers(name_).add(runtime->now() - begun_);
+    return std::exchange(request_, nullptr);
+  }
 
   fuse_req_t request_;
   const char* name_;
+  Runtime* runtime_ = nullptr;
+  Time begun_{};
   KernelInodes* inodes_ = nullptr;
   Ino dir_ = 0;
   std::string entry_;

@@ -60,6 +60,7 @@ awaitable<Problem> serve(Runtime& runtime, FileSystem& files, asio::signal_set& 
     else if (end.signal == 0)
       spdlog::warn("the kernel's connection of {} was aborted: unmounted", path);
   }
+  files.client().wait_for_majorities(false);
   co_await session.stop();
   co_return problem;
 }

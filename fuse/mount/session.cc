@@ -86,8 +86,9 @@ Session::Session(Runtime& runtime, FileSystem& files)
       files_(files),
       invalidator_(runtime),
       inodes_(files.client()),
+      killed_(runtime),
       operations_(files, invalidator_),
-      target_{calls_, operations_, buffer_, inodes_} {}
+      target_{runtime, calls_, operations_, buffer_, inodes_, killed_} {}
 
 Session::~Session() {
   CHECK(!session_, "stop() was not called");
@@ -128,6 +129,7 @@ Problem Session::mount(const std::string& path, const std::vector<std::string>& 
   const int device = fuse_session_fd(session_);
   fcntl(device, F_SETFL, fcntl(device, F_GETFL) | O_NONBLOCK);
   requests_.emplace(runtime_.executor(), dup(device));
+  if (files_.client().waits_for_majorities()) killed_.start(device);
   reading_.spawn("read requests", read_requests());
   return {};
 }
@@ -139,6 +141,7 @@ awaitable<void> Session::read_requests() {
     for (int turn = 0; turn < kRequestsPerTurn; ++turn) {
       served = buffer_.serve_one(session_, error);
       if (served != ReceiveBuffer::Served::one) break;
+      if (buffer_.interrupted() != 0) killed_.interrupted(buffer_.interrupted());
       if (buffer_.was_call()) ++runtime_.counts().of("requests of the kernel");
     }
     // The reply to INIT is out now, so that what ready() changes in the kernel stays.
@@ -184,6 +187,7 @@ awaitable<void> Session::stop() {
   co_await invalidator_.stop();
   reading_.stop();
   co_await reading_.join();
+  co_await killed_.stop();
   auto patience = runtime_.schedule(runtime_.now() + kLastCallsLimit, [this] { calls_.stop(); });
   co_await calls_.join();
   runtime_.cancel(patience);

@@ -62,6 +62,7 @@ class Session {
   FileSystem& files_;
   Invalidator invalidator_;
   KernelInodes inodes_;
+  KilledCalls killed_;
   Operations operations_;
   ReceiveBuffer buffer_;
   Target target_;

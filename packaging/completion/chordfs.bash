@@ -6,18 +6,23 @@
 _chordfs_options() {  # The options of a subcommand.
   case $1 in
     ring) echo --help --via --plain --json --drawing --no-drawing ;;
-    status) echo --help --via --plain --json --watch ;;
+    status) echo --help --via --plain --json --watch --wait ;;
     watch) echo --help --via --plain --json --count ;;
+    top) echo --help --via --plain --json ;;
+    doctor) echo --help --via --plain --json ;;
+    explain) echo --help --via --plain --json ;;
     fingers) echo --help --via --plain --json ;;
     files) echo --help --via --plain --json --below ;;
     locate) echo --help --via --plain --json --trace ;;
     verify) echo --help --via --plain --json --quick ;;
     can-stop) echo --help --via --plain --json ;;
     leave) echo --help --via --plain --force ;;
+    forget) echo --help --via --plain ;;
     recover) echo --help --via --plain --yes ;;
     upgrade) echo --help --via --plain --check ;;
     invite) echo --help --via --plain --json --read-only --uses --for ;;
     join) echo --help --via --plain --json --replace ;;
+    setup) echo --help --via --plain --listen --port --data --config ;;
     keys) echo --help --via --plain --json --log ;;
     revoke) echo --help --via --plain ;;
     secure) echo --help --via --plain --close --force ;;
@@ -31,7 +36,7 @@ _chordfs_options() {  # The options of a subcommand.
     '') echo --help --version ;;
   esac
 }
-_chordfs_subcommands='ring status watch fingers files locate verify can-stop leave recover upgrade invite join keys revoke secure ls cat put get mkdir mv rm'
+_chordfs_subcommands='ring status watch top doctor explain fingers files locate verify can-stop leave forget recover upgrade invite join setup keys revoke secure ls cat put get mkdir mv rm'
 
 # What a typed word means once the shell has read it: "two\ words" is "two words". Sets `plain`. Never eval: the word may
 # hold whatever the names in the ring hold.
@@ -102,9 +107,9 @@ _chordfs() {
   case $subcommand:$place in
     :*) mapfile -t COMPREPLY < <(compgen -W "$_chordfs_subcommands" -- "$current") ;;
     put:0 | get:1) _chordfs_local "$current" ;;
-    put:1 | get:0 | ls:0 | locate:0 | mv:[01] | cat:* | rm:* | mkdir:*) _chordfs_paths "$current" ;;
+    put:1 | get:0 | ls:0 | locate:0 | explain:0 | mv:[01] | cat:* | rm:* | mkdir:*) _chordfs_paths "$current" ;;
     invite:0) mapfile -t COMPREPLY < <(compgen -W 'mount admin node' -- "$current") ;;
-    fingers:0 | files:0 | can-stop:0 | leave:0) _chordfs_nodes "$current" ;;
+    fingers:0 | files:0 | can-stop:0 | leave:0 | forget:0) _chordfs_nodes "$current" ;;
   esac
 }
 complete -F _chordfs chordfs

@@ -48,6 +48,15 @@ void give_back_memory() {
 }
 }  // namespace
 
+std::uint64_t memory_held() {
+  if (!mallctl) return 0;
+  // What jemalloc says of itself is as old as its last epoch.
+  std::uint64_t epoch = 1;
+  mallctl("epoch", nullptr, nullptr, &epoch, sizeof epoch);
+  size_t bytes = 0, size = sizeof bytes;
+  return mallctl("stats.resident", &bytes, &size, nullptr, 0) == 0 ? bytes : 0;
+}
+
 awaitable<void> keep_memory_while_busy(Runtime& runtime) {
   keep_memory();
   bool given_back = false;

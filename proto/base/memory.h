@@ -1,6 +1,8 @@
 #pragma once
-// The memory that a program has freed and may use again. Only for programs, not for tests: these have another
-// allocator.
+// The memory that a program has, and that it has freed and may use again. Only for programs, not for tests: these have
+// another allocator.
+
+#include <cstdint>
 
 #include "proto/base/task.h"
 
@@ -10,5 +12,8 @@ namespace chordfs {
 /// kernel would have to clear each page anew for the next block. It gives the memory back once it has had little to do
 /// for a while. Never returns.
 awaitable<void> keep_memory_while_busy(Runtime& runtime);
+
+/// Bytes of memory that the program has at the moment; 0 where another allocator is used.
+std::uint64_t memory_held();
 
 }  // namespace chordfs

@@ -79,6 +79,10 @@ class Client {
   /// False: the block was made for a session that is over, and has to be stored anew under another identifier.
   bool may_name(std::string_view block) const;
 
+  /// `wait`: from now on calls to an arc that has no majority wait for one, instead of ending as `unavailable`.
+  void wait_for_majorities(bool wait) { waits_ = wait; }
+  bool waits_for_majorities() const { return waits_; }
+
   /// The session that was opened last, closed or not; 0: none was.
   virtual std::uint64_t last_session() const = 0;
 
@@ -96,7 +100,10 @@ class Client {
   /// look at Answer.error. `opened`: an inode created here that this session has open from the first moment.
   virtual awaitable<Result<wire::Answer>> transact(wire::Transaction transaction, std::uint64_t opened = 0) = 0;
   /// The same, without an end as long as the session is open: returns only when it is certain what became of it.
-  virtual awaitable<Result<wire::Answer>> transact_for_certain(wire::Transaction transaction) {
+  /// `in_vain` is called each time that transact() would have given up.
+  virtual awaitable<Result<wire::Answer>> transact_for_certain(wire::Transaction transaction,
+                                                               std::function<void()> in_vain) {
+    static_cast<void>(in_vain);
     return transact(std::move(transaction), 0);
   }
   /// Linearizable read at the arc's leader. A QueryAnswer whose `error` is set is returned as that Error.
@@ -159,6 +166,7 @@ class Client {
 
  private:
   std::uint64_t blocks_made_ = 0;
+  bool waits_ = false;
 };
 
 }  // namespace chordfs

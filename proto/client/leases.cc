@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <tuple>
+#include <utility>
 
 #include "proto/client/client.h"
 
@@ -119,6 +120,20 @@ awaitable<void> LeaseKeeper::give_back(Endpoint node, std::uint64_t incarnation,
   std::ignore = co_await hooks_.call(node, request_to(state->second), kLeaseFor);
 }
 
+awaitable<void> LeaseKeeper::end() {
+  held_.clear();
+  auto tell = [](LeaseKeeper& keeper, Endpoint node, Request request) -> awaitable<void> {
+    std::ignore = co_await keeper.hooks_.call(std::move(node), std::move(request), kLeaseFor);
+  };
+  TaskGroup telling(runtime_);
+  for (const auto& [node, state] : nodes_) {
+    auto request = request_to(state);
+    request.header.mutable_renew_leases()->set_over(true);
+    telling.spawn("end leases", tell(*this, node, std::move(request)));
+  }
+  co_await telling.join();
+}
+
 awaitable<void> LeaseKeeper::renew(Endpoint node) {
   for (;;) {
     auto& state = nodes_[node];
@@ -139,6 +154,7 @@ awaitable<void> LeaseKeeper::renew(Endpoint node) {
     const auto& leases = reply->header.leases();
     // In this order: what is given back at once is given back to this incarnation.
     take(nodes_[node], leases, sent);
+    if (std::exchange(nodes_[node].peers, leases.peers()) != leases.peers()) hooks_.knows_others(node);
     hear_of_recalls(node, leases);
   }
   nodes_.erase(node);

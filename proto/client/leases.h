@@ -29,7 +29,8 @@ class LeaseKeeper {
   struct Hooks {
     std::function<awaitable<Result<Reply>>(Endpoint, Request, Duration)> call;
     std::function<bool(std::uint64_t ino)> is_open;
-    LeaseHolder* holder = nullptr;  ///< Outlives this.
+    std::function<void(const Endpoint&)> knows_others;  ///< The node has heard of new addresses.
+    LeaseHolder* holder = nullptr;                      ///< Outlives this.
   };
   LeaseKeeper(Runtime& runtime, TaskGroup& tasks, Hooks hooks)
       : runtime_(runtime), tasks_(tasks), hooks_(std::move(hooks)) {}
@@ -50,6 +51,8 @@ class LeaseKeeper {
   bool holds(ArcNumber arc, std::uint64_t stamp, Duration ahead = {});
   /// Of what is granted now; 0: nothing holds.
   std::uint64_t stamp(ArcNumber arc);
+  /// Nothing is used any more. Nodes are told, because whoever changes something next would wait until it has run out.
+  awaitable<void> end();
 
  private:
   struct Held {
@@ -65,6 +68,7 @@ class LeaseKeeper {
     std::uint64_t incarnation = 0;
     std::set<ArcNumber> arcs;
     std::uint64_t told = 0;
+    std::uint64_t peers = 0;
     std::map<std::uint64_t, std::uint64_t> done;  ///< Recalls that it may not have heard yet: number → inode.
   };
   awaitable<void> renew(Endpoint node);

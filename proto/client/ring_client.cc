@@ -30,6 +30,10 @@ constexpr Duration kAskAroundEvery = 400ms, kAskAroundTime = 5s;
 /// Before a call is given up, nodes are asked once more whether the arc's majority lives. They get kFirstAnswer,
 /// because all of them may be slow; once one has answered, the others get only kLastAnswer.
 constexpr Duration kLastAnswer = 2s, kFirstAnswer = 15s;
+/// How often an arc without a majority is asked again by those who wait for one.
+constexpr Duration kWaitEvery = 500ms;
+/// While a transaction waits, arcs remember what they answered to all later ones of its session: at most so many.
+constexpr std::uint64_t kLaterOnesMax = 500'000;
 constexpr std::size_t kWalkNodesMax = 10'000;
 constexpr int kWalkParallel = 16;        // So that a few frozen nodes cost one timeout together.
 constexpr Duration kVisitTime = 2500ms;  // Enough for a busy node, which must not be reported as dead.
@@ -277,6 +281,17 @@ void RingClient::learn(ArcNumber arc, const ArcCall::Asked& asked, const std::op
 }
 
 awaitable<Result<Reply>> RingClient::call_arc(ArcNumber arc, Request request, Duration deadline) {
+  // Who names a time of his own looks after something himself.
+  if (!waits_for_majorities() || deadline != kClientDeadline)
+    co_return co_await try_arc(arc, std::move(request), deadline);
+  for (;;) {
+    auto reply = co_await try_arc(arc, request);
+    if (reply.code() != Errc::unavailable || !waits_for_majorities()) co_return reply;
+    co_await runtime_.sleep(runtime_.jitter(kWaitEvery));
+  }
+}
+
+awaitable<Result<Reply>> RingClient::try_arc(ArcNumber arc, Request request, Duration deadline) {
   ++runtime_.counts().of("requests to arcs");
   ArcCall call(arc, runtime_.now(), deadline);
   const auto leader =
@@ -354,6 +369,10 @@ void RingClient::lease(LeaseHolder& holder) {
                       .call = [this](Endpoint node, Request request,
                                      Duration timeout) { return call(std::move(node), std::move(request), timeout); },
                       .is_open = [this](std::uint64_t ino) { return opens_.contains(ino); },
+                      .knows_others =
+                          [this](const Endpoint& node) {
+                            if (!tasks_.stopping()) tasks_.spawn("meet nodes", meet_nodes(node));
+                          },
                       .holder = &holder});
 }
 
@@ -385,14 +404,16 @@ struct RingClient::Outstanding {
 };
 
 awaitable<Result<wire::Answer>> RingClient::transact(wire::Transaction transaction, std::uint64_t opened) {
-  return transact(std::move(transaction), opened, Until::deadline);
+  return transact(std::move(transaction), opened, Until::deadline, [] {});
 }
 
-awaitable<Result<wire::Answer>> RingClient::transact_for_certain(wire::Transaction transaction) {
-  return transact(std::move(transaction), 0, Until::certain);
+awaitable<Result<wire::Answer>> RingClient::transact_for_certain(wire::Transaction transaction,
+                                                                 std::function<void()> in_vain) {
+  return transact(std::move(transaction), 0, Until::certain, std::move(in_vain));
 }
 
-awaitable<Result<wire::Answer>> RingClient::transact(wire::Transaction transaction, std::uint64_t opened, Until until) {
+awaitable<Result<wire::Answer>> RingClient::transact(wire::Transaction transaction, std::uint64_t opened, Until until,
+                                                     std::function<void()> in_vain) {
   if (session_ == 0) co_return Error{Errc::session_closed, "this client has no session"};
   if (transaction.parts().empty()) co_return Error{Errc::invalid, "a transaction without parts"};
   auto place = co_await places_.acquire();
@@ -412,12 +433,19 @@ awaitable<Result<wire::Answer>> RingClient::transact(wire::Transaction transacti
   *ask.mutable_transaction() = std::move(transaction);
   if (relaxed_ && request.header.transaction().transaction().parts_size() == 1) unsynced_[arc] = ++changes_;
   const auto asked = runtime_.now();
-  const auto again = until == Until::certain ? std::optional(request) : std::nullopt;
-  auto reply = co_await call_arc(arc, std::move(request));
+  const auto is_to_go_on = [&] {
+    return until == Until::certain || (waits_for_majorities() && next_seq_ - number.seq < kLaterOnesMax);
+  };
+  const auto again = is_to_go_on() ? std::optional(request) : std::nullopt;
+  auto reply = co_await try_arc(arc, std::move(request));
   // Each attempt has the same number, so it happens at most once.
-  while (again && !reply && reply.code() != Errc::cancelled && reply.code() != Errc::session_closed &&
-         session_ == session)
-    reply = co_await call_arc(arc, *again);
+  while (again && is_to_go_on() && !reply && reply.code() != Errc::cancelled && reply.code() != Errc::session_closed &&
+         session_ == session) {
+    in_vain();
+    place = {};  // Others may have to do with arcs that answer.
+    place = co_await places_.acquire();
+    reply = co_await try_arc(arc, *again);
+  }
   number.answered = reply.has_value();
   if (!reply) {
     if (reply.code() == Errc::session_closed && session_ == session) session_ = 0;
@@ -448,26 +476,26 @@ awaitable<Result<void>> RingClient::open_session(std::string name) {
 awaitable<void> RingClient::close_session() {
   auto session = std::exchange(session_, 0);
   if (session == 0) co_return;
+  if (leases_) co_await leases_->end();
   wire::Operation operation;
   operation.mutable_close_session()->set_session(session);
   std::ignore = co_await operate(arc_of_ino(session), std::move(operation));  // Otherwise it expires by itself.
 }
 
+awaitable<void> RingClient::meet_nodes(Endpoint node) {
+  Request request;
+  request.header.mutable_ring_info();
+  auto reply = answered(co_await call(std::move(node), std::move(request), kClientCallTimeout));
+  if (!reply) co_return;
+  for (const auto& peer : reply->header.ring_info().peers()) add_peer(endpoint_of(peer));
+}
+
 awaitable<void> RingClient::renew() {
-  // In time all nodes may move to other addresses. A mount at rest looks nothing up, and would know none of them in the
-  // end.
-  auto meet_nodes = [](RingClient& client, Endpoint node) -> awaitable<void> {
-    Request request;
-    request.header.mutable_ring_info();
-    auto reply = answered(co_await client.call(std::move(node), std::move(request), kClientCallTimeout));
-    if (!reply) co_return;
-    for (const auto& peer : reply->header.ring_info().peers()) client.add_peer(endpoint_of(peer));
-  };
   for (;;) {
     co_await runtime_.sleep(runtime_.jitter(kSessionRenewEvery, 0.1));
     if (session_ == 0) continue;
     if (auto known = cache_.find(arc_of_ino(session_)); known != cache_.end())
-      tasks_.spawn("meet nodes", meet_nodes(*this, known->second));
+      tasks_.spawn("meet nodes", meet_nodes(known->second));
     std::map<ArcNumber, std::vector<std::uint64_t>> by_arc;
     by_arc[arc_of_ino(session_)];
     for (const auto& [ino, count] : opens_) by_arc[arc_of_ino(ino)].push_back(ino);
@@ -476,11 +504,13 @@ awaitable<void> RingClient::renew() {
 }
 
 awaitable<Result<void>> RingClient::confirm_session() {
-  if (session_ == 0) co_return Error{Errc::session_closed, "the session has expired"};
-  if (runtime_.now() - renewed_ < kSessionSureFor) co_return Result<void>();
-  co_await assert_opens(arc_of_ino(session_), {});
-  if (session_ == 0) co_return Error{Errc::session_closed, "the session has expired"};
-  if (runtime_.now() - renewed_ < kSessionSureFor) co_return Result<void>();
+  do {
+    if (session_ == 0) co_return Error{Errc::session_closed, "the session has expired"};
+    if (runtime_.now() - renewed_ < kSessionSureFor) co_return Result<void>();
+    co_await assert_opens(arc_of_ino(session_), {});
+    if (session_ == 0) co_return Error{Errc::session_closed, "the session has expired"};
+    if (runtime_.now() - renewed_ < kSessionSureFor) co_return Result<void>();
+  } while (waits_for_majorities());
   co_return Error{Errc::unavailable, "whether the session is still open, nobody says"};
 }
 
@@ -492,6 +522,7 @@ awaitable<void> RingClient::assert_opens(ArcNumber arc, std::vector<std::uint64_
   auto session = session_;
   opens.set_session(session);
   opens.mutable_inos()->Add(inos.begin(), inos.end());
+  if (work_ && arc == arc_of_ino(session)) *opens.mutable_work() = work_();
   auto reply = co_await call_arc(arc, std::move(request), kSessionRenewEvery);
   if (reply && session_ == session && arc == arc_of_ino(session)) renewed_ = std::max(renewed_, asked);
   if (reply.code() == Errc::session_closed && session_ == session) session_ = 0;
@@ -520,6 +551,7 @@ awaitable<Result<void>> RingClient::put_block(std::string block, Bytes contents)
 
 awaitable<Result<Bytes>> RingClient::get_block(std::string block, std::uint32_t offset, std::uint32_t length) {
   auto arc = arc_of_block(block);
+  ++runtime_.counts().of(kBlocksAskedFor);
   Request request;
   *request.header.mutable_get_block() = part_of(arc, block, offset, length);
   CO_TRY(auto reply, co_await call_arc(arc, std::move(request)));

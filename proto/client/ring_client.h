@@ -18,6 +18,9 @@
 
 namespace chordfs {
 
+/// In Counts.
+inline constexpr std::string_view kBlocksAskedFor = "blocks asked for";
+
 class RingClient : public Client {
  public:
   /// What is counted, for people and tests.
@@ -51,7 +54,8 @@ class RingClient : public Client {
   awaitable<void> close_session() override;
   awaitable<Result<void>> confirm_session() override;
   awaitable<Result<wire::Answer>> transact(wire::Transaction transaction, std::uint64_t opened) override;
-  awaitable<Result<wire::Answer>> transact_for_certain(wire::Transaction transaction) override;
+  awaitable<Result<wire::Answer>> transact_for_certain(wire::Transaction transaction,
+                                                       std::function<void()> in_vain) override;
   awaitable<Result<wire::QueryAnswer>> query(ArcNumber arc, wire::Query query) override;
   awaitable<Result<wire::QueryAnswer>> look(ArcNumber arc, wire::Query query) override;
   bool holds(ArcNumber arc, std::uint64_t stamp, Duration ahead = {}) override {
@@ -59,6 +63,8 @@ class RingClient : public Client {
   }
   std::uint64_t lease_stamp(ArcNumber arc) override { return leases_ ? leases_->stamp(arc) : 0; }
   void lease(LeaseHolder& holder) override;
+  /// What this program has done so far: the ring shows it to people. Asked for each time that the session is renewed.
+  void tell_work(std::function<wire::MountWork()> work) { work_ = std::move(work); }
   bool leases() const override { return leases_.has_value(); }
   awaitable<Result<void>> put_block(std::string block, Bytes contents) override;
   awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length) override;
@@ -80,10 +86,13 @@ class RingClient : public Client {
   awaitable<Result<Reply>> call_arc(ArcNumber arc, Request request, Duration deadline = kClientDeadline);
 
  private:
+  /// call_arc() that ends at the deadline in any case.
+  awaitable<Result<Reply>> try_arc(ArcNumber arc, Request request, Duration deadline = kClientDeadline);
   struct Outstanding;
   struct Walk;
   enum class Until { deadline, certain };
-  awaitable<Result<wire::Answer>> transact(wire::Transaction transaction, std::uint64_t opened, Until until);
+  awaitable<Result<wire::Answer>> transact(wire::Transaction transaction, std::uint64_t opened, Until until,
+                                           std::function<void()> in_vain);
   void count_guess();
   awaitable<Result<Location>> search(Id id, Locations* known, std::optional<Endpoint> dead, Time until, Duration hop);
   awaitable<Result<std::vector<Endpoint>>> candidates(ArcNumber arc, std::optional<Endpoint> dead, Time until,
@@ -101,6 +110,8 @@ class RingClient : public Client {
   void name_lease(Request& request, const Endpoint& node) const;
   awaitable<Result<void>> sync_arc(ArcNumber arc);
   awaitable<void> renew();
+  /// Learns the addresses that this node knows, so that the client finds the ring when all have moved.
+  awaitable<void> meet_nodes(Endpoint node);
   awaitable<void> assert_opens(ArcNumber arc, std::vector<std::uint64_t> inos);
 
   Runtime& runtime_;
@@ -117,6 +128,7 @@ class RingClient : public Client {
   std::uint64_t session_ = 0;
   std::uint64_t last_session_ = 0;
   bool renewing_ = false;
+  std::function<wire::MountWork()> work_;
   Time renewed_{};  ///< The session was open at this moment or later.
   std::uint64_t next_seq_ = 1;
   std::set<std::uint64_t> outstanding_;

@@ -6,6 +6,8 @@
 #include <netdb.h>
 #include <netinet/in.h>
 
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/udp.hpp>
 #include <cstring>
 #include <optional>
 
@@ -27,6 +29,19 @@ ip::address address_of(const sockaddr& socket) {
   return ip::address_v6(bytes);
 }
 }  // namespace
+
+std::string address_towards(const std::string& host) {
+  constexpr const char* kAnyPort = "6000";
+  boost::asio::io_context io;
+  ip::udp::resolver resolver(io);
+  boost::system::error_code failed;
+  for (const auto& found : resolver.resolve(host, kAnyPort, failed)) {
+    ip::udp::socket socket(io);
+    socket.connect(found.endpoint(), failed);
+    if (!failed) return socket.local_endpoint().address().to_string();
+  }
+  return {};
+}
 
 std::vector<std::string> own_addresses() {
   std::vector<std::string> v4, v6;

@@ -10,6 +10,9 @@ namespace chordfs {
 /// This machine's addresses at which others may reach it: no loopback, none that needs a zone; IPv4 first.
 std::vector<std::string> own_addresses();
 
+/// Under which of its addresses this host sees this machine. Nothing is sent. Empty: there is no way to it.
+std::string address_towards(const std::string& host);
+
 /// What the name or address means here: of a name's addresses the first that is not only for this machine, which is the
 /// one that TcpTransport listens on. 0.0.0.0 if it means nothing.
 boost::asio::ip::address address_here(const std::string& host);

@@ -9,6 +9,7 @@
 #include "proto/base/check.h"
 #include "proto/base/printable.h"
 #include "proto/rpc/endpoint.h"
+#include "proto/rpc/listening.h"
 
 namespace chordfs {
 
@@ -20,18 +21,6 @@ constexpr Duration kLatelyUsed = 2s;
 constexpr int kProbes = 3;
 /// A node that has not answered a large call in time is pinged, and has so long to show that it lives.
 constexpr Duration kPingTime = 500ms;
-
-Error listen_error(const std::string& host, std::uint16_t port, boost::system::error_code error) {
-  if (error == asio::error::address_in_use)
-    return {Errc::busy,
-            fmt::format("port {} is in use on {}: is another chordfs-node running there? Choose another port.", port,
-                        host)};
-  if (error == boost::system::errc::address_not_available)
-    return {Errc::invalid, fmt::format("{} is not an address of this machine", host)};
-  if (error == asio::error::access_denied)
-    return {Errc::not_permitted, fmt::format("port {} needs more rights: choose one above 1023", port)};
-  return {Errc::io_error, fmt::format("listen on {}: {}", Endpoint{host, port}.text(), error.message())};
-}
 }  // namespace
 
 TcpTransport::TcpTransport(Runtime& runtime, std::string program, Guard* guard, IncomingLimits limits)
@@ -49,22 +38,7 @@ TcpTransport::~TcpTransport() {
 
 Result<void> TcpTransport::listen(const std::string& host, std::uint16_t port) {
   CHECK(!acceptor_.is_open(), "listen() twice");
-  boost::system::error_code error;
-  asio::ip::tcp::resolver resolver(runtime_.executor());
-  const auto found = resolver.resolve(host, std::to_string(port), asio::ip::tcp::resolver::passive, error);
-  if (error || found.empty()) return {Errc::invalid, fmt::format("find host {}: {}", host, error.message())};
-  const auto reachable =
-      std::ranges::find_if(found, [](const auto& one) { return !one.endpoint().address().is_loopback(); });
-  const asio::ip::tcp::endpoint address = (reachable == found.end() ? found.begin() : reachable)->endpoint();
-  acceptor_.open(address.protocol(), error);
-  if (!error) acceptor_.set_option(asio::socket_base::reuse_address(true), error);
-  if (!error) acceptor_.bind(address, error);
-  if (!error) acceptor_.listen(asio::socket_base::max_listen_connections, error);
-  if (error) {
-    boost::system::error_code ignored;
-    acceptor_.close(ignored);
-    return listen_error(host, port, error);
-  }
+  TRY_VOID(listen_on(acceptor_, host, port));
   port_ = acceptor_.local_endpoint().port();
   tasks_.spawn("accept connections", accept_loop());
   tasks_.spawn("look after connections", patrol());

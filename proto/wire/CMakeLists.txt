@@ -1,4 +1,4 @@
-set(protos ring tree arc rpc)
+set(protos ring tree arc work rpc)
 foreach(proto ${protos})
   set(from ${CMAKE_CURRENT_SOURCE_DIR}/${proto}.proto)
   set(to ${PROJECT_BINARY_DIR}/proto/wire/${proto}.pb)
@@ -9,6 +9,6 @@ foreach(proto ${protos})
 endforeach()
 
 chordfs_library(chordfs_wire
-  SOURCES acl.cc frame.cc lock_ranges.cc names.cc request_words.cc rights.cc steps.cc ${generated}
+  SOURCES acl.cc frame.cc lock_ranges.cc names.cc request_words.cc rights.cc steps.cc work.cc ${generated}
   DEPENDS chordfs_id protobuf::libprotobuf)
 set_source_files_properties(${generated} PROPERTIES COMPILE_OPTIONS "-Wno-error;-w")

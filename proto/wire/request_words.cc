@@ -50,6 +50,21 @@ void look_into(const google::protobuf::Message& message, Subject& subject) {
 
 }  // namespace
 
+std::string_view name_of(Request::KindCase kind) {
+  // Every request is counted by its name, and a descriptor takes long to find one.
+  static const auto names = [] {
+    std::vector<std::string_view> all;
+    const auto& kinds = *Request::descriptor()->FindOneofByName("kind");
+    for (int i = 0; i < kinds.field_count(); ++i) {
+      const auto number = static_cast<std::size_t>(kinds.field(i)->number());
+      all.resize(std::max(all.size(), number + 1), "unknown");
+      all[number] = kinds.field(i)->name();
+    }
+    return all;
+  }();
+  return names.at(static_cast<std::size_t>(kind));
+}
+
 std::string words_of(Request::KindCase kind) {
   const auto* field = Request::descriptor()->FindFieldByNumber(kind);
   return field ? with_spaces(field->name()) : "an unknown request";

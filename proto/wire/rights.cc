@@ -29,6 +29,7 @@ Role needed(const wire::Step& step) {
     case wire::Step::kRemovePartition:
     case wire::Step::kAccessed:
     case wire::Step::kOwn:
+    case wire::Step::kReserve:
       return Role::rw;
     case wire::Step::kPartitionDirectory:
     case wire::Step::kSplitPartition:
@@ -185,6 +186,7 @@ Role needed(const wire::Request& request) {
     case wire::Request::kTakeOver:
     case wire::Request::kUpgrade:
     case wire::Request::kSecure:
+    case wire::Request::kForgetNode:
       return Role::admin;
     case wire::Request::kNeighbours:
     case wire::Request::kNotify:

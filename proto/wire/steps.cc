@@ -38,6 +38,8 @@ std::uint64_t changed_inode(const wire::Step& step) {
       return step.remove_partition().dir();
     case wire::Step::kOwn:
       return step.own().dir();
+    case wire::Step::kReserve:
+      return step.reserve().ino();
     case wire::Step::kSetLock:
     case wire::Step::kEndWriting:
     case wire::Step::kAccessed:

@@ -1,1 +1,1 @@
-chordfs_folders(ring store tree arc node)
+chordfs_folders(ring store tree arc web node)

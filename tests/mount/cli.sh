@@ -55,6 +55,10 @@ json 'first["path"] == "/a/large" and first["hops"] and len(first["key"]) == 40'
 json 'first' fingers "$(peer b)"
 json 'first' ls /a
 json 'len(first["nodes"]) == 3' watch --count 1
+json 'first["copies"] and min(part["milliseconds"] for part in first["parts"]) > 0 and len(first["parts"]) > 2' explain /a/large
+wait_whole a
+json 'len(first) >= 4 and {one["fine"] for one in first} == {True}' doctor
+json 'len(first["nodes"]) == 3 and first["mounts"] == []' top
 # The nodes are asked one after the other, and copies may still be on their way to the newest.
 records_on_all_nodes() {
   local name path

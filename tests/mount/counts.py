@@ -2,7 +2,10 @@
 
     counts.py call CALLS CODE                                      below $top
     counts.py compare CALLS REST BEFORE AFTER WHAT BUDGET…         what one call cost; exit code 1: over the budget
+
+A budget of 0.1+2 is 0.1 a call, and 2 for each 10 ms that all calls took: names that are written behind leave that often.
 """
+import errno
 import os
 import re
 import sys
@@ -21,11 +24,20 @@ def read(path):
     os.close(file)
 
 
+def look(path):
+    """What `ls -l` asks of each file, but for the label, after which it asks once."""
+    os.lstat(path)
+    try:
+        os.getxattr(path, "system.posix_acl_access")
+    except OSError as error:
+        assert error.errno == errno.ENODATA
+
+
 def call(calls, text):
     os.chdir(os.environ["top"])
     code = compile(text, "call", "exec")
     for i in range(int(calls)):
-        exec(code, {"os": os, "read": read, "write": write, "i": i})
+        exec(code, {"os": os, "look": look, "read": read, "write": write, "i": i})
 
 
 class Counted:
@@ -51,16 +63,19 @@ def compare(calls, rest, before, after, what, *budget):
     def spent(who, what):
         return after.sum(who, what) - before.sum(who, what)
 
+    elapsed = after.milliseconds() - before.milliseconds()
     messages = after.messages() - before.messages()
     totals = [
         spent("mount", "requests of the kernel"),
         spent("mount", "requests to arcs"),
         spent("node", "log entries") / 3,
-        messages - at_rest * (after.milliseconds() - before.milliseconds()),
+        messages - at_rest * elapsed,
     ]
     each = [total / int(calls) for total in totals]
-    print(f"{what:<24}" + "".join(f"{one:6.2f} /{most:>4}" for one, most in zip(each, budget)))
-    return any(one > float(most) for one, most in zip(each, budget))
+    parts = [(float(one), float(more or 0)) for one, _, more in (text.partition("+") for text in budget)]
+    most = [one + more * elapsed / 10 / int(calls) for one, more in parts]
+    print(f"{what:<24}" + "".join(f"{one:6.2f} /{limit:5.2f}" for one, limit in zip(each, most)))
+    return any(one > limit for one, limit in zip(each, most))
 
 
 if __name__ == "__main__":

@@ -44,13 +44,26 @@ budget() {
 }
 
 printf '%-24s%12s%12s%12s%12s\n' '' kernel arcs entries messages
+# In a directory that this mount has made, names are written behind.
+budget "own: mkdir" 3.1 0.05+1 0.05+1.5 0.3+8 'os.mkdir(f"d{i}")'
+budget "own: create, close" 5.1 0.05+1 0.05+1.2 0.3+8 'os.close(os.open(f"f{i}", os.O_CREAT | os.O_WRONLY))'
+budget "own: create 4 KiB" 8.1 0.05+1 0.05+1.2 0.3+8 'write(f"s{i}", os.O_CREAT)'
+budget "own: stat, warm" 1.1 0.1 0.1 2 'os.stat(f"f{i}")'
+budget "own: read 4 KiB" 5.3 0.1 0.1 2 'read(f"s{i}")'
+budget "own: rename" 4.1 0.05+1 0.05+1.2 0.3+8 'os.rename(f"f{i}", f"g{i}")'
+budget "own: unlink" 3.1 0.05+1 0.05+1.2 0.3+8 'os.unlink(f"g{i}")'
+budget "own: rmdir" 3.1 0.05+1 0.05+1.5 0.3+8 'os.rmdir(f"d{i}")'
+budget "own: 4 KiB, fsync" 8.1 1.3 1.1 15 'write(f"s{i}", 0, os.fsync)'
+remount_ring m a b c
+# In one that others may have seen.
 budget mkdir 3.1 1.4 1.5 14 'os.mkdir(f"d{i}")'
 budget "create, close" 5.1 1.3 1.2 11 'os.close(os.open(f"f{i}", os.O_CREAT | os.O_WRONLY))'
 budget "create 4 KiB, close" 8.1 2.4 2.3 20 'write(f"s{i}", os.O_CREAT)'
 budget "stat, warm" 1.1 0.2 0.1 2 'os.stat(f"f{i}")'
+budget "ls -l" 2.3 0.2 0.1 2 'look(f"f{i}")'
 budget "read 4 KiB" 5.3 0.4 0.1 2 'read(f"s{i}")'
 budget rename 4.1 1.3 1.1 11 'os.rename(f"f{i}", f"g{i}")'
-budget unlink 3.1 1.3 1.1 11 'os.unlink(f"g{i}")'
+budget unlink 3.1 0.3 0.3 3 'os.unlink(f"g{i}")'
 budget rmdir 3.1 1.7 1.5 17 'os.rmdir(f"d{i}")'
 budget "write 4 KiB, fsync" 8.1 1.3 1.1 15 'write(f"s{i}", 0, os.fsync)'
 remount_ring m a b c

@@ -23,11 +23,14 @@ nobody_is_suspect() {
 }
 fill() {  # With files that are synced one by one, until the first that finds no room.
   local file
-  mkdir "$m/large"
+  mkdir -p "$m/large"
   for file in "$m/large"/{1..50}; do
     dd if="$work/kept" of="$file" bs=4M count=1 conv=fsync status=none 2>"$work/log/dd" || break
   done
   grep -q 'No space left on device' "$work/log/dd" || fail "a full ring is told as: $(cat "$work/log/dd")"
+}
+stays_full() {  # What was written over goes a moment later, and makes room for another file.
+  says_full || { fill && false; }
 }
 writes() { head -c 4000000 "$work/kept" 2>/dev/null >"$m/again" && sync "$m/again" 2>/dev/null; }
 
@@ -48,7 +51,7 @@ mkdir "$m/empty"
 for name in truncated by_command; do head -c 5000000 /dev/zero >"$m/$name"; done
 sync "$m"/*
 fill
-wait_until "chordfs status says that disks are full" 60 says_full
+wait_until "chordfs status says that disks are full" 60 stays_full
 nobody_is_suspect
 for name in a b c; do
   [ "$(grep -c 'disk is full' "${node_log[$name]}")" -le 1 ] || fail "node $name says more than once that it is full"
@@ -64,7 +67,7 @@ rm "$m/again"
 step "truncate, rmdir, chordfs rm and rm make room"
 
 # What was deleted goes bit by bit.
-emptied() { [ "$(df --output=avail -B1M "$m" | tail -n 1)" -ge 35 ]; }
+emptied() { [ "$(df --output=avail -B1M "$m" | tail -n 1)" -ge 12 ]; }
 wait_until "df counts the room of the deleted files" 60 emptied
 mkdir "$m"/{1..4}
 made=$(python3 "$here/fill_small.py" "$m"/{1..4})

@@ -31,13 +31,6 @@ write_on() {  # Until the mount is gone.
   while dd if=/dev/zero of="$(at m)/$1.$number" bs=64K count=400 status=none 2>/dev/null; do number=$((number + 1)); done
   true
 }
-kill_mount() {
-  kill -s KILL "${mount_pid[$1]}"
-  wait_until "mount $1 is gone" 60 gone "${mount_pid[$1]}"
-  wait "${mount_pid[$1]}" 2>/dev/null || true
-  unset "mount_pid[$1]"
-  wait_until "fusermount3 -u $1" 60 unmounted "$1"
-}
 for round in 1 2 3; do
   before=$(held a)
   write_on "$round" &

@@ -5,6 +5,8 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 rss_mb() { awk '/^VmRSS/ { print int($2 / 1024) }' "/proc/${node_pid[$1]}/status"; }
+# What node b needs beyond node c, which has the same work and no bad peers.
+extra_mb() { echo $(($(rss_mb b) - $(rss_mb c))); }
 descriptors() { find "/proc/${node_pid[$1]}/fd" -maxdepth 1 -type l | wc -l; }
 hostile() { timeout 600 python3 "$here/hostile_peer.py" "${node_port[b]}" "$@" || fail "hostile peer: $*"; }
 logged() { grep -qE "$1" "${node_log[b]}"; }
@@ -39,7 +41,7 @@ wait_until "somebody works" 300 at_work
 still_right() { running "$worker" || fail "$1: who works on the mount noticed: $(tail -5 "$work/log/work")"; }
 
 ! grep -E 'is of another ring' "${node_log[@]}" || fail "nodes of one ring take one another for strangers"
-before_mb=$(rss_mb b)
+before_mb=$(extra_mb)
 before_fds=$(descriptors b)
 hostile http
 says "another protocol" 'is not a ChordFS node: frame header'
@@ -85,7 +87,7 @@ for kind in silent crowd half_handshakes; do
   step "$kind: $(cat "$work/log/$kind") connections; the node has $(descriptors b) descriptors and $(rss_mb b) MiB"
   wait_until "the node serves a newcomer beside the crowd" 300 ring_has b 3
   still_right "$kind"
-  [ $kind != half_handshakes ] || [ "$(rss_mb b)" -lt $((before_mb + 300)) ] || fail "half handshakes cost $(($(rss_mb b) - before_mb)) MiB"
+  [ $kind != half_handshakes ] || [ "$(extra_mb)" -lt $((before_mb + 300)) ] || fail "half handshakes cost $(($(extra_mb) - before_mb)) MiB"
   kill -s KILL "$crowd"
   wait "$crowd" 2>/dev/null || true
 done
@@ -93,9 +95,9 @@ says "a crowd that asks nothing" 'has not asked anything yet: [0-9]+ are open'
 
 few_descriptors() { [ "$(descriptors b)" -lt $((before_fds + 200)) ]; }
 wait_until "the node has closed what the crowd left" 120 few_descriptors
-memory_is_back() { [ "$(rss_mb b)" -lt $((before_mb + 400)) ]; }
+memory_is_back() { [ "$(extra_mb)" -lt $((before_mb + 300)) ]; }
 wait_until "the node's memory comes back" 120 memory_is_back
-step "memory: $before_mb MiB before, $(rss_mb b) MiB after"
+step "memory, beyond that of a node without bad peers: $before_mb MiB before, $(extra_mb) MiB after"
 
 # One round more in peace.
 rounds=$(cat "$work/rounds")

@@ -8,7 +8,7 @@
 #   leave_node NAME VIA [--force]   by `chordfs leave`
 #   restart_node NAME [PEER]    again, on its old port and data
 #   mount_ring NAME VIA...      at $(at NAME), by way of these nodes. Returns when it serves
-#   unmount_ring NAME           and waits until its process has ended well
+#   unmount_ring NAME           and waits until its process has ended well; kill_mount NAME: by SIGKILL
 #   wait_whole NAME             until `chordfs status` asked of NAME says that all copies of all arcs are there
 #   start_probe RUN MOUNT BOUND · stop_probe RUN     probe.py in the background; that no call failed or took longer
 #   step TEXT · fail TEXT · must_fail "what" COMMAND... · wait_until "what" SECONDS COMMAND... · same_tree A B
@@ -151,6 +151,14 @@ unmount_ring() {
   wait "$pid" 2>/dev/null || code=$?
   unset "mount_pid[$1]"
   [ $code -eq 0 ] || fail "mount $1 ended with code $code"
+}
+# Programs that have files open there must end by themselves.
+kill_mount() {
+  kill -s KILL "${mount_pid[$1]}"
+  wait_until "mount $1 is gone" 60 gone "${mount_pid[$1]}"
+  wait "${mount_pid[$1]}" 2>/dev/null || true
+  unset "mount_pid[$1]"
+  wait_until "fusermount3 -u $1" 60 unmounted "$1"
 }
 remount_ring() { unmount_ring "$1"; mount_ring "$@"; }
 

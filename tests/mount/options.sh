@@ -102,7 +102,12 @@ if [ "$(id -u)" -eq 0 ]; then
 fi
 echo x >"$(at m)/written"
 grep -q serving "$work/log/mount-m.1.log" || fail "log-file= is not written to"
+mv "$work/log/mount-m.1.log" "$work/log/rotated"
+kill -s HUP "$(pgrep -f "chordfs-mount $(at m) --via")"
+wait_until "a new log file after SIGHUP" 60 test -e "$work/log/mount-m.1.log"
+[ "$(cat "$(at m)/written")" = x ] || fail "SIGHUP has ended the mount"
 end_mount "$(at m)"
+grep -q unmounted "$work/log/mount-m.1.log" || fail "the new log file is not written to"
 step "of options that stand against each other the last counts"
 
 for options in noatime rw; do
@@ -132,6 +137,30 @@ done
 [ "$(python3 -c 'import os, sys; print(os.stat(sys.argv[1]).st_atime_ns)' "$(at rw)/file")" = "$(cat "$work/read-at")" ] ||
   fail "another mount does not know when a file was read"
 step "times of access: once after a change, everywhere; with noatime never"
+
+# ---- Where a mount in the background logs ----
+
+# A /dev of its own, in which the test is the system's log.
+if [ "$(id -u)" -eq 0 ]; then
+  cat >"$work/syslog.py" <<'PY'
+import socket, subprocess, sys
+log = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+log.bind("/dev/log")
+log.settimeout(60)
+subprocess.run(sys.argv[1:], check=True)
+while b"serving" not in (line := log.recv(10000)):
+    pass
+assert b"chordfs-mount[" in line, line
+print(line.decode())
+subprocess.run(["umount", sys.argv[2]], check=True)
+PY
+  # shellcheck disable=SC2016
+  CHORDFS_TEST=$work unshare -m sh -ec 'mount -t tmpfs none /dev
+    mknod /dev/fuse c 10 229; mknod /dev/null c 1 3; mknod /dev/urandom c 1 9; exec "$@"' sh \
+    python3 "$work/syslog.py" "$bin/chordfs-mount" "$(at m)" --via "$(peer a)" >"$work/log/system" ||
+    fail "nothing in the system's log: $(cat "$work/log/system")"
+  step "in the background it logs to the system: $(cut -c 1-60 "$work/log/system")"
+fi
 
 command=("$bin/chordfs-mount" "$(at m)" --via "$(peer a)" -o)
 refused 2 "'frobnicate' is no mount option" "${command[@]}" ro,frobnicate

@@ -18,7 +18,7 @@ for name in a b; do
   kill_node "$name"
   rm -r "$work/data/$name"
 done
-must_fail "a write without a majority" timeout 60 sh -c "echo x >'$(at m)/tree/new'"
+must_fail "a write without a majority" timeout 60 sh -c "echo x >'$(at m)/tree/new' && sync '$(at m)/tree/new'"
 step "three nodes, two of them lost with their disks: writes fail"
 
 refuses() { ! says recover "$(peer a)" && grep -q 'no answer, and perhaps the newest copies' "$work/out"; }

@@ -82,6 +82,7 @@ gone_calls() {
   opened() { [ -e "$work/ready" ] || gone "$calls"; }
   wait_until "the files are open" 60 opened
   "$@"
+  sleep 1  # For a moment the mount still answers what was leased to it.
   : >"$work/go"
   wait_until "all calls return" 900 gone "$calls"
   wait "$calls" || code=$?

@@ -12,7 +12,7 @@ for name in first second third; do node_port[$name]=$(free_port); done
 export PATH=$bin:$PATH CHORDFS_TEST=$work HOME=$work XDG_STATE_HOME=$work/state
 mkdir "$work/desk"  # Whatever else the session needs, it makes itself.
 nodes=0
-: >"$work/log/mount-dht.log"  # The session's mount is in the background: it logs nowhere.
+: >"$work/log/mount-dht.log"  # The session's mount logs to the system.
 
 # Every position of every node knows positions of all: until then, a lookup may end with a shorter list.
 all_know_all() {  # all_know_all NODES

@@ -136,11 +136,14 @@ ends_with 1 "cannot stop: [0-9]+ arcs would be without a majority; wait for $(pe
 ends_with 0 'is down already' can-stop "$(peer b)" --via "$(peer a)"
 ends_with 1 "$(peer b) does not answer: not compared" verify --quick
 chordfs put "$work/large" /a/meanwhile
+a_says() { [ "$(grep -c "$1" "${node_log[a]}")" -eq 1 ]; }
+wait_until "the log of a says once that b is lost" 60 a_says "warning node $(peer b) has not answered for"
 step "a dead node is named, and nobody else may stop"
 
 restart_node b a
-wait_until "all copies are there again" 180 may_lose_one
+ends_with 0 '^you can lose any 1 node now$' status --wait
 ends_with 0 'all equal$' verify
+wait_until "the log of a says once that b is back" 60 a_says "info node $(peer b) is back after"
 step "it is back, and has what it missed"
 
 ask_on

@@ -45,9 +45,12 @@ step "with its disk, the same command brings it back"
 
 stop_node c
 rm -r "$work/data/c"
+node_options=(--replicas 5 --arcs 256)
 restart_node c a
+node_options=()
 [ "$(ring_of c)" = "$ours" ] || fail "joined another ring"
-step "a joining command joins with an empty directory, too"
+grep -q "warning --replicas: ring $ours was made with another value" "${node_log[c]}" || fail "nothing says that --replicas changes nothing"
+step "a joining command joins with an empty directory, too, and says that --replicas changes nothing"
 
 start_node d a
 leave_node d a

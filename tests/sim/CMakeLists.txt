@@ -16,6 +16,14 @@ chordfs_test(new_addresses_test
   SOURCES new_addresses_test.cc
   DEPENDS chordfs_scenarios
   LABEL sim)
+chordfs_test(full_leader_test
+  SOURCES full_leader_test.cc
+  DEPENDS chordfs_scenarios
+  LABEL sim)
+chordfs_test(leases_test
+  SOURCES leases_test.cc
+  DEPENDS chordfs_scenarios
+  LABEL sim)
 chordfs_test(replicas_scenarios_test
   SOURCES replicas_scenarios_test.cc
   DEPENDS chordfs_scenarios

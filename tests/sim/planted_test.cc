@@ -1,7 +1,7 @@
-// The scenarios "replicas" and "keys" find mistakes that are planted into the program on purpose, which shows that they
-// work. For each mistake the first seed that is known to find it is tried, and a few more, because every change of the
-// program changes what happens with a seed. Two mistakes that only one seed in a hundred finds (stale_read,
-// dirmove_shared) are looked for by hand: tests/sim/README.md.
+// The scenarios find mistakes that are planted into the program on purpose, which shows that they work. For each
+// mistake the first seed that is known to find it is tried, and a few more, because every change of the program changes
+// what happens with a seed. Two mistakes that only one seed in a hundred finds (stale_read, dirmove_shared) are looked
+// for by hand: tests/sim/README.md.
 #include <gmock/gmock.h>
 
 #include "daemon/state/defects.h"
@@ -57,6 +57,10 @@ constexpr Plant kPlants[] = {
     {Defect::written_behind_others, 2, "linearizable"},
     {Defect::rights_not_asked, 1, "I32", "keys"},
     {Defect::revocation_not_told, 1, "I32", "keys"},
+    {Defect::names_swapped, 1, "never were|fails", "beginnings"},
+    {Defect::fsync_without_names, 2, "were synced", "beginnings"},
+    {Defect::former_owner_believed, 1, "woke up", "beginnings"},
+    {Defect::owner_goes_on, 1, "answered with|linearizable", "owners"},
 };
 INSTANTIATE_TEST_SUITE_P(Sim, Planted, testing::ValuesIn(kPlants),
                          [](const auto& info) { return std::string(name_of(info.param.defect)); });

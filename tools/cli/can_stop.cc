@@ -3,6 +3,7 @@
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
+#include "proto/base/utf8.h"
 #include "proto/rpc/endpoint.h"
 #include "tools/cli/health.h"
 #include "tools/cli/nodes.h"

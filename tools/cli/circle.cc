@@ -61,11 +61,6 @@ void write_inside(std::vector<std::string>& lines, int radius, const std::vector
 }
 }  // namespace
 
-char letter_of(std::size_t number) {
-  static constexpr std::string_view kLetters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
-  return number < kLetters.size() ? kLetters[number] : '*';
-}
-
 std::string draw_circle(std::vector<Mark> marks, int radius, const std::vector<std::string>& inside) {
   std::ranges::sort(marks, {}, [](const Mark& mark) { return std::tie(mark.at, mark.letter); });
   radius = std::max(radius, 3);

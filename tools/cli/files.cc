@@ -4,6 +4,7 @@
 #include <boost/json/object.hpp>
 #include <set>
 
+#include "proto/base/utf8.h"
 #include "proto/rpc/endpoint.h"
 #include "tools/cli/nodes.h"
 #include "tools/cli/session.h"
@@ -30,7 +31,7 @@ struct Share {
   bool any() const { return record || blocks_here > 0; }
 };
 
-std::string arcs_text(const std::set<ArcNumber>& arcs) {
+std::string numbers_of(const std::set<ArcNumber>& arcs) {
   std::string text;
   for (auto arc = arcs.begin(); arc != arcs.end();) {
     auto first = *arc, last = first;
@@ -103,7 +104,7 @@ class Search {
                               {"bytes_here", share.bytes_here}});
     else
       fmt::print("  {:<6} {:>5} of {:<5} {:>10}  {}\n", share.record ? "yes" : "-", share.blocks_here, share.blocks,
-                 human(share.bytes_here), printable(path));
+                 human(share.bytes_here), shown(path));
   }
 
   FileSystem& files_;
@@ -133,7 +134,7 @@ std::set<ArcNumber> arcs_of(const wire::Status& status, Part part) {
 void print_node(const wire::Status& status, const std::set<ArcNumber>& held) {
   auto led = arcs_of(status, Part::led);
   fmt::print("{} has a copy of {} arcs: {}\n  of these it leads {}: {}\n", address(status.peer()), held.size(),
-             arcs_text(held), led.size(), arcs_text(led));
+             numbers_of(held), led.size(), numbers_of(led));
   for (const auto& arc : status.arcs()) {
     if (held.contains(arc.arc())) continue;
     fmt::print("  arc {} is {}, {}\n", arc.arc(), arc.state() == "learner" ? "being filled" : printable(arc.state()),

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "proto/base/utf8.h"
 #include "proto/wire/rights.h"
 #include "tools/cli/members.h"
 #include "tools/cli/session.h"

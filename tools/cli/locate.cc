@@ -3,6 +3,7 @@
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
+#include "proto/base/utf8.h"
 #include "proto/rpc/endpoint.h"
 #include "tools/cli/session.h"
 #include "tools/cli/text.h"
@@ -53,7 +54,7 @@ awaitable<Result<int>> show(FileSystem& files, Locate asked) {
     print_json(to_json(asked, attr.ino(), location));
     co_return kDone;
   }
-  fmt::print("{}\n  inode  {:016x}\n  key    {}\n  arc    {} of {}\n  node   {}\n", printable(asked.path), attr.ino(),
+  fmt::print("{}\n  inode  {:016x}\n  key    {}\n  arc    {} of {}\n  node   {}\n", shown(asked.path), attr.ino(),
              location.point.hex(), location.arc, client.arcs().count(), address(location.owner));
   for (const auto& peer : location.successors) fmt::print("  then   {}\n", address(peer));
   if (asked.trace) print_trace(location);

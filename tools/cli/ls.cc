@@ -4,6 +4,7 @@
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
+#include "proto/base/utf8.h"
 #include "tools/cli/session.h"
 #include "tools/cli/text.h"
 #include "tools/cli/tree.h"
@@ -62,20 +63,20 @@ awaitable<Result<std::vector<Line>>> lines_of(FileSystem& files, const List& lis
   co_return lines;
 }
 
-std::string shown(const Line& line) {
-  return printable(line.name) + (line.type == wire::FILE_DIRECTORY ? "/" : "");
+std::string name_of(const Line& line) {
+  return shown(line.name) + (line.type == wire::FILE_DIRECTORY ? "/" : "");
 }
 
 void print(const std::vector<Line>& lines, bool details) {
   for (const auto& line : lines) {
     if (!details) {
-      fmt::print("{}\n", shown(line));
+      fmt::print("{}\n", name_of(line));
       continue;
     }
     const auto& attr = line.attr;
     fmt::print("{} {:>3} {:>5} {:>5} {:>10} {} {}{}\n", mode_text(type_letter(line.type), attr.mode()), attr.nlink(),
-               attr.uid(), attr.gid(), human(attr.size()), date(attr.mtime()), shown(line),
-               line.target.empty() ? "" : " -> " + printable(line.target));
+               attr.uid(), attr.gid(), human(attr.size()), date(attr.mtime()), name_of(line),
+               line.target.empty() ? "" : " -> " + shown(line.target));
   }
 }
 

@@ -3,82 +3,47 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <boost/json/array.hpp>
-#include <tuple>
+#include <iterator>
+#include <numeric>
 
-#include "proto/client/lookup.h"
 #include "proto/rpc/endpoint.h"
 #include "tools/cli/circle.h"
 #include "tools/cli/text.h"
 
 namespace chordfs::cli {
 
-namespace json = boost::json;
-
 namespace {
 constexpr std::size_t kIdentityDigits = 8;
-
-double share_of(const Id& predecessor, const Id& self) {
-  constexpr double kCircle = 18446744073709551616.0;  // 2^64
-  // Alone on the circle, it precedes itself and owns everything.
-  return predecessor == self ? 1.0 : static_cast<double>((self - predecessor).top()) / kCircle;
-}
-
-void add_positions(NodeRow& row, const wire::Status& status) {
-  for (const auto& wire : status.positions()) {
-    Position self, predecessor;
-    if (!parse(wire.self(), self)) continue;
-    auto& point = row.positions.emplace_back();
-    point.index = self.index;
-    point.id = self.id;
-    if (parse(wire.predecessor(), predecessor)) point.share = share_of(predecessor.id, self.id);
-  }
-}
-
-NodeRow row_of(const wire::Status& status) {
-  NodeRow row{.node = hex(status.peer().node()),
-              .at = endpoint_of(status.peer()),
-              .version = printable(status.version()),
-              .state = status.leaving() ? "leaving" : "up",
-              .store_bytes = status.disk_used(),
-              .free_bytes = status.disk_free(),
-              .full = status.disk_total() > 0 && status.disk_free() == 0};
-  add_positions(row, status);
-  for (const auto& arc : status.arcs()) {
-    // Only a leader names members; while its node leaves, that is its state.
-    bool leads = arc.state() == "leader" || !arc.members().empty();
-    row.arcs += leads;
-    (leads || arc.state() == "voter" ? row.copies : row.arcs_moving) += 1;
-    row.blocks += arc.blocks();
-    row.file_bytes += arc.bytes();
-    row.inodes += arc.inodes();
-  }
-  return row;
-}
-
-json::object to_json(const NodeRow& row) {
-  json::array positions;
-  for (const auto& point : row.positions)
-    positions.push_back(json::object{{"index", point.index}, {"id", point.id.hex()}, {"share", point.share}});
-  return {{"node", row.node},
-          {"endpoint", row.at.text()},
-          {"version", row.version},
-          {"state", row.state},
-          {"positions", std::move(positions)},
-          {"arcs", row.arcs},
-          {"copies", row.copies},
-          {"arcs_moving", row.arcs_moving},
-          {"blocks", row.blocks},
-          {"inodes", row.inodes},
-          {"file_bytes", row.file_bytes},
-          {"store_bytes", row.store_bytes},
-          {"free_bytes", row.free_bytes},
-          {"full", row.full}};
-}
 
 std::string name(const NodeRow& row) {
   return fmt::format("{} {}", row.node.substr(0, kIdentityDigits), row.at.text());
 }
+
+/// Of table(), behind node, address and state.
+struct Column {
+  std::string_view title;
+  std::size_t width;
+  std::string (*text)(const NodeRow&);
+  bool left = false;  ///< The last one: its texts begin below its title.
+
+  std::string cell(std::string_view content) const {
+    return left ? fmt::format("  {}", content) : fmt::format(" {:>{}}", content, width);
+  }
+};
+constexpr std::size_t kFixedWidth = 41;
+constexpr Column kColumns[] = {
+    {"POSITIONS", 9, [](const NodeRow& row) { return std::to_string(row.positions.size()); }},
+    {"CIRCLE", 6, [](const NodeRow& row) { return fmt::format("{:.1f}%", row.share() * 100); }},
+    {"LEADS", 5, [](const NodeRow& row) { return std::to_string(row.arcs); }},
+    {"COPIES", 6, [](const NodeRow& row) { return std::to_string(row.copies); }},
+    {"INODES", 7, [](const NodeRow& row) { return std::to_string(row.inodes); }},
+    {"BLOCKS", 7, [](const NodeRow& row) { return std::to_string(row.blocks); }},
+    {"STORED", 10, [](const NodeRow& row) { return human(row.store_bytes); }},
+    {"FREE", 10, [](const NodeRow& row) { return human(row.free_bytes); }},
+    {"VERSION", 8, [](const NodeRow& row) { return row.version; }, true},
+};
+/// On a narrow terminal.
+constexpr std::string_view kLeftOutFirst[] = {"VERSION", "POSITIONS", "BLOCKS", "INODES", "COPIES"};
 
 void compare(const NodeRow& before, const NodeRow& after, std::vector<std::string>& lines) {
   if (before.state != after.state) lines.push_back(fmt::format("{} is {}", name(after), after.state));
@@ -88,40 +53,29 @@ void compare(const NodeRow& before, const NodeRow& after, std::vector<std::strin
 }
 }  // namespace
 
-double NodeRow::share() const {
-  double sum = 0;
-  for (const auto& point : positions) sum += point.share;
-  return sum;
-}
-
-RingView view_of(const Uuid& ring, const ArcMap& arcs, const std::vector<wire::Status>& statuses) {
-  RingView view{ring, arcs, {}, {}};
-  for (const auto& status : statuses) {
-    view.nodes.push_back(row_of(status));
-    for (const auto& arc : status.arcs())
-      if ((arc.state() == "leader" || !arc.members().empty()) && arc.arc() < arcs.count()) view.led.insert(arc.arc());
-  }
-  std::ranges::sort(view.nodes, {}, [](const NodeRow& row) { return std::tie(row.at, row.node); });
-  for (std::size_t i = 0; i < view.nodes.size(); ++i) view.nodes[i].letter = letter_of(i);
-  return view;
-}
-
 std::string headline(const RingView& view) {
   return fmt::format("ring {}: {} node{}, {} of {} arcs served", view.ring.brief(), view.nodes.size(),
                      view.nodes.size() == 1 ? "" : "s", view.arcs_served(), view.arcs.count());
 }
 
-std::string table(const RingView& view) {
-  auto text =
-      fmt::format("  {:<8}  {:<21} {:<7} {:>9} {:>6} {:>5} {:>6} {:>7} {:>7} {:>10} {:>10}  {}\n", "NODE", "ADDRESS",
-                  "STATE", "POSITIONS", "CIRCLE", "LEADS", "COPIES", "INODES", "BLOCKS", "STORED", "FREE", "VERSION");
-  for (const auto& row : view.nodes)
-    text += fmt::format("{} {:<8}  {:<21} {:<7} {:>9} {:>5.1f}% {:>5} {:>6} {:>7} {:>7} {:>10} {:>10}  {}\n",
-                        row.letter, row.node.substr(0, kIdentityDigits), row.at.text(),
-                        row.state == "up" && row.full ? "full" : row.state, row.positions.size(), row.share() * 100,
-                        row.arcs, row.copies, row.inodes, row.blocks, human(row.store_bytes), human(row.free_bytes),
-                        row.version);
-  return text;
+std::string table(const RingView& view, std::size_t width_max) {
+  std::vector<Column> columns(std::begin(kColumns), std::end(kColumns));
+  auto width = std::accumulate(columns.begin(), columns.end(), kFixedWidth,
+                               [](std::size_t sum, const Column& one) { return sum + 1 + one.width; });
+  for (auto title : kLeftOutFirst) {
+    if (width <= width_max) break;
+    const auto column = std::ranges::find(columns, title, &Column::title);
+    width -= 1 + column->width;
+    columns.erase(column);
+  }
+  auto text = fmt::format("  {:<8}  {:<21} {:<7}", "NODE", "ADDRESS", "STATE");
+  for (const auto& column : columns) text += column.cell(column.title);
+  for (const auto& row : view.nodes) {
+    text += fmt::format("\n{} {:<8}  {:<21} {:<7}", row.letter, row.node.substr(0, kIdentityDigits), row.at.text(),
+                        row.state == "up" && row.full ? "full" : row.state);
+    for (const auto& column : columns) text += column.cell(column.text(row));
+  }
+  return text + "\n";
 }
 
 std::string drawing(const RingView& view, int radius) {
@@ -133,15 +87,6 @@ std::string drawing(const RingView& view, int radius) {
       std::move(marks), radius,
       {"ring " + view.ring.brief(), fmt::format("nodes {}", view.nodes.size()), fmt::format("positions {}", count),
        fmt::format("arcs {}/{}", view.arcs_served(), view.arcs.count())});
-}
-
-json::object to_json(const RingView& view) {
-  json::array nodes;
-  for (const auto& row : view.nodes) nodes.push_back(to_json(row));
-  return {{"ring", view.ring.hex()},
-          {"arcs", view.arcs.count()},
-          {"arcs_served", view.arcs_served()},
-          {"nodes", std::move(nodes)}};
 }
 
 std::vector<std::string> changes(const RingView& before, const RingView& after) {
@@ -159,11 +104,6 @@ std::vector<std::string> changes(const RingView& before, const RingView& after) 
   return lines;
 }
 
-awaitable<Result<RingView>> look(RingClient& client) {
-  CO_TRY(auto statuses, co_await client.walk(true));
-  co_return view_of(client.ring(), client.arcs(), statuses);
-}
-
 std::string wrong_node(const std::string& typed) {
   auto endpoint = parse_endpoint(typed);
   constexpr std::size_t kDigitsMin = 4;
@@ -174,7 +114,7 @@ std::string wrong_node(const std::string& typed) {
 awaitable<Result<Endpoint>> find_node(RingClient& client, std::string typed) {
   auto endpoint = parse_endpoint(typed);
   if (endpoint) co_return endpoint;
-  CO_TRY(auto view, co_await look(client));
+  CO_TRY(auto view, co_await look_at_nodes(client));
   std::vector<Endpoint> found;
   for (const auto& row : view.nodes)
     if (row.node.starts_with(typed)) found.push_back(row.at);

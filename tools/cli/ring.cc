@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include "tools/cli/nodes.h"
+#include "tools/cli/progress.h"
 #include "tools/cli/session.h"
 #include "tools/cli/text.h"
 
@@ -11,12 +12,13 @@ namespace {
 constexpr int kRadius = 9;
 
 awaitable<Result<int>> show(RingClient& client, bool as_json, bool draw) {
-  CO_TRY(auto view, co_await look(client));
+  CO_TRY(auto view, co_await look_at_nodes(client));
   if (as_json) {
     print_json(to_json(view));
     co_return kDone;
   }
-  fmt::print("{}\n{}", headline(view), table(view));
+  const bool terminal = isatty(STDOUT_FILENO) == 1;
+  fmt::print("{}\n{}", headline(view), terminal ? table(view, terminal_width()) : table(view));
   if (draw) fmt::print("\n{}", drawing(view, kRadius));
   co_return kDone;
 }

@@ -46,7 +46,7 @@ Error not_connected(const Error& error, const std::string& via) {
 }
 
 /// Contexts are for people; the code's name is for programs.
-std::string text_of(const Error& error) {
+std::string line_of(const Error& error) {
   return error.context.empty() ? error.text() : error.context;
 }
 
@@ -111,7 +111,7 @@ int run(const Shared& shared, const KeyWork& work, const Afterwards& afterwards)
   Run all(runtime, shared, *via);
   auto result = run_to_end(io, all.all(work, afterwards));
   if (result) return *result;
-  complain(shared.name, text_of(result.error()));
+  complain(shared.name, line_of(result.error()));
   return code_of(result.error());
 }
 
@@ -151,7 +151,7 @@ awaitable<void> Undo::run(FileSystem& files, const std::string& subcommand) {
       co_await runtime.sleep(kUndoPause);
       done = co_await step.step(files);
     }
-    if (!done) complain(subcommand, fmt::format("could not {}: {}", step.what, text_of(done.error())));
+    if (!done) complain(subcommand, fmt::format("could not {}: {}", step.what, line_of(done.error())));
   }
 }
 

@@ -17,6 +17,14 @@ int code_of(const Health& health) {
   return health.well() ? kDone : kFailed;
 }
 
+int show(const Health& health, const Filling& filling, bool as_json) {
+  if (as_json)
+    print_json(to_json(health, filling));
+  else
+    fmt::print("{}", text_of(health, filling));
+  return code_of(health);
+}
+
 /// One look; a second one where something is being copied, because only two tell how fast.
 awaitable<Result<int>> show_once(RingClient& client, bool as_json) {
   Filling filling;
@@ -27,11 +35,17 @@ awaitable<Result<int>> show_once(RingClient& client, bool as_json) {
     CO_TRY(health, co_await look_at_health(client));
     filling.left(health.bytes_left(), client.runtime().now());
   }
-  if (as_json)
-    print_json(to_json(health, filling));
-  else
-    fmt::print("{}", text_of(health, filling));
-  co_return code_of(health);
+  co_return show(health, filling, as_json);
+}
+
+/// Until all copies are there, however long that takes.
+awaitable<Result<int>> wait_until_well(RingClient& client, bool as_json) {
+  CO_TRY(auto health, co_await look_at_health(client));
+  while (!health.well()) {
+    co_await client.runtime().sleep(kLookEvery);
+    if (auto next = co_await look_at_health(client)) health = *std::move(next);
+  }
+  co_return show(health, {}, as_json);
 }
 
 awaitable<Result<int>> watch_on_screen(RingClient& client) {
@@ -74,7 +88,7 @@ awaitable<Result<int>> watch_in_lines(RingClient& client, bool as_json) {
 }  // namespace
 
 void add_status(Program& program) {
-  auto watch = std::make_shared<bool>(false);
+  auto watch = std::make_shared<bool>(false), wait = std::make_shared<bool>(false);
   auto* sub =
       add(program,
           {.name = "status",
@@ -83,18 +97,21 @@ void add_status(Program& program) {
            .json = "one object: ring, replicas, durability (full, relaxed), nodes[node, endpoint, state (up, suspect, "
                    "down), leaving, zone, answers (bool),\n"
                    "silent_for (seconds, or null), full (bool: its disk)],\n"
+                   "lost[node, endpoint, silent_for] (others have their copies; see chordfs forget),\n"
                    "arcs, copies_wanted, arcs_all, arcs_majority, arcs_no_majority,\n"
                    "arcs_choosing (a leader; they have a majority), learners, bytes_left, bytes_per_second,\n"
                    "seconds_left, can_lose, notes[]; with --watch a line at first and after each change.\n"
                    "Ends with 1 also if a copy or a node is missing"},
-          [watch](const Shared& shared) {
+          [watch, wait](const Shared& shared) {
             return with_client(shared, [&](RingClient& client) {
+              if (*wait) return wait_until_well(client, shared.json);
               if (!*watch) return show_once(client, shared.json);
               return !shared.json && isatty(STDOUT_FILENO) == 1 ? watch_on_screen(client)
                                                                 : watch_in_lines(client, shared.json);
             });
           });
-  sub->add_flag("--watch", *watch, "Look again every second, until q or Ctrl-C");
+  auto* forever = sub->add_flag("--watch", *watch, "Look again every second, until q or Ctrl-C");
+  sub->add_flag("--wait", *wait, "Say nothing until all copies are there")->excludes(forever);
 }
 
 }  // namespace chordfs::cli

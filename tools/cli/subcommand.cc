@@ -2,12 +2,26 @@
 
 #include <fmt/format.h>
 
+#include "tools/cli/suggestion.h"
+#include "tools/cli/text.h"
+
 namespace chordfs::cli {
 
 namespace {
 constexpr const char* kExitCodes =
     "Exit codes: 0 done; 1 failed or interrupted; 2 wrong command line; 3 no node answered.";
+
+/// What was typed instead of a subcommand, and what was probably meant; empty: nothing was.
+std::string no_subcommand(const CLI::App& app) {
+  const auto typed = app.remaining();
+  if (typed.empty() || typed.front().starts_with('-')) return {};
+  std::vector<std::string> names;
+  for (const auto* one : app.get_subcommands([](const CLI::App*) { return true; })) names.push_back(one->get_name());
+  const auto meant = likeliest(typed.front(), names);
+  return fmt::format("chordfs: there is no command {}{}\n", printable(typed.front()),
+                     meant ? fmt::format(": did you mean chordfs {}?", *meant) : " (see chordfs --help)");
 }
+}  // namespace
 
 Program::Program()
     : app("Looks at a ChordFS ring, and reads and writes its files without a mount.\n"
@@ -20,6 +34,7 @@ Program::Program()
   app.set_version_flag("--version", "chordfs " CHORDFS_VERSION);
   app.failure_message([](const CLI::App* failed, const CLI::Error& error) {
     auto chosen = failed->get_subcommands();
+    if (auto text = chosen.empty() ? no_subcommand(*failed) : std::string(); !text.empty()) return text;
     std::string name = chosen.empty() ? "chordfs" : "chordfs " + chosen.front()->get_name();
     return fmt::format("{}: {} (see {} --help)\n", name, error.what(), name);
   });
@@ -54,16 +69,21 @@ void add_all(Program& program) {
   add_ring(program);
   add_status(program);
   add_watch(program);
+  add_top(program);
+  add_doctor(program);
+  add_explain(program);
   add_fingers(program);
   add_files(program);
   add_locate(program);
   add_verify(program);
   add_can_stop(program);
   add_leave(program);
+  add_forget(program);
   add_recover(program);
   add_upgrade(program);
   add_invite(program);
   add_join(program);
+  add_setup(program);
   add_keys(program);
   add_revoke(program);
   add_secure(program);

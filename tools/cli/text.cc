@@ -2,6 +2,7 @@
 
 #include <fmt/chrono.h>
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <boost/json/serialize.hpp>
 #include <cstdio>
@@ -11,28 +12,6 @@
 #include "proto/rpc/endpoint.h"
 
 namespace chordfs::cli {
-
-namespace {
-/// Bytes of the UTF-8 character that begins here; 0 if none does (Unicode 15, table 3-7).
-std::size_t utf8_length(std::string_view text) {
-  auto at = [&](std::size_t i) { return i < text.size() ? static_cast<unsigned char>(text[i]) : 0U; };
-  auto next = [&](std::size_t i) { return (at(i) & 0xC0U) == 0x80U; };
-  auto first = at(0);
-  if (first < 0x80) return 1;
-  if (first >= 0xC2 && first < 0xE0) return next(1) ? 2 : 0;
-  if (first >= 0xE0 && first < 0xF0) {
-    bool overlong = first == 0xE0 && at(1) < 0xA0;
-    bool surrogate = first == 0xED && at(1) >= 0xA0;
-    return next(1) && next(2) && !overlong && !surrogate ? 3 : 0;
-  }
-  if (first >= 0xF0 && first < 0xF5) {
-    bool overlong = first == 0xF0 && at(1) < 0x90;
-    bool beyond = first == 0xF4 && at(1) >= 0x90;
-    return next(1) && next(2) && next(3) && !overlong && !beyond ? 4 : 0;
-  }
-  return 0;
-}
-}  // namespace
 
 std::string human(std::uint64_t bytes) {
   static constexpr const char* kUnits[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
@@ -80,27 +59,12 @@ double milliseconds(Duration duration) {
   return static_cast<double>(duration.count()) / 1e6;
 }
 
-bool is_utf8(std::string_view text) {
-  while (!text.empty()) {
-    auto length = utf8_length(text);
-    if (length == 0) return false;
-    text.remove_prefix(length);
-  }
-  return true;
-}
-
 std::string printable(std::string_view name) {
   return chordfs::printable(name, name.size());  // A path may be long, and the person who asked for it wants all of it.
 }
 
-std::string utf8(std::string_view name) {
-  std::string out;
-  while (!name.empty()) {
-    const auto length = utf8_length(name);
-    out += length == 0 ? "\xEF\xBF\xBD" : name.substr(0, length);
-    name.remove_prefix(std::max<std::size_t>(length, 1));
-  }
-  return out;
+std::string shown(std::string_view name) {
+  return isatty(STDOUT_FILENO) == 1 ? printable(name) : std::string(name);
 }
 
 void print_json(const boost::json::value& value) {

@@ -23,11 +23,10 @@ std::string mode_text(char type, std::uint32_t mode);
 std::string address(const wire::Peer& peer);
 double milliseconds(Duration duration);
 
-bool is_utf8(std::string_view text);
 /// For a terminal, as proto/base/printable.h has it, but never cut.
 std::string printable(std::string_view name);
-/// For JSON: what is not UTF-8 becomes U+FFFD.
-std::string utf8(std::string_view name);
+/// A name on standard output: as printable() on a terminal; programs get it as it is.
+std::string shown(std::string_view name);
 
 /// One line on stdout.
 void print_json(const boost::json::value& value);

@@ -10,6 +10,7 @@
 #include <memory>
 #include <optional>
 
+#include "proto/base/utf8.h"
 #include "proto/rpc/endpoint.h"
 #include "tools/cli/compare.h"
 #include "tools/cli/progress.h"

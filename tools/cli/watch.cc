@@ -39,7 +39,7 @@ awaitable<Result<int>> watch_on_screen(RingClient& client, Watch watch) {
   std::vector<std::string> news;
   std::optional<RingView> before;
   for (std::uint64_t looks = 1;; ++looks) {
-    auto view = co_await look(client);
+    auto view = co_await look_at_nodes(client);
     if (view && before) remember(news, changes(*before, *view));
     screen.show(screen_of(view, news));
     if (view) before = std::move(*view);
@@ -62,7 +62,7 @@ void report(const RingView* before, const RingView& view, bool as_json, std::int
 awaitable<Result<int>> watch_in_lines(RingClient& client, Watch watch) {
   std::optional<RingView> before;
   for (std::uint64_t looks = 1;; ++looks) {
-    auto view = co_await look(client);
+    auto view = co_await look_at_nodes(client);
     if (view) {
       report(before ? &*before : nullptr, *view, watch.json, client.runtime().wall_now());
       before = std::move(*view);

@@ -3,6 +3,7 @@
 # chordfs_program(NAME SOURCES … DEPENDS …): a program in build/bin.
 # chordfs_test(NAME SOURCES … DEPENDS … LABEL unit|sim …): a GoogleTest program, one ctest entry. The further label
 #   tsan: it has threads, so that the thread sanitizer is worth its time. The target tests_LABEL builds all of a label.
+#   slow: long, so not made for sanitizers.
 #   SHARDS n: n ctest entries, each with its share of the tests, so that a long one uses several cores.
 # chordfs_fuzz(NAME SOURCES … DEPENDS … RUNS n): a libFuzzer program, built where CHORDFS_SANITIZE has fuzzer-no-link; its
 #   ctest entry, label fuzz, runs the corpus tests/fuzz/corpus/NAME and then n changed inputs (tests/fuzz/run.sh).
@@ -24,6 +25,9 @@ endfunction()
 
 function(chordfs_test name)
   cmake_parse_arguments(arg "" "SHARDS" "SOURCES;DEPENDS;LABEL" ${ARGN})
+  if(CHORDFS_SANITIZE AND "slow" IN_LIST arg_LABEL)
+    return()
+  endif()
   add_executable(${name} ${arg_SOURCES})
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
   target_link_libraries(${name} PRIVATE chordfs_options ${arg_DEPENDS} GTest::gtest GTest::gmock GTest::gtest_main)

@@ -6,12 +6,12 @@ add_test(NAME lint_includes_self_test COMMAND ${CHORDFS_PYTHON} -B ${CMAKE_CURRE
 add_test(NAME lint_citations COMMAND ${CHORDFS_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_citations.py ${PROJECT_SOURCE_DIR})
 add_test(NAME lint_citations_self_test COMMAND ${CHORDFS_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_citations_test.py)
 add_test(NAME lint_format COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_format.sh)
-set_tests_properties(lint_includes lint_includes_self_test lint_citations lint_citations_self_test lint_format PROPERTIES LABELS unit)
+set_tests_properties(lint_includes lint_includes_self_test lint_citations lint_citations_self_test lint_format PROPERTIES LABELS lint)
 
 # The one check that needs a build, for headers that are generated. Once is enough: not under sanitizers, too.
 if(NOT CHORDFS_SANITIZE)
   add_test(NAME lint_tidy COMMAND ${CHORDFS_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_tidy.py ${PROJECT_BINARY_DIR})
-  set_tests_properties(lint_tidy PROPERTIES LABELS unit SKIP_RETURN_CODE 77 PROCESSORS 2 TIMEOUT 1200)
+  set_tests_properties(lint_tidy PROPERTIES LABELS lint SKIP_RETURN_CODE 77 PROCESSORS 2 TIMEOUT 1200)
 endif()
 add_test(NAME lint_tidy_self_test COMMAND ${CHORDFS_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_tidy_test.py)
-set_tests_properties(lint_tidy_self_test PROPERTIES LABELS unit)
+set_tests_properties(lint_tidy_self_test PROPERTIES LABELS lint)

@@ -13,8 +13,8 @@ import sys
 
 # ---- Who may include whom. A folder may always include itself; tests may include anything. ----
 
-PROTO = ["proto/base", "proto/id", "proto/wire", "proto/keys", "proto/rpc", "proto/client"]
-DAEMON = ["daemon/state", "daemon/ring", "daemon/store", "daemon/tree", "daemon/arc", "daemon/node"]
+PROTO = ["proto/base", "proto/id", "proto/wire", "proto/keys", "proto/rpc", "proto/client", "proto/overview"]
+DAEMON = ["daemon/state", "daemon/ring", "daemon/store", "daemon/tree", "daemon/arc", "daemon/web", "daemon/node"]
 FUSE = ["fuse/fs", "fuse/mount"]
 MAY_INCLUDE = {
     "proto/base": [],
@@ -23,11 +23,13 @@ MAY_INCLUDE = {
     "proto/keys": PROTO[:3],
     "proto/rpc": PROTO[:4],
     "proto/client": PROTO[:5],
+    "proto/overview": PROTO[:6],
     "daemon/state": PROTO[:1],
     "daemon/ring": PROTO,
     "daemon/store": PROTO,
     "daemon/tree": PROTO[:3] + ["daemon/state"],
     "daemon/arc": PROTO + ["daemon/state", "daemon/ring", "daemon/store"],
+    "daemon/web": PROTO,
     "daemon/node": PROTO + DAEMON,
     "fuse/fs": PROTO + ["daemon/state", "daemon/tree"],
     "fuse/mount": PROTO + ["fuse/fs"],

@@ -43,7 +43,7 @@ Core::Core(Client& ring_client, CacheSizes cache_sizes)
       tasks(ring_client.runtime()),
       names(cache_sizes.names),
       partitions(ring_client),
-      owned(ring_client, cache_sizes.answer_bytes, [this](Ino ino) { return inodes.contains(ino); }),
+      owned(ring_client, cache_sizes.owned_bytes, [this](Ino ino) { return inodes.contains(ino); }),
       answers(ring_client, owned, cache_sizes.answer_bytes),
       directories(cache_sizes.directories),
       closed_versions(cache_sizes.versions),
@@ -98,13 +98,18 @@ awaitable<Result<wire::Answer>> Core::transact(wire::Transaction transaction, In
 }
 
 awaitable<Result<wire::Answer>> Core::change(wire::Transaction transaction, Ino opened) {
+  if (owns_directories) co_await prepare(transaction);
   // The arc does not recall a lease for a change by the mount that holds it. An answer that is on its way meanwhile may
   // show the state before the change or after it, so it is not kept.
   const Answers::OwnChange changing(answers, transaction);
   std::vector<std::multiset<Ino>::iterator> inos;
+  Owned::GivenUp reserved;
   if (owns_directories) {
-    if (auto answer = co_await change_owned(transaction)) co_return *std::move(answer);
-    CO_TRY_VOID(co_await give_up_concerned(transaction));
+    do {
+      if (auto answer = co_await change_owned(transaction)) co_return *std::move(answer);
+      CO_TRY_VOID(co_await give_up_concerned(transaction, reserved));
+      // Meanwhile another program's call may have made this mount an owner.
+    } while (is_owning(transaction) || !owned.concerned(transaction).empty());
     for (const auto& part : transaction.parts())
       for (const auto& step : part.steps()) inos.push_back(changing_.insert(changed_inode(step)));
   }
@@ -114,6 +119,7 @@ awaitable<Result<wire::Answer>> Core::change(wire::Transaction transaction, Ino 
   });
   const auto asked = answers.asking();
   auto answer = co_await client.transact(transaction, opened);
+  give_up(std::move(reserved));
   const bool alone = answers.unchanged_since(transaction, asked);
   answers.changed(transaction);
   if (answer && alone) answers.keep(transaction, *answer);
@@ -158,16 +164,32 @@ std::optional<Result<wire::QueryAnswer>> Core::known(const wire::Query& query) {
   return *kept;
 }
 
+/// The arc may not have heard yet what this mount has changed of these inodes.
+bool Core::tells_of_change_since(const wire::QueryAnswer& answer, Journal::Position sent) const {
+  if (journal_.end() == sent) return false;
+  const auto is_old = [&](const wire::Attr& attr) { return journal_.last_about(attr.ino()) > sent; };
+  return is_old(answer.attr()) || is_old(answer.inode().attr()) ||
+         std::ranges::any_of(answer.entries(), [&](const auto& entry) { return is_old(entry.attr()); });
+}
+
 awaitable<Result<wire::QueryAnswer>> Core::ask(Ino ino, wire::Query query) {
   if (auto answer = known(query)) co_return *std::move(answer);
   if (owns_directories) {
     if (auto answer = co_await ask_owned(query)) co_return *std::move(answer);
-    CO_TRY_VOID(co_await journal_.sent(given_up_));
+    if (journal_.last_about(ino) > journal_.sent()) CO_TRY_VOID(co_await names_sent());
   }
+  bool all_sent = false;
   for (int attempt = 0;; ++attempt) {
     const auto asked = answers.asking();
+    const auto sent = journal_.sent();
     const auto arc = arc_of(ino, query);
     auto looked = co_await client.look(arc, query);
+    // What is asked of one directory may tell of another: of what a name stands for.
+    if (looked && !all_sent && tells_of_change_since(*looked, sent)) {
+      CO_TRY_VOID(co_await names_sent());
+      all_sent = true;
+      continue;
+    }
     const auto error = looked ? static_cast<Errc>(looked->error()) : looked.code();
     if (error == Errc::elsewhere && attempt < kPlansMax) {
       CO_TRY_VOID(co_await partitions.learn(ino));
@@ -189,6 +211,11 @@ awaitable<Result<wire::QueryAnswer>> Core::get_inode(Ino ino, GetInode how) {
   CO_TRY(auto answer, co_await ask(ino, std::move(query)));
   saw(answer.inode().attr());
   co_return answer;
+}
+
+Ino Core::parent_of(Ino dir) {
+  const auto answer = answers.about(dir);
+  return answer ? answer->inode().attr().parent() : 0;
 }
 
 awaitable<Result<wire::Attr>> Core::get_attr(Ino ino) {

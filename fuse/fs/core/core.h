@@ -90,6 +90,8 @@ class Core {
   awaitable<Result<wire::QueryAnswer>> ask(Ino ino, wire::Query query);
   awaitable<Result<wire::QueryAnswer>> get_inode(Ino ino, GetInode how);
   awaitable<Result<wire::Attr>> get_attr(Ino ino);
+  /// Of a directory, if it is known here; otherwise 0.
+  Ino parent_of(Ino dir);
 
   // ---- Directories that this mount owns (core/names_behind.cc) ----
 
@@ -97,11 +99,15 @@ class Core {
   void made(wire::Inode directory);
   awaitable<void> own(Ino dir);
   /// Somebody else asks for it. True: names_sent() must follow.
-  bool give_up(Ino dir);
+  bool give_up(Ino ino);
   /// Before the session ends: others need not wait for this mount.
   void give_up_names();
   /// Returns once the arcs have heard of all that programs here were told of.
   awaitable<Result<void>> names_sent() { return journal_.sent(journal_.end()); }
+  /// The same for a program that syncs this inode.
+  awaitable<Result<void>> names_synced(Ino ino) { return journal_.synced(ino); }
+  /// The same, but names that were lost do not count: the programs that had to hear of that have heard.
+  awaitable<Result<void>> names_settled() { return journal_.settled(journal_.end()); }
 
   void saw(const wire::Attr& attr);
   /// The moment before a request: recalls that come after it count.
@@ -131,17 +137,29 @@ class Core {
   awaitable<Result<wire::Answer>> change(wire::Transaction transaction, Ino opened);
   /// Asks the arc whether all that is owned there still is. overtaken: it is not, and was given up.
   awaitable<Result<void>> check_owned(ArcNumber arc);
+  /// Directories that were there before (core/taking_over.cc): one from which names go becomes this mount's own, and
+  /// files whose names go are reserved.
+  awaitable<void> prepare(const wire::Transaction& wanted);
+  awaitable<void> take_over(Ino dir, const std::string& name);
+  awaitable<void> reserve(Ino dir, const std::string& name);
+  awaitable<void> own_empty(Ino dir);
+  struct Filled;
+  /// `taken`: the directory becomes this mount's own at the same time.
+  awaitable<void> reserve(Ino dir, std::vector<Ino> inos, std::optional<Filled> taken);
   awaitable<std::optional<Result<wire::QueryAnswer>>> ask_owned(const wire::Query& query);
   awaitable<void> keep_owned();
+  bool is_owning(const wire::Transaction& transaction) const;
   /// Does it here, if it is about nothing but what is owned.
   awaitable<std::optional<Result<wire::Answer>>> change_owned(const wire::Transaction& wanted);
   /// Before an arc does it: all that happened before is there, and nothing that it is about is owned.
-  awaitable<Result<void>> give_up_concerned(const wire::Transaction& transaction);
+  /// `later`: gets what the arc is to be told after that.
+  awaitable<Result<void>> give_up_concerned(const wire::Transaction& transaction, Owned::GivenUp& later);
   void give_up(Owned::GivenUp given_up);
   /// What is owned is told later; but where there is no room, a program has to hear that at once.
   void own_nothing_for_now();
   void lose_names(const Error& error);
   ArcNumber arc_of(Ino ino, const wire::Query& query);
+  bool tells_of_change_since(const wire::QueryAnswer& answer, Journal::Position sent) const;
   /// `expired`: the value of `session` when the call that failed was begun.
   awaitable<Result<void>> replace_session(std::uint64_t expired);
 
@@ -150,13 +168,34 @@ class Core {
   Lru<Ino, Time> no_acls_{kNoAclsMax};  ///< When the inode was seen without a list.
   static constexpr std::size_t kMadeMax = 1000;
   Lru<Ino, wire::Inode> made_{kMadeMax};  ///< Directories, as they were made.
-  std::set<Ino> owning_;                  ///< Directories that are just becoming this mount's own.
-  std::multiset<Ino> changing_;           ///< Inodes that arcs are just changing for this mount.
-  Signal changed_;                        ///< Of both.
+  /// How many names this mount took from a directory that is not its own, and from when on it may take that over.
+  struct Removals {
+    std::uint64_t count = 0;
+    Time from{};
+  };
+  Lru<Ino, Removals> removals_{kMadeMax};
+  /// These inodes are becoming this mount's own: while it lives, whatever else the mount wants to do with them waits.
+  class Becoming {
+   public:
+    Becoming(Core& core, std::vector<Ino> inos) : core_(core), inos_(std::move(inos)) {
+      core_.owning_.insert(inos_.begin(), inos_.end());
+    }
+    ~Becoming() {
+      for (auto ino : inos_) core_.owning_.erase(core_.owning_.find(ino));
+      core_.changed_.notify_all();
+    }
+    Becoming(const Becoming&) = delete;
+
+   private:
+    Core& core_;
+    const std::vector<Ino> inos_;
+  };
+  std::multiset<Ino> owning_;    ///< What is just becoming so.
+  std::multiset<Ino> changing_;  ///< Inodes that arcs are just changing for this mount.
+  Signal changed_;               ///< Of both.
   Semaphore keeping_{1};
   Time owns_from_{};  ///< Until then nothing new is owned.
   Journal journal_;
-  Journal::Position given_up_ = 0;  ///< Up to here it has what was given up: no arc is asked before it has that.
   std::string name_;
   Semaphore replacing_{1};
   std::uint64_t lost_ = 0;  ///< The last session whose unsent data has been given up.

@@ -3,10 +3,11 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
+#include "daemon/state/defects.h"
 #include "fuse/fs/core/core.h"
-#include "proto/base/at_end.h"
 #include "proto/wire/steps.h"
 
 namespace chordfs::fs {
@@ -14,6 +15,8 @@ namespace chordfs::fs {
 namespace {
 /// After the nodes' disks were seen to be nearly full.
 constexpr Duration kNothingFor = 30s;
+/// A directory that somebody else has asked for is likely to be asked for again.
+constexpr Duration kSharedFor = 10min;
 }  // namespace
 
 void Core::made(wire::Inode directory) {
@@ -28,11 +31,7 @@ awaitable<void> Core::own(Ino dir) {
   if (!owns_directories || !made || changing_.contains(dir) || runtime().now() < owns_from_) co_return;
   auto inode = std::move(*made);
   made_.erase(dir);
-  owning_.insert(dir);
-  const AtEnd end([this, dir] {
-    owning_.erase(dir);
-    changed_.notify_all();
-  });
+  const Becoming becoming(*this, {dir});
   co_await keep_owned();
   wire::Step step;
   step.mutable_own()->set_dir(dir);
@@ -55,23 +54,26 @@ awaitable<void> Core::own(Ino dir) {
   give_up(std::move(nothing));
 }
 
-awaitable<std::optional<Result<wire::Answer>>> Core::change_owned(const wire::Transaction& wanted) {
-  for (const auto& part : wanted.parts())
+bool Core::is_owning(const wire::Transaction& transaction) const {
+  for (const auto& part : transaction.parts())
     for (const auto& step : part.steps())
-      while (owning_.contains(changed_inode(step))) co_await changed_.wait();
+      if (owning_.contains(changed_inode(step))) return true;
+  return false;
+}
+
+awaitable<std::optional<Result<wire::Answer>>> Core::change_owned(const wire::Transaction& wanted) {
+  while (is_owning(wanted)) co_await changed_.wait();
   if (owned.empty()) co_return std::nullopt;
   co_await keep_owned();
   if (auto room = co_await journal_.wait_for_room(); !room) co_return room.error();
   auto transaction = wanted;
   auto answer = owned.take(transaction);
   if (!answer) co_return std::nullopt;
-  const bool leased = owned.is_leased(transaction.parts(0).arc());
+  const bool leased = owned.is_leased(transaction.parts(0).arc()), certain = owned.is_certain(transaction);
   const auto code = static_cast<Errc>(answer->error());
   if (code == Errc::ok) journal_.add(std::move(transaction));
-  // What has gone is known here no longer. Whoever asks for it must hear the truth from the arc.
-  if (std::ranges::any_of(answer->attrs(), [](const auto& attr) { return attr.nlink() == 0; }))
-    given_up_ = journal_.end();
   if (const auto dir = owned.superfluous()) give_up(owned.give_up(*dir, false));
+  if (certain && code == Errc::ok) CO_TRY_VOID(co_await names_sent());
   if (!leased) {
     // This mount would not hear if somebody else asks for the directory: so the arc itself must say that it is still
     // owned. If it is not, the arc does what was wanted.
@@ -84,7 +86,7 @@ awaitable<std::optional<Result<wire::Answer>>> Core::change_owned(const wire::Tr
 }
 
 awaitable<Result<void>> Core::check_owned(ArcNumber arc) {
-  CO_TRY_VOID(co_await names_sent());
+  CO_TRY_VOID(co_await names_settled());
   wire::Transaction check;
   *check.add_parts() = owned.still_owned(arc);
   if (check.parts(0).owned().empty()) co_return Error{Errc::overtaken, "nothing is owned any more"};
@@ -109,9 +111,16 @@ awaitable<std::optional<Result<wire::QueryAnswer>>> Core::ask_owned(const wire::
   co_return *answer;
 }
 
-awaitable<Result<void>> Core::give_up_concerned(const wire::Transaction& transaction) {
-  for (auto dir : owned.concerned(transaction)) give_up(owned.give_up(dir, false));
-  co_return co_await names_sent();
+awaitable<Result<void>> Core::give_up_concerned(const wire::Transaction& transaction, Owned::GivenUp& later) {
+  for (auto ino : owned.concerned(transaction)) {
+    const bool reserved = owned.is_reserved(ino);
+    auto given_up = owned.give_up(ino, false);
+    if (reserved)
+      for (auto& [arc, steps] : given_up.steps) std::ranges::move(steps, std::back_inserter(later.steps[arc]));
+    else
+      give_up(std::move(given_up));
+  }
+  co_return co_await names_settled();
 }
 
 /// Once an arc leases again, one question renews all that is owned there.
@@ -119,6 +128,8 @@ awaitable<void> Core::keep_owned() {
   if (!owned.lapsed()) co_return;
   auto turn = co_await keeping_.acquire();
   while (const auto part = owned.lapsed()) {
+    // Others may have asked for these while this mount could not hear it.
+    give_up(owned.give_up_reserved(part->arc()));
     const auto lease = client.lease_stamp(part->arc());
     if (!co_await check_owned(part->arc())) co_return;
     owned.renewed(part->arc(), lease);
@@ -134,16 +145,15 @@ void Core::give_up_names() {
   give_up(owned.give_up_all());
 }
 
-bool Core::give_up(Ino dir) {
-  if (!owned.owns(dir)) return false;
-  give_up(owned.give_up(dir, true));
+bool Core::give_up(Ino ino) {
+  if ((!owned.owns(ino) && !owned.is_reserved(ino)) || planted(Defect::owner_goes_on)) return false;
+  if (owned.owns(ino)) removals_.put(ino, {.count = 0, .from = runtime().now() + kSharedFor});
+  give_up(owned.give_up(ino, true));
   return true;
 }
 
 void Core::give_up(Owned::GivenUp given_up) {
-  if (given_up.inodes.empty()) return;
   for (auto& transaction : transactions_of(std::move(given_up.steps))) journal_.add(std::move(transaction));
-  given_up_ = journal_.end();
   for (auto ino : given_up.inodes) {
     answers.forget(ino);
     // The arc does not know that this mount has anything of the file, and would not tell it of changes.

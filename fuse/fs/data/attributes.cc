@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "fuse/fs/data/capacity.h"
 #include "proto/base/at_end.h"
 
 namespace chordfs::fs {
@@ -18,7 +19,8 @@ awaitable<Result<Attributes::Entry>> Attributes::entry(EntryPlace place) {
   query.mutable_lookup()->set_contents(true);
   auto known = core_.known(query);
   if (!known && core_.client.leases())
-    if (const auto page = core_.lookups.unknown(place.dir)) co_await fetch(place.dir, *page);
+    if (const auto page = core_.lookups.unknown(place.dir, core_.parent_of(place.dir)))
+      co_await fetch(place.dir, *page);
   const bool was_known = known.has_value();
   auto answer = was_known ? *std::move(known) : co_await core_.ask(place.dir, std::move(query));
   Entry entry;
@@ -169,6 +171,17 @@ awaitable<Result<std::string>> Attributes::read_link(Ino ino) {
 
 // ---- Listings ----
 
+namespace {
+/// Leaves the first `wanted` entries, and those that share the last one's cookie: the next page begins behind it.
+void cut(wire::QueryAnswer& answer, int wanted) {
+  auto& entries = *answer.mutable_entries();
+  while (wanted < entries.size() && entries[wanted].cookie() == entries[wanted - 1].cookie()) ++wanted;
+  if (wanted >= entries.size()) return;
+  entries.DeleteSubrange(wanted, entries.size() - wanted);
+  answer.set_end(false);
+}
+}  // namespace
+
 awaitable<Result<std::vector<DirectoryEntry>>> Attributes::read_directory(Ino dir, std::uint64_t cookie,
                                                                           std::size_t entries_max, bool plus) {
   wire::QueryAnswer answer;
@@ -177,9 +190,18 @@ awaitable<Result<std::vector<DirectoryEntry>>> Attributes::read_directory(Ino di
     auto& read = *query.mutable_read_dir();
     read.set_dir(dir);
     read.set_after(cookie);
-    read.set_entries_max(static_cast<std::uint32_t>(std::clamp<std::size_t>(entries_max, 1, kEntriesPerPageMax)));
+    const auto wanted = static_cast<std::uint32_t>(std::clamp<std::size_t>(entries_max, 1, kEntriesPerPageMax));
+    read.set_entries_max(wanted);
     read.set_plus(plus);
-    CO_TRY(answer, co_await core_.ask(dir, std::move(query)));
+    auto page = core_.known(query);
+    if (!page) {
+      // The kernel asks for some 25 entries with attributes at a time. The rest of the page is remembered for the next.
+      if (plus && core_.client.lease_stamp(core_.client.arc_of_ino(dir)) != 0)
+        read.set_entries_max(std::max(wanted, cookie == 0 ? kEntriesFirst : kEntriesAtOnce));
+      page = co_await core_.ask(dir, std::move(query));
+    }
+    CO_TRY(answer, *std::move(page));
+    cut(answer, static_cast<int>(wanted));
     if (answer.entries_size() > 0 || answer.go_on_after() <= cookie) break;
     cookie = answer.go_on_after();
   }
@@ -206,11 +228,16 @@ awaitable<Result<Usage>> Attributes::usage() {
   if (usage_at_ && core_.runtime().now() - *usage_at_ < kUsageAge) co_return usage_;
   CO_TRY(auto nodes, co_await core_.client.walk());
   Usage sum;
+  std::vector<std::uint64_t> disks, free;
+  std::size_t copies = 1;
   for (const auto& node : nodes) {
-    sum.bytes_total += node.disk_total();
-    sum.bytes_free += node.disk_free();
+    disks.push_back(node.disk_total());
+    free.push_back(node.disk_free());
+    copies = std::max<std::size_t>(copies, node.replicas());
     sum.inodes += node.files_total();
   }
+  sum.bytes_total = what_fits(std::move(disks), copies);
+  sum.bytes_free = what_fits(std::move(free), copies);
   usage_ = sum;
   usage_at_ = core_.runtime().now();
   co_return sum;

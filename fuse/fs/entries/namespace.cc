@@ -168,8 +168,16 @@ awaitable<Result<wire::Attr>> Namespace::make_inode(EntryPlace place, wire::Inod
   co_return gave_up(place);
 }
 
+/// Contents come before names: whatever dies then, nobody finds a file under its new name with less than was written.
+awaitable<Result<void>> Namespace::send_contents(Ino ino) {
+  auto inode = core_.find_inode(ino);
+  if (inode && !inode->writing.unsent().empty()) co_return co_await writes_.commit(std::move(inode));
+  co_return Result<void>();
+}
+
 awaitable<Result<wire::Attr>> Namespace::link(Ino ino, EntryPlace place) {
   CO_TRY_VOID(check_name(place));
+  CO_TRY_VOID(co_await send_contents(ino));
   CO_TRY(auto attr, co_await core_.get_attr(ino));
   if (attr.type() == wire::FILE_DIRECTORY) co_return Error{Errc::not_permitted, "a second name for a directory"};
   Found what{ino, attr.type()};
@@ -226,6 +234,7 @@ awaitable<Result<void>> Namespace::rename(RenameAsk ask, std::optional<Caller> w
   for (int attempt = 0; attempt < kPlansMax; ++attempt, trust = Trust::nothing) {
     co_await give_way(attempt);
     CO_TRY(auto source, co_await believe(ask.from, trust));
+    CO_TRY_VOID(co_await send_contents(source.found.ino));
     CO_TRY(auto target, co_await believe(ask.to, trust));
     if (ask.leaves)
       ask.leaves->mutable_attr()->set_ino(core_.client.new_ino(arc_for(ask.from, ask.leaves->attr().type())));
@@ -243,12 +252,9 @@ awaitable<Result<void>> Namespace::rename(RenameAsk ask, std::optional<Caller> w
     const auto left = ask.leaves ? Found{ask.leaves->attr().ino(), ask.leaves->attr().type()} : Found{};
     core_.names.put(ask.from, ask.how == Rename::exchange ? target.found : left);
     core_.names.put(ask.to, source.found);
-    // The kernel goes on believing what it knew of a moved directory, and of its name in the other parent. This mount
-    // may have no lease there, so no arc would tell it when another mount changes the name. It waits until the kernel
-    // believes nothing of it any more.
     if (ask.from.dir != ask.to.dir) {
-      co_await core_.believed.wait_for(source.found.ino);
-      if (ask.how == Rename::exchange) co_await core_.believed.wait_for(target.found.ino);
+      co_await core_.believed.moved(source.found.ino, ask.from.dir);
+      if (ask.how == Rename::exchange) co_await core_.believed.moved(target.found.ino, ask.to.dir);
     }
     co_return Result<void>();
   }

@@ -6,6 +6,7 @@
 
 #include "fuse/fs/core/core.h"
 #include "fuse/fs/data/attributes.h"
+#include "fuse/fs/data/write_behind.h"
 #include "fuse/fs/entries/plan.h"
 
 namespace chordfs::fs {
@@ -15,7 +16,8 @@ inline constexpr int kAncestorsMax = 10000;
 
 class Namespace {
  public:
-  Namespace(Core& core, Attributes& attributes) : core_(core), attributes_(attributes) {}
+  Namespace(Core& core, WriteBehind& writes, Attributes& attributes)
+      : core_(core), writes_(writes), attributes_(attributes) {}
 
   /// `opens`: the session has it open from the first moment.
   enum class Make { closed, opens };
@@ -44,6 +46,7 @@ class Namespace {
   ArcNumber arc_for(const EntryPlace& place, wire::FileType type);
   /// Chooses the inode's number, and makes it together with its name.
   awaitable<Result<wire::Attr>> make_inode(EntryPlace place, wire::Inode inode, Make how);
+  awaitable<Result<void>> send_contents(Ino ino);
   awaitable<Result<void>> remove(EntryPlace place, wire::UnlinkInode::Kind kind);
   /// Waits for a random time before a further attempt. Otherwise mounts that change the same names would get in each
   /// other's way again.
@@ -55,6 +58,7 @@ class Namespace {
   awaitable<Result<bool>> lies_below(Ino dir, Ino ancestor);
 
   Core& core_;
+  WriteBehind& writes_;
   Attributes& attributes_;
 };
 

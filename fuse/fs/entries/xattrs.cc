@@ -8,6 +8,8 @@
 namespace chordfs::fs {
 
 namespace {
+const std::string kLabel = "security.selinux";
+
 Result<void> check_name(std::string_view name) {
   if (name.empty() || name.size() > kXattrNameBytesMax) return Error{Errc::out_of_range, "an attribute's name"};
   if (name.starts_with("system.") && !is_acl(name)) return Error{Errc::not_supported, std::string(name)};
@@ -36,7 +38,9 @@ wire::SetXattr::Mode mode_of(SetXattr how) {
 awaitable<Result<std::string>> Xattrs::get(Ino ino, std::string name) {
   CO_TRY_VOID(check_name(name));
   if (name == kLocationXattr) co_return co_await describe_location(core_, ino);
-  Error absent{Errc::no_attribute, name};
+  // ls asks for every file's label, unless it hears once that there are none here.
+  const bool no_labels = name == kLabel && !labels_seen_;
+  Error absent{no_labels ? Errc::not_supported : Errc::no_attribute, name};
   if (name == kAccessAcl && core_.without_acl(ino)) co_return absent;
   if (has_none(ino)) co_return absent;
   auto inode = core_.find_inode(ino);
@@ -46,6 +50,7 @@ awaitable<Result<std::string>> Xattrs::get(Ino ino, std::string name) {
   if (hears && inode->contents.lacks_xattr(name)) co_return absent;
   CO_TRY(auto answer, co_await core_.get_inode(ino, GetInode::with_xattrs));
   const auto& xattrs = answer.inode().xattrs();
+  labels_seen_ = labels_seen_ || find_xattr(xattrs, kLabel) != xattrs.end();
   if (auto found = find_xattr(xattrs, name); found != xattrs.end()) co_return found->value();
   if (inode) inode->contents.note_absent_xattr(name);
   co_return absent;
@@ -66,6 +71,7 @@ awaitable<Result<std::vector<std::string>>> Xattrs::list(Ino ino) {
 
 awaitable<Result<void>> Xattrs::set(Ino ino, std::string name, std::string value, SetXattr how) {
   CO_TRY_VOID(check_change(name));
+  labels_seen_ = labels_seen_ || name == kLabel;
   if (value.size() > kXattrValueBytesMax) co_return Error{Errc::too_big, "an attribute's value over 64 KiB"};
   wire::Step step;
   auto& set = *step.mutable_set_xattr();

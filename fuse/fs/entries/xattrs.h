@@ -27,6 +27,7 @@ class Xattrs {
   awaitable<Result<void>> send(wire::Step step, Ino ino);
 
   Core& core_;
+  bool labels_seen_ = false;  ///< This mount knows of an inode with a label of SELinux.
 };
 
 /// The text of `user.chordfs.location`, one fact a line.

@@ -87,6 +87,9 @@ awaitable<Result<FileLocks::Here>> FileLocks::keep(std::shared_ptr<OpenFile> fil
 }
 
 awaitable<bool> FileLocks::unlock_here(std::shared_ptr<InodeState> inode, const wire::FileLock& lock) {
+  // Databases take what they did under a lock for done once it is released: SQLite, that a journal is deleted. If the
+  // names were lost, so was the session, and the lock with it.
+  std::ignore = co_await core_.names_sent();
   auto turn = co_await inode->locks.turn();
   co_return inode->locks.unlock_here(lock);
 }

@@ -43,7 +43,7 @@ std::optional<Subject> subject_of(const wire::Query& query) {
     case wire::Query::kReadDir: {
       const auto& read = query.read_dir();
       return Subject{read.dir(), "d" + std::to_string(read.after()) + "/" + std::to_string(read.entries_max()) +
-                                     (read.plus() ? "+" : "") + (read.contents_max() > 0 ? "c" : "")};
+                                     (read.plus() ? "+" : "")};
     }
     default:
       return std::nullopt;
@@ -67,18 +67,49 @@ std::shared_ptr<const wire::QueryAnswer> Answers::find(const wire::Query& query)
   }
   const Key key{subject->ino, subject->what};
   auto kept = valid(kept_.find(key));
+  if (!kept && query.has_read_dir()) return listed(query.read_dir());
   if (kept || !query.has_lookup()) return kept;
   take_from_listing(listings_.find(subject->ino, query.lookup().name()));
   kept = valid(kept_.find(key));
   return !kept && is_absent(subject->ino, query.lookup().name()) ? no_such_entry() : kept;
 }
 
+std::shared_ptr<const wire::QueryAnswer> Answers::listed(const wire::ReadDir& query) {
+  const auto [page, from] = listings_.after(query.dir(), query.after());
+  if (!page || !client_.holds(page->arc, page->answer->lease()) || !unchanged_since(query.dir(), page->since))
+    return nullptr;
+  const auto& entries = page->answer->entries();
+  auto answer = std::make_shared<wire::QueryAnswer>();
+  auto at = from;
+  for (; at < entries.size(); ++at) {
+    const auto& entry = entries[at];
+    // Names that share a cookie stay together: the next page begins behind it.
+    const bool is_full = answer->entries_size() >= static_cast<int>(query.entries_max());
+    if (is_full && (at == from || entry.cookie() != entries[at - 1].cookie())) break;
+    if (query.plus() && entry.has_attr() && !unchanged_since(entry.ino(), page->since)) break;
+    auto& copy = *answer->add_entries();
+    copy.set_name(entry.name());
+    copy.set_ino(entry.ino());
+    copy.set_type(entry.type());
+    copy.set_cookie(entry.cookie());
+    if (query.plus() && entry.has_attr()) *copy.mutable_attr() = entry.attr();
+  }
+  answer->set_end(at == entries.size() && page->answer->end());
+  if (answer->entries().empty() && !answer->end()) return nullptr;
+  answer->set_lease(page->answer->lease());
+  return answer;
+}
+
 // ---- Whole directories ----
 
-bool Answers::is_absent(Ino dir, const std::string& name) {
+bool Answers::has_whole(Ino dir) {
   const auto* whole = wholes_.find(dir);
   return whole && whole->complete && client_.holds(whole->arc, whole->lease) &&
-         times_of(dir).forgotten == whole->forgotten && !whole->names.contains(name_hash(name));
+         times_of(dir).forgotten == whole->forgotten;
+}
+
+bool Answers::is_absent(Ino dir, const std::string& name) {
+  return has_whole(dir) && !wholes_.find(dir)->names.contains(name_hash(name));
 }
 
 void Answers::keep_names(Ino dir, std::uint64_t after, bool end, const wire::QueryAnswer& answer, ArcNumber arc) {
@@ -136,7 +167,7 @@ std::shared_ptr<const wire::QueryAnswer> Answers::about(Ino ino, Duration ahead)
 
 void Answers::take_from_listing(const Listings::Place& place) {
   if (!place.entry) return;
-  const auto& [dir, arc, since, answer] = *place.page;
+  const auto& [dir, after, arc, since, answer] = *place.page;
   const auto& entry = *place.entry;
   const auto lease = answer->lease();
   if (entry.has_attr()) {
@@ -147,8 +178,9 @@ void Answers::take_from_listing(const Listings::Place& place) {
   if (times_of(dir).forgotten <= since) keep_entry(dir, entry, arc, lease);
 }
 
-bool Answers::will_know(Ino ino, Ino dir, const std::string& name, Duration ahead) {
-  return about(ino, ahead) && (dir == 0 || owned_.owns(dir) || valid(kept_.find({dir, lookup_key(name)}), ahead));
+bool Answers::will_know(Ino dir, const std::string& name, Duration ahead) {
+  if (owned_.owns(dir)) return owned_.holds(dir, ahead);
+  return valid(kept_.find({dir, lookup_key(name)}), ahead) != nullptr;
 }
 
 std::shared_ptr<const wire::QueryAnswer> Answers::valid(const Kept* kept, Duration ahead) const {
@@ -261,15 +293,12 @@ void Answers::keep(const wire::Query& query, const wire::QueryAnswer& answer, As
     put({subject->ino, subject->what}, arc, std::move(shared), {subject->ino}, 0);
     return;
   }
-  std::vector<Ino> strict{subject->ino};
-  for (const auto& entry : answer.entries()) {
-    if (!entry.has_attr()) continue;
-    if (!unchanged_since(entry.ino(), asked)) return;
-    strict.push_back(entry.ino());
-  }
-  if (query.read_dir().plus()) listings_.put({subject->ino, arc, clock_, shared});
+  for (const auto& entry : answer.entries())
+    if (entry.has_attr() && !unchanged_since(entry.ino(), asked)) return;
   keep_names(subject->ino, query.read_dir().after(), answer.end(), answer, arc);
-  put({subject->ino, subject->what}, arc, std::move(shared), strict, 0);
+  if (query.read_dir().plus())
+    return listings_.put({subject->ino, query.read_dir().after(), arc, clock_, std::move(shared)});
+  put({subject->ino, subject->what}, arc, std::move(shared), {subject->ino}, 0);
 }
 
 void Answers::trim() {

@@ -41,9 +41,8 @@ class Answers {
   /// none.
   std::shared_ptr<const wire::QueryAnswer> about(Ino ino, Duration ahead = {});
 
-  /// This directory's attributes and, if `dir` is one, its name there are known, and will be for `ahead` unless they
-  /// are recalled.
-  bool will_know(Ino ino, Ino dir, const std::string& name, Duration ahead);
+  /// What the name stands for is known, and will be for `ahead` unless it is recalled.
+  bool will_know(Ino dir, const std::string& name, Duration ahead);
 
   /// Taken before asking.
   using Asked = std::uint64_t;
@@ -52,6 +51,9 @@ class Answers {
   bool forgotten_since(Ino ino, Asked asked) const { return times_of(ino).forgotten > asked; }
   /// Keeps it if it is leased and nothing that it speaks of has changed since it was asked for.
   void keep(const wire::Query& query, const wire::QueryAnswer& answer, Asked asked, ArcNumber arc);
+
+  /// All names of the directory have been listed, and are known.
+  bool has_whole(Ino dir);
 
   /// Another mount is about to change it.
   void forget(Ino ino);
@@ -107,6 +109,8 @@ class Answers {
   void changed(Ino ino);
   bool unchanged_since(Ino ino, Asked asked) const;
   std::shared_ptr<const wire::QueryAnswer> valid(const Kept* kept, Duration ahead = {}) const;
+  /// From a page that was fetched before, for whatever question.
+  std::shared_ptr<const wire::QueryAnswer> listed(const wire::ReadDir& query);
   /// If a listing told of the inode, or of the name, it is kept for questions about that one.
   void take_from_listing(const Listings::Place& place);
   void keep_contents(const wire::Attr& attr, std::string contents, ArcNumber arc, std::uint64_t lease);

@@ -1,8 +1,10 @@
 #pragma once
-// Believed: for how long the kernel may go on believing what it was told of a directory, so that a path is walked
-// without a question about each of its parts. It may only while both the name and the attributes are leased. Before
-// another mount changes them, this mount waits until the kernel believes them no more. For kDoubtedFor the kernel then
-// has to ask each time: a directory that changes often is not waited for again and again.
+// Believed: for how long the kernel may go on believing what it was told of a name, and of a directory's attributes. So
+// a path is walked without a question about each of its parts, and a program that does three things with one file (ls:
+// its attributes, its label, its access control list) looks its name up once. The kernel may only while name and
+// attributes are leased. Before another mount changes them, this mount waits until the kernel believes them no more.
+// For kDoubtedFor the kernel then has to ask each time: a directory that changes often is not waited for again and
+// again.
 //
 // The kernel counts from when the program that asked runs on. If that program gets no processor for more than 10 ms
 // just then, programs on its machine believe the answer for so much longer than this mount waits.
@@ -26,12 +28,17 @@ class Believed {
  public:
   Believed(Client& client, Answers& answers) : client_(client), answers_(answers) {}
 
-  /// Of a directory that was just asked about: for how long its attributes may be believed and, if `dir` is one, its
-  /// name there. 0: not at all.
+  /// Of an inode that was just asked about: for how long its name in `dir` may be believed, and its attributes if it is
+  /// a directory. `dir` 0: only these. 0: not at all.
   Duration tell(const wire::Attr& attr, Ino dir, const std::string& name);
+  /// This mount has moved an inode out of the directory. The kernel goes on believing what it knew, now of the new
+  /// name. This mount may have no lease there, and would not hear when another one changes it. So this returns when the
+  /// kernel believes nothing of it any more. From then on the kernel has to ask for the names of files in the
+  /// directory, and those that are moved next are not waited for.
+  awaitable<void> moved(Ino ino, Ino from);
   /// Another mount is about to change it. False: wait_for() it.
   bool recalled(Ino ino);
-  awaitable<void> wait_for(Ino ino);
+  awaitable<void> wait_for(Ino ino) { return wait_for(told_, ino); }
   /// Forgets what is over.
   void tidy();
 
@@ -40,11 +47,14 @@ class Believed {
     Time until{};
     Time doubted_until{};
   };
-  bool doubted(Ino ino) const;
+  using Beliefs = std::map<Ino, Told>;
+  bool is_doubted(const Beliefs& beliefs, Ino ino) const;
+  awaitable<void> wait_for(const Beliefs& beliefs, Ino ino);
 
   Client& client_;
   Answers& answers_;
-  std::map<Ino, Told> told_;
+  Beliefs told_;
+  Beliefs files_;  ///< Of names of files, by their directory.
 };
 
 }  // namespace chordfs::fs

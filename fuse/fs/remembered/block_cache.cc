@@ -8,7 +8,9 @@ namespace chordfs::fs {
 
 std::optional<Bytes> BlockCache::find(const std::string& block) {
   auto* bytes = blocks_.find(block);
-  return bytes ? std::optional(*bytes) : std::nullopt;
+  if (!bytes) return std::nullopt;
+  ++client_.runtime().counts().of(kBlocksFound);
+  return *bytes;
 }
 
 awaitable<Result<Bytes>> BlockCache::fetch(std::string block, std::uint32_t length, std::uint32_t crc) {

@@ -14,6 +14,9 @@
 
 namespace chordfs::fs {
 
+/// In Counts: how often find() found one.
+inline constexpr std::string_view kBlocksFound = "blocks found in memory";
+
 class BlockCache {
  public:
   BlockCache(Client& client, std::size_t bytes_max) : client_(client), blocks_(bytes_max) {}

@@ -17,6 +17,7 @@ constexpr std::size_t kStaleMax = 1000;
 void Listings::put(Page page) {
   const auto entries = static_cast<std::size_t>(page.answer->entries_size());
   const auto number = ++last_page_;
+  starts_[{page.dir, page.after}] = {number, 0};
   for (int i = 0; i < page.answer->entries_size(); ++i) {
     const auto& entry = page.answer->entries(i);
     names_[{page.dir, entry.cookie()}] = {number, i};
@@ -28,6 +29,16 @@ void Listings::put(Page page) {
   const auto is_gone = [this](const auto& one) { return !pages_.contains(one.second.page); };
   erase_if(names_, is_gone);
   erase_if(inodes_, is_gone);
+  erase_if(starts_, is_gone);
+}
+
+Listings::Run Listings::after(Ino dir, std::uint64_t cookie) {
+  if (auto start = starts_.find({dir, cookie}); start != starts_.end())
+    if (const auto* page = pages_.find(start->second.page)) return {page, 0};
+  auto last = names_.find({dir, cookie});
+  const auto* page = last == names_.end() ? nullptr : pages_.find(last->second.page);
+  if (!page || (last->second.entry + 1 == page->answer->entries_size() && !page->answer->end())) return {};
+  return {page, last->second.entry + 1};
 }
 
 template <class Index, class Key>

@@ -24,6 +24,7 @@ class Listings {
 
   struct Page {
     Ino dir = 0;
+    std::uint64_t after = 0;  ///< The cookie behind which it begins.
     ArcNumber arc = 0;        ///< That leases it.
     std::uint64_t since = 0;  ///< By the clock of Answers.
     std::shared_ptr<const wire::QueryAnswer> answer;
@@ -34,7 +35,14 @@ class Listings {
     const wire::DirEntry* entry = nullptr;
   };
 
+  /// What follows a cookie: the page's entries from `from` on. `page` null: unknown.
+  struct Run {
+    const Page* page = nullptr;
+    int from = 0;
+  };
+
   void put(Page page);
+  Run after(Ino dir, std::uint64_t cookie);
   Place find(Ino dir, std::string_view name);
   Place find(Ino ino);
   /// The name stands for something else now, or for nothing.
@@ -53,6 +61,7 @@ class Listings {
   // Also of pages that have gone, until there are too many of these.
   boost::unordered_flat_map<std::pair<Ino, std::uint64_t>, At> names_;  ///< By directory and cookie.
   boost::unordered_flat_map<Ino, At> inodes_;
+  boost::unordered_flat_map<std::pair<Ino, std::uint64_t>, At> starts_;  ///< Pages, by what they begin behind.
 };
 
 }  // namespace chordfs::fs

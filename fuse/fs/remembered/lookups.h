@@ -27,9 +27,10 @@ class Lookups {
     std::uint32_t contents_max = 0;  ///< Bytes; 0: none are wanted.
   };
 
-  /// A program looks up a name that this mount does not know. Returns the page that is worth fetching first.
-  std::optional<Page> unknown(Ino dir) {
-    if (!directories_.contains(dir)) directories_.put(dir, {});
+  /// A program looks up a name that this mount does not know. Returns the page that is worth fetching first. `parent`:
+  /// of the directory, or 0.
+  std::optional<Page> unknown(Ino dir, Ino parent = 0) {
+    if (!directories_.contains(dir)) directories_.put(dir, {.wait = is_walk(parent) ? 1 : kUnknownFirst});
     auto& one = *directories_.find(dir);
     if (++one.unknown < one.wait) return std::nullopt;
     const bool was_of_use = one.known >= one.unknown;
@@ -59,6 +60,17 @@ class Lookups {
 
  private:
   static constexpr std::size_t kDirectoriesMax = 1000;
+  /// Who has been in so many directories side by side goes through all of them, and looks at everything there.
+  static constexpr int kSiblingsFirst = 2;
+
+  bool is_walk(Ino parent) {
+    if (parent == 0) return false;
+    const auto* seen = siblings_.find(parent);
+    const auto before = seen ? *seen : 0;
+    siblings_.put(parent, before + 1);
+    return before >= kSiblingsFirst;
+  }
+
   struct Directory {
     int known = 0, unknown = 0;  ///< Since the last page.
     int wait = kUnknownFirst;    ///< For so many unknown names.
@@ -71,7 +83,8 @@ class Lookups {
     Ino dir = 0, ino = 0;
   };
   Lru<Ino, Directory> directories_{kDirectoriesMax};
-  Found found_;  ///< Last.
+  Lru<Ino, int> siblings_{kDirectoriesMax};  ///< Directories that were entered, by their parent.
+  Found found_;                              ///< Last.
 };
 
 }  // namespace chordfs::fs

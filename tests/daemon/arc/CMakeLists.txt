@@ -3,6 +3,11 @@ chordfs_test(raft_test
   DEPENDS chordfs_raft
   LABEL unit)
 
+chordfs_test(node_news_test
+  SOURCES node_news_test.cc
+  DEPENDS chordfs_arc
+  LABEL unit)
+
 # Alone, without nodes: cheap enough for hundreds of seeds with every change, and for a million in a night.
 chordfs_test(raft_sim_test
   SOURCES raft_sim_test.cc raft_world.cc raft_world_checks.cc raft_world_life.cc

@@ -14,6 +14,6 @@ chordfs_test(entrance_test
   LABEL unit)
 
 chordfs_test(soft_state_test
-  SOURCES soft_state_test.cc
+  SOURCES mount_reports_test.cc soft_state_test.cc
   DEPENDS chordfs_node
   LABEL unit)

@@ -57,6 +57,19 @@ TEST_F(TwoMounts, CloseToOpen) {
   }
 }
 
+// A program that replaces a file by a new one, and closes that only afterwards.
+TEST_F(TwoMounts, NewNameIsFoundWithAllThatWasWrittenBefore) {
+  a.save(root, "f", "old");
+  const auto handle = a.create(root, "new");
+  a.write(handle, 0, "new contents");
+  EXPECT_EQ(a.rename(root, "new", root, "f"), Errc::ok);
+  EXPECT_EQ(b.load(b.ino(root, "f")), "new contents");
+  a.write(handle, 0, "NEW");
+  EXPECT_TRUE(a.run(a.files().link(a.ino(root, "f"), root, "linked")));
+  EXPECT_EQ(b.load(b.ino(root, "linked")), "NEW contents");
+  a.close(handle);
+}
+
 TEST_F(TwoMounts, OpenFileOutlivesItsName) {
   a.save(root, "f", pattern(10000));
   auto ino = a.ino(root, "f");

@@ -22,5 +22,10 @@ TEST(Reach, AnAddressMeansItself) {
   for (auto* text : {"127.0.0.1", "::1"}) EXPECT_EQ(address_here(text), make_address(text));
 }
 
+TEST(Reach, ThisMachineSeesItselfAtTheAddressThatItAsksFor) {
+  EXPECT_EQ(address_towards("127.0.0.1"), "127.0.0.1");
+  EXPECT_EQ(address_towards("no such host"), "");
+}
+
 }  // namespace
 }  // namespace chordfs

@@ -59,10 +59,12 @@ awaitable<void> put_and_compare(Transport* transport, Endpoint to, std::string t
 
 TEST_F(TcpTransportTest, ConcurrentCallsEachGetTheirOwnAnswer) {
   run([](Self t) -> awaitable<void> {
+    // On a busy machine so many calls at once would take up the time that a connection has to come about.
+    EXPECT_TRUE(co_await t->client_.call(t->server(), ping(), 20s));
     for (int i = 0; i < 3000; ++i)
       t->tasks_.spawn("put", put_and_compare(&t->client_, t->server(), std::to_string(i) + std::string(i * 7, 'x')));
     co_await t->tasks_.join();
-    EXPECT_EQ(t->requests_, 3000);
+    EXPECT_EQ(t->requests_, 3001);
   }(this));
 }
 

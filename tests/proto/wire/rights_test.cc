@@ -35,6 +35,7 @@ const std::map<std::string, Role> kTable = {
     {"leave", Role::admin},
     {"take_over", Role::admin},
     {"upgrade", Role::admin},
+    {"forget_node", Role::admin},
     {"enrol", Role::none},
     {"secure", Role::admin},
     // Steps of a transaction.
@@ -59,6 +60,7 @@ const std::map<std::string, Role> kTable = {
     {"transaction/remove_partition", Role::rw},
     {"transaction/accessed", Role::rw},
     {"transaction/own", Role::rw},
+    {"transaction/reserve", Role::rw},
     // Straight into an arc's log.
     {"operation/execute", Role::node},
     {"operation/prepare", Role::node},

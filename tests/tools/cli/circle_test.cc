@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "proto/overview/nodes.h"
+
 namespace chordfs::cli {
 namespace {
 

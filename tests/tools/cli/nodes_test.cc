@@ -98,6 +98,18 @@ TEST(Nodes, TableHasALineANode) {
   EXPECT_THAT(text, HasSubstr("a 00000001  127.0.0.1:6000"));
 }
 
+TEST(Nodes, TableFitsANarrowTerminal) {
+  const auto ring = view({status(1, 6000), status(2, 6001)});
+  const auto width = [](const std::string& text) { return text.find('\n'); };
+  EXPECT_GT(width(table(ring)), 110);
+  EXPECT_THAT(table(ring), HasSubstr("VERSION"));
+  const auto narrow = table(ring, 80);
+  EXPECT_LE(width(narrow), 80);
+  for (const auto* title : {"NODE", "ADDRESS", "STATE", "CIRCLE", "LEADS", "STORED", "FREE"})
+    EXPECT_THAT(narrow, HasSubstr(title));
+  EXPECT_EQ(narrow.rfind('\n') - narrow.rfind('\n', narrow.size() - 2) - 1, width(narrow)) << "in columns";
+}
+
 TEST(Nodes, DrawingHasALetterForEachPosition) {
   auto text = drawing(view({status(1, 6000), status(2, 6001)}), 8);
   EXPECT_THAT(text, HasSubstr("positions 2"));

@@ -26,18 +26,6 @@ TEST(Text, Modes) {
   EXPECT_EQ(mode_text('-', 06644), "-rwSr-Sr--");
 }
 
-TEST(Text, Utf8) {
-  EXPECT_TRUE(is_utf8("caf\xC3\xA9 \xE2\x82\xAC \xF0\x9F\x98\x80"));
-  EXPECT_FALSE(is_utf8("\xC0\x80"));          // Overlong.
-  EXPECT_FALSE(is_utf8("\xED\xA0\x80"));      // A surrogate.
-  EXPECT_FALSE(is_utf8("\xF4\x90\x80\x80"));  // Beyond the last character.
-  EXPECT_FALSE(is_utf8("\xE2\x82"));          // Cut off.
-  EXPECT_EQ(utf8("a\xFF"
-                 "b"),
-            "a\xEF\xBF\xBD"
-            "b");
-}
-
 TEST(Text, NamesCannotSteerTheTerminal) {
   EXPECT_EQ(printable("a\033[2Jb\nc\x7F\xFF"), "a\\x1b[2Jb\\x0ac\\x7f\\xff");
   EXPECT_EQ(printable("caf\xC3\xA9"), "caf\xC3\xA9");

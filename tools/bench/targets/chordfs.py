@@ -2,11 +2,15 @@
 
 import os
 import pathlib
+import time
 
 from processes import run, start, succeeds, wait_until
 from targets.target import Target
 
 _BIN = pathlib.Path(os.environ.get("CHORDFS_BIN") or pathlib.Path(__file__).resolve().parents[3] / "build/bin").absolute()
+
+# After a node has joined, some of what others lead becomes its own. So many seconds later that is over.
+_LEADERS_MOVE = 5
 
 
 class ChordFS(Target):
@@ -28,6 +32,7 @@ class ChordFS(Target):
             wait_until(f"node {port} serves", lambda server=server, log=log: self._serves(server, log))
         # Nodes that have just joined are still being filled. That is not what is measured.
         wait_until("all copies are there", lambda: succeeds(command, "status", "--via", f"{self.address}:6000"))
+        time.sleep(_LEADERS_MOVE)
 
     @staticmethod
     def _serves(server, log):

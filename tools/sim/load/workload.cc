@@ -6,6 +6,7 @@
 #include <set>
 
 #include "proto/base/activity_report.h"
+#include "proto/client/patience.h"
 #include "tools/sim/load/lock_worker.h"
 #include "tools/sim/load/mount_program.h"
 #include "tools/sim/load/sign_worker.h"
@@ -23,8 +24,9 @@ constexpr Duration kFinishMax = 2min;
 constexpr Duration kCleanMax = 2min;
 constexpr Duration kCleanPoll = 2s;
 constexpr Duration kAgain = 500ms;
-/// Inodes of split directories are told of links in other arcs within a second (daemon/tree/README.md).
-constexpr Duration kToldWithin = 1500ms;
+/// Inodes of split directories are told of links in other arcs within a second (daemon/tree/README.md), or when a node
+/// that is silent has been waited for.
+constexpr Duration kToldWithin = Patience::kNodeMax + 1500ms;
 constexpr Caller kCaller{1000, 1000};
 
 bool answered_by_tree(Errc code) {
@@ -112,12 +114,15 @@ class Workload::Mount final : public Program {
     registers_->drop_pages(ino);
   }
 
+  /// Other mounts may have removed the name, for good if they have ended.
+  static bool answers(const Result<wire::Attr>& found) { return found || found.code() == Errc::not_found; }
+
   /// A kernel learns of an inode by a name in its directory, and so does whoever owns that.
   awaitable<void> find_common() {
     const auto shared = load_.oracle_[load_.shared_].ino;
     for (ObjectId id = 0; id < load_.oracle_.size(); ++id)
       for (const auto& place : std::set<ObjectName>(load_.oracle_[id].names))
-        while (place.dir == load_.shared_ && !co_await files_->lookup(shared, place.name))
+        while (place.dir == load_.shared_ && !answers(co_await files_->lookup(shared, place.name)))
           co_await runtime_.sleep(kAgain);
   }
 

@@ -38,6 +38,8 @@ void BlockWatch::served(const SimHost& at, const wire::Request& asked, const Rep
   // The network may bring a put twice, and its second copy may be answered when the leader has begun to drop the block
   // (replicas 152). Whoever put it was told before; that it is still there is looked at in the end.
   if (!acknowledged_[put.arc()].insert(put.block()).second) return;
+  // The leader may have dropped it itself meanwhile, without a request: its session had ended.
+  if (dropped_at(index, put.arc(), put.block())) return;
   const auto& view = arc->raft->view();
   if (!majority(view, [&](const Replica& voter) { return may_hold(put.arc(), voter, put.block()); }))
     ring_.violation(fmt::format("I23: arc {}: node {} says that block {} is stored, and no majority of {} has it",

@@ -1,7 +1,8 @@
 // The scenario "beginnings": a program works in a directory that its mount owns: it makes files and directories,
-// replaces files by new ones, and removes them. Then its machine dies, perhaps together with a node. What another mount
-// finds afterwards must be as it was after one of the program's calls: none before the last that was synced, and no
-// later call without all earlier ones.
+// replaces files by new ones, and removes them. Then its machine dies, perhaps together with a node, or stands still
+// for a while. What another mount finds afterwards must be as it was after one of the program's calls: none before the
+// last that was synced, and no later call without all earlier ones. What it has not found, no machine that wakes up may
+// bring.
 #include <fmt/format.h>
 
 #include <map>
@@ -18,7 +19,7 @@ namespace chordfs {
 
 namespace {
 constexpr Duration kSettleMax = 120s, kReadMax = 120s, kLivesMin = 200ms, kLivesMax = 3s, kAgain = 300ms,
-                   kThinkMax = 500us, kNodeFirstMax = 60ms;
+                   kThinkMax = 500us, kNodeFirstMax = 60ms, kAwake = 3s;
 constexpr std::size_t kNodes = 4;
 constexpr int kLives = 6;
 constexpr std::uint64_t kSyncOneIn = 40;
@@ -92,11 +93,18 @@ class BeginningsScenario {
 
   void live_and_die(const std::string& name) {
     calls_ = synced_ = 0;
-    found_.reset();
     auto& world = ring_.world();
     auto& worker = mount<Worker>(name);
     world.run_until([this] { return calls_ > 0; }, kReadMax);
     world.run_for(rng_.between(kLivesMin, kLivesMax));
+    if (rng_.chance(0.3))
+      stand_still(name, worker);
+    else
+      die(name, worker);
+  }
+
+  void die(const std::string& name, SimHost& worker) {
+    auto& world = ring_.world();
     const auto victim = rng_.below(nodes_);
     const bool node_too = rng_.chance(0.5);
     if (node_too) {
@@ -106,17 +114,37 @@ class BeginningsScenario {
     }
     worker.crash();
     if (node_too) world.after(rng_.between({}, 2s), [this, victim] { ring_.restart(victim); });
-    all_calls_ += calls_;
-    auto& reader = mount<Reader>(name);
-    if (!world.run_until([this] { return found_.has_value(); }, kReadMax)) {
-      ring_.violation(name + " cannot be read");
-      return;
-    }
-    reader.crash();
-    judge(name);
+    if (read(name)) judge(name);
   }
 
-  void judge(const std::string& name) {
+  void stand_still(const std::string& name, SimHost& worker) {
+    worker.pause();
+    sleeping_ = true;
+    if (!read(name)) return;
+    const bool whole = judge(name) >= calls_;
+    const auto before = *found_;
+    worker.resume();
+    ring_.world().run_for(kAwake);
+    worker.crash();
+    sleeping_ = false;
+    // The call that was under way may have ended only now.
+    if (read(name) && !whole && *found_ != before)
+      ring_.violation(name + ": a machine that woke up changes what another one has seen");
+  }
+
+  /// Lets another mount see what there is.
+  bool read(const std::string& name) {
+    found_.reset();
+    auto& reader = mount<Reader>(name);
+    const bool there = ring_.world().run_until([this] { return found_.has_value(); }, kReadMax);
+    if (!there) ring_.violation(name + " cannot be read");
+    reader.crash();
+    return there;
+  }
+
+  /// Returns after how many calls it was so.
+  std::uint64_t judge(const std::string& name) {
+    all_calls_ += calls_;
     Tree tree;
     std::optional<std::uint64_t> last;
     // The call that was under way may have happened, too.
@@ -131,6 +159,7 @@ class BeginningsScenario {
     else if (*last < synced_)
       ring_.violation(fmt::format("{}: {} calls were synced, and only {} are left", name, synced_, *last));
     if (last && *last < calls_) lost_ += calls_ - *last;
+    return last.value_or(0);
   }
 
   Rng rng_;
@@ -138,6 +167,7 @@ class BeginningsScenario {
   const std::size_t nodes_;
   std::uint64_t calls_ = 0, synced_ = 0;  ///< Of the present life: answered; before the last fsync.
   std::uint64_t all_calls_ = 0, lost_ = 0;
+  bool sleeping_ = false;  ///< The program's machine stands still, or has done so.
   std::optional<Tree> found_;
 };
 
@@ -155,8 +185,11 @@ class BeginningsScenario::Worker final : public MountProgram {
     if (!made) co_return scenario_.ring_.violation("a directory cannot be made: " + made.error().text());
     dir_ = made->ino();
     for (;;) {
-      if (auto done = co_await call(Call(scenario_.calls_)); !done)
-        co_return scenario_.ring_.violation("a call fails: " + done.error().text());
+      co_await rest();
+      auto done = co_await call(Call(scenario_.calls_));
+      co_await rest();
+      if (done.code() == Errc::cancelled) co_return;  // Its machine dies.
+      if (!done) co_return scenario_.ring_.violation("a call fails: " + done.error().text());
       ++scenario_.calls_;
       co_await runtime_.sleep(runtime_.jitter(kThinkMax, 0.9));
       if (runtime_.below(kSyncOneIn) != 0) continue;
@@ -166,6 +199,10 @@ class BeginningsScenario::Worker final : public MountProgram {
   }
 
  private:
+  /// Once its machine has stood still, the program does nothing more.
+  awaitable<void> rest() {
+    while (scenario_.sleeping_) co_await runtime_.sleep(kAgain);
+  }
   awaitable<Result<void>> call(Call call) {
     switch (call.kind) {
       case Call::Kind::make_directory: {

@@ -22,14 +22,17 @@ wire::Transaction change(ArcNumber arc, int steps, std::uint64_t first) {
 class SlowArc final : public LocalClient {
  public:
   using LocalClient::LocalClient;
-  awaitable<Result<wire::Answer>> transact_for_certain(wire::Transaction transaction) override {
+  awaitable<Result<wire::Answer>> transact_for_certain(wire::Transaction transaction,
+                                                       std::function<void()> in_vain) override {
     told.push_back(std::move(transaction));
+    has_no_majority = std::move(in_vain);
     co_await go_on.wait();
     if (refuses) co_return Error{Errc::overtaken, "somebody else has it"};
     co_return wire::Answer();
   }
   std::vector<wire::Transaction> told;
   Signal go_on;
+  std::function<void()> has_no_majority;
   bool refuses = false;
 };
 
@@ -63,11 +66,26 @@ TEST_F(JournalTest, SendsTheFirstChangeAtOnceAndThoseAfterItTogether) {
   world.run_for(1ms);
   ASSERT_EQ(client.told.size(), 1) << "the first has no answer yet";
   let_answer();
+  ASSERT_EQ(client.told.size(), 1) << "more may come, and nobody waits";
+  world.run_for(kTogether);
   ASSERT_EQ(client.told.size(), 2);
   EXPECT_EQ(steps(1), 10);
   for (int i = 0; i < 10; ++i) EXPECT_EQ(client.told[1].parts(0).steps(i).accessed().ino(), 20 + i) << "in order";
   EXPECT_TRUE(journal.has_sent(1));
   EXPECT_FALSE(journal.has_sent(2));
+}
+
+TEST_F(JournalTest, SendsAtOnceWhatSomebodyWaitsFor) {
+  journal.add(change(1, 1, 10));
+  let_answer();
+  journal.add(change(1, 1, 20));
+  world.run_for(1ms);
+  ASSERT_EQ(client.told.size(), 1);
+  tasks.spawn("wait",
+              [](Journal& journal) -> awaitable<void> { EXPECT_TRUE(co_await journal.sent(journal.end())); }(journal));
+  let_answer();
+  EXPECT_EQ(client.told.size(), 2);
+  EXPECT_TRUE(journal.has_sent(2));
 }
 
 TEST_F(JournalTest, PutsNothingOfAnotherArcAndNotTooMuchIntoOneEntry) {
@@ -76,7 +94,9 @@ TEST_F(JournalTest, PutsNothingOfAnotherArcAndNotTooMuchIntoOneEntry) {
   journal.add(change(1, 1, 300));
   journal.add(change(2, 1, 400));
   journal.add(change(1, 1, 500));
-  for (int i = 0; i < 5; ++i) let_answer();
+  let_answer();
+  world.run_for(kTogether);
+  for (int i = 0; i < 4; ++i) let_answer();
   ASSERT_EQ(client.told.size(), 5);
   EXPECT_EQ(steps(1), kStepsPerPartMax);
   EXPECT_EQ(client.told[3].parts(0).arc(), 2);
@@ -94,16 +114,38 @@ TEST_F(JournalTest, TellsWhoWaitsThatAllIsLostOnceOneChangeIsRefused) {
   EXPECT_EQ(world.run(journal.sent(journal.end())).code(), Errc::overtaken);
   client.refuses = false;
   journal.add(change(1, 1, 30));
+  world.run_for(kTogether);
   let_answer();
   EXPECT_TRUE(world.run(journal.sent(journal.end()))) << "this one was not lost";
 }
 
-TEST_F(JournalTest, MakesProgramsWaitAndThenFailWhileNoArcTakesAnything) {
+TEST_F(JournalTest, TellsOfALossOnceForEachInodeThatIsSynced) {
+  journal.add(change(1, 1, 10));
+  client.refuses = true;
+  let_answer();
+  ASSERT_EQ(lost, 1);
+  for (Ino ino : {10, 11}) {
+    EXPECT_EQ(world.run(journal.synced(ino)).code(), Errc::overtaken);
+    EXPECT_TRUE(world.run(journal.synced(ino))) << "a program that goes on is not held up for ever";
+  }
+  EXPECT_TRUE(world.run(journal.settled(journal.end()))) << "nothing is in the way of what comes next";
+}
+
+TEST_F(JournalTest, MakesProgramsWaitForASlowArcAndFailWithoutAMajority) {
   EXPECT_TRUE(world.run(journal.wait_for_room()));
   journal.add(change(1, 1, 10));
   EXPECT_TRUE(world.run(journal.wait_for_room())) << "it is young";
   world.run_for(kJournalAgeMax);
-  EXPECT_EQ(world.run(journal.wait_for_room()).code(), Errc::unavailable);
+  std::optional<Errc> waited;
+  const auto wait = [](Journal& all, std::optional<Errc>& result) -> awaitable<void> {
+    result = (co_await all.wait_for_room()).code();
+  };
+  tasks.spawn("wait", wait(journal, waited));
+  world.run_for(10 * kClientDeadline);
+  EXPECT_FALSE(waited) << "the arc is slow, and lives";
+  client.has_no_majority();
+  world.run_for(1ms);
+  EXPECT_EQ(waited, Errc::unavailable);
   EXPECT_EQ(lost, 0) << "it is sent once the arc answers";
 }
 

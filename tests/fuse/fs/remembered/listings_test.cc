@@ -43,6 +43,22 @@ TEST(Listings, KnowTheNewestPageOfAName) {
   EXPECT_TRUE(listings.find(7, "name4").entry);
 }
 
+TEST(Listings, GoOnBehindAnyCookie) {
+  Listings listings(1 << 20);
+  auto first = page(7, 100, 10);
+  const auto behind_fifth = first.answer->entries(5).cookie(), behind_last = first.answer->entries(9).cookie();
+  listings.put(std::move(first));
+  EXPECT_EQ(listings.after(7, 0).from, 0);
+  EXPECT_EQ(listings.after(7, behind_fifth).from, 6);
+  EXPECT_FALSE(listings.after(7, behind_last).page) << "the directory goes on, and nobody has asked how";
+  EXPECT_FALSE(listings.after(8, 0).page) << "another directory";
+
+  auto next = page(7, 200, 3);
+  next.after = behind_last;
+  listings.put(std::move(next));
+  EXPECT_EQ(listings.after(7, behind_last).from, 0);
+}
+
 TEST(Listings, StayWithinTheirMemory) {
   Listings listings(100'000);
   for (Ino dir = 1; dir <= 1000; ++dir) listings.put(page(dir, dir * 1000, 50));

@@ -18,6 +18,15 @@ TEST(Lookups, FetchAPageFromTheSecondUnknownNameOn) {
   EXPECT_EQ(page->contents_max, 0) << "nothing was opened";
 }
 
+TEST(Lookups, FetchAtOnceWhereAProgramGoesThroughAllDirectories) {
+  constexpr Ino kParent = 3;
+  Lookups lookups;
+  EXPECT_FALSE(lookups.unknown(kDir, kParent));
+  EXPECT_FALSE(lookups.unknown(kDir + 1, kParent));
+  EXPECT_TRUE(lookups.unknown(kDir + 2, kParent));
+  EXPECT_FALSE(lookups.unknown(kDir + 3, kParent + 1)) << "elsewhere";
+}
+
 TEST(Lookups, GoOnAfterTheLastPageWithALargerOne) {
   Lookups lookups;
   for (int i = 0; i < kUnknownFirst; ++i) lookups.unknown(kDir);

@@ -1,0 +1,133 @@
+#include "daemon/web/metrics.h"
+
+#include <prometheus/text_serializer.h>
+
+#include <initializer_list>
+#include <map>
+#include <utility>
+#include <vector>
+
+#include "proto/base/latencies.h"
+#include "proto/overview/health.h"
+
+namespace chordfs {
+
+namespace {
+using prometheus::ClientMetric;
+using prometheus::MetricFamily;
+using prometheus::MetricType;
+
+using Labels = std::initializer_list<std::pair<const char*, std::string>>;
+
+/// What is told, in the order in which it was added. Each method begins a family or adds a row to the last one.
+class Page {
+ public:
+  Page& family(MetricType type, std::string name, std::string help) {
+    families_.push_back({std::move(name), std::move(help), type, {}});
+    return *this;
+  }
+  Page& row(double value, Labels labels = {}) {
+    auto& metric = add(labels);
+    metric.counter.value = metric.gauge.value = value;
+    return *this;
+  }
+  Page& row(const wire::Timed& timed, Labels labels = {}) {
+    auto& metric = add(labels);
+    metric.summary.sample_count = metric.histogram.sample_count = timed.count();
+    metric.summary.sample_sum = metric.histogram.sample_sum = static_cast<double>(timed.microseconds()) / 1e6;
+    std::uint64_t sum = 0;
+    for (std::size_t i = 0; i < Latencies::kBounds.size(); ++i) {
+      if (static_cast<int>(i) < timed.took_size()) sum += timed.took(static_cast<int>(i));
+      metric.histogram.bucket.push_back({sum, std::chrono::duration<double>(Latencies::kBounds[i]).count()});
+    }
+    return *this;
+  }
+  template <class Number>
+  void gauge(std::string name, std::string help, Number value) {
+    family(MetricType::Gauge, std::move(name), std::move(help)).row(static_cast<double>(value));
+  }
+  void counter(std::string name, std::string help, std::uint64_t value) {
+    family(MetricType::Counter, std::move(name), std::move(help)).row(static_cast<double>(value));
+  }
+  std::string text() const { return prometheus::TextSerializer().Serialize(families_); }
+
+ private:
+  ClientMetric& add(Labels labels) {
+    auto& metric = families_.back().metric.emplace_back();
+    for (const auto& [name, value] : labels) metric.label.push_back({name, value});
+    return metric;
+  }
+  std::vector<MetricFamily> families_;
+};
+
+void add_arcs(Page& page, const wire::Status& status, const Uuid& ring, const ArcMap& arcs) {
+  std::map<std::string, std::size_t> states{{"leader", 0}, {"voter", 0}, {"learner", 0}, {"leaving", 0}};
+  std::size_t leaderless = 0;
+  for (const auto& arc : status.arcs()) {
+    if (const auto state = states.find(arc.state()); state != states.end()) ++state->second;
+    leaderless += arc.has_leaderless();
+  }
+  page.family(MetricType::Gauge, "chordfs_arcs", "Arcs with a copy on this node, by its part in them.");
+  for (const auto& [state, count] : states) page.row(static_cast<double>(count), {{"state", state}});
+  page.gauge("chordfs_arcs_leaderless", "Arcs with a copy on this node of which it knows no leader: they stand still.",
+             leaderless);
+
+  const auto health = health_of(ring, arcs, {status});
+  using Copies = ArcHealth::Copies;
+  std::map<Copies, std::size_t> led{{Copies::all, 0}, {Copies::majority, 0}, {Copies::no_majority, 0}};
+  for (const auto& arc : health.arcs)
+    if (arc.led) ++led[arc.copies(health.wanted())];
+  page.family(MetricType::Gauge, "chordfs_led_arcs", "Arcs that this node leads, by the copies that are there.");
+  for (const auto& [copies, count] : led)
+    page.row(static_cast<double>(count), {{"copies", std::string(name_of(copies))}});
+  page.gauge("chordfs_copies_missing_bytes", "What members of the arcs that this node leads have still to copy.",
+             health.bytes_left());
+}
+
+void add_mounts(Page& page, const wire::NodeWork& work) {
+  page.family(MetricType::Summary, "chordfs_mount_call_duration_seconds",
+              "Calls that programs made on a mount, by kind. A mount tells one node of its work.");
+  for (const auto& mount : work.mounts())
+    for (const auto& call : mount.calls()) page.row(call, {{"mount", mount.name()}, {"call", call.what()}});
+  const auto total = [&](std::string name, std::string help, std::uint64_t (wire::MountWork::*value)() const) {
+    page.family(MetricType::Counter, std::move(name), std::move(help));
+    for (const auto& mount : work.mounts()) page.row(static_cast<double>((mount.*value)()), {{"mount", mount.name()}});
+  };
+  total("chordfs_mount_read_bytes_total", "Bytes that programs read on a mount.", &wire::MountWork::bytes_read);
+  total("chordfs_mount_written_bytes_total", "Bytes that programs wrote on a mount.", &wire::MountWork::bytes_written);
+  total("chordfs_mount_cache_hits_total", "Blocks that a mount found in its memory.", &wire::MountWork::blocks_cached);
+  total("chordfs_mount_block_fetches_total", "Blocks, whole or in part, that a mount asked nodes for.",
+        &wire::MountWork::blocks_fetched);
+}
+}  // namespace
+
+std::string metrics_of(const wire::Status& status, const Uuid& ring, const ArcMap& arcs, std::uint64_t memory_bytes) {
+  const auto& work = status.work();
+  Page page;
+  page.family(MetricType::Gauge, "chordfs_build_info", "The version that runs.")
+      .row(1, {{"version", status.version()}, {"ring", ring.brief()}});
+  page.gauge("chordfs_memory_bytes", "Memory that this node holds.", memory_bytes);
+
+  page.family(MetricType::Histogram, "chordfs_request_duration_seconds",
+              "Requests of other nodes and of mounts, until this node had its answer.");
+  for (const auto& request : work.requests()) page.row(request, {{"kind", request.what()}});
+  page.family(MetricType::Histogram, "chordfs_log_sync_duration_seconds", "Writes of the log, until they were durable.")
+      .row(work.syncs());
+  page.counter("chordfs_log_entries_total", "Entries written to the log.", work.log_entries());
+
+  page.counter("chordfs_block_read_bytes_total", "Bytes of blocks read from the disk.", work.block_bytes_read());
+  page.counter("chordfs_block_written_bytes_total", "Bytes of blocks written to it.", work.block_bytes_written());
+  page.gauge("chordfs_store_bytes", "What this node stores.", status.disk_used());
+  page.gauge("chordfs_disk_free_bytes", "What the disk still takes of files.", status.disk_free());
+  page.gauge("chordfs_disk_size_bytes", "The size of the disk.", status.disk_total());
+
+  add_arcs(page, status, ring, arcs);
+  page.counter("chordfs_elections_won_total", "How often this node became the leader of an arc.", work.elections());
+  page.gauge("chordfs_nodes_lost", "Nodes that share arcs with this one and do not answer.", work.nodes_lost());
+  page.gauge("chordfs_sessions", "Mounts and commands that renew their session here.", work.sessions());
+  page.gauge("chordfs_leases", "Inodes that mounts may answer for from memory.", work.leases());
+  add_mounts(page, work);
+  return page.text();
+}
+
+}  // namespace chordfs

@@ -1,0 +1,20 @@
+#pragma once
+// The ring as its web page draws it: all of `chordfs status --json`, and what else the page shows. Pure.
+
+#include <boost/json/object.hpp>
+
+#include "proto/overview/health.h"
+
+namespace chordfs {
+
+/// The page draws so many pieces of the circle; of finer rings a piece stands for several arcs.
+inline constexpr std::size_t kPiecesMax = 1024;
+
+/// Besides the fields of to_json(Health):
+/// store[node, version, arcs, copies, store_bytes, free_bytes, requests, request_seconds] of the nodes that answer,
+/// circle[leader, holders[], copies]: clockwise, nodes by their place in nodes[], leader −1: none,
+/// calls[what, count, seconds] of all mounts together,
+/// mounts[name, calls, seconds, bytes_read, bytes_written, blocks_cached, blocks_fetched].
+boost::json::object ring_json(const RingLook& look, const Filling& filling);
+
+}  // namespace chordfs

@@ -1,0 +1,76 @@
+#include "daemon/web/web.h"
+
+#include <boost/json/array.hpp>
+#include <boost/json/serialize.hpp>
+
+#include "daemon/web/metrics.h"
+#include "daemon/web/page.h"
+#include "daemon/web/ring_json.h"
+#include "proto/base/at_end.h"
+#include "proto/base/utf8.h"
+#include "proto/rpc/endpoint.h"
+
+namespace chordfs {
+
+namespace {
+WebAnswer answer_of(std::string type, Result<std::string> body) {
+  if (!body) return {.status = 503, .body = body.error().text() + "\n"};
+  return {.type = std::move(type), .body = *std::move(body)};
+}
+
+boost::json::array news_json(const wire::NodeWork& work) {
+  boost::json::array lines;
+  for (const auto& line : work.news())
+    lines.push_back(boost::json::object{{"at", line.at()}, {"warns", line.warns()}, {"text", utf8(line.text())}});
+  return lines;
+}
+}  // namespace
+
+Web::Web(Runtime& runtime, std::vector<std::string> names, Sources sources)
+    : runtime_(runtime),
+      sources_(std::move(sources)),
+      page_{.type = "text/html; charset=utf-8", .body = std::string(kPage), .policy = policy_of(kPage)},
+      server_(runtime, std::move(names), [this](std::string path) { return answer(std::move(path)); }) {}
+
+awaitable<void> Web::stop() {
+  co_await server_.stop();
+  co_await sources_.client->stop();
+}
+
+awaitable<WebAnswer> Web::answer(std::string path) {
+  if (path == "/") co_return page_;
+  if (path == "/metrics") co_return answer_of("text/plain; version=0.0.4; charset=utf-8", co_await metrics());
+  if (path == "/status.json") co_return answer_of("application/json", co_await ring());
+  co_return WebAnswer{.status = 404, .body = "there are /, /status.json and /metrics\n"};
+}
+
+awaitable<Result<std::string>> Web::metrics() {
+  CO_TRY(const auto status, co_await sources_.status());
+  co_return metrics_of(status, sources_.client->ring(), sources_.client->arcs(), sources_.memory());
+}
+
+awaitable<Result<std::string>> Web::ring() {
+  while (looking_) co_await looked_.wait();
+  if (seen_.empty() || runtime_.now() >= seen_at_ + kLookEvery) CO_TRY_VOID(co_await look());
+  co_return seen_;
+}
+
+awaitable<Result<void>> Web::look() {
+  looking_ = true;
+  const AtEnd end([this] {
+    looking_ = false;
+    looked_.notify_all();
+  });
+  CO_TRY(const auto status, co_await sources_.status());
+  CO_TRY(const auto look, co_await look_at_ring(*sources_.client));
+  seen_at_ = runtime_.now();
+  filling_.left(look.health.bytes_left(), seen_at_);
+  auto object = ring_json(look, filling_);
+  object["asked"] = utf8(endpoint_of(status.peer()).text());
+  object["at"] = static_cast<double>(runtime_.wall_now()) / 1e9;
+  object["news"] = news_json(status.work());
+  seen_ = boost::json::serialize(object);
+  co_return Result<void>();
+}
+
+}  // namespace chordfs

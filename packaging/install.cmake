@@ -1,0 +1,34 @@
+# Runs at `cmake --install`, when the prefix is known: what names its own place, or lies outside /usr in a package.
+# Nothing is written outside the prefix; below /usr, configuration is in /etc, as Debian has it.
+set(root "$ENV{DESTDIR}")
+if(CMAKE_INSTALL_PREFIX STREQUAL "/usr")
+  set(ETC /etc/chordfs)
+else()
+  set(ETC ${CMAKE_INSTALL_PREFIX}/etc/chordfs)
+endif()
+set(BIN ${CMAKE_INSTALL_PREFIX}/bin)
+
+message(STATUS "Installing: ${root}${ETC}/node.toml")
+file(INSTALL ${CMAKE_CURRENT_LIST_DIR}/service/node.toml DESTINATION ${ETC})
+configure_file(${CMAKE_CURRENT_LIST_DIR}/service/chordfs-node.service.in
+  "${root}${CMAKE_INSTALL_PREFIX}/lib/systemd/system/chordfs-node.service" @ONLY)
+
+# mount(8) looks for mount.fuse.chordfs in /sbin, which is /usr/sbin, and nowhere else.
+if(NOT HELPER_DIR)
+  set(HELPER_DIR ${CMAKE_INSTALL_PREFIX}/sbin)
+  if(NOT CMAKE_INSTALL_PREFIX STREQUAL "/usr")
+    message(STATUS "For mount -t fuse.chordfs: ln -s ${BIN}/chordfs-mount /usr/sbin/mount.fuse.chordfs")
+  endif()
+endif()
+file(MAKE_DIRECTORY "${root}${HELPER_DIR}")
+file(RELATIVE_PATH program ${HELPER_DIR} ${BIN}/chordfs-mount)
+file(CREATE_LINK ${program} "${root}${HELPER_DIR}/mount.fuse.chordfs" SYMBOLIC)
+
+# What every Debian package has.
+if(CMAKE_INSTALL_PREFIX STREQUAL "/usr")
+  set(doc "${root}/usr/share/doc/chordfs")
+  file(MAKE_DIRECTORY ${doc})
+  configure_file(${CMAKE_CURRENT_LIST_DIR}/debian/copyright ${doc}/copyright COPYONLY)
+  configure_file(${CMAKE_CURRENT_LIST_DIR}/debian/changelog.in ${doc}/changelog @ONLY)
+  execute_process(COMMAND gzip -9nf ${doc}/changelog COMMAND_ERROR_IS_FATAL ANY)
+endif()

@@ -1,0 +1,32 @@
+# Runs at `cmake --install`: a manual page for each program and subcommand, from what it says to --help.
+find_program(HELP2MAN help2man)
+if(NOT HELP2MAN)
+  message(STATUS "No manual pages: help2man is missing")
+  return()
+endif()
+set(pages "$ENV{DESTDIR}${CMAKE_INSTALL_PREFIX}/share/man/man1")
+file(MAKE_DIRECTORY ${pages})
+
+function(page name command title)
+  execute_process(COMMAND ${HELP2MAN} --no-info --name=${title} --version-string=${VERSION} --output=${pages}/${name}.1 ${command}
+    COMMAND_ERROR_IS_FATAL ANY)
+  # apropos(1) wants the page's own name, which of a subcommand has a dash.
+  file(READ ${pages}/${name}.1 text)
+  string(REGEX REPLACE "\n\\.SH NAME\n[^\n]* \\\\- " "\n.SH NAME\n${name} \\\\- " text "${text}")
+  string(TOUPPER ${name} title)
+  string(REGEX REPLACE "\n\\.TH [^\"]*\"1\"" "\n.TH ${title} \"1\"" text "${text}")
+  file(WRITE ${pages}/${name}.1 "${text}")
+  execute_process(COMMAND gzip -9nf ${pages}/${name}.1 COMMAND_ERROR_IS_FATAL ANY)
+endfunction()
+
+page(chordfs-node ${BUILT}/chordfs-node "one node of a ChordFS ring")
+page(chordfs-mount ${BUILT}/chordfs-mount "shows a ChordFS ring as a directory")
+page(chordfs ${BUILT}/chordfs "looks at a ChordFS ring, and reads and writes its files")
+execute_process(COMMAND ${BUILT}/chordfs --help OUTPUT_VARIABLE help COMMAND_ERROR_IS_FATAL ANY)
+string(REGEX REPLACE ".*\nSubcommands:\n" "" help "${help}")
+string(REGEX MATCHALL "  [a-z-]+ +[^\n]+" lines "${help}")
+foreach(line IN LISTS lines)
+  if(line MATCHES "^  ([a-z-]+) +([^\n]+)$")
+    page(chordfs-${CMAKE_MATCH_1} "${BUILT}/chordfs ${CMAKE_MATCH_1}" "${CMAKE_MATCH_2}")
+  endif()
+endforeach()

@@ -1,0 +1,39 @@
+# What somebody must act on, for Prometheus: name this file under rule_files. `chordfs status` tells more about each.
+groups:
+  - name: chordfs
+    rules:
+      - alert: ChordfsNoMajority
+        expr: sum by (job) (chordfs_arcs_leaderless) + sum by (job) (chordfs_led_arcs{copies="no_majority"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Some files can neither be read nor changed
+          description: Most nodes that hold them are down. Start these nodes again; `chordfs status` names them.
+
+      - alert: ChordfsNodeLost
+        expr: max by (job) (chordfs_nodes_lost) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} node(s) of the ring do not answer"
+          description: Start them again, or new ones in their place. Meanwhile their copies are made elsewhere.
+
+      - alert: ChordfsCopiesMissing
+        expr: sum by (job) (chordfs_led_arcs{copies="majority"}) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} arcs have been without all their copies for half an hour"
+          description: The loss of another node may make files unreachable. `chordfs status` tells what is being copied, and what is in the way.
+
+      - alert: ChordfsDiskNearlyFull
+        expr: chordfs_disk_free_bytes < 0.1 * chordfs_disk_size_bytes
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has room for {{ $value | humanize1024 }}B more"
+          description: Delete files, add a node, or give this one a larger disk. Writers get "no space left" once it is full.

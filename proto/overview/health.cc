@@ -1,0 +1,140 @@
+#include "proto/overview/health.h"
+
+#include <algorithm>
+
+namespace chordfs {
+
+namespace {
+/// A majority that is gone for less may just be starting. As long as nodes wait before they replace one
+/// (--evict-after).
+constexpr Duration kLongGone = 60s;
+
+/// Voters of one set that `counts` lets count, beyond the majority.
+template <class Counts>
+int beyond_majority(const std::vector<ArcHealth::Member>& members, bool ArcHealth::Member::* set, Counts counts) {
+  std::size_t voters = 0;
+  int good = 0;
+  for (const auto& member : members) {
+    if (member.learner || !(member.*set)) continue;
+    ++voters;
+    good += counts(member);
+  }
+  return good - majority_among(voters);
+}
+
+template <class Counts>
+int beyond_both(const std::vector<ArcHealth::Member>& members, Counts counts) {
+  return std::min(beyond_majority(members, &ArcHealth::Member::votes_old, counts),
+                  beyond_majority(members, &ArcHealth::Member::votes_new, counts));
+}
+}  // namespace
+
+int majority_among(std::size_t voters) {
+  return static_cast<int>(voters / 2 + 1);
+}
+
+int ArcHealth::tolerance() const {
+  return led ? beyond_both(members, [](const Member& member) { return member.whole(); }) : -1;
+}
+
+int ArcHealth::tolerance_without(const std::string& node) const {
+  return led ? beyond_both(members, [&](const Member& member) { return member.whole() && member.node != node; }) : -1;
+}
+
+bool ArcHealth::votes(const std::string& node) const {
+  return std::ranges::any_of(members, [&](const Member& member) { return member.node == node && !member.learner; });
+}
+
+ArcHealth::Copies ArcHealth::copies(std::size_t wanted) const {
+  if (choosing) return Copies::majority;
+  if (!led || beyond_both(members, [](const Member& member) { return member.live; }) < 0) return Copies::no_majority;
+  auto there = static_cast<std::size_t>(std::ranges::count_if(members, &Member::whole));
+  // A voter that is missing is to be replaced, however many others there are.
+  bool all = std::ranges::all_of(members, [](const Member& member) { return member.learner || member.whole(); });
+  return all && there >= wanted ? Copies::all : Copies::majority;
+}
+
+bool Health::well() const {
+  bool all_up = std::ranges::none_of(
+      nodes, [](const NodeHealth& node) { return node.state == NodeHealth::State::down && !node.node.empty(); });
+  return all_up && count(ArcHealth::Copies::all) == arcs.size();
+}
+
+std::size_t Health::count(NodeHealth::State state) const {
+  return static_cast<std::size_t>(std::ranges::count(nodes, state, &NodeHealth::state));
+}
+
+std::size_t Health::full() const {
+  return static_cast<std::size_t>(std::ranges::count_if(nodes, &NodeHealth::full));
+}
+
+std::size_t Health::count(ArcHealth::Copies copies) const {
+  auto want = wanted();
+  return static_cast<std::size_t>(
+      std::ranges::count_if(arcs, [&](const ArcHealth& arc) { return arc.copies(want) == copies; }));
+}
+
+std::size_t Health::wanted() const {
+  auto stay = std::ranges::count_if(nodes, [](const auto& node) { return !node.leaving && !node.node.empty(); });
+  return static_cast<std::size_t>(std::clamp<std::ptrdiff_t>(stay, 1, std::max(replicas, 1)));
+}
+
+std::size_t Health::learners() const {
+  std::size_t sum = 0;
+  for (const auto& arc : arcs)
+    for (const auto& member : arc.members) sum += member.learner && !member.complete;
+  return sum;
+}
+
+std::size_t Health::choosing() const {
+  return static_cast<std::size_t>(std::ranges::count(arcs, true, &ArcHealth::choosing));
+}
+
+bool Health::long_gone() const {
+  // Of an arc of which no copy is left only the silence of its nodes tells.
+  auto node = std::ranges::find_if(nodes, [](const NodeHealth& one) {
+    return one.state == NodeHealth::State::down && one.silent_for.value_or(Duration{}) >= kLongGone;
+  });
+  return std::ranges::any_of(arcs, [&](const ArcHealth& arc) {
+    if (arc.copies(wanted()) != ArcHealth::Copies::no_majority) return false;
+    return arc.leaderless ? *arc.leaderless >= kLongGone : !arc.led && node != nodes.end();
+  });
+}
+
+std::uint64_t Health::bytes_left() const {
+  std::uint64_t sum = 0;
+  for (const auto& arc : arcs)
+    for (const auto& member : arc.members) sum += member.bytes_left;
+  return sum;
+}
+
+int Health::can_lose() const {
+  // Exact: of the nodes lost, all may be voters of the one arc that can spare fewest.
+  int least = static_cast<int>(nodes.size());
+  for (const auto& arc : arcs) least = std::min(least, arc.tolerance());
+  return std::max(least, 0);
+}
+
+void Filling::left(std::uint64_t bytes, Time now) {
+  looks_.push_back({now, bytes});
+  while (looks_.size() > 2 && now - looks_[1].at >= kWindow) looks_.pop_front();
+}
+
+std::optional<double> Filling::rate() const {
+  if (looks_.size() < 2) return std::nullopt;
+  const auto& first = looks_.front();
+  const auto& last = looks_.back();
+  if (last.at <= first.at || last.left >= first.left) return std::nullopt;
+  return static_cast<double>(first.left - last.left) / std::chrono::duration<double>(last.at - first.at).count();
+}
+
+std::optional<Duration> Filling::time_left() const {
+  auto speed = rate();
+  if (!speed) return std::nullopt;
+  auto seconds = static_cast<double>(looks_.back().left) / *speed;
+  constexpr double kTooLong = 1e8;  // Three years: no longer a forecast, and Duration has an end.
+  if (seconds > kTooLong) return std::nullopt;
+  return std::chrono::duration_cast<Duration>(std::chrono::duration<double>(seconds));
+}
+
+}  // namespace chordfs

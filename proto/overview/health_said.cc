@@ -1,0 +1,257 @@
+#include <algorithm>
+#include <tuple>
+
+#include "proto/overview/health.h"
+#include "proto/rpc/endpoint.h"
+#include "proto/wire/times.h"
+
+// What the nodes say of themselves and of one another, put together.
+
+namespace chordfs {
+
+namespace {
+constexpr std::size_t kNamedMax = 256;
+/// While arcs change hands a look may find nobody who leads them: worth another one.
+constexpr int kLooksMax = 5;
+constexpr Duration kLookAgainAfter = 300ms;
+
+ArcHealth::Member member_of(const wire::Status::Arc::Member& said) {
+  return {.node = hex(said.peer().node()),
+          .learner = said.learner(),
+          .live = said.live(),
+          .complete = said.complete(),
+          .votes_old = !said.incoming(),
+          .votes_new = !said.outgoing(),
+          .bytes_left = said.bytes_left()};
+}
+
+/// Of each arc the row of who leads it, the latest term if there are several. Rows of arcs that cannot be are left out.
+std::vector<const wire::Status::Arc*> leaders(const ArcMap& arcs, const std::vector<wire::Status>& statuses) {
+  std::vector<const wire::Status::Arc*> rows(arcs.count());
+  for (const auto& status : statuses)
+    for (const auto& row : status.arcs()) {
+      // Only a leader names members; while its node leaves, that is its state.
+      if (row.members().empty() || row.arc() >= arcs.count()) continue;
+      auto& known = rows[row.arc()];
+      if (!known || known->term() < row.term()) known = &row;
+    }
+  return rows;
+}
+
+/// Everybody whom someone counts on: members of arcs that are led, leaders that voters follow.
+std::map<std::string, Endpoint> counted_on(const std::vector<wire::Status>& statuses) {
+  std::map<std::string, Endpoint> nodes;
+  auto add = [&](const wire::Peer& peer) {
+    if (!peer.node().empty() && nodes.size() < kNamedMax) nodes.try_emplace(peer.node(), endpoint_of(peer));
+  };
+  for (const auto& status : statuses)
+    for (const auto& row : status.arcs()) {
+      if (row.has_leader()) add(row.leader());
+      for (const auto& member : row.members()) add(member.peer());
+    }
+  for (const auto& status : statuses) nodes.erase(status.peer().node());
+  return nodes;
+}
+
+/// A node may write an IPv6 address without brackets.
+std::string as_written_here(const std::string& address) {
+  const auto at = parse_endpoint(address);
+  return at ? at->text() : address;
+}
+
+std::set<std::string> suspected_by_others(const std::vector<wire::Status>& statuses, const Endpoint& self) {
+  std::set<std::string> suspected;
+  for (const auto& status : statuses)
+    if (endpoint_of(status.peer()) != self)
+      for (const auto& at : status.suspected())
+        if (suspected.size() < kNamedMax) suspected.insert(as_written_here(at));
+  return suspected;
+}
+
+/// Addresses that are suspected and that no node which answered has.
+std::set<std::string> silent(const std::vector<wire::Status>& statuses) {
+  auto suspected = suspected_by_others(statuses, {});
+  for (const auto& status : statuses) suspected.erase(endpoint_of(status.peer()).text());
+  return suspected;
+}
+
+/// For how long nobody has heard the nodes that are suspected, by address.
+std::map<std::string, Duration> silences(const std::vector<wire::Status>& statuses) {
+  std::map<std::string, Duration> known;
+  for (const auto& status : statuses) {
+    if (status.suspected_for_size() != status.suspected_size()) continue;
+    for (int i = 0; i < std::min<int>(status.suspected_size(), kNamedMax); ++i) {
+      const auto time = wire::from_milliseconds(status.suspected_for(i));
+      auto [one, fresh] = known.try_emplace(as_written_here(status.suspected(i)), time);
+      if (!fresh) one->second = std::min(one->second, time);
+    }
+  }
+  return known;
+}
+
+/// Whom the ring names and who has not answered: just starting, or just gone.
+std::map<std::string, Endpoint> named_by_the_ring(const std::vector<wire::Status>& statuses) {
+  std::map<std::string, Endpoint> nodes;
+  auto add = [&](const wire::Position& position) {
+    const auto& peer = position.peer();
+    if (!peer.node().empty() && nodes.size() < kNamedMax) nodes.try_emplace(peer.node(), endpoint_of(peer));
+  };
+  for (const auto& status : statuses)
+    for (const auto& position : status.positions()) {
+      add(position.predecessor());
+      for (const auto& successor : position.successors()) add(successor);
+    }
+  return nodes;
+}
+
+void add_nodes(Health& health, const std::vector<wire::Status>& statuses) {
+  for (const auto& status : statuses) {
+    auto at = endpoint_of(status.peer());
+    bool suspect = suspected_by_others(statuses, at).contains(at.text());
+    health.nodes.push_back({.state = suspect ? NodeHealth::State::suspect : NodeHealth::State::up,
+                            .leaving = status.leaving(),
+                            .full = status.disk_total() > 0 && status.disk_free() == 0,
+                            .at = at,
+                            .node = hex(status.peer().node()),
+                            .zone = status.zone()});
+  }
+  auto down = counted_on(statuses);
+  for (const auto& [node, at] : down)
+    health.nodes.push_back(
+        {.state = NodeHealth::State::down, .answers = false, .at = at, .node = hex(node), .zone = ""});
+  // Nobody says their names while their arcs have no leader.
+  for (const auto& text : silent(statuses)) {
+    auto at = parse_endpoint(text);
+    if (at && std::ranges::find(health.nodes, *at, &NodeHealth::at) == health.nodes.end())
+      health.nodes.push_back({.state = NodeHealth::State::down, .answers = false, .at = *at, .node = "", .zone = ""});
+  }
+  for (const auto& [node, at] : named_by_the_ring(statuses))
+    if (std::ranges::find(health.nodes, at, &NodeHealth::at) == health.nodes.end())
+      health.nodes.push_back(
+          {.state = NodeHealth::State::suspect, .answers = false, .at = at, .node = hex(node), .zone = ""});
+  const auto silent_for = silences(statuses);
+  for (auto& node : health.nodes)
+    if (auto silence = silent_for.find(node.at.text());
+        silence != silent_for.end() && node.state != NodeHealth::State::up)
+      node.silent_for = silence->second;
+  std::ranges::sort(health.nodes, {}, [](const NodeHealth& node) { return std::tie(node.at, node.node); });
+}
+/// Of an arc that nobody who answers leads: whether those who are there will have a leader in a moment.
+void look_for_voters(ArcHealth& arc, ArcNumber number, const Health& health,
+                     const std::vector<wire::Status>& statuses) {
+  std::set<std::string> there;
+  std::size_t voters = static_cast<std::size_t>(std::max(health.replicas, 1));
+  std::uint64_t term = 0;
+  std::set<std::string> followed, answer;
+  for (const auto& status : statuses) answer.insert(status.peer().node());
+  for (const auto& status : statuses)
+    for (const auto& row : status.arcs()) {
+      if (row.arc() != number || row.state() == "learner") continue;
+      there.insert(status.peer().node());
+      if (row.has_leader()) followed.insert(row.leader().node());
+      if (row.voters_size() > 0 && row.term() >= term) {
+        term = row.term();
+        voters = static_cast<std::size_t>(row.voters_size());
+      }
+      if (!row.has_leaderless()) continue;
+      const auto time = wire::from_milliseconds(row.leaderless());
+      arc.leaderless = std::min(arc.leaderless.value_or(time), time);
+    }
+  // Whoever is followed and answers is about to lead, or has just handed over.
+  const bool known = std::ranges::any_of(followed, [&](const auto& node) { return answer.contains(node); });
+  arc.choosing = known || (!there.empty() && static_cast<int>(there.size()) >= majority_among(voters));
+}
+
+std::vector<LostNode> lost_nodes(const std::vector<wire::Status>& statuses) {
+  std::map<Uuid, LostNode> lost;
+  for (const auto& status : statuses)
+    for (const auto& one : status.lost()) {
+      LostNode node{.node = hex(one.peer().node()),
+                    .at = endpoint_of(one.peer()),
+                    .silent_for = std::chrono::duration_cast<Duration>(
+                        std::chrono::nanoseconds(std::max<std::int64_t>(status.clock() - one.heard(), 0)))};
+      if (!Uuid::parse(one.peer().node(), node.identity)) continue;
+      auto& known = lost.try_emplace(node.identity, node).first->second;
+      known.silent_for = std::min(known.silent_for, node.silent_for);
+    }
+  // Some nodes may not have heard yet that it is back, or that another one has taken its place.
+  for (const auto& status : statuses)
+    std::erase_if(lost, [&](const auto& one) {
+      return one.first.bytes() == status.peer().node() || one.second.at == endpoint_of(status.peer());
+    });
+  std::vector<LostNode> list;
+  for (auto& [node, one] : lost) list.push_back(std::move(one));
+  return list;
+}
+}  // namespace
+
+Health health_of(const Uuid& ring, const ArcMap& arcs, const std::vector<wire::Status>& statuses) {
+  Health health{.ring = ring,
+                .replicas = 0,
+                .relaxed = false,
+                .nodes = {},
+                .lost = lost_nodes(statuses),
+                .arcs = std::vector<ArcHealth>(arcs.count()),
+                .parts = {}};
+  add_nodes(health, statuses);
+  for (const auto& status : statuses) {
+    health.replicas = std::max(health.replicas, static_cast<int>(std::min<std::uint32_t>(status.replicas(), 99)));
+    health.relaxed = health.relaxed || status.relaxed();
+    auto& parts = health.parts[hex(status.peer().node())];
+    for (const auto& row : status.arcs())
+      if (row.arc() < arcs.count() && row.state() != "learner") parts.insert(row.arc());
+  }
+  auto rows = leaders(arcs, statuses);
+  for (ArcNumber arc = 0; arc < arcs.count(); ++arc) {
+    if (!rows[arc]) {
+      look_for_voters(health.arcs[arc], arc, health, statuses);
+      continue;
+    }
+    health.arcs[arc].led = true;
+    health.arcs[arc].leader = hex(rows[arc]->leader().node());
+    for (const auto& member : rows[arc]->members()) health.arcs[arc].members.push_back(member_of(member));
+  }
+  return health;
+}
+
+std::vector<Endpoint> not_heard(const std::vector<wire::Status>& statuses) {
+  std::set<Endpoint> nodes;
+  for (const auto& [node, at] : counted_on(statuses)) nodes.insert(at);
+  for (const auto& text : silent(statuses))
+    if (auto at = parse_endpoint(text)) nodes.insert(*at);
+  return {nodes.begin(), nodes.end()};
+}
+
+namespace {
+awaitable<Result<RingLook>> look_once(RingClient& client) {
+  CO_TRY(auto statuses, co_await client.walk(false));
+  // One that the ring has dropped already may be alive, and an arc still counts on it: asked by name.
+  if (auto more = not_heard(statuses); !more.empty()) {
+    for (auto& at : more) client.add_peer(std::move(at));
+    CO_TRY(statuses, co_await client.walk(false));
+  }
+  auto health = health_of(client.ring(), client.arcs(), statuses);
+  co_return RingLook{std::move(statuses), std::move(health)};
+}
+
+/// Everybody is there, and yet arcs have no leader: they are changing hands, or were while we went round.
+bool is_between_leaders(const Health& health) {
+  return health.count(NodeHealth::State::down) == 0 &&
+         (health.choosing() > 0 || health.count(ArcHealth::Copies::no_majority) > 0);
+}
+}  // namespace
+
+awaitable<Result<RingLook>> look_at_ring(RingClient& client) {
+  for (int looks = 1;; ++looks) {
+    CO_TRY(auto look, co_await look_once(client));
+    if (looks == kLooksMax || !is_between_leaders(look.health)) co_return look;
+    co_await client.runtime().sleep(kLookAgainAfter);
+  }
+}
+
+awaitable<Result<Health>> look_at_health(RingClient& client) {
+  CO_TRY(auto look, co_await look_at_ring(client));
+  co_return std::move(look.health);
+}
+
+}  // namespace chordfs

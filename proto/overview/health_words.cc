@@ -1,0 +1,137 @@
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <boost/json/array.hpp>
+
+#include "proto/base/utf8.h"
+#include "proto/overview/health.h"
+
+// Health in words, and as `chordfs status --json` has it.
+
+namespace chordfs {
+
+namespace json = boost::json;
+
+std::string_view name_of(NodeHealth::State state) {
+  switch (state) {
+    case NodeHealth::State::up:
+      return "up";
+    case NodeHealth::State::suspect:
+      return "suspect";
+    case NodeHealth::State::down:
+      return "down";
+  }
+  return "?";
+}
+
+std::string_view name_of(ArcHealth::Copies copies) {
+  switch (copies) {
+    case ArcHealth::Copies::all:
+      return "all";
+    case ArcHealth::Copies::majority:
+      return "majority";
+    case ArcHealth::Copies::no_majority:
+      return "no_majority";
+  }
+  return "?";
+}
+
+std::string arcs_text(std::size_t count) {
+  return fmt::format("{} arc{}", count, count == 1 ? "" : "s");
+}
+
+namespace {
+std::string nodes_text(std::size_t count) {
+  return fmt::format("{} node{}", count, count == 1 ? "" : "s");
+}
+
+/// Rings too small for what they were made for, in plain words; empty for others.
+std::vector<std::string> of_a_small_ring(const Health& health) {
+  auto nodes = health.nodes.size();
+  if (nodes == 1) return {"1 node: losing it loses everything"};
+  bool one_voter = std::ranges::all_of(health.arcs, [](const ArcHealth& arc) {
+    return arc.led && std::ranges::count(arc.members, false, &ArcHealth::Member::learner) == 1;
+  });
+  if (!one_voter) return {};
+  if (health.replicas == 1)
+    return {fmt::format("{}, and the ring was made with --replicas 1: losing a node loses what it holds",
+                        nodes_text(nodes))};
+  if (nodes > 2) return {};
+  return {"2 nodes: every arc is led by one voter; a second copy of it on the other node cannot take over by itself",
+          "losing either node stops the arcs that it leads until it is back; a third node ends that"};
+}
+}  // namespace
+
+std::vector<std::string> what_may_be_lost(const Health& health) {
+  auto lines = of_a_small_ring(health);
+  auto without = health.count(ArcHealth::Copies::no_majority);
+  int can_lose = health.can_lose();
+  if (can_lose > 0) {
+    lines.push_back(fmt::format("you can lose any {} now", nodes_text(static_cast<std::size_t>(can_lose))));
+  } else if (without > 0 && health.full() > 0 && std::ranges::all_of(health.nodes, &NodeHealth::answers)) {
+    lines.push_back(fmt::format("{} can be read or changed once the disks have room", arcs_text(without)));
+  } else if (without > 0) {
+    lines.push_back(
+        fmt::format("{} can neither be read nor changed until more of the nodes are back", arcs_text(without)));
+    if (health.long_gone()) lines.emplace_back("if they are lost for ever: chordfs recover");
+  } else if (auto choosing = health.choosing(); choosing > 0) {
+    lines.push_back(fmt::format("{} {} choosing a leader: until then calls wait", arcs_text(choosing),
+                                choosing == 1 ? "is" : "are"));
+  } else if (lines.empty()) {
+    auto bare = std::ranges::count_if(health.arcs, [](const ArcHealth& arc) { return arc.tolerance() <= 0; });
+    lines.push_back(fmt::format("you can lose no node now: {} would be left without a majority",
+                                arcs_text(static_cast<std::size_t>(bare))));
+  }
+  if (auto full = health.full(); full > 0)
+    lines.push_back(fmt::format("the disk{} of {} {} full: delete files, add nodes, or give {} more disk",
+                                full == 1 ? "" : "s", nodes_text(full), full == 1 ? "is" : "are",
+                                full == 1 ? "it" : "them"));
+  return lines;
+}
+
+namespace {
+json::value seconds_or_null(const std::optional<Duration>& time) {
+  if (!time) return nullptr;
+  return std::chrono::duration<double>(*time).count();
+}
+}  // namespace
+
+json::object to_json(const Health& health, const Filling& filling) {
+  using Copies = ArcHealth::Copies;
+  json::array nodes, lost, notes;
+  for (const auto& node : health.lost)
+    lost.push_back(json::object{
+        {"node", node.node}, {"endpoint", utf8(node.at.text())}, {"silent_for", seconds_or_null(node.silent_for)}});
+  for (const auto& node : health.nodes)
+    nodes.push_back(json::object{{"node", node.node},
+                                 {"endpoint", utf8(node.at.text())},
+                                 {"state", name_of(node.state)},
+                                 {"leaving", node.leaving},
+                                 {"zone", utf8(node.zone)},
+                                 {"answers", node.answers},
+                                 {"silent_for", seconds_or_null(node.silent_for)},
+                                 {"full", node.full}});
+  for (const auto& line : what_may_be_lost(health)) notes.emplace_back(line);
+  json::object object{{"ring", health.ring.hex()},
+                      {"replicas", health.replicas},
+                      {"durability", health.relaxed ? "relaxed" : "full"},
+                      {"nodes", std::move(nodes)},
+                      {"lost", std::move(lost)},
+                      {"arcs", health.arcs.size()},
+                      {"copies_wanted", health.wanted()},
+                      {"arcs_all", health.count(Copies::all)},
+                      {"arcs_majority", health.count(Copies::majority)},
+                      {"arcs_no_majority", health.count(Copies::no_majority)},
+                      {"arcs_choosing", health.choosing()},
+                      {"learners", health.learners()},
+                      {"bytes_left", health.bytes_left()},
+                      {"bytes_per_second", nullptr},
+                      {"seconds_left", nullptr},
+                      {"can_lose", health.can_lose()},
+                      {"notes", std::move(notes)}};
+  if (auto rate = filling.rate()) object["bytes_per_second"] = *rate;
+  if (auto time = filling.time_left()) object["seconds_left"] = std::chrono::duration<double>(*time).count();
+  return object;
+}
+
+}  // namespace chordfs

@@ -1,0 +1,113 @@
+#include "proto/overview/nodes.h"
+
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <tuple>
+
+#include "proto/base/printable.h"
+#include "proto/client/position.h"
+#include "proto/rpc/endpoint.h"
+
+namespace chordfs {
+
+namespace json = boost::json;
+
+namespace {
+double share_of(const Id& predecessor, const Id& self) {
+  constexpr double kCircle = 18446744073709551616.0;  // 2^64
+  // Alone on the circle, it precedes itself and owns everything.
+  return predecessor == self ? 1.0 : static_cast<double>((self - predecessor).top()) / kCircle;
+}
+
+void add_positions(NodeRow& row, const wire::Status& status) {
+  for (const auto& wire : status.positions()) {
+    Position self, predecessor;
+    if (!parse(wire.self(), self)) continue;
+    auto& point = row.positions.emplace_back();
+    point.index = self.index;
+    point.id = self.id;
+    if (parse(wire.predecessor(), predecessor)) point.share = share_of(predecessor.id, self.id);
+  }
+}
+
+NodeRow row_of(const wire::Status& status) {
+  NodeRow row{.node = hex(status.peer().node()),
+              .at = endpoint_of(status.peer()),
+              .version = printable(status.version()),
+              .state = status.leaving() ? "leaving" : "up",
+              .store_bytes = status.disk_used(),
+              .free_bytes = status.disk_free(),
+              .full = status.disk_total() > 0 && status.disk_free() == 0};
+  add_positions(row, status);
+  for (const auto& arc : status.arcs()) {
+    // Only a leader names members; while its node leaves, that is its state.
+    bool leads = arc.state() == "leader" || !arc.members().empty();
+    row.arcs += leads;
+    (leads || arc.state() == "voter" ? row.copies : row.arcs_moving) += 1;
+    row.blocks += arc.blocks();
+    row.file_bytes += arc.bytes();
+    row.inodes += arc.inodes();
+  }
+  return row;
+}
+
+json::object to_json(const NodeRow& row) {
+  json::array positions;
+  for (const auto& point : row.positions)
+    positions.push_back(json::object{{"index", point.index}, {"id", point.id.hex()}, {"share", point.share}});
+  return {{"node", row.node},
+          {"endpoint", row.at.text()},
+          {"version", row.version},
+          {"state", row.state},
+          {"positions", std::move(positions)},
+          {"arcs", row.arcs},
+          {"copies", row.copies},
+          {"arcs_moving", row.arcs_moving},
+          {"blocks", row.blocks},
+          {"inodes", row.inodes},
+          {"file_bytes", row.file_bytes},
+          {"store_bytes", row.store_bytes},
+          {"free_bytes", row.free_bytes},
+          {"full", row.full}};
+}
+
+}  // namespace
+
+char letter_of(std::size_t number) {
+  static constexpr std::string_view kLetters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
+  return number < kLetters.size() ? kLetters[number] : '*';
+}
+
+double NodeRow::share() const {
+  double sum = 0;
+  for (const auto& point : positions) sum += point.share;
+  return sum;
+}
+
+RingView view_of(const Uuid& ring, const ArcMap& arcs, const std::vector<wire::Status>& statuses) {
+  RingView view{ring, arcs, {}, {}};
+  for (const auto& status : statuses) {
+    view.nodes.push_back(row_of(status));
+    for (const auto& arc : status.arcs())
+      if ((arc.state() == "leader" || !arc.members().empty()) && arc.arc() < arcs.count()) view.led.insert(arc.arc());
+  }
+  std::ranges::sort(view.nodes, {}, [](const NodeRow& row) { return std::tie(row.at, row.node); });
+  for (std::size_t i = 0; i < view.nodes.size(); ++i) view.nodes[i].letter = letter_of(i);
+  return view;
+}
+
+json::object to_json(const RingView& view) {
+  json::array nodes;
+  for (const auto& row : view.nodes) nodes.push_back(to_json(row));
+  return {{"ring", view.ring.hex()},
+          {"arcs", view.arcs.count()},
+          {"arcs_served", view.arcs_served()},
+          {"nodes", std::move(nodes)}};
+}
+
+awaitable<Result<RingView>> look_at_nodes(RingClient& client) {
+  CO_TRY(auto statuses, co_await client.walk(true));
+  co_return view_of(client.ring(), client.arcs(), statuses);
+}
+
+}  // namespace chordfs

@@ -1,0 +1,18 @@
+#pragma once
+// What a program has counted, as it tells others of it (work.proto). Pure.
+
+#include <string_view>
+
+#include "proto/base/latencies.h"
+#include "proto/wire/work.pb.h"
+
+namespace chordfs::wire {
+
+/// With all parts of the latencies, or with their number and sum only.
+enum class Parts { all, none };
+Timed to_wire(std::string_view what, const Latencies& latencies, Parts parts);
+
+/// How long one took; 0 if there was none.
+Duration mean(std::uint64_t count, std::uint64_t microseconds);
+
+}  // namespace chordfs::wire

@@ -1,0 +1,62 @@
+#include "tools/cli/examination.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+namespace chordfs::cli {
+namespace {
+
+wire::Status node(const std::string& host, std::uint64_t sync_microseconds) {
+  wire::Status status;
+  status.mutable_peer()->set_node(host);
+  status.mutable_peer()->set_host(host);
+  status.mutable_peer()->set_port(6000);
+  status.set_version("1");
+  status.set_disk_total(1000);
+  status.set_disk_free(500);
+  status.mutable_work()->mutable_syncs()->set_count(1000);
+  status.mutable_work()->mutable_syncs()->set_microseconds(1000 * sync_microseconds);
+  return status;
+}
+
+/// What is not fine.
+std::vector<std::string> complaints(std::vector<wire::Status> statuses) {
+  RingLook look{.statuses = std::move(statuses), .health = {}};
+  std::vector<std::string> texts;
+  for (const auto& one : examine(look)) {
+    EXPECT_EQ(one.fine, one.advice.empty()) << one.what;
+    if (!one.fine) texts.push_back(one.what);
+  }
+  return texts;
+}
+
+TEST(ExaminationTest, NothingIsSaidOfNodesThatAreAlike) {
+  EXPECT_TRUE(complaints({node("10.0.0.1", 2000), node("10.0.0.2", 3000), node("10.0.0.3", 30'000 / 4)}).empty());
+}
+
+TEST(ExaminationTest, OneSlowDiskIsNamedAndSlowOnesThatAreAlikeAreNot) {
+  const auto found = complaints({node("10.0.0.1", 2000), node("10.0.0.2", 84'000), node("10.0.0.3", 2000)});
+  ASSERT_EQ(found.size(), 1);
+  EXPECT_EQ(found[0], "10.0.0.2:6000: its disk takes 84 ms for a sync, the others 2.0 ms");
+  EXPECT_TRUE(complaints({node("10.0.0.1", 80'000), node("10.0.0.2", 84'000), node("10.0.0.3", 90'000)}).empty());
+}
+
+TEST(ExaminationTest, FullDisksOtherVersionsAndAddressesOfOneMachine) {
+  auto full = node("10.0.0.1", 1000), old = node("10.0.0.2", 1000), alone = node("127.0.0.1", 1000);
+  full.set_disk_free(50);
+  old.set_version("0");
+  EXPECT_EQ(complaints({full, old, alone}).size(), 3);
+  EXPECT_TRUE(complaints({alone, alone}).empty()) << "all on one machine";
+}
+
+TEST(ExaminationTest, AMachineThatCannotMount) {
+  EXPECT_TRUE(examine(Machine{.kernel = "6.1.0-18-amd64"}).front().fine);
+  EXPECT_FALSE(examine(Machine{.kernel = "5.4.0"}).front().fine);
+  EXPECT_FALSE(examine(Machine{.kernel = "6.1.0", .has_fuse = false}).front().fine);
+  EXPECT_FALSE(examine(Machine{.kernel = "6.1.0", .can_unmount = false}).front().fine);
+  EXPECT_TRUE(examine(Machine{.kernel = "6.1.0", .can_unmount = false, .is_root = true}).front().fine);
+}
+
+}  // namespace
+}  // namespace chordfs::cli

@@ -1,0 +1,29 @@
+#pragma once
+// Examination: what an administrator should look after in a ring, and what to type. Pure.
+
+#include <string>
+#include <vector>
+
+#include "proto/overview/health.h"
+
+namespace chordfs::cli {
+
+struct Symptom {
+  bool fine = true;
+  std::string what;    ///< One line.
+  std::string advice;  ///< What to type, or where to look; empty if it is fine.
+};
+
+/// Of all nodes.
+std::vector<Symptom> examine(const RingLook& look);
+
+/// Of this machine.
+struct Machine {
+  std::string kernel;       ///< As uname -r says it.
+  bool has_fuse = true;     ///< /dev/fuse can be opened.
+  bool can_unmount = true;  ///< fusermount3 is there.
+  bool is_root = false;
+};
+std::vector<Symptom> examine(const Machine& machine);
+
+}  // namespace chordfs::cli

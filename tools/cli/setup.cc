@@ -1,0 +1,165 @@
+// chordfs setup: makes this machine a node that systemd runs, and its root a member of the ring.
+#include <fmt/format.h>
+#include <unistd.h>
+
+// Else Boost.Process needs Boost.Filesystem.
+#define BOOST_PROCESS_USE_STD_FS
+
+#include <boost/json/parse.hpp>
+#include <boost/process.hpp>
+#include <cstdio>
+#include <filesystem>
+#include <fstream>
+#include <iostream>
+#include <iterator>
+
+#include "proto/rpc/endpoint.h"
+#include "proto/rpc/reach.h"
+#include "tools/cli/node_file.h"
+#include "tools/cli/subcommand.h"
+#include "tools/cli/text.h"
+
+namespace chordfs::cli {
+
+namespace {
+namespace process = boost::process;
+
+constexpr const char* kUnit = "chordfs-node";
+/// What the node's user runs: with its own keys, wherever root's are.
+const std::vector<std::string> kAsNode = {"runuser", "-u", "chordfs-node", "--",
+                                          "env",     "-u", "CHORDFS_KEYS", "HOME=/var/lib/chordfs-node"};
+
+struct Setup {
+  std::string peers, token, listen, data, file = "/etc/chordfs/node.toml";
+  std::uint16_t port = 6000;
+};
+
+struct Ended {
+  int code = 0;
+  std::string output;
+};
+
+/// What it complains of, the person sees. `input`: secrets are not for the command line, which every user can read.
+Ended run_program(std::vector<std::string> command, const std::string& input = {}) {
+  const auto program = process::search_path(command.front());
+  if (program.empty()) return {kFailed, {}};
+  command.erase(command.begin());
+  process::opstream in;
+  process::ipstream out;
+  process::child child(program, process::args(command), process::std_in<in, process::std_out> out);
+  in << input << '\n' << std::flush;
+  in.pipe().close();
+  Ended ended;
+  ended.output.assign(std::istreambuf_iterator<char>(out), {});
+  child.wait();
+  ended.code = child.exit_code();
+  return ended;
+}
+
+Ended run_as_node(std::vector<std::string> command, const std::string& input = {}) {
+  command.insert(command.begin(), kAsNode.begin(), kAsNode.end());
+  return run_program(std::move(command), input);
+}
+
+int complain(const std::string& what, int code = kFailed) {
+  fmt::print(stderr, "chordfs setup: {}\n", what);
+  return code;
+}
+
+/// How others reach this machine, if nobody has said so.
+std::string own_address(const std::vector<Endpoint>& peers) {
+  if (!peers.empty()) return address_towards(peers.front().host);
+  const auto addresses = own_addresses();
+  return addresses.size() == 1 ? addresses.front() : std::string();
+}
+
+/// Nothing: the file could not be written. True: it says something else than before.
+std::optional<bool> write_options(const Setup& setup, const std::vector<Endpoint>& peers) {
+  std::ifstream in(setup.file, std::ios::binary);
+  const std::string before(std::istreambuf_iterator<char>(in), {});
+  const auto quoted = [](const std::string& text) { return fmt::format("\"{}\"", text); };
+  auto text = with_option(before, "port", std::to_string(setup.port));
+  text = with_option(std::move(text), "listen", quoted(setup.listen));
+  if (!peers.empty()) text = with_option(std::move(text), "peer", quoted(peers.front().text()));
+  if (!setup.data.empty()) text = with_option(std::move(text), "data", quoted(setup.data));
+  if (text == before) return false;
+  const auto beside = setup.file + ".new";
+  std::ofstream out(beside, std::ios::binary);
+  out << text;
+  out.close();
+  std::error_code failed;
+  if (out) std::filesystem::rename(beside, setup.file, failed);
+  if (!out || failed) return std::nullopt;
+  return true;
+}
+
+/// Root of this machine can use the node's key anyway. With one of his own he need not pretend to be the node's user,
+/// be it to mount or to invite the next machine.
+void make_root_a_member(const std::string& node) {
+  const auto invited = run_as_node({"chordfs", "invite", "node", "--json", "--via", node});
+  boost::system::error_code wrong;
+  const auto token = boost::json::parse(invited.output, wrong);
+  if (invited.code == kDone && !wrong &&
+      run_program({"chordfs", "join", node, "-"}, std::string(token.at("token").as_string())).code == kDone)
+    return;
+  fmt::print("root has no key of the ring yet: chordfs invite --help\n");
+}
+
+int run(Setup setup) {
+  const auto peers = setup.peers.empty() ? Result<std::vector<Endpoint>>() : parse_endpoints(setup.peers);
+  if (!peers) return complain(peers.error().context, kWrongUsage);
+  if (setup.data.find_first_of("\"\\\n") != std::string::npos || (!setup.data.empty() && setup.data.front() != '/'))
+    return complain("--data is a path from / on, without quotes and backslashes", kWrongUsage);
+  if (geteuid() != 0) return complain("only root can set up a service: sudo chordfs setup …");
+  if (!std::filesystem::exists(setup.file))
+    return complain(setup.file + " is not there: it comes with the Debian package of ChordFS, as the service does");
+  if (setup.listen.empty()) setup.listen = own_address(*peers);
+  if (setup.listen.empty())
+    return complain(fmt::format("say with --listen at which address other machines reach this one: {}",
+                                fmt::join(own_addresses(), ", ")),
+                    kWrongUsage);
+  if (setup.token == "-") std::getline(std::cin, setup.token);
+  if (!setup.token.empty())
+    if (const auto joined = run_as_node({"chordfs", "join", setup.peers, "-"}, setup.token); joined.code != kDone)
+      return joined.code;
+  if (!setup.data.empty() &&
+      run_program({"install", "-d", "-o", kUnit, "-g", kUnit, "-m", "700", setup.data}).code != kDone)
+    return complain(setup.data + " cannot be given to the user " + kUnit);
+
+  const auto changed = write_options(setup, *peers);
+  if (!changed) return complain(setup.file + " cannot be written");
+  const auto node = Endpoint{setup.listen, setup.port}.text();
+  const bool ran = run_program({"systemctl", "is-active", kUnit}).code == kDone;
+  if (run_program({"systemctl", "enable", "--now", kUnit}).code != kDone)
+    return complain(fmt::format("the node does not serve; why, says: journalctl -u {} -n 20", kUnit));
+  if (ran && *changed) {
+    fmt::print("the node runs on as it was started. When `chordfs can-stop {}` says yes: systemctl restart {}\n", node,
+               kUnit);
+    return kDone;
+  }
+  make_root_a_member(node);
+  fmt::print("{} serves, and will after each boot. Its options: {}\n", node, setup.file);
+  return kDone;
+}
+}  // namespace
+
+void add_setup(Program& program) {
+  auto setup = std::make_shared<Setup>();
+  auto* sub = add(program,
+                  {.name = "setup",
+                   .what = "Makes this machine a node of a ring, or of a new one, from now on and after each boot",
+                   .example = "chordfs setup 10.0.0.7:6000 TOKEN",
+                   .json = {}},
+                  [setup](const Shared&) { return run(*setup); });
+  sub->add_option("PEER", setup->peers, "A node of the ring to join: HOST:PORT[,...]; without it a new ring begins");
+  sub->add_option("TOKEN", setup->token, "What `chordfs invite node` printed; -: it is read from standard input");
+  sub->add_option("--listen", setup->listen, "This machine's address for the others (default: the one that PEER sees)")
+      ->type_name("ADDR");
+  sub->add_option("--port", setup->port, "Where the node listens (default: 6000)")->check(CLI::Range(1, 65535));
+  sub->add_option("--data", setup->data, "Where it keeps its part of the files (default: below /var/lib/chordfs-node)")
+      ->type_name("DIR");
+  sub->add_option("--config", setup->file, "The file of the node's options (default: /etc/chordfs/node.toml)")
+      ->type_name("FILE");
+}
+
+}  // namespace chordfs::cli
