@@ -8,6 +8,9 @@ real_tree "$work/tree"
 start_ring a b c
 mount_ring m c
 cp -a "$work/tree" "$(at m)/tree"
+# A write that ends with an error may happen all the same, and change its directory: so it has one of its own.
+mkdir "$(at m)/beside"
+sync "$(at m)/tree"
 wait_whole a
 via=$(peer c)
 says() { chordfs "$@" --via "$via" >"$work/out" 2>&1; }
@@ -18,7 +21,7 @@ for name in a b; do
   kill_node "$name"
   rm -r "$work/data/$name"
 done
-must_fail "a write without a majority" timeout 60 sh -c "echo x >'$(at m)/tree/new' && sync '$(at m)/tree/new'"
+must_fail "a write without a majority" timeout 60 sh -c "echo x >'$(at m)/beside/new' && sync '$(at m)/beside/new'"
 step "three nodes, two of them lost with their disks: writes fail"
 
 refuses() { ! says recover "$(peer a)" && grep -q 'no answer, and perhaps the newest copies' "$work/out"; }
@@ -32,8 +35,6 @@ step "$(cat "$work/out")"
 
 works() { timeout 30 sh -c "echo x >'$(at m)/new'" 2>/dev/null; }
 wait_until "the mount that stayed can write again" 60 works
-# The write that ended with an error may have been in the log of the copy that goes on.
-rm -f "$(at m)/tree/new"
 same_tree "$work/tree" "$(at m)/tree"
 says recover "$(peer a)" "$(peer b)" || fail "there is something left to recover: $(cat "$work/out")"
 step "all of the tree is there, and can be changed"
