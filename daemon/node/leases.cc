@@ -57,6 +57,7 @@ awaitable<Result<Reply>> Leases::renew(wire::RenewLeases request) {
     done.clear();
     holder = std::make_shared<Holder>();
     holder->session = request.session();
+    holder->generation = request.generation();
     holders_[incarnation] = holder;
   }
   for (auto ino : request.open())
@@ -255,10 +256,17 @@ awaitable<Result<void>> Leases::recall(ArcNumber arc, std::set<std::uint64_t> in
           holder.recalled.erase(ino);
           continue;
         }
+        // The holder is a dead process of the mount that makes the change. Only other mounts have to wait for its
+        // leases.
+        if (holder.session == changer.session && holder.generation < changer.generation) {
+          if (unlinks) opens_.opened(arc, ino, holder.session, runtime_.now());
+          continue;
+        }
         auto asked = holder.recalled.find(ino);
         // This holder makes the change itself and has heard the recall. The commit it owes may be this very change:
         // waiting for it would deadlock.
-        if (holder.session == changer.session && asked != holder.recalled.end() && asked->second.number <= holder.told)
+        if (holder.session == changer.session && !changer.must_answer && asked != holder.recalled.end() &&
+            asked->second.number <= holder.told)
           continue;
         held = true;
         wake = std::min(wake, holder.renewed + kLeaseHold);

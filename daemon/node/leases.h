@@ -79,6 +79,8 @@ class Leases {
     std::uint64_t number = 0;
     Session session = 0;
     Duration within = kAnswerWithin;  ///< How soon it wants an answer.
+    std::uint64_t generation = 0;     ///< Which of the mount's processes it is.
+    bool must_answer = false;         ///< It is not enough that it has heard a recall.
   };
   /// A change of inodes in an arc led here. While this object lives, no leases are granted on these inodes.
   class Change {
@@ -131,6 +133,7 @@ class Leases {
   };
   struct Holder {
     Session session = 0;
+    std::uint64_t generation = 0;
     Time renewed{};
     bool full = false;
     std::uint64_t grants = 0;

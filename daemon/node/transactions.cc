@@ -98,6 +98,7 @@ awaitable<Transactions::Vote> Transactions::prepare_all(wire::TxId tx, wire::Tra
   *common.mutable_tx() = std::move(tx);
   common.mutable_identity()->set_session(identity.session());
   common.mutable_identity()->set_seq(identity.seq());
+  common.mutable_identity()->set_generation(identity.generation());
   Vote vote;
   auto& decide = vote.decide;
   decide.set_number(common.tx().number());

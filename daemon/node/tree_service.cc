@@ -142,7 +142,8 @@ awaitable<Result<Reply>> TreeService::change_when_free(ArcNumber arc, wire::Tran
     auto transaction = wanted;
     if (is_alone(transaction)) let_others_go_first(arc, session, *transaction.mutable_parts(0));
     CO_TRY(auto answer, co_await change_when_recalled(std::move(transaction), request.identity(),
-                                                      {request.lease(), request.lease_number(), session, within}));
+                                                      {request.lease(), request.lease_number(), session, within,
+                                                       request.identity().generation()}));
     const auto error = tree::error_of(answer);
     if (error == Errc::being_written) {
       CO_TRY_VOID(co_await wait_for_writer(arc, std::move(*answer.mutable_written()), until));
@@ -209,9 +210,11 @@ awaitable<Result<wire::Answer>> TreeService::propose_when_recalled(ArcNumber arc
 awaitable<Result<wire::Answer>> TreeService::prepare(ArcNumber arc, wire::Operation operation, Duration within) {
   // The session that asked for the transaction must only hear of the recall: it forgets by itself what it changes. But
   // where a file loses a name, it is waited for like all others: with its answer it says what it has open.
-  Leases::Changer changer{.within = within};
-  if (std::ranges::none_of(operation.prepare().steps(), unlinks_file))
-    changer.session = operation.prepare().identity().session();
+  const auto& asker = operation.prepare().identity();
+  const Leases::Changer changer{.session = asker.session(),
+                                .within = within,
+                                .generation = asker.generation(),
+                                .must_answer = std::ranges::any_of(operation.prepare().steps(), unlinks_file)};
   auto answer =
       co_await while_locked(runtime_, arcs_, arc, [&] { return propose_when_recalled(arc, operation, changer); });
   if (answer && tree::error_of(*answer) == Errc::ok) transactions_.prepared(arc, operation.prepare().tx());

@@ -40,6 +40,8 @@ constexpr DefectName kDefects[] = {
     {Defect::fsync_without_names, "fsync_without_names"},
     {Defect::owner_goes_on, "owner_goes_on"},
     {Defect::former_owner_believed, "former_owner_believed"},
+    {Defect::outcomes_forgotten, "outcomes_forgotten"},
+    {Defect::sent_under_new_number, "sent_under_new_number"},
     {Defect::writer_not_waited_for, "writer_not_waited_for"},
     {Defect::written_behind_others, "written_behind_others"},
 };

@@ -47,6 +47,8 @@ enum class Defect : std::uint8_t {
   fsync_without_names,
   owner_goes_on,
   former_owner_believed,
+  outcomes_forgotten,
+  sent_under_new_number,
 };
 
 struct DefectName {

@@ -243,12 +243,12 @@ Outcome StepRunner::commit(const wire::Commit& step) {
   TRY_VOID(check_flags(step.ino(), kFlagImmutable));
   TRY_VOID(check_writer(step.ino()));
   auto& inode = *state_.inode(step.ino());
-  if (step.behind() && !planted(Defect::written_behind_others) && inode.attr().writer() != writer_ &&
-      inode.wrote() != writer_)
+  const bool wrote_last = inode.wrote() == writer_ ||
+                          (state_.level() >= kLevelCurrent && step.former() != 0 && inode.wrote() == step.former());
+  if (step.behind() && !planted(Defect::written_behind_others) && inode.attr().writer() != writer_ && !wrote_last)
     return refusal(Errc::overtaken, "another session has written it since");
   if (step.has_append_at()) {
-    const bool knows_end =
-        step.alone_since() != 0 && inode.wrote() == writer_ && inode.attr().alone_since() == step.alone_since();
+    const bool knows_end = step.alone_since() != 0 && wrote_last && inode.attr().alone_since() == step.alone_since();
     auto moved = moved_to_end(step, knows_end ? step.append_at() : inode.attr().size());
     if (!moved) return refusal(Errc::file_too_large, "appended beyond 2^63 bytes");
     return commit(*moved);

@@ -14,6 +14,8 @@ constexpr int kEndAttempts = 5;
 }  // namespace
 
 void Coherence::start() {
+  started_ = true;
+  starts_.notify_all();
   core_.tasks.spawn("watch over leases", watch());
 }
 
@@ -99,14 +101,14 @@ awaitable<void> Coherence::watch() {
 bool Coherence::recalled(Ino ino, bool writing) {
   core_.answers.forget(ino);
   const bool disbelieved = core_.believed.recalled(ino);
-  const bool owned = core_.give_up(ino);
+  const bool owned = core_.give_up(ino) || core_.has_inherited_names();
   auto inode = core_.find_inode(ino);
   if (!inode) return disbelieved && !owned;
   inode->contents.forget_xattrs();
   if (drop_) inode->pages.recalled();
   if (writing)
     inode->writer.recalled();
-  else if (!drop_)
+  else if (!drop_ && !owned)
     return true;
   asked_back_.emplace(ino, std::move(inode));
   return false;
@@ -115,6 +117,7 @@ bool Coherence::recalled(Ino ino, bool writing) {
 /// Waits only for what programs were told is written. A write that is not acknowledged yet may itself wait for the
 /// mount that asks for the file: waiting for it here would deadlock.
 awaitable<void> Coherence::give_back(Ino ino, bool writing) {
+  while (!started_) co_await starts_.wait();
   // What was lost meanwhile nobody has to wait for.
   std::ignore = co_await core_.names_sent();
   auto found = asked_back_.find(ino);

@@ -30,6 +30,7 @@ class Coherence final : public LeaseHolder {
     core_.client.lease(*this);
   }
 
+  /// Until then no lease is given back: what an earlier process had not sent may not be known yet.
   void start();
   /// Call before the session ends: tells the arcs that this mount no longer writes the files that it has closed.
   awaitable<void> stop();
@@ -70,7 +71,8 @@ class Coherence final : public LeaseHolder {
   std::multimap<Ino, std::shared_ptr<InodeState>> asked_back_;  ///< Recalled, and to be given back.
   std::map<ArcNumber, std::vector<wire::Step>> ended_;          ///< For arcs that are not told yet.
   TaskGroup saying_{core_.runtime()};                           ///< stop() waits for these; Core's tasks are cancelled.
-  bool stopping_ = false;
+  bool started_ = false, stopping_ = false;
+  Signal starts_;
 };
 
 }  // namespace chordfs::fs

@@ -31,6 +31,7 @@ std::shared_ptr<InodeState> Files::acquire(Ino ino) {
   auto& state = core_.inodes[ino];
   if (!state) {
     state = std::make_shared<InodeState>(ino, core_.lock_owners);
+    state->locks.keep_memos(core_.memos, ino);
     if (auto* version = core_.closed_versions.find(ino)) state->pages = KernelPages(*version);
   }
   ++state->handles;
@@ -44,36 +45,54 @@ void Files::let_go(const std::shared_ptr<InodeState>& inode) {
     writes_.drop_unnamed(inode->writing.unnamed());
   inode->writing.clear();
   core_.count_unsent(*inode);
+  inode->loss = {};
   coherence_.closed(inode);
   if (inode->pages.version() > 0) core_.closed_versions.put(inode->ino, inode->pages.version());
   core_.inodes.erase(inode->ino);
   core_.owned.closed(inode->ino);
 }
 
-Handle Files::add(std::shared_ptr<InodeState> inode) {
+void Files::add(std::shared_ptr<InodeState> inode, const memo::Handle& what, Memo memo) {
   auto file = std::make_shared<OpenFile>();
+  file->handle = what.handle();
+  file->memo = std::move(memo);
   file->ahead = ReadAhead(core_.sizes.ahead_bytes);
-  file->session = core_.session;
+  file->session = what.session();
   file->reported = inode->failures.mark();
   file->inode = std::move(inode);
   core_.client.opened(file->inode->ino);
-  handles_.emplace(next_handle_, std::move(file));
-  return next_handle_++;
+  handles_.emplace(what.handle(), std::move(file));
+}
+
+Handle Files::add(std::shared_ptr<InodeState> inode, CallNumber call) {
+  memo::Head head;
+  head.set_call(call);
+  auto& what = *head.mutable_handle();
+  what.set_handle(next_handle_++);
+  what.set_ino(inode->ino);
+  what.set_session(core_.session);
+  add(std::move(inode), what, core_.memos.put(head));
+  return what.handle();
+}
+
+void Files::inherit(Memo memo) {
+  const auto what = memo.head().handle();
+  add(acquire(what.ino()), what, std::move(memo));
 }
 
 // ---- Opening ----
 
-awaitable<Result<Opened>> Files::create(EntryPlace place, NewObject object, Caller caller) {
+awaitable<Result<Opened>> Files::create(EntryPlace place, NewObject object, Caller caller, CallNumber call) {
   const auto asked = core_.asking();
-  CO_TRY(auto attr, co_await names_.make(std::move(place), std::move(object), caller, Namespace::Make::opens));
+  CO_TRY(auto attr, co_await names_.make(std::move(place), std::move(object), caller, Namespace::Make::opens, call));
   auto inode = acquire(attr.ino());
   inode->saw(attr);
   core_.note_writer(*inode, attr, asked);
   inode->pages.seen_at(attr.version());
-  co_return Opened{add(std::move(inode)), attr, false};
+  co_return Opened{add(std::move(inode), call), attr, false};
 }
 
-awaitable<Result<Opened>> Files::open(Ino ino) {
+awaitable<Result<Opened>> Files::open(Ino ino, CallNumber call) {
   core_.lookups.opened(ino);
   CO_TRY(auto answer, co_await core_.get_inode(ino, GetInode::opens));
   const auto attr = answer.inode().attr();
@@ -84,7 +103,7 @@ awaitable<Result<Opened>> Files::open(Ino ino) {
   // If unchanged, the kernel keeps its pages and reads from them without asking this mount: a lease must cover them.
   const bool unchanged = inode->pages.seen_at(attr.version()) && coherence_.cover(*inode);
   inode->contents.forget_xattrs();
-  co_return Opened{add(inode), inode->writing.shown(attr), unchanged};
+  co_return Opened{add(inode, call), inode->writing.shown(attr), unchanged};
 }
 
 // ---- Working with a handle ----
@@ -93,6 +112,7 @@ awaitable<Result<std::shared_ptr<OpenFile>>> Files::usable(Handle handle) {
   CO_TRY(auto file, find(handle));
   if (!file->inode->locks.none()) CO_TRY_VOID(co_await core_.confirm_locks());
   CO_TRY_VOID(file->usable());
+  if (core_.lacks_attr(*file->inode)) CO_TRY_VOID(co_await core_.get_attr(file->inode->ino));
   co_return file;
 }
 
@@ -132,16 +152,17 @@ awaitable<Result<Bytes>> Files::read(Handle handle, std::uint64_t offset, std::s
   }
 }
 
-awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes bytes) {
+awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call) {
   CO_TRY(auto file, co_await usable(handle));
-  auto done = co_await writes_.write(file, offset, std::move(bytes));
+  auto done = co_await writes_.write(file, offset, std::move(bytes), call);
   coherence_.cover(*file->inode);
   co_return done;
 }
 
-awaitable<Result<void>> Files::append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest) {
+awaitable<Result<void>> Files::append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest,
+                                      CallNumber call) {
   CO_TRY(auto file, co_await usable(handle));
-  auto done = co_await writes_.append(file, expected, std::move(bytes), rest);
+  auto done = co_await writes_.append(file, expected, std::move(bytes), rest, call);
   coherence_.cover(*file->inode);
   co_return done;
 }
@@ -158,9 +179,10 @@ awaitable<Result<void>> Files::flush(Handle handle, WriteBehind::After after) {
   co_return done;
 }
 
-awaitable<Result<void>> Files::allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how) {
+awaitable<Result<void>> Files::allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how,
+                                        CallNumber call) {
   CO_TRY(auto file, co_await usable(handle));
-  co_return co_await holes_.allocate(file->inode, offset, length, how);
+  co_return co_await holes_.allocate(file->inode, offset, length, how, call);
 }
 
 awaitable<Result<std::optional<std::uint64_t>>> Files::seek(Handle handle, std::uint64_t offset, Seek what) {
@@ -198,6 +220,7 @@ awaitable<void> Files::release(Handle handle) {
   co_await locks_.closed(file);
   core_.client.released(inode->ino);
   let_go(inode);
+  file->memo = {};
 }
 
 awaitable<void> Files::close_all() {

@@ -29,22 +29,28 @@ class Files {
         locks_(locks),
         coherence_(coherence) {}
 
-  awaitable<Result<Opened>> create(EntryPlace place, NewObject object, Caller caller);
-  awaitable<Result<Opened>> open(Ino ino);
+  awaitable<Result<Opened>> create(EntryPlace place, NewObject object, Caller caller, CallNumber call);
+  awaitable<Result<Opened>> open(Ino ino, CallNumber call);
   awaitable<Result<Bytes>> read(Handle handle, std::uint64_t offset, std::size_t size);
-  awaitable<Result<void>> write(Handle handle, std::uint64_t offset, Bytes bytes);
-  awaitable<Result<void>> append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest);
+  awaitable<Result<void>> write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call);
+  awaitable<Result<void>> append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest,
+                                 CallNumber call);
   awaitable<Result<bool>> lock(Handle handle, wire::FileLock lock, std::shared_ptr<Interruption> interruption);
   awaitable<Result<std::optional<wire::FileLock>>> test_lock(Handle handle, wire::FileLock lock);
   awaitable<Result<void>> flush(Handle handle, WriteBehind::After after = WriteBehind::After::goes_on);
   awaitable<Result<void>> close(Handle handle, std::uint64_t lock_owner);
-  awaitable<Result<void>> allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how);
+  awaitable<Result<void>> allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how,
+                                   CallNumber call);
   awaitable<Result<std::optional<std::uint64_t>>> seek(Handle handle, std::uint64_t offset, Seek what);
   awaitable<Result<std::uint64_t>> copy(Handle from, std::uint64_t from_offset, Handle to, std::uint64_t to_offset,
                                         std::uint64_t length);
   awaitable<void> release(Handle handle);
   /// Commits what is unsent and closes every handle.
   awaitable<void> close_all();
+
+  /// Opens a handle as an earlier process has left it.
+  void inherit(Memo memo);
+  bool is_open(Handle handle) const { return handles_.contains(handle); }
 
  private:
   /// The open file; an error if something that its program wrote or locked was lost.
@@ -53,7 +59,8 @@ class Files {
   std::shared_ptr<InodeState> acquire(Ino ino);
   /// A handle of this inode is closed. With the last one the state leaves the table.
   void let_go(const std::shared_ptr<InodeState>& inode);
-  Handle add(std::shared_ptr<InodeState> inode);
+  Handle add(std::shared_ptr<InodeState> inode, CallNumber call);
+  void add(std::shared_ptr<InodeState> inode, const memo::Handle& what, Memo memo);
 
   Core& core_;
   Namespace& names_;
@@ -64,7 +71,7 @@ class Files {
   FileLocks& locks_;
   Coherence& coherence_;
   std::map<Handle, std::shared_ptr<OpenFile>> handles_;
-  Handle next_handle_ = 1;
+  Handle next_handle_ = first_number(core_.memos.generation());
 };
 
 }  // namespace chordfs::fs

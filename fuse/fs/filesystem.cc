@@ -11,13 +11,18 @@
 #include "fuse/fs/entries/xattrs.h"
 #include "fuse/fs/files.h"
 #include "fuse/fs/locks/file_locks.h"
+#include "fuse/fs/resumption.h"
 
 namespace chordfs {
 
 class FileSystem::Impl {
  public:
-  Impl(Client& client, std::uint64_t cache_bytes) : core(client, fs::CacheSizes(cache_bytes)) {}
+  Impl(Client& client, std::uint64_t cache_bytes, fs::Memos* memos)
+      : core(client, fs::CacheSizes(cache_bytes), memos ? *memos : no_memos) {}
 
+  bool has_happened(CallNumber call) const { return core.outcomes.has(call); }
+
+  fs::Memos no_memos;
   fs::Core core;
   fs::WriteBehind writes{core};
   fs::FileLocks locks{core, writes};
@@ -30,10 +35,11 @@ class FileSystem::Impl {
   fs::Files files{core, names, writes, reader, holes, copying, locks, coherence};
   fs::Xattrs xattrs{core};
   fs::AccessTimes access_times{core};
+  fs::Resumption resumption{core, files, writes, locks};
 };
 
-FileSystem::FileSystem(Client& client, std::uint64_t cache_bytes)
-    : impl_(std::make_unique<Impl>(client, cache_bytes)) {}
+FileSystem::FileSystem(Client& client, std::uint64_t cache_bytes, fs::Memos* memos)
+    : impl_(std::make_unique<Impl>(client, cache_bytes, memos)) {}
 FileSystem::~FileSystem() = default;
 
 Client& FileSystem::client() {
@@ -49,6 +55,16 @@ awaitable<Result<void>> FileSystem::start(std::string name) {
   impl_->writes.start();
   impl_->coherence.start();
   co_return Result<void>();
+}
+
+awaitable<void> FileSystem::resume(std::string name, std::set<CallNumber> waiting) {
+  co_await impl_->resumption.resume(std::move(name), std::move(waiting));
+  impl_->writes.start();
+  impl_->coherence.start();
+}
+
+void FileSystem::answered(CallNumber call) {
+  impl_->core.outcomes.forget(call);
 }
 
 awaitable<void> FileSystem::stop() {
@@ -67,24 +83,32 @@ awaitable<void> FileSystem::stop() {
 awaitable<Result<wire::Attr>> FileSystem::lookup(Ino dir, std::string name) {
   return impl_->attributes.lookup({dir, std::move(name)});
 }
-awaitable<Result<wire::Attr>> FileSystem::make(Ino dir, std::string name, NewObject object, Caller caller) {
-  return impl_->names.make({dir, std::move(name)}, std::move(object), caller, fs::Namespace::Make::closed);
+awaitable<Result<wire::Attr>> FileSystem::make(Ino dir, std::string name, NewObject object, Caller caller,
+                                               CallNumber call) {
+  if (impl_->has_happened(call)) return impl_->resumption.answer_with_attr(call);
+  return impl_->names.make({dir, std::move(name)}, std::move(object), caller, fs::Namespace::Make::closed, call);
 }
-awaitable<Result<Opened>> FileSystem::create(Ino dir, std::string name, NewObject object, Caller caller) {
-  return impl_->files.create({dir, std::move(name)}, std::move(object), caller);
+awaitable<Result<Opened>> FileSystem::create(Ino dir, std::string name, NewObject object, Caller caller,
+                                             CallNumber call) {
+  if (impl_->has_happened(call)) return impl_->resumption.answer_with_handle(call);
+  return impl_->files.create({dir, std::move(name)}, std::move(object), caller, call);
 }
-awaitable<Result<wire::Attr>> FileSystem::link(Ino ino, Ino dir, std::string name) {
-  return impl_->names.link(ino, {dir, std::move(name)});
+awaitable<Result<wire::Attr>> FileSystem::link(Ino ino, Ino dir, std::string name, CallNumber call) {
+  if (impl_->has_happened(call)) return impl_->resumption.answer_with_attr(call);
+  return impl_->names.link(ino, {dir, std::move(name)}, call);
 }
-awaitable<Result<void>> FileSystem::unlink(Ino dir, std::string name) {
-  return impl_->names.unlink({dir, std::move(name)});
+awaitable<Result<void>> FileSystem::unlink(Ino dir, std::string name, CallNumber call) {
+  if (impl_->has_happened(call)) return impl_->resumption.answer(call);
+  return impl_->names.unlink({dir, std::move(name)}, call);
 }
-awaitable<Result<void>> FileSystem::remove_directory(Ino dir, std::string name) {
-  return impl_->names.remove_directory({dir, std::move(name)});
+awaitable<Result<void>> FileSystem::remove_directory(Ino dir, std::string name, CallNumber call) {
+  if (impl_->has_happened(call)) return impl_->resumption.answer(call);
+  return impl_->names.remove_directory({dir, std::move(name)}, call);
 }
 awaitable<Result<void>> FileSystem::rename(Ino dir, std::string name, Ino to_dir, std::string to_name, Rename how,
-                                           std::optional<Caller> whiteout) {
-  return impl_->names.rename({{dir, std::move(name)}, {to_dir, std::move(to_name)}, how}, whiteout);
+                                           std::optional<Caller> whiteout, CallNumber call) {
+  if (impl_->has_happened(call)) return impl_->resumption.answer(call);
+  return impl_->names.rename({{dir, std::move(name)}, {to_dir, std::move(to_name)}, how}, whiteout, call);
 }
 
 // ---- Attributes ----
@@ -95,9 +119,10 @@ awaitable<Result<wire::Attr>> FileSystem::get_attributes(Ino ino) {
 Duration FileSystem::believable(const wire::Attr& attr, Ino dir, const std::string& name) {
   return impl_->core.believed.tell(attr, dir, name);
 }
-awaitable<Result<wire::Attr>> FileSystem::set_attributes(Ino ino, SetAttributes set) {
+awaitable<Result<wire::Attr>> FileSystem::set_attributes(Ino ino, SetAttributes set, CallNumber call) {
+  if (impl_->has_happened(call)) return impl_->resumption.answer_with_attr(call);
   if (set.atime || set.atime_now) impl_->access_times.forget(ino);
-  return impl_->attributes.set(ino, set);
+  return impl_->attributes.set(ino, set, call);
 }
 awaitable<Result<std::string>> FileSystem::read_link(Ino ino) {
   return impl_->attributes.read_link(ino);
@@ -112,21 +137,23 @@ awaitable<Result<Usage>> FileSystem::usage() {
 
 // ---- Files ----
 
-awaitable<Result<Opened>> FileSystem::open(Ino ino) {
-  return impl_->files.open(ino);
+awaitable<Result<Opened>> FileSystem::open(Ino ino, CallNumber call) {
+  return impl_->files.open(ino, call);
 }
 awaitable<Result<Bytes>> FileSystem::read(Handle handle, std::uint64_t offset, std::size_t size) {
   return impl_->files.read(handle, offset, size);
 }
-awaitable<Result<void>> FileSystem::write(Handle handle, std::uint64_t offset, Bytes bytes) {
-  return impl_->files.write(handle, offset, std::move(bytes));
+awaitable<Result<void>> FileSystem::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call) {
+  return impl_->files.write(handle, offset, std::move(bytes), call);
 }
-awaitable<Result<void>> FileSystem::append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest) {
-  return impl_->files.append(handle, expected, std::move(bytes), rest);
+awaitable<Result<void>> FileSystem::append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest,
+                                           CallNumber call) {
+  return impl_->files.append(handle, expected, std::move(bytes), rest, call);
 }
 void FileSystem::when_pages_are_old(std::function<void(Ino)> call, std::function<awaitable<void>(Ino)> drop) {
   impl_->core.pages_are_old = std::move(call);
   impl_->coherence.drops_pages(std::move(drop));
+  for (const auto& [ino, inode] : impl_->core.inodes) impl_->core.pages_are_old(ino);
 }
 awaitable<Result<void>> FileSystem::flush(Handle handle) {
   return impl_->files.flush(handle);
@@ -149,8 +176,10 @@ awaitable<Result<void>> FileSystem::sync_directory(Ino ino) {
   if (!planted(Defect::fsync_without_names)) CO_TRY_VOID(co_await impl_->core.names_synced(ino));
   co_return co_await client().sync(client().arc_of_ino(ino));
 }
-awaitable<Result<void>> FileSystem::allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how) {
-  return impl_->files.allocate(handle, offset, length, how);
+awaitable<Result<void>> FileSystem::allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how,
+                                             CallNumber call) {
+  if (impl_->has_happened(call)) return impl_->resumption.answer(call);
+  return impl_->files.allocate(handle, offset, length, how, call);
 }
 awaitable<Result<std::optional<std::uint64_t>>> FileSystem::seek(Handle handle, std::uint64_t offset, Seek what) {
   return impl_->files.seek(handle, offset, what);
@@ -180,13 +209,16 @@ awaitable<Result<std::string>> FileSystem::get_xattr(Ino ino, std::string name) 
 awaitable<Result<std::vector<std::string>>> FileSystem::list_xattrs(Ino ino) {
   return impl_->xattrs.list(ino);
 }
-awaitable<Result<void>> FileSystem::set_xattr(Ino ino, std::string name, std::string value, SetXattr how) {
+awaitable<Result<void>> FileSystem::set_xattr(Ino ino, std::string name, std::string value, SetXattr how,
+                                              CallNumber call) {
+  if (impl_->has_happened(call)) co_return co_await impl_->resumption.answer(call);
   CO_TRY_VOID(co_await impl_->writes.settle(ino));
-  co_return co_await impl_->xattrs.set(ino, std::move(name), std::move(value), how);
+  co_return co_await impl_->xattrs.set(ino, std::move(name), std::move(value), how, call);
 }
-awaitable<Result<void>> FileSystem::remove_xattr(Ino ino, std::string name) {
+awaitable<Result<void>> FileSystem::remove_xattr(Ino ino, std::string name, CallNumber call) {
+  if (impl_->has_happened(call)) co_return co_await impl_->resumption.answer(call);
   CO_TRY_VOID(co_await impl_->writes.settle(ino));
-  co_return co_await impl_->xattrs.remove(ino, std::move(name));
+  co_return co_await impl_->xattrs.remove(ino, std::move(name), call);
 }
 
 }  // namespace chordfs

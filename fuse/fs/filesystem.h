@@ -15,6 +15,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -26,9 +27,15 @@
 
 namespace chordfs {
 
+namespace fs {
+class Memos;
+}
+
 class FileSystem {
  public:
-  explicit FileSystem(Client& client, std::uint64_t cache_bytes = kCacheBytesDefault);
+  /// With `memos`, which outlive it, another process can go on where this one dies. If they are from such a process,
+  /// the client has that one's ring and session when this returns.
+  explicit FileSystem(Client& client, std::uint64_t cache_bytes = kCacheBytesDefault, fs::Memos* memos = nullptr);
   ~FileSystem();
 
   /// Call before start(): programs are told of what they do in directories that this mount has made, and nobody else
@@ -36,6 +43,11 @@ class FileSystem {
   void own_directories();
   /// Opens the session. Call once, first.
   awaitable<Result<void>> start(std::string name);
+  /// Instead of start(), with the memos of a process that has died: its handles, locks and all that it had not sent are
+  /// here then. The calls that are `waiting` for an answer are to be made again, with their numbers: each happens once.
+  awaitable<void> resume(std::string name, std::set<CallNumber> waiting);
+  /// The program has the answer to this call, so it will not be made again.
+  void answered(CallNumber call);
   /// Commits what is unsent, closes every handle and the session, joins background work. Operations that are still
   /// under way end soon (those on handles with bad_handle or cancelled); the owner waits for them before it destroys
   /// this.
@@ -47,29 +59,30 @@ class FileSystem {
   /// directories; `dir`, `name`: the answer also says that the directory has this name. Another mount that changes
   /// either has to wait for so long (fs/remembered/believed.h).
   Duration believable(const wire::Attr& attr, Ino dir = 0, const std::string& name = {});
-  awaitable<Result<wire::Attr>> set_attributes(Ino ino, SetAttributes set);
+  awaitable<Result<wire::Attr>> set_attributes(Ino ino, SetAttributes set, CallNumber call = 0);
   /// Files, directories, links, devices: `exists` if the name is taken. A set-gid parent hands its group down, and to
   /// directories the bit as well; a parent's default access control list takes the place of the umask.
-  awaitable<Result<wire::Attr>> make(Ino dir, std::string name, NewObject object, Caller caller);
-  awaitable<Result<Opened>> create(Ino dir, std::string name, NewObject object, Caller caller);
-  awaitable<Result<wire::Attr>> link(Ino ino, Ino dir, std::string name);
-  awaitable<Result<void>> unlink(Ino dir, std::string name);
-  awaitable<Result<void>> remove_directory(Ino dir, std::string name);
+  awaitable<Result<wire::Attr>> make(Ino dir, std::string name, NewObject object, Caller caller, CallNumber call = 0);
+  awaitable<Result<Opened>> create(Ino dir, std::string name, NewObject object, Caller caller, CallNumber call = 0);
+  awaitable<Result<wire::Attr>> link(Ino ino, Ino dir, std::string name, CallNumber call = 0);
+  awaitable<Result<void>> unlink(Ino dir, std::string name, CallNumber call = 0);
+  awaitable<Result<void>> remove_directory(Ino dir, std::string name, CallNumber call = 0);
   /// `whiteout`: if given, a whiteout with this owner takes the old place at the same moment: a character device 0:0,
   /// by which overlay mounts know that something was removed.
   awaitable<Result<void>> rename(Ino dir, std::string name, Ino to_dir, std::string to_name, Rename how,
-                                 std::optional<Caller> whiteout = std::nullopt);
+                                 std::optional<Caller> whiteout = std::nullopt, CallNumber call = 0);
   awaitable<Result<std::string>> read_link(Ino ino);
 
-  awaitable<Result<Opened>> open(Ino ino);
+  awaitable<Result<Opened>> open(Ino ino, CallNumber call = 0);
   awaitable<Result<Bytes>> read(Handle handle, std::uint64_t offset, std::size_t size);
-  awaitable<Result<void>> write(Handle handle, std::uint64_t offset, Bytes bytes);
+  awaitable<Result<void>> write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call = 0);
   /// Writes as with O_APPEND: to where the file ends when this is committed, also if others append meanwhile.
   /// `expected`: where the caller believes that the file ends. `rest`: how many more bytes the same write(2) of a
   /// program will append. If they come soon, other mounts see all bytes of that call together.
-  awaitable<Result<void>> append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest = 0);
+  awaitable<Result<void>> append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest = 0,
+                                 CallNumber call = 0);
   /// What to call when pages of a file that the kernel has cached are old. `call` only begins to drop them; when `drop`
-  /// returns, they are gone.
+  /// returns, they are gone. Those of files that are open already are old.
   void when_pages_are_old(std::function<void(Ino)> call, std::function<awaitable<void>(Ino)> drop);
   /// close(2): what was written is committed. Reports the error of any earlier write behind.
   awaitable<Result<void>> flush(Handle handle);
@@ -85,7 +98,8 @@ class FileSystem {
   /// file as well.
   awaitable<Result<void>> sync(Handle handle, Ino ino);
   awaitable<Result<void>> sync_directory(Ino ino);
-  awaitable<Result<void>> allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how);
+  awaitable<Result<void>> allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how,
+                                   CallNumber call = 0);
   /// The first byte from `offset` on that is data, or belongs to a hole (the end of the file is one); none: ENXIO.
   awaitable<Result<std::optional<std::uint64_t>>> seek(Handle handle, std::uint64_t offset, Seek what);
   /// copy_file_range(2): how many bytes were copied, from the first on. not_supported: the caller has to read and write
@@ -101,8 +115,8 @@ class FileSystem {
 
   awaitable<Result<std::string>> get_xattr(Ino ino, std::string name);
   awaitable<Result<std::vector<std::string>>> list_xattrs(Ino ino);
-  awaitable<Result<void>> set_xattr(Ino ino, std::string name, std::string value, SetXattr how);
-  awaitable<Result<void>> remove_xattr(Ino ino, std::string name);
+  awaitable<Result<void>> set_xattr(Ino ino, std::string name, std::string value, SetXattr how, CallNumber call = 0);
+  awaitable<Result<void>> remove_xattr(Ino ino, std::string name, CallNumber call = 0);
 
   /// From now on times of access are kept, as the mount option relatime has them (fs/entries/access_times.h).
   void keep_access_times();

@@ -7,5 +7,7 @@ namespace chordfs {
 
 using Ino = std::uint64_t;
 using Handle = std::uint64_t;  ///< Of something open.
+/// Names one call of a program, also when another process of the mount serves it once more. 0: no call that could be.
+using CallNumber = std::uint64_t;
 
 }  // namespace chordfs

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <sys/file.h>
 #include <sys/xattr.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <cstdio>
@@ -12,6 +13,7 @@
 #include <type_traits>
 
 #include "fuse/mount/attributes.h"
+#include "fuse/mount/replace.h"
 #include "proto/base/printable.h"
 #include "proto/wire/acl.h"
 
@@ -19,7 +21,6 @@ namespace chordfs::mount {
 
 namespace {
 
-constexpr unsigned kWriteBytesMax = 1 << 20;
 /// How many requests for read-ahead and asynchronous direct I/O the kernel keeps under way at once, and from how many
 /// on it reads ahead less.
 constexpr unsigned kBackgroundMax = 64;
@@ -68,6 +69,11 @@ void begin(Activity::Kind kind, Target& target, Request request,
     return words_of(ino, process, named);
   };
   const auto process = request.process();
+  target.buffer.answers_later();
+  request.set_number(target.buffer.number(), [&target](CallNumber call) {
+    target.buffer.answered(call);
+    target.files.answered(call);
+  });
   auto call = (target.operations.*member)(std::move(request), Parameters(std::forward<Arguments>(arguments))...);
   if (target.killed.runs()) call = target.killed.watch(target.buffer.number(), process, std::move(call));
   target.calls.spawn(kind, name, std::move(words), std::move(call));
@@ -242,17 +248,17 @@ void release(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
   begin(request, "release", &Operations::release, info->fh);
 }
 
-void opendir(fuse_req_t request, fuse_ino_t ino, fuse_file_info* info) {
-  begin(request, "opendir", &Operations::open_directory, ino, *info);
+void opendir(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
+  begin(request, "opendir", &Operations::open_directory, *info);
 }
 
-void readdir(fuse_req_t request, fuse_ino_t, size_t size, off_t offset, fuse_file_info* info) {
-  begin(request, "readdir", &Operations::read_directory, info->fh, Listing::names, static_cast<std::uint64_t>(offset),
-        size);
+void readdir(fuse_req_t request, fuse_ino_t dir, size_t size, off_t offset, fuse_file_info* info) {
+  begin(request, "readdir", &Operations::read_directory, dir, info->fh, Listing::names,
+        static_cast<std::uint64_t>(offset), size);
 }
 
 void readdirplus(fuse_req_t request, fuse_ino_t dir, size_t size, off_t offset, fuse_file_info* info) {
-  begin(target_of(request), naming(request, "readdirplus", dir, ""), &Operations::read_directory, info->fh,
+  begin(target_of(request), naming(request, "readdirplus", dir, ""), &Operations::read_directory, dir, info->fh,
         Listing::attributes, static_cast<std::uint64_t>(offset), size);
 }
 
@@ -295,8 +301,18 @@ void removexattr(fuse_req_t request, fuse_ino_t ino, const char* name) {
   begin(request, "removexattr", &Operations::remove_xattr, ino, name);
 }
 
+void replace(fuse_req_t request) {
+  if (const auto user = fuse_req_ctx(request)->uid; user != 0 && user != geteuid())
+    return (void)fuse_reply_err(request, EPERM);
+  auto& target = target_of(request);
+  ReplaceAnswer answer{};
+  target.kept.replace(target.buffer.number()).copy(answer.data(), answer.size());
+  fuse_reply_ioctl(request, 0, answer.data(), answer.size());
+}
+
 void ioctl(fuse_req_t request, fuse_ino_t ino, unsigned command, void* argument, fuse_file_info*, unsigned,
            const void* bytes, size_t size, size_t room) {
+  if (command == kReplaceIoctl && ino == kRootIno) return replace(request);
   const auto asked = flags_ioctl(command);
   if (!asked) return (void)fuse_reply_err(request, ENOTTY);
   if (asked->sets)

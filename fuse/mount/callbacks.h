@@ -2,6 +2,7 @@
 // What libfuse calls. Every callback copies what it needs and begins a coroutine of Operations; only what needs no
 // state at all is answered on the spot. Thread: the Runtime's.
 
+#include "fuse/mount/kept.h"
 #include "fuse/mount/kernel_inodes.h"
 #include "fuse/mount/killed_calls.h"
 #include "fuse/mount/libfuse.h"
@@ -19,6 +20,8 @@ struct Target {
   ReceiveBuffer& buffer;
   KernelInodes& inodes;
   KilledCalls& killed;
+  FileSystem& files;
+  Kept& kept;
   bool initialised = false;  ///< The kernel and libfuse have agreed on the protocol.
 };
 

@@ -18,12 +18,13 @@ enum class Exit : int {
 
 struct Failure {
   Exit exit = Exit::failed;
-  std::string text;  ///< One line.
+  std::string text;       ///< One line.
+  bool may_pass = false;  ///< The ring may just be starting.
 };
 
 /// Who started us. mount(8) has a list of codes of its own, and gives its caller ours.
-enum class Caller { person, mount8 };
-int exit_code(Exit exit, Caller caller);
+enum class StartedBy { person, mount8 };
+int exit_code(Exit exit, StartedBy caller);
 
 /// Nothing: all is well.
 using Problem = std::optional<Failure>;

@@ -20,11 +20,22 @@ namespace {
 constexpr std::uint32_t kOrphansPerPage = 500;
 }
 
-KernelInodes::KernelInodes(Client& client)
-    : client_(client), in_arc_(client.arcs().count()), tasks_(client.runtime()) {}
+KernelInodes::KernelInodes(Client& client, fs::Memos& memos)
+    : client_(client),
+      memos_(memos),
+      arc_memos_(client.arcs().count()),
+      in_arc_(client.arcs().count()),
+      tasks_(client.runtime()) {
+  for (auto& memo : memos_.inherit(memo::Head::kReferredArc)) {
+    const auto arc = memo.head().referred_arc();
+    inherited_arcs_.insert(arc);
+    arc_memos_.at(arc) = std::move(memo);
+  }
+}
 
-void KernelInodes::start(Remove remove) {
+void KernelInodes::start(Remove remove, Knows knows) {
   remove_ = std::move(remove);
+  knows_ = std::move(knows);
   tasks_.spawn("look for orphans", look_for_orphans());
 }
 
@@ -38,7 +49,13 @@ awaitable<void> KernelInodes::stop() {
 void KernelInodes::looked_up(Ino ino, Ino dir, std::string_view name) {
   // The root never loses its name, so it is never an orphan.
   if (ino == kRootIno) return;
-  if (++references_[ino] == 1) ++in_arc_[client_.arc_of_ino(ino)];
+  const auto arc = client_.arc_of_ino(ino);
+  if (++references_[ino] == 1) ++in_arc_[arc];
+  if (!arc_memos_[arc]) {
+    memo::Head head;
+    head.set_referred_arc(arc);
+    arc_memos_[arc] = memos_.put(head);
+  }
   if (dir != 0) put(ino, {dir, std::string(name)});
 }
 
@@ -111,7 +128,7 @@ awaitable<void> KernelInodes::look_for_orphans() {
   for (;;) {
     std::vector<ArcNumber> arcs;
     for (ArcNumber arc = 0; arc < in_arc_.size(); ++arc)
-      if (in_arc_[arc] > 0) arcs.push_back(arc);
+      if (in_arc_[arc] > 0 || inherited_arcs_.contains(arc)) arcs.push_back(arc);
     // One arc after the other, so that a node that leads many is not asked about all of them at once.
     const auto pause = kLookForOrphansEvery / std::max<std::size_t>(arcs.size(), 1);
     if (arcs.empty()) co_await client_.runtime().sleep(pause);
@@ -136,7 +153,10 @@ awaitable<void> KernelInodes::look_for_orphans(ArcNumber arc) {
       after = std::max(after, entry.orphan());
       // `named_again`: not an orphan, but a file of which a part was cut off and is still to be cleaned. It may have
       // names.
-      if (!entry.named_again() && refers_to(entry.orphan())) orphans.push_back(entry.orphan());
+      if (entry.named_again() || entry.orphan() == 0) continue;
+      if (!refers_to(entry.orphan()) && inherited_arcs_.contains(arc) && knows_(entry.orphan()))
+        looked_up(entry.orphan(), 0, "");
+      if (refers_to(entry.orphan())) orphans.push_back(entry.orphan());
     }
     if (after == last) break;
   }

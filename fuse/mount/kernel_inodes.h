@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "fuse/fs/ino.h"
+#include "fuse/fs/memos/memos.h"
 #include "proto/base/task.h"
 #include "proto/client/client.h"
 
@@ -49,9 +50,13 @@ class KernelInodes {
   /// not be among them.
   using Remove = std::function<awaitable<void>(std::vector<Removed>)>;
 
-  explicit KernelInodes(Client& client);
+  /// Asks the kernel whether it refers to an inode, of which an earlier server may have told it. The names of such a
+  /// one are not known here: as an orphan it counts as in use until the kernel forgets it by itself.
+  using Knows = std::function<bool(Ino)>;
 
-  void start(Remove remove);
+  KernelInodes(Client& client, fs::Memos& memos);
+
+  void start(Remove remove, Knows knows);
   /// To be called while the mount still serves calls: the kernel may need an answer before it takes note of removed
   /// names.
   awaitable<void> stop();
@@ -76,7 +81,11 @@ class KernelInodes {
   void put(Ino ino, KnownName place);
 
   Client& client_;
+  fs::Memos& memos_;
   Remove remove_;
+  Knows knows_;
+  std::vector<fs::Memo> arc_memos_;     ///< Of each arc of which the kernel was ever told.
+  std::set<ArcNumber> inherited_arcs_;  ///< Those of which earlier servers have told it.
   boost::unordered_flat_map<Ino, std::uint64_t> references_;
   std::map<KnownName, Ino> names_;
   std::set<std::pair<Ino, const KnownName*>> by_inode_;  ///< `names_` the other way round; points to its keys.

@@ -1,8 +1,6 @@
 #include "fuse/mount/killed_calls.h"
 
 #include <fmt/format.h>
-#include <linux/fuse.h>
-#include <unistd.h>
 
 #include <cerrno>
 #include <csignal>
@@ -10,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "fuse/mount/unanswered.h"
 #include "proto/base/at_end.h"
 
 namespace chordfs::mount {
@@ -45,9 +44,8 @@ void KilledCalls::interrupted(std::uint64_t number) {
 awaitable<void> KilledCalls::answer_if_killed(std::uint64_t number) {
   for (auto call = calls_.find(number); call != calls_.end(); call = calls_.find(number)) {
     if (is_killed(call->second)) {
-      const fuse_out_header answer{.len = sizeof answer, .error = -EINTR, .unique = number};
       // If the call has just been answered, the kernel refuses this.
-      std::ignore = write(device_, &answer, sizeof answer);
+      answer_with_error(device_, number, EINTR);
       co_return;
     }
     co_await runtime_.sleep(kLookEvery);

@@ -74,6 +74,10 @@ void leave_terminal(const std::string& log_file) {
   if (nothing > STDERR_FILENO) close(nothing);
 }
 
+void log_as_serving() {
+  if (spdlog::get_level() == kLevelBeforeServing) spdlog::set_level(spdlog::level::info);
+}
+
 /// To the journal, or wherever syslog(3) goes on this machine.
 void log_to_system() {
   auto sink = std::make_shared<spdlog::sinks::syslog_sink_mt>("chordfs-mount", LOG_PID, LOG_DAEMON, true);
@@ -116,14 +120,30 @@ Launch::~Launch() {
   if (to_parent_ >= 0) close(to_parent_);
 }
 
-void Launch::serving() {
+Launch Launch::go_on() {
+  Launch launch;
+  launch.serving_ = true;
+  return launch;
+}
+
+void Launch::leave_caller() {
   serving_ = true;
-  if (spdlog::get_level() == kLevelBeforeServing) spdlog::set_level(spdlog::level::info);
+  log_as_serving();
   if (to_parent_ < 0) return;
   prctl(PR_SET_PDEATHSIG, 0);
   if (log_file_.empty()) log_to_system();
   leave_terminal(log_file_);
-  send(std::exchange(to_parent_, -1), std::string(1, static_cast<char>(Exit::ok)));
+}
+
+void Launch::serving() {
+  leave_caller();
+  if (to_parent_ >= 0) send(std::exchange(to_parent_, -1), std::string(1, static_cast<char>(Exit::ok)));
+}
+
+void Launch::detach() {
+  leave_caller();
+  prctl(PR_SET_PDEATHSIG, 0);
+  if (to_parent_ >= 0) close(std::exchange(to_parent_, -1));
 }
 
 void Launch::failed(const Failure& failure) {
@@ -154,6 +174,12 @@ Problem start_log(Options& options) {
   } catch (const std::exception& error) {  // spdlog_ex, filesystem_error
     return Failure{Exit::failed, fmt::format("--log-file {}: {}", options.log_file, error.what())};
   }
+}
+
+void continue_log(Options options) {
+  if (auto problem = start_log(options)) spdlog::error("{}", problem->text);
+  log_as_serving();
+  if (options.log_file.empty() && !options.foreground) log_to_system();
 }
 
 }  // namespace chordfs::mount

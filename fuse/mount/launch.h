@@ -14,19 +14,24 @@ class Launch {
  public:
   /// Forks unless options.foreground; then only the child returns, still with the caller's terminal and session.
   static Launch begin(const Options& options);
+  /// For a mount that serves already.
+  static Launch go_on();
   Launch(Launch&& other) noexcept;
   ~Launch();
 
   /// Lets the parent end well, and leaves the terminal: session of its own, directory /, no standard streams, its log
   /// in the system's unless it has a file. Nothing in the foreground.
   void serving();
+  /// The same for a server, whose keeper tells the parent.
+  void detach();
   /// Tells the parent, which prints it; in the foreground prints it. Once it serves: logs it.
   void failed(const Failure& failure);
 
  private:
   Launch() = default;
+  void leave_caller();
 
-  Caller caller_ = Caller::person;
+  StartedBy caller_ = StartedBy::person;
   int to_parent_ = -1;  ///< The pipe; -1 in the foreground, or once the parent knows.
   std::string log_file_;
   bool serving_ = false;
@@ -34,5 +39,7 @@ class Launch {
 
 /// Where log lines go from now on, and which. A problem if the log file cannot be written; makes its path absolute.
 Problem start_log(Options& options);
+/// The same for a mount that serves. A log file that was moved away is begun anew.
+void continue_log(Options options);
 
 }  // namespace chordfs::mount

@@ -3,20 +3,25 @@
 #include <fmt/format.h>
 #include <spdlog/spdlog.h>
 #include <sys/mount.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #include <boost/asio/co_spawn.hpp>
+#include <boost/asio/experimental/awaitable_operators.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/signal_set.hpp>
 #include <csignal>
 #include <cstdio>
 #include <exception>
+#include <filesystem>
 
 #include "fuse/fs/filesystem.h"
+#include "fuse/mount/keeper.h"
 #include "fuse/mount/launch.h"
 #include "fuse/mount/mount_options.h"
 #include "fuse/mount/mount_point.h"
 #include "fuse/mount/options.h"
+#include "fuse/mount/replace.h"
 #include "fuse/mount/serve.h"
 #include "fuse/mount/work.h"
 #include "proto/base/memory.h"
@@ -30,6 +35,8 @@
 namespace chordfs::mount {
 namespace {
 
+constexpr Duration kAskAgainAfter = 1s;
+
 std::string joined(const std::vector<Endpoint>& endpoints) {
   std::string all;
   for (const auto& endpoint : endpoints) all.append(all.empty() ? "" : ", ").append(endpoint.text());
@@ -40,7 +47,7 @@ Failure not_connected(const Error& error, const std::vector<Endpoint>& via) {
   switch (error.code) {
     case Errc::bad_message:
       return {Exit::not_chordfs,
-              fmt::format("what answered at {} is not a ChordFS node, or not in a ring yet", joined(via))};
+              fmt::format("what answered at {} is not a ChordFS node, or not in a ring yet", joined(via)), true};
     case Errc::wrong_version:
     case Errc::wrong_ring:
       return {Exit::not_chordfs, error.context};
@@ -49,7 +56,8 @@ Failure not_connected(const Error& error, const std::vector<Endpoint>& via) {
     case Errc::unreachable:
     case Errc::timed_out:
     case Errc::unavailable:
-      return {Exit::unreachable, fmt::format("no node answered at {}: is chordfs-node running there?", joined(via))};
+      return {Exit::unreachable, fmt::format("no node answered at {}: is chordfs-node running there?", joined(via)),
+              true};
     default:
       return {Exit::failed, error.text()};
   }
@@ -62,20 +70,51 @@ std::string session_name(const Options& options) {
   return fmt::format("{}:{}", host, options.mount_point);
 }
 
-awaitable<Problem> run_filesystem(Runtime& runtime, Client& client, asio::signal_set& signals, const Options& options,
-                                  Launch& launch) {
-  FileSystem files(client, options.cache_bytes);
+/// What the parts of one server share.
+struct Server {
+  Runtime& runtime;
+  asio::signal_set& signals;
+  Launch& launch;
+  Kept& kept;
+};
+
+void begin_to_serve(Launch& launch, const Options& options) {
+  launch.detach();
+  // With this option a mount is to end with the process that was started, which is the keeper.
+  if (std::ranges::count(options.fuse, "auto_unmount") > 0) prctl(PR_SET_PDEATHSIG, SIGTERM);
+}
+
+awaitable<Unanswered> resume(FileSystem& files, Kept& kept, const Options& options) {
+  auto unanswered = find_unanswered(kept.memos(), kept.device(), kept.control().crashes);
+  std::set<CallNumber> waiting;
+  for (const auto& [call, memo] : unanswered) waiting.insert(call);
+  files.client().wait_for_majorities(options.hard && !connection_dead(kept.device()));
+  co_await files.resume(session_name(options), std::move(waiting));
+  co_return unanswered;
+}
+
+awaitable<Problem> run_filesystem(Server server, Client& client, const Options& options) {
+  auto& kept = server.kept;
+  FileSystem files(client, options.cache_bytes, &kept.memos());
   if (!(mount_flags(options.fuse) & (MS_DIRSYNC | MS_SYNCHRONOUS))) files.own_directories();
-  auto started = co_await files.start(session_name(options));
-  if (started && !(mount_flags(options.fuse) & (MS_NOATIME | MS_RDONLY))) files.keep_access_times();
   Problem problem;
-  client.wait_for_majorities(started && options.hard);
-  if (started)
-    problem = co_await serve(runtime, files, signals, options.mount_point, libfuse_options(options, geteuid() == 0),
-                             [&launch] { launch.serving(); });
-  else
-    problem = Failure{Exit::failed, fmt::format("the ring answers, but gives no session: {}", started.error().text())};
+  Unanswered unanswered;
+  if (kept.resumes())
+    unanswered = co_await resume(files, kept, options);
+  else if (const auto started = co_await files.start(session_name(options)); !started)
+    problem = Failure{Exit::failed, fmt::format("the ring answers, but gives no session: {}", started.error().text()),
+                      started.code() != Errc::not_permitted};
+  // If the last server died after the unmount, this one only sends what that had left.
+  const bool serves = !problem && !(kept.resumes() && connection_dead(kept.device()));
+  client.wait_for_majorities(serves && options.hard);
+  if (serves) {
+    if (!(mount_flags(options.fuse) & (MS_NOATIME | MS_RDONLY))) files.keep_access_times();
+    problem = co_await serve(server.runtime, files, kept, std::move(unanswered), server.signals, options.mount_point,
+                             libfuse_options(options, geteuid() == 0), [&] { begin_to_serve(server.launch, options); });
+  }
   co_await files.stop();
+  // The memos go with the filesystem.
+  if (!problem || !problem->may_pass) kept.ends();
   co_return problem;
 }
 
@@ -87,39 +126,52 @@ Options suited(Options options, Guard& guard, const Uuid& ring) {
   return options;
 }
 
-awaitable<Problem> run_client(Runtime& runtime, Transport& transport, Guard& guard, asio::signal_set& signals,
-                              const Options& options, Launch& launch) {
+awaitable<Problem> run_client(Server server, Transport& transport, Guard& guard, const Options& options) {
+  auto& runtime = server.runtime;
+  auto& kept = server.kept;
   auto via = options.via;
-  if (!options.ring.empty()) {
+  if (!options.ring.empty() && !kept.resumes()) {
     auto doors = co_await doors_of(options.ring, runtime, transport, via);
     if (!doors) co_return not_connected(doors.error(), options.via);
     via = *std::move(doors);
   }
   RingClient client(runtime, transport, std::move(via));
   client.tell_work([&runtime, name = session_name(options)] { return work_of(runtime.counts(), name); });
-  auto connected = co_await client.connect();
+  Result<void> connected;
+  if (!kept.resumes()) {
+    connected = co_await client.connect();
+    kept.connected(client.ring());
+  }
   Problem problem;
   if (connected)
-    problem = co_await run_filesystem(runtime, client, signals, suited(options, guard, client.ring()), launch);
+    problem = co_await run_filesystem(server, client, suited(options, guard, kept.control().ring));
   else
     problem = not_connected(connected.error(), options.via);
   co_await client.stop();
   co_return problem;
 }
 
+awaitable<Problem> run_when_ring_serves(Server server, Transport& transport, Guard& guard, const Options& options) {
+  using namespace asio::experimental::awaitable_operators;
+  auto& runtime = server.runtime;
+  for (const auto until = runtime.now() + options.wait;;) {
+    auto problem = co_await run_client(server, transport, guard, options);
+    if (!problem || !problem->may_pass || runtime.now() >= until) co_return problem;
+    const auto first = co_await (runtime.sleep(kAskAgainAfter) || server.signals.async_wait(asio::use_awaitable));
+    if (first.index() != 0) co_return problem;
+  }
+}
+
 /// For whoever moves log files away: after SIGHUP a new one is begun.
 awaitable<void> reopen_log(asio::signal_set& hangups, Options options) {
   for (;;) {
     co_await hangups.async_wait(asio::use_awaitable);
-    if (options.log_file.empty()) continue;
-    const auto level = spdlog::get_level();
-    if (auto problem = start_log(options)) spdlog::error("{}", problem->text);
-    spdlog::set_level(level);
+    if (!options.log_file.empty()) continue_log(options);
   }
 }
 
-awaitable<Problem> run_transport(Runtime& runtime, asio::signal_set& signals, asio::signal_set& hangups,
-                                 const Options& options, Launch& launch) {
+awaitable<Problem> run_transport(Server server, asio::signal_set& hangups, const Options& options) {
+  auto& runtime = server.runtime;
   Keyring keyring(Keyring::usual_directory());
   Guard guard(runtime, keyring);
   guard.speak_plain(options.plain);
@@ -127,25 +179,30 @@ awaitable<Problem> run_transport(Runtime& runtime, asio::signal_set& signals, as
   TaskGroup upkeep(runtime);
   upkeep.spawn("keep memory while busy", keep_memory_while_busy(runtime));
   upkeep.spawn("wait for a new log", reopen_log(hangups, options));
-  auto problem = co_await run_client(runtime, transport, guard, signals, options, launch);
+  auto problem = co_await run_when_ring_serves(server, transport, guard, options);
   upkeep.stop();
   co_await upkeep.join();
   co_await transport.stop();
   co_return problem;
 }
 
-Problem run(const Options& options, Launch& launch) {
+Problem run(const Options& options, Launch& launch, Kept& kept) {
+  if (!kept.memos().complete())
+    return Failure{Exit::failed,
+                   fmt::format("the last process had no room to leave all that it knew: unmount {} and mount it again",
+                               options.mount_point)};
   asio::io_context io;
-  AsioRuntime runtime(io);
+  AsioRuntime runtime(io, AsioRuntime::Suspension::counts);
   const Inspection inspection(runtime);
   // From here on these signals do not kill the process, but make it unmount. One that comes before the mount exists
   // waits until it does, which takes only a limited time.
   asio::signal_set signals(io, SIGINT, SIGTERM), hangups(io);
   // Who shows its log on a terminal ends with that.
   (options.foreground && options.log_file.empty() ? signals : hangups).add(SIGHUP);
+  Kept::handles_signals();
   Problem problem;
   std::exception_ptr thrown;
-  asio::co_spawn(io, run_transport(runtime, signals, hangups, options, launch),
+  asio::co_spawn(io, run_transport({runtime, signals, launch, kept}, hangups, options),
                  [&](std::exception_ptr error, Problem result) {
                    thrown = error;
                    problem = std::move(result);
@@ -161,39 +218,52 @@ Problem check(Options& options) {
   return check_mount_point(options.mount_point, options.nonempty ? Contents::may_be_anything : Contents::must_be_empty);
 }
 
-/// Changes only the kernel's flags. The process that serves the mount need not know of them: if the mount is read-only,
-/// the kernel itself refuses to write.
-int remount(const Options& options) {
-  auto problem = change_flags(options.mount_point, options.fuse, options.caller);
-  if (!problem) return exit_code(Exit::ok, options.caller);
-  fmt::print(stderr, "chordfs-mount: {}\n", problem->text);
-  return exit_code(problem->exit, options.caller);
+/// The exit code of what is done without a server.
+int report(const Problem& problem, StartedBy caller) {
+  if (problem) fmt::print(stderr, "chordfs-mount: {}\n", problem->text);
+  return exit_code(problem ? problem->exit : Exit::ok, caller);
+}
+
+/// Servers look for keys after the mount has left the directory in which it was started.
+void fix_place_of_keys() {
+  std::error_code unknown;
+  const auto directory = std::filesystem::absolute(Keyring::usual_directory(), unknown);
+  if (!unknown) setenv("CHORDFS_KEYS", directory.c_str(), 1);
+}
+
+int keep(Options& options, Launch launch, char** argv) {
+  const auto failed = [&](const Failure& failure) {
+    launch.failed(failure);
+    return exit_code(failure.exit, options.caller);
+  };
+  try {
+    return Keeper(options, launch, argv).run([&](Kept& kept) {
+      const auto problem = run(options, launch, kept);
+      return problem ? failed(*problem) : exit_code(Exit::ok, options.caller);
+    });
+  } catch (const std::exception& error) {
+    return failed({Exit::failed, error.what()});
+  }
 }
 
 int main(int argc, char** argv) {
   keep_private(027);
+  if (const auto answer = Keeper::answer_question(argc, argv)) return *answer;
   auto parsed = parse_command_line(argc, argv);
   const auto caller = caller_of(argv[0]);
   if (auto* exit = std::get_if<Exit>(&parsed)) return exit_code(*exit, caller);
   auto& options = std::get<Options>(parsed);
+  if (Keeper::is_replacement()) return keep(options, Launch::go_on(), argv);
   if (options.nothing) return exit_code(Exit::ok, caller);
-  if (options.remount) return remount(options);
+  // The server need not know of the kernel's flags: if the mount is read-only, the kernel itself refuses to write.
+  if (options.remount) return report(change_flags(options.mount_point, options.fuse, caller), caller);
+  if (options.replace) return report(replace_program(options.mount_point), caller);
   auto problem = check(options);
   if (!problem) problem = start_log(options);
-  if (problem) {
-    fmt::print(stderr, "chordfs-mount: {}\n", problem->text);
-    return exit_code(problem->exit, caller);
-  }
+  if (problem) return report(problem, caller);
   std::signal(SIGPIPE, SIG_IGN);
-  auto launch = Launch::begin(options);
-  try {
-    problem = run(options, launch);
-  } catch (const std::exception& error) {
-    problem = Failure{Exit::failed, error.what()};
-  }
-  if (!problem) return exit_code(Exit::ok, caller);
-  launch.failed(*problem);
-  return exit_code(problem->exit, caller);
+  fix_place_of_keys();
+  return keep(options, Launch::begin(options), argv);
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 #include <optional>
 
 #include "fuse/mount/options.h"
@@ -120,6 +121,15 @@ Result<void> add_one(std::string_view option, Unknown unknown, Options& out) {
   if (name.starts_with("x-") || name.starts_with("X-") || add_own(name, value, out)) return {};
   if (name == "cache-size" && value) {
     TRY(out.cache_bytes, parse_cache_size(std::string(*value)));
+    return {};
+  }
+  if (name == "wait") {
+    const auto text = value.value_or("");
+    std::uint32_t seconds = 0;
+    const auto [end, error] = std::from_chars(text.begin(), text.end(), seconds);
+    if (error != std::errc() || end != text.end())
+      return Error{Errc::invalid, "the mount option 'wait' needs a number of seconds: wait=300"};
+    out.wait = std::chrono::seconds(seconds);
     return {};
   }
   if (name == "ring" && value) {

@@ -29,7 +29,6 @@ namespace chordfs::mount {
 namespace {
 
 constexpr int kReadAheadKib = 4096;
-constexpr const char* kType = "fuse.chordfs";
 
 /// mountinfo writes blanks and backslashes in paths as \040 and so on.
 std::string unescaped(std::string_view text) {
@@ -140,7 +139,7 @@ Problem check_mount_point(std::string& path, Contents contents) {
   }
   path = absolute;
   // This comes before stat(2), because a mounted ChordFS may not answer.
-  if (auto mounted = mounted_at(path); mounted && mounted->type == kType)
+  if (auto mounted = mounted_at(path); mounted && mounted->type == kMountType)
     return problem(fmt::format("a ChordFS is mounted here already; unmount it first: fusermount3 -u {}", path));
   struct stat status;
   if (stat(path.c_str(), &status) != 0) return problem(std::strerror(errno));
@@ -164,13 +163,13 @@ Problem check_fuse(bool root) {
   return {};
 }
 
-Problem change_flags(const std::string& path, const std::vector<std::string>& options, Caller caller) {
+Problem change_flags(const std::string& path, const std::vector<std::string>& options, StartedBy caller) {
   auto mounted = mounted_at(path);
-  if (!mounted || mounted->type != kType)
+  if (!mounted || mounted->type != kMountType)
     return Failure{Exit::mount_point, fmt::format("{}: no ChordFS is mounted here", path)};
   std::vector<std::string> all;
   for (const auto* flag : {"nosuid", "nodev"})
-    if (caller == Caller::person && ("," + mounted->flags + ",").contains(fmt::format(",{},", flag)))
+    if (caller == StartedBy::person && ("," + mounted->flags + ",").contains(fmt::format(",{},", flag)))
       all.emplace_back(flag);
   all.insert(all.end(), options.begin(), options.end());
   const auto flags = mount_flags(all);

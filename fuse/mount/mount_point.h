@@ -11,6 +11,8 @@
 
 namespace chordfs::mount {
 
+inline constexpr std::string_view kMountType = "fuse.chordfs";
+
 struct MountedHere {
   std::string device;  ///< "MAJOR:MINOR"
   std::string type;    ///< "fuse.chordfs"
@@ -31,7 +33,7 @@ Problem check_fuse(bool root);
 /// Gives the ChordFS that is mounted at `path` the flags that these -o options name (mount_options.h), and removes its
 /// others. For a person nosuid and nodev stay, because a person names only what is to change; mount(8) names every flag
 /// that is to be set.
-Problem change_flags(const std::string& path, const std::vector<std::string>& options, Caller caller);
+Problem change_flags(const std::string& path, const std::vector<std::string>& options, StartedBy caller);
 
 /// Root only: lets the kernel read ahead further than its 128 KiB. Quietly does nothing where that is not possible.
 void raise_read_ahead(const std::string& device);

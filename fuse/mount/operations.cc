@@ -55,7 +55,7 @@ awaitable<Result<void>> Operations::check_sticky(Ino dir, std::string name) {
 awaitable<void> Operations::set_attributes(Request request, Ino ino, SetAttributes set) {
   if (set.mode || set.uid || set.gid || set.atime || set.mtime)
     if (auto may = co_await check_owner(ino); !may) co_return request.fail(may.error());
-  auto attr = co_await files_.set_attributes(ino, set);
+  auto attr = co_await files_.set_attributes(ino, set, request.number());
   if (attr) {
     auto kept = attr->mode();
     // On a truncation the kernel clears the set-id bits that it knows of, but not those that another mount has just
@@ -75,21 +75,21 @@ awaitable<void> Operations::read_link(Request request, Ino ino) {
 
 awaitable<void> Operations::make(Request request, Ino dir, std::string name, NewObject object) {
   auto caller = request.caller();
-  request.entry(co_await files_.make(dir, std::move(name), std::move(object), caller));
+  request.entry(co_await files_.make(dir, std::move(name), std::move(object), caller, request.number()));
 }
 
 awaitable<void> Operations::link(Request request, Ino ino, Ino dir, std::string name) {
-  request.entry(co_await files_.link(ino, dir, std::move(name)));
+  request.entry(co_await files_.link(ino, dir, std::move(name), request.number()));
 }
 
 awaitable<void> Operations::unlink(Request request, Ino dir, std::string name) {
   if (auto may = co_await check_sticky(dir, name); !may) co_return request.fail(may.error());
-  request.finish(co_await files_.unlink(dir, std::move(name)));
+  request.finish(co_await files_.unlink(dir, std::move(name), request.number()));
 }
 
 awaitable<void> Operations::remove_directory(Request request, Ino dir, std::string name) {
   if (auto may = co_await check_sticky(dir, name); !may) co_return request.fail(may.error());
-  request.finish(co_await files_.remove_directory(dir, std::move(name)));
+  request.finish(co_await files_.remove_directory(dir, std::move(name), request.number()));
 }
 
 awaitable<void> Operations::rename(Request request, Ino dir, std::string name, Ino to_dir, std::string to_name,
@@ -97,7 +97,8 @@ awaitable<void> Operations::rename(Request request, Ino dir, std::string name, I
   if (auto may = co_await check_sticky(dir, name); !may) co_return request.fail(may.error());
   if (auto may = co_await check_sticky(to_dir, to_name); !may) co_return request.fail(may.error());
   const auto whiteout = leaves == Leaves::whiteout ? std::optional(request.caller()) : std::nullopt;
-  request.finish(co_await files_.rename(dir, std::move(name), to_dir, std::move(to_name), how, whiteout));
+  request.finish(
+      co_await files_.rename(dir, std::move(name), to_dir, std::move(to_name), how, whiteout, request.number()));
 }
 
 /// Files that are opened only to append are written past the kernel's pages. Through them the kernel would split a
@@ -106,11 +107,22 @@ static bool writes_past_pages(const fuse_file_info& info) {
   return (info.flags & O_ACCMODE) == O_WRONLY && (kDirectIoForWriteOnly || (info.flags & O_APPEND));
 }
 
-void Operations::describe(fuse_file_info& info, const Opened& opened) {
+void Operations::inherit(const Unanswered& requests) {
+  for (auto& memo : memos_.inherit(memo::Head::kPastPages))
+    if (const auto head = memo.head(); !requests.contains(head.call()))
+      past_pages_[head.past_pages()] = std::move(memo);
+}
+
+void Operations::describe(fuse_file_info& info, const Opened& opened, CallNumber call) {
   info.fh = opened.handle;
   info.keep_cache = opened.unchanged;
   info.direct_io = writes_past_pages(info);
-  if (info.direct_io) past_pages_.insert(opened.handle);
+  if (info.direct_io) {
+    memo::Head head;
+    head.set_call(call);
+    head.set_past_pages(opened.handle);
+    past_pages_[opened.handle] = memos_.put(head);
+  }
   // The kernel is to report every close(2), also of a file opened only to read, because the process's locks end with
   // it.
   info.noflush = 0;
@@ -118,9 +130,9 @@ void Operations::describe(fuse_file_info& info, const Opened& opened) {
 
 awaitable<void> Operations::create(Request request, Ino dir, std::string name, NewObject object, fuse_file_info info) {
   auto caller = request.caller();
-  auto opened = co_await files_.create(dir, std::move(name), std::move(object), caller);
+  auto opened = co_await files_.create(dir, std::move(name), std::move(object), caller, request.number());
   if (opened) {
-    describe(info, *opened);
+    describe(info, *opened, request.number());
     request.created(opened->attr, info);
   } else if (opened.code() == Errc::exists && !(info.flags & O_EXCL)) {
     // Another mount has made the file since the kernel looked. At ESTALE the kernel walks the path again, finds the
@@ -132,13 +144,13 @@ awaitable<void> Operations::create(Request request, Ino dir, std::string name, N
 }
 
 awaitable<void> Operations::open(Request request, Ino ino, fuse_file_info info) {
-  auto opened = co_await files_.open(ino);
+  auto opened = co_await files_.open(ino, request.number());
   if (!opened) co_return request.fail(opened.error());
   if (!may_open(opened->attr.flags(), info.flags)) {
     co_await files_.release(opened->handle);
     co_return request.finish(EPERM);
   }
-  describe(info, *opened);
+  describe(info, *opened, request.number());
   // The kernel answers reads from the pages that it keeps without telling the mount, so the file counts as read here.
   if (opened->unchanged && !(info.flags & (O_ACCMODE | O_NOATIME))) files_.accessed(ino);
   // The kernel got the attributes when it looked the name up, and another mount may have changed them since. From here
@@ -232,8 +244,8 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
   if (!taken) co_return request.fail(taken.error());
   // O_APPEND counts as it is set now: fcntl(F_SETFL) may have changed it since the file was opened.
   const auto rest = past_pages && info.flags & O_APPEND ? rest_of_call(request, info.fh, offset, size) : 0;
-  auto done = info.flags & O_APPEND ? co_await files_.append(info.fh, offset, std::move(bytes), rest)
-                                    : co_await files_.write(info.fh, offset, std::move(bytes));
+  auto done = info.flags & O_APPEND ? co_await files_.append(info.fh, offset, std::move(bytes), rest, request.number())
+                                    : co_await files_.write(info.fh, offset, std::move(bytes), request.number());
   if (past_pages) co_await invalidator_.drop_pages_from(ino, offset);
   // After a write through its pages the kernel sends a request to sync by itself.
   if (done && (info.flags & O_DSYNC) && past_pages && rest == 0) done = co_await files_.sync(info.fh, ino);
@@ -289,7 +301,7 @@ awaitable<void> Operations::allocate(Request request, Ino ino, Handle handle, st
                                      std::uint64_t length, Allocate how) {
   auto taken = co_await take_privileges(request, ino);
   if (!taken) co_return request.fail(taken.error());
-  request.finish(co_await files_.allocate(handle, offset, length, how));
+  request.finish(co_await files_.allocate(handle, offset, length, how, request.number()));
 }
 
 awaitable<void> Operations::seek(Request request, Ino ino, Handle handle, std::uint64_t offset, Seek what) {
@@ -319,19 +331,19 @@ awaitable<void> Operations::release(Request request, Handle handle) {
   request.finish();
 }
 
-awaitable<void> Operations::open_directory(Request request, Ino ino, fuse_file_info info) {
+awaitable<void> Operations::open_directory(Request request, fuse_file_info info) {
   // The ring need not be asked: the kernel has just fetched the directory's attributes to check the permissions.
   info.fh = next_directory_++;
-  directories_.emplace(info.fh, std::make_shared<Directory>(files_, ino));
   request.opened(info);
   co_return;
 }
 
-awaitable<void> Operations::read_directory(Request request, Handle handle, Listing listing, std::uint64_t cookie,
-                                           std::size_t bytes_max) {
-  auto found = directories_.find(handle);
-  if (found == directories_.end()) co_return request.finish(EBADF);
-  auto directory = found->second;  // The kernel may release it meanwhile.
+awaitable<void> Operations::read_directory(Request request, Ino ino, Handle handle, Listing listing,
+                                           std::uint64_t cookie, std::size_t bytes_max) {
+  // A listing goes on from its cookie alone, also one that an earlier server has begun.
+  auto& known = directories_[handle];
+  if (!known) known = std::make_shared<Directory>(files_, ino);
+  auto directory = known;  // The kernel may release it meanwhile.
   // The kernel wants attributes with the first page, and with others only if it may believe names for a time.
   const bool looked_up = looked_up_in_.erase(directory->ino()) > 0;
   auto bytes = co_await directory->read(listing, cookie, bytes_max, looked_up);
@@ -369,7 +381,7 @@ awaitable<void> Operations::set_xattr(Request request, Ino ino, std::string name
     if (auto may = co_await check_owner(ino); !may) co_return request.fail(may.error());
   const bool access = name == kAccessAcl;
   if (is_acl(name)) value = owners().acl_outside(std::move(value));
-  auto done = co_await files_.set_xattr(ino, std::move(name), std::move(value), how);
+  auto done = co_await files_.set_xattr(ino, std::move(name), std::move(value), how, request.number());
   if (done && access && !request.by_root()) done = co_await clear_foreign_set_gid(request, ino);
   request.finish(done);
 }
@@ -377,7 +389,7 @@ awaitable<void> Operations::set_xattr(Request request, Ino ino, std::string name
 awaitable<void> Operations::remove_xattr(Request request, Ino ino, std::string name) {
   if (!name.starts_with(kUserXattrs))
     if (auto may = co_await check_owner(ino); !may) co_return request.fail(may.error());
-  request.finish(co_await files_.remove_xattr(ino, std::move(name)));
+  request.finish(co_await files_.remove_xattr(ino, std::move(name), request.number()));
 }
 
 awaitable<void> Operations::get_flags(Request request, Ino ino, FlagsFormat format) {
@@ -401,7 +413,7 @@ awaitable<void> Operations::set_flags(Request request, Ino ino, FlagsFormat form
     if (!may_change_flags(request.rights(), *attr, attr->flags() ^ *flags)) co_return request.finish(EPERM);
   }
   set.flags = *flags;
-  auto done = co_await files_.set_attributes(ino, set);
+  auto done = co_await files_.set_attributes(ino, set, request.number());
   if (!done) co_return request.fail(done.error());
   // These flags are also part of the inode's attributes (statx(2)), which the kernel does not know to be old now.
   invalidator_.forget_attributes(ino);

@@ -16,6 +16,7 @@
 #include "fuse/mount/flags.h"
 #include "fuse/mount/invalidator.h"
 #include "fuse/mount/request.h"
+#include "fuse/mount/unanswered.h"
 #include "proto/base/bytes.h"
 
 namespace chordfs::mount {
@@ -31,8 +32,12 @@ enum class Leaves { nothing, whiteout };
 
 class Operations {
  public:
-  Operations(FileSystem& files, Invalidator& invalidator) : files_(files), invalidator_(invalidator) {}
+  Operations(FileSystem& files, Invalidator& invalidator, fs::Memos& memos)
+      : files_(files), invalidator_(invalidator), memos_(memos) {}
   Operations(const Operations&) = delete;
+
+  /// Takes what earlier servers knew of the handles that the kernel has got.
+  void inherit(const Unanswered& requests);
 
   awaitable<void> lookup(Request request, Ino dir, std::string name);
   awaitable<void> get_attributes(Request request, Ino ino);
@@ -61,8 +66,8 @@ class Operations {
   awaitable<void> seek(Request request, Ino ino, Handle handle, std::uint64_t offset, Seek what);
   awaitable<void> release(Request request, Handle handle);
 
-  awaitable<void> open_directory(Request request, Ino ino, fuse_file_info info);
-  awaitable<void> read_directory(Request request, Handle handle, Listing listing, std::uint64_t cookie,
+  awaitable<void> open_directory(Request request, fuse_file_info info);
+  awaitable<void> read_directory(Request request, Ino ino, Handle handle, Listing listing, std::uint64_t cookie,
                                  std::size_t bytes_max);
   awaitable<void> release_directory(Request request, Handle handle);
 
@@ -93,12 +98,13 @@ class Operations {
   /// The mode that an access control list gives, like chmod(2), takes set-group-ID from who is not of that group. The
   /// kernel would say so in the request, but libfuse 3.14 does not hear it.
   awaitable<Result<void>> clear_foreign_set_gid(const Request& request, Ino ino);
-  void describe(fuse_file_info& info, const Opened& opened);
+  void describe(fuse_file_info& info, const Opened& opened, CallNumber call);
 
   FileSystem& files_;
   Invalidator& invalidator_;
-  std::set<Handle>
-      past_pages_;  ///< Opened so that the kernel writes past its pages, also if O_APPEND is cleared since.
+  fs::Memos& memos_;
+  /// Opened so that the kernel writes past its pages, also if O_APPEND is cleared since.
+  std::map<Handle, fs::Memo> past_pages_;
   /// How much is still to come of a write(2) that the kernel may have split.
   std::uint64_t rest_of_call(const Request& request, Handle handle, std::uint64_t offset, std::size_t size);
 
@@ -107,7 +113,7 @@ class Operations {
   };
   std::map<Handle, Rest> rests_;  ///< Of calls of which a part has come.
   std::map<Handle, std::shared_ptr<Directory>> directories_;
-  Handle next_directory_ = 1;
+  Handle next_directory_ = first_number(memos_.generation());
   /// Directories in which a name was looked up since they were listed last; of many, some.
   std::set<Ino> looked_up_in_;
 };

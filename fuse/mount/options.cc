@@ -19,6 +19,7 @@ PEER is PORT (on this machine), HOST:PORT or [IPV6]:PORT; of several with commas
 that answer must belong to one ring.
 With -o dirsync, names that programs change are on the nodes' disks before each call returns.
 It returns once the file system serves. Unmount with: fusermount3 -u MOUNTPOINT (or umount, as root).
+If the process that serves is killed or crashes, chordfs-keeper starts another: programs notice a pause and lose nothing.
 
 Exit codes:
   0  mounted (with -f: unmounted again)
@@ -31,12 +32,14 @@ Exit codes:
 
 constexpr const char* kHelperFooter = R"(
 SOURCE is PEER[,PEER...]: PORT, HOST:PORT or [IPV6]:PORT. The same in fstab(5):
-  node1:6000,node2:6000 /mnt/dht fuse.chordfs _netdev,nofail,ring=fd5045a9 0 0
-ring=ID (as `chordfs ring` shows it) keeps any other ring from being mounted there.)";
+  node1:6000,node2:6000 /mnt/dht fuse.chordfs _netdev,nofail,wait=600,x-systemd.mount-timeout=0,ring=fd5045a9 0 0
+ring=ID (as `chordfs ring` shows it) keeps any other ring from being mounted there.
+wait=SECONDS: at boot the ring may come up later than this machine. systemd itself waits for 90 s unless told otherwise.)";
 
 constexpr const char* kOptionHelp =
     "Mount options as of mount(8) and mount.fuse3(8); also hard (calls wait for nodes that are gone, as with NFS, "
-    "instead of failing), nonempty, verbose, log-file=FILE, cache-size=SIZE, ring=ID, plain";
+    "instead of failing), wait=SECONDS (for a ring that does not serve yet), nonempty, verbose, log-file=FILE, "
+    "cache-size=SIZE, ring=ID, plain";
 
 /// Under a name that begins so (mount.fuse.chordfs) the program is called by mount(8), with the arguments that it gives
 /// to every helper: /sbin/mount.TYPE SOURCE DIRECTORY [-sfnv] [-o …].
@@ -55,7 +58,16 @@ void describe_command(CLI::App& app, Given& given) {
   auto& options = given.options;
   app.footer(kFooter);
   app.add_option("MOUNTPOINT", options.mount_point, "An empty directory")->required();
-  app.add_option("--via", given.via, "Nodes of the ring to enter it by")->required()->type_name("PEER[,PEER...]");
+  auto* via =
+      app.add_option("--via", given.via, "Nodes of the ring to enter it by")->required()->type_name("PEER[,PEER...]");
+  const auto replace = [&options, via] {
+    options.replace = true;
+    via->required(false);
+  };
+  app.add_flag_callback(
+         "--replace", replace,
+         "Instead of mounting: let this mount go on with the program that is installed now; no file is closed")
+      ->excludes(via);
   app.add_option("--ring", given.ring, "Mount this ring and no other, whoever answers: its 8 digits in `chordfs ring`")
       ->type_name("ID");
   app.add_flag("-f,--foreground", options.foreground, "Stay in the foreground, log to standard error");
@@ -89,15 +101,15 @@ std::variant<Options, Exit> usage(std::string_view program, std::string_view wha
 
 }  // namespace
 
-int exit_code(Exit exit, Caller caller) {
-  if (caller == Caller::person || exit == Exit::ok) return static_cast<int>(exit);
+int exit_code(Exit exit, StartedBy caller) {
+  if (caller == StartedBy::person || exit == Exit::ok) return static_cast<int>(exit);
   // mount(8), section EXIT STATUS.
   return exit == Exit::usage ? 1 : 32;
 }
 
-Caller caller_of(std::string_view program) {
+StartedBy caller_of(std::string_view program) {
   program.remove_prefix(program.rfind('/') + 1);
-  return program.starts_with(kHelperPrefix) ? Caller::mount8 : Caller::person;
+  return program.starts_with(kHelperPrefix) ? StartedBy::mount8 : StartedBy::person;
 }
 
 Result<std::uint64_t> parse_cache_size(std::string text) {
@@ -119,7 +131,7 @@ std::variant<Options, Exit> parse_command_line(int argc, const char* const* argv
   Given given;
   auto& options = given.options;
   options.caller = caller_of(argv[0]);
-  const bool by_mount8 = options.caller == Caller::mount8;
+  const bool by_mount8 = options.caller == StartedBy::mount8;
   const std::string program = by_mount8 ? "mount.fuse.chordfs" : "chordfs-mount";
 
   CLI::App app("Shows a ChordFS ring as a directory.", program);
@@ -137,6 +149,7 @@ std::variant<Options, Exit> parse_command_line(int argc, const char* const* argv
     return app.exit(error) == 0 ? Exit::ok : Exit::usage;
   }
 
+  if (options.replace) return options;
   for (const auto& list : given.mount_options)
     if (auto added = add_mount_options(list, given.unknown, options); !added)
       return usage(program, added.error().context);

@@ -1,10 +1,9 @@
 #include "fuse/mount/receive_buffer.h"
 
-#include <linux/fuse.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
-#include <cstdlib>
 #include <cstring>
 #include <utility>
 
@@ -12,54 +11,86 @@
 
 namespace chordfs::mount {
 
-Spares::~Spares() {
-  for (void* memory : memory_) std::free(memory);
-}
+namespace {
+constexpr std::size_t kBufferBytes = kWriteBytesMax + 4096;
 
-void* Spares::take() {
-  if (memory_.empty()) return nullptr;
-  void* last = memory_.back();
-  memory_.pop_back();
+memo::Head request_head() {
+  memo::Head head;
+  head.mutable_request();
+  return head;
+}
+}  // namespace
+
+fs::Memo Spares::take() {
+  if (buffers_.empty()) {
+    // If the process is killed while the kernel copies a request to a page that is not mapped, the program gets EIO. So
+    // all pages are written to, and locked as far as this user may.
+    auto buffer = memos_.reserve(request_head(), kBufferBytes);
+    mlock(buffer.body().data(), kBufferBytes);
+    return buffer;
+  }
+  auto last = std::move(buffers_.back());
+  buffers_.pop_back();
   return last;
 }
 
-void Spares::give(void* memory) {
-  if (!memory) return;
-  if (memory_.size() < kSparesMax)
-    memory_.push_back(memory);
+void Spares::give(fs::Memo buffer) {
+  if (buffers_.size() < kSparesMax)
+    buffers_.push_back(std::move(buffer));
   else
-    std::free(memory);
+    munlock(buffer.body().data(), kBufferBytes);
 }
 
-ReceiveBuffer::~ReceiveBuffer() {
-  spares_->give(buffer_.mem);
+ReceiveBuffer::Text ReceiveBuffer::new_buffer() {
+  return {new fs::Memo(spares_->take()),
+          [spares = spares_](fs::Memo* buffer) { spares->give(std::move(*std::unique_ptr<fs::Memo>(buffer))); }};
 }
 
 ReceiveBuffer::Served ReceiveBuffer::serve_one(fuse_session* session, int& error) {
   error = 0;
-  if (!buffer_.mem) buffer_.mem = spares_->take();
-  int received = fuse_session_receive_buf(session, &buffer_);
-  if (received == -EINTR || received == -EAGAIN) return fuse_session_exited(session) ? Served::over : Served::none;
-  if (received <= 0) {
-    error = -received;
+  if (!buffer_) buffer_ = new_buffer();
+  if (::read(fuse_session_fd(session), buffer_->body().data(), kBufferBytes) < 0) {
+    if (errno == EINTR || errno == EAGAIN || errno == ENOENT) return Served::none;
+    error = errno == ENODEV ? 0 : errno;
     return Served::over;
   }
-  fuse_in_header header{};
-  std::memcpy(&header, buffer_.mem, std::min<std::size_t>(buffer_.size, sizeof header));
-  ino_ = header.nodeid;
-  opcode_ = header.opcode;
-  number_ = header.unique;
-  fuse_interrupt_in signal{};
-  if (opcode_ == FUSE_INTERRUPT && buffer_.size >= sizeof header + sizeof signal)
-    std::memcpy(&signal, static_cast<const char*>(buffer_.mem) + sizeof header, sizeof signal);
-  interrupted_ = signal.unique;
-  fuse_session_process_buf(session, &buffer_);
-  taken_.reset();
+  serve(session, Text(buffer_));
+  if (header_.opcode == FUSE_INIT) {
+    memo::Head head;
+    head.mutable_init();
+    init_ = std::make_shared<fs::Memo>(memos_.put(head, buffer_->text().substr(0, header_.len)));
+  }
   return fuse_session_exited(session) ? Served::over : Served::one;
 }
 
-bool ReceiveBuffer::was_call() const {
-  return opcode_ != FUSE_FORGET && opcode_ != FUSE_BATCH_FORGET && opcode_ != FUSE_INTERRUPT;
+void ReceiveBuffer::initialise_again(fuse_session* session) {
+  // The kernel refuses the second answer to INIT, and libfuse does not mind.
+  init_ = std::make_shared<fs::Memo>(std::move(memos_.inherit(memo::Head::kInit).at(0)));
+  serve(session, init_);
+}
+
+void ReceiveBuffer::serve_again(fuse_session* session, Unanswered requests) {
+  for (auto& [call, memo] : requests) serve(session, std::make_shared<fs::Memo>(std::move(memo)));
+}
+
+void ReceiveBuffer::serve(fuse_session* session, const Text& text) {
+  text_ = text;
+  header_ = header_in(*text);
+  fuse_interrupt_in signal{};
+  if (header_.opcode == FUSE_INTERRUPT) std::memcpy(&signal, text->body().data() + sizeof header_, sizeof signal);
+  interrupted_ = signal.unique;
+  const fuse_buf request{.size = header_.len, .mem = text->body().data()};
+  fuse_session_process_buf(session, &request);
+  text_.reset();
+  if (!std::exchange(to_keep_, false)) return;
+  waiting_[number()] =
+      text != buffer_ ? text
+                      : std::make_shared<fs::Memo>(memos_.put(request_head(), text->text().substr(0, header_.len)));
+}
+
+void ReceiveBuffer::answered(CallNumber call) {
+  if (call == number()) to_keep_ = false;
+  waiting_.erase(call);
 }
 
 Bytes ReceiveBuffer::written(const fuse_bufvec& vector) {
@@ -67,9 +98,8 @@ Bytes ReceiveBuffer::written(const fuse_bufvec& vector) {
   const auto* data = static_cast<const char*>(vector.buf[0].mem);
   auto size = vector.buf[0].size;
   if (size < kTakeOverBytesMin) return Bytes::copy({data, size});
-  taken_ = std::shared_ptr<void>(std::exchange(buffer_.mem, nullptr),
-                                 [spares = spares_](void* memory) { spares->give(memory); });
-  return Bytes::share(taken_, data, size);
+  buffer_.reset();
+  return Bytes::share(text_, data, size);
 }
 
 }  // namespace chordfs::mount

@@ -19,6 +19,7 @@ constexpr int kGroupsMax = 65536;  // NGROUPS_MAX
 
 Request::~Request() {
   if (request_) fuse_reply_err(take(), EIO);
+  if (answered_) answered_(number_);
 }
 
 Caller Request::caller() const {

@@ -40,7 +40,9 @@ class Request {
         inodes_(other.inodes_),
         dir_(other.dir_),
         entry_(std::move(other.entry_)),
-        done_(std::move(other.done_)) {}
+        done_(std::move(other.done_)),
+        number_(other.number_),
+        answered_(std::exchange(other.answered_, nullptr)) {}
   ~Request();
 
   /// Counts how long the answer takes from here on.
@@ -49,6 +51,13 @@ class Request {
     begun_ = runtime.now();
   }
 
+  /// `answered` is called with the number after the reply.
+  void set_number(CallNumber number, std::function<void(CallNumber)> answered) {
+    number_ = number;
+    answered_ = std::move(answered);
+  }
+
+  CallNumber number() const { return number_; }
   const char* name() const { return name_; }
   /// The process that made the call; 0 if the kernel made it by itself.
   pid_t process() const { return fuse_req_ctx(request_)->pid; }
@@ -103,6 +112,8 @@ class Request {
   Ino dir_ = 0;
   std::string entry_;
   std::function<void()> done_;
+  CallNumber number_ = 0;
+  std::function<void(CallNumber)> answered_;
 };
 
 }  // namespace chordfs::mount

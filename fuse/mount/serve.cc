@@ -29,11 +29,12 @@ awaitable<void> wait_for_device(Session& session, OneShot<End> end) {
   end.set({.device_error = error});
 }
 
-awaitable<End> first_end(Runtime& runtime, Session& session, asio::signal_set& signals) {
+awaitable<End> first_end(Runtime& runtime, Session& session, Kept& kept, asio::signal_set& signals) {
   OneShot<End> end;
   TaskGroup watchers(runtime);
   watchers.spawn("wait for signals", wait_for_signal(signals, end));
   watchers.spawn("wait for the end of the mount", wait_for_device(session, end));
+  watchers.spawn("look after the memos", kept.look_after(runtime));
   auto first = co_await end.wait();
   watchers.stop();
   co_await watchers.join();
@@ -42,15 +43,16 @@ awaitable<End> first_end(Runtime& runtime, Session& session, asio::signal_set& s
 
 }  // namespace
 
-awaitable<Problem> serve(Runtime& runtime, FileSystem& files, asio::signal_set& signals, std::string path,
-                         std::vector<std::string> options, std::function<void()> serving) {
-  Session session(runtime, files);
-  Problem problem = session.mount(path, options);
+awaitable<Problem> serve(Runtime& runtime, FileSystem& files, Kept& kept, Unanswered unanswered,
+                         asio::signal_set& signals, std::string path, std::vector<std::string> options,
+                         std::function<void()> serving) {
+  Session session(runtime, files, kept);
+  Problem problem = session.mount(path, options, std::move(unanswered));
   if (!problem) problem = co_await session.ready();
   if (!problem) {
     serving();
     spdlog::info("serving {}", path);
-    auto end = co_await first_end(runtime, session, signals);
+    auto end = co_await first_end(runtime, session, kept, signals);
     if (end.signal != 0) spdlog::info("{}: unmounting {}", strsignal(end.signal), path);
     auto left = co_await session.unmount();
     if (end.device_error != 0)

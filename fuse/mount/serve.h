@@ -9,6 +9,8 @@
 
 #include "fuse/fs/filesystem.h"
 #include "fuse/mount/exit.h"
+#include "fuse/mount/kept.h"
+#include "fuse/mount/unanswered.h"
 #include "proto/base/runtime.h"
 
 namespace chordfs::mount {
@@ -16,7 +18,8 @@ namespace chordfs::mount {
 /// Mounts on `path` and serves until somebody unmounts it or one of `signals` comes; then unmounts it. `serving` is
 /// called once, when the first call would be answered. FileSystem must be started, and stopped by the caller after.
 /// `signals` should outlive FileSystem::stop(), so that a second signal does not cut it short.
-awaitable<Problem> serve(Runtime& runtime, FileSystem& files, asio::signal_set& signals, std::string path,
-                         std::vector<std::string> options, std::function<void()> serving);
+awaitable<Problem> serve(Runtime& runtime, FileSystem& files, Kept& kept, Unanswered unanswered,
+                         asio::signal_set& signals, std::string path, std::vector<std::string> options,
+                         std::function<void()> serving);
 
 }  // namespace chordfs::mount

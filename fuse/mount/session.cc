@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <poll.h>
 #include <signal.h>
 #include <spdlog/spdlog.h>
 #include <unistd.h>
@@ -57,12 +56,6 @@ fuse_session* new_session(const std::vector<std::string>& options, Target& targe
   return session;
 }
 
-/// As libfuse finds it out: the mount is gone, or was aborted.
-bool connection_dead(fuse_session* session) {
-  pollfd device{.fd = fuse_session_fd(session), .events = 0, .revents = 0};
-  return poll(&device, 1, 0) == 1 && (device.revents & POLLERR);
-}
-
 /// All signals belong to the Runtime's thread.
 class SignalsBlocked {
  public:
@@ -79,34 +72,42 @@ class SignalsBlocked {
 
 }  // namespace
 
-Session::Session(Runtime& runtime, FileSystem& files)
+Session::Session(Runtime& runtime, FileSystem& files, Kept& kept)
     : runtime_(runtime),
       reading_(runtime),
       calls_(runtime),
       files_(files),
+      kept_(kept),
       invalidator_(runtime),
-      inodes_(files.client()),
+      inodes_(files.client(), kept.memos()),
       killed_(runtime),
-      operations_(files, invalidator_),
-      target_{runtime, calls_, operations_, buffer_, inodes_, killed_} {}
+      operations_(files, invalidator_, kept.memos()),
+      buffer_(kept.memos()),
+      target_{runtime, calls_, operations_, buffer_, inodes_, killed_, files, kept} {}
 
 Session::~Session() {
   CHECK(!session_, "stop() was not called");
 }
 
-Problem Session::mount(const std::string& path, const std::vector<std::string>& options) {
+Problem Session::mount(const std::string& path, const std::vector<std::string>& options, Unanswered unanswered) {
   std::string said;
   complaints = &said;
   fuse_set_log_func(log_of_libfuse);
   session_ = new_session(options, target_);
-  bool mounted = session_ && fuse_session_mount(session_, path.c_str()) == 0;
+  // For such a path libfuse takes the open device, and mounts nothing.
+  const auto where = kept_.resumes() ? fmt::format("/dev/fd/{}", kept_.device()) : path;
+  bool mounted = session_ && fuse_session_mount(session_, where.c_str()) == 0;
   complaints = nullptr;
   if (!mounted) {
     if (session_) fuse_session_destroy(std::exchange(session_, nullptr));
     return Failure{Exit::fuse, fmt::format("cannot mount on {}: {}", path, one_line(said))};
   }
   path_ = path;
-  if (auto here = mounted_at(path)) device_ = here->device;
+  if (kept_.resumes()) buffer_.initialise_again(session_);
+  if (kept_.resumes())
+    device_ = kept_.control().device.get();
+  else if (auto here = mounted_at(path))
+    device_ = here->device;
 
   SignalsBlocked blocked;
   invalidator_.start(
@@ -120,16 +121,21 @@ Problem Session::mount(const std::string& path, const std::vector<std::string>& 
        .waits = waits_uninterruptibly});
   files_.when_pages_are_old([this](Ino ino) { invalidator_.drop_pages_later(ino); },
                             [this](Ino ino) { return invalidator_.drop_pages(ino); });
-  inodes_.start([this](std::vector<KernelInodes::Removed> names) {
+  const auto remove = [this](std::vector<KernelInodes::Removed> names) {
     return apart(runtime_, [session = session_, names = std::move(names)] {
       for (const auto& [ino, place] : names)
         fuse_lowlevel_notify_delete(session, place.dir, ino, place.name.c_str(), place.name.size());
     });
-  });
+  };
+  inodes_.start(remove, [this](Ino ino) { return fuse_lowlevel_notify_inval_inode(session_, ino, -1, 0) == 0; });
   const int device = fuse_session_fd(session_);
   fcntl(device, F_SETFL, fcntl(device, F_GETFL) | O_NONBLOCK);
   requests_.emplace(runtime_.executor(), dup(device));
   if (files_.client().waits_for_majorities()) killed_.start(device);
+  if (kept_.resumes()) {
+    operations_.inherit(unanswered);
+    buffer_.serve_again(session_, std::move(unanswered));
+  }
   reading_.spawn("read requests", read_requests());
   return {};
 }
@@ -152,9 +158,11 @@ awaitable<void> Session::read_requests() {
 }
 
 awaitable<Problem> Session::ready() {
+  if (kept_.resumes()) co_return std::nullopt;
   if (!co_await initialised_.wait_for(runtime_, kInitLimit))
     co_return Failure{Exit::fuse, fmt::format("cannot mount on {}: the kernel did not speak to us", path_)};
   raise_read_ahead(device_);
+  kept_.mounted(fuse_session_fd(session_), device_);
   co_return std::nullopt;
 }
 
@@ -194,7 +202,7 @@ awaitable<void> Session::stop() {
   requests_.reset();
   // libfuse closes the device here, and unmounts by path unless the connection is dead. It must not when our mount is
   // out of the tree but still in use: the path may be somebody else's by now. (Its few bytes are lost then.)
-  if (!gone_ || connection_dead(session_)) fuse_session_unmount(session_);
+  if (!gone_ || connection_dead(fuse_session_fd(session_))) fuse_session_unmount(session_);
   fuse_session_destroy(std::exchange(session_, nullptr));
 }
 

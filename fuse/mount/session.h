@@ -32,12 +32,13 @@ inline constexpr Duration kLastCallsLimit = 5s;
 
 class Session {
  public:
-  Session(Runtime& runtime, FileSystem& files);
+  Session(Runtime& runtime, FileSystem& files, Kept& kept);
   ~Session();
   Session(const Session&) = delete;
 
-  /// Mounts and starts reading. `options`: see libfuse_options().
-  Problem mount(const std::string& path, const std::vector<std::string>& options);
+  /// Mounts, or takes the mount of an earlier server with what that has left `unanswered`; and starts reading.
+  /// `options`: see libfuse_options().
+  Problem mount(const std::string& path, const std::vector<std::string>& options, Unanswered unanswered);
   /// Returns when the kernel and we have agreed on the protocol: from then on every call is served.
   awaitable<Problem> ready();
   /// Returns when the device has ended: unmounted by whomever (0), or an errno.
@@ -60,6 +61,7 @@ class Session {
   TaskGroup reading_;
   TaskGroup calls_;
   FileSystem& files_;
+  Kept& kept_;
   Invalidator invalidator_;
   KernelInodes inodes_;
   KilledCalls killed_;

@@ -15,7 +15,7 @@ std::uint64_t Client::new_ino(ArcNumber arc) {
 }
 
 std::string Client::new_block(std::uint64_t ino) {
-  return block_id(ino, last_session(), ++blocks_made_);
+  return block_id(ino, last_session(), next_block_++);
 }
 
 bool Client::may_name(std::string_view block) const {

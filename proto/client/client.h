@@ -60,6 +60,33 @@ class LeaseHolder {
   virtual awaitable<void> give_back(std::uint64_t ino, bool writing) = 0;
 };
 
+/// What another process needs to go on with a client's session.
+struct SessionFacts {
+  Uuid ring;
+  int arc_bits = 0;
+  bool relaxed = false;
+  std::vector<Endpoint> peers;
+  std::uint64_t session = 0;
+  std::uint64_t unused_seq = 0;  ///< No transaction has this number, or a higher one.
+};
+
+/// How a transaction is sent.
+struct Sending {
+  std::uint64_t opened = 0;  ///< See Client::transact().
+  /// If set, the call has no end as long as the session is open: it returns only when it is certain what became of the
+  /// transaction. This is called each time that it would have given up.
+  std::function<void()> in_vain = {};
+  /// Hears the transaction's number before any node does.
+  std::function<void(std::uint64_t seq)> numbered = {};
+  /// Not 0: an earlier process has sent it under this number (Client::expect_again).
+  std::uint64_t seq = 0;
+};
+
+/// Where a process begins to count things whose numbers must differ from those of the processes before it.
+constexpr std::uint64_t first_number(std::uint64_t generation) {
+  return (generation << 40) + 1;
+}
+
 class Client {
  public:
   virtual ~Client() = default;
@@ -90,6 +117,18 @@ class Client {
   virtual awaitable<Result<void>> open_session(std::string name) = 0;
   virtual awaitable<void> close_session() = 0;
 
+  /// `keep` is given the facts whenever they change, before any node hears of what rests on them.
+  virtual void keep_facts(std::function<void(const SessionFacts&)> keep) { static_cast<void>(keep); }
+  /// Goes on with the session of a process that has died, instead of connecting and opening one. `generation`: how many
+  /// processes there were before this one.
+  virtual void resume(const SessionFacts& facts, std::uint64_t generation) {
+    static_cast<void>(facts);
+    next_block_ = first_number(generation);
+  }
+  /// That process has sent a transaction under this number, and arcs are to remember its answer until it was sent
+  /// again. Call for all such numbers before anything is sent.
+  virtual void expect_again(std::uint64_t seq) { static_cast<void>(seq); }
+
   /// Asks, if it has not been renewed for kSessionSureFor: this process may have been stopped for longer than the
   /// session lives. session_closed: it is over, and with it every lock.
   virtual awaitable<Result<void>> confirm_session() { co_return Result<void>(); }
@@ -99,12 +138,9 @@ class Client {
   /// An Answer whose `error` is set is returned as that Error, except `stale`, whose Answer tells what was found:
   /// look at Answer.error. `opened`: an inode created here that this session has open from the first moment.
   virtual awaitable<Result<wire::Answer>> transact(wire::Transaction transaction, std::uint64_t opened = 0) = 0;
-  /// The same, without an end as long as the session is open: returns only when it is certain what became of it.
-  /// `in_vain` is called each time that transact() would have given up.
-  virtual awaitable<Result<wire::Answer>> transact_for_certain(wire::Transaction transaction,
-                                                               std::function<void()> in_vain) {
-    static_cast<void>(in_vain);
-    return transact(std::move(transaction), 0);
+  /// The same, with more to say.
+  virtual awaitable<Result<wire::Answer>> send(wire::Transaction transaction, Sending how) {
+    return transact(std::move(transaction), how.opened);
   }
   /// Linearizable read at the arc's leader. A QueryAnswer whose `error` is set is returned as that Error.
   virtual awaitable<Result<wire::QueryAnswer>> query(ArcNumber arc, wire::Query query) = 0;
@@ -165,7 +201,7 @@ class Client {
   virtual awaitable<Result<std::vector<wire::Status>>> walk(bool with_blocks = false) = 0;
 
  private:
-  std::uint64_t blocks_made_ = 0;
+  std::uint64_t next_block_ = 1;
   bool waits_ = false;
 };
 

@@ -34,6 +34,8 @@ constexpr Duration kLastAnswer = 2s, kFirstAnswer = 15s;
 constexpr Duration kWaitEvery = 500ms;
 /// While a transaction waits, arcs remember what they answered to all later ones of its session: at most so many.
 constexpr std::uint64_t kLaterOnesMax = 500'000;
+/// The facts of a session change once for so many transactions.
+constexpr std::uint64_t kSeqsAtOnce = 256;
 constexpr std::size_t kWalkNodesMax = 10'000;
 constexpr int kWalkParallel = 16;        // So that a few frozen nodes cost one timeout together.
 constexpr Duration kVisitTime = 2500ms;  // Enough for a busy node, which must not be reported as dead.
@@ -114,6 +116,7 @@ void RingClient::add_peer(Endpoint peer) {
   // another machine tomorrow. From the second half the oldest goes, because nodes move.
   if (via_.size() >= kViaMax) via_.erase(via_.begin() + kViaMax / 2);
   via_.push_back(std::move(peer));
+  facts_changed();
 }
 
 void RingClient::was_silent(const Endpoint& node) {
@@ -365,15 +368,17 @@ void RingClient::name_lease(Request& request, const Endpoint& node) const {
 
 void RingClient::lease(LeaseHolder& holder) {
   leases_.emplace(runtime_, tasks_,
-                  LeaseKeeper::Hooks{
-                      .call = [this](Endpoint node, Request request,
-                                     Duration timeout) { return call(std::move(node), std::move(request), timeout); },
-                      .is_open = [this](std::uint64_t ino) { return opens_.contains(ino); },
-                      .knows_others =
-                          [this](const Endpoint& node) {
-                            if (!tasks_.stopping()) tasks_.spawn("meet nodes", meet_nodes(node));
-                          },
-                      .holder = &holder});
+                  LeaseKeeper::Hooks{.call =
+                                         [this](Endpoint node, Request request, Duration timeout) {
+                                           request.header.mutable_renew_leases()->set_generation(generation_);
+                                           return call(std::move(node), std::move(request), timeout);
+                                         },
+                                     .is_open = [this](std::uint64_t ino) { return opens_.contains(ino); },
+                                     .knows_others =
+                                         [this](const Endpoint& node) {
+                                           if (!tasks_.stopping()) tasks_.spawn("meet nodes", meet_nodes(node));
+                                         },
+                                     .holder = &holder});
 }
 
 awaitable<Result<wire::Answer>> RingClient::operate(ArcNumber arc, wire::Operation operation) {
@@ -386,7 +391,7 @@ awaitable<Result<wire::Answer>> RingClient::operate(ArcNumber arc, wire::Operati
 
 /// A sequence number in use; while it is, no arc may forget its answer.
 struct RingClient::Outstanding {
-  explicit Outstanding(RingClient& c) : client(c), seq(c.next_seq_++) { client.outstanding_.insert(seq); }
+  Outstanding(RingClient& c, std::uint64_t number) : client(c), seq(number) { client.outstanding_.insert(seq); }
   ~Outstanding() {
     client.outstanding_.erase(seq);
     if (!answered) client.given_up_.insert(seq);
@@ -394,6 +399,7 @@ struct RingClient::Outstanding {
   void identify(wire::Identity& identity) const {
     const auto first = *client.outstanding_.begin();
     identity.set_seq(seq);
+    identity.set_generation(client.generation_);
     identity.set_first_unacked(first);
     client.given_up_.erase(client.given_up_.begin(), client.given_up_.lower_bound(first));
     for (auto one : client.given_up_) identity.add_given_up(one);
@@ -404,27 +410,33 @@ struct RingClient::Outstanding {
 };
 
 awaitable<Result<wire::Answer>> RingClient::transact(wire::Transaction transaction, std::uint64_t opened) {
-  return transact(std::move(transaction), opened, Until::deadline, [] {});
+  return send(std::move(transaction), {.opened = opened});
 }
 
-awaitable<Result<wire::Answer>> RingClient::transact_for_certain(wire::Transaction transaction,
-                                                                 std::function<void()> in_vain) {
-  return transact(std::move(transaction), 0, Until::certain, std::move(in_vain));
+std::uint64_t RingClient::take_seq() {
+  if (next_seq_ == unused_seq_) {
+    unused_seq_ += kSeqsAtOnce;
+    facts_changed();
+  }
+  return next_seq_++;
 }
 
-awaitable<Result<wire::Answer>> RingClient::transact(wire::Transaction transaction, std::uint64_t opened, Until until,
-                                                     std::function<void()> in_vain) {
-  if (session_ == 0) co_return Error{Errc::session_closed, "this client has no session"};
+awaitable<Result<wire::Answer>> RingClient::send(wire::Transaction transaction, Sending how) {
+  if (session_ == 0) {
+    outstanding_.erase(how.seq);
+    co_return Error{Errc::session_closed, "this client has no session"};
+  }
   if (transaction.parts().empty()) co_return Error{Errc::invalid, "a transaction without parts"};
   auto place = co_await places_.acquire();
-  Outstanding number(*this);
+  Outstanding number(*this, how.seq != 0 ? how.seq : take_seq());
+  if (how.numbered) how.numbered(number.seq);
   auto session = session_;
   auto arc = transaction.parts(0).arc();
   Request request;
   auto& ask = *request.header.mutable_transaction();
   ask.mutable_identity()->set_session(session);
   number.identify(*ask.mutable_identity());
-  ask.set_opened(opened);
+  ask.set_opened(how.opened);
   if (leases_) {
     const auto [lease, granted] = leases_->granted(arc);
     ask.set_lease(lease);
@@ -434,14 +446,14 @@ awaitable<Result<wire::Answer>> RingClient::transact(wire::Transaction transacti
   if (relaxed_ && request.header.transaction().transaction().parts_size() == 1) unsynced_[arc] = ++changes_;
   const auto asked = runtime_.now();
   const auto is_to_go_on = [&] {
-    return until == Until::certain || (waits_for_majorities() && next_seq_ - number.seq < kLaterOnesMax);
+    return how.in_vain || (waits_for_majorities() && next_seq_ - number.seq < kLaterOnesMax);
   };
   const auto again = is_to_go_on() ? std::optional(request) : std::nullopt;
   auto reply = co_await try_arc(arc, std::move(request));
   // Each attempt has the same number, so it happens at most once.
   while (again && is_to_go_on() && !reply && reply.code() != Errc::cancelled && reply.code() != Errc::session_closed &&
          session_ == session) {
-    in_vain();
+    if (how.in_vain) how.in_vain();
     place = {};  // Others may have to do with arcs that answer.
     place = co_await places_.acquire();
     reply = co_await try_arc(arc, *again);
@@ -469,8 +481,30 @@ awaitable<Result<void>> RingClient::open_session(std::string name) {
   if (answer.error() != 0) co_return Error{static_cast<Errc>(answer.error()), answer.context()};
   session_ = last_session_ = answer.session();
   renewed_ = asked;
-  if (!std::exchange(renewing_, true)) tasks_.spawn("renew the session", renew());
+  facts_changed();
+  if (!std::exchange(renewing_, true))
+    tasks_.spawn("renew the session", renew(runtime_.jitter(kSessionRenewEvery, 0.1)));
   co_return Result<void>();
+}
+
+void RingClient::facts_changed() {
+  if (keep_facts_ && last_session_ != 0)
+    keep_facts_({ring_, arcs_.bits(), relaxed_, {via_.begin(), via_.end()}, last_session_, unused_seq_});
+}
+
+void RingClient::resume(const SessionFacts& facts, std::uint64_t generation) {
+  Client::resume(facts, generation);
+  adopt(facts.ring, ArcMap(facts.arc_bits));
+  relaxed_ = facts.relaxed;
+  via_.assign(facts.peers.begin(), facts.peers.end());
+  session_ = last_session_ = facts.session;
+  next_seq_ = unused_seq_ = facts.unused_seq;
+  generation_ = generation;
+  // The facts say neither when the session was renewed last, nor which arcs it has changed.
+  renewed_ = runtime_.now() - kSessionSureFor;
+  for (ArcNumber arc = 0; relaxed_ && arc < arcs_.count(); ++arc) unsynced_[arc] = ++changes_;
+  renewing_ = true;
+  tasks_.spawn("renew the session", renew(1ms));
 }
 
 awaitable<void> RingClient::close_session() {
@@ -490,9 +524,9 @@ awaitable<void> RingClient::meet_nodes(Endpoint node) {
   for (const auto& peer : reply->header.ring_info().peers()) add_peer(endpoint_of(peer));
 }
 
-awaitable<void> RingClient::renew() {
-  for (;;) {
-    co_await runtime_.sleep(runtime_.jitter(kSessionRenewEvery, 0.1));
+awaitable<void> RingClient::renew(Duration first_after) {
+  for (auto pause = first_after;; pause = runtime_.jitter(kSessionRenewEvery, 0.1)) {
+    co_await runtime_.sleep(pause);
     if (session_ == 0) continue;
     if (auto known = cache_.find(arc_of_ino(session_)); known != cache_.end())
       tasks_.spawn("meet nodes", meet_nodes(known->second));

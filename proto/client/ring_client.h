@@ -52,10 +52,12 @@ class RingClient : public Client {
 
   awaitable<Result<void>> open_session(std::string name) override;
   awaitable<void> close_session() override;
+  void keep_facts(std::function<void(const SessionFacts&)> keep) override { keep_facts_ = std::move(keep); }
+  void resume(const SessionFacts& facts, std::uint64_t generation) override;
+  void expect_again(std::uint64_t seq) override { outstanding_.insert(seq); }
   awaitable<Result<void>> confirm_session() override;
   awaitable<Result<wire::Answer>> transact(wire::Transaction transaction, std::uint64_t opened) override;
-  awaitable<Result<wire::Answer>> transact_for_certain(wire::Transaction transaction,
-                                                       std::function<void()> in_vain) override;
+  awaitable<Result<wire::Answer>> send(wire::Transaction transaction, Sending how) override;
   awaitable<Result<wire::QueryAnswer>> query(ArcNumber arc, wire::Query query) override;
   awaitable<Result<wire::QueryAnswer>> look(ArcNumber arc, wire::Query query) override;
   bool holds(ArcNumber arc, std::uint64_t stamp, Duration ahead = {}) override {
@@ -90,9 +92,8 @@ class RingClient : public Client {
   awaitable<Result<Reply>> try_arc(ArcNumber arc, Request request, Duration deadline = kClientDeadline);
   struct Outstanding;
   struct Walk;
-  enum class Until { deadline, certain };
-  awaitable<Result<wire::Answer>> transact(wire::Transaction transaction, std::uint64_t opened, Until until,
-                                           std::function<void()> in_vain);
+  std::uint64_t take_seq();
+  void facts_changed();
   void count_guess();
   awaitable<Result<Location>> search(Id id, Locations* known, std::optional<Endpoint> dead, Time until, Duration hop);
   awaitable<Result<std::vector<Endpoint>>> candidates(ArcNumber arc, std::optional<Endpoint> dead, Time until,
@@ -109,7 +110,7 @@ class RingClient : public Client {
   void stamp(ArcNumber arc, std::uint64_t session, Time asked, Answer& answer);
   void name_lease(Request& request, const Endpoint& node) const;
   awaitable<Result<void>> sync_arc(ArcNumber arc);
-  awaitable<void> renew();
+  awaitable<void> renew(Duration first_after);
   /// Learns the addresses that this node knows, so that the client finds the ring when all have moved.
   awaitable<void> meet_nodes(Endpoint node);
   awaitable<void> assert_opens(ArcNumber arc, std::vector<std::uint64_t> inos);
@@ -130,7 +131,10 @@ class RingClient : public Client {
   bool renewing_ = false;
   std::function<wire::MountWork()> work_;
   Time renewed_{};  ///< The session was open at this moment or later.
+  std::function<void(const SessionFacts&)> keep_facts_;
+  std::uint64_t generation_ = 0;
   std::uint64_t next_seq_ = 1;
+  std::uint64_t unused_seq_ = 1;  ///< As the facts say.
   std::set<std::uint64_t> outstanding_;
   std::set<std::uint64_t> given_up_;  ///< Unanswered, and not below all of outstanding_.
   Semaphore places_{kSessionCallsMax};

@@ -2,14 +2,20 @@
 
 #include <openssl/rand.h>
 
+#include <algorithm>
+#include <ctime>
+
 #include "proto/base/check.h"
 
 namespace chordfs {
 
-AsioRuntime::AsioRuntime(asio::io_context& io) : executor_(io.get_executor()), alarm_(io) {}
+AsioRuntime::AsioRuntime(asio::io_context& io, Suspension suspension)
+    : executor_(io.get_executor()), suspension_(suspension), alarm_(io) {}
 
 Time AsioRuntime::now() const {
-  return Time(std::chrono::duration_cast<Duration>(std::chrono::steady_clock::now().time_since_epoch()));
+  timespec time{};
+  clock_gettime(suspension_ == Suspension::counts ? CLOCK_BOOTTIME : CLOCK_MONOTONIC, &time);
+  return Time(std::chrono::seconds(time.tv_sec) + Duration(time.tv_nsec));
 }
 
 std::int64_t AsioRuntime::wall_now() const {
@@ -35,7 +41,8 @@ void AsioRuntime::arm() {
   // Most timers are deadlines that get cancelled. An alarm that rings too early is cheaper than moving it each time.
   if (timers_.empty() || timers_.first() >= armed_for_) return;
   armed_for_ = timers_.first();
-  alarm_.expires_at(std::chrono::steady_clock::time_point(armed_for_.time_since_epoch()));
+  const auto present = now();
+  alarm_.expires_after(std::max(armed_for_, present) - present);
   alarm_.async_wait([this](boost::system::error_code error) {
     if (!error) fire();
   });

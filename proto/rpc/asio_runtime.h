@@ -18,7 +18,10 @@ namespace chordfs {
 
 class AsioRuntime final : public Runtime {
  public:
-  explicit AsioRuntime(asio::io_context& io);
+  /// Whether now() goes on while the machine is suspended. A program that holds leases or a session has to know of that
+  /// time, because they run out on other machines meanwhile.
+  enum class Suspension { ignored, counts };
+  explicit AsioRuntime(asio::io_context& io, Suspension suspension = Suspension::ignored);
 
   asio::any_io_executor executor() override { return executor_; }
   Time now() const override;
@@ -33,6 +36,7 @@ class AsioRuntime final : public Runtime {
   void fire();
 
   asio::any_io_executor executor_;
+  const Suspension suspension_;
   TimerQueue timers_;
   asio::steady_timer alarm_;
   Time armed_for_ = Time::max();  ///< Time::max(): not armed.

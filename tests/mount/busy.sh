@@ -18,7 +18,7 @@ for ((i = 0; i < load; ++i)); do
   timeout 90 sh -c 'while :; do :; done' &
   background+=($!)
 done
-renice -n "${CHORDFS_TEST_NICE:-5}" -p "${node_pid[@]}" "${mount_pid[@]}" >"$work/log/renice"
+renice -n "${CHORDFS_TEST_NICE:-5}" -p "${node_pid[@]}" $(for name in "${!mount_pid[@]}"; do server_of "$name"; done) >"$work/log/renice"
 step "three nodes, two mounts, $load busy loops"
 
 # Names go from one directory to another, so that two arcs have to agree; files have one block, several, or none.

@@ -33,10 +33,10 @@ step "a file that two opened by its lease alone outlived the name that one took 
 
 echo before >"$one/frozen"
 for _ in $(seq 40); do cat "$two/frozen" >/dev/null; sleep 0.02; done
-kill -s STOP "${mount_pid[two]}"
+kill -s STOP "$(server_of two)"
 echo after >"$one/frozen" || fail "a frozen mount made a write fail"
 echo more >"$one/beside" || fail "a frozen mount made a create fail"
-kill -s CONT "${mount_pid[two]}"
+kill -s CONT "$(server_of two)"
 [ "$(cat "$two/frozen")" = after ] || fail "a mount that was frozen reads what it had cached"
 [ "$(cat "$two/beside")" = more ] || fail "a mount that was frozen misses a new file"
 step "one frozen mount: the other went on, and the frozen one read the truth when it woke"

@@ -56,6 +56,15 @@ no_mount_process() { [ "$(marked "$work" | wc -l)" -eq ${#node_pid[@]} ]; }
 wait_until "the process ends after umount" 60 no_mount_process
 step "umount ended its process"
 
+must_fail "-o wait=soon" "$bin/chordfs-mount" "$(at two)" --via "$(peer a)" -o wait=soon
+grep -q 'needs a number of seconds' "$work/log/must_fail.out" || fail "$(cat "$work/log/must_fail.out")"
+for end in 'timeout 60:1' 'timeout --preserve-status -k 60 3:600'; do
+  code=0
+  CHORDFS_TEST=$work ${end%:*} "$bin/chordfs-mount" "$(at two)" -f --via "$(free_port)" -o "wait=${end#*:}" 2>/dev/null || code=$?
+  [ $code -eq 5 ] || fail "a mount that waits for its ring in vain ($end) ends with $code"
+done
+step "-o wait ends when its time is over, or at a signal"
+
 for signal in TERM INT; do
   mount_ring m a
   echo "$signal" >"$(at m)/ended"

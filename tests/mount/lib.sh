@@ -8,7 +8,8 @@
 #   leave_node NAME VIA [--force]   by `chordfs leave`
 #   restart_node NAME [PEER]    again, on its old port and data
 #   mount_ring NAME VIA...      at $(at NAME), by way of these nodes. Returns when it serves
-#   unmount_ring NAME           and waits until its process has ended well; kill_mount NAME: by SIGKILL
+#   unmount_ring NAME           and waits until its process has ended well; kill_mount NAME: by SIGKILL, for good
+#   server_of NAME              the process that serves it; mount_pid[NAME] is its keeper
 #   wait_whole NAME             until `chordfs status` asked of NAME says that all copies of all arcs are there
 #   start_probe RUN MOUNT BOUND · stop_probe RUN     probe.py in the background; that no call failed or took longer
 #   step TEXT · fail TEXT · must_fail "what" COMMAND... · wait_until "what" SECONDS COMMAND... · same_tree A B
@@ -152,12 +153,19 @@ unmount_ring() {
   unset "mount_pid[$1]"
   [ $code -eq 0 ] || fail "mount $1 ended with code $code"
 }
-# Programs that have files open there must end by themselves.
-kill_mount() {
-  kill -s KILL "${mount_pid[$1]}"
-  wait_until "mount $1 is gone" 60 gone "${mount_pid[$1]}"
+server_of() { pgrep -n -P "${mount_pid[$1]}"; }
+# As if its machine died: the keeper first, which would start another server.
+kill_mount_processes() {
+  local server
+  server=$(server_of "$1")
+  kill -s KILL "${mount_pid[$1]}" "$server"
+  wait_until "mount $1 is gone" 60 gone "$server"
   wait "${mount_pid[$1]}" 2>/dev/null || true
   unset "mount_pid[$1]"
+}
+# Programs that have files open there must end by themselves.
+kill_mount() {
+  kill_mount_processes "$1"
   wait_until "fusermount3 -u $1" 60 unmounted "$1"
 }
 remount_ring() { unmount_ring "$1"; mount_ring "$@"; }

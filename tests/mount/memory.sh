@@ -9,7 +9,7 @@ start_ring a
 mount_options=(--cache-size 16M)
 mount_ring small a
 mkdir "$(at small)/work"
-python3 "$here/memory.py" "$(at small)/work" "${mount_pid[small]}" "$files" "$rounds" >"$work/rounds" || fail "the rounds"
+python3 "$here/memory.py" "$(at small)/work" "$(server_of small)" "$files" "$rounds" >"$work/rounds" || fail "the rounds"
 sed 's/^/      KiB held, KiB at most: /' "$work/rounds"
 # The last round needs no more than those before, which have filled the caches: soon or, on a busy machine, late.
 awk '{ before = most; if ($1 > most) most = $1; last = $1 } END { exit last > 1.1 * before }' "$work/rounds" ||

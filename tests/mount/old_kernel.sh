@@ -34,7 +34,7 @@ if [ "${1-}" = --inside ]; then
   sleep 60
 fi
 
-[ $# -gt 0 ] || set -- append privileges posix_basics
+[ $# -gt 0 ] || set -- append privileges posix_basics keeper
 [ "$(id -u)" -eq 0 ] || skip "only root can mount in it"
 command -v linux.uml >/dev/null || skip "the package user-mode-linux is not installed"
 module=$(find /usr/lib/uml/modules -name fuse.ko 2>/dev/null | head -n 1)

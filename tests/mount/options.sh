@@ -27,7 +27,7 @@ all_ended() {
   left=$(marked "$work")
   # shellcheck disable=SC2086
   ps -o pid=,stat=,wchan=,args= -p $left >"$work/log/mount-left.log" || true  # Shown after a failure.
-  [ "$(wc -w <<<"$left")" -eq $((${#node_pid[@]} + ${#mount_pid[@]})) ]
+  [ "$(wc -w <<<"$left")" -eq $((${#node_pid[@]} + 2 * ${#mount_pid[@]})) ]
 }
 end_mount() {  # umount(8) does not wait for the mount's process, which has to end.
   if [ "$(id -u)" -eq 0 ]; then umount "$1"; else fusermount3 -u "$1"; fi
@@ -103,7 +103,7 @@ fi
 echo x >"$(at m)/written"
 grep -q serving "$work/log/mount-m.1.log" || fail "log-file= is not written to"
 mv "$work/log/mount-m.1.log" "$work/log/rotated"
-kill -s HUP "$(pgrep -f "chordfs-mount $(at m) --via")"
+kill -s HUP "$(pgrep -o -f "chordfs-mount $(at m) --via")"
 wait_until "a new log file after SIGHUP" 60 test -e "$work/log/mount-m.1.log"
 [ "$(cat "$(at m)/written")" = x ] || fail "SIGHUP has ended the mount"
 end_mount "$(at m)"

@@ -28,6 +28,12 @@ TEST_P(Beginnings, AreWhatADeadMountLeaves) {
 }
 INSTANTIATE_TEST_SUITE_P(Sim, Beginnings, testing::Range<std::uint64_t>(1, 1 + seeds_or(20)), seed_name);
 
+class Resumed : public ScenarioTest {};
+TEST_P(Resumed, MountsDoEachCallOnce) {
+  run("resumed", {.seed = GetParam(), .nodes = {}});
+}
+INSTANTIATE_TEST_SUITE_P(Sim, Resumed, testing::Range<std::uint64_t>(1, 1 + seeds_or(20)), seed_name);
+
 class DiskFaults : public ScenarioTest {};
 TEST_P(DiskFaults, LoseNothingAcknowledged) {
   run("disk", {.seed = GetParam(), .nodes = {}});

@@ -60,6 +60,8 @@ constexpr Plant kPlants[] = {
     {Defect::names_swapped, 1, "never were|fails", "beginnings"},
     {Defect::fsync_without_names, 2, "were synced", "beginnings"},
     {Defect::former_owner_believed, 1, "woke up", "beginnings"},
+    {Defect::outcomes_forgotten, 1, "fails", "resumed"},
+    {Defect::sent_under_new_number, 1, "fails", "resumed"},
     {Defect::owner_goes_on, 1, "answered with|linearizable", "owners"},
 };
 INSTANTIATE_TEST_SUITE_P(Sim, Planted, testing::ValuesIn(kPlants),

@@ -16,6 +16,17 @@ function(chordfs_library name)
   chordfs_precompile(${name})
 endfunction()
 
+# Compiles NAME.proto of this folder, and appends what comes of it to a list of sources.
+function(chordfs_protoc name sources)
+  set(from ${CMAKE_CURRENT_SOURCE_DIR}/${name}.proto)
+  set(to ${CMAKE_CURRENT_BINARY_DIR}/${name}.pb)
+  add_custom_command(OUTPUT ${to}.cc ${to}.h
+    COMMAND protobuf::protoc --cpp_out=${PROJECT_BINARY_DIR} --proto_path=${PROJECT_SOURCE_DIR} ${from}
+    DEPENDS ${from} COMMENT "protoc ${name}.proto")
+  set_source_files_properties(${to}.cc PROPERTIES COMPILE_OPTIONS "-Wno-error;-w")
+  set(${sources} ${${sources}} ${to}.cc ${to}.h PARENT_SCOPE)
+endfunction()
+
 function(chordfs_program name)
   cmake_parse_arguments(arg "" "" "SOURCES;DEPENDS" ${ARGN})
   add_executable(${name} ${arg_SOURCES})

@@ -40,7 +40,7 @@ LIBRARIES = {"chordfs_" + folder.split("/")[1]: folder for folder in PROTO + DAE
 # Folders within a layer, from the bottom up: each may include those before it. Files that stand beside the folders may
 # include all of them. The folders may include only those of these files that the set names.
 FLOORS = {
-    "fuse/fs": (["remembered", "core", "data", "locks", "entries"], {"calls.h", "ino.h", "interruption.h"}),
+    "fuse/fs": (["memos", "remembered", "core", "data", "locks", "entries"], {"calls.h", "ino.h", "interruption.h"}),
     "tools/sim": (["world", "rings", "load", "scenarios", "explorer", "experiments"], set()),
 }
 
@@ -49,7 +49,7 @@ FLOORS = {
 REAL_DISK = r"daemon/store/(real_\w+|record_engine|file_directory|directory_lock|worker_pool|data_directory|sync_mark|room)\."
 PROGRAMS = r"proto/base/state_directory|proto/keys/keyring|fuse/mount/|tools/cli/|tools/sim/main|daemon/node/(main|options|identity)"
 DOORS = [
-    ("socket", r"proto/rpc/|tests/",
+    ("socket", r"proto/rpc/|fuse/mount/line\.cc|tests/",
      r'#include\s*[<"](boost/asio/(ip/|local/|generic/|steady_timer|system_timer|deadline_timer|basic_waitable_timer)'
      r'|boost/asio\.hpp|boost/beast|sys/(socket|un)\.h|netinet/|arpa/inet\.h|netdb\.h)',
      "sockets and timers live in proto/rpc: use Transport and Runtime"),

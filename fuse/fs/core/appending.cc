@@ -24,6 +24,12 @@ void Appending::place(wire::Commit& commit, std::uint64_t at, const wire::Attr& 
   commit.set_alone_since(alone_since_);
 }
 
+void Appending::unanswered(const wire::Commit& commit) {
+  if (!commit.has_append_at()) return;
+  sent_to_ = commit.append_at();
+  alone_since_ = commit.alone_since();
+}
+
 void Appending::committed() {
   sent_to_.reset();
   beyond_record_ = false;

@@ -21,6 +21,7 @@ class Appending {
   /// A part of what one write(2) appends has come. Commits wait for the rest until `rest_until`; default: this was the
   /// last part.
   void part_came(Time rest_until = {});
+  bool expects_rest(Time now) const { return now < rest_until_; }
   /// Returns when the rest has come, or its time is over: what one write(2) appends is committed together. The caller
   /// keeps the inode alive meanwhile.
   awaitable<void> wait_for_rest(Runtime& runtime);
@@ -29,6 +30,8 @@ class Appending {
   /// attributes. A commit without an answer may have happened. The next one from the same place therefore says exactly
   /// the same: by that the arc recognizes it, and does not append the bytes twice.
   void place(wire::Commit& commit, std::uint64_t at, const wire::Attr& known);
+  /// An earlier process of the mount has sent this commit, and no answer came.
+  void unanswered(const wire::Commit& commit);
   /// The arc has refused to put appended bytes into the file's record: the file may be longer than it seems from here,
   /// and then they do not fit.
   void refused_for_record() { beyond_record_ = true; }

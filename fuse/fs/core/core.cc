@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "fuse/fs/memos/contents.h"
 #include "proto/base/at_end.h"
 #include "proto/client/leases.h"
 #include "proto/wire/names.h"
@@ -37,9 +38,10 @@ std::vector<wire::Transaction> transactions_of(std::map<ArcNumber, std::vector<w
   return transactions;
 }
 
-Core::Core(Client& ring_client, CacheSizes cache_sizes)
+Core::Core(Client& ring_client, CacheSizes cache_sizes, Memos& mount_memos)
     : client(ring_client),
       sizes(cache_sizes),
+      memos(mount_memos),
       tasks(ring_client.runtime()),
       names(cache_sizes.names),
       partitions(ring_client),
@@ -48,9 +50,9 @@ Core::Core(Client& ring_client, CacheSizes cache_sizes)
       directories(cache_sizes.directories),
       closed_versions(cache_sizes.versions),
       maps_(cache_sizes.map_bytes),
-      journal_(
-          ring_client, tasks,
-          {.lost = [this](const Error& error) { lose_names(error); }, .no_room = [this] { own_nothing_for_now(); }}) {}
+      journal_(ring_client, tasks, memos,
+               {.lost = [this](const Error& error, const std::set<Ino>& changed) { lose_names(error, changed); },
+                .no_room = [this] { own_nothing_for_now(); }}) {}
 
 std::shared_ptr<InodeState> Core::find_inode(Ino ino) {
   auto found = inodes.find(ino);
@@ -66,18 +68,48 @@ awaitable<Result<void>> Core::open_session(std::string name) {
   co_return Result<void>();
 }
 
+void Core::resume_session(std::string name) {
+  name_ = std::move(name);
+  session = first_number(memos.generation());
+  forgot_owned_ = true;
+  journal_.inherit();
+  inherited_names_ = journal_.end();
+}
+
+void Core::note_loss(InodeState& state, const Error& why) {
+  memo::Head head;
+  auto& loss = *head.mutable_loss() = loss_of(why);
+  loss.set_ino(state.ino);
+  loss.set_session(state.failures.lost_session());
+  memos.replace(state.loss, head);
+}
+
+void Core::fail_handles(InodeState& state, std::uint64_t up_to_session, std::string_view why) {
+  const Error error{Errc::io_error, fmt::format("inode {:x}: {}", state.ino, why)};
+  const Memos::Together together(memos);
+  state.failures.lose_session(up_to_session, error);
+  note_loss(state, error);
+  state.writing.clear();
+  count_unsent(state);
+}
+
 awaitable<Result<void>> Core::replace_session(std::uint64_t expired) {
   if (lost_ < expired) {
     lost_ = expired;
+    forget_owned();
+    const Memos::Together together(memos);
+    // A lock on one file may stand for others, as that of a database for its log. What was written under it must not
+    // arrive while another mount has it.
+    const bool had_locks = lock_owners > 0;
     for (auto& [ino, state] : inodes) {
       state->writer.named(std::nullopt, 0);
-      const bool locked = state->locks.lose_session();
-      if (state->writing.unsent().empty() && !locked) continue;
-      const auto* what = state->writing.unsent().empty() ? "its locks are" : "what was not synced is";
-      state->failures.lose_session(
-          expired, {Errc::io_error, fmt::format("inode {:x}: the session expired: {} lost", ino, what)});
-      state->writing.clear();
-      count_unsent(*state);
+      const bool unsent = !state->writing.unsent().empty();
+      if (state->locks.lose_session())
+        fail_handles(*state, expired, "the session expired: its locks are lost");
+      else if (unsent && (had_locks || !client.leases()))
+        fail_handles(*state, expired, "the session expired: what was not synced is lost");
+      else if (unsent)
+        state->writer.written_in(client.last_session());
     }
   }
   auto turn = co_await replacing_.acquire();
@@ -88,17 +120,44 @@ awaitable<Result<void>> Core::replace_session(std::uint64_t expired) {
   co_return Result<void>();
 }
 
-awaitable<Result<wire::Answer>> Core::transact(wire::Transaction transaction, Ino opened) {
+awaitable<Result<wire::Answer>> Core::transact(wire::Transaction transaction, Ino opened, Purpose purpose) {
   CO_TRY_VOID(co_await confirm_locks());
   auto present = session;
-  auto answer = co_await change(transaction, opened);
+  auto answer = co_await change(transaction, opened, purpose);
   if (answer.code() != Errc::session_closed) co_return answer;
   CO_TRY_VOID(co_await replace_session(present));
-  co_return co_await change(std::move(transaction), opened);
+  co_return co_await change(std::move(transaction), opened, purpose);
 }
 
-awaitable<Result<wire::Answer>> Core::change(wire::Transaction transaction, Ino opened) {
+void Core::settle(const Purpose& purpose, memo::Outcome::Kind how) {
+  outcomes.note(purpose.call, how, purpose.ino);
+  if (auto inode = purpose.written != 0 ? find_inode(purpose.ino) : nullptr)
+    inode->written.forget_up_to(purpose.written);
+}
+
+awaitable<Result<wire::Answer>> Core::send(const wire::Transaction& transaction, Ino opened, Purpose purpose) {
+  Memo memo;
+  const auto numbered = [&](std::uint64_t seq) {
+    memo::Head head;
+    head.set_call(purpose.call);
+    auto& sent = *head.mutable_sent();
+    sent.set_seq(seq);
+    sent.set_session(client.last_session());
+    sent.set_opened(opened);
+    sent.set_ino(purpose.ino);
+    sent.set_written(purpose.written);
+    memo = memos.put(head, transaction);
+  };
+  auto answer = co_await client.send(transaction, {.opened = opened, .numbered = std::ref(numbered)});
+  const Memos::Together together(memos);
+  memo = {};
+  if (answer && answer->error() == 0) settle(purpose, memo::Outcome::DONE);
+  co_return answer;
+}
+
+awaitable<Result<wire::Answer>> Core::change(wire::Transaction transaction, Ino opened, Purpose purpose) {
   if (owns_directories) co_await prepare(transaction);
+  if (owns_directories && forgot_owned_) co_await end_forgotten(transaction);
   // The arc does not recall a lease for a change by the mount that holds it. An answer that is on its way meanwhile may
   // show the state before the change or after it, so it is not kept.
   const Answers::OwnChange changing(answers, transaction);
@@ -106,7 +165,7 @@ awaitable<Result<wire::Answer>> Core::change(wire::Transaction transaction, Ino 
   Owned::GivenUp reserved;
   if (owns_directories) {
     do {
-      if (auto answer = co_await change_owned(transaction)) co_return *std::move(answer);
+      if (auto answer = co_await change_owned(transaction, purpose)) co_return *std::move(answer);
       CO_TRY_VOID(co_await give_up_concerned(transaction, reserved));
       // Meanwhile another program's call may have made this mount an owner.
     } while (is_owning(transaction) || !owned.concerned(transaction).empty());
@@ -118,7 +177,7 @@ awaitable<Result<wire::Answer>> Core::change(wire::Transaction transaction, Ino 
     changed_.notify_all();
   });
   const auto asked = answers.asking();
-  auto answer = co_await client.transact(transaction, opened);
+  auto answer = co_await send(transaction, opened, purpose);
   give_up(std::move(reserved));
   const bool alone = answers.unchanged_since(transaction, asked);
   answers.changed(transaction);
@@ -127,11 +186,11 @@ awaitable<Result<wire::Answer>> Core::change(wire::Transaction transaction, Ino 
   co_return answer;
 }
 
-awaitable<Result<wire::Answer>> Core::transact_data(wire::Transaction transaction) {
+awaitable<Result<wire::Answer>> Core::transact_data(wire::Transaction transaction, Purpose purpose) {
   auto present = session;
   CO_TRY_VOID(co_await confirm_locks());
   if (session != present) co_return Error{Errc::session_closed, "the session has expired"};
-  auto answer = co_await change(std::move(transaction), 0);
+  auto answer = co_await change(std::move(transaction), 0, purpose);
   if (answer.code() != Errc::session_closed) co_return answer;
   CO_TRY_VOID(co_await replace_session(present));
   co_return answer;
@@ -139,14 +198,18 @@ awaitable<Result<wire::Answer>> Core::transact_data(wire::Transaction transactio
 
 awaitable<Result<void>> Core::confirm_locks() {
   if (lock_owners == 0) co_return Result<void>();
+  co_return co_await confirm_session();
+}
+
+awaitable<Result<void>> Core::confirm_session() {
   auto present = session;
   auto sure = co_await client.confirm_session();
   if (sure.code() != Errc::session_closed) co_return sure;
   co_return co_await replace_session(present);
 }
 
-awaitable<Result<wire::Answer>> Core::transact_step(wire::Step step, Ino ino) {
-  co_return co_await transact(transaction_of(client, ino, std::move(step)));
+awaitable<Result<wire::Answer>> Core::transact_step(wire::Step step, Ino ino, Purpose purpose) {
+  co_return co_await transact(transaction_of(client, ino, std::move(step)), 0, purpose);
 }
 
 // ---- Questions ----
@@ -295,6 +358,12 @@ void Core::remember(InodeState& inode, std::uint64_t index, std::shared_ptr<cons
 }
 
 void Core::count_unsent(InodeState& state) {
+  if (state.writing.unsent().empty()) {
+    const Memos::Together together(memos);
+    state.written.forget_up_to(state.written.last());
+    state.writer.nothing_unsent();
+  }
+  written_memo_bytes += static_cast<std::uint64_t>(state.written.grown());
   unsent_bytes += static_cast<std::uint64_t>(state.writing.grown());
   unsent_changed.notify_all();
 }

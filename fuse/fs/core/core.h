@@ -3,8 +3,9 @@
 // account of unsent bytes, background work.
 //
 // Owner: FileSystem. Thread: the Runtime's. Lives as long as any operation is under way.
-// Sessions: when the client's session has expired, a new one is opened at once, so that other work goes on. Inodes that
-// had unsent data or locks have lost them. Every handle that was open on them fails from there on: otherwise its
+// Sessions: when the client's session has expired, a new one is opened at once, so that other work goes on. Unsent
+// data is committed in the new one, unless others have written the file since. Locks are lost, and with them all that
+// is unsent. Every handle that was open on a file that lost something fails from there on: otherwise its
 // program would believe that its data is safe.
 
 #include <functional>
@@ -16,6 +17,8 @@
 
 #include "fuse/fs/core/inode_state.h"
 #include "fuse/fs/core/journal.h"
+#include "fuse/fs/memos/outcomes.h"
+#include "fuse/fs/memos/session_memo.h"
 #include "fuse/fs/remembered/answers.h"
 #include "fuse/fs/remembered/believed.h"
 #include "fuse/fs/remembered/cache_sizes.h"
@@ -47,11 +50,13 @@ enum class GetInode { plain, opens, with_xattrs };
 
 class Core {
  public:
-  Core(Client& ring_client, CacheSizes cache_sizes);
+  Core(Client& ring_client, CacheSizes cache_sizes, Memos& mount_memos);
   Core(const Core&) = delete;
 
   Client& client;
   const CacheSizes sizes;
+  Memos& memos;
+  Outcomes outcomes{memos};
   TaskGroup tasks;
   std::map<Ino, std::shared_ptr<InodeState>> inodes;  ///< Those with a handle.
   Names names;
@@ -65,6 +70,7 @@ class Core {
   Lru<Ino, std::int64_t> accessed{kAccessedMax};  ///< When programs here last read an inode.
   std::uint64_t session = 0;                      ///< Counts the sessions of this mount.
   std::uint64_t unsent_bytes = 0;
+  std::uint64_t written_memo_bytes = 0;
   Signal unsent_changed;
   std::function<void(Ino)> pages_are_old = [](Ino) {};  ///< Has the kernel drop its pages of a file.
   std::size_t lock_owners = 0;                          ///< How many owners may have locks, of all files.
@@ -75,14 +81,20 @@ class Core {
   std::shared_ptr<InodeState> find_inode(Ino ino);
 
   awaitable<Result<void>> open_session(std::string name);
+  /// Instead of that: goes on with the session and the journal of an earlier process.
+  void resume_session(std::string name);
   /// A change by this mount: as Client::transact, and in a new session if the present one has expired.
-  awaitable<Result<wire::Answer>> transact(wire::Transaction transaction, Ino opened = 0);
+  awaitable<Result<wire::Answer>> transact(wire::Transaction transaction, Ino opened = 0, Purpose purpose = {});
   /// The same for data: never in another session than the one it was written in.
-  awaitable<Result<wire::Answer>> transact_data(wire::Transaction transaction);
+  awaitable<Result<wire::Answer>> transact_data(wire::Transaction transaction, Purpose purpose = {});
   /// Before anything that is done under a lock: if this process was stopped for long, the lock may be another's by now.
   awaitable<Result<void>> confirm_locks();
+  /// Opens a new session if the present one has expired. Costs nothing while it is renewed in time.
+  awaitable<Result<void>> confirm_session();
+  /// The transaction with this purpose has happened.
+  void settle(const Purpose& purpose, memo::Outcome::Kind how);
   /// One step on one inode.
-  awaitable<Result<wire::Answer>> transact_step(wire::Step step, Ino ino);
+  awaitable<Result<wire::Answer>> transact_step(wire::Step step, Ino ino, Purpose purpose = {});
 
   /// What this mount knows without asking; nothing: ask().
   std::optional<Result<wire::QueryAnswer>> known(const wire::Query& query);
@@ -90,6 +102,8 @@ class Core {
   awaitable<Result<wire::QueryAnswer>> ask(Ino ino, wire::Query query);
   awaitable<Result<wire::QueryAnswer>> get_inode(Ino ino, GetInode how);
   awaitable<Result<wire::Attr>> get_attr(Ino ino);
+  /// Of a file that an earlier process has opened, this one knows no attributes until it has asked for them.
+  bool lacks_attr(const InodeState& inode) const { return memos.generation() > 0 && inode.attr.version() == 0; }
   /// Of a directory, if it is known here; otherwise 0.
   Ino parent_of(Ino dir);
 
@@ -100,6 +114,8 @@ class Core {
   awaitable<void> own(Ino dir);
   /// Somebody else asks for it. True: names_sent() must follow.
   bool give_up(Ino ino);
+  /// An earlier process has left changes that are not sent yet. They may be about anything that others ask for.
+  bool has_inherited_names() const { return !journal_.has_sent(inherited_names_); }
   /// Before the session ends: others need not wait for this mount.
   void give_up_names();
   /// Returns once the arcs have heard of all that programs here were told of.
@@ -132,9 +148,15 @@ class Core {
 
   /// Call after every change of the inode's unsent bytes.
   void count_unsent(InodeState& state);
+  /// Some of what was written to the file is gone: the next process has to report that, too.
+  void note_loss(InodeState& state, const Error& why);
+  /// All that is unsent of the file is gone, and its handles fail if they are from this session or an earlier one.
+  void fail_handles(InodeState& state, std::uint64_t up_to_session, std::string_view why);
 
  private:
-  awaitable<Result<wire::Answer>> change(wire::Transaction transaction, Ino opened);
+  awaitable<Result<wire::Answer>> change(wire::Transaction transaction, Ino opened, Purpose purpose);
+  /// To the arcs, with a memo until they have answered.
+  awaitable<Result<wire::Answer>> send(const wire::Transaction& transaction, Ino opened, Purpose purpose);
   /// Asks the arc whether all that is owned there still is. overtaken: it is not, and was given up.
   awaitable<Result<void>> check_owned(ArcNumber arc);
   /// Directories that were there before (core/taking_over.cc): one from which names go becomes this mount's own, and
@@ -150,14 +172,19 @@ class Core {
   awaitable<void> keep_owned();
   bool is_owning(const wire::Transaction& transaction) const;
   /// Does it here, if it is about nothing but what is owned.
-  awaitable<std::optional<Result<wire::Answer>>> change_owned(const wire::Transaction& wanted);
+  awaitable<std::optional<Result<wire::Answer>>> change_owned(const wire::Transaction& wanted, Purpose purpose);
   /// Before an arc does it: all that happened before is there, and nothing that it is about is owned.
   /// `later`: gets what the arc is to be told after that.
   awaitable<Result<void>> give_up_concerned(const wire::Transaction& transaction, Owned::GivenUp& later);
   void give_up(Owned::GivenUp given_up);
   /// What is owned is told later; but where there is no room, a program has to hear that at once.
   void own_nothing_for_now();
-  void lose_names(const Error& error);
+  void lose_names(const Error& error, const std::set<Ino>& changed);
+  /// Owns nothing any more, without a word to the arcs.
+  void forget_owned();
+  /// A transaction of several arcs cannot change a directory that has an owner, not even for that owner. So this ends
+  /// ownerships that the mount has forgotten.
+  awaitable<void> end_forgotten(const wire::Transaction& transaction);
   ArcNumber arc_of(Ino ino, const wire::Query& query);
   bool tells_of_change_since(const wire::QueryAnswer& answer, Journal::Position sent) const;
   /// `expired`: the value of `session` when the call that failed was begun.
@@ -194,8 +221,11 @@ class Core {
   std::multiset<Ino> changing_;  ///< Inodes that arcs are just changing for this mount.
   Signal changed_;               ///< Of both.
   Semaphore keeping_{1};
-  Time owns_from_{};  ///< Until then nothing new is owned.
+  Time owns_from_{};           ///< Until then nothing new is owned.
+  bool forgot_owned_ = false;  ///< Arcs may take this session for the owner of more than it knows.
+  SessionMemo session_memo_{memos, client};
   Journal journal_;
+  Journal::Position inherited_names_ = 0;
   std::string name_;
   Semaphore replacing_{1};
   std::uint64_t lost_ = 0;  ///< The last session whose unsent data has been given up.

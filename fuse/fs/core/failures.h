@@ -26,6 +26,7 @@ class Failures {
 
   /// What handles of this session, and of earlier ones, had written or locked was lost with the session.
   void lose_session(std::uint64_t session, Error why);
+  std::uint64_t lost_session() const { return lost_session_; }
   bool lost_with_session(std::uint64_t session) const { return session <= lost_session_; }
 
  private:

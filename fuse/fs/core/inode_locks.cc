@@ -2,14 +2,50 @@
 
 #include <algorithm>
 
+#include "fuse/fs/core/open_file.h"
+
 namespace chordfs::fs {
+
+// ---- Memos ----
+
+void InodeLocks::keep_memos(Memos& memos, Ino ino) {
+  if (memos.kept()) memos_ = &memos;
+  ino_ = ino;
+}
+
+void InodeLocks::write_memo(LockOwner owner) {
+  const auto held = owners_.find(owner);
+  if (!memos_ || held == owners_.end()) return;
+  memo::Head head;
+  auto& noted = *head.mutable_lock_owner();
+  noted.set_ino(ino_);
+  noted.set_kind(owner.kind);
+  noted.set_number(owner.number);
+  noted.mutable_handles()->Add(held->second.through.begin(), held->second.through.end());
+  if (kept_)
+    for (auto& lock : kept_->of(owner)) *noted.add_kept() = std::move(lock);
+  memos_->replace(held->second.memo, head);
+}
+
+void InodeLocks::inherit(Memo memo, std::set<Handle> through) {
+  const auto head = memo.head();
+  const LockOwner owner{head.lock_owner().kind(), head.lock_owner().number()};
+  if (owners_.insert_or_assign(owner, Held{.through = std::move(through), .granted = true, .memo = std::move(memo)})
+          .second)
+    ++owners_everywhere_;
+  if (!may_have(kKeeper)) return;
+  for (const auto& lock : head.lock_owner().kept()) {
+    if (!kept_) keep(0);
+    kept_->set(lock);
+  }
+}
 
 // ---- Who may have locks ----
 
 InodeLocks::Held& InodeLocks::note(LockOwner owner, const OpenFile* through) {
   auto [held, is_new] = owners_.try_emplace(owner);
   if (is_new) ++owners_everywhere_;
-  held->second.through.insert(through);
+  if (held->second.through.insert(through->handle).second) write_memo(owner);
   return held->second;
 }
 
@@ -39,7 +75,7 @@ void InodeLocks::asked(LockOwner owner, Answer answer) {
 std::vector<LockOwner> InodeLocks::closed(const OpenFile* handle) {
   std::vector<LockOwner> left;
   for (auto& [owner, held] : owners_)
-    if (held.through.erase(handle) > 0 && held.through.empty()) left.push_back(owner);
+    if (held.through.erase(handle->handle) > 0 && held.through.empty()) left.push_back(owner);
   return left;
 }
 
@@ -63,12 +99,14 @@ void InodeLocks::keep(std::uint64_t lease) {
 void InodeLocks::lock_here(const wire::FileLock& lock, const OpenFile* through) {
   kept_->set(lock);
   for (auto owner : {owner_of(lock), kKeeper}) note(owner, through).granted = true;
+  write_memo(owner_of(lock));
 }
 
 bool InodeLocks::unlock_here(const wire::FileLock& lock) {
   if (!kept_) return false;
   kept_->set(lock);
   if (!kept_->has_any(owner_of(lock))) forget(owner_of(lock));
+  write_memo(owner_of(lock));
   return true;
 }
 

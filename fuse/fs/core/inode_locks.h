@@ -9,6 +9,8 @@
 #include <set>
 #include <vector>
 
+#include "fuse/fs/ino.h"
+#include "fuse/fs/memos/memos.h"
 #include "fuse/fs/remembered/kept_locks.h"
 #include "proto/base/task.h"
 
@@ -20,6 +22,11 @@ class InodeLocks {
  public:
   /// `owners_everywhere` counts the owners of all files together. It must outlive this.
   explicit InodeLocks(std::size_t& owners_everywhere) : owners_everywhere_(owners_everywhere) {}
+
+  /// From now on each owner has a memo.
+  void keep_memos(Memos& memos, Ino ino);
+  /// An owner as an earlier process has left it, kKeeper before the others. Kept locks are without a lease then.
+  void inherit(Memo memo, std::set<Handle> through);
 
   // ---- Who may have locks ----
 
@@ -64,12 +71,16 @@ class InodeLocks {
 
  private:
   struct Held {
-    std::set<const OpenFile*> through;  ///< Handles that it locked through and that are still open.
+    std::set<Handle> through;  ///< Handles that it locked through and that are still open.
     bool granted = false;
     int asking = 0;
+    Memo memo;
   };
   Held& note(LockOwner owner, const OpenFile* through);
+  void write_memo(LockOwner owner);
 
+  Memos* memos_ = nullptr;
+  Ino ino_ = 0;
   std::size_t& owners_everywhere_;
   std::map<LockOwner, Held> owners_;  ///< Each was granted something, or asks.
   std::optional<KeptLocks> kept_;

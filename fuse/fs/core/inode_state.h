@@ -14,6 +14,7 @@
 #include "fuse/fs/core/kernel_pages.h"
 #include "fuse/fs/core/writership.h"
 #include "fuse/fs/core/writing.h"
+#include "fuse/fs/memos/written.h"
 #include "fuse/fs/remembered/known_contents.h"
 #include "proto/base/task.h"
 
@@ -31,6 +32,7 @@ struct InodeState {
   KernelPages pages;
 
   Writing writing;
+  WrittenMemos written;
   Appending appending;
   Writership writer;
   Semaphore committing{1};  ///< Changes of contents and size, one after the other.
@@ -39,6 +41,7 @@ struct InodeState {
 
   InodeLocks locks;
   Failures failures;
+  Memo loss;  ///< Of what was written or locked.
 
   /// Attributes from an arc. With another version than the one known, what was known of the contents is old.
   void saw(const wire::Attr& seen) {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "daemon/state/defects.h"
+#include "fuse/fs/memos/contents.h"
 #include "proto/base/at_end.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/steps.h"
@@ -51,14 +52,52 @@ Journal::Position Journal::last_about(Ino ino) const {
   return found == about_.end() ? about_from_ : found->second;
 }
 
-void Journal::add(wire::Transaction change) {
+void Journal::write_memo(Change& change) {
+  memo::Head head;
+  head.mutable_change()->set_position(change.position);
+  head.mutable_change()->set_seq(change.seq);
+  memos_.replace(change.memo, head, change.transaction);
+}
+
+void Journal::inherit() {
+  for (auto& memo : memos_.inherit(memo::Head::kJournalLoss)) {
+    why_lost_ = error_in(memo.head().journal_loss());
+    loss_ = std::move(memo);
+  }
+  for (auto& memo : memos_.inherit(memo::Head::kChange)) {
+    const auto noted = memo.head().change();
+    changes_.push_back(
+        {transaction_in(memo), memo.body().size(), client_.runtime().now(), noted.position(), noted.seq()});
+    changes_.back().memo = std::move(memo);
+  }
+  std::ranges::sort(changes_, {}, &Change::position);
+  for (const auto& change : changes_) {
+    bytes_ += change.bytes;
+    end_ = change.position;
+    note(change.transaction.parts(0));
+    if (change.seq != 0) client_.expect_again(change.seq);
+  }
+  begin_to_send();
+}
+
+void Journal::add(wire::Transaction change, const std::function<void()>& with_it) {
   const auto bytes = change.ByteSizeLong();
-  changes_.push_back({std::move(change), bytes, client_.runtime().now()});
-  if (planted(Defect::names_swapped) && changes_.size() > 2) std::swap(changes_.back(), *std::prev(changes_.end(), 2));
+  changes_.push_back({std::move(change), bytes, client_.runtime().now(), ++end_});
+  {
+    const Memos::Together together(memos_);
+    write_memo(changes_.back());
+    loss_ = {};
+    if (with_it) with_it();
+  }
+  if (planted(Defect::names_swapped) && changes_.size() > 2)
+    std::swap(changes_.back().transaction, std::prev(changes_.end(), 2)->transaction);
   bytes_ += bytes;
-  ++end_;
   note(changes_.back().transaction.parts(0));
   if (bytes_ >= kBatchBytesMax) wanted_.notify_all();
+  begin_to_send();
+}
+
+void Journal::begin_to_send() {
   if (!std::exchange(sending_, true)) tasks_.spawn("send names", send());
 }
 
@@ -104,16 +143,19 @@ awaitable<Result<void>> Journal::synced(Ino ino) {
   co_return Result<void>();
 }
 
-std::size_t Journal::take(wire::Transaction& batch) {
-  std::size_t count = 1;
-  std::size_t bytes = changes_.front().bytes;
-  batch = std::move(changes_.front().transaction);
-  auto& part = *batch.mutable_parts(0);
-  for (; count < changes_.size() && bytes + changes_[count].bytes <= kBatchBytesMax; ++count) {
-    if (!merge(part, *changes_[count].transaction.mutable_parts(0))) break;
-    bytes += changes_[count].bytes;
+void Journal::merge_first() {
+  auto& first = changes_.front();
+  // What may have happened is sent again exactly as it was.
+  if (first.seq != 0) return;
+  auto next = changes_.begin() + 1;
+  for (; next != changes_.end() && first.bytes + next->bytes <= kBatchBytesMax; ++next) {
+    if (!merge(*first.transaction.mutable_parts(0), *next->transaction.mutable_parts(0))) break;
+    first.bytes += next->bytes;
+    first.position = next->position;
   }
-  return count;
+  const Memos::Together together(memos_);
+  write_memo(first);
+  changes_.erase(changes_.begin() + 1, next);
 }
 
 awaitable<void> Journal::gather() {
@@ -126,6 +168,31 @@ awaitable<void> Journal::gather() {
   gathered_to_ = end_;
 }
 
+void Journal::sent_in_vain() {
+  ++in_vain_;
+  progress_.notify_all();
+}
+
+awaitable<Result<wire::Answer>> Journal::send_first() {
+  const auto numbered = [this](std::uint64_t seq) {
+    changes_.front().seq = seq;
+    write_memo(changes_.front());
+  };
+  for (std::optional<Time> refused_since;;) {
+    Sending how{.in_vain = [this] { sent_in_vain(); }, .numbered = numbered, .seq = changes_.front().seq};
+    auto answer = co_await client_.send(changes_.front().transaction, std::move(how));
+    if (answer && answer->error() != 0) co_return Error{static_cast<Errc>(answer->error()), answer->context()};
+    if (answer.code() != Errc::disk_full && answer.code() != Errc::busy) co_return answer;
+    // Refused for now: nothing of it has happened.
+    numbered(0);
+    if (!refused_since) refused_since = client_.runtime().now();
+    co_await client_.runtime().sleep(kAgainAfter);
+    if (client_.runtime().now() < *refused_since + kClientDeadline) continue;
+    refused_since = client_.runtime().now();
+    sent_in_vain();
+  }
+}
+
 awaitable<void> Journal::send() {
   const AtEnd end([this] {
     sending_ = false;
@@ -133,41 +200,36 @@ awaitable<void> Journal::send() {
   });
   while (!changes_.empty()) {
     co_await gather();
-    wire::Transaction batch;
-    const auto count = take(batch);
-    const auto in_vain = [this] {
-      ++in_vain_;
-      progress_.notify_all();
-    };
-    auto answer = co_await client_.transact_for_certain(batch, in_vain);
-    // Refused for now: nothing of it has happened.
-    for (auto since = client_.runtime().now(); answer.code() == Errc::disk_full || answer.code() == Errc::busy;) {
-      co_await client_.runtime().sleep(kAgainAfter);
-      if (client_.runtime().now() >= since + kClientDeadline) {
-        since = client_.runtime().now();
-        in_vain();
-      }
-      answer = co_await client_.transact_for_certain(batch, in_vain);
-    }
-    if (answer && answer->error() != 0) answer = Error{static_cast<Errc>(answer->error()), answer->context()};
+    merge_first();
+    const auto answer = co_await send_first();
     if (!answer) co_return lose(answer.error());
-    for (std::size_t i = 0; i < count; ++i) {
-      bytes_ -= changes_.front().bytes;
-      changes_.pop_front();
-    }
-    sent_ += count;
+    bytes_ -= changes_.front().bytes;
+    sent_ = changes_.front().position;
+    changes_.pop_front();
     progress_.notify_all();
     if (answer->no_room()) hooks_.no_room();
   }
 }
 
 void Journal::lose(const Error& error) {
+  std::set<Ino> changed;
+  for (const auto& change : changes_)
+    for (const auto& step : change.transaction.parts(0).steps())
+      if (const auto ino = changed_inode(step); ino != 0) changed.insert(ino);
+  const Memos::Together together(memos_);
   changes_.clear();
   bytes_ = 0;
-  sent_ = lost_until_ = end_;
-  told_of_loss_.clear();
-  why_lost_ = error;
-  hooks_.lost(error);
+  sent_ = end_;
+  // No program misses a time of access, or the end of a file's writer.
+  if (!changed.empty()) {
+    memo::Head head;
+    *head.mutable_journal_loss() = loss_of(error);
+    loss_ = memos_.put(head);
+    lost_until_ = end_;
+    told_of_loss_.clear();
+    why_lost_ = error;
+  }
+  hooks_.lost(error, changed);
 }
 
 }  // namespace chordfs::fs

@@ -11,10 +11,12 @@
 #include <deque>
 #include <functional>
 #include <optional>
+#include <set>
 #include <unordered_map>
 #include <unordered_set>
 
 #include "fuse/fs/ino.h"
+#include "fuse/fs/memos/memos.h"
 #include "proto/client/client.h"
 
 namespace chordfs::fs {
@@ -29,13 +31,18 @@ class Journal {
   using Position = std::uint64_t;
 
   struct Hooks {
-    std::function<void(const Error&)> lost;  ///< All changes that were here are lost.
-    std::function<void()> no_room;           ///< The nodes' disks are nearly full.
+    /// All changes that were here are lost. They were about these inodes.
+    std::function<void(const Error&, const std::set<Ino>&)> lost;
+    std::function<void()> no_room;  ///< The nodes' disks are nearly full.
   };
-  Journal(Client& client, TaskGroup& tasks, Hooks hooks) : client_(client), tasks_(tasks), hooks_(std::move(hooks)) {}
+  Journal(Client& client, TaskGroup& tasks, Memos& memos, Hooks hooks)
+      : client_(client), tasks_(tasks), memos_(memos), hooks_(std::move(hooks)) {}
 
-  /// One part, of one arc.
-  void add(wire::Transaction change);
+  /// Goes on with the journal of an earlier process, and begins to send it.
+  void inherit();
+
+  /// One part, of one arc. What `with_it` does to memos counts together with the change.
+  void add(wire::Transaction change, const std::function<void()>& with_it = {});
   Position end() const { return end_; }
   bool has_sent(Position position) const { return sent_ >= position; }
   Position sent() const { return sent_; }
@@ -56,11 +63,18 @@ class Journal {
     wire::Transaction transaction;
     std::size_t bytes = 0;
     Time since{};
+    Position position = 0;  ///< Of the last change that it contains.
+    std::uint64_t seq = 0;  ///< Not 0: it was sent under this number, and has no answer.
+    Memo memo;
   };
   awaitable<Result<void>> wait_until(std::function<bool()> done);
   bool full() const;
-  /// The first changes, as one: of one arc, and as many as fit. Returns how many they are.
-  std::size_t take(wire::Transaction& batch);
+  void write_memo(Change& change);
+  void begin_to_send();
+  /// Makes one of the first changes: of one arc, and as many as fit.
+  void merge_first();
+  awaitable<Result<wire::Answer>> send_first();
+  void sent_in_vain();
   /// Returns when the next changes are to be sent: all that there are then, however many entries that takes.
   awaitable<void> gather();
   awaitable<void> send();
@@ -70,6 +84,7 @@ class Journal {
 
   Client& client_;
   TaskGroup& tasks_;
+  Memos& memos_;
   const Hooks hooks_;
   std::deque<Change> changes_;
   std::size_t bytes_ = 0;
@@ -78,6 +93,7 @@ class Journal {
   Position about_from_ = 0;                  ///< Of inodes that are not there.
   Position lost_until_ = 0;
   std::optional<Error> why_lost_;
+  Memo loss_;                             ///< Until the next change.
   std::unordered_set<Ino> told_of_loss_;  ///< Those who synced these inodes have heard of it.
   bool sending_ = false;
   Time gathered_ = Time::min();  ///< When changes last were enough, and up to which.

@@ -61,23 +61,29 @@ bool Core::is_owning(const wire::Transaction& transaction) const {
   return false;
 }
 
-awaitable<std::optional<Result<wire::Answer>>> Core::change_owned(const wire::Transaction& wanted) {
+awaitable<std::optional<Result<wire::Answer>>> Core::change_owned(const wire::Transaction& wanted, Purpose purpose) {
   while (is_owning(wanted)) co_await changed_.wait();
   if (owned.empty()) co_return std::nullopt;
   co_await keep_owned();
+  // If the journal is lost with a commit in it, the file's handles fail. So without a lease the arc is asked first.
+  if (const auto& part = wanted.parts(0); !owned.is_leased(part.arc()) && owned.knows(part.steps(0).commit().ino())) {
+    const auto sure = co_await check_owned(part.arc());
+    if (!sure && sure.code() != Errc::overtaken) co_return sure.error();
+  }
   if (auto room = co_await journal_.wait_for_room(); !room) co_return room.error();
   auto transaction = wanted;
   auto answer = owned.take(transaction);
   if (!answer) co_return std::nullopt;
   const bool leased = owned.is_leased(transaction.parts(0).arc()), certain = owned.is_certain(transaction);
   const auto code = static_cast<Errc>(answer->error());
-  if (code == Errc::ok) journal_.add(std::move(transaction));
+  if (code == Errc::ok) journal_.add(std::move(transaction), [&] { settle(purpose, memo::Outcome::IN_JOURNAL); });
   if (const auto dir = owned.superfluous()) give_up(owned.give_up(*dir, false));
   if (certain && code == Errc::ok) CO_TRY_VOID(co_await names_sent());
   if (!leased) {
     // This mount would not hear if somebody else asks for the directory: so the arc itself must say that it is still
     // owned. If it is not, the arc does what was wanted.
     const auto sure = code == Errc::ok ? co_await names_sent() : co_await check_owned(wanted.parts(0).arc());
+    if (sure.code() == Errc::overtaken || sure.code() == Errc::session_closed) outcomes.forget(purpose.call);
     if (sure.code() == Errc::overtaken) co_return std::nullopt;
     if (!sure) co_return sure.error();
   }
@@ -101,8 +107,10 @@ awaitable<std::optional<Result<wire::QueryAnswer>>> Core::ask_owned(const wire::
   const auto arc = owned.has(query);
   if (!arc) co_return std::nullopt;
   if (!owned.is_leased(*arc)) {
+    const auto present = session;
     const auto sure = co_await check_owned(*arc);
-    if (sure.code() == Errc::overtaken) co_return std::nullopt;
+    if (sure.code() == Errc::session_closed) CO_TRY_VOID(co_await replace_session(present));
+    if (sure.code() == Errc::overtaken || sure.code() == Errc::session_closed) co_return std::nullopt;
     if (!sure) co_return sure.error();
   }
   const auto answer = owned.answer(query, Owned::Sure::by_arc);
@@ -165,14 +173,30 @@ void Core::give_up(Owned::GivenUp given_up) {
   }
 }
 
-void Core::lose_names(const Error& error) {
-  const auto known = owned.clear();
-  spdlog::error("changes in {} directories and files were lost: {}", known.size(), error.text());
-  for (auto ino : known) {
-    answers.forget(ino);
-    if (auto inode = find_inode(ino))
-      inode->failures.lose_session(session, {Errc::io_error, fmt::format("inode {:x}: {}", ino, error.text())});
-  }
+void Core::forget_owned() {
+  give_up({.steps = {}, .inodes = owned.clear()});
+}
+
+awaitable<void> Core::end_forgotten(const wire::Transaction& transaction) {
+  if (transaction.parts_size() == 1 && transaction.moved() == 0) co_return;
+  for (const auto& part : transaction.parts())
+    for (const auto& step : part.steps()) {
+      const auto dir = step.has_insert() || step.has_remove() ? changed_inode(step) : 0;
+      if (dir == 0 || owned.owns(dir)) continue;
+      const auto attr = co_await get_attr(dir);
+      if (!attr || attr->writer() != client.last_session() || owned.owns(dir) || owning_.contains(dir)) continue;
+      answers.forget(dir);
+      journal_.add(transaction_of(client, dir, end_of_writing(dir, attr->writer(), attr->written_as())));
+    }
+}
+
+void Core::lose_names(const Error& error, const std::set<Ino>& changed) {
+  forget_owned();
+  forgot_owned_ = true;
+  if (!changed.empty())
+    spdlog::error("changes in {} directories and files were lost: {}", changed.size(), error.text());
+  for (auto ino : changed)
+    if (auto inode = find_inode(ino)) fail_handles(*inode, session, error.text());
 }
 
 }  // namespace chordfs::fs

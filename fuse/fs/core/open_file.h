@@ -10,6 +10,8 @@ namespace chordfs::fs {
 
 struct OpenFile {
   std::shared_ptr<InodeState> inode;
+  Handle handle = 0;
+  Memo memo;
   std::uint64_t session = 0;    ///< In which it was opened.
   Failures::Mark reported = 0;  ///< The program has heard of the failures until then.
   ReadAhead ahead;

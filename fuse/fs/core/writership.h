@@ -36,7 +36,16 @@ class Writership {
   void given_back() { --recalls_; }
   bool is_recalled() const { return recalls_ > 0; }
 
-  void committed() { committed_ = true; }
+  /// What is unsent was written in this session, which has expired.
+  void written_in(std::uint64_t session) { former_ = former_ != 0 ? former_ : session; }
+  /// That session; 0: the present one has committed since, or nothing was unsent.
+  std::uint64_t former() const { return former_; }
+  void nothing_unsent() { former_ = 0; }
+
+  void committed() {
+    committed_ = true;
+    former_ = 0;
+  }
   /// Whether a commit asks that this mount becomes, or stays, the writer. The first commit does not: many programs
   /// write once and close, and the arc would have to ask this mount before others could read the file.
   bool may_go_on() const { return (committed_ || since_ != 0) && recalls_ == 0; }
@@ -44,6 +53,7 @@ class Writership {
  private:
   std::uint64_t since_ = 0;
   std::uint64_t lease_ = 0;
+  std::uint64_t former_ = 0;
   int recalls_ = 0;         ///< That are being answered.
   bool committed_ = false;  ///< Since the file was opened here.
 };

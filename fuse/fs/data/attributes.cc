@@ -112,7 +112,7 @@ awaitable<Result<wire::Attr>> Attributes::get(Ino ino) {
   co_return core_.shown(attr);
 }
 
-awaitable<Result<wire::Attr>> Attributes::set(Ino ino, SetAttributes set) {
+awaitable<Result<wire::Attr>> Attributes::set(Ino ino, SetAttributes set, CallNumber call) {
   wire::SetAttr step;
   step.set_ino(ino);
   if (set.mode) step.set_mode(*set.mode & 07777);
@@ -134,17 +134,18 @@ awaitable<Result<wire::Attr>> Attributes::set(Ino ino, SetAttributes set) {
   // here, or would come too late because the file has become immutable.
   bool before_writes = set.flags || set.mtime || set.mtime_now || (set.size && *set.size > 0);
   if (inode && before_writes) CO_TRY_VOID(co_await writes_.commit(inode));
-  if (inode && set.size) co_return co_await resize(inode, std::move(step));
-  CO_TRY(auto attr, co_await send(std::move(step)));
+  if (inode && set.size) co_return co_await resize(inode, std::move(step), call);
+  CO_TRY(auto attr, co_await send(std::move(step), {call, ino}));
   co_return core_.shown(attr);
 }
 
-awaitable<Result<wire::Attr>> Attributes::resize(std::shared_ptr<InodeState> inode, wire::SetAttr set) {
+awaitable<Result<wire::Attr>> Attributes::resize(std::shared_ptr<InodeState> inode, wire::SetAttr set,
+                                                 CallNumber call) {
   // No commit may run meanwhile: it would make the file longer again.
   auto turn = co_await inode->committing.acquire();
   auto size = set.size();
   const auto asked = core_.asking();
-  auto attr = co_await send(std::move(set));
+  auto attr = co_await send(std::move(set), {call, inode->ino, size == 0 ? inode->written.last() : 0});
   if (!attr) co_return attr;
   core_.note_writer(*inode, *attr, asked);
   inode->writing.truncate(size);
@@ -152,11 +153,11 @@ awaitable<Result<wire::Attr>> Attributes::resize(std::shared_ptr<InodeState> ino
   co_return inode->writing.shown(*attr);
 }
 
-awaitable<Result<wire::Attr>> Attributes::send(wire::SetAttr set) {
+awaitable<Result<wire::Attr>> Attributes::send(wire::SetAttr set, Purpose purpose) {
   auto ino = set.ino();
   wire::Step step;
   *step.mutable_set_attr() = std::move(set);
-  CO_TRY(auto answer, co_await core_.transact_step(std::move(step), ino));
+  CO_TRY(auto answer, co_await core_.transact_step(std::move(step), ino, purpose));
   core_.changed(answer);
   const auto* attr = attr_in(answer, ino);
   if (!attr) co_return co_await core_.get_attr(ino);

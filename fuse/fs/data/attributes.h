@@ -17,7 +17,7 @@ class Attributes {
   /// inode that a file handle of NFS names. bad_handle: the inode was removed.
   awaitable<Result<wire::Attr>> lookup(EntryPlace place);
   awaitable<Result<wire::Attr>> get(Ino ino);
-  awaitable<Result<wire::Attr>> set(Ino ino, SetAttributes set);
+  awaitable<Result<wire::Attr>> set(Ino ino, SetAttributes set, CallNumber call);
   awaitable<Result<std::string>> read_link(Ino ino);
   awaitable<Result<std::vector<DirectoryEntry>>> read_directory(Ino dir, std::uint64_t cookie, std::size_t entries_max,
                                                                 bool plus);
@@ -40,9 +40,9 @@ class Attributes {
   awaitable<Result<wire::Attr>> by_number(Ino ino, bool parent);
   Guess guess(const EntryPlace& place);
   awaitable<void> fetch(Ino ino, OneShot<Result<wire::Attr>> attr);
-  awaitable<Result<wire::Attr>> resize(std::shared_ptr<InodeState> inode, wire::SetAttr set);
+  awaitable<Result<wire::Attr>> resize(std::shared_ptr<InodeState> inode, wire::SetAttr set, CallNumber call);
   /// The attributes afterwards as the arc has them, without what is unsent.
-  awaitable<Result<wire::Attr>> send(wire::SetAttr set);
+  awaitable<Result<wire::Attr>> send(wire::SetAttr set, Purpose purpose);
 
   Core& core_;
   WriteBehind& writes_;

@@ -16,27 +16,32 @@ awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, A
   const auto* error = inode->failures.since(at_first);
   if (error && error->code == Errc::unavailable) co_return *error;
   const auto begun = inode->failures.mark();
-  auto done = co_await commit_up_to(inode, inode->writing.seal_all(), after);
+  const Goal goal{inode->writing.seal_all(), inode->written.last(), after};
+  auto done = co_await commit_up_to(inode, goal);
+  if (done.code() == Errc::session_closed && co_await core_.confirm_session() && inode->writer.former() != 0)
+    done = co_await commit_up_to(inode, goal);
   inode->failures.commit_ended(begun, done);
   co_return done;
 }
 
-awaitable<Result<void>> WriteBehind::commit_up_to(std::shared_ptr<InodeState> inode, std::uint64_t number_max,
-                                                  After after) {
+awaitable<Result<void>> WriteBehind::commit_up_to(std::shared_ptr<InodeState> inode, Goal goal) {
+  if (core_.lacks_attr(*inode))
+    if (const auto attr = co_await core_.get_attr(inode->ino); !attr && attr.code() != Errc::bad_handle)
+      co_return attr.error();
   // Loose extents are packed at most once: programs that write meanwhile may make more of them, and this commit must
   // end.
   bool packs = true;
   const auto& unsent = inode->writing.unsent();
   bool attributes = unsent.attributes().has_value();
   for (int plan = 0; plan < kPlansMax;) {
-    auto pieces = unsent.sealed(number_max);
+    auto pieces = unsent.sealed(goal.sealed);
     if (pieces.empty() && !(std::exchange(attributes, false) && unsent.attributes())) co_return Result<void>();
     Result<Progress> progress = Progress::made;
     if (fits_record(*inode, pieces)) {
       auto commit = commit_in_record(pieces);
-      progress = co_await send(inode, std::move(commit), std::move(pieces), after);
+      progress = co_await send(inode, std::move(commit), std::move(pieces), goal);
     } else {
-      progress = co_await commit_extents(inode, std::move(pieces), std::exchange(packs, false), after);
+      progress = co_await commit_extents(inode, std::move(pieces), std::exchange(packs, false), goal);
     }
     if (!progress) co_return progress.error();
     if (*progress == Progress::plan_again) ++plan;
@@ -45,8 +50,13 @@ awaitable<Result<void>> WriteBehind::commit_up_to(std::shared_ptr<InodeState> in
 }
 
 awaitable<Result<WriteBehind::Progress>> WriteBehind::commit_extents(std::shared_ptr<InodeState> inode, Pieces pieces,
-                                                                     bool packs, After after) {
-  if (pieces.size() > kExtentsPerCommit) pieces.resize(kExtentsPerCommit);
+                                                                     bool packs, Goal goal) {
+  if (pieces.size() > kExtentsPerCommit) {
+    pieces.resize(kExtentsPerCommit);
+    // Only appended bytes do harm if the next process commits them once more.
+    goal.written =
+        inode->appending.is_on() ? std::min(goal.written, inode->written.last_before(pieces.back().end())) : 0;
+  }
   // Loose extents are packed only while no other mount may write: otherwise the copy would be old at once.
   const bool alone = inode->writer.since() != 0 || !core_.client.leases();
   LooseCopy copy;
@@ -57,7 +67,7 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::commit_extents(std::shared
   all.insert(all.end(), pieces.begin(), pieces.end());
   if (!may_be_loose(all)) CO_TRY_VOID(co_await stored(inode, uploads_of(all)));
   auto commit = commit_in_extents(copy, pieces);
-  co_return co_await send(std::move(inode), std::move(commit), std::move(pieces), after);
+  co_return co_await send(std::move(inode), std::move(commit), std::move(pieces), goal);
 }
 
 awaitable<Result<LooseCopy>> WriteBehind::copy_loose(std::shared_ptr<InodeState> inode) {
@@ -80,17 +90,22 @@ awaitable<Result<LooseCopy>> WriteBehind::copy_loose(std::shared_ptr<InodeState>
 }
 
 awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<InodeState> inode, wire::Commit commit,
-                                                           Pieces pieces, After after) {
-  auto sent = complete(commit, *inode, std::move(pieces), after == After::goes_on && core_.client.leases());
+                                                           Pieces pieces, Goal goal) {
+  auto sent = complete(commit, *inode, std::move(pieces), goal.after == After::goes_on && core_.client.leases());
   wire::Step step;
   *step.mutable_commit() = std::move(commit);
   const auto asked = core_.asking();
-  const auto answer = co_await core_.transact_data(transaction_of(core_.client, inode->ino, std::move(step)));
+  const auto answer = co_await core_.transact_data(transaction_of(core_.client, inode->ino, std::move(step)),
+                                                   {.ino = inode->ino, .written = goal.written});
   const auto outcome = outcome_of(answer);
   if (outcome != CommitOutcome::done) {
     commit_failed(*inode, std::move(sent), outcome);
     if (outcome == CommitOutcome::stale) co_return Progress::plan_again;
-    if (outcome == CommitOutcome::impossible) core_.count_unsent(*inode);
+    if (outcome != CommitOutcome::impossible) co_return answer.error();
+    if (inode->writer.former() != 0)
+      core_.fail_handles(*inode, core_.session - 1, "others have changed it since the session expired");
+    core_.note_loss(*inode, answer.error());
+    core_.count_unsent(*inode);
     co_return answer.error();
   }
   core_.changed(*answer);

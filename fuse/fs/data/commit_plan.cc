@@ -103,6 +103,11 @@ SentCommit complete(wire::Commit& commit, InodeState& inode, Pieces pieces, bool
   // need no such check.
   commit.set_behind(writing.unsent().owes() && !sent.appended);
   if (sent.appended) inode.appending.place(commit, sent.pieces.front().offset, inode.attr);
+  if (inode.writer.former() != 0) {
+    // The expired session may have appended these bytes already. The arc takes them only if it can tell.
+    commit.set_behind(writing.unsent().owes() || sent.appended);
+    if (!sent.appended || commit.alone_since() != 0) commit.set_former(inode.writer.former());
+  }
 
   for (const auto& upload : uploads_of(sent.pieces)) upload->sent = true;
   sent.unnamed = std::exchange(*writing.unnamed(), {});

@@ -19,7 +19,7 @@ constexpr std::size_t kBytesPerRun = 64;
 }  // namespace
 
 awaitable<Result<void>> Holes::allocate(std::shared_ptr<InodeState> inode, std::uint64_t offset, std::uint64_t length,
-                                        Allocate how) {
+                                        Allocate how, CallNumber call) {
   // Nothing is reserved; but what can never be written is refused.
   if (length > kAllocatedUnasked && (how == Allocate::extend || how == Allocate::keep)) {
     CO_TRY(auto usage, co_await attributes_.usage());
@@ -37,7 +37,7 @@ awaitable<Result<void>> Holes::allocate(std::shared_ptr<InodeState> inode, std::
   allocate.set_length(length);
   allocate.set_keep_size(how == Allocate::keep || how == Allocate::hole);
   allocate.set_hole(how == Allocate::hole || how == Allocate::zero);
-  CO_TRY(auto answer, co_await core_.transact_step(std::move(step), inode->ino));
+  CO_TRY(auto answer, co_await core_.transact_step(std::move(step), inode->ino, Purpose{call}));
   core_.changed(answer);
   co_return Result<void>();
 }

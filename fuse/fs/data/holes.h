@@ -23,7 +23,7 @@ class Holes {
       : core_(core), writes_(writes), attributes_(attributes) {}
 
   awaitable<Result<void>> allocate(std::shared_ptr<InodeState> inode, std::uint64_t offset, std::uint64_t length,
-                                   Allocate how);
+                                   Allocate how, CallNumber call);
   awaitable<Result<std::optional<std::uint64_t>>> seek(std::shared_ptr<InodeState> inode, std::uint64_t offset,
                                                        Seek what);
 

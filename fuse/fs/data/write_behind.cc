@@ -16,35 +16,40 @@ constexpr Duration kLookEvery = 100ms;
 
 // ---- Writing ----
 
-awaitable<Result<void>> WriteBehind::write(std::shared_ptr<OpenFile> file, std::uint64_t offset, Bytes bytes) {
+awaitable<Result<void>> WriteBehind::write(std::shared_ptr<OpenFile> file, std::uint64_t offset, Bytes bytes,
+                                           CallNumber call) {
   if (offset > kFileBytesMax || bytes.size() > kFileBytesMax - offset)
     co_return Error{Errc::file_too_large, "a write beyond 2^63 bytes"};
   if (file->inode->attr.flags() & kFlagImmutable) co_return Error{Errc::not_permitted, "the file is immutable"};
   CO_TRY_VOID(file->take_error());
+  if (core_.outcomes.has(call)) co_return co_await keep_or_commit(file->inode);
   for (std::size_t done = 0; done < bytes.size(); done += kWriteBlockBytes) {
-    CO_TRY_VOID(co_await wait_for_room());
+    CO_TRY_VOID(co_await wait_for_room(*file->inode));
     CO_TRY_VOID(co_await make_uniform(file->inode, false));
     CO_TRY_VOID(file->usable());
-    take(file->inode, offset + done, bytes.slice(done, kWriteBlockBytes));
+    take(file->inode, offset + done, bytes.slice(done, kWriteBlockBytes), call,
+         done + kWriteBlockBytes >= bytes.size());
   }
   co_return co_await keep_or_commit(file->inode);
 }
 
 awaitable<Result<void>> WriteBehind::append(std::shared_ptr<OpenFile> file, std::uint64_t expected, Bytes bytes,
-                                            std::uint64_t rest) {
+                                            std::uint64_t rest, CallNumber call) {
   CO_TRY_VOID(file->take_error());
-  CO_TRY_VOID(co_await wait_for_room());
   auto inode = file->inode;
+  if (core_.outcomes.has(call)) co_return co_await keep_or_commit(inode);
+  // Of bytes that meet the end of a session it may not be known whether they were appended.
+  if (!core_.may_write_behind(*inode)) CO_TRY_VOID(co_await core_.confirm_session());
+  CO_TRY_VOID(co_await wait_for_room(*inode));
   CO_TRY_VOID(co_await make_uniform(inode, true));
   CO_TRY_VOID(file->usable());
   const auto end = inode->writing.unsent().bytes() == 0 ? inode->attr.size() : inode->writing.unsent().end();
   if (end > kFileBytesMax || bytes.size() > kFileBytesMax - end)
     co_return Error{Errc::file_too_large, "a write beyond 2^63 bytes"};
   // All at once: what one call appends is not torn apart.
-  for (std::size_t done = 0; done < bytes.size(); done += kWriteBlockBytes)
-    take(inode, end + done, bytes.slice(done, kWriteBlockBytes));
-  if (end != expected) core_.pages_are_old(inode->ino);
   inode->appending.part_came(rest > 0 ? core_.runtime().now() + kRestWaitMax : Time{});
+  take(inode, end, bytes, call, true);
+  if (end != expected) core_.pages_are_old(inode->ino);
   if (rest > 0) co_return Result<void>();
   co_return co_await keep_or_commit(inode);
 }
@@ -58,6 +63,9 @@ bool WriteBehind::set(const std::shared_ptr<InodeState>& inode, const wire::SetA
   auto set = attributes;
   if (set.atime_now()) set.set_atime(moment.wall);
   if (set.mtime_now()) set.set_mtime(moment.wall);
+  auto head = head_of(*inode, moment.wall);
+  *head.mutable_written()->mutable_attributes() = set;
+  inode->written.add(core_.memos.put(head));
   inode->writing.set(set, moment);
   core_.count_unsent(*inode);
   unsent_.notify_all();
@@ -86,15 +94,17 @@ awaitable<Result<void>> WriteBehind::make_uniform(std::shared_ptr<InodeState> in
   co_return Result<void>();
 }
 
-bool WriteBehind::full() const {
-  return core_.unsent_bytes >= core_.sizes.dirty_bytes || under_way_ >= core_.sizes.blocks_queued;
+bool WriteBehind::full(const InodeState& inode) const {
+  // Memos do not count against the rest of a write(2) that appends: that would halve what stays in one piece.
+  const auto memos = inode.appending.expects_rest(core_.runtime().now()) ? 0 : core_.written_memo_bytes;
+  return core_.unsent_bytes + memos >= core_.sizes.dirty_bytes || under_way_ >= core_.sizes.blocks_queued;
 }
 
-awaitable<Result<void>> WriteBehind::wait_for_room() {
+awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode) {
   auto least = core_.unsent_bytes;
   auto stored = blocks_stored_;
   auto until = core_.runtime().now() + kRoomWaitMax;
-  while (full()) {
+  while (full(inode)) {
     auto now = core_.runtime().now();
     if (now >= until) co_return Error{Errc::io_error, fmt::format("{} bytes wait to be stored in vain", least)};
     hurry_.notify_all();
@@ -107,12 +117,58 @@ awaitable<Result<void>> WriteBehind::wait_for_room() {
   co_return Result<void>();
 }
 
-void WriteBehind::take(const std::shared_ptr<InodeState>& inode, std::uint64_t offset, Bytes bytes) {
-  inode->writing.write(offset, bytes.view(), {core_.runtime().now(), core_.runtime().wall_now()});
-  for (const auto& upload : inode->writing.seal_full()) store(inode, upload);
+memo::Head WriteBehind::head_of(const InodeState& inode, std::int64_t at) const {
+  memo::Head head;
+  auto& written = *head.mutable_written();
+  written.set_ino(inode.ino);
+  written.set_appended(inode.appending.is_on());
+  written.set_at(at);
+  written.set_session(core_.client.last_session());
+  return head;
+}
+
+void WriteBehind::take(const std::shared_ptr<InodeState>& inode, std::uint64_t offset, const Bytes& bytes,
+                       CallNumber call, bool completes) {
+  const Writing::Moment moment{core_.runtime().now(), core_.runtime().wall_now()};
+  auto head = head_of(*inode, moment.wall);
+  head.set_call(call);
+  std::vector<std::shared_ptr<Upload>> full_blocks;
+  {
+    const Memos::Together together(core_.memos);
+    for (std::size_t done = 0; done < bytes.size(); done += kWriteBlockBytes) {
+      const auto part = bytes.view().substr(done, kWriteBlockBytes);
+      head.mutable_written()->set_offset(offset + done);
+      inode->written.add(core_.memos.put(head, part));
+      inode->writing.write(offset + done, part, moment);
+      std::ranges::move(inode->writing.seal_full(), std::back_inserter(full_blocks));
+    }
+    if (completes) core_.outcomes.note(call);
+  }
+  for (const auto& upload : full_blocks) store(inode, upload);
+  taken(inode);
+}
+
+void WriteBehind::take_again(const std::shared_ptr<InodeState>& inode, const std::set<CallNumber>& waiting) {
+  for (const auto& memo : inode->written.all()) {
+    const auto head = memo.head();
+    const auto& written = head.written();
+    const Writing::Moment moment{core_.runtime().now(), written.at()};
+    inode->appending.turn(written.appended());
+    if (written.session() != core_.client.last_session()) inode->writer.written_in(written.session());
+    if (written.has_attributes())
+      inode->writing.set(written.attributes(), moment);
+    else
+      inode->writing.write(written.offset(), memo.text(), moment);
+    if (!waiting.contains(head.call())) inode->writing.acknowledged();
+    for (const auto& upload : inode->writing.seal_full()) store(inode, upload);
+  }
+  taken(inode);
+}
+
+void WriteBehind::taken(const std::shared_ptr<InodeState>& inode) {
   core_.count_unsent(*inode);
   unsent_.notify_all();
-  if (inode->writing.unsent().bytes() >= core_.sizes.commit_bytes) commit_later(inode);
+  if (inode->writing.unsent().bytes() + inode->written.bytes() >= core_.sizes.commit_bytes) commit_later(inode);
 }
 
 // ---- Blocks ----
@@ -158,7 +214,7 @@ awaitable<void> WriteBehind::store_block(std::shared_ptr<InodeState> inode, std:
   }
   // Stale: the arc has deleted the block before any commit named it, as it does when the session has ended.
   upload->error = done.code() == Errc::stale ? Error{Errc::session_closed, done.error().context} : done.error();
-  inode->failures.add(*upload->error);
+  if (done.code() != Errc::stale) inode->failures.add(*upload->error);
 }
 
 awaitable<Result<void>> WriteBehind::stored(std::shared_ptr<InodeState> inode,

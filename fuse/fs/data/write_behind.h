@@ -6,8 +6,8 @@
 // Errors: a failure in the background is kept in the inode and reported once by each of its handles; the data stays
 // and is tried again by the next commit, unless it can never be stored (the file is gone, the session lost).
 // Never commits an extent before its block is durable; never names a block again after an outcome was unknown.
-// Limits: CacheSizes::dirty_bytes of unsent data, then writers wait up to kRoomWaitMax; kBlocksInFlight blocks on their
-// way.
+// Limits: CacheSizes::dirty_bytes of unsent data and its memos, then writers wait up to kRoomWaitMax; kBlocksInFlight
+// blocks on their way.
 
 #include <memory>
 
@@ -33,12 +33,15 @@ class WriteBehind {
   /// Begins the background work.
   void start();
 
-  awaitable<Result<void>> write(std::shared_ptr<OpenFile> file, std::uint64_t offset, Bytes bytes);
+  awaitable<Result<void>> write(std::shared_ptr<OpenFile> file, std::uint64_t offset, Bytes bytes, CallNumber call);
   /// The same at the end that the file has when this is committed. `expected`: where the kernel put its pages. `rest`:
   /// how many bytes of the same write(2) are still to come. Commits wait for them, for up to kRestWaitMax after each
   /// part, so that what one call appends stands together. More than CacheSizes::dirty_bytes does not stay together.
   awaitable<Result<void>> append(std::shared_ptr<OpenFile> file, std::uint64_t expected, Bytes bytes,
-                                 std::uint64_t rest);
+                                 std::uint64_t rest, CallNumber call);
+  /// Does again what the file's memos say that an earlier process took. Programs were told of all but the `waiting`
+  /// calls.
+  void take_again(const std::shared_ptr<InodeState>& inode, const std::set<CallNumber>& waiting);
   /// Sets attributes without asking the arc, if this mount is the file's writer; the next commit takes them along. That
   /// is for programs that copy files, and set attributes between the last write and the close. False: nothing was set,
   /// and the arc has to be asked.
@@ -59,9 +62,14 @@ class WriteBehind {
 
   /// Appended and other bytes are never unsent together: commits what there is, if it is of the other kind.
   awaitable<Result<void>> make_uniform(std::shared_ptr<InodeState> inode, bool appending);
-  bool full() const;
-  awaitable<Result<void>> wait_for_room();
-  void take(const std::shared_ptr<InodeState>& inode, std::uint64_t offset, Bytes bytes);
+  bool full(const InodeState& inode) const;
+  awaitable<Result<void>> wait_for_room(const InodeState& inode);
+  /// `completes`: with these bytes the call has happened.
+  void take(const std::shared_ptr<InodeState>& inode, std::uint64_t offset, const Bytes& bytes, CallNumber call,
+            bool completes);
+  memo::Head head_of(const InodeState& inode, std::int64_t at) const;
+  /// Call when more is unsent: counts it, and sees to it that a commit follows.
+  void taken(const std::shared_ptr<InodeState>& inode);
   /// Leaves what was just written unsent if this mount is the file's writer, and commits it otherwise.
   awaitable<Result<void>> keep_or_commit(std::shared_ptr<InodeState> inode);
 
@@ -78,11 +86,16 @@ class WriteBehind {
   awaitable<void> commit_in_background(std::shared_ptr<InodeState> inode);
 
   // Commits (commit.cc).
-  awaitable<Result<void>> commit_up_to(std::shared_ptr<InodeState> inode, std::uint64_t number_max, After after);
+  struct Goal {
+    std::uint64_t sealed = 0;   ///< What was sealed up to this number is to be committed.
+    std::uint64_t written = 0;  ///< That covers the file's memos up to this number.
+    After after = After::goes_on;
+  };
+  awaitable<Result<void>> commit_up_to(std::shared_ptr<InodeState> inode, Goal goal);
   /// `packs`: if the file has many loose extents, they are packed into a block.
-  awaitable<Result<Progress>> commit_extents(std::shared_ptr<InodeState> inode, Pieces pieces, bool packs, After after);
+  awaitable<Result<Progress>> commit_extents(std::shared_ptr<InodeState> inode, Pieces pieces, bool packs, Goal goal);
   awaitable<Result<LooseCopy>> copy_loose(std::shared_ptr<InodeState> inode);
-  awaitable<Result<Progress>> send(std::shared_ptr<InodeState> inode, wire::Commit commit, Pieces pieces, After after);
+  awaitable<Result<Progress>> send(std::shared_ptr<InodeState> inode, wire::Commit commit, Pieces pieces, Goal goal);
 
   Core& core_;
   Semaphore places_{kBlocksInFlight};

@@ -52,12 +52,13 @@ awaitable<void> Namespace::give_way(int attempt) {
   if (attempt > 1) co_await core_.runtime().sleep(core_.runtime().jitter(kGiveWay * (1 << attempt)));
 }
 
-awaitable<Result<Namespace::Outcome>> Namespace::carry_out(Result<wire::Transaction> plan, bool hinted, Ino gone) {
+awaitable<Result<Namespace::Outcome>> Namespace::carry_out(Result<wire::Transaction> plan, bool hinted, Ino gone,
+                                                           CallNumber call) {
   if (plan && plan->parts_size() == 0 && !hinted) co_return Outcome::done;
   if (plan && plan->parts_size() == 0) co_return Outcome::plan_again;
   Error error;
   if (plan) {
-    auto answer = co_await core_.transact(std::move(*plan), core_.find_inode(gone) ? gone : 0);
+    auto answer = co_await core_.transact(std::move(*plan), core_.find_inode(gone) ? gone : 0, {call});
     if (answer) {
       if (static_cast<Errc>(answer->error()) == Errc::stale) co_return Outcome::plan_again;
       core_.changed(*answer);
@@ -118,11 +119,12 @@ awaitable<Result<wire::Inode>> Namespace::new_inode(Ino dir, NewObject object, C
   co_return inode;
 }
 
-awaitable<Result<wire::Attr>> Namespace::make(EntryPlace place, NewObject object, Caller caller, Make how) {
+awaitable<Result<wire::Attr>> Namespace::make(EntryPlace place, NewObject object, Caller caller, Make how,
+                                              CallNumber call) {
   CO_TRY_VOID(check_name(place));
   if (object.target.size() > kSymlinkBytesMax) co_return Error{Errc::name_too_long, "a target over 4095 bytes"};
   CO_TRY(auto inode, co_await new_inode(place.dir, std::move(object), caller));
-  co_return co_await make_inode(std::move(place), std::move(inode), how);
+  co_return co_await make_inode(std::move(place), std::move(inode), how, call);
 }
 
 /// Where a new inode goes. Most go to the arc of their name: there one log entry makes both, and one removes both. But
@@ -137,7 +139,7 @@ ArcNumber Namespace::arc_for(const EntryPlace& place, wire::FileType type) {
   return leaves ? core_.client.random_arc() : beside;
 }
 
-awaitable<Result<wire::Attr>> Namespace::make_inode(EntryPlace place, wire::Inode inode, Make how) {
+awaitable<Result<wire::Attr>> Namespace::make_inode(EntryPlace place, wire::Inode inode, Make how, CallNumber call) {
   const auto type = inode.attr().type();
   const bool opens = how == Make::opens;
   co_await core_.own(place.dir);
@@ -145,7 +147,7 @@ awaitable<Result<wire::Attr>> Namespace::make_inode(EntryPlace place, wire::Inod
     const auto ino = core_.client.new_ino(arc_for(place, type));
     inode.mutable_attr()->set_ino(ino);
     auto plan = plan_make(core_.partitions, place, inode, opens && core_.client.leases());
-    auto answer = co_await core_.transact(std::move(plan), opens ? ino : 0);
+    auto answer = co_await core_.transact(std::move(plan), opens ? ino : 0, {call, ino});
     if (answer.code() == Errc::elsewhere) continue;
     if (!answer) co_return answer.error();
     if (answer->error() != 0) co_return gave_up(place);
@@ -175,14 +177,14 @@ awaitable<Result<void>> Namespace::send_contents(Ino ino) {
   co_return Result<void>();
 }
 
-awaitable<Result<wire::Attr>> Namespace::link(Ino ino, EntryPlace place) {
+awaitable<Result<wire::Attr>> Namespace::link(Ino ino, EntryPlace place, CallNumber call) {
   CO_TRY_VOID(check_name(place));
   CO_TRY_VOID(co_await send_contents(ino));
   CO_TRY(auto attr, co_await core_.get_attr(ino));
   if (attr.type() == wire::FILE_DIRECTORY) co_return Error{Errc::not_permitted, "a second name for a directory"};
   Found what{ino, attr.type()};
   for (int attempt = 0; attempt < kPlansMax; ++attempt) {
-    auto answer = co_await core_.transact(plan_link(core_.partitions, place, what));
+    auto answer = co_await core_.transact(plan_link(core_.partitions, place, what), 0, {call, ino});
     if (answer.code() == Errc::elsewhere) continue;
     if (!answer) co_return answer.error();
     if (answer->error() != 0) co_return gave_up(place);
@@ -198,21 +200,21 @@ awaitable<Result<wire::Attr>> Namespace::link(Ino ino, EntryPlace place) {
 
 // ---- Names that go ----
 
-awaitable<Result<void>> Namespace::unlink(EntryPlace place) {
-  return remove(std::move(place), wire::UnlinkInode::MUST_NOT_BE_DIRECTORY);
+awaitable<Result<void>> Namespace::unlink(EntryPlace place, CallNumber call) {
+  return remove(std::move(place), wire::UnlinkInode::MUST_NOT_BE_DIRECTORY, call);
 }
 
-awaitable<Result<void>> Namespace::remove_directory(EntryPlace place) {
-  return remove(std::move(place), wire::UnlinkInode::MUST_BE_DIRECTORY);
+awaitable<Result<void>> Namespace::remove_directory(EntryPlace place, CallNumber call) {
+  return remove(std::move(place), wire::UnlinkInode::MUST_BE_DIRECTORY, call);
 }
 
-awaitable<Result<void>> Namespace::remove(EntryPlace place, wire::UnlinkInode::Kind kind) {
+awaitable<Result<void>> Namespace::remove(EntryPlace place, wire::UnlinkInode::Kind kind, CallNumber call) {
   auto trust = Trust::hints;
   for (int attempt = 0; attempt < kPlansMax; ++attempt, trust = Trust::nothing) {
     co_await give_way(attempt);
     CO_TRY(auto there, co_await believe(place, trust));
     auto plan = plan_unlink(core_.partitions, place, there.found, kind);
-    CO_TRY(auto outcome, co_await carry_out(std::move(plan), there.hint, there.found.ino));
+    CO_TRY(auto outcome, co_await carry_out(std::move(plan), there.hint, there.found.ino, call));
     if (outcome == Outcome::plan_again) continue;
     core_.names.put(place, {});
     co_return Result<void>();
@@ -222,7 +224,7 @@ awaitable<Result<void>> Namespace::remove(EntryPlace place, wire::UnlinkInode::K
 
 // ---- Names that move ----
 
-awaitable<Result<void>> Namespace::rename(RenameAsk ask, std::optional<Caller> whiteout) {
+awaitable<Result<void>> Namespace::rename(RenameAsk ask, std::optional<Caller> whiteout, CallNumber call) {
   CO_TRY_VOID(check_name(ask.from));
   CO_TRY_VOID(check_name(ask.to));
   if (whiteout && ask.how == Rename::exchange) co_return Error{Errc::invalid, "an exchange leaves nothing behind"};
@@ -243,7 +245,7 @@ awaitable<Result<void>> Namespace::rename(RenameAsk ask, std::optional<Caller> w
       auto checked = co_await check_ancestors(ask, source.found, target.found);
       if (!checked) plan = checked.error();
     }
-    auto outcome = co_await carry_out(std::move(plan), source.hint || target.hint, target.found.ino);
+    auto outcome = co_await carry_out(std::move(plan), source.hint || target.hint, target.found.ino, call);
     // Another program has made the target since it was looked for: it is replaced like any other.
     if (outcome.code() == Errc::exists && ask.how == Rename::plain) outcome = Outcome::plan_again;
     if (!outcome) co_return outcome.error();

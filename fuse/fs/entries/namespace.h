@@ -21,12 +21,12 @@ class Namespace {
 
   /// `opens`: the session has it open from the first moment.
   enum class Make { closed, opens };
-  awaitable<Result<wire::Attr>> make(EntryPlace place, NewObject object, Caller caller, Make how);
-  awaitable<Result<wire::Attr>> link(Ino ino, EntryPlace place);
-  awaitable<Result<void>> unlink(EntryPlace place);
-  awaitable<Result<void>> remove_directory(EntryPlace place);
+  awaitable<Result<wire::Attr>> make(EntryPlace place, NewObject object, Caller caller, Make how, CallNumber call);
+  awaitable<Result<wire::Attr>> link(Ino ino, EntryPlace place, CallNumber call);
+  awaitable<Result<void>> unlink(EntryPlace place, CallNumber call);
+  awaitable<Result<void>> remove_directory(EntryPlace place, CallNumber call);
   /// `whiteout`: see FileSystem.
-  awaitable<Result<void>> rename(RenameAsk ask, std::optional<Caller> whiteout);
+  awaitable<Result<void>> rename(RenameAsk ask, std::optional<Caller> whiteout, CallNumber call);
 
  private:
   enum class Trust { hints, nothing };
@@ -45,15 +45,15 @@ class Namespace {
   awaitable<Result<wire::Inode>> new_inode(Ino dir, NewObject object, Caller caller);
   ArcNumber arc_for(const EntryPlace& place, wire::FileType type);
   /// Chooses the inode's number, and makes it together with its name.
-  awaitable<Result<wire::Attr>> make_inode(EntryPlace place, wire::Inode inode, Make how);
+  awaitable<Result<wire::Attr>> make_inode(EntryPlace place, wire::Inode inode, Make how, CallNumber call);
   awaitable<Result<void>> send_contents(Ino ino);
-  awaitable<Result<void>> remove(EntryPlace place, wire::UnlinkInode::Kind kind);
+  awaitable<Result<void>> remove(EntryPlace place, wire::UnlinkInode::Kind kind, CallNumber call);
   /// Waits for a random time before a further attempt. Otherwise mounts that change the same names would get in each
   /// other's way again.
   awaitable<void> give_way(int attempt);
   /// Carries a plan out. `hinted`: its errors are to be believed only after a look at what really stands there.
   /// `gone`: the inode whose name it takes away, if any; the arc is told if it is open here, and keeps it.
-  awaitable<Result<Outcome>> carry_out(Result<wire::Transaction> plan, bool hinted, Ino gone);
+  awaitable<Result<Outcome>> carry_out(Result<wire::Transaction> plan, bool hinted, Ino gone, CallNumber call);
   awaitable<Result<void>> check_ancestors(RenameAsk ask, Found source, Found target);
   awaitable<Result<bool>> lies_below(Ino dir, Ino ancestor);
 

@@ -69,7 +69,7 @@ awaitable<Result<std::vector<std::string>>> Xattrs::list(Ino ino) {
   co_return names;
 }
 
-awaitable<Result<void>> Xattrs::set(Ino ino, std::string name, std::string value, SetXattr how) {
+awaitable<Result<void>> Xattrs::set(Ino ino, std::string name, std::string value, SetXattr how, CallNumber call) {
   CO_TRY_VOID(check_change(name));
   labels_seen_ = labels_seen_ || name == kLabel;
   if (value.size() > kXattrValueBytesMax) co_return Error{Errc::too_big, "an attribute's value over 64 KiB"};
@@ -79,22 +79,22 @@ awaitable<Result<void>> Xattrs::set(Ino ino, std::string name, std::string value
   set.set_name(name);
   set.set_value(std::move(value));
   set.set_mode(mode_of(how));
-  auto done = co_await send(std::move(step), ino);
+  auto done = co_await send(std::move(step), ino, call);
   // The value alone would fit, so it is the sum that does not: ENOSPC, as on a disk.
   if (done.code() == Errc::too_big) co_return Error{Errc::disk_full, "no more attributes fit into this inode"};
   co_return done;
 }
 
-awaitable<Result<void>> Xattrs::remove(Ino ino, std::string name) {
+awaitable<Result<void>> Xattrs::remove(Ino ino, std::string name, CallNumber call) {
   CO_TRY_VOID(check_change(name));
   wire::Step step;
   step.mutable_remove_xattr()->set_ino(ino);
   step.mutable_remove_xattr()->set_name(name);
-  co_return co_await send(std::move(step), ino);
+  co_return co_await send(std::move(step), ino, call);
 }
 
-awaitable<Result<void>> Xattrs::send(wire::Step step, Ino ino) {
-  auto answer = co_await core_.transact_step(std::move(step), ino);
+awaitable<Result<void>> Xattrs::send(wire::Step step, Ino ino, CallNumber call) {
+  auto answer = co_await core_.transact_step(std::move(step), ino, {call});
   if (auto inode = core_.find_inode(ino)) inode->contents.forget_xattrs();
   if (!answer) co_return answer.error();
   core_.changed(*answer);

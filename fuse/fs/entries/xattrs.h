@@ -18,13 +18,13 @@ class Xattrs {
 
   awaitable<Result<std::string>> get(Ino ino, std::string name);
   awaitable<Result<std::vector<std::string>>> list(Ino ino);
-  awaitable<Result<void>> set(Ino ino, std::string name, std::string value, SetXattr how);
-  awaitable<Result<void>> remove(Ino ino, std::string name);
+  awaitable<Result<void>> set(Ino ino, std::string name, std::string value, SetXattr how, CallNumber call);
+  awaitable<Result<void>> remove(Ino ino, std::string name, CallNumber call);
 
  private:
   /// The inode has no extended attributes at all, as this mount knows without asking. False: perhaps some.
   bool has_none(Ino ino);
-  awaitable<Result<void>> send(wire::Step step, Ino ino);
+  awaitable<Result<void>> send(wire::Step step, Ino ino, CallNumber call);
 
   Core& core_;
   bool labels_seen_ = false;  ///< This mount knows of an inode with a label of SELinux.

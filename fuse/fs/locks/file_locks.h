@@ -37,6 +37,9 @@ class FileLocks {
   /// of F_OFD_SETLK, which the kernel does not tell from others. (A process has given its own up when it closed.)
   awaitable<void> closed(std::shared_ptr<OpenFile> file);
 
+  /// Tries until the arc has heard that the owner has no locks any more.
+  awaitable<void> give_up_later(std::shared_ptr<InodeState> inode, LockOwner owner);
+
   /// Another mount wants a lock. Returns when the arc has all that were kept here, or the mount stops.
   awaitable<void> asked_back(std::shared_ptr<InodeState> inode);
   /// Kept locks without a lease: no other mount could ask them back, so the arc gets them. Call now and then.
@@ -74,7 +77,6 @@ class FileLocks {
   // Given up (file_locks.cc).
   awaitable<Result<void>> unlock(std::shared_ptr<OpenFile> file, wire::FileLock lock);
   awaitable<Result<void>> give_up(std::shared_ptr<InodeState> inode, LockOwner owner);
-  awaitable<void> give_up_later(std::shared_ptr<InodeState> inode, LockOwner owner);
   class GivingUp;
   /// Waits until the arc has heard what this owner gave up. If the arc heard of it after the owner's next lock, that
   /// lock would go as well.
@@ -83,7 +85,7 @@ class FileLocks {
   Core& core_;
   WriteBehind& writes_;
   Deadlocks deadlocks_;
-  std::uint64_t next_waiter_ = 1;
+  std::uint64_t next_waiter_ = first_number(core_.memos.generation());
   std::set<Ino> handing_over_;                          ///< In the background.
   std::map<std::pair<Ino, LockOwner>, int> giving_up_;  ///< Under way, or tried again until a node answers.
 };

@@ -40,6 +40,13 @@ std::size_t KeptLocks::size() const {
   return size;
 }
 
+std::vector<wire::FileLock> KeptLocks::of(LockOwner owner) const {
+  std::vector<wire::FileLock> locks;
+  if (const auto found = locks_.find(owner); found != locks_.end())
+    for (const auto& range : found->second.all()) locks.push_back(lock_of(owner, range));
+  return locks;
+}
+
 std::vector<wire::FileLock> KeptLocks::all() const {
   std::vector<wire::FileLock> all;
   for (const auto& [owner, ranges] : locks_)

@@ -32,6 +32,7 @@ class KeptLocks {
   void set(const wire::FileLock& lock);
   bool has_any(LockOwner owner) const { return locks_.contains(owner); }
   std::vector<wire::FileLock> all() const;
+  std::vector<wire::FileLock> of(LockOwner owner) const;
   std::size_t size() const;
 
  private:

@@ -169,7 +169,7 @@ bool Owned::is_here(const wire::Step& step, const std::vector<Ino>& made) const 
 /// The part is done only as long as this is owned, or reserved.
 void Owned::add_owned(wire::Part& part, Ino ino, const MemoryRecords& records) {
   wire::Inode inode;
-  if (std::ranges::count(part.owned(), ino, &wire::Owned::ino) > 0 || !tree::load_inode(records, ino, inode)) return;
+  if (!tree::load_inode(records, ino, inode)) return;
   auto& owned = *part.add_owned();
   owned.set_ino(ino);
   owned.set_written_as(inode.attr().written_as());
@@ -196,11 +196,13 @@ std::optional<wire::Answer> Owned::take(wire::Transaction& transaction) {
   }
   const auto now = client_.runtime().wall_now();
   for (auto& step : *part.mutable_steps()) step.set_at(now);
+  const auto rests_on = [&](Ino ino) {
+    if (std::ranges::count(part.owned(), ino, &wire::Owned::ino) == 0) add_owned(part, ino, records);
+  };
   for (const auto& step : part.steps()) {
-    if (is_reserved(inode_of(step))) add_owned(part, inode_of(step), records);
+    if (is_reserved(inode_of(step))) rests_on(inode_of(step));
     const auto home = homes_.find(inode_of(step));
-    if (const auto dir = home == homes_.end() ? directory_of(step) : home->second; dir != 0)
-      add_owned(part, dir, records);
+    if (const auto dir = home == homes_.end() ? directory_of(step) : home->second; dir != 0) rests_on(dir);
   }
   auto answer = tree_->execute(part.arc(), records, part, client_.last_session(), now);
   if (answer.error() != 0) return answer;

@@ -82,6 +82,15 @@ TEST_F(Writers, WhatWasWrittenBehindComesBeforeOthersOrNotAtAll) {
   EXPECT_EQ(code_by(one, commit(true)), Errc::ok) << "what is written now";
 }
 
+TEST_F(Writers, AMountGoesOnInANewSessionUnlessOthersHaveWritten) {
+  ASSERT_EQ(code_by(one, commit(false)), Errc::ok);
+  auto late = commit(false, true);
+  late.mutable_commit()->set_former(one + two);
+  EXPECT_EQ(code_by(two, late), Errc::overtaken);
+  late.mutable_commit()->set_former(one);
+  EXPECT_EQ(code_by(two, late), Errc::ok);
+}
+
 TEST_F(Writers, NobodyBecomesTheWriterWhileOthersWaitButStaysIt) {
   auto while_others_wait = commit(true);
   while_others_wait.mutable_commit()->set_others_wait(true);

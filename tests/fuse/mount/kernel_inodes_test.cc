@@ -15,13 +15,15 @@ class KernelInodesTest : public FileSystemTest {
     a.save(root, "f", "contents");
     file = a.ino(root, "f");
     opened = a.open(file);
-    inodes.start([this](Removed names) -> awaitable<void> {
-      for (auto& name : names) {
-        if (!in_use) inodes.forgotten(name.ino, 1);
-        removed.push_back(std::move(name));
-      }
-      co_return;
-    });
+    inodes.start(
+        [this](Removed names) -> awaitable<void> {
+          for (auto& name : names) {
+            if (!in_use) inodes.forgotten(name.ino, 1);
+            removed.push_back(std::move(name));
+          }
+          co_return;
+        },
+        [](Ino) { return false; });
     inodes.looked_up(file, root, "f");
   }
   void TearDown() override {
@@ -41,7 +43,8 @@ class KernelInodesTest : public FileSystemTest {
     return a.run(a.files().get_attributes(file)).has_value();
   }
 
-  KernelInodes inodes{b.client()};
+  fs::Memos memos;
+  KernelInodes inodes{b.client(), memos};
   Ino file = 0;
   Handle opened = 0;
   bool in_use = false;

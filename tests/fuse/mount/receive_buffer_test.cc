@@ -2,39 +2,39 @@
 
 #include <gtest/gtest.h>
 
-#include <cstdlib>
+#include <vector>
 
 namespace chordfs::mount {
 namespace {
 
-TEST(Spares, NothingAtFirst) {
-  EXPECT_EQ(Spares().take(), nullptr);
+class Buffers : public testing::Test {
+ protected:
+  std::vector<char> memory = std::vector<char>((kSparesMax + 2) * fs::kSlabBytes);
+  fs::Memos memos{memory};
+  Spares spares{memos};
+};
+
+TEST_F(Buffers, AreUsedAgain) {
+  auto buffer = spares.take();
+  EXPECT_GT(buffer.body().size(), kWriteBytesMax);
+  const auto number = buffer.number();
+  spares.give(std::move(buffer));
+  EXPECT_EQ(spares.take().number(), number);
+  EXPECT_EQ(spares.size(), 0);
 }
 
-TEST(Spares, GivesBackWhatItWasGiven) {
-  Spares spares;
-  void* memory = std::malloc(1);
-  spares.give(memory);
-  EXPECT_EQ(spares.take(), memory);
-  EXPECT_EQ(spares.take(), nullptr);
-  std::free(memory);
+TEST_F(Buffers, AreKeptUpToALimit) {
+  std::vector<fs::Memo> taken;
+  for (std::size_t i = 0; i <= kSparesMax; ++i) taken.push_back(spares.take());
+  EXPECT_TRUE(memos.complete()) << "each fits into a slab";
+  for (auto& buffer : taken) spares.give(std::move(buffer));
+  EXPECT_EQ(spares.size(), kSparesMax);
 }
 
-TEST(Spares, KeepsNoMoreThanItsLimit) {
-  Spares spares;
-  for (std::size_t i = 0; i <= kSparesMax; ++i) spares.give(std::malloc(1));  // The last is freed: the leak check.
-  std::size_t kept = 0;
-  while (void* memory = spares.take()) {
-    std::free(memory);
-    ++kept;
-  }
-  EXPECT_EQ(kept, kSparesMax);
-}
-
-TEST(ReceiveBuffer, SmallWriteIsCopied) {
+TEST_F(Buffers, SmallWriteIsCopied) {
   std::string text(kTakeOverBytesMin - 1, 'x');
   fuse_bufvec vector{.count = 1, .buf = {{.size = text.size(), .mem = text.data()}}};
-  auto bytes = ReceiveBuffer().written(vector);
+  auto bytes = ReceiveBuffer(memos).written(vector);
   EXPECT_EQ(bytes.view(), text);
   EXPECT_NE(bytes.data(), text.data());
 }

@@ -19,8 +19,11 @@ class MountProgram : public Program {
   }
 
  protected:
-  MountProgram(RingWorld& ring, Runtime& runtime, Transport& transport)
-      : ring_(ring), runtime_(runtime), client_(runtime, transport, ring.endpoints()), files_(client_) {}
+  MountProgram(RingWorld& ring, Runtime& runtime, Transport& transport, fs::Memos* memos = nullptr)
+      : ring_(ring),
+        runtime_(runtime),
+        client_(runtime, transport, ring.endpoints()),
+        files_(client_, kCacheBytesDefault, memos) {}
 
   /// On a ring to which nothing happens.
   awaitable<Result<void>> mount(std::string name) {
@@ -37,6 +40,11 @@ class MountProgram : public Program {
     }
     while (!co_await files_.start(name)) co_await runtime_.sleep(again);
     mounted_ = true;
+  }
+  /// With the memos of a process that has died.
+  awaitable<void> resume(std::string name, std::set<CallNumber> waiting) {
+    mounted_ = true;
+    co_await files_.resume(std::move(name), std::move(waiting));
   }
   awaitable<void> unmount() {
     if (std::exchange(mounted_, false)) co_await files_.stop();

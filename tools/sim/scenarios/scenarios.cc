@@ -15,6 +15,8 @@ constexpr std::array kScenarios = {
     Scenario{"owners", "the same, while mounts own the directories that they make", run_owners},
     Scenario{"beginnings", "a mount dies with what it had not sent: the ring has a beginning of what it did",
              run_beginnings},
+    Scenario{"resumed", "a mount's process dies again and again, at any of its memos: each call happens once",
+             run_resumed},
     Scenario{"replicas",
              "a few busy arcs while nodes crash, lose disks and power, are cut off, paused and slowed, join and leave",
              run_replicas},

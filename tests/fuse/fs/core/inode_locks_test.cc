@@ -25,7 +25,7 @@ class InodeLocksTest : public ::testing::Test {
  protected:
   std::size_t owners = 0;
   InodeLocks locks{owners};
-  OpenFile first, second;
+  OpenFile first{.handle = 1, .ahead = ReadAhead()}, second{.handle = 2, .ahead = ReadAhead()};
 };
 
 TEST_F(InodeLocksTest, ARefusalLeavesNothingBehind) {

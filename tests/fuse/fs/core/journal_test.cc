@@ -14,7 +14,7 @@ wire::Transaction change(ArcNumber arc, int steps, std::uint64_t first) {
   wire::Transaction transaction;
   auto& part = *transaction.add_parts();
   part.set_arc(arc);
-  for (int i = 0; i < steps; ++i) part.add_steps()->mutable_accessed()->set_ino(first + static_cast<std::uint64_t>(i));
+  for (int i = 0; i < steps; ++i) part.add_steps()->mutable_set_attr()->set_ino(first + static_cast<std::uint64_t>(i));
   return transaction;
 }
 
@@ -22,10 +22,9 @@ wire::Transaction change(ArcNumber arc, int steps, std::uint64_t first) {
 class SlowArc final : public LocalClient {
  public:
   using LocalClient::LocalClient;
-  awaitable<Result<wire::Answer>> transact_for_certain(wire::Transaction transaction,
-                                                       std::function<void()> in_vain) override {
+  awaitable<Result<wire::Answer>> send(wire::Transaction transaction, Sending how) override {
     told.push_back(std::move(transaction));
-    has_no_majority = std::move(in_vain);
+    has_no_majority = std::move(how.in_vain);
     co_await go_on.wait();
     if (refuses) co_return Error{Errc::overtaken, "somebody else has it"};
     co_return wire::Answer();
@@ -55,7 +54,9 @@ class JournalTest : public testing::Test {
   SlowArc client{world.runtime(), ring};
   TaskGroup tasks{world.runtime()};
   int lost = 0;
-  Journal journal{client, tasks, {.lost = [this](const Error&) { ++lost; }, .no_room = [] {}}};
+  Memos memos;
+  Journal journal{
+      client, tasks, memos, {.lost = [this](const Error&, const std::set<Ino>&) { ++lost; }, .no_room = [] {}}};
 };
 
 TEST_F(JournalTest, SendsTheFirstChangeAtOnceAndThoseAfterItTogether) {
@@ -70,7 +71,7 @@ TEST_F(JournalTest, SendsTheFirstChangeAtOnceAndThoseAfterItTogether) {
   world.run_for(kTogether);
   ASSERT_EQ(client.told.size(), 2);
   EXPECT_EQ(steps(1), 10);
-  for (int i = 0; i < 10; ++i) EXPECT_EQ(client.told[1].parts(0).steps(i).accessed().ino(), 20 + i) << "in order";
+  for (int i = 0; i < 10; ++i) EXPECT_EQ(client.told[1].parts(0).steps(i).set_attr().ino(), 20 + i) << "in order";
   EXPECT_TRUE(journal.has_sent(1));
   EXPECT_FALSE(journal.has_sent(2));
 }
@@ -100,7 +101,7 @@ TEST_F(JournalTest, PutsNothingOfAnotherArcAndNotTooMuchIntoOneEntry) {
   ASSERT_EQ(client.told.size(), 5);
   EXPECT_EQ(steps(1), kStepsPerPartMax);
   EXPECT_EQ(client.told[3].parts(0).arc(), 2);
-  EXPECT_EQ(client.told[4].parts(0).steps(0).accessed().ino(), 500) << "not before what came earlier";
+  EXPECT_EQ(client.told[4].parts(0).steps(0).set_attr().ino(), 500) << "not before what came earlier";
   EXPECT_TRUE(journal.has_sent(journal.end()));
 }
 

@@ -1,0 +1,39 @@
+#include "fuse/mount/replace.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+
+#include "fuse/mount/mount_point.h"
+#include "proto/base/printable.h"
+
+namespace chordfs::mount {
+
+Problem replace_program(const std::string& mount_point) {
+  const auto failure = [&](Exit exit, std::string_view why) {
+    return Failure{exit, printable(fmt::format("{}: {}", mount_point, why))};
+  };
+  std::error_code unknown;
+  const auto path = std::filesystem::canonical(mount_point, unknown);
+  if (unknown) return failure(Exit::mount_point, unknown.message());
+  if (const auto mounted = mounted_at(path); !mounted || mounted->type != kMountType)
+    return failure(Exit::mount_point, "no ChordFS is mounted here");
+  const int directory = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (directory < 0) return failure(Exit::failed, std::strerror(errno));
+  ReplaceAnswer answer{};
+  const int error = ::ioctl(directory, kReplaceIoctl, &answer) == 0 ? 0 : errno;
+  close(directory);
+  if (error == EPERM) return failure(Exit::failed, "only root and the user who mounted it may replace its program");
+  if (error != 0 && error != ENOTTY) return failure(Exit::failed, std::strerror(error));
+  answer.back() = '\0';
+  const std::string_view why = error == ENOTTY ? "that is too old to be replaced" : answer.data();
+  if (why.empty()) return {};
+  return failure(Exit::failed,
+                 fmt::format("it goes on with the program that it has: {}. Unmount it and mount it again", why));
+}
+
+}  // namespace chordfs::mount
