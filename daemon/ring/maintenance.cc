@@ -405,7 +405,10 @@ awaitable<Ring::Merged> Ring::merge_position(Peers::Peer peer, Slot& slot) {
   lookup.candidates().offer(peer.at);
   auto found = co_await lookup.run();
   if (!lookup.hops().empty() && lookup.hops().front().outcome == name_of(Errc::wrong_ring)) peers_.forget(peer.node);
-  if (!found) co_return Merged::unreached;
+  if (!found) {
+    peers_.unanswered(peer.node, peer.at);
+    co_return Merged::unreached;
+  }
   const Position& owner = found->front();
   if (!slot.state.member() || !between(slot.state.self().id, owner.id, slot.state.successor().id))
     co_return Merged::in_order;
@@ -413,13 +416,15 @@ awaitable<Ring::Merged> Ring::merge_position(Peers::Peer peer, Slot& slot) {
   co_return Merged::found;
 }
 
+bool Ring::is_listed(const Uuid& node) const {
+  return std::ranges::any_of(slots_, [&](const auto& slot) { return slot->state.lists(node); });
+}
+
 std::optional<Peers::Peer> Ring::merge_peer(const std::vector<Uuid>& tried) {
   auto all = peers_.list();
   std::erase_if(all, [&](const Peers::Peer& peer) { return std::ranges::count(tried, peer.node) > 0; });
   auto others = all;
-  std::erase_if(others, [this](const Peers::Peer& peer) {
-    return std::ranges::any_of(slots_, [&](const auto& slot) { return slot->state.lists(peer.node); });
-  });
+  std::erase_if(others, [this](const Peers::Peer& peer) { return is_listed(peer.node); });
   auto& from = others.empty() || runtime_.below(kMergeAnyOneIn) == 0 ? all : others;
   if (from.empty()) return std::nullopt;
   return from[runtime_.below(from.size())];

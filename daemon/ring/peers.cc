@@ -35,6 +35,10 @@ void Peers::heard_of(const Uuid& node, const Endpoint& at) {
 
 void Peers::suspect(const Uuid& node, const Endpoint& at, Time until) {
   suspects_[node] = {at, until};
+  unanswered(node, at);
+}
+
+void Peers::unanswered(const Uuid& node, const Endpoint& at) {
   if (auto known = peers_.get<1>().find(node); known != peers_.get<1>().end() && known->at == at)
     peers_.get<1>().modify(known, [](Peer& peer) { peer.certain = false; });
 }

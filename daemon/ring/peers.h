@@ -36,6 +36,8 @@ class Peers {
   std::vector<Peer> latest(std::size_t most, Time now) const;
 
   /// It does not answer there. Elsewhere it may: nodes move.
+  void unanswered(const Uuid& node, const Endpoint& at);
+  /// The same, and until then it is not waited for again.
   void suspect(const Uuid& node, const Endpoint& at, Time until);
   bool suspected(const Uuid& node, const Endpoint& at, Time now) const {
     auto found = suspects_.find(node);

@@ -346,8 +346,11 @@ Reply Ring::answer_ring_info(const wire::RingInfoRequest& request) {
   info.set_level(config_.level);
   info.set_admission(config_.admission);
   *info.mutable_self() = config_.self;
-  for (const auto& peer : peers_.latest(kRingInfoPeersMax, runtime_.now()))
-    *info.add_peers() = to_peer(peer.node, peer.at);
+  // Programs do not know whose keys were revoked. So they are not sent to a node that the ring no longer talks to.
+  for (const auto& peer : peers_.latest(Peers::kPeersMax, runtime_.now())) {
+    if (std::cmp_equal(info.peers_size(), kRingInfoPeersMax)) break;
+    if (peer.certain || is_listed(peer.node)) *info.add_peers() = to_peer(peer.node, peer.at);
+  }
   return reply;
 }
 

@@ -192,6 +192,8 @@ class Ring {
   awaitable<bool> merge_through(Peers::Peer peer);
   awaitable<Merged> merge_position(Peers::Peer peer, Slot& slot);
   std::optional<Peers::Peer> merge_peer(const std::vector<Uuid>& tried);
+  /// It stands in the successor list of one of our positions.
+  bool is_listed(const Uuid& node) const;
   /// Asks while the slot is busy, as its answer may change the slot's state.
   awaitable<Heard> ask(Slot& slot, Position position);
   awaitable<Heard> query(Position position);

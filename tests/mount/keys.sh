@@ -116,6 +116,7 @@ CHORDFS_KEYS=$root_keys
 wait_until "the ring has 4 nodes" 60 ring_has a 4
 wait_whole a
 chordfs revoke "$(name_of host2)" --via "$(peer a)" >/dev/null
+wait_until "the others have given the revoked node up" 120 grep -q "node $(peer d) has not answered" "${node_log[a]}"
 wait_until "the revoked node is out of the ring" 120 ring_has a 3
 must_fail "the revoked node's user" as host2 chordfs ls --via "$(peer b)"
 says 'was revoked'
