@@ -23,9 +23,9 @@ class MemoryRecords final : public MutableRecords {
       if (!visit(at->first, at->second)) return;
   }
   void put(std::string_view key, std::string value) override {
-    erase(key);
-    bytes_ += key.size() + value.size();
-    map_.emplace(std::string(key), std::move(value));
+    const auto [at, is_new] = map_.try_emplace(std::string(key));
+    bytes_ += (is_new ? key.size() : 0) + value.size() - at->second.size();
+    at->second = std::move(value);
   }
   void erase(std::string_view key) override {
     auto at = map_.find(key);

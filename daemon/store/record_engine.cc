@@ -105,6 +105,10 @@ rocksdb::Options options_for(RecordEngine::Limits limits) {
   options.wal_recovery_mode = rocksdb::WALRecoveryMode::kPointInTimeRecovery;  // A crash keeps a prefix.
   options.write_buffer_size = limits.memtable_bytes;
   options.max_write_buffer_number = 3;
+  // Most keys that a change asks for are not there: locks, the new name, the new inode. A filter says so without a
+  // search.
+  options.memtable_prefix_bloom_size_ratio = 0.02;
+  options.memtable_whole_key_filtering = true;
   options.target_file_size_base = limits.table_bytes;
   options.max_bytes_for_level_base = kFirstLevelMemtables * limits.memtable_bytes;
   options.max_open_files = open_tables();

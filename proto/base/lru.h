@@ -24,9 +24,12 @@ class Lru {
   bool contains(const Key& key) const { return index_.contains(key); }
 
   void put(const Key& key, Value value, std::size_t cost = 1) {
-    erase(key);
-    order_.push_back({key, std::move(value), cost});
-    index_.emplace(key, std::prev(order_.end()));
+    const auto [at, is_new] = index_.try_emplace(key);
+    if (!is_new) {
+      cost_ -= at->second->cost;
+      order_.erase(at->second);
+    }
+    at->second = order_.insert(order_.end(), {at->first, std::move(value), cost});
     cost_ += cost;
     while (cost_ > cost_max_ && !order_.empty()) erase(Key(order_.front().key));
   }

@@ -30,7 +30,11 @@ class Lookups {
   /// A program looks up a name that this mount does not know. Returns the page that is worth fetching first. `parent`:
   /// of the directory, or 0.
   std::optional<Page> unknown(Ino dir, Ino parent = 0) {
-    if (!directories_.contains(dir)) directories_.put(dir, {.wait = is_walk(parent) ? 1 : kUnknownFirst});
+    if (!directories_.contains(dir)) {
+      const bool walk = is_walk(parent);
+      directories_.put(dir,
+                       {.wait = walk ? 1 : kUnknownFirst, .opens = walk && opens_below_ == parent, .parent = parent});
+    }
     auto& one = *directories_.find(dir);
     if (++one.unknown < one.wait) return std::nullopt;
     const bool was_of_use = one.known >= one.unknown;
@@ -55,7 +59,10 @@ class Lookups {
   /// A program opens a file.
   void opened(Ino ino) {
     if (found_.ino != ino || ino == 0) return;
-    if (auto* one = directories_.find(found_.dir)) one->opens = true;
+    auto* one = directories_.find(found_.dir);
+    if (!one) return;
+    one->opens = true;
+    opens_below_ = one->parent;
   }
 
  private:
@@ -78,12 +85,14 @@ class Lookups {
     std::uint32_t fetched = 0;
     std::uint64_t after = 0;
     bool opens = false;  ///< What is found there.
+    Ino parent = 0;
   };
   struct Found {
     Ino dir = 0, ino = 0;
   };
   Lru<Ino, Directory> directories_{kDirectoriesMax};
   Lru<Ino, int> siblings_{kDirectoriesMax};  ///< Directories that were entered, by their parent.
+  Ino opens_below_ = 0;                      ///< The parent of the directory in which a file was opened last.
   Found found_;                              ///< Last.
 };
 

@@ -69,5 +69,14 @@ TEST(Lookups, FetchAgainOnlyWhatIsOfUse) {
   EXPECT_LT(pages_again(false), 10) << "other mounts change the directory all the time";
 }
 
+TEST(LookupsOfAWalk, BringContentsAtOnceIfFilesWereOpenedNextDoor) {
+  Lookups lookups;
+  for (const Ino dir : {10, 11}) lookups.unknown(dir, 5);
+  EXPECT_EQ(lookups.unknown(12, 5)->contents_max, 0);
+  lookups.found(12, 100, true);
+  lookups.opened(100);
+  EXPECT_EQ(lookups.unknown(13, 5)->contents_max, kContentsPerPage);
+}
+
 }  // namespace
 }  // namespace chordfs::fs
