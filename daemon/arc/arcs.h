@@ -17,6 +17,7 @@
 #include "daemon/arc/applier.h"
 #include "daemon/arc/arc.h"
 #include "daemon/arc/arc.pb.h"
+#include "daemon/arc/condition_news.h"
 #include "daemon/arc/copies/copies.h"
 #include "daemon/arc/log_writer.h"
 #include "daemon/arc/messenger.h"
@@ -198,6 +199,7 @@ class Arcs {
   Seeker seeker_;
   ViewChanger changer_;
   NodeNews news_;
+  ConditionNews conditions_;
   std::uint64_t elections_ = 0;  ///< In which this node became a leader.
   std::map<ArcNumber, ArcPtr> arcs_;
   std::vector<ArcPtr> queued_;

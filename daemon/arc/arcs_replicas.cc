@@ -233,6 +233,11 @@ std::set<Uuid> Arcs::silent_members() const {
 }
 
 void Arcs::tell_news() {
+  const auto now = runtime_.now();
+  const auto sync_time = writer_.recent_sync();
+  messenger_.set_sync_time(sync_time);
+  for (auto& line : conditions_.look(messenger_.nodes(), sync_time, now))
+    news_log_.tell(line.warns, std::move(line.text));
   const auto silent = silent_members();
   if (silent.empty() && news_.lost() == 0) return;
   std::map<Uuid, NodeNews::Member> members;
@@ -242,14 +247,13 @@ void Arcs::tell_news() {
         members[member.node] = {messenger_.address_of(member),
                                 std::max(started_at_, messenger_.last_heard(member.node)), silent.contains(member.node),
                                 messenger_.is_leaving(member.node)};
-  const auto now = runtime_.now();
-  for (auto& line : news_.look(members, now))
-    line.warns ? news_log_.warn(std::move(line.text)) : news_log_.inform(std::move(line.text));
+  for (auto& line : news_.look(members, now)) news_log_.tell(line.warns, std::move(line.text));
   for (const auto& [node, lost] : news_.take_replaced()) hooks_.lost(node, lost.at, now - lost.since);
 }
 
 void Arcs::add_work(wire::NodeWork& work) const {
   *work.mutable_syncs() = wire::to_wire("sync", writer_.syncs(), wire::Parts::all);
+  work.set_recent_sync_microseconds(static_cast<std::uint64_t>(writer_.recent_sync() / 1us));
   work.set_log_entries(writer_.entries());
   work.set_block_bytes_read(blocks_.traffic().read);
   work.set_block_bytes_written(blocks_.traffic().written);

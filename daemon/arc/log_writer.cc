@@ -131,7 +131,11 @@ awaitable<void> LogWriter::write_loop() {
                           error.text());
         });
     if (!written) co_return;
-    if (!late) syncs_.add(runtime_.now() - begun);
+    if (!late) {
+      const auto took = runtime_.now() - begun;
+      syncs_.add(took);
+      recent_syncs_.add(took);
+    }
     if (std::exchange(full_, false)) spdlog::info("the disk has room for the log again");
     for (auto& job : group) {
       job.raft->persisted(job.write.id);

@@ -11,6 +11,7 @@
 
 #include "daemon/arc/arc.h"
 #include "daemon/store/disk.h"
+#include "proto/base/recent_times.h"
 
 namespace chordfs {
 
@@ -31,6 +32,7 @@ class LogWriter {
   /// Writes since the start, from their beginning until they are durable; and the entries in all of them.
   const Latencies& syncs() const { return syncs_; }
   std::uint64_t entries() const { return runtime_.counts().of(kEntriesCount); }
+  Duration recent_sync() const { return recent_syncs_.median(); }
 
  private:
   static constexpr std::string_view kEntriesCount = "log entries";
@@ -51,6 +53,7 @@ class LogWriter {
   bool full_ = false;
   bool relaxed_ = false;
   Latencies syncs_;
+  RecentTimes recent_syncs_;
   TaskGroup tasks_;
 };
 

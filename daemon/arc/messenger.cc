@@ -1,5 +1,7 @@
 #include "daemon/arc/messenger.h"
 
+#include "proto/wire/times.h"
+
 namespace chordfs {
 
 namespace {
@@ -24,6 +26,7 @@ void Messenger::send(const Uuid& to, Waiting& waiting) {
   waiting.frame.set_leaving(leaving_);
   waiting.frame.set_full(room_ == Room::none);
   waiting.frame.set_no_growth(room_ > Room::growth);
+  waiting.frame.set_sync_milliseconds(wire::milliseconds_of(sync_time_));
   Request request;
   *request.header.mutable_raft() = std::exchange(waiting.frame, {});
   waiting.bytes = 0;
@@ -45,6 +48,7 @@ void Messenger::heard(const Uuid& node, const wire::RaftFrame& frame, Time now) 
   auto& known = nodes_[node];
   known.leaving = frame.leaving();
   known.room = frame.full() ? Room::none : frame.no_growth() ? Room::upkeep : Room::growth;
+  known.sync_time = wire::from_milliseconds(frame.sync_milliseconds());
   known.heard = now;
 }
 

@@ -24,6 +24,8 @@ class Messenger {
   void leave() { leaving_ = true; }
   /// From now on every frame says what this node's disk has room for: growth, upkeep or none. False: it said so before.
   bool set_room(Room room) { return std::exchange(room_, room) != room; }
+  /// From now on every frame says that this node's disk takes so long for a sync.
+  void set_sync_time(Duration time) { sync_time_ = time; }
 
   /// Sends a frame to every known node, an empty one if there is nothing to say: it shows that this node lives.
   void greet_all();
@@ -43,13 +45,17 @@ class Messenger {
   /// The beginning of the clock if never.
   Time last_heard(const Uuid& node) const;
 
- private:
   struct Node {
     Endpoint at;
     bool moved = false, leaving = false;
     Room room = Room::growth;
+    Duration sync_time{};
     Time heard{};
   };
+  /// What each has said of itself last.
+  const std::map<Uuid, Node>& nodes() const { return nodes_; }
+
+ private:
   struct Waiting {
     Endpoint at;
     wire::RaftFrame frame;
@@ -61,6 +67,7 @@ class Messenger {
   Post post_;
   bool leaving_ = false;
   Room room_ = Room::growth;
+  Duration sync_time_{};
   std::map<Uuid, Node> nodes_;
   std::map<Uuid, Waiting> waiting_;
 };

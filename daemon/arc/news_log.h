@@ -16,6 +16,7 @@ class NewsLog {
  public:
   explicit NewsLog(Runtime& runtime) : runtime_(runtime) {}
 
+  void tell(bool warns, std::string text);
   void inform(std::string text) { tell(false, std::move(text)); }
   /// Somebody should do something.
   void warn(std::string text) { tell(true, std::move(text)); }
@@ -23,8 +24,6 @@ class NewsLog {
   const std::deque<wire::NodeWork::News>& lines() const { return lines_; }
 
  private:
-  void tell(bool warns, std::string text);
-
   Runtime& runtime_;
   std::deque<wire::NodeWork::News> lines_;
 };

@@ -38,6 +38,7 @@ class NodeNews {
   struct Lost {
     Endpoint at;
     Time since{};
+    bool emptied = false;  ///< Another node answers at its address.
   };
   /// Those whose copies others have made since the last call.
   std::map<Uuid, Lost> take_replaced() { return std::exchange(replaced_, {}); }

@@ -175,6 +175,7 @@ int serve(const NodeOptions& options) {
                     .relaxed = options.relaxed,
                     .boot = boot_of_the_machine(),
                     .zone = options.zone,
+                    .open_files_max = static_cast<std::uint64_t>(sysconf(_SC_OPEN_MAX)),
                     .entries_max = options.entries_max,
                     .new_ring = prepared->new_ring,
                     .founder = {geteuid(), getegid()},

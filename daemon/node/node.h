@@ -36,6 +36,7 @@ struct NodeConfig {
   /// Which boot of the machine this is: when another one wrote last, what was not synced is lost. Empty: not asked.
   std::string boot;
   std::string zone;                         ///< Copies go to different zones where there are enough.
+  std::uint64_t open_files_max = 0;         ///< Of the process, for `chordfs doctor`.
   std::uint64_t entries_max = kEntriesMax;  ///< Of a directory in one arc; one that has more is split.
   std::uint32_t level = kLevelCurrent;      ///< With which a new ring begins.
   /// The identity of a ring that is founded; empty: drawn.

@@ -323,6 +323,7 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   status.set_replicas(static_cast<std::uint32_t>(ring_->replicas()));
   status.set_relaxed(ring_->relaxed());
   status.set_zone(config_.zone);
+  status.set_open_files_max(config_.open_files_max);
   status.set_clock(runtime_.wall_now());
   *status.mutable_lost() = lost_.list().nodes();
   arcs_->add_status(status);

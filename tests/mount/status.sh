@@ -175,6 +175,8 @@ ask verify
 # Found, or mended before it was: both are right; that it is kept is not.
 if [ $code -ne 0 ]; then
   grep -q "$(peer c) cannot read block" "$work/out" || fail "verify says of a damaged block: $(cat "$work/out")"
+  grep -qE '^  in /a/(large|meanwhile)$' "$work/out" || fail "verify does not name the file: $(cat "$work/out")"
+  grep -q 'replace such blocks' "$work/out" || fail "verify does not say what happens next: $(cat "$work/out")"
   step "a damaged block is found: $(grep -m1 'cannot read block' "$work/out")"
 fi
 mended() { ask verify; [ $code -eq 0 ]; }
@@ -201,5 +203,6 @@ python3 -c 'import json, sys; [json.loads(line) for line in open(sys.argv[1])]' 
 [ "$(wc -l <"$work/watched")" -ge 2 ] || fail "--watch saw no change"
 ends_with 0 'all equal$' verify
 chordfs cat /a/meanwhile | cmp - "$work/large" || fail "the file is another after the leave"
+wait_until "the log of a says once that c leaves" 60 a_says "info node $(peer c) leaves the ring"
 step "left by force; two copies of everything"
 finish

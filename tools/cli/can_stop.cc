@@ -6,6 +6,7 @@
 #include "proto/base/utf8.h"
 #include "proto/rpc/endpoint.h"
 #include "tools/cli/health.h"
+#include "tools/cli/node_file.h"
 #include "tools/cli/nodes.h"
 #include "tools/cli/session.h"
 #include "tools/cli/text.h"
@@ -50,7 +51,7 @@ awaitable<Result<int>> answer(RingClient& client, std::string typed, bool as_jso
 }  // namespace
 
 void add_can_stop(Program& program) {
-  auto node = std::make_shared<std::string>();
+  auto node = std::make_shared<std::string>(node_of_machine());
   auto* sub = add(program,
                   {.name = "can-stop",
                    .what = "Tells whether a node may stop now without anything standing still",
@@ -61,7 +62,10 @@ void add_can_stop(Program& program) {
                     if (shared.via.empty() && parse_endpoint(*node)) shared.via = *node;
                     return with_client(shared, [&](RingClient& client) { return answer(client, *node, shared.json); });
                   });
-  sub->add_option("NODE", *node, "PORT, HOST:PORT, or the first digits of its identity")->required()->check(wrong_node);
+  sub->add_option("NODE", *node,
+                  "PORT, HOST:PORT, or the first digits of its identity (default: that of `chordfs setup`)")
+      ->required(node->empty())
+      ->check(wrong_node);
 }
 
 }  // namespace chordfs::cli

@@ -1,6 +1,7 @@
 #include "tools/cli/compare.h"
 
 #include <algorithm>
+#include <charconv>
 
 #include "proto/base/bytes.h"
 
@@ -49,6 +50,31 @@ std::string text_of(const Finding& finding) {
       return "cannot read block " + finding.block + " as it was written";
   }
   return "?";
+}
+
+std::string sequel_of(Finding::Kind kind) {
+  switch (kind) {
+    case Finding::Kind::no_leader:
+    case Finding::Kind::no_answer:
+      return "`chordfs status` says what follows from nodes that do not answer.";
+    case Finding::Kind::changing:
+      break;
+    case Finding::Kind::records_differ:
+      return "No node mends other records by itself: `chordfs leave` the node that has them, and let it join again.";
+    case Finding::Kind::block_missing:
+    case Finding::Kind::block_differs:
+    case Finding::Kind::block_bad:
+      return "Nodes replace such blocks from good copies, which programs read meanwhile. If no node has a good one, "
+             "restore the file from a backup.";
+  }
+  return {};
+}
+
+std::uint64_t ino_of(const Finding& finding) {
+  std::uint64_t ino = 0;
+  const auto digits = std::string_view(finding.block).substr(0, 2 * sizeof ino);
+  std::from_chars(digits.begin(), digits.end(), ino, 16);
+  return ino;
 }
 
 void Copies::add(const std::string& node, const wire::ArcHash& hash) {

@@ -24,6 +24,10 @@ struct Finding {
 std::string name_of(Finding::Kind kind);
 /// One line for a person, after the node's name.
 std::string text_of(const Finding& finding);
+/// What happens next, or what to do; empty if text_of() says that.
+std::string sequel_of(Finding::Kind kind);
+/// The inode for which the block was written; 0: the finding is about none.
+std::uint64_t ino_of(const Finding& finding);
 
 /// What the members of one arc have answered, in several rounds: they apply one log, each at its own pace, so records
 /// can be compared where two have stood at the same index, no matter in which round.

@@ -9,6 +9,8 @@
 #include <filesystem>
 
 #include "proto/base/utf8.h"
+#include "proto/rpc/endpoint.h"
+#include "proto/rpc/reach.h"
 #include "tools/cli/examination.h"
 #include "tools/cli/session.h"
 #include "tools/cli/text.h"
@@ -16,7 +18,10 @@
 namespace chordfs::cli {
 
 namespace {
-Machine this_machine() {
+Machine this_machine(const RingLook& look) {
+  std::set<std::string> unknown_hosts;
+  for (const auto& node : look.health.nodes)
+    if (address_towards(node.at.host).empty()) unknown_hosts.insert(node.at.host);
   utsname names{};
   uname(&names);
   const int device = open("/dev/fuse", O_RDWR | O_CLOEXEC);
@@ -25,7 +30,8 @@ Machine this_machine() {
   return {.kernel = names.release,
           .has_fuse = device >= 0,
           .can_unmount = is_there("/usr/bin/fusermount3") || is_there("/bin/fusermount3"),
-          .is_root = geteuid() == 0};
+          .is_root = geteuid() == 0,
+          .unknown_hosts = std::move(unknown_hosts)};
 }
 
 int show(const std::vector<Symptom>& findings, bool as_json) {
@@ -46,7 +52,12 @@ int show(const std::vector<Symptom>& findings, bool as_json) {
 awaitable<Result<int>> examine_all(RingClient& client, bool as_json) {
   CO_TRY(const auto look, co_await look_at_ring(client));
   auto findings = examine(look);
-  for (auto& one : examine(this_machine())) findings.push_back(std::move(one));
+  Request request;
+  request.header.mutable_ring_info();
+  const auto node = endpoint_of(look.statuses.front().peer());
+  if (const auto reply = answered(co_await client.call(node, std::move(request), kClientDeadline)))
+    findings.push_back(examine(reply->header.ring_info().admission()));
+  for (auto& one : examine(this_machine(look))) findings.push_back(std::move(one));
   co_return show(findings, as_json);
 }
 }  // namespace
@@ -54,7 +65,7 @@ awaitable<Result<int>> examine_all(RingClient& client, bool as_json) {
 void add_doctor(Program& program) {
   add(program,
       {.name = "doctor",
-       .what = "Looks for what needs care: disks, versions, addresses, clocks, this machine; and says what to do",
+       .what = "Looks for what needs care: disks, versions, names, clocks, limits, keys; and says what to do",
        .example = "chordfs doctor",
        .json = "an array: fine (bool), what, advice. Ends with 1 if anything is not fine"},
       [](const Shared& shared) {

@@ -7,6 +7,7 @@
 #include <map>
 #include <utility>
 
+#include "proto/base/recent_times.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/wire/work.h"
 #include "tools/cli/text.h"
@@ -14,11 +15,8 @@
 namespace chordfs::cli {
 
 namespace {
-/// A disk counts as slow if a sync takes that many times as long as on the median of all nodes, and longer than
-/// kSyncSlow.
-constexpr std::uint64_t kTimesSlower = 4;
-constexpr Duration kSyncSlow = 20ms;
-constexpr std::uint64_t kSyncsMin = 100;
+/// A node gives half of its descriptors to connections, and a quarter to tables.
+constexpr std::uint64_t kOpenFilesMin = 4096;
 constexpr std::uint64_t kFreeOneIn = 10;
 /// Much longer than the nodes are asked one after another.
 constexpr std::chrono::nanoseconds kClockApart = 5s;
@@ -30,8 +28,7 @@ std::string name_of_node(const wire::Status& status) {
 }
 
 Duration sync_time(const wire::Status& status) {
-  const auto& syncs = status.work().syncs();
-  return syncs.count() < kSyncsMin ? Duration() : wire::mean(syncs.count(), syncs.microseconds());
+  return wire::mean(1, status.work().recent_sync_microseconds());
 }
 
 void look_at_disks(const std::vector<wire::Status>& statuses, std::vector<Symptom>& found) {
@@ -43,7 +40,7 @@ void look_at_disks(const std::vector<wire::Status>& statuses, std::vector<Sympto
   const auto before = found.size();
   for (const auto& status : statuses) {
     const auto time = sync_time(status);
-    if (time > kSyncSlow && time > usual * kTimesSlower)
+    if (is_slow_disk(time, usual))
       found.push_back({false,
                        fmt::format("{}: its disk takes {:.0f} ms for a sync, the others {:.1f} ms",
                                    name_of_node(status), milliseconds(time), milliseconds(usual)),
@@ -101,7 +98,26 @@ void look_at_addresses(const std::vector<wire::Status>& statuses, std::vector<Sy
       found.push_back({false, name_of_node(status) + ": only its own machine reaches it there",
                        "start it with --listen and its machine's address"});
 }
+
+void look_at_limits(const std::vector<wire::Status>& statuses, std::vector<Symptom>& found) {
+  const auto before = found.size();
+  for (const auto& status : statuses)
+    if (status.open_files_max() != 0 && status.open_files_max() < kOpenFilesMin)
+      found.push_back(
+          {false,
+           fmt::format("{}: it may open only {} files and connections", name_of_node(status), status.open_files_max()),
+           "start it after ulimit -n 1048576, or with LimitNOFILE=1048576 in its unit"});
+  if (found.size() == before) found.push_back({true, "the nodes may open enough files", {}});
+}
 }  // namespace
+
+Symptom examine(wire::Admission admission) {
+  if (admission == wire::EVERYBODY)
+    return {false, "the ring has no keys: whoever reaches a node may read and delete everything", "chordfs secure"};
+  if (admission == wire::PLAIN_TOO)
+    return {false, "programs without a key are still let in", "once all machines have joined: chordfs secure --close"};
+  return {true, "only those with a key are let in", {}};
+}
 
 std::vector<Symptom> examine(const RingLook& look) {
   std::vector<Symptom> found;
@@ -116,6 +132,7 @@ std::vector<Symptom> examine(const RingLook& look) {
   look_at_disks(look.statuses, found);
   look_at_versions(look.statuses, found);
   look_at_addresses(look.statuses, found);
+  look_at_limits(look.statuses, found);
   look_at_clocks(look.statuses, found);
   return found;
 }
@@ -132,7 +149,11 @@ std::vector<Symptom> examine(const Machine& machine) {
                      "modprobe fuse; in a container: run it with --device /dev/fuse"});
   if (!machine.can_unmount && !machine.is_root)
     found.push_back({false, "fusermount3 is missing: only root can mount here", "apt install fuse3"});
-  if (found.empty()) found.push_back({true, "this machine can mount", {}});
+  for (const auto& host : machine.unknown_hosts)
+    found.push_back(
+        {false, fmt::format("this machine knows no address of the node {}, or no way to it", printable(host)),
+         fmt::format("getent hosts {}; if that says nothing, add it to DNS or /etc/hosts", printable(host))});
+  if (found.empty()) found.push_back({true, "this machine finds all nodes by their names, and can mount", {}});
   return found;
 }
 

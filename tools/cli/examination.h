@@ -1,6 +1,7 @@
 #pragma once
 // Examination: what an administrator should look after in a ring, and what to type. Pure.
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -17,12 +18,16 @@ struct Symptom {
 /// Of all nodes.
 std::vector<Symptom> examine(const RingLook& look);
 
+/// Of the ring's keys.
+Symptom examine(wire::Admission admission);
+
 /// Of this machine.
 struct Machine {
   std::string kernel;       ///< As uname -r says it.
   bool has_fuse = true;     ///< /dev/fuse can be opened.
   bool can_unmount = true;  ///< fusermount3 is there.
   bool is_root = false;
+  std::set<std::string> unknown_hosts;  ///< Of nodes.
 };
 std::vector<Symptom> examine(const Machine& machine);
 

@@ -2,8 +2,11 @@
 
 #include <fmt/format.h>
 
+#include <CLI/CLI.hpp>
 #include <algorithm>
+#include <fstream>
 #include <optional>
+#include <sstream>
 #include <utility>
 
 namespace chordfs::cli {
@@ -35,6 +38,25 @@ std::string with_option(std::string text, std::string_view name, std::string_vie
   if (shown) return text.replace(shown->first, shown->second, wanted);
   if (!text.empty() && !text.ends_with('\n')) text += '\n';
   return text + wanted + '\n';
+}
+
+std::string node_in(std::string_view text) {
+  constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
+  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
+  std::istringstream lines{std::string(text)};
+  std::string host, port;
+  for (const auto& item : CLI::ConfigTOML().from_config(lines)) {
+    if (item.fullname() == "listen" && item.inputs.size() == 1) host = item.inputs.front();
+    if (item.fullname() == "port" && item.inputs.size() == 1) port = item.inputs.front();
+  }
+  if (host.empty() || port.empty()) return {};
+  return (host.contains(':') && !host.starts_with('[') ? "[" + host + "]" : host) + ":" + port;
+}
+
+std::string node_of_machine() {
+  std::ostringstream text;
+  text << std::ifstream(kNodeFile).rdbuf();
+  return node_in(text.view());
 }
 
 }  // namespace chordfs::cli

@@ -12,6 +12,7 @@
 #include "proto/rpc/asio_runtime.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/rpc/tcp_transport.h"
+#include "tools/cli/node_file.h"
 
 namespace chordfs::cli {
 
@@ -25,6 +26,7 @@ using Afterwards = std::function<awaitable<void>(bool well)>;
 std::string via_of(const Shared& shared) {
   if (!shared.via.empty()) return shared.via;
   if (const char* via = std::getenv("CHORDFS_VIA"); via && *via) return via;
+  if (auto node = node_of_machine(); !node.empty()) return node;
   return "6000";
 }
 
@@ -178,6 +180,11 @@ int with_files(const Shared& shared, Opens opens, FileWork work) {
     files.reset();  // Before the client that it stands on.
   };
   return run(shared, connected, afterwards);
+}
+
+int with_client_and_files(const Shared& shared, TreeWork work) {
+  return with_files(shared, Opens::nothing,
+                    [&](FileSystem& files, Undo&) { return work(dynamic_cast<RingClient&>(files.client()), files); });
 }
 
 }  // namespace chordfs::cli

@@ -45,6 +45,9 @@ class Undo {
 enum class Opens { nothing, files };  ///< Whether files are opened or changed: that needs a session of the ring.
 using FileWork = std::function<awaitable<Result<int>>(FileSystem&, Undo&)>;
 int with_files(const Shared& shared, Opens opens, FileWork work);
+/// For work that asks single nodes, and also reads the tree.
+using TreeWork = std::function<awaitable<Result<int>>(RingClient&, FileSystem&)>;
+int with_client_and_files(const Shared& shared, TreeWork work);
 
 /// The exit code for an error.
 int code_of(const Error& error);

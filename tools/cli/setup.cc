@@ -30,7 +30,7 @@ const std::vector<std::string> kAsNode = {"runuser", "-u", "chordfs-node", "--",
                                           "env",     "-u", "CHORDFS_KEYS", "HOME=/var/lib/chordfs-node"};
 
 struct Setup {
-  std::string peers, token, listen, data, file = "/etc/chordfs/node.toml";
+  std::string peers, token, listen, data, file = kNodeFile;
   std::uint16_t port = 6000;
 };
 

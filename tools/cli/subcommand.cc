@@ -44,7 +44,7 @@ CLI::App* add(Program& program, const Description& description, std::function<in
   auto* sub = program.app.add_subcommand(description.name, description.what);
   std::string footer = "\nFor example:  " + description.example + "\n";
   sub->add_option("--via", program.shared.via,
-                  "Node(s) to ask, PORT or HOST:PORT[,...] (default: $CHORDFS_VIA, else 6000)")
+                  "Node(s) to ask, PORT or HOST:PORT[,...] (default: $CHORDFS_VIA, that of `chordfs setup`, 6000)")
       ->type_name("PEER");
   sub->add_flag("--plain", program.shared.plain, "The ring has no keys, though this user has a key of another one");
   if (!description.json.empty()) {

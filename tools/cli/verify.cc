@@ -13,6 +13,7 @@
 #include "proto/base/utf8.h"
 #include "proto/rpc/endpoint.h"
 #include "tools/cli/compare.h"
+#include "tools/cli/paths.h"
 #include "tools/cli/progress.h"
 #include "tools/cli/session.h"
 #include "tools/cli/text.h"
@@ -256,11 +257,16 @@ class Verify {
   Report report_;
 };
 
-json::object to_json(const Report& report, bool quick) {
+json::object to_json(const Report& report, const Paths& paths, bool quick) {
   json::array findings;
-  for (const auto& finding : report.findings)
-    findings.push_back(json::object{
-        {"arc", finding.arc}, {"kind", name_of(finding.kind)}, {"node", utf8(finding.node)}, {"block", finding.block}});
+  for (const auto& finding : report.findings) {
+    const auto path = paths.of.find(ino_of(finding));
+    findings.push_back(json::object{{"arc", finding.arc},
+                                    {"kind", name_of(finding.kind)},
+                                    {"node", utf8(finding.node)},
+                                    {"block", finding.block},
+                                    {"path", path == paths.of.end() ? "" : utf8(path->second)}});
+  }
   return {{"arcs", report.arcs},
           {"copies", report.copies},
           {"being_filled", report.filling},
@@ -271,10 +277,17 @@ json::object to_json(const Report& report, bool quick) {
           {"findings", std::move(findings)}};
 }
 
-void print(const Report& report, bool quick) {
+std::string file_of(Ino ino, const Paths& paths) {
+  if (const auto path = paths.of.find(ino); path != paths.of.end()) return printable(path->second);
+  return paths.whole_tree ? "a file that was removed" : fmt::format("the file that `find MOUNT -inum {}` names", ino);
+}
+
+void print(const Report& report, const Paths& paths, bool quick) {
+  std::set<std::string> sequels;
   std::size_t printed = 0, single = 0;
   std::map<std::string, std::size_t> silent;
   for (const auto& finding : report.findings) {
+    if (auto sequel = sequel_of(finding.kind); !sequel.empty()) sequels.insert(std::move(sequel));
     if (finding.kind == Finding::Kind::no_answer) {
       ++silent[finding.node];
       continue;
@@ -283,42 +296,49 @@ void print(const Report& report, bool quick) {
     ++printed;
     fmt::print("arc {}: {}{}\n", finding.arc, finding.node.empty() ? "" : printable(finding.node) + " ",
                text_of(finding));
+    if (const auto ino = ino_of(finding); ino != 0) fmt::print("  in {}\n", file_of(ino, paths));
   }
   if (single > printed) fmt::print("and {} more: --json has all\n", single - printed);
   for (const auto& [node, arcs] : silent)
     fmt::print("{} {} ({} arcs)\n", printable(node), text_of({.kind = Finding::Kind::no_answer}), arcs);
+  for (const auto& sequel : sequels) fmt::print("{}\n", sequel);
   fmt::print("{} arcs, {} copies of them, {} blocks with {}{}: {}\n", report.arcs, report.copies, report.blocks,
              human(report.block_bytes), quick ? ", not read" : ", all read",
              report.findings.empty() ? "all equal" : fmt::format("{} findings", report.findings.size()));
   if (report.filling > 0) fmt::print("{} copies are being made and were left out\n", report.filling);
 }
 
-awaitable<Result<int>> verify(RingClient& client, bool quick, bool as_json) {
+awaitable<Result<int>> verify(RingClient& client, FileSystem& files, bool quick, bool as_json) {
   Verify verify(client, quick ? Verify::Depth::hashes : Verify::Depth::every_byte);
   auto done = co_await verify.all();
+  std::set<Ino> concerned;
+  for (const auto& finding : verify.report().findings)
+    if (const auto ino = ino_of(finding); done && ino != 0) concerned.insert(ino);
+  const auto paths = co_await find_paths(files, std::move(concerned));
   show_status("");
   CO_TRY_VOID(std::move(done));
   if (as_json)
-    print_json(to_json(verify.report(), quick));
+    print_json(to_json(verify.report(), paths, quick));
   else
-    print(verify.report(), quick);
+    print(verify.report(), paths, quick);
   co_return verify.report().findings.empty() ? kDone : kFailed;
 }
 }  // namespace
 
 void add_verify(Program& program) {
   auto quick = std::make_shared<bool>(false);
-  auto* sub =
-      add(program,
-          {.name = "verify",
-           .what = "Compares all copies of everything, and reads every block",
-           .example = "chordfs verify --via 6000",
-           .json = "one object: arcs, copies, being_filled, blocks, block_bytes, blocks_read (bool), equal (bool),\n"
-                   "findings[arc, kind (no_leader, no_answer, changing, records_differ, block_missing,\n"
-                   "block_differs, block_bad), node, block]. Ends with 1 also if something was found"},
-          [quick](const Shared& shared) {
-            return with_client(shared, [&](RingClient& client) { return verify(client, *quick, shared.json); });
-          });
+  auto* sub = add(
+      program,
+      {.name = "verify",
+       .what = "Compares all copies of everything, and reads every block",
+       .example = "chordfs verify --via 6000",
+       .json = "one object: arcs, copies, being_filled, blocks, block_bytes, blocks_read (bool), equal (bool),\n"
+               "findings[arc, kind (no_leader, no_answer, changing, records_differ, block_missing,\n"
+               "block_differs, block_bad), node, block, path]. Ends with 1 also if something was found"},
+      [quick](const Shared& shared) {
+        return with_client_and_files(
+            shared, [&](RingClient& client, FileSystem& files) { return verify(client, files, *quick, shared.json); });
+      });
   sub->add_flag("--quick", *quick, "Compare hashes only; read no block");
 }
 

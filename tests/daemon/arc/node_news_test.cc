@@ -2,6 +2,9 @@
 
 #include <gmock/gmock.h>
 
+#include "daemon/arc/condition_news.h"
+#include "proto/base/recent_times.h"
+
 namespace chordfs {
 namespace {
 
@@ -44,7 +47,7 @@ TEST_F(NodeNewsTest, TellThatOthersHaveItsCopies) {
   members.clear();
   const auto copied = after(90s);
   ASSERT_EQ(copied.size(), 1);
-  EXPECT_THAT(copied[0].text, HasSubstr("copied to others, after 90 s"));
+  EXPECT_THAT(copied[0].text, HasSubstr("others stand in for it after 90 s"));
   EXPECT_TRUE(news.take_replaced().contains(node));
   EXPECT_TRUE(news.take_replaced().empty());
 }
@@ -53,6 +56,68 @@ TEST_F(NodeNewsTest, ANodeThatHasSaidThatItLeavesIsNotLost) {
   hear(0s, true);
   members[node].leaving = true;
   EXPECT_TRUE(after(50s).empty());
+}
+
+TEST_F(NodeNewsTest, ANewNodeAtTheSameAddressMeansALostDisk) {
+  hear(0s, true);
+  members[Uuid(3, 4)] = {members[node].at, start + 11s, false, false};
+  const auto lost = after(12s);
+  ASSERT_EQ(lost.size(), 1);
+  EXPECT_THAT(lost[0].text, HasSubstr("node 10.0.0.7:6000 has lost its disk"));
+  EXPECT_TRUE(after(14s).empty());
+}
+
+class ConditionNewsTest : public testing::Test {
+ protected:
+  std::string at(Duration time) {
+    node.heard = Time(time);
+    std::string all;
+    for (const auto& line : news.look({{Uuid(1, 2), node}}, own_sync, Time(time))) all += line.text;
+    return all;
+  }
+
+  Messenger::Node node{.at = {"10.0.0.7", 6000}};
+  Duration own_sync = 2ms;
+  ConditionNews news;
+};
+
+TEST_F(ConditionNewsTest, TellOnceThatANodeLeaves) {
+  EXPECT_EQ(at(1s), "");
+  node.leaving = true;
+  EXPECT_THAT(at(2s), HasSubstr("node 10.0.0.7:6000 leaves the ring"));
+  EXPECT_EQ(at(3s), "");
+}
+
+TEST_F(ConditionNewsTest, RoomThatComesAndGoesIsOneLine) {
+  node.room = Room::upkeep;
+  EXPECT_THAT(at(1s), HasSubstr("has a full disk"));
+  node.room = Room::growth;
+  EXPECT_EQ(at(10s), "");
+  node.room = Room::none;
+  EXPECT_EQ(at(20s), "");
+  node.room = Room::growth;
+  EXPECT_EQ(at(79s), "");
+  EXPECT_EQ(at(80s), "node 10.0.0.7:6000 has room again");
+  EXPECT_EQ(at(200s), "");
+}
+
+TEST_F(ConditionNewsTest, ADiskIsSlowOnlyBesideAFasterOne) {
+  node.sync_time = 90ms;
+  for (const auto own : {0ms, 80ms}) {
+    own_sync = own;
+    EXPECT_EQ(at(1s), "");
+  }
+  own_sync = 2ms;
+  EXPECT_THAT(at(2s), HasSubstr("has a slow disk: 90 ms for a sync, 2.0 ms here"));
+}
+
+TEST(RecentTimesTest, ShowASlowDiskAfterYearsAndNoSingleStall) {
+  RecentTimes times;
+  for (int i = 0; i < 100'000; ++i) times.add(1ms);
+  times.add(30s);
+  EXPECT_EQ(times.median(), 1ms);
+  for (std::size_t i = 0; i < RecentTimes::kCount / 2; ++i) times.add(80ms);
+  EXPECT_EQ(times.median(), 80ms);
 }
 
 }  // namespace

@@ -15,8 +15,7 @@ wire::Status node(const std::string& host, std::uint64_t sync_microseconds) {
   status.set_version("1");
   status.set_disk_total(1000);
   status.set_disk_free(500);
-  status.mutable_work()->mutable_syncs()->set_count(1000);
-  status.mutable_work()->mutable_syncs()->set_microseconds(1000 * sync_microseconds);
+  status.mutable_work()->set_recent_sync_microseconds(sync_microseconds);
   return status;
 }
 
@@ -48,6 +47,18 @@ TEST(ExaminationTest, FullDisksOtherVersionsAndAddressesOfOneMachine) {
   old.set_version("0");
   EXPECT_EQ(complaints({full, old, alone}).size(), 3);
   EXPECT_TRUE(complaints({alone, alone}).empty()) << "all on one machine";
+}
+
+TEST(ExaminationTest, LimitsKeysAndNames) {
+  auto cramped = node("10.0.0.1", 1000);
+  cramped.set_open_files_max(1024);
+  EXPECT_EQ(complaints({cramped}),
+            std::vector<std::string>{"10.0.0.1:6000: it may open only 1024 files and connections"});
+  EXPECT_EQ(examine(wire::EVERYBODY).advice, "chordfs secure");
+  EXPECT_FALSE(examine(wire::PLAIN_TOO).fine);
+  EXPECT_TRUE(examine(wire::Admission_MAX).fine);
+  EXPECT_TRUE(
+      examine(Machine{.kernel = "6.1.0", .unknown_hosts = {"rack4"}}).front().advice.starts_with("getent hosts rack4"));
 }
 
 TEST(ExaminationTest, AMachineThatCannotMount) {

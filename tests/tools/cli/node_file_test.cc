@@ -32,5 +32,12 @@ TEST(NodeFileTest, ALineThatIsSetCountsMoreThanOneThatShowsIt) {
   EXPECT_EQ(with_option("ports = 1\n", "port", "3"), "ports = 1\nport = 3\n") << "another option";
 }
 
+TEST(NodeFileAddress, IsWhereTheNodeListens) {
+  EXPECT_EQ(node_in("port = 6001\nlisten = \"10.0.0.8\"\n"), "10.0.0.8:6001");
+  EXPECT_EQ(node_in("\xef\xbb\xbflisten = 'fd00::8'\r\nport=6000\r\n"), "[fd00::8]:6000");
+  EXPECT_EQ(node_in("port = 6000\n#listen = \"10.0.0.8\"\n"), "");
+  EXPECT_EQ(node_in(""), "");
+}
+
 }  // namespace
 }  // namespace chordfs::cli

@@ -1,0 +1,33 @@
+#include "tools/cli/paths.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+#include <vector>
+
+#include "tools/cli/progress.h"
+#include "tools/cli/tree.h"
+
+namespace chordfs::cli {
+
+awaitable<Paths> find_paths(FileSystem& files, std::set<Ino> wanted) {
+  Paths paths;
+  std::vector<std::pair<Ino, std::string>> directories{{kRootIno, "/"}};
+  std::uint64_t searched = 0;
+  while (!wanted.empty() && !directories.empty() && paths.whole_tree) {
+    const auto [dir, path] = std::move(directories.back());
+    directories.pop_back();
+    show_status(fmt::format("looking for {} files, {} names so far", wanted.size(), searched));
+    const auto listed = co_await for_each_entry(files, dir, [&](DirectoryEntry entry) -> awaitable<Result<void>> {
+      ++searched;
+      if (wanted.erase(entry.ino) > 0) paths.of[entry.ino] = joined(path, entry.name);
+      if (entry.type == wire::FILE_DIRECTORY) directories.emplace_back(entry.ino, joined(path, entry.name));
+      co_return Result<void>();
+    });
+    const bool removed = listed.code() == Errc::not_found || listed.code() == Errc::bad_handle;
+    paths.whole_tree = (listed || removed) && searched < kEntriesSearchedMax;
+  }
+  co_return paths;
+}
+
+}  // namespace chordfs::cli
