@@ -19,6 +19,10 @@ packages=(
   googletest make postgresql rsync vim-tiny
   # Debian 12's own kernel as a program (tests/mount/old_kernel.sh)
   user-mode-linux
+  # machines with systemd as process 1, and a slow disk in one (tests/mount/machines.sh)
+  systemd-container strace
+  # a browser for the nodes' page (tests/mount/web.sh)
+  chromium
   # pictures of experiments (chordfs-sim plot)
   gnuplot-nox
 )

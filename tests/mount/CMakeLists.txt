@@ -2,7 +2,7 @@
 # because each keeps the machine busy. They start before other tests (COST), so that simulations can use the rest of the
 # processors all the while.
 foreach(test basic counts beginnings keeper paused under_way append append_whole privileges options memory errors session cli status lost_node web completion bad_input private keys relay full_disk one_full full_ring garbage ring_gone hard hostile
-    which_ring cloned_node user_namespace service
+    which_ring cloned_node user_namespace service machines
     two_mounts coherence locks
     overlay new_addresses addresses still_referred
     git make sqlite postgres rsync vim fio

@@ -318,6 +318,7 @@ clean_up() {
     code=1
   fi
   [ $code -eq 0 ] || [ $code -eq 77 ] || show_logs >&2
+  [ -z "${at_end-}" ] || "$at_end"  # A function of the test's own.
   disown -a 2>/dev/null  # Else the shell reports each as killed.
   [ ${#background[@]} -eq 0 ] || kill -s KILL "${background[@]}" 2>/dev/null
   mount_points | while read -r point; do timeout 10 fusermount3 -u "$point" 2>/dev/null; done

@@ -77,6 +77,10 @@ CHORDFS_TEST=$work python3 "$work/ready.py" "$work/log/node-installed.log" "$wor
   --config "$work/prefix/etc/chordfs/node.toml" || fail "with the installed file: $(cat "$work/log/node-installed.log")"
 step "installed below its prefix, it serves with the installed options"
 
+for option in $("$bin/chordfs-node" --help | grep -oP '^  --\K[a-z-]+' | grep -vx 'config\|version'); do
+  grep -q "^#\?$option = " "$root/packaging/service/node.toml" || fail "node.toml does not explain $option"
+done
+
 # `chordfs setup`, with stand-ins for what systemd and the users of a machine do. Each machine has its own keys.
 mkdir "$work/machine"
 cat >"$work/machine/runuser" <<'END'

@@ -1,15 +1,19 @@
 """Parts of web.sh: what a node shows over HTTP.
 
     web.py figures PORT STATUS     /metrics and /status.json beside what `chordfs status --json` said (a file)
+    web.py page PORT STATUS        the same of the page, as Chromium shows it
     web.py names PORT FILE…        all metrics that these files name are there
     web.py mount PORT… NAME BYTES  some node tells that programs have read and written so much on this mount
     web.py odd PORT                odd requests are refused, and at once
     web.py slow PORT               many slow clients, and one that gets its answer at once
 """
 import json
+import os
 import re
 import socket
+import subprocess
 import sys
+import tempfile
 import time
 
 LINE = re.compile(r'^([a-z_]+)(?:\{((?:[a-z]+="(?:[^"\\\n]|\\.)*",?)*)\})? (\S+)$')
@@ -101,6 +105,24 @@ def slow(port):
             pass  # The node has closed it: too many.
     _, took = ask(port, "GET /metrics")
     assert took < 5, f"{took:.1f} s"
+
+
+def page(port, path):
+    status = json.load(open(path))
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as profile:
+        shown = subprocess.run(
+            ["chromium", "--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
+             "--disable-component-update", "--disable-sync", "--no-proxy-server", f"--user-data-dir={profile}",
+             "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", *(["--no-sandbox"] if os.geteuid() == 0 else []),
+             "--virtual-time-budget=1000", "--dump-dom", f"http://127.0.0.1:{port}/"],
+            capture_output=True, encoding="utf-8", check=True, timeout=120).stdout
+    text = " ".join(re.sub(r"<(script|style)>.*?</\1>|<[^>]*>", " ", shown, flags=re.S).split())
+    states = [node["state"] for node in status["nodes"]]
+    assert states.count("down") == 1, states
+    for words in ("1 node down; all files are there", f"{len(states)} nodes, {states.count('up')} up",
+                  "{arcs_all} of {arcs} arcs with all of {copies_wanted} copies".format(**status),
+                  *("{endpoint} {state}".format(**node) for node in status["nodes"])):
+        assert words in text, f"the page does not say: {words}"
 
 
 if __name__ == "__main__":

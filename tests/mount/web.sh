@@ -40,4 +40,12 @@ cat "$(at m)/file" >/dev/null
 head -c 300000 /dev/zero >"$(at m)/file"
 wait_until "the mount's work is shown" 20 web mount "$(port_of a)" "$(port_of b)" "$(port_of c)" "$(at m)" 300000
 step "what the mount did"
+
+same_page() { ! whole a && web page "$(port_of a)" "$work/log/status"; }
+restart_node d
+leave_node d a
+wait_whole a
+kill_node c
+wait_until "Chromium shows what chordfs status says" 300 same_page
+step "a browser shows a node that is down"
 finish
