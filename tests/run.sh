@@ -38,12 +38,13 @@ build() {  # build DIR SANITIZERS TARGET...: the targets that exist; a folder wi
   fi
 }
 
-run() {  # run DIR CTEST-OPTIONS...
-  local dir=$1 log summary
-  shift
-  say "testing $dir: $*"
-  log=$dir/ctest.log
-  ctest --test-dir "$dir" -j "$jobs" --output-on-failure --no-tests=ignore "$@" | tee "$log" || true
+try() {  # try DIR CTEST-OPTIONS...
+  say "testing $1: ${*:2}"
+  ctest --test-dir "$1" -j "$jobs" --output-on-failure --no-tests=ignore "${@:2}" | tee "$1/ctest.log" || true
+}
+
+count() {  # count DIR: what was tried there last.
+  local log=$1/ctest.log summary
   # "97% tests passed, 1 tests failed out of 33". Skipped tests are in the total and have not passed.
   summary=$(grep -E 'tests passed, [0-9]+ tests failed out of [0-9]+' "$log" || true)
   if [ -z "$summary" ]; then
@@ -59,33 +60,33 @@ run() {  # run DIR CTEST-OPTIONS...
   passed=$((passed + total - bad - omitted))
 }
 
-packaging/install-build-deps.sh
-if [ -n "$quick" ]; then
-  build build "" all
-else
-  # Each unit test is compiled once, for the sanitizers.
-  build build "" chordfs-node chordfs-mount chordfs chordfs-sim tests_sim
-  # Tests on mounts mostly wait: the compiler works beside them, and gives way.
-  sanitized() {
-    renice -n 19 "$BASHPID" >/dev/null
-    build build-asan address,undefined,fuzzer-no-link tests_unit tests_sim tests_fuzz &&
-      build build-tsan thread tests_tsan
-  }
-  sanitized >build/sanitizers.log 2>&1 &
-  sanitized=$!
-fi
+run() { try "$@"; count "$1"; }
 
 export ASAN_OPTIONS=detect_stack_use_after_return=1:detect_leaks=1 UBSAN_OPTIONS=print_stacktrace=1
 export TSAN_OPTIONS=suppressions=$PWD/tests/tsan.supp
+packaging/install-build-deps.sh
 if [ -n "$quick" ]; then
+  build build "" all
   run build "$@"
 else
+  # Each unit test is compiled once, for the sanitizers.
+  build build "" chordfs-node chordfs-mount chordfs chordfs-sim tests_sim
+  # Tests on mounts mostly wait: the compiler and the simulator, which need no real time, work beside them and give way.
+  sanitized() {
+    renice -n 19 "$BASHPID" >/dev/null
+    build build-asan address,undefined,fuzzer-no-link tests_unit tests_sim tests_fuzz
+    build build-tsan thread tests_tsan
+    # The seeds are all run without sanitizers; here a tenth of the speed buys another look at a few of them.
+    CHORDFS_SIM_SEEDS=${CHORDFS_SIM_SEEDS:-1} try build-asan -L sim "$@"
+  }
+  sanitized "$@" >build/sanitizers.log 2>&1 &
+  sanitized=$!
   run build -LE unit "$@"
   wait "$sanitized" || { cat build/sanitizers.log; exit 1; }
   cat build/sanitizers.log
   rm build/sanitizers.log
-  # The seeds were all run without sanitizers; here a tenth of the speed buys another look at a few of them.
-  CHORDFS_SIM_SEEDS=${CHORDFS_SIM_SEEDS:-1} run build-asan -L 'unit|sim' "$@"
+  count build-asan
+  CHORDFS_SIM_SEEDS=${CHORDFS_SIM_SEEDS:-1} run build-asan -L unit "$@"
   run build-asan -L fuzz "$@"
   run build-tsan -L tsan "$@"
 fi

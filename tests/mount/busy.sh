@@ -14,11 +14,12 @@ mount_ring n b
 wait_whole a
 
 # They end by themselves: a machine is not to be kept busy by a test that was killed.
+loops=()
 for ((i = 0; i < load; ++i)); do
-  timeout 90 sh -c 'while :; do :; done' &
-  background+=($!)
+  CHORDFS_TEST=$work timeout 90 sh -c 'while :; do :; done' &
+  loops+=($!)
 done
-renice -n "${CHORDFS_TEST_NICE:-5}" -p "${node_pid[@]}" $(for name in "${!mount_pid[@]}"; do server_of "$name"; done) >"$work/log/renice"
+renice -n "${CHORDFS_TEST_NICE:-5}" -p "${node_pid[@]}" "$(server_of m)" "$(server_of n)" >"$work/log/renice"
 step "three nodes, two mounts, $load busy loops"
 
 # Names go from one directory to another, so that two arcs have to agree; files have one block, several, or none.
@@ -48,6 +49,9 @@ done
 for number in "${!workers[@]}"; do
   wait "${workers[$number]}" || fail "worker $number: $(tail -3 "$work/log/worker-$number")"
 done
+# SIGTERM, which timeout(1) passes on.
+kill "${loops[@]}" 2>/dev/null || true
+wait "${loops[@]}" || true
 step "4 programs, $rounds rounds each: no call failed"
 
 for number in 1 2 3 4; do
