@@ -10,6 +10,10 @@ import os
 import re
 import sys
 
+# What a mount spends in each 10 ms however few calls there are, so that a busy machine is not over the budget: the kernel
+# asks again for a directory, the mount asks arcs for orphans, and tells them ten times a second which files it has closed.
+ANYWAY = (1, 0.3, 0.1, 0.6)
+
 
 def write(path, flags, then=lambda file: None):
     file = os.open(path, flags | os.O_WRONLY)
@@ -73,7 +77,7 @@ def compare(calls, rest, before, after, what, *budget):
     ]
     each = [total / int(calls) for total in totals]
     parts = [(float(one), float(more or 0)) for one, _, more in (text.partition("+") for text in budget)]
-    most = [one + more * elapsed / 10 / int(calls) for one, more in parts]
+    most = [one + max(more, anyway) * elapsed / 10 / int(calls) for (one, more), anyway in zip(parts, ANYWAY)]
     print(f"{what:<24}" + "".join(f"{one:6.2f} /{limit:5.2f}" for one, limit in zip(each, most)))
     return any(one > limit for one, limit in zip(each, most))
 

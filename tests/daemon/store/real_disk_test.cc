@@ -108,7 +108,7 @@ TEST_F(RealDiskTest, DamagedTableIsCorruptOnReadAndInPlans) {
   for (const auto& entry : fs::directory_iterator(node / "records")) {
     if (entry.path().extension() != ".sst") continue;
     std::fstream table(entry.path(), std::ios::in | std::ios::out | std::ios::binary);
-    table.seekp(1000);
+    table.seekp(10);  // In the first block of records, however few the table has.
     table << "damage";
   }
   auto disk = must_open(runtime, node);
