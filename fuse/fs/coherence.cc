@@ -30,7 +30,11 @@ awaitable<Result<void>> Coherence::refresh(std::shared_ptr<InodeState> inode) {
   // Other mounts cannot see yet what was written here, and it may never be committed. So it is committed before a
   // program here reads it: otherwise the program could act on contents that the file never had.
   if (!inode->writing.unsent().empty()) CO_TRY_VOID(co_await writes_.commit(inode));
-  if (core_.answers.about(inode->ino)) co_return Result<void>();
+  if (const auto known = core_.answers.about(inode->ino)) {
+    // It may have come with a listing, of which the open file has not heard.
+    inode->saw(known->inode().attr());
+    co_return Result<void>();
+  }
   CO_TRY_VOID(co_await core_.get_attr(inode->ino));
   co_return Result<void>();
 }
@@ -49,7 +53,7 @@ void Coherence::uncover(InodeState& inode) {
 std::uint64_t Coherence::stamp_of(const InodeState& inode) {
   if (core_.may_write_behind(inode)) return inode.writer.lease();
   const auto kept = core_.answers.about(inode.ino);
-  return kept ? kept->lease() : 0;
+  return kept && kept->inode().attr().version() <= inode.attr.version() ? kept->lease() : 0;
 }
 
 bool Coherence::is_leased(const InodeState& inode) {

@@ -43,11 +43,15 @@ class LeasesOfTheGone : public testing::TestWithParam<std::uint64_t> {
   void TearDown() override {
     for (const auto& violation : ring_.violations()) ADD_FAILURE() << violation;
   }
-  void visit(Visitor::Work work) {
-    auto& host = ring_.world().add_host({.program = [&](Runtime& runtime, Transport& transport) {
+  void visit(Visitor::Work work) { wait_for(begin_visit(std::move(work))); }
+  SimHost& begin_visit(Visitor::Work work) {
+    auto& host = ring_.world().add_host({.program = [this, work](Runtime& runtime, Transport& transport) {
       return std::make_unique<Visitor>(ring_, runtime, transport, work);
     }});
     host.start();
+    return host;
+  }
+  void wait_for(SimHost& host) {
     const auto until = ring_.world().now() + 60s;
     while (!host.program_as<Visitor>().done() && ring_.world().now() < until) ring_.world().run_for(10ms);
     EXPECT_TRUE(host.program_as<Visitor>().done());
@@ -76,6 +80,28 @@ TEST_P(LeasesOfTheGone, HoldUpNobody) {
     EXPECT_TRUE(co_await files.make(dir, "another", directory, {}));
     EXPECT_LT(ring_.world().now() - asked, kLeaseFor / 4);
   });
+}
+
+// A listing brings leased attributes of more files than the program is shown.
+TEST_P(LeasesOfTheGone, AnOpenFileIsReadAnewThoughAListingHasBroughtItsAttributes) {
+  Ino ino = 0;
+  bool written = false;
+  auto& reader = begin_visit([&](FileSystem& files) -> awaitable<void> {
+    for (const auto* name : {"one", "other"}) EXPECT_TRUE(co_await files.make(kRootIno, name, {}, {}));
+    const auto entries = co_await files.read_directory(kRootIno, 0, 2, false);
+    const auto opened = co_await files.open(entries->back().ino);
+    ino = opened->attr.ino();
+    while (!written) co_await files.client().runtime().sleep(1s);
+    EXPECT_TRUE(co_await files.read_directory(kRootIno, 0, 1, true));
+    EXPECT_EQ((co_await files.read(opened->handle, 0, 10))->view(), "new");
+  });
+  ASSERT_TRUE(ring_.world().run_until([&] { return ino != 0; }, 60s));
+  visit([&](FileSystem& files) -> awaitable<void> {
+    const auto opened = co_await files.open(ino);
+    EXPECT_TRUE(co_await files.write(opened->handle, 0, Bytes::copy("new")));
+  });
+  written = true;
+  wait_for(reader);
 }
 
 INSTANTIATE_TEST_SUITE_P(Sim, LeasesOfTheGone, testing::Range<std::uint64_t>(1, 21));

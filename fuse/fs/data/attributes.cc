@@ -50,9 +50,6 @@ awaitable<void> Attributes::fetch(Ino dir, Lookups::Page page) {
   read.set_contents_max(page.contents_max);
   const auto answer = co_await core_.ask(dir, std::move(query));
   if (!answer) co_return;
-  // Whoever has a file open takes what is known of it for right as long as its attributes are leased.
-  for (const auto& entry : answer->entries())
-    if (auto inode = entry.has_attr() ? core_.find_inode(entry.ino()) : nullptr) inode->saw(entry.attr());
   const auto last = answer->entries().empty() ? page.after : answer->entries().rbegin()->cookie();
   core_.lookups.fetched(dir, static_cast<std::uint32_t>(answer->entries_size()), std::max(last, answer->go_on_after()),
                         answer->end());
