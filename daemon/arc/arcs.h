@@ -199,6 +199,7 @@ class Arcs {
   Seeker seeker_;
   ViewChanger changer_;
   NodeNews news_;
+  std::set<Uuid> silent_before_;  ///< At the last look for news.
   ConditionNews conditions_;
   std::uint64_t elections_ = 0;  ///< In which this node became a leader.
   std::map<ArcNumber, ArcPtr> arcs_;

@@ -238,7 +238,9 @@ void Arcs::tell_news() {
   messenger_.set_sync_time(sync_time);
   for (auto& line : conditions_.look(messenger_.nodes(), sync_time, now))
     news_log_.tell(line.warns, std::move(line.text));
-  const auto silent = silent_members();
+  // Followers do not speak to one another, so during an election each finds the other silent. That is no news.
+  auto silent = std::exchange(silent_before_, silent_members());
+  std::erase_if(silent, [this](const Uuid& node) { return !silent_before_.contains(node); });
   if (silent.empty() && news_.lost() == 0) return;
   std::map<Uuid, NodeNews::Member> members;
   for (const auto& arc : all())
