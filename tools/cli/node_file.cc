@@ -49,7 +49,7 @@ std::string node_in(std::string_view text) {
     if (item.fullname() == "listen" && item.inputs.size() == 1) host = item.inputs.front();
     if (item.fullname() == "port" && item.inputs.size() == 1) port = item.inputs.front();
   }
-  if (host.empty() || port.empty()) return {};
+  if (host.empty() || port.empty()) return port;
   return (host.contains(':') && !host.starts_with('[') ? "[" + host + "]" : host) + ":" + port;
 }
 

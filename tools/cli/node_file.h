@@ -9,7 +9,7 @@ namespace chordfs::cli {
 
 inline constexpr const char* kNodeFile = "/etc/chordfs/node.toml";
 
-/// HOST:PORT of the node that the file's text describes; empty if it names no address.
+/// [HOST:]PORT of the node that the file's text describes; empty if it names no port.
 std::string node_in(std::string_view text);
 /// The same of this machine's file.
 std::string node_of_machine();

@@ -35,7 +35,7 @@ TEST(NodeFileTest, ALineThatIsSetCountsMoreThanOneThatShowsIt) {
 TEST(NodeFileAddress, IsWhereTheNodeListens) {
   EXPECT_EQ(node_in("port = 6001\nlisten = \"10.0.0.8\"\n"), "10.0.0.8:6001");
   EXPECT_EQ(node_in("\xef\xbb\xbflisten = 'fd00::8'\r\nport=6000\r\n"), "[fd00::8]:6000");
-  EXPECT_EQ(node_in("port = 6000\n#listen = \"10.0.0.8\"\n"), "");
+  EXPECT_EQ(node_in("port = 6000\n#listen = \"10.0.0.8\"\n"), "6000");
   EXPECT_EQ(node_in(""), "");
 }
 
