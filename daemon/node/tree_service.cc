@@ -4,6 +4,7 @@
 
 #include "daemon/node/propose.h"
 #include "daemon/tree/outcome.h"
+#include "proto/wire/steps.h"
 
 namespace chordfs {
 
@@ -12,12 +13,6 @@ Reply reply_with(wire::Answer answer) {
   Reply reply;
   *reply.header.mutable_answer() = std::move(answer);
   return reply;
-}
-
-/// True if one entry in one log is enough. It is not when a directory moves: its new ancestors may lie in any arc, and
-/// must be checked.
-bool is_alone(const wire::Transaction& transaction) {
-  return transaction.parts_size() == 1 && transaction.moved() == 0;
 }
 
 bool unlinks_file(const wire::Step& step) {

@@ -132,6 +132,8 @@ class Client {
   /// Asks, if it has not been renewed for kSessionSureFor: this process may have been stopped for longer than the
   /// session lives. session_closed: it is over, and with it every lock.
   virtual awaitable<Result<void>> confirm_session() { co_return Result<void>(); }
+  /// confirm_session() would succeed without asking.
+  virtual bool is_session_sure() const { return true; }
 
   /// Parts that lie in one arc are one log entry; several are a two-phase commit. Exactly once, or an error; after
   /// `unavailable` it may have happened. Never returns `locked` or `busy`: it waits and retries until the deadline.

@@ -422,15 +422,15 @@ std::uint64_t RingClient::take_seq() {
 }
 
 awaitable<Result<wire::Answer>> RingClient::send(wire::Transaction transaction, Sending how) {
-  if (session_ == 0) {
+  if (transaction.parts().empty()) co_return Error{Errc::invalid, "a transaction without parts"};
+  const auto session = session_;
+  auto place = co_await places_.acquire();
+  if (session == 0 || session != session_) {
     outstanding_.erase(how.seq);
     co_return Error{Errc::session_closed, "this client has no session"};
   }
-  if (transaction.parts().empty()) co_return Error{Errc::invalid, "a transaction without parts"};
-  auto place = co_await places_.acquire();
   Outstanding number(*this, how.seq != 0 ? how.seq : take_seq());
   if (how.numbered) how.numbered(number.seq);
-  auto session = session_;
   auto arc = transaction.parts(0).arc();
   Request request;
   auto& ask = *request.header.mutable_transaction();
@@ -540,10 +540,10 @@ awaitable<void> RingClient::renew(Duration first_after) {
 awaitable<Result<void>> RingClient::confirm_session() {
   do {
     if (session_ == 0) co_return Error{Errc::session_closed, "the session has expired"};
-    if (runtime_.now() - renewed_ < kSessionSureFor) co_return Result<void>();
+    if (is_session_sure()) co_return Result<void>();
     co_await assert_opens(arc_of_ino(session_), {});
     if (session_ == 0) co_return Error{Errc::session_closed, "the session has expired"};
-    if (runtime_.now() - renewed_ < kSessionSureFor) co_return Result<void>();
+    if (is_session_sure()) co_return Result<void>();
   } while (waits_for_majorities());
   co_return Error{Errc::unavailable, "whether the session is still open, nobody says"};
 }

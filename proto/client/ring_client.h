@@ -56,6 +56,7 @@ class RingClient : public Client {
   void resume(const SessionFacts& facts, std::uint64_t generation) override;
   void expect_again(std::uint64_t seq) override { outstanding_.insert(seq); }
   awaitable<Result<void>> confirm_session() override;
+  bool is_session_sure() const override { return session_ != 0 && runtime_.now() - renewed_ < kSessionSureFor; }
   awaitable<Result<wire::Answer>> transact(wire::Transaction transaction, std::uint64_t opened) override;
   awaitable<Result<wire::Answer>> send(wire::Transaction transaction, Sending how) override;
   awaitable<Result<wire::QueryAnswer>> query(ArcNumber arc, wire::Query query) override;

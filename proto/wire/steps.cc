@@ -50,6 +50,14 @@ std::uint64_t changed_inode(const wire::Step& step) {
   return 0;
 }
 
+std::uint64_t directory_of(const wire::Step& step) {
+  return step.has_insert() || step.has_remove() ? changed_inode(step) : 0;
+}
+
+bool is_alone(const wire::Transaction& transaction) {
+  return transaction.parts_size() == 1 && transaction.moved() == 0;
+}
+
 wire::Step end_of_writing(std::uint64_t ino, std::uint64_t writer, std::uint64_t written_as) {
   wire::Step step;
   auto& end = *step.mutable_end_writing();

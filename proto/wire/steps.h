@@ -9,6 +9,11 @@ namespace chordfs {
 
 /// The inode whose attributes, contents or entries the step changes, or makes; 0: none.
 std::uint64_t changed_inode(const wire::Step& step);
+/// The directory in which the step gives or takes a name; 0: it does neither.
+std::uint64_t directory_of(const wire::Step& step);
+/// True if one entry in one log is enough. It is not when a directory moves: its new ancestors may lie in any arc, and
+/// must be checked.
+bool is_alone(const wire::Transaction& transaction);
 /// The session is the inode's writer, as of that registration, no longer.
 wire::Step end_of_writing(std::uint64_t ino, std::uint64_t writer, std::uint64_t written_as);
 

@@ -126,7 +126,7 @@ awaitable<Result<wire::Answer>> Core::transact(wire::Transaction transaction, In
   auto answer = co_await change(transaction, opened, purpose);
   if (answer.code() != Errc::session_closed) co_return answer;
   CO_TRY_VOID(co_await replace_session(present));
-  co_return co_await change(std::move(transaction), opened, purpose);
+  co_return co_await change(transaction, opened, purpose);
 }
 
 void Core::settle(const Purpose& purpose, memo::Outcome::Kind how) {
@@ -155,7 +155,8 @@ awaitable<Result<wire::Answer>> Core::send(const wire::Transaction& transaction,
   co_return answer;
 }
 
-awaitable<Result<wire::Answer>> Core::change(wire::Transaction transaction, Ino opened, Purpose purpose) {
+awaitable<Result<wire::Answer>> Core::change(const wire::Transaction& transaction, Ino opened, Purpose purpose) {
+  const auto present = session;
   if (owns_directories) co_await prepare(transaction);
   if (owns_directories && forgot_owned_) co_await end_forgotten(transaction);
   // The arc does not recall a lease for a change by the mount that holds it. An answer that is on its way meanwhile may
@@ -176,13 +177,14 @@ awaitable<Result<wire::Answer>> Core::change(wire::Transaction transaction, Ino 
     for (const auto& ino : inos) changing_.erase(ino);
     changed_.notify_all();
   });
+  if (has_expired(present)) co_return Error{Errc::session_closed, "the session has expired"};
   const auto asked = answers.asking();
   auto answer = co_await send(transaction, opened, purpose);
   give_up(std::move(reserved));
   const bool alone = answers.unchanged_since(transaction, asked);
   answers.changed(transaction);
   if (answer && alone) answers.keep(transaction, *answer);
-  if (answer.code() == Errc::elsewhere) CO_TRY_VOID(co_await partitions.learn(std::move(transaction)));
+  if (answer.code() == Errc::elsewhere) CO_TRY_VOID(co_await partitions.learn(transaction));
   co_return answer;
 }
 
@@ -190,7 +192,7 @@ awaitable<Result<wire::Answer>> Core::transact_data(wire::Transaction transactio
   auto present = session;
   CO_TRY_VOID(co_await confirm_locks());
   if (session != present) co_return Error{Errc::session_closed, "the session has expired"};
-  auto answer = co_await change(std::move(transaction), 0, purpose);
+  auto answer = co_await change(transaction, 0, purpose);
   if (answer.code() != Errc::session_closed) co_return answer;
   CO_TRY_VOID(co_await replace_session(present));
   co_return answer;
@@ -307,7 +309,7 @@ Core::Asking Core::asking() {
 }
 
 void Core::note_writer(InodeState& inode, const wire::Attr& attr, Asking asked) {
-  const bool ours = attr.writer() != 0 && attr.writer() == client.last_session();
+  const bool ours = attr.writer() != 0 && attr.writer() == client.last_session() && !has_expired(session);
   const bool recalled = inode.writer.is_recalled() || answers.forgotten_since(inode.ino, asked.clock);
   // If the answer took longer than a lease lasts, the arc may have named another writer since, without this mount
   // hearing of it.

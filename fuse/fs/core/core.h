@@ -91,6 +91,8 @@ class Core {
   awaitable<Result<void>> confirm_locks();
   /// Opens a new session if the present one has expired. Costs nothing while it is renewed in time.
   awaitable<Result<void>> confirm_session();
+  /// `counted`: a value of `session`.
+  bool has_expired(std::uint64_t counted) const { return lost_ != 0 && counted <= lost_; }
   /// The transaction with this purpose has happened.
   void settle(const Purpose& purpose, memo::Outcome::Kind how);
   /// One step on one inode.
@@ -154,7 +156,8 @@ class Core {
   void fail_handles(InodeState& state, std::uint64_t up_to_session, std::string_view why);
 
  private:
-  awaitable<Result<wire::Answer>> change(wire::Transaction transaction, Ino opened, Purpose purpose);
+  /// session_closed: also if the session was replaced while the change waited for its turn.
+  awaitable<Result<wire::Answer>> change(const wire::Transaction& transaction, Ino opened, Purpose purpose);
   /// To the arcs, with a memo until they have answered.
   awaitable<Result<wire::Answer>> send(const wire::Transaction& transaction, Ino opened, Purpose purpose);
   /// Asks the arc whether all that is owned there still is. overtaken: it is not, and was given up.

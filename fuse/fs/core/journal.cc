@@ -153,6 +153,7 @@ void Journal::merge_first() {
     first.bytes += next->bytes;
     first.position = next->position;
   }
+  if (next == changes_.begin() + 1) return;
   const Memos::Together together(memos_);
   write_memo(first);
   changes_.erase(changes_.begin() + 1, next);

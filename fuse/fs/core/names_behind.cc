@@ -71,6 +71,8 @@ awaitable<std::optional<Result<wire::Answer>>> Core::change_owned(const wire::Tr
     if (!sure && sure.code() != Errc::overtaken) co_return sure.error();
   }
   if (auto room = co_await journal_.wait_for_room(); !room) co_return room.error();
+  // An arc may not have heard yet that the session is over. The journal would be lost with it.
+  if (!client.is_session_sure()) co_return std::nullopt;
   auto transaction = wanted;
   auto answer = owned.take(transaction);
   if (!answer) co_return std::nullopt;
@@ -178,10 +180,10 @@ void Core::forget_owned() {
 }
 
 awaitable<void> Core::end_forgotten(const wire::Transaction& transaction) {
-  if (transaction.parts_size() == 1 && transaction.moved() == 0) co_return;
+  if (is_alone(transaction)) co_return;
   for (const auto& part : transaction.parts())
     for (const auto& step : part.steps()) {
-      const auto dir = step.has_insert() || step.has_remove() ? changed_inode(step) : 0;
+      const auto dir = directory_of(step);
       if (dir == 0 || owned.owns(dir)) continue;
       const auto attr = co_await get_attr(dir);
       if (!attr || attr->writer() != client.last_session() || owned.owns(dir) || owning_.contains(dir)) continue;

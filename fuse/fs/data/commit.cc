@@ -18,7 +18,7 @@ awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, A
   const auto begun = inode->failures.mark();
   const Goal goal{inode->writing.seal_all(), inode->written.last(), after};
   auto done = co_await commit_up_to(inode, goal);
-  if (done.code() == Errc::session_closed && co_await core_.confirm_session() && inode->writer.former() != 0)
+  if (done.code() == Errc::session_closed && co_await core_.confirm_session() && !inode->writing.unsent().empty())
     done = co_await commit_up_to(inode, goal);
   inode->failures.commit_ended(begun, done);
   co_return done;
@@ -95,6 +95,7 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
   wire::Step step;
   *step.mutable_commit() = std::move(commit);
   const auto asked = core_.asking();
+  const auto present = core_.session, sent_in = core_.client.last_session();
   const auto answer = co_await core_.transact_data(transaction_of(core_.client, inode->ino, std::move(step)),
                                                    {.ino = inode->ino, .written = goal.written});
   const auto outcome = outcome_of(answer);
@@ -102,16 +103,20 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
     commit_failed(*inode, std::move(sent), outcome);
     if (outcome == CommitOutcome::stale) co_return Progress::plan_again;
     if (outcome != CommitOutcome::impossible) co_return answer.error();
-    if (inode->writer.former() != 0)
+    if (inode->writer.former() != 0) {
       core_.fail_handles(*inode, core_.session - 1, "others have changed it since the session expired");
-    core_.note_loss(*inode, answer.error());
-    core_.count_unsent(*inode);
+    } else {
+      core_.note_loss(*inode, answer.error());
+      core_.count_unsent(*inode);
+    }
     co_return answer.error();
   }
   core_.changed(*answer);
   const auto* attr = attr_in(*answer, inode->ino);
   if (attr) core_.note_writer(*inode, *attr, asked);
   const bool as_shown = commit_done(*inode, sent, attr, core_.runtime().now());
+  // The arc took the commit before it heard of the session's end: that session is still the last that wrote the file.
+  if (core_.has_expired(present)) inode->writer.written_in(sent_in);
   core_.count_unsent(*inode);
   if (!as_shown) core_.pages_are_old(inode->ino);
   co_return Progress::made;

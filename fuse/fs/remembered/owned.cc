@@ -20,10 +20,6 @@ Ino inode_of(const wire::Step& step) {
   return changed_inode(step);
 }
 
-Ino directory_of(const wire::Step& step) {
-  return step.has_insert() ? step.insert().dir() : step.has_remove() ? step.remove().dir() : 0;
-}
-
 bool asks_for_attributes(const wire::Query& query) {
   const auto& get = query.get_inode();
   return query.has_get_inode() && !get.open() && !get.with_xattrs();
@@ -176,7 +172,7 @@ void Owned::add_owned(wire::Part& part, Ino ino, const MemoryRecords& records) {
 }
 
 std::optional<wire::Answer> Owned::take(wire::Transaction& transaction) {
-  if (directories_.empty() || transaction.parts_size() != 1 || transaction.moved() != 0) return std::nullopt;
+  if (directories_.empty() || !is_alone(transaction)) return std::nullopt;
   auto& part = *transaction.mutable_parts(0);
   const auto found = arcs_.find(part.arc());
   if (found == arcs_.end()) return std::nullopt;
