@@ -49,6 +49,10 @@ enum class Defect : std::uint8_t {
   former_owner_believed,
   outcomes_forgotten,
   sent_under_new_number,
+  kernel_not_waited_for,
+  lost_contents_forgotten,
+  shared_name_behind,
+  commit_after_rename,
 };
 
 struct DefectName {

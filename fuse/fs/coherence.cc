@@ -112,7 +112,7 @@ bool Coherence::recalled(Ino ino, bool writing) {
   if (drop_) inode->pages.recalled();
   if (writing)
     inode->writer.recalled();
-  else if (!drop_ && !owned)
+  else if (!drop_ && !owned && disbelieved)
     return true;
   asked_back_.emplace(ino, std::move(inode));
   return false;
@@ -124,8 +124,9 @@ awaitable<void> Coherence::give_back(Ino ino, bool writing) {
   while (!started_) co_await starts_.wait();
   // What was lost meanwhile nobody has to wait for.
   std::ignore = co_await core_.names_sent();
+  co_await core_.believed.wait_for(ino);
   auto found = asked_back_.find(ino);
-  if (found == asked_back_.end()) co_return co_await core_.believed.wait_for(ino);
+  if (found == asked_back_.end()) co_return;
   auto inode = std::move(found->second);
   asked_back_.erase(found);
   const AtEnd end([&] {

@@ -119,6 +119,9 @@ awaitable<Result<wire::Attr>> FileSystem::get_attributes(Ino ino) {
 Duration FileSystem::believable(const wire::Attr& attr, Ino dir, const std::string& name) {
   return impl_->core.believed.tell(attr, dir, name);
 }
+bool FileSystem::is_rightly_believed(Ino ino) const {
+  return impl_->core.believed.holds(ino);
+}
 awaitable<Result<wire::Attr>> FileSystem::set_attributes(Ino ino, SetAttributes set, CallNumber call) {
   if (impl_->has_happened(call)) return impl_->resumption.answer_with_attr(call);
   if (set.atime || set.atime_now) impl_->access_times.forget(ino);

@@ -108,7 +108,7 @@ fuse_entry_param entry_of(const wire::Attr& attr, Duration believable) {
   entry.ino = attr.ino();
   entry.generation = kGeneration;
   entry.attr = stat_of(attr);
-  entry.attr_timeout = attribute_timeout(attr.type() == wire::FILE_DIRECTORY ? believable : Duration());
+  entry.attr_timeout = attribute_timeout(believable);
   entry.entry_timeout = std::chrono::duration<double>(believable).count();
   return entry;
 }

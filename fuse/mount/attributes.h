@@ -12,8 +12,8 @@
 
 namespace chordfs::mount {
 
-/// In seconds, how long the kernel may answer from memory: names and attributes for as long as they are `believable`,
-/// which only those of directories are; each path walk asks for all other names. Attributes for one tick of the
+/// In seconds, how long the kernel may answer from memory: names and attributes for as long as they are `believable`;
+/// each path walk asks for all other names. Attributes for one tick of the
 /// kernel's clock at least (a millisecond, rounded up): what came with a name is still good when the same system call
 /// wants it. So fstat(2) of a directory that is not leased may show what was so one tick ago; stat(2) of a path never
 /// does, and files are asked for each time.

@@ -23,9 +23,9 @@ std::size_t entries_max(Listing listing, std::size_t bytes_max) {
 
 }  // namespace
 
-bool EntryBuffer::add(const DirectoryEntry& entry) {
+bool EntryBuffer::add(const DirectoryEntry& entry, Duration believable) {
   fuse_entry_param param{};
-  if (listing_ == Listing::attributes && entry.attr) param = entry_of(*entry.attr);
+  if (listing_ == Listing::attributes && entry.attr) param = entry_of(*entry.attr, believable);
   // Node id 0 (no attributes) tells the kernel that this entry is a name only. d_ino and d_type come from `attr`.
   param.attr.st_ino = entry.ino;
   param.attr.st_mode = type_bits(entry.type);
@@ -68,7 +68,10 @@ awaitable<Result<std::string>> Directory::read(Listing listing, std::uint64_t co
     CO_TRY_VOID(co_await read_page(listing, cookie, bytes_max, looked_up));
     at = 0;
   }
-  while (*at < page_.size() && out.add(page_[*at])) ++*at;
+  const auto believable = [&](const DirectoryEntry& entry) {
+    return listing == Listing::attributes && entry.attr ? files_.believable(*entry.attr, ino_, entry.name) : Duration();
+  };
+  while (*at < page_.size() && out.add(page_[*at], believable(page_[*at]))) ++*at;
   co_return std::move(out).take();
 }
 

@@ -155,7 +155,7 @@ awaitable<void> Operations::open(Request request, Ino ino, fuse_file_info info) 
   if (opened->unchanged && !(info.flags & (O_ACCMODE | O_NOATIME))) files_.accessed(ino);
   // The kernel got the attributes when it looked the name up, and another mount may have changed them since. From here
   // on this mount hears of such changes.
-  invalidator_.forget_attributes(ino);
+  if (!files_.is_rightly_believed(ino)) invalidator_.forget_attributes(ino);
   request.opened(info);
 }
 

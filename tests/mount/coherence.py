@@ -88,6 +88,20 @@ for turn in range(600):
     if len(wrong) > 20:
         break
 
+# A file that is never opened, looked at right before and after each change: by its name, or in a listing.
+for turn in range(100):
+    maker, doer, looker = rng.choice([one, two]), *rng.sample([one, two], 2)
+    folder = f"closed{turn // 5}"
+    if turn % 5 == 0:
+        os.mkdir(f"{maker}/{folder}")
+        os.mknod(f"{maker}/{folder}/file")
+    if rng.random() < 0.5:
+        os.listdir(f"{looker}/{folder}")
+    else:
+        os.stat(f"{looker}/{folder}/file")
+    os.utime(f"{doer}/{folder}/file", (turn, turn))
+    differs(f"the time of a file in {folder}", os.stat(f"{looker}/{folder}/file").st_mtime, turn)
+
 for line in wrong:
     print(line)
 sys.exit(1 if wrong else 0)

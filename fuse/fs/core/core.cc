@@ -52,7 +52,8 @@ Core::Core(Client& ring_client, CacheSizes cache_sizes, Memos& mount_memos)
       maps_(cache_sizes.map_bytes),
       journal_(ring_client, tasks, memos,
                {.lost = [this](const Error& error, const std::set<Ino>& changed) { lose_names(error, changed); },
-                .no_room = [this] { own_nothing_for_now(); }}) {}
+                .no_room = [this] { own_nothing_for_now(); },
+                .lost_contents = [this](Ino ino) { incomplete_.put(ino, {}); }}) {}
 
 std::shared_ptr<InodeState> Core::find_inode(Ino ino) {
   auto found = inodes.find(ino);
@@ -89,6 +90,7 @@ void Core::fail_handles(InodeState& state, std::uint64_t up_to_session, std::str
   const Memos::Together together(memos);
   state.failures.lose_session(up_to_session, error);
   note_loss(state, error);
+  if (!state.writing.unsent().empty()) incomplete_.put(state.ino, {});
   state.writing.clear();
   count_unsent(state);
 }
@@ -178,6 +180,7 @@ awaitable<Result<wire::Answer>> Core::change(const wire::Transaction& transactio
     changed_.notify_all();
   });
   if (has_expired(present)) co_return Error{Errc::session_closed, "the session has expired"};
+  CO_TRY_VOID(check_replacing(transaction));
   const auto asked = answers.asking();
   auto answer = co_await send(transaction, opened, purpose);
   give_up(std::move(reserved));

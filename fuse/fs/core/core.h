@@ -183,6 +183,9 @@ class Core {
   /// What is owned is told later; but where there is no room, a program has to hear that at once.
   void own_nothing_for_now();
   void lose_names(const Error& error, const std::set<Ino>& changed);
+  /// A program that has closed a file does not hear that its contents were lost, and may go on to rename it over the
+  /// good one. That fails, once.
+  Result<void> check_replacing(const wire::Transaction& transaction);
   /// Owns nothing any more, without a word to the arcs.
   void forget_owned();
   /// A transaction of several arcs cannot change a directory that has an owner, not even for that owner. So this ends
@@ -196,6 +199,8 @@ class Core {
   /// Owns the pieces of all inodes' maps. Those that are out of date go when their room is needed.
   Lru<std::pair<Ino, std::uint64_t>, std::shared_ptr<const MapPiece>> maps_;
   Lru<Ino, Time> no_acls_{kNoAclsMax};  ///< When the inode was seen without a list.
+  static constexpr std::size_t kIncompleteMax = 100'000;
+  Lru<Ino, Nothing> incomplete_{kIncompleteMax};  ///< Files of which contents were lost.
   static constexpr std::size_t kMadeMax = 1000;
   Lru<Ino, wire::Inode> made_{kMadeMax};  ///< Directories, as they were made.
   /// How many names this mount took from a directory that is not its own, and from when on it may take that over.

@@ -201,6 +201,8 @@ awaitable<void> Journal::send() {
   });
   while (!changes_.empty()) {
     co_await gather();
+    while (client_.runtime().now() < held_until_)
+      co_await client_.runtime().sleep(held_until_ - client_.runtime().now());
     merge_first();
     const auto answer = co_await send_first();
     if (!answer) co_return lose(answer.error());
@@ -215,8 +217,10 @@ awaitable<void> Journal::send() {
 void Journal::lose(const Error& error) {
   std::set<Ino> changed;
   for (const auto& change : changes_)
-    for (const auto& step : change.transaction.parts(0).steps())
+    for (const auto& step : change.transaction.parts(0).steps()) {
       if (const auto ino = changed_inode(step); ino != 0) changed.insert(ino);
+      if (step.has_commit()) hooks_.lost_contents(step.commit().ino());
+    }
   const Memos::Together together(memos_);
   changes_.clear();
   bytes_ = 0;

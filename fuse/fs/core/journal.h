@@ -8,6 +8,7 @@
 // Errors: whatever makes a change impossible makes all later ones impossible: they are lost, and whoever waits hears
 // why. Limits: kJournalBytesMax, and kJournalAgeMax for the oldest change: then programs wait.
 
+#include <algorithm>
 #include <deque>
 #include <functional>
 #include <optional>
@@ -33,7 +34,8 @@ class Journal {
   struct Hooks {
     /// All changes that were here are lost. They were about these inodes.
     std::function<void(const Error&, const std::set<Ino>&)> lost;
-    std::function<void()> no_room;  ///< The nodes' disks are nearly full.
+    std::function<void()> no_room;                        ///< The nodes' disks are nearly full.
+    std::function<void(Ino)> lost_contents = [](Ino) {};  ///< Before `lost`: a commit of this file is among them.
   };
   Journal(Client& client, TaskGroup& tasks, Memos& memos, Hooks hooks)
       : client_(client), tasks_(tasks), memos_(memos), hooks_(std::move(hooks)) {}
@@ -43,6 +45,8 @@ class Journal {
 
   /// One part, of one arc. What `with_it` does to memos counts together with the change.
   void add(wire::Transaction change, const std::function<void()>& with_it = {});
+  /// Nothing more leaves before this time, which is less than kJournalAgeMax away.
+  void hold_until(Time time) { held_until_ = std::max(held_until_, time); }
   Position end() const { return end_; }
   bool has_sent(Position position) const { return sent_ >= position; }
   Position sent() const { return sent_; }
@@ -96,6 +100,7 @@ class Journal {
   Memo loss_;                             ///< Until the next change.
   std::unordered_set<Ino> told_of_loss_;  ///< Those who synced these inodes have heard of it.
   bool sending_ = false;
+  Time held_until_{};
   Time gathered_ = Time::min();  ///< When changes last were enough, and up to which.
   Position gathered_to_ = 0;
   std::uint64_t in_vain_ = 0;  ///< How often no majority took what was to be sent.

@@ -73,10 +73,12 @@ awaitable<std::optional<Result<wire::Answer>>> Core::change_owned(const wire::Tr
   if (auto room = co_await journal_.wait_for_room(); !room) co_return room.error();
   // An arc may not have heard yet that the session is over. The journal would be lost with it.
   if (!client.is_session_sure()) co_return std::nullopt;
+  CO_TRY_VOID(check_replacing(wanted));
   auto transaction = wanted;
   auto answer = owned.take(transaction);
   if (!answer) co_return std::nullopt;
-  const bool leased = owned.is_leased(transaction.parts(0).arc()), certain = owned.is_certain(transaction);
+  const bool leased = owned.is_leased(transaction.parts(0).arc()),
+             certain = owned.is_certain(transaction) && !planted(Defect::shared_name_behind);
   const auto code = static_cast<Errc>(answer->error());
   if (code == Errc::ok) journal_.add(std::move(transaction), [&] { settle(purpose, memo::Outcome::IN_JOURNAL); });
   if (const auto dir = owned.superfluous()) give_up(owned.give_up(*dir, false));
@@ -163,6 +165,8 @@ bool Core::give_up(Ino ino) {
 }
 
 void Core::give_up(Owned::GivenUp given_up) {
+  // Once the arc has heard of this, others change these inodes without asking this mount.
+  for (auto ino : given_up.inodes) journal_.hold_until(believed.until(ino));
   for (auto& transaction : transactions_of(std::move(given_up.steps))) journal_.add(std::move(transaction));
   for (auto ino : given_up.inodes) {
     answers.forget(ino);
@@ -190,6 +194,19 @@ awaitable<void> Core::end_forgotten(const wire::Transaction& transaction) {
       answers.forget(dir);
       journal_.add(transaction_of(client, dir, end_of_writing(dir, attr->writer(), attr->written_as())));
     }
+}
+
+Result<void> Core::check_replacing(const wire::Transaction& transaction) {
+  if (planted(Defect::lost_contents_forgotten)) return {};
+  for (const auto& part : transaction.parts())
+    for (const auto& step : part.steps()) {
+      const auto ino = step.insert().ino();
+      if (step.insert().expected() == 0 || !incomplete_.contains(ino)) continue;
+      incomplete_.erase(ino);
+      return Error{Errc::io_error,
+                   fmt::format("inode {:x} has lost contents: write it again before it replaces a file", ino)};
+    }
+  return {};
 }
 
 void Core::lose_names(const Error& error, const std::set<Ino>& changed) {

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "daemon/state/defects.h"
 #include "proto/wire/acl.h"
 #include "proto/wire/inode_flags.h"
 #include "proto/wire/xattrs.h"
@@ -236,7 +237,7 @@ awaitable<Result<void>> Namespace::rename(RenameAsk ask, std::optional<Caller> w
   for (int attempt = 0; attempt < kPlansMax; ++attempt, trust = Trust::nothing) {
     co_await give_way(attempt);
     CO_TRY(auto source, co_await believe(ask.from, trust));
-    CO_TRY_VOID(co_await send_contents(source.found.ino));
+    if (!planted(Defect::commit_after_rename)) CO_TRY_VOID(co_await send_contents(source.found.ino));
     CO_TRY(auto target, co_await believe(ask.to, trust));
     if (ask.leaves)
       ask.leaves->mutable_attr()->set_ino(core_.client.new_ino(arc_for(ask.from, ask.leaves->attr().type())));

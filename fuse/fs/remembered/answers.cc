@@ -178,9 +178,16 @@ void Answers::take_from_listing(const Listings::Place& place) {
   if (times_of(dir).forgotten <= since) keep_entry(dir, entry, arc, lease);
 }
 
-bool Answers::will_know(Ino dir, const std::string& name, Duration ahead) {
-  if (owned_.owns(dir)) return owned_.holds(dir, ahead);
-  return valid(kept_.find({dir, lookup_key(name)}), ahead) != nullptr;
+bool Answers::will_know(const wire::Attr& attr, Duration ahead) {
+  if (owned_.knows(attr.ino())) return owned_.holds(attr.ino(), ahead);
+  const auto known = about(attr.ino(), ahead);
+  return known && known->inode().attr().version() == attr.version();
+}
+
+bool Answers::will_know(const EntryPlace& place, Ino ino, Duration ahead) {
+  if (owned_.owns(place.dir)) return owned_.holds(place.dir, ahead);
+  const auto known = valid(kept_.find({place.dir, lookup_key(place.name)}), ahead);
+  return known && known->entry().ino() == ino;
 }
 
 std::shared_ptr<const wire::QueryAnswer> Answers::valid(const Kept* kept, Duration ahead) const {

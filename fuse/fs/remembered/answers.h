@@ -41,8 +41,10 @@ class Answers {
   /// none.
   std::shared_ptr<const wire::QueryAnswer> about(Ino ino, Duration ahead = {});
 
-  /// What the name stands for is known, and will be for `ahead` unless it is recalled.
-  bool will_know(Ino dir, const std::string& name, Duration ahead);
+  /// These attributes were just answered. They hold, and will for `ahead` unless they are recalled.
+  bool will_know(const wire::Attr& attr, Duration ahead);
+  /// The same for the answer that this name stands for this inode.
+  bool will_know(const EntryPlace& place, Ino ino, Duration ahead);
 
   /// Taken before asking.
   using Asked = std::uint64_t;

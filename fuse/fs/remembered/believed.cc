@@ -1,5 +1,7 @@
 #include "fuse/fs/remembered/believed.h"
 
+#include "daemon/state/defects.h"
+
 namespace chordfs::fs {
 
 bool Believed::is_doubted(const Beliefs& beliefs, Ino ino) const {
@@ -8,15 +10,24 @@ bool Believed::is_doubted(const Beliefs& beliefs, Ino ino) const {
 }
 
 Duration Believed::tell(const wire::Attr& attr, Ino dir, const std::string& name) {
-  const bool is_directory = attr.type() == wire::FILE_DIRECTORY;
-  if (is_directory ? is_doubted(told_, attr.ino()) : dir == 0 || is_doubted(files_, dir)) return {};
-  if (dir != 0 && (is_doubted(told_, dir) || !answers_.will_know(dir, name, kBelievedMax))) return {};
-  // Of a file the kernel believes the name only.
-  if (is_directory && !answers_.about(attr.ino(), kBelievedMax)) return {};
+  const auto ino = attr.ino();
+  const bool is_file = attr.type() != wire::FILE_DIRECTORY;
+  if (is_doubted(told_, ino) || is_doubted(told_, dir) || (is_file && (dir == 0 || is_doubted(files_, dir)))) return {};
+  if (!answers_.will_know(attr, kBelievedMax) || (dir != 0 && !answers_.will_know({dir, name}, ino, kBelievedMax)))
+    return {};
   const auto until = client_.runtime().now() + kBelievedMax;
-  (is_directory ? told_[attr.ino()] : files_[dir]).until = until;
+  told_[ino] = {.until = until, .file_of = is_file ? dir : 0};
   if (dir != 0) told_[dir].until = until;
   return kBelievedFor;
+}
+
+Time Believed::until(Ino ino) const {
+  const auto told = told_.find(ino);
+  return told == told_.end() || planted(Defect::kernel_not_waited_for) ? Time() : told->second.until;
+}
+
+bool Believed::holds(Ino ino) const {
+  return client_.runtime().now() < until(ino) && !is_doubted(told_, ino);
 }
 
 bool Believed::recalled(Ino ino) {
@@ -24,27 +35,28 @@ bool Believed::recalled(Ino ino) {
   if (told == told_.end()) return true;
   const auto now = client_.runtime().now();
   told->second.doubted_until = now + kDoubtedFor;
-  return now >= told->second.until;
+  if (now >= until(ino)) return true;
+  // The other mount is likely to change the next file, too.
+  if (told->second.file_of != 0) files_[told->second.file_of].doubted_until = now + kDoubtedFor;
+  return false;
 }
 
-awaitable<void> Believed::wait_for(const Beliefs& beliefs, Ino ino) {
-  auto told = beliefs.find(ino);
-  const auto now = client_.runtime().now();
-  if (told != beliefs.end() && now < told->second.until) co_await client_.runtime().sleep(told->second.until - now);
+awaitable<void> Believed::wait_for(Ino ino) {
+  const auto left = until(ino) - client_.runtime().now();
+  if (left > Duration()) co_await client_.runtime().sleep(left);
 }
 
 awaitable<void> Believed::moved(Ino ino, Ino from) {
   files_[from].doubted_until = client_.runtime().now() + kDoubtedFor;
-  co_await wait_for(files_, from);
-  co_await wait_for(told_, ino);
+  co_await wait_for(ino);
 }
 
 void Believed::tidy() {
   const auto is_over = [now = client_.runtime().now()](const auto& one) {
     return now >= one.second.until && now >= one.second.doubted_until;
   };
-  std::erase_if(told_, is_over);
-  std::erase_if(files_, is_over);
+  erase_if(told_, is_over);
+  erase_if(files_, is_over);
 }
 
 }  // namespace chordfs::fs

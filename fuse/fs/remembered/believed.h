@@ -1,5 +1,5 @@
 #pragma once
-// Believed: for how long the kernel may go on believing what it was told of a name, and of a directory's attributes. So
+// Believed: for how long the kernel may go on believing what it was told of a name, and of its inode's attributes. So
 // a path is walked without a question about each of its parts, and a program that does three things with one file (ls:
 // its attributes, its label, its access control list) looks its name up once. The kernel may only while name and
 // attributes are leased. Before another mount changes them, this mount waits until the kernel believes them no more.
@@ -11,7 +11,7 @@
 //
 // Owner: Core. Thread: the Runtime's.
 
-#include <map>
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <string>
 
 #include "fuse/fs/remembered/answers.h"
@@ -28,8 +28,8 @@ class Believed {
  public:
   Believed(Client& client, Answers& answers) : client_(client), answers_(answers) {}
 
-  /// Of an inode that was just asked about: for how long its name in `dir` may be believed, and its attributes if it is
-  /// a directory. `dir` 0: only these. 0: not at all.
+  /// Of an inode that was just asked about: for how long its name in `dir` and its attributes may be believed. `dir` 0:
+  /// only the attributes, and only those of a directory. 0: not at all.
   Duration tell(const wire::Attr& attr, Ino dir, const std::string& name);
   /// This mount has moved an inode out of the directory. The kernel goes on believing what it knew, now of the new
   /// name. This mount may have no lease there, and would not hear when another one changes it. So this returns when the
@@ -38,7 +38,11 @@ class Believed {
   awaitable<void> moved(Ino ino, Ino from);
   /// Another mount is about to change it. False: wait_for() it.
   bool recalled(Ino ino);
-  awaitable<void> wait_for(Ino ino) { return wait_for(told_, ino); }
+  awaitable<void> wait_for(Ino ino);
+  /// From when on the kernel believes nothing of it any more.
+  Time until(Ino ino) const;
+  /// The kernel has just been told its attributes, and no other mount can have changed them since.
+  bool holds(Ino ino) const;
   /// Forgets what is over.
   void tidy();
 
@@ -46,15 +50,15 @@ class Believed {
   struct Told {
     Time until{};
     Time doubted_until{};
+    Ino file_of = 0;  ///< Of a file: the directory in which it was found.
   };
-  using Beliefs = std::map<Ino, Told>;
+  using Beliefs = boost::unordered_flat_map<Ino, Told>;
   bool is_doubted(const Beliefs& beliefs, Ino ino) const;
-  awaitable<void> wait_for(const Beliefs& beliefs, Ino ino);
 
   Client& client_;
   Answers& answers_;
   Beliefs told_;
-  Beliefs files_;  ///< Of names of files, by their directory.
+  Beliefs files_;  ///< Directories whose files are all doubted.
 };
 
 }  // namespace chordfs::fs
