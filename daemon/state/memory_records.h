@@ -33,6 +33,11 @@ class MemoryRecords final : public MutableRecords {
     bytes_ -= at->first.size() + at->second.size();
     map_.erase(at);
   }
+  /// All keys in [from, to).
+  void erase(std::string_view from, std::string_view to) {
+    for (auto at = map_.lower_bound(from); at != map_.end() && at->first < to; at = map_.erase(at))
+      bytes_ -= at->first.size() + at->second.size();
+  }
 
   const Map& map() const { return map_; }
   /// Of all keys and values.

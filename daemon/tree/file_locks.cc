@@ -91,16 +91,6 @@ void drop(MutableRecords& records, std::uint64_t ino, std::optional<std::uint64_
   }
 }
 
-bool has_any(const Records& records, const std::string& prefix) {
-  bool found = false;
-  auto range = keys_with_prefix(prefix);
-  records.scan(range.from, range.to, [&](std::string_view, std::string_view) {
-    found = true;
-    return false;
-  });
-  return found;
-}
-
 void put(MutableRecords& records, std::uint64_t ino, const wire::FileLock& owner, const LockRange& range) {
   std::string value;
   append_u64(value, range.end);
@@ -261,6 +251,7 @@ void drop_file_locks_of_session(MutableRecords& records, std::uint64_t session, 
 }
 
 void drop_file_locks_of_inode(MutableRecords& records, std::uint64_t ino) {
+  if (!has_any(records, file_locks_key(ino)) && !has_any(records, lock_sheets_key(ino))) return;
   std::set<std::uint64_t> sessions;
   wire::FileLock any;
   any.set_kind(wire::FileLock::KEPT);

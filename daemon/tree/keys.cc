@@ -119,8 +119,11 @@ std::string inode_lock_key(std::uint64_t ino) {
 std::string dirmove_lock_key() {
   return "LD";
 }
+std::string file_locks_key(std::uint64_t ino) {
+  return key_of("F", ino);
+}
 std::string file_locks_key(std::uint64_t ino, int kind) {
-  auto key = key_of("F", ino);
+  auto key = file_locks_key(ino);
   key.push_back(static_cast<char>(kind));
   return key;
 }
@@ -136,8 +139,11 @@ std::string file_lock_key(std::uint64_t ino, int kind, std::uint64_t session, st
   append_u64(key, start);
   return key;
 }
+std::string lock_sheets_key(std::uint64_t ino) {
+  return key_of("H", ino);
+}
 std::string lock_sheets_key(std::uint64_t ino, int kind) {
-  auto key = key_of("H", ino);
+  auto key = lock_sheets_key(ino);
   key.push_back(static_cast<char>(kind));
   return key;
 }

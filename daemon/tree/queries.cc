@@ -287,7 +287,7 @@ wire::QueryAnswer list(const OwnArc& own_arc, const Records& records, const wire
     answer.set_go_on_after(cookie_of(here.end));
   }
   if (auto holder = entry_lock_within(records, query.dir(), from, last)) return query_locked(*holder);
-  if (query.plus()) add_inodes(own_arc, records, query.contents_max(), answer);
+  if (query.plus()) add_inodes(own_arc, SeldomRecords(records), query.contents_max(), answer);
   return answer;
 }
 

@@ -60,6 +60,16 @@ std::vector<std::uint64_t> inodes_of_session(const Records& records, const std::
   return inos;
 }
 
+bool has_any(const Records& records, const std::string& prefix) {
+  bool found = false;
+  auto range = keys_with_prefix(prefix);
+  records.scan(range.from, range.to, [&](std::string_view, std::string_view) {
+    found = true;
+    return false;
+  });
+  return found;
+}
+
 Entry decode_entry(std::string_view value) {
   CHECK(value.size() == 9, "{} bytes", value.size());
   return {read_u64(value), static_cast<wire::FileType>(value[8])};
@@ -73,18 +83,23 @@ bool load_inode(const Records& records, std::uint64_t ino, wire::Inode& inode) {
 }
 
 std::string serialize(const google::protobuf::MessageLite& message) {
-  std::string bytes;
+  std::string bytes(message.ByteSizeLong(), '\0');
   {
-    google::protobuf::io::StringOutputStream stream(&bytes);
+    google::protobuf::io::ArrayOutputStream stream(bytes.data(), static_cast<int>(bytes.size()));
     google::protobuf::io::CodedOutputStream out(&stream);
     out.SetSerializationDeterministic(true);
-    CHECK(message.SerializeToCodedStream(&out));
+    message.SerializeWithCachedSizes(&out);
   }
   return bytes;
 }
 
 State::State(const OwnArc& own_arc, const Records& records, std::int64_t now)
-    : own_arc_(own_arc), now_(now), overlay_(records), usage_(load_usage(records)), usage_before_(usage_) {}
+    : own_arc_(own_arc),
+      now_(now),
+      below_(records),
+      overlay_(below_),
+      usage_(load_usage(records)),
+      usage_before_(usage_) {}
 
 std::uint32_t State::level() const {
   if (level_ == 0) level_ = level_of(overlay_);

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "daemon/tree/overlay.h"
+#include "daemon/tree/seldom.h"
 #include "proto/id/id.h"
 #include "proto/wire/tree.pb.h"
 
@@ -49,6 +50,9 @@ void put_level(MutableRecords& records, std::uint32_t level);
 /// `inodes_max`, and takes their number off `inodes_max`.
 std::vector<std::uint64_t> inodes_of_session(const Records& records, const std::string& prefix,
                                              std::size_t& inodes_max);
+
+/// Whether the key of any record begins like this.
+bool has_any(const Records& records, const std::string& prefix);
 
 struct Entry {
   std::uint64_t ino = 0;
@@ -118,6 +122,7 @@ class State {
   OwnArc own_arc_;
   std::int64_t now_;
   mutable std::uint32_t level_ = 0;  ///< 0: not asked yet.
+  SeldomRecords below_;
   Overlay overlay_;
   Usage usage_;
   Usage usage_before_;

@@ -1,5 +1,6 @@
 #include "daemon/tree/tree.h"
 
+#include <algorithm>
 #include <limits>
 
 #include "daemon/tree/housekeeping.h"
@@ -19,8 +20,11 @@ namespace {
 using namespace tree;
 
 /// All steps or none.
-wire::Answer run_part(const Moment& moment, MutableRecords& records, wire::Part part, std::uint64_t session) {
-  fill_split(moment.own_arc, records, part);
+wire::Answer run_part(const Moment& moment, MutableRecords& records, const wire::Part& given, std::uint64_t session) {
+  std::optional<wire::Part> filled;
+  if (std::ranges::any_of(given.steps(), &wire::Step::has_split_partition))
+    fill_split(moment.own_arc, records, filled.emplace(given));
+  const auto& part = filled ? *filled : given;
   if (part.arc() != moment.own_arc.number) return refusal(Errc::invalid, "a part for another arc");
   State state(moment.own_arc, records, moment.now);
   StepRunner runner(state, Locks::foreign, session);

@@ -76,6 +76,7 @@ struct EntryPlace {
   Ino dir = 0;
   std::string name;
   friend auto operator<=>(const EntryPlace&, const EntryPlace&) = default;
+  friend std::size_t hash_value(const EntryPlace& place) { return std::hash<std::string>()(place.name) ^ place.dir; }
 };
 
 /// What stands at a place.

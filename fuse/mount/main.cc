@@ -191,7 +191,7 @@ Problem run(const Options& options, Launch& launch, Kept& kept) {
     return Failure{Exit::failed,
                    fmt::format("the last process had no room to leave all that it knew: unmount {} and mount it again",
                                options.mount_point)};
-  asio::io_context io;
+  asio::io_context io(1);
   AsioRuntime runtime(io, AsioRuntime::Suspension::counts);
   const Inspection inspection(runtime);
   // From here on these signals do not kill the process, but make it unmount. One that comes before the mount exists

@@ -2,9 +2,9 @@
 // Lru: a bounded map that forgets what was not used for longest. Each value has a cost; their sum stays within a cap.
 // Thread: its owner's.
 
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <cstddef>
 #include <list>
-#include <map>
 #include <utility>
 
 namespace chordfs {
@@ -52,7 +52,7 @@ class Lru {
   std::size_t cost_max_;
   std::size_t cost_ = 0;
   std::list<Node> order_;  ///< Oldest first.
-  std::map<Key, typename std::list<Node>::iterator> index_;
+  boost::unordered_flat_map<Key, typename std::list<Node>::iterator> index_;
 };
 
 }  // namespace chordfs

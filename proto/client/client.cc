@@ -6,12 +6,10 @@
 namespace chordfs {
 
 std::uint64_t Client::new_ino(ArcNumber arc) {
-  int bits = arcs().bits();
-  for (;;) {
-    std::uint64_t unique = bits == 0 ? runtime().random() : runtime().random() >> bits;
-    std::uint64_t ino = unique | (bits == 0 ? 0 : std::uint64_t{arc} << (64 - bits));
-    if (unique > kRootIno) return ino;
-  }
+  constexpr std::uint64_t kInARow = 4096;
+  const int bits = arcs().bits();
+  while (next_ino_ % kInARow == 0 || next_ino_ <= kRootIno) next_ino_ = runtime().random() >> bits;
+  return next_ino_++ | (bits == 0 ? 0 : std::uint64_t{arc} << (64 - bits));
 }
 
 std::string Client::new_block(std::uint64_t ino) {

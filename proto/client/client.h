@@ -99,7 +99,8 @@ class Client {
   /// A block's arc: that of the hash of its identifier.
   ArcNumber arc_of_block(std::string_view block) const { return arcs().arc_of(Id::hash(block)); }
   ArcNumber random_arc() { return static_cast<ArcNumber>(runtime().below(arcs().count())); }
-  /// A new inode number of this arc: its top bits are the arc, the rest is random, never 0 or the root's.
+  /// A new inode number of this arc: its top bits are the arc; never 0 or the root's. The rest counts on from a random
+  /// number, so that inodes that are made together lie together on the nodes' disks.
   std::uint64_t new_ino(ArcNumber arc);
   /// The identifier of a new block of this inode, which this session alone may name. Needs a session.
   std::string new_block(std::uint64_t ino);
@@ -203,7 +204,7 @@ class Client {
   virtual awaitable<Result<std::vector<wire::Status>>> walk(bool with_blocks = false) = 0;
 
  private:
-  std::uint64_t next_block_ = 1;
+  std::uint64_t next_block_ = 1, next_ino_ = 0;
   bool waits_ = false;
 };
 

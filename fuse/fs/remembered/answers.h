@@ -8,8 +8,8 @@
 // that fills such a directory asks no arc whether its new names are free. Owner: Core. Thread: the Runtime's. Limits:
 // the bytes that it is given.
 
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <boost/unordered/unordered_flat_set.hpp>
-#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -135,7 +135,7 @@ class Answers {
   Lru<Ino, Kept> contents_;  ///< Those that came with a lookup, for the open that may follow.
   Lru<Ino, Whole> wholes_;
   std::multiset<std::pair<Ino, std::uint64_t>> inserting_;  ///< Names that this mount is just making, by their hashes.
-  std::map<Ino, Times> times_;
+  boost::unordered_flat_map<Ino, Times> times_;
   Times floor_;  ///< Of inodes that are not in `times_`.
   std::uint64_t clock_ = 1;
 };

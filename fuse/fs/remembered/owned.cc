@@ -211,18 +211,15 @@ std::optional<wire::Answer> Owned::take(wire::Transaction& transaction) {
   for (const auto& attr : answer.attrs())
     if (attr.nlink() == 0 && (attr.type() == wire::FILE_DIRECTORY || !is_open_(attr.ino())))
       forget(records, attr.ino());
+  // Blocks that no file names any more are the arc's to delete.
+  records.erase(tree::outbox_key(0), tree::outbox_key(~std::uint64_t{0}));
   part.set_quiet(true);
   return answer;
 }
 
 void Owned::forget(MemoryRecords& records, Ino ino) {
-  std::vector<std::string> keys;
-  for (const auto& range : tree::keys_of_inode(ino))
-    records.scan(range.from, range.to, [&](std::string_view key, std::string_view) {
-      keys.emplace_back(key);
-      return true;
-    });
-  for (const auto& key : keys) records.erase(key);
+  for (const auto& range : tree::keys_of_inode(ino)) records.erase(range.from, range.to);
+  records.erase(tree::writing_session_key(client_.last_session(), ino));
   directories_.erase(ino);
   filled_.erase(ino);
   reserved_.erase(ino);
