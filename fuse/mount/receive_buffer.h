@@ -64,6 +64,7 @@ class ReceiveBuffer {
   /// Within a callback: the request is kept until answered() is called.
   void answers_later() { to_keep_ = true; }
   void answered(CallNumber call);
+  bool all_answered() const { return waiting_.empty(); }
 
  private:
   using Text = std::shared_ptr<const fs::Memo>;

@@ -140,12 +140,21 @@ Problem Session::mount(const std::string& path, const std::vector<std::string>& 
   return {};
 }
 
+ReceiveBuffer::Served Session::serve_next(bool polls, int& error) {
+  auto served = buffer_.serve_one(session_, error);
+  if (served != ReceiveBuffer::Served::none || !polls || !polling_.is_worth_it()) return served;
+  const auto until = runtime_.now() + kPollFor;
+  while (served == ReceiveBuffer::Served::none && runtime_.now() < until) served = buffer_.serve_one(session_, error);
+  polling_.looked(served != ReceiveBuffer::Served::none);
+  return served;
+}
+
 awaitable<void> Session::read_requests() {
   int error = 0;
   for (auto served = ReceiveBuffer::Served::none; served != ReceiveBuffer::Served::over;) {
     co_await requests_->async_wait(asio::posix::descriptor_base::wait_read, asio::use_awaitable);
     for (int turn = 0; turn < kRequestsPerTurn; ++turn) {
-      served = buffer_.serve_one(session_, error);
+      served = serve_next(turn > 0 && buffer_.all_answered(), error);
       if (served != ReceiveBuffer::Served::one) break;
       if (buffer_.interrupted() != 0) killed_.interrupted(buffer_.interrupted());
       if (buffer_.was_call()) ++runtime_.counts().of("requests of the kernel");

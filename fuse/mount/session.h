@@ -20,6 +20,7 @@
 #include "fuse/mount/libfuse.h"
 #include "fuse/mount/mount_point.h"
 #include "fuse/mount/operations.h"
+#include "fuse/mount/polling.h"
 #include "fuse/mount/receive_buffer.h"
 #include "proto/base/task.h"
 
@@ -56,6 +57,8 @@ class Session {
   };
 
   awaitable<void> read_requests();
+  /// `polls`: the last request was answered at once, so its program is about to bring the next.
+  ReceiveBuffer::Served serve_next(bool polls, int& error);
 
   Runtime& runtime_;
   TaskGroup reading_;
@@ -67,6 +70,7 @@ class Session {
   KilledCalls killed_;
   Operations operations_;
   ReceiveBuffer buffer_;
+  Polling polling_;
   Target target_;
   std::string path_;
   std::string device_;  ///< "MAJOR:MINOR" of this mount.
