@@ -116,6 +116,8 @@ class Arcs {
   /// Linearizable: sees everything that was acknowledged before the call.
   awaitable<Result<std::string>> query(ArcNumber arc, std::string query, Duration within = kAnswerWithin,
                                        Confirmed confirmed = Confirmed::now);
+  /// What the arc's Raft has to send leaves now, and not with the next heartbeats.
+  void hurry(const ArcPtr& arc) { touch(arc); }
   /// Blocks; put and drop at the leader only.
   Copies& copies() { return copies_; }
   const Copies& copies() const { return copies_; }

@@ -94,10 +94,14 @@ awaitable<Result<Reply>> Leases::renew(wire::RenewLeases request) {
   // confirmed that this node leads; later ones wait for news.
   const bool first = incarnation != request.incarnation();
   auto is_confirmed = [](const Asked& one) { return one.raft->confirmed_round() >= one.round; };
-  while (!request.arcs().empty() && !news() && runtime_.now() < came + kLeaseRound &&
-         !(first && std::ranges::all_of(asked, is_confirmed)))
-    co_await holder->news.wait_for(
-        runtime_, std::min<Duration>(first ? kFirstLook : kLeaseRound, came + kLeaseRound - runtime_.now()));
+  if (first)
+    for (const auto& one : asked) arcs_.hurry(one.arc);
+  while (!request.arcs().empty() && !news() && runtime_.now() < came + kLeaseRound) {
+    const auto missing = std::ranges::find_if_not(asked, is_confirmed);
+    if (first && missing == asked.end()) break;
+    co_await (first ? missing->arc->changed : holder->news)
+        .wait_for(runtime_, std::min<Duration>(first ? kFirstLook : kLeaseRound, came + kLeaseRound - runtime_.now()));
+  }
 
   Reply reply;
   auto& leases = *reply.header.mutable_leases();

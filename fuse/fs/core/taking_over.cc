@@ -77,7 +77,10 @@ awaitable<void> Core::take_over(Ino dir, const std::string& name) {
   // What arcs are just doing there for this mount would be missing here.
   while (changing_.contains(dir)) co_await changed_.wait();
   co_await keep_owned();
-  auto answer = co_await get_inode(dir, GetInode::with_xattrs);
+  auto answer = co_await get_inode(dir, GetInode::plain);
+  // What is known here of the directory may lack its extended attributes, and the number of its names.
+  if (answer && (!answer->inode().attr().no_xattrs() || !answers.has_whole(dir, kNamesPerRemoval)))
+    answer = co_await get_inode(dir, GetInode::with_xattrs);
   if (!answer || !can_be_owned(answer->inode()) || answer->inode().entries() > removals.count * kNamesPerRemoval)
     co_return;
   Filled filled{.directory = std::move(*answer->mutable_inode())};
@@ -87,8 +90,8 @@ awaitable<void> Core::take_over(Ino dir, const std::string& name) {
   read.set_dir(dir);
   read.set_entries_max(kDirEntriesPerPageMax);
   for (bool whole = false; !whole;) {
-    auto page = co_await client.look(arc, query);
-    if (!page || page->error() != 0 || (page->entries().empty() && !page->end())) co_return;
+    auto page = co_await ask(dir, query);
+    if (!page || (page->entries().empty() && !page->end())) co_return;
     for (auto& entry : *page->mutable_entries()) entries.push_back(std::move(entry));
     whole = page->end();
     if (!whole) read.set_after(entries.back().cookie());

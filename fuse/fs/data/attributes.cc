@@ -9,6 +9,21 @@
 
 namespace chordfs::fs {
 
+namespace {
+/// A page that takes longer may be held up by an arc that the waiting program does not need.
+constexpr Duration kPageWaitMax = 20ms;
+
+wire::Query page_of(Ino dir, std::uint64_t after, std::uint32_t entries, bool plus) {
+  wire::Query query;
+  auto& read = *query.mutable_read_dir();
+  read.set_dir(dir);
+  read.set_after(after);
+  read.set_entries_max(entries);
+  read.set_plus(plus);
+  return query;
+}
+}  // namespace
+
 // ---- Names ----
 
 awaitable<Result<Attributes::Entry>> Attributes::entry(EntryPlace place) {
@@ -18,6 +33,7 @@ awaitable<Result<Attributes::Entry>> Attributes::entry(EntryPlace place) {
   query.mutable_lookup()->set_name(place.name);
   query.mutable_lookup()->set_contents(true);
   auto known = core_.known(query);
+  if (!known) known = co_await known_soon(place.dir, query);
   if (!known && core_.client.leases())
     if (const auto page = core_.lookups.unknown(place.dir, core_.parent_of(place.dir)))
       co_await fetch(place.dir, *page);
@@ -33,6 +49,8 @@ awaitable<Result<Attributes::Entry>> Attributes::entry(EntryPlace place) {
     }
   } else if (answer.code() != Errc::not_found) {
     co_return answer.error();
+  } else if (!was_known && core_.lookups.in_vain(place.dir) && core_.partitions.all(place.dir).empty()) {
+    core_.tasks.spawn("fetch names", fetch_names(place.dir, core_.answers.names_known_to(place.dir)));
   }
   core_.lookups.found(place.dir, entry.found.ino, was_known);
   core_.names.put(place, entry.found);
@@ -41,18 +59,38 @@ awaitable<Result<Attributes::Entry>> Attributes::entry(EntryPlace place) {
 
 /// What comes is found by the lookups that follow. If nothing comes, each asks for itself.
 awaitable<void> Attributes::fetch(Ino dir, Lookups::Page page) {
-  wire::Query query;
-  auto& read = *query.mutable_read_dir();
-  read.set_dir(dir);
-  read.set_after(page.after);
-  read.set_entries_max(page.entries);
-  read.set_plus(true);
-  read.set_contents_max(page.contents_max);
-  const auto answer = co_await core_.ask(dir, std::move(query));
+  auto query = page_of(dir, page.after, page.entries, true);
+  query.mutable_read_dir()->set_contents_max(page.contents_max);
+  const auto answer = co_await fetch(std::move(query));
   if (!answer) co_return;
   const auto last = answer->entries().empty() ? page.after : answer->entries().rbegin()->cookie();
   core_.lookups.fetched(dir, static_cast<std::uint32_t>(answer->entries_size()), std::max(last, answer->go_on_after()),
                         answer->end());
+}
+
+awaitable<void> Attributes::fetch_names(Ino dir, std::uint64_t after) {
+  if (core_.owned.owns(dir) || core_.client.lease_stamp(core_.client.arc_of_ino(dir)) == 0) co_return;
+  auto query = page_of(dir, after, kEntriesPerPageMax, false);
+  if (!core_.answers.find(query)) std::ignore = co_await fetch(std::move(query));
+}
+
+awaitable<Result<wire::QueryAnswer>> Attributes::fetch(wire::Query page) {
+  const auto dir = page.read_dir().dir();
+  const auto came = std::make_shared<Signal>();
+  if (!fetching_.emplace(dir, came).second) co_return Error{Errc::busy, "another page is on its way"};
+  const AtEnd end([&] {
+    fetching_.erase(dir);
+    came->notify_all();
+  });
+  co_return co_await core_.ask(dir, std::move(page));
+}
+
+awaitable<std::optional<Result<wire::QueryAnswer>>> Attributes::known_soon(Ino dir, const wire::Query& query) {
+  const auto found = fetching_.find(dir);
+  if (found == fetching_.end()) co_return std::nullopt;
+  const auto came = found->second;
+  co_await came->wait_for(core_.runtime(), kPageWaitMax);
+  co_return core_.known(query);
 }
 
 /// If the inode that this mount last saw under the name lives in another arc (most often a directory), its attributes
@@ -184,18 +222,14 @@ awaitable<Result<std::vector<DirectoryEntry>>> Attributes::read_directory(Ino di
                                                                           std::size_t entries_max, bool plus) {
   wire::QueryAnswer answer;
   for (;;) {
-    wire::Query query;
-    auto& read = *query.mutable_read_dir();
-    read.set_dir(dir);
-    read.set_after(cookie);
     const auto wanted = static_cast<std::uint32_t>(std::clamp<std::size_t>(entries_max, 1, kEntriesPerPageMax));
-    read.set_entries_max(wanted);
-    read.set_plus(plus);
+    auto query = page_of(dir, cookie, wanted, plus);
     auto page = core_.known(query);
+    if (!page) page = co_await known_soon(dir, query);
     if (!page) {
       // The kernel asks for some 25 entries with attributes at a time. The rest of the page is remembered for the next.
       if (plus && core_.client.lease_stamp(core_.client.arc_of_ino(dir)) != 0)
-        read.set_entries_max(std::max(wanted, cookie == 0 ? kEntriesFirst : kEntriesAtOnce));
+        query.mutable_read_dir()->set_entries_max(std::max(wanted, cookie == 0 ? kEntriesFirst : kEntriesAtOnce));
       page = co_await core_.ask(dir, std::move(query));
     }
     CO_TRY(answer, *std::move(page));
@@ -203,6 +237,8 @@ awaitable<Result<std::vector<DirectoryEntry>>> Attributes::read_directory(Ino di
     if (answer.entries_size() > 0 || answer.go_on_after() <= cookie) break;
     cookie = answer.go_on_after();
   }
+  if (!plus && entries_max >= kEntriesPerPageMax && !answer.end() && !answer.entries().empty())
+    core_.tasks.spawn("fetch names ahead", fetch_names(dir, answer.entries().rbegin()->cookie()));
   std::vector<DirectoryEntry> entries;
   entries.reserve(static_cast<std::size_t>(answer.entries_size()));
   for (auto& from : *answer.mutable_entries()) {

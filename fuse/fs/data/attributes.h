@@ -37,6 +37,11 @@ class Attributes {
   };
   /// Fetches a page of the directory for the lookups that follow.
   awaitable<void> fetch(Ino dir, Lookups::Page page);
+  /// The same without attributes: for a listing that will come to it, or for lookups of names that are not there.
+  awaitable<void> fetch_names(Ino dir, std::uint64_t after);
+  awaitable<Result<wire::QueryAnswer>> fetch(wire::Query page);
+  /// If a page of the directory is on its way, it may have the answer to this question.
+  awaitable<std::optional<Result<wire::QueryAnswer>>> known_soon(Ino dir, const wire::Query& query);
   awaitable<Result<wire::Attr>> by_number(Ino ino, bool parent);
   Guess guess(const EntryPlace& place);
   awaitable<void> fetch(Ino ino, OneShot<Result<wire::Attr>> attr);
@@ -46,6 +51,7 @@ class Attributes {
 
   Core& core_;
   WriteBehind& writes_;
+  std::map<Ino, std::shared_ptr<Signal>> fetching_;  ///< By directory: notified when its page has come.
   Usage usage_;
   std::optional<Time> usage_at_;
   Semaphore asking_usage_{1};

@@ -102,29 +102,40 @@ std::shared_ptr<const wire::QueryAnswer> Answers::listed(const wire::ReadDir& qu
 
 // ---- Whole directories ----
 
-bool Answers::has_whole(Ino dir) {
-  const auto* whole = wholes_.find(dir);
-  return whole && whole->complete && client_.holds(whole->arc, whole->lease) &&
-         times_of(dir).forgotten == whole->forgotten;
+Answers::Whole* Answers::names_of(Ino dir) {
+  auto* whole = wholes_.find(dir);
+  return whole && client_.holds(whole->arc, whole->lease) && times_of(dir).forgotten == whole->forgotten ? whole
+                                                                                                         : nullptr;
+}
+
+bool Answers::has_whole(Ino dir, std::size_t names_max) {
+  const auto* whole = names_of(dir);
+  return whole && whole->complete && whole->names.size() <= names_max;
+}
+
+std::uint64_t Answers::names_known_to(Ino dir) {
+  const auto* whole = names_of(dir);
+  return whole ? whole->next : 0;
 }
 
 bool Answers::is_absent(Ino dir, const std::string& name) {
-  return has_whole(dir) && !wholes_.find(dir)->names.contains(name_hash(name));
+  const auto* whole = names_of(dir);
+  if (!whole) return false;
+  const auto hash = name_hash(name);
+  return (whole->complete || cookie_of(hash) <= whole->next) && !whole->names.contains(hash);
 }
 
 void Answers::keep_names(Ino dir, std::uint64_t after, bool end, const wire::QueryAnswer& answer, ArcNumber arc) {
   Whole whole{arc, answer.lease(), times_of(dir).forgotten};
-  if (after > 0) {
-    auto* begun = wholes_.find(dir);
-    const bool goes_on = begun && begun->next == after && begun->arc == whole.arc && begun->lease == whole.lease &&
-                         begun->forgotten == whole.forgotten;
-    if (!goes_on) return;
+  auto* begun = after == 0 && end ? nullptr : names_of(dir);
+  if (begun && after <= begun->next && begun->arc == whole.arc && begun->lease == whole.lease)
     whole = std::move(*begun);
-  }
+  else if (after > 0)
+    return;
   // A cookie tells the hash of its name.
   for (const auto& entry : answer.entries()) whole.names.insert(hash_after(entry.cookie()) - 1);
-  whole.next = answer.entries().empty() ? after : answer.entries().rbegin()->cookie();
-  whole.complete = end;
+  if (!answer.entries().empty()) whole.next = std::max(whole.next, answer.entries().rbegin()->cookie());
+  whole.complete = whole.complete || end;
   for (auto one = inserting_.lower_bound({dir, 0}); one != inserting_.end() && one->first == dir; ++one)
     whole.names.insert(one->second);
   put_whole(dir, std::move(whole));

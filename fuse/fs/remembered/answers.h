@@ -54,8 +54,10 @@ class Answers {
   /// Keeps it if it is leased and nothing that it speaks of has changed since it was asked for.
   void keep(const wire::Query& query, const wire::QueryAnswer& answer, Asked asked, ArcNumber arc);
 
-  /// All names of the directory have been listed, and are known.
-  bool has_whole(Ino dir);
+  /// All names of the directory have been listed, and are known; and they are no more than `names_max`.
+  bool has_whole(Ino dir, std::size_t names_max = SIZE_MAX);
+  /// All names of the directory up to this cookie are known.
+  std::uint64_t names_known_to(Ino dir);
 
   /// Another mount is about to change it.
   void forget(Ino ino);
@@ -94,7 +96,7 @@ class Answers {
     std::shared_ptr<const wire::QueryAnswer> answer;
     std::vector<Dependency> on;
   };
-  /// All names of a directory, page after page: once it has come to the end, one that is not among them is not there.
+  /// All names of a directory, page after page: as far as it has come, one that is not among them is not there.
   struct Whole {
     ArcNumber arc = 0;
     std::uint64_t lease = 0;
@@ -103,6 +105,8 @@ class Answers {
     bool complete = false;
     boost::unordered_flat_set<std::uint64_t> names = {};  ///< Their hashes; also of some that have gone.
   };
+  /// Null: nothing holds.
+  Whole* names_of(Ino dir);
   bool is_absent(Ino dir, const std::string& name);
   /// The answer has the directory's names after this cookie; `end`: to the last one.
   void keep_names(Ino dir, std::uint64_t after, bool end, const wire::QueryAnswer& answer, ArcNumber arc);

@@ -16,6 +16,8 @@ namespace chordfs::fs {
 inline constexpr std::uint32_t kEntriesFirst = 128, kEntriesAtOnce = 1024, kEntriesWhole = 4096;
 /// So many names that an arc was asked for cost about as much as a page.
 inline constexpr int kUnknownFirst = 2, kUnknownMax = 4096;
+/// The same for a page without attributes.
+inline constexpr std::uint32_t kInVainPerPage = 8;
 /// Contents of small files that come with one page, if programs open what they look up.
 inline constexpr std::uint32_t kContentsPerPage = 256U << 10;
 
@@ -47,6 +49,12 @@ class Lookups {
   void found(Ino dir, Ino ino, bool known) {
     found_ = {dir, ino};
     if (auto* one = known ? directories_.find(dir) : nullptr) ++one->known;
+  }
+  /// An arc was asked for a name that is not there. True: a page of names is worth fetching, to know which others are
+  /// not.
+  bool in_vain(Ino dir) {
+    auto* one = directories_.find(dir);
+    return one && ++one->in_vain % kInVainPerPage == 0;
   }
   /// A page has come: the next one begins after `after`. `end`: there is none.
   void fetched(Ino dir, std::uint32_t entries, std::uint64_t after, bool end) {
@@ -82,7 +90,7 @@ class Lookups {
     int known = 0, unknown = 0;  ///< Since the last page.
     int wait = kUnknownFirst;    ///< For so many unknown names.
     std::uint32_t entries = kEntriesFirst;
-    std::uint32_t fetched = 0;
+    std::uint32_t fetched = 0, in_vain = 0;
     std::uint64_t after = 0;
     bool opens = false;  ///< What is found there.
     Ino parent = 0;
