@@ -102,7 +102,7 @@ std::optional<wire::Commit> moved_to_end(wire::Commit step, std::uint64_t size) 
 }  // namespace
 
 Outcome StepRunner::check_present(std::uint64_t ino) {
-  if (state_.inode(ino)) return {};
+  if (state_.bare_inode(ino)) return {};
   // A transaction that is decided, but not finished here, may be about to create the inode: then it is only locked.
   if (locks_ == Locks::foreign)
     if (auto lock = inode_lock(state_.records(), ino)) return locked_by(lock->holder);
@@ -119,7 +119,7 @@ Outcome StepRunner::check_file(std::uint64_t ino) {
 
 Outcome StepRunner::check_flags(std::uint64_t ino, std::uint32_t forbidden) {
   if (locks_ == Locks::own) return {};
-  const auto* inode = state_.inode(ino);
+  const auto* inode = state_.bare_inode(ino);
   if (!inode || !(inode->attr().flags() & forbidden)) return {};
   return refusal(Errc::not_permitted, "it is immutable, or may only be appended to");
 }
@@ -128,7 +128,7 @@ Outcome StepRunner::check_flags(std::uint64_t ino, std::uint32_t forbidden) {
 
 Outcome StepRunner::check_writer(std::uint64_t ino) {
   if (locks_ == Locks::own) return {};
-  const auto* inode = state_.inode(ino);
+  const auto* inode = state_.bare_inode(ino);
   if (!inode || inode->attr().writer() == 0 || inode->attr().writer() == writer_) return {};
   if (planted(Defect::written_behind_others)) return {};
   // Of several arcs only the coordinator's waits for writers. Whoever changes a directory by a transaction of several
@@ -149,7 +149,7 @@ void StepRunner::wrote(wire::Inode& inode, bool goes_on) {
 }
 
 Outcome StepRunner::end_writing(const wire::EndWriting& step) {
-  auto* inode = state_.inode(step.ino());
+  auto* inode = state_.bare_inode(step.ino());
   if (inode && inode->attr().writer() == step.writer() && inode->attr().written_as() == step.written_as())
     state_.set_writer(*inode, 0);
   return {};
@@ -157,7 +157,7 @@ Outcome StepRunner::end_writing(const wire::EndWriting& step) {
 
 /// Never refused: no program waits for the answer.
 Outcome StepRunner::accessed(const wire::Accessed& step) {
-  auto* inode = state_.inode(step.ino());
+  auto* inode = state_.bare_inode(step.ino());
   if (inode && step.atime() > std::max(inode->attr().atime(), inode->attr().ctime()))
     state_.accessed(*inode, step.atime());
   return {};

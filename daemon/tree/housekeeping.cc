@@ -45,7 +45,7 @@ void end_writings_of_session(const OwnArc& own_arc, MutableRecords& records, std
   State state(own_arc, records, 0);
   const auto inos = inodes_of_session(records, writing_session_key(session), inodes_max);
   for (auto ino : inos)
-    if (auto* inode = state.inode(ino)) state.set_writer(*inode, 0);
+    if (auto* inode = state.bare_inode(ino)) state.set_writer(*inode, 0);
   std::move(state).commit(records);
 }
 

@@ -36,7 +36,7 @@ Outcome StepRunner::create_inode(const wire::CreateInode& step) {
   TRY_VOID(check_new(given, state_.level()));
   if (locks_ == Locks::foreign)
     if (auto lock = inode_lock(state_.records(), ino)) return locked_by(lock->holder);
-  if (state_.inode(ino)) return refusal(Errc::exists, "an inode of this number");
+  if (state_.bare_inode(ino)) return refusal(Errc::exists, "an inode of this number");
 
   auto inode = given;
   auto* attr = inode.mutable_attr();
@@ -54,21 +54,21 @@ Outcome StepRunner::create_inode(const wire::CreateInode& step) {
   if (attr->type() == wire::FILE_SYMLINK) attr->set_size(inode.target().size());
   if (attr->nlink() == 0) state_.add_orphan(ino);
   state_.create_inode(std::move(inode));
-  if (given.attr().type() == wire::FILE_REGULAR) wrote(*state_.inode(ino), step.goes_on());
+  if (given.attr().type() == wire::FILE_REGULAR) wrote(*state_.bare_inode(ino), step.goes_on());
   return {};
 }
 
 Outcome StepRunner::check_named(std::uint64_t ino) {
   if (locks_ == Locks::foreign)
     if (auto lock = inode_lock(state_.records(), ino)) return locked_by(lock->holder);
-  const auto* inode = state_.inode(ino);
+  const auto* inode = state_.bare_inode(ino);
   if (!inode || inode->attr().nlink() == 0) return refusal(Errc::not_found, "the inode has no name left");
   return {};
 }
 
 Outcome StepRunner::link_inode(const wire::LinkInode& step) {
   TRY_VOID(check_named(step.ino()));
-  auto& inode = *state_.inode(step.ino());
+  auto& inode = *state_.bare_inode(step.ino());
   auto* attr = inode.mutable_attr();
   if (attr->type() == wire::FILE_DIRECTORY) return refusal(Errc::not_permitted, "a second name for a directory");
   TRY_VOID(check_flags(step.ino(), kFlagsSticking));
@@ -81,7 +81,7 @@ Outcome StepRunner::link_inode(const wire::LinkInode& step) {
 Outcome StepRunner::check_removable(const wire::UnlinkInode& step) {
   TRY_VOID(check_named(step.ino()));
   TRY_VOID(check_flags(step.ino(), kFlagsSticking));
-  bool is_directory = state_.inode(step.ino())->attr().type() == wire::FILE_DIRECTORY;
+  bool is_directory = state_.bare_inode(step.ino())->attr().type() == wire::FILE_DIRECTORY;
   if (step.kind() == wire::UnlinkInode::MUST_BE_DIRECTORY && !is_directory)
     return refusal(Errc::not_directory, "not a directory");
   if (step.kind() == wire::UnlinkInode::MUST_NOT_BE_DIRECTORY && is_directory)
@@ -97,7 +97,7 @@ Outcome StepRunner::check_removable(const wire::UnlinkInode& step) {
 
 Outcome StepRunner::unlink_inode(const wire::UnlinkInode& step) {
   TRY_VOID(check_removable(step));
-  auto& inode = *state_.inode(step.ino());
+  auto& inode = *state_.bare_inode(step.ino());
   auto* attr = inode.mutable_attr();
   attr->set_nlink(attr->type() == wire::FILE_DIRECTORY ? 0 : attr->nlink() - 1);
   state_.changed(inode, state_.now());
@@ -111,7 +111,7 @@ Outcome StepRunner::unlink_inode(const wire::UnlinkInode& step) {
 Outcome StepRunner::moved_inode(const wire::MovedInode& step) {
   TRY_VOID(check_named(step.ino()));
   TRY_VOID(check_flags(step.ino(), kFlagsSticking));
-  auto& inode = *state_.inode(step.ino());
+  auto& inode = *state_.bare_inode(step.ino());
   auto* attr = inode.mutable_attr();
   if (attr->type() == wire::FILE_DIRECTORY && step.parent() != 0) attr->set_parent(step.parent());
   state_.changed(inode, state_.now());

@@ -35,9 +35,13 @@ KeyRange keys_with_prefix(std::string prefix) {
 std::string inode_key(std::uint64_t ino) {
   return key_of("I", ino);
 }
+std::string contents_key(std::uint64_t ino) {
+  return key_of("c", ino);
+}
 std::vector<KeyRange> keys_of_inode(std::uint64_t ino) {
   std::vector<KeyRange> ranges;
-  for (const auto* letter : {"I", "D", "M", "E", "B", "O"}) ranges.push_back(keys_with_prefix(key_of(letter, ino)));
+  for (const auto* letter : {"I", "c", "D", "M", "E", "B", "O"})
+    ranges.push_back(keys_with_prefix(key_of(letter, ino)));
   return ranges;
 }
 

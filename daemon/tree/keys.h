@@ -21,7 +21,9 @@ KeyRange keys_with_prefix(std::string prefix);
 // ---- Keys ----
 
 std::string inode_key(std::uint64_t ino);
-/// All that belongs to one inode: its record, entries, extents, blocks, cuts.
+/// What stands in a small file, if it does not stand in the inode's record.
+std::string contents_key(std::uint64_t ino);
+/// All that belongs to one inode: its record, contents, entries, extents, blocks, cuts.
 std::vector<KeyRange> keys_of_inode(std::uint64_t ino);
 std::string entry_key(std::uint64_t dir, std::string_view name);
 /// Entries of `dir` from this hash on.

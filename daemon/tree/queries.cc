@@ -70,8 +70,9 @@ wire::QueryAnswer find_place(const OwnArc& own_arc, const Records& records, std:
   return {};
 }
 
-bool is_inline(const wire::Inode& inode) {
-  return inode.attr().allocated() == inode.inline_data().size();
+/// True if the file has no extents: then `inline_data` has its contents afterwards.
+bool load_if_inline(const Records& records, wire::Inode& inode) {
+  return load_contents(records, inode) || inode.attr().allocated() == inode.inline_data().size();
 }
 
 wire::QueryAnswer look_up(const OwnArc& own_arc, const Records& records, const wire::Lookup& query, NamesHere& here) {
@@ -99,7 +100,7 @@ wire::QueryAnswer look_up(const OwnArc& own_arc, const Records& records, const w
   wire::Inode inode;
   if (!load_inode(records, found.ino, inode)) return query_missing(records, found.ino);
   if (auto holder = changer(records, inode.attr())) return query_locked(*holder);
-  if (query.contents() && inode.attr().type() == wire::FILE_REGULAR && is_inline(inode)) {
+  if (query.contents() && inode.attr().type() == wire::FILE_REGULAR && load_if_inline(records, inode)) {
     answer.set_has_inline(true);
     answer.set_end(true);
     *answer.mutable_inode()->mutable_inline_data() = std::move(*inode.mutable_inline_data());
@@ -179,7 +180,7 @@ wire::QueryAnswer get_inode(const Records& records, const wire::GetInode& query)
   if (auto holder = changer(records, inode->attr())) return query_locked(*holder);
   if (!query.with_xattrs()) inode->clear_xattrs();
   bool with_data = query.open() && inode->attr().type() == wire::FILE_REGULAR;
-  if (with_data && is_inline(*inode)) {
+  if (with_data && load_if_inline(records, *inode)) {
     answer.set_has_inline(true);
     answer.set_end(true);
   } else if (with_data) {
@@ -196,7 +197,7 @@ wire::QueryAnswer read_map(const Records& records, const wire::ReadMap& query) {
   if (inode.attr().type() == wire::FILE_DIRECTORY) return query_refusal(Errc::is_directory, "a directory");
   if (inode.attr().type() != wire::FILE_REGULAR) return query_refusal(Errc::invalid, "not a regular file");
   *answer.mutable_inode()->mutable_attr() = inode.attr();
-  if (is_inline(inode)) {
+  if (load_if_inline(records, inode)) {
     answer.set_has_inline(true);
     answer.set_end(true);
     *answer.mutable_inode()->mutable_inline_data() = inode.inline_data();
@@ -260,7 +261,7 @@ void add_inodes(const OwnArc& own_arc, const Records& records, std::size_t conte
     if (!own_arc.is_home_of(entry.ino()) || inode_lock(records, entry.ino()) ||
         !load_inode(records, entry.ino(), inode))
       continue;
-    if (contents_max > 0 && inode.attr().type() == wire::FILE_REGULAR && is_inline(inode)) {
+    if (contents_max > 0 && inode.attr().type() == wire::FILE_REGULAR && load_if_inline(records, inode)) {
       bytes += inode.inline_data().size();
       entry.set_contents(std::move(*inode.mutable_inline_data()));
     }

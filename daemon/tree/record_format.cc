@@ -85,6 +85,8 @@ bool is_record(std::string_view key, std::string_view value) {
   switch (key[0]) {
     case 'I':
       return rest == kNumber && is_inode(number_in(key), value);
+    case 'c':
+      return rest == kNumber && !value.empty() && value.size() <= kInlineBytesMax;
     case 'D':
       return rest > kNumber && is_name(key.substr(kLetter + kNumber)) && value.size() == kNumber + 1;
     case 'P':

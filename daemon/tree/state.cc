@@ -82,6 +82,15 @@ bool load_inode(const Records& records, std::uint64_t ino, wire::Inode& inode) {
   return true;
 }
 
+bool load_contents(const Records& records, wire::Inode& inode) {
+  const auto bytes = inode.attr().allocated();
+  if (!inode.inline_data().empty() || bytes <= kContentsInRecordMax || bytes > kInlineBytesMax) return false;
+  auto value = records.get(contents_key(inode.attr().ino()));
+  if (!value) return false;
+  inode.set_inline_data(*std::move(value));
+  return true;
+}
+
 std::string serialize(const google::protobuf::MessageLite& message) {
   std::string bytes(message.ByteSizeLong(), '\0');
   {
@@ -107,6 +116,13 @@ std::uint32_t State::level() const {
 }
 
 wire::Inode* State::inode(std::uint64_t ino) {
+  auto* inode = bare_inode(ino);
+  auto& contents = inodes_.at(ino).contents;
+  if (inode && !contents) contents = load_contents(overlay_, *inode) ? inode->inline_data() : std::string();
+  return inode;
+}
+
+wire::Inode* State::bare_inode(std::uint64_t ino) {
   auto [at, is_new] = inodes_.try_emplace(ino);
   auto& cached = at->second;
   if (is_new) cached.present = load_inode(overlay_, ino, cached.inode);
@@ -116,14 +132,15 @@ wire::Inode* State::inode(std::uint64_t ino) {
 void State::create_inode(wire::Inode inode) {
   auto& cached = inodes_[inode.attr().ino()];
   CHECK(!cached.present, "inode {:x}", inode.attr().ino());
-  cached = {.present = true, .dirty = true, .inode = std::move(inode)};
+  cached = {.present = true, .dirty = true, .inode = std::move(inode), .contents = ""};
   ++usage_.inodes;
   usage_.bytes += cached.inode.attr().allocated();
 }
 
 void State::erase_inode(std::uint64_t ino) {
+  CHECK(inode(ino), "inode {:x}", ino);
   auto& cached = inodes_[ino];
-  CHECK(cached.present, "inode {:x}", ino);
+  if (!cached.contents->empty()) overlay_.erase(contents_key(ino));
   --usage_.inodes;
   usage_.bytes -= cached.inode.attr().allocated();
   cached = {};
@@ -231,9 +248,23 @@ void State::clear_outbox(std::uint64_t seq) {
   --usage_.outbox;
 }
 
+void State::put_contents_apart(Cached& cached) {
+  auto& inode = cached.inode;
+  const bool apart = inode.inline_data().size() > kContentsInRecordMax && level() >= kLevelCurrent;
+  const auto key = contents_key(inode.attr().ino());
+  if (apart && inode.inline_data() != *cached.contents) overlay_.put(key, std::move(*inode.mutable_inline_data()));
+  if (apart)
+    inode.clear_inline_data();
+  else if (!cached.contents->empty())
+    overlay_.erase(key);
+}
+
 void State::commit(MutableRecords& records) && {
-  for (auto& [ino, cached] : inodes_)
-    if (cached.present && cached.dirty) overlay_.put(inode_key(ino), serialize(cached.inode));
+  for (auto& [ino, cached] : inodes_) {
+    if (!cached.present || !cached.dirty) continue;
+    if (cached.contents) put_contents_apart(cached);
+    overlay_.put(inode_key(ino), serialize(cached.inode));
+  }
   if (usage_ != usage_before_) overlay_.put(usage_key(), encode(usage_));
   std::move(overlay_).write_to(records);
 }

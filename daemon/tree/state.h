@@ -62,6 +62,10 @@ Entry decode_entry(std::string_view value);
 
 /// The record of an inode, if there is one.
 bool load_inode(const Records& records, std::uint64_t ino, wire::Inode& inode);
+/// Larger `inline_data` has a record of its own: listings do not read it then, nor do changes of names write it again.
+inline constexpr std::size_t kContentsInRecordMax = 256;
+/// Adds such contents to what load_inode() has found. False: there are none.
+bool load_contents(const Records& records, wire::Inode& inode);
 
 /// Equal messages give equal bytes on every member (maps are otherwise serialized in the order of their addresses).
 std::string serialize(const google::protobuf::MessageLite& message);
@@ -80,6 +84,8 @@ class State {
 
   /// Null if there is none. Good until erase_inode(). Call changed() after each change of it.
   wire::Inode* inode(std::uint64_t ino);
+  /// The same for a step that has nothing to do with contents: `inline_data` may be missing.
+  wire::Inode* bare_inode(std::uint64_t ino);
   void create_inode(wire::Inode inode);
   void erase_inode(std::uint64_t ino);
   /// Raises the version, and has the record written.
@@ -117,7 +123,9 @@ class State {
     bool present = false;
     bool dirty = false;
     wire::Inode inode;
+    std::optional<std::string> contents;  ///< Their own record, once it was looked for; empty: there is none.
   };
+  void put_contents_apart(Cached& cached);
 
   OwnArc own_arc_;
   std::int64_t now_;

@@ -89,7 +89,7 @@ void StepRunner::describe(const Steps& steps, wire::Answer& answer) {
   for (const auto& step : steps) {
     auto ino = described_ino(step);
     if (ino == 0) continue;
-    const auto* inode = state_.inode(ino);
+    const auto* inode = state_.bare_inode(ino);
     if (!inode) continue;
     *answer.add_attrs() = inode->attr();
     if (changer(state_.records(), inode->attr())) answer.set_unsettled(true);
@@ -103,7 +103,7 @@ void StepRunner::describe_places(wire::Answer& answer) {
 
 Outcome StepRunner::check_directory(std::uint64_t dir) {
   TRY_VOID(check_present(dir));
-  const auto& attr = state_.inode(dir)->attr();
+  const auto& attr = state_.bare_inode(dir)->attr();
   if (attr.type() != wire::FILE_DIRECTORY) return refusal(Errc::not_directory, "an entry in what is no directory");
   if (attr.nlink() == 0) return refusal(Errc::not_found, "the directory was removed");
   return {};
@@ -114,7 +114,7 @@ Outcome StepRunner::check_directory(std::uint64_t dir) {
 Outcome StepRunner::check_owned(const google::protobuf::RepeatedPtrField<wire::Owned>& owned) {
   if (planted(Defect::former_owner_believed)) return {};
   for (const auto& one : owned) {
-    const auto* inode = state_.inode(one.ino());
+    const auto* inode = state_.bare_inode(one.ino());
     const bool still =
         inode && writer_ && inode->attr().writer() == *writer_ && inode->attr().written_as() == one.written_as();
     if (!still) return refusal(Errc::overtaken, "the session owns it no longer");
@@ -131,7 +131,7 @@ Outcome StepRunner::own_directory(const wire::Own& step) {
     if (auto lock = inode_lock(state_.records(), step.dir())) return locked_by(lock->holder);
     if (auto holder = entry_lock_within(state_.records(), step.dir(), 0, kNameHashMax)) return locked_by(*holder);
   }
-  auto& inode = *state_.inode(step.dir());
+  auto& inode = *state_.bare_inode(step.dir());
   if (inode.attr().version() != step.version() || (inode.entries() > 0 && !step.filled()) || inode.partitioned())
     return refusal(Errc::stale, "the directory is not as the session knows it");
   state_.set_writer(inode, *writer_);
@@ -143,7 +143,7 @@ Outcome StepRunner::reserve(const wire::Reserve& step) {
   if (writer_.value_or(0) == 0) return refusal(Errc::invalid, "an inode for no session");
   TRY_VOID(check_named(step.ino()));
   TRY_VOID(check_writer(step.ino()));
-  auto& inode = *state_.inode(step.ino());
+  auto& inode = *state_.bare_inode(step.ino());
   // The session may still have to say that it has written the file: that must not end what begins here.
   if (inode.attr().writer() == *writer_) state_.changed(inode);
   state_.set_writer(inode, *writer_);

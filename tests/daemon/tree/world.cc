@@ -386,6 +386,7 @@ class Check {
 
   void run() {
     records_.scan("X", "Y", [&](std::string_view, std::string_view block) { return outbox_.emplace(block), true; });
+    std::uint64_t apart = 0;
     records_.scan("I", "J", [&](std::string_view key, std::string_view value) {
       wire::Inode inode;
       expect(inode.ParseFromString(std::string(value)), "inode parses");
@@ -394,11 +395,13 @@ class Check {
       ++usage_.inodes;
       usage_.bytes += inode.attr().allocated();
       check_links(inode.attr());
+      apart += tree::load_contents(records_, inode);
       check_contents(inode);
       return true;
     });
     ino_ = 0;
     check_usage();
+    expect(count("c") == apart, "no contents without their inode");
     expect(count("L") == 0, "no lock without a transaction");
   }
 
