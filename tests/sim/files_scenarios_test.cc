@@ -26,7 +26,13 @@ class Beginnings : public ScenarioTest {};
 TEST_P(Beginnings, AreWhatADeadMountLeaves) {
   run("beginnings", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, Beginnings, testing::Range<std::uint64_t>(1, 1 + seeds_or(20)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, Beginnings, testing::Range<std::uint64_t>(1, 1 + seeds_or(100)), seed_name);
+
+class Neighbours : public ScenarioTest {};
+TEST_P(Neighbours, ShareADirectoryExactly) {
+  run("neighbours", {.seed = GetParam(), .nodes = {}});
+}
+INSTANTIATE_TEST_SUITE_P(Sim, Neighbours, testing::Range<std::uint64_t>(1, 1 + seeds_or(100)), seed_name);
 
 class Resumed : public ScenarioTest {};
 TEST_P(Resumed, MountsDoEachCallOnce) {

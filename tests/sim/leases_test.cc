@@ -4,58 +4,27 @@
 #include <gtest/gtest.h>
 #include <spdlog/spdlog.h>
 
-#include <functional>
+#include <map>
 #include <utility>
 
-#include "tools/sim/load/mount_program.h"
+#include "tests/sim/scenario_test.h"
+#include "tools/sim/load/visitor.h"
+#include "tools/sim/scenarios/scenarios.h"
 
 namespace chordfs {
 namespace {
 
-/// Mounts the ring, does its work there and unmounts.
-class Visitor final : public MountProgram {
- public:
-  using Work = std::function<awaitable<void>(FileSystem&)>;
-  Visitor(RingWorld& ring, Runtime& runtime, Transport& transport, Work work)
-      : MountProgram(ring, runtime, transport), work_(std::move(work)) {}
-
-  awaitable<void> run() override {
-    EXPECT_TRUE(co_await mount("visitor"));
-    co_await work_(files_);
-    co_await unmount();
-    done_ = true;
-  }
-  bool done() const { return done_; }
-
- private:
-  const Work work_;
-  bool done_ = false;
-};
-
 class LeasesOfTheGone : public testing::TestWithParam<std::uint64_t> {
  protected:
   static void SetUpTestSuite() { spdlog::set_level(spdlog::level::off); }
-  void SetUp() override {
-    ring_.found();
-    for (int i = 1; i < 3; ++i) ring_.add_node({0});
-    ASSERT_EQ(ring_.settle(60s), "");
-  }
+  void SetUp() override { found_calmly(ring_, 3); }
   void TearDown() override {
     for (const auto& violation : ring_.violations()) ADD_FAILURE() << violation;
   }
-  void visit(Visitor::Work work) { wait_for(begin_visit(std::move(work))); }
-  SimHost& begin_visit(Visitor::Work work) {
-    auto& host = ring_.world().add_host({.program = [this, work](Runtime& runtime, Transport& transport) {
-      return std::make_unique<Visitor>(ring_, runtime, transport, work);
-    }});
-    host.start();
-    return host;
-  }
-  void wait_for(SimHost& host) {
-    const auto until = ring_.world().now() + 60s;
-    while (!host.program_as<Visitor>().done() && ring_.world().now() < until) ring_.world().run_for(10ms);
-    EXPECT_TRUE(host.program_as<Visitor>().done());
-    host.power_off();
+  void visit(Visitor::Work work) {
+    Visitor visitor(ring_);
+    visitor.run(std::move(work));
+    visitor.unmount();
   }
 
   RingWorld ring_{{.seed = GetParam()}};
@@ -63,10 +32,9 @@ class LeasesOfTheGone : public testing::TestWithParam<std::uint64_t> {
 
 // The first mount has told the nodes that it is gone. Nobody waits for its leases to run out.
 TEST_P(LeasesOfTheGone, HoldUpNobody) {
-  const NewObject directory{.type = wire::FILE_DIRECTORY, .mode = 0777, .target = {}};
   Ino dir = 0;
   visit([&](FileSystem& files) -> awaitable<void> {
-    const auto made = co_await files.make(kRootIno, "directory", directory, {});
+    const auto made = co_await files.make(kRootIno, "directory", kNewDirectory, {});
     EXPECT_TRUE(made);
     dir = made ? made->ino() : 0;
     // The first answer from a node comes without a lease.
@@ -77,7 +45,7 @@ TEST_P(LeasesOfTheGone, HoldUpNobody) {
   });
   visit([&](FileSystem& files) -> awaitable<void> {
     const auto asked = ring_.world().now();
-    EXPECT_TRUE(co_await files.make(dir, "another", directory, {}));
+    EXPECT_TRUE(co_await files.make(dir, "another", kNewDirectory, {}));
     EXPECT_LT(ring_.world().now() - asked, kLeaseFor / 4);
   });
 }
@@ -86,7 +54,8 @@ TEST_P(LeasesOfTheGone, HoldUpNobody) {
 TEST_P(LeasesOfTheGone, AnOpenFileIsReadAnewThoughAListingHasBroughtItsAttributes) {
   Ino ino = 0;
   bool written = false;
-  auto& reader = begin_visit([&](FileSystem& files) -> awaitable<void> {
+  Visitor reader(ring_);
+  reader.begin([&](FileSystem& files) -> awaitable<void> {
     for (const auto* name : {"one", "other"}) EXPECT_TRUE(co_await files.make(kRootIno, name, {}, {}));
     const auto entries = co_await files.read_directory(kRootIno, 0, 2, false);
     const auto opened = co_await files.open(entries->back().ino);
@@ -101,10 +70,52 @@ TEST_P(LeasesOfTheGone, AnOpenFileIsReadAnewThoughAListingHasBroughtItsAttribute
     EXPECT_TRUE(co_await files.write(opened->handle, 0, Bytes::copy("new")));
   });
   written = true;
-  wait_for(reader);
+  reader.wait();
 }
 
-INSTANTIATE_TEST_SUITE_P(Sim, LeasesOfTheGone, testing::Range<std::uint64_t>(1, 21));
+TEST_P(LeasesOfTheGone, AreGivenToANewMountWithinMilliseconds) {
+  visit([&](FileSystem& files) -> awaitable<void> {
+    EXPECT_TRUE(co_await files.get_attributes(kRootIno));
+    co_await files.client().runtime().sleep(8ms);
+    EXPECT_NE(files.client().lease_stamp(0), 0U);
+  });
+}
+
+// The machine wakes about when its session ends: some arcs have heard of that, others not.
+TEST_P(LeasesOfTheGone, OpenFilesGoOnWhenTheirMachineWakes) {
+  auto rng = Rng::derived(GetParam(), "sleep");
+  Visitor sleeper(ring_);
+  std::map<Ino, Handle> handles;
+  sleeper.run([&](FileSystem& files) -> awaitable<void> {
+    for (int i = 0; i < 8; ++i) {
+      const auto dir = co_await files.make(kRootIno, std::to_string(i), kNewDirectory, {});
+      const auto file = co_await files.create(i % 4 == 0 ? kRootIno : dir->ino(), "file" + std::to_string(i), {}, {});
+      EXPECT_TRUE(co_await files.write(file->handle, 0, Bytes::copy("synced ")));
+      EXPECT_TRUE(co_await files.sync(file->handle, file->attr.ino()));
+      handles[file->attr.ino()] = file->handle;
+    }
+    for (const auto& [ino, handle] : handles) EXPECT_TRUE(co_await files.write(handle, 7, Bytes::copy("unsent ")));
+    EXPECT_TRUE(co_await files.sync_directory(kRootIno));
+  });
+  sleeper.host().pause();
+  ring_.world().run_for(kSessionTtl + rng.between({}, 4s));
+  ring_.world().network().options().spike = 0.2;
+  ring_.world().network().options().spike_max = 50ms;
+  sleeper.host().resume();
+  for (const auto& file : handles)
+    sleeper.begin([&](FileSystem& files) -> awaitable<void> {
+      co_await files.client().runtime().sleep(rng.between({}, 50ms));
+      auto done = co_await files.write(file.second, 14, Bytes::copy("awake"));
+      if (done) done = co_await files.sync(file.second, file.first);
+      EXPECT_TRUE(done) << done.error().text();
+    });
+  sleeper.wait();
+  visit([&](FileSystem& files) -> awaitable<void> {
+    for (const auto& [ino, handle] : handles) EXPECT_EQ(*co_await contents_of(files, ino), "synced unsent awake");
+  });
+}
+
+INSTANTIATE_TEST_SUITE_P(Sim, LeasesOfTheGone, testing::Range<std::uint64_t>(1, 1 + seeds_or(50)));
 
 }  // namespace
 }  // namespace chordfs

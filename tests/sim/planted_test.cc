@@ -1,7 +1,7 @@
 // The scenarios find mistakes that are planted into the program on purpose, which shows that they work. For each
-// mistake the first seed that is known to find it is tried, and a few more, because every change of the program changes
-// what happens with a seed. Two mistakes that only one seed in a hundred finds (stale_read, dirmove_shared) are looked
-// for by hand: tests/sim/README.md.
+// mistake the first seed that is known to find it is tried, and then the next ones, because every change of the program
+// changes what happens with a seed. Two mistakes that only one seed in a hundred finds (stale_read, dirmove_shared) are
+// looked for by hand: tests/sim/README.md.
 #include <gmock/gmock.h>
 
 #include "daemon/state/defects.h"
@@ -16,7 +16,7 @@ struct Plant {
   const char* judges;        ///< Which violations may show it first: a regular expression.
   std::string_view scenario = "replicas";
 };
-constexpr std::uint64_t kSeedsMax = 12;
+constexpr std::uint64_t kSeedsMax = 60;
 
 class Planted : public testing::TestWithParam<Plant> {
  protected:
@@ -57,12 +57,16 @@ constexpr Plant kPlants[] = {
     {Defect::written_behind_others, 2, "linearizable"},
     {Defect::rights_not_asked, 1, "I32", "keys"},
     {Defect::revocation_not_told, 1, "I32", "keys"},
-    {Defect::names_swapped, 1, "never were|fails", "beginnings"},
-    {Defect::fsync_without_names, 2, "were synced", "beginnings"},
-    {Defect::former_owner_believed, 1, "woke up", "beginnings"},
+    {Defect::names_swapped, 1, "N1|fails", "beginnings"},
+    {Defect::fsync_without_names, 1, "N3", "beginnings"},
+    {Defect::former_owner_believed, 1, "N5", "beginnings"},
+    {Defect::commit_after_rename, 1, "N1|N4", "beginnings"},
+    {Defect::lost_contents_forgotten, 1, "N4", "beginnings"},
+    {Defect::shared_name_behind, 1, "N6", "neighbours"},
+    {Defect::kernel_not_waited_for, 1, "N7", "neighbours"},
     {Defect::outcomes_forgotten, 1, "fails", "resumed"},
     {Defect::sent_under_new_number, 1, "fails", "resumed"},
-    {Defect::owner_goes_on, 1, "answered with|linearizable", "owners"},
+    {Defect::owner_goes_on, 1, "N2", "beginnings"},
 };
 INSTANTIATE_TEST_SUITE_P(Sim, Planted, testing::ValuesIn(kPlants),
                          [](const auto& info) { return std::string(name_of(info.param.defect)); });

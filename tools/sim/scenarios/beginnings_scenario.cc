@@ -1,41 +1,39 @@
-// The scenario "beginnings": a program works in a directory that its mount owns: it makes files and directories,
-// replaces files by new ones, and removes them. Then its machine dies, perhaps together with a node, or stands still
-// for a while. What another mount finds afterwards must be as it was after one of the program's calls: none before the
-// last that was synced, and no later call without all earlier ones. What it has not found, no machine that wakes up may
-// bring.
+// The scenario "beginnings" (N1 to N5 of tests/sim/README.md): a program works in a directory that its mount owns: it
+// makes files and directories, replaces a file by new ones, and removes directories. Then its machine dies, perhaps
+// together with a node, or stands still, or is cut off. What another mount finds afterwards must be as it was after one
+// of the program's calls: none before the last that was synced or seen, and no later call without all earlier ones.
+// What it has not found, no machine that comes back may bring.
 #include <fmt/format.h>
 
 #include <map>
-#include <memory>
 #include <optional>
 #include <string>
-#include <vector>
 
-#include "tools/sim/load/mount_program.h"
+#include "tools/sim/load/visitor.h"
 #include "tools/sim/scenarios/scenarios.h"
 #include "tools/sim/world/rng.h"
 
 namespace chordfs {
 
 namespace {
-constexpr Duration kSettleMax = 120s, kReadMax = 120s, kLivesMin = 200ms, kLivesMax = 3s, kAgain = 300ms,
-                   kThinkMax = 500us, kNodeFirstMax = 60ms, kAwake = 3s;
-constexpr std::size_t kNodes = 4;
-constexpr int kLives = 6;
-constexpr std::uint64_t kSyncOneIn = 40;
-constexpr Caller kCaller{1000, 1000};
-
 /// What stands in the directory: contents by name; nothing for a directory.
-using Tree = std::map<std::string, std::optional<std::string>>;
+using Listed = std::map<std::string, std::optional<std::string>>;
 
-/// One call of the program, by its number: five belong together.
+/// One call of the program, by its number: five make a round.
 struct Call {
-  enum class Kind { make_directory, create, close, rename, remove };
-  explicit Call(std::uint64_t call) : kind(static_cast<Kind>(call % 5)), round(call / 5) {}
+  enum class Kind { make_directory, create, write, rename, remove };
+  static constexpr std::uint64_t kPerRound = 5;
+  explicit Call(std::uint64_t call) : kind(static_cast<Kind>(call % kPerRound)), round(call / kPerRound) {}
 
-  std::string contents() const { return std::string(1 + round * 37 % 6000, static_cast<char>('a' + round % 26)); }
-  std::string directory(std::uint64_t of) const { return fmt::format("directory{}", of); }
-  void apply(Tree& tree) const {
+  /// In every other round the new file is closed only after its rename.
+  bool closes_late() const { return round % 2 == 1; }
+  bool leaves_unsent() const { return kind == Kind::write && closes_late(); }
+  /// Inline, loose, or in a block.
+  std::string contents() const {
+    return fmt::format("{:.<{}}", round, round % 11 == 10 ? 30'000 : 9 + round * 937 % 6000);
+  }
+  static std::string directory(std::uint64_t of) { return fmt::format("directory{}", of); }
+  void apply(Listed& tree) const {
     switch (kind) {
       case Kind::make_directory:
         tree[directory(round)] = std::nullopt;
@@ -43,7 +41,7 @@ struct Call {
       case Kind::create:
         tree["new"] = "";
         break;
-      case Kind::close:
+      case Kind::write:
         tree["new"] = contents();
         break;
       case Kind::rename:
@@ -60,224 +58,202 @@ struct Call {
   const std::uint64_t round;
 };
 
-class BeginningsScenario {
+/// One machine, from its first call to the judgement of what it has left.
+class Life {
  public:
-  explicit BeginningsScenario(const ScenarioOptions& options)
-      : rng_(Rng::derived(options.seed, "beginnings")),
-        ring_({.seed = options.seed}),
-        nodes_(options.nodes.value_or(kNodes)) {}
+  Life(RingWorld& ring, Rng& rng, std::string name)
+      : ring_(ring),
+        world_(ring.world()),
+        rng_(rng),
+        name_(std::move(name)),
+        worker_(ring, rng.chance(0.5) ? 0.8 : 1.25),
+        other_(ring) {}
 
-  ScenarioReport run() {
-    ring_.found();
-    for (std::size_t i = 1; i < nodes_; ++i) ring_.add_node({0});
-    if (auto wrong = ring_.settle(kSettleMax); !wrong.empty()) ring_.violation("does not even begin: " + wrong);
-    for (int life = 0; life < kLives; ++life) live_and_die(fmt::format("life{}", life));
-    auto report = report_of(ring_);
-    report.numbers["calls"] = all_calls_;
-    report.numbers["calls lost"] = lost_;
-    return report;
+  void run() {
+    worker_.begin([this](FileSystem& files) { return work(files); });
+    world_.run_until([this] { return calls_ > Call::kPerRound; }, 60s);
+    world_.run_for(rng_.between(10ms, 150ms));
+    if (rng_.chance(0.3)) {
+      other_.begin([this](FileSystem& files) { return watch(files); });
+      world_.run_for(rng_.between({}, 15ms));
+    }
+    if (rng_.chance(0.6))
+      be_away();
+    else
+      die();
   }
+  std::uint64_t calls() const { return calls_; }
+  std::uint64_t lost() const { return lost_; }
 
  private:
-  class Worker;
-  class Reader;
+  // ---- What happens to the machine ----
 
-  template <class Work>
-  SimHost& mount(const std::string& name) {
-    auto& host = ring_.world().add_host({.program = [this, name](Runtime& runtime, Transport& transport) {
-      return std::make_unique<Work>(*this, name, runtime, transport);
-    }});
-    host.start();
-    return host;
-  }
-
-  void live_and_die(const std::string& name) {
-    calls_ = synced_ = 0;
-    auto& world = ring_.world();
-    auto& worker = mount<Worker>(name);
-    world.run_until([this] { return calls_ > 0; }, kReadMax);
-    world.run_for(rng_.between(kLivesMin, kLivesMax));
-    if (rng_.chance(0.3))
-      stand_still(name, worker);
-    else
-      die(name, worker);
-  }
-
-  void die(const std::string& name, SimHost& worker) {
-    auto& world = ring_.world();
-    const auto victim = rng_.below(nodes_);
+  void die() {
+    struck_ = true;
+    const auto victim = rng_.below(ring_.node_count());
     const bool node_too = rng_.chance(0.5);
     if (node_too) {
       // What it led takes nothing for a while, and the mount has more to send.
       ring_.host(victim).crash();
-      world.run_for(rng_.between({}, kNodeFirstMax));
+      world_.run_for(rng_.between({}, 60ms));
     }
-    worker.crash();
-    if (node_too) world.after(rng_.between({}, 2s), [this, victim] { ring_.restart(victim); });
-    if (read(name)) judge(name);
-  }
-
-  void stand_still(const std::string& name, SimHost& worker) {
-    worker.pause();
-    sleeping_ = true;
-    if (!read(name)) return;
-    const bool whole = judge(name) >= calls_;
-    const auto before = *found_;
-    worker.resume();
-    ring_.world().run_for(kAwake);
-    worker.crash();
-    sleeping_ = false;
-    // The call that was under way may have ended only now.
-    if (read(name) && !whole && *found_ != before)
-      ring_.violation(name + ": a machine that woke up changes what another one has seen");
-  }
-
-  /// Lets another mount see what there is.
-  bool read(const std::string& name) {
-    found_.reset();
-    auto& reader = mount<Reader>(name);
-    const bool there = ring_.world().run_until([this] { return found_.has_value(); }, kReadMax);
-    if (!there) ring_.violation(name + " cannot be read");
-    reader.crash();
-    return there;
-  }
-
-  /// Returns after how many calls it was so.
-  std::uint64_t judge(const std::string& name) {
-    all_calls_ += calls_;
-    Tree tree;
-    std::optional<std::uint64_t> last;
-    // The call that was under way may have happened, too.
-    for (std::uint64_t call = 0; call <= calls_; ++call) {
-      if (tree == *found_) last = call;
-      Call(call).apply(tree);
+    worker_.die();
+    if (node_too) {
+      world_.run_for(rng_.between({}, 1s));
+      ring_.restart(victim);
     }
-    if (tree == *found_) last = calls_ + 1;
-    if (!last)
-      ring_.violation(
-          fmt::format("{}: {} entries are as they never were after any of {} calls", name, found_->size(), calls_));
-    else if (*last < synced_)
-      ring_.violation(fmt::format("{}: {} calls were synced, and only {} are left", name, synced_, *last));
-    if (last && *last < calls_) lost_ += calls_ - *last;
-    return last.value_or(0);
+    judge(read());
   }
 
-  Rng rng_;
-  RingWorld ring_;
-  const std::size_t nodes_;
-  std::uint64_t calls_ = 0, synced_ = 0;  ///< Of the present life: answered; before the last fsync.
-  std::uint64_t all_calls_ = 0, lost_ = 0;
-  bool sleeping_ = false;  ///< The program's machine stands still, or has done so.
-  std::optional<Tree> found_;
-};
-
-class BeginningsScenario::Worker final : public MountProgram {
- public:
-  Worker(BeginningsScenario& scenario, std::string name, Runtime& runtime, Transport& transport)
-      : MountProgram(scenario.ring_, runtime, transport), scenario_(scenario), name_(std::move(name)) {
-    files_.own_directories();
+  void be_away() {
+    struck_ = true;
+    if (rng_.chance(0.7)) {
+      worker_.cut_off();
+      world_.run_for(200ms);
+    } else {
+      worker_.host().pause();
+    }
+    away_ = true;
+    const auto before = read();
+    judge(before);
+    if (worker_.host().paused()) worker_.host().resume();
+    world_.network().heal();
+    worker_.wait();
+    worker_.unmount();
+    const auto after = read();
+    if (lost_ <= (Call(calls_ - 1).leaves_unsent() ? 1 : 0)) return judge(after);
+    // The call that was under way may have happened only now.
+    auto with_last = before;
+    Call(calls_).apply(with_last);
+    if (after != before && after != with_last) wrong("N5: a machine that came back changes what another one has seen");
+    if (before.contains("current") && after.at("current") == "") wrong("N4: an empty file has replaced a whole one");
   }
 
-  awaitable<void> run() override {
-    co_await mount_at_last("a program that dies", kAgain);
-    auto made =
-        co_await files_.make(kRootIno, name_, {.type = wire::FILE_DIRECTORY, .mode = 0755, .target = {}}, kCaller);
-    if (!made) co_return scenario_.ring_.violation("a directory cannot be made: " + made.error().text());
+  // ---- Its program ----
+
+  awaitable<void> work(FileSystem& files) {
+    auto& runtime = files.client().runtime();
+    const auto made = co_await files.make(kRootIno, name_, kNewDirectory, {});
+    if (!made) co_return wrong("a directory cannot be made: " + made.error().text());
     dir_ = made->ino();
-    for (;;) {
-      co_await rest();
-      auto done = co_await call(Call(scenario_.calls_));
-      co_await rest();
-      if (done.code() == Errc::cancelled) co_return;  // Its machine dies.
-      if (!done) co_return scenario_.ring_.violation("a call fails: " + done.error().text());
-      ++scenario_.calls_;
-      co_await runtime_.sleep(runtime_.jitter(kThinkMax, 0.9));
-      if (runtime_.below(kSyncOneIn) != 0) continue;
-      const auto calls = scenario_.calls_;
-      if (co_await files_.sync_directory(dir_)) scenario_.synced_ = calls;
+    while (!away_) {
+      const Call next(calls_);
+      const auto done = co_await call(files, next);
+      if (away_ || !worker_.host().alive()) co_return;
+      if (!done) co_return wrong("a call fails: " + done.error().text());
+      ++calls_;
+      co_await runtime.sleep(runtime.jitter(1ms, 0.9));
+      if (away_ || next.leaves_unsent() || runtime.below(40) != 0) continue;
+      if (co_await files.sync_directory(dir_) && !away_) synced_ = calls_;
     }
   }
 
- private:
-  /// Once its machine has stood still, the program does nothing more.
-  awaitable<void> rest() {
-    while (scenario_.sleeping_) co_await runtime_.sleep(kAgain);
-  }
-  awaitable<Result<void>> call(Call call) {
+  awaitable<Result<void>> call(FileSystem& files, Call call) {
     switch (call.kind) {
-      case Call::Kind::make_directory: {
-        CO_TRY_VOID(co_await files_.make(dir_, call.directory(call.round),
-                                         {.type = wire::FILE_DIRECTORY, .mode = 0755, .target = {}}, kCaller));
+      case Call::Kind::make_directory:
+        CO_TRY_VOID(co_await files.make(dir_, Call::directory(call.round), kNewDirectory, {}));
         break;
-      }
       case Call::Kind::create: {
-        CO_TRY(auto opened,
-               co_await files_.create(dir_, "new", {.type = wire::FILE_REGULAR, .mode = 0644, .target = {}}, kCaller));
+        CO_TRY(auto opened, co_await files.create(dir_, "new", {}, {}));
         handle_ = opened.handle;
         break;
       }
-      case Call::Kind::close:
-        CO_TRY_VOID(co_await files_.write(handle_, 0, Bytes::take(call.contents())));
-        CO_TRY_VOID(co_await files_.flush(handle_));
-        co_await files_.release(handle_);
+      case Call::Kind::write:
+        CO_TRY_VOID(co_await files.write(handle_, 0, Bytes::take(call.contents())));
+        if (call.closes_late()) break;
+        CO_TRY_VOID(co_await files.flush(handle_));
+        co_await files.release(handle_);
         break;
       case Call::Kind::rename:
-        co_return co_await files_.rename(dir_, "new", dir_, "current", Rename::plain);
+        co_return co_await files.rename(dir_, "new", dir_, "current", Rename::plain);
       case Call::Kind::remove:
-        if (call.round >= 3) co_return co_await files_.remove_directory(dir_, call.directory(call.round - 3));
+        if (call.closes_late()) co_await files.release(handle_);
+        if (call.round >= 3) co_return co_await files.remove_directory(dir_, Call::directory(call.round - 3));
         break;
     }
     co_return Result<void>();
   }
 
-  BeginningsScenario& scenario_;
+  // ---- The other mount ----
+
+  /// Reads the file that is being replaced, while the program works.
+  awaitable<void> watch(FileSystem& files) {
+    const auto answered = calls_;
+    const auto found = co_await files.lookup(dir_, "current");
+    const auto contents = found ? co_await contents_of(files, found->ino()) : found.error();
+    if (!contents && struck_) co_return;
+    for (std::uint64_t call = 0; contents && call <= calls_; ++call)
+      if (Call(call).kind == Call::Kind::rename && Call(call).contents() == *contents) seen_ = call + 1;
+    if (seen_ == 0) co_return wrong("N4: another mount reads neither old contents nor new ones");
+    if (!struck_ && seen_ + Call::kPerRound <= answered) wrong("N2: another mount reads a file that was replaced");
+  }
+
+  Listed read() {
+    Listed found;
+    other_.run([&](FileSystem& files) -> awaitable<void> {
+      while (!co_await list(files, found)) co_await files.client().runtime().sleep(300ms);
+    });
+    return found;
+  }
+
+  awaitable<Result<void>> list(FileSystem& files, Listed& found) const {
+    found.clear();
+    CO_TRY(auto entries, co_await files.read_directory(dir_, 0, 100, false));
+    for (const auto& entry : entries) {
+      found[entry.name] = std::nullopt;
+      if (entry.type != wire::FILE_REGULAR) continue;
+      CO_TRY(found[entry.name], co_await contents_of(files, entry.ino));
+    }
+    co_return Result<void>();
+  }
+
+  void judge(const Listed& found) {
+    Listed tree;
+    std::optional<std::uint64_t> last;
+    // The call that was under way may have happened, too.
+    for (std::uint64_t call = 0; call <= calls_ + 1; ++call) {
+      if (tree == found) last = call;
+      Call(call).apply(tree);
+    }
+    if (!last)
+      return wrong(fmt::format("N1: {} entries are as they never were after any of {} calls", found.size(), calls_));
+    if (*last < seen_) wrong(fmt::format("N2: {} calls were seen, and only {} are left", seen_, *last));
+    if (*last < synced_) wrong(fmt::format("N3: {} calls were synced, and only {} are left", synced_, *last));
+    seen_ = *last;
+    lost_ = calls_ - std::min(*last, calls_);
+  }
+
+  void wrong(const std::string& what) { ring_.violation(name_ + ": " + what); }
+
+  RingWorld& ring_;
+  World& world_;
+  Rng& rng_;
   const std::string name_;
   Ino dir_ = 0;
   Handle handle_ = 0;
-};
-
-class BeginningsScenario::Reader final : public MountProgram {
- public:
-  Reader(BeginningsScenario& scenario, std::string name, Runtime& runtime, Transport& transport)
-      : MountProgram(scenario.ring_, runtime, transport), scenario_(scenario), name_(std::move(name)) {}
-
-  awaitable<void> run() override {
-    co_await mount_at_last("reader", kAgain);
-    auto tree = co_await read();
-    while (!tree) {
-      co_await runtime_.sleep(kAgain);
-      tree = co_await read();
-    }
-    scenario_.found_ = *std::move(tree);
-  }
-
- private:
-  awaitable<Result<Tree>> read() {
-    CO_TRY(auto dir, co_await files_.lookup(kRootIno, name_));
-    Tree tree;
-    std::uint64_t cookie = 0;
-    for (;;) {
-      CO_TRY(auto page, co_await files_.read_directory(dir.ino(), cookie, 100, false));
-      if (page.empty()) co_return tree;
-      cookie = page.back().cookie;
-      for (const auto& entry : page) {
-        tree[entry.name] = std::nullopt;
-        if (entry.type != wire::FILE_REGULAR) continue;
-        CO_TRY(auto opened, co_await files_.open(entry.ino));
-        CO_TRY(auto bytes, co_await files_.read(opened.handle, 0, 1 << 20));
-        co_await files_.release(opened.handle);
-        tree[entry.name] = std::string(bytes.view());
-      }
-    }
-  }
-
-  BeginningsScenario& scenario_;
-  const std::string name_;
+  std::uint64_t calls_ = 0;  ///< That were answered. Of these:
+  std::uint64_t synced_ = 0, seen_ = 0, lost_ = 0;
+  bool struck_ = false;
+  bool away_ = false;  ///< The program begins no further call.
+  Visitor worker_, other_;
 };
 }  // namespace
 
 ScenarioReport run_beginnings(const ScenarioOptions& options) {
-  return BeginningsScenario(options).run();
+  auto rng = Rng::derived(options.seed, "beginnings");
+  RingWorld ring({.seed = options.seed, .arc_bits = 2});
+  found_calmly(ring, options.nodes.value_or(3));
+  std::uint64_t calls = 0, lost = 0;
+  for (const auto* name : {"first", "second", "third"}) {
+    Life life(ring, rng, name);
+    life.run();
+    calls += life.calls();
+    lost += life.lost();
+  }
+  auto report = report_of(ring);
+  report.numbers["calls"] = calls;
+  report.numbers["calls lost"] = lost;
+  return report;
 }
 
 }  // namespace chordfs

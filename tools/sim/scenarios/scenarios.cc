@@ -15,6 +15,8 @@ constexpr std::array kScenarios = {
     Scenario{"owners", "the same, while mounts own the directories that they make", run_owners},
     Scenario{"beginnings", "a mount dies with what it had not sent: the ring has a beginning of what it did",
              run_beginnings},
+    Scenario{"neighbours", "two machines in one directory: a lock file is made once, and no kernel shows what is old",
+             run_neighbours},
     Scenario{"resumed", "a mount's process dies again and again, at any of its memos: each call happens once",
              run_resumed},
     Scenario{"replicas",
@@ -43,6 +45,12 @@ const Scenario* find_scenario(std::string_view name) {
 std::uint64_t entries_max(std::uint64_t seed) {
   auto rng = Rng::derived(seed, "entries max");
   return rng.below(2) == 0 ? kEntriesMax : 2 + rng.below(7);
+}
+
+void found_calmly(RingWorld& ring, std::size_t nodes) {
+  ring.found();
+  for (std::size_t i = 1; i < nodes; ++i) ring.add_node({0});
+  if (auto wrong = ring.settle(120s); !wrong.empty()) ring.violation("does not even begin: " + wrong);
 }
 
 ScenarioReport report_of(RingWorld& ring) {

@@ -50,6 +50,7 @@ ScenarioReport run_churn(const ScenarioOptions& options);
 ScenarioReport run_files(const ScenarioOptions& options);
 ScenarioReport run_owners(const ScenarioOptions& options);
 ScenarioReport run_beginnings(const ScenarioOptions& options);
+ScenarioReport run_neighbours(const ScenarioOptions& options);
 ScenarioReport run_resumed(const ScenarioOptions& options);
 /// Clients at work while one node's disk returns errors or is full.
 ScenarioReport run_disk(const ScenarioOptions& options);
@@ -71,6 +72,8 @@ ScenarioReport run_replicas(const ScenarioOptions& options);
 
 /// In every other seed a handful of entries is enough for a directory to be split.
 std::uint64_t entries_max(std::uint64_t seed);
+/// So many nodes, settled.
+void found_calmly(RingWorld& ring, std::size_t nodes);
 /// What every scenario ends with.
 ScenarioReport report_of(RingWorld& ring);
 
