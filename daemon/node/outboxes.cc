@@ -7,6 +7,8 @@ namespace chordfs {
 namespace {
 constexpr Duration kOutboxesEvery = 500ms;
 constexpr std::uint32_t kOutboxPageMax = 500;
+/// In one round: orphans have to go as fast as a mount can make and remove files in its own directories.
+constexpr int kPagesAtOnce = 8;
 /// Orphans in one log entry. All other requests to the arc wait until it is applied.
 constexpr int kPurgedAtOnce = 100;
 /// So many portions of extents are removed in one arc before it is the next arc's turn.
@@ -45,32 +47,33 @@ awaitable<void> Outboxes::rounds() {
   for (;;) {
     co_await runtime_.sleep(runtime_.jitter(kOutboxesEvery));
     for (const auto& [arc, orphan] : std::map(filled_)) {
-      if (arcs_.leads(arc))
-        co_await go_through(arc);
-      else
-        filled_.erase(arc);
+      if (!arcs_.leads(arc)) filled_.erase(arc);
+      int portions = kPortionsAtOnce;
+      for (int page = 0; page < kPagesAtOnce && portions > 0 && arcs_.leads(arc); ++page)
+        if (!co_await go_through(arc, portions)) break;
     }
   }
 }
 
-awaitable<void> Outboxes::go_through(ArcNumber number) {
+awaitable<bool> Outboxes::go_through(ArcNumber number, int& portions) {
   wire::Query query;
   query.mutable_list_outbox()->set_entries_max(kOutboxPageMax);
   // Orphans that a session has open stay in the list. So a round begins behind the last orphan that the round before
   // has looked at, and after the end of the list the next one begins at its start.
-  const auto after = filled_[number];
+  const auto after = orphans_.go_on_after(number, filled_[number], runtime_.now());
   query.mutable_list_outbox()->set_orphans_after(after);
   auto listed = co_await ask(arcs_, number, std::move(query));
-  if (!listed) co_return;
+  if (!listed) co_return false;
   const bool none = listed->outbox().empty();
   filled_[number] = none ? 0 : listed->outbox().rbegin()->orphan();
   if (none && after == 0) filled_.erase(number);
   // Blocks come first, while the list is fresh: the file's writer may name one of them again at any time.
   co_await drop_blocks(number, *listed);
-  int portions = kPortionsAtOnce;
   co_await purge_orphans(number, *listed, portions);
   for (const auto& entry : listed->outbox())
     if (entry.orphan() != 0 && entry.named_again()) co_await clean(number, entry.orphan(), portions);
+  co_return std::ranges::count_if(listed->outbox(), [](const auto& entry) { return entry.orphan() != 0; }) >=
+      kOutboxPageMax;
 }
 
 awaitable<void> Outboxes::drop_blocks(ArcNumber number, const wire::QueryAnswer& listed) {

@@ -36,8 +36,8 @@ class Outboxes {
 
  private:
   awaitable<void> rounds();
-  /// Some of the list, from where the last round ended.
-  awaitable<void> go_through(ArcNumber arc);
+  /// A page of the list, from where the last one ended. True: it was full of orphans.
+  awaitable<bool> go_through(ArcNumber arc, int& portions);
   awaitable<void> drop_blocks(ArcNumber arc, const wire::QueryAnswer& listed);
   awaitable<void> purge_orphans(ArcNumber arc, const wire::QueryAnswer& listed, int& portions);
   /// Files of many extents go in portions, so that other requests to the arc do not wait for long. `portions`: how many

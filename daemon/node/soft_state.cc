@@ -35,7 +35,15 @@ void OpenFiles::drop(ArcNumber arc, Session session) {
 bool Orphans::is_due(ArcNumber arc, std::uint64_t ino, Time now) {
   auto& seen = arcs_[arc].try_emplace(ino, Seen{now, now}).first->second;
   seen.last = now;
-  return seen.first + kOrphanGrace <= now;
+  if (seen.first + kOrphanGrace <= now) return true;
+  first_waiting_.try_emplace(arc, Waiting{ino, now});
+  return false;
+}
+
+std::uint64_t Orphans::go_on_after(ArcNumber arc, std::uint64_t last, Time now) {
+  const auto waiting = first_waiting_.find(arc);
+  if (waiting == first_waiting_.end() || (last != 0 && now < waiting->second.since + 2 * kOrphanGrace)) return last;
+  return std::min(last, first_waiting_.extract(waiting).mapped().ino - 1);
 }
 
 void Orphans::expire(Time now) {

@@ -37,15 +37,26 @@ class Orphans {
  public:
   /// True if the orphan was first seen kOrphanGrace ago or earlier.
   bool is_due(ArcNumber arc, std::uint64_t ino, Time now);
+  /// Behind which inode the arc's list is to be read on, if its last page ended with `last`. In a list so long that
+  /// orphans would be forgotten before their next turn, this goes back to the first that had to wait.
+  std::uint64_t go_on_after(ArcNumber arc, std::uint64_t last, Time now);
   /// Forgets orphans that is_due() was not asked about for long: they have been purged.
   void expire(Time now);
-  void drop(ArcNumber arc) { arcs_.erase(arc); }
+  void drop(ArcNumber arc) {
+    arcs_.erase(arc);
+    first_waiting_.erase(arc);
+  }
 
  private:
+  struct Waiting {
+    std::uint64_t ino = 0;
+    Time since{};
+  };
   struct Seen {
     Time first{}, last{};
   };
   std::map<ArcNumber, std::map<std::uint64_t, Seen>> arcs_;
+  std::map<ArcNumber, Waiting> first_waiting_;
 };
 
 class KnownSessions {
