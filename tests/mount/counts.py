@@ -8,6 +8,7 @@ A budget of 0.1+2 is 0.1 a call, and 2 for each 10 ms that all calls took: names
 import errno
 import os
 import re
+import subprocess
 import sys
 
 # What a mount spends in each 10 ms however few calls there are, so that a busy machine is not over the budget: the kernel
@@ -41,7 +42,7 @@ def call(calls, text):
     os.chdir(os.environ["top"])
     code = compile(text, "call", "exec")
     for i in range(int(calls)):
-        exec(code, {"os": os, "look": look, "read": read, "write": write, "i": i})
+        exec(code, {"os": os, "subprocess": subprocess, "look": look, "read": read, "write": write, "i": i})
 
 
 class Counted:

@@ -6,6 +6,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 calls=300
+unset CHORDFS_TEST_DIRSYNC
 export top
 top=$(at m)/work
 start_ring a b c
@@ -54,6 +55,10 @@ budget "own: rename" 4.1 0.05+1 0.05+1.2 0.3+8 'os.rename(f"f{i}", f"g{i}")'
 budget "own: unlink" 3.1 0.05+1 0.05+1.2 0.3+8 'os.unlink(f"g{i}")'
 budget "own: rmdir" 3.1 0.05+1 0.05+1.5 0.3+8 'os.rmdir(f"d{i}")'
 budget "own: 4 KiB, fsync" 8.1 1.3 1.1 15 'write(f"s{i}", 0, os.fsync)'
+mkdir -p "$work/packed"
+head -c $((calls * 3000)) /dev/urandom | split -b 3000 - "$work/packed/"
+tar -cf "$work/packed.tar" -C "$work" packed
+budget "own: tar -x" 14 0.05+1 0.05+1.2 0.3+8 "i or subprocess.check_call(['tar', '-xf', '$work/packed.tar'])"
 remount_ring m a b c
 # In one that others may have seen.
 budget mkdir 3.1 1.4 1.5 14 'os.mkdir(f"d{i}")'
@@ -70,5 +75,12 @@ remount_ring m a b c
 budget "stat, cold" 1.1 0.2 0.2 4 'os.stat(f"s{i}")'
 remount_ring m a b c
 budget "read 4 KiB, cold" 6.3 0.3 0.2 4 'read(f"s{i}")'
+
+# With -o dirsync each name reaches the ring before its call returns.
+mount_options=(-o dirsync)
+mount_ring sure a b c
+mkdir "$(at sure)"/sure{,/{1..100}}
+requests=$(counted mount "${mount_pid[sure]}" "$work/log/mount-sure.1.log" | awk '/requests to arcs/ { print $2 }')
+[ "$requests" -gt 100 ] || fail "with -o dirsync, 100 directories took only $requests requests"
 [ -z "$failed" ] || fail "over the budget:$failed"
 finish

@@ -136,7 +136,8 @@ mount_ring() {
   mkdir -p "$(at "$name")"
   new_log "mount-$name"
   # In the foreground, for its number and its log; basic.sh and errors.sh let it go to the background.
-  CHORDFS_TEST=$work "$bin/chordfs-mount" "$(at "$name")" --via "$(via "$@")" -f "${mount_options[@]}" >"$log" 2>&1 </dev/null &
+  CHORDFS_TEST=$work "$bin/chordfs-mount" "$(at "$name")" --via "$(via "$@")" -f "${mount_options[@]}" \
+    ${CHORDFS_TEST_DIRSYNC:+-o dirsync} >"$log" 2>&1 </dev/null &
   mount_pid[$name]=$!
   wait_until "mount $name serves" 60 mounted_or_dead "${mount_pid[$name]}" "$(at "$name")"
   is_mounted "$(at "$name")" || fail "mount $name ended instead of serving"

@@ -117,8 +117,9 @@ class Mount:
         self.at = f"{ring.directory}/mnt/{name}"
         os.makedirs(self.at)
         self.log = f"{ring.directory}/log/mount-{name}.log"
+        options = ["-o", "dirsync"] if os.environ.get("CHORDFS_TEST_DIRSYNC") else []
         with open(self.log, "wb") as log:
-            self.process = start([f"{ring.bin}/chordfs-mount", self.at, "--via", ring.via(), "-f"], log)
+            self.process = start([f"{ring.bin}/chordfs-mount", self.at, "--via", ring.via(), "-f", *options], log)
 
     def wait(self):
         wait_until(f"mount {self.name} serves", lambda: self.mounted() or self.process.poll() is not None)

@@ -2,6 +2,7 @@
 
 import os
 import random
+import time
 
 from processes import run
 
@@ -34,6 +35,9 @@ def trees(stage):
         # Without --no-local, git would copy its files instead of unpacking them.
         run(*_GIT, "clone", "-q", "--no-local", source, clone)
         timing.count = count
+    # Git reads each file again that is of the same second as its index: the faster the clone, the more. Once is enough.
+    time.sleep(1.1)
+    run(*status)
     for row in ("git-status", "git-status-cold"):
         if row == "git-status-cold":
             stage.cold()

@@ -189,6 +189,7 @@ class Life {
   }
 
   Listed read() {
+    other_.wait();
     Listed found;
     other_.run([&](FileSystem& files) -> awaitable<void> {
       while (!co_await list(files, found)) co_await files.client().runtime().sleep(300ms);
