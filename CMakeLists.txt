@@ -12,6 +12,7 @@ include(Functions)
 enable_testing()
 
 add_subdirectory(proto)
+chordfs_precompile_more(chordfs_headers HEADERS <proto/base/lru.h>)
 add_subdirectory(daemon)
 add_subdirectory(fuse)
 add_subdirectory(tools)

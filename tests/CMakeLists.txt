@@ -1,4 +1,6 @@
-chordfs_folders(proto daemon fuse tools sim mount fuzz)
+chordfs_folders(fuzz)
+chordfs_precompile_more(chordfs_test_headers HEADERS <gmock/gmock.h> DEPENDS GTest::gmock)
+chordfs_folders(proto daemon fuse tools sim mount)
 
 # A ring in memory, for the tests of whatever stands on a Client.
 chordfs_library(chordfs_local_client

@@ -18,6 +18,8 @@ jobs=${CHORDFS_JOBS:-$(nproc)}
 passed=0
 failed=0
 skipped=0
+failures=$(mktemp)  # What failed tests have said: it is repeated at the end of a long log.
+trap 'rm -f "$failures"' EXIT
 
 say() { printf '\n==== %3d min %02d s: %s\n' $((SECONDS / 60)) $((SECONDS % 60)) "$*"; }
 
@@ -51,6 +53,7 @@ count() {  # count DIR: what was tried there last.
     grep -q 'No tests were found' "$log" || failed=$((failed + 1))  # ctest itself fell.
     return 0
   fi
+  grep -E -A 40 '\*\*\*(Failed|Exception|Timeout)' "$log" >>"$failures" || true
   local bad total omitted
   bad=$(sed -E 's/.*, ([0-9]+) tests failed.*/\1/' <<<"$summary")
   total=$(sed -E 's/.*out of ([0-9]+)/\1/' <<<"$summary")
@@ -92,6 +95,7 @@ else
 fi
 
 say "done"
+cat "$failures"
 [ $skipped -eq 0 ] || echo "$skipped skipped: their output above says why"
 echo "$passed passed, $failed failed"
 [ $failed -eq 0 ] && [ $passed -gt 0 ]

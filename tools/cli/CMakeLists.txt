@@ -1,3 +1,5 @@
+chordfs_precompile_more(chordfs_cli_headers HEADERS <tools/cli/session.h> <boost/json.hpp> DEPENDS Boost::json)
+
 # A library, so that tests link it.
 chordfs_library(chordfs_cli
   SOURCES can_stop.cc cat.cc circle.cc compare.cc files.cc fingers.cc health.cc invite.cc keys.cc leave.cc local_file.cc locate.cc ls.cc

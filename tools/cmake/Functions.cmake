@@ -86,13 +86,26 @@ function(chordfs_fuzz name)
   add_dependencies(tests_fuzz ${name})
 endfunction()
 
-# One precompiled header for all: Asio and protobuf cost seconds per source file otherwise.
+# Precompiled headers: Asio, protobuf and GoogleTest cost seconds per source file otherwise.
 function(chordfs_precompile name)
   if(name STREQUAL "chordfs_base")
     target_precompile_headers(${name} PRIVATE ${PROJECT_SOURCE_DIR}/tools/cmake/precompiled.h)
   else()
-    target_precompile_headers(${name} REUSE_FROM chordfs_base)
+    target_precompile_headers(${name} REUSE_FROM ${chordfs_precompiled})
   endif()
+endfunction()
+set(chordfs_precompiled chordfs_base)
+
+# chordfs_precompile_more(NAME HEADERS … DEPENDS …): for the targets that follow, in this folder and below it, the messages and
+# these headers are precompiled as well.
+function(chordfs_precompile_more name)
+  cmake_parse_arguments(arg "" "" "HEADERS;DEPENDS" ${ARGN})
+  file(CONFIGURE OUTPUT ${name}.cc CONTENT "")
+  add_library(${name} STATIC ${CMAKE_CURRENT_BINARY_DIR}/${name}.cc)
+  target_link_libraries(${name} PRIVATE chordfs_options chordfs_wire ${arg_DEPENDS})
+  target_precompile_headers(${name} PRIVATE ${PROJECT_SOURCE_DIR}/tools/cmake/precompiled.h
+    <algorithm> <deque> <filesystem> <set> <proto/base/task.h> <proto/wire/rpc.pb.h> ${arg_HEADERS})
+  set(chordfs_precompiled ${name} PARENT_SCOPE)
 endfunction()
 
 # Adds the folders named, in this order; one without a CMakeLists.txt (a folder of scripts) is passed over.

@@ -21,6 +21,8 @@ BASE = "d29bb0b"
 SKIPPED = 77
 PRECOMPILED = "tools/cmake/precompiled.h"
 SOURCES = (".h", ".cc")
+# In a line that begins a definition: constants, a type, or a function.
+PRIVATE_NAME = r"(?<= )k[A-Z]\w*(?= =|\{|\(|\[)|(?:(?<=class )|(?<=struct ))\w+|(?<=[\w>&*] )[a-z]\w*(?=\()"
 
 
 def telling_lines(text):
@@ -53,7 +55,7 @@ def new_files():
                 old_lines.update(telling_lines(tree.extractfile(member).read().decode(errors="replace")))
     paths = sorted(path for path in listed.decode().split("\0") if path.endswith(SOURCES) and os.path.isfile(path))
     return [path for path in paths if path not in old_paths
-            and not is_old(pathlib.Path(path).read_text(encoding="utf-8", errors="replace"), old_lines)]
+            and not is_old(text_of(path), old_lines)]
 
 
 def flags_of(build):
@@ -72,17 +74,35 @@ def flags_of(build):
 def private_names(text):
     """What a source defines for itself alone: two sources that share one cannot be compiled as one."""
     inside = re.findall(r"^namespace \{$(.*?)^\}  // namespace$", text, flags=re.M | re.S)
-    lines = (line for part in inside for line in part.split("\n") if re.match(r"[a-z]", line) and "::testing" not in line)
-    return {name for line in lines for name in re.findall(r"(\w+)(?= = |\(|\{| \{|;|, k)", line)} - {"final", "const"}
+    lines = (line for part in inside for line in part.split("\n") if re.match(r"[a-zA-Z]| +k\w+ = ", line))
+    return {name for line in lines for name in re.findall(PRIVATE_NAME, line) if not name.isupper()}
 
 
-def groups(paths, jobs):
-    """As few as can be, but one for each job at least, of files that do not get into each other's way."""
+def is_constant(name):
+    return re.match("k[A-Z]", name)
+
+
+def text_of(path):
+    return pathlib.Path(path).read_text(encoding="utf-8", errors="replace")
+
+
+def unit_of(paths):
+    """These files as one. Their headers come first, so that each source's constants can get names of their own."""
+    includes = (line for path in paths for line in re.findall(r"^#include .*", text_of(path), flags=re.M))
+    lines = [f'#include "{PRECOMPILED}"', *dict.fromkeys(includes)]
+    for number, path in enumerate(paths):
+        constants = sorted(filter(is_constant, private_names(text_of(path))))
+        lines += [*(f"#define {name} {name}{number}" for name in constants), f'#include "{path}"',
+                  *(f"#undef {name}" for name in constants)]
+    return "".join(f"{line}  // NOLINT\n" for line in lines)
+
+
+def groups(paths):
+    """As few as can be, of files that do not get into each other's way."""
     made = []
     for path in paths:
-        names = private_names(pathlib.Path(path).read_text(encoding="utf-8", errors="replace")) if path.endswith(".cc") else set()
-        most = -(-len(paths) // jobs)
-        fitting = next((group for group in made if len(group[0]) < most and not names & group[1]), None)
+        names = {name for name in private_names(text_of(path)) if not is_constant(name)}
+        fitting = next((group for group in made if not names & group[1]), None)
         if not fitting:
             made.append(fitting := ([], set()))
         fitting[0].append(path)
@@ -94,14 +114,14 @@ def check(build, paths, flags):
     """What clang-tidy finds in these files. They are compiled as one, because the headers cost far more than they do."""
     unit = pathlib.Path(build, "tidy", re.sub(r"\W", "_", paths[0]) + f"_{len(paths)}.cc")
     unit.parent.mkdir(exist_ok=True)
-    # First what the build includes everywhere: which other files stand beside one must not matter.
-    unit.write_text("".join(f'#include "{path}"\n' for path in [PRECOMPILED, *paths]), encoding="utf-8")
-    if len(paths) > 1 and subprocess.run(["clang++-19", "-fsyntax-only", "-w", *flags, unit],
-                                         capture_output=True, check=False).returncode != 0:
-        # Two of the files use one name for different things, so they cannot be compiled as one: each half is tried by
-        # itself.
-        half = len(paths) // 2
-        return check(build, paths[:half], flags) + check(build, paths[half:], flags)
+    unit.write_text(unit_of(paths), encoding="utf-8")
+    if len(paths) > 1 and (errors := subprocess.run(["clang++-19", "-fsyntax-only", "-w", "-ferror-limit=0", *flags, unit],
+                                                    capture_output=True, text=True, check=False).stderr):
+        # Two of the files use one name for different things, so they cannot be compiled as one.
+        apart = [path for path in paths if re.search(rf"{re.escape(path)}:[\d:]+ error", errors)]
+        if not 0 < len(apart) < len(paths):
+            apart = paths[len(paths) // 2:]
+        return check(build, [path for path in paths if path not in apart], flags) + check(build, apart, flags)
     seen = "/(" + "|".join(re.escape(path) for path in paths if path) + ")$"
     run = subprocess.run(["clang-tidy-19", "--quiet", f"--config-file={pathlib.Path('.clang-tidy').resolve()}",
                           f"--header-filter={seen}", unit, "--", *flags],
@@ -121,7 +141,7 @@ def main(build):
     # Headers too, for one may be included by old files only. Tests are apart: they use names of the code for their own.
     jobs = os.cpu_count() or 1
     code, tests = ([path for path in paths if path.startswith("tests/") == wanted] for wanted in (False, True))
-    parts = groups(code, jobs) + groups(tests, jobs)
+    parts = groups(code) + groups(tests)
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
         found = "".join(pool.map(lambda part: check(build, part, flags), parts))
     print(found, end="")

@@ -46,11 +46,11 @@ class Tidy(unittest.TestCase):
     def test_sources_with_the_same_private_names_stay_apart(self):
         private = "namespace {\n%s\n}  // namespace\n"
         self.write("a.cc", private % "constexpr int kMost = 3;\nint count(int from) {\n  return from;\n}")
-        self.write("b.cc", private % "constexpr int kLeast = 1;")
+        self.write("b.cc", private % "constexpr int kLeast = 1, kMost = 3;")
         self.write("c.cc", private % "int count(int to) {\n  return to;\n}")
         self.write("d.h", "int kMost();")
-        self.assertEqual([["a.cc", "b.cc", "d.h"], ["c.cc"]], check_tidy.groups(["a.cc", "b.cc", "c.cc", "d.h"], 1))
-        self.assertEqual([["a.cc", "b.cc"], ["c.cc", "d.h"]], check_tidy.groups(["a.cc", "b.cc", "c.cc", "d.h"], 2))
+        self.assertEqual([["a.cc", "b.cc", "d.h"], ["c.cc"]], check_tidy.groups(["a.cc", "b.cc", "c.cc", "d.h"]))
+        self.assertRegex(check_tidy.unit_of(["a.cc", "b.cc"]), '#define kMost kMost1.*\n#include "b.cc"')
 
     def test_history_is_missing(self):
         self.assertIsNone(check_tidy.new_files())
