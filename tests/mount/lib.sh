@@ -64,10 +64,7 @@ peer() { case $1 in *[!0-9]*) if [ -n "${node_port[$1]-}" ]; then echo "${node_h
 running() { [ -r "/proc/$1/stat" ] && [[ "$(cut -d ' ' -f 3 "/proc/$1/stat" 2>/dev/null)" != [ZX] ]]; }
 gone() { ! running "$1"; }
 marked() {  # Every process that a program started by this test is, was forked from, or left in the background.
-  local environ
-  for environ in /proc/[0-9]*/environ; do
-    if grep -qzxF "CHORDFS_TEST=$1" "$environ" 2>/dev/null; then basename "$(dirname "$environ")"; fi
-  done
+  grep -lszxF "CHORDFS_TEST=$1" /proc/[0-9]*/environ | cut -d / -f 3 || true
 }
 new_log() { runs[$1]=$((${runs[$1]:-0} + 1)); log=$work/log/$1.${runs[$1]}.log; : >"$log"; }
 
@@ -293,10 +290,18 @@ adornments() {
 
 # ---- The end ----
 
+mounts_have_ended() {
+  local pid
+  for pid in $(marked "$work"); do
+    if grep -qsxE 'chordfs-(mount|keeper)' "/proc/$pid/comm"; then return 1; fi
+  done
+}
 # The last line of every test: what went well must also end well.
 finish() {
   local name
   for name in "${!mount_pid[@]}"; do unmount_ring "$name"; done
+  # A mount in the background closes its session after umount(8) has returned, and needs the nodes for that.
+  wait_until "all mounts end" 60 mounts_have_ended
   for name in "${!node_pid[@]}"; do stop_node "$name"; done
   [ -z "$(marked "$work")" ] || fail "processes are left: $(marked "$work")"
   if grep -slE 'Sanitizer|bug at ' "$work"/log/{node,mount}-*.log; then fail "see these logs"; fi

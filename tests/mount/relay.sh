@@ -62,7 +62,8 @@ CHORDFS_TEST=$work ip netns exec mounts bash -c '
   "$0/chordfs-mount" "$1" --via 10.7.1.2:6000 && wc -l <"$1/the-name-of-a-file" && umount "$1"' "$bin" "$(at m)" >"$log" 2>&1 ||
   fail "the mount: $(cat "$log")"
 grep -qx 20000 "$log" || fail "the file did not come back: $(cat "$log")"
-wait_until "the relay has seen the file twice" 60 test "$(stat -c %s seen)" -gt 800000
+seen_twice() { [ "$(stat -c %s seen)" -gt 800000 ]; }
+wait_until "the relay has seen the file twice" 60 seen_twice
 ! grep -qaE 'a secret of line|the-name-of-a-file' seen || fail "the relay can read the file, or its name"
 step "the relay has seen $(stat -c %s seen) bytes, and neither the file's text nor its name"
 finish

@@ -46,8 +46,10 @@ class MountProgram : public Program {
     mounted_ = true;
     co_await files_.resume(std::move(name), std::move(waiting));
   }
+  /// If this is cancelled, stop() does the rest.
   awaitable<void> unmount() {
-    if (std::exchange(mounted_, false)) co_await files_.stop();
+    if (mounted_) co_await files_.stop();
+    mounted_ = false;
   }
 
   RingWorld& ring_;

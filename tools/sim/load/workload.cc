@@ -103,8 +103,10 @@ class Workload::Mount final : public Program {
   }
 
  private:
+  /// If this is cancelled, stop() does the rest.
   awaitable<void> unmount() {
-    if (std::exchange(mounted_, false)) co_await files_->stop();
+    if (mounted_) co_await files_->stop();
+    mounted_ = false;
     co_await client_.stop();
   }
 
