@@ -138,10 +138,12 @@ def main(build):
               "(a shallow clone gets it by: git fetch --unshallow)")
         return SKIPPED
     flags = flags_of(build)
-    # Headers too, for one may be included by old files only. Tests are apart: they use names of the code for their own.
+    # Headers too, for one may be included by old files only. The three sides use the same names for different things.
     jobs = os.cpu_count() or 1
-    code, tests = ([path for path in paths if path.startswith("tests/") == wanted] for wanted in (False, True))
-    parts = groups(code) + groups(tests)
+    sides = {}
+    for path in paths:
+        sides.setdefault((path.startswith("tests/"), path.startswith(("proto/", "daemon/"))), []).append(path)
+    parts = [group for side in sides.values() for group in groups(side)]
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
         found = "".join(pool.map(lambda part: check(build, part, flags), parts))
     print(found, end="")
