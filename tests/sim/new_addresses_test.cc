@@ -7,6 +7,7 @@
 #include <algorithm>
 
 #include "proto/client/ring_client.h"
+#include "tests/sim/scenario_test.h"
 #include "tools/sim/rings/ring_world.h"
 
 namespace chordfs {
@@ -137,7 +138,7 @@ TEST_P(NewAddresses, OneAfterTheOtherUnderAMount) {
   client.power_off();
 }
 
-INSTANTIATE_TEST_SUITE_P(Sim, NewAddresses, testing::Range<std::uint64_t>(1, 21));
+INSTANTIATE_TEST_SUITE_P(Sim, NewAddresses, testing::Range<std::uint64_t>(1, 1 + seeds_or(20)));
 
 }  // namespace
 }  // namespace chordfs

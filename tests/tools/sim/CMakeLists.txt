@@ -5,7 +5,7 @@ chordfs_test(sim_test
 chordfs_test(explore_test
   SOURCES explore_test.cc
   DEPENDS chordfs_explore
-  LABEL sim)
+  LABEL sim slow)
 chordfs_test(chord_world_test
   SOURCES chord_world_test.cc step_rules_test.cc
   DEPENDS chordfs_chord_world
