@@ -34,7 +34,7 @@ class Splitter {
   /// This node began to lead the arc, or missed an answer: tell() then looks at all partitions in the arc.
   void look_at_all(ArcNumber arc) { untold_[arc].insert(0); }
   /// Looks at the places where entries came or went, and takes them out of the answer. `arc` is led here. `owned`: a
-  /// mount owns the directories.
+  /// mount owns the directories, or may be about to.
   void look_at(ArcNumber arc, bool owned, wire::Answer& answer);
   /// Tells the directories' inodes what has changed in the partitions here. Call now and then.
   void tell();

@@ -15,6 +15,12 @@ Reply reply_with(wire::Answer answer) {
   return reply;
 }
 
+/// A mount owns the part's directories, or may be about to take one over to empty it. It cannot once that is split.
+bool may_stay_whole(const wire::Part& part) {
+  return !part.owned().empty() || (std::ranges::any_of(part.steps(), &wire::Step::has_remove) &&
+                                   std::ranges::none_of(part.steps(), &wire::Step::has_insert));
+}
+
 bool unlinks_file(const wire::Step& step) {
   return step.has_unlink() && step.unlink().kind() != wire::UnlinkInode::MUST_BE_DIRECTORY;
 }
@@ -82,12 +88,12 @@ awaitable<void> TreeService::look_around(ArcNumber arc) {
 }
 
 awaitable<Result<wire::Answer>> TreeService::propose(ArcNumber arc, wire::Operation operation, Duration within) {
-  const bool prepares = operation.has_prepare(), owned = !operation.execute().owned().empty();
+  const bool prepares = operation.has_prepare(), may_stay = may_stay_whole(operation.execute());
   auto answer = co_await chordfs::propose(runtime_, arcs_, arc, std::move(operation), within);
   if (prepares && answer.code() == Errc::timed_out) transactions_.unanswered(arc);
   // Also without an answer: the operation may have happened, and have filled the outbox.
   if (!answer || answer->pending_outbox()) outboxes_.expect(arc);
-  if (answer) splitter_.look_at(arc, owned, *answer);
+  if (answer) splitter_.look_at(arc, may_stay, *answer);
   co_return answer;
 }
 
