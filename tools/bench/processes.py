@@ -1,6 +1,8 @@
 """Starting programs, and waiting for them."""
 
 import multiprocessing
+import os
+import select
 import subprocess
 import tempfile
 import time
@@ -10,8 +12,15 @@ def run(*command, seconds=500, **options):
     """Runs a program to its end and returns what it printed. RuntimeError, with that, if it fails."""
     # Into a file: a daemon that the program leaves behind would keep a pipe open.
     with tempfile.TemporaryFile() as output:
-        code = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT, timeout=seconds,
-                              check=False, **options).returncode
+        with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT, **options) as program:
+            try:
+                # Not Popen.wait(seconds): it looks only every 50 ms, and times would be rounded up to that.
+                with open(os.pidfd_open(program.pid), "rb", buffering=0) as end:
+                    if not select.select([end], [], [], seconds)[0]:
+                        raise subprocess.TimeoutExpired(command, seconds)
+            finally:
+                program.kill()
+        code = program.returncode
         output.seek(0)
         text = output.read().decode(errors="replace").strip()
     if code:
