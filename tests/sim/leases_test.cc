@@ -81,6 +81,29 @@ TEST_P(LeasesOfTheGone, AreGivenToANewMountWithinMilliseconds) {
   });
 }
 
+TEST(LargeDirectory, IsEmptiedInBatchesByAnotherMount) {
+  constexpr int kNames = 3000;
+  RingWorld ring({.entries_max = kNames / 4});
+  found_calmly(ring, 3);
+  Ino dir = 0;
+  Visitor maker(ring), remover(ring);
+  maker.run([&](FileSystem& files) -> awaitable<void> {
+    dir = (co_await files.make(kRootIno, "large", kNewDirectory, {}))->ino();
+    for (int i = 0; i < kNames; ++i) EXPECT_TRUE(co_await files.make(dir, std::to_string(i), {}, {}));
+  });
+  maker.unmount();
+  const auto before = ring.arcs().entries_committed();
+  remover.run([&](FileSystem& files) -> awaitable<void> {
+    for (int page = 0; page < kNames / 1000; ++page) {
+      const auto entries = co_await files.read_directory(dir, 0, 1000, false);
+      for (const auto& entry : *entries) EXPECT_TRUE(co_await files.unlink(dir, entry.name));
+    }
+    EXPECT_TRUE(co_await files.remove_directory(kRootIno, "large"));
+  });
+  EXPECT_LT(ring.arcs().entries_committed() - before, kNames / 10U);
+  EXPECT_TRUE(ring.violations().empty());
+}
+
 // The machine wakes about when its session ends: some arcs have heard of that, others not.
 TEST_P(LeasesOfTheGone, OpenFilesGoOnWhenTheirMachineWakes) {
   auto rng = Rng::derived(GetParam(), "sleep");
