@@ -64,7 +64,8 @@ peer() { case $1 in *[!0-9]*) if [ -n "${node_port[$1]-}" ]; then echo "${node_h
 running() { [ -r "/proc/$1/stat" ] && [[ "$(cut -d ' ' -f 3 "/proc/$1/stat" 2>/dev/null)" != [ZX] ]]; }
 gone() { ! running "$1"; }
 marked() {  # Every process that a program started by this test is, was forked from, or left in the background.
-  grep -lszxF "CHORDFS_TEST=$1" /proc/[0-9]*/environ | cut -d / -f 3 || true
+  local all=(/proc/[0-9]*/environ)  # Before grep and cut start: they may carry the mark, too.
+  grep -lszxF "CHORDFS_TEST=$1" "${all[@]}" | cut -d / -f 3 || true
 }
 new_log() { runs[$1]=$((${runs[$1]:-0} + 1)); log=$work/log/$1.${runs[$1]}.log; : >"$log"; }
 
