@@ -126,6 +126,8 @@ class Arcs {
 
   /// An arc led here may grow: most members have room for that, and this disk also for data, which is refused first.
   bool has_room(ArcNumber arc) const;
+  /// Of this node, a moment ago. All zeros until it was looked at.
+  const DiskSpace& disk_space() const { return room_.space(); }
   /// Who leads the arc, as far as this node knows.
   std::optional<wire::Peer> hint(ArcNumber arc) const;
   /// How long ago a majority of the arc's voters was known to live. Nothing: this node cannot tell.

@@ -15,15 +15,15 @@ awaitable<void> RoomWatch::stop() {
 
 awaitable<void> RoomWatch::watch() {
   for (;;) {
-    if (auto space = co_await disk_.space()) saw(space->room);
+    if (auto space = co_await disk_.space()) saw(*space);
     co_await runtime_.sleep(runtime_.jitter(kLookEvery));
   }
 }
 
-void RoomWatch::saw(Room room) {
-  room_ = room;
+void RoomWatch::saw(const DiskSpace& space) {
+  space_ = space;
   const auto now = runtime_.now();
-  if (room > Room::blocks) {
+  if (space.room > Room::blocks) {
     if (!seen_full_)
       news_.warn(
           "this node's disk is full: it takes no more data, and soon no new names. Reading and deleting go on. Delete "

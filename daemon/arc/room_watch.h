@@ -17,16 +17,17 @@ class RoomWatch {
   void start() { tasks_.spawn("watch the disk's room", watch()); }
   awaitable<void> stop();
   /// The first purpose that had room when the disk was last looked at.
-  Room room() const { return room_; }
+  Room room() const { return space_.room; }
+  const DiskSpace& space() const { return space_; }
 
  private:
   awaitable<void> watch();
-  void saw(Room room);
+  void saw(const DiskSpace& space);
 
   Runtime& runtime_;
   Disk& disk_;
   NewsLog& news_;
-  Room room_ = Room::blocks;
+  DiskSpace space_;
   std::optional<Time> seen_full_;  ///< When it was last full, as long as the log says that it is.
   TaskGroup tasks_;
 };

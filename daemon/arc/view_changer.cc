@@ -120,6 +120,7 @@ awaitable<void> ViewChanger::round(ArcPtr arc) {
                     .overdue = arc->view_since && *arc->view_since + kOverdue <= runtime_.now(),
                     .self = raft->self(),
                     .desired = std::move(desired->chosen),
+                    .promised = desired->promised,
                     .live = [&](const Replica& one) { return raft->live(one); },
                     .dead = [&](const Replica& one) { return silent(one) || replaced.contains(one.node); },
                     .complete = [&](const Replica& one) { return complete(arc, one); },

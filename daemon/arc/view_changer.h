@@ -20,8 +20,9 @@ class ViewChanger {
  public:
   /// Who should hold an arc, as the ring sees it.
   struct Desired {
-    Replicas chosen;  ///< At most r, the preferred leader first.
-    Replicas listed;  ///< All that the ring names from there on.
+    Replicas chosen;           ///< At most r, the preferred leader first.
+    Replicas listed;           ///< All that the ring names from there on.
+    std::size_t promised = 0;  ///< As in Standing.
   };
   struct Hooks {
     /// The arcs with a replica here.

@@ -44,10 +44,11 @@ class Planner {
   }
 
  private:
-  /// Who is to vote: an odd number, and no fewer than vote now unless some of those leave.
+  /// Who is to vote: an odd number, and no fewer than vote now unless some of those leave, or fewer are promised.
   void choose_targets() {
     const auto leaving = std::ranges::count_if(voters_, [&](const Replica& v) { return s_.leaving(v.node); });
     auto stay = odd_floor(voters_.size() - static_cast<std::size_t>(leaving));
+    if (s_.promised != 0) stay = std::min(stay, s_.promised);
     if (planted(Defect::quorum_shrunk_on_suspicion)) {
       const auto live = static_cast<std::size_t>(std::ranges::count_if(voters_, s_.live));
       stay = std::min(stay, odd_floor(live));
@@ -171,10 +172,15 @@ class Planner {
       for (const auto& voter : next)
         if (has_node(targets_, voter.node) && s_.live(voter)) return {.hand_over_to = voter.node};
     if (!majority_live(next)) return {};
+    // Copies that are only superfluous stay while one of those that are to remain is silent.
+    const bool leaves = s_.leaving(outs[0].node) || s_.leaving(outs[1].node);
+    if (!leaves &&
+        !std::ranges::all_of(next, [&](const Replica& one) { return s_.live(one) || !has_node(targets_, one.node); }))
+      return {};
     // Each acknowledged block is on a majority of the old voters, but these may be the ones that go. So first a
     // majority of those that stay must have all blocks (finding 14).
     const auto whole = static_cast<std::size_t>(std::ranges::count_if(next, s_.whole));
-    if (whole <= next.size() / 2)
+    if (whole <= next.size() / 2 && !planted(Defect::shrunk_without_blocks))
       for (const auto& voter : next)
         if (s_.live(voter) && !s_.whole(voter)) return {.make_whole = voter};
     return enter_joint(next);

@@ -344,6 +344,17 @@ awaitable<void> Leases::wait_for_letting_go() {
   co_await let_go_.wait_for(runtime_, kLettingGoPause);
 }
 
+awaitable<void> Leases::have_all_sent(Time until) {
+  std::vector<std::shared_ptr<Holder>> asked;
+  for (const auto& [incarnation, holder] : holders_) {
+    if (!runs(*holder)) continue;
+    ask_back(*holder, kAllUnsent, true);
+    asked.push_back(holder);
+  }
+  const auto owes = [this](const auto& holder) { return runs(*holder) && holder->recalled.contains(kAllUnsent); };
+  while (runtime_.now() < until && std::ranges::any_of(asked, owes)) co_await wait_for_letting_go();
+}
+
 void Leases::began_to_lead(ArcNumber number) {
   auto arc = arcs_.find(number);
   if (!arc || !arc->raft) return;

@@ -119,8 +119,8 @@ awaitable<int> run(Runtime& runtime, TcpTransport& transport, Disk& disk, Node& 
                  node.self().node().empty() ? "" : hex(node.self().node()).substr(0, 8), options.self.text(),
                  node.how_started(), node.ring_id().brief(), options.data.string(), reach.empty() ? "" : "; ", reach);
     if (const auto names = without_effect(options, *node.ring()); !names.empty())
-      spdlog::warn("{}: ring {} was made with another value, which stays: only a new ring takes this", names,
-                   node.ring_id().brief());
+      spdlog::warn("{}: ring {} was made with another value, which stays: only a new ring takes this{}", names,
+                   node.ring_id().brief(), names.contains("--replicas") ? "; see chordfs replicas" : "");
     if (node.ring()->admission() == wire::EVERYBODY)
       spdlog::warn(
           "whoever reaches this port can read, change and delete everything in ring {}: \"chordfs secure\" gives "

@@ -83,6 +83,7 @@ awaitable<Result<void>> Node::start() {
   });
   CO_TRY_VOID(co_await keys_.load());
   CO_TRY_VOID(co_await enter_ring(identity));
+  settings_->start();
   trees_->start();
   level_.start(*arcs_);
   keys_.start(*client_);
@@ -225,8 +226,9 @@ void Node::make_layers() {
                   .began_to_lead =
                       [this](ArcNumber arc) {
                         trees_->began_to_lead(arc);
-                        // The leader before may have logged that a key was revoked, and told nobody.
+                        // The leader before may have logged that a key was revoked, or new settings, and told nobody.
                         if (arc == 0) keys_.look();
+                        if (arc == 0) settings_->look();
                       },
                   .silent = [this](const Endpoint& node) { client_->was_silent(node); },
                   .answer_lost = [this](ArcNumber arc) { trees_->answer_lost(arc); },
@@ -236,8 +238,28 @@ void Node::make_layers() {
   // Where they were last: perhaps not where they were when they became members.
   for (const auto& peer : ring_->known_peers())
     if (Uuid node; Uuid::parse(peer.node(), node)) arcs_->met(node, endpoint_of(peer));
-  trees_ = std::make_unique<TreeService>(runtime_, *arcs_, *client_, config_.entries_max);
+  settings_ = std::make_unique<SettingsWatch>(*client_, [this] { settings_changed(); });
+  trees_ = std::make_unique<TreeService>(
+      runtime_, *arcs_, *client_, *settings_,
+      TreeService::Options{.self = self_,
+                           .entries_max = config_.entries_max,
+                           .trim_every = config_.sweep_every,
+                           .trash = {.keep = config_.keep_deleted,
+                                     .tell = [this](std::uint64_t count) { transport_.tell_shortages(count); }}});
   garbage_ = std::make_unique<Garbage>(runtime_, *blocks_, *client_, config_.sweep_every);
+}
+
+void Node::settings_changed() {
+  const auto& settings = settings_->known();
+  transport_.tell_settings(settings.number());
+  trees_->settings_changed();
+  const auto replicas = static_cast<int>(settings.replicas());
+  if (replicas == 0 || replicas == ring_->replicas()) return;
+  spdlog::info("the ring is to have {} copies of everything instead of {}", replicas, ring_->replicas());
+  ring_->set_replicas(replicas);
+  saved_peers_.reset();  // So the next save_ring() writes the number.
+  order_->changed();
+  arcs_->ring_changed();
 }
 
 std::unique_ptr<RingClient> Node::make_client() {
@@ -263,6 +285,7 @@ awaitable<void> Node::stop() {
   co_await keys_.stop();
   co_await lost_.stop();
   if (trees_) co_await trees_->stop();
+  if (settings_) co_await settings_->stop();
   if (client_) co_await client_->stop();
   if (arcs_) co_await arcs_->stop();
   if (order_) co_await order_->stop();
@@ -319,6 +342,7 @@ awaitable<std::optional<Arcs::Desired>> Node::desired(ArcNumber arc, Replicas me
   std::vector<Candidate> in_order;
   for (auto& [far, candidate] : candidates) in_order.push_back(std::move(candidate));
   for (const auto& peer : choose(in_order, ring_->replicas())) desired.chosen.push_back(replica_of(peer));
+  if (settings_->is_sure()) desired.promised = settings_->known().replicas();
   co_return desired;
 }
 

@@ -23,6 +23,7 @@
 #include "daemon/tree/tree.h"
 #include "proto/client/ring_client.h"
 #include "proto/rpc/local_transport.h"
+#include "proto/wire/settings.h"
 
 namespace chordfs {
 
@@ -46,8 +47,10 @@ struct NodeConfig {
   Guard* guard = nullptr;
   /// Keeps older programs from opening this node's data; before the ring's level counts here.
   std::function<Result<void>(std::uint32_t)> keep_level;
-  Duration evict_after = 60s;   ///< How long a node may be silent before its copies are made elsewhere.
-  Duration sweep_every = 600s;  ///< Pause between two searches for blocks that no file names.
+  Duration evict_after = 60s;  ///< How long a node may be silent before its copies are made elsewhere.
+  /// Pause between two searches for blocks that no file names, and for old values that no snapshot needs.
+  Duration sweep_every = 600s;
+  Duration keep_deleted = kKeepDeleted;  ///< Unless the ring's settings say otherwise.
   std::string version = CHORDFS_VERSION;
   RingConfig ring;  ///< Periods, timeouts, on_change; identity and addresses are filled in.
 };
@@ -87,6 +90,7 @@ class Node {
   awaitable<Result<void>> put_boot(std::string boot);
   void make_ring(const wire::RingInfo& info);
   void make_layers();
+  void settings_changed();
   bool is_alone() const;
 
   awaitable<Reply> handle(Request request, Sender sender);
@@ -123,6 +127,7 @@ class Node {
   std::unique_ptr<Ring> ring_;
   std::unique_ptr<Arcs> arcs_;
   std::unique_ptr<Order> order_;
+  std::unique_ptr<SettingsWatch> settings_;
   std::unique_ptr<TreeService> trees_;
   std::unique_ptr<Garbage> garbage_;
   RingLevel level_;

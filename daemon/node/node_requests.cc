@@ -66,10 +66,15 @@ std::optional<ArcNumber> led_arc(const wire::Request& request) {
     case wire::Request::kEnrol:
     case wire::Request::kSecure:
     case wire::Request::kForgetNode:
+    case wire::Request::kCut:
     case wire::Request::KIND_NOT_SET:
       break;
   }
   return std::nullopt;
+}
+
+bool tells_of_files(wire::Request::KindCase kind) {
+  return kind == wire::Request::kTransaction || kind == wire::Request::kOperation || kind == wire::Request::kQuery;
 }
 
 void add_fingers(const Ring& ring, wire::Status& status) {
@@ -92,6 +97,10 @@ awaitable<Reply> Node::handle(Request request, Sender sender) {
     if (ring_id_.empty()) co_return error_reply({Errc::not_owner, "this node is not yet in its ring"});
     co_return error_reply({Errc::wrong_ring, "this node belongs to another ring"});
   }
+  if (trees_ && sender.role == Role::node && !ring.empty()) {
+    settings_->heard(request.header.settings());
+    trees_->trash().heard(request.header.shortages());
+  }
   const auto arc = led_arc(request.header).value_or(map_.count());
   const auto kind = request.header.kind_case();
   const auto answer = waits_for(runtime_, co_await asio::this_coro::cancellation_state, [this, arc, kind] {
@@ -99,6 +108,9 @@ awaitable<Reply> Node::handle(Request request, Sender sender) {
     return arc < map_.count() ? fmt::format("arc {} to answer: {}", arc, what) : "this node to answer: " + what;
   });
   auto result = co_await dispatch(std::move(request), std::move(sender));
+  while (trees_ && trees_->cut_gate().holds_answers() && tells_of_files(kind) && !planted(Defect::answers_not_held))
+    co_await trees_->cut_gate().wait();
+  if (result && settings_ && settings_->known().quotas()) result->header.set_quotas(true);
   runtime_.counts().answers(wire::name_of(kind)).add(runtime_.now() - answer.begun());
   if (result && !result->header.has_arc_view()) co_return std::move(*result);
   auto reply = result ? std::move(*result) : error_reply(result.error());
@@ -142,6 +154,7 @@ awaitable<Result<Reply>> Node::dispatch(Request request, Sender sender) {
     case wire::Request::kEnrol:
     case wire::Request::kSecure:
     case wire::Request::kForgetNode:
+    case wire::Request::kCut:
     case wire::Request::KIND_NOT_SET:
       break;
   }
@@ -219,6 +232,9 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
       CO_TRY_VOID(co_await lost_.forget(node));
       co_return reply;
     }
+    case wire::Request::kCut:
+      CO_TRY_VOID(co_await trees_->cut_gate().take_step(std::move(*header.mutable_cut())));
+      co_return reply;
     case wire::Request::kSecure:
       if (level_.level() < kLevelCurrent)
         co_return Error{Errc::not_supported,
@@ -327,6 +343,8 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   status.set_clock(runtime_.wall_now());
   *status.mutable_lost() = lost_.list().nodes();
   arcs_->add_status(status);
+  trees_->trash().add_status(status);
+  status.set_settings(settings_->known().number());
   add_work(*status.mutable_work());
   if (request.blocks())
     for (auto& row : *status.mutable_arcs()) {

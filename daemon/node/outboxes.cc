@@ -16,13 +16,14 @@ constexpr int kPortionsAtOnce = 100;
 }  // namespace
 
 Outboxes::Outboxes(Runtime& runtime, Arcs& arcs, RingClient& client, const SessionWatch& sessions,
-                   const OpenFiles& open_files, Leases& leases, Propose propose)
+                   const OpenFiles& open_files, Leases& leases, Trash& trash, Propose propose)
     : runtime_(runtime),
       arcs_(arcs),
       client_(client),
       sessions_(sessions),
       open_files_(open_files),
       leases_(leases),
+      trash_(trash),
       propose_(std::move(propose)),
       tasks_(runtime) {}
 
@@ -92,6 +93,7 @@ awaitable<void> Outboxes::drop_blocks(ArcNumber number, const wire::QueryAnswer&
   // The change that no longer names a block must be synced before the block is deleted. If a loss of power took that
   // change back, the file would name a block that is gone.
   if (!drops.empty() && !co_await arcs_.sync(number)) co_return;
+  if (!drops.empty()) trash_.expect_room();
   for (auto& [holder, drop] : drops)
     if (co_await client_.drop_blocks(holder, std::move(drop.first)))
       cleared.mutable_clear_outbox()->mutable_seqs()->Add(drop.second.begin(), drop.second.end());
@@ -105,6 +107,7 @@ awaitable<void> Outboxes::purge_orphans(ArcNumber number, const wire::QueryAnswe
     // Sessions repeat every kSessionRenewEvery what they have open. After kSessionTtl all have been heard.
     const bool certain = sessions_.listening_since(number) + kSessionTtl <= runtime_.now();
     const bool due = orphans_.is_due(number, entry.orphan(), runtime_.now());
+    if (!certain || !due) trash_.expect_room();
     if (!certain || !due || open_files_.is_open(number, entry.orphan(), runtime_.now())) continue;
     orphans.mutable_purge()->add_inos(entry.orphan());
     if (orphans.purge().inos_size() == kPurgedAtOnce) co_await purge(number, std::exchange(orphans, {}), portions);
@@ -113,6 +116,7 @@ awaitable<void> Outboxes::purge_orphans(ArcNumber number, const wire::QueryAnswe
 }
 
 awaitable<void> Outboxes::purge(ArcNumber arc, wire::Operation operation, int& portions) {
+  operation.mutable_purge()->set_keep_after(trash_.keep_after());
   // A session may open one of the orphans between two portions.
   const auto is_open = [&](auto ino) { return open_files_.is_open(arc, ino, runtime_.now()); };
   for (;;) {

@@ -1,7 +1,7 @@
 #pragma once
 // Outboxes: deletes what files have given up. An arc's records list it (daemon/tree/housekeeping.h), and the leader of
 // the arc goes through the list until it is empty: blocks that no map names any more; orphans, which are inodes without
-// a name, once no session has them open; ranges that were cut off files.
+// a name, once no session has them open, unless they go into the trash; ranges that were cut off files.
 //
 // Owner: TreeService. Thread: the Runtime's. start(), and stop() before destruction. Errors stay inside: what failed is
 // tried again in the next round.
@@ -13,6 +13,7 @@
 #include "daemon/node/propose.h"
 #include "daemon/node/session_watch.h"
 #include "daemon/node/soft_state.h"
+#include "daemon/node/trash.h"
 #include "proto/client/ring_client.h"
 
 namespace chordfs {
@@ -20,7 +21,7 @@ namespace chordfs {
 class Outboxes {
  public:
   Outboxes(Runtime& runtime, Arcs& arcs, RingClient& client, const SessionWatch& sessions, const OpenFiles& open_files,
-           Leases& leases, Propose propose);
+           Leases& leases, Trash& trash, Propose propose);
 
   void start();
   awaitable<void> stop();
@@ -52,6 +53,7 @@ class Outboxes {
   const SessionWatch& sessions_;
   const OpenFiles& open_files_;
   Leases& leases_;
+  Trash& trash_;
   const Propose propose_;
   Orphans orphans_;
   std::map<ArcNumber, std::uint64_t> filled_;  ///< Arcs with a list, and the last orphan in it that was looked at.

@@ -6,6 +6,7 @@
 
 #include "daemon/node/propose.h"
 #include "proto/base/at_end.h"
+#include "proto/client/whole_ring.h"
 #include "proto/wire/names.h"
 
 namespace chordfs {
@@ -53,11 +54,6 @@ wire::Transaction plan(const ArcMap& arcs, const wire::Answer::Place& place, std
   return transaction;
 }
 
-Result<void> accepted(const Result<wire::Answer>& answer) {
-  if (!answer) return answer.error();
-  if (answer->error() != 0) return Error{static_cast<Errc>(answer->error()), answer->context()};
-  return {};
-}
 }  // namespace
 
 Splitter::Splitter(Runtime& runtime, Arcs& arcs, RingClient& client, std::uint64_t entries_max, Change change)
@@ -104,11 +100,12 @@ awaitable<Result<void>> Splitter::split_once(ArcNumber arc, wire::Answer::Place 
     wire::Transaction partition;
     step_in(partition, arc).mutable_partition_directory()->set_dir(place.dir());
     auto partitioned = accepted(co_await change_(std::move(partition)));
-    if (!partitioned && partitioned.code() != Errc::exists) co_return partitioned;
+    if (!partitioned && partitioned.code() != Errc::exists) co_return partitioned.error();
   }
   auto transaction = plan(client_.arcs(), place, cut(place, entries_max_ / 2 + 1));
   if (transaction.parts(0).arc() != arc) co_return Error{Errc::invalid, "the partition is of another arc"};
-  co_return accepted(co_await change_(std::move(transaction)));
+  CO_TRY_VOID(accepted(co_await change_(std::move(transaction))));
+  co_return Result<void>();
 }
 
 // ---- Telling ----
@@ -145,7 +142,7 @@ awaitable<void> Splitter::tell_of(ArcNumber arc, std::uint64_t dir) {
 awaitable<Result<void>> Splitter::tell_home(std::uint64_t dir, wire::Operation operation) {
   auto told = accepted(co_await client_.operate(client_.arc_of_ino(dir), std::move(operation)));
   const bool gone = told.code() == Errc::not_found || told.code() == Errc::bad_handle;
-  co_return gone ? Result<void>() : told;
+  co_return told || gone ? Result<void>() : told.error();
 }
 
 }  // namespace chordfs

@@ -57,6 +57,11 @@ std::uint64_t Transactions::low_water(ArcNumber arc) {
   return coordinated->open.empty() ? coordinated->last + 1 : *coordinated->open.begin();
 }
 
+bool Transactions::is_quiet(ArcNumber arc) {
+  const auto* coordinated = coordinated_in(arc);
+  return coordinated != nullptr && coordinated->whole && coordinated->open.empty();
+}
+
 // ---- To a decision ----
 
 awaitable<Result<wire::Answer>> Transactions::run(wire::Transaction transaction, wire::Identity identity) {

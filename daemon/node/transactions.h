@@ -32,6 +32,8 @@ class Transactions {
   awaitable<Result<wire::QueryAnswer>> state(ArcNumber arc, wire::Query query);
   /// This node began to lead the arc: what a previous leader left is finished.
   void began_to_lead(ArcNumber arc);
+  /// This node leads the arc, and all that the arc has coordinated is finished everywhere or will never be decided.
+  bool is_quiet(ArcNumber arc);
 
   /// A prepared part was logged in (or is gone from) an arc led here.
   void prepared(ArcNumber arc, const wire::TxId& tx);

@@ -4,6 +4,7 @@
 #include "daemon/node/propose.h"
 #include "daemon/node/tree_service.h"
 #include "daemon/state/defects.h"
+#include "proto/wire/settings.h"
 
 namespace chordfs {
 
@@ -20,6 +21,11 @@ awaitable<Result<Reply>> TreeService::query(wire::ArcQuery request, Duration wit
   auto arc = request.arc();
   if (!arcs_.leads(arc)) co_return arcs_.not_owner(arc);
   if (request.query().has_find_garbage()) co_return co_await find_garbage(arc, std::move(*request.mutable_query()));
+  if (request.query().at() != 0) {
+    Reply reply;
+    CO_TRY(*reply.header.mutable_query(), co_await query_snapshot(arc, std::move(*request.mutable_query()), within));
+    co_return reply;
+  }
   // Registered before it is read: a purge that comes between sees that the inode is open.
   if (request.query().get_inode().open() && request.session() != 0)
     open_files_.opened(arc, request.query().get_inode().ino(), request.session(), runtime_.now());
@@ -107,10 +113,33 @@ awaitable<Result<wire::QueryAnswer>> TreeService::query_of_leader(ArcNumber arc,
       break;
     case wire::Query::kTransactionState:
       co_return co_await transactions_.state(arc, std::move(query));
+    case wire::Query::kSettle:
+      co_return co_await sums_.settle(arc, within);
+    case wire::Query::kFindLeader:
+      co_return find_leader(arc);
     default:
       break;
   }
   co_return co_await ask(arcs_, arc, std::move(query), within, confirmed);
+}
+
+wire::QueryAnswer TreeService::find_leader(ArcNumber asked) const {
+  wire::QueryAnswer answer;
+  *answer.mutable_leader() = self_;
+  for (const auto& arc : arcs_.all())
+    if (arc->serves() || arc->number == asked) answer.add_led(arc->number);
+  return answer;
+}
+
+/// The old values of a snapshot that was removed may be gone, and the records would then tell something else. A node
+/// hears of the removal before it applies a Trim, so it is enough to look at the settings after the read.
+awaitable<Result<wire::QueryAnswer>> TreeService::query_snapshot(ArcNumber arc, wire::Query query, Duration within) {
+  const auto cut = query.at();
+  CO_TRY(auto answer, co_await ask(arcs_, arc, std::move(query), within));
+  if (cut > settings_.known().decided_cut()) settings_.look();
+  CO_TRY_VOID(co_await settings_.wait_until_sure(within));
+  if (!has_cut(settings_.known(), cut)) co_return Error{Errc::bad_handle, "the snapshot was removed"};
+  co_return answer;
 }
 
 /// An arc does not hear of the end of a session that never did anything there. But the blocks of such a session are

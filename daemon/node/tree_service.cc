@@ -21,40 +21,66 @@ bool may_stay_whole(const wire::Part& part) {
                                    std::ranges::none_of(part.steps(), &wire::Step::has_insert));
 }
 
+bool revives(const wire::Step& step) {
+  return step.link().revives();
+}
+
 bool unlinks_file(const wire::Step& step) {
   return step.has_unlink() && step.unlink().kind() != wire::UnlinkInode::MUST_BE_DIRECTORY;
 }
 }  // namespace
 
-TreeService::TreeService(Runtime& runtime, Arcs& arcs, RingClient& client, std::uint64_t entries_max)
+TreeService::TreeService(Runtime& runtime, Arcs& arcs, RingClient& client, SettingsWatch& settings,
+                         const Options& options)
     : runtime_(runtime),
       arcs_(arcs),
       client_(client),
+      settings_(settings),
+      self_(options.self),
       chores_(runtime, [this] { do_chores(); }),
       locks_(runtime, arcs),
       leases_(runtime, arcs, client, open_files_),
       transactions_(runtime, arcs, client, proposer()),
       sessions_(runtime, arcs, client, chores_, open_files_, locks_, proposer()),
       owners_(client),
-      outboxes_(runtime, arcs, client, sessions_, open_files_, leases_, proposer()),
-      splitter_(runtime, arcs, client, entries_max,
-                [this](wire::Transaction transaction) { return change_for_splitter(std::move(transaction)); }),
+      trash_(runtime, arcs, settings, options.trash, proposer()),
+      outboxes_(runtime, arcs, client, sessions_, open_files_, leases_, trash_, proposer()),
+      splitter_(runtime, arcs, client, options.entries_max, changer()),
+      sums_(runtime, arcs, client, proposer()),
+      name_walk_(runtime, arcs, client, proposer(), changer()),
+      gate_(runtime, arcs, leases_, transactions_, proposer()),
+      taker_(runtime, arcs, client, settings),
+      trimmer_(runtime, arcs, client, settings, trash_, options.trim_every, proposer()),
       tasks_(runtime) {}
 
 Propose TreeService::proposer() {
   return [this](ArcNumber arc, wire::Operation operation) { return propose(arc, std::move(operation)); };
 }
 
+Splitter::Change TreeService::changer() {
+  return [this](wire::Transaction transaction) { return change_as_leader(std::move(transaction)); };
+}
+
 void TreeService::start() {
   chores_.start();
   outboxes_.start();
   sessions_.start();
+  trash_.start();
+  sums_.start();
+  name_walk_.start();
+  taker_.start();
+  trimmer_.start();
 }
 
 awaitable<void> TreeService::stop() {
   tasks_.stop();
   co_await tasks_.join();
   co_await chores_.stop();
+  co_await trimmer_.stop();
+  co_await taker_.stop();
+  co_await name_walk_.stop();
+  co_await sums_.stop();
+  co_await trash_.stop();
   co_await outboxes_.stop();
   co_await sessions_.stop();
   co_await splitter_.stop();
@@ -79,21 +105,44 @@ void TreeService::began_to_lead(ArcNumber arc) {
   locks_.drop(arc);
   transactions_.began_to_lead(arc);
   splitter_.look_at_all(arc);
+  trash_.look_at(arc);
+  trimmer_.began_to_lead(arc);
   tasks_.spawn("look around in a new arc", look_around(arc));
 }
 
 awaitable<void> TreeService::look_around(ArcNumber arc) {
   co_await outboxes_.look_for_entries(arc);
   co_await sessions_.look_for_sessions(arc);
+  co_await sums_.look_for_news(arc);
+  co_await name_walk_.look_at(arc);
+}
+
+void TreeService::answer_lost(ArcNumber arc) {
+  splitter_.look_at_all(arc);
+  sums_.expect(arc);
+  trash_.look_at(arc);
+  if (arc == 0) settings_.look();
+}
+
+void TreeService::settings_changed() {
+  taker_.settings_changed();
+  trimmer_.settings_changed();
 }
 
 awaitable<Result<wire::Answer>> TreeService::propose(ArcNumber arc, wire::Operation operation, Duration within) {
   const bool prepares = operation.has_prepare(), may_stay = may_stay_whole(operation.execute());
+  const bool notes_sums = operation.has_note_sums(), puts_settings = operation.has_put_settings();
+  // These change how much is in the trash, which `df` shows.
+  const bool moves_orphans = operation.has_purge() || std::ranges::any_of(operation.execute().steps(), revives);
   auto answer = co_await chordfs::propose(runtime_, arcs_, arc, std::move(operation), within);
   if (prepares && answer.code() == Errc::timed_out) transactions_.unanswered(arc);
   // Also without an answer: the operation may have happened, and have filled the outbox.
   if (!answer || answer->pending_outbox()) outboxes_.expect(arc);
   if (answer) splitter_.look_at(arc, may_stay, *answer);
+  if (answer && (answer->changed_sums() || (notes_sums && !answer->notes().empty()))) sums_.expect(arc);
+  if (answer && answer->filled_trash()) trash_.filled(arc);
+  if (moves_orphans) trash_.look_at(arc);
+  if (puts_settings) settings_.look();
   co_return answer;
 }
 
@@ -171,6 +220,7 @@ awaitable<Result<wire::Answer>> TreeService::change_when_recalled(wire::Transact
   Leases::Change change(leases_, arc, transaction.parts(0).steps());
   CO_TRY_VOID(co_await change.recall(changer));
   if (!is_alone(transaction)) {
+    while (gate_.holds_transactions()) co_await gate_.wait();
     auto answer = co_await transactions_.run(std::move(transaction), std::move(identity));
     if (answer.code() == Errc::timed_out) change.unknown();
     co_return answer;
@@ -187,13 +237,21 @@ awaitable<Result<wire::Answer>> TreeService::change_when_recalled(wire::Transact
   co_return answer;
 }
 
-/// A directory that a mount owns is given up first, and split when the Splitter comes again.
-awaitable<Result<wire::Answer>> TreeService::change_for_splitter(wire::Transaction transaction) {
+awaitable<Result<wire::Answer>> TreeService::change_as_leader(wire::Transaction transaction) {
   const auto arc = transaction.parts(0).arc();
   CO_TRY(auto answer, co_await change_when_recalled(std::move(transaction), {}, {}));
   if (tree::error_of(answer) == Errc::being_written)
     CO_TRY_VOID(co_await wait_for_writer(arc, answer.written(), runtime_.now() + kAnswerWithin));
   co_return answer;
+}
+
+awaitable<Result<wire::Answer>> TreeService::mark_directory(wire::Part part, Duration within) {
+  wire::Transaction transaction;
+  *transaction.add_parts() = std::move(part);
+  for (const auto until = runtime_.now() + within;;) {
+    CO_TRY(auto answer, co_await change_as_leader(transaction));
+    if (tree::error_of(answer) != Errc::being_written || runtime_.now() >= until) co_return answer;
+  }
 }
 
 // ---- Other operations ----
@@ -234,10 +292,17 @@ awaitable<Result<Reply>> TreeService::operation(wire::ArcOperation request, Dura
       finished = operation.finish().tx();
       break;
     case wire::Operation::kExecute:
+      if (operation.execute().arc() == arc && operation.execute().steps_size() == 1 &&
+          operation.execute().steps(0).has_mark_directory()) {
+        CO_TRY(auto marked, co_await mark_directory(operation.execute(), within));
+        co_return reply_with(std::move(marked));
+      }
       if (!std::ranges::all_of(operation.execute().steps(), &wire::Step::has_note_partition))
         co_return Error{Errc::bad_message, "this operation is not for clients"};
       break;
     case wire::Operation::kKeys:
+    case wire::Operation::kPutSettings:
+    case wire::Operation::kNoteSums:
       break;
     case wire::Operation::kOpenSession:
     case wire::Operation::kCloseSession:

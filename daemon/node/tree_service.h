@@ -1,6 +1,7 @@
 #pragma once
 // TreeService: answers what clients ask of arcs led here: transactions, queries, sessions, open files. What the leader
-// of an arc does without being asked is done by its parts: Transactions, SessionWatch, Outboxes, Splitter.
+// of an arc does without being asked is done by its parts: Transactions, SessionWatch, Outboxes, Splitter, Trash,
+// SumCarrier, NameWalk, SnapshotTaker, Trimmer.
 //
 // Owner: Node. Thread: the Runtime's.
 // Errors: not_owner; busy when a transaction of others held what was asked for longer than it may take; session_closed;
@@ -10,23 +11,35 @@
 
 #include "daemon/arc/arcs.h"
 #include "daemon/node/chores.h"
+#include "daemon/node/cut_gate.h"
 #include "daemon/node/leases.h"
 #include "daemon/node/lock_service.h"
 #include "daemon/node/mount_reports.h"
+#include "daemon/node/name_walk.h"
 #include "daemon/node/outboxes.h"
 #include "daemon/node/session_owners.h"
 #include "daemon/node/session_watch.h"
+#include "daemon/node/settings_watch.h"
+#include "daemon/node/snapshot_taker.h"
 #include "daemon/node/soft_state.h"
 #include "daemon/node/splitter.h"
+#include "daemon/node/sum_carrier.h"
 #include "daemon/node/transactions.h"
+#include "daemon/node/trash.h"
+#include "daemon/node/trimmer.h"
 #include "proto/client/ring_client.h"
 
 namespace chordfs {
 
 class TreeService {
  public:
-  /// `entries_max`: a directory with more of them in one arc is split.
-  TreeService(Runtime& runtime, Arcs& arcs, RingClient& client, std::uint64_t entries_max);
+  struct Options {
+    wire::Peer self;
+    std::uint64_t entries_max = kEntriesMax;  ///< A directory with more of them in one arc is split.
+    Duration trim_every{};
+    Trash::Options trash;
+  };
+  TreeService(Runtime& runtime, Arcs& arcs, RingClient& client, SettingsWatch& settings, const Options& options);
 
   void start();
   awaitable<void> stop();
@@ -42,14 +55,19 @@ class TreeService {
   }
   awaitable<Result<Reply>> renew_leases(wire::RenewLeases request) { return leases_.renew(std::move(request)); }
 
+  /// Its steps, and whether answers have to wait for it.
+  CutGate& cut_gate() { return gate_; }
+  Trash& trash() { return trash_; }
+  void settings_changed();
+
   /// What graphs show of the mounts whose sessions have their arcs here.
   void add_work(wire::NodeWork& work) const;
 
   /// This node began to lead the arc.
   void began_to_lead(ArcNumber arc);
   /// An operation of the arc was applied after its proposer had given up: its answer was lost, and what that said of
-  /// partitions is found out anew.
-  void answer_lost(ArcNumber arc) { splitter_.look_at_all(arc); }
+  /// partitions, sums and the trash is found out anew.
+  void answer_lost(ArcNumber arc);
 
  private:
   void do_chores();
@@ -57,7 +75,7 @@ class TreeService {
   awaitable<void> look_around(ArcNumber arc);
   /// Commits an entry in the log of an arc led here, and starts the work that the answer says is left to do.
   awaitable<Result<wire::Answer>> propose(ArcNumber arc, wire::Operation operation, Duration within = kAnswerWithin);
-  /// propose(), for Transactions, SessionWatch and Outboxes.
+  /// propose(), for the parts.
   Propose proposer();
 
   // A transaction takes three steps: it waits until other transactions and sessions have let go of what it needs; then
@@ -68,7 +86,10 @@ class TreeService {
   /// `identity`: of the request, if it is one of a session.
   awaitable<Result<wire::Answer>> change_when_recalled(wire::Transaction transaction, wire::Identity identity,
                                                        Leases::Changer changer);
-  awaitable<Result<wire::Answer>> change_for_splitter(wire::Transaction transaction);
+  /// For no session. An answer `being_written` means: the writer has been waited for, try again.
+  awaitable<Result<wire::Answer>> change_as_leader(wire::Transaction transaction);
+  Splitter::Change changer();
+  awaitable<Result<wire::Answer>> mark_directory(wire::Part part, Duration within);
   Result<void> check_parts(const wire::Transaction& transaction) const;
   /// Notes in the steps where other sessions wait for the same lock or file.
   void let_others_go_first(ArcNumber arc, Session session, wire::Part& part);
@@ -87,6 +108,8 @@ class TreeService {
   /// The mount that asked gets leases on what the answer speaks of, if that can be.
   void grant(const wire::ArcQuery& asked, const Leases::Mark& mark, wire::QueryAnswer& answer);
   awaitable<Result<Reply>> find_garbage(ArcNumber arc, wire::Query query);
+  awaitable<Result<wire::QueryAnswer>> query_snapshot(ArcNumber arc, wire::Query query, Duration within);
+  wire::QueryAnswer find_leader(ArcNumber asked) const;
 
   // tree_waits.cc
   /// Until something changes in the arc, or a moment has passed.
@@ -106,6 +129,8 @@ class TreeService {
   Runtime& runtime_;
   Arcs& arcs_;
   RingClient& client_;
+  SettingsWatch& settings_;
+  const wire::Peer self_;
   Chores chores_;
   LockService locks_;
   OpenFiles open_files_;
@@ -114,8 +139,14 @@ class TreeService {
   SessionWatch sessions_;
   SessionOwners owners_;
   MountReports mounts_;
+  Trash trash_;
   Outboxes outboxes_;
   Splitter splitter_;
+  SumCarrier sums_;
+  NameWalk name_walk_;
+  CutGate gate_;
+  SnapshotTaker taker_;
+  Trimmer trimmer_;
   TaskGroup tasks_;
 };
 

@@ -21,12 +21,12 @@
 #include "proto/base/task.h"
 #include "proto/client/lookup.h"
 #include "proto/rpc/transport.h"
+#include "proto/wire/limits.h"
 
 namespace chordfs {
 
 inline constexpr int kPositionsDefault = 8;
 /// Of an arc, in all; a ring that says more is refused.
-inline constexpr int kReplicasMax = 7;
 inline constexpr std::size_t kNoticesMax = 64;
 inline constexpr std::size_t kTellsMax = 256;
 
@@ -103,6 +103,7 @@ class Ring {
   int arc_bits() const { return config_.arc_bits; }
   int positions() const { return config_.positions; }
   int replicas() const { return config_.replicas; }
+  void set_replicas(int replicas) { config_.replicas = replicas; }
   bool relaxed() const { return config_.relaxed; }
   std::uint32_t level() const { return config_.level; }
   void set_level(std::uint32_t level) { config_.level = level; }

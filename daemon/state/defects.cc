@@ -48,6 +48,19 @@ constexpr DefectName kDefects[] = {
     {Defect::sent_under_new_number, "sent_under_new_number"},
     {Defect::writer_not_waited_for, "writer_not_waited_for"},
     {Defect::written_behind_others, "written_behind_others"},
+    {Defect::trash_purged_early, "trash_purged_early"},
+    {Defect::removal_stays, "removal_stays"},
+    {Defect::shrunk_without_blocks, "shrunk_without_blocks"},
+    {Defect::sums_added, "sums_added"},
+    {Defect::moved_tree_counted_twice, "moved_tree_counted_twice"},
+    {Defect::ceilings_forgotten, "ceilings_forgotten"},
+    {Defect::ceiling_lowered_unsettled, "ceiling_lowered_unsettled"},
+    {Defect::answers_not_held, "answers_not_held"},
+    {Defect::terms_not_compared, "terms_not_compared"},
+    {Defect::cut_without_quiet, "cut_without_quiet"},
+    {Defect::history_keeps_no_blocks, "history_keeps_no_blocks"},
+    {Defect::trim_forgets_blocks, "trim_forgets_blocks"},
+    {Defect::trim_ignores_directories, "trim_ignores_directories"},
 };
 }  // namespace
 

@@ -53,6 +53,19 @@ enum class Defect : std::uint8_t {
   lost_contents_forgotten,
   shared_name_behind,
   commit_after_rename,
+  trash_purged_early,
+  removal_stays,
+  shrunk_without_blocks,
+  sums_added,
+  moved_tree_counted_twice,
+  ceilings_forgotten,
+  ceiling_lowered_unsettled,
+  answers_not_held,
+  terms_not_compared,
+  cut_without_quiet,
+  history_keeps_no_blocks,
+  trim_forgets_blocks,
+  trim_ignores_directories,
 };
 
 struct DefectName {

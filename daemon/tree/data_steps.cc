@@ -304,7 +304,7 @@ Outcome StepRunner::clean(std::uint64_t ino) {
   if (!map.has_cuts()) return refusal(Errc::not_found, "nothing is to be cleaned");
   map.clean(kExtentsPerPortion);
   map.settle();
-  state_.cleaned(inode);
+  state_.touched(inode);
   return {};
 }
 

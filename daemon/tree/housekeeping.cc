@@ -6,13 +6,36 @@
 #include "daemon/state/defects.h"
 #include "daemon/tree/extents.h"
 #include "daemon/tree/file_locks.h"
+#include "daemon/tree/history.h"
 #include "daemon/tree/keys.h"
+#include "daemon/tree/locks.h"
 #include "daemon/tree/outcome.h"
+#include "daemon/tree/quotas.h"
 #include "daemon/tree/sessions.h"
+#include "daemon/tree/sums.h"
+#include "daemon/tree/trash.h"
 #include "proto/base/check.h"
 #include "proto/wire/block_id.h"
 
 namespace chordfs::tree {
+
+bool purge_some(State& state, wire::Inode& inode, std::size_t& extents_left) {
+  ExtentMap map(state, inode, inode.attr().size());
+  const bool done = map.remove_some(extents_left);
+  map.settle();
+  if (!done) {
+    state.changed(inode);
+    return false;
+  }
+  const auto ino = inode.attr().ino();
+  drop_file_locks_of_inode(state.records(), ino);
+  if (inode.attr().type() == wire::FILE_DIRECTORY && state.keeps_books()) forget_sums(state.records(), ino);
+  if (inode.attr().has_quota() && state.keeps_books()) put_quota(state, inode, {});
+  state.set_writer(inode, 0);
+  state.erase_inode(ino);
+  state.erase_orphan(ino);
+  return true;
+}
 
 wire::Answer purge(State& state, const wire::Purge& operation) {
   bool found = false;
@@ -24,18 +47,19 @@ wire::Answer purge(State& state, const wire::Purge& operation) {
     CHECK(inode, "orphan {:x}", ino);
     if (inode->attr().nlink() > 0) continue;  // A file with a name: it is listed for its cuts (cuts.h).
     found = true;
-    ExtentMap map(state, *inode, inode->attr().size());
-    const bool done = map.remove_some(extents_left);
-    map.settle();
-    if (!done) {
+    if (inode->kept_since() != 0 && state.keeps_books()) {
+      if (inode_lock(state.records(), ino)) continue;  // A transaction is about to revive it.
+      if (operation.has_keep_after() && inode->kept_since() > operation.keep_after() &&
+          !planted(Defect::trash_purged_early)) {
+        if (Cuts::of(state.records(), ino).empty()) move_to_trash(state, *inode);
+        continue;
+      }
+      stop_keeping(state, *inode);
+    }
+    if (!purge_some(state, *inode, extents_left)) {
       if (state.level() >= kLevelCurrent) answer.set_found(ino);
-      state.changed(*inode);
       break;
     }
-    drop_file_locks_of_inode(state.records(), ino);
-    state.set_writer(*inode, 0);
-    state.erase_inode(ino);
-    state.erase_orphan(ino);
   }
   return found ? answer : refusal(Errc::not_found, "no orphan");
 }
@@ -74,14 +98,15 @@ void list_outbox(const Records& records, const wire::ListOutbox& query, wire::Qu
   const std::uint64_t limit = most == 0 ? kOutboxPageMax : std::min(most, kOutboxPageMax);
   const auto usage = load_usage(records);
   if (const auto wanted = std::min(limit, usage.outbox); wanted > 0)
-    records.scan(outbox_key(outbox_from(records, usage, wanted)), outbox_key(usage.outbox_next),
-                 [&](std::string_view key, std::string_view value) {
-                   auto* entry = answer.add_outbox();
-                   entry->set_seq(number_in(key));
-                   entry->set_block(std::string(value));
-                   entry->set_named_again(!planted(Defect::block_deleted_while_named) && records.get(block_key(value)));
-                   return static_cast<std::uint64_t>(answer.outbox_size()) < wanted;
-                 });
+    records.scan(
+        outbox_key(outbox_from(records, usage, wanted)), outbox_key(usage.outbox_next),
+        [&](std::string_view key, std::string_view value) {
+          auto* entry = answer.add_outbox();
+          entry->set_seq(number_in(key));
+          entry->set_block(std::string(value));
+          entry->set_named_again(!planted(Defect::block_deleted_while_named) && is_block_named(records, value));
+          return static_cast<std::uint64_t>(answer.outbox_size()) < wanted;
+        });
   if (usage.orphans == 0) return;
   const auto with_orphans = static_cast<std::uint64_t>(answer.outbox_size()) + std::min(limit, usage.orphans);
   auto orphans = keys_with_prefix("O");
@@ -104,7 +129,7 @@ wire::QueryAnswer find_garbage(const OwnArc& own_arc, const Records& records, co
       answer.set_context("not a block of an inode of this arc");
       return answer;
     }
-    if (records.get(block_key(block))) continue;
+    if (is_block_named(records, block)) continue;
     auto session = session_of_block(block);
     if (is_closed(own_arc, records, session) || planted(Defect::sweep_ignores_open_session))
       answer.add_garbage(block);

@@ -40,7 +40,7 @@ std::string contents_key(std::uint64_t ino) {
 }
 std::vector<KeyRange> keys_of_inode(std::uint64_t ino) {
   std::vector<KeyRange> ranges;
-  for (const auto* letter : {"I", "c", "D", "M", "E", "B", "O"})
+  for (const auto* letter : {"I", "c", "D", "M", "E", "B", "O", "a"})
     ranges.push_back(keys_with_prefix(key_of(letter, ino)));
   return ranges;
 }
@@ -206,6 +206,62 @@ std::string listed_only_key() {
 std::string settings_key() {
   return "C";
 }
+std::string ring_settings_key() {
+  return "s";
+}
+std::string further_names_key(std::uint64_t ino) {
+  return key_of("a", ino);
+}
+std::string further_name_key(std::uint64_t ino, std::uint64_t dir, std::uint64_t hash) {
+  auto key = key_of("a", ino, dir);
+  append_u64(key, hash);
+  return key;
+}
+std::string removals_key(std::uint64_t dir) {
+  return key_of("k", dir);
+}
+std::string removals_key(std::uint64_t dir, std::string_view name) {
+  return key_of("k", dir, name);
+}
+std::string trash_age_key(std::int64_t at, std::string_view key) {
+  return key_of("z", static_cast<std::uint64_t>(at)).append(key);
+}
+std::string trash_usage_key() {
+  return "u";
+}
+std::string sum_key(std::uint64_t dir) {
+  return key_of("J", dir);
+}
+std::string told_sum_key(std::uint64_t dir, std::uint32_t arc) {
+  auto key = sum_key(dir);
+  append_u32(key, arc);
+  return key;
+}
+std::string sum_news_key(std::uint64_t dir) {
+  return key_of("j", dir);
+}
+std::string sum_version_key() {
+  return "J";
+}
+std::string quota_key(std::uint64_t dir) {
+  return key_of("Q", dir);
+}
+std::string ceiling_key(std::uint64_t dir, std::uint64_t session) {
+  return key_of("Q", dir, session);
+}
+std::string history_key() {
+  return "t";
+}
+std::string old_value_key(std::string_view key, std::uint64_t cut) {
+  // Names have no zero byte. So with one behind the key, old values stand in the order of their records.
+  auto old = std::string("h").append(key);
+  old.push_back('\0');
+  append_u64(old, cut);
+  return old;
+}
+std::string old_block_key(std::string_view block) {
+  return std::string("b").append(block);
+}
 
 std::uint64_t number_in(std::string_view key) {
   return read_u64(key.substr(1));
@@ -218,6 +274,9 @@ std::uint64_t partition_in(std::string_view key) {
 }
 std::uint64_t extent_end_in(std::string_view key) {
   return read_u64(key.substr(9));
+}
+OldValueKey old_value_in(std::string_view key) {
+  return {key.substr(1, key.size() - 10), read_u64(key.substr(key.size() - 8))};
 }
 
 }  // namespace chordfs::tree

@@ -23,7 +23,7 @@ KeyRange keys_with_prefix(std::string prefix);
 std::string inode_key(std::uint64_t ino);
 /// What stands in a small file, if it does not stand in the inode's record.
 std::string contents_key(std::uint64_t ino);
-/// All that belongs to one inode: its record, contents, entries, extents, blocks, cuts.
+/// All that belongs to one inode: its record, contents, entries, extents, blocks, cuts, further names.
 std::vector<KeyRange> keys_of_inode(std::uint64_t ino);
 std::string entry_key(std::uint64_t dir, std::string_view name);
 /// Entries of `dir` from this hash on.
@@ -89,6 +89,27 @@ std::string revoked_key(std::uint64_t number);
 std::string revoked_counter_key();
 /// Stands there once a node's key was revoked.
 std::string listed_only_key();
+std::string ring_settings_key();
+/// The names of an inode besides the one in its record (inode_names.h).
+std::string further_names_key(std::uint64_t ino);
+std::string further_name_key(std::uint64_t ino, std::uint64_t dir, std::uint64_t hash);
+// The trash (trash.h): removals of a name; all that is there by age, with the key of a name or an inode; its usage.
+std::string removals_key(std::uint64_t dir);
+std::string removals_key(std::uint64_t dir, std::string_view name);
+std::string trash_age_key(std::int64_t at, std::string_view key = {});
+std::string trash_usage_key();
+// Sums (sums.h): of a directory; what another arc has told of it; that it has news; the last version of a note.
+std::string sum_key(std::uint64_t dir);
+std::string told_sum_key(std::uint64_t dir, std::uint32_t arc);
+std::string sum_news_key(std::uint64_t dir);
+std::string sum_version_key();
+// Quotas (quotas.h): the directory has one; what a session holds of it.
+std::string quota_key(std::uint64_t dir);
+std::string ceiling_key(std::uint64_t dir, std::uint64_t session);
+// Snapshots (history.h): the arc's last cut; an old value of a record; how many old extents name a block.
+std::string history_key();
+std::string old_value_key(std::string_view key, std::uint64_t cut);
+std::string old_block_key(std::string_view block);
 
 // ---- And back. Each takes a key that the function above of the same kind has made. ----
 
@@ -101,5 +122,10 @@ EntryName entry_name_in(std::string_view key);
 std::uint64_t extent_end_in(std::string_view key);
 /// Where a partition ends, or begins: the second number.
 std::uint64_t partition_in(std::string_view key);
+struct OldValueKey {
+  std::string_view key;
+  std::uint64_t cut;
+};
+OldValueKey old_value_in(std::string_view key);
 
 }  // namespace chordfs::tree

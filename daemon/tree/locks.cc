@@ -54,6 +54,8 @@ std::uint64_t locked_ino(const wire::Step& step) {
       return step.unlink().ino();
     case wire::Step::kMoved:
       return step.moved().ino();
+    case wire::Step::kNameInode:
+      return step.name_inode().ino();
     case wire::Step::kNotePartition:
       return step.note_partition().dir();
     default:
@@ -86,6 +88,8 @@ std::string lock_key(const wire::Step& step) {
       return entry_lock_key(step.insert().dir(), step.insert().name());
     case wire::Step::kRemove:
       return entry_lock_key(step.remove().dir(), step.remove().name());
+    case wire::Step::kHoldEntry:
+      return entry_lock_key(step.hold_entry().dir(), step.hold_entry().name());
     case wire::Step::kDirmove:
       return dirmove_lock_key();
     default:

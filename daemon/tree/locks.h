@@ -2,7 +2,8 @@
 // Locks of transactions that are begun or prepared here and not yet over: what they will change, and so what others
 // must neither change nor show meanwhile. Nobody waits in the tree: a conflict is answered `locked`, with the holder.
 //
-// InsertEntry, RemoveEntry: the entry (directory, name). CreateInode, LinkInode, UnlinkInode, MovedInode: the inode.
+// InsertEntry, RemoveEntry, HoldEntry: the entry (directory, name).
+// CreateInode, LinkInode, UnlinkInode, MovedInode, NameInode: the inode.
 // SplitPartition, TakePartition, RemovePartition: the whole partition, names that are not there included.
 // NotePartition: the inode of the directory. TakeDirmove: the one right to move directories. SetAttr, Commit and
 // attributes lock nothing and meet no lock. A lock has one holder. Pure functions over records; any thread.

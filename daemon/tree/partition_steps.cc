@@ -112,6 +112,9 @@ void StepRunner::count_links(std::uint64_t dir, PartitionRecord& partition, std:
 Outcome StepRunner::split_partition(const wire::SplitPartition& step) {
   if (step.at() <= step.from() || step.at() > step.end() || step.end() > kNameHashMax)
     return refusal(Errc::invalid, "a split beyond the partition");
+  // Entries could otherwise go to an arc whose walk is over before their inodes know these names.
+  if (locks_ == Locks::foreign && state_.level() >= kLevelCurrent && !state_.settings().walked())
+    return refusal(Errc::busy, "the arc's inodes are learning their names");
   TRY_VOID(check_partition(step.dir(), step.from(), step.end()));
   auto partition = *partition_of(state_.records(), step.dir(), step.end());
   const auto gone = entries_within(state_.records(), step.dir(), step.at(), step.end());

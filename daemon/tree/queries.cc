@@ -7,14 +7,21 @@
 #include "daemon/tree/cuts.h"
 #include "daemon/tree/extents.h"
 #include "daemon/tree/file_locks.h"
+#include "daemon/tree/history.h"
 #include "daemon/tree/housekeeping.h"
+#include "daemon/tree/inode_names.h"
 #include "daemon/tree/keys.h"
 #include "daemon/tree/locks.h"
 #include "daemon/tree/members.h"
 #include "daemon/tree/outcome.h"
 #include "daemon/tree/partitions.h"
+#include "daemon/tree/quotas.h"
+#include "daemon/tree/ring_settings.h"
 #include "daemon/tree/sessions.h"
+#include "daemon/tree/sums.h"
 #include "daemon/tree/transactions.h"
+#include "daemon/tree/trash.h"
+#include "daemon/tree/trimming.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/names.h"
 
@@ -342,14 +349,45 @@ wire::QueryAnswer find_locks(const Records& records, std::uint64_t ino, const wi
 wire::QueryAnswer arc_usage(const Records& records) {
   auto usage = load_usage(records);
   wire::QueryAnswer answer;
-  answer.set_inodes(usage.inodes);
-  answer.set_bytes(usage.bytes);
+  const auto& trash = *answer.mutable_trash() = trash_usage(records);
+  answer.set_inodes(usage.inodes - trash.inodes());
+  answer.set_bytes(usage.bytes - std::min(usage.bytes, trash.bytes()));
   answer.set_level(level_of(records));
+  answer.set_walked(load_settings(records).walked());
+  answer.set_splitting(is_splitting(records));
+  const auto history = load_history(records);
+  answer.set_keeps_history(history.kept);
+  answer.set_old_values(history.old_values);
   return answer;
 }
-}  // namespace
 
-wire::QueryAnswer answer_query(const OwnArc& own_arc, const Records& records, const wire::Query& query) {
+wire::QueryAnswer get_sum(const Records& records, const wire::GetSum& query) {
+  wire::Inode inode;
+  auto answer = check_directory(records, query.dir(), inode);
+  if (answer.error() != 0) return answer;
+  *answer.mutable_sum() = load_sum(records, query.dir()).total();
+  *answer.mutable_inode()->mutable_attr() = inode.attr();
+  answer.set_demands(load_number(records, quota_key(query.dir())));
+  return answer;
+}
+
+/// The kinds of queries that the first level does not know.
+wire::QueryAnswer answer_newer(const OwnArc& own_arc, const Records& records, const wire::Query& query) {
+  if (query.has_list_unnamed()) return list_unnamed(own_arc, records);
+  if (query.has_list_removals()) return list_removals(records, query.list_removals());
+  if (query.has_get_sum()) return get_sum(records, query.get_sum());
+  if (query.has_list_quotas()) return list_quotas(records, query.list_quotas());
+  if (query.has_list_history()) return list_history(records, query.list_history());
+  wire::QueryAnswer answer;
+  if (query.has_get_settings()) *answer.mutable_settings() = get_settings(records, query.get_settings());
+  if (query.has_list_news()) {
+    answer.set_has_news(has_sum_news(records));
+    list_transactions(records, answer);
+  }
+  return answer;  // The leader adds what Settle and FindLeader ask for.
+}
+
+wire::QueryAnswer answer_from(const OwnArc& own_arc, const Records& records, const wire::Query& query) {
   wire::QueryAnswer answer;
   switch (query.kind_case()) {
     case wire::Query::kLookup:
@@ -404,10 +442,30 @@ wire::QueryAnswer answer_query(const OwnArc& own_arc, const Records& records, co
       return list_revoked(records, query.list_revoked());
     case wire::Query::kFindKey:
       return find_key(records, query.find_key());
+    case wire::Query::kGetSettings:
+    case wire::Query::kListUnnamed:
+    case wire::Query::kListRemovals:
+    case wire::Query::kGetSum:
+    case wire::Query::kListQuotas:
+    case wire::Query::kListNews:
+    case wire::Query::kSettle:
+    case wire::Query::kFindLeader:
+    case wire::Query::kListHistory:
+      if (level_of(records) >= kLevelCurrent) return answer_newer(own_arc, records, query);
+      break;
     case wire::Query::KIND_NOT_SET:
       break;
   }
   return query_refusal(Errc::bad_message, "a query of unknown kind");
+}
+}  // namespace
+
+wire::QueryAnswer answer_query(const OwnArc& own_arc, const Records& records, const wire::Query& query) {
+  if (query.at() == 0) return answer_from(own_arc, records, query);
+  const bool of_files = query.has_lookup() || query.has_get_inode() || query.has_read_dir() || query.has_read_map() ||
+                        query.has_read_partitions();
+  if (!of_files) return query_refusal(Errc::invalid, "a snapshot has no answer to this");
+  return answer_from(own_arc, RecordsAt(records, query.at()), query);
 }
 
 }  // namespace chordfs::tree

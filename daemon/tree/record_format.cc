@@ -2,8 +2,10 @@
 
 #include "daemon/tree/cuts.h"
 #include "daemon/tree/file_locks.h"
+#include "daemon/tree/history.h"
 #include "daemon/tree/keys.h"
 #include "daemon/tree/lock_sheets.h"
+#include "daemon/tree/shares.h"
 #include "proto/base/bytes.h"
 #include "proto/wire/block_id.h"
 #include "proto/wire/limits.h"
@@ -23,7 +25,7 @@ bool is(std::string_view value, Message message = {}) {
   return message.ParseFromArray(value.data(), static_cast<int>(value.size()));
 }
 
-bool is_name(std::string_view hash_and_name) {
+bool is_hashed_name(std::string_view hash_and_name) {
   if (hash_and_name.size() <= kNumber) return false;
   const auto name = hash_and_name.substr(kNumber);
   return name.size() <= kNameBytesMax && name_hash(name) == read_u64(hash_and_name);
@@ -51,7 +53,7 @@ bool is_lock(std::string_view key, std::string_view value) {
   if (key == dirmove_lock_key()) return value.size() == kHolder;
   if (key.starts_with("LI")) return key.size() == 2 + kNumber && value.size() == kHolder + 1;
   if (key.starts_with("LS")) return key.size() == 2 + 2 * kNumber && value.size() == kHolder + kNumber;
-  return key.starts_with("LE") && key.size() > 2 + kNumber && is_name(key.substr(2 + kNumber)) &&
+  return key.starts_with("LE") && key.size() > 2 + kNumber && is_hashed_name(key.substr(2 + kNumber)) &&
          value.size() == kHolder;
 }
 
@@ -77,6 +79,31 @@ bool is_key_record(std::string_view key, std::string_view value) {
       return false;
   }
 }
+
+bool is_removals_key(std::string_view key) {
+  return key.starts_with('k') && key.size() > kLetter + kNumber && is_hashed_name(key.substr(kLetter + kNumber));
+}
+
+bool is_age(std::string_view key, std::string_view value) {
+  if (key.size() <= kLetter + kNumber) return false;
+  const auto of = key.substr(kLetter + kNumber);
+  if (of.starts_with('I')) return of.size() == kLetter + kNumber && value.size() == kNumber;
+  return is_removals_key(of) && value.empty();
+}
+
+bool is_sum(std::size_t rest, std::string_view value) {
+  if (rest == 0) return value.size() == kNumber;
+  if (rest == kNumber) return value.size() == 2 * kAmountBytes;
+  return rest == kNumber + kArc && value.size() == kAmountBytes + kNumber;
+}
+
+bool is_old_value(std::string_view stored_key, std::string_view stored) {
+  if (stored_key.size() < 2 * kLetter + 1 + kNumber) return false;
+  const auto [key, cut] = old_value_in(stored_key);
+  if (!has_history(key) || stored_key != old_value_key(key, cut)) return false;
+  if (const auto value = old_value_of(stored)) return is_record(key, *value);
+  return stored.size() == 1 && (key == usage_key() || key.size() >= kLetter + kNumber);
+}
 }  // namespace
 
 bool is_record(std::string_view key, std::string_view value) {
@@ -88,7 +115,7 @@ bool is_record(std::string_view key, std::string_view value) {
     case 'c':
       return rest == kNumber && !value.empty() && value.size() <= kInlineBytesMax;
     case 'D':
-      return rest > kNumber && is_name(key.substr(kLetter + kNumber)) && value.size() == kNumber + 1;
+      return rest > kNumber && is_hashed_name(key.substr(kLetter + kNumber)) && value.size() == kNumber + 1;
     case 'P':
       return rest == 2 * kNumber && is<wire::Partition>(value);
     case 'Y':
@@ -129,6 +156,28 @@ bool is_record(std::string_view key, std::string_view value) {
       return rest == 0 && value.size() == 5 * kNumber;
     case 'C':
       return rest == 0 && is<wire::Settings>(value);
+    case 's':
+      return rest == 0 && is<wire::RingSettings>(value);
+    case 'a':
+      return rest == 3 * kNumber && value.empty();
+    case 'k':
+      return is_removals_key(key) && is<wire::Removals>(value);
+    case 'z':
+      return is_age(key, value);
+    case 'u':
+      return rest == 0 && value.size() == kAmountBytes;
+    case 'J':
+      return is_sum(rest, value);
+    case 'j':
+      return rest == kNumber && (value.empty() || value.size() == kNumber);
+    case 'Q':
+      return rest == kNumber ? value.size() == kNumber : rest == 2 * kNumber && value.size() == kAmountBytes;
+    case 't':
+      return rest == 0 && value.size() == kHistoryBytes;
+    case 'h':
+      return is_old_value(key, value);
+    case 'b':
+      return rest == kBlockIdBytes && value.size() == kNumber;
     default:
       return false;
   }

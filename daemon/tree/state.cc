@@ -4,6 +4,7 @@
 #include <google/protobuf/io/zero_copy_stream_impl_lite.h>
 
 #include <algorithm>
+#include <limits>
 
 #include "daemon/tree/keys.h"
 #include "proto/base/bytes.h"
@@ -31,20 +32,25 @@ std::string encode(const Usage& usage) {
 }
 }  // namespace
 
-std::uint32_t level_of(const Records& records) {
-  const auto value = records.get(settings_key());
-  if (!value) return kLevelFirst;
-  wire::Settings settings;
-  CHECK(settings.ParseFromString(*value), "settings of {} bytes", value->size());
-  return std::max(settings.level(), kLevelFirst);
-}
-
-void put_level(MutableRecords& records, std::uint32_t level) {
+wire::Settings load_settings(const Records& records) {
   wire::Settings settings;
   if (const auto value = records.get(settings_key()))
     CHECK(settings.ParseFromString(*value), "settings of {} bytes", value->size());
-  settings.set_level(level);
+  return settings;
+}
+
+void put_settings(MutableRecords& records, const wire::Settings& settings) {
   records.put(settings_key(), serialize(settings));
+}
+
+std::uint32_t level_of(const Records& records) {
+  return std::max(load_settings(records).level(), kLevelFirst);
+}
+
+void put_level(MutableRecords& records, std::uint32_t level) {
+  auto settings = load_settings(records);
+  settings.set_level(level);
+  put_settings(records, settings);
 }
 
 std::vector<std::uint64_t> inodes_of_session(const Records& records, const std::string& prefix,
@@ -68,6 +74,27 @@ bool has_any(const Records& records, const std::string& prefix) {
     return false;
   });
   return found;
+}
+
+void erase_all(MutableRecords& records, const std::string& prefix) {
+  std::vector<std::string> keys;
+  const auto range = keys_with_prefix(prefix);
+  records.scan(range.from, range.to, [&](std::string_view key, std::string_view) {
+    keys.emplace_back(key);
+    return true;
+  });
+  for (const auto& key : keys) records.erase(key);
+}
+
+std::uint64_t load_number(const Records& records, std::string_view key) {
+  const auto value = records.get(key);
+  return value ? read_u64(*value) : 0;
+}
+
+void put_number(MutableRecords& records, std::string_view key, std::uint64_t number) {
+  std::string value;
+  append_u64(value, number);
+  records.put(key, std::move(value));
 }
 
 Entry decode_entry(std::string_view value) {
@@ -105,14 +132,23 @@ std::string serialize(const google::protobuf::MessageLite& message) {
 State::State(const OwnArc& own_arc, const Records& records, std::int64_t now)
     : own_arc_(own_arc),
       now_(now),
+      moment_(std::clamp<std::int64_t>(now, 0, std::numeric_limits<std::int64_t>::max() / 2)),
       below_(records),
       overlay_(below_),
       usage_(load_usage(records)),
       usage_before_(usage_) {}
 
+const wire::Settings& State::settings() const {
+  if (!settings_) settings_ = load_settings(overlay_);
+  return *settings_;
+}
+
 std::uint32_t State::level() const {
-  if (level_ == 0) level_ = level_of(overlay_);
-  return level_;
+  return std::max(settings().level(), kLevelFirst);
+}
+
+bool State::keeps_books() const {
+  return level() >= kLevelCurrent && !settings().mirror();
 }
 
 wire::Inode* State::inode(std::uint64_t ino) {
@@ -125,7 +161,10 @@ wire::Inode* State::inode(std::uint64_t ino) {
 wire::Inode* State::bare_inode(std::uint64_t ino) {
   auto [at, is_new] = inodes_.try_emplace(ino);
   auto& cached = at->second;
-  if (is_new) cached.present = load_inode(overlay_, ino, cached.inode);
+  if (is_new) {
+    cached.present = load_inode(overlay_, ino, cached.inode);
+    cached.counted = share_of(cached.inode);
+  }
   return cached.present ? &cached.inode : nullptr;
 }
 
@@ -259,12 +298,27 @@ void State::put_contents_apart(Cached& cached) {
     overlay_.erase(key);
 }
 
+void State::count(Cached& cached, SumChanges& changes) const {
+  const auto share = share_of(cached.inode);
+  if (share != cached.counted && keeps_books()) changes.move(cached.counted, share);
+  cached.counted = share;
+}
+
+void State::count(const wire::Inode& inode) {
+  SumChanges changes;
+  count(inodes_.at(inode.attr().ino()), changes);
+  changes.write_to(overlay_);
+}
+
 void State::commit(MutableRecords& records) && {
+  SumChanges changes;
   for (auto& [ino, cached] : inodes_) {
     if (!cached.present || !cached.dirty) continue;
+    count(cached, changes);
     if (cached.contents) put_contents_apart(cached);
     overlay_.put(inode_key(ino), serialize(cached.inode));
   }
+  changes.write_to(overlay_);
   if (usage_ != usage_before_) overlay_.put(usage_key(), encode(usage_));
   std::move(overlay_).write_to(records);
 }

@@ -12,6 +12,7 @@
 
 #include "daemon/tree/overlay.h"
 #include "daemon/tree/seldom.h"
+#include "daemon/tree/shares.h"
 #include "proto/id/id.h"
 #include "proto/wire/tree.pb.h"
 
@@ -42,6 +43,8 @@ struct Usage {
 };
 Usage load_usage(const Records& records);
 
+wire::Settings load_settings(const Records& records);
+void put_settings(MutableRecords& records, const wire::Settings& settings);
 /// The level of the arc with these records (proto/wire/limits.h, kLevelCurrent).
 std::uint32_t level_of(const Records& records);
 void put_level(MutableRecords& records, std::uint32_t level);
@@ -53,6 +56,10 @@ std::vector<std::uint64_t> inodes_of_session(const Records& records, const std::
 
 /// Whether the key of any record begins like this.
 bool has_any(const Records& records, const std::string& prefix);
+void erase_all(MutableRecords& records, const std::string& prefix);
+/// For records that are one number of 8 bytes. 0 if there is none.
+std::uint64_t load_number(const Records& records, std::string_view key);
+void put_number(MutableRecords& records, std::string_view key, std::uint64_t number);
 
 struct Entry {
   std::uint64_t ino = 0;
@@ -77,10 +84,15 @@ class State {
   const OwnArc& own_arc() const { return own_arc_; }
   std::int64_t now() const { return now_; }
   void set_now(std::int64_t now) { now_ = now; }
+  /// The time of the operation by its leader's clock, whatever steps say of theirs; a later one at each call.
+  std::int64_t next_moment() { return ++moment_; }
   Overlay& records() { return overlay_; }
   /// To be asked before an operation does anything else than at a lower level: members with an older program would do
   /// the older thing, and their records would differ.
   std::uint32_t level() const;
+  const wire::Settings& settings() const;
+  /// Whether sums and trash are kept in these records.
+  bool keeps_books() const;
 
   /// Null if there is none. Good until erase_inode(). Call changed() after each change of it.
   wire::Inode* inode(std::uint64_t ino);
@@ -96,8 +108,10 @@ class State {
   void set_writer(wire::Inode& inode, std::uint64_t session);
   /// Sets the atime. The version stays: that is for changes.
   void accessed(wire::Inode& inode, std::int64_t at);
-  /// Cuts were removed: has the record written. Programs only see that the file takes less room, so the version stays.
-  void cleaned(const wire::Inode& inode) { inodes_.at(inode.attr().ino()).dirty = true; }
+  /// Has the record written after a change that is none to programs, such as the removal of cuts. The version stays.
+  void touched(const wire::Inode& inode) { inodes_.at(inode.attr().ino()).dirty = true; }
+  /// Brings the sum of the inode's directory up to date now, and not only in commit().
+  void count(const wire::Inode& inode);
   /// The inode holds so many bytes more, or less if negative.
   void allocate(wire::Inode& inode, std::int64_t bytes);
 
@@ -124,12 +138,15 @@ class State {
     bool dirty = false;
     wire::Inode inode;
     std::optional<std::string> contents;  ///< Their own record, once it was looked for; empty: there is none.
+    Share counted = {};                   ///< What the sums have of it.
   };
+  void count(Cached& cached, SumChanges& changes) const;
   void put_contents_apart(Cached& cached);
 
   OwnArc own_arc_;
   std::int64_t now_;
-  mutable std::uint32_t level_ = 0;  ///< 0: not asked yet.
+  std::int64_t moment_;
+  mutable std::optional<wire::Settings> settings_;  ///< Once asked for.
   SeldomRecords below_;
   Overlay overlay_;
   Usage usage_;

@@ -1,7 +1,11 @@
 // Running steps in order; and the steps on directories.
 #include "daemon/tree/steps.h"
 
+#include <algorithm>
+
 #include "daemon/state/defects.h"
+#include "daemon/tree/quotas.h"
+#include "daemon/tree/trash.h"
 #include "proto/wire/inode_flags.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/names.h"
@@ -65,10 +69,6 @@ Outcome StepRunner::run(const wire::Step& step) {
       return end_writing(step.end_writing());
     case wire::Step::kAccessed:
       return accessed(step.accessed());
-    case wire::Step::kOwn:
-      return own_directory(step.own());
-    case wire::Step::kReserve:
-      return reserve(step.reserve());
     case wire::Step::kPartitionDirectory:
       return partition_directory(step.partition_directory());
     case wire::Step::kSplitPartition:
@@ -79,10 +79,33 @@ Outcome StepRunner::run(const wire::Step& step) {
       return note_partition(step.note_partition());
     case wire::Step::kRemovePartition:
       return remove_partition(step.remove_partition());
+    case wire::Step::kOwn:
+    case wire::Step::kReserve:
+    case wire::Step::kHoldEntry:
+    case wire::Step::kNameInode:
+    case wire::Step::kForgetRemoval:
+    case wire::Step::kSetQuota:
+    case wire::Step::kSetCeiling:
+    case wire::Step::kMarkDirectory:
+      if (state_.level() >= kLevelCurrent) return run_newer(step);
+      break;
     case wire::Step::KIND_NOT_SET:
       break;
   }
+  // Word for word what programs of the first level answer: sessions' records keep the answer.
   return refusal(Errc::bad_message, "a step of unknown kind");
+}
+
+Outcome StepRunner::run_newer(const wire::Step& step) {
+  if (step.has_own()) return own_directory(step.own());
+  if (step.has_reserve()) return reserve(step.reserve());
+  if (step.has_hold_entry()) return hold_entry(step.hold_entry());
+  if (step.has_name_inode()) return name_inode(step.name_inode());
+  if (step.has_set_quota()) return set_quota(step.set_quota());
+  if (step.has_set_ceiling()) return set_ceiling(step.set_ceiling());
+  if (step.has_mark_directory()) return mark_directory(step.mark_directory());
+  forget_removal(state_, step.forget_removal());
+  return {};
 }
 
 void StepRunner::describe(const Steps& steps, wire::Answer& answer) {
@@ -95,6 +118,7 @@ void StepRunner::describe(const Steps& steps, wire::Answer& answer) {
     if (changer(state_.records(), inode->attr())) answer.set_unsettled(true);
   }
   describe_places(answer);
+  if (grant_) *answer.mutable_grant() = *grant_;
 }
 
 void StepRunner::describe_places(wire::Answer& answer) {
@@ -123,7 +147,6 @@ Outcome StepRunner::check_owned(const google::protobuf::RepeatedPtrField<wire::O
 }
 
 Outcome StepRunner::own_directory(const wire::Own& step) {
-  if (state_.level() < kLevelCurrent) return refusal(Errc::bad_message, "a step of unknown kind");
   if (writer_.value_or(0) == 0) return refusal(Errc::invalid, "a directory for no session");
   TRY_VOID(check_directory(step.dir()));
   TRY_VOID(check_writer(step.dir()));
@@ -139,7 +162,6 @@ Outcome StepRunner::own_directory(const wire::Own& step) {
 }
 
 Outcome StepRunner::reserve(const wire::Reserve& step) {
-  if (state_.level() < kLevelCurrent) return refusal(Errc::bad_message, "a step of unknown kind");
   if (writer_.value_or(0) == 0) return refusal(Errc::invalid, "an inode for no session");
   TRY_VOID(check_named(step.ino()));
   TRY_VOID(check_writer(step.ino()));
@@ -154,8 +176,7 @@ Outcome StepRunner::reserve(const wire::Reserve& step) {
 
 Outcome StepRunner::check_name(std::uint64_t dir, std::string_view name) {
   if (name.size() > kNameBytesMax) return refusal(Errc::name_too_long, "a name over 255 bytes");
-  if (name.empty() || name == "." || name == ".." || name.find('/') != name.npos || name.find('\0') != name.npos)
-    return refusal(Errc::invalid, "not a name");
+  if (!is_name(name)) return refusal(Errc::invalid, "not a name");
   if (locks_ == Locks::own) return {};
   if (auto holder = entry_lock(state_.records(), dir, name)) return locked_by(*holder);
   return {};
@@ -177,6 +198,7 @@ Outcome StepRunner::insert_entry(const wire::InsertEntry& step) {
   if (found.ino != step.expected()) return found_instead(step.expected() == 0 ? Errc::exists : Errc::stale, found);
   // To replace an entry is also to remove the old one, which a directory that may only be appended to forbids.
   TRY_VOID(check_flags(step.dir(), step.expected() == 0 ? kFlagImmutable : kFlagsSticking));
+  if (step.has_kept() && found.ino != 0) keep_name(state_, step.dir(), step.name(), found, step.kept());
   state_.put_entry(step.dir(), step.name(), {step.ino(), step.type()});
   directory_changed(step.dir(), std::move(partition), found.type, step.type());
   return {};
@@ -191,9 +213,20 @@ Outcome StepRunner::remove_entry(const wire::RemoveEntry& step) {
   if (!state_.entry(step.dir(), step.name(), found)) return refusal(Errc::not_found, "no such entry");
   if (found.ino != step.expected()) return found_instead(Errc::stale, found);
   TRY_VOID(check_flags(step.dir(), kFlagsSticking));
+  if (step.has_kept()) keep_name(state_, step.dir(), step.name(), found, step.kept());
   state_.erase_entry(step.dir(), step.name());
   directory_changed(step.dir(), std::move(partition), found.type, wire::FILE_NONE);
   return {};
+}
+
+Outcome StepRunner::hold_entry(const wire::HoldEntry& step) {
+  if (locks_ == Locks::own) return {};
+  TRY_VOID(check_name(step.dir(), step.name()));
+  const auto hash = name_hash(step.name());
+  if (auto holder = partition_lock(state_.records(), step.dir(), hash, hash)) return locked_by(*holder);
+  Entry found;
+  state_.entry(step.dir(), step.name(), found);
+  return found.ino == step.expected() ? Outcome() : found_instead(Errc::stale, found);
 }
 
 Outcome StepRunner::take_dirmove() {
@@ -201,6 +234,38 @@ Outcome StepRunner::take_dirmove() {
   if (locks_ == Locks::own) return {};
   if (auto holder = dirmove_lock(state_.records()); holder && !planted(Defect::dirmove_shared))
     return locked_by(*holder);
+  return {};
+}
+
+// ---- Quotas and snapshots ----
+
+Outcome StepRunner::set_quota(const wire::SetQuota& step) {
+  if (step.limit().bytes() < 0 || step.limit().files() < 0) return refusal(Errc::invalid, "a limit below nothing");
+  TRY_VOID(check_directory(step.dir()));
+  TRY_VOID(check_writer(step.dir()));
+  put_quota(state_, *state_.bare_inode(step.dir()), step.limit());
+  return {};
+}
+
+Outcome StepRunner::set_ceiling(const wire::SetCeiling& step) {
+  const auto& holds = step.holds();
+  if (writer_.value_or(0) == 0 ||
+      std::min({holds.bytes(), holds.files(), step.needs().bytes(), step.needs().files()}) < 0)
+    return refusal(Errc::invalid, "a ceiling for no session, or below nothing");
+  TRY_VOID(check_present(step.dir()));
+  grant_ = grant_room(state_, *state_.bare_inode(step.dir()), *writer_, step);
+  return {};
+}
+
+Outcome StepRunner::mark_directory(const wire::MarkDirectory& step) {
+  TRY_VOID(check_directory(step.dir()));
+  TRY_VOID(check_unlocked(step.dir()));
+  auto& inode = *state_.bare_inode(step.dir());
+  if (step.as_of() < inode.marked_as_of()) return {};
+  TRY_VOID(check_writer(step.dir()));
+  inode.set_marked_as_of(step.as_of());
+  inode.mutable_attr()->set_has_snapshots(step.has_snapshots());
+  state_.changed(inode);
   return {};
 }
 

@@ -44,6 +44,12 @@ class StepRunner {
   Outcome own_directory(const wire::Own& step);
   Outcome reserve(const wire::Reserve& step);
   Outcome take_dirmove();
+  /// The kinds of steps that the first level does not know.
+  Outcome run_newer(const wire::Step& step);
+  Outcome hold_entry(const wire::HoldEntry& step);
+  Outcome set_quota(const wire::SetQuota& step);
+  Outcome set_ceiling(const wire::SetCeiling& step);
+  Outcome mark_directory(const wire::MarkDirectory& step);
   Outcome check_directory(std::uint64_t dir);
   Outcome check_name(std::uint64_t dir, std::string_view name);
   /// `partition`: in which the name belongs; nothing: the directory is not partitioned.
@@ -66,6 +72,9 @@ class StepRunner {
   Outcome link_inode(const wire::LinkInode& step);
   Outcome unlink_inode(const wire::UnlinkInode& step);
   Outcome moved_inode(const wire::MovedInode& step);
+  Outcome name_inode(const wire::NameInode& step);
+  Outcome revive(const wire::LinkInode& step);
+  Outcome check_unlocked(std::uint64_t ino);
   Outcome check_named(std::uint64_t ino);
   Outcome check_removable(const wire::UnlinkInode& step);
 
@@ -98,6 +107,7 @@ class StepRunner {
   Locks locks_;
   Writer writer_;
   std::vector<wire::Answer::Place> places_;  ///< Where entries came or went.
+  std::optional<wire::Grant> grant_;
 };
 
 /// Attributes of one inode all together are capped, and each alone; access control lists are whole.

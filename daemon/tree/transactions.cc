@@ -23,14 +23,7 @@ wire::Part decode_prepared(std::string_view value) {
 }
 
 std::uint64_t read_mark(const Records& records, std::uint32_t arc) {
-  auto value = records.get(low_water_key(arc));
-  return value ? read_u64(*value) : 0;
-}
-
-void write_mark(MutableRecords& records, std::uint32_t arc, std::uint64_t mark) {
-  std::string value;
-  append_u64(value, mark);
-  records.put(low_water_key(arc), std::move(value));
+  return load_number(records, low_water_key(arc));
 }
 
 // ---- Parts ----
@@ -41,7 +34,8 @@ bool takes_locks(const wire::Step& step) {
 
 /// Steps that cannot be prepared: they take no locks, and could still be refused after the transaction is decided.
 bool stands_alone(const wire::Step& step) {
-  return step.has_allocate() || step.has_partition_directory() || step.has_set_lock();
+  return step.has_allocate() || step.has_partition_directory() || step.has_set_lock() || step.has_set_quota() ||
+         step.has_set_ceiling() || step.has_mark_directory();
 }
 
 /// Applies a part that was checked when it took its locks. Steps without locks may have lost what they were about
@@ -105,7 +99,7 @@ void raise_mark(MutableRecords& records, std::uint32_t arc, std::uint64_t mark) 
     return true;
   });
   for (const auto& key : over) records.erase(key);
-  write_mark(records, arc, mark);
+  put_number(records, low_water_key(arc), mark);
 }
 }  // namespace
 

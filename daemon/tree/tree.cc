@@ -3,15 +3,21 @@
 #include <algorithm>
 #include <limits>
 
+#include "daemon/tree/history.h"
 #include "daemon/tree/housekeeping.h"
+#include "daemon/tree/inode_names.h"
 #include "daemon/tree/members.h"
 #include "daemon/tree/outcome.h"
 #include "daemon/tree/partitions.h"
 #include "daemon/tree/queries.h"
 #include "daemon/tree/record_format.h"
+#include "daemon/tree/ring_settings.h"
 #include "daemon/tree/sessions.h"
 #include "daemon/tree/steps.h"
+#include "daemon/tree/sums.h"
 #include "daemon/tree/transactions.h"
+#include "daemon/tree/trash.h"
+#include "daemon/tree/trimming.h"
 #include "proto/wire/limits.h"
 
 namespace chordfs {
@@ -76,6 +82,46 @@ wire::Answer raise_level(MutableRecords& records, std::uint32_t level) {
   return {};
 }
 
+/// The kinds of operations that the first level does not know.
+wire::Answer apply_newer(const Moment& moment, MutableRecords& records, const wire::Operation& operation) {
+  if (operation.has_cut()) return make_cut(records, operation.cut());
+  if (operation.has_trim()) return trim(moment.own_arc, records, operation.trim());
+  return with_state(moment, records, [&](State& state) {
+    if (operation.has_walked()) return note_walked(state.records(), operation.walked());
+    if (operation.has_expire()) return expire(state, operation.expire());
+    if (operation.has_put_settings()) return put_ring_settings(state, operation.put_settings());
+    return operation.has_carry() ? carry(state, operation.carry()) : note_sums(state, operation.note_sums());
+  });
+}
+
+/// Notes in an operation's answer what it has left for the arc's leader to do.
+class NotingWork final : public MutableRecords {
+ public:
+  explicit NotingWork(MutableRecords& below) : below_(below) {}
+
+  std::optional<std::string> get(std::string_view key) const override { return below_.get(key); }
+  void scan(std::string_view from, std::string_view to,
+            const std::function<bool(std::string_view, std::string_view)>& visit) const override {
+    below_.scan(from, to, visit);
+  }
+  void put(std::string_view key, std::string value) override {
+    trash_ = trash_ || key.starts_with('z');
+    sums_ = sums_ || (key.starts_with('j') && value.empty());
+    below_.put(key, std::move(value));
+  }
+  void erase(std::string_view key) override { below_.erase(key); }
+
+  void tell(wire::Answer& answer) const {
+    answer.set_pending_outbox(load_usage(below_).pending());
+    answer.set_filled_trash(trash_);
+    answer.set_changed_sums(sums_);
+  }
+
+ private:
+  MutableRecords& below_;
+  bool trash_ = false, sums_ = false;
+};
+
 wire::Answer apply_operation(const Moment& moment, MutableRecords& records, const wire::Operation& operation) {
   switch (operation.kind_case()) {
     case wire::Operation::kExecute:
@@ -101,6 +147,15 @@ wire::Answer apply_operation(const Moment& moment, MutableRecords& records, cons
       return raise_level(records, operation.raise_level().level());
     case wire::Operation::kKeys:
       return change_keys(moment.own_arc, records, moment.now, operation.keys());
+    case wire::Operation::kWalked:
+    case wire::Operation::kExpire:
+    case wire::Operation::kPutSettings:
+    case wire::Operation::kCarry:
+    case wire::Operation::kNoteSums:
+    case wire::Operation::kCut:
+    case wire::Operation::kTrim:
+      if (level_of(records) < kLevelCurrent) break;
+      return apply_newer(moment, records, operation);
     case wire::Operation::KIND_NOT_SET:
       break;
   }
@@ -114,7 +169,12 @@ bool parse(google::protobuf::MessageLite& message, std::string_view bytes) {
 }  // namespace
 
 void Tree::create(std::uint32_t arc, MutableRecords& records) const {
-  if (level_ > kLevelFirst) put_level(records, level_);
+  if (level_ > kLevelFirst) {
+    wire::Settings settings;
+    settings.set_level(level_);
+    settings.set_walked(true);
+    put_settings(records, settings);
+  }
   if (arc != 0) return;
   State state({arcs_, arc}, records, 0);
   wire::Inode root;
@@ -135,8 +195,10 @@ std::string Tree::apply(std::uint32_t arc, MutableRecords& records, std::uint64_
                         std::string_view operation) const {
   wire::Operation parsed;
   if (!parse(parsed, operation)) return serialize(refusal(Errc::bad_message, "not an operation"));
-  auto answer = apply_operation({{arcs_, arc}, parsed.now()}, records, parsed);
-  answer.set_pending_outbox(load_usage(records).pending());
+  KeepingHistory with_history(records);
+  NotingWork noting(with_history);
+  auto answer = apply_operation({{arcs_, arc}, parsed.now()}, noting, parsed);
+  noting.tell(answer);
   return serialize(answer);
 }
 

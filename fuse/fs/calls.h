@@ -58,6 +58,8 @@ struct DirectoryEntry {
 
 struct Usage {
   std::uint64_t bytes_total = 0, bytes_free = 0, inodes = 0;
+  /// Below a quota: what is left of it. `bytes_free` is less if the ring, or a quota further up, has less room.
+  std::optional<std::uint64_t> bytes_unused = {}, inodes_free = {};
 };
 
 struct Opened {

@@ -1,6 +1,7 @@
 #include "fuse/fs/coherence.h"
 
 #include "proto/base/at_end.h"
+#include "proto/client/leases.h"
 #include "proto/wire/steps.h"
 
 namespace chordfs::fs {
@@ -26,7 +27,8 @@ awaitable<void> Coherence::stop() {
 }
 
 awaitable<Result<void>> Coherence::refresh(std::shared_ptr<InodeState> inode) {
-  if (!core_.client.leases() || core_.may_write_behind(*inode)) co_return Result<void>();
+  if (!core_.client.leases() || core_.may_write_behind(*inode) || core_.snapshots.has(inode->ino))
+    co_return Result<void>();
   // Other mounts cannot see yet what was written here, and it may never be committed. So it is committed before a
   // program here reads it: otherwise the program could act on contents that the file never had.
   if (!inode->writing.unsent().empty()) CO_TRY_VOID(co_await writes_.commit(inode));
@@ -57,11 +59,12 @@ std::uint64_t Coherence::stamp_of(const InodeState& inode) {
 }
 
 bool Coherence::is_leased(const InodeState& inode) {
-  return !drop_ || stamp_of(inode) != 0 || core_.client.lease_stamp(core_.client.arc_of_ino(inode.ino)) == 0;
+  return !drop_ || core_.snapshots.has(inode.ino) || stamp_of(inode) != 0 ||
+         core_.client.lease_stamp(core_.client.arc_of_ino(inode.ino)) == 0;
 }
 
 bool Coherence::cover(InodeState& inode) {
-  if (!drop_) return true;
+  if (!drop_ || core_.snapshots.has(inode.ino)) return true;
   const auto stamp = stamp_of(inode);
   if (stamp == inode.pages.lease() && stamp != 0) return true;
   const auto [arc, before] = lease_of(inode);
@@ -103,6 +106,7 @@ awaitable<void> Coherence::watch() {
 // ---- What is recalled ----
 
 bool Coherence::recalled(Ino ino, bool writing) {
+  if (ino == kAllUnsent) return false;
   core_.answers.forget(ino);
   const bool disbelieved = core_.believed.recalled(ino);
   const bool owned = core_.give_up(ino) || core_.has_inherited_names();
@@ -122,6 +126,11 @@ bool Coherence::recalled(Ino ino, bool writing) {
 /// mount that asks for the file: waiting for it here would deadlock.
 awaitable<void> Coherence::give_back(Ino ino, bool writing) {
   while (!started_) co_await starts_.wait();
+  if (ino == kAllUnsent) {
+    // What cannot be sent now is missing in the snapshot, as it would be after a loss of power.
+    std::ignore = co_await writes_.send_all();
+    co_return;
+  }
   // What was lost meanwhile nobody has to wait for.
   std::ignore = co_await core_.names_sent();
   co_await core_.believed.wait_for(ino);

@@ -118,11 +118,14 @@ awaitable<Result<std::shared_ptr<OpenFile>>> Files::usable(Handle handle) {
 
 awaitable<Result<bool>> Files::lock(Handle handle, wire::FileLock lock, std::shared_ptr<Interruption> interruption) {
   CO_TRY(auto file, co_await usable(handle));
+  // Nobody can write a file of a snapshot, so no lock of it is in the way of anything.
+  if (core_.snapshots.has(file->inode->ino)) co_return false;
   co_return co_await locks_.set(std::move(file), std::move(lock), std::move(interruption));
 }
 
 awaitable<Result<std::optional<wire::FileLock>>> Files::test_lock(Handle handle, wire::FileLock lock) {
   CO_TRY(auto file, co_await usable(handle));
+  if (core_.snapshots.has(file->inode->ino)) co_return std::optional<wire::FileLock>();
   co_return co_await locks_.test(std::move(file), std::move(lock));
 }
 
@@ -152,8 +155,16 @@ awaitable<Result<Bytes>> Files::read(Handle handle, std::uint64_t offset, std::s
   }
 }
 
+awaitable<Result<Quotas::Charge>> Files::charge(std::shared_ptr<InodeState> inode, std::optional<std::uint64_t> offset,
+                                                std::uint64_t bytes, CallNumber call) {
+  if (core_.snapshots.has(inode->ino)) co_return Error{Errc::read_only, "a snapshot cannot be changed"};
+  if (!core_.client.has_quotas() || core_.outcomes.has(call)) co_return Quotas::Charge();
+  co_return co_await quotas_.charge_bytes(std::move(inode), offset, bytes);
+}
+
 awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call) {
   CO_TRY(auto file, co_await usable(handle));
+  CO_TRY(const auto charged, co_await charge(file->inode, offset, bytes.size(), call));
   auto done = co_await writes_.write(file, offset, std::move(bytes), call);
   coherence_.cover(*file->inode);
   co_return done;
@@ -162,6 +173,7 @@ awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes 
 awaitable<Result<void>> Files::append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest,
                                       CallNumber call) {
   CO_TRY(auto file, co_await usable(handle));
+  CO_TRY(const auto charged, co_await charge(file->inode, std::nullopt, bytes.size(), call));
   auto done = co_await writes_.append(file, expected, std::move(bytes), rest, call);
   coherence_.cover(*file->inode);
   co_return done;

@@ -19,7 +19,7 @@ namespace chordfs::fs {
 class Files {
  public:
   Files(Core& core, Namespace& names, WriteBehind& writes, Reader& reader, Holes& holes, Copying& copying,
-        FileLocks& locks, Coherence& coherence)
+        FileLocks& locks, Coherence& coherence, Quotas& quotas)
       : core_(core),
         names_(names),
         writes_(writes),
@@ -27,7 +27,8 @@ class Files {
         holes_(holes),
         copying_(copying),
         locks_(locks),
-        coherence_(coherence) {}
+        coherence_(coherence),
+        quotas_(quotas) {}
 
   awaitable<Result<Opened>> create(EntryPlace place, NewObject object, Caller caller, CallNumber call);
   awaitable<Result<Opened>> open(Ino ino, CallNumber call);
@@ -56,6 +57,9 @@ class Files {
   /// The open file; an error if something that its program wrote or locked was lost.
   awaitable<Result<std::shared_ptr<OpenFile>>> usable(Handle handle);
   Result<std::shared_ptr<OpenFile>> find(Handle handle) const;
+  /// Before a write. `offset`: nothing if it appends.
+  awaitable<Result<Quotas::Charge>> charge(std::shared_ptr<InodeState> inode, std::optional<std::uint64_t> offset,
+                                           std::uint64_t bytes, CallNumber call);
   std::shared_ptr<InodeState> acquire(Ino ino);
   /// A handle of this inode is closed. With the last one the state leaves the table.
   void let_go(const std::shared_ptr<InodeState>& inode);
@@ -70,6 +74,7 @@ class Files {
   Copying& copying_;
   FileLocks& locks_;
   Coherence& coherence_;
+  Quotas& quotas_;
   std::map<Handle, std::shared_ptr<OpenFile>> handles_;
   Handle next_handle_ = first_number(core_.memos.generation());
 };

@@ -21,18 +21,26 @@ class FileSystem::Impl {
       : core(client, fs::CacheSizes(cache_bytes), memos ? *memos : no_memos) {}
 
   bool has_happened(CallNumber call) const { return core.outcomes.has(call); }
+  awaitable<void> forget_snapshots(std::function<bool(Ino)> is_referred_to) {
+    constexpr Duration kEvery = 10s;
+    for (;;) {
+      co_await core.runtime().sleep(kEvery);
+      core.snapshots.tidy([&](Ino ino) { return core.inodes.contains(ino) || is_referred_to(ino); });
+    }
+  }
 
   fs::Memos no_memos;
   fs::Core core;
   fs::WriteBehind writes{core};
+  fs::Quotas quotas{core, writes};
   fs::FileLocks locks{core, writes};
   fs::Coherence coherence{core, writes, locks};
   fs::Reader reader{core};
-  fs::Attributes attributes{core, writes};
-  fs::Namespace names{core, writes, attributes};
+  fs::Attributes attributes{core, writes, quotas};
+  fs::Namespace names{core, writes, attributes, quotas};
   fs::Holes holes{core, writes, attributes};
-  fs::Copying copying{core, writes};
-  fs::Files files{core, names, writes, reader, holes, copying, locks, coherence};
+  fs::Copying copying{core, writes, quotas};
+  fs::Files files{core, names, writes, reader, holes, copying, locks, coherence, quotas};
   fs::Xattrs xattrs{core};
   fs::AccessTimes access_times{core};
   fs::Resumption resumption{core, files, writes, locks};
@@ -69,6 +77,7 @@ void FileSystem::answered(CallNumber call) {
 
 awaitable<void> FileSystem::stop() {
   co_await impl_->files.close_all();
+  co_await impl_->quotas.stop();
   co_await impl_->access_times.stop();
   co_await impl_->coherence.stop();
   impl_->core.give_up_names();
@@ -97,18 +106,21 @@ awaitable<Result<wire::Attr>> FileSystem::link(Ino ino, Ino dir, std::string nam
   if (impl_->has_happened(call)) return impl_->resumption.answer_with_attr(call);
   return impl_->names.link(ino, {dir, std::move(name)}, call);
 }
-awaitable<Result<void>> FileSystem::unlink(Ino dir, std::string name, CallNumber call) {
+awaitable<Result<void>> FileSystem::unlink(Ino dir, std::string name, CallNumber call, std::uint32_t uid) {
   if (impl_->has_happened(call)) return impl_->resumption.answer(call);
-  return impl_->names.unlink({dir, std::move(name)}, call);
+  return impl_->names.remove({dir, std::move(name)}, wire::UnlinkInode::MUST_NOT_BE_DIRECTORY, uid, call);
 }
-awaitable<Result<void>> FileSystem::remove_directory(Ino dir, std::string name, CallNumber call) {
+awaitable<Result<void>> FileSystem::remove_directory(Ino dir, std::string name, CallNumber call, std::uint32_t uid) {
   if (impl_->has_happened(call)) return impl_->resumption.answer(call);
-  return impl_->names.remove_directory({dir, std::move(name)}, call);
+  return impl_->names.remove({dir, std::move(name)}, wire::UnlinkInode::MUST_BE_DIRECTORY, uid, call);
+}
+awaitable<Result<void>> FileSystem::restore(Removed removed, Ino dir, std::string name) {
+  return impl_->names.restore(std::move(removed), {dir, std::move(name)});
 }
 awaitable<Result<void>> FileSystem::rename(Ino dir, std::string name, Ino to_dir, std::string to_name, Rename how,
-                                           std::optional<Caller> whiteout, CallNumber call) {
+                                           std::optional<Caller> whiteout, CallNumber call, std::uint32_t uid) {
   if (impl_->has_happened(call)) return impl_->resumption.answer(call);
-  return impl_->names.rename({{dir, std::move(name)}, {to_dir, std::move(to_name)}, how}, whiteout, call);
+  return impl_->names.rename({{dir, std::move(name)}, {to_dir, std::move(to_name)}, how, {}, uid}, whiteout, call);
 }
 
 // ---- Attributes ----
@@ -117,6 +129,8 @@ awaitable<Result<wire::Attr>> FileSystem::get_attributes(Ino ino) {
   return impl_->attributes.get(ino);
 }
 Duration FileSystem::believable(const wire::Attr& attr, Ino dir, const std::string& name) {
+  if (const auto& snapshots = impl_->core.snapshots; snapshots.has(attr.ino()))
+    return snapshots.is_list(attr.ino()) || snapshots.is_list(dir) ? Duration() : fs::kSnapshotBelievedFor;
   return impl_->core.believed.tell(attr, dir, name);
 }
 bool FileSystem::is_rightly_believed(Ino ino) const {
@@ -134,8 +148,20 @@ awaitable<Result<std::vector<DirectoryEntry>>> FileSystem::read_directory(Ino di
                                                                           std::size_t entries_max, bool plus) {
   return impl_->attributes.read_directory(dir, cookie, entries_max, plus);
 }
-awaitable<Result<Usage>> FileSystem::usage() {
-  return impl_->attributes.usage();
+awaitable<Result<Usage>> FileSystem::usage(Ino ino) {
+  return impl_->attributes.usage(ino);
+}
+
+// ---- Snapshots ----
+
+bool FileSystem::is_in_snapshot(Ino ino) const {
+  return impl_->core.snapshots.has(ino);
+}
+Ino FileSystem::origin_of(Ino ino) const {
+  return impl_->core.snapshots.origin_of(ino);
+}
+void FileSystem::forget_snapshots_unless(std::function<bool(Ino)> is_referred_to) {
+  impl_->core.tasks.spawn("forget inodes of snapshots", impl_->forget_snapshots(std::move(is_referred_to)));
 }
 
 // ---- Files ----

@@ -23,6 +23,7 @@
 #include "fuse/fs/calls.h"
 #include "fuse/fs/interruption.h"
 #include "proto/client/client.h"
+#include "proto/client/whole_ring.h"
 #include "proto/wire/limits.h"
 
 namespace chordfs {
@@ -67,12 +68,17 @@ class FileSystem {
   awaitable<Result<wire::Attr>> make(Ino dir, std::string name, NewObject object, Caller caller, CallNumber call = 0);
   awaitable<Result<Opened>> create(Ino dir, std::string name, NewObject object, Caller caller, CallNumber call = 0);
   awaitable<Result<wire::Attr>> link(Ino ino, Ino dir, std::string name, CallNumber call = 0);
-  awaitable<Result<void>> unlink(Ino dir, std::string name, CallNumber call = 0);
-  awaitable<Result<void>> remove_directory(Ino dir, std::string name, CallNumber call = 0);
+  /// The name goes into the trash, as does one that a rename replaces. `uid`: who removes it.
+  awaitable<Result<void>> unlink(Ino dir, std::string name, CallNumber call = 0, std::uint32_t uid = 0);
+  awaitable<Result<void>> remove_directory(Ino dir, std::string name, CallNumber call = 0, std::uint32_t uid = 0);
+  /// Takes a name out of the trash, and gives its inode this one. A directory comes back empty. not_found: the inode
+  /// has left the trash.
+  awaitable<Result<void>> restore(Removed removed, Ino dir, std::string name);
   /// `whiteout`: if given, a whiteout with this owner takes the old place at the same moment: a character device 0:0,
   /// by which overlay mounts know that something was removed.
   awaitable<Result<void>> rename(Ino dir, std::string name, Ino to_dir, std::string to_name, Rename how,
-                                 std::optional<Caller> whiteout = std::nullopt, CallNumber call = 0);
+                                 std::optional<Caller> whiteout = std::nullopt, CallNumber call = 0,
+                                 std::uint32_t uid = 0);
   awaitable<Result<std::string>> read_link(Ino ino);
 
   awaitable<Result<Opened>> open(Ino ino, CallNumber call = 0);
@@ -125,7 +131,15 @@ class FileSystem {
   /// A program has read this file, directory or symbolic link.
   void accessed(Ino ino);
 
-  awaitable<Result<Usage>> usage();
+  /// Of the ring, or of the quotas that this inode lies below.
+  awaitable<Result<Usage>> usage(Ino ino = kRootIno);
+
+  /// It is DIR/.snapshots or lies below that, and cannot be changed (fs/remembered/snapshots.h).
+  bool is_in_snapshot(Ino ino) const;
+  /// The inode of today that one in a snapshot was.
+  Ino origin_of(Ino ino) const;
+  /// From now on inodes of snapshots are forgotten unless they are open, or the caller refers to them.
+  void forget_snapshots_unless(std::function<bool(Ino)> is_referred_to);
 
   Client& client();
 

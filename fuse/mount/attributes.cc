@@ -106,7 +106,9 @@ double attribute_timeout(Duration believable) {
 fuse_entry_param entry_of(const wire::Attr& attr, Duration believable) {
   fuse_entry_param entry{};
   entry.ino = attr.ino();
-  entry.generation = kGeneration;
+  // A kernel that still refers to a removed directory takes it for dead. By another generation it knows that the
+  // restored one is a new inode.
+  entry.generation = kGeneration + attr.revivals();
   entry.attr = stat_of(attr);
   entry.attr_timeout = attribute_timeout(believable);
   entry.entry_timeout = std::chrono::duration<double>(believable).count();

@@ -270,8 +270,8 @@ void fsyncdir(fuse_req_t request, fuse_ino_t ino, int, fuse_file_info*) {
   begin(request, "fsyncdir", &Operations::sync_directory, ino);
 }
 
-void statfs(fuse_req_t request, fuse_ino_t) {
-  begin(request, "statfs", &Operations::usage);
+void statfs(fuse_req_t request, fuse_ino_t ino) {
+  begin(request, "statfs", &Operations::usage, ino);
 }
 
 /// The extended attributes that Linux knows. The kernel itself checks who may read and write them.

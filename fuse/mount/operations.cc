@@ -84,12 +84,12 @@ awaitable<void> Operations::link(Request request, Ino ino, Ino dir, std::string 
 
 awaitable<void> Operations::unlink(Request request, Ino dir, std::string name) {
   if (auto may = co_await check_sticky(dir, name); !may) co_return request.fail(may.error());
-  request.finish(co_await files_.unlink(dir, std::move(name), request.number()));
+  request.finish(co_await files_.unlink(dir, std::move(name), request.number(), request.caller().uid));
 }
 
 awaitable<void> Operations::remove_directory(Request request, Ino dir, std::string name) {
   if (auto may = co_await check_sticky(dir, name); !may) co_return request.fail(may.error());
-  request.finish(co_await files_.remove_directory(dir, std::move(name), request.number()));
+  request.finish(co_await files_.remove_directory(dir, std::move(name), request.number(), request.caller().uid));
 }
 
 awaitable<void> Operations::rename(Request request, Ino dir, std::string name, Ino to_dir, std::string to_name,
@@ -97,8 +97,8 @@ awaitable<void> Operations::rename(Request request, Ino dir, std::string name, I
   if (auto may = co_await check_sticky(dir, name); !may) co_return request.fail(may.error());
   if (auto may = co_await check_sticky(to_dir, to_name); !may) co_return request.fail(may.error());
   const auto whiteout = leaves == Leaves::whiteout ? std::optional(request.caller()) : std::nullopt;
-  request.finish(
-      co_await files_.rename(dir, std::move(name), to_dir, std::move(to_name), how, whiteout, request.number()));
+  request.finish(co_await files_.rename(dir, std::move(name), to_dir, std::move(to_name), how, whiteout,
+                                        request.number(), request.caller().uid));
 }
 
 /// Files that are opened only to append are written past the kernel's pages. Through them the kernel would split a
@@ -144,6 +144,7 @@ awaitable<void> Operations::create(Request request, Ino dir, std::string name, N
 }
 
 awaitable<void> Operations::open(Request request, Ino ino, fuse_file_info info) {
+  if ((info.flags & O_ACCMODE) != O_RDONLY && files_.is_in_snapshot(ino)) co_return request.finish(EROFS);
   auto opened = co_await files_.open(ino, request.number());
   if (!opened) co_return request.fail(opened.error());
   if (!may_open(opened->attr.flags(), info.flags)) {
@@ -420,8 +421,8 @@ awaitable<void> Operations::set_flags(Request request, Ino ino, FlagsFormat form
   request.ioctl({});
 }
 
-awaitable<void> Operations::usage(Request request) {
-  auto usage = co_await files_.usage();
+awaitable<void> Operations::usage(Request request, Ino ino) {
+  auto usage = co_await files_.usage(ino);
   if (!usage) co_return request.fail(usage.error());
   request.usage(*usage);
 }

@@ -79,7 +79,7 @@ class Operations {
   awaitable<void> get_flags(Request request, Ino ino, FlagsFormat format);
   awaitable<void> set_flags(Request request, Ino ino, FlagsFormat format, std::string value, FlagsChecked checked);
 
-  awaitable<void> usage(Request request);
+  awaitable<void> usage(Request request, Ino ino);
 
  private:
   /// In a user namespace: that an owner who does not exist there keeps what only an owner may do (owners.h).

@@ -92,9 +92,10 @@ void Request::usage(const Usage& usage) {
   struct statvfs out{};
   out.f_bsize = out.f_frsize = kUsageBlockBytes;
   out.f_blocks = usage.bytes_total / kUsageBlockBytes;
-  out.f_bfree = out.f_bavail = usage.bytes_free / kUsageBlockBytes;
-  // There is no table of inodes that could fill up: as many more as blocks are free.
-  out.f_ffree = out.f_favail = out.f_bfree;
+  out.f_bavail = usage.bytes_free / kUsageBlockBytes;
+  out.f_bfree = usage.bytes_unused.value_or(usage.bytes_free) / kUsageBlockBytes;
+  // There is no table of inodes that could fill up: without a quota, as many more as blocks are free.
+  out.f_ffree = out.f_favail = usage.inodes_free.value_or(out.f_bavail);
   out.f_files = usage.inodes + out.f_ffree;
   out.f_namemax = kNameBytesMax;
   fuse_reply_statfs(take(), &out);

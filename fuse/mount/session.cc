@@ -127,7 +127,12 @@ Problem Session::mount(const std::string& path, const std::vector<std::string>& 
         fuse_lowlevel_notify_delete(session, place.dir, ino, place.name.c_str(), place.name.size());
     });
   };
-  inodes_.start(remove, [this](Ino ino) { return fuse_lowlevel_notify_inval_inode(session_, ino, -1, 0) == 0; });
+  const auto knows = [this](Ino ino) { return fuse_lowlevel_notify_inval_inode(session_, ino, -1, 0) == 0; };
+  inodes_.start(remove, knows);
+  // The kernel may also know an inode from an earlier server.
+  target_.files.forget_snapshots_unless([this, knows](Ino ino) {
+    return inodes_.refers_to(ino) || (target_.kept.memos().generation() > 0 && knows(ino));
+  });
   const int device = fuse_session_fd(session_);
   fcntl(device, F_SETFL, fcntl(device, F_GETFL) | O_NONBLOCK);
   requests_.emplace(runtime_.executor(), dup(device));

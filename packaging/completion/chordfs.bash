@@ -33,10 +33,17 @@ _chordfs_options() {  # The options of a subcommand.
     mkdir) echo --help --via --plain --parents -p ;;
     mv) echo --help --via --plain ;;
     rm) echo --help --via --plain --recursive -r ;;
+    trash) echo --help --via --plain --json --recursive -r ;;
+    restore) echo --help --via --plain --json --recursive -r --at --to ;;
+    keep-deleted) echo --help --via --plain --json ;;
+    snapshot) echo --help --via --plain --json --every --keep --to ;;
+    du) echo --help --via --plain --json --check ;;
+    quota) echo --help --via --plain --json --size --files ;;
+    replicas) echo --help --via --plain --json --no-wait --force ;;
     '') echo --help --version ;;
   esac
 }
-_chordfs_subcommands='ring status watch top doctor explain fingers files locate verify can-stop leave forget recover upgrade invite join setup keys revoke secure ls cat put get mkdir mv rm'
+_chordfs_subcommands='ring status watch top doctor explain fingers files locate verify can-stop leave forget recover upgrade invite join setup keys revoke secure ls cat put get mkdir mv rm trash restore keep-deleted snapshot du quota replicas'
 
 # What a typed word means once the shell has read it: "two\ words" is "two words". Sets `plain`. Never eval: the word may
 # hold whatever the names in the ring hold.
@@ -91,14 +98,14 @@ _chordfs() {
   for ((i = 1; i < COMP_CWORD; ++i)); do
     case ${COMP_WORDS[i]} in
       --via) via=${COMP_WORDS[++i]} ;;
-      --limit | --count | --below | --uses | --for) ((++i)) ;;
+      --limit | --count | --below | --uses | --for | --at | --to | --every | --keep | --size | --files) ((++i)) ;;
       -?*) ;;
       *) if [[ -z $subcommand ]]; then subcommand=${COMP_WORDS[i]}; else ((++place)); fi ;;
     esac
   done
   case $previous in
-    --via | --limit | --count | --uses | --for) return ;;
-    --below) _chordfs_paths "$current"; return ;;
+    --via | --limit | --count | --uses | --for | --at | --every | --keep | --size | --files) return ;;
+    --below | --to) _chordfs_paths "$current"; return ;;
   esac
   if [[ $current == -?* ]]; then
     mapfile -t COMPREPLY < <(compgen -W "$(_chordfs_options "$subcommand")" -- "$current")
@@ -108,6 +115,13 @@ _chordfs() {
     :*) mapfile -t COMPREPLY < <(compgen -W "$_chordfs_subcommands" -- "$current") ;;
     put:0 | get:1) _chordfs_local "$current" ;;
     put:1 | get:0 | ls:0 | locate:0 | explain:0 | mv:[01] | cat:* | rm:* | mkdir:*) _chordfs_paths "$current" ;;
+    trash:0 | restore:0 | du:0 | quota:1 | snapshot:1) _chordfs_paths "$current" ;;
+    snapshot:0)
+      mapfile -t COMPREPLY < <(compgen -W 'ls rm restore' -- "$current")
+      _chordfs_paths "$current"
+      ;;
+    quota:0) mapfile -t COMPREPLY < <(compgen -W 'set ls rm' -- "$current") ;;
+    replicas:0) mapfile -t COMPREPLY < <(compgen -W '1 3 5 7' -- "$current") ;;
     invite:0) mapfile -t COMPREPLY < <(compgen -W 'mount admin node' -- "$current") ;;
     fingers:0 | files:0 | can-stop:0 | leave:0 | forget:0) _chordfs_nodes "$current" ;;
   esac

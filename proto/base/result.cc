@@ -78,6 +78,10 @@ Row row_of(Errc code) {
       return {"interrupted", EINTR};
     case Errc::no_locks:
       return {"no_locks", ENOLCK};
+    case Errc::over_quota:
+      return {"over_quota", EDQUOT};
+    case Errc::read_only:
+      return {"read_only", EROFS};
     case Errc::stale:
       return {"stale", EIO};
     case Errc::session_closed:

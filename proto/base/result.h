@@ -52,6 +52,8 @@ enum class Errc : std::uint16_t {
   deadlock = 56,        ///< EDEADLK: whoever holds the lock waits for one of the asker's own
   interrupted = 57,     ///< EINTR: the program was sent a signal while it waited
   no_locks = 58,        ///< ENOLCK: too many locks on one file
+  over_quota = 70,      ///< EDQUOT
+  read_only = 71,       ///< EROFS: it is in a snapshot
 
   // Between client and tree; programs never see these.
   stale = 60,           ///< tree: what the caller expected is no longer so · did not happen · read again, plan again

@@ -168,6 +168,8 @@ class Client {
   /// no leases.
   virtual void lease(LeaseHolder& holder) { static_cast<void>(holder); }
   virtual bool leases() const { return false; }
+  /// False: no node has said that any directory has a quota.
+  virtual bool has_quotas() const { return false; }
 
   /// Durable at the members of the block's arc when it returns. `block`: from new_block().
   virtual awaitable<Result<void>> put_block(std::string block, Bytes contents) = 0;

@@ -15,6 +15,9 @@
 
 namespace chordfs {
 
+/// Recalled instead of an inode: a snapshot is about to be taken, and the mount is to send all that is unsent.
+inline constexpr std::uint64_t kAllUnsent = 0;
+
 /// From when its renewal is sent.
 inline constexpr Duration kLeaseFor = 500ms;
 /// How long a node keeps a renewal while nothing is recalled.

@@ -133,7 +133,9 @@ awaitable<void> RingClient::stop() {
 awaitable<Result<Reply>> RingClient::call(Endpoint to, Request request, Duration timeout) {
   request.header.set_ring(ring_.bytes());
   ++counters_.calls;
-  co_return co_await transport_.call(std::move(to), std::move(request), timeout);
+  auto reply = co_await transport_.call(std::move(to), std::move(request), timeout);
+  quotas_ = quotas_ || (reply && reply->header.quotas());
+  co_return reply;
 }
 
 awaitable<Result<Location>> RingClient::locate(Id id) {
@@ -337,8 +339,9 @@ awaitable<Result<wire::QueryAnswer>> RingClient::look(ArcNumber arc, wire::Query
   ask.set_arc(arc);
   ask.set_session(session);
   ask.set_leased(lease_stamp(arc) != 0);
-  // A mount asks for outboxes every few seconds, even when no program uses it. That must not keep its leases alive.
-  const bool leases = !query.has_list_outbox();
+  // A mount asks for outboxes and sums again and again, even when no program uses it. That must not keep its leases
+  // alive. What a snapshot says needs no lease.
+  const bool leases = !query.has_list_outbox() && !query.has_get_sum() && !query.has_settle() && query.at() == 0;
   *ask.mutable_query() = std::move(query);
   const auto asked = runtime_.now();
   CO_TRY(auto reply, co_await call_arc(arc, std::move(request)));

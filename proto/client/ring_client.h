@@ -69,6 +69,7 @@ class RingClient : public Client {
   /// What this program has done so far: the ring shows it to people. Asked for each time that the session is renewed.
   void tell_work(std::function<wire::MountWork()> work) { work_ = std::move(work); }
   bool leases() const override { return leases_.has_value(); }
+  bool has_quotas() const override { return quotas_; }
   awaitable<Result<void>> put_block(std::string block, Bytes contents) override;
   awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length) override;
   awaitable<Result<std::uint32_t>> copy_block(std::string block, std::string from, std::uint32_t offset,
@@ -122,6 +123,7 @@ class RingClient : public Client {
   Uuid ring_;
   ArcMap arcs_;
   bool relaxed_ = false;
+  bool quotas_ = false;
   std::map<ArcNumber, std::uint64_t> unsynced_;  ///< Relaxed: arcs changed, and by which change last.
   std::uint64_t changes_ = 0;
   std::map<ArcNumber, Endpoint> cache_;

@@ -90,6 +90,11 @@ std::size_t Health::choosing() const {
   return static_cast<std::size_t>(std::ranges::count(arcs, true, &ArcHealth::choosing));
 }
 
+std::size_t Health::with_surplus() const {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(arcs, [this](const ArcHealth& arc) { return std::ssize(arc.members) > replicas; }));
+}
+
 bool Health::long_gone() const {
   // Of an arc of which no copy is left only the silence of its nodes tells.
   auto node = std::ranges::find_if(nodes, [](const NodeHealth& one) {

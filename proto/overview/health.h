@@ -75,10 +75,12 @@ struct Health {
   std::size_t count(NodeHealth::State state) const;
   std::size_t full() const;  ///< Nodes whose disk is full.
   std::size_t count(ArcHealth::Copies copies) const;
-  /// Copies of each arc that this ring can have: as many as it was made for, or as it has nodes that stay.
+  /// Copies of each arc that this ring can have: as many as it is to have, or as it has nodes that stay.
   std::size_t wanted() const;
   std::size_t learners() const;  ///< Being filled.
   std::size_t choosing() const;
+  /// Arcs that have more copies than the ring is to have.
+  std::size_t with_surplus() const;
   /// Some arcs have been without a majority for longer than nodes take to join, to start or to come back from a pause.
   bool long_gone() const;
   std::uint64_t bytes_left() const;

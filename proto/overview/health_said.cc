@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "proto/client/whole_ring.h"
 #include "proto/overview/health.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/wire/times.h"
@@ -194,8 +195,8 @@ Health health_of(const Uuid& ring, const ArcMap& arcs, const std::vector<wire::S
                 .arcs = std::vector<ArcHealth>(arcs.count()),
                 .parts = {}};
   add_nodes(health, statuses);
+  health.replicas = replicas_in(statuses);
   for (const auto& status : statuses) {
-    health.replicas = std::max(health.replicas, static_cast<int>(std::min<std::uint32_t>(status.replicas(), 99)));
     health.relaxed = health.relaxed || status.relaxed();
     auto& parts = health.parts[hex(status.peer().node())];
     for (const auto& row : status.arcs())

@@ -54,7 +54,7 @@ std::vector<std::string> of_a_small_ring(const Health& health) {
   });
   if (!one_voter) return {};
   if (health.replicas == 1)
-    return {fmt::format("{}, and the ring was made with --replicas 1: losing a node loses what it holds",
+    return {fmt::format("{}, and the ring keeps one copy, as with --replicas 1: losing a node loses what it holds",
                         nodes_text(nodes))};
   if (nodes > 2) return {};
   return {"2 nodes: every arc is led by one voter; a second copy of it on the other node cannot take over by itself",
@@ -123,6 +123,7 @@ json::object to_json(const Health& health, const Filling& filling) {
                       {"arcs_majority", health.count(Copies::majority)},
                       {"arcs_no_majority", health.count(Copies::no_majority)},
                       {"arcs_choosing", health.choosing()},
+                      {"arcs_surplus", health.with_surplus()},
                       {"learners", health.learners()},
                       {"bytes_left", health.bytes_left()},
                       {"bytes_per_second", nullptr},

@@ -12,11 +12,11 @@ class LocalTransport : public Transport {
 
   awaitable<Result<Reply>> call(Endpoint to, Request request, Duration timeout) override {
     if (handler_ && to == self_) co_return co_await handler_(std::move(request), Sender{Role::node, {}, "this node"});
-    request.header.set_revoked(revoked_);
+    add_news(request.header);
     co_return co_await network_.call(std::move(to), std::move(request), timeout);
   }
   void post(Endpoint to, Request request) override {
-    request.header.set_revoked(revoked_);
+    add_news(request.header);
     network_.post(std::move(to), std::move(request));
   }
   void serve(Handler handler) override {
@@ -33,12 +33,21 @@ class LocalTransport : public Transport {
 
   /// Said in every request from now on: how many keys this node knows to be revoked.
   void tell_revoked(std::uint64_t count) { revoked_ = count; }
+  /// Likewise: wire::Request's `settings` and `shortages`.
+  void tell_settings(std::uint64_t number) { settings_ = number; }
+  void tell_shortages(std::uint64_t count) { shortages_ = count; }
 
  private:
+  void add_news(wire::Request& request) const {
+    request.set_revoked(revoked_);
+    request.set_settings(settings_);
+    request.set_shortages(shortages_);
+  }
+
   Transport& network_;
   Endpoint self_;
   Handler handler_;
-  std::uint64_t revoked_ = 0;
+  std::uint64_t revoked_ = 0, settings_ = 0, shortages_ = 0;
 };
 
 }  // namespace chordfs

@@ -46,5 +46,8 @@ inline constexpr int kTransactionBits = 40;
 
 inline constexpr std::uint32_t kDirEntriesPerPageMax = 2000;
 inline constexpr std::uint64_t kRootIno = 1;
+inline constexpr int kReplicasMax = 7;
+/// Ways from a directory up to the root are followed for so many levels.
+inline constexpr int kLevelsMax = 10'000;
 
 }  // namespace chordfs

@@ -4,8 +4,14 @@
 #include <string>
 
 #include "proto/base/bytes.h"
+#include "proto/wire/limits.h"
 
 namespace chordfs {
+
+bool is_name(std::string_view name) {
+  return !name.empty() && name.size() <= kNameBytesMax && name != "." && name != ".." &&
+         name.find_first_of(std::string_view("/\0", 2)) == std::string_view::npos;
+}
 
 std::uint64_t name_hash(std::string_view name) {
   return std::min(Id::hash(name).top() >> 1, kNameHashMax);

@@ -18,6 +18,9 @@ inline constexpr std::uint64_t kCookieFirst = 16;
 /// collide, which costs nothing, since colliding names are told apart by the name that follows the hash in the key.
 inline constexpr std::uint64_t kNameHashMax = (std::uint64_t{1} << 63) - 1 - kCookieFirst;
 
+/// Whether an entry of a directory can be called so.
+bool is_name(std::string_view name);
+
 /// The upper 63 bits of SHA-256 of the name, at most kNameHashMax.
 std::uint64_t name_hash(std::string_view name);
 inline std::uint64_t cookie_of(std::uint64_t hash) {

@@ -30,7 +30,14 @@ Role needed(const wire::Step& step) {
     case wire::Step::kAccessed:
     case wire::Step::kOwn:
     case wire::Step::kReserve:
+    case wire::Step::kForgetRemoval:
+    case wire::Step::kSetCeiling:
       return Role::rw;
+    case wire::Step::kSetQuota:
+      return Role::admin;
+    case wire::Step::kHoldEntry:
+    case wire::Step::kNameInode:
+    case wire::Step::kMarkDirectory:
     case wire::Step::kPartitionDirectory:
     case wire::Step::kSplitPartition:
     case wire::Step::kTakePartition:
@@ -70,6 +77,14 @@ Role needed(const wire::Operation& operation) {
       return Role::ro;
     case wire::Operation::kKeys:
       return needed(operation.keys());
+    case wire::Operation::kPutSettings:
+      return Role::admin;
+    case wire::Operation::kWalked:
+    case wire::Operation::kExpire:
+    case wire::Operation::kCarry:
+    case wire::Operation::kNoteSums:
+    case wire::Operation::kCut:
+    case wire::Operation::kTrim:
     case wire::Operation::kExecute:
     case wire::Operation::kPrepare:
     case wire::Operation::kDecide:
@@ -99,6 +114,11 @@ Role needed(const wire::Query& query) {
     case wire::Query::kAwaitLock:
     case wire::Query::kTellWait:
     case wire::Query::kWaitsOf:
+    case wire::Query::kGetSettings:
+    case wire::Query::kListRemovals:
+    case wire::Query::kGetSum:
+    case wire::Query::kListQuotas:
+    case wire::Query::kSettle:
       return Role::ro;
     case wire::Query::kListMembers:
     case wire::Query::kListKeyEvents:
@@ -111,6 +131,10 @@ Role needed(const wire::Query& query) {
     case wire::Query::kFillSplit:
     case wire::Query::kListRevoked:
     case wire::Query::kFindKey:
+    case wire::Query::kListUnnamed:
+    case wire::Query::kListNews:
+    case wire::Query::kFindLeader:
+    case wire::Query::kListHistory:
     case wire::Query::KIND_NOT_SET:
       break;
   }
@@ -194,6 +218,7 @@ Role needed(const wire::Request& request) {
     case wire::Request::kRaft:
     case wire::Request::kArcPage:
     case wire::Request::kCompareBlocks:
+    case wire::Request::kCut:
       return Role::node;
   }
   return Role::node;

@@ -40,6 +40,14 @@ std::uint64_t changed_inode(const wire::Step& step) {
       return step.own().dir();
     case wire::Step::kReserve:
       return step.reserve().ino();
+    case wire::Step::kSetQuota:
+      return step.set_quota().dir();
+    case wire::Step::kMarkDirectory:
+      return step.mark_directory().dir();
+    case wire::Step::kHoldEntry:
+    case wire::Step::kNameInode:
+    case wire::Step::kForgetRemoval:
+    case wire::Step::kSetCeiling:
     case wire::Step::kSetLock:
     case wire::Step::kEndWriting:
     case wire::Step::kAccessed:

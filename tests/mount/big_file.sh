@@ -28,6 +28,7 @@ step "read through another node, $(speed): $expected"
 # From the middle, not aligned to anything.
 cmp <(generate | tail -c +300000002 | head -c 5000000) <(tail -c +300000002 "$(at reader)/big" | head -c 5000000) ||
   fail "a piece from the middle differs"
+chordfs keep-deleted 0 --via "$(peer a)"
 rm "$(at reader)/big"
 must_fail "stat of what the other mount has removed" stat "$(at writer)/big"
 stored() { du -sm "$work/data" | cut -f 1; }

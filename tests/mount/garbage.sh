@@ -12,6 +12,7 @@ done
 node_options=(--sweep-every 2)
 start_ring a b c
 wait_whole a
+chordfs keep-deleted 0 --via "$(peer a)"
 
 # Bytes in the blocks of a node's disk: files with headers and checksums, see daemon/store/FORMAT.md.
 held() {

@@ -54,6 +54,8 @@ std::string text_of(const Health& health, const Filling& filling) {
     if (auto time = filling.time_left()) text += fmt::format(", {} left", human(*time));
     text += "\n";
   }
+  if (const auto surplus = health.with_surplus(); surplus > 0 && learners == 0)
+    text += fmt::format("{} with more copies than that, of which some are about to go\n", arcs_text(surplus));
   if (health.relaxed) text += "durability relaxed: without fsync, a power loss of all takes up to 100 ms of changes\n";
   for (const auto& line : what_may_be_lost(health)) text += line + "\n";
   return text;

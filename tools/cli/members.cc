@@ -1,13 +1,12 @@
 #include "tools/cli/members.h"
 
+#include "proto/client/whole_ring.h"
 #include "proto/rpc/endpoint.h"
 
 namespace chordfs::cli {
 
 awaitable<Result<wire::Answer>> change_members(RingClient& client, wire::Operation operation) {
-  CO_TRY(auto answer, co_await client.operate(0, std::move(operation)));
-  if (answer.error() != 0) co_return Error{static_cast<Errc>(answer.error()), answer.context()};
-  co_return std::move(answer);
+  co_return accepted(co_await client.operate(0, std::move(operation)));
 }
 
 awaitable<Result<Members>> list_members(RingClient& client) {

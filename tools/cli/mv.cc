@@ -1,3 +1,4 @@
+#include "tools/cli/local_file.h"
 #include "tools/cli/session.h"
 #include "tools/cli/tree.h"
 #include "tools/cli/where.h"
@@ -8,7 +9,8 @@ namespace {
 awaitable<Result<int>> move(FileSystem& files, std::string from, std::string to) {
   CO_TRY(auto source, co_await resolve_place(files, from));
   CO_TRY(auto target, co_await resolve_target(files, to, source.name));
-  auto moved = co_await files.rename(source.dir, source.name, target.dir, target.name, Rename::plain);
+  auto moved =
+      co_await files.rename(source.dir, source.name, target.dir, target.name, Rename::plain, {}, 0, caller().uid);
   if (moved) co_return kDone;
   co_return about(moved.code() == Errc::not_found ? from : from + " to " + to, moved.error());
 }

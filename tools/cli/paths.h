@@ -1,9 +1,10 @@
 #pragma once
-// The paths of files of which only the inodes are known. No inode knows its names, so the tree is searched.
-// Thread: the Runtime's. Limits: kEntriesSearchedMax.
+// The paths of files of which only the inodes are known. Where an inode does not know a name yet, the tree is
+// searched. Thread: the Runtime's. Limits: kEntriesSearchedMax.
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -18,5 +19,7 @@ struct Paths {
   bool whole_tree = true;         ///< The others have no name; false: the search was given up.
 };
 awaitable<Paths> find_paths(FileSystem& files, std::set<Ino> wanted);
+/// Without a search. Nothing: it has no name, or one on the way does not know its own.
+awaitable<std::optional<std::string>> known_path(FileSystem& files, Ino ino);
 
 }  // namespace chordfs::cli

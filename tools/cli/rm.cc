@@ -1,3 +1,4 @@
+#include "tools/cli/local_file.h"
 #include "tools/cli/session.h"
 #include "tools/cli/tree.h"
 #include "tools/cli/where.h"
@@ -11,7 +12,7 @@ awaitable<Result<void>> remove_one(FileSystem& files, std::string path, bool rec
   if (!there) co_return about(path, {Errc::not_found, ""});
   if (recursive) co_return co_await remove_all(files, place, path);
   if (there->type() == wire::FILE_DIRECTORY) co_return needs_recursive(path);
-  auto removed = co_await files.unlink(place.dir, place.name);
+  auto removed = co_await files.unlink(place.dir, place.name, 0, caller().uid);
   if (!removed) co_return about(path, removed.error());
   co_return Result<void>();
 }

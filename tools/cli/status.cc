@@ -99,8 +99,9 @@ void add_status(Program& program) {
                    "silent_for (seconds, or null), full (bool: its disk)],\n"
                    "lost[node, endpoint, silent_for] (others have their copies; see chordfs forget),\n"
                    "arcs, copies_wanted, arcs_all, arcs_majority, arcs_no_majority,\n"
-                   "arcs_choosing (a leader; they have a majority), learners, bytes_left, bytes_per_second,\n"
-                   "seconds_left, can_lose, notes[]; with --watch a line at first and after each change.\n"
+                   "arcs_choosing (a leader; they have a majority), arcs_surplus (more copies than wanted),\n"
+                   "learners, bytes_left, bytes_per_second, seconds_left, can_lose, notes[]; with --watch a line at "
+                   "first and after each change.\n"
                    "Ends with 1 also if a copy or a node is missing"},
           [watch, wait](const Shared& shared) {
             return with_client(shared, [&](RingClient& client) {

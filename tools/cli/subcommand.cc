@@ -65,6 +65,11 @@ void add_limit(CLI::App& subcommand, std::uint64_t& limit) {
       ->transform(CLI::AsSizeValue(false).description(""));
 }
 
+int wrong_usage(const Shared& shared, const std::string& what) {
+  fmt::print(stderr, "chordfs {0}: {1} (see chordfs {0} --help)\n", shared.name, printable(what));
+  return kWrongUsage;
+}
+
 void add_all(Program& program) {
   add_ring(program);
   add_status(program);
@@ -94,6 +99,13 @@ void add_all(Program& program) {
   add_mkdir(program);
   add_mv(program);
   add_rm(program);
+  add_trash(program);
+  add_restore(program);
+  add_keep_deleted(program);
+  add_snapshot(program);
+  add_du(program);
+  add_quota(program);
+  add_replicas(program);
 }
 
 }  // namespace chordfs::cli

@@ -41,6 +41,8 @@ CLI::App* add(Program& program, const Description& description, std::function<in
 
 /// --limit, in bytes a second.
 void add_limit(CLI::App& subcommand, std::uint64_t& limit);
+/// Says on stderr that the command line is wrong, as CLI11 would, and returns kWrongUsage.
+int wrong_usage(const Shared& shared, const std::string& what);
 
 void add_ring(Program& program);
 void add_status(Program& program);
@@ -70,6 +72,13 @@ void add_get(Program& program);
 void add_mkdir(Program& program);
 void add_mv(Program& program);
 void add_rm(Program& program);
+void add_trash(Program& program);
+void add_restore(Program& program);
+void add_keep_deleted(Program& program);
+void add_snapshot(Program& program);
+void add_du(Program& program);
+void add_quota(Program& program);
+void add_replicas(Program& program);
 void add_all(Program& program);
 
 }  // namespace chordfs::cli

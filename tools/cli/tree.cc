@@ -4,6 +4,7 @@
 
 #include <deque>
 
+#include "tools/cli/local_file.h"
 #include "tools/cli/text.h"
 
 namespace chordfs::cli {
@@ -26,6 +27,10 @@ std::string_view why(Errc code) {
       return "a name of more than 255 bytes";
     case Errc::disk_full:
       return "no space left in the ring: add nodes or remove files";
+    case Errc::over_quota:
+      return "a quota is used up: see chordfs quota ls";
+    case Errc::read_only:
+      return "it is in a snapshot, which cannot be changed";
     case Errc::bad_handle:
       return "it was removed meanwhile";
     case Errc::session_closed:
@@ -131,6 +136,13 @@ awaitable<Result<wire::Attr>> resolve(FileSystem& files, std::string path, LastL
   co_return co_await walk.run();
 }
 
+awaitable<Result<wire::Attr>> resolve_directory(FileSystem& files, std::string path) {
+  CO_TRY(auto attr, co_await resolve(files, path, LastLink::follow));
+  if (attr.type() != wire::FILE_DIRECTORY) co_return about(path, {Errc::not_directory, ""});
+  if (files.is_in_snapshot(attr.ino())) co_return about(path, {Errc::read_only, ""});
+  co_return attr;
+}
+
 awaitable<Result<EntryPlace>> resolve_place(FileSystem& files, std::string path) {
   EntryPlace place{0, std::string(base_name(path))};
   if (place.name == "/" || place.name.empty() || place.name == "." || place.name == "..")
@@ -170,13 +182,23 @@ awaitable<Result<void>> for_each_entry(FileSystem& files, Ino dir, EachEntry eac
   }
 }
 
+awaitable<Result<std::map<std::string, wire::Attr>>> read_entries(FileSystem& files, Ino dir) {
+  std::map<std::string, wire::Attr> entries;
+  CO_TRY_VOID(co_await for_each_entry(files, dir, [&](DirectoryEntry entry) -> awaitable<Result<void>> {
+    auto attr = entry.attr ? Result<wire::Attr>(*std::move(entry.attr)) : co_await files.get_attributes(entry.ino);
+    if (attr) entries[entry.name] = *std::move(attr);
+    co_return attr || attr.code() == Errc::bad_handle ? Result<void>() : attr.error();
+  }));
+  co_return entries;
+}
+
 awaitable<Result<void>> remove_all(FileSystem& files, EntryPlace place, std::string path) {
   CO_TRY(auto there, co_await look_at(files, place));
   if (!there) co_return Result<void>();
   bool directory = there->type() == wire::FILE_DIRECTORY;
   if (directory) CO_TRY_VOID(co_await remove_entries(files, there->ino(), path));
-  auto removed =
-      directory ? co_await files.remove_directory(place.dir, place.name) : co_await files.unlink(place.dir, place.name);
+  auto removed = directory ? co_await files.remove_directory(place.dir, place.name, 0, caller().uid)
+                           : co_await files.unlink(place.dir, place.name, 0, caller().uid);
   // Another program may have removed it meanwhile (not_found), which is just as good.
   if (!removed && removed.code() != Errc::not_found) co_return about(path, removed.error());
   co_return Result<void>();

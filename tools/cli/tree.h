@@ -4,6 +4,7 @@
 // Limits: kLinksFollowedMax symbolic links in one path.
 
 #include <functional>
+#include <map>
 #include <string>
 
 #include "fuse/fs/filesystem.h"
@@ -27,6 +28,8 @@ Error about(const std::string& path, const Error& error);
 Error needs_recursive(const std::string& path);
 
 awaitable<Result<wire::Attr>> resolve(FileSystem& files, std::string path, LastLink last);
+/// A directory of today, not of a snapshot.
+awaitable<Result<wire::Attr>> resolve_directory(FileSystem& files, std::string path);
 /// The directory that the path's last name stands in, which must exist. Errors: invalid for the root.
 awaitable<Result<EntryPlace>> resolve_place(FileSystem& files, std::string path);
 /// Where something called `name` goes that a person sends to `path`: into it if it is a directory, else there.
@@ -37,6 +40,8 @@ awaitable<Result<std::optional<wire::Attr>>> look_at(FileSystem& files, EntryPla
 /// Every entry of a directory, a page at a time.
 using EachEntry = std::function<awaitable<Result<void>>(DirectoryEntry)>;
 awaitable<Result<void>> for_each_entry(FileSystem& files, Ino dir, EachEntry each);
+/// All entries by name, each with its attributes. Those that are removed meanwhile are left out.
+awaitable<Result<std::map<std::string, wire::Attr>>> read_entries(FileSystem& files, Ino dir);
 
 /// Removes what stands there and, if it is a directory, everything below it.
 awaitable<Result<void>> remove_all(FileSystem& files, EntryPlace place, std::string path);

@@ -53,7 +53,7 @@ Where where(const std::string& typed) {
     length = mount.root.size();
     best = {absolute.substr(length), mount.via};
   }
-  if (length == 0) best.path = typed;
+  if (length == 0) best.path = typed == "." ? "/" : typed;
   if (!best.path.starts_with("/")) best.path.insert(0, "/");
   return best;
 }

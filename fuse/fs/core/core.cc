@@ -13,6 +13,16 @@
 
 namespace chordfs::fs {
 
+namespace {
+/// The trash of a day is gone within seconds once a disk is full. One of millions of files takes longer.
+constexpr Duration kTrashWaitMax = 30s, kTrashLookEvery = 250ms;
+
+/// The inode or directory that it asks about.
+Ino subject_of_query(const wire::Query& query) {
+  return query.lookup().dir() | query.read_dir().dir() | query.get_inode().ino() | query.read_map().ino();
+}
+}  // namespace
+
 const wire::Attr* attr_in(const wire::Answer& answer, Ino ino) {
   const wire::Attr* last = nullptr;
   for (const auto& attr : answer.attrs())
@@ -157,7 +167,30 @@ awaitable<Result<wire::Answer>> Core::send(const wire::Transaction& transaction,
   co_return answer;
 }
 
+bool Core::changes_snapshot(const wire::Transaction& transaction) const {
+  for (const auto& part : transaction.parts())
+    for (const auto& step : part.steps())
+      if (snapshots.has(changed_inode(step))) return true;
+  return false;
+}
+
+awaitable<bool> Core::wait_for_trash(Time since) {
+  // If so long a wait has brought no room, the next writers hear of the full disk at once.
+  if (runtime().now() >= since + kTrashWaitMax) trash_gives_way_ = {runtime().now() + kTrashWaitMax, false};
+  {
+    auto turn = co_await asking_trash_.acquire();
+    if (!trash_gives_way_ || runtime().now() >= trash_gives_way_->first + kTrashLookEvery) {
+      const auto nodes = co_await client.walk();
+      trash_gives_way_ = {runtime().now(), nodes && std::ranges::any_of(*nodes, &wire::Status::trash_gives_way)};
+    }
+  }
+  if (!trash_gives_way_->second) co_return false;
+  co_await runtime().sleep(kTrashLookEvery);
+  co_return true;
+}
+
 awaitable<Result<wire::Answer>> Core::change(const wire::Transaction& transaction, Ino opened, Purpose purpose) {
+  if (changes_snapshot(transaction)) co_return Error{Errc::read_only, "a snapshot cannot be changed"};
   const auto present = session;
   if (owns_directories) co_await prepare(transaction);
   if (owns_directories && forgot_owned_) co_await end_forgotten(transaction);
@@ -183,6 +216,9 @@ awaitable<Result<wire::Answer>> Core::change(const wire::Transaction& transactio
   CO_TRY_VOID(check_replacing(transaction));
   const auto asked = answers.asking();
   auto answer = co_await send(transaction, opened, purpose);
+  for (const auto since = runtime().now();
+       answer.code() == Errc::disk_full && co_await wait_for_trash(since) && session == present;)
+    answer = co_await send(transaction, opened, purpose);
   give_up(std::move(reserved));
   const bool alone = answers.unchanged_since(transaction, asked);
   answers.changed(transaction);
@@ -226,6 +262,7 @@ ArcNumber Core::arc_of(Ino ino, const wire::Query& query) {
 }
 
 std::optional<Result<wire::QueryAnswer>> Core::known(const wire::Query& query) {
+  if (const auto ino = subject_of_query(query); snapshots.has(ino)) return snapshots.known(ino, query);
   const auto kept = answers.find(query);
   if (!kept) return std::nullopt;
   if (kept->error() != 0) return Error{static_cast<Errc>(kept->error()), kept->context()};
@@ -241,6 +278,7 @@ bool Core::tells_of_change_since(const wire::QueryAnswer& answer, Journal::Posit
 }
 
 awaitable<Result<wire::QueryAnswer>> Core::ask(Ino ino, wire::Query query) {
+  if (snapshots.has(ino)) co_return co_await snapshots.ask(ino, std::move(query));
   if (auto answer = known(query)) co_return *std::move(answer);
   if (owns_directories) {
     if (auto answer = co_await ask_owned(query)) co_return *std::move(answer);

@@ -25,6 +25,7 @@
 #include "fuse/fs/remembered/lookups.h"
 #include "fuse/fs/remembered/names.h"
 #include "fuse/fs/remembered/partitions.h"
+#include "fuse/fs/remembered/snapshots.h"
 #include "proto/base/lru.h"
 #include "proto/base/task.h"
 
@@ -65,6 +66,7 @@ class Core {
   Answers answers;
   Believed believed{client, answers};
   Lookups lookups;
+  Snapshots snapshots{client, memos, sizes.answer_bytes};
   Lru<Ino, DirectoryTraits> directories;
   Lru<Ino, std::uint64_t> closed_versions;        ///< Of the kernel's pages of files that are no longer open.
   Lru<Ino, std::int64_t> accessed{kAccessedMax};  ///< When programs here last read an inode.
@@ -97,6 +99,9 @@ class Core {
   void settle(const Purpose& purpose, memo::Outcome::Kind how);
   /// One step on one inode.
   awaitable<Result<wire::Answer>> transact_step(wire::Step step, Ino ino, Purpose purpose = {});
+
+  /// After a refusal for a full disk at `since`: waits for a moment if the trash is making room. False: it is not.
+  awaitable<bool> wait_for_trash(Time since);
 
   /// What this mount knows without asking; nothing: ask().
   std::optional<Result<wire::QueryAnswer>> known(const wire::Query& query);
@@ -174,6 +179,7 @@ class Core {
   awaitable<std::optional<Result<wire::QueryAnswer>>> ask_owned(const wire::Query& query);
   awaitable<void> keep_owned();
   bool is_owning(const wire::Transaction& transaction) const;
+  bool changes_snapshot(const wire::Transaction& transaction) const;
   /// Does it here, if it is about nothing but what is owned.
   awaitable<std::optional<Result<wire::Answer>>> change_owned(const wire::Transaction& wanted, Purpose purpose);
   /// Before an arc does it: all that happened before is there, and nothing that it is about is owned.
@@ -235,6 +241,8 @@ class Core {
   Journal journal_;
   Journal::Position inherited_names_ = 0;
   std::string name_;
+  Semaphore asking_trash_{1};
+  std::optional<std::pair<Time, bool>> trash_gives_way_;  ///< When nodes were last asked, and what they said.
   Semaphore replacing_{1};
   std::uint64_t lost_ = 0;  ///< The last session whose unsent data has been given up.
 };

@@ -6,6 +6,8 @@
 
 #include "fuse/fs/data/capacity.h"
 #include "proto/base/at_end.h"
+#include "proto/client/whole_ring.h"
+#include "proto/wire/settings.h"
 
 namespace chordfs::fs {
 
@@ -34,7 +36,7 @@ awaitable<Result<Attributes::Entry>> Attributes::entry(EntryPlace place) {
   query.mutable_lookup()->set_contents(true);
   auto known = core_.known(query);
   if (!known) known = co_await known_soon(place.dir, query);
-  if (!known && core_.client.leases())
+  if (!known && core_.client.leases() && !core_.snapshots.has(place.dir))
     if (const auto page = core_.lookups.unknown(place.dir, core_.parent_of(place.dir)))
       co_await fetch(place.dir, *page);
   const bool was_known = known.has_value();
@@ -69,7 +71,8 @@ awaitable<void> Attributes::fetch(Ino dir, Lookups::Page page) {
 }
 
 awaitable<void> Attributes::fetch_names(Ino dir, std::uint64_t after) {
-  if (core_.owned.owns(dir) || core_.client.lease_stamp(core_.client.arc_of_ino(dir)) == 0) co_return;
+  if (core_.owned.owns(dir) || core_.snapshots.has(dir) || core_.client.lease_stamp(core_.client.arc_of_ino(dir)) == 0)
+    co_return;
   auto query = page_of(dir, after, kEntriesPerPageMax, false);
   if (!core_.answers.find(query)) std::ignore = co_await fetch(std::move(query));
 }
@@ -98,7 +101,7 @@ awaitable<std::optional<Result<wire::QueryAnswer>>> Attributes::known_soon(Ino d
 Attributes::Guess Attributes::guess(const EntryPlace& place) {
   Guess guess;
   auto known = core_.names.find(place);
-  if (!known || !known->present() || core_.tasks.stopping()) return guess;
+  if (!known || !known->present() || core_.tasks.stopping() || core_.snapshots.has(place.dir)) return guess;
   if (core_.client.arc_of_ino(known->ino) == core_.partitions.arc_of(place)) return guess;
   guess.ino = known->ino;
   core_.tasks.spawn("guess what a name stands for", fetch(guess.ino, guess.attr));
@@ -124,11 +127,18 @@ awaitable<Result<wire::Attr>> Attributes::by_number(Ino ino, bool parent) {
   co_return core_.shown(attr);
 }
 
+awaitable<Result<wire::Attr>> Attributes::list_of_snapshots(EntryPlace place) {
+  CO_TRY(const auto dir, co_await core_.get_attr(place.dir));
+  if (!dir.has_snapshots()) co_return Error{Errc::not_found, "no entry " + place.name};
+  co_return core_.snapshots.list_of(place.dir);
+}
+
 awaitable<Result<wire::Attr>> Attributes::lookup(EntryPlace place) {
   if (place.name == "." || place.name == "..") co_return co_await by_number(place.dir, place.name == "..");
   auto guessed = guess(place);
   for (int attempt = 0; attempt < kPlansMax; ++attempt) {
     CO_TRY(auto there, co_await entry(place));
+    if (!there.found.present() && place.name == kSnapshotsName) co_return co_await list_of_snapshots(place);
     if (!there.found.present()) co_return Error{Errc::not_found, "no entry " + place.name};
     if (there.attr) co_return core_.shown(*there.attr);
     bool right = attempt == 0 && guessed.ino == there.found.ino;
@@ -228,7 +238,7 @@ awaitable<Result<std::vector<DirectoryEntry>>> Attributes::read_directory(Ino di
     if (!page) page = co_await known_soon(dir, query);
     if (!page) {
       // The kernel asks for some 25 entries with attributes at a time. The rest of the page is remembered for the next.
-      if (plus && core_.client.lease_stamp(core_.client.arc_of_ino(dir)) != 0)
+      if (plus && !core_.snapshots.has(dir) && core_.client.lease_stamp(core_.client.arc_of_ino(dir)) != 0)
         query.mutable_read_dir()->set_entries_max(std::max(wanted, cookie == 0 ? kEntriesFirst : kEntriesAtOnce));
       page = co_await core_.ask(dir, std::move(query));
     }
@@ -263,18 +273,35 @@ awaitable<Result<Usage>> Attributes::usage() {
   CO_TRY(auto nodes, co_await core_.client.walk());
   Usage sum;
   std::vector<std::uint64_t> disks, free;
-  std::size_t copies = 1;
+  std::uint64_t trash = 0;
   for (const auto& node : nodes) {
     disks.push_back(node.disk_total());
     free.push_back(node.disk_free());
-    copies = std::max<std::size_t>(copies, node.replicas());
+    trash += node.trash_bytes();
     sum.inodes += node.files_total();
   }
+  const auto copies = static_cast<std::size_t>(std::max(replicas_in(nodes), 1));
   sum.bytes_total = what_fits(std::move(disks), copies);
-  sum.bytes_free = what_fits(std::move(free), copies);
+  sum.bytes_free = std::min(what_fits(std::move(free), copies) + trash, sum.bytes_total);
   usage_ = sum;
   usage_at_ = core_.runtime().now();
   co_return sum;
+}
+
+awaitable<Result<Usage>> Attributes::usage(Ino ino) {
+  CO_TRY(auto usage, co_await this->usage());
+  if (!core_.client.has_quotas()) co_return usage;
+  const auto attr = co_await core_.get_attr(ino);
+  if (!attr) co_return usage;
+  CO_TRY(const auto dirs, co_await quotas_.above(attr->type() == wire::FILE_DIRECTORY ? ino : attr->parent()));
+  if (dirs.empty()) co_return usage;
+  // While an arc has no majority the sums stay as they are, and `df` shows these.
+  if (co_await core_.names_settled()) std::ignore = co_await settle_sums(core_.client);
+  for (auto dir = dirs.rbegin(); dir != dirs.rend(); ++dir) {
+    CO_TRY(const auto answer, co_await read_sum(core_.client, *dir));
+    usage = within_quota(usage, answer.inode().attr().quota(), answer.sum());
+  }
+  co_return usage;
 }
 
 }  // namespace chordfs::fs

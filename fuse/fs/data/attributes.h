@@ -2,6 +2,7 @@
 // Attributes: lookups, attributes, listings, symbolic links' targets. Owner: FileSystem. Thread: the Runtime's.
 
 #include "fuse/fs/core/core.h"
+#include "fuse/fs/data/quotas.h"
 #include "fuse/fs/data/write_behind.h"
 
 namespace chordfs::fs {
@@ -11,7 +12,7 @@ inline constexpr Duration kUsageAge = 1s;
 
 class Attributes {
  public:
-  Attributes(Core& core, WriteBehind& writes) : core_(core), writes_(writes) {}
+  Attributes(Core& core, WriteBehind& writes, Quotas& quotas) : core_(core), writes_(writes), quotas_(quotas) {}
 
   /// "." is the inode itself, also if it is a file, and ".." a directory's parent: the kernel asks like this for the
   /// inode that a file handle of NFS names. bad_handle: the inode was removed.
@@ -21,7 +22,10 @@ class Attributes {
   awaitable<Result<std::string>> read_link(Ino ino);
   awaitable<Result<std::vector<DirectoryEntry>>> read_directory(Ino dir, std::uint64_t cookie, std::size_t entries_max,
                                                                 bool plus);
+  /// Of the ring. The trash counts as free.
   awaitable<Result<Usage>> usage();
+  /// The same, or less where the inode lies below a quota.
+  awaitable<Result<Usage>> usage(Ino ino);
 
   /// What stands at a place, from the directory's arc; `attr` if that arc has the inode too.
   struct Entry {
@@ -43,6 +47,8 @@ class Attributes {
   /// If a page of the directory is on its way, it may have the answer to this question.
   awaitable<std::optional<Result<wire::QueryAnswer>>> known_soon(Ino dir, const wire::Query& query);
   awaitable<Result<wire::Attr>> by_number(Ino ino, bool parent);
+  /// For a name that no entry has.
+  awaitable<Result<wire::Attr>> list_of_snapshots(EntryPlace place);
   Guess guess(const EntryPlace& place);
   awaitable<void> fetch(Ino ino, OneShot<Result<wire::Attr>> attr);
   awaitable<Result<wire::Attr>> resize(std::shared_ptr<InodeState> inode, wire::SetAttr set, CallNumber call);
@@ -51,6 +57,7 @@ class Attributes {
 
   Core& core_;
   WriteBehind& writes_;
+  Quotas& quotas_;
   std::map<Ino, std::shared_ptr<Signal>> fetching_;  ///< By directory: notified when its page has come.
   Usage usage_;
   std::optional<Time> usage_at_;

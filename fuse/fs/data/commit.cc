@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "fuse/fs/data/write_behind.h"
+#include "proto/base/at_once.h"
 
 namespace chordfs::fs {
 
@@ -22,6 +23,20 @@ awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, A
     done = co_await commit_up_to(inode, goal);
   inode->failures.commit_ended(begun, done);
   co_return done;
+}
+
+awaitable<Result<void>> WriteBehind::send_all(const std::set<Ino>* files) {
+  std::vector<std::shared_ptr<InodeState>> unsent;
+  for (const auto& [ino, inode] : core_.inodes)
+    if (!inode->writing.unsent().empty() && (!files || files->contains(ino))) unsent.push_back(inode);
+  Result<void> all;
+  const auto commit_one = [&](std::size_t i) -> awaitable<Result<void>> {
+    if (auto done = co_await commit(unsent[i]); !done && !unsent[i]->writing.unsent().empty()) all = std::move(done);
+    co_return Result<void>();
+  };
+  CO_TRY_VOID(co_await at_once(core_.runtime(), unsent.size(), kBlocksInFlight, commit_one));
+  CO_TRY_VOID(co_await core_.names_settled());
+  co_return all;
 }
 
 awaitable<Result<void>> WriteBehind::commit_up_to(std::shared_ptr<InodeState> inode, Goal goal) {

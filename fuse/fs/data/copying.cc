@@ -17,6 +17,11 @@ awaitable<Result<std::uint64_t>> Copying::copy(std::shared_ptr<InodeState> from,
   CO_TRY(auto contents, co_await contents_of(*from, from_offset, std::min(length, kCopyBytesMax)));
   const auto copied = contents.end - contents.begin;
   if (copied < kCopyBytesMin) co_return kElsewise;
+  std::uint64_t held = 0;
+  for (const auto& extent : contents.extents) held += extent.length();
+  const auto charge = co_await quotas_.charge_bytes(to, to_offset, held);
+  // Small writes still find room where all of this does not.
+  if (!charge) co_return charge.code() == Errc::over_quota ? kElsewise : charge.error();
   CO_TRY_VOID(co_await copy_blocks(to->ino, contents.extents));
   CO_TRY_VOID(co_await pack_loose(to->ino, contents.extents));
   for (auto& extent : contents.extents) extent.set_offset(extent.offset() - from_offset + to_offset);
@@ -97,7 +102,9 @@ awaitable<Result<void>> Copying::copy_blocks(Ino to, std::vector<wire::Extent>& 
     const auto& part = job->parts.at(extent.block());
     // no_block: the source was written over meanwhile. The program that asked then copies by reading and writing, and
     // finds what is there by then.
-    if (!part.crc) co_return part.crc.code() == Errc::no_block ? kElsewise : part.crc.error();
+    // disk_full: writes wait while the trash makes room.
+    const bool elsewise = part.crc.code() == Errc::no_block || part.crc.code() == Errc::disk_full;
+    if (!part.crc) co_return elsewise ? kElsewise : part.crc.error();
     extent.set_block_offset(extent.block_offset() - part.begin);
     extent.set_block_length(part.end - part.begin);
     extent.set_block_crc(*part.crc);

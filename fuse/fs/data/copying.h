@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "fuse/fs/core/core.h"
+#include "fuse/fs/data/quotas.h"
 #include "fuse/fs/data/write_behind.h"
 
 namespace chordfs::fs {
@@ -21,7 +22,7 @@ inline constexpr std::uint64_t kCopyBytesMax = 64U << 20;
 
 class Copying {
  public:
-  Copying(Core& core, WriteBehind& writes) : core_(core), writes_(writes) {}
+  Copying(Core& core, WriteBehind& writes, Quotas& quotas) : core_(core), writes_(writes), quotas_(quotas) {}
 
   /// How many bytes were copied, from the first on; at least kCopyBytesMin.
   awaitable<Result<std::uint64_t>> copy(std::shared_ptr<InodeState> from, std::uint64_t from_offset,
@@ -55,6 +56,7 @@ class Copying {
 
   Core& core_;
   WriteBehind& writes_;
+  Quotas& quotas_;
   Semaphore places_{kBlocksInFlight};
 };
 

@@ -102,16 +102,18 @@ bool WriteBehind::full(const InodeState& inode) const {
 
 awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode) {
   auto least = core_.unsent_bytes;
-  auto stored = blocks_stored_;
+  auto stored = progress_;
   auto until = core_.runtime().now() + kRoomWaitMax;
   while (full(inode)) {
     auto now = core_.runtime().now();
-    if (now >= until) co_return Error{Errc::io_error, fmt::format("{} bytes wait to be stored in vain", least)};
+    if (now >= until)
+      co_return Error{disks_full_ ? Errc::disk_full : Errc::io_error,
+                      fmt::format("{} bytes wait to be stored in vain", least)};
     hurry_.notify_all();
     co_await core_.unsent_changed.wait_for(core_.runtime(), until - now);
-    if (core_.unsent_bytes >= least && blocks_stored_ == stored) continue;
+    if (core_.unsent_bytes >= least && progress_ == stored) continue;
     least = std::min(least, core_.unsent_bytes);
-    stored = blocks_stored_;
+    stored = progress_;
     until = core_.runtime().now() + kRoomWaitMax;
   }
   co_return Result<void>();
@@ -207,9 +209,16 @@ awaitable<void> WriteBehind::store_block(std::shared_ptr<InodeState> inode, std:
   // The bytes were written over meanwhile: only this task still has the upload.
   if (upload.use_count() == 1) co_return;
   auto done = co_await core_.client.put_block(upload->block, upload->contents);
+  for (const auto since = core_.runtime().now();
+       done.code() == Errc::disk_full && co_await core_.wait_for_trash(since);) {
+    ++progress_;
+    core_.unsent_changed.notify_all();
+    done = co_await core_.client.put_block(upload->block, upload->contents);
+  }
+  disks_full_ = done.code() == Errc::disk_full;
   if (done) {
     upload->state = Upload::State::stored;
-    ++blocks_stored_;
+    ++progress_;
     co_return;
   }
   // Stale: the arc has deleted the block before any commit named it, as it does when the session has ended.

@@ -53,6 +53,8 @@ class WriteBehind {
   enum class After { goes_on, done };
   /// Everything written before this call is committed when it returns.
   awaitable<Result<void>> commit(std::shared_ptr<InodeState> inode, After after = After::goes_on);
+  /// The same for these files, or for all; and the arcs have the journal, too. What is lost for good does not count.
+  awaitable<Result<void>> send_all(const std::set<Ino>* files = nullptr);
   /// Has the arcs delete blocks that were stored and that no commit will name. Call when no program here has the file
   /// open.
   void drop_unnamed(std::shared_ptr<Upload::Blocks> blocks);
@@ -99,10 +101,11 @@ class WriteBehind {
 
   Core& core_;
   Semaphore places_{kBlocksInFlight};
-  std::uint64_t blocks_stored_ = 0;
-  std::size_t under_way_ = 0;  ///< Blocks on their way or waiting for a place.
-  Signal unsent_;              ///< There is something to watch over.
-  Signal hurry_;               ///< A writer waits for room.
+  std::uint64_t progress_ = 0;  ///< Counts blocks that were stored, or for which the trash is making room.
+  bool disks_full_ = false;     ///< The last block was refused for that.
+  std::size_t under_way_ = 0;   ///< Blocks on their way or waiting for a place.
+  Signal unsent_;               ///< There is something to watch over.
+  Signal hurry_;                ///< A writer waits for room.
 };
 
 }  // namespace chordfs::fs

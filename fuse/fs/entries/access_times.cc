@@ -19,7 +19,7 @@ void AccessTimes::start() {
 }
 
 void AccessTimes::accessed(Ino ino) {
-  if (!started_ || untold_.size() >= kUntoldMax) return;
+  if (!started_ || untold_.size() >= kUntoldMax || core_.snapshots.has(ino)) return;
   const auto inode = core_.find_inode(ino);
   const auto known = inode ? nullptr : core_.answers.about(ino);
   if (!inode && !known) return;

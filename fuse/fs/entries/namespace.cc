@@ -125,6 +125,7 @@ awaitable<Result<wire::Attr>> Namespace::make(EntryPlace place, NewObject object
   CO_TRY_VOID(check_name(place));
   if (object.target.size() > kSymlinkBytesMax) co_return Error{Errc::name_too_long, "a target over 4095 bytes"};
   CO_TRY(auto inode, co_await new_inode(place.dir, std::move(object), caller));
+  CO_TRY(const auto charge, co_await quotas_.charge_name(place.dir));
   co_return co_await make_inode(std::move(place), std::move(inode), how, call);
 }
 
@@ -178,43 +179,54 @@ awaitable<Result<void>> Namespace::send_contents(Ino ino) {
   co_return Result<void>();
 }
 
+awaitable<Result<wire::Answer>> Namespace::add_name(EntryPlace place, Found what,
+                                                    std::function<wire::Transaction()> plan, CallNumber call) {
+  for (int attempt = 0; attempt < kPlansMax; ++attempt) {
+    auto answer = co_await core_.transact(plan(), 0, {call, what.ino});
+    if (answer.code() == Errc::elsewhere) continue;
+    if (!answer) co_return answer;
+    if (answer->error() != 0) break;
+    core_.changed(*answer);
+    core_.names.put(place, what);
+    co_return answer;
+  }
+  co_return gave_up(place);
+}
+
 awaitable<Result<wire::Attr>> Namespace::link(Ino ino, EntryPlace place, CallNumber call) {
   CO_TRY_VOID(check_name(place));
   CO_TRY_VOID(co_await send_contents(ino));
   CO_TRY(auto attr, co_await core_.get_attr(ino));
   if (attr.type() == wire::FILE_DIRECTORY) co_return Error{Errc::not_permitted, "a second name for a directory"};
-  Found what{ino, attr.type()};
-  for (int attempt = 0; attempt < kPlansMax; ++attempt) {
-    auto answer = co_await core_.transact(plan_link(core_.partitions, place, what), 0, {call, ino});
-    if (answer.code() == Errc::elsewhere) continue;
-    if (!answer) co_return answer.error();
-    if (answer->error() != 0) co_return gave_up(place);
-    core_.changed(*answer);
-    core_.names.put(place, what);
-    if (const auto* linked = attr_in(*answer, ino)) co_return core_.shown(*linked);
-    auto linked = co_await attributes_.get(ino);
-    // Another program has removed all its names since. It was linked all the same.
-    co_return linked.code() == Errc::bad_handle ? attr : linked;
-  }
-  co_return gave_up(place);
+  // The file will count under the new name once the others are gone, so there must be room for it.
+  CO_TRY(const auto charge, co_await quotas_.charge_move(ino, attr.parent(), place.dir));
+  const Found what{ino, attr.type()};
+  CO_TRY(const auto answer,
+         co_await add_name(place, what, [&] { return plan_link(core_.partitions, place, what); }, call));
+  if (const auto* linked = attr_in(answer, ino)) co_return core_.shown(*linked);
+  auto linked = co_await attributes_.get(ino);
+  // Another program has removed all its names since. It was linked all the same.
+  co_return linked.code() == Errc::bad_handle ? attr : linked;
+}
+
+awaitable<Result<void>> Namespace::restore(Removed removed, EntryPlace place) {
+  CO_TRY_VOID(check_name(place));
+  const Found what{removed.what.ino(), removed.what.type()};
+  CO_TRY(const auto charge, co_await quotas_.charge_move(what.ino, 0, place.dir));
+  CO_TRY_VOID(co_await add_name(place, what, [&] { return plan_restore(core_.partitions, place, removed); }, 0));
+  quotas_.moved(what.ino);
+  co_return Result<void>();
 }
 
 // ---- Names that go ----
 
-awaitable<Result<void>> Namespace::unlink(EntryPlace place, CallNumber call) {
-  return remove(std::move(place), wire::UnlinkInode::MUST_NOT_BE_DIRECTORY, call);
-}
-
-awaitable<Result<void>> Namespace::remove_directory(EntryPlace place, CallNumber call) {
-  return remove(std::move(place), wire::UnlinkInode::MUST_BE_DIRECTORY, call);
-}
-
-awaitable<Result<void>> Namespace::remove(EntryPlace place, wire::UnlinkInode::Kind kind, CallNumber call) {
+awaitable<Result<void>> Namespace::remove(EntryPlace place, wire::UnlinkInode::Kind kind, std::uint32_t uid,
+                                          CallNumber call) {
   auto trust = Trust::hints;
   for (int attempt = 0; attempt < kPlansMax; ++attempt, trust = Trust::nothing) {
     co_await give_way(attempt);
     CO_TRY(auto there, co_await believe(place, trust));
-    auto plan = plan_unlink(core_.partitions, place, there.found, kind);
+    auto plan = plan_unlink(core_.partitions, place, there.found, kind, uid);
     CO_TRY(auto outcome, co_await carry_out(std::move(plan), there.hint, there.found.ino, call));
     if (outcome == Outcome::plan_again) continue;
     core_.names.put(place, {});
@@ -246,6 +258,11 @@ awaitable<Result<void>> Namespace::rename(RenameAsk ask, std::optional<Caller> w
       auto checked = co_await check_ancestors(ask, source.found, target.found);
       if (!checked) plan = checked.error();
     }
+    // Without a plan nothing moves, and nothing is charged.
+    const auto from = plan ? ask.from.dir : ask.to.dir;
+    CO_TRY(const auto there, co_await quotas_.charge_move(source.found.ino, from, ask.to.dir));
+    CO_TRY(const auto back,
+           co_await quotas_.charge_move(target.found.ino, ask.how == Rename::exchange ? ask.to.dir : from, from));
     auto outcome = co_await carry_out(std::move(plan), source.hint || target.hint, target.found.ino, call);
     // Another program has made the target since it was looked for: it is replaced like any other.
     if (outcome.code() == Errc::exists && ask.how == Rename::plain) outcome = Outcome::plan_again;
@@ -256,6 +273,8 @@ awaitable<Result<void>> Namespace::rename(RenameAsk ask, std::optional<Caller> w
     core_.names.put(ask.from, ask.how == Rename::exchange ? target.found : left);
     core_.names.put(ask.to, source.found);
     if (ask.from.dir != ask.to.dir) {
+      quotas_.moved(source.found.ino);
+      quotas_.moved(target.found.ino);
       co_await core_.believed.moved(source.found.ino, ask.from.dir);
       if (ask.how == Rename::exchange) co_await core_.believed.moved(target.found.ino, ask.to.dir);
     }
@@ -275,7 +294,7 @@ awaitable<Result<void>> Namespace::check_ancestors(RenameAsk ask, Found source, 
 }
 
 awaitable<Result<bool>> Namespace::lies_below(Ino dir, Ino ancestor) {
-  for (int level = 0; level < kAncestorsMax; ++level) {
+  for (int level = 0; level < kLevelsMax; ++level) {
     if (dir == ancestor) co_return true;
     if (dir == kRootIno) co_return false;
     CO_TRY(auto attr, co_await core_.get_attr(dir));

@@ -11,20 +11,17 @@
 
 namespace chordfs::fs {
 
-/// A path this long is not walked up: something is wrong with it.
-inline constexpr int kAncestorsMax = 10000;
-
 class Namespace {
  public:
-  Namespace(Core& core, WriteBehind& writes, Attributes& attributes)
-      : core_(core), writes_(writes), attributes_(attributes) {}
+  Namespace(Core& core, WriteBehind& writes, Attributes& attributes, Quotas& quotas)
+      : core_(core), writes_(writes), attributes_(attributes), quotas_(quotas) {}
 
   /// `opens`: the session has it open from the first moment.
   enum class Make { closed, opens };
   awaitable<Result<wire::Attr>> make(EntryPlace place, NewObject object, Caller caller, Make how, CallNumber call);
   awaitable<Result<wire::Attr>> link(Ino ino, EntryPlace place, CallNumber call);
-  awaitable<Result<void>> unlink(EntryPlace place, CallNumber call);
-  awaitable<Result<void>> remove_directory(EntryPlace place, CallNumber call);
+  awaitable<Result<void>> restore(Removed removed, EntryPlace place);
+  awaitable<Result<void>> remove(EntryPlace place, wire::UnlinkInode::Kind kind, std::uint32_t uid, CallNumber call);
   /// `whiteout`: see FileSystem.
   awaitable<Result<void>> rename(RenameAsk ask, std::optional<Caller> whiteout, CallNumber call);
 
@@ -47,7 +44,9 @@ class Namespace {
   /// Chooses the inode's number, and makes it together with its name.
   awaitable<Result<wire::Attr>> make_inode(EntryPlace place, wire::Inode inode, Make how, CallNumber call);
   awaitable<Result<void>> send_contents(Ino ino);
-  awaitable<Result<void>> remove(EntryPlace place, wire::UnlinkInode::Kind kind, CallNumber call);
+  /// Gives a further name to an inode. `plan` is called again when the directory turns out to be partitioned.
+  awaitable<Result<wire::Answer>> add_name(EntryPlace place, Found what, std::function<wire::Transaction()> plan,
+                                           CallNumber call);
   /// Waits for a random time before a further attempt. Otherwise mounts that change the same names would get in each
   /// other's way again.
   awaitable<void> give_way(int attempt);
@@ -60,6 +59,7 @@ class Namespace {
   Core& core_;
   WriteBehind& writes_;
   Attributes& attributes_;
+  Quotas& quotas_;
 };
 
 }  // namespace chordfs::fs

@@ -3,8 +3,24 @@
 #include <fmt/format.h>
 
 #include "fuse/fs/remembered/partitions.h"
+#include "proto/wire/names.h"
 
 namespace chordfs::fs {
+
+namespace {
+wire::NamePlace name_place(const EntryPlace& place) {
+  wire::NamePlace name;
+  name.set_dir(place.dir);
+  name.set_hash(name_hash(place.name));
+  return name;
+}
+
+wire::Remover remover_of(std::uint32_t uid) {
+  wire::Remover remover;
+  remover.set_uid(uid);
+  return remover;
+}
+}  // namespace
 
 wire::Step& Plan::step(ArcNumber arc) {
   for (auto& part : *transaction_.mutable_parts())
@@ -18,34 +34,50 @@ wire::Step& Plan::step_at(Ino ino) {
   return step(partitions_.client().arc_of_ino(ino));
 }
 
-void Plan::insert(const EntryPlace& place, Found what, Ino expected) {
+void Plan::insert(const EntryPlace& place, Found what, Ino expected, const wire::Remover* remover) {
   auto& insert = *step(partitions_.arc_of(place)).mutable_insert();
   insert.set_dir(place.dir);
   insert.set_name(place.name);
   insert.set_ino(what.ino);
   insert.set_type(what.type);
   insert.set_expected(expected);
+  if (remover && expected != 0) *insert.mutable_kept() = *remover;
 }
 
-void Plan::remove(const EntryPlace& place, Ino expected) {
+void Plan::remove(const EntryPlace& place, Ino expected, const wire::Remover* remover) {
   auto& remove = *step(partitions_.arc_of(place)).mutable_remove();
   remove.set_dir(place.dir);
   remove.set_name(place.name);
   remove.set_expected(expected);
+  if (remover) *remove.mutable_kept() = *remover;
 }
 
-void Plan::create(wire::Inode inode, bool goes_on) {
+void Plan::create(const EntryPlace& place, wire::Inode inode, bool goes_on) {
   auto ino = inode.attr().ino();
   auto& create = *step_at(ino).mutable_create();
   create.set_goes_on(goes_on);
+  *create.mutable_place() = name_place(place);
   *create.mutable_inode() = std::move(inode);
 }
 
-void Plan::link(Ino ino) {
-  step_at(ino).mutable_link()->set_ino(ino);
+void Plan::link(const EntryPlace& place, Ino ino) {
+  auto& link = *step_at(ino).mutable_link();
+  link.set_ino(ino);
+  *link.mutable_place() = name_place(place);
 }
 
-void Plan::unlink(Ino ino, wire::UnlinkInode::Kind kind) {
+void Plan::revive(const EntryPlace& place, const Removed& removed) {
+  auto& link = *step_at(removed.what.ino()).mutable_link();
+  link.set_ino(removed.what.ino());
+  link.set_revives(true);
+  *link.mutable_place() = name_place(place);
+  auto& forget = *step(removed.arc).mutable_forget_removal();
+  forget.set_dir(removed.dir);
+  forget.set_name(removed.what.name());
+  forget.set_at(removed.what.at());
+}
+
+void Plan::unlink(const EntryPlace& place, Ino ino, wire::UnlinkInode::Kind kind) {
   const auto partitions = partitions_.all(ino);
   for (const auto& partition : partitions) {
     auto& remove = *step(partition.arc).mutable_remove_partition();
@@ -57,12 +89,16 @@ void Plan::unlink(Ino ino, wire::UnlinkInode::Kind kind) {
   unlink.set_partitions(static_cast<std::uint32_t>(partitions.size()));
   unlink.set_ino(ino);
   unlink.set_kind(kind);
+  unlink.set_kept(true);
+  *unlink.mutable_place() = name_place(place);
 }
 
-void Plan::moved(Found what, Ino parent) {
+void Plan::moved(Found what, const EntryPlace& from, const EntryPlace& to) {
   auto& moved = *step_at(what.ino).mutable_moved();
   moved.set_ino(what.ino);
-  if (what.is_directory()) moved.set_parent(parent);
+  if (what.is_directory()) moved.set_parent(to.dir);
+  *moved.mutable_from() = name_place(from);
+  *moved.mutable_to() = name_place(to);
 }
 
 void Plan::move_directory(Ino ino, Ino new_parent) {
@@ -76,27 +112,35 @@ void Plan::move_directory(Ino ino, Ino new_parent) {
 wire::Transaction plan_make(Partitions& partitions, const EntryPlace& place, wire::Inode inode, bool goes_on) {
   Plan plan(partitions);
   plan.insert(place, {inode.attr().ino(), inode.attr().type()}, 0);
-  plan.create(std::move(inode), goes_on);
+  plan.create(place, std::move(inode), goes_on);
   return plan.take();
 }
 
 wire::Transaction plan_link(Partitions& partitions, const EntryPlace& place, Found what) {
   Plan plan(partitions);
   plan.insert(place, what, 0);
-  plan.link(what.ino);
+  plan.link(place, what.ino);
+  return plan.take();
+}
+
+wire::Transaction plan_restore(Partitions& partitions, const EntryPlace& place, const Removed& removed) {
+  Plan plan(partitions);
+  plan.insert(place, {removed.what.ino(), removed.what.type()}, 0);
+  plan.revive(place, removed);
   return plan.take();
 }
 
 Result<wire::Transaction> plan_unlink(Partitions& partitions, const EntryPlace& place, Found found,
-                                      wire::UnlinkInode::Kind kind) {
+                                      wire::UnlinkInode::Kind kind, std::uint32_t uid) {
   if (!found.present()) return Error{Errc::not_found, "no entry " + place.name};
   if (kind == wire::UnlinkInode::MUST_BE_DIRECTORY && !found.is_directory())
     return Error{Errc::not_directory, place.name};
   if (kind == wire::UnlinkInode::MUST_NOT_BE_DIRECTORY && found.is_directory())
     return Error{Errc::is_directory, place.name};
   Plan plan(partitions);
-  plan.remove(place, found.ino);
-  plan.unlink(found.ino, kind);
+  const auto remover = remover_of(uid);
+  plan.remove(place, found.ino, &remover);
+  plan.unlink(place, found.ino, kind);
   return plan.take();
 }
 
@@ -127,8 +171,8 @@ wire::Transaction plan_exchange(Partitions& partitions, const RenameAsk& ask, Fo
   else if (parents_change && target.is_directory())
     plan.move_directory(target.ino, ask.from.dir);
   plan.insert(ask.to, source, target.ino);
-  plan.moved(source, ask.to.dir);
-  plan.moved(target, ask.from.dir);
+  plan.moved(source, ask.from, ask.to);
+  plan.moved(target, ask.to, ask.from);
   return plan.take();
 }
 
@@ -136,16 +180,18 @@ wire::Transaction plan_replace(Partitions& partitions, const RenameAsk& ask, Fou
   Plan plan(partitions);
   if (ask.leaves) {
     plan.insert(ask.from, {ask.leaves->attr().ino(), ask.leaves->attr().type()}, source.ino);
-    plan.create(*ask.leaves, false);
+    plan.create(ask.from, *ask.leaves, false);
   } else {
     plan.remove(ask.from, source.ino);
   }
   if (source.is_directory() && ask.from.dir != ask.to.dir) plan.move_directory(source.ino, ask.to.dir);
-  plan.insert(ask.to, source, target.ino);
+  const auto remover = remover_of(ask.uid);
+  plan.insert(ask.to, source, target.ino, &remover);
   if (target.present())
-    plan.unlink(target.ino, target.is_directory() ? wire::UnlinkInode::MUST_BE_DIRECTORY
-                                                  : wire::UnlinkInode::MUST_NOT_BE_DIRECTORY);
-  plan.moved(source, ask.to.dir);
+    plan.unlink(
+        ask.to, target.ino,
+        target.is_directory() ? wire::UnlinkInode::MUST_BE_DIRECTORY : wire::UnlinkInode::MUST_NOT_BE_DIRECTORY);
+  plan.moved(source, ask.from, ask.to);
   return plan.take();
 }
 }  // namespace

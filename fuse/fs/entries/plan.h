@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "fuse/fs/calls.h"
-#include "proto/client/client.h"
+#include "proto/client/whole_ring.h"
 
 namespace chordfs::fs {
 
@@ -19,12 +19,14 @@ class Plan {
  public:
   explicit Plan(Partitions& partitions) : partitions_(partitions) {}
 
-  void insert(const EntryPlace& place, Found what, Ino expected);
-  void remove(const EntryPlace& place, Ino expected);
-  void create(wire::Inode inode, bool goes_on);
-  void link(Ino ino);
-  void unlink(Ino ino, wire::UnlinkInode::Kind kind);
-  void moved(Found what, Ino parent);
+  /// `remover`: the entry that is replaced, or removed, goes into the trash; null: it gets another name.
+  void insert(const EntryPlace& place, Found what, Ino expected, const wire::Remover* remover = nullptr);
+  void remove(const EntryPlace& place, Ino expected, const wire::Remover* remover = nullptr);
+  void create(const EntryPlace& place, wire::Inode inode, bool goes_on);
+  void link(const EntryPlace& place, Ino ino);
+  void revive(const EntryPlace& place, const Removed& removed);
+  void unlink(const EntryPlace& place, Ino ino, wire::UnlinkInode::Kind kind);
+  void moved(Found what, const EntryPlace& from, const EntryPlace& to);
   /// A directory moves to another parent.
   void move_directory(Ino ino, Ino new_parent);
   wire::Transaction take() { return std::move(transaction_); }
@@ -40,14 +42,16 @@ class Plan {
 /// `goes_on`: the program that makes the file is about to write it.
 wire::Transaction plan_make(Partitions& partitions, const EntryPlace& place, wire::Inode inode, bool goes_on);
 wire::Transaction plan_link(Partitions& partitions, const EntryPlace& place, Found what);
-/// unlink(2) or rmdir(2), in the precedence of errors that Linux has.
+wire::Transaction plan_restore(Partitions& partitions, const EntryPlace& place, const Removed& removed);
+/// unlink(2) or rmdir(2) by user `uid`, in the precedence of errors that Linux has.
 Result<wire::Transaction> plan_unlink(Partitions& partitions, const EntryPlace& place, Found found,
-                                      wire::UnlinkInode::Kind kind);
+                                      wire::UnlinkInode::Kind kind, std::uint32_t uid = 0);
 
 struct RenameAsk {
   EntryPlace from, to;
   Rename how = Rename::plain;
   std::optional<wire::Inode> leaves = {};  ///< A whiteout for the old place. Not with an exchange.
+  std::uint32_t uid = 0;                   ///< Who renames.
 };
 /// The transaction has no parts if there is nothing to do. Of moves that would make a loop, only that of a directory
 /// directly into itself is refused here.

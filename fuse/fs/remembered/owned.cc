@@ -47,7 +47,12 @@ void Owned::adopt(wire::Inode directory, std::uint64_t lease) {
   if (!tree_) tree_.emplace(client_.arcs());
   const auto ino = directory.attr().ino();
   auto& arc = arcs_[client_.arc_of_ino(ino)];
-  if (arc.records.map().empty()) tree::put_level(arc.records, kLevelCurrent);
+  if (arc.records.map().empty()) {
+    wire::Settings settings;
+    settings.set_level(kLevelCurrent);
+    settings.set_mirror(true);
+    tree::put_settings(arc.records, settings);
+  }
   arc.lease = lease;
   arc.records.put(tree::inode_key(ino), tree::serialize(directory));
   directories_[ino] = ++uses_;

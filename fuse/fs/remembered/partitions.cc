@@ -31,6 +31,7 @@ std::vector<Partitions::Range> Partitions::all(Ino dir) {
 awaitable<Result<void>> Partitions::learn(Ino dir) {
   wire::Query query;
   query.mutable_read_partitions()->set_dir(dir);
+  query.set_at(cut_);
   auto answer = co_await client_.query(client_.arc_of_ino(dir), std::move(query));
   const bool gone =
       answer.code() == Errc::not_found || answer.code() == Errc::bad_handle || answer.code() == Errc::not_directory;

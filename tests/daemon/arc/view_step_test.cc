@@ -15,6 +15,7 @@ struct Walk {
   std::set<int> dead, leaving;
   std::uint64_t index = 1;
   int steps = 0, joints = 0;
+  std::size_t promised = 0;
   std::set<std::pair<Uuid, Generation>> complete;
 
   static Replicas nodes(std::initializer_list<int> numbers) {
@@ -28,6 +29,7 @@ struct Walk {
             .overdue = false,
             .self = *view.find(RaftGroup::uuid(leader)),
             .desired = desired,
+            .promised = promised,
             .live = [this](const Replica& one) { return !dead.contains(one.at.port); },
             .dead = [this](const Replica& one) { return dead.contains(one.at.port); },
             .complete = [this](const Replica& one) { return complete.contains({one.node, one.generation}); },
@@ -100,6 +102,19 @@ TEST(ViewStep, GrowsFromOneToFive) {
   EXPECT_EQ(walk.learners(), Set({4}));
   walk.go({1, 2, 3, 4, 5});
   EXPECT_EQ(walk.voters(), Set({1, 2, 3, 4, 5}));
+}
+
+TEST(ViewStep, ShrinksToWhatIsPromisedWhileAllWhoStayAnswer) {
+  Walk walk{.view = RaftGroup::view_of({1, 2, 3, 4, 5})};
+  walk.go({1, 2, 3});
+  EXPECT_EQ(walk.voters().size(), 5U) << "nothing but the setting makes voters superfluous";
+  walk.promised = 3;
+  walk.dead = {3};
+  walk.go({1, 2, 3});
+  EXPECT_EQ(walk.voters().size(), 5U);
+  walk.dead = {};
+  walk.go({1, 2, 3});
+  EXPECT_EQ(walk.voters(), Set({1, 2, 3}));
 }
 
 TEST(ViewStep, ShrinksFromFiveToOneWhenNodesLeave) {

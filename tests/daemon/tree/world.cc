@@ -394,7 +394,7 @@ class Check {
       expect(inode.attr().ino() == ino_, "inode knows its number");
       ++usage_.inodes;
       usage_.bytes += inode.attr().allocated();
-      check_links(inode.attr());
+      check_links(inode);
       apart += tree::load_contents(records_, inode);
       check_contents(inode);
       return true;
@@ -421,10 +421,13 @@ class Check {
     return found == map.end() ? typename Map::mapped_type{} : found->second;
   }
 
-  void check_links(const wire::Attr& attr) {
+  void check_links(const wire::Inode& inode) {
+    const auto& attr = inode.attr();
+    const bool in_trash = records_.get(tree::trash_age_key(inode.kept_since(), tree::inode_key(ino_))).has_value();
     bool is_orphan = records_.get(tree::orphan_key(ino_)).has_value();
     const bool is_cut = !tree::Cuts::of(records_, ino_).empty();
-    expect((attr.nlink() == 0 || is_cut) == is_orphan, "noted are those without a name, or with something to clean");
+    expect(in_trash ? attr.nlink() == 0 : (attr.nlink() == 0 || is_cut) == is_orphan,
+           "noted are those without a name, or with something to clean");
     auto names = at(names_.of_inode, ino_);
     if (names > 0) expect(at(names_.types, ino_) == attr.type(), "entries know the type");
     if (attr.type() != wire::FILE_DIRECTORY) {

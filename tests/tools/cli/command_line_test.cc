@@ -26,7 +26,7 @@ TEST(CommandLine, EverySubcommandHasItsHelp) {
   Program program;
   add_all(program);
   auto all = program.app.get_subcommands({});
-  EXPECT_EQ(all.size(), 28U);
+  EXPECT_EQ(all.size(), 35U);
   for (auto* sub : all) {
     auto help = sub->help();
     EXPECT_THAT(help, HasSubstr("Exit codes: 0 done; 1 failed")) << sub->get_name();

@@ -7,6 +7,7 @@
 
 #include "proto/base/activity_report.h"
 #include "proto/client/patience.h"
+#include "tools/sim/load/books.h"
 #include "tools/sim/load/lock_worker.h"
 #include "tools/sim/load/mount_program.h"
 #include "tools/sim/load/sign_worker.h"
@@ -217,6 +218,8 @@ class Workload::Auditor final : public MountProgram {
       }
       co_await runtime_.sleep(kCleanPoll);
     }
+    CO_TRY(auto sums, co_await wrong_sums(client_, found));
+    for (auto& wrong : sums) load_.ring_.violation(std::move(wrong));
     CO_TRY_VOID(co_await judge_blocks(found));
     co_return Result<void>();
   }
@@ -264,6 +267,8 @@ class Workload::Auditor final : public MountProgram {
       auto silent =
           std::ranges::count_if(open.sessions(), [&](auto session) { return client_.arc_of_ino(session) == arc; });
       if (silent > 0) left += fmt::format(" arc {}: {} open sessions", arc, silent);
+      if (const auto kept = still_kept(inodes); !kept.empty()) left += fmt::format(" arc {}:{}", arc, kept);
+      if (!inodes.walked()) left += fmt::format(" arc {}: its inodes do not know their names", arc);
       if (inodes.inodes() != named[arc])
         left += fmt::format(" arc {}: {} inodes, {} with a name", arc, inodes.inodes(), named[arc]);
     }

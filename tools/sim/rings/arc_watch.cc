@@ -310,7 +310,8 @@ void ArcWatch::committed_first(const Raft& raft, const Seen& seen, std::uint64_t
 
 void ArcWatch::look_at_view(ArcNumber arc, ArcHistory& told, const ArcView& next) {
   if (!told.view) return;
-  const auto wrong = wrong_view(*told.view, next, [this](const Uuid& node) {
+  const auto wrong = wrong_view(*told.view, next, [&](const Uuid& node) {
+    if (std::ssize(next.voters) >= ring_.replicas_set_min()) return true;
     const auto known = uuids_.find(node);
     return known != uuids_.end() && (ring_.leaving(known->second.first) || ring_.gone(known->second.first));
   });

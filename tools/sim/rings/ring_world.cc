@@ -67,7 +67,8 @@ class RingWorld::NodeProgram final : public Program {
                       .entries_max = ring.options_.entries_max,
                       .level = ring.options_.level,
                       .evict_after = ring.options_.evict_after,
-                      .sweep_every = ring.options_.sweep_every};
+                      .sweep_every = ring.options_.sweep_every,
+                      .keep_deleted = ring.options_.keep_deleted};
     config.ring.on_change = [&ring] { ring.ring_changed_ = true; };
     return config;
   }
@@ -410,7 +411,7 @@ std::vector<RingWorld::Index> RingWorld::holders(ArcNumber arc) const {
     if (next == positions.end()) next = positions.begin();
     if (std::ranges::count(order, next->second) == 0) order.push_back(next->second);
   }
-  order.resize(std::min(order.size(), static_cast<std::size_t>(options_.replicas)));
+  order.resize(std::min(order.size(), static_cast<std::size_t>(replicas_)));
   return order;
 }
 

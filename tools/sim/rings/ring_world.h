@@ -46,6 +46,8 @@ struct RingWorldOptions {
   std::uint32_t level = kLevelCurrent;  ///< kLevelFirst: as a ring that older versions made.
   Duration evict_after = 3s;
   Duration sweep_every = 5s;
+  /// A little longer than an orphan waits for its purge, so that the trash is passed through in every scenario.
+  Duration keep_deleted = 14s;
   SimDiskOptions disk = {};
   bool check_ring = false;   ///< Zave's invariant; only for failures that her theorem allows.
   bool clock_rates = false;  ///< Nodes' clocks run at 0.8 to 1.25 of the world's.
@@ -77,6 +79,13 @@ class RingWorld {
   /// `chordfs upgrade`, asked for until it is done.
   void upgrade();
   bool upgraded() const { return upgraded_; }
+  /// For the judges: `chordfs replicas` is about to be run.
+  void expect_replicas(int replicas) {
+    replicas_ = replicas;
+    replicas_set_min_ = std::min(replicas_set_min_, replicas);
+  }
+  /// Groups may become as small as this though nobody leaves.
+  int replicas_set_min() const { return replicas_set_min_; }
   /// Unless it runs already or has left. `via`: the peer on its command line, instead of the one before.
   void restart(Index index, std::optional<Index> via = {});
   /// Its host is down, and gets another address, which nobody has had.
@@ -193,6 +202,7 @@ class RingWorld {
   std::string ring_text() const;
 
   const RingWorldOptions options_;
+  int replicas_ = options_.replicas, replicas_set_min_ = kReplicasMax + 1;
   std::vector<std::unique_ptr<Slot>> slots_;
   RingMode mode_ = RingMode::small;
   bool ring_changed_ = false;

@@ -1,0 +1,244 @@
+#include "fuse/fs/data/quotas.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "daemon/state/defects.h"
+#include "proto/client/whole_ring.h"
+#include "proto/wire/limits.h"
+
+namespace chordfs::fs {
+
+namespace {
+/// How often an account looks whether other mounts need room.
+constexpr Duration kAccountLookEvery = 300ms;
+constexpr Duration kAccountIdleFor = 10s;
+/// Longer than names stay in the journal of another mount that has just removed files.
+constexpr Duration kAskRoomAgainAfter = 100ms;
+}  // namespace
+
+struct Quotas::Account {
+  Ino dir = 0;
+  std::uint64_t session = 0;  ///< As Core counts them: the one that holds the grant. 0: nothing was granted yet.
+  wire::Amount limit;
+  wire::Amount left;       ///< Granted and not used.
+  wire::Amount granted;    ///< `left` after the last grant.
+  wire::Amount unsettled;  ///< Used, and perhaps not in the directory's sum.
+  wire::Amount in_calls;   ///< Of that, by calls that have not ended.
+  std::set<Ino> written;   ///< Files that may have some of it unsent.
+  std::uint64_t demands = 0;
+  bool used_since_grant = false;
+  Time used{};
+  int waiting = 0;
+  Semaphore turn{1};
+  Signal half_used;
+
+  bool is_half_used() const { return !fits(granted - left, left, limit); }
+};
+
+Quotas::Charge::Charge(Accounts accounts, wire::Amount amount, Ino file)
+    : accounts_(std::move(accounts)), amount_(std::move(amount)), file_(file) {
+  for (const auto& account : accounts_) {
+    account->left = account->left - amount_;
+    account->unsettled = account->unsettled + amount_;
+    account->in_calls = account->in_calls + amount_;
+    account->used_since_grant = true;
+    if (account->is_half_used()) account->half_used.notify_all();
+  }
+}
+
+Quotas::Charge::~Charge() {
+  for (const auto& account : accounts_) {
+    account->in_calls = account->in_calls - amount_;
+    if (file_ != 0) account->written.insert(file_);
+  }
+}
+
+// ---- What is charged ----
+
+awaitable<Result<std::vector<Ino>>> Quotas::above(Ino dir) {
+  std::vector<Ino> dirs;
+  if (!core_.client.has_quotas() || core_.snapshots.has(dir)) co_return dirs;
+  for (int level = 0; dir != 0; ++level) {
+    if (level == kLevelsMax) co_return Error{Errc::io_error, "a path without an end"};
+    const auto* known = ways_.find(dir);
+    Way way = known ? *known : Way{};
+    if (const auto now = core_.runtime().now(); !known || now >= way.asked + kWayKnownFor) {
+      const auto attr = co_await core_.get_attr(dir);
+      if (!attr && attr.code() != Errc::bad_handle) co_return attr.error();
+      const bool is_there = attr && attr->nlink() > 0;
+      way = {is_there && dir != kRootIno ? attr->parent() : 0, is_there && attr->has_quota(), now};
+      ways_.put(dir, way);
+    }
+    if (way.has_quota) dirs.push_back(dir);
+    dir = way.parent;
+  }
+  co_return dirs;
+}
+
+awaitable<Result<Quotas::Charge>> Quotas::charge_name(Ino dir) {
+  if (!core_.client.has_quotas()) co_return Charge();
+  CO_TRY(auto dirs, co_await above(dir));
+  co_return co_await charge(std::move(dirs), wire::amount_of(0, 1), 0);
+}
+
+awaitable<Result<Quotas::Charge>> Quotas::charge_bytes(std::shared_ptr<InodeState> file,
+                                                       std::optional<std::uint64_t> offset, std::uint64_t bytes) {
+  const auto& attr = file->attr;
+  if (!core_.client.has_quotas() || attr.nlink() == 0) co_return Charge();
+  // Only of a file without holes is it known, without its map, that a write takes the place of other bytes.
+  if (offset && *offset < attr.size() && attr.allocated() >= attr.size())
+    bytes -= std::min(bytes, attr.size() - *offset);
+  if (bytes == 0) co_return Charge();
+  // A file that was opened before an upgrade has learnt its directory since, which is no change of its version.
+  if (attr.parent() == 0) CO_TRY_VOID(co_await core_.get_attr(file->ino));
+  CO_TRY(auto dirs, co_await above(attr.parent()));
+  co_return co_await charge(std::move(dirs), wire::amount_of(bytes, 0), file->ino);
+}
+
+awaitable<Result<Quotas::Charge>> Quotas::charge_move(Ino ino, Ino from, Ino to) {
+  if (!core_.client.has_quotas() || from == to) co_return Charge();
+  CO_TRY(auto dirs, co_await above(to));
+  CO_TRY(const auto before, co_await above(from));
+  std::erase_if(dirs, [&](Ino dir) { return std::ranges::count(before, dir) > 0; });
+  if (dirs.empty()) co_return Charge();
+  const auto attr = co_await core_.get_attr(ino);
+  if (attr.code() == Errc::bad_handle) co_return Charge();  // The call itself will say so.
+  if (!attr) co_return attr.error();
+  auto amount = wire::amount_of(attr->allocated(), 1);
+  if (attr->type() == wire::FILE_DIRECTORY && attr->nlink() > 0) {
+    CO_TRY_VOID(co_await writes_.send_all());
+    CO_TRY_VOID(co_await settle_sums(core_.client));
+    CO_TRY(const auto below, co_await read_sum(core_.client, ino));
+    amount = amount + below.sum();
+  }
+  co_return co_await charge(std::move(dirs), amount, 0);
+}
+
+// ---- Accounts ----
+
+std::shared_ptr<Quotas::Account> Quotas::account_of(Ino dir) {
+  auto account = accounts_[dir];
+  if (!account) {
+    account = accounts_[dir] = std::make_shared<Account>();
+    account->dir = dir;
+    core_.tasks.spawn("look after a quota", watch(account));
+  }
+  account->used = core_.runtime().now();
+  return account;
+}
+
+bool Quotas::has_room(Account& account, const wire::Amount& amount) const {
+  return account.session == core_.session && !core_.has_expired(account.session) &&
+         fits(amount, account.left, account.limit);
+}
+
+awaitable<Result<Quotas::Charge>> Quotas::charge(std::vector<Ino> dirs, wire::Amount amount, Ino file) {
+  if (dirs.empty()) co_return Charge();
+  for (;;) {
+    // A grant ends with its session, of which this mount may not have heard yet.
+    if (!core_.client.is_session_sure()) CO_TRY_VOID(co_await core_.confirm_session());
+    Accounts accounts;
+    for (const auto dir : dirs) accounts.push_back(account_of(dir));
+    const auto lacking = std::ranges::find_if(accounts, [&](const auto& one) { return !has_room(*one, amount); });
+    if (lacking == accounts.end()) co_return Charge(std::move(accounts), amount, file);
+    CO_TRY_VOID(co_await wait_for_room(*lacking, amount));
+  }
+}
+
+awaitable<Result<void>> Quotas::wait_for_room(std::shared_ptr<Account> account, wire::Amount amount) {
+  ++account->waiting;
+  const AtEnd waited([&] { --account->waiting; });
+  const auto until = core_.runtime().now() + kQuotaWaitMax;
+  for (bool was_full = false;;) {
+    {
+      auto turn = co_await account->turn.acquire();
+      if (has_room(*account, amount)) co_return Result<void>();
+      CO_TRY(const auto grant, co_await ask(*account, {.needs = amount}));
+      if (!grant.is_short()) co_return Result<void>();
+      if ((grant.is_full() && was_full) || core_.runtime().now() >= until)
+        co_return Error{Errc::over_quota, fmt::format("the quota of directory {:x} is used up", account->dir)};
+      was_full = grant.is_full();
+    }
+    co_await core_.runtime().sleep(core_.runtime().jitter(kAskRoomAgainAfter));
+  }
+}
+
+/// Afterwards the directory's sum has what calls had added that were over before.
+awaitable<Result<void>> Quotas::settle(Account& account) {
+  const auto over = account.unsettled - account.in_calls;
+  auto written = std::exchange(account.written, {});
+  // What is unsent from before the quota, or from an earlier process of this mount, was never charged.
+  auto done = co_await writes_.send_all(account.session == 0 ? nullptr : &written);
+  if (done && !planted(Defect::ceiling_lowered_unsettled)) done = co_await settle_sums(core_.client);
+  if (done)
+    account.unsettled = account.unsettled - over;
+  else
+    account.written.merge(written);
+  co_return done;
+}
+
+awaitable<Result<wire::Grant>> Quotas::ask(Account& account, Asking asking) {
+  const bool goes_on = asking.keeps_left && account.session == core_.session;
+  // Without a limit nothing was granted, and `left` has only counted down.
+  const auto kept = [&](std::int64_t left) { return goes_on ? std::max<std::int64_t>(left, 0) : 0; };
+  account.left = wire::amount_of(kept(account.left.bytes()), kept(account.left.files()));
+  const bool is_fresh = account.session == 0 && core_.unsent_bytes == 0 && core_.memos.generation() == 0;
+  if (!is_fresh) CO_TRY_VOID(co_await settle(account));
+  wire::Step step;
+  auto& ceiling = *step.mutable_set_ceiling();
+  ceiling.set_dir(account.dir);
+  *ceiling.mutable_holds() =
+      account.unsettled + wire::amount_of(kept(account.left.bytes()), kept(account.left.files()));
+  *ceiling.mutable_needs() = asking.needs;
+  ceiling.set_wants_more(std::exchange(account.used_since_grant, false) || account.waiting > 0);
+  const auto session = core_.session;
+  const auto answer = co_await core_.transact_step(std::move(step), account.dir);
+  // A directory that is gone has no quota.
+  if (!answer && answer.code() != Errc::bad_handle) co_return answer.error();
+  const auto grant = answer ? answer->grant() : wire::Grant();
+  // Where there was no limit until now, `left` is below nothing by what was used since the request.
+  account.granted = account.left = account.left + grant.more();
+  account.session = session;
+  account.limit = grant.limit();
+  account.demands = grant.demands();
+  co_return grant;
+}
+
+awaitable<bool> Quotas::look_after(Account& account) {
+  const auto is_idle = [&] {
+    return account.waiting == 0 && is_zero(account.in_calls) && core_.runtime().now() >= account.used + kAccountIdleFor;
+  };
+  const auto seen = account.demands;
+  const auto sum =
+      account.is_half_used() || is_idle() ? std::nullopt : std::optional(co_await read_sum(core_.client, account.dir));
+  auto turn = co_await account.turn.acquire();
+  if (is_idle()) {
+    account.used_since_grant = false;
+    co_return !co_await ask(account, {}) || !is_idle();
+  }
+  const bool demanded = sum && *sum && seen == account.demands &&
+                        ((*sum)->demands() != seen || (*sum)->inode().attr().quota() != account.limit);
+  if (demanded || (account.is_half_used() && account.used_since_grant))
+    std::ignore = co_await ask(account, {.needs = {}, .keeps_left = !demanded});
+  co_return true;
+}
+
+awaitable<void> Quotas::watch(std::shared_ptr<Account> account) {
+  do {
+    co_await account->half_used.wait_for(core_.runtime(), kAccountLookEvery);
+  } while (co_await look_after(*account));
+  accounts_.erase(account->dir);
+}
+
+awaitable<void> Quotas::stop() {
+  for (const auto& [dir, account] : std::map(accounts_)) {
+    auto turn = co_await account->turn.acquire();
+    account->used_since_grant = false;
+    // If this fails, the grant ends with the session.
+    if (account->session == core_.session && !co_await ask(*account, {})) co_return;
+  }
+}
+
+}  // namespace chordfs::fs

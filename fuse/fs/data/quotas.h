@@ -1,0 +1,92 @@
+#pragma once
+// Quotas: keeps programs within the quotas of the directories above them. For each such directory the mount has an
+// account: what the directory's arc has granted (daemon/tree/quotas.h), and what programs have used of that. A call is
+// charged before it is done, and needs no message while the grant lasts. Only additions are charged. What is removed,
+// written over or was never stored becomes room again when the mount sends what is unsent, lets the sums settle, and
+// tells the arc that it holds less.
+//
+// Owner: FileSystem. Thread: the Runtime's.
+// Errors: over_quota, once the directory is full or other mounts have not given room back within kQuotaWaitMax.
+// Limits: a directory that another mount moves, or that gets a quota, is charged as before for up to kWayKnownFor.
+
+#include <map>
+#include <memory>
+#include <set>
+#include <vector>
+
+#include "fuse/fs/core/core.h"
+#include "fuse/fs/data/write_behind.h"
+#include "proto/wire/amount.h"
+
+namespace chordfs::fs {
+
+inline constexpr Duration kWayKnownFor = 1s;
+/// Longer than it takes until what a dead mount held is free.
+inline constexpr Duration kQuotaWaitMax = 25s;
+
+class Quotas {
+  struct Account;
+  using Accounts = std::vector<std::shared_ptr<Account>>;
+
+ public:
+  /// Room for one call. It lives until the call has put what it adds among the unsent, or into the ring.
+  class Charge {
+   public:
+    Charge() = default;
+    Charge(Accounts accounts, wire::Amount amount, Ino file);
+    Charge(Charge&& other) noexcept
+        : accounts_(std::exchange(other.accounts_, {})), amount_(std::move(other.amount_)), file_(other.file_) {}
+    ~Charge();
+
+   private:
+    Accounts accounts_;
+    wire::Amount amount_;
+    Ino file_ = 0;
+  };
+
+  Quotas(Core& core, WriteBehind& writes) : core_(core), writes_(writes) {}
+
+  /// Gives back all that this mount holds.
+  awaitable<void> stop();
+
+  awaitable<Result<Charge>> charge_name(Ino dir);
+  /// For `bytes` that will be held at `offset` of the file, or at its end.
+  awaitable<Result<Charge>> charge_bytes(std::shared_ptr<InodeState> file, std::optional<std::uint64_t> offset,
+                                         std::uint64_t bytes);
+  /// The inode, and all below it, will lie in `to`. `from`: where it lies; 0: it may count nowhere yet.
+  awaitable<Result<Charge>> charge_move(Ino ino, Ino from, Ino to);
+  /// This mount has moved the directory.
+  void moved(Ino dir) { ways_.erase(dir); }
+  /// The directory itself and those above it, as far as they have quotas.
+  awaitable<Result<std::vector<Ino>>> above(Ino dir);
+
+ private:
+  struct Way {
+    Ino parent = 0;  ///< 0: the way ends here.
+    bool has_quota = false;
+    Time asked{};
+  };
+  /// What to ask the arc for.
+  struct Asking {
+    wire::Amount needs;
+    bool keeps_left = false;  ///< Programs go on with what is left meanwhile.
+  };
+
+  awaitable<Result<Charge>> charge(std::vector<Ino> dirs, wire::Amount amount, Ino file);
+  std::shared_ptr<Account> account_of(Ino dir);
+  bool has_room(Account& account, const wire::Amount& amount) const;
+  awaitable<Result<void>> wait_for_room(std::shared_ptr<Account> account, wire::Amount amount);
+  /// The caller has the account's turn.
+  awaitable<Result<wire::Grant>> ask(Account& account, Asking asking);
+  awaitable<Result<void>> settle(Account& account);
+  awaitable<void> watch(std::shared_ptr<Account> account);
+  /// False: the account is closed.
+  awaitable<bool> look_after(Account& account);
+
+  Core& core_;
+  WriteBehind& writes_;
+  Lru<Ino, Way> ways_{core_.sizes.directories};
+  std::map<Ino, std::shared_ptr<Account>> accounts_;
+};
+
+}  // namespace chordfs::fs

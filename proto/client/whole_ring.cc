@@ -1,0 +1,154 @@
+#include "proto/client/whole_ring.h"
+
+#include <algorithm>
+#include <set>
+
+#include "proto/base/at_once.h"
+#include "proto/wire/settings.h"
+
+namespace chordfs {
+
+namespace {
+constexpr std::size_t kArcsAskedAtOnce = 32;
+/// One answer speaks for many arcs in a small ring, so the first questions are few.
+constexpr std::size_t kLeadersAskedFirst = 4;
+constexpr int kSettingsAttempts = 50;
+
+awaitable<Result<wire::Inode>> read_inode(Client& client, std::uint64_t ino) {
+  wire::Query query;
+  query.mutable_get_inode()->set_ino(ino);
+  CO_TRY(auto answer, co_await client.query(client.arc_of_ino(ino), std::move(query)));
+  co_return std::move(*answer.mutable_inode());
+}
+}  // namespace
+
+Error needs_upgrade(Error error) {
+  if (error.code != Errc::bad_message) return error;
+  return {Errc::not_supported, "the ring is still used as by an older version: run \"chordfs upgrade\" first"};
+}
+
+Result<wire::Answer> accepted(Result<wire::Answer> answer) {
+  if (answer && answer->error() != 0) return Error{static_cast<Errc>(answer->error()), answer->context()};
+  return answer;
+}
+
+// ---- Settings ----
+
+awaitable<Result<wire::RingSettings>> read_settings(Client& client) {
+  wire::Query query;
+  query.mutable_get_settings();
+  auto answer = co_await client.query(0, std::move(query));
+  if (!answer) co_return needs_upgrade(answer.error());
+  co_return std::move(*answer->mutable_settings());
+}
+
+awaitable<Result<wire::RingSettings>> change_settings(RingClient& client,
+                                                      std::function<Result<void>(wire::RingSettings&)> change) {
+  for (int attempt = 0; attempt < kSettingsAttempts; ++attempt) {
+    CO_TRY(auto before, co_await read_settings(client));
+    wire::Operation operation;
+    auto& wanted = *operation.mutable_put_settings()->mutable_settings() = before;
+    CO_TRY_VOID(change(wanted));
+    CO_TRY_VOID(check_settings(wanted));
+    if (wanted.SerializeAsString() == before.SerializeAsString()) co_return before;
+    auto answer = accepted(co_await client.operate(0, std::move(operation)));
+    if (answer) co_return std::move(*answer->mutable_settings());
+    if (answer.code() != Errc::stale) co_return answer.error();
+  }
+  co_return Error{Errc::busy, "others keep changing the ring's settings: try again"};
+}
+
+int replicas_in(const std::vector<wire::Status>& statuses) {
+  std::pair<std::uint64_t, std::uint32_t> latest;
+  for (const auto& status : statuses) latest = std::max(latest, {status.settings(), status.replicas()});
+  return static_cast<int>(std::min<std::uint32_t>(latest.second, 99));
+}
+
+// ---- All arcs ----
+
+awaitable<Result<std::vector<wire::QueryAnswer>>> ask_all_arcs(Client& client, wire::Query query) {
+  std::vector<wire::QueryAnswer> answers(client.arcs().count());
+  CO_TRY_VOID(co_await at_once(client.runtime(), answers.size(), kArcsAskedAtOnce,
+                               [&](std::size_t arc) -> awaitable<Result<void>> {
+                                 CO_TRY(answers[arc], co_await client.query(static_cast<ArcNumber>(arc), query));
+                                 co_return Result<void>();
+                               }));
+  co_return answers;
+}
+
+awaitable<Result<std::vector<wire::QueryAnswer>>> ask_all_leaders(Client& client, wire::Query query) {
+  std::vector<wire::QueryAnswer> answers;
+  std::set<ArcNumber> left;
+  for (ArcNumber arc = 0; arc < client.arcs().count(); ++arc) left.insert(arc);
+  for (auto width = kLeadersAskedFirst; !left.empty(); width = std::min(2 * width, kArcsAskedAtOnce)) {
+    // Neighbouring arcs mostly have one leader, so those that are asked lie far apart.
+    const std::vector<ArcNumber> arcs(left.begin(), left.end());
+    const auto count = std::min(width, arcs.size());
+    CO_TRY_VOID(co_await at_once(client.runtime(), count, count, [&](std::size_t i) -> awaitable<Result<void>> {
+      const auto asked = arcs[i * arcs.size() / count];
+      CO_TRY(auto answer, co_await client.query(asked, query));
+      if (std::ranges::count(answer.led(), asked) == 0)
+        co_return Error{Errc::unavailable, "an arc has just changed its leader"};
+      erase_where(*answer.mutable_led(), [&](auto arc) { return left.erase(arc) == 0; });
+      if (!answer.led().empty()) answers.push_back(std::move(answer));
+      co_return Result<void>();
+    }));
+  }
+  co_return answers;
+}
+
+// ---- Sums ----
+
+awaitable<Result<void>> settle_sums(Client& client) {
+  wire::Query query;
+  query.mutable_settle();
+  const auto answers = co_await ask_all_leaders(client, std::move(query));
+  if (!answers) co_return needs_upgrade(answers.error());
+  co_return Result<void>();
+}
+
+awaitable<Result<wire::QueryAnswer>> read_sum(Client& client, std::uint64_t dir) {
+  wire::Query query;
+  query.mutable_get_sum()->set_dir(dir);
+  auto answer = co_await client.query(client.arc_of_ino(dir), std::move(query));
+  if (!answer) co_return needs_upgrade(answer.error());
+  co_return answer;
+}
+
+// ---- The trash ----
+
+awaitable<Result<std::vector<Removed>>> list_removed(Client& client, std::uint64_t dir, std::string name) {
+  CO_TRY(const auto inode, co_await read_inode(client, dir));
+  // A removed name stays in the arc where it stood, also when its partition is split or goes.
+  const bool anywhere = inode.partitioned() || inode.was_partitioned();
+  std::vector<Removed> found;
+  const auto list = [&](std::size_t i) -> awaitable<Result<void>> {
+    const auto arc = anywhere ? static_cast<ArcNumber>(i) : client.arc_of_ino(dir);
+    wire::Query query;
+    query.mutable_list_removals()->set_dir(dir);
+    query.mutable_list_removals()->set_name(name);
+    for (;;) {
+      auto page = co_await client.query(arc, query);
+      if (!page) co_return needs_upgrade(page.error());
+      for (auto& removal : *page->mutable_removals()) found.push_back({dir, arc, std::move(removal)});
+      if (page->end()) co_return Result<void>();
+      query.mutable_list_removals()->set_after(page->go_on_from());
+    }
+  };
+  CO_TRY_VOID(co_await at_once(client.runtime(), anywhere ? client.arcs().count() : 1, kArcsAskedAtOnce, list));
+  std::ranges::sort(found, [](const Removed& a, const Removed& b) {
+    return a.what.name() != b.what.name() ? a.what.name() < b.what.name() : a.what.at() < b.what.at();
+  });
+  co_return found;
+}
+
+awaitable<Result<std::optional<wire::Inode>>> restorable(Client& client, std::uint64_t ino) {
+  auto inode = co_await read_inode(client, ino);
+  if (inode.code() == Errc::bad_handle) co_return std::optional<wire::Inode>();
+  if (!inode) co_return inode.error();
+  const auto& attr = inode->attr();
+  const bool can = attr.nlink() == 0 ? inode->kept_since() != 0 : attr.type() != wire::FILE_DIRECTORY;
+  co_return can ? std::optional(*std::move(inode)) : std::nullopt;
+}
+
+}  // namespace chordfs

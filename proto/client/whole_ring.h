@@ -1,0 +1,47 @@
+#pragma once
+// What is asked of the whole ring, and not of one inode: its settings, and questions to all arcs or all leaders.
+// Thread: the Runtime's. Errors: those of Client; not_supported, with what to do, where the ring is not upgraded.
+
+#include <functional>
+#include <vector>
+
+#include "proto/client/ring_client.h"
+
+namespace chordfs {
+
+/// The same error, but one that a ring of the first level gives says that it has to be upgraded.
+Error needs_upgrade(Error error);
+/// The error in an answer, if there is one.
+Result<wire::Answer> accepted(Result<wire::Answer> answer);
+
+awaitable<Result<wire::RingSettings>> read_settings(Client& client);
+/// Lets `change` edit the settings, and logs them unless they are as before. If another program was faster, or an
+/// answer was lost, `change` is called again with what is there then. Returns the settings that count.
+awaitable<Result<wire::RingSettings>> change_settings(RingClient& client,
+                                                      std::function<Result<void>(wire::RingSettings&)> change);
+
+/// How many copies the ring is to have, by the nodes that know the latest settings. 0: no node says.
+int replicas_in(const std::vector<wire::Status>& statuses);
+
+/// The answers by arc.
+awaitable<Result<std::vector<wire::QueryAnswer>>> ask_all_arcs(Client& client, wire::Query query);
+/// For questions that a node answers for all arcs that it leads. Each arc is in `led` of exactly one answer.
+awaitable<Result<std::vector<wire::QueryAnswer>>> ask_all_leaders(Client& client, wire::Query query);
+
+/// When this returns, the sums of all directories contain what arcs had acknowledged when it was called.
+awaitable<Result<void>> settle_sums(Client& client);
+/// `sum`, `inode` and `demands` of a directory, as they are without settling.
+awaitable<Result<wire::QueryAnswer>> read_sum(Client& client, std::uint64_t dir);
+
+/// A name in the trash, and the arc that keeps it.
+struct Removed {
+  std::uint64_t dir = 0;
+  ArcNumber arc = 0;
+  wire::Removal what;
+};
+/// The removed names of a directory, which may be in the trash itself. Only those of `name` if that is given.
+awaitable<Result<std::vector<Removed>>> list_removed(Client& client, std::uint64_t dir, std::string name = {});
+/// The inode that a removed name would stand for again. Nothing: it is gone, or a directory that has a name again.
+awaitable<Result<std::optional<wire::Inode>>> restorable(Client& client, std::uint64_t ino);
+
+}  // namespace chordfs

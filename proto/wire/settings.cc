@@ -1,0 +1,66 @@
+#include "proto/wire/settings.h"
+
+#include <fmt/format.h>
+
+#include <map>
+#include <set>
+
+#include "proto/wire/limits.h"
+#include "proto/wire/names.h"
+
+namespace chordfs {
+
+Result<void> check_settings(const wire::RingSettings& settings) {
+  const auto seconds_max = static_cast<std::uint64_t>(kSettingTimeMax.count());
+  if (settings.replicas() != 0 && (settings.replicas() > kReplicasMax || settings.replicas() % 2 == 0))
+    return Error{Errc::invalid, fmt::format("the number of copies is odd, from 1 to {}", kReplicasMax)};
+  if (settings.keep_deleted_seconds() > seconds_max)
+    return Error{Errc::invalid, "removed files are kept for ten years at most"};
+  if (std::max({settings.snapshots_size(), settings.schedules_size(), settings.marked_size() / 2}) > kSnapshotsMax)
+    return Error{Errc::invalid,
+                 fmt::format("a ring has {} snapshots at most: remove some with chordfs snapshot rm", kSnapshotsMax)};
+  for (const auto& snapshot : settings.snapshots())
+    if (!is_name(snapshot.name()))
+      return Error{Errc::invalid, "the name of a snapshot is that of a file: 1 to 255 bytes without /, not . or .."};
+  for (const auto& schedule : settings.schedules())
+    if (schedule.every_seconds() == 0 || schedule.every_seconds() > seconds_max || schedule.keep() == 0)
+      return Error{Errc::invalid, "a schedule has a time of up to ten years, and keeps at least one snapshot"};
+  return {};
+}
+
+const wire::Snapshot* find_snapshot(const wire::RingSettings& settings, std::uint64_t dir, std::string_view name) {
+  for (const auto& snapshot : settings.snapshots())
+    if (snapshot.dir() == dir && snapshot.name() == name) return &snapshot;
+  return nullptr;
+}
+
+bool has_cut(const wire::RingSettings& settings, std::uint64_t cut) {
+  return std::ranges::count(settings.snapshots(), cut, &wire::Snapshot::cut) > 0;
+}
+
+Result<void> want_snapshot(wire::RingSettings& settings, const wire::Snapshot& snapshot) {
+  if (const auto* there = find_snapshot(settings, snapshot.dir(), snapshot.name())) {
+    if (there->id() == snapshot.id()) return {};
+    return Error{Errc::exists, "it has a snapshot of this name: choose another, or remove that one"};
+  }
+  *settings.add_snapshots() = snapshot;
+  if (std::ranges::count(settings.marked(), snapshot.dir()) == 0) settings.add_marked(snapshot.dir());
+  return {};
+}
+
+void drop_surplus(wire::RingSettings& settings) {
+  std::map<std::uint64_t, std::uint32_t> places;
+  for (const auto& schedule : settings.schedules()) places[schedule.dir()] = schedule.keep();
+  std::set<std::uint64_t> surplus;
+  for (auto one = settings.snapshots().rbegin(); one != settings.snapshots().rend(); ++one) {
+    const auto left = places.find(one->dir());
+    if (!one->scheduled() || one->cut() == 0 || left == places.end()) continue;
+    if (left->second == 0)
+      surplus.insert(one->id());
+    else
+      --left->second;
+  }
+  erase_where(*settings.mutable_snapshots(), [&](const auto& one) { return surplus.contains(one.id()); });
+}
+
+}  // namespace chordfs

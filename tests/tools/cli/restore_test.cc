@@ -1,0 +1,53 @@
+// What `chordfs restore` chooses, and the times that it is given.
+#include <gtest/gtest.h>
+
+#include "tools/cli/removed.h"
+#include "tools/cli/times.h"
+
+namespace chordfs::cli {
+namespace {
+
+constexpr std::int64_t kOneSecond = 1'000'000'000;
+
+Item removed_at(std::size_t parent, const std::string& name, std::int64_t second, std::uint32_t uid = 0) {
+  Item item;
+  item.parent = parent;
+  item.name = name;
+  auto& what = item.removed.emplace().what;
+  what.set_at(second * kOneSecond);
+  what.set_uid(uid);
+  return item;
+}
+
+std::vector<Item> removed_tree() {
+  return {removed_at(Item::kTop, "top", 1000), removed_at(0, "last", 999), removed_at(0, "first", 950),
+          removed_at(0, "long ago", 500),      removed_at(0, "last", 600), removed_at(0, "by another", 998, 5)};
+}
+
+TEST(Choose, TakesTheLastRunOfOneUser) {
+  EXPECT_EQ(choose(removed_tree(), std::nullopt), std::vector({true, true, true, false, false, false}));
+}
+
+TEST(Choose, TakesWhatWasThereAtATime) {
+  EXPECT_EQ(choose(removed_tree(), 550 * kOneSecond), std::vector({true, false, true, false, true, true}));
+}
+
+TEST(Times, SpansAreReadAsTheyAreWritten) {
+  for (const auto* text : {"90 s", "30 min", "24 h", "7 d"})
+    EXPECT_EQ(span_text(parse_span(text).value_or(std::chrono::seconds(0))), text);
+  EXPECT_EQ(parse_span("off"), std::chrono::seconds(0));
+  for (const auto* text : {"", "5", "-1h", "1.5h", "1m", "h", "4000d", "99999999999s"})
+    EXPECT_EQ(parse_span(text), std::nullopt) << text;
+}
+
+TEST(Times, MomentsAreReadAsTheyAreWritten) {
+  const auto now = parse_moment("2026-06-10 14:03:05", 0).value_or(0);
+  EXPECT_EQ(moment_text(now), "2026-06-10 14:03:05");
+  EXPECT_EQ(parse_moment("14:03", now), now - (5 * kOneSecond));
+  EXPECT_EQ(parse_moment("2min", now), now - (120 * kOneSecond));
+  for (const auto* text : {"", "yesterday", "2026-02-30", "25:00", "14:03 or so"})
+    EXPECT_EQ(parse_moment(text, now), std::nullopt) << text;
+}
+
+}  // namespace
+}  // namespace chordfs::cli

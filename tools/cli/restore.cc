@@ -1,0 +1,186 @@
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <map>
+
+#include "proto/base/at_once.h"
+#include "proto/base/utf8.h"
+#include "tools/cli/progress.h"
+#include "tools/cli/removed.h"
+#include "tools/cli/session.h"
+#include "tools/cli/text.h"
+#include "tools/cli/times.h"
+#include "tools/cli/tree.h"
+#include "tools/cli/where.h"
+
+namespace chordfs::cli {
+
+namespace {
+constexpr std::size_t kRestoredAtOnce = 32;
+/// By then the partitions of a large directory have told its inode of their changes, which moves its mtime.
+constexpr Duration kPartitionsToldWithin = 1500ms;
+
+struct RestoreAsked {
+  std::string path, to, at;
+  bool recursive = false;
+};
+
+/// Brings chosen items back, each directory before what was in it.
+class Restorer {
+ public:
+  Restorer(FileSystem& files, std::vector<Item> items, std::vector<bool> chosen)
+      : files_(files), items_(std::move(items)), chosen_(std::move(chosen)), now_(items_.size()) {}
+
+  /// `top`: where the path itself goes.
+  awaitable<Result<void>> run(EntryPlace top) {
+    top_ = std::move(top);
+    // Items stand in the order of their depth. One level ends where the first item of a directory in it stands.
+    for (std::size_t from = 0, to = 0; from < items_.size(); from = to) {
+      while (to < items_.size() && (items_[to].parent == Item::kTop || items_[to].parent < from)) ++to;
+      CO_TRY_VOID(co_await at_once(files_.client().runtime(), to - from, kRestoredAtOnce,
+                                   [&](std::size_t i) { return restore(from + i); }));
+    }
+    show_status("");
+    co_return co_await set_times();
+  }
+
+  std::uint64_t restored() const { return restored_; }
+  /// What stays in the trash or has left it, by path, and why.
+  const std::map<std::string, std::string>& left() const { return left_; }
+
+ private:
+  awaitable<Result<void>> restore(std::size_t i) {
+    const auto& item = items_[i];
+    if (!chosen_[i] || (item.parent != Item::kTop && now_[item.parent] == 0)) co_return Result<void>();
+    if (!item.removed) {
+      now_[i] = item.ino;
+      co_return Result<void>();
+    }
+    const auto place = item.parent == Item::kTop ? top_ : EntryPlace{now_[item.parent], item.name};
+    const auto done = co_await files_.restore(*item.removed, place.dir, place.name);
+    if (done) {
+      now_[i] = item.ino;
+      if (++restored_ % kRestoredAtOnce == 0) show_status(fmt::format("{} restored", restored_));
+    } else if (done.code() == Errc::exists) {
+      // What was in a removed directory goes into the one that has its name now.
+      CO_TRY(const auto there, co_await look_at(files_, place));
+      if (item.is_directory && there && there->type() == wire::FILE_DIRECTORY)
+        now_[i] = there->ino();
+      else
+        left_[item.path] = "its name is in use: restore it with --to";
+    } else if (done.code() == Errc::not_found) {
+      left_[item.path] = "it has left the trash";
+    } else {
+      co_return about(item.path, done.error());
+    }
+    co_return Result<void>();
+  }
+
+  /// A directory that has come back gets the time that it had before the first of these names went.
+  awaitable<Result<void>> set_times() {
+    std::map<Ino, const wire::Removal*> first;
+    for (std::size_t i = 0; i < items_.size(); ++i) {
+      const auto& item = items_[i];
+      if (now_[i] == 0 || !item.removed || item.parent == Item::kTop || !item.removed->what.has_dir_mtime()) continue;
+      if (const auto& dir = items_[item.parent]; dir.removed && now_[item.parent] == dir.ino)
+        if (auto& known = first[dir.ino]; !known || item.removed->what.at() < known->at()) known = &item.removed->what;
+    }
+    const std::vector<std::pair<Ino, const wire::Removal*>> dirs(first.begin(), first.end());
+    auto& client = files_.client();
+    co_return co_await at_once(
+        client.runtime(), dirs.size(), kRestoredAtOnce, [&](std::size_t i) -> awaitable<Result<void>> {
+          wire::Query query;
+          query.mutable_read_partitions()->set_dir(dirs[i].first);
+          CO_TRY(const auto answer, co_await client.query(client.arc_of_ino(dirs[i].first), std::move(query)));
+          if (!answer.partitions().empty()) co_await client.runtime().sleep(kPartitionsToldWithin);
+          SetAttributes set;
+          set.mtime = dirs[i].second->dir_mtime();
+          CO_TRY_VOID(co_await files_.set_attributes(dirs[i].first, set));
+          co_return Result<void>();
+        });
+  }
+
+  FileSystem& files_;
+  const std::vector<Item> items_;
+  const std::vector<bool> chosen_;
+  std::vector<Ino> now_;  ///< What stands for each item by now; 0: nothing.
+  EntryPlace top_;
+  std::uint64_t restored_ = 0;
+  std::map<std::string, std::string> left_;
+};
+
+/// Where it stood. Removed directories on the way come back, empty.
+awaitable<Result<EntryPlace>> old_place(FileSystem& files, const Way& way, const std::string& path) {
+  auto dir = way.from;
+  for (const auto& removed : way.through) {
+    if (auto done = co_await files.restore(removed, dir, removed.what.name()); !done)
+      co_return about(path, done.error());
+    dir = removed.what.ino();
+  }
+  co_return EntryPlace{dir, std::string(base_name(path))};
+}
+
+int report(const Restorer& restorer, const std::string& path, bool as_json) {
+  boost::json::array left;
+  for (const auto& [which, why] : restorer.left()) {
+    left.push_back(boost::json::object{{"path", utf8(which)}, {"why", why}});
+    if (!as_json) fmt::print(stderr, "chordfs restore: {}: {}\n", printable(which), why);
+  }
+  if (as_json)
+    print_json({{"path", utf8(path)}, {"restored", restorer.restored()}, {"left", std::move(left)}});
+  else if (restorer.restored() > 0)
+    fmt::print("{} name{} restored\n", restorer.restored(), restorer.restored() == 1 ? "" : "s");
+  return restorer.left().empty() ? kDone : kFailed;
+}
+
+awaitable<Result<int>> restore(FileSystem& files, RestoreAsked asked, bool as_json) {
+  const auto at = parse_moment(asked.at, files.client().runtime().wall_now());
+  CO_TRY(auto way, co_await find_way(files, asked.path, at));
+  auto items = std::move(way.ends);
+  // What was removed from a directory of today has no other place to go to.
+  if (!asked.to.empty() || !asked.recursive) std::erase_if(items, [](const Item& item) { return !item.removed; });
+  if (asked.recursive) CO_TRY_VOID(co_await add_removed(files, items, Depth::all));
+  auto chosen = choose(items, at);
+  const Item* first = nullptr;
+  for (std::size_t i = 0; i < items.size() && !first; ++i)
+    if (chosen[i] && items[i].removed) first = &items[i];
+  if (!first)
+    co_return Error{Errc::not_found,
+                    fmt::format("{}: nothing {} is in the trash{}: see chordfs trash", printable(asked.path),
+                                asked.recursive ? "of it" : "of this name", at ? " that was there at that time" : "")};
+  if (first->is_directory && !asked.recursive) co_return needs_recursive(asked.path);
+  CO_TRY(auto place, co_await (asked.to.empty() ? old_place(files, way, asked.path)
+                                                : resolve_target(files, asked.to, first->name)));
+  Restorer restorer(files, std::move(items), std::move(chosen));
+  CO_TRY_VOID(co_await restorer.run(std::move(place)));
+  co_return report(restorer, asked.path, as_json);
+}
+}  // namespace
+
+void add_restore(Program& program) {
+  auto asked = std::make_shared<RestoreAsked>();
+  auto* sub =
+      add(program,
+          {.name = "restore",
+           .what = "Brings removed files back from the trash",
+           .example = "chordfs restore -r /mnt/dht/reports",
+           .json = "one object: path, restored (how many names), left[path, why]. Ends with 1 if any is left"},
+          [asked](Shared shared) {
+            if (!asked->at.empty() && !parse_moment(asked->at, 0))
+              return wrong_usage(shared, "--at " + asked->at + " is no time: type '2026-12-25 14:03', 14:03 or 2h");
+            asked->path = path_of(asked->path, shared);
+            if (!asked->to.empty()) asked->to = path_of(asked->to, shared);
+            return with_files(shared, Opens::files,
+                              [&](FileSystem& files, Undo&) { return restore(files, *asked, shared.json); });
+          });
+  sub->add_option("PATH", asked->path, "Where it stood; with -r also a directory that is still there")->required();
+  sub->add_flag("-r,--recursive", asked->recursive,
+                "A directory with what was removed from it: by one user, and without a minute's pause");
+  sub->add_option("--at", asked->at, "What was there then: '2026-12-25 14:03', 14:03, or 2h for so long ago")
+      ->type_name("TIME");
+  sub->add_option("--to", asked->to, "Another place for it; a directory: into it")->type_name("PATH");
+}
+
+}  // namespace chordfs::cli

@@ -1,0 +1,17 @@
+#pragma once
+// Judges of what a ring keeps about its files beside the files themselves: sums, the trash, old values for snapshots
+// (R2, R4 and R8 of tests/sim/README.md). For a ring in which nothing changes any more. Thread: the world's.
+
+#include <string>
+#include <vector>
+
+#include "tools/sim/load/oracle.h"
+
+namespace chordfs {
+
+/// R4: the settled sum of every directory is what a count finds, and every inode knows one of its names.
+awaitable<Result<std::vector<std::string>>> wrong_sums(Client& client, const FoundTree& tree);
+/// R2, R8: what an arc still has in its trash or for snapshots, by its answer to ArcUsage. Empty: nothing.
+std::string still_kept(const wire::QueryAnswer& usage);
+
+}  // namespace chordfs
