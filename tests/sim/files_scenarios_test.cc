@@ -67,6 +67,30 @@ TEST_P(SharedFile, IsWrittenFromTwoMountsAtOnce) {
 }
 INSTANTIATE_TEST_SUITE_P(Sim, SharedFile, testing::Range<std::uint64_t>(1, 1 + seeds_or(20)), seed_name);
 
+class Removed : public ScenarioTest {};
+TEST_P(Removed, FilesComeBackOrLeaveNothing) {
+  run("trash", {.seed = GetParam(), .nodes = {}});
+}
+INSTANTIATE_TEST_SUITE_P(Sim, Removed, testing::Range<std::uint64_t>(1, 1 + seeds_or(10)), seed_name);
+
+class NumbersOfCopies : public ScenarioTest {};
+TEST_P(NumbersOfCopies, ChangeAndLoseNothing) {
+  run("copies", {.seed = GetParam(), .nodes = {}});
+}
+INSTANTIATE_TEST_SUITE_P(Sim, NumbersOfCopies, testing::Range<std::uint64_t>(1, 1 + seeds_or(3)), seed_name);
+
+class Limits : public ScenarioTest {};
+TEST_P(Limits, HoldForAllMountsTogether) {
+  run("quotas", {.seed = GetParam(), .nodes = {}});
+}
+INSTANTIATE_TEST_SUITE_P(Sim, Limits, testing::Range<std::uint64_t>(1, 1 + seeds_or(6)), seed_name);
+
+class Snapshotted : public ScenarioTest {};
+TEST_P(Snapshotted, TreesStayAsAtOneMoment) {
+  run("snapshots", {.seed = GetParam(), .nodes = {}});
+}
+INSTANTIATE_TEST_SUITE_P(Sim, Snapshotted, testing::Range<std::uint64_t>(1, 1 + seeds_or(6)), seed_name);
+
 class Keys : public ScenarioTest {};
 TEST_P(Keys, GiveNobodyMoreThanTheyAllow) {
   const auto report = run("keys", {.seed = GetParam(), .nodes = {}});

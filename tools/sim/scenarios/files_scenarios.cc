@@ -1,8 +1,9 @@
-// The scenarios with clients: "churn", "files" and "disk".
+// The scenarios with clients: "churn", "files", "disk" and "copies".
 #include <fmt/format.h>
 
 #include "tools/sim/load/workload.h"
 #include "tools/sim/scenarios/scenarios.h"
+#include "tools/sim/scenarios/stage.h"
 #include "tools/sim/world/chaos.h"
 
 namespace chordfs {
@@ -11,10 +12,13 @@ namespace {
 constexpr Duration kSettleMax = 120s;
 constexpr std::size_t kNodesMax = 10;
 
+constexpr Duration kCutOffFor = 4s;
+
 struct Plan {
   ChaosOptions chaos;
   WorkloadOptions load = {};
   bool disk_faults = false;
+  bool changes_copies = false;
   double ok_min = 0.5;  ///< Share of operations that must succeed, or the run says nothing.
 };
 
@@ -30,16 +34,21 @@ class FilesScenario {
                .positions = 1 + static_cast<int>(rng_.below(4)),
                .disk_faults = plan_.disk_faults}),
         load_(ring_, plan_.load),
-        nodes_(options.nodes.value_or(3 + rng_.below(5))) {}
+        nodes_(options.nodes.value_or(plan_.changes_copies ? 5 + rng_.below(2) : 3 + rng_.below(5))) {}
 
   ScenarioReport run() {
     begin();
+    std::optional<Visitor> admin;
+    if (plan_.changes_copies) admin.emplace(ring_).begin([this](FileSystem& files) { return change_copies(files); });
     Chaos chaos(ring_.world(), plan_.chaos, plan_chaos(plan_.chaos, seed_), rules());
     chaos.start();
     if (plan_.disk_faults) break_a_disk();
     ring_.world().run_for(plan_.chaos.duration);
     chaos.calm();
     mend_disks();
+    calm_ = true;
+    if (admin) admin->wait();
+    if (admin) admin->unmount();
     const Time calm = ring_.world().now();
     // The ring becomes whole while clients go on; only then do they end.
     if (auto wrong = ring_.settle(kSettleMax); !wrong.empty()) ring_.violation("does not settle: " + wrong);
@@ -88,6 +97,36 @@ class FilesScenario {
     if (ring_.serving_nodes().size() > 2 && ring_.serving(index)) ring_.leave(index);
   }
 
+  /// Of five copies, two may lack a block. These two nodes come back when the others are about to be fewer.
+  void cut_off_two() {
+    auto& network = ring_.world().network();
+    const auto nodes = ring_.members();
+    for (int i = 0; i < 2; ++i)
+      for (auto* one = nodes[rng_.below(nodes.size())]; auto* other : nodes) {
+        if (other == one) continue;
+        network.cut_both(*one, *other);
+        ring_.world().after(kCutOffFor, [&network, one, other] { network.mend_both(*one, *other); });
+      }
+  }
+
+  /// Often before the ring is done with the number before.
+  awaitable<void> change_copies(FileSystem& files) {
+    auto& client = ring_client_of(files);
+    for (int copies = 5; !calm_; copies = copies == 5 ? 3 : 5) {
+      if (copies == 3) {
+        cut_off_two();
+        co_await client.runtime().sleep(kCutOffFor / 2);
+      }
+      ring_.expect_replicas(copies);
+      const auto set = [copies](wire::RingSettings& settings) {
+        settings.set_replicas(static_cast<std::uint32_t>(copies));
+        return Result<void>();
+      };
+      while (!co_await change_settings(client, set)) co_await client.runtime().sleep(100ms);
+      co_await client.runtime().sleep(rng_.between(500ms, 10s));
+    }
+  }
+
   /// One disk has its bad moments: operations that fail, then a time without room.
   void break_a_disk() {
     const auto victim = rng_.below(nodes_);
@@ -128,6 +167,7 @@ class FilesScenario {
   RingWorld ring_;
   Workload load_;
   const std::size_t nodes_;
+  bool calm_ = false;
 };
 
 /// Four kinds of misfortune, so that each is met alone and all are met together.
@@ -164,6 +204,10 @@ ScenarioReport run_files(const ScenarioOptions& options) {
 
 ScenarioReport run_owners(const ScenarioOptions& options) {
   return FilesScenario(options, {.chaos = chaos_of(options.seed), .load = {.owns = true}}).run();
+}
+
+ScenarioReport run_copies(const ScenarioOptions& options) {
+  return FilesScenario(options, {.chaos = chaos_of(options.seed), .changes_copies = true}).run();
 }
 
 ScenarioReport run_disk(const ScenarioOptions& options) {

@@ -29,6 +29,10 @@ constexpr std::array kScenarios = {
              run_shared_file},
     Scenario{"keys", "members at work while others send what their keys do not allow, and one is revoked", run_keys},
     Scenario{"disk", "clients at work while one node's disk returns EIO or is full", run_disk},
+    Scenario{"copies", "clients at work amid faults while the number of copies goes up and down", run_copies},
+    Scenario{"trash", "names are removed and restored while nodes fail: the tree comes back whole", run_trash},
+    Scenario{"quotas", "three mounts fill directories with quotas while nodes fail: no limit is passed", run_quotas},
+    Scenario{"snapshots", "snapshots are taken while nodes fail: each is one moment, and stays so", run_snapshots},
 };
 }  // namespace
 

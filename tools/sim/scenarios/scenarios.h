@@ -70,6 +70,13 @@ ScenarioReport run_keys(const ScenarioOptions& options);
 /// Clients at work on a few busy arcs amid all faults (tests/sim/README.md).
 ScenarioReport run_replicas(const ScenarioOptions& options);
 
+/// Clients at work amid faults while the number of copies goes up and down.
+ScenarioReport run_copies(const ScenarioOptions& options);
+// Each of these is described in its own file.
+ScenarioReport run_trash(const ScenarioOptions& options);
+ScenarioReport run_quotas(const ScenarioOptions& options);
+ScenarioReport run_snapshots(const ScenarioOptions& options);
+
 /// In every other seed a handful of entries is enough for a directory to be split.
 std::uint64_t entries_max(std::uint64_t seed);
 /// So many nodes, settled.
