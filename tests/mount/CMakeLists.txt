@@ -4,6 +4,7 @@
 foreach(test basic counts beginnings keeper paused under_way append append_whole privileges options memory errors session cli status lost_node web completion bad_input private keys relay full_disk one_full full_ring garbage ring_gone hard hostile
     which_ring cloned_node user_namespace service machines
     two_mounts coherence locks
+    trash trash_room copies quotas snapshots snapshots_postgres
     overlay new_addresses addresses still_referred
     git make sqlite postgres rsync vim fio
     old_kernel posix_basics random_writes upgrade recover restart relaxed kill_all kill_one soak churn many_entries split many_tables big_file many_pieces tree_copy busy bench)

@@ -14,6 +14,8 @@
 #   start_probe RUN MOUNT BOUND · stop_probe RUN     probe.py in the background; that no call failed or took longer
 #   step TEXT · fail TEXT · must_fail "what" COMMAND... · wait_until "what" SECONDS COMMAND... · same_tree A B
 #   adorned_tree DIR            one of everything that tar and rsync can carry; same_adornments A B: its lists, attributes, devices
+#   wide_tree DIR COUNT         so many small files, a hundred to a directory, and one directory that is split
+#   is WHAT FOUND EXPECTED · fails_saying PATTERN COMMAND... · field EXPRESSION (of the JSON j) · verifies NAME · blocks_of NAME
 #
 # When the script ends, however it ends, its mounts, processes and files go; after a failure the ends of all logs are shown.
 # A test ends with `finish`; one that cannot run here ends with code 77 and says why.
@@ -170,6 +172,14 @@ kill_mount() {
 remount_ring() { unmount_ring "$1"; mount_ring "$@"; }
 
 chordfs() { CHORDFS_TEST=$work timeout 300 "$bin/chordfs" "$@"; }
+field() { python3 -c 'import json, sys; j = json.load(sys.stdin); print(eval(sys.argv[1]))' "$1"; }  # field "j['bytes']"
+is() { [ "$2" = "$3" ] || fail "$1: '$2', not '$3'"; }  # is WHAT FOUND EXPECTED
+fails_saying() {  # fails_saying PATTERN COMMAND...: it fails, and says so.
+  must_fail "${*:2}" "${@:2}"
+  grep -q -- "$1" "$work/log/must_fail.out" || fail "${*:2}: $(cat "$work/log/must_fail.out")"
+}
+verifies() { chordfs verify --via "$(peer "$1")" >"$work/log/verify" 2>&1; }
+blocks_of() { find "$work/data/$1/blocks" -type f -not -name '.put-*' 2>/dev/null | wc -l; }
 # The ring as seen from NAME has exactly so many nodes.
 ring_has() { [ "$(chordfs ring --via "$(peer "$1")" --json 2>/dev/null | python3 "$here/ring_facts.py" nodes)" = "$2" ]; }
 # Its exit code: every arc has all the copies that so many nodes can hold, and nothing is being filled.
@@ -245,6 +255,17 @@ real_tree() {
   cp "$bin/chordfs" "$bin/chordfs-node" "$1/"
   ln -s nowhere/at/all "$1/dangling"
   ln "$1/chordfs" "$1/chordfs.link"
+}
+wide_tree() {
+  python3 - "$1" "$2" <<'PYTHON'
+import os, sys
+top, count = sys.argv[1], int(sys.argv[2])
+for number in range(count):
+    folder = f"{top}/crowded" if number < min(count // 2, 4500) else f"{top}/{number // 1000}/{number // 100}"
+    os.makedirs(folder, exist_ok=True)
+    with open(f"{folder}/{number}", "w") as file:
+        file.write(f"{number}\n" * (number % 50))
+PYTHON
 }
 # One of everything that tar and rsync can carry: lists, attributes, holes, links, devices where we may make them.
 adorned_tree() {

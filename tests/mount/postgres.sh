@@ -3,59 +3,15 @@
 # was acknowledged to a client is there. Then the same through another node.
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source=tests/mount/postgres_lib.sh
+. "$here/postgres_lib.sh"
 
-programs=$(find /usr/lib/postgresql -mindepth 2 -maxdepth 2 -name bin | sort -V | tail -1)
-[ -x "$programs/initdb" ] && [ -x "$programs/pgbench" ] || fail "PostgreSQL is missing: packaging/install-build-deps.sh"
-PATH=$programs:$PATH
-as_postgres=()  # It refuses to run as root.
-if [ "$(id -u)" -eq 0 ]; then
-  as_postgres=(setpriv --reuid=postgres --regid=postgres --clear-groups --)
-  chmod 711 "$work" "$work/mnt"
-fi
 clients=3
-mkdir "$work/clients" "$work/socket"
-if [ "$(id -u)" -eq 0 ]; then chown postgres: "$work/clients" "$work/socket"; fi
-export PGHOST=$work/socket PGDATABASE=postgres PGUSER=postgres PGCONNECT_TIMEOUT=600
-cd "$work/clients"  # Where pgbench leaves its logs.
-
 start_ring a b c
 mount_ring m a
 data=$(at m)/cluster
-postgres() { "${as_postgres[@]}" "$@"; }
-starts() {
-  runs[postgres]=$((${runs[postgres]:-0} + 1))
-  # Straight, not by pg_ctl: its number is known, and it has no time limit of its own.
-  "${as_postgres[@]}" postgres -D "$data" -k "$work/socket" -c listen_addresses= >"$work/log/postgres.${runs[postgres]}" 2>&1 &
-  server=$!
-  background+=("$server")
-  disown "$server"  # Else the shell reports each as killed.
-  answers_or_dead() { pg_isready -q || gone "$server"; }
-  wait_until "PostgreSQL answers" 600 answers_or_dead
-  running "$server" || { cat "$work/log/postgres.${runs[postgres]}" >&2; fail "PostgreSQL ended"; }
-}
-stops() {
-  kill -s INT "$server"
-  wait_until "PostgreSQL stops" 600 gone "$server"
-  grep -q 'database system is shut down' "$work/log/postgres.${runs[postgres]}" || fail "PostgreSQL did not end well"
-}
-all_gone() { local pid; for pid in "$@"; do gone "$pid" || return 1; done; }
-dies() {  # At once, with every process that it has.
-  local pids
-  kill -s STOP "$server"  # So that it starts no other meanwhile.
-  mapfile -t pids < <(pgrep -P "$server")
-  kill -s KILL "$server" "${pids[@]}" 2>/dev/null || true
-  wait_until "PostgreSQL is dead" 60 all_gone "$server" "${pids[@]}"
-}
-ask() { psql -XAtqc "$1"; }
-
-mkdir -m 700 "$data"
-if [ "$(id -u)" -eq 0 ]; then chown postgres: "$data"; fi
-postgres initdb -D "$data" -U postgres -A trust --data-checksums >"$work/log/initdb" 2>&1 || { cat "$work/log/initdb" >&2; fail "initdb"; }
-step "initdb: $(find "$data" | wc -l) objects"
-starts
-postgres pgbench -i -s 2 -q >"$work/log/pgbench" 2>&1 || { cat "$work/log/pgbench" >&2; fail "pgbench -i"; }
+make_cluster 2
 ask "create table acknowledged (client integer, number integer, primary key (client, number))"
-step "pgbench -i: $(ask 'select count(*) from pgbench_accounts') rows"
 
 # What pgbench does by default, and a row that says which transaction of which client it was. Its log has a line for each
 # that was acknowledged to it.
@@ -88,14 +44,9 @@ check() {  # check ROUND SLACK: every client's transactions, and at most SLACK m
     total=$((total + acknowledged))
   done
 }
-sound() {  # What all transactions keep equal.
-  local sums
-  sums=$(ask "select (select sum(abalance) from pgbench_accounts) = (select sum(delta) from pgbench_history),
-    (select sum(tbalance) from pgbench_tellers) = (select sum(delta) from pgbench_history),
-    (select sum(bbalance) from pgbench_branches) = (select sum(delta) from pgbench_history),
-    (select count(*) from pgbench_history) = (select count(*) from acknowledged)")
-  [ "$sums" = 't|t|t|t' ] || fail "balances: $sums"
-  pg_amcheck --install-missing --heapallindexed >"$work/log/amcheck" 2>&1 || { cat "$work/log/amcheck" >&2; fail "pg_amcheck"; }
+all_sound() {
+  is "rows of the history" "$(ask 'select count(*) from pgbench_history')" "$(ask 'select count(*) from acknowledged')"
+  sound
 }
 
 for round in 1 2 3; do
@@ -115,7 +66,7 @@ for round in 1 2 3; do
   step "killed and recovered: all $total acknowledged transactions are there"
 done
 drive 4 -t 20 || { cat "$work/log/pgbench" >&2; fail "pgbench after recovery"; }
-sound
+all_sound
 step "it goes on; balances and indexes are right"
 stops
 remount_ring m c
@@ -124,7 +75,7 @@ starts
 total=0
 for round in 1 2 3; do check $round 1; done
 check 4 0
-sound
+all_sound
 stops
 step "through another node: $total transactions, all checksums right"
 finish

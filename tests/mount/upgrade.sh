@@ -49,6 +49,10 @@ all_is_there old
 step "chordfs upgrade names the old mount, and changes nothing"
 must_fail "an upgrade with an old mount" chordfs upgrade --via "$(peer node0)"
 grep -q 'chordfs-mount 0.1.0' "$work/log/must_fail.out" || { cat "$work/log/must_fail.out" >&2; fail "the old mount is not named"; }
+for command in "keep-deleted 1h" "replicas 3" "snapshot / early" "quota set / --size 1G" "du /"; do
+  # shellcheck disable=SC2086
+  fails_saying 'chordfs upgrade' chordfs $command --via "$(peer node0)"
+done
 
 step "with a new mount it raises the ring's level"
 unmount_ring old
@@ -59,6 +63,33 @@ stop_probe raise
 wait_until "all copies are equal at the new level" 120 equal_copies
 all_is_there new
 grep -q 'nothing is to be done' <<<"$(chordfs upgrade --check --via "$(peer node0)")" || fail "there is more to upgrade"
+
+step "what the released version stored has trash, sums, quotas, snapshots, and another number of copies"
+export CHORDFS_VIA
+CHORDFS_VIA=$(peer node0)
+counted() { [ "$(chordfs du / --json | field "j['complete']")" = True ]; }
+wait_until "the older files are counted" 120 counted
+chordfs du --check /
+chordfs snapshot / released
+chordfs quota set / --size "$(chordfs du / --json | field "j['bytes'] + 100000")"
+fails_saying 'quota exceeded' dd if=/dev/zero of="$(at new)/probe-quota" bs=200000 count=1
+rm "$(at new)/probe-quota"
+chordfs quota rm /
+moment=$(date '+%F %T' -d '+2 seconds')
+has_come() { [[ $(date '+%F %T') > $moment ]]; }
+wait_until "the moment has come" 10 has_come
+# Two files have flags that forbid it, so their directory stays and gets another time.
+touch -r "$(at new)/docs" "$work/log/time"
+find "$(at new)" -mindepth 1 -delete 2>/dev/null || is "what is left" "$(find "$(at new)" -type f | wc -l)" 2
+python3 "$manifest" "$(at new)/.snapshots/released" >"$work/log/shown"
+same "$work/data/manifest.jsonl" "$work/log/shown" "the snapshot is not what was stored"
+chordfs snapshot rm / released
+chordfs restore -r --at "$moment" /
+touch -r "$work/log/time" "$(at new)/docs"
+for copies in 1 3; do chordfs replicas $copies --force; done
+wait_whole node0
+all_is_there new
+unset CHORDFS_VIA
 
 step "older programs are refused, and do not open the data"
 must_fail "an old command" env -u CHORDFS_TEST timeout 60 "$released/chordfs" ring --via "$(peer node0)"

@@ -1,0 +1,35 @@
+#!/usr/bin/env bash
+# The trash counts as free, and gives way: many times the disks' size is written and removed without an error.
+# shellcheck source=tests/mount/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+for name in a b c; do
+  mkdir "$work/data/$name"
+  mount -t tmpfs -o size=256m none "$work/data/$name" 2>/dev/null || skip "mounting a tmpfs is not permitted here"
+done
+start_ring a b c
+wait_whole a
+mount_ring m a b c
+m=$(at m)
+free_mb() { df --output=avail -B1M "$m" | tail -n 1; }
+head -c 60M /dev/urandom >"$work/file"
+
+at_first=$(free_mb)
+dd if="$work/file" of="$m/file" bs=1M conv=fsync status=none
+counted() { [ "$(free_mb)" -le $((at_first - 55)) ]; }
+wait_until "df counts a file" 60 counted
+rm "$m/file"
+free_again() { [ "$(free_mb)" -ge $((at_first - 8)) ]; }
+wait_until "df counts a removed file as free" 60 free_again
+chordfs restore "$m/file"
+cmp "$work/file" "$m/file"
+rm "$m/file"
+step "a removed file is free in df, and can be restored"
+
+for round in {1..8}; do
+  dd if="$work/file" of="$m/$round" bs=1M conv=fsync status=none || fail "no room in round $round"
+  rm "$m/$round"
+done
+fails_saying 'in the trash' chordfs restore "$m/1"
+step "480 MB went through disks of 256; the oldest have left the trash"
+finish
