@@ -3,6 +3,7 @@ include(GNUInstallDirs)
 install(TARGETS chordfs-node chordfs-mount chordfs RUNTIME)
 install(FILES completion/chordfs.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME chordfs)
 install(DIRECTORY monitoring DESTINATION ${CMAKE_INSTALL_DATADIR}/chordfs)
+install(FILES ../tools/cli/KEEPING.md DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/chordfs)
 
 set(CHORDFS_CONTACT "packages@chordfs.invalid" CACHE STRING "Mail address of who makes the package")
 set(CHORDFS_MOUNT_HELPER_DIR "" CACHE PATH "Where mount.fuse.chordfs goes; empty: into sbin below the prefix")
