@@ -541,13 +541,16 @@ awaitable<void> RingClient::renew(Duration first_after) {
 }
 
 awaitable<Result<void>> RingClient::confirm_session() {
+  Time renewed_before;
   do {
+    renewed_before = renewed_;
     if (session_ == 0) co_return Error{Errc::session_closed, "the session has expired"};
     if (is_session_sure()) co_return Result<void>();
     co_await assert_opens(arc_of_ino(session_), {});
     if (session_ == 0) co_return Error{Errc::session_closed, "the session has expired"};
     if (is_session_sure()) co_return Result<void>();
-  } while (waits_for_majorities());
+    // A busy node may answer so late that its answer proves nothing any more. It lives, so it is asked again.
+  } while (waits_for_majorities() || renewed_ != renewed_before);
   co_return Error{Errc::unavailable, "whether the session is still open, nobody says"};
 }
 
