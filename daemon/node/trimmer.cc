@@ -95,7 +95,7 @@ class Trimmer::Round {
     while (dir != 0 && way.insert(dir).second) {
       const auto* known = inside_.find({cut, dir});
       inside = known ? *known : tops_.contains({cut, dir});
-      if (known || inside) break;
+      if (known != nullptr || inside) break;
       wire::Query query;
       query.set_at(cut);
       query.mutable_get_inode()->set_ino(dir);
