@@ -44,7 +44,10 @@ Duration Trash::keep() const {
 
 std::int64_t Trash::keep_after() const {
   const auto now = runtime_.wall_now();
-  if (runtime_.now() < short_at_ + 2 * kShortageEvery && now - given_up_to_ < (2 * kKeptAtLeast).count())
+  const bool gave_up_all =
+      runtime_.now() < short_at_ + 2 * kShortageEvery && now - given_up_to_ < (2 * kKeptAtLeast).count();
+  // Then also those go that were removed while a clock was far ahead.
+  if (gave_up_all || (settings_.is_sure() && keep() == Duration::zero()))
     return std::numeric_limits<std::int64_t>::max();
   return std::max(std::min(given_up_to_, now), settings_.is_sure() ? now - keep().count() : 0);
 }
@@ -110,7 +113,7 @@ awaitable<void> Trash::expire(ArcNumber arc) {
     const auto grace = portion == 0 && before < now ? (now - before) / 100 : 0;
     const auto had = filled_.at(arc);
     if (had.oldest() >= before - grace) co_return;
-    if (had.oldest() > now - keep().count() && runtime_.now() >= logged_at_ + kLogGivingWayEvery) {
+    if (std::min(had.oldest(), now) > now - keep().count() && runtime_.now() >= logged_at_ + kLogGivingWayEvery) {
       logged_at_ = runtime_.now();
       spdlog::warn("a node's disk is nearly full: removed files leave the trash before their time, the oldest first");
     }

@@ -44,6 +44,14 @@ awaitable<Result<std::vector<std::string>>> wrong_sums(Client& client, const Fou
   co_return wrong;
 }
 
+awaitable<Result<void>> empty_trash(RingClient& client) {
+  CO_TRY_VOID(co_await change_settings(client, [](wire::RingSettings& settings) {
+    settings.set_keep_deleted_seconds(0);
+    return Result<void>();
+  }));
+  co_return Result<void>();
+}
+
 std::string still_kept(const wire::QueryAnswer& usage) {
   std::string kept;
   if (usage.trash().has_oldest() || usage.trash().inodes() > 0 || usage.trash().bytes() > 0)

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "proto/client/ring_client.h"
 #include "tools/sim/load/oracle.h"
 
 namespace chordfs {
@@ -13,5 +14,7 @@ namespace chordfs {
 awaitable<Result<std::vector<std::string>>> wrong_sums(Client& client, const FoundTree& tree);
 /// R2, R8: what an arc still has in its trash or for snapshots, by its answer to ArcUsage. Empty: nothing.
 std::string still_kept(const wire::QueryAnswer& usage);
+/// As `chordfs keep-deleted 0` does.
+awaitable<Result<void>> empty_trash(RingClient& client);
 
 }  // namespace chordfs

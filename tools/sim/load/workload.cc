@@ -21,6 +21,8 @@ constexpr int kBlockLooks = 60;
 constexpr std::uint64_t kCounterFarOff = 100'000;
 constexpr Duration kPrepareMax = 2min;
 constexpr Duration kFinishMax = 2min;
+/// By then all has left the trash that bears a right time.
+constexpr Duration kExpiredWithin = 45s;
 /// Sessions of mounts that were cut off expire, then orphans go.
 constexpr Duration kCleanMax = 2min;
 constexpr Duration kCleanPoll = 2s;
@@ -209,9 +211,11 @@ class Workload::Auditor final : public MountProgram {
     co_await unmount();
 
     const Time until = runtime_.now() + kCleanMax;
-    for (;;) {
+    for (const Time expired = runtime_.now() + kExpiredWithin;;) {
       CO_TRY(auto left, co_await left_over(found));
       if (left.empty()) break;
+      // What was removed while a clock was far ahead stays until that time, or until the trash is emptied.
+      if (runtime_.now() >= expired && left.contains("R2")) CO_TRY_VOID(co_await empty_trash(client_));
       if (runtime_.now() >= until) {
         load_.ring_.violation("left over after everything ended: " + left);
         break;

@@ -79,10 +79,7 @@ void Stage::clear_away() {
     CO_TRY(auto sums, co_await wrong_sums(files.client(), tree));
     for (auto& wrong : sums) ring_.violation(std::move(wrong));
     CO_TRY_VOID(co_await remove_below(files, kRootIno));
-    CO_TRY_VOID(co_await change_settings(ring_client_of(files), [](wire::RingSettings& settings) {
-      settings.set_keep_deleted_seconds(0);
-      return Result<void>();
-    }));
+    CO_TRY_VOID(co_await empty_trash(ring_client_of(files)));
     auto& runtime = files.client().runtime();
     for (const auto until = runtime.now() + kClearWithin;; co_await runtime.sleep(2s)) {
       CO_TRY(const auto left, co_await left_over(files.client()));
