@@ -215,10 +215,8 @@ awaitable<Result<wire::Answer>> Core::change(const wire::Transaction& transactio
   if (has_expired(present)) co_return Error{Errc::session_closed, "the session has expired"};
   CO_TRY_VOID(check_replacing(transaction));
   const auto asked = answers.asking();
+  // Unlike a block, a transaction that met a full disk is not sent again: an earlier try may have been carried out.
   auto answer = co_await send(transaction, opened, purpose);
-  for (const auto since = runtime().now();
-       answer.code() == Errc::disk_full && co_await wait_for_trash(since) && session == present;)
-    answer = co_await send(transaction, opened, purpose);
   give_up(std::move(reserved));
   const bool alone = answers.unchanged_since(transaction, asked);
   answers.changed(transaction);
