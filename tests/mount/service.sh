@@ -55,7 +55,8 @@ refused many
 
 cmake --install "$bin/.." --prefix "$work/prefix" >"$work/log/install"
 gzip -dc "$work/prefix/share/man/man1/chordfs-put.1.gz" | grep -q "^chordfs-put .- Copies a file" || fail "no page for chordfs put"
-rm -r "$work/prefix/share/man"
+cmp "$root/tools/cli/KEEPING.md" "$work"/prefix/share/doc/chordfs/*
+rm -r "$work"/prefix/share/{man,doc}
 (cd "$work/prefix" && find . -type f -o -type l | sort) >"$work/installed"
 diff "$work/installed" - <<'END' || fail "other files are installed"
 ./bin/chordfs
