@@ -6,6 +6,7 @@
 
 #include "daemon/tree/keys.h"
 #include "daemon/tree/outcome.h"
+#include "daemon/tree/state.h"
 #include "proto/base/bytes.h"
 #include "proto/base/check.h"
 #include "proto/wire/limits.h"
@@ -37,20 +38,8 @@ std::string ago(std::int64_t then, std::int64_t now) {
   return seconds < 2 * kDay ? fmt::format("{} h ago", seconds / kHour) : fmt::format("{} days ago", seconds / kDay);
 }
 
-/// One more than the number in the record `counter`; 1 if there is none.
-std::uint64_t next_number(const Records& records, const std::string& counter) {
-  const auto last = records.get(counter);
-  return (last ? read_u64(*last) : 0) + 1;
-}
-
-void put_number(MutableRecords& records, const std::string& counter, std::uint64_t number) {
-  std::string value;
-  append_u64(value, number);
-  records.put(counter, std::move(value));
-}
-
 void note_event(MutableRecords& records, std::int64_t now, const std::string& by, std::string what) {
-  const auto number = next_number(records, key_event_counter_key());
+  const auto number = load_number(records, key_event_counter_key()) + 1;
   put_number(records, key_event_counter_key(), number);
   wire::KeyEvent event;
   event.set_number(number);
@@ -171,7 +160,7 @@ wire::Answer revoke(MutableRecords& records, std::int64_t now, const std::string
   member->set_revoked_by(by);
   records.put(member_key(*key), serialize(*member));
   records.erase(member_name_key(name));
-  const auto number = next_number(records, revoked_counter_key());
+  const auto number = load_number(records, revoked_counter_key()) + 1;
   put_number(records, revoked_counter_key(), number);
   records.put(revoked_key(number), *key);
   if (role_of(member->role()) == Role::node) records.put(listed_only_key(), "");
