@@ -4,8 +4,7 @@
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-mkdir "$work/data/a"
-mount -t tmpfs -o size=64m none "$work/data/a" 2>/dev/null || skip "mounting a tmpfs is not permitted here"
+small_disks 64 a
 
 start_node a
 mount_ring m a

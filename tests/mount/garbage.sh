@@ -5,10 +5,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 volume_mb=320
-for name in a b c; do
-  mkdir "$work/data/$name"
-  mount -t tmpfs -o "size=${volume_mb}m" none "$work/data/$name" 2>/dev/null || skip "mounting a tmpfs is not permitted here"
-done
+small_disks "$volume_mb" a b c
 node_options=(--sweep-every 2)
 start_ring a b c
 wait_whole a

@@ -7,6 +7,7 @@
 #   kill_node NAME [SIGNAL]     ends it (KILL) and waits until it is gone; stop_node NAME: by SIGTERM, and it must succeed
 #   leave_node NAME VIA [--force]   by `chordfs leave`
 #   restart_node NAME [PEER]    again, on its old port and data
+#   small_disks MB NAME...      the data of these nodes lies on a tmpfs of that size
 #   mount_ring NAME VIA...      at $(at NAME), by way of these nodes. Returns when it serves
 #   unmount_ring NAME           and waits until its process has ended well; kill_mount NAME: by SIGKILL, for good
 #   server_of NAME              the process that serves it; mount_pid[NAME] is its keeper
@@ -113,6 +114,13 @@ leave_node() {
   [ $code -eq 0 ] || fail "node $1 left and ended with code $code"
 }
 restart_node() { start_node "$@"; }
+small_disks() {  # small_disks MB NAME...: before these nodes start.
+  local name
+  for name in "${@:2}"; do
+    mkdir -p "$work/data/$name"
+    mount -t tmpfs -o "size=${1}m" none "$work/data/$name" 2>/dev/null || skip "mounting a tmpfs is not permitted here"
+  done
+}
 kill_all_nodes() {  # At once: one call.
   kill -s KILL "${node_pid[@]}"
   wait "${node_pid[@]}" 2>/dev/null || true

@@ -3,8 +3,7 @@
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-mkdir "$work/data/b"
-mount -t tmpfs -o size=64m none "$work/data/b" 2>/dev/null || skip "mounting a tmpfs is not permitted here"
+small_disks 64 b
 
 start_node a
 start_node b a

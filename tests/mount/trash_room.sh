@@ -3,10 +3,7 @@
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-for name in a b c; do
-  mkdir "$work/data/$name"
-  mount -t tmpfs -o size=256m none "$work/data/$name" 2>/dev/null || skip "mounting a tmpfs is not permitted here"
-done
+small_disks 256 a b c
 start_ring a b c
 wait_whole a
 mount_ring m a b c

@@ -17,7 +17,6 @@ tar -C "$work/data" -xJf "$released/store.tar.xz"
 node_port=([node0]=6140 [node1]=6141 [node2]=6142)
 
 own_keys() { CHORDFS_KEYS=$work/keys-$1 "${@:2}"; }  # own_keys MACHINE COMMAND...
-equal_copies() { chordfs verify --via "$(peer node0)" >"$work/log/verify" 2>&1; }
 all_is_there() {  # all_is_there MOUNT: what the released version listed, once what the probe made is gone.
   rm -rf "$(at "$1")"/probe-*
   python3 "$manifest" "$(at "$1")" >"$work/log/shown"
@@ -41,7 +40,7 @@ for node in node2 node0 node1; do
   grep -q 'can read, change and delete everything in ring .* "chordfs secure" gives it keys' "${node_log[$node]}" ||
     fail "$node does not warn that everybody gets in"
   wait_whole node0
-  wait_until "all copies are equal with $node new" 120 equal_copies
+  wait_until "all copies are equal with $node new" 120 verifies node0
 done
 stop_probe upgrade
 all_is_there old
@@ -60,7 +59,7 @@ own_keys mount mount_ring new node0 node1 node2
 start_probe raise new 60
 chordfs upgrade --via "$(peer node0)"
 stop_probe raise
-wait_until "all copies are equal at the new level" 120 equal_copies
+wait_until "all copies are equal at the new level" 120 verifies node0
 all_is_there new
 grep -q 'nothing is to be done' <<<"$(chordfs upgrade --check --via "$(peer node0)")" || fail "there is more to upgrade"
 
