@@ -53,11 +53,13 @@ target_link_options(chordfs_options INTERFACE -fuse-ld=lld)
 target_link_libraries(chordfs_options INTERFACE Boost::headers spdlog::spdlog)
 if(NOT CHORDFS_SANITIZE)
   target_link_libraries(chordfs_options INTERFACE PkgConfig::JEMALLOC)
+  # The assertions in the headers of Boost and Protocol Buffers are checked under sanitizers. CHECK does not depend on this.
+  target_compile_definitions(chordfs_options INTERFACE NDEBUG)
 else()
   target_compile_options(chordfs_options INTERFACE -fsanitize=${CHORDFS_SANITIZE} -fno-sanitize-recover=all)
   target_link_options(chordfs_options INTERFACE -fsanitize=${CHORDFS_SANITIZE})
-  # The compiler's time: half as much so.
-  target_compile_options(chordfs_options INTERFACE -O1)
+  # The compiler's time: half as much so. tests/CMakeLists.txt lowers it further.
+  add_compile_options(-O1)
   if(CHORDFS_SANITIZE MATCHES "undefined")
     # What a null pointer or one beyond its object is used for ends in a report of AddressSanitizer's as well.
     target_compile_options(chordfs_options INTERFACE -fno-sanitize=null,vptr,object-size)
