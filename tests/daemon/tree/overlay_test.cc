@@ -34,6 +34,19 @@ TEST(Overlay, ScanMergesChangesInOrder) {
   EXPECT_EQ(keys(overlay, "h", ""), "");
 }
 
+TEST(MemoryRecords, ACopyGoesItsOwnWay) {
+  auto original = std::make_unique<MemoryRecords>();
+  for (const auto* key : {"a", "b", "c"}) original->put(key, key);
+  auto copy = *original;
+  original->put("a", "changed");
+  original.reset();
+  copy.erase("b", "c");
+  EXPECT_EQ(copy.get("a"), "a");
+  EXPECT_EQ(copy.get("b"), std::nullopt);
+  EXPECT_TRUE(copy.contains("c"));
+  EXPECT_EQ(copy.bytes(), 4);
+}
+
 TEST(Overlay, DroppedLeavesNoTrace) {
   auto records = letters();
   auto before = records.map();
