@@ -2,7 +2,6 @@
 #include <algorithm>
 
 #include "daemon/tree/cuts.h"
-#include "daemon/tree/history.h"
 #include "daemon/tree/inode_names.h"
 #include "daemon/tree/keys.h"
 #include "daemon/tree/steps.h"
@@ -67,7 +66,7 @@ Outcome StepRunner::create_inode(const wire::CreateInode& step) {
   if (attr->type() == wire::FILE_SYMLINK) attr->set_size(inode.target().size());
   if (attr->nlink() == 0) state_.add_orphan(ino);
   if (state_.level() >= kLevelCurrent) clear_books(inode);
-  if (state_.keeps_books()) inode.set_born_after(load_history(state_.records()).last_cut);
+  if (state_.keeps_books()) inode.set_born_after(state_.last_cut());
   state_.create_inode(std::move(inode));
   if (given.attr().nlink() > 0) add_name(state_, *state_.bare_inode(ino), step.place());
   if (given.attr().type() == wire::FILE_REGULAR) wrote(*state_.bare_inode(ino), step.goes_on());

@@ -68,6 +68,8 @@ void StepRunner::directory_changed(std::uint64_t dir, std::optional<PartitionRec
     changed.set_entries(own.entries());
     changed.set_partitioned(true);
   }
+  // Of many changes in one place the last tells all.
+  if (!places_.empty() && places_.back().dir() == dir && places_.back().from() == changed.from()) places_.pop_back();
   places_.push_back(std::move(changed));
 }
 

@@ -36,6 +36,14 @@ void erase_within(MutableRecords& records, const std::string& from, const std::s
   for (const auto& key : keys) records.erase(key);
 }
 
+void erase_answers(MutableRecords& records, std::uint64_t session, std::uint64_t from, std::uint64_t to) {
+  // A scan costs as much as so many single questions.
+  constexpr std::uint64_t kAskedSinglyMax = 4;
+  if (to - from > kAskedSinglyMax) return erase_within(records, answer_key(session, from), answer_key(session, to));
+  for (auto seq = from; seq < to; ++seq)
+    if (const auto key = answer_key(session, seq); records.get(key)) records.erase(key);
+}
+
 void drop_answers(MutableRecords& records, std::uint64_t session) {
   const auto header = records.get(session_key(session));
   if (!header) return;
@@ -64,7 +72,7 @@ std::uint64_t acknowledge(MutableRecords& records, const wire::Identity& identit
   auto before = header ? read_u64(*header) : 0;
   if (header && before >= identity.first_unacked()) return before;
   auto session = identity.session();
-  if (header) erase_within(records, answer_key(session, before), answer_key(session, identity.first_unacked()));
+  if (header) erase_answers(records, session, before, identity.first_unacked());
   put_header(records, session, identity.first_unacked());
   return identity.first_unacked();
 }

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "daemon/tree/history.h"
 #include "daemon/tree/keys.h"
 #include "proto/base/bytes.h"
 #include "proto/base/check.h"
@@ -151,6 +152,11 @@ bool State::keeps_books() const {
   return level() >= kLevelCurrent && !settings().mirror();
 }
 
+std::uint64_t State::last_cut() const {
+  if (!last_cut_) last_cut_ = load_history(overlay_).last_cut;
+  return *last_cut_;
+}
+
 wire::Inode* State::inode(std::uint64_t ino) {
   auto* inode = bare_inode(ino);
   auto& contents = inodes_.at(ino).contents;
@@ -204,10 +210,7 @@ void State::accessed(wire::Inode& inode, std::int64_t at) {
 
 void State::set_writer(wire::Inode& inode, std::uint64_t session) {
   auto* attr = inode.mutable_attr();
-  if (attr->writer() != session) {
-    if (attr->writer() != 0) overlay_.erase(writing_session_key(attr->writer(), attr->ino()));
-    if (session != 0) overlay_.put(writing_session_key(session, attr->ino()), {});
-  }
+  if (attr->writer() != session) writers_.try_emplace(attr->ino(), attr->writer()).first->second.now = session;
   attr->set_writer(session);
   attr->set_written_as(session == 0 ? 0 : attr->version());
   inodes_.at(attr->ino()).dirty = true;
@@ -319,6 +322,11 @@ void State::commit(MutableRecords& records) && {
     overlay_.put(inode_key(ino), serialize(cached.inode));
   }
   changes.write_to(overlay_);
+  for (const auto& [ino, writer] : writers_) {
+    if (writer.before == writer.now || settings().mirror()) continue;
+    if (writer.before != 0) overlay_.erase(writing_session_key(writer.before, ino));
+    if (writer.now != 0) overlay_.put(writing_session_key(writer.now, ino), {});
+  }
   if (usage_ != usage_before_) overlay_.put(usage_key(), encode(usage_));
   std::move(overlay_).write_to(records);
 }

@@ -93,6 +93,8 @@ class State {
   const wire::Settings& settings() const;
   /// Whether sums and trash are kept in these records.
   bool keeps_books() const;
+  /// The number of the arc's last cut for a snapshot (history.h).
+  std::uint64_t last_cut() const;
 
   /// Null if there is none. Good until erase_inode(). Call changed() after each change of it.
   wire::Inode* inode(std::uint64_t ino);
@@ -140,6 +142,10 @@ class State {
     std::optional<std::string> contents;  ///< Their own record, once it was looked for; empty: there is none.
     Share counted = {};                   ///< What the sums have of it.
   };
+  /// A file that is made, written and closed in one operation never gets a record V.
+  struct WriterChange {
+    std::uint64_t before = 0, now = 0;
+  };
   void count(Cached& cached, SumChanges& changes) const;
   void put_contents_apart(Cached& cached);
 
@@ -147,11 +153,13 @@ class State {
   std::int64_t now_;
   std::int64_t moment_;
   mutable std::optional<wire::Settings> settings_;  ///< Once asked for.
+  mutable std::optional<std::uint64_t> last_cut_;   ///< The same.
   SeldomRecords below_;
   Overlay overlay_;
   Usage usage_;
   Usage usage_before_;
   std::map<std::uint64_t, Cached> inodes_;
+  std::map<std::uint64_t, WriterChange> writers_;  ///< By inode.
 };
 
 }  // namespace chordfs::tree

@@ -27,8 +27,8 @@ wire::Answer found_instead(Errc code, const Entry& found) {
 }
 }  // namespace
 
-Outcome StepRunner::run(const Steps& steps) {
-  if (steps.size() > kStepsPerPartMax) return refusal(Errc::invalid, "too many steps");
+Outcome StepRunner::run(const Steps& steps, int steps_max) {
+  if (steps.size() > steps_max) return refusal(Errc::invalid, "too many steps");
   const auto now = state_.now();
   for (const auto& step : steps) {
     state_.set_now(step.at() != 0 && state_.level() >= kLevelCurrent ? step.at() : now);

@@ -15,6 +15,7 @@
 #include "daemon/tree/outcome.h"
 #include "daemon/tree/partitions.h"
 #include "daemon/tree/state.h"
+#include "proto/wire/limits.h"
 
 namespace chordfs::tree {
 
@@ -29,7 +30,7 @@ class StepRunner {
  public:
   StepRunner(State& state, Locks locks, Writer writer = {}) : state_(state), locks_(locks), writer_(writer) {}
 
-  Outcome run(const Steps& steps);
+  Outcome run(const Steps& steps, int steps_max = kStepsPerPartMax);
   /// Whether the session still owns these directories and inodes.
   Outcome check_owned(const google::protobuf::RepeatedPtrField<wire::Owned>& owned);
   Outcome run(const wire::Step& step);

@@ -36,9 +36,11 @@ wire::Answer run_part(const Moment& moment, MutableRecords& records, const wire:
   StepRunner runner(state, Locks::foreign, session);
   const bool owners = state.level() >= kLevelCurrent;
   if (auto outcome = owners ? runner.check_owned(part.owned()) : Outcome(); !outcome) return outcome.error();
-  if (auto outcome = runner.run(part.steps()); !outcome) return outcome.error();
+  const bool behind = owners && part.quiet();
+  if (auto outcome = runner.run(part.steps(), behind ? kStepsBehindMax : kStepsPerPartMax); !outcome)
+    return outcome.error();
   wire::Answer answer;
-  if (owners && part.quiet())
+  if (behind)
     runner.describe_places(answer);
   else
     runner.describe(part.steps(), answer);

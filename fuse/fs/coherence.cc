@@ -18,6 +18,10 @@ void Coherence::start() {
   started_ = true;
   starts_.notify_all();
   core_.tasks.spawn("watch over leases", watch());
+  // If a file's end of writing is in one log entry with its creation, the arc writes the inode once.
+  core_.names_leave = [this] {
+    if (!stopping_) say_what_ended();
+  };
 }
 
 awaitable<void> Coherence::stop() {

@@ -27,7 +27,11 @@ Ino subject_of(const wire::Step& step) {
 
 /// Adds a later change of the same arc. False: it does not fit.
 bool merge(wire::Part& batch, wire::Part& next) {
-  if (batch.arc() != next.arc() || batch.steps_size() + next.steps_size() > kStepsPerPartMax) return false;
+  // Only an arc that knows owners gets quiet parts, and only such a one takes more steps.
+  const bool quiet = batch.quiet() || next.quiet();
+  const auto steps_max = quiet ? kStepsBehindMax : kStepsPerPartMax;
+  if (batch.arc() != next.arc() || batch.steps_size() + next.steps_size() > steps_max) return false;
+  batch.set_quiet(quiet);
   auto is_made = [&](std::uint64_t dir) {
     return std::ranges::any_of(batch.steps(), [dir](const auto& step) { return step.own().dir() == dir; });
   };
@@ -165,6 +169,7 @@ awaitable<void> Journal::gather() {
   const auto until = gathered_ + kTogether;
   while (waiting_ == 0 && bytes_ < kBatchBytesMax && runtime.now() < until)
     co_await wanted_.wait_for(runtime, until - runtime.now());
+  if (waiting_ == 0) hooks_.last_call();
   gathered_ = runtime.now();
   gathered_to_ = end_;
 }

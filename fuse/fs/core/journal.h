@@ -36,6 +36,7 @@ class Journal {
     std::function<void(const Error&, const std::set<Ino>&)> lost;
     std::function<void()> no_room;                        ///< The nodes' disks are nearly full.
     std::function<void(Ino)> lost_contents = [](Ino) {};  ///< Before `lost`: a commit of this file is among them.
+    std::function<void()> last_call = [] {};  ///< Changes were gathered, and leave now: what is added goes with them.
   };
   Journal(Client& client, TaskGroup& tasks, Memos& memos, Hooks hooks)
       : client_(client), tasks_(tasks), memos_(memos), hooks_(std::move(hooks)) {}

@@ -105,7 +105,7 @@ const Owned::Arc* Owned::arc_of(Ino ino) const {
 
 bool Owned::knows(Ino ino) const {
   const auto* arc = arc_of(ino);
-  return arc && arc->records.map().contains(tree::inode_key(ino));
+  return arc && arc->records.contains(tree::inode_key(ino));
 }
 
 bool Owned::holds(Ino ino, Duration ahead) const {
@@ -224,7 +224,6 @@ std::optional<wire::Answer> Owned::take(wire::Transaction& transaction) {
 
 void Owned::forget(MemoryRecords& records, Ino ino) {
   for (const auto& range : tree::keys_of_inode(ino)) records.erase(range.from, range.to);
-  records.erase(tree::writing_session_key(client_.last_session(), ino));
   directories_.erase(ino);
   filled_.erase(ino);
   reserved_.erase(ino);

@@ -1,6 +1,7 @@
 // Who writes a file, and may have more than was committed: nobody passes by him, and he not by those who had to.
 #include <gtest/gtest.h>
 
+#include "daemon/tree/keys.h"
 #include "tests/daemon/tree/world.h"
 
 namespace chordfs::tree_test {
@@ -99,6 +100,31 @@ TEST_F(Writers, NobodyBecomesTheWriterWhileOthersWaitButStaysIt) {
   EXPECT_EQ(code_by(one, commit(true)), Errc::ok);
   EXPECT_EQ(code_by(one, while_others_wait), Errc::ok);
   EXPECT_EQ(world.attr(10).writer(), one) << "he may have told his programs of more";
+}
+
+TEST_F(Writers, OnlyWhoIsStillTheWriterAfterAnEntryHasARecord) {
+  const auto record = tree::writing_session_key(one, 10);
+  ASSERT_EQ(error_of(world.execute(0, {commit(true), commit(false)}, identity(one, ++seq))), Errc::ok);
+  EXPECT_FALSE(world.records(0).contains(record));
+  ASSERT_EQ(error_of(world.execute(0, {commit(false), commit(true)}, identity(one, ++seq))), Errc::ok);
+  EXPECT_TRUE(world.records(0).contains(record));
+  ASSERT_EQ(error_of(world.execute(0, {commit(false), commit(true)}, identity(one, ++seq))), Errc::ok);
+  EXPECT_TRUE(world.records(0).contains(record));
+  ASSERT_EQ(code_by(one, end(world.attr(10).written_as())), Errc::ok);
+  EXPECT_FALSE(world.records(0).contains(record));
+}
+
+TEST(WrittenBehind, HasMoreStepsInOneEntryOnceTheArcIsUpgraded) {
+  const auto outcome = [](std::uint32_t level, bool quiet, int steps) {
+    wire::Operation operation;
+    *operation.mutable_execute() = part(0, StepList(static_cast<std::size_t>(steps), chmod(kRootIno, 0700)));
+    operation.mutable_execute()->set_quiet(quiet);
+    return error_of(World(0, level).apply(0, operation));
+  };
+  EXPECT_EQ(outcome(kLevelCurrent, true, kStepsBehindMax), Errc::ok);
+  EXPECT_EQ(outcome(kLevelCurrent, true, kStepsBehindMax + 1), Errc::invalid);
+  EXPECT_EQ(outcome(kLevelCurrent, false, kStepsPerPartMax + 1), Errc::invalid);
+  EXPECT_EQ(outcome(kLevelFirst, true, kStepsPerPartMax + 1), Errc::invalid) << "as older programs answer";
 }
 
 TEST_F(Writers, ASessionThatEndsWritesNoMore) {

@@ -54,9 +54,14 @@ class JournalTest : public testing::Test {
   SlowArc client{world.runtime(), ring};
   TaskGroup tasks{world.runtime()};
   int lost = 0;
+  std::function<void()> last_call = [] {};
   Memos memos;
-  Journal journal{
-      client, tasks, memos, {.lost = [this](const Error&, const std::set<Ino>&) { ++lost; }, .no_room = [] {}}};
+  Journal journal{client,
+                  tasks,
+                  memos,
+                  {.lost = [this](const Error&, const std::set<Ino>&) { ++lost; },
+                   .no_room = [] {},
+                   .last_call = [this] { last_call(); }}};
 };
 
 TEST_F(JournalTest, SendsTheFirstChangeAtOnceAndThoseAfterItTogether) {
@@ -103,6 +108,31 @@ TEST_F(JournalTest, PutsNothingOfAnotherArcAndNotTooMuchIntoOneEntry) {
   EXPECT_EQ(client.told[3].parts(0).arc(), 2);
   EXPECT_EQ(client.told[4].parts(0).steps(0).set_attr().ino(), 500) << "not before what came earlier";
   EXPECT_TRUE(journal.has_sent(journal.end()));
+}
+
+TEST_F(JournalTest, PutsMoreOfWhatWasDoneInOwnDirectoriesIntoOneEntry) {
+  journal.add(change(1, 1, 10));
+  for (int i = 0; i <= kStepsBehindMax; ++i) {
+    auto one = change(1, 1, 100);
+    one.mutable_parts(0)->set_quiet(i > 0);
+    journal.add(std::move(one));
+  }
+  let_answer();
+  world.run_for(kTogether);
+  let_answer();
+  ASSERT_EQ(client.told.size(), 3);
+  EXPECT_EQ(steps(1), kStepsBehindMax);
+  EXPECT_TRUE(client.told[1].parts(0).quiet()) << "otherwise the arc refuses so many";
+}
+
+TEST_F(JournalTest, TakesAlongWhatIsAddedAtTheLastCall) {
+  journal.add(change(1, 1, 10));
+  journal.add(change(1, 1, 20));
+  last_call = [this] { journal.add(change(1, 1, 30)); };
+  let_answer();
+  world.run_for(kTogether);
+  ASSERT_EQ(client.told.size(), 2);
+  EXPECT_EQ(steps(1), 2);
 }
 
 TEST_F(JournalTest, TellsWhoWaitsThatAllIsLostOnceOneChangeIsRefused) {
