@@ -59,6 +59,11 @@ mkdir -p "$work/packed"
 head -c $((calls * 3000)) /dev/urandom | split -b 3000 - "$work/packed/"
 tar -cf "$work/packed.tar" -C "$work" packed
 budget "own: tar -x" 14 0.05+1 0.05+1.2 0.3+8 "i or subprocess.check_call(['tar', '-xf', '$work/packed.tar'])"
+mkdir -p "$top"/above/tree/{0..29}
+touch "$top"/above/tree/{0..29}/{0..9}
+remount_ring m a b c
+# Each directory costs a listing and an entry. The path leads through "tree", which changes all the while.
+budget "rm -rf, a file" 4 0.25+1 0.15+1 2+8 "i or subprocess.check_call(['rm', '-rf', *(f'$top/above/tree/{d}' for d in range(30))])"
 remount_ring m a b c
 # In one that others may have seen.
 budget mkdir 3.1 1.4 1.5 14 'os.mkdir(f"d{i}")'

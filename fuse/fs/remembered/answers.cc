@@ -68,7 +68,17 @@ std::shared_ptr<const wire::QueryAnswer> Answers::find(const wire::Query& query)
   const Key key{subject->ino, subject->what};
   auto kept = valid(kept_.find(key));
   if (!kept && query.has_read_dir()) return listed(query.read_dir());
+  if (!kept && subject->what == "i") {
+    take_from_listing(listings_.find(subject->ino));
+    return valid(kept_.find(key));
+  }
   if (kept || !query.has_lookup()) return kept;
+  // An own directory changes with each name in it, and every path to these names leads through its own.
+  if (const auto* entry = still_named(key); entry && owned_.knows(entry->ino())) {
+    auto answer = std::make_shared<wire::QueryAnswer>();
+    *answer->mutable_entry() = *entry;
+    return answer;
+  }
   take_from_listing(listings_.find(subject->ino, query.lookup().name()));
   kept = valid(kept_.find(key));
   return !kept && is_absent(subject->ino, query.lookup().name()) ? no_such_entry() : kept;
@@ -197,8 +207,15 @@ bool Answers::will_know(const wire::Attr& attr, Duration ahead) {
 
 bool Answers::will_know(const EntryPlace& place, Ino ino, Duration ahead) {
   if (owned_.owns(place.dir)) return owned_.holds(place.dir, ahead);
-  const auto known = valid(kept_.find({place.dir, lookup_key(place.name)}), ahead);
-  return known && known->entry().ino() == ino;
+  const auto* entry = still_named({place.dir, lookup_key(place.name)}, ahead);
+  return entry && entry->ino() == ino;
+}
+
+const wire::DirEntry* Answers::still_named(const Key& lookup, Duration ahead) {
+  const auto* kept = kept_.find(lookup);
+  if (!kept || !client_.holds(kept->arc, kept->answer->lease(), ahead)) return nullptr;
+  const auto& directory = kept->on.front();
+  return times_of(directory.ino).forgotten == directory.times.forgotten ? &kept->answer->entry() : nullptr;
 }
 
 std::shared_ptr<const wire::QueryAnswer> Answers::valid(const Kept* kept, Duration ahead) const {

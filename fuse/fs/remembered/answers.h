@@ -115,6 +115,8 @@ class Answers {
   void changed(Ino ino);
   bool unchanged_since(Ino ino, Asked asked) const;
   std::shared_ptr<const wire::QueryAnswer> valid(const Kept* kept, Duration ahead = {}) const;
+  /// What a name that was looked up stands for, whatever has become of that inode's attributes. Null: unknown.
+  const wire::DirEntry* still_named(const Key& lookup, Duration ahead = {});
   /// From a page that was fetched before, for whatever question.
   std::shared_ptr<const wire::QueryAnswer> listed(const wire::ReadDir& query);
   /// If a listing told of the inode, or of the name, it is kept for questions about that one.
