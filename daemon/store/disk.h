@@ -53,6 +53,8 @@ struct Batch {
 };
 
 inline constexpr std::size_t kKeyBytesMax = 512;
+/// Of the key with which an erased range begins (memtables.cc has the reason).
+inline constexpr std::size_t kRangeKeyBytesMax = 13;
 
 enum class Sync { no, yes };
 

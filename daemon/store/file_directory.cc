@@ -139,6 +139,7 @@ Result<void> FileDirectory::put(std::string_view name, std::span<const Bytes> pi
   auto done = write_and_publish(file.number(), pieces, path, temporary, named);
   if (!done && named) ::unlink(temporary.c_str());
   if (!done) return done;
+  recent_.forget(std::string(name));
   return sync_folder(folder);
 }
 
@@ -184,6 +185,7 @@ Result<Bytes> FileDirectory::read(std::string_view name, std::uint64_t offset, s
     if (got == 0) break;
     done += static_cast<std::size_t>(got);
   }
+  if (RecentFiles::is_part(offset, size)) recent_.keep(std::string(name), std::move(file));
   return std::move(buffer).freeze(done);
 }
 
@@ -194,6 +196,7 @@ Result<void> FileDirectory::erase(std::string_view name) {
     bytes_ -= before;
   else if (errno != ENOENT)
     return os_error(errno, "remove " + path);
+  recent_.forget(std::string(name));
   return {};
 }
 

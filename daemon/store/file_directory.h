@@ -13,6 +13,7 @@
 
 #include "daemon/store/disk.h"
 #include "daemon/store/os_error.h"
+#include "daemon/store/recent_files.h"
 
 namespace chordfs {
 
@@ -24,6 +25,10 @@ class FileDirectory {
   /// Durable under its name when it returns.
   Result<void> put(std::string_view name, std::span<const Bytes> pieces);
   Result<Bytes> read(std::string_view name, std::uint64_t offset, std::size_t size) const;
+  /// read(), if it need not wait for the disk.
+  std::optional<Bytes> read_at_once(const std::string& name, std::uint64_t offset, std::size_t size) const {
+    return RecentFiles::is_part(offset, size) ? recent_.read_at_once(name, offset, size) : std::nullopt;
+  }
   Result<void> erase(std::string_view name);
   Result<std::vector<FileInfo>> list() const;
   /// Contents of all files together.
@@ -41,6 +46,7 @@ class FileDirectory {
                                  const std::string& temporary, bool& named);
 
   std::filesystem::path root_;
+  mutable RecentFiles recent_;
   std::atomic<std::uint64_t> bytes_ = 0;
   std::atomic<std::uint64_t> next_temporary_ = 0;
 };

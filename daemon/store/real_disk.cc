@@ -238,6 +238,11 @@ Result<void> RealDisk::put(const std::string& name, std::span<const Bytes> piece
 
 awaitable<Result<Bytes>> RealDisk::read_file(std::string name, std::uint64_t offset, std::size_t size) {
   check_file_name(name);
+  if (auto cached = files_->read_at_once(name, offset, size)) {
+    const OneShot<Result<Bytes>> done;
+    done.set(*std::move(cached));
+    return finish(done);
+  }
   return submit<Bytes>(readers_, "", [this, name = std::move(name), offset, size] {
     auto small = records_->read_file(name, offset, size);
     return small.code() == Errc::no_block ? files_->read(name, offset, size) : small;

@@ -14,6 +14,7 @@
 #include <cstdarg>
 #include <cstdio>
 
+#include "daemon/store/memtables.h"
 #include "daemon/store/real_scan.h"
 #include "daemon/store/room.h"
 #include "proto/base/check.h"
@@ -105,10 +106,7 @@ rocksdb::Options options_for(RecordEngine::Limits limits) {
   options.wal_recovery_mode = rocksdb::WALRecoveryMode::kPointInTimeRecovery;  // A crash keeps a prefix.
   options.write_buffer_size = limits.memtable_bytes;
   options.max_write_buffer_number = 3;
-  // Most keys that a change asks for are not there: locks, the new name, the new inode. A filter says so without a
-  // search.
-  options.memtable_prefix_bloom_size_ratio = 0.02;
-  options.memtable_whole_key_filtering = true;
+  tune_memtables(options);
   options.target_file_size_base = limits.table_bytes;
   options.max_bytes_for_level_base = kFirstLevelMemtables * limits.memtable_bytes;
   options.max_open_files = open_tables();
@@ -128,6 +126,7 @@ rocksdb::Options options_for(RecordEngine::Limits limits) {
 rocksdb::ColumnFamilyOptions files_options(const rocksdb::Options& records) {
   rocksdb::ColumnFamilyOptions options(records);
   options.compression = options.bottommost_compression = rocksdb::kNoCompression;
+  options.memtable_insert_with_hint_prefix_extractor.reset();
   return options;
 }
 
@@ -204,8 +203,10 @@ class Snapshot final : public RecordView {
 /// Returns how many deletions there are in it.
 std::uint64_t append(rocksdb::WriteBatch& to, const Batch& batch) {
   std::uint64_t deletions = batch.erased.size();
-  for (const auto& range : batch.erased)
+  for (const auto& range : batch.erased) {
+    CHECK(range.from.size() <= kRangeKeyBytesMax, "a range from a key of {} bytes", range.from.size());
     if (range.to.empty() || range.from < range.to) to.DeleteRange(range.from, range.to.empty() ? kEnd : range.to);
+  }
   for (const auto& change : batch.changes) {
     CHECK(change.key.size() < kKeyBytesMax, "key of {} bytes", change.key.size());
     change.value ? to.Put(change.key, *change.value) : to.Delete(change.key);

@@ -127,6 +127,34 @@ TEST_F(RealDiskTest, DamagedTableIsCorruptOnReadAndInPlans) {
   EXPECT_FALSE(planned);
 }
 
+TEST_F(RealDiskTest, FilesThatStayOpenShowNothingThatIsGone) {
+  constexpr std::size_t kLarge = 4 * RealDisk::kSmallFileBytesMax;
+  auto disk = must_open(runtime, node);
+  const auto put_file = [&](std::size_t size, char byte) {
+    ASSERT_TRUE(runtime.run(disk->put_file("aa7f", {Bytes::take(std::string(size, byte))})));
+  };
+  const auto part = [&](std::uint64_t offset) {
+    const auto read = runtime.run(disk->read_file("aa7f", offset, 3));
+    return read ? std::string(read->view()) : std::string(read.code() == Errc::no_block ? "none" : "error");
+  };
+  const auto open_files = [&] {
+    return std::ranges::count_if(fs::directory_iterator("/proc/self/fd"), [](const auto& entry) {
+      std::error_code closed;
+      return fs::read_symlink(entry, closed).string().contains("aa7f");
+    });
+  };
+  for (const auto& [size, byte] : {std::pair(kLarge, 'a'), {kLarge, 'b'}, {10, 'c'}, {kLarge, 'd'}}) {
+    put_file(size, byte);
+    for (int again = 0; again < 2; ++again) EXPECT_EQ(part(1), std::string(3, byte));
+    EXPECT_EQ(part(size - 1), std::string(1, byte));
+  }
+  EXPECT_EQ(open_files(), 1);
+  fs::remove(node / "blocks" / "7f" / "aa7f");
+  EXPECT_EQ(part(1), "none") << "somebody else has removed it";
+  ASSERT_TRUE(runtime.run(disk->erase_file("aa7f")));
+  EXPECT_EQ(open_files(), 0) << "its room is free";
+}
+
 TEST_F(RealDiskTest, LeftoversOfACrashAreSweptAtOpen) {
   must_open(runtime, node);
   overwrite(node / "blocks" / "7f" / ".put-3", "half");

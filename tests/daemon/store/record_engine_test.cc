@@ -161,6 +161,51 @@ class SmallDisk final : public rocksdb::FileSystemWrapper {
 
 }  // namespace
 
+TEST(RecordEngine, KeepsTheOrderOfKeysAndOfTheirValuesInMemoryAndInTables) {
+  TemporaryDirectory directory;
+  auto engine =
+      RecordEngine::open(directory.path() / "records",
+                         {.block_cache_bytes = 1U << 20, .memtable_bytes = 16U << 20, .table_bytes = 1U << 20});
+  ASSERT_TRUE(engine) << engine.error().text();
+  using Map = std::map<std::string, std::string>;
+  const auto expect = [](const RecordView& view, const Map& expected) {
+    std::vector<Map::value_type> found;
+    view.scan("", "", [&](std::string_view key, std::string_view value) {
+      found.emplace_back(key, value);
+      return true;
+    });
+    EXPECT_TRUE(std::ranges::equal(found, expected));
+    for (const auto& [key, value] : expected) ASSERT_EQ(view.get(key), value);
+  };
+  std::mt19937 chance(1);
+  Map now, earlier;
+  std::shared_ptr<const RecordView> snapshot;
+  for (int i = 0; i < 5000; ++i) {
+    // Keys that begin with one another, with bytes of either sign, and so long that their length takes two bytes.
+    std::string key(chance() % 2 == 0 ? 0 : 116, 'k');
+    for (auto more = 1 + chance() % 8; more > 0; --more) key.push_back("\x00\x7f\x80"[chance() % 3]);
+    Batch batch;
+    if (i % 500 == 100) {
+      const std::string from(kRangeKeyBytesMax, 'k'), to = key.starts_with('k') ? key : "l";
+      batch.erase_range(from, to);
+      now.erase(now.lower_bound(from), now.lower_bound(to));
+    } else if (chance() % 4 == 0) {
+      batch.erase(key);
+      now.erase(key);
+    } else {
+      batch.put(key, now[key] = std::to_string(i));
+    }
+    const Batch* all[] = {&batch};
+    ASSERT_TRUE((*engine)->write(all, Sync::no));
+    if (i == 2500) std::tie(snapshot, earlier) = std::pair((*engine)->snapshot(), now);
+  }
+  for (int merged = 0; merged < 2; ++merged) {
+    expect(*(*engine)->snapshot(), now);
+    expect(*snapshot, earlier);
+    (*engine)->merge();
+  }
+}
+
 TEST(RecordEngine, DeletionsMakeRoomAlsoWhereTablesCouldNotBeMerged) {
   constexpr std::size_t kRoom = 4U << 20, kValueBytes = 4000;
   TestRuntime runtime;

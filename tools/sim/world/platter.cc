@@ -50,9 +50,11 @@ RecordMap::iterator CopiedRecords::erase(RecordMap::iterator at) {
 void CopiedRecords::apply(Batch batch) {
   if (batch.empty()) return;
   auto& records = own();
-  for (const auto& range : batch.erased)
+  for (const auto& range : batch.erased) {
+    CHECK(range.from.size() <= kRangeKeyBytesMax, "a range from a key of {} bytes", range.from.size());
     for (auto at = records.lower_bound(range.from); at != records.end() && (range.to.empty() || at->first < range.to);)
       at = erase(at);
+  }
   for (auto& change : batch.changes) {
     CHECK(change.key.size() < kKeyBytesMax, "key of {} bytes", change.key.size());
     const auto at = records.lower_bound(change.key);
