@@ -147,6 +147,8 @@ std::size_t TlsStream::decrypt(std::span<const asio::mutable_buffer> into) {
   std::size_t all = 0;
   for (const auto& buffer : into) {
     for (std::size_t filled = 0; filled < buffer.size();) {
+      // To let OpenSSL find out that it has nothing to read costs as much as a small record.
+      if (received_->begin == received_->end && SSL_has_pending(ssl_.get()) == 0) return all;
       std::size_t bytes = 0;
       ERR_clear_error();
       const int done =
