@@ -65,8 +65,7 @@ awaitable<bool> NameWalk::may_begin() {
 awaitable<Result<bool>> NameWalk::walk_on(ArcNumber arc) {
   wire::Query query;
   query.mutable_list_unnamed();
-  CO_TRY(const auto listed, co_await ask(arcs_, arc, std::move(query)));
-  if (listed.error() != 0) co_return Error{static_cast<Errc>(listed.error()), listed.context()};
+  CO_TRY(const auto listed, accepted(co_await ask(arcs_, arc, std::move(query))));
   for (auto& transaction : plan_naming(client_, arc, listed))
     CO_TRY_VOID(accepted(co_await change_(std::move(transaction))));
   wire::Operation operation;

@@ -45,8 +45,7 @@ awaitable<void> SumCarrier::look_for_news(ArcNumber arc) {
 // ---- Settling ----
 
 awaitable<Result<bool>> SumCarrier::has_news(ArcNumber number, Time until) {
-  CO_TRY(const auto first, co_await ask(arcs_, number, news_query(), until - runtime_.now()));
-  if (first.error() != 0) co_return Error{static_cast<Errc>(first.error()), first.context()};
+  CO_TRY(const auto first, accepted(co_await ask(arcs_, number, news_query(), until - runtime_.now())));
   auto listed = first;
   while (std::ranges::any_of(listed.intents(), [&](const auto& intent) { return is_among(intent, first); })) {
     const auto arc = arcs_.find(number);

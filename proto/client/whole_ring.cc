@@ -27,9 +27,18 @@ Error needs_upgrade(Error error) {
   return {Errc::not_supported, "the ring is still used as by an older version: run \"chordfs upgrade\" first"};
 }
 
-Result<wire::Answer> accepted(Result<wire::Answer> answer) {
+template <class Answer>
+static Result<Answer> unless_refused(Result<Answer> answer) {
   if (answer && answer->error() != 0) return Error{static_cast<Errc>(answer->error()), answer->context()};
   return answer;
+}
+
+Result<wire::Answer> accepted(Result<wire::Answer> answer) {
+  return unless_refused(std::move(answer));
+}
+
+Result<wire::QueryAnswer> accepted(Result<wire::QueryAnswer> answer) {
+  return unless_refused(std::move(answer));
 }
 
 // ---- Settings ----

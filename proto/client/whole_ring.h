@@ -13,6 +13,7 @@ namespace chordfs {
 Error needs_upgrade(Error error);
 /// The error in an answer, if there is one.
 Result<wire::Answer> accepted(Result<wire::Answer> answer);
+Result<wire::QueryAnswer> accepted(Result<wire::QueryAnswer> answer);
 
 awaitable<Result<wire::RingSettings>> read_settings(Client& client);
 /// Lets `change` edit the settings, and logs them unless they are as before. If another program was faster, or an
