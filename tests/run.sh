@@ -84,7 +84,7 @@ else
   }
   sanitized "$@" >build/sanitizers.log 2>&1 &
   sanitized=$!
-  run build -LE unit "$@"
+  run build -j $((jobs + 1)) -LE unit "$@"
   wait "$sanitized" || { cat build/sanitizers.log; exit 1; }
   cat build/sanitizers.log
   rm build/sanitizers.log
