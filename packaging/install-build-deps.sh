@@ -19,7 +19,7 @@ packages=(
   googletest make postgresql rsync vim-tiny
   # Debian 12's own kernel as a program (tests/mount/old_kernel.sh)
   user-mode-linux
-  # machines with systemd as process 1, and a slow disk in one (tests/mount/machines.sh)
+  # machines with systemd as process 1, and a slow disk in one (tests/mount/machines.sh); programs step by step
   systemd-container strace
   # a browser for the nodes' page (tests/mount/web.sh)
   chromium

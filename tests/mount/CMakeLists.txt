@@ -9,7 +9,7 @@ set(working basic counts beginnings keeper append append_whole privileges memory
   random_writes upgrade restart kill_all kill_one churn many_entries split many_tables big_file many_pieces tree_copy)
 # These mostly wait.
 set(waiting paused under_way errors cli status lost_node completion private garbage ring_gone hard which_ring cloned_node
-  locks new_addresses still_referred vim recover)
+  every_step locks new_addresses still_referred vim recover)
 # These take both lanes. Most make a mount namespace, which would keep another test's mounts alive.
 set(alone options bad_input keys relay user_namespace service machines addresses posix_basics relaxed soak bench busy
   old_kernel)

@@ -168,8 +168,8 @@ kill_mount_processes() {
   local server
   server=$(server_of "$1")
   kill -s KILL "${mount_pid[$1]}" "$server"
-  wait_until "mount $1 is gone" 60 gone "$server"
   wait "${mount_pid[$1]}" 2>/dev/null || true
+  wait_until "mount $1 is gone" 60 gone "$server"
   unset "mount_pid[$1]"
 }
 # Programs that have files open there must end by themselves.
