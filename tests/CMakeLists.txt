@@ -1,8 +1,4 @@
 chordfs_folders(fuzz)
-if(CHORDFS_SANITIZE)
-  # To optimize the tests' own code takes longer than to run it.
-  add_compile_options(-O0)
-endif()
 chordfs_precompile_more(chordfs_test_headers HEADERS <gmock/gmock.h> DEPENDS GTest::gmock)
 chordfs_folders(proto daemon fuse tools sim mount)
 

@@ -58,8 +58,8 @@ if(NOT CHORDFS_SANITIZE)
 else()
   target_compile_options(chordfs_options INTERFACE -fsanitize=${CHORDFS_SANITIZE} -fno-sanitize-recover=all)
   target_link_options(chordfs_options INTERFACE -fsanitize=${CHORDFS_SANITIZE})
-  # The compiler's time: half as much so. tests/CMakeLists.txt lowers it further.
-  add_compile_options(-O1)
+  # The compiler's time: half as much so. With -O0 for the tests' own code they run longer than that saves.
+  target_compile_options(chordfs_options INTERFACE -O1)
   if(CHORDFS_SANITIZE MATCHES "undefined")
     # What a null pointer or one beyond its object is used for ends in a report of AddressSanitizer's as well.
     target_compile_options(chordfs_options INTERFACE -fno-sanitize=null,vptr,object-size)
