@@ -58,7 +58,7 @@ class EntryOrder final : public rocksdb::MemTableRep::KeyComparator {
   }
 };
 
-/// Tells RocksDB near which earlier key it finds the place of a new one. Up to 9.1 it also uses these hints for erased
+/// Tells RocksDB near which earlier key it finds the place of a new one. Version 7.8 also uses these hints for erased
 /// ranges, which stand in another list, and so damages both (pull request 12558). So keys that are short enough to
 /// begin a range get none.
 class Neighbours final : public rocksdb::SliceTransform {
