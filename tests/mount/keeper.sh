@@ -16,7 +16,8 @@ end_server() {  # end_server SIGNAL: returns when the next one answers.
   server=$(server_of m)
   kill -s "$1" "$server"
   wait_until "the server is gone" 60 gone "$server"
-  timeout 120 stat "$m" >/dev/null || fail "no answer after SIG$1"
+  # The kernel may answer a plain stat by itself.
+  timeout 120 stat -f "$m" >/dev/null || fail "no answer after SIG$1"
   took=$(((${EPOCHREALTIME/./} - begun) / 1000))
   longest=$((took > longest ? took : longest))
 }
