@@ -24,6 +24,7 @@
 #include "proto/base/private_process.h"
 #include "proto/rpc/asio_runtime.h"
 #include "proto/rpc/inspection.h"
+#include "proto/rpc/lasting_signals.h"
 #include "proto/rpc/reach.h"
 #include "proto/rpc/tcp_transport.h"
 
@@ -96,6 +97,7 @@ std::unique_ptr<Web> show_on_web(Runtime& runtime, Node& node, const NodeOptions
 awaitable<int> run(Runtime& runtime, TcpTransport& transport, Disk& disk, Node& node, const NodeOptions& options,
                    const IdentityNote& note, std::vector<Endpoint> served_at) {
   asio::signal_set signals(runtime.executor(), SIGTERM, SIGINT);
+  survive_signals({SIGTERM, SIGINT});
   OneShot<Result<void>> ended;
   TaskGroup waiting(runtime);
   waiting.spawn("wait for signals", wait_for_signal(signals, ended));

@@ -30,6 +30,7 @@
 #include "proto/client/ring_client.h"
 #include "proto/rpc/asio_runtime.h"
 #include "proto/rpc/inspection.h"
+#include "proto/rpc/lasting_signals.h"
 #include "proto/rpc/tcp_transport.h"
 
 namespace chordfs::mount {
@@ -199,6 +200,7 @@ Problem run(const Options& options, Launch& launch, Kept& kept) {
   asio::signal_set signals(io, SIGINT, SIGTERM), hangups(io);
   // Who shows its log on a terminal ends with that.
   (options.foreground && options.log_file.empty() ? signals : hangups).add(SIGHUP);
+  survive_signals({SIGINT, SIGTERM, SIGHUP});
   Kept::handles_signals();
   Problem problem;
   std::exception_ptr thrown;

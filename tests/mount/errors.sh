@@ -77,6 +77,18 @@ for signal in TERM INT; do
   not_mounted "$(at m)" || fail "SIG$signal left the mount point behind"
   step "SIG$signal unmounts and ends with code 0"
 done
+
+# systemd and timeout(1) signal each process of a group, so the server hears it twice: the second time at any moment.
+signal_until_gone() { until [ ! -e "/proc/$1/exe" ]; do kill -s TERM "$1" 2>/dev/null || true; done; }
+mount_ring m a
+signal_until_gone "$(server_of m)"
+wait "${mount_pid[m]}" || fail "a mount that gets SIGTERM again and again ends with code $?"
+unset "mount_pid[m]"
+signal_until_gone "${node_pid[b]}"
+wait "${node_pid[b]}" || fail "a node that gets SIGTERM again and again ends with code $?"
+restart_node b
+step "a signal that comes again changes no exit code"
+
 mount_ring m b
 [ "$(cat "$(at m)/ended")" = INT ] || fail "what was written before the signal: $(cat "$(at m)/ended")"
 
