@@ -26,11 +26,18 @@ Room purpose_of(const wire::Operation& operation) {
   if (operation.decide().has_refusal() || !operation.execute().owned().empty()) return Room::upkeep;
   return std::ranges::any_of(steps, grows) ? Room::growth : Room::upkeep;
 }
+
+/// No call of a program waits for it: sessions, the trash, sums, splits.
+bool is_chore(const wire::Operation& operation) {
+  return !operation.has_identity() && !operation.has_prepare() && !operation.has_decide() && !operation.has_finish() &&
+         !operation.has_forget();
+}
 }  // namespace
 
 awaitable<Result<wire::Answer>> propose(Runtime& runtime, Arcs& arcs, ArcNumber arc, wire::Operation operation,
                                         Duration within) {
   operation.set_now(runtime.wall_now());
+  if (is_chore(operation)) ++runtime.counts().of("entries for chores");
   // What others rest upon (steps of transactions, sessions, what may be deleted, locks) is never late.
   const bool locks = std::ranges::any_of(operation.execute().steps(), &wire::Step::has_set_lock);
   const auto kind = operation.has_execute() && !locks ? EntryKind::operation : EntryKind::synced;

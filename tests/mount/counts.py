@@ -14,6 +14,10 @@ import sys
 # What a mount spends in each 10 ms however few calls there are, so that a busy machine is not over the budget: the kernel
 # asks again for a directory, the mount asks arcs for orphans, and tells them ten times a second which files it has closed.
 ANYWAY = (1, 0.3, 0.1, 0.6)
+# The nodes' chores come up to a hundred entries at a time, whenever they are due. One for each call is over this budget.
+CHORES_MAX = 0.6
+# The leader sends an entry to two followers, they answer, and it tells them that it is committed.
+MESSAGES_OF_ENTRY = 6
 
 
 def write(path, flags, then=lambda file: None):
@@ -61,24 +65,28 @@ class Counted:
 
 def compare(calls, rest, before, after, what, *budget):
     # The file has one record after another; each begins with the time.
-    first, last = (Counted("time" + text) for text in open(rest).read().split("time")[1:])
+    resting = [Counted("time" + text) for text in open(rest).read().split("time")[1:]]
     before, after = (Counted(open(path).read()) for path in (before, after))
-    at_rest = (last.messages() - first.messages()) / (last.milliseconds() - first.milliseconds())
+    at_rest = min((last.messages() - first.messages()) / (last.milliseconds() - first.milliseconds())
+                  for first, last in zip(resting, resting[1:]))
 
     def spent(who, what):
         return after.sum(who, what) - before.sum(who, what)
 
     elapsed = after.milliseconds() - before.milliseconds()
     messages = after.messages() - before.messages()
+    chores = spent("node", "entries for chores")
     totals = [
         spent("mount", "requests of the kernel"),
         spent("mount", "requests to arcs"),
-        spent("node", "log entries") / 3,
-        messages - at_rest * elapsed,
+        spent("node", "log entries") / 3 - chores,
+        messages - at_rest * elapsed - MESSAGES_OF_ENTRY * chores,
+        chores,
     ]
     each = [total / int(calls) for total in totals]
     parts = [(float(one), float(more or 0)) for one, _, more in (text.partition("+") for text in budget)]
     most = [one + max(more, anyway) * elapsed / 10 / int(calls) for (one, more), anyway in zip(parts, ANYWAY)]
+    most.append(CHORES_MAX)
     print(f"{what:<24}" + "".join(f"{one:6.2f} /{limit:5.2f}" for one, limit in zip(each, most)))
     return any(one > limit for one, limit in zip(each, most))
 

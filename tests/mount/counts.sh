@@ -31,14 +31,16 @@ all_counted() {
 }
 
 # The nodes always have something to tell one another. How much that is in a second, is seen while nothing else happens.
+# A new ring has more to tell, so the quietest of these seconds counts.
 all_counted >"$work/rest"
-sleep 2
-all_counted >>"$work/rest"
+for _ in {1..8}; do
+  sleep 1
+  all_counted >>"$work/rest"
+done
 
 failed=
 # budget WHAT KERNEL ARCS ENTRIES MESSAGES CALL: CALL is Python, run below $top with i = 0, 1, …
-# Nodes do chores for earlier calls and sessions meanwhile, up to a hundred entries at a time. So most budgets of entries have
-# half an entry to spare: one more for each call still exceeds them.
+# Entries for the nodes' chores, and their messages, are counted apart: they may be for earlier calls and sessions.
 budget() {
   all_counted >"$work/before"
   python3 "$here/counts.py" call "$calls" "$6" || fail "$1"
@@ -46,37 +48,37 @@ budget() {
   python3 "$here/counts.py" compare "$calls" "$work/rest" "$work/before" "$work/after" "${@:1:5}" || failed+=" $1;"
 }
 
-printf '%-24s%12s%12s%12s%12s\n' '' kernel arcs entries messages
+printf '%-24s%13s%13s%13s%13s%13s\n' '' kernel arcs entries messages chores
 # In a directory that this mount has made, names are written behind.
 budget "own: mkdir" 3.1 0.05+1 0.05+1.5 0.3+8 'os.mkdir(f"d{i}")'
 budget "own: create, close" 5.1 0.05+1 0.05+1.2 0.3+8 'os.close(os.open(f"f{i}", os.O_CREAT | os.O_WRONLY))'
 budget "own: create 4 KiB" 8.1 0.05+1 0.05+1.2 0.3+8 'write(f"s{i}", os.O_CREAT)'
-budget "own: stat, warm" 1.1 0.1 0.5 3.5 'os.stat(f"f{i}")'
-budget "own: read 4 KiB" 5.3 0.1 0.5 3.5 'read(f"s{i}")'
+budget "own: stat, warm" 1.1 0.1 0.1 2 'os.stat(f"f{i}")'
+budget "own: read 4 KiB" 5.3 0.1 0.1 2 'read(f"s{i}")'
 budget "own: rename" 4.1 0.05+1 0.05+1.2 0.3+8 'os.rename(f"f{i}", f"g{i}")'
 budget "own: unlink" 3.1 0.05+1 0.05+1.2 0.3+8 'os.unlink(f"g{i}")'
 budget "own: rmdir" 3.1 0.05+1 0.05+1.5 0.3+8 'os.rmdir(f"d{i}")'
-budget "own: 4 KiB, fsync" 8.1 1.3 1.6 15 'write(f"s{i}", 0, os.fsync)'
+budget "own: 4 KiB, fsync" 8.1 1.3 1.1 15 'write(f"s{i}", 0, os.fsync)'
 mkdir -p "$work/packed"
 head -c $((calls * 3000)) /dev/urandom | split -b 3000 - "$work/packed/"
 tar -cf "$work/packed.tar" -C "$work" packed
 budget "own: tar -x" 14 0.05+1 0.05+1.2 0.3+8 "i or subprocess.check_call(['tar', '-xf', '$work/packed.tar'])"
 remount_ring m a b c
 # In one that others may have seen.
-budget mkdir 3.1 1.4 1.9 14 'os.mkdir(f"d{i}")'
-budget "create, close" 5.1 1.3 1.6 11 'os.close(os.open(f"f{i}", os.O_CREAT | os.O_WRONLY))'
-budget "create 4 KiB, close" 8.1 2.4 2.3 20 'write(f"s{i}", os.O_CREAT)'
-budget "stat, warm" 1.1 0.2 0.5 3.5 'os.stat(f"f{i}")'
-budget "ls -l" 2.3 0.2 0.5 3.5 'look(f"f{i}")'
-budget "read 4 KiB" 5.3 0.4 0.5 3.5 'read(f"s{i}")'
-budget rename 4.1 1.3 1.6 11 'os.rename(f"f{i}", f"g{i}")'
-budget unlink 3.1 0.3 0.7 4.5 'os.unlink(f"g{i}")'
-budget rmdir 3.1 1.7 1.9 17 'os.rmdir(f"d{i}")'
-budget "write 4 KiB, fsync" 8.1 1.3 1.6 15 'write(f"s{i}", 0, os.fsync)'
+budget mkdir 3.1 1.4 1.5 14 'os.mkdir(f"d{i}")'
+budget "create, close" 5.1 1.3 1.2 11 'os.close(os.open(f"f{i}", os.O_CREAT | os.O_WRONLY))'
+budget "create 4 KiB, close" 8.1 1.4 1.3 15 'write(f"s{i}", os.O_CREAT)'
+budget "stat, warm" 1.1 0.2 0.1 2 'os.stat(f"f{i}")'
+budget "ls -l" 2.3 0.2 0.1 2 'look(f"f{i}")'
+budget "read 4 KiB" 5.3 0.4 0.1 2 'read(f"s{i}")'
+budget rename 4.1 1.3 1.1 11 'os.rename(f"f{i}", f"g{i}")'
+budget unlink 3.1 0.3 0.3 3 'os.unlink(f"g{i}")'
+budget rmdir 3.1 1.7 1.5 17 'os.rmdir(f"d{i}")'
+budget "write 4 KiB, fsync" 8.1 1.3 1.1 15 'write(f"s{i}", 0, os.fsync)'
 remount_ring m a b c
-budget "stat, cold" 1.1 0.2 0.5 4 'os.stat(f"s{i}")'
+budget "stat, cold" 1.1 0.2 0.2 4 'os.stat(f"s{i}")'
 remount_ring m a b c
-budget "read 4 KiB, cold" 6.3 0.3 0.5 4 'read(f"s{i}")'
+budget "read 4 KiB, cold" 6.3 0.3 0.2 4 'read(f"s{i}")'
 mkdir -p "$top"/above/tree/{0..29}
 touch "$top"/above/tree/{0..29}/{0..9}
 remount_ring m a b c
