@@ -14,6 +14,7 @@
 #include <cstdarg>
 #include <cstdio>
 
+#include "daemon/store/log_files.h"
 #include "daemon/store/memtables.h"
 #include "daemon/store/real_scan.h"
 #include "daemon/store/room.h"
@@ -98,7 +99,7 @@ rocksdb::Options options_for(RecordEngine::Limits limits) {
   table.format_version = 5;
 
   rocksdb::Options options;
-  if (limits.env) options.env = limits.env;
+  options.env = limits.env;
   options.create_if_missing = true;
   options.create_missing_column_families = true;
   options.max_total_wal_size = kWriteAheadMemtables * limits.memtable_bytes;
@@ -310,6 +311,10 @@ Result<std::unique_ptr<RecordEngine>> RecordEngine::open(const std::filesystem::
     limits.memtable_bytes = std::min<std::uint64_t>(limits.memtable_bytes, fitting);
     limits.table_bytes = std::min<std::uint64_t>(limits.table_bytes, std::max<std::uint64_t>(fitting, 1U << 20));
   }
+  const std::shared_ptr<rocksdb::Env> env =
+      with_log_files(limits.env ? *limits.env : *rocksdb::Env::Default(),
+                     limits.zeros_ahead.value_or(useful_zeros(directory, limits.memtable_bytes)));
+  limits.env = env.get();
   auto mark_path = directory.string() + ".synced";
   TRY(auto synced, SyncMark::look(mark_path));
   TRY_VOID(check_log(options_for(limits), directory, synced));
@@ -322,7 +327,7 @@ Result<std::unique_ptr<RecordEngine>> RecordEngine::open(const std::filesystem::
       options, directory.string(),
       {{rocksdb::kDefaultColumnFamilyName, options}, {kFilesFamily, files_options(options)}}, &handles, &raw);
   if (!status.ok()) return open_error(directory, status);
-  std::shared_ptr<rocksdb::DB> db(raw, [handles](rocksdb::DB* open) {
+  std::shared_ptr<rocksdb::DB> db(raw, [handles, env](rocksdb::DB* open) {
     for (auto* handle : handles) open->DestroyColumnFamilyHandle(handle);
     delete open;
   });

@@ -37,7 +37,8 @@ class RecordEngine {
     std::size_t block_cache_bytes = 0;
     std::size_t memtable_bytes = 0;
     std::size_t table_bytes = 0;
-    rocksdb::Env* env = nullptr;  ///< For tests that watch what is written; else the machine's.
+    rocksdb::Env* env = nullptr;                  ///< For tests that watch what is written; else the machine's.
+    std::optional<std::size_t> zeros_ahead = {};  ///< For tests; else what suits the disk (log_files.h).
   };
   using Look = std::move_only_function<void(const RecordView&)>;
 
