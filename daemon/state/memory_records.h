@@ -64,8 +64,8 @@ class MemoryRecords final : public MutableRecords {
   }
 
   const Map& map() const { return map_; }
-  /// Of all keys and values.
-  std::size_t bytes() const { return bytes_; }
+  /// Of all keys and values, and of the index.
+  std::size_t bytes() const { return bytes_ + index_.size() * sizeof(decltype(index_)::value_type); }
 
  private:
   static unsigned char letter_of(std::string_view key) {

@@ -19,7 +19,7 @@ void Coherence::start() {
   starts_.notify_all();
   core_.tasks.spawn("watch over leases", watch());
   // If a file's end of writing is in one log entry with its creation, the arc writes the inode once.
-  core_.names_leave = [this] {
+  core_.last_call = [this] {
     if (!stopping_) say_what_ended();
   };
 }

@@ -64,7 +64,7 @@ Core::Core(Client& ring_client, CacheSizes cache_sizes, Memos& mount_memos)
                {.lost = [this](const Error& error, const std::set<Ino>& changed) { lose_names(error, changed); },
                 .no_room = [this] { own_nothing_for_now(); },
                 .lost_contents = [this](Ino ino) { incomplete_.put(ino, {}); },
-                .last_call = [this] { names_leave(); }}) {}
+                .last_call = [this] { last_call(); }}) {}
 
 std::shared_ptr<InodeState> Core::find_inode(Ino ino) {
   auto found = inodes.find(ino);

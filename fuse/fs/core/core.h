@@ -75,7 +75,7 @@ class Core {
   std::uint64_t written_memo_bytes = 0;
   Signal unsent_changed;
   std::function<void(Ino)> pages_are_old = [](Ino) {};  ///< Has the kernel drop its pages of a file.
-  std::function<void()> names_leave = [] {};            ///< Journal::Hooks::last_call.
+  std::function<void()> last_call = [] {};              ///< Of the journal: see its Hooks.
   std::size_t lock_owners = 0;                          ///< How many owners may have locks, of all files.
   /// The directories that this mount makes are its own, until somebody else asks for them (remembered/owned.h).
   bool owns_directories = false;

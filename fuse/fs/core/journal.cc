@@ -8,6 +8,7 @@
 #include "daemon/state/defects.h"
 #include "fuse/fs/memos/contents.h"
 #include "proto/base/at_end.h"
+#include "proto/client/whole_ring.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/steps.h"
 
@@ -187,7 +188,7 @@ awaitable<Result<wire::Answer>> Journal::send_first() {
   for (std::optional<Time> refused_since;;) {
     Sending how{.in_vain = [this] { sent_in_vain(); }, .numbered = numbered, .seq = changes_.front().seq};
     auto answer = co_await client_.send(changes_.front().transaction, std::move(how));
-    if (answer && answer->error() != 0) co_return Error{static_cast<Errc>(answer->error()), answer->context()};
+    if (answer && answer->error() != 0) co_return accepted(std::move(answer));
     if (answer.code() != Errc::disk_full && answer.code() != Errc::busy) co_return answer;
     // Refused for now: nothing of it has happened.
     numbered(0);

@@ -8,6 +8,7 @@
 
 #include "daemon/state/defects.h"
 #include "fuse/fs/core/core.h"
+#include "proto/client/whole_ring.h"
 #include "proto/wire/steps.h"
 
 namespace chordfs::fs {
@@ -119,8 +120,7 @@ awaitable<std::optional<Result<wire::QueryAnswer>>> Core::ask_owned(const wire::
   }
   const auto answer = owned.answer(query, Owned::Sure::by_arc);
   if (!answer) co_return std::nullopt;
-  if (answer->error() != 0) co_return Error{static_cast<Errc>(answer->error()), answer->context()};
-  co_return *answer;
+  co_return accepted(Result<wire::QueryAnswer>(*answer));
 }
 
 awaitable<Result<void>> Core::give_up_concerned(const wire::Transaction& transaction, Owned::GivenUp& later) {

@@ -68,10 +68,7 @@ std::shared_ptr<const wire::QueryAnswer> Answers::find(const wire::Query& query)
   const Key key{subject->ino, subject->what};
   auto kept = valid(kept_.find(key));
   if (!kept && query.has_read_dir()) return listed(query.read_dir());
-  if (!kept && subject->what == "i") {
-    take_from_listing(listings_.find(subject->ino));
-    return valid(kept_.find(key));
-  }
+  if (!kept && subject->what == "i") return attributes_from_listing(subject->ino);
   if (kept || !query.has_lookup()) return kept;
   // An own directory changes with each name in it, and every path to these names leads through its own.
   if (const auto* entry = still_named(key); entry && owned_.knows(entry->ino())) {
@@ -180,6 +177,10 @@ std::shared_ptr<const wire::QueryAnswer> Answers::about(Ino ino, Duration ahead)
   }
   auto* kept = kept_.find({ino, "o"});
   if (auto answer = valid(kept ? kept : kept_.find({ino, "i"}), ahead)) return answer;
+  return attributes_from_listing(ino, ahead);
+}
+
+std::shared_ptr<const wire::QueryAnswer> Answers::attributes_from_listing(Ino ino, Duration ahead) {
   const auto listed = listings_.find(ino);
   if (!listed.entry) return nullptr;
   take_from_listing(listed);
@@ -213,18 +214,22 @@ bool Answers::will_know(const EntryPlace& place, Ino ino, Duration ahead) {
 
 const wire::DirEntry* Answers::still_named(const Key& lookup, Duration ahead) {
   const auto* kept = kept_.find(lookup);
-  if (!kept || !client_.holds(kept->arc, kept->answer->lease(), ahead)) return nullptr;
-  const auto& directory = kept->on.front();
-  return times_of(directory.ino).forgotten == directory.times.forgotten ? &kept->answer->entry() : nullptr;
+  // A lookup depends on its directory first.
+  return is_leased(kept, ahead) && holds(kept->on.front()) ? &kept->answer->entry() : nullptr;
+}
+
+bool Answers::is_leased(const Kept* kept, Duration ahead) const {
+  return kept && client_.holds(kept->arc, kept->answer->lease(), ahead);
+}
+
+bool Answers::holds(const Dependency& one) const {
+  const auto now = times_of(one.ino);
+  return now.forgotten == one.times.forgotten && (!one.own_changes || now.changed == one.times.changed);
 }
 
 std::shared_ptr<const wire::QueryAnswer> Answers::valid(const Kept* kept, Duration ahead) const {
-  if (!kept || !client_.holds(kept->arc, kept->answer->lease(), ahead)) return nullptr;
-  for (const auto& one : kept->on) {
-    const auto now = times_of(one.ino);
-    if (now.forgotten != one.times.forgotten || (one.own_changes && now.changed != one.times.changed)) return nullptr;
-  }
-  return kept->answer;
+  const auto is_unchanged = [this](const Dependency& one) { return holds(one); };
+  return is_leased(kept, ahead) && std::ranges::all_of(kept->on, is_unchanged) ? kept->answer : nullptr;
 }
 
 void Answers::put(Key key, ArcNumber arc, std::shared_ptr<const wire::QueryAnswer> answer,

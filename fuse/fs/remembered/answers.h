@@ -114,11 +114,14 @@ class Answers {
   Times times_of(Ino ino) const;
   void changed(Ino ino);
   bool unchanged_since(Ino ino, Asked asked) const;
+  bool is_leased(const Kept* kept, Duration ahead) const;
+  bool holds(const Dependency& one) const;
   std::shared_ptr<const wire::QueryAnswer> valid(const Kept* kept, Duration ahead = {}) const;
   /// What a name that was looked up stands for, whatever has become of that inode's attributes. Null: unknown.
   const wire::DirEntry* still_named(const Key& lookup, Duration ahead = {});
   /// From a page that was fetched before, for whatever question.
   std::shared_ptr<const wire::QueryAnswer> listed(const wire::ReadDir& query);
+  std::shared_ptr<const wire::QueryAnswer> attributes_from_listing(Ino ino, Duration ahead = {});
   /// If a listing told of the inode, or of the name, it is kept for questions about that one.
   void take_from_listing(const Listings::Place& place);
   void keep_contents(const wire::Attr& attr, std::string contents, ArcNumber arc, std::uint64_t lease);
