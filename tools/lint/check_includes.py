@@ -46,7 +46,7 @@ FLOORS = {
 
 # ---- Doors: (rule, where it is open, what is forbidden elsewhere, what to do instead). ----
 
-REAL_DISK = r"daemon/store/(real_\w+|record_engine|memtables|file_directory|recent_files|directory_lock|worker_pool|data_directory|sync_mark|room)\."
+REAL_DISK = r"daemon/store/(real_\w+|record_engine|log_files|memtables|file_directory|recent_files|directory_lock|worker_pool|data_directory|sync_mark|room)\."
 PROGRAMS = r"proto/base/state_directory|proto/keys/keyring|fuse/mount/|tools/cli/|tools/sim/main|daemon/node/(main|options|identity)"
 DOORS = [
     ("socket", r"proto/rpc/|fuse/mount/line\.cc|tests/",
