@@ -21,6 +21,8 @@ packages=(
   user-mode-linux
   # machines with systemd as process 1, and a slow disk in one (tests/mount/machines.sh); programs step by step
   systemd-container strace
+  # disks that lose power (tests/mount/power_loss.sh)
+  e2fsprogs xfsprogs
   # a browser for the nodes' page (tests/mount/web.sh)
   chromium
   # pictures of experiments (chordfs-sim plot)

@@ -6,7 +6,7 @@
 set(working basic counts beginnings keeper append append_whole privileges memory session web full_disk one_full full_ring hostile
   two_mounts coherence trash trash_room copies quotas snapshots snapshots_postgres overlay
   git make sqlite postgres rsync fio
-  random_writes upgrade restart kill_all kill_one churn many_entries split many_tables big_file many_pieces tree_copy)
+  random_writes upgrade restart kill_all power_loss kill_one churn many_entries split many_tables big_file many_pieces tree_copy)
 # These mostly wait.
 set(waiting paused under_way errors cli status lost_node completion private garbage ring_gone hard which_ring cloned_node
   every_step locks new_addresses still_referred vim recover)
