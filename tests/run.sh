@@ -65,7 +65,9 @@ count() {  # count DIR: what was tried there last.
 
 run() { try "$@"; count "$1"; }
 
-export ASAN_OPTIONS=detect_stack_use_after_return=1:detect_leaks=1 UBSAN_OPTIONS=print_stacktrace=1
+# The last two save time. A test that is run by itself shows whole stacks of where memory was taken and given back.
+export ASAN_OPTIONS=detect_stack_use_after_return=1:detect_leaks=1:malloc_context_size=8:allocator_release_to_os_interval_ms=-1
+export UBSAN_OPTIONS=print_stacktrace=1
 export TSAN_OPTIONS=suppressions=$PWD/tests/tsan.supp
 packaging/install-build-deps.sh
 if [ -n "$quick" ]; then

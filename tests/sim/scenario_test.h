@@ -7,23 +7,12 @@
 #include <gtest/gtest.h>
 #include <spdlog/spdlog.h>
 
-#include <cstdlib>
 #include <string>
 
+#include "tests/sim/seeds.h"
 #include "tools/sim/scenarios/scenarios.h"
 
 namespace chordfs {
-
-inline std::uint64_t seeds_or(std::uint64_t usual) {
-  const char* wanted = std::getenv("CHORDFS_SIM_SEEDS");
-  const auto number = wanted == nullptr ? 0 : std::strtoull(wanted, nullptr, 10);
-  return number == 0 ? usual : number;
-}
-
-/// Under sanitizers everything takes ten times as long: a look at a few seeds, not the whole list.
-inline bool few_seeds() {
-  return seeds_or(8) < 8;
-}
 
 inline std::string seed_name(const testing::TestParamInfo<std::uint64_t>& info) {
   return fmt::format("seed{}", info.param);

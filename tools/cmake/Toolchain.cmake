@@ -60,6 +60,8 @@ else()
   target_link_options(chordfs_options INTERFACE -fsanitize=${CHORDFS_SANITIZE})
   # The compiler's time: half as much so. With -O0 for the tests' own code they run longer than that saves.
   target_compile_options(chordfs_options INTERFACE -O1)
+  # To choose instructions as -O0 does takes a sixth off again.
+  target_compile_options(chordfs_options INTERFACE $<$<CXX_COMPILER_ID:Clang>:-mllvm=-fast-isel>)
   if(CHORDFS_SANITIZE MATCHES "undefined")
     # What a null pointer or one beyond its object is used for ends in a report of AddressSanitizer's as well.
     target_compile_options(chordfs_options INTERFACE -fno-sanitize=null,vptr,object-size)

@@ -7,6 +7,7 @@
 
 #include "daemon/state/defects.h"
 #include "tests/daemon/arc/raft_world.h"
+#include "tests/sim/seeds.h"
 
 namespace chordfs {
 namespace {
@@ -25,12 +26,6 @@ std::optional<std::uint64_t> first_failing(std::uint64_t from, std::uint64_t cou
     return seed;
   }
   return std::nullopt;
-}
-
-/// True under sanitizers: they are slow, and a few seeds of each test must do.
-bool few_seeds() {
-  const char* wanted = std::getenv("CHORDFS_SIM_SEEDS");
-  return wanted != nullptr && std::atoi(wanted) < 8;
 }
 
 TEST(RaftSim, holds_over_seeds) {

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/daemon/ring/world.h"
+#include "tests/sim/seeds.h"
 
 namespace chordfs::test {
 namespace {
@@ -379,7 +380,7 @@ TEST_P(RingProtocol, ChurnOfAnyKindEndsIdeal) {
   EXPECT_TRUE(well(cluster));
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, RingProtocol, testing::Values(1, 2, 3));
+INSTANTIATE_TEST_SUITE_P(Seeds, RingProtocol, testing::Range<std::uint64_t>(1, 1 + seeds_or(3)));
 
 TEST(RingJoin, SaysThatNobodyIsThere) {
   Cluster cluster(1);
