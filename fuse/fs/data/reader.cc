@@ -21,6 +21,7 @@ awaitable<Result<Bytes>> Reader::read(std::shared_ptr<OpenFile> file, std::uint6
   Range range{offset, offset + std::min<std::uint64_t>(size, file_size - offset)};
   auto advice = file->ahead.read(range.from, range.to, inode->attr.size());
   range.whole_blocks = advice.whole_blocks;
+  range.once = advice.whole_blocks && file_size > core_.sizes.block_bytes;
   if (advice.from < advice.to) core_.tasks.spawn("read ahead", read_ahead(inode, {advice.from, advice.to, true}));
 
   // Unsent bytes are taken before the committed ones are read. Otherwise bytes that are committed in between could be
@@ -113,7 +114,7 @@ void Reader::add_fetches(const MapPiece& piece, Range range, std::vector<Fetch>&
     // A block of which most has been written over is not worth fetching whole.
     bool worth = range.whole_blocks && piece.used.at(at->block()) >= at->block_length() / 4;
     bool whole = worth || at->block_length() <= kSmallBlockBytes;
-    fetches.push_back({from, static_cast<std::uint32_t>(to - from), *at, whole});
+    fetches.push_back({from, static_cast<std::uint32_t>(to - from), *at, whole, range.once});
   }
 }
 
@@ -164,7 +165,7 @@ awaitable<Result<Bytes>> Reader::read_with_map(std::shared_ptr<InodeState> inode
     if (piece->record) record = piece->record;
     if (record) break;
     auto end = std::min(range.to, (index + 1) * kMapPieceBytes);
-    add_fetches(*piece, {start, end, range.whole_blocks}, fetches);
+    add_fetches(*piece, {start, end, range.whole_blocks, range.once}, fetches);
   }
   const auto size = range.to - range.from;
   if (fetches.size() == 1 && fetches[0].length == size) co_return co_await fetch(fetches[0]);
@@ -195,21 +196,20 @@ awaitable<Result<Bytes>> Reader::fetch(Fetch what) {
   if (extent.block().empty())
     co_return Bytes::copy(std::string_view(extent.data()).substr(what.offset - extent.offset(), what.length));
   auto from = extent.block_offset() + (what.offset - extent.offset());
-  if (auto block = cache_.find(extent.block())) co_return block->slice(from, what.length);
+  const auto part_of = [&](const Bytes& block) {
+    if (what.once) cache_.passed(extent.block(), what.length);
+    return block.slice(from, what.length);
+  };
+  if (const auto block = cache_.find(extent.block())) co_return part_of(*block);
   auto place = co_await fetching_.acquire();
   if (what.whole || cache_.expected(extent.block())) {
-    CO_TRY(auto block, co_await cache_.fetch(extent.block(), extent.block_length(), extent.block_crc()));
-    co_return block.slice(from, what.length);
+    CO_TRY(const auto block, co_await cache_.fetch(extent.block(), extent.block_length(), extent.block_crc()));
+    co_return part_of(block);
   }
-  auto start = from / kBlockPartBytes * kBlockPartBytes;
-  auto past = from + what.length + kBlockPartBytes - 1;
-  auto end = std::min<std::uint64_t>(past / kBlockPartBytes * kBlockPartBytes, extent.block_length());
-  auto part = co_await core_.client.get_block(extent.block(), static_cast<std::uint32_t>(start),
-                                              static_cast<std::uint32_t>(end - start));
-  if (!part) co_return part;
-  if (part->size() != end - start)
+  auto part = co_await core_.client.get_block(extent.block(), static_cast<std::uint32_t>(from), what.length);
+  if (part && part->size() != what.length)
     co_return Error{Errc::corrupt, fmt::format("block {}: a part is too short", hex(extent.block()))};
-  co_return part->slice(from - start, what.length);
+  co_return part;
 }
 
 // ---- Ahead of the program ----

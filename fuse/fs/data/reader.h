@@ -16,8 +16,6 @@ namespace chordfs::fs {
 
 inline constexpr int kReadAttemptsMax = 3;
 inline constexpr int kMapPagesMax = 1000;
-/// Blocks are checksummed in parts of this size: less is never fetched.
-inline constexpr std::uint64_t kBlockPartBytes = 16U << 10;
 /// A block of this size or less is always fetched whole.
 inline constexpr std::uint64_t kSmallBlockBytes = 128U << 10;
 
@@ -35,6 +33,8 @@ class Reader {
   struct Range {
     std::uint64_t from = 0, to = 0;
     bool whole_blocks = false;
+    /// Read in order, from a file that does not fit into the cache: its start would be gone before it is read again.
+    bool once = false;
   };
   /// A part of a block that is a part of the file.
   struct Fetch {
@@ -42,6 +42,7 @@ class Reader {
     std::uint32_t length = 0;
     wire::Extent extent;
     bool whole = false;
+    bool once = false;
     std::uint64_t end() const { return offset + length; }
   };
   struct Job;

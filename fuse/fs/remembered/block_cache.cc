@@ -7,10 +7,17 @@
 namespace chordfs::fs {
 
 std::optional<Bytes> BlockCache::find(const std::string& block) {
-  auto* bytes = blocks_.find(block);
-  if (!bytes) return std::nullopt;
+  const auto* kept = blocks_.find(block);
+  if (!kept) return std::nullopt;
   ++client_.runtime().counts().of(kBlocksFound);
-  return *bytes;
+  return kept->bytes;
+}
+
+void BlockCache::passed(const std::string& block, std::size_t bytes) {
+  auto* kept = blocks_.find(block);
+  if (!kept) return;
+  kept->passed += bytes;
+  if (kept->passed >= kept->bytes.size()) blocks_.erase(block);
 }
 
 awaitable<Result<Bytes>> BlockCache::fetch(std::string block, std::uint32_t length, std::uint32_t crc) {
@@ -29,7 +36,7 @@ awaitable<Result<Bytes>> BlockCache::fetch(std::string block, std::uint32_t leng
   });
   flights_.emplace(block, flight);
   auto bytes = co_await fetch_verified(block, length, crc);
-  if (bytes) blocks_.put(block, *bytes, bytes->size());
+  if (bytes) blocks_.put(block, {*bytes}, bytes->size());
   flight->result = bytes;
   co_return bytes;
 }

@@ -26,8 +26,15 @@ class BlockCache {
   bool expected(const std::string& block) const { return blocks_.contains(block) || flights_.contains(block); }
   /// The whole block that an extent names.
   awaitable<Result<Bytes>> fetch(std::string block, std::uint32_t length, std::uint32_t crc);
+  /// So many bytes of it were read by a program that will not come back to them. When all were, the block goes: the
+  /// next one gets its memory, and the blocks of other files stay.
+  void passed(const std::string& block, std::size_t bytes);
 
  private:
+  struct Kept {
+    Bytes bytes;
+    std::size_t passed = 0;
+  };
   struct Flight {
     Signal over;
     std::optional<Result<Bytes>> result;  ///< Still nothing when it is over: the read that fetched it was cancelled.
@@ -35,7 +42,7 @@ class BlockCache {
   awaitable<Result<Bytes>> fetch_verified(std::string block, std::uint32_t length, std::uint32_t crc);
 
   Client& client_;
-  Lru<std::string, Bytes> blocks_;
+  Lru<std::string, Kept> blocks_;
   std::map<std::string, std::shared_ptr<Flight>> flights_;
 };
 

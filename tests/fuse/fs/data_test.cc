@@ -134,6 +134,17 @@ TEST_F(Data, LargeFileInOrder) {
   EXPECT_EQ(calls("get_block"), 21);
 }
 
+TEST_F(Data, StreamThatIsLargerThanTheCacheLeavesOtherBlocksThere) {
+  a.save(root, "small", pattern(kMiB));
+  a.save(root, "large", pattern(12 * kMiB));
+  Mount reader(world, ring, "reader", kCacheBytesMin);
+  for (const auto* name : {"small", "large", "small"}) {
+    const auto ino = reader.ino(root, name);
+    EXPECT_TRUE(reader.load(ino) == pattern(reader.attr(ino).size()));
+  }
+  EXPECT_EQ(calls("get_block"), ring.blocks().size());
+}
+
 TEST_F(Data, ReadsOfNearlyWrittenDataNeedNoBlocks) {
   auto contents = pattern(3 * kMiB);
   auto handle = a.create(root, "f");

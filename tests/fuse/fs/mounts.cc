@@ -7,8 +7,8 @@
 
 namespace chordfs {
 
-Mount::Mount(World& world, LocalRing& ring, std::string name)
-    : world_(world), client_(world.runtime(), ring), files_(client_) {
+Mount::Mount(World& world, LocalRing& ring, std::string name, std::uint64_t cache_bytes)
+    : world_(world), client_(world.runtime(), ring), files_(client_, cache_bytes) {
   EXPECT_TRUE(run(files_.start(std::move(name))));
 }
 

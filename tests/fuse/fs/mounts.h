@@ -16,7 +16,7 @@ namespace chordfs {
 /// One mount, its calls made blocking.
 class Mount {
  public:
-  Mount(World& world, LocalRing& ring, std::string name);
+  Mount(World& world, LocalRing& ring, std::string name, std::uint64_t cache_bytes = kCacheBytesDefault);
   ~Mount();
 
   FileSystem& files() { return files_; }
