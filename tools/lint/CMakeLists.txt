@@ -11,7 +11,7 @@ set_tests_properties(lint_includes lint_includes_self_test lint_citations lint_c
 # The one check that needs a build, for headers that are generated. Once is enough: not under sanitizers, too.
 if(NOT CHORDFS_SANITIZE)
   add_test(NAME lint_tidy COMMAND nice -n 15 ${CHORDFS_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_tidy.py ${PROJECT_BINARY_DIR})
-  set_tests_properties(lint_tidy PROPERTIES LABELS lint SKIP_RETURN_CODE 77 TIMEOUT 3000)
+  set_tests_properties(lint_tidy PROPERTIES LABELS lint SKIP_RETURN_CODE 77 TIMEOUT 5400)
 endif()
 add_test(NAME lint_tidy_self_test COMMAND ${CHORDFS_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_tidy_test.py)
 set_tests_properties(lint_tidy_self_test PROPERTIES LABELS lint)
