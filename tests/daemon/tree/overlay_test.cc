@@ -44,7 +44,10 @@ TEST(MemoryRecords, ACopyGoesItsOwnWay) {
   EXPECT_EQ(copy.get("a"), "a");
   EXPECT_EQ(copy.get("b"), std::nullopt);
   EXPECT_TRUE(copy.contains("c"));
-  EXPECT_EQ(copy.bytes(), 4);
+  MemoryRecords same;
+  for (const auto* key : {"a", "c"}) same.put(key, key);
+  EXPECT_EQ(copy.bytes(), same.bytes());
+  EXPECT_GT(copy.bytes(), 4) << "the index counts, too";
 }
 
 TEST(Overlay, DroppedLeavesNoTrace) {
