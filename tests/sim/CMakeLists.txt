@@ -1,12 +1,13 @@
 # Programs of their own, so that ctest can run them beside one another.
+# Sanitizers see the code of the first two in ring_protocol_test and chord_world_test.
 chordfs_test(ring_scenarios_test
   SOURCES ring_scenarios_test.cc
   DEPENDS chordfs_scenarios
-  LABEL sim)
+  LABEL sim slow)
 chordfs_test(chord_scenarios_test
   SOURCES chord_scenarios_test.cc
   DEPENDS chordfs_scenarios
-  LABEL sim)
+  LABEL sim slow)
 chordfs_test(files_scenarios_test
   SOURCES files_scenarios_test.cc
   DEPENDS chordfs_scenarios

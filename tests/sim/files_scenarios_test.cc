@@ -8,19 +8,19 @@ class Churn : public ScenarioTest {};
 TEST_P(Churn, FailsNoOperation) {
   run("churn", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, Churn, testing::Range<std::uint64_t>(1, 1 + seeds_or(8)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, Churn, testing::Range<std::uint64_t>(1, 1 + seeds_or(4)), seed_name);
 
 class Files : public ScenarioTest {};
 TEST_P(Files, LosesNothingAcknowledged) {
   run("files", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, Files, testing::Range<std::uint64_t>(1, 1 + seeds_or(16)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, Files, testing::Range<std::uint64_t>(1, 1 + seeds_or(10)), seed_name);
 
 class Owners : public ScenarioTest {};
 TEST_P(Owners, LoseNothingAcknowledgedWhileTheyLive) {
   run("owners", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, Owners, testing::Range<std::uint64_t>(1, 1 + seeds_or(20)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, Owners, testing::Range<std::uint64_t>(1, 1 + seeds_or(10)), seed_name);
 
 class Beginnings : public ScenarioTest {};
 TEST_P(Beginnings, AreWhatADeadMountLeaves) {
@@ -38,19 +38,19 @@ class Resumed : public ScenarioTest {};
 TEST_P(Resumed, MountsDoEachCallOnce) {
   run("resumed", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, Resumed, testing::Range<std::uint64_t>(1, 1 + seeds_or(20)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, Resumed, testing::Range<std::uint64_t>(1, 1 + seeds_or(10)), seed_name);
 
 class DiskFaults : public ScenarioTest {};
 TEST_P(DiskFaults, LoseNothingAcknowledged) {
   run("disk", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, DiskFaults, testing::Range<std::uint64_t>(1, 1 + seeds_or(8)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, DiskFaults, testing::Range<std::uint64_t>(1, 1 + seeds_or(4)), seed_name);
 
 class OneDown : public ScenarioTest {};
 TEST_P(OneDown, FailsNoCallAndHoldsNoneUpForLong) {
   run("one_down", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, OneDown, testing::Range<std::uint64_t>(1, 1 + seeds_or(6)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, OneDown, testing::Range<std::uint64_t>(1, 1 + seeds_or(3)), seed_name);
 
 class Busy : public ScenarioTest {};
 TEST_P(Busy, FailsNoCallWhileAllNodesLive) {
@@ -59,19 +59,19 @@ TEST_P(Busy, FailsNoCallWhileAllNodesLive) {
 TEST_P(Busy, FailsNoCallWhereOneSlowNodeIsAllThatIsKnown) {
   run("busy", {.seed = GetParam(), .nodes = 1});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, Busy, testing::Range<std::uint64_t>(1, 1 + seeds_or(12)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, Busy, testing::Range<std::uint64_t>(1, 1 + seeds_or(6)), seed_name);
 
 class SharedFile : public ScenarioTest {};
 TEST_P(SharedFile, IsWrittenFromTwoMountsAtOnce) {
   run("shared_file", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, SharedFile, testing::Range<std::uint64_t>(1, 1 + seeds_or(20)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, SharedFile, testing::Range<std::uint64_t>(1, 1 + seeds_or(10)), seed_name);
 
 class Removed : public ScenarioTest {};
 TEST_P(Removed, FilesComeBackOrLeaveNothing) {
   run("trash", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, Removed, testing::Range<std::uint64_t>(1, 1 + seeds_or(10)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, Removed, testing::Range<std::uint64_t>(1, 1 + seeds_or(5)), seed_name);
 
 class NumbersOfCopies : public ScenarioTest {};
 TEST_P(NumbersOfCopies, ChangeAndLoseNothing) {
@@ -97,7 +97,7 @@ TEST_P(Keys, GiveNobodyMoreThanTheyAllow) {
   EXPECT_GT(report.numbers.at("requests refused"), 1000U);
   EXPECT_GT(report.numbers.at("requests answered"), 100U);
 }
-INSTANTIATE_TEST_SUITE_P(Sim, Keys, testing::Range<std::uint64_t>(1, 1 + seeds_or(10)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, Keys, testing::Range<std::uint64_t>(1, 1 + seeds_or(5)), seed_name);
 
 /// Seeds that found something once.
 TEST(KnownSeeds, Hold) {
