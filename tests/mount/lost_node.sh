@@ -12,16 +12,16 @@ start_ring a b c d
 CHORDFS_VIA=$(peer a)
 wait_whole a
 
-# lost NAME...: all copies are there, and status names these nodes as lost, and no others.
-lost() {
-  whole a || return 1
+# named NAME...: the last status named these nodes as lost, and no others.
+named() {
   python3 - "$work/log/status" "$(for name in "$@"; do peer "$name"; done | sort)" <<'PY'
 import json, sys
 it = json.load(open(sys.argv[1]))
 sys.exit(sorted(one["endpoint"] for one in it["lost"]) != sys.argv[2].split())
 PY
 }
-lost || fail "status of a whole ring names lost nodes"
+lost() { whole a && named "$@"; }
+named || fail "status of a whole ring names lost nodes"
 
 kill_node d
 wait_until "others have the copies of d, and status names it" 120 lost d
@@ -40,6 +40,7 @@ wait_until "d is lost again" 120 lost d
 must_fail "to forget a node that is not lost" chordfs forget "$(peer b)"
 grep -q "0 lost nodes are $(peer b)" "$work/log/must_fail.out" || fail "forget says: $(cat "$work/log/must_fail.out")"
 chordfs forget "$(peer d)" | grep -q "$(peer d) is forgotten" || fail "forget"
-lost || fail "status names a node that was forgotten"
+wait_whole a
+named || fail "status names a node that was forgotten"
 step "d is forgotten"
 finish
