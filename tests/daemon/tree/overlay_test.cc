@@ -44,10 +44,7 @@ TEST(MemoryRecords, ACopyGoesItsOwnWay) {
   EXPECT_EQ(copy.get("a"), "a");
   EXPECT_EQ(copy.get("b"), std::nullopt);
   EXPECT_TRUE(copy.contains("c"));
-  MemoryRecords same;
-  for (const auto* key : {"a", "c"}) same.put(key, key);
-  EXPECT_EQ(copy.bytes(), same.bytes());
-  EXPECT_GT(copy.bytes(), 4) << "the index counts, too";
+  EXPECT_EQ(copy.bytes(), 4 + 2 * 24) << "keys and values, and two places in the index";
 }
 
 TEST(Overlay, DroppedLeavesNoTrace) {
