@@ -19,7 +19,7 @@ step "the figures agree"
 
 check odd "$(port_of a)"
 check slow "$(port_of b)"
-wait_until "node b answers after slow clients of its page" 20 whole b
+wait_whole b 20
 step "odd requests and slow clients"
 
 says a 'web page on http://127.0.0.1:'
