@@ -1,3 +1,5 @@
+find_package(GTest REQUIRED)
+
 chordfs_folders(fuzz)
 chordfs_precompile_more(chordfs_test_headers HEADERS <gmock/gmock.h> DEPENDS GTest::gmock)
 chordfs_folders(proto daemon fuse tools sim mount)
