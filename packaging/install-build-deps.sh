@@ -1,50 +1,98 @@
 #!/usr/bin/env bash
-# Installs what building and testing ChordFS needs, from Debian 12's own packages. Run as root.
-# Does nothing when all of it is there, so that every other script may call it first.
+# Installs the Debian 12 or Debian 13 packages that ChordFS needs. It needs root only if a package is missing, and does
+# nothing otherwise, so every other script may call it first.
+#
+#   packaging/install-build-deps.sh [--list] [build|package|test]
+#
+#   build     what compiling and running the three programs needs
+#   package   that, and what making the .deb, the .rpm and the archive needs
+#   test      that, and what all tests and lints need (the default)
+#   --list    prints the package names and installs nothing
 set -euo pipefail
 
+say() { echo "install-build-deps: $*" >&2; }
+
+list=
+[ "${1-}" != --list ] || { list=yes; shift; }
+purpose=${1-test}
+if [ $# -gt 1 ] || [[ ! $purpose =~ ^(build|package|test)$ ]]; then
+  echo "usage: $0 [--list] [build|package|test]" >&2
+  exit 2
+fi
+
+# shellcheck source=/dev/null
+system=$(. /etc/os-release 2>/dev/null && echo "${ID-linux} ${VERSION_ID-}") || system=unknown
+case $system in
+  'debian 12') boost=1.81 ;;
+  'debian 13') boost=1.83 ;;
+  *)
+    say "this script knows Debian 12 and 13, and this system is $system. Install the libraries that packaging/README.md" \
+      "lists, then run: cmake -S . -B build -G Ninja && cmake --build build"
+    exit 1
+    ;;
+esac
+
 packages=(
-  # compiler, sanitizers, formatter, checker (GCC 12 miscompiles coroutines: see CMakeLists.txt)
-  clang-19 lld-19 libclang-rt-19-dev clang-format-19 clang-tidy-19 llvm-19
-  cmake ninja-build pkg-config ccache git ca-certificates
-  # libraries
-  libboost1.81-dev libboost-json1.81-dev libprotobuf-dev protobuf-compiler libssl-dev
-  libfuse3-dev fuse3 librocksdb-dev libisal-dev libjemalloc-dev libspdlog-dev libfmt-dev libcli11-dev libsystemd-dev
-  prometheus-cpp-dev
-  # manual pages, the package
-  help2man lintian dpkg-dev file
-  # tests
-  libgtest-dev libgmock-dev librapidcheck-dev python3 acl attr fio iproute2 openssl procps tar
-  # programs that tests/mount runs on a ring
-  googletest make postgresql rsync vim-tiny
-  # Debian 12's own kernel as a program (tests/mount/old_kernel.sh)
-  user-mode-linux
-  # machines with systemd as process 1, and a slow disk in one (tests/mount/machines.sh); programs step by step
-  systemd-container strace
-  # disks that lose power (tests/mount/power_loss.sh)
-  e2fsprogs xfsprogs
-  # a browser for the nodes' page (tests/mount/web.sh)
-  chromium
-  # pictures of experiments (chordfs-sim plot)
-  gnuplot-nox
+  clang-19 lld-19 cmake ninja-build pkg-config protobuf-compiler fuse3
+  "libboost$boost-dev" "libboost-json$boost-dev" libprotobuf-dev libssl-dev libfuse3-dev librocksdb-dev libisal-dev
+  libjemalloc-dev libspdlog-dev libfmt-dev libcli11-dev libsystemd-dev prometheus-cpp-dev
+  # RocksDB's static library needs these.
+  libgflags-dev libsnappy-dev zlib1g-dev libbz2-dev liblz4-dev libzstd-dev
 )
+[ "$purpose" = build ] || packages+=(help2man dpkg-dev file rpm xz-utils)
+[ "$purpose" != test ] || packages+=(
+  # The test builds use the sanitizers' runtime and a compiler cache.
+  libclang-rt-19-dev llvm-19 ccache git ca-certificates time
+  # The lints use these.
+  clang-format-19 clang-tidy-19 shellcheck flake8 mypy lintian
+  # The tests themselves use these.
+  libgtest-dev libgmock-dev librapidcheck-dev python3 acl attr fio iproute2 openssl procps tar
+  # tests/mount runs these programs on a ring.
+  googletest make postgresql rsync vim-tiny
+  # tests/mount/old_kernel.sh runs Debian's kernel as a program.
+  user-mode-linux
+  # tests/mount/machines.sh boots containers with systemd, and slows down a disk with strace.
+  systemd-container strace
+  # tests/mount/power_loss.sh makes filesystems that lose power.
+  e2fsprogs xfsprogs
+  # tests/mount/web.sh opens a node's page in a browser.
+  chromium
+  # `chordfs-sim plot` draws with gnuplot.
+  gnuplot-nox
+  # tests/packaging installs into minimal Debian systems.
+  debootstrap debian-archive-keyring
+)
+[ -z "$list" ] || { printf '%s\n' "${packages[@]}"; exit 0; }
 
 missing=()
 for package in "${packages[@]}"; do
-  [ "$(dpkg-query -W -f='${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || missing+=("$package")
+  [[ $(dpkg-query -W -f='${db:Status-Status} ' "$package" 2>/dev/null) =~ (^| )installed ]] || missing+=("$package")
 done
-[ ${#missing[@]} -eq 0 ] && exit 0
+[ ${#missing[@]} -gt 0 ] || exit 0
 
 if [ "$(id -u)" -ne 0 ]; then
-  echo "install-build-deps: these packages are missing; run this script as root, or install them: ${missing[*]}" >&2
+  say "these packages are missing; run this script as root, or install them: ${missing[*]}"
   exit 1
 fi
-echo "install-build-deps: installing ${#missing[@]} packages" >&2
-export DEBIAN_FRONTEND=noninteractive
-# The tests make clusters of their own; else the package would make one here and start it.
-if [ ! -e /etc/postgresql-common/createcluster.conf ]; then
-  mkdir -p /etc/postgresql-common
-  echo 'create_main_cluster = false' >/etc/postgresql-common/createcluster.conf
+
+# PostgreSQL's package would create a cluster and start it, but the tests create their own. The setting that prevents this
+# exists only while apt runs, so that a PostgreSQL installed later behaves as usual.
+if [[ " ${missing[*]} " = *' postgresql '* ]]; then
+  settings=/etc/postgresql-common/createcluster.d
+  trap 'rm -f "$settings/chordfs.conf"; rmdir --ignore-fail-on-non-empty "$settings" "${settings%/*}"' EXIT
+  mkdir -p "$settings"
+  echo 'create_main_cluster = false' >"$settings/chordfs.conf"
 fi
-apt-get update -qq
-apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
+
+say "installing ${#missing[@]} packages and their dependencies: ${missing[*]}"
+export DEBIAN_FRONTEND=noninteractive
+unpacked=0 set_up=0
+# An unrelated repository that is down must not stop the installation, and apt-get install reports what is really missing.
+apt-get update -qq || say "apt-get update failed; going on with the package lists that are there"
+LC_ALL=C apt-get install -y -q --no-install-recommends "${missing[@]}" | while IFS= read -r line; do
+  case $line in
+    'Need to get '* | 'Fetched '*) say "$line" ;;
+    'Unpacking '*) ((++unpacked % 25)) || say "$unpacked packages are unpacked" ;;
+    'Setting up '*) ((++set_up % 25)) || say "$set_up packages are set up" ;;
+  esac
+done
