@@ -1,61 +1,37 @@
 #!/usr/bin/env python3
 """clang-tidy-19, with the rules of .clang-tidy, over each C++ file that is new since the commit BASE.
 
-    check_tidy.py BUILD      BUILD: this tree, built; exit 1 if anything is found, 77 if new files cannot be told from old
+    check_tidy.py [--recent] BUILD      BUILD: this tree, built; exit 1 if anything is found, 77 without git's history
 
-A file that was split out of an old one, or moved, is old: half of its lines or more were in some file of BASE.
+With --recent it checks only the files that have changed lately, and only as many as fit into RECENT_SECONDS.
+history.py decides which files are new.
 """
 
+import argparse
 import concurrent.futures
-import io
+import functools
 import json
 import os
 import pathlib
 import re
 import shlex
+import shutil
 import subprocess
 import sys
-import tarfile
+import tempfile
+
+import history
+from history import text_of
 
 BASE = "d29bb0b"
-SKIPPED = 77
+RECENT_COMMITS = 10
+RECENT_SECONDS = 120
+# These estimates of CPU time stand in for a clock, so that a slow machine checks the same files as a fast one.
+SECONDS_PER_UNIT = 15
+SECONDS_PER_KIB = 0.4
 PRECOMPILED = "tools/cmake/precompiled.h"
-SOURCES = (".h", ".cc")
 # In a line that begins a definition: constants, a type, or a function.
 PRIVATE_NAME = r"(?<= )k[A-Z]\w*(?= =|\{|\(|\[)|(?:(?<=class )|(?<=struct ))\w+|(?<=[\w>&*] )[a-z]\w*(?=\()"
-
-
-def telling_lines(text):
-    """Lines by which a file is recognised: neither includes nor what any file has, as a bracket."""
-    lines = (line.strip() for line in text.split("\n"))
-    return [line for line in lines if len(line) > 12 and not line.startswith("#include")]
-
-
-def is_old(text, old_lines):
-    lines = telling_lines(text)
-    return 2 * sum(line in old_lines for line in lines) >= max(len(lines), 1)
-
-
-def git(*arguments):
-    """What git says, or None if it fails."""
-    run = subprocess.run(["git", "-c", "safe.directory=*", *arguments], capture_output=True, check=False)
-    return run.stdout if run.returncode == 0 else None
-
-
-def new_files():
-    """Paths, or None if that cannot be told."""
-    listed, archive = git("ls-files", "-z", "-co", "--exclude-standard"), git("archive", BASE)
-    if listed is None or archive is None:
-        return None
-    old_paths, old_lines = set(), set()
-    with tarfile.open(fileobj=io.BytesIO(archive)) as tree:
-        for member in tree:
-            if member.isfile() and member.name.endswith(SOURCES):
-                old_paths.add(member.name)
-                old_lines.update(telling_lines(tree.extractfile(member).read().decode(errors="replace")))
-    paths = sorted(path for path in listed.decode().split("\0") if path.endswith(SOURCES) and os.path.isfile(path))
-    return [path for path in paths if path not in old_paths
-            and not is_old(text_of(path), old_lines)]
 
 
 def flags_of(build):
@@ -71,6 +47,7 @@ def flags_of(build):
     return [word for words in flags for word in words]
 
 
+@functools.cache
 def private_names(text):
     """What a source defines for itself alone: two sources that share one cannot be compiled as one."""
     inside = re.findall(r"^namespace \{$(.*?)^\}  // namespace$", text, flags=re.M | re.S)
@@ -80,10 +57,6 @@ def private_names(text):
 
 def is_constant(name):
     return re.match("k[A-Z]", name)
-
-
-def text_of(path):
-    return pathlib.Path(path).read_text(encoding="utf-8", errors="replace")
 
 
 def unit_of(paths):
@@ -110,46 +83,102 @@ def groups(paths):
     return [files for files, _ in made]
 
 
-def check(build, paths, flags):
-    """What clang-tidy finds in these files. They are compiled as one, because the headers cost far more than they do."""
-    unit = pathlib.Path(build, "tidy", re.sub(r"\W", "_", paths[0]) + f"_{len(paths)}.cc")
-    unit.parent.mkdir(exist_ok=True)
-    unit.write_text(unit_of(paths), encoding="utf-8")
-    if len(paths) > 1 and (errors := subprocess.run(["clang++-19", "-fsyntax-only", "-w", "-ferror-limit=0", *flags, unit],
-                                                    capture_output=True, text=True, check=False).stderr):
-        # Two of the files use one name for different things, so they cannot be compiled as one.
-        apart = [path for path in paths if re.search(rf"{re.escape(path)}:[\d:]+ error", errors)]
-        if not 0 < len(apart) < len(paths):
-            apart = paths[len(paths) // 2:]
-        return check(build, [path for path in paths if path not in apart], flags) + check(build, apart, flags)
-    seen = "/(" + "|".join(re.escape(path) for path in paths if path) + ")$"
-    run = subprocess.run(["clang-tidy-19", "--quiet", f"--config-file={pathlib.Path('.clang-tidy').resolve()}",
-                          f"--header-filter={seen}", unit, "--", *flags],
-                         stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, check=False)
-    return run.stdout if run.stdout or run.returncode == 0 else run.stderr
-
-
-def main(build):
-    build = pathlib.Path(build).resolve()
-    os.chdir(pathlib.Path(__file__).resolve().parents[2])
-    paths = new_files()
-    if paths is None:
-        print(f"check_tidy: skipped: without git's history back to {BASE} it is not known which files are new "
-              "(a shallow clone gets it by: git fetch --unshallow)")
-        return SKIPPED
-    flags = flags_of(build)
-    # Headers too, for one may be included by old files only. The three sides use the same names for different things.
-    jobs = os.cpu_count() or 1
+def units(paths):
+    """This divides the files into translation units. The three sides use the same names for different things."""
     sides = {}
-    for path in paths:
+    for path in sorted(paths):
         sides.setdefault((path.startswith("tests/"), path.startswith(("proto/", "daemon/"))), []).append(path)
-    parts = [group for side in sides.values() for group in groups(side)]
-    with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
-        found = "".join(pool.map(lambda part: check(build, part, flags), parts))
+    return [group for side in sides.values() for group in groups(side)]
+
+
+def estimated_seconds(unit):
+    return SECONDS_PER_UNIT + SECONDS_PER_KIB * sum(map(os.path.getsize, unit)) / 1024
+
+
+def within_budget(paths):
+    """This takes files in the given order as long as they fit. It always takes the first, however large that is."""
+    taken = paths[:1]
+    for path in paths[1:]:
+        if sum(map(estimated_seconds, units([*taken, path]))) <= RECENT_SECONDS:
+            taken.append(path)
+    return taken
+
+
+def run_on(paths, command, flags):
+    """This runs a tool on the files as one unit, because the headers cost far more than the files do."""
+    with tempfile.TemporaryDirectory() as folder:
+        unit = pathlib.Path(folder, "unit.cc")
+        unit.write_text(unit_of(paths), encoding="utf-8")
+        return subprocess.run([*command, unit, *flags, "-ferror-limit=0"],
+                              capture_output=True, text=True, errors="replace", check=False)
+
+
+def split(paths, errors):
+    """This separates the files that the compiler's errors name from the others, or halves the list if that fails."""
+    apart = [path for path in paths if re.search(rf"{re.escape(path)}:[\d:]+ error", errors)]
+    if not 0 < len(apart) < len(paths):
+        apart = paths[len(paths) // 2:]
+    return [path for path in paths if path not in apart], apart
+
+
+def compiling_parts(paths, flags):
+    """This splits the files until each part compiles. The compiler finds that out much faster than clang-tidy does."""
+    if len(paths) > 1 and (errors := run_on(paths, ["clang++-19", "-fsyntax-only", "-w"], flags).stderr):
+        return [part for half in split(paths, errors) for part in compiling_parts(half, flags)]
+    return [paths]
+
+
+def tidy(paths, flags):
+    seen = "/(" + "|".join(map(re.escape, paths)) + ")$"
+    run = run_on(paths, ["clang-tidy-19", "--quiet", f"--config-file={pathlib.Path('.clang-tidy').resolve()}",
+                         f"--header-filter={seen}"], ["--", *flags])
+    if run.stdout or run.returncode == 0:
+        return run.stdout
+    return f"{run.stderr}clang-tidy-19 ended with code {run.returncode}\n"
+
+
+def check(paths, flags):
+    """This returns what clang-tidy finds in the files. They are parsed again only if they do not compile as one."""
+    found = tidy(paths, flags)
+    errors = "\n".join(re.findall(r"^.* error: .*\[clang-diagnostic-.*", found, flags=re.M))
+    # A header that is missing, such as one that the build has not generated yet, would be missing in every part too.
+    if len(paths) == 1 or not errors or "file not found" in errors:
+        return found
+    print(f"check_tidy: {len(paths)} files are split, because they do not compile as one: {errors.splitlines()[0]}")
+    return "".join(tidy(part, flags) for half in split(paths, errors) for part in compiling_parts(half, flags))
+
+
+def main(build, recent):
+    """This checks the repository in the current directory and returns the exit code."""
+    if not shutil.which("clang-tidy-19"):
+        print("check_tidy: clang-tidy-19 is not installed; run packaging/install-build-deps.sh test")
+        return 1
+    try:
+        # Headers too, for one may be included by old files only.
+        paths = new = history.new_files(BASE, history.is_cpp)
+        if recent:
+            changed = [path for path in history.recently_changed(RECENT_COMMITS) if path in new]
+            paths = within_budget(changed)
+            print(f"check_tidy: {len(changed)} new files have changed lately; {len(changed) - len(paths)} of them and "
+                  f"{len(new) - len(changed)} others are left to the deep tier (lint_tidy_all)")
+    except history.NoHistory:
+        return history.skip(BASE)
+    flags = flags_of(build)
+    # The largest units start first, so that the small ones even out the load at the end. The entry for recent files
+    # reserves only one processor in ctest.
+    parts = sorted(units(paths), key=estimated_seconds, reverse=True)
+    with concurrent.futures.ThreadPoolExecutor(1 if recent else len(os.sched_getaffinity(0))) as pool:
+        found = "".join(pool.map(lambda part: check(part, flags), parts))
     print(found, end="")
-    print(f"check_tidy: {len(paths)} files are new since {BASE}, {'with findings' if found else 'nothing found'}")
+    print(f"check_tidy: checked {len(paths)} of the {len(new)} files that are new since {BASE}, "
+          f"{'with findings' if found else 'nothing found'}")
     return 1 if found else 0
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1] if len(sys.argv) > 1 else "build"))
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--recent", action="store_true")
+    parser.add_argument("build", type=os.path.abspath)
+    arguments = parser.parse_args()
+    os.chdir(pathlib.Path(__file__).resolve().parents[2])
+    sys.exit(main(arguments.build, arguments.recent))

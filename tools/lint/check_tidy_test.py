@@ -1,47 +1,88 @@
 #!/usr/bin/env python3
-"""check_tidy.py tells new files from those that were moved, or split out of an old one, and says when it cannot."""
+"""These tests show which files check_tidy.py checks, how it groups them, and that findings in them fail."""
 
 import contextlib
 import io
+import json
+import os
 import pathlib
-import subprocess
+import shutil
 import sys
-import tempfile
 import unittest
 from unittest import mock
 
 import check_tidy
+from scratch_repository import ScratchRepository
 
-OLD = "".join(f"  old_line_number({number});\n" for number in range(100))
-NEW = "".join(f"  new_line_number({number});\n" for number in range(100))
-
-
-def git(root, *arguments):
-    subprocess.run(["git", "-C", root, "-c", "user.name=a", "-c", "user.email=a@b.c", *arguments],
-                   check=True, capture_output=True)
+RULES = pathlib.Path(__file__).resolve().parents[2] / ".clang-tidy"
+FINDING = "double half_of(int number) {\n  return number / 2 * 1.0;\n}\n"
 
 
-class Tidy(unittest.TestCase):
+class Tidy(ScratchRepository):
     def setUp(self):
-        self.folder = self.enterContext(tempfile.TemporaryDirectory())
-        self.enterContext(contextlib.chdir(self.folder))
+        super().setUp()
+        shutil.copy(RULES, ".clang-tidy")
+        self.write(check_tidy.PRECOMPILED, "")
+        self.write("compile_commands.json", json.dumps([{"command": f"clang++ -I{os.getcwd()}"}]))
 
-    def write(self, path, text):
-        pathlib.Path(path).write_text(text, encoding="utf-8")
+    def expect(self, code, pattern, base="HEAD", recent=False):
+        with mock.patch.object(check_tidy, "BASE", base), contextlib.redirect_stdout(io.StringIO()) as printed:
+            actual = check_tidy.main(".", recent)
+        self.assertEqual(code, actual, printed.getvalue())
+        self.assertRegex(printed.getvalue(), pattern)
 
-    def test_new_moved_split_and_changed(self):
-        git(".", "init", "-q")
-        self.write("old.cc", OLD)
-        self.write("changed.cc", OLD)
-        git(".", "add", ".")
-        git(".", "commit", "-q", "-m", "base")
-        pathlib.Path("old.cc").rename("moved.cc")
-        self.write("changed.cc", NEW)
-        self.write("split.cc", "#include <map>\n" + OLD[:600] + NEW[:300])
-        self.write("new.cc", NEW + OLD[:600])
-        self.write("new.py", NEW)
-        with mock.patch.object(check_tidy, "BASE", "HEAD"):
-            self.assertEqual(["new.cc"], check_tidy.new_files())
+    def test_finding_fails_in_a_new_file_but_not_in_an_old_one(self):
+        self.commit()
+        self.write("a.cc", FINDING)
+        for recent in (False, True):
+            self.expect(1, "a.cc:2:.*bugprone-integer-division", recent=recent)
+        self.commit()
+        self.expect(0, "checked 0 of the 0")
+
+    def test_earlier_change_is_left_to_the_deep_tier(self):
+        self.commit()
+        self.write("a.cc", FINDING)
+        self.commit()
+        self.commit()
+        with mock.patch.object(check_tidy, "RECENT_COMMITS", 1):
+            self.expect(0, "1 others are left to the deep tier", base="HEAD~2", recent=True)
+            self.expect(1, "bugprone-integer-division", base="HEAD~2")
+
+    def test_sweeping_change_is_cut_to_the_budget(self):
+        paths = [f"{number}.cc" for number in range(99, 0, -1)]
+        for path in paths:
+            self.write(path, "\n" * 10240)
+        taken = check_tidy.within_budget(paths)
+        self.assertEqual(paths[:len(taken)], taken)
+        self.assertLessEqual(check_tidy.estimated_seconds(taken), check_tidy.RECENT_SECONDS)
+        self.assertGreater(check_tidy.estimated_seconds(paths[:len(taken) + 1]), check_tidy.RECENT_SECONDS)
+
+    def test_files_that_compile_as_one_are_parsed_once(self):
+        self.commit()
+        self.write("a.cc", "int first();\n")
+        self.write("b.cc", "int second();\n")
+        with mock.patch.object(check_tidy, "run_on", wraps=check_tidy.run_on) as run_on:
+            self.expect(0, "checked 2 of the 2")
+        self.assertEqual(1, run_on.call_count)
+
+    def test_name_clash_is_no_finding_and_hides_none(self):
+        self.commit()
+        for path in ("a.cc", "b.cc", "c.cc"):
+            self.write(path, "static int half_of(int number) {\n  return number / 2;\n}\n")
+        self.expect(0, "3 files are split")
+        self.write("c.cc", FINDING)
+        self.expect(1, "c.cc:2:.*bugprone-integer-division")
+
+    def test_file_that_does_not_compile_fails(self):
+        self.commit()
+        self.write("a.cc", "int first();\n")
+        for text in ("int second = unknown;\n", '#include "missing.h"\n'):
+            self.write("b.cc", text)
+            self.expect(1, "with findings")
+
+    def test_missing_linter_fails(self):
+        with mock.patch.dict(os.environ, PATH=os.getcwd()):
+            self.expect(1, "clang-tidy-19 is not installed")
 
     def test_sources_with_the_same_private_names_stay_apart(self):
         private = "namespace {\n%s\n}  // namespace\n"
@@ -53,13 +94,8 @@ class Tidy(unittest.TestCase):
         self.assertRegex(check_tidy.unit_of(["a.cc", "b.cc"]), '#define kMost kMost1.*\n#include "b.cc"')
 
     def test_history_is_missing(self):
-        self.assertIsNone(check_tidy.new_files())
-        git(".", "init", "-q")
-        self.assertIsNone(check_tidy.new_files())
-        with mock.patch.object(check_tidy, "new_files", return_value=None), \
-                contextlib.redirect_stdout(io.StringIO()) as printed:
-            self.assertEqual(check_tidy.SKIPPED, check_tidy.main("."))
-        self.assertIn("skipped", printed.getvalue())
+        for recent in (False, True):
+            self.expect(77, "^skipped: .*history", recent=recent)
 
 
 if __name__ == "__main__":
