@@ -8,6 +8,7 @@
 #include "proto/rpc/asio_runtime.h"
 #include "proto/rpc/tcp_transport.h"
 #include "tests/proto/keys/keys_of.h"
+#include "tests/proto/rpc/paced_runtime.h"
 
 namespace chordfs {
 namespace {
@@ -64,7 +65,7 @@ class GuardTest : public ::testing::Test {
   }
 
   asio::io_context io_{1};
-  AsioRuntime runtime_{io_};
+  PacedRuntime runtime_{io_};
   const TestRing ring_{kRing}, other_{kOtherRing};
   Party node_{runtime_}, caller_{runtime_};
   std::vector<Sender> senders_;

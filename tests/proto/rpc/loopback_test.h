@@ -11,6 +11,7 @@
 
 #include "proto/rpc/asio_runtime.h"
 #include "proto/rpc/tcp_transport.h"
+#include "tests/proto/rpc/paced_runtime.h"
 
 namespace chordfs {
 
@@ -99,7 +100,7 @@ class LoopbackTest : public ::testing::Test {
   }
 
   asio::io_context io_{1};
-  AsioRuntime runtime_{io_};
+  PacedRuntime runtime_{io_};
   TcpTransport server_{runtime_, "test-server"};
   TcpTransport client_{runtime_, "test-client"};
   TaskGroup tasks_{runtime_};

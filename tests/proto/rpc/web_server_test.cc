@@ -8,6 +8,7 @@
 
 #include "proto/rpc/asio_runtime.h"
 #include "proto/rpc/stream.h"
+#include "tests/proto/rpc/paced_runtime.h"
 
 namespace chordfs {
 namespace {
@@ -38,7 +39,7 @@ class WebServerTest : public ::testing::Test {
   }
 
   asio::io_context io_{1};
-  AsioRuntime runtime_{io_};
+  PacedRuntime runtime_{io_};
   WebServer server_{
       runtime_, {}, [](std::string path) -> awaitable<WebAnswer> { co_return WebAnswer{.body = "this is " + path}; }};
 };
