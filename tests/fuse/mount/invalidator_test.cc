@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <atomic>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/io_context.hpp>
 #include <functional>
@@ -9,6 +10,8 @@
 #include <set>
 
 #include "proto/rpc/asio_runtime.h"
+#include "tests/proto/rpc/manual_runtime.h"
+#include "tests/proto/rpc/paced_runtime.h"
 
 namespace chordfs::mount {
 namespace {
@@ -69,13 +72,19 @@ class Pages {
 using Left = std::set<std::uint64_t>;
 
 struct InvalidatorTest : testing::Test {
-  InvalidatorTest() {
-    invalidator.start({.drop = [this](Ino ino, std::uint64_t begin, std::uint64_t end) { pages.drop(ino, begin, end); },
-                       .waits = [this](pid_t thread) { return pages.waits(thread); }});
-  }
+  InvalidatorTest() { invalidator.start(kernel()); }
   ~InvalidatorTest() override {
     pages.set_locked(kFile, 0, 100, false);
     run(invalidator.stop());
+  }
+
+  Invalidator::Kernel kernel() {
+    auto drop_and_count = [this](Ino ino, std::uint64_t begin, std::uint64_t end) {
+      pages.drop(ino, begin, end);
+      if (drops == 0 && after_first_drop) after_first_drop();
+      ++drops;
+    };
+    return {.drop = drop_and_count, .waits = [this](pid_t thread) { return pages.waits(thread); }};
   }
 
   void run(awaitable<void> task) { run_to_end(io, std::move(task)); }
@@ -96,8 +105,10 @@ struct InvalidatorTest : testing::Test {
   }
 
   asio::io_context io;
-  AsioRuntime runtime{io};
+  PacedRuntime runtime{io};
   Pages pages;
+  std::atomic<int> drops = 0;
+  std::function<void()> after_first_drop;  ///< The invalidator's thread calls this.
   Invalidator invalidator{runtime};
 };
 
@@ -151,8 +162,24 @@ TEST_F(InvalidatorTest, AMappedPageThatIsWrittenBackIsWaitedFor) {
 }
 
 TEST_F(InvalidatorTest, ButNotForEver) {
-  auto write = invalidator.writing(kFile, kPage, kPage, true);
-  drop(kFile);
+  ManualRuntime clock(io);
+  Invalidator clocked(clock);
+  clocked.start(kernel());
+  pages.fill(kFile, 0, 3);
+  auto write = clocked.writing(kFile, kPage, kPage, true);
+  bool dropped = false;
+  asio::co_spawn(io, clocked.drop_pages(kFile), [&dropped](const std::exception_ptr&) { dropped = true; });
+  // The clock stands still until the thread has done its part and the short polling timer has given way to a long one.
+  while (!dropped && clock.until_next_timer() < 100ms) io.run_one();
+  EXPECT_EQ(pages.of(kFile), Left({1}));
+
+  clock.advance(100ms);
+  run(runtime.sleep(5ms));
+  EXPECT_FALSE(dropped) << "the write is still under way";
+  clock.advance(600ms);
+  run(runtime.sleep(5ms));
+  EXPECT_TRUE(dropped) << "the leader waits only 800 ms for a lease (kLeaseHold)";
+  run(clocked.stop());
 }
 
 TEST_F(InvalidatorTest, ARequestThatWeHearOfLateIsLeftOutThen) {
@@ -182,14 +209,15 @@ TEST_F(InvalidatorTest, LockedPagesOfOneFileDoNotHoldUpAnother) {
 
 TEST_F(InvalidatorTest, LaterMeansOnceMoreForWhatCameMeanwhile) {
   pages.set_locked(kFile, 0, 1, true);
-  invalidator.drop_pages_later(kFile);
-  run([](InvalidatorTest& test) -> awaitable<void> {
-    co_await test.runtime.sleep(10ms);
-    test.invalidator.drop_pages_later(kFile);
-    test.pages.set_locked(kFile, 0, 1, false);
-    test.pages.fill(kFile, 0, 2);
-    while (!test.pages.of(kFile).empty()) co_await test.runtime.sleep(1ms);
-  }(*this));
+  // These pages come too late for the first drop, so only a second one can remove them.
+  after_first_drop = [this] { pages.fill(kFile, 0, 2); };
+  for (int i = 0; i < 4; ++i) invalidator.drop_pages_later(kFile);
+  pages.set_locked(kFile, 0, 1, false);
+  // The limit only ends a test that has failed. The pause after it gives a third drop the chance to show.
+  for (const auto limit = runtime.now() + 60s; drops < 2 && runtime.now() < limit;) run(runtime.sleep(1ms));
+  run(runtime.sleep(20ms));
+  EXPECT_EQ(drops.load(), 2) << "all requests that come during a drop share one more drop";
+  EXPECT_EQ(pages.of(kFile), Left());
 }
 
 TEST_F(InvalidatorTest, AWritePastPagesDropsThoseFromItsOwnOn) {

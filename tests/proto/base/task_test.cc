@@ -5,7 +5,9 @@
 #include <boost/asio/io_context.hpp>
 #include <vector>
 
+#include "proto/base/at_end.h"
 #include "proto/rpc/asio_runtime.h"
+#include "tests/proto/rpc/paced_runtime.h"
 
 namespace chordfs {
 namespace {
@@ -19,7 +21,7 @@ class TaskTest : public ::testing::Test {
   }
 
   asio::io_context io_{1};
-  AsioRuntime runtime_{io_};
+  PacedRuntime runtime_{io_};
   std::vector<int> seen_;
 };
 
@@ -253,10 +255,10 @@ class SemaphoreTest : public TaskTest {
   awaitable<void> hold_and_note(Semaphore* places, int number) {
     auto hold = co_await places->acquire();
     ++inside_;
+    const AtEnd leave([this] { --inside_; });
     most_inside_ = std::max(most_inside_, inside_);
     seen_.push_back(number);
     co_await turns(2);
-    --inside_;
   }
   int inside_ = 0;
   int most_inside_ = 0;
@@ -311,12 +313,26 @@ TEST_F(SemaphoreTest, PlaceGivenToOneWhoIsCancelledInTheSameTurnIsPassedOn) {
   run([](SemaphoreTest* t) -> awaitable<void> {
     Semaphore places(1);
     TaskGroup waiting(t->runtime_);
+    TaskGroup others(t->runtime_);
     std::optional<Semaphore::Hold> hold(co_await places.acquire());
     waiting.spawn("waits", t->hold_and_note(&places, 1));
+    others.spawn("behind", t->hold_and_note(&places, 2));
+    others.spawn("last", t->hold_and_note(&places, 3));
+    co_await turns();
+    EXPECT_TRUE(t->seen_.empty());
     hold.reset();
     waiting.stop();
+    // The test takes turns instead of joining, so that a lost place fails it instead of making it hang.
+    co_await turns(100);
+    EXPECT_EQ(waiting.size(), 0U);
+    EXPECT_EQ(others.size(), 0U);
+    // Whether the cancelled task still saw its place does not matter.
+    std::erase(t->seen_, 1);
+    EXPECT_EQ(t->seen_, (std::vector{2, 3}));
+    EXPECT_EQ(t->most_inside_, 1) << "the place must not be passed on twice";
+    others.stop();
+    co_await others.join();
     co_await waiting.join();
-    auto again = co_await places.acquire();
   }(this));
 }
 

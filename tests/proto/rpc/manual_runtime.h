@@ -20,6 +20,9 @@ class ManualRuntime final : public Runtime {
   }
   void cancel(TimerId timer) override { timers_.cancel(timer); }
 
+  /// This returns the time until the first timer is due, or zero if there is none.
+  Duration until_next_timer() const { return timers_.empty() ? Duration::zero() : timers_.first() - now_; }
+
   void advance(Duration duration) {
     now_ += duration;
     timers_.run_due(now_);
