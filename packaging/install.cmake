@@ -10,8 +10,11 @@ set(BIN ${CMAKE_INSTALL_PREFIX}/bin)
 
 message(STATUS "Installing: ${root}${ETC}/node.toml")
 file(INSTALL ${CMAKE_CURRENT_LIST_DIR}/service/node.toml DESTINATION ${ETC})
-configure_file(${CMAKE_CURRENT_LIST_DIR}/service/chordfs-node.service.in
-  "${root}${CMAKE_INSTALL_PREFIX}/lib/systemd/system/chordfs-node.service" @ONLY)
+# A unit names absolute paths, and an archive does not know where it will be unpacked.
+if("$ENV{CHORDFS_PACKAGE}" MATCHES "^(DEB|RPM)?$")
+  configure_file(${CMAKE_CURRENT_LIST_DIR}/service/chordfs-node.service.in
+    "${root}${CMAKE_INSTALL_PREFIX}/lib/systemd/system/chordfs-node.service" @ONLY)
+endif()
 
 # mount(8) looks for mount.fuse.chordfs in /sbin, which is /usr/sbin, and nowhere else.
 if(NOT HELPER_DIR)
@@ -25,10 +28,11 @@ file(RELATIVE_PATH program ${HELPER_DIR} ${BIN}/chordfs-mount)
 file(CREATE_LINK ${program} "${root}${HELPER_DIR}/mount.fuse.chordfs" SYMBOLIC)
 
 # What every Debian package has.
-if(CMAKE_INSTALL_PREFIX STREQUAL "/usr")
+if("$ENV{CHORDFS_PACKAGE}" STREQUAL "DEB")
   set(doc "${root}/usr/share/doc/chordfs")
   file(MAKE_DIRECTORY ${doc})
   configure_file(${CMAKE_CURRENT_LIST_DIR}/debian/copyright ${doc}/copyright COPYONLY)
   configure_file(${CMAKE_CURRENT_LIST_DIR}/debian/changelog.in ${doc}/changelog @ONLY)
+  configure_file(${CMAKE_CURRENT_LIST_DIR}/debian/lintian-overrides ${root}/usr/share/lintian/overrides/chordfs COPYONLY)
   execute_process(COMMAND gzip -9nf ${doc}/changelog COMMAND_ERROR_IS_FATAL ANY)
 endif()

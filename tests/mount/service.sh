@@ -55,9 +55,17 @@ refused many
 
 cmake --install "$bin/.." --prefix "$work/prefix" >"$work/log/install"
 gzip -dc "$work/prefix/share/man/man1/chordfs-put.1.gz" | grep -q "^chordfs-put .- Copies a file" || fail "no page for chordfs put"
-cmp "$root/tools/cli/KEEPING.md" "$work"/prefix/share/doc/chordfs/*
+cmp "$root/tools/cli/KEEPING.md" "$work/prefix/share/doc/chordfs/KEEPING.md"
+# A build with the system's libraries, such as one with sanitizers, bundles none.
+if [[ $(readelf -d "$bin/chordfs-mount") = */lib/chordfs* ]]; then
+  [[ $(ldd "$work/prefix/bin/chordfs-mount") = *"=> $work/prefix/bin/../lib/chordfs/libfuse3.so"* ]] ||
+    fail "the installed mount does not load the bundled libfuse"
+  for licence in rocksdb fuse3 LGPL-2.1; do
+    [ -s "$work/prefix/share/doc/chordfs/licenses/$licence.txt" ] || fail "no licence text: $licence"
+  done
+fi
 rm -r "$work"/prefix/share/{man,doc}
-(cd "$work/prefix" && find . -type f -o -type l | sort) >"$work/installed"
+(cd "$work/prefix" && find . -path ./lib/chordfs -prune -o '(' -type f -o -type l ')' -print | sort) >"$work/installed"
 diff "$work/installed" - <<'END' || fail "other files are installed"
 ./bin/chordfs
 ./bin/chordfs-mount

@@ -1,0 +1,54 @@
+# The .deb and the .rpm run the same code: packaging/CMakeLists.txt appends one call to a copy of this file for each script.
+# shellcheck shell=sh
+set -e
+
+has_systemd() { [ -d /run/systemd/system ]; }
+
+add_user() {
+  if getent passwd chordfs-node >/dev/null; then
+    return 0
+  elif command -v useradd >/dev/null; then
+    getent group chordfs-node >/dev/null || groupadd --system chordfs-node
+    useradd --system --gid chordfs-node --home-dir /var/lib/chordfs-node --no-create-home --shell /usr/sbin/nologin chordfs-node
+  else
+    systemd-sysusers --inline 'u chordfs-node - - /var/lib/chordfs-node'
+  fi
+}
+
+# The argument is empty for a first installation, and not empty for an upgrade.
+after_install() {
+  if add_user; then
+    install -d -o chordfs-node -g chordfs-node -m 700 /var/lib/chordfs-node
+  else
+    echo "chordfs: the programs work, but chordfs-node.service will need a system user named chordfs-node" >&2
+  fi
+
+  # Mounts continue with the new program. A mount that cannot do so says why, and keeps the old one.
+  if [ -n "$1" ]; then
+    findmnt --list --noheadings --output TARGET --types fuse.chordfs | while IFS= read -r point; do
+      timeout -s KILL 30 chordfs-mount --replace "$point" || true
+    done
+  fi
+
+  has_systemd || return 0
+  systemctl daemon-reload
+
+  # A running node is restarted only if the ring can do without it for a moment.
+  if [ -n "$1" ] && systemctl --quiet is-active chordfs-node; then
+    if runuser -u chordfs-node -- env -i PATH="$PATH" HOME=/var/lib/chordfs-node chordfs can-stop >/dev/null 2>&1; then
+      systemctl restart chordfs-node
+    else
+      echo "chordfs-node runs on with the old program: files could not be reached without it now. Later, when" >&2
+      echo "\"chordfs can-stop\" says yes: systemctl restart chordfs-node" >&2
+    fi
+  fi
+}
+
+before_removal() {
+  if has_systemd; then systemctl --quiet disable --now chordfs-node || true; fi
+}
+
+# /var/lib/chordfs-node stays, because it may hold the last copy of somebody's files.
+after_removal() {
+  if has_systemd; then systemctl daemon-reload || true; fi
+}
