@@ -17,7 +17,7 @@ umask 022
 packaging/install-build-deps.sh package
 # build/ may have been configured otherwise before, and a release must not inherit that.
 cmake -S . -B build -G Ninja -DCHORDFS_TESTS=OFF -DCHORDFS_SANITIZE= -DCHORDFS_SYSTEM_LIBRARIES=OFF -DCHORDFS_UNTESTED_ROCKSDB=OFF \
-  -DCMAKE_BUILD_TYPE=RelWithDebInfo --log-level=WARNING
+  -DCMAKE_BUILD_TYPE=Release --log-level=WARNING
 cmake --build build
 
 stage=$(mktemp -d)
