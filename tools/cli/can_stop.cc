@@ -25,7 +25,7 @@ json::object to_json(const NodeHealth& node, const StopAdvice& advice) {
           {"waited_for", std::move(waited_for)}};
 }
 
-std::string text_of(const NodeHealth& node, const StopAdvice& advice) {
+std::string advice_text(const NodeHealth& node, const StopAdvice& advice) {
   if (node.state == NodeHealth::State::down) return node.at.text() + " is down already: nothing changes";
   if (advice.may()) return fmt::format("{} can stop: every arc keeps its majority", node.at.text());
   auto text = fmt::format("{} cannot stop: {} arc{} would be without a majority", node.at.text(), advice.broken,
@@ -45,27 +45,29 @@ awaitable<Result<int>> answer(RingClient& client, std::string typed, bool as_jso
   if (as_json)
     print_json(to_json(node, advised));
   else
-    fmt::print("{}\n", text_of(node, advised));
+    fmt::print("{}\n", advice_text(node, advised));
   co_return advised.may() ? kDone : kFailed;
 }
 }  // namespace
 
 void add_can_stop(Program& program) {
   auto node = std::make_shared<std::string>(node_of_machine());
-  auto* sub = add(program,
-                  {.name = "can-stop",
-                   .what = "Tells whether a node may stop now without anything standing still",
-                   .example = "chordfs can-stop 6001 && systemctl restart chordfs-node",
-                   .json = "one object: endpoint, can_stop (bool), arcs_without_majority, waited_for[].\n"
-                           "Ends with 0 if it may, with 1 if not"},
-                  [node](Shared shared) {
-                    if (shared.via.empty() && parse_endpoint(*node)) shared.via = *node;
-                    return with_client(shared, [&](RingClient& client) { return answer(client, *node, shared.json); });
-                  });
-  sub->add_option("NODE", *node,
-                  "PORT, HOST:PORT, or the first digits of its identity (default: that of `chordfs setup`)")
-      ->required(node->empty())
-      ->check(wrong_node);
+  const auto sub =
+      add(program,
+          {.name = "can-stop",
+           .what = "Tells whether a node may stop now without anything standing still",
+           .example = "chordfs can-stop 6001 && systemctl restart chordfs-node",
+           .json = "one object: endpoint, can_stop (bool), arcs_without_majority, waited_for[].\n"
+                   "Ends with 0 if it may, with 1 if not"},
+          [node](Shared shared) {
+            if (shared.via.empty() && parse_endpoint(*node)) shared.via = *node;
+            return with_client(shared, [&](RingClient& client) { return answer(client, *node, shared.json); });
+          });
+  const auto option =
+      sub.option("NODE", *node,
+                 "PORT, HOST:PORT, or the first digits of its identity (default: that of `chordfs setup`)")
+          .check(wrong_node);
+  if (node->empty()) option.required();
 }
 
 }  // namespace chordfs::cli

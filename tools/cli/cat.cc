@@ -24,14 +24,14 @@ awaitable<Result<int>> print_all(FileSystem& files, std::vector<std::string> pat
 
 void add_cat(Program& program) {
   auto paths = std::make_shared<std::vector<std::string>>();
-  auto* sub =
+  const auto sub =
       add(program,
           {.name = "cat", .what = "Prints files of the ring", .example = "chordfs cat /notes.txt | less", .json = ""},
           [paths](Shared shared) {
             for (auto& path : *paths) path = path_of(path, shared);
             return with_files(shared, Opens::files, [&](FileSystem& files, Undo&) { return print_all(files, *paths); });
           });
-  sub->add_option("PATH", *paths, "What is printed, one after the other")->required();
+  sub.option("PATH", *paths, "What is printed, one after the other").required();
 }
 
 }  // namespace chordfs::cli

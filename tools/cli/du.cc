@@ -77,19 +77,20 @@ awaitable<Result<int>> du(FileSystem& files, DuAsked asked, bool as_json) {
 
 void add_du(Program& program) {
   auto asked = std::make_shared<DuAsked>();
-  auto* sub = add(program,
-                  {.name = "du",
-                   .what = "Shows at once how much lies below a directory",
-                   .example = "chordfs du /mnt/dht/projects",
-                   .json = "one object: path, bytes, files, complete (false: an upgraded ring is still counting);\n"
-                           "with --check also counted{bytes, files}"},
-                  [asked](Shared shared) {
-                    asked->path = path_of(asked->path, shared);
-                    return with_files(shared, Opens::nothing,
-                                      [&](FileSystem& files, Undo&) { return du(files, *asked, shared.json); });
-                  });
-  sub->add_option("PATH", asked->path, "Default: the working directory in a mount, else /");
-  sub->add_flag("--check", asked->check, "Also count every file, and end with 1 if that gives something else");
+  const auto sub =
+      add(program,
+          {.name = "du",
+           .what = "Shows at once how much lies below a directory",
+           .example = "chordfs du /mnt/dht/projects",
+           .json = "one object: path, bytes, files, complete (false: an upgraded ring is still counting);\n"
+                   "with --check also counted{bytes, files}"},
+          [asked](Shared shared) {
+            asked->path = path_of(asked->path, shared);
+            return with_files(shared, Opens::nothing,
+                              [&](FileSystem& files, Undo&) { return du(files, *asked, shared.json); });
+          });
+  sub.option("PATH", asked->path, "Default: the working directory in a mount, else /");
+  sub.flag("--check", asked->check, "Also count every file, and end with 1 if that gives something else");
 }
 
 }  // namespace chordfs::cli

@@ -148,7 +148,7 @@ awaitable<Result<int>> explain(FileSystem& files, std::string path, std::string 
 
 void add_explain(Program& program) {
   auto typed = std::make_shared<std::string>();
-  auto* sub =
+  const auto sub =
       add(program,
           {.name = "explain",
            .what = "Tells why a file is slow: how long each part of the way to it takes",
@@ -160,7 +160,7 @@ void add_explain(Program& program) {
             return with_files(shared, Opens::nothing,
                               [&](FileSystem& files, Undo&) { return explain(files, path, in_mount, shared.json); });
           });
-  sub->add_option("PATH", *typed, "A path in a mounted ring, or from the ring's root")->required();
+  sub.option("PATH", *typed, "A path in a mounted ring, or from the ring's root").required();
 }
 
 }  // namespace chordfs::cli

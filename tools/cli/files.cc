@@ -122,17 +122,17 @@ json::object to_json(const wire::Status& status) {
   return {{"endpoint", address(status.peer())}, {"node", hex(status.peer().node())}, {"arcs", std::move(arcs)}};
 }
 
-enum class Part { led, held };
+enum class ArcRole { led, held };
 /// The arcs that it leads; or all of which it has a copy of its own.
-std::set<ArcNumber> arcs_of(const wire::Status& status, Part part) {
+std::set<ArcNumber> arcs_of(const wire::Status& status, ArcRole part) {
   std::set<ArcNumber> arcs;
   for (const auto& arc : status.arcs())
-    if (arc.state() == "leader" || (part == Part::held && arc.state() == "voter")) arcs.insert(arc.arc());
+    if (arc.state() == "leader" || (part == ArcRole::held && arc.state() == "voter")) arcs.insert(arc.arc());
   return arcs;
 }
 
 void print_node(const wire::Status& status, const std::set<ArcNumber>& held) {
-  auto led = arcs_of(status, Part::led);
+  auto led = arcs_of(status, ArcRole::led);
   fmt::print("{} has a copy of {} arcs: {}\n  of these it leads {}: {}\n", address(status.peer()), held.size(),
              numbers_of(held), led.size(), numbers_of(led));
   for (const auto& arc : status.arcs()) {
@@ -149,7 +149,7 @@ awaitable<Result<int>> show(RingClient& client, FileSystem& files, Asked asked) 
   request.set_blocks(true);
   CO_TRY(auto status, co_await ask_status(client, node, request));
   CO_TRY(auto top, co_await resolve(files, asked.below, LastLink::follow));
-  auto held = arcs_of(status, Part::held);
+  auto held = arcs_of(status, ArcRole::held);
   if (asked.json)
     print_json(to_json(status));
   else
@@ -164,7 +164,7 @@ awaitable<Result<int>> show(RingClient& client, FileSystem& files, Asked asked) 
 
 void add_files(Program& program) {
   auto asked = std::make_shared<Asked>();
-  auto* sub =
+  const auto sub =
       add(program,
           {.name = "files",
            .what = "Shows what a node stores, by path; looks at every file",
@@ -180,10 +180,8 @@ void add_files(Program& program) {
               co_return co_await show(client, files, *asked);
             });
           });
-  sub->add_option("NODE", asked->node, "PORT, HOST:PORT, or the first digits of its identity")
-      ->required()
-      ->check(wrong_node);
-  sub->add_option("--below", asked->below, "Only of this path and what is below it")->type_name("PATH");
+  sub.option("NODE", asked->node, "PORT, HOST:PORT, or the first digits of its identity").required().check(wrong_node);
+  sub.option("--below", asked->below, "Only of this path and what is below it").value_name("PATH");
 }
 
 }  // namespace chordfs::cli

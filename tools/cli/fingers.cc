@@ -133,7 +133,7 @@ std::vector<Finger> spans(const Position& self, std::vector<Position> successors
 
 void add_fingers(Program& program) {
   auto node = std::make_shared<std::string>();
-  auto* sub = add(
+  const auto sub = add(
       program,
       {.name = "fingers",
        .what = "Shows whom a node knows, and what its lookups cost",
@@ -146,7 +146,7 @@ void add_fingers(Program& program) {
         if (shared.via.empty() && parse_endpoint(*node)) shared.via = *node;
         return with_client(shared, [&](RingClient& client) { return show(client, *node, shared.json); });
       });
-  sub->add_option("NODE", *node, "PORT, HOST:PORT, or the first digits of its identity")->required()->check(wrong_node);
+  sub.option("NODE", *node, "PORT, HOST:PORT, or the first digits of its identity").required().check(wrong_node);
 }
 
 }  // namespace chordfs::cli

@@ -26,15 +26,15 @@ awaitable<Result<int>> forget(RingClient& client, std::string typed) {
 
 void add_forget(Program& program) {
   auto node = std::make_shared<std::string>();
-  auto* sub = add(program,
-                  {.name = "forget",
-                   .what = "Says that a lost node will not come back: chordfs status names it no more",
-                   .example = "chordfs forget 10.0.0.7:6000",
-                   .json = ""},
-                  [node](const Shared& shared) {
-                    return with_client(shared, [&](RingClient& client) { return forget(client, *node); });
-                  });
-  sub->add_option("NODE", *node, "PORT, HOST:PORT, or the first digits of its identity")->required()->check(wrong_node);
+  const auto sub = add(program,
+                       {.name = "forget",
+                        .what = "Says that a lost node will not come back: chordfs status names it no more",
+                        .example = "chordfs forget 10.0.0.7:6000",
+                        .json = ""},
+                       [node](const Shared& shared) {
+                         return with_client(shared, [&](RingClient& client) { return forget(client, *node); });
+                       });
+  sub.option("NODE", *node, "PORT, HOST:PORT, or the first digits of its identity").required().check(wrong_node);
 }
 
 }  // namespace chordfs::cli

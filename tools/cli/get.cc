@@ -27,7 +27,7 @@ struct Get {
   std::uint64_t limit = 0;
 };
 
-struct Tree {
+struct Download {
   FileSystem& files;
   ProgressBar bar;
   Pace pace;
@@ -36,10 +36,10 @@ struct Tree {
 };
 
 /// Removes its part however the work ends, or keeps it for the next run; not once it was finished.
-class Part {
+class PartialFile {
  public:
-  Part(LocalTarget target, bool keeps) : target_(std::move(target)), keeps_(keeps) {}
-  ~Part() {
+  PartialFile(LocalTarget target, bool keeps) : target_(std::move(target)), keeps_(keeps) {}
+  ~PartialFile() {
     if (finished_) return;
     if (!keeps_) {
       target_.remove();
@@ -49,7 +49,7 @@ class Part {
     show_status("");
     fmt::print(stderr, "chordfs get: {} is kept: the same command goes on with it\n", printable(target_.part()));
   }
-  Part(const Part&) = delete;
+  PartialFile(const PartialFile&) = delete;
   LocalTarget& target() { return target_; }
   Result<void> finish() {
     TRY_VOID(target_.finish());
@@ -63,9 +63,9 @@ class Part {
   bool finished_ = false;
 };
 
-awaitable<Result<void>> get_file(Tree& tree, std::string path, wire::Attr attr, std::string file, bool resume) {
+awaitable<Result<void>> get_file(Download& tree, std::string path, wire::Attr attr, std::string file, bool resume) {
   CO_TRY(auto target, LocalTarget::create(file, attr, resume ? LocalTarget::Part::resumed : LocalTarget::Part::fresh));
-  Part part(std::move(target), resume);
+  PartialFile part(std::move(target), resume);
   auto begin = part.target().begins_at();
   if (begin > 0) tree.bar.begin_at(begin);
   auto take = [&](std::uint64_t offset, Bytes bytes) -> awaitable<Result<void>> {
@@ -80,9 +80,9 @@ awaitable<Result<void>> get_file(Tree& tree, std::string path, wire::Attr attr, 
   co_return part.finish();
 }
 
-awaitable<Result<void>> get_any(Tree& tree, std::string path, wire::Attr attr, std::string file);
+awaitable<Result<void>> get_any(Download& tree, std::string path, wire::Attr attr, std::string file);
 
-awaitable<Result<void>> get_link(Tree& tree, std::string path, wire::Attr attr, std::string file) {
+awaitable<Result<void>> get_link(Download& tree, std::string path, wire::Attr attr, std::string file) {
   auto target = co_await tree.files.read_link(attr.ino());
   if (!target) co_return about(path, target.error());
   if (symlink(target->c_str(), file.c_str()) != 0) co_return os_error(file, errno);
@@ -95,7 +95,7 @@ bool is_name(const std::string& name) {
          name.find_first_of(std::string_view("/\0", 2)) == std::string::npos;
 }
 
-awaitable<Result<void>> get_entry(Tree& tree, std::string path, std::string file, DirectoryEntry entry) {
+awaitable<Result<void>> get_entry(Download& tree, std::string path, std::string file, DirectoryEntry entry) {
   auto below = joined(path, entry.name);
   if (!is_name(entry.name)) co_return Error{Errc::invalid, printable(below) + ": no name for a file of this machine"};
   if (entry.attr) co_return co_await get_any(tree, below, *entry.attr, joined(file, entry.name));
@@ -104,7 +104,7 @@ awaitable<Result<void>> get_entry(Tree& tree, std::string path, std::string file
   co_return co_await get_any(tree, below, *attr, joined(file, entry.name));
 }
 
-awaitable<Result<void>> get_directory(Tree& tree, std::string path, wire::Attr attr, std::string file) {
+awaitable<Result<void>> get_directory(Download& tree, std::string path, wire::Attr attr, std::string file) {
   // Ours alone until it is whole; its own mode comes last, as it may forbid writing.
   if (::mkdir(file.c_str(), 0700) != 0) co_return os_error(file, errno);
   CO_TRY_VOID(co_await for_each_entry(
@@ -113,7 +113,7 @@ awaitable<Result<void>> get_directory(Tree& tree, std::string path, wire::Attr a
   co_return Result<void>();
 }
 
-awaitable<Result<void>> get_any(Tree& tree, std::string path, wire::Attr attr, std::string file) {
+awaitable<Result<void>> get_any(Download& tree, std::string path, wire::Attr attr, std::string file) {
   switch (attr.type()) {
     case wire::FILE_REGULAR:
       co_return co_await get_file(tree, std::move(path), std::move(attr), std::move(file), false);
@@ -159,7 +159,7 @@ class PartDirectory {
   bool begun_ = false;
 };
 
-awaitable<Result<int>> get_tree(Tree& tree, std::string path, wire::Attr attr, std::string file) {
+awaitable<Result<int>> get_tree(Download& tree, std::string path, wire::Attr attr, std::string file) {
   PartDirectory directory(file);
   CO_TRY_VOID(directory.begin());
   CO_TRY_VOID(co_await get_directory(tree, path, std::move(attr), directory.part()));
@@ -178,7 +178,7 @@ awaitable<Result<int>> get_it(FileSystem& files, Get get) {
   auto name = std::string(base_name(get.path));
   if (local::is_directory(get.file, error)) get.file = joined(get.file, name.empty() ? "root" : name);
   auto total = directory ? std::nullopt : std::optional(attr.size());
-  Tree tree{files, ProgressBar(files.client().runtime(), name, total), Pace(files.client().runtime(), get.limit)};
+  Download tree{files, ProgressBar(files.client().runtime(), name, total), Pace(files.client().runtime(), get.limit)};
   if (directory) co_return co_await get_tree(tree, get.path, attr, get.file);
   CO_TRY_VOID(co_await get_file(tree, get.path, attr, get.file, get.resume));
   co_return kDone;
@@ -187,7 +187,7 @@ awaitable<Result<int>> get_it(FileSystem& files, Get get) {
 
 void add_get(Program& program) {
   auto get = std::make_shared<Get>();
-  auto* sub =
+  const auto sub =
       add(program,
           {.name = "get",
            .what = "Copies a file of the ring to this machine",
@@ -197,12 +197,12 @@ void add_get(Program& program) {
             get->path = path_of(get->path, shared);
             return with_files(shared, Opens::files, [&](FileSystem& files, Undo&) { return get_it(files, *get); });
           });
-  sub->add_option("PATH", get->path, "A path of the ring")->required();
-  sub->add_option("FILE", get->file, "Where to; a directory: into it (default: here). A file there is replaced");
-  add_limit(*sub, get->limit);
-  auto* recursive = sub->add_flag("-r,--recursive", get->recursive, "A directory, with everything below it");
-  sub->add_flag("--resume", get->resume, "Keep FILE.part when interrupted, and go on from one that is there")
-      ->excludes(recursive);
+  sub.option("PATH", get->path, "A path of the ring").required();
+  sub.option("FILE", get->file, "Where to; a directory: into it (default: here). A file there is replaced");
+  add_limit(sub, get->limit);
+  const auto recursive = sub.flag("-r,--recursive", get->recursive, "A directory, with everything below it");
+  sub.flag("--resume", get->resume, "Keep FILE.part when interrupted, and go on from one that is there")
+      .excludes(recursive);
 }
 
 }  // namespace chordfs::cli

@@ -67,7 +67,7 @@ awaitable<Result<int>> invite(RingClient& client, Invitation invitation, bool as
 
 void add_invite(Program& program) {
   auto invitation = std::make_shared<Invitation>();
-  auto* sub =
+  const auto sub =
       add(program,
           {.name = "invite",
            .what = "Makes a token with which another user or machine joins: prints what to type there",
@@ -80,21 +80,16 @@ void add_invite(Program& program) {
             }
             return with_client(shared, [&](RingClient& client) { return invite(client, *invitation, shared.json); });
           });
-  sub->add_option(
-         "WHOM", invitation->whom,
-         "mount: reads and writes files; admin: also invites and revokes others, and sends nodes away; node: also "
-         "holds files")
-      ->required()
-      ->check(CLI::IsMember({"mount", "admin", "node"}));
-  sub->add_flag("--read-only", invitation->read_only, "The mount only reads");
-  sub->add_option("--uses", invitation->uses, "For so many users or machines (default: 1)")
-      ->check(CLI::Range(1, 10000));
-  sub->add_option("--for", invitation->milliseconds, "How long the token counts: 30min, 24h, 7d (default: 24h)")
-      ->type_name("TIME")
-      ->transform(CLI::AsNumberWithUnit(
-          std::map<std::string, std::uint64_t>{{"s", 1000}, {"min", 60'000}, {"h", 3'600'000}, {"d", 86'400'000}},
-          CLI::AsNumberWithUnit::UNIT_REQUIRED, "TIME"))
-      ->check(CLI::Range(std::uint64_t{1000}, std::uint64_t{366} * 86'400'000));
+  sub.option("WHOM", invitation->whom,
+             "mount: reads and writes files; admin: also invites and revokes others, and sends nodes away; node: also "
+             "holds files")
+      .required()
+      .one_of({"mount", "admin", "node"});
+  sub.flag("--read-only", invitation->read_only, "The mount only reads");
+  sub.option("--uses", invitation->uses, "For so many users or machines (default: 1)").between(1, 10000);
+  sub.option("--for", invitation->milliseconds, "How long the token counts: 30min, 24h, 7d (default: 24h)")
+      .value_name("TIME")
+      .in_milliseconds(1000, std::uint64_t{366} * 86'400'000);
 }
 
 }  // namespace chordfs::cli

@@ -128,17 +128,16 @@ int run(const Joining& joining, bool as_json) {
 
 void add_join(Program& program) {
   auto joining = std::make_shared<Joining>();
-  auto* sub = add(program,
-                  {.name = "join",
-                   .what = "Makes this user on this machine a member, with a token of `chordfs invite`",
-                   .example = "chordfs join 10.0.0.7:6000 TOKEN",
-                   .json = "one object: ring, role, name, new (false: there was a good key already)"},
-                  [joining](const Shared& shared) { return run(*joining, shared.json); });
-  sub->add_option("PEER", joining->peers, "A node of the ring: PORT or HOST:PORT[,...]")->required();
-  sub->add_option("TOKEN", joining->token, "What `chordfs invite` printed; -: it is read from standard input")
-      ->required();
-  sub->add_flag("--replace", joining->replace,
-                "Join although this user has a good key, to get another role; what runs goes on with the old one");
+  const auto sub = add(program,
+                       {.name = "join",
+                        .what = "Makes this user on this machine a member, with a token of `chordfs invite`",
+                        .example = "chordfs join 10.0.0.7:6000 TOKEN",
+                        .json = "one object: ring, role, name, new (false: there was a good key already)"},
+                       [joining](const Shared& shared) { return run(*joining, shared.json); });
+  sub.option("PEER", joining->peers, "A node of the ring: PORT or HOST:PORT[,...]").required();
+  sub.option("TOKEN", joining->token, "What `chordfs invite` printed; -: it is read from standard input").required();
+  sub.flag("--replace", joining->replace,
+           "Join although this user has a good key, to get another role; what runs goes on with the old one");
 }
 
 }  // namespace chordfs::cli

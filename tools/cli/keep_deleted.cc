@@ -32,7 +32,7 @@ awaitable<Result<int>> keep_deleted(RingClient& client, std::optional<std::chron
 
 void add_keep_deleted(Program& program) {
   auto typed = std::make_shared<std::string>();
-  auto* sub =
+  const auto sub =
       add(program,
           {.name = "keep-deleted",
            .what = "Shows or sets for how long removed files can be restored",
@@ -44,7 +44,7 @@ void add_keep_deleted(Program& program) {
               return wrong_usage(shared, *typed + " is no time of up to ten years: type 30min, 24h, 7d or 0");
             return with_client(shared, [&](RingClient& client) { return keep_deleted(client, span, shared.json); });
           });
-  sub->add_option("TIME", *typed, "30min, 24h, 7d; 0: not at all. What is older leaves the trash at once");
+  sub.option("TIME", *typed, "30min, 24h, 7d; 0: not at all. What is older leaves the trash at once");
 }
 
 }  // namespace chordfs::cli

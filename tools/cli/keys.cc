@@ -88,7 +88,7 @@ awaitable<Result<int>> revoke(RingClient& client, std::string name) {
 
 void add_keys(Program& program) {
   auto log = std::make_shared<bool>(false);
-  auto* sub =
+  const auto sub =
       add(program,
           {.name = "keys",
            .what = "Lists who has a key of the ring, and which tokens still count",
@@ -100,20 +100,20 @@ void add_keys(Program& program) {
               return *log ? show_events(client, shared.json) : show_members(client, shared.json);
             });
           });
-  sub->add_flag("--log", *log, "Who invited, joined, revoked, or sent a node away, and when");
+  sub.flag("--log", *log, "Who invited, joined, revoked, or sent a node away, and when");
 }
 
 void add_revoke(Program& program) {
   auto name = std::make_shared<std::string>();
-  auto* sub = add(program,
-                  {.name = "revoke",
-                   .what = "Shuts out a member: its mounts, commands and nodes",
-                   .example = "chordfs revoke db2",
-                   .json = ""},
-                  [name](const Shared& shared) {
-                    return with_client(shared, [&](RingClient& client) { return revoke(client, *name); });
-                  });
-  sub->add_option("NAME", *name, "As `chordfs keys` shows it")->required();
+  const auto sub = add(program,
+                       {.name = "revoke",
+                        .what = "Shuts out a member: its mounts, commands and nodes",
+                        .example = "chordfs revoke db2",
+                        .json = ""},
+                       [name](const Shared& shared) {
+                         return with_client(shared, [&](RingClient& client) { return revoke(client, *name); });
+                       });
+  sub.option("NAME", *name, "As `chordfs keys` shows it").required();
 }
 
 }  // namespace chordfs::cli

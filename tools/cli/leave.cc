@@ -56,20 +56,20 @@ awaitable<Result<int>> leave(RingClient& client, std::string typed, Few few) {
 void add_leave(Program& program) {
   auto node = std::make_shared<std::string>();
   auto force = std::make_shared<bool>(false);
-  auto* sub = add(program,
-                  {.name = "leave",
-                   .what = "Hands over what a node holds, and ends it",
-                   .example = "chordfs leave 10.0.0.7:6000",
-                   .json = ""},
-                  [node, force](Shared shared) {
-                    // The node itself is the surest way into its ring.
-                    if (shared.via.empty() && parse_endpoint(*node)) shared.via = *node;
-                    return with_client(shared, [&](RingClient& client) {
-                      return leave(client, *node, *force ? Few::accepted : Few::refused);
-                    });
-                  });
-  sub->add_option("NODE", *node, "PORT, HOST:PORT, or the first digits of its identity")->required()->check(wrong_node);
-  sub->add_flag("--force", *force, "Also if fewer copies than promised remain");
+  const auto sub = add(program,
+                       {.name = "leave",
+                        .what = "Hands over what a node holds, and ends it",
+                        .example = "chordfs leave 10.0.0.7:6000",
+                        .json = ""},
+                       [node, force](Shared shared) {
+                         // The node itself is the surest way into its ring.
+                         if (shared.via.empty() && parse_endpoint(*node)) shared.via = *node;
+                         return with_client(shared, [&](RingClient& client) {
+                           return leave(client, *node, *force ? Few::accepted : Few::refused);
+                         });
+                       });
+  sub.option("NODE", *node, "PORT, HOST:PORT, or the first digits of its identity").required().check(wrong_node);
+  sub.flag("--force", *force, "Also if fewer copies than promised remain");
 }
 
 }  // namespace chordfs::cli

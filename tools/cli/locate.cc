@@ -64,7 +64,7 @@ awaitable<Result<int>> show(FileSystem& files, Locate asked) {
 
 void add_locate(Program& program) {
   auto asked = std::make_shared<Locate>();
-  auto* sub =
+  const auto sub =
       add(program,
           {.name = "locate",
            .what = "Shows where a file's record lives: key, arc, nodes",
@@ -76,8 +76,8 @@ void add_locate(Program& program) {
             asked->json = shared.json;
             return with_files(shared, Opens::nothing, [&](FileSystem& files, Undo&) { return show(files, *asked); });
           });
-  sub->add_option("PATH", asked->path, "A path in a mounted ring, or from the ring's root")->required();
-  sub->add_flag("--trace", asked->trace, "Show every hop of the lookup, with its time");
+  sub.option("PATH", asked->path, "A path in a mounted ring, or from the ring's root").required();
+  sub.flag("--trace", asked->trace, "Show every hop of the lookup, with its time");
 }
 
 }  // namespace chordfs::cli

@@ -112,7 +112,7 @@ awaitable<Result<int>> list_path(FileSystem& files, List list) {
 
 void add_ls(Program& program) {
   auto list = std::make_shared<List>();
-  auto* sub = add(
+  const auto sub = add(
       program,
       {.name = "ls",
        .what = "Lists a directory of the ring, by name",
@@ -124,8 +124,8 @@ void add_ls(Program& program) {
         list->json = shared.json;
         return with_files(shared, Opens::nothing, [&](FileSystem& files, Undo&) { return list_path(files, *list); });
       });
-  sub->add_option("PATH", list->path, "A path of the ring (default: its root)");
-  sub->add_flag("-l,--long", list->details, "Mode, links, owner, size and time as well");
+  sub.option("PATH", list->path, "A path of the ring (default: its root)");
+  sub.flag("-l,--long", list->details, "Mode, links, owner, size and time as well");
 }
 
 }  // namespace chordfs::cli

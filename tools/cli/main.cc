@@ -14,11 +14,7 @@ int main(int argc, char** argv) {
   std::signal(SIGPIPE, SIG_IGN);
   Program program;
   add_all(program);
-  try {
-    program.app.parse(argc, argv);
-  } catch (const CLI::ParseError& error) {
-    return program.app.exit(error) == 0 ? kDone : kWrongUsage;
-  }
+  if (const auto code = program.command_line.parse(argc, argv)) return *code;
   try {
     int code = program.chosen();
     return std::fflush(stdout) == 0 || code != kDone ? code : kFailed;

@@ -38,19 +38,19 @@ awaitable<Result<int>> make_directories(FileSystem& files, std::vector<std::stri
 void add_mkdir(Program& program) {
   auto paths = std::make_shared<std::vector<std::string>>();
   auto parents = std::make_shared<bool>(false);
-  auto* sub = add(program,
-                  {.name = "mkdir",
-                   .what = "Makes directories in the ring",
-                   .example = "chordfs mkdir -p /photos/2026",
-                   .json = ""},
-                  [paths, parents](Shared shared) {
-                    for (auto& path : *paths) path = path_of(path, shared);
-                    return with_files(shared, Opens::files, [&](FileSystem& files, Undo&) {
-                      return make_directories(files, *paths, *parents);
-                    });
-                  });
-  sub->add_option("PATH", *paths, "The new directories")->required();
-  sub->add_flag("-p,--parents", *parents, "Those above as well; no error if they exist");
+  const auto sub = add(program,
+                       {.name = "mkdir",
+                        .what = "Makes directories in the ring",
+                        .example = "chordfs mkdir -p /photos/2026",
+                        .json = ""},
+                       [paths, parents](Shared shared) {
+                         for (auto& path : *paths) path = path_of(path, shared);
+                         return with_files(shared, Opens::files, [&](FileSystem& files, Undo&) {
+                           return make_directories(files, *paths, *parents);
+                         });
+                       });
+  sub.option("PATH", *paths, "The new directories").required();
+  sub.flag("-p,--parents", *parents, "Those above as well; no error if they exist");
 }
 
 }  // namespace chordfs::cli

@@ -21,19 +21,20 @@ void add_mv(Program& program) {
     std::string from, to;
   };
   auto paths = std::make_shared<Move>();
-  auto* sub = add(program,
-                  {.name = "mv",
-                   .what = "Renames or moves within the ring",
-                   .example = "chordfs mv /draft.txt /letters/final.txt",
-                   .json = ""},
-                  [paths](Shared shared) {
-                    paths->from = path_of(paths->from, shared);
-                    paths->to = path_of(paths->to, shared);
-                    return with_files(shared, Opens::files,
-                                      [&](FileSystem& files, Undo&) { return move(files, paths->from, paths->to); });
-                  });
-  sub->add_option("FROM", paths->from, "What is moved")->required();
-  sub->add_option("TO", paths->to, "Its new path; a directory: into it. A file there is replaced")->required();
+  const auto sub = add(program,
+                       {.name = "mv",
+                        .what = "Renames or moves within the ring",
+                        .example = "chordfs mv /draft.txt /letters/final.txt",
+                        .json = ""},
+                       [paths](Shared shared) {
+                         paths->from = path_of(paths->from, shared);
+                         paths->to = path_of(paths->to, shared);
+                         return with_files(shared, Opens::files, [&](FileSystem& files, Undo&) {
+                           return move(files, paths->from, paths->to);
+                         });
+                       });
+  sub.option("FROM", paths->from, "What is moved").required();
+  sub.option("TO", paths->to, "Its new path; a directory: into it. A file there is replaced").required();
 }
 
 }  // namespace chordfs::cli

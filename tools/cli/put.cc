@@ -24,7 +24,7 @@ struct Put {
 };
 
 /// A file or a tree on its way into the ring, and how far it is.
-struct Tree {
+struct Upload {
   FileSystem& files;
   ProgressBar bar;
   Pace pace;
@@ -51,9 +51,9 @@ std::optional<std::uint64_t> size_of(const std::string& file) {
   return error ? std::nullopt : std::optional<std::uint64_t>(size);
 }
 
-awaitable<Result<void>> put_any(Tree& tree, std::string file, EntryPlace place, std::string path);
+awaitable<Result<void>> put_any(Upload& tree, std::string file, EntryPlace place, std::string path);
 
-awaitable<Result<void>> put_file(Tree& tree, std::string file, EntryPlace place, std::string path) {
+awaitable<Result<void>> put_file(Upload& tree, std::string file, EntryPlace place, std::string path) {
   CO_TRY(auto source, LocalSource::open(tree.files.client().runtime(), file));
   auto reached = [&tree](std::uint64_t bytes) {
     tree.bar.reached(tree.done + bytes);
@@ -64,7 +64,7 @@ awaitable<Result<void>> put_file(Tree& tree, std::string file, EntryPlace place,
   co_return Result<void>();
 }
 
-awaitable<Result<void>> put_link(Tree& tree, std::string file, EntryPlace place, std::string path) {
+awaitable<Result<void>> put_link(Upload& tree, std::string file, EntryPlace place, std::string path) {
   std::error_code error;
   auto target = local::read_symlink(file, error);
   if (error) co_return os_error(file, error.value());
@@ -74,7 +74,7 @@ awaitable<Result<void>> put_link(Tree& tree, std::string file, EntryPlace place,
   co_return Result<void>();
 }
 
-awaitable<Result<void>> put_directory(Tree& tree, std::string directory, EntryPlace place, std::string path) {
+awaitable<Result<void>> put_directory(Upload& tree, std::string directory, EntryPlace place, std::string path) {
   struct stat status{};
   if (stat(directory.c_str(), &status) != 0) co_return os_error(directory, errno);
   NewObject object{.type = wire::FILE_DIRECTORY, .mode = mode_of(status), .rdev = 0, .target = {}};
@@ -94,7 +94,7 @@ awaitable<Result<void>> put_directory(Tree& tree, std::string directory, EntryPl
   co_return Result<void>();
 }
 
-awaitable<Result<void>> put_any(Tree& tree, std::string file, EntryPlace place, std::string path) {
+awaitable<Result<void>> put_any(Upload& tree, std::string file, EntryPlace place, std::string path) {
   std::error_code error;
   auto status = local::symlink_status(file, error);
   if (local::is_symlink(status)) return put_link(tree, std::move(file), std::move(place), std::move(path));
@@ -127,8 +127,8 @@ awaitable<Result<int>> put_it(FileSystem& files, Undo& undo, Put put) {
   undo.add(fmt::format("remove {} beside {}", temporary.name, put.path),
            [temporary](FileSystem& ring) { return remove_all(ring, temporary, temporary.name); });
   {
-    Tree tree{files, ProgressBar(files.client().runtime(), std::string(base_name(put.file)), size_of(put.file)),
-              Pace(files.client().runtime(), put.limit)};
+    Upload tree{files, ProgressBar(files.client().runtime(), std::string(base_name(put.file)), size_of(put.file)),
+                Pace(files.client().runtime(), put.limit)};
     auto done = directory ? co_await put_directory(tree, put.file, temporary, put.path)
                           : co_await put_file(tree, put.file, temporary, put.path);
     if (!done) co_return done.error();
@@ -142,21 +142,20 @@ awaitable<Result<int>> put_it(FileSystem& files, Undo& undo, Put put) {
 
 void add_put(Program& program) {
   auto put = std::make_shared<Put>();
-  auto* sub = add(program,
-                  {.name = "put",
-                   .what = "Copies a file of this machine into the ring",
-                   .example = "chordfs put report.pdf /papers/",
-                   .json = ""},
-                  [put](Shared shared) {
-                    put->path = path_of(put->path, shared);
-                    return with_files(shared, Opens::files,
-                                      [&](FileSystem& files, Undo& undo) { return put_it(files, undo, *put); });
-                  });
-  sub->add_option("FILE", put->file, "A file of this machine; - is standard input")->required();
-  sub->add_option("PATH", put->path, "Its path in the ring; a directory: into it. A file there is replaced")
-      ->required();
-  add_limit(*sub, put->limit);
-  sub->add_flag("-r,--recursive", put->recursive, "A directory, with everything below it");
+  const auto sub = add(program,
+                       {.name = "put",
+                        .what = "Copies a file of this machine into the ring",
+                        .example = "chordfs put report.pdf /papers/",
+                        .json = ""},
+                       [put](Shared shared) {
+                         put->path = path_of(put->path, shared);
+                         return with_files(shared, Opens::files,
+                                           [&](FileSystem& files, Undo& undo) { return put_it(files, undo, *put); });
+                       });
+  sub.option("FILE", put->file, "A file of this machine; - is standard input").required();
+  sub.option("PATH", put->path, "Its path in the ring; a directory: into it. A file there is replaced").required();
+  add_limit(sub, put->limit);
+  sub.flag("-r,--recursive", put->recursive, "A directory, with everything below it");
 }
 
 }  // namespace chordfs::cli

@@ -150,26 +150,26 @@ int quota(QuotaAsked asked, Shared shared) {
 
 void add_quota(Program& program) {
   auto asked = std::make_shared<QuotaAsked>();
-  auto* sub =
+  const auto sub =
       add(program,
           {.name = "quota",
            .what = "Limits how much may lie below a directory",
            .example = "chordfs quota set /mnt/dht/projects --size 500G --files 1M",
            .json = "one object: quotas[path, bytes, bytes_max, files, files_max]; null where there is no limit"},
           [asked](const Shared& shared) { return quota(*asked, shared); });
-  sub->add_option("ACTION", asked->action, "set: a quota; ls: those at and below PATH; rm: the quota, not the files")
-      ->required()
-      ->check(CLI::IsMember({"set", "ls", "rm"}));
-  sub->add_option("PATH", asked->path, "A directory");
-  const CLI::Range limits(std::int64_t{0}, std::int64_t{1} << 62);
-  sub->add_option("--size", asked->bytes, "Of all files, one copy: 500G, 2T (powers of 1024); 0: no limit")
-      ->type_name("SIZE")
-      ->transform(CLI::AsSizeValue(false).description(""))
-      ->check(limits.description(""));
-  sub->add_option("--files", asked->files, "Files, directories and links: 5000, 200k, 1M (powers of 1000); 0: no limit")
-      ->type_name("COUNT")
-      ->transform(CLI::AsSizeValue(true).description(""))
-      ->check(limits.description(""));
+  sub.option("ACTION", asked->action, "set: a quota; ls: those at and below PATH; rm: the quota, not the files")
+      .required()
+      .one_of({"set", "ls", "rm"});
+  sub.option("PATH", asked->path, "A directory");
+  constexpr auto kLimitMax = std::int64_t{1} << 62;
+  sub.option("--size", asked->bytes, "Of all files, one copy: 500G, 2T (powers of 1024); 0: no limit")
+      .value_name("SIZE")
+      .in_bytes()
+      .at_most(kLimitMax);
+  sub.option("--files", asked->files, "Files, directories and links: 5000, 200k, 1M (powers of 1000); 0: no limit")
+      .value_name("COUNT")
+      .in_thousands()
+      .at_most(kLimitMax);
 }
 
 }  // namespace chordfs::cli

@@ -10,7 +10,7 @@
 namespace chordfs::cli {
 
 namespace {
-constexpr Duration kPollEvery = 200ms;
+constexpr Duration kRecoverPollEvery = 200ms;
 constexpr Duration kLedWithin = 30s;
 
 std::string names_of(const std::set<Endpoint>& nodes) {
@@ -41,7 +41,7 @@ awaitable<Result<void>> carry_out(RingClient& client, const Recovery& recovery, 
     show_status(left == 0 ? "" : fmt::format("{} of {} arcs have no leader yet", left, recovery.steps.size()));
     if (left == 0) co_return Result<void>();
     if (client.runtime().now() > until) co_return Error{Errc::timed_out, fmt::format("{} arcs have no leader", left)};
-    co_await client.runtime().sleep(kPollEvery);
+    co_await client.runtime().sleep(kRecoverPollEvery);
   }
 }
 
@@ -84,18 +84,16 @@ awaitable<Result<int>> recover(RingClient& client, std::vector<std::string> type
 void add_recover(Program& program) {
   auto nodes = std::make_shared<std::vector<std::string>>();
   auto sure = std::make_shared<bool>(false);
-  auto* sub = add(program,
-                  {.name = "recover",
-                   .what = "Goes on with the copies that are left when most are lost for ever",
-                   .example = "chordfs recover 10.0.0.7:6000 10.0.0.8:6000 --via 10.0.0.9:6000",
-                   .json = ""},
-                  [nodes, sure](const Shared& shared) {
-                    return with_client(shared, [&](RingClient& client) { return recover(client, *nodes, *sure); });
-                  });
-  sub->add_option("NODE", *nodes, "PORT or HOST:PORT of a node that will never come back")
-      ->required()
-      ->check(wrong_node);
-  sub->add_flag("--yes", *sure, "Do it; without this it is only said what would happen");
+  const auto sub = add(program,
+                       {.name = "recover",
+                        .what = "Goes on with the copies that are left when most are lost for ever",
+                        .example = "chordfs recover 10.0.0.7:6000 10.0.0.8:6000 --via 10.0.0.9:6000",
+                        .json = ""},
+                       [nodes, sure](const Shared& shared) {
+                         return with_client(shared, [&](RingClient& client) { return recover(client, *nodes, *sure); });
+                       });
+  sub.option("NODE", *nodes, "PORT or HOST:PORT of a node that will never come back").required().check(wrong_node);
+  sub.flag("--yes", *sure, "Do it; without this it is only said what would happen");
 }
 
 }  // namespace chordfs::cli

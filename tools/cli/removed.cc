@@ -131,12 +131,12 @@ awaitable<Result<void>> add_removed(FileSystem& files, std::vector<Item>& items,
 // ---- Choosing ----
 
 namespace {
-struct Run {
+struct RemovalRun {
   std::uint32_t uid = 0;
   std::int64_t from = 0;
 };
 
-std::optional<Run> last_run(const std::vector<Item>& items) {
+std::optional<RemovalRun> last_run(const std::vector<Item>& items) {
   std::vector<const wire::Removal*> all;
   const wire::Removal* last = nullptr;
   for (const auto& item : items) {
@@ -148,7 +148,7 @@ std::optional<Run> last_run(const std::vector<Item>& items) {
   }
   if (!last) return std::nullopt;
   std::ranges::sort(all, std::greater(), &wire::Removal::at);
-  Run run{last->uid(), last->at()};
+  RemovalRun run{last->uid(), last->at()};
   for (const auto* removal : all)
     if (removal->uid() == run.uid && removal->at() > run.from - kRunGap.count())
       run.from = std::min(run.from, removal->at());

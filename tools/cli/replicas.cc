@@ -94,7 +94,7 @@ awaitable<Result<int>> replicas(RingClient& client, ReplicasAsked asked, bool as
 
 void add_replicas(Program& program) {
   auto asked = std::make_shared<ReplicasAsked>();
-  auto* sub =
+  const auto sub =
       add(program,
           {.name = "replicas",
            .what = "Shows or changes how many copies the ring has of everything",
@@ -104,10 +104,10 @@ void add_replicas(Program& program) {
             return with_client(shared, [&](RingClient& client) { return replicas(client, *asked, shared.json); });
           });
   static_assert(kReplicasMax == 7);
-  sub->add_option("COPIES", asked->replicas, "Odd, because an even number survives no more failures than one less")
-      ->check(CLI::IsMember({1, 3, 5, 7}));
-  sub->add_flag("--no-wait", asked->no_wait, "End at once; chordfs status shows how far the ring is");
-  sub->add_flag("--force", asked->force, "Go down to one copy");
+  sub.option("COPIES", asked->replicas, "Odd, because an even number survives no more failures than one less")
+      .one_of({1, 3, 5, 7});
+  sub.flag("--no-wait", asked->no_wait, "End at once; chordfs status shows how far the ring is");
+  sub.flag("--force", asked->force, "Go down to one copy");
 }
 
 }  // namespace chordfs::cli

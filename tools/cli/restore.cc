@@ -161,7 +161,7 @@ awaitable<Result<int>> restore(FileSystem& files, RestoreAsked asked, bool as_js
 
 void add_restore(Program& program) {
   auto asked = std::make_shared<RestoreAsked>();
-  auto* sub =
+  const auto sub =
       add(program,
           {.name = "restore",
            .what = "Brings removed files back from the trash",
@@ -175,12 +175,12 @@ void add_restore(Program& program) {
             return with_files(shared, Opens::files,
                               [&](FileSystem& files, Undo&) { return restore(files, *asked, shared.json); });
           });
-  sub->add_option("PATH", asked->path, "Where it stood; with -r also a directory that is still there")->required();
-  sub->add_flag("-r,--recursive", asked->recursive,
-                "A directory with what was removed from it: by one user, and without a minute's pause");
-  sub->add_option("--at", asked->at, "What was there then: '2026-12-25 14:03', 14:03, or 2h for so long ago")
-      ->type_name("TIME");
-  sub->add_option("--to", asked->to, "Another place for it; a directory: into it")->type_name("PATH");
+  sub.option("PATH", asked->path, "Where it stood; with -r also a directory that is still there").required();
+  sub.flag("-r,--recursive", asked->recursive,
+           "A directory with what was removed from it: by one user, and without a minute's pause");
+  sub.option("--at", asked->at, "What was there then: '2026-12-25 14:03', 14:03, or 2h for so long ago")
+      .value_name("TIME");
+  sub.option("--to", asked->to, "Another place for it; a directory: into it").value_name("PATH");
 }
 
 }  // namespace chordfs::cli

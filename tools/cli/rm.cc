@@ -26,15 +26,15 @@ awaitable<Result<int>> remove(FileSystem& files, std::vector<std::string> paths,
 void add_rm(Program& program) {
   auto paths = std::make_shared<std::vector<std::string>>();
   auto recursive = std::make_shared<bool>(false);
-  auto* sub = add(program,
-                  {.name = "rm", .what = "Removes files from the ring", .example = "chordfs rm -r /photos", .json = ""},
-                  [paths, recursive](Shared shared) {
-                    for (auto& path : *paths) path = path_of(path, shared);
-                    return with_files(shared, Opens::files,
-                                      [&](FileSystem& files, Undo&) { return remove(files, *paths, *recursive); });
-                  });
-  sub->add_option("PATH", *paths, "What is removed; a symbolic link itself, not what it names")->required();
-  sub->add_flag("-r,--recursive", *recursive, "Directories too, with everything below them");
+  const auto sub = add(
+      program, {.name = "rm", .what = "Removes files from the ring", .example = "chordfs rm -r /photos", .json = ""},
+      [paths, recursive](Shared shared) {
+        for (auto& path : *paths) path = path_of(path, shared);
+        return with_files(shared, Opens::files,
+                          [&](FileSystem& files, Undo&) { return remove(files, *paths, *recursive); });
+      });
+  sub.option("PATH", *paths, "What is removed; a symbolic link itself, not what it names").required();
+  sub.flag("-r,--recursive", *recursive, "Directories too, with everything below them");
 }
 
 }  // namespace chordfs::cli

@@ -13,12 +13,12 @@
 namespace chordfs::cli {
 
 namespace {
-constexpr Duration kAnswerTime = 10s;
+constexpr Duration kSecureTimeout = 10s;
 /// What was connected without a key connects anew within a moment once there is one.
-constexpr Duration kPatience = 15s, kPollEvery = 200ms;
+constexpr Duration kPatience = 15s, kSecurePollEvery = 200ms;
 using Step = wire::SecureRequest;
 
-struct Node {
+struct NodeToSecure {
   Endpoint at;
   std::string version;
   wire::SecureProgress progress = {};
@@ -29,11 +29,11 @@ awaitable<Result<wire::SecureProgress>> ask(RingClient& client, Endpoint node, w
   *request.header.mutable_secure() = std::move(step);
   const auto until = client.runtime().now() + kPatience;
   for (;;) {
-    auto reply = answered(co_await client.call(node, request, kAnswerTime));
+    auto reply = answered(co_await client.call(node, request, kSecureTimeout));
     if (reply) co_return std::move(*reply->header.mutable_secure());
     if (reply.code() != Errc::busy || client.runtime().now() >= until)
       co_return Error{reply.code(), fmt::format("{}: {}", node.text(), reply.error().context)};
-    co_await client.runtime().sleep(kPollEvery);
+    co_await client.runtime().sleep(kSecurePollEvery);
   }
 }
 
@@ -44,9 +44,9 @@ wire::SecureRequest step(Step::Step kind) {
 }
 
 /// All nodes, and how far each is. An error if one is away or cannot take part: it would be shut out.
-awaitable<Result<std::vector<Node>>> look(RingClient& client) {
+awaitable<Result<std::vector<NodeToSecure>>> look(RingClient& client) {
   CO_TRY(const auto statuses, co_await client.walk(false));
-  std::vector<Node> nodes;
+  std::vector<NodeToSecure> nodes;
   for (const auto& status : statuses) {
     for (const auto& arc : status.arcs())
       for (const auto& member : arc.members())
@@ -54,7 +54,7 @@ awaitable<Result<std::vector<Node>>> look(RingClient& client) {
           co_return Error{Errc::not_permitted,
                           fmt::format("{} does not answer: all nodes must be up, because they get their keys together",
                                       endpoint_of(member.peer()).text())};
-    Node node{.at = endpoint_of(status.peer()), .version = status.version()};
+    NodeToSecure node{.at = endpoint_of(status.peer()), .version = status.version()};
     auto progress = co_await ask(client, node.at, step(Step::LOOK));
     if (progress.code() == Errc::bad_message)
       co_return Error{Errc::wrong_version, fmt::format("{} runs chordfs-node {}: restart it with version {}",
@@ -66,7 +66,7 @@ awaitable<Result<std::vector<Node>>> look(RingClient& client) {
 }
 
 /// The keys of the ring: those of this user, if an earlier attempt got so far, else new ones.
-Result<MemberKey> ring_keys(Keyring& keyring, const Uuid& ring, const std::vector<Node>& nodes) {
+Result<MemberKey> ring_keys(Keyring& keyring, const Uuid& ring, const std::vector<NodeToSecure>& nodes) {
   if (auto known = keyring.find(ring)) {
     if ((*known)->ring_key) return **known;
     return {Errc::not_permitted,
@@ -79,7 +79,7 @@ Result<MemberKey> ring_keys(Keyring& keyring, const Uuid& ring, const std::vecto
   return make_ring_keys(ring);
 }
 
-awaitable<Result<void>> hand_out(RingClient& client, Guard& guard, const std::vector<Node>& nodes) {
+awaitable<Result<void>> hand_out(RingClient& client, Guard& guard, const std::vector<NodeToSecure>& nodes) {
   auto& keyring = guard.keyring();
   CO_TRY(const auto key, ring_keys(keyring, client.ring(), nodes));
   std::size_t done = 0;
@@ -162,18 +162,18 @@ void add_secure(Program& program) {
     bool close = false, force = false;
   };
   auto given = std::make_shared<Given>();
-  auto* sub = add(program,
-                  {.name = "secure",
-                   .what = "Gives keys to a ring that was made without, while it is in use",
-                   .example = "chordfs secure",
-                   .json = ""},
-                  [given](const Shared& shared) {
-                    return with_keys(shared, [&](RingClient& client, Guard& guard) {
-                      return given->close ? close(client, given->force) : secure(client, guard);
-                    });
-                  });
-  auto* shut = sub->add_flag("--close", given->close, "Last: from now on only who has a key is let in");
-  sub->add_flag("--force", given->force, "Also if programs without a key are connected")->needs(shut);
+  const auto sub = add(program,
+                       {.name = "secure",
+                        .what = "Gives keys to a ring that was made without, while it is in use",
+                        .example = "chordfs secure",
+                        .json = ""},
+                       [given](const Shared& shared) {
+                         return with_keys(shared, [&](RingClient& client, Guard& guard) {
+                           return given->close ? close(client, given->force) : secure(client, guard);
+                         });
+                       });
+  const auto shut = sub.flag("--close", given->close, "Last: from now on only who has a key is let in");
+  sub.flag("--force", given->force, "Also if programs without a key are connected").needs(shut);
 }
 
 }  // namespace chordfs::cli

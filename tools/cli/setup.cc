@@ -145,21 +145,21 @@ int run(Setup setup) {
 
 void add_setup(Program& program) {
   auto setup = std::make_shared<Setup>();
-  auto* sub = add(program,
-                  {.name = "setup",
-                   .what = "Makes this machine a node of a ring, or of a new one, from now on and after each boot",
-                   .example = "chordfs setup 10.0.0.7:6000 TOKEN",
-                   .json = {}},
-                  [setup](const Shared&) { return run(*setup); });
-  sub->add_option("PEER", setup->peers, "A node of the ring to join: HOST:PORT[,...]; without it a new ring begins");
-  sub->add_option("TOKEN", setup->token, "What `chordfs invite node` printed; -: it is read from standard input");
-  sub->add_option("--listen", setup->listen, "This machine's address for the others (default: the one that PEER sees)")
-      ->type_name("ADDR");
-  sub->add_option("--port", setup->port, "Where the node listens (default: 6000)")->check(CLI::Range(1, 65535));
-  sub->add_option("--data", setup->data, "Where it keeps its part of the files (default: below /var/lib/chordfs-node)")
-      ->type_name("DIR");
-  sub->add_option("--config", setup->file, "The file of the node's options (default: /etc/chordfs/node.toml)")
-      ->type_name("FILE");
+  const auto sub = add(program,
+                       {.name = "setup",
+                        .what = "Makes this machine a node of a ring, or of a new one, from now on and after each boot",
+                        .example = "chordfs setup 10.0.0.7:6000 TOKEN",
+                        .json = {}},
+                       [setup](const Shared&) { return run(*setup); });
+  sub.option("PEER", setup->peers, "A node of the ring to join: HOST:PORT[,...]; without it a new ring begins");
+  sub.option("TOKEN", setup->token, "What `chordfs invite node` printed; -: it is read from standard input");
+  sub.option("--listen", setup->listen, "This machine's address for the others (default: the one that PEER sees)")
+      .value_name("ADDR");
+  sub.option("--port", setup->port, "Where the node listens (default: 6000)").between(1, 65535);
+  sub.option("--data", setup->data, "Where it keeps its part of the files (default: below /var/lib/chordfs-node)")
+      .value_name("DIR");
+  sub.option("--config", setup->file, "The file of the node's options (default: /etc/chordfs/node.toml)")
+      .value_name("FILE");
 }
 
 }  // namespace chordfs::cli

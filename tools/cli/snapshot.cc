@@ -220,23 +220,22 @@ int snapshot(SnapshotAsked asked, Shared shared) {
 
 void add_snapshot(Program& program) {
   auto asked = std::make_shared<SnapshotAsked>();
-  auto* sub = add(program,
-                  {.name = "snapshot",
-                   .what = "Keeps a directory as it is now, read-only at DIR/.snapshots/NAME",
-                   .example = "chordfs snapshot /mnt/dht/db before-upgrade",
-                   .json = "one object: dir, name, taken (seconds since 1970), scheduled (bool);\n"
-                           "of ls and --every: snapshots[the same], schedules[dir, every_seconds, keep];\n"
-                           "of restore: dir, copied, removed, unchanged"},
-                  [asked](const Shared& shared) { return snapshot(*asked, shared); });
-  sub->add_option("WORDS", asked->words,
-                  "DIR NAME takes one; ls [DIR] lists them; rm DIR NAME removes one; restore DIR NAME makes DIR as it "
-                  "was, and puts what is newer into the trash")
-      ->required();
-  sub->add_option("--every", asked->every, "With DIR alone: the ring takes one so often: 15min, 1h, 1d; off")
-      ->type_name("TIME");
-  sub->add_option("--keep", asked->keep, "With --every: how many of these it keeps")->check(CLI::Range(1, 1000));
-  sub->add_option("--to", asked->to, "With restore: into this new directory, and DIR stays as it is")
-      ->type_name("PATH");
+  const auto sub = add(program,
+                       {.name = "snapshot",
+                        .what = "Keeps a directory as it is now, read-only at DIR/.snapshots/NAME",
+                        .example = "chordfs snapshot /mnt/dht/db before-upgrade",
+                        .json = "one object: dir, name, taken (seconds since 1970), scheduled (bool);\n"
+                                "of ls and --every: snapshots[the same], schedules[dir, every_seconds, keep];\n"
+                                "of restore: dir, copied, removed, unchanged"},
+                       [asked](const Shared& shared) { return snapshot(*asked, shared); });
+  sub.option("WORDS", asked->words,
+             "DIR NAME takes one; ls [DIR] lists them; rm DIR NAME removes one; restore DIR NAME makes DIR as it "
+             "was, and puts what is newer into the trash")
+      .required();
+  sub.option("--every", asked->every, "With DIR alone: the ring takes one so often: 15min, 1h, 1d; off")
+      .value_name("TIME");
+  sub.option("--keep", asked->keep, "With --every: how many of these it keeps").between(1, 1000);
+  sub.option("--to", asked->to, "With restore: into this new directory, and DIR stays as it is").value_name("PATH");
 }
 
 }  // namespace chordfs::cli

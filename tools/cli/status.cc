@@ -13,7 +13,7 @@ namespace chordfs::cli {
 namespace {
 constexpr Duration kLookEvery = 1s;
 
-int code_of(const Health& health) {
+int exit_code_of(const Health& health) {
   return health.well() ? kDone : kFailed;
 }
 
@@ -22,7 +22,7 @@ int show(const Health& health, const Filling& filling, bool as_json) {
     print_json(to_json(health, filling));
   else
     fmt::print("{}", text_of(health, filling));
-  return code_of(health);
+  return exit_code_of(health);
 }
 
 /// One look; a second one where something is being copied, because only two tell how fast.
@@ -56,7 +56,8 @@ awaitable<Result<int>> watch_on_screen(RingClient& client) {
     if (health) filling.left(health->bytes_left(), client.runtime().now());
     screen.show(health ? text_of(*health, filling) + "\nq: quit\n"
                        : fmt::format("nobody answers: {}\n", health.error().text()));
-    if (co_await screen.quit_within(client.runtime(), kLookEvery)) co_return health ? code_of(*health) : kNotReachable;
+    if (co_await screen.quit_within(client.runtime(), kLookEvery))
+      co_return health ? exit_code_of(*health) : kNotReachable;
   }
 }
 
@@ -89,7 +90,7 @@ awaitable<Result<int>> watch_in_lines(RingClient& client, bool as_json) {
 
 void add_status(Program& program) {
   auto watch = std::make_shared<bool>(false), wait = std::make_shared<bool>(false);
-  auto* sub =
+  const auto sub =
       add(program,
           {.name = "status",
            .what = "Shows whether all copies are there, and what may be lost",
@@ -111,8 +112,8 @@ void add_status(Program& program) {
                                                                 : watch_in_lines(client, shared.json);
             });
           });
-  auto* forever = sub->add_flag("--watch", *watch, "Look again every second, until q or Ctrl-C");
-  sub->add_flag("--wait", *wait, "Say nothing until all copies are there")->excludes(forever);
+  const auto forever = sub.flag("--watch", *watch, "Look again every second, until q or Ctrl-C");
+  sub.flag("--wait", *wait, "Say nothing until all copies are there").excludes(forever);
 }
 
 }  // namespace chordfs::cli

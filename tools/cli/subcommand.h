@@ -2,11 +2,13 @@
 // Subcommand: how each subcommand of `chordfs` says what it is called, what it takes and what it does. One file per
 // subcommand has one add_NAME function; add_all() calls them in the order of --help.
 //
-// Owner: main. Thread: main's. Errors: of the command line are CLI11's; a subcommand returns an exit code.
+// Owner: main. Thread: main's. Errors: CommandLine reports those of the arguments; a subcommand returns an exit code.
 
-#include <CLI/CLI.hpp>
+#include <cstdint>
 #include <functional>
 #include <string>
+
+#include "tools/cli/command_line.h"
 
 namespace chordfs::cli {
 
@@ -24,7 +26,7 @@ struct Shared {
 /// The command line while it is put together and parsed.
 struct Program {
   Program();
-  CLI::App app;
+  CommandLine command_line;
   Shared shared;
   std::function<int()> chosen;  ///< What the subcommand that was named does.
 };
@@ -37,11 +39,11 @@ struct Description {
 };
 
 /// Adds a subcommand with --via (and --json) to the program. `run` is called after parsing.
-CLI::App* add(Program& program, const Description& description, std::function<int(const Shared&)> run);
+Arguments add(Program& program, const Description& description, std::function<int(const Shared&)> run);
 
 /// --limit, in bytes a second.
-void add_limit(CLI::App& subcommand, std::uint64_t& limit);
-/// Says on stderr that the command line is wrong, as CLI11 would, and returns kWrongUsage.
+void add_limit(Arguments subcommand, std::uint64_t& limit);
+/// Says on stderr that the command line is wrong, as CommandLine would, and returns kWrongUsage.
 int wrong_usage(const Shared& shared, const std::string& what);
 
 void add_ring(Program& program);

@@ -19,7 +19,7 @@ namespace chordfs::cli {
 namespace {
 namespace json = boost::json;
 
-constexpr Duration kLookEvery = 1s;
+constexpr Duration kTopRefresh = 1s;
 /// Mounts tell every three seconds what they have done: over a shorter time their rates would jump.
 constexpr Duration kOver = 10s;
 constexpr std::size_t kRowsMax = 20;
@@ -42,7 +42,7 @@ std::string rate(double bytes) {
   return human(static_cast<std::uint64_t>(bytes));
 }
 
-std::string text_of(const Activity& activity) {
+std::string top_text(const Activity& activity) {
   auto text = fmt::format("{:<40} {:>8} {:>9} {:>10} {:>10}  {}\n", "MOUNT", "CALLS/s", "EACH", "READ/s", "WRITTEN/s",
                           "MOST TIME");
   for (const auto& one : activity.mounts | std::views::take(kRowsMax))
@@ -70,7 +70,7 @@ json::array to_json(const std::vector<Doing>& all) {
   return rows;
 }
 
-awaitable<Result<Look>> look(RingClient& client) {
+awaitable<Result<Look>> sample_activity(RingClient& client) {
   CO_TRY(auto statuses, co_await client.walk(false));
   co_return Look{client.runtime().now(), std::move(statuses)};
 }
@@ -79,28 +79,28 @@ awaitable<Result<int>> show_on_screen(RingClient& client) {
   Screen screen;
   Looks looks;
   for (;;) {
-    if (auto next = co_await look(client)) {
+    if (auto next = co_await sample_activity(client)) {
       looks.add(*std::move(next));
-      screen.show(looks.over() == Duration() ? "counting …\n" : text_of(looks.activity()) + "\nq: quit\n");
+      screen.show(looks.over() == Duration() ? "counting …\n" : top_text(looks.activity()) + "\nq: quit\n");
     } else {
       screen.show(fmt::format("nobody answers: {}\n", next.error().text()));
     }
-    if (co_await screen.quit_within(client.runtime(), kLookEvery)) co_return kDone;
+    if (co_await screen.quit_within(client.runtime(), kTopRefresh)) co_return kDone;
   }
 }
 
-awaitable<Result<int>> show_once(RingClient& client, bool as_json) {
+awaitable<Result<int>> show_top_once(RingClient& client, bool as_json) {
   Looks looks;
   do {
-    CO_TRY(auto next, co_await look(client));
+    CO_TRY(auto next, co_await sample_activity(client));
     looks.add(std::move(next));
-    co_await client.runtime().sleep(kLookEvery);
-  } while (looks.over() + kLookEvery < kOver);
+    co_await client.runtime().sleep(kTopRefresh);
+  } while (looks.over() + kTopRefresh < kOver);
   const auto activity = looks.activity();
   if (as_json)
     print_json({{"mounts", to_json(activity.mounts)}, {"nodes", to_json(activity.nodes)}});
   else
-    fmt::print("{}", text_of(activity));
+    fmt::print("{}", top_text(activity));
   co_return kDone;
 }
 }  // namespace
@@ -115,7 +115,7 @@ void add_top(Program& program) {
       [](const Shared& shared) {
         return with_client(shared, [&](RingClient& client) {
           const bool screen = !shared.json && isatty(STDOUT_FILENO) == 1;
-          return screen ? show_on_screen(client) : show_once(client, shared.json);
+          return screen ? show_on_screen(client) : show_top_once(client, shared.json);
         });
       });
 }

@@ -71,19 +71,20 @@ awaitable<Result<int>> show_trash(FileSystem& files, TrashAsked asked, bool as_j
 
 void add_trash(Program& program) {
   auto asked = std::make_shared<TrashAsked>();
-  auto* sub = add(program,
-                  {.name = "trash",
-                   .what = "Lists removed files that can be restored",
-                   .example = "chordfs trash -r /mnt/dht/reports",
-                   .json = "one object: path, removed[path, type, size, removed (seconds since 1970), uid]"},
-                  [asked](Shared shared) {
-                    asked->path = path_of(asked->path, shared);
-                    return with_files(shared, Opens::nothing,
-                                      [&](FileSystem& files, Undo&) { return show_trash(files, *asked, shared.json); });
-                  });
-  sub->add_option("PATH", asked->path,
-                  "A directory, also a removed one, or a file (default: the working directory in a mount, else /)");
-  sub->add_flag("-r,--recursive", asked->recursive, "Also of all directories below");
+  const auto sub = add(program,
+                       {.name = "trash",
+                        .what = "Lists removed files that can be restored",
+                        .example = "chordfs trash -r /mnt/dht/reports",
+                        .json = "one object: path, removed[path, type, size, removed (seconds since 1970), uid]"},
+                       [asked](Shared shared) {
+                         asked->path = path_of(asked->path, shared);
+                         return with_files(shared, Opens::nothing, [&](FileSystem& files, Undo&) {
+                           return show_trash(files, *asked, shared.json);
+                         });
+                       });
+  sub.option("PATH", asked->path,
+             "A directory, also a removed one, or a file (default: the working directory in a mount, else /)");
+  sub.flag("-r,--recursive", asked->recursive, "Also of all directories below");
 }
 
 }  // namespace chordfs::cli

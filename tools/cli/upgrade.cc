@@ -12,15 +12,15 @@
 namespace chordfs::cli {
 
 namespace {
-constexpr Duration kPollEvery = 200ms;
+constexpr Duration kUpgradePollEvery = 200ms;
 /// A node takes its time over writing what it keeps.
-constexpr Duration kAnswerTime = 10s;
+constexpr Duration kUpgradeTimeout = 10s;
 using UpgradeStep = wire::UpgradeRequest::Step;
 
 awaitable<Result<wire::UpgradeProgress>> ask_upgrade(RingClient& client, Endpoint node, UpgradeStep step) {
   Request request;
   request.header.mutable_upgrade()->set_step(step);
-  auto reply = answered(co_await client.call(node, std::move(request), kAnswerTime));
+  auto reply = answered(co_await client.call(node, std::move(request), kUpgradeTimeout));
   if (!reply) co_return Error{reply.code(), fmt::format("{}: {}", node.text(), reply.error().context)};
   co_return std::move(*reply->header.mutable_upgrade());
 }
@@ -76,7 +76,7 @@ awaitable<Result<void>> raise(RingClient& client, const std::vector<wire::Status
     }
     show_status(left == 0 ? "" : fmt::format("{} copies of arcs are left", left));
     if (left == 0) co_return Result<void>();
-    co_await client.runtime().sleep(kPollEvery);
+    co_await client.runtime().sleep(kUpgradePollEvery);
   }
 }
 
@@ -106,15 +106,15 @@ awaitable<Result<int>> upgrade(RingClient& client, bool check) {
 
 void add_upgrade(Program& program) {
   auto check = std::make_shared<bool>(false);
-  auto* sub = add(program,
-                  {.name = "upgrade",
-                   .what = "Lets a ring use what is new, once all nodes and mounts run this version",
-                   .example = "chordfs upgrade --via 6000",
-                   .json = ""},
-                  [check](const Shared& shared) {
-                    return with_client(shared, [&](RingClient& client) { return upgrade(client, *check); });
-                  });
-  sub->add_flag("--check", *check, "Only say what is in the way; exit code 0: nothing is");
+  const auto sub = add(program,
+                       {.name = "upgrade",
+                        .what = "Lets a ring use what is new, once all nodes and mounts run this version",
+                        .example = "chordfs upgrade --via 6000",
+                        .json = ""},
+                       [check](const Shared& shared) {
+                         return with_client(shared, [&](RingClient& client) { return upgrade(client, *check); });
+                       });
+  sub.flag("--check", *check, "Only say what is in the way; exit code 0: nothing is");
 }
 
 }  // namespace chordfs::cli

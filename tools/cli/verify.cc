@@ -327,7 +327,7 @@ awaitable<Result<int>> verify(RingClient& client, FileSystem& files, bool quick,
 
 void add_verify(Program& program) {
   auto quick = std::make_shared<bool>(false);
-  auto* sub = add(
+  const auto sub = add(
       program,
       {.name = "verify",
        .what = "Compares all copies of everything, and reads every block",
@@ -339,7 +339,7 @@ void add_verify(Program& program) {
         return with_client_and_files(
             shared, [&](RingClient& client, FileSystem& files) { return verify(client, files, *quick, shared.json); });
       });
-  sub->add_flag("--quick", *quick, "Compare hashes only; read no block");
+  sub.flag("--quick", *quick, "Compare hashes only; read no block");
 }
 
 }  // namespace chordfs::cli

@@ -12,8 +12,8 @@
 namespace chordfs::cli {
 
 namespace {
-constexpr Duration kLookEvery = 1s;
-constexpr int kRadius = 9;
+constexpr Duration kRingRefresh = 1s;
+constexpr int kWatchRadius = 9;
 
 struct Watch {
   bool json = false;
@@ -22,7 +22,7 @@ struct Watch {
 
 std::string screen_of(const Result<RingView>& view, const std::vector<std::string>& news) {
   if (!view) return fmt::format("nobody answers: {}\n", view.error().text());
-  auto text = fmt::format("{}    q: quit\n{}\n{}\n", headline(*view), table(*view), drawing(*view, kRadius));
+  auto text = fmt::format("{}    q: quit\n{}\n{}\n", headline(*view), table(*view), drawing(*view, kWatchRadius));
   for (const auto& line : news) text += line + "\n";
   return text;
 }
@@ -34,7 +34,7 @@ void remember(std::vector<std::string>& news, std::vector<std::string> lines) {
   if (news.size() > kNewsMax) news.erase(news.begin(), news.end() - kNewsMax);
 }
 
-awaitable<Result<int>> watch_on_screen(RingClient& client, Watch watch) {
+awaitable<Result<int>> watch_ring_on_screen(RingClient& client, Watch watch) {
   Screen screen;
   std::vector<std::string> news;
   std::optional<RingView> before;
@@ -44,7 +44,7 @@ awaitable<Result<int>> watch_on_screen(RingClient& client, Watch watch) {
     screen.show(screen_of(view, news));
     if (view) before = std::move(*view);
     if (looks == watch.count) co_return kDone;
-    if (co_await screen.quit_within(client.runtime(), kLookEvery)) co_return kDone;
+    if (co_await screen.quit_within(client.runtime(), kRingRefresh)) co_return kDone;
   }
 }
 
@@ -59,7 +59,7 @@ void report(const RingView* before, const RingView& view, bool as_json, std::int
   std::fflush(stdout);
 }
 
-awaitable<Result<int>> watch_in_lines(RingClient& client, Watch watch) {
+awaitable<Result<int>> watch_ring_in_lines(RingClient& client, Watch watch) {
   std::optional<RingView> before;
   for (std::uint64_t looks = 1;; ++looks) {
     auto view = co_await look_at_nodes(client);
@@ -70,30 +70,28 @@ awaitable<Result<int>> watch_in_lines(RingClient& client, Watch watch) {
       co_return view.error();
     }
     if (looks == watch.count) co_return kDone;
-    co_await client.runtime().sleep(kLookEvery);
+    co_await client.runtime().sleep(kRingRefresh);
   }
 }
 
 awaitable<Result<int>> watch_ring(RingClient& client, Watch watch) {
   bool screen = !watch.json && isatty(STDOUT_FILENO) == 1;
-  return screen ? watch_on_screen(client, watch) : watch_in_lines(client, watch);
+  return screen ? watch_ring_on_screen(client, watch) : watch_ring_in_lines(client, watch);
 }
 }  // namespace
 
 void add_watch(Program& program) {
   auto count = std::make_shared<std::uint64_t>(0);
-  auto* sub = add(program,
-                  {.name = "watch",
-                   .what = "Shows the ring live; on a pipe, a line a change",
-                   .example = "chordfs watch --via 6000",
-                   .json = "a line as of chordfs ring --json at first and after each change"},
-                  [count](const Shared& shared) {
-                    Watch watch{.json = shared.json, .count = *count};
-                    return with_client(shared, [watch](RingClient& client) { return watch_ring(client, watch); });
-                  });
-  sub->add_option("--count", *count, "Look so many times, then end (default: until q or Ctrl-C)")
-      ->type_name("N")
-      ->check(CLI::PositiveNumber.description(""));
+  const auto sub = add(program,
+                       {.name = "watch",
+                        .what = "Shows the ring live; on a pipe, a line a change",
+                        .example = "chordfs watch --via 6000",
+                        .json = "a line as of chordfs ring --json at first and after each change"},
+                       [count](const Shared& shared) {
+                         Watch watch{.json = shared.json, .count = *count};
+                         return with_client(shared, [watch](RingClient& client) { return watch_ring(client, watch); });
+                       });
+  sub.option("--count", *count, "Look so many times, then end (default: until q or Ctrl-C)").value_name("N").positive();
 }
 
 }  // namespace chordfs::cli

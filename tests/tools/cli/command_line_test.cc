@@ -14,26 +14,22 @@ int parse(std::vector<const char*> arguments) {
   Program program;
   add_all(program);
   arguments.insert(arguments.begin(), "chordfs");
-  try {
-    program.app.parse(static_cast<int>(arguments.size()), arguments.data());
-  } catch (const CLI::ParseError& error) {
-    return program.app.exit(error) == 0 ? kDone : kWrongUsage;
-  }
+  if (const auto code = program.command_line.parse(static_cast<int>(arguments.size()), arguments.data())) return *code;
   return program.chosen ? kDone : kFailed;
 }
 
 TEST(CommandLine, EverySubcommandHasItsHelp) {
   Program program;
   add_all(program);
-  auto all = program.app.get_subcommands({});
+  const auto all = program.command_line.subcommands();
   EXPECT_EQ(all.size(), 35U);
-  for (auto* sub : all) {
-    auto help = sub->help();
-    EXPECT_THAT(help, HasSubstr("Exit codes: 0 done; 1 failed")) << sub->get_name();
-    EXPECT_THAT(help, HasSubstr("For example:  chordfs " + sub->get_name())) << sub->get_name();
-    EXPECT_THAT(help, HasSubstr("--via")) << sub->get_name();
-    bool json = sub->get_option_no_throw("--json") != nullptr;
-    EXPECT_EQ(json, help.find("--json prints ") != std::string::npos) << sub->get_name();
+  for (const auto& name : all) {
+    auto help = program.command_line.help_of(name);
+    EXPECT_THAT(help, HasSubstr("Exit codes: 0 done; 1 failed")) << name;
+    EXPECT_THAT(help, HasSubstr("For example:  chordfs " + name)) << name;
+    EXPECT_THAT(help, HasSubstr("--via")) << name;
+    bool json = program.command_line.takes(name, "--json");
+    EXPECT_EQ(json, help.find("--json prints ") != std::string::npos) << name;
   }
 }
 
@@ -41,7 +37,7 @@ TEST(CommandLine, WhatPrintsDataPrintsJson) {
   Program program;
   add_all(program);
   for (const char* name : {"ring", "status", "watch", "fingers", "files", "locate", "ls", "verify", "can-stop"})
-    EXPECT_NE(program.app.get_subcommand(name)->get_option_no_throw("--json"), nullptr) << name;
+    EXPECT_TRUE(program.command_line.takes(name, "--json")) << name;
 }
 
 TEST(CommandLine, MistakesAreOneLineThatNamesTheSubcommand) {
