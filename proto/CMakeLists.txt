@@ -1,1 +1,5 @@
-chordfs_folders(base id wire keys rpc client overview)
+chordfs_folders(base id wire)
+chordfs_precompile_more(chordfs_headers)
+set(chordfs_precompiled chordfs_headers)
+set(chordfs_precompiled chordfs_headers PARENT_SCOPE)
+chordfs_folders(keys rpc client overview)

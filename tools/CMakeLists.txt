@@ -1,1 +1,4 @@
-chordfs_folders(sim cli lint bench)
+add_subdirectory(cli)
+if(CHORDFS_TESTS)
+  chordfs_folders(sim lint)
+endif()

@@ -1,6 +1,6 @@
 #pragma once
 // Mistakes that can be planted on purpose, to see whether the simulator's checks bite (tests/sim/README.md has the
-// table). None is ever planted outside the simulator: nothing in production sets one.
+// table). Only a build with tests contains them: elsewhere planted() is constant, and the compiler drops their code.
 // Thread: one world at a time; set before it begins.
 
 #include <cstdint>
@@ -76,6 +76,7 @@ std::span<const DefectName> defects();
 std::optional<Defect> find_defect(std::string_view name);
 std::string_view name_of(Defect defect);
 
+#ifdef CHORDFS_PLANTED_DEFECTS
 namespace detail {
 inline Defect planted_defect = Defect::none;
 }
@@ -86,5 +87,10 @@ inline bool planted(Defect defect) {
 inline void plant(Defect defect) {
   detail::planted_defect = defect;
 }
+#else
+constexpr bool planted(Defect /*defect*/) {
+  return false;
+}
+#endif
 
 }  // namespace chordfs

@@ -18,7 +18,7 @@ namespace chordfs::tree {
 namespace {
 constexpr std::size_t kLetter = 1, kNumber = 8, kArc = 4;
 constexpr std::size_t kHolder = kArc + kNumber;
-constexpr std::size_t kHashBytes = 32;
+constexpr std::size_t kInviteKeyBytes = 32;
 
 template <class Message>
 bool is(std::string_view value, Message message = {}) {
@@ -66,7 +66,7 @@ bool is_key_record(std::string_view key, std::string_view value) {
     case 'N':
       return is_member_name(key.substr(2)) && value.size() == Uuid::kBytes;
     case 'I':
-      return rest == kHashBytes && is<wire::Invite>(value);
+      return rest == kInviteKeyBytes && is<wire::Invite>(value);
     case 'E':
       return rest == 0 ? value.size() == kNumber : rest == kNumber && is<wire::KeyEvent>(value);
     case 'R':

@@ -39,7 +39,7 @@ void print(const std::string& text) {
   std::string message;
   char piece[512];
   ssize_t size;
-  while ((size = read(from_child, piece, sizeof piece)) != 0 && message.size() < kMessageBytesMax) {
+  while ((size = ::read(from_child, piece, sizeof piece)) != 0 && message.size() < kMessageBytesMax) {
     if (size > 0)
       message.append(piece, static_cast<std::size_t>(size));
     else if (errno != EINTR)
@@ -58,15 +58,15 @@ void print(const std::string& text) {
 
 void send(int pipe, const std::string& message) {
   // This fails if the parent was killed, and then nobody waits for the message.
-  [[maybe_unused]] auto written = write(pipe, message.data(), std::min(message.size(), kMessageBytesMax));
+  [[maybe_unused]] auto written = ::write(pipe, message.data(), std::min(message.size(), kMessageBytesMax));
   close(pipe);
 }
 
 void leave_terminal(const std::string& log_file) {
   setsid();
   [[maybe_unused]] int changed = chdir("/");
-  int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
-  int out = log_file.empty() ? -1 : open(log_file.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0640);
+  int nothing = ::open("/dev/null", O_RDWR | O_CLOEXEC);
+  int out = log_file.empty() ? -1 : ::open(log_file.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0640);
   dup2(nothing, STDIN_FILENO);
   dup2(out < 0 ? nothing : out, STDOUT_FILENO);
   dup2(out < 0 ? nothing : out, STDERR_FILENO);

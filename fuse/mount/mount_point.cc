@@ -47,7 +47,7 @@ std::string unescaped(std::string_view text) {
 }
 
 bool empty_directory(const std::string& path) {
-  std::unique_ptr<DIR, decltype([](DIR* d) { closedir(d); })> directory(opendir(path.c_str()));
+  std::unique_ptr<DIR, decltype([](DIR* d) { closedir(d); })> directory(::opendir(path.c_str()));
   if (!directory) return true;  // This user may not list it. The kernel decides about mounting.
   while (const auto* entry = readdir(directory.get()))
     if (std::strcmp(entry->d_name, ".") != 0 && std::strcmp(entry->d_name, "..") != 0) return false;
@@ -98,7 +98,7 @@ int apart(Act act) {
 
 void write_back(const char* path) {
   apart([path] {
-    const int file = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const int file = ::open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     return file < 0 || syncfs(file) != 0 ? errno : 0;
   });
 }
@@ -154,7 +154,7 @@ Problem check_fuse(bool root) {
     return Failure{Exit::fuse,
                    "/dev/fuse is missing: load the kernel module (modprobe fuse), or give the container the device"};
   // libfuse opens the device in this process even if fusermount3 makes the mount, so every user needs access to it.
-  int device = open("/dev/fuse", O_RDWR | O_CLOEXEC);
+  int device = ::open("/dev/fuse", O_RDWR | O_CLOEXEC);
   if (device < 0) return Failure{Exit::fuse, fmt::format("/dev/fuse cannot be opened: {}", std::strerror(errno))};
   close(device);
   if (!root && !in_path("fusermount3"))

@@ -1,5 +1,5 @@
 chordfs_library(chordfs_base
-  SOURCES activity.cc activity_report.cc asio.cc at_once.cc bytes.cc check.cc log_format.cc log_limiter.cc printable.cc private_process.cc result.cc state_directory.cc task.cc utf8.cc
+  SOURCES activity.cc activity_report.cc asio.cc at_once.cc bytes.cc check.cc formatter.cc log_format.cc log_limiter.cc printable.cc private_process.cc result.cc state_directory.cc task.cc utf8.cc
   DEPENDS fmt::fmt PkgConfig::ISAL protobuf::libprotobuf)
 
 # Linked as objects. From an archive the linker would leave this out, because no code but the allocator's refers to it.

@@ -4,6 +4,14 @@
 
 namespace chordfs {
 
+Error::Error() = default;
+Error::Error(Errc kind, std::string text) : code(kind), context(std::move(text)) {}
+Error::Error(const Error& other) = default;
+Error::Error(Error&& other) noexcept = default;
+Error& Error::operator=(const Error& other) = default;
+Error& Error::operator=(Error&& other) noexcept = default;
+Error::~Error() = default;
+
 namespace {
 struct Row {
   std::string_view name;

@@ -70,6 +70,15 @@ std::string_view name_of(Errc code);
 int errno_of(Errc code);
 
 struct Error {
+  // These members are not inline: every TRY moves and destroys an Error, on a path that is seldom taken.
+  Error();
+  Error(Errc kind, std::string text);
+  Error(const Error& other);
+  Error(Error&& other) noexcept;
+  Error& operator=(const Error& other);
+  Error& operator=(Error&& other) noexcept;
+  ~Error();
+
   Errc code = Errc::ok;
   std::string context;  ///< One line: what was attempted, on what, and (if it can be said) what to do.
 

@@ -8,6 +8,74 @@
 
 namespace chordfs {
 
+struct Suspension::Coroutine {
+  virtual ~Coroutine() = default;
+  virtual void resume(boost::system::error_code error) = 0;
+};
+
+template <class Handler>
+struct Suspension::CoroutineOf final : Coroutine {
+  explicit CoroutineOf(Handler h) : handler(std::move(h)) {}
+  void resume(boost::system::error_code error) override {
+    auto executor = asio::get_associated_executor(handler);
+    asio::post(executor, [h = std::move(handler), error]() mutable { std::move(h)(error); });
+  }
+  Handler handler;
+};
+
+Suspension::Suspension() = default;
+Suspension::~Suspension() = default;
+
+awaitable<void> Suspension::suspend(std::shared_ptr<Suspension> suspension) {
+  co_await asio::async_initiate<const asio::use_awaitable_t<>, void(boost::system::error_code)>(
+      [suspension](auto handler) {
+        CHECK(!suspension->coroutine_, "two coroutines wait for one OneShot");
+        auto slot = asio::get_associated_cancellation_slot(handler);
+        suspension->coroutine_ = std::make_unique<CoroutineOf<decltype(handler)>>(std::move(handler));
+        if (slot.is_connected())
+          slot.assign([weak = std::weak_ptr(suspension)](asio::cancellation_type) {
+            if (auto alive = weak.lock(); alive && alive->coroutine_)
+              std::exchange(alive->coroutine_, nullptr)->resume(asio::error::operation_aborted);
+          });
+      },
+      asio::use_awaitable);
+}
+
+Runtime::TimerId Suspension::resume_after(Runtime& runtime, Duration limit, std::weak_ptr<Suspension> suspension) {
+  return runtime.schedule(runtime.now() + limit, [weak = std::move(suspension)] {
+    if (auto alive = weak.lock()) alive->resume();
+  });
+}
+
+void Suspension::resume() {
+  if (coroutine_) std::exchange(coroutine_, nullptr)->resume({});
+}
+
+template class OneShot<Nothing>;
+
+awaitable<void> Signal::wait() {
+  co_await add().wait();
+}
+
+awaitable<bool> Signal::wait_for(Runtime& runtime, Duration limit) {
+  co_return (co_await add().wait_for(runtime, limit)).has_value();
+}
+
+OneShot<Nothing> Signal::add() {
+  // A coroutine that timed out or was cancelled leaves its OneShot in this list. Such ones are removed from time to
+  // time.
+  if (waiters_.size() >= sweep_at_) {
+    std::erase_if(waiters_, [](const auto& waiter) { return waiter.abandoned(); });
+    sweep_at_ = 64 + 2 * waiters_.size();
+  }
+  return waiters_.emplace_back();
+}
+
+void Signal::resume_all() {
+  auto waiters = std::exchange(waiters_, {});
+  for (auto& waiter : waiters) waiter.set({});
+}
+
 awaitable<void> Runtime::sleep(Duration duration) {
   OneShot<Nothing> never;
   co_await never.wait_for(*this, duration);
@@ -26,6 +94,10 @@ Duration Runtime::jitter(Duration duration, double spread) {
 
 TaskGroup::~TaskGroup() {
   CHECK(tasks_.empty(), "task '{}' outlives its group", tasks_.empty() ? "" : tasks_.front().name);
+}
+
+void TaskGroup::spawn(std::string name, awaitable<void> task) {
+  spawn(Activity::Kind::task, std::move(name), [] { return std::string(); }, std::move(task));
 }
 
 void TaskGroup::start(std::list<Task>::iterator at, awaitable<void> task) {

@@ -25,6 +25,28 @@
 
 namespace chordfs {
 
+/// A Suspension holds the one coroutine that waits for a OneShot. It is no template, so that Asio's machinery for
+/// suspending and cancelling is compiled once and not for every type of value.
+class Suspension {
+ public:
+  Suspension();
+  ~Suspension();
+
+  /// Returns after resume(). Cancelling the coroutine throws operation_aborted in it.
+  static awaitable<void> suspend(std::shared_ptr<Suspension> suspension);
+  /// Schedules a timer that calls resume() after `limit`, if the Suspension still exists then.
+  static Runtime::TimerId resume_after(Runtime& runtime, Duration limit, std::weak_ptr<Suspension> suspension);
+  /// The suspended coroutine, if there is one, continues in a later turn of the executor.
+  void resume();
+
+ private:
+  struct Coroutine;
+  template <class Handler>
+  struct CoroutineOf;
+
+  std::unique_ptr<Coroutine> coroutine_;
+};
+
 /// A value that arrives once and one coroutine that waits for it. Copies share the value.
 /// Cancelling the waiter throws operation_aborted in it; a value that arrives later is dropped.
 template <class T>
@@ -39,90 +61,51 @@ class OneShot {
   void set(T value) const {
     if (state_->value) return;
     state_->value.emplace(std::move(value));
-    if (state_->waiter) std::exchange(state_->waiter, nullptr)->resume({});
+    state_->resume();
   }
 
   awaitable<T> wait() const {
     auto state = state_;
-    if (!state->value) co_await suspend(state);
+    if (!state->value) co_await Suspension::suspend(state);
     co_return std::move(*state->value);
   }
   /// Nothing, if no value came within `limit`. A value that comes later is kept for the next wait.
   awaitable<std::optional<T>> wait_for(Runtime& runtime, Duration limit) const {
     auto state = state_;
     if (!state->value) {
-      auto timer = runtime.schedule(runtime.now() + limit, [weak = std::weak_ptr(state)] {
-        if (auto s = weak.lock(); s && s->waiter) std::exchange(s->waiter, nullptr)->resume({});
-      });
+      auto timer = Suspension::resume_after(runtime, limit, state);
       const AtEnd cancel([&] { runtime.cancel(timer); });
-      co_await suspend(state);
+      co_await Suspension::suspend(state);
     }
     if (!state->value) co_return std::nullopt;
     co_return std::move(*state->value);
   }
 
  private:
-  struct Waiter {
-    virtual ~Waiter() = default;
-    virtual void resume(boost::system::error_code error) = 0;
-  };
-  template <class Handler>
-  struct WaiterOf final : Waiter {
-    explicit WaiterOf(Handler h) : handler(std::move(h)) {}
-    void resume(boost::system::error_code error) override {
-      auto executor = asio::get_associated_executor(handler);
-      asio::post(executor, [h = std::move(handler), error]() mutable { std::move(h)(error); });
-    }
-    Handler handler;
-  };
-  struct State {
+  struct State : Suspension {
     std::optional<T> value;
-    std::unique_ptr<Waiter> waiter;
   };
-
-  static awaitable<void> suspend(std::shared_ptr<State> state) {
-    co_await asio::async_initiate<const asio::use_awaitable_t<>, void(boost::system::error_code)>(
-        [state](auto handler) {
-          CHECK(!state->waiter, "two coroutines wait for one OneShot");
-          auto slot = asio::get_associated_cancellation_slot(handler);
-          state->waiter = std::make_unique<WaiterOf<decltype(handler)>>(std::move(handler));
-          if (slot.is_connected())
-            slot.assign([weak = std::weak_ptr(state)](asio::cancellation_type) {
-              if (auto s = weak.lock(); s && s->waiter)
-                std::exchange(s->waiter, nullptr)->resume(asio::error::operation_aborted);
-            });
-        },
-        asio::use_awaitable);
-  }
 
   std::shared_ptr<State> state_;
 };
 
 struct Nothing {};
+extern template class OneShot<Nothing>;
 
 /// Wakes every coroutine that waits at that moment. Nothing is remembered: test the condition, wait, test again.
 class Signal {
  public:
   void notify_all() {
-    auto waiters = std::exchange(waiters_, {});
-    for (auto& waiter : waiters) waiter.set({});
+    if (!waiters_.empty()) resume_all();
   }
-  awaitable<void> wait() { co_await add().wait(); }
+  awaitable<void> wait();
   /// False if `limit` passed first.
-  awaitable<bool> wait_for(Runtime& runtime, Duration limit) {
-    co_return (co_await add().wait_for(runtime, limit)).has_value();
-  }
+  awaitable<bool> wait_for(Runtime& runtime, Duration limit);
 
  private:
-  OneShot<Nothing> add() {
-    // A coroutine that timed out or was cancelled leaves its OneShot in this list. Such ones are removed from time to
-    // time.
-    if (waiters_.size() >= sweep_at_) {
-      std::erase_if(waiters_, [](const auto& waiter) { return waiter.abandoned(); });
-      sweep_at_ = 64 + 2 * waiters_.size();
-    }
-    return waiters_.emplace_back();
-  }
+  OneShot<Nothing> add();
+  void resume_all();
+
   std::list<OneShot<Nothing>> waiters_;
   std::size_t sweep_at_ = 64;
 };
@@ -137,9 +120,7 @@ class TaskGroup {
 
   /// `name` is for logs. After stop() the task is dropped unrun. Called on the Runtime's thread, it runs the task up
   /// to its first wait before it returns.
-  void spawn(std::string name, awaitable<void> task) {
-    spawn(Activity::Kind::task, std::move(name), [] { return std::string(); }, std::move(task));
-  }
+  void spawn(std::string name, awaitable<void> task);
   /// The same for a task that another program waits for. `words()` tells people what `name` does not say.
   template <std::invocable Words>
   void spawn(Activity::Kind kind, std::string name, Words words, awaitable<void> task) {

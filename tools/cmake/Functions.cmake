@@ -1,17 +1,15 @@
 # chordfs_library(NAME SOURCES a.cc … DEPENDS lib …): one static library per folder, named after it.
-#   APART b.cc …: sources that are always compiled by themselves, since others have the same words for other things.
 # chordfs_program(NAME SOURCES … DEPENDS …): a program in build/bin.
-# chordfs_test(NAME SOURCES … DEPENDS … LABEL unit|sim …): a GoogleTest program, one ctest entry. The further label
-#   tsan: it has threads, so that the thread sanitizer is worth its time. The target tests_LABEL builds all of a label.
-#   slow: long, so not made for sanitizers.
-#   SHARDS n: n ctest entries, each with its share of the tests, so that a long one uses several cores.
+# chordfs_test(NAME SOURCES … DEPENDS … LABEL … [FILTER …] [SHARDS n]): a GoogleTest program and its ctest entry.
+#   tests/README.md explains the labels. The target tests_LABEL builds all programs of a label.
+# chordfs_test_entry(NAME PROGRAM … LABEL … [FILTER …] [SHARDS n]): a further entry for some tests of such a program.
+#   FILTER is GoogleTest's. SHARDS divides the tests among n entries, so that a long program uses several cores.
 # chordfs_fuzz(NAME SOURCES … DEPENDS … RUNS n): a libFuzzer program, built where CHORDFS_SANITIZE has fuzzer-no-link; its
 #   ctest entry, label fuzz, runs the corpus tests/fuzz/corpus/NAME and then n changed inputs (tests/fuzz/run.sh).
 
 function(chordfs_library name)
-  cmake_parse_arguments(arg "" "" "SOURCES;APART;DEPENDS" ${ARGN})
-  add_library(${name} STATIC ${arg_SOURCES} ${arg_APART})
-  set_source_files_properties(${arg_APART} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  cmake_parse_arguments(arg "" "" "SOURCES;DEPENDS" ${ARGN})
+  add_library(${name} STATIC ${arg_SOURCES})
   target_link_libraries(${name} PUBLIC chordfs_options ${arg_DEPENDS})
   chordfs_precompile(${name})
 endfunction()
@@ -35,24 +33,29 @@ function(chordfs_program name)
 endfunction()
 
 function(chordfs_test name)
-  cmake_parse_arguments(arg "" "SHARDS" "SOURCES;DEPENDS;LABEL" ${ARGN})
-  if(CHORDFS_SANITIZE AND "slow" IN_LIST arg_LABEL)
-    return()
-  endif()
+  cmake_parse_arguments(arg "" "SHARDS;FILTER" "SOURCES;DEPENDS;LABEL" ${ARGN})
   add_executable(${name} ${arg_SOURCES})
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
   target_link_libraries(${name} PRIVATE chordfs_options ${arg_DEPENDS} GTest::gtest GTest::gmock GTest::gtest_main)
+  if("unit" IN_LIST arg_LABEL)
+    set(chordfs_precompiled chordfs_unit_test_headers)
+    target_compile_options(${name} PRIVATE ${chordfs_unit_test_options})
+  endif()
   chordfs_precompile(${name})
-  # Simulations have a time of their own: they leave the processors to the mount tests that run beside them.
-  set(command ${name})
-  if("sim" IN_LIST arg_LABEL)
-    set(command nice -n 5 $<TARGET_FILE:${name}>)
+  chordfs_test_entry(${name} PROGRAM ${name} LABEL ${arg_LABEL} FILTER ${arg_FILTER} SHARDS ${arg_SHARDS})
+endfunction()
+
+function(chordfs_test_entry name)
+  cmake_parse_arguments(arg "" "PROGRAM;SHARDS;FILTER" "LABEL" ${ARGN})
+  set(command $<TARGET_FILE:${arg_PROGRAM}>)
+  if(arg_FILTER)
+    list(APPEND command --gtest_filter=${arg_FILTER})
   endif()
   if(arg_SHARDS)
     foreach(shard RANGE 1 ${arg_SHARDS})
       math(EXPR index "${shard} - 1")
       add_test(NAME ${name}_${shard} COMMAND ${command})
-      set_tests_properties(${name}_${shard} PROPERTIES LABELS "${arg_LABEL}" TIMEOUT 3600 ENVIRONMENT
+      set_tests_properties(${name}_${shard} PROPERTIES LABELS "${arg_LABEL}" TIMEOUT 3600 COST 100 ENVIRONMENT
         "GTEST_TOTAL_SHARDS=${arg_SHARDS};GTEST_SHARD_INDEX=${index}")
     endforeach()
   else()
@@ -63,7 +66,7 @@ function(chordfs_test name)
     if(NOT TARGET tests_${label})
       add_custom_target(tests_${label})
     endif()
-    add_dependencies(tests_${label} ${name})
+    add_dependencies(tests_${label} ${arg_PROGRAM})
   endforeach()
 endfunction()
 
@@ -96,16 +99,17 @@ function(chordfs_precompile name)
 endfunction()
 set(chordfs_precompiled chordfs_base)
 
-# chordfs_precompile_more(NAME HEADERS … DEPENDS …): for the targets that follow, in this folder and below it, the messages and
-# these headers are precompiled as well.
+# chordfs_precompile_more(NAME HEADERS … DEPENDS … OPTIONS …): a library NAME whose precompiled header also has the messages and
+# these headers. chordfs_precompile uses that of the library which the variable chordfs_precompiled names.
 function(chordfs_precompile_more name)
-  cmake_parse_arguments(arg "" "" "HEADERS;DEPENDS" ${ARGN})
+  cmake_parse_arguments(arg "" "" "HEADERS;DEPENDS;OPTIONS" ${ARGN})
   file(CONFIGURE OUTPUT ${name}.cc CONTENT "")
   add_library(${name} STATIC ${CMAKE_CURRENT_BINARY_DIR}/${name}.cc)
   target_link_libraries(${name} PRIVATE chordfs_options chordfs_wire ${arg_DEPENDS})
   target_precompile_headers(${name} PRIVATE ${PROJECT_SOURCE_DIR}/tools/cmake/precompiled.h
-    <algorithm> <deque> <filesystem> <set> <proto/base/task.h> <proto/wire/rpc.pb.h> ${arg_HEADERS})
-  set(chordfs_precompiled ${name} PARENT_SCOPE)
+    <algorithm> <deque> <filesystem> <set> <proto/base/lru.h> <proto/base/result.h> <proto/base/task.h> <proto/wire/rpc.pb.h>
+    ${arg_HEADERS})
+  target_compile_options(${name} PRIVATE ${arg_OPTIONS})
 endfunction()
 
 # Adds the folders named, in this order; one without a CMakeLists.txt (a folder of scripts) is passed over.

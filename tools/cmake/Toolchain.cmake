@@ -1,31 +1,42 @@
-# Compiler, warnings, sanitizers, libraries. `chordfs_options` is the one target that everything links.
-
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
-  message(FATAL_ERROR "GCC below 13 miscompiles coroutines: use Clang 16 or newer (-DCMAKE_CXX_COMPILER=clang++-19)")
-endif()
-if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
-  message(FATAL_ERROR "Clang below 16 lacks the C++23 that ChordFS uses: -DCMAKE_CXX_COMPILER=clang++-19")
-endif()
-
-if(NOT CMAKE_BUILD_TYPE)
-  set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "Debug, Release, RelWithDebInfo" FORCE)
-endif()
-set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -gline-tables-only")
-set(CHORDFS_SANITIZE "" CACHE STRING "Sanitizers for the whole build, as -fsanitize takes them: address,undefined,fuzzer-no-link or thread")
-
-# Up to twelve files a run of the compiler: a fresh build takes a fifth of the time. Off (-DCMAKE_UNITY_BUILD=OFF) it
-# compiles only what has changed, which is what one wants while editing.
-option(CMAKE_UNITY_BUILD "Compile several source files as one" ON)
-set(CMAKE_UNITY_BUILD_BATCH_SIZE 12)
-
-find_program(CCACHE ccache)
-if(CCACHE)
-  set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env CCACHE_SLOPPINESS=pch_defines,time_macros ${CCACHE})
-endif()
+# Compiler, warnings and sanitizers. `chordfs_options` is the one target that everything links.
 
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
+
+# GCC 12 miscompiles coroutines, and no later GCC has passed the tests. libstdc++ hides std::expected from Clang before 19.
+# CMake does not wrap a message that begins with a space.
+if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "Clang" OR CMAKE_CXX_COMPILER_VERSION VERSION_LESS 19)
+  message(FATAL_ERROR " ${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION} cannot build ChordFS: install Clang 19 or newer, "
+    "then run cmake --fresh with -DCMAKE_CXX_COMPILER=clang++-19")
+endif()
+include(CheckCXXSymbolExists)
+check_cxx_symbol_exists(__cpp_lib_move_only_function version CHORDFS_HAS_CXX23_LIBRARY)
+if(NOT CHORDFS_HAS_CXX23_LIBRARY)
+  message(FATAL_ERROR " The C++ library of ${CMAKE_CXX_COMPILER} lacks C++23: install libstdc++ 12 or newer, then run cmake --fresh")
+endif()
+
+if(NOT CMAKE_BUILD_TYPE)
+  set(CMAKE_BUILD_TYPE Release CACHE STRING "Debug, Release, RelWithDebInfo" FORCE)
+endif()
+set(CMAKE_CXX_FLAGS_RELEASE "-O2")
+set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -gline-tables-only")
+set(CHORDFS_SANITIZE "" CACHE STRING "Sanitizers for the whole build, as -fsanitize takes them: address,undefined,fuzzer-no-link or thread")
+
+# Each library or program is one translation unit, so that headers are parsed and templates compiled once for all its files.
+# With -DCMAKE_UNITY_BUILD=OFF an edit recompiles only the files that it touches.
+option(CMAKE_UNITY_BUILD "Compile the source files of a target as one" ON)
+set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)
+set(CMAKE_OPTIMIZE_DEPENDENCIES ON)
+
+# The compiler allocates gigabytes in small pieces, and transparent huge pages save it many page faults.
+set(CMAKE_CXX_COMPILER_LAUNCHER env GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
+find_program(CCACHE ccache)
+if(CCACHE)
+  list(APPEND CMAKE_CXX_COMPILER_LAUNCHER CCACHE_SLOPPINESS=pch_defines,time_macros ${CCACHE})
+endif()
+
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 
@@ -33,25 +44,36 @@ include(Libraries)
 
 add_library(chordfs_options INTERFACE)
 target_include_directories(chordfs_options INTERFACE ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR})
+# Asio would build a source location at every co_await, and it would only ever name a line of Asio's own headers.
 target_compile_definitions(chordfs_options INTERFACE BOOST_ASIO_SEPARATE_COMPILATION BOOST_ASIO_NO_DEPRECATED
-  CHORDFS_VERSION="${PROJECT_VERSION}")
-target_compile_options(chordfs_options INTERFACE -Wall -Wextra -Werror -Wshadow -Wno-missing-field-initializers
-  -fno-omit-frame-pointer -Xclang -fno-pch-timestamp)
-target_link_options(chordfs_options INTERFACE -fuse-ld=lld)
+  BOOST_ASIO_DISABLE_BOOST_SOURCE_LOCATION CHORDFS_VERSION="${PROJECT_VERSION}")
+target_compile_options(chordfs_options INTERFACE -Wall -Wextra -Wshadow -Wno-missing-field-initializers
+  -fno-omit-frame-pointer "SHELL:-Xclang -fno-pch-timestamp")
 target_link_libraries(chordfs_options INTERFACE Boost::headers spdlog::spdlog)
+
+include(CheckLinkerFlag)
+check_linker_flag(CXX -fuse-ld=lld CHORDFS_HAS_LLD)
+if(CHORDFS_HAS_LLD)
+  target_link_options(chordfs_options INTERFACE -fuse-ld=lld)
+endif()
+
+# A new warning of a newer compiler or library fails the tests, but must not keep a user from building the programs.
+if(CHORDFS_TESTS)
+  target_compile_options(chordfs_options INTERFACE -Werror)
+  target_compile_definitions(chordfs_options INTERFACE CHORDFS_PLANTED_DEFECTS)
+endif()
+
 if(NOT CHORDFS_SANITIZE)
   target_link_libraries(chordfs_options INTERFACE PkgConfig::JEMALLOC)
   # The assertions in the headers of Boost and Protocol Buffers are checked under sanitizers. CHECK does not depend on this.
   target_compile_definitions(chordfs_options INTERFACE NDEBUG)
 else()
-  target_compile_options(chordfs_options INTERFACE -fsanitize=${CHORDFS_SANITIZE} -fno-sanitize-recover=all)
+  target_compile_options(chordfs_options INTERFACE -fsanitize=${CHORDFS_SANITIZE} -fno-sanitize-recover=all -gline-tables-only)
   target_link_options(chordfs_options INTERFACE -fsanitize=${CHORDFS_SANITIZE})
-  # The compiler's time: half as much so. With -O0 for the tests' own code they run longer than that saves.
-  target_compile_options(chordfs_options INTERFACE -O1)
-  # To choose instructions as -O0 does takes a sixth off again.
-  target_compile_options(chordfs_options INTERFACE $<$<CXX_COMPILER_ID:Clang>:-mllvm=-fast-isel>)
+  # -O1 halves the compile time of instrumented code, and the instruction selector of -O0 takes another sixth off.
+  target_compile_options(chordfs_options INTERFACE -O1 -mllvm=-fast-isel)
   if(CHORDFS_SANITIZE MATCHES "undefined")
-    # What a null pointer or one beyond its object is used for ends in a report of AddressSanitizer's as well.
+    # AddressSanitizer reports the use of a null or out-of-bounds pointer as well.
     target_compile_options(chordfs_options INTERFACE -fno-sanitize=null,vptr,object-size)
   endif()
 endif()

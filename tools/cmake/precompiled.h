@@ -19,3 +19,5 @@
 #include <string>
 #include <string_view>
 #include <vector>
+
+#include "proto/base/formatter.h"

@@ -1,3 +1,2 @@
-chordfs_library(chordfs_data
-  SOURCES attributes.cc commit.cc commit_plan.cc copying.cc data_runs.cc holes.cc quotas.cc reader.cc write_behind.cc
-  DEPENDS chordfs_core)
+target_sources(chordfs_fs PRIVATE
+  attributes.cc commit.cc commit_plan.cc copying.cc data_runs.cc holes.cc quotas.cc reader.cc write_behind.cc)

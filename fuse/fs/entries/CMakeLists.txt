@@ -1,3 +1,2 @@
-chordfs_library(chordfs_entries
-  SOURCES access_times.cc location.cc namespace.cc plan.cc xattrs.cc
-  DEPENDS chordfs_data)
+target_sources(chordfs_fs PRIVATE
+  access_times.cc location.cc namespace.cc plan.cc xattrs.cc)

@@ -1,3 +1,2 @@
-chordfs_library(chordfs_locks
-  SOURCES deadlocks.cc file_locks.cc keeping.cc waiting.cc
-  DEPENDS chordfs_data)
+target_sources(chordfs_fs PRIVATE
+  deadlocks.cc file_locks.cc keeping.cc waiting.cc)

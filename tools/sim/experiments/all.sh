@@ -5,8 +5,8 @@
 set -euo pipefail
 
 here=$(cd "$(dirname "$0")/../../.." && pwd)
-sim=${CHORDFS_BIN:-$here/build/bin}/chordfs-sim
-out=${1:-$here/build/experiments}
+sim=${CHORDFS_BIN:-$here/build-test/bin}/chordfs-sim
+out=${1:-$here/build-test/experiments}
 shift || true
 mkdir -p "$out"
 worse=0

@@ -28,14 +28,14 @@ struct CrashPapers {
 /// Of figure 12: the share of lookups that fail, without a second try.
 constexpr std::array kCrashes = {CrashPapers{.01, .003}, CrashPapers{.02, .0095}, CrashPapers{.05, .0245},
                                  CrashPapers{.10, .0645}};
-constexpr double kPathTolerance = 0.03;
+constexpr double kChurnPathTolerance = 0.03;
 
-constexpr int kListLength = 20;
+constexpr int kChurnListLength = 20;
 constexpr std::size_t kLookups = 10'000;
 constexpr Duration kSettledAfter = 10min;
 constexpr Duration kCrashesFor = 2h;
 
-struct Setting {
+struct ChurnSetting {
   std::size_t nodes;
   bool papers;  ///< Its periods, one asked after the other, no cache.
   bool crashes;
@@ -44,7 +44,7 @@ struct Setting {
   std::size_t lookups;
 };
 
-struct Measured {
+struct ChurnResult {
   Sample path, timeouts;
   std::size_t lookups = 0;
   std::size_t failures = 0;  ///< Errors and wrong answers.
@@ -55,11 +55,11 @@ struct Measured {
 
 class Churn {
  public:
-  Churn(const Setting& setting, std::uint64_t seed, Progress& progress, Measured& into)
+  Churn(const ChurnSetting& setting, std::uint64_t seed, Progress& progress, ChurnResult& into)
       : setting_(setting),
         progress_(progress),
         into_(into),
-        bed_({.seed = seed, .positions = 1, .successor_nodes = kListLength}),
+        bed_({.seed = seed, .positions = 1, .successor_nodes = kChurnListLength}),
         comes_(Rng::derived(seed, "comes")),
         goes_(Rng::derived(seed, "goes")),
         asks_(Rng::derived(seed, "asks")) {
@@ -147,22 +147,22 @@ class Churn {
     if (into_.failures++ == 0) into_.why = std::move(why);
   }
 
-  const Setting setting_;
+  const ChurnSetting setting_;
   Progress& progress_;
-  Measured& into_;
+  ChurnResult& into_;
   RingBed bed_;
   Rng comes_, goes_, asks_;
 };
 
-void show_early(Row& row, const Measured& measured) {
+void show_early(Row& row, const ChurnResult& measured) {
   row["early"] = measured.early.size();
   row["early_age"] = rounded(measured.early.median());
   row["early_age_max"] = rounded(measured.early.max());
 }
 
-void leaves(const ExperimentOptions& options, const Setting& setting, const LeavePapers& papers, Progress& progress,
-            Report& report) {
-  Measured measured;
+void leaves(const ExperimentOptions& options, const ChurnSetting& setting, const LeavePapers& papers,
+            Progress& progress, Report& report) {
+  ChurnResult measured;
   Churn(setting, options.seed, progress, measured).run();
   auto& row = report.row(setting.papers ? "paper" : "chordfs", setting.nodes);
   row["rate"] = setting.rate;
@@ -172,7 +172,7 @@ void leaves(const ExperimentOptions& options, const Setting& setting, const Leav
   show_early(row, measured);
   row["p1"] = measured.path.percentile(1);
   row["p99"] = measured.path.percentile(99);
-  report.at_most(row, "mean", measured.path.mean(), papers.mean, kPathTolerance * (options.quick ? 3 : 1));
+  report.at_most(row, "mean", measured.path.mean(), papers.mean, kChurnPathTolerance * (options.quick ? 3 : 1));
   report.at_most(row, "timeouts", measured.timeouts.mean(), papers.timeouts, options.quick ? 0.5 : 0);
   row["timeouts_p99"] = measured.timeouts.percentile(99);
   row["paper_timeouts_p99"] = papers.timeouts_last;
@@ -180,9 +180,9 @@ void leaves(const ExperimentOptions& options, const Setting& setting, const Leav
                                                   measured.failures, setting.rate, measured.why));
 }
 
-void crashes(const ExperimentOptions& options, const Setting& setting, const CrashPapers& papers, Progress& progress,
-             Report& report) {
-  Measured measured;
+void crashes(const ExperimentOptions& options, const ChurnSetting& setting, const CrashPapers& papers,
+             Progress& progress, Report& report) {
+  ChurnResult measured;
   Churn(setting, options.seed, progress, measured).run();
   const auto lookups = static_cast<double>(measured.lookups);
   auto& row = report.row(setting.papers ? "crashes, paper" : "crashes, chordfs", setting.nodes);
@@ -209,7 +209,7 @@ void run_churn(const ExperimentOptions& options, Report& report) {
                   "one way, exponential; timeout 500 ms; lists of {}. A lookup fails if the first of those named who "
                   "is in the ring "
                   "is not the key's successor at that moment.",
-                  kListLength));
+                  kChurnListLength));
   report.say(
       "early: the key belongs to a node that has just joined and that its own predecessor does not know yet, or did "
       "not "
@@ -223,7 +223,7 @@ void run_churn(const ExperimentOptions& options, Report& report) {
   report.say(
       fmt::format("Tolerance: no failure, timeouts not above the paper's, path + {:.0f} %. Crashes: with retry at most "
                   "1 in 10,000.",
-                  100 * kPathTolerance));
+                  100 * kChurnPathTolerance));
   const double crash_lookups = options.quick ? 500 : static_cast<double>(kCrashesFor / 1s);
   std::vector<LeavePapers> ours{kLeaves.front(), kLeaves[3], kLeaves.back()};
   std::vector<LeavePapers> papers(kLeaves.begin(), kLeaves.end());

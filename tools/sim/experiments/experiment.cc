@@ -46,10 +46,11 @@ double Sample::share(double value) const {
 namespace {
 constexpr double kShowEverySeconds = 0.5;
 
+}  // namespace
+
 double cpu_seconds() {
   return static_cast<double>(std::clock()) / CLOCKS_PER_SEC;
 }
-}  // namespace
 
 Progress::Progress(std::string what, double total)
     : what_(std::move(what)), total_(total), began_(cpu_seconds()), visible_(isatty(STDERR_FILENO) == 1) {}

@@ -38,6 +38,9 @@ class Sample {
   mutable bool sorted_ = false;
 };
 
+/// Returns the CPU time that this process has used.
+double cpu_seconds();
+
 /// On stderr, if that is a terminal: how much is done and how long the rest will take, in seconds of CPU.
 class Progress {
  public:

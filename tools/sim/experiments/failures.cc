@@ -15,13 +15,14 @@ namespace {
 constexpr std::size_t kNodes = 1000;
 constexpr int kListLength = 20;  // 2 log2 N.
 
-struct Papers {
+struct PaperFailure {
   double failed, mean, first, last, timeouts, timeouts_last;
 };
 /// Of table II.
-constexpr std::array kPapers = {
-    Papers{0.0, 3.84, 2, 5, 0.0, 0},  Papers{0.1, 4.03, 2, 6, 0.60, 2}, Papers{0.2, 4.22, 2, 6, 1.17, 3},
-    Papers{0.3, 4.44, 2, 6, 2.02, 5}, Papers{0.4, 4.69, 2, 7, 3.23, 8}, Papers{0.5, 5.09, 3, 8, 5.10, 11},
+constexpr std::array kPaperFailures = {
+    PaperFailure{0.0, 3.84, 2, 5, 0.0, 0},  PaperFailure{0.1, 4.03, 2, 6, 0.60, 2},
+    PaperFailure{0.2, 4.22, 2, 6, 1.17, 3}, PaperFailure{0.3, 4.44, 2, 6, 2.02, 5},
+    PaperFailure{0.4, 4.69, 2, 7, 3.23, 8}, PaperFailure{0.5, 5.09, 3, 8, 5.10, 11},
 };
 // Of the means. Ours are those of exact tables; the paper's simulator had 50 cached locations a node besides, which it
 // leaves unsaid, and which shortens the tail: at half of the nodes dead its timeouts are 6 % below exact Chord's.
@@ -36,7 +37,7 @@ constexpr std::array kKeysLost = {KeysLost{.01, .0093}, KeysLost{.025, .0211}, K
                                   KeysLost{.10, .0944}, KeysLost{.15, .1466},  KeysLost{.20, .2006}};
 constexpr double kLostTolerance = 0.05;
 
-struct Measured {
+struct FailureResult {
   Sample path, timeouts, timeouts_all, milliseconds;
   std::size_t failures = 0;
   std::string why;  ///< Of the first.
@@ -45,8 +46,8 @@ struct Measured {
   }
 };
 
-void judge(Row& row, const Papers& papers, const Measured& measured, double path_tolerance, double timeouts_tolerance,
-           Report& report) {
+void judge(Row& row, const PaperFailure& papers, const FailureResult& measured, double path_tolerance,
+           double timeouts_tolerance, Report& report) {
   row["failed"] = papers.failed;
   row["lookups"] = measured.path.size();
   row["failures"] = measured.failures;
@@ -89,7 +90,8 @@ class DeadAmong {
   const StaticRing& ring_;
 };
 
-awaitable<void> measure(const StaticRing& ring, World& world, std::size_t lookups, Progress& progress, Measured& into) {
+awaitable<void> measure(const StaticRing& ring, World& world, std::size_t lookups, Progress& progress,
+                        FailureResult& into) {
   StaticTransport transport(world.runtime(), ring);
   TaskGroup asks(world.runtime());
   const DeadAmong dead(ring);
@@ -117,7 +119,7 @@ awaitable<void> measure(const StaticRing& ring, World& world, std::size_t lookup
 constexpr Duration kMeasuredFor = 10s;
 
 /// A living node counts as before, a dead one as a timeout wherever it stands.
-void measure(RingBed& bed, double failed, std::size_t lookups, Measured& into) {
+void measure(RingBed& bed, double failed, std::size_t lookups, FailureResult& into) {
   auto& world = bed.world();
   const auto dead = [&bed](const Endpoint& at) { return !bed.alive(bed.index_of(at)); };
   std::vector<RingBed::Index> living;
@@ -219,10 +221,10 @@ void run_failures(const ExperimentOptions& options, Report& report) {
       100 * kPathTolerance, 100 * kTimeoutsTolerance));
   const double bed_work = 5.0 * static_cast<double>(lookups);  // In lookups in rings at rest.
   Progress progress("failures",
-                    static_cast<double>(kPapers.size()) * (static_cast<double>(rings * lookups) + bed_work));
+                    static_cast<double>(kPaperFailures.size()) * (static_cast<double>(rings * lookups) + bed_work));
   double before = 0;
-  for (const auto& papers : kPapers) {
-    Measured measured;
+  for (const auto& papers : kPaperFailures) {
+    FailureResult measured;
     for (std::size_t i = 0; i < rings; ++i) {
       World world({.seed = options.seed + i, .trace_lines = 1});
       StaticRing ring({options.seed + i, nodes, 1, kListLength});
@@ -234,13 +236,13 @@ void run_failures(const ExperimentOptions& options, Report& report) {
     judge(report.row("paper", nodes), papers, measured, kPathTolerance * (options.quick ? 3 : 1),
           kTimeoutsTolerance * (options.quick ? 3 : 1), report);
   }
-  for (const auto& papers : kPapers) {
+  for (const auto& papers : kPaperFailures) {
     // The quick run: one ring, and not the largest.
     if (options.quick && papers.failed != 0.3) continue;
     RingBed bed({.seed = options.seed, .positions = 1, .successor_nodes = kListLength});
     bed.grow(options.quick ? std::min<std::size_t>(nodes, 200) : nodes);
     bed.settle(60s);
-    Measured measured;
+    FailureResult measured;
     measure(bed, papers.failed, lookups, measured);
     auto& row = report.row("chordfs", bed.size());
     judge(row, papers, measured, 0, 0, report);

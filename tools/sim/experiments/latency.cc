@@ -10,14 +10,15 @@
 namespace chordfs {
 
 namespace {
-struct Papers {
+struct PaperLatency {
   std::size_t nodes;
   double median, p5, p95;
 };
 /// Of figure 13, in milliseconds.
-constexpr std::array kPapers = {
-    Papers{10, 198, 34, 305},  Papers{30, 187, 50, 430},   Papers{60, 178, 52, 368},   Papers{90, 226, 60, 433},
-    Papers{120, 271, 62, 465}, Papers{150, 257, 113, 519}, Papers{180, 286, 121, 535}, Papers{190, 262, 74, 594},
+constexpr std::array kPaperLatencies = {
+    PaperLatency{10, 198, 34, 305},   PaperLatency{30, 187, 50, 430},  PaperLatency{60, 178, 52, 368},
+    PaperLatency{90, 226, 60, 433},   PaperLatency{120, 271, 62, 465}, PaperLatency{150, 257, 113, 519},
+    PaperLatency{180, 286, 121, 535}, PaperLatency{190, 262, 74, 594},
 };
 constexpr std::size_t kSites = 10;
 constexpr Duration kBetweenSites = 30ms;  // One way; the paper's sites: 60 ms there and back.
@@ -67,8 +68,8 @@ void run_latency(const ExperimentOptions& options, Report& report) {
       "itself there, so its answer could have brought the data.");
   report.say(
       "Tolerance: median not above the paper's; chordfs, warm: not above one round trip between sites, 60 ms + 2 %.");
-  std::vector<Papers> sizes(kPapers.begin(), kPapers.end());
-  if (options.quick) sizes = {kPapers[1]};
+  std::vector<PaperLatency> sizes(kPaperLatencies.begin(), kPaperLatencies.end());
+  if (options.quick) sizes = {kPaperLatencies[1]};
   if (options.nodes) sizes = {{*options.nodes, 286, 121, 535}};
   Progress progress("latency", 2.0 * static_cast<double>(sizes.size()));
   for (bool as_paper : {true, false})

@@ -12,18 +12,18 @@
 namespace chordfs {
 
 namespace {
-constexpr std::size_t kNodes = 10'000;
+constexpr std::size_t kLoadNodes = 10'000;
 constexpr std::size_t kNodesQuick = 2'000;
 constexpr std::size_t kKeysStep = 100'000;
-constexpr std::size_t kSteps = 10;
+constexpr std::size_t kLoadSteps = 10;
 constexpr std::size_t kKeysBeyond = 10;  // Times as many.
-constexpr double kTolerance = 0.05;
+constexpr double kLoadTolerance = 0.05;
 /// The paper's maximum is that of one drawing.
 constexpr double kMaximumTolerance = 0.25;
 
 /// Of figure 8, for 1 to 10 times 100,000 keys.
-constexpr std::array<double, kSteps> kFirst = {0, 0, 0, 0, 0, 0, 0, 0, 0, 1};
-constexpr std::array<double, kSteps> kLast = {48, 91, 138, 181, 228, 273, 320, 364, 411, 463};
+constexpr std::array<double, kLoadSteps> kFirst = {0, 0, 0, 0, 0, 0, 0, 0, 0, 1};
+constexpr std::array<double, kLoadSteps> kLast = {48, 91, 138, 181, 228, 273, 320, 364, 411, 463};
 constexpr double kMaximumOfHalfAMillion = 457;
 
 /// Of figure 9; gamma: the quantiles of the Gamma distribution of this shape, to which shares of v random arcs tend.
@@ -67,7 +67,7 @@ Id key(std::uint64_t seed, std::size_t number) {
 }
 
 struct Drawn {
-  std::array<Sample, kSteps> held;
+  std::array<Sample, kLoadSteps> held;
   Sample maximum;  ///< With half of the keys.
 };
 Drawn draw(const ExperimentOptions& options, std::size_t nodes, std::size_t step, int positions, std::size_t seeds,
@@ -75,10 +75,10 @@ Drawn draw(const ExperimentOptions& options, std::size_t nodes, std::size_t step
   Drawn drawn;
   for (std::uint64_t seed = options.seed; seed < options.seed + seeds; ++seed, progress.step()) {
     Circle circle(seed, nodes, positions);
-    for (std::size_t i = 0; i < kSteps; ++i) {
+    for (std::size_t i = 0; i < kLoadSteps; ++i) {
       for (std::size_t k = i * step; k < (i + 1) * step; ++k) circle.put(key(seed, k));
       drawn.held[i].add(circle.held());
-      if (i + 1 == kSteps / 2) drawn.maximum.add(circle.held().max());
+      if (i + 1 == kLoadSteps / 2) drawn.maximum.add(circle.held().max());
     }
   }
   return drawn;
@@ -86,10 +86,10 @@ Drawn draw(const ExperimentOptions& options, std::size_t nodes, std::size_t step
 }  // namespace
 
 void run_load(const ExperimentOptions& options, Report& report) {
-  const std::size_t nodes = options.nodes.value_or(options.quick ? kNodesQuick : kNodes);
+  const std::size_t nodes = options.nodes.value_or(options.quick ? kNodesQuick : kLoadNodes);
   const std::size_t seeds = options.quick ? 2 : 20;
-  const std::size_t step = kKeysStep * nodes / kNodes;  // As many keys a node as there.
-  const double tolerance = options.quick ? 2 * kTolerance : kTolerance;
+  const std::size_t step = kKeysStep * nodes / kLoadNodes;  // As many keys a node as there.
+  const double tolerance = options.quick ? 2 * kLoadTolerance : kLoadTolerance;
   report.say(
       fmt::format("Keys a node holds, over all nodes of {} drawings of positions and keys: mean, 1st and 99th "
                   "percentile, largest. Keys are SHA-256 of names, positions as production's.",
@@ -100,7 +100,7 @@ void run_load(const ExperimentOptions& options, Report& report) {
                   kPositionsDefault, 100 * tolerance, 100 * kMaximumTolerance));
   Progress progress("load", 2.0 * static_cast<double>(seeds));
   const auto paper = draw(options, nodes, step, 1, seeds, progress);
-  for (std::size_t i = 0; i < kSteps; ++i) {
+  for (std::size_t i = 0; i < kLoadSteps; ++i) {
     auto& row = report.row("paper", nodes);
     row["keys"] = (i + 1) * step;
     report.beside(row, "mean", paper.held[i].mean(), 10.0 * static_cast<double>(i + 1));
@@ -109,11 +109,11 @@ void run_load(const ExperimentOptions& options, Report& report) {
     report.must(std::abs(paper.held[i].percentile(1) - kFirst[i]) <= 1, "the 1st percentile");
   }
   auto& largest = report.row("paper, largest", nodes);
-  largest["keys"] = kSteps / 2 * step;
+  largest["keys"] = kLoadSteps / 2 * step;
   report.at_most(largest, "max", paper.maximum.mean(), kMaximumOfHalfAMillion, kMaximumTolerance);
 
   const auto ours = draw(options, nodes, step, kPositionsDefault, seeds, progress);
-  for (std::size_t i = 0; i < kSteps; ++i) {
+  for (std::size_t i = 0; i < kLoadSteps; ++i) {
     auto& row = report.row("chordfs", nodes);
     row["keys"] = (i + 1) * step;
     row["mean"] = ours.held[i].mean();
@@ -123,10 +123,10 @@ void run_load(const ExperimentOptions& options, Report& report) {
 }
 
 void run_virtual_nodes(const ExperimentOptions& options, Report& report) {
-  const std::size_t nodes = options.nodes.value_or(options.quick ? kNodesQuick : kNodes);
+  const std::size_t nodes = options.nodes.value_or(options.quick ? kNodesQuick : kLoadNodes);
   const std::size_t seeds = options.quick ? 1 : 5;
   const std::size_t keys = 100 * nodes;
-  const double tolerance = options.quick ? 2 * kTolerance : kTolerance;
+  const double tolerance = options.quick ? 2 * kLoadTolerance : kLoadTolerance;
   report.say(
       fmt::format("Keys a node holds in percent of the mean, with so many positions a node and 100 keys for each node "
                   "(beyond the paper's: 1,000); {} drawings.",
@@ -139,7 +139,7 @@ void run_virtual_nodes(const ExperimentOptions& options, Report& report) {
   Progress progress("virtual-nodes", static_cast<double>(seeds * kVirtual.size()));
   for (const auto& [positions, first, last, gamma_first, gamma_last] : kVirtual) {
     // Beyond the paper's, with so many keys that their own scatter does not count.
-    const auto step = keys / kSteps * (last ? 1 : kKeysBeyond);
+    const auto step = keys / kLoadSteps * (last ? 1 : kKeysBeyond);
     const auto drawn = draw(options, nodes, step, positions, last ? seeds : 1, progress).held.back();
     const double scale = drawn.mean() / 100;
     auto& row = report.row(last ? "paper" : "beyond", nodes);

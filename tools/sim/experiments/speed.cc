@@ -16,9 +16,6 @@ constexpr double kGibMax = 4;
 constexpr double kMinutesMax = 20;
 constexpr std::size_t kAtOnce = 500;  // Lookups in 10 virtual milliseconds.
 
-double cpu_seconds() {
-  return static_cast<double>(std::clock()) / CLOCKS_PER_SEC;
-}
 double gib() {
   rusage usage{};
   getrusage(RUSAGE_SELF, &usage);

@@ -20,33 +20,33 @@
 namespace chordfs {
 
 namespace {
-constexpr std::size_t kNodes = 1 << 16;
+constexpr std::size_t kStretchNodes = 1 << 16;
 constexpr std::array kCandidates = {1, 2, 4, 8, 16};
 
 struct Cell {
   double median, p10, p90;
 };
 /// Of table IV, for 1, 2, 4, 8, 16 candidates.
-struct Papers {
+struct PaperStretch {
   std::string_view style, model;
   std::array<Cell, 5> cells;
 };
-constexpr std::array kPapers = {
-    Papers{"iterative",
-           "3-d",
-           {{{7.8, 4.4, 19.8}, {7.2, 3.8, 18.0}, {6.1, 3.1, 15.3}, {4.7, 2.4, 11.8}, {3.4, 1.9, 8.4}}}},
-    Papers{
+constexpr std::array kPaperStretches = {
+    PaperStretch{"iterative",
+                 "3-d",
+                 {{{7.8, 4.4, 19.8}, {7.2, 3.8, 18.0}, {6.1, 3.1, 15.3}, {4.7, 2.4, 11.8}, {3.4, 1.9, 8.4}}}},
+    PaperStretch{
         "recursive", "3-d", {{{4.5, 2.5, 11.5}, {3.5, 2.0, 8.7}, {2.7, 1.6, 6.4}, {2.1, 1.4, 4.7}, {1.7, 1.2, 3.5}}}},
-    Papers{"iterative",
-           "transit-stub",
-           {{{7.2, 4.4, 36.0}, {7.1, 4.2, 33.6}, {6.4, 3.2, 30.6}, {4.9, 1.9, 19.0}, {2.2, 1.7, 7.4}}}},
-    Papers{"recursive",
-           "transit-stub",
-           {{{4.1, 2.7, 24.0}, {3.6, 2.3, 17.0}, {2.8, 1.8, 12.7}, {2.0, 1.4, 8.9}, {1.5, 1.3, 4.0}}}},
+    PaperStretch{"iterative",
+                 "transit-stub",
+                 {{{7.2, 4.4, 36.0}, {7.1, 4.2, 33.6}, {6.4, 3.2, 30.6}, {4.9, 1.9, 19.0}, {2.2, 1.7, 7.4}}}},
+    PaperStretch{"recursive",
+                 "transit-stub",
+                 {{{4.1, 2.7, 24.0}, {3.6, 2.3, 17.0}, {2.8, 1.8, 12.7}, {2.0, 1.4, 8.9}, {1.5, 1.3, 4.0}}}},
 };
 /// Of the median. Up to 4 candidates; beyond, the paper's simulator did better than its text says: independent programs
 /// of the same rule are up to a fifth above it.
-constexpr double kTolerance = 0.06;
+constexpr double kStretchTolerance = 0.06;
 constexpr double kToleranceBeyond = 0.25;
 /// The transit-stub topology is not printed: of ours only what does not hang on how many share a stub is compared.
 constexpr double kToleranceTransitStub = 0.15;
@@ -121,12 +121,12 @@ std::vector<StaticRing::Index> path(const StaticRing& ring, const Distances& dis
   }
 }
 
-struct Measured {
+struct StretchResult {
   Sample iterative, recursive;
 };
-Measured measure(const StaticRing& ring, const Distances& distances, int candidates, std::size_t lookups, Rng rng,
-                 Progress& progress) {
-  Measured measured;
+StretchResult measure(const StaticRing& ring, const Distances& distances, int candidates, std::size_t lookups, Rng rng,
+                      Progress& progress) {
+  StretchResult measured;
   for (std::size_t i = 0; i < lookups; ++i, progress.step()) {
     const auto from = rng.below(ring.size());
     const Id key = Id::from_top(rng.next());
@@ -178,7 +178,7 @@ awaitable<void> measure_cached(const StaticRing& ring, const Distances& distance
 }  // namespace
 
 void run_stretch(const ExperimentOptions& options, Report& report) {
-  const std::size_t nodes = options.nodes.value_or(options.quick ? 1 << 12 : kNodes);
+  const std::size_t nodes = options.nodes.value_or(options.quick ? 1 << 12 : kStretchNodes);
   const std::size_t lookups = options.quick ? 1000 : 10'000;
   const std::size_t warm = options.quick ? 2000 : 20'000;
   const std::size_t cached = options.quick ? 400 : 8000;
@@ -203,7 +203,7 @@ void run_stretch(const ExperimentOptions& options, Report& report) {
       "Tolerance of the median: {:.0f} % up to 4 candidates, {:.0f} % beyond (there other programs of the "
       "paper's rule, "
       "too, are above it); transit-stub {:.0f} % up to {} candidates: with more, all hangs on how many share a stub.",
-      100 * kTolerance, 100 * kToleranceBeyond, 100 * kToleranceTransitStub, kTransitStubMax));
+      100 * kStretchTolerance, 100 * kToleranceBeyond, 100 * kToleranceTransitStub, kTransitStubMax));
   Progress progress("stretch", 2.0 * static_cast<double>(kCandidates.size() * lookups) +
                                    2.0 * static_cast<double>(kAskers * warm + cached));
   const Cube cube(nodes, Rng::derived(options.seed, "cube"));
@@ -215,7 +215,7 @@ void run_stretch(const ExperimentOptions& options, Report& report) {
       const Distances& distances = in_cube ? static_cast<const Distances&>(cube) : transit;
       const auto measured =
           measure(ring, distances, candidates, lookups, Rng::derived(options.seed, "lookups"), progress);
-      for (const auto& papers : kPapers) {
+      for (const auto& papers : kPaperStretches) {
         if ((papers.model == "3-d") != in_cube) continue;
         const auto& sample = papers.style == "iterative" ? measured.iterative : measured.recursive;
         const auto& cell = papers.cells[i];
@@ -223,7 +223,9 @@ void run_stretch(const ExperimentOptions& options, Report& report) {
         row["style"] = papers.style;
         row["model"] = papers.model;
         row["candidates"] = candidates;
-        const double tolerance = !in_cube ? kToleranceTransitStub : candidates > 4 ? kToleranceBeyond : kTolerance;
+        const double tolerance = !in_cube         ? kToleranceTransitStub
+                                 : candidates > 4 ? kToleranceBeyond
+                                                  : kStretchTolerance;
         if (in_cube || candidates <= kTransitStubMax)
           report.at_most(row, "median", sample.median(), cell.median, tolerance);
         else
@@ -243,7 +245,7 @@ void run_stretch(const ExperimentOptions& options, Report& report) {
     auto& row = report.row("chordfs", nodes);
     row["style"] = "iterative";
     row["model"] = in_cube ? "3-d" : "transit-stub";
-    report.at_most(row, "median", stretch.median(), kPapers[in_cube ? 0 : 2].cells[2].median, 0);
+    report.at_most(row, "median", stretch.median(), kPaperStretches[in_cube ? 0 : 2].cells[2].median, 0);
     row["p10"] = rounded(stretch.percentile(10));
     row["p90"] = rounded(stretch.percentile(90));
     row["p99"] = rounded(stretch.percentile(99));

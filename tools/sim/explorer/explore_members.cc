@@ -98,7 +98,7 @@ struct Truth {
   }
 };
 
-struct Whole {
+struct GroupState {
   std::array<Number, kNodesMax> members{};
   Number truth = 0, broken = 0;
   std::uint8_t scenario = 0, wish = 0;
@@ -141,22 +141,22 @@ class ArcMembers final : public Explored {
     bool late = false;
   };
 
-  State encode(const Whole& whole) const;
-  Whole decode(const State& state) const;
+  State encode(const GroupState& whole) const;
+  GroupState decode(const State& state) const;
   Number number_of(Member member) const;
   Number number_of(const Member::Message& message) const;
   const Outcome& happens(Number member, const Event& event) const;
   Outcome find_out(const Member& before, const Event& event) const;
   /// Nothing if it leads beyond the bounds.
-  std::optional<Whole> after(const Whole& whole, std::size_t node, const Event& event) const;
-  void judge(Whole& whole, std::size_t node, const Member& before, const Outcome& outcome) const;
-  void lose_needless(Whole& whole) const;
+  std::optional<GroupState> after(const GroupState& whole, std::size_t node, const Event& event) const;
+  void judge(GroupState& whole, std::size_t node, const Member& before, const Outcome& outcome) const;
+  void lose_needless(GroupState& whole) const;
   std::vector<State> go(State from, const Way& way) const;
-  bool led(const Whole& whole) const;
+  bool led(const GroupState& whole) const;
   void add_deaths(const State& state, const Way& way, const auto& add) const;
-  const Scenario& scenario(const Whole& whole) const { return scenarios_[whole.scenario]; }
-  const Member& member(const Whole& whole, std::size_t node) const { return members_[whole.members[node]]; }
-  static std::uint32_t argument_of(const Whole& whole, std::uint32_t up, bool given_up, bool overdue) {
+  const Scenario& scenario(const GroupState& whole) const { return scenarios_[whole.scenario]; }
+  const Member& member(const GroupState& whole, std::size_t node) const { return members_[whole.members[node]]; }
+  static std::uint32_t argument_of(const GroupState& whole, std::uint32_t up, bool given_up, bool overdue) {
     return whole.scenario | whole.wish << 4U | up << 8U | static_cast<std::uint32_t>(given_up) << 16U |
            static_cast<std::uint32_t>(overdue) << 17U;
   }
@@ -178,7 +178,7 @@ class ArcMembers final : public Explored {
 
 // ---- States as bytes ----
 
-Explored::State ArcMembers::encode(const Whole& whole) const {
+Explored::State ArcMembers::encode(const GroupState& whole) const {
   State state;
   auto number = [&](Number value) { state.append(reinterpret_cast<const char*>(&value), sizeof value); };
   for (std::size_t n = 0; n < nodes_; ++n) number(whole.members[n]);
@@ -190,8 +190,8 @@ Explored::State ArcMembers::encode(const Whole& whole) const {
   return state;
 }
 
-Whole ArcMembers::decode(const State& state) const {
-  Whole whole;
+GroupState ArcMembers::decode(const State& state) const {
+  GroupState whole;
   const char* at = state.data();
   auto number = [&] {
     Number value = 0;
@@ -270,7 +270,7 @@ ArcMembers::Outcome ArcMembers::find_out(const Member& before, const Event& even
   return outcome;
 }
 
-std::optional<Whole> ArcMembers::after(const Whole& whole, std::size_t node, const Event& event) const {
+std::optional<GroupState> ArcMembers::after(const GroupState& whole, std::size_t node, const Event& event) const {
   const auto& outcome = happens(whole.members[node], event);
   const auto& next = members_[outcome.member];
   if (next.raft() && (next.raft()->term() > kTermMax || next.raft()->log().last() > kIndexMax)) return std::nullopt;
@@ -283,7 +283,7 @@ std::optional<Whole> ArcMembers::after(const Whole& whole, std::size_t node, con
   return changed;
 }
 
-void ArcMembers::lose_needless(Whole& whole) const {
+void ArcMembers::lose_needless(GroupState& whole) const {
   auto& under_way = whole.under_way;
   std::ranges::sort(under_way);
   under_way.erase(std::unique(under_way.begin(), under_way.end()), under_way.end());
@@ -305,11 +305,11 @@ std::vector<Explored::Step> ArcMembers::steps(const State& state) const {
   const auto whole = decode(state);
   std::vector<Step> steps;
   if (whole.broken != 0) return steps;
-  auto offer = [&](std::string name, bool repair, const Whole& next) {
+  auto offer = [&](std::string name, bool repair, const GroupState& next) {
     if (auto coded = encode(next); coded != state) steps.push_back({std::move(name), repair, std::move(coded)});
   };
   /// And, as far as the budget goes, with its writes waiting.
-  auto run = [&](const std::string& name, std::size_t node, Event event, const Whole& from) {
+  auto run = [&](const std::string& name, std::size_t node, Event event, const GroupState& from) {
     if (auto next = after(from, node, event)) offer(name, true, *next);
     if (whole.left.late == 0 || event.verb == Verb::sync || event.verb == Verb::crash || event.verb == Verb::start ||
         event.verb == Verb::fetch)
@@ -376,7 +376,7 @@ std::vector<Explored::Step> ArcMembers::steps(const State& state) const {
 
 // ---- What must hold ----
 
-void ArcMembers::judge(Whole& whole, std::size_t node, const Member& before, const Outcome& outcome) const {
+void ArcMembers::judge(GroupState& whole, std::size_t node, const Member& before, const Outcome& outcome) const {
   const auto& after = members_[outcome.member];
   std::string wrong = outcome.did.wrong;
   auto fail = [&](std::string what) {
@@ -480,7 +480,7 @@ std::string ArcMembers::text(const State& state) const {
 
 // ---- Where it begins ----
 
-bool ArcMembers::led(const Whole& whole) const {
+bool ArcMembers::led(const GroupState& whole) const {
   for (std::size_t n = 0; n < nodes_; ++n)
     if (const auto& raft = member(whole, n).raft(); raft && raft->ready()) return true;
   return false;
@@ -543,7 +543,7 @@ std::vector<Explored::State> ArcMembers::starts() const {
   for (std::size_t s = 0; s < scenarios_.size(); ++s) {
     Truth truth;
     for (int voter : scenarios_[s].voters) truth.view.voters.push_back(explored_replica(voter));
-    Whole whole{.scenario = static_cast<std::uint8_t>(s)};
+    GroupState whole{.scenario = static_cast<std::uint8_t>(s)};
     whole.truth = truths_.number(truth.print(), [&] { return truth; });
     for (std::size_t n = 0; n < nodes_; ++n) {
       Member member(static_cast<int>(n));

@@ -8,8 +8,8 @@
 namespace chordfs {
 
 namespace {
-constexpr Duration kPrepareMax = 2min;
-constexpr Duration kAgain = 500ms;
+constexpr Duration kVanisherPrepareMax = 2min;
+constexpr Duration kVanisherRetry = 500ms;
 /// Between two strikes, on average; and how long they last: some pauses are longer than a session lives.
 constexpr Duration kStrikeEvery = 4s;
 constexpr Duration kDeadMax = 3s;
@@ -18,9 +18,9 @@ constexpr double kKilled = 0.6;
 /// Among the workers with locks: like no other.
 constexpr std::uint32_t kNumber = 1000;
 /// More than a block, so that the first is stored long before anything is committed; then a while before it is.
-constexpr std::size_t kWriteBytes = 64U << 10, kWrites = 20;
+constexpr std::size_t kVanisherWriteBytes = 64U << 10, kWrites = 20;
 constexpr Duration kThinkMax = 900ms, kRestMax = 2s;
-constexpr Caller kCaller{1000, 1000};
+constexpr Caller kVanisherCaller{1000, 1000};
 }  // namespace
 
 class Workload::Vanisher::Mount final : public MountProgram {
@@ -31,14 +31,14 @@ class Workload::Vanisher::Mount final : public MountProgram {
         locks_(vanisher.load_, runtime, files_, kNumber) {}
 
   awaitable<void> run() override {
-    co_await mount_at_last("a mount that vanishes", kAgain);
+    co_await mount_at_last("a mount that vanishes", kVanisherRetry);
     if (vanisher_.file_ == 0) co_await make_file();
     // Struck while it holds a lock, too.
     for (;;)
       if (!vanisher_.load_.counters_.empty() && vanisher_.rng_.chance(0.5))
         co_await locks_.add();
       else if (!co_await write())
-        co_await runtime_.sleep(kAgain);
+        co_await runtime_.sleep(kVanisherRetry);
   }
 
  private:
@@ -46,7 +46,7 @@ class Workload::Vanisher::Mount final : public MountProgram {
     auto& load = vanisher_.load_;
     const auto name = fmt::format("vanishing{}", vanisher_.number_);
     NewObject file{.type = wire::FILE_REGULAR, .mode = 0666, .target = {}};
-    auto made = co_await files_.make(kRootIno, name, file, kCaller);
+    auto made = co_await files_.make(kRootIno, name, file, kVanisherCaller);
     if (!made) co_return load.ring_.violation("a mount cannot begin: " + made.error().text());
     load.oracle_.add({.ino = made->ino(), .names = {{Oracle::kRoot, name}}, .contents = {}, .any_contents = true});
     vanisher_.file_ = made->ino();
@@ -61,8 +61,8 @@ class Workload::Vanisher::Mount final : public MountProgram {
       if (!emptied) written = emptied.error();
     }
     for (std::size_t i = 0; i < kWrites && written; ++i)
-      written = co_await files_.write(opened.handle, i * kWriteBytes,
-                                      Bytes::take(std::string(kWriteBytes, static_cast<char>('a' + i))));
+      written = co_await files_.write(opened.handle, i * kVanisherWriteBytes,
+                                      Bytes::take(std::string(kVanisherWriteBytes, static_cast<char>('a' + i))));
     co_await runtime_.sleep(rng.between({}, kThinkMax));
     if (written) written = co_await files_.flush(opened.handle);
     co_await files_.release(opened.handle);
@@ -83,7 +83,7 @@ void Workload::Vanisher::prepare() {
   }});
   load_.give_key(*host_);
   host_->start();
-  if (!load_.ring_.world().run_until([this] { return file_ != 0; }, kPrepareMax))
+  if (!load_.ring_.world().run_until([this] { return file_ != 0; }, kVanisherPrepareMax))
     load_.ring_.violation("a mount on a whole ring does not begin");
 }
 

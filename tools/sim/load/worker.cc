@@ -21,7 +21,7 @@ constexpr std::size_t kWriteBytes = 64U << 10;
 constexpr std::size_t kNamesMax = 3;
 constexpr std::size_t kListEntries = 40;
 constexpr std::size_t kRegisterBytes = 64, kLargeRegisterBytes = 6000;
-constexpr Caller kCaller{1000, 1000};
+constexpr Caller kWorkerCaller{1000, 1000};
 
 NewObject new_object(wire::FileType type) {
   return {.type = type, .mode = type == wire::FILE_DIRECTORY ? 0755U : 0644U, .target = {}};
@@ -38,7 +38,7 @@ Workload::Worker::Worker(Workload& load, Runtime& runtime, FileSystem& files, st
 awaitable<void> Workload::Worker::prepare() {
   auto name = fmt::format("worker{}", number_);
   begin();
-  auto made = co_await files_.make(kRootIno, name, new_object(wire::FILE_DIRECTORY), kCaller);
+  auto made = co_await files_.make(kRootIno, name, new_object(wire::FILE_DIRECTORY), kWorkerCaller);
   if (!judge("prepare", made)) {
     load_.ring_.violation("a worker cannot begin: " + made.error().text());
     co_return;
@@ -166,7 +166,7 @@ void Workload::Worker::wrote(ObjectId id, bool acknowledged, std::string whole, 
 awaitable<void> Workload::Worker::create_file() {
   if (own_.size() >= kFilesMax) co_return;
   const ObjectName place{any_parent(), new_name()};
-  auto created = co_await files_.create(ino(place.dir), place.name, new_object(wire::FILE_REGULAR), kCaller);
+  auto created = co_await files_.create(ino(place.dir), place.name, new_object(wire::FILE_REGULAR), kWorkerCaller);
   Object object{.ino = 0, .names = {}, .contents = {""}};
   if (!judge("create", created)) {
     auto id = load_.oracle_.add(std::move(object));
@@ -345,7 +345,7 @@ awaitable<void> Workload::Worker::make_directory() {
   auto is_directory = [this](ObjectId id) { return load_.oracle_[id].type == wire::FILE_DIRECTORY; };
   if (static_cast<std::size_t>(std::ranges::count_if(own_, is_directory)) >= kDirectoriesMax) co_return;
   const ObjectName place{any_parent(), new_name()};
-  auto made = co_await files_.make(ino(place.dir), place.name, new_object(wire::FILE_DIRECTORY), kCaller);
+  auto made = co_await files_.make(ino(place.dir), place.name, new_object(wire::FILE_DIRECTORY), kWorkerCaller);
   Object object{.ino = 0, .type = wire::FILE_DIRECTORY, .names = {}, .contents = {}};
   if (!judge("mkdir", made)) {
     auto id = load_.oracle_.add(std::move(object));

@@ -9,12 +9,12 @@
 namespace chordfs {
 
 namespace {
-constexpr Duration kSettleMax = 120s;
+constexpr Duration kBusySettleMax = 120s;
 constexpr Duration kBusyFor = 60s;
-constexpr std::size_t kNodes = 5;
+constexpr std::size_t kBusyNodes = 5;
 /// A process gets a turn of a few milliseconds, and then waits for the others'.
 constexpr Duration kTurnMin = 2ms, kTurnMax = 20ms;
-constexpr Duration kWaitMin = 100ms, kWaitMax = 600ms;
+constexpr Duration kWaitMin = 100ms, kBusyWaitMax = 600ms;
 /// Where there is one node only: nobody takes it for dead, and it may be far slower.
 constexpr Duration kWaitMaxAlone = 2500ms;
 
@@ -22,10 +22,10 @@ class BusyScenario {
  public:
   explicit BusyScenario(const ScenarioOptions& options)
       : rng_(Rng::derived(options.seed, "busy")),
-        wait_max_(rng_.between(kWaitMin, options.nodes == 1U ? kWaitMaxAlone : kWaitMax)),
+        wait_max_(rng_.between(kWaitMin, options.nodes == 1U ? kWaitMaxAlone : kBusyWaitMax)),
         ring_({.seed = options.seed, .arc_bits = 5, .positions = 4, .evict_after = 60s, .clock_rates = false}),
         load_(ring_, {.vanishes = false}),
-        nodes_(options.nodes.value_or(kNodes)) {}
+        nodes_(options.nodes.value_or(kBusyNodes)) {}
 
   ScenarioReport run() {
     ring_.found();
@@ -67,7 +67,7 @@ class BusyScenario {
     ring_.world().after(rng_.between({}, wait_max_), [this, &host] { take_turn(host); });
   }
   void settle(std::string_view what) {
-    if (auto wrong = ring_.settle(kSettleMax); !wrong.empty()) ring_.violation(fmt::format("{}: {}", what, wrong));
+    if (auto wrong = ring_.settle(kBusySettleMax); !wrong.empty()) ring_.violation(fmt::format("{}: {}", what, wrong));
   }
 
   Rng rng_;

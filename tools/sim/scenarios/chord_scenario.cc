@@ -15,14 +15,14 @@ namespace chordfs {
 
 namespace {
 // Between events, drawn once a run: from one thing at a time to everything at once.
-constexpr std::array kGapMax = {100ms, 500ms, 1500ms};
+constexpr std::array kChordGapMax = {100ms, 500ms, 1500ms};
 // One way, likewise; a call's answer is always there long before its timeout.
 constexpr std::array kDelayMean = {Duration(300us), Duration(5ms), Duration(40ms)};
 constexpr Duration kDelayMax = 120ms;
-constexpr Duration kDownMin = 200ms, kDownMax = 8s;
+constexpr Duration kChordDownMin = 200ms, kChordDownMax = 8s;
 constexpr Duration kPauseMin = 600ms, kPauseMax = 8s;  // The call timeout is 500 ms, and two in a row mean death.
 constexpr Duration kApartMin = 1s, kApartMax = 25s;
-constexpr Duration kSettleMax = 180s;
+constexpr Duration kChordSettleMax = 180s;
 constexpr Duration kQuietFor = 8s;  // Several periods of everything that is periodic.
 constexpr Duration kSuspicionsEnd = 3s;
 constexpr std::size_t kLookupsMost = 400;
@@ -34,7 +34,7 @@ class ChordScenario {
       : rng_(Rng::derived(options.seed, "chord scenario")),
         theorem_(rng_.chance(0.5)),
         size_(draw_size(options.nodes)),
-        gap_max_(kGapMax[rng_.below(kGapMax.size())]),
+        gap_max_(kChordGapMax[rng_.below(kChordGapMax.size())]),
         ring_({.seed = options.seed,
                .positions = draw_positions(),
                .successor_nodes = 2 + static_cast<int>(rng_.below(3)),
@@ -100,7 +100,8 @@ class ChordScenario {
   void fell(ChordWorld::Index victim, bool alone) {
     ++crashes_;
     ring_.crash(victim, rng_.chance(0.5) ? SimHost::Death::process : SimHost::Death::machine);
-    ring_.world().after(rng_.between(kDownMin, kDownMax), [this, victim, alone] { ring_.restart(victim, alone); });
+    ring_.world().after(rng_.between(kChordDownMin, kChordDownMax),
+                        [this, victim, alone] { ring_.restart(victim, alone); });
   }
 
   /// What the theorem allows.
@@ -181,13 +182,13 @@ class ChordScenario {
 
   void end() {
     // Everybody is restarted, goes on, and is no longer suspected.
-    ring_.world().run_for(std::max(kDownMax, kPauseMax) + 1s);
+    ring_.world().run_for(std::max(kChordDownMax, kPauseMax) + 1s);
     ring_.world().network().heal();
     auto& network = ring_.world().network().options();
     network.loss = network.duplication = network.spike = 0;
     // Calls that were lost before may still be taken for deaths, and the ring be ideal before that shows.
     ring_.world().run_for(kSuspicionsEnd);
-    expect("C18: not one ordered ring again", ring_.settle(kSettleMax));
+    expect("C18: not one ordered ring again", ring_.settle(kChordSettleMax));
     if (!held()) return;
     ring_.world().run_for(kSuspicionsEnd);
     expect("C19: not quiet", ring_.quiet(kQuietFor));

@@ -10,7 +10,7 @@
 namespace chordfs {
 
 namespace {
-constexpr Duration kSettleMax = 120s, kFaults = 30s;
+constexpr Duration kKeysSettleMax = 120s, kKeysFaults = 30s;
 /// After a partition has healed, no node may serve a key that was revoked meanwhile for longer.
 constexpr Duration kNewsMax = 10s;
 
@@ -55,13 +55,13 @@ ScenarioReport run_keys(const ScenarioOptions& options) {
   ring.found();
   const auto nodes = options.nodes.value_or(3 + rng.below(4));
   for (std::size_t i = 1; i < nodes; ++i) ring.add_node({rng.below(i)});
-  if (auto wrong = ring.settle(kSettleMax); !wrong.empty()) ring.violation("does not even begin: " + wrong);
+  if (auto wrong = ring.settle(kKeysSettleMax); !wrong.empty()) ring.violation("does not even begin: " + wrong);
   load.prepare();
 
   const Uuid stolen(0x7e1ef, options.seed);
   Intruder stranger(ring, {.role = Role::none}), reader(ring, {.role = Role::ro, .key = Uuid(0x4ead, 1)}),
       thief(ring, {.role = Role::rw, .key = stolen});
-  ChaosOptions faults{.duration = kFaults, .lasts_max = 8s};
+  ChaosOptions faults{.duration = kKeysFaults, .lasts_max = 8s};
   faults.per_minute = {{FaultKind::partition, 8}, {FaultKind::cut, 6}, {FaultKind::crash, 6}, {FaultKind::pause, 3}};
   ChaosRules rules;
   rules.victims = [&] { return ring.members(); };
@@ -72,14 +72,14 @@ ScenarioReport run_keys(const ScenarioOptions& options) {
   auto& administrator = ring.world().add_host({.program = [&](Runtime& runtime, Transport& transport) {
     return std::make_unique<Administrator>(ring, runtime, transport, stolen, revoked);
   }});
-  ring.world().after(kFaults / 2, [&] { administrator.start(); });
-  ring.world().run_for(kFaults);
+  ring.world().after(kKeysFaults / 2, [&] { administrator.start(); });
+  ring.world().run_for(kKeysFaults);
   chaos.calm();
-  if (!ring.world().run_until([&] { return revoked; }, kSettleMax)) ring.violation("the key cannot be revoked");
+  if (!ring.world().run_until([&] { return revoked; }, kKeysSettleMax)) ring.violation("the key cannot be revoked");
   thief.revoked(ring.world().now() + kNewsMax);
   ring.world().run_for(2 * kNewsMax);
   for (auto* intruder : {&stranger, &reader, &thief}) intruder->end();
-  if (auto wrong = ring.settle(kSettleMax); !wrong.empty()) ring.violation("does not settle: " + wrong);
+  if (auto wrong = ring.settle(kKeysSettleMax); !wrong.empty()) ring.violation("does not settle: " + wrong);
   load.finish();
   load.verify();
   auto report = report_of(ring);

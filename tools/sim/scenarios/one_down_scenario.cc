@@ -8,7 +8,7 @@
 namespace chordfs {
 
 namespace {
-constexpr Duration kSettleMax = 120s;
+constexpr Duration kOneDownSettleMax = 120s;
 constexpr Duration kCallMax = 3s;
 constexpr int kFaults = 10;
 constexpr std::size_t kNodes = 5;
@@ -76,7 +76,8 @@ class OneDownScenario {
   }
 
   void settle(std::string_view what) {
-    if (auto wrong = ring_.settle(kSettleMax); !wrong.empty()) ring_.violation(fmt::format("{}: {}", what, wrong));
+    if (auto wrong = ring_.settle(kOneDownSettleMax); !wrong.empty())
+      ring_.violation(fmt::format("{}: {}", what, wrong));
   }
 
   Rng rng_;

@@ -20,7 +20,7 @@ constexpr Duration kEvictAfter = 3s;
 constexpr Duration kLeaveMax = 60s;
 /// I29, and what it takes to give up one that stays dead.
 constexpr Duration kHealMax = 10s, kGiveUp = kEvictAfter + 2s;
-constexpr std::size_t kNodesMax = 7, kNodesMin = 3;
+constexpr std::size_t kReplicasNodesMax = 7, kNodesMin = 3;
 constexpr Duration kStillUnderWay = 500ms;
 constexpr Duration kMeasured = 1s, kGoesOn = 5s;
 /// I30: of one node, with clients at work.
@@ -120,7 +120,7 @@ class ReplicasScenario {
     rules.restart = [this](SimHost& host) { ring_.restart(ring_.index_of(host)); };
     rules.join = [this] {
       const auto doors = ring_.serving_nodes();
-      if (!doors.empty() && ring_.members().size() < kNodesMax && !anybody_lent())
+      if (!doors.empty() && ring_.members().size() < kReplicasNodesMax && !anybody_lent())
         ring_.add_node({doors[rng_.below(doors.size())]});
     };
     rules.leave = [this](SimHost& host) {

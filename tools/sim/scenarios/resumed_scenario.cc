@@ -18,7 +18,7 @@ namespace chordfs {
 
 namespace {
 constexpr Duration kWaitMax = 120s, kAgain = 300ms, kLivesMax = 1500ms, kDeadMax = 30ms, kThink = 300us;
-constexpr std::size_t kNodes = 4, kPrograms = 3, kMemoryBytes = 16 * fs::kSlabBytes;
+constexpr std::size_t kResumedNodes = 4, kPrograms = 3, kMemoryBytes = 16 * fs::kSlabBytes;
 constexpr std::uint64_t kDeaths = 40, kChangesMax = 1000;
 /// Then a program makes way for another, whose directory is new: a process owns only what it has made itself.
 constexpr std::uint64_t kRounds = 3;
@@ -28,7 +28,7 @@ class ResumedScenario {
   explicit ResumedScenario(const ScenarioOptions& options)
       : rng_(Rng::derived(options.seed, "resumed")),
         ring_({.seed = options.seed}),
-        nodes_(options.nodes.value_or(kNodes)) {}
+        nodes_(options.nodes.value_or(kResumedNodes)) {}
 
   ScenarioReport run();
 

@@ -10,7 +10,7 @@ namespace chordfs {
 namespace {
 constexpr Duration kGapMax = 1500ms;
 constexpr Duration kDownMin = 200ms, kDownMax = 8s;
-constexpr Duration kSettleMax = 180s;
+constexpr Duration kRingSettleMax = 180s;
 
 class RingScenario {
  public:
@@ -113,7 +113,7 @@ class RingScenario {
 
   std::string calm_down() {
     ring_.world().run_for(kDownMax + 1s);  // Everybody is restarted.
-    return ring_.settle(kSettleMax);
+    return ring_.settle(kRingSettleMax);
   }
 
   Rng rng_;

@@ -16,8 +16,8 @@
 namespace chordfs {
 
 namespace {
-constexpr Duration kSettleMax = 120s, kPrepareMax = 60s, kFinishMax = 60s;
-constexpr std::size_t kNodes = 3, kMounts = 2, kProgramsMax = 3;
+constexpr Duration kSharingSettleMax = 120s, kPrepareMax = 60s, kFinishMax = 60s;
+constexpr std::size_t kSharingNodes = 3, kSharingMounts = 2, kProgramsMax = 3;
 constexpr std::size_t kRecordBytes = 100, kRecordsMax = 3000;
 constexpr std::uint64_t kCalls = 400;
 constexpr Duration kThinkMax = 2ms;
@@ -34,17 +34,17 @@ class SharedFileScenario {
   explicit SharedFileScenario(const ScenarioOptions& options)
       : rng_(Rng::derived(options.seed, "shared file")),
         ring_({.seed = options.seed}),
-        nodes_(options.nodes.value_or(kNodes)),
+        nodes_(options.nodes.value_or(kSharingNodes)),
         // Few share a page and a block all the time; many outgrow the inode's record, and are packed.
         programs_(1 + rng_.below(kProgramsMax)),
-        written_(kMounts * programs_ * (1 + rng_.below(kRecordsMax / (kMounts * programs_)))) {}
+        written_(kSharingMounts * programs_ * (1 + rng_.below(kRecordsMax / (kSharingMounts * programs_)))) {}
 
   ScenarioReport run() {
     auto& world = ring_.world();
     ring_.found();
     for (std::size_t i = 1; i < nodes_; ++i) ring_.add_node({0});
-    if (auto wrong = ring_.settle(kSettleMax); !wrong.empty()) ring_.violation("does not even begin: " + wrong);
-    for (std::size_t i = 0; i < kMounts; ++i) {
+    if (auto wrong = ring_.settle(kSharingSettleMax); !wrong.empty()) ring_.violation("does not even begin: " + wrong);
+    for (std::size_t i = 0; i < kSharingMounts; ++i) {
       world
           .add_host({.program =
                          [this, i](Runtime& runtime, Transport& transport) {
@@ -53,7 +53,8 @@ class SharedFileScenario {
           .start();
       if (!world.run_until([&] { return ready_ > i; }, kPrepareMax)) ring_.violation("a mount does not begin");
     }
-    if (!world.run_until([&] { return ended_ == kMounts; }, kFinishMax)) ring_.violation("some call does not end");
+    if (!world.run_until([&] { return ended_ == kSharingMounts; }, kFinishMax))
+      ring_.violation("some call does not end");
     auto report = report_of(ring_);
     report.numbers["calls"] = calls_;
     report.numbers["records"] = written_.size();
@@ -69,7 +70,7 @@ class SharedFileScenario {
     awaitable<void> run() override {
       if (auto begun = co_await begin(); !begun) co_return scenario_.ring_.violation(begun.error().text());
       ++scenario_.ready_;
-      while (scenario_.ready_ < kMounts) co_await runtime_.sleep(kThinkMax);
+      while (scenario_.ready_ < kSharingMounts) co_await runtime_.sleep(kThinkMax);
       for (std::size_t i = 0; i < scenario_.programs_; ++i)
         tasks_.spawn("program", work_and_tell(number_ * scenario_.programs_ + i));
       co_await tasks_.join();
@@ -77,7 +78,7 @@ class SharedFileScenario {
       // All that was acknowledged, whoever wrote it, and perhaps has not closed it yet.
       if (auto read = co_await read_all(); !read) scenario_.ring_.violation(read.error().text());
       ++scenario_.finished_;
-      while (scenario_.finished_ < kMounts) co_await runtime_.sleep(kThinkMax);
+      while (scenario_.finished_ < kSharingMounts) co_await runtime_.sleep(kThinkMax);
       co_await stop();
       ++scenario_.ended_;
     }
@@ -100,7 +101,7 @@ class SharedFileScenario {
 
     awaitable<Result<void>> work(std::size_t program) {
       auto rng = Rng::derived(scenario_.ring_.options().seed, "program", program);
-      const auto all = scenario_.programs_ * kMounts, own = scenario_.written_.size() / all;
+      const auto all = scenario_.programs_ * kSharingMounts, own = scenario_.written_.size() / all;
       std::vector<std::uint64_t> seen(scenario_.written_.size());
       CO_TRY(auto opened, co_await files_.open(scenario_.ino_));
       for (std::uint64_t call = 0; call < kCalls; ++call) {
@@ -141,7 +142,7 @@ class SharedFileScenario {
       for (std::size_t turn = 0; turn < kTurns; ++turn) {
         while (scenario_.turn_ < turn) co_await runtime_.sleep(kThinkMax);
         CO_TRY_VOID(co_await look());
-        if (turn % kMounts != number_) continue;
+        if (turn % kSharingMounts != number_) continue;
         for (int i = 0; i < 3; ++i) CO_TRY_VOID(co_await write(opened.handle, number_ * scenario_.programs_));
         CO_TRY_VOID(co_await files_.flush(opened.handle));
         CO_TRY_VOID(co_await set());
@@ -165,7 +166,7 @@ class SharedFileScenario {
       const auto least = scenario_.set_;
       CO_TRY(auto attr, co_await files_.get_attributes(scenario_.ino_));
       const std::array seen{attr.uid(), attr.gid()};
-      for (std::size_t i = 0; i < kMounts; ++i)
+      for (std::size_t i = 0; i < kSharingMounts; ++i)
         if (seen[i] < least[i] || seen[i] > scenario_.begun_[i])
           scenario_.ring_.violation(
               fmt::format("mount {} sees {} of mount {}, which has set {}", number_, seen[i], i, least[i]));
@@ -200,8 +201,8 @@ class SharedFileScenario {
   Rng rng_;
   RingWorld ring_;
   const std::size_t nodes_, programs_;
-  std::vector<std::uint64_t> written_;                  ///< The last acknowledged version of each record.
-  std::array<std::uint32_t, kMounts> begun_{}, set_{};  ///< Of each mount's attribute.
+  std::vector<std::uint64_t> written_;                         ///< The last acknowledged version of each record.
+  std::array<std::uint32_t, kSharingMounts> begun_{}, set_{};  ///< Of each mount's attribute.
   Ino ino_ = 0;
   std::size_t ready_ = 0, finished_ = 0, ended_ = 0, turn_ = 0;
   std::uint64_t calls_ = 0;
