@@ -1,36 +1,44 @@
-# Shell tests on real processes and real mounts; see ../README.md. They run in two lanes, one at a time in each
-# (RESOURCE_LOCK). They start before other tests (COST), so that simulations can use the rest of the processors all the
-# while.
+# These shell tests run real processes and real mounts; see ../README.md. As root each has its own mount and network
+# namespace (lib.sh), so any test may run beside any other.
 
-# These keep the machine busy.
-set(working basic counts beginnings keeper append append_whole privileges memory session web full_disk one_full full_ring hostile
-  two_mounts coherence trash trash_room copies quotas snapshots snapshots_postgres overlay
-  git make sqlite postgres rsync fio
-  random_writes upgrade restart kill_all power_loss kill_one churn many_entries split many_tables big_file many_pieces tree_copy)
-# These mostly wait.
-set(waiting paused under_way errors cli status lost_node completion private garbage ring_gone hard which_ring cloned_node
-  every_step locks new_addresses still_referred vim recover)
-# These take both lanes. Most make a mount namespace, which would keep another test's mounts alive.
-set(alone options bad_input keys relay user_namespace service machines addresses posix_basics relaxed soak bench busy
-  old_kernel)
+# The long tests start first, so that none of them runs alone at the end.
+set(long machines upgrade posix_basics ring_gone recover still_referred service split postgres snapshots_postgres snapshots
+  status full_ring sqlite coherence kill_one quotas hostile garbage every_step churn locks lost_node)
+set(short addresses append append_whole bad_input basic beginnings bench big_file busy cli cloned_node completion copies counts
+  errors fio full_disk git hard keeper keys kill_all make many_entries many_pieces many_tables memory new_addresses old_kernel
+  one_full options overlay paused power_loss private privileges random_writes relaxed relay restart rsync session soak trash
+  trash_room tree_copy two_mounts under_way user_namespace vim web which_ring)
+
+# These tests do noticeably more with CHORDFS_TEST_FULL=1. For full_ring, lost_node, memory, new_addresses and ring_gone
+# that is only the default number of arcs.
+set(sized append append_whole beginnings big_file busy churn coherence copies counts every_step fio full_ring garbage git hostile
+  keeper kill_all kill_one locks lost_node make many_entries many_pieces many_tables memory new_addresses old_kernel one_full
+  overlay posix_basics postgres power_loss quotas random_writes recover relaxed restart ring_gone snapshots snapshots_postgres
+  soak split sqlite trash trash_room tree_copy two_mounts upgrade vim)
+# These tests assert limits in seconds with CHORDFS_TEST_TIMED=1, and need the machine for themselves then. At full size
+# busy and old_kernel need that too: one overloads the machine, and the other is some ten times slower than the machine.
+set(timed busy counts kill_all kill_one locks many_pieces new_addresses old_kernel split upgrade web)
+# These tests also run against programs that were built with sanitizers.
+set(sanitized basic keeper kill_one two_mounts append cli trash)
 
 # timeout(1) ends a test that takes too long, because ctest would kill the script and leave its mounts and nodes behind.
 set(seconds 1500)
 math(EXPR seconds_at_most "${seconds} + 120")
-foreach(test ${working} ${waiting} ${alone})
-  set(lanes lane0 lane1)
-  set(parity 0)
-  if(test IN_LIST working)
-    set(lanes lane0)
-  elseif(test IN_LIST waiting)
-    set(lanes lane1)
-    set(parity 1)
+foreach(test ${long} ${short})
+  set(labels mount)
+  foreach(label sized timed sanitized)
+    if(test IN_LIST ${label})
+      list(APPEND labels ${label})
+    endif()
+  endforeach()
+  set(cost 1000)
+  if(test IN_LIST long)
+    set(cost 2000)
   endif()
   add_test(NAME mount_${test} COMMAND timeout -k 60 ${seconds} ${CMAKE_CURRENT_SOURCE_DIR}/${test}.sh)
   set_tests_properties(mount_${test} PROPERTIES
-    LABELS mount COST 1000 RESOURCE_LOCK "${lanes}" SKIP_RETURN_CODE 77 TIMEOUT ${seconds_at_most}
-    ENVIRONMENT "CHORDFS_BIN=${CMAKE_BINARY_DIR}/bin;CHORDFS_TEST_PORT_PARITY=${parity}")
+    LABELS "${labels}" COST ${cost} SKIP_RETURN_CODE 77 TIMEOUT ${seconds_at_most}
+    ENVIRONMENT "CHORDFS_BIN=${CMAKE_BINARY_DIR}/bin")
 endforeach()
-# This test runs a Linux kernel as a program, some ten times slower than the machine. Beside simulations its calls would
-# take seconds.
-set_tests_properties(mount_old_kernel PROPERTIES RUN_SERIAL ON)
+# These tests keep whole processors busy even at the short size, so fewer tests run beside them.
+set_tests_properties(mount_busy mount_old_kernel PROPERTIES PROCESSORS 2)

@@ -1,16 +1,11 @@
 #!/usr/bin/env bash
 # Addresses as people read and type them: IPv6, names, a host whose first address is dead, one that nobody else reaches.
 # In a network and with an /etc/hosts of its own.
-if [ -z "${CHORDFS_TEST_NETWORK-}" ]; then
-  own=(unshare --net --mount --propagation slave)
-  "${own[@]}" ip link add home type veth peer name away 2>/dev/null || { echo "skipped: no network of its own to be had"; exit 77; }
-  exec "${own[@]}" env CHORDFS_TEST_NETWORK=own "$0"
-fi
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-ip link set lo up
-ip link add home type veth peer name away
+isolated || skip "no network of its own to be had"
+ip link add home type veth peer name away || skip "no veth pair can be made here"
 ip link set away up
 ip link set home up
 ip address add 10.9.0.1/24 dev home

@@ -4,7 +4,7 @@
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-steps=(600 3000)
+steps=("$(sized 100 600)" "$(sized 300 3000)")
 [ -z "${CHORDFS_TEST_BRIEF-}" ] || steps=(100 300)
 start_node a
 mount_ring one a

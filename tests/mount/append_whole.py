@@ -7,7 +7,9 @@ import mmap
 import os
 import sys
 
-RECORDS = 12
+from settings import sized
+
+RECORDS = sized(3, 12)
 wrong = []
 
 

@@ -14,7 +14,6 @@ refuses() {
   grep -qE -- "$pattern" "$work/log/refusal" || fail "$what: does not say $pattern: $(cat "$work/log/refusal")"
   step "$what: $(cat "$work/log/refusal")"
 }
-left_out() { step "left out: $*"; }
 node_program=$bin/chordfs-node
 mount_program=$bin/chordfs-mount
 node_refuses() {  # node_refuses CODE "what" PATTERN DATA ARGUMENT...
@@ -147,7 +146,7 @@ if mount -t tmpfs -o size=1m,ro none "$work/small" 2>/dev/null; then
   node_refuses 1 "a read-only data directory" 'small.*Read-only file system.*--data' "$work/small" "$port"
   umount "$work/small"
 else
-  left_out "read-only data directory: mounting a tmpfs is not permitted"
+  skip_part "read-only data directory: mounting a tmpfs is not permitted"
 fi
 
 # ---- Mount points ----
@@ -169,7 +168,7 @@ if [ $code -eq 0 ]; then
   exec 3</dev/null
   refuses 4 "no /dev/fuse" '/dev/fuse is missing' unshare -m bash -c "$hidden" "$work" "$mount_program" "$(at nofuse)" --via "$(peer a)"
 else
-  left_out "no /dev/fuse: a mount namespace is not permitted"
+  skip_part "no /dev/fuse: a mount namespace is not permitted"
 fi
 
 # ---- Damage in what is stored ----

@@ -3,6 +3,7 @@
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
+arcs=  # A newcomer gets the default.
 start_node first
 start_node second first
 step "two nodes serve: $(peer first) and $(peer second)"
@@ -16,8 +17,9 @@ cd "$(at ring)"
 [ -z "$(ls -A)" ] || fail "a new ring is not empty"
 step "mounted through the second, by its port alone"
 
-cp "$bin/chordfs" program
-cmp "$bin/chordfs" program
+large_file chordfs "$work/program"
+cp "$work/program" program
+cmp "$work/program" program
 echo "hello, ring" >hello
 [ "$(cat hello)" = "hello, ring" ] || fail "cat"
 mkdir -p deep/er
@@ -58,7 +60,7 @@ programs=$bin
 if [ "$(id -u)" -eq 0 ]; then
   # Copied, because the checkout may lie where others may not look.
   programs=$work/bin
-  cp -r "$bin" "$programs"
+  install -D -t "$programs" "$bin/chordfs-node" "$bin/chordfs-mount"
   chmod 755 "$work" "$programs"
   chown -R nobody "$home"
   as_user=(setpriv --reuid=nobody --clear-groups)

@@ -11,7 +11,7 @@ m=$(at m)
 part() { python3 "$here/beginnings.py" "$@"; }
 part archive "$work/archive"
 
-for round in {1..6}; do
+for round in $(sized "1 4" "$(seq 6)"); do
   top=$m/$round told=$work/told-$round
   mkdir "$top" "$top/tar" "$told"
   touch "$told"/{tar,git,sqlite}

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Half a GiB (CHORDFS_TEST_MIB=1024: a whole one) that compresses in no way, written through one mount and read by another through another node.
+# A file of half a GiB at full size (CHORDFS_TEST_MIB: another size) that compresses in no way, written through one
+# mount and read by another through another node.
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-mib=${CHORDFS_TEST_MIB:-512}
+mib=${CHORDFS_TEST_MIB:-$(sized 48 512)}
 # Always the same bytes: AES in counter mode under a fixed key.
 generate() {
   set +o pipefail
@@ -26,12 +27,16 @@ start=$EPOCHREALTIME
 step "read through another node, $(speed): $expected"
 
 # From the middle, not aligned to anything.
-cmp <(generate | tail -c +300000002 | head -c 5000000) <(tail -c +300000002 "$(at reader)/big" | head -c 5000000) ||
+middle=$(sized 30000002 300000002)
+cmp <(generate | tail -c "+$middle" | head -c 5000000) <(tail -c "+$middle" "$(at reader)/big" | head -c 5000000) ||
   fail "a piece from the middle differs"
 chordfs keep-deleted 0 --via "$(peer a)"
 rm "$(at reader)/big"
 must_fail "stat of what the other mount has removed" stat "$(at writer)/big"
-stored() { du -sm "$work/data" | cut -f 1; }
+# The nodes' preallocated logs alone are larger than a file of the short size, so that size counts only the blocks.
+counted=("$work/data")
+full_size || counted=("$work"/data/*/blocks)
+stored() { du -scm "${counted[@]}" 2>/dev/null | tail -n 1 | cut -f 1; }
 shrunk() { [ "$(stored)" -lt $((mib / 2)) ]; }
 wait_until "the nodes give the space back (they hold $(stored) MiB)" 120 shrunk
 step "a piece from the middle; removed, and the nodes hold $(stored) MiB"

@@ -5,8 +5,8 @@
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-load=${CHORDFS_TEST_LOAD:-40}
-rounds=${CHORDFS_TEST_ROUNDS:-12}
+load=${CHORDFS_TEST_LOAD:-$(sized 3 40)}
+rounds=${CHORDFS_TEST_ROUNDS:-$(sized 4 12)}
 
 start_ring a b c
 mount_ring m a

@@ -16,13 +16,17 @@ copy_on() {  # Until told to stop, but once at least.
     round=$((round + 1))
     cp -a "$work/tree" "$(at m)/during$round" || return 1
     echo $round >"$work/rounds"
+    full_size || sleep 1
   done
 }
 CHORDFS_TEST=$work copy_on &  # Marked: what it started goes with it, should the test fail.
 copier=$!
 background+=("$copier")
 read_on() {
-  until [ -e "$work/enough" ]; do diff -r --no-dereference "$work/tree" "$(at m)/before" || return 1; done
+  until [ -e "$work/enough" ]; do
+    diff -r --no-dereference "$work/tree" "$(at m)/before" || return 1
+    full_size || sleep 0.5
+  done
 }
 CHORDFS_TEST=$work read_on >"$work/log/read_on" 2>&1 &
 reader=$!

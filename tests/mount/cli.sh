@@ -4,6 +4,7 @@
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
+arcs=  # The test checks the default.
 start_ring a b c
 CHORDFS_VIA=$(peer a)
 export CHORDFS_VIA

@@ -11,6 +11,8 @@ import stat
 import sys
 import time
 
+from settings import sized
+
 one, two = sys.argv[1:3]
 rng = random.Random(7)
 wrong = []
@@ -52,7 +54,7 @@ until = time.monotonic() + 1.5
 while time.monotonic() < until:
     os.listdir(f"{one}/shared"), os.listdir(f"{two}/shared")
 
-for turn in range(600):
+for turn in range(sized(100, 600)):
     doer, looker = (one, two) if rng.random() < 0.5 else (two, one)
     name = rng.choice("abcdef")
     path, seen = f"{doer}/shared/{name}", f"{looker}/shared/{name}"
@@ -89,7 +91,7 @@ for turn in range(600):
         break
 
 # A file that is never opened, looked at right before and after each change: by its name, or in a listing.
-for turn in range(100):
+for turn in range(sized(25, 100)):
     maker, doer, looker = rng.choice([one, two]), *rng.sample([one, two], 2)
     folder = f"closed{turn // 5}"
     if turn % 5 == 0:

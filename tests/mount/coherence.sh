@@ -13,10 +13,12 @@ wait_whole a
 python3 -B "$here/coherence.py" "$(at one)" "$(at two)" || fail "the mounts do not agree"
 step "names, attributes, contents and listings, changed here and looked at there: always as they are"
 
+root_for "writing to a set-id file as another user" || true
 python3 -B "$here/coherence_open.py" "$(at one)" "$(at two)" || fail "the mounts do not agree on a file that both have open"
 step "one file open through both, written without fsync: the next read, stat and mapped page there shows it"
 
-python3 -B "$here/coherence_shared.py" "$(at one)" "$(at two)" || fail "one file written through both mounts at once"
+python3 -B "$here/coherence_shared.py" "$(at one)" "$(at two)" "$(sized 1.5 8)" ||
+  fail "one file written through both mounts at once"
 step "one file that a program on each writes at the same time, in the same pages: no call failed, nothing is lost"
 
 one=$(at one) two=$(at two)
@@ -26,6 +28,16 @@ cat "$two/open" >/dev/null
 for _ in $(seq 40); do stat "$two/open" >/dev/null; sleep 0.02; done  # Until it is leased.
 exec 7<"$two/open"
 rm "$one/open"
+# A new or busy leader purges nothing, so the test first waits until it has seen another removed file go.
+purges() {
+  local before
+  : >"$one/sentinel"
+  before=$(inodes_in_ring a)
+  rm "$one/sentinel"
+  sleep 1
+  [ "$(inodes_in_ring a)" -lt "$before" ]
+}
+wait_until "a removed file that nobody has open is purged" 120 purges
 sleep 3  # The leader looks for orphans twice a second.
 cmp "$work/open" - <&7 || fail "a file that two had open went with its name"
 exec 7<&-

@@ -10,6 +10,8 @@ import os
 import random
 import sys
 
+from settings import sized
+
 one, two = sys.argv[1:3]
 rng = random.Random(11)
 wrong = []
@@ -153,11 +155,11 @@ def play_set_id():
 
 
 play_set_id()
-play_mapped(20)
-play_opened(50)
-play_grown(200)
-play("small", SMALL, 400)
-play("large", LARGE, 250)
+play_mapped(sized(6, 20))
+play_opened(sized(15, 50))
+play_grown(sized(30, 200))
+play("small", SMALL, sized(60, 400))
+play("large", LARGE, sized(30, 250))
 for line in wrong:
     print(line)
 sys.exit(1 if wrong else 0)

@@ -32,7 +32,7 @@ def write(path, mine, told, longest, until):
     seen = {}
     fd = os.open(path, os.O_RDWR)
     calls = 0
-    while time.monotonic() < until:
+    while calls == 0 or time.monotonic() < until:
         begun = time.monotonic()
         number = dice.choice(list(versions))
         if dice.random() < READS:

@@ -4,8 +4,8 @@
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-wide_tree "$work/tree" 300
-cp "$bin/chordfs" "$work/tree/"
+wide_tree "$work/tree" "$(sized 40 300)"
+large_file chordfs "$work/tree/chordfs"
 node_options=(--sweep-every 2)
 start_ring a b c d e f
 export CHORDFS_VIA
@@ -23,7 +23,7 @@ copy_on() {
   until [ -e "$work/enough" ]; do
     round=$((round + 1))
     cp -a "$work/tree" "$m/during$round" || return 1
-    sleep 1
+    sleep "$(sized 2 1)"
   done
 }
 start_copying() {

@@ -11,6 +11,8 @@ import re
 import subprocess
 import sys
 
+from settings import TIMED
+
 # What a mount spends in each 10 ms however few calls there are, so that a busy machine is not over the budget: the kernel
 # asks again for a directory, the mount asks arcs for orphans, and tells them ten times a second which files it has closed.
 ANYWAY = (1, 0.3, 0.1, 0.6)
@@ -88,7 +90,7 @@ def compare(calls, rest, before, after, what, *budget):
     most = [one + max(more, anyway) * elapsed / 10 / int(calls) for (one, more), anyway in zip(parts, ANYWAY)]
     most.append(CHORES_MAX)
     print(f"{what:<24}" + "".join(f"{one:6.2f} /{limit:5.2f}" for one, limit in zip(each, most)))
-    return any(one > limit for one, limit in zip(each, most))
+    return TIMED and any(one > limit for one, limit in zip(each, most))
 
 
 if __name__ == "__main__":

@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # What calls of programs cost, in counts, because these are the same on a busy machine: requests of the kernel to the
 # mount, of the mount to arcs, entries in the arcs' logs, messages among nodes. A call that exceeds its budget fails this
-# test. If a change makes a call cheaper, lower its budget.
+# test. If a change makes a call cheaper, lower its budget. The budgets allow for periodic work by the elapsed time, so only
+# a timed run asserts them.
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-calls=300
+calls=$(sized 30 300)
 unset CHORDFS_TEST_DIRSYNC
 export top
 top=$(at m)/work
@@ -33,7 +34,7 @@ all_counted() {
 # The nodes always have something to tell one another. How much that is in a second, is seen while nothing else happens.
 # A new ring has more to tell, so the quietest of these seconds counts.
 all_counted >"$work/rest"
-for _ in {1..8}; do
+for _ in $(seq "$(sized 2 8)"); do
   sleep 1
   all_counted >>"$work/rest"
 done
@@ -79,12 +80,13 @@ remount_ring m a b c
 budget "stat, cold" 1.1 0.2 0.2 4 'os.stat(f"s{i}")'
 remount_ring m a b c
 budget "read 4 KiB, cold" 6.3 0.3 0.2 4 'read(f"s{i}")'
-mkdir -p "$top"/above/tree/{0..29}
-touch "$top"/above/tree/{0..29}/{0..9}
+mapfile -t folders < <(seq -f "$top/above/tree/%g" 0 $((calls / 10 - 1)))
+mkdir -p "${folders[@]}"
+for folder in "${folders[@]}"; do touch "$folder"/{0..9}; done
 remount_ring m a b c
 # Each directory costs a listing and an entry. The path leads through "tree", which changes all the while.
 # This comes last, because the nodes write more entries for these files ten seconds later.
-budget "rm -rf, a file" 4 0.25+1 0.3+1 3+8 "i or subprocess.check_call(['rm', '-rf', *(f'$top/above/tree/{d}' for d in range(30))])"
+budget "rm -rf, a file" 4 0.25+1 0.3+1 3+8 "i or subprocess.check_call(['rm', '-rf', *(f'$top/above/tree/{d}' for d in range($calls // 10))])"
 
 # With -o dirsync each name reaches the ring before its call returns.
 mount_options=(-o dirsync)

@@ -2,7 +2,7 @@
 
     every_step.py record PROGRAM FOLDER                runs it on a disk, notes the files after each step, prints how many
     every_step.py run PROGRAM FOLDER TOP STEP SERVER   runs it in TOP, and freezes the process SERVER after that step
-    every_step.py check PROGRAM FOLDER TOP...          the n-th TOP is as after one of the first n steps, and has what was synced
+    every_step.py check PROGRAM FOLDER TOP...          a TOP named *-n is as after one of the first n steps, and has what was synced
 """
 import hashlib
 import io
@@ -123,7 +123,8 @@ def run(program, folder, top, last, server):
 def check(program, folder, *tops):
     history = json.loads((folder / "history").read_text())
     behind = 0
-    for last, top in enumerate(tops, 1):
+    for top in tops:
+        last = int(top.rpartition("-")[2])
         synced = max(i for i in range(last + 1) if history[i][0] in ("fsync", "fdatasync"))
         found = files_in(top)
         differences = sorted(set(found.items()) ^ set(history[last][1].items()))

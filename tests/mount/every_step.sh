@@ -10,10 +10,12 @@ part() { python3 "$here/every_step.py" "$1" "$2" "$work/$2" "${@:3}"; }
 start_ring a b c
 wait_whole a
 declare -A steps=()
+# The short size tries every fourth step, counted back from the last.
+chosen_steps() { seq "${steps[$1]}" "$(sized -4 -1)" 1 | tac; }
 for program in tar git sqlite; do
   steps[$program]=$(part record $program)
   [ "${steps[$program]}" -ge 10 ] || fail "$program has only ${steps[$program]} steps"
-  for last in $(seq "${steps[$program]}"); do
+  for last in $(chosen_steps $program); do
     mount_ring m a b c
     part run $program "$(at m)/$program-$last" "$last" "$(server_of m)" || fail "$program, up to step $last"
     kill_mount m
@@ -22,7 +24,8 @@ done
 
 mount_ring m a b c
 for program in tar git sqlite; do
-  mapfile -t tops < <(seq -f "$(at m)/$program-%g" "${steps[$program]}")
+  tops=()
+  for last in $(chosen_steps $program); do tops+=("$(at m)/$program-$last"); done
   said=$(part check $program "${tops[@]}") || fail "the ring has no beginning of what $program did"
   step "$said"
 done

@@ -10,8 +10,8 @@ mount_ring m a
 verified() {  # verified NAME OPTION...: writes, and reads what it wrote while it writes and at the end.
   local name=$1
   mkdir -p "$(at m)/$name"
-  fio --name="$name" --directory="$(at m)/$name" --size=6m --numjobs=3 --thread --randrepeat=1 --verify=crc32c --verify_fatal=1 \
-    --group_reporting --output="$work/log/fio" "${@:2}" >"$work/log/fio.err" 2>&1 ||
+  fio --name="$name" --directory="$(at m)/$name" --size="$(sized 1m 6m)" --numjobs=3 --thread --randrepeat=1 \
+    --verify=crc32c --verify_fatal=1 --group_reporting --output="$work/log/fio" "${@:2}" >"$work/log/fio.err" 2>&1 ||
     { cat "$work/log/fio.err" "$work/log/fio" >&2; fail "fio $name"; }
 }
 run() {
@@ -27,7 +27,7 @@ each() {  # each FUNCTION: with every combination.
   "$1" libaio-direct --ioengine=libaio --iodepth=16 --direct=1 --rw=randwrite --bsrange=4k-64k
   "$1" io_uring --ioengine=io_uring --iodepth=16 --rw=randwrite --bs=8k
   "$1" io_uring-direct --ioengine=io_uring --iodepth=16 --direct=1 --rw=randwrite --bsrange=4k-64k
-  "$1" sync-appended --ioengine=sync --rw=write --bs=20k --sync=1 --size=1m
+  "$1" sync-appended --ioengine=sync --rw=write --bs=20k --sync=1 --size="$(sized 200k 1m)"
 }
 each run
 remount_ring m c

@@ -1,8 +1,7 @@
 """Prints a TCP port of 127.0.0.1 that nobody uses, other than those given as arguments.
 
 Below the range that outgoing connections take theirs from, as the port of its page is (--web): a node that is killed
-finds both free again. Two tests that run at once take even ports and odd ones (CHORDFS_TEST_PORT_PARITY)."""
-import os
+finds both free again."""
 import random
 import socket
 import sys
@@ -25,7 +24,7 @@ def is_free(number):
 
 
 while True:
-    port = random.randrange(10000 + int(os.environ.get("CHORDFS_TEST_PORT_PARITY", "0")), last - PAGE, 2)
+    port = random.randrange(10000, last - PAGE)
     if port not in taken and is_free(port) and is_free(port + PAGE):
         print(port)
         break

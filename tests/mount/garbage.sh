@@ -55,9 +55,10 @@ grep -ch 'blocks that no file names are deleted' "$work"/log/node-*.log | awk '{
 step "its garbage is gone: $(named) bytes of blocks, all of them named"
 
 nothing_held() { local name; for name in a b c; do [ "$(held "$name")" -eq 0 ] || return 1; done; }
-for round in 1 2 3 4; do
+rounds=$(sized 2 4) file_mb=$(sized 8 40)
+for round in $(seq "$rounds"); do
   for number in 1 2 3; do
-    dd if=/dev/zero of="$(at m)/large.$number" bs=1M count=40 conv=fsync status=none || fail "no room in round $round"
+    dd if=/dev/zero of="$(at m)/large.$number" bs=1M count="$file_mb" conv=fsync status=none || fail "no room in round $round"
   done
   rm -f "$(at m)"/*
   # Once the mount that deleted them is gone before the blocks are.
@@ -67,7 +68,7 @@ done
 # The records' own log is all that may have grown.
 room_is_back() { [ "$(used)" -le $((used_before + 65536)) ]; }
 wait_until "df tells of the room" 60 room_is_back
-step "480 MB written and deleted on disks of $volume_mb MB: $(used) KB used"
+step "$((rounds * 3 * file_mb)) MB written and deleted on disks of $volume_mb MB: $(used) KB used"
 
 chordfs verify --via "$(peer a)" >"$work/log/verify" 2>&1 || { tail -n 5 "$work/log/verify" >&2; fail "chordfs verify"; }
 unmount_ring m

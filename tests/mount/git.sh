@@ -13,7 +13,8 @@ git config --global advice.detachedHead false
 mkdir "$work/origin"
 cd "$work/origin"
 git init -q
-for commit in $(seq 40); do
+commits=$(sized 8 40)
+for commit in $(seq "$commits"); do
   for file in $(seq 10); do
     mkdir -p "part$((file % 4))/$((commit % 7))"
     seq "$commit" $((commit * file * 30)) >"part$((file % 4))/$((commit % 7))/file$commit.$file"
@@ -38,7 +39,13 @@ clone() {
   step "cloned $2: status and fsck are clean"
 }
 clone "$work/origin" copy
-if git -C "$root" rev-parse -q --verify HEAD >/dev/null 2>&1; then clone "$root" project; fi
+if full_size; then
+  if git -C "$root" rev-parse -q --verify HEAD >/dev/null 2>&1; then
+    clone "$root" project
+  else
+    skip_part "$root is not a Git repository, so it cannot be cloned"
+  fi
+fi
 
 cd "$(at m)/copy"
 git checkout -q -b work
@@ -55,6 +62,6 @@ remount_ring m c
 clean "$(at m)/copy"
 git clone -q "$(at m)/copy" "$work/back"
 clean "$work/back"
-[ "$(git -C "$work/back" rev-list --count HEAD)" -eq 43 ] || fail "commits are missing"
+[ "$(git -C "$work/back" rev-list --count HEAD)" -eq $((commits + 3)) ] || fail "commits are missing"
 step "committed, merged, repacked, gc; a fresh mount is clean, and so is a clone from it"
 finish

@@ -17,12 +17,14 @@ says() {
   step "$1: $(grep -E "$2" "${node_log[b]}" | tail -1 | cut -d ' ' -f 2- | cut -c 1-160)"
 }
 
+# A node accepts half as many connections as it may open files, so a low limit keeps the crowds small.
+full_size || ulimit -n 1024
 start_ring a b c
 mount_ring m b
 tree=$work/tree
 mkdir "$tree"
-cp -r /usr/include/linux "$tree/"
-cp "$bin/chordfs" "$tree/program"
+cp -r "/usr/include/$(sized linux/usb linux)" "$tree/"
+large_file chordfs "$tree/program"
 
 # Somebody works all the while: copies, compares, clears away, until told to stop.
 work_on() {
@@ -31,6 +33,7 @@ work_on() {
     round=$((round + 1))
     cp -r "$tree" "$(at m)/copy" && diff -r --no-dereference "$tree" "$(at m)/copy" && rm -r "$(at m)/copy" || return 1
     echo "$round" >"$work/rounds"
+    full_size || sleep 1
   done
 }
 work_on >"$work/log/work" 2>&1 &
@@ -75,7 +78,7 @@ still_right "slow peers"
 # As many connections as the node takes, and some more.
 limit=$(awk '/^Max open files/ { print $5 == "unlimited" ? 20000 : $5 }' "/proc/${node_pid[b]}/limits")
 cap=$((limit / 2 < 10000 ? limit / 2 : 10000))
-[ "$cap" -eq 10000 ] || echo "no more than $cap connections, because a process may have only $limit files open here"
+[ "$cap" -eq 10000 ] || ! full_size || skip_part "crowds of 10,000 connections: a process may have only $limit files open here"
 for kind in silent crowd half_handshakes; do
   : >"$work/log/$kind"
   python3 "$here/hostile_peer.py" "${node_port[b]}" $kind $((cap + 200)) >"$work/log/$kind" 2>&1 &

@@ -4,8 +4,10 @@
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-kills=${CHORDFS_TEST_KILLS:-50} mib=${CHORDFS_TEST_MIB:-64} tree=/usr/include/openssl
+kills=${CHORDFS_TEST_KILLS:-$(sized 8 50)} mib=${CHORDFS_TEST_MIB:-$(sized 4 64)} tree=/usr/include/$(sized arpa openssl)
 [ -z "${CHORDFS_TEST_BRIEF-}" ] || kills=8 mib=4 tree=/usr/include/arpa
+# This test sends SIGSEGV on purpose, which AddressSanitizer would report as an error.
+ASAN_OPTIONS+=:handle_segv=0
 part() { CHORDFS_TEST=$work timeout 900 python3 "$here/keeper.py" "$@"; }
 # A copy of the program, which can be replaced.
 install_program() { install -D "$1" "$work/bin/new" && mv "$work/bin/new" "$work/bin/chordfs-mount"; }
@@ -73,7 +75,7 @@ same_tree "$work/tree" "$(at other)/copy0"
 git -C "$(at other)/clone0" fsck --strict || fail "the clone, through another mount"
 step "$kills kills; the longest pause was $longest ms"
 
-if [ "$(id -u)" -eq 0 ]; then
+if root_for "--replace by another user"; then
   for pid in "${mount_pid[m]}" "$(server_of m)"; do
     [ "/proc/$pid/exe" -ef "$work/bin/chordfs-mount" ] || fail "process $pid runs the program that was replaced"
   done

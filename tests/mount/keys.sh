@@ -16,6 +16,7 @@ mount_as() {  # mount_as MEMBER NAME VIA...
   CHORDFS_KEYS=$root_keys
 }
 
+arcs=  # hostile_peer.py derives session numbers from the default number of arcs.
 start_ring a b c
 mount_ring m a b c
 echo text >"$(at m)/file"
@@ -23,7 +24,7 @@ echo text >"$(at m)/file"
 
 # ---- Other users ----
 
-if [ "$(id -u)" -eq 0 ]; then
+if root_for "acting as another user"; then
   chmod 755 "$work" "$work/mnt"
   install -D -m 755 -t "$work/programs" "$bin/chordfs" "$bin/chordfs-mount"
   mkdir "$work/home"
@@ -36,6 +37,8 @@ if [ "$(id -u)" -eq 0 ]; then
     must_fail "another user mounts" unshare -m bash -c 'mount --bind "$0/fuse" /dev/fuse && exec "$@"' "$work" \
       "${as_nobody[@]}" "$work/programs/chordfs-mount" "$work/home/m" --via "$(peer a)"
     says 'lets in only who has a key'
+  else
+    skip_part "a mount by another user: making a device is not permitted here"
   fi
   step "another user of the machine gets nothing"
 fi
@@ -86,7 +89,8 @@ step "a careless key is refused"
 
 # ---- Sessions ----
 
-# Only who leads a session's arc can close it.
+# Only who leads a session's arc can close it, so the leaders must have settled.
+wait_whole a
 for node in a b c; do as writer python3 "$here/hostile_peer.py" "${node_port[$node]}" close_sessions 2; done >closed
 refused=$(awk '{ sum += $2 } END { print sum }' closed)
 [ "$refused" -ge 2 ] || fail "$refused attempts to close the sessions of two mounts were refused"

@@ -1,11 +1,13 @@
 #!/usr/bin/env bash
 # Five nodes killed at once while one program writes, syncs and logs what was acknowledged, and another unpacks a tar:
 # started again, the first read succeeds within the bound after the last node is up, and everything acknowledged is there.
-# CHORDFS_TEST_BOUND: seconds; the issue says 5. CHORDFS_TEST_ROUNDS: how often.
+# CHORDFS_TEST_BOUND: seconds in a timed run (5). CHORDFS_TEST_ROUNDS: how often.
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source=tests/mount/acknowledged_lib.sh
+. "$here/acknowledged_lib.sh"
 
-bound=${CHORDFS_TEST_BOUND:-5}
+bound=$(time_limit "${CHORDFS_TEST_BOUND:-5}")
 rounds=${CHORDFS_TEST_ROUNDS:-1}
 real_tree "$work/tree"
 tar -C "$work/tree" --format=posix -cf "$work/tree.tar" .  # Times to the nanosecond.
@@ -64,18 +66,18 @@ print(f"      after the last node is up: the first read after {first:.2f} s, all
 sys.exit(0 if first <= bound else 1)
 PY
 
-acknowledge() { python3 "$here/acknowledged.py" "$@"; }
-enough() { [ -e "$work/manifest-$round" ] && [ "$(wc -l <"$work/manifest-$round")" -ge $((30 + round)) ] || gone "$writer"; }
 for round in $(seq "$rounds"); do
   mkdir "$(at m)/synced-$round"
-  CHORDFS_TEST=$work acknowledge write "$(at m)/synced-$round" "$work/manifest-$round" "$work/stop" "$round" \
+  acknowledge write "$(at m)/synced-$round" "$work/manifest-$round" "$work/stop" "$round" \
     >"$work/log/writer-$round" 2>&1 &
   writer=$!
   mkdir "$(at m)/unpacked-$round"
-  CHORDFS_TEST=$work tar -C "$(at m)/unpacked-$round" -xpf "$work/tree.tar" >"$work/log/tar-$round" 2>&1 &
+  # The archive repeats without end, so tar is still at work however long the writer takes.
+  CHORDFS_TEST=$work tar -C "$(at m)/unpacked-$round" --ignore-zeros -xpf <(while cat "$work/tree.tar"; do :; done) \
+    >"$work/log/tar-$round" 2>&1 &
   unpacker=$!
   background+=("$writer" "$unpacker")
-  wait_until "files are written and synced" 120 enough
+  wait_until "files are written and synced" 120 enough "$work/manifest-$round" $(($(sized 15 30) + round)) "$writer"
   running "$writer" || { cat "$work/log/writer-$round" >&2; fail "the writer ended before anything happened"; }
   running "$unpacker" || { tail -3 "$work/log/tar-$round" >&2; fail "tar was over before the nodes were killed"; }
   kill_all_nodes

@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
 # One of five nodes is killed, or frozen for six seconds, in the middle of `cp -a` of a real tree and of a large write:
 # no error reaches them, no call takes longer than the bound, and what was written is what was meant.
-# CHORDFS_TEST_IDLEST=1: also one that leads little. CHORDFS_TEST_MIB=1024: the write of 1 GiB. CHORDFS_TEST_BOUND: seconds; the issue says 3.
+# CHORDFS_TEST_IDLEST=1: also one that leads little. CHORDFS_TEST_MIB=1024: the write of 1 GiB.
+# CHORDFS_TEST_BOUND: seconds in a timed run (3).
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 bound=${CHORDFS_TEST_BOUND:-3}
-mib=${CHORDFS_TEST_MIB:-128}
+mib=${CHORDFS_TEST_MIB:-$(sized 18 128)}
 real_tree "$work/tree"
 objects=$(find "$work/tree" | wc -l)
 openssl enc -aes-256-ctr -nosalt -K "$(printf '%064d' 20)" -iv "$(printf '%032d' 0)" -in /dev/zero 2>/dev/null |
@@ -29,22 +30,28 @@ victim() {
     python3 "$here/ring_facts.py" "$1" "${node_port[b]}" "${node_port[c]}" "${node_port[d]}" "${node_port[e]}")"
 }
 
-# What writes, started in the background as $worker, and whether a third of it is done.
+# start_copy and start_big start the writer as $worker and return when a third is done. The writer depends on a small pipe
+# that only rest_copy or rest_big serves from then on, so it cannot finish before the fault, however late this script runs.
 start_copy() {
-  : >"$work/log/cp-$1"
-  CHORDFS_TEST=$work cp -av "$work/tree" "$(at m)/copy-$1" >"$work/log/cp-$1" 2>"$work/log/err-$1" &
+  local line
+  mkfifo "$work/pipe-$1"
+  CHORDFS_TEST=$work python3 -c 'import fcntl, os, sys
+fcntl.fcntl(1, fcntl.F_SETPIPE_SZ, 4096)
+os.execvp("cp", ["cp", "-av", *sys.argv[1:]])' "$work/tree" "$(at m)/copy-$1" 2>"$work/log/err-$1" >"$work/pipe-$1" &
   worker=$!
+  exec {pipe}<"$work/pipe-$1"
+  for ((line = 0; line < objects / 3; ++line)); do read -r -u "$pipe" || break; done
 }
-third_copy() { [ "$(wc -l <"$work/log/cp-$1")" -ge $((objects / 3)) ] || gone "$worker"; }
+rest_copy() { cat <&"$pipe" >/dev/null; }
+third=$((mib * 1024 * 1024 / 3))
 start_big() {
-  CHORDFS_TEST=$work dd if="$work/big" of="$(at m)/big-$1" bs=1M conv=fsync status=none 2>"$work/log/err-$1" &
+  mkfifo "$work/pipe-$1"
+  CHORDFS_TEST=$work dd of="$(at m)/big-$1" bs=1M iflag=fullblock conv=fsync status=none 2>"$work/log/err-$1" <"$work/pipe-$1" &
   worker=$!
+  exec {pipe}>"$work/pipe-$1"
+  head -c "$third" "$work/big" >&"$pipe" || true  # The caller reports a writer that has ended.
 }
-third_big() {
-  local wrote
-  wrote=$(awk '/^wchar/ { print $2 }' "/proc/$worker/io" 2>/dev/null) || return 0
-  [ "${wrote:-0}" -ge $((mib * 1024 * 1024 / 3)) ] || gone "$worker"
-}
+rest_big() { tail -c "+$((third + 1))" "$work/big" >&"$pipe"; }
 
 # disturb RUN copy|big kill|freeze busiest|idlest
 disturb() {
@@ -55,8 +62,6 @@ disturb() {
   background+=("$worker")
   start=$EPOCHREALTIME
   ended_or_failed() { gone "$worker" || [ -s "$work/log/err-$run" ]; }
-  # No pause between two looks: a large write may be over in a second.
-  until "third_$what" "$run"; do :; done
   running "$worker" || { cat "$work/log/err-$run" >&2; fail "$run: the write was over before a third was seen"; }
   if [ "$way" = kill ]; then
     kill -s KILL "${node_pid[$node]}"
@@ -64,6 +69,9 @@ disturb() {
     kill -s STOP "${node_pid[$node]}"
   fi
   running "$worker" || fail "$run: the write was over before the node was gone"
+  "rest_$what" &
+  background+=($!)
+  exec {pipe}>&-
   if [ "$way" = kill ]; then
     wait "${node_pid[$node]}" 2>/dev/null || true
     unset "node_pid[$node]"
@@ -77,7 +85,7 @@ disturb() {
   wait "$worker" || code=$?
   took=$(echo "$start $EPOCHREALTIME" | awk '{ printf "%.1f", $2 - $1 }')
   [ $code -eq 0 ] || fail "$run: ended with code $code"
-  stop_probe "$run" "$bound s"
+  stop_probe "$run"
   step "$run: $node, where $4 is, $way; written in $took s without an error"
   [ "$way" = freeze ] || restart_node "$node"
   wait_whole a

@@ -17,39 +17,72 @@
 #   adorned_tree DIR            one of everything that tar and rsync can carry; same_adornments A B: its lists, attributes, devices
 #   wide_tree DIR COUNT         so many small files, a hundred to a directory, and one directory that is split
 #   is WHAT FOUND EXPECTED · fails_saying PATTERN COMMAND... · field EXPRESSION (of the JSON j) · verifies NAME · blocks_of NAME
+#   sized SHORT FULL            prints FULL with CHORDFS_TEST_FULL=1, else SHORT; settings.py has the same for Python
+#   time_limit SECONDS          prints SECONDS with CHORDFS_TEST_TIMED=1, else a limit that only a hang exceeds
+#   arcs=COUNT                  of rings founded from then on; empty for the node's default
+#   skip REASON · skip_part REASON · root_for WHAT     a test that omits a part runs the rest, and then counts as skipped
 #
+# As root, a test runs in mount and network namespaces of its own, so that any test may run beside any other.
 # When the script ends, however it ends, its mounts, processes and files go; after a failure the ends of all logs are shown.
 # A test ends with `finish`; one that cannot run here ends with code 77 and says why.
 
 set -euo pipefail
 shopt -s inherit_errexit
 
+# The script restarts itself in new namespaces. The variable holds its process ID, which exec preserves, so a test that
+# another test starts gets namespaces of its own.
+isolated() { [ "${CHORDFS_TEST_ISOLATED-}" = $$ ]; }
+if isolated; then
+  ip link set lo up
+elif [ "${BASH_SOURCE[-1]}" = "$0" ] && unshare --mount --net ip link set lo up 2>/dev/null; then
+  CHORDFS_TEST_ISOLATED=$$ exec unshare --mount --net --propagation private "$BASH" "$0" "$@"
+fi
+
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 root=$(cd "$here/../.." && pwd)
-bin=${CHORDFS_BIN:-$root/build/bin}
+bin=${CHORDFS_BIN:-$root/build-test/bin}
 test_name=$(basename "$0" .sh)
 # Not /tmp: that may be memory, and a disk is what the nodes will have.
 work=$(mktemp -d "${CHORDFS_TEST_DIR:-/var/tmp}/chordfs-$test_name.XXXXXX")
 mkdir "$work/data" "$work/log" "$work/mnt"
 cd "$work"
 export PYTHONDONTWRITEBYTECODE=1 LC_ALL=C CHORDFS_NOTES=$work/notes CHORDFS_KEYS=$work/keys CHORDFS_JOIN_WAIT=0
+# A version manager's shim for python3 takes ten times as long to start as the interpreter, so PATH bypasses it.
+PATH=$(python3 -c 'import os, sys; print(os.path.dirname(sys.executable))'):$PATH
+
+# Sanitizers write their reports to files, because a daemon has no standard error and a test may ignore an exit code.
+# Every user may write there, because some tests run the programs without privileges.
+sanitizer_logs=$work/log/sanitizer
+mkdir -m 1777 "$sanitizer_logs"
+export ASAN_OPTIONS=${ASAN_OPTIONS:+$ASAN_OPTIONS:}log_path=$sanitizer_logs/report
+export UBSAN_OPTIONS=${UBSAN_OPTIONS:+$UBSAN_OPTIONS:}log_path=$sanitizer_logs/report
+
+full_size() { [ "${CHORDFS_TEST_FULL-}" = 1 ]; }
+sized() { if full_size; then echo "$2"; else echo "$1"; fi; }
+time_limit() { if [ "${CHORDFS_TEST_TIMED-}" = 1 ] || [ "${1%.*}" -ge 300 ]; then echo "$1"; else echo 300; fi; }
 
 declare -A node_pid=() node_port=() node_host=() node_log=() mount_pid=() runs=()
 node_options=()  # Of every node that is started from now on.
 mount_options=()
+# Three nodes spend over two seconds of CPU time on replicating the default number of arcs, even when these are empty.
+arcs=$(sized 32 '')
 background=()  # Processes of the test's own that may outlive a failure.
 
 step() { printf '%4ds  %s\n' "$SECONDS" "$*"; }
 fail() { printf 'FAILED: %s\n' "$*" >&2; exit 1; }
 skip() { printf 'skipped: %s\n' "$*"; exit 77; }
+skip_part() { step "left out: $*"; echo "$*" >>"$work/log/skipped"; }
+root_for() { [ "$(id -u)" -eq 0 ] || { skip_part "$1 needs root"; return 1; }; }
 
-# The timeout is a safety net against a hang, not a measurement.
+# The timeout is a safety net against a hang, not a measurement. Polling slows down in a long wait, because most
+# conditions start processes.
 wait_until() {
-  local what=$1 end=$((SECONDS + $2))
+  local what=$1 timeout=$2 begun=$SECONDS
   shift 2
   until "$@"; do
-    [ "$SECONDS" -lt "$end" ] || fail "gave up waiting: $what"
-    sleep 0.05
+    [ $((SECONDS - begun)) -lt "$timeout" ] || [ $((SECONDS - begun)) -lt "$(time_limit "$timeout")" ] ||
+      fail "gave up waiting: $what"
+    case $((SECONDS - begun)) in 0 | 1) sleep 0.05 ;; 2 | 3 | 4) sleep 0.2 ;; *) sleep 0.5 ;; esac
   done
 }
 
@@ -64,7 +97,10 @@ must_fail() {
 free_port() { python3 "$here/free_port.py" "${node_port[@]}"; }
 peer() { case $1 in *[!0-9]*) if [ -n "${node_port[$1]-}" ]; then echo "${node_host[$1]:-127.0.0.1}:${node_port[$1]}"; else echo "$1"; fi ;; *) echo "$1" ;; esac; }
 # A zombie is no longer running, though its number still exists.
-running() { [ -r "/proc/$1/stat" ] && [[ "$(cut -d ' ' -f 3 "/proc/$1/stat" 2>/dev/null)" != [ZX] ]]; }
+running() {
+  local state
+  { read -r _ _ state _ <"/proc/$1/stat"; } 2>/dev/null && [[ $state != [ZX] ]]
+}
 gone() { ! running "$1"; }
 marked() {  # Every process that a program started by this test is, was forked from, or left in the background.
   local all=(/proc/[0-9]*/environ)  # Before grep and cut start: they may carry the mark, too.
@@ -76,7 +112,11 @@ serving_or_dead() { grep -q serving "$2" || gone "$1"; }
 launch_node() {  # Without waiting until it serves.
   local name=$1 host log arguments=()
   [ -n "${node_port[$name]-}" ] || node_port[$name]=$(free_port)
-  [ $# -lt 2 ] || arguments=("$(peer "$2")")
+  if [ $# -ge 2 ]; then
+    arguments=("$(peer "$2")")
+  elif [ -n "$arcs" ]; then
+    arguments=(--arcs "$arcs")
+  fi
   new_log "node-$name"
   node_log[$name]=$log
   host=${node_host[$name]:-127.0.0.1}
@@ -188,12 +228,13 @@ fails_saying() {  # fails_saying PATTERN COMMAND...: it fails, and says so.
 }
 verifies() { chordfs verify --via "$(peer "$1")" >"$work/log/verify" 2>&1; }
 blocks_of() { find "$work/data/$1/blocks" -type f -not -name '.put-*' 2>/dev/null | wc -l; }
+inodes_in_ring() { chordfs ring --via "$(peer "$1")" --json | field 'sum(node.get("inodes", 0) for node in j["nodes"])'; }
 # The ring as seen from NAME has exactly so many nodes.
 ring_has() { [ "$(chordfs ring --via "$(peer "$1")" --json 2>/dev/null | python3 "$here/ring_facts.py" nodes)" = "$2" ]; }
 # Its exit code: every arc has all the copies that so many nodes can hold, and nothing is being filled.
 whole() { chordfs status --via "$(peer "$1")" --json >"$work/log/status" 2>&1; }
 wait_whole() {  # wait_whole NAME [SECONDS]
-  local end=$((SECONDS + ${2:-300}))
+  local end=$((SECONDS + $(time_limit "${2:-300}")))
   until whole "$1"; do
     [ "$SECONDS" -lt "$end" ] || { head -c 4000 "$work/log/status" >&2; fail "gave up waiting: all copies are there"; }
     sleep 0.2
@@ -217,7 +258,7 @@ start_probe() {  # start_probe RUN MOUNT BOUND: in MOUNT/probe-RUN; returns when
   local top
   top=$(at "$2")/probe-$1
   rm -f "$work/stop-probe-$1"
-  CHORDFS_TEST=$work python3 "$here/probe.py" "$top" "$work/stop-probe-$1" --bound "$3" \
+  CHORDFS_TEST=$work python3 "$here/probe.py" "$top" "$work/stop-probe-$1" --bound "$(time_limit "$3")" \
     >"$work/log/probe-$1" 2>"$work/log/probe-$1.err" &
   probe_pid[$1]=$!
   background+=("${probe_pid[$1]}")
@@ -232,7 +273,7 @@ stop_probe() {
   wait "${probe_pid[$1]}" || code=$?
   unset "probe_pid[$1]"
   python3 "$here/probe_line.py" <"$work/log/probe-$1" || { cat "$work/log/probe-$1"* >&2; fail "the probe says nothing"; }
-  [ $code -eq 0 ] || { cat "$work/log/probe-$1"* >&2; fail "$1: a call failed or took over ${2:-its bound}"; }
+  [ $code -eq 0 ] || { cat "$work/log/probe-$1"* >&2; fail "$1: a call failed or took over its bound"; }
 }
 
 # ---- Trees ----
@@ -252,15 +293,22 @@ same_tree() {
   manifest "$2" >"$work/log/manifest.2"
   same "$work/log/manifest.1" "$work/log/manifest.2" "attributes differ: $1 $2"
 }
-# Some thousand real files of /usr/include, in a directory of the test's own, with large ones among them.
+# large_file PROGRAM TARGET copies one of the programs as sample data of several blocks. The short size takes only its
+# beginning, because debug information and sanitizers make a program many times as large.
+large_file() {
+  cp --attributes-only "$bin/$1" "$2"
+  if full_size; then cat "$bin/$1"; else head -c 4500000 "$bin/$1"; fi >"$2"
+}
+# Real files of /usr/include (some thousand at full size), in a directory of the test's own, with large ones among them.
 real_tree() {
-  local part
+  local part parts=(linux c++ openssl google "$(uname -m)-linux-gnu" rocksdb)
+  full_size || parts=(linux/netfilter linux/usb openssl)
   mkdir -p "$1"
-  for part in linux c++ openssl google "$(uname -m)-linux-gnu" rocksdb; do
+  for part in "${parts[@]}"; do
     [ ! -d "/usr/include/$part" ] || cp -a "/usr/include/$part" "$1/"
   done
   # The programs themselves: several blocks each.
-  cp "$bin/chordfs" "$bin/chordfs-node" "$1/"
+  for part in chordfs chordfs-node; do large_file "$part" "$1/$part"; done
   ln -s nowhere/at/all "$1/dangling"
   ln "$1/chordfs" "$1/chordfs.link"
 }
@@ -296,12 +344,12 @@ adorned_tree() {
   chmod 1777 "$1/plain"
   touch -hd '1969-12-31 23:59:58.123456789 UTC' "$1/plain/pointing"
   touch -d '2106-02-07 06:28:17.000000001 UTC' "$1/holes"
-  if [ "$(id -u)" -eq 0 ]; then
+  if root_for "making devices and trusted attributes"; then
     mknod "$1/plain/character" c 200 7
     mknod "$1/plain/block" b 200 300
     chown 1234:5678 "$1/default/inherits"
     chown -h 4321:8765 "$1/plain/pointing"
-    cp "$bin/chordfs" "$1/capable"
+    large_file chordfs "$1/capable"
     setfattr -n security.capability -v 0x0100000200200000000000000000000000000000 "$1/capable"  # cap_net_raw+ep
     setfattr -n trusted.secret -v hidden "$1/dir"
     setfattr -h -n trusted.pointing -v link "$1/plain/pointing"
@@ -335,6 +383,8 @@ finish() {
   for name in "${!node_pid[@]}"; do stop_node "$name"; done
   [ -z "$(marked "$work")" ] || fail "processes are left: $(marked "$work")"
   if grep -slE 'Sanitizer|bug at ' "$work"/log/{node,mount}-*.log; then fail "see these logs"; fi
+  [ -z "$(ls -A "$sanitizer_logs")" ] || fail "a sanitizer has reported an error"
+  [ ! -e "$work/log/skipped" ] || skip "$(sort -u "$work/log/skipped" | paste -sd ';'); all other steps passed"
   finished=yes
 }
 
@@ -343,6 +393,9 @@ show_logs() {
   local log
   for log in "$work"/log/{node,mount}-*.log; do
     [ ! -e "$log" ] || { echo "---- $(basename "$log"), its last ${CHORDFS_TEST_TAIL:-25} lines"; tail -n "${CHORDFS_TEST_TAIL:-25}" "$log"; }
+  done
+  for log in "$sanitizer_logs"/*; do
+    [ ! -e "$log" ] || { echo "---- sanitizer $(basename "$log")"; head -n 200 "$log"; }
   done
 }
 clean_up() {

@@ -9,6 +9,8 @@
 """
 import errno, fcntl, os, signal, struct, sys, threading, time
 
+from settings import TIMED, time_limit
+
 F_OFD_SETLK, F_OFD_SETLKW = 37, 38
 FLOCK = "hhqqi4x"  # type, whence, start, len, pid
 
@@ -97,7 +99,7 @@ def ask(action):
 
 
 def until(what, condition):
-    end = time.monotonic() + 30
+    end = time.monotonic() + time_limit(30)
     while not condition():
         if time.monotonic() > end:
             sys.exit("gave up waiting: " + what)
@@ -219,12 +221,12 @@ def facts(one, two):
         def handler(*_):
             raise Signalled
         signal.signal(signal.SIGALRM, handler)
-        signal.setitimer(signal.ITIMER_REAL, 0.3)
         began = time.monotonic()
         try:
+            signal.setitimer(signal.ITIMER_REAL, 0.3)
             record(b, fcntl.F_SETLKW, fcntl.F_WRLCK)
         except Signalled:
-            return "EINTR" if time.monotonic() - began < 5 else "late"
+            return "EINTR" if time.monotonic() - began < time_limit(5) else "late"
         return "locked"
     expect("a signal", ask(interrupted), "EINTR")
     pid, waited = in_child(waits)
@@ -232,7 +234,7 @@ def facts(one, two):
     os.kill(pid, signal.SIGKILL)
     began = time.monotonic()
     expect("killed while it waits", waited(), None)
-    expect("killed at once", time.monotonic() - began < 5, True)
+    expect("killed at once", time.monotonic() - began < time_limit(5), True)
     record(a, fcntl.F_SETLK, fcntl.F_UNLCK)
     expect("nothing left of those who waited", ask(whole), False)
 
@@ -252,9 +254,17 @@ def facts(one, two):
     os.read(got, 1)
     a2 = os.open(second_here, os.O_RDWR)
     began = time.monotonic()
-    lock("fcntl", a2, True)  # Granted once the other has been refused, and has ended.
-    print("a deadlock of two mounts took %.0f ms" % ((time.monotonic() - began - 0.7) * 1000))
-    expect("who closed the circle", other(), errno.EDEADLK)
+    try:
+        lock("fcntl", a2, True)  # Granted once the other has been refused, and has ended.
+    except OSError as error:
+        # On a busy machine this request may arrive after the other's pause, and is then the one that closes the cycle.
+        if TIMED or error.errno != errno.EDEADLK:
+            raise
+        record(a, fcntl.F_SETLK, fcntl.F_UNLCK)
+        expect("who did not close the circle", other(), None)
+    else:
+        print("a deadlock of two mounts took %.0f ms" % ((time.monotonic() - began - 0.7) * 1000))
+        expect("who closed the circle", other(), errno.EDEADLK)
     os.close(a2)
     os.close(a)
 

@@ -28,32 +28,34 @@ for kind in fcntl flock ofd; do
 done
 step "kill -9 of the process that holds a lock frees it"
 
+additions=$(sized 15 50) transactions=$(sized 6 20) lines=$(sized 60 300)
 printf '%020d' 0 >"$one/counter"
-for side in "$one" "$two" "$one" "$two"; do locks counter "$side/counter" 50 & counting+=($!); done
+for side in "$one" "$two" "$one" "$two"; do locks counter "$side/counter" "$additions" & counting+=($!); done
 for pid in "${counting[@]}"; do wait "$pid" || fail "a counter failed"; done
-[ "$(cat "$one/counter")" = "$(printf '%020d' 200)" ] || fail "200 additions made $(cat "$one/counter")"
-step "four programs on two mounts add 200 to a counter, under locks"
+[ "$(cat "$one/counter")" = "$(printf '%020d' $((4 * additions)))" ] || fail "$((4 * additions)) additions made $(cat "$one/counter")"
+step "four programs on two mounts add $((4 * additions)) to a counter, under locks"
 
 python3 -c 'import sqlite3, sys
 c = sqlite3.connect(sys.argv[1]); c.execute("create table counter (value integer)")
 c.execute("insert into counter values (0)"); c.execute("create table log (who integer, value integer unique)"); c.commit()' "$one/db"
-locks database "$one/db" 20 & first=$!
-locks database "$two/db" 20 & second=$!
+locks database "$one/db" "$transactions" & first=$!
+locks database "$two/db" "$transactions" & second=$!
 wait $first || fail "sqlite on one"
 wait $second || fail "sqlite on two"
 python3 -c 'import sqlite3, sys
-c = sqlite3.connect(sys.argv[1])
+c, total = sqlite3.connect(sys.argv[1]), int(sys.argv[2])
 assert c.execute("pragma integrity_check").fetchone() == ("ok",), "integrity"
-assert c.execute("select value from counter").fetchone() == (40,), c.execute("select value from counter").fetchone()
-assert c.execute("select count(*), count(distinct who) from log").fetchone() == (40, 2)' "$two/db" || fail "the database is broken, or lost updates"
-step "one sqlite database from two mounts: 40 transactions, none lost, whole"
+assert c.execute("select value from counter").fetchone() == (total,), c.execute("select value from counter").fetchone()
+assert c.execute("select count(*), count(distinct who) from log").fetchone() == (total, 2)' "$two/db" $((2 * transactions)) ||
+  fail "the database is broken, or lost updates"
+step "one sqlite database from two mounts: $((2 * transactions)) transactions, none lost, whole"
 
 : >"$one/log"
-locks appends "$one/log" a 300 & first=$!
-locks appends "$two/log" b 300 & second=$!
+locks appends "$one/log" a "$lines" & first=$!
+locks appends "$two/log" b "$lines" & second=$!
 wait $first || fail "appending on one"
 wait $second || fail "appending on two"
-[ "$(grep -cx 'a\{99\}' "$two/log") $(grep -cx 'b\{99\}' "$one/log") $(stat -c %s "$one/log")" = "300 300 60000" ] ||
+[ "$(grep -cx 'a\{99\}' "$two/log") $(grep -cx 'b\{99\}' "$one/log") $(stat -c %s "$one/log")" = "$lines $lines $((200 * lines))" ] ||
   fail "appended lines are lost or torn: $(sort "$two/log" | uniq -c | head -5)"
 cmp "$one/log" "$two/log" || fail "the two sides read different files"
 step "O_APPEND from both sides: no line lost or torn"

@@ -1,12 +1,9 @@
 #!/usr/bin/env bash
 # The life of the Debian package on machines with systemd, by the commands of its manual: three are set up, mount by fstab,
 # boot again and are upgraded; a slow disk is found, a lost machine replaced, the package purged.
-if [ "${1-}" != --inside ]; then
-  unshare --mount --net true 2>/dev/null || { echo "skipped: only root can make machines"; exit 77; }
-  exec unshare --mount --net "$0" --inside
-fi
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+isolated || skip "only root can make machines"
 # shellcheck source=tests/mount/containers.sh
 . "$here/containers.sh"
 

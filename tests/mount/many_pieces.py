@@ -5,7 +5,9 @@ import subprocess
 import sys
 import time
 
-FEW, MANY = 400, 3200
+from settings import TIMED, sized
+
+FEW, MANY = sized((100, 800), (400, 3200))
 BLOCK = 4096
 
 
@@ -41,14 +43,14 @@ def runs(name):
 def in_proportion(what, work):
     """The time of `work` grows no faster than its pieces; each is tried in turn, so that both meet the same load."""
     few, many = [], []
-    for turn in range(4):
+    for turn in range(sized(2, 4)):
         for pieces, times in (FEW, few), (MANY, many):
             start = time.monotonic()
             work(pieces, turn)
             times.append(time.monotonic() - start)
     ratio = min(many) / min(few)
     print(f"{what}: {MANY} pieces take {ratio:.1f} times as long as {FEW}")
-    assert ratio < 4 * MANY / FEW, (few, many)
+    assert not TIMED or ratio < 4 * MANY / FEW, (few, many)
 
 
 def holes(mount, native):

@@ -11,10 +11,11 @@ mount_ring ring a b
 top=$(at ring)/tree
 
 step "files come, some go, some are written again"
+files=$(sized 8 25) wanted=$(sized 100 300)
 mkdir "$work/native"
 for ((i = 0; i < 30; ++i)); do
   mkdir "$work/native/$i"
-  for ((j = 0; j < 25; ++j)); do head -c $((j * 600 + i)) /dev/urandom >"$work/native/$i/file-$j"; done
+  for ((j = 0; j < files; ++j)); do head -c $((j * 600 + i)) /dev/urandom >"$work/native/$i/file-$j"; done
 done
 cp -a "$work/native" "$top"
 rm -r "$work"/native/1? "$top"/1?
@@ -23,7 +24,7 @@ for i in 2 5 20 29; do
   cp -a "$work/native/$i/file-7" "$top/$i/file-7"
 done
 # How many tables that gives depends on how far the logs were cut, so more files come until there are enough.
-enough() { [ "$(tables a)" -ge 300 ] && [ "$(tables b)" -ge 300 ] && [ "$(tables c)" -ge 300 ]; }
+enough() { [ "$(tables a)" -ge "$wanted" ] && [ "$(tables b)" -ge "$wanted" ] && [ "$(tables c)" -ge "$wanted" ]; }
 for ((i = 0; i < 200; ++i)); do
   if enough; then break; fi
   mkdir "$work/native/more-$i"

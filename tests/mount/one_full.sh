@@ -14,24 +14,25 @@ m=$(at m)
 
 # Each in a directory, and so an arc, of its own: some of them b leads.
 head -c 8000000 /dev/urandom >"$work/kept"
-for i in {1..20}; do
+files=$(sized 10 20)
+for i in $(seq "$files"); do
   mkdir "$m/$i"
   cp "$work/kept" "$m/$i/kept"
   sync "$m/$i/kept"
 done
 free=$(df --output=avail -B1M "$work/data/b" | tail -n 1)
-[ "$free" -lt 25 ] || fail "160 MB left $free MB free on a disk of 64"
-step "160 MB written, and synced, by way of a disk of 64"
+[ "$free" -lt 25 ] || fail "$((files * 8)) MB left $free MB free on a disk of 64"
+step "$((files * 8)) MB written, and synced, by way of a disk of 64"
 
-for i in {1..20}; do cmp "$work/kept" "$m/$i/kept"; done
-for i in {1..20}; do echo "$i" >"$m/$i/small"; mv "$m/$i/small" "$m/small$i"; done
+for i in $(seq "$files"); do cmp "$work/kept" "$m/$i/kept"; done
+for i in $(seq "$files"); do echo "$i" >"$m/$i/small"; mv "$m/$i/small" "$m/small$i"; done
 step "and read; small files are made and moved"
 
 mount -o remount,size=2g "$work/data/b"
 wait_whole a
 chordfs verify --via "$(peer a)" >"$work/log/verify" || fail "chordfs verify: $(tail -n 3 "$work/log/verify")"
 stop_node c
-for i in {1..20}; do cmp "$work/kept" "$m/$i/kept"; done
+for i in $(seq "$files"); do cmp "$work/kept" "$m/$i/kept"; done
 step "with more room it has everything"
 unmount_ring m
 stop_node b

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # What -o may say; read-only mounts; mount -t fuse.chordfs, lines of fstab(5), remount and umount, as root would type them.
 # As root: in mounts of its own, where mount(8) finds its helper.
-if [ "$(id -u)" -eq 0 ] && [ -z "${CHORDFS_TEST_APART-}" ]; then
-  CHORDFS_TEST_APART=yes exec unshare --mount --propagation private "$0" "$@"
-fi
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+# Root mounts over /usr/sbin below, which the rest of the machine must not see.
+[ "$(id -u)" -ne 0 ] || isolated || skip "a mount namespace is not permitted here"
 
 start_ring a b
 mount_ring rw a
@@ -243,6 +243,6 @@ FSTAB
   umount /usr/sbin
   step "fstab: mount -a, mount -a again, mount by its directory"
 else
-  step "not root: mount(8) and other users are left out"
+  skip_part "mount(8), the system log and other users need root"
 fi
 finish

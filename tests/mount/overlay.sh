@@ -29,7 +29,7 @@ use() (
   ln dir/g hard
   chmod 600 kept/k
   setfattr -n user.name -v value kept/k
-  cp -r /usr/include/linux headers
+  if full_size; then cp -r /usr/include/linux headers; else mkdir headers && cp -r /usr/include/linux/{can,usb} headers; fi
   rm -r headers/can
   find . -exec touch -hd '2020-01-01 UTC' {} +
 )

@@ -6,9 +6,10 @@
 start_ring a b c
 mount_ring m a
 mkdir "$work/native" "$(at m)/ring"
-[ "$(id -u)" -eq 0 ] || step "not root: owners and other users' permissions are left out"
+root_for "testing owners and other users' permissions" || true
 scenarios=()
 # In memory, where old_kernel.sh has its native directory, Linux 6.1 keeps no attributes of users.
 [ -z "${CHORDFS_TEST_BRIEF-}" ] || scenarios=(rename_special links unlink_while_open modes owners times)
-python3 "$here/posix_basics.py" "$work/native" "$(at m)/ring" "${scenarios[@]}"
+python3 "$here/posix_basics.py" "$work/native" "$(at m)/ring" "${scenarios[@]}" | tee "$work/log/scenarios"
+if grep -q 'not in the native directory' "$work/log/scenarios"; then skip_part "the file system of $work lacks a feature to compare with"; fi
 finish

@@ -6,11 +6,11 @@
 # shellcheck source=tests/mount/postgres_lib.sh
 . "$here/postgres_lib.sh"
 
-clients=3
+clients=3 scale=$(sized 1 2) crashes=$(sized 1 3) transactions=$(sized 60 150)
 start_ring a b c
 mount_ring m a
 data=$(at m)/cluster
-make_cluster 2
+make_cluster "$scale" --wal-segsize="$(sized 1 16)"
 ask "create table acknowledged (client integer, number integer, primary key (client, number))"
 
 # What pgbench does by default, and a row that says which transaction of which client it was. Its log has a line for each
@@ -31,7 +31,7 @@ end;
 SQL
 logged() { awk -v client="$2" '$1 == client' "$work/clients/run$1".* 2>/dev/null | wc -l; }  # logged ROUND CLIENT
 drive() {  # drive ROUND OPTION...
-  "${as_postgres[@]}" pgbench -f "$work/clients/script" -n -s 2 -c $clients -j 1 -D n=0 -D base="$1"00 -l \
+  "${as_postgres[@]}" pgbench -f "$work/clients/script" -n -s "$scale" -c $clients -j 1 -D n=0 -D base="$1"00 -l \
     --log-prefix="$work/clients/run$1" "${@:2}" >"$work/log/pgbench" 2>&1
 }
 check() {  # check ROUND SLACK: every client's transactions, and at most SLACK more: the one that it was killed in.
@@ -49,12 +49,12 @@ all_sound() {
   sound
 }
 
-for round in 1 2 3; do
+for round in $(seq "$crashes"); do
   drive "$round" -t 1000000 &
   driver=$!
   background+=("$driver")
-  enough() { [ "$(ask "select count(*) from acknowledged where client / 100 = $round")" -ge 150 ] || gone "$driver"; }
-  wait_until "150 transactions" 600 enough
+  enough() { [ "$(ask "select count(*) from acknowledged where client / 100 = $round")" -ge "$transactions" ] || gone "$driver"; }
+  wait_until "$transactions transactions" 600 enough
   running "$driver" || { cat "$work/log/pgbench" >&2; fail "pgbench ended by itself"; }
   dies
   wait_until "pgbench notices" 60 gone "$driver"
@@ -73,7 +73,7 @@ remount_ring m c
 postgres pg_checksums --check -D "$data" >"$work/log/checksums" || { cat "$work/log/checksums" >&2; fail "pg_checksums"; }
 starts
 total=0
-for round in 1 2 3; do check $round 1; done
+for round in $(seq "$crashes"); do check "$round" 1; done
 check 4 0
 all_sound
 stops

@@ -4,21 +4,19 @@
 # CHORDFS_TEST_ROUNDS: how often on each.
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source=tests/mount/acknowledged_lib.sh
+. "$here/acknowledged_lib.sh"
 
 mount_disk() { mount -o loop "$work/disk" "$work/data"; }
 # FS_IOC_SHUTDOWN, without a flush of the journal.
 cut_power() { python3 -c 'import fcntl, os, sys; fcntl.ioctl(os.open(sys.argv[1], 0), 0x8004587D, b"\2\0\0\0")' "$work/data"; }
-acknowledge() { CHORDFS_TEST=$work python3 "$here/acknowledged.py" "$@"; }
-enough() { [ -e "$manifest" ] && [ "$(wc -l <"$manifest")" -ge $((40 + round)) ] || gone "$writer"; }
 
 [ "$(id -u)" -eq 0 ] || skip "mounting a disk needs root"
-tried=
 for kind in ext4 xfs; do
   rm -f "$work/disk"
   truncate -s 8G "$work/disk"
   "mkfs.$kind" -q "$work/disk"
-  mount_disk 2>/dev/null || { step "$kind in a file cannot be mounted here"; continue; }
-  tried=yes
+  mount_disk 2>/dev/null || { skip_part "$kind in a file cannot be mounted here"; continue; }
   start_ring a b c
   wait_whole a
   mount_ring m a
@@ -27,7 +25,7 @@ for kind in ext4 xfs; do
     acknowledge write "$(at m)/$round" "$manifest" "$work/stop" "$round" >"$work/log/writer" 2>&1 &
     writer=$!
     background=("$writer")
-    wait_until "files are written and synced" 300 enough
+    wait_until "files are written and synced" 300 enough "$manifest" $(($(sized 15 40) + round)) "$writer"
     running "$writer" || fail "the writer ended before anything happened: $(cat "$work/log/writer")"
     kill_all_nodes
     cut_power
@@ -50,5 +48,4 @@ for kind in ext4 xfs; do
   rm -rf "$work/notes" "$work/keys"
   node_port=()
 done
-[ -n "$tried" ] || skip "no file system in a file can be mounted here"
 finish

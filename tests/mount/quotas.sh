@@ -15,18 +15,19 @@ put() { dd if=/dev/zero of="$1" bs=1M count="$2" status=none; }  # put FILE MiB
 used() { chordfs du --check --json "$1" | field "f\"{j['bytes']} {j['files']}\""; }
 over='Disk quota exceeded'
 
+limit=$(sized 40 200)  # MiB
 mkdir "$m/shared"
-chordfs quota set "$m/shared" --size 200M
-python3 "$here/quota_writers.py" $((200 << 20)) 20 "$work"/mnt/{one,two,three}/shared
+chordfs quota set "$m/shared" --size "${limit}M"
+python3 "$here/quota_writers.py" $((limit << 20)) 20 "$work"/mnt/{one,two,three}/shared
 chordfs du --check "$m/shared"
-is "the size that df shows" "$(df --output=size -B1M "$(at two)/shared/3" | tail -n 1 | xargs)" 200
-fails_saying "$over" put "$(at three)/shared/more" 21
+is "the size that df shows" "$(df --output=size -B1M "$(at two)/shared/3" | tail -n 1 | xargs)" "$limit"
+fails_saying "$over" put "$(at three)/shared/more" $((limit / 10 + 1))
 put "$m/elsewhere" 21
 rm -r "$m"/shared/*
-put "$(at three)/shared/more" 190
+put "$(at three)/shared/more" $((limit * 95 / 100))
 step "20 programs on 3 mounts; after rm there is room at once"
 
-dd if=/dev/zero of="$(at three)/shared/more" bs=1M count=100 conv=notrunc,fsync status=none
+dd if=/dev/zero of="$(at three)/shared/more" bs=1M count=$((limit / 2)) conv=notrunc,fsync status=none
 truncate -s 1M "$(at three)/shared/more"
 is "bytes and files after writing over and cutting" "$(used /shared)" "1048576 1"
 mkdir "$m/shared/inner"
@@ -37,7 +38,7 @@ fails_saying "$over" touch "$m"/shared/inner/{1..30}
 is "files that a quota of 20 let in" "$(find "$m/shared/inner" -type f | wc -l)" 20
 rm "$m"/shared/inner/*
 chordfs quota set /shared/inner --size 1G
-fails_saying "$over" put "$m/shared/inner/large" 201
+fails_saying "$over" put "$m/shared/inner/large" $((limit + 1))
 rm "$m/shared/inner/large"
 is "quotas listed" "$(chordfs quota ls --json | field "[(q['path'], q['files_max']) for q in j['quotas']]")" \
   "[('/shared', None), ('/shared/inner', 20)]"

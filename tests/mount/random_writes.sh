@@ -19,10 +19,11 @@ random_write() {  # random_write NAME FIO-OPTIONS...
     { tail -5 "$work/log/fio.$name" >&2; fail "fio $name, verified through the other mount"; }
   step "fio $name: $*"
 }
-random_write buffered --size=96m
-random_write synced --size=24m --fsync=16
-random_write o_sync --size=8m --sync=1
-random_write overwritten --size=16m --loops=2 --io_size=32m --norandommap=0
+random_write buffered --size="$(sized 12m 96m)"
+random_write synced --size="$(sized 3m 24m)" --fsync=16
+random_write o_sync --size="$(sized 1m 8m)" --sync=1
+random_write overwritten --size="$(sized 2m 16m)" --loops=2 --io_size="$(sized 4m 32m)" --norandommap=0
 
-python3 "$here/random_writes.py" "$work/native" "$(at here)/beside" "$(at there)/beside" "${CHORDFS_TEST_SEED:-20}" 3000
+python3 "$here/random_writes.py" "$work/native" "$(at here)/beside" "$(at there)/beside" "${CHORDFS_TEST_SEED:-20}" \
+  "$(sized 500 3000)"
 finish

@@ -1,15 +1,12 @@
 #!/usr/bin/env bash
 # What passes between a mount and its nodes cannot be read on the way: three machines, each a network of its own, of which the
 # one in the middle writes down all that it passes on.
-if [ -z "${CHORDFS_TEST_NETWORK-}" ]; then
-  own=(unshare --net --mount --propagation slave)
-  "${own[@]}" bash -c 'mount -t tmpfs none /run && mkdir -p /run/netns && ip netns add probe' 2>/dev/null ||
-    { echo "skipped: no networks of its own to be had"; exit 77; }
-  exec "${own[@]}" env CHORDFS_TEST_NETWORK=own "$0"
-fi
-mount -t tmpfs none /run
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+isolated || skip "no networks of its own to be had"
+mount -t tmpfs none /run
+ip netns add probe || skip "no networks of its own to be had"
 
 # This network is the one in the middle.
 connect() {  # connect NAME SUBNET
@@ -22,7 +19,6 @@ connect() {  # connect NAME SUBNET
   ip -n "$1" link set lo up
   ip -n "$1" route add default via "$2.1"
 }
-ip link set lo up
 connect nodes 10.7.1
 connect mounts 10.7.2
 echo 1 >/proc/sys/net/ipv4/ip_forward

@@ -18,7 +18,7 @@ as_it_was() {
   same_adornments "$work/tree/adorned" "$1/adorned"
 }
 
-wide_tree "$work/tree" "${CHORDFS_TEST_ENTRIES:-1000}"
+wide_tree "$work/tree" "${CHORDFS_TEST_ENTRIES:-$(sized 150 1000)}"
 adorned_tree "$work/tree/adorned"
 head -c 9M /dev/urandom >"$work/tree/large"
 cp -a "$work/tree" "$m/"

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# A PostgreSQL cluster under pgbench is snapshotted 5 times (CHORDFS_TEST_ROUNDS: others). Each snapshot starts, has every
-# transaction that was acknowledged before it, and its balances, indexes and checksums are right.
+# A PostgreSQL cluster under pgbench is snapshotted 5 times at full size (CHORDFS_TEST_ROUNDS: others). Each snapshot starts,
+# has every transaction that was acknowledged before it, and its balances, indexes and checksums are right.
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 # shellcheck source=tests/mount/postgres_lib.sh
 . "$here/postgres_lib.sh"
 
-rounds=${CHORDFS_TEST_ROUNDS:-5}
+rounds=${CHORDFS_TEST_ROUNDS:-$(sized 1 5)}
 start_ring a b c
 mount_ring m a
 mount_ring other b

@@ -5,7 +5,14 @@
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-CHORDFS_TEST=$work CHORDFS_BIN=$bin python3 "$here/../soak/soak.py" --seconds "${CHORDFS_TEST_SECONDS:-45}" \
+network=--namespaces
+if ! isolated || ! ip link add probe type bridge || ! ip link delete probe; then
+  skip_part "cutting links needs network namespaces and a bridge"
+  network=--loopback
+fi
+export CHORDFS_NODE_OPTIONS=${CHORDFS_NODE_OPTIONS-${arcs:+--arcs $arcs}}
+CHORDFS_TEST=$work CHORDFS_BIN=$bin python3 "$here/../soak/soak.py" --seconds "${CHORDFS_TEST_SECONDS:-$(sized 8 45)}" \
+  --writers "$(sized 1 3)" "$network" \
   ${CHORDFS_TEST_SEED:+--seed "$CHORDFS_TEST_SEED"} --directory "$work/soak" --verbose ${CHORDFS_TEST_STRICT:+--strict} &
 soak=$!
 # It removes its namespaces when it is told to end; clean_up would only kill it.

@@ -14,7 +14,7 @@ entries() { getfattr --absolute-names --only-values -n user.chordfs.location "$1
 
 mkdir "$one/small" "$one/large"
 [ "$(entries "$one/small")" = "beside the inode" ] || fail "a small directory: $(entries "$one/small")"
-files=${CHORDFS_TEST_ENTRIES:-1000}
+files=${CHORDFS_TEST_ENTRIES:-$(sized 250 1000)}
 python3 "$here/split.py" "$one/large" "$two/large" "$files" || fail "while the directory grew"
 partitions=$(entries "$two/large")
 step "$partitions"
@@ -35,20 +35,21 @@ mkdir "$one/empty"
 must_fail "a rename over one that is not empty" mv -T "$one/empty" "$one/moved"
 step "links, times, rename"
 
+late=$(sized 100 300)
 kill_node d
-for i in $(seq 300); do echo "$i" >"$one/moved/late-$i"; done
-[ "$(find "$two/moved" -name 'late-*' | wc -l)" -eq 300 ] || fail "names that came while a node was dead are missing"
+for i in $(seq "$late"); do echo "$i" >"$one/moved/late-$i"; done
+[ "$(find "$two/moved" -name 'late-*' | wc -l)" -eq "$late" ] || fail "names that came while a node was dead are missing"
 restart_node d a
 wait_whole a
 kill_all_nodes
 for name in a b c d; do launch_node "$name"; done
 for name in a b c d; do node_serves "$name"; done
-[ "$(find "$two/moved" -name 'late-*' | wc -l)" -eq 300 ] || fail "names are missing after the whole ring was killed"
+[ "$(find "$two/moved" -name 'late-*' | wc -l)" -eq "$late" ] || fail "names are missing after the whole ring was killed"
 step "a dead node, a whole ring killed: all names are there"
 
 rm -r "$one/moved"
 [ ! -e "$two/moved" ] || fail "the directory is still there"
 mkdir "$two/moved"
 [ -z "$(ls -A "$one/moved")" ] || fail "a new directory of the same name is not empty"
-python3 "$here/many_entries.py" "$one/many" "$two/many" 1500
+python3 "$here/many_entries.py" "$one/many" "$two/many" "$(sized 300 1500)"
 finish

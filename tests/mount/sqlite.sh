@@ -23,12 +23,13 @@ goes_on() {  # goes_on WHO PID N: until it has committed N more.
 }
 killed() { kill -s KILL "$1"; wait_until "the writer is dead" 60 gone "$1"; }
 
+kills=$(sized 2 6) each=$(sized 8 25)
 for mode in delete wal; do
   database=$(at one)/$mode.db
   sqlite make "$database" $mode
   start_writer "$database" $mode-stays
   stays=$last
-  for round in $(seq 6); do
+  for round in $(seq "$kills"); do
     start_writer "$database" $mode-killed
     victim=$last
     goes_on $mode-killed "$victim" $((round * 2))
@@ -39,7 +40,7 @@ for mode in delete wal; do
   acknowledged=$(sqlite check "$database" "$work/$mode"-*.log) || fail "$mode: see above"
   remount_ring one b
   sqlite check "$database" "$work/$mode"-*.log >"$work/log/check" || fail "$mode, after a fresh mount: see above"
-  step "$mode: 7 writers killed, $acknowledged transactions acknowledged, all there; whole"
+  step "$mode: $((kills + 1)) writers killed, $acknowledged transactions acknowledged, all there; whole"
 done
 
 database=$(at one)/shared.db
@@ -54,12 +55,13 @@ done
 step "the other mount finds what killed writers left, and goes on"
 writers=()
 for who in one-a two-a one-b two-b; do
-  sqlite write "$(at ${who%-*})/shared.db" "$work/shared-$who.log" "shared-$who" 25 &
+  sqlite write "$(at ${who%-*})/shared.db" "$work/shared-$who.log" "shared-$who" "$each" &
   writers+=($!)
 done
 for pid in "${writers[@]}"; do wait "$pid" || fail "a writer failed"; done
 acknowledged=$(sqlite check "$other" "$work"/shared-*.log) || fail "from two mounts: see above"
 [ "$(sqlite check "$database" "$work"/shared-*.log)" = "$acknowledged" ] || fail "the mounts see different databases"
-[ "$(cat "$work"/shared-{one,two}-?.log | wc -l)" -eq 100 ] || fail "100 transactions, logged $(cat "$work"/shared-{one,two}-?.log | wc -l)"
+[ "$(cat "$work"/shared-{one,two}-?.log | wc -l)" -eq $((4 * each)) ] ||
+  fail "$((4 * each)) transactions, logged $(cat "$work"/shared-{one,two}-?.log | wc -l)"
 step "four writers on two mounts: $acknowledged transactions acknowledged, all there; whole"
 finish

@@ -6,6 +6,7 @@
 
 : >"$work/log/mount-none.log"  # No mount here.
 export CHORDFS_VIA
+arcs=  # The expected output names the default.
 
 # says PATTERN SUBCOMMAND...: it ends with $code, and a line of its output matches.
 code=0

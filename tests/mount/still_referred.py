@@ -62,7 +62,7 @@ def main(here, there, seconds):
     os.chdir(f"{here}/up/in")
     fd = os.open(".", os.O_RDONLY)
     shutil.copy("/bin/sleep", f"{here}/program")
-    program = subprocess.Popen([f"{here}/program", "100"])
+    program = subprocess.Popen([f"{here}/program", "1000"])
     os.rmdir(f"{there}/up/in/below")
     os.rmdir(f"{there}/up/in")
     for name in ("path", "bound", "program"):

@@ -11,18 +11,16 @@ mount_ring two a
 one=$(at one)
 two=$(at two)
 mkdir "$work/native"
-inodes() { chordfs ring --via "$(peer a)" --json | python3 -c 'import json, sys
-print(sum(node.get("inodes", 0) for node in json.load(sys.stdin)["nodes"]))'; }
-has_inodes() { [ "$(inodes)" -le "$1" ]; }
+has_inodes() { [ "$(inodes_in_ring a)" -le "$1" ]; }
 
 # A new leader purges nothing for 12 s: what is compared here must not rest on that.
 : >"$one/first"
-before=$(inodes)
+before=$(inodes_in_ring a)
 rm "$one/first"
-purged() { [ "$(inodes)" -lt "$before" ]; }
+purged() { [ "$(inodes_in_ring a)" -lt "$before" ]; }
 wait_until "a removed file is purged" 60 purged
 step "a removed file is purged"
-before=$(inodes)
+before=$(inodes_in_ring a)
 
 refer() { CHORDFS_TEST=$work python3 "$here/still_referred.py" "$@"; }
 refer "$work/native" "$work/native" 0 >"$work/expected" || fail "in a native directory: $(cat "$work/expected")"
@@ -44,7 +42,7 @@ rm -r "$one/many" "$one/other"
 wait_until "what nobody uses is purged, though two mounts have seen it" 90 has_inodes "$before"
 step "300 files that another mount remembers are purged"
 
-if [ "$(id -u)" -eq 0 ]; then
+if root_for "using bind mounts and file handles"; then
   echo kept >"$one/exported"
   refer handle "$one/exported" "$work/handle"
   remount_ring one a

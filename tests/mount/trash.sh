@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# What rm removed comes back as it was: a tree of 10,000 files (CHORDFS_TEST_ENTRIES: others), one of several names, a
-# file that another took the place of. What has expired does not, and leaves no block.
+# What rm removed comes back as it was: a tree of 10,000 files at full size (CHORDFS_TEST_ENTRIES: others), one of several
+# names, a file that another took the place of. What has expired does not, and leaves no block.
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
@@ -13,7 +13,7 @@ m=$(at m)
 listed() { chordfs trash --json "$@" | field "' '.join(sorted(one['path'] for one in j['removed']))"; }
 
 is "how long a new ring keeps removed files" "$(chordfs keep-deleted --json | field "j['seconds']")" 86400
-wide_tree "$work/tree" "${CHORDFS_TEST_ENTRIES:-10000}"
+wide_tree "$work/tree" "${CHORDFS_TEST_ENTRIES:-$(sized 300 10000)}"
 adorned_tree "$work/tree/adorned"
 cp -a "$work/tree" "$m/"
 sync "$m/tree"
@@ -59,18 +59,19 @@ python3 "$here/terminal.py" 'odd.*name' none "$bin/chordfs" trash >"$work/log/li
 cd "$work"
 step "one of two names, a replaced file, an odd name"
 
-chordfs put "$bin/chordfs" /by_command
+large_file chordfs "$work/large"
+chordfs put "$work/large" /by_command
 chordfs rm /by_command
 kill_all_nodes
 for name in a b c; do launch_node $name; done
 for name in a b c; do node_serves $name; done
 wait_whole a
 chordfs restore /by_command
-cmp "$bin/chordfs" "$m/by_command"
+cmp "$work/large" "$m/by_command"
 step "what chordfs rm removed is there after all nodes were killed"
 
 rm -r "$m/tree/adorned" "$m/by_command"
-holds_bytes() { [ "$(chordfs keep-deleted --json | field "j['bytes']")" -ge "$(stat -c %s "$bin/chordfs")" ]; }
+holds_bytes() { [ "$(chordfs keep-deleted --json | field "j['bytes']")" -ge "$(stat -c %s "$work/large")" ]; }
 wait_until "the trash counts what it holds" 60 holds_bytes
 fails_saying 'no time' chordfs keep-deleted soon
 chordfs keep-deleted 2s

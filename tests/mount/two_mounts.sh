@@ -10,13 +10,14 @@ one=$(at one)
 two=$(at two)
 
 # Written there, read here, also when here has read (and cached) an older version of the same size.
-for round in $(seq 50); do
+rounds=$(sized 10 50) names=$(sized 50 200)
+for round in $(seq "$rounds"); do
   printf 'round %04d' "$round" >"$one/file"
   [ "$(cat "$two/file")" = "$(printf 'round %04d' "$round")" ] || fail "round $round: two reads $(cat "$two/file")"
   printf 'answer %03d' "$round" >"$two/file"
   [ "$(cat "$one/file")" = "$(printf 'answer %03d' "$round")" ] || fail "round $round: one reads $(cat "$one/file")"
 done
-step "50 rounds of write and close here, open and read there, same size"
+step "$rounds rounds of write and close here, open and read there, same size"
 
 head -c 9000000 /dev/urandom >"$work/large"
 cp "$work/large" "$one/large"
@@ -76,14 +77,14 @@ step "open here, unlinked or replaced there: still readable"
 
 # Both append to one directory at once; no name is lost, and of two who create one name only one succeeds.
 mkdir "$one/race"
-won() { local i; for i in $(seq 200); do if (set -o noclobber; : >"$1/race/$i") 2>/dev/null; then echo "$i"; fi; done; }
+won() { local i; for i in $(seq "$names"); do if (set -o noclobber; : >"$1/race/$i") 2>/dev/null; then echo "$i"; fi; done; }
 won "$one" >"$work/won.one" &
 racer=$!
 background+=("$racer")
 won "$two" >"$work/won.two"
 wait "$racer"
 background=()
-[ "$(cat "$work"/won.* | sort -n)" = "$(seq 200)" ] || fail "200 names, won $(cat "$work"/won.* | wc -l) times"
-[ "$(find "$two/race" -type f | wc -l)" -eq 200 ] || fail "names are missing"
-step "200 names created from both sides at once: each won once ($(wc -l <"$work/won.one") and $(wc -l <"$work/won.two"))"
+[ "$(cat "$work"/won.* | sort -n)" = "$(seq "$names")" ] || fail "$names names, won $(cat "$work"/won.* | wc -l) times"
+[ "$(find "$two/race" -type f | wc -l)" -eq "$names" ] || fail "names are missing"
+step "$names names created from both sides at once: each won once ($(wc -l <"$work/won.one") and $(wc -l <"$work/won.two"))"
 finish

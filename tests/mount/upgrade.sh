@@ -12,15 +12,31 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 [ -x "$released/chordfs-node" ] || skip "the released programs are not here: set CHORDFS_RELEASED to their folder"
 
 new=$bin
+arcs=  # The stored ring has its own number.
 manifest=$(dirname "$released")/tree-manifest.py
 tar -C "$work/data" -xJf "$released/store.tar.xz"
 node_port=([node0]=6140 [node1]=6141 [node2]=6142)
 
 own_keys() { CHORDFS_KEYS=$work/keys-$1 "${@:2}"; }  # own_keys MACHINE COMMAND...
+# The store has a sparse file of 8 GiB, and hashing it takes most of this test's time. The short size therefore compares
+# everything but the contents of that file.
+list_tree() {
+  if full_size; then python3 "$manifest" "$1"; return; fi
+  python3 -c 'import io, runpy, sys
+del sys.argv[0]
+def open_unless_sparse(path, mode):
+    return io.BytesIO() if path.endswith(b"/docs/sparse") else open(path, mode)
+runpy.run_path(sys.argv[0], {"open": open_unless_sparse})' "$manifest" "$1"
+}
+comparable() { if full_size; then cat; else sed '\|"path": "docs/sparse"|s/"sha256": "[0-9a-f]*"//'; fi; }
+comparable <"$work/data/manifest.jsonl" >"$work/log/stored"
+shows_what_was_stored() {  # shows_what_was_stored DIRECTORY COMPLAINT
+  list_tree "$1" | comparable >"$work/log/shown"
+  same "$work/log/stored" "$work/log/shown" "$2"
+}
 all_is_there() {  # all_is_there MOUNT: what the released version listed, once what the probe made is gone.
   rm -rf "$(at "$1")"/probe-*
-  python3 "$manifest" "$(at "$1")" >"$work/log/shown"
-  same "$work/data/manifest.jsonl" "$work/log/shown" "what mount $1 shows is not what was stored"
+  shows_what_was_stored "$(at "$1")" "what mount $1 shows is not what was stored"
 }
 
 step "three nodes and a mount of the released version"
@@ -80,8 +96,7 @@ wait_until "the moment has come" 10 has_come
 # Two files have flags that forbid it, so their directory stays and gets another time.
 touch -r "$(at new)/docs" "$work/log/time"
 find "$(at new)" -mindepth 1 -delete 2>/dev/null || is "what is left" "$(find "$(at new)" -type f | wc -l)" 2
-python3 "$manifest" "$(at new)/.snapshots/released" >"$work/log/shown"
-same "$work/data/manifest.jsonl" "$work/log/shown" "the snapshot is not what was stored"
+shows_what_was_stored "$(at new)/.snapshots/released" "the snapshot is not what was stored"
 chordfs snapshot rm / released
 chordfs restore -r --at "$moment" /
 touch -r "$work/log/time" "$(at new)/docs"

@@ -9,6 +9,7 @@ start_ring a b c
 mount_ring one a
 mount_ring two c
 mkdir "$work/native"
+rounds=$(sized 3 10)
 
 edit() {  # edit SETTINGS COMMAND... FILE: as its user would type it; directory=. puts the swap file beside the file.
   local commands=() file=${*: -1} command
@@ -26,7 +27,7 @@ session() {  # session DIRECTORY OTHER BACKUPCOPY: the same directory, as anothe
   [ "$(id -u)" -ne 0 ] || chown 1234:5678 "$top/file"
   ln "$top/file" "$top/hard"
   ln -s file "$top/soft"
-  for round in $(seq 10); do
+  for round in $(seq "$rounds"); do
     grep -q "of the text" "$other/file"  # So that it is known there as it was.
     stat "$other/file" >/dev/null
     before=$(stat -c %i "$top/file")
@@ -51,16 +52,17 @@ for kind in yes no auto; do
   session "$(at one)/$kind" "$(at two)/$kind" $kind >"$work/mounted.$kind"
   same "$work/native.$kind" "$work/mounted.$kind" "backupcopy=$kind is not as on the disk"
   grep -q '^\.file\.swp' "$(at two)/$kind/listed" || fail "there was no swap file: $(cat "$(at two)/$kind/listed")"
-  step "backupcopy=$kind: 11 edits as on the disk, seen by the other mount"
+  step "backupcopy=$kind: $((rounds + 1)) edits as on the disk, seen by the other mount"
 done
 
 # Turn by turn: each edits what the other saved last.
-for round in $(seq 10); do
+for round in $(seq "$rounds"); do
   edit "backupcopy=no" "normal Goone $round" wq "$(at one)/no/file"
   edit "backupcopy=no" "normal Gotwo $round" wq "$(at two)/no/file"
 done
-[ "$(tail -n 20 "$(at one)/no/file")" = "$(for round in $(seq 10); do printf 'one %d\ntwo %d\n' "$round" "$round"; done)" ] || fail "a turn is lost"
-step "10 turns each from two mounts"
+[ "$(tail -n $((2 * rounds)) "$(at one)/no/file")" = "$(for round in $(seq "$rounds"); do printf 'one %d\ntwo %d\n' "$round" "$round"; done)" ] ||
+  fail "a turn is lost"
+step "$rounds turns each from two mounts"
 
 mkfifo "$work/typed"
 (cd "$(at one)/yes" && CHORDFS_TEST=$work HOME=$work exec "$vim" -es -u NONE -i NONE --cmd "set directory=. updatecount=1" file) \

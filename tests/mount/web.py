@@ -16,13 +16,15 @@ import sys
 import tempfile
 import time
 
+from settings import time_limit
+
 LINE = re.compile(r'^([a-z_]+)(?:\{((?:[a-z]+="(?:[^"\\\n]|\\.)*",?)*)\})? (\S+)$')
 
 
 def ask(port, request, host="localhost"):
     """The whole answer, and how long it took."""
     begun = time.monotonic()
-    with socket.create_connection(("127.0.0.1", port), timeout=30) as connection:
+    with socket.create_connection(("127.0.0.1", port), timeout=time_limit(30)) as connection:
         connection.sendall(request if isinstance(request, bytes) else f"{request} HTTP/1.1\r\nHost: {host}\r\n\r\n".encode())
         answer = b""
         while part := connection.recv(65536):
@@ -93,7 +95,7 @@ def odd(port):
             (b"\0" * 20000, "", 400), (b"GET / HTTP/1.1\r\n" + b"a: b\r\n" * 5000, "", 400), ("HEAD /", "127.0.0.1", 200)]:
         answer, took = ask(port, request, host)
         assert answer.startswith(f"HTTP/1.1 {status} "), f"{request[:30]} {host}: {answer[:60]}"
-        assert took < 5, f"{request[:30]}: {took:.1f} s"
+        assert took < time_limit(5), f"{request[:30]}: {took:.1f} s"
 
 
 def slow(port):
@@ -104,7 +106,7 @@ def slow(port):
         except OSError:
             pass  # The node has closed it: too many.
     _, took = ask(port, "GET /metrics")
-    assert took < 5, f"{took:.1f} s"
+    assert took < time_limit(5), f"{took:.1f} s"
 
 
 def page(port, path):
@@ -115,7 +117,7 @@ def page(port, path):
              "--disable-component-update", "--disable-sync", "--no-proxy-server", f"--user-data-dir={profile}",
              "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", *(["--no-sandbox"] if os.geteuid() == 0 else []),
              "--virtual-time-budget=1000", "--dump-dom", f"http://127.0.0.1:{port}/"],
-            capture_output=True, encoding="utf-8", check=True, timeout=120).stdout
+            capture_output=True, encoding="utf-8", check=True, timeout=time_limit(120)).stdout
     text = " ".join(re.sub(r"<(script|style)>.*?</\1>|<[^>]*>", " ", shown, flags=re.S).split())
     states = [node["state"] for node in status["nodes"]]
     assert states.count("down") == 1, states

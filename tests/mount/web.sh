@@ -9,6 +9,7 @@ check() { web "$@" || fail "web.py $*: $(tail -n 1 "$work/log/web")"; }
 port_of() { echo $((node_port[$1] + 10000)); }
 says() { grep -q "$2" "${node_log[$1]}" || fail "the log of $1 does not say: $2"; }
 
+arcs=  # With few arcs a node might lead none, and the metrics must show some.
 start_ring a b c
 wait_whole a
 same_figures() { whole a && web figures "$(port_of a)" "$work/log/status"; }
@@ -41,7 +42,8 @@ head -c 300000 /dev/zero >"$(at m)/file"
 wait_until "the mount's work is shown" 20 web mount "$(port_of a)" "$(port_of b)" "$(port_of c)" "$(at m)" 300000
 step "what the mount did"
 
-same_page() { ! whole a && web page "$(port_of a)" "$work/log/status"; }
+# Chromium is expensive to start, so it is only asked once the node counts as down.
+same_page() { ! whole a && grep -q '"state":"down"' "$work/log/status" && web page "$(port_of a)" "$work/log/status"; }
 restart_node d
 leave_node d a
 wait_whole a

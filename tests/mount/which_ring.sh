@@ -45,7 +45,7 @@ step "with its disk, the same command brings it back"
 
 stop_node c
 rm -r "$work/data/c"
-node_options=(--replicas 5 --arcs 256)
+node_options=(--replicas 5 --arcs "${arcs:-256}")
 restart_node c a
 node_options=()
 [ "$(ring_of c)" = "$ours" ] || fail "joined another ring"
@@ -69,7 +69,7 @@ if mount -t tmpfs none "$work/data/disk" 2>/dev/null; then
   refuses "a disk that is not mounted" "disk is not mounted at $work/data/disk: mount it" $(again disk) "$(peer a)"
   [ -z "$(ls -A "$work/data/disk")" ] || fail "something was written underneath the disk"
 else
-  step "left out: mounting a tmpfs is not permitted"
+  skip_part "an unmounted disk: mounting a tmpfs is not permitted"
 fi
 
 start_node other

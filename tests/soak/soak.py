@@ -39,13 +39,14 @@ def parse_options():
     parser.add_argument("--minutes", type=float, default=15)
     parser.add_argument("--seconds", type=float, help="instead of --minutes")
     parser.add_argument("--seed", type=int, default=None)
-    parser.add_argument("--bin", default=os.environ.get("CHORDFS_BIN", os.path.join(here, "../../build/bin")))
+    parser.add_argument("--bin", default=os.environ.get("CHORDFS_BIN", os.path.join(here, "../../build-test/bin")))
     parser.add_argument("--directory", help="for data and logs; made, and removed at the end (default: below /var/tmp)")
     parser.add_argument("--writers", type=int, default=3, help="on each of the two mounts")
     parser.add_argument("--faults", default=",".join(WEIGHTS), help="of: " + ", ".join(WEIGHTS) + "; or none")
     parser.add_argument("--node-options", default=os.environ.get("CHORDFS_NODE_OPTIONS", ""),
                         help="more arguments of every chordfs-node, for example how soon a dead node is replaced")
     parser.add_argument("--loopback", action="store_true", help="no network namespaces")
+    parser.add_argument("--namespaces", action="store_true", help="fail if network namespaces cannot be made")
     parser.add_argument("--strict", action="store_true", help="an error while at most one node is disturbed is a failure")
     parser.add_argument("--keep", action="store_true")
     parser.add_argument("--verbose", action="store_true", help="say every fault")
@@ -89,6 +90,8 @@ class Soak:
         self.say(f"seed {options.seed}, {options.duration:.0f} s, faults: {', '.join(options.kinds) or 'none'}")
         self.network = make_network(NODES, options.loopback)
         self.say(self.network.note)
+        if options.namespaces and not self.network.can_cut:
+            raise Failure("network namespaces are required")
         self.ring = Ring(self.network, self.directory, options.bin, NODES, options.node_options.split())
         self.ring.start()
         mounts = [self.ring.mount(name) for name in ("one", "two")]

@@ -1,0 +1,15 @@
+"""The size and the time limits of a test run. These are the Python counterparts of the functions in lib.sh."""
+import os
+
+FULL = os.environ.get("CHORDFS_TEST_FULL") == "1"
+TIMED = os.environ.get("CHORDFS_TEST_TIMED") == "1"
+HANG_SECONDS = 300
+
+
+def sized(short, full):
+    return full if FULL else short
+
+
+def time_limit(seconds):
+    """A timed run asserts the given limit. Any other run only guards against a hang, because the machine may be busy."""
+    return seconds if TIMED else max(seconds, HANG_SECONDS)
