@@ -2,7 +2,7 @@
 
     every_step.py record PROGRAM FOLDER                runs it on a disk, notes the files after each step, prints how many
     every_step.py run PROGRAM FOLDER TOP STEP SERVER   runs it in TOP, and freezes the process SERVER after that step
-    every_step.py check PROGRAM FOLDER TOP...          a TOP named *-n is as after one of the first n steps, and has what was synced
+    every_step.py check PROGRAM FOLDER TOP...          TOP-n is as after one of the first n steps, and has what was synced
 """
 import hashlib
 import io

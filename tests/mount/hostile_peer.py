@@ -159,12 +159,12 @@ def stranger(port, _):
 
 def close_sessions(port, count):
     """Names the first sessions of each arc, which are others', and wants them closed."""
-    refused = 0
+    refused, arcs = 0, int(os.environ.get("CHORDFS_TEST_ARCS") or 256)
     with join(port) as peer:
         peer.sendall(hello())
-        for arc in range(256):
+        for arc in range(arcs):
             for number in range(1, count + 1):
-                session = struct.pack("<Q", arc << 56 | number)
+                session = struct.pack("<Q", (arc << 64) // arcs | number)
                 close = text(9, field(1, 1, session))  # Operation.close_session
                 peer.sendall(request(b"\xaa\x01" + text(0, field(1, 0, varint(arc)) + text(2, close))[1:]))
                 refused += b"opened with another key" in answer(peer)

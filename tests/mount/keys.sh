@@ -16,7 +16,6 @@ mount_as() {  # mount_as MEMBER NAME VIA...
   CHORDFS_KEYS=$root_keys
 }
 
-arcs=  # hostile_peer.py derives session numbers from the default number of arcs.
 start_ring a b c
 mount_ring m a b c
 echo text >"$(at m)/file"
@@ -91,7 +90,9 @@ step "a careless key is refused"
 
 # Only who leads a session's arc can close it, so the leaders must have settled.
 wait_whole a
-for node in a b c; do as writer python3 "$here/hostile_peer.py" "${node_port[$node]}" close_sessions 2; done >closed
+for node in a b c; do
+  CHORDFS_TEST_ARCS=$arcs as writer python3 "$here/hostile_peer.py" "${node_port[$node]}" close_sessions 2
+done >closed
 refused=$(awk '{ sum += $2 } END { print sum }' closed)
 [ "$refused" -ge 2 ] || fail "$refused attempts to close the sessions of two mounts were refused"
 echo 'still mine' >>"$(at m)/file"

@@ -32,7 +32,8 @@ additions=$(sized 15 50) transactions=$(sized 6 20) lines=$(sized 60 300)
 printf '%020d' 0 >"$one/counter"
 for side in "$one" "$two" "$one" "$two"; do locks counter "$side/counter" "$additions" & counting+=($!); done
 for pid in "${counting[@]}"; do wait "$pid" || fail "a counter failed"; done
-[ "$(cat "$one/counter")" = "$(printf '%020d' $((4 * additions)))" ] || fail "$((4 * additions)) additions made $(cat "$one/counter")"
+[ "$(cat "$one/counter")" = "$(printf '%020d' $((4 * additions)))" ] ||
+  fail "$((4 * additions)) additions made $(cat "$one/counter")"
 step "four programs on two mounts add $((4 * additions)) to a counter, under locks"
 
 python3 -c 'import sqlite3, sys

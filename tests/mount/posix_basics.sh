@@ -11,5 +11,7 @@ scenarios=()
 # In memory, where old_kernel.sh has its native directory, Linux 6.1 keeps no attributes of users.
 [ -z "${CHORDFS_TEST_BRIEF-}" ] || scenarios=(rename_special links unlink_while_open modes owners times)
 python3 "$here/posix_basics.py" "$work/native" "$(at m)/ring" "${scenarios[@]}" | tee "$work/log/scenarios"
-if grep -q 'not in the native directory' "$work/log/scenarios"; then skip_part "the file system of $work lacks a feature to compare with"; fi
+if grep -q 'not in the native directory' "$work/log/scenarios"; then
+  skip_part "the file system of $work lacks a feature to compare with"
+fi
 finish

@@ -9,6 +9,7 @@ import time
 
 from posix_calls import DirectoryStream, as_user, attempt, facts, fallocate, in_child, kind, read, write
 from posix_scenarios import changed, scenario, scenario_of_root
+from settings import sampler, sized
 
 OWNER, OTHER, THIRD = 1001, 1002, 1003
 
@@ -131,9 +132,12 @@ def precedence():
     long = "n" * 256
     os.chmod(".", 0o777)
     world()
+    chosen = sampler(0.12)
     for directory in ("open", "readable", "closed", "searchable", "absent", "plain", "plain/below", long, "open/link"):
         for name in ("file", "empty", "full", "link", "absent", "file/", "empty/", "absent/", ".", "..", long, f"{long}/x", "file/x", ""):
             for label in calls_on(""):
+                if not chosen():
+                    continue
                 path = f"{directory}/{name}"
                 answer = as_user(calls_on(path)[label], OTHER, OTHER)
                 if label != "stat" or not answer.isdigit():
@@ -176,9 +180,12 @@ def busy_programs():
 
 @scenario_of_root
 def sticky_directories():
+    chosen = sampler(0.25)
     for directory_owner in (OWNER, OTHER):
         for mode in (0o1777, 0o1757, 0o777):
             for owner in (OWNER, OTHER, THIRD):
+                if not chosen():
+                    continue
                 os.mkdir("sticky")
                 os.mkdir("outside")
                 os.chmod("outside", 0o777)
@@ -209,6 +216,7 @@ def sticky_directories():
 
 @scenario_of_root
 def set_id_bits():
+    chosen = sampler(0.15)
     for mode in (0o6777, 0o6766, 0o2767, 0o4777, 0o2777, 0o6666):
         for label, call in {
                 "write": lambda: os.pwrite(os.open("f", os.O_WRONLY), b"x", 0), "append": lambda: write("f", b"x", "ab"),
@@ -222,6 +230,8 @@ def set_id_bits():
                 "utime": lambda: os.utime("f"), "link": lambda: os.link("f", "g"), "rename": lambda: os.rename("f", "f2"),
                 "setxattr": lambda: os.setxattr("f", "user.x", b"1")}.items():
             for who, uid, gid in (("root", 0, 0), ("its owner", OWNER, OWNER), ("its owner in another group", OWNER, OTHER), ("another", OTHER, OTHER)):
+                if not chosen():
+                    continue
                 os.mkdir("case")
                 os.chmod("case", 0o777)
                 os.chdir("case")
@@ -276,14 +286,14 @@ def what_leaves_times_alone():
 @scenario
 def positions_while_entries_come_and_go():
     os.mkdir("d")
-    for number in range(600):
+    for number in range(sized(150, 600)):
         write(f"d/stays-{number:03d}", b"")
         write(f"d/goes-{number:03d}", b"")
     stream = DirectoryStream("d")
     names, positions = [], []
     while (positions.append(stream.tell()), name := stream.read())[1] is not None:
         names.append(name)
-    for number in range(600):
+    for number in range(sized(150, 600)):
         os.unlink(f"d/goes-{number:03d}")
         write(f"d/comes-{number:03d}", b"")
     for at in range(0, len(names), 97):

@@ -13,6 +13,7 @@ import time
 
 from posix_calls import (AS_ROOT, EXCHANGE, NOBODY, NOREPLACE, WHITEOUT, DirectoryStream, as_user, attempt, facts, fallocate, kind,
                          read, renameat2, tree, write)
+from settings import sampler, sized
 
 ALL = {}
 
@@ -44,10 +45,13 @@ def make(path, what):
 @scenario
 def rename_matrix():
     kinds = ["missing", "file", "empty", "full", "link", "fifo"]
+    chosen = sampler(0.12)
     for flags in (0, NOREPLACE, EXCHANGE, WHITEOUT, WHITEOUT | NOREPLACE, WHITEOUT | EXCHANGE):
         for where in ("s", "d"):
             for source in kinds:
                 for target in [*kinds, "same inode"]:
+                    if not chosen():
+                        continue
                     case = f"{flags}-{where}-{source}-{target}".replace(" ", "_")
                     os.makedirs(f"{case}/d" if where == "d" else case)
                     os.chdir(case)
@@ -678,7 +682,7 @@ def random_contents():
     dice = random.Random(7)
     noise = dice.randbytes(1 << 20)
     fd = os.open("f", os.O_RDWR | os.O_CREAT)
-    for number in range(300):
+    for number in range(sized(60, 300)):
         at, length = dice.randrange(6 << 20), dice.choice([1, 511, 4096, 4097, 100000, 1 << 20])
         os.pwrite(fd, noise[:length], at)
         if number % 20 == 0:
@@ -752,7 +756,7 @@ def locks():
 @scenario
 def listing():
     os.mkdir("d")
-    expected = {f"entry-{number:04d}".encode() for number in range(1500)}
+    expected = {f"entry-{number:04d}".encode() for number in range(sized(400, 1500))}
     for name in expected:
         os.close(os.open(b"d/" + name, os.O_CREAT | os.O_WRONLY))
     stream = DirectoryStream("d")

@@ -5,6 +5,9 @@
 import os
 import sys
 import threading
+import time
+
+from settings import sized
 
 here, there, count = sys.argv[1], sys.argv[2], int(sys.argv[3])
 acknowledged = [set(), set()]
@@ -49,6 +52,7 @@ listings = 0
 while any(thread.is_alive() for thread in threads) and not failures:
     check_listing(here if listings % 2 else there)
     listings += 1
+    time.sleep(sized(0.1, 0))
 for thread in threads:
     thread.join()
 for mount in (here, there):

@@ -56,6 +56,8 @@ for node in node2 node0 node1; do
   grep -q 'can read, change and delete everything in ring .* "chordfs secure" gives it keys' "${node_log[$node]}" ||
     fail "$node does not warn that everybody gets in"
   wait_whole node0
+  # The short size compares the copies only while the old version holds the majority, and again after the upgrade.
+  full_size || [ $node = node2 ] || continue
   wait_until "all copies are equal with $node new" 120 verifies node0
 done
 stop_probe upgrade
@@ -100,7 +102,7 @@ shows_what_was_stored "$(at new)/.snapshots/released" "the snapshot is not what 
 chordfs snapshot rm / released
 chordfs restore -r --at "$moment" /
 touch -r "$work/log/time" "$(at new)/docs"
-for copies in 1 3; do chordfs replicas $copies --force; done
+for copies in $(sized 3 "1 3"); do chordfs replicas "$copies" --force; done
 wait_whole node0
 all_is_there new
 unset CHORDFS_VIA
