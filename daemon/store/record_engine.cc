@@ -7,12 +7,16 @@
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/table.h>
+#include <rocksdb/version.h>
 #include <spdlog/spdlog.h>
 #include <sys/resource.h>
 
 #include <algorithm>
+#include <chrono>
+#include <condition_variable>
 #include <cstdarg>
 #include <cstdio>
+#include <mutex>
 
 #include "daemon/store/log_files.h"
 #include "daemon/store/memtables.h"
@@ -246,9 +250,29 @@ class RecordEngine::SealListener final : public rocksdb::EventListener {
   void OnErrorRecoveryBegin(rocksdb::BackgroundErrorReason reason, rocksdb::Status, bool* automatic) override {
     if (reason == rocksdb::BackgroundErrorReason::kWriteCallback) *automatic = false;
   }
+  void OnStallConditionsChanged(const rocksdb::WriteStallInfo&) override { stall_changed_.notify_all(); }
+
+  /// Writes the batch, and waits while RocksDB holds writers back. In RocksDB 9 a writer that waits inside the database
+  /// blocks the recovery from a full disk, which in turn keeps the writer waiting, so there the writer waits here.
+  rocksdb::Status write_when_admitted(rocksdb::DB& db, rocksdb::WriteOptions options, rocksdb::WriteBatch& batch) {
+    constexpr std::chrono::milliseconds kShortestPause(1);
+    options.no_slowdown = ROCKSDB_MAJOR > 7;
+    for (auto pause = kShortestPause;;) {
+      auto status = db.Write(options, &batch);
+      if (!options.no_slowdown || !status.IsIncomplete()) return status;
+      // While writes are only throttled, each refused attempt counts against their rate, so the pauses have to grow.
+      std::uint64_t stopped = 0;
+      db.GetIntProperty(rocksdb::DB::Properties::kIsWriteStopped, &stopped);
+      pause = stopped != 0 ? kShortestPause : 2 * pause;
+      std::unique_lock lock(stall_mutex_);
+      stall_changed_.wait_for(lock, pause);
+    }
+  }
 
  private:
   std::atomic<RecordEngine*> engine_ = nullptr;
+  std::mutex stall_mutex_;
+  std::condition_variable stall_changed_;
 };
 
 RecordEngine::RecordEngine(std::shared_ptr<rocksdb::DB> db, rocksdb::ColumnFamilyHandle* files,
@@ -354,7 +378,7 @@ Result<void> RecordEngine::write(rocksdb::WriteBatch& all, Sync sync) {
   options.sync = sync == Sync::yes;
   // Other threads may write meanwhile. In any case the log has at least so many changes at the end of this batch.
   auto reached = db_->GetLatestSequenceNumber() + all.Count();
-  TRY_VOID(checked(db_->Write(options, &all)));
+  TRY_VOID(checked(listener_->write_when_admitted(*db_, options, all)));
   TRY_VOID(writable());  // The write may have begun a new log file, and found that the old one cannot be synced.
   if (sync == Sync::yes) mark_->advance(reached);
   return {};
