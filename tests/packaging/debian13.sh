@@ -15,7 +15,9 @@ quietly inside trixie sh -ec 'apt-get install --simulate --no-install-recommends
 apt_install trixie libgtest-dev libgmock-dev librapidcheck-dev python3 git procps iproute2 attr e2fsprogs xfsprogs
 step "Debian 13 has all packages"
 
-quietly inside trixie cmake -S /src -B /build -G Ninja -DCHORDFS_TESTS=ON "$@"
+# The test is about the system's headers and libraries, so it optimizes little and compiles faster.
+quietly inside trixie cmake -S /src -B /build -G Ninja -DCHORDFS_TESTS=ON -DCMAKE_BUILD_TYPE=None \
+  -DCMAKE_CXX_FLAGS='-O1 -mllvm=-fast-isel' "$@"
 quietly inside trixie ninja -C /build -k 0 -j "$(nproc)" chordfs-node chordfs-mount chordfs store_test
 step "the source builds"
 
