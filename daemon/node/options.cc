@@ -2,11 +2,11 @@
 
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cctype>
 
 #include "daemon/node/order.h"
+#include "proto/base/command_line.h"
 #include "proto/base/printable.h"
 #include "proto/base/state_directory.h"
 #include "proto/client/introductions.h"
@@ -28,7 +28,7 @@ std::string quoted(std::string_view word) {
 
 int refuse(const std::string& line) {
   std::fprintf(stderr, "chordfs-node: %s\n", line.c_str());
-  return 2;
+  return kWrongUsage;
 }
 
 /// Only this machine reaches it. Near the end of all ports it is 10000 below the node's.
@@ -41,16 +41,6 @@ Result<Endpoint> web_default(std::uint16_t port) {
 bool is_power_of_two(int number) {
   return number > 0 && (number & (number - 1)) == 0;
 }
-
-/// As editors on Windows save it: with a byte order mark.
-class ConfigFile final : public CLI::ConfigTOML {
- public:
-  std::vector<CLI::ConfigItem> from_config(std::istream& input) const override {
-    constexpr std::string_view kMark = "\xef\xbb\xbf";
-    for (std::size_t i = 0; i < kMark.size() && input.peek() == static_cast<unsigned char>(kMark[i]); ++i) input.get();
-    return CLI::ConfigTOML::from_config(input);
-  }
-};
 
 constexpr std::int64_t kSecondsMax = 366 * std::int64_t{86400};
 
@@ -66,7 +56,8 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
   auto evict_after = std::chrono::duration_cast<std::chrono::seconds>(options.evict_after).count();
   auto sweep_every = std::chrono::duration_cast<std::chrono::seconds>(options.sweep_every).count();
   auto join_wait = std::chrono::duration_cast<std::chrono::seconds>(options.join_wait).count();
-  CLI::App app{
+  CommandLine command_line(
+      "chordfs-node",
       "One node of a ChordFS ring.\n"
       "  chordfs-node 6000                starts a ring (or comes back to it, if its directory is in one)\n"
       "  chordfs-node 6001 6000           joins it through the node on port 6000\n"
@@ -75,83 +66,79 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
       "mounted or was emptied, no other ring is founded there unless --new-ring is given.\n"
       "Runs in the foreground; SIGTERM stops it cleanly, `chordfs leave` hands its files over first.\n"
       "Exit codes: 0 stopped or left; 1 could not start or the disk failed; 2 wrong command line;\n"
-      "3 no ChordFS node answered at PEER.",
-      "chordfs-node"};
-  app.add_option("port", port, "Port to listen on, 1 to 65535")->required()->type_name("PORT");
-  app.add_option("peer", peer, "A node of the ring to join: PORT (on this machine) or HOST:PORT")->type_name("PEER");
-  app.add_option("--data", data,
-                 "Data directory (default: /var/lib/chordfs/PORT for root, else "
-                 "$XDG_STATE_HOME/chordfs/PORT)")
-      ->type_name("DIR");
-  app.add_option("--listen", listen,
-                 "Address to listen on, under which others reach this node (default: 127.0.0.1, which no other machine "
-                 "reaches)")
-      ->type_name("ADDR");
-  app.add_option("--web", web,
-                 "Where a page about the ring, and /metrics for Prometheus, are shown over HTTP: [HOST:]PORT, or off "
-                 "(default: this machine only, port 10000 above PORT)")
-      ->type_name("WHERE");
-  app.add_flag("--new-ring", options.new_ring,
-               "Found a ring although another one was served from DIR, which is empty now");
-  app.add_option("--ring", options.ring, "Serve this ring and no other: its 8 digits in `chordfs ring`")
-      ->type_name("ID");
-  app.add_flag("--new-ring-key", options.new_ring_key,
-               "All keys of the ring are lost: make new ones, and invite everybody again");
-  app.add_flag("--plain", options.plain, "Join a ring that has no keys, though this user has a key of another one");
-  app.add_option("--notes", notes,
-                 "Where it is noted which ring was served from DIR (default: /var/lib/chordfs-notes for root, else "
-                 "$XDG_STATE_HOME/chordfs-notes)")
-      ->envname("CHORDFS_NOTES")
-      ->type_name("FOLDER");
-  app.add_option("--join-wait", join_wait,
-                 "Seconds that a new node waits for a PEER that does not answer yet (default: 30)")
-      ->envname("CHORDFS_JOIN_WAIT")
-      ->type_name("SECONDS");
-  app.add_option("--arcs", arcs,
-                 "New ring: arcs that the circle is cut into, a power of two up to 65536 (default: 256)");
-  app.add_option("--positions", options.positions, "New ring: positions of every node on the circle (default: 8)")
-      ->check(CLI::Range(1, 16));
-  app.add_option("--replicas", options.replicas, "New ring: copies of everything, an odd number up to 7 (default: 3)");
-  app.add_option("--durability", durability,
-                 "New ring: full (what is acknowledged is synced) or relaxed (synced within 100 ms, or by fsync)")
-      ->check(CLI::IsMember({"full", "relaxed"}));
-  app.add_option("--zone", options.zone,
-                 "What this node shares its fate with (a rack, a room): copies go to different zones")
-      ->type_name("LABEL");
-  app.add_option("--evict-after", evict_after,
-                 "Seconds that a node may be silent before its copies are made elsewhere (default: 60)")
-      ->type_name("SECONDS");
-  app.add_option("--sweep-every", sweep_every,
-                 "Seconds between two searches for blocks that no file names (default: 600)")
-      ->type_name("SECONDS");
-  app.add_option(
-         "--split-at", options.entries_max,
-         "Entries that a directory may have in one arc; one that has more is spread over several (default: 8192)")
-      ->check(CLI::Range(std::uint64_t{2}, std::uint64_t{kEntriesMax}))
-      ->type_name("ENTRIES");
-  auto* config = app.set_config(
-      "--config", "", "Take options from this file, a line each: listen = \"10.0.0.8\"; the command line wins");
-  config->type_name("FILE");
-  app.config_formatter(std::make_shared<ConfigFile>());
-  app.allow_config_extras(CLI::config_extras_mode::error);
-  app.add_flag("--verbose", options.verbose, "Log more");
-  app.set_version_flag("--version", "chordfs-node " CHORDFS_VERSION);
-  app.failure_message([config](const CLI::App*, const CLI::Error& error) {
-    if (error.get_name() == "ConfigError") {
-      std::string_view what = error.what();  // "INI was not able to parse NAME"
-      return fmt::format("chordfs-node: {}: {} is no option of chordfs-node\n", printable(config->as<std::string>()),
-                         printable(what.substr(what.rfind(' ') + 1)));
-    }
-    return std::string("chordfs-node: ") + error.what() + " (see chordfs-node --help)\n";
-  });
-  try {
-    app.parse(argc, argv);
-  } catch (const CLI::ParseError& error) {
-    return std::unexpected(app.exit(error) == 0 ? 0 : 2);
-  }
+      "3 no ChordFS node answered at PEER.");
+  const auto arguments = command_line.arguments();
+  arguments.option("port", port, "Port to listen on, 1 to 65535").required().value_name("PORT");
+  arguments.option("peer", peer, "A node of the ring to join: PORT (on this machine) or HOST:PORT").value_name("PEER");
+  arguments
+      .option("--data", data,
+              "Data directory (default: /var/lib/chordfs/PORT for root, else "
+              "$XDG_STATE_HOME/chordfs/PORT)")
+      .value_name("DIR");
+  arguments
+      .option("--listen", listen,
+              "Address to listen on, under which others reach this node (default: 127.0.0.1, which no other machine "
+              "reaches)")
+      .value_name("ADDR");
+  arguments
+      .option("--web", web,
+              "Where a page about the ring, and /metrics for Prometheus, are shown over HTTP: [HOST:]PORT, or off "
+              "(default: this machine only, port 10000 above PORT)")
+      .value_name("WHERE");
+  arguments.flag("--new-ring", options.new_ring,
+                 "Found a ring although another one was served from DIR, which is empty now");
+  arguments.option("--ring", options.ring, "Serve this ring and no other: its 8 digits in `chordfs ring`")
+      .value_name("ID");
+  arguments.flag("--new-ring-key", options.new_ring_key,
+                 "All keys of the ring are lost: make new ones, and invite everybody again");
+  arguments.flag("--plain", options.plain, "Join a ring that has no keys, though this user has a key of another one");
+  arguments
+      .option("--notes", notes,
+              "Where it is noted which ring was served from DIR (default: /var/lib/chordfs-notes for root, else "
+              "$XDG_STATE_HOME/chordfs-notes)")
+      .from_environment("CHORDFS_NOTES")
+      .value_name("FOLDER");
+  arguments
+      .option("--join-wait", join_wait,
+              "Seconds that a new node waits for a PEER that does not answer yet (default: 30)")
+      .from_environment("CHORDFS_JOIN_WAIT")
+      .value_name("SECONDS");
+  arguments.option("--arcs", arcs,
+                   "New ring: arcs that the circle is cut into, a power of two up to 65536 (default: 256)");
+  arguments.option("--positions", options.positions, "New ring: positions of every node on the circle (default: 8)")
+      .between(1, 16);
+  arguments.option("--replicas", options.replicas,
+                   "New ring: copies of everything, an odd number up to 7 (default: 3)");
+  arguments
+      .option("--durability", durability,
+              "New ring: full (what is acknowledged is synced) or relaxed (synced within 100 ms, or by fsync)")
+      .one_of(std::vector<std::string>{"full", "relaxed"});
+  arguments
+      .option("--zone", options.zone,
+              "What this node shares its fate with (a rack, a room): copies go to different zones")
+      .value_name("LABEL");
+  arguments
+      .option("--evict-after", evict_after,
+              "Seconds that a node may be silent before its copies are made elsewhere (default: 60)")
+      .value_name("SECONDS");
+  arguments
+      .option("--sweep-every", sweep_every, "Seconds between two searches for blocks that no file names (default: 600)")
+      .value_name("SECONDS");
+  arguments
+      .option("--split-at", options.entries_max,
+              "Entries that a directory may have in one arc; one that has more is spread over several (default: 8192)")
+      .between(std::uint64_t{2}, std::uint64_t{kEntriesMax})
+      .value_name("ENTRIES");
+  command_line
+      .add_config_file("--config",
+                       "Take options from this file, a line each: listen = \"10.0.0.8\"; the command line wins")
+      .value_name("FILE");
+  arguments.flag("--verbose", options.verbose, "Log more");
+  command_line.add_version_flag();
+  if (const auto code = command_line.parse(argc, argv)) return std::unexpected(*code);
 
   for (const auto* name : {"--arcs", "--positions", "--replicas", "--durability"})
-    if (app.count(name) > 0) options.of_new_rings.emplace_back(name);
+    if (command_line.was_given(name)) options.of_new_rings.emplace_back(name);
   options.relaxed = durability == "relaxed";
   if (listen.starts_with('[') && listen.ends_with(']')) listen = listen.substr(1, listen.size() - 2);
   auto self = parse_endpoint(listen.find(':') == std::string::npos ? listen + ":" + port : "[" + listen + "]:" + port);

@@ -14,7 +14,7 @@ namespace chordfs {
 
 namespace {
 
-constexpr Duration kLookEvery = 3s;
+constexpr Duration kTwinCheckEvery = 3s;
 constexpr Duration kLookFor = 500ms;
 constexpr Duration kStatusFor = 2s;
 /// After so many looks in a row the other one is not about to end by itself.
@@ -96,7 +96,7 @@ awaitable<std::size_t> Twins::others_at(Uuid ring, Endpoint twin) {
 
 awaitable<Error> Twins::watch(const Node& node) {
   for (int looks = 0;;) {
-    co_await runtime_.sleep(runtime_.jitter(kLookEvery));
+    co_await runtime_.sleep(runtime_.jitter(kTwinCheckEvery));
     std::vector<Endpoint> through;
     if (const auto peers = node.ring()->known_peers(); !peers.empty())
       through.push_back(endpoint_of(peers[runtime_.below(peers.size())]));

@@ -2,11 +2,10 @@
 
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
-#include <cstdlib>
 
 #include "fuse/mount/mount_options.h"
+#include "proto/base/command_line.h"
 #include "proto/client/introductions.h"
 #include "proto/rpc/endpoint.h"
 
@@ -54,44 +53,49 @@ struct Given {
   Unknown unknown = Unknown::refused;
 };
 
-void describe_command(CLI::App& app, Given& given) {
+void describe_command(CommandLine& command_line, Given& given) {
+  const auto arguments = command_line.arguments();
   auto& options = given.options;
-  app.footer(kFooter);
-  app.add_option("MOUNTPOINT", options.mount_point, "An empty directory")->required();
-  auto* via =
-      app.add_option("--via", given.via, "Nodes of the ring to enter it by")->required()->type_name("PEER[,PEER...]");
+  command_line.set_footer(kFooter);
+  arguments.option("MOUNTPOINT", options.mount_point, "An empty directory").required();
+  const auto via =
+      arguments.option("--via", given.via, "Nodes of the ring to enter it by").required().value_name("PEER[,PEER...]");
   const auto replace = [&options, via] {
     options.replace = true;
-    via->required(false);
+    via.not_required();
   };
-  app.add_flag_callback(
-         "--replace", replace,
-         "Instead of mounting: let this mount go on with the program that is installed now; no file is closed")
-      ->excludes(via);
-  app.add_option("--ring", given.ring, "Mount this ring and no other, whoever answers: its 8 digits in `chordfs ring`")
-      ->type_name("ID");
-  app.add_flag("-f,--foreground", options.foreground, "Stay in the foreground, log to standard error");
-  app.add_flag("--plain", options.plain, "Mount a ring that has no keys, though this user has a key of another one");
-  app.add_option("-o", given.mount_options, kOptionHelp)->type_name("OPTION[,OPTION...]")->allow_extra_args(false);
-  app.add_option("--cache-size", given.cache_size,
-                 "Memory for what was read and what is not yet sent, at least 16M; 256M unless said otherwise")
-      ->type_name("SIZE");
-  app.add_option("--log-file", options.log_file,
-                 "Append the log to this file (default: in the background to the journal, by syslog)")
-      ->type_name("FILE");
-  app.add_flag("--verbose", options.verbose, "Log each call that failed, and more");
+  arguments
+      .flag("--replace", replace,
+            "Instead of mounting: let this mount go on with the program that is installed now; no file is closed")
+      .excludes(via);
+  arguments
+      .option("--ring", given.ring, "Mount this ring and no other, whoever answers: its 8 digits in `chordfs ring`")
+      .value_name("ID");
+  arguments.flag("-f,--foreground", options.foreground, "Stay in the foreground, log to standard error");
+  arguments.flag("--plain", options.plain, "Mount a ring that has no keys, though this user has a key of another one");
+  arguments.option("-o", given.mount_options, kOptionHelp).value_name("OPTION[,OPTION...]").one_value_each();
+  arguments
+      .option("--cache-size", given.cache_size,
+              "Memory for what was read and what is not yet sent, at least 16M; 256M unless said otherwise")
+      .value_name("SIZE");
+  arguments
+      .option("--log-file", options.log_file,
+              "Append the log to this file (default: in the background to the journal, by syslog)")
+      .value_name("FILE");
+  arguments.flag("--verbose", options.verbose, "Log each call that failed, and more");
 }
 
-void describe_helper(CLI::App& app, Given& given) {
+void describe_helper(CommandLine& command_line, Given& given) {
+  const auto arguments = command_line.arguments();
   auto& options = given.options;
-  app.footer(kHelperFooter);
-  app.add_option("SOURCE", given.via, "Nodes of the ring to enter it by")->required();
-  app.add_option("DIRECTORY", options.mount_point, "Where to mount")->required();
-  app.add_option("-o", given.mount_options, kOptionHelp)->type_name("OPTION[,OPTION...]")->allow_extra_args(false);
-  app.add_flag("-f", options.nothing, "Do everything but mount");
-  app.add_flag_callback("-s", [&given] { given.unknown = Unknown::ignored; }, "Ignore options that are not known");
-  app.add_flag("-n,-v")->description("Ignored");
-  app.add_option("-t")->description("Ignored: the type is always fuse.chordfs");
+  command_line.set_footer(kHelperFooter);
+  arguments.option("SOURCE", given.via, "Nodes of the ring to enter it by").required();
+  arguments.option("DIRECTORY", options.mount_point, "Where to mount").required();
+  arguments.option("-o", given.mount_options, kOptionHelp).value_name("OPTION[,OPTION...]").one_value_each();
+  arguments.flag("-f", options.nothing, "Do everything but mount");
+  arguments.flag("-s", [&given] { given.unknown = Unknown::ignored; }, "Ignore options that are not known");
+  arguments.ignored_flag("-n,-v", "Ignored");
+  arguments.ignored_option("-t", "Ignored: the type is always fuse.chordfs");
 }
 
 std::variant<Options, Exit> usage(std::string_view program, std::string_view what) {
@@ -113,18 +117,10 @@ StartedBy caller_of(std::string_view program) {
 }
 
 Result<std::uint64_t> parse_cache_size(std::string text) {
-  const auto given = text;
-  std::string problem;
-  try {
-    problem = CLI::AsSizeValue(false)(text);
-  } catch (const CLI::Error& error) {
-    problem = error.what();
-  }
-  if (!problem.empty() || given.starts_with('-'))
-    return Error{Errc::invalid, fmt::format("'{}' is no size: bytes, or with a unit, as 64M or 1GiB", given)};
-  const auto bytes = std::strtoull(text.c_str(), nullptr, 10);
-  if (bytes < kCacheBytesMin) return Error{Errc::invalid, fmt::format("a cache of {} is less than 16M", given)};
-  return bytes;
+  const auto bytes = parse_bytes(text);
+  if (!bytes) return Error{Errc::invalid, fmt::format("'{}' is no size: bytes, or with a unit, as 64M or 1GiB", text)};
+  if (*bytes < kCacheBytesMin) return Error{Errc::invalid, fmt::format("a cache of {} is less than 16M", text)};
+  return *bytes;
 }
 
 std::variant<Options, Exit> parse_command_line(int argc, const char* const* argv) {
@@ -134,20 +130,13 @@ std::variant<Options, Exit> parse_command_line(int argc, const char* const* argv
   const bool by_mount8 = options.caller == StartedBy::mount8;
   const std::string program = by_mount8 ? "mount.fuse.chordfs" : "chordfs-mount";
 
-  CLI::App app("Shows a ChordFS ring as a directory.", program);
-  app.set_version_flag("--version", program + " " CHORDFS_VERSION);
-  app.failure_message([&](const CLI::App*, const CLI::Error& error) {
-    return fmt::format("{}: {} (see {} --help)\n", program, error.what(), program);
-  });
+  CommandLine command_line(program, "Shows a ChordFS ring as a directory.");
+  command_line.add_version_flag();
   if (by_mount8)
-    describe_helper(app, given);
+    describe_helper(command_line, given);
   else
-    describe_command(app, given);
-  try {
-    app.parse(argc, argv);
-  } catch (const CLI::ParseError& error) {
-    return app.exit(error) == 0 ? Exit::ok : Exit::usage;
-  }
+    describe_command(command_line, given);
+  if (const auto code = command_line.parse(argc, argv)) return *code == 0 ? Exit::ok : Exit::usage;
 
   if (options.replace) return options;
   for (const auto& list : given.mount_options)

@@ -2,12 +2,13 @@
 
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <fstream>
 #include <optional>
 #include <sstream>
 #include <utility>
+
+#include "proto/base/command_line.h"
 
 namespace chordfs::cli {
 
@@ -41,14 +42,8 @@ std::string with_option(std::string text, std::string_view name, std::string_vie
 }
 
 std::string node_in(std::string_view text) {
-  constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
-  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
-  std::istringstream lines{std::string(text)};
-  std::string host, port;
-  for (const auto& item : CLI::ConfigTOML().from_config(lines)) {
-    if (item.fullname() == "listen" && item.inputs.size() == 1) host = item.inputs.front();
-    if (item.fullname() == "port" && item.inputs.size() == 1) port = item.inputs.front();
-  }
+  auto values = parse_config(text);
+  const auto &host = values["listen"], &port = values["port"];
   if (host.empty() || port.empty()) return port;
   return (host.contains(':') && !host.starts_with('[') ? "[" + host + "]" : host) + ":" + port;
 }

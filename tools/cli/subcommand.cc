@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "tools/cli/suggestion.h"
 #include "tools/cli/text.h"
 
 namespace chordfs::cli {
@@ -12,12 +13,19 @@ constexpr const char* kExitCodes =
 }  // namespace
 
 Program::Program()
-    : command_line(
-          "Looks at a ChordFS ring, and reads and writes its files without a mount.\n"
-          "  chordfs ring --via 6000\n"
-          "  chordfs put report.pdf /\n"
-          "  chordfs locate /report.pdf --trace",
-          std::string("\nEach says more with --help: chordfs put --help\n") + kExitCodes) {}
+    : command_line("chordfs",
+                   "Looks at a ChordFS ring, and reads and writes its files without a mount.\n"
+                   "  chordfs ring --via 6000\n"
+                   "  chordfs put report.pdf /\n"
+                   "  chordfs locate /report.pdf --trace") {
+  command_line.set_footer(std::string("\nEach says more with --help: chordfs put --help\n") + kExitCodes);
+  command_line.add_version_flag();
+  command_line.on_unknown_subcommand([this](const std::string& word) {
+    const auto meant = likeliest(word, command_line.subcommands());
+    return fmt::format("chordfs: there is no command {}{}", printable(word),
+                       meant ? fmt::format(": did you mean chordfs {}?", *meant) : " (see chordfs --help)");
+  });
+}
 
 Arguments add(Program& program, const Description& description, std::function<int(const Shared&)> run) {
   std::string footer = "\nFor example:  " + description.example + "\n";

@@ -8,12 +8,12 @@
 #include <functional>
 #include <string>
 
-#include "tools/cli/command_line.h"
+#include "proto/base/command_line.h"
 
 namespace chordfs::cli {
 
-/// Exit codes, as --help states them.
-inline constexpr int kDone = 0, kFailed = 1, kWrongUsage = 2, kNotReachable = 3;
+/// These and kWrongUsage are the exit codes, as --help states them.
+inline constexpr int kDone = 0, kFailed = 1, kNotReachable = 3;
 
 /// What a person gave to every subcommand alike.
 struct Shared {
