@@ -96,7 +96,7 @@ check_again() {
   wait_until "work goes on" 120 works_again "$1"
   [ "$(cat "$(at m)/again")" = "$1" ] || fail "what was written afterwards: $(cat "$(at m)/again")"
   [ -e "$(at m)/directory/entry" ] && [ -e "$(at m)/unlinked" ] && [ ! -e "$(at m)/renamed" ] || fail "a call that failed happened"
-  chordfs fsck --via "$(peer a)" >"$work/log/fsck" 2>&1 || ! chordfs --help | grep -q fsck || fail "fsck: $(cat "$work/log/fsck")"
+  wait_until "all copies are equal" 120 verifies a
   step "$1: work goes on, all is there"
 }
 freeze() { kill -s STOP "${node_pid[@]}"; }
