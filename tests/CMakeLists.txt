@@ -1,8 +1,13 @@
 find_package(GTest REQUIRED)
 
-chordfs_folders(fuzz)
-chordfs_precompile_more(chordfs_test_headers HEADERS <gmock/gmock.h> DEPENDS GTest::gmock)
-chordfs_folders(proto daemon fuse tools sim mount)
+# Optimizing a unit test takes far longer than running it. Under sanitizers the opposite is true.
+if(NOT CHORDFS_SANITIZE)
+  set(chordfs_unit_test_options -O0)
+endif()
+chordfs_precompile_more(chordfs_unit_test_headers HEADERS <gmock/gmock.h> DEPENDS GTest::gmock
+  OPTIONS ${chordfs_unit_test_options})
+
+chordfs_folders(fuzz proto daemon fuse tools sim mount packaging runner)
 
 # A ring in memory, for the tests of whatever stands on a Client.
 chordfs_library(chordfs_local_client

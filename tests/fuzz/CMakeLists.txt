@@ -30,7 +30,7 @@ chordfs_fuzz(recovery_fuzz
   DEPENDS chordfs_node chordfs_sim chordfs_sim_disk
   RUNS 500)
 
-# Writes the corpus that is in the tree: build/tests/fuzz_seeds tests/fuzz/corpus
+# Writes the corpus that is in the tree: build-test/tests/fuzz_seeds tests/fuzz/corpus
 add_executable(fuzz_seeds EXCLUDE_FROM_ALL seeds.cc)
 set_target_properties(fuzz_seeds PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 target_link_libraries(fuzz_seeds PRIVATE chordfs_options chordfs_store chordfs_tree)

@@ -5,14 +5,12 @@
 namespace chordfs {
 namespace {
 
-constexpr std::uint64_t kSeedsUsual = 200;
-
 class ChordScenario : public ScenarioTest {};
 
 TEST_P(ChordScenario, BecomesOneOrderedQuietRing) {
   run("chord", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, ChordScenario, testing::Range<std::uint64_t>(1, 1 + seeds_or(kSeedsUsual)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, ChordScenario, each_of({.quick = 10, .deep = 200}), seed_name);
 
 /// The smallest sizes, one by one: up to r + 1 nodes the theorem does not reach.
 class ChordOfSize : public ScenarioTest {};
@@ -22,9 +20,9 @@ TEST_P(ChordOfSize, BecomesOneOrderedQuietRing) {
 }
 INSTANTIATE_TEST_SUITE_P(Sim, ChordOfSize, testing::Values(1, 2, 3, 4, 5, 6, 7, 8));
 
-/// A thousand take half a minute; fewer where a few seeds are all that is wanted, as under sanitizers.
+/// A thousand nodes take half a minute, so the quick tier runs fewer.
 TEST_F(ChordScenario, AThousandNodes) {
-  const bool few = seeds_or(kSeedsUsual) < kSeedsUsual;
+  const bool few = !is_full_size();
   run("chord", {.seed = 4, .nodes = few ? 100 : 1000});  // Within the theorem.
   run("chord", {.seed = 2, .nodes = few ? 50 : 300});    // A storm.
 }

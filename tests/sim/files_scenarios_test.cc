@@ -8,49 +8,49 @@ class Churn : public ScenarioTest {};
 TEST_P(Churn, FailsNoOperation) {
   run("churn", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, Churn, testing::Range<std::uint64_t>(1, 1 + seeds_or(4)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, Churn, each_of({.deep = 8}), seed_name);
 
 class Files : public ScenarioTest {};
 TEST_P(Files, LosesNothingAcknowledged) {
   run("files", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, Files, testing::Range<std::uint64_t>(1, 1 + seeds_or(10)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, Files, each_of({.deep = 16}), seed_name);
 
 class Owners : public ScenarioTest {};
 TEST_P(Owners, LoseNothingAcknowledgedWhileTheyLive) {
   run("owners", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, Owners, testing::Range<std::uint64_t>(1, 1 + seeds_or(10)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, Owners, each_of({.deep = 20}), seed_name);
 
 class Beginnings : public ScenarioTest {};
 TEST_P(Beginnings, AreWhatADeadMountLeaves) {
   run("beginnings", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, Beginnings, testing::Range<std::uint64_t>(1, 1 + seeds_or(100)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, Beginnings, each_of({.quick = 10, .deep = 100}), seed_name);
 
 class Neighbours : public ScenarioTest {};
 TEST_P(Neighbours, ShareADirectoryExactly) {
   run("neighbours", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, Neighbours, testing::Range<std::uint64_t>(1, 1 + seeds_or(100)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, Neighbours, each_of({.quick = 10, .deep = 100}), seed_name);
 
 class Resumed : public ScenarioTest {};
 TEST_P(Resumed, MountsDoEachCallOnce) {
   run("resumed", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, Resumed, testing::Range<std::uint64_t>(1, 1 + seeds_or(10)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, Resumed, each_of({.deep = 20}), seed_name);
 
 class DiskFaults : public ScenarioTest {};
 TEST_P(DiskFaults, LoseNothingAcknowledged) {
   run("disk", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, DiskFaults, testing::Range<std::uint64_t>(1, 1 + seeds_or(4)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, DiskFaults, each_of({.deep = 8}), seed_name);
 
 class OneDown : public ScenarioTest {};
 TEST_P(OneDown, FailsNoCallAndHoldsNoneUpForLong) {
   run("one_down", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, OneDown, testing::Range<std::uint64_t>(1, 1 + seeds_or(3)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, OneDown, each_of({.deep = 6}), seed_name);
 
 class Busy : public ScenarioTest {};
 TEST_P(Busy, FailsNoCallWhileAllNodesLive) {
@@ -59,37 +59,37 @@ TEST_P(Busy, FailsNoCallWhileAllNodesLive) {
 TEST_P(Busy, FailsNoCallWhereOneSlowNodeIsAllThatIsKnown) {
   run("busy", {.seed = GetParam(), .nodes = 1});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, Busy, testing::Range<std::uint64_t>(1, 1 + seeds_or(6)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, Busy, each_of({.deep = 12}), seed_name);
 
 class SharedFile : public ScenarioTest {};
 TEST_P(SharedFile, IsWrittenFromTwoMountsAtOnce) {
   run("shared_file", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, SharedFile, testing::Range<std::uint64_t>(1, 1 + seeds_or(10)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, SharedFile, each_of({.deep = 20}), seed_name);
 
-class Removed : public ScenarioTest {};
-TEST_P(Removed, FilesComeBackOrLeaveNothing) {
+class RemovedTrees : public ScenarioTest {};
+TEST_P(RemovedTrees, FilesComeBackOrLeaveNothing) {
   run("trash", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, Removed, testing::Range<std::uint64_t>(1, 1 + seeds_or(5)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, RemovedTrees, each_of({.deep = 10}), seed_name);
 
 class NumbersOfCopies : public ScenarioTest {};
 TEST_P(NumbersOfCopies, ChangeAndLoseNothing) {
   run("copies", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, NumbersOfCopies, testing::Range<std::uint64_t>(1, 1 + seeds_or(3)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, NumbersOfCopies, each_of({.deep = 3}), seed_name);
 
 class Limits : public ScenarioTest {};
 TEST_P(Limits, HoldForAllMountsTogether) {
   run("quotas", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, Limits, testing::Range<std::uint64_t>(1, 1 + seeds_or(6)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, Limits, each_of({.deep = 6}), seed_name);
 
 class Snapshotted : public ScenarioTest {};
 TEST_P(Snapshotted, TreesStayAsAtOneMoment) {
   run("snapshots", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, Snapshotted, testing::Range<std::uint64_t>(1, 1 + seeds_or(6)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, Snapshotted, each_of({.deep = 6}), seed_name);
 
 class Keys : public ScenarioTest {};
 TEST_P(Keys, GiveNobodyMoreThanTheyAllow) {
@@ -97,11 +97,10 @@ TEST_P(Keys, GiveNobodyMoreThanTheyAllow) {
   EXPECT_GT(report.numbers.at("requests refused"), 1000U);
   EXPECT_GT(report.numbers.at("requests answered"), 100U);
 }
-INSTANTIATE_TEST_SUITE_P(Sim, Keys, testing::Range<std::uint64_t>(1, 1 + seeds_or(5)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, Keys, each_of({.deep = 10}), seed_name);
 
 /// Seeds that found something once.
 TEST(KnownSeeds, Hold) {
-  if (few_seeds()) GTEST_SKIP() << "few seeds are wanted";
   spdlog::set_level(spdlog::level::off);
   const std::pair<std::string_view, std::uint64_t> known[] = {
       {"disk", 27},     // A transaction whose Forget met a full disk was never finished.
@@ -119,7 +118,6 @@ TEST(KnownSeeds, Hold) {
 }
 
 TEST(Determinism, OneSeedIsOneHistory) {
-  if (few_seeds()) GTEST_SKIP() << "few seeds are wanted";
   spdlog::set_level(spdlog::level::off);
   for (std::uint64_t seed : {3, 7}) {  // Every kind of fault together.
     auto first = run_files({.seed = seed, .nodes = {}});

@@ -7,7 +7,7 @@
 namespace chordfs {
 namespace {
 
-constexpr Duration kSettleMax = 60s;
+constexpr Duration kFullLeaderSettleMax = 60s;
 using Index = RingWorld::Index;
 
 class FullLeader : public testing::TestWithParam<std::uint64_t> {
@@ -41,13 +41,13 @@ class FullLeader : public testing::TestWithParam<std::uint64_t> {
 TEST_P(FullLeader, HandsOverWhatItCannotServe) {
   ring_.found();
   for (Index i = 1; i < 3; ++i) ring_.add_node({0});
-  ASSERT_EQ(ring_.settle(kSettleMax), "");
+  ASSERT_EQ(ring_.settle(kFullLeaderSettleMax), "");
   ring_.host(1).power_off();
   run_full(5s);
   ring_.restart(1);
   run_full(20s);
   EXPECT_EQ(unserved(), 0U);
-  EXPECT_EQ(ring_.settle(kSettleMax), "") << "there is room again";
+  EXPECT_EQ(ring_.settle(kFullLeaderSettleMax), "") << "there is room again";
   for (const auto& violation : ring_.violations()) ADD_FAILURE() << violation;
 }
 

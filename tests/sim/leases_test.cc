@@ -138,7 +138,7 @@ TEST_P(LeasesOfTheGone, OpenFilesGoOnWhenTheirMachineWakes) {
   });
 }
 
-INSTANTIATE_TEST_SUITE_P(Sim, LeasesOfTheGone, testing::Range<std::uint64_t>(1, 1 + seeds_or(50)));
+INSTANTIATE_TEST_SUITE_P(Sim, LeasesOfTheGone, each_of({.quick = 5, .deep = 50}));
 
 }  // namespace
 }  // namespace chordfs

@@ -138,7 +138,7 @@ TEST_P(NewAddresses, OneAfterTheOtherUnderAMount) {
   client.power_off();
 }
 
-INSTANTIATE_TEST_SUITE_P(Sim, NewAddresses, testing::Range<std::uint64_t>(1, 1 + seeds_or(20)));
+INSTANTIATE_TEST_SUITE_P(Sim, NewAddresses, each_of({.deep = 20}));
 
 }  // namespace
 }  // namespace chordfs

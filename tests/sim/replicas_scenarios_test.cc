@@ -9,10 +9,9 @@ class ReplicatedArcs : public ScenarioTest {};
 TEST_P(ReplicatedArcs, ForkAndLoseNothing) {
   run("replicas", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, ReplicatedArcs, testing::Range<std::uint64_t>(1, 1 + seeds_or(60)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, ReplicatedArcs, each_of({.quick = 4, .deep = 300}), seed_name);
 
 TEST(ReplicasDeterminism, OneSeedIsOneHistory) {
-  if (few_seeds()) GTEST_SKIP() << "few seeds are wanted";
   spdlog::set_level(spdlog::level::off);
   auto first = run_replicas({.seed = 2, .nodes = {}});
   auto second = run_replicas({.seed = 2, .nodes = {}});

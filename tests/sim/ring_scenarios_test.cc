@@ -9,7 +9,7 @@ class RingScenario : public ScenarioTest {};
 TEST_P(RingScenario, BecomesOneOrderedRingAgain) {
   run("ring", {.seed = GetParam(), .nodes = {}});
 }
-INSTANTIATE_TEST_SUITE_P(Sim, RingScenario, testing::Range<std::uint64_t>(1, 1 + seeds_or(30)), seed_name);
+INSTANTIATE_TEST_SUITE_P(Sim, RingScenario, each_of({.deep = 30}), seed_name);
 
 /// The smallest sizes, one by one, and the largest.
 class RingOfSize : public ScenarioTest {};

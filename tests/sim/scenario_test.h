@@ -1,6 +1,5 @@
 #pragma once
-// ScenarioTest: a scenario run with one seed after the other. CHORDFS_SIM_SEEDS=N in the environment: with N seeds each
-// (a night's work) instead of as many as a change is worth.
+// ScenarioTest runs a scenario with one seed after the other; seeds.h says with which.
 // Owner, thread: GoogleTest's.
 
 #include <fmt/format.h>
@@ -33,7 +32,7 @@ class ScenarioTest : public testing::TestWithParam<std::uint64_t> {
     std::string wrong;
     for (const auto& violation : report.violations) wrong += violation + "\n";
     ADD_FAILURE() << wrong
-                  << fmt::format("again: build/bin/chordfs-sim run {} --seed {}{} --verbose", name, options.seed,
+                  << fmt::format("again: build-test/bin/chordfs-sim run {} --seed {}{} --verbose", name, options.seed,
                                  options.nodes ? fmt::format(" --nodes {}", *options.nodes) : "");
     return report;
   }

@@ -12,7 +12,9 @@ chordfs_test(node_news_test
 chordfs_test(raft_sim_test
   SOURCES raft_sim_test.cc raft_world.cc raft_world_checks.cc raft_world_life.cc
   DEPENDS chordfs_linearizable chordfs_raft_disk
-  LABEL sim)
+  LABEL sim asan
+  FILTER -*Planted*:*by_hand)
+chordfs_test_entry(raft_planted_test PROGRAM raft_sim_test LABEL exhaustive FILTER *Planted*)
 
 chordfs_test(copies_test
   SOURCES copies_test.cc copies_world.cc

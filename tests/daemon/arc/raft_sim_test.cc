@@ -1,5 +1,6 @@
 // The Raft core in RaftWorld, seed after seed.
-//   CHORDFS_SEEDS=FROM:COUNT CHORDFS_PLANT=NAME CHORDFS_VERBOSE=1 build/tests/raft_sim_test --gtest_filter=*by_hand
+//   CHORDFS_SEEDS=FROM:COUNT CHORDFS_PLANT=NAME CHORDFS_VERBOSE=1 build-test/tests/raft_sim_test
+//   --gtest_filter=*by_hand
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
@@ -30,17 +31,17 @@ std::optional<std::uint64_t> first_failing(std::uint64_t from, std::uint64_t cou
 
 TEST(RaftSim, holds_over_seeds) {
   std::string what;
-  const auto failed = first_failing(1, few_seeds() ? 40 : 400, &what);
+  const auto failed = first_failing(Seeds::first(), Seeds{.quick = 50, .deep = 400}.count(), &what);
   EXPECT_FALSE(failed) << what << "\nagain: CHORDFS_VERBOSE=1 CHORDFS_SEEDS=" << *failed
-                       << ":1 build/tests/raft_sim_test --gtest_filter=*by_hand";
+                       << ":1 build-test/tests/raft_sim_test --gtest_filter=*by_hand";
 }
 
 /// With --durability relaxed nothing may be lost as long as no majority is in doubt, and otherwise nothing that is
 /// stable. In a few runs the arc does not find a leader again in time: tests/sim/README.md says why.
 void relaxed_is_safe(Durability durability, const char* name) {
-  const std::uint64_t seeds = few_seeds() ? 20 : 200;
+  const std::uint64_t seeds = Seeds{.quick = 20, .deep = 200}.count();
   std::uint64_t not_healed = 0;
-  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+  for (std::uint64_t seed = Seeds::first(); seed < Seeds::first() + seeds; ++seed) {
     RaftWorld world(seed, durability);
     world.run();
     if (!world.violation()) continue;
@@ -48,7 +49,7 @@ void relaxed_is_safe(Durability durability, const char* name) {
     not_healed += healing ? 1 : 0;
     EXPECT_TRUE(healing) << *world.violation() << "\nagain: CHORDFS_RELAXED=" << name
                          << " CHORDFS_VERBOSE=1 CHORDFS_SEEDS=" << seed
-                         << ":1 build/tests/raft_sim_test --gtest_filter=*by_hand";
+                         << ":1 build-test/tests/raft_sim_test --gtest_filter=*by_hand";
   }
   EXPECT_LE(not_healed, seeds / 50);
 }
@@ -71,7 +72,6 @@ TEST(RaftSim, same_seed_same_trace) {
 /// RaftWorld's checks find each planted mistake, within as many seeds as tests/sim/README.md says.
 class Planted : public testing::TestWithParam<Defect> {};
 TEST_P(Planted, is_found) {
-  if (few_seeds()) GTEST_SKIP() << "few seeds are wanted";
   const Planting planting(GetParam());
   std::string what;
   const auto failed = first_failing(1, 4000, &what);

@@ -6,4 +6,4 @@ chordfs_test(ring_unit_test
 chordfs_test(ring_protocol_test
   SOURCES protocol_test.cc world.cc
   DEPENDS chordfs_ring
-  LABEL sim)
+  LABEL sim asan)

@@ -380,7 +380,7 @@ TEST_P(RingProtocol, ChurnOfAnyKindEndsIdeal) {
   EXPECT_TRUE(well(cluster));
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, RingProtocol, testing::Range<std::uint64_t>(1, 1 + seeds_or(3)));
+INSTANTIATE_TEST_SUITE_P(Seeds, RingProtocol, each_of({.quick = 3, .deep = 3}));
 
 TEST(RingJoin, SaysThatNobodyIsThere) {
   Cluster cluster(1);

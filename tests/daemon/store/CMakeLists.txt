@@ -4,7 +4,7 @@ chordfs_test(store_test
   DEPENDS chordfs_store chordfs_sim_disk
   LABEL unit tsan)
 
-# Not a test: prints what the machine's disk gives through RealDisk. build/tests/store_bench [directory]
+# Not a test: prints what the machine's disk gives through RealDisk. build-test/tests/store_bench [directory]
 add_executable(store_bench EXCLUDE_FROM_ALL store_bench.cc)
 set_target_properties(store_bench PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 target_link_libraries(store_bench PRIVATE chordfs_store)

@@ -14,7 +14,7 @@ chordfs_test(tree_model_test
 # rapidcheck draws its own seed, and prints what repeats a failure: RC_PARAMS="reproduce=…".
 set_tests_properties(tree_model_test PROPERTIES ENVIRONMENT "RC_PARAMS=max_success=500")
 
-# Not a test: prints how long single log entries hold up their arc. build/tests/entries_bench
+# Not a test: prints how long single log entries hold up their arc. build-test/tests/entries_bench
 add_executable(entries_bench EXCLUDE_FROM_ALL entries_bench.cc world.cc)
 set_target_properties(entries_bench PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 target_link_libraries(entries_bench PRIVATE chordfs_arc chordfs_store chordfs_tree)

@@ -1,5 +1,5 @@
 // Prints how long one log entry holds up its arc if the entry does much, or the arc already holds much. It counts CPU
-// time, because the machine may have other work. build/tests/entries_bench [locks|commits|files|partition]
+// time, because the machine may have other work. build-test/tests/entries_bench [locks|commits|files|partition]
 #include <fmt/format.h>
 
 #include <ctime>

@@ -8,5 +8,5 @@ chordfs_test(fs_test
 chordfs_test(fs_parts_test
   SOURCES core/appending_test.cc core/background_commit_test.cc core/failures_test.cc core/inode_locks_test.cc core/kernel_pages_test.cc core/writership_test.cc core/writing_test.cc
     data/capacity_test.cc data/commit_plan_test.cc memos/memos_test.cc remembered/known_contents_test.cc remembered/listings_test.cc remembered/lookups_test.cc
-  DEPENDS chordfs_data
+  DEPENDS chordfs_fs
   LABEL unit)

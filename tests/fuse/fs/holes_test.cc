@@ -3,7 +3,7 @@
 namespace chordfs {
 namespace {
 
-constexpr std::uint64_t kBlock = 4096;
+constexpr std::uint64_t kWholeBlock = 4096;
 
 class HolesTest : public FileSystemTest {
  protected:
@@ -17,13 +17,13 @@ class HolesTest : public FileSystemTest {
 TEST_F(HolesTest, GoingThroughAFileOfManyPiecesAsksAFewTimes) {
   constexpr std::uint64_t kPieces = 3000;
   auto handle = a.create(root, "f");
-  for (std::uint64_t i = 0; i < kPieces; ++i) a.write(handle, 4 * i * kBlock, std::string(kBlock, 'x'));
+  for (std::uint64_t i = 0; i < kPieces; ++i) a.write(handle, 4 * i * kWholeBlock, std::string(kWholeBlock, 'x'));
   a.flush(handle);
   const auto before = calls("query");
   std::uint64_t at = 0;
   for (std::uint64_t i = 0; i < kPieces; ++i) {
-    ASSERT_EQ(seek(handle, at, Seek::data), 4 * i * kBlock);
-    ASSERT_EQ(seek(handle, 4 * i * kBlock, Seek::hole), at = (4 * i + 1) * kBlock);
+    ASSERT_EQ(seek(handle, at, Seek::data), 4 * i * kWholeBlock);
+    ASSERT_EQ(seek(handle, 4 * i * kWholeBlock, Seek::hole), at = (4 * i + 1) * kWholeBlock);
   }
   EXPECT_FALSE(seek(handle, at, Seek::data));
   EXPECT_LE(calls("query") - before, 10);
@@ -32,11 +32,11 @@ TEST_F(HolesTest, GoingThroughAFileOfManyPiecesAsksAFewTimes) {
 
 TEST_F(HolesTest, WhatIsWrittenMeanwhileIsFound) {
   auto handle = a.create(root, "f");
-  a.write(handle, 100 * kBlock, "x");
-  EXPECT_EQ(seek(handle, 0, Seek::data), 100 * kBlock);
-  a.write(handle, 50 * kBlock, "x");
-  EXPECT_EQ(seek(handle, 0, Seek::data), 50 * kBlock);
-  EXPECT_EQ(seek(handle, 50 * kBlock, Seek::hole), 51 * kBlock);
+  a.write(handle, 100 * kWholeBlock, "x");
+  EXPECT_EQ(seek(handle, 0, Seek::data), 100 * kWholeBlock);
+  a.write(handle, 50 * kWholeBlock, "x");
+  EXPECT_EQ(seek(handle, 0, Seek::data), 50 * kWholeBlock);
+  EXPECT_EQ(seek(handle, 50 * kWholeBlock, Seek::hole), 51 * kWholeBlock);
   a.close(handle);
 }
 

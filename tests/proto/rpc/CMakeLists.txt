@@ -13,7 +13,7 @@ chordfs_test(tcp_transport_test
   DEPENDS chordfs_rpc
   LABEL unit)
 
-# Not a test: prints what calls cost. build/tests/calls_bench
+# Not a test: prints what calls cost. build-test/tests/calls_bench
 add_executable(calls_bench EXCLUDE_FROM_ALL calls_bench.cc)
 set_target_properties(calls_bench PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 target_link_libraries(calls_bench PRIVATE chordfs_rpc GTest::gtest)

@@ -1,5 +1,5 @@
 // Not a test: prints what calls cost, without keys and with them. Client and server share one thread, so the time is
-// the CPU time of both sides. build/tests/calls_bench
+// the CPU time of both sides. build-test/tests/calls_bench
 #include <fmt/format.h>
 
 #include <boost/asio/io_context.hpp>

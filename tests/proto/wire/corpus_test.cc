@@ -15,7 +15,7 @@ void expect_a_file_for_each_kind(const google::protobuf::Descriptor& message, co
   for (int i = 0; i < kinds->field_count(); ++i) {
     const auto file = tests / "fuzz/corpus" / target / kinds->field(i)->name();
     EXPECT_TRUE(std::filesystem::exists(file))
-        << file << " is missing: ninja -C build fuzz_seeds && build/tests/fuzz_seeds tests/fuzz/corpus";
+        << file << " is missing: ninja -C build-test fuzz_seeds && build-test/tests/fuzz_seeds tests/fuzz/corpus";
   }
 }
 

@@ -1,0 +1,65 @@
+# tests/run.sh sources this file. It defines the quick tier and the shares of the deep tier; tests/README.md describes them.
+# shellcheck shell=bash disable=SC2154
+
+shares=(programs seeds asan exhaustive sizes timed packages debian13)
+programs=(chordfs-node chordfs-mount chordfs)
+address_sanitizer=address,undefined,fuzzer-no-link
+
+# The last two options save time. A test that is run by hand shows whole stacks of where memory was allocated and freed.
+export ASAN_OPTIONS=detect_stack_use_after_return=1:detect_leaks=1:malloc_context_size=8:allocator_release_to_os_interval_ms=-1
+export UBSAN_OPTIONS=print_stacktrace=1
+export TSAN_OPTIONS=suppressions=$PWD/tests/tsan.supp
+
+# Sources without git's history count as commit 0.
+commit_count() { git -c safe.directory='*' rev-list --count HEAD 2>/dev/null || echo 0; }
+rotating_share() { echo "${shares[$(commit_count) % ${#shares[@]}]}"; }
+
+# Mount tests spend much of their time waiting, so everything else is built and run beside them at the lowest priority.
+quick_tier() {
+  build build-programs build-test "" "${programs[@]}" || return
+  (
+    renice -n 19 "$BASHPID" >/dev/null
+    build_more build-tests build-test all && check unit-sim-lint build-test -L '^(unit|sim|lint)$'
+  ) >"$results/beside.log" 2>&1 &
+  local beside=$!
+  check mount build-test/tests/mount -j $((2 * jobs))
+  tail -n +1 -f --pid="$beside" "$results/beside.log"
+  wait "$beside"
+}
+
+share_asan() {
+  build asan-build build-asan "$address_sanitizer" tests_unit tests_asan tests_fuzz || return
+  # Instrumented code is ten times slower, so each scenario gets one seed.
+  CHORDFS_SIM_SEEDS=1 check asan build-asan -L '^(unit|asan|fuzz)$'
+}
+
+share_programs() {
+  build asan-programs-build build-asan "$address_sanitizer" "${programs[@]}" && check asan-programs build-asan -L '^sanitized$'
+  build tsan-build build-tsan thread tests_tsan && check tsan build-tsan -L '^tsan$'
+}
+
+share_exhaustive() {
+  check exhaustive build-test -L '^(exhaustive|tidy)$'
+}
+
+share_seeds() {
+  local first=${CHORDFS_SIM_FIRST_SEED:-$((1000 * $(commit_count) + 1))}
+  echo "The first seed is $first."
+  CHORDFS_TEST_FULL=1 CHORDFS_SIM_FIRST_SEED=$first check seeds build-test -L '^sim$'
+}
+
+share_sizes() {
+  CHORDFS_TEST_FULL=1 check sizes build-test -j $((jobs + 1)) -L '^sized$' -LE '^timed$'
+}
+
+share_timed() {
+  CHORDFS_TEST_FULL=1 CHORDFS_TEST_TIMED=1 check timed build-test -j 1 -L '^timed$'
+}
+
+share_packages() {
+  check packages build-test -L '^packages$'
+}
+
+share_debian13() {
+  check debian13 build-test -L '^debian13$'
+}
