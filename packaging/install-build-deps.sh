@@ -59,8 +59,8 @@ packages=(
   chromium
   # `chordfs-sim plot` draws with gnuplot.
   gnuplot-nox
-  # tests/packaging installs into minimal Debian systems.
-  debootstrap debian-archive-keyring
+  # tests/packaging installs into minimal Debian systems, and shows that CMake refuses GCC.
+  debootstrap debian-archive-keyring g++
 )
 [ -z "$list" ] || { printf '%s\n' "${packages[@]}"; exit 0; }
 

@@ -1,3 +1,6 @@
+add_test(NAME packaging_configure COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/configure.sh)
+set_tests_properties(packaging_configure PROPERTIES LABELS configure)
+
 # These tests make builds of their own, so they depend on no target. Each label is one share of the deep tier.
 add_test(NAME packaging_try COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/try.sh)
 add_test(NAME packaging_packages COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/packages.sh)

@@ -19,7 +19,9 @@ quick_tier() {
   build build-programs build-test "" "${programs[@]}" || return
   (
     renice -n 19 "$BASHPID" >/dev/null
-    build_more build-tests build-test all && check unit-sim-lint build-test -L '^(unit|sim|lint)$'
+    # The labels are excluded rather than selected, so that a test with a new label cannot go unnoticed.
+    build_more build-tests build-test all &&
+      check unit-sim-lint build-test -LE '^(mount|exhaustive|tidy|timed|packages|debian13)$'
   ) >"$results/beside.log" 2>&1 &
   local beside=$!
   check mount build-test/tests/mount -j $((2 * jobs))
