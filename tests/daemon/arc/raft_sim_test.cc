@@ -39,7 +39,8 @@ TEST(RaftSim, holds_over_seeds) {
 /// With --durability relaxed nothing may be lost as long as no majority is in doubt, and otherwise nothing that is
 /// stable. In a few runs the arc does not find a leader again in time: tests/sim/README.md says why.
 void relaxed_is_safe(Durability durability, const char* name) {
-  const std::uint64_t seeds = Seeds{.quick = 20, .deep = 200}.count();
+  // The deep tier's seeds change, so it needs a sample in which chance does not reach the bound below.
+  const std::uint64_t seeds = Seeds{.quick = 20, .deep = 2000}.count();
   std::uint64_t not_healed = 0;
   for (std::uint64_t seed = Seeds::first(); seed < Seeds::first() + seeds; ++seed) {
     RaftWorld world(seed, durability);
@@ -58,6 +59,16 @@ TEST(RaftSim, relaxed_loses_nothing_while_a_majority_keeps_its_power) {
 }
 TEST(RaftSim, relaxed_loses_nothing_synced_in_blackouts) {
   relaxed_is_safe(Durability::blackouts, "blackouts");
+}
+
+/// In these runs a replica rolls back a lost entry after the new leader's entry at the same index has become stable.
+TEST(RaftSim, relaxed_rolls_back_a_lost_entry_below_the_stable_index) {
+  for (std::uint64_t seed : {772092, 774735, 775214}) {
+    RaftWorld world(seed, Durability::blackouts);
+    world.run();
+    EXPECT_EQ(world.violation(), std::nullopt);
+    EXPECT_GT(world.numbers().rolled_back, 0U) << seed;
+  }
 }
 
 TEST(RaftSim, same_seed_same_trace) {

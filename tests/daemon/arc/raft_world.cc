@@ -150,7 +150,9 @@ void RaftWorld::roll_back(Node& node) {
   const auto from = *node.raft->diverged();
   ++numbers_.rolled_back;
   note(fmt::format("{} rolls back to before {}", node.number, from));
-  if (!forgets() || from <= stable_)
+  // The arc may meanwhile have a stable entry at the index of a lost one, so the term tells which of them this is.
+  const bool is_stable = from <= stable_ && node.raft->log().term_at(from) == committed_[from].term;
+  if (!forgets() || is_stable)
     return fail(fmt::format("I2: node {} takes back the committed entry {}", node.number, from));
   crash(node, false);
   auto& disk = node.disk;
