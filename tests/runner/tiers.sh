@@ -1,7 +1,7 @@
 # tests/run.sh sources this file. It defines the quick tier and the shares of the deep tier; tests/README.md describes them.
 # shellcheck shell=bash disable=SC2154
 
-shares=(programs seeds asan exhaustive sizes timed packages debian13)
+shares=(asan exhaustive sizes timed packages debian13 programs seeds)
 programs=(chordfs-node chordfs-mount chordfs)
 address_sanitizer=address,undefined,fuzzer-no-link
 
