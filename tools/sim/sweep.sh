@@ -16,7 +16,7 @@ renice -n 19 $$ >/dev/null
 [ ! -w /proc/self/autogroup ] || echo 19 >/proc/self/autogroup
 
 build() {  # build FOLDER COMPILER-OPTIONS
-  cmake -S . -B "$dir/$1" -G Ninja -DCHORDFS_TESTS=ON -DCMAKE_BUILD_TYPE=Release -DCMAKE_CXX_FLAGS_RELEASE="-O2 -march=native $2" >/dev/null
+  cmake -S . -B "$dir/$1" -G Ninja -DCHORDFS_TESTS=ON -DCMAKE_BUILD_TYPE=Release -DCMAKE_CXX_FLAGS="-march=native $2" >/dev/null
   ninja -C "$dir/$1" -j "$jobs" bin/chordfs-sim | tail -n 1
 }
 
