@@ -169,22 +169,24 @@ int serve(const NodeOptions& options) {
     complain(prepared.error());
     return prepared.code() == Errc::unreachable ? kNotReachable : kFailed;
   }
-  NodeConfig config{.self = options.self,
-                    .join = std::move(prepared->join),
-                    .arc_bits = options.arc_bits,
-                    .positions = options.positions,
-                    .replicas = options.replicas,
-                    .relaxed = options.relaxed,
-                    .boot = boot_of_the_machine(),
-                    .zone = options.zone,
-                    .open_files_max = static_cast<std::uint64_t>(sysconf(_SC_OPEN_MAX)),
-                    .entries_max = options.entries_max,
-                    .new_ring = prepared->new_ring,
-                    .founder = {geteuid(), getegid()},
-                    .guard = &guard,
-                    .keep_level = [data = options.data](std::uint32_t) { return mark_data_directory(data, kFormat); },
-                    .evict_after = options.evict_after,
-                    .sweep_every = options.sweep_every};
+  NodeConfig config{
+      .self = options.self,
+      .join = std::move(prepared->join),
+      .arc_bits = options.arc_bits,
+      .positions = options.positions,
+      .replicas = options.replicas,
+      .relaxed = options.relaxed,
+      .boot = boot_of_the_machine(),
+      .zone = options.zone,
+      .open_files_max = static_cast<std::uint64_t>(sysconf(_SC_OPEN_MAX)),
+      .entries_max = options.entries_max,
+      .new_ring = prepared->new_ring,
+      .founder = {geteuid(), getegid()},
+      .guard = &guard,
+      .keep_level =
+          [data = options.data](std::uint32_t level) { return mark_data_directory(data, format_of_level(level)); },
+      .evict_after = options.evict_after,
+      .sweep_every = options.sweep_every};
   Node node(runtime, transport, *prepared->disk, std::move(config));
   const int code =
       run_to_end(io, run(runtime, transport, *prepared->disk, node, options, note, std::move(prepared->served_at)));

@@ -56,10 +56,11 @@ awaitable<void> NameWalk::look_at(ArcNumber arc) {
 awaitable<bool> NameWalk::may_begin() {
   // A ring may stay at the first level for months: only an arc that is here is asked until that changes.
   const auto here = co_await ask(arcs_, *left_.begin(), usage_query());
-  if (!here || here->level() < kLevelCurrent) co_return false;
+  if (!here || !supports(here->level(), feature::kAccounting)) co_return false;
   const auto all = co_await ask_all_arcs(client_, usage_query());
   if (!all) co_return false;
-  co_return std::ranges::all_of(*all, [](const auto& one) { return one.level() >= kLevelCurrent && !one.splitting(); });
+  co_return std::ranges::all_of(
+      *all, [](const auto& one) { return supports(one.level(), feature::kAccounting) && !one.splitting(); });
 }
 
 awaitable<Result<bool>> NameWalk::walk_on(ArcNumber arc) {

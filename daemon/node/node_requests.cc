@@ -236,7 +236,7 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
       CO_TRY_VOID(co_await trees_->cut_gate().take_step(std::move(*header.mutable_cut())));
       co_return reply;
     case wire::Request::kSecure:
-      if (level_.level() < kLevelCurrent)
+      if (!supports(level_.level(), feature::kMemberKeys))
         co_return Error{Errc::not_supported,
                         "the ring is still used as by an older version: run \"chordfs upgrade\" first"};
       co_return co_await keys_.secure(std::move(*header.mutable_secure()), std::move(sender));

@@ -11,10 +11,12 @@ namespace chordfs {
 
 namespace {
 constexpr Duration kRaiseEvery = 200ms;
+/// The command of version 0.2 names no level, and has checked only that all nodes know this one.
+constexpr std::uint32_t kLevelUnlessNamed = 6;
 }  // namespace
 
 awaitable<Result<void>> RingLevel::adopt(std::uint32_t level) {
-  if (level > kLevelCurrent)
+  if (!is_known_level(level))
     co_return Error{Errc::wrong_version,
                     fmt::format("the ring has level {}, and this chordfs-node ({}) knows levels up to {}: install the "
                                 "version that the other nodes run",
@@ -36,14 +38,14 @@ awaitable<void> RingLevel::stop() {
   co_await tasks_.join();
 }
 
-awaitable<Result<RingLevel::Found>> RingLevel::look() const {
+awaitable<Result<RingLevel::Found>> RingLevel::look(std::uint32_t level) const {
   std::vector<ArcNumber> arcs;
   for (const auto& arc : arcs_->all()) arcs.push_back(arc->number);
   auto found = std::make_shared<Found>();
-  CO_TRY_VOID(co_await disk_.read([arcs = std::move(arcs), found](const RecordView& view) {
+  CO_TRY_VOID(co_await disk_.read([arcs = std::move(arcs), found, level](const RecordView& view) {
     Overlay overlay(view);
     for (const auto arc : arcs) {
-      if (tree::level_of(ArcRecords(arc, overlay)) < kLevelCurrent)
+      if (tree::level_of(ArcRecords(arc, overlay)) < level)
         found->below.push_back(arc);
       else
         ++found->raised;
@@ -54,25 +56,27 @@ awaitable<Result<RingLevel::Found>> RingLevel::look() const {
 
 awaitable<Result<Reply>> RingLevel::upgrade(wire::UpgradeRequest request) {
   if (!arcs_) co_return Error{Errc::busy, "this node is starting"};
-  if (request.step() != wire::UpgradeRequest::LOOK) CO_TRY_VOID(co_await adopt(kLevelCurrent));
+  const auto wanted = request.level() != 0 ? request.level() : kLevelUnlessNamed;
+  if (request.step() != wire::UpgradeRequest::LOOK) CO_TRY_VOID(co_await adopt(wanted));
   if (request.step() == wire::UpgradeRequest::BEGIN && !std::exchange(begun_, true)) begin_.notify_all();
-  CO_TRY(const auto found, co_await look());
+  CO_TRY(const auto found, co_await look(wanted));
   Reply reply;
   auto& progress = *reply.header.mutable_upgrade();
   progress.set_level(level_);
   progress.set_level_max(kLevelCurrent);
   progress.set_arcs_left(static_cast<std::uint32_t>(found.below.size()));
-  for (auto& program : transport_.programs_below(kLevelCurrent)) progress.add_old_programs(std::move(program));
+  for (auto& program : transport_.programs_below(wanted)) progress.add_old_programs(std::move(program));
   co_return reply;
 }
 
 awaitable<void> RingLevel::raise() {
   // A node that was restarted half-way goes on: that some arcs are raised means that all nodes are prepared.
-  if (auto found = co_await look(); found && found->raised > 0 && level_ >= kLevelCurrent) begun_ = true;
+  if (auto found = co_await look(level_); found && found->raised > 0) begun_ = true;
   for (;;) {
     while (!begun_) co_await begin_.wait();
-    const auto found = co_await look();
-    if (found && found->below.empty()) {
+    const auto level = level_;
+    const auto found = co_await look(level);
+    if (found && found->below.empty() && level == level_) {
       begun_ = false;
       continue;
     }
@@ -80,7 +84,7 @@ awaitable<void> RingLevel::raise() {
       for (const auto arc : found->below) {
         if (!arcs_->leads(arc)) continue;
         wire::Operation operation;
-        operation.mutable_raise_level()->set_level(kLevelCurrent);
+        operation.mutable_raise_level()->set_level(level);
         if (auto raised = co_await propose(runtime_, *arcs_, arc, std::move(operation)); !raised)
           spdlog::warn("arc {}: its level is not raised yet: {}", arc, raised.error().text());
       }

@@ -1,5 +1,5 @@
 #pragma once
-// RingLevel: the level of the ring (proto/wire/limits.h, kLevelCurrent) as this node knows it, and how it is raised.
+// RingLevel: the level of the ring (proto/wire/features.h) as this node knows it, and how it is raised.
 // A program of an older version would do something else with the same log entry. So `chordfs upgrade` asks for two
 // steps: first every node refuses older programs for good (prepare); once all have done so, the leaders log the new
 // level in their arcs (begin).
@@ -34,10 +34,10 @@ class RingLevel {
 
  private:
   struct Found {
-    std::vector<ArcNumber> below;  ///< Arcs with a replica here whose records do not hold the current level.
+    std::vector<ArcNumber> below;  ///< These arcs have a replica here whose records hold a lower level.
     std::size_t raised = 0;
   };
-  awaitable<Result<Found>> look() const;
+  awaitable<Result<Found>> look(std::uint32_t level) const;
   awaitable<void> raise();
 
   Runtime& runtime_;

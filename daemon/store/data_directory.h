@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "proto/base/result.h"
+#include "proto/wire/features.h"
 
 namespace chordfs {
 
@@ -22,8 +23,13 @@ enum class DirectoryState {
 /// Looks without changing anything; the directory may be absent.
 Result<DirectoryState> look_at_data_directory(const std::filesystem::path& directory);
 /// 1: arcs without replicas. 2: blocks named at random. 3: of a ring at the first level. 4: of one whose arcs hold a
-/// level in their logs (proto/wire/limits.h), which programs that know format 3 only would not follow.
-inline constexpr int kFormatMin = 3, kFormat = 4;
+/// level in their logs, which programs that know format 3 only would not follow. Each later level has the next format.
+inline constexpr int kFormatMin = 3;
+
+constexpr int format_of_level(std::uint32_t level) {
+  return kFormatMin + static_cast<int>(level - kLevelFirst);
+}
+inline constexpr int kFormat = format_of_level(kLevelCurrent);
 /// Durable when it returns. Whole or absent at every moment.
 Result<void> mark_data_directory(const std::filesystem::path& directory, int format = kFormatMin);
 

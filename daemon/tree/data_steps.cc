@@ -41,8 +41,9 @@ Outcome check_sum(const wire::Inode& inode, std::uint32_t level) {
     values += one.value().size();
   }
   const auto zeros = static_cast<std::size_t>(inode.xattrs_size());
-  const bool fits = level >= kLevelCurrent ? names + zeros <= kXattrNamesBytesMax && names + values <= kXattrsAtNewLevel
-                                           : names + values <= kXattrsBytesMax;
+  const bool fits = supports(level, feature::kLargeXattrs)
+                        ? names + zeros <= kXattrNamesBytesMax && names + values <= kXattrsAtNewLevel
+                        : names + values <= kXattrsBytesMax;
   return fits ? Outcome() : refusal(Errc::too_big, "too many attributes for one inode");
 }
 
@@ -243,8 +244,8 @@ Outcome StepRunner::commit(const wire::Commit& step) {
   TRY_VOID(check_flags(step.ino(), kFlagImmutable));
   TRY_VOID(check_writer(step.ino()));
   auto& inode = *state_.inode(step.ino());
-  const bool wrote_last = inode.wrote() == writer_ ||
-                          (state_.level() >= kLevelCurrent && step.former() != 0 && inode.wrote() == step.former());
+  const bool wrote_last = inode.wrote() == writer_ || (supports(state_.level(), feature::kSessionRecovery) &&
+                                                       step.former() != 0 && inode.wrote() == step.former());
   if (step.behind() && !planted(Defect::written_behind_others) && inode.attr().writer() != writer_ && !wrote_last)
     return refusal(Errc::overtaken, "another session has written it since");
   if (step.has_append_at()) {
@@ -279,7 +280,7 @@ Outcome StepRunner::commit(const wire::Commit& step) {
 
 Outcome StepRunner::allocate(const wire::Allocate& step) {
   TRY_VOID(check_file(step.ino()));
-  if (step.length() == 0 && step.hole() && state_.level() >= kLevelCurrent) return clean(step.ino());
+  if (step.length() == 0 && step.hole() && supports(state_.level(), feature::kBatchedCleanup)) return clean(step.ino());
   if (step.length() == 0) return refusal(Errc::invalid, "a range without a byte");
   if (step.offset() > kFileBytesMax || step.length() > kFileBytesMax - step.offset())
     return refusal(Errc::file_too_large, "a range beyond 2^63 bytes");

@@ -118,7 +118,7 @@ void ExtentMap::put(const wire::Extent& extent) {
 
 void ExtentMap::cut(std::uint64_t from, std::uint64_t to) {
   auto extents_max = std::numeric_limits<std::size_t>::max();
-  if (state_.level() >= kLevelCurrent) extents_max = kExtentsPerPortion;
+  if (supports(state_.level(), feature::kBatchedCleanup)) extents_max = kExtentsPerPortion;
   const auto end = std::min(to, reach_);
   const auto clean_to = remove_within(from, end, extents_max);
   cuts_.remove({from, clean_to});

@@ -209,7 +209,7 @@ Outcome set_file_lock(MutableRecords& records, std::uint32_t level, std::uint64_
   LockRanges ranges(own);
   ranges.set(range_of(lock));
   const auto& now = ranges.all();
-  const bool on_sheets = level >= kLevelCurrent;
+  const bool on_sheets = supports(level, feature::kLockPages);
   const auto before = noted(records, ino, session);
   const bool more = now.size() > own.size();
   if (more &&

@@ -39,7 +39,7 @@ bool purge_some(State& state, wire::Inode& inode, std::size_t& extents_left) {
 
 wire::Answer purge(State& state, const wire::Purge& operation) {
   bool found = false;
-  std::size_t extents_left = state.level() >= kLevelCurrent ? kExtentsPerPortion : kPurgeExtentsMax;
+  std::size_t extents_left = supports(state.level(), feature::kBatchedCleanup) ? kExtentsPerPortion : kPurgeExtentsMax;
   wire::Answer answer;
   for (auto ino : operation.inos()) {
     if (!state.is_orphan(ino) || extents_left == 0) continue;
@@ -57,7 +57,7 @@ wire::Answer purge(State& state, const wire::Purge& operation) {
       stop_keeping(state, *inode);
     }
     if (!purge_some(state, *inode, extents_left)) {
-      if (state.level() >= kLevelCurrent) answer.set_found(ino);
+      if (supports(state.level(), feature::kBatchedCleanup)) answer.set_found(ino);
       break;
     }
   }

@@ -12,7 +12,7 @@ namespace chordfs::tree {
 
 namespace {
 bool counts(const State& state, const wire::NamePlace& place) {
-  return place.dir() != 0 && state.level() >= kLevelCurrent;
+  return place.dir() != 0 && supports(state.level(), feature::kAccounting);
 }
 
 bool is_first(const wire::Attr& attr, std::uint64_t dir, std::uint64_t hash) {

@@ -65,7 +65,7 @@ Outcome StepRunner::create_inode(const wire::CreateInode& step) {
   note_xattrs(inode);
   if (attr->type() == wire::FILE_SYMLINK) attr->set_size(inode.target().size());
   if (attr->nlink() == 0) state_.add_orphan(ino);
-  if (state_.level() >= kLevelCurrent) clear_books(inode);
+  if (supports(state_.level(), feature::kAccounting)) clear_books(inode);
   if (state_.keeps_books()) inode.set_born_after(state_.last_cut());
   state_.create_inode(std::move(inode));
   if (given.attr().nlink() > 0) add_name(state_, *state_.bare_inode(ino), step.place());
@@ -134,7 +134,7 @@ Outcome StepRunner::check_removable(const wire::UnlinkInode& step) {
     return refusal(Errc::is_directory, "a directory");
   if (!is_directory) return {};
   if (step.ino() == kRootIno) return refusal(Errc::not_permitted, "the root stays");
-  if (state_.level() >= kLevelCurrent && state_.bare_inode(step.ino())->attr().has_snapshots())
+  if (supports(state_.level(), feature::kSnapshots) && state_.bare_inode(step.ino())->attr().has_snapshots())
     return refusal(Errc::not_empty, "the directory has snapshots");
   if (locks_ == Locks::foreign)
     if (auto holder = entry_lock_within(state_.records(), step.ino(), 0, kNameHashMax)) return locked_by(*holder);

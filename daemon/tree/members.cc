@@ -172,7 +172,7 @@ wire::Answer revoke(MutableRecords& records, std::int64_t now, const std::string
 wire::Answer change_keys(const OwnArc& own_arc, MutableRecords& records, std::int64_t now,
                          const wire::KeyChange& change) {
   if (own_arc.number != 0) return refusal(Errc::invalid, "keys are kept in arc 0");
-  if (level_of(records) < kLevelCurrent)
+  if (!supports(level_of(records), feature::kMemberKeys))
     return refusal(Errc::not_supported, "the ring is still used as by an older version: run \"chordfs upgrade\" first");
   switch (change.kind_case()) {
     case wire::KeyChange::kAdd:

@@ -115,7 +115,7 @@ Outcome StepRunner::split_partition(const wire::SplitPartition& step) {
   if (step.at() <= step.from() || step.at() > step.end() || step.end() > kNameHashMax)
     return refusal(Errc::invalid, "a split beyond the partition");
   // Entries could otherwise go to an arc whose walk is over before their inodes know these names.
-  if (locks_ == Locks::foreign && state_.level() >= kLevelCurrent && !state_.settings().walked())
+  if (locks_ == Locks::foreign && supports(state_.level(), feature::kAccounting) && !state_.settings().walked())
     return refusal(Errc::busy, "the arc's inodes are learning their names");
   TRY_VOID(check_partition(step.dir(), step.from(), step.end()));
   auto partition = *partition_of(state_.records(), step.dir(), step.end());

@@ -451,7 +451,7 @@ wire::QueryAnswer answer_from(const OwnArc& own_arc, const Records& records, con
     case wire::Query::kSettle:
     case wire::Query::kFindLeader:
     case wire::Query::kListHistory:
-      if (level_of(records) >= kLevelCurrent) return answer_newer(own_arc, records, query);
+      if (supports(level_of(records), feature::kAccounting)) return answer_newer(own_arc, records, query);
       break;
     case wire::Query::KIND_NOT_SET:
       break;

@@ -54,13 +54,13 @@ void drop_answers(MutableRecords& records, std::uint64_t session) {
 
 /// Whether a header says that nothing of the session can happen any more.
 bool is_end(const Records& records, std::uint64_t header) {
-  return header == kFenced || (header == kEnding && level_of(records) >= kLevelCurrent);
+  return header == kFenced || (header == kEnding && supports(level_of(records), feature::kBatchedCleanup));
 }
 
 /// False: a portion of what the session held here has gone, and some is left.
 bool drop_held(const OwnArc& own_arc, MutableRecords& records, std::uint64_t session) {
   auto inodes_max = std::numeric_limits<std::size_t>::max();
-  if (level_of(records) >= kLevelCurrent) inodes_max = kInodesPerPortion;
+  if (supports(level_of(records), feature::kBatchedCleanup)) inodes_max = kInodesPerPortion;
   drop_file_locks_of_session(records, session, inodes_max);
   end_writings_of_session(own_arc, records, session, inodes_max);
   return inodes_max > 0;
@@ -135,7 +135,7 @@ bool has_too_many(const Records& records, std::string_view key) {
 }  // namespace
 
 wire::Answer open_session(const OwnArc& own_arc, MutableRecords& records, const wire::OpenSession& operation) {
-  const bool owned = operation.key().size() == Uuid::kBytes && level_of(records) >= kLevelCurrent;
+  const bool owned = operation.key().size() == Uuid::kBytes && supports(level_of(records), feature::kMemberKeys);
   if (owned && has_too_many(records, operation.key()))
     return refusal(Errc::busy, fmt::format("{} sessions are open with this key", kSessionsPerKeyMax));
   auto counter = records.get(session_counter_key());

@@ -149,7 +149,7 @@ std::uint32_t State::level() const {
 }
 
 bool State::keeps_books() const {
-  return level() >= kLevelCurrent && !settings().mirror();
+  return supports(level(), feature::kAccounting) && !settings().mirror();
 }
 
 std::uint64_t State::last_cut() const {
@@ -292,7 +292,8 @@ void State::clear_outbox(std::uint64_t seq) {
 
 void State::put_contents_apart(Cached& cached) {
   auto& inode = cached.inode;
-  const bool apart = inode.inline_data().size() > kContentsInRecordMax && level() >= kLevelCurrent;
+  const bool apart =
+      inode.inline_data().size() > kContentsInRecordMax && supports(level(), feature::kSeparateInlineData);
   const auto key = contents_key(inode.attr().ino());
   if (apart && inode.inline_data() != *cached.contents) overlay_.put(key, std::move(*inode.mutable_inline_data()));
   if (apart)

@@ -45,7 +45,7 @@ Usage load_usage(const Records& records);
 
 wire::Settings load_settings(const Records& records);
 void put_settings(MutableRecords& records, const wire::Settings& settings);
-/// The level of the arc with these records (proto/wire/limits.h, kLevelCurrent).
+/// The level of the arc with these records (proto/wire/features.h).
 std::uint32_t level_of(const Records& records);
 void put_level(MutableRecords& records, std::uint32_t level);
 

@@ -31,7 +31,7 @@ Outcome StepRunner::run(const Steps& steps, int steps_max) {
   if (steps.size() > steps_max) return refusal(Errc::invalid, "too many steps");
   const auto now = state_.now();
   for (const auto& step : steps) {
-    state_.set_now(step.at() != 0 && state_.level() >= kLevelCurrent ? step.at() : now);
+    state_.set_now(step.at() != 0 && supports(state_.level(), feature::kDelegations) ? step.at() : now);
     TRY_VOID(run(step));
   }
   return {};
@@ -87,7 +87,7 @@ Outcome StepRunner::run(const wire::Step& step) {
     case wire::Step::kSetQuota:
     case wire::Step::kSetCeiling:
     case wire::Step::kMarkDirectory:
-      if (state_.level() >= kLevelCurrent) return run_newer(step);
+      if (supports(state_.level(), feature::kDelegations)) return run_newer(step);
       break;
     case wire::Step::KIND_NOT_SET:
       break;

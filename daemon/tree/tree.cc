@@ -34,7 +34,7 @@ wire::Answer run_part(const Moment& moment, MutableRecords& records, const wire:
   if (part.arc() != moment.own_arc.number) return refusal(Errc::invalid, "a part for another arc");
   State state(moment.own_arc, records, moment.now);
   StepRunner runner(state, Locks::foreign, session);
-  const bool owners = state.level() >= kLevelCurrent;
+  const bool owners = supports(state.level(), feature::kDelegations);
   if (auto outcome = owners ? runner.check_owned(part.owned()) : Outcome(); !outcome) return outcome.error();
   const bool behind = owners && part.quiet();
   if (auto outcome = runner.run(part.steps(), behind ? kStepsBehindMax : kStepsPerPartMax); !outcome)
@@ -79,7 +79,7 @@ wire::Answer with_state(const Moment& moment, MutableRecords& records, Work work
 /// Logged only after every node has refused older programs for good: these would not know what it means
 /// (daemon/node/ring_level.h).
 wire::Answer raise_level(MutableRecords& records, std::uint32_t level) {
-  if (level > kLevelCurrent) return refusal(Errc::invalid, "a level of a newer version");
+  if (!is_known_level(level)) return refusal(Errc::invalid, "a level of a newer version");
   if (level > level_of(records)) put_level(records, level);
   return {};
 }
@@ -156,7 +156,7 @@ wire::Answer apply_operation(const Moment& moment, MutableRecords& records, cons
     case wire::Operation::kNoteSums:
     case wire::Operation::kCut:
     case wire::Operation::kTrim:
-      if (level_of(records) < kLevelCurrent) break;
+      if (!supports(level_of(records), feature::kAccounting)) break;
       return apply_newer(moment, records, operation);
     case wire::Operation::KIND_NOT_SET:
       break;

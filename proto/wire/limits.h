@@ -4,19 +4,16 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "proto/wire/features.h"
+
 namespace chordfs {
 
 inline constexpr std::uint32_t kMagic = 0x43685246;  // "ChRF"
 /// 1: blocks named at random. 2: directories in one arc. 3: Attr without no_xattrs. 4: transactions that
-/// were begun in the log. 5: arcs without a level.
-inline constexpr std::uint32_t kProtocolVersion = 6;
+/// were begun in the log. 5: arcs without a level. From 6 on, each version is a level of features.h.
+inline constexpr std::uint32_t kProtocolVersion = kLevelCurrent;
 /// The oldest that is understood as well, until the ring's level is raised (FORMAT.md, "Versions").
 inline constexpr std::uint32_t kProtocolVersionMin = 5;
-/// What the operations in an arc's log do: members that run different programs must do the same with one entry. So
-/// whatever they do otherwise than before waits until the arc's own log holds the new level. A level has the number of
-/// the first protocol version whose programs know it.
-inline constexpr std::uint32_t kLevelFirst = 5;
-inline constexpr std::uint32_t kLevelCurrent = 6;
 
 inline constexpr std::size_t kFrameHeaderBytesMax = 4U << 20;
 inline constexpr std::size_t kFramePayloadBytesMax = 5U << 20;

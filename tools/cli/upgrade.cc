@@ -15,11 +15,14 @@ namespace {
 constexpr Duration kUpgradePollEvery = 200ms;
 /// A node takes its time over writing what it keeps.
 constexpr Duration kUpgradeTimeout = 10s;
+constexpr std::uint32_t kWantedLevel = kLevelCurrent;
+
 using UpgradeStep = wire::UpgradeRequest::Step;
 
 awaitable<Result<wire::UpgradeProgress>> ask_upgrade(RingClient& client, Endpoint node, UpgradeStep step) {
   Request request;
   request.header.mutable_upgrade()->set_step(step);
+  request.header.mutable_upgrade()->set_level(kWantedLevel);
   auto reply = answered(co_await client.call(node, std::move(request), kUpgradeTimeout));
   if (!reply) co_return Error{reply.code(), fmt::format("{}: {}", node.text(), reply.error().context)};
   co_return std::move(*reply->header.mutable_upgrade());
@@ -49,14 +52,15 @@ awaitable<Result<Obstacles>> find_obstacles(RingClient& client, const std::vecto
   for (const auto& status : statuses) {
     const auto at = endpoint_of(status.peer());
     const auto progress = co_await ask_upgrade(client, at, wire::UpgradeRequest::LOOK);
-    if (progress.code() == Errc::bad_message) {
+    if (progress.code() == Errc::bad_message || (progress && progress->level_max() < kWantedLevel)) {
       found.lines.insert(fmt::format("{} runs chordfs-node {}: restart it with version {}", at.text(),
                                      printable(status.version()), CHORDFS_VERSION));
       continue;
     }
     CO_TRY_VOID(progress);
     found.arcs_left += progress->arcs_left();
-    found.all_refuse = found.all_refuse && progress->level() >= kLevelCurrent;
+    found.all_refuse = found.all_refuse && progress->level() >= kWantedLevel;
+
     for (const auto& program : progress->old_programs())
       if (!program.starts_with("chordfs-node ")) found.lines.insert(printable(program) + ": start it anew");
   }

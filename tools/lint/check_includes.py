@@ -70,6 +70,8 @@ DOORS = [
      r"|\bstd::(jthread|thread|async|mutex|shared_mutex|recursive_mutex|condition_variable)\b|\bpthread_\w+\s*\("
      r"|\b(asio::)?thread_pool\b",
      "one thread owns all state of a node: threads live in fuse/mount and the real Disk"),
+    ("level", r"proto/wire/features\.h", r"(?<![<>-])([<>]=?|[=!]=)\s*kLevelCurrent\b|\bkLevelCurrent\s*([<>]=?|[=!]=)",
+     "the newest level changes with each release: ask supports(level, feature::…) of proto/wire/features.h"),
     ("libfuse", r"fuse/mount/", r'#include\s*[<"](fuse\.h|fuse_\w+\.h|fuse3/)', "libfuse is seen by fuse/mount only"),
 ]
 COMPILED_DOORS = [(rule, re.compile(where), re.compile(what), instead) for rule, where, what, instead in DOORS]

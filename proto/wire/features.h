@@ -1,0 +1,51 @@
+#pragma once
+// The feature levels of a ring, and the first level of each feature (FORMAT.md, "Versions").
+//
+// Replicas that run different versions must do the same with one log entry. Whatever an operation does differently from
+// an earlier version is therefore a feature, and stays off until the arc's own log has reached the feature's level.
+
+#include <cstdint>
+
+namespace chordfs {
+
+/// A level has the number of the first protocol version whose programs know it.
+inline constexpr std::uint32_t kLevelFirst = 5;
+/// New rings begin with this level. Code must ask supports() instead of comparing with it, because it grows with
+/// releases.
+inline constexpr std::uint32_t kLevelCurrent = 7;
+
+struct Feature {
+  std::uint32_t first_level = 0;
+};
+
+namespace feature {
+
+// Version 0.2 released level 6.
+inline constexpr Feature kDelegations{6};  ///< Mounts hold directories, and send their changes in timed batches.
+inline constexpr Feature kAccounting{6};   ///< Arcs keep back links, recursive usage, quotas, trash and settings.
+inline constexpr Feature kSnapshots{6};    ///< A directory with snapshots cannot be removed.
+inline constexpr Feature kMemberKeys{6};   ///< Arc 0 lists credentials, and a session belongs to one.
+inline constexpr Feature kSeparateInlineData{6};  ///< Larger inline data has a record of its own.
+inline constexpr Feature kLockPages{6};           ///< One record holds many file locks.
+inline constexpr Feature kBatchedCleanup{6};      ///< Large truncations and ends of sessions take several log entries.
+inline constexpr Feature kLargeXattrs{6};      ///< An inode takes a value of 64 KiB beside other extended attributes.
+inline constexpr Feature kSessionRecovery{6};  ///< A new session may commit the dirty data of an expired one.
+
+// Version 0.3 has level 7.
+inline constexpr Feature kFileRecall{7};     ///< A change of a file waits for the delegations of its directories.
+inline constexpr Feature kPreallocation{7};  ///< Ranges from fallocate(2) are recorded and count as used.
+inline constexpr Feature kMappedLocks{7};  ///< Only one session at a time locks a file that is written through mmap(2).
+inline constexpr Feature kRemovalOrigin{7};  ///< Inodes have a birth time, and removals name their process.
+
+}  // namespace feature
+
+constexpr bool supports(std::uint32_t level, Feature feature) {
+  return level >= feature.first_level;
+}
+
+/// Returns false for the levels of later versions.
+constexpr bool is_known_level(std::uint32_t level) {
+  return level <= kLevelCurrent;
+}
+
+}  // namespace chordfs
