@@ -276,6 +276,11 @@ awaitable<Result<wire::Answer>> TreeService::prepare(ArcNumber arc, wire::Operat
                                 .must_answer = std::ranges::any_of(operation.prepare().steps(), unlinks_file)};
   auto answer =
       co_await while_locked(runtime_, arcs_, arc, [&] { return propose_when_recalled(arc, operation, changer); });
+  if (answer && tree::error_of(*answer) == Errc::being_written) {
+    // Only this leader can recall the delegation. The coordinator sees `locked`, and starts the transaction again.
+    CO_TRY_VOID(co_await wait_for_writer(arc, answer->written(), runtime_.now() + within));
+    co_return tree::refusal(Errc::locked, "a delegation is being recalled");
+  }
   if (answer && tree::error_of(*answer) == Errc::ok) transactions_.prepared(arc, operation.prepare().tx());
   co_return answer;
 }

@@ -9,12 +9,12 @@
 // Limits: a write in the middle of a range makes two of it; beyond kCutsMax every change cleans a portion itself.
 
 #include <cstdint>
-#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "daemon/state/state_machine.h"
+#include "proto/base/range_set.h"
 
 namespace chordfs::tree {
 
@@ -24,33 +24,13 @@ inline constexpr std::size_t kExtentsPerPortion = 2'000;
 /// The most ranges that a file may have: all are read and written with each of its changes.
 inline constexpr std::size_t kCutsMax = 256;
 
-class Cuts {
+class Cuts : public RangeSet {
  public:
-  /// Bytes [from, to) of the file.
-  struct Range {
-    std::uint64_t from = 0, to = 0;
-    friend bool operator==(const Range&, const Range&) = default;
-  };
-
-  Cuts() = default;
   static Cuts of(const Records& records, std::uint64_t ino);
-
-  bool empty() const { return ranges_.empty(); }
-  std::size_t size() const { return ranges_.size(); }
-  std::uint64_t end() const { return empty() ? 0 : ranges_.rbegin()->second; }
-  std::vector<Range> all() const;
-  void add(Range range);
-  void remove(Range range);
-  void clear() { ranges_.clear(); }
-  /// What of the range is not cut, in order.
-  std::vector<Range> without(Range range) const;
 
   /// The record's value: `from` and `to` (8 bytes each) of every range.
   std::string value() const;
   static bool is_value(std::string_view value);
-
- private:
-  std::map<std::uint64_t, std::uint64_t> ranges_;  ///< From where to where; they neither overlap nor touch.
 };
 
 }  // namespace chordfs::tree

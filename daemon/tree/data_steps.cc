@@ -6,7 +6,9 @@
 #include "daemon/state/defects.h"
 #include "daemon/tree/extents.h"
 #include "daemon/tree/file_locks.h"
+#include "daemon/tree/inode_names.h"
 #include "daemon/tree/keys.h"
+#include "daemon/tree/preallocation.h"
 #include "daemon/tree/steps.h"
 #include "proto/base/check.h"
 #include "proto/wire/acl.h"
@@ -27,7 +29,7 @@ bool has_extents(const wire::Inode& inode) {
 void resize_inline(State& state, wire::Inode& inode, std::size_t size) {
   auto before = inode.inline_data().size();
   inode.mutable_inline_data()->resize(size);
-  state.allocate(inode, static_cast<std::int64_t>(size) - static_cast<std::int64_t>(before));
+  state.allocate(inode, std::min(before, size), static_cast<std::int64_t>(size) - static_cast<std::int64_t>(before));
 }
 
 /// What fits into one inode: the names, with a zero after each (XATTR_LIST_MAX), and all together.
@@ -127,8 +129,21 @@ Outcome StepRunner::check_flags(std::uint64_t ino, std::uint32_t forbidden) {
 
 // ---- Who writes ----
 
+Outcome StepRunner::check_delegation(std::uint64_t ino) {
+  if (locks_ == Locks::own || !supports(state_.level(), feature::kFileRecall)) return {};
+  const auto* inode = state_.bare_inode(ino);
+  const auto dir = inode ? covering_directory(state_.own_arc(), inode->attr()) : 0;
+  const auto* directory = dir != 0 ? state_.bare_inode(dir) : nullptr;
+  if (!directory || directory->attr().writer() == 0 || directory->attr().writer() == writer_) return {};
+  if (planted(Defect::written_behind_others)) return {};
+  auto answer = refusal(Errc::being_written, "another session holds the delegation of its directory");
+  *answer.mutable_written() = directory->attr();
+  return answer;
+}
+
 Outcome StepRunner::check_writer(std::uint64_t ino) {
   if (locks_ == Locks::own) return {};
+  TRY_VOID(check_delegation(ino));
   const auto* inode = state_.bare_inode(ino);
   if (!inode || inode->attr().writer() == 0 || inode->attr().writer() == writer_) return {};
   if (planted(Defect::written_behind_others)) return {};
@@ -200,6 +215,8 @@ Outcome StepRunner::set_attr(const wire::SetAttr& step) {
 }
 
 void StepRunner::truncate(wire::Inode& inode, std::uint64_t size) {
+  // As on ext4, a truncation that does not extend the file also frees what was preallocated beyond its end.
+  if (size <= inode.attr().size()) release_preallocated(state_, inode, {size, kFileBytesMax});
   if (size < inode.inline_data().size()) resize_inline(state_, inode, size);
   const auto before = inode.attr().size();
   if (size < before && has_extents(inode)) {
@@ -290,6 +307,10 @@ Outcome StepRunner::allocate(const wire::Allocate& step) {
   auto* attr = inode.mutable_attr();
   const auto end = step.offset() + step.length();
   const bool grows = !step.keep_size() && end > attr->size();
+  if (step.preallocate() && supports(state_.level(), feature::kPreallocation))
+    preallocate(state_, inode, {step.offset(), end});
+  else if (step.hole())
+    release_preallocated(state_, inode, {step.offset(), end});
   if (step.hole()) make_hole(inode, step.offset(), end);
   if (grows) attr->set_size(end);
   attr->set_mtime(state_.now());  // As Linux does, even if the contents stay the same.
@@ -380,6 +401,7 @@ void note_xattrs(wire::Inode& inode) {
 
 Outcome StepRunner::set_xattr(const wire::SetXattr& step) {
   TRY_VOID(check_present(step.ino()));
+  TRY_VOID(check_delegation(step.ino()));
   if (step.name().empty() || step.name().size() > kXattrNameBytesMax)
     return refusal(Errc::out_of_range, "an attribute's name");
   if (step.value().size() > kXattrValueBytesMax) return refusal(Errc::too_big, "an attribute's value over 64 KiB");
@@ -418,6 +440,7 @@ Outcome StepRunner::set_acl(wire::Inode& inode, const wire::SetXattr& step) {
 
 Outcome StepRunner::remove_xattr(const wire::RemoveXattr& step) {
   TRY_VOID(check_present(step.ino()));
+  TRY_VOID(check_delegation(step.ino()));
   TRY_VOID(check_flags(step.ino(), kFlagsSticking));
   auto& inode = *state_.inode(step.ino());
   // As on Linux, to remove an access control list that is not there is no error, unlike any other attribute.

@@ -232,7 +232,7 @@ void ExtentMap::store(const wire::Extent& extent) {
   if (end >= seen_from_ && end < seen_to_) seen_.emplace(end, decode(key, value));
   reach_ = std::max(reach_, end);
   state_.records().put(key, std::move(value));
-  state_.allocate(inode_, static_cast<std::int64_t>(extent.length()));
+  state_.allocate(inode_, extent.offset(), static_cast<std::int64_t>(extent.length()));
   if (!extent.block().empty()) {
     ++counts_[extent.block()];
     return;
@@ -243,7 +243,7 @@ void ExtentMap::store(const wire::Extent& extent) {
 
 void ExtentMap::remove(const wire::Extent& extent) {
   state_.records().erase(extent_key(inode_.attr().ino(), end_of(extent)));
-  state_.allocate(inode_, -static_cast<std::int64_t>(extent.length()));
+  state_.allocate(inode_, extent.offset(), -static_cast<std::int64_t>(extent.length()));
   if (!extent.block().empty()) {
     --counts_[extent.block()];
     return;

@@ -18,7 +18,13 @@ namespace {
 constexpr std::size_t kKeyBytes = 1 + 8 + 1 + 8 + 8 + 8;
 constexpr std::size_t kValueBytes = 8 + 1 + 4;
 
-constexpr auto kAllKinds = {wire::FileLock::KEPT, wire::FileLock::RECORD, wire::FileLock::FLOCK};
+constexpr auto kAllKinds = {wire::FileLock::KEPT, wire::FileLock::MAPPED, wire::FileLock::RECORD,
+                            wire::FileLock::FLOCK};
+
+/// A lock of such a kind is the session's own, and excludes every lock of other sessions.
+bool is_of_session(wire::FileLock::Kind kind) {
+  return kind == wire::FileLock::KEPT || kind == wire::FileLock::MAPPED;
+}
 
 bool same_owner(const wire::FileLock& one, const wire::FileLock& other) {
   return one.kind() == other.kind() && one.session() == other.session() && one.owner() == other.owner();
@@ -64,12 +70,12 @@ constexpr LockRange kWholeFile{0, kLockEndMax};
 /// All that may conflict with this one or that its owner has there, and some more. What a session keeps to itself
 /// first.
 void scan_for(const Records& records, std::uint64_t ino, const wire::FileLock& wanted, const Visit& visit) {
-  const bool keeps = wanted.kind() == wire::FileLock::KEPT;
+  const bool excludes_all = is_of_session(wanted.kind()) || (wanted.mapped() && wanted.type() != wire::FileLock::NONE);
   for (auto kind : kAllKinds) {
-    const bool kept = kind == wire::FileLock::KEPT;
-    if (kind != wanted.kind() && !kept && !keeps) continue;
+    const bool whole = excludes_all || is_of_session(kind);
+    if (kind != wanted.kind() && !whole) continue;
     if (!scan_older(records, ino, kind, visit)) return;
-    if (!scan_around(records, ino, kind, kept || keeps ? kWholeFile : range_of(wanted), visit)) return;
+    if (!scan_around(records, ino, kind, whole ? kWholeFile : range_of(wanted), visit)) return;
   }
 }
 
@@ -161,6 +167,25 @@ wire::FileLock lock_of(const wire::FileLock& owner, const LockRange& range) {
   lock.set_pid(range.pid);
   return lock;
 }
+
+/// Gives the session its lock of the kind MAPPED, or takes that away with its last other lock. `count` is the number of
+/// its locks on sheets, and the new number is returned.
+std::uint64_t update_mapped_lock(MutableRecords& records, std::uint64_t ino, const wire::FileLock& asked,
+                                 std::uint64_t count) {
+  wire::FileLock owner;
+  owner.set_kind(wire::FileLock::MAPPED);
+  owner.set_session(asked.session());
+  const auto lock = lock_of(owner, {0, kLockEndMax, wire::FileLock::EXCLUSIVE, asked.pid()});
+  const LockSheets sheets(ino, lock.kind());
+  const bool held = owner_has_any(records, ino, owner);
+  if (held && count == 1) {
+    sheets.drop(records, asked.session());
+    return 0;
+  }
+  if (held || !asked.mapped() || count == 0) return count;
+  sheets.put(records, lock);
+  return count + 1;
+}
 }  // namespace
 
 bool is_valid(const wire::FileLock& lock) {
@@ -170,8 +195,8 @@ bool is_valid(const wire::FileLock& lock) {
 
 bool conflict(const wire::FileLock& held, const wire::FileLock& wanted) {
   if (wanted.type() == wire::FileLock::NONE || same_owner(held, wanted)) return false;
-  if (held.kind() == wire::FileLock::KEPT) return held.session() != wanted.session();
-  if (wanted.kind() == wire::FileLock::KEPT) return true;
+  if (is_of_session(held.kind())) return held.session() != wanted.session();
+  if (wanted.kind() == wire::FileLock::KEPT || (wanted.mapped() && held.session() != wanted.session())) return true;
   return held.kind() == wanted.kind() && exclude(range_of(held), range_of(wanted));
 }
 
@@ -193,7 +218,8 @@ std::vector<wire::FileLock> blockers(const Records& records, std::uint64_t ino, 
 Outcome set_file_lock(MutableRecords& records, std::uint32_t level, std::uint64_t session, const wire::SetLock& step) {
   auto lock = step.lock();
   lock.set_session(session);
-  if (!is_valid(lock)) return refusal(Errc::invalid, "not a lock");
+  if (!is_valid(lock) || lock.kind() == wire::FileLock::MAPPED) return refusal(Errc::invalid, "not a lock");
+  if (!supports(level, feature::kMappedLocks)) lock.clear_mapped();
   const auto ino = step.ino();
   auto around = look_around(records, ino, lock);
   while (around.blocked && is_ending(records, around.blocker)) {
@@ -239,7 +265,7 @@ Outcome set_file_lock(MutableRecords& records, std::uint32_t level, std::uint64_
     sheets.put(records, lock_of(lock, range));
     ++count;
   }
-  note(records, ino, session, count);
+  note(records, ino, session, update_mapped_lock(records, ino, lock, count));
   return {};
 }
 

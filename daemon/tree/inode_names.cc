@@ -65,6 +65,11 @@ void move_name(State& state, wire::Inode& inode, const wire::NamePlace& from, co
   add_name(state, inode, to);
 }
 
+std::uint64_t covering_directory(const OwnArc& own_arc, const wire::Attr& attr) {
+  if (attr.type() == wire::FILE_DIRECTORY) return attr.ino();
+  return own_arc.is_home_of(attr.parent()) ? attr.parent() : 0;
+}
+
 // ---- The walk ----
 
 bool is_splitting(const Records& records) {

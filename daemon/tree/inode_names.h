@@ -16,6 +16,10 @@ void add_name(State& state, wire::Inode& inode, const wire::NamePlace& place);
 void remove_name(State& state, wire::Inode& inode, const wire::NamePlace& place);
 void move_name(State& state, wire::Inode& inode, const wire::NamePlace& from, const wire::NamePlace& to);
 
+/// Returns the directory whose delegation would cover the inode, or 0. A directory is covered by its own. A mount
+/// caches a file under delegations only while it holds those of all its names, so the first name is enough to look at.
+std::uint64_t covering_directory(const OwnArc& own_arc, const wire::Attr& attr);
+
 /// `locked` while a partition is on its way to this arc: the walk would miss its entries.
 wire::QueryAnswer list_unnamed(const OwnArc& own_arc, const Records& records);
 wire::Answer note_walked(MutableRecords& records, const wire::Walked& operation);

@@ -67,6 +67,11 @@ Outcome StepRunner::create_inode(const wire::CreateInode& step) {
   if (attr->nlink() == 0) state_.add_orphan(ino);
   if (supports(state_.level(), feature::kAccounting)) clear_books(inode);
   if (state_.keeps_books()) inode.set_born_after(state_.last_cut());
+  if (supports(state_.level(), feature::kRemovalOrigin)) attr->set_born(state_.next_moment());
+  if (supports(state_.level(), feature::kPreallocation)) {
+    attr->clear_preallocated();
+    attr->clear_unwritten();
+  }
   state_.create_inode(std::move(inode));
   if (given.attr().nlink() > 0) add_name(state_, *state_.bare_inode(ino), step.place());
   if (given.attr().type() == wire::FILE_REGULAR) wrote(*state_.bare_inode(ino), step.goes_on());
@@ -83,7 +88,7 @@ Outcome StepRunner::check_named(std::uint64_t ino) {
   TRY_VOID(check_unlocked(ino));
   const auto* inode = state_.bare_inode(ino);
   if (!inode || inode->attr().nlink() == 0) return refusal(Errc::not_found, "the inode has no name left");
-  return {};
+  return check_delegation(ino);
 }
 
 Outcome StepRunner::revive(const wire::LinkInode& step) {
@@ -91,6 +96,7 @@ Outcome StepRunner::revive(const wire::LinkInode& step) {
   auto& inode = *state_.bare_inode(step.ino());
   if (inode.kept_since() == 0) return refusal(Errc::not_found, "it has left the trash");
   if (step.place().dir() == 0) return refusal(Errc::invalid, "an inode is revived with a name");
+  TRY_VOID(check_delegation(step.ino()));
   stop_keeping(state_, inode);
   if (Cuts::of(state_.records(), step.ino()).empty()) state_.erase_orphan(step.ino());
   auto& attr = *inode.mutable_attr();

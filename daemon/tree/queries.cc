@@ -77,6 +77,17 @@ wire::QueryAnswer find_place(const OwnArc& own_arc, const Records& records, std:
   return {};
 }
 
+/// Returns the delegated directory that covers a file, unless that is `reached_through`, which the caller has checked.
+std::optional<wire::Attr> delegation_over(const OwnArc& own_arc, const Records& records, const wire::Attr& file,
+                                          std::uint64_t reached_through = 0) {
+  const auto dir = covering_directory(own_arc, file);
+  wire::Inode directory;
+  if (dir == 0 || dir == file.ino() || dir == reached_through || !load_inode(records, dir, directory) ||
+      directory.attr().writer() == 0)
+    return std::nullopt;
+  return std::move(*directory.mutable_attr());
+}
+
 /// True if the file has no extents: then `inline_data` has its contents afterwards.
 bool load_if_inline(const Records& records, wire::Inode& inode) {
   return load_contents(records, inode) || inode.attr().allocated() == inode.inline_data().size();
@@ -119,6 +130,10 @@ wire::QueryAnswer look_up(const OwnArc& own_arc, const Records& records, const w
 wire::QueryAnswer lookup(const OwnArc& own_arc, const Records& records, const wire::Lookup& query) {
   NamesHere here;
   auto answer = look_up(own_arc, records, query, here);
+  // The asker may hold this directory itself, and still have to wait for the holder of the file's other name.
+  if (auto other = delegation_over(own_arc, records, answer.attr(), query.dir());
+      other && (!here.owned || here.owned->writer() != other->writer()))
+    here.owned = std::move(other);
   if (here.owned) *answer.mutable_owner() = *std::move(here.owned);
   return answer;
 }
@@ -178,13 +193,15 @@ void add_loose_extents(const Records& records, const wire::Attr& attr, std::uint
     });
 }
 
-wire::QueryAnswer get_inode(const Records& records, const wire::GetInode& query) {
+wire::QueryAnswer get_inode(const OwnArc& own_arc, const Records& records, const wire::GetInode& query) {
   wire::QueryAnswer answer;
   auto* inode = answer.mutable_inode();
   if (!load_inode(records, query.ino(), *inode)) return query_missing(records, query.ino());
   if (auto lock = inode_lock(records, query.ino())) return query_locked(lock->holder);
   if (query.parent_only()) return answer;
   if (auto holder = changer(records, inode->attr())) return query_locked(*holder);
+  if (auto directory = delegation_over(own_arc, records, inode->attr()))
+    *answer.mutable_owner() = *std::move(directory);
   if (!query.with_xattrs()) inode->clear_xattrs();
   bool with_data = query.open() && inode->attr().type() == wire::FILE_REGULAR;
   if (with_data && load_if_inline(records, *inode)) {
@@ -252,7 +269,8 @@ std::uint64_t add_entries(const Records& records, const wire::ReadDir& query, st
 
 /// Adds attributes, and contents if they are wanted, of inodes that are here and that no transaction is about to
 /// change. Mounts ask for the others.
-void add_inodes(const OwnArc& own_arc, const Records& records, std::size_t contents_max, wire::QueryAnswer& answer) {
+void add_inodes(const OwnArc& own_arc, const Records& records, const wire::ReadDir& query, wire::QueryAnswer& answer) {
+  const std::size_t contents_max = query.contents_max();
   std::size_t bytes = 0;
   auto& entries = *answer.mutable_entries();
   for (int i = 0; i < entries.size(); ++i) {
@@ -266,7 +284,7 @@ void add_inodes(const OwnArc& own_arc, const Records& records, std::size_t conte
     }
     wire::Inode inode;
     if (!own_arc.is_home_of(entry.ino()) || inode_lock(records, entry.ino()) ||
-        !load_inode(records, entry.ino(), inode))
+        !load_inode(records, entry.ino(), inode) || delegation_over(own_arc, records, inode.attr(), query.dir()))
       continue;
     if (contents_max > 0 && inode.attr().type() == wire::FILE_REGULAR && load_if_inline(records, inode)) {
       bytes += inode.inline_data().size();
@@ -295,7 +313,7 @@ wire::QueryAnswer list(const OwnArc& own_arc, const Records& records, const wire
     answer.set_go_on_after(cookie_of(here.end));
   }
   if (auto holder = entry_lock_within(records, query.dir(), from, last)) return query_locked(*holder);
-  if (query.plus()) add_inodes(own_arc, SeldomRecords(records), query.contents_max(), answer);
+  if (query.plus()) add_inodes(own_arc, SeldomRecords(records), query, answer);
   return answer;
 }
 
@@ -393,7 +411,7 @@ wire::QueryAnswer answer_from(const OwnArc& own_arc, const Records& records, con
     case wire::Query::kLookup:
       return lookup(own_arc, records, query.lookup());
     case wire::Query::kGetInode:
-      return get_inode(records, query.get_inode());
+      return get_inode(own_arc, records, query.get_inode());
     case wire::Query::kReadDir:
       return read_dir(own_arc, records, query.read_dir());
     case wire::Query::kReadMap:

@@ -3,13 +3,14 @@
 #include "daemon/state/defects.h"
 #include "daemon/tree/keys.h"
 #include "proto/base/bytes.h"
+#include "proto/wire/preallocation.h"
 
 namespace chordfs::tree {
 
 Share share_of(const wire::Inode& inode) {
   const auto& attr = inode.attr();
   if (!attr.has_name_hash() || attr.nlink() == 0) return {};
-  return {attr.parent(), attr.allocated() + bytes_of(inode.below()), 1 + files_of(inode.below())};
+  return {attr.parent(), used_bytes(attr) + bytes_of(inode.below()), 1 + files_of(inode.below())};
 }
 
 void append_amount(std::string& out, const wire::Amount& amount) {

@@ -12,6 +12,7 @@
 #include "proto/base/check.h"
 #include "proto/wire/ctime.h"
 #include "proto/wire/limits.h"
+#include "proto/wire/preallocation.h"
 
 namespace chordfs::tree {
 
@@ -216,8 +217,12 @@ void State::set_writer(wire::Inode& inode, std::uint64_t session) {
   inodes_.at(attr->ino()).dirty = true;
 }
 
-void State::allocate(wire::Inode& inode, std::int64_t bytes) {
+void State::allocate(wire::Inode& inode, std::uint64_t offset, std::int64_t bytes) {
   auto* attr = inode.mutable_attr();
+  if (!attr->preallocated().empty() && supports(level(), feature::kPreallocation)) {
+    const auto covered = preallocated_within(*attr, offset, offset + static_cast<std::uint64_t>(std::abs(bytes)));
+    attr->set_unwritten(bytes > 0 ? attr->unwritten() - covered : attr->unwritten() + covered);
+  }
   attr->set_allocated(attr->allocated() + static_cast<std::uint64_t>(bytes));
   usage_.bytes += static_cast<std::uint64_t>(bytes);
 }

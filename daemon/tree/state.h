@@ -114,8 +114,8 @@ class State {
   void touched(const wire::Inode& inode) { inodes_.at(inode.attr().ino()).dirty = true; }
   /// Brings the sum of the inode's directory up to date now, and not only in commit().
   void count(const wire::Inode& inode);
-  /// The inode holds so many bytes more, or less if negative.
-  void allocate(wire::Inode& inode, std::int64_t bytes);
+  /// The inode holds so many bytes more from `offset` on, or less if negative.
+  void allocate(wire::Inode& inode, std::uint64_t offset, std::int64_t bytes);
 
   bool entry(std::uint64_t dir, std::string_view name, Entry& found) const;
   void put_entry(std::uint64_t dir, std::string_view name, const Entry& entry);

@@ -90,6 +90,8 @@ class StepRunner {
   Outcome end_writing(const wire::EndWriting& step);
   Outcome accessed(const wire::Accessed& step);
   Outcome check_present(std::uint64_t ino);
+  /// Refuses with `being_written` while another session holds the delegation that covers the inode.
+  Outcome check_delegation(std::uint64_t ino);
   /// What another session has written and not committed comes first.
   Outcome check_writer(std::uint64_t ino);
   void wrote(wire::Inode& inode, bool goes_on);

@@ -85,6 +85,10 @@ void keep_name(State& state, std::uint64_t dir, std::string_view name, const Ent
   removal.set_ino(entry.ino);
   removal.set_type(entry.type);
   removal.set_uid(remover.uid());
+  if (supports(state.level(), feature::kRemovalOrigin)) {
+    removal.set_process(remover.process());
+    removal.set_by_creator(remover.by_creator());
+  }
   do {
     removal.set_at(state.next_moment());
   } while (std::ranges::count(all, removal.at(), &wire::Removal::at) > 0);

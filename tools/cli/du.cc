@@ -7,6 +7,7 @@
 #include "proto/base/utf8.h"
 #include "proto/wire/amount.h"
 #include "proto/wire/names.h"
+#include "proto/wire/preallocation.h"
 #include "tools/cli/progress.h"
 #include "tools/cli/session.h"
 #include "tools/cli/sums.h"
@@ -36,7 +37,7 @@ awaitable<Result<wire::Amount>> count_below(FileSystem& files, Ino top) {
       const bool counts = attr.type() == wire::FILE_DIRECTORY || attr.nlink() == 1 ||
                           (files.is_in_snapshot(top) ? linked.insert(attr.ino()).second
                                                      : attr.parent() == dir && attr.name_hash() == name_hash(name));
-      if (counts) count = count + wire::amount_of(attr.allocated(), 1);
+      if (counts) count = count + wire::amount_of(used_bytes(attr), 1);
     }
     show_status(fmt::format("{} files so far", count.files()));
   }
@@ -46,7 +47,7 @@ awaitable<Result<wire::Amount>> count_below(FileSystem& files, Ino top) {
 
 awaitable<Result<int>> du(FileSystem& files, DuAsked asked, bool as_json) {
   CO_TRY(const auto attr, co_await resolve(files, asked.path, LastLink::follow));
-  auto sum = wire::amount_of(attr.allocated(), 1);
+  auto sum = wire::amount_of(used_bytes(attr), 1);
   std::optional<wire::Amount> count;
   bool complete = true;
   if (attr.type() == wire::FILE_DIRECTORY && files.is_in_snapshot(attr.ino())) {

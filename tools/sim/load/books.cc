@@ -8,6 +8,7 @@
 #include "proto/client/whole_ring.h"
 #include "proto/wire/amount.h"
 #include "proto/wire/names.h"
+#include "proto/wire/preallocation.h"
 
 namespace chordfs {
 
@@ -32,7 +33,7 @@ awaitable<Result<std::vector<std::string>>> wrong_sums(Client& client, const Fou
   for (const auto& [ino, attr] : attrs)
     for (auto at = ino; at != kRootIno;) {
       at = attrs.at(at).parent();
-      counted[at] = counted[at] + wire::amount_of(attr.allocated(), 1);
+      counted[at] = counted[at] + wire::amount_of(used_bytes(attr), 1);
     }
   for (const auto& [ino, attr] : attrs) {
     if (attr.type() != wire::FILE_DIRECTORY) continue;
