@@ -24,6 +24,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
+constexpr std::string_view kFencedFolder = "fenced";
 constexpr std::string_view kFirstLine = "ChordFS: which ring was served from a data directory";
 
 /// The same path however it was typed. Symbolic links are not followed: they may point to a disk that is not mounted.
@@ -123,7 +124,7 @@ void make_room(const fs::path& notes) {
   std::error_code ignored;
   std::vector<std::pair<fs::file_time_type, fs::path>> all;
   for (fs::directory_iterator entry(notes, ignored), end; !ignored && entry != end; entry.increment(ignored))
-    all.emplace_back(entry->last_write_time(ignored), entry->path());
+    if (entry->path().filename() != kFencedFolder) all.emplace_back(entry->last_write_time(ignored), entry->path());
   if (all.size() < kNotesMax) return;
   std::ranges::sort(all);
   for (std::size_t i = 0; i <= all.size() - kNotesMax; ++i) fs::remove(all[i].second, ignored);
@@ -157,9 +158,8 @@ Result<std::optional<Noted>> IdentityNote::read() const {
 }
 
 Result<void> IdentityNote::write(const Served& served) const {
+  TRY_VOID(create_directories_durably(notes_));
   std::error_code error;
-  fs::create_directories(notes_, error);
-  if (error) return os_error(error.value(), "create " + notes_.string());
   if (!fs::exists(file_, error)) make_room(notes_);
   const auto surroundings = surroundings_of(data_);
   auto text = fmt::format("{}\ndata {}\nring {}\naround {}\ndisk {}\nmount {}\n", kFirstLine, printable(data_.string()),
@@ -168,10 +168,22 @@ Result<void> IdentityNote::write(const Served& served) const {
   std::size_t peers = 0;
   for (const auto& peer : served.peers)
     if (is_plain(peer) && ++peers <= kNotedPeersMax) text += fmt::format("peer {} {}\n", peer.host, peer.port);
-  const auto temporary = file_.string() + ".new";
-  TRY_VOID(write_durably(temporary, text));
-  if (::rename(temporary.c_str(), file_.c_str()) != 0) return os_error(errno, "rename " + temporary);
-  return {};
+  return write_durably(file_, text);
+}
+
+Result<void> IdentityNote::fence(const Uuid& node) const {
+  TRY_VOID(create_directories_durably(notes_ / kFencedFolder));
+  return write_durably(notes_ / kFencedFolder / node.hex(), "chordfs recover has given this node up.\n");
+}
+
+Result<void> IdentityNote::check_not_fenced(const Uuid& node) const {
+  const auto file = notes_ / kFencedFolder / node.hex();
+  if (std::error_code unreadable; !fs::exists(file, unreadable)) return {};
+  return {
+      Errc::not_permitted,
+      fmt::format("chordfs recover has given up the node of {0}, and the ring went on without it: what it acknowledged "
+                  "now would be lost. Empty {0}, and join as a new node. (To run it all the same, remove {1})",
+                  data_.string(), file.string())};
 }
 
 }  // namespace chordfs

@@ -46,6 +46,10 @@ class IdentityNote {
   /// Whole or as before at every moment. `data` exists.
   Result<void> write(const Served& served) const;
 
+  /// Keeps this node from starting on this machine, because `chordfs recover` has given it up.
+  Result<void> fence(const Uuid& node) const;
+  Result<void> check_not_fenced(const Uuid& node) const;
+
  private:
   std::filesystem::path notes_, data_, file_;
 };

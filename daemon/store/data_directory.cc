@@ -26,8 +26,8 @@ constexpr std::string_view kMarker = "format";
 constexpr std::string_view kTemporary = "format.new";
 constexpr std::string_view kFirstWords = "ChordFS data directory, format ";
 /// What a start that was cut short, or a version without markers, may have left; lost+found is a file system's own.
-constexpr std::array<std::string_view, 6> kOwnNames = {"lock",   "records",    "records.synced",
-                                                       "blocks", "lost+found", kTemporary};
+constexpr std::array<std::string_view, 7> kOwnNames = {kKeysFolder, "lock",       "records", "records.synced",
+                                                       "blocks",    "lost+found", kTemporary};
 
 std::string marker_text(int format) {
   return fmt::format("{}{}\n", kFirstWords, format);
@@ -81,14 +81,33 @@ Result<DirectoryState> check_marker(const fs::path& directory) {
 
 }  // namespace
 
-Result<void> write_durably(const fs::path& path, std::string_view text) {
+Result<void> sync_directory(const fs::path& directory) {
+  const Descriptor folder(::open(directory.empty() ? "." : directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!folder.valid()) return os_error(errno, "open " + directory.string());
+  if (::fsync(folder.number()) != 0) return os_error(errno, "fsync " + directory.string());
+  return {};
+}
+
+Result<void> create_directories_durably(const fs::path& directory) {
+  std::error_code error;
+  if (directory.empty() || fs::is_directory(directory, error)) return {};
+  TRY_VOID(create_directories_durably(directory.parent_path()));
+  if (fs::create_directory(directory, error); error) return os_error(error.value(), "create " + directory.string());
+  // A parent that this user may write and not read cannot be synced, and must not keep a node from starting.
+  if (::access(directory.parent_path().empty() ? "." : directory.parent_path().c_str(), R_OK) != 0) return {};
+  return sync_directory(directory.parent_path());
+}
+
+Result<void> write_durably(const fs::path& target, std::string_view text) {
+  const fs::path path = target.string() + ".new";
   Descriptor file(::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600));
   if (!file.valid()) return os_error(errno, "create " + path.string());
   const auto written = ::write(file.number(), text.data(), text.size());
   if (written != static_cast<ssize_t>(text.size()))
     return os_error(written < 0 ? errno : ENOSPC, "write " + path.string());
   if (::fsync(file.number()) != 0) return os_error(errno, "fsync " + path.string());
-  return {};
+  if (::rename(path.c_str(), target.c_str()) != 0) return os_error(errno, "rename " + path.string());
+  return sync_directory(target.parent_path());
 }
 
 Result<DirectoryState> look_at_data_directory(const fs::path& directory) {
@@ -121,13 +140,7 @@ Result<void> mark_data_directory(const fs::path& directory, int format) {
   std::stringstream text;
   if (std::ifstream file(directory / kMarker); file && (text << file.rdbuf()) && text.str() == marker_text(format))
     return {};
-  auto temporary = directory / kTemporary;
-  TRY_VOID(write_durably(temporary, marker_text(format)));
-  if (::rename(temporary.c_str(), (directory / kMarker).c_str()) != 0)
-    return os_error(errno, "rename " + temporary.string());
-  Descriptor folder(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (!folder.valid() || ::fsync(folder.number()) != 0) return os_error(errno, "fsync " + directory.string());
-  return {};
+  return write_durably(directory / kMarker, marker_text(format));
 }
 
 void keep_from_others(const fs::path& directory) {

@@ -37,8 +37,16 @@ Result<void> mark_data_directory(const std::filesystem::path& directory, int for
 /// ended, because the directory is another user's, the log says so.
 void keep_from_others(const std::filesystem::path& directory);
 
-/// The whole file, synced when this returns; its name is not: rename it into place.
+/// Replaces the file atomically through PATH.new. Its contents and its name are durable when this returns.
 Result<void> write_durably(const std::filesystem::path& path, std::string_view text);
+
+/// Makes the entries of a directory durable. POSIX promises that of no fsync(2) of a file.
+Result<void> sync_directory(const std::filesystem::path& directory);
+/// Creates the directory and its missing parents, each with a durable entry.
+Result<void> create_directories_durably(const std::filesystem::path& directory);
+
+/// A node keeps its keys in this folder of its data directory if the usual place cannot be written.
+inline constexpr std::string_view kKeysFolder = "keys";
 
 /// What tells one boot of this machine from the next; empty if the kernel does not say.
 std::string boot_of_the_machine();

@@ -11,6 +11,8 @@
 #include <functional>
 #include <new>
 
+#include "daemon/store/data_directory.h"
+
 namespace chordfs {
 
 namespace {
@@ -59,13 +61,6 @@ Result<void> write_all(int file, std::span<const Bytes> pieces, std::size_t size
   return {};
 }
 
-Result<void> sync_folder(const std::string& folder) {
-  Descriptor file(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (!file.valid()) return os_error(errno, "open " + folder);
-  if (::fsync(file.number()) != 0) return os_error(errno, "fsync " + folder);
-  return {};
-}
-
 std::uint64_t size_or_zero(const std::string& path) {
   struct stat status{};
   return ::stat(path.c_str(), &status) == 0 ? static_cast<std::uint64_t>(status.st_size) : 0;
@@ -111,7 +106,7 @@ Result<void> FileDirectory::create_folders() {
     else if (errno != EEXIST)
       return os_error(errno, "create " + path.string());
   }
-  if (created) TRY_VOID(sync_folder(root_.string()));
+  if (created) TRY_VOID(sync_directory(root_.string()));
   return {};
 }
 
@@ -129,40 +124,27 @@ Result<void> FileDirectory::count_and_sweep() {
 Result<void> FileDirectory::put(std::string_view name, std::span<const Bytes> pieces) {
   auto folder = folder_of(name), path = path_of(name);
   auto temporary = fmt::format("{}/{}{}", folder, kTemporaryPrefix, next_temporary_++);
-  bool named = false;
-  Descriptor file(::open(folder.c_str(), O_TMPFILE | O_WRONLY | O_CLOEXEC, 0644));
-  if (!file.valid() && (errno == EOPNOTSUPP || errno == EISDIR)) {  // A file system without unnamed files.
-    file = Descriptor(::open(temporary.c_str(), O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0644));
-    named = file.valid();
-  }
+  // With O_TMPFILE, btrfs of Linux 6.1 loses the contents of a file that is linked after its fdatasync(2), and ZFS
+  // waits
+  // for a transaction group at each link.
+  Descriptor file(::open(temporary.c_str(), O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0644));
   if (!file.valid()) return os_error(errno, "create " + path);
-  auto done = write_and_publish(file.number(), pieces, path, temporary, named);
-  if (!done && named) ::unlink(temporary.c_str());
+  auto done = write_and_publish(file.number(), pieces, path, temporary);
+  if (!done) ::unlink(temporary.c_str());
   if (!done) return done;
   recent_.forget(std::string(name));
-  return sync_folder(folder);
+  return sync_directory(folder);
 }
 
 Result<void> FileDirectory::write_and_publish(int file, std::span<const Bytes> pieces, const std::string& path,
-                                              const std::string& temporary, bool& named) {
+                                              const std::string& temporary) {
   std::uint64_t size = 0;
   for (const auto& piece : pieces) size += piece.size();
   TRY_VOID(write_all(file, pieces, size, path));
   // Before it has its name: a crash must never leave a name with half the contents.
   if (::fdatasync(file) != 0) return os_error(errno, "fdatasync " + path);
   auto replaced = size_or_zero(path);
-  if (!named) {
-    // By /proc: AT_EMPTY_PATH needs a capability.
-    auto source = fmt::format("/proc/self/fd/{}", file);
-    auto link = [&](const std::string& to) {
-      return ::linkat(AT_FDCWD, source.c_str(), AT_FDCWD, to.c_str(), AT_SYMLINK_FOLLOW) == 0;
-    };
-    bool linked = link(path);
-    if (!linked && errno != EEXIST) return os_error(errno, "link " + path);
-    if (!linked && !link(temporary)) return os_error(errno, "link " + temporary);
-    named = !linked;
-  }
-  if (named && ::rename(temporary.c_str(), path.c_str()) != 0) return os_error(errno, "rename " + temporary);
+  if (::rename(temporary.c_str(), path.c_str()) != 0) return os_error(errno, "rename " + temporary);
   bytes_ += size - replaced;
   return {};
 }

@@ -41,9 +41,9 @@ class FileDirectory {
   std::string path_of(std::string_view name) const;
   Result<void> create_folders();
   Result<void> count_and_sweep();
-  /// Fills the file, syncs it and gives it its name; `named`: it has the name `temporary` (and kept it, on an error).
+  /// Fills the file at `temporary`, syncs it and renames it to `path`.
   Result<void> write_and_publish(int file, std::span<const Bytes> pieces, const std::string& path,
-                                 const std::string& temporary, bool& named);
+                                 const std::string& temporary);
 
   std::filesystem::path root_;
   mutable RecentFiles recent_;

@@ -34,9 +34,8 @@ std::size_t size_of(const Batch& batch) {
 }
 
 Result<void> make_directory(const std::filesystem::path& path) {
-  std::error_code error;
-  std::filesystem::create_directories(path, error);
-  if (error) return os_error(error.value(), "create data directory " + path.string());
+  auto made = create_directories_durably(path);
+  if (!made) return Error{made.code(), "data directory " + path.string() + ": " + made.error().context};
   return {};
 }
 

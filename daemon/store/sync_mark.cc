@@ -14,6 +14,7 @@
 #include <string>
 #include <tuple>
 
+#include "daemon/store/data_directory.h"
 #include "daemon/store/os_error.h"
 #include "proto/base/bytes.h"
 
@@ -67,19 +68,6 @@ bool writes_in_place(int file) {
   return system.f_type == EXT4_SUPER_MAGIC || system.f_type == XFS_SUPER_MAGIC || system.f_type == TMPFS_MAGIC;
 }
 
-/// Under its name only when it is whole: a crash must not leave a file that looks damaged.
-Result<void> create(const std::string& path) {
-  auto temporary = path + ".new";
-  Descriptor file(::open(temporary.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
-  if (!file.valid()) return os_error(errno, "create " + temporary);
-  auto page = first_page();
-  auto written = ::write(file.number(), page.data(), page.size());
-  if (written != static_cast<ssize_t>(page.size())) return os_error(written < 0 ? errno : ENOSPC, "write " + temporary);
-  if (::fsync(file.number()) != 0) return os_error(errno, "fsync " + temporary);
-  if (::rename(temporary.c_str(), path.c_str()) != 0) return os_error(errno, "rename " + temporary);
-  return {};
-}
-
 }  // namespace
 
 Result<std::uint64_t> SyncMark::look(const std::filesystem::path& path) {
@@ -95,7 +83,7 @@ Result<std::uint64_t> SyncMark::look(const std::filesystem::path& path) {
 
 Result<std::unique_ptr<SyncMark>> SyncMark::open(const std::filesystem::path& path) {
   std::error_code ignored;
-  if (!std::filesystem::exists(path, ignored)) TRY_VOID(create(path.string()));
+  if (!std::filesystem::exists(path, ignored)) TRY_VOID(write_durably(path, first_page()));
   TRY(auto sequence, look(path));
   Descriptor file(::open(path.c_str(), O_RDWR | O_CLOEXEC));
   if (!file.valid()) return os_error(errno, "open " + path.string());
