@@ -16,16 +16,19 @@ if("$ENV{CHORDFS_PACKAGE}" MATCHES "^(DEB|RPM)?$")
     "${root}${CMAKE_INSTALL_PREFIX}/lib/systemd/system/chordfs-node.service" @ONLY)
 endif()
 
-# mount(8) looks for mount.fuse.chordfs in /sbin, which is /usr/sbin, and nowhere else.
+# mount(8) and umount(8) look for their helpers in /sbin, which is /usr/sbin, and nowhere else.
 if(NOT HELPER_DIR)
   set(HELPER_DIR ${CMAKE_INSTALL_PREFIX}/sbin)
   if(NOT CMAKE_INSTALL_PREFIX STREQUAL "/usr")
     message(STATUS "For mount -t fuse.chordfs: ln -s ${BIN}/chordfs-mount /usr/sbin/mount.fuse.chordfs")
+    message(STATUS "For umount: ln -s ${BIN}/chordfs-mount /usr/sbin/umount.fuse.chordfs")
   endif()
 endif()
 file(MAKE_DIRECTORY "${root}${HELPER_DIR}")
 file(RELATIVE_PATH program ${HELPER_DIR} ${BIN}/chordfs-mount)
-file(CREATE_LINK ${program} "${root}${HELPER_DIR}/mount.fuse.chordfs" SYMBOLIC)
+foreach(helper mount umount)
+  file(CREATE_LINK ${program} "${root}${HELPER_DIR}/${helper}.fuse.chordfs" SYMBOLIC)
+endforeach()
 
 # What every Debian package has.
 if("$ENV{CHORDFS_PACKAGE}" STREQUAL "DEB")

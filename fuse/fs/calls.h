@@ -16,7 +16,8 @@ namespace chordfs {
 struct Caller {
   std::uint32_t uid = 0;
   std::uint32_t gid = 0;
-  std::uint32_t umask = 0;  ///< Counts where the directory has no default access control list.
+  std::uint32_t umask = 0;    ///< Counts where the directory has no default access control list.
+  std::uint32_t process = 0;  ///< This is its process ID, or 0 if that is unknown.
 };
 
 struct NewObject {
@@ -35,12 +36,13 @@ struct SetAttributes {
   bool goes_on = false;                ///< With a size: the program that has it open is about to write.
 };
 
-/// fallocate(2): what becomes of a range. No room is reserved on any disk, so `extend` within the file changes nothing.
+/// This is what fallocate(2) does with a range. A preallocated range counts in quotas, but takes no disk space.
 enum class Allocate {
-  extend,  ///< The file becomes long enough to hold the range.
-  keep,    ///< The size stays, and so nothing changes.
-  hole,    ///< The range reads as zeros and takes no room; the size stays.
-  zero,    ///< The same, and the file becomes long enough to hold the range.
+  extend,     ///< The range is preallocated, and the file becomes long enough to hold it.
+  keep,       ///< The range is preallocated, and the size stays.
+  hole,       ///< The range reads as zeros and counts no longer; the size stays.
+  zero,       ///< The range reads as zeros, and is otherwise as with `extend`.
+  zero_keep,  ///< The range reads as zeros, and is otherwise as with `keep`.
 };
 /// lseek(2): SEEK_DATA, SEEK_HOLE.
 enum class Seek { data, hole };

@@ -63,12 +63,12 @@ std::uint64_t Coherence::stamp_of(const InodeState& inode) {
 }
 
 bool Coherence::is_leased(const InodeState& inode) {
-  return !drop_ || core_.snapshots.has(inode.ino) || stamp_of(inode) != 0 ||
+  return !core_.drop_pages || core_.snapshots.has(inode.ino) || stamp_of(inode) != 0 ||
          core_.client.lease_stamp(core_.client.arc_of_ino(inode.ino)) == 0;
 }
 
 bool Coherence::cover(InodeState& inode) {
-  if (!drop_ || core_.snapshots.has(inode.ino)) return true;
+  if (!core_.drop_pages || core_.snapshots.has(inode.ino)) return true;
   const auto stamp = stamp_of(inode);
   if (stamp == inode.pages.lease() && stamp != 0) return true;
   const auto [arc, before] = lease_of(inode);
@@ -117,10 +117,10 @@ bool Coherence::recalled(Ino ino, bool writing) {
   auto inode = core_.find_inode(ino);
   if (!inode) return disbelieved && !owned;
   inode->contents.forget_xattrs();
-  if (drop_) inode->pages.recalled();
+  if (core_.drop_pages) inode->pages.recalled();
   if (writing)
     inode->writer.recalled();
-  else if (!drop_ && !owned && disbelieved)
+  else if (!core_.drop_pages && !owned && disbelieved)
     return true;
   asked_back_.emplace(ino, std::move(inode));
   return false;
@@ -136,7 +136,7 @@ awaitable<void> Coherence::give_back(Ino ino, bool writing) {
     co_return;
   }
   // What was lost meanwhile nobody has to wait for.
-  std::ignore = co_await core_.names_sent();
+  std::ignore = co_await core_.flush_journal(ino);
   co_await core_.believed.wait_for(ino);
   auto found = asked_back_.find(ino);
   if (found == asked_back_.end()) co_return;
@@ -150,12 +150,12 @@ awaitable<void> Coherence::give_back(Ino ino, bool writing) {
   while (writing && inode->writing.unsent().owes() && !core_.tasks.stopping())
     if (!co_await writes_.commit(inode, WriteBehind::After::done) && inode->writing.unsent().owes())
       co_await core_.runtime().sleep(kCommitAgainAfter);
-  if (writing) std::ignore = co_await core_.names_sent();
+  if (writing) std::ignore = co_await core_.flush_journal(ino);
   if (writing) co_await locks_.asked_back(inode);
-  if (!drop_) co_return;
+  if (!core_.drop_pages) co_return;
   // Also if the kernel has no pages of the file: it remembers an open file's size, which may be about to change.
   uncover(*inode);
-  co_await drop_(ino);
+  co_await core_.drop_pages(ino);
 }
 
 void Coherence::closed(const std::shared_ptr<InodeState>& inode) {

@@ -34,8 +34,6 @@ class Coherence final : public LeaseHolder {
   void start();
   /// Call before the session ends: tells the arcs that this mount no longer writes the files that it has closed.
   awaitable<void> stop();
-  /// `drop` returns when the kernel has no pages of the file any more. Without it the kernel is taken to have none.
-  void drops_pages(std::function<awaitable<void>(Ino)> drop) { drop_ = std::move(drop); }
 
   /// Call before contents are used: afterwards what this mount knows of the open file is up to date.
   awaitable<Result<void>> refresh(std::shared_ptr<InodeState> inode);
@@ -66,7 +64,7 @@ class Coherence final : public LeaseHolder {
   Core& core_;
   WriteBehind& writes_;
   FileLocks& locks_;
-  std::function<awaitable<void>(Ino)> drop_;
+
   std::map<Lease, std::set<Ino>> covered_;                      ///< Files of which the kernel may have pages.
   std::multimap<Ino, std::shared_ptr<InodeState>> asked_back_;  ///< Recalled, and to be given back.
   std::map<ArcNumber, std::vector<wire::Step>> ended_;          ///< For arcs that are not told yet.

@@ -197,6 +197,10 @@ awaitable<Result<void>> Files::allocate(Handle handle, std::uint64_t offset, std
   co_return co_await holes_.allocate(file->inode, offset, length, how, call);
 }
 
+void Files::note_mapped_write(Handle handle) {
+  if (const auto file = find(handle)) (*file)->inode->locks.note_mapped_write();
+}
+
 awaitable<Result<std::optional<std::uint64_t>>> Files::seek(Handle handle, std::uint64_t offset, Seek what) {
   CO_TRY(auto file, co_await usable(handle));
   CO_TRY_VOID(co_await coherence_.refresh(file->inode));
@@ -224,8 +228,10 @@ awaitable<void> Files::release(Handle handle) {
   bool needless = inode->handles == 1 && inode->attr.version() > 0 && inode->attr.nlink() == 0;
   if (!needless) {
     auto done = co_await writes_.commit(inode, WriteBehind::After::done);
-    if (!done && inode->handles == 1)
-      spdlog::warn("inode {:x} is closed with unsaved data: {}", inode->ino, done.error().text());
+    if (!done && inode->handles == 1) {
+      ++unsaved_;
+      spdlog::error("inode {:x} is closed with unsaved data: {}", inode->ino, done.error().text());
+    }
   }
   // Attributes that a program sets from here on must go to the arc at once: no later commit would take them along.
   if (inode->handles == 1) inode->writer.stop_keeping();
@@ -235,8 +241,11 @@ awaitable<void> Files::release(Handle handle) {
   file->memo = {};
 }
 
-awaitable<void> Files::close_all() {
+awaitable<Result<void>> Files::close_all() {
+  const auto before = unsaved_;
   while (!handles_.empty()) co_await release(handles_.begin()->first);
+  if (unsaved_ == before) co_return Result<void>();
+  co_return Error{Errc::io_error, fmt::format("{} open files have lost data that no node took", unsaved_ - before)};
 }
 
 }  // namespace chordfs::fs

@@ -47,7 +47,9 @@ class Files {
                                         std::uint64_t length);
   awaitable<void> release(Handle handle);
   /// Commits what is unsent and closes every handle.
-  awaitable<void> close_all();
+  /// Fails if dirty data of any of the files could not be committed.
+  awaitable<Result<void>> close_all();
+  void note_mapped_write(Handle handle);
 
   /// Opens a handle as an earlier process has left it.
   void inherit(Memo memo);
@@ -76,6 +78,7 @@ class Files {
   Coherence& coherence_;
   Quotas& quotas_;
   std::map<Handle, std::shared_ptr<OpenFile>> handles_;
+  std::uint64_t unsaved_ = 0;  ///< So many files were closed with dirty data that could not be committed.
   Handle next_handle_ = first_number(core_.memos.generation());
 };
 

@@ -29,6 +29,7 @@ class FileSystem::Impl {
     }
   }
 
+  Result<void> final_flush;
   fs::Memos no_memos;
   fs::Core core;
   fs::WriteBehind writes{core};
@@ -38,7 +39,7 @@ class FileSystem::Impl {
   fs::Reader reader{core};
   fs::Attributes attributes{core, writes, quotas};
   fs::Namespace names{core, writes, attributes, quotas};
-  fs::Holes holes{core, writes, attributes};
+  fs::Holes holes{core, writes, attributes, quotas};
   fs::Copying copying{core, writes, quotas};
   fs::Files files{core, names, writes, reader, holes, copying, locks, coherence, quotas};
   fs::Xattrs xattrs{core};
@@ -67,6 +68,8 @@ awaitable<Result<void>> FileSystem::start(std::string name) {
 
 awaitable<void> FileSystem::resume(std::string name, std::set<CallNumber> waiting) {
   co_await impl_->resumption.resume(std::move(name), std::move(waiting));
+  // The earlier process may have used write-back. Without delegations no call would wait for its journal.
+  if (!impl_->core.owns_directories) std::ignore = co_await impl_->core.inherited_names_committed();
   impl_->writes.start();
   impl_->coherence.start();
 }
@@ -76,15 +79,18 @@ void FileSystem::answered(CallNumber call) {
 }
 
 awaitable<void> FileSystem::stop() {
-  co_await impl_->files.close_all();
+  impl_->final_flush = co_await impl_->files.close_all();
   co_await impl_->quotas.stop();
   co_await impl_->access_times.stop();
   co_await impl_->coherence.stop();
-  impl_->core.give_up_names();
-  std::ignore = co_await impl_->core.names_sent();
+  if (auto flushed = co_await impl_->core.flush_for_unmount(); !flushed) impl_->final_flush = std::move(flushed);
   impl_->core.tasks.stop();
   co_await impl_->core.tasks.join();
   co_await impl_->core.client.close_session();
+}
+
+Result<void> FileSystem::final_flush() const {
+  return impl_->final_flush;
 }
 
 // ---- Names ----
@@ -106,21 +112,21 @@ awaitable<Result<wire::Attr>> FileSystem::link(Ino ino, Ino dir, std::string nam
   if (impl_->has_happened(call)) return impl_->resumption.answer_with_attr(call);
   return impl_->names.link(ino, {dir, std::move(name)}, call);
 }
-awaitable<Result<void>> FileSystem::unlink(Ino dir, std::string name, CallNumber call, std::uint32_t uid) {
+awaitable<Result<void>> FileSystem::unlink(Ino dir, std::string name, CallNumber call, Caller remover) {
   if (impl_->has_happened(call)) return impl_->resumption.answer(call);
-  return impl_->names.remove({dir, std::move(name)}, wire::UnlinkInode::MUST_NOT_BE_DIRECTORY, uid, call);
+  return impl_->names.remove({dir, std::move(name)}, wire::UnlinkInode::MUST_NOT_BE_DIRECTORY, remover, call);
 }
-awaitable<Result<void>> FileSystem::remove_directory(Ino dir, std::string name, CallNumber call, std::uint32_t uid) {
+awaitable<Result<void>> FileSystem::remove_directory(Ino dir, std::string name, CallNumber call, Caller remover) {
   if (impl_->has_happened(call)) return impl_->resumption.answer(call);
-  return impl_->names.remove({dir, std::move(name)}, wire::UnlinkInode::MUST_BE_DIRECTORY, uid, call);
+  return impl_->names.remove({dir, std::move(name)}, wire::UnlinkInode::MUST_BE_DIRECTORY, remover, call);
 }
 awaitable<Result<void>> FileSystem::restore(Removed removed, Ino dir, std::string name) {
   return impl_->names.restore(std::move(removed), {dir, std::move(name)});
 }
 awaitable<Result<void>> FileSystem::rename(Ino dir, std::string name, Ino to_dir, std::string to_name, Rename how,
-                                           std::optional<Caller> whiteout, CallNumber call, std::uint32_t uid) {
+                                           std::optional<Caller> whiteout, CallNumber call, Caller remover) {
   if (impl_->has_happened(call)) return impl_->resumption.answer(call);
-  return impl_->names.rename({{dir, std::move(name)}, {to_dir, std::move(to_name)}, how, {}, uid}, whiteout, call);
+  return impl_->names.rename({{dir, std::move(name)}, {to_dir, std::move(to_name)}, how}, remover, whiteout, call);
 }
 
 // ---- Attributes ----
@@ -181,9 +187,13 @@ awaitable<Result<void>> FileSystem::append(Handle handle, std::uint64_t expected
 }
 void FileSystem::when_pages_are_old(std::function<void(Ino)> call, std::function<awaitable<void>(Ino)> drop) {
   impl_->core.pages_are_old = std::move(call);
-  impl_->coherence.drops_pages(std::move(drop));
+  impl_->core.drop_pages = std::move(drop);
   for (const auto& [ino, inode] : impl_->core.inodes) impl_->core.pages_are_old(ino);
 }
+void FileSystem::note_mapped_write(Handle handle) {
+  impl_->files.note_mapped_write(handle);
+}
+
 awaitable<Result<void>> FileSystem::flush(Handle handle) {
   return impl_->files.flush(handle);
 }
@@ -202,7 +212,7 @@ awaitable<Result<void>> FileSystem::sync(Handle handle, Ino ino) {
   co_return co_await sync_directory(ino);
 }
 awaitable<Result<void>> FileSystem::sync_directory(Ino ino) {
-  if (!planted(Defect::fsync_without_names)) CO_TRY_VOID(co_await impl_->core.names_synced(ino));
+  if (!planted(Defect::fsync_without_names)) CO_TRY_VOID(co_await impl_->core.sync_journal(ino));
   co_return co_await client().sync(client().arc_of_ino(ino));
 }
 awaitable<Result<void>> FileSystem::allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how,

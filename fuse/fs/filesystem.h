@@ -53,6 +53,8 @@ class FileSystem {
   /// under way end soon (those on handles with bad_handle or cancelled); the owner waits for them before it destroys
   /// this.
   awaitable<void> stop();
+  /// After stop(), this says whether everything that programs were told of has reached the ring.
+  Result<void> final_flush() const;
 
   awaitable<Result<wire::Attr>> lookup(Ino dir, std::string name);
   awaitable<Result<wire::Attr>> get_attributes(Ino ino);
@@ -68,9 +70,9 @@ class FileSystem {
   awaitable<Result<wire::Attr>> make(Ino dir, std::string name, NewObject object, Caller caller, CallNumber call = 0);
   awaitable<Result<Opened>> create(Ino dir, std::string name, NewObject object, Caller caller, CallNumber call = 0);
   awaitable<Result<wire::Attr>> link(Ino ino, Ino dir, std::string name, CallNumber call = 0);
-  /// The name goes into the trash, as does one that a rename replaces. `uid`: who removes it.
-  awaitable<Result<void>> unlink(Ino dir, std::string name, CallNumber call = 0, std::uint32_t uid = 0);
-  awaitable<Result<void>> remove_directory(Ino dir, std::string name, CallNumber call = 0, std::uint32_t uid = 0);
+  /// The name goes into the trash, as does one that a rename replaces. The trash notes the `remover`.
+  awaitable<Result<void>> unlink(Ino dir, std::string name, CallNumber call = 0, Caller remover = {});
+  awaitable<Result<void>> remove_directory(Ino dir, std::string name, CallNumber call = 0, Caller remover = {});
   /// Takes a name out of the trash, and gives its inode this one. A directory comes back empty. not_found: the inode
   /// has left the trash.
   awaitable<Result<void>> restore(Removed removed, Ino dir, std::string name);
@@ -78,7 +80,7 @@ class FileSystem {
   /// by which overlay mounts know that something was removed.
   awaitable<Result<void>> rename(Ino dir, std::string name, Ino to_dir, std::string to_name, Rename how,
                                  std::optional<Caller> whiteout = std::nullopt, CallNumber call = 0,
-                                 std::uint32_t uid = 0);
+                                 Caller remover = {});
   awaitable<Result<std::string>> read_link(Ino ino);
 
   awaitable<Result<Opened>> open(Ino ino, CallNumber call = 0);
@@ -92,6 +94,8 @@ class FileSystem {
   /// What to call when pages of a file that the kernel has cached are old. `call` only begins to drop them; when `drop`
   /// returns, they are gone. Those of files that are open already are old.
   void when_pages_are_old(std::function<void(Ino)> call, std::function<awaitable<void>(Ino)> drop);
+  /// The kernel writes back a page that a program has changed through a shared mapping (locks/LOCKS.md).
+  void note_mapped_write(Handle handle);
   /// close(2): what was written is committed. Reports the error of any earlier write behind.
   awaitable<Result<void>> flush(Handle handle);
   /// Locks for `lock.owner`, as fcntl(2) and flock(2) do; `lock.session` is ignored. Type NONE unlocks, after what was

@@ -84,7 +84,7 @@ awaitable<void> Resumption::send_again(Memo memo) {
 awaitable<Result<void>> Resumption::answer(CallNumber call) {
   const auto kind = core_.outcomes.of(call).kind();
   if (kind == memo::Outcome::UNKNOWN) co_return Error{Errc::io_error, "no node says whether the call has happened"};
-  if (kind == memo::Outcome::IN_JOURNAL) co_return co_await core_.names_sent();
+  if (kind == memo::Outcome::IN_JOURNAL) co_return co_await core_.inherited_names_committed();
   co_return Result<void>();
 }
 

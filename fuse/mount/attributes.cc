@@ -8,6 +8,7 @@
 #include <limits>
 
 #include "fuse/mount/owners.h"
+#include "proto/wire/preallocation.h"
 
 namespace chordfs::mount {
 
@@ -92,7 +93,7 @@ struct stat stat_of(const wire::Attr& attr) {
   out.st_rdev = attr.rdev();
   out.st_size = static_cast<off_t>(attr.size());
   out.st_blksize = kIoBytes;
-  out.st_blocks = static_cast<blkcnt_t>((attr.allocated() + kStatBlockBytes - 1) / kStatBlockBytes);
+  out.st_blocks = static_cast<blkcnt_t>((used_bytes(attr) + kStatBlockBytes - 1) / kStatBlockBytes);
   out.st_atim = timespec_of(attr.atime());
   out.st_mtim = timespec_of(attr.mtime());
   out.st_ctim = timespec_of(attr.ctime());
@@ -138,10 +139,10 @@ std::optional<Allocate> allocate_of(int mode) {
       return Allocate::extend;
     case FALLOC_FL_KEEP_SIZE:
       return Allocate::keep;
-    // Of zeros that are kept in store and of a hole a program sees the same.
     case FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE:
-    case FALLOC_FL_ZERO_RANGE | FALLOC_FL_KEEP_SIZE:
       return Allocate::hole;
+    case FALLOC_FL_ZERO_RANGE | FALLOC_FL_KEEP_SIZE:
+      return Allocate::zero_keep;
     case FALLOC_FL_ZERO_RANGE:
       return Allocate::zero;
     default:

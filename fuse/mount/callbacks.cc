@@ -301,18 +301,19 @@ void removexattr(fuse_req_t request, fuse_ino_t ino, const char* name) {
   begin(request, "removexattr", &Operations::remove_xattr, ino, name);
 }
 
-void replace(fuse_req_t request) {
+void replace(fuse_req_t request, unsigned command) {
   if (const auto user = fuse_req_ctx(request)->uid; user != 0 && user != geteuid())
     return (void)fuse_reply_err(request, EPERM);
   auto& target = target_of(request);
   ReplaceAnswer answer{};
-  target.kept.replace(target.buffer.number()).copy(answer.data(), answer.size());
+  const auto text = command == kReplaceIoctl ? target.kept.replace(target.buffer.number()) : running_program();
+  text.copy(answer.data(), answer.size());
   fuse_reply_ioctl(request, 0, answer.data(), answer.size());
 }
 
 void ioctl(fuse_req_t request, fuse_ino_t ino, unsigned command, void* argument, fuse_file_info*, unsigned,
            const void* bytes, size_t size, size_t room) {
-  if (command == kReplaceIoctl && ino == kRootIno) return replace(request);
+  if (command == kReplaceIoctl || command == kProgramIoctl) return replace(request, command);
   const auto asked = flags_ioctl(command);
   if (!asked) return (void)fuse_reply_err(request, ENOTTY);
   if (asked->sets)

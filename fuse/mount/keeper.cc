@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <poll.h>
 #include <spdlog/spdlog.h>
+#include <sys/auxv.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -15,6 +16,8 @@
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
+
+#include "fuse/mount/replace.h"
 
 namespace chordfs::mount {
 
@@ -109,9 +112,12 @@ int inherit(const char* variable) {
   return descriptor;
 }
 
+/// Returns the path by which this program was started. Its symbolic links stay, because an upgrade may change them.
 std::string own_program() {
-  std::error_code without_proc;
-  return std::filesystem::read_symlink("/proc/self/exe", without_proc);
+  std::error_code unknown;
+  const auto* typed = reinterpret_cast<const char*>(getauxval(AT_EXECFN));  // NOLINT(performance-no-int-to-ptr)
+  const auto path = std::filesystem::absolute(typed != nullptr ? typed : "", unknown);
+  return std::filesystem::equivalent(path, "/proc/self/exe", unknown) ? path.string() : running_program();
 }
 }  // namespace
 

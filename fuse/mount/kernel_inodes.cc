@@ -88,20 +88,33 @@ void KernelInodes::forgotten(Ino ino, std::uint64_t references) {
 
 Ino KernelInodes::at(const KnownName& place) const {
   const auto found = names_.find(place);
-  return found == names_.end() ? 0 : found->second;
+  return found == names_.end() ? 0 : found->second.ino;
+}
+
+std::vector<std::pair<KernelInodes::KnownName, Time>> KernelInodes::names_of(Ino ino, std::size_t count) const {
+  std::vector<std::pair<KnownName, Time>> names;
+  for (auto one = by_inode_.lower_bound({ino, nullptr});
+       one != by_inode_.end() && one->first == ino && names.size() < count; ++one)
+    names.emplace_back(*one->second, names_.at(*one->second).looked_up_at);
+  return names;
+}
+
+void KernelInodes::expire(const KnownName& place) {
+  if (const auto found = names_.find(place); found != names_.end()) found->second.looked_up_at = Time::min();
 }
 
 void KernelInodes::put(Ino ino, KnownName place) {
-  auto [at, is_new] = names_.try_emplace(std::move(place), ino);
-  if (!is_new && at->second == ino) return;
-  if (!is_new) by_inode_.erase({std::exchange(at->second, ino), &at->first});
+  const auto at = names_.try_emplace(std::move(place)).first;
+  const auto before = std::exchange(at->second, {ino, client_.runtime().now()}).ino;
+  if (before == ino) return;
+  if (before != 0) by_inode_.erase({before, &at->first});
   by_inode_.emplace(ino, &at->first);
 }
 
 void KernelInodes::removed(const KnownName& place) {
   const auto found = names_.find(place);
   if (found == names_.end()) return;
-  by_inode_.erase({found->second, &found->first});
+  by_inode_.erase({found->second.ino, &found->first});
   names_.erase(found);
 }
 

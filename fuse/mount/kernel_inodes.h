@@ -72,13 +72,23 @@ class KernelInodes {
   void exchanged(const KnownName& one, const KnownName& other);
   void removed(const KnownName& place);
 
+  /// The inode that the kernel knows under this name; 0 if there is none.
+  Ino at(const KnownName& place) const;
+  /// Returns up to `count` names of the inode, each with the time of its last lookup.
+  std::vector<std::pair<KnownName, Time>> names_of(Ino ino, std::size_t count) const;
+  /// From now on the name counts as looked up long ago.
+  void expire(const KnownName& place);
+
  private:
   awaitable<void> look_for_orphans();
   awaitable<void> look_for_orphans(ArcNumber arc);
   awaitable<void> let_go(std::vector<Ino> orphans);
-  /// The inode that the kernel knows under this name; 0 if there is none.
-  Ino at(const KnownName& place) const;
   void put(Ino ino, KnownName place);
+
+  struct Dentry {
+    Ino ino = 0;
+    Time looked_up_at{};
+  };
 
   Client& client_;
   fs::Memos& memos_;
@@ -87,7 +97,7 @@ class KernelInodes {
   std::vector<fs::Memo> arc_memos_;     ///< Of each arc of which the kernel was ever told.
   std::set<ArcNumber> inherited_arcs_;  ///< Those of which earlier servers have told it.
   boost::unordered_flat_map<Ino, std::uint64_t> references_;
-  std::map<KnownName, Ino> names_;
+  std::map<KnownName, Dentry> names_;
   std::set<std::pair<Ino, const KnownName*>> by_inode_;  ///< `names_` the other way round; points to its keys.
   std::vector<std::size_t> in_arc_;                      ///< How many inodes of each arc the kernel refers to.
   std::set<Ino> held_;                                   ///< Inodes without a name that are in use here.

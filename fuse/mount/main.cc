@@ -4,6 +4,7 @@
 #include <spdlog/spdlog.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <boost/asio/co_spawn.hpp>
@@ -22,7 +23,9 @@
 #include "fuse/mount/mount_point.h"
 #include "fuse/mount/options.h"
 #include "fuse/mount/replace.h"
+#include "fuse/mount/rights.h"
 #include "fuse/mount/serve.h"
+#include "fuse/mount/unmount_helper.h"
 #include "fuse/mount/work.h"
 #include "proto/base/memory.h"
 #include "proto/base/private_process.h"
@@ -97,7 +100,7 @@ awaitable<Unanswered> resume(FileSystem& files, Kept& kept, const Options& optio
 awaitable<Problem> run_filesystem(Server server, Client& client, const Options& options) {
   auto& kept = server.kept;
   FileSystem files(client, options.cache_bytes, &kept.memos());
-  if (!(mount_flags(options.fuse) & (MS_DIRSYNC | MS_SYNCHRONOUS))) files.own_directories();
+  if (options.write_back.value_or(false)) files.own_directories();
   Problem problem;
   Unanswered unanswered;
   if (kept.resumes())
@@ -114,6 +117,8 @@ awaitable<Problem> run_filesystem(Server server, Client& client, const Options& 
                              libfuse_options(options, geteuid() == 0), [&] { begin_to_serve(server.launch, options); });
   }
   co_await files.stop();
+  if (const auto flushed = files.final_flush(); !flushed && !problem)
+    problem = Failure{Exit::failed, fmt::format("{}: {}", options.mount_point, flushed.error().context)};
   // The memos go with the filesystem.
   if (!problem || !problem->may_pass) kept.ends();
   co_return problem;
@@ -233,6 +238,20 @@ void fix_place_of_keys() {
   if (!unknown) setenv("CHORDFS_KEYS", directory.c_str(), 1);
 }
 
+/// When process 1 of a PID namespace ends, Linux kills all others in it. Nothing could then send the journal, and
+/// umount(2) does not wait for that. Only systemd, or the mount itself, ends in an orderly way as process 1.
+bool ends_with_container() {
+  constexpr ino_t kFirstPidNamespace = 0xEFFFFFFC;  // This is PROC_PID_INIT_INO of Linux.
+  struct stat own{};
+  if (::stat("/proc/self/ns/pid", &own) != 0 || own.st_ino == kFirstPidNamespace) return false;
+  return getpid() != 1 && text_of("/proc/1/comm") != "systemd\n";
+}
+
+bool uses_write_back(const Options& options) {
+  if (mount_flags(options.fuse) & (MS_DIRSYNC | MS_SYNCHRONOUS)) return false;
+  return options.write_back.value_or(!ends_with_container());
+}
+
 int keep(Options& options, Launch launch, char** argv) {
   const auto failed = [&](const Failure& failure) {
     launch.failed(failure);
@@ -249,12 +268,14 @@ int keep(Options& options, Launch launch, char** argv) {
 }
 
 int main(int argc, char** argv) {
+  if (is_unmount_helper(argv[0])) return run_unmount_helper({argv + 1, argv + argc});
   keep_private(027);
   if (const auto answer = Keeper::answer_question(argc, argv)) return *answer;
   auto parsed = parse_command_line(argc, argv);
   const auto caller = caller_of(argv[0]);
   if (auto* exit = std::get_if<Exit>(&parsed)) return exit_code(*exit, caller);
   auto& options = std::get<Options>(parsed);
+  options.write_back = uses_write_back(options);
   if (Keeper::is_replacement()) return keep(options, Launch::go_on(), argv);
   if (options.nothing) return exit_code(Exit::ok, caller);
   // The server need not know of the kernel's flags: if the mount is read-only, the kernel itself refuses to write.

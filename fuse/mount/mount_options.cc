@@ -102,6 +102,8 @@ bool add_own(std::string_view name, std::optional<std::string_view> value, Optio
     out.verbose = true;
   else if ((name == "hard" || name == "soft") && !value)
     out.hard = name == "hard";
+  else if (name == "nodirsync" && !value)
+    out.write_back = true;
   else if (name == "plain" && !value)
     out.plain = true;
   else if (name == "remount" && !value)

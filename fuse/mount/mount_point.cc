@@ -30,22 +30,6 @@ namespace {
 
 constexpr int kReadAheadKib = 4096;
 
-/// mountinfo writes blanks and backslashes in paths as \040 and so on.
-std::string unescaped(std::string_view text) {
-  std::string out;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    unsigned code = 0;
-    if (text[i] == '\\' && i + 3 < text.size() &&
-        std::from_chars(text.data() + i + 1, text.data() + i + 4, code, 8).ptr == text.data() + i + 4) {
-      out.push_back(static_cast<char>(code));
-      i += 3;
-    } else {
-      out.push_back(text[i]);
-    }
-  }
-  return out;
-}
-
 bool empty_directory(const std::string& path) {
   std::unique_ptr<DIR, decltype([](DIR* d) { closedir(d); })> directory(::opendir(path.c_str()));
   if (!directory) return true;  // This user may not list it. The kernel decides about mounting.
@@ -105,27 +89,9 @@ void write_back(const char* path) {
 
 }  // namespace
 
-std::optional<MountedHere> mounted_at(const std::string& path, std::string_view mountinfo) {
-  std::optional<MountedHere> found;  // Later lines are mounted on top of earlier ones.
-  std::istringstream lines{std::string(mountinfo)};
-  for (std::string line; std::getline(lines, line);) {
-    // proc_pid_mountinfo(5): ID parent major:minor root point options [optional …] - type source superoptions
-    std::istringstream fields(line);
-    std::string id, parent, device, root, point, flags, word, type;
-    fields >> id >> parent >> device >> root >> point >> flags;
-    while (fields >> word && word != "-") {
-    }
-    fields >> type;
-    if (unescaped(point) == path) found = MountedHere{device, type, flags};
-  }
-  return found;
-}
-
-std::optional<MountedHere> mounted_at(const std::string& path) {
-  std::ifstream file("/proc/self/mountinfo");
-  std::stringstream text;
-  text << file.rdbuf();
-  return mounted_at(path, text.str());
+std::optional<MountEntry> mounted_at(const std::string& path, const std::vector<MountEntry>& table) {
+  const auto found = std::ranges::find(table.rbegin(), table.rend(), path, &MountEntry::point);
+  return found == table.rend() ? std::nullopt : std::optional(*found);
 }
 
 Problem check_mount_point(std::string& path, Contents contents) {

@@ -8,21 +8,13 @@
 #include <vector>
 
 #include "fuse/mount/exit.h"
+#include "proto/base/mount_table.h"
 
 namespace chordfs::mount {
 
-inline constexpr std::string_view kMountType = "fuse.chordfs";
-
-struct MountedHere {
-  std::string device;  ///< "MAJOR:MINOR"
-  std::string type;    ///< "fuse.chordfs"
-  std::string flags;   ///< "rw,nosuid,nodev"
-};
-
-/// The uppermost mount on exactly this absolute path, from /proc/self/mountinfo.
-std::optional<MountedHere> mounted_at(const std::string& path);
-/// The same from the text of a mountinfo file. Pure.
-std::optional<MountedHere> mounted_at(const std::string& path, std::string_view mountinfo);
+/// Returns the uppermost mount on exactly this absolute path.
+std::optional<MountEntry> mounted_at(const std::string& path,
+                                     const std::vector<MountEntry>& table = read_mount_table());
 
 enum class Contents { must_be_empty, may_be_anything };
 /// Makes `path` absolute. A problem if nothing can be mounted there.

@@ -24,7 +24,21 @@ static constexpr std::string_view kUserXattrs = "user.";
 awaitable<void> Operations::lookup(Request request, Ino dir, std::string name) {
   if (looked_up_in_.insert(dir).second && looked_up_in_.size() > kLookedUpInMax) looked_up_in_ = {dir};
   auto attr = co_await files_.lookup(dir, name);
+  if (attr && request.has_name() && moved_names_.may_have_moved(*attr, dir, name)) {
+    const auto answer = co_await moved_names_.check(*attr, {dir, name});
+    if (answer == MovedNames::Answer::stale) co_return request.finish(ESTALE);
+    if (answer == MovedNames::Answer::entry_without_name) request.forget_name();
+  }
   request.entry(attr, attr ? files_.believable(*attr, dir, name) : Duration());
+}
+
+Caller Operations::caller_of(const Request& request) {
+  auto caller = request.caller();
+  const auto thread = request.process();
+  if (thread <= 0) return caller;
+  if (!processes_.contains(thread)) processes_.put(thread, process_of(thread));
+  caller.process = static_cast<std::uint32_t>(*processes_.find(thread));
+  return caller;
 }
 
 awaitable<void> Operations::get_attributes(Request request, Ino ino) {
@@ -74,7 +88,7 @@ awaitable<void> Operations::read_link(Request request, Ino ino) {
 }
 
 awaitable<void> Operations::make(Request request, Ino dir, std::string name, NewObject object) {
-  auto caller = request.caller();
+  auto caller = caller_of(request);
   request.entry(co_await files_.make(dir, std::move(name), std::move(object), caller, request.number()));
 }
 
@@ -84,12 +98,12 @@ awaitable<void> Operations::link(Request request, Ino ino, Ino dir, std::string 
 
 awaitable<void> Operations::unlink(Request request, Ino dir, std::string name) {
   if (auto may = co_await check_sticky(dir, name); !may) co_return request.fail(may.error());
-  request.finish(co_await files_.unlink(dir, std::move(name), request.number(), request.caller().uid));
+  request.finish(co_await files_.unlink(dir, std::move(name), request.number(), caller_of(request)));
 }
 
 awaitable<void> Operations::remove_directory(Request request, Ino dir, std::string name) {
   if (auto may = co_await check_sticky(dir, name); !may) co_return request.fail(may.error());
-  request.finish(co_await files_.remove_directory(dir, std::move(name), request.number(), request.caller().uid));
+  request.finish(co_await files_.remove_directory(dir, std::move(name), request.number(), caller_of(request)));
 }
 
 awaitable<void> Operations::rename(Request request, Ino dir, std::string name, Ino to_dir, std::string to_name,
@@ -98,7 +112,7 @@ awaitable<void> Operations::rename(Request request, Ino dir, std::string name, I
   if (auto may = co_await check_sticky(to_dir, to_name); !may) co_return request.fail(may.error());
   const auto whiteout = leaves == Leaves::whiteout ? std::optional(request.caller()) : std::nullopt;
   request.finish(co_await files_.rename(dir, std::move(name), to_dir, std::move(to_name), how, whiteout,
-                                        request.number(), request.caller().uid));
+                                        request.number(), caller_of(request)));
 }
 
 /// Files that are opened only to append are written past the kernel's pages. Through them the kernel would split a
@@ -129,7 +143,7 @@ void Operations::describe(fuse_file_info& info, const Opened& opened, CallNumber
 }
 
 awaitable<void> Operations::create(Request request, Ino dir, std::string name, NewObject object, fuse_file_info info) {
-  auto caller = request.caller();
+  auto caller = caller_of(request);
   auto opened = co_await files_.create(dir, std::move(name), std::move(object), caller, request.number());
   if (opened) {
     describe(info, *opened, request.number());
@@ -235,6 +249,7 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
   const bool past_pages = past_pages_.contains(info.fh);
   auto locked = past_pages || info.flags & O_DIRECT ? Invalidator::Locked()
                                                     : invalidator_.writing(ino, offset, size, info.writepage);
+  if (info.writepage) files_.note_mapped_write(info.fh);
   if (past_pages) co_await invalidator_.drop_pages_from(ino, offset);
   // A write takes set-id bits and capabilities from the file. If it goes past the kernel's pages, all that is left to
   // the mount. Otherwise the kernel does it, except for set-id bits that another mount has set, of which it does not

@@ -15,6 +15,7 @@
 #include "fuse/mount/directory.h"
 #include "fuse/mount/flags.h"
 #include "fuse/mount/invalidator.h"
+#include "fuse/mount/moved_names.h"
 #include "fuse/mount/request.h"
 #include "fuse/mount/unanswered.h"
 #include "proto/base/bytes.h"
@@ -32,8 +33,8 @@ enum class Leaves { nothing, whiteout };
 
 class Operations {
  public:
-  Operations(FileSystem& files, Invalidator& invalidator, fs::Memos& memos)
-      : files_(files), invalidator_(invalidator), memos_(memos) {}
+  Operations(FileSystem& files, Invalidator& invalidator, MovedNames& moved_names, fs::Memos& memos)
+      : files_(files), invalidator_(invalidator), moved_names_(moved_names), memos_(memos) {}
   Operations(const Operations&) = delete;
 
   /// Takes what earlier servers knew of the handles that the kernel has got.
@@ -100,8 +101,15 @@ class Operations {
   awaitable<Result<void>> clear_foreign_set_gid(const Request& request, Ino ino);
   void describe(fuse_file_info& info, const Opened& opened, CallNumber call);
 
+  /// Returns the caller with its process, by which the trash tells one `rm -r` from other removals.
+  Caller caller_of(const Request& request);
+
+  static constexpr std::size_t kThreadsMax = 1024;
+
   FileSystem& files_;
   Invalidator& invalidator_;
+  MovedNames& moved_names_;
+  Lru<pid_t, pid_t> processes_{kThreadsMax};  ///< The kernel names threads, which belong to these processes.
   fs::Memos& memos_;
   /// Opened so that the kernel writes past its pages, also if O_APPEND is cleared since.
   std::map<Handle, fs::Memo> past_pages_;

@@ -16,13 +16,14 @@ namespace {
 constexpr const char* kFooter = R"(
 PEER is PORT (on this machine), HOST:PORT or [IPV6]:PORT; of several with commas between them one must answer, and those
 that answer must belong to one ring.
-With -o dirsync, names that programs change are on the nodes' disks before each call returns.
+With -o dirsync, names that programs change are on the nodes' disks before each call returns. That is the default in a container
+without systemd, whose end kills the mount; -o nodirsync gives the faster write-back there, too.
 It returns once the file system serves. Unmount with: fusermount3 -u MOUNTPOINT (or umount, as root).
 If the process that serves is killed or crashes, chordfs-keeper starts another: programs notice a pause and lose nothing.
 
 Exit codes:
   0  mounted (with -f: unmounted again)
-  1  failed in another way
+  1  failed in another way (with -f also: the last changes did not reach the ring)
   2  wrong command line
   3  mount point: missing, not a directory, not empty, mounted already
   4  FUSE: /dev/fuse or fusermount3 is missing or refuses
@@ -38,7 +39,7 @@ wait=SECONDS: at boot the ring may come up later than this machine. systemd itse
 constexpr const char* kOptionHelp =
     "Mount options as of mount(8) and mount.fuse3(8); also hard (calls wait for nodes that are gone, as with NFS, "
     "instead of failing), wait=SECONDS (for a ring that does not serve yet), nonempty, verbose, log-file=FILE, "
-    "cache-size=SIZE, ring=ID, plain";
+    "cache-size=SIZE, ring=ID, plain, nodirsync";
 
 /// Under a name that begins so (mount.fuse.chordfs) the program is called by mount(8), with the arguments that it gives
 /// to every helper: /sbin/mount.TYPE SOURCE DIRECTORY [-sfnv] [-o …].

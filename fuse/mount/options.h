@@ -3,6 +3,7 @@
 // calls that for `mount -t fuse.chordfs` and for lines of fstab(5). Pure, but for what CLI11 prints for --help and
 // --version.
 
+#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
@@ -20,11 +21,12 @@ struct Options {
   StartedBy caller = StartedBy::person;
   std::string source;  ///< As mount(8) gave it, which looks for it in the list of mounts; empty: it was not mount(8).
   bool foreground = false;
-  bool nothing = false;   ///< mount -f: only look at the options.
-  bool remount = false;   ///< -o remount: the flags of a mount that exists.
-  bool replace = false;   ///< --replace: the program of a mount that exists.
-  bool nonempty = false;  ///< -o nonempty: ours, libfuse 3 does not know it.
-  bool hard = false;      ///< -o hard: calls wait for nodes that are gone.
+  bool nothing = false;            ///< mount -f: only look at the options.
+  bool remount = false;            ///< -o remount: the flags of a mount that exists.
+  bool replace = false;            ///< --replace: the program of a mount that exists.
+  bool nonempty = false;           ///< -o nonempty: ours, libfuse 3 does not know it.
+  bool hard = false;               ///< -o hard: calls wait for nodes that are gone.
+  std::optional<bool> write_back;  ///< -o nodirsync sets this. Otherwise main() decides.
   bool verbose = false;
   bool plain = false;                              ///< The ring has no keys, though this user has a key of another one.
   std::vector<std::string> fuse;                   ///< -o: each one option, for libfuse and the kernel.

@@ -68,6 +68,9 @@ class Request {
   Rights rights() const;
   /// How many bytes the caller writes in this one write(2), of which the request may be a part. 0: that is not known.
   std::uint64_t bytes_of_call() const { return bytes_of_write(fuse_req_ctx(request_)->pid); }
+  /// The answer tells the kernel of an inode, but the kernel makes no dentry of it.
+  void forget_name() { dir_ = 0; }
+  bool has_name() const { return dir_ != 0; }
   /// Is this group of the ring one of the caller's, as the kernel tells of the process?
   bool in_group(std::uint32_t outside) const;
 

@@ -51,6 +51,14 @@ std::uint64_t capabilities_in(std::string_view status, std::uint32_t uid) {
   return same ? capabilities : 0;
 }
 
+pid_t process_of(pid_t thread) {
+  constexpr std::string_view kField = "\nTgid:";
+  const auto status = text_of(fmt::format("/proc/{}/status", thread));
+  const auto at = status.find(kField);
+  pid_t process = 0;
+  return at != std::string::npos && std::istringstream(status.substr(at + kField.size())) >> process ? process : thread;
+}
+
 Rights rights_of(pid_t thread, std::uint32_t uid) {
   Rights rights{.uid = uid, .uid_map = {}, .gid_map = {}};
   // 0: the kernel has no name for it that we would understand.

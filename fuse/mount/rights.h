@@ -35,4 +35,7 @@ std::uint64_t capabilities_in(std::string_view status, std::uint32_t uid);
 /// As inode_owner_or_capable() and vfs_ioc_setflags_prepare() of Linux: to change `changed` of the flags of a file.
 bool may_change_flags(const Rights& rights, const wire::Attr& file, std::uint32_t changed);
 
+/// Returns the process to which a thread belongs, or the thread itself if /proc does not tell.
+pid_t process_of(pid_t thread);
+
 }  // namespace chordfs::mount

@@ -80,8 +80,9 @@ Session::Session(Runtime& runtime, FileSystem& files, Kept& kept)
       kept_(kept),
       invalidator_(runtime),
       inodes_(files.client(), kept.memos()),
+      moved_names_(files, inodes_),
       killed_(runtime),
-      operations_(files, invalidator_, kept.memos()),
+      operations_(files, invalidator_, moved_names_, kept.memos()),
       buffer_(kept.memos()),
       target_{runtime, calls_, operations_, buffer_, inodes_, killed_, files, kept} {}
 
@@ -129,6 +130,11 @@ Problem Session::mount(const std::string& path, const std::vector<std::string>& 
   };
   const auto knows = [this](Ino ino) { return fuse_lowlevel_notify_inval_inode(session_, ino, -1, 0) == 0; };
   inodes_.start(remove, knows);
+  moved_names_.start([this](MovedNames::Name name) {
+    return apart(runtime_, [session = session_, place = std::move(name)] {
+      fuse_lowlevel_notify_inval_entry(session, place.dir, place.name.c_str(), place.name.size());
+    });
+  });
   // The kernel may also know an inode from an earlier server.
   target_.files.forget_snapshots_unless([this, knows](Ino ino) {
     return inodes_.refers_to(ino) || (target_.kept.memos().generation() > 0 && knows(ino));
@@ -205,6 +211,7 @@ awaitable<Unmounted> Session::unmount() {
 awaitable<void> Session::stop() {
   if (!session_) co_return;
   files_.when_pages_are_old([](Ino) {}, {});
+  co_await moved_names_.stop();
   co_await inodes_.stop();
   co_await invalidator_.stop();
   reading_.stop();

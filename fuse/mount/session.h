@@ -67,6 +67,7 @@ class Session {
   Kept& kept_;
   Invalidator invalidator_;
   KernelInodes inodes_;
+  MovedNames moved_names_;
   KilledCalls killed_;
   Operations operations_;
   ReceiveBuffer buffer_;

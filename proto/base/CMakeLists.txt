@@ -1,5 +1,5 @@
 chordfs_library(chordfs_base
-  SOURCES activity.cc activity_report.cc asio.cc at_once.cc bytes.cc check.cc formatter.cc log_format.cc log_limiter.cc printable.cc private_process.cc range_set.cc result.cc state_directory.cc task.cc utf8.cc
+  SOURCES activity.cc activity_report.cc asio.cc at_once.cc bytes.cc check.cc formatter.cc log_format.cc log_limiter.cc mount_table.cc printable.cc private_process.cc range_set.cc result.cc state_directory.cc task.cc utf8.cc
   DEPENDS fmt::fmt PkgConfig::ISAL protobuf::libprotobuf)
 
 chordfs_library(chordfs_command_line

@@ -70,7 +70,7 @@ timespec to_timespec(std::int64_t nanoseconds) {
 }  // namespace
 
 Caller caller() {
-  return {.uid = geteuid(), .gid = getegid()};
+  return {.uid = geteuid(), .gid = getegid(), .process = static_cast<std::uint32_t>(getpid())};
 }
 
 std::uint32_t umask_now() {

@@ -47,7 +47,7 @@ FLOORS = {
 # ---- Doors: (rule, where it is open, what is forbidden elsewhere, what to do instead). ----
 
 REAL_DISK = r"daemon/store/(real_\w+|record_engine|log_files|memtables|file_directory|recent_files|directory_lock|worker_pool|data_directory|sync_mark|room)\."
-PROGRAMS = r"proto/base/state_directory|proto/keys/keyring|fuse/mount/|tools/cli/|tools/sim/main|daemon/node/(main|options|identity)"
+PROGRAMS = r"proto/base/(state_directory|mount_table)|proto/keys/keyring|fuse/mount/|tools/cli/|tools/sim/main|daemon/node/(main|options|identity)"
 DOORS = [
     ("socket", r"proto/rpc/|fuse/mount/line\.cc|tests/",
      r'#include\s*[<"](boost/asio/(ip/|local/|generic/|steady_timer|system_timer|deadline_timer|basic_waitable_timer)'

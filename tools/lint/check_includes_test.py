@@ -47,6 +47,8 @@ BAD = [
     ("entropy", "daemon/node/identity.cc", "RAND_bytes(out, 16);"),
     ("entropy", "proto/base/a.cc", "int x = rand() % 6;"),
     ("entropy", "proto/base/a.cc", "getrandom(buffer, 16, 0);"),
+    ("level", "daemon/tree/a.cc", "if (state.level() < kLevelCurrent) return;"),
+    ("level", "fuse/fs/a.cc", "const bool is_new = kLevelCurrent == level;"),
     ("thread", "daemon/node/a.cc", "#include <thread>"),
     ("thread", "daemon/store/store.cc", "std::mutex mutex_;"),
     ("thread", "proto/rpc/a.cc", "auto f = std::async(work);"),

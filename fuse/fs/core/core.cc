@@ -61,9 +61,8 @@ Core::Core(Client& ring_client, CacheSizes cache_sizes, Memos& mount_memos)
       closed_versions(cache_sizes.versions),
       maps_(cache_sizes.map_bytes),
       journal_(ring_client, tasks, memos,
-               {.lost = [this](const Error& error, const std::set<Ino>& changed) { lose_names(error, changed); },
+               {.lost = [this](const Journal::Loss& loss) { lose_names(loss); },
                 .no_room = [this] { own_nothing_for_now(); },
-                .lost_contents = [this](Ino ino) { incomplete_.put(ino, {}); },
                 .last_call = [this] { last_call(); }}) {}
 
 std::shared_ptr<InodeState> Core::find_inode(Ino ino) {
@@ -85,7 +84,6 @@ void Core::resume_session(std::string name) {
   session = first_number(memos.generation());
   forgot_owned_ = true;
   journal_.inherit();
-  inherited_names_ = journal_.end();
 }
 
 void Core::note_loss(InodeState& state, const Error& why) {
@@ -194,7 +192,7 @@ awaitable<Result<wire::Answer>> Core::change(const wire::Transaction& transactio
   if (changes_snapshot(transaction)) co_return Error{Errc::read_only, "a snapshot cannot be changed"};
   const auto present = session;
   if (owns_directories) co_await prepare(transaction);
-  if (owns_directories && forgot_owned_) co_await end_forgotten(transaction);
+  if (forgot_owned_) co_await end_forgotten(transaction);
   // The arc does not recall a lease for a change by the mount that holds it. An answer that is on its way meanwhile may
   // show the state before the change or after it, so it is not kept.
   const Answers::OwnChange changing(answers, transaction);
@@ -270,8 +268,7 @@ std::optional<Result<wire::QueryAnswer>> Core::known(const wire::Query& query) {
 
 /// The arc may not have heard yet what this mount has changed of these inodes.
 bool Core::tells_of_change_since(const wire::QueryAnswer& answer, Journal::Position sent) const {
-  if (journal_.end() == sent) return false;
-  const auto is_old = [&](const wire::Attr& attr) { return journal_.last_about(attr.ino()) > sent; };
+  const auto is_old = [&](const wire::Attr& attr) { return attr.ino() != 0 && journal_.last_about(attr.ino()) > sent; };
   return is_old(answer.attr()) || is_old(answer.inode().attr()) ||
          std::ranges::any_of(answer.entries(), [&](const auto& entry) { return is_old(entry.attr()); });
 }
@@ -281,17 +278,17 @@ awaitable<Result<wire::QueryAnswer>> Core::ask(Ino ino, wire::Query query) {
   if (auto answer = known(query)) co_return *std::move(answer);
   if (owns_directories) {
     if (auto answer = co_await ask_owned(query)) co_return *std::move(answer);
-    if (journal_.last_about(ino) > journal_.sent()) CO_TRY_VOID(co_await names_sent());
+    if (journal_.is_dirty(ino)) CO_TRY_VOID(co_await flush_journal(ino));
   }
   bool all_sent = false;
   for (int attempt = 0;; ++attempt) {
     const auto asked = answers.asking();
-    const auto sent = journal_.sent();
     const auto arc = arc_of(ino, query);
+    const auto sent = journal_.sent(arc);
     auto looked = co_await client.look(arc, query);
     // What is asked of one directory may tell of another: of what a name stands for.
-    if (looked && !all_sent && tells_of_change_since(*looked, sent)) {
-      CO_TRY_VOID(co_await names_sent());
+    if (looked && owns_directories && !all_sent && tells_of_change_since(*looked, sent)) {
+      CO_TRY_VOID(co_await journal_.flush({arc}));
       all_sent = true;
       continue;
     }

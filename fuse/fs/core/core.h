@@ -75,8 +75,10 @@ class Core {
   std::uint64_t written_memo_bytes = 0;
   Signal unsent_changed;
   std::function<void(Ino)> pages_are_old = [](Ino) {};  ///< Has the kernel drop its pages of a file.
-  std::function<void()> last_call = [] {};              ///< Of the journal: see its Hooks.
-  std::size_t lock_owners = 0;                          ///< How many owners may have locks, of all files.
+  /// Returns when the kernel has written back and dropped its pages of a file. It is empty where there is no kernel.
+  std::function<awaitable<void>(Ino)> drop_pages;
+  std::function<void()> last_call = [] {};  ///< Of the journal: see its Hooks.
+  std::size_t lock_owners = 0;              ///< How many owners may have locks, of all files.
   /// The directories that this mount makes are its own, until somebody else asks for them (remembered/owned.h).
   bool owns_directories = false;
 
@@ -120,18 +122,20 @@ class Core {
   /// This mount has just made the directory. When something is made in it, it becomes this mount's own.
   void made(wire::Inode directory);
   awaitable<void> own(Ino dir);
-  /// Somebody else asks for it. True: names_sent() must follow.
+  /// Somebody else asks for it. True: flush_journal() must follow.
   bool give_up(Ino ino);
   /// An earlier process has left changes that are not sent yet. They may be about anything that others ask for.
-  bool has_inherited_names() const { return !journal_.has_sent(inherited_names_); }
-  /// Before the session ends: others need not wait for this mount.
-  void give_up_names();
-  /// Returns once the arcs have heard of all that programs here were told of.
-  awaitable<Result<void>> names_sent() { return journal_.sent(journal_.end()); }
-  /// The same for a program that syncs this inode.
-  awaitable<Result<void>> names_synced(Ino ino) { return journal_.synced(ino); }
-  /// The same, but names that were lost do not count: the programs that had to hear of that have heard.
-  awaitable<Result<void>> names_settled() { return journal_.settled(journal_.end()); }
+  bool has_inherited_names() const { return journal_.has_inherited(); }
+  /// Waits until the arcs have the changes of the earlier process, and fails if any was lost.
+  awaitable<Result<void>> inherited_names_committed() { return journal_.inherited_committed(); }
+  /// Returns all delegations and flushes the journal, before the session ends. An error says what is lost.
+  awaitable<Result<void>> flush_for_unmount();
+  /// Returns once the arcs have all changes that programs were told of. An arc without a majority is waited for only if
+  /// it is that of this inode, or is `needed`. Lost changes do not count: their programs are told separately.
+  awaitable<Result<void>> flush_journal(Ino ino) { return journal_.flush({client.arc_of_ino(ino)}); }
+  awaitable<Result<void>> flush_journal(Journal::ArcSet needed = {}) { return journal_.flush(std::move(needed)); }
+  /// Does the same for a program that syncs this inode, and reports what was lost of it.
+  awaitable<Result<void>> sync_journal(Ino ino) { return journal_.sync(ino); }
 
   void saw(const wire::Attr& attr);
   /// The moment before a request: recalls that come after it count.
@@ -178,7 +182,8 @@ class Core {
   /// `taken`: the directory becomes this mount's own at the same time.
   awaitable<void> reserve(Ino dir, std::vector<Ino> inos, std::optional<Filled> taken);
   awaitable<std::optional<Result<wire::QueryAnswer>>> ask_owned(const wire::Query& query);
-  awaitable<void> keep_owned();
+  /// Confirms the delegations in this arc if its lease had run out and another was granted since.
+  awaitable<void> keep_owned(ArcNumber arc);
   bool is_owning(const wire::Transaction& transaction) const;
   bool changes_snapshot(const wire::Transaction& transaction) const;
   /// Does it here, if it is about nothing but what is owned.
@@ -189,7 +194,7 @@ class Core {
   void give_up(Owned::GivenUp given_up);
   /// What is owned is told later; but where there is no room, a program has to hear that at once.
   void own_nothing_for_now();
-  void lose_names(const Error& error, const std::set<Ino>& changed);
+  void lose_names(const Journal::Loss& loss);
   /// A program that has closed a file does not hear that its contents were lost, and may go on to rename it over the
   /// good one. That fails, once.
   Result<void> check_replacing(const wire::Transaction& transaction);
@@ -235,12 +240,12 @@ class Core {
   std::multiset<Ino> owning_;    ///< What is just becoming so.
   std::multiset<Ino> changing_;  ///< Inodes that arcs are just changing for this mount.
   Signal changed_;               ///< Of both.
-  Semaphore keeping_{1};
+  std::map<ArcNumber, Semaphore> keeping_;
   Time owns_from_{};           ///< Until then nothing new is owned.
   bool forgot_owned_ = false;  ///< Arcs may take this session for the owner of more than it knows.
   SessionMemo session_memo_{memos, client};
   Journal journal_;
-  Journal::Position inherited_names_ = 0;
+  std::uint64_t journal_losses_ = 0;  ///< Programs have lost changes so often.
   std::string name_;
   Semaphore asking_trash_{1};
   std::optional<std::pair<Time, bool>> trash_gives_way_;  ///< When nodes were last asked, and what they said.

@@ -48,6 +48,10 @@ class InodeLocks {
   /// had locks.
   bool lose_session();
 
+  /// Programs here write the file through a shared mapping. That holds until its last handle is closed.
+  void note_mapped_write() { mapped_ = true; }
+  bool is_mapped() const { return mapped_; }
+
   // ---- Kept here ----
 
   /// Hold this to take over, change or hand over the locks that are kept here: one operation at a time.
@@ -86,6 +90,7 @@ class InodeLocks {
   std::optional<KeptLocks> kept_;
   std::uint64_t kept_under_ = 0;
   Time keep_again_at_{};
+  bool mapped_ = false;
   Semaphore turns_{1};
 };
 

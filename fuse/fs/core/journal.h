@@ -1,112 +1,156 @@
 #pragma once
-// Journal: what programs were told has happened in the directories that this mount owns, and the arcs have not heard
-// yet; in the order in which programs were told. It is sent in this order, as much at once as one entry of an arc's log
-// takes, and the next only once the arc has it: so the ring always has a beginning of it, whatever dies. The first
-// change leaves at once; what comes after it leaves together, every kTogether, or as soon as anybody waits for it.
+// The Journal holds the changes that programs have made under directory delegations, until the arcs have them.
+//
+// Changes are sent in the order in which they were made, one batch at a time, so the ring has a prefix of them whenever
+// the mount dies. A batch leaves as soon as none is in flight, and takes as many changes as fit into one log entry.
+// Two things break the order, because they would otherwise stop or lose unrelated work:
+// - An arc without a majority is *stalled*. Changes of other arcs overtake its own.
+// - A change that its arc refuses is lost with those that depend on it. The others are sent.
 //
 // Owner: Core. Thread: the Runtime's.
-// Errors: whatever makes a change impossible makes all later ones impossible: they are lost, and whoever waits hears
-// why. Limits: kJournalBytesMax, and kJournalAgeMax for the oldest change: then programs wait.
+// Errors: unavailable, if an arc that the caller needs is stalled; its changes are still sent once it has a majority.
+// Limits: programs wait at kJournalBytesMax, and when the oldest change is older than kJournalAgeMax.
 
-#include <algorithm>
 #include <deque>
 #include <functional>
+#include <map>
 #include <optional>
 #include <set>
 #include <unordered_map>
 #include <unordered_set>
+#include <vector>
 
 #include "fuse/fs/ino.h"
 #include "fuse/fs/memos/memos.h"
+#include "proto/base/lru.h"
+#include "proto/base/task.h"
 #include "proto/client/client.h"
 
 namespace chordfs::fs {
 
 inline constexpr std::size_t kJournalBytesMax = 8U << 20;
 inline constexpr Duration kJournalAgeMax = 50ms;
-inline constexpr Duration kTogether = 30ms;
 
 class Journal {
  public:
-  /// Counts the changes.
+  /// Positions count the changes of all arcs, from 1.
   using Position = std::uint64_t;
+  using ArcSet = std::set<ArcNumber>;
 
+  struct Loss {
+    Error error;
+    std::optional<ArcNumber> arc;  ///< This arc has refused the changes. Without one, the session has ended.
+    std::set<Ino> changed;         ///< The lost changes were about these inodes.
+    std::set<Ino> written;         ///< These files have lost contents.
+  };
   struct Hooks {
-    /// All changes that were here are lost. They were about these inodes.
-    std::function<void(const Error&, const std::set<Ino>&)> lost;
-    std::function<void()> no_room;                        ///< The nodes' disks are nearly full.
-    std::function<void(Ino)> lost_contents = [](Ino) {};  ///< Before `lost`: a commit of this file is among them.
-    std::function<void()> last_call = [] {};  ///< Changes were gathered, and leave now: what is added goes with them.
+    std::function<void(const Loss&)> lost;
+    std::function<void()> no_room;            ///< The nodes' disks are nearly full.
+    std::function<void()> last_call = [] {};  ///< A batch is about to leave, and takes along what is added now.
   };
   Journal(Client& client, TaskGroup& tasks, Memos& memos, Hooks hooks)
       : client_(client), tasks_(tasks), memos_(memos), hooks_(std::move(hooks)) {}
 
-  /// Goes on with the journal of an earlier process, and begins to send it.
+  /// Takes over the journal of an earlier process, and begins to send it.
   void inherit();
+  bool has_inherited() const;
 
-  /// One part, of one arc. What `with_it` does to memos counts together with the change.
-  void add(wire::Transaction change, const std::function<void()>& with_it = {});
-  /// Nothing more leaves before this time, which is less than kJournalAgeMax away.
+  /// Adds a transaction of one part. What `with_it` does to memos is atomic with the change.
+  Position add(wire::Transaction change, const std::function<void()>& with_it = {});
+  /// No batch leaves before this time, which must be less than kJournalAgeMax away.
   void hold_until(Time time) { held_until_ = std::max(held_until_, time); }
-  Position end() const { return end_; }
-  bool has_sent(Position position) const { return sent_ >= position; }
-  Position sent() const { return sent_; }
-  /// The last change, or a later one, that is about this inode. 0: none that is still of interest.
+
+  /// Returns the position up to which no change of this arc is left.
+  Position sent(ArcNumber arc) const;
+  /// Returns the position of the last change of this inode, or a later one.
   Position last_about(Ino ino) const;
-  /// Returns once the arcs have all changes up to this position, however slow they are. unavailable: they have no
-  /// majority; the changes are sent all the same, once there is one.
-  awaitable<Result<void>> sent(Position position);
-  /// The same for who only needs them out of the way: it does not matter whether the arcs have them or they are lost.
-  awaitable<Result<void>> settled(Position position);
-  /// The same as sent(end()) for a program that syncs this inode. That changes were lost is told once for each inode:
-  /// otherwise no sync would succeed any more until a name changes.
-  awaitable<Result<void>> synced(Ino ino);
-  awaitable<Result<void>> wait_for_room();
+  bool is_dirty(Ino ino) const { return last_about(ino) > sent(client_.arc_of_ino(ino)); }
+  /// Returns how many changes are left that a program would miss.
+  std::size_t dirty_changes() const;
+  ArcSet dirty_arcs() const;
+
+  /// Returns when all earlier changes are sent or lost, except for those of stalled arcs that are not `needed`.
+  awaitable<Result<void>> flush(ArcSet needed);
+  /// Waits for the change that was just added, and returns the error with which it was lost.
+  awaitable<Result<void>> committed(ArcNumber arc, Position position);
+  /// Does the same for all changes of the earlier process.
+  awaitable<Result<void>> inherited_committed();
+  /// Flushes for fsync(2). A loss is reported once for each inode, so that a program can go on after it.
+  awaitable<Result<void>> sync(Ino ino);
+  awaitable<Result<void>> wait_for_room(ArcNumber arc);
 
  private:
+  /// A batch remembers this of each change in it, so that it can be taken apart when it is refused.
+  struct Member {
+    int steps = 0;
+    google::protobuf::RepeatedPtrField<wire::Owned> owned;
+    Position position = 0;
+    std::size_t bytes = 0;
+  };
+  /// This is one change, or a batch of them.
   struct Change {
     wire::Transaction transaction;
     std::size_t bytes = 0;
     Time since{};
-    Position position = 0;  ///< Of the last change that it contains.
-    std::uint64_t seq = 0;  ///< Not 0: it was sent under this number, and has no answer.
+    Position position = 0;  ///< A batch has the position of its last member.
+    std::uint64_t seq = 0;  ///< If this is not 0, the change was sent under this number and has no answer.
+    std::vector<Member> members;
     Memo memo;
+
+    Position first() const { return members.empty() ? position : members.front().position; }
   };
-  awaitable<Result<void>> wait_until(std::function<bool()> done);
-  bool full() const;
+  /// A queue exists while its arc has changes or a request in flight.
+  struct Queue {
+    std::deque<Change> changes;
+    std::size_t bytes = 0;
+    bool sending = false;
+    bool stalled = false;
+    std::uint64_t timeouts = 0;  ///< The first change has found no majority so often.
+    Position singly_until = 0;   ///< Changes up to here were in a refused batch, and are sent one by one.
+  };
+
+  // These are in journal.cc.
+  awaitable<Result<void>> wait_until(const ArcSet& needed, std::function<bool()> done);
+  bool is_flushed(const ArcSet& needed, Position position) const;
+  bool is_full(ArcNumber arc) const;
   void write_memo(Change& change);
-  void begin_to_send();
-  /// Makes one of the first changes: of one arc, and as many as fit.
-  void merge_first();
-  awaitable<Result<wire::Answer>> send_first();
-  void sent_in_vain();
-  /// Returns when the next changes are to be sent: all that there are then, however many entries that takes.
-  awaitable<void> gather();
-  awaitable<void> send();
-  void lose(const Error& error);
-  bool is_lost(Position position) const { return why_lost_ && position <= lost_until_; }
   void note(const wire::Part& change);
+
+  // These are in journal_sending.cc.
+  /// Returns the position of the oldest change that this arc's changes must not overtake.
+  Position barrier_for(ArcNumber arc) const;
+  void dispatch();
+  awaitable<void> send(ArcNumber arc);
+  void batch_first(Queue& queue, Position barrier);
+  awaitable<Result<wire::Answer>> send_first(Queue& queue);
+  void stall(Queue& queue);
+  void split_first(Queue& queue);
+  void lose_first(ArcNumber arc, const Error& error);
+  void lose_all(ArcNumber arc, const Error& error);
+  void note_lost(const Change& change, Loss& loss);
+  void report(const Loss& loss);
+
+  static constexpr std::size_t kLostInodesMax = 100'000;
 
   Client& client_;
   TaskGroup& tasks_;
   Memos& memos_;
   const Hooks hooks_;
-  std::deque<Change> changes_;
-  std::size_t bytes_ = 0;
-  Position end_ = 0, sent_ = 0;
-  std::unordered_map<Ino, Position> about_;  ///< The last change of each inode.
-  Position about_from_ = 0;                  ///< Of inodes that are not there.
-  Position lost_until_ = 0;
-  std::optional<Error> why_lost_;
-  Memo loss_;                             ///< Until the next change.
-  std::unordered_set<Ino> told_of_loss_;  ///< Those who synced these inodes have heard of it.
-  bool sending_ = false;
+  std::map<ArcNumber, Queue> queues_;
+  Position end_ = 0, inherited_end_ = 0;
+  std::unordered_map<Ino, Position> about_;  ///< Each inode has the position of its last change here.
+  Position about_from_ = 0;                  ///< Inodes that are missing there have this one.
   Time held_until_{};
-  Time gathered_ = Time::min();  ///< When changes last were enough, and up to which.
-  Position gathered_to_ = 0;
-  std::uint64_t in_vain_ = 0;  ///< How often no majority took what was to be sent.
-  int waiting_ = 0;            ///< How many wait until changes are sent.
-  Signal progress_, wanted_;
+  int waiting_ = 0;
+  Signal progress_;
+
+  std::map<Position, Error> lost_changes_;       ///< These stay while a caller of committed() may ask for them.
+  Lru<Ino, Error> lost_inodes_{kLostInodesMax};  ///< The next sync of such an inode fails.
+  std::optional<Error> inherited_loss_;
+  /// After the end of a session every inode's sync fails once, until the next change is added.
+  std::optional<Error> session_loss_;
+  std::unordered_set<Ino> told_of_session_loss_;
+  Memo loss_memo_;
 };
 
 }  // namespace chordfs::fs

@@ -18,6 +18,8 @@ namespace {
 constexpr Duration kNothingFor = 30s;
 /// A directory that somebody else has asked for is likely to be asked for again.
 constexpr Duration kSharedFor = 10min;
+/// After an unmount the journal waits so long for nodes that are being restarted. systemd allows 90 s.
+constexpr Duration kFinalFlushMax = 30s;
 }  // namespace
 
 void Core::made(wire::Inode directory) {
@@ -33,7 +35,7 @@ awaitable<void> Core::own(Ino dir) {
   auto inode = std::move(*made);
   made_.erase(dir);
   const Becoming becoming(*this, {dir});
-  co_await keep_owned();
+  co_await keep_owned(client.arc_of_ino(dir));
   wire::Step step;
   step.mutable_own()->set_dir(dir);
   step.mutable_own()->set_version(inode.attr().version());
@@ -64,30 +66,32 @@ bool Core::is_owning(const wire::Transaction& transaction) const {
 
 awaitable<std::optional<Result<wire::Answer>>> Core::change_owned(const wire::Transaction& wanted, Purpose purpose) {
   while (is_owning(wanted)) co_await changed_.wait();
-  if (owned.empty()) co_return std::nullopt;
-  co_await keep_owned();
+  if (owned.empty() || !is_alone(wanted)) co_return std::nullopt;
+  const auto arc = wanted.parts(0).arc();
+  co_await keep_owned(arc);
   // If the journal is lost with a commit in it, the file's handles fail. So without a lease the arc is asked first.
-  if (const auto& part = wanted.parts(0); !owned.is_leased(part.arc()) && owned.knows(part.steps(0).commit().ino())) {
-    const auto sure = co_await check_owned(part.arc());
+  if (!owned.is_leased(arc) && owned.knows(wanted.parts(0).steps(0).commit().ino())) {
+    const auto sure = co_await check_owned(arc);
     if (!sure && sure.code() != Errc::overtaken) co_return sure.error();
   }
-  if (auto room = co_await journal_.wait_for_room(); !room) co_return room.error();
+  if (auto room = co_await journal_.wait_for_room(arc); !room) co_return room.error();
   // An arc may not have heard yet that the session is over. The journal would be lost with it.
   if (!client.is_session_sure()) co_return std::nullopt;
   CO_TRY_VOID(check_replacing(wanted));
   auto transaction = wanted;
   auto answer = owned.take(transaction);
   if (!answer) co_return std::nullopt;
-  const bool leased = owned.is_leased(transaction.parts(0).arc()),
+  const bool leased = owned.is_leased(arc),
              certain = owned.is_certain(transaction) && !planted(Defect::shared_name_behind);
   const auto code = static_cast<Errc>(answer->error());
-  if (code == Errc::ok) journal_.add(std::move(transaction), [&] { settle(purpose, memo::Outcome::IN_JOURNAL); });
+  Journal::Position position = 0;
+  if (code == Errc::ok)
+    position = journal_.add(std::move(transaction), [&] { settle(purpose, memo::Outcome::IN_JOURNAL); });
   if (const auto dir = owned.superfluous()) give_up(owned.give_up(*dir, false));
-  if (certain && code == Errc::ok) CO_TRY_VOID(co_await names_sent());
-  if (!leased) {
-    // This mount would not hear if somebody else asks for the directory: so the arc itself must say that it is still
-    // owned. If it is not, the arc does what was wanted.
-    const auto sure = code == Errc::ok ? co_await names_sent() : co_await check_owned(wanted.parts(0).arc());
+  if (!leased || (certain && code == Errc::ok)) {
+    // Without a lease this mount would not hear a recall, so the arc itself must confirm the delegation. If that is
+    // gone, the change is sent like one in any other directory.
+    const auto sure = code == Errc::ok ? co_await journal_.committed(arc, position) : co_await check_owned(arc);
     if (sure.code() == Errc::overtaken || sure.code() == Errc::session_closed) outcomes.forget(purpose.call);
     if (sure.code() == Errc::overtaken) co_return std::nullopt;
     if (!sure) co_return sure.error();
@@ -97,18 +101,18 @@ awaitable<std::optional<Result<wire::Answer>>> Core::change_owned(const wire::Tr
 }
 
 awaitable<Result<void>> Core::check_owned(ArcNumber arc) {
-  CO_TRY_VOID(co_await names_settled());
+  CO_TRY_VOID(co_await journal_.flush({arc}));
   wire::Transaction check;
   *check.add_parts() = owned.still_owned(arc);
   if (check.parts(0).owned().empty()) co_return Error{Errc::overtaken, "nothing is owned any more"};
   auto answer = co_await client.transact(std::move(check), 0);
-  if (answer.code() == Errc::overtaken) give_up(owned.give_up_all());
+  if (answer.code() == Errc::overtaken) give_up(owned.give_up_arc(arc));
   if (!answer) co_return answer.error();
   co_return Result<void>();
 }
 
 awaitable<std::optional<Result<wire::QueryAnswer>>> Core::ask_owned(const wire::Query& query) {
-  co_await keep_owned();
+  if (const auto lapsed = owned.has(query)) co_await keep_owned(*lapsed);
   const auto arc = owned.has(query);
   if (!arc) co_return std::nullopt;
   if (!owned.is_leased(*arc)) {
@@ -132,19 +136,20 @@ awaitable<Result<void>> Core::give_up_concerned(const wire::Transaction& transac
     else
       give_up(std::move(given_up));
   }
-  co_return co_await names_settled();
+  Journal::ArcSet needed;
+  for (const auto& part : transaction.parts()) needed.insert(part.arc());
+  co_return co_await journal_.flush(std::move(needed));
 }
 
-/// Once an arc leases again, one question renews all that is owned there.
-awaitable<void> Core::keep_owned() {
-  if (!owned.lapsed()) co_return;
-  auto turn = co_await keeping_.acquire();
-  while (const auto part = owned.lapsed()) {
+awaitable<void> Core::keep_owned(ArcNumber arc) {
+  if (!owned.has_lapsed(arc)) co_return;
+  auto turn = co_await keeping_.try_emplace(arc, 1).first->second.acquire();
+  while (owned.has_lapsed(arc)) {
     // Others may have asked for these while this mount could not hear it.
-    give_up(owned.give_up_reserved(part->arc()));
-    const auto lease = client.lease_stamp(part->arc());
-    if (!co_await check_owned(part->arc())) co_return;
-    owned.renewed(part->arc(), lease);
+    give_up(owned.give_up_reserved(arc));
+    const auto lease = client.lease_stamp(arc);
+    if (!co_await check_owned(arc)) co_return;
+    owned.renewed(arc, lease);
   }
 }
 
@@ -153,8 +158,18 @@ void Core::own_nothing_for_now() {
   give_up(owned.give_up_all());
 }
 
-void Core::give_up_names() {
+awaitable<Result<void>> Core::flush_for_unmount() {
+  const auto losses = journal_losses_;
+  const auto until = runtime().now() + kFinalFlushMax;
   give_up(owned.give_up_all());
+  while (!co_await journal_.flush(journal_.dirty_arcs())) {
+    const auto left = journal_.dirty_changes();
+    if (left == 0) break;
+    if (runtime().now() >= until)
+      co_return Error{Errc::unavailable, fmt::format("the last {} changes are lost, because no node took them", left)};
+  }
+  if (journal_losses_ != losses) co_return Error{Errc::io_error, "the ring has refused some of the last changes"};
+  co_return Result<void>();
 }
 
 bool Core::give_up(Ino ino) {
@@ -209,13 +224,20 @@ Result<void> Core::check_replacing(const wire::Transaction& transaction) {
   return {};
 }
 
-void Core::lose_names(const Error& error, const std::set<Ino>& changed) {
-  forget_owned();
-  forgot_owned_ = true;
-  if (!changed.empty())
-    spdlog::error("changes in {} directories and files were lost: {}", changed.size(), error.text());
-  for (auto ino : changed)
-    if (auto inode = find_inode(ino)) fail_handles(*inode, session, error.text());
+void Core::lose_names(const Journal::Loss& loss) {
+  for (const auto ino : loss.written) incomplete_.put(ino, {});
+  // The cached records contain the lost changes, so they must go.
+  if (loss.arc) {
+    give_up(owned.give_up_arc(*loss.arc));
+  } else {
+    forget_owned();
+    forgot_owned_ = true;
+  }
+  if (loss.changed.empty()) return;
+  ++journal_losses_;
+  spdlog::error("changes in {} directories and files were lost: {}", loss.changed.size(), loss.error.text());
+  for (const auto ino : loss.changed)
+    if (auto inode = find_inode(ino)) fail_handles(*inode, session, loss.error.text());
 }
 
 }  // namespace chordfs::fs

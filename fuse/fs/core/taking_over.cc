@@ -76,7 +76,7 @@ awaitable<void> Core::take_over(Ino dir, const std::string& name) {
   const Becoming becoming(*this, {dir});
   // What arcs are just doing there for this mount would be missing here.
   while (changing_.contains(dir)) co_await changed_.wait();
-  co_await keep_owned();
+  co_await keep_owned(arc);
   auto answer = co_await get_inode(dir, GetInode::plain);
   // What is known here of the directory may lack its extended attributes, and the number of its names.
   if (answer && (!answer->inode().attr().no_xattrs() || !answers.has_whole(dir, kNamesPerRemoval)))
@@ -114,8 +114,8 @@ awaitable<void> Core::reserve(Ino dir, std::vector<Ino> inos, std::optional<Fill
   const Becoming becoming(*this, inos);
   while (std::ranges::any_of(inos, [this](Ino ino) { return changing_.contains(ino); })) co_await changed_.wait();
   // What was said of these before comes first: that one of them is given up must not end what begins here.
-  const auto is_unsent = [this](Ino ino) { return journal_.last_about(ino) > journal_.sent(); };
-  if ((is_unsent(dir) || std::ranges::any_of(inos, is_unsent)) && !co_await names_settled()) co_return;
+  const auto is_unsent = [this](Ino ino) { return journal_.is_dirty(ino); };
+  if ((is_unsent(dir) || std::ranges::any_of(inos, is_unsent)) && !co_await flush_journal(dir)) co_return;
   wire::Transaction transaction;
   auto& part = *transaction.add_parts();
   part.set_arc(client.arc_of_ino(dir));

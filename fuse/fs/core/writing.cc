@@ -33,7 +33,9 @@ wire::Attr Writing::shown(wire::Attr seen) const {
     seen.set_size(std::max(seen.size(), unsent_.end()));
     seen.set_mtime(std::max(seen.mtime(), written_at_));
     // Programs take a file without allocated bytes for one hole, and do not read it.
-    seen.set_allocated(std::min(seen.allocated() + unsent_.bytes(), std::max(seen.allocated(), seen.size())));
+    const auto more = std::min(unsent_.bytes(), seen.size() - std::min(seen.size(), seen.allocated()));
+    seen.set_allocated(seen.allocated() + more);
+    seen.set_unwritten(seen.unwritten() - std::min(seen.unwritten(), more));
   }
   if (const auto& set = unsent_.attributes()) {
     if (set->has_mode()) seen.set_mode(set->mode());

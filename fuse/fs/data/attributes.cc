@@ -14,6 +14,9 @@ namespace chordfs::fs {
 namespace {
 /// A page that takes longer may be held up by an arc that the waiting program does not need.
 constexpr Duration kPageWaitMax = 20ms;
+/// Asking all nodes for their free space is slow. An older figure is enough for a small share of it.
+constexpr Duration kRoughUsageAge = 60s;
+constexpr std::uint64_t kSmallShareOfFree = 1000;
 
 wire::Query page_of(Ino dir, std::uint64_t after, std::uint32_t entries, bool plus) {
   wire::Query query;
@@ -135,10 +138,12 @@ awaitable<Result<wire::Attr>> Attributes::list_of_snapshots(EntryPlace place) {
 
 awaitable<Result<wire::Attr>> Attributes::lookup(EntryPlace place) {
   if (place.name == "." || place.name == "..") co_return co_await by_number(place.dir, place.name == "..");
+  // The snapshots win over an entry of their name, so that nobody can put a directory in their place.
+  if (place.name == kSnapshotsName && !core_.snapshots.has(place.dir))
+    if (auto list = co_await list_of_snapshots(place); list.code() != Errc::not_found) co_return list;
   auto guessed = guess(place);
   for (int attempt = 0; attempt < kPlansMax; ++attempt) {
     CO_TRY(auto there, co_await entry(place));
-    if (!there.found.present() && place.name == kSnapshotsName) co_return co_await list_of_snapshots(place);
     if (!there.found.present()) co_return Error{Errc::not_found, "no entry " + place.name};
     if (there.attr) co_return core_.shown(*there.attr);
     bool right = attempt == 0 && guessed.ino == there.found.ino;
@@ -256,7 +261,8 @@ awaitable<Result<std::vector<DirectoryEntry>>> Attributes::read_directory(Ino di
     entry.ino = from.ino();
     entry.type = from.type();
     entry.cookie = from.cookie();
-    if (from.has_attr()) {
+    // Without attributes the kernel looks the name up, and gets the snapshots if there are any.
+    if (from.has_attr() && from.name() != kSnapshotsName) {
       core_.saw(from.attr());
       entry.attr = core_.shown(from.attr());
     }
@@ -288,7 +294,17 @@ awaitable<Result<Usage>> Attributes::usage() {
   co_return sum;
 }
 
+awaitable<Result<void>> Attributes::check_free_space(std::uint64_t bytes) {
+  if (usage_at_ && core_.runtime().now() < *usage_at_ + kRoughUsageAge && bytes < usage_.bytes_free / kSmallShareOfFree)
+    co_return Result<void>();
+  CO_TRY(const auto now, co_await usage());
+  if (bytes > now.bytes_free) co_return Error{Errc::disk_full, "more bytes than the ring has room for"};
+  co_return Result<void>();
+}
+
 awaitable<Result<Usage>> Attributes::usage(Ino ino) {
+  // Linux tells a FUSE filesystem of an unmount only afterwards, but umount(8) calls statfs(2) on the root before.
+  if (ino == kRootIno) std::ignore = co_await core_.flush_journal();
   CO_TRY(auto usage, co_await this->usage());
   if (!core_.client.has_quotas()) co_return usage;
   const auto attr = co_await core_.get_attr(ino);
@@ -296,7 +312,7 @@ awaitable<Result<Usage>> Attributes::usage(Ino ino) {
   CO_TRY(const auto dirs, co_await quotas_.above(attr->type() == wire::FILE_DIRECTORY ? ino : attr->parent()));
   if (dirs.empty()) co_return usage;
   // While an arc has no majority the sums stay as they are, and `df` shows these.
-  if (co_await core_.names_settled()) std::ignore = co_await settle_sums(core_.client);
+  if (co_await core_.flush_journal()) std::ignore = co_await settle_sums(core_.client);
   for (auto dir = dirs.rbegin(); dir != dirs.rend(); ++dir) {
     CO_TRY(const auto answer, co_await read_sum(core_.client, *dir));
     usage = within_quota(usage, answer.inode().attr().quota(), answer.sum());

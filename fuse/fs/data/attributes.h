@@ -26,6 +26,8 @@ class Attributes {
   awaitable<Result<Usage>> usage();
   /// The same, or less where the inode lies below a quota.
   awaitable<Result<Usage>> usage(Ino ino);
+  /// Fails with disk_full if the ring has no room for so many more bytes.
+  awaitable<Result<void>> check_free_space(std::uint64_t bytes);
 
   /// What stands at a place, from the directory's arc; `attr` if that arc has the inode too.
   struct Entry {

@@ -35,7 +35,7 @@ awaitable<Result<void>> WriteBehind::send_all(const std::set<Ino>* files) {
     co_return Result<void>();
   };
   CO_TRY_VOID(co_await at_once(core_.runtime(), unsent.size(), kBlocksInFlight, commit_one));
-  CO_TRY_VOID(co_await core_.names_settled());
+  CO_TRY_VOID(co_await core_.flush_journal());
   co_return all;
 }
 

@@ -9,7 +9,7 @@
 namespace chordfs::fs {
 
 namespace {
-constexpr std::uint64_t kAllocatedUnasked = std::uint64_t{1} << 30;
+
 /// How many bytes of the file the first question about its map covers, and how many times more each further one, while
 /// the program goes on from there.
 constexpr std::uint64_t kMapBytesFirst = 4U << 20, kMapBytesMore = 8;
@@ -20,14 +20,12 @@ constexpr std::size_t kBytesPerRun = 64;
 
 awaitable<Result<void>> Holes::allocate(std::shared_ptr<InodeState> inode, std::uint64_t offset, std::uint64_t length,
                                         Allocate how, CallNumber call) {
-  // Nothing is reserved; but what can never be written is refused.
-  if (length > kAllocatedUnasked && (how == Allocate::extend || how == Allocate::keep)) {
-    CO_TRY(auto usage, co_await attributes_.usage());
-    if (length > usage.bytes_free) co_return Error{Errc::disk_full, "more bytes than all nodes together have room for"};
-  }
   if (offset > kFileBytesMax || length > kFileBytesMax - offset)
     co_return Error{Errc::file_too_large, "a range beyond 2^63 bytes"};
   CO_TRY_VOID(co_await writes_.commit(inode));
+  const auto added = how == Allocate::hole ? 0 : uncounted_bytes(inode->attr, offset, length);
+  if (added > 0) CO_TRY_VOID(co_await attributes_.check_free_space(added));
+  CO_TRY(const auto charge, co_await quotas_.charge_bytes(inode, offset, added > 0 ? length : 0));
   // No commit may run meanwhile: it could put what was written before back into the hole.
   auto turn = co_await inode->committing.acquire();
   wire::Step step;
@@ -35,8 +33,9 @@ awaitable<Result<void>> Holes::allocate(std::shared_ptr<InodeState> inode, std::
   allocate.set_ino(inode->ino);
   allocate.set_offset(offset);
   allocate.set_length(length);
-  allocate.set_keep_size(how == Allocate::keep || how == Allocate::hole);
-  allocate.set_hole(how == Allocate::hole || how == Allocate::zero);
+  allocate.set_keep_size(how != Allocate::extend && how != Allocate::zero);
+  allocate.set_hole(how != Allocate::extend && how != Allocate::keep);
+  allocate.set_preallocate(how != Allocate::hole);
   CO_TRY(auto answer, co_await core_.transact_step(std::move(step), inode->ino, Purpose{call}));
   core_.changed(answer);
   co_return Result<void>();

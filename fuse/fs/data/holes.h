@@ -1,7 +1,7 @@
 #pragma once
 // Holes: fallocate(2), and SEEK_DATA and SEEK_HOLE of lseek(2). Both work on what is committed, so what is unsent of
 // the file is committed first. What was read of a file's map is remembered as runs of data while its version stays.
-// Owner: FileSystem. Thread: the Runtime's. Errors: those of a commit; file_too_large; disk_full.
+// Owner: FileSystem. Thread: the Runtime's. Errors: those of a commit; file_too_large; disk_full; over_quota.
 // Limits: kRunsBytesMax for what is remembered, of all files together.
 
 #include <memory>
@@ -10,6 +10,7 @@
 #include "fuse/fs/core/core.h"
 #include "fuse/fs/data/attributes.h"
 #include "fuse/fs/data/data_runs.h"
+#include "fuse/fs/data/quotas.h"
 #include "fuse/fs/data/write_behind.h"
 #include "proto/base/lru.h"
 
@@ -19,8 +20,8 @@ inline constexpr std::size_t kRunsBytesMax = 8U << 20;
 
 class Holes {
  public:
-  Holes(Core& core, WriteBehind& writes, Attributes& attributes)
-      : core_(core), writes_(writes), attributes_(attributes) {}
+  Holes(Core& core, WriteBehind& writes, Attributes& attributes, Quotas& quotas)
+      : core_(core), writes_(writes), attributes_(attributes), quotas_(quotas) {}
 
   awaitable<Result<void>> allocate(std::shared_ptr<InodeState> inode, std::uint64_t offset, std::uint64_t length,
                                    Allocate how, CallNumber call);
@@ -41,6 +42,7 @@ class Holes {
   Core& core_;
   WriteBehind& writes_;
   Attributes& attributes_;
+  Quotas& quotas_;
   Lru<Ino, Known> known_{kRunsBytesMax};
 };
 

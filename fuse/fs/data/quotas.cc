@@ -7,6 +7,7 @@
 #include "daemon/state/defects.h"
 #include "proto/client/whole_ring.h"
 #include "proto/wire/limits.h"
+#include "proto/wire/preallocation.h"
 
 namespace chordfs::fs {
 
@@ -57,6 +58,13 @@ Quotas::Charge::~Charge() {
 
 // ---- What is charged ----
 
+std::uint64_t uncounted_bytes(const wire::Attr& attr, std::uint64_t offset, std::uint64_t length) {
+  const auto end = offset + std::min(length, kFileBytesMax);
+  // Only of a file without holes is it known, without its map, that a write takes the place of other bytes.
+  if (attr.allocated() >= attr.size()) offset = std::min(std::max(offset, attr.size()), end);
+  return end - offset - preallocated_within(attr, offset, end);
+}
+
 awaitable<Result<std::vector<Ino>>> Quotas::above(Ino dir) {
   std::vector<Ino> dirs;
   if (!core_.client.has_quotas() || core_.snapshots.has(dir)) co_return dirs;
@@ -87,9 +95,7 @@ awaitable<Result<Quotas::Charge>> Quotas::charge_bytes(std::shared_ptr<InodeStat
                                                        std::optional<std::uint64_t> offset, std::uint64_t bytes) {
   const auto& attr = file->attr;
   if (!core_.client.has_quotas() || attr.nlink() == 0) co_return Charge();
-  // Only of a file without holes is it known, without its map, that a write takes the place of other bytes.
-  if (offset && *offset < attr.size() && attr.allocated() >= attr.size())
-    bytes -= std::min(bytes, attr.size() - *offset);
+  bytes = uncounted_bytes(attr, offset.value_or(file->shown_size()), bytes);
   if (bytes == 0) co_return Charge();
   // A file that was opened before an upgrade has learnt its directory since, which is no change of its version.
   if (attr.parent() == 0) CO_TRY_VOID(co_await core_.get_attr(file->ino));
@@ -106,7 +112,7 @@ awaitable<Result<Quotas::Charge>> Quotas::charge_move(Ino ino, Ino from, Ino to)
   const auto attr = co_await core_.get_attr(ino);
   if (attr.code() == Errc::bad_handle) co_return Charge();  // The call itself will say so.
   if (!attr) co_return attr.error();
-  auto amount = wire::amount_of(attr->allocated(), 1);
+  auto amount = wire::amount_of(used_bytes(*attr), 1);
   if (attr->type() == wire::FILE_DIRECTORY && attr->nlink() > 0) {
     CO_TRY_VOID(co_await writes_.send_all());
     CO_TRY_VOID(co_await settle_sums(core_.client));

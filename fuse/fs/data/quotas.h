@@ -24,6 +24,9 @@ inline constexpr Duration kWayKnownFor = 1s;
 /// Longer than it takes until what a dead mount held is free.
 inline constexpr Duration kQuotaWaitMax = 25s;
 
+/// Returns how many bytes of this range may not count yet. The result is exact unless the file has holes.
+std::uint64_t uncounted_bytes(const wire::Attr& attr, std::uint64_t offset, std::uint64_t length);
+
 class Quotas {
   struct Account;
   using Accounts = std::vector<std::shared_ptr<Account>>;

@@ -5,6 +5,7 @@
 #include "daemon/state/defects.h"
 #include "proto/wire/acl.h"
 #include "proto/wire/inode_flags.h"
+#include "proto/wire/settings.h"
 #include "proto/wire/xattrs.h"
 
 namespace chordfs::fs {
@@ -75,6 +76,23 @@ awaitable<Result<Namespace::Outcome>> Namespace::carry_out(Result<wire::Transact
 
 // ---- New names ----
 
+awaitable<Result<void>> Namespace::check_not_snapshots(const EntryPlace& place) {
+  CO_TRY(const auto dir, co_await core_.get_attr(place.dir));
+  if (dir.has_snapshots()) co_return Error{Errc::read_only, "the directory shows its snapshots under this name"};
+  co_return Result<void>();
+}
+
+wire::Remover Namespace::remover_of(const Caller& caller, Ino removed) {
+  wire::Remover remover;
+  remover.set_uid(caller.uid);
+  if (caller.process == 0) return remover;
+  // Process IDs are unique on one machine only.
+  remover.set_process(core_.client.last_session() ^ (std::uint64_t{caller.process} << 32U));
+  const auto* creator = creators_.find(removed);
+  remover.set_by_creator(creator != nullptr && *creator == caller.process);
+  return remover;
+}
+
 awaitable<Result<DirectoryTraits>> Namespace::traits(Ino dir) {
   if (auto* known = core_.directories.find(dir)) co_return *known;
   CO_TRY(auto answer, co_await core_.get_inode(dir, GetInode::with_xattrs));
@@ -125,8 +143,11 @@ awaitable<Result<wire::Attr>> Namespace::make(EntryPlace place, NewObject object
   CO_TRY_VOID(check_name(place));
   if (object.target.size() > kSymlinkBytesMax) co_return Error{Errc::name_too_long, "a target over 4095 bytes"};
   CO_TRY(auto inode, co_await new_inode(place.dir, std::move(object), caller));
+  if (place.name == kSnapshotsName) CO_TRY_VOID(co_await check_not_snapshots(place));
   CO_TRY(const auto charge, co_await quotas_.charge_name(place.dir));
-  co_return co_await make_inode(std::move(place), std::move(inode), how, call);
+  auto made = co_await make_inode(std::move(place), std::move(inode), how, call);
+  if (made && caller.process != 0) creators_.put(made->ino(), caller.process);
+  co_return made;
 }
 
 /// Where a new inode goes. Most go to the arc of their name: there one log entry makes both, and one removes both. But
@@ -181,6 +202,7 @@ awaitable<Result<void>> Namespace::send_contents(Ino ino) {
 
 awaitable<Result<wire::Answer>> Namespace::add_name(EntryPlace place, Found what,
                                                     std::function<wire::Transaction()> plan, CallNumber call) {
+  if (place.name == kSnapshotsName) CO_TRY_VOID(co_await check_not_snapshots(place));
   for (int attempt = 0; attempt < kPlansMax; ++attempt) {
     auto answer = co_await core_.transact(plan(), 0, {call, what.ino});
     if (answer.code() == Errc::elsewhere) continue;
@@ -212,7 +234,11 @@ awaitable<Result<wire::Attr>> Namespace::link(Ino ino, EntryPlace place, CallNum
 awaitable<Result<void>> Namespace::restore(Removed removed, EntryPlace place) {
   CO_TRY_VOID(check_name(place));
   const Found what{removed.what.ino(), removed.what.type()};
-  CO_TRY(const auto charge, co_await quotas_.charge_move(what.ino, 0, place.dir));
+  // A file that has other names counts where these lie already, as for link(2).
+  const auto attr = co_await core_.get_attr(what.ino);
+  if (attr.code() == Errc::bad_handle) co_return Error{Errc::not_found, "it has left the trash"};
+  CO_TRY_VOID(attr);
+  CO_TRY(const auto charge, co_await quotas_.charge_move(what.ino, attr->nlink() > 0 ? attr->parent() : 0, place.dir));
   CO_TRY_VOID(co_await add_name(place, what, [&] { return plan_restore(core_.partitions, place, removed); }, 0));
   quotas_.moved(what.ino);
   co_return Result<void>();
@@ -220,13 +246,13 @@ awaitable<Result<void>> Namespace::restore(Removed removed, EntryPlace place) {
 
 // ---- Names that go ----
 
-awaitable<Result<void>> Namespace::remove(EntryPlace place, wire::UnlinkInode::Kind kind, std::uint32_t uid,
+awaitable<Result<void>> Namespace::remove(EntryPlace place, wire::UnlinkInode::Kind kind, Caller remover,
                                           CallNumber call) {
   auto trust = Trust::hints;
   for (int attempt = 0; attempt < kPlansMax; ++attempt, trust = Trust::nothing) {
     co_await give_way(attempt);
     CO_TRY(auto there, co_await believe(place, trust));
-    auto plan = plan_unlink(core_.partitions, place, there.found, kind, uid);
+    auto plan = plan_unlink(core_.partitions, place, there.found, kind, remover_of(remover, there.found.ino));
     CO_TRY(auto outcome, co_await carry_out(std::move(plan), there.hint, there.found.ino, call));
     if (outcome == Outcome::plan_again) continue;
     core_.names.put(place, {});
@@ -237,9 +263,11 @@ awaitable<Result<void>> Namespace::remove(EntryPlace place, wire::UnlinkInode::K
 
 // ---- Names that move ----
 
-awaitable<Result<void>> Namespace::rename(RenameAsk ask, std::optional<Caller> whiteout, CallNumber call) {
+awaitable<Result<void>> Namespace::rename(RenameAsk ask, Caller remover, std::optional<Caller> whiteout,
+                                          CallNumber call) {
   CO_TRY_VOID(check_name(ask.from));
   CO_TRY_VOID(check_name(ask.to));
+  if (ask.to.name == kSnapshotsName) CO_TRY_VOID(co_await check_not_snapshots(ask.to));
   if (whiteout && ask.how == Rename::exchange) co_return Error{Errc::invalid, "an exchange leaves nothing behind"};
   if (whiteout) {
     CO_TRY(ask.leaves,
@@ -253,6 +281,7 @@ awaitable<Result<void>> Namespace::rename(RenameAsk ask, std::optional<Caller> w
     CO_TRY(auto target, co_await believe(ask.to, trust));
     if (ask.leaves)
       ask.leaves->mutable_attr()->set_ino(core_.client.new_ino(arc_for(ask.from, ask.leaves->attr().type())));
+    ask.remover = remover_of(remover, target.found.ino);
     auto plan = plan_rename(core_.partitions, ask, source.found, target.found);
     if (plan && ask.how == Rename::exchange) {
       auto checked = co_await check_ancestors(ask, source.found, target.found);

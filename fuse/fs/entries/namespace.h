@@ -21,9 +21,9 @@ class Namespace {
   awaitable<Result<wire::Attr>> make(EntryPlace place, NewObject object, Caller caller, Make how, CallNumber call);
   awaitable<Result<wire::Attr>> link(Ino ino, EntryPlace place, CallNumber call);
   awaitable<Result<void>> restore(Removed removed, EntryPlace place);
-  awaitable<Result<void>> remove(EntryPlace place, wire::UnlinkInode::Kind kind, std::uint32_t uid, CallNumber call);
+  awaitable<Result<void>> remove(EntryPlace place, wire::UnlinkInode::Kind kind, Caller remover, CallNumber call);
   /// `whiteout`: see FileSystem.
-  awaitable<Result<void>> rename(RenameAsk ask, std::optional<Caller> whiteout, CallNumber call);
+  awaitable<Result<void>> rename(RenameAsk ask, Caller remover, std::optional<Caller> whiteout, CallNumber call);
 
  private:
   enum class Trust { hints, nothing };
@@ -56,6 +56,12 @@ class Namespace {
   awaitable<Result<void>> check_ancestors(RenameAsk ask, Found source, Found target);
   awaitable<Result<bool>> lies_below(Ino dir, Ino ancestor);
 
+  awaitable<Result<void>> check_not_snapshots(const EntryPlace& place);
+  wire::Remover remover_of(const Caller& caller, Ino removed);
+
+  static constexpr std::size_t kCreatorsMax = 4096;
+
+  Lru<Ino, std::uint32_t> creators_{kCreatorsMax};  ///< These processes have made the newest inodes.
   Core& core_;
   WriteBehind& writes_;
   Attributes& attributes_;

@@ -15,11 +15,6 @@ wire::NamePlace name_place(const EntryPlace& place) {
   return name;
 }
 
-wire::Remover remover_of(std::uint32_t uid) {
-  wire::Remover remover;
-  remover.set_uid(uid);
-  return remover;
-}
 }  // namespace
 
 wire::Step& Plan::step(ArcNumber arc) {
@@ -131,14 +126,14 @@ wire::Transaction plan_restore(Partitions& partitions, const EntryPlace& place, 
 }
 
 Result<wire::Transaction> plan_unlink(Partitions& partitions, const EntryPlace& place, Found found,
-                                      wire::UnlinkInode::Kind kind, std::uint32_t uid) {
+                                      wire::UnlinkInode::Kind kind, const wire::Remover& remover) {
   if (!found.present()) return Error{Errc::not_found, "no entry " + place.name};
   if (kind == wire::UnlinkInode::MUST_BE_DIRECTORY && !found.is_directory())
     return Error{Errc::not_directory, place.name};
   if (kind == wire::UnlinkInode::MUST_NOT_BE_DIRECTORY && found.is_directory())
     return Error{Errc::is_directory, place.name};
   Plan plan(partitions);
-  const auto remover = remover_of(uid);
+
   plan.remove(place, found.ino, &remover);
   plan.unlink(place, found.ino, kind);
   return plan.take();
@@ -185,8 +180,7 @@ wire::Transaction plan_replace(Partitions& partitions, const RenameAsk& ask, Fou
     plan.remove(ask.from, source.ino);
   }
   if (source.is_directory() && ask.from.dir != ask.to.dir) plan.move_directory(source.ino, ask.to.dir);
-  const auto remover = remover_of(ask.uid);
-  plan.insert(ask.to, source, target.ino, &remover);
+  plan.insert(ask.to, source, target.ino, &ask.remover);
   if (target.present())
     plan.unlink(
         ask.to, target.ino,

@@ -43,15 +43,15 @@ class Plan {
 wire::Transaction plan_make(Partitions& partitions, const EntryPlace& place, wire::Inode inode, bool goes_on);
 wire::Transaction plan_link(Partitions& partitions, const EntryPlace& place, Found what);
 wire::Transaction plan_restore(Partitions& partitions, const EntryPlace& place, const Removed& removed);
-/// unlink(2) or rmdir(2) by user `uid`, in the precedence of errors that Linux has.
+/// unlink(2) or rmdir(2) by `remover`, in the precedence of errors that Linux has.
 Result<wire::Transaction> plan_unlink(Partitions& partitions, const EntryPlace& place, Found found,
-                                      wire::UnlinkInode::Kind kind, std::uint32_t uid = 0);
+                                      wire::UnlinkInode::Kind kind, const wire::Remover& remover = {});
 
 struct RenameAsk {
   EntryPlace from, to;
   Rename how = Rename::plain;
   std::optional<wire::Inode> leaves = {};  ///< A whiteout for the old place. Not with an exchange.
-  std::uint32_t uid = 0;                   ///< Who renames.
+  wire::Remover remover = {};              ///< The trash notes this for an entry that is replaced.
 };
 /// The transaction has no parts if there is nothing to do. Of moves that would make a loop, only that of a directory
 /// directly into itself is refused here.

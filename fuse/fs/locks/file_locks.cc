@@ -53,6 +53,8 @@ awaitable<Result<bool>> FileLocks::set(std::shared_ptr<OpenFile> file, wire::Fil
   CO_TRY(auto here, co_await lock_here(file, lock, interruption != nullptr));
   if (here != Here::ask_the_arc) co_return here == Here::pages_old;
   const auto owner = owner_of(lock);
+  // A shared lock may replace an exclusive one of the same owner, and then releases what was written under that.
+  const bool may_downgrade = lock.type() == wire::FileLock::SHARED && inode->locks.was_granted(owner);
   wire::SetLock step;
   step.set_ino(inode->ino);
   step.set_waits(interruption != nullptr);
@@ -64,7 +66,9 @@ awaitable<Result<bool>> FileLocks::set(std::shared_ptr<OpenFile> file, wire::Fil
     Asking asking(inode, owner, file.get());
     // What was written before the lock is committed before it. Later it could overwrite what others have written under
     // their locks.
+    if (may_downgrade && core_.drop_pages) co_await core_.drop_pages(inode->ino);
     auto written = inode->writing.unsent().empty() ? Result<void>() : co_await writes_.commit(inode);
+    step.mutable_lock()->set_mapped(inode->locks.is_mapped());
     if (written) answer = co_await lock_or_wait(file, std::move(step), std::move(interruption));
     asking.answered(written ? answer.code() : Errc::would_block);
     if (!written) co_return written.error();
@@ -99,14 +103,21 @@ awaitable<Result<wire::Answer>> FileLocks::lock_or_wait(std::shared_ptr<OpenFile
 
 // ---- Unlocking ----
 
+awaitable<Result<void>> FileLocks::write_back(std::shared_ptr<InodeState> inode, WriteBehind::After after) {
+  // FUSE tells of no mapping and has no request to write pages back, but the kernel does that before it drops them.
+  if (core_.drop_pages) co_await core_.drop_pages(inode->ino);
+  co_return co_await writes_.commit(std::move(inode), after);
+}
+
 awaitable<Result<void>> FileLocks::unlock(std::shared_ptr<OpenFile> file, wire::FileLock lock) {
   auto inode = file->inode;
   // Nothing to ask the arc: this owner has no lock, or had it in a session that is over, or the lock was kept here.
   if (!inode->locks.may_have(owner_of(lock)) || co_await unlock_here(inode, lock)) co_return Result<void>();
   // The next holder must see what was written under this lock. If that cannot be committed, the lock stays: a later
   // commit would change the file while the next holder has it.
-  CO_TRY_VOID(co_await writes_.commit(inode, WriteBehind::After::done));
+  CO_TRY_VOID(co_await write_back(inode, WriteBehind::After::done));
   CO_TRY_VOID(file->usable());
+  lock.set_mapped(inode->locks.is_mapped());
   const auto owner = owner_of(lock);
   const bool all = lock.start() == 0 && lock.end() == kLockEndMax;
   wire::SetLock step;
@@ -173,6 +184,7 @@ awaitable<Result<std::optional<wire::FileLock>>> FileLocks::test(std::shared_ptr
   // keeps them, and a session's own keeping is never in its way.
   if (unleased) CO_TRY_VOID(co_await hand_over(inode));
   lock.set_session(core_.client.last_session());
+  lock.set_mapped(inode->locks.is_mapped());
   wire::Query query;
   query.mutable_find_locks()->set_ino(file->inode->ino);
   *query.mutable_find_locks()->mutable_lock() = std::move(lock);

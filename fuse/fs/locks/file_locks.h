@@ -75,6 +75,8 @@ class FileLocks {
   awaitable<void> hand_over_until_done(std::shared_ptr<InodeState> inode);
 
   // Given up (file_locks.cc).
+  /// Commits what programs have written, also through mappings, before another mount can get a lock of the file.
+  awaitable<Result<void>> write_back(std::shared_ptr<InodeState> inode, WriteBehind::After after);
   awaitable<Result<void>> unlock(std::shared_ptr<OpenFile> file, wire::FileLock lock);
   awaitable<Result<void>> give_up(std::shared_ptr<InodeState> inode, LockOwner owner);
   class GivingUp;

@@ -89,7 +89,7 @@ awaitable<Result<FileLocks::Here>> FileLocks::keep(std::shared_ptr<OpenFile> fil
 awaitable<bool> FileLocks::unlock_here(std::shared_ptr<InodeState> inode, const wire::FileLock& lock) {
   // Databases take what they did under a lock for done once it is released: SQLite, that a journal is deleted. If the
   // names were lost, so was the session, and the lock with it.
-  std::ignore = co_await core_.names_sent();
+  std::ignore = co_await core_.flush_journal();
   auto turn = co_await inode->locks.turn();
   co_return inode->locks.unlock_here(lock);
 }
@@ -101,7 +101,7 @@ awaitable<Result<void>> FileLocks::hand_over(std::shared_ptr<InodeState> inode) 
   const GivingUp under_way(*this, inode->ino, kKeeper);
   const auto session = core_.session;
   // The next holder must see what was written under these locks.
-  if (!inode->writing.unsent().empty()) CO_TRY_VOID(co_await writes_.commit(inode));
+  CO_TRY_VOID(co_await write_back(inode, WriteBehind::After::goes_on));
   wire::Step last;
   *last.mutable_set_lock() = whole_file(inode->ino, kKeeper);
   auto transaction = transaction_of(core_.client, inode->ino, std::move(last));
@@ -110,6 +110,7 @@ awaitable<Result<void>> FileLocks::hand_over(std::shared_ptr<InodeState> inode) 
       auto& step = *transaction.mutable_parts(0)->add_steps()->mutable_set_lock();
       step.set_ino(inode->ino);
       *step.mutable_lock() = std::move(lock);
+      step.mutable_lock()->set_mapped(inode->locks.is_mapped());
     }
   if (session != core_.session) co_return Result<void>();
   auto answer = co_await core_.transact_data(std::move(transaction));

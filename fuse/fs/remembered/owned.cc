@@ -49,6 +49,8 @@ void Owned::adopt(wire::Inode directory, std::uint64_t lease) {
   auto& arc = arcs_[client_.arc_of_ino(ino)];
   if (arc.records.map().empty()) {
     wire::Settings settings;
+    // The arc may have a lower level. The features since delegations only count more, and refuse nothing of their
+    // holder.
     settings.set_level(kLevelCurrent);
     settings.set_mirror(true);
     tree::put_settings(arc.records, settings);
@@ -213,9 +215,13 @@ std::optional<wire::Answer> Owned::take(wire::Transaction& transaction) {
       homes_[step.insert().ino()] = step.insert().dir();
   for (const auto& step : part.steps())
     if (auto one = directories_.find(directory_of(step)); one != directories_.end()) one->second = ++uses_;
-  for (const auto& attr : answer.attrs())
-    if (attr.nlink() == 0 && (attr.type() == wire::FILE_DIRECTORY || !is_open_(attr.ino())))
+  for (const auto& attr : answer.attrs()) {
+    if (attr.nlink() > 0) continue;
+    if (attr.type() == wire::FILE_DIRECTORY || !is_open_(attr.ino()))
       forget(records, attr.ino());
+    else
+      nameless_.insert(attr.ino());
+  }
   // Blocks that no file names any more are the arc's to delete.
   records.erase(tree::outbox_key(0), tree::outbox_key(~std::uint64_t{0}));
   part.set_quiet(true);
@@ -228,6 +234,7 @@ void Owned::forget(MemoryRecords& records, Ino ino) {
   filled_.erase(ino);
   reserved_.erase(ino);
   homes_.erase(ino);
+  nameless_.erase(ino);
 }
 
 bool Owned::is_certain(const wire::Transaction& transaction) const {
@@ -283,6 +290,9 @@ void Owned::give_up(Ino dir, bool below, GivenUp& given_up, std::set<ArcNumber>&
     entries.push_back(tree::decode_entry(value));
     return true;
   });
+  for (const auto ino : nameless_)
+    if (const auto home = homes_.find(ino); home != homes_.end() && home->second == dir)
+      entries.push_back({ino, wire::FILE_REGULAR});
   given_up.steps[arc->first].push_back(end_of_writing(dir, inode.attr().writer(), inode.attr().written_as()));
   forget(records, dir);
   given_up.inodes.push_back(dir);
@@ -324,6 +334,21 @@ Owned::GivenUp Owned::give_up_all() {
   while (!reserved_.empty()) give_up_reserved(reserved_.begin()->first, given_up);
   arcs_.clear();
   homes_.clear();
+  nameless_.clear();
+  return given_up;
+}
+
+Owned::GivenUp Owned::give_up_arc(ArcNumber arc) {
+  auto given_up = give_up_reserved(arc);
+  std::set<ArcNumber> linked;
+  for (const auto& [dir, used] : std::map(directories_))
+    if (client_.arc_of_ino(dir) == arc) give_up(dir, false, given_up, linked);
+  for (const auto ino : std::set(nameless_)) {
+    if (client_.arc_of_ino(ino) != arc) continue;
+    forget(arcs_.at(arc).records, ino);
+    given_up.inodes.push_back(ino);
+  }
+  arcs_.erase(arc);
   return given_up;
 }
 
@@ -334,12 +359,9 @@ Owned::GivenUp Owned::give_up_reserved(ArcNumber arc) {
   return given_up;
 }
 
-std::optional<wire::Part> Owned::lapsed() const {
-  for (const auto& [number, arc] : arcs_) {
-    if (client_.holds(number, arc.lease) || client_.lease_stamp(number) == 0) continue;
-    if (auto part = still_owned(number); !part.owned().empty()) return part;
-  }
-  return std::nullopt;
+bool Owned::has_lapsed(ArcNumber arc) const {
+  if (!arcs_.contains(arc) || is_leased(arc) || client_.lease_stamp(arc) == 0) return false;
+  return !still_owned(arc).owned().empty();
 }
 
 wire::Part Owned::still_owned(ArcNumber arc) const {
@@ -373,6 +395,7 @@ std::vector<Ino> Owned::clear() {
   filled_.clear();
   reserved_.clear();
   homes_.clear();
+  nameless_.clear();
   return known;
 }
 

@@ -82,12 +82,13 @@ class Owned {
   /// A directory, or an inode that is reserved. `below`: with all directories in it.
   GivenUp give_up(Ino ino, bool below);
   GivenUp give_up_all();
+  GivenUp give_up_arc(ArcNumber arc);
   /// What is reserved in this arc.
   GivenUp give_up_reserved(ArcNumber arc);
   /// If the arc takes this part, which changes nothing, all that is owned there still is.
   wire::Part still_owned(ArcNumber arc) const;
-  /// The same for an arc whose lease had run out, and that has given another. If it is taken, call renewed().
-  std::optional<wire::Part> lapsed() const;
+  /// Returns true if the arc's lease had run out and another was granted. Once still_owned() is taken, call renewed().
+  bool has_lapsed(ArcNumber arc) const;
   void renewed(ArcNumber arc, std::uint64_t lease) { arcs_[arc].lease = lease; }
   /// If there is too little memory: the directory that was used longest ago.
   std::optional<Ino> superfluous() const;
@@ -117,6 +118,7 @@ class Owned {
   std::unordered_map<Ino, Ino> homes_;
   std::unordered_set<Ino> filled_;  ///< Of the directories: those that had names in them.
   std::unordered_map<Ino, wire::FileType> reserved_;
+  std::set<Ino> nameless_;  ///< These files have lost their last name and are still open. They can be restored.
   std::uint64_t uses_ = 0;
 };
 

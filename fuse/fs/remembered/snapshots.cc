@@ -92,7 +92,6 @@ void Snapshots::show(const What& about, wire::Attr& attr) {
   attr.set_parent(attr.ino() == about.top ? list_of(about.top).ino() : number_of(with(attr.parent())));
   attr.set_ino(hand_out(with(attr.ino())));
   attr.clear_writer();
-  attr.clear_quota();
   attr.clear_has_snapshots();
 }
 

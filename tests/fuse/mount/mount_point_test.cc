@@ -19,23 +19,23 @@ constexpr const char* kMounts =
     "45 44 0:42 / /mnt/twice rw - fuse.chordfs chordfs:a:1 rw\n";
 
 TEST(MountedAt, DeviceAndType) {
-  auto mounted = mounted_at("/mnt/dht", kMounts);
+  auto mounted = mounted_at("/mnt/dht", parse_mount_table(kMounts));
   ASSERT_TRUE(mounted);
   EXPECT_EQ(mounted->device, "0:39");
   EXPECT_EQ(mounted->type, "fuse.chordfs");
 }
 
 TEST(MountedAt, BlanksInThePathAreEscaped) {
-  EXPECT_EQ(mounted_at("/mnt/with blank", kMounts)->type, "tmpfs");
+  EXPECT_EQ(mounted_at("/mnt/with blank", parse_mount_table(kMounts))->type, "tmpfs");
 }
 
 TEST(MountedAt, UppermostOfSeveral) {
-  EXPECT_EQ(mounted_at("/mnt/twice", kMounts)->device, "0:42");
+  EXPECT_EQ(mounted_at("/mnt/twice", parse_mount_table(kMounts))->device, "0:42");
 }
 
 TEST(MountedAt, NothingBelowOrAboveAMountPoint) {
-  EXPECT_FALSE(mounted_at("/mnt", kMounts));
-  EXPECT_FALSE(mounted_at("/mnt/dht/x", kMounts));
+  EXPECT_FALSE(mounted_at("/mnt", parse_mount_table(kMounts)));
+  EXPECT_FALSE(mounted_at("/mnt/dht/x", parse_mount_table(kMounts)));
 }
 
 class MountPoint : public testing::Test {

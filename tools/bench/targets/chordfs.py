@@ -42,7 +42,11 @@ class ChordFS(Target):
         return "serving" in text
 
     def mount(self, point):
-        run(self.programs[1], point, "--via", f"{self.address}:6000,{self.address}:6001")
+        run(self.programs[1], point, "--via", f"{self.address}:6000,{self.address}:6001", *self._delegations())
+
+    def _delegations(self):
+        """A mount in a container is synchronous by default. The figures are to be those of a host."""
+        return ("-o", "nodirsync") if "nodirsync" in run(self.programs[1], "--help") else ()
 
     def version(self):
         return run(self.programs[2], "--version")

@@ -1,0 +1,239 @@
+// This part of the Journal sends changes to their arcs, and decides what is lost when one is refused.
+
+#include <algorithm>
+#include <limits>
+
+#include "fuse/fs/calls.h"
+#include "fuse/fs/core/journal.h"
+#include "fuse/fs/memos/contents.h"
+#include "proto/base/at_end.h"
+#include "proto/client/whole_ring.h"
+#include "proto/wire/steps.h"
+
+namespace chordfs::fs {
+namespace {
+
+/// One log entry holds up its arc for as long as it takes to apply it.
+constexpr std::size_t kBatchBytesMax = 1U << 20;
+constexpr Duration kResendAfter = 100ms;
+
+/// Moves the steps of a later change into the batch. Returns false if they do not fit.
+bool merge(wire::Part& batch, wire::Part& next) {
+  // Only an arc that knows delegations gets quiet parts, and only such a one takes more steps.
+  const bool quiet = batch.quiet() || next.quiet();
+  const auto steps_max = quiet ? kStepsBehindMax : kStepsPerPartMax;
+  if (batch.steps_size() + next.steps_size() > steps_max) return false;
+  batch.set_quiet(quiet);
+  const auto is_made = [&](std::uint64_t dir) {
+    return std::ranges::any_of(batch.steps(), [dir](const auto& step) { return step.own().dir() == dir; });
+  };
+  for (const auto& owned : next.owned())
+    if (std::ranges::count(batch.owned(), owned.ino(), &wire::Owned::ino) == 0 && !is_made(owned.ino()))
+      *batch.add_owned() = owned;
+  for (auto& step : *next.mutable_steps()) batch.mutable_steps()->Add(std::move(step));
+  return true;
+}
+
+/// Collects the entries and inodes that lost changes have touched. A later change of one of them must not happen
+/// either: a file that has lost its contents would otherwise be renamed over the good one. If a directory is missing
+/// altogether, the arc itself refuses what happens in it.
+class Dependencies {
+ public:
+  void add(const wire::Part& part) {
+    for (const auto& step : part.steps())
+      if (const auto subject = entry_or_inode(step); subject.dir != 0) touched_.insert(subject);
+  }
+  bool include(const wire::Part& part) const {
+    return std::ranges::any_of(part.steps(),
+                               [this](const auto& step) { return touched_.contains(entry_or_inode(step)); });
+  }
+
+ private:
+  /// An inode stands for itself with an empty name.
+  static EntryPlace entry_or_inode(const wire::Step& step) {
+    return {changed_inode(step), step.has_insert() ? step.insert().name() : step.remove().name()};
+  }
+
+  std::set<EntryPlace> touched_;
+};
+
+}  // namespace
+
+Journal::Position Journal::barrier_for(ArcNumber arc) const {
+  auto barrier = std::numeric_limits<Position>::max();
+  for (const auto& [number, queue] : queues_)
+    if (number != arc && !queue.stalled && !queue.changes.empty())
+      barrier = std::min(barrier, queue.changes.front().first());
+  return barrier;
+}
+
+void Journal::dispatch() {
+  auto oldest = queues_.end();
+  for (auto queue = queues_.begin(); queue != queues_.end(); ++queue) {
+    const auto& changes = queue->second.changes;
+    if (queue->second.stalled || changes.empty()) continue;
+    if (oldest == queues_.end() || changes.front().first() < oldest->second.changes.front().first()) oldest = queue;
+  }
+  if (oldest == queues_.end() || tasks_.stopping() || std::exchange(oldest->second.sending, true)) return;
+  tasks_.spawn("send names", send(oldest->first));
+}
+
+awaitable<void> Journal::send(ArcNumber arc) {
+  auto& queue = queues_.at(arc);
+  auto& runtime = client_.runtime();
+  const AtEnd ended([this] { progress_.notify_all(); });
+  while (!queue.changes.empty() && queue.changes.front().first() < barrier_for(arc)) {
+    if (waiting_ == 0) hooks_.last_call();
+    while (runtime.now() < held_until_) co_await runtime.sleep(held_until_ - runtime.now());
+    batch_first(queue, barrier_for(arc));
+    const auto answer = co_await send_first(queue);
+    queue.stalled = false;
+    queue.timeouts = 0;
+    if (answer) {
+      queue.bytes -= queue.changes.front().bytes;
+      queue.changes.pop_front();
+      if (answer->no_room()) hooks_.no_room();
+    } else if (answer.code() == Errc::session_closed || answer.code() == Errc::cancelled) {
+      lose_all(arc, answer.error());
+    } else if (queue.changes.front().members.empty()) {
+      lose_first(arc, answer.error());
+    } else {
+      split_first(queue);
+    }
+    progress_.notify_all();
+  }
+  queue.sending = false;
+  if (queue.changes.empty()) queues_.erase(arc);
+  dispatch();
+}
+
+void Journal::batch_first(Queue& queue, Position barrier) {
+  auto& changes = queue.changes;
+  auto& first = changes.front();
+  // A request that may have been applied is sent again exactly as it was.
+  if (first.seq != 0 || first.position <= queue.singly_until || !first.members.empty()) return;
+  auto& batch = *first.transaction.mutable_parts(0);
+  std::vector<Member> members{{batch.steps_size(), batch.owned(), first.position, first.bytes}};
+  auto next = changes.begin() + 1;
+  for (; next != changes.end() && next->position < barrier && first.bytes + next->bytes <= kBatchBytesMax; ++next) {
+    auto& part = *next->transaction.mutable_parts(0);
+    if (!merge(batch, part)) break;
+    members.push_back({part.steps_size(), std::move(*part.mutable_owned()), next->position, next->bytes});
+    first.bytes += next->bytes;
+    first.position = next->position;
+  }
+  if (members.size() == 1) return;
+  first.members = std::move(members);
+  const Memos::Together together(memos_);
+  write_memo(first);
+  changes.erase(changes.begin() + 1, next);
+}
+
+void Journal::stall(Queue& queue) {
+  queue.stalled = true;
+  ++queue.timeouts;
+  progress_.notify_all();
+  dispatch();
+}
+
+awaitable<Result<wire::Answer>> Journal::send_first(Queue& queue) {
+  const auto numbered = [&](std::uint64_t seq) {
+    queue.changes.front().seq = seq;
+    write_memo(queue.changes.front());
+  };
+  auto& runtime = client_.runtime();
+  for (std::optional<Time> refused_since;;) {
+    Sending how{.in_vain = [&] { stall(queue); }, .numbered = numbered, .seq = queue.changes.front().seq};
+    auto answer = co_await client_.send(queue.changes.front().transaction, std::move(how));
+    if (answer && answer->error() != 0) co_return accepted(std::move(answer));
+    if (answer.code() != Errc::disk_full && answer.code() != Errc::busy) co_return answer;
+    // The arc has applied nothing of it, and may take it later.
+    numbered(0);
+    if (!refused_since) refused_since = runtime.now();
+    co_await runtime.sleep(kResendAfter);
+    if (runtime.now() < *refused_since + kClientDeadline) continue;
+    refused_since = runtime.now();
+    stall(queue);
+  }
+}
+
+// ---- Refusals ----
+
+void Journal::split_first(Queue& queue) {
+  const Memos::Together together(memos_);
+  auto batch = std::move(queue.changes.front());
+  queue.changes.pop_front();
+  queue.singly_until = batch.position;
+  auto& all = *batch.transaction.mutable_parts(0);
+  int end = all.steps_size();
+  for (auto member = batch.members.rbegin(); member != batch.members.rend(); end -= member->steps, ++member) {
+    auto& change = queue.changes.emplace_front(wire::Transaction(), member->bytes, batch.since, member->position);
+    auto& part = *change.transaction.add_parts();
+    part.set_arc(all.arc());
+    part.set_quiet(all.quiet());
+    *part.mutable_owned() = std::move(member->owned);
+    for (int i = end - member->steps; i < end; ++i) *part.add_steps() = std::move(*all.mutable_steps(i));
+    write_memo(change);
+  }
+}
+
+void Journal::note_lost(const Change& change, Loss& loss) {
+  lost_changes_.emplace(change.position, loss.error);
+  for (const auto& member : change.members) lost_changes_.emplace(member.position, loss.error);
+  for (const auto& step : change.transaction.parts(0).steps()) {
+    // No program misses an access time, or the end of a write delegation.
+    const auto ino = changed_inode(step);
+    if (ino == 0) continue;
+    loss.changed.insert(ino);
+    lost_inodes_.put(ino, loss.error);
+    if (step.has_commit()) loss.written.insert(ino);
+    if (change.position <= inherited_end_) inherited_loss_ = loss.error;
+  }
+}
+
+void Journal::report(const Loss& loss) {
+  hooks_.lost(loss);
+  if (loss.changed.empty()) return;
+  memo::Head head;
+  *head.mutable_journal_loss() = loss_of(loss.error);
+  loss_memo_ = memos_.put(head);
+}
+
+void Journal::lose_first(ArcNumber arc, const Error& error) {
+  const Memos::Together together(memos_);
+  auto& queue = queues_.at(arc);
+  Loss loss{.error = error, .arc = arc};
+  Dependencies dependencies;
+  std::deque<Change> kept;
+  for (bool first = true; auto& change : queue.changes) {
+    const auto& part = change.transaction.parts(0);
+    if (std::exchange(first, false) || dependencies.include(part)) {
+      dependencies.add(part);
+      note_lost(change, loss);
+      queue.bytes -= change.bytes;
+    } else {
+      kept.push_back(std::move(change));
+    }
+  }
+  queue.changes = std::move(kept);
+  report(loss);
+}
+
+void Journal::lose_all(ArcNumber arc, const Error& error) {
+  const Memos::Together together(memos_);
+  Loss loss{.error = error};
+  for (auto& [number, queue] : queues_) {
+    // A request that is in flight to another arc gets the same error by itself.
+    if (number != arc && queue.sending) continue;
+    for (const auto& change : queue.changes) note_lost(change, loss);
+    queue.changes.clear();
+    queue.bytes = 0;
+  }
+  std::erase_if(queues_, [](const auto& one) { return !one.second.sending; });
+  report(loss);
+  if (loss.changed.empty()) return;
+  session_loss_ = error;
+  told_of_session_loss_.clear();
+}
+
+}  // namespace chordfs::fs

@@ -1,0 +1,25 @@
+#pragma once
+// These functions read the mounts of this process from proc_pid_mountinfo(5). They never wait for a file system.
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace chordfs {
+
+inline constexpr std::string_view kMountType = "fuse.chordfs";
+
+struct MountEntry {
+  std::string device;  ///< This is "MAJOR:MINOR".
+  std::string root;    ///< This directory of the file system is mounted: "/", unless it is a bind mount.
+  std::string point;
+  std::string flags;  ///< These are as in "rw,nosuid,nodev".
+  std::string type;
+  std::string source;
+};
+
+/// Of two mounts on one point, the later one is on top.
+std::vector<MountEntry> parse_mount_table(std::string_view mountinfo);
+std::vector<MountEntry> read_mount_table();
+
+}  // namespace chordfs
