@@ -49,6 +49,7 @@ struct Arc {
   std::uint64_t sure_term = 0;
   std::optional<Time> view_since;       ///< When ViewChanger first found the present view uncommitted.
   std::pair<std::uint64_t, Uuid> seen;  ///< View and leader at the last flush.
+  std::uint64_t seen_term = 0;
 
   // Applying, replacing and fetching write the same records, so only one of them may be at work.
   bool applying = false;   ///< An update of the disk is under way.

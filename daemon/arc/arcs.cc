@@ -57,6 +57,7 @@ Arcs::Arcs(Runtime& runtime, Disk& disk, BlockStore& blocks, std::shared_ptr<con
                 .check_membership = [this](const ArcPtr& arc) { check_membership(arc); },
                 .desired = hooks_.desired,
                 .room_of = [this](const Uuid& node) { return room_of(node); },
+                .evicts = [this](const Replica& member) { note_eviction(member); },
                 .touch = [this](const ArcPtr& arc) { touch(arc); }}),
       news_(options_.evict_after),
       tasks_(runtime) {

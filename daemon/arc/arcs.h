@@ -183,6 +183,7 @@ class Arcs {
   awaitable<std::optional<std::pair<ArcView, std::uint64_t>>> ask_view(ArcNumber arc);
   /// Members that should have said something lately, and have not.
   std::set<Uuid> silent_members() const;
+  void note_eviction(const Replica& member);
   void tell_news();
 
   Runtime& runtime_;

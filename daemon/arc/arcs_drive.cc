@@ -83,7 +83,8 @@ void Arcs::flush(const ArcPtr& arc) {
   }
   // Only the former leader knew which blocks a member had missed. So under a new one all compare what they have.
   const std::pair seen(raft.view_index(), raft.leader() ? raft.leader()->node : Uuid());
-  if (seen != arc->seen) {
+  if (seen != arc->seen || raft.term() != arc->seen_term) {
+    arc->seen_term = raft.term();
     arc->seen = seen;
     if (raft.leader()) copies_.changed(arc->number);
   }

@@ -232,6 +232,13 @@ std::set<Uuid> Arcs::silent_members() const {
   return silent;
 }
 
+void Arcs::note_eviction(const Replica& member) {
+  // A node that only cannot keep up with the log is replaced, too, but it is not lost.
+  const auto heard = std::max(started_at_, messenger_.last_heard(member.node));
+  if (runtime_.now() - heard >= options_.evict_after / 2)
+    news_.evicted(member.node, messenger_.address_of(member), heard);
+}
+
 void Arcs::tell_news() {
   const auto now = runtime_.now();
   const auto sync_time = writer_.recent_sync();
@@ -300,6 +307,8 @@ void Arcs::add_status(wire::Status& status) const {
       for (const auto& voter : raft.view().all_voters())
         *row.add_voters() = peer_of(voter, messenger_.address_of(voter));
     }
+    const bool counts_blocks = !planted(Defect::status_ignores_blocks);
+    row.set_lacks_blocks(counts_blocks && copies_.may_lack_blocks(arc->number));
     if (!raft.leads()) continue;
     for (const auto& member : raft.view().everybody()) {
       auto& one = *row.add_members();
@@ -313,7 +322,8 @@ void Arcs::add_status(wire::Status& status) const {
       one.set_live(raft.live(member));
       const auto* known = raft.progress(member);
       one.set_matched(member.node == self_ ? raft.durable() : (known != nullptr ? known->match : 0));
-      one.set_complete(changer_.complete(arc, member));
+      one.set_lacks_blocks(counts_blocks && !copies_.owes_nothing(arc->number, member));
+      one.set_complete(changer_.complete(arc, member) && !one.lacks_blocks());
       one.set_bytes_left(member.node == self_ ? copies_.bytes_left(arc->number)
                                               : copies_.bytes_left_at(arc->number, member));
     }

@@ -33,6 +33,8 @@ class NodeNews {
   };
   /// `members`: of all arcs that have a copy here.
   std::vector<Line> look(const std::map<Uuid, Member>& members, Time now);
+  /// The node is being replaced. It counts as lost from now on, also if kLostAfter has not passed yet.
+  void evicted(const Uuid& node, const Endpoint& at, Time heard) { lost_.try_emplace(node, at, heard); }
   /// Nodes that are lost at the moment.
   std::size_t lost() const { return lost_.size(); }
   struct Lost {

@@ -98,6 +98,8 @@ awaitable<void> ViewChanger::round(ArcPtr arc) {
   for (const auto& member : raft->view().everybody())
     if (!silent(member) && !leaving(member.node))
       alive.push_back({member.node, messenger_.address_of(member), member.generation});
+  for (const auto& member : raft->view().everybody())
+    if (silent(member) && !leaving(member.node)) hooks_.evicts(member);
   auto desired = co_await hooks_.desired(arc->number, alive);
   if (!desired || raft != arc->raft || !arc->serves()) co_return;
   for (const auto& member : raft->view().everybody())

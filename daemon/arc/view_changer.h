@@ -34,6 +34,8 @@ class ViewChanger {
     std::function<awaitable<std::optional<Desired>>(ArcNumber, Replicas)> desired;
     /// What the node's disk has room for: growth, upkeep or none.
     std::function<Room(const Uuid&)> room_of;
+    /// The member has been silent for so long that it is to be replaced.
+    std::function<void(const Replica&)> evicts;
     /// The arc's replica has something to write or to send.
     std::function<void(const ArcPtr&)> touch;
   };

@@ -17,7 +17,8 @@ awaitable<Result<void>> CutGate::take_step(wire::CutRequest request) {
   if (request.step() == wire::CutRequest::QUIET) co_return co_await quiet(std::move(request));
   if (request.step() == wire::CutRequest::CUT) co_return co_await cut(request.number());
   if (request.step() == wire::CutRequest::RELEASE) co_return co_await release(request.number());
-  co_await leases_.have_all_sent(runtime_.now() + kFlushTimeMax);
+  co_await leases_.have_all_sent(runtime_.now() + kFlushTimeMax,
+                                 std::max(kLeaseHold, wire::from_milliseconds(request.milliseconds())));
   co_return Result<void>();
 }
 

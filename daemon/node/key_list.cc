@@ -13,6 +13,8 @@ namespace {
 /// count.
 constexpr std::string_view kRevoked = "revoked", kListed = "listed";
 constexpr Duration kAskAgainAfter = 500ms;
+constexpr Duration kAskPeersAfter = 1s, kVouchTimeout = 1s, kWarnOfKeysEvery = 60s;
+constexpr std::size_t kVouchersMax = 8;
 
 template <class Take>
 void each(std::string_view list, std::size_t size, Take take) {
@@ -69,7 +71,8 @@ awaitable<void> KeyList::save() {
         kept.error().text());
 }
 
-void KeyList::start(RingClient& client) {
+void KeyList::start(RingClient& client, Peers peers) {
+  peers_ = std::move(peers);
   client_ = &client;
   tasks_.spawn("learn which keys count", learn(client));
 }
@@ -136,37 +139,79 @@ awaitable<Result<void>> KeyList::list_members(RingClient& client) {
 Role KeyList::role_of(const Uuid& key, Role certified) const {
   if (is_revoked(key)) return Role::none;
   if (!listed_only_) return certified;
+  const auto vouched = vouched_.find(key);
+  return vouched == vouched_.end() ? vouch(key) : vouched->second;
+}
+
+Role KeyList::vouch(const Uuid& key) const {
   const auto listed = listed_.find(key);
-  return listed == listed_.end() ? Role::none : listed->second;
+  return listed == listed_.end() || is_revoked(key) ? Role::none : listed->second;
 }
 
 bool KeyList::is_unknown(const Uuid& key) const {
-  if (!listed_only_ || key.empty() || is_revoked(key) || listed_.contains(key)) return false;
+  if (!listed_only_ || key.empty() || is_revoked(key) || listed_.contains(key) || vouched_.contains(key)) return false;
   const auto seen = strangers_.find(key);
   return seen == strangers_.end() || seen->second + kStrangerFor <= runtime_.now();
 }
 
 awaitable<Result<void>> KeyList::look_up(Uuid key) {
   if (!client_) co_return Error{Errc::busy, "this node is starting, and does not know whether this key counts"};
-  while (asked_about_.contains(key)) co_await answered_.wait();
   if (!is_unknown(key)) co_return Result<void>();
-  asked_about_.insert(key);
+  if (asked_about_.insert(key).second) tasks_.spawn("ask arc 0 about a key", ask_arc_about(key));
+  if (peers_asked_about_.insert(key).second) tasks_.spawn("ask peers about a key", ask_peers_about(key));
+  while (is_unknown(key) && asked_about_.contains(key) && !tasks_.stopping()) co_await answered_.wait();
+  if (is_unknown(key))
+    co_return Error{Errc::busy, "whether this key counts cannot be found out now: arc 0 does not answer"};
+  co_return Result<void>();
+}
+
+awaitable<void> KeyList::ask_arc_about(Uuid key) {
   const AtEnd answered([&] {
     asked_about_.erase(key);
     answered_.notify_all();
   });
   wire::Query query;
   query.mutable_find_key()->set_key(key.bytes());
-  const auto found = co_await client_->query(0, std::move(query));
-  if (!found) co_return Error{Errc::busy, "whether this key counts cannot be found out now: " + found.error().context};
+  auto found = co_await client_->query(0, query);
+  while (!found && vouched_.contains(key)) {
+    co_await runtime_.sleep(runtime_.jitter(kAskAgainAfter));
+    found = co_await client_->query(0, query);
+  }
+  if (!found) co_return;
+
+  const bool was_vouched = vouched_.erase(key) > 0;
   if (!found->members().empty() && found->members(0).revoked() == 0) {
     listed_[key] = chordfs::role_of(found->members(0).role());
-    co_await save();
-    co_return Result<void>();
+    co_return co_await save();
   }
   if (strangers_.size() >= kStrangersMax) strangers_.clear();
   strangers_[key] = runtime_.now();
-  co_return Result<void>();
+  if (was_vouched) hooks_.revoked(key);
+}
+
+awaitable<void> KeyList::ask_peers_about(Uuid key) {
+  const AtEnd asked([&] { peers_asked_about_.erase(key); });
+  co_await runtime_.sleep(kAskPeersAfter);
+  auto peers = peers_();
+  if (peers.size() > kVouchersMax) peers.resize(kVouchersMax);
+
+  for (const auto& peer : peers) {
+    if (!is_unknown(key)) co_return;
+    Request request;
+    request.header.mutable_vouch()->set_key(key.bytes());
+    const auto reply = answered(co_await client_->call(endpoint_of(peer), std::move(request), kVouchTimeout));
+    const auto role = reply ? chordfs::role_of(reply->header.vouch().role()) : Role::none;
+    if (role == Role::none || !is_unknown(key)) continue;
+    vouched_[key] = role;
+    if (asked_about_.insert(key).second) tasks_.spawn("ask arc 0 about a key", ask_arc_about(key));
+    answered_.notify_all();
+  }
+  if (!is_unknown(key) || runtime_.now() < warn_at_) co_return;
+  warn_at_ = runtime_.now() + kWarnOfKeysEvery;
+  spdlog::warn(
+      "key {} is refused for now: it is new to this node, arc 0 does not answer, and no other node vouches for it. "
+      "Start the nodes that `chordfs status` names as down",
+      key.brief());
 }
 
 }  // namespace chordfs

@@ -31,7 +31,8 @@ class KeyList {
       : runtime_(runtime), disk_(disk), hooks_(std::move(hooks)), tasks_(runtime) {}
 
   awaitable<Result<void>> load();
-  void start(RingClient& client);
+  using Peers = std::function<std::vector<wire::Peer>()>;
+  void start(RingClient& client, Peers peers);
   awaitable<void> stop();
 
   bool is_revoked(const Uuid& key) const { return revoked_.contains(key); }
@@ -39,8 +40,12 @@ class KeyList {
   Role role_of(const Uuid& key, Role certified) const;
   /// Arc 0 has to be asked about this key first.
   bool is_unknown(const Uuid& key) const;
-  /// busy: arc 0 does not answer.
+  /// Arc 0 may be led by the very node whose key is unknown. So until arc 0 answers, the key counts if a peer vouches
+  /// for
+  /// it. busy: arc 0 does not answer, and no peer knows the key.
   awaitable<Result<void>> look_up(Uuid key);
+  /// Returns the role with which arc 0 itself has listed the key, if it has.
+  Role vouch(const Uuid& key) const;
 
   /// Another node knows so many revoked keys. If this one knows fewer, it asks arc 0.
   void heard(std::uint64_t count);
@@ -54,6 +59,8 @@ class KeyList {
   awaitable<void> learn(RingClient& client);
   awaitable<Result<void>> ask(RingClient& client);
   awaitable<Result<void>> list_members(RingClient& client);
+  awaitable<void> ask_arc_about(Uuid key);
+  awaitable<void> ask_peers_about(Uuid key);
   void revoke(std::string_view key);
   awaitable<void> save();
 
@@ -64,10 +71,13 @@ class KeyList {
   std::string in_order_;          ///< Revoked keys as in arc 0, 16 bytes each.
   std::set<Uuid> revoked_;
   std::map<Uuid, Role> listed_;
+  std::map<Uuid, Role> vouched_;  ///< These keys count until arc 0 has answered.
+  Peers peers_;
   bool listed_only_ = false;
-  bool changed_ = false;            ///< Since it was told and saved.
-  std::map<Uuid, Time> strangers_;  ///< Keys that are not listed, and when that was seen.
-  std::set<Uuid> asked_about_;      ///< Keys that are being looked up.
+  bool changed_ = false;                            ///< Since it was told and saved.
+  std::map<Uuid, Time> strangers_;                  ///< Keys that are not listed, and when that was seen.
+  std::set<Uuid> asked_about_, peers_asked_about_;  ///< Keys that are being looked up.
+  Time warn_at_ = Time::min();
   Signal answered_;
   bool doubtful_ = false;  ///< There may be more revoked keys.
   Signal doubt_;

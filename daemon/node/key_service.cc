@@ -88,7 +88,7 @@ Result<void> KeyService::belong(const Uuid& ring, wire::Admission admission) {
 
 void KeyService::start(RingClient& client) {
   client_ = &client;
-  list_.start(client);
+
   tasks_.spawn("list the own key", join_members(client));
 }
 
@@ -121,6 +121,14 @@ std::optional<Error> KeyService::refusal(const Sender& sender, const wire::Reque
 void KeyService::heard(const Sender& sender, std::uint64_t revoked) {
   if (planted(Defect::revocation_not_told)) return;
   if (sender.role == Role::node && counted_role(sender.key, Role::node) == Role::node) list_.heard(revoked);
+}
+
+Result<Reply> KeyService::vouch(const wire::VouchRequest& request) const {
+  Uuid key;
+  if (!Uuid::parse(request.key(), key)) return Error{Errc::bad_message, "no key to vouch for"};
+  Reply reply;
+  reply.header.mutable_vouch()->set_role(static_cast<std::uint32_t>(list_.vouch(key)));
+  return reply;
 }
 
 // ---- Members ----

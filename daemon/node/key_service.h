@@ -31,6 +31,8 @@ class KeyService {
   awaitable<Result<void>> load() { return list_.load(); }
   /// The node is of this ring, which lets in whom `admission` says.
   Result<void> belong(const Uuid& ring, wire::Admission admission);
+  /// A node that comes back must be able to check its peers' keys before it is in the ring again.
+  void start_lookups(RingClient& client, KeyList::Peers peers) { list_.start(client, std::move(peers)); }
   void start(RingClient& client);
   awaitable<void> stop();
 
@@ -49,6 +51,7 @@ class KeyService {
   /// For the list of who did what: the sender has had something done that concerns the whole ring.
   void note(const Sender& sender, std::string what);
 
+  Result<Reply> vouch(const wire::VouchRequest& request) const;
   awaitable<Result<Reply>> enrol(wire::EnrolRequest request);
   awaitable<Result<Reply>> secure(wire::SecureRequest request, Sender sender);
 

@@ -344,15 +344,25 @@ awaitable<void> Leases::wait_for_letting_go() {
   co_await let_go_.wait_for(runtime_, kLettingGoPause);
 }
 
-awaitable<void> Leases::have_all_sent(Time until) {
-  std::vector<std::shared_ptr<Holder>> asked;
-  for (const auto& [incarnation, holder] : holders_) {
-    if (!runs(*holder)) continue;
-    ask_back(*holder, kAllUnsent, true);
-    asked.push_back(holder);
+awaitable<void> Leases::have_all_sent(Time until, Duration silence) {
+  std::set<Session> dirty;
+  for (const auto& [incarnation, holder] : holders_) dirty.insert(holder->session);
+
+  // A busy mount may let its lease run out, and come back under another incarnation. It is asked again then.
+  for (std::set<Incarnation> asked;; co_await wait_for_letting_go()) {
+    std::set<Session> heard;
+    for (const auto& [incarnation, holder] : holders_) {
+      if (!dirty.contains(holder->session) || runtime_.now() >= holder->renewed + silence) continue;
+      heard.insert(holder->session);
+      if (!runs(*holder)) continue;
+      if (asked.insert(incarnation).second)
+        ask_back(*holder, kAllUnsent, true);
+      else if (!holder->recalled.contains(kAllUnsent))
+        dirty.erase(holder->session);
+    }
+    std::erase_if(dirty, [&](Session session) { return !heard.contains(session); });
+    if (dirty.empty() || runtime_.now() >= until) co_return;
   }
-  const auto owes = [this](const auto& holder) { return runs(*holder) && holder->recalled.contains(kAllUnsent); };
-  while (runtime_.now() < until && std::ranges::any_of(asked, owes)) co_await wait_for_letting_go();
 }
 
 void Leases::began_to_lead(ArcNumber number) {

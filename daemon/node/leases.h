@@ -113,8 +113,8 @@ class Leases {
   bool is_waited_for(std::uint64_t ino) const { return writings_.contains(ino); }
   /// Waits until a mount has let go of something, but only for a moment.
   awaitable<void> wait_for_letting_go();
-  /// Asks all mounts with leases here to send what is unsent. Returns when they have, are silent, or at `until`.
-  awaitable<void> have_all_sent(Time until);
+  /// Asks all mounts with leases here to flush. Returns when each has, or has been silent for `silence`, or at `until`.
+  awaitable<void> have_all_sent(Time until, Duration silence);
 
   /// The term in which this node leads the arc. 0: it does not.
   std::uint64_t term_of(ArcNumber arc) const;

@@ -28,6 +28,8 @@ awaitable<Result<void>> LostNodes::load() {
     co_return Error{Errc::corrupt, "the list of lost nodes is damaged"};
   for (const auto& one : list.nodes())
     if (Uuid node; Uuid::parse(one.peer().node(), node)) lost_[node] = {endpoint_of(one.peer()), one.heard()};
+  for (const auto& one : list.fenced())
+    if (Uuid node; Uuid::parse(one, node)) fenced_.insert(node);
   co_return Result<void>();
 }
 
@@ -68,6 +70,7 @@ void LostNodes::add(const Uuid& node, const Endpoint& at, Duration silent_for) {
 }
 
 void LostNodes::met(const Uuid& node, const Endpoint& at) {
+  if (is_fenced(node)) return;
   if (!forgotten_.empty()) forgotten_.erase(node);
   if (lost_.empty()) return;
   const auto back = [&](const auto& one) { return one.first == node || one.second.at == at; };
@@ -82,12 +85,19 @@ awaitable<Result<void>> LostNodes::forget(Uuid node) {
   co_return co_await save();
 }
 
+awaitable<Result<void>> LostNodes::fence(Uuid node) {
+  fenced_.insert(node);
+  co_return co_await save();
+}
+
 wire::LostNodes LostNodes::list() const {
   wire::LostNodes list;
+  for (const auto& node : fenced_) list.add_fenced(node.bytes());
   for (const auto& [node, lost] : lost_) {
     auto& one = *list.add_nodes();
     *one.mutable_peer() = to_peer(node, lost.at);
     one.set_heard(lost.heard);
+    one.set_fenced(is_fenced(node));
   }
   return list;
 }

@@ -35,6 +35,9 @@ class LostNodes {
   void met(const Uuid& node, const Endpoint& at);
   /// Returns when the disk has forgotten it, too.
   awaitable<Result<void>> forget(Uuid node);
+  /// `chordfs recover` has let arcs go on without this node's vote, so it must never take part again.
+  awaitable<Result<void>> fence(Uuid node);
+  bool is_fenced(const Uuid& node) const { return fenced_.contains(node); }
   wire::LostNodes list() const;
 
  private:
@@ -50,6 +53,7 @@ class LostNodes {
   const Find find_;
   std::map<Uuid, Lost> lost_;
   std::set<Uuid> forgotten_;  ///< This node may see only afterwards that others have the copies.
+  std::set<Uuid> fenced_;
   bool unsaved_ = false;
   Signal changed_;
   TaskGroup tasks_;

@@ -11,6 +11,7 @@
 #include <string>
 
 #include "daemon/node/entrance.h"
+#include "daemon/node/identity_host.h"
 #include "daemon/node/node.h"
 #include "daemon/node/note_keeper.h"
 #include "daemon/node/options.h"
@@ -123,6 +124,10 @@ awaitable<int> run(Runtime& runtime, TcpTransport& transport, Disk& disk, Node& 
     if (const auto names = without_effect(options, *node.ring()); !names.empty())
       spdlog::warn("{}: ring {} was made with another value, which stays: only a new ring takes this{}", names,
                    node.ring_id().brief(), names.contains("--replicas") ? "; see chordfs replicas" : "");
+    if (const auto keys = directory_of_keys(options.data); keys != Keyring::usual_directory())
+      spdlog::warn(
+          "the keys are in {0}, because their usual place cannot be written: other programs need CHORDFS_KEYS={0}",
+          printable(keys.string()));
     if (node.ring()->admission() == wire::EVERYBODY)
       spdlog::warn(
           "whoever reaches this port can read, change and delete everything in ring {}: \"chordfs secure\" gives "
@@ -133,6 +138,7 @@ awaitable<int> run(Runtime& runtime, TcpTransport& transport, Disk& disk, Node& 
     waiting.spawn("look for twins", wait_for_twin(*twins, node, ended));
     waiting.spawn("wait for the node", wait_for_node(node, ended));
     result = co_await ended.wait();
+    if (result) co_await node.drain();
     notes.write();
     if (notes.noted().left) std::ignore = co_await remember_left(disk, notes.noted().ring, notes.noted().peers);
   }
@@ -159,7 +165,7 @@ int serve(const NodeOptions& options) {
   AsioRuntime runtime(io);
   const Inspection inspection(runtime);
   const auto limits = raised_limits();  // Raises the limit on open files, before the disk takes its share of them.
-  Keyring keyring(Keyring::usual_directory());
+  Keyring keyring(directory_of_keys(options.data));
   Guard guard(runtime, keyring);
   TcpTransport transport(runtime, "chordfs-node " CHORDFS_VERSION, &guard, limits);
   const IdentityNote note(options.notes, options.data);
@@ -178,6 +184,7 @@ int serve(const NodeOptions& options) {
       .relaxed = options.relaxed,
       .boot = boot_of_the_machine(),
       .zone = options.zone,
+      .host = options.host,
       .open_files_max = static_cast<std::uint64_t>(sysconf(_SC_OPEN_MAX)),
       .entries_max = options.entries_max,
       .new_ring = prepared->new_ring,
@@ -185,6 +192,7 @@ int serve(const NodeOptions& options) {
       .guard = &guard,
       .keep_level =
           [data = options.data](std::uint32_t level) { return mark_data_directory(data, format_of_level(level)); },
+      .fence = [&note](const Uuid& node) { return note.fence(node); },
       .evict_after = options.evict_after,
       .sweep_every = options.sweep_every};
   Node node(runtime, transport, *prepared->disk, std::move(config));

@@ -6,6 +6,8 @@
 
 #include "daemon/arc/keys.h"
 #include "daemon/store/log_record.h"
+#include "proto/base/at_once.h"
+#include "proto/wire/times.h"
 
 namespace chordfs {
 
@@ -14,6 +16,8 @@ namespace {
 constexpr Duration kSavePeersEvery = 1s;
 /// The last answers to `chordfs leave` go out before the process ends.
 constexpr Duration kFarewell = 2s;
+/// A stopping node waits for a mount on a busy machine until that has been silent for so long.
+constexpr Duration kDrainSilence = 3s;
 constexpr std::size_t kPeersSavedMax = 256;
 constexpr std::string_view kStoppedWell = "stopped";
 
@@ -82,13 +86,14 @@ awaitable<Result<void>> Node::start() {
     if (serving_) arcs_->died(at);
   });
   CO_TRY_VOID(co_await keys_.load());
+  CO_TRY_VOID(co_await lost_.load());
   CO_TRY_VOID(co_await enter_ring(identity));
   settings_->start();
   trees_->start();
   level_.start(*arcs_);
   keys_.start(*client_);
   garbage_->start();
-  CO_TRY_VOID(co_await lost_.load());
+
   lost_.start();
   tasks_.spawn("save peers", save_peers());
   serving_ = true;
@@ -195,6 +200,7 @@ void Node::make_ring(const wire::RingInfo& info) {
     config.admission = info.admission();
   }
   config.zone = config_.zone;
+  config.host = config_.host;
   config.peers = {info.peers().begin(), info.peers().end()};
   config.on_change = [this, told = std::move(config.on_change)] {
     if (order_) order_->changed();
@@ -202,6 +208,7 @@ void Node::make_ring(const wire::RingInfo& info) {
     if (told) told();
   };
   config.on_met = [this](const Uuid& node, const Endpoint& at) {
+    if (turn_away_fenced(node, at)) return;
     if (arcs_) arcs_->met(node, at);
     lost_.met(node, at);
   };
@@ -210,6 +217,7 @@ void Node::make_ring(const wire::RingInfo& info) {
 
 void Node::make_layers() {
   client_ = make_client();
+  keys_.start_lookups(*client_, [this] { return ring_->known_peers(); });
   order_ = std::make_unique<Order>(runtime_, transport_, *ring_);
   arcs_ = std::make_unique<Arcs>(
       runtime_, disk_, *blocks_, std::make_shared<const Tree>(map_, config_.level, config_.founder),
@@ -219,6 +227,7 @@ void Node::make_layers() {
                   .post =
                       [this](Endpoint to, Request request) {
                         request.header.set_ring(ring_id_.bytes());
+                        if (request.header.has_raft()) request.header.mutable_raft()->set_clock(runtime_.wall_now());
                         transport_.post(std::move(to), std::move(request));
                       },
                   .desired = [this](ArcNumber arc, Replicas members) { return desired(arc, std::move(members)); },
@@ -240,7 +249,7 @@ void Node::make_layers() {
     if (Uuid node; Uuid::parse(peer.node(), node)) arcs_->met(node, endpoint_of(peer));
   settings_ = std::make_unique<SettingsWatch>(*client_, [this] { settings_changed(); });
   trees_ = std::make_unique<TreeService>(
-      runtime_, *arcs_, *client_, *settings_,
+      runtime_, *arcs_, *client_, *settings_, clock_,
       TreeService::Options{.self = self_,
                            .entries_max = config_.entries_max,
                            .trim_every = config_.sweep_every,
@@ -273,6 +282,24 @@ bool Node::is_alone() const {
     for (const auto& successor : view.successors)
       if (successor.node.bytes() != self_.node()) return false;
   return true;
+}
+
+awaitable<void> Node::drain() {
+  if (!serving_ || left_) co_return;
+  std::set<Endpoint> found{config_.self};
+  for (const auto& arc : arcs_->all())
+    if (const auto leader = arcs_->hint(arc->number)) found.insert(endpoint_of(*leader));
+
+  const std::vector leaders(found.begin(), found.end());
+  std::ignore =
+      co_await at_once(runtime_, leaders.size(), leaders.size(), [&](std::size_t i) -> awaitable<Result<void>> {
+        Request request;
+        request.header.mutable_cut()->set_step(wire::CutRequest::FLUSH);
+        request.header.mutable_cut()->set_milliseconds(wire::milliseconds_of(kDrainSilence));
+        // A leader that does not answer cannot take the mounts' changes either.
+        std::ignore = co_await client_->call(leaders[i], std::move(request), kFlushTimeMax + kClientCallTimeout);
+        co_return Result<void>();
+      });
 }
 
 awaitable<void> Node::stop() {
@@ -311,6 +338,9 @@ awaitable<Result<Reply>> Node::call(wire::Peer to, Request request, Duration tim
 awaitable<std::optional<Arcs::Desired>> Node::desired(ArcNumber arc, Replicas members) {
   auto found = co_await order_->of(arc);
   if (!found) co_return std::nullopt;
+  std::vector<Position> nodes;
+  for (const auto& member : members) nodes.push_back({.id = {}, .node = member.node, .index = 0, .at = member.at});
+  auto described = co_await order_->describe(std::move(nodes));
   const auto point = map_.point(arc);
   auto distance = [&](const Candidate& candidate) {
     Uuid node;
@@ -334,10 +364,9 @@ awaitable<std::optional<Arcs::Desired>> Node::desired(ArcNumber arc, Replicas me
     const auto far = distance(candidate);
     candidates.emplace(far, std::move(candidate));
   }
-  for (const auto& member : members) {
-    Candidate candidate{.peer = to_peer(member.node, member.at)};
-    const auto far = distance(candidate);
-    candidates.emplace(far, std::move(candidate));
+  for (auto& member : described) {
+    const auto far = distance(member);
+    candidates.emplace(far, std::move(member)).first->second.is_member = true;
   }
   std::vector<Candidate> in_order;
   for (auto& [far, candidate] : candidates) in_order.push_back(std::move(candidate));
@@ -346,12 +375,37 @@ awaitable<std::optional<Arcs::Desired>> Node::desired(ArcNumber arc, Replicas me
   co_return desired;
 }
 
-awaitable<std::size_t> Node::nodes_without_me() {
-  auto found = co_await order_->of(0);
-  std::size_t nodes = 0;
-  if (found)
-    for (const auto& candidate : *found) nodes += !candidate.leaving && candidate.peer.node() != self_.node();
-  co_return nodes;
+awaitable<Result<std::size_t>> Node::nodes_without_me() {
+  // What this node remembers of the others may be seconds old, and they may have left meanwhile.
+  ++asked_to_leave_;
+  const AtEnd decided([this] { --asked_to_leave_; });
+  CO_TRY(const auto statuses, co_await client_->walk(false));
+  co_return static_cast<std::size_t>(std::ranges::count(statuses, false, &wire::Status::leaving));
+}
+
+bool Node::turn_away_fenced(const Uuid& node, const Endpoint& at) {
+  if (!lost_.is_fenced(node)) return false;
+  Request request;
+  request.header.set_ring(ring_id_.bytes());
+  request.header.mutable_forget_node()->set_node(node.bytes());
+  request.header.mutable_forget_node()->set_fence(true);
+  transport_.post(at, std::move(request));
+  return true;
+}
+
+awaitable<Result<void>> Node::forget(wire::ForgetNode request) {
+  Uuid node;
+  if (!Uuid::parse(request.node(), node)) co_return Error{Errc::bad_message, "no node to forget"};
+  if (!request.fence()) co_return co_await lost_.forget(node);
+
+  if (config_.fence)
+    if (auto noted = config_.fence(node); !noted) spdlog::warn("{}", noted.error().text());
+  if (request.node() != self_.node()) co_return co_await lost_.fence(node);
+  if (serving_)
+    fail({Errc::not_permitted,
+          "chordfs recover has given this node up, and the ring went on without it. Empty its data directory, and join "
+          "as a new node"});
+  co_return Result<void>();
 }
 
 awaitable<Result<Reply>> Node::leave(bool force) {
@@ -361,7 +415,8 @@ awaitable<Result<Reply>> Node::leave(bool force) {
     if (is_alone())
       co_return Error{Errc::not_permitted, "the last node cannot leave: nobody would hold its files. Stop it instead"};
     const auto promised = static_cast<std::size_t>(ring_->replicas());
-    if (auto rest = co_await nodes_without_me(); rest < promised && !force)
+    CO_TRY(const auto rest, co_await nodes_without_me());
+    if (rest < promised && !force && !leaving_)
       co_return Error{Errc::not_permitted,
                       fmt::format("{} node{} would remain, for {} copies of everything: add one first, or use --force",
                                   rest, rest == 1 ? "" : "s", promised)};

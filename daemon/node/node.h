@@ -17,6 +17,7 @@
 #include "daemon/node/key_service.h"
 #include "daemon/node/lost_nodes.h"
 #include "daemon/node/order.h"
+#include "daemon/node/ring_clock.h"
 #include "daemon/node/ring_level.h"
 #include "daemon/node/tree_service.h"
 #include "daemon/ring/ring.h"
@@ -36,7 +37,8 @@ struct NodeConfig {
   bool relaxed = false;  ///< --durability relaxed; likewise.
   /// Which boot of the machine this is: when another one wrote last, what was not synced is lost. Empty: not asked.
   std::string boot;
-  std::string zone;                         ///< Copies go to different zones where there are enough.
+  std::string zone;       ///< Copies go to different zones where there are enough.
+  std::string host = {};  ///< Within a zone, copies go to different hosts. Without a label the node is its own.
   std::uint64_t open_files_max = 0;         ///< Of the process, for `chordfs doctor`.
   std::uint64_t entries_max = kEntriesMax;  ///< Of a directory in one arc; one that has more is split.
   std::uint32_t level = kLevelCurrent;      ///< With which a new ring begins.
@@ -47,6 +49,8 @@ struct NodeConfig {
   Guard* guard = nullptr;
   /// Keeps older programs from opening this node's data; before the ring's level counts here.
   std::function<Result<void>(std::uint32_t)> keep_level;
+  /// Keeps a node that `chordfs recover` has given up from starting on this machine.
+  std::function<Result<void>(const Uuid&)> fence = nullptr;
   Duration evict_after = 60s;  ///< How long a node may be silent before its copies are made elsewhere.
   /// Pause between two searches for blocks that no file names, and for old values that no snapshot needs.
   Duration sweep_every = 600s;
@@ -61,6 +65,8 @@ class Node {
   ~Node();
 
   awaitable<Result<void>> start();
+  /// Call before a clean stop: mounts flush what they have not sent, which may need this node's vote.
+  awaitable<void> drain();
   awaitable<void> stop();
 
   /// Returns when the node is to end by itself: nothing if it has left the ring, or what broke.
@@ -103,9 +109,13 @@ class Node {
   awaitable<Result<Reply>> get_block(wire::GetBlock get);
   awaitable<Result<Reply>> drop_blocks(wire::DropBlock drop);
   void add_work(wire::NodeWork& work) const;
+  awaitable<Result<void>> forget(wire::ForgetNode request);
+  void receive(const wire::RaftFrame& frame);
+  /// Returns true, and tells the node to stop, if `chordfs recover` has given it up.
+  bool turn_away_fenced(const Uuid& node, const Endpoint& at);
   awaitable<Result<Reply>> leave(bool force);
   /// How many nodes would hold the arcs if this one left.
-  awaitable<std::size_t> nodes_without_me();
+  awaitable<Result<std::size_t>> nodes_without_me();
 
   awaitable<std::optional<Arcs::Desired>> desired(ArcNumber arc, Replicas members);
   awaitable<Result<Reply>> call(wire::Peer to, Request request, Duration timeout);
@@ -133,8 +143,11 @@ class Node {
   RingLevel level_;
   KeyService keys_;
   LostNodes lost_;
+  RingClock clock_{runtime_};
   bool serving_ = false;
   bool leaving_ = false;
+  int asked_to_leave_ =
+      0;  ///< So many requests to leave are being decided. Other nodes must not count on this one meanwhile.
   bool left_ = false;
   bool boot_noted_ = false;
   OneShot<Result<void>> ended_;

@@ -67,6 +67,7 @@ std::optional<ArcNumber> led_arc(const wire::Request& request) {
     case wire::Request::kSecure:
     case wire::Request::kForgetNode:
     case wire::Request::kCut:
+    case wire::Request::kVouch:
     case wire::Request::KIND_NOT_SET:
       break;
   }
@@ -155,6 +156,7 @@ awaitable<Result<Reply>> Node::dispatch(Request request, Sender sender) {
     case wire::Request::kSecure:
     case wire::Request::kForgetNode:
     case wire::Request::kCut:
+    case wire::Request::kVouch:
     case wire::Request::KIND_NOT_SET:
       break;
   }
@@ -167,6 +169,13 @@ awaitable<Result<Reply>> Node::renew_leases(wire::RenewLeases request) {
   CO_TRY(auto reply, co_await trees_->renew_leases(std::move(request)));
   reply.header.mutable_leases()->set_peers(ring_->peer_changes());
   co_return reply;
+}
+
+void Node::receive(const wire::RaftFrame& frame) {
+  Uuid from;
+  if (!Uuid::parse(frame.from().node(), from) || turn_away_fenced(from, endpoint_of(frame.from()))) return;
+  clock_.heard(from, frame.clock());
+  arcs_->receive(frame);
 }
 
 /// What is not for the ring's own maintenance.
@@ -198,7 +207,7 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
     case wire::Request::kDropBlock:
       co_return co_await drop_blocks(std::move(*header.mutable_drop_block()));
     case wire::Request::kRaft:
-      arcs_->receive(header.raft());
+      receive(header.raft());
       co_return reply;
     case wire::Request::kArcPage:
       co_return co_await arcs_->page(std::move(*header.mutable_arc_page()));
@@ -226,12 +235,11 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
       co_return co_await level_.upgrade(header.upgrade());
     case wire::Request::kEnrol:
       co_return co_await keys_.enrol(std::move(*header.mutable_enrol()));
-    case wire::Request::kForgetNode: {
-      Uuid node;
-      if (!Uuid::parse(header.forget_node().node(), node)) co_return Error{Errc::bad_message, "no node to forget"};
-      CO_TRY_VOID(co_await lost_.forget(node));
+    case wire::Request::kForgetNode:
+      CO_TRY_VOID(co_await forget(header.forget_node()));
       co_return reply;
-    }
+    case wire::Request::kVouch:
+      co_return keys_.vouch(header.vouch());
     case wire::Request::kCut:
       CO_TRY_VOID(co_await trees_->cut_gate().take_step(std::move(*header.mutable_cut())));
       co_return reply;
@@ -328,7 +336,7 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   wire::Status status;
   *status.mutable_peer() = self_;
   status.set_version(config_.version);
-  status.set_leaving(leaving_);
+  status.set_leaving(leaving_ || asked_to_leave_ > 0);
   for (auto& view : ring_->neighbours()) *status.add_positions() = std::move(view);
   *status.mutable_lookups() = to_wire(ring_->lookups());
   if (request.fingers()) add_fingers(*ring_, status);
@@ -339,6 +347,7 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   status.set_replicas(static_cast<std::uint32_t>(ring_->replicas()));
   status.set_relaxed(ring_->relaxed());
   status.set_zone(config_.zone);
+  status.set_host(config_.host);
   status.set_open_files_max(config_.open_files_max);
   status.set_clock(runtime_.wall_now());
   *status.mutable_lost() = lost_.list().nodes();

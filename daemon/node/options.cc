@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cctype>
 
+#include "daemon/node/identity_host.h"
 #include "daemon/node/order.h"
 #include "proto/base/command_line.h"
 #include "proto/base/printable.h"
@@ -118,6 +119,10 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
               "What this node shares its fate with (a rack, a room): copies go to different zones")
       .value_name("LABEL");
   arguments
+      .option("--host", options.host,
+              "Which machine this node runs on: copies go to different ones (default: from its name and machine-id)")
+      .value_name("LABEL");
+  arguments
       .option("--evict-after", evict_after,
               "Seconds that a node may be silent before its copies are made elsewhere (default: 60)")
       .value_name("SECONDS");
@@ -172,6 +177,9 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
                            options.replicas, options.replicas, options.replicas - 1)));
   if (!is_label(options.zone))
     return std::unexpected(refuse(fmt::format("--zone: up to {} printable ASCII characters", kZoneBytesMax)));
+  if (!is_label(options.host))
+    return std::unexpected(refuse(fmt::format("--host: up to {} printable ASCII characters", kZoneBytesMax)));
+  if (options.host.empty()) options.host = label_of_host();
   if (evict_after < 1 || evict_after > kSecondsMax)
     return std::unexpected(refuse(fmt::format("--evict-after: seconds, from 1 to {}", kSecondsMax)));
   options.evict_after = std::chrono::seconds(evict_after);

@@ -30,7 +30,7 @@ struct NodeOptions {
   int positions = 8;
   int replicas = 3;
   bool relaxed = false;
-  std::string zone;
+  std::string zone, host;
   std::uint64_t entries_max = kEntriesMax;
   Duration join_wait = 30s;  ///< For a PEER that does not answer yet.
   Duration evict_after = 60s;

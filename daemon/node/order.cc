@@ -12,18 +12,7 @@ namespace {
 constexpr Duration kForgetAfter = 60s;
 constexpr std::size_t kForgetFrom = 1024;
 
-/// Zones of these that are not in `taken`; each without a label counts for itself.
-std::size_t other_zones(std::span<const Candidate* const> candidates, const std::set<std::string>& taken) {
-  std::set<std::string> zones;
-  std::size_t unlabelled = 0;
-  for (const Candidate* candidate : candidates) {
-    if (candidate->zone.empty())
-      ++unlabelled;
-    else if (!taken.contains(candidate->zone))
-      zones.insert(candidate->zone);
-  }
-  return zones.size() + unlabelled;
-}
+constexpr Duration kAskUnknownEvery = 1s;
 
 /// The first position of each node, in order.
 std::vector<Position> distinct(const std::vector<Position>& positions) {
@@ -41,25 +30,6 @@ void link(Links& links, const Id& from, const Position& to) {
 }
 
 }  // namespace
-
-std::vector<wire::Peer> choose(const std::vector<Candidate>& candidates, int replicas) {
-  std::vector<const Candidate*> staying;
-  for (const Candidate& candidate : candidates)
-    if (!candidate.leaving) staying.push_back(&candidate);
-  std::vector<wire::Peer> chosen;
-  std::set<std::string> taken;
-  std::span<const Candidate* const> rest = staying;
-  while (!rest.empty() && std::ssize(chosen) < replicas) {
-    const Candidate& candidate = *rest.front();
-    rest = rest.subspan(1);
-    auto places = static_cast<std::size_t>(replicas) - chosen.size();
-    // A second one of its zone: only where those behind it cannot fill every place with a zone of its own.
-    if (taken.contains(candidate.zone) && other_zones(rest, taken) >= places) continue;
-    if (!candidate.zone.empty()) taken.insert(candidate.zone);
-    chosen.push_back(candidate.peer);
-  }
-  return chosen;
-}
 
 Links links_of(const std::vector<View>& views) {
   Links links;
@@ -99,19 +69,54 @@ Order::Order(Runtime& runtime, Transport& transport, Ring& ring)
 awaitable<Result<std::vector<Candidate>>> Order::of(ArcNumber arc) {
   CO_TRY(auto nodes, co_await nodes_of(arc));
   co_await learn(nodes);
+  auto candidates = candidates_of(nodes);
+  if (nodes.size() < wanted() || !lacks_domains(candidates, ring_.replicas())) co_return candidates;
+
+  if (runtime_.now() >= census_due_ && !tasks_.stopping()) {
+    census_due_ = Time::max();
+    tasks_.spawn("take a census", take_census());
+  }
+  std::ranges::move(from_other_domains(candidates, candidates_of(census_), ring_.replicas()),
+                    std::back_inserter(candidates));
+  co_return candidates;
+}
+
+awaitable<std::vector<Candidate>> Order::describe(std::vector<Position> members) {
+  co_await learn(members);
+  co_return candidates_of(members);
+}
+
+std::vector<Candidate> Order::candidates_of(const std::vector<Position>& nodes) const {
   std::vector<Candidate> candidates;
   for (const Position& node : nodes) {
-    auto& candidate = candidates.emplace_back();
-    candidate.peer = to_peer(node.node, node.at);
+    auto& candidate = candidates.emplace_back(Candidate{.peer = to_peer(node.node, node.at), .is_known = false});
     if (ring_.is_self(node.node)) {
       candidate.zone = ring_.zone();
+      candidate.host = ring_.host();
       candidate.leaving = ring_.leaving();
+      candidate.is_known = true;
     } else if (auto known = about_.find(node.node); known != about_.end()) {
       candidate.zone = known->second.zone;
+      candidate.host = known->second.host;
       candidate.leaving = known->second.leaving;
+      candidate.is_known = known->second.answered;
     }
   }
-  co_return candidates;
+  return candidates;
+}
+
+awaitable<void> Order::take_census() {
+  constexpr auto kAll = std::numeric_limits<std::size_t>::max();
+  const Id key = ArcMap(ring_.arc_bits()).point(0);
+  if (auto run = co_await look_further(follow(links_of(ring_.members()), key, kAll), key, kAll, kCensusLookupsMax)) {
+    auto nodes = distinct(run->positions);
+    for (const auto& node : nodes) {
+      if (ring_.is_self(node.node)) continue;
+      while (!tasks_.stopping() && !ask(node)) co_await answered_.wait_for(runtime_, kPingTimeout);
+    }
+    census_ = std::move(nodes);
+  }
+  census_due_ = runtime_.now() + std::max<Duration>(kOrderKeptFor, std::ssize(census_) * kCensusPerNode);
 }
 
 void Order::changed() {
@@ -140,7 +145,7 @@ awaitable<Result<std::vector<Position>>> Order::nodes_of(ArcNumber arc) {
     co_return kept->second.nodes;
 
   const auto before = changes_;
-  CO_TRY(run, co_await look_further(key, std::move(run)));
+  CO_TRY(run, co_await look_further(std::move(run), key, wanted(), kOrderLookupsMax));
   auto nodes = distinct(run.positions);
   if (before == changes_) {
     if (kept_.size() >= kOrdersMax) kept_.clear();
@@ -163,8 +168,8 @@ std::size_t Order::wanted() const {
 }
 
 /// Lookups of the identifier after the last one known, each of which brings its owner's list.
-awaitable<Result<Run>> Order::look_further(Id key, Run run) {
-  for (int lookups = 0; !run.enough && lookups < kOrderLookupsMax; ++lookups) {
+awaitable<Result<Run>> Order::look_further(Run run, Id key, std::size_t nodes, int lookups_max) {
+  for (int lookups = 0; !run.enough && lookups < lookups_max; ++lookups) {
     auto& list = run.positions;
     CO_TRY(Found found, co_await ring_.find_successor(list.empty() ? key : list.back().id.plus_power(0)));
     const auto length = list.size();
@@ -173,7 +178,7 @@ awaitable<Result<Run>> Order::look_further(Id key, Run run) {
       if (!list.empty() && !between(list.back().id, p.id, list.front().id)) break;
       list.push_back(p);
     }
-    run.enough = list.size() == length || distinct(list).size() >= wanted();
+    run.enough = list.size() == length || (list.size() >= nodes && distinct(list).size() >= nodes);
   }
   co_return run;
 }
@@ -183,7 +188,7 @@ awaitable<void> Order::learn(std::vector<Position> nodes) {
   for (const Position& node : nodes) {
     if (ring_.is_self(node.node)) continue;
     const auto& known = about(node.node);
-    bool fresh = known.asked_ever && runtime_.now() - known.asked < kZoneKeptFor;
+    bool fresh = known.asked_ever && runtime_.now() - known.asked < (known.answered ? kZoneKeptFor : kAskUnknownEvery);
     bool news = !known.asked_ever;
     if (!fresh && ask(node) && news) wait = true;
   }
@@ -220,6 +225,8 @@ awaitable<void> Order::ping(Position node) {
   if (reply && reply->header.ping().peer().node() == node.node.bytes()) {
     const auto& ping = reply->header.ping();
     known.zone = ping.zone().size() <= kZoneBytesMax ? ping.zone() : "";
+    known.host = ping.host().size() <= kZoneBytesMax ? ping.host() : "";
+    known.answered = true;
     known.leaving = ping.leaving();
   }
   answered_.notify_all();

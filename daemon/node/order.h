@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "daemon/node/failure_domains.h"
 #include "daemon/ring/ring.h"
 #include "proto/base/task.h"
 #include "proto/rpc/transport.h"
@@ -33,15 +34,9 @@ inline constexpr Duration kOrderKeptFor = 3s;
 inline constexpr Duration kZoneKeptFor = 10s;
 inline constexpr Duration kPingTimeout = 500ms;
 
-struct Candidate {
-  wire::Peer peer;
-  std::string zone;  ///< Empty: none was given, or it is not known yet.
-  bool leaving = false;
-};
-
-/// Who should hold an arc: the first `replicas` that do not leave, in Chord order. Where there are enough labels no two
-/// of them stand in one zone; else every zone has one before any has two. No label is a zone of one's own. Pure.
-std::vector<wire::Peer> choose(const std::vector<Candidate>& candidates, int replicas);
+/// A census of all nodes is repeated after so long for each node that it found, and at most every kOrderKeptFor.
+inline constexpr Duration kCensusPerNode = 500ms;
+inline constexpr int kCensusLookupsMax = 4096;
 
 /// What a node's own positions know of who follows whom: an identifier, and the position after it. Where their views
 /// differ, the nearest one counts. Pure.
@@ -61,7 +56,10 @@ class Order {
 
   /// Distinct nodes clockwise from the arc's point, in Chord order: those that may matter (up to kOrderNodes), or all
   /// there are. This node may be among them. Whether they live is not asked: the ring drops who does not.
+  /// If these lack failure domains, nodes of further domains follow them, from a census that runs in the background.
   awaitable<Result<std::vector<Candidate>>> of(ArcNumber arc);
+  /// Returns what is known of the arc's members, which the ring may not see at this moment.
+  awaitable<std::vector<Candidate>> describe(std::vector<Position> members);
   /// The ring has changed: what was found in it is found again.
   void changed();
   /// A node has said so itself, in another message: no need to wait for the next ping.
@@ -75,7 +73,8 @@ class Order {
   };
   /// What is known of another node.
   struct About {
-    std::string zone;
+    std::string zone, host;
+    bool answered = false;
     bool leaving = false;
     bool asking = false;
     bool asked_ever = false;
@@ -84,7 +83,9 @@ class Order {
 
   awaitable<Result<std::vector<Position>>> nodes_of(ArcNumber arc);
   std::size_t wanted() const;
-  awaitable<Result<Run>> look_further(Id key, Run run);
+  awaitable<Result<Run>> look_further(Run run, Id key, std::size_t nodes, int lookups_max);
+  awaitable<void> take_census();
+  std::vector<Candidate> candidates_of(const std::vector<Position>& nodes) const;
   awaitable<void> learn(std::vector<Position> nodes);
   bool ask(const Position& node);
   awaitable<void> ping(Position node);
@@ -98,6 +99,8 @@ class Order {
   std::uint64_t changes_ = 0;
   Time changed_{};  ///< The last of them.
   std::map<Uuid, About> about_;
+  std::vector<Position> census_;
+  Time census_due_{};
   Signal answered_;
   TaskGroup tasks_;
 };

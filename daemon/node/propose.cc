@@ -36,7 +36,7 @@ bool is_chore(const wire::Operation& operation) {
 
 awaitable<Result<wire::Answer>> propose(Runtime& runtime, Arcs& arcs, ArcNumber arc, wire::Operation operation,
                                         Duration within) {
-  operation.set_now(runtime.wall_now());
+  if (operation.now() == 0) operation.set_now(runtime.wall_now());
   if (is_chore(operation)) ++runtime.counts().of("entries for chores");
   // What others rest upon (steps of transactions, sessions, what may be deleted, locks) is never late.
   const bool locks = std::ranges::any_of(operation.execute().steps(), &wire::Step::has_set_lock);

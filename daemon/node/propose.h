@@ -12,7 +12,7 @@ namespace chordfs {
 /// Proposes in an arc led here, and starts the work that the answer says is left to do: TreeService::propose.
 using Propose = std::function<awaitable<Result<wire::Answer>>(ArcNumber, wire::Operation)>;
 
-/// Stamps the time, commits, parses the answer.
+/// Stamps the time if the operation has none, commits, parses the answer.
 awaitable<Result<wire::Answer>> propose(Runtime& runtime, Arcs& arcs, ArcNumber arc, wire::Operation operation,
                                         Duration within = kAnswerWithin);
 awaitable<Result<wire::QueryAnswer>> ask(Arcs& arcs, ArcNumber arc, wire::Query query, Duration within = kAnswerWithin,

@@ -60,8 +60,7 @@ bool SnapshotTaker::has_work() const {
   std::set<std::uint64_t> dirs;
   for (const auto& snapshot : settings.snapshots()) dirs.insert(snapshot.dir());
   return settings.decided_cut() != settings.last_cut() || std::ranges::any_of(settings.snapshots(), waits) ||
-         std::ranges::any_of(settings.schedules(),
-                             [this](const auto& one) { return is_due(one, runtime_.wall_now()); }) ||
+         std::ranges::any_of(settings.schedules(), [this](const auto& one) { return is_due(one, clock_.now()); }) ||
          std::ranges::any_of(settings.marked(), [&](auto dir) { return !dirs.contains(dir); });
 }
 
@@ -82,7 +81,7 @@ awaitable<void> SnapshotTaker::rounds() {
 }
 
 void SnapshotTaker::look_at_clock(wire::RingSettings& settings) {
-  const auto now = runtime_.wall_now();
+  const auto now = clock_.now();
   // No earlier attempt can succeed any more: this node has ended it, or has taken over from the one that made it.
   settings.set_decided_cut(settings.last_cut());
   for (auto& snapshot : *settings.mutable_snapshots())
@@ -139,7 +138,10 @@ awaitable<Result<void>> SnapshotTaker::take(wire::RingSettings settings) {
       snapshot.set_cut(number);
       snapshot.set_at(at);
     }
-    drop_surplus(wanted);
+    drop_surplus(wanted, [this](const wire::Schedule& schedule) {
+      // A clock that jumps makes snapshots due too early, and these must not push out the older ones.
+      return clock_.can_measure(std::chrono::seconds(schedule.every_seconds())) ? schedule.keep() : 2 * schedule.keep();
+    });
     return Result<void>();
   }));
   co_return Result<void>();
@@ -186,7 +188,7 @@ awaitable<Result<std::int64_t>> SnapshotTaker::cut(std::uint64_t number) {
   }
   CO_TRY_VOID(co_await tell_all(leaders, wire::CutRequest::FLUSH, number));
   auto done = co_await tell_all(leaders, wire::CutRequest::QUIET, number);
-  const auto at = runtime_.wall_now();
+  const auto at = clock_.now();
   if (done) done = co_await tell_all(leaders, wire::CutRequest::CUT, number);
   const auto released = co_await tell_all(leaders, wire::CutRequest::RELEASE, number);
   CO_TRY_VOID(std::move(done));

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "daemon/arc/arcs.h"
+#include "daemon/node/ring_clock.h"
 #include "daemon/node/settings_watch.h"
 #include "proto/client/ring_client.h"
 
@@ -17,8 +18,8 @@ namespace chordfs {
 
 class SnapshotTaker {
  public:
-  SnapshotTaker(Runtime& runtime, Arcs& arcs, RingClient& client, const SettingsWatch& settings)
-      : runtime_(runtime), arcs_(arcs), client_(client), settings_(settings), tasks_(runtime) {}
+  SnapshotTaker(Runtime& runtime, Arcs& arcs, RingClient& client, const SettingsWatch& settings, RingClock& clock)
+      : runtime_(runtime), arcs_(arcs), client_(client), settings_(settings), clock_(clock), tasks_(runtime) {}
 
   void start() { tasks_.spawn("take snapshots", rounds()); }
   awaitable<void> stop();
@@ -44,6 +45,7 @@ class SnapshotTaker {
   Arcs& arcs_;
   RingClient& client_;
   const SettingsWatch& settings_;
+  RingClock& clock_;
   int failures_ = 0;  ///< In a row. With each, programs may be kept waiting for longer.
   std::string last_failure_;
   Signal news_;

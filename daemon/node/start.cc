@@ -106,6 +106,7 @@ awaitable<Result<Prepared>> prepare(Runtime& runtime, Transport& transport, Guar
     CO_TRY(belongs, co_await read_belongs(*prepared.disk));
   }
   if (belongs.ring) {
+    CO_TRY_VOID(note.check_not_fenced(belongs.node));
     CO_TRY_VOID(may_come_back(wishes_of(options), *belongs.ring));
     CO_TRY_VOID(find_key(guard, *belongs.ring, options));
     CO_TRY_VOID(co_await is_the_only_one(runtime, transport, options, belongs));

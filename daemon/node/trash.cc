@@ -22,10 +22,12 @@ constexpr Duration kLogGivingWayEvery = 1h;
 constexpr int kExpiriesAtOnce = 20;
 }  // namespace
 
-Trash::Trash(Runtime& runtime, Arcs& arcs, const SettingsWatch& settings, Options options, Propose propose)
+Trash::Trash(Runtime& runtime, Arcs& arcs, const SettingsWatch& settings, RingClock& clock, Options options,
+             Propose propose)
     : runtime_(runtime),
       arcs_(arcs),
       settings_(settings),
+      clock_(clock),
       options_(std::move(options)),
       propose_(std::move(propose)),
       tasks_(runtime) {}
@@ -43,13 +45,13 @@ Duration Trash::keep() const {
 }
 
 std::int64_t Trash::keep_after() const {
-  const auto now = runtime_.wall_now();
+  const auto now = clock_.now();
   const bool gave_up_all =
       runtime_.now() < short_at_ + 2 * kShortageEvery && now - given_up_to_ < (2 * kKeptAtLeast).count();
   // Then also those go that were removed while a clock was far ahead.
   if (gave_up_all || (settings_.is_sure() && keep() == Duration::zero()))
     return std::numeric_limits<std::int64_t>::max();
-  return std::max(std::min(given_up_to_, now), settings_.is_sure() ? now - keep().count() : 0);
+  return std::max(std::min(given_up_to_, now), settings_.is_sure() ? clock_.at_least_ago(keep()) : 0);
 }
 
 void Trash::look_at_own_disk() {
@@ -70,7 +72,7 @@ void Trash::heard(std::uint64_t shortages) {
 
 void Trash::give_way() {
   short_at_ = runtime_.now();
-  const auto now = runtime_.wall_now();
+  const auto now = clock_.now();
   given_up_to_ = now - std::clamp<std::int64_t>(now - given_up_to_, 0, keep().count()) / 2;
 }
 
@@ -108,9 +110,9 @@ awaitable<bool> Trash::look(ArcNumber arc) {
 
 awaitable<void> Trash::expire(ArcNumber arc) {
   for (int portion = 0; portion < kExpiriesAtOnce; ++portion) {
-    const auto before = keep_after(), now = runtime_.wall_now();
+    const auto before = keep_after(), now = clock_.now();
     // Names stay up to a hundredth of their time longer, so that many go in one log entry.
-    const auto grace = portion == 0 && before < now ? (now - before) / 100 : 0;
+    const auto grace = portion == 0 && before < now ? std::min(now - before, keep().count()) / 100 : 0;
     const auto had = filled_.at(arc);
     if (had.oldest() >= before - grace) co_return;
     if (std::min(had.oldest(), now) > now - keep().count() && runtime_.now() >= logged_at_ + kLogGivingWayEvery) {

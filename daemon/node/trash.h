@@ -15,6 +15,7 @@
 
 #include "daemon/arc/arcs.h"
 #include "daemon/node/propose.h"
+#include "daemon/node/ring_clock.h"
 #include "daemon/node/settings_watch.h"
 #include "proto/wire/rpc.pb.h"
 
@@ -26,7 +27,8 @@ class Trash {
     Duration keep{};                          ///< Unless the ring's settings say otherwise.
     std::function<void(std::uint64_t)> tell;  ///< Passes the count of shortages on to other nodes.
   };
-  Trash(Runtime& runtime, Arcs& arcs, const SettingsWatch& settings, Options options, Propose propose);
+  Trash(Runtime& runtime, Arcs& arcs, const SettingsWatch& settings, RingClock& clock, Options options,
+        Propose propose);
 
   void start() { tasks_.spawn("empty the trash", rounds()); }
   awaitable<void> stop();
@@ -56,6 +58,7 @@ class Trash {
   Runtime& runtime_;
   Arcs& arcs_;
   const SettingsWatch& settings_;
+  RingClock& clock_;
   const Options options_;
   const Propose propose_;
   std::map<ArcNumber, wire::TrashUsage> filled_;

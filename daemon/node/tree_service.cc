@@ -30,12 +30,13 @@ bool unlinks_file(const wire::Step& step) {
 }
 }  // namespace
 
-TreeService::TreeService(Runtime& runtime, Arcs& arcs, RingClient& client, SettingsWatch& settings,
+TreeService::TreeService(Runtime& runtime, Arcs& arcs, RingClient& client, SettingsWatch& settings, RingClock& clock,
                          const Options& options)
     : runtime_(runtime),
       arcs_(arcs),
       client_(client),
       settings_(settings),
+      clock_(clock),
       self_(options.self),
       chores_(runtime, [this] { do_chores(); }),
       locks_(runtime, arcs),
@@ -43,13 +44,13 @@ TreeService::TreeService(Runtime& runtime, Arcs& arcs, RingClient& client, Setti
       transactions_(runtime, arcs, client, proposer()),
       sessions_(runtime, arcs, client, chores_, open_files_, locks_, proposer()),
       owners_(client),
-      trash_(runtime, arcs, settings, options.trash, proposer()),
+      trash_(runtime, arcs, settings, clock, options.trash, proposer()),
       outboxes_(runtime, arcs, client, sessions_, open_files_, leases_, trash_, proposer()),
       splitter_(runtime, arcs, client, options.entries_max, changer()),
       sums_(runtime, arcs, client, proposer()),
       name_walk_(runtime, arcs, client, proposer(), changer()),
       gate_(runtime, arcs, leases_, transactions_, proposer()),
-      taker_(runtime, arcs, client, settings),
+      taker_(runtime, arcs, client, settings, clock),
       trimmer_(runtime, arcs, client, settings, trash_, options.trim_every, proposer()),
       tasks_(runtime) {}
 
@@ -134,6 +135,7 @@ awaitable<Result<wire::Answer>> TreeService::propose(ArcNumber arc, wire::Operat
   const bool notes_sums = operation.has_note_sums(), puts_settings = operation.has_put_settings();
   // These change how much is in the trash, which `df` shows.
   const bool moves_orphans = operation.has_purge() || std::ranges::any_of(operation.execute().steps(), revives);
+  operation.set_now(clock_.now());
   auto answer = co_await chordfs::propose(runtime_, arcs_, arc, std::move(operation), within);
   if (prepares && answer.code() == Errc::timed_out) transactions_.unanswered(arc);
   // Also without an answer: the operation may have happened, and have filled the outbox.

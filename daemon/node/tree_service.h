@@ -17,6 +17,7 @@
 #include "daemon/node/mount_reports.h"
 #include "daemon/node/name_walk.h"
 #include "daemon/node/outboxes.h"
+#include "daemon/node/ring_clock.h"
 #include "daemon/node/session_owners.h"
 #include "daemon/node/session_watch.h"
 #include "daemon/node/settings_watch.h"
@@ -39,7 +40,8 @@ class TreeService {
     Duration trim_every{};
     Trash::Options trash;
   };
-  TreeService(Runtime& runtime, Arcs& arcs, RingClient& client, SettingsWatch& settings, const Options& options);
+  TreeService(Runtime& runtime, Arcs& arcs, RingClient& client, SettingsWatch& settings, RingClock& clock,
+              const Options& options);
 
   void start();
   awaitable<void> stop();
@@ -130,6 +132,7 @@ class TreeService {
   Arcs& arcs_;
   RingClient& client_;
   SettingsWatch& settings_;
+  RingClock& clock_;
   const wire::Peer self_;
   Chores chores_;
   LockService locks_;

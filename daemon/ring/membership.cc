@@ -18,6 +18,9 @@ constexpr std::size_t kWalkMax = 64;          // Positions between where a looku
 constexpr std::size_t kIntroductionsMax = 8;  // More are known only in rings that are not small.
 constexpr std::size_t kLeaveTellsMax = 3;     // Successors that a leaver tries to reach until one answers.
 
+/// A node on a loaded machine gets up to so long to answer one that joins.
+constexpr Duration kJoinTimeoutMax = 8s;
+
 Error in_flux(const Id& id) {
   return {Errc::busy, fmt::format("join {}: the ring is changing there", id.brief())};
 }
@@ -32,14 +35,18 @@ const Position& next_after(const View& view, const Id& id) {
 
 awaitable<Result<void>> Ring::join(std::vector<Endpoint> via) {
   Time deadline = runtime_.now() + config_.join_for;
-  CO_TRY(std::vector<Endpoint> seeds, co_await introduce(std::move(via), deadline));
-  co_return co_await enter(std::move(seeds), deadline);
+  for (auto timeout = config_.call_timeout;; timeout *= 2) {
+    auto seeds = co_await introduce(via, deadline, timeout);
+    if (seeds) co_return co_await enter(*std::move(seeds), deadline);
+    const bool silent = seeds.code() == Errc::timed_out || seeds.code() == Errc::unreachable;
+    if (!silent || timeout >= kJoinTimeoutMax) co_return std::move(seeds).error();
+  }
 }
 
 awaitable<Result<void>> Ring::resume(std::vector<Endpoint> via) {
   doors_ = via;
   if (!via.empty()) {
-    auto named = co_await introduce(via, runtime_.now());
+    auto named = co_await introduce(via, runtime_.now(), config_.call_timeout);
     const auto code = named.code();
     if (code == Errc::wrong_ring || code == Errc::not_permitted || code == Errc::cancelled)
       co_return std::move(named).error();
@@ -48,7 +55,7 @@ awaitable<Result<void>> Ring::resume(std::vector<Endpoint> via) {
     if (via.size() < kResumePeersMax) via.push_back(peer.at);
   const Time deadline = runtime_.now() + config_.join_for;
   while (!via.empty()) {
-    auto seeds = co_await introduce(via, runtime_.now() + kResumeFor);
+    auto seeds = co_await introduce(via, runtime_.now() + kResumeFor, config_.call_timeout);
     // Whoever is refused by all would else found a ring of his own.
     if (seeds.code() == Errc::cancelled || seeds.code() == Errc::not_permitted) co_return std::move(seeds).error();
     // In part in the ring, we are the way into it for the rest of our positions.
@@ -67,17 +74,17 @@ awaitable<Result<void>> Ring::resume(std::vector<Endpoint> via) {
 // Nobody else knows where it is.
 awaitable<void> Ring::try_doors() {
   for (const auto& door : std::vector<Endpoint>(doors_)) {
-    const auto told = co_await ask_ring_info(door);
+    const auto told = co_await ask_ring_info(door, config_.call_timeout);
     if (told || told.code() == Errc::wrong_ring) std::erase(doors_, door);
   }
 }
 
-awaitable<Result<std::vector<Endpoint>>> Ring::introduce(std::vector<Endpoint> via, Time deadline) {
+awaitable<Result<std::vector<Endpoint>>> Ring::introduce(std::vector<Endpoint> via, Time deadline, Duration timeout) {
   for (;;) {
     Error first{Errc::invalid, "no node to join through"};
     bool busy = false;
     for (const Endpoint& at : via) {
-      auto seeds = co_await ask_ring_info(at);
+      auto seeds = co_await ask_ring_info(at, timeout);
       if (seeds) co_return seeds;
       busy = busy || seeds.code() == Errc::busy;
       // Of several complaints, the one about a node that answered helps most.
@@ -88,10 +95,10 @@ awaitable<Result<std::vector<Endpoint>>> Ring::introduce(std::vector<Endpoint> v
   }
 }
 
-awaitable<Result<std::vector<Endpoint>>> Ring::ask_ring_info(Endpoint at) {
+awaitable<Result<std::vector<Endpoint>>> Ring::ask_ring_info(Endpoint at, Duration timeout) {
   Request message{request(), {}};
   *message.header.mutable_ring_info()->mutable_joiner() = config_.self;
-  auto called = co_await transport_.call(at, std::move(message), config_.call_timeout);
+  auto called = co_await transport_.call(at, std::move(message), timeout);
   auto reply = answered(std::move(called));
   if (reply && reply->header.has_ring_info()) co_return learn_ring(reply->header.ring_info(), at);
   Error error = reply ? Error{Errc::bad_message, ""} : reply.error();
@@ -162,7 +169,7 @@ awaitable<void> Ring::meet_everybody() {
       if (!met.insert(peer.node).second) continue;
       more = true;
       // One that does not answer now is known from now on, and merging asks it again and again.
-      auto told = co_await ask_ring_info(peer.at);
+      auto told = co_await ask_ring_info(peer.at, config_.call_timeout);
       if (told.code() == Errc::wrong_ring) peers_.forget(peer.node);
     }
   }

@@ -235,6 +235,7 @@ Reply Ring::answer(const wire::Request& request) {
       auto& ping = *reply.header.mutable_ping();
       *ping.mutable_peer() = config_.self;
       ping.set_zone(config_.zone);
+      ping.set_host(config_.host);
       ping.set_leaving(leaving_);
       return reply;
     }

@@ -40,6 +40,7 @@ struct RingConfig {
   std::uint32_t level = 0;                      ///< Told to whoever asks about the ring.
   wire::Admission admission = wire::EVERYBODY;  ///< Likewise.
   std::string zone;                             ///< Told to whoever pings.
+  std::string host;                             ///< Likewise.
   int successor_nodes = kSuccessorNodes;
   Duration stabilize_every = 1s;
   Duration fingers_every = 1s;
@@ -110,6 +111,7 @@ class Ring {
   wire::Admission admission() const { return config_.admission; }
   void set_admission(wire::Admission admission) { config_.admission = admission; }
   const std::string& zone() const { return config_.zone; }
+  const std::string& host() const { return config_.host; }
   /// From now on pings are told that this node leaves, long before leave(): nobody should give it anything.
   void say_leaving() { leaving_ = true; }
   bool leaving() const { return leaving_; }
@@ -213,8 +215,8 @@ class Ring {
   void changed();
 
   // membership.cc: join, leave
-  awaitable<Result<std::vector<Endpoint>>> introduce(std::vector<Endpoint> via, Time deadline);
-  awaitable<Result<std::vector<Endpoint>>> ask_ring_info(Endpoint at);
+  awaitable<Result<std::vector<Endpoint>>> introduce(std::vector<Endpoint> via, Time deadline, Duration timeout);
+  awaitable<Result<std::vector<Endpoint>>> ask_ring_info(Endpoint at, Duration timeout);
   awaitable<void> try_doors();
   Result<std::vector<Endpoint>> learn_ring(const wire::RingInfo& info, const Endpoint& at);
   awaitable<Result<void>> enter(std::vector<Endpoint> seeds, Time deadline);

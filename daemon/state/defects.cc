@@ -50,6 +50,7 @@ constexpr DefectName kDefects[] = {
     {Defect::written_behind_others, "written_behind_others"},
     {Defect::trash_purged_early, "trash_purged_early"},
     {Defect::removal_stays, "removal_stays"},
+    {Defect::status_ignores_blocks, "status_ignores_blocks"},
     {Defect::shrunk_without_blocks, "shrunk_without_blocks"},
     {Defect::sums_added, "sums_added"},
     {Defect::moved_tree_counted_twice, "moved_tree_counted_twice"},

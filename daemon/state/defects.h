@@ -66,6 +66,7 @@ enum class Defect : std::uint8_t {
   history_keeps_no_blocks,
   trim_forgets_blocks,
   trim_ignores_directories,
+  status_ignores_blocks,
 };
 
 struct DefectName {

@@ -80,6 +80,15 @@ void add_arcs(Page& page, const wire::Status& status, const Uuid& ring, const Ar
   page.family(MetricType::Gauge, "chordfs_led_arcs", "Arcs that this node leads, by the copies that are there.");
   for (const auto& [copies, count] : led)
     page.row(static_cast<double>(count), {{"copies", std::string(name_of(copies))}});
+  page.gauge("chordfs_led_arcs_single_copy",
+             "Arcs that this node leads and that have one complete copy, although the ring is to keep more.",
+             std::ranges::count_if(health.arcs, [&](const ArcHealth& arc) {
+               return arc.led && health.replicas > 1 &&
+                      std::ranges::count_if(arc.members, &ArcHealth::Member::whole) <= 1;
+             }));
+  page.gauge("chordfs_arcs_lacking_blocks",
+             "Arcs of which this node has not fetched or checked all blocks since their last election.",
+             std::ranges::count_if(status.arcs(), &wire::Status::Arc::lacks_blocks));
   page.gauge("chordfs_copies_missing_bytes", "What members of the arcs that this node leads have still to copy.",
              health.bytes_left());
 }

@@ -2,6 +2,27 @@
 groups:
   - name: chordfs
     rules:
+      # Nodes that are down send no metrics. A job counts as a ring by its name, or by what it has sent within a week.
+      - alert: ChordfsRingDown
+        expr: >-
+          max by (job) (up) == 0
+          and on (job) (up{job=~"(?i).*chordfs.*"} or last_over_time(chordfs_build_info[7d]))
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: No node of the ring answers
+          description: Start the nodes again. If they run, Prometheus cannot reach the address of their option --web.
+
+      - alert: ChordfsOneCopyLeft
+        expr: sum by (job) (chordfs_led_arcs_single_copy) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} arcs have one copy left"
+          description: The loss of one disk loses files. Start the nodes that are down, or let new ones join.
+
       - alert: ChordfsNoMajority
         expr: sum by (job) (chordfs_arcs_leaderless) + sum by (job) (chordfs_led_arcs{copies="no_majority"}) > 0
         for: 1m
@@ -21,7 +42,9 @@ groups:
           description: Start them again, or new ones in their place. Meanwhile their copies are made elsewhere.
 
       - alert: ChordfsCopiesMissing
-        expr: sum by (job) (chordfs_led_arcs{copies="majority"}) > 0
+        expr: >-
+          sum by (job) (chordfs_led_arcs{copies="majority"}) > 0
+          or sum by (job) (chordfs_arcs_lacking_blocks) > 0
         for: 30m
         labels:
           severity: warning

@@ -57,7 +57,7 @@ awaitable<std::vector<Introduction>> ask_for_rings(Runtime& runtime, Transport& 
   std::optional<Time> until;
   while (questions->asking > 0 && (!until || runtime.now() < *until)) {
     const bool one_answered = std::ranges::any_of(questions->answers, [](const auto& a) { return a && *a; });
-    if (one_answered && !until) until = runtime.now() + patience / 2;
+    if (one_answered && !until) until = runtime.now() + std::min<Duration>(patience / 2, 1s);
     if (until)
       co_await questions->progress.wait_for(runtime, *until - runtime.now());
     else

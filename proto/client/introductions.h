@@ -19,9 +19,9 @@ struct Introduction {
 };
 
 /// Asks all at once, each for so long; the answers are in the order of `nodes`. Once one has answered well the others
-/// get half of that. `tasks` holds the questions, some of which may end later. Thread: the Runtime's.
+/// get a second at most. `tasks` holds the questions, some of which may end later. Thread: the Runtime's.
 awaitable<std::vector<Introduction>> ask_for_rings(Runtime& runtime, Transport& transport, TaskGroup& tasks,
-                                                   std::vector<Endpoint> nodes, Duration patience = 2s);
+                                                   std::vector<Endpoint> nodes, Duration patience = 10s);
 
 /// The first introduction to the ring that all belong to; `ring`, unless empty, is how the identity of the wanted one
 /// begins (parse_ring), and nodes of others are passed over. Pure. Errors: wrong_ring (they belong to several rings, or

@@ -37,8 +37,10 @@ int ArcHealth::tolerance() const {
   return led ? beyond_both(members, [](const Member& member) { return member.whole(); }) : -1;
 }
 
-int ArcHealth::tolerance_without(const std::string& node) const {
-  return led ? beyond_both(members, [&](const Member& member) { return member.whole() && member.node != node; }) : -1;
+int ArcHealth::tolerance_without(const std::set<std::string>& nodes) const {
+  return led ? beyond_both(members,
+                           [&](const Member& member) { return member.whole() && !nodes.contains(member.node); })
+             : -1;
 }
 
 bool ArcHealth::votes(const std::string& node) const {
@@ -75,7 +77,7 @@ std::size_t Health::count(ArcHealth::Copies copies) const {
 }
 
 std::size_t Health::wanted() const {
-  auto stay = std::ranges::count_if(nodes, [](const auto& node) { return !node.leaving && !node.node.empty(); });
+  const auto stay = std::ranges::count(nodes, false, &NodeHealth::leaving);
   return static_cast<std::size_t>(std::clamp<std::ptrdiff_t>(stay, 1, std::max(replicas, 1)));
 }
 

@@ -26,6 +26,7 @@ struct NodeHealth {
   Endpoint at;
   std::string node;  ///< Its identity in hexadecimal; empty: nobody says it.
   std::string zone;
+  std::string host = {};  ///< This is the label of its machine, if it answers and has one.
 };
 
 /// Lost for so long that others have its copies, and not forgotten (`chordfs forget`).
@@ -34,6 +35,7 @@ struct LostNode {
   Uuid identity;     ///< The same, as nodes say it.
   Endpoint at;
   Duration silent_for{};
+  bool fenced = false;  ///< `chordfs recover` has given it up, so it must not be started with its data.
 };
 
 /// One arc, as its leader sees it.
@@ -44,6 +46,8 @@ struct ArcHealth {
     bool learner = false, live = false, complete = false;
     bool votes_old = true, votes_new = true;  ///< Voters: in which of the sets; they differ in a joint view.
     std::uint64_t bytes_left = 0;
+
+    bool lacks_blocks = false;  ///< It has missed some, or has not checked yet. It is not complete then.
 
     bool whole() const { return live && complete; }
   };
@@ -57,8 +61,8 @@ struct ArcHealth {
   /// So many voters that are there and hold everything could be lost, beginning now, and a majority of them would be
   /// left; less than 0: it is lacking already. In a joint view: of both sets.
   int tolerance() const;
-  /// The same, without this one.
-  int tolerance_without(const std::string& node) const;
+  /// The same, without these.
+  int tolerance_without(const std::set<std::string>& nodes) const;
   bool votes(const std::string& node) const;
   Copies copies(std::size_t wanted) const;
 };

@@ -23,7 +23,8 @@ ArcHealth::Member member_of(const wire::Status::Arc::Member& said) {
           .complete = said.complete(),
           .votes_old = !said.incoming(),
           .votes_new = !said.outgoing(),
-          .bytes_left = said.bytes_left()};
+          .bytes_left = said.bytes_left(),
+          .lacks_blocks = said.lacks_blocks()};
 }
 
 /// Of each arc the row of who leads it, the latest term if there are several. Rows of arcs that cannot be are left out.
@@ -114,7 +115,8 @@ void add_nodes(Health& health, const std::vector<wire::Status>& statuses) {
                             .full = status.disk_total() > 0 && status.disk_free() == 0,
                             .at = at,
                             .node = hex(status.peer().node()),
-                            .zone = status.zone()});
+                            .zone = status.zone(),
+                            .host = status.host()});
   }
   auto down = counted_on(statuses);
   for (const auto& [node, at] : down)
@@ -163,6 +165,21 @@ void look_for_voters(ArcHealth& arc, ArcNumber number, const Health& health,
   arc.choosing = known || (!there.empty() && static_cast<int>(there.size()) >= majority_among(voters));
 }
 
+/// Adds what voters say of their own blocks to what their leaders say of them.
+void add_lacking_blocks(Health& health, const std::vector<wire::Status>& statuses) {
+  for (const auto& status : statuses) {
+    const auto node = hex(status.peer().node());
+    for (const auto& row : status.arcs()) {
+      if (!row.lacks_blocks() || row.arc() >= health.arcs.size()) continue;
+      auto& members = health.arcs[row.arc()].members;
+      const auto member = std::ranges::find(members, node, &ArcHealth::Member::node);
+      if (member == members.end()) continue;
+      member->lacks_blocks = true;
+      member->complete = false;
+    }
+  }
+}
+
 std::vector<LostNode> lost_nodes(const std::vector<wire::Status>& statuses) {
   std::map<Uuid, LostNode> lost;
   for (const auto& status : statuses)
@@ -174,6 +191,7 @@ std::vector<LostNode> lost_nodes(const std::vector<wire::Status>& statuses) {
       if (!Uuid::parse(one.peer().node(), node.identity)) continue;
       auto& known = lost.try_emplace(node.identity, node).first->second;
       known.silent_for = std::min(known.silent_for, node.silent_for);
+      known.fenced = known.fenced || one.fenced();
     }
   // Some nodes may not have heard yet that it is back, or that another one has taken its place.
   for (const auto& status : statuses)
@@ -212,6 +230,7 @@ Health health_of(const Uuid& ring, const ArcMap& arcs, const std::vector<wire::S
     health.arcs[arc].leader = hex(rows[arc]->leader().node());
     for (const auto& member : rows[arc]->members()) health.arcs[arc].members.push_back(member_of(member));
   }
+  add_lacking_blocks(health, statuses);
   return health;
 }
 
@@ -236,7 +255,12 @@ awaitable<Result<RingLook>> look_once(RingClient& client) {
 }
 
 /// Everybody is there, and yet arcs have no leader: they are changing hands, or were while we went round.
+/// Under a new leader the voters also take a moment to compare their blocks.
 bool is_between_leaders(const Health& health) {
+  const auto lacks_blocks = [](const ArcHealth& arc) {
+    return std::ranges::any_of(arc.members, [](const auto& member) { return member.live && member.lacks_blocks; });
+  };
+  if (std::ranges::any_of(health.arcs, lacks_blocks)) return true;
   return health.count(NodeHealth::State::down) == 0 &&
          (health.choosing() > 0 || health.count(ArcHealth::Copies::no_majority) > 0);
 }

@@ -4,6 +4,7 @@
 #include <boost/json/array.hpp>
 
 #include "proto/base/utf8.h"
+#include "proto/overview/domains.h"
 #include "proto/overview/health.h"
 
 // Health in words, and as `chordfs status --json` has it.
@@ -90,6 +91,14 @@ std::vector<std::string> what_may_be_lost(const Health& health) {
 }
 
 namespace {
+json::array domains_json(const Health& health, DomainKind kind) {
+  json::array rows;
+  for (const auto& domain : domains_of(health, kind))
+    rows.push_back(json::object{
+        {"name", utf8(domain.name)}, {"nodes", domain.nodes.size()}, {"can_lose", domain.arcs_needing == 0}});
+  return rows;
+}
+
 json::value seconds_or_null(const std::optional<Duration>& time) {
   if (!time) return nullptr;
   return std::chrono::duration<double>(*time).count();
@@ -100,8 +109,10 @@ json::object to_json(const Health& health, const Filling& filling) {
   using Copies = ArcHealth::Copies;
   json::array nodes, lost, notes;
   for (const auto& node : health.lost)
-    lost.push_back(json::object{
-        {"node", node.node}, {"endpoint", utf8(node.at.text())}, {"silent_for", seconds_or_null(node.silent_for)}});
+    lost.push_back(json::object{{"node", node.node},
+                                {"endpoint", utf8(node.at.text())},
+                                {"silent_for", seconds_or_null(node.silent_for)},
+                                {"fenced", node.fenced}});
   for (const auto& node : health.nodes)
     nodes.push_back(json::object{{"node", node.node},
                                  {"endpoint", utf8(node.at.text())},
@@ -110,8 +121,10 @@ json::object to_json(const Health& health, const Filling& filling) {
                                  {"zone", utf8(node.zone)},
                                  {"answers", node.answers},
                                  {"silent_for", seconds_or_null(node.silent_for)},
-                                 {"full", node.full}});
+                                 {"full", node.full},
+                                 {"host", utf8(node.host)}});
   for (const auto& line : what_may_be_lost(health)) notes.emplace_back(line);
+  for (const auto& verdict : verdicts_on_domains(health)) notes.emplace_back(verdict.text);
   json::object object{{"ring", health.ring.hex()},
                       {"replicas", health.replicas},
                       {"durability", health.relaxed ? "relaxed" : "full"},
@@ -129,7 +142,9 @@ json::object to_json(const Health& health, const Filling& filling) {
                       {"bytes_per_second", nullptr},
                       {"seconds_left", nullptr},
                       {"can_lose", health.can_lose()},
-                      {"notes", std::move(notes)}};
+                      {"notes", std::move(notes)},
+                      {"hosts", domains_json(health, DomainKind::host)},
+                      {"zones", domains_json(health, DomainKind::zone)}};
   if (auto rate = filling.rate()) object["bytes_per_second"] = *rate;
   if (auto time = filling.time_left()) object["seconds_left"] = std::chrono::duration<double>(*time).count();
   return object;

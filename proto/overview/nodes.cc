@@ -5,6 +5,7 @@
 #include <tuple>
 
 #include "proto/base/printable.h"
+#include "proto/base/utf8.h"
 #include "proto/client/position.h"
 #include "proto/rpc/endpoint.h"
 
@@ -37,7 +38,9 @@ NodeRow row_of(const wire::Status& status) {
               .state = status.leaving() ? "leaving" : "up",
               .store_bytes = status.disk_used(),
               .free_bytes = status.disk_free(),
-              .full = status.disk_total() > 0 && status.disk_free() == 0};
+              .full = status.disk_total() > 0 && status.disk_free() == 0,
+              .zone = status.zone(),
+              .host = status.host()};
   add_positions(row, status);
   for (const auto& arc : status.arcs()) {
     // Only a leader names members; while its node leaves, that is its state.
@@ -68,7 +71,9 @@ json::object to_json(const NodeRow& row) {
           {"file_bytes", row.file_bytes},
           {"store_bytes", row.store_bytes},
           {"free_bytes", row.free_bytes},
-          {"full", row.full}};
+          {"full", row.full},
+          {"zone", utf8(row.zone)},
+          {"host", utf8(row.host)}};
 }
 
 }  // namespace

@@ -29,6 +29,8 @@ struct NodeRow {
   std::uint64_t blocks = 0, inodes = 0, file_bytes = 0, store_bytes = 0, free_bytes = 0;
   bool full = false;  ///< Its disk takes no more data from writers.
 
+  std::string zone = {}, host = {};
+
   double share() const;
   friend bool operator==(const NodeRow& a, const NodeRow& b) { return a.node == b.node; }
 };

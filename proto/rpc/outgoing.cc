@@ -26,15 +26,22 @@ Outgoing::Outgoing(Runtime& runtime, ConnectionLog& log, Guard* guard, Endpoint 
       resolver_(runtime.executor()),
       connector_(runtime) {}
 
+auto Outgoing::end_unless(const std::shared_ptr<Outgoing>& self, Duration limit, bool (*is_done)(const Outgoing&)) {
+  return self->runtime_.schedule(self->runtime_.now() + limit, [weak = std::weak_ptr(self), limit, is_done] {
+    if (auto late = weak.lock(); late && !is_done(*late))
+      late->end({Errc::unreachable,
+                 fmt::format("connect to {}: no answer within {} ms", late->to_.text(), milliseconds(limit))});
+  });
+}
+
 awaitable<void> Outgoing::run(std::shared_ptr<Outgoing> self, TaskGroup& tasks, Greeting greeting) {
   // Timed from outside: a resolver at work cannot be interrupted.
-  auto limit = self->runtime_.schedule(self->runtime_.now() + kConnectTimeMax, [weak = std::weak_ptr(self)] {
-    if (auto late = weak.lock(); late && late->state_ == State::opening)
-      late->end({Errc::unreachable, fmt::format("connect to {}: no answer within {} ms", late->to_.text(),
-                                                milliseconds(kConnectTimeMax))});
-  });
+  const auto connecting =
+      end_unless(self, kConnectTimeMax, [](const Outgoing& late) { return late.link_.has_value(); });
+  const auto greeting_ends = end_unless(self, kGreetingTimeMax, [](const Outgoing& late) { return late.is_open(); });
   auto result = co_await self->open(tasks, std::move(greeting));
-  self->runtime_.cancel(limit);
+  self->runtime_.cancel(connecting);
+  self->runtime_.cancel(greeting_ends);
   // The key may have been revoked since it was checked. From here on TcpTransport::cut() finds this connection.
   if (result && self->guard_ && !self->guard_->counts(self->link_->other()))
     result = Error{Errc::unreachable, self->peer() + ": its key was revoked"};

@@ -19,8 +19,10 @@
 
 namespace chordfs {
 
-/// An attempt to connect, Hello included, takes no longer.
+/// The other machine's kernel accepts a connection within this time, however busy its programs are.
 inline constexpr Duration kConnectTimeMax = 1s;
+/// TLS and Hello need the other program, which may be slow on a loaded machine. A caller may give up earlier.
+inline constexpr Duration kGreetingTimeMax = 10s;
 inline constexpr Duration kMovesWithin = 250ms;
 
 class Outgoing {
@@ -78,6 +80,8 @@ class Outgoing {
 
   awaitable<Result<void>> open(TaskGroup& tasks, Greeting greeting);
   awaitable<Result<Addresses>> resolve();
+  /// Ends the connection after `limit` unless `is_done` holds by then.
+  static auto end_unless(const std::shared_ptr<Outgoing>& self, Duration limit, bool (*is_done)(const Outgoing&));
   awaitable<Result<void>> read_replies();
   static awaitable<void> write(std::shared_ptr<Outgoing> self);
   Result<void> deliver(Frame frame);

@@ -61,7 +61,7 @@ awaitable<Result<Reply>> TcpTransport::call(Endpoint to, Request request, Durati
   auto connection = connection_to({to, bulk ? Kind::bulk : Kind::small});
   if (!connection->is_open()) {
     const Time begun = runtime_.now();
-    CO_TRY_VOID(co_await connection->opened(std::min(timeout, kConnectTimeMax)));
+    CO_TRY_VOID(co_await connection->opened(timeout));
     timeout -= runtime_.now() - begun;
     if (timeout <= Duration::zero())
       co_return Error{Errc::unreachable, fmt::format("{}: no time was left after connecting", to.text())};

@@ -219,6 +219,7 @@ Role needed(const wire::Request& request) {
     case wire::Request::kArcPage:
     case wire::Request::kCompareBlocks:
     case wire::Request::kCut:
+    case wire::Request::kVouch:
       return Role::node;
   }
   return Role::node;

@@ -48,9 +48,9 @@ Result<void> want_snapshot(wire::RingSettings& settings, const wire::Snapshot& s
   return {};
 }
 
-void drop_surplus(wire::RingSettings& settings) {
+void drop_surplus(wire::RingSettings& settings, const std::function<std::uint32_t(const wire::Schedule&)>& keeps) {
   std::map<std::uint64_t, std::uint32_t> places;
-  for (const auto& schedule : settings.schedules()) places[schedule.dir()] = schedule.keep();
+  for (const auto& schedule : settings.schedules()) places[schedule.dir()] = keeps(schedule);
   std::set<std::uint64_t> surplus;
   for (auto one = settings.snapshots().rbegin(); one != settings.snapshots().rend(); ++one) {
     const auto left = places.find(one->dir());

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <string_view>
 
 #include "proto/base/result.h"
@@ -30,7 +31,8 @@ bool has_cut(const wire::RingSettings& settings, std::uint64_t cut);
 /// Asks arc 0's leader to take it. Nothing happens if one with this `id` is there. Errors: exists.
 Result<void> want_snapshot(wire::RingSettings& settings, const wire::Snapshot& snapshot);
 /// Removes the oldest snapshots that a schedule has taken and does not keep.
-void drop_surplus(wire::RingSettings& settings);
+void drop_surplus(wire::RingSettings& settings,
+                  const std::function<std::uint32_t(const wire::Schedule&)>& keeps = &wire::Schedule::keep);
 
 /// Removes the elements of a repeated field for which `goes` holds.
 template <class Field, class Goes>

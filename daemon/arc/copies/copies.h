@@ -89,6 +89,9 @@ class Copies {
   /// them could not be reached.
   awaitable<Result<bool>> hand_back(ArcNumber arc, ArcView members);
 
+  /// Only a leader knows who has missed its blocks. So after each election a voter may lack some, until it has compared
+  /// its blocks with a majority.
+  bool may_lack_blocks(ArcNumber arc) const;
   /// About how much is still to be fetched here, of what is known.
   std::uint64_t bytes_left(ArcNumber arc) const;
   /// The same of another member, as it last told this leader.
@@ -120,7 +123,9 @@ class Copies {
     Duration pause{};
     bool running = false;
     bool again = false;
-    std::set<Key> compared;  ///< In this round.
+    std::set<Key> compared;         ///< In this round.
+    std::uint64_t term = 0;         ///< The round began in this term.
+    std::uint64_t complete_in = 0;  ///< A round of this term has fetched all that a majority has.
   };
 
   // copies.cc

@@ -39,6 +39,12 @@ awaitable<void> Copies::settle(ArcNumber arc, Replica member) {
       debt.running = false;
       co_return;
     }
+    // Attempts at a member that is down would only lengthen the pause, and so delay the repair when it is back.
+    if (!members->live.contains(member.node)) {
+      pause = kRetryFirst;
+      co_await runtime_.sleep(runtime_.jitter(pause));
+      continue;
+    }
     auto paid = co_await pay(arc, member, votes);
     if (paid) {
       pause = kRetryFirst;

@@ -23,10 +23,19 @@ void Copies::changed(ArcNumber arc) {
   if (members && members->leads) resume_settling(arc, *members);
   auto& due = due_[arc];
   due.again = due.running;
+  due.term = members ? members->term : 0;
   due.compared.clear();
   due.pause = kRetryFirst;
   due.at = runtime_.now() + Duration(static_cast<std::int64_t>(runtime_.below(kSoon.count())));
   wake_.notify_all();
+}
+
+bool Copies::may_lack_blocks(ArcNumber arc) const {
+  const auto members = hooks_.members(arc);
+  if (!members || !members->view.votes(members->self)) return false;
+  if (majority(members->view, [&](const Replica& one) { return one == members->self; })) return false;
+  const auto due = due_.find(arc);
+  return due == due_.end() || due->second.complete_in != members->term;
 }
 
 awaitable<void> Copies::compare_when_due() {
@@ -54,12 +63,21 @@ awaitable<void> Copies::compare_own(ArcNumber arc) {
     due_.erase(arc);  // changed() brings it back.
     co_return;
   }
-  bool all = true;
+  bool all = true, has_room = true;
   for (const auto& other : members->view.all_voters()) {
     if (other == members->self || due_[arc].compared.contains(key(other))) continue;
     auto compared = co_await compare_with(arc, 0, members->self, other);
     all &= compared.has_value();
-    if (compared && !due_[arc].again) due_[arc].compared.insert(key(other));
+    auto& due = due_[arc];
+    if (compared && !due.again) due.compared.insert(key(other));
+    const auto is_compared = [&](const Replica& one) {
+      return one == members->self || due.compared.contains(key(one));
+    };
+    has_room = has_room && compared.code() != Errc::disk_full;
+    if (!has_room)
+      due.complete_in = 0;
+    else if (majority(members->view, is_compared))
+      due.complete_in = due.term;
   }
   auto& due = due_[arc];
   due.running = false;

@@ -70,6 +70,36 @@ TEST(Choose, AZoneOfWhichAllLeaveIsNotWaitedFor) {
   EXPECT_THAT(numbers(choose(all, 3)), ElementsAre(1, 2, 4));
 }
 
+Candidate on_host(Candidate node, std::string host) {
+  node.host = std::move(host);
+  return node;
+}
+
+TEST(Choose, SpreadsOverHostsWithinZonesAndWithoutThem) {
+  EXPECT_THAT(numbers(choose({on_host(candidate(1), "x"), on_host(candidate(2), "x"), on_host(candidate(3), "y"),
+                              on_host(candidate(4), "z")},
+                             3)),
+              ElementsAre(1, 3, 4));
+  EXPECT_THAT(numbers(choose({on_host(candidate(1, "a"), "x"), on_host(candidate(2, "a"), "x"),
+                              on_host(candidate(3, "a"), "y"), on_host(candidate(4, "b"), "z")},
+                             3)),
+              ElementsAre(1, 3, 4));
+}
+
+TEST(Choose, IgnoresHostsWhileANodeIsTooOldToTellItsOwn) {
+  EXPECT_THAT(
+      numbers(choose({on_host(candidate(1), "x"), on_host(candidate(2), "x"), on_host(candidate(3), "x"), candidate(4)},
+                     3)),
+      ElementsAre(1, 2, 3));
+}
+
+TEST(Choose, KeepsTheMembersWhileTheZoneOfOneIsUnknown) {
+  std::vector<Candidate> all{candidate(1, "a"), candidate(2), candidate(3, "c"), candidate(4, "b")};
+  all[1].is_known = false;
+  all[0].is_member = all[1].is_member = all[3].is_member = true;
+  EXPECT_THAT(numbers(choose(all, 3)), ElementsAre(1, 2, 4));
+}
+
 /// Chord order and as many zones as can be, whatever the candidates; and nobody earlier would have done.
 TEST(Choose, IsTheFirstOfTheBest) {
   for (unsigned seed = 0; seed < 4096; ++seed) {

@@ -181,7 +181,7 @@ TEST_F(MisbehaviourTest, ServerThatSaysNothingEndsTheAttempt) {
   run([](Self t) -> awaitable<void> {
     auto reply = co_await t->call_to_server_that_says("", 30s);
     EXPECT_EQ(reply.code(), Errc::unreachable);
-    EXPECT_THAT(reply.error().context, HasSubstr("no answer within 1000 ms"));
+    EXPECT_THAT(reply.error().context, HasSubstr("no answer within 10000 ms"));
   }(this));
 }
 

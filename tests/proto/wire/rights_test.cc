@@ -39,6 +39,7 @@ const std::map<std::string, Role> kTable = {
     {"enrol", Role::none},
     {"secure", Role::admin},
     {"cut", Role::node},
+    {"vouch", Role::node},
     // Steps of a transaction.
     {"transaction/insert", Role::rw},
     {"transaction/remove", Role::rw},
