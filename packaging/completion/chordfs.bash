@@ -15,14 +15,14 @@ _chordfs_options() {  # The options of a subcommand.
     files) echo --help --via --plain --json --below ;;
     locate) echo --help --via --plain --json --trace ;;
     verify) echo --help --via --plain --json --quick ;;
-    can-stop) echo --help --via --plain --json ;;
+    can-stop) echo --help --via --plain --json --zone --host ;;
     leave) echo --help --via --plain --force ;;
     forget) echo --help --via --plain ;;
     recover) echo --help --via --plain --yes ;;
     upgrade) echo --help --via --plain --check ;;
     invite) echo --help --via --plain --json --read-only --uses --for ;;
     join) echo --help --via --plain --json --replace ;;
-    setup) echo --help --via --plain --listen --port --data --config ;;
+    setup) echo --help --via --plain --listen --port --data --replace --config ;;
     keys) echo --help --via --plain --json --log ;;
     revoke) echo --help --via --plain ;;
     secure) echo --help --via --plain --close --force ;;
@@ -34,7 +34,7 @@ _chordfs_options() {  # The options of a subcommand.
     mv) echo --help --via --plain ;;
     rm) echo --help --via --plain --recursive -r ;;
     trash) echo --help --via --plain --json --recursive -r ;;
-    restore) echo --help --via --plain --json --recursive -r --at --to ;;
+    restore) echo --help --via --plain --json --recursive -r --dry-run -n --at --to ;;
     keep-deleted) echo --help --via --plain --json ;;
     snapshot) echo --help --via --plain --json --every --keep --to ;;
     du) echo --help --via --plain --json --check ;;
@@ -123,7 +123,7 @@ _chordfs() {
     quota:0) mapfile -t COMPREPLY < <(compgen -W 'set ls rm' -- "$current") ;;
     replicas:0) mapfile -t COMPREPLY < <(compgen -W '1 3 5 7' -- "$current") ;;
     invite:0) mapfile -t COMPREPLY < <(compgen -W 'mount admin node' -- "$current") ;;
-    fingers:0 | files:0 | can-stop:0 | leave:0 | forget:0) _chordfs_nodes "$current" ;;
+    fingers:0 | files:0 | can-stop:* | leave:0 | forget:0) _chordfs_nodes "$current" ;;
   esac
 }
 complete -F _chordfs chordfs

@@ -1,9 +1,11 @@
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
 #include "proto/base/utf8.h"
+#include "proto/overview/domains.h"
 #include "proto/rpc/endpoint.h"
 #include "tools/cli/health.h"
 #include "tools/cli/node_file.h"
@@ -16,58 +18,93 @@ namespace chordfs::cli {
 namespace json = boost::json;
 
 namespace {
-json::object to_json(const NodeHealth& node, const StopAdvice& advice) {
-  json::array waited_for;
+struct StopAsked {
+  std::vector<std::string> nodes;
+  std::string zone, host;
+};
+
+json::object to_json(const std::vector<NodeHealth>& nodes, const StopAdvice& advice) {
+  json::array waited_for, endpoints;
   for (const auto& other : advice.waited_for) waited_for.emplace_back(utf8(other.text()));
-  return {{"endpoint", utf8(node.at.text())},
+  for (const auto& node : nodes) endpoints.emplace_back(utf8(node.at.text()));
+  return {{"endpoint", utf8(nodes.front().at.text())},
           {"can_stop", advice.may()},
           {"arcs_without_majority", advice.broken},
-          {"waited_for", std::move(waited_for)}};
+          {"waited_for", std::move(waited_for)},
+          {"endpoints", std::move(endpoints)}};
 }
 
-std::string advice_text(const NodeHealth& node, const StopAdvice& advice) {
-  if (node.state == NodeHealth::State::down) return node.at.text() + " is down already: nothing changes";
-  if (advice.may()) return fmt::format("{} can stop: every arc keeps its majority", node.at.text());
-  auto text = fmt::format("{} cannot stop: {} arc{} would be without a majority", node.at.text(), advice.broken,
-                          advice.broken == 1 ? "" : "s");
-  if (advice.waited_for.empty()) return text + "; there are too few nodes: start more, or use chordfs leave";
+std::string advice_text(const std::vector<NodeHealth>& nodes, const StopAdvice& advice) {
+  std::string names;
+  for (const auto& node : nodes) names += (names.empty() ? "" : ", ") + printable(node.at.text());
+  if (nodes.size() == 1 && nodes[0].state == NodeHealth::State::down)
+    return names + " is down already: nothing changes";
+  if (advice.may()) return fmt::format("{} can stop: every arc keeps its majority", names);
+  auto text = fmt::format("{} cannot stop: {} would be without a majority", names, arcs_text(advice.broken));
+  if (advice.waited_for.empty())
+    return text + (nodes.size() > 1 ? "; stop them one after the other"
+                                    : "; there are too few nodes: start more, or use chordfs leave");
   text += "; wait for";
   for (const auto& other : advice.waited_for) text += " " + printable(other.text());
   return text;
 }
 
-awaitable<Result<int>> answer(RingClient& client, std::string typed, bool as_json) {
-  CO_TRY(auto health, co_await look_at_health(client));
-  CO_TRY(auto node, find_in(health, typed));
-  auto advised = advice(health, node.node);
+Result<void> add_domain(std::vector<NodeHealth>& nodes, const Health& health, std::string NodeHealth::* label,
+                        const std::string& name) {
+  const auto before = nodes.size();
+  if (!name.empty())
+    std::ranges::copy_if(health.nodes, std::back_inserter(nodes),
+                         [&](const auto& node) { return node.*label == name; });
+  if (name.empty() || nodes.size() > before) return {};
+  return {Errc::invalid,
+          fmt::format("no node that answers has the label {}: see chordfs ring --json", printable(name))};
+}
+
+awaitable<Result<int>> answer(RingClient& client, StopAsked asked, bool as_json) {
+  CO_TRY(const auto health, co_await look_at_health(client));
+  std::vector<NodeHealth> nodes;
+  for (const auto& typed : asked.nodes) {
+    CO_TRY(nodes.emplace_back(), find_in(health, typed));
+  }
+  CO_TRY_VOID(add_domain(nodes, health, &NodeHealth::zone, asked.zone));
+  CO_TRY_VOID(add_domain(nodes, health, &NodeHealth::host, asked.host));
+
   // What does not answer counts for no majority: stopped or not, it is the same.
-  if (node.state == NodeHealth::State::down) advised = {};
+  std::set<std::string> running;
+  for (const auto& node : nodes)
+    if (node.state != NodeHealth::State::down) running.insert(node.node);
+  const auto advised = advice(health, running);
   if (as_json)
-    print_json(to_json(node, advised));
+    print_json(to_json(nodes, advised));
   else
-    fmt::print("{}\n", advice_text(node, advised));
+    fmt::print("{}\n", advice_text(nodes, advised));
   co_return advised.may() ? kDone : kFailed;
 }
+
+int can_stop(StopAsked asked, Shared shared) {
+  if (asked.nodes.empty() && asked.zone.empty() && asked.host.empty()) asked.nodes.push_back(node_of_machine());
+  if (!asked.nodes.empty() && asked.nodes[0].empty()) return wrong_usage(shared, "NODE is required");
+  if (shared.via.empty() && !asked.nodes.empty() && parse_endpoint(asked.nodes[0])) shared.via = asked.nodes[0];
+  return with_client(shared, [&](RingClient& client) { return answer(client, asked, shared.json); });
+}
+
 }  // namespace
 
 void add_can_stop(Program& program) {
-  auto node = std::make_shared<std::string>(node_of_machine());
-  const auto sub =
-      add(program,
-          {.name = "can-stop",
-           .what = "Tells whether a node may stop now without anything standing still",
-           .example = "chordfs can-stop 6001 && systemctl restart chordfs-node",
-           .json = "one object: endpoint, can_stop (bool), arcs_without_majority, waited_for[].\n"
-                   "Ends with 0 if it may, with 1 if not"},
-          [node](Shared shared) {
-            if (shared.via.empty() && parse_endpoint(*node)) shared.via = *node;
-            return with_client(shared, [&](RingClient& client) { return answer(client, *node, shared.json); });
-          });
-  const auto option =
-      sub.option("NODE", *node,
-                 "PORT, HOST:PORT, or the first digits of its identity (default: that of `chordfs setup`)")
-          .check(wrong_node);
-  if (node->empty()) option.required();
+  auto asked = std::make_shared<StopAsked>();
+  const auto sub = add(
+      program,
+      {.name = "can-stop",
+       .what = "Tells whether nodes may stop now without anything standing still",
+       .example = "chordfs can-stop 6001 && systemctl restart chordfs-node",
+       .json = "one object: endpoint (the first), can_stop (bool), arcs_without_majority, waited_for[], endpoints[].\n"
+               "Ends with 0 if they may, with 1 if not"},
+      [asked](const Shared& shared) { return can_stop(*asked, shared); });
+  sub.option("NODE", asked->nodes,
+             "PORT, HOST:PORT, or the first digits of its identity (default: that of `chordfs setup`)")
+      .check(wrong_node);
+  sub.option("--zone", asked->zone, "All nodes of this zone").value_name("LABEL");
+  sub.option("--host", asked->host, "All nodes of this machine").value_name("LABEL");
 }
 
 }  // namespace chordfs::cli

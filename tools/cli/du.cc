@@ -19,7 +19,7 @@ namespace chordfs::cli {
 
 namespace {
 struct DuAsked {
-  std::string path = ".";
+  std::string path;
   bool check = false;
 };
 
@@ -86,7 +86,7 @@ void add_du(Program& program) {
            .json = "one object: path, bytes, files, complete (false: an upgraded ring is still counting);\n"
                    "with --check also counted{bytes, files}"},
           [asked](Shared shared) {
-            asked->path = path_of(asked->path, shared);
+            asked->path = path_or_here(asked->path, shared);
             return with_files(shared, Opens::nothing,
                               [&](FileSystem& files, Undo&) { return du(files, *asked, shared.json); });
           });

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "proto/base/recent_times.h"
+#include "proto/overview/domains.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/wire/work.h"
 #include "tools/cli/text.h"
@@ -129,6 +130,11 @@ std::vector<Symptom> examine(const RingLook& look) {
                      {}});
   else
     found.push_back({false, "a node or a copy is missing", "chordfs status says what follows from it"});
+  // With fewer than three domains no placement could survive the loss of one.
+  for (const auto& verdict : verdicts_on_domains(look.health)) {
+    const bool fine = verdict.any_may_be_lost || verdict.domains < 3 || look.health.replicas < 3;
+    found.push_back({fine, verdict.text, fine ? "" : "copies may still be moving: chordfs status --watch"});
+  }
   look_at_disks(look.statuses, found);
   look_at_versions(look.statuses, found);
   look_at_addresses(look.statuses, found);

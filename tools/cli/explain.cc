@@ -155,8 +155,9 @@ void add_explain(Program& program) {
            .example = "chordfs explain /mnt/dht/report.pdf",
            .json = "one object: path, parts[what, milliseconds, unusual (bool)], copies (all, majority, no_majority)"},
           [typed](Shared shared) {
-            const auto in_mount = where(*typed).via.empty() ? std::string() : *typed;
-            const auto path = path_of(*typed, shared);
+            const auto found = where(*typed, Means::link);
+            const auto in_mount = found && found->in_mount ? *typed : std::string();
+            const auto path = path_of(*typed, shared, Means::link);
             return with_files(shared, Opens::nothing,
                               [&](FileSystem& files, Undo&) { return explain(files, path, in_mount, shared.json); });
           });

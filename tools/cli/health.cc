@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "proto/overview/domains.h"
 #include "proto/rpc/endpoint.h"
 #include "tools/cli/text.h"
 
@@ -21,6 +22,14 @@ std::map<std::string, std::size_t> being_filled(const Health& health) {
 
 }  // namespace
 
+/// Returns of how many arcs the node votes without having all blocks.
+static std::size_t arcs_lacking_blocks(const Health& health, const std::string& node) {
+  return static_cast<std::size_t>(std::ranges::count_if(health.arcs, [&](const ArcHealth& arc) {
+    return std::ranges::any_of(arc.members,
+                               [&](const auto& one) { return one.node == node && one.lacks_blocks && !one.learner; });
+  }));
+}
+
 std::string text_of(const Health& health, const Filling& filling) {
   using State = NodeHealth::State;
   using Copies = ArcHealth::Copies;
@@ -29,19 +38,24 @@ std::string text_of(const Health& health, const Filling& filling) {
   const auto filled = being_filled(health);
   for (const auto& node : health.nodes) {
     const auto copies = filled.find(node.node);
-    if (node.state == State::up && !node.leaving && !node.full && copies == filled.end()) continue;
+    const auto lacking = node.answers ? arcs_lacking_blocks(health, node.node) : 0;
+    if (node.state == State::up && !node.leaving && !node.full && copies == filled.end() && lacking == 0) continue;
     text += fmt::format("  {:<21} {}", printable(node.at.text()), name_of(node.state));
     if (node.silent_for) text += fmt::format(", silent for {}", human(*node.silent_for));
     if (node.state == State::suspect && !node.answers) text += ", joining or just gone: it does not answer";
     if (node.leaving) text += ", leaving";
     if (node.full) text += ", disk full";
+    if (lacking > 0) text += fmt::format(", may lack blocks of {}", arcs_text(lacking));
+    if (!node.zone.empty()) text += fmt::format(", zone {}", printable(node.zone));
     if (copies != filled.end())
       text += fmt::format(", {} cop{} being made there", copies->second, copies->second == 1 ? "y" : "ies");
     text += "\n";
   }
   for (const auto& node : health.lost)
-    text += fmt::format("  {0:<21} lost for {1}; others have its copies. Start it again, or: chordfs forget {0}\n",
-                        printable(node.at.text()), human(node.silent_for));
+    text += fmt::format(
+        "  {0:<21} lost for {1}; {2}: chordfs forget {0}\n", printable(node.at.text()), human(node.silent_for),
+        node.fenced ? "given up by recover, so never start it with its old data. Empty its data directory, and"
+                    : "others have its copies. Start it again, or");
   auto wanted = health.wanted();
   text += fmt::format("{}: {} with all of {} cop{}, {} with a majority, {} without a majority\n",
                       arcs_text(health.arcs.size()), health.count(Copies::all), wanted, wanted == 1 ? "y" : "ies",
@@ -57,26 +71,29 @@ std::string text_of(const Health& health, const Filling& filling) {
   if (const auto surplus = health.with_surplus(); surplus > 0 && learners == 0)
     text += fmt::format("{} with more copies than that, of which some are about to go\n", arcs_text(surplus));
   if (health.relaxed) text += "durability relaxed: without fsync, a power loss of all takes up to 100 ms of changes\n";
+  for (const auto& verdict : verdicts_on_domains(health)) text += verdict.text + "\n";
   for (const auto& line : what_may_be_lost(health)) text += line + "\n";
   return text;
 }
 
-StopAdvice advice(const Health& health, const std::string& node) {
+StopAdvice advice(const Health& health, const std::set<std::string>& nodes) {
   StopAdvice advice;
-  auto own = health.parts.find(node);
   std::set<std::string> missing;
   for (ArcNumber arc = 0; arc < health.arcs.size(); ++arc) {
     const auto& row = health.arcs[arc];
     // Of an arc without a leader only this node itself says whether it is a member.
-    bool takes_part = row.votes(node) || (!row.led && own != health.parts.end() && own->second.contains(arc));
-    if (!takes_part || row.tolerance_without(node) >= 0) continue;
+    const bool takes_part = std::ranges::any_of(nodes, [&](const std::string& node) {
+      const auto own = health.parts.find(node);
+      return row.votes(node) || (!row.led && own != health.parts.end() && own->second.contains(arc));
+    });
+    if (!takes_part || row.tolerance_without(nodes) >= 0) continue;
     ++advice.broken;
     for (const auto& member : row.members)
-      if (member.node != node && !member.whole()) missing.insert(member.node);
+      if (!nodes.contains(member.node) && !member.whole()) missing.insert(member.node);
   }
   for (const auto& other : health.nodes)
-    if (other.node != node && (missing.contains(other.node) ||
-                               (advice.broken > 0 && other.node.empty() && other.state == NodeHealth::State::down)))
+    if (!nodes.contains(other.node) && (missing.contains(other.node) || (advice.broken > 0 && other.node.empty() &&
+                                                                         other.state == NodeHealth::State::down)))
       advice.waited_for.push_back(other.at);
   return advice;
 }

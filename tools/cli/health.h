@@ -11,13 +11,13 @@ namespace chordfs::cli {
 /// What a person reads: several lines.
 std::string text_of(const Health& health, const Filling& filling);
 
-/// May this node stop?
+/// May these nodes stop together?
 struct StopAdvice {
   std::size_t broken = 0;            ///< Arcs that would be without a majority.
   std::vector<Endpoint> waited_for;  ///< Nodes that vote in them and are not there, or not complete.
   bool may() const { return broken == 0; }
 };
-StopAdvice advice(const Health& health, const std::string& node);
+StopAdvice advice(const Health& health, const std::set<std::string>& nodes);
 
 /// The one that a person means, up or down. Errors: invalid (no node of this ring).
 Result<NodeHealth> find_in(const Health& health, const std::string& typed);

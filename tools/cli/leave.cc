@@ -12,7 +12,9 @@ namespace chordfs::cli {
 
 namespace {
 constexpr Duration kPollEvery = 200ms;
-constexpr int kSilencesMax = 25;
+/// The node asks all others before it agrees, and some may be slow or down.
+constexpr Duration kLeaveTimeout = 10s;
+constexpr int kSilencesMax = 3;
 
 std::string progress_line(const Endpoint& node, std::uint32_t left, std::uint32_t first) {
   constexpr std::uint32_t kWidth = 30;
@@ -29,7 +31,7 @@ awaitable<Result<void>> hand_over(RingClient& client, Endpoint node, Few few) {
   for (int silences = 0;;) {
     Request request;
     request.header.mutable_leave()->set_force(few == Few::accepted);
-    auto reply = answered(co_await client.call(node, std::move(request), kClientCallTimeout));
+    auto reply = answered(co_await client.call(node, std::move(request), kLeaveTimeout));
     if (reply) {
       silences = 0;
       const auto& progress = reply->header.leave();

@@ -72,7 +72,7 @@ void add_locate(Program& program) {
            .json = "one object: path, ino, key, arc, node, successors[], hops[node, index, position, outcome,\n"
                    "milliseconds]"},
           [asked](Shared shared) {
-            asked->path = path_of(asked->path, shared);
+            asked->path = path_of(asked->path, shared, Means::link);
             asked->json = shared.json;
             return with_files(shared, Opens::nothing, [&](FileSystem& files, Undo&) { return show(files, *asked); });
           });

@@ -44,7 +44,7 @@ void add_mkdir(Program& program) {
                         .example = "chordfs mkdir -p /photos/2026",
                         .json = ""},
                        [paths, parents](Shared shared) {
-                         for (auto& path : *paths) path = path_of(path, shared);
+                         for (auto& path : *paths) path = path_of(path, shared, Means::link);
                          return with_files(shared, Opens::files, [&](FileSystem& files, Undo&) {
                            return make_directories(files, *paths, *parents);
                          });

@@ -70,10 +70,19 @@ std::string table(const RingView& view, std::size_t width_max) {
   }
   auto text = fmt::format("  {:<8}  {:<21} {:<7}", "NODE", "ADDRESS", "STATE");
   for (const auto& column : columns) text += column.cell(column.title);
+  const bool has_zones = std::ranges::any_of(view.nodes, [](const NodeRow& row) { return !row.zone.empty(); });
+  if (has_zones) text += "  ZONE";
   for (const auto& row : view.nodes) {
     text += fmt::format("\n{} {:<8}  {:<21} {:<7}", row.letter, row.node.substr(0, kIdentityDigits), row.at.text(),
                         row.state == "up" && row.full ? "full" : row.state);
     for (const auto& column : columns) text += column.cell(column.text(row));
+    // The column VERSION is not padded, because it may be the last one.
+    if (has_zones)
+      text += fmt::format("{:{}}  {}", "",
+                          columns.back().left
+                              ? columns.back().title.size() - std::min(row.version.size(), columns.back().title.size())
+                              : 0,
+                          row.zone.empty() ? "-" : printable(row.zone));
   }
   return text + "\n";
 }

@@ -134,7 +134,7 @@ awaitable<Result<int>> put_it(FileSystem& files, Undo& undo, Put put) {
     if (!done) co_return done.error();
   }
   auto how = directory ? Rename::no_replace : Rename::plain;
-  auto renamed = co_await files.rename(temporary.dir, temporary.name, place.dir, place.name, how, {}, 0, caller().uid);
+  auto renamed = co_await files.rename(temporary.dir, temporary.name, place.dir, place.name, how, {}, 0, caller());
   if (!renamed) co_return about(put.path, renamed.error());
   co_return kDone;
 }

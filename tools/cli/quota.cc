@@ -114,9 +114,7 @@ awaitable<Result<void>> prepare_for_quota(RingClient& client) {
 awaitable<Result<int>> change_quota(FileSystem& files, QuotaAsked asked, bool as_json) {
   auto& client = dynamic_cast<RingClient&>(files.client());
   CO_TRY(const auto dir, co_await resolve_directory(files, asked.path));
-  wire::Step step;
-  step.mutable_set_quota()->set_dir(dir.ino());
-  auto& limit = *step.mutable_set_quota()->mutable_limit();
+  wire::Amount limit;
   if (asked.action == "set") {
     limit.set_bytes(asked.bytes.value_or(dir.quota().bytes()));
     limit.set_files(asked.files.value_or(dir.quota().files()));
@@ -125,15 +123,17 @@ awaitable<Result<int>> change_quota(FileSystem& files, QuotaAsked asked, bool as
     co_return Error{Errc::not_found, printable(asked.path) + ": it has no quota: see chordfs quota ls"};
   }
   const bool limits = !is_zero(limit);
-  if (auto done = co_await client.transact(fs::transaction_of(client, dir.ino(), std::move(step)), 0); !done)
-    co_return about(asked.path, done.error());
+  if (auto done = co_await set_quota(client, dir.ino(), limit); !done) co_return about(asked.path, done.error());
   std::vector<QuotaLine> lines;
   if (limits) {
     co_await client.runtime().sleep(kInForceAfter);
     CO_TRY_VOID(co_await settle_sums(client));
     CO_TRY(lines.emplace_back(), co_await read_quota(files, dir.ino()));
   }
-  if (limits || as_json) print_quotas(lines, as_json);
+  if (limits || as_json)
+    print_quotas(lines, as_json);
+  else
+    fmt::print("{} has no quota now\n", shown(asked.path));
   co_return kDone;
 }
 

@@ -27,6 +27,20 @@ awaitable<Result<std::vector<wire::Status>>> look_at_the_rest(RingClient& client
   co_return statuses;
 }
 
+/// Together the lost nodes are still a majority of the old voters. So those that are left must turn them away.
+awaitable<Result<void>> fence(RingClient& client, const std::vector<wire::Status>& statuses, const Recovery& recovery) {
+  for (const auto& status : statuses)
+    for (const auto& node : recovery.given_up) {
+      Request request;
+      request.header.mutable_forget_node()->set_node(node);
+      request.header.mutable_forget_node()->set_fence(true);
+      const auto at = endpoint_of(status.peer());
+      auto done = answered(co_await client.call(at, std::move(request), kClientDeadline));
+      if (!done) co_return Error{done.code(), fmt::format("{}: {}", at.text(), done.error().context)};
+    }
+  co_return Result<void>();
+}
+
 awaitable<Result<void>> carry_out(RingClient& client, const Recovery& recovery, const std::set<Endpoint>& lost) {
   for (const auto& step : recovery.steps) {
     Request request;
@@ -72,6 +86,7 @@ awaitable<Result<int>> recover(RingClient& client, std::vector<std::string> type
         recovery.steps.size());
     co_return kFailed;
   }
+  CO_TRY_VOID(co_await fence(client, statuses, recovery));
   auto done = co_await carry_out(client, recovery, lost);
   show_status("");
   CO_TRY_VOID(std::move(done));

@@ -52,6 +52,8 @@ Recovery plan_recovery(const ArcMap& arcs, const std::vector<wire::Status>& stat
     if (2 * missing.size() < static_cast<std::size_t>(arc.best->voters_size())) continue;
     std::ranges::copy_if(missing, std::inserter(recovery.silent, recovery.silent.end()),
                          [&](const Endpoint& voter) { return !lost.contains(voter); });
+    for (const auto& voter : arc.best->voters())
+      if (!here.contains(voter.node())) recovery.given_up.insert(voter.node());
     Recovery::Step step{.at = arc.at, .order = {}};
     step.order.set_arc(number);
     step.order.set_term(arc.term + 1);

@@ -19,7 +19,8 @@ struct Recovery {
   std::vector<Step> steps;
   /// Voters that neither answer nor are said to be lost: they may have more than those left.
   std::set<Endpoint> silent;
-  std::vector<ArcNumber> gone;  ///< Arcs of which no whole copy is left.
+  std::set<std::string> given_up;  ///< These are the identities of the voters without which the arcs go on.
+  std::vector<ArcNumber> gone;     ///< Arcs of which no whole copy is left.
 };
 
 /// `lost`: as a person says, and none of them answers. Arcs that have a leader, or can choose one, need nothing.

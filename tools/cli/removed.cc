@@ -9,6 +9,7 @@
 #include <set>
 
 #include "proto/base/at_once.h"
+#include "proto/wire/names.h"
 #include "tools/cli/progress.h"
 #include "tools/cli/text.h"
 #include "tools/cli/tree.h"
@@ -16,7 +17,9 @@
 namespace chordfs::cli {
 
 namespace {
-constexpr std::size_t kDirectoriesAtOnce = 16;
+constexpr std::size_t kDirectoriesAtOnce = 16, kInodesAskedAtOnce = 8;
+/// Of the removed directories that once had one path, only so many of the latest are searched.
+constexpr std::size_t kFormerDirectoriesMax = 64;
 
 Item item_of(Removed removed, const std::string& directory) {
   const auto& what = removed.what;
@@ -34,14 +37,33 @@ awaitable<Result<std::vector<Item>>> removed_from(Client& client, Ino dir, std::
   std::vector<Item> items;
   if (listed.code() == Errc::bad_handle) co_return items;
   if (!listed) co_return about(path, listed.error());
-  for (auto& removed : *listed) {
-    if (removed.what.type() == wire::FILE_DIRECTORY) {
-      CO_TRY(const auto inode, co_await restorable(client, removed.what.ino()));
-      if (!inode) continue;
-    }
-    items.push_back(item_of(std::move(removed), path));
-  }
+  for (auto& removed : *listed) items.push_back(item_of(std::move(removed), path));
+  CO_TRY_VOID(co_await at_once(client.runtime(), items.size(), kInodesAskedAtOnce,
+                               [&](std::size_t i) -> awaitable<Result<void>> {
+                                 CO_TRY(const auto inode, co_await restorable(client, items[i].ino));
+                                 if (inode) {
+                                   items[i].size = inode->attr().size();
+                                   items[i].born = inode->attr().born();
+                                 }
+                                 co_return Result<void>();
+                               }));
+  std::erase_if(items, [](const Item& item) { return item.is_directory && !item.size; });
   co_return items;
+}
+
+/// Returns the removals of one name from all directories that have or had the path `above`, the latest first.
+awaitable<Result<std::vector<Item>>> removals_of(Client& client, std::vector<Item> dirs, std::string above,
+                                                 std::string name) {
+  std::vector<Item> all;
+  for (auto& dir : dirs) {
+    if (dir.removed) dir.through.push_back(*dir.removed);
+    CO_TRY(auto items, co_await removed_from(client, dir.ino, above, name));
+    // Where a directory of today has the path, nothing above it has to come back.
+    for (auto& item : items)
+      all.emplace_back(std::move(item)).through = dirs.front().removed ? dir.through : std::vector<Removed>();
+  }
+  std::ranges::sort(all, std::greater(), [](const Item& item) { return item.removed->what.at(); });
+  co_return all;
 }
 
 void note_today(std::vector<Item>& items, const std::string& name, Ino ino, wire::FileType type, std::string path) {
@@ -67,39 +89,39 @@ Error not_in_trash(const std::string& path) {
 }
 }  // namespace
 
-awaitable<Result<Way>> find_way(FileSystem& files, std::string path, std::optional<std::int64_t> at) {
-  Way way;
+awaitable<Result<Way>> find_way(FileSystem& files, std::string path) {
   while (path.size() > 1 && path.ends_with('/')) path.pop_back();
   const std::string last(base_name(path));
   if (last.empty() || last == "." || last == "..") {
     CO_TRY(const auto dir, co_await resolve_directory(files, path));
-    way.ends.push_back({.name = last, .path = path, .ino = dir.ino(), .is_directory = true});
-    co_return way;
+    co_return Way{.from = dir.ino(), .ends = {{.name = last, .path = path, .ino = dir.ino(), .is_directory = true}}};
   }
-  std::deque<std::string> names;
-  auto above = path;
-  Result<wire::Attr> there = Error{Errc::not_found, ""};
-  while (there.code() == Errc::not_found && above != "/") {
-    names.emplace_front(base_name(above));
-    above.resize(std::max<std::size_t>(above.rfind('/'), 1));
-    while (above.size() > 1 && above.ends_with('/')) above.pop_back();
-    there = co_await resolve_directory(files, above);
-  }
-  if (!there) co_return there.error();
-  auto dir = way.from = there->ino();
+
+  // These directories have or had the path `above`. That of today comes first, if there is one.
+  std::vector<Item> dirs{{.ino = kRootIno}};
+  std::string above = "/";
+  Way way{.from = kRootIno};
+  auto names = split_path(path);
   for (; names.size() > 1; names.pop_front()) {
-    CO_TRY(auto all, co_await removed_from(files.client(), dir, above, names.front()));
-    std::erase_if(all, [&](const Item& one) { return !one.is_directory || one.removed->what.at() < at.value_or(0); });
-    if (all.empty()) co_return not_in_trash(path);
-    const auto& taken = at ? all.front() : all.back();
-    way.through.push_back(*taken.removed);
-    dir = taken.ino;
-    above = taken.path;
+    std::vector<Item> former;
+    if (is_name(names.front())) {
+      CO_TRY(former, co_await removals_of(files.client(), dirs, above, names.front()));
+    }
+    std::erase_if(former, [](const Item& item) { return !item.is_directory; });
+    former.resize(std::min(former.size(), kFormerDirectoriesMax));
+    above = joined(above, names.front());
+    const auto today = co_await resolve_directory(files, above);
+    const bool is_missing = today.code() == Errc::not_found || (today.code() == Errc::not_directory && !former.empty());
+    if (!today && !is_missing) co_return today.error();
+    if (today) former.insert(former.begin(), {.ino = way.from = today->ino()});
+    if (former.empty()) co_return not_in_trash(path);
+    dirs = std::move(former);
   }
-  CO_TRY(way.ends, co_await removed_from(files.client(), dir, above, last));
+
+  CO_TRY(way.ends, co_await removals_of(files.client(), dirs, above, last));
   std::optional<wire::Attr> today;
-  if (way.through.empty()) {
-    CO_TRY(today, co_await look_at(files, {dir, last}));
+  if (!dirs.front().removed) {
+    CO_TRY(today, co_await look_at(files, {way.from, last}));
   }
   if (today && files.is_in_snapshot(today->ino())) co_return about(path, {Errc::read_only, ""});
   if (today) note_today(way.ends, last, today->ino(), today->type(), path);
@@ -126,51 +148,6 @@ awaitable<Result<void>> add_removed(FileSystem& files, std::vector<Item>& items,
   }
   show_status("");
   co_return Result<void>();
-}
-
-// ---- Choosing ----
-
-namespace {
-struct RemovalRun {
-  std::uint32_t uid = 0;
-  std::int64_t from = 0;
-};
-
-std::optional<RemovalRun> last_run(const std::vector<Item>& items) {
-  std::vector<const wire::Removal*> all;
-  const wire::Removal* last = nullptr;
-  for (const auto& item : items) {
-    if (!item.removed) continue;
-    const auto* removal = all.emplace_back(&item.removed->what);
-    // A file that an editor has saved over is not what is missed.
-    const bool is_missed = !item.name_in_use || item.parent == Item::kTop;
-    if (is_missed && (!last || removal->at() > last->at())) last = removal;
-  }
-  if (!last) return std::nullopt;
-  std::ranges::sort(all, std::greater(), &wire::Removal::at);
-  RemovalRun run{last->uid(), last->at()};
-  for (const auto* removal : all)
-    if (removal->uid() == run.uid && removal->at() > run.from - kRunGap.count())
-      run.from = std::min(run.from, removal->at());
-  return run;
-}
-}  // namespace
-
-std::vector<bool> choose(const std::vector<Item>& items, std::optional<std::int64_t> at) {
-  const auto run = at ? std::nullopt : last_run(items);
-  std::map<std::pair<std::size_t, std::string_view>, std::size_t> by_name;
-  for (std::size_t i = 0; i < items.size(); ++i) {
-    if (!items[i].removed) continue;
-    const auto& removal = items[i].removed->what;
-    if (at ? removal.at() < *at : !run || removal.uid() != run->uid || removal.at() < run->from) continue;
-    auto& best = by_name.try_emplace({items[i].parent, items[i].name}, i).first->second;
-    if (at ? removal.at() < items[best].removed->what.at() : removal.at() > items[best].removed->what.at()) best = i;
-  }
-  std::vector<bool> chosen(items.size());
-  for (const auto& [name, best] : by_name) chosen[best] = true;
-  for (std::size_t i = 0; i < items.size(); ++i)
-    chosen[i] = (chosen[i] || !items[i].removed) && (items[i].parent == Item::kTop || chosen[items[i].parent]);
-  return chosen;
 }
 
 }  // namespace chordfs::cli

@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "proto/overview/domains.h"
 #include "tools/cli/nodes.h"
 #include "tools/cli/progress.h"
 #include "tools/cli/session.h"
@@ -12,13 +13,16 @@ namespace {
 constexpr int kRadius = 9;
 
 awaitable<Result<int>> show(RingClient& client, bool as_json, bool draw) {
-  CO_TRY(auto view, co_await look_at_nodes(client));
+  CO_TRY(const auto statuses, co_await client.walk(true));
+  const auto view = view_of(client.ring(), client.arcs(), statuses);
   if (as_json) {
     print_json(to_json(view));
     co_return kDone;
   }
   const bool terminal = isatty(STDOUT_FILENO) == 1;
   fmt::print("{}\n{}", headline(view), terminal ? table(view, terminal_width()) : table(view));
+  for (const auto& verdict : verdicts_on_domains(health_of(client.ring(), client.arcs(), statuses)))
+    if (verdict.domains > 1) fmt::print("{}\n", verdict.text);
   if (draw) fmt::print("\n{}", drawing(view, kRadius));
   co_return kDone;
 }
@@ -33,7 +37,7 @@ void add_ring(Program& program) {
            .example = "chordfs ring --via 6000",
            .json = "one object: ring, arcs, arcs_served, nodes[node, endpoint, version, state (up, leaving),\n"
                    "positions[index, id, share], arcs (that it leads), copies, arcs_moving, blocks, inodes, "
-                   "file_bytes, store_bytes, free_bytes, full]"},
+                   "file_bytes, store_bytes, free_bytes, full, zone, host]"},
           [draw](const Shared& shared) {
             return with_client(shared, [&](RingClient& client) { return show(client, shared.json, *draw); });
           });

@@ -1,5 +1,6 @@
 #include "tools/cli/local_file.h"
 #include "tools/cli/session.h"
+#include "tools/cli/text.h"
 #include "tools/cli/tree.h"
 #include "tools/cli/where.h"
 
@@ -12,13 +13,16 @@ awaitable<Result<void>> remove_one(FileSystem& files, std::string path, bool rec
   if (!there) co_return about(path, {Errc::not_found, ""});
   if (recursive) co_return co_await remove_all(files, place, path);
   if (there->type() == wire::FILE_DIRECTORY) co_return needs_recursive(path);
-  auto removed = co_await files.unlink(place.dir, place.name, 0, caller().uid);
+  auto removed = co_await files.unlink(place.dir, place.name, 0, caller());
   if (!removed) co_return about(path, removed.error());
   co_return Result<void>();
 }
 
 awaitable<Result<int>> remove(FileSystem& files, std::vector<std::string> paths, bool recursive) {
-  for (const auto& path : paths) CO_TRY_VOID(co_await remove_one(files, path, recursive));
+  for (const auto& path : paths) {
+    CO_TRY_VOID(co_await remove_one(files, path, recursive));
+    fmt::print("removed {}\n", shown(path));
+  }
   co_return kDone;
 }
 }  // namespace
@@ -29,7 +33,7 @@ void add_rm(Program& program) {
   const auto sub = add(
       program, {.name = "rm", .what = "Removes files from the ring", .example = "chordfs rm -r /photos", .json = ""},
       [paths, recursive](Shared shared) {
-        for (auto& path : *paths) path = path_of(path, shared);
+        for (auto& path : *paths) path = path_of(path, shared, Means::link_to_change);
         return with_files(shared, Opens::files,
                           [&](FileSystem& files, Undo&) { return remove(files, *paths, *recursive); });
       });

@@ -9,10 +9,12 @@
 #include <cstdlib>
 #include <optional>
 
+#include "proto/base/printable.h"
 #include "proto/rpc/asio_runtime.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/rpc/tcp_transport.h"
 #include "tools/cli/node_file.h"
+#include "tools/cli/tree.h"
 
 namespace chordfs::cli {
 
@@ -123,7 +125,18 @@ std::string session_name() {
   return fmt::format("{}:chordfs[{}]", host, getpid());
 }
 
-awaitable<Result<int>> start_and_work(FileSystem& files, Undo& undo, Opens opens, const FileWork& work) {
+awaitable<Result<void>> check_anchor(FileSystem& files, Anchor anchor) {
+  const auto found = co_await resolve(files, anchor.path, LastLink::keep);
+  if (found ? found->ino() == anchor.ino : found.code() != Errc::not_found && found.code() != Errc::not_directory)
+    co_return found ? Result<void>() : found.error();
+  co_return Error{Errc::invalid,
+                  fmt::format("{} is not {} of the ring that answers: it was moved, or is in another ring (see --via)",
+                              printable(anchor.local), printable(anchor.path))};
+}
+
+awaitable<Result<int>> start_and_work(FileSystem& files, Undo& undo, const Shared& shared, Opens opens,
+                                      const FileWork& work) {
+  for (const auto& anchor : shared.anchors) CO_TRY_VOID(co_await check_anchor(files, anchor));
   if (opens == Opens::files) CO_TRY_VOID(co_await files.start(session_name()));
   co_return co_await work(files, undo);
 }
@@ -166,11 +179,15 @@ int with_keys(const Shared& shared, KeyWork work) {
 }
 
 int with_files(const Shared& shared, Opens opens, FileWork work) {
+  if (shared.wrong_path) {
+    complain(shared.name, shared.wrong_path->context);
+    return kFailed;
+  }
   std::optional<FileSystem> files;
   Undo undo;
   auto connected = [&](RingClient& client, Guard&) {
     files.emplace(client);
-    return start_and_work(*files, undo, opens, work);
+    return start_and_work(*files, undo, shared, opens, work);
   };
   auto afterwards = [&](bool well) -> awaitable<void> {
     if (!files) co_return;

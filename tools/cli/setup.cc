@@ -13,6 +13,7 @@
 #include <iostream>
 #include <iterator>
 
+#include "proto/base/printable.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/rpc/reach.h"
 #include "tools/cli/node_file.h"
@@ -31,7 +32,8 @@ const std::vector<std::string> kAsNode = {"runuser", "-u", "chordfs-node", "--",
 
 struct Setup {
   std::string peers, token, listen, data, file = kNodeFile;
-  std::uint16_t port = 6000;
+  std::uint16_t port = 0;  ///< 0: none was given.
+  bool replace = false;
 };
 
 struct Ended {
@@ -71,6 +73,26 @@ std::string own_address(const std::vector<Endpoint>& peers) {
   if (!peers.empty()) return address_towards(peers.front().host);
   const auto addresses = own_addresses();
   return addresses.size() == 1 ? addresses.front() : std::string();
+}
+
+/// Keeps the port of the file unless one was given. Returns why the file must stay as it is; empty if it may change.
+std::string adopt_options(Setup& setup) {
+  constexpr std::uint16_t kPortDefault = 6000;
+  std::ifstream in(setup.file, std::ios::binary);
+  auto options = parse_config(std::string(std::istreambuf_iterator<char>(in), {}));
+  const auto before = parse_endpoint(options["port"]);
+  const auto port = before ? before->port : kPortDefault;
+  if (setup.port == 0) setup.port = port;
+
+  // The packaged file names no address, and setup always writes one.
+  const auto directory = [](const std::string& path) { return (std::filesystem::path(path) / "").lexically_normal(); };
+  const bool is_same =
+      setup.port == port && (setup.data.empty() || directory(setup.data) == directory(options["data"]));
+  if (is_same || setup.replace || options["listen"].empty()) return {};
+  return fmt::format(
+      "{} describes this machine's node already: port {}, data in {}. Another disk needs a chordfs-node of its "
+      "own. To change this one instead, add --replace",
+      setup.file, port, printable(options["data"]));
 }
 
 /// Nothing: the file could not be written. True: it says something else than before.
@@ -113,6 +135,7 @@ int run(Setup setup) {
   if (geteuid() != 0) return complain("only root can set up a service: sudo chordfs setup …");
   if (!std::filesystem::exists(setup.file))
     return complain(setup.file + " is not there: it comes with the Debian package of ChordFS, as the service does");
+  if (const auto why = adopt_options(setup); !why.empty()) return complain(why);
   if (setup.listen.empty()) setup.listen = own_address(*peers);
   if (setup.listen.empty())
     return complain(fmt::format("say with --listen at which address other machines reach this one: {}",
@@ -158,6 +181,7 @@ void add_setup(Program& program) {
   sub.option("--port", setup->port, "Where the node listens (default: 6000)").between(1, 65535);
   sub.option("--data", setup->data, "Where it keeps its part of the files (default: below /var/lib/chordfs-node)")
       .value_name("DIR");
+  sub.flag("--replace", setup->replace, "Give a node that is set up already another port or data directory");
   sub.option("--config", setup->file, "The file of the node's options (default: /etc/chordfs/node.toml)")
       .value_name("FILE");
 }

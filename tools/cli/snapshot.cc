@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
+#include <filesystem>
 #include <map>
 
 #include "proto/base/utf8.h"
@@ -161,11 +162,14 @@ awaitable<Result<int>> remove_snapshot(FileSystem& files, SnapshotAsked asked) {
     return std::ranges::count(settings.marked(), dir.ino()) == 0 ||
            std::ranges::count(settings.snapshots(), dir.ino(), &wire::Snapshot::dir) > 0;
   }));
-  if (asked.json) print_json(snapshot_json(asked.dir, *snapshot));
+  if (asked.json)
+    print_json(snapshot_json(asked.dir, *snapshot));
+  else
+    fmt::print("removed {}\n", shown(path_in_snapshot(asked.dir, asked.name)));
   co_return kDone;
 }
 
-awaitable<Result<int>> restore_snapshot(FileSystem& files, SnapshotAsked asked) {
+awaitable<Result<int>> restore_snapshot(FileSystem& files, Undo& undo, SnapshotAsked asked) {
   CO_TRY(auto today, co_await resolve_directory(files, asked.dir));
   const auto then = co_await resolve(files, path_in_snapshot(asked.dir, asked.name), LastLink::keep);
   if (then.code() == Errc::not_found || (then && files.origin_of(then->ino()) != today.ino()) ||
@@ -173,13 +177,15 @@ awaitable<Result<int>> restore_snapshot(FileSystem& files, SnapshotAsked asked) 
     co_return no_snapshot(asked);
   CO_TRY_VOID(then);
   const auto path = asked.to.empty() ? asked.dir : asked.to;
-  if (!asked.to.empty()) {
-    CO_TRY(const auto place, co_await resolve_place(files, path));
-    auto made = co_await files.make(place.dir, place.name, {wire::FILE_DIRECTORY, 0700, 0, {}}, caller());
-    if (!made) co_return about(path, made.error());
-    today = *std::move(made);
+  RollBackTarget target{.path = path};
+  if (asked.to.empty()) {
+    target.directory = std::move(today);
+  } else {
+    CO_TRY(target.place, co_await resolve_place(files, path));
+    CO_TRY(const auto there, co_await look_at(files, target.place));
+    if (there) co_return about(path, {Errc::exists, ""});
   }
-  CO_TRY(const auto done, co_await roll_back(files, *then, today, path));
+  CO_TRY(const auto done, co_await roll_back(files, undo, *then, std::move(target)));
   if (asked.json)
     print_json(
         {{"dir", utf8(path)}, {"copied", done.copied}, {"removed", done.removed}, {"unchanged", done.unchanged}});
@@ -205,14 +211,18 @@ int snapshot(SnapshotAsked asked, Shared shared) {
   if (schedules && !every) return wrong_usage(shared, asked.every + " is no time: type 15min, 1h, 1d or off");
   if ((every && every->count() > 0) != (asked.keep != 0))
     return wrong_usage(shared, "--every TIME and --keep go together");
+  if (action == "restore" && asked.to.empty() && !words[0].starts_with('/'))
+    if (const auto found = where(words[0], Means::target);
+        found && !found->in_mount && std::filesystem::path(found->path).lexically_normal() == "/")
+      return wrong_usage(shared, words[0] + " is in no mounted ring: to roll back the whole ring, type /");
   if (!words.empty()) asked.dir = path_of(words[0], shared);
   if (words.size() > 1) asked.name = words[1];
   if (!asked.to.empty()) asked.to = path_of(asked.to, shared);
   asked.json = shared.json;
-  return with_files(shared, action == "restore" ? Opens::files : Opens::nothing, [&](FileSystem& files, Undo&) {
+  return with_files(shared, action == "restore" ? Opens::files : Opens::nothing, [&](FileSystem& files, Undo& undo) {
     if (action == "ls") return list_snapshots(files, asked);
     if (action == "rm") return remove_snapshot(files, asked);
-    if (action == "restore") return restore_snapshot(files, asked);
+    if (action == "restore") return restore_snapshot(files, undo, asked);
     return schedules ? schedule_snapshots(files, asked) : take_snapshot(files, asked);
   });
 }

@@ -40,12 +40,11 @@ awaitable<Result<int>> show_once(RingClient& client, bool as_json) {
 
 /// Until all copies are there, however long that takes.
 awaitable<Result<int>> wait_until_well(RingClient& client, bool as_json) {
-  CO_TRY(auto health, co_await look_at_health(client));
-  while (!health.well()) {
-    co_await client.runtime().sleep(kLookEvery);
-    if (auto next = co_await look_at_health(client)) health = *std::move(next);
+  for (;; co_await client.runtime().sleep(kLookEvery)) {
+    const auto health = co_await look_at_health(client);
+    if (health && health->well()) co_return show(*health, {}, as_json);
+    if (health.code() == Errc::not_permitted || health.code() == Errc::cancelled) co_return health.error();
   }
-  co_return show(health, {}, as_json);
 }
 
 awaitable<Result<int>> watch_on_screen(RingClient& client) {
@@ -97,11 +96,12 @@ void add_status(Program& program) {
            .example = "chordfs status --via 6000",
            .json = "one object: ring, replicas, durability (full, relaxed), nodes[node, endpoint, state (up, suspect, "
                    "down), leaving, zone, answers (bool),\n"
-                   "silent_for (seconds, or null), full (bool: its disk)],\n"
-                   "lost[node, endpoint, silent_for] (others have their copies; see chordfs forget),\n"
+                   "silent_for (seconds, or null), full (bool: its disk), host],\n"
+                   "lost[node, endpoint, silent_for, fenced (bool)] (others have their copies; see chordfs forget),\n"
                    "arcs, copies_wanted, arcs_all, arcs_majority, arcs_no_majority,\n"
                    "arcs_choosing (a leader; they have a majority), arcs_surplus (more copies than wanted),\n"
-                   "learners, bytes_left, bytes_per_second, seconds_left, can_lose, notes[]; with --watch a line at "
+                   "learners, bytes_left, bytes_per_second, seconds_left, can_lose, notes[],\n"
+                   "hosts[name, nodes, can_lose (bool)], zones[the same]; with --watch a line at "
                    "first and after each change.\n"
                    "Ends with 1 also if a copy or a node is missing"},
           [watch, wait](const Shared& shared) {

@@ -6,21 +6,32 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "proto/base/command_line.h"
+#include "proto/base/result.h"
 
 namespace chordfs::cli {
 
 /// These and kWrongUsage are the exit codes, as --help states them.
 inline constexpr int kDone = 0, kFailed = 1, kNotReachable = 3;
 
+/// A mount has shown this directory. The ring must have the same one at `path`, or the mount table is out of date.
+struct Anchor {
+  std::string local, path;
+  std::uint64_t ino = 0;
+};
+
 /// What a person gave to every subcommand alike.
 struct Shared {
   std::string name;  ///< Of the subcommand, for messages.
   std::string via;   ///< As typed; empty: from $CHORDFS_VIA, the mount that a path lies in, or port 6000.
   bool json = false;
-  bool plain = false;  ///< The ring has no keys, though this user has a key of another one.
+  bool plain = false;                ///< The ring has no keys, though this user has a key of another one.
+  std::vector<Anchor> anchors = {};  ///< path_of() sets these two.
+  std::optional<Error> wrong_path = {};
 };
 
 /// The command line while it is put together and parsed.

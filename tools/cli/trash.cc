@@ -16,23 +16,18 @@
 namespace chordfs::cli {
 
 namespace {
-constexpr std::size_t kInodesAskedAtOnce = 32;
 
 struct TrashAsked {
-  std::string path = ".";
+  std::string path;
   bool recursive = false;
 };
 
-struct InTrash {
-  const Item* item = nullptr;
-  std::optional<std::uint64_t> size;  ///< Nothing: its inode has left the trash.
-};
-
-void print_trash(const std::vector<InTrash>& lines, const std::string& path, bool as_json) {
+void print_trash(const std::vector<const Item*>& lines, const std::string& path, bool as_json) {
   boost::json::array removed;
   if (!as_json && lines.empty()) fmt::print("nothing of {} is in the trash\n", shown(path));
   if (!as_json && !lines.empty()) fmt::print("{:<19} {:>6} {:>10}  PATH\n", "REMOVED", "BY", "SIZE");
-  for (const auto& [item, size] : lines) {
+  for (const auto* item : lines) {
+    const auto& size = item->size;
     const auto& what = item->removed->what;
     if (as_json)
       removed.push_back(boost::json::object{{"path", utf8(item->path)},
@@ -48,22 +43,14 @@ void print_trash(const std::vector<InTrash>& lines, const std::string& path, boo
 }
 
 awaitable<Result<int>> show_trash(FileSystem& files, TrashAsked asked, bool as_json) {
-  CO_TRY(auto way, co_await find_way(files, asked.path, std::nullopt));
+  CO_TRY(auto way, co_await find_way(files, asked.path));
   auto& items = way.ends;
   CO_TRY_VOID(co_await add_removed(files, items, asked.recursive ? Depth::all : Depth::one_level));
-  std::vector<InTrash> lines;
+  std::vector<const Item*> lines;
   for (const auto& item : items)
-    if (item.removed) lines.push_back({&item, std::nullopt});
-  CO_TRY_VOID(co_await at_once(files.client().runtime(), lines.size(), kInodesAskedAtOnce,
-                               [&](std::size_t i) -> awaitable<Result<void>> {
-                                 CO_TRY(const auto inode, co_await restorable(files.client(), lines[i].item->ino));
-                                 if (inode) lines[i].size = inode->attr().size();
-                                 co_return Result<void>();
-                               }));
-  std::erase_if(lines, [](const InTrash& line) { return !line.size; });
-  std::ranges::sort(lines, {}, [](const InTrash& line) {
-    return std::pair(std::string_view(line.item->path), line.item->removed->what.at());
-  });
+    if (item.removed && item.size) lines.push_back(&item);
+  std::ranges::sort(lines, {},
+                    [](const Item* item) { return std::pair(std::string_view(item->path), item->removed->what.at()); });
   print_trash(lines, asked.path, as_json);
   co_return kDone;
 }
@@ -77,7 +64,7 @@ void add_trash(Program& program) {
                         .example = "chordfs trash -r /mnt/dht/reports",
                         .json = "one object: path, removed[path, type, size, removed (seconds since 1970), uid]"},
                        [asked](Shared shared) {
-                         asked->path = path_of(asked->path, shared);
+                         asked->path = path_or_here(asked->path, shared, Means::link);
                          return with_files(shared, Opens::nothing, [&](FileSystem& files, Undo&) {
                            return show_trash(files, *asked, shared.json);
                          });

@@ -43,21 +43,11 @@ std::string_view why(Errc code) {
   }
 }
 
-std::deque<std::string> names_of(const std::string& path) {
-  std::deque<std::string> names;
-  for (std::size_t begin = 0; begin < path.size();) {
-    auto end = std::min(path.find('/', begin), path.size());
-    if (end > begin) names.push_back(path.substr(begin, end - begin));
-    begin = end + 1;
-  }
-  return names;
-}
-
 /// Follows one path from the root.
 class Walk {
  public:
   Walk(FileSystem& files, std::string path, LastLink last)
-      : files_(files), path_(std::move(path)), last_(last), names_(names_of(path_)) {}
+      : files_(files), path_(std::move(path)), last_(last), names_(split_path(path_)) {}
 
   awaitable<Result<wire::Attr>> run() {
     CO_TRY_VOID(co_await begin());
@@ -97,7 +87,7 @@ class Walk {
     auto target = co_await files_.read_link(link);
     if (!target) co_return about(path_, target.error());
     if (target->starts_with('/')) above_.resize(1);
-    auto further = names_of(*target);
+    auto further = split_path(*target);
     names_.insert(names_.begin(), further.begin(), further.end());
     co_return Result<void>();
   }
@@ -197,11 +187,21 @@ awaitable<Result<void>> remove_all(FileSystem& files, EntryPlace place, std::str
   if (!there) co_return Result<void>();
   bool directory = there->type() == wire::FILE_DIRECTORY;
   if (directory) CO_TRY_VOID(co_await remove_entries(files, there->ino(), path));
-  auto removed = directory ? co_await files.remove_directory(place.dir, place.name, 0, caller().uid)
-                           : co_await files.unlink(place.dir, place.name, 0, caller().uid);
+  auto removed = directory ? co_await files.remove_directory(place.dir, place.name, 0, caller())
+                           : co_await files.unlink(place.dir, place.name, 0, caller());
   // Another program may have removed it meanwhile (not_found), which is just as good.
   if (!removed && removed.code() != Errc::not_found) co_return about(path, removed.error());
   co_return Result<void>();
+}
+
+std::deque<std::string> split_path(const std::string& path) {
+  std::deque<std::string> names;
+  for (std::size_t begin = 0; begin < path.size();) {
+    auto end = std::min(path.find('/', begin), path.size());
+    if (end > begin) names.push_back(path.substr(begin, end - begin));
+    begin = end + 1;
+  }
+  return names;
 }
 
 std::string joined(const std::string& directory, const std::string& name) {

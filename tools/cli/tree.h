@@ -3,6 +3,7 @@
 // Errors: those of FileSystem; the context begins with the path that they are about and is meant for people.
 // Limits: kLinksFollowedMax symbolic links in one path.
 
+#include <deque>
 #include <functional>
 #include <map>
 #include <string>
@@ -46,6 +47,8 @@ awaitable<Result<std::map<std::string, wire::Attr>>> read_entries(FileSystem& fi
 /// Removes what stands there and, if it is a directory, everything below it.
 awaitable<Result<void>> remove_all(FileSystem& files, EntryPlace place, std::string path);
 
+/// Returns the names between the slashes of a path.
+std::deque<std::string> split_path(const std::string& path);
 std::string joined(const std::string& directory, const std::string& name);
 /// "-", "d", "l" and so on, as of ls -l.
 char type_letter(wire::FileType type);

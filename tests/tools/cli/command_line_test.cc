@@ -53,7 +53,6 @@ TEST(CommandLine, WrongOnesAreRefused) {
   EXPECT_EQ(parse({"dance"}), kWrongUsage);
   EXPECT_EQ(parse({"fingers", "banana"}), kWrongUsage);
   EXPECT_EQ(parse({"can-stop", "banana"}), kWrongUsage);
-  EXPECT_EQ(parse({"can-stop"}), kWrongUsage);
   EXPECT_EQ(parse({"get", "/a", "--resume", "-r"}), kWrongUsage);
   EXPECT_EQ(parse({"put", "a", "/b", "--limit", "fast"}), kWrongUsage);
   EXPECT_EQ(parse({"watch", "--count", "-1"}), kWrongUsage);

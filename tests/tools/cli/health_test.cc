@@ -315,10 +315,10 @@ TEST_F(HealthTest, OneThatLeavesIsNotWaitedFor) {
 TEST_F(HealthTest, MayStopIfEveryArcKeepsItsMajority) {
   nodes(3);
   lead_all({1, 2, 3});
-  EXPECT_TRUE(advice(health(), identity(1)).may());
+  EXPECT_TRUE(advice(health(), {identity(1)}).may());
   of(1, 2, 2).set_complete(false);
-  EXPECT_TRUE(advice(health(), identity(3)).may()) << "it counts for none there anyway";
-  auto second = advice(health(), identity(2));
+  EXPECT_TRUE(advice(health(), {identity(3)}).may()) << "it counts for none there anyway";
+  auto second = advice(health(), {identity(2)});
   EXPECT_EQ(second.broken, 1U);
   EXPECT_THAT(second.waited_for, ElementsAre(Endpoint{"10.0.0.1", 6003}));
 }
@@ -327,8 +327,8 @@ TEST_F(HealthTest, ALearnerMayStopAlways) {
   nodes(4);
   lead_all({1, 2, 3}, {4});
   of(1, 0, 1).set_live(false);
-  EXPECT_TRUE(advice(health(), identity(4)).may());
-  EXPECT_FALSE(advice(health(), identity(1)).may());
+  EXPECT_TRUE(advice(health(), {identity(4)}).may());
+  EXPECT_FALSE(advice(health(), {identity(1)}).may());
 }
 
 TEST_F(HealthTest, MemberOfAnArcThatNobodyLeadsMayNotStop) {
@@ -336,14 +336,14 @@ TEST_F(HealthTest, MemberOfAnArcThatNobodyLeadsMayNotStop) {
   auto& row = *statuses[0].add_arcs();
   row.set_arc(1);
   row.set_state("voter");
-  EXPECT_EQ(advice(health(), identity(1)).broken, 1U);
-  EXPECT_TRUE(advice(health(), identity(2)).may());
+  EXPECT_EQ(advice(health(), {identity(1)}).broken, 1U);
+  EXPECT_TRUE(advice(health(), {identity(2)}).may());
 }
 
 TEST_F(HealthTest, OnlyVoterMayNotStopAndNobodyIsWaitedFor) {
   nodes(2);
   lead_all({1}, {2});
-  auto first = advice(health(), identity(1));
+  auto first = advice(health(), {identity(1)});
   EXPECT_EQ(first.broken, 4U);
   EXPECT_THAT(first.waited_for, IsEmpty());
 }

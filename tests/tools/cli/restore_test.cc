@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "tools/cli/removed.h"
+#include "tools/cli/restore_choice.h"
 #include "tools/cli/times.h"
 
 namespace chordfs::cli {
@@ -25,11 +26,44 @@ std::vector<Item> removed_tree() {
 }
 
 TEST(Choose, TakesTheLastRunOfOneUser) {
-  EXPECT_EQ(choose(removed_tree(), std::nullopt), std::vector({true, true, true, false, false, false}));
+  EXPECT_EQ(choose(removed_tree(), std::nullopt).chosen, std::vector({true, true, true, false, false, false}));
 }
 
 TEST(Choose, TakesWhatWasThereAtATime) {
-  EXPECT_EQ(choose(removed_tree(), 550 * kOneSecond), std::vector({true, false, true, false, true, true}));
+  EXPECT_EQ(choose(removed_tree(), 550 * kOneSecond).chosen, std::vector({true, false, true, false, true, true}));
+}
+
+/// The item was made at the second `born`, and `process` has removed it.
+Item with_origin(Item item, std::int64_t born, std::uint64_t process, bool by_creator = false) {
+  item.born = born * kOneSecond;
+  if (item.removed) {
+    item.removed->what.set_process(process);
+    item.removed->what.set_by_creator(by_creator);
+  }
+  return item;
+}
+
+TEST(Choose, TakesOnlyWhatTheProcessHasRemovedThatRemovedTheTree) {
+  const std::vector items{with_origin(removed_at(Item::kTop, "app", 1000), 1, 7),
+                          with_origin(removed_at(0, "db", 999), 2, 7), with_origin(removed_at(0, "lock", 998), 3, 6)};
+  EXPECT_EQ(choose(items, std::nullopt).chosen, std::vector({true, true, false}));
+  EXPECT_EQ(choose(items, std::nullopt).moment, 999 * kOneSecond);
+}
+
+TEST(Choose, LeavesTemporaryFilesUnlessTheyAreNamed) {
+  const std::vector items{Item{.name = "app"}, with_origin(removed_at(0, "notes", 900), 1, 5),
+                          with_origin(removed_at(0, "journal", 910), 908, 6, true)};
+  EXPECT_EQ(choose(items, std::nullopt).chosen, std::vector({true, true, false}));
+  EXPECT_EQ(choose(items, 909 * kOneSecond).chosen, std::vector({false, false, false}));
+  EXPECT_EQ(choose({with_origin(removed_at(Item::kTop, "journal", 910), 908, 6, true)}, std::nullopt).chosen,
+            std::vector({true}));
+}
+
+TEST(Choose, TakesNothingThatWasGoneBeforeTheRestWasMade) {
+  const std::vector items{Item{.name = "app"}, with_origin(removed_at(0, "old", 900), 1, 5),
+                          with_origin(removed_at(0, "new", 910), 905, 6)};
+  EXPECT_EQ(choose(items, std::nullopt).chosen, std::vector({true, false, true}));
+  EXPECT_EQ(choose(items, 899 * kOneSecond).chosen, std::vector({true, true, false}));
 }
 
 TEST(Times, SpansAreReadAsTheyAreWritten) {
