@@ -91,6 +91,18 @@ TEST_P(Snapshotted, TreesStayAsAtOneMoment) {
 }
 INSTANTIATE_TEST_SUITE_P(Sim, Snapshotted, each_of({.deep = 6}), seed_name);
 
+class MixedFeatures : public ScenarioTest {};
+TEST_P(MixedFeatures, LoseNoChange) {
+  run("mixed", {.seed = GetParam(), .nodes = {}});
+}
+INSTANTIATE_TEST_SUITE_P(Sim, MixedFeatures, each_of({.deep = 10}), seed_name);
+
+class StatusClaims : public ScenarioTest {};
+TEST_P(StatusClaims, HoldWhenNodesAreDestroyed) {
+  run("status", {.seed = GetParam(), .nodes = {}});
+}
+INSTANTIATE_TEST_SUITE_P(Sim, StatusClaims, each_of({.deep = 10}), seed_name);
+
 class Keys : public ScenarioTest {};
 TEST_P(Keys, GiveNobodyMoreThanTheyAllow) {
   const auto report = run("keys", {.seed = GetParam(), .nodes = {}});

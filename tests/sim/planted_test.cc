@@ -80,6 +80,7 @@ constexpr Plant kPlants[] = {
     {Defect::history_keeps_no_blocks, 1, "R7", "snapshots"},
     {Defect::trim_ignores_directories, 1, "R7", "snapshots"},
     {Defect::trim_forgets_blocks, 1, "R8", "snapshots"},
+    {Defect::status_ignores_blocks, 2, "S1", "status"},
 };
 INSTANTIATE_TEST_SUITE_P(Sim, Planted, testing::ValuesIn(kPlants),
                          [](const auto& info) { return std::string(name_of(info.param.defect)); });

@@ -33,6 +33,10 @@ constexpr std::array kScenarios = {
     Scenario{"trash", "names are removed and restored while nodes fail: the tree comes back whole", run_trash},
     Scenario{"quotas", "three mounts fill directories with quotas while nodes fail: no limit is passed", run_quotas},
     Scenario{"snapshots", "snapshots are taken while nodes fail: each is one moment, and stays so", run_snapshots},
+    Scenario{"mixed", "delegations, hard links, file handles, trash, snapshots and quotas meet while nodes fail",
+             run_mixed},
+    Scenario{"status", "what `chordfs status` says may be lost is destroyed: every acknowledged byte is still read",
+             run_status},
 };
 }  // namespace
 
