@@ -54,7 +54,7 @@ packages=(
   # tests/mount/machines.sh boots containers with systemd, and slows down a disk with strace.
   systemd-container strace
   # tests/mount/power_loss.sh makes filesystems that lose power.
-  e2fsprogs xfsprogs
+  btrfs-progs e2fsprogs xfsprogs
   # tests/mount/web.sh opens a node's page in a browser.
   chromium
   # `chordfs-sim plot` draws with gnuplot.
@@ -68,10 +68,13 @@ missing=()
 for package in "${packages[@]}"; do
   [[ $(dpkg-query -W -f='${db:Status-Status} ' "$package" 2>/dev/null) =~ (^| )installed ]] || missing+=("$package")
 done
-[ ${#missing[@]} -gt 0 ] || exit 0
+# tests/packaging/alerts.sh needs promtool. Its package would start a Prometheus server, so only that program is unpacked.
+promtool=
+[ "$purpose" != test ] || command -v promtool >/dev/null || promtool=promtool
+[ ${#missing[@]} -gt 0 ] || [ -n "$promtool" ] || exit 0
 
 if [ "$(id -u)" -ne 0 ]; then
-  say "these packages are missing; run this script as root, or install them: ${missing[*]}"
+  say "these packages are missing; run this script as root, or install them: ${missing[*]} $promtool"
   exit 1
 fi
 
@@ -89,6 +92,17 @@ export DEBIAN_FRONTEND=noninteractive
 unpacked=0 set_up=0
 # An unrelated repository that is down must not stop the installation, and apt-get install reports what is really missing.
 apt-get update -qq || say "apt-get update failed; going on with the package lists that are there"
+if [ -n "$promtool" ]; then
+  download=$(mktemp -d)
+  chmod 777 "$download"
+  if apt-cache show promtool >/dev/null 2>&1; then
+    missing+=(promtool)
+  else
+    (cd "$download" && apt-get download -qq prometheus)
+    dpkg-deb --fsys-tarfile "$download"/prometheus_*.deb | tar -x -C /usr/local/bin --strip-components=3 ./usr/bin/promtool
+  fi
+  rm -r "$download"
+fi
 LC_ALL=C apt-get install -y -q --no-install-recommends "${missing[@]}" | while IFS= read -r line; do
   case $line in
     'Need to get '* | 'Fetched '*) say "$line" ;;

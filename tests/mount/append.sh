@@ -6,7 +6,7 @@
 
 steps=("$(sized 100 600)" "$(sized 300 3000)")
 [ -z "${CHORDFS_TEST_BRIEF-}" ] || steps=(100 300)
-start_node a
+start_ring a
 mount_ring one a
 one=$(at one)
 

@@ -3,7 +3,7 @@
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-start_node a
+start_ring a
 mount_ring one a
 mount_ring two a
 python3 -B "$here/append_whole.py" "$(at one)" "$(at two)" || fail "records are torn"

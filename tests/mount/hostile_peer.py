@@ -18,8 +18,8 @@ import time
 
 PATIENCE = 300  # Seconds; a net, no measurement.
 MAGIC = 0x43685246
-LIMITS = pathlib.Path(__file__).parents[2] / "proto/wire/limits.h"
-VERSION = int(re.search(r"kProtocolVersion = (\d+)", LIMITS.read_text())[1])
+FEATURES = pathlib.Path(__file__).parents[2] / "proto/wire/features.h"
+VERSION = int(re.search(r"kLevelCurrent = (\d+)", FEATURES.read_text())[1])
 
 
 def field(number, wire_type, data):

@@ -22,6 +22,7 @@
 #   arcs=COUNT                  of rings founded from then on; empty for the node's default
 #   skip REASON · skip_part REASON · root_for WHAT     a test that omits a part runs the rest, and then counts as skipped
 #
+# With CHORDFS_TEST_LIVED_IN=1, start_ring and mount_ring give a ring with a past: see lived_in_lib.sh.
 # As root, a test runs in mount and network namespaces of its own, so that any test may run beside any other.
 # When the script ends, however it ends, its mounts, processes and files go; after a failure the ends of all logs are shown.
 # A test ends with `finish`; one that cannot run here ends with code 77 and says why.
@@ -177,6 +178,14 @@ via() {
   echo "$list"
 }
 
+# A mount in a container is synchronous by default, and the tests are to do the same there as on a host.
+delegation_option() {
+  if [ -n "${CHORDFS_TEST_DIRSYNC-}" ]; then
+    echo -odirsync
+  elif [[ $bin != "${released-none}" && "${mount_options[*]}" != *dirsync* ]]; then
+    echo -onodirsync
+  fi
+}
 mounted_or_dead() { is_mounted "$2" || gone "$1"; }
 mount_ring() {
   local name=$1 log
@@ -184,8 +193,9 @@ mount_ring() {
   mkdir -p "$(at "$name")"
   new_log "mount-$name"
   # In the foreground, for its number and its log; basic.sh and errors.sh let it go to the background.
+  # shellcheck disable=SC2046
   CHORDFS_TEST=$work "$bin/chordfs-mount" "$(at "$name")" --via "$(via "$@")" -f "${mount_options[@]}" \
-    ${CHORDFS_TEST_DIRSYNC:+-o dirsync} >"$log" 2>&1 </dev/null &
+    $(delegation_option) >"$log" 2>&1 </dev/null &
   mount_pid[$name]=$!
   wait_until "mount $name serves" 60 mounted_or_dead "${mount_pid[$name]}" "$(at "$name")"
   is_mounted "$(at "$name")" || fail "mount $name ended instead of serving"
@@ -377,6 +387,7 @@ mounts_have_ended() {
 # The last line of every test: what went well must also end well.
 finish() {
   local name
+  ! declare -F before_finish >/dev/null || before_finish
   for name in "${!mount_pid[@]}"; do unmount_ring "$name"; done
   # A mount in the background closes its session after umount(8) has returned, and needs the nodes for that.
   wait_until "all mounts end" 60 mounts_have_ended
@@ -426,3 +437,5 @@ trap 'exit 130' INT TERM HUP
 for program in chordfs-node chordfs-mount chordfs; do
   [ -x "$bin/$program" ] || fail "$bin/$program is missing: build first, or set CHORDFS_BIN"
 done
+# shellcheck source=tests/mount/lived_in_lib.sh
+[ -z "${CHORDFS_TEST_LIVED_IN-}" ] || . "$here/lived_in_lib.sh"

@@ -4,7 +4,7 @@
 # It has one processor and is some ten times slower, so a test gets fewer steps and a ring of one node.
 #
 #   old_kernel.sh [TEST...]     by default those below (the first only, unless CHORDFS_TEST_FULL=1);
-#                               CHORDFS_OLD_KERNEL_S: seconds for all of them
+#                               CHORDFS_OLD_KERNEL_S: seconds for all of them; CHORDFS_OLD_KERNEL_DISK: an image, as /dev/ubda
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -53,7 +53,8 @@ set -- --inside "$programs" "$module" "${CHORDFS_TEST_FULL-}" "${CHORDFS_TEST_TI
 printf '#!/bin/bash\nexec %s\n' "$(printf '%q ' "$here/old_kernel.sh" "$@")" >"$work/init"
 chmod +x "$work/init"
 # A kernel that cannot run here says so at once, and nothing of ours.
-timeout -k 10 "$seconds" linux.uml mem=2500M root=/dev/root rootfstype=hostfs rootflags=/ ro init="$work/init" quiet \
+timeout -k 10 "$seconds" linux.uml mem=2500M ${CHORDFS_OLD_KERNEL_DISK:+"ubda=$CHORDFS_OLD_KERNEL_DISK"} \
+  root=/dev/root rootfstype=hostfs rootflags=/ ro init="$work/init" quiet \
   con=null con0=fd:0,fd:1 umid=chordfs uml_dir="$work/" </dev/null 2>&1 | tr -d '\r' | tee "$work/said" | grep -av '^epollctl' || true
 code=$(sed -n 's/^old kernel: ended with \([0-9]*\)$/\1/p' "$work/said")
 if [ -z "$code" ]; then

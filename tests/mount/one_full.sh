@@ -28,14 +28,11 @@ for i in $(seq "$files"); do cmp "$work/kept" "$m/$i/kept"; done
 for i in $(seq "$files"); do echo "$i" >"$m/$i/small"; mv "$m/$i/small" "$m/small$i"; done
 step "and read; small files are made and moved"
 
+fails_saying 'disk full, may lack blocks of' chordfs status --via "$(peer a)"
 mount -o remount,size=2g "$work/data/b"
 wait_whole a
-# `chordfs status` does not count missing blocks, and `chordfs verify` would start their repair, so the test watches the disk.
-has_all_bytes() {
-  find "$work/data/b/blocks" -type f -not -name '.put-*' -printf '%s\n' 2>/dev/null |
-    awk -v wanted=$((files * 8000000)) '{ sum += $1 } END { exit sum < wanted }'
-}
-wait_until "the node that was full has fetched its missing blocks" 120 has_all_bytes
+held=$(find "$work/data/b/blocks" -type f -not -name '.put-*' -printf '%s\n' | awk '{ sum += $1 } END { print sum + 0 }')
+[ "$held" -ge $((files * 8000000)) ] || fail "status says that all copies are there, and the node that was full has $held bytes"
 chordfs verify --via "$(peer a)" >"$work/log/verify" || fail "chordfs verify: $(tail -n 3 "$work/log/verify")"
 stop_node c
 for i in $(seq "$files"); do cmp "$work/kept" "$m/$i/kept"; done

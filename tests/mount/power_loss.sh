@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Three nodes and their mount lose power at once, on a real ext4 and a real XFS: the processes are killed, and the file system is
 # shut down with all that it has not written yet. Every file for which fsync had returned is there afterwards.
+# Then a whole machine with Linux 6.1 and btrfs is switched off (power_loss_guest.sh).
 # CHORDFS_TEST_ROUNDS: how often on each.
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -48,4 +49,13 @@ for kind in ext4 xfs; do
   rm -rf "$work/notes" "$work/keys"
   node_port=()
 done
+
+rm -f "$work/disk"
+truncate -s 1G "$work/disk"
+mkfs.btrfs -q "$work/disk" >/dev/null
+for _ in write check; do
+  CHORDFS_OLD_KERNEL_DISK=$work/disk "$here/old_kernel.sh" power_loss_guest | tee "$work/log/guest" ||
+    { grep -q '^skipped: ' "$work/log/guest" && skip_part "btrfs needs user-mode-linux"; }
+done
+[ -e "$work/log/skipped" ] || grep -q 'all acknowledged files are there' "$work/log/guest" || fail "the node's data is gone"
 finish

@@ -5,7 +5,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 [ "$(id -u)" -eq 0 ] || skip "only root can give a file a capability"
 
-start_node a
+start_ring a
 mount_ring one a
 mount_ring two a
 chmod 755 "$work"

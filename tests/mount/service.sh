@@ -73,6 +73,7 @@ diff "$work/installed" - <<'END' || fail "other files are installed"
 ./etc/chordfs/node.toml
 ./lib/systemd/system/chordfs-node.service
 ./sbin/mount.fuse.chordfs
+./sbin/umount.fuse.chordfs
 ./share/bash-completion/completions/chordfs
 ./share/chordfs/monitoring/alerts.yml
 ./share/chordfs/monitoring/grafana-dashboard.json

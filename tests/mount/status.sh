@@ -133,6 +133,7 @@ b_is_down() {
 wait_until "status says that b is down" 60 b_is_down
 ends_with 1 "$(peer b) +down" status
 ends_with 1 '^you can lose no node now: [0-9]+ arcs? would be left without a majority$' status
+fails_saying 'NODE is required' chordfs can-stop
 ends_with 1 "cannot stop: [0-9]+ arcs would be without a majority; wait for $(peer b)" can-stop "$(peer a)"
 ends_with 0 'is down already' can-stop "$(peer b)" --via "$(peer a)"
 ends_with 1 "$(peer b) does not answer: not compared" verify --quick

@@ -4,10 +4,11 @@
 # `chordfs upgrade` names what is old still, raises the ring's level, and older programs are refused. And the ring gets its
 # keys, with programs at work all the while: each node, the mounts and the commands stand for a machine with keys of its own.
 #
-# The released programs and a store that they wrote: $CHORDFS_RELEASED (a folder with chordfs-node, chordfs-mount, chordfs,
-# store.tar.xz and manifest.jsonl), which no clone holds.
-released=${CHORDFS_RELEASED:-$(dirname "${BASH_SOURCE[0]}")/../../../shared/released/d29bb0b}
-released=$(realpath -m "$released")
+#   upgrade.sh [RELEASE]     d29bb0b (the default) or 0e667dd, which has keys, trash, quotas and snapshots already
+#
+# $CHORDFS_RELEASED has a folder for each release, with its three programs and store.tar.xz, which no clone holds.
+release=${1:-d29bb0b}
+released=$(realpath -m "${CHORDFS_RELEASED:-$(dirname "${BASH_SOURCE[0]}")/../../../shared/released}/$release")
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 [ -x "$released/chordfs-node" ] || skip "the released programs are not here: set CHORDFS_RELEASED to their folder"
 
@@ -17,7 +18,12 @@ manifest=$(dirname "$released")/tree-manifest.py
 tar -C "$work/data" -xJf "$released/store.tar.xz"
 node_port=([node0]=6140 [node1]=6141 [node2]=6142)
 
+is_first_release() { [ "$release" = d29bb0b ]; }
 own_keys() { CHORDFS_KEYS=$work/keys-$1 "${@:2}"; }  # own_keys MACHINE COMMAND...
+if ! is_first_release; then
+  cp -a "$work/data/keys" "$CHORDFS_KEYS"
+  own_keys() { "${@:2}"; }
+fi
 # The store has a sparse file of 8 GiB, and hashing it takes most of this test's time. The short size therefore compares
 # everything but the contents of that file.
 list_tree() {
@@ -53,7 +59,7 @@ for node in node2 node0 node1; do
   stop_node "$node"
   bin=$new
   own_keys "$node" start_node "$node"
-  grep -q 'can read, change and delete everything in ring .* "chordfs secure" gives it keys' "${node_log[$node]}" ||
+  ! is_first_release || grep -q 'can read, change and delete everything in ring .* "chordfs secure" gives it keys' "${node_log[$node]}" ||
     fail "$node does not warn that everybody gets in"
   wait_whole node0
   # The short size compares the copies only while the old version holds the majority, and again after the upgrade.
@@ -65,16 +71,17 @@ all_is_there old
 
 step "chordfs upgrade names the old mount, and changes nothing"
 must_fail "an upgrade with an old mount" chordfs upgrade --via "$(peer node0)"
-grep -q 'chordfs-mount 0.1.0' "$work/log/must_fail.out" || { cat "$work/log/must_fail.out" >&2; fail "the old mount is not named"; }
+grep -q 'chordfs-mount 0\.[12]\.0' "$work/log/must_fail.out" || { cat "$work/log/must_fail.out" >&2; fail "the old mount is not named"; }
 for command in "keep-deleted 1h" "replicas 3" "snapshot / early" "quota set / --size 1G" "du /"; do
   # shellcheck disable=SC2086
-  fails_saying 'chordfs upgrade' chordfs $command --via "$(peer node0)"
+  ! is_first_release || fails_saying 'chordfs upgrade' chordfs $command --via "$(peer node0)"
 done
 
 step "with a new mount it raises the ring's level"
 unmount_ring old
 own_keys mount mount_ring new node0 node1 node2
 start_probe raise new 60
+fallocate -l 1M "$(at new)/probe-raise/early"
 chordfs upgrade --via "$(peer node0)"
 stop_probe raise
 wait_until "all copies are equal at the new level" 120 verifies node0
@@ -87,6 +94,11 @@ CHORDFS_VIA=$(peer node0)
 counted() { [ "$(chordfs du / --json | field "j['complete']")" = True ]; }
 wait_until "the older files are counted" 120 counted
 chordfs du --check /
+if ! is_first_release; then
+  is "the released quota" "$(chordfs quota ls --json | field "[q['path'] for q in j['quotas']]")" "['/limited']"
+  is "the released snapshot" "$(wc -l <"$(at new)/kept/.snapshots/then/changed")" 100000
+  chordfs snapshot rm /kept then
+fi
 chordfs snapshot / released
 chordfs quota set / --size "$(chordfs du / --json | field "j['bytes'] + 100000")"
 fails_saying 'quota exceeded' dd if=/dev/zero of="$(at new)/probe-quota" bs=200000 count=1
@@ -115,6 +127,11 @@ must_fail "an old node on new data" timeout 60 "$released/chordfs-node" 6142 --d
 grep -q 'newer version' "$work/log/must_fail.out" || { cat "$work/log/must_fail.out" >&2; fail "it is not said why"; }
 own_keys node2 restart_node node2
 wait_whole node0
+
+if ! is_first_release; then
+  finish
+  exit
+fi
 
 step "the ring gets its keys, while programs work"
 start_probe secure new 60

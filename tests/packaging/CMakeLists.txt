@@ -12,3 +12,6 @@ set_tests_properties(packaging_try packaging_packages PROPERTIES LABELS packages
 set_tests_properties(packaging_debian13 PROPERTIES LABELS debian13)
 # The packages are made of the release build that try.sh leaves in build/.
 set_tests_properties(packaging_packages PROPERTIES DEPENDS packaging_try)
+
+add_test(NAME alerts COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/alerts.sh)
+set_tests_properties(alerts PROPERTIES LABELS lint SKIP_RETURN_CODE 77)

@@ -1,7 +1,7 @@
 # tests/run.sh sources this file. It defines the quick tier and the shares of the deep tier; tests/README.md describes them.
 # shellcheck shell=bash disable=SC2154
 
-shares=(asan exhaustive sizes timed packages debian13 programs seeds)
+shares=(asan exhaustive sizes timed packages debian13 programs seeds lived_in)
 programs=(chordfs-node chordfs-mount chordfs)
 address_sanitizer=address,undefined,fuzzer-no-link
 
@@ -52,6 +52,10 @@ share_seeds() {
 
 share_sizes() {
   CHORDFS_TEST_FULL=1 check sizes build-test -j $((jobs + 1)) -L '^sized$' -LE '^timed$'
+}
+
+share_lived_in() {
+  CHORDFS_TEST_LIVED_IN=1 check lived_in build-test -j "$jobs" -L '^lived_in$'
 }
 
 share_timed() {

@@ -1,0 +1,34 @@
+rule_files: [../../packaging/monitoring/alerts.yml]
+evaluation_interval: 1m
+tests:
+  - name: all nodes of a ring go down, beside another job that is down
+    interval: 1m
+    input_series:
+      - {series: 'up{job="storage",instance="a"}', values: 1x5 0x20}
+      - {series: 'up{job="storage",instance="b"}', values: 1x10 0x15}
+      - {series: 'chordfs_build_info{job="storage",instance="a"}', values: 1x5 stale}
+      - {series: 'up{job="printers",instance="c"}', values: 0x25}
+    promql_expr_test:
+      - {expr: 'ALERTS', eval_time: 9m, exp_samples: []}
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="ChordfsRingDown",job="storage"}', value: 1}]
+
+  - name: one copy is left
+    interval: 1m
+    input_series:
+      - {series: 'chordfs_led_arcs_single_copy{job="storage",instance="a"}', values: 0x5 256x20}
+    promql_expr_test:
+      - {expr: 'ALERTS', eval_time: 4m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="ChordfsOneCopyLeft"}', value: 1}]
+
+  - name: a node lacks blocks that no leader knows of
+    interval: 1m
+    input_series:
+      - {series: 'chordfs_arcs_lacking_blocks{job="storage",instance="a"}', values: 3x40}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 35m
+        exp_samples: [{labels: '{alertname="ChordfsCopiesMissing"}', value: 1}]
