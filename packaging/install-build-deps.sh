@@ -49,13 +49,13 @@ packages=(
   libgtest-dev libgmock-dev librapidcheck-dev python3 acl attr fio iproute2 openssl procps tar
   # tests/mount runs these programs on a ring.
   googletest make postgresql rsync vim-tiny
-  # tests/mount/old_kernel.sh runs Debian's kernel as a program.
+  # tests/mount/posix/old_kernel.sh runs Debian's kernel as a program.
   user-mode-linux
-  # tests/mount/machines.sh boots containers with systemd, and slows down a disk with strace.
+  # tests/mount/commands/machines.sh boots containers with systemd, and slows down a disk with strace.
   systemd-container strace
-  # tests/mount/power_loss.sh makes filesystems that lose power.
+  # tests/mount/crashes/power_loss.sh makes filesystems that lose power.
   btrfs-progs e2fsprogs xfsprogs
-  # tests/mount/web.sh opens a node's page in a browser.
+  # tests/mount/commands/web.sh opens a node's page in a browser.
   chromium
   # `chordfs-sim plot` draws with gnuplot.
   gnuplot-nox

@@ -4,9 +4,9 @@
 #include <boost/asio/use_awaitable.hpp>
 #include <utility>
 
-#include "daemon/tree/outcome.h"
-#include "daemon/tree/state.h"
 #include "proto/base/check.h"
+#include "proto/tree/records/outcome.h"
+#include "proto/tree/records/state.h"
 #include "proto/wire/limits.h"
 
 namespace chordfs {

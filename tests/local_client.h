@@ -14,9 +14,9 @@
 #include <string>
 #include <vector>
 
-#include "daemon/state/memory_records.h"
-#include "daemon/tree/tree.h"
 #include "proto/client/client.h"
+#include "proto/state/memory_records.h"
+#include "proto/tree/tree.h"
 
 namespace chordfs {
 

@@ -4,5 +4,9 @@ add_subdirectory(copies)
 chordfs_protoc(arc generated)
 
 chordfs_library(chordfs_arc
-  SOURCES applier.cc arc_records.cc arcs.cc arcs_drive.cc arcs_replicas.cc condition_news.cc log_writer.cc messenger.cc news_log.cc node_news.cc room_watch.cc seeker.cc snapshots.cc view_changer.cc ${generated}
+  SOURCES applier.cc arc_records.cc arcs.cc arcs_drive.cc arcs_replicas.cc log_writer.cc messenger.cc room_watch.cc
+    snapshots.cc
+    membership/seeker.cc membership/view_changer.cc
+    news/condition_news.cc news/news_log.cc news/node_news.cc
+    ${generated}
   DEPENDS chordfs_copies chordfs_raft chordfs_rpc chordfs_store)

@@ -10,8 +10,8 @@
 #include <map>
 
 #include "daemon/arc/arc.h"
-#include "daemon/state/state_machine.h"
 #include "daemon/store/disk.h"
+#include "proto/state/state_machine.h"
 
 namespace chordfs {
 

@@ -1,7 +1,7 @@
 #include "daemon/arc/arc_records.h"
 
 #include "daemon/arc/keys.h"
-#include "daemon/store/log_record.h"
+#include "daemon/store/records/log_record.h"
 
 namespace chordfs {
 

@@ -5,9 +5,9 @@
 
 #include <map>
 
-#include "daemon/state/state_machine.h"
 #include "daemon/store/disk.h"
 #include "proto/id/id.h"
+#include "proto/state/state_machine.h"
 
 namespace chordfs {
 

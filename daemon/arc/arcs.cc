@@ -5,8 +5,8 @@
 #include "daemon/arc/arc.pb.h"
 #include "daemon/arc/arc_records.h"
 #include "daemon/arc/keys.h"
-#include "daemon/state/defects.h"
-#include "daemon/store/log_record.h"
+#include "daemon/store/records/log_record.h"
+#include "proto/state/defects.h"
 
 namespace chordfs {
 

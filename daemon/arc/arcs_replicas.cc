@@ -6,10 +6,10 @@
 #include "daemon/arc/arc.pb.h"
 #include "daemon/arc/arcs.h"
 #include "daemon/arc/keys.h"
-#include "daemon/state/defects.h"
 #include "daemon/store/commit_when_room.h"
-#include "daemon/store/log_record.h"
+#include "daemon/store/records/log_record.h"
 #include "proto/base/at_end.h"
+#include "proto/state/defects.h"
 #include "proto/wire/times.h"
 #include "proto/wire/work.h"
 

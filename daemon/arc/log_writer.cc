@@ -9,7 +9,7 @@
 #include "daemon/arc/arc.pb.h"
 #include "daemon/arc/keys.h"
 #include "daemon/store/commit_when_room.h"
-#include "daemon/store/log_record.h"
+#include "daemon/store/records/log_record.h"
 
 namespace chordfs {
 

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "daemon/arc/raft/raft.h"
-#include "daemon/store/room.h"
+#include "daemon/store/files/room.h"
 #include "proto/base/runtime.h"
 
 namespace chordfs {

@@ -5,7 +5,7 @@
 #include "daemon/arc/keys.h"
 #include "daemon/arc/log_writer.h"
 #include "daemon/store/commit_when_room.h"
-#include "daemon/store/log_record.h"
+#include "daemon/store/records/log_record.h"
 #include "proto/base/at_end.h"
 
 namespace chordfs {

@@ -12,9 +12,9 @@
 #include <memory>
 
 #include "daemon/arc/arc.h"
-#include "daemon/state/state_machine.h"
 #include "daemon/store/disk.h"
 #include "proto/rpc/transport.h"
+#include "proto/state/state_machine.h"
 
 namespace chordfs {
 

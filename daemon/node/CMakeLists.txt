@@ -1,15 +1,18 @@
 # A library of its own, so that the simulator can use it without a whole node.
 chordfs_library(chordfs_order
-  SOURCES failure_domains.cc order.cc
+  SOURCES placement/failure_domains.cc placement/order.cc
   DEPENDS chordfs_ring)
 
 chordfs_library(chordfs_node
-  SOURCES belongs.cc chores.cc garbage.cc key_list.cc key_service.cc leases.cc lock_queue.cc lock_service.cc lost_nodes.cc mount_reports.cc node.cc node_requests.cc outboxes.cc propose.cc ring_clock.cc ring_level.cc
-    session_owners.cc session_watch.cc soft_state.cc splitter.cc transactions.cc tree_queries.cc tree_service.cc tree_waits.cc
-    cut_gate.cc name_walk.cc settings_watch.cc snapshot_taker.cc sum_carrier.cc trash.cc trimmer.cc
-    entrance.cc identity_note.cc note_keeper.cc start.cc twins.cc
+  SOURCES belongs.cc node.cc node_requests.cc
+    auth/key_list.cc auth/key_service.cc auth/session_owners.cc
+    background/garbage.cc background/name_walk.cc background/outboxes.cc background/ring_level.cc
+    background/sum_carrier.cc background/trash.cc
+    metadata/tree_queries.cc metadata/tree_service.cc metadata/tree_waits.cc
+    placement/lost_nodes.cc
+    sessions/leases.cc sessions/lock_queue.cc sessions/lock_service.cc sessions/mount_reports.cc
+    sessions/session_watch.cc
+    shared/chores.cc shared/propose.cc shared/ring_clock.cc shared/settings_watch.cc shared/soft_state.cc
+    snapshots/cut_gate.cc snapshots/snapshot_taker.cc snapshots/trimmer.cc
+    transactions/splitter.cc transactions/transactions.cc
   DEPENDS chordfs_arc chordfs_client chordfs_order chordfs_ring chordfs_tree)
-
-chordfs_program(chordfs-node
-  SOURCES identity_host.cc main.cc options.cc
-  DEPENDS chordfs_command_line chordfs_node chordfs_web PkgConfig::SYSTEMD)

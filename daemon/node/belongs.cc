@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "daemon/arc/keys.h"
-#include "daemon/store/log_record.h"
+#include "daemon/store/records/log_record.h"
 #include "proto/client/position.h"
 #include "proto/rpc/endpoint.h"
 

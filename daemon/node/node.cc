@@ -5,7 +5,7 @@
 #include <set>
 
 #include "daemon/arc/keys.h"
-#include "daemon/store/log_record.h"
+#include "daemon/store/records/log_record.h"
 #include "proto/base/at_once.h"
 #include "proto/wire/times.h"
 

@@ -12,18 +12,18 @@
 #include <vector>
 
 #include "daemon/arc/arcs.h"
+#include "daemon/node/auth/key_service.h"
+#include "daemon/node/background/garbage.h"
+#include "daemon/node/background/ring_level.h"
 #include "daemon/node/belongs.h"
-#include "daemon/node/garbage.h"
-#include "daemon/node/key_service.h"
-#include "daemon/node/lost_nodes.h"
-#include "daemon/node/order.h"
-#include "daemon/node/ring_clock.h"
-#include "daemon/node/ring_level.h"
-#include "daemon/node/tree_service.h"
+#include "daemon/node/metadata/tree_service.h"
+#include "daemon/node/placement/lost_nodes.h"
+#include "daemon/node/placement/order.h"
+#include "daemon/node/shared/ring_clock.h"
 #include "daemon/ring/ring.h"
-#include "daemon/tree/tree.h"
 #include "proto/client/ring_client.h"
 #include "proto/rpc/local_transport.h"
+#include "proto/tree/tree.h"
 #include "proto/wire/settings.h"
 
 namespace chordfs {

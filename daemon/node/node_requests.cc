@@ -5,8 +5,8 @@
 #include <optional>
 
 #include "daemon/node/node.h"
-#include "daemon/node/propose.h"
-#include "daemon/state/defects.h"
+#include "daemon/node/shared/propose.h"
+#include "proto/state/defects.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/request_words.h"
 #include "proto/wire/times.h"

@@ -17,7 +17,7 @@
 #include <string_view>
 #include <vector>
 
-#include "daemon/store/room.h"
+#include "daemon/store/files/room.h"
 #include "proto/base/bytes.h"
 #include "proto/base/result.h"
 #include "proto/base/runtime.h"

@@ -8,9 +8,9 @@
 #include <charconv>
 #include <cstdlib>
 
-#include "daemon/store/data_directory.h"
 #include "daemon/store/file_name.h"
-#include "daemon/store/room.h"
+#include "daemon/store/files/data_directory.h"
+#include "daemon/store/files/room.h"
 
 namespace chordfs {
 

@@ -15,11 +15,11 @@
 #include <mutex>
 #include <thread>
 
-#include "daemon/store/directory_lock.h"
 #include "daemon/store/disk.h"
-#include "daemon/store/file_directory.h"
-#include "daemon/store/record_engine.h"
-#include "daemon/store/worker_pool.h"
+#include "daemon/store/files/directory_lock.h"
+#include "daemon/store/files/file_directory.h"
+#include "daemon/store/files/worker_pool.h"
+#include "daemon/store/records/record_engine.h"
 #include "proto/base/task.h"
 
 namespace chordfs {

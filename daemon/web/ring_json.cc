@@ -5,7 +5,7 @@
 #include <map>
 #include <set>
 
-#include "proto/base/utf8.h"
+#include "proto/base/text/utf8.h"
 #include "proto/overview/nodes.h"
 
 namespace chordfs {

@@ -7,7 +7,7 @@
 #include "daemon/web/page.h"
 #include "daemon/web/ring_json.h"
 #include "proto/base/at_end.h"
-#include "proto/base/utf8.h"
+#include "proto/base/text/utf8.h"
 #include "proto/rpc/endpoint.h"
 
 namespace chordfs {

@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
+#include "daemon/web/web_server.h"
 #include "proto/client/ring_client.h"
 #include "proto/overview/health.h"
-#include "proto/rpc/web_server.h"
 
 namespace chordfs {
 

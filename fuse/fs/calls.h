@@ -32,7 +32,7 @@ struct SetAttributes {
   std::optional<std::uint64_t> size;
   std::optional<std::int64_t> atime, mtime;  ///< Nanoseconds since 1970.
   bool atime_now = false, mtime_now = false;
-  std::optional<std::uint32_t> flags;  ///< proto/wire/inode_flags.h
+  std::optional<std::uint32_t> flags;  ///< proto/wire/posix/inode_flags.h
   bool goes_on = false;                ///< With a size: the program that has it open is about to write.
 };
 

@@ -1,7 +1,7 @@
 #pragma once
 // Coherence: what a program has done on any mount, every other program sees at its next call, as in one filesystem.
 // This holds although each mount keeps much to itself: attributes, maps, the kernel's pages, bytes that are not
-// committed. daemon/node/leases.h has the rules; this is a mount's part in them.
+// committed. daemon/node/sessions/leases.h has the rules; this is a mount's part in them.
 //
 // - refresh() before contents are used: free while the inode is leased, or this mount is its writer.
 // - A write may stay here while this mount is the file's writer and its lease holds (may_write_behind). Else it is

@@ -1,6 +1,5 @@
 #include "fuse/fs/filesystem.h"
 
-#include "daemon/state/defects.h"
 #include "fuse/fs/data/attributes.h"
 #include "fuse/fs/data/copying.h"
 #include "fuse/fs/data/holes.h"
@@ -12,6 +11,7 @@
 #include "fuse/fs/files.h"
 #include "fuse/fs/locks/file_locks.h"
 #include "fuse/fs/resumption.h"
+#include "proto/state/defects.h"
 
 namespace chordfs {
 

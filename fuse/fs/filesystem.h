@@ -8,7 +8,7 @@
 // Permissions are the caller's business (the kernel checks them: default_permissions).
 // Coherence: each call sees names, attributes and contents as they are at that moment, whichever mount changed them,
 // flushed or not (coherence.h). While an arc's answer is leased, it is given again from memory.
-// Limits: the memory that it is given (fs/remembered/cache_sizes.h); a writer waits when its share for unsent data is
+// Limits: the memory that it is given (fuse/fs/cache/cache_sizes.h); a writer waits when its share for unsent data is
 // full.
 
 #include <cstdint>
@@ -40,7 +40,7 @@ class FileSystem {
   ~FileSystem();
 
   /// Call before start(): programs are told of what they do in directories that this mount has made, and nobody else
-  /// has seen, before the ring hears of it (fs/remembered/owned.h, fs/core/journal.h).
+  /// has seen, before the ring hears of it (fuse/fs/cache/owned.h, fs/core/journal.h).
   void own_directories();
   /// Opens the session. Call once, first.
   awaitable<Result<void>> start(std::string name);
@@ -60,7 +60,7 @@ class FileSystem {
   awaitable<Result<wire::Attr>> get_attributes(Ino ino);
   /// After lookup(), get_attributes() or read_directory(): for how long the caller may use the answer again without
   /// asking. `dir`, `name`: the answer also says that the inode has this name. Another mount that changes either has to
-  /// wait for so long (fs/remembered/believed.h).
+  /// wait for so long (fuse/fs/cache/believed.h).
   Duration believable(const wire::Attr& attr, Ino dir = 0, const std::string& name = {});
   /// What the caller believes of this inode is still right.
   bool is_rightly_believed(Ino ino) const;
@@ -138,7 +138,7 @@ class FileSystem {
   /// Of the ring, or of the quotas that this inode lies below.
   awaitable<Result<Usage>> usage(Ino ino = kRootIno);
 
-  /// It is DIR/.snapshots or lies below that, and cannot be changed (fs/remembered/snapshots.h).
+  /// It is DIR/.snapshots or lies below that, and cannot be changed (fuse/fs/cache/snapshots.h).
   bool is_in_snapshot(Ino ino) const;
   /// The inode of today that one in a snapshot was.
   Ino origin_of(Ino ino) const;

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "daemon/state/defects.h"
-#include "fuse/fs/memos/contents.h"
+#include "fuse/fs/handoff/contents.h"
+#include "proto/state/defects.h"
 
 namespace chordfs::fs {
 

@@ -1,6 +1,7 @@
 #pragma once
-// Resumption: how a FileSystem goes on from the memos of a process that has died (fuse/mount/KEEPER.md). Afterwards it
-// is as that one would be if all its leases had run out: it commits what is unsent and hands kept locks to the arcs.
+// Resumption: how a FileSystem goes on from the memos of a process that has died (fuse/mount/restart/KEEPER.md).
+// Afterwards it is as that one would be if all its leases had run out: it commits what is unsent and hands kept locks
+// to the arcs.
 //
 // Owner: FileSystem. Thread: the Runtime's.
 // Errors: if no arc says what became of a call, that call ends with io_error, as it would have without a death.

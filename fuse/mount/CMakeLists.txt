@@ -1,11 +1,14 @@
 chordfs_library(chordfs_invalidator
-  SOURCES invalidator.cc
+  SOURCES kernel/invalidator.cc
   DEPENDS chordfs_base)
 
 chordfs_library(chordfs_mount
-  SOURCES attributes.cc callbacks.cc directory.cc flags.cc kept.cc kernel_inodes.cc killed_calls.cc line.cc memory_file.cc moved_names.cc operations.cc
-    owners.cc receive_buffer.cc replace.cc request.cc rights.cc serve.cc session.cc unanswered.cc whole_write.cc work.cc
-    keeper.cc launch.cc mount_options.cc mount_point.cc options.cc unmount_helper.cc
+  SOURCES kernel/attributes.cc kernel/directory.cc kernel/flags.cc kernel/kernel_inodes.cc kernel/moved_names.cc
+    kernel/owners.cc kernel/request.cc kernel/rights.cc kernel/whole_write.cc
+    restart/keeper.cc restart/kept.cc restart/line.cc restart/memory_file.cc restart/receive_buffer.cc
+    restart/replace.cc restart/unanswered.cc
+    serve/callbacks.cc serve/killed_calls.cc serve/operations.cc serve/serve.cc serve/session.cc serve/work.cc
+    startup/launch.cc startup/mount_options.cc startup/mount_point.cc startup/options.cc startup/unmount_helper.cc
   DEPENDS chordfs_fs chordfs_client chordfs_command_line chordfs_invalidator PkgConfig::FUSE3)
 
 chordfs_program(chordfs-mount

@@ -1,5 +1,5 @@
 # Completion of the `chordfs` command in bash: subcommands, options, files here and paths in the ring.
-# Source it, or install it as /usr/share/bash-completion/completions/chordfs. tests/mount/completion.sh checks that it
+# Source it, or install it as /usr/share/bash-completion/completions/chordfs. tests/mount/commands/completion.sh checks that it
 # knows every subcommand and option that --help names.
 # shellcheck shell=bash
 

@@ -1,7 +1,8 @@
 #pragma once
 // Counts: how often a program has done what takes time, since it started, and how long others waited for its answers.
 // For people who look into the program, and for tests, which hold each call of a program to its budget
-// (tests/mount/counts.sh): unlike times, counts are the same on a busy machine. Owner: Runtime. Thread: the Runtime's.
+// (tests/mount/commands/counts.sh): unlike times, counts are the same on a busy machine. Owner: Runtime. Thread: the
+// Runtime's.
 
 #include <cstdint>
 #include <map>

@@ -7,7 +7,7 @@
 #include <ranges>
 #include <utility>
 
-#include "proto/base/printable.h"
+#include "proto/base/text/printable.h"
 #include "proto/rpc/endpoint.h"
 
 namespace chordfs {

@@ -6,7 +6,7 @@
 #include <memory>
 #include <optional>
 
-#include "proto/base/printable.h"
+#include "proto/base/text/printable.h"
 #include "proto/client/under_way.h"
 #include "proto/id/id.h"
 #include "proto/rpc/endpoint.h"

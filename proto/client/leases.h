@@ -1,6 +1,6 @@
 #pragma once
-// LeaseKeeper: which answers of the arcs' leaders may be given again without asking (daemon/node/leases.h says why).
-// One request at a time to each node that leads an arc that was asked lately, renewed without end while it is.
+// LeaseKeeper: which answers of the arcs' leaders may be given again without asking (daemon/node/sessions/leases.h says
+// why). One request at a time to each node that leads an arc that was asked lately, renewed without end while it is.
 //
 // Owner: RingClient. Thread: the Runtime's. Errors: none; a lease that cannot be renewed runs out.
 

@@ -3,7 +3,7 @@
 // of each member (one user on one machine). It says the ring, the member's role and name, and is good for ever: clocks
 // of machines are wrong, and a ring that was switched off for a year must start again. So whoever has the ring's
 // certificate can check a member without asking anybody; only that a key was revoked has to be told
-// (daemon/node/key_list.h).
+// (daemon/node/auth/key_list.h).
 //
 // All keys are Ed25519. Pure but for chance; any thread. Errors: invalid, bad_message (not a certificate of ChordFS).
 

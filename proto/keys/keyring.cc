@@ -12,8 +12,8 @@
 
 #include "proto/base/at_end.h"
 #include "proto/base/check.h"
-#include "proto/base/printable.h"
-#include "proto/base/state_directory.h"
+#include "proto/base/process/state_directory.h"
+#include "proto/base/text/printable.h"
 
 namespace chordfs {
 

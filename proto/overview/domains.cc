@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <map>
 
-#include "proto/base/printable.h"
+#include "proto/base/text/printable.h"
 
 namespace chordfs {
 namespace {

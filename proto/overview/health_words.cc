@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <boost/json/array.hpp>
 
-#include "proto/base/utf8.h"
+#include "proto/base/text/utf8.h"
 #include "proto/overview/domains.h"
 #include "proto/overview/health.h"
 

@@ -4,8 +4,8 @@
 #include <boost/json/array.hpp>
 #include <tuple>
 
-#include "proto/base/printable.h"
-#include "proto/base/utf8.h"
+#include "proto/base/text/printable.h"
+#include "proto/base/text/utf8.h"
 #include "proto/client/position.h"
 #include "proto/rpc/endpoint.h"
 

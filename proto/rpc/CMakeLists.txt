@@ -1,5 +1,7 @@
 chordfs_library(chordfs_rpc
-  SOURCES asio_runtime.cc connection_log.cc connector.cc endpoint.cc guard.cc handshakes.cc incoming.cc incoming_limits.cc inspection.cc lasting_signals.cc link.cc listening.cc outgoing.cc reach.cc stream.cc tcp_transport.cc timer_queue.cc
-          tls_stream.cc transport.cc web_server.cc
-    web_request.cc
+  SOURCES endpoint.cc transport.cc
+    os/asio_runtime.cc os/inspection.cc os/lasting_signals.cc os/timer_queue.cc
+    stream/connector.cc stream/guard.cc stream/handshakes.cc stream/listening.cc stream/reach.cc stream/stream.cc
+    stream/tls_stream.cc
+    tcp/connection_log.cc tcp/incoming.cc tcp/incoming_limits.cc tcp/link.cc tcp/outgoing.cc tcp/tcp_transport.cc
   DEPENDS chordfs_keys OpenSSL::SSL)

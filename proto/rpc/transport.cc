@@ -1,6 +1,6 @@
 #include "proto/rpc/transport.h"
 
-#include "proto/base/printable.h"
+#include "proto/base/text/printable.h"
 
 namespace chordfs {
 

@@ -3,5 +3,7 @@ foreach(proto ring settings tree arc work rpc)
 endforeach()
 
 chordfs_library(chordfs_wire
-  SOURCES acl.cc frame.cc lock_ranges.cc names.cc request_words.cc rights.cc settings.cc steps.cc work.cc ${generated}
+  SOURCES frame.cc request_words.cc rights.cc settings.cc steps.cc work.cc
+    posix/acl.cc posix/lock_ranges.cc posix/names.cc
+    ${generated}
   DEPENDS chordfs_id protobuf::libprotobuf)

@@ -9,7 +9,7 @@
 
 #include "proto/base/at_end.h"
 #include "proto/base/check.h"
-#include "proto/base/printable.h"
+#include "proto/base/text/printable.h"
 
 namespace chordfs {
 

@@ -6,7 +6,7 @@
 #include <set>
 
 #include "proto/wire/limits.h"
-#include "proto/wire/names.h"
+#include "proto/wire/posix/names.h"
 
 namespace chordfs {
 

@@ -1,10 +1,10 @@
 // Records of an arc and log entries, as a disk or another node gives them: what is none is refused; what passes for one
 // can be asked for in every way. And whatever operations made is a record again.
-#include "daemon/state/memory_records.h"
-#include "daemon/store/log_record.h"
-#include "daemon/tree/keys.h"
-#include "daemon/tree/tree.h"
+#include "daemon/store/records/log_record.h"
 #include "proto/base/check.h"
+#include "proto/state/memory_records.h"
+#include "proto/tree/records/keys.h"
+#include "proto/tree/tree.h"
 #include "proto/wire/block_id.h"
 #include "proto/wire/tree.pb.h"
 #include "tests/fuzz/cuts.h"

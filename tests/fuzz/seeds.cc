@@ -6,10 +6,10 @@
 #include <fstream>
 #include <iostream>
 
-#include "daemon/state/memory_records.h"
 #include "daemon/store/block_file.h"
-#include "daemon/tree/keys.h"
-#include "daemon/tree/tree.h"
+#include "proto/state/memory_records.h"
+#include "proto/tree/records/keys.h"
+#include "proto/tree/tree.h"
 #include "proto/wire/block_id.h"
 #include "proto/wire/frame.h"
 #include "tests/fuzz/cuts.h"

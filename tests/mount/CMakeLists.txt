@@ -1,5 +1,5 @@
 # These shell tests run real processes and real mounts; see ../README.md. As root each has its own mount and network
-# namespace (lib.sh), so any test may run beside any other.
+# namespace (lib/lib.sh), so any test may run beside any other.
 
 # The long tests start first, so that none of them runs alone at the end.
 set(long machines upgrade posix_basics ring_gone recover still_referred service split postgres snapshots_postgres snapshots
@@ -23,7 +23,7 @@ set(timed busy counts kill_all kill_one locks many_pieces new_addresses old_kern
 # These tests also run against programs that were built with sanitizers.
 set(sanitized basic keeper kill_one two_mounts append cli trash)
 
-# These tests also run on the lived-in ring (lived_in_lib.sh). The others make rings of their own, count what is in the
+# These tests also run on the lived-in ring (lib/lived_in_lib.sh). The others make rings of their own, count what is in the
 # ring, or name paths from its root.
 set(lived_in across_mounts append append_whole coherence fallocate fio git locks make overlay posix_basics postgres privileges
   restore rsync sqlite two_mounts vim every_step kill_one many_entries snapshots_postgres split still_referred)
@@ -31,8 +31,25 @@ set(lived_in across_mounts append append_whole coherence fallocate fio git locks
 # timeout(1) ends a test that takes too long, because ctest would kill the script and leave its mounts and nodes behind.
 set(seconds 1500)
 math(EXPR seconds_at_most "${seconds} + 120")
+set(folders posix coherence apps crashes membership space security commands)
 foreach(test ${long} ${short})
+  set(script ${test})
+  set(arguments)
+  if(test STREQUAL upgrade_0e667dd)
+    set(script upgrade)
+    set(arguments 0e667dd)
+  endif()
+  # A test's folder is one of its labels.
   set(labels mount)
+  foreach(folder ${folders})
+    if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/${script}.sh)
+      set(command ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/${script}.sh ${arguments})
+      list(APPEND labels ${folder})
+    endif()
+  endforeach()
+  if(labels STREQUAL mount)
+    message(FATAL_ERROR "${script}.sh is in none of the folders of tests/mount")
+  endif()
   foreach(label sized timed sanitized lived_in)
     if(test IN_LIST ${label})
       list(APPEND labels ${label})
@@ -42,11 +59,7 @@ foreach(test ${long} ${short})
   if(test IN_LIST long)
     set(cost 2000)
   endif()
-  set(command ${test}.sh)
-  if(test STREQUAL upgrade_0e667dd)
-    set(command upgrade.sh 0e667dd)
-  endif()
-  add_test(NAME mount_${test} COMMAND timeout -k 60 ${seconds} ${CMAKE_CURRENT_SOURCE_DIR}/${command})
+  add_test(NAME mount_${test} COMMAND timeout -k 60 ${seconds} ${command})
   set_tests_properties(mount_${test} PROPERTIES
     LABELS "${labels}" COST ${cost} SKIP_RETURN_CODE 77 TIMEOUT ${seconds_at_most}
     ENVIRONMENT "CHORDFS_BIN=${CMAKE_BINARY_DIR}/bin")

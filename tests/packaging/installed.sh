@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # packages.sh runs this on installed programs: a mount with bundled libraries survives a kill, and `--replace` works.
-# shellcheck source=tests/mount/lib.sh
+# shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../mount/lib.sh"
 
 # Debian has a libfuse and a libstdc++ of its own, which would hide a wrong run path.

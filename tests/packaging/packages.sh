@@ -47,7 +47,7 @@ for program in "${programs[@]}"; do
 done
 step "the programs need only glibc 2.36, OpenSSL and libsystemd"
 
-grep -oP '\{Defect::\w+, "\K\w+' "$root/daemon/state/defects.cc" >"$work/defects" || fail "no names of defects were found"
+grep -oP '\{Defect::\w+, "\K\w+' "$root/proto/state/defects.cc" >"$work/defects" || fail "no names of defects were found"
 for program in "${programs[@]}"; do
   if grep -aowFf "$work/defects" "$work/archive/bin/$program"; then fail "$program names planted defects"; fi
   nm "$root/build/bin/$program" >"$work/symbols"
@@ -84,7 +84,7 @@ copy_tests() {
 }
 use_programs() {  # use_programs SUITE BIN [COMMAND...]: COMMAND changes the user.
   local script
-  for script in mount/session.sh packaging/installed.sh; do
+  for script in mount/commands/session.sh packaging/installed.sh; do
     quietly inside "$1" "${@:3}" env "CHORDFS_BIN=$2" "/opt/check/tests/$script"
   done
 }

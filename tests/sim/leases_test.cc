@@ -1,5 +1,5 @@
 // Leases of mounts that are gone, on whole nodes in a virtual world.
-#include "daemon/node/leases.h"
+#include "daemon/node/sessions/leases.h"
 
 #include <gtest/gtest.h>
 #include <spdlog/spdlog.h>

@@ -4,7 +4,7 @@
 // looked for by hand: tests/sim/README.md.
 #include <gmock/gmock.h>
 
-#include "daemon/state/defects.h"
+#include "proto/state/defects.h"
 #include "tests/sim/scenario_test.h"
 
 namespace chordfs {

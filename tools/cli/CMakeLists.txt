@@ -1,10 +1,17 @@
 # A library, so that tests link it.
 chordfs_library(chordfs_cli
-  SOURCES can_stop.cc cat.cc circle.cc compare.cc files.cc fingers.cc health.cc invite.cc keys.cc leave.cc local_file.cc locate.cc ls.cc
-    members.cc mkdir.cc mv.cc node_file.cc nodes.cc progress.cc put.cc recover.cc recovery.cc ring.cc rm.cc screen.cc session.cc status.cc subcommand.cc suggestion.cc text.cc
-    transfer.cc tree.cc upgrade.cc where.cc
-    du.cc keep_deleted.cc quota.cc removed.cc replicas.cc restore.cc restore_choice.cc roll_back.cc roll_back_plan.cc snapshot.cc sums.cc times.cc trash.cc
-    activity.cc doctor.cc examination.cc explain.cc forget.cc get.cc join.cc paths.cc secure.cc setup.cc top.cc verify.cc watch.cc
+  SOURCES access/invite.cc access/join.cc access/keys.cc access/members.cc access/secure.cc
+    admin/can_stop.cc admin/forget.cc admin/leave.cc admin/recover.cc admin/replicas.cc admin/setup.cc admin/upgrade.cc
+    files/cat.cc files/get.cc files/ls.cc files/mkdir.cc files/mv.cc files/put.cc files/rm.cc
+    frame/local_file.cc frame/node_file.cc frame/paths.cc frame/session.cc frame/subcommand.cc frame/suggestion.cc
+    frame/transfer.cc frame/tree.cc frame/where.cc
+    inspect/doctor.cc inspect/explain.cc inspect/files.cc inspect/fingers.cc inspect/locate.cc inspect/ring.cc
+    inspect/status.cc inspect/top.cc inspect/verify.cc inspect/watch.cc
+    output/circle.cc output/progress.cc output/screen.cc output/text.cc output/times.cc
+    reports/activity.cc reports/compare.cc reports/examination.cc reports/health.cc reports/nodes.cc reports/recovery.cc
+    retention/du.cc retention/keep_deleted.cc retention/quota.cc retention/removed.cc retention/restore.cc
+    retention/restore_choice.cc retention/roll_back.cc retention/roll_back_plan.cc retention/snapshot.cc
+    retention/sums.cc retention/trash.cc
   DEPENDS chordfs_fs chordfs_overview chordfs_client chordfs_command_line Boost::json)
 
 chordfs_program(chordfs

@@ -5,7 +5,7 @@
 #include <cstdio>
 #include <exception>
 
-#include "tools/cli/subcommand.h"
+#include "tools/cli/frame/subcommand.h"
 
 int main(int argc, char** argv) {
   using namespace chordfs::cli;

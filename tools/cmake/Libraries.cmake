@@ -33,7 +33,7 @@ pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
 pkg_check_modules(PROMETHEUS REQUIRED IMPORTED_TARGET prometheus-cpp-core)
 
 # The store decodes RocksDB's memtable entries and log blocks, and its durability depends on when RocksDB calls a listener.
-# A major version is listed here only after store_test and tests/mount/power_loss.sh have passed with it.
+# A major version is listed here only after store_test and tests/mount/crashes/power_loss.sh have passed with it.
 set(tested_rocksdb_versions 7 9)
 option(CHORDFS_UNTESTED_ROCKSDB "Accept any version of RocksDB, in order to test it" OFF)
 string(REGEX MATCH "^[0-9]+" rocksdb_major "${ROCKSDB_VERSION}")

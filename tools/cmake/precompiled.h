@@ -20,4 +20,4 @@
 #include <string_view>
 #include <vector>
 
-#include "proto/base/formatter.h"
+#include "proto/base/text/formatter.h"

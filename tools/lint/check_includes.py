@@ -6,6 +6,7 @@
 Prints `file:line: rule: what to do`, one line each. The tables below are the rules; check_includes_test.py tries each.
 """
 
+import collections
 import pathlib
 import re
 import subprocess
@@ -14,7 +15,9 @@ import sys
 # ---- Who may include whom. A folder may always include itself; tests may include anything. ----
 
 PROTO = ["proto/base", "proto/id", "proto/wire", "proto/keys", "proto/rpc", "proto/client", "proto/overview"]
-DAEMON = ["daemon/state", "daemon/ring", "daemon/store", "daemon/tree", "daemon/arc", "daemon/web", "daemon/node"]
+# Nodes replicate the tree's state machine, and mounts run it for their delegations.
+TREE = ["proto/state", "proto/tree"]
+DAEMON = ["daemon/ring", "daemon/store", "daemon/arc", "daemon/web", "daemon/node", "daemon/main"]
 FUSE = ["fuse/fs", "fuse/mount"]
 MAY_INCLUDE = {
     "proto/base": [],
@@ -24,32 +27,44 @@ MAY_INCLUDE = {
     "proto/rpc": PROTO[:4],
     "proto/client": PROTO[:5],
     "proto/overview": PROTO[:6],
-    "daemon/state": PROTO[:1],
+    "proto/state": PROTO[:1],
+    "proto/tree": PROTO[:3] + TREE[:1],
     "daemon/ring": PROTO,
     "daemon/store": PROTO,
-    "daemon/tree": PROTO[:3] + ["daemon/state"],
-    "daemon/arc": PROTO + ["daemon/state", "daemon/ring", "daemon/store"],
+    "daemon/arc": PROTO + TREE[:1] + DAEMON[:2],
     "daemon/web": PROTO,
-    "daemon/node": PROTO + DAEMON,
-    "fuse/fs": PROTO + ["daemon/state", "daemon/tree"],
+    "daemon/node": PROTO + TREE + DAEMON[:3],
+    "daemon/main": PROTO + TREE + DAEMON,
+    "fuse/fs": PROTO + TREE,
     "fuse/mount": PROTO + ["fuse/fs"],
-    "tools": PROTO + DAEMON + FUSE,
+    "tools": PROTO + TREE + DAEMON + FUSE,
 }
-LIBRARIES = {"chordfs_" + folder.split("/")[1]: folder for folder in PROTO + DAEMON + FUSE} | {"chordfs_sim": "tools"}
+LIBRARIES = {"chordfs_" + folder.split("/")[1]: folder for folder in PROTO + TREE + DAEMON + FUSE}
+LIBRARIES |= {"chordfs_startup": "daemon/main", "chordfs_sim": "tools"}
 
 # Folders within a layer, from the bottom up: each may include those before it. Files that stand beside the folders may
 # include all of them. The folders may include only those of these files that the set names.
 FLOORS = {
-    "fuse/fs": (["memos", "remembered", "core", "data", "locks", "entries"], {"calls.h", "ino.h", "interruption.h"}),
+    "proto/base": (["text", "process"], {"runtime.h", "task.h"}),
+    "proto/wire": (["posix"], {"limits.h", "tree.pb.h"}),
+    "proto/rpc": (["os", "stream", "tcp"], {"endpoint.h", "transport.h"}),
+    "proto/tree": (["records", "data", "names", "lifetime", "admin", "steps"], set()),
+    "daemon/store": (["files", "records"], {"disk.h"}),
+    "daemon/arc": (["raft", "copies", "news", "membership"], {"arc.h", "messenger.h"}),
+    "daemon/node": (["shared", "placement", "auth", "sessions", "transactions", "background", "snapshots", "metadata"], set()),
+    "fuse/mount": (["startup", "kernel", "restart", "serve"], set()),
+    "tools/cli": (["output", "frame", "files", "reports", "inspect", "access", "admin", "retention"], set()),
+    "fuse/fs": (["handoff", "cache", "core", "data", "locks", "entries"], {"calls.h", "ino.h", "interruption.h"}),
     "tools/sim": (["world", "rings", "load", "scenarios", "explorer", "experiments"], set()),
 }
 
 # ---- Doors: (rule, where it is open, what is forbidden elsewhere, what to do instead). ----
 
-REAL_DISK = r"daemon/store/(real_\w+|record_engine|log_files|memtables|file_directory|recent_files|directory_lock|worker_pool|data_directory|sync_mark|room)\."
-PROGRAMS = r"proto/base/(state_directory|mount_table)|proto/keys/keyring|fuse/mount/|tools/cli/|tools/sim/main|daemon/node/(main|options|identity)"
+REAL_DISK = r"daemon/store/(real_disk\.|files/(?!os_error)|records/(real_scan|record_engine|log_files|memtables|sync_mark)\.)"
+PROGRAMS = (r"proto/base/process/(state_directory|mount_table)|proto/keys/keyring|fuse/mount/|tools/cli/|tools/sim/main"
+            r"|daemon/main/(main|options|identity)")
 DOORS = [
-    ("socket", r"proto/rpc/|fuse/mount/line\.cc|tests/",
+    ("socket", r"proto/rpc/|daemon/web/web_|fuse/mount/restart/line\.cc|tests/",
      r'#include\s*[<"](boost/asio/(ip/|local/|generic/|steady_timer|system_timer|deadline_timer|basic_waitable_timer)'
      r'|boost/asio\.hpp|boost/beast|sys/(socket|un)\.h|netinet/|arpa/inet\.h|netdb\.h)',
      "sockets and timers live in proto/rpc: use Transport and Runtime"),
@@ -94,6 +109,7 @@ COMPILED_WORDS = [(re.compile(what), where, instead) for what, where, instead in
 
 TOP_LEVEL = {"CMakeLists.txt", "daemon", "fuse", "proto", "tools", "tests", "packaging", "README.md", "LICENSE"}
 NAMES_THAT_SAY_NOTHING = {"util", "utils", "common", "misc", "helper", "helpers"}
+FOLDER_FILES_MAX = 32
 README_FOLDERS = ("proto", "daemon", "fuse", "tests")
 
 
@@ -201,6 +217,10 @@ def check_layout(paths):
     for top in sorted({path.split("/")[0] for path in paths}):
         if not top.startswith(".") and top not in TOP_LEVEL:
             yield top, 1, "layout", "not a top-level name: " + ", ".join(sorted(TOP_LEVEL))
+    sources = collections.Counter(path.rpartition("/")[0] for path in paths if path.endswith((".h", ".cc", ".sh", ".py")))
+    for folder, count in sorted(sources.items()):
+        if count > FOLDER_FILES_MAX:
+            yield folder, 1, "layout", f"{count} source files, and {FOLDER_FILES_MAX} are allowed: group them in folders by purpose"
     for folder in README_FOLDERS:
         readme = f"{folder}/README.md"
         if readme not in paths:

@@ -9,7 +9,7 @@
 #include <cstdio>
 #include <ctime>
 
-#include "daemon/state/defects.h"
+#include "proto/state/defects.h"
 #include "tools/sim/experiments/experiment.h"
 #include "tools/sim/explorer/explore.h"
 #include "tools/sim/main_plot.h"

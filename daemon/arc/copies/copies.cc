@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "daemon/state/defects.h"
+#include "proto/state/defects.h"
 
 namespace chordfs {
 

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "daemon/state/defects.h"
+#include "proto/state/defects.h"
 
 namespace chordfs {
 

@@ -33,7 +33,7 @@ struct RaftOptions {
 };
 
 /// What a leader granted before others chose a new one has run out when it is this long since a majority heard it say
-/// that it grants leases; kLeaseHold (daemon/node/leases.h) is less.
+/// that it grants leases; kLeaseHold (daemon/node/sessions/leases.h) is less.
 inline constexpr int kLeaseTicks = 9;
 /// By then the voters, too, have not heard it for so long: it is said for kLeaseTicks after the last lease.
 inline constexpr int kLeasesForgotten = 2 * kLeaseTicks + 2;

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "daemon/arc/raft/raft.h"
-#include "daemon/state/defects.h"
+#include "proto/state/defects.h"
 
 namespace chordfs {
 

@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "daemon/arc/raft/raft.h"
-#include "daemon/state/defects.h"
+#include "proto/state/defects.h"
 
 namespace chordfs {
 

@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "daemon/arc/raft/raft.h"
-#include "daemon/state/defects.h"
+#include "proto/state/defects.h"
 
 namespace chordfs {
 

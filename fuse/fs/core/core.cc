@@ -5,10 +5,10 @@
 
 #include <algorithm>
 
-#include "fuse/fs/memos/contents.h"
+#include "fuse/fs/handoff/contents.h"
 #include "proto/base/at_end.h"
 #include "proto/client/leases.h"
-#include "proto/wire/names.h"
+#include "proto/wire/posix/names.h"
 #include "proto/wire/steps.h"
 
 namespace chordfs::fs {

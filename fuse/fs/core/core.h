@@ -15,17 +15,17 @@
 #include <set>
 #include <string>
 
+#include "fuse/fs/cache/answers.h"
+#include "fuse/fs/cache/believed.h"
+#include "fuse/fs/cache/cache_sizes.h"
+#include "fuse/fs/cache/lookups.h"
+#include "fuse/fs/cache/names.h"
+#include "fuse/fs/cache/partitions.h"
+#include "fuse/fs/cache/snapshots.h"
 #include "fuse/fs/core/inode_state.h"
 #include "fuse/fs/core/journal.h"
-#include "fuse/fs/memos/outcomes.h"
-#include "fuse/fs/memos/session_memo.h"
-#include "fuse/fs/remembered/answers.h"
-#include "fuse/fs/remembered/believed.h"
-#include "fuse/fs/remembered/cache_sizes.h"
-#include "fuse/fs/remembered/lookups.h"
-#include "fuse/fs/remembered/names.h"
-#include "fuse/fs/remembered/partitions.h"
-#include "fuse/fs/remembered/snapshots.h"
+#include "fuse/fs/handoff/outcomes.h"
+#include "fuse/fs/handoff/session_memo.h"
 #include "proto/base/lru.h"
 #include "proto/base/task.h"
 
@@ -79,7 +79,7 @@ class Core {
   std::function<awaitable<void>(Ino)> drop_pages;
   std::function<void()> last_call = [] {};  ///< Of the journal: see its Hooks.
   std::size_t lock_owners = 0;              ///< How many owners may have locks, of all files.
-  /// The directories that this mount makes are its own, until somebody else asks for them (remembered/owned.h).
+  /// The directories that this mount makes are its own, until somebody else asks for them (cache/owned.h).
   bool owns_directories = false;
 
   Runtime& runtime() { return client.runtime(); }

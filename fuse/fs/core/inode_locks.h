@@ -9,9 +9,9 @@
 #include <set>
 #include <vector>
 
+#include "fuse/fs/cache/kept_locks.h"
+#include "fuse/fs/handoff/memos.h"
 #include "fuse/fs/ino.h"
-#include "fuse/fs/memos/memos.h"
-#include "fuse/fs/remembered/kept_locks.h"
 #include "proto/base/task.h"
 
 namespace chordfs::fs {

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "fuse/fs/cache/known_contents.h"
 #include "fuse/fs/calls.h"
 #include "fuse/fs/core/appending.h"
 #include "fuse/fs/core/background_commit.h"
@@ -14,8 +15,7 @@
 #include "fuse/fs/core/kernel_pages.h"
 #include "fuse/fs/core/writership.h"
 #include "fuse/fs/core/writing.h"
-#include "fuse/fs/memos/written.h"
-#include "fuse/fs/remembered/known_contents.h"
+#include "fuse/fs/handoff/written.h"
 #include "proto/base/task.h"
 
 namespace chordfs::fs {

@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
-#include "daemon/state/defects.h"
-#include "fuse/fs/memos/contents.h"
+#include "fuse/fs/handoff/contents.h"
 #include "proto/base/at_end.h"
+#include "proto/state/defects.h"
 #include "proto/wire/steps.h"
 
 namespace chordfs::fs {

@@ -20,8 +20,8 @@
 #include <unordered_set>
 #include <vector>
 
+#include "fuse/fs/handoff/memos.h"
 #include "fuse/fs/ino.h"
-#include "fuse/fs/memos/memos.h"
 #include "proto/base/lru.h"
 #include "proto/base/task.h"
 #include "proto/client/client.h"

@@ -5,7 +5,7 @@
 
 #include "fuse/fs/calls.h"
 #include "fuse/fs/core/journal.h"
-#include "fuse/fs/memos/contents.h"
+#include "fuse/fs/handoff/contents.h"
 #include "proto/base/at_end.h"
 #include "proto/client/whole_ring.h"
 #include "proto/wire/steps.h"

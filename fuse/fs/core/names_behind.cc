@@ -6,9 +6,9 @@
 #include <iterator>
 #include <utility>
 
-#include "daemon/state/defects.h"
 #include "fuse/fs/core/core.h"
 #include "proto/client/whole_ring.h"
+#include "proto/state/defects.h"
 #include "proto/wire/steps.h"
 
 namespace chordfs::fs {

@@ -3,8 +3,8 @@
 
 #include <memory>
 
+#include "fuse/fs/cache/read_ahead.h"
 #include "fuse/fs/core/inode_state.h"
-#include "fuse/fs/remembered/read_ahead.h"
 
 namespace chordfs::fs {
 

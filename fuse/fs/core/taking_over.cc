@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "fuse/fs/core/core.h"
-#include "proto/wire/inode_flags.h"
 #include "proto/wire/limits.h"
-#include "proto/wire/names.h"
+#include "proto/wire/posix/inode_flags.h"
+#include "proto/wire/posix/names.h"
 #include "proto/wire/steps.h"
 
 namespace chordfs::fs {

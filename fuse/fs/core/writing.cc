@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "proto/wire/ctime.h"
+#include "proto/wire/posix/ctime.h"
 
 namespace chordfs::fs {
 

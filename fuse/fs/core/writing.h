@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "fuse/fs/remembered/unsent.h"
+#include "fuse/fs/cache/unsent.h"
 #include "proto/base/runtime.h"
 
 namespace chordfs::fs {

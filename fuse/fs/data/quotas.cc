@@ -4,10 +4,10 @@
 
 #include <algorithm>
 
-#include "daemon/state/defects.h"
 #include "proto/client/whole_ring.h"
+#include "proto/state/defects.h"
 #include "proto/wire/limits.h"
-#include "proto/wire/preallocation.h"
+#include "proto/wire/posix/preallocation.h"
 
 namespace chordfs::fs {
 

@@ -1,9 +1,9 @@
 #pragma once
 // Quotas: keeps programs within the quotas of the directories above them. For each such directory the mount has an
-// account: what the directory's arc has granted (daemon/tree/quotas.h), and what programs have used of that. A call is
-// charged before it is done, and needs no message while the grant lasts. Only additions are charged. What is removed,
-// written over or was never stored becomes room again when the mount sends what is unsent, lets the sums settle, and
-// tells the arc that it holds less.
+// account: what the directory's arc has granted (proto/tree/lifetime/quotas.h), and what programs have used of that. A
+// call is charged before it is done, and needs no message while the grant lasts. Only additions are charged. What is
+// removed, written over or was never stored becomes room again when the mount sends what is unsent, lets the sums
+// settle, and tells the arc that it holds less.
 //
 // Owner: FileSystem. Thread: the Runtime's.
 // Errors: over_quota, once the directory is full or other mounts have not given room back within kQuotaWaitMax.
@@ -16,7 +16,7 @@
 
 #include "fuse/fs/core/core.h"
 #include "fuse/fs/data/write_behind.h"
-#include "proto/wire/amount.h"
+#include "proto/wire/posix/amount.h"
 
 namespace chordfs::fs {
 

@@ -8,9 +8,9 @@
 #include <memory>
 #include <vector>
 
+#include "fuse/fs/cache/block_cache.h"
 #include "fuse/fs/core/core.h"
 #include "fuse/fs/core/open_file.h"
-#include "fuse/fs/remembered/block_cache.h"
 
 namespace chordfs::fs {
 

@@ -6,7 +6,7 @@
 #include <map>
 
 #include "proto/base/at_end.h"
-#include "proto/wire/inode_flags.h"
+#include "proto/wire/posix/inode_flags.h"
 
 namespace chordfs::fs {
 

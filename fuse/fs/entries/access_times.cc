@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "proto/wire/inode_flags.h"
+#include "proto/wire/posix/inode_flags.h"
 
 namespace chordfs::fs {
 

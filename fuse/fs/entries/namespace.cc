@@ -2,11 +2,11 @@
 
 #include <fmt/format.h>
 
-#include "daemon/state/defects.h"
-#include "proto/wire/acl.h"
-#include "proto/wire/inode_flags.h"
+#include "proto/state/defects.h"
+#include "proto/wire/posix/acl.h"
+#include "proto/wire/posix/inode_flags.h"
+#include "proto/wire/posix/xattrs.h"
 #include "proto/wire/settings.h"
-#include "proto/wire/xattrs.h"
 
 namespace chordfs::fs {
 

@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "fuse/fs/remembered/partitions.h"
-#include "proto/wire/names.h"
+#include "fuse/fs/cache/partitions.h"
+#include "proto/wire/posix/names.h"
 
 namespace chordfs::fs {
 

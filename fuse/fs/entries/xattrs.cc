@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "proto/wire/acl.h"
-#include "proto/wire/xattrs.h"
+#include "proto/wire/posix/acl.h"
+#include "proto/wire/posix/xattrs.h"
 
 namespace chordfs::fs {
 

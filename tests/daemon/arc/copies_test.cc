@@ -7,7 +7,7 @@
 #include <algorithm>
 
 #include "daemon/arc/copies/block_sums.h"
-#include "daemon/state/defects.h"
+#include "proto/state/defects.h"
 #include "tests/daemon/arc/copies_world.h"
 
 namespace chordfs::test {

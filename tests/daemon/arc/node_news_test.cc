@@ -1,8 +1,8 @@
-#include "daemon/arc/node_news.h"
+#include "daemon/arc/news/node_news.h"
 
 #include <gmock/gmock.h>
 
-#include "daemon/arc/condition_news.h"
+#include "daemon/arc/news/condition_news.h"
 #include "proto/base/recent_times.h"
 
 namespace chordfs {

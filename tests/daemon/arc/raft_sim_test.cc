@@ -6,7 +6,7 @@
 
 #include <cstdlib>
 
-#include "daemon/state/defects.h"
+#include "proto/state/defects.h"
 #include "tests/daemon/arc/raft_world.h"
 #include "tests/sim/seeds.h"
 

@@ -1,7 +1,7 @@
 // The Raft core, one rule a test. Findings: daemon/arc/DESIGN.md.
 #include <gtest/gtest.h>
 
-#include "daemon/state/defects.h"
+#include "proto/state/defects.h"
 #include "tests/daemon/arc/raft_group.h"
 #include "tools/sim/world/rng.h"
 

@@ -22,8 +22,8 @@
 #include <string>
 #include <vector>
 
+#include "daemon/arc/membership/view_step.h"
 #include "daemon/arc/raft/raft.h"
-#include "daemon/arc/view_step.h"
 #include "tools/sim/load/linearizable.h"
 #include "tools/sim/rings/raft_disk.h"
 #include "tools/sim/world/rng.h"

@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "daemon/state/defects.h"
+#include "proto/state/defects.h"
 #include "tests/daemon/arc/raft_world.h"
 
 namespace chordfs {
@@ -33,7 +33,7 @@ void RaftWorld::check(Node& node) {
 }
 
 /// I26, the part of it that Raft has to keep: no leader changes anything while a mount may still read what an earlier
-/// leader has leased to it. Here each leader grants leases whenever it may, as daemon/node/leases.h does.
+/// leader has leased to it. Here each leader grants leases whenever it may, as daemon/node/sessions/leases.h does.
 void RaftWorld::check_leases(Node& node) {
   // A mount counts 5 ticks, and its clock may run at 0.8 of the right speed.
   constexpr auto kLease = 5 * kTick * 5 / 4;

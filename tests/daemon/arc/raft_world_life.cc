@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "daemon/state/defects.h"
+#include "proto/state/defects.h"
 #include "tests/daemon/arc/raft_world.h"
 
 namespace chordfs {

@@ -1,5 +1,5 @@
 // From every situation to the one that the ring wants, step by step, with voters always odd.
-#include "daemon/arc/view_step.h"
+#include "daemon/arc/membership/view_step.h"
 
 #include <gtest/gtest.h>
 

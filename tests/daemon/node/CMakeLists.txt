@@ -10,7 +10,7 @@ chordfs_test(lock_queue_test
 
 chordfs_test(entrance_test
   SOURCES entrance_test.cc identity_note_test.cc twins_test.cc
-  DEPENDS chordfs_node
+  DEPENDS chordfs_startup
   LABEL unit)
 
 chordfs_test(soft_state_test

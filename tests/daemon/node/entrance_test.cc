@@ -1,4 +1,4 @@
-#include "daemon/node/entrance.h"
+#include "daemon/main/entrance.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "daemon/node/identity_note.h"
+#include "daemon/main/identity_note.h"
 
 #include <gtest/gtest.h>
 

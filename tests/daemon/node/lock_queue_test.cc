@@ -1,4 +1,4 @@
-#include "daemon/node/lock_queue.h"
+#include "daemon/node/sessions/lock_queue.h"
 
 #include <gtest/gtest.h>
 

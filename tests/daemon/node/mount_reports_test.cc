@@ -1,4 +1,4 @@
-#include "daemon/node/mount_reports.h"
+#include "daemon/node/sessions/mount_reports.h"
 
 #include <gmock/gmock.h>
 

@@ -1,4 +1,4 @@
-#include "daemon/node/order.h"
+#include "daemon/node/placement/order.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

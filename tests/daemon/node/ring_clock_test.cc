@@ -1,6 +1,6 @@
 // One wrong clock decides nothing.
 
-#include "daemon/node/ring_clock.h"
+#include "daemon/node/shared/ring_clock.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "daemon/node/soft_state.h"
+#include "daemon/node/shared/soft_state.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "daemon/node/twins.h"
+#include "daemon/main/twins.h"
 
 #include <gtest/gtest.h>
 

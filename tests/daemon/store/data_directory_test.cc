@@ -1,4 +1,4 @@
-#include "daemon/store/data_directory.h"
+#include "daemon/store/files/data_directory.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "daemon/store/empty_ranges.h"
+#include "daemon/store/records/empty_ranges.h"
 
 #include <gtest/gtest.h>
 

@@ -8,7 +8,7 @@
 #include <random>
 #include <string>
 
-#include "daemon/store/record_engine.h"
+#include "daemon/store/records/record_engine.h"
 #include "tests/daemon/store/temporary_directory.h"
 
 namespace chordfs {

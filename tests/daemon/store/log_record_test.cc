@@ -1,4 +1,4 @@
-#include "daemon/store/log_record.h"
+#include "daemon/store/records/log_record.h"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // What RecordEngine asks of RocksDB's files, seen from below.
 
-#include "daemon/store/record_engine.h"
+#include "daemon/store/records/record_engine.h"
 
 #include <gtest/gtest.h>
 #include <rocksdb/env.h>

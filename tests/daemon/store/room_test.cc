@@ -1,10 +1,10 @@
-#include "daemon/store/room.h"
+#include "daemon/store/files/room.h"
 
 #include <gtest/gtest.h>
 
 #include <cerrno>
 
-#include "daemon/store/os_error.h"
+#include "daemon/store/files/os_error.h"
 
 namespace chordfs {
 namespace {

@@ -8,8 +8,8 @@
 #include <random>
 #include <thread>
 
-#include "daemon/store/empty_ranges.h"
-#include "daemon/store/record_engine.h"
+#include "daemon/store/records/empty_ranges.h"
+#include "daemon/store/records/record_engine.h"
 #include "tests/daemon/store/disk_contract.h"
 #include "tests/daemon/store/temporary_directory.h"
 

@@ -1,4 +1,4 @@
-#include "daemon/store/sync_mark.h"
+#include "daemon/store/records/sync_mark.h"
 
 #include <gtest/gtest.h>
 #include <sys/mount.h>

@@ -1,4 +1,4 @@
-#include "fuse/fs/remembered/unsent.h"
+#include "fuse/fs/cache/unsent.h"
 #include "tests/fuse/fs/mounts.h"
 #include "tools/sim/world/rng.h"
 

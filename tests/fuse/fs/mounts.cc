@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "daemon/tree/extents.h"
-#include "daemon/tree/keys.h"
+#include "proto/tree/data/extents.h"
+#include "proto/tree/records/keys.h"
 
 namespace chordfs {
 

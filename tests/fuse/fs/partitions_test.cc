@@ -1,5 +1,5 @@
 // Two mounts of a directory that is split behind their backs.
-#include "proto/wire/names.h"
+#include "proto/wire/posix/names.h"
 #include "tests/fuse/fs/mounts.h"
 
 namespace chordfs {

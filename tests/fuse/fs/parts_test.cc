@@ -1,7 +1,7 @@
 // The small pure parts: Lru, ReadAhead.
 #include <gtest/gtest.h>
 
-#include "fuse/fs/remembered/read_ahead.h"
+#include "fuse/fs/cache/read_ahead.h"
 #include "proto/base/lru.h"
 
 namespace chordfs::fs {

@@ -1,4 +1,4 @@
-#include "fuse/fs/remembered/unsent.h"
+#include "fuse/fs/cache/unsent.h"
 
 #include <gtest/gtest.h>
 

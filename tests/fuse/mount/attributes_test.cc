@@ -1,4 +1,4 @@
-#include "fuse/mount/attributes.h"
+#include "fuse/mount/kernel/attributes.h"
 
 #include <gtest/gtest.h>
 

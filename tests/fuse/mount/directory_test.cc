@@ -1,4 +1,4 @@
-#include "fuse/mount/directory.h"
+#include "fuse/mount/kernel/directory.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

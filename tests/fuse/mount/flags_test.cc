@@ -1,10 +1,10 @@
-#include "fuse/mount/flags.h"
+#include "fuse/mount/kernel/flags.h"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <linux/fs.h>
 
-#include "proto/wire/inode_flags.h"
+#include "proto/wire/posix/inode_flags.h"
 
 namespace chordfs::mount {
 namespace {

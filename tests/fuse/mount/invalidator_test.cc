@@ -1,4 +1,4 @@
-#include "fuse/mount/invalidator.h"
+#include "fuse/mount/kernel/invalidator.h"
 
 #include <gtest/gtest.h>
 
@@ -9,7 +9,7 @@
 #include <optional>
 #include <set>
 
-#include "proto/rpc/asio_runtime.h"
+#include "proto/rpc/os/asio_runtime.h"
 #include "tests/proto/rpc/manual_runtime.h"
 #include "tests/proto/rpc/paced_runtime.h"
 

@@ -1,5 +1,5 @@
 // What a mount knows of its kernel's references, and does about inodes that lose their last name.
-#include "fuse/mount/kernel_inodes.h"
+#include "fuse/mount/kernel/kernel_inodes.h"
 
 #include <gtest/gtest.h>
 

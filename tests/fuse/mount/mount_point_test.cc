@@ -1,4 +1,4 @@
-#include "fuse/mount/mount_point.h"
+#include "fuse/mount/startup/mount_point.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

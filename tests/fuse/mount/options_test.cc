@@ -1,10 +1,10 @@
-#include "fuse/mount/options.h"
+#include "fuse/mount/startup/options.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <sys/mount.h>
 
-#include "fuse/mount/mount_options.h"
+#include "fuse/mount/startup/mount_options.h"
 
 namespace chordfs::mount {
 namespace {

@@ -1,10 +1,10 @@
-#include "fuse/mount/owners.h"
+#include "fuse/mount/kernel/owners.h"
 
 #include <gtest/gtest.h>
 
 #include <array>
 
-#include "proto/wire/acl.h"
+#include "proto/wire/posix/acl.h"
 
 namespace chordfs::mount {
 namespace {

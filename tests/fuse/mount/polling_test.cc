@@ -1,4 +1,4 @@
-#include "fuse/mount/polling.h"
+#include "fuse/mount/serve/polling.h"
 
 #include <gtest/gtest.h>
 

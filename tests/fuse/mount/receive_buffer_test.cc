@@ -1,4 +1,4 @@
-#include "fuse/mount/receive_buffer.h"
+#include "fuse/mount/restart/receive_buffer.h"
 
 #include <gtest/gtest.h>
 

@@ -1,10 +1,10 @@
-#include "fuse/mount/rights.h"
+#include "fuse/mount/kernel/rights.h"
 
 #include <gtest/gtest.h>
 #include <linux/capability.h>
 #include <unistd.h>
 
-#include "proto/wire/inode_flags.h"
+#include "proto/wire/posix/inode_flags.h"
 
 namespace chordfs::mount {
 namespace {

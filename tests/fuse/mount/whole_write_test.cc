@@ -1,4 +1,4 @@
-#include "fuse/mount/whole_write.h"
+#include "fuse/mount/kernel/whole_write.h"
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>

@@ -4,7 +4,7 @@
 
 #include <boost/asio/io_context.hpp>
 
-#include "proto/rpc/asio_runtime.h"
+#include "proto/rpc/os/asio_runtime.h"
 
 namespace chordfs {
 namespace {

@@ -1,4 +1,4 @@
-#include "proto/base/log_limiter.h"
+#include "proto/base/process/log_limiter.h"
 
 #include <gtest/gtest.h>
 

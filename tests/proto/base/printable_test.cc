@@ -1,4 +1,4 @@
-#include "proto/base/printable.h"
+#include "proto/base/text/printable.h"
 
 #include <gtest/gtest.h>
 

@@ -6,7 +6,7 @@
 #include <cerrno>
 #include <memory>
 
-#include "proto/rpc/asio_runtime.h"
+#include "proto/rpc/os/asio_runtime.h"
 
 namespace chordfs {
 namespace {

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "proto/base/at_end.h"
-#include "proto/rpc/asio_runtime.h"
+#include "proto/rpc/os/asio_runtime.h"
 #include "tests/proto/rpc/paced_runtime.h"
 
 namespace chordfs {

@@ -1,4 +1,4 @@
-#include "proto/base/utf8.h"
+#include "proto/base/text/utf8.h"
 
 #include <gtest/gtest.h>
 

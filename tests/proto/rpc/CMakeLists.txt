@@ -1,5 +1,5 @@
 chordfs_test(endpoint_test
-  SOURCES connector_test.cc endpoint_test.cc reach_test.cc web_request_test.cc web_server_test.cc
+  SOURCES connector_test.cc endpoint_test.cc reach_test.cc
   DEPENDS chordfs_rpc
   LABEL unit)
 

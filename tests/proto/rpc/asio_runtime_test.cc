@@ -1,4 +1,4 @@
-#include "proto/rpc/asio_runtime.h"
+#include "proto/rpc/os/asio_runtime.h"
 
 #include <gtest/gtest.h>
 

@@ -7,8 +7,8 @@
 #include <ctime>
 #include <exception>
 
-#include "proto/rpc/asio_runtime.h"
-#include "proto/rpc/tcp_transport.h"
+#include "proto/rpc/os/asio_runtime.h"
+#include "proto/rpc/tcp/tcp_transport.h"
 #include "tests/proto/keys/keys_of.h"
 
 namespace chordfs {

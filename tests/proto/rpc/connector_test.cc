@@ -1,11 +1,11 @@
-#include "proto/rpc/connector.h"
+#include "proto/rpc/stream/connector.h"
 
 #include <gtest/gtest.h>
 
 #include <boost/asio/io_context.hpp>
 #include <list>
 
-#include "proto/rpc/asio_runtime.h"
+#include "proto/rpc/os/asio_runtime.h"
 
 namespace chordfs {
 namespace {

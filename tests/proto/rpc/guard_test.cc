@@ -1,12 +1,12 @@
-#include "proto/rpc/guard.h"
+#include "proto/rpc/stream/guard.h"
 
 #include <gmock/gmock.h>
 
 #include <boost/asio/io_context.hpp>
 #include <filesystem>
 
-#include "proto/rpc/asio_runtime.h"
-#include "proto/rpc/tcp_transport.h"
+#include "proto/rpc/os/asio_runtime.h"
+#include "proto/rpc/tcp/tcp_transport.h"
 #include "tests/proto/keys/keys_of.h"
 #include "tests/proto/rpc/paced_runtime.h"
 

@@ -1,4 +1,4 @@
-#include "proto/rpc/handshakes.h"
+#include "proto/rpc/stream/handshakes.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "proto/rpc/inspection.h"
+#include "proto/rpc/os/inspection.h"
 
 #include <csignal>
 

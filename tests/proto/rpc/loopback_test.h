@@ -9,8 +9,8 @@
 #include <boost/asio/post.hpp>
 #include <memory>
 
-#include "proto/rpc/asio_runtime.h"
-#include "proto/rpc/tcp_transport.h"
+#include "proto/rpc/os/asio_runtime.h"
+#include "proto/rpc/tcp/tcp_transport.h"
 #include "tests/proto/rpc/paced_runtime.h"
 
 namespace chordfs {

@@ -3,7 +3,7 @@
 
 #include <boost/asio/io_context.hpp>
 
-#include "proto/rpc/timer_queue.h"
+#include "proto/rpc/os/timer_queue.h"
 
 namespace chordfs {
 

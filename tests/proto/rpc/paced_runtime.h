@@ -6,8 +6,8 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 
-#include "proto/rpc/asio_runtime.h"
-#include "proto/rpc/timer_queue.h"
+#include "proto/rpc/os/asio_runtime.h"
+#include "proto/rpc/os/timer_queue.h"
 
 namespace chordfs {
 

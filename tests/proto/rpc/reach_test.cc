@@ -1,4 +1,4 @@
-#include "proto/rpc/reach.h"
+#include "proto/rpc/stream/reach.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

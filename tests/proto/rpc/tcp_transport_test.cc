@@ -1,4 +1,4 @@
-#include "proto/rpc/tcp_transport.h"
+#include "proto/rpc/tcp/tcp_transport.h"
 
 #include "tests/proto/rpc/loopback_test.h"
 #include "tests/proto/rpc/raw_peer.h"

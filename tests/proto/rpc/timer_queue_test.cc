@@ -1,4 +1,4 @@
-#include "proto/rpc/timer_queue.h"
+#include "proto/rpc/os/timer_queue.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "proto/rpc/tls_stream.h"
+#include "proto/rpc/stream/tls_stream.h"
 
 #include <gtest/gtest.h>
 
@@ -6,8 +6,8 @@
 #include <deque>
 
 #include "proto/base/task.h"
-#include "proto/rpc/asio_runtime.h"
-#include "proto/rpc/guard.h"
+#include "proto/rpc/os/asio_runtime.h"
+#include "proto/rpc/stream/guard.h"
 #include "tests/proto/keys/keys_of.h"
 
 namespace chordfs {

@@ -1,4 +1,4 @@
-#include "proto/wire/acl.h"
+#include "proto/wire/posix/acl.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "proto/wire/ctime.h"
+#include "proto/wire/posix/ctime.h"
 
 #include <gtest/gtest.h>
 

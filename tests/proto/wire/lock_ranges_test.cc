@@ -1,5 +1,5 @@
 // Ranges of locks against a byte array that a child could check.
-#include "proto/wire/lock_ranges.h"
+#include "proto/wire/posix/lock_ranges.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "proto/wire/names.h"
+#include "proto/wire/posix/names.h"
 
 #include <gtest/gtest.h>
 

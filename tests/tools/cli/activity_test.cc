@@ -1,4 +1,4 @@
-#include "tools/cli/activity.h"
+#include "tools/cli/reports/activity.h"
 
 #include <gtest/gtest.h>
 

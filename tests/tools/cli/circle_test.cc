@@ -1,4 +1,4 @@
-#include "tools/cli/circle.h"
+#include "tools/cli/output/circle.h"
 
 #include <gtest/gtest.h>
 

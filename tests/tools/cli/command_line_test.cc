@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "tools/cli/subcommand.h"
+#include "tools/cli/frame/subcommand.h"
 
 namespace chordfs::cli {
 namespace {

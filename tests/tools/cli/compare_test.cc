@@ -1,4 +1,4 @@
-#include "tools/cli/compare.h"
+#include "tools/cli/reports/compare.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "tools/cli/examination.h"
+#include "tools/cli/reports/examination.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "tools/cli/fingers.h"
+#include "tools/cli/inspect/fingers.h"
 
 #include <gtest/gtest.h>
 

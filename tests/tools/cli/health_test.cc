@@ -1,4 +1,4 @@
-#include "tools/cli/health.h"
+#include "tools/cli/reports/health.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "tools/cli/local_file.h"
+#include "tools/cli/frame/local_file.h"
 
 #include <gtest/gtest.h>
 #include <unistd.h>

@@ -1,4 +1,4 @@
-#include "tools/cli/node_file.h"
+#include "tools/cli/frame/node_file.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "tools/cli/nodes.h"
+#include "tools/cli/reports/nodes.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "tools/cli/progress.h"
+#include "tools/cli/output/progress.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

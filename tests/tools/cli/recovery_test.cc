@@ -1,4 +1,4 @@
-#include "tools/cli/recovery.h"
+#include "tools/cli/reports/recovery.h"
 
 #include <gtest/gtest.h>
 

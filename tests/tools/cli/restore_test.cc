@@ -1,9 +1,9 @@
 // What `chordfs restore` chooses, and the times that it is given.
 #include <gtest/gtest.h>
 
-#include "tools/cli/removed.h"
-#include "tools/cli/restore_choice.h"
-#include "tools/cli/times.h"
+#include "tools/cli/output/times.h"
+#include "tools/cli/retention/removed.h"
+#include "tools/cli/retention/restore_choice.h"
 
 namespace chordfs::cli {
 namespace {

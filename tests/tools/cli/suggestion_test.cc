@@ -1,4 +1,4 @@
-#include "tools/cli/suggestion.h"
+#include "tools/cli/frame/suggestion.h"
 
 #include <gtest/gtest.h>
 

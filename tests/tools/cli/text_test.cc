@@ -1,4 +1,4 @@
-#include "tools/cli/text.h"
+#include "tools/cli/output/text.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "tools/cli/transfer.h"
+#include "tools/cli/frame/transfer.h"
 
 #include <gtest/gtest.h>
 

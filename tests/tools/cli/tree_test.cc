@@ -1,4 +1,4 @@
-#include "tools/cli/tree.h"
+#include "tools/cli/frame/tree.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -11,8 +11,8 @@
 #include <map>
 #include <set>
 
-#include "daemon/arc/view_step.h"
-#include "daemon/node/order.h"
+#include "daemon/arc/membership/view_step.h"
+#include "daemon/node/placement/order.h"
 #include "proto/base/check.h"
 #include "tools/sim/experiments/experiment.h"
 #include "tools/sim/experiments/static_ring.h"

@@ -21,7 +21,7 @@
 #include <string_view>
 #include <vector>
 
-#include "daemon/state/defects.h"
+#include "proto/state/defects.h"
 
 namespace chordfs {
 

@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-#include "daemon/arc/view_step.h"
+#include "daemon/arc/membership/view_step.h"
 #include "tools/sim/rings/raft_disk.h"
 
 namespace chordfs {

@@ -6,9 +6,9 @@
 #include <map>
 
 #include "proto/client/whole_ring.h"
-#include "proto/wire/amount.h"
-#include "proto/wire/names.h"
-#include "proto/wire/preallocation.h"
+#include "proto/wire/posix/amount.h"
+#include "proto/wire/posix/names.h"
+#include "proto/wire/posix/preallocation.h"
 
 namespace chordfs {
 

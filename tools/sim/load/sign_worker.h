@@ -2,7 +2,7 @@
 // SignWorker: each mount has one. It changes and reads two things that all mounts share, to see that no mount answers
 // from memory what another has changed: the time of a file (attributes), and a name that is there or not (entries,
 // listings). Each is a register of the History. In every other seed both are directories. What a kernel was told of a
-// directory it believes for some time (fuse/fs/remembered/believed.h), and this worker does the same.
+// directory it believes for some time (fuse/fs/cache/believed.h), and this worker does the same.
 // Owner: the Mount. Thread: the world's. Private to Workload.
 
 #include "tools/sim/load/worker.h"

@@ -421,7 +421,7 @@ awaitable<void> Workload::RegisterWorker::run() {
 
 /// Writes once or several times through one handle. A write counts from the moment when write(2) returns: from then on
 /// every mount must read it, even if it is not flushed yet. But the arc does not wait for a mount that cannot commit in
-/// time (daemon/node/leases.h). So a write that is flushed late counts only from the flush on.
+/// time (daemon/node/sessions/leases.h). So a write that is flushed late counts only from the flush on.
 awaitable<void> Workload::RegisterWorker::write(std::size_t which) {
   struct Written {
     // If a write cannot be stored, the mount tries it again, by itself and at every flush, and each time it is another

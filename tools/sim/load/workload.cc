@@ -27,7 +27,7 @@ constexpr Duration kExpiredWithin = 45s;
 constexpr Duration kCleanMax = 2min;
 constexpr Duration kCleanPoll = 2s;
 constexpr Duration kAgain = 500ms;
-/// Inodes of split directories are told of links in other arcs within a second (daemon/tree/README.md), or when a node
+/// Inodes of split directories are told of links in other arcs within a second (proto/tree/README.md), or when a node
 /// that is silent has been waited for.
 constexpr Duration kToldWithin = Patience::kNodeMax + 1500ms;
 constexpr Caller kCaller{1000, 1000};

@@ -8,8 +8,8 @@
 #include "daemon/arc/arc.pb.h"
 #include "daemon/arc/keys.h"
 #include "daemon/arc/log_writer.h"
-#include "daemon/arc/view_step.h"
-#include "daemon/store/log_record.h"
+#include "daemon/arc/membership/view_step.h"
+#include "daemon/store/records/log_record.h"
 #include "tools/sim/rings/raft_disk.h"
 #include "tools/sim/rings/ring_world.h"
 

@@ -6,9 +6,9 @@
 #include <algorithm>
 
 #include "daemon/arc/keys.h"
-#include "daemon/arc/view_step.h"
-#include "daemon/state/defects.h"
+#include "daemon/arc/membership/view_step.h"
 #include "proto/base/check.h"
+#include "proto/state/defects.h"
 
 namespace chordfs {
 

@@ -5,15 +5,15 @@
 #include <algorithm>
 
 #include "daemon/arc/keys.h"
-#include "daemon/store/log_record.h"
-#include "daemon/tree/keys.h"
+#include "daemon/store/records/log_record.h"
+#include "proto/tree/records/keys.h"
 #include "proto/wire/tree.pb.h"
 #include "tools/sim/rings/ring_world.h"
 
 namespace chordfs {
 
 namespace {
-constexpr char kPrepared = 'P';  // As daemon/tree/transactions.cc writes it.
+constexpr char kPrepared = 'P';  // As proto/tree/steps/transactions.cc writes it.
 
 bool splits(const google::protobuf::RepeatedPtrField<wire::Step>& steps) {
   return std::ranges::any_of(steps, &wire::Step::has_split_partition);

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "fuse/fs/core/core.h"
-#include "proto/wire/amount.h"
+#include "proto/wire/posix/amount.h"
 #include "tools/sim/scenarios/stage.h"
 
 namespace chordfs {

@@ -8,7 +8,7 @@
 #include <memory>
 #include <vector>
 
-#include "fuse/fs/memos/memos.h"
+#include "fuse/fs/handoff/memos.h"
 #include "tools/sim/load/mount_program.h"
 #include "tools/sim/load/script.h"
 #include "tools/sim/scenarios/scenarios.h"

@@ -1,0 +1,202 @@
+#include "daemon/arc/membership/view_changer.h"
+
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+
+#include "proto/base/at_end.h"
+
+namespace chordfs {
+
+namespace {
+constexpr Duration kRoundEvery = 300ms;
+constexpr Duration kOverdue = 3s;
+/// How long an arc that is as it should be is left alone, unless something changes.
+constexpr Duration kCalm = 2s;
+constexpr std::size_t kLooksAtOnce = 16;
+/// A learner that lacks no more entries than this has them soon: what it needs is under way.
+constexpr std::uint64_t kNearly = 5;
+}  // namespace
+
+ViewChanger::ViewChanger(Runtime& runtime, const Messenger& messenger, Copies& copies, Duration evict_after,
+                         Hooks hooks)
+    : runtime_(runtime),
+      messenger_(messenger),
+      copies_(copies),
+      evict_ticks_(static_cast<int>(evict_after / kRaftTick)),
+      hooks_(std::move(hooks)),
+      looks_(kLooksAtOnce),
+      tasks_(runtime) {}
+
+void ViewChanger::start() {
+  tasks_.spawn("views", rounds());
+}
+
+awaitable<void> ViewChanger::stop() {
+  tasks_.stop();
+  co_await tasks_.join();
+}
+
+awaitable<void> ViewChanger::rounds() {
+  for (;;) {
+    co_await wake_.wait_for(runtime_, runtime_.jitter(kRoundEvery));
+    for (const auto& arc : hooks_.arcs()) {
+      if (!arc->leads())
+        hooks_.check_membership(arc);
+      else if (!arc->serves())
+        hand_over_if_full(arc);
+      // An arc that is as it should be is not looked at each time.
+      if (!arc->serves() || arc->looking || (arc->looked == news_ && runtime_.now() < arc->calm_until)) continue;
+      arc->looking = true;
+      tasks_.spawn("look at an arc", look(arc));
+    }
+  }
+}
+
+/// A new leader serves once it has applied what was there before. Without room for that it would wait, and nothing in
+/// the arc could be deleted, which is what makes room.
+void ViewChanger::hand_over_if_full(const ArcPtr& arc) {
+  auto& raft = *arc->raft;
+  if (hooks_.room_of(raft.self().node) != Room::none) return;
+  for (const auto& voter : raft.view().voters)
+    if (!(voter == raft.self()) && raft.live(voter) && hooks_.room_of(voter.node) != Room::none) {
+      raft.transfer(voter.node);
+      hooks_.touch(arc);
+      return;
+    }
+}
+
+awaitable<void> ViewChanger::look(ArcPtr arc) {
+  const AtEnd looked([&] { arc->looking = false; });
+  auto place = co_await looks_.acquire();
+  co_await round(arc);
+}
+
+bool ViewChanger::complete(const ArcPtr& arc, const Replica& member) const {
+  const auto& raft = *arc->raft;
+  if (member == raft.self()) return !raft.passive();
+  const auto* known = raft.progress(member);
+  if (known == nullptr || known->snapshot || known->probing || known->match + kNearly < raft.commit()) return false;
+  return raft.view().votes(member) || whole(arc, member);
+}
+
+bool ViewChanger::whole(const ArcPtr& arc, const Replica& member) const {
+  return arc->complete.contains({member.node, member.generation}) && copies_.owes_nothing(arc->number, member);
+}
+
+awaitable<void> ViewChanger::round(ArcPtr arc) {
+  auto raft = arc->raft;
+  if (!arc->serves()) co_return;
+  const auto news = news_;
+  std::set<Uuid> replaced;  // Members whose disk was wiped: another node has their address.
+  auto silent = [&](const Replica& one) {
+    const auto* known = raft->progress(one);
+    return !(one == raft->self()) && known != nullptr && known->silent >= evict_ticks_;
+  };
+  auto leaving = [&](const Uuid& node) { return messenger_.is_leaving(node); };
+  Replicas alive;
+  for (const auto& member : raft->view().everybody())
+    if (!silent(member) && !leaving(member.node))
+      alive.push_back({member.node, messenger_.address_of(member), member.generation});
+  for (const auto& member : raft->view().everybody())
+    if (silent(member) && !leaving(member.node)) hooks_.evicts(member);
+  auto desired = co_await hooks_.desired(arc->number, alive);
+  if (!desired || raft != arc->raft || !arc->serves()) co_return;
+  for (const auto& member : raft->view().everybody())
+    for (const auto& listed : desired->listed)
+      // A node that had another address before has only moved here. It proves nothing about the member, which may have
+      // moved, too.
+      if (listed.node != member.node && listed.at == messenger_.address_of(member) &&
+          !messenger_.has_moved(listed.node) && !find_replica(desired->listed, member.node))
+        replaced.insert(member.node);
+  std::erase_if(desired->chosen, [&](const Replica& one) { return leaving(one.node) || replaced.contains(one.node); });
+
+  if (raft->view_committed())
+    arc->view_since.reset();
+  else if (!arc->view_since)
+    arc->view_since = runtime_.now();
+  const bool settled =
+      take(arc, next_step({
+                    .view = raft->view(),
+                    .committed = raft->view_committed(),
+                    .overdue = arc->view_since && *arc->view_since + kOverdue <= runtime_.now(),
+                    .self = raft->self(),
+                    .desired = std::move(desired->chosen),
+                    .promised = desired->promised,
+                    .live = [&](const Replica& one) { return raft->live(one); },
+                    .dead = [&](const Replica& one) { return silent(one) || replaced.contains(one.node); },
+                    .complete = [&](const Replica& one) { return complete(arc, one); },
+                    .whole = [&](const Replica& one) { return whole(arc, one); },
+                    .leaving = leaving,
+                    .full = [&](const Uuid& node) { return hooks_.room_of(node) == Room::none; },
+                }));
+  if (!settled) co_return;
+  if (auto view = readdressed(*raft)) {
+    take(arc, {.propose = std::move(view)});
+    co_return;
+  }
+  arc->looked = news;
+  auto calm = runtime_.jitter(kCalm);
+  // The arc is looked at again at the latest when a silent member is due to be replaced.
+  for (const auto& member : raft->view().everybody())
+    if (const auto* known = raft->progress(member); known != nullptr && known->silent < evict_ticks_)
+      calm = std::min<Duration>(calm, (evict_ticks_ - known->silent) * kRaftTick);
+  arc->calm_until = runtime_.now() + calm;
+}
+
+/// A node that has just started finds the members by the addresses in the view, so these must be kept right.
+std::optional<ArcView> ViewChanger::readdressed(const Raft& raft) const {
+  auto view = raft.view();
+  bool news = false;
+  for (auto* set : {&view.voters, &view.learners})
+    for (auto& member : *set) {
+      const bool here = member == raft.self();
+      if (!here && !raft.live(member)) continue;
+      const auto at = here ? raft.self().at : messenger_.address_of(member);
+      news = news || at != member.at;
+      member.at = at;
+    }
+  if (!news) return std::nullopt;
+  return view;
+}
+
+/// Does what the step says. True if there was nothing to do.
+bool ViewChanger::take(const ArcPtr& arc, ViewStep step) {
+  auto& raft = *arc->raft;
+  if (step.propose) {
+    if (raft.propose_view(std::move(*step.propose))) {
+      spdlog::debug("arc {}: view {}", arc->number, raft.view().text());
+      arc->view_since.reset();
+    }
+    hooks_.touch(arc);
+  } else if (step.make_whole) {
+    const auto* known = raft.progress(*step.make_whole);
+    const bool near = *step.make_whole == raft.self() ||
+                      (known != nullptr && !known->snapshot && known->match + kNearly >= raft.commit());
+    if (!near || arc->completing) return false;
+    arc->completing = true;
+    spdlog::debug("arc {}: {} is to have all blocks", arc->number, step.make_whole->at.text());
+    tasks_.spawn("make a member whole", make_whole(arc, *step.make_whole, raft.term()));
+  } else if (step.hand_over_to) {
+    raft.transfer(*step.hand_over_to);
+    hooks_.touch(arc);
+  }
+  return step.settled() && raft.view_committed();
+}
+
+awaitable<void> ViewChanger::make_whole(ArcPtr arc, Replica member, std::uint64_t term) {
+  const AtEnd ended([&] { arc->completing = false; });
+  auto whole = co_await copies_.make_complete(arc->number, member);
+  if (!whole || !*whole) {
+    spdlog::debug("arc {}: {} has not all blocks yet: {}", arc->number, member.at.text(),
+                  whole ? "some were put meanwhile" : whole.error().text());
+    co_await runtime_.sleep(kRoundEvery);
+    co_return;
+  }
+  if (arc->leads() && arc->raft->term() == term) {
+    arc->complete.insert({member.node, member.generation});
+    nudge();
+  }
+}
+
+}  // namespace chordfs

@@ -1,0 +1,113 @@
+#include "daemon/main/entrance.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "proto/rpc/endpoint.h"
+
+namespace chordfs {
+
+namespace {
+
+std::string brief(const wire::RingInfo& info) {
+  Uuid ring;
+  Uuid::parse(info.ring(), ring);
+  return ring.brief();
+}
+
+/// One of the earlier ring's nodes that is in it now.
+std::optional<Endpoint> living(const Uuid& ring, const std::vector<Introduction>& earlier) {
+  for (const auto& one : earlier)
+    if (one.info && one.info->ring() == ring.bytes()) return one.asked;
+  return std::nullopt;
+}
+
+std::string story(const Wishes& wishes, const Noted& before) {
+  const auto ring = before.served.ring.brief();
+  if (before.served.left) return fmt::format("this node has left ring {}.", ring);
+  auto text = fmt::format("ring {} was served from {} (last noted {}), ", ring, wishes.data, before.at);
+  if (before.not_mounted.empty()) return text + "and nothing of it is there now: is its disk mounted?";
+  return text + fmt::format("and its disk is not mounted at {}: mount it.", before.not_mounted);
+}
+
+Error will_not_found(const Wishes& wishes, const Noted& before, const std::optional<Endpoint>& alive) {
+  auto text = story(wishes, before);
+  if (alive)
+    text += fmt::format(" That ring lives on: to join it as a new node type `{} {}`.", wishes.command, alive->text());
+  return {Errc::not_permitted, text + fmt::format(" To found a new, empty ring type `{} --new-ring`", wishes.command)};
+}
+
+Result<std::vector<Endpoint>> join(const Wishes& wishes, const std::optional<Noted>& before, const Answers& answers) {
+  if (before && !before->served.left && !before->not_mounted.empty())
+    return {Errc::not_permitted, story(wishes, *before) + " Or name another directory with --data"};
+  auto named = agreed(answers.named, wishes.ring);
+  if (named.code() == Errc::wrong_ring) return named.error();
+  if (!named) {
+    // The same command has led into that ring before: another of its nodes will do.
+    if (before)
+      if (auto alive = living(before->served.ring, answers.earlier)) return std::vector{*alive};
+    // Whoever comes to listen there in the next moment may belong to any ring.
+    if (!wishes.ring.empty())
+      return {Errc::unreachable, fmt::format("no node of ring {} answers at {}: is it running, is the address right?",
+                                             wishes.ring, wishes.peer->text())};
+    return std::vector{*wishes.peer};
+  }
+  if (!before) return std::vector{*wishes.peer};
+  if (named->ring() != before->served.ring.bytes() && !before->served.left && wishes.ring.empty())
+    return {Errc::not_permitted,
+            fmt::format("{} {} belongs to another ring, {}: to join that one type `{} --ring {}`",
+                        story(wishes, *before), wishes.peer->text(), brief(*named), wishes.command, brief(*named))};
+  return std::vector{*wishes.peer};
+}
+
+}  // namespace
+
+Noted left_before(const wire::RingInfo& left) {
+  Noted before;
+  before.served.left = true;
+  Uuid::parse(left.ring(), before.served.ring);
+  for (const auto& peer : left.peers())
+    if (auto at = endpoint_of(peer); is_plain(at)) before.served.peers.push_back(std::move(at));
+  return before;
+}
+
+Result<void> may_come_back(const Wishes& wishes, const wire::RingInfo& ring) {
+  if (wishes.new_ring)
+    return {Errc::not_permitted,
+            fmt::format("{} holds files of ring {}: leave --new-ring away to serve them, or name an "
+                        "empty directory with --data",
+                        wishes.data, brief(ring))};
+  if (!is_ring(ring, wishes.ring))
+    return {Errc::wrong_ring, fmt::format("{} belongs to ring {}, not to {}: is the right disk mounted there?",
+                                          wishes.data, brief(ring), wishes.ring)};
+  return {};
+}
+
+Result<std::vector<Endpoint>> way_in(const Wishes& wishes, const std::optional<Noted>& before, const Answers& answers) {
+  if (wishes.new_ring) return std::vector<Endpoint>();
+  if (wishes.peer) return join(wishes, before, answers);
+  if (before) return will_not_found(wishes, *before, living(before->served.ring, answers.earlier));
+  if (!wishes.ring.empty())
+    return {Errc::not_permitted,
+            fmt::format("{} is empty, and a new ring would not be {}: is its disk mounted? To join "
+                        "that ring name one of its nodes, as in `{} HOST:PORT`",
+                        wishes.data, wishes.ring, wishes.command)};
+  return std::vector<Endpoint>();
+}
+
+awaitable<Result<std::vector<Endpoint>>> find_way_in(Runtime& runtime, Transport& transport, Wishes wishes,
+                                                     std::optional<Noted> before) {
+  Answers answers;
+  // Without either, a PEER is asked when it is joined through, and whatever ring it is in is right.
+  if (!wishes.new_ring && (before || !wishes.ring.empty())) {
+    TaskGroup asks(runtime);
+    if (wishes.peer) answers.named = co_await ask_for_rings(runtime, transport, asks, {*wishes.peer});
+    if (before) answers.earlier = co_await ask_for_rings(runtime, transport, asks, before->served.peers);
+    asks.stop();
+    co_await asks.join();
+  }
+  co_return way_in(wishes, before, answers);
+}
+
+}  // namespace chordfs

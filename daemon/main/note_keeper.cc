@@ -1,0 +1,42 @@
+#include "daemon/main/note_keeper.h"
+
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+
+#include "proto/rpc/endpoint.h"
+
+namespace chordfs {
+
+namespace {
+constexpr Duration kNoteEvery = 10s;
+/// The notes written longest ago are the first to be deleted.
+constexpr Duration kWriteAgainAfter = 24h;
+}  // namespace
+
+void NoteKeeper::write() {
+  const auto& ring = *node_.ring();
+  noted_ = {.ring = node_.ring_id(), .left = ring.members().empty()};
+  for (const auto& peer : ring.known_peers())
+    if (noted_.peers.size() < kNotedPeersMax) noted_.peers.push_back(endpoint_of(peer));
+  written_at_ = runtime_.now();
+  if (auto written = note_.write(noted_); !written && !std::exchange(complained_, true))
+    spdlog::warn("{}: a later start will not know that this data directory was not always empty (see --notes, --ring)",
+                 written.error().text());
+}
+
+bool NoteKeeper::out_of_date() const {
+  const auto known = node_.ring()->known_peers();
+  return !known.empty() && std::ranges::none_of(known, [this](const auto& peer) {
+    return std::ranges::find(noted_.peers, endpoint_of(peer)) != noted_.peers.end();
+  });
+}
+
+awaitable<void> NoteKeeper::keep() {
+  for (;;) {
+    co_await runtime_.sleep(runtime_.jitter(kNoteEvery));
+    if (out_of_date() || runtime_.now() - written_at_ > kWriteAgainAfter) write();
+  }
+}
+
+}  // namespace chordfs

@@ -1,0 +1,44 @@
+#pragma once
+// The command line of chordfs-node. Start-up only; errors are one line for the person who typed it.
+
+#include <filesystem>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "daemon/node/transactions/splitter.h"
+#include "proto/base/result.h"
+#include "proto/base/runtime.h"
+#include "proto/id/id.h"
+#include "proto/rpc/transport.h"
+
+namespace chordfs {
+
+struct NodeOptions {
+  Endpoint self;
+  std::optional<Endpoint> peer;
+  std::optional<Endpoint> web;  ///< Where it shows its page and metrics; nothing: nowhere.
+  std::filesystem::path data;
+  std::filesystem::path notes;  ///< Where it is noted what was served from which data directory.
+  std::string ring;             ///< --ring, as parse_ring gives it; empty: any.
+  bool new_ring = false;
+  bool new_ring_key = false;
+  bool plain = false;                     ///< Calls a ring without keys, though this user has a key of another.
+  std::string command;                    ///< This command line, for a shell.
+  std::vector<std::string> of_new_rings;  ///< Options that were given and that only a new ring takes.
+  int arc_bits = ArcMap::kBitsDefault;
+  int positions = 8;
+  int replicas = 3;
+  bool relaxed = false;
+  std::string zone, host;
+  std::uint64_t entries_max = kEntriesMax;
+  Duration join_wait = 30s;  ///< For a PEER that does not answer yet.
+  Duration evict_after = 60s;
+  Duration sweep_every = 600s;
+  bool verbose = false;
+};
+
+/// The options, or the exit code after usage, version or an error was printed.
+std::expected<NodeOptions, int> parse_options(int argc, char** argv);
+
+}  // namespace chordfs

@@ -1,0 +1,136 @@
+#include "daemon/main/start.h"
+
+#include <fmt/format.h>
+
+#include <cstdio>
+
+#include "daemon/main/entrance.h"
+#include "daemon/main/twins.h"
+#include "daemon/node/auth/key_service.h"
+#include "daemon/store/files/data_directory.h"
+#include "proto/base/text/printable.h"
+#include "proto/keys/membership.h"
+#include "proto/rpc/endpoint.h"
+
+namespace chordfs {
+
+namespace {
+constexpr Duration kAskPeerEvery = 250ms;
+
+Wishes wishes_of(const NodeOptions& options) {
+  return {options.peer, options.ring, options.new_ring, options.data.string(), options.command};
+}
+
+awaitable<Result<void>> is_the_only_one(Runtime& runtime, Transport& transport, const NodeOptions& options,
+                                        const Belongs& belongs) {
+  Uuid ring;
+  Uuid::parse(belongs.ring->ring(), ring);
+  std::vector<Endpoint> named, peers;
+  if (options.peer) named.push_back(*options.peer);
+  for (const auto& peer : belongs.ring->peers()) peers.push_back(endpoint_of(peer));
+  Twins twins(runtime, transport, belongs.node, options.self, belongs.served_at);
+  auto twin = co_await twins.look(ring, std::move(named), std::move(peers));
+  co_await twins.stop();
+  if (!twin) co_return Result<void>();
+  co_return Error{Errc::not_permitted,
+                  fmt::format("the node of {} runs already at {}, from a copy of this directory, and only one of them "
+                              "may run. To start a new node name an empty directory with --data",
+                              options.data.string(), printable(twin->text()))};
+}
+
+/// The nodes of a new ring are often started together, and the one at PEER may not have got so far yet.
+awaitable<void> wait_for_peer(Runtime& runtime, Transport& transport, const NodeOptions& options) {
+  const auto until = runtime.now() + options.join_wait;
+  for (bool told = false; runtime.now() < until; told = true) {
+    TaskGroup asks(runtime);
+    const auto answers = co_await ask_for_rings(runtime, transport, asks, {*options.peer});
+    asks.stop();
+    co_await asks.join();
+    const auto code = answers.front().info.code();
+    if (code != Errc::unreachable && code != Errc::timed_out && code != Errc::busy) co_return;
+    if (!told)
+      std::fprintf(stderr, "chordfs-node: no node answers at %s yet: trying again for %lld s\n",
+                   printable(options.peer->text()).c_str(), static_cast<long long>(options.join_wait / 1s));
+    co_await runtime.sleep(kAskPeerEvery);
+  }
+}
+
+/// The key with which a node comes back to its ring.
+Result<void> find_key(Guard& guard, const wire::RingInfo& info, const NodeOptions& options) {
+  Uuid ring;
+  Uuid::parse(info.ring(), ring);
+  if (options.new_ring_key) {
+    if (guard.keyring().find(ring))
+      return {Errc::not_permitted, fmt::format("there is a key of ring {} in {}: leave --new-ring-key away",
+                                               ring.brief(), printable(guard.keyring().directory().string()))};
+    TRY(const auto key, make_ring_keys(ring));
+    TRY_VOID(guard.keyring().keep(key));
+  }
+  return use_key(guard, ring, info.admission());
+}
+
+/// Before the node listens: whoever joins a moment later as the same user finds the key.
+Result<Uuid> found_ring(Runtime& runtime, Guard& guard) {
+  const auto high = runtime.random();
+  const Uuid ring(high, runtime.random());
+  TRY(const auto key, make_ring_keys(ring));
+  TRY_VOID(guard.keyring().keep(key));
+  TRY_VOID(use_key(guard, ring, wire::KEYS_ONLY));
+  return ring;
+}
+
+/// Those that the node joins call it back at once, and must see its key. If nobody answers, the node itself says so.
+awaitable<Result<void>> show_key(Runtime& runtime, Transport& transport, Guard& guard, std::vector<Endpoint> nodes) {
+  TaskGroup asks(runtime);
+  const auto info = agreed(co_await ask_for_rings(runtime, transport, asks, std::move(nodes)), "");
+  asks.stop();
+  co_await asks.join();
+  if (info.code() == Errc::not_permitted) co_return info.error();
+  if (!info) co_return Result<void>();
+  Uuid ring;
+  Uuid::parse(info->ring(), ring);
+  co_return use_key(guard, ring, info->admission());
+}
+
+}  // namespace
+
+awaitable<Result<Prepared>> prepare(Runtime& runtime, Transport& transport, Guard& guard, const NodeOptions& options,
+                                    const IdentityNote& note) {
+  guard.speak_plain(options.plain);
+  Prepared prepared;
+  Belongs belongs;
+  CO_TRY(const auto disk_options, disk_options_from_environment());
+  CO_TRY(auto state, look_at_data_directory(options.data));
+  if (state != DirectoryState::fresh) {
+    CO_TRY(prepared.disk, RealDisk::open(runtime, options.data, disk_options));
+    CO_TRY(belongs, co_await read_belongs(*prepared.disk));
+  }
+  if (belongs.ring) {
+    CO_TRY_VOID(note.check_not_fenced(belongs.node));
+    CO_TRY_VOID(may_come_back(wishes_of(options), *belongs.ring));
+    CO_TRY_VOID(find_key(guard, *belongs.ring, options));
+    CO_TRY_VOID(co_await is_the_only_one(runtime, transport, options, belongs));
+    if (options.peer) prepared.join.push_back(*options.peer);
+    prepared.served_at = std::move(belongs.served_at);
+    co_return prepared;
+  }
+  if (options.peer) co_await wait_for_peer(runtime, transport, options);
+  std::optional<Noted> before;
+  if (belongs.left) {
+    before = left_before(*belongs.left);
+  } else if (!options.new_ring) {
+    CO_TRY(before, note.read());
+  }
+  CO_TRY(prepared.join, co_await find_way_in(runtime, transport, wishes_of(options), std::move(before)));
+  if (!prepared.disk) {
+    CO_TRY(prepared.disk, RealDisk::open(runtime, options.data, disk_options));
+  }
+  if (prepared.join.empty()) {
+    CO_TRY(prepared.new_ring, found_ring(runtime, guard));
+  } else {
+    CO_TRY_VOID(co_await show_key(runtime, transport, guard, prepared.join));
+  }
+  co_return prepared;
+}
+
+}  // namespace chordfs

@@ -1,0 +1,149 @@
+#include "daemon/node/background/outboxes.h"
+
+#include <algorithm>
+
+namespace chordfs {
+
+namespace {
+constexpr Duration kOutboxesEvery = 500ms;
+constexpr std::uint32_t kOutboxPageMax = 500;
+/// In one round: orphans have to go as fast as a mount can make and remove files in its own directories.
+constexpr int kPagesAtOnce = 8;
+/// Orphans in one log entry. All other requests to the arc wait until it is applied.
+constexpr int kPurgedAtOnce = 100;
+/// So many portions of extents are removed in one arc before it is the next arc's turn.
+constexpr int kPortionsAtOnce = 100;
+}  // namespace
+
+Outboxes::Outboxes(Runtime& runtime, Arcs& arcs, RingClient& client, const SessionWatch& sessions,
+                   const OpenFiles& open_files, Leases& leases, Trash& trash, Propose propose)
+    : runtime_(runtime),
+      arcs_(arcs),
+      client_(client),
+      sessions_(sessions),
+      open_files_(open_files),
+      leases_(leases),
+      trash_(trash),
+      propose_(std::move(propose)),
+      tasks_(runtime) {}
+
+void Outboxes::start() {
+  tasks_.spawn("empty outboxes", rounds());
+}
+
+awaitable<void> Outboxes::stop() {
+  tasks_.stop();
+  co_await tasks_.join();
+}
+
+awaitable<void> Outboxes::look_for_entries(ArcNumber arc) {
+  wire::Query query;
+  query.mutable_list_outbox()->set_entries_max(1);
+  auto listed = co_await ask(arcs_, arc, std::move(query));
+  if (listed && listed->outbox_size() > 0) expect(arc);
+}
+
+/// Not among the Chores: this waits for other arcs, and one without a majority would hold up all other chores.
+awaitable<void> Outboxes::rounds() {
+  for (;;) {
+    co_await runtime_.sleep(runtime_.jitter(kOutboxesEvery));
+    for (const auto& [arc, orphan] : std::map(filled_)) {
+      if (!arcs_.leads(arc)) filled_.erase(arc);
+      int portions = kPortionsAtOnce;
+      for (int page = 0; page < kPagesAtOnce && portions > 0 && arcs_.leads(arc); ++page)
+        if (!co_await go_through(arc, portions)) break;
+    }
+  }
+}
+
+awaitable<bool> Outboxes::go_through(ArcNumber number, int& portions) {
+  wire::Query query;
+  query.mutable_list_outbox()->set_entries_max(kOutboxPageMax);
+  // Orphans that a session has open stay in the list. So a round begins behind the last orphan that the round before
+  // has looked at, and after the end of the list the next one begins at its start.
+  const auto after = orphans_.go_on_after(number, filled_[number], runtime_.now());
+  query.mutable_list_outbox()->set_orphans_after(after);
+  auto listed = co_await ask(arcs_, number, std::move(query));
+  if (!listed) co_return false;
+  const bool none = listed->outbox().empty();
+  filled_[number] = none ? 0 : listed->outbox().rbegin()->orphan();
+  if (none && after == 0) filled_.erase(number);
+  // Blocks come first, while the list is fresh: the file's writer may name one of them again at any time.
+  co_await drop_blocks(number, *listed);
+  co_await purge_orphans(number, *listed, portions);
+  for (const auto& entry : listed->outbox())
+    if (entry.orphan() != 0 && entry.named_again()) co_await clean(number, entry.orphan(), portions);
+  co_return std::ranges::count_if(listed->outbox(), [](const auto& entry) { return entry.orphan() != 0; }) >=
+      kOutboxPageMax;
+}
+
+awaitable<void> Outboxes::drop_blocks(ArcNumber number, const wire::QueryAnswer& listed) {
+  std::map<ArcNumber, std::pair<std::vector<std::string>, std::vector<std::uint64_t>>> drops;
+  wire::Operation cleared;
+  for (const auto& entry : listed.outbox()) {
+    if (entry.orphan() != 0) continue;
+    if (entry.named_again()) {
+      cleared.mutable_clear_outbox()->add_seqs(entry.seq());
+      continue;
+    }
+    auto& drop = drops[client_.arc_of_block(entry.block())];
+    drop.first.push_back(entry.block());
+    drop.second.push_back(entry.seq());
+  }
+  // The change that no longer names a block must be synced before the block is deleted. If a loss of power took that
+  // change back, the file would name a block that is gone.
+  if (!drops.empty() && !co_await arcs_.sync(number)) co_return;
+  if (!drops.empty()) trash_.expect_room();
+  for (auto& [holder, drop] : drops)
+    if (co_await client_.drop_blocks(holder, std::move(drop.first)))
+      cleared.mutable_clear_outbox()->mutable_seqs()->Add(drop.second.begin(), drop.second.end());
+  if (cleared.has_clear_outbox()) std::ignore = co_await propose_(number, std::move(cleared));
+}
+
+awaitable<void> Outboxes::purge_orphans(ArcNumber number, const wire::QueryAnswer& listed, int& portions) {
+  wire::Operation orphans;
+  for (const auto& entry : listed.outbox()) {
+    if (entry.orphan() == 0 || entry.named_again()) continue;
+    // Sessions repeat every kSessionRenewEvery what they have open. After kSessionTtl all have been heard.
+    const bool certain = sessions_.listening_since(number) + kSessionTtl <= runtime_.now();
+    const bool due = orphans_.is_due(number, entry.orphan(), runtime_.now());
+    if (!certain || !due) trash_.expect_room();
+    if (!certain || !due || open_files_.is_open(number, entry.orphan(), runtime_.now())) continue;
+    orphans.mutable_purge()->add_inos(entry.orphan());
+    if (orphans.purge().inos_size() == kPurgedAtOnce) co_await purge(number, std::exchange(orphans, {}), portions);
+  }
+  if (orphans.has_purge()) co_await purge(number, std::move(orphans), portions);
+}
+
+awaitable<void> Outboxes::purge(ArcNumber arc, wire::Operation operation, int& portions) {
+  operation.mutable_purge()->set_keep_after(trash_.keep_after());
+  // A session may open one of the orphans between two portions.
+  const auto is_open = [&](auto ino) { return open_files_.is_open(arc, ino, runtime_.now()); };
+  for (;;) {
+    const auto answer = co_await propose_(arc, operation);
+    if (!answer || answer->found() == 0 || portions <= 0) co_return;
+    --portions;
+    if (std::ranges::any_of(operation.purge().inos(), is_open)) co_return;
+  }
+}
+
+awaitable<void> Outboxes::clean(ArcNumber arc, std::uint64_t ino, int& portions) {
+  wire::Operation operation;
+  operation.mutable_execute()->set_arc(arc);
+  auto& hole = *operation.mutable_execute()->add_steps()->mutable_allocate();
+  hole.set_ino(ino);
+  hole.set_hole(true);
+  bool cleaned = false;
+  for (; portions > 0; --portions) {
+    const auto answer = co_await propose_(arc, operation);
+    if (answer && answer->error() != 0) break;
+    cleaned = true;  // Also without an answer: it may have happened.
+    if (!answer) break;
+  }
+  if (!cleaned) co_return;
+  // Mounts with a lease on the file still know how much room it took before: they are told to forget it.
+  Leases::Change change(leases_, arc, operation.execute().steps());
+  std::ignore = co_await change.recall({});
+}
+
+}  // namespace chordfs

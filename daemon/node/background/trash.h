@@ -1,0 +1,75 @@
+#pragma once
+// Trash: says for how long removed files stay in the arcs led here (proto/tree/lifetime/trash.h), and removes them
+// then.
+//
+// The trash gives way when room is needed. A node whose disk is nearly full counts up a number that every request
+// between nodes carries: blocks lie all over the ring, so every leader has to hear of it. At each step that they hear
+// of, leaders halve the time that they keep. So the oldest files go first, and not many more than are needed.
+//
+// Owner: TreeService. Thread: the Runtime's. start(), and stop() before destruction. Errors stay inside: what failed is
+// tried again in the next round.
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+
+#include "daemon/arc/arcs.h"
+#include "daemon/node/shared/propose.h"
+#include "daemon/node/shared/ring_clock.h"
+#include "daemon/node/shared/settings_watch.h"
+#include "proto/wire/rpc.pb.h"
+
+namespace chordfs {
+
+class Trash {
+ public:
+  struct Options {
+    Duration keep{};                          ///< Unless the ring's settings say otherwise.
+    std::function<void(std::uint64_t)> tell;  ///< Passes the count of shortages on to other nodes.
+  };
+  Trash(Runtime& runtime, Arcs& arcs, const SettingsWatch& settings, RingClock& clock, Options options,
+        Propose propose);
+
+  void start() { tasks_.spawn("empty the trash", rounds()); }
+  awaitable<void> stop();
+
+  /// What was removed after this time is to stay.
+  std::int64_t keep_after() const;
+  /// A name has gone into the arc's trash.
+  void filled(ArcNumber arc);
+  /// What the arc's trash holds has to be found out anew.
+  void look_at(ArcNumber arc) { unknown_.insert(arc); }
+  /// Something removed is about to make room, or to come into the trash: a writer at a full disk had better wait.
+  void expect_room() { freed_at_ = runtime_.now(); }
+  /// The count of shortages that another node knows.
+  void heard(std::uint64_t shortages);
+  /// When this node last heard of one.
+  Time short_at() const { return short_at_; }
+  void add_status(wire::Status& status) const;
+
+ private:
+  awaitable<void> rounds();
+  void look_at_own_disk();
+  void give_way();
+  Duration keep() const;
+  awaitable<bool> look(ArcNumber arc);
+  awaitable<void> expire(ArcNumber arc);
+
+  Runtime& runtime_;
+  Arcs& arcs_;
+  const SettingsWatch& settings_;
+  RingClock& clock_;
+  const Options options_;
+  const Propose propose_;
+  std::map<ArcNumber, wire::TrashUsage> filled_;
+  std::set<ArcNumber> unknown_;
+  std::optional<ArcNumber> looking_;
+  std::uint64_t shortages_ = 0;
+  Time short_at_ = Time::min();
+  std::int64_t given_up_to_ = 0;  ///< What was removed before goes because room was needed.
+  Time freed_at_ = Time::min(), logged_at_ = Time::min();
+  TaskGroup tasks_;
+};
+
+}  // namespace chordfs

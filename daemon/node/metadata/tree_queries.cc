@@ -1,0 +1,164 @@
+// TreeService: what clients ask.
+#include <algorithm>
+
+#include "daemon/node/metadata/tree_service.h"
+#include "daemon/node/shared/propose.h"
+#include "proto/state/defects.h"
+#include "proto/wire/settings.h"
+
+namespace chordfs {
+
+namespace {
+constexpr int kSessionsAsked = 16;
+
+/// Only a change that recalls leases, or waits until they have run out, can make the answer another.
+bool speaks_of_names(const wire::Query& query) {
+  return query.has_lookup() || query.has_read_dir() || (query.has_get_inode() && !query.get_inode().parent_only());
+}
+}  // namespace
+
+awaitable<Result<Reply>> TreeService::query(wire::ArcQuery request, Duration within) {
+  auto arc = request.arc();
+  if (!arcs_.leads(arc)) co_return arcs_.not_owner(arc);
+  if (request.query().has_find_garbage()) co_return co_await find_garbage(arc, std::move(*request.mutable_query()));
+  if (request.query().at() != 0) {
+    Reply reply;
+    CO_TRY(*reply.header.mutable_query(), co_await query_snapshot(arc, std::move(*request.mutable_query()), within));
+    co_return reply;
+  }
+  // Registered before it is read: a purge that comes between sees that the inode is open.
+  if (request.query().get_inode().open() && request.session() != 0)
+    open_files_.opened(arc, request.query().get_inode().ino(), request.session(), runtime_.now());
+  auto until = runtime_.now() + within;
+  for (;;) {
+    auto mark = leases_.mark(arc, request.lease());
+    // What the leader answers without asking its majority renews no lease.
+    const bool by_itself = mark.leasing && request.leased() && speaks_of_names(request.query());
+    if (by_itself) mark.leasing = false;
+    CO_TRY(auto answer, co_await query_of_leader(arc, request.query(), within,
+                                                 by_itself ? Arcs::Confirmed::lately : Arcs::Confirmed::now));
+    // Tools without a session see what is committed, and do not wait for a file's writer.
+    if (request.session() != 0 && !planted(Defect::writer_not_waited_for))
+      if (auto written = written_elsewhere(request, answer)) {
+        CO_TRY_VOID(co_await wait_for_writer(arc, std::move(*written), until));
+        continue;
+      }
+    const auto keeper = request.query().has_find_locks() ? keeper_in(answer) : 0;
+    if (keeper != 0 && runtime_.now() < until &&
+        co_await wait_until_released(request.query().find_locks().ino(), keeper))
+      continue;
+    if (static_cast<Errc>(answer.error()) != Errc::locked) {
+      if (request.lease() != 0) grant(request, mark, answer);
+      Reply reply;
+      *reply.header.mutable_query() = std::move(answer);
+      co_return reply;
+    }
+    if (runtime_.now() >= until) co_return Error{Errc::busy, "a transaction holds what was asked for"};
+    co_await wait_for_change(arc);
+  }
+}
+
+std::optional<wire::Attr> TreeService::written_elsewhere(const wire::ArcQuery& asked, wire::QueryAnswer& answer) {
+  auto elsewhere = [&](const wire::Attr& attr) { return attr.writer() != 0 && attr.writer() != asked.session(); };
+  for (auto& entry : *answer.mutable_entries())
+    if (entry.has_attr() && elsewhere(entry.attr())) {
+      entry.clear_attr();
+      entry.clear_contents();
+    }
+  if (answer.has_owner() && elsewhere(answer.owner())) return answer.owner();
+  answer.clear_owner();
+  const bool speaks_of_it = asked.query().has_get_inode() && !asked.query().get_inode().parent_only();
+  if (answer.has_attr() && elsewhere(answer.attr())) return answer.attr();
+  if (speaks_of_it && elsewhere(answer.inode().attr())) return answer.inode().attr();
+  return std::nullopt;
+}
+
+void TreeService::grant(const wire::ArcQuery& asked, const Leases::Mark& mark, wire::QueryAnswer& answer) {
+  const auto& query = asked.query();
+  std::vector<std::uint64_t> inos;
+  const auto error = static_cast<Errc>(answer.error());
+  if (query.has_lookup() && (error == Errc::ok || error == Errc::not_found))
+    inos.push_back(query.lookup().dir());
+  else if (query.has_get_inode() && error == Errc::ok)
+    inos.push_back(query.get_inode().ino());
+  else if (query.has_read_dir() && error == Errc::ok)
+    inos.push_back(query.read_dir().dir());
+  else
+    return;
+  if (answer.has_attr()) inos.push_back(answer.attr().ino());
+  for (const auto& entry : answer.entries())
+    if (entry.has_attr()) inos.push_back(entry.ino());
+  leases_.grant(asked.arc(), mark, asked.lease(), inos, answer);
+}
+
+awaitable<Result<wire::QueryAnswer>> TreeService::query_of_leader(ArcNumber arc, wire::Query query, Duration within,
+                                                                  Arcs::Confirmed confirmed) {
+  switch (query.kind_case()) {
+    case wire::Query::kAwaitLock:
+      co_return co_await locks_.await_lock(arc, query.await_lock(),
+                                           [this, arc, ino = query.await_lock().ino()](const wire::FileLock& lock) {
+                                             sessions_.doubt(arc, lock.session());
+                                             if (lock.kind() == wire::FileLock::KEPT)
+                                               std::ignore = leases_.keeper_is_done(ino, lock.session());
+                                           });
+    case wire::Query::kTellWait:
+      co_return co_await locks_.tell_wait(arc, query.tell_wait());
+    case wire::Query::kWaitsOf:
+      co_return co_await locks_.waits_of(arc, query.waits_of());
+    case wire::Query::kSessionState:
+      // Another arc may have requests that wait for this session. So if the session is silent, it is closed at once,
+      // and not only when all sessions are looked at.
+      if (client_.arc_of_ino(query.session_state().session()) == arc)
+        sessions_.doubt(arc, query.session_state().session());
+      break;
+    case wire::Query::kTransactionState:
+      co_return co_await transactions_.state(arc, std::move(query));
+    case wire::Query::kSettle:
+      co_return co_await sums_.settle(arc, within);
+    case wire::Query::kFindLeader:
+      co_return find_leader(arc);
+    default:
+      break;
+  }
+  co_return co_await ask(arcs_, arc, std::move(query), within, confirmed);
+}
+
+wire::QueryAnswer TreeService::find_leader(ArcNumber asked) const {
+  wire::QueryAnswer answer;
+  *answer.mutable_leader() = self_;
+  for (const auto& arc : arcs_.all())
+    if (arc->serves() || arc->number == asked) answer.add_led(arc->number);
+  return answer;
+}
+
+/// The old values of a snapshot that was removed may be gone, and the records would then tell something else. A node
+/// hears of the removal before it applies a Trim, so it is enough to look at the settings after the read.
+awaitable<Result<wire::QueryAnswer>> TreeService::query_snapshot(ArcNumber arc, wire::Query query, Duration within) {
+  const auto cut = query.at();
+  CO_TRY(auto answer, co_await ask(arcs_, arc, std::move(query), within));
+  if (cut > settings_.known().decided_cut()) settings_.look();
+  CO_TRY_VOID(co_await settings_.wait_until_sure(within));
+  if (!has_cut(settings_.known(), cut)) co_return Error{Errc::bad_handle, "the snapshot was removed"};
+  co_return answer;
+}
+
+/// An arc does not hear of the end of a session that never did anything there. But the blocks of such a session are
+/// garbage only if it has ended, so its home is asked here.
+awaitable<Result<Reply>> TreeService::find_garbage(ArcNumber arc, wire::Query query) {
+  CO_TRY(auto answer, co_await ask(arcs_, arc, query));
+  bool fenced = false;
+  for (int i = 0; i < std::min(answer.sessions_size(), kSessionsAsked); ++i)
+    if (client_.arc_of_ino(answer.sessions(i)) != arc)
+      fenced |= co_await sessions_.fence_if_closed(arc, answer.sessions(i));
+  if (fenced) {
+    CO_TRY(answer, co_await ask(arcs_, arc, std::move(query)));
+  }
+  // The change that no longer names a block must be synced before the block is deleted. If a loss of power took that
+  // change back, the file would name a block that is gone.
+  if (!answer.garbage().empty()) CO_TRY_VOID(co_await arcs_.sync(arc));
+  Reply reply;
+  *reply.header.mutable_query() = std::move(answer);
+  co_return reply;
+}
+
+}  // namespace chordfs

@@ -1,0 +1,358 @@
+#include "daemon/node/metadata/tree_service.h"
+
+#include <algorithm>
+
+#include "daemon/node/shared/propose.h"
+#include "proto/tree/records/outcome.h"
+#include "proto/wire/steps.h"
+
+namespace chordfs {
+
+namespace {
+Reply reply_with(wire::Answer answer) {
+  Reply reply;
+  *reply.header.mutable_answer() = std::move(answer);
+  return reply;
+}
+
+/// A mount owns the part's directories, or may be about to take one over to empty it. It cannot once that is split.
+bool may_stay_whole(const wire::Part& part) {
+  return !part.owned().empty() || (std::ranges::any_of(part.steps(), &wire::Step::has_remove) &&
+                                   std::ranges::none_of(part.steps(), &wire::Step::has_insert));
+}
+
+bool revives(const wire::Step& step) {
+  return step.link().revives();
+}
+
+bool unlinks_file(const wire::Step& step) {
+  return step.has_unlink() && step.unlink().kind() != wire::UnlinkInode::MUST_BE_DIRECTORY;
+}
+}  // namespace
+
+TreeService::TreeService(Runtime& runtime, Arcs& arcs, RingClient& client, SettingsWatch& settings, RingClock& clock,
+                         const Options& options)
+    : runtime_(runtime),
+      arcs_(arcs),
+      client_(client),
+      settings_(settings),
+      clock_(clock),
+      self_(options.self),
+      chores_(runtime, [this] { do_chores(); }),
+      locks_(runtime, arcs),
+      leases_(runtime, arcs, client, open_files_),
+      transactions_(runtime, arcs, client, proposer()),
+      sessions_(runtime, arcs, client, chores_, open_files_, locks_, proposer()),
+      owners_(client),
+      trash_(runtime, arcs, settings, clock, options.trash, proposer()),
+      outboxes_(runtime, arcs, client, sessions_, open_files_, leases_, trash_, proposer()),
+      splitter_(runtime, arcs, client, options.entries_max, changer()),
+      sums_(runtime, arcs, client, proposer()),
+      name_walk_(runtime, arcs, client, proposer(), changer()),
+      gate_(runtime, arcs, leases_, transactions_, proposer()),
+      taker_(runtime, arcs, client, settings, clock),
+      trimmer_(runtime, arcs, client, settings, trash_, options.trim_every, proposer()),
+      tasks_(runtime) {}
+
+Propose TreeService::proposer() {
+  return [this](ArcNumber arc, wire::Operation operation) { return propose(arc, std::move(operation)); };
+}
+
+Splitter::Change TreeService::changer() {
+  return [this](wire::Transaction transaction) { return change_as_leader(std::move(transaction)); };
+}
+
+void TreeService::start() {
+  chores_.start();
+  outboxes_.start();
+  sessions_.start();
+  trash_.start();
+  sums_.start();
+  name_walk_.start();
+  taker_.start();
+  trimmer_.start();
+}
+
+awaitable<void> TreeService::stop() {
+  tasks_.stop();
+  co_await tasks_.join();
+  co_await chores_.stop();
+  co_await trimmer_.stop();
+  co_await taker_.stop();
+  co_await name_walk_.stop();
+  co_await sums_.stop();
+  co_await trash_.stop();
+  co_await outboxes_.stop();
+  co_await sessions_.stop();
+  co_await splitter_.stop();
+  co_await transactions_.stop();
+}
+
+void TreeService::do_chores() {
+  transactions_.look_after();
+  leases_.expire();
+  locks_.expire();
+  splitter_.tell();
+  open_files_.expire(runtime_.now());
+  outboxes_.expire();
+  sessions_.expire();
+}
+
+void TreeService::began_to_lead(ArcNumber arc) {
+  open_files_.drop(arc);
+  outboxes_.began_to_lead(arc);
+  sessions_.began_to_lead(arc);
+  leases_.began_to_lead(arc);
+  locks_.drop(arc);
+  transactions_.began_to_lead(arc);
+  splitter_.look_at_all(arc);
+  trash_.look_at(arc);
+  trimmer_.began_to_lead(arc);
+  tasks_.spawn("look around in a new arc", look_around(arc));
+}
+
+awaitable<void> TreeService::look_around(ArcNumber arc) {
+  co_await outboxes_.look_for_entries(arc);
+  co_await sessions_.look_for_sessions(arc);
+  co_await sums_.look_for_news(arc);
+  co_await name_walk_.look_at(arc);
+}
+
+void TreeService::answer_lost(ArcNumber arc) {
+  splitter_.look_at_all(arc);
+  sums_.expect(arc);
+  trash_.look_at(arc);
+  if (arc == 0) settings_.look();
+}
+
+void TreeService::settings_changed() {
+  taker_.settings_changed();
+  trimmer_.settings_changed();
+}
+
+awaitable<Result<wire::Answer>> TreeService::propose(ArcNumber arc, wire::Operation operation, Duration within) {
+  const bool prepares = operation.has_prepare(), may_stay = may_stay_whole(operation.execute());
+  const bool notes_sums = operation.has_note_sums(), puts_settings = operation.has_put_settings();
+  // These change how much is in the trash, which `df` shows.
+  const bool moves_orphans = operation.has_purge() || std::ranges::any_of(operation.execute().steps(), revives);
+  operation.set_now(clock_.now());
+  auto answer = co_await chordfs::propose(runtime_, arcs_, arc, std::move(operation), within);
+  if (prepares && answer.code() == Errc::timed_out) transactions_.unanswered(arc);
+  // Also without an answer: the operation may have happened, and have filled the outbox.
+  if (!answer || answer->pending_outbox()) outboxes_.expect(arc);
+  if (answer) splitter_.look_at(arc, may_stay, *answer);
+  if (answer && (answer->changed_sums() || (notes_sums && !answer->notes().empty()))) sums_.expect(arc);
+  if (answer && answer->filled_trash()) trash_.filled(arc);
+  if (moves_orphans) trash_.look_at(arc);
+  if (puts_settings) settings_.look();
+  co_return answer;
+}
+
+// ---- Transactions ----
+
+Result<void> TreeService::check_parts(const wire::Transaction& transaction) const {
+  std::set<ArcNumber> seen;
+  for (const auto& part : transaction.parts()) {
+    if (part.arc() >= client_.arcs().count()) return Error{Errc::bad_message, "no such arc"};
+    if (!seen.insert(part.arc()).second) return Error{Errc::bad_message, "two parts in one arc"};
+  }
+  if (seen.empty()) return Error{Errc::bad_message, "a transaction without parts"};
+  return {};
+}
+
+awaitable<Result<Reply>> TreeService::transaction(wire::TransactionRequest request, Duration within) {
+  CO_TRY_VOID(check_parts(request.transaction()));
+  if (request.identity().session() == 0) co_return Error{Errc::bad_message, "a transaction of no session"};
+  auto arc = request.transaction().parts(0).arc();
+  if (!arcs_.leads(arc)) co_return arcs_.not_owner(arc);
+  const auto session = request.identity().session();
+  const bool here_alone = is_alone(request.transaction()) && sessions_.is_verified(arc, session);
+  if (here_alone) co_return co_await change_when_free(arc, std::move(request), within);
+  // Other arcs take part, and the leader of one of them may just have died. The work goes on when the time for the
+  // answer is over; the session asks again, under the same identity.
+  OneShot<Result<Reply>> done;
+  tasks_.spawn("transaction", change_and_tell(arc, std::move(request), within, done));
+  if (auto reply = co_await done.wait_for(runtime_, within)) co_return std::move(*reply);
+  co_return Error{Errc::timed_out, fmt::format("a transaction of arc {} waits for another arc", arc)};
+}
+
+awaitable<void> TreeService::change_and_tell(ArcNumber arc, wire::TransactionRequest request, Duration within,
+                                             OneShot<Result<Reply>> done) {
+  done.set(co_await change_when_free(arc, std::move(request), within));
+}
+
+awaitable<Result<Reply>> TreeService::change_when_free(ArcNumber arc, wire::TransactionRequest request,
+                                                       Duration within) {
+  const auto session = request.identity().session();
+  CO_TRY_VOID(co_await sessions_.verify(arc, session));
+  const auto until = runtime_.now() + within;
+  // Before the change: a purge that comes between sees that the session has the inode open.
+  if (request.opened() != 0)
+    open_files_.opened(client_.arc_of_ino(request.opened()), request.opened(), session, runtime_.now());
+  auto& wanted = *request.mutable_transaction();
+  for (;;) {
+    auto transaction = wanted;
+    if (is_alone(transaction)) let_others_go_first(arc, session, *transaction.mutable_parts(0));
+    CO_TRY(auto answer, co_await change_when_recalled(std::move(transaction), request.identity(),
+                                                      {request.lease(), request.lease_number(), session, within,
+                                                       request.identity().generation()}));
+    const auto error = tree::error_of(answer);
+    if (error == Errc::being_written) {
+      CO_TRY_VOID(co_await wait_for_writer(arc, std::move(*answer.mutable_written()), until));
+    } else if (error != Errc::locked) {
+      if (error == Errc::ok) locks_.applied(arc, session, wanted.parts(0));
+      co_return reply_with(std::move(answer));
+    } else if (runtime_.now() >= until) {
+      co_return Error{Errc::busy, "a transaction holds what this one needs"};
+    } else {
+      co_await wait_until_free(arc, session, *wanted.mutable_parts(0));
+    }
+  }
+}
+
+void TreeService::let_others_go_first(ArcNumber arc, Session session, wire::Part& part) {
+  locks_.put_in_line(arc, session, part);
+  for (auto& step : *part.mutable_steps())
+    if (step.has_commit()) step.mutable_commit()->set_others_wait(leases_.is_waited_for(step.commit().ino()));
+}
+
+awaitable<Result<wire::Answer>> TreeService::change_when_recalled(wire::Transaction transaction,
+                                                                  wire::Identity identity, Leases::Changer changer) {
+  const auto arc = transaction.parts(0).arc();
+  Leases::Change change(leases_, arc, transaction.parts(0).steps());
+  CO_TRY_VOID(co_await change.recall(changer));
+  if (!is_alone(transaction)) {
+    while (gate_.holds_transactions()) co_await gate_.wait();
+    auto answer = co_await transactions_.run(std::move(transaction), std::move(identity));
+    if (answer.code() == Errc::timed_out) change.unknown();
+    co_return answer;
+  }
+  wire::Operation operation;
+  if (identity.session() != 0) *operation.mutable_identity() = std::move(identity);
+  *operation.mutable_execute() = std::move(*transaction.mutable_parts(0));
+  const auto mark = leases_.mark(arc, changer.incarnation);
+  const bool owned = !operation.execute().owned().empty();
+  auto answer = co_await propose(arc, std::move(operation), changer.within);
+  if (answer && owned) answer->set_no_room(!arcs_.has_room(arc));
+  if (answer.code() == Errc::timed_out) change.unknown();
+  if (answer) leases_.grant(change, mark, changer.incarnation, *answer);
+  co_return answer;
+}
+
+awaitable<Result<wire::Answer>> TreeService::change_as_leader(wire::Transaction transaction) {
+  const auto arc = transaction.parts(0).arc();
+  CO_TRY(auto answer, co_await change_when_recalled(std::move(transaction), {}, {}));
+  if (tree::error_of(answer) == Errc::being_written)
+    CO_TRY_VOID(co_await wait_for_writer(arc, answer.written(), runtime_.now() + kAnswerWithin));
+  co_return answer;
+}
+
+awaitable<Result<wire::Answer>> TreeService::mark_directory(wire::Part part, Duration within) {
+  wire::Transaction transaction;
+  *transaction.add_parts() = std::move(part);
+  for (const auto until = runtime_.now() + within;;) {
+    CO_TRY(auto answer, co_await change_as_leader(transaction));
+    if (tree::error_of(answer) != Errc::being_written || runtime_.now() >= until) co_return answer;
+  }
+}
+
+// ---- Other operations ----
+
+awaitable<Result<wire::Answer>> TreeService::propose_when_recalled(ArcNumber arc, wire::Operation operation,
+                                                                   Leases::Changer changer) {
+  Leases::Change change(leases_, arc,
+                        operation.has_execute() ? operation.execute().steps() : operation.prepare().steps());
+  CO_TRY_VOID(co_await change.recall(changer));
+  auto answer = co_await propose(arc, std::move(operation), changer.within);
+  if (answer.code() == Errc::timed_out) change.unknown();
+  co_return answer;
+}
+
+awaitable<Result<wire::Answer>> TreeService::prepare(ArcNumber arc, wire::Operation operation, Duration within) {
+  // The session that asked for the transaction must only hear of the recall: it forgets by itself what it changes. But
+  // where a file loses a name, it is waited for like all others: with its answer it says what it has open.
+  const auto& asker = operation.prepare().identity();
+  const Leases::Changer changer{.session = asker.session(),
+                                .within = within,
+                                .generation = asker.generation(),
+                                .must_answer = std::ranges::any_of(operation.prepare().steps(), unlinks_file)};
+  auto answer =
+      co_await while_locked(runtime_, arcs_, arc, [&] { return propose_when_recalled(arc, operation, changer); });
+  if (answer && tree::error_of(*answer) == Errc::being_written) {
+    // Only this leader can recall the delegation. The coordinator sees `locked`, and starts the transaction again.
+    CO_TRY_VOID(co_await wait_for_writer(arc, answer->written(), runtime_.now() + within));
+    co_return tree::refusal(Errc::locked, "a delegation is being recalled");
+  }
+  if (answer && tree::error_of(*answer) == Errc::ok) transactions_.prepared(arc, operation.prepare().tx());
+  co_return answer;
+}
+
+awaitable<Result<Reply>> TreeService::operation(wire::ArcOperation request, Duration within) {
+  auto arc = request.arc();
+  auto& operation = *request.mutable_operation();
+  operation.clear_identity();
+  std::optional<wire::TxId> finished;
+  switch (operation.kind_case()) {
+    case wire::Operation::kPrepare:
+      break;
+    case wire::Operation::kFinish:
+      finished = operation.finish().tx();
+      break;
+    case wire::Operation::kExecute:
+      if (operation.execute().arc() == arc && operation.execute().steps_size() == 1 &&
+          operation.execute().steps(0).has_mark_directory()) {
+        CO_TRY(auto marked, co_await mark_directory(operation.execute(), within));
+        co_return reply_with(std::move(marked));
+      }
+      if (!std::ranges::all_of(operation.execute().steps(), &wire::Step::has_note_partition))
+        co_return Error{Errc::bad_message, "this operation is not for clients"};
+      break;
+    case wire::Operation::kKeys:
+    case wire::Operation::kPutSettings:
+    case wire::Operation::kNoteSums:
+      break;
+    case wire::Operation::kOpenSession:
+    case wire::Operation::kCloseSession:
+      sessions_.expect(arc);
+      break;
+    default:
+      co_return Error{Errc::bad_message, "this operation is not for clients"};
+  }
+  bool opening = operation.has_open_session();
+  const auto closing = operation.close_session().session();
+  CO_TRY(auto answer,
+         co_await (operation.has_prepare()   ? prepare(arc, std::move(operation), within)
+                   : operation.has_execute() ? propose_when_recalled(arc, std::move(operation), {.within = within})
+                                             : propose(arc, std::move(operation), within)));
+  if (opening && answer.session() != 0) sessions_.heard(answer.session(), runtime_.now());
+  if (closing != 0) locks_.ended(arc, closing);
+  if (finished) transactions_.finished(arc, *finished);
+  co_return reply_with(std::move(answer));
+}
+
+void TreeService::add_work(wire::NodeWork& work) const {
+  work.set_sessions(sessions_.heard_lately());
+  work.set_leases(leases_.granted());
+  mounts_.add_to(work, runtime_.now());
+}
+
+awaitable<Result<Reply>> TreeService::assert_opens(wire::AssertOpens request, Duration within) {
+  auto arc = request.arc();
+  if (!arcs_.leads(arc)) co_return arcs_.not_owner(arc);
+  auto session = request.session();
+  if (client_.arc_of_ino(session) == arc) {
+    wire::Query query;
+    query.mutable_session_state()->set_session(session);
+    const auto came = runtime_.now();
+    auto state = co_await ask(arcs_, arc, std::move(query), within);
+    if (state && !state->session_open()) co_return Error{Errc::session_closed, "the session has expired"};
+    // The mount lives, also if the arc is too slow to say whether it knows the session.
+    sessions_.heard(session, came);
+    if (request.has_work()) mounts_.take(session, std::move(*request.mutable_work()), came);
+    if (!state) co_return state.error();
+  }
+  for (auto ino : request.inos()) open_files_.opened(arc, ino, session, runtime_.now());
+  co_return Reply{};
+}
+
+}  // namespace chordfs

@@ -1,0 +1,66 @@
+// TreeService: what requests wait for: other transactions, locks, and sessions that write a file or keep its locks.
+#include <algorithm>
+
+#include "daemon/node/metadata/tree_service.h"
+#include "daemon/node/shared/propose.h"
+#include "proto/wire/steps.h"
+
+namespace chordfs {
+
+namespace {
+constexpr Duration kLockPause = 50ms;
+}  // namespace
+
+awaitable<void> TreeService::wait_for_change(ArcNumber number) {
+  if (auto arc = arcs_.find(number)) co_await arc->changed.wait_for(runtime_, kLockPause);
+}
+
+awaitable<void> TreeService::wait_until_free(ArcNumber arc, Session session, wire::Part& part) {
+  auto& steps = *part.mutable_steps();
+  const auto lock = std::ranges::find_if(steps, &wire::Step::has_set_lock);
+  if (lock == steps.end()) {
+    co_await wait_for_change(arc);
+    co_return;
+  }
+  auto& wanted = *lock->mutable_set_lock();
+  wire::Query query;
+  auto& find = *query.mutable_find_locks();
+  find.set_ino(wanted.ino());
+  *find.mutable_lock() = wanted.lock();
+  find.mutable_lock()->set_session(session);
+  auto found = co_await ask(arcs_, arc, std::move(query));
+  const auto keeper = found ? keeper_in(*found) : 0;
+  if (keeper != 0)
+    wanted.set_in_vain(!co_await wait_until_released(wanted.ino(), keeper));
+  else
+    co_await wait_for_change(arc);
+}
+
+Session TreeService::keeper_in(const wire::QueryAnswer& found) {
+  for (const auto& lock : found.locks())
+    if (lock.kind() == wire::FileLock::KEPT) return lock.session();
+  return 0;
+}
+
+awaitable<bool> TreeService::wait_until_released(std::uint64_t ino, Session keeper) {
+  if (leases_.keeper_is_done(ino, keeper)) co_return !leases_.is_silent(keeper);
+  co_await leases_.wait_for_letting_go();
+  co_return true;
+}
+
+awaitable<Result<void>> TreeService::wait_for_writer(ArcNumber arc, wire::Attr file, Time until) {
+  if (leases_.writer_is_done(file)) {
+    wire::Operation operation;
+    operation.mutable_execute()->set_arc(arc);
+    *operation.mutable_execute()->add_steps() = end_of_writing(file.ino(), file.writer(), file.written_as());
+    CO_TRY_VOID(co_await propose(arc, std::move(operation)));
+    co_return Result<void>();
+  }
+  // The writer lives and has much to send, or has just died. Both end soon, so the client is told to ask again.
+  if (runtime_.now() >= until)
+    co_return Error{Errc::timed_out, fmt::format("inode {:x}: its writer has not committed yet", file.ino())};
+  co_await leases_.wait_for_letting_go();
+  co_return Result<void>();
+}
+
+}  // namespace chordfs

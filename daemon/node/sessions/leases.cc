@@ -1,0 +1,397 @@
+#include "daemon/node/sessions/leases.h"
+
+#include <fmt/format.h>
+
+#include "proto/state/defects.h"
+#include "proto/wire/steps.h"
+
+namespace chordfs {
+
+namespace {
+constexpr std::size_t kChangedMax = 4096;
+constexpr Duration kLettingGoPause = 50ms, kFirstLook = 10ms;
+/// A request that waited for a writer and has not asked again for so long has given up.
+constexpr Duration kWaiterGone = 1s;
+}  // namespace
+
+std::uint64_t Leases::term_of(ArcNumber number) const {
+  auto arc = arcs_.find(number);
+  return arc && arc->serves() ? arc->raft->term() : 0;
+}
+
+// ---- What sessions hold ----
+
+void Leases::let_go(Incarnation incarnation, Holder& holder, std::uint64_t ino) {
+  holder.inos.erase(ino);
+  auto found = held_.find(ino);
+  if (found == held_.end()) return;
+  found->second.erase(incarnation);
+  if (found->second.empty()) held_.erase(found);
+}
+
+void Leases::end(Incarnation incarnation) {
+  auto& holder = *holders_.at(incarnation);
+  while (!holder.inos.empty()) let_go(incarnation, holder, holder.inos.begin()->first);
+  holders_.erase(incarnation);
+  let_go_.notify_all();
+}
+
+awaitable<Result<Reply>> Leases::renew(wire::RenewLeases request) {
+  const auto came = runtime_.now();
+  auto incarnation = request.incarnation();
+  auto told = request.told();
+  std::set<std::uint64_t> done(request.done().begin(), request.done().end());
+  std::shared_ptr<Holder> holder;
+  if (auto found = holders_.find(incarnation);
+      found != holders_.end() && found->second->session == request.session() && runs(*found->second))
+    holder = found->second;
+  if (request.over()) {
+    if (holder) end(incarnation);
+    Reply reply;
+    reply.header.mutable_leases();
+    co_return reply;
+  }
+  if (!holder || holder->full) {
+    incarnation = runtime_.random() | 1;
+    told = 0;  // The mount counted the recalls of its former incarnation.
+    done.clear();
+    holder = std::make_shared<Holder>();
+    holder->session = request.session();
+    holder->generation = request.generation();
+    holders_[incarnation] = holder;
+  }
+  for (auto ino : request.open())
+    if (holder->recalled.contains(ino)) opens_.opened(client_.arc_of_ino(ino), ino, holder->session, came);
+  std::erase_if(holder->recalled, [&](const auto& one) {
+    if (!done.contains(one.second.number)) return false;
+    let_go(incarnation, *holder, one.first);
+    if (auto writing = writings_.find(one.first); writing != writings_.end())
+      if (auto asked = writing->second.recalls.find(incarnation); asked != writing->second.recalls.end())
+        writing->second.done |= asked->second == one.second.number;
+    return true;
+  });
+  holder->told = std::max(holder->told, told);
+  let_go_.notify_all();
+  holder->renewed = came;
+
+  struct Asked {
+    ArcPtr arc;
+    std::shared_ptr<Raft> raft;
+    std::uint64_t term, round;
+  };
+  std::vector<Asked> asked;
+  for (auto number : request.arcs()) {
+    auto arc = arcs_.find(number);
+    if (!arc || !arc->serves() || !arc->raft->lease()) continue;
+    // There is no hurry: the round goes out with the next heartbeats, and costs no frames of its own.
+    asked.push_back({arc, arc->raft, arc->raft->term(), arc->raft->request_round()});
+  }
+  auto news = [&] {
+    return holder->full ||
+           std::ranges::any_of(holder->recalled, [&](const auto& one) { return one.second.number > told; });
+  };
+  // A mount without leases must ask for every answer. So its first renewal is answered as soon as a majority has
+  // confirmed that this node leads; later ones wait for news.
+  const bool first = incarnation != request.incarnation();
+  auto is_confirmed = [](const Asked& one) { return one.raft->confirmed_round() >= one.round; };
+  if (first)
+    for (const auto& one : asked) arcs_.hurry(one.arc);
+  while (!request.arcs().empty() && !news() && runtime_.now() < came + kLeaseRound) {
+    const auto missing = std::ranges::find_if_not(asked, is_confirmed);
+    if (first && missing == asked.end()) break;
+    co_await (first ? missing->arc->changed : holder->news)
+        .wait_for(runtime_, std::min<Duration>(first ? kFirstLook : kLeaseRound, came + kLeaseRound - runtime_.now()));
+  }
+
+  Reply reply;
+  auto& leases = *reply.header.mutable_leases();
+  leases.set_incarnation(incarnation);
+  leases.set_recall(told);
+  for (const auto& one : asked) {
+    if (one.raft != one.arc->raft || !one.arc->serves() || one.raft->term() != one.term) continue;
+    if (!is_confirmed(one)) continue;
+    auto& held = *leases.add_held();
+    held.set_arc(one.arc->number);
+    held.set_term(one.term);
+  }
+  for (const auto& [ino, recall] : holder->recalled) {
+    leases.add_inos(ino);
+    leases.add_numbers(recall.number);
+    leases.add_writing(recall.writing);
+    leases.set_recall(std::max(leases.recall(), recall.number));
+  }
+  co_return reply;
+}
+
+// ---- Granting ----
+
+Leases::Mark Leases::mark(ArcNumber arc, Incarnation incarnation) {
+  auto state = states_.find(arc);
+  auto found = arcs_.find(arc);
+  const bool unknown = state != states_.end() && found && found->applied < state->second.unknown;
+  const auto term = unknown ? 0 : term_of(arc);
+  return {term, changes_, runtime_.now(), term != 0 && incarnation != 0 && found->raft->lease()};
+}
+
+Leases::Holder* Leases::holder_for(Incarnation incarnation, std::size_t inodes) {
+  auto found = holders_.find(incarnation);
+  if (found == holders_.end() || !runs(*found->second) || found->second->full) return nullptr;
+  auto& holder = *found->second;
+  if (holder.inos.size() + inodes <= kLeasesMax) return &holder;
+  holder.full = true;
+  holder.news.notify_all();
+  return nullptr;
+}
+
+template <class Answer>
+void Leases::grant(Holder& holder, Incarnation incarnation, const std::vector<std::uint64_t>& inos, const Mark& mark,
+                   Answer& answer) {
+  ++holder.grants;
+  for (auto ino : inos) {
+    holder.inos[ino] = holder.grants;
+    held_[ino].insert(incarnation);
+  }
+  answer.set_lease(incarnation);
+  answer.set_lease_term(mark.term);
+  answer.set_lease_number(holder.grants);
+  // If the answer took long, little is left of kLeaseFor: the mount renews the lease before it uses it.
+  if (!mark.leasing || runtime_.now() > mark.at + kLeaseRound) return;
+  holder.renewed = std::max(holder.renewed, mark.at);
+  answer.set_lease_confirmed(true);
+}
+
+void Leases::grant(ArcNumber number, const Mark& mark, Incarnation incarnation, const std::vector<std::uint64_t>& inos,
+                   wire::QueryAnswer& answer) {
+  auto& state = states_[number];
+  if (mark.term == 0 || mark.term != term_of(number) || mark.change < state.floor) return;
+  auto* holder = holder_for(incarnation, inos.size());
+  if (!holder) return;
+  for (auto ino : inos) {
+    auto changed = state.changed.find(ino);
+    if (changed != state.changed.end() && changed->second > mark.change) return;
+    if (state.changing.contains(ino) || holder->recalled.contains(ino)) return;
+  }
+  grant(*holder, incarnation, inos, mark, answer);
+}
+
+void Leases::grant(const Change& change, const Mark& mark, Incarnation incarnation, wire::Answer& answer) {
+  auto& state = states_[change.arc_];
+  auto* holder = holder_for(incarnation, change.inos_.size());
+  if (!holder || answer.unsettled() || answer.error() != 0 || mark.term == 0 || mark.term != term_of(change.arc_))
+    return;
+  std::vector<std::uint64_t> inos;
+  for (const auto& attr : answer.attrs()) {
+    // No other change of this inode is under way, so the answer lacks nothing that came later.
+    auto changing = state.changing.find(attr.ino());
+    if (changing == state.changing.end() || changing->second != 1 || !change.inos_.contains(attr.ino())) return;
+    if (holder->recalled.contains(attr.ino())) return;
+    inos.push_back(attr.ino());
+  }
+  if (!inos.empty()) grant(*holder, incarnation, inos, mark, answer);
+}
+
+// ---- Changing ----
+
+void Leases::note_change(ArcState& state, std::uint64_t ino) {
+  state.changed[ino] = ++changes_;
+  if (state.changed.size() <= kChangedMax) return;
+  state.changed.clear();
+  state.floor = changes_;
+}
+
+Leases::Change::Change(Leases& leases, ArcNumber arc, const google::protobuf::RepeatedPtrField<wire::Step>& steps)
+    : leases_(leases), arc_(arc) {
+  for (const auto& step : steps) {
+    if (auto ino = changed_inode(step); ino != 0) inos_.insert(ino);
+    unlinks_ |= step.has_unlink() || step.has_reserve();
+  }
+  auto& state = leases_.states_[arc_];
+  for (auto ino : inos_) {
+    ++state.changing[ino];
+    leases_.note_change(state, ino);
+  }
+}
+
+Leases::Change::~Change() {
+  auto& state = leases_.states_[arc_];
+  for (auto ino : inos_) {
+    if (auto one = state.changing.find(ino); one != state.changing.end() && --one->second == 0)
+      state.changing.erase(one);
+    leases_.note_change(state, ino);
+  }
+}
+
+awaitable<Result<void>> Leases::Change::recall(Changer changer) {
+  return leases_.recall(arc_, inos_, changer, unlinks_, leases_.runtime_.now() + changer.within);
+}
+
+void Leases::Change::unknown() {
+  if (auto arc = leases_.arcs_.find(arc_); arc && arc->raft) leases_.states_[arc_].unknown = arc->raft->log().last();
+}
+
+awaitable<Result<void>> Leases::recall(ArcNumber arc, std::set<std::uint64_t> inos, Changer changer, bool unlinks,
+                                       Time until) {
+  for (;;) {
+    // A new leader does not know which leases the last one granted, nor, until began_to_lead() is called, how long they
+    // hold. It waits here until they have run out.
+    const auto leading = arcs_.find(arc);
+    const bool elected = leading && leading->leads() && !leading->serves();
+    if (elected || runtime_.now() < states_[arc].changes_from) {
+      if (runtime_.now() >= until) co_return Error{Errc::busy, fmt::format("arc {}: leases of its last leader", arc)};
+      if (elected)
+        co_await leading->changed.wait_for(runtime_, until - runtime_.now());
+      else
+        co_await runtime_.sleep(std::min(states_[arc].changes_from, until) - runtime_.now());
+      continue;
+    }
+    if (planted(Defect::lease_not_recalled)) co_return Result<void>();
+    bool held = false;
+    auto wake = until;
+    for (auto ino : inos) {
+      auto found = held_.find(ino);
+      if (found == held_.end()) continue;
+      for (auto incarnation : std::vector<Incarnation>(found->second.begin(), found->second.end())) {
+        auto& holder = *holders_.at(incarnation);
+        if (incarnation == changer.incarnation && holder.inos[ino] <= changer.number) continue;
+        if (!runs(holder)) {
+          // The mount may have opened the file under its lease, and not have said so yet: it must not be purged.
+          if (unlinks) opens_.opened(arc, ino, holder.session, runtime_.now());
+          let_go(incarnation, holder, ino);
+          holder.recalled.erase(ino);
+          continue;
+        }
+        // The holder is a dead process of the mount that makes the change. Only other mounts have to wait for its
+        // leases.
+        if (holder.session == changer.session && holder.generation < changer.generation) {
+          if (unlinks) opens_.opened(arc, ino, holder.session, runtime_.now());
+          continue;
+        }
+        auto asked = holder.recalled.find(ino);
+        // This holder makes the change itself and has heard the recall. The commit it owes may be this very change:
+        // waiting for it would deadlock.
+        if (holder.session == changer.session && !changer.must_answer && asked != holder.recalled.end() &&
+            asked->second.number <= holder.told)
+          continue;
+        held = true;
+        wake = std::min(wake, holder.renewed + kLeaseHold);
+        if (asked == holder.recalled.end()) ask_back(holder, ino, false);
+      }
+    }
+    if (!held) co_return Result<void>();
+    if (runtime_.now() >= until) co_return Error{Errc::busy, fmt::format("arc {}: mounts hold leases", arc)};
+    co_await let_go_.wait_for(runtime_, std::max<Duration>(wake - runtime_.now(), 1ms));
+  }
+}
+
+std::uint64_t Leases::ask_back(Holder& holder, std::uint64_t ino, bool writing) {
+  holder.recalled[ino] = {++recalls_, writing};
+  holder.news.notify_all();
+  return recalls_;
+}
+
+// ---- Writers ----
+
+bool Leases::writer_is_done(const wire::Attr& file) {
+  const auto now = runtime_.now();
+  auto& writing = writings_[file.ino()];
+  const bool same = writing.writer == file.writer() && writing.written_as == file.written_as();
+  if (!same || now > writing.asked + kWaiterGone)
+    writing = {.writer = file.writer(), .written_as = file.written_as(), .since = now, .asked = now, .recalls = {}};
+  writing.asked = now;
+  bool heard_of = false;
+  for (auto& [incarnation, holder] : holders_) {
+    if (holder->session != writing.writer || !runs(*holder)) continue;
+    heard_of = true;
+    // The recall gets a new number, even if the inode is being recalled already: the mount may have let go of it then,
+    // and become its writer later.
+    if (writing.recalls.contains(incarnation)) continue;
+    writing.recalls[incarnation] = ask_back(*holder, file.ino(), true);
+    // The mount's kernel has cached what was written. So the mount counts as a holder, and the next change of the file
+    // waits until it has dropped that.
+    holder->inos.try_emplace(file.ino(), 0);
+    held_[file.ino()].insert(incarnation);
+  }
+  // Silence is noted for the session and not for each file: otherwise a dead mount would hold up requests once for
+  // every file that it wrote.
+  if (heard_of) silent_.erase(writing.writer);
+  const bool given_up = heard_of ? now >= writing.since + kWriterFlushMax
+                                 : now >= silent_.try_emplace(writing.writer, now).first->second + kWriterGrace;
+  // The mount lives, but has not committed in time. It is no holder any more, so that others get at the file.
+  if (heard_of && given_up)
+    for (const auto& [incarnation, number] : writing.recalls)
+      if (auto one = holders_.find(incarnation); one != holders_.end()) let_go(incarnation, *one->second, file.ino());
+  const bool done = writing.done || given_up;
+  if (done) writings_.erase(file.ino());
+  return done;
+}
+
+bool Leases::keeper_is_done(std::uint64_t ino, Session keeper) {
+  wire::Attr file;
+  file.set_ino(ino);
+  file.set_writer(keeper);
+  // One recall is enough for both: a mount that is asked for its writes also gives back the locks that it keeps.
+  if (auto writing = writings_.find(ino); writing != writings_.end() && writing->second.writer == keeper)
+    file.set_written_as(writing->second.written_as);
+  return writer_is_done(file);
+}
+
+bool Leases::is_silent(Session session) const {
+  const auto silent = silent_.find(session);
+  return silent != silent_.end() && runtime_.now() >= silent->second + kWriterGrace;
+}
+
+awaitable<void> Leases::wait_for_letting_go() {
+  co_await let_go_.wait_for(runtime_, kLettingGoPause);
+}
+
+awaitable<void> Leases::have_all_sent(Time until, Duration silence) {
+  std::set<Session> dirty;
+  for (const auto& [incarnation, holder] : holders_) dirty.insert(holder->session);
+
+  // A busy mount may let its lease run out, and come back under another incarnation. It is asked again then.
+  for (std::set<Incarnation> asked;; co_await wait_for_letting_go()) {
+    std::set<Session> heard;
+    for (const auto& [incarnation, holder] : holders_) {
+      if (!dirty.contains(holder->session) || runtime_.now() >= holder->renewed + silence) continue;
+      heard.insert(holder->session);
+      if (!runs(*holder)) continue;
+      if (asked.insert(incarnation).second)
+        ask_back(*holder, kAllUnsent, true);
+      else if (!holder->recalled.contains(kAllUnsent))
+        dirty.erase(holder->session);
+    }
+    std::erase_if(dirty, [&](Session session) { return !heard.contains(session); });
+    if (dirty.empty() || runtime_.now() >= until) co_return;
+  }
+}
+
+void Leases::began_to_lead(ArcNumber number) {
+  auto arc = arcs_.find(number);
+  if (!arc || !arc->raft) return;
+  states_[number] = {.changes_from = runtime_.now() + arc->raft->lease_wait() * kRaftTick,
+                     .unknown = 0,
+                     .floor = changes_,
+                     .changed = {},
+                     .changing = std::move(states_[number].changing)};
+}
+
+std::size_t Leases::granted() const {
+  std::size_t sum = 0;
+  for (const auto& [incarnation, holder] : holders_)
+    if (runs(*holder)) sum += holder->inos.size();
+  return sum;
+}
+
+void Leases::expire() {
+  std::erase_if(silent_, [this](const auto& one) { return runtime_.now() > one.second + 2 * kSessionTtl; });
+  std::erase_if(writings_, [this](const auto& one) { return runtime_.now() > one.second.asked + kWaiterGone; });
+  std::erase_if(holders_, [this](auto& one) {
+    if (runs(*one.second)) return false;
+    // Until kSessionTtl after its last renewal the mount may still say which files it has opened under its leases.
+    if (!one.second->inos.empty() && runtime_.now() < one.second->renewed + kSessionTtl) return false;
+    while (!one.second->inos.empty()) let_go(one.first, *one.second, one.second->inos.begin()->first);
+    return true;
+  });
+}
+
+}  // namespace chordfs

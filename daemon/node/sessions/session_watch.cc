@@ -1,0 +1,157 @@
+#include "daemon/node/sessions/session_watch.h"
+
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+
+#include "proto/base/at_end.h"
+
+namespace chordfs {
+
+namespace {
+constexpr Duration kWatchEvery = 500ms;
+/// How often all sessions of one arc are looked at.
+constexpr Duration kSessionsEvery = 5s;
+/// How often a session's home is asked about it while others wait for what the session holds.
+constexpr Duration kDoubtEvery = 1s;
+}  // namespace
+
+SessionWatch::SessionWatch(Runtime& runtime, Arcs& arcs, RingClient& client, const Chores& chores,
+                           OpenFiles& open_files, LockService& locks, Propose propose)
+    : runtime_(runtime),
+      arcs_(arcs),
+      client_(client),
+      chores_(chores),
+      open_files_(open_files),
+      locks_(locks),
+      propose_(std::move(propose)),
+      tasks_(runtime) {}
+
+void SessionWatch::start() {
+  tasks_.spawn("look at sessions", rounds());
+}
+
+awaitable<void> SessionWatch::stop() {
+  tasks_.stop();
+  co_await tasks_.join();
+}
+
+awaitable<void> SessionWatch::look_for_sessions(ArcNumber arc) {
+  wire::Query query;
+  query.mutable_list_sessions();
+  auto listed = co_await ask(arcs_, arc, std::move(query));
+  if (listed && listed->sessions_size() > 0) watched_[arc] = runtime_.now();
+}
+
+Time SessionWatch::listening_since(ArcNumber number) const {
+  auto arc = arcs_.find(number);
+  if (!arc || !arc->serves()) return Time::max() - kSessionTtl;
+  return std::max(arc->led_since, chores_.in_time_since());
+}
+
+// ---- For requests ----
+
+bool SessionWatch::is_verified(ArcNumber arc, Session session) const {
+  return client_.arc_of_ino(session) == arc || known_.is_verified(arc, session);
+}
+
+awaitable<Result<void>> SessionWatch::verify(ArcNumber arc, Session session) {
+  const auto home = client_.arc_of_ino(session);
+  if (home >= client_.arcs().count()) co_return Error{Errc::bad_message, "no such session"};
+  expect(arc);
+  if (is_verified(arc, session)) co_return Result<void>();
+  CO_TRY(const bool open, co_await is_open(session));
+  if (!open) co_return Error{Errc::session_closed, "the session has expired"};
+  known_.verified(arc, session);
+  co_return Result<void>();
+}
+
+void SessionWatch::doubt(ArcNumber arc, Session session) {
+  const auto home = client_.arc_of_ino(session);
+  if (home >= client_.arcs().count()) return;
+  const auto now = runtime_.now();
+  if (home == arc) {
+    if (known_.is_silent(session, listening_since(arc), now) && closing_.insert(session).second)
+      tasks_.spawn("close a silent session", close_silent(arc, session));
+    return;
+  }
+  std::erase_if(doubted_, [now](const auto& one) { return one.second + kDoubtEvery <= now; });
+  if (doubted_.try_emplace({arc, session}, now).second)
+    tasks_.spawn("fence a session in doubt", fence_in_doubt(arc, session));
+}
+
+awaitable<void> SessionWatch::fence_in_doubt(ArcNumber arc, Session session) {
+  co_await fence_if_closed(arc, session);
+}
+
+awaitable<void> SessionWatch::close_silent(ArcNumber arc, Session session) {
+  const AtEnd closed([&] { closing_.erase(session); });
+  wire::Query query;
+  query.mutable_session_state()->set_session(session);
+  auto state = co_await ask(arcs_, arc, std::move(query));
+  if (state && state->session_open()) co_await close(arc, session);
+}
+
+// ---- Round by round ----
+
+awaitable<void> SessionWatch::rounds() {
+  for (;;) {
+    co_await runtime_.sleep(runtime_.jitter(kWatchEvery));
+    for (const auto& [arc, when] : std::map(watched_)) {
+      if (!arcs_.leads(arc)) {
+        watched_.erase(arc);
+      } else if (when + kSessionsEvery <= runtime_.now()) {
+        watched_[arc] = runtime_.now();
+        co_await look_at_all(arc);
+      }
+    }
+  }
+}
+
+awaitable<void> SessionWatch::look_at_all(ArcNumber arc) {
+  wire::Query query;
+  query.mutable_list_sessions();
+  auto listed = co_await ask(arcs_, arc, std::move(query));
+  if (!listed) co_return;
+  if (listed->sessions().empty()) watched_.erase(arc);
+  for (auto session : listed->sessions()) {
+    if (client_.arc_of_ino(session) != arc)
+      co_await fence_if_closed(arc, session);
+    else if (known_.is_silent(session, listening_since(arc), runtime_.now()))
+      co_await close(arc, session);
+  }
+}
+
+awaitable<void> SessionWatch::close(ArcNumber arc, Session session) {
+  wire::Operation close;
+  close.mutable_close_session()->set_session(session);
+  if (!co_await propose_(arc, std::move(close))) co_return;
+  known_.forget(session);
+  co_await fence(arc, session);
+  spdlog::info("session {:x} has been silent for {} s: closed", session, kSessionTtl / 1s);
+}
+
+awaitable<Result<bool>> SessionWatch::is_open(Session session) {
+  wire::Query query;
+  query.mutable_session_state()->set_session(session);
+  CO_TRY(auto state, co_await client_.query(client_.arc_of_ino(session), std::move(query)));
+  co_return state.session_open();
+}
+
+awaitable<bool> SessionWatch::fence_if_closed(ArcNumber arc, Session session) {
+  const auto open = co_await is_open(session);
+  const bool closed = open && !*open;
+  if (closed) co_await fence(arc, session);
+  co_return closed;
+}
+
+awaitable<void> SessionWatch::fence(ArcNumber arc, Session session) {
+  wire::Operation fence;
+  fence.mutable_fence_session()->set_session(session);
+  known_.drop(arc, session);
+  open_files_.drop(arc, session);
+  std::ignore = co_await propose_(arc, std::move(fence));  // If that fails, the next round does it.
+  locks_.ended(arc, session);
+}
+
+}  // namespace chordfs

@@ -1,0 +1,57 @@
+#include "daemon/node/shared/settings_watch.h"
+
+#include <algorithm>
+
+#include "proto/client/whole_ring.h"
+
+namespace chordfs {
+
+namespace {
+constexpr Duration kSettingsAgainAfter = 500ms;
+}
+
+awaitable<void> SettingsWatch::stop() {
+  tasks_.stop();
+  co_await tasks_.join();
+}
+
+void SettingsWatch::heard(std::uint64_t number) {
+  if (number <= highest_) return;
+  highest_ = number;
+  look();
+}
+
+void SettingsWatch::look() {
+  ++asked_;
+  news_.notify_all();
+}
+
+awaitable<Result<void>> SettingsWatch::wait_until_sure(Duration within) {
+  auto& runtime = client_.runtime();
+  const auto until = runtime.now() + within;
+  for (const auto doubt = asked_; answered_ < doubt;) {
+    if (runtime.now() >= until) co_return Error{Errc::busy, "arc 0 has not told the ring's settings yet"};
+    co_await news_.wait_for(runtime, until - runtime.now());
+  }
+  co_return Result<void>();
+}
+
+awaitable<void> SettingsWatch::learn() {
+  for (;;) {
+    while (is_sure()) co_await news_.wait();
+    const auto doubt = asked_;
+    auto settings = co_await read_settings(client_);
+    // A ring of the first level has none.
+    if (!settings && settings.code() != Errc::not_supported) {
+      co_await client_.runtime().sleep(client_.runtime().jitter(kSettingsAgainAfter));
+      continue;
+    }
+    if (settings) settings_ = *std::move(settings);
+    highest_ = std::max(highest_, settings_.number());
+    answered_ = doubt;
+    changed_();
+    news_.notify_all();
+  }
+}
+
+}  // namespace chordfs

@@ -1,0 +1,92 @@
+#include "daemon/node/snapshots/cut_gate.h"
+
+#include <algorithm>
+
+#include "proto/base/at_once.h"
+#include "proto/client/whole_ring.h"
+#include "proto/state/defects.h"
+#include "proto/wire/times.h"
+
+namespace chordfs {
+
+namespace {
+constexpr Duration kQuietLookEvery = 1ms;
+}
+
+awaitable<Result<void>> CutGate::take_step(wire::CutRequest request) {
+  if (request.step() == wire::CutRequest::QUIET) co_return co_await quiet(std::move(request));
+  if (request.step() == wire::CutRequest::CUT) co_return co_await cut(request.number());
+  if (request.step() == wire::CutRequest::RELEASE) co_return co_await release(request.number());
+  co_await leases_.have_all_sent(runtime_.now() + kFlushTimeMax,
+                                 std::max(kLeaseHold, wire::from_milliseconds(request.milliseconds())));
+  co_return Result<void>();
+}
+
+awaitable<void> CutGate::wait() {
+  co_await opened_.wait_for(runtime_, until_ - runtime_.now());
+}
+
+void CutGate::open() {
+  until_ = Time::min();
+  cut_ = false;
+  opened_.notify_all();
+}
+
+Result<void> CutGate::check_closed(std::uint64_t number) const {
+  if (number != number_ || !holds_transactions()) return Error{Errc::stale, "the time for the cut was over"};
+  return {};
+}
+
+awaitable<Result<void>> CutGate::quiet(wire::CutRequest request) {
+  if (request.number() <= number_) co_return Error{Errc::stale, "a later cut came first"};
+  number_ = request.number();
+  open();
+  terms_.clear();
+  for (const auto arc : request.arcs()) {
+    const auto term = leases_.term_of(arc);
+    if (term == 0) co_return arcs_.not_owner(arc);
+    terms_.emplace_back(arc, term);
+  }
+  const auto patience = std::min(wire::from_milliseconds(request.milliseconds()), kGateClosedMax);
+  const auto given_up = runtime_.now() + patience;
+  until_ = runtime_.now() + std::min(10 * patience, kGateClosedMax);
+  if (planted(Defect::cut_without_quiet)) co_return Result<void>();
+  while (!std::ranges::all_of(request.arcs(), [this](ArcNumber arc) { return transactions_.is_quiet(arc); })) {
+    if (runtime_.now() >= given_up && number_ == request.number()) open();
+    if (!check_closed(request.number())) co_return Error{Errc::busy, "transactions are still under way"};
+    co_await runtime_.sleep(kQuietLookEvery);
+  }
+  co_return check_closed(request.number());
+}
+
+awaitable<Result<void>> CutGate::cut(std::uint64_t number) {
+  CO_TRY_VOID(check_closed(number));
+  if (std::exchange(cut_, true)) co_return Error{Errc::stale, "the cut was asked for twice"};
+  const auto terms = terms_;
+  co_return co_await at_once(runtime_, terms.size(), terms.size(), [&](std::size_t i) -> awaitable<Result<void>> {
+    wire::Operation operation;
+    operation.mutable_cut()->set_number(number);
+    CO_TRY_VOID(accepted(co_await propose_(terms[i].first, std::move(operation))));
+    co_return Result<void>();
+  });
+}
+
+awaitable<Result<void>> CutGate::release(std::uint64_t number) {
+  auto held = check_closed(number);
+  if (held && !cut_) held = Error{Errc::stale, "there was no cut"};
+  // A QUIET that comes after its RELEASE must close nothing.
+  if (number >= number_) open();
+  number_ = std::max(number_, number);
+  if (planted(Defect::terms_not_compared)) co_return Result<void>();
+  CO_TRY_VOID(std::move(held));
+  const auto terms = terms_;
+  co_return co_await at_once(runtime_, terms.size(), terms.size(), [&](std::size_t i) -> awaitable<Result<void>> {
+    const auto [arc, term] = terms[i];
+    wire::Query query;
+    query.mutable_find_leader();
+    CO_TRY_VOID(co_await ask(arcs_, arc, std::move(query)));
+    co_return leases_.term_of(arc) == term ? Result<void>() : arcs_.not_owner(arc);
+  });
+}
+
+}  // namespace chordfs

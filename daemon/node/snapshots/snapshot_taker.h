@@ -1,0 +1,55 @@
+#pragma once
+// SnapshotTaker: the leader of arc 0 takes the snapshots that the ring's settings ask for, and asks for those of
+// schedules. All that it has to do stands in the settings, so the next leader goes on with it. Each attempt is one cut
+// (cut_gate.h) with a number of its own, and serves all snapshots that wait.
+//
+// Owner: TreeService. Thread: the Runtime's. start(), and stop() before destruction.
+// Errors: a snapshot that was not taken within kSnapshotWithin is given up, with the reason in the log.
+
+#include <string>
+#include <vector>
+
+#include "daemon/arc/arcs.h"
+#include "daemon/node/shared/ring_clock.h"
+#include "daemon/node/shared/settings_watch.h"
+#include "proto/client/ring_client.h"
+
+namespace chordfs {
+
+class SnapshotTaker {
+ public:
+  SnapshotTaker(Runtime& runtime, Arcs& arcs, RingClient& client, const SettingsWatch& settings, RingClock& clock)
+      : runtime_(runtime), arcs_(arcs), client_(client), settings_(settings), clock_(clock), tasks_(runtime) {}
+
+  void start() { tasks_.spawn("take snapshots", rounds()); }
+  awaitable<void> stop();
+  void settings_changed() { news_.notify_all(); }
+
+ private:
+  using Leaders = std::vector<wire::QueryAnswer>;
+
+  awaitable<void> rounds();
+  bool has_work() const;
+  awaitable<Result<void>> work();
+  /// Asks for the snapshots that are due, and gives up those that have waited for too long.
+  void look_at_clock(wire::RingSettings& settings);
+  awaitable<Result<void>> take(wire::RingSettings settings);
+  awaitable<Result<void>> unmark(wire::RingSettings settings);
+  /// False: the directory is gone.
+  awaitable<Result<bool>> mark(wire::MarkDirectory step);
+  /// Returns the time of the cut.
+  awaitable<Result<std::int64_t>> cut(std::uint64_t number);
+  awaitable<Result<void>> tell_all(const Leaders& leaders, wire::CutRequest::Step step, std::uint64_t number);
+
+  Runtime& runtime_;
+  Arcs& arcs_;
+  RingClient& client_;
+  const SettingsWatch& settings_;
+  RingClock& clock_;
+  int failures_ = 0;  ///< In a row. With each, programs may be kept waiting for longer.
+  std::string last_failure_;
+  Signal news_;
+  TaskGroup tasks_;
+};
+
+}  // namespace chordfs

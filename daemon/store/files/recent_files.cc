@@ -1,0 +1,46 @@
+#include "daemon/store/files/recent_files.h"
+
+#include <sys/stat.h>
+#include <sys/uio.h>
+
+#include <utility>
+
+namespace chordfs {
+
+namespace {
+bool has_name(const Descriptor& file) {
+  struct stat status{};
+  return ::fstat(file.number(), &status) == 0 && status.st_nlink > 0;
+}
+}  // namespace
+
+void RecentFiles::keep(const std::string& name, Descriptor file) {
+  const std::lock_guard lock(mutex_);
+  // Another thread may have erased the file, and called forget(), since it was opened.
+  if (!open_.contains(name) && has_name(file)) open_.put(name, std::make_shared<const Descriptor>(std::move(file)));
+}
+
+void RecentFiles::forget(const std::string& name) {
+  // The last close of an erased file waits for the disk: that happens outside the lock.
+  std::shared_ptr<const Descriptor> file;
+  const std::lock_guard lock(mutex_);
+  if (auto* found = open_.find(name)) file = std::move(*found);
+  open_.erase(name);
+}
+
+std::optional<Bytes> RecentFiles::read_at_once(const std::string& name, std::uint64_t offset, std::size_t size) {
+  std::shared_ptr<const Descriptor> file;
+  {
+    const std::lock_guard lock(mutex_);
+    if (const auto* found = open_.find(name)) file = *found;
+  }
+  if (!file || !has_name(*file)) return std::nullopt;
+  Buffer buffer(size);
+  const iovec into{.iov_base = buffer.data(), .iov_len = size};
+  // Fewer bytes need not mean the end of the file: some are not cached, and Linux 5.10 may give none (readv(2), BUGS).
+  if (::preadv2(file->number(), &into, 1, static_cast<off_t>(offset), RWF_NOWAIT) != static_cast<ssize_t>(size))
+    return std::nullopt;
+  return std::move(buffer).freeze();
+}
+
+}  // namespace chordfs

@@ -1,0 +1,3 @@
+chordfs_library(chordfs_cache
+  SOURCES answers.cc believed.cc block_cache.cc kept_locks.cc known_contents.cc listings.cc owned.cc partitions.cc snapshots.cc unsent.cc
+  DEPENDS chordfs_client chordfs_handoff chordfs_tree)

@@ -1,0 +1,51 @@
+#include "fuse/fs/cache/block_cache.h"
+
+#include <fmt/format.h>
+
+#include "proto/base/at_end.h"
+
+namespace chordfs::fs {
+
+std::optional<Bytes> BlockCache::find(const std::string& block) {
+  const auto* kept = blocks_.find(block);
+  if (!kept) return std::nullopt;
+  ++client_.runtime().counts().of(kBlocksFound);
+  return kept->bytes;
+}
+
+void BlockCache::passed(const std::string& block, std::size_t bytes) {
+  auto* kept = blocks_.find(block);
+  if (!kept) return;
+  kept->passed += bytes;
+  if (kept->passed >= kept->bytes.size()) blocks_.erase(block);
+}
+
+awaitable<Result<Bytes>> BlockCache::fetch(std::string block, std::uint32_t length, std::uint32_t crc) {
+  for (;;) {
+    if (auto bytes = find(block)) co_return *bytes;
+    auto under_way = flights_.find(block);
+    if (under_way == flights_.end()) break;
+    auto flight = under_way->second;
+    co_await flight->over.wait();
+    if (flight->result) co_return *flight->result;
+  }
+  const auto flight = std::make_shared<Flight>();
+  const AtEnd end([&] {
+    flights_.erase(block);
+    flight->over.notify_all();
+  });
+  flights_.emplace(block, flight);
+  auto bytes = co_await fetch_verified(block, length, crc);
+  if (bytes) blocks_.put(block, {*bytes}, bytes->size());
+  flight->result = bytes;
+  co_return bytes;
+}
+
+awaitable<Result<Bytes>> BlockCache::fetch_verified(std::string block, std::uint32_t length, std::uint32_t crc) {
+  CO_TRY(auto bytes, co_await client_.get_block(block, 0, length));
+  if (bytes.size() != length || crc32c(bytes.view()) != crc)
+    co_return Error{Errc::corrupt, fmt::format("block {} is not what the file's map says", hex(block))};
+  co_return bytes;
+}
+
+}  // namespace chordfs::fs

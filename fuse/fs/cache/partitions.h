@@ -1,0 +1,49 @@
+#pragma once
+// Partitions: in which arc each name of a directory lies, as far as this mount has heard (proto/wire/posix/names.h).
+// Only a guess: a question to the wrong arc is answered with `elsewhere`; then the mount learns the partitions, and
+// asks again. A directory of which nothing is known is taken for one that has all its entries beside its inode, as most
+// have.
+//
+// Owner: Core. Thread: the Runtime's. Limits: kPartitionsKnownMax partitions of all directories together.
+
+#include <vector>
+
+#include "fuse/fs/calls.h"
+#include "proto/base/lru.h"
+#include "proto/client/client.h"
+
+namespace chordfs::fs {
+
+class Partitions {
+ public:
+  /// `cut`: as they were in a snapshot; 0: today.
+  explicit Partitions(Client& client, std::uint64_t cut = 0) : client_(client), cut_(cut) {}
+
+  const Client& client() const { return client_; }
+  ArcNumber arc_of(const EntryPlace& place);
+  /// Of the first name whose hash is at least `hash`, or of where it would be.
+  ArcNumber arc_of(Ino dir, std::uint64_t hash);
+
+  /// Name hashes [from, end], in an arc.
+  struct Range {
+    std::uint64_t from = 0, end = 0;
+    ArcNumber arc = 0;
+  };
+  /// None if the directory is not partitioned.
+  std::vector<Range> all(Ino dir);
+
+  /// Asks the arc of the inode. No error if the directory is gone or is none: the next question about its names gets
+  /// one.
+  awaitable<Result<void>> learn(Ino dir);
+  /// Of all directories that this transaction is about.
+  awaitable<Result<void>> learn(wire::Transaction transaction);
+
+ private:
+  static constexpr std::size_t kPartitionsKnownMax = 65536;
+
+  Client& client_;
+  const std::uint64_t cut_;
+  Lru<Ino, std::vector<std::uint64_t>> known_{kPartitionsKnownMax};  ///< Where each partition begins.
+};
+
+}  // namespace chordfs::fs

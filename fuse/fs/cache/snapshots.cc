@@ -1,0 +1,201 @@
+#include "fuse/fs/cache/snapshots.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "proto/base/bytes.h"
+#include "proto/client/whole_ring.h"
+#include "proto/wire/limits.h"
+#include "proto/wire/posix/names.h"
+#include "proto/wire/settings.h"
+
+namespace chordfs::fs {
+
+namespace {
+constexpr std::size_t kSnapshotAnswerCost = 400;
+constexpr std::uint32_t kListMode = 0555;
+
+/// The same question about another inode, at a cut.
+wire::Query query_at(wire::Query query, Ino ino, std::uint64_t cut) {
+  query.set_at(cut);
+  if (query.has_lookup()) query.mutable_lookup()->set_dir(ino);
+  if (query.has_read_dir()) query.mutable_read_dir()->set_dir(ino);
+  if (query.has_get_inode()) query.mutable_get_inode()->set_ino(ino);
+  if (query.has_read_map()) query.mutable_read_map()->set_ino(ino);
+  return query;
+}
+
+wire::Query attr_query(Ino ino, std::uint64_t cut) {
+  wire::Query query;
+  query.set_at(cut);
+  query.mutable_get_inode()->set_ino(ino);
+  return query;
+}
+}  // namespace
+
+Snapshots::Snapshots(Client& client, Memos& memos, std::size_t answer_bytes)
+    : client_(client), memos_(memos), answers_(answer_bytes) {
+  for (auto& memo : memos_.inherit(memo::Head::kInSnapshot)) {
+    const auto noted = memo.head().in_snapshot();
+    const What what{noted.ino(), noted.snapshot(), noted.cut(), noted.top()};
+    numbers_[noted.number()] = {what, std::move(memo)};
+  }
+}
+
+// ---- Numbers ----
+
+Ino Snapshots::number_of(const What& what) const {
+  std::string both;
+  append_u64(both, what.snapshot);
+  append_u64(both, what.ino);
+  const auto within_arc = ~std::uint64_t{0} >> client_.arcs().bits();
+  return (what.ino & ~within_arc) | std::max(name_hash(both) & within_arc, kRootIno + 1);
+}
+
+Ino Snapshots::hand_out(const What& what) {
+  const auto ino = number_of(what);
+  const auto [at, is_new] = numbers_.try_emplace(ino);
+  at->second.used = true;
+  if (!is_new) return ino;
+  memo::Head head;
+  auto& noted = *head.mutable_in_snapshot();
+  noted.set_number(ino);
+  noted.set_ino(what.ino);
+  noted.set_snapshot(what.snapshot);
+  noted.set_cut(what.cut);
+  noted.set_top(what.top);
+  at->second = {what, memos_.put(head)};
+  return ino;
+}
+
+void Snapshots::tidy(const std::function<bool(Ino)>& is_referred_to) {
+  for (auto one = numbers_.begin(); one != numbers_.end();) {
+    const auto current = one++;
+    if (!std::exchange(current->second.used, false) && !is_referred_to(current->first)) numbers_.erase(current);
+  }
+}
+
+wire::Attr Snapshots::list_of(Ino dir) {
+  wire::Attr attr;
+  attr.set_ino(hand_out({.ino = dir, .top = dir}));
+  attr.set_type(wire::FILE_DIRECTORY);
+  attr.set_mode(kListMode);
+  attr.set_nlink(1);  // To find(1): the number of sub-directories is not known.
+  attr.set_parent(dir);
+  attr.set_version(1);
+  attr.set_no_xattrs(true);
+  return attr;
+}
+
+void Snapshots::show(const What& about, wire::Attr& attr) {
+  const auto with = [&](Ino ino) { return What{ino, about.snapshot, about.cut, about.top}; };
+  attr.set_parent(attr.ino() == about.top ? list_of(about.top).ino() : number_of(with(attr.parent())));
+  attr.set_ino(hand_out(with(attr.ino())));
+  attr.clear_writer();
+  attr.clear_has_snapshots();
+}
+
+void Snapshots::show(const What& about, wire::QueryAnswer& answer) {
+  const auto show_entry = [&](wire::DirEntry& entry) {
+    entry.set_ino(hand_out({entry.ino(), about.snapshot, about.cut, about.top}));
+    if (entry.has_attr()) show(about, *entry.mutable_attr());
+  };
+  if (answer.has_attr()) show(about, *answer.mutable_attr());
+  if (answer.inode().has_attr()) show(about, *answer.mutable_inode()->mutable_attr());
+  if (answer.has_entry()) show_entry(*answer.mutable_entry());
+  for (auto& entry : *answer.mutable_entries()) show_entry(entry);
+}
+
+Result<wire::QueryAnswer> Snapshots::shown(const What& about, wire::QueryAnswer answer) {
+  if (answer.error() != 0) return Error{static_cast<Errc>(answer.error()), answer.context()};
+  show(about, answer);
+  return answer;
+}
+
+// ---- Questions ----
+
+std::optional<Result<wire::QueryAnswer>> Snapshots::known(Ino ino, const wire::Query& query) {
+  const auto about = numbers_.at(ino).what;
+  if (about.snapshot == 0) return std::nullopt;
+  const auto* answer = answers_.find(query_at(query, about.ino, about.cut).SerializeAsString());
+  return answer ? std::optional(shown(about, *answer)) : std::nullopt;
+}
+
+/// What a listing or a lookup says of an inode also answers the questions that follow it.
+void Snapshots::remember(const What& about, const wire::Query& query, const wire::QueryAnswer& answer) {
+  const auto put = [this](const wire::Query& asked, wire::QueryAnswer said) {
+    auto key = asked.SerializeAsString();
+    const auto cost = 2 * key.size() + 2 * said.ByteSizeLong() + kSnapshotAnswerCost;
+    answers_.put(key, std::move(said), cost);
+  };
+  const auto put_attr = [&](const wire::Attr& attr) {
+    wire::QueryAnswer said;
+    *said.mutable_inode()->mutable_attr() = attr;
+    // A symbolic link's target is missing here.
+    if (attr.type() != wire::FILE_SYMLINK) put(attr_query(attr.ino(), about.cut), std::move(said));
+  };
+  if (query.has_lookup() || query.has_get_inode()) put(query, answer);
+  if (answer.has_attr()) put_attr(answer.attr());
+  if (!query.read_dir().plus()) return;
+  for (const auto& entry : answer.entries()) {
+    wire::Query lookup;
+    lookup.mutable_lookup()->set_name(entry.name());
+    lookup.mutable_lookup()->set_contents(true);
+    wire::QueryAnswer said;
+    said.mutable_entry()->set_ino(entry.ino());
+    said.mutable_entry()->set_type(entry.type());
+    if (entry.has_attr()) put_attr(*said.mutable_attr() = entry.attr());
+    put(query_at(std::move(lookup), about.ino, about.cut), std::move(said));
+  }
+}
+
+awaitable<Result<wire::QueryAnswer>> Snapshots::ask(Ino ino, wire::Query query) {
+  if (auto answer = known(ino, query)) co_return *std::move(answer);
+  const auto about = numbers_.at(ino).what;
+  if (about.snapshot == 0) co_return co_await ask_list(about, std::move(query));
+  co_return co_await ask_arc(about, std::move(query));
+}
+
+awaitable<Result<wire::QueryAnswer>> Snapshots::ask_arc(What about, wire::Query query) {
+  query = query_at(std::move(query), about.ino, about.cut);
+  if (!partitions_.contains(about.cut)) partitions_.put(about.cut, std::make_shared<Partitions>(client_, about.cut));
+  const auto partitions = *partitions_.find(about.cut);
+  const auto hash = query.has_lookup() ? name_hash(query.lookup().name()) : hash_after(query.read_dir().after());
+  auto answer = co_await client_.look(partitions->arc_of(about.ino, hash), query);
+  if (answer && static_cast<Errc>(answer->error()) == Errc::elsewhere) {
+    CO_TRY_VOID(co_await partitions->learn(about.ino));
+    answer = co_await client_.look(partitions->arc_of(about.ino, hash), query);
+  }
+  if (!answer) co_return answer;
+  if (answer->error() == 0 || static_cast<Errc>(answer->error()) == Errc::not_found) remember(about, query, *answer);
+  co_return shown(about, *std::move(answer));
+}
+
+/// Snapshots come and go, and a name may soon stand for another one. So arc 0 is asked each time.
+awaitable<Result<wire::QueryAnswer>> Snapshots::ask_list(What list, wire::Query query) {
+  wire::QueryAnswer answer;
+  if (query.has_get_inode()) {
+    *answer.mutable_inode()->mutable_attr() = list_of(list.ino);
+    co_return answer;
+  }
+  if (!query.has_lookup() && !query.has_read_dir()) co_return Error{Errc::is_directory, "a list of snapshots"};
+  wire::Query ask;
+  ask.mutable_get_settings()->set_snapshots_of(list.ino);
+  ask.mutable_get_settings()->set_name(query.lookup().name());
+  CO_TRY(const auto listed, co_await client_.query(0, std::move(ask)));
+  for (const auto& snapshot : listed.settings().snapshots()) {
+    const auto cookie = cookie_of(name_hash(snapshot.name()));
+    if (snapshot.cut() == 0 || cookie <= query.read_dir().after()) continue;
+    auto& entry = query.has_lookup() ? *answer.mutable_entry() : *answer.add_entries();
+    entry.set_name(snapshot.name());
+    entry.set_ino(hand_out({list.ino, snapshot.id(), snapshot.cut(), list.ino}));
+    entry.set_type(wire::FILE_DIRECTORY);
+    entry.set_cookie(cookie);
+  }
+  if (query.has_lookup() && !answer.has_entry()) co_return Error{Errc::not_found, "no such snapshot"};
+  std::ranges::sort(*answer.mutable_entries(), {}, &wire::DirEntry::cookie);
+  answer.set_end(true);
+  co_return answer;
+}
+
+}  // namespace chordfs::fs

@@ -1,0 +1,39 @@
+#pragma once
+// Outcomes: which calls have happened and are not answered yet. If the process dies in between, the next one gets the
+// call again and must only answer it: a second mkdir would fail, a second append would stand twice in the file.
+// Owner: Core. Thread: the Runtime's.
+
+#include <cstdint>
+#include <set>
+#include <unordered_map>
+
+#include "fuse/fs/handoff/memos.h"
+#include "fuse/fs/ino.h"
+
+namespace chordfs::fs {
+
+/// What is settled once a transaction has happened.
+struct Purpose {
+  CallNumber call = 0;        ///< This call has happened.
+  Ino ino = 0;                ///< What it has made, or written.
+  std::uint64_t written = 0;  ///< The file's WrittenMemos up to this number are not needed any more.
+};
+
+class Outcomes {
+ public:
+  explicit Outcomes(Memos& memos) : memos_(memos) {}
+
+  /// Takes what earlier processes have noted of these calls. All others were answered.
+  void inherit(const std::set<CallNumber>& waiting);
+
+  void note(CallNumber call, memo::Outcome::Kind kind = memo::Outcome::DONE, Ino ino = 0);
+  bool has(CallNumber call) const { return calls_.contains(call); }
+  memo::Outcome of(CallNumber call) const { return calls_.at(call).head().outcome(); }
+  void forget(CallNumber call) { calls_.erase(call); }
+
+ private:
+  Memos& memos_;
+  std::unordered_map<CallNumber, Memo> calls_;
+};
+
+}  // namespace chordfs::fs

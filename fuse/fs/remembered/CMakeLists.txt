@@ -1,3 +1,0 @@
-chordfs_library(chordfs_remembered
-  SOURCES answers.cc believed.cc block_cache.cc kept_locks.cc known_contents.cc listings.cc owned.cc partitions.cc snapshots.cc unsent.cc
-  DEPENDS chordfs_client chordfs_memos chordfs_tree)

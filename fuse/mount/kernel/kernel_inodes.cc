@@ -1,0 +1,224 @@
+#include "fuse/mount/kernel/kernel_inodes.h"
+
+#include <linux/fuse.h>
+
+#include <algorithm>
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/post.hpp>
+#include <boost/asio/use_awaitable.hpp>
+#include <csignal>
+#include <cstring>
+#include <thread>
+
+#include "proto/base/at_end.h"
+#include "proto/wire/limits.h"
+
+namespace chordfs::mount {
+
+namespace {
+constexpr std::uint32_t kOrphansPerPage = 500;
+}
+
+KernelInodes::KernelInodes(Client& client, fs::Memos& memos)
+    : client_(client),
+      memos_(memos),
+      arc_memos_(client.arcs().count()),
+      in_arc_(client.arcs().count()),
+      tasks_(client.runtime()) {
+  for (auto& memo : memos_.inherit(memo::Head::kReferredArc)) {
+    const auto arc = memo.head().referred_arc();
+    inherited_arcs_.insert(arc);
+    arc_memos_.at(arc) = std::move(memo);
+  }
+}
+
+void KernelInodes::start(Remove remove, Knows knows) {
+  remove_ = std::move(remove);
+  knows_ = std::move(knows);
+  tasks_.spawn("look for orphans", look_for_orphans());
+}
+
+awaitable<void> KernelInodes::stop() {
+  tasks_.stop();
+  co_await tasks_.join();
+}
+
+// ---- What the kernel refers to ----
+
+void KernelInodes::looked_up(Ino ino, Ino dir, std::string_view name) {
+  // The root never loses its name, so it is never an orphan.
+  if (ino == kRootIno) return;
+  const auto arc = client_.arc_of_ino(ino);
+  if (++references_[ino] == 1) ++in_arc_[arc];
+  if (!arc_memos_[arc]) {
+    memo::Head head;
+    head.set_referred_arc(arc);
+    arc_memos_[arc] = memos_.put(head);
+  }
+  if (dir != 0) put(ino, {dir, std::string(name)});
+}
+
+void KernelInodes::listed(Ino dir, std::string_view page) {
+  fuse_direntplus entry;
+  while (page.size() >= FUSE_NAME_OFFSET_DIRENTPLUS) {
+    std::memcpy(&entry, page.data(), FUSE_NAME_OFFSET_DIRENTPLUS);
+    const auto name = page.substr(FUSE_NAME_OFFSET_DIRENTPLUS, entry.dirent.namelen);
+    if (entry.entry_out.nodeid != 0) looked_up(entry.entry_out.nodeid, dir, name);
+    page.remove_prefix(std::min<std::size_t>(page.size(), FUSE_DIRENTPLUS_SIZE(&entry)));
+  }
+}
+
+void KernelInodes::forgotten(Ino ino, std::uint64_t references) {
+  const auto found = references_.find(ino);
+  if (found == references_.end()) return;
+  found->second -= std::min(found->second, references);
+  if (found->second > 0) return;
+  references_.erase(found);
+  --in_arc_[client_.arc_of_ino(ino)];
+  for (auto one = by_inode_.lower_bound({ino, nullptr}); one != by_inode_.end() && one->first == ino;) {
+    names_.erase(names_.find(*one->second));
+    one = by_inode_.erase(one);
+  }
+  if (held_.erase(ino) > 0) client_.released(ino);
+  forgot_.notify_all();
+}
+
+// ---- Under which names ----
+
+Ino KernelInodes::at(const KnownName& place) const {
+  const auto found = names_.find(place);
+  return found == names_.end() ? 0 : found->second.ino;
+}
+
+std::vector<std::pair<KernelInodes::KnownName, Time>> KernelInodes::names_of(Ino ino, std::size_t count) const {
+  std::vector<std::pair<KnownName, Time>> names;
+  for (auto one = by_inode_.lower_bound({ino, nullptr});
+       one != by_inode_.end() && one->first == ino && names.size() < count; ++one)
+    names.emplace_back(*one->second, names_.at(*one->second).looked_up_at);
+  return names;
+}
+
+void KernelInodes::expire(const KnownName& place) {
+  if (const auto found = names_.find(place); found != names_.end()) found->second.looked_up_at = Time::min();
+}
+
+void KernelInodes::put(Ino ino, KnownName place) {
+  const auto at = names_.try_emplace(std::move(place)).first;
+  const auto before = std::exchange(at->second, {ino, client_.runtime().now()}).ino;
+  if (before == ino) return;
+  if (before != 0) by_inode_.erase({before, &at->first});
+  by_inode_.emplace(ino, &at->first);
+}
+
+void KernelInodes::removed(const KnownName& place) {
+  const auto found = names_.find(place);
+  if (found == names_.end()) return;
+  by_inode_.erase({found->second.ino, &found->first});
+  names_.erase(found);
+}
+
+void KernelInodes::renamed(const KnownName& from, const KnownName& to) {
+  const auto ino = at(from);
+  // rename(2) does nothing if both are names of one inode.
+  if (from == to || (ino != 0 && ino == at(to))) return;
+  removed(from);
+  removed(to);
+  if (ino != 0) put(ino, to);
+}
+
+void KernelInodes::exchanged(const KnownName& one, const KnownName& other) {
+  const auto first = at(one), second = at(other);
+  removed(one);
+  removed(other);
+  if (first != 0) put(first, other);
+  if (second != 0) put(second, one);
+}
+
+// ---- What has lost its last name ----
+
+awaitable<void> KernelInodes::look_for_orphans() {
+  for (;;) {
+    std::vector<ArcNumber> arcs;
+    for (ArcNumber arc = 0; arc < in_arc_.size(); ++arc)
+      if (in_arc_[arc] > 0 || inherited_arcs_.contains(arc)) arcs.push_back(arc);
+    // One arc after the other, so that a node that leads many is not asked about all of them at once.
+    const auto pause = kLookForOrphansEvery / std::max<std::size_t>(arcs.size(), 1);
+    if (arcs.empty()) co_await client_.runtime().sleep(pause);
+    for (auto arc : arcs) {
+      co_await client_.runtime().sleep(pause);
+      if (looking_.insert(arc).second) tasks_.spawn("look for orphans of an arc", look_for_orphans(arc));
+    }
+  }
+}
+
+awaitable<void> KernelInodes::look_for_orphans(ArcNumber arc) {
+  const AtEnd looked([this, arc] { looking_.erase(arc); });
+  std::vector<Ino> orphans;
+  for (std::uint64_t after = 0;;) {
+    wire::Query query;
+    query.mutable_list_outbox()->set_entries_max(kOrphansPerPage);
+    query.mutable_list_outbox()->set_orphans_after(after);
+    auto listed = co_await client_.query(arc, std::move(query));
+    if (!listed) break;
+    const auto last = after;
+    for (const auto& entry : listed->outbox()) {
+      after = std::max(after, entry.orphan());
+      // `named_again`: not an orphan, but a file of which a part was cut off and is still to be cleaned. It may have
+      // names.
+      if (entry.named_again() || entry.orphan() == 0) continue;
+      if (!refers_to(entry.orphan()) && inherited_arcs_.contains(arc) && knows_(entry.orphan()))
+        looked_up(entry.orphan(), 0, "");
+      if (refers_to(entry.orphan())) orphans.push_back(entry.orphan());
+    }
+    if (after == last) break;
+  }
+  if (!orphans.empty()) co_await let_go(std::move(orphans));
+}
+
+awaitable<void> KernelInodes::let_go(std::vector<Ino> orphans) {
+  std::vector<Removed> names;
+  for (auto ino : orphans)
+    for (auto one = by_inode_.lower_bound({ino, nullptr}); one != by_inode_.end() && one->first == ino; ++one)
+      names.push_back({ino, *one->second});
+  // The kernel is told again of inodes that were in use the last time, because it forgets a directory only after
+  // everything below it.
+  if (!names.empty()) co_await remove_(std::move(names));
+  auto is_settled = [this](Ino ino) { return !refers_to(ino) || held_.contains(ino); };
+  auto& runtime = client_.runtime();
+  const auto until = runtime.now() + kForgetWithin;
+  while (std::erase_if(orphans, is_settled), !orphans.empty() && runtime.now() < until)
+    co_await forgot_.wait_for(runtime, until - runtime.now());
+  for (auto ino : orphans) {
+    if (is_settled(ino)) continue;
+    // From now on the client repeats to the arc that this inode is open, as for every open file. The query tells the
+    // arc at once.
+    held_.insert(ino);
+    client_.opened(ino);
+    wire::Query query;
+    query.mutable_get_inode()->set_ino(ino);
+    query.mutable_get_inode()->set_open(true);
+    std::ignore = co_await client_.query(client_.arc_of_ino(ino), std::move(query));
+  }
+}
+
+static awaitable<void> run_apart(Runtime& runtime, std::function<void()> work) {
+  OneShot<Nothing> done;
+  std::thread thread([&runtime, &done, &work] {
+    sigset_t all;
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, nullptr);
+    work();
+    asio::post(runtime.executor(), [&done] { done.set({}); });
+  });
+  co_await done.wait();
+  thread.join();
+}
+
+awaitable<void> apart(Runtime& runtime, std::function<void()> work) {
+  // Out of reach of cancellation, because the thread must always be joined.
+  co_await asio::co_spawn(runtime.executor(), run_apart(runtime, std::move(work)),
+                          asio::bind_cancellation_slot(asio::cancellation_slot(), asio::use_awaitable));
+}
+
+}  // namespace chordfs::mount

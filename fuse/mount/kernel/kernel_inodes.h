@@ -1,0 +1,113 @@
+#pragma once
+// KernelInodes: which inodes the kernel refers to, as it counts them itself (each answer that names an inode is one
+// reference; FORGET takes them back), and under which names it knows them.
+//
+// An inode that has lost its last name stays in its arc for kOrphanGrace (daemon/node/shared/soft_state.h). Within this
+// time each mount asks the arc for such inodes, and looks which of them its own kernel refers to. If another mount
+// removed the name, the kernel may refer to the inode only because the name is still in its cache: so it is told that
+// the name is gone. Inodes that it refers to even after that are in use (a working directory, a bind mount, an open
+// directory). The mount tells the arc that they are open, until the kernel has forgotten them: otherwise the arc would
+// purge them. All this takes one question for each arc every few seconds, however many inodes the kernel remembers.
+//
+// Owner: Session. Thread: the Runtime's. Memory: in proportion to what the kernel remembers, about a seventh of that.
+
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "fuse/fs/handoff/memos.h"
+#include "fuse/fs/ino.h"
+#include "proto/base/task.h"
+#include "proto/client/client.h"
+
+namespace chordfs::mount {
+
+/// How often each arc is asked for orphans: at least twice within kOrphanGrace.
+inline constexpr Duration kLookForOrphansEvery = 4s;
+/// After the kernel was told that names are gone, it has so long to forget their inodes. Those that it still refers to
+/// count as in use.
+inline constexpr Duration kForgetWithin = 100ms;
+
+class KernelInodes {
+ public:
+  struct KnownName {
+    Ino dir = 0;
+    std::string name;
+    friend auto operator<=>(const KnownName&, const KnownName&) = default;
+  };
+  struct Removed {
+    Ino ino = 0;
+    KnownName place;
+    friend bool operator==(const Removed&, const Removed&) = default;
+  };
+  /// Tells the kernel that these names were removed, and returns when it has taken note. The kernel drops whatever it
+  /// knows under such a name, and unmounts what is mounted there: so a name that stands for another inode by now must
+  /// not be among them.
+  using Remove = std::function<awaitable<void>(std::vector<Removed>)>;
+
+  /// Asks the kernel whether it refers to an inode, of which an earlier server may have told it. The names of such a
+  /// one are not known here: as an orphan it counts as in use until the kernel forgets it by itself.
+  using Knows = std::function<bool(Ino)>;
+
+  KernelInodes(Client& client, fs::Memos& memos);
+
+  void start(Remove remove, Knows knows);
+  /// To be called while the mount still serves calls: the kernel may need an answer before it takes note of removed
+  /// names.
+  awaitable<void> stop();
+
+  /// An answer has told the kernel of this inode, under this name in `dir`. `dir` 0: without a name.
+  void looked_up(Ino ino, Ino dir, std::string_view name);
+  /// The same for each entry in a page of a listing with attributes, in the format that the kernel gets.
+  void listed(Ino dir, std::string_view page);
+  void forgotten(Ino ino, std::uint64_t references);
+  bool refers_to(Ino ino) const { return references_.contains(ino); }
+  /// A program of this machine renamed it through this mount: the kernel already knows the inode under its new name.
+  void renamed(const KnownName& from, const KnownName& to);
+  void exchanged(const KnownName& one, const KnownName& other);
+  void removed(const KnownName& place);
+
+  /// The inode that the kernel knows under this name; 0 if there is none.
+  Ino at(const KnownName& place) const;
+  /// Returns up to `count` names of the inode, each with the time of its last lookup.
+  std::vector<std::pair<KnownName, Time>> names_of(Ino ino, std::size_t count) const;
+  /// From now on the name counts as looked up long ago.
+  void expire(const KnownName& place);
+
+ private:
+  awaitable<void> look_for_orphans();
+  awaitable<void> look_for_orphans(ArcNumber arc);
+  awaitable<void> let_go(std::vector<Ino> orphans);
+  void put(Ino ino, KnownName place);
+
+  struct Dentry {
+    Ino ino = 0;
+    Time looked_up_at{};
+  };
+
+  Client& client_;
+  fs::Memos& memos_;
+  Remove remove_;
+  Knows knows_;
+  std::vector<fs::Memo> arc_memos_;     ///< Of each arc of which the kernel was ever told.
+  std::set<ArcNumber> inherited_arcs_;  ///< Those of which earlier servers have told it.
+  boost::unordered_flat_map<Ino, std::uint64_t> references_;
+  std::map<KnownName, Dentry> names_;
+  std::set<std::pair<Ino, const KnownName*>> by_inode_;  ///< `names_` the other way round; points to its keys.
+  std::vector<std::size_t> in_arc_;                      ///< How many inodes of each arc the kernel refers to.
+  std::set<Ino> held_;                                   ///< Inodes without a name that are in use here.
+  std::set<ArcNumber> looking_;
+  Signal forgot_;
+  TaskGroup tasks_;
+};
+
+/// Runs `work` on a thread of its own. Needed for calls in which the kernel waits for a lock: its holder may be waiting
+/// for an answer of this mount, which only the Runtime's thread can give.
+awaitable<void> apart(Runtime& runtime, std::function<void()> work);
+
+}  // namespace chordfs::mount

@@ -1,0 +1,74 @@
+#include "fuse/mount/kernel/owners.h"
+
+#include <sys/stat.h>
+
+#include <sstream>
+
+#include "fuse/mount/kernel/rights.h"
+#include "proto/wire/posix/acl.h"
+
+namespace chordfs::mount {
+
+namespace {
+/// Of a namespace in which all numbers are, but for the one that means none.
+constexpr std::uint64_t kAllNumbers = 0xFFFFFFFF;
+
+template <class Number>
+std::string renumbered(std::string value, Number number) {
+  auto acl = Acl::parse(value);
+  if (!acl) return value;  // Whoever set it hears so from the tree.
+  acl->renumber(number);
+  return acl->value();
+}
+}  // namespace
+
+IdMap::IdMap(std::string_view text) {
+  std::istringstream lines{std::string(text)};
+  for (Range range; lines >> range.here >> range.outside >> range.count;) ranges_.push_back(range);
+  // Without /proc nothing is known of any namespace.
+  same_ = ranges_.empty() || (ranges_.size() == 1 && ranges_.front().here == 0 && ranges_.front().outside == 0 &&
+                              ranges_.front().count == kAllNumbers);
+}
+
+std::uint32_t IdMap::outside(std::uint32_t here) const {
+  if (same_) return here;
+  for (const auto& range : ranges_)
+    if (here >= range.here && here - range.here < range.count)
+      return static_cast<std::uint32_t>(range.outside + (here - range.here));
+  return kNobody;
+}
+
+std::optional<std::uint32_t> IdMap::here(std::uint32_t outside) const {
+  if (same_) return outside;
+  for (const auto& range : ranges_)
+    if (outside >= range.outside && outside - range.outside < range.count)
+      return static_cast<std::uint32_t>(range.here + (outside - range.outside));
+  return std::nullopt;
+}
+
+Owners::Shown Owners::shown(const wire::Attr& attr) const {
+  const bool open_to_all = attr.mode() & S_IWOTH;
+  return {users.here(attr.uid()).value_or(open_to_all ? users.somebody() : kNobody),
+          groups.here(attr.gid()).value_or(open_to_all ? groups.somebody() : kNobody)};
+}
+
+std::string Owners::acl_here(std::string value) const {
+  if (same()) return value;
+  return renumbered(std::move(value), [this](Acl::Named kind, std::uint32_t id) {
+    return (kind == Acl::Named::user ? users : groups).here(id);
+  });
+}
+
+std::string Owners::acl_outside(std::string value) const {
+  if (same()) return value;
+  return renumbered(std::move(value), [this](Acl::Named kind, std::uint32_t id) {
+    return std::optional((kind == Acl::Named::user ? users : groups).outside(id));
+  });
+}
+
+const Owners& owners() {
+  static const Owners known{IdMap(text_of("/proc/self/uid_map")), IdMap(text_of("/proc/self/gid_map"))};
+  return known;
+}
+
+}  // namespace chordfs::mount

@@ -1,0 +1,122 @@
+#pragma once
+// Request: one call of the kernel that is owed exactly one reply. If it is destroyed without one (its coroutine was
+// cancelled), it answers EIO, so that no program waits for ever.
+// Owner: the coroutine that serves it. Thread: the Runtime's.
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "fuse/fs/filesystem.h"
+#include "fuse/mount/kernel/attributes.h"
+#include "fuse/mount/kernel/kernel_inodes.h"
+#include "fuse/mount/kernel/libfuse.h"
+#include "fuse/mount/kernel/rights.h"
+#include "fuse/mount/kernel/whole_write.h"
+#include "proto/base/bytes.h"
+#include "proto/base/result.h"
+#include "proto/base/runtime.h"
+
+namespace chordfs::mount {
+
+class Request {
+ public:
+  /// `name`: a string literal, for logs.
+  Request(fuse_req_t request, const char* name) : request_(request), name_(name) {}
+  /// For a request whose answer tells the kernel of inodes in `dir`: of the one named `entry`, or of all in a listing.
+  /// `inodes` is told of them.
+  Request(fuse_req_t request, const char* name, KernelInodes& inodes, Ino dir, std::string entry)
+      : request_(request), name_(name), inodes_(&inodes), dir_(dir), entry_(std::move(entry)) {}
+  /// `done` is called once the kernel has been told of success.
+  Request(fuse_req_t request, const char* name, std::function<void()> done)
+      : request_(request), name_(name), done_(std::move(done)) {}
+  Request(Request&& other) noexcept
+      : request_(std::exchange(other.request_, nullptr)),
+        name_(other.name_),
+        runtime_(std::exchange(other.runtime_, nullptr)),
+        begun_(other.begun_),
+        inodes_(other.inodes_),
+        dir_(other.dir_),
+        entry_(std::move(other.entry_)),
+        done_(std::move(other.done_)),
+        number_(other.number_),
+        answered_(std::exchange(other.answered_, nullptr)) {}
+  ~Request();
+
+  /// Counts how long the answer takes from here on.
+  void count_time(Runtime& runtime) {
+    runtime_ = &runtime;
+    begun_ = runtime.now();
+  }
+
+  /// `answered` is called with the number after the reply.
+  void set_number(CallNumber number, std::function<void(CallNumber)> answered) {
+    number_ = number;
+    answered_ = std::move(answered);
+  }
+
+  CallNumber number() const { return number_; }
+  const char* name() const { return name_; }
+  /// The process that made the call; 0 if the kernel made it by itself.
+  pid_t process() const { return fuse_req_ctx(request_)->pid; }
+  /// The user and the group that made the call, as the ring numbers them.
+  Caller caller() const;
+  /// The call was made by root of the mount's user namespace.
+  bool by_root() const;
+  Rights rights() const;
+  /// How many bytes the caller writes in this one write(2), of which the request may be a part. 0: that is not known.
+  std::uint64_t bytes_of_call() const { return bytes_of_write(fuse_req_ctx(request_)->pid); }
+  /// The answer tells the kernel of an inode, but the kernel makes no dentry of it.
+  void forget_name() { dir_ = 0; }
+  bool has_name() const { return dir_ != 0; }
+  /// Is this group of the ring one of the caller's, as the kernel tells of the process?
+  bool in_group(std::uint32_t outside) const;
+
+  // Each of these sends the one reply. That it fails when the kernel has given the call up (a signal) does no harm.
+  void fail(const Error& error);
+  /// `number`: an errno, or 0 for success.
+  void finish(int number = 0) {
+    fuse_reply_err(take(), number);
+    if (number == 0 && done_) done_();
+  }
+  /// Success, or the error.
+  void finish(const Result<void>& result);
+  /// `believable`: as FileSystem::believable() says.
+  void entry(const Result<wire::Attr>& attr, Duration believable = {});
+  void attributes(const Result<wire::Attr>& attr, Duration believable = {});
+  void link_target(const Result<std::string>& target);
+  void opened(const fuse_file_info& info) { fuse_reply_open(take(), &info); }
+  void created(const wire::Attr& attr, const fuse_file_info& info);
+  void data(std::string_view bytes);
+  void written(std::size_t size) { fuse_reply_write(take(), size); }
+  void offset(std::uint64_t offset) { fuse_reply_lseek(take(), static_cast<off_t>(offset)); }
+  void ioctl(std::string_view answer) { fuse_reply_ioctl(take(), 0, answer.data(), answer.size()); }
+  void usage(const Usage& usage);
+  /// F_GETLK: the lock that is in the way, or that none is.
+  void lock(const std::optional<wire::FileLock>& lock);
+  /// An extended attribute or a list of them: `room` 0 asks for the size only.
+  void extended(std::string_view value, std::size_t room);
+
+ private:
+  friend class Interruptible;
+  /// For the reply.
+  fuse_req_t take() {
+    if (auto* runtime = std::exchange(runtime_, nullptr)) runtime->counts().answers(name_).add(runtime->now() - begun_);
+    return std::exchange(request_, nullptr);
+  }
+
+  fuse_req_t request_;
+  const char* name_;
+  Runtime* runtime_ = nullptr;
+  Time begun_{};
+  KernelInodes* inodes_ = nullptr;
+  Ino dir_ = 0;
+  std::string entry_;
+  std::function<void()> done_;
+  CallNumber number_ = 0;
+  std::function<void(CallNumber)> answered_;
+};
+
+}  // namespace chordfs::mount

@@ -1,0 +1,254 @@
+#include "fuse/mount/restart/keeper.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <poll.h>
+#include <spdlog/spdlog.h>
+#include <sys/auxv.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <array>
+#include <atomic>
+#include <csignal>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+
+#include "fuse/mount/restart/replace.h"
+
+namespace chordfs::mount {
+
+namespace {
+/// Not that of the program: `pkill -9 chordfs-mount` is to be a pause.
+constexpr const char* kProcessName = "chordfs-keeper";
+/// In the environment of a replacement: the numbers of the descriptors that it inherits.
+constexpr const char* kMemoryVariable = "CHORDFS_KEEPER_MEMORY";
+constexpr const char* kDeviceVariable = "CHORDFS_KEEPER_DEVICE";
+constexpr const char* kQuestion = "--reads-memory-format";
+/// Not 0, with which many a program ends that does not know the question.
+constexpr int kYes = 42;
+constexpr unsigned kAnswerSeconds = 5;
+constexpr std::uint32_t kCrashesMax = 5;
+constexpr int kLooksForStatus = 100, kLookMilliseconds = 2, kForkAgainMilliseconds = 200;
+
+// ---- Signals ----
+
+constexpr std::array kPassedOn = {SIGINT, SIGTERM, SIGHUP, SIGUSR1};
+std::atomic<pid_t> present_server = 0;
+/// A signal to unmount, of which a server that has died may not have heard.
+std::atomic<int> ending_signal = 0;
+
+void pass_on(int signal) {
+  const int before = errno;
+  if (signal == SIGINT || signal == SIGTERM) ending_signal = signal;
+  kill(present_server, signal);
+  errno = before;
+}
+
+/// `server` 0: there is none, and signals wait.
+void pass_signals_to(pid_t server) {
+  sigset_t signals;
+  sigemptyset(&signals);
+  for (const int signal : kPassedOn) sigaddset(&signals, signal);
+  sigprocmask(SIG_BLOCK, &signals, nullptr);
+  present_server = server;
+  for (const int signal : kPassedOn) std::signal(signal, server == 0 ? SIG_DFL : pass_on);
+  if (server == 0) return;
+  if (ending_signal != 0) kill(server, ending_signal);
+  sigprocmask(SIG_UNBLOCK, &signals, nullptr);
+}
+
+// ---- Processes ----
+
+void make_robust(pthread_mutex_t& mutex) {
+  pthread_mutexattr_t attributes;
+  pthread_mutexattr_init(&attributes);
+  pthread_mutexattr_setpshared(&attributes, PTHREAD_PROCESS_SHARED);
+  pthread_mutexattr_setrobust(&attributes, PTHREAD_MUTEX_ROBUST);
+  pthread_mutex_init(&mutex, &attributes);
+  pthread_mutexattr_destroy(&attributes);
+}
+
+/// As waitpid(2) gives it. Nothing: one of its threads still waits in the kernel; a later call clears it away.
+std::optional<int> status_of_dead(pid_t server) {
+  for (int look = 0; look < kLooksForStatus; ++look) {
+    int status = 0;
+    if (waitpid(-1, &status, WNOHANG) == server) return status;
+    poll(nullptr, 0, kLookMilliseconds);
+  }
+  return std::nullopt;
+}
+
+std::string how_it_ended(int status) {
+  return WIFSIGNALED(status) ? fmt::format("by signal {}", WTERMSIG(status))
+                             : fmt::format("with code {}", WEXITSTATUS(status));
+}
+
+bool reads_our_memory(const std::string& program) {
+  const auto format = std::to_string(kMemoryFormat);
+  const pid_t child = fork();
+  if (child == 0) {
+    alarm(kAnswerSeconds);
+    execl(program.c_str(), "chordfs-mount", kQuestion, format.c_str(), nullptr);
+    _exit(1);
+  }
+  int status = 0;
+  return child > 0 && waitpid(child, &status, 0) == child && WIFEXITED(status) && WEXITSTATUS(status) == kYes;
+}
+
+void bequeath(const char* variable, int descriptor) {
+  fcntl(descriptor, F_SETFD, 0);
+  setenv(variable, std::to_string(descriptor).c_str(), 1);
+}
+
+int inherit(const char* variable) {
+  const char* number = std::getenv(variable);
+  const int descriptor = number ? std::atoi(number) : -1;
+  unsetenv(variable);
+  fcntl(descriptor, F_SETFD, FD_CLOEXEC);
+  return descriptor;
+}
+
+/// Returns the path by which this program was started. Its symbolic links stay, because an upgrade may change them.
+std::string own_program() {
+  std::error_code unknown;
+  const auto* typed = reinterpret_cast<const char*>(getauxval(AT_EXECFN));  // NOLINT(performance-no-int-to-ptr)
+  const auto path = std::filesystem::absolute(typed != nullptr ? typed : "", unknown);
+  return std::filesystem::equivalent(path, "/proc/self/exe", unknown) ? path.string() : running_program();
+}
+}  // namespace
+
+bool Keeper::is_replacement() {
+  return std::getenv(kMemoryVariable) != nullptr;
+}
+
+std::optional<int> Keeper::answer_question(int argc, char** argv) {
+  if (argc != 3 || std::strcmp(argv[1], kQuestion) != 0) return std::nullopt;
+  return argv[2] == std::to_string(kMemoryFormat) ? kYes : 1;
+}
+
+Keeper::Keeper(Options& options, Launch& launch, char** argv)
+    : options_(options),
+      launch_(launch),
+      argv_(argv),
+      program_(own_program()),
+      memory_(is_replacement() ? MemoryFile(inherit(kMemoryVariable)) : MemoryFile::create(options.cache_bytes)),
+      control_(memory_.control()),
+      device_(inherit(kDeviceVariable)) {
+  if (device_ >= 0) {
+    options_.mount_point = control_.mount_point.get();
+    options_.log_file = control_.log_file.get();
+    control_.why_not_replaced.set("");
+    continue_log(options_);
+  } else {
+    std::array<char, 16> name{};
+    prctl(PR_GET_NAME, name.data());
+    control_.process_name.set(name.data());
+    control_.mount_point.set(options_.mount_point);
+    control_.log_file.set(options_.log_file);
+  }
+  prctl(PR_SET_NAME, kProcessName);
+  std::signal(SIGCHLD, SIG_DFL);
+}
+
+int Keeper::run(const Serve& serve) {
+  const pid_t keeper = getpid();
+  pass_signals_to(0);
+  for (;;) {
+    make_robust(control_.alive);
+    control_.state = Control::State::young;
+    Line line;
+    std::fflush(nullptr);
+    const pid_t server = fork();
+    if (server == 0) return be_server(serve, line, keeper);
+    if (server > 0) {
+      watch(server, line);
+      if (const auto code = after(server)) return *code;
+    } else if (device_ < 0) {
+      throw std::system_error(errno, std::generic_category(), "fork");
+    } else if (++control_.crashes >= kCrashesMax) {
+      return give_up();
+    } else {
+      poll(nullptr, 0, kForkAgainMilliseconds);
+    }
+  }
+}
+
+int Keeper::be_server(const Serve& serve, Line& line, pid_t keeper) {
+  prctl(PR_SET_NAME, control_.process_name.get().c_str());
+  // Launch::detach() ends this for the first server, once it serves.
+  if (device_ < 0) prctl(PR_SET_PDEATHSIG, SIGTERM);
+  Kept kept(memory_, line, device_, keeper);
+  return serve(kept);
+}
+
+void Keeper::watch(pid_t server, Line& line) {
+  pass_signals_to(server);
+  if (const int device = line.receive(); device >= 0) {
+    const int before = std::exchange(device_, device);
+    if (before >= 0)
+      close(before);
+    else
+      launch_.serving();
+  }
+  if (pthread_mutex_lock(&control_.alive) == EOWNERDEAD) pthread_mutex_consistent(&control_.alive);
+  pthread_mutex_unlock(&control_.alive);
+  pass_signals_to(0);
+}
+
+std::optional<int> Keeper::after(pid_t server) {
+  const auto state = control_.state.load();
+  if (state == Control::State::ended || device_ < 0) return end(server);
+  const auto status = status_of_dead(server);
+  continue_log(options_);
+  if (state == Control::State::replace) {
+    control_.crashes = 0;
+    control_.why_not_replaced.set(ending_signal != 0 ? "it is being unmounted" : replace());
+    return std::nullopt;
+  }
+  const bool crashed = status && !(WIFSIGNALED(*status) && WTERMSIG(*status) == SIGKILL);
+  control_.crashes = !crashed ? 0 : state == Control::State::settled ? 1 : control_.crashes + 1;
+  if (control_.crashes >= kCrashesMax) return give_up();
+  spdlog::warn("process {} has ended {}: another one goes on with {}", server,
+               status ? how_it_ended(*status) : "suddenly", options_.mount_point);
+  return std::nullopt;
+}
+
+int Keeper::end(pid_t server) {
+  // Calls of programs that still use a mount which is out of the tree end only when nobody has the device open.
+  if (device_ >= 0) close(device_);
+  int status = 0;
+  waitpid(server, &status, 0);
+  const bool meant = control_.state == Control::State::ended;
+  if (meant && WIFEXITED(status)) return WEXITSTATUS(status);
+  if (!meant) launch_.failed({Exit::failed, fmt::format("ended {} before it served", how_it_ended(status))});
+  return exit_code(Exit::failed, options_.caller);
+}
+
+int Keeper::give_up() {
+  close(device_);
+  launch_.failed(
+      {Exit::failed,
+       fmt::format(
+           "{0} processes have failed one after the other; what they had not sent is lost, and calls fail from now on. "
+           "Unmount {1} (fusermount3 -u {1}) and mount it again",
+           kCrashesMax, options_.mount_point)});
+  return exit_code(Exit::failed, options_.caller);
+}
+
+std::string Keeper::replace() {
+  if (!reads_our_memory(program_))
+    return fmt::format("{} does not run, or cannot go on with a mount of version " CHORDFS_VERSION, program_);
+  spdlog::info("{} goes on with {}", program_, options_.mount_point);
+  bequeath(kMemoryVariable, memory_.descriptor());
+  bequeath(kDeviceVariable, device_);
+  execv(program_.c_str(), argv_);
+  auto why = fmt::format("{}: {}", program_, std::strerror(errno));
+  for (const auto* variable : {kMemoryVariable, kDeviceVariable}) inherit(variable);
+  return why;
+}
+
+}  // namespace chordfs::mount

@@ -1,0 +1,445 @@
+#include "fuse/mount/serve/operations.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+
+#include <boost/asio/this_coro.hpp>
+#include <cerrno>
+
+#include "fuse/mount/kernel/attributes.h"
+#include "fuse/mount/kernel/interruptible.h"
+#include "fuse/mount/kernel/owners.h"
+#include "fuse/mount/kernel/rights.h"
+#include "fuse/mount/serve/work.h"
+#include "proto/wire/posix/acl.h"
+
+namespace chordfs::mount {
+
+/// How many times a read is done at most, if programs go on writing past the pages that it is to fill (Locked::is_old).
+static constexpr int kReadAttempts = 40;
+static const std::string kCapability = "security.capability";
+/// A user who may write a file may also set these attributes of it; the others only its owner may set.
+static constexpr std::string_view kUserXattrs = "user.";
+
+awaitable<void> Operations::lookup(Request request, Ino dir, std::string name) {
+  if (looked_up_in_.insert(dir).second && looked_up_in_.size() > kLookedUpInMax) looked_up_in_ = {dir};
+  auto attr = co_await files_.lookup(dir, name);
+  if (attr && request.has_name() && moved_names_.may_have_moved(*attr, dir, name)) {
+    const auto answer = co_await moved_names_.check(*attr, {dir, name});
+    if (answer == MovedNames::Answer::stale) co_return request.finish(ESTALE);
+    if (answer == MovedNames::Answer::entry_without_name) request.forget_name();
+  }
+  request.entry(attr, attr ? files_.believable(*attr, dir, name) : Duration());
+}
+
+Caller Operations::caller_of(const Request& request) {
+  auto caller = request.caller();
+  const auto thread = request.process();
+  if (thread <= 0) return caller;
+  if (!processes_.contains(thread)) processes_.put(thread, process_of(thread));
+  caller.process = static_cast<std::uint32_t>(*processes_.find(thread));
+  return caller;
+}
+
+awaitable<void> Operations::get_attributes(Request request, Ino ino) {
+  auto attr = co_await files_.get_attributes(ino);
+  request.attributes(attr, attr ? files_.believable(*attr) : Duration());
+}
+
+Result<void> Operations::check_owner(const wire::Attr& attr) {
+  if (owners().know(attr)) return {};
+  return Error{Errc::not_permitted, "its owner does not exist in this user namespace"};
+}
+
+awaitable<Result<void>> Operations::check_owner(Ino ino) {
+  if (owners().same()) co_return Result<void>();
+  CO_TRY(auto attr, co_await files_.get_attributes(ino));
+  co_return check_owner(attr);
+}
+
+awaitable<Result<void>> Operations::check_sticky(Ino dir, std::string name) {
+  if (owners().same()) co_return Result<void>();
+  CO_TRY(auto parent, co_await files_.get_attributes(dir));
+  if (!(parent.mode() & S_ISVTX) || owners().know(parent)) co_return Result<void>();
+  auto attr = co_await files_.lookup(dir, std::move(name));
+  if (!attr) co_return Result<void>();  // The operation itself reports it, if it matters.
+  co_return check_owner(*attr);
+}
+
+awaitable<void> Operations::set_attributes(Request request, Ino ino, SetAttributes set) {
+  if (set.mode || set.uid || set.gid || set.atime || set.mtime)
+    if (auto may = co_await check_owner(ino); !may) co_return request.fail(may.error());
+  auto attr = co_await files_.set_attributes(ino, set, request.number());
+  if (attr) {
+    auto kept = attr->mode();
+    // On a truncation the kernel clears the set-id bits that it knows of, but not those that another mount has just
+    // set.
+    if (set.size && !set.mode && !request.by_root()) kept = without_set_id(kept);
+    if (drops_set_gid(set, *attr) && foreign_set_gid(request, *attr)) kept &= ~static_cast<std::uint32_t>(S_ISGID);
+    if (kept != attr->mode()) attr = co_await set_mode(ino, kept);
+  }
+  request.attributes(attr);
+}
+
+awaitable<void> Operations::read_link(Request request, Ino ino) {
+  auto target = co_await files_.read_link(ino);
+  files_.accessed(ino);
+  request.link_target(target);
+}
+
+awaitable<void> Operations::make(Request request, Ino dir, std::string name, NewObject object) {
+  auto caller = caller_of(request);
+  request.entry(co_await files_.make(dir, std::move(name), std::move(object), caller, request.number()));
+}
+
+awaitable<void> Operations::link(Request request, Ino ino, Ino dir, std::string name) {
+  request.entry(co_await files_.link(ino, dir, std::move(name), request.number()));
+}
+
+awaitable<void> Operations::unlink(Request request, Ino dir, std::string name) {
+  if (auto may = co_await check_sticky(dir, name); !may) co_return request.fail(may.error());
+  request.finish(co_await files_.unlink(dir, std::move(name), request.number(), caller_of(request)));
+}
+
+awaitable<void> Operations::remove_directory(Request request, Ino dir, std::string name) {
+  if (auto may = co_await check_sticky(dir, name); !may) co_return request.fail(may.error());
+  request.finish(co_await files_.remove_directory(dir, std::move(name), request.number(), caller_of(request)));
+}
+
+awaitable<void> Operations::rename(Request request, Ino dir, std::string name, Ino to_dir, std::string to_name,
+                                   Rename how, Leaves leaves) {
+  if (auto may = co_await check_sticky(dir, name); !may) co_return request.fail(may.error());
+  if (auto may = co_await check_sticky(to_dir, to_name); !may) co_return request.fail(may.error());
+  const auto whiteout = leaves == Leaves::whiteout ? std::optional(request.caller()) : std::nullopt;
+  request.finish(co_await files_.rename(dir, std::move(name), to_dir, std::move(to_name), how, whiteout,
+                                        request.number(), caller_of(request)));
+}
+
+/// Files that are opened only to append are written past the kernel's pages. Through them the kernel would split a
+/// write(2) at pages that are not cached, and another mount could append something in between.
+static bool writes_past_pages(const fuse_file_info& info) {
+  return (info.flags & O_ACCMODE) == O_WRONLY && (kDirectIoForWriteOnly || (info.flags & O_APPEND));
+}
+
+void Operations::inherit(const Unanswered& requests) {
+  for (auto& memo : memos_.inherit(memo::Head::kPastPages))
+    if (const auto head = memo.head(); !requests.contains(head.call()))
+      past_pages_[head.past_pages()] = std::move(memo);
+}
+
+void Operations::describe(fuse_file_info& info, const Opened& opened, CallNumber call) {
+  info.fh = opened.handle;
+  info.keep_cache = opened.unchanged;
+  info.direct_io = writes_past_pages(info);
+  if (info.direct_io) {
+    memo::Head head;
+    head.set_call(call);
+    head.set_past_pages(opened.handle);
+    past_pages_[opened.handle] = memos_.put(head);
+  }
+  // The kernel is to report every close(2), also of a file opened only to read, because the process's locks end with
+  // it.
+  info.noflush = 0;
+}
+
+awaitable<void> Operations::create(Request request, Ino dir, std::string name, NewObject object, fuse_file_info info) {
+  auto caller = caller_of(request);
+  auto opened = co_await files_.create(dir, std::move(name), std::move(object), caller, request.number());
+  if (opened) {
+    describe(info, *opened, request.number());
+    request.created(opened->attr, info);
+  } else if (opened.code() == Errc::exists && !(info.flags & O_EXCL)) {
+    // Another mount has made the file since the kernel looked. At ESTALE the kernel walks the path again, finds the
+    // file and checks its permissions, which it would not do if we opened it here.
+    request.finish(ESTALE);
+  } else {
+    request.fail(opened.error());
+  }
+}
+
+awaitable<void> Operations::open(Request request, Ino ino, fuse_file_info info) {
+  if ((info.flags & O_ACCMODE) != O_RDONLY && files_.is_in_snapshot(ino)) co_return request.finish(EROFS);
+  auto opened = co_await files_.open(ino, request.number());
+  if (!opened) co_return request.fail(opened.error());
+  if (!may_open(opened->attr.flags(), info.flags)) {
+    co_await files_.release(opened->handle);
+    co_return request.finish(EPERM);
+  }
+  describe(info, *opened, request.number());
+  // The kernel answers reads from the pages that it keeps without telling the mount, so the file counts as read here.
+  if (opened->unchanged && !(info.flags & (O_ACCMODE | O_NOATIME))) files_.accessed(ino);
+  // The kernel got the attributes when it looked the name up, and another mount may have changed them since. From here
+  // on this mount hears of such changes.
+  if (!files_.is_rightly_believed(ino)) invalidator_.forget_attributes(ino);
+  request.opened(info);
+}
+
+bool Operations::foreign_set_gid(const Request& request, const wire::Attr& attr) {
+  return (attr.mode() & S_ISGID) && !request.by_root() && !request.in_group(attr.gid());
+}
+
+awaitable<Result<wire::Attr>> Operations::set_mode(Ino ino, std::uint32_t mode) {
+  SetAttributes set;
+  set.mode = mode;
+  co_return co_await files_.set_attributes(ino, set);
+}
+
+awaitable<Result<void>> Operations::take_privileges(const Request& request, Ino ino) {
+  CO_TRY_VOID(co_await clear_set_id(request, ino));
+  auto capability = co_await files_.get_xattr(ino, kCapability);
+  if (capability.code() == Errc::no_attribute) co_return Result<void>();
+  if (!capability) co_return capability.error();
+  auto removed = co_await files_.remove_xattr(ino, kCapability);
+  if (removed.code() == Errc::no_attribute) co_return Result<void>();
+  co_return removed;
+}
+
+awaitable<Result<void>> Operations::clear_set_id(const Request& request, Ino ino) {
+  if (request.by_root()) co_return Result<void>();
+  CO_TRY(auto attr, co_await files_.get_attributes(ino));
+  auto kept = without_set_id(attr.mode());
+  if (foreign_set_gid(request, attr)) kept &= ~static_cast<std::uint32_t>(S_ISGID);
+  if (kept != attr.mode()) CO_TRY_VOID(co_await set_mode(ino, kept));
+  co_return Result<void>();
+}
+
+awaitable<Result<void>> Operations::clear_foreign_set_gid(const Request& request, Ino ino) {
+  CO_TRY(auto attr, co_await files_.get_attributes(ino));
+  if (!foreign_set_gid(request, attr)) co_return Result<void>();
+  CO_TRY_VOID(co_await set_mode(ino, attr.mode() & ~static_cast<std::uint32_t>(S_ISGID)));
+  co_return Result<void>();
+}
+
+awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, std::uint64_t offset,
+                                 std::size_t size) {
+  auto locked = info.flags & O_DIRECT ? Invalidator::Locked() : invalidator_.reading(ino, offset, size);
+  auto bytes = co_await files_.read(info.fh, offset, size);
+  for (int attempt = 1; bytes && locked.is_old(); ++attempt) {
+    if (attempt == kReadAttempts) invalidator_.drop_pages_later(ino);
+    if (attempt == kReadAttempts) break;
+    bytes = co_await files_.read(info.fh, offset, size);
+  }
+  if (!bytes) co_return request.fail(bytes.error());
+  if (!(info.flags & O_NOATIME)) files_.accessed(ino);
+  files_.client().runtime().counts().of(kBytesRead) += bytes->size();
+  request.data(bytes->view());
+}
+
+std::uint64_t Operations::rest_of_call(const Request& request, Handle handle, std::uint64_t offset, std::size_t size) {
+  const bool may_go_on = size > kWholeBytesMax;
+  auto known = rests_.find(handle);
+  // Does this request continue the write(2) of the last one? If not, that call ended early (a signal), and this is the
+  // first request of another.
+  const bool goes_on = known != rests_.end() && known->second.offset == offset &&
+                       (known->second.bytes == size || (may_go_on && known->second.bytes > size));
+  std::uint64_t bytes = size;
+  if (goes_on)
+    bytes = known->second.bytes;
+  else if (may_go_on)
+    bytes = std::max<std::uint64_t>(size, request.bytes_of_call());
+  if (bytes == size)
+    rests_.erase(handle);
+  else
+    rests_[handle] = {offset + size, bytes - size};
+  return bytes - size;
+}
+
+awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info, std::uint64_t offset, Bytes bytes) {
+  auto size = bytes.size();
+  const bool past_pages = past_pages_.contains(info.fh);
+  auto locked = past_pages || info.flags & O_DIRECT ? Invalidator::Locked()
+                                                    : invalidator_.writing(ino, offset, size, info.writepage);
+  if (info.writepage) files_.note_mapped_write(info.fh);
+  if (past_pages) co_await invalidator_.drop_pages_from(ino, offset);
+  // A write takes set-id bits and capabilities from the file. If it goes past the kernel's pages, all that is left to
+  // the mount. Otherwise the kernel does it, except for set-id bits that another mount has set, of which it does not
+  // know.
+  auto taken = past_pages        ? co_await take_privileges(request, ino)
+               : !info.writepage ? co_await clear_set_id(request, ino)
+                                 : Result<void>();
+  if (!taken) co_return request.fail(taken.error());
+  // O_APPEND counts as it is set now: fcntl(F_SETFL) may have changed it since the file was opened.
+  const auto rest = past_pages && info.flags & O_APPEND ? rest_of_call(request, info.fh, offset, size) : 0;
+  auto done = info.flags & O_APPEND ? co_await files_.append(info.fh, offset, std::move(bytes), rest, request.number())
+                                    : co_await files_.write(info.fh, offset, std::move(bytes), request.number());
+  if (past_pages) co_await invalidator_.drop_pages_from(ino, offset);
+  // After a write through its pages the kernel sends a request to sync by itself.
+  if (done && (info.flags & O_DSYNC) && past_pages && rest == 0) done = co_await files_.sync(info.fh, ino);
+  if (!done) co_return request.fail(done.error());
+  files_.client().runtime().counts().of(kBytesWritten) += size;
+  request.written(size);
+}
+
+awaitable<void> Operations::flush(Request request, Handle handle, std::uint64_t lock_owner) {
+  request.finish(co_await files_.close(handle, lock_owner));
+}
+
+awaitable<void> Operations::test_lock(Request request, Handle handle, wire::FileLock lock) {
+  auto found = co_await files_.test_lock(handle, std::move(lock));
+  if (!found) co_return request.fail(found.error());
+  request.lock(*found);
+}
+
+awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::FileLock lock, bool waits) {
+  Result<bool> old = false;
+  if (waits) {
+    Interruptible signals(request);
+    const auto others = waits_for(files_.client().runtime(), co_await asio::this_coro::cancellation_state,
+                                  [ino] { return fmt::format("a lock of inode {} that others may hold", ino); });
+    old = co_await files_.lock(handle, std::move(lock), signals.interruption());
+  } else {
+    old = co_await files_.lock(handle, lock, nullptr);
+    // A lock of flock(2) ends with the last close(2) of the file, but the kernel tells the mount only after close(2)
+    // has returned. So a lock that seems to be held may just have been given up: it is tried again for a moment.
+    for (auto pause = kLockAgainAfter;
+         old.code() == Errc::would_block && lock.kind() == wire::FileLock::FLOCK && pause <= kLockAgainAfterMax;
+         pause *= 2) {
+      co_await files_.client().runtime().sleep(pause);
+      old = co_await files_.lock(handle, lock, nullptr);
+    }
+  }
+  // With the lock, the program must see what others wrote before they unlocked, and not older pages that the kernel
+  // keeps.
+  if (old && *old) co_await invalidator_.drop_pages(ino);
+  if (!old) co_return request.fail(old.error());
+  request.finish();
+}
+
+awaitable<void> Operations::sync(Request request, Handle handle, Ino ino) {
+  request.finish(co_await files_.sync(handle, ino));
+}
+
+awaitable<void> Operations::sync_directory(Request request, Ino ino) {
+  request.finish(co_await files_.sync_directory(ino));
+}
+
+awaitable<void> Operations::allocate(Request request, Ino ino, Handle handle, std::uint64_t offset,
+                                     std::uint64_t length, Allocate how) {
+  auto taken = co_await take_privileges(request, ino);
+  if (!taken) co_return request.fail(taken.error());
+  request.finish(co_await files_.allocate(handle, offset, length, how, request.number()));
+}
+
+awaitable<void> Operations::seek(Request request, Ino ino, Handle handle, std::uint64_t offset, Seek what) {
+  // The kernel may still have data that programs wrote through mapped memory. Dropping its pages makes it write them
+  // back first.
+  co_await invalidator_.drop_pages(ino);
+  auto found = co_await files_.seek(handle, offset, what);
+  if (!found) co_return request.fail(found.error());
+  if (!*found) co_return request.finish(ENXIO);
+  request.offset(**found);
+}
+
+awaitable<void> Operations::copy(Request request, Handle from, std::uint64_t from_offset, Ino to_ino, Handle to,
+                                 std::uint64_t to_offset, std::uint64_t length) {
+  auto taken = co_await take_privileges(request, to_ino);
+  if (!taken) co_return request.fail(taken.error());
+  auto copied = co_await files_.copy(from, from_offset, to, to_offset, length);
+  // If the error is not_supported, the kernel copies by reading and writing, and still asks the mount the next time.
+  if (!copied) co_return request.fail(copied.error());
+  request.written(*copied);
+}
+
+awaitable<void> Operations::release(Request request, Handle handle) {
+  past_pages_.erase(handle);
+  rests_.erase(handle);
+  co_await files_.release(handle);
+  request.finish();
+}
+
+awaitable<void> Operations::open_directory(Request request, fuse_file_info info) {
+  // The ring need not be asked: the kernel has just fetched the directory's attributes to check the permissions.
+  info.fh = next_directory_++;
+  request.opened(info);
+  co_return;
+}
+
+awaitable<void> Operations::read_directory(Request request, Ino ino, Handle handle, Listing listing,
+                                           std::uint64_t cookie, std::size_t bytes_max) {
+  // A listing goes on from its cookie alone, also one that an earlier server has begun.
+  auto& known = directories_[handle];
+  if (!known) known = std::make_shared<Directory>(files_, ino);
+  auto directory = known;  // The kernel may release it meanwhile.
+  // The kernel wants attributes with the first page, and with others only if it may believe names for a time.
+  const bool looked_up = looked_up_in_.erase(directory->ino()) > 0;
+  auto bytes = co_await directory->read(listing, cookie, bytes_max, looked_up);
+  if (!bytes) co_return request.fail(bytes.error());
+  files_.accessed(directory->ino());
+  request.data(*bytes);
+}
+
+awaitable<void> Operations::release_directory(Request request, Handle handle) {
+  directories_.erase(handle);
+  request.finish();
+  co_return;
+}
+
+awaitable<void> Operations::get_xattr(Request request, Ino ino, std::string name, std::size_t room) {
+  auto value = co_await files_.get_xattr(ino, name);
+  if (!value) co_return request.fail(value.error());
+  if (is_acl(name)) value = owners().acl_here(*std::move(value));
+  request.extended(*value, room);
+}
+
+awaitable<void> Operations::list_xattrs(Request request, Ino ino, std::size_t room) {
+  auto names = co_await files_.list_xattrs(ino);
+  if (!names) co_return request.fail(names.error());
+  std::string joined;
+  // Only root may read trusted attributes, so only root gets their names, as on every Linux filesystem.
+  const bool trusted = request.by_root();
+  for (const auto& name : *names)
+    if (trusted || !name.starts_with("trusted.")) joined.append(name).push_back('\0');
+  request.extended(joined, room);
+}
+
+awaitable<void> Operations::set_xattr(Request request, Ino ino, std::string name, std::string value, SetXattr how) {
+  if (!name.starts_with(kUserXattrs))
+    if (auto may = co_await check_owner(ino); !may) co_return request.fail(may.error());
+  const bool access = name == kAccessAcl;
+  if (is_acl(name)) value = owners().acl_outside(std::move(value));
+  auto done = co_await files_.set_xattr(ino, std::move(name), std::move(value), how, request.number());
+  if (done && access && !request.by_root()) done = co_await clear_foreign_set_gid(request, ino);
+  request.finish(done);
+}
+
+awaitable<void> Operations::remove_xattr(Request request, Ino ino, std::string name) {
+  if (!name.starts_with(kUserXattrs))
+    if (auto may = co_await check_owner(ino); !may) co_return request.fail(may.error());
+  request.finish(co_await files_.remove_xattr(ino, std::move(name), request.number()));
+}
+
+awaitable<void> Operations::get_flags(Request request, Ino ino, FlagsFormat format) {
+  auto attr = co_await files_.get_attributes(ino);
+  if (!attr) co_return request.fail(attr.error());
+  request.ioctl(encode_flags(format, attr->flags()));
+}
+
+awaitable<void> Operations::set_flags(Request request, Ino ino, FlagsFormat format, std::string value,
+                                      FlagsChecked checked) {
+  SetAttributes set;
+  auto flags = decode_flags(format, value);
+  if (!flags) co_return request.fail(flags.error());
+  if (checked == FlagsChecked::not_yet) {
+    auto attr = co_await files_.get_attributes(ino);
+    if (!attr) co_return request.fail(attr.error());
+    const auto uid = owners().users.here(attr->uid()), gid = owners().groups.here(attr->gid());
+    if (!uid || !gid) co_return request.finish(EPERM);
+    attr->set_uid(*uid);
+    attr->set_gid(*gid);
+    if (!may_change_flags(request.rights(), *attr, attr->flags() ^ *flags)) co_return request.finish(EPERM);
+  }
+  set.flags = *flags;
+  auto done = co_await files_.set_attributes(ino, set, request.number());
+  if (!done) co_return request.fail(done.error());
+  // These flags are also part of the inode's attributes (statx(2)), which the kernel does not know to be old now.
+  invalidator_.forget_attributes(ino);
+  request.ioctl({});
+}
+
+awaitable<void> Operations::usage(Request request, Ino ino) {
+  auto usage = co_await files_.usage(ino);
+  if (!usage) co_return request.fail(usage.error());
+  request.usage(*usage);
+}
+
+}  // namespace chordfs::mount

@@ -1,0 +1,129 @@
+#pragma once
+// Operations: every call of the kernel as a coroutine over FileSystem. Each takes its Request and answers it.
+// Owner: Session. Thread: the Runtime's. Arguments are by value: they outlive the callback that they came from.
+//
+// Permissions were checked by the kernel (default_permissions); they are not checked again, because it also sends
+// changes of its own in the name of the user who writes (clearing set-id bits).
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+
+#include "fuse/fs/filesystem.h"
+#include "fuse/mount/kernel/directory.h"
+#include "fuse/mount/kernel/flags.h"
+#include "fuse/mount/kernel/invalidator.h"
+#include "fuse/mount/kernel/moved_names.h"
+#include "fuse/mount/kernel/request.h"
+#include "fuse/mount/restart/unanswered.h"
+#include "proto/base/bytes.h"
+
+namespace chordfs::mount {
+
+/// Write-only opens could bypass the page cache, which doubles the speed of large writes; off until measured here.
+inline constexpr bool kDirectIoForWriteOnly = false;
+inline constexpr std::size_t kLookedUpInMax = 64;
+/// A lock that somebody holds is tried again, each time after twice as long.
+inline constexpr Duration kLockAgainAfter = 1ms, kLockAgainAfterMax = 16ms;
+
+/// What rename(2) leaves in the old place.
+enum class Leaves { nothing, whiteout };
+
+class Operations {
+ public:
+  Operations(FileSystem& files, Invalidator& invalidator, MovedNames& moved_names, fs::Memos& memos)
+      : files_(files), invalidator_(invalidator), moved_names_(moved_names), memos_(memos) {}
+  Operations(const Operations&) = delete;
+
+  /// Takes what earlier servers knew of the handles that the kernel has got.
+  void inherit(const Unanswered& requests);
+
+  awaitable<void> lookup(Request request, Ino dir, std::string name);
+  awaitable<void> get_attributes(Request request, Ino ino);
+  awaitable<void> set_attributes(Request request, Ino ino, SetAttributes set);
+  awaitable<void> read_link(Request request, Ino ino);
+  awaitable<void> make(Request request, Ino dir, std::string name, NewObject object);
+  awaitable<void> link(Request request, Ino ino, Ino dir, std::string name);
+  awaitable<void> unlink(Request request, Ino dir, std::string name);
+  awaitable<void> remove_directory(Request request, Ino dir, std::string name);
+  awaitable<void> rename(Request request, Ino dir, std::string name, Ino to_dir, std::string to_name, Rename how,
+                         Leaves leaves);
+
+  awaitable<void> create(Request request, Ino dir, std::string name, NewObject object, fuse_file_info info);
+  awaitable<void> open(Request request, Ino ino, fuse_file_info info);
+  awaitable<void> read(Request request, Ino ino, fuse_file_info info, std::uint64_t offset, std::size_t size);
+  awaitable<void> write(Request request, Ino ino, fuse_file_info info, std::uint64_t offset, Bytes bytes);
+  awaitable<void> flush(Request request, Handle handle, std::uint64_t lock_owner);
+  awaitable<void> test_lock(Request request, Handle handle, wire::FileLock lock);
+  awaitable<void> lock(Request request, Ino ino, Handle handle, wire::FileLock lock, bool waits);
+  awaitable<void> sync(Request request, Handle handle, Ino ino);
+  awaitable<void> sync_directory(Request request, Ino ino);
+  awaitable<void> allocate(Request request, Ino ino, Handle handle, std::uint64_t offset, std::uint64_t length,
+                           Allocate how);
+  awaitable<void> copy(Request request, Handle from, std::uint64_t from_offset, Ino to_ino, Handle to,
+                       std::uint64_t to_offset, std::uint64_t length);
+  awaitable<void> seek(Request request, Ino ino, Handle handle, std::uint64_t offset, Seek what);
+  awaitable<void> release(Request request, Handle handle);
+
+  awaitable<void> open_directory(Request request, fuse_file_info info);
+  awaitable<void> read_directory(Request request, Ino ino, Handle handle, Listing listing, std::uint64_t cookie,
+                                 std::size_t bytes_max);
+  awaitable<void> release_directory(Request request, Handle handle);
+
+  awaitable<void> get_xattr(Request request, Ino ino, std::string name, std::size_t room);
+  awaitable<void> list_xattrs(Request request, Ino ino, std::size_t room);
+  awaitable<void> set_xattr(Request request, Ino ino, std::string name, std::string value, SetXattr how);
+  awaitable<void> remove_xattr(Request request, Ino ino, std::string name);
+
+  awaitable<void> get_flags(Request request, Ino ino, FlagsFormat format);
+  awaitable<void> set_flags(Request request, Ino ino, FlagsFormat format, std::string value, FlagsChecked checked);
+
+  awaitable<void> usage(Request request, Ino ino);
+
+ private:
+  /// In a user namespace: that an owner who does not exist there keeps what only an owner may do (owners.h).
+  awaitable<Result<void>> check_owner(Ino ino);
+  static Result<void> check_owner(const wire::Attr& attr);
+  /// The same of a name that is to go from a sticky directory.
+  awaitable<Result<void>> check_sticky(Ino dir, std::string name);
+  /// What a change of contents by an ordinary user does to set-id bits, where the kernel leaves it to us.
+  awaitable<Result<void>> clear_set_id(const Request& request, Ino ino);
+  /// Before contents change in a way of which the kernel, or one before 6.1, leaves this to us: what the file lets its
+  /// program do (security.capability) goes, whoever changes it, and set-id bits as above.
+  awaitable<Result<void>> take_privileges(const Request& request, Ino ino);
+  /// A set-group-ID bit that this caller may not leave on: not root, and not of that group.
+  static bool foreign_set_gid(const Request& request, const wire::Attr& attr);
+  awaitable<Result<wire::Attr>> set_mode(Ino ino, std::uint32_t mode);
+  /// The mode that an access control list gives, like chmod(2), takes set-group-ID from who is not of that group. The
+  /// kernel would say so in the request, but libfuse 3.14 does not hear it.
+  awaitable<Result<void>> clear_foreign_set_gid(const Request& request, Ino ino);
+  void describe(fuse_file_info& info, const Opened& opened, CallNumber call);
+
+  /// Returns the caller with its process, by which the trash tells one `rm -r` from other removals.
+  Caller caller_of(const Request& request);
+
+  static constexpr std::size_t kThreadsMax = 1024;
+
+  FileSystem& files_;
+  Invalidator& invalidator_;
+  MovedNames& moved_names_;
+  Lru<pid_t, pid_t> processes_{kThreadsMax};  ///< The kernel names threads, which belong to these processes.
+  fs::Memos& memos_;
+  /// Opened so that the kernel writes past its pages, also if O_APPEND is cleared since.
+  std::map<Handle, fs::Memo> past_pages_;
+  /// How much is still to come of a write(2) that the kernel may have split.
+  std::uint64_t rest_of_call(const Request& request, Handle handle, std::uint64_t offset, std::size_t size);
+
+  struct Rest {
+    std::uint64_t offset = 0, bytes = 0;
+  };
+  std::map<Handle, Rest> rests_;  ///< Of calls of which a part has come.
+  std::map<Handle, std::shared_ptr<Directory>> directories_;
+  Handle next_directory_ = first_number(memos_.generation());
+  /// Directories in which a name was looked up since they were listed last; of many, some.
+  std::set<Ino> looked_up_in_;
+};
+
+}  // namespace chordfs::mount

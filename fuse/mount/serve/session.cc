@@ -1,0 +1,230 @@
+#include "fuse/mount/serve/session.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <signal.h>
+#include <spdlog/spdlog.h>
+#include <unistd.h>
+
+#include <boost/asio/post.hpp>
+#include <boost/asio/use_awaitable.hpp>
+#include <cstdarg>
+#include <cstdio>
+#include <cstring>
+#include <utility>
+
+#include "proto/base/check.h"
+
+namespace chordfs::mount {
+
+namespace {
+
+/// Then whatever else waits has its turn.
+constexpr int kRequestsPerTurn = 32;
+
+/// What libfuse complained of since mount() began; empty and unused afterwards.
+thread_local std::string* complaints = nullptr;
+
+void log_of_libfuse(fuse_log_level level, const char* format, va_list arguments) {
+  char line[512];
+  std::vsnprintf(line, sizeof line, format, arguments);
+  if (complaints) return (void)complaints->append(line);
+  std::string_view text(line);
+  while (text.ends_with('\n')) text.remove_suffix(1);
+  spdlog::log(level <= FUSE_LOG_ERR ? spdlog::level::err : spdlog::level::debug, "{}", text);
+}
+
+std::string one_line(std::string text) {
+  if (text.starts_with("fuse: ")) text.erase(0, 6);
+  while (text.ends_with('\n')) text.pop_back();
+  for (char& c : text)
+    if (c == '\n') c = ' ';
+  // fusermount3 has printed its reason itself.
+  return text.empty() ? "fusermount3 refused" : text;
+}
+
+/// fuse_session_new() with our options; it consumes them.
+fuse_session* new_session(const std::vector<std::string>& options, Target& target) {
+  fuse_args arguments = FUSE_ARGS_INIT(0, nullptr);
+  fuse_opt_add_arg(&arguments, "chordfs-mount");
+  for (const auto& option : options) {
+    fuse_opt_add_arg(&arguments, "-o");
+    fuse_opt_add_arg(&arguments, option.c_str());
+  }
+  auto* session = fuse_session_new(&arguments, &callbacks(), sizeof(fuse_lowlevel_ops), &target);
+  fuse_opt_free_args(&arguments);
+  return session;
+}
+
+/// All signals belong to the Runtime's thread.
+class SignalsBlocked {
+ public:
+  SignalsBlocked() {
+    sigset_t all;
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before_);
+  }
+  ~SignalsBlocked() { pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
+
+ private:
+  sigset_t before_;
+};
+
+}  // namespace
+
+Session::Session(Runtime& runtime, FileSystem& files, Kept& kept)
+    : runtime_(runtime),
+      reading_(runtime),
+      calls_(runtime),
+      files_(files),
+      kept_(kept),
+      invalidator_(runtime),
+      inodes_(files.client(), kept.memos()),
+      moved_names_(files, inodes_),
+      killed_(runtime),
+      operations_(files, invalidator_, moved_names_, kept.memos()),
+      buffer_(kept.memos()),
+      target_{runtime, calls_, operations_, buffer_, inodes_, killed_, files, kept} {}
+
+Session::~Session() {
+  CHECK(!session_, "stop() was not called");
+}
+
+Problem Session::mount(const std::string& path, const std::vector<std::string>& options, Unanswered unanswered) {
+  std::string said;
+  complaints = &said;
+  fuse_set_log_func(log_of_libfuse);
+  session_ = new_session(options, target_);
+  // For such a path libfuse takes the open device, and mounts nothing.
+  const auto where = kept_.resumes() ? fmt::format("/dev/fd/{}", kept_.device()) : path;
+  bool mounted = session_ && fuse_session_mount(session_, where.c_str()) == 0;
+  complaints = nullptr;
+  if (!mounted) {
+    if (session_) fuse_session_destroy(std::exchange(session_, nullptr));
+    return Failure{Exit::fuse, fmt::format("cannot mount on {}: {}", path, one_line(said))};
+  }
+  path_ = path;
+  if (kept_.resumes()) buffer_.initialise_again(session_);
+  if (kept_.resumes())
+    device_ = kept_.control().device.get();
+  else if (auto here = mounted_at(path))
+    device_ = here->device;
+
+  SignalsBlocked blocked;
+  invalidator_.start(
+      {.drop =
+           [session = session_](Ino ino, std::uint64_t begin, std::uint64_t end) {
+             // Whether the kernel knows the inode at all does not matter.
+             fuse_lowlevel_notify_inval_inode(session, ino, static_cast<off_t>(begin),
+                                              end == 0 ? 0 : static_cast<off_t>(end - begin));
+           },
+       .forget = [session = session_](Ino ino) { fuse_lowlevel_notify_inval_inode(session, ino, -1, 0); },
+       .waits = waits_uninterruptibly});
+  files_.when_pages_are_old([this](Ino ino) { invalidator_.drop_pages_later(ino); },
+                            [this](Ino ino) { return invalidator_.drop_pages(ino); });
+  const auto remove = [this](std::vector<KernelInodes::Removed> names) {
+    return apart(runtime_, [session = session_, names = std::move(names)] {
+      for (const auto& [ino, place] : names)
+        fuse_lowlevel_notify_delete(session, place.dir, ino, place.name.c_str(), place.name.size());
+    });
+  };
+  const auto knows = [this](Ino ino) { return fuse_lowlevel_notify_inval_inode(session_, ino, -1, 0) == 0; };
+  inodes_.start(remove, knows);
+  moved_names_.start([this](MovedNames::Name name) {
+    return apart(runtime_, [session = session_, place = std::move(name)] {
+      fuse_lowlevel_notify_inval_entry(session, place.dir, place.name.c_str(), place.name.size());
+    });
+  });
+  // The kernel may also know an inode from an earlier server.
+  target_.files.forget_snapshots_unless([this, knows](Ino ino) {
+    return inodes_.refers_to(ino) || (target_.kept.memos().generation() > 0 && knows(ino));
+  });
+  const int device = fuse_session_fd(session_);
+  fcntl(device, F_SETFL, fcntl(device, F_GETFL) | O_NONBLOCK);
+  requests_.emplace(runtime_.executor(), dup(device));
+  if (files_.client().waits_for_majorities()) killed_.start(device);
+  if (kept_.resumes()) {
+    operations_.inherit(unanswered);
+    buffer_.serve_again(session_, std::move(unanswered));
+  }
+  reading_.spawn("read requests", read_requests());
+  return {};
+}
+
+ReceiveBuffer::Served Session::serve_next(bool polls, int& error) {
+  auto served = buffer_.serve_one(session_, error);
+  if (served != ReceiveBuffer::Served::none || !polls || !polling_.is_worth_it()) return served;
+  const auto until = runtime_.now() + kPollFor;
+  while (served == ReceiveBuffer::Served::none && runtime_.now() < until) served = buffer_.serve_one(session_, error);
+  polling_.looked(served != ReceiveBuffer::Served::none);
+  return served;
+}
+
+awaitable<void> Session::read_requests() {
+  int error = 0;
+  for (auto served = ReceiveBuffer::Served::none; served != ReceiveBuffer::Served::over;) {
+    co_await requests_->async_wait(asio::posix::descriptor_base::wait_read, asio::use_awaitable);
+    for (int turn = 0; turn < kRequestsPerTurn; ++turn) {
+      served = serve_next(turn > 0 && buffer_.all_answered(), error);
+      if (served != ReceiveBuffer::Served::one) break;
+      if (buffer_.interrupted() != 0) killed_.interrupted(buffer_.interrupted());
+      if (buffer_.was_call()) ++runtime_.counts().of("requests of the kernel");
+    }
+    // The reply to INIT is out now, so that what ready() changes in the kernel stays.
+    if (target_.initialised) initialised_.set({});
+  }
+  if (error != 0) spdlog::error("reading /dev/fuse: {}", std::strerror(error));
+  ended_.set(error);
+}
+
+awaitable<Problem> Session::ready() {
+  if (kept_.resumes()) co_return std::nullopt;
+  if (!co_await initialised_.wait_for(runtime_, kInitLimit))
+    co_return Failure{Exit::fuse, fmt::format("cannot mount on {}: the kernel did not speak to us", path_)};
+  raise_read_ahead(device_);
+  kept_.mounted(fuse_session_fd(session_), device_);
+  co_return std::nullopt;
+}
+
+awaitable<int> Session::ended() {
+  return ended_.wait();
+}
+
+awaitable<Unmounted> Session::unmount() {
+  {
+    SignalsBlocked blocked;
+    unmounter_ = std::thread([this] {
+      Detached done;
+      done.how = mount::unmount(path_, device_, done.reason);
+      asio::post(runtime_.executor(), [this, done] { unmounted_.set(done); });
+    });
+  }
+  auto done = co_await unmounted_.wait();
+  unmounter_.join();
+  gone_ = done.how != Unmounted::failed;
+  if (done.how == Unmounted::detached)
+    spdlog::warn("{} is in use ({}): taken out of the tree, those who use it get errors", path_, done.reason);
+  if (done.how == Unmounted::failed) spdlog::error("{} cannot be unmounted: {}", path_, done.reason);
+  co_return done.how;
+}
+
+awaitable<void> Session::stop() {
+  if (!session_) co_return;
+  files_.when_pages_are_old([](Ino) {}, {});
+  co_await moved_names_.stop();
+  co_await inodes_.stop();
+  co_await invalidator_.stop();
+  reading_.stop();
+  co_await reading_.join();
+  co_await killed_.stop();
+  auto patience = runtime_.schedule(runtime_.now() + kLastCallsLimit, [this] { calls_.stop(); });
+  co_await calls_.join();
+  runtime_.cancel(patience);
+  requests_.reset();
+  // libfuse closes the device here, and unmounts by path unless the connection is dead. It must not when our mount is
+  // out of the tree but still in use: the path may be somebody else's by now. (Its few bytes are lost then.)
+  if (!gone_ || connection_dead(fuse_session_fd(session_))) fuse_session_unmount(session_);
+  fuse_session_destroy(std::exchange(session_, nullptr));
+}
+
+}  // namespace chordfs::mount

@@ -1,0 +1,176 @@
+#include "fuse/mount/startup/options.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "fuse/mount/startup/mount_options.h"
+#include "proto/base/process/command_line.h"
+#include "proto/client/introductions.h"
+#include "proto/rpc/endpoint.h"
+
+namespace chordfs::mount {
+
+namespace {
+
+constexpr const char* kFooter = R"(
+PEER is PORT (on this machine), HOST:PORT or [IPV6]:PORT; of several with commas between them one must answer, and those
+that answer must belong to one ring.
+With -o dirsync, names that programs change are on the nodes' disks before each call returns. That is the default in a container
+without systemd, whose end kills the mount; -o nodirsync gives the faster write-back there, too.
+It returns once the file system serves. Unmount with: fusermount3 -u MOUNTPOINT (or umount, as root).
+If the process that serves is killed or crashes, chordfs-keeper starts another: programs notice a pause and lose nothing.
+
+Exit codes:
+  0  mounted (with -f: unmounted again)
+  1  failed in another way (with -f also: the last changes did not reach the ring)
+  2  wrong command line
+  3  mount point: missing, not a directory, not empty, mounted already
+  4  FUSE: /dev/fuse or fusermount3 is missing or refuses
+  5  no peer answered
+  6  a peer is not a ChordFS node, or of another version or ring)";
+
+constexpr const char* kHelperFooter = R"(
+SOURCE is PEER[,PEER...]: PORT, HOST:PORT or [IPV6]:PORT. The same in fstab(5):
+  node1:6000,node2:6000 /mnt/dht fuse.chordfs _netdev,nofail,wait=600,x-systemd.mount-timeout=0,ring=fd5045a9 0 0
+ring=ID (as `chordfs ring` shows it) keeps any other ring from being mounted there.
+wait=SECONDS: at boot the ring may come up later than this machine. systemd itself waits for 90 s unless told otherwise.)";
+
+constexpr const char* kOptionHelp =
+    "Mount options as of mount(8) and mount.fuse3(8); also hard (calls wait for nodes that are gone, as with NFS, "
+    "instead of failing), wait=SECONDS (for a ring that does not serve yet), nonempty, verbose, log-file=FILE, "
+    "cache-size=SIZE, ring=ID, plain, nodirsync";
+
+/// Under a name that begins so (mount.fuse.chordfs) the program is called by mount(8), with the arguments that it gives
+/// to every helper: /sbin/mount.TYPE SOURCE DIRECTORY [-sfnv] [-o …].
+constexpr std::string_view kHelperPrefix = "mount.";
+
+struct Given {
+  Options options;
+  std::string via;
+  std::string cache_size;
+  std::string ring;
+  std::vector<std::string> mount_options;
+  Unknown unknown = Unknown::refused;
+};
+
+void describe_command(CommandLine& command_line, Given& given) {
+  const auto arguments = command_line.arguments();
+  auto& options = given.options;
+  command_line.set_footer(kFooter);
+  arguments.option("MOUNTPOINT", options.mount_point, "An empty directory").required();
+  const auto via =
+      arguments.option("--via", given.via, "Nodes of the ring to enter it by").required().value_name("PEER[,PEER...]");
+  const auto replace = [&options, via] {
+    options.replace = true;
+    via.not_required();
+  };
+  arguments
+      .flag("--replace", replace,
+            "Instead of mounting: let this mount go on with the program that is installed now; no file is closed")
+      .excludes(via);
+  arguments
+      .option("--ring", given.ring, "Mount this ring and no other, whoever answers: its 8 digits in `chordfs ring`")
+      .value_name("ID");
+  arguments.flag("-f,--foreground", options.foreground, "Stay in the foreground, log to standard error");
+  arguments.flag("--plain", options.plain, "Mount a ring that has no keys, though this user has a key of another one");
+  arguments.option("-o", given.mount_options, kOptionHelp).value_name("OPTION[,OPTION...]").one_value_each();
+  arguments
+      .option("--cache-size", given.cache_size,
+              "Memory for what was read and what is not yet sent, at least 16M; 256M unless said otherwise")
+      .value_name("SIZE");
+  arguments
+      .option("--log-file", options.log_file,
+              "Append the log to this file (default: in the background to the journal, by syslog)")
+      .value_name("FILE");
+  arguments.flag("--verbose", options.verbose, "Log each call that failed, and more");
+}
+
+void describe_helper(CommandLine& command_line, Given& given) {
+  const auto arguments = command_line.arguments();
+  auto& options = given.options;
+  command_line.set_footer(kHelperFooter);
+  arguments.option("SOURCE", given.via, "Nodes of the ring to enter it by").required();
+  arguments.option("DIRECTORY", options.mount_point, "Where to mount").required();
+  arguments.option("-o", given.mount_options, kOptionHelp).value_name("OPTION[,OPTION...]").one_value_each();
+  arguments.flag("-f", options.nothing, "Do everything but mount");
+  arguments.flag("-s", [&given] { given.unknown = Unknown::ignored; }, "Ignore options that are not known");
+  arguments.ignored_flag("-n,-v", "Ignored");
+  arguments.ignored_option("-t", "Ignored: the type is always fuse.chordfs");
+}
+
+std::variant<Options, Exit> usage(std::string_view program, std::string_view what) {
+  fmt::print(stderr, "{}: {} (see {} --help)\n", program, what, program);
+  return Exit::usage;
+}
+
+}  // namespace
+
+int exit_code(Exit exit, StartedBy caller) {
+  if (caller == StartedBy::person || exit == Exit::ok) return static_cast<int>(exit);
+  // mount(8), section EXIT STATUS.
+  return exit == Exit::usage ? 1 : 32;
+}
+
+StartedBy caller_of(std::string_view program) {
+  program.remove_prefix(program.rfind('/') + 1);
+  return program.starts_with(kHelperPrefix) ? StartedBy::mount8 : StartedBy::person;
+}
+
+Result<std::uint64_t> parse_cache_size(std::string text) {
+  const auto bytes = parse_bytes(text);
+  if (!bytes) return Error{Errc::invalid, fmt::format("'{}' is no size: bytes, or with a unit, as 64M or 1GiB", text)};
+  if (*bytes < kCacheBytesMin) return Error{Errc::invalid, fmt::format("a cache of {} is less than 16M", text)};
+  return *bytes;
+}
+
+std::variant<Options, Exit> parse_command_line(int argc, const char* const* argv) {
+  Given given;
+  auto& options = given.options;
+  options.caller = caller_of(argv[0]);
+  const bool by_mount8 = options.caller == StartedBy::mount8;
+  const std::string program = by_mount8 ? "mount.fuse.chordfs" : "chordfs-mount";
+
+  CommandLine command_line(program, "Shows a ChordFS ring as a directory.");
+  command_line.add_version_flag();
+  if (by_mount8)
+    describe_helper(command_line, given);
+  else
+    describe_command(command_line, given);
+  if (const auto code = command_line.parse(argc, argv)) return *code == 0 ? Exit::ok : Exit::usage;
+
+  if (options.replace) return options;
+  for (const auto& list : given.mount_options)
+    if (auto added = add_mount_options(list, given.unknown, options); !added)
+      return usage(program, added.error().context);
+  if (!given.cache_size.empty()) {
+    auto bytes = parse_cache_size(given.cache_size);
+    if (!bytes) return usage(program, bytes.error().context);
+    options.cache_bytes = *bytes;
+  }
+  if (!given.ring.empty()) {
+    auto ring = parse_ring(given.ring);
+    if (!ring) return usage(program, ring.error().context);
+    options.ring = *std::move(ring);
+  }
+  if (by_mount8) options.source = given.via;
+  auto endpoints = parse_endpoints(given.via);
+  if (!endpoints) {
+    fmt::print(stderr, "{}: {}{}\n", program, by_mount8 ? "" : "--via: ", endpoints.error().context);
+    return Exit::usage;
+  }
+  options.via = *std::move(endpoints);
+  return options;
+}
+
+std::vector<std::string> libfuse_options(const Options& options, bool root) {
+  std::vector<std::string> all = {
+      "default_permissions", "subtype=chordfs",
+      "fsname=" + escaped(options.source.empty() ? "chordfs:" + options.via.front().text() : options.source)};
+  const bool for_root = std::ranges::find(options.fuse, "allow_root") != options.fuse.end();
+  if (root && !for_root) all.emplace_back("allow_other");
+  all.insert(all.end(), options.fuse.begin(), options.fuse.end());
+  return all;
+}
+
+}  // namespace chordfs::mount

@@ -1,0 +1,53 @@
+#include "proto/base/process/mount_table.h"
+
+#include <charconv>
+#include <fstream>
+#include <sstream>
+#include <utility>
+
+namespace chordfs {
+namespace {
+
+/// The kernel writes blanks and backslashes as a backslash and three octal digits.
+std::string without_octal_escapes(std::string_view text) {
+  constexpr std::size_t kEscapeBytes = 4;
+  constexpr int kOctal = 8;
+  std::string plain;
+  while (!text.empty()) {
+    const auto escape = text.substr(0, kEscapeBytes);
+    unsigned code = 0;
+    const bool is_escape = escape.size() == kEscapeBytes && escape.front() == '\\' &&
+                           std::from_chars(escape.begin() + 1, escape.end(), code, kOctal).ptr == escape.end();
+    plain.push_back(is_escape ? static_cast<char>(code) : text.front());
+    text.remove_prefix(is_escape ? kEscapeBytes : 1);
+  }
+  return plain;
+}
+
+}  // namespace
+
+std::vector<MountEntry> parse_mount_table(std::string_view mountinfo) {
+  std::vector<MountEntry> mounts;
+  std::istringstream lines{std::string(mountinfo)};
+  for (std::string line; std::getline(lines, line);) {
+    // A line is: ID parent major:minor root point options [optional …] - type source superoptions
+    std::istringstream fields(line);
+    MountEntry mount;
+    std::string word;
+    fields >> word >> word >> mount.device >> mount.root >> mount.point >> mount.flags;
+    while (fields >> word && word != "-") {
+    }
+    fields >> mount.type >> mount.source;
+    for (auto* field : {&mount.root, &mount.point, &mount.source}) *field = without_octal_escapes(*field);
+    mounts.push_back(std::move(mount));
+  }
+  return mounts;
+}
+
+std::vector<MountEntry> read_mount_table() {
+  std::ostringstream text;
+  text << std::ifstream("/proc/self/mountinfo").rdbuf();
+  return parse_mount_table(text.view());
+}
+
+}  // namespace chordfs

@@ -1,0 +1,174 @@
+#include "proto/rpc/tcp/outgoing.h"
+
+#include <fmt/format.h>
+
+#include <boost/asio/this_coro.hpp>
+
+#include "proto/base/at_end.h"
+#include "proto/base/text/printable.h"
+#include "proto/wire/request_words.h"
+
+namespace chordfs {
+
+namespace {
+constexpr Duration kLookAgainAfter = 100ms, kAskAgainAfter = 500ms, kBulkTimeMax = 20s;
+
+long long milliseconds(Duration duration) {
+  return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
+}
+}  // namespace
+
+Outgoing::Outgoing(Runtime& runtime, ConnectionLog& log, Guard* guard, Endpoint to)
+    : runtime_(runtime),
+      log_(log),
+      guard_(guard),
+      to_(std::move(to)),
+      resolver_(runtime.executor()),
+      connector_(runtime) {}
+
+auto Outgoing::end_unless(const std::shared_ptr<Outgoing>& self, Duration limit, bool (*is_done)(const Outgoing&)) {
+  return self->runtime_.schedule(self->runtime_.now() + limit, [weak = std::weak_ptr(self), limit, is_done] {
+    if (auto late = weak.lock(); late && !is_done(*late))
+      late->end({Errc::unreachable,
+                 fmt::format("connect to {}: no answer within {} ms", late->to_.text(), milliseconds(limit))});
+  });
+}
+
+awaitable<void> Outgoing::run(std::shared_ptr<Outgoing> self, TaskGroup& tasks, Greeting greeting) {
+  // Timed from outside: a resolver at work cannot be interrupted.
+  const auto connecting =
+      end_unless(self, kConnectTimeMax, [](const Outgoing& late) { return late.link_.has_value(); });
+  const auto greeting_ends = end_unless(self, kGreetingTimeMax, [](const Outgoing& late) { return late.is_open(); });
+  auto result = co_await self->open(tasks, std::move(greeting));
+  self->runtime_.cancel(connecting);
+  self->runtime_.cancel(greeting_ends);
+  // The key may have been revoked since it was checked. From here on TcpTransport::cut() finds this connection.
+  if (result && self->guard_ && !self->guard_->counts(self->link_->other()))
+    result = Error{Errc::unreachable, self->peer() + ": its key was revoked"};
+  if (result && !self->has_ended()) {
+    self->state_ = State::open;
+    self->settled_.notify_all();
+    tasks.spawn("send calls", write(self));
+    result = co_await self->read_replies();
+  }
+  if (!result) self->end(std::move(result).error());
+}
+
+awaitable<Result<void>> Outgoing::open(TaskGroup& tasks, Greeting greeting) {
+  CO_TRY(auto addresses, co_await resolve());
+  if (has_ended()) co_return Error{why_};
+  auto socket = co_await connector_.connect(tasks, std::move(addresses));
+  if (has_ended()) co_return Error{why_};
+  if (!socket) co_return Error{socket.code(), fmt::format("connect to {}: {}", to_.text(), socket.error().context)};
+  auto stream = tcp_stream(*std::move(socket));
+  if (guard_) stream = guard_->outgoing(std::move(stream), peer());
+  link_.emplace(std::move(stream), to_.text());
+  co_return co_await link_->greet(std::move(greeting));
+}
+
+awaitable<Result<Addresses>> Outgoing::resolve() {
+  boost::system::error_code not_numeric;
+  const auto address = asio::ip::make_address(to_.host, not_numeric);
+  if (!not_numeric) co_return Addresses{{address, to_.port}};
+  auto [error, found] = co_await resolver_.async_resolve(to_.host, std::to_string(to_.port), kNoThrow);
+  if (error) co_return Error{Errc::unreachable, fmt::format("find host {}: {}", to_.host, error.message())};
+  Addresses addresses;
+  for (const auto& one : found) addresses.push_back(one.endpoint());
+  if (addresses.empty()) co_return Error{Errc::unreachable, fmt::format("host {} has no address", to_.host)};
+  co_return addresses;
+}
+
+awaitable<Result<void>> Outgoing::opened(Duration limit) {
+  const Time deadline = runtime_.now() + limit;
+  const auto connection =
+      waits_for(runtime_, co_await asio::this_coro::cancellation_state, [this] { return "a connection to " + peer(); });
+  while (state_ == State::opening) {
+    if (!co_await settled_.wait_for(runtime_, deadline - runtime_.now()) && state_ == State::opening)
+      co_return Error{Errc::unreachable,
+                      fmt::format("connect to {}: no answer within {} ms", to_.text(), milliseconds(limit))};
+  }
+  if (has_ended()) co_return Error{why_};
+  co_return Result<void>();
+}
+
+std::string Outgoing::peer() const {
+  return printable(to_.text());
+}
+
+awaitable<Result<Reply>> Outgoing::exchange(Request request, Duration timeout, StillThere still_there) {
+  const auto call = next_call_++;
+  last_used_ = runtime_.now();
+  CO_TRY(const auto frame_end, link_->send(call, request.header, std::move(request.payload)));
+  OneShot<Result<Reply>> answer;
+  pending_.emplace_hint(pending_.end(), call, Pending{answer, frame_end});
+  const AtEnd forget([&] { pending_.erase(call); });
+  const auto node = waits_for(runtime_, co_await asio::this_coro::cancellation_state,
+                              [&] { return fmt::format("node {} to answer: {}", peer(), words_of(request.header)); });
+  auto reply = co_await answer.wait_for(runtime_, timeout);
+  // The time is over. The call still goes on while answers come in over a slow network, or `still_there` finds the node
+  // at work.
+  const auto patience_ends = runtime_.now() + kBulkTimeMax;
+  while (!reply && still_there && runtime_.now() < patience_ends && (answers_come() || co_await still_there()))
+    reply = co_await answer.wait_for(runtime_, kAskAgainAfter);
+  if (reply) co_return std::move(*reply);
+  co_return Error{Errc::timed_out, fmt::format("{} did not answer within {} ms", to_.text(), milliseconds(timeout))};
+}
+
+void Outgoing::post(Request request) {
+  last_used_ = runtime_.now();
+  std::ignore = link_->send(kOneWay, request.header, std::move(request.payload));
+}
+
+awaitable<Result<void>> Outgoing::read_replies() {
+  for (;;) {
+    CO_TRY(auto frame, link_->next());
+    if (frame) {
+      CO_TRY_VOID(deliver(std::move(*frame)));
+    } else {
+      CO_TRY_VOID(co_await link_->fill());
+      last_filled_ = runtime_.now();
+    }
+  }
+}
+
+Result<void> Outgoing::deliver(Frame frame) {
+  if (!frame.header.has_reply()) return {Errc::bad_message, to_.text() + " sent something else than a reply"};
+  // A reply that came too late, when its call had ended, is dropped.
+  if (auto waiting = pending_.find(frame.header.call()); waiting != pending_.end())
+    waiting->second.answer.set(Reply{std::move(*frame.header.mutable_reply()), std::move(frame.payload)});
+  return {};
+}
+
+awaitable<void> Outgoing::write(std::shared_ptr<Outgoing> self) {
+  auto result = co_await self->link_->write_loop();
+  if (!result) self->end(std::move(result).error());
+}
+
+awaitable<void> Outgoing::retire(std::shared_ptr<Outgoing> self) {
+  const AtEnd ended(
+      [&] { self->end({Errc::unreachable, self->peer() + ": a connection with keys has replaced this one"}); });
+  do {
+    // Also the first time: callers that waited for the connection may be about to use it.
+    co_await self->runtime_.sleep(kLookAgainAfter);
+  } while (!self->has_ended() && !(self->pending_.empty() && self->link_->queued_bytes() == 0));
+}
+
+void Outgoing::end(Error why) {
+  if (has_ended()) return;
+  log_.ended(why);
+  state_ = State::ended;
+  why_ = std::move(why);
+  resolver_.cancel();
+  connector_.cancel();
+  if (link_) link_->close();
+  settled_.notify_all();
+  for (auto& [call, pending] : pending_) pending.answer.set(ending_of(pending));
+}
+
+Error Outgoing::ending_of(const Pending& pending) const {
+  if (why_.code == Errc::cancelled) return why_;
+  if (!link_->may_have_sent(pending.frame_end)) return {Errc::unreachable, why_.context + " before the call was sent"};
+  return {Errc::timed_out, why_.context + " before it answered"};
+}
+
+}  // namespace chordfs

@@ -1,0 +1,214 @@
+#include "proto/tree/lifetime/sessions.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <limits>
+#include <set>
+
+#include "proto/base/bytes.h"
+#include "proto/base/check.h"
+#include "proto/state/defects.h"
+#include "proto/tree/lifetime/file_locks.h"
+#include "proto/tree/lifetime/housekeeping.h"
+#include "proto/tree/records/keys.h"
+#include "proto/tree/records/outcome.h"
+#include "proto/wire/limits.h"
+
+namespace chordfs::tree {
+
+namespace {
+// Header of a session: the first unacknowledged seq (8). All ones: the session was fenced. One less: it is ending.
+constexpr std::uint64_t kFenced = std::numeric_limits<std::uint64_t>::max(), kEnding = kFenced - 1;
+
+void put_header(MutableRecords& records, std::uint64_t session, std::uint64_t first_unacked) {
+  std::string value;
+  append_u64(value, first_unacked);
+  records.put(session_key(session), std::move(value));
+}
+
+void erase_within(MutableRecords& records, const std::string& from, const std::string& to) {
+  std::vector<std::string> keys;
+  records.scan(from, to, [&](std::string_view key, std::string_view) {
+    keys.emplace_back(key);
+    return true;
+  });
+  for (const auto& key : keys) records.erase(key);
+}
+
+void erase_answers(MutableRecords& records, std::uint64_t session, std::uint64_t from, std::uint64_t to) {
+  // A scan costs as much as so many single questions.
+  constexpr std::uint64_t kAskedSinglyMax = 4;
+  if (to - from > kAskedSinglyMax) return erase_within(records, answer_key(session, from), answer_key(session, to));
+  for (auto seq = from; seq < to; ++seq)
+    if (const auto key = answer_key(session, seq); records.get(key)) records.erase(key);
+}
+
+void drop_answers(MutableRecords& records, std::uint64_t session) {
+  const auto header = records.get(session_key(session));
+  if (!header) return;
+  // Answers below the first unacknowledged one were erased long ago.
+  erase_within(records, answer_key(session, read_u64(*header)), keys_with_prefix(session_key(session)).to);
+  records.erase(session_key(session));
+}
+
+/// Whether a header says that nothing of the session can happen any more.
+bool is_end(const Records& records, std::uint64_t header) {
+  return header == kFenced || (header == kEnding && supports(level_of(records), feature::kBatchedCleanup));
+}
+
+/// False: a portion of what the session held here has gone, and some is left.
+bool drop_held(const OwnArc& own_arc, MutableRecords& records, std::uint64_t session) {
+  auto inodes_max = std::numeric_limits<std::size_t>::max();
+  if (supports(level_of(records), feature::kBatchedCleanup)) inodes_max = kInodesPerPortion;
+  drop_file_locks_of_session(records, session, inodes_max);
+  end_writings_of_session(own_arc, records, session, inodes_max);
+  return inodes_max > 0;
+}
+
+/// The session's first unacknowledged seq after what the identity says of it.
+std::uint64_t acknowledge(MutableRecords& records, const wire::Identity& identity) {
+  auto header = records.get(session_key(identity.session()));
+  auto before = header ? read_u64(*header) : 0;
+  if (header && before >= identity.first_unacked()) return before;
+  auto session = identity.session();
+  if (header) erase_answers(records, session, before, identity.first_unacked());
+  put_header(records, session, identity.first_unacked());
+  return identity.first_unacked();
+}
+
+/// Refuses in advance the requests that the mount has given up. Their programs were told that they may have failed, and
+/// have gone on: a request that a frozen node reads minutes later would undo what came after (finding 15).
+void give_up(MutableRecords& records, const wire::Identity& identity, std::uint64_t first_unacked) {
+  for (auto seq : identity.given_up())
+    if (seq >= first_unacked && seq < identity.seq() && !records.get(answer_key(identity.session(), seq)))
+      records.put(answer_key(identity.session(), seq), serialize(refusal(Errc::invalid, "given up before it came")));
+}
+}  // namespace
+
+std::optional<wire::Answer> recall(const OwnArc& own_arc, MutableRecords& records, const wire::Identity& identity) {
+  if (identity.session() == 0 || identity.seq() == 0 || identity.first_unacked() > identity.seq())
+    return refusal(Errc::invalid, "an identity that cannot be");
+  if (own_arc.is_home_of(identity.session()) && !is_open(records, identity.session()))
+    return refusal(Errc::session_closed, "the session is closed");
+  auto first_unacked = acknowledge(records, identity);
+  if (is_end(records, first_unacked)) return refusal(Errc::session_closed, "the session is fenced");
+  if (identity.seq() < first_unacked) return refusal(Errc::invalid, "late duplicate");
+  if (identity.seq() - first_unacked >= kSessionWindow)
+    return refusal(Errc::busy, "too many operations unacknowledged");
+  give_up(records, identity, first_unacked);
+  auto value = records.get(answer_key(identity.session(), identity.seq()));
+  if (!value || planted(Defect::requests_not_remembered)) return std::nullopt;
+  wire::Answer answer;
+  CHECK(answer.ParseFromString(*value));
+  return answer;
+}
+
+void remember(MutableRecords& records, const wire::Identity& identity, const wire::Answer& answer) {
+  auto kept = answer;
+  // The leader needs these at once or never.
+  kept.clear_places();
+  kept.clear_tx();
+  records.put(answer_key(identity.session(), identity.seq()), serialize(kept));
+}
+
+bool is_over(const OwnArc& own_arc, const Records& records, const wire::Identity& identity) {
+  const auto session = identity.session();
+  if (session == 0) return false;
+  if (own_arc.is_home_of(session) && !is_open(records, session)) return true;
+  const auto header = records.get(session_key(session));
+  if (header && identity.seq() < read_u64(*header)) return true;
+  return records.get(answer_key(session, identity.seq())).has_value();
+}
+
+namespace {
+/// Sessions that end are closed within seconds, so whoever has so many in one arc fills the disk on purpose.
+bool has_too_many(const Records& records, std::string_view key) {
+  std::size_t count = 0;
+  const auto all = keys_with_prefix("KS");
+  records.scan(all.from, all.to, [&](std::string_view, std::string_view owner) {
+    count += owner == key;
+    return count < kSessionsPerKeyMax;
+  });
+  return count >= kSessionsPerKeyMax;
+}
+}  // namespace
+
+wire::Answer open_session(const OwnArc& own_arc, MutableRecords& records, const wire::OpenSession& operation) {
+  const bool owned = operation.key().size() == Uuid::kBytes && supports(level_of(records), feature::kMemberKeys);
+  if (owned && has_too_many(records, operation.key()))
+    return refusal(Errc::busy, fmt::format("{} sessions are open with this key", kSessionsPerKeyMax));
+  auto counter = records.get(session_counter_key());
+  auto number = (counter ? read_u64(*counter) : 0) + 1;
+  std::string value;
+  append_u64(value, number);
+  records.put(session_counter_key(), std::move(value));
+  auto session = number;
+  if (own_arc.map.bits() > 0) session |= std::uint64_t{own_arc.number} << (64 - own_arc.map.bits());
+  records.put(open_session_key(session), operation.name());
+  if (owned) records.put(session_owner_key(session), operation.key());
+  wire::Answer answer;
+  answer.set_session(session);
+  return answer;
+}
+
+wire::Answer close_session(const OwnArc& own_arc, MutableRecords& records, const wire::CloseSession& operation) {
+  if (!own_arc.is_home_of(operation.session())) return refusal(Errc::invalid, "a session of another arc");
+  records.erase(open_session_key(operation.session()));
+  records.erase(session_owner_key(operation.session()));
+  drop_answers(records, operation.session());
+  if (!drop_held(own_arc, records, operation.session())) put_header(records, operation.session(), kEnding);
+  return {};
+}
+
+wire::Answer fence_session(const OwnArc& own_arc, MutableRecords& records, const wire::FenceSession& operation) {
+  auto session = operation.session();
+  const bool home = own_arc.is_home_of(session);
+  if (home && is_open(records, session)) return refusal(Errc::invalid, "the session is open");
+  if (home && !is_ending(records, session)) return {};
+  drop_answers(records, session);
+  if (!drop_held(own_arc, records, session))
+    put_header(records, session, kEnding);
+  else if (!home)
+    put_header(records, session, kFenced);
+  return {};
+}
+
+bool is_open(const Records& records, std::uint64_t session) {
+  return records.get(open_session_key(session)).has_value();
+}
+
+bool is_ending(const Records& records, std::uint64_t session) {
+  const auto header = records.get(session_key(session));
+  return header && read_u64(*header) == kEnding && is_end(records, kEnding);
+}
+
+bool is_closed(const OwnArc& own_arc, const Records& records, std::uint64_t session) {
+  if (own_arc.is_home_of(session)) return !is_open(records, session);
+  auto header = records.get(session_key(session));
+  return header && is_end(records, read_u64(*header));
+}
+
+std::vector<std::uint64_t> list_sessions(const Records& records) {
+  std::set<std::uint64_t> sessions;
+  auto open = keys_with_prefix("N");
+  records.scan(open.from, open.to, [&](std::string_view key, std::string_view) {
+    if (key != session_counter_key()) sessions.insert(number_in(key));
+    return true;
+  });
+  // Jumps from each session's header to the next one, past the answers between them.
+  auto headers = keys_with_prefix("S");
+  auto from = headers.from;
+  for (bool found = true; found;) {
+    found = false;
+    records.scan(from, headers.to, [&](std::string_view key, std::string_view value) {
+      if (read_u64(value) != kFenced) sessions.insert(number_in(key));
+      from = keys_with_prefix(session_key(number_in(key))).to;
+      found = true;
+      return false;
+    });
+  }
+  return {sessions.begin(), sessions.end()};
+}
+
+}  // namespace chordfs::tree

@@ -1,0 +1,206 @@
+#include "proto/tree/lifetime/trash.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "proto/base/bytes.h"
+#include "proto/base/check.h"
+#include "proto/state/defects.h"
+#include "proto/tree/data/cuts.h"
+#include "proto/tree/lifetime/housekeeping.h"
+#include "proto/tree/records/keys.h"
+#include "proto/tree/records/locks.h"
+#include "proto/wire/posix/inode_flags.h"
+
+namespace chordfs::tree {
+
+namespace {
+/// The letter and the time, before the key of a name or an inode.
+constexpr std::size_t kAgeBytes = 9;
+
+wire::Removals parse_removals(std::string_view value) {
+  wire::Removals removals;
+  CHECK(removals.ParseFromArray(value.data(), static_cast<int>(value.size())));
+  return removals;
+}
+
+void put_removals(State& state, const std::string& key, const wire::Removals& removals) {
+  if (removals.removals().empty())
+    state.records().erase(key);
+  else
+    state.records().put(key, serialize(removals));
+}
+
+void erase_removal(State& state, const std::string& key, std::int64_t at) {
+  auto removals = parse_removals(state.records().get(key).value_or(""));
+  auto& all = *removals.mutable_removals();
+  const auto found = std::ranges::find(all, at, &wire::Removal::at);
+  if (found == all.end()) return;
+  all.erase(found);
+  put_removals(state, key, removals);
+  state.records().erase(trash_age_key(at, key));
+}
+
+/// `chattr +d`. The flags of a directory in another arc are not seen here, but what is made in it inherits them.
+bool is_not_kept(State& state, std::uint64_t ino) {
+  const auto* inode = state.own_arc().is_home_of(ino) ? state.bare_inode(ino) : nullptr;
+  return inode && (inode->attr().flags() & kFlagNoDump) != 0;
+}
+
+wire::Amount load_trash_usage(const Records& records) {
+  const auto value = records.get(trash_usage_key());
+  return value ? read_amount(*value) : wire::Amount();
+}
+
+void put_trash_usage(State& state, const wire::Amount& usage) {
+  if (is_zero(usage)) return state.records().erase(trash_usage_key());
+  std::string value;
+  append_amount(value, usage);
+  state.records().put(trash_usage_key(), std::move(value));
+}
+
+std::string age_key_of(const wire::Inode& inode) {
+  return trash_age_key(inode.kept_since(), inode_key(inode.attr().ino()));
+}
+
+/// A name has made room for a later removal. If nothing else leads to its inode, that need not wait for its time.
+void lose_name(State& state, std::uint64_t ino) {
+  auto* inode = state.own_arc().is_home_of(ino) ? state.bare_inode(ino) : nullptr;
+  if (!inode || inode->kept_names() == 0 || inode_lock(state.records(), ino)) return;
+  inode->set_kept_names(inode->kept_names() - 1);
+  state.touched(*inode);
+  if (inode->kept_names() == 0) stop_keeping(state, *inode);
+}
+}  // namespace
+
+// ---- Names ----
+
+void keep_name(State& state, std::uint64_t dir, std::string_view name, const Entry& entry,
+               const wire::Remover& remover) {
+  if (!state.keeps_books() || is_not_kept(state, dir) || is_not_kept(state, entry.ino)) return;
+  const auto key = removals_key(dir, name);
+  auto removals = parse_removals(state.records().get(key).value_or(""));
+  auto& all = *removals.mutable_removals();
+  wire::Removal removal;
+  removal.set_ino(entry.ino);
+  removal.set_type(entry.type);
+  removal.set_uid(remover.uid());
+  if (supports(state.level(), feature::kRemovalOrigin)) {
+    removal.set_process(remover.process());
+    removal.set_by_creator(remover.by_creator());
+  }
+  do {
+    removal.set_at(state.next_moment());
+  } while (std::ranges::count(all, removal.at(), &wire::Removal::at) > 0);
+  if (state.own_arc().is_home_of(dir)) removal.set_dir_mtime(state.bare_inode(dir)->attr().mtime());
+  if (all.size() >= kRemovalsOfNameMax) {
+    state.records().erase(trash_age_key(all[0].at(), key));
+    lose_name(state, all[0].ino());
+    all.erase(all.begin());
+  }
+  state.records().put(trash_age_key(removal.at(), key), {});
+  *all.Add() = std::move(removal);
+  put_removals(state, key, removals);
+}
+
+void forget_removal(State& state, const wire::ForgetRemoval& step) {
+  erase_removal(state, removals_key(step.dir(), step.name()), step.at());
+}
+
+// ---- Inodes ----
+
+void keep_inode(State& state, wire::Inode& inode, std::uint64_t dir) {
+  if (!state.keeps_books() || is_not_kept(state, dir) || is_not_kept(state, inode.attr().ino())) return;
+  inode.set_kept_names(inode.kept_names() + 1);
+  if (inode.attr().nlink() == 0) inode.set_kept_since(state.next_moment());
+}
+
+void move_to_trash(State& state, const wire::Inode& inode) {
+  state.erase_orphan(inode.attr().ino());
+  const auto key = age_key_of(inode);
+  if (state.records().get(key)) return;
+  put_number(state.records(), key, inode.attr().allocated());
+  put_trash_usage(state, load_trash_usage(state.records()) + wire::amount_of(inode.attr().allocated(), 1));
+}
+
+void stop_keeping(State& state, wire::Inode& inode) {
+  if (inode.kept_since() == 0) return;
+  const auto key = age_key_of(inode);
+  if (const auto bytes = state.records().get(key)) {
+    state.records().erase(key);
+    put_trash_usage(state, load_trash_usage(state.records()) - wire::amount_of(read_u64(*bytes), 1));
+  }
+  inode.clear_kept_since();
+  state.touched(inode);
+  state.add_orphan(inode.attr().ino());
+}
+
+wire::Answer expire(State& state, const wire::Expire& operation) {
+  std::vector<std::string> old;
+  state.records().scan(trash_age_key(0), trash_age_key(std::max<std::int64_t>(operation.before(), 0)),
+                       [&](std::string_view key, std::string_view) {
+                         old.emplace_back(key);
+                         return old.size() < kExpiredAtOnce;
+                       });
+  std::size_t extents_left = kExtentsPerPortion;
+  for (const auto& age : old) {
+    const auto key = age.substr(kAgeBytes);
+    if (key.starts_with('k')) {
+      if (!planted(Defect::removal_stays)) erase_removal(state, key, static_cast<std::int64_t>(number_in(age)));
+      state.records().erase(age);
+      continue;
+    }
+    // A transaction that is about to revive the inode must find it.
+    if (extents_left == 0 || inode_lock(state.records(), number_in(key))) continue;
+    auto* inode = state.inode(number_in(key));
+    if (inode && age == age_key_of(*inode)) {
+      stop_keeping(state, *inode);
+      purge_some(state, *inode, extents_left);
+    }
+    state.records().erase(age);
+  }
+  return {};
+}
+
+// ---- Queries ----
+
+wire::TrashUsage trash_usage(const Records& records) {
+  const auto kept = load_trash_usage(records);
+  wire::TrashUsage usage;
+  usage.set_inodes(files_of(kept));
+  usage.set_bytes(bytes_of(kept));
+  const auto range = keys_with_prefix("z");
+  records.scan(range.from, range.to, [&](std::string_view key, std::string_view) {
+    usage.set_oldest(static_cast<std::int64_t>(number_in(key)));
+    return false;
+  });
+  return usage;
+}
+
+wire::QueryAnswer list_removals(const Records& records, const wire::ListRemovals& query) {
+  wire::QueryAnswer answer;
+  answer.set_end(true);
+  const auto add = [&](std::string_view key, std::string_view value) {
+    if (answer.removals_size() >= kRemovalsPerPage) {
+      answer.set_end(false);
+      return false;
+    }
+    answer.set_go_on_from(std::string(key));
+    auto removals = parse_removals(value);
+    for (auto& removal : *removals.mutable_removals()) {
+      removal.set_name(std::string(entry_name_in(key).name));
+      *answer.add_removals() = std::move(removal);
+    }
+    return true;
+  };
+  if (!query.name().empty()) {
+    const auto key = removals_key(query.dir(), query.name());
+    if (const auto value = records.get(key)) add(key, *value);
+    return answer;
+  }
+  const auto range = keys_with_prefix(removals_key(query.dir()));
+  if (const auto from = std::max(range.from, query.after() + '\0'); from < range.to) records.scan(from, range.to, add);
+  return answer;
+}
+
+}  // namespace chordfs::tree

@@ -1,0 +1,36 @@
+#pragma once
+// The trash. The arc of a directory keeps each removed name, in the log entry that removes it. The arc of an inode
+// keeps the orphan: when the leader would purge it, it leaves the list of orphans for the trash. Both stand in one list
+// by age, from which Expire takes the oldest. How long things stay only the leader knows
+// (daemon/node/background/trash.h).
+//
+// Name and inode may expire at different moments, so a name counts only while its inode can be revived.
+// Pure functions over records; any thread. Limits: kRemovalsOfNameMax, kExpiredAtOnce, kRemovalsPerPage.
+
+#include <string_view>
+
+#include "proto/tree/records/state.h"
+
+namespace chordfs::tree {
+
+/// Programs such as SQLite remove one name again and again.
+inline constexpr int kRemovalsOfNameMax = 4;
+inline constexpr std::size_t kExpiredAtOnce = 200;
+inline constexpr int kRemovalsPerPage = 2000;
+
+/// The entry is about to go.
+void keep_name(State& state, std::uint64_t dir, std::string_view name, const Entry& entry,
+               const wire::Remover& remover);
+void forget_removal(State& state, const wire::ForgetRemoval& step);
+/// The inode has just lost a name in `dir`, which was kept.
+void keep_inode(State& state, wire::Inode& inode, std::uint64_t dir);
+/// An orphan that is open nowhere.
+void move_to_trash(State& state, const wire::Inode& inode);
+/// From now on it is an orphan like any other, wherever it stood.
+void stop_keeping(State& state, wire::Inode& inode);
+wire::Answer expire(State& state, const wire::Expire& operation);
+
+wire::TrashUsage trash_usage(const Records& records);
+wire::QueryAnswer list_removals(const Records& records, const wire::ListRemovals& query);
+
+}  // namespace chordfs::tree

@@ -1,0 +1,19 @@
+#pragma once
+// Trimming: which old values (history.h) no snapshot needs. An old value of cut n serves the cuts after the key's old
+// value before it, up to n; and a snapshot needs it only if its inode lay below the snapshot's directory then. An arc
+// sees no more of that than the inode's own directory: the leader follows the way up (daemon/node/snapshots/trimmer.h).
+//
+// Once old values are trimmed, a cut is right only below the directories of its snapshots.
+// Pure functions over records; any thread. Limits: kTrimmedAtOnce old values, kTrimLooksMax inodes in one answer.
+
+#include "proto/tree/records/state.h"
+
+namespace chordfs::tree {
+
+inline constexpr std::size_t kTrimmedAtOnce = 1000;
+inline constexpr std::size_t kTrimLooksMax = 2000;
+
+wire::QueryAnswer list_history(const Records& records, const wire::ListHistory& query);
+wire::Answer trim(const OwnArc& own_arc, MutableRecords& records, const wire::Trim& operation);
+
+}  // namespace chordfs::tree

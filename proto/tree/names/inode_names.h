@@ -1,0 +1,28 @@
+#pragma once
+// The names that an inode knows of itself: one in its record (Attr.parent, name_hash), the others in records of their
+// own. They are a set, so the walk that enters the names of older inodes may meet a step that has entered the same.
+// Pure functions over records; any thread. Limits: kUnnamedAtOnce, kWalkedAtOnce.
+
+#include "proto/tree/records/state.h"
+
+namespace chordfs::tree {
+
+/// In one answer of list_unnamed(): so many entries, of so many that it looks at.
+inline constexpr int kUnnamedAtOnce = 512, kWalkedAtOnce = 2000;
+
+// These do nothing at the first level, or with a place that names no directory.
+void add_name(State& state, wire::Inode& inode, const wire::NamePlace& place);
+/// Call it after `nlink` was lowered.
+void remove_name(State& state, wire::Inode& inode, const wire::NamePlace& place);
+void move_name(State& state, wire::Inode& inode, const wire::NamePlace& from, const wire::NamePlace& to);
+
+/// Returns the directory whose delegation would cover the inode, or 0. A directory is covered by its own. A mount
+/// caches a file under delegations only while it holds those of all its names, so the first name is enough to look at.
+std::uint64_t covering_directory(const OwnArc& own_arc, const wire::Attr& attr);
+
+/// `locked` while a partition is on its way to this arc: the walk would miss its entries.
+wire::QueryAnswer list_unnamed(const OwnArc& own_arc, const Records& records);
+wire::Answer note_walked(MutableRecords& records, const wire::Walked& operation);
+bool is_splitting(const Records& records);
+
+}  // namespace chordfs::tree

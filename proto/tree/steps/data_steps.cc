@@ -1,0 +1,454 @@
+// Steps on what an inode holds: attributes, contents, extended attributes. They lock nothing.
+#include <algorithm>
+#include <optional>
+#include <vector>
+
+#include "proto/base/check.h"
+#include "proto/state/defects.h"
+#include "proto/tree/data/extents.h"
+#include "proto/tree/data/preallocation.h"
+#include "proto/tree/lifetime/file_locks.h"
+#include "proto/tree/names/inode_names.h"
+#include "proto/tree/records/keys.h"
+#include "proto/tree/steps/steps.h"
+#include "proto/wire/block_id.h"
+#include "proto/wire/limits.h"
+#include "proto/wire/posix/acl.h"
+#include "proto/wire/posix/inode_flags.h"
+#include "proto/wire/posix/xattrs.h"
+
+namespace chordfs::tree {
+
+namespace {
+constexpr std::uint32_t kSetUser = 04000, kSetGroup = 02000, kGroupExecutes = 010;
+
+bool has_extents(const wire::Inode& inode) {
+  return inode.attr().allocated() > inode.inline_data().size();
+}
+
+void resize_inline(State& state, wire::Inode& inode, std::size_t size) {
+  auto before = inode.inline_data().size();
+  inode.mutable_inline_data()->resize(size);
+  state.allocate(inode, std::min(before, size), static_cast<std::int64_t>(size) - static_cast<std::int64_t>(before));
+}
+
+/// What fits into one inode: the names, with a zero after each (XATTR_LIST_MAX), and all together.
+constexpr std::size_t kXattrNamesBytesMax = 65536, kXattrsAtNewLevel = 2 * kXattrValueBytesMax;
+
+/// All names must fit into one answer of listxattr(2), which ends each with a zero; the longest value, with its name.
+Outcome check_sum(const wire::Inode& inode, std::uint32_t level) {
+  std::size_t names = 0, values = 0;
+  for (const auto& one : inode.xattrs()) {
+    names += one.name().size();
+    values += one.value().size();
+  }
+  const auto zeros = static_cast<std::size_t>(inode.xattrs_size());
+  const bool fits = supports(level, feature::kLargeXattrs)
+                        ? names + zeros <= kXattrNamesBytesMax && names + values <= kXattrsAtNewLevel
+                        : names + values <= kXattrsBytesMax;
+  return fits ? Outcome() : refusal(Errc::too_big, "too many attributes for one inode");
+}
+
+/// Also changes the inode's access control list, if there is one: it must grant what the mode grants.
+void set_mode(wire::Inode& inode, std::uint32_t mode) {
+  inode.mutable_attr()->set_mode(mode & 07777);
+  if (!inode.attr().acl()) return;
+  auto& list = *find_xattr(*inode.mutable_xattrs(), kAccessAcl);
+  auto acl = Acl::parse(list.value());
+  CHECK(acl, "inode {:x}", inode.attr().ino());
+  acl->set_mode(mode);
+  list.set_value(acl->value());
+}
+
+template <class Step>
+void set_owner_and_mode(wire::Inode& inode, const Step& step) {
+  if (step.has_mode()) set_mode(inode, step.mode());
+  if (step.has_uid()) inode.mutable_attr()->set_uid(step.uid());
+  if (step.has_gid()) inode.mutable_attr()->set_gid(step.gid());
+}
+
+bool within_block(const wire::Extent& extent) {
+  return extent.block().size() == kBlockIdBytes && extent.length() > 0 && extent.block_length() <= kBlockBytesMax &&
+         extent.block_offset() <= extent.block_length() &&
+         extent.length() <= extent.block_length() - extent.block_offset() && extent.data().empty();
+}
+bool is_loose(const wire::Extent& extent) {
+  return extent.block().empty() && extent.length() > 0 && extent.length() == extent.data().size() &&
+         extent.length() <= kLooseExtentBytesMax;
+}
+
+Outcome check_extent(const wire::Extent& extent) {
+  if (!within_block(extent) && !is_loose(extent))
+    return refusal(Errc::invalid, "an extent that is neither within its block nor loose");
+  if (extent.offset() > kFileBytesMax || extent.length() > kFileBytesMax - extent.offset())
+    return refusal(Errc::file_too_large, "an extent beyond 2^63 bytes");
+  return {};
+}
+
+/// The step with everything from append_at on moved to the end of the file. Nothing: the file would be too large.
+std::optional<wire::Commit> moved_to_end(wire::Commit step, std::uint64_t size) {
+  const auto from = step.append_at();
+  bool fits = true;
+  auto moved = [&](std::uint64_t offset) {
+    if (offset < from) return offset;
+    if (size > kFileBytesMax || offset - from > kFileBytesMax - size) fits = false;
+    return offset - from + size;
+  };
+  std::uint32_t number = 0;
+  for (auto& extent : *step.mutable_extents())
+    if (++number > step.copies()) extent.set_offset(moved(extent.offset()));
+  for (auto& piece : *step.mutable_pieces()) piece.set_offset(moved(piece.offset()));
+  step.set_size_at_least(moved(step.size_at_least()));
+  step.clear_append_at();
+  return fits ? std::optional(std::move(step)) : std::nullopt;
+}
+}  // namespace
+
+Outcome StepRunner::check_present(std::uint64_t ino) {
+  if (state_.bare_inode(ino)) return {};
+  // A transaction that is decided, but not finished here, may be about to create the inode: then it is only locked.
+  if (locks_ == Locks::foreign)
+    if (auto lock = inode_lock(state_.records(), ino)) return locked_by(lock->holder);
+  return refusal(Errc::bad_handle, "the inode is gone");
+}
+
+Outcome StepRunner::check_file(std::uint64_t ino) {
+  TRY_VOID(check_present(ino));
+  auto type = state_.inode(ino)->attr().type();
+  if (type == wire::FILE_DIRECTORY) return refusal(Errc::is_directory, "contents of a directory");
+  if (type != wire::FILE_REGULAR) return refusal(Errc::invalid, "contents of what is no regular file");
+  return {};
+}
+
+Outcome StepRunner::check_flags(std::uint64_t ino, std::uint32_t forbidden) {
+  if (locks_ == Locks::own) return {};
+  const auto* inode = state_.bare_inode(ino);
+  if (!inode || !(inode->attr().flags() & forbidden)) return {};
+  return refusal(Errc::not_permitted, "it is immutable, or may only be appended to");
+}
+
+// ---- Who writes ----
+
+Outcome StepRunner::check_delegation(std::uint64_t ino) {
+  if (locks_ == Locks::own || !supports(state_.level(), feature::kFileRecall)) return {};
+  const auto* inode = state_.bare_inode(ino);
+  const auto dir = inode ? covering_directory(state_.own_arc(), inode->attr()) : 0;
+  const auto* directory = dir != 0 ? state_.bare_inode(dir) : nullptr;
+  if (!directory || directory->attr().writer() == 0 || directory->attr().writer() == writer_) return {};
+  if (planted(Defect::written_behind_others)) return {};
+  auto answer = refusal(Errc::being_written, "another session holds the delegation of its directory");
+  *answer.mutable_written() = directory->attr();
+  return answer;
+}
+
+Outcome StepRunner::check_writer(std::uint64_t ino) {
+  if (locks_ == Locks::own) return {};
+  TRY_VOID(check_delegation(ino));
+  const auto* inode = state_.bare_inode(ino);
+  if (!inode || inode->attr().writer() == 0 || inode->attr().writer() == writer_) return {};
+  if (planted(Defect::written_behind_others)) return {};
+  // Of several arcs only the coordinator's waits for writers. Whoever changes a directory by a transaction of several
+  // arcs has looked it up before, and its owner was waited for then.
+  if (!writer_ && inode->attr().type() == wire::FILE_DIRECTORY)
+    return refusal(Errc::busy, "another session has just begun to own the directory");
+  auto answer = refusal(Errc::being_written, "another session writes it");
+  *answer.mutable_written() = inode->attr();
+  return answer;
+}
+
+/// To be called after changed(), because it notes the version.
+void StepRunner::wrote(wire::Inode& inode, bool goes_on) {
+  const auto session = writer_.value_or(0);
+  if (inode.wrote() != session) inode.mutable_attr()->set_alone_since(inode.attr().version());
+  inode.set_wrote(session);
+  state_.set_writer(inode, goes_on ? session : 0);
+}
+
+Outcome StepRunner::end_writing(const wire::EndWriting& step) {
+  auto* inode = state_.bare_inode(step.ino());
+  if (inode && inode->attr().writer() == step.writer() && inode->attr().written_as() == step.written_as())
+    state_.set_writer(*inode, 0);
+  return {};
+}
+
+/// Never refused: no program waits for the answer.
+Outcome StepRunner::accessed(const wire::Accessed& step) {
+  auto* inode = state_.bare_inode(step.ino());
+  if (inode && step.atime() > std::max(inode->attr().atime(), inode->attr().ctime()))
+    state_.accessed(*inode, step.atime());
+  return {};
+}
+
+// ---- Attributes ----
+
+/// As notify_change() of Linux and ext4 have it: a file that may only be appended to can get the present time, but no
+/// other time, mode, owner or size.
+Outcome StepRunner::check_settable(const wire::SetAttr& step) {
+  if (step.has_flags() && step.flags() & ~kFlagsAll) return refusal(Errc::not_supported, "unknown flags");
+  const bool times = step.has_atime() || step.has_mtime() || (step.atime_now() != step.mtime_now());
+  if (step.has_mode() || step.has_uid() || step.has_gid() || step.has_size() || times)
+    return check_flags(step.ino(), kFlagsSticking);
+  return step.has_flags() ? Outcome() : check_flags(step.ino(), kFlagImmutable);
+}
+
+Outcome StepRunner::set_attr(const wire::SetAttr& step) {
+  if (step.has_size()) {
+    TRY_VOID(check_file(step.ino()));
+    if (step.size() > kFileBytesMax) return refusal(Errc::file_too_large, "a size over 2^63 bytes");
+  }
+  TRY_VOID(check_present(step.ino()));
+  TRY_VOID(check_settable(step));
+  // Other arcs have some of the directory's entries, and do not see its flags.
+  if (state_.inode(step.ino())->partitioned() && (step.flags() & kFlagsSticking))
+    return refusal(Errc::not_supported, "a directory of thousands of entries is not made immutable");
+  TRY_VOID(check_writer(step.ino()));
+  auto& inode = *state_.inode(step.ino());
+  auto* attr = inode.mutable_attr();
+  if (step.has_flags()) attr->set_flags(step.flags());
+  set_owner_and_mode(inode, step);
+  if (step.has_size()) truncate(inode, step.size());
+  if (step.has_atime() || step.atime_now()) attr->set_atime(step.atime_now() ? state_.now() : step.atime());
+  if (step.has_mtime() || step.mtime_now()) attr->set_mtime(step.mtime_now() ? state_.now() : step.mtime());
+  state_.changed(inode, state_.now());
+  if (step.has_size()) wrote(inode, step.goes_on() || inode.attr().writer() != 0);
+  return {};
+}
+
+void StepRunner::truncate(wire::Inode& inode, std::uint64_t size) {
+  // As on ext4, a truncation that does not extend the file also frees what was preallocated beyond its end.
+  if (size <= inode.attr().size()) release_preallocated(state_, inode, {size, kFileBytesMax});
+  if (size < inode.inline_data().size()) resize_inline(state_, inode, size);
+  const auto before = inode.attr().size();
+  if (size < before && has_extents(inode)) {
+    ExtentMap map(state_, inode, before);
+    map.cut(size, before);
+    map.settle();
+  }
+  inode.mutable_attr()->set_size(size);
+  inode.mutable_attr()->set_mtime(state_.now());
+}
+
+// ---- Contents ----
+
+/// A session may name its own blocks, and those that a map here names already. find_garbage() relies on that: once a
+/// session is closed, none of its other blocks will ever be named.
+Outcome StepRunner::check_block(std::uint64_t ino, const std::string& block) {
+  if (!writer_) return refusal(Errc::invalid, "a block in a transaction of several parts");
+  if (ino_of_block(block) != ino) return refusal(Errc::invalid, "a block of another inode");
+  if (session_of_block(block) == *writer_ || state_.records().get(block_key(block))) return {};
+  return refusal(Errc::stale, "a block of another session");
+}
+
+Outcome StepRunner::check_data(const wire::Inode& inode, const wire::Commit& step) {
+  if (step.size_at_least() > kFileBytesMax) return refusal(Errc::file_too_large, "a size over 2^63 bytes");
+  if (step.pieces_size() > 0 && step.extents_size() > 0) return refusal(Errc::invalid, "pieces and extents at once");
+  for (const auto& extent : step.extents()) {
+    TRY_VOID(check_extent(extent));
+    if (extent.block().empty()) continue;
+    TRY_VOID(check_block(step.ino(), extent.block()));
+  }
+  if (step.copies() > 0 && step.copied_at() != inode.attr().version())
+    return refusal(Errc::stale, "what was copied has changed since");
+  for (const auto& piece : step.pieces())
+    if (has_extents(inode) || piece.offset() > kInlineBytesMax ||
+        piece.data().size() > kInlineBytesMax - piece.offset())
+      return refusal(Errc::stale, "the contents are not, or not to be, in the record");
+  return {};
+}
+
+Outcome StepRunner::commit(const wire::Commit& step) {
+  TRY_VOID(check_file(step.ino()));
+  TRY_VOID(check_flags(step.ino(), kFlagImmutable));
+  TRY_VOID(check_writer(step.ino()));
+  auto& inode = *state_.inode(step.ino());
+  const bool wrote_last = inode.wrote() == writer_ || (supports(state_.level(), feature::kSessionRecovery) &&
+                                                       step.former() != 0 && inode.wrote() == step.former());
+  if (step.behind() && !planted(Defect::written_behind_others) && inode.attr().writer() != writer_ && !wrote_last)
+    return refusal(Errc::overtaken, "another session has written it since");
+  if (step.has_append_at()) {
+    const bool knows_end = step.alone_since() != 0 && wrote_last && inode.attr().alone_since() == step.alone_since();
+    auto moved = moved_to_end(step, knows_end ? step.append_at() : inode.attr().size());
+    if (!moved) return refusal(Errc::file_too_large, "appended beyond 2^63 bytes");
+    return commit(*moved);
+  }
+  TRY_VOID(check_data(inode, step));
+  auto* attr = inode.mutable_attr();
+  const auto size_before = attr->size();
+  attr->set_size(std::max(attr->size(), step.size_at_least()));
+  write_inline(inode, step);
+  write_extents(inode, step, size_before);
+  for (const auto& block : step.unnamed()) {
+    const bool own = block.size() == kBlockIdBytes && ino_of_block(block) == step.ino();
+    if (own && session_of_block(block) == writer_ && !state_.records().get(block_key(block)))
+      state_.discard_block(block);
+  }
+  attr->set_mtime(step.has_mtime() ? step.mtime() : state_.now());
+  if (step.clear_set_id()) {
+    // Without group execution S_ISGID is no set-id bit: Linux leaves it.
+    auto clear = kSetUser | (attr->mode() & kGroupExecutes ? kSetGroup : 0);
+    attr->set_mode(attr->mode() & ~clear);
+  }
+  set_owner_and_mode(inode, step);
+  if (step.has_atime()) attr->set_atime(step.atime());
+  state_.changed(inode, step.has_ctime() ? step.ctime() : state_.now());
+  wrote(inode, step.goes_on() && (!step.others_wait() || inode.attr().writer() == writer_));
+  return {};
+}
+
+Outcome StepRunner::allocate(const wire::Allocate& step) {
+  TRY_VOID(check_file(step.ino()));
+  if (step.length() == 0 && step.hole() && supports(state_.level(), feature::kBatchedCleanup)) return clean(step.ino());
+  if (step.length() == 0) return refusal(Errc::invalid, "a range without a byte");
+  if (step.offset() > kFileBytesMax || step.length() > kFileBytesMax - step.offset())
+    return refusal(Errc::file_too_large, "a range beyond 2^63 bytes");
+  TRY_VOID(check_flags(step.ino(), step.hole() ? kFlagsSticking : kFlagImmutable));
+  TRY_VOID(check_writer(step.ino()));
+  auto& inode = *state_.inode(step.ino());
+  auto* attr = inode.mutable_attr();
+  const auto end = step.offset() + step.length();
+  const bool grows = !step.keep_size() && end > attr->size();
+  if (step.preallocate() && supports(state_.level(), feature::kPreallocation))
+    preallocate(state_, inode, {step.offset(), end});
+  else if (step.hole())
+    release_preallocated(state_, inode, {step.offset(), end});
+  if (step.hole()) make_hole(inode, step.offset(), end);
+  if (grows) attr->set_size(end);
+  attr->set_mtime(state_.now());  // As Linux does, even if the contents stay the same.
+  state_.changed(inode, state_.now());
+  wrote(inode, inode.attr().writer() != 0);
+  return {};
+}
+
+/// Removes a portion of what was cut off the file. No program can see a difference.
+Outcome StepRunner::clean(std::uint64_t ino) {
+  auto& inode = *state_.inode(ino);
+  ExtentMap map(state_, inode, inode.attr().size());
+  if (!map.has_cuts()) return refusal(Errc::not_found, "nothing is to be cleaned");
+  map.clean(kExtentsPerPortion);
+  map.settle();
+  state_.touched(inode);
+  return {};
+}
+
+void StepRunner::make_hole(wire::Inode& inode, std::uint64_t from, std::uint64_t to) {
+  const std::uint64_t held = inode.inline_data().size();
+  if (from < held && to >= held)
+    resize_inline(state_, inode, from);
+  else if (from < held)
+    inode.mutable_inline_data()->replace(from, to - from, to - from, '\0');
+  if (!has_extents(inode)) return;
+  ExtentMap map(state_, inode, inode.attr().size());
+  map.cut(from, to);
+  map.settle();
+}
+
+void StepRunner::write_inline(wire::Inode& inode, const wire::Commit& step) {
+  for (const auto& piece : step.pieces()) {
+    // Only size_at_least makes a file larger. Bytes beyond its size must not be kept: they would appear when it grows.
+    auto end = std::min<std::uint64_t>(piece.offset() + piece.data().size(), inode.attr().size());
+    if (end <= piece.offset()) continue;
+    if (end > inode.inline_data().size()) resize_inline(state_, inode, end);
+    inode.mutable_inline_data()->replace(piece.offset(), end - piece.offset(), piece.data(), 0, end - piece.offset());
+  }
+}
+
+void StepRunner::write_extents(wire::Inode& inode, const wire::Commit& step, std::uint64_t size_before) {
+  if (step.extents_size() == 0) return;
+  wire::Extent first;
+  first.set_data(inode.inline_data());
+  first.set_length(first.data().size());
+  resize_inline(state_, inode, 0);
+  ExtentMap map(state_, inode, size_before);
+  // Contents that were in the inode's record become a loose extent.
+  if (first.length() > 0) map.put(first);
+  for (const auto& extent : step.extents()) {
+    if (!extent.block().empty()) map.mention(extent.block());
+    if (extent.offset() < inode.attr().size()) map.put(clipped(extent, 0, inode.attr().size()));
+  }
+  map.settle();
+}
+
+// ---- Locks of programs ----
+
+Outcome StepRunner::set_lock(const wire::SetLock& step) {
+  if (!writer_ || *writer_ == 0) return refusal(Errc::invalid, "a lock without a session of its own");
+  TRY_VOID(check_present(step.ino()));
+  return set_file_lock(state_.records(), state_.level(), *writer_, step);
+}
+
+// ---- Extended attributes ----
+
+Outcome check_xattrs(const wire::Inode& inode, std::uint32_t level) {
+  for (const auto& one : inode.xattrs()) {
+    if (one.name().empty() || one.name().size() > kXattrNameBytesMax)
+      return refusal(Errc::out_of_range, "an attribute's name");
+    if (one.value().size() > kXattrValueBytesMax) return refusal(Errc::too_big, "an attribute's value over 64 KiB");
+  }
+  if (std::ranges::adjacent_find(inode.xattrs(), std::greater_equal(), &wire::Xattr::name) != inode.xattrs().end())
+    return refusal(Errc::invalid, "attributes that are not in order");
+  TRY_VOID(check_sum(inode, level));
+  for (const auto& one : inode.xattrs())
+    if (is_acl(one.name()) && !Acl::parse(one.value()))
+      return refusal(Errc::invalid, "an access control list that is none");
+  return {};
+}
+
+void note_xattrs(wire::Inode& inode) {
+  inode.mutable_attr()->set_acl(has_xattr(inode, kAccessAcl));
+  inode.mutable_attr()->set_default_acl(has_xattr(inode, kDefaultAcl));
+  inode.mutable_attr()->set_no_xattrs(inode.xattrs().empty());
+}
+
+Outcome StepRunner::set_xattr(const wire::SetXattr& step) {
+  TRY_VOID(check_present(step.ino()));
+  TRY_VOID(check_delegation(step.ino()));
+  if (step.name().empty() || step.name().size() > kXattrNameBytesMax)
+    return refusal(Errc::out_of_range, "an attribute's name");
+  if (step.value().size() > kXattrValueBytesMax) return refusal(Errc::too_big, "an attribute's value over 64 KiB");
+  TRY_VOID(check_flags(step.ino(), kFlagsSticking));
+  auto& inode = *state_.inode(step.ino());
+  if (is_acl(step.name())) return set_acl(inode, step);
+  const auto before = find_xattr(inode.xattrs(), step.name());
+  bool exists = before != inode.xattrs().end();
+  if (exists && step.mode() == wire::SetXattr::CREATE) return refusal(Errc::exists, "an attribute of this name");
+  if (!exists && step.mode() == wire::SetXattr::REPLACE) return refusal(Errc::no_attribute, "nothing to replace");
+  auto changed = inode;
+  put_xattr(changed, step.name(), step.value());
+  TRY_VOID(check_sum(changed, state_.level()));
+  inode = std::move(changed);
+  note_xattrs(inode);
+  state_.changed(inode, state_.now());
+  return {};
+}
+
+Outcome StepRunner::set_acl(wire::Inode& inode, const wire::SetXattr& step) {
+  auto acl = Acl::parse(step.value());
+  if (!acl) return refusal(acl.code(), acl.error().context);
+  auto changed = inode;
+  const bool access = step.name() == kAccessAcl;
+  if (access) changed.mutable_attr()->set_mode((inode.attr().mode() & 07000) | acl->mode());
+  if (access && acl->minimal())
+    chordfs::remove_xattr(changed, step.name());
+  else
+    put_xattr(changed, step.name(), step.value());
+  TRY_VOID(check_sum(changed, state_.level()));
+  inode = std::move(changed);
+  note_xattrs(inode);
+  state_.changed(inode, state_.now());
+  return {};
+}
+
+Outcome StepRunner::remove_xattr(const wire::RemoveXattr& step) {
+  TRY_VOID(check_present(step.ino()));
+  TRY_VOID(check_delegation(step.ino()));
+  TRY_VOID(check_flags(step.ino(), kFlagsSticking));
+  auto& inode = *state_.inode(step.ino());
+  // As on Linux, to remove an access control list that is not there is no error, unlike any other attribute.
+  if (!chordfs::remove_xattr(inode, step.name()) && !is_acl(step.name()))
+    return refusal(Errc::no_attribute, "no attribute of this name");
+  note_xattrs(inode);
+  state_.changed(inode, state_.now());
+  return {};
+}
+
+}  // namespace chordfs::tree

@@ -1,0 +1,272 @@
+// Running steps in order; and the steps on directories.
+#include "proto/tree/steps/steps.h"
+
+#include <algorithm>
+
+#include "proto/state/defects.h"
+#include "proto/tree/lifetime/quotas.h"
+#include "proto/tree/lifetime/trash.h"
+#include "proto/wire/limits.h"
+#include "proto/wire/posix/inode_flags.h"
+#include "proto/wire/posix/names.h"
+#include "proto/wire/steps.h"
+
+namespace chordfs::tree {
+
+namespace {
+/// The inode that a step names, of which an answer tells the attributes; 0 if none.
+std::uint64_t described_ino(const wire::Step& step) {
+  return step.has_set_lock() ? step.set_lock().ino() : changed_inode(step);
+}
+
+wire::Answer found_instead(Errc code, const Entry& found) {
+  auto answer = refusal(code, "the name stands for something else");
+  answer.set_found(found.ino);
+  answer.set_found_type(found.type);
+  return answer;
+}
+}  // namespace
+
+Outcome StepRunner::run(const Steps& steps, int steps_max) {
+  if (steps.size() > steps_max) return refusal(Errc::invalid, "too many steps");
+  const auto now = state_.now();
+  for (const auto& step : steps) {
+    state_.set_now(step.at() != 0 && supports(state_.level(), feature::kDelegations) ? step.at() : now);
+    TRY_VOID(run(step));
+  }
+  return {};
+}
+
+Outcome StepRunner::run(const wire::Step& step) {
+  switch (step.kind_case()) {
+    case wire::Step::kInsert:
+      return insert_entry(step.insert());
+    case wire::Step::kRemove:
+      return remove_entry(step.remove());
+    case wire::Step::kCreate:
+      return create_inode(step.create());
+    case wire::Step::kLink:
+      return link_inode(step.link());
+    case wire::Step::kUnlink:
+      return unlink_inode(step.unlink());
+    case wire::Step::kMoved:
+      return moved_inode(step.moved());
+    case wire::Step::kSetAttr:
+      return set_attr(step.set_attr());
+    case wire::Step::kCommit:
+      return commit(step.commit());
+    case wire::Step::kAllocate:
+      return allocate(step.allocate());
+    case wire::Step::kSetXattr:
+      return set_xattr(step.set_xattr());
+    case wire::Step::kRemoveXattr:
+      return remove_xattr(step.remove_xattr());
+    case wire::Step::kDirmove:
+      return take_dirmove();
+    case wire::Step::kSetLock:
+      return set_lock(step.set_lock());
+    case wire::Step::kEndWriting:
+      return end_writing(step.end_writing());
+    case wire::Step::kAccessed:
+      return accessed(step.accessed());
+    case wire::Step::kPartitionDirectory:
+      return partition_directory(step.partition_directory());
+    case wire::Step::kSplitPartition:
+      return split_partition(step.split_partition());
+    case wire::Step::kTakePartition:
+      return take_partition(step.take_partition());
+    case wire::Step::kNotePartition:
+      return note_partition(step.note_partition());
+    case wire::Step::kRemovePartition:
+      return remove_partition(step.remove_partition());
+    case wire::Step::kOwn:
+    case wire::Step::kReserve:
+    case wire::Step::kHoldEntry:
+    case wire::Step::kNameInode:
+    case wire::Step::kForgetRemoval:
+    case wire::Step::kSetQuota:
+    case wire::Step::kSetCeiling:
+    case wire::Step::kMarkDirectory:
+      if (supports(state_.level(), feature::kDelegations)) return run_newer(step);
+      break;
+    case wire::Step::KIND_NOT_SET:
+      break;
+  }
+  // Word for word what programs of the first level answer: sessions' records keep the answer.
+  return refusal(Errc::bad_message, "a step of unknown kind");
+}
+
+Outcome StepRunner::run_newer(const wire::Step& step) {
+  if (step.has_own()) return own_directory(step.own());
+  if (step.has_reserve()) return reserve(step.reserve());
+  if (step.has_hold_entry()) return hold_entry(step.hold_entry());
+  if (step.has_name_inode()) return name_inode(step.name_inode());
+  if (step.has_set_quota()) return set_quota(step.set_quota());
+  if (step.has_set_ceiling()) return set_ceiling(step.set_ceiling());
+  if (step.has_mark_directory()) return mark_directory(step.mark_directory());
+  forget_removal(state_, step.forget_removal());
+  return {};
+}
+
+void StepRunner::describe(const Steps& steps, wire::Answer& answer) {
+  for (const auto& step : steps) {
+    auto ino = described_ino(step);
+    if (ino == 0) continue;
+    const auto* inode = state_.bare_inode(ino);
+    if (!inode) continue;
+    *answer.add_attrs() = inode->attr();
+    if (changer(state_.records(), inode->attr())) answer.set_unsettled(true);
+  }
+  describe_places(answer);
+  if (grant_) *answer.mutable_grant() = *grant_;
+}
+
+void StepRunner::describe_places(wire::Answer& answer) {
+  for (auto& place : places_) *answer.add_places() = std::move(place);
+}
+
+Outcome StepRunner::check_directory(std::uint64_t dir) {
+  TRY_VOID(check_present(dir));
+  const auto& attr = state_.bare_inode(dir)->attr();
+  if (attr.type() != wire::FILE_DIRECTORY) return refusal(Errc::not_directory, "an entry in what is no directory");
+  if (attr.nlink() == 0) return refusal(Errc::not_found, "the directory was removed");
+  return {};
+}
+
+// ---- Owners ----
+
+Outcome StepRunner::check_owned(const google::protobuf::RepeatedPtrField<wire::Owned>& owned) {
+  if (planted(Defect::former_owner_believed)) return {};
+  for (const auto& one : owned) {
+    const auto* inode = state_.bare_inode(one.ino());
+    const bool still =
+        inode && writer_ && inode->attr().writer() == *writer_ && inode->attr().written_as() == one.written_as();
+    if (!still) return refusal(Errc::overtaken, "the session owns it no longer");
+  }
+  return {};
+}
+
+Outcome StepRunner::own_directory(const wire::Own& step) {
+  if (writer_.value_or(0) == 0) return refusal(Errc::invalid, "a directory for no session");
+  TRY_VOID(check_directory(step.dir()));
+  TRY_VOID(check_writer(step.dir()));
+  if (locks_ == Locks::foreign) {
+    if (auto lock = inode_lock(state_.records(), step.dir())) return locked_by(lock->holder);
+    if (auto holder = entry_lock_within(state_.records(), step.dir(), 0, kNameHashMax)) return locked_by(*holder);
+  }
+  auto& inode = *state_.bare_inode(step.dir());
+  if (inode.attr().version() != step.version() || (inode.entries() > 0 && !step.filled()) || inode.partitioned())
+    return refusal(Errc::stale, "the directory is not as the session knows it");
+  state_.set_writer(inode, *writer_);
+  return {};
+}
+
+Outcome StepRunner::reserve(const wire::Reserve& step) {
+  if (writer_.value_or(0) == 0) return refusal(Errc::invalid, "an inode for no session");
+  TRY_VOID(check_named(step.ino()));
+  TRY_VOID(check_writer(step.ino()));
+  auto& inode = *state_.bare_inode(step.ino());
+  // The session may still have to say that it has written the file: that must not end what begins here.
+  if (inode.attr().writer() == *writer_) state_.changed(inode);
+  state_.set_writer(inode, *writer_);
+  return {};
+}
+
+// ---- Entries ----
+
+Outcome StepRunner::check_name(std::uint64_t dir, std::string_view name) {
+  if (name.size() > kNameBytesMax) return refusal(Errc::name_too_long, "a name over 255 bytes");
+  if (!is_name(name)) return refusal(Errc::invalid, "not a name");
+  if (locks_ == Locks::own) return {};
+  if (auto holder = entry_lock(state_.records(), dir, name)) return locked_by(*holder);
+  return {};
+}
+
+Outcome StepRunner::insert_entry(const wire::InsertEntry& step) {
+  std::optional<PartitionRecord> partition;
+  TRY_VOID(find_place(step.dir(), step.name(), partition));
+  TRY_VOID(check_writer(step.dir()));
+  TRY_VOID(check_name(step.dir(), step.name()));
+  if (step.ino() == 0 || step.type() == wire::FILE_NONE || !wire::FileType_IsValid(step.type()))
+    return refusal(Errc::invalid, "an entry for nothing");
+  if (locks_ == Locks::foreign) {
+    auto lock = inode_lock(state_.records(), step.dir());
+    if (lock && lock->removes) return locked_by(lock->holder);
+  }
+  Entry found;
+  state_.entry(step.dir(), step.name(), found);
+  if (found.ino != step.expected()) return found_instead(step.expected() == 0 ? Errc::exists : Errc::stale, found);
+  // To replace an entry is also to remove the old one, which a directory that may only be appended to forbids.
+  TRY_VOID(check_flags(step.dir(), step.expected() == 0 ? kFlagImmutable : kFlagsSticking));
+  if (step.has_kept() && found.ino != 0) keep_name(state_, step.dir(), step.name(), found, step.kept());
+  state_.put_entry(step.dir(), step.name(), {step.ino(), step.type()});
+  directory_changed(step.dir(), std::move(partition), found.type, step.type());
+  return {};
+}
+
+Outcome StepRunner::remove_entry(const wire::RemoveEntry& step) {
+  std::optional<PartitionRecord> partition;
+  TRY_VOID(find_place(step.dir(), step.name(), partition));
+  TRY_VOID(check_writer(step.dir()));
+  TRY_VOID(check_name(step.dir(), step.name()));
+  Entry found;
+  if (!state_.entry(step.dir(), step.name(), found)) return refusal(Errc::not_found, "no such entry");
+  if (found.ino != step.expected()) return found_instead(Errc::stale, found);
+  TRY_VOID(check_flags(step.dir(), kFlagsSticking));
+  if (step.has_kept()) keep_name(state_, step.dir(), step.name(), found, step.kept());
+  state_.erase_entry(step.dir(), step.name());
+  directory_changed(step.dir(), std::move(partition), found.type, wire::FILE_NONE);
+  return {};
+}
+
+Outcome StepRunner::hold_entry(const wire::HoldEntry& step) {
+  if (locks_ == Locks::own) return {};
+  TRY_VOID(check_name(step.dir(), step.name()));
+  const auto hash = name_hash(step.name());
+  if (auto holder = partition_lock(state_.records(), step.dir(), hash, hash)) return locked_by(*holder);
+  Entry found;
+  state_.entry(step.dir(), step.name(), found);
+  return found.ino == step.expected() ? Outcome() : found_instead(Errc::stale, found);
+}
+
+Outcome StepRunner::take_dirmove() {
+  if (state_.own_arc().number != 0) return refusal(Errc::invalid, "dirmove is held in the root's arc");
+  if (locks_ == Locks::own) return {};
+  if (auto holder = dirmove_lock(state_.records()); holder && !planted(Defect::dirmove_shared))
+    return locked_by(*holder);
+  return {};
+}
+
+// ---- Quotas and snapshots ----
+
+Outcome StepRunner::set_quota(const wire::SetQuota& step) {
+  if (step.limit().bytes() < 0 || step.limit().files() < 0) return refusal(Errc::invalid, "a limit below nothing");
+  TRY_VOID(check_directory(step.dir()));
+  TRY_VOID(check_writer(step.dir()));
+  put_quota(state_, *state_.bare_inode(step.dir()), step.limit());
+  return {};
+}
+
+Outcome StepRunner::set_ceiling(const wire::SetCeiling& step) {
+  const auto& holds = step.holds();
+  if (writer_.value_or(0) == 0 ||
+      std::min({holds.bytes(), holds.files(), step.needs().bytes(), step.needs().files()}) < 0)
+    return refusal(Errc::invalid, "a ceiling for no session, or below nothing");
+  TRY_VOID(check_present(step.dir()));
+  grant_ = grant_room(state_, *state_.bare_inode(step.dir()), *writer_, step);
+  return {};
+}
+
+Outcome StepRunner::mark_directory(const wire::MarkDirectory& step) {
+  TRY_VOID(check_directory(step.dir()));
+  TRY_VOID(check_unlocked(step.dir()));
+  auto& inode = *state_.bare_inode(step.dir());
+  if (step.as_of() < inode.marked_as_of()) return {};
+  TRY_VOID(check_writer(step.dir()));
+  inode.set_marked_as_of(step.as_of());
+  inode.mutable_attr()->set_has_snapshots(step.has_snapshots());
+  state_.changed(inode);
+  return {};
+}
+
+}  // namespace chordfs::tree

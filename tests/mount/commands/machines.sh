@@ -1,0 +1,102 @@
+#!/usr/bin/env bash
+# The life of the Debian package on machines with systemd, by the commands of its manual: three are set up, mount by fstab,
+# boot again and are upgraded; a slow disk is found, a lost machine replaced, the package purged.
+# shellcheck source=tests/mount/lib/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
+isolated || skip "only root can make machines"
+# shellcheck source=tests/mount/lib/containers.sh
+. "$here/lib/containers.sh"
+
+says() {  # says PATTERN N COMMAND...
+  on "${@:2}" >"$work/log/mount-said.log" 2>&1 || true
+  grep -qE "$1" "$work/log/mount-said.log"
+}
+must() { on "$@" >"$work/log/out" 2>&1 || fail "machine $*: $(cat "$work/log/out")"; }
+install_package() { must "$1" dpkg -i /root/chordfs.deb; }
+new_machine() {
+  make_machine "$1"
+  cp "$work"/package/chordfs*.deb "$work/machines/$1/root/root/chordfs.deb"
+  boot "$1" || { [ "$1" -ne 1 ] || skip "systemd-nspawn does not run here: $(cat "$work"/log/node-machine1.*)"; fail "machine $1 does not boot"; }
+  install_package "$1"
+  must "$1" sed -i 's/^#evict-after = .*/evict-after = 15/' /etc/chordfs/node.toml
+}
+add_machine() {
+  local invitation
+  new_machine "$1"
+  read -ra invitation <<<"$(on 1 chordfs invite node 2>"$work/log/invite")"
+  [ ${#invitation[@]} -eq 4 ] || fail "chordfs invite node: $(cat "$work/log/invite")"
+  must "$1" chordfs setup "${invitation[@]:2}"
+}
+node_of() { on "$1" systemctl show --value -p MainPID chordfs-node; }
+any_may_be_lost() { wait_until "all copies are there" 300 says 'you can lose any 1 node' 1 chordfs status --wait; }
+
+cpack --config "$bin/../CPackConfig.cmake" -B "$work/package" >"$work/log/package" || fail "$(tail -n 5 "$work/log/package")"
+new_machine 1
+must 1 chordfs setup
+before=$(node_of 1)
+install_package 1
+[ "$(node_of 1)" = "$before" ] || fail "an upgrade has restarted the only node"
+grep -q 'runs on with the old program' "$work/log/out" || fail "the upgrade says: $(cat "$work/log/out")"
+add_machine 2
+add_machine 3
+any_may_be_lost
+step "three machines, with three commands each; an upgrade leaves a node alone that would be missed"
+
+echo "$(address 1):6000,$(address 2):6000 /mnt fuse.chordfs _netdev,nofail,wait=600,x-systemd.mount-timeout=0 0 0" >"$work/machines/1/root/etc/fstab"
+must 1 sh -c 'systemctl daemon-reload && systemctl start mnt.mount'
+wait_until "the mount logs to the journal" 60 says 'serving /mnt' 1 journalctl -t chordfs-mount
+# With one other node left, the mount needs that of its own machine to the last.
+power_off 3
+must 1 sh -c 'mkdir /mnt/kept && cp /usr/bin/chordfs /mnt/kept/'
+power_off 1
+grep -aoE 'Unmounted mnt.mount|Stopping chordfs-node' "$work/log/node-machine1.1.log" | head -n 1 | grep -q Unmounted ||
+  fail "the node was stopped before the mount"
+power_off 2
+boot 1
+wait_until "the mount waits for the ring" 120 says '^activating' 1 systemctl is-active mnt.mount
+wait_until "the first machine misses the others" 120 says 'has not answered' 1 journalctl -b -u chordfs-node
+boot 2
+boot 3
+wait_until "the mount is there" 300 says '^active' 1 systemctl is-active mnt.mount
+any_may_be_lost
+must 1 cmp /usr/bin/chordfs /mnt/kept/chordfs
+step "mounts go before the node at shutdown, and wait for the ring at boot"
+
+before=$(node_of 1)
+must 1 sh -ec 'exec 3>/mnt/kept/open; printf "before " >&3; dpkg -i /root/chordfs.deb; echo after >&3'
+[ "$(node_of 1)" != "$before" ] || fail "an upgrade has not restarted the node: $(cat "$work/log/out")"
+says '^before after$' 1 cat /mnt/kept/open || fail "a file that was open during the upgrade"
+must 1 test "/proc/$(on 1 pgrep -x chordfs-keeper)/exe" -ef /usr/bin/chordfs-mount
+any_may_be_lost
+must 2 systemctl kill -s KILL chordfs-node
+wait_until "systemd starts a killed node again" 120 says 'NRestarts=1' 2 systemctl show -p NRestarts chordfs-node
+any_may_be_lost
+step "an upgrade restarts the node and replaces the mount's program under an open file; a killed node comes back"
+
+# shellcheck disable=SC2016
+must 3 sh -c 'strace -qf -o /dev/null -e trace=fdatasync -e inject=fdatasync:delay_enter=100ms -p "$0" >/dev/null 2>&1 &' "$(node_of 3)"
+is_named() {
+  must 1 dd if=/dev/zero of=/mnt/kept/synced bs=1k count=50 oflag=sync
+  says "node $(address 3):6000 has a slow disk" 1 journalctl -b -u chordfs-node
+}
+wait_until "the log names the slow disk" 300 is_named
+wait_until "the doctor names it" 60 says "$(address 3):6000: its disk takes" 2 chordfs doctor
+step "$(grep -A 1 'its disk takes' "$work/log/mount-said.log" | tr -s ' \n' ' ')"
+
+pull_plug 3
+wait_until "status names the lost machine" 120 says "$(address 3):6000 +down" 1 chordfs status
+must_fail "status of a ring that lacks copies" on 1 chordfs status
+add_machine 4
+any_may_be_lost
+wait_until "status says what is left to do" 60 says "chordfs forget $(address 3):6000" 1 chordfs status
+must 1 chordfs forget "$(address 3):6000"
+must 4 sh -c "mount -t fuse.chordfs $(address 4):6000 /mnt && cmp /usr/bin/chordfs /mnt/kept/chordfs && umount /mnt"
+step "a lost machine is replaced"
+
+must 4 dpkg --purge chordfs
+must_fail "a node after the package was purged" on 4 pgrep -x chordfs-node
+must 4 test ! -e /etc/chordfs -a -d /var/lib/chordfs-node/data
+[ -z "$(on 4 find /etc/systemd -name 'chordfs*')" ] || fail "the unit is still enabled"
+step "purged: the node is gone, and its data is not"
+for machine in 1 2 4; do power_off $machine; done
+finish

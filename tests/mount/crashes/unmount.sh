@@ -1,0 +1,68 @@
+#!/usr/bin/env bash
+# Files that were closed before an unmount or a clean stop are in the ring, however slow the mount's process is.
+# shellcheck source=tests/mount/lib/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
+# shellcheck source=tests/mount/lib/fstab_lib.sh
+. "$here/lib/fstab_lib.sh"
+
+files=50
+# The program can unmount by itself, which leaves no time between its last close(2) and umount(2).
+cat >job.py <<'END'
+import ctypes, os, sys
+point, folder, files, *then = sys.argv[1:]
+os.mkdir(f"{point}/{folder}")
+for number in range(int(files)):
+    with open(f"{point}/{folder}/{number}", "w") as file:
+        file.write("result")
+if then:
+    os._exit(ctypes.CDLL(None).umount(point.encode()) != 0)
+END
+is_stored() { is "files of $1 in the ring" "$(chordfs ls -l "/$1" --via "$(peer a)" | grep -c ' 6 B ')" $files; }
+
+install_helpers
+start_ring a
+point=$(at fstab)
+
+step "umount(8) returns when the ring has everything, though the node stands still for a moment"
+fstab_mount "$point" "$(peer a)"
+keeper=$(keeper_at "$point")
+server=$(pgrep -n -P "$keeper")
+python3 job.py "$point" helper $((files - 1))
+kill -s STOP "${node_pid[a]}"
+{ sleep 1; kill -s CONT "${node_pid[a]}"; } &
+printf result >"$point/helper/last"
+wait_until "umount" 60 umount "$point"
+kill -s KILL "$keeper" "$server" 2>/dev/null || true
+is_stored helper
+
+step "a node that is stopped right after fusermount3 -u lets the mount flush first"
+for round in 1 2 3; do
+  mount_ring m a
+  server=$(server_of m)
+  python3 job.py "$(at m)" "stop$round" $files unmount
+  kill -s STOP "$server" 2>/dev/null || true
+  { sleep 0.5; kill -s CONT "$server" 2>/dev/null || true; } &
+  stop_node a
+  kill -s KILL "${mount_pid[m]}" "$server" 2>/dev/null || true
+  wait "${mount_pid[m]}" 2>/dev/null || true
+  unset 'mount_pid[m]'
+  restart_node a
+  is_stored "stop$round"
+done
+
+step "SIGTERM"
+mount_ring m a
+python3 job.py "$(at m)" term $files
+kill -s TERM "${mount_pid[m]}"
+wait "${mount_pid[m]}" || fail "the mount ended with code $?"
+unset 'mount_pid[m]'
+is_stored term
+
+step "a job in a container, whose processes all end with it"
+for round in 1 2 3; do
+  # shellcheck disable=SC2016
+  unshare --pid --mount --fork --mount-proc sh -ec '"$1" "$2" --via "$3" --log-file "$2.log"; exec python3 job.py "$2" "$4" "$5" unmount' \
+    job "$bin/chordfs-mount" "$point" "$(peer a)" "job$round" $files
+  is_stored "job$round"
+done
+finish

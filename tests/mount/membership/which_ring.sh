@@ -1,0 +1,121 @@
+#!/usr/bin/env bash
+# Nobody gets into another ring without meaning it: not a node whose disk is not mounted or was emptied, not one that has
+# left, not a mount whose nodes belong to several rings, nor one whose node was replaced by another ring's.
+# shellcheck source=tests/mount/lib/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
+
+ring_of() { chordfs ring --via "$(peer "$1")" --no-drawing | sed -n 's/^ring \([0-9a-f]*\):.*/\1/p'; }
+refuses() {  # refuses "what" PATTERN COMMAND...: ends with an error, in one line that matches.
+  local what=$1 pattern=$2 code=0
+  shift 2
+  CHORDFS_TEST=$work timeout 60 "$@" >"$work/log/refusal" 2>&1 </dev/null || code=$?
+  [ $code -ne 0 ] && [ $code -lt 124 ] || fail "$what: code $code: $(tail -n 3 "$work/log/refusal")"
+  [ "$(wc -l <"$work/log/refusal")" -eq 1 ] || fail "$what: not one line: $(cat "$work/log/refusal")"
+  grep -qE -- "$pattern" "$work/log/refusal" || fail "$what: does not say $pattern: $(cat "$work/log/refusal")"
+  step "$what: $(cat "$work/log/refusal")"
+}
+again() { echo "$bin/chordfs-node ${node_port[$1]} --data $work/data/$1 --listen 127.0.0.1"; }  # The command of node $1.
+
+start_ring a b c
+ours=$(ring_of a)
+mount_ring m a b
+echo keep >"$(at m)/file"
+wait_whole a
+
+# ---- Nodes ----
+
+stop_node a
+mv "$work/data/a" "$work/unmounted"
+# shellcheck disable=SC2046
+refuses "a directory that is missing" "ring $ours .*is its disk mounted.* $(peer b)| $(peer c)" $(again a)
+[ ! -e "$work/data/a" ] || fail "something was written where the disk belongs"
+mkdir "$work/data/a"
+# shellcheck disable=SC2046
+refuses "a directory that is empty" "ring $ours .*--new-ring" $(again a)
+[ -z "$(ls -A "$work/data/a")" ] || fail "something was written where the disk belongs"
+rmdir "$work/data/a"
+[ "$(cat "$(at m)/file")" = keep ] || fail "the mount shows something else"
+mount_ring second a b
+[ "$(cat "$(at second)/file")" = keep ] || fail "a new mount shows something else"
+unmount_ring second
+mv "$work/unmounted" "$work/data/a"
+restart_node a
+wait_until "the ring has its three nodes again" 60 ring_has a 3
+step "with its disk, the same command brings it back"
+
+stop_node c
+rm -r "$work/data/c"
+node_options=(--replicas 5 --arcs "${arcs:-256}")
+restart_node c a
+node_options=()
+[ "$(ring_of c)" = "$ours" ] || fail "joined another ring"
+grep -q "warning --replicas: ring $ours was made with another value" "${node_log[c]}" || fail "nothing says that --replicas changes nothing"
+step "a joining command joins with an empty directory, too, and says that --replicas changes nothing"
+
+start_node d a
+leave_node d a
+# shellcheck disable=SC2046
+refuses "a node that has left" "has left ring $ours.*--new-ring" $(again d)
+restart_node d a
+[ "$(ring_of d)" = "$ours" ] || fail "joined another ring"
+step "a node that has left joins again"
+
+mkdir "$work/data/disk"
+if mount -t tmpfs none "$work/data/disk" 2>/dev/null; then
+  start_node disk a
+  stop_node disk
+  umount "$work/data/disk"
+  # shellcheck disable=SC2046
+  refuses "a disk that is not mounted" "disk is not mounted at $work/data/disk: mount it" $(again disk) "$(peer a)"
+  [ -z "$(ls -A "$work/data/disk")" ] || fail "something was written underneath the disk"
+else
+  skip_part "an unmounted disk: mounting a tmpfs is not permitted"
+fi
+
+start_node other
+theirs=$(ring_of other)
+stop_node other
+# shellcheck disable=SC2046
+refuses "--new-ring where there is one" "holds files of ring $theirs" $(again other) --new-ring
+# shellcheck disable=SC2046
+refuses "the wrong disk" "belongs to ring $theirs, not to $ours" $(again other) --ring "$ours"
+start_node other
+
+# ---- Mounts ----
+
+mkdir "$(at two)"
+mount_program=$bin/chordfs-mount
+both=$(via other a)
+refuses "nodes of two rings" "$(peer other) belongs to ring $theirs, $(peer a) to ring $ours" "$mount_program" "$(at two)" --via "$both"
+refuses "a node of another ring than the named one" "ring $theirs, not to $ours" "$mount_program" "$(at two)" \
+  --via "$(peer other)" --ring "$ours"
+refuses "the same by -o" "ring $theirs, not to $ours" "$mount_program" "$(at two)" --via "$(peer other)" -o "ring=$ours"
+refuses "a ring that is none" "'6000' names no ring" "$mount_program" "$(at two)" --via "$both" --ring 6000
+refuses "the command with nodes of two rings" "belongs to ring $theirs" "$bin/chordfs" ls / --via "$both"
+mount_options=(--ring "$ours")
+mount_ring named other a
+[ "$(cat "$(at named)/file")" = keep ] || fail "the named ring was not mounted"
+unmount_ring named
+mount_options=()
+step "of nodes of two rings those of the named one count"
+
+# Another ring where the only node of one was: what is mounted shows an error, and not an empty directory.
+mount_ring lonely other
+echo theirs >"$(at lonely)/theirs"
+stop_node other
+rm -r "$work/data/other"
+node_options=(--new-ring)
+restart_node other
+node_options=()
+[ "$(ring_of other)" != "$theirs" ] || fail "--new-ring founded no ring"
+must_fail "a mount goes on in another ring" timeout 120 ls "$(at lonely)"
+step "a mount does not go on in the ring that came after its own: $(tail -n 1 "$work/log/must_fail.out")"
+
+# ---- What must ask nothing ----
+
+stop_node other
+rm -r "$work/data"
+mkdir "$work/data"
+start_node other
+step "where all around was deleted, too, a ring is founded as in any new place"
+finish

@@ -1,0 +1,58 @@
+#!/usr/bin/env bash
+# Somebody who is no root mounts in a user namespace of his own: what he makes belongs to him, and others' files stay theirs.
+# shellcheck source=tests/mount/lib/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
+
+[ "$(id -u)" -eq 0 ] || skip "only root can act as another user"
+mknod -m 666 "$work/fuse" c 10 229 2>/dev/null || skip "making a device is not permitted here"
+user=5101
+chmod 755 "$work" "$work/mnt"
+mkdir "$work/home" "$work/home/m"
+chown -R $user:$user "$work/home"
+install -D -m 755 -t "$work/programs" "$bin/chordfs-mount"  # The build may be in a folder that he must not enter.
+
+start_node a
+mount_ring m a
+m=$(at m)
+chmod 1777 "$m"
+echo roots >"$m/roots"
+echo his >"$m/his"
+chown $user:$user "$m/his"
+touch "$m/listed"
+setfacl -m "u:$user:rw,u:77:r" "$m/listed"
+
+cat >"$work/inside.sh" <<'INSIDE'
+set -eu
+cd "$1"
+chordfs-mount m --via "$2"
+trap 'umount m' EXIT
+[ "$(stat -c %u:%g m/his)" = 0:0 ] || { echo "his own file belongs to $(stat -c %u:%g m/his)"; exit 1; }
+echo made >m/made
+mkdir m/directory
+echo more >>m/his
+rm m/his
+getfacl -cn m/listed 2>/dev/null | grep -q '^user:0:rw-' || { echo "the list says $(getfacl -cn m/listed)"; exit 1; }
+for forbidden in 'rm -f m/roots' 'mv m/roots m/taken' 'mv m/made m/roots' 'chmod 777 m/roots' 'chmod 700 m' 'touch -d yesterday m'; do
+  if $forbidden 2>/dev/null; then echo "went well: $forbidden"; exit 1; fi
+done
+INSIDE
+chmod 755 "$work/programs" "$work/inside.sh"
+# He joins as what he is in there: root of his own namespace, whose keys would else be in /var/lib.
+keys=$work/home/keys
+join=$(chordfs invite mount --via "$(peer a)" 2>/dev/null)
+CHORDFS_KEYS=$keys $join
+chown -R $user:$user "$keys"
+# unshare, because the machine's own /dev/fuse may be for root alone.
+code=0
+unshare -m bash -c 'mount --bind "$0/fuse" /dev/fuse && exec "$@"' "$work" \
+  setpriv --reuid $user --regid $user --clear-groups env HOME="$work/home" CHORDFS_KEYS="$keys" PATH="$work/programs:$PATH" \
+  unshare -Urm bash "$work/inside.sh" "$work/home" "$(peer a)" >"$work/log/inside" 2>&1 || code=$?
+if grep -q 'unshare.*Operation not permitted' "$work/log/inside"; then skip "user namespaces are not permitted here"; fi
+[ $code -eq 0 ] || fail "in the user namespace: $(cat "$work/log/inside")"
+for name in made directory; do
+  [ "$(stat -c %u:%g "$m/$name")" = $user:$user ] || fail "$name belongs to $(stat -c %u:%g "$m/$name")"
+done
+[ "$(cat "$m/roots")" = roots ] || fail "root's file was changed"
+[ "$(stat -c %a:%u "$m")" = 1777:0 ] || fail "the directory of all was changed"
+step "what is made in a user namespace belongs to its user outside, and others' files stay theirs"
+finish

@@ -1,0 +1,73 @@
+#!/usr/bin/env bash
+# Quotas hold for 20 programs on 3 mounts, nested, for bytes and files, for what is moved in and for the command; df and
+# du tell of them, and after rm there is room at once.
+# shellcheck source=tests/mount/lib/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
+
+start_ring a b c
+export CHORDFS_VIA
+CHORDFS_VIA=$(peer a)
+mount_ring one a
+mount_ring two b
+mount_ring three c
+m=$(at one)
+put() { dd if=/dev/zero of="$1" bs=1M count="$2" status=none; }  # put FILE MiB
+used() { chordfs du --check --json "$1" | field "f\"{j['bytes']} {j['files']}\""; }
+over='Disk quota exceeded'
+
+limit=$(sized 40 200)  # MiB
+mkdir "$m/shared"
+chordfs quota set "$m/shared" --size "${limit}M"
+python3 "$here/space/quota_writers.py" $((limit << 20)) 20 "$work"/mnt/{one,two,three}/shared
+chordfs du --check "$m/shared"
+is "the size that df shows" "$(df --output=size -B1M "$(at two)/shared/3" | tail -n 1 | xargs)" "$limit"
+fails_saying "$over" put "$(at three)/shared/more" $((limit / 10 + 1))
+put "$m/elsewhere" 21
+rm -r "$m"/shared/*
+put "$(at three)/shared/more" $((limit * 95 / 100))
+step "20 programs on 3 mounts; after rm there is room at once"
+
+dd if=/dev/zero of="$(at three)/shared/more" bs=1M count=$((limit / 2)) conv=notrunc,fsync status=none
+truncate -s 1M "$(at three)/shared/more"
+is "bytes and files after writing over and cutting" "$(used /shared)" "1048576 1"
+mkdir "$m/shared/inner"
+chordfs quota set /shared/inner --size 10M --files 20
+fails_saying "$over" put "$(at two)/shared/inner/large" 11
+rm "$(at two)/shared/inner/large"
+fails_saying "$over" touch "$m"/shared/inner/{1..30}
+is "files that a quota of 20 let in" "$(find "$m/shared/inner" -type f | wc -l)" 20
+rm "$m"/shared/inner/*
+chordfs quota set /shared/inner --size 1G
+fails_saying "$over" put "$m/shared/inner/large" $((limit + 1))
+rm "$m/shared/inner/large"
+is "quotas listed" "$(chordfs quota ls --json | field "[(q['path'], q['files_max']) for q in j['quotas']]")" \
+  "[('/shared', None), ('/shared/inner', 20)]"
+step "nested: each of the two holds"
+
+chordfs quota set /shared --size 30M
+mkdir -p "$m/outside/deep"
+put "$m/outside/deep/file" 30
+fails_saying "$over" mv "$m/outside" "$m/shared/"
+fails_saying 'quota' chordfs put "$m/outside/deep/file" /shared/file
+rm -f "$m/shared/file"
+mv "$m/elsewhere" "$m/shared/inner/"
+is "bytes and files after a file was moved in" "$(used /shared)" "$((22 << 20)) 3"
+rm "$m/shared/inner/elsewhere"
+put "$m/shared/other" 20
+fails_saying 'quota' chordfs restore /shared/inner/elsewhere
+step "what is moved in, put or restored needs room too"
+
+kill_all_nodes
+for name in a b c; do launch_node $name; done
+for name in a b c; do node_serves $name; done
+wait_whole a
+fails_saying "$over" put "$(at two)/shared/after" 10
+chordfs quota rm /shared
+mv "$m/outside" "$m/shared/"
+put "$(at two)/shared/after" 10
+is "bytes and files at the end" "$(used /shared)" "$((61 << 20)) 7"
+fails_saying 'directory' chordfs quota set /shared/after --size 1M
+fails_saying 'size' chordfs quota set /shared --size lots
+wait_until "chordfs verify" 60 verifies a
+step "a quota outlives a restart, and ends with quota rm"
+finish

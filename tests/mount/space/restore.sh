@@ -1,0 +1,87 @@
+#!/usr/bin/env bash
+# A restore gives back one moment, from the trash or from a snapshot, and does all of it or nothing.
+# shellcheck source=tests/mount/lib/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
+
+start_ring a
+mount_ring m a
+cd "$(at m)"
+sql() { python3 -c 'import sqlite3, sys; print(*sqlite3.connect(sys.argv[1], isolation_level=None).execute(sys.argv[2]).fetchone() or ())' "$@"; }
+names() { (cd "$1" && find . -mindepth 1 -printf '%P\n' | sort | xargs); }
+
+step "journals and lock files stay in the trash"
+mkdir app
+sql app/db 'create table t(x)'
+for row in 1 2; do sql app/db "insert into t values($row)"; done
+touch app/lock app/notes
+rm app/lock
+rm -r app
+is "a dry run" "$(chordfs restore -rn app --json | field "[p.split('/')[-1] for p in j['would_restore']]")" "['app', 'db', 'notes']"
+[ ! -e app ] || fail "the dry run has restored something"
+chordfs restore -r app
+is "what is back" "$(names app)" "db notes"
+is "rows" "$(sql app/db 'select count(*) from t')" 2
+
+step "--at leaves out what was made later"
+sleep 1.1
+moment=$(date '+%F %T')
+rm app/notes
+sql app/db 'insert into t values(3)'
+touch app/later
+rm app/later
+chordfs restore -r --at "$moment" app
+is "what is back" "$(names app)" "db notes"
+
+step "a name is restored through a directory that was made anew, and is charged to its quota"
+mkdir out
+head -c 300k /dev/urandom >out/result
+rm -r out
+mkdir out
+chordfs quota set out --size 100k
+fails_saying 'quota' chordfs restore out/result
+chordfs quota rm out
+chordfs restore out/result
+is "its size" "$(stat -c %s out/result)" 307200
+
+step "a snapshot is restored within a quota that has no room for two versions, with the quotas below it"
+mkdir -p home/alice
+head -c 600k /dev/urandom | tee "$work/db" >home/db
+echo text >home/alice/file
+chordfs quota set home --size 1M
+chordfs quota set home/alice --files 50
+chordfs snapshot home good
+echo x | dd of=home/db conv=notrunc status=none
+rm -r home/alice
+chordfs snapshot restore home good
+cmp "$work/db" home/db
+is "the quotas" "$(chordfs quota ls home --json | field "[q['files_max'] for q in j['quotas']]")" "[None, 50]"
+
+step "what could not be finished is not begun"
+is_refused() {
+  manifest home >"$work/log/before"
+  fails_saying "$1.*Nothing was changed" chordfs snapshot restore home good
+  manifest home >"$work/log/after"
+  same "$work/log/before" "$work/log/after" "a restore that failed has changed something"
+}
+rm home/db
+mkdir home/bob
+chordfs snapshot home/bob own
+is_refused 'has snapshots'
+chordfs snapshot rm home/bob own
+chordfs quota set home --size 100k
+is_refused 'its quota'
+chordfs quota set home --size 1M
+if root_for "chattr"; then
+  chattr +a home/alice/file
+  is_refused 'append-only'
+  chattr -a home/alice/file
+fi
+for _ in once again; do chordfs snapshot restore home good; done
+is "what is there" "$(names home)" "alice alice/file db"
+
+step "nobody covers .snapshots"
+mkdir -p home/other/good
+must_fail "a rename over .snapshots" mv -T home/other home/.snapshots
+cmp "$work/db" home/.snapshots/good/db
+cd "$work"
+finish

@@ -1,0 +1,90 @@
+// Sums, and the quotas that are granted by them.
+#include "tests/proto/tree/named_world.h"
+
+namespace chordfs::tree_test {
+
+class SumRecords : public NamedWorld {
+ protected:
+  void SetUp() override {
+    top_ = make(1, kRootIno, "top", wire::FILE_DIRECTORY);
+    inner_ = make(2, top_, "inner", wire::FILE_DIRECTORY);
+    other_ = make(3, kRootIno, "other", wire::FILE_DIRECTORY);
+    file_ = make(3, inner_, "file");
+    grow(file_, 0, 1);
+  }
+  static std::pair<std::uint64_t, std::uint64_t> of(std::uint64_t megabytes, std::uint64_t files) {
+    return {megabytes * kMegabyte, files};
+  }
+  void limit_top(std::uint64_t megabytes) {
+    wire::Step step;
+    step.mutable_set_quota()->set_dir(top_);
+    *step.mutable_set_quota()->mutable_limit() = wire::amount_of(megabytes * kMegabyte, 0);
+    ASSERT_EQ(error_of(world_.execute(1, {step})), Errc::ok);
+    settle();
+  }
+  wire::Grant ask(std::uint64_t session, std::uint64_t holds, std::uint64_t needs) {
+    wire::Step step;
+    step.mutable_set_ceiling()->set_dir(top_);
+    *step.mutable_set_ceiling()->mutable_holds() = wire::amount_of(holds * kMegabyte, 0);
+    *step.mutable_set_ceiling()->mutable_needs() = wire::amount_of(needs * kMegabyte, 0);
+    const auto answer = world_.execute(1, {step}, identity(session, ++requests_));
+    EXPECT_EQ(error_of(answer), Errc::ok);
+    return answer.grant();
+  }
+
+  std::uint64_t top_ = 0, inner_ = 0, other_ = 0, file_ = 0, requests_ = 0;
+};
+
+TEST_F(SumRecords, GoUpThroughAllArcs) {
+  EXPECT_EQ(sum(inner_), of(1, 1));
+  EXPECT_EQ(sum(top_), of(1, 2));
+  EXPECT_EQ(sum(kRootIno), of(1, 4));
+  remove_name(inner_, "file");
+  EXPECT_EQ(sum(kRootIno), of(0, 3));
+}
+
+TEST_F(SumRecords, ALateNoteChangesNothing) {
+  const auto early = settle();
+  grow(file_, kMegabyte, 2);
+  settle();
+  for (const auto& note : early) {
+    wire::Operation operation;
+    *operation.mutable_note_sums()->add_notes() = note;
+    world_.apply(world_.arc_of(note.dir()), operation);
+  }
+  wire::Query query;
+  query.mutable_get_sum()->set_dir(kRootIno);
+  EXPECT_EQ(bytes_of(world_.query(0, query).sum()), 2 * kMegabyte);
+}
+
+TEST_F(SumRecords, AMovedTreeLeavesOneSumAndEntersAnother) {
+  settle();
+  move(top_, "inner", other_);
+  EXPECT_EQ(sum(top_), of(0, 0));
+  EXPECT_EQ(sum(other_), of(1, 2));
+  EXPECT_EQ(sum(kRootIno), of(1, 4));
+}
+
+TEST_F(SumRecords, AFileWithSeveralNamesCountsAtOneOfThem) {
+  add_link(file_, other_, "linked");
+  EXPECT_EQ(sum(other_), of(0, 0));
+  remove_name(inner_, "file");
+  EXPECT_EQ(sum(other_), of(1, 1));
+  EXPECT_EQ(sum(inner_), of(0, 0));
+}
+
+TEST_F(SumRecords, SessionsShareTheRoomOfAQuota) {
+  limit_top(10);
+  const auto one = world_.open_session(), two = world_.open_session();
+  EXPECT_EQ(bytes_of(ask(one, 0, 6).more()), 6 * kMegabyte);
+  const auto before = ask(two, 0, 0).demands();
+  const auto refused = ask(two, 0, 4);
+  EXPECT_TRUE(refused.is_short());
+  EXPECT_FALSE(refused.is_full());
+  EXPECT_GT(refused.demands(), before) << "the other session is to give back what it does not use";
+  ask(one, 5, 0);
+  EXPECT_EQ(bytes_of(ask(two, 0, 4).more()), 4 * kMegabyte);
+  EXPECT_TRUE(ask(two, 0, 10).is_full());
+}
+
+}  // namespace chordfs::tree_test

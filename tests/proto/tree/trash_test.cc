@@ -1,0 +1,109 @@
+#include "proto/tree/lifetime/trash.h"
+
+#include "tests/proto/tree/named_world.h"
+
+namespace chordfs::tree_test {
+
+class TrashRecords : public NamedWorld {
+ protected:
+  std::vector<wire::Removal> removals() const {
+    wire::Query query;
+    query.mutable_list_removals()->set_dir(kRootIno);
+    const auto answer = world_.query(0, query);
+    return {answer.removals().begin(), answer.removals().end()};
+  }
+  void purge(std::uint64_t ino, std::int64_t keep_after) {
+    wire::Operation operation;
+    operation.mutable_purge()->add_inos(ino);
+    operation.mutable_purge()->set_keep_after(keep_after);
+    EXPECT_EQ(error_of(world_.apply(world_.arc_of(ino), operation)), Errc::ok);
+  }
+  void expire(std::int64_t before) {
+    wire::Operation operation;
+    operation.mutable_expire()->set_before(before);
+    for (std::uint32_t arc = 0; arc < world_.arc_count(); ++arc) world_.apply(arc, operation);
+  }
+  bool exists(std::uint64_t ino) const { return error_of(world_.get_inode(ino)) == Errc::ok; }
+};
+
+TEST_F(TrashRecords, ARemovedFileComesBackWithItsContents) {
+  const auto file = make(1, kRootIno, "f");
+  grow(file, 0, 1);
+  remove_name(kRootIno, "f");
+  purge(file, 0);
+  ASSERT_EQ(removals().size(), 1U);
+  EXPECT_EQ(removals()[0].ino(), file);
+  EXPECT_EQ(removals()[0].uid(), 7U);
+  EXPECT_EQ(usage(1).trash().bytes(), kMegabyte);
+  EXPECT_EQ(usage(1).bytes(), 0U) << "the trash counts as free";
+  EXPECT_EQ(error_of(world_.execute(1, {link(file)})), Errc::not_found) << "ln does not revive";
+
+  add_link(file, kRootIno, "f", true);
+  EXPECT_EQ(usage(1).trash().inodes(), 0U);
+  expire(world_.now + 1000);
+  EXPECT_EQ(world_.read_map(file).extents_size(), 1);
+  EXPECT_EQ(sum(kRootIno), std::pair(kMegabyte, std::uint64_t{1}));
+}
+
+TEST_F(TrashRecords, TheOldestExpireFirstAndLeaveNothing) {
+  const auto early = make(0, kRootIno, "early"), late = make(2, kRootIno, "late");
+  remove_name(kRootIno, "early");
+  const auto between = world_.now + 5;
+  remove_name(kRootIno, "late");
+  for (const auto ino : {early, late}) purge(ino, 0);
+  expire(between);
+  EXPECT_FALSE(exists(early));
+  EXPECT_TRUE(exists(late));
+  EXPECT_EQ(removals().size(), 1U);
+  expire(world_.now + 1000);
+  EXPECT_FALSE(exists(late));
+  EXPECT_TRUE(removals().empty());
+  for (std::uint32_t arc = 0; arc < world_.arc_count(); ++arc) EXPECT_FALSE(usage(arc).trash().has_oldest());
+}
+
+TEST_F(TrashRecords, WhatIsTooOldIsPurgedAtOnce) {
+  const auto file = make(0, kRootIno, "f");
+  remove_name(kRootIno, "f");
+  purge(file, world_.now + 1000);
+  EXPECT_FALSE(exists(file));
+}
+
+TEST_F(TrashRecords, OfOneNameTheLastFewAreKept) {
+  std::vector<std::uint64_t> files;
+  for (int round = 0; round <= tree::kRemovalsOfNameMax; ++round) {
+    files.push_back(make(0, kRootIno, "journal"));
+    remove_name(kRootIno, "journal");
+    purge(files.back(), 0);
+  }
+  ASSERT_EQ(std::ssize(removals()), tree::kRemovalsOfNameMax);
+  EXPECT_EQ(removals()[0].ino(), files[1]);
+  purge(files[0], 0);
+  EXPECT_FALSE(exists(files[0]));
+}
+
+// Members of the released version apply the same entries, and know none of the new fields.
+TEST(FirstLevel, KeepsNoBooksAndRefusesTheNewOperations) {
+  World plain(0, kLevelFirst), named(0, kLevelFirst);
+  auto made = create(10), entry_goes = remove(kRootIno, "f", 10), inode_goes = unlink(10);
+  plain.execute({made, insert(kRootIno, "f", 10)});
+  plain.execute({entry_goes, inode_goes});
+  *made.mutable_create()->mutable_place() = *inode_goes.mutable_unlink()->mutable_place() = place_of(kRootIno, "f");
+  entry_goes.mutable_remove()->mutable_kept();
+  inode_goes.mutable_unlink()->set_kept(true);
+  named.execute({made, insert(kRootIno, "f", 10)});
+  named.execute({entry_goes, inode_goes});
+  wire::Operation cut;
+  cut.mutable_cut()->set_number(1);
+  EXPECT_EQ(error_of(named.apply(0, cut)), Errc::bad_message);
+  const auto all = [](const World& world) {
+    std::vector<std::pair<std::string, std::string>> records;
+    world.records(0).scan("", "\xff", [&](std::string_view key, std::string_view value) {
+      records.emplace_back(key, value);
+      return true;
+    });
+    return records;
+  };
+  EXPECT_EQ(all(named), all(plain));
+}
+
+}  // namespace chordfs::tree_test

@@ -1,0 +1,95 @@
+#include <fmt/format.h>
+
+#include <cstdio>
+
+#include "proto/client/introductions.h"
+#include "proto/keys/membership.h"
+#include "proto/keys/token.h"
+#include "tools/cli/access/members.h"
+#include "tools/cli/frame/session.h"
+#include "tools/cli/output/text.h"
+
+namespace chordfs::cli {
+
+namespace {
+struct Invitation {
+  std::string whom;
+  bool read_only = false;
+  std::uint32_t uses = 1;
+  std::uint64_t milliseconds = 86'400'000;
+
+  Role role() const {
+    if (whom == "node") return Role::node;
+    if (whom == "admin") return Role::admin;
+    return read_only ? Role::ro : Role::rw;
+  }
+};
+
+/// "24 h", "90 min"
+std::string span(std::uint32_t seconds) {
+  if (seconds % 3600 == 0) return fmt::format("{} h", seconds / 3600);
+  return seconds % 60 == 0 ? fmt::format("{} min", seconds / 60) : fmt::format("{} s", seconds);
+}
+
+awaitable<Result<int>> invite(RingClient& client, Invitation invitation, bool as_json) {
+  Keyring keyring(Keyring::usual_directory());
+  CO_TRY(const auto key, keyring.find(client.ring()));
+  const auto token = Token::make(key->ring);
+  const auto seconds = static_cast<std::uint32_t>(invitation.milliseconds / 1000);
+  wire::Operation operation;
+  auto& asked = *operation.mutable_keys()->mutable_invite();
+  asked.set_hash(sha256(token.secret()));
+  asked.set_role(static_cast<std::uint32_t>(invitation.role()));
+  asked.set_uses(invitation.uses);
+  asked.set_seconds(seconds);
+  CO_TRY_VOID(co_await change_members(client, std::move(operation)));
+  CO_TRY(const auto peer, co_await way_in(client));
+  const auto command = fmt::format("chordfs join {} {}", peer.text(), token.text());
+  if (as_json) {
+    print_json({{"command", command},
+                {"peer", peer.text()},
+                {"token", token.text()},
+                {"role", std::string(name_of(invitation.role()))},
+                {"uses", invitation.uses},
+                {"seconds", seconds}});
+    co_return kDone;
+  }
+  fmt::print("{}\n", command);
+  std::fflush(stdout);
+  fmt::print(stderr, "(to be run {}, within {}, as the user who will run {})\n",
+             invitation.uses == 1 ? "once" : fmt::format("{} times", invitation.uses), span(seconds),
+             invitation.whom == "node"    ? "chordfs-node"
+             : invitation.whom == "admin" ? "chordfs"
+                                          : "chordfs-mount");
+  co_return kDone;
+}
+}  // namespace
+
+void add_invite(Program& program) {
+  auto invitation = std::make_shared<Invitation>();
+  const auto sub =
+      add(program,
+          {.name = "invite",
+           .what = "Makes a token with which another user or machine joins: prints what to type there",
+           .example = "chordfs invite node",
+           .json = "one object: command, peer, token, role (ro, rw, admin, node), uses, seconds"},
+          [invitation](const Shared& shared) {
+            if (invitation->read_only && invitation->whom != "mount") {
+              fmt::print(stderr, "chordfs invite: --read-only is for mounts\n");
+              return kWrongUsage;
+            }
+            return with_client(shared, [&](RingClient& client) { return invite(client, *invitation, shared.json); });
+          });
+  sub.option("WHOM", invitation->whom,
+             "mount: reads and writes files; admin: also invites and revokes others, and sends nodes away; node: also "
+             "holds files")
+      .required()
+      .one_of({"mount", "admin", "node"});
+  sub.flag("--read-only", invitation->read_only, "The mount only reads");
+  sub.option("--uses", invitation->uses, "For so many users or machines (default: 1)").between(1, 10000);
+  sub.option("--for", invitation->milliseconds, "How long the token counts: 30min, 24h, 7d (default: 24h)")
+      .value_name("TIME")
+      .in_milliseconds(1000, std::uint64_t{366} * 86'400'000);
+}
+
+}  // namespace chordfs::cli

@@ -1,0 +1,119 @@
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "proto/base/text/utf8.h"
+#include "proto/wire/rights.h"
+#include "tools/cli/access/members.h"
+#include "tools/cli/frame/session.h"
+#include "tools/cli/output/text.h"
+
+namespace chordfs::cli {
+
+namespace {
+namespace json = boost::json;
+
+std::string_view role_name(std::uint32_t role) {
+  return name_of(role_of(role));
+}
+
+json::object to_json(const wire::Member& member) {
+  json::object row{{"name", utf8(member.name())},
+                   {"role", role_name(member.role())},
+                   {"key", hex(member.key())},
+                   {"since", member.since() / 1'000'000'000},
+                   {"invited_by", utf8(member.invited_by())}};
+  row["revoked"] = member.revoked() == 0 ? json::value(nullptr) : json::value(member.revoked() / 1'000'000'000);
+  return row;
+}
+
+awaitable<Result<int>> show_members(RingClient& client, bool as_json) {
+  CO_TRY(auto all, co_await list_members(client));
+  std::ranges::sort(all.members, {}, [](const auto& one) { return std::pair(one.revoked() != 0, one.since()); });
+  std::erase_if(all.invites, [now = client.runtime().wall_now()](const auto& one) { return one.ends() <= now; });
+  std::ranges::sort(all.invites, {}, &wire::Invite::ends);
+  if (as_json) {
+    json::array members, invites;
+    for (const auto& member : all.members) members.push_back(to_json(member));
+    for (const auto& invite : all.invites)
+      invites.push_back({{"role", role_name(invite.role())},
+                         {"uses", invite.uses()},
+                         {"ends", invite.ends() / 1'000'000'000},
+                         {"invited_by", utf8(invite.invited_by())}});
+    print_json(json::object{{"members", std::move(members)}, {"invites", std::move(invites)}});
+    co_return kDone;
+  }
+  fmt::print("{:<24} {:<6} {:<16} {:<24} {}\n", "NAME", "ROLE", "SINCE", "INVITED BY", "REVOKED");
+  for (const auto& member : all.members)
+    fmt::print(
+        "{:<24} {:<6} {:<16} {:<24} {}\n", printable(member.name()), role_name(member.role()), date(member.since()),
+        member.invited_by().empty() ? "-" : printable(member.invited_by()),
+        member.revoked() == 0 ? "" : fmt::format("{} by {}", date(member.revoked()), printable(member.revoked_by())));
+  for (const auto& invite : all.invites)
+    fmt::print("with a token of {} {} more can join, with role {}, until {}\n", printable(invite.invited_by()),
+               invite.uses(), role_name(invite.role()), date(invite.ends()));
+  co_return kDone;
+}
+
+awaitable<Result<int>> show_events(RingClient& client, bool as_json) {
+  json::array all;
+  for (std::uint64_t after = 0;;) {
+    wire::Query query;
+    query.mutable_list_key_events()->set_after(after);
+    CO_TRY(const auto page, co_await client.query(0, std::move(query)));
+    for (const auto& event : page.key_events()) {
+      after = event.number();
+      if (as_json)
+        all.push_back({{"at", event.at() / 1'000'000'000}, {"by", utf8(event.by())}, {"what", utf8(event.what())}});
+      else
+        fmt::print("{}  {}: {}\n", date(event.at()), printable(event.by()), printable(event.what()));
+    }
+    if (page.end() || page.key_events().empty()) break;
+  }
+  if (as_json) print_json(all);
+  co_return kDone;
+}
+
+awaitable<Result<int>> revoke(RingClient& client, std::string name) {
+  Keyring keyring(Keyring::usual_directory());
+  if (const auto own = keyring.find(client.ring()); own && (*own)->says.name == name)
+    co_return Error{Errc::not_permitted, fmt::format("{} is your own key: revoke it from another machine", name)};
+  wire::Operation operation;
+  operation.mutable_keys()->set_revoke(name);
+  CO_TRY_VOID(co_await change_members(client, std::move(operation)));
+  fmt::print("{} is no member any more: within seconds all nodes refuse its key\n", printable(name));
+  co_return kDone;
+}
+}  // namespace
+
+void add_keys(Program& program) {
+  auto log = std::make_shared<bool>(false);
+  const auto sub =
+      add(program,
+          {.name = "keys",
+           .what = "Lists who has a key of the ring, and which tokens still count",
+           .example = "chordfs keys --log",
+           .json = "one object: members[] (name, role, key, since, invited_by, revoked or null), invites[] (role, "
+                   "uses, ends, invited_by);\nwith --log an array: at, by, what. Times are seconds since 1970"},
+          [log](const Shared& shared) {
+            return with_client(shared, [&](RingClient& client) {
+              return *log ? show_events(client, shared.json) : show_members(client, shared.json);
+            });
+          });
+  sub.flag("--log", *log, "Who invited, joined, revoked, or sent a node away, and when");
+}
+
+void add_revoke(Program& program) {
+  auto name = std::make_shared<std::string>();
+  const auto sub = add(program,
+                       {.name = "revoke",
+                        .what = "Shuts out a member: its mounts, commands and nodes",
+                        .example = "chordfs revoke db2",
+                        .json = ""},
+                       [name](const Shared& shared) {
+                         return with_client(shared, [&](RingClient& client) { return revoke(client, *name); });
+                       });
+  sub.option("NAME", *name, "As `chordfs keys` shows it").required();
+}
+
+}  // namespace chordfs::cli

@@ -1,0 +1,113 @@
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "fuse/fs/data/capacity.h"
+#include "proto/client/whole_ring.h"
+#include "proto/overview/health.h"
+#include "proto/wire/limits.h"
+#include "tools/cli/frame/session.h"
+#include "tools/cli/output/progress.h"
+#include "tools/cli/output/text.h"
+
+namespace chordfs::cli {
+
+namespace {
+constexpr Duration kCopiesLookEvery = 500ms;
+
+struct ReplicasAsked {
+  int replicas = 0;  ///< 0: only show.
+  bool no_wait = false, force = false;
+};
+
+/// Arcs whose copies are all there, all vote as far as they can, and are no more than wanted.
+std::size_t count_done(const Health& health) {
+  const auto wanted = health.wanted();
+  return static_cast<std::size_t>(std::ranges::count_if(health.arcs, [&](const ArcHealth& arc) {
+    const auto voters = std::ranges::count_if(
+        arc.members, [](const auto& member) { return !member.learner && member.votes_old && member.votes_new; });
+    return arc.copies(wanted) == ArcHealth::Copies::all && arc.members.size() == wanted &&
+           static_cast<std::size_t>(voters) + 1 >= wanted;
+  }));
+}
+
+Result<void> check_replicas(const RingLook& look, const ReplicasAsked& asked) {
+  const auto copies = static_cast<std::size_t>(asked.replicas);
+  if (asked.replicas == 1 && look.health.replicas > 1 && !asked.force)
+    return Error{Errc::not_permitted, "with one copy, losing any node loses files: add --force if that is meant"};
+  if (asked.replicas <= look.health.replicas) return {};
+  std::vector<std::uint64_t> disks;
+  std::uint64_t stored = 0, trash = 0;
+  for (const auto& status : look.statuses) {
+    stored += status.disk_used();
+    trash += status.trash_bytes();
+    if (!status.leaving()) disks.push_back(status.disk_used() + status.disk_free());
+  }
+  if (disks.size() < copies)
+    return Error{Errc::not_permitted,
+                 fmt::format("{0} copies need {0} nodes, and {1} answer: add nodes first", copies, disks.size())};
+  stored /= look.health.wanted();
+  stored -= std::min(stored, trash);
+  if (const auto fits = fs::what_fits(std::move(disks), copies); fits < stored)
+    return Error{Errc::disk_full, fmt::format("the ring holds {}, and has room for {} copies of {}: add nodes or disks",
+                                              human(stored), copies, human(fits))};
+  return {};
+}
+
+awaitable<Result<int>> replicas(RingClient& client, ReplicasAsked asked, bool as_json) {
+  CO_TRY(auto look, co_await look_at_ring(client));
+  std::uint64_t number = 0;
+  if (asked.replicas != 0) {
+    CO_TRY_VOID(check_replicas(look, asked));
+    CO_TRY(const auto settings, co_await change_settings(client, [&](wire::RingSettings& wanted) {
+             wanted.set_replicas(static_cast<std::uint32_t>(asked.replicas));
+             return Result<void>();
+           }));
+    number = settings.number();
+  }
+  const auto is_known = [&] {
+    return std::ranges::any_of(look.statuses, [&](const auto& status) { return status.settings() >= number; });
+  };
+  const auto goes_on = [&] {
+    return !asked.no_wait && look.health.replicas == asked.replicas &&
+           count_done(look.health) < look.health.arcs.size();
+  };
+  while (!is_known() || goes_on()) {
+    if (is_known())
+      show_status(fmt::format("{} of {} are done, {} to go; Ctrl-C stops only this command", count_done(look.health),
+                              arcs_text(look.health.arcs.size()), human(look.health.bytes_left())));
+    co_await client.runtime().sleep(kCopiesLookEvery);
+    CO_TRY(look, co_await look_at_ring(client));
+  }
+  show_status("");
+  const auto& health = look.health;
+  if (asked.replicas != 0 && health.replicas != asked.replicas)
+    co_return Error{Errc::stale, fmt::format("somebody has set {} copies meanwhile", health.replicas)};
+  if (as_json)
+    print_json({{"replicas", health.replicas}, {"arcs", health.arcs.size()}, {"arcs_done", count_done(health)}});
+  else
+    fmt::print("the ring is to have {} cop{} of everything; {} of {} are done\n", health.replicas,
+               health.replicas == 1 ? "y" : "ies", count_done(health), arcs_text(health.arcs.size()));
+  co_return kDone;
+}
+}  // namespace
+
+void add_replicas(Program& program) {
+  auto asked = std::make_shared<ReplicasAsked>();
+  const auto sub =
+      add(program,
+          {.name = "replicas",
+           .what = "Shows or changes how many copies the ring has of everything",
+           .example = "chordfs replicas 5",
+           .json = "one object: replicas, arcs, arcs_done"},
+          [asked](const Shared& shared) {
+            return with_client(shared, [&](RingClient& client) { return replicas(client, *asked, shared.json); });
+          });
+  static_assert(kReplicasMax == 7);
+  sub.option("COPIES", asked->replicas, "Odd, because an even number survives no more failures than one less")
+      .one_of({1, 3, 5, 7});
+  sub.flag("--no-wait", asked->no_wait, "End at once; chordfs status shows how far the ring is");
+  sub.flag("--force", asked->force, "Go down to one copy");
+}
+
+}  // namespace chordfs::cli

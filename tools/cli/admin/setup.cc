@@ -1,0 +1,189 @@
+// chordfs setup: makes this machine a node that systemd runs, and its root a member of the ring.
+#include <fmt/format.h>
+#include <unistd.h>
+
+// Else Boost.Process needs Boost.Filesystem.
+#define BOOST_PROCESS_USE_STD_FS
+
+#include <boost/json/parse.hpp>
+#include <boost/process.hpp>
+#include <cstdio>
+#include <filesystem>
+#include <fstream>
+#include <iostream>
+#include <iterator>
+
+#include "proto/base/text/printable.h"
+#include "proto/rpc/endpoint.h"
+#include "proto/rpc/stream/reach.h"
+#include "tools/cli/frame/node_file.h"
+#include "tools/cli/frame/subcommand.h"
+#include "tools/cli/output/text.h"
+
+namespace chordfs::cli {
+
+namespace {
+namespace process = boost::process;
+
+constexpr const char* kUnit = "chordfs-node";
+/// What the node's user runs: with its own keys, wherever root's are.
+const std::vector<std::string> kAsNode = {"runuser", "-u", "chordfs-node", "--",
+                                          "env",     "-u", "CHORDFS_KEYS", "HOME=/var/lib/chordfs-node"};
+
+struct Setup {
+  std::string peers, token, listen, data, file = kNodeFile;
+  std::uint16_t port = 0;  ///< 0: none was given.
+  bool replace = false;
+};
+
+struct Ended {
+  int code = 0;
+  std::string output;
+};
+
+/// What it complains of, the person sees. `input`: secrets are not for the command line, which every user can read.
+Ended run_program(std::vector<std::string> command, const std::string& input = {}) {
+  const auto program = process::search_path(command.front());
+  if (program.empty()) return {kFailed, {}};
+  command.erase(command.begin());
+  process::opstream in;
+  process::ipstream out;
+  process::child child(program, process::args(command), process::std_in<in, process::std_out> out);
+  in << input << '\n' << std::flush;
+  in.pipe().close();
+  Ended ended;
+  ended.output.assign(std::istreambuf_iterator<char>(out), {});
+  child.wait();
+  ended.code = child.exit_code();
+  return ended;
+}
+
+Ended run_as_node(std::vector<std::string> command, const std::string& input = {}) {
+  command.insert(command.begin(), kAsNode.begin(), kAsNode.end());
+  return run_program(std::move(command), input);
+}
+
+int complain(const std::string& what, int code = kFailed) {
+  fmt::print(stderr, "chordfs setup: {}\n", what);
+  return code;
+}
+
+/// How others reach this machine, if nobody has said so.
+std::string own_address(const std::vector<Endpoint>& peers) {
+  if (!peers.empty()) return address_towards(peers.front().host);
+  const auto addresses = own_addresses();
+  return addresses.size() == 1 ? addresses.front() : std::string();
+}
+
+/// Keeps the port of the file unless one was given. Returns why the file must stay as it is; empty if it may change.
+std::string adopt_options(Setup& setup) {
+  constexpr std::uint16_t kPortDefault = 6000;
+  std::ifstream in(setup.file, std::ios::binary);
+  auto options = parse_config(std::string(std::istreambuf_iterator<char>(in), {}));
+  const auto before = parse_endpoint(options["port"]);
+  const auto port = before ? before->port : kPortDefault;
+  if (setup.port == 0) setup.port = port;
+
+  // The packaged file names no address, and setup always writes one.
+  const auto directory = [](const std::string& path) { return (std::filesystem::path(path) / "").lexically_normal(); };
+  const bool is_same =
+      setup.port == port && (setup.data.empty() || directory(setup.data) == directory(options["data"]));
+  if (is_same || setup.replace || options["listen"].empty()) return {};
+  return fmt::format(
+      "{} describes this machine's node already: port {}, data in {}. Another disk needs a chordfs-node of its "
+      "own. To change this one instead, add --replace",
+      setup.file, port, printable(options["data"]));
+}
+
+/// Nothing: the file could not be written. True: it says something else than before.
+std::optional<bool> write_options(const Setup& setup, const std::vector<Endpoint>& peers) {
+  std::ifstream in(setup.file, std::ios::binary);
+  const std::string before(std::istreambuf_iterator<char>(in), {});
+  const auto quoted = [](const std::string& text) { return fmt::format("\"{}\"", text); };
+  auto text = with_option(before, "port", std::to_string(setup.port));
+  text = with_option(std::move(text), "listen", quoted(setup.listen));
+  if (!peers.empty()) text = with_option(std::move(text), "peer", quoted(peers.front().text()));
+  if (!setup.data.empty()) text = with_option(std::move(text), "data", quoted(setup.data));
+  if (text == before) return false;
+  const auto beside = setup.file + ".new";
+  std::ofstream out(beside, std::ios::binary);
+  out << text;
+  out.close();
+  std::error_code failed;
+  if (out) std::filesystem::rename(beside, setup.file, failed);
+  if (!out || failed) return std::nullopt;
+  return true;
+}
+
+/// Root of this machine can use the node's key anyway. With one of his own he need not pretend to be the node's user,
+/// be it to mount or to invite the next machine.
+void make_root_a_member(const std::string& node) {
+  const auto invited = run_as_node({"chordfs", "invite", "node", "--json", "--via", node});
+  boost::system::error_code wrong;
+  const auto token = boost::json::parse(invited.output, wrong);
+  if (invited.code == kDone && !wrong &&
+      run_program({"chordfs", "join", node, "-"}, std::string(token.at("token").as_string())).code == kDone)
+    return;
+  fmt::print("root has no key of the ring yet: chordfs invite --help\n");
+}
+
+int run(Setup setup) {
+  const auto peers = setup.peers.empty() ? Result<std::vector<Endpoint>>() : parse_endpoints(setup.peers);
+  if (!peers) return complain(peers.error().context, kWrongUsage);
+  if (setup.data.find_first_of("\"\\\n") != std::string::npos || (!setup.data.empty() && setup.data.front() != '/'))
+    return complain("--data is a path from / on, without quotes and backslashes", kWrongUsage);
+  if (geteuid() != 0) return complain("only root can set up a service: sudo chordfs setup …");
+  if (!std::filesystem::exists(setup.file))
+    return complain(setup.file + " is not there: it comes with the Debian package of ChordFS, as the service does");
+  if (const auto why = adopt_options(setup); !why.empty()) return complain(why);
+  if (setup.listen.empty()) setup.listen = own_address(*peers);
+  if (setup.listen.empty())
+    return complain(fmt::format("say with --listen at which address other machines reach this one: {}",
+                                fmt::join(own_addresses(), ", ")),
+                    kWrongUsage);
+  if (setup.token == "-") std::getline(std::cin, setup.token);
+  if (!setup.token.empty())
+    if (const auto joined = run_as_node({"chordfs", "join", setup.peers, "-"}, setup.token); joined.code != kDone)
+      return joined.code;
+  if (!setup.data.empty() &&
+      run_program({"install", "-d", "-o", kUnit, "-g", kUnit, "-m", "700", setup.data}).code != kDone)
+    return complain(setup.data + " cannot be given to the user " + kUnit);
+
+  const auto changed = write_options(setup, *peers);
+  if (!changed) return complain(setup.file + " cannot be written");
+  const auto node = Endpoint{setup.listen, setup.port}.text();
+  const bool ran = run_program({"systemctl", "is-active", kUnit}).code == kDone;
+  if (run_program({"systemctl", "enable", "--now", kUnit}).code != kDone)
+    return complain(fmt::format("the node does not serve; why, says: journalctl -u {} -n 20", kUnit));
+  if (ran && *changed) {
+    fmt::print("the node runs on as it was started. When `chordfs can-stop {}` says yes: systemctl restart {}\n", node,
+               kUnit);
+    return kDone;
+  }
+  make_root_a_member(node);
+  fmt::print("{} serves, and will after each boot. Its options: {}\n", node, setup.file);
+  return kDone;
+}
+}  // namespace
+
+void add_setup(Program& program) {
+  auto setup = std::make_shared<Setup>();
+  const auto sub = add(program,
+                       {.name = "setup",
+                        .what = "Makes this machine a node of a ring, or of a new one, from now on and after each boot",
+                        .example = "chordfs setup 10.0.0.7:6000 TOKEN",
+                        .json = {}},
+                       [setup](const Shared&) { return run(*setup); });
+  sub.option("PEER", setup->peers, "A node of the ring to join: HOST:PORT[,...]; without it a new ring begins");
+  sub.option("TOKEN", setup->token, "What `chordfs invite node` printed; -: it is read from standard input");
+  sub.option("--listen", setup->listen, "This machine's address for the others (default: the one that PEER sees)")
+      .value_name("ADDR");
+  sub.option("--port", setup->port, "Where the node listens (default: 6000)").between(1, 65535);
+  sub.option("--data", setup->data, "Where it keeps its part of the files (default: below /var/lib/chordfs-node)")
+      .value_name("DIR");
+  sub.flag("--replace", setup->replace, "Give a node that is set up already another port or data directory");
+  sub.option("--config", setup->file, "The file of the node's options (default: /etc/chordfs/node.toml)")
+      .value_name("FILE");
+}
+
+}  // namespace chordfs::cli

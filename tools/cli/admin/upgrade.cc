@@ -1,0 +1,124 @@
+#include <fmt/format.h>
+
+#include <set>
+
+#include "proto/rpc/endpoint.h"
+#include "proto/wire/limits.h"
+#include "tools/cli/frame/session.h"
+#include "tools/cli/output/progress.h"
+#include "tools/cli/output/text.h"
+#include "tools/cli/reports/nodes.h"
+
+namespace chordfs::cli {
+
+namespace {
+constexpr Duration kUpgradePollEvery = 200ms;
+/// A node takes its time over writing what it keeps.
+constexpr Duration kUpgradeTimeout = 10s;
+constexpr std::uint32_t kWantedLevel = kLevelCurrent;
+
+using UpgradeStep = wire::UpgradeRequest::Step;
+
+awaitable<Result<wire::UpgradeProgress>> ask_upgrade(RingClient& client, Endpoint node, UpgradeStep step) {
+  Request request;
+  request.header.mutable_upgrade()->set_step(step);
+  request.header.mutable_upgrade()->set_level(kWantedLevel);
+  auto reply = answered(co_await client.call(node, std::move(request), kUpgradeTimeout));
+  if (!reply) co_return Error{reply.code(), fmt::format("{}: {}", node.text(), reply.error().context)};
+  co_return std::move(*reply->header.mutable_upgrade());
+}
+
+/// Members of arcs that their leaders do not hear.
+std::set<std::string> silent_nodes(const std::vector<wire::Status>& statuses) {
+  std::set<std::string> silent;
+  for (const auto& status : statuses)
+    for (const auto& arc : status.arcs())
+      for (const auto& member : arc.members())
+        if (!member.live()) silent.insert(endpoint_of(member.peer()).text());
+  return silent;
+}
+
+/// What keeps the ring from being upgraded, a line each; and how many arcs are still to be raised.
+struct Obstacles {
+  std::set<std::string> lines;
+  std::uint32_t arcs_left = 0;
+  bool all_refuse = true;  ///< Every node refuses older programs already.
+};
+
+awaitable<Result<Obstacles>> find_obstacles(RingClient& client, const std::vector<wire::Status>& statuses) {
+  Obstacles found;
+  for (const auto& node : silent_nodes(statuses))
+    found.lines.insert(node + " does not answer: start it with this version, or wait until others have its copies");
+  for (const auto& status : statuses) {
+    const auto at = endpoint_of(status.peer());
+    const auto progress = co_await ask_upgrade(client, at, wire::UpgradeRequest::LOOK);
+    if (progress.code() == Errc::bad_message || (progress && progress->level_max() < kWantedLevel)) {
+      found.lines.insert(fmt::format("{} runs chordfs-node {}: restart it with version {}", at.text(),
+                                     printable(status.version()), CHORDFS_VERSION));
+      continue;
+    }
+    CO_TRY_VOID(progress);
+    found.arcs_left += progress->arcs_left();
+    found.all_refuse = found.all_refuse && progress->level() >= kWantedLevel;
+
+    for (const auto& program : progress->old_programs())
+      if (!program.starts_with("chordfs-node ")) found.lines.insert(printable(program) + ": start it anew");
+  }
+  co_return found;
+}
+
+awaitable<Result<void>> raise(RingClient& client, const std::vector<wire::Status>& statuses) {
+  // Only when all nodes refuse older programs may the first arc's log hold what those do not know.
+  for (const auto& status : statuses)
+    CO_TRY_VOID(co_await ask_upgrade(client, endpoint_of(status.peer()), wire::UpgradeRequest::PREPARE));
+  for (;;) {
+    std::uint32_t left = 0;
+    for (const auto& status : statuses) {
+      CO_TRY(const auto progress,
+             co_await ask_upgrade(client, endpoint_of(status.peer()), wire::UpgradeRequest::BEGIN));
+      left += progress.arcs_left();
+    }
+    show_status(left == 0 ? "" : fmt::format("{} copies of arcs are left", left));
+    if (left == 0) co_return Result<void>();
+    co_await client.runtime().sleep(kUpgradePollEvery);
+  }
+}
+
+awaitable<Result<int>> upgrade(RingClient& client, bool check) {
+  CO_TRY(const auto statuses, co_await client.walk(false));
+  CO_TRY(const auto found, co_await find_obstacles(client, statuses));
+  if (!found.lines.empty()) {
+    fmt::print("the ring stays as it is, because not all of it runs version {} yet:\n", CHORDFS_VERSION);
+    for (const auto& obstacle : found.lines) fmt::print("  {}\n", obstacle);
+    co_return kFailed;
+  }
+  if (found.arcs_left == 0 && found.all_refuse) {
+    fmt::print("nothing is to be done: the ring uses all of version {}\n", CHORDFS_VERSION);
+    co_return kDone;
+  }
+  if (check) {
+    fmt::print("all nodes and mounts run version {}: chordfs upgrade lets the ring use all of it\n", CHORDFS_VERSION);
+    co_return kDone;
+  }
+  auto raised = co_await raise(client, statuses);
+  show_status("");
+  CO_TRY_VOID(std::move(raised));
+  fmt::print("the ring uses all of version {}; older programs are refused from now on\n", CHORDFS_VERSION);
+  co_return kDone;
+}
+}  // namespace
+
+void add_upgrade(Program& program) {
+  auto check = std::make_shared<bool>(false);
+  const auto sub = add(program,
+                       {.name = "upgrade",
+                        .what = "Lets a ring use what is new, once all nodes and mounts run this version",
+                        .example = "chordfs upgrade --via 6000",
+                        .json = ""},
+                       [check](const Shared& shared) {
+                         return with_client(shared, [&](RingClient& client) { return upgrade(client, *check); });
+                       });
+  sub.flag("--check", *check, "Only say what is in the way; exit code 0: nothing is");
+}
+
+}  // namespace chordfs::cli

@@ -1,0 +1,96 @@
+#include "tools/cli/frame/subcommand.h"
+
+#include <fmt/format.h>
+
+#include "tools/cli/frame/suggestion.h"
+#include "tools/cli/output/text.h"
+
+namespace chordfs::cli {
+
+namespace {
+constexpr const char* kExitCodes =
+    "Exit codes: 0 done; 1 failed or interrupted; 2 wrong command line; 3 no node answered.";
+}  // namespace
+
+Program::Program()
+    : command_line("chordfs",
+                   "Looks at a ChordFS ring, and reads and writes its files without a mount.\n"
+                   "  chordfs ring --via 6000\n"
+                   "  chordfs put report.pdf /\n"
+                   "  chordfs locate /report.pdf --trace") {
+  command_line.set_footer(std::string("\nEach says more with --help: chordfs put --help\n") + kExitCodes);
+  command_line.add_version_flag();
+  command_line.on_unknown_subcommand([this](const std::string& word) {
+    const auto meant = likeliest(word, command_line.subcommands());
+    return fmt::format("chordfs: there is no command {}{}", printable(word),
+                       meant ? fmt::format(": did you mean chordfs {}?", *meant) : " (see chordfs --help)");
+  });
+}
+
+Arguments add(Program& program, const Description& description, std::function<int(const Shared&)> run) {
+  std::string footer = "\nFor example:  " + description.example + "\n";
+  if (!description.json.empty()) footer += "--json prints " + description.json + "\n";
+  auto chosen = [&program, run = std::move(run), name = description.name] {
+    program.shared.name = name;
+    program.chosen = [&program, run] { return run(program.shared); };
+  };
+  const auto sub =
+      program.command_line.add_subcommand(description.name, description.what, footer + kExitCodes, std::move(chosen));
+  sub.option("--via", program.shared.via,
+             "Node(s) to ask, PORT or HOST:PORT[,...] (default: $CHORDFS_VIA, that of `chordfs setup`, 6000)")
+      .value_name("PEER");
+  sub.flag("--plain", program.shared.plain, "The ring has no keys, though this user has a key of another one");
+  if (!description.json.empty()) sub.flag("--json", program.shared.json, "Print JSON, for programs");
+  return sub;
+}
+
+void add_limit(Arguments subcommand, std::uint64_t& limit) {
+  subcommand.option("--limit", limit, "No more than so many bytes a second: 500000, 20K, 5M")
+      .value_name("RATE")
+      .in_bytes();
+}
+
+int wrong_usage(const Shared& shared, const std::string& what) {
+  fmt::print(stderr, "chordfs {0}: {1} (see chordfs {0} --help)\n", shared.name, printable(what));
+  return kWrongUsage;
+}
+
+void add_all(Program& program) {
+  add_ring(program);
+  add_status(program);
+  add_watch(program);
+  add_top(program);
+  add_doctor(program);
+  add_explain(program);
+  add_fingers(program);
+  add_files(program);
+  add_locate(program);
+  add_verify(program);
+  add_can_stop(program);
+  add_leave(program);
+  add_forget(program);
+  add_recover(program);
+  add_upgrade(program);
+  add_invite(program);
+  add_join(program);
+  add_setup(program);
+  add_keys(program);
+  add_revoke(program);
+  add_secure(program);
+  add_ls(program);
+  add_cat(program);
+  add_put(program);
+  add_get(program);
+  add_mkdir(program);
+  add_mv(program);
+  add_rm(program);
+  add_trash(program);
+  add_restore(program);
+  add_keep_deleted(program);
+  add_snapshot(program);
+  add_du(program);
+  add_quota(program);
+  add_replicas(program);
+}
+
+}  // namespace chordfs::cli

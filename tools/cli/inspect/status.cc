@@ -1,0 +1,119 @@
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <cstdio>
+
+#include "tools/cli/frame/session.h"
+#include "tools/cli/output/screen.h"
+#include "tools/cli/output/text.h"
+#include "tools/cli/reports/health.h"
+
+namespace chordfs::cli {
+
+namespace {
+constexpr Duration kLookEvery = 1s;
+
+int exit_code_of(const Health& health) {
+  return health.well() ? kDone : kFailed;
+}
+
+int show(const Health& health, const Filling& filling, bool as_json) {
+  if (as_json)
+    print_json(to_json(health, filling));
+  else
+    fmt::print("{}", text_of(health, filling));
+  return exit_code_of(health);
+}
+
+/// One look; a second one where something is being copied, because only two tell how fast.
+awaitable<Result<int>> show_once(RingClient& client, bool as_json) {
+  Filling filling;
+  CO_TRY(auto health, co_await look_at_health(client));
+  filling.left(health.bytes_left(), client.runtime().now());
+  if (health.bytes_left() > 0) {
+    co_await client.runtime().sleep(kLookEvery);
+    CO_TRY(health, co_await look_at_health(client));
+    filling.left(health.bytes_left(), client.runtime().now());
+  }
+  co_return show(health, filling, as_json);
+}
+
+/// Until all copies are there, however long that takes.
+awaitable<Result<int>> wait_until_well(RingClient& client, bool as_json) {
+  for (;; co_await client.runtime().sleep(kLookEvery)) {
+    const auto health = co_await look_at_health(client);
+    if (health && health->well()) co_return show(*health, {}, as_json);
+    if (health.code() == Errc::not_permitted || health.code() == Errc::cancelled) co_return health.error();
+  }
+}
+
+awaitable<Result<int>> watch_on_screen(RingClient& client) {
+  Screen screen;
+  Filling filling;
+  for (;;) {
+    auto health = co_await look_at_health(client);
+    if (health) filling.left(health->bytes_left(), client.runtime().now());
+    screen.show(health ? text_of(*health, filling) + "\nq: quit\n"
+                       : fmt::format("nobody answers: {}\n", health.error().text()));
+    if (co_await screen.quit_within(client.runtime(), kLookEvery))
+      co_return health ? exit_code_of(*health) : kNotReachable;
+  }
+}
+
+/// Time that passes is no news.
+std::string news_of(Health health, const Filling& filling) {
+  for (auto& node : health.nodes) node.silent_for.reset();
+  return text_of(health, filling);
+}
+
+/// What has changed since the last time, whole.
+awaitable<Result<int>> watch_in_lines(RingClient& client, bool as_json) {
+  Filling filling;
+  std::string last;
+  for (bool first = true;; first = false) {
+    auto health = co_await look_at_health(client);
+    if (!health && first) co_return health.error();
+    if (health) filling.left(health->bytes_left(), client.runtime().now());
+    const auto nobody = health ? "" : fmt::format("nobody answers: {}\n", health.error().text());
+    auto news = health ? news_of(*health, filling) : nobody;
+    if (health && as_json && news != last)
+      print_json(to_json(*health, filling));
+    else if (!as_json && news != last)
+      fmt::print("{}  {}", date(client.runtime().wall_now()), health ? text_of(*health, filling) : nobody);
+    std::fflush(stdout);
+    last = std::move(news);
+    co_await client.runtime().sleep(kLookEvery);
+  }
+}
+}  // namespace
+
+void add_status(Program& program) {
+  auto watch = std::make_shared<bool>(false), wait = std::make_shared<bool>(false);
+  const auto sub =
+      add(program,
+          {.name = "status",
+           .what = "Shows whether all copies are there, and what may be lost",
+           .example = "chordfs status --via 6000",
+           .json = "one object: ring, replicas, durability (full, relaxed), nodes[node, endpoint, state (up, suspect, "
+                   "down), leaving, zone, answers (bool),\n"
+                   "silent_for (seconds, or null), full (bool: its disk), host],\n"
+                   "lost[node, endpoint, silent_for, fenced (bool)] (others have their copies; see chordfs forget),\n"
+                   "arcs, copies_wanted, arcs_all, arcs_majority, arcs_no_majority,\n"
+                   "arcs_choosing (a leader; they have a majority), arcs_surplus (more copies than wanted),\n"
+                   "learners, bytes_left, bytes_per_second, seconds_left, can_lose, notes[],\n"
+                   "hosts[name, nodes, can_lose (bool)], zones[the same]; with --watch a line at "
+                   "first and after each change.\n"
+                   "Ends with 1 also if a copy or a node is missing"},
+          [watch, wait](const Shared& shared) {
+            return with_client(shared, [&](RingClient& client) {
+              if (*wait) return wait_until_well(client, shared.json);
+              if (!*watch) return show_once(client, shared.json);
+              return !shared.json && isatty(STDOUT_FILENO) == 1 ? watch_on_screen(client)
+                                                                : watch_in_lines(client, shared.json);
+            });
+          });
+  const auto forever = sub.flag("--watch", *watch, "Look again every second, until q or Ctrl-C");
+  sub.flag("--wait", *wait, "Say nothing until all copies are there").excludes(forever);
+}
+
+}  // namespace chordfs::cli

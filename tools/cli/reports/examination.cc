@@ -1,0 +1,166 @@
+#include "tools/cli/reports/examination.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <map>
+#include <utility>
+
+#include "proto/base/recent_times.h"
+#include "proto/overview/domains.h"
+#include "proto/rpc/endpoint.h"
+#include "proto/wire/work.h"
+#include "tools/cli/output/text.h"
+
+namespace chordfs::cli {
+
+namespace {
+/// A node gives half of its descriptors to connections, and a quarter to tables.
+constexpr std::uint64_t kOpenFilesMin = 4096;
+constexpr std::uint64_t kFreeOneIn = 10;
+/// Much longer than the nodes are asked one after another.
+constexpr std::chrono::nanoseconds kClockApart = 5s;
+/// The oldest Linux that is supported.
+constexpr std::pair kKernelMin{5, 10};
+
+std::string name_of_node(const wire::Status& status) {
+  return printable(endpoint_of(status.peer()).text());
+}
+
+Duration sync_time(const wire::Status& status) {
+  return wire::mean(1, status.work().recent_sync_microseconds());
+}
+
+void look_at_disks(const std::vector<wire::Status>& statuses, std::vector<Symptom>& found) {
+  std::vector<Duration> times;
+  for (const auto& status : statuses)
+    if (const auto time = sync_time(status); time > Duration()) times.push_back(time);
+  std::ranges::sort(times);
+  const auto usual = times.empty() ? Duration() : times[(times.size() - 1) / 2];
+  const auto before = found.size();
+  for (const auto& status : statuses) {
+    const auto time = sync_time(status);
+    if (is_slow_disk(time, usual))
+      found.push_back({false,
+                       fmt::format("{}: its disk takes {:.0f} ms for a sync, the others {:.1f} ms",
+                                   name_of_node(status), milliseconds(time), milliseconds(usual)),
+                       "on that machine: dmesg, and smartctl -a for the disk; everybody's changes may wait for it"});
+    if (status.disk_total() > 0 && status.disk_free() < status.disk_total() / kFreeOneIn)
+      found.push_back({false,
+                       fmt::format("{}: {} of {} are free on its disk", name_of_node(status), human(status.disk_free()),
+                                   human(status.disk_total())),
+                       "delete files, or let another node join: chordfs invite node"});
+  }
+  if (found.size() == before) found.push_back({true, "disks have room, and none is much slower than the others", {}});
+}
+
+void look_at_versions(const std::vector<wire::Status>& statuses, std::vector<Symptom>& found) {
+  std::map<std::string, std::string> nodes;
+  for (const auto& status : statuses)
+    nodes[status.version()] += (nodes[status.version()].empty() ? "" : ", ") + name_of_node(status);
+  if (nodes.size() <= 1) return found.push_back({true, "all nodes run the same version", {}});
+  std::string what;
+  for (const auto& [version, names] : nodes)
+    what += fmt::format("{}{}: {}", what.empty() ? "" : "; ", printable(version), names);
+  found.push_back({false, "nodes run different versions: " + what, "upgrade the older ones, then: chordfs upgrade"});
+}
+
+void look_at_clocks(const std::vector<wire::Status>& statuses, std::vector<Symptom>& found) {
+  std::vector<std::int64_t> clocks;
+  for (const auto& status : statuses)
+    if (status.clock() != 0) clocks.push_back(status.clock());
+  if (clocks.size() < 2) return;
+  std::ranges::sort(clocks);
+  const auto usual = clocks[(clocks.size() - 1) / 2];
+  const auto before = found.size();
+  for (const auto& status : statuses) {
+    const std::chrono::nanoseconds ahead(status.clock() == 0 ? 0 : status.clock() - usual);
+    if (std::chrono::abs(ahead) < kClockApart) continue;
+    found.push_back({false,
+                     fmt::format("{}: its clock is {} {} the others'", name_of_node(status),
+                                 human(std::chrono::duration_cast<Duration>(std::chrono::abs(ahead))),
+                                 ahead.count() > 0 ? "ahead of" : "behind"),
+                     "on that machine: timedatectl set-ntp true"});
+  }
+  if (found.size() == before) found.push_back({true, "the nodes' clocks agree", {}});
+}
+
+/// Others cannot reach a node that they know by an address which means themselves.
+void look_at_addresses(const std::vector<wire::Status>& statuses, std::vector<Symptom>& found) {
+  const auto is_local = [](const wire::Status& status) {
+    const auto host = endpoint_of(status.peer()).host;
+    return host == "localhost" || host.starts_with("127.") || host == "::1";
+  };
+  const auto local = std::ranges::count_if(statuses, is_local);
+  if (local == 0 || local == std::ssize(statuses)) return;
+  for (const auto& status : statuses)
+    if (is_local(status))
+      found.push_back({false, name_of_node(status) + ": only its own machine reaches it there",
+                       "start it with --listen and its machine's address"});
+}
+
+void look_at_limits(const std::vector<wire::Status>& statuses, std::vector<Symptom>& found) {
+  const auto before = found.size();
+  for (const auto& status : statuses)
+    if (status.open_files_max() != 0 && status.open_files_max() < kOpenFilesMin)
+      found.push_back(
+          {false,
+           fmt::format("{}: it may open only {} files and connections", name_of_node(status), status.open_files_max()),
+           "start it after ulimit -n 1048576, or with LimitNOFILE=1048576 in its unit"});
+  if (found.size() == before) found.push_back({true, "the nodes may open enough files", {}});
+}
+}  // namespace
+
+Symptom examine(wire::Admission admission) {
+  if (admission == wire::EVERYBODY)
+    return {false, "the ring has no keys: whoever reaches a node may read and delete everything", "chordfs secure"};
+  if (admission == wire::PLAIN_TOO)
+    return {false, "programs without a key are still let in", "once all machines have joined: chordfs secure --close"};
+  return {true, "only those with a key are let in", {}};
+}
+
+std::vector<Symptom> examine(const RingLook& look) {
+  std::vector<Symptom> found;
+  const auto nodes = look.statuses.size();
+  if (look.health.well())
+    found.push_back({true,
+                     fmt::format("{} node{} answer{}, and all copies are there", nodes, nodes == 1 ? "" : "s",
+                                 nodes == 1 ? "s" : ""),
+                     {}});
+  else
+    found.push_back({false, "a node or a copy is missing", "chordfs status says what follows from it"});
+  // With fewer than three domains no placement could survive the loss of one.
+  for (const auto& verdict : verdicts_on_domains(look.health)) {
+    const bool fine = verdict.any_may_be_lost || verdict.domains < 3 || look.health.replicas < 3;
+    found.push_back({fine, verdict.text, fine ? "" : "copies may still be moving: chordfs status --watch"});
+  }
+  look_at_disks(look.statuses, found);
+  look_at_versions(look.statuses, found);
+  look_at_addresses(look.statuses, found);
+  look_at_limits(look.statuses, found);
+  look_at_clocks(look.statuses, found);
+  return found;
+}
+
+std::vector<Symptom> examine(const Machine& machine) {
+  std::vector<Symptom> found;
+  std::pair version{0, 0};
+  std::sscanf(machine.kernel.c_str(), "%d.%d", &version.first, &version.second);
+  if (version < kKernelMin)
+    found.push_back({false, "this machine's Linux " + printable(machine.kernel) + " is older than 5.10",
+                     "mounts may not work here: upgrade it"});
+  if (!machine.has_fuse)
+    found.push_back({false, "this machine has no /dev/fuse that you may open: nothing can be mounted here",
+                     "modprobe fuse; in a container: run it with --device /dev/fuse"});
+  if (!machine.can_unmount && !machine.is_root)
+    found.push_back({false, "fusermount3 is missing: only root can mount here", "apt install fuse3"});
+  for (const auto& host : machine.unknown_hosts)
+    found.push_back(
+        {false, fmt::format("this machine knows no address of the node {}, or no way to it", printable(host)),
+         fmt::format("getent hosts {}; if that says nothing, add it to DNS or /etc/hosts", printable(host))});
+  if (found.empty()) found.push_back({true, "this machine finds all nodes by their names, and can mount", {}});
+  return found;
+}
+
+}  // namespace chordfs::cli

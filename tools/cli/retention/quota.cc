@@ -1,0 +1,175 @@
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+
+#include "fuse/fs/data/quotas.h"
+#include "proto/base/at_once.h"
+#include "proto/base/text/utf8.h"
+#include "tools/cli/frame/paths.h"
+#include "tools/cli/frame/session.h"
+#include "tools/cli/frame/tree.h"
+#include "tools/cli/frame/where.h"
+#include "tools/cli/output/progress.h"
+#include "tools/cli/output/text.h"
+#include "tools/cli/retention/sums.h"
+
+namespace chordfs::cli {
+
+namespace {
+constexpr Duration kWalkLookEvery = 500ms;
+/// After so long every mount that is at work has heard of a new limit.
+constexpr Duration kInForceAfter = fs::kWayKnownFor + 300ms;
+constexpr std::size_t kQuotasAskedAtOnce = 16;
+
+struct QuotaAsked {
+  std::string action, path;
+  std::optional<std::int64_t> bytes, files;
+};
+
+struct QuotaLine {
+  std::string path;
+  wire::Amount limit, used;
+};
+
+awaitable<Result<QuotaLine>> read_quota(FileSystem& files, Ino dir) {
+  CO_TRY(const auto answer, co_await read_sum(files.client(), dir));
+  const auto path = co_await known_path(files, dir);
+  co_return QuotaLine{path.value_or(fmt::format("inode {:x}", dir)), answer.inode().attr().quota(), answer.sum()};
+}
+
+void print_quotas(const std::vector<QuotaLine>& lines, bool as_json) {
+  const auto or_null = [](std::int64_t limit) { return limit == 0 ? boost::json::value() : boost::json::value(limit); };
+  boost::json::array quotas;
+  if (!as_json && lines.empty()) fmt::print("no quota is set\n");
+  if (!as_json && !lines.empty()) fmt::print("{:>10} {:>10} {:>10} {:>10}  PATH\n", "USED", "SIZE", "FILES", "OF");
+  for (const auto& [path, limit, used] : lines) {
+    if (as_json)
+      quotas.push_back(boost::json::object{{"path", utf8(path)},
+                                           {"bytes", used.bytes()},
+                                           {"bytes_max", or_null(limit.bytes())},
+                                           {"files", used.files()},
+                                           {"files_max", or_null(limit.files())}});
+    else
+      fmt::print("{:>10} {:>10} {:>10} {:>10}  {}{}\n", human(bytes_of(used)),
+                 limit.bytes() == 0 ? "-" : human(bytes_of(limit)), used.files(),
+                 limit.files() == 0 ? "-" : std::to_string(limit.files()), shown(path),
+                 fits(used, limit, limit) ? "" : "  (over its quota)");
+  }
+  if (as_json) print_json({{"quotas", std::move(quotas)}});
+}
+
+awaitable<Result<std::vector<Ino>>> directories_with_quotas(Client& client) {
+  wire::Query query;
+  query.mutable_list_quotas();
+  CO_TRY(auto pages, co_await ask_all_arcs(client, query));
+  std::vector<Ino> dirs;
+  for (ArcNumber arc = 0; arc < pages.size(); ++arc)
+    for (auto& page = pages[arc]; !page.quotas().empty();) {
+      dirs.insert(dirs.end(), page.quotas().begin(), page.quotas().end());
+      if (page.end()) break;
+      query.mutable_list_quotas()->set_after(dirs.back());
+      CO_TRY(page, co_await client.query(arc, query));
+    }
+  co_return dirs;
+}
+
+awaitable<Result<int>> list_quotas(FileSystem& files, std::string below, bool as_json) {
+  CO_TRY(const auto top, co_await resolve_directory(files, below));
+  const auto prefix = joined((co_await known_path(files, top.ino())).value_or(below), "");
+  CO_TRY_VOID(co_await settle_sums(files.client()));
+  CO_TRY(const auto dirs, co_await directories_with_quotas(files.client()));
+  std::vector<QuotaLine> lines;
+  CO_TRY_VOID(co_await at_once(files.client().runtime(), dirs.size(), kQuotasAskedAtOnce,
+                               [&](std::size_t i) -> awaitable<Result<void>> {
+                                 auto line = co_await read_quota(files, dirs[i]);
+                                 // A directory keeps its quota in the trash.
+                                 if (line.code() == Errc::not_found || line.code() == Errc::bad_handle)
+                                   co_return Result<void>();
+                                 if (!line) co_return line.error();
+                                 if (joined(line->path, "").starts_with(prefix)) lines.push_back(*std::move(line));
+                                 co_return Result<void>();
+                               }));
+  std::ranges::sort(lines, {}, &QuotaLine::path);
+  print_quotas(lines, as_json);
+  co_return kDone;
+}
+
+/// Mounts look for quotas from now on, and the sums that their grants rest on are whole.
+awaitable<Result<void>> prepare_for_quota(RingClient& client) {
+  CO_TRY_VOID(co_await change_settings(client, [](wire::RingSettings& settings) {
+    settings.set_quotas(true);
+    return Result<void>();
+  }));
+  for (;;) {
+    CO_TRY(const auto left, co_await count_unwalked(client));
+    show_status(left == 0 ? ""
+                          : fmt::format("files from before the upgrade are being counted: {} arcs are left", left));
+    if (left == 0) co_return co_await settle_sums(client);
+    co_await client.runtime().sleep(kWalkLookEvery);
+  }
+}
+
+awaitable<Result<int>> change_quota(FileSystem& files, QuotaAsked asked, bool as_json) {
+  auto& client = dynamic_cast<RingClient&>(files.client());
+  CO_TRY(const auto dir, co_await resolve_directory(files, asked.path));
+  wire::Amount limit;
+  if (asked.action == "set") {
+    limit.set_bytes(asked.bytes.value_or(dir.quota().bytes()));
+    limit.set_files(asked.files.value_or(dir.quota().files()));
+    CO_TRY_VOID(co_await prepare_for_quota(client));
+  } else if (!dir.has_quota()) {
+    co_return Error{Errc::not_found, printable(asked.path) + ": it has no quota: see chordfs quota ls"};
+  }
+  const bool limits = !is_zero(limit);
+  if (auto done = co_await set_quota(client, dir.ino(), limit); !done) co_return about(asked.path, done.error());
+  std::vector<QuotaLine> lines;
+  if (limits) {
+    co_await client.runtime().sleep(kInForceAfter);
+    CO_TRY_VOID(co_await settle_sums(client));
+    CO_TRY(lines.emplace_back(), co_await read_quota(files, dir.ino()));
+  }
+  if (limits || as_json)
+    print_quotas(lines, as_json);
+  else
+    fmt::print("{} has no quota now\n", shown(asked.path));
+  co_return kDone;
+}
+
+int quota(QuotaAsked asked, Shared shared) {
+  if ((asked.action == "set") != (asked.bytes || asked.files))
+    return wrong_usage(shared, "set takes --size, --files or both, and nothing else takes them");
+  if (asked.action != "ls" && asked.path.empty()) return wrong_usage(shared, "name a directory");
+  asked.path = asked.path.empty() ? "/" : path_of(asked.path, shared);
+  return with_files(shared, asked.action == "ls" ? Opens::nothing : Opens::files, [&](FileSystem& files, Undo&) {
+    return asked.action == "ls" ? list_quotas(files, asked.path, shared.json) : change_quota(files, asked, shared.json);
+  });
+}
+}  // namespace
+
+void add_quota(Program& program) {
+  auto asked = std::make_shared<QuotaAsked>();
+  const auto sub =
+      add(program,
+          {.name = "quota",
+           .what = "Limits how much may lie below a directory",
+           .example = "chordfs quota set /mnt/dht/projects --size 500G --files 1M",
+           .json = "one object: quotas[path, bytes, bytes_max, files, files_max]; null where there is no limit"},
+          [asked](const Shared& shared) { return quota(*asked, shared); });
+  sub.option("ACTION", asked->action, "set: a quota; ls: those at and below PATH; rm: the quota, not the files")
+      .required()
+      .one_of({"set", "ls", "rm"});
+  sub.option("PATH", asked->path, "A directory");
+  constexpr auto kLimitMax = std::int64_t{1} << 62;
+  sub.option("--size", asked->bytes, "Of all files, one copy: 500G, 2T (powers of 1024); 0: no limit")
+      .value_name("SIZE")
+      .in_bytes()
+      .at_most(kLimitMax);
+  sub.option("--files", asked->files, "Files, directories and links: 5000, 200k, 1M (powers of 1000); 0: no limit")
+      .value_name("COUNT")
+      .in_thousands()
+      .at_most(kLimitMax);
+}
+
+}  // namespace chordfs::cli

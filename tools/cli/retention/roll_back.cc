@@ -1,0 +1,215 @@
+#include "tools/cli/retention/roll_back.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <set>
+#include <vector>
+
+#include "proto/base/at_once.h"
+#include "proto/wire/posix/amount.h"
+#include "tools/cli/frame/local_file.h"
+#include "tools/cli/frame/tree.h"
+#include "tools/cli/output/progress.h"
+#include "tools/cli/retention/sums.h"
+
+namespace chordfs::cli {
+
+namespace {
+constexpr std::size_t kCopiedAtOnce = 16;
+
+class RollBack {
+ public:
+  RollBack(FileSystem& files, Undo& undo, RollBackPlan plan) : files_(files), undo_(undo), plan_(std::move(plan)) {}
+
+  /// `top`: where the first directory is made, if it does not exist.
+  awaitable<Result<RolledBack>> run(EntryPlace top) {
+    undo_.add("remove unfinished copies (.chordfs-restore-*)",
+              [unfinished = unfinished_](FileSystem& files) { return remove_unfinished(files, unfinished); });
+    CO_TRY_VOID(co_await lift_quotas());
+    for (const auto& dir : plan_.directories) CO_TRY_VOID(co_await remove_from(dir));
+    for (auto& dir : plan_.directories) {
+      if (dir.today.ino() == 0) {
+        const bool is_top = &dir == &plan_.directories.front();
+        auto made =
+            co_await make(dir.then, is_top ? top : EntryPlace{plan_.directories[dir.parent].today.ino(), dir.name});
+        if (!made) co_return about(dir.path, made.error());
+        dir.today = *std::move(made);
+      }
+      CO_TRY_VOID(co_await copy_into(dir));
+    }
+
+    for (const auto& [ino, flags] : flags_) {
+      SetAttributes set;
+      set.flags = flags;
+      CO_TRY_VOID(co_await files_.set_attributes(ino, set));
+    }
+    // Last, because each name that comes or goes moves a directory's time, and a flag may forbid it.
+    for (const auto& dir : plan_.directories) {
+      auto done = co_await adorn(dir.then, dir.today.ino());
+      if (done && dir.changes_quota) done = co_await set_quota(files_.client(), dir.today.ino(), dir.then.quota());
+      if (!done) co_return about(dir.path, done.error());
+    }
+    show_status("");
+    counts_.unchanged = plan_.unchanged;
+    co_return counts_;
+  }
+
+ private:
+  using Directory = RollBackPlan::Directory;
+  using Unfinished = std::shared_ptr<std::set<fs::EntryPlace>>;
+
+  static awaitable<Result<void>> remove_unfinished(FileSystem& files, Unfinished unfinished) {
+    for (const auto& place : *unfinished) CO_TRY_VOID(co_await remove_all(files, {place.dir, place.name}, place.name));
+    co_return Result<void>();
+  }
+
+  /// A quota of today that is to change must not stop the copying.
+  awaitable<Result<void>> lift_quotas() {
+    if (std::ranges::none_of(plan_.directories, &Directory::changes_quota)) co_return Result<void>();
+    // This changes nothing, and fails if this user may not set quotas.
+    const auto& top = plan_.directories.front();
+    if (auto may = co_await set_quota(files_.client(), top.today.ino(), top.today.quota()); !may)
+      co_return Error{may.code(), fmt::format("quotas below {} would have to change: {}. Nothing was changed",
+                                              printable(top.path), may.error().context)};
+
+    for (const auto& dir : plan_.directories) {
+      if (!dir.changes_quota || !dir.today.has_quota()) continue;
+      undo_.add("give " + printable(dir.path) + " its quota back",
+                [attr = dir.today](FileSystem& files) { return set_quota(files.client(), attr.ino(), attr.quota()); });
+      CO_TRY_VOID(co_await set_quota(files_.client(), dir.today.ino(), {}));
+    }
+    co_return Result<void>();
+  }
+
+  awaitable<Result<void>> remove_from(const Directory& dir) {
+    auto names = dir.removals;
+    counts_.removed += names.size();
+    for (const auto& file : dir.copies)
+      if (file.replaces && plan_.is_tight) names.push_back(file.name);
+    for (const auto& name : names)
+      CO_TRY_VOID(co_await remove_all(files_, {dir.today.ino(), name}, joined(dir.path, name)));
+    co_return Result<void>();
+  }
+
+  awaitable<Result<void>> copy_into(const Directory& dir) {
+    // The names of one file come one after the other: the first makes what the others link to.
+    std::vector<const RollBackPlan::File*> single, linked;
+    for (const auto& file : dir.copies) (file.then.nlink() > 1 ? linked : single).push_back(&file);
+    for (const auto* some : {&single, &linked})
+      CO_TRY_VOID(co_await at_once(files_.client().runtime(), some->size(), some == &single ? kCopiedAtOnce : 1,
+                                   [&](std::size_t i) -> awaitable<Result<void>> {
+                                     const auto done = co_await bring_back(dir.today.ino(), *(*some)[i]);
+                                     co_return done ? done : about(joined(dir.path, (*some)[i]->name), done.error());
+                                   }));
+    counts_.copied += dir.copies.size();
+    show_status(fmt::format("{} copied", counts_.copied));
+    co_return Result<void>();
+  }
+
+  awaitable<Result<void>> bring_back(Ino dir, const RollBackPlan::File& file) {
+    const auto& then = file.then;
+    const auto beside = fmt::format(".chordfs-restore-{:016x}", files_.client().runtime().random());
+    unfinished_->insert({dir, beside});
+    const auto twin = plan_.links.find(then.ino());
+    CO_TRY(const auto made,
+           co_await (twin != plan_.links.end() ? files_.link(twin->second, dir, beside) : copy(then, {dir, beside})));
+    CO_TRY_VOID(co_await files_.rename(dir, beside, dir, file.name, Rename::plain, {}, 0, caller()));
+    unfinished_->erase({dir, beside});
+    if (then.flags() != made.flags()) flags_[made.ino()] = then.flags();
+    if (then.nlink() > 1) plan_.links[then.ino()] = made.ino();
+    co_return Result<void>();
+  }
+
+  /// Only for its owner, until it has its own mode.
+  awaitable<Result<wire::Attr>> make(wire::Attr then, EntryPlace place) {
+    NewObject object{.type = then.type(), .mode = then.mode() & 0700, .rdev = then.rdev(), .target = {}};
+    if (then.type() == wire::FILE_SYMLINK) {
+      object.mode = then.mode();
+      CO_TRY(object.target, co_await files_.read_link(then.ino()));
+    }
+    co_return co_await files_.make(place.dir, place.name, std::move(object), {.uid = then.uid(), .gid = then.gid()});
+  }
+
+  awaitable<Result<wire::Attr>> copy(wire::Attr then, EntryPlace place) {
+    CO_TRY(auto made, co_await make(then, std::move(place)));
+    if (then.type() == wire::FILE_REGULAR && then.size() > 0) {
+      CO_TRY(const auto from, co_await files_.open(then.ino()));
+      const auto to = co_await files_.open(made.ino());
+      const auto done = to ? co_await copy_contents(from, *to) : to.error();
+      co_await files_.release(from.handle);
+      if (to) co_await files_.release(to->handle);
+      CO_TRY_VOID(done);
+    }
+    then.set_flags(made.flags());
+    CO_TRY_VOID(co_await adorn(then, made.ino()));
+    co_return made;
+  }
+
+  awaitable<Result<void>> copy_contents(const Opened& from, const Opened& to) {
+    for (std::uint64_t at = 0;;) {
+      CO_TRY(const auto data, co_await files_.seek(from.handle, at, Seek::data));
+      if (!data) break;
+      CO_TRY(const auto hole, co_await files_.seek(from.handle, *data, Seek::hole));
+      for (at = *data; at < hole.value_or(0);) {
+        auto copied = co_await files_.copy(from.handle, at, to.handle, at, *hole - at);
+        if (copied.code() == Errc::not_supported) {
+          CO_TRY(auto bytes, co_await files_.read(from.handle, at, std::min<std::uint64_t>(*hole - at, kPieceBytes)));
+          copied = bytes.size();
+          CO_TRY_VOID(co_await files_.write(to.handle, at, std::move(bytes)));
+        }
+        CO_TRY_VOID(copied);
+        if (*copied == 0) co_return Error{Errc::io_error, "it ends before its size"};
+        at += *copied;
+      }
+    }
+    CO_TRY_VOID(co_await files_.flush(to.handle));
+    SetAttributes size;
+    size.size = from.attr.size();
+    CO_TRY_VOID(co_await files_.set_attributes(to.attr.ino(), size));
+    co_return Result<void>();
+  }
+
+  /// All but the contents.
+  awaitable<Result<void>> adorn(wire::Attr then, Ino ino) {
+    CO_TRY(const auto wanted, co_await read_xattrs(files_, then.ino()));
+    CO_TRY(const auto there, co_await read_xattrs(files_, ino));
+    for (const auto& [name, value] : there)
+      if (!wanted.contains(name)) CO_TRY_VOID(co_await files_.remove_xattr(ino, name));
+    for (const auto& [name, value] : wanted)
+      if (const auto old = there.find(name); old == there.end() || old->second != value)
+        CO_TRY_VOID(co_await files_.set_xattr(ino, name, value, SetXattr::any));
+
+    // An immutable directory takes no other change than one of its flags.
+    CO_TRY(const auto today, co_await files_.get_attributes(ino));
+    SetAttributes set;
+    if (!has_same_attributes(then, today)) {
+      set.mode = then.mode();
+      set.uid = then.uid();
+      set.gid = then.gid();
+      set.atime = then.atime();
+      set.mtime = then.mtime();
+    }
+    if (then.flags() != today.flags()) set.flags = then.flags();
+    if (set.mode || set.flags) CO_TRY_VOID(co_await files_.set_attributes(ino, set));
+    co_return Result<void>();
+  }
+
+  FileSystem& files_;
+  Undo& undo_;
+  RollBackPlan plan_;
+  Unfinished unfinished_ = std::make_shared<std::set<fs::EntryPlace>>();
+  std::map<Ino, std::uint32_t> flags_;  ///< Of files, set once they have all their names: an immutable one gets none.
+  RolledBack counts_;
+};
+}  // namespace
+
+awaitable<Result<RolledBack>> roll_back(FileSystem& files, Undo& undo, wire::Attr then, RollBackTarget target) {
+  CO_TRY(auto plan, co_await plan_roll_back(files, std::move(then), target));
+  RollBack all(files, undo, std::move(plan));
+  co_return co_await all.run(std::move(target.place));
+}
+
+}  // namespace chordfs::cli

@@ -1,0 +1,237 @@
+#include "tools/cli/retention/roll_back_plan.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "proto/base/text/printable.h"
+#include "proto/client/whole_ring.h"
+#include "proto/wire/posix/amount.h"
+#include "proto/wire/posix/inode_flags.h"
+#include "proto/wire/settings.h"
+#include "tools/cli/frame/paths.h"
+#include "tools/cli/output/progress.h"
+#include "tools/cli/output/text.h"
+#include "tools/cli/retention/sums.h"
+
+namespace chordfs::cli {
+namespace {
+
+Error forbidden(const std::string& path, std::string_view why) {
+  return {Errc::not_permitted, fmt::format("{} {}. Nothing was changed", printable(path), why)};
+}
+
+Result<void> check_flags(const wire::Attr& attr, const std::string& path) {
+  if ((attr.flags() & kFlagsSticking) == 0) return {};
+  return forbidden(path,
+                   "would have to change, and is immutable or append-only: chattr -ia it first, or restore with --to");
+}
+
+/// A file with further names may stay counted at one of these.
+wire::Amount freed_by(const wire::Attr& attr) {
+  return attr.type() == wire::FILE_DIRECTORY || attr.nlink() == 1 ? wire::amount_of(used_bytes(attr), 1)
+                                                                  : wire::Amount();
+}
+
+class RollBackPlanner {
+ public:
+  explicit RollBackPlanner(FileSystem& files) : files_(files) {}
+
+  awaitable<Result<RollBackPlan>> run(wire::Attr then, RollBackTarget target) {
+    in_place_ = target.directory.ino() != 0;
+    const auto above = in_place_ ? target.directory.ino() : target.place.dir;
+    add({.name = target.place.name,
+         .path = target.path,
+         .then = std::move(then),
+         .today = std::move(target.directory)});
+    for (std::size_t i = 0; i < plan_.directories.size(); ++i) {
+      CO_TRY_VOID(co_await compare(i));
+      show_status(fmt::format("{} directories compared", i + 1));
+    }
+    show_status("");
+    CO_TRY_VOID(co_await check_room(above));
+    co_return std::move(plan_);
+  }
+
+ private:
+  using Directory = RollBackPlan::Directory;
+  using Entries = std::map<std::string, wire::Attr>;
+  struct Balance {
+    wire::Amount added, removed, replaced;
+  };
+
+  void add(Directory dir) {
+    dir.changes_quota = in_place_ && !plan_.directories.empty() && dir.then.quota() != dir.today.quota();
+    balances_.emplace_back();
+    if (dir.today.ino() == 0) balances_[dir.parent].added = balances_[dir.parent].added + wire::amount_of(0, 1);
+    plan_.directories.push_back(std::move(dir));
+  }
+
+  awaitable<Result<Entries>> entries_of(const wire::Attr& dir, bool has_snapshots) {
+    if (dir.ino() == 0) co_return Entries();
+    CO_TRY(auto entries, co_await read_entries(files_, dir.ino()));
+    // An entry of this name is hidden by the snapshots, and cannot be changed.
+    if (has_snapshots) entries.erase(std::string(kSnapshotsName));
+    co_return entries;
+  }
+
+  awaitable<Result<void>> compare(std::size_t index) {
+    auto dir = plan_.directories[index];
+    CO_TRY(const auto then, co_await entries_of(dir.then, dir.today.has_snapshots()));
+    CO_TRY(auto today, co_await entries_of(dir.today, dir.today.has_snapshots()));
+
+    for (auto entry = today.begin(); entry != today.end();) {
+      if (const auto old = then.find(entry->first); old != then.end() && old->second.type() == entry->second.type()) {
+        ++entry;
+        continue;
+      }
+      CO_TRY(const auto freed, co_await check_removal(entry->second, joined(dir.path, entry->first)));
+      balances_[index].removed = balances_[index].removed + freed;
+      dir.removals.push_back(entry->first);
+      entry = today.erase(entry);
+    }
+
+    bool makes_directories = false;
+    for (const auto& [name, attr] : then) {
+      const auto& there = today[name];
+      if (attr.type() != wire::FILE_DIRECTORY) {
+        CO_TRY_VOID(
+            compare_file(dir, balances_[index], {.name = name, .then = attr, .replaces = there.ino() != 0}, there));
+        continue;
+      }
+      makes_directories = makes_directories || there.ino() == 0;
+      add({.parent = index, .name = name, .path = joined(dir.path, name), .then = attr, .today = there});
+    }
+
+    if ((dir.today.flags() & kFlagsSticking) != 0) {
+      CO_TRY(const auto xattrs_then, co_await read_xattrs(files_, dir.then.ino()));
+      CO_TRY(const auto xattrs_today, co_await read_xattrs(files_, dir.today.ino()));
+      if (makes_directories || !dir.removals.empty() || !dir.copies.empty() || xattrs_then != xattrs_today ||
+          !has_same_attributes(dir.then, dir.today))
+        CO_TRY_VOID(check_flags(dir.today, dir.path));
+    }
+    plan_.directories[index] = std::move(dir);
+    co_return Result<void>();
+  }
+
+  bool is_unchanged(const wire::Attr& then, const wire::Attr& today) const {
+    if (today.ino() == files_.origin_of(then.ino()) && today.version() == then.version()) return true;
+    // An earlier run may have made this copy. It cannot be replaced, so it is compared as rsync would.
+    return (today.flags() & kFlagsSticking) != 0 && today.flags() == then.flags() && today.size() == then.size() &&
+           has_same_attributes(then, today);
+  }
+
+  Result<void> compare_file(Directory& dir, Balance& balance, RollBackPlan::File file, const wire::Attr& today) {
+    const auto& then = file.then;
+    const auto path = joined(dir.path, file.name);
+    const auto twin = twins_.find(then.ino());
+    const bool is_first = twin == twins_.end();
+    const bool stays = file.replaces && (is_first ? is_unchanged(then, today) : twin->second == today.ino());
+    if (is_first && then.nlink() > 1) twins_[then.ino()] = stays ? today.ino() : 0;
+    if (stays) {
+      if (then.nlink() > 1) plan_.links[then.ino()] = today.ino();
+      ++plan_.unchanged;
+      return {};
+    }
+
+    TRY_VOID(check_flags(today, path));
+    if (plan_.links.contains(then.ino())) TRY_VOID(check_flags(then, path));
+    if (file.replaces) balance.replaced = balance.replaced + freed_by(today);
+    if (is_first) balance.added = balance.added + wire::amount_of(used_bytes(then), 1);
+    dir.copies.push_back(std::move(file));
+    return {};
+  }
+
+  /// Returns what the removal of this file or tree frees.
+  awaitable<Result<wire::Amount>> check_removal(wire::Attr top, std::string top_path) {
+    wire::Amount freed;
+    for (std::vector<std::pair<wire::Attr, std::string>> left{{std::move(top), std::move(top_path)}}; !left.empty();) {
+      const auto [attr, path] = std::move(left.back());
+      left.pop_back();
+      CO_TRY_VOID(check_flags(attr, path));
+      if (attr.has_snapshots())
+        co_return forbidden(
+            path,
+            "would have to go, and has snapshots: remove them first (see chordfs snapshot ls), or restore with --to");
+      freed = freed + freed_by(attr);
+      if (attr.type() != wire::FILE_DIRECTORY) continue;
+      CO_TRY(auto entries, co_await read_entries(files_, attr.ino()));
+      for (auto& [name, below] : entries) left.emplace_back(std::move(below), joined(path, name));
+    }
+    co_return freed;
+  }
+
+  awaitable<Result<void>> check_quota(const wire::Attr& dir, const Balance& balance) {
+    if (!dir.has_quota() || is_zero(balance.added)) co_return Result<void>();
+    if (!std::exchange(settled_, true)) CO_TRY_VOID(co_await settle_sums(files_.client()));
+    CO_TRY(const auto used, co_await read_sum(files_.client(), dir.ino()));
+    const auto peak = used.sum() - balance.removed + balance.added;
+    const auto& limit = dir.quota();
+    plan_.is_tight = plan_.is_tight || !fits(peak, limit, limit);
+    if (fits(peak - balance.replaced, limit, limit)) co_return Result<void>();
+    const auto path = (co_await known_path(files_, dir.ino())).value_or(fmt::format("inode {:x}", dir.ino()));
+    co_return Error{
+        Errc::over_quota,
+        fmt::format("{} would hold {}, which its quota does not allow: see chordfs quota ls. Nothing was changed",
+                    printable(path), amount_text(peak - balance.replaced))};
+  }
+
+  /// `above`: the quotas of this directory and of those above it limit the whole tree.
+  awaitable<Result<void>> check_room(Ino above) {
+    for (auto i = plan_.directories.size() - 1; i > 0; --i) {
+      const auto& dir = plan_.directories[i];
+      if (!dir.changes_quota) CO_TRY_VOID(co_await check_quota(dir.today, balances_[i]));
+      auto& sum = balances_[dir.parent];
+      sum = {.added = sum.added + balances_[i].added,
+             .removed = sum.removed + balances_[i].removed,
+             .replaced = sum.replaced + balances_[i].replaced};
+    }
+    const auto& all = balances_.front();
+    for (int level = 0; above != 0 && level < kLevelsMax; ++level) {
+      CO_TRY(const auto dir, co_await files_.get_attributes(above));
+      CO_TRY_VOID(co_await check_quota(dir, all));
+      above = above == kRootIno ? 0 : dir.parent();
+    }
+
+    CO_TRY(const auto usage, co_await files_.usage());
+    const auto needed = all.added.bytes() - all.removed.bytes();
+    // Where a quota of the root is the limit, the ring has at least as much room, and the quota was checked.
+    if (usage.bytes_unused == usage.bytes_free || std::cmp_less_equal(needed, usage.bytes_free))
+      co_return Result<void>();
+    plan_.is_tight = true;
+    if (std::cmp_less_equal(needed - all.replaced.bytes(), usage.bytes_free)) co_return Result<void>();
+    co_return Error{
+        Errc::disk_full,
+        fmt::format(
+            "{} have to be copied, and the ring has room for {}: add nodes or remove files. Nothing was changed",
+            human(bytes_of(all.added)), human(usage.bytes_free))};
+  }
+
+  FileSystem& files_;
+  RollBackPlan plan_;
+  std::vector<Balance> balances_;  ///< These go with the plan's directories.
+  std::map<Ino, Ino> twins_;       ///< These files of the snapshot have several names. 0: the first one is copied.
+  bool in_place_ = false, settled_ = false;
+};
+
+}  // namespace
+
+awaitable<Result<RollBackPlan>> plan_roll_back(FileSystem& files, wire::Attr then, RollBackTarget target) {
+  RollBackPlanner planner(files);
+  co_return co_await planner.run(std::move(then), std::move(target));
+}
+
+awaitable<Result<Xattrs>> read_xattrs(FileSystem& files, Ino ino) {
+  Xattrs all;
+  CO_TRY(const auto names, co_await files.list_xattrs(ino));
+  for (const auto& name : names) {
+    CO_TRY(all[name], co_await files.get_xattr(ino, name));
+  }
+  co_return all;
+}
+
+bool has_same_attributes(const wire::Attr& a, const wire::Attr& b) {
+  return a.mode() == b.mode() && a.uid() == b.uid() && a.gid() == b.gid() && a.mtime() == b.mtime();
+}
+
+}  // namespace chordfs::cli

@@ -1,0 +1,251 @@
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <filesystem>
+#include <map>
+
+#include "proto/base/text/utf8.h"
+#include "proto/wire/settings.h"
+#include "tools/cli/frame/local_file.h"
+#include "tools/cli/frame/paths.h"
+#include "tools/cli/frame/session.h"
+#include "tools/cli/frame/tree.h"
+#include "tools/cli/frame/where.h"
+#include "tools/cli/output/text.h"
+#include "tools/cli/output/times.h"
+#include "tools/cli/retention/roll_back.h"
+
+namespace chordfs::cli {
+
+namespace {
+constexpr Duration kSettingsLookEvery = 25ms;
+
+struct SnapshotAsked {
+  std::vector<std::string> words;  ///< As typed; then DIR and NAME are taken from them.
+  std::string dir, name, every, to;
+  std::uint32_t keep = 0;
+  bool json = false;
+};
+
+RingClient& ring_of(FileSystem& files) {
+  return dynamic_cast<RingClient&>(files.client());
+}
+
+Error of_directory(const SnapshotAsked& asked, const Error& error) {
+  return {error.code, fmt::format("{}: {}", printable(asked.dir), error.context)};
+}
+
+Error no_snapshot(const SnapshotAsked& asked) {
+  return of_directory(
+      asked, {Errc::not_found, fmt::format("it has no snapshot {}: see chordfs snapshot ls", printable(asked.name))});
+}
+
+std::string path_in_snapshot(const std::string& dir, const std::string& name) {
+  return joined(joined(dir, std::string(kSnapshotsName)), name);
+}
+
+boost::json::object snapshot_json(const std::string& dir, const wire::Snapshot& snapshot) {
+  return {{"dir", utf8(dir)},
+          {"name", utf8(snapshot.name())},
+          {"taken", seconds_of(snapshot.at())},
+          {"scheduled", snapshot.scheduled()}};
+}
+
+/// Until arc 0's leader has done what the settings ask of it, or has given up.
+awaitable<Result<wire::RingSettings>> wait_for_settings(Client& client,
+                                                        std::function<bool(const wire::RingSettings&)> is_done) {
+  for (const auto until = client.runtime().now() + 2 * kSnapshotWithin;;) {
+    CO_TRY(auto settings, co_await read_settings(client));
+    if (is_done(settings) || client.runtime().now() >= until) co_return settings;
+    co_await client.runtime().sleep(kSettingsLookEvery);
+  }
+}
+
+/// A directory whose snapshots can be reached.
+awaitable<Result<Ino>> directory_for_snapshots(FileSystem& files, const SnapshotAsked& asked) {
+  CO_TRY(const auto dir, co_await resolve_directory(files, asked.dir));
+  CO_TRY(const auto there, co_await look_at(files, {dir.ino(), std::string(kSnapshotsName)}));
+  if (there && !files.is_in_snapshot(there->ino()))
+    co_return of_directory(asked, {Errc::exists, fmt::format("{} is in the way: rename it", kSnapshotsName)});
+  co_return dir.ino();
+}
+
+awaitable<Result<int>> take_snapshot(FileSystem& files, SnapshotAsked asked) {
+  auto& client = ring_of(files);
+  CO_TRY(const auto dir, co_await directory_for_snapshots(files, asked));
+  wire::Snapshot wanted;
+  wanted.set_id(client.runtime().random() | 1);
+  wanted.set_dir(dir);
+  wanted.set_name(asked.name);
+  const auto put = co_await change_settings(client, [&](auto& settings) { return want_snapshot(settings, wanted); });
+  if (!put) co_return of_directory(asked, put.error());
+  const auto find = [&](const wire::RingSettings& settings) {
+    const auto* found = find_snapshot(settings, dir, asked.name);
+    return found && found->id() == wanted.id() ? found : nullptr;
+  };
+  CO_TRY(const auto settings,
+         co_await wait_for_settings(client, [&](const auto& now) { return !find(now) || find(now)->cut() != 0; }));
+  const auto* taken = find(settings);
+  if (!taken || taken->cut() == 0)
+    co_return of_directory(asked,
+                           {Errc::busy, "no snapshot was taken, because not all arcs took part: see chordfs status"});
+  if (asked.json)
+    print_json(snapshot_json(asked.dir, *taken));
+  else
+    fmt::print("{}\n", shown(path_in_snapshot(asked.dir, asked.name)));
+  co_return kDone;
+}
+
+awaitable<Result<int>> list_snapshots(FileSystem& files, SnapshotAsked asked) {
+  Ino only = 0;
+  if (!asked.dir.empty()) {
+    CO_TRY(const auto dir, co_await resolve_directory(files, asked.dir));
+    only = dir.ino();
+  }
+  CO_TRY(auto settings, co_await read_settings(files.client()));
+  const auto is_other = [&](const auto& one) { return only != 0 && one.dir() != only; };
+  erase_where(*settings.mutable_snapshots(), [&](const auto& one) { return one.cut() == 0 || is_other(one); });
+  erase_where(*settings.mutable_schedules(), is_other);
+  std::map<Ino, std::string> paths;
+  for (const auto& one : settings.snapshots()) paths[one.dir()];
+  for (const auto& one : settings.schedules()) paths[one.dir()];
+  for (auto& [dir, path] : paths) path = (co_await known_path(files, dir)).value_or(fmt::format("inode {:x}", dir));
+  boost::json::array snapshots, schedules;
+  if (!asked.json && paths.empty()) fmt::print("there is no snapshot\n");
+  for (const auto& one : settings.snapshots()) {
+    snapshots.push_back(snapshot_json(paths[one.dir()], one));
+    if (!asked.json)
+      fmt::print("{}  {}\n", moment_text(one.at()), shown(path_in_snapshot(paths[one.dir()], one.name())));
+  }
+  for (const auto& one : settings.schedules()) {
+    schedules.push_back(boost::json::object{
+        {"dir", utf8(paths[one.dir()])}, {"every_seconds", one.every_seconds()}, {"keep", one.keep()}});
+    if (!asked.json)
+      fmt::print("{}: one every {}, the last {} are kept\n", shown(paths[one.dir()]),
+                 span_text(std::chrono::seconds(one.every_seconds())), one.keep());
+  }
+  if (asked.json) print_json({{"snapshots", std::move(snapshots)}, {"schedules", std::move(schedules)}});
+  co_return kDone;
+}
+
+awaitable<Result<int>> schedule_snapshots(FileSystem& files, SnapshotAsked asked) {
+  CO_TRY(const auto dir, co_await directory_for_snapshots(files, asked));
+  const auto every = static_cast<std::uint64_t>(parse_span(asked.every)->count());
+  const auto put = co_await change_settings(ring_of(files), [&](wire::RingSettings& settings) {
+    auto& all = *settings.mutable_schedules();
+    const auto found = std::ranges::find(all, dir, &wire::Schedule::dir);
+    auto& schedule = found == all.end() ? *all.Add() : *found;
+    schedule.set_dir(dir);
+    schedule.set_every_seconds(every);
+    schedule.set_keep(asked.keep);
+    erase_where(all, [](const auto& one) { return one.every_seconds() == 0; });
+    drop_surplus(settings);
+    return Result<void>();
+  });
+  if (!put) co_return of_directory(asked, put.error());
+  co_return co_await list_snapshots(files, std::move(asked));
+}
+
+awaitable<Result<int>> remove_snapshot(FileSystem& files, SnapshotAsked asked) {
+  CO_TRY(const auto dir, co_await resolve_directory(files, asked.dir));
+  CO_TRY(const auto before, co_await read_settings(files.client()));
+  const auto* snapshot = find_snapshot(before, dir.ino(), asked.name);
+  if (!snapshot) co_return no_snapshot(asked);
+  CO_TRY_VOID(co_await change_settings(ring_of(files), [&](wire::RingSettings& settings) {
+    erase_where(*settings.mutable_snapshots(), [&](const auto& one) { return one.id() == snapshot->id(); });
+    return Result<void>();
+  }));
+  // After its last snapshot the directory can be removed at once.
+  CO_TRY_VOID(co_await wait_for_settings(files.client(), [&](const wire::RingSettings& settings) {
+    return std::ranges::count(settings.marked(), dir.ino()) == 0 ||
+           std::ranges::count(settings.snapshots(), dir.ino(), &wire::Snapshot::dir) > 0;
+  }));
+  if (asked.json)
+    print_json(snapshot_json(asked.dir, *snapshot));
+  else
+    fmt::print("removed {}\n", shown(path_in_snapshot(asked.dir, asked.name)));
+  co_return kDone;
+}
+
+awaitable<Result<int>> restore_snapshot(FileSystem& files, Undo& undo, SnapshotAsked asked) {
+  CO_TRY(auto today, co_await resolve_directory(files, asked.dir));
+  const auto then = co_await resolve(files, path_in_snapshot(asked.dir, asked.name), LastLink::keep);
+  if (then.code() == Errc::not_found || (then && files.origin_of(then->ino()) != today.ino()) ||
+      (then && !files.is_in_snapshot(then->ino())))
+    co_return no_snapshot(asked);
+  CO_TRY_VOID(then);
+  const auto path = asked.to.empty() ? asked.dir : asked.to;
+  RollBackTarget target{.path = path};
+  if (asked.to.empty()) {
+    target.directory = std::move(today);
+  } else {
+    CO_TRY(target.place, co_await resolve_place(files, path));
+    CO_TRY(const auto there, co_await look_at(files, target.place));
+    if (there) co_return about(path, {Errc::exists, ""});
+  }
+  CO_TRY(const auto done, co_await roll_back(files, undo, *then, std::move(target)));
+  if (asked.json)
+    print_json(
+        {{"dir", utf8(path)}, {"copied", done.copied}, {"removed", done.removed}, {"unchanged", done.unchanged}});
+  else
+    fmt::print("{} is as in the snapshot: {} copied, {} removed, {} unchanged\n", shown(path), done.copied,
+               done.removed, done.unchanged);
+  co_return kDone;
+}
+
+int snapshot(SnapshotAsked asked, Shared shared) {
+  auto& words = asked.words;
+  std::string action;
+  if (words[0] == "ls" || words[0] == "rm" || words[0] == "restore") {
+    action = words[0];
+    words.erase(words.begin());
+  }
+  const bool schedules = !asked.every.empty();
+  const auto every = parse_span(asked.every);
+  if (action == "ls" ? words.size() > 1 : words.size() != (schedules ? 1U : 2U))
+    return wrong_usage(shared, "type DIR NAME, DIR --every TIME, ls [DIR], rm DIR NAME or restore DIR NAME");
+  if (((schedules || asked.keep != 0) && !action.empty()) || (!asked.to.empty() && action != "restore"))
+    return wrong_usage(shared, "--every and --keep go with DIR alone, and --to with restore");
+  if (schedules && !every) return wrong_usage(shared, asked.every + " is no time: type 15min, 1h, 1d or off");
+  if ((every && every->count() > 0) != (asked.keep != 0))
+    return wrong_usage(shared, "--every TIME and --keep go together");
+  if (action == "restore" && asked.to.empty() && !words[0].starts_with('/'))
+    if (const auto found = where(words[0], Means::target);
+        found && !found->in_mount && std::filesystem::path(found->path).lexically_normal() == "/")
+      return wrong_usage(shared, words[0] + " is in no mounted ring: to roll back the whole ring, type /");
+  if (!words.empty()) asked.dir = path_of(words[0], shared);
+  if (words.size() > 1) asked.name = words[1];
+  if (!asked.to.empty()) asked.to = path_of(asked.to, shared);
+  asked.json = shared.json;
+  return with_files(shared, action == "restore" ? Opens::files : Opens::nothing, [&](FileSystem& files, Undo& undo) {
+    if (action == "ls") return list_snapshots(files, asked);
+    if (action == "rm") return remove_snapshot(files, asked);
+    if (action == "restore") return restore_snapshot(files, undo, asked);
+    return schedules ? schedule_snapshots(files, asked) : take_snapshot(files, asked);
+  });
+}
+}  // namespace
+
+void add_snapshot(Program& program) {
+  auto asked = std::make_shared<SnapshotAsked>();
+  const auto sub = add(program,
+                       {.name = "snapshot",
+                        .what = "Keeps a directory as it is now, read-only at DIR/.snapshots/NAME",
+                        .example = "chordfs snapshot /mnt/dht/db before-upgrade",
+                        .json = "one object: dir, name, taken (seconds since 1970), scheduled (bool);\n"
+                                "of ls and --every: snapshots[the same], schedules[dir, every_seconds, keep];\n"
+                                "of restore: dir, copied, removed, unchanged"},
+                       [asked](const Shared& shared) { return snapshot(*asked, shared); });
+  sub.option("WORDS", asked->words,
+             "DIR NAME takes one; ls [DIR] lists them; rm DIR NAME removes one; restore DIR NAME makes DIR as it "
+             "was, and puts what is newer into the trash")
+      .required();
+  sub.option("--every", asked->every, "With DIR alone: the ring takes one so often: 15min, 1h, 1d; off")
+      .value_name("TIME");
+  sub.option("--keep", asked->keep, "With --every: how many of these it keeps").between(1, 1000);
+  sub.option("--to", asked->to, "With restore: into this new directory, and DIR stays as it is").value_name("PATH");
+}
+
+}  // namespace chordfs::cli
