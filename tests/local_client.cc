@@ -218,7 +218,16 @@ wire::Identity LocalClient::next_identity() {
   return identity;
 }
 
-awaitable<Result<wire::Answer>> LocalClient::transact(wire::Transaction transaction, std::uint64_t opened) {
+awaitable<Result<std::uint32_t>> LocalClient::copy_block(std::string block, std::string from, std::uint32_t offset,
+                                                         std::uint32_t length) {
+  CO_TRY(auto contents, co_await get_block(std::move(from), offset, length));
+  const auto crc = crc32c(contents.view());
+  CO_TRY_VOID(co_await put_block(std::move(block), std::move(contents)));
+  co_return crc;
+}
+
+awaitable<Result<wire::Answer>> LocalClient::send(wire::Transaction transaction, Sending how) {
+  const auto opened = how.opened;
   CO_TRY_VOID(co_await enter("transact"));
   auto answer = ring_.transact(transaction, next_identity(), runtime_.wall_now());
   auto code = static_cast<Errc>(answer.error());
@@ -229,7 +238,7 @@ awaitable<Result<wire::Answer>> LocalClient::transact(wire::Transaction transact
   co_return answer;
 }
 
-awaitable<Result<wire::QueryAnswer>> LocalClient::query(ArcNumber arc, wire::Query query) {
+awaitable<Result<wire::QueryAnswer>> LocalClient::look(ArcNumber arc, wire::Query query) {
   CO_TRY_VOID(co_await enter("query"));
   CHECK(arc < arcs().count(), "arc {}", arc);
   auto answer = ring_.query(arc, query);

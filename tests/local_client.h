@@ -75,8 +75,24 @@ class LocalClient : public Client {
   awaitable<Result<void>> open_session(std::string name) override;
   awaitable<void> close_session() override;
   awaitable<Result<void>> confirm_session() override;
-  awaitable<Result<wire::Answer>> transact(wire::Transaction transaction, std::uint64_t opened) override;
-  awaitable<Result<wire::QueryAnswer>> query(ArcNumber arc, wire::Query query) override;
+  awaitable<Result<wire::Answer>> send(wire::Transaction transaction, Sending how) override;
+  awaitable<Result<wire::QueryAnswer>> look(ArcNumber arc, wire::Query query) override;
+  awaitable<Result<std::uint32_t>> copy_block(std::string block, std::string from, std::uint32_t offset,
+                                              std::uint32_t length) override;
+
+  // A ring in memory has no handoff, leases, quotas or relaxed mode.
+  void keep_facts(std::function<void(const SessionFacts&)>) override {}
+  void resume(const SessionFacts&, std::uint64_t generation) override { number_blocks_for(generation); }
+  void expect_again(std::uint64_t) override {}
+  bool is_session_sure() const override { return true; }
+  void lease(LeaseHolder&) override {}
+  bool leases() const override { return false; }
+  bool holds(ArcNumber, std::uint64_t, Duration) override { return false; }
+  std::uint64_t lease_stamp(ArcNumber) override { return 0; }
+  bool has_quotas() const override { return false; }
+  bool relaxed() const override { return false; }
+  awaitable<Result<void>> sync(ArcNumber) override { co_return Result<void>(); }
+
   awaitable<Result<void>> put_block(std::string block, Bytes contents) override;
   awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length) override;
   awaitable<Result<void>> drop_blocks(ArcNumber arc, std::vector<std::string> blocks) override;

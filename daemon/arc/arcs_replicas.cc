@@ -10,6 +10,7 @@
 #include "daemon/store/records/log_record.h"
 #include "proto/base/at_end.h"
 #include "proto/state/defects.h"
+#include "proto/wire/replica_role.h"
 #include "proto/wire/times.h"
 #include "proto/wire/work.h"
 
@@ -293,8 +294,10 @@ void Arcs::add_status(wire::Status& status) const {
     const auto usage = blocks_.usage(arc->number);
     row.set_blocks(usage.blocks);
     row.set_block_bytes(usage.bytes);
-    row.set_state(raft.leads() ? "leader" : raft.view().votes(raft.self()) ? "voter" : "learner");
-    if (messenger_.is_leaving(self_)) row.set_state("leaving");
+    const auto role = raft.leads()                     ? ReplicaRole::leader
+                      : raft.view().votes(raft.self()) ? ReplicaRole::voter
+                                                       : ReplicaRole::learner;
+    row.set_state(std::string(name_of(messenger_.is_leaving(self_) ? ReplicaRole::leaving : role)));
     if (raft.leader() && (raft.leads() || raft.heard_leader())) {
       const auto& leader = *raft.leader();
       const auto at = raft.leads() ? endpoint_of(options_.self) : messenger_.address_of(leader);

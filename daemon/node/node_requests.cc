@@ -8,6 +8,7 @@
 #include "daemon/node/shared/propose.h"
 #include "proto/state/defects.h"
 #include "proto/wire/limits.h"
+#include "proto/wire/replica_role.h"
 #include "proto/wire/request_words.h"
 #include "proto/wire/times.h"
 #include "proto/wire/work.h"
@@ -357,7 +358,7 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   add_work(*status.mutable_work());
   if (request.blocks())
     for (auto& row : *status.mutable_arcs()) {
-      if (row.state() != "leader") continue;
+      if (replica_role(row) != ReplicaRole::leader) continue;
       wire::Query query;
       query.mutable_arc_usage();
       if (auto counted = co_await ask(*arcs_, row.arc(), std::move(query))) {

@@ -19,9 +19,9 @@ void Coherence::start() {
   starts_.notify_all();
   core_.tasks.spawn("watch over leases", watch());
   // If a file's end of writing is in one log entry with its creation, the arc writes the inode once.
-  core_.last_call = [this] {
+  core_.delegations.before_each_batch([this] {
     if (!stopping_) say_what_ended();
-  };
+  });
 }
 
 awaitable<void> Coherence::stop() {
@@ -31,8 +31,7 @@ awaitable<void> Coherence::stop() {
 }
 
 awaitable<Result<void>> Coherence::refresh(std::shared_ptr<InodeState> inode) {
-  if (!core_.client.leases() || core_.may_write_behind(*inode) || core_.snapshots.has(inode->ino))
-    co_return Result<void>();
+  if (!core_.client.leases() || core_.writers.may_write_behind(*inode) || inode->read_only) co_return Result<void>();
   // Other mounts cannot see yet what was written here, and it may never be committed. So it is committed before a
   // program here reads it: otherwise the program could act on contents that the file never had.
   if (!inode->writing.unsent().empty()) CO_TRY_VOID(co_await writes_.commit(inode));
@@ -41,7 +40,7 @@ awaitable<Result<void>> Coherence::refresh(std::shared_ptr<InodeState> inode) {
     inode->saw(known->inode().attr());
     co_return Result<void>();
   }
-  CO_TRY_VOID(co_await core_.get_attr(inode->ino));
+  CO_TRY_VOID(co_await core_.metadata.get_attr(inode->ino));
   co_return Result<void>();
 }
 
@@ -57,24 +56,24 @@ void Coherence::uncover(InodeState& inode) {
 }
 
 std::uint64_t Coherence::stamp_of(const InodeState& inode) {
-  if (core_.may_write_behind(inode)) return inode.writer.lease();
+  if (core_.writers.may_write_behind(inode)) return inode.writer.lease();
   const auto kept = core_.answers.about(inode.ino);
   return kept && kept->inode().attr().version() <= inode.attr.version() ? kept->lease() : 0;
 }
 
 bool Coherence::is_leased(const InodeState& inode) {
-  return !core_.drop_pages || core_.snapshots.has(inode.ino) || stamp_of(inode) != 0 ||
+  return !core_.inodes.has_kernel() || inode.read_only || stamp_of(inode) != 0 ||
          core_.client.lease_stamp(core_.client.arc_of_ino(inode.ino)) == 0;
 }
 
 bool Coherence::cover(InodeState& inode) {
-  if (!core_.drop_pages || core_.snapshots.has(inode.ino)) return true;
+  if (!core_.inodes.has_kernel() || inode.read_only) return true;
   const auto stamp = stamp_of(inode);
   if (stamp == inode.pages.lease() && stamp != 0) return true;
   const auto [arc, before] = lease_of(inode);
   const bool gap = before != 0 && !core_.client.holds(arc, before);
   uncover(inode);
-  if (stamp == 0 || gap) core_.pages_are_old(inode.ino);
+  if (stamp == 0 || gap) core_.inodes.invalidate_pages(inode.ino);
   if (stamp == 0) return false;
   inode.pages.keep_under(stamp);
   covered_[lease_of(inode)].insert(inode.ino);
@@ -91,17 +90,17 @@ awaitable<void> Coherence::watch() {
         continue;
       }
       for (auto ino : inos) {
-        core_.pages_are_old(ino);
-        if (auto inode = core_.find_inode(ino)) inode->pages.keep_under(0);
+        core_.inodes.invalidate_pages(ino);
+        if (auto inode = core_.inodes.find(ino)) inode->pages.keep_under(0);
       }
       one = covered_.erase(one);
     }
     core_.believed.tidy();
     locks_.look_after_kept();
-    for (const auto& [ino, inode] : core_.inodes)
+    for (const auto& [ino, inode] : core_.inodes.all())
       // The arc still takes this mount for the file's writer, but without a lease the mount may not hear that it is
       // asked for the file: other mounts would wait for it in vain.
-      if (!inode->writing.unsent().owes() && !core_.may_write_behind(*inode) && !inode->writer.is_recalled())
+      if (!inode->writing.unsent().owes() && !core_.writers.may_write_behind(*inode) && !inode->writer.is_recalled())
         end_writing(*inode);
     if (!stopping_) say_what_ended();
   }
@@ -113,14 +112,14 @@ bool Coherence::recalled(Ino ino, bool writing) {
   if (ino == kAllUnsent) return false;
   core_.answers.forget(ino);
   const bool disbelieved = core_.believed.recalled(ino);
-  const bool owned = core_.give_up(ino) || core_.has_inherited_names();
-  auto inode = core_.find_inode(ino);
+  const bool owned = core_.delegations.recall(ino) || core_.delegations.journal().has_inherited();
+  auto inode = core_.inodes.find(ino);
   if (!inode) return disbelieved && !owned;
   inode->contents.forget_xattrs();
-  if (core_.drop_pages) inode->pages.recalled();
+  if (core_.inodes.has_kernel()) inode->pages.recalled();
   if (writing)
     inode->writer.recalled();
-  else if (!core_.drop_pages && !owned && disbelieved)
+  else if (!core_.inodes.has_kernel() && !owned && disbelieved)
     return true;
   asked_back_.emplace(ino, std::move(inode));
   return false;
@@ -136,7 +135,7 @@ awaitable<void> Coherence::give_back(Ino ino, bool writing) {
     co_return;
   }
   // What was lost meanwhile nobody has to wait for.
-  std::ignore = co_await core_.flush_journal(ino);
+  std::ignore = co_await core_.delegations.flush(ino);
   co_await core_.believed.wait_for(ino);
   auto found = asked_back_.find(ino);
   if (found == asked_back_.end()) co_return;
@@ -150,12 +149,12 @@ awaitable<void> Coherence::give_back(Ino ino, bool writing) {
   while (writing && inode->writing.unsent().owes() && !core_.tasks.stopping())
     if (!co_await writes_.commit(inode, WriteBehind::After::done) && inode->writing.unsent().owes())
       co_await core_.runtime().sleep(kCommitAgainAfter);
-  if (writing) std::ignore = co_await core_.flush_journal(ino);
+  if (writing) std::ignore = co_await core_.delegations.flush(ino);
   if (writing) co_await locks_.asked_back(inode);
-  if (!core_.drop_pages) co_return;
+  if (!core_.inodes.has_kernel()) co_return;
   // Also if the kernel has no pages of the file: it remembers an open file's size, which may be about to change.
   uncover(*inode);
-  co_await core_.drop_pages(ino);
+  co_await core_.inodes.drop_pages(ino);
 }
 
 void Coherence::closed(const std::shared_ptr<InodeState>& inode) {
@@ -179,9 +178,9 @@ void Coherence::say_what_ended() {
 }
 
 awaitable<void> Coherence::say_that_it_ended(wire::Transaction ends) {
-  const auto session = core_.session;
-  for (int attempt = 0; attempt < kEndAttempts && session == core_.session; ++attempt) {
-    auto done = co_await core_.transact_data(ends);
+  const auto session = core_.session.number();
+  for (int attempt = 0; attempt < kEndAttempts && session == core_.session.number(); ++attempt) {
+    auto done = co_await core_.metadata.transact_data(ends);
     if (done || stopping_ || (done.code() != Errc::unavailable && done.code() != Errc::timed_out)) co_return;
     co_await core_.runtime().sleep(kCommitAgainAfter);
   }

@@ -17,7 +17,7 @@ void remember_contents(Core& core, InodeState& inode, wire::QueryAnswer answer) 
   add_to(*piece, std::move(answer));
   auto reached = piece->extents.empty() ? 0 : piece->extents.back().offset() + piece->extents.back().length();
   if (piece->record || (reached >= inode.attr.size() && reached <= kMapPieceBytes))
-    core.remember(inode, 0, std::move(piece));
+    core.attrs.cache_map_piece(inode, 0, std::move(piece));
 }
 }  // namespace
 
@@ -28,11 +28,10 @@ Result<std::shared_ptr<OpenFile>> Files::find(Handle handle) const {
 }
 
 std::shared_ptr<InodeState> Files::acquire(Ino ino) {
-  auto& state = core_.inodes[ino];
+  auto state = core_.inodes.find(ino);
   if (!state) {
-    state = std::make_shared<InodeState>(ino, core_.lock_owners);
+    state = core_.inodes.insert(ino, core_.metadata.is_read_only(ino));
     state->locks.keep_memos(core_.memos, ino);
-    if (auto* version = core_.closed_versions.find(ino)) state->pages = KernelPages(*version);
   }
   ++state->handles;
   return state;
@@ -44,12 +43,11 @@ void Files::let_go(const std::shared_ptr<InodeState>& inode) {
   if (!inode->writing.unsent().empty() || !inode->writing.unnamed()->empty())
     writes_.drop_unnamed(inode->writing.unnamed());
   inode->writing.clear();
-  core_.count_unsent(*inode);
+  core_.dirty.recount(*inode);
   inode->loss = {};
   coherence_.closed(inode);
-  if (inode->pages.version() > 0) core_.closed_versions.put(inode->ino, inode->pages.version());
-  core_.inodes.erase(inode->ino);
-  core_.owned.closed(inode->ino);
+  core_.inodes.erase(*inode);
+  core_.delegations.note_closed(inode->ino);
 }
 
 void Files::add(std::shared_ptr<InodeState> inode, const memo::Handle& what, Memo memo) {
@@ -70,7 +68,7 @@ Handle Files::add(std::shared_ptr<InodeState> inode, CallNumber call) {
   auto& what = *head.mutable_handle();
   what.set_handle(next_handle_++);
   what.set_ino(inode->ino);
-  what.set_session(core_.session);
+  what.set_session(core_.session.number());
   add(std::move(inode), what, core_.memos.put(head));
   return what.handle();
 }
@@ -83,18 +81,18 @@ void Files::inherit(Memo memo) {
 // ---- Opening ----
 
 awaitable<Result<Opened>> Files::create(EntryPlace place, NewObject object, Caller caller, CallNumber call) {
-  const auto asked = core_.asking();
+  const auto asked = core_.writers.begin_request();
   CO_TRY(auto attr, co_await names_.make(std::move(place), std::move(object), caller, Namespace::Make::opens, call));
   auto inode = acquire(attr.ino());
   inode->saw(attr);
-  core_.note_writer(*inode, attr, asked);
+  core_.writers.note_writer(*inode, attr, asked);
   inode->pages.seen_at(attr.version());
   co_return Opened{add(std::move(inode), call), attr, false};
 }
 
 awaitable<Result<Opened>> Files::open(Ino ino, CallNumber call) {
   core_.lookups.opened(ino);
-  CO_TRY(auto answer, co_await core_.get_inode(ino, GetInode::opens));
+  CO_TRY(auto answer, co_await core_.metadata.get_inode(ino, GetInode::opens));
   const auto attr = answer.inode().attr();
   if (attr.type() == wire::FILE_DIRECTORY) co_return Error{Errc::is_directory, fmt::format("inode {:x}", ino)};
   auto inode = acquire(ino);
@@ -110,22 +108,22 @@ awaitable<Result<Opened>> Files::open(Ino ino, CallNumber call) {
 
 awaitable<Result<std::shared_ptr<OpenFile>>> Files::usable(Handle handle) {
   CO_TRY(auto file, find(handle));
-  if (!file->inode->locks.none()) CO_TRY_VOID(co_await core_.confirm_locks());
+  if (!file->inode->locks.none()) CO_TRY_VOID(co_await core_.session.confirm_locks());
   CO_TRY_VOID(file->usable());
-  if (core_.lacks_attr(*file->inode)) CO_TRY_VOID(co_await core_.get_attr(file->inode->ino));
+  if (core_.lacks_attr(*file->inode)) CO_TRY_VOID(co_await core_.metadata.get_attr(file->inode->ino));
   co_return file;
 }
 
 awaitable<Result<bool>> Files::lock(Handle handle, wire::FileLock lock, std::shared_ptr<Interruption> interruption) {
   CO_TRY(auto file, co_await usable(handle));
   // Nobody can write a file of a snapshot, so no lock of it is in the way of anything.
-  if (core_.snapshots.has(file->inode->ino)) co_return false;
+  if (file->inode->read_only) co_return false;
   co_return co_await locks_.set(std::move(file), std::move(lock), std::move(interruption));
 }
 
 awaitable<Result<std::optional<wire::FileLock>>> Files::test_lock(Handle handle, wire::FileLock lock) {
   CO_TRY(auto file, co_await usable(handle));
-  if (core_.snapshots.has(file->inode->ino)) co_return std::optional<wire::FileLock>();
+  if (file->inode->read_only) co_return std::optional<wire::FileLock>();
   co_return co_await locks_.test(std::move(file), std::move(lock));
 }
 
@@ -150,14 +148,14 @@ awaitable<Result<Bytes>> Files::read(Handle handle, std::uint64_t offset, std::s
     coherence_.cover(*file->inode);
     // A recall may have made the kernel forget the file's attributes while it waited for this answer. Then it does not
     // learn from the answer where the file ends, and has to drop these pages and ask again.
-    if (attempt > 1) core_.pages_are_old(file->inode->ino);
+    if (attempt > 1) core_.inodes.invalidate_pages(file->inode->ino);
     co_return bytes;
   }
 }
 
 awaitable<Result<Quotas::Charge>> Files::charge(std::shared_ptr<InodeState> inode, std::optional<std::uint64_t> offset,
                                                 std::uint64_t bytes, CallNumber call) {
-  if (core_.snapshots.has(inode->ino)) co_return Error{Errc::read_only, "a snapshot cannot be changed"};
+  if (inode->read_only) co_return Error{Errc::read_only, "a snapshot cannot be changed"};
   if (!core_.client.has_quotas() || core_.outcomes.has(call)) co_return Quotas::Charge();
   co_return co_await quotas_.charge_bytes(std::move(inode), offset, bytes);
 }

@@ -6,7 +6,7 @@
 #include <memory>
 
 #include "fuse/fs/coherence.h"
-#include "fuse/fs/core/open_file.h"
+#include "fuse/fs/core/inode/open_file.h"
 #include "fuse/fs/data/copying.h"
 #include "fuse/fs/data/holes.h"
 #include "fuse/fs/data/reader.h"

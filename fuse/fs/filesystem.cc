@@ -25,7 +25,7 @@ class FileSystem::Impl {
     constexpr Duration kEvery = 10s;
     for (;;) {
       co_await core.runtime().sleep(kEvery);
-      core.snapshots.tidy([&](Ino ino) { return core.inodes.contains(ino) || is_referred_to(ino); });
+      core.metadata.forget_snapshot_inodes([&](Ino ino) { return core.inodes.contains(ino) || is_referred_to(ino); });
     }
   }
 
@@ -56,11 +56,11 @@ Client& FileSystem::client() {
 }
 
 void FileSystem::own_directories() {
-  impl_->core.owns_directories = true;
+  impl_->core.delegations.enable();
 }
 
 awaitable<Result<void>> FileSystem::start(std::string name) {
-  CO_TRY_VOID(co_await impl_->core.open_session(std::move(name)));
+  CO_TRY_VOID(co_await impl_->core.session.open(std::move(name)));
   impl_->writes.start();
   impl_->coherence.start();
   co_return Result<void>();
@@ -69,7 +69,7 @@ awaitable<Result<void>> FileSystem::start(std::string name) {
 awaitable<void> FileSystem::resume(std::string name, std::set<CallNumber> waiting) {
   co_await impl_->resumption.resume(std::move(name), std::move(waiting));
   // The earlier process may have used write-back. Without delegations no call would wait for its journal.
-  if (!impl_->core.owns_directories) std::ignore = co_await impl_->core.inherited_names_committed();
+  if (!impl_->core.delegations.is_enabled()) std::ignore = co_await impl_->core.delegations.inherited_committed();
   impl_->writes.start();
   impl_->coherence.start();
 }
@@ -83,7 +83,8 @@ awaitable<void> FileSystem::stop() {
   co_await impl_->quotas.stop();
   co_await impl_->access_times.stop();
   co_await impl_->coherence.stop();
-  if (auto flushed = co_await impl_->core.flush_for_unmount(); !flushed) impl_->final_flush = std::move(flushed);
+  if (auto flushed = co_await impl_->core.delegations.flush_for_unmount(); !flushed)
+    impl_->final_flush = std::move(flushed);
   impl_->core.tasks.stop();
   co_await impl_->core.tasks.join();
   co_await impl_->core.client.close_session();
@@ -135,9 +136,7 @@ awaitable<Result<wire::Attr>> FileSystem::get_attributes(Ino ino) {
   return impl_->attributes.get(ino);
 }
 Duration FileSystem::believable(const wire::Attr& attr, Ino dir, const std::string& name) {
-  if (const auto& snapshots = impl_->core.snapshots; snapshots.has(attr.ino()))
-    return snapshots.is_list(attr.ino()) || snapshots.is_list(dir) ? Duration() : fs::kSnapshotBelievedFor;
-  return impl_->core.believed.tell(attr, dir, name);
+  return impl_->core.metadata.kernel_timeout(attr, dir, name);
 }
 bool FileSystem::is_rightly_believed(Ino ino) const {
   return impl_->core.believed.holds(ino);
@@ -161,10 +160,10 @@ awaitable<Result<Usage>> FileSystem::usage(Ino ino) {
 // ---- Snapshots ----
 
 bool FileSystem::is_in_snapshot(Ino ino) const {
-  return impl_->core.snapshots.has(ino);
+  return impl_->core.metadata.is_read_only(ino);
 }
 Ino FileSystem::origin_of(Ino ino) const {
-  return impl_->core.snapshots.origin_of(ino);
+  return impl_->core.metadata.origin_of(ino);
 }
 void FileSystem::forget_snapshots_unless(std::function<bool(Ino)> is_referred_to) {
   impl_->core.tasks.spawn("forget inodes of snapshots", impl_->forget_snapshots(std::move(is_referred_to)));
@@ -186,9 +185,7 @@ awaitable<Result<void>> FileSystem::append(Handle handle, std::uint64_t expected
   return impl_->files.append(handle, expected, std::move(bytes), rest, call);
 }
 void FileSystem::when_pages_are_old(std::function<void(Ino)> call, std::function<awaitable<void>(Ino)> drop) {
-  impl_->core.pages_are_old = std::move(call);
-  impl_->core.drop_pages = std::move(drop);
-  for (const auto& [ino, inode] : impl_->core.inodes) impl_->core.pages_are_old(ino);
+  impl_->core.inodes.connect_kernel(std::move(call), std::move(drop));
 }
 void FileSystem::note_mapped_write(Handle handle) {
   impl_->files.note_mapped_write(handle);
@@ -212,7 +209,7 @@ awaitable<Result<void>> FileSystem::sync(Handle handle, Ino ino) {
   co_return co_await sync_directory(ino);
 }
 awaitable<Result<void>> FileSystem::sync_directory(Ino ino) {
-  if (!planted(Defect::fsync_without_names)) CO_TRY_VOID(co_await impl_->core.sync_journal(ino));
+  if (!planted(Defect::fsync_without_names)) CO_TRY_VOID(co_await impl_->core.delegations.sync(ino));
   co_return co_await client().sync(client().arc_of_ino(ino));
 }
 awaitable<Result<void>> FileSystem::allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how,

@@ -22,12 +22,12 @@ awaitable<void> Resumption::resume(std::string name, std::set<CallNumber> waitin
   for (const auto& memo : unanswered)
     if (const auto sent = memo.head().sent(); sent.session() == core_.client.last_session())
       core_.client.expect_again(sent.seq());
-  core_.resume_session(std::move(name));
+  core_.resume(std::move(name));
   TaskGroup sending(core_.runtime());
   for (auto& memo : unanswered) sending.spawn("send a transaction again", send_again(std::move(memo)));
   co_await sending.join();
   // Only now it is known which writes are committed.
-  for (const auto& [ino, inode] : core_.inodes) writes_.take_again(inode, waiting);
+  for (const auto& [ino, inode] : core_.inodes.all()) writes_.take_again(inode, waiting);
 }
 
 void Resumption::inherit_files(const std::set<CallNumber>& waiting) {
@@ -35,10 +35,10 @@ void Resumption::inherit_files(const std::set<CallNumber>& waiting) {
   for (auto& memo : core_.memos.inherit(memo::Head::kHandle))
     if (!waiting.contains(memo.head().call())) files_.inherit(std::move(memo));
   for (auto& memo : core_.memos.inherit(memo::Head::kWritten))
-    if (auto inode = core_.find_inode(memo.head().written().ino())) inode->written.add(std::move(memo));
+    if (auto inode = core_.inodes.find(memo.head().written().ino())) inode->written.add(std::move(memo));
   for (auto& memo : core_.memos.inherit(memo::Head::kLoss)) {
     const auto loss = memo.head().loss();
-    auto inode = core_.find_inode(loss.ino());
+    auto inode = core_.inodes.find(loss.ino());
     if (!inode) continue;
     inode->failures.lose_data();
     inode->failures.lose_session(loss.session(), error_in(loss));
@@ -53,8 +53,8 @@ void Resumption::inherit_locks() {
     const auto owner = memo.head().lock_owner();
     std::set<Handle> through(owner.handles().begin(), owner.handles().end());
     std::erase_if(through, [this](Handle handle) { return !files_.is_open(handle); });
-    auto inode = core_.find_inode(owner.ino());
-    if (!inode) inode = std::make_shared<InodeState>(owner.ino(), core_.lock_owners);
+    auto inode = core_.inodes.find(owner.ino());
+    if (!inode) inode = core_.inodes.make_unlisted(owner.ino());
     inode->locks.inherit(std::move(memo), through);
     // The earlier process has closed these handles, and could not tell the arc.
     if (through.empty())
@@ -73,10 +73,11 @@ awaitable<void> Resumption::send_again(Memo memo) {
     answer = co_await core_.client.send(transaction, {.opened = sent.opened(), .seq = seq});
   const Memos::Together together(core_.memos);
   memo = {};
-  if (answer && answer->error() == 0) core_.settle({head.call(), sent.ino(), sent.written()}, memo::Outcome::DONE);
+  if (answer && answer->error() == 0)
+    core_.dirty.settle({head.call(), sent.ino(), sent.written()}, memo::Outcome::DONE);
   if (!may_have_happened(answer.code())) co_return;
   core_.outcomes.note(head.call(), memo::Outcome::UNKNOWN);
-  if (auto inode = core_.find_inode(sent.ino())) inode->appending.unanswered(transaction.parts(0).steps(0).commit());
+  if (auto inode = core_.inodes.find(sent.ino())) inode->appending.unanswered(transaction.parts(0).steps(0).commit());
 }
 
 // ---- Calls that come again ----
@@ -84,14 +85,14 @@ awaitable<void> Resumption::send_again(Memo memo) {
 awaitable<Result<void>> Resumption::answer(CallNumber call) {
   const auto kind = core_.outcomes.of(call).kind();
   if (kind == memo::Outcome::UNKNOWN) co_return Error{Errc::io_error, "no node says whether the call has happened"};
-  if (kind == memo::Outcome::IN_JOURNAL) co_return co_await core_.inherited_names_committed();
+  if (kind == memo::Outcome::IN_JOURNAL) co_return co_await core_.delegations.inherited_committed();
   co_return Result<void>();
 }
 
 awaitable<Result<wire::Attr>> Resumption::answer_with_attr(CallNumber call) {
   CO_TRY_VOID(co_await answer(call));
-  CO_TRY(const auto attr, co_await core_.get_attr(core_.outcomes.of(call).ino()));
-  co_return core_.shown(attr);
+  CO_TRY(const auto attr, co_await core_.metadata.get_attr(core_.outcomes.of(call).ino()));
+  co_return core_.attrs.with_dirty_data(attr);
 }
 
 awaitable<Result<Opened>> Resumption::answer_with_handle(CallNumber call) {

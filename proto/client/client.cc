@@ -16,6 +16,12 @@ std::string Client::new_block(std::uint64_t ino) {
   return block_id(ino, last_session(), next_block_++);
 }
 
+awaitable<Result<wire::QueryAnswer>> Client::query(ArcNumber arc, wire::Query query) {
+  CO_TRY(auto answer, co_await look(arc, std::move(query)));
+  if (answer.error() != 0) co_return Error{static_cast<Errc>(answer.error()), answer.context()};
+  co_return answer;
+}
+
 bool Client::may_name(std::string_view block) const {
   return session_of_block(block) == last_session();
 }

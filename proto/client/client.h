@@ -118,58 +118,46 @@ class Client {
   virtual awaitable<Result<void>> open_session(std::string name) = 0;
   virtual awaitable<void> close_session() = 0;
 
-  /// `keep` is given the facts whenever they change, before any node hears of what rests on them.
-  virtual void keep_facts(std::function<void(const SessionFacts&)> keep) { static_cast<void>(keep); }
-  /// Goes on with the session of a process that has died, instead of connecting and opening one. `generation`: how many
-  /// processes there were before this one.
-  virtual void resume(const SessionFacts& facts, std::uint64_t generation) {
-    static_cast<void>(facts);
-    next_block_ = first_number(generation);
-  }
-  /// That process has sent a transaction under this number, and arcs are to remember its answer until it was sent
-  /// again. Call for all such numbers before anything is sent.
-  virtual void expect_again(std::uint64_t seq) { static_cast<void>(seq); }
+  /// The client calls `keep` whenever the facts change, before any node hears of a request that depends on them.
+  virtual void keep_facts(std::function<void(const SessionFacts&)> keep) = 0;
+  /// Continues the session of a crashed process, instead of connecting and opening one. `generation` is the number of
+  /// processes that the mount has had before this one.
+  virtual void resume(const SessionFacts& facts, std::uint64_t generation) = 0;
+  /// The crashed process has sent a transaction under this number, so arcs must keep its answer until it is sent again.
+  /// Call this for all such numbers before anything is sent.
+  virtual void expect_again(std::uint64_t seq) = 0;
+  /// Asks the ring if the session has not been renewed for kSessionSureFor, because this process may have been
+  /// suspended for longer than a session lives. The error session_closed means that it has expired, and with it every
+  /// lock.
+  virtual awaitable<Result<void>> confirm_session() = 0;
+  /// Returns true if confirm_session() would succeed without a message.
+  virtual bool is_session_sure() const = 0;
 
-  /// Asks, if it has not been renewed for kSessionSureFor: this process may have been stopped for longer than the
-  /// session lives. session_closed: it is over, and with it every lock.
-  virtual awaitable<Result<void>> confirm_session() { co_return Result<void>(); }
-  /// confirm_session() would succeed without asking.
-  virtual bool is_session_sure() const { return true; }
+  /// Applies the transaction exactly once, or fails; after `unavailable` it may have been applied. A single part is one
+  /// log entry, and several parts are a two-phase commit. The client retries on `locked` and `busy` until the deadline.
+  /// An error of the tree is returned as an Error, except `stale`: that stays in the Answer, which tells what was
+  /// found.
+  virtual awaitable<Result<wire::Answer>> send(wire::Transaction transaction, Sending how) = 0;
+  /// Calls send() with the default options. `opened` is an inode that the transaction creates open.
+  awaitable<Result<wire::Answer>> transact(wire::Transaction transaction, std::uint64_t opened = 0) {
+    return send(std::move(transaction), {.opened = opened});
+  }
 
-  /// Parts that lie in one arc are one log entry; several are a two-phase commit. Exactly once, or an error; after
-  /// `unavailable` it may have happened. Never returns `locked` or `busy`: it waits and retries until the deadline.
-  /// An Answer whose `error` is set is returned as that Error, except `stale`, whose Answer tells what was found:
-  /// look at Answer.error. `opened`: an inode created here that this session has open from the first moment.
-  virtual awaitable<Result<wire::Answer>> transact(wire::Transaction transaction, std::uint64_t opened = 0) = 0;
-  /// The same, with more to say.
-  virtual awaitable<Result<wire::Answer>> send(wire::Transaction transaction, Sending how) {
-    return transact(std::move(transaction), how.opened);
-  }
-  /// Linearizable read at the arc's leader. A QueryAnswer whose `error` is set is returned as that Error.
-  virtual awaitable<Result<wire::QueryAnswer>> query(ArcNumber arc, wire::Query query) = 0;
-  /// The same, but an error of the tree stays in the answer; and if the answer may be given again while holds(), its
-  /// `lease` is the stamp to ask that with, otherwise 0.
-  virtual awaitable<Result<wire::QueryAnswer>> look(ArcNumber arc, wire::Query query) {
-    CO_TRY(auto answer, co_await this->query(arc, std::move(query)));
-    answer.set_lease(0);
-    co_return std::move(answer);
-  }
-  /// `ahead`: and will for so long, unless it is recalled.
-  virtual bool holds(ArcNumber arc, std::uint64_t stamp, Duration ahead = {}) {
-    static_cast<void>(arc), static_cast<void>(stamp), static_cast<void>(ahead);
-    return false;
-  }
-  /// Of what the arc's leader grants now; 0: nothing.
-  virtual std::uint64_t lease_stamp(ArcNumber arc) {
-    static_cast<void>(arc);
-    return 0;
-  }
-  /// Before anybody changes what was leased, or sees what this client writes, the holder is told. Without one there are
-  /// no leases.
-  virtual void lease(LeaseHolder& holder) { static_cast<void>(holder); }
-  virtual bool leases() const { return false; }
-  /// False: no node has said that any directory has a quota.
-  virtual bool has_quotas() const { return false; }
+  /// Reads linearizably at the arc's leader. An error of the tree stays in the answer, so that it can be cached. The
+  /// answer's `lease` is the stamp for holds(), or 0 if the answer must not be cached.
+  virtual awaitable<Result<wire::QueryAnswer>> look(ArcNumber arc, wire::Query query) = 0;
+  /// Calls look(), and returns an error of the tree as an Error.
+  awaitable<Result<wire::QueryAnswer>> query(ArcNumber arc, wire::Query query);
+
+  /// Turns leases on. The holder is called before another client changes what is leased, or reads what this one writes.
+  virtual void lease(LeaseHolder& holder) = 0;
+  virtual bool leases() const = 0;
+  /// Returns true if the lease with this stamp is valid now, and for the time `ahead` unless it is recalled.
+  virtual bool holds(ArcNumber arc, std::uint64_t stamp, Duration ahead = {}) = 0;
+  /// Returns the stamp of the current lease from the arc's leader, or 0 if there is none.
+  virtual std::uint64_t lease_stamp(ArcNumber arc) = 0;
+  /// Returns false until a node has reported that some directory has a quota.
+  virtual bool has_quotas() const = 0;
 
   /// Durable at the members of the block's arc when it returns. `block`: from new_block().
   virtual awaitable<Result<void>> put_block(std::string block, Bytes contents) = 0;
@@ -178,22 +166,14 @@ class Client {
   /// A block from new_block() with the bytes [offset, offset + length) of another one, and as durable; returns its
   /// CRC-32C.
   virtual awaitable<Result<std::uint32_t>> copy_block(std::string block, std::string from, std::uint32_t offset,
-                                                      std::uint32_t length) {
-    CO_TRY(auto contents, co_await get_block(std::move(from), offset, length));
-    const auto crc = crc32c(contents.view());
-    CO_TRY_VOID(co_await put_block(std::move(block), std::move(contents)));
-    co_return crc;
-  }
+                                                      std::uint32_t length) = 0;
   /// Deletes blocks of one arc that this client has stored and never named.
   virtual awaitable<Result<void>> drop_blocks(ArcNumber arc, std::vector<std::string> blocks) = 0;
 
   /// The ring's changes may be acknowledged before they are synced: call sync() where a program asked for it.
-  virtual bool relaxed() const { return false; }
+  virtual bool relaxed() const = 0;
   /// Everything that this client has changed, and all that had been acknowledged in `arc`, is durable on a majority.
-  virtual awaitable<Result<void>> sync(ArcNumber arc) {
-    static_cast<void>(arc);
-    co_return Result<void>();
-  }
+  virtual awaitable<Result<void>> sync(ArcNumber arc) = 0;
 
   /// This session has the inode open until released: told to the arc's leader every kSessionRenewEvery.
   /// (A query GetInode with `open`, or transact's `opened`, tells the leader of the first moment.) Counted.
@@ -204,6 +184,10 @@ class Client {
   virtual awaitable<Result<Location>> locate(Id id) = 0;
   /// Every node of the ring, found by walking the successors all the way round, with what each says of itself.
   virtual awaitable<Result<std::vector<wire::Status>>> walk(bool with_blocks = false) = 0;
+
+ protected:
+  /// A resumed process calls this, so that its blocks get other identifiers than those of its predecessors.
+  void number_blocks_for(std::uint64_t generation) { next_block_ = first_number(generation); }
 
  private:
   std::uint64_t next_block_ = 1, next_ino_ = 0;

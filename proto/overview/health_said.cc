@@ -4,6 +4,7 @@
 #include "proto/client/whole_ring.h"
 #include "proto/overview/health.h"
 #include "proto/rpc/endpoint.h"
+#include "proto/wire/replica_role.h"
 #include "proto/wire/times.h"
 
 // What the nodes say of themselves and of one another, put together.
@@ -32,7 +33,7 @@ std::vector<const wire::Status::Arc*> leaders(const ArcMap& arcs, const std::vec
   std::vector<const wire::Status::Arc*> rows(arcs.count());
   for (const auto& status : statuses)
     for (const auto& row : status.arcs()) {
-      // Only a leader names members; while its node leaves, that is its state.
+      // Only the row of a leader lists the arc's members.
       if (row.members().empty() || row.arc() >= arcs.count()) continue;
       auto& known = rows[row.arc()];
       if (!known || known->term() < row.term()) known = &row;
@@ -149,7 +150,7 @@ void look_for_voters(ArcHealth& arc, ArcNumber number, const Health& health,
   for (const auto& status : statuses) answer.insert(status.peer().node());
   for (const auto& status : statuses)
     for (const auto& row : status.arcs()) {
-      if (row.arc() != number || row.state() == "learner") continue;
+      if (row.arc() != number || replica_role(row) == ReplicaRole::learner) continue;
       there.insert(status.peer().node());
       if (row.has_leader()) followed.insert(row.leader().node());
       if (row.voters_size() > 0 && row.term() >= term) {
@@ -218,7 +219,7 @@ Health health_of(const Uuid& ring, const ArcMap& arcs, const std::vector<wire::S
     health.relaxed = health.relaxed || status.relaxed();
     auto& parts = health.parts[hex(status.peer().node())];
     for (const auto& row : status.arcs())
-      if (row.arc() < arcs.count() && row.state() != "learner") parts.insert(row.arc());
+      if (row.arc() < arcs.count() && replica_role(row) != ReplicaRole::learner) parts.insert(row.arc());
   }
   auto rows = leaders(arcs, statuses);
   for (ArcNumber arc = 0; arc < arcs.count(); ++arc) {

@@ -8,6 +8,7 @@
 #include "proto/base/text/utf8.h"
 #include "proto/client/position.h"
 #include "proto/rpc/endpoint.h"
+#include "proto/wire/replica_role.h"
 
 namespace chordfs {
 
@@ -43,10 +44,9 @@ NodeRow row_of(const wire::Status& status) {
               .host = status.host()};
   add_positions(row, status);
   for (const auto& arc : status.arcs()) {
-    // Only a leader names members; while its node leaves, that is its state.
-    bool leads = arc.state() == "leader" || !arc.members().empty();
+    const bool leads = replica_role(arc) == ReplicaRole::leader;
     row.arcs += leads;
-    (leads || arc.state() == "voter" ? row.copies : row.arcs_moving) += 1;
+    (leads || replica_role(arc) == ReplicaRole::voter ? row.copies : row.arcs_moving) += 1;
     row.blocks += arc.blocks();
     row.file_bytes += arc.bytes();
     row.inodes += arc.inodes();
@@ -94,7 +94,7 @@ RingView view_of(const Uuid& ring, const ArcMap& arcs, const std::vector<wire::S
   for (const auto& status : statuses) {
     view.nodes.push_back(row_of(status));
     for (const auto& arc : status.arcs())
-      if ((arc.state() == "leader" || !arc.members().empty()) && arc.arc() < arcs.count()) view.led.insert(arc.arc());
+      if (replica_role(arc) == ReplicaRole::leader && arc.arc() < arcs.count()) view.led.insert(arc.arc());
   }
   std::ranges::sort(view.nodes, {}, [](const NodeRow& row) { return std::tie(row.at, row.node); });
   for (std::size_t i = 0; i < view.nodes.size(); ++i) view.nodes[i].letter = letter_of(i);

@@ -12,13 +12,14 @@
 #include <set>
 
 #include "daemon/arc/arcs.h"
+#include "daemon/node/shared/leader_job.h"
 #include "daemon/node/shared/propose.h"
 #include "daemon/node/transactions/splitter.h"
 #include "proto/client/ring_client.h"
 
 namespace chordfs {
 
-class NameWalk {
+class NameWalk final : public LeaderJob {
  public:
   NameWalk(Runtime& runtime, Arcs& arcs, RingClient& client, Propose propose, Splitter::Change change)
       : runtime_(runtime),
@@ -28,8 +29,8 @@ class NameWalk {
         change_(std::move(change)),
         tasks_(runtime) {}
 
-  void start() { tasks_.spawn("tell inodes their names", rounds()); }
-  awaitable<void> stop();
+  void start() override { tasks_.spawn("tell inodes their names", rounds()); }
+  awaitable<void> stop() override;
   /// This node began to lead the arc.
   awaitable<void> look_at(ArcNumber arc);
 

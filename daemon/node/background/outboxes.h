@@ -12,28 +12,29 @@
 #include "daemon/node/background/trash.h"
 #include "daemon/node/sessions/leases.h"
 #include "daemon/node/sessions/session_watch.h"
+#include "daemon/node/shared/leader_job.h"
 #include "daemon/node/shared/propose.h"
 #include "daemon/node/shared/soft_state.h"
 #include "proto/client/ring_client.h"
 
 namespace chordfs {
 
-class Outboxes {
+class Outboxes final : public LeaderJob {
  public:
   Outboxes(Runtime& runtime, Arcs& arcs, RingClient& client, const SessionWatch& sessions, const OpenFiles& open_files,
            Leases& leases, Trash& trash, Propose propose);
 
-  void start();
-  awaitable<void> stop();
+  void start() override;
+  awaitable<void> stop() override;
 
   /// This node began to lead the arc: what was known of it before counts no more.
-  void began_to_lead(ArcNumber arc) { orphans_.drop(arc); }
+  void began_to_lead(ArcNumber arc) override { orphans_.drop(arc); }
   /// Looks whether the arc's outbox holds anything.
   awaitable<void> look_for_entries(ArcNumber arc);
   /// The arc's outbox holds something, or may.
   void expect(ArcNumber arc) { filled_.try_emplace(arc); }
   /// Forgets orphans that have gone. Call now and then.
-  void expire() { orphans_.expire(runtime_.now()); }
+  void tick() override { orphans_.expire(runtime_.now()); }
 
  private:
   awaitable<void> rounds();

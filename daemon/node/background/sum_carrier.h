@@ -10,18 +10,19 @@
 #include <vector>
 
 #include "daemon/arc/arcs.h"
+#include "daemon/node/shared/leader_job.h"
 #include "daemon/node/shared/propose.h"
 #include "proto/client/ring_client.h"
 
 namespace chordfs {
 
-class SumCarrier {
+class SumCarrier final : public LeaderJob {
  public:
   SumCarrier(Runtime& runtime, Arcs& arcs, RingClient& client, Propose propose)
       : runtime_(runtime), arcs_(arcs), client_(client), propose_(std::move(propose)), tasks_(runtime) {}
 
-  void start() { tasks_.spawn("carry sums up", rounds()); }
-  awaitable<void> stop();
+  void start() override { tasks_.spawn("carry sums up", rounds()); }
+  awaitable<void> stop() override;
 
   /// The arc has news, or may.
   void expect(ArcNumber arc) { with_news_.insert(arc); }

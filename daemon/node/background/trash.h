@@ -15,6 +15,7 @@
 #include <set>
 
 #include "daemon/arc/arcs.h"
+#include "daemon/node/shared/leader_job.h"
 #include "daemon/node/shared/propose.h"
 #include "daemon/node/shared/ring_clock.h"
 #include "daemon/node/shared/settings_watch.h"
@@ -22,7 +23,7 @@
 
 namespace chordfs {
 
-class Trash {
+class Trash final : public LeaderJob {
  public:
   struct Options {
     Duration keep{};                          ///< Unless the ring's settings say otherwise.
@@ -31,8 +32,8 @@ class Trash {
   Trash(Runtime& runtime, Arcs& arcs, const SettingsWatch& settings, RingClock& clock, Options options,
         Propose propose);
 
-  void start() { tasks_.spawn("empty the trash", rounds()); }
-  awaitable<void> stop();
+  void start() override { tasks_.spawn("empty the trash", rounds()); }
+  awaitable<void> stop() override;
 
   /// What was removed after this time is to stay.
   std::int64_t keep_after() const;
@@ -40,6 +41,7 @@ class Trash {
   void filled(ArcNumber arc);
   /// What the arc's trash holds has to be found out anew.
   void look_at(ArcNumber arc) { unknown_.insert(arc); }
+  void began_to_lead(ArcNumber arc) override { look_at(arc); }
   /// Something removed is about to make room, or to come into the trash: a writer at a full disk had better wait.
   void expect_room() { freed_at_ = runtime_.now(); }
   /// The count of shortages that another node knows.

@@ -64,50 +64,28 @@ Splitter::Change TreeService::changer() {
 
 void TreeService::start() {
   chores_.start();
-  outboxes_.start();
-  sessions_.start();
-  trash_.start();
-  sums_.start();
-  name_walk_.start();
-  taker_.start();
-  trimmer_.start();
+  for (auto* job : jobs_) job->start();
 }
 
 awaitable<void> TreeService::stop() {
   tasks_.stop();
   co_await tasks_.join();
   co_await chores_.stop();
-  co_await trimmer_.stop();
-  co_await taker_.stop();
-  co_await name_walk_.stop();
-  co_await sums_.stop();
-  co_await trash_.stop();
-  co_await outboxes_.stop();
-  co_await sessions_.stop();
-  co_await splitter_.stop();
-  co_await transactions_.stop();
+  for (auto job = jobs_.rbegin(); job != jobs_.rend(); ++job) co_await (*job)->stop();
 }
 
 void TreeService::do_chores() {
-  transactions_.look_after();
   leases_.expire();
   locks_.expire();
-  splitter_.tell();
   open_files_.expire(runtime_.now());
-  outboxes_.expire();
-  sessions_.expire();
+  for (auto* job : jobs_) job->tick();
 }
 
 void TreeService::began_to_lead(ArcNumber arc) {
   open_files_.drop(arc);
-  outboxes_.began_to_lead(arc);
-  sessions_.began_to_lead(arc);
   leases_.began_to_lead(arc);
   locks_.drop(arc);
-  transactions_.began_to_lead(arc);
-  splitter_.look_at_all(arc);
-  trash_.look_at(arc);
-  trimmer_.began_to_lead(arc);
+  for (auto* job : jobs_) job->began_to_lead(arc);
   tasks_.spawn("look around in a new arc", look_around(arc));
 }
 

@@ -7,6 +7,7 @@
 // Errors: not_owner; busy when a transaction of others held what was asked for longer than it may take; session_closed;
 // the tree's own inside the answers.
 
+#include <array>
 #include <optional>
 
 #include "daemon/arc/arcs.h"
@@ -150,6 +151,9 @@ class TreeService {
   CutGate gate_;
   SnapshotTaker taker_;
   Trimmer trimmer_;
+  /// A job may use those before it, so they are stopped in reverse order.
+  const std::array<LeaderJob*, 9> jobs_{&transactions_, &splitter_,  &outboxes_, &sessions_, &trash_,
+                                        &sums_,         &name_walk_, &taker_,    &trimmer_};
   TaskGroup tasks_;
 };
 

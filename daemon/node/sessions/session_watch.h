@@ -16,23 +16,24 @@
 #include "daemon/arc/arcs.h"
 #include "daemon/node/sessions/lock_service.h"
 #include "daemon/node/shared/chores.h"
+#include "daemon/node/shared/leader_job.h"
 #include "daemon/node/shared/propose.h"
 #include "daemon/node/shared/soft_state.h"
 #include "proto/client/ring_client.h"
 
 namespace chordfs {
 
-class SessionWatch {
+class SessionWatch final : public LeaderJob {
  public:
   /// What a fenced session had is removed from `open_files` and `locks`.
   SessionWatch(Runtime& runtime, Arcs& arcs, RingClient& client, const Chores& chores, OpenFiles& open_files,
                LockService& locks, Propose propose);
 
-  void start();
-  awaitable<void> stop();
+  void start() override;
+  awaitable<void> stop() override;
 
   /// This node began to lead the arc: what was known of it before counts no more.
-  void began_to_lead(ArcNumber arc) { known_.drop(arc); }
+  void began_to_lead(ArcNumber arc) override { known_.drop(arc); }
   /// Looks whether the arc has any sessions, which are then watched.
   awaitable<void> look_for_sessions(ArcNumber arc);
   /// A session begins, ends or does something in the arc.
@@ -54,7 +55,7 @@ class SessionWatch {
   /// Since when this node has led the arc and kept up with its messages. Earlier silence proves nothing.
   Time listening_since(ArcNumber arc) const;
   /// Forgets sessions that have been silent for kSessionTtl: unknown ones count as silent, too. Call now and then.
-  void expire() { known_.expire(runtime_.now()); }
+  void tick() override { known_.expire(runtime_.now()); }
 
  private:
   awaitable<void> rounds();

@@ -10,19 +10,20 @@
 #include <vector>
 
 #include "daemon/arc/arcs.h"
+#include "daemon/node/shared/leader_job.h"
 #include "daemon/node/shared/ring_clock.h"
 #include "daemon/node/shared/settings_watch.h"
 #include "proto/client/ring_client.h"
 
 namespace chordfs {
 
-class SnapshotTaker {
+class SnapshotTaker final : public LeaderJob {
  public:
   SnapshotTaker(Runtime& runtime, Arcs& arcs, RingClient& client, const SettingsWatch& settings, RingClock& clock)
       : runtime_(runtime), arcs_(arcs), client_(client), settings_(settings), clock_(clock), tasks_(runtime) {}
 
-  void start() { tasks_.spawn("take snapshots", rounds()); }
-  awaitable<void> stop();
+  void start() override { tasks_.spawn("take snapshots", rounds()); }
+  awaitable<void> stop() override;
   void settings_changed() { news_.notify_all(); }
 
  private:

@@ -11,21 +11,22 @@
 
 #include "daemon/arc/arcs.h"
 #include "daemon/node/background/trash.h"
+#include "daemon/node/shared/leader_job.h"
 #include "daemon/node/shared/propose.h"
 #include "daemon/node/shared/settings_watch.h"
 #include "proto/client/ring_client.h"
 
 namespace chordfs {
 
-class Trimmer {
+class Trimmer final : public LeaderJob {
  public:
   Trimmer(Runtime& runtime, Arcs& arcs, RingClient& client, const SettingsWatch& settings, const Trash& trash,
           Duration every, Propose propose);
 
-  void start() { tasks_.spawn("trim what no snapshot needs", rounds()); }
-  awaitable<void> stop();
+  void start() override { tasks_.spawn("trim what no snapshot needs", rounds()); }
+  awaitable<void> stop() override;
   void settings_changed();
-  void began_to_lead(ArcNumber arc);
+  void began_to_lead(ArcNumber arc) override;
 
  private:
   /// One walk through all arcs, by the settings of its beginning.

@@ -110,7 +110,7 @@ awaitable<Result<void>> Splitter::split_once(ArcNumber arc, wire::Answer::Place 
 
 // ---- Telling ----
 
-void Splitter::tell() {
+void Splitter::tick() {
   for (auto& [arc, dirs] : std::exchange(untold_, {})) {
     if (!arcs_.leads(arc)) continue;
     for (auto dir : dirs)

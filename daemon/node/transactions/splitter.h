@@ -13,6 +13,7 @@
 #include <tuple>
 
 #include "daemon/arc/arcs.h"
+#include "daemon/node/shared/leader_job.h"
 #include "proto/client/ring_client.h"
 
 namespace chordfs {
@@ -23,21 +24,22 @@ inline constexpr std::uint64_t kEntriesMax = 8192;
 /// it would end that.
 inline constexpr std::uint64_t kOwnedTimes = 16;
 
-class Splitter {
+class Splitter final : public LeaderJob {
  public:
   /// TreeService::change_when_recalled, for no session.
   using Change = std::function<awaitable<Result<wire::Answer>>(wire::Transaction)>;
 
   Splitter(Runtime& runtime, Arcs& arcs, RingClient& client, std::uint64_t entries_max, Change change);
 
-  awaitable<void> stop();
-  /// This node began to lead the arc, or missed an answer: tell() then looks at all partitions in the arc.
+  awaitable<void> stop() override;
+  /// This node began to lead the arc, or missed an answer: tick() then looks at all partitions in the arc.
   void look_at_all(ArcNumber arc) { untold_[arc].insert(0); }
+  void began_to_lead(ArcNumber arc) override { look_at_all(arc); }
   /// Looks at the places where entries came or went, and takes them out of the answer. `arc` is led here. `owned`: a
   /// mount owns the directories, or may be about to.
   void look_at(ArcNumber arc, bool owned, wire::Answer& answer);
   /// Tells the directories' inodes what has changed in the partitions here. Call now and then.
-  void tell();
+  void tick() override;
 
  private:
   using Key = std::tuple<ArcNumber, std::uint64_t, std::uint64_t>;  ///< Directory, and where the partition begins.

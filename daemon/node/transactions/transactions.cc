@@ -288,7 +288,7 @@ void Transactions::unanswered(ArcNumber number) {
   if (auto arc = arcs_.find(number); arc && arc->raft) unknown_[number] = arc->raft->log().last();
 }
 
-void Transactions::look_after() {
+void Transactions::tick() {
   for (const auto& [number, index] : std::exchange(unknown_, {})) {
     auto arc = arcs_.find(number);
     if (!arc || !arc->leads()) continue;  // Another node leads the arc, and looks after it.

@@ -14,16 +14,17 @@
 #include <set>
 
 #include "daemon/arc/arcs.h"
+#include "daemon/node/shared/leader_job.h"
 #include "daemon/node/shared/propose.h"
 #include "proto/client/ring_client.h"
 
 namespace chordfs {
 
-class Transactions {
+class Transactions final : public LeaderJob {
  public:
   Transactions(Runtime& runtime, Arcs& arcs, RingClient& client, Propose propose);
 
-  awaitable<void> stop();
+  awaitable<void> stop() override;
 
   /// Carries out a transaction whose first part is in an arc led here. `identity`: of the session's request, if a
   /// session asked for it. Not to be cancelled before stop(). timed_out: it may have happened.
@@ -31,7 +32,7 @@ class Transactions {
   /// Tells an arc that has prepared a part whether the transaction was decided.
   awaitable<Result<wire::QueryAnswer>> state(ArcNumber arc, wire::Query query);
   /// This node began to lead the arc: what a previous leader left is finished.
-  void began_to_lead(ArcNumber arc);
+  void began_to_lead(ArcNumber arc) override;
   /// This node leads the arc, and all that the arc has coordinated is finished everywhere or will never be decided.
   bool is_quiet(ArcNumber arc);
 
@@ -42,7 +43,7 @@ class Transactions {
   /// records tell what there is to do.
   void unanswered(ArcNumber arc);
   /// Looks after all that is left over, and asks the coordinators of old intents. Call now and then.
-  void look_after();
+  void tick() override;
 
  private:
   /// The transactions that this node coordinates in one arc, in one term.

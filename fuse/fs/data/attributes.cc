@@ -37,20 +37,20 @@ awaitable<Result<Attributes::Entry>> Attributes::entry(EntryPlace place) {
   query.mutable_lookup()->set_dir(place.dir);
   query.mutable_lookup()->set_name(place.name);
   query.mutable_lookup()->set_contents(true);
-  auto known = core_.known(query);
+  auto known = core_.metadata.cached(query);
   if (!known) known = co_await known_soon(place.dir, query);
-  if (!known && core_.client.leases() && !core_.snapshots.has(place.dir))
-    if (const auto page = core_.lookups.unknown(place.dir, core_.parent_of(place.dir)))
+  if (!known && core_.client.leases() && !core_.metadata.is_read_only(place.dir))
+    if (const auto page = core_.lookups.unknown(place.dir, core_.metadata.parent_of(place.dir)))
       co_await fetch(place.dir, *page);
   const bool was_known = known.has_value();
-  auto answer = was_known ? *std::move(known) : co_await core_.ask(place.dir, std::move(query));
+  auto answer = was_known ? *std::move(known) : co_await core_.metadata.ask(place.dir, std::move(query));
   Entry entry;
   if (answer) {
     entry.found = {answer->entry().ino(), answer->entry().type()};
     if (answer->has_attr()) {
       entry.found = {answer->attr().ino(), answer->attr().type()};
       entry.attr = answer->attr();
-      core_.saw(*entry.attr);
+      core_.attrs.update(*entry.attr);
     }
   } else if (answer.code() != Errc::not_found) {
     co_return answer.error();
@@ -74,8 +74,7 @@ awaitable<void> Attributes::fetch(Ino dir, Lookups::Page page) {
 }
 
 awaitable<void> Attributes::fetch_names(Ino dir, std::uint64_t after) {
-  if (core_.owned.owns(dir) || core_.snapshots.has(dir) || core_.client.lease_stamp(core_.client.arc_of_ino(dir)) == 0)
-    co_return;
+  if (core_.delegations.holds(dir) || !core_.metadata.is_leased(dir)) co_return;
   auto query = page_of(dir, after, kEntriesPerPageMax, false);
   if (!core_.answers.find(query)) std::ignore = co_await fetch(std::move(query));
 }
@@ -88,7 +87,7 @@ awaitable<Result<wire::QueryAnswer>> Attributes::fetch(wire::Query page) {
     fetching_.erase(dir);
     came->notify_all();
   });
-  co_return co_await core_.ask(dir, std::move(page));
+  co_return co_await core_.metadata.ask(dir, std::move(page));
 }
 
 awaitable<std::optional<Result<wire::QueryAnswer>>> Attributes::known_soon(Ino dir, const wire::Query& query) {
@@ -96,7 +95,7 @@ awaitable<std::optional<Result<wire::QueryAnswer>>> Attributes::known_soon(Ino d
   if (found == fetching_.end()) co_return std::nullopt;
   const auto came = found->second;
   co_await came->wait_for(core_.runtime(), kPageWaitMax);
-  co_return core_.known(query);
+  co_return core_.metadata.cached(query);
 }
 
 /// If the inode that this mount last saw under the name lives in another arc (most often a directory), its attributes
@@ -104,7 +103,7 @@ awaitable<std::optional<Result<wire::QueryAnswer>>> Attributes::known_soon(Ino d
 Attributes::Guess Attributes::guess(const EntryPlace& place) {
   Guess guess;
   auto known = core_.names.find(place);
-  if (!known || !known->present() || core_.tasks.stopping() || core_.snapshots.has(place.dir)) return guess;
+  if (!known || !known->present() || core_.tasks.stopping() || core_.metadata.is_read_only(place.dir)) return guess;
   if (core_.client.arc_of_ino(known->ino) == core_.partitions.arc_of(place)) return guess;
   guess.ino = known->ino;
   core_.tasks.spawn("guess what a name stands for", fetch(guess.ino, guess.attr));
@@ -114,41 +113,41 @@ Attributes::Guess Attributes::guess(const EntryPlace& place) {
 awaitable<void> Attributes::fetch(Ino ino, OneShot<Result<wire::Attr>> attr) {
   // Does nothing if there was an answer.
   const AtEnd end([&attr] { attr.set(Error{Errc::cancelled, "this mount is stopping"}); });
-  attr.set(co_await core_.get_attr(ino));
+  attr.set(co_await core_.metadata.get_attr(ino));
 }
 
 /// For file handles of NFS, which name an inode by its number alone: its attributes or (`parent`) those of the
 /// directory that it stands in.
 awaitable<Result<wire::Attr>> Attributes::by_number(Ino ino, bool parent) {
-  CO_TRY(auto attr, co_await core_.get_attr(ino));
+  CO_TRY(auto attr, co_await core_.metadata.get_attr(ino));
   if (parent && attr.type() != wire::FILE_DIRECTORY)
     co_return Error{Errc::not_directory, fmt::format("inode {:x}", ino)};
   if (parent && attr.nlink() > 0) {
-    CO_TRY(attr, co_await core_.get_attr(attr.parent()));
+    CO_TRY(attr, co_await core_.metadata.get_attr(attr.parent()));
   }
   if (attr.nlink() == 0) co_return Error{Errc::bad_handle, fmt::format("inode {:x} was removed", ino)};
-  co_return core_.shown(attr);
+  co_return core_.attrs.with_dirty_data(attr);
 }
 
 awaitable<Result<wire::Attr>> Attributes::list_of_snapshots(EntryPlace place) {
-  CO_TRY(const auto dir, co_await core_.get_attr(place.dir));
+  CO_TRY(const auto dir, co_await core_.metadata.get_attr(place.dir));
   if (!dir.has_snapshots()) co_return Error{Errc::not_found, "no entry " + place.name};
-  co_return core_.snapshots.list_of(place.dir);
+  co_return core_.metadata.snapshots_of(place.dir);
 }
 
 awaitable<Result<wire::Attr>> Attributes::lookup(EntryPlace place) {
   if (place.name == "." || place.name == "..") co_return co_await by_number(place.dir, place.name == "..");
   // The snapshots win over an entry of their name, so that nobody can put a directory in their place.
-  if (place.name == kSnapshotsName && !core_.snapshots.has(place.dir))
+  if (place.name == kSnapshotsName && !core_.metadata.is_read_only(place.dir))
     if (auto list = co_await list_of_snapshots(place); list.code() != Errc::not_found) co_return list;
   auto guessed = guess(place);
   for (int attempt = 0; attempt < kPlansMax; ++attempt) {
     CO_TRY(auto there, co_await entry(place));
     if (!there.found.present()) co_return Error{Errc::not_found, "no entry " + place.name};
-    if (there.attr) co_return core_.shown(*there.attr);
+    if (there.attr) co_return core_.attrs.with_dirty_data(*there.attr);
     bool right = attempt == 0 && guessed.ino == there.found.ino;
-    auto attr = right ? co_await guessed.attr.wait() : co_await core_.get_attr(there.found.ino);
-    if (attr) co_return core_.shown(*attr);
+    auto attr = right ? co_await guessed.attr.wait() : co_await core_.metadata.get_attr(there.found.ino);
+    if (attr) co_return core_.attrs.with_dirty_data(*attr);
     // Not found: the name was removed between the two questions, and is looked up again.
     if (attr.code() != Errc::not_found && attr.code() != Errc::bad_handle) co_return attr;
   }
@@ -158,8 +157,8 @@ awaitable<Result<wire::Attr>> Attributes::lookup(EntryPlace place) {
 // ---- Attributes ----
 
 awaitable<Result<wire::Attr>> Attributes::get(Ino ino) {
-  CO_TRY(auto attr, co_await core_.get_attr(ino));
-  co_return core_.shown(attr);
+  CO_TRY(auto attr, co_await core_.metadata.get_attr(ino));
+  co_return core_.attrs.with_dirty_data(attr);
 }
 
 awaitable<Result<wire::Attr>> Attributes::set(Ino ino, SetAttributes set, CallNumber call) {
@@ -177,7 +176,7 @@ awaitable<Result<wire::Attr>> Attributes::set(Ino ino, SetAttributes set, CallNu
   if (set.flags) step.set_flags(*set.flags);
   if (set.size && *set.size > kFileBytesMax) co_return Error{Errc::file_too_large, "a size over 2^63 bytes"};
 
-  auto inode = core_.find_inode(ino);
+  auto inode = core_.inodes.find(ino);
   if (inode && writes_.set(inode, step)) co_return inode->writing.shown(inode->attr);
   CO_TRY_VOID(co_await writes_.settle(ino));
   // Earlier writes are committed first. Otherwise a later commit would put their time, or their bytes, over what is set
@@ -186,7 +185,7 @@ awaitable<Result<wire::Attr>> Attributes::set(Ino ino, SetAttributes set, CallNu
   if (inode && before_writes) CO_TRY_VOID(co_await writes_.commit(inode));
   if (inode && set.size) co_return co_await resize(inode, std::move(step), call);
   CO_TRY(auto attr, co_await send(std::move(step), {call, ino}));
-  co_return core_.shown(attr);
+  co_return core_.attrs.with_dirty_data(attr);
 }
 
 awaitable<Result<wire::Attr>> Attributes::resize(std::shared_ptr<InodeState> inode, wire::SetAttr set,
@@ -194,12 +193,12 @@ awaitable<Result<wire::Attr>> Attributes::resize(std::shared_ptr<InodeState> ino
   // No commit may run meanwhile: it would make the file longer again.
   auto turn = co_await inode->committing.acquire();
   auto size = set.size();
-  const auto asked = core_.asking();
+  const auto asked = core_.writers.begin_request();
   auto attr = co_await send(std::move(set), {call, inode->ino, size == 0 ? inode->written.last() : 0});
   if (!attr) co_return attr;
-  core_.note_writer(*inode, *attr, asked);
+  core_.writers.note_writer(*inode, *attr, asked);
   inode->writing.truncate(size);
-  core_.count_unsent(*inode);
+  core_.dirty.recount(*inode);
   co_return inode->writing.shown(*attr);
 }
 
@@ -207,15 +206,15 @@ awaitable<Result<wire::Attr>> Attributes::send(wire::SetAttr set, Purpose purpos
   auto ino = set.ino();
   wire::Step step;
   *step.mutable_set_attr() = std::move(set);
-  CO_TRY(auto answer, co_await core_.transact_step(std::move(step), ino, purpose));
-  core_.changed(answer);
+  CO_TRY(auto answer, co_await core_.metadata.transact_step(std::move(step), ino, purpose));
+  core_.attrs.note_change(answer);
   const auto* attr = attr_in(answer, ino);
-  if (!attr) co_return co_await core_.get_attr(ino);
+  if (!attr) co_return co_await core_.metadata.get_attr(ino);
   co_return *attr;
 }
 
 awaitable<Result<std::string>> Attributes::read_link(Ino ino) {
-  CO_TRY(auto answer, co_await core_.get_inode(ino, GetInode::plain));
+  CO_TRY(auto answer, co_await core_.metadata.get_inode(ino, GetInode::plain));
   if (answer.inode().attr().type() != wire::FILE_SYMLINK) co_return Error{Errc::invalid, "not a symbolic link"};
   co_return std::move(*answer.mutable_inode()->mutable_target());
 }
@@ -239,13 +238,13 @@ awaitable<Result<std::vector<DirectoryEntry>>> Attributes::read_directory(Ino di
   for (;;) {
     const auto wanted = static_cast<std::uint32_t>(std::clamp<std::size_t>(entries_max, 1, kEntriesPerPageMax));
     auto query = page_of(dir, cookie, wanted, plus);
-    auto page = core_.known(query);
+    auto page = core_.metadata.cached(query);
     if (!page) page = co_await known_soon(dir, query);
     if (!page) {
       // The kernel asks for some 25 entries with attributes at a time. The rest of the page is remembered for the next.
-      if (plus && !core_.snapshots.has(dir) && core_.client.lease_stamp(core_.client.arc_of_ino(dir)) != 0)
+      if (plus && core_.metadata.is_leased(dir))
         query.mutable_read_dir()->set_entries_max(std::max(wanted, cookie == 0 ? kEntriesFirst : kEntriesAtOnce));
-      page = co_await core_.ask(dir, std::move(query));
+      page = co_await core_.metadata.ask(dir, std::move(query));
     }
     CO_TRY(answer, *std::move(page));
     cut(answer, static_cast<int>(wanted));
@@ -263,8 +262,8 @@ awaitable<Result<std::vector<DirectoryEntry>>> Attributes::read_directory(Ino di
     entry.cookie = from.cookie();
     // Without attributes the kernel looks the name up, and gets the snapshots if there are any.
     if (from.has_attr() && from.name() != kSnapshotsName) {
-      core_.saw(from.attr());
-      entry.attr = core_.shown(from.attr());
+      core_.attrs.update(from.attr());
+      entry.attr = core_.attrs.with_dirty_data(from.attr());
     }
     if (plus) core_.names.put({dir, from.name()}, {entry.ino, entry.type});
     entry.name = std::move(*from.mutable_name());
@@ -304,15 +303,15 @@ awaitable<Result<void>> Attributes::check_free_space(std::uint64_t bytes) {
 
 awaitable<Result<Usage>> Attributes::usage(Ino ino) {
   // Linux tells a FUSE filesystem of an unmount only afterwards, but umount(8) calls statfs(2) on the root before.
-  if (ino == kRootIno) std::ignore = co_await core_.flush_journal();
+  if (ino == kRootIno) std::ignore = co_await core_.delegations.flush();
   CO_TRY(auto usage, co_await this->usage());
   if (!core_.client.has_quotas()) co_return usage;
-  const auto attr = co_await core_.get_attr(ino);
+  const auto attr = co_await core_.metadata.get_attr(ino);
   if (!attr) co_return usage;
   CO_TRY(const auto dirs, co_await quotas_.above(attr->type() == wire::FILE_DIRECTORY ? ino : attr->parent()));
   if (dirs.empty()) co_return usage;
   // While an arc has no majority the sums stay as they are, and `df` shows these.
-  if (co_await core_.flush_journal()) std::ignore = co_await settle_sums(core_.client);
+  if (co_await core_.delegations.flush()) std::ignore = co_await settle_sums(core_.client);
   for (auto dir = dirs.rbegin(); dir != dirs.rend(); ++dir) {
     CO_TRY(const auto answer, co_await read_sum(core_.client, *dir));
     usage = within_quota(usage, answer.inode().attr().quota(), answer.sum());

@@ -19,7 +19,7 @@ awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, A
   const auto begun = inode->failures.mark();
   const Goal goal{inode->writing.seal_all(), inode->written.last(), after};
   auto done = co_await commit_up_to(inode, goal);
-  if (done.code() == Errc::session_closed && co_await core_.confirm_session() && !inode->writing.unsent().empty())
+  if (done.code() == Errc::session_closed && co_await core_.session.confirm() && !inode->writing.unsent().empty())
     done = co_await commit_up_to(inode, goal);
   inode->failures.commit_ended(begun, done);
   co_return done;
@@ -27,7 +27,7 @@ awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, A
 
 awaitable<Result<void>> WriteBehind::send_all(const std::set<Ino>* files) {
   std::vector<std::shared_ptr<InodeState>> unsent;
-  for (const auto& [ino, inode] : core_.inodes)
+  for (const auto& [ino, inode] : core_.inodes.all())
     if (!inode->writing.unsent().empty() && (!files || files->contains(ino))) unsent.push_back(inode);
   Result<void> all;
   const auto commit_one = [&](std::size_t i) -> awaitable<Result<void>> {
@@ -35,13 +35,13 @@ awaitable<Result<void>> WriteBehind::send_all(const std::set<Ino>* files) {
     co_return Result<void>();
   };
   CO_TRY_VOID(co_await at_once(core_.runtime(), unsent.size(), kBlocksInFlight, commit_one));
-  CO_TRY_VOID(co_await core_.flush_journal());
+  CO_TRY_VOID(co_await core_.delegations.flush());
   co_return all;
 }
 
 awaitable<Result<void>> WriteBehind::commit_up_to(std::shared_ptr<InodeState> inode, Goal goal) {
   if (core_.lacks_attr(*inode))
-    if (const auto attr = co_await core_.get_attr(inode->ino); !attr && attr.code() != Errc::bad_handle)
+    if (const auto attr = co_await core_.metadata.get_attr(inode->ino); !attr && attr.code() != Errc::bad_handle)
       co_return attr.error();
   // Loose extents are packed at most once: programs that write meanwhile may make more of them, and this commit must
   // end.
@@ -90,7 +90,7 @@ awaitable<Result<LooseCopy>> WriteBehind::copy_loose(std::shared_ptr<InodeState>
   auto& read = *query.mutable_read_map();
   read.set_ino(inode->ino);
   read.set_loose(true);
-  CO_TRY(auto answer, co_await core_.ask(inode->ino, std::move(query)));
+  CO_TRY(auto answer, co_await core_.metadata.ask(inode->ino, std::move(query)));
   auto upload = std::make_shared<Upload>();
   LooseCopy copy;
   std::string contents;
@@ -109,31 +109,31 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
   auto sent = complete(commit, *inode, std::move(pieces), goal.after == After::goes_on && core_.client.leases());
   wire::Step step;
   *step.mutable_commit() = std::move(commit);
-  const auto asked = core_.asking();
-  const auto present = core_.session, sent_in = core_.client.last_session();
-  const auto answer = co_await core_.transact_data(transaction_of(core_.client, inode->ino, std::move(step)),
-                                                   {.ino = inode->ino, .written = goal.written});
+  const auto asked = core_.writers.begin_request();
+  const auto present = core_.session.number(), sent_in = core_.client.last_session();
+  const auto answer = co_await core_.metadata.transact_data(transaction_of(core_.client, inode->ino, std::move(step)),
+                                                            {.ino = inode->ino, .written = goal.written});
   const auto outcome = outcome_of(answer);
   if (outcome != CommitOutcome::done) {
     commit_failed(*inode, std::move(sent), outcome);
     if (outcome == CommitOutcome::stale) co_return Progress::plan_again;
     if (outcome != CommitOutcome::impossible) co_return answer.error();
     if (inode->writer.former() != 0) {
-      core_.fail_handles(*inode, core_.session - 1, "others have changed it since the session expired");
+      core_.dirty.fail_handles(*inode, core_.session.number() - 1, "others have changed it since the session expired");
     } else {
-      core_.note_loss(*inode, answer.error());
-      core_.count_unsent(*inode);
+      core_.dirty.note_loss(*inode, answer.error());
+      core_.dirty.recount(*inode);
     }
     co_return answer.error();
   }
-  core_.changed(*answer);
+  core_.attrs.note_change(*answer);
   const auto* attr = attr_in(*answer, inode->ino);
-  if (attr) core_.note_writer(*inode, *attr, asked);
+  if (attr) core_.writers.note_writer(*inode, *attr, asked);
   const bool as_shown = commit_done(*inode, sent, attr, core_.runtime().now());
   // The arc took the commit before it heard of the session's end: that session is still the last that wrote the file.
-  if (core_.has_expired(present)) inode->writer.written_in(sent_in);
-  core_.count_unsent(*inode);
-  if (!as_shown) core_.pages_are_old(inode->ino);
+  if (core_.session.has_expired(present)) inode->writer.written_in(sent_in);
+  core_.dirty.recount(*inode);
+  if (!as_shown) core_.inodes.invalidate_pages(inode->ino);
   co_return Progress::made;
 }
 

@@ -7,7 +7,7 @@
 #include <optional>
 #include <vector>
 
-#include "fuse/fs/core/inode_state.h"
+#include "fuse/fs/core/inode/inode_state.h"
 
 namespace chordfs::fs {
 

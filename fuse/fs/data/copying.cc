@@ -40,7 +40,7 @@ awaitable<Result<Copying::Contents>> Copying::contents_of(const InodeState& inod
   read.set_ino(inode.ino);
   read.set_offset(offset);
   read.set_length(length);
-  CO_TRY(auto answer, co_await core_.ask(inode.ino, std::move(query)));
+  CO_TRY(auto answer, co_await core_.metadata.ask(inode.ino, std::move(query)));
   Contents found{.begin = offset, .end = offset};
   if (answer.has_inline()) co_return found;
   for (auto& extent : *answer.mutable_extents()) {
@@ -141,12 +141,12 @@ awaitable<Result<void>> Copying::commit(std::shared_ptr<InodeState> inode, Conte
   commit.set_goes_on(inode->writer.since() != 0);
   for (auto& extent : contents.extents) *commit.add_extents() = std::move(extent);
   const bool in_blocks = commit.extents_size() > 0;
-  const auto asked = core_.asking();
-  CO_TRY(auto answer, co_await core_.transact_data(std::move(transaction)));
+  const auto asked = core_.writers.begin_request();
+  CO_TRY(auto answer, co_await core_.metadata.transact_data(std::move(transaction)));
   // Stale: this mount's session was replaced meanwhile, and the blocks belong to the old one.
   if (static_cast<Errc>(answer.error()) == Errc::stale) co_return kElsewise;
-  core_.changed(answer);
-  if (const auto* attr = attr_in(answer, inode->ino)) core_.note_writer(*inode, *attr, asked);
+  core_.attrs.note_change(answer);
+  if (const auto* attr = attr_in(answer, inode->ino)) core_.writers.note_writer(*inode, *attr, asked);
   if (in_blocks)
     inode->contents.are(Layout::in_blocks);
   else

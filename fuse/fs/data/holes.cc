@@ -36,8 +36,8 @@ awaitable<Result<void>> Holes::allocate(std::shared_ptr<InodeState> inode, std::
   allocate.set_keep_size(how != Allocate::extend && how != Allocate::zero);
   allocate.set_hole(how != Allocate::extend && how != Allocate::keep);
   allocate.set_preallocate(how != Allocate::hole);
-  CO_TRY(auto answer, co_await core_.transact_step(std::move(step), inode->ino, Purpose{call}));
-  core_.changed(answer);
+  CO_TRY(auto answer, co_await core_.metadata.transact_step(std::move(step), inode->ino, Purpose{call}));
+  core_.attrs.note_change(answer);
   co_return Result<void>();
 }
 
@@ -73,9 +73,9 @@ awaitable<Result<void>> Holes::read_map(std::shared_ptr<InodeState> inode, std::
   read.set_ino(inode->ino);
   read.set_offset(from);
   read.set_length(length);
-  CO_TRY(const auto answer, co_await core_.ask(inode->ino, std::move(query)));
+  CO_TRY(const auto answer, co_await core_.metadata.ask(inode->ino, std::move(query)));
   const auto& attr = answer.inode().attr();
-  core_.saw(attr);
+  core_.attrs.update(attr);
   // The file has changed since the first part of its map was read. The parts do not belong together, and the caller
   // begins anew.
   if (next.version != 0 && next.version != attr.version()) co_return Result<void>();

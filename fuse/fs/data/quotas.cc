@@ -67,13 +67,13 @@ std::uint64_t uncounted_bytes(const wire::Attr& attr, std::uint64_t offset, std:
 
 awaitable<Result<std::vector<Ino>>> Quotas::above(Ino dir) {
   std::vector<Ino> dirs;
-  if (!core_.client.has_quotas() || core_.snapshots.has(dir)) co_return dirs;
+  if (!core_.client.has_quotas() || core_.metadata.is_read_only(dir)) co_return dirs;
   for (int level = 0; dir != 0; ++level) {
     if (level == kLevelsMax) co_return Error{Errc::io_error, "a path without an end"};
     const auto* known = ways_.find(dir);
     Way way = known ? *known : Way{};
     if (const auto now = core_.runtime().now(); !known || now >= way.asked + kWayKnownFor) {
-      const auto attr = co_await core_.get_attr(dir);
+      const auto attr = co_await core_.metadata.get_attr(dir);
       if (!attr && attr.code() != Errc::bad_handle) co_return attr.error();
       const bool is_there = attr && attr->nlink() > 0;
       way = {is_there && dir != kRootIno ? attr->parent() : 0, is_there && attr->has_quota(), now};
@@ -98,7 +98,7 @@ awaitable<Result<Quotas::Charge>> Quotas::charge_bytes(std::shared_ptr<InodeStat
   bytes = uncounted_bytes(attr, offset.value_or(file->shown_size()), bytes);
   if (bytes == 0) co_return Charge();
   // A file that was opened before an upgrade has learnt its directory since, which is no change of its version.
-  if (attr.parent() == 0) CO_TRY_VOID(co_await core_.get_attr(file->ino));
+  if (attr.parent() == 0) CO_TRY_VOID(co_await core_.metadata.get_attr(file->ino));
   CO_TRY(auto dirs, co_await above(attr.parent()));
   co_return co_await charge(std::move(dirs), wire::amount_of(bytes, 0), file->ino);
 }
@@ -109,7 +109,7 @@ awaitable<Result<Quotas::Charge>> Quotas::charge_move(Ino ino, Ino from, Ino to)
   CO_TRY(const auto before, co_await above(from));
   std::erase_if(dirs, [&](Ino dir) { return std::ranges::count(before, dir) > 0; });
   if (dirs.empty()) co_return Charge();
-  const auto attr = co_await core_.get_attr(ino);
+  const auto attr = co_await core_.metadata.get_attr(ino);
   if (attr.code() == Errc::bad_handle) co_return Charge();  // The call itself will say so.
   if (!attr) co_return attr.error();
   auto amount = wire::amount_of(used_bytes(*attr), 1);
@@ -136,7 +136,7 @@ std::shared_ptr<Quotas::Account> Quotas::account_of(Ino dir) {
 }
 
 bool Quotas::has_room(Account& account, const wire::Amount& amount) const {
-  return account.session == core_.session && !core_.has_expired(account.session) &&
+  return account.session == core_.session.number() && !core_.session.has_expired(account.session) &&
          fits(amount, account.left, account.limit);
 }
 
@@ -144,7 +144,7 @@ awaitable<Result<Quotas::Charge>> Quotas::charge(std::vector<Ino> dirs, wire::Am
   if (dirs.empty()) co_return Charge();
   for (;;) {
     // A grant ends with its session, of which this mount may not have heard yet.
-    if (!core_.client.is_session_sure()) CO_TRY_VOID(co_await core_.confirm_session());
+    if (!core_.client.is_session_sure()) CO_TRY_VOID(co_await core_.session.confirm());
     Accounts accounts;
     for (const auto dir : dirs) accounts.push_back(account_of(dir));
     const auto lacking = std::ranges::find_if(accounts, [&](const auto& one) { return !has_room(*one, amount); });
@@ -186,11 +186,11 @@ awaitable<Result<void>> Quotas::settle(Account& account) {
 }
 
 awaitable<Result<wire::Grant>> Quotas::ask(Account& account, Asking asking) {
-  const bool goes_on = asking.keeps_left && account.session == core_.session;
+  const bool goes_on = asking.keeps_left && account.session == core_.session.number();
   // Without a limit nothing was granted, and `left` has only counted down.
   const auto kept = [&](std::int64_t left) { return goes_on ? std::max<std::int64_t>(left, 0) : 0; };
   account.left = wire::amount_of(kept(account.left.bytes()), kept(account.left.files()));
-  const bool is_fresh = account.session == 0 && core_.unsent_bytes == 0 && core_.memos.generation() == 0;
+  const bool is_fresh = account.session == 0 && core_.dirty.bytes() == 0 && core_.memos.generation() == 0;
   if (!is_fresh) CO_TRY_VOID(co_await settle(account));
   wire::Step step;
   auto& ceiling = *step.mutable_set_ceiling();
@@ -199,8 +199,8 @@ awaitable<Result<wire::Grant>> Quotas::ask(Account& account, Asking asking) {
       account.unsettled + wire::amount_of(kept(account.left.bytes()), kept(account.left.files()));
   *ceiling.mutable_needs() = asking.needs;
   ceiling.set_wants_more(std::exchange(account.used_since_grant, false) || account.waiting > 0);
-  const auto session = core_.session;
-  const auto answer = co_await core_.transact_step(std::move(step), account.dir);
+  const auto session = core_.session.number();
+  const auto answer = co_await core_.metadata.transact_step(std::move(step), account.dir);
   // A directory that is gone has no quota.
   if (!answer && answer.code() != Errc::bad_handle) co_return answer.error();
   const auto grant = answer ? answer->grant() : wire::Grant();
@@ -243,7 +243,7 @@ awaitable<void> Quotas::stop() {
     auto turn = co_await account->turn.acquire();
     account->used_since_grant = false;
     // If this fails, the grant ends with the session.
-    if (account->session == core_.session && !co_await ask(*account, {})) co_return;
+    if (account->session == core_.session.number() && !co_await ask(*account, {})) co_return;
   }
 }
 

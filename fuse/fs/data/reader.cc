@@ -79,9 +79,9 @@ awaitable<Result<std::shared_ptr<const MapPiece>>> Reader::ask_for_piece(std::sh
     read.set_ino(inode->ino);
     read.set_offset(from);
     read.set_length((index + 1) * kMapPieceBytes - from);
-    CO_TRY(auto answer, co_await core_.ask(inode->ino, std::move(query)));
+    CO_TRY(auto answer, co_await core_.metadata.ask(inode->ino, std::move(query)));
     const auto attr = answer.inode().attr();
-    core_.saw(attr);
+    core_.attrs.update(attr);
     if (page > 0 && attr.version() != version) {
       // It has changed between two pages, which therefore do not belong together.
       piece = std::make_shared<MapPiece>();
@@ -93,7 +93,7 @@ awaitable<Result<std::shared_ptr<const MapPiece>>> Reader::ask_for_piece(std::sh
     bool more = !answer.end() && answer.extents_size() > 0;
     add_to(*piece, std::move(answer));
     if (!more) {
-      if (version == inode->attr.version()) core_.remember(*inode, index, piece);
+      if (version == inode->attr.version()) core_.attrs.cache_map_piece(*inode, index, piece);
       co_return std::shared_ptr<const MapPiece>(piece);
     }
     from = piece->extents.back().offset() + piece->extents.back().length();

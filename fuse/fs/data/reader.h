@@ -10,7 +10,7 @@
 
 #include "fuse/fs/cache/block_cache.h"
 #include "fuse/fs/core/core.h"
-#include "fuse/fs/core/open_file.h"
+#include "fuse/fs/core/inode/open_file.h"
 
 namespace chordfs::fs {
 

@@ -39,7 +39,7 @@ awaitable<Result<void>> WriteBehind::append(std::shared_ptr<OpenFile> file, std:
   auto inode = file->inode;
   if (core_.outcomes.has(call)) co_return co_await keep_or_commit(inode);
   // Of bytes that meet the end of a session it may not be known whether they were appended.
-  if (!core_.may_write_behind(*inode)) CO_TRY_VOID(co_await core_.confirm_session());
+  if (!core_.writers.may_write_behind(*inode)) CO_TRY_VOID(co_await core_.session.confirm());
   CO_TRY_VOID(co_await wait_for_room(*inode));
   CO_TRY_VOID(co_await make_uniform(inode, true));
   CO_TRY_VOID(file->usable());
@@ -49,7 +49,7 @@ awaitable<Result<void>> WriteBehind::append(std::shared_ptr<OpenFile> file, std:
   // All at once: what one call appends is not torn apart.
   inode->appending.part_came(rest > 0 ? core_.runtime().now() + kRestWaitMax : Time{});
   take(inode, end, bytes, call, true);
-  if (end != expected) core_.pages_are_old(inode->ino);
+  if (end != expected) core_.inodes.invalidate_pages(inode->ino);
   if (rest > 0) co_return Result<void>();
   co_return co_await keep_or_commit(inode);
 }
@@ -58,7 +58,7 @@ bool WriteBehind::set(const std::shared_ptr<InodeState>& inode, const wire::SetA
   const auto& known = inode->attr;
   const bool plain = known.type() == wire::FILE_REGULAR && !known.acl() && known.flags() == 0;
   const bool fits = !attributes.has_size() && !attributes.has_flags();
-  if (!plain || !fits || !core_.client.leases() || !core_.may_write_behind(*inode)) return false;
+  if (!plain || !fits || !core_.client.leases() || !core_.writers.may_write_behind(*inode)) return false;
   const Writing::Moment moment{core_.runtime().now(), core_.runtime().wall_now()};
   auto set = attributes;
   if (set.atime_now()) set.set_atime(moment.wall);
@@ -67,19 +67,19 @@ bool WriteBehind::set(const std::shared_ptr<InodeState>& inode, const wire::SetA
   *head.mutable_written()->mutable_attributes() = set;
   inode->written.add(core_.memos.put(head));
   inode->writing.set(set, moment);
-  core_.count_unsent(*inode);
+  core_.dirty.recount(*inode);
   unsent_.notify_all();
   return true;
 }
 
 awaitable<Result<void>> WriteBehind::settle(Ino ino) {
-  auto inode = core_.find_inode(ino);
+  auto inode = core_.inodes.find(ino);
   if (inode && inode->writing.unsent().attributes()) co_return co_await commit(std::move(inode));
   co_return Result<void>();
 }
 
 awaitable<Result<void>> WriteBehind::keep_or_commit(std::shared_ptr<InodeState> inode) {
-  if (!core_.may_write_behind(*inode)) co_return co_await commit(std::move(inode));
+  if (!core_.writers.may_write_behind(*inode)) co_return co_await commit(std::move(inode));
   if (core_.client.leases()) inode->writing.acknowledged();
   co_return Result<void>();
 }
@@ -96,12 +96,12 @@ awaitable<Result<void>> WriteBehind::make_uniform(std::shared_ptr<InodeState> in
 
 bool WriteBehind::full(const InodeState& inode) const {
   // Memos do not count against the rest of a write(2) that appends: that would halve what stays in one piece.
-  const auto memos = inode.appending.expects_rest(core_.runtime().now()) ? 0 : core_.written_memo_bytes;
-  return core_.unsent_bytes + memos >= core_.sizes.dirty_bytes || under_way_ >= core_.sizes.blocks_queued;
+  const auto memos = inode.appending.expects_rest(core_.runtime().now()) ? 0 : core_.dirty.handoff_bytes();
+  return core_.dirty.bytes() + memos >= core_.sizes.dirty_bytes || under_way_ >= core_.sizes.blocks_queued;
 }
 
 awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode) {
-  auto least = core_.unsent_bytes;
+  auto least = core_.dirty.bytes();
   auto stored = progress_;
   auto until = core_.runtime().now() + kRoomWaitMax;
   while (full(inode)) {
@@ -110,9 +110,9 @@ awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode) {
       co_return Error{disks_full_ ? Errc::disk_full : Errc::io_error,
                       fmt::format("{} bytes wait to be stored in vain", least)};
     hurry_.notify_all();
-    co_await core_.unsent_changed.wait_for(core_.runtime(), until - now);
-    if (core_.unsent_bytes >= least && progress_ == stored) continue;
-    least = std::min(least, core_.unsent_bytes);
+    co_await core_.dirty.changed().wait_for(core_.runtime(), until - now);
+    if (core_.dirty.bytes() >= least && progress_ == stored) continue;
+    least = std::min(least, core_.dirty.bytes());
     stored = progress_;
     until = core_.runtime().now() + kRoomWaitMax;
   }
@@ -168,7 +168,7 @@ void WriteBehind::take_again(const std::shared_ptr<InodeState>& inode, const std
 }
 
 void WriteBehind::taken(const std::shared_ptr<InodeState>& inode) {
-  core_.count_unsent(*inode);
+  core_.dirty.recount(*inode);
   unsent_.notify_all();
   if (inode->writing.unsent().bytes() + inode->written.bytes() >= core_.sizes.commit_bytes) commit_later(inode);
 }
@@ -198,7 +198,7 @@ awaitable<void> WriteBehind::store_block(std::shared_ptr<InodeState> inode, std:
   // Commits that wait for the upload must hear of its end, also if this task is cancelled.
   const AtEnd end([&] {
     --under_way_;
-    core_.unsent_changed.notify_all();
+    core_.dirty.changed().notify_all();
     if (upload->state == Upload::State::storing) {
       upload->state = Upload::State::kept;
       if (!upload->error) upload->error = Error{Errc::cancelled, "the mount is stopping"};
@@ -209,10 +209,9 @@ awaitable<void> WriteBehind::store_block(std::shared_ptr<InodeState> inode, std:
   // The bytes were written over meanwhile: only this task still has the upload.
   if (upload.use_count() == 1) co_return;
   auto done = co_await core_.client.put_block(upload->block, upload->contents);
-  for (const auto since = core_.runtime().now();
-       done.code() == Errc::disk_full && co_await core_.wait_for_trash(since);) {
+  for (const auto since = core_.runtime().now(); done.code() == Errc::disk_full && co_await core_.trash.wait(since);) {
     ++progress_;
-    core_.unsent_changed.notify_all();
+    core_.dirty.changed().notify_all();
     done = co_await core_.client.put_block(upload->block, upload->contents);
   }
   disks_full_ = done.code() == Errc::disk_full;
@@ -258,7 +257,7 @@ void WriteBehind::start() {
 
 awaitable<void> WriteBehind::run() {
   for (;;) {
-    if (core_.unsent_bytes == 0) {
+    if (core_.dirty.bytes() == 0) {
       co_await unsent_.wait();
       continue;
     }
@@ -269,10 +268,10 @@ awaitable<void> WriteBehind::run() {
 
 void WriteBehind::commit_due(bool hurry) {
   auto now = core_.runtime().now();
-  for (const auto& [ino, inode] : core_.inodes) {
+  for (const auto& [ino, inode] : core_.inodes.all()) {
     if (inode->writing.unsent().empty() || inode->background_commit.rests(now)) continue;
     // Without a lease the arc cannot ask this mount for its unsent bytes, and other mounts would read old contents.
-    const bool lapsed = inode->writing.unsent().owes() && !core_.may_write_behind(*inode);
+    const bool lapsed = inode->writing.unsent().owes() && !core_.writers.may_write_behind(*inode);
     if (hurry || lapsed || now - inode->writing.since() >= kCommitAge) commit_later(inode);
   }
 }

@@ -12,7 +12,7 @@
 #include <memory>
 
 #include "fuse/fs/core/core.h"
-#include "fuse/fs/core/open_file.h"
+#include "fuse/fs/core/inode/open_file.h"
 #include "fuse/fs/data/commit_plan.h"
 
 namespace chordfs::fs {

@@ -19,22 +19,22 @@ void AccessTimes::start() {
 }
 
 void AccessTimes::accessed(Ino ino) {
-  if (!started_ || untold_.size() >= kUntoldMax || core_.snapshots.has(ino)) return;
-  const auto inode = core_.find_inode(ino);
+  if (!started_ || untold_.size() >= kUntoldMax || core_.metadata.is_read_only(ino)) return;
+  const auto inode = core_.inodes.find(ino);
   const auto known = inode ? nullptr : core_.answers.about(ino);
   if (!inode && !known) return;
-  const auto attr = core_.shown(inode ? inode->attr : known->inode().attr());
+  const auto attr = core_.attrs.with_dirty_data(inode ? inode->attr : known->inode().attr());
   // This machine's clock may be behind. The time must still come after the last change: otherwise the file would count
   // as not read since, and the arc would be told again at every read.
   const auto now = std::max(core_.runtime().wall_now(), attr.ctime() + 1);
   const bool read_since = attr.atime() > std::max(attr.mtime(), attr.ctime()) && now < attr.atime() + kDay;
   if (read_since || (attr.flags() & (kFlagNoAtime | kFlagImmutable))) return;
-  core_.accessed.put(ino, now);
+  core_.attrs.note_access(ino, now);
   untold_[ino] = now;
 }
 
 void AccessTimes::forget(Ino ino) {
-  core_.accessed.erase(ino);
+  core_.attrs.forget_access(ino);
   untold_.erase(ino);
 }
 
@@ -53,7 +53,7 @@ awaitable<void> AccessTimes::tell() {
     step.set_atime(at);
   }
   for (auto& transaction : transactions_of(std::move(steps)))
-    if (!co_await core_.transact(std::move(transaction))) co_return;
+    if (!co_await core_.metadata.transact(std::move(transaction))) co_return;
 }
 
 }  // namespace chordfs::fs

@@ -38,7 +38,7 @@ awaitable<Result<Blocks>> find_blocks(Core& core, wire::Attr attr) {
     read.set_ino(attr.ino());
     read.set_offset(at);
     read.set_length(kMapPieceBytes);
-    CO_TRY(auto answer, co_await core.ask(attr.ino(), std::move(query)));
+    CO_TRY(auto answer, co_await core.metadata.ask(attr.ino(), std::move(query)));
     for (const auto& extent : answer.extents())
       if (!extent.block().empty()) blocks.arcs.emplace(extent.block(), core.client.arc_of_block(extent.block()));
   }
@@ -73,7 +73,7 @@ std::string describe_entries(Core& core, Ino ino) {
 }  // namespace
 
 awaitable<Result<std::string>> describe_location(Core& core, Ino ino) {
-  CO_TRY(auto attr, co_await core.get_attr(ino));
+  CO_TRY(auto attr, co_await core.metadata.get_attr(ino));
   CO_TRY(auto location, co_await core.client.locate(core.client.arcs().point(core.client.arc_of_ino(ino))));
   auto description = fmt::format("ino {:#x} {}\n", ino, text(location));
   if (attr.type() == wire::FILE_DIRECTORY) {

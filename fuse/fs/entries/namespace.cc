@@ -60,10 +60,10 @@ awaitable<Result<Namespace::Outcome>> Namespace::carry_out(Result<wire::Transact
   if (plan && plan->parts_size() == 0) co_return Outcome::plan_again;
   Error error;
   if (plan) {
-    auto answer = co_await core_.transact(std::move(*plan), core_.find_inode(gone) ? gone : 0, {call});
+    auto answer = co_await core_.metadata.transact(std::move(*plan), core_.inodes.find(gone) ? gone : 0, {call});
     if (answer) {
       if (static_cast<Errc>(answer->error()) == Errc::stale) co_return Outcome::plan_again;
-      core_.changed(*answer);
+      core_.attrs.note_change(*answer);
       co_return Outcome::done;
     }
     error = answer.error();
@@ -77,7 +77,7 @@ awaitable<Result<Namespace::Outcome>> Namespace::carry_out(Result<wire::Transact
 // ---- New names ----
 
 awaitable<Result<void>> Namespace::check_not_snapshots(const EntryPlace& place) {
-  CO_TRY(const auto dir, co_await core_.get_attr(place.dir));
+  CO_TRY(const auto dir, co_await core_.metadata.get_attr(place.dir));
   if (dir.has_snapshots()) co_return Error{Errc::read_only, "the directory shows its snapshots under this name"};
   co_return Result<void>();
 }
@@ -94,8 +94,8 @@ wire::Remover Namespace::remover_of(const Caller& caller, Ino removed) {
 }
 
 awaitable<Result<DirectoryTraits>> Namespace::traits(Ino dir) {
-  if (auto* known = core_.directories.find(dir)) co_return *known;
-  CO_TRY(auto answer, co_await core_.get_inode(dir, GetInode::with_xattrs));
+  if (auto* known = core_.attrs.directory(dir)) co_return *known;
+  CO_TRY(auto answer, co_await core_.metadata.get_inode(dir, GetInode::with_xattrs));
   const auto& attr = answer.inode().attr();
   if (attr.type() != wire::FILE_DIRECTORY) co_return Error{Errc::not_directory, fmt::format("inode {:x}", dir)};
   DirectoryTraits traits{attr.mode(), attr.gid(), {}, attr.flags()};
@@ -155,7 +155,7 @@ awaitable<Result<wire::Attr>> Namespace::make(EntryPlace place, NewObject object
 /// directory with more than kTogetherMax others, and one in kLeavesOneIn of the rest.
 ArcNumber Namespace::arc_for(const EntryPlace& place, wire::FileType type) {
   const auto beside = core_.partitions.arc_of(place);
-  if (type != wire::FILE_DIRECTORY || core_.owned.owns(place.dir)) return beside;
+  if (type != wire::FILE_DIRECTORY || core_.delegations.holds(place.dir)) return beside;
   const auto parent = core_.answers.about(place.dir);
   const bool many = parent && parent->inode().attr().nlink() > kTogetherMax;
   const bool leaves = place.dir == kRootIno || many || core_.runtime().below(kLeavesOneIn) == 0;
@@ -165,24 +165,24 @@ ArcNumber Namespace::arc_for(const EntryPlace& place, wire::FileType type) {
 awaitable<Result<wire::Attr>> Namespace::make_inode(EntryPlace place, wire::Inode inode, Make how, CallNumber call) {
   const auto type = inode.attr().type();
   const bool opens = how == Make::opens;
-  co_await core_.own(place.dir);
+  co_await core_.delegations.acquire(place.dir);
   for (int attempt = 0; attempt < kPlansMax; ++attempt) {
     const auto ino = core_.client.new_ino(arc_for(place, type));
     inode.mutable_attr()->set_ino(ino);
     auto plan = plan_make(core_.partitions, place, inode, opens && core_.client.leases());
-    auto answer = co_await core_.transact(std::move(plan), opens ? ino : 0, {call, ino});
+    auto answer = co_await core_.metadata.transact(std::move(plan), opens ? ino : 0, {call, ino});
     if (answer.code() == Errc::elsewhere) continue;
     if (!answer) co_return answer.error();
     if (answer->error() != 0) co_return gave_up(place);
-    core_.changed(*answer);
+    core_.attrs.note_change(*answer);
     core_.names.put(place, {ino, type});
     if (const auto* made = attr_in(*answer, ino)) {
       const auto attr = *made;
       *inode.mutable_attr() = attr;
-      if (type == wire::FILE_DIRECTORY) core_.made(std::move(inode));
+      if (type == wire::FILE_DIRECTORY) core_.delegations.note_new_directory(std::move(inode));
       co_return attr;
     }
-    auto attr = co_await core_.get_attr(ino);
+    auto attr = co_await core_.metadata.get_attr(ino);
     if (attr.code() != Errc::bad_handle) co_return attr;
     // Another program has removed it since. It was made all the same.
     const auto now = core_.runtime().wall_now();
@@ -195,7 +195,7 @@ awaitable<Result<wire::Attr>> Namespace::make_inode(EntryPlace place, wire::Inod
 
 /// Contents come before names: whatever dies then, nobody finds a file under its new name with less than was written.
 awaitable<Result<void>> Namespace::send_contents(Ino ino) {
-  auto inode = core_.find_inode(ino);
+  auto inode = core_.inodes.find(ino);
   if (inode && !inode->writing.unsent().empty()) co_return co_await writes_.commit(std::move(inode));
   co_return Result<void>();
 }
@@ -204,11 +204,11 @@ awaitable<Result<wire::Answer>> Namespace::add_name(EntryPlace place, Found what
                                                     std::function<wire::Transaction()> plan, CallNumber call) {
   if (place.name == kSnapshotsName) CO_TRY_VOID(co_await check_not_snapshots(place));
   for (int attempt = 0; attempt < kPlansMax; ++attempt) {
-    auto answer = co_await core_.transact(plan(), 0, {call, what.ino});
+    auto answer = co_await core_.metadata.transact(plan(), 0, {call, what.ino});
     if (answer.code() == Errc::elsewhere) continue;
     if (!answer) co_return answer;
     if (answer->error() != 0) break;
-    core_.changed(*answer);
+    core_.attrs.note_change(*answer);
     core_.names.put(place, what);
     co_return answer;
   }
@@ -218,14 +218,14 @@ awaitable<Result<wire::Answer>> Namespace::add_name(EntryPlace place, Found what
 awaitable<Result<wire::Attr>> Namespace::link(Ino ino, EntryPlace place, CallNumber call) {
   CO_TRY_VOID(check_name(place));
   CO_TRY_VOID(co_await send_contents(ino));
-  CO_TRY(auto attr, co_await core_.get_attr(ino));
+  CO_TRY(auto attr, co_await core_.metadata.get_attr(ino));
   if (attr.type() == wire::FILE_DIRECTORY) co_return Error{Errc::not_permitted, "a second name for a directory"};
   // The file will count under the new name once the others are gone, so there must be room for it.
   CO_TRY(const auto charge, co_await quotas_.charge_move(ino, attr.parent(), place.dir));
   const Found what{ino, attr.type()};
   CO_TRY(const auto answer,
          co_await add_name(place, what, [&] { return plan_link(core_.partitions, place, what); }, call));
-  if (const auto* linked = attr_in(answer, ino)) co_return core_.shown(*linked);
+  if (const auto* linked = attr_in(answer, ino)) co_return core_.attrs.with_dirty_data(*linked);
   auto linked = co_await attributes_.get(ino);
   // Another program has removed all its names since. It was linked all the same.
   co_return linked.code() == Errc::bad_handle ? attr : linked;
@@ -235,7 +235,7 @@ awaitable<Result<void>> Namespace::restore(Removed removed, EntryPlace place) {
   CO_TRY_VOID(check_name(place));
   const Found what{removed.what.ino(), removed.what.type()};
   // A file that has other names counts where these lie already, as for link(2).
-  const auto attr = co_await core_.get_attr(what.ino);
+  const auto attr = co_await core_.metadata.get_attr(what.ino);
   if (attr.code() == Errc::bad_handle) co_return Error{Errc::not_found, "it has left the trash"};
   CO_TRY_VOID(attr);
   CO_TRY(const auto charge, co_await quotas_.charge_move(what.ino, attr->nlink() > 0 ? attr->parent() : 0, place.dir));
@@ -326,7 +326,7 @@ awaitable<Result<bool>> Namespace::lies_below(Ino dir, Ino ancestor) {
   for (int level = 0; level < kLevelsMax; ++level) {
     if (dir == ancestor) co_return true;
     if (dir == kRootIno) co_return false;
-    CO_TRY(auto attr, co_await core_.get_attr(dir));
+    CO_TRY(auto attr, co_await core_.metadata.get_attr(dir));
     dir = attr.parent();
   }
   co_return Error{Errc::io_error, "a path without an end"};

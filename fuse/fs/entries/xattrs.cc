@@ -41,14 +41,14 @@ awaitable<Result<std::string>> Xattrs::get(Ino ino, std::string name) {
   // ls asks for every file's label, unless it hears once that there are none here.
   const bool no_labels = name == kLabel && !labels_seen_;
   Error absent{no_labels ? Errc::not_supported : Errc::no_attribute, name};
-  if (name == kAccessAcl && core_.without_acl(ino)) co_return absent;
+  if (name == kAccessAcl && core_.attrs.has_no_acl(ino)) co_return absent;
   if (has_none(ino)) co_return absent;
-  auto inode = core_.find_inode(ino);
+  auto inode = core_.inodes.find(ino);
   // The kernel asks for security.capability before every write. So the mount remembers which attributes an open file
   // lacks, as long as it hears of changes.
-  const bool hears = inode && (core_.answers.about(ino) || core_.may_write_behind(*inode));
+  const bool hears = inode && (core_.answers.about(ino) || core_.writers.may_write_behind(*inode));
   if (hears && inode->contents.lacks_xattr(name)) co_return absent;
-  CO_TRY(auto answer, co_await core_.get_inode(ino, GetInode::with_xattrs));
+  CO_TRY(auto answer, co_await core_.metadata.get_inode(ino, GetInode::with_xattrs));
   const auto& xattrs = answer.inode().xattrs();
   labels_seen_ = labels_seen_ || find_xattr(xattrs, kLabel) != xattrs.end();
   if (auto found = find_xattr(xattrs, name); found != xattrs.end()) co_return found->value();
@@ -63,7 +63,7 @@ bool Xattrs::has_none(Ino ino) {
 
 awaitable<Result<std::vector<std::string>>> Xattrs::list(Ino ino) {
   if (has_none(ino)) co_return std::vector<std::string>();
-  CO_TRY(auto answer, co_await core_.get_inode(ino, GetInode::with_xattrs));
+  CO_TRY(auto answer, co_await core_.metadata.get_inode(ino, GetInode::with_xattrs));
   std::vector<std::string> names;
   for (const auto& one : answer.inode().xattrs()) names.push_back(one.name());
   co_return names;
@@ -94,10 +94,10 @@ awaitable<Result<void>> Xattrs::remove(Ino ino, std::string name, CallNumber cal
 }
 
 awaitable<Result<void>> Xattrs::send(wire::Step step, Ino ino, CallNumber call) {
-  auto answer = co_await core_.transact_step(std::move(step), ino, {call});
-  if (auto inode = core_.find_inode(ino)) inode->contents.forget_xattrs();
+  auto answer = co_await core_.metadata.transact_step(std::move(step), ino, {call});
+  if (auto inode = core_.inodes.find(ino)) inode->contents.forget_xattrs();
   if (!answer) co_return answer.error();
-  core_.changed(*answer);
+  core_.attrs.note_change(*answer);
   co_return Result<void>();
 }
 

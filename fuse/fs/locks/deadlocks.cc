@@ -22,7 +22,7 @@ awaitable<Result<std::vector<wire::FileLock>>> Deadlocks::blockers(wire::LockWai
   wire::Query query;
   query.mutable_find_locks()->set_ino(wait.ino());
   *query.mutable_find_locks()->mutable_lock() = wait.lock();
-  CO_TRY(auto answer, co_await core_.ask(wait.ino(), std::move(query)));
+  CO_TRY(auto answer, co_await core_.metadata.ask(wait.ino(), std::move(query)));
   co_return std::vector<wire::FileLock>(answer.locks().begin(), answer.locks().end());
 }
 

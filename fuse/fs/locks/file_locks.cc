@@ -34,7 +34,7 @@ awaitable<Result<wire::Answer>> FileLocks::send(std::shared_ptr<OpenFile> file, 
   for (int attempt = 0;; ++attempt) {
     wire::Step one;
     *one.mutable_set_lock() = step;
-    auto answer = co_await core_.transact_data(transaction_of(core_.client, step.ino(), std::move(one)));
+    auto answer = co_await core_.metadata.transact_data(transaction_of(core_.client, step.ino(), std::move(one)));
     // Sent again in the new session, unless what this handle had locked or written was lost with the old one.
     if (answer.code() != Errc::session_closed || attempt > 0) co_return answer;
     CO_TRY_VOID(file->usable());
@@ -66,7 +66,7 @@ awaitable<Result<bool>> FileLocks::set(std::shared_ptr<OpenFile> file, wire::Fil
     Asking asking(inode, owner, file.get());
     // What was written before the lock is committed before it. Later it could overwrite what others have written under
     // their locks.
-    if (may_downgrade && core_.drop_pages) co_await core_.drop_pages(inode->ino);
+    if (may_downgrade && core_.inodes.has_kernel()) co_await core_.inodes.drop_pages(inode->ino);
     auto written = inode->writing.unsent().empty() ? Result<void>() : co_await writes_.commit(inode);
     step.mutable_lock()->set_mapped(inode->locks.is_mapped());
     if (written) answer = co_await lock_or_wait(file, std::move(step), std::move(interruption));
@@ -82,7 +82,7 @@ awaitable<Result<bool>> FileLocks::set(std::shared_ptr<OpenFile> file, wire::Fil
   }
   const auto* attr = attr_in(*answer, inode->ino);
   if (!attr) co_return true;
-  core_.saw(*attr);
+  core_.attrs.update(*attr);
   co_return !inode->pages.seen_at(attr->version());
 }
 
@@ -105,7 +105,7 @@ awaitable<Result<wire::Answer>> FileLocks::lock_or_wait(std::shared_ptr<OpenFile
 
 awaitable<Result<void>> FileLocks::write_back(std::shared_ptr<InodeState> inode, WriteBehind::After after) {
   // FUSE tells of no mapping and has no request to write pages back, but the kernel does that before it drops them.
-  if (core_.drop_pages) co_await core_.drop_pages(inode->ino);
+  if (core_.inodes.has_kernel()) co_await core_.inodes.drop_pages(inode->ino);
   co_return co_await writes_.commit(std::move(inode), after);
 }
 
@@ -133,15 +133,15 @@ awaitable<Result<void>> FileLocks::give_up(std::shared_ptr<InodeState> inode, Lo
   if (!inode->locks.may_have(owner) || co_await unlock_here(inode, whole_file(inode->ino, owner).lock()))
     co_return Result<void>();
   const GivingUp under_way(*this, inode->ino, owner);
-  const auto session = core_.session;
+  const auto session = core_.session.number();
   if (!inode->writing.unsent().empty()) CO_TRY_VOID(co_await writes_.commit(inode));
-  if (session != core_.session) co_return Result<void>();
+  if (session != core_.session.number()) co_return Result<void>();
   wire::Step step;
   *step.mutable_set_lock() = whole_file(inode->ino, owner);
-  auto answer = co_await core_.transact_data(transaction_of(core_.client, inode->ino, std::move(step)));
+  auto answer = co_await core_.metadata.transact_data(transaction_of(core_.client, inode->ino, std::move(step)));
   // With the session, or the inode, the lock has gone as well.
   if (!answer && answer.code() != Errc::session_closed && answer.code() != Errc::bad_handle) co_return answer.error();
-  if (session == core_.session) inode->locks.forget(owner);
+  if (session == core_.session.number()) inode->locks.forget(owner);
   co_return Result<void>();
 }
 
@@ -188,7 +188,7 @@ awaitable<Result<std::optional<wire::FileLock>>> FileLocks::test(std::shared_ptr
   wire::Query query;
   query.mutable_find_locks()->set_ino(file->inode->ino);
   *query.mutable_find_locks()->mutable_lock() = std::move(lock);
-  CO_TRY(auto answer, co_await core_.ask(file->inode->ino, std::move(query)));
+  CO_TRY(auto answer, co_await core_.metadata.ask(file->inode->ino, std::move(query)));
   std::optional<wire::FileLock> found;
   for (const auto& held : answer.locks())
     if (!found || held.start() < found->start()) found = held;

@@ -14,7 +14,7 @@
 #include <memory>
 #include <optional>
 
-#include "fuse/fs/core/open_file.h"
+#include "fuse/fs/core/inode/open_file.h"
 #include "fuse/fs/data/write_behind.h"
 #include "fuse/fs/interruption.h"
 #include "fuse/fs/locks/deadlocks.h"

@@ -33,7 +33,7 @@ awaitable<Result<FileLocks::Here>> FileLocks::lock_here(std::shared_ptr<OpenFile
   CO_TRY(auto kept, co_await keep(file));
   if (kept == Here::ask_the_arc) co_return kept;
   // If the session has ended, these locks are gone, and other mounts may have them.
-  CO_TRY_VOID(co_await core_.confirm_locks());
+  CO_TRY_VOID(co_await core_.session.confirm_locks());
   CO_TRY_VOID(file->usable());
   {
     auto turn = co_await inode->locks.turn();
@@ -65,7 +65,7 @@ awaitable<Result<FileLocks::Here>> FileLocks::keep(std::shared_ptr<OpenFile> fil
       core_.client.leases() && core_.client.lease_stamp(arc) != 0 && inode->locks.may_be_kept(core_.runtime().now());
   // If this mount is still giving up what it kept before, that would take the new lock along.
   if (!may || giving_up_.contains({inode->ino, kKeeper})) co_return Here::ask_the_arc;
-  const auto session = core_.session;
+  const auto session = core_.session.number();
   Result<wire::Answer> answer = Error{Errc::cancelled, "the mount is stopping"};
   {
     Asking asking(inode, kKeeper, file.get());
@@ -78,18 +78,18 @@ awaitable<Result<FileLocks::Here>> FileLocks::keep(std::shared_ptr<OpenFile> fil
   if (answer.code() == Errc::would_block) inode->locks.leave_to_arc_until(core_.runtime().now() + kKeepAgainAfter);
   // Without an answer the arc may still have left the locks to this mount. Then it asks for them back as usual.
   const auto stamp = core_.client.lease_stamp(arc);
-  if (!answer || session != core_.session || !file->usable() || stamp == 0) co_return Here::ask_the_arc;
+  if (!answer || session != core_.session.number() || !file->usable() || stamp == 0) co_return Here::ask_the_arc;
   inode->locks.keep(stamp);
   const auto* attr = attr_in(*answer, inode->ino);
   if (!attr) co_return Here::pages_old;
-  core_.saw(*attr);
+  core_.attrs.update(*attr);
   co_return inode->pages.seen_at(attr->version()) ? Here::locked : Here::pages_old;
 }
 
 awaitable<bool> FileLocks::unlock_here(std::shared_ptr<InodeState> inode, const wire::FileLock& lock) {
   // Databases take what they did under a lock for done once it is released: SQLite, that a journal is deleted. If the
   // names were lost, so was the session, and the lock with it.
-  std::ignore = co_await core_.flush_journal();
+  std::ignore = co_await core_.delegations.flush();
   auto turn = co_await inode->locks.turn();
   co_return inode->locks.unlock_here(lock);
 }
@@ -99,7 +99,7 @@ awaitable<Result<void>> FileLocks::hand_over(std::shared_ptr<InodeState> inode) 
   auto turn = co_await inode->locks.turn();
   if (!inode->locks.may_have(kKeeper)) co_return Result<void>();
   const GivingUp under_way(*this, inode->ino, kKeeper);
-  const auto session = core_.session;
+  const auto session = core_.session.number();
   // The next holder must see what was written under these locks.
   CO_TRY_VOID(co_await write_back(inode, WriteBehind::After::goes_on));
   wire::Step last;
@@ -112,11 +112,11 @@ awaitable<Result<void>> FileLocks::hand_over(std::shared_ptr<InodeState> inode) 
       *step.mutable_lock() = std::move(lock);
       step.mutable_lock()->set_mapped(inode->locks.is_mapped());
     }
-  if (session != core_.session) co_return Result<void>();
-  auto answer = co_await core_.transact_data(std::move(transaction));
+  if (session != core_.session.number()) co_return Result<void>();
+  auto answer = co_await core_.metadata.transact_data(std::move(transaction));
   // With the session, or the inode, they have gone as well.
   if (!answer && answer.code() != Errc::session_closed && answer.code() != Errc::bad_handle) co_return answer.error();
-  if (session != core_.session) co_return Result<void>();
+  if (session != core_.session.number()) co_return Result<void>();
   inode->locks.handed_over();
   co_return Result<void>();
 }
@@ -133,7 +133,7 @@ awaitable<void> FileLocks::asked_back(std::shared_ptr<InodeState> inode) {
 }
 
 void FileLocks::look_after_kept() {
-  for (const auto& [ino, inode] : core_.inodes)
+  for (const auto& [ino, inode] : core_.inodes.all())
     if (inode->locks.kept() && !keeps(*inode) && handing_over_.insert(ino).second)
       core_.tasks.spawn("hand locks over", hand_over_until_done(inode));
 }

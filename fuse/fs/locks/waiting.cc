@@ -90,7 +90,7 @@ awaitable<void> FileLocks::poll(std::shared_ptr<Wait> wait) {
   await.set_waiter(wait->told.waiter());
   *await.mutable_lock() = wait->told.lock();
   await.mutable_lock()->set_session(core_.client.last_session());
-  auto answer = co_await core_.ask(wait->told.ino(), std::move(query));
+  auto answer = co_await core_.metadata.ask(wait->told.ino(), std::move(query));
   if (answer && answer->locks().empty()) {
     wait->free = true;
     co_return;
@@ -110,7 +110,8 @@ awaitable<void> FileLocks::leave(wire::SetLock step) {
   await.set_leave(true);
   *await.mutable_lock() = step.lock();
   await.mutable_lock()->set_session(core_.client.last_session());
-  std::ignore = co_await core_.ask(step.ino(), std::move(query));  // If it fails, the leader drops the waiter later.
+  std::ignore =
+      co_await core_.metadata.ask(step.ino(), std::move(query));  // If it fails, the leader drops the waiter later.
 }
 
 // ---- Deadlocks ----

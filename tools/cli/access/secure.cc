@@ -137,7 +137,7 @@ awaitable<Result<int>> secure(RingClient& client, Guard& guard) {
   co_return kDone;
 }
 
-awaitable<Result<int>> close(RingClient& client, bool force) {
+awaitable<Result<int>> close_ring(RingClient& client, bool force) {
   CO_TRY(const auto nodes, co_await look(client));
   std::set<std::string> plain;
   for (const auto& node : nodes) {
@@ -169,7 +169,7 @@ void add_secure(Program& program) {
                         .json = ""},
                        [given](const Shared& shared) {
                          return with_keys(shared, [&](RingClient& client, Guard& guard) {
-                           return given->close ? close(client, given->force) : secure(client, guard);
+                           return given->close ? close_ring(client, given->force) : secure(client, guard);
                          });
                        });
   const auto shut = sub.flag("--close", given->close, "Last: from now on only who has a key is let in");

@@ -6,6 +6,7 @@
 
 #include "proto/base/text/utf8.h"
 #include "proto/rpc/endpoint.h"
+#include "proto/wire/replica_role.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/frame/tree.h"
 #include "tools/cli/frame/where.h"
@@ -127,7 +128,8 @@ enum class ArcRole { led, held };
 std::set<ArcNumber> arcs_of(const wire::Status& status, ArcRole part) {
   std::set<ArcNumber> arcs;
   for (const auto& arc : status.arcs())
-    if (arc.state() == "leader" || (part == ArcRole::held && arc.state() == "voter")) arcs.insert(arc.arc());
+    if (replica_role(arc) == ReplicaRole::leader || (part == ArcRole::held && replica_role(arc) == ReplicaRole::voter))
+      arcs.insert(arc.arc());
   return arcs;
 }
 
@@ -137,7 +139,8 @@ void print_node(const wire::Status& status, const std::set<ArcNumber>& held) {
              numbers_of(held), led.size(), numbers_of(led));
   for (const auto& arc : status.arcs()) {
     if (held.contains(arc.arc())) continue;
-    fmt::print("  arc {} is {}, {}\n", arc.arc(), arc.state() == "learner" ? "being filled" : printable(arc.state()),
+    fmt::print("  arc {} is {}, {}\n", arc.arc(),
+               replica_role(arc) == ReplicaRole::learner ? "being filled" : printable(arc.state()),
                arc.has_leader() ? "led by " + address(arc.leader()) : "its leader is not known");
   }
   fmt::print("  {:<6} {:>14} {:>10}  {}\n", "RECORD", "BLOCKS HERE", "BYTES", "PATH");

@@ -1,4 +1,4 @@
-#include "fuse/fs/core/appending.h"
+#include "fuse/fs/core/inode/appending.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "fuse/fs/core/background_commit.h"
+#include "fuse/fs/core/inode/background_commit.h"
 
 #include <gtest/gtest.h>
 

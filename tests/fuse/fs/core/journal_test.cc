@@ -1,4 +1,4 @@
-#include "fuse/fs/core/journal.h"
+#include "fuse/fs/core/delegation/journal.h"
 
 #include <gtest/gtest.h>
 

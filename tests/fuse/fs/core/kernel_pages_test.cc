@@ -1,4 +1,4 @@
-#include "fuse/fs/core/kernel_pages.h"
+#include "fuse/fs/core/inode/kernel_pages.h"
 
 #include <gtest/gtest.h>
 

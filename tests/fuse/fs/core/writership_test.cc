@@ -1,4 +1,4 @@
-#include "fuse/fs/core/writership.h"
+#include "fuse/fs/core/inode/writership.h"
 
 #include <gtest/gtest.h>
 

@@ -8,13 +8,13 @@
 
 #include "fuse/fs/cache/known_contents.h"
 #include "fuse/fs/calls.h"
-#include "fuse/fs/core/appending.h"
-#include "fuse/fs/core/background_commit.h"
-#include "fuse/fs/core/failures.h"
-#include "fuse/fs/core/inode_locks.h"
-#include "fuse/fs/core/kernel_pages.h"
-#include "fuse/fs/core/writership.h"
-#include "fuse/fs/core/writing.h"
+#include "fuse/fs/core/inode/appending.h"
+#include "fuse/fs/core/inode/background_commit.h"
+#include "fuse/fs/core/inode/failures.h"
+#include "fuse/fs/core/inode/inode_locks.h"
+#include "fuse/fs/core/inode/kernel_pages.h"
+#include "fuse/fs/core/inode/writership.h"
+#include "fuse/fs/core/inode/writing.h"
 #include "fuse/fs/handoff/written.h"
 #include "proto/base/task.h"
 
@@ -25,7 +25,8 @@ struct InodeState {
   InodeState(Ino number, std::size_t& lock_owners) : ino(number), locks(lock_owners) {}
 
   const Ino ino;
-  int handles = 0;  ///< Files counts them.
+  bool read_only = false;  ///< The inode is in a snapshot, so it never changes and takes no locks.
+  int handles = 0;         ///< Files counts them.
 
   wire::Attr attr;  ///< The newest seen; version 0: none yet.
   KnownContents contents;

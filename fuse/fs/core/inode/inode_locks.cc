@@ -1,8 +1,8 @@
-#include "fuse/fs/core/inode_locks.h"
+#include "fuse/fs/core/inode/inode_locks.h"
 
 #include <algorithm>
 
-#include "fuse/fs/core/open_file.h"
+#include "fuse/fs/core/inode/open_file.h"
 
 namespace chordfs::fs {
 

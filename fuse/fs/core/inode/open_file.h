@@ -4,7 +4,7 @@
 #include <memory>
 
 #include "fuse/fs/cache/read_ahead.h"
-#include "fuse/fs/core/inode_state.h"
+#include "fuse/fs/core/inode/inode_state.h"
 
 namespace chordfs::fs {
 

@@ -4,7 +4,7 @@
 #include <limits>
 
 #include "fuse/fs/calls.h"
-#include "fuse/fs/core/journal.h"
+#include "fuse/fs/core/delegation/journal.h"
 #include "fuse/fs/handoff/contents.h"
 #include "proto/base/at_end.h"
 #include "proto/client/whole_ring.h"

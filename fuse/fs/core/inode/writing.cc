@@ -1,4 +1,4 @@
-#include "fuse/fs/core/writing.h"
+#include "fuse/fs/core/inode/writing.h"
 
 #include <algorithm>
 #include <utility>

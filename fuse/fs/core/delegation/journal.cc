@@ -1,6 +1,6 @@
 // This part of the Journal takes changes, and lets callers wait for them.
 
-#include "fuse/fs/core/journal.h"
+#include "fuse/fs/core/delegation/journal.h"
 
 #include <algorithm>
 

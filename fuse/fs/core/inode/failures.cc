@@ -1,4 +1,4 @@
-#include "fuse/fs/core/failures.h"
+#include "fuse/fs/core/inode/failures.h"
 
 #include <utility>
 

@@ -1,0 +1,58 @@
+#include "fuse/fs/core/dirty_data.h"
+
+#include <fmt/format.h>
+
+#include "fuse/fs/handoff/contents.h"
+#include "proto/state/defects.h"
+
+namespace chordfs::fs {
+
+void DirtyData::recount(InodeState& state) {
+  if (state.writing.unsent().empty()) {
+    const Memos::Together together(memos_);
+    state.written.forget_up_to(state.written.last());
+    state.writer.nothing_unsent();
+  }
+  handoff_bytes_ += static_cast<std::uint64_t>(state.written.grown());
+  bytes_ += static_cast<std::uint64_t>(state.writing.grown());
+  changed_.notify_all();
+}
+
+void DirtyData::settle(const Purpose& purpose, memo::Outcome::Kind how) {
+  outcomes_.note(purpose.call, how, purpose.ino);
+  if (auto inode = purpose.written != 0 ? inodes_.find(purpose.ino) : nullptr)
+    inode->written.forget_up_to(purpose.written);
+}
+
+void DirtyData::note_loss(InodeState& state, const Error& why) {
+  memo::Head head;
+  auto& loss = *head.mutable_loss() = loss_of(why);
+  loss.set_ino(state.ino);
+  loss.set_session(state.failures.lost_session());
+  memos_.replace(state.loss, head);
+}
+
+void DirtyData::fail_handles(InodeState& state, std::uint64_t up_to_session, std::string_view why) {
+  const Error error{Errc::io_error, fmt::format("inode {:x}: {}", state.ino, why)};
+  const Memos::Together together(memos_);
+  state.failures.lose_session(up_to_session, error);
+  note_loss(state, error);
+  if (!state.writing.unsent().empty()) incomplete_.put(state.ino, {});
+  state.writing.clear();
+  recount(state);
+}
+
+Result<void> DirtyData::check_replacing(const wire::Transaction& transaction) {
+  if (planted(Defect::lost_contents_forgotten)) return {};
+  for (const auto& part : transaction.parts())
+    for (const auto& step : part.steps()) {
+      const auto ino = step.insert().ino();
+      if (step.insert().expected() == 0 || !incomplete_.contains(ino)) continue;
+      incomplete_.erase(ino);
+      return Error{Errc::io_error,
+                   fmt::format("inode {:x} has lost contents: write it again before it replaces a file", ino)};
+    }
+  return {};
+}
+
+}  // namespace chordfs::fs

@@ -1,0 +1,173 @@
+#include "fuse/fs/core/metadata_store.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "proto/wire/posix/names.h"
+#include "proto/wire/steps.h"
+
+namespace chordfs::fs {
+
+namespace {
+
+/// The inode or directory that it asks about.
+Ino subject_of_query(const wire::Query& query) {
+  return query.lookup().dir() | query.read_dir().dir() | query.get_inode().ino() | query.read_map().ino();
+}
+
+}  // namespace
+
+bool MetadataStore::is_leased(Ino dir) const {
+  return !is_read_only(dir) && client_.lease_stamp(client_.arc_of_ino(dir)) != 0;
+}
+
+Duration MetadataStore::kernel_timeout(const wire::Attr& attr, Ino dir, const std::string& name) {
+  if (!snapshots_.has(attr.ino())) return believed_.tell(attr, dir, name);
+  return snapshots_.is_list(attr.ino()) || snapshots_.is_list(dir) ? Duration() : kSnapshotBelievedFor;
+}
+
+// ---- Changes ----
+
+awaitable<Result<wire::Answer>> MetadataStore::transact(wire::Transaction transaction, Ino opened, Purpose purpose) {
+  CO_TRY_VOID(co_await session_.confirm_locks());
+  auto present = session_.number();
+  auto answer = co_await change(transaction, opened, purpose);
+  if (answer.code() != Errc::session_closed) co_return answer;
+  CO_TRY_VOID(co_await session_.replace(present));
+  co_return co_await change(transaction, opened, purpose);
+}
+
+awaitable<Result<wire::Answer>> MetadataStore::transact_data(wire::Transaction transaction, Purpose purpose) {
+  auto present = session_.number();
+  CO_TRY_VOID(co_await session_.confirm_locks());
+  if (session_.number() != present) co_return Error{Errc::session_closed, "the session has expired"};
+  auto answer = co_await change(transaction, 0, purpose);
+  if (answer.code() != Errc::session_closed) co_return answer;
+  CO_TRY_VOID(co_await session_.replace(present));
+  co_return answer;
+}
+
+awaitable<Result<wire::Answer>> MetadataStore::transact_step(wire::Step step, Ino ino, Purpose purpose) {
+  co_return co_await transact(transaction_of(client_, ino, std::move(step)), 0, purpose);
+}
+
+bool MetadataStore::changes_snapshot(const wire::Transaction& transaction) const {
+  for (const auto& part : transaction.parts())
+    for (const auto& step : part.steps())
+      if (snapshots_.has(changed_inode(step))) return true;
+  return false;
+}
+
+awaitable<Result<wire::Answer>> MetadataStore::change(const wire::Transaction& transaction, Ino opened,
+                                                      Purpose purpose) {
+  if (changes_snapshot(transaction)) co_return Error{Errc::read_only, "a snapshot cannot be changed"};
+  const auto present = session_.number();
+  if (delegations_.is_in_use()) co_await delegations_.prepare(transaction);
+  // The arc does not recall a lease for a change by the mount that holds it. An answer that is on its way meanwhile may
+  // show the state before the change or after it, so it is not kept.
+  const Answers::OwnChange changing(answers_, transaction);
+  Delegations::ArcChange at_arcs(delegations_);
+  if (delegations_.is_enabled())
+    if (auto local = co_await delegations_.apply(transaction, purpose, at_arcs)) co_return *std::move(local);
+  if (session_.has_expired(present)) co_return Error{Errc::session_closed, "the session has expired"};
+  CO_TRY_VOID(dirty_.check_replacing(transaction));
+  const auto asked = answers_.asking();
+  // Unlike a block, a transaction that met a full disk is not sent again: an earlier try may have been carried out.
+  auto answer = co_await send(transaction, opened, purpose);
+  at_arcs.release_reserved();
+  const bool alone = answers_.unchanged_since(transaction, asked);
+  answers_.changed(transaction);
+  if (answer && alone) answers_.keep(transaction, *answer);
+  if (answer.code() == Errc::elsewhere) CO_TRY_VOID(co_await partitions_.learn(transaction));
+  co_return answer;
+}
+
+awaitable<Result<wire::Answer>> MetadataStore::send(const wire::Transaction& transaction, Ino opened, Purpose purpose) {
+  Memo memo;
+  const auto numbered = [&](std::uint64_t seq) {
+    memo::Head head;
+    head.set_call(purpose.call);
+    auto& sent = *head.mutable_sent();
+    sent.set_seq(seq);
+    sent.set_session(client_.last_session());
+    sent.set_opened(opened);
+    sent.set_ino(purpose.ino);
+    sent.set_written(purpose.written);
+    memo = memos_.put(head, transaction);
+  };
+  auto answer = co_await client_.send(transaction, {.opened = opened, .numbered = std::ref(numbered)});
+  const Memos::Together together(memos_);
+  memo = {};
+  if (answer && answer->error() == 0) dirty_.settle(purpose, memo::Outcome::DONE);
+  co_return answer;
+}
+
+// ---- Queries ----
+
+ArcNumber MetadataStore::arc_of(Ino ino, const wire::Query& query) {
+  if (query.has_lookup()) return partitions_.arc_of({ino, query.lookup().name()});
+  if (query.has_read_dir()) return partitions_.arc_of(ino, hash_after(query.read_dir().after()));
+  return client_.arc_of_ino(ino);
+}
+
+std::optional<Result<wire::QueryAnswer>> MetadataStore::cached(const wire::Query& query) {
+  if (const auto ino = subject_of_query(query); snapshots_.has(ino)) return snapshots_.known(ino, query);
+  const auto kept = answers_.find(query);
+  if (!kept) return std::nullopt;
+  if (kept->error() != 0) return Error{static_cast<Errc>(kept->error()), kept->context()};
+  return *kept;
+}
+
+awaitable<Result<wire::QueryAnswer>> MetadataStore::ask(Ino ino, wire::Query query) {
+  if (snapshots_.has(ino)) co_return co_await snapshots_.ask(ino, std::move(query));
+  if (auto answer = cached(query)) co_return *std::move(answer);
+  if (delegations_.is_enabled()) {
+    if (auto answer = co_await delegations_.answer(query)) co_return *std::move(answer);
+    if (delegations_.journal().is_dirty(ino)) CO_TRY_VOID(co_await delegations_.flush(ino));
+  }
+  bool all_sent = false;
+  for (int attempt = 0;; ++attempt) {
+    const auto asked = answers_.asking();
+    const auto arc = arc_of(ino, query);
+    const auto sent = delegations_.journal().sent(arc);
+    auto looked = co_await client_.look(arc, query);
+    // What is asked of one directory may tell of another: of what a name stands for.
+    if (looked && delegations_.is_enabled() && !all_sent && delegations_.tells_of_change_since(*looked, sent)) {
+      CO_TRY_VOID(co_await delegations_.flush_arcs({arc}));
+      all_sent = true;
+      continue;
+    }
+    const auto error = looked ? static_cast<Errc>(looked->error()) : looked.code();
+    if (error == Errc::elsewhere && attempt < kPlansMax) {
+      CO_TRY_VOID(co_await partitions_.learn(ino));
+      continue;
+    }
+    CO_TRY(auto answer, std::move(looked));
+    answers_.keep(query, answer, asked, arc);
+    if (error != Errc::ok) co_return Error{error, answer.context()};
+    co_return answer;
+  }
+}
+
+awaitable<Result<wire::QueryAnswer>> MetadataStore::get_inode(Ino ino, GetInode how) {
+  wire::Query query;
+  auto& get = *query.mutable_get_inode();
+  get.set_ino(ino);
+  get.set_open(how == GetInode::opens);
+  get.set_with_xattrs(how == GetInode::with_xattrs);
+  CO_TRY(auto answer, co_await ask(ino, std::move(query)));
+  attrs_.update(answer.inode().attr());
+  co_return answer;
+}
+
+awaitable<Result<wire::Attr>> MetadataStore::get_attr(Ino ino) {
+  CO_TRY(auto answer, co_await get_inode(ino, GetInode::plain));
+  co_return answer.inode().attr();
+}
+
+Ino MetadataStore::parent_of(Ino dir) {
+  const auto answer = answers_.about(dir);
+  return answer ? answer->inode().attr().parent() : 0;
+}
+
+}  // namespace chordfs::fs

@@ -1,0 +1,55 @@
+#pragma once
+// The MountSession keeps this mount's session with the ring open, and decides what is lost when it expires.
+//
+// An expired session is replaced at once, so that other work goes on. Dirty data is committed in the new session,
+// unless another mount has written the file meanwhile. Locks and delegations are lost; if there were locks, so is all
+// dirty data. Every handle of a file that has lost something fails from then on, or its program would take the data for
+// safe.
+//
+// Owner: Core. Thread: the Runtime's.
+
+#include <functional>
+#include <string>
+#include <utility>
+
+#include "fuse/fs/core/dirty_data.h"
+#include "fuse/fs/handoff/session_memo.h"
+#include "proto/client/client.h"
+
+namespace chordfs::fs {
+
+class MountSession {
+ public:
+  /// `on_expiry` is called once for each expired session, before its replacement is opened.
+  MountSession(Client& client, Memos& memos, InodeTable& inodes, DirtyData& dirty, std::function<void()> on_expiry)
+      : client_(client), memos_(memos), inodes_(inodes), dirty_(dirty), on_expiry_(std::move(on_expiry)) {}
+
+  awaitable<Result<void>> open(std::string name);
+  /// Continues the session of a crashed process instead of opening one.
+  void resume(std::string name);
+
+  /// Returns a number that grows with each new session of this mount.
+  std::uint64_t number() const { return number_; }
+  bool has_expired(std::uint64_t number) const { return expired_ != 0 && number <= expired_; }
+
+  /// Replaces the session if it has expired. This needs no message while the session is renewed in time.
+  awaitable<Result<void>> confirm();
+  /// Call this before acting under a file lock: a process that was suspended for long may have lost the lock.
+  awaitable<Result<void>> confirm_locks();
+  /// Opens a new session after a call has failed in the session with the number `expired`, unless another call has.
+  awaitable<Result<void>> replace(std::uint64_t expired);
+
+ private:
+  Client& client_;
+  Memos& memos_;
+  InodeTable& inodes_;
+  DirtyData& dirty_;
+  const std::function<void()> on_expiry_;
+  SessionMemo session_memo_{memos_, client_};
+  std::string name_;
+  std::uint64_t number_ = 0;
+  std::uint64_t expired_ = 0;  ///< This is the last session whose losses have been handled.
+  Semaphore replacing_{1};
+};
+
+}  // namespace chordfs::fs

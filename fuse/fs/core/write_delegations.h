@@ -1,0 +1,32 @@
+#pragma once
+// WriteDelegations tracks for which files this mount is the writer. A writer may acknowledge writes before it commits
+// them, because the arc recalls the delegation before another mount sees the file.
+// Owner: Core. Thread: the Runtime's.
+
+#include "fuse/fs/cache/answers.h"
+#include "fuse/fs/core/mount_session.h"
+
+namespace chordfs::fs {
+
+class WriteDelegations {
+ public:
+  WriteDelegations(Client& client, Answers& answers, const MountSession& session)
+      : client_(client), answers_(answers), session_(session) {}
+
+  /// A recall that arrives after this moment cancels what the request's answer grants.
+  struct RequestStart {
+    Answers::Asked clock = 0;
+    Time at{};
+  };
+  RequestStart begin_request();
+  /// Learns from the answer to a change which mount is the file's writer now.
+  void note_writer(InodeState& inode, const wire::Attr& attr, RequestStart asked);
+  bool may_write_behind(const InodeState& inode);
+
+ private:
+  Client& client_;
+  Answers& answers_;
+  const MountSession& session_;
+};
+
+}  // namespace chordfs::fs

@@ -1,0 +1,328 @@
+#include "proto/client/router.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <boost/asio/this_coro.hpp>
+#include <chrono>
+
+#include "proto/client/introductions.h"
+#include "proto/client/under_way.h"
+#include "proto/rpc/endpoint.h"
+#include "proto/wire/limits.h"
+#include "proto/wire/times.h"
+
+namespace chordfs {
+
+namespace {
+
+constexpr std::size_t kViaMax = 32;
+
+/// How much longer a node may take for each megabyte of a request, which several nodes write to their disks. It is so
+/// short that, if the node is frozen, enough of the call's time is left for the leader that follows it.
+constexpr Duration kPerMegabyte = 125ms;
+
+/// A node that did not answer is asked last for so long, or until it answers something. If it leads the arc all the
+/// same, other nodes name it as the leader, and it is asked at once.
+constexpr Duration kSilentFor = 10s;
+
+/// If an attempt to connect fails within this time, the machine has refused it: no process listens there. If it fails
+/// later, the node counts as silent.
+constexpr Duration kRefusedWithin = 500ms;
+
+/// How often nodes are asked whether an arc's majority lives, and how long each may take to answer.
+constexpr Duration kAskAroundEvery = 400ms, kAskAroundTime = 5s;
+
+/// Before a call is given up, nodes are asked once more whether the arc's majority lives. They get kFirstAnswer,
+/// because all of them may be slow; once one has answered, the others get only kLastAnswer.
+constexpr Duration kLastAnswer = 2s, kFirstAnswer = 15s;
+
+/// How often an arc without a majority is asked again by those who wait for one.
+constexpr Duration kWaitEvery = 500ms;
+
+/// Passes on when a majority of the arc was last known to live, if the reply says so.
+void heed(Patience& patience, const Reply& reply, Time now) {
+  if (reply.header.has_majority_heard())
+    patience.majority_lived(now - wire::from_milliseconds(reply.header.majority_heard()));
+}
+
+/// False: no answer.
+awaitable<bool> ask_for_majority(Router& router, ArcNumber arc, Endpoint node, Duration within,
+                                 std::weak_ptr<Patience> call) {
+  Request request;
+  request.header.mutable_arc_view()->set_arc(arc);
+  auto reply = co_await router.call(node, std::move(request), within);
+  if (auto patience = call.lock(); patience && reply) {
+    heed(*patience, *reply, router.runtime().now());
+    patience->answers(node);
+  }
+  co_return reply.has_value();
+}
+
+/// Asks a node again and again, until the call ends, whether a majority of the arc lives.
+awaitable<void> watch_majority(Router& router, ArcNumber arc, Endpoint node, std::weak_ptr<Patience> call) {
+  while (!call.expired()) {
+    std::ignore = co_await ask_for_majority(router, arc, node, kAskAroundTime, call);
+    co_await router.runtime().sleep(router.runtime().jitter(kAskAroundEvery));
+  }
+}
+
+struct LastQuestion {
+  int asking = 0;
+  bool answered = false;
+  Signal progress = {};
+};
+
+awaitable<void> ask_last(Router& router, ArcNumber arc, Endpoint node, std::weak_ptr<Patience> call,
+                         std::shared_ptr<LastQuestion> question) {
+  UnderWay asking(question->asking, question->progress);
+  if (co_await ask_for_majority(router, arc, std::move(node), kFirstAnswer, std::move(call))) question->answered = true;
+}
+
+}  // namespace
+
+void Router::resume(const SessionFacts& facts) {
+  adopt(facts.ring, ArcMap(facts.arc_bits));
+  relaxed_ = facts.relaxed;
+  via_.assign(facts.peers.begin(), facts.peers.end());
+}
+
+std::optional<Endpoint> Router::leader_of(ArcNumber arc) const {
+  const auto known = cache_.find(arc);
+  return known == cache_.end() ? std::nullopt : std::optional(known->second);
+}
+
+void Router::adopt(Uuid ring, ArcMap arcs) {
+  ring_ = ring;
+  arcs_ = arcs;
+}
+
+awaitable<Result<void>> Router::connect() {
+  auto introductions =
+      co_await ask_for_rings(runtime_, transport_, asks_, std::vector<Endpoint>(via_.begin(), via_.end()));
+  CO_TRY(auto info, agreed(introductions, ""));
+  Uuid::parse(info.ring(), ring_);
+  arcs_ = ArcMap(static_cast<int>(info.arc_bits()));
+  relaxed_ = info.relaxed();
+  for (const auto& peer : info.peers()) add_peer(endpoint_of(peer));
+  co_return Result<void>();
+}
+
+void Router::add_peer(Endpoint peer) {
+  if (std::find(via_.begin(), via_.end(), peer) != via_.end()) return;
+  // The first half of the list stays, because it begins with the nodes that a person named: a host name may lead to
+  // another machine tomorrow. From the second half the oldest goes, because nodes move.
+  if (via_.size() >= kViaMax) via_.erase(via_.begin() + kViaMax / 2);
+  via_.push_back(std::move(peer));
+  hooks_.peers_changed();
+}
+
+awaitable<void> Router::meet_nodes(Endpoint node) {
+  Request request;
+  request.header.mutable_ring_info();
+  auto reply = answered(co_await call(std::move(node), std::move(request), kClientCallTimeout));
+  if (!reply) co_return;
+  for (const auto& peer : reply->header.ring_info().peers()) add_peer(endpoint_of(peer));
+}
+
+void Router::was_silent(const Endpoint& node) {
+  silent_until_[node] = runtime_.now() + kSilentFor;
+}
+
+awaitable<Result<Reply>> Router::call(Endpoint to, Request request, Duration timeout) {
+  request.header.set_ring(ring_.bytes());
+  ++counters_.calls;
+  auto reply = co_await transport_.call(std::move(to), std::move(request), timeout);
+  quotas_ = quotas_ || (reply && reply->header.quotas());
+  co_return reply;
+}
+
+awaitable<Result<Location>> Router::locate(Id id) {
+  co_return co_await search(id, nullptr, std::nullopt, Time::max(), {});
+}
+
+/// `known`: the cache to use. `dead`: a node that was found dead just now, which the lookup is to avoid.
+awaitable<Result<Location>> Router::search(Id id, Locations* known, std::optional<Endpoint> dead, Time until,
+                                           Duration hop) {
+  Lookup::Config config{.ring = ring_, .locations = known, .counters = &counters_.lookups, .until = until};
+  // A long timeout costs little if a node is silent, because the lookup soon asks others as well. If the node is only
+  // slow, its answer still counts.
+  if (until != Time::max()) config.timeout = hop;
+  Lookup search(runtime_, transport_, asks_, std::move(config), id);
+  if (dead) search.avoid(*dead);
+  for (const auto& door : via_) search.candidates().offer(door);
+  auto found = co_await search.run();
+  if (!found) co_return found.error();
+  Location location;
+  location.arc = arcs_.arc_of(id);
+  location.point = arcs_.point(location.arc);
+  location.hops = search.hops();
+  std::set<Uuid> seen;
+  for (const auto& position : *found) {
+    if (!seen.insert(position.node).second) continue;
+    auto peer = to_peer(position.node, position.at);
+    if (seen.size() == 1)
+      location.owner = std::move(peer);
+    else
+      *location.successors.emplace(location.successors.end()) = std::move(peer);
+    // The client can enter the ring by any of these nodes later, when the node that it came in by is gone.
+    add_peer(position.at);
+  }
+  co_return location;
+}
+
+awaitable<Result<std::vector<Endpoint>>> Router::candidates(ArcNumber arc, std::optional<Endpoint> dead, Time until,
+                                                            Duration hop) {
+  CO_TRY(auto location, co_await search(arcs_.point(arc), &locations_, std::move(dead), until, hop));
+  std::vector<Endpoint> nodes{endpoint_of(location.owner)};
+  for (const auto& peer : location.successors) nodes.push_back(endpoint_of(peer));
+  co_return nodes;
+}
+
+/// The call went to the node that the cache suggested, and that node answered it. This counts as a lookup of one hop.
+void Router::count_guess() {
+  ++counters_.lookups.lookups;
+  ++counters_.lookups.cache_hits;
+  ++counters_.lookups.hops;
+}
+
+std::optional<Position> Router::begin(ArcCall& call) {
+  // Nodes that were silent lately are asked last. So a frozen node costs one timeout, and not one for each arc that it
+  // led.
+  std::erase_if(silent_until_, [now = runtime_.now()](const auto& one) { return one.second <= now; });
+  for (const auto& [silent, until] : silent_until_) call.doubt(silent);
+  call.know(via_);
+  if (auto known = cache_.find(call.arc()); known != cache_.end()) {
+    call.begin(known->second);
+    return std::nullopt;
+  }
+  auto guess = locations_.owner(arcs_.point(call.arc()));
+  if (guess) call.begin(guess->at);
+  return guess;
+}
+
+/// The call's time is over. True if a majority of the arc turns out to live, so that the call goes on: nodes that were
+/// silent may only be slow, and their answers may have come while this process had no processor.
+awaitable<bool> Router::goes_on(const ArcCall& call) {
+  const auto question = std::make_shared<LastQuestion>();
+  for (const auto& node : call.known())
+    asks_.spawn("last question", ask_last(*this, call.arc(), node, call.patience(), question));
+  const auto asked = runtime_.now();
+  while (question->asking > 0 && runtime_.now() >= call.until()) {
+    const auto left = asked + (question->answered ? kLastAnswer : kFirstAnswer) - runtime_.now();
+    if (left <= Duration::zero()) break;
+    co_await question->progress.wait_for(runtime_, left);
+  }
+  co_return runtime_.now() < call.until();
+}
+
+/// Asks the ring which nodes hold the arc.
+awaitable<Result<void>> Router::find_nodes(ArcCall& call) {
+  const auto until = call.until();
+  if (call.looked_up()) {
+    ++counters_.retries;
+    co_await runtime_.sleep(std::min(runtime_.jitter(call.pause()), Duration(until - runtime_.now())));
+  }
+  auto nodes = co_await candidates(call.arc(), call.take_dead(), until, call.hop_time());
+  if (nodes) call.know(*nodes);
+  if (call.begins_to_watch())
+    for (const auto& one : call.known())
+      asks_.spawn("watch a majority", watch_majority(*this, call.arc(), one, call.patience()));
+  for (const auto& answering : call.patience()->take_answering()) {
+    call.answers(answering);
+    silent_until_.erase(answering);
+  }
+  if (nodes.code() == Errc::cancelled) co_return nodes.error();
+  call.found(std::move(nodes), runtime_.now());
+  co_return Result<void>();
+}
+
+awaitable<Result<Reply>> Router::ask(const ArcCall& call, Endpoint node, Request& request, ArcCall::Asked& asked) {
+  const auto began = runtime_.now();
+  asked.timeout = call.patience()->for_node(node, began, kPerMegabyte * static_cast<int>(request.payload.size() >> 20));
+  if (asked.timeout > kClientCallTimeout || request.header.has_patience())
+    request.header.set_patience(wire::milliseconds_of(std::max(asked.timeout, kClientCallTimeout)));
+  hooks_.prepare(request, node);
+  auto reply = co_await this->call(node, request, asked.timeout);
+  asked.took = runtime_.now() - began;
+  asked.node = std::move(node);
+  asked.replied = reply.has_value();
+  asked.code = reply ? static_cast<Errc>(reply->header.error()) : reply.code();
+  if (reply) {
+    asked.context = reply->header.context();
+    if (reply->header.has_hint()) asked.leader = endpoint_of(reply->header.hint());
+    heed(*call.patience(), *reply, runtime_.now());
+  }
+  co_return reply;
+}
+
+/// What is remembered of nodes, beyond this call.
+void Router::learn(ArcNumber arc, const ArcCall::Asked& asked, const std::optional<Position>& guess) {
+  if (asked.replied) silent_until_.erase(asked.node);
+  switch (asked.code) {
+    case Errc::not_owner:
+      ++counters_.redirects;
+      cache_.erase(arc);
+      if (guess && asked.node == guess->at) counters_.lookups.stale += locations_.drop_wrong(arcs_.point(arc), *guess);
+      return;
+    case Errc::wrong_ring:
+    case Errc::unreachable:
+    case Errc::timed_out:
+    case Errc::busy:
+    case Errc::locked:
+      ++counters_.retries;
+      if (asked.heard()) return;
+      // The node was silent, or this process already has too much waiting to be sent to it (`busy` without a reply).
+      cache_.erase(arc);
+      if (asked.code != Errc::unreachable || asked.took > kRefusedWithin) was_silent(asked.node);
+      if (!asked.gone()) return;
+      counters_.lookups.stale += locations_.forget(asked.node);
+      std::erase_if(cache_, [&asked](const auto& known) { return known.second == asked.node; });
+      return;
+    default:
+      if (asked.replied) cache_[arc] = asked.node;
+  }
+}
+
+awaitable<Result<Reply>> Router::call_arc(ArcNumber arc, Request request, Duration deadline) {
+  // Who names a time of his own looks after something himself.
+  if (!hooks_.waits_for_majorities() || deadline != kClientDeadline)
+    co_return co_await try_arc(arc, std::move(request), deadline);
+  for (;;) {
+    auto reply = co_await try_arc(arc, request);
+    if (reply.code() != Errc::unavailable || !hooks_.waits_for_majorities()) co_return reply;
+    co_await runtime_.sleep(runtime_.jitter(kWaitEvery));
+  }
+}
+
+awaitable<Result<Reply>> Router::try_arc(ArcNumber arc, Request request, Duration deadline) {
+  ++runtime_.counts().of("requests to arcs");
+  ArcCall call(arc, runtime_.now(), deadline);
+  const auto leader =
+      waits_for(runtime_, co_await asio::this_coro::cancellation_state, [&call] { return call.words(); });
+  const auto guess = begin(call);
+  while (runtime_.now() < call.until() || co_await goes_on(call)) {
+    auto node = call.next();
+    if (!node) {
+      CO_TRY_VOID(co_await find_nodes(call));
+      continue;
+    }
+    ArcCall::Asked asked;
+    auto reply = co_await ask(call, *std::move(node), request, asked);
+    learn(arc, asked, guess);
+    switch (call.take(asked, runtime_.now())) {
+      case ArcCall::Then::answered:
+        if (reply && guess && asked.node == guess->at && !call.looked_up()) count_guess();
+        co_return answered(std::move(reply));
+      case ArcCall::Then::same_node:
+        co_await runtime_.sleep(std::min(runtime_.jitter(call.pause()), Duration(call.until() - runtime_.now())));
+        call.again(std::move(asked.node));
+        break;
+      case ArcCall::Then::next_node:
+        break;
+    }
+  }
+  co_return call.given_up();
+}
+
+}  // namespace chordfs

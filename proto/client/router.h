@@ -1,0 +1,110 @@
+#pragma once
+// The Router brings a request to the leader of an arc. It asks the node that answered for the arc last, or else the one
+// that the location cache names, or else looks the arc up in the ring. It follows redirects, and retries until the
+// deadline.
+//
+// Owner: RingClient. Thread: the Runtime's. Call cancel() and join() before destruction.
+// Errors: unavailable if no majority of the arc answered in time; the request may then have been executed.
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "proto/client/arc_call.h"
+#include "proto/client/client.h"
+#include "proto/client/locations.h"
+#include "proto/client/lookup.h"
+#include "proto/rpc/transport.h"
+
+namespace chordfs {
+
+class Router {
+ public:
+  struct Counters {
+    std::uint64_t calls = 0, redirects = 0, retries = 0;
+    LookupCounters lookups;
+  };
+  struct Hooks {
+    /// Completes a request with what depends on the node that it goes to.
+    std::function<void(Request&, const Endpoint&)> prepare;
+    std::function<void()> peers_changed;
+    /// Returns true if calls are to wait for an arc without a majority instead of failing (-o hard).
+    std::function<bool()> waits_for_majorities;
+  };
+
+  Router(Runtime& runtime, Transport& transport, const std::vector<Endpoint>& via, Hooks hooks)
+      : runtime_(runtime),
+        transport_(transport),
+        hooks_(std::move(hooks)),
+        via_(via.begin(), via.end()),
+        asks_(runtime) {}
+
+  /// Learns the ring's identity and its arcs from the nodes in `via`. All that answer must be of one ring.
+  awaitable<Result<void>> connect();
+  /// A node knows its ring, and calls this instead of connect().
+  void adopt(Uuid ring, ArcMap arcs);
+  /// A restarted mount calls this instead of connect().
+  void resume(const SessionFacts& facts);
+  void cancel() { asks_.stop(); }
+  awaitable<void> join() { return asks_.join(); }
+
+  Runtime& runtime() { return runtime_; }
+  const Uuid& ring() const { return ring_; }
+  const ArcMap& arcs() const { return arcs_; }
+  bool relaxed() const { return relaxed_; }
+  bool has_quotas() const { return quotas_; }
+  const Counters& counters() const { return counters_; }
+  std::vector<Endpoint> peers() const { return {via_.begin(), via_.end()}; }
+  /// Returns the node that answered for the arc last, if that is cached.
+  std::optional<Endpoint> leader_of(ArcNumber arc) const;
+
+  /// Adds a node by which the ring can be entered when the others do not answer.
+  void add_peer(Endpoint peer);
+  /// Adds the peers that this node knows, so that the ring is found even after all its nodes have changed addresses.
+  awaitable<void> meet_nodes(Endpoint node);
+  /// The node has timed out for another caller, so it is asked last for a while.
+  void was_silent(const Endpoint& node);
+
+  /// Sends one request to one node, without a retry.
+  awaitable<Result<Reply>> call(Endpoint to, Request request, Duration timeout);
+  /// Sends the request to the arc's leader. With the default deadline, a hard mount waits for ever.
+  awaitable<Result<Reply>> call_arc(ArcNumber arc, Request request, Duration deadline = kClientDeadline);
+  /// Sends the request to the arc's leader, and gives up at the deadline also on a hard mount.
+  awaitable<Result<Reply>> try_arc(ArcNumber arc, Request request, Duration deadline = kClientDeadline);
+  awaitable<Result<Location>> locate(Id id);
+  awaitable<Result<std::vector<wire::Status>>> walk(bool with_blocks);
+
+ private:
+  struct Walk;
+
+  void count_guess();
+  awaitable<Result<Location>> search(Id id, Locations* known, std::optional<Endpoint> dead, Time until, Duration hop);
+  awaitable<Result<std::vector<Endpoint>>> candidates(ArcNumber arc, std::optional<Endpoint> dead, Time until,
+                                                      Duration hop);
+  /// Chooses the first node to ask. Returns its position if that is only a guess of the location cache.
+  std::optional<Position> begin(ArcCall& call);
+  awaitable<bool> goes_on(const ArcCall& call);
+  awaitable<Result<void>> find_nodes(ArcCall& call);
+  awaitable<Result<Reply>> ask(const ArcCall& call, Endpoint node, Request& request, ArcCall::Asked& asked);
+  void learn(ArcNumber arc, const ArcCall::Asked& asked, const std::optional<Position>& guess);
+  awaitable<void> visit(std::shared_ptr<Walk> walk, Endpoint node);
+
+  Runtime& runtime_;
+  Transport& transport_;
+  const Hooks hooks_;
+  std::deque<Endpoint> via_;
+  Uuid ring_;
+  ArcMap arcs_;
+  bool relaxed_ = false;
+  bool quotas_ = false;
+  std::map<ArcNumber, Endpoint> cache_;
+  std::map<Endpoint, Time> silent_until_;
+  Locations locations_;
+  Counters counters_;
+  TaskGroup asks_;  ///< Requests of lookups and walks run here, because they may outlast their caller.
+};
+
+}  // namespace chordfs

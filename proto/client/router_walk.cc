@@ -1,0 +1,77 @@
+// This part of the Router asks every node of the ring for its status.
+#include <set>
+
+#include "proto/client/router.h"
+#include "proto/client/under_way.h"
+
+namespace chordfs {
+
+namespace {
+
+constexpr std::size_t kWalkNodesMax = 10'000;
+
+constexpr int kWalkParallel = 16;  // So that a few frozen nodes cost one timeout together.
+
+constexpr Duration kVisitTime = 2500ms;  // Enough for a busy node, which must not be reported as dead.
+
+}  // namespace
+
+/// The whole ring, each node asked once, several at a time.
+struct Router::Walk {
+  bool with_blocks = false;
+  std::map<std::string, wire::Status> found = {};
+  std::deque<Endpoint> next = {};
+  std::set<Endpoint> seen = {};
+  int asking = 0;
+  Error last{Errc::unreachable, "no node answered"};
+  Signal progress = {};
+
+  void meet(Endpoint node) {
+    if (seen.size() < kWalkNodesMax && seen.insert(node).second) next.push_back(std::move(node));
+  }
+  void meet(const wire::Position& position) {
+    if (!position.peer().node().empty()) meet(endpoint_of(position.peer()));
+  }
+  void take(wire::Status status) {
+    for (const auto& position : status.positions()) {
+      meet(position.predecessor());
+      for (const auto& successor : position.successors()) meet(successor);
+    }
+    auto id = status.peer().node();
+    found.emplace(std::move(id), std::move(status));
+  }
+};
+
+awaitable<void> Router::visit(std::shared_ptr<Walk> walk, Endpoint node) {
+  UnderWay asking(walk->asking, walk->progress);
+  Request request;
+  request.header.mutable_status()->set_blocks(walk->with_blocks);
+  auto reply = answered(co_await call(std::move(node), std::move(request), kVisitTime));
+  if (reply)
+    walk->take(std::move(*reply->header.mutable_status()));
+  else
+    walk->last = reply.error();
+}
+
+awaitable<Result<std::vector<wire::Status>>> Router::walk(bool with_blocks) {
+  auto walk = std::make_shared<Walk>(with_blocks);
+  for (const auto& door : via_) walk->meet(door);
+  while (!asks_.stopping() && walk->last.code != Errc::cancelled) {
+    if (walk->asking < kWalkParallel && !walk->next.empty()) {
+      auto node = std::move(walk->next.front());
+      walk->next.pop_front();
+      asks_.spawn("walk", visit(walk, std::move(node)));
+    } else if (walk->asking > 0) {
+      co_await walk->progress.wait();
+    } else {
+      break;
+    }
+  }
+  if (asks_.stopping()) co_return Error{Errc::cancelled, "walk the ring"};
+  if (walk->found.empty() || walk->last.code == Errc::cancelled) co_return walk->last;
+  std::vector<wire::Status> nodes;
+  for (auto& [id, status] : walk->found) nodes.push_back(std::move(status));
+  co_return nodes;
+}
+
+}  // namespace chordfs

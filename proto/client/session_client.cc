@@ -1,0 +1,270 @@
+#include "proto/client/session_client.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "proto/wire/limits.h"
+
+namespace chordfs {
+
+namespace {
+
+/// While a transaction waits, arcs remember what they answered to all later ones of its session: at most so many.
+constexpr std::uint64_t kLaterOnesMax = 500'000;
+
+/// The facts of a session change once for so many transactions.
+constexpr std::uint64_t kSeqsAtOnce = 256;
+
+}  // namespace
+
+awaitable<Result<wire::QueryAnswer>> SessionClient::look(ArcNumber arc, wire::Query query) {
+  const auto session = session_;
+  Request request;
+  auto& ask = *request.header.mutable_query();
+  ask.set_arc(arc);
+  ask.set_session(session);
+  ask.set_leased(lease_stamp(arc) != 0);
+  // A mount asks for outboxes and sums again and again, even when no program uses it. That must not keep its leases
+  // alive. What a snapshot says needs no lease.
+  const bool leases = !query.has_list_outbox() && !query.has_get_sum() && !query.has_settle() && query.at() == 0;
+  *ask.mutable_query() = std::move(query);
+  const auto asked = runtime_.now();
+  CO_TRY(auto reply, co_await router_.call_arc(arc, std::move(request)));
+  auto& answer = *reply.header.mutable_query();
+  if (leases) stamp(arc, session, asked, answer);
+  co_return std::move(answer);
+}
+
+template <class Answer>
+void SessionClient::stamp(ArcNumber arc, std::uint64_t session, Time asked, Answer& answer) {
+  std::uint64_t stamp = 0;
+  if (const auto from = router_.leader_of(arc); leases_ && from && session == session_)
+    stamp = leases_->answered(
+        arc, *from, session,
+        {answer.lease(), answer.lease_term(), answer.lease_number(), answer.lease_confirmed(), asked});
+  answer.set_lease(stamp);
+}
+
+/// Tells the node under which incarnation of this client's leases it is to lease its answer.
+void SessionClient::name_lease(Request& request, const Endpoint& node) const {
+  if (!leases_) return;
+  const auto lease = leases_->incarnation(node);
+  if (request.header.has_query()) request.header.mutable_query()->set_lease(lease);
+  if (!request.header.has_transaction() || request.header.transaction().lease() == lease) return;
+  request.header.mutable_transaction()->set_lease(lease);
+  request.header.mutable_transaction()->set_lease_number(0);  // It counts the grants of another incarnation.
+}
+
+void SessionClient::lease(LeaseHolder& holder) {
+  leases_.emplace(runtime_, tasks_,
+                  LeaseKeeper::Hooks{.call =
+                                         [this](Endpoint node, Request request, Duration timeout) {
+                                           request.header.mutable_renew_leases()->set_generation(generation_);
+                                           return router_.call(std::move(node), std::move(request), timeout);
+                                         },
+                                     .is_open = [this](std::uint64_t ino) { return opens_.contains(ino); },
+                                     .knows_others =
+                                         [this](const Endpoint& node) {
+                                           if (!tasks_.stopping()) tasks_.spawn("meet nodes", router_.meet_nodes(node));
+                                         },
+                                     .holder = &holder});
+}
+
+awaitable<Result<wire::Answer>> SessionClient::operate(ArcNumber arc, wire::Operation operation) {
+  Request request;
+  request.header.mutable_operation()->set_arc(arc);
+  *request.header.mutable_operation()->mutable_operation() = std::move(operation);
+  CO_TRY(auto reply, co_await router_.call_arc(arc, std::move(request)));
+  co_return std::move(*reply.header.mutable_answer());
+}
+
+/// A sequence number in use; while it is, no arc may forget its answer.
+struct SessionClient::Outstanding {
+  Outstanding(SessionClient& c, std::uint64_t number) : client(c), seq(number) { client.outstanding_.insert(seq); }
+  ~Outstanding() {
+    client.outstanding_.erase(seq);
+    if (!answered) client.given_up_.insert(seq);
+  }
+  void identify(wire::Identity& identity) const {
+    const auto first = *client.outstanding_.begin();
+    identity.set_seq(seq);
+    identity.set_generation(client.generation_);
+    identity.set_first_unacked(first);
+    client.given_up_.erase(client.given_up_.begin(), client.given_up_.lower_bound(first));
+    for (auto one : client.given_up_) identity.add_given_up(one);
+  }
+  SessionClient& client;
+  std::uint64_t seq;
+  bool answered = false;
+};
+
+std::uint64_t SessionClient::take_seq() {
+  if (next_seq_ == unused_seq_) {
+    unused_seq_ += kSeqsAtOnce;
+    facts_changed();
+  }
+  return next_seq_++;
+}
+
+awaitable<Result<wire::Answer>> SessionClient::send(wire::Transaction transaction, Sending how) {
+  if (transaction.parts().empty()) co_return Error{Errc::invalid, "a transaction without parts"};
+  const auto session = session_;
+  auto place = co_await places_.acquire();
+  if (session == 0 || session != session_) {
+    outstanding_.erase(how.seq);
+    co_return Error{Errc::session_closed, "this client has no session"};
+  }
+  Outstanding number(*this, how.seq != 0 ? how.seq : take_seq());
+  if (how.numbered) how.numbered(number.seq);
+  auto arc = transaction.parts(0).arc();
+  Request request;
+  auto& ask = *request.header.mutable_transaction();
+  ask.mutable_identity()->set_session(session);
+  number.identify(*ask.mutable_identity());
+  ask.set_opened(how.opened);
+  if (leases_) {
+    const auto [lease, granted] = leases_->granted(arc);
+    ask.set_lease(lease);
+    ask.set_lease_number(granted);
+  }
+  *ask.mutable_transaction() = std::move(transaction);
+  if (router_.relaxed() && request.header.transaction().transaction().parts_size() == 1) unsynced_[arc] = ++changes_;
+  const auto asked = runtime_.now();
+  const auto is_to_go_on = [&] {
+    return how.in_vain || (client_.waits_for_majorities() && next_seq_ - number.seq < kLaterOnesMax);
+  };
+  const auto again = is_to_go_on() ? std::optional(request) : std::nullopt;
+  auto reply = co_await router_.try_arc(arc, std::move(request));
+  // Each attempt has the same number, so it happens at most once.
+  while (again && is_to_go_on() && !reply && reply.code() != Errc::cancelled && reply.code() != Errc::session_closed &&
+         session_ == session) {
+    if (how.in_vain) how.in_vain();
+    place = {};  // Others may have to do with arcs that answer.
+    place = co_await places_.acquire();
+    reply = co_await router_.try_arc(arc, *again);
+  }
+  number.answered = reply.has_value();
+  if (!reply) {
+    if (reply.code() == Errc::session_closed && session_ == session) session_ = 0;
+    co_return reply.error();
+  }
+  auto& answer = *reply->header.mutable_answer();
+  auto code = static_cast<Errc>(answer.error());
+  if (code == Errc::session_closed && session_ == session) session_ = 0;
+  if (code != Errc::ok && code != Errc::stale) co_return Error{code, answer.context()};
+  stamp(arc, session, asked, answer);
+  co_return std::move(answer);
+}
+
+awaitable<Result<void>> SessionClient::open_session(std::string name) {
+  if (session_ != 0) co_return Result<void>();
+  wire::Operation operation;
+  operation.mutable_open_session()->set_name(std::move(name));
+  const auto asked = runtime_.now();
+  // If a retry opens a second session, nobody renews the first, and it expires.
+  CO_TRY(auto answer, co_await operate(client_.random_arc(), std::move(operation)));
+  if (answer.error() != 0) co_return Error{static_cast<Errc>(answer.error()), answer.context()};
+  session_ = last_session_ = answer.session();
+  renewed_ = asked;
+  facts_changed();
+  if (!std::exchange(renewing_, true))
+    tasks_.spawn("renew the session", renew(runtime_.jitter(kSessionRenewEvery, 0.1)));
+  co_return Result<void>();
+}
+
+void SessionClient::facts_changed() {
+  if (keep_facts_ && last_session_ != 0)
+    keep_facts_(
+        {router_.ring(), router_.arcs().bits(), router_.relaxed(), router_.peers(), last_session_, unused_seq_});
+}
+
+void SessionClient::resume(const SessionFacts& facts, std::uint64_t generation) {
+  session_ = last_session_ = facts.session;
+  next_seq_ = unused_seq_ = facts.unused_seq;
+  generation_ = generation;
+  // The facts say neither when the session was renewed last, nor which arcs it has changed.
+  renewed_ = runtime_.now() - kSessionSureFor;
+  for (ArcNumber arc = 0; router_.relaxed() && arc < router_.arcs().count(); ++arc) unsynced_[arc] = ++changes_;
+  renewing_ = true;
+  tasks_.spawn("renew the session", renew(1ms));
+}
+
+awaitable<void> SessionClient::close_session() {
+  auto session = std::exchange(session_, 0);
+  if (session == 0) co_return;
+  if (leases_) co_await leases_->end();
+  wire::Operation operation;
+  operation.mutable_close_session()->set_session(session);
+  std::ignore = co_await operate(client_.arc_of_ino(session), std::move(operation));  // Otherwise it expires by itself.
+}
+
+awaitable<void> SessionClient::renew(Duration first_after) {
+  for (auto pause = first_after;; pause = runtime_.jitter(kSessionRenewEvery, 0.1)) {
+    co_await runtime_.sleep(pause);
+    if (session_ == 0) continue;
+    if (const auto known = router_.leader_of(client_.arc_of_ino(session_)); known)
+      tasks_.spawn("meet nodes", router_.meet_nodes(*known));
+    std::map<ArcNumber, std::vector<std::uint64_t>> by_arc;
+    by_arc[client_.arc_of_ino(session_)];
+    for (const auto& [ino, count] : opens_) by_arc[client_.arc_of_ino(ino)].push_back(ino);
+    for (auto& [arc, inos] : by_arc) tasks_.spawn("assert opens", assert_opens(arc, std::move(inos)));
+  }
+}
+
+awaitable<Result<void>> SessionClient::confirm_session() {
+  Time renewed_before;
+  do {
+    renewed_before = renewed_;
+    if (session_ == 0) co_return Error{Errc::session_closed, "the session has expired"};
+    if (is_sure()) co_return Result<void>();
+    co_await assert_opens(client_.arc_of_ino(session_), {});
+    if (session_ == 0) co_return Error{Errc::session_closed, "the session has expired"};
+    if (is_sure()) co_return Result<void>();
+    // A busy node may answer so late that its answer proves nothing any more. It lives, so it is asked again.
+  } while (client_.waits_for_majorities() || renewed_ != renewed_before);
+  co_return Error{Errc::unavailable, "whether the session is still open, nobody says"};
+}
+
+awaitable<void> SessionClient::assert_opens(ArcNumber arc, std::vector<std::uint64_t> inos) {
+  const auto asked = runtime_.now();
+  Request request;
+  auto& opens = *request.header.mutable_assert_opens();
+  opens.set_arc(arc);
+  auto session = session_;
+  opens.set_session(session);
+  opens.mutable_inos()->Add(inos.begin(), inos.end());
+  if (work_ && arc == client_.arc_of_ino(session)) *opens.mutable_work() = work_();
+  auto reply = co_await router_.call_arc(arc, std::move(request), kSessionRenewEvery);
+  if (reply && session_ == session && arc == client_.arc_of_ino(session)) renewed_ = std::max(renewed_, asked);
+  if (reply.code() == Errc::session_closed && session_ == session) session_ = 0;
+}
+
+void SessionClient::opened(std::uint64_t ino) {
+  ++opens_[ino];
+}
+
+void SessionClient::released(std::uint64_t ino) {
+  auto open = opens_.find(ino);
+  if (open != opens_.end() && --open->second == 0) opens_.erase(open);
+}
+
+awaitable<Result<void>> SessionClient::sync_arc(ArcNumber arc) {
+  const auto change = unsynced_.contains(arc) ? unsynced_[arc] : 0;
+  Request request;
+  request.header.mutable_sync_arc()->set_arc(arc);
+  CO_TRY_VOID(co_await router_.call_arc(arc, std::move(request)));
+  // The arc stays in the list until a sync has succeeded, so that another sync() that begins meanwhile waits for it,
+  // too. If the arc has been changed again since, it stays.
+  if (auto found = unsynced_.find(arc); found != unsynced_.end() && found->second == change) unsynced_.erase(found);
+  co_return Result<void>();
+}
+
+awaitable<Result<void>> SessionClient::sync(ArcNumber arc) {
+  if (!router_.relaxed()) co_return Result<void>();
+  auto arcs = unsynced_;
+  arcs.try_emplace(arc, 0);
+  for (const auto& [number, change] : arcs) CO_TRY_VOID(co_await sync_arc(number));
+  co_return Result<void>();
+}
+
+}  // namespace chordfs

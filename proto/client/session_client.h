@@ -1,0 +1,94 @@
+#pragma once
+// The SessionClient keeps a session with the ring. It renews the session and its leases, tells leaders which files are
+// open, and numbers transactions so that each is applied at most once however often it is retried.
+//
+// Owner: RingClient, which implements Client with it; client.h has the contracts. Thread: the Runtime's.
+// Call cancel() and join() before destruction.
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "proto/client/leases.h"
+#include "proto/client/router.h"
+
+namespace chordfs {
+
+class SessionClient {
+ public:
+  SessionClient(Client& client, Router& router)
+      : client_(client), router_(router), runtime_(router.runtime()), tasks_(runtime_) {}
+
+  void cancel() { tasks_.stop(); }
+  awaitable<void> join() { return tasks_.join(); }
+
+  /// Returns 0 while no session is open.
+  std::uint64_t session() const { return session_; }
+  std::uint64_t last_session() const { return last_session_; }
+  awaitable<Result<void>> open_session(std::string name);
+  awaitable<void> close_session();
+  awaitable<Result<void>> confirm_session();
+  bool is_sure() const { return session_ != 0 && runtime_.now() - renewed_ < kSessionSureFor; }
+  void tell_work(std::function<wire::MountWork()> work) { work_ = std::move(work); }
+  void opened(std::uint64_t ino);
+  void released(std::uint64_t ino);
+
+  void keep_facts(std::function<void(const SessionFacts&)> keep) { keep_facts_ = std::move(keep); }
+  /// Passes the current facts to the function of keep_facts().
+  void facts_changed();
+  void resume(const SessionFacts& facts, std::uint64_t generation);
+  void expect_again(std::uint64_t seq) { outstanding_.insert(seq); }
+
+  awaitable<Result<wire::Answer>> send(wire::Transaction transaction, Sending how);
+  awaitable<Result<wire::Answer>> operate(ArcNumber arc, wire::Operation operation);
+  awaitable<Result<wire::QueryAnswer>> look(ArcNumber arc, wire::Query query);
+  awaitable<Result<void>> sync(ArcNumber arc);
+
+  void lease(LeaseHolder& holder);
+  bool leases() const { return leases_.has_value(); }
+  bool holds(ArcNumber arc, std::uint64_t stamp, Duration ahead) {
+    return leases_ && leases_->holds(arc, stamp, ahead);
+  }
+  std::uint64_t lease_stamp(ArcNumber arc) { return leases_ ? leases_->stamp(arc) : 0; }
+  void name_lease(Request& request, const Endpoint& node) const;
+
+ private:
+  struct Outstanding;
+
+  std::uint64_t take_seq();
+  /// Replaces the lease in the answer by the stamp with which holds() can be asked.
+  template <class Answer>
+  void stamp(ArcNumber arc, std::uint64_t session, Time asked, Answer& answer);
+  awaitable<Result<void>> sync_arc(ArcNumber arc);
+  awaitable<void> renew(Duration first_after);
+  awaitable<void> assert_opens(ArcNumber arc, std::vector<std::uint64_t> inos);
+
+  Client& client_;
+  Router& router_;
+  Runtime& runtime_;
+
+  std::uint64_t session_ = 0;
+  std::uint64_t last_session_ = 0;
+  bool renewing_ = false;
+  Time renewed_{};  ///< The session was open at this time or later.
+  std::function<wire::MountWork()> work_;
+  std::map<std::uint64_t, std::size_t> opens_;
+
+  std::function<void(const SessionFacts&)> keep_facts_;
+  std::uint64_t generation_ = 0;
+  std::uint64_t next_seq_ = 1;
+  std::uint64_t unused_seq_ = 1;  ///< The facts promise that no transaction has this number or a higher one.
+  std::set<std::uint64_t> outstanding_;
+  std::set<std::uint64_t> given_up_;  ///< These got no answer, and are not below all of outstanding_.
+  Semaphore places_{kSessionCallsMax};
+
+  std::map<ArcNumber, std::uint64_t> unsynced_;  ///< In a relaxed ring, each changed arc has its last change here.
+  std::uint64_t changes_ = 0;
+
+  TaskGroup tasks_;
+  std::optional<LeaseKeeper> leases_;
+};
+
+}  // namespace chordfs
