@@ -4,7 +4,7 @@ set(programs chordfs-node chordfs-mount chordfs)
 install(TARGETS ${programs} RUNTIME)
 install(FILES completion/chordfs.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME chordfs)
 install(DIRECTORY monitoring DESTINATION ${CMAKE_INSTALL_DATADIR}/chordfs)
-install(FILES ../tools/cli/KEEPING.md DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/chordfs)
+install(DIRECTORY manual DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/chordfs)
 
 # A test build contains planted defects, so its packages get a version that sorts before the release and says so.
 set(version ${PROJECT_VERSION})
@@ -57,7 +57,7 @@ set(CPACK_PACKAGE_VERSION ${version})
 set(CPACK_PACKAGE_FILE_NAME chordfs-${version}-linux-${CMAKE_SYSTEM_PROCESSOR})
 set(CPACK_PACKAGE_VENDOR ChordFS)
 set(CPACK_PACKAGE_CONTACT "ChordFS <${CHORDFS_CONTACT}>")
-set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "One POSIX filesystem out of several machines, without a master")
+set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "Distributed POSIX filesystem without a master")
 set(description "Every machine runs a node; the nodes form a ring in which each file is kept on\n\
 several of them. A mount shows the whole ring as a directory, and goes on while\nnodes come, leave and die.")
 set(CPACK_STRIP_FILES ON)

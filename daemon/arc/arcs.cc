@@ -69,7 +69,7 @@ Arcs::~Arcs() = default;
 
 awaitable<Result<void>> Arcs::create(ArcMap map) {
   // The log begins behind a snapshot at index 1. If it began at 0, an empty replica would look like the beginning, and
-  // would replay the log without the records that are made here (finding 5).
+  // would replay the log without the records that are made here (M5).
   constexpr std::uint64_t kFirst = 1;
   Replica self{.node = self_, .at = endpoint_of(options_.self), .generation = {kFirst, kFirst}};
   RaftLog log(kFirst, kFirst, ArcView{.voters = {self}}, kFirst);
@@ -313,8 +313,8 @@ Result<void> Arcs::check_room(const Arc& arc, Room purpose) const {
     full += fmt::format("{}{}", full.empty() ? "" : ", ", messenger_.address_of(voter).text());
     return false;
   });
-  if (!can_write) return Error{Errc::disk_full, fmt::format("no room on the disk of {}", full)};
-  if (is_full()) return Error{Errc::busy, fmt::format("arc {}: no room on this disk: another leads", arc.number)};
+  if (!can_write) return Error{Errc::disk_full, fmt::format("no free space on the disk of {}", full)};
+  if (is_full()) return Error{Errc::busy, fmt::format("arc {}: this disk is full, so another node leads", arc.number)};
   return {};
 }
 

@@ -6,7 +6,7 @@
 // Errors: not_owner when this node does not lead the arc (hint() may know who does); busy when it leads but is not
 // ready soon; timed_out when members are slow, or leadership was lost meanwhile (unknown whether it
 // happened); disk errors; cancelled.
-// The rules that keep an arc from being lost or forked, and the findings that comments cite: DESIGN.md.
+// The rules that keep an arc from being lost or forked, and the mistakes M1 to M15 that comments cite: DESIGN.md.
 
 #include <functional>
 #include <map>
@@ -210,7 +210,7 @@ class Arcs {
   std::map<ArcNumber, ArcPtr> arcs_;
   std::vector<ArcPtr> queued_;
   Signal queue_;
-  bool started_ = false;  ///< Before start() messages are ignored (finding 13).
+  bool started_ = false;  ///< Before start() messages are ignored (M13).
   Time started_at_{};
   TaskGroup tasks_;
 };

@@ -25,7 +25,7 @@ constexpr Duration kSuspectAfter = 2s;
 }  // namespace
 
 void Arcs::receive(const wire::RaftFrame& frame) {
-  // Before start() this node does not know its replicas: it would take one for new, and erase it (finding 13).
+  // Before start() this node does not know its replicas: it would take one for new, and erase it (M13).
   if (!started_) return;
   Uuid from;
   // A frame for another node, which listened at this address before, is ignored.
@@ -195,7 +195,7 @@ Result<Reply> Arcs::take_over(const wire::TakeOver& request) {
     return Error{Errc::stale, fmt::format("arc {}: its log has changed meanwhile", arc->number)};
   if (!arc->raft->take_over(request.term()))
     return Error{Errc::busy, fmt::format("arc {}: it has a leader, or is not whole here", arc->number)};
-  spdlog::warn("arc {}: told that its other voters are lost for ever, this copy goes on alone", arc->number);
+  spdlog::warn("arc {}: told that its other voters are permanently lost, this replica continues alone", arc->number);
   touch(arc);
   return Reply{};
 }

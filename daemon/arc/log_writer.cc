@@ -127,7 +127,7 @@ awaitable<void> LogWriter::write_loop() {
     auto written = co_await commit_when_room(
         runtime_, disk_, std::move(batch), late ? Sync::no : Sync::yes, hooks_.fatal, [this](const Error& error) {
           if (!std::exchange(full_, true))
-            spdlog::error("{}: nothing is taken, not even deletions, until something else on this disk makes room",
+            spdlog::error("{}: all changes are refused, even deletions, until space is freed on this disk",
                           error.text());
         });
     if (!written) co_return;
@@ -136,7 +136,7 @@ awaitable<void> LogWriter::write_loop() {
       syncs_.add(took);
       recent_syncs_.add(took);
     }
-    if (std::exchange(full_, false)) spdlog::info("the disk has room for the log again");
+    if (std::exchange(full_, false)) spdlog::info("the disk has space for the log again");
     for (auto& job : group) {
       job.raft->persisted(job.write.id);
       if (job.raft == job.arc->raft) hooks_.written(job.arc);

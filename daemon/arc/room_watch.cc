@@ -31,7 +31,7 @@ void RoomWatch::saw(const DiskSpace& space) {
     seen_full_ = now;
   } else if (seen_full_ && *seen_full_ + kSettled <= now) {
     seen_full_.reset();
-    news_.inform("this node's disk has room for data again");
+    news_.inform("this node's disk has space for data again");
   }
 }
 

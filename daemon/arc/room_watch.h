@@ -14,7 +14,7 @@ class RoomWatch {
   RoomWatch(Runtime& runtime, Disk& disk, NewsLog& news)
       : runtime_(runtime), disk_(disk), news_(news), tasks_(runtime) {}
 
-  void start() { tasks_.spawn("watch the disk's room", watch()); }
+  void start() { tasks_.spawn("watch the free space", watch()); }
   awaitable<void> stop();
   /// The first purpose that had room when the disk was last looked at.
   Room room() const { return space_.room; }

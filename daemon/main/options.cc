@@ -104,30 +104,26 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
               "Seconds that a new node waits for a PEER that does not answer yet (default: 30)")
       .from_environment("CHORDFS_JOIN_WAIT")
       .value_name("SECONDS");
-  arguments.option("--arcs", arcs,
-                   "New ring: arcs that the circle is cut into, a power of two up to 65536 (default: 256)");
-  arguments.option("--positions", options.positions, "New ring: positions of every node on the circle (default: 8)")
+  arguments.option("--arcs", arcs, "New ring: the number of arcs (shards), a power of two up to 65536 (default: 256)");
+  arguments.option("--positions", options.positions, "New ring: virtual nodes for each node (default: 8)")
       .between(1, 16);
   arguments.option("--replicas", options.replicas,
-                   "New ring: copies of everything, an odd number up to 7 (default: 3)");
+                   "New ring: the replication factor, an odd number up to 7 (default: 3)");
   arguments
       .option("--durability", durability,
               "New ring: full (what is acknowledged is synced) or relaxed (synced within 100 ms, or by fsync)")
       .one_of(std::vector<std::string>{"full", "relaxed"});
-  arguments
-      .option("--zone", options.zone,
-              "What this node shares its fate with (a rack, a room): copies go to different zones")
+  arguments.option("--zone", options.zone, "Failure domain (a rack, a room): replicas go to different zones")
       .value_name("LABEL");
   arguments
       .option("--host", options.host,
-              "Which machine this node runs on: copies go to different ones (default: from its name and machine-id)")
+              "Which machine this node runs on: replicas go to different ones (default: from its name and machine-id)")
       .value_name("LABEL");
   arguments
       .option("--evict-after", evict_after,
-              "Seconds that a node may be silent before its copies are made elsewhere (default: 60)")
+              "Seconds that a node may be silent before its replicas are rebuilt elsewhere (default: 60)")
       .value_name("SECONDS");
-  arguments
-      .option("--sweep-every", sweep_every, "Seconds between two searches for blocks that no file names (default: 600)")
+  arguments.option("--sweep-every", sweep_every, "Seconds between two garbage collections of blocks (default: 600)")
       .value_name("SECONDS");
   arguments
       .option("--split-at", options.entries_max,

@@ -69,7 +69,7 @@ void add_arcs(Page& page, const wire::Status& status, const Uuid& ring, const Ar
   }
   page.family(MetricType::Gauge, "chordfs_arcs", "Arcs with a copy on this node, by its part in them.");
   for (const auto& [state, count] : states) page.row(static_cast<double>(count), {{"state", state}});
-  page.gauge("chordfs_arcs_leaderless", "Arcs with a copy on this node of which it knows no leader: they stand still.",
+  page.gauge("chordfs_arcs_leaderless", "Replicas on this node that know no leader; their arcs are unavailable.",
              leaderless);
 
   const auto health = health_of(ring, arcs, {status});

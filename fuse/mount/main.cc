@@ -195,7 +195,7 @@ awaitable<Problem> run_transport(Server server, asio::signal_set& hangups, const
 Problem run(const Options& options, Launch& launch, Kept& kept) {
   if (!kept.memos().complete())
     return Failure{Exit::failed,
-                   fmt::format("the last process had no room to leave all that it knew: unmount {} and mount it again",
+                   fmt::format("the last process had no memory to hand its state over: unmount {} and mount it again",
                                options.mount_point)};
   asio::io_context io(1);
   AsioRuntime runtime(io, AsioRuntime::Suspension::counts);

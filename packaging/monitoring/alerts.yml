@@ -58,5 +58,5 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The disk of {{ $labels.instance }} has room for {{ $value | humanize1024 }}B more"
+          summary: "The disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B free"
           description: Delete files, add a node, or give this one a larger disk. Writers get "no space left" once it is full.

@@ -70,11 +70,11 @@ std::vector<std::string> what_may_be_lost(const Health& health) {
   if (can_lose > 0) {
     lines.push_back(fmt::format("you can lose any {} now", nodes_text(static_cast<std::size_t>(can_lose))));
   } else if (without > 0 && health.full() > 0 && std::ranges::all_of(health.nodes, &NodeHealth::answers)) {
-    lines.push_back(fmt::format("{} can be read or changed once the disks have room", arcs_text(without)));
+    lines.push_back(fmt::format("{} can be read or changed once the disks have free space", arcs_text(without)));
   } else if (without > 0) {
     lines.push_back(
         fmt::format("{} can neither be read nor changed until more of the nodes are back", arcs_text(without)));
-    if (health.long_gone()) lines.emplace_back("if they are lost for ever: chordfs recover");
+    if (health.long_gone()) lines.emplace_back("if they are permanently lost: chordfs recover");
   } else if (auto choosing = health.choosing(); choosing > 0) {
     lines.push_back(fmt::format("{} {} choosing a leader: until then calls wait", arcs_text(choosing),
                                 choosing == 1 ? "is" : "are"));

@@ -1,5 +1,5 @@
 #pragma once
-// Mistakes that can be planted on purpose, to see whether the simulator's checks bite (tests/sim/README.md has the
+// Mistakes that can be planted on purpose, to see whether the simulator's checks bite (tests/sim/INVARIANTS.md has the
 // table). Only a build with tests contains them: elsewhere planted() is constant, and the compiler drops their code.
 // Thread: one world at a time; set before it begins.
 

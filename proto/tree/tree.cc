@@ -79,7 +79,7 @@ wire::Answer with_state(const Moment& moment, MutableRecords& records, Work work
 /// Logged only after every node has refused older programs for good: these would not know what it means
 /// (daemon/node/background/ring_level.h).
 wire::Answer raise_level(MutableRecords& records, std::uint32_t level) {
-  if (!is_known_level(level)) return refusal(Errc::invalid, "a level of a newer version");
+  if (!is_known_level(level)) return refusal(Errc::invalid, "a feature version of a newer release");
   if (level > level_of(records)) put_level(records, level);
   return {};
 }

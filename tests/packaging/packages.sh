@@ -74,8 +74,9 @@ step "lintian finds no error, and the .rpm declares what it should"
 
 # The tests are copied, because an ordinary user may not be able to read the checkout.
 copy_tests() {
-  mkdir -p "$roots/$1/opt/check/tests"
+  mkdir -p "$roots/$1"/opt/check/{tests,packaging}
   cp "$root/README.md" "$roots/$1/opt/check/"
+  cp -r "$root/packaging/manual" "$roots/$1/opt/check/packaging/"
   cp -r "$root"/tests/{mount,packaging} "$roots/$1/opt/check/tests/"
   cp "$deb" "$roots/$1/opt/check/chordfs.deb"
   cp "$rpm" "$roots/$1/opt/check/chordfs.rpm"
@@ -84,6 +85,7 @@ copy_tests() {
 }
 use_programs() {  # use_programs SUITE BIN [COMMAND...]: COMMAND changes the user.
   local script
+  quietly inside "$1" "${@:3}" env "CHORDFS_BIN=$2" /opt/check/tests/mount/commands/session.sh packaging/manual/quick-start.md
   for script in mount/commands/session.sh packaging/installed.sh; do
     quietly inside "$1" "${@:3}" env "CHORDFS_BIN=$2" "/opt/check/tests/$script"
   done

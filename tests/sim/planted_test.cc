@@ -1,7 +1,7 @@
 // The scenarios find mistakes that are planted into the program on purpose, which shows that they work. For each
 // mistake the first seed that is known to find it is tried, and then the next ones, because every change of the program
 // changes what happens with a seed. Two mistakes that only one seed in a hundred finds (stale_read, dirmove_shared) are
-// looked for by hand: tests/sim/README.md.
+// looked for by hand: tests/sim/INVARIANTS.md.
 #include <gmock/gmock.h>
 
 #include "proto/state/defects.h"
@@ -12,8 +12,8 @@ namespace {
 
 struct Plant {
   Defect defect;
-  std::uint64_t first_seed;  ///< As tests/sim/README.md has it.
-  const char* judges;        ///< Which violations may show it first: a regular expression.
+  std::uint64_t first_seed;
+  const char* judges;  ///< Which violations may show it first: a regular expression.
   std::string_view scenario = "replicas";
 };
 constexpr std::uint64_t kSeedsMax = 60;

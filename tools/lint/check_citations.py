@@ -5,6 +5,8 @@
 
 A page is looked for from the folder of the file that names it, and from the top. Left alone are addresses (https://…) and
 paths that a program puts together ("$root/…").
+A Markdown link must lead to a file or a heading that exists, and a link of the manual must stay inside the manual, which is
+installed alone. The manual must also name every metric and alert.
 Prints `file:line: citation: what to do`, one line each; check_citations_test.py tries the rule.
 """
 
@@ -15,9 +17,45 @@ import sys
 
 import check_includes
 
-READ = (".h", ".cc", ".md", ".sh", ".py", ".proto", "CMakeLists.txt")
+READ = (".h", ".cc", ".md", ".sh", ".py", ".proto", ".yml", "CMakeLists.txt")
 NO_CITATION = re.compile(r"\b[a-z][a-z0-9+.-]*://[^\s<>\"'`)]*" r"|(\$\w+|[})\"'])/[\w./-]*")
 PAGE = re.compile(r"[\w./-]*\w\.md\b(?![\w/-]|\.\w)")
+
+
+LINK = re.compile(r"\]\((?![a-z]+:)([^)#\s]*)(?:#([^)\s]*))?\)")
+MANUAL = "packaging/manual/"
+# For each source of public names: how the source spells them, and the page that must list them.
+LISTED = {
+    "daemon/web/metrics.cc": (r'"(chordfs_\w+)"', "packaging/manual/monitor.md"),
+    "packaging/monitoring/alerts.yml": (r"alert: (\w+)", "packaging/manual/monitor.md"),
+}
+
+
+def anchors_of(text):
+    """The anchors that GitHub gives to the headings of a page."""
+    return {re.sub(r"[^\w\- ]", "", title.lower()).replace(" ", "-") for title in re.findall(r"(?m)^#+ (.*)$", text)}
+
+
+def check_links(path, pages, paths):
+    """What is wrong with the links of one page. `pages`: the text of each page of the tree."""
+    for number, line in enumerate(pages[path].split("\n"), 1):
+        for name, anchor in LINK.findall(line):
+            target = posixpath.normpath(posixpath.join(posixpath.dirname(path), name)) if name else path
+            if target not in paths:
+                yield number, "link", f"{name}: no such file"
+            elif path.startswith(MANUAL) and not target.startswith(MANUAL):
+                yield number, "link", f"{name}: outside of the manual, so it is not installed"
+            elif anchor and anchor not in anchors_of(pages.get(target, "")):
+                yield number, "link", f"{name}#{anchor}: no such heading"
+
+
+def check_listed(path, text, pages):
+    """The public names in one source file that the manual lacks."""
+    pattern, page = LISTED[path]
+    for number, line in enumerate(text.split("\n"), 1):
+        for name in re.findall(pattern, line):
+            if f"`{name}`" not in pages.get(page, ""):
+                yield number, "manual", f"{name}: describe it in {page}"
 
 
 def check_file(path, text, paths):
@@ -35,9 +73,14 @@ def main(root):
     # The self tests have to spell what is forbidden.
     read = [path for path in paths if path.endswith(READ) and not re.match(r"tools/lint/.*_test\.py", path)]
     known, wrong = set(paths), 0
-    for path in read:
-        text = pathlib.Path(root, path).read_text(encoding="utf-8", errors="replace")
-        for line, rule, why in check_file(path, text, known):
+    texts = {path: pathlib.Path(root, path).read_text(encoding="utf-8", errors="replace") for path in read}
+    for path, text in texts.items():
+        findings = list(check_file(path, text, known))
+        if path.endswith(".md"):
+            findings += check_links(path, texts, known)
+        if path in LISTED:
+            findings += check_listed(path, text, texts)
+        for line, rule, why in findings:
             print(f"{path}:{line}: {rule}: {why}")
             wrong += 1
     print(f"check_citations: {len(read)} files, {wrong} findings")

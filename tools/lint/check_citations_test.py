@@ -48,7 +48,24 @@ class Citations(unittest.TestCase):
             with self.subTest(path=path, text=text):
                 self.assertEqual([], list(check_citations.check_file(path, text, TREE)))
 
-    def test_planted_in_a_tree(self):
+    def test_links_need_their_file_and_heading(self):
+        page = "packaging/manual/mount.md"
+        others = {"README.md": "# Top", "packaging/manual/deploy.md": "# Deploy\n## The node's `node.toml`"}
+        for link, is_good in [("deploy.md", True), ("deploy.md#the-nodes-nodetoml", True), ("#mount", True),
+                              ("https://example.org/#a", True), ("deploy.md#node", False), ("#deploy", False),
+                              ("page.png", False), ("README.md", False), ("../../README.md", False)]:
+            with self.subTest(link=link):
+                pages = others | {page: f"# Mount\nSee [this]({link})."}
+                found = [one[:2] for one in check_citations.check_links(page, pages, set(pages))]
+                self.assertEqual([] if is_good else [(2, "link")], found)
+
+    def test_metric_must_be_in_the_manual(self):
+        pages = {"packaging/manual/monitor.md": "| `chordfs_arcs_leaderless` |"}
+        source = 'gauge("chordfs_arcs_leaderless");\ngauge("chordfs_arcs");'
+        found = check_citations.check_listed("daemon/web/metrics.cc", source, pages)
+        self.assertEqual([(2, "manual")], [one[:2] for one in found])
+
+def test_planted_in_a_tree(self):
         with tempfile.TemporaryDirectory() as root:
             page, source = pathlib.Path(root, "DESIGN.md"), pathlib.Path(root, "a.cc")
             source.write_text("// Why: DESIGN.md\n", encoding="utf-8")

@@ -267,7 +267,8 @@ awaitable<Result<bool>> Copies::hand_back(ArcNumber arc, ArcView members) {
   // Members whose disks are full may lack some blocks. If a majority has them all, these are as safe as after a put,
   // and may be deleted here: otherwise a full ring would never get room.
   if (!majority(members, [&](const Replica& member) { return !full.contains(key(member)); }))
-    co_return Error{Errc::disk_full, fmt::format("most members of arc {} have no room for what is here", arc)};
+    co_return Error{Errc::disk_full,
+                    fmt::format("most members of arc {} have no space for the blocks that are here", arc)};
   co_return true;
 }
 

@@ -106,7 +106,7 @@ awaitable<Result<void>> Copies::put(ArcNumber arc, std::string block, Bytes cont
     }
     if (put->refused(*members)) {
       put->over = true;
-      co_return Error{Errc::disk_full, fmt::format("most members of arc {} have no room for blocks", arc)};
+      co_return Error{Errc::disk_full, fmt::format("most members of arc {} have no space for blocks", arc)};
     }
     for (const auto& member : added) {
       if (member == members->self)

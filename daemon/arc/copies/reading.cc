@@ -109,13 +109,13 @@ awaitable<Result<void>> Copies::keep(ArcNumber arc, std::string block, BlockStor
 
 Result<void> Copies::check_room_for_copies() const {
   if (!no_room_ || *no_room_ + kNoRoomTime <= runtime_.now()) return {};
-  return Error{Errc::disk_full, "this disk had no room for a copy a moment ago"};
+  return Error{Errc::disk_full, "this disk had no space for a replica a moment ago"};
 }
 
 // ---- Mending ----
 
 void Copies::start_mending(ArcNumber arc, const std::string& block, std::optional<BlockStore::Part> found) {
-  if (mending_.emplace(arc, block).second) tasks_.spawn("mend a block", mend(arc, block, std::move(found)));
+  if (mending_.emplace(arc, block).second) tasks_.spawn("repair a block", mend(arc, block, std::move(found)));
 }
 
 awaitable<void> Copies::mend(ArcNumber arc, std::string block, std::optional<BlockStore::Part> found) {
@@ -132,7 +132,7 @@ awaitable<void> Copies::mend(ArcNumber arc, std::string block, std::optional<Blo
   mending_.erase({arc, block});
   // On a full disk it counts as missing too, and voters compare now and then.
   if (kept || kept.code() == Errc::cancelled || kept.code() == Errc::disk_full) co_return;
-  spdlog::warn("block {} of arc {} cannot be mended now: {}", hex(block), arc, kept.error().text());
+  spdlog::warn("block {} of arc {} cannot be repaired now: {}", hex(block), arc, kept.error().text());
   changed(arc);  // It counts as missing, so comparing goes on trying.
 }
 

@@ -178,7 +178,7 @@ class Planner {
         !std::ranges::all_of(next, [&](const Replica& one) { return s_.live(one) || !has_node(targets_, one.node); }))
       return {};
     // Each acknowledged block is on a majority of the old voters, but these may be the ones that go. So first a
-    // majority of those that stay must have all blocks (finding 14).
+    // majority of those that stay must have all blocks (M14).
     const auto whole = static_cast<std::size_t>(std::ranges::count_if(next, s_.whole));
     if (whole <= next.size() / 2 && !planted(Defect::shrunk_without_blocks))
       for (const auto& voter : next)

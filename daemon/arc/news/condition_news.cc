@@ -34,7 +34,7 @@ std::vector<NodeNews::Line> ConditionNews::look(const std::map<Uuid, Messenger::
     const auto full = follow(told.full, node.room > Room::growth, now);
     if (full == Turn::began)
       say(true, "has a full disk: writers may get ENOSPC. Delete files, add a node, or give it a larger disk");
-    if (full == Turn::ended) say(false, "has room again");
+    if (full == Turn::ended) say(false, "has free space again");
     const auto slow = follow(told.slow, own_sync > Duration() && is_slow_disk(node.sync_time, own_sync), now);
     if (slow == Turn::began)
       say(true, fmt::format("has a slow disk: {} ms for a sync, {:.1f} ms here. Changes may wait for it. Look at dmesg "

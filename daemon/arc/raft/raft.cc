@@ -201,7 +201,7 @@ void Raft::persisted(std::uint64_t write) {
     writing_.pop_front();
     persisted_ = done.id;
     // If entries were taken back during this write, others may stand at their indices. The write does not make those
-    // durable (finding 11).
+    // durable (M11).
     if (done.epoch == epoch_)
       durable_ = std::max(durable_, done.last);
     else if (planted(Defect::fsync_matched_by_index))
@@ -257,7 +257,7 @@ bool Raft::install(std::uint64_t index, std::uint64_t term, ArcView view, std::u
                    std::optional<std::uint64_t> stable) {
   if (index < log_.base()) return false;
   if (log_.matches(index, term) && !planted(Defect::snapshot_drops_suffix)) {
-    // The entries behind the snapshot stay: this replica may have acknowledged them (finding 2).
+    // The entries behind the snapshot stay: this replica may have acknowledged them (M2).
     log_.cut(index);
     written_ = std::max(written_, index);
   } else {

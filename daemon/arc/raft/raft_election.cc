@@ -16,7 +16,7 @@ constexpr int kMourningTicks = 2 * kHurryTicks;
 }  // namespace
 
 /// A voter may be elected. So may a replica that only an uncommitted view leaves out: it may be the only one with every
-/// committed entry (finding 7).
+/// committed entry (M7).
 bool Raft::electable() const {
   if (passive_ || gone_ || fault_) return false;
   if (view().votes(self_)) return true;
@@ -105,7 +105,7 @@ void Raft::on_pre_vote(const Replica& from, const wire::RaftMessage& message) {
       message.term() > hard_.term && up_to_date(message) && !leads() && (!heard_leader() || message.transfer());
   reply.set_reject(!grant);
   // A refusal tells our term. Otherwise a voter with the longer log and one with the higher term could refuse each
-  // other for ever (finding 4).
+  // other for ever (M4).
   reply.set_term(grant ? message.term() : hard_.term);
   send(from, std::move(reply));
 }

@@ -70,7 +70,7 @@ bool Raft::take_entries(const wire::RaftMessage& message) {
   return true;
 }
 
-/// Only what is on disk, even if it is known to be committed (finding 6).
+/// Only what is on disk, even if it is known to be committed (M6).
 void Raft::acknowledge(const Replica& to, std::uint64_t round) {
   acknowledged_ = planted(Defect::ack_before_fsync) ? agreed_ : std::min(agreed_, durable_);
   wire::RaftMessage reply;

@@ -40,7 +40,7 @@ bool Raft::heard_majority() const {
 }
 
 /// The leader speaks to a member only once the entry that added it is committed: until then the entry may come to
-/// nothing (finding 9). After a restart commit_ may be too low. But if a later view stands in the log, the entry was
+/// nothing (M9). After a restart commit_ may be too low. But if a later view stands in the log, the entry was
 /// committed: no view is appended before.
 bool Raft::may_contact(const Replica& member) const {
   const auto added = member.generation.index;
@@ -139,7 +139,7 @@ void Raft::send_append(const Replica& to, Progress& progress, bool heartbeat) {
   const bool paused = progress.probing ? progress.waiting && !heartbeat : progress.in_flight >= kInFlightMax;
   std::size_t bytes = 0;
   // A learner gets committed entries only. Otherwise it could be the only live member with some entry. Once a joint
-  // view asks for its vote, it would refuse all others, and nobody could be elected (finding 12).
+  // view asks for its vote, it would refuse all others, and nobody could be elected (M12).
   const auto upto = view().votes(to) ? log_.last() : commit_;
   // While the leader looks for the point up to which the logs agree, empty messages are enough.
   if (!paused && !progress.probing)
@@ -173,7 +173,7 @@ void Raft::on_append_reply(const Replica& from, const wire::RaftMessage& message
     if (refused <= progress.match || (progress.probing && refused != progress.next - 1)) return;
     progress.next = std::max(progress.match + 1, std::min(message.log_index() + 1, refused));
     progress.probing = true;
-    // Only now may the next message go: if each answer led to one, duplicates would breed (finding 3).
+    // Only now may the next message go: if each answer led to one, duplicates would breed (M3).
     progress.waiting = false;
     progress.in_flight = 0;
     progress.sent.clear();

@@ -17,10 +17,11 @@ constexpr std::uint32_t kLevelUnlessNamed = 6;
 
 awaitable<Result<void>> RingLevel::adopt(std::uint32_t level) {
   if (!is_known_level(level))
-    co_return Error{Errc::wrong_version,
-                    fmt::format("the ring has level {}, and this chordfs-node ({}) knows levels up to {}: install the "
-                                "version that the other nodes run",
-                                level, CHORDFS_VERSION, kLevelCurrent)};
+    co_return Error{
+        Errc::wrong_version,
+        fmt::format("the ring has feature version {}, and this chordfs-node ({}) supports up to {}: install the "
+                    "version that the other nodes run",
+                    level, CHORDFS_VERSION, kLevelCurrent)};
   if (level <= level_) co_return Result<void>();
   CO_TRY_VOID(co_await keep_(level));
   level_ = level;
@@ -86,7 +87,7 @@ awaitable<void> RingLevel::raise() {
         wire::Operation operation;
         operation.mutable_raise_level()->set_level(level);
         if (auto raised = co_await propose(runtime_, *arcs_, arc, std::move(operation)); !raised)
-          spdlog::warn("arc {}: its level is not raised yet: {}", arc, raised.error().text());
+          spdlog::warn("arc {}: its feature version is not raised yet: {}", arc, raised.error().text());
       }
     co_await runtime_.sleep(kRaiseEvery);
   }

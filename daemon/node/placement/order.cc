@@ -149,7 +149,7 @@ awaitable<Result<std::vector<Position>>> Order::nodes_of(ArcNumber arc) {
   auto nodes = distinct(run.positions);
   if (before == changes_) {
     if (kept_.size() >= kOrdersMax) kept_.clear();
-    // Soon after a change others may not have heard of it yet (replicas 13984).
+    // Soon after a change others may not have heard of it yet.
     const auto now = runtime_.now();
     kept_[arc] = {nodes, now + std::min<Duration>(kOrderKeptFor, now - changed_)};
   }

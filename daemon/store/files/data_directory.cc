@@ -61,7 +61,7 @@ Result<DirectoryState> check_marker(const fs::path& directory) {
   if (!format)
     return {Errc::corrupt,
             fmt::format("{} is damaged, or {} is not a ChordFS data directory: name another with --data, "
-                        "or mend the file, which reads '{}{}'",
+                        "or correct the file, which reads '{}{}'",
                         path.string(), directory.string(), kFirstWords, kFormat)};
   if (*format > kFormat)
     return {Errc::wrong_version, fmt::format("data directory {} has format {}, this chordfs-node ({}) knows formats up "

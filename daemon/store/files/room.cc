@@ -67,9 +67,8 @@ std::uint64_t memtable_bytes_max(std::uint64_t total) {
 Result<void> check_room(FreeSpace disk, std::uint64_t bytes, Room purpose, const std::string& where) {
   const auto kept = kept_free(purpose, disk);
   if (disk.free >= kept && disk.free - kept >= bytes) return {};
-  return Error{Errc::disk_full,
-               fmt::format("{} has {} MiB free, and {} MiB are kept for {}", where, disk.free / kMiB, kept / kMiB,
-                           purpose < Room::upkeep ? "what makes room again" : "the database itself")};
+  return Error{Errc::disk_full, fmt::format("{} has {} MiB free, and {} MiB are kept for {}", where, disk.free / kMiB,
+                                            kept / kMiB, purpose < Room::upkeep ? "deletions" : "the database itself")};
 }
 
 Result<FreeSpace> look_at_disk(const std::string& directory) {

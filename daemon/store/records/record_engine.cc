@@ -404,7 +404,7 @@ Result<void> RecordEngine::checked(const rocksdb::Status& status) {
   std::lock_guard lock(mutex_);
   if (log_failed_ && error.code != Errc::io_error)
     error = {Errc::io_error,
-             error.context + ": the log could not be written. Start this node again when there is room"};
+             error.context + ": the log could not be written. Start this node again when there is free space"};
   if (error.code == Errc::io_error && !failure_) failure_ = error;
   return error;
 }
@@ -453,7 +453,7 @@ void RecordEngine::merge() {
   options.canceled = &stop_merging_;
   for (auto* family : {db_->DefaultColumnFamily(), files_})
     if (auto merged = db_->CompactRange(options, family, nullptr, nullptr); !merged.ok() && !stop_merging_)
-      spdlog::warn("records: deletions have not made room yet: {}", printable(merged.ToString()));
+      spdlog::warn("records: deletions have not freed space yet: {}", printable(merged.ToString()));
 }
 
 // ---- Small files ----

@@ -9,7 +9,8 @@
 // The kernel counts from when the program that asked runs on. If that program gets no processor for more than 10 ms
 // just then, programs on its machine believe the answer for so much longer than this mount waits.
 //
-// A longer belief would have to be ended by a notification, and none suits. FUSE_NOTIFY_INC_EPOCH (Linux 6.16) makes
+// A longer timeout would only speed up a `git status` that follows another immediately.
+// It would have to be ended by a notification, and none suits. FUSE_NOTIFY_INC_EPOCH (Linux 6.16) makes
 // the kernel unmount whatever is mounted on this mount's directories. One for a single name waits for the directory's
 // lock, and misses an answer that the kernel has not yet entered, which would then be believed for the whole time.
 //

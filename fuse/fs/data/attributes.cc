@@ -297,7 +297,7 @@ awaitable<Result<void>> Attributes::check_free_space(std::uint64_t bytes) {
   if (usage_at_ && core_.runtime().now() < *usage_at_ + kRoughUsageAge && bytes < usage_.bytes_free / kSmallShareOfFree)
     co_return Result<void>();
   CO_TRY(const auto now, co_await usage());
-  if (bytes > now.bytes_free) co_return Error{Errc::disk_full, "more bytes than the ring has room for"};
+  if (bytes > now.bytes_free) co_return Error{Errc::disk_full, "more bytes than the ring has free"};
   co_return Result<void>();
 }
 

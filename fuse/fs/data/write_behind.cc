@@ -108,7 +108,7 @@ awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode) {
     auto now = core_.runtime().now();
     if (now >= until)
       co_return Error{disks_full_ ? Errc::disk_full : Errc::io_error,
-                      fmt::format("{} bytes wait to be stored in vain", least)};
+                      fmt::format("{} dirty bytes cannot be stored", least)};
     hurry_.notify_all();
     co_await core_.dirty.changed().wait_for(core_.runtime(), until - now);
     if (core_.dirty.bytes() >= least && progress_ == stored) continue;

@@ -153,6 +153,7 @@ awaitable<Result<wire::Attr>> Namespace::make(EntryPlace place, NewObject object
 /// Where a new inode goes. Most go to the arc of their name: there one log entry makes both, and one removes both. But
 /// so that trees are spread over the ring, a random arc gets the directories that stand in the root itself, those in a
 /// directory with more than kTogetherMax others, and one in kLeavesOneIn of the rest.
+/// Below a delegation nothing leaves, because a delegation covers a single arc.
 ArcNumber Namespace::arc_for(const EntryPlace& place, wire::FileType type) {
   const auto beside = core_.partitions.arc_of(place);
   if (type != wire::FILE_DIRECTORY || core_.delegations.holds(place.dir)) return beside;

@@ -77,7 +77,7 @@ void describe_command(CommandLine& command_line, Given& given) {
   arguments.option("-o", given.mount_options, kOptionHelp).value_name("OPTION[,OPTION...]").one_value_each();
   arguments
       .option("--cache-size", given.cache_size,
-              "Memory for what was read and what is not yet sent, at least 16M; 256M unless said otherwise")
+              "Memory for cached and dirty data, at least 16M; 256M unless said otherwise")
       .value_name("SIZE");
   arguments
       .option("--log-file", options.log_file,

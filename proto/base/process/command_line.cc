@@ -88,8 +88,8 @@ Option Option::in_thousands() const {
 
 Option Option::in_milliseconds(std::uint64_t least, std::uint64_t most) const {
   const std::map<std::string, std::uint64_t> units{{"s", 1000}, {"min", 60'000}, {"h", 3'600'000}, {"d", 86'400'000}};
-  option_->transform(CLI::AsNumberWithUnit(units, CLI::AsNumberWithUnit::UNIT_REQUIRED, "TIME"));
-  return between(least, most);
+  option_->transform(CLI::AsNumberWithUnit(units, CLI::AsNumberWithUnit::UNIT_REQUIRED).description(""));
+  return Option(option_->check(CLI::Range(least, most).description("")));
 }
 
 template <class T>
@@ -149,7 +149,7 @@ Option CommandLine::add_config_file(const std::string& name, const std::string& 
 Arguments CommandLine::add_subcommand(const std::string& name, const std::string& description,
                                       const std::string& footer, std::function<void()> chosen) {
   app_->require_subcommand(1);
-  return Arguments(app_->add_subcommand(name, description)->footer(footer)->callback(std::move(chosen)));
+  return Arguments(app_->add_subcommand(name, description)->group(group_)->footer(footer)->callback(std::move(chosen)));
 }
 
 void CommandLine::on_unknown_subcommand(std::function<std::string(const std::string&)> explain) {

@@ -92,6 +92,8 @@ class CommandLine {
   /// The option names a TOML file that gives values to the options that the command line leaves out.
   Option add_config_file(const std::string& name, const std::string& help);
 
+  /// --help lists the subcommands that are added from now on under this heading.
+  void begin_group(std::string heading) { group_ = std::move(heading); }
   /// A program with subcommands requires one. parse() calls `chosen` if the command line names it and is valid.
   Arguments add_subcommand(const std::string& name, const std::string& description, const std::string& footer,
                            std::function<void()> chosen);
@@ -110,6 +112,7 @@ class CommandLine {
   std::string explain(const CLI::Error& error) const;
 
   std::unique_ptr<CLI::App> app_;
+  std::string group_ = "Commands";
   std::function<std::string(const std::string&)> explain_unknown_subcommand_;
 };
 

@@ -65,7 +65,7 @@ void Inspection::log_all() {
   const AtEnd as_before([level] { spdlog::set_level(level); });
   spdlog::set_level(std::min(level, spdlog::level::info));
   const auto lines = activity_report(runtime_.activities(), runtime_.now());
-  spdlog::info("SIGUSR1: what is under way, in {} lines", lines.size());
+  spdlog::info("SIGUSR1: what is in flight, in {} lines", lines.size());
   for (const auto& line : lines) spdlog::info("  {}", line);
   std::string counts;
   for (const auto& [what, count] : runtime_.counts().all())

@@ -1,5 +1,5 @@
 #pragma once
-// Stream: a connected byte stream whose kind (plain TCP today, TLS later) is erased here, once, so that everything
+// Stream: a connected byte stream whose kind (plain TCP or TLS) is erased here, once, so that everything
 // above it is shared. Owner: a Link. Thread: the Runtime's. One read and one write may be under way at a time.
 
 #include <boost/asio/as_tuple.hpp>

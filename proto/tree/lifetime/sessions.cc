@@ -78,7 +78,7 @@ std::uint64_t acknowledge(MutableRecords& records, const wire::Identity& identit
 }
 
 /// Refuses in advance the requests that the mount has given up. Their programs were told that they may have failed, and
-/// have gone on: a request that a frozen node reads minutes later would undo what came after (finding 15).
+/// have gone on: a request that a frozen node reads minutes later would undo what came after (M15).
 void give_up(MutableRecords& records, const wire::Identity& identity, std::uint64_t first_unacked) {
   for (auto seq : identity.given_up())
     if (seq >= first_unacked && seq < identity.seq() && !records.get(answer_key(identity.session(), seq)))

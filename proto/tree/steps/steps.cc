@@ -141,7 +141,7 @@ Outcome StepRunner::check_owned(const google::protobuf::RepeatedPtrField<wire::O
     const auto* inode = state_.bare_inode(one.ino());
     const bool still =
         inode && writer_ && inode->attr().writer() == *writer_ && inode->attr().written_as() == one.written_as();
-    if (!still) return refusal(Errc::overtaken, "the session owns it no longer");
+    if (!still) return refusal(Errc::overtaken, "the session's delegation has ended");
   }
   return {};
 }

@@ -5,7 +5,7 @@
 //
 // Participants: prepare, finish. A finished one is remembered until the coordinator's low-water mark has passed it, and
 // below that mark nothing is ever prepared again: a late duplicate cannot bring a finished transaction back to life
-// (finding 10 of daemon/arc/DESIGN.md).
+// (M10 of daemon/arc/DESIGN.md).
 // Coordinator: decide, forget. It decides once the others have prepared their parts, and by one entry that checks and
 // applies its own: there is no moment in which it is undecided in the log.
 //

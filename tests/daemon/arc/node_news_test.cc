@@ -97,7 +97,7 @@ TEST_F(ConditionNewsTest, RoomThatComesAndGoesIsOneLine) {
   EXPECT_EQ(at(20s), "");
   node.room = Room::growth;
   EXPECT_EQ(at(79s), "");
-  EXPECT_EQ(at(80s), "node 10.0.0.7:6000 has room again");
+  EXPECT_EQ(at(80s), "node 10.0.0.7:6000 has free space again");
   EXPECT_EQ(at(200s), "");
 }
 

@@ -37,7 +37,7 @@ TEST(RaftSim, holds_over_seeds) {
 }
 
 /// With --durability relaxed nothing may be lost as long as no majority is in doubt, and otherwise nothing that is
-/// stable. In a few runs the arc does not find a leader again in time: tests/sim/README.md says why.
+/// stable. In a few runs the arc does not find a leader again in time: tests/sim/INVARIANTS.md says why.
 void relaxed_is_safe(Durability durability, const char* name) {
   // The deep tier's seeds change, so it needs a sample in which chance does not reach the bound below.
   const std::uint64_t seeds = Seeds{.quick = 20, .deep = 2000}.count();
@@ -80,7 +80,7 @@ TEST(RaftSim, same_seed_same_trace) {
   }
 }
 
-/// RaftWorld's checks find each planted mistake, within as many seeds as tests/sim/README.md says.
+/// RaftWorld's checks find each planted mistake.
 class Planted : public testing::TestWithParam<Defect> {};
 TEST_P(Planted, is_found) {
   const Planting planting(GetParam());

@@ -1,4 +1,4 @@
-// The Raft core, one rule a test. Findings: daemon/arc/DESIGN.md.
+// The Raft core, one rule a test. M1 to M15: daemon/arc/DESIGN.md.
 #include <gtest/gtest.h>
 
 #include "proto/state/defects.h"
@@ -203,7 +203,7 @@ TEST(Raft, Finding9NobodyIsSpokenToBeforeTheEntryThatAddsItIsCommitted) {
   EXPECT_EQ(group[1].view().learners[0].generation, Generation(group[1].term(), group[1].view_index()));
 }
 
-TEST(Raft, LearnerGetsNoEntryBeforeItIsCommitted) {  // Finding 12.
+TEST(Raft, LearnerGetsNoEntryBeforeItIsCommitted) {  // M12.
   RaftGroup group({});
   auto view = group.view_of({1, 2, 3});
   view.learners = {group.replica(4)};

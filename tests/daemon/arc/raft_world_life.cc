@@ -207,7 +207,7 @@ void RaftWorld::hunt(Node& node) {
   });
 }
 
-/// Provokes finding 11: a leader is cut off while its disk hangs with entries that nobody else has, and the next leader
+/// Provokes M11: a leader is cut off while its disk hangs with entries that nobody else has, and the next leader
 /// replaces them while it still hangs. The old leader acknowledges nothing before its new term is on disk. If all
 /// writes ended together, the acknowledgement would be true by then: so most of the time they end one by one.
 void RaftWorld::hang() {

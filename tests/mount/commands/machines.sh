@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The life of the Debian package on machines with systemd, by the commands of its manual: three are set up, mount by fstab,
-# boot again and are upgraded; a slow disk is found, a lost machine replaced, the package purged.
+# boot again and are upgraded; files are backed up and restored; a slow disk is found, a disk and a machine are replaced,
+# the package purged.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
 isolated || skip "only root can make machines"
@@ -72,6 +73,27 @@ must 2 systemctl kill -s KILL chordfs-node
 wait_until "systemd starts a killed node again" 120 says 'NRestarts=1' 2 systemctl show -p NRestarts chordfs-node
 any_may_be_lost
 step "an upgrade restarts the node and replaces the mount's program under an open file; a killed node comes back"
+
+# Prints the first block of commands below a heading of the installed manual.
+manual() {  # manual PAGE HEADING
+  on 1 cat "/usr/share/doc/chordfs/manual/${1}".md | awk -v heading="## $2" '$0 == heading { below = 1 } below && /^```/ { if (++fences == 2) exit; next } fences' |
+    sed "s#/mnt/dht#/mnt#g; s#10\.0\.0\.8#$(address 2)#; s#/srv/chordfs#/var/lib/chordfs-node#" | grep .
+}
+must 1 sh -ec 'mkdir -p /var/backups /mnt/projects/maps; cp /usr/bin/chordfs /mnt/projects/maps/; chown 7:8 /mnt/projects/maps'
+must 1 sh -ec "$(manual recover 'Back up')"
+must 1 rm -r /mnt/projects
+must 1 sh -ec "$(manual recover Restore)"
+must 1 cmp /usr/bin/chordfs /mnt/projects/maps/chordfs
+says '^7:8$' 1 stat -c %u:%g /mnt/projects/maps || fail "the owner was not restored"
+step "a directory is backed up and restored by the manual's commands"
+
+# The first machine has founded the ring, so its configuration names no peer.
+must 1 sh -ec 'systemctl stop chordfs-node; rm -r /var/lib/chordfs-node/data'
+must 1 sh -ec "$(manual operate 'Replace a disk')"
+grep -q 'you can lose any 1 node' "$work/log/out" || fail "after the replacement of a disk: $(cat "$work/log/out")"
+must 1 chordfs status
+must 1 chordfs verify
+step "a dead disk is replaced by the manual's commands"
 
 # shellcheck disable=SC2016
 must 3 sh -c 'strace -qf -o /dev/null -e trace=fdatasync -e inject=fdatasync:delay_enter=100ms -p "$0" >/dev/null 2>&1 &' "$(node_of 3)"

@@ -55,7 +55,7 @@ refused many
 
 cmake --install "$bin/.." --prefix "$work/prefix" >"$work/log/install"
 gzip -dc "$work/prefix/share/man/man1/chordfs-put.1.gz" | grep -q "^chordfs-put .- Copies a file" || fail "no page for chordfs put"
-cmp "$root/tools/cli/KEEPING.md" "$work/prefix/share/doc/chordfs/KEEPING.md"
+diff -r "$root/packaging/manual" "$work/prefix/share/doc/chordfs/manual"
 # A build with the system's libraries, such as one with sanitizers, bundles none.
 if [[ $(readelf -d "$bin/chordfs-mount") = */lib/chordfs* ]]; then
   [[ $(ldd "$work/prefix/bin/chordfs-mount") = *"=> $work/prefix/bin/../lib/chordfs/libfuse3.so"* ]] ||

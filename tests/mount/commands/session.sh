@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
-# The newcomer's session in the README: its commands are run as they stand there, and what they print is compared with
+# The session in the README, or in the page that the argument names: its commands are run as they stand there, and what they print is compared with
 # what stands there, but for what differs from ring to ring: identifiers, ports, times, sizes, counts.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
 
+page=README.md
+[ $# -eq 0 ] || page=$1
 # Between the markers; the fence lines go.
-sed -n '/<!-- session -->/,/<!-- end of session -->/p' "$root/README.md" | grep -v '^```\|^<!--' >"$work/session"
-grep -q '^\$ ' "$work/session" || fail "no session in the README"
+sed -n '/<!-- session -->/,/<!-- end of session -->/p' "$root/$page" | grep -v '^```\|^<!--' >"$work/session"
+grep -q '^\$ ' "$work/session" || fail "no session in $page"
 
 for name in first second third; do node_port[$name]=$(free_port); done
 export PATH=$bin:$PATH CHORDFS_TEST=$work HOME=$work XDG_STATE_HOME=$work/state
@@ -76,7 +78,7 @@ done 3<"$work/session"
 kinds <"$work/expected" >"$work/expected.kinds"
 kinds <"$work/printed" >"$work/printed.kinds"
 diff -u "$work/expected.kinds" "$work/printed.kinds" ||
-  fail "the README shows something else than the commands print (- README, + printed); they printed: $(cat "$work/printed")"
+  fail "$page shows something else than the commands print (- page, + printed); they printed: $(cat "$work/printed")"
 kill "${background[@]}" 2>/dev/null || true
 for pid in "${background[@]}"; do wait_until "a node of the session ends" 60 gone "$pid"; done
 finish

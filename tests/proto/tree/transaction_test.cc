@@ -186,7 +186,7 @@ TEST_F(Transactions, AnOwnPartThatWasGivenUpIsNotDecided) {
 }
 
 TEST_F(Transactions, ALatePrepareAndFinishOfAForgottenTransactionDoNothing) {
-  // Finding 10: they used to apply it a second time, and a renamed file existed twice.
+  // M10: they used to apply it a second time, and a renamed file existed twice.
   const auto id = prepare_rename();
   decide_rename(id);
   finish_rename(id, true);

@@ -172,7 +172,7 @@ TEST_F(HealthTest, RecoverIsNamedOnlyForWhatHasBeenGoneForLong) {
   for (auto& row : *statuses[0].mutable_arcs()) row.set_leaderless(wire::milliseconds_of(8s));
   EXPECT_THAT(text(), Not(HasSubstr("recover"))) << "the others may be starting";
   statuses[0].mutable_arcs(2)->set_leaderless(wire::milliseconds_of(2min));
-  EXPECT_THAT(text(), HasSubstr("if they are lost for ever: chordfs recover"));
+  EXPECT_THAT(text(), HasSubstr("if they are permanently lost: chordfs recover"));
 }
 
 TEST_F(HealthTest, SilenceIsCountedFromWhoHeardTheNodeLast) {
@@ -389,7 +389,7 @@ TEST_F(HealthTest, NodesWithFullDisksAreNotToBeGivenUp) {
   statuses[0].add_suspected("10.0.0.1:6002");
   EXPECT_EQ(health().full(), 2U);
   EXPECT_THAT(what_may_be_lost(health()),
-              ElementsAre("4 arcs can be read or changed once the disks have room",
+              ElementsAre("4 arcs can be read or changed once the disks have free space",
                           "the disks of 2 nodes are full: delete files, add nodes, or give them more disk"));
   EXPECT_THAT(text(), HasSubstr("suspect, disk full\n"));
   EXPECT_THAT(text(), HasSubstr("up, disk full\n"));

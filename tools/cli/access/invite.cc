@@ -70,7 +70,7 @@ void add_invite(Program& program) {
   const auto sub =
       add(program,
           {.name = "invite",
-           .what = "Makes a token with which another user or machine joins: prints what to type there",
+           .what = "Creates a token that admits another user or machine, and prints the command for it",
            .example = "chordfs invite node",
            .json = "one object: command, peer, token, role (ro, rw, admin, node), uses, seconds"},
           [invitation](const Shared& shared) {

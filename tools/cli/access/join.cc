@@ -130,7 +130,7 @@ void add_join(Program& program) {
   auto joining = std::make_shared<Joining>();
   const auto sub = add(program,
                        {.name = "join",
-                        .what = "Makes this user on this machine a member, with a token of `chordfs invite`",
+                        .what = "Gets this user a key of the ring, with a token of `chordfs invite`",
                         .example = "chordfs join 10.0.0.7:6000 TOKEN",
                         .json = "one object: ring, role, name, new (false: there was a good key already)"},
                        [joining](const Shared& shared) { return run(*joining, shared.json); });

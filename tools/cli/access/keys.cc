@@ -91,7 +91,7 @@ void add_keys(Program& program) {
   const auto sub =
       add(program,
           {.name = "keys",
-           .what = "Lists who has a key of the ring, and which tokens still count",
+           .what = "Lists the members of the ring, and the open tokens",
            .example = "chordfs keys --log",
            .json = "one object: members[] (name, role, key, since, invited_by, revoked or null), invites[] (role, "
                    "uses, ends, invited_by);\nwith --log an array: at, by, what. Times are seconds since 1970"},
@@ -107,7 +107,7 @@ void add_revoke(Program& program) {
   auto name = std::make_shared<std::string>();
   const auto sub = add(program,
                        {.name = "revoke",
-                        .what = "Shuts out a member: its mounts, commands and nodes",
+                        .what = "Revokes a member's key, for its mounts, commands and nodes",
                         .example = "chordfs revoke db2",
                         .json = ""},
                        [name](const Shared& shared) {

@@ -164,7 +164,7 @@ void add_secure(Program& program) {
   auto given = std::make_shared<Given>();
   const auto sub = add(program,
                        {.name = "secure",
-                        .what = "Gives keys to a ring that was made without, while it is in use",
+                        .what = "Turns on mutual TLS in a running ring that has no keys",
                         .example = "chordfs secure",
                         .json = ""},
                        [given](const Shared& shared) {

@@ -95,7 +95,7 @@ void add_can_stop(Program& program) {
   const auto sub = add(
       program,
       {.name = "can-stop",
-       .what = "Tells whether nodes may stop now without anything standing still",
+       .what = "Tells whether every arc keeps its majority if these nodes stop",
        .example = "chordfs can-stop 6001 && systemctl restart chordfs-node",
        .json = "one object: endpoint (the first), can_stop (bool), arcs_without_majority, waited_for[], endpoints[].\n"
                "Ends with 0 if they may, with 1 if not"},

@@ -28,7 +28,7 @@ void add_forget(Program& program) {
   auto node = std::make_shared<std::string>();
   const auto sub = add(program,
                        {.name = "forget",
-                        .what = "Says that a lost node will not come back: chordfs status names it no more",
+                        .what = "Removes a permanently lost node from `chordfs status`",
                         .example = "chordfs forget 10.0.0.7:6000",
                         .json = ""},
                        [node](const Shared& shared) {

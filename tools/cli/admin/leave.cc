@@ -60,7 +60,7 @@ void add_leave(Program& program) {
   auto force = std::make_shared<bool>(false);
   const auto sub = add(program,
                        {.name = "leave",
-                        .what = "Hands over what a node holds, and ends it",
+                        .what = "Decommissions a node: moves its replicas to others, and stops it",
                         .example = "chordfs leave 10.0.0.7:6000",
                         .json = ""},
                        [node, force](Shared shared) {
@@ -71,7 +71,7 @@ void add_leave(Program& program) {
                          });
                        });
   sub.option("NODE", *node, "PORT, HOST:PORT, or the first digits of its identity").required().check(wrong_node);
-  sub.flag("--force", *force, "Also if fewer copies than promised remain");
+  sub.flag("--force", *force, "Also if too few nodes remain for the replication factor");
 }
 
 }  // namespace chordfs::cli

@@ -101,7 +101,7 @@ void add_recover(Program& program) {
   auto sure = std::make_shared<bool>(false);
   const auto sub = add(program,
                        {.name = "recover",
-                        .what = "Goes on with the copies that are left when most are lost for ever",
+                        .what = "Continues from the remaining replicas after a majority is permanently lost",
                         .example = "chordfs recover 10.0.0.7:6000 10.0.0.8:6000 --via 10.0.0.9:6000",
                         .json = ""},
                        [nodes, sure](const Shared& shared) {

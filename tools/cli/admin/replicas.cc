@@ -49,8 +49,9 @@ Result<void> check_replicas(const RingLook& look, const ReplicasAsked& asked) {
   stored /= look.health.wanted();
   stored -= std::min(stored, trash);
   if (const auto fits = fs::what_fits(std::move(disks), copies); fits < stored)
-    return Error{Errc::disk_full, fmt::format("the ring holds {}, and has room for {} copies of {}: add nodes or disks",
-                                              human(stored), copies, human(fits))};
+    return Error{Errc::disk_full,
+                 fmt::format("the ring holds {}, and has space for {} replicas of {}: add nodes or disks",
+                             human(stored), copies, human(fits))};
   return {};
 }
 
@@ -97,7 +98,7 @@ void add_replicas(Program& program) {
   const auto sub =
       add(program,
           {.name = "replicas",
-           .what = "Shows or changes how many copies the ring has of everything",
+           .what = "Shows or changes the replication factor",
            .example = "chordfs replicas 5",
            .json = "one object: replicas, arcs, arcs_done"},
           [asked](const Shared& shared) {
@@ -107,7 +108,7 @@ void add_replicas(Program& program) {
   sub.option("COPIES", asked->replicas, "Odd, because an even number survives no more failures than one less")
       .one_of({1, 3, 5, 7});
   sub.flag("--no-wait", asked->no_wait, "End at once; chordfs status shows how far the ring is");
-  sub.flag("--force", asked->force, "Go down to one copy");
+  sub.flag("--force", asked->force, "Allow a single replica");
 }
 
 }  // namespace chordfs::cli

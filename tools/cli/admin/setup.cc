@@ -170,7 +170,7 @@ void add_setup(Program& program) {
   auto setup = std::make_shared<Setup>();
   const auto sub = add(program,
                        {.name = "setup",
-                        .what = "Makes this machine a node of a ring, or of a new one, from now on and after each boot",
+                        .what = "Sets up this machine's node as a service, in a new or an existing ring",
                         .example = "chordfs setup 10.0.0.7:6000 TOKEN",
                         .json = {}},
                        [setup](const Shared&) { return run(*setup); });

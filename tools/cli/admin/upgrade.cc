@@ -112,7 +112,7 @@ void add_upgrade(Program& program) {
   auto check = std::make_shared<bool>(false);
   const auto sub = add(program,
                        {.name = "upgrade",
-                        .what = "Lets a ring use what is new, once all nodes and mounts run this version",
+                        .what = "Raises the ring's feature version, once all nodes and mounts are new",
                         .example = "chordfs upgrade --via 6000",
                         .json = ""},
                        [check](const Shared& shared) {

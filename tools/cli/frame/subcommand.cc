@@ -14,7 +14,7 @@ constexpr const char* kExitCodes =
 
 Program::Program()
     : command_line("chordfs",
-                   "Looks at a ChordFS ring, and reads and writes its files without a mount.\n"
+                   "Administers a ChordFS ring, and reads and writes its files without a mount.\n"
                    "  chordfs ring --via 6000\n"
                    "  chordfs put report.pdf /\n"
                    "  chordfs locate /report.pdf --trace") {
@@ -56,41 +56,17 @@ int wrong_usage(const Shared& shared, const std::string& what) {
 }
 
 void add_all(Program& program) {
-  add_ring(program);
-  add_status(program);
-  add_watch(program);
-  add_top(program);
-  add_doctor(program);
-  add_explain(program);
-  add_fingers(program);
-  add_files(program);
-  add_locate(program);
-  add_verify(program);
-  add_can_stop(program);
-  add_leave(program);
-  add_forget(program);
-  add_recover(program);
-  add_upgrade(program);
-  add_invite(program);
-  add_join(program);
-  add_setup(program);
-  add_keys(program);
-  add_revoke(program);
-  add_secure(program);
-  add_ls(program);
-  add_cat(program);
-  add_put(program);
-  add_get(program);
-  add_mkdir(program);
-  add_mv(program);
-  add_rm(program);
-  add_trash(program);
-  add_restore(program);
-  add_keep_deleted(program);
-  add_snapshot(program);
-  add_du(program);
-  add_quota(program);
-  add_replicas(program);
+  const auto group = [&](const char* heading, std::initializer_list<void (*)(Program&)> subcommands) {
+    program.command_line.begin_group(heading);
+    for (const auto add_one : subcommands) add_one(program);
+  };
+  group("Monitoring commands", {add_status, add_ring, add_watch, add_top, add_doctor, add_verify});
+  group("Cluster commands", {add_setup, add_can_stop, add_leave, add_forget, add_recover, add_replicas, add_upgrade});
+  group("Access commands", {add_invite, add_join, add_keys, add_revoke, add_secure});
+  group("Snapshot, trash and quota commands",
+        {add_snapshot, add_trash, add_restore, add_keep_deleted, add_quota, add_du});
+  group("File commands", {add_ls, add_cat, add_put, add_get, add_mkdir, add_mv, add_rm});
+  group("Diagnostic commands", {add_explain, add_locate, add_files, add_fingers});
 }
 
 }  // namespace chordfs::cli

@@ -65,7 +65,7 @@ awaitable<Result<int>> examine_all(RingClient& client, bool as_json) {
 void add_doctor(Program& program) {
   add(program,
       {.name = "doctor",
-       .what = "Looks for what needs care: disks, versions, names, clocks, limits, keys; and says what to do",
+       .what = "Checks disks, versions, host names, clocks, limits and keys, and gives advice",
        .example = "chordfs doctor",
        .json = "an array: fine (bool), what, advice. Ends with 1 if anything is not fine"},
       [](const Shared& shared) {

@@ -151,7 +151,7 @@ void add_explain(Program& program) {
   const auto sub =
       add(program,
           {.name = "explain",
-           .what = "Tells why a file is slow: how long each part of the way to it takes",
+           .what = "Times each step on the way to a file",
            .example = "chordfs explain /mnt/dht/report.pdf",
            .json = "one object: path, parts[what, milliseconds, unusual (bool)], copies (all, majority, no_majority)"},
           [typed](Shared shared) {

@@ -170,7 +170,7 @@ void add_files(Program& program) {
   const auto sub =
       add(program,
           {.name = "files",
-           .what = "Shows what a node stores, by path; looks at every file",
+           .what = "Lists the files that a node stores; walks the whole tree",
            .example = "chordfs files 6001 --below /photos",
            .json = "one object a line: first endpoint, node, arcs[arc, state, inodes, blocks]; then for each path of\n"
                    "which something is there: path, type, ino, record (bool), blocks_here, blocks, bytes_here"},

@@ -136,7 +136,7 @@ void add_fingers(Program& program) {
   const auto sub = add(
       program,
       {.name = "fingers",
-       .what = "Shows whom a node knows, and what its lookups cost",
+       .what = "Shows a node's finger tables, and the cost of its lookups",
        .example = "chordfs fingers 6001",
        .json =
            "one object: endpoint, positions[self, predecessor (or null), successors[],\n"

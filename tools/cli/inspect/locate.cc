@@ -67,7 +67,7 @@ void add_locate(Program& program) {
   const auto sub =
       add(program,
           {.name = "locate",
-           .what = "Shows where a file's record lives: key, arc, nodes",
+           .what = "Shows where a file's inode is stored: key, arc, nodes",
            .example = "chordfs locate /report.pdf --trace",
            .json = "one object: path, ino, key, arc, node, successors[], hops[node, index, position, outcome,\n"
                    "milliseconds]"},

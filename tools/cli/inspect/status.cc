@@ -92,7 +92,7 @@ void add_status(Program& program) {
   const auto sub =
       add(program,
           {.name = "status",
-           .what = "Shows whether all copies are there, and what may be lost",
+           .what = "Shows whether all replicas exist, and which failures the ring would survive",
            .example = "chordfs status --via 6000",
            .json = "one object: ring, replicas, durability (full, relaxed), nodes[node, endpoint, state (up, suspect, "
                    "down), leaving, zone, answers (bool),\n"
@@ -113,7 +113,7 @@ void add_status(Program& program) {
             });
           });
   const auto forever = sub.flag("--watch", *watch, "Look again every second, until q or Ctrl-C");
-  sub.flag("--wait", *wait, "Say nothing until all copies are there").excludes(forever);
+  sub.flag("--wait", *wait, "Wait until all replicas exist").excludes(forever);
 }
 
 }  // namespace chordfs::cli

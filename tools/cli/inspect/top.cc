@@ -108,7 +108,7 @@ awaitable<Result<int>> show_top_once(RingClient& client, bool as_json) {
 void add_top(Program& program) {
   add(program,
       {.name = "top",
-       .what = "Shows which mounts and nodes have how much to do, live; on a pipe, once, of ten seconds",
+       .what = "Shows the load of mounts and nodes, live; on a pipe, once for ten seconds",
        .example = "chordfs top --via 6000",
        .json = "one object: mounts[], nodes[], each: name, calls_per_second, milliseconds (each took), most_time,\n"
                "read_per_second, written_per_second (bytes), sync_milliseconds (of the log; null: none)"},

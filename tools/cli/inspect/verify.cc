@@ -330,7 +330,7 @@ void add_verify(Program& program) {
   const auto sub = add(
       program,
       {.name = "verify",
-       .what = "Compares all copies of everything, and reads every block",
+       .what = "Scrubs the ring: compares all replicas, and reads every block",
        .example = "chordfs verify --via 6000",
        .json = "one object: arcs, copies, being_filled, blocks, block_bytes, blocks_read (bool), equal (bool),\n"
                "findings[arc, kind (no_leader, no_answer, changing, records_differ, block_missing,\n"

@@ -84,7 +84,7 @@ void add_watch(Program& program) {
   auto count = std::make_shared<std::uint64_t>(0);
   const auto sub = add(program,
                        {.name = "watch",
-                        .what = "Shows the ring live; on a pipe, a line a change",
+                        .what = "Shows the ring live; on a pipe, one line for each change",
                         .example = "chordfs watch --via 6000",
                         .json = "a line as of chordfs ring --json at first and after each change"},
                        [count](const Shared& shared) {

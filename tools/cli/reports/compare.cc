@@ -60,7 +60,7 @@ std::string sequel_of(Finding::Kind kind) {
     case Finding::Kind::changing:
       break;
     case Finding::Kind::records_differ:
-      return "No node mends other records by itself: `chordfs leave` the node that has them, and let it join again.";
+      return "No node repairs other records by itself: `chordfs leave` the node that has them, and let it join again.";
     case Finding::Kind::block_missing:
     case Finding::Kind::block_differs:
     case Finding::Kind::block_bad:

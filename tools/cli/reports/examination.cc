@@ -52,7 +52,8 @@ void look_at_disks(const std::vector<wire::Status>& statuses, std::vector<Sympto
                                    human(status.disk_total())),
                        "delete files, or let another node join: chordfs invite node"});
   }
-  if (found.size() == before) found.push_back({true, "disks have room, and none is much slower than the others", {}});
+  if (found.size() == before)
+    found.push_back({true, "disks have free space, and none is much slower than the others", {}});
 }
 
 void look_at_versions(const std::vector<wire::Status>& statuses, std::vector<Symptom>& found) {

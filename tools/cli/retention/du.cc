@@ -81,7 +81,7 @@ void add_du(Program& program) {
   const auto sub =
       add(program,
           {.name = "du",
-           .what = "Shows at once how much lies below a directory",
+           .what = "Shows the usage of a directory, without walking it",
            .example = "chordfs du /mnt/dht/projects",
            .json = "one object: path, bytes, files, complete (false: an upgraded ring is still counting);\n"
                    "with --check also counted{bytes, files}"},

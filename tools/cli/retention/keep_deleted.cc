@@ -24,7 +24,7 @@ awaitable<Result<int>> keep_deleted(RingClient& client, std::optional<std::chron
   else if (span.count() == 0)
     fmt::print("removed files are not kept\n");
   else
-    fmt::print("removed files are kept for {}, unless their room is needed; the trash holds {}\n", span_text(span),
+    fmt::print("removed files are kept for {}, unless their space is needed; the trash holds {}\n", span_text(span),
                human(bytes));
   co_return kDone;
 }
@@ -35,7 +35,7 @@ void add_keep_deleted(Program& program) {
   const auto sub =
       add(program,
           {.name = "keep-deleted",
-           .what = "Shows or sets for how long removed files can be restored",
+           .what = "Shows or sets the retention time of the trash",
            .example = "chordfs keep-deleted 7d",
            .json = "one object: seconds, bytes (in the trash)"},
           [typed](const Shared& shared) {

@@ -153,7 +153,7 @@ void add_quota(Program& program) {
   const auto sub =
       add(program,
           {.name = "quota",
-           .what = "Limits how much may lie below a directory",
+           .what = "Sets, lists or removes directory quotas",
            .example = "chordfs quota set /mnt/dht/projects --size 500G --files 1M",
            .json = "one object: quotas[path, bytes, bytes_max, files, files_max]; null where there is no limit"},
           [asked](const Shared& shared) { return quota(*asked, shared); });

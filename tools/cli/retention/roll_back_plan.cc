@@ -202,9 +202,8 @@ class RollBackPlanner {
     if (std::cmp_less_equal(needed - all.replaced.bytes(), usage.bytes_free)) co_return Result<void>();
     co_return Error{
         Errc::disk_full,
-        fmt::format(
-            "{} have to be copied, and the ring has room for {}: add nodes or remove files. Nothing was changed",
-            human(bytes_of(all.added)), human(usage.bytes_free))};
+        fmt::format("{} have to be copied, and the ring has {} free: add nodes or remove files. Nothing was changed",
+                    human(bytes_of(all.added)), human(usage.bytes_free))};
   }
 
   FileSystem& files_;

@@ -232,7 +232,7 @@ void add_snapshot(Program& program) {
   auto asked = std::make_shared<SnapshotAsked>();
   const auto sub = add(program,
                        {.name = "snapshot",
-                        .what = "Keeps a directory as it is now, read-only at DIR/.snapshots/NAME",
+                        .what = "Takes, lists, restores or removes snapshots, shown at DIR/.snapshots/NAME",
                         .example = "chordfs snapshot /mnt/dht/db before-upgrade",
                         .json = "one object: dir, name, taken (seconds since 1970), scheduled (bool);\n"
                                 "of ls and --every: snapshots[the same], schedules[dir, every_seconds, keep];\n"

@@ -1,5 +1,5 @@
 // Every order of every step of the ring's protocol over a few identifiers, and random ones over more
-// (tests/sim/README.md, E12).
+// (tests/sim/EXPERIMENTS.md, E12).
 
 #include <fmt/format.h>
 

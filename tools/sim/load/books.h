@@ -1,6 +1,6 @@
 #pragma once
 // Judges of what a ring keeps about its files beside the files themselves: sums, the trash, old values for snapshots
-// (R2, R4 and R8 of tests/sim/README.md). For a ring in which nothing changes any more. Thread: the world's.
+// (R2, R4 and R8 of tests/sim/INVARIANTS.md). For a ring in which nothing changes any more. Thread: the world's.
 
 #include <string>
 #include <vector>

@@ -79,7 +79,7 @@ bool ArcWatch::durable_on_majority(ArcNumber arc, const ArcView& view, std::uint
   return majority(view, [&](const Replica& voter) { return holds(arc, voter, index, term); });
 }
 
-/// It does not know yet, and nothing that it appends will ever be committed (replicas 4853).
+/// It does not know yet, and nothing that it appends will ever be committed.
 bool ArcWatch::deposed(const Raft& raft) const {
   const auto& view = raft.view();
   return majority({.voters = view.joint() ? view.old_voters : view.voters}, [&](const Replica& voter) {

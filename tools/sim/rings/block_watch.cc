@@ -35,8 +35,8 @@ void BlockWatch::served(const SimHost& at, const wire::Request& asked, const Rep
   const auto arc = node == nullptr ? nullptr : node->arcs()->find(put.arc());
   if (!arc || !arc->raft || !arc->raft->leads()) return;
   ++acknowledgements_;
-  // The network may bring a put twice, and its second copy may be answered when the leader has begun to drop the block
-  // (replicas 152). Whoever put it was told before; that it is still there is looked at in the end.
+  // The network may bring a put twice, and its second copy may be answered when the leader has begun to drop the block.
+  // Whoever put it was told before; that it is still there is looked at in the end.
   if (!acknowledged_[put.arc()].insert(put.block()).second) return;
   // The leader may have dropped it itself meanwhile, without a request: its session had ended.
   if (dropped_at(index, put.arc(), put.block())) return;

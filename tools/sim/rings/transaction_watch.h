@@ -4,7 +4,7 @@
 //   I14 who finishes a transaction by applying it: it was decided so, before.
 //   I18 two directories are never moved under the one right to move directories: who is decided so has it until its
 //       part in the root's arc is finished.
-//   I15 no intent begins to stand for a transaction that is over and forgotten (finding 10 of daemon/arc/DESIGN.md).
+//   I15 no intent begins to stand for a transaction that is over and forgotten (M10 of daemon/arc/DESIGN.md).
 //
 // Owner: RingWorld. Thread: the world's. Errors: to RingWorld::violation.
 

@@ -1,5 +1,5 @@
-// The scenario "beginnings" (N1 to N5 of tests/sim/README.md): a program works in a directory that its mount owns: it
-// makes files and directories, replaces a file by new ones, and removes directories. Then its machine dies, perhaps
+// The scenario "beginnings" (N1 to N5 of tests/sim/INVARIANTS.md): a program works in a directory that its mount owns:
+// it makes files and directories, replaces a file by new ones, and removes directories. Then its machine dies, perhaps
 // together with a node, or stands still, or is cut off. What another mount finds afterwards must be as it was after one
 // of the program's calls: none before the last that was synced or seen, and no later call without all earlier ones.
 // What it has not found, no machine that comes back may bring.
@@ -136,7 +136,8 @@ class Life {
     const auto made = co_await files.make(kRootIno, name_, kNewDirectory, {});
     if (!made) co_return wrong("a directory cannot be made: " + made.error().text());
     dir_ = made->ino();
-    while (!away_) {
+    // A program that was stopped between a write and its rename makes that call when it runs again.
+    while (!away_ || Call(calls_).kind == Call::Kind::rename) {
       const Call next(calls_);
       const auto done = co_await call(files, next);
       if (away_ || !worker_.host().alive()) co_return;

@@ -1,4 +1,4 @@
-// The scenario "mixed" (M1 of tests/sim/README.md) lets features meet while nodes fail. Two mounts make files in
+// The scenario "mixed" (X1 of tests/sim/INVARIANTS.md) lets features meet while nodes fail. Two mounts make files in
 // directories that are delegated to them, below a quota and a snapshot schedule. Both reach each file by its inode
 // number, as a file handle does. They link, unlink, restore and preallocate it, and keep it open. Whoever reads a file
 // must find what was written last, and no change may be lost.
@@ -91,7 +91,7 @@ class MixedScenario {
   void judge(const File& file, std::string_view found) {
     ++reads_;
     if (found.size() != file.size || (found[0] != file.value && !file.in_doubt.contains(found[0])))
-      stage_.ring().violation(fmt::format("M1: file {:x} has {} bytes of {}, and {} of {} were written", file.ino,
+      stage_.ring().violation(fmt::format("X1: file {:x} has {} bytes of {}, and {} of {} were written", file.ino,
                                           found.size(), found.empty() ? 0 : int{found[0]}, file.size, int{file.value}));
   }
 
@@ -147,7 +147,7 @@ class MixedScenario {
   awaitable<Result<void>> check_all(FileSystem& files) {
     for (const auto& file : files_) {
       const auto found = co_await files.lookup(file.dir, file.name);
-      if (!found) co_return Error{found.code(), fmt::format("M1: file {:x} is lost", file.ino)};
+      if (!found) co_return Error{found.code(), fmt::format("X1: file {:x} is lost", file.ino)};
       CO_TRY(const auto contents, co_await contents_of(files, found->ino()));
       judge(file, contents);
     }

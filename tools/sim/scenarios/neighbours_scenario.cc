@@ -1,4 +1,4 @@
-// The scenario "neighbours" (N6 and N7 of tests/sim/README.md): two machines in one directory. They take turns by a
+// The scenario "neighbours" (N6 and N7 of tests/sim/INVARIANTS.md): two machines in one directory. They take turns by a
 // lock file until one of them fails; and one changes a file of which the other's kernel believes what it was told.
 #include <fmt/format.h>
 
@@ -44,6 +44,11 @@ class Neighbours {
     const bool from_the_start = rng_.chance(0.3);
     if (from_the_start) join_in();
     ring_.world().run_for(rng_.between(30ms, 150ms));
+    if (rng_.chance(0.5)) {
+      // A lock file that the mount makes while it is cut off never reaches the arc.
+      one_.cut_off();
+      ring_.world().run_until([this, before = turns_] { return turns_ > before; }, 20ms);
+    }
     if (rng_.chance(0.3))
       one_.die();
     else if (rng_.chance(0.5))

@@ -1,6 +1,6 @@
-// The scenario "quotas" (R5 of tests/sim/README.md): programs on three mounts fill a directory with a quota, in which
-// another has a lower one, while nodes fail and one mount dies. The judge adds up what programs were told is written
-// and have not begun to remove: that is in the ring or unsent, and must never be more than a limit.
+// The scenario "quotas" (R5 of tests/sim/INVARIANTS.md): programs on three mounts fill a directory with a quota, in
+// which another has a lower one, while nodes fail and one mount dies. The judge adds up what programs were told is
+// written and have not begun to remove: that is in the ring or unsent, and must never be more than a limit.
 #include <fmt/format.h>
 
 #include <array>

@@ -1,5 +1,5 @@
-// The scenario "snapshots" (R6 and R7 of tests/sim/README.md): snapshots are taken and removed while nodes fail, and
-// while programs on two mounts do three things in directories of different arcs:
+// The scenario "snapshots" (R6 and R7 of tests/sim/INVARIANTS.md): snapshots are taken and removed while nodes fail,
+// and while programs on two mounts do three things in directories of different arcs:
 // - They count, by turns, in the times of files. Each begins when the other is answered, and the ring hears nothing of
 //   that order. A snapshot must show numbers that follow one another.
 // - One moves a token from directory to directory. A snapshot has it once.

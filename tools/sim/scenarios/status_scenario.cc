@@ -1,6 +1,6 @@
-// The scenario "status" (S1 and S2 of tests/sim/README.md) takes `chordfs status` at its word. Files are written while
-// nodes are away. As soon as status says that all copies are there, each block must be on so many disks. As many nodes
-// as it says may be lost are then destroyed, and every acknowledged byte must still be read.
+// The scenario "status" (S1 and S2 of tests/sim/INVARIANTS.md) takes `chordfs status` at its word. Files are written
+// while nodes are away. As soon as status says that all copies are there, each block must be on so many disks. As many
+// nodes as it says may be lost are then destroyed, and every acknowledged byte must still be read.
 #include <fmt/format.h>
 
 #include <algorithm>

@@ -1,5 +1,5 @@
-// The scenario "trash" (R1 of tests/sim/README.md): two mounts remove the names of a tree and restore them while nodes
-// fail. Nothing else changes it. So whatever has happened, the tree must be as it was once all of the trash is
+// The scenario "trash" (R1 of tests/sim/INVARIANTS.md): two mounts remove the names of a tree and restore them while
+// nodes fail. Nothing else changes it. So whatever has happened, the tree must be as it was once all of the trash is
 // restored.
 #include <fmt/format.h>
 

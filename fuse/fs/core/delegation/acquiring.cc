@@ -58,7 +58,7 @@ awaitable<void> Delegations::acquire(Ino dir) {
   const auto asked = answers_.asking();
   const auto answer = co_await client_.transact(transaction_of(client_, dir, std::move(step)), 0);
   if (answer.code() == Errc::bad_message) {
-    // The ring is not upgraded yet (README.md), and knows nothing of this.
+    // A ring that is not upgraded yet has no delegations.
     suspended_until_ = Time::max();
     co_return;
   }
