@@ -124,6 +124,7 @@ awaitable<Result<void>> Journal::wait_until(const ArcSet& needed, std::function<
   };
   while (!done()) {
     const auto before = timeouts();
+    awaited_.notify_all();
     co_await progress_.wait();
     if (timeouts() > before && !done() && !client_.waits_for_majorities())
       co_return Error{Errc::unavailable, "no node takes what was changed before"};

@@ -2,8 +2,9 @@
 // The Journal holds the changes that programs have made under directory delegations, until the arcs have them.
 //
 // Changes are sent in the order in which they were made, one batch at a time, so the ring has a prefix of them whenever
-// the mount dies. A batch leaves as soon as none is in flight, and takes as many changes as fit into one log entry.
-// Two things break the order, because they would otherwise stop or lose unrelated work:
+// the mount dies. A batch takes as many changes as fit into one log entry. It leaves when none is in flight, or up to
+// 10 ms later while programs keep adding to it. Two things break the order, because they would otherwise stop or lose
+// unrelated work:
 // - An arc without a majority is *stalled*. Changes of other arcs overtake its own.
 // - A change that its arc refuses is lost with those that depend on it. The others are sent.
 //
@@ -120,6 +121,7 @@ class Journal {
   /// Returns the position of the oldest change that this arc's changes must not overtake.
   Position barrier_for(ArcNumber arc) const;
   void dispatch();
+  awaitable<void> let_batch_fill(ArcNumber arc);
   awaitable<void> send(ArcNumber arc);
   void batch_first(Queue& queue, Position barrier);
   awaitable<Result<wire::Answer>> send_first(Queue& queue);
@@ -143,6 +145,8 @@ class Journal {
   Time held_until_{};
   int waiting_ = 0;
   Signal progress_;
+  Signal awaited_;  ///< A caller has begun to wait for the journal.
+  Time last_batch_at_ = Time::min();
 
   std::map<Position, Error> lost_changes_;       ///< These stay while a caller of committed() may ask for them.
   Lru<Ino, Error> lost_inodes_{kLostInodesMax};  ///< The next sync of such an inode fails.

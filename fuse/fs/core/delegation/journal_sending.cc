@@ -16,6 +16,9 @@ namespace {
 /// One log entry holds up its arc for as long as it takes to apply it.
 constexpr std::size_t kBatchBytesMax = 1U << 20;
 constexpr Duration kResendAfter = 100ms;
+/// A change goes out immediately unless a batch has left within kBatchEvery. Otherwise it waits for that time to pass,
+/// or for programs to pause for kIdleAfter: a log entry for every round trip would double the CPU time of `tar -x`.
+constexpr Duration kBatchEvery = 10ms, kIdleAfter = 2ms;
 
 /// Moves the steps of a later change into the batch. Returns false if they do not fit.
 bool merge(wire::Part& batch, wire::Part& next) {
@@ -78,11 +81,23 @@ void Journal::dispatch() {
   tasks_.spawn("send names", send(oldest->first));
 }
 
+awaitable<void> Journal::let_batch_fill(ArcNumber arc) {
+  auto& runtime = client_.runtime();
+  // A change of another arc ends the batch, so waiting would add nothing to it.
+  while (waiting_ == 0 && barrier_for(arc) > end_) {
+    const auto until = std::min(last_batch_at_ + kBatchEvery, queues_.at(arc).changes.back().since + kIdleAfter);
+    if (runtime.now() >= until) break;
+    co_await awaited_.wait_for(runtime, until - runtime.now());
+  }
+  last_batch_at_ = runtime.now();
+}
+
 awaitable<void> Journal::send(ArcNumber arc) {
   auto& queue = queues_.at(arc);
   auto& runtime = client_.runtime();
   const AtEnd ended([this] { progress_.notify_all(); });
   while (!queue.changes.empty() && queue.changes.front().first() < barrier_for(arc)) {
+    co_await let_batch_fill(arc);
     if (waiting_ == 0) hooks_.last_call();
     while (runtime.now() < held_until_) co_await runtime.sleep(held_until_ - runtime.now());
     batch_first(queue, barrier_for(arc));
