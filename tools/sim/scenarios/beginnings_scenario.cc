@@ -111,6 +111,11 @@ class Life {
       worker_.cut_off();
       world_.run_for(200ms);
     } else {
+      // The hardest moment is between the close of a file and its rename, when the journal holds its contents.
+      const auto renames_next = [this] {
+        return Call(calls_).kind == Call::Kind::rename && !Call(calls_).closes_late();
+      };
+      if (rng_.chance(0.7)) world_.run_until(renames_next, 1s);
       worker_.host().pause();
     }
     away_ = true;
