@@ -37,7 +37,7 @@ function(scriptlet name call)
   file(GENERATE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/${name} CONTENT "#!/bin/sh\n${functions}\n${call}\n")
 endfunction()
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS service/scriptlets.sh)
-scriptlet(deb/postinst [[if [ "$1" = configure ]; then after_install "$2"; fi]])
+scriptlet(deb/postinst [[if [ "$1" = configure ]; then after_install "$2"; else exclude_from_updatedb; fi]])
 scriptlet(deb/prerm [[if [ "$1" = remove ]; then before_removal; fi]])
 scriptlet(deb/postrm after_removal)
 # rpm passes the number of versions that will be installed afterwards.
@@ -65,7 +65,8 @@ set(CPACK_STRIP_FILES ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_DESCRIPTION "${description}")
 set(CPACK_DEBIAN_PACKAGE_SECTION admin)
-set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/debian/conffiles
+set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/debian/conffiles ${CMAKE_CURRENT_SOURCE_DIR}/debian/triggers
+
   ${CMAKE_CURRENT_BINARY_DIR}/deb/postinst ${CMAKE_CURRENT_BINARY_DIR}/deb/prerm ${CMAKE_CURRENT_BINARY_DIR}/deb/postrm)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 

@@ -13,8 +13,8 @@ foreach(library IN LISTS bundled)
     FILE_PERMISSIONS OWNER_READ OWNER_WRITE GROUP_READ WORLD_READ TYPE FILE)
 endforeach()
 
-# dpkg may know a file under /lib or under /usr/lib, so the patterns name only its last directory. CLI11 has only headers.
-set(patterns ${bundled} ${ARCHIVES} /usr/include/CLI/CLI.hpp)
+# dpkg may know a file under /lib or under /usr/lib, so the patterns name only its last directory. Two libraries are headers.
+set(patterns ${bundled} ${ARCHIVES} /usr/include/CLI/CLI.hpp /usr/include/toml++/toml.h)
 list(TRANSFORM patterns REPLACE "^.*(/[^/]+/[^/]+)$" "*\\1")
 execute_process(COMMAND dpkg-query --search ${patterns} OUTPUT_VARIABLE owners RESULT_VARIABLE failed)
 if(failed AND DEFINED ENV{CHORDFS_PACKAGE})

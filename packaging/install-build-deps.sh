@@ -35,7 +35,7 @@ esac
 packages=(
   clang-19 lld-19 cmake ninja-build pkg-config protobuf-compiler fuse3
   "libboost$boost-dev" "libboost-json$boost-dev" libprotobuf-dev libssl-dev libfuse3-dev librocksdb-dev libisal-dev
-  libjemalloc-dev libspdlog-dev libfmt-dev libcli11-dev libsystemd-dev prometheus-cpp-dev
+  libjemalloc-dev libspdlog-dev libfmt-dev libcli11-dev libtomlplusplus-dev libsystemd-dev prometheus-cpp-dev
   # RocksDB's static library needs these.
   libgflags-dev libsnappy-dev zlib1g-dev libbz2-dev liblz4-dev libzstd-dev
 )
@@ -48,7 +48,9 @@ packages=(
   # The tests themselves use these.
   libgtest-dev libgmock-dev librapidcheck-dev python3 acl attr fio iproute2 openssl procps tar
   # tests/mount runs these programs on a ring.
-  googletest make postgresql rsync vim-tiny
+  googletest make postgresql restic rsync vim-tiny
+  # tests/mount/containers runs the volume plugin and the image, and maps ports.
+  podman runc socat
   # tests/mount/posix/old_kernel.sh runs Debian's kernel as a program.
   user-mode-linux
   # tests/mount/commands/machines.sh boots containers with systemd, and slows down a disk with strace.

@@ -12,8 +12,10 @@ message(STATUS "Installing: ${root}${ETC}/node.toml")
 file(INSTALL ${CMAKE_CURRENT_LIST_DIR}/service/node.toml DESTINATION ${ETC})
 # A unit names absolute paths, and an archive does not know where it will be unpacked.
 if("$ENV{CHORDFS_PACKAGE}" MATCHES "^(DEB|RPM)?$")
-  configure_file(${CMAKE_CURRENT_LIST_DIR}/service/chordfs-node.service.in
-    "${root}${CMAKE_INSTALL_PREFIX}/lib/systemd/system/chordfs-node.service" @ONLY)
+  foreach(unit chordfs-node chordfs-volume-plugin)
+    configure_file(${CMAKE_CURRENT_LIST_DIR}/service/${unit}.service.in
+      "${root}${CMAKE_INSTALL_PREFIX}/lib/systemd/system/${unit}.service" @ONLY)
+  endforeach()
 endif()
 
 # mount(8) and umount(8) look for their helpers in /sbin, which is /usr/sbin, and nowhere else.
@@ -26,8 +28,9 @@ if(NOT HELPER_DIR)
 endif()
 file(MAKE_DIRECTORY "${root}${HELPER_DIR}")
 file(RELATIVE_PATH program ${HELPER_DIR} ${BIN}/chordfs-mount)
-foreach(helper mount umount)
-  file(CREATE_LINK ${program} "${root}${HELPER_DIR}/${helper}.fuse.chordfs" SYMBOLIC)
+# The kernel lists every mount as fuse.chordfs, also after `mount -t chordfs`, so umount(8) needs one helper.
+foreach(helper mount.chordfs mount.fuse.chordfs umount.fuse.chordfs)
+  file(CREATE_LINK ${program} "${root}${HELPER_DIR}/${helper}" SYMBOLIC)
 endforeach()
 
 # What every Debian package has.

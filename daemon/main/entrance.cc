@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "proto/base/text/words.h"
 #include "proto/rpc/endpoint.h"
 
 namespace chordfs {
@@ -31,11 +32,19 @@ std::string story(const Wishes& wishes, const Noted& before) {
   return text + fmt::format("and its disk is not mounted at {}: mount it.", before.not_mounted);
 }
 
+/// Says how to start the node again with one more option. A flag has no value.
+std::string start_with(const Wishes& wishes, std::string_view option, const std::string& value = {}) {
+  if (wishes.service_file.empty())
+    return fmt::format("type `{} --{}{}`", wishes.command, option, value.empty() ? "" : " " + shell_word(value));
+  return fmt::format("set `{} = {}` in {} and type `systemctl restart chordfs-node`", option,
+                     value.empty() ? "true" : '"' + value + '"', wishes.service_file);
+}
+
 Error will_not_found(const Wishes& wishes, const Noted& before, const std::optional<Endpoint>& alive) {
   auto text = story(wishes, before);
   if (alive)
-    text += fmt::format(" That ring lives on: to join it as a new node type `{} {}`.", wishes.command, alive->text());
-  return {Errc::not_permitted, text + fmt::format(" To found a new, empty ring type `{} --new-ring`", wishes.command)};
+    text += fmt::format(" That ring lives on: to join it as a new node {}.", start_with(wishes, "peer", alive->text()));
+  return {Errc::not_permitted, text + " To found a new, empty ring " + start_with(wishes, "new-ring")};
 }
 
 Result<std::vector<Endpoint>> join(const Wishes& wishes, const std::optional<Noted>& before, const Answers& answers) {
@@ -56,8 +65,8 @@ Result<std::vector<Endpoint>> join(const Wishes& wishes, const std::optional<Not
   if (!before) return std::vector{*wishes.peer};
   if (named->ring() != before->served.ring.bytes() && !before->served.left && wishes.ring.empty())
     return {Errc::not_permitted,
-            fmt::format("{} {} belongs to another ring, {}: to join that one type `{} --ring {}`",
-                        story(wishes, *before), wishes.peer->text(), brief(*named), wishes.command, brief(*named))};
+            fmt::format("{} {} belongs to another ring, {}: to join that one {}", story(wishes, *before),
+                        wishes.peer->text(), brief(*named), start_with(wishes, "ring", brief(*named)))};
   return std::vector{*wishes.peer};
 }
 
@@ -91,8 +100,8 @@ Result<std::vector<Endpoint>> way_in(const Wishes& wishes, const std::optional<N
   if (!wishes.ring.empty())
     return {Errc::not_permitted,
             fmt::format("{} is empty, and a new ring would not be {}: is its disk mounted? To join "
-                        "that ring name one of its nodes, as in `{} HOST:PORT`",
-                        wishes.data, wishes.ring, wishes.command)};
+                        "that ring, with the address of one of its nodes, {}",
+                        wishes.data, wishes.ring, start_with(wishes, "peer", "HOST:PORT"))};
   return std::vector<Endpoint>();
 }
 

@@ -24,6 +24,8 @@ struct Wishes {
   bool new_ring = false;
   std::string data = {};     ///< The data directory, as it was typed.
   std::string command = {};  ///< The whole line, to be typed again with more behind it.
+  /// If systemd runs the node, advice names this file: whoever typed the command would start a node as another user.
+  std::string service_file = {};
 };
 
 /// A node with a ring in its directory comes back to that one, or not at all. Pure.

@@ -83,10 +83,11 @@ std::string without_effect(const NodeOptions& options, const Ring& ring) {
 /// A node works as well without its page, so it does not end for that.
 std::unique_ptr<Web> show_on_web(Runtime& runtime, Node& node, const NodeOptions& options) {
   if (!options.web) return nullptr;
-  char host[256] = "";
-  gethostname(host, sizeof host - 1);
+  auto names = own_names();
+  names.insert(names.end(), {options.self.host, options.listen.host, options.web->host});
+  names.insert(names.end(), options.web_names.begin(), options.web_names.end());
   auto web = std::make_unique<Web>(
-      runtime, std::vector<std::string>{host, options.self.host, options.web->host},
+      runtime, std::move(names),
       Web::Sources{.client = node.make_client(), .status = [&node] { return node.status({}); }, .memory = memory_held});
   if (auto listens = web->listen(*options.web); !listens)
     spdlog::warn("no web page and no metrics: {} (see --web)", listens.error().context);
@@ -102,7 +103,7 @@ awaitable<int> run(Runtime& runtime, TcpTransport& transport, Disk& disk, Node& 
   OneShot<Result<void>> ended;
   TaskGroup waiting(runtime);
   waiting.spawn("wait for signals", wait_for_signal(signals, ended));
-  auto started = transport.listen(options.self.host, options.self.port);
+  auto started = transport.listen(options.listen.host, options.listen.port);
   if (started) started = co_await node.start();
   Result<void> result = started;
   std::optional<Twins> twins;
@@ -117,7 +118,9 @@ awaitable<int> run(Runtime& runtime, TcpTransport& transport, Disk& disk, Node& 
     if (auto kept = co_await remember_addresses(disk, twins->addresses()); !kept)
       spdlog::warn("{}", kept.error().text());
     web = show_on_web(runtime, node, options);
-    const auto reach = reach_note(options.self.host, address_here(options.self.host), own_addresses());
+    const auto reach = options.listen != options.self
+                           ? "it listens on " + options.listen.text()
+                           : reach_note(options.self.host, address_here(options.self.host), own_addresses());
     spdlog::info("node {} serving on {}, {}, ring {}, data in {}{}{}",
                  node.self().node().empty() ? "" : hex(node.self().node()).substr(0, 8), options.self.text(),
                  node.how_started(), node.ring_id().brief(), options.data.string(), reach.empty() ? "" : "; ", reach);
@@ -206,7 +209,7 @@ int serve(const NodeOptions& options) {
 }  // namespace
 }  // namespace chordfs
 
-int main(int argc, char** argv) {
+int main(int argc, char** argv) try {
   using namespace chordfs;
   Inspection::hold_signal();
   keep_private(077);
@@ -219,4 +222,7 @@ int main(int argc, char** argv) {
   spdlog::set_level(options->verbose ? spdlog::level::debug : spdlog::level::err);
   spdlog::flush_on(spdlog::level::info);
   return serve(*options);
+} catch (const std::exception& error) {
+  std::fprintf(stderr, "chordfs-node: %s\n", error.what());
+  return chordfs::kFailed;
 }

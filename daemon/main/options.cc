@@ -1,36 +1,25 @@
 #include "daemon/main/options.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cctype>
+#include <cstdlib>
 
 #include "daemon/main/identity_host.h"
 #include "daemon/node/placement/order.h"
 #include "proto/base/process/command_line.h"
 #include "proto/base/process/state_directory.h"
 #include "proto/base/text/printable.h"
+#include "proto/base/text/utf8.h"
+#include "proto/base/text/words.h"
 #include "proto/client/introductions.h"
 #include "proto/rpc/endpoint.h"
 
 namespace chordfs {
 
 namespace {
-/// The word as it must be typed in a shell, in one line.
-std::string quoted(std::string_view word) {
-  const auto plain = [](char c) {
-    return std::isalnum(static_cast<unsigned char>(c)) || std::string_view("_-+=.,:/@%").contains(c);
-  };
-  if (!word.empty() && std::ranges::all_of(word, plain)) return std::string(word);
-  std::string out = "'";
-  for (char c : printable(word)) out += c == '\'' ? std::string("'\\''") : std::string(1, c);
-  return out + "'";
-}
-
-int refuse(const std::string& line) {
-  std::fprintf(stderr, "chordfs-node: %s\n", line.c_str());
-  return kWrongUsage;
-}
 
 /// Only this machine reaches it. Near the end of all ports it is 10000 below the node's.
 Result<Endpoint> web_default(std::uint16_t port) {
@@ -46,13 +35,65 @@ bool is_power_of_two(int number) {
 constexpr std::int64_t kSecondsMax = 366 * std::int64_t{86400};
 
 bool is_label(const std::string& zone) {
-  return zone.size() <= kZoneBytesMax && std::ranges::all_of(zone, [](char c) { return c >= ' ' && c <= '~'; });
+  return zone.size() <= kZoneBytesMax && is_utf8(zone) && printable(zone) == zone;
+}
+
+/// These are the addresses as they were typed.
+struct TypedAddresses {
+  std::string port, peers, listen, advertise, web;
+};
+
+Error about_option(std::string_view option, const Error& error) {
+  return {error.code, fmt::format("{}: {}", option, error.context)};
+}
+
+bool is_wildcard(const Endpoint& address) {
+  return address.host == "0.0.0.0" || address.host == "::";
+}
+
+Result<void> read_own_addresses(const TypedAddresses& typed, NodeOptions& options) {
+  const auto port = parse_endpoint(fmt::format("{}:{}", kHostDefault, trimmed(typed.port)));
+  if (!port) return about_option("--port", port.error());
+  const std::string_view usual = typed.advertise.empty() ? kHostDefault : "0.0.0.0";
+  const auto listen = parse_listen_address(typed.listen.empty() ? usual : typed.listen, port->port);
+  if (!listen) return about_option("--listen", listen.error());
+  const auto self = typed.advertise.empty() ? listen : parse_endpoint(typed.advertise, port->port);
+  if (!self) return about_option("--advertise", self.error());
+  if (is_wildcard(*self))
+    return {Errc::invalid, fmt::format("{} {}: name the one address under which other nodes reach this one{}",
+                                       typed.advertise.empty() ? "--listen" : "--advertise", self->host,
+                                       typed.advertise.empty() ? ", or add --advertise=ADDR" : "")};
+  options.listen = *listen;
+  options.self = *self;
+  return {};
+}
+
+Result<void> read_addresses(const TypedAddresses& typed, NodeOptions& options) {
+  TRY_VOID(read_own_addresses(typed, options));
+  if (const auto web = lower_case(trimmed(typed.web)); web != "off" && web != "false" && web != "no") {
+    const auto usual = web_default(options.listen.port);
+    auto parsed =
+        web.empty() || web == "on" || web == "true" || web == "yes" ? usual : parse_endpoint(typed.web, usual->port);
+    if (!parsed) return about_option("--web", parsed.error());
+    options.web = *std::move(parsed);
+  }
+  for (const auto& name : options.web_names)
+    if (!is_host(name)) return {Errc::invalid, fmt::format("--web-name: '{}' is no host name", printable(name))};
+  if (typed.peers.empty()) return {};
+  auto peers = parse_endpoints(typed.peers);
+  if (!peers) return about_option("--peer", peers.error());
+  // All machines may share one list, which then names each of them.
+  std::erase(*peers, options.self);
+  if (peers->empty()) return {Errc::invalid, "--peer: a node cannot join through itself: name another PEER"};
+  options.peers = *std::move(peers);
+  return {};
 }
 }  // namespace
 
 std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
   NodeOptions options;
-  std::string port, peer, data, notes, web, listen = "127.0.0.1", durability = "full";
+  TypedAddresses addresses;
+  std::string data, notes, durability = "full";
   int arcs = 1 << ArcMap::kBitsDefault;
   auto evict_after = std::chrono::duration_cast<std::chrono::seconds>(options.evict_after).count();
   auto sweep_every = std::chrono::duration_cast<std::chrono::seconds>(options.sweep_every).count();
@@ -69,20 +110,32 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
       "Exit codes: 0 stopped or left; 1 could not start or the disk failed; 2 wrong command line;\n"
       "3 no ChordFS node answered at PEER.");
   const auto arguments = command_line.arguments();
-  arguments.option("port", port, "Port to listen on, 1 to 65535").required().value_name("PORT");
-  arguments.option("peer", peer, "A node of the ring to join: PORT (on this machine) or HOST:PORT").value_name("PEER");
+  arguments.option("port,--port", addresses.port, "Port to listen on, 1 to 65535").required().value_name("PORT");
+  arguments
+      .option("peer,--peer,--peers", addresses.peers,
+              "Nodes of the ring to join, of which one must answer: PORT (on this machine), HOST or HOST:PORT")
+      .value_name("PEER[,PEER...]");
   arguments
       .option("--data", data,
               "Data directory (default: /var/lib/chordfs/PORT for root, else "
               "$XDG_STATE_HOME/chordfs/PORT)")
       .value_name("DIR");
   arguments
-      .option("--listen", listen,
+      .option("--listen", addresses.listen,
               "Address to listen on, under which others reach this node (default: 127.0.0.1, which no other machine "
               "reaches)")
       .value_name("ADDR");
   arguments
-      .option("--web", web,
+      .option("--advertise", addresses.advertise,
+              "Behind NAT or a port mapping: where others reach this node. It then listens on all addresses by default")
+      .value_name("HOST[:PORT]");
+  arguments
+      .option("--web-name", options.web_names,
+              "Further DNS names under which the page and /metrics answer, besides the machine's own")
+      .value_name("NAME[,NAME...]")
+      .comma_separated();
+  arguments
+      .option("--web", addresses.web,
               "Where a page about the ring, and /metrics for Prometheus, are shown over HTTP: [HOST:]PORT, or off "
               "(default: this machine only, port 10000 above PORT)")
       .value_name("WHERE");
@@ -100,10 +153,10 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
       .from_environment("CHORDFS_NOTES")
       .value_name("FOLDER");
   arguments
-      .option("--join-wait", join_wait,
-              "Seconds that a new node waits for a PEER that does not answer yet (default: 30)")
+      .option("--join-wait", join_wait, "How long a new node waits for a PEER that does not answer yet (default: 30s)")
       .from_environment("CHORDFS_JOIN_WAIT")
-      .value_name("SECONDS");
+      .value_name("TIME")
+      .in_seconds(BareNumber::seconds);
   arguments.option("--arcs", arcs, "New ring: the number of arcs (shards), a power of two up to 65536 (default: 256)");
   arguments.option("--positions", options.positions, "New ring: virtual nodes for each node (default: 8)")
       .between(1, 16);
@@ -121,10 +174,12 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
       .value_name("LABEL");
   arguments
       .option("--evict-after", evict_after,
-              "Seconds that a node may be silent before its replicas are rebuilt elsewhere (default: 60)")
-      .value_name("SECONDS");
-  arguments.option("--sweep-every", sweep_every, "Seconds between two garbage collections of blocks (default: 600)")
-      .value_name("SECONDS");
+              "How long a node may be silent before its replicas are rebuilt elsewhere (default: 60s)")
+      .value_name("TIME")
+      .in_seconds(BareNumber::seconds);
+  arguments.option("--sweep-every", sweep_every, "The time between two garbage collections of blocks (default: 10min)")
+      .value_name("TIME")
+      .in_seconds(BareNumber::seconds);
   arguments
       .option("--split-at", options.entries_max,
               "Entries that a directory may have in one arc; one that has more is spread over several (default: 8192)")
@@ -141,24 +196,12 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
   for (const auto* name : {"--arcs", "--positions", "--replicas", "--durability"})
     if (command_line.was_given(name)) options.of_new_rings.emplace_back(name);
   options.relaxed = durability == "relaxed";
-  if (listen.starts_with('[') && listen.ends_with(']')) listen = listen.substr(1, listen.size() - 2);
-  auto self = parse_endpoint(listen.find(':') == std::string::npos ? listen + ":" + port : "[" + listen + "]:" + port);
-  if (!self) return std::unexpected(refuse(self.error().context));
-  options.self = *self;
-  if (listen == "0.0.0.0" || listen == "::")
-    return std::unexpected(
-        refuse("--listen " + listen + ": name the one address under which other nodes reach this one"));
-  if (web != "off") {
-    auto parsed = web.empty() ? web_default(options.self.port) : parse_endpoint(web);
-    if (!parsed) return std::unexpected(refuse("--web: " + parsed.error().context));
-    options.web = *std::move(parsed);
-  }
-  if (!peer.empty()) {
-    auto parsed = parse_endpoint(peer);
-    if (!parsed) return std::unexpected(refuse(parsed.error().context));
-    if (*parsed == options.self) return std::unexpected(refuse("a node cannot join through itself: name another PEER"));
-    options.peer = *parsed;
-  }
+
+  const auto refuse = [&](const std::string& why) {
+    fmt::print(stderr, "chordfs-node: {}\n", command_line.with_origin(why));
+    return kWrongUsage;
+  };
+  if (const auto read = read_addresses(addresses, options); !read) return std::unexpected(refuse(read.error().context));
   if (!is_power_of_two(arcs) || arcs > 1 << ArcMap::kBitsMax)
     return std::unexpected(refuse("--arcs: a power of two from 1 to 65536"));
   while (1 << options.arc_bits > arcs) --options.arc_bits;
@@ -172,9 +215,9 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
                            "than {}",
                            options.replicas, options.replicas, options.replicas - 1)));
   if (!is_label(options.zone))
-    return std::unexpected(refuse(fmt::format("--zone: up to {} printable ASCII characters", kZoneBytesMax)));
+    return std::unexpected(refuse(fmt::format("--zone: up to {} bytes of printable UTF-8", kZoneBytesMax)));
   if (!is_label(options.host))
-    return std::unexpected(refuse(fmt::format("--host: up to {} printable ASCII characters", kZoneBytesMax)));
+    return std::unexpected(refuse(fmt::format("--host: up to {} bytes of printable UTF-8", kZoneBytesMax)));
   if (options.host.empty()) options.host = label_of_host();
   if (evict_after < 1 || evict_after > kSecondsMax)
     return std::unexpected(refuse(fmt::format("--evict-after: seconds, from 1 to {}", kSecondsMax)));
@@ -190,16 +233,19 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
     if (!ring) return std::unexpected(refuse("--ring: " + ring.error().context));
     options.ring = *std::move(ring);
   }
-  if (options.new_ring && (options.peer || !options.ring.empty()))
+  if (options.new_ring && (!options.peers.empty() || !options.ring.empty()))
     return std::unexpected(refuse("--new-ring founds a ring: leave it away to join or to serve another"));
   const auto state = state_directory();
   if (state.empty() && data.empty())
     return std::unexpected(refuse("this user has no home directory: name a data directory with --data"));
-  options.data = data.empty() ? state / "chordfs" / std::to_string(options.self.port) : std::filesystem::path(data);
+  options.data = data.empty() ? state / "chordfs" / std::to_string(options.listen.port) : std::filesystem::path(data);
   options.notes = !notes.empty()  ? std::filesystem::path(notes)
                   : state.empty() ? std::filesystem::absolute(options.data).parent_path() / "chordfs-notes"
                                   : state / "chordfs-notes";
-  for (int i = 0; i < argc; ++i) options.command += (i == 0 ? "" : " ") + quoted(argv[i]);
+  for (int i = 0; i < argc; ++i) options.command += (i == 0 ? "" : " ") + shell_word(argv[i]);
+  // systemd sets this variable to the number of the process that it has started itself.
+  if (const char* started = std::getenv("SYSTEMD_EXEC_PID"); started != nullptr && started == std::to_string(getpid()))
+    options.service_file = command_line.config_file();
   return options;
 }
 

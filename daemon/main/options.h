@@ -15,8 +15,11 @@
 namespace chordfs {
 
 struct NodeOptions {
-  Endpoint self;
-  std::optional<Endpoint> peer;
+  Endpoint self;    ///< Others reach the node here.
+  Endpoint listen;  ///< This differs from `self` behind NAT or a port mapping.
+  std::vector<Endpoint> peers;
+  std::vector<std::string> web_names;
+  std::string service_file;     ///< This is the file of options if systemd runs the node, and otherwise empty.
   std::optional<Endpoint> web;  ///< Where it shows its page and metrics; nothing: nowhere.
   std::filesystem::path data;
   std::filesystem::path notes;  ///< Where it is noted what was served from which data directory.

@@ -17,16 +17,16 @@ namespace chordfs {
 namespace {
 constexpr Duration kAskPeerEvery = 250ms;
 
-Wishes wishes_of(const NodeOptions& options) {
-  return {options.peer, options.ring, options.new_ring, options.data.string(), options.command};
+Wishes wishes_of(const NodeOptions& options, std::optional<Endpoint> peer = {}) {
+  return {std::move(peer),       options.ring,    options.new_ring,
+          options.data.string(), options.command, options.service_file};
 }
 
 awaitable<Result<void>> is_the_only_one(Runtime& runtime, Transport& transport, const NodeOptions& options,
                                         const Belongs& belongs) {
   Uuid ring;
   Uuid::parse(belongs.ring->ring(), ring);
-  std::vector<Endpoint> named, peers;
-  if (options.peer) named.push_back(*options.peer);
+  std::vector<Endpoint> named = options.peers, peers;
   for (const auto& peer : belongs.ring->peers()) peers.push_back(endpoint_of(peer));
   Twins twins(runtime, transport, belongs.node, options.self, belongs.served_at);
   auto twin = co_await twins.look(ring, std::move(named), std::move(peers));
@@ -39,20 +39,26 @@ awaitable<Result<void>> is_the_only_one(Runtime& runtime, Transport& transport, 
 }
 
 /// The nodes of a new ring are often started together, and the one at PEER may not have got so far yet.
-awaitable<void> wait_for_peer(Runtime& runtime, Transport& transport, const NodeOptions& options) {
+/// Returns a peer that answers, or else the first.
+awaitable<Endpoint> wait_for_peer(Runtime& runtime, Transport& transport, const NodeOptions& options) {
   const auto until = runtime.now() + options.join_wait;
-  for (bool told = false; runtime.now() < until; told = true) {
+  for (bool told = false; runtime.now() < until || (!told && options.peers.size() > 1); told = true) {
     TaskGroup asks(runtime);
-    const auto answers = co_await ask_for_rings(runtime, transport, asks, {*options.peer});
+    const auto answers = co_await ask_for_rings(runtime, transport, asks, options.peers);
     asks.stop();
     co_await asks.join();
-    const auto code = answers.front().info.code();
-    if (code != Errc::unreachable && code != Errc::timed_out && code != Errc::busy) co_return;
+    for (const auto& answer : answers)
+      if (answer.info) co_return answer.asked;
+    for (const auto& answer : answers)
+      if (const auto code = answer.info.code();
+          code != Errc::unreachable && code != Errc::timed_out && code != Errc::busy)
+        co_return answer.asked;
     if (!told)
-      std::fprintf(stderr, "chordfs-node: no node answers at %s yet: trying again for %lld s\n",
-                   printable(options.peer->text()).c_str(), static_cast<long long>(options.join_wait / 1s));
+      fmt::print(stderr, "chordfs-node: no node answers at {} yet: trying again for {} s\n", text_of(options.peers),
+                 options.join_wait / 1s);
     co_await runtime.sleep(kAskPeerEvery);
   }
+  co_return options.peers.front();
 }
 
 /// The key with which a node comes back to its ring.
@@ -110,18 +116,19 @@ awaitable<Result<Prepared>> prepare(Runtime& runtime, Transport& transport, Guar
     CO_TRY_VOID(may_come_back(wishes_of(options), *belongs.ring));
     CO_TRY_VOID(find_key(guard, *belongs.ring, options));
     CO_TRY_VOID(co_await is_the_only_one(runtime, transport, options, belongs));
-    if (options.peer) prepared.join.push_back(*options.peer);
+    prepared.join = options.peers;
     prepared.served_at = std::move(belongs.served_at);
     co_return prepared;
   }
-  if (options.peer) co_await wait_for_peer(runtime, transport, options);
+  std::optional<Endpoint> peer;
+  if (!options.peers.empty()) peer = co_await wait_for_peer(runtime, transport, options);
   std::optional<Noted> before;
   if (belongs.left) {
     before = left_before(*belongs.left);
   } else if (!options.new_ring) {
     CO_TRY(before, note.read());
   }
-  CO_TRY(prepared.join, co_await find_way_in(runtime, transport, wishes_of(options), std::move(before)));
+  CO_TRY(prepared.join, co_await find_way_in(runtime, transport, wishes_of(options, peer), std::move(before)));
   if (!prepared.disk) {
     CO_TRY(prepared.disk, RealDisk::open(runtime, options.data, disk_options));
   }

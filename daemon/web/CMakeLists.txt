@@ -10,5 +10,5 @@ const std::string_view kPage = R"page(@page@)page";
 ]=])
 
 chordfs_library(chordfs_web
-  SOURCES metrics.cc page.cc ring_json.cc web.cc web_request.cc web_server.cc ${CMAKE_CURRENT_BINARY_DIR}/page_text.cc
+  SOURCES metrics.cc page.cc quota_list.cc ring_json.cc web.cc web_request.cc web_server.cc ${CMAKE_CURRENT_BINARY_DIR}/page_text.cc
   DEPENDS chordfs_overview chordfs_rpc OpenSSL::Crypto PkgConfig::PROMETHEUS)

@@ -6,7 +6,9 @@
 #include <set>
 
 #include "proto/base/text/utf8.h"
+#include "proto/client/space.h"
 #include "proto/overview/nodes.h"
+#include "proto/wire/work.h"
 
 namespace chordfs {
 
@@ -23,16 +25,13 @@ struct Sum {
   double seconds() const { return static_cast<double>(microseconds) / 1e6; }
 };
 
-template <class Rows>
-Sum sum_of(const Rows& rows) {
-  Sum sum;
-  for (const auto& timed : rows) sum.add(timed);
-  return sum;
-}
-
 json::array store_json(const RingLook& look) {
   std::map<std::string, Sum> requests;
-  for (const auto& status : look.statuses) requests[hex(status.peer().node())] = sum_of(status.work().requests());
+  std::map<std::string, std::uint64_t> disks;
+  for (const auto& status : look.statuses) {
+    requests[hex(status.peer().node())].add(wire::sum_of(status.work().requests()));
+    disks[hex(status.peer().node())] = status.disk_total();
+  }
   const auto view = view_of(look.health.ring, ArcMap(), look.statuses);
   json::array rows;
   for (const auto& node : view.nodes)
@@ -42,6 +41,7 @@ json::array store_json(const RingLook& look) {
                                 {"copies", node.copies},
                                 {"store_bytes", node.store_bytes},
                                 {"free_bytes", node.free_bytes},
+                                {"disk_bytes", disks[node.node]},
                                 {"requests", requests[node.node].count},
                                 {"request_seconds", requests[node.node].seconds()}});
   return rows;
@@ -83,11 +83,35 @@ json::array calls_json(const std::vector<wire::Status>& statuses) {
   return rows;
 }
 
+json::array history_json(const std::vector<wire::Status>& statuses) {
+  struct Work {
+    std::uint64_t calls = 0, microseconds = 0, bytes_read = 0, bytes_written = 0;
+  };
+  std::map<std::int64_t, Work> minutes;
+  for (const auto& status : statuses)
+    for (const auto& minute : status.work().history()) {
+      auto& sum = minutes[minute.number()];
+      sum.calls += minute.calls();
+      sum.microseconds += minute.microseconds();
+      sum.bytes_read += minute.bytes_read();
+      sum.bytes_written += minute.bytes_written();
+    }
+  json::array rows;
+  for (const auto& [number, sum] : minutes)
+    rows.push_back(json::object{{"minute", number},
+                                {"calls", sum.calls},
+                                {"seconds", static_cast<double>(sum.microseconds) / 1e6},
+                                {"bytes_read", sum.bytes_read},
+                                {"bytes_written", sum.bytes_written}});
+  return rows;
+}
+
 json::array mounts_json(const std::vector<wire::Status>& statuses) {
   json::array rows;
   for (const auto& status : statuses)
     for (const auto& mount : status.work().mounts()) {
-      const auto calls = sum_of(mount.calls());
+      Sum calls;
+      calls.add(wire::sum_of(mount.calls()));
       rows.push_back(json::object{{"name", utf8(mount.name())},
                                   {"calls", calls.count},
                                   {"seconds", calls.seconds()},
@@ -106,6 +130,9 @@ json::object ring_json(const RingLook& look, const Filling& filling) {
   object["circle"] = circle_json(look.health);
   object["calls"] = calls_json(look.statuses);
   object["mounts"] = mounts_json(look.statuses);
+  const auto space = space_of(look.statuses);
+  object["usable"] = json::object{{"bytes_total", space.bytes_total}, {"bytes_free", space.bytes_free}};
+  object["history"] = history_json(look.statuses);
   return object;
 }
 

@@ -34,6 +34,7 @@ Web::Web(Runtime& runtime, std::vector<std::string> names, Sources sources)
 
 awaitable<void> Web::stop() {
   co_await server_.stop();
+  co_await quotas_.stop();
   co_await sources_.client->stop();
 }
 
@@ -69,6 +70,7 @@ awaitable<Result<void>> Web::look() {
   object["asked"] = utf8(endpoint_of(status.peer()).text());
   object["at"] = static_cast<double>(runtime_.wall_now()) / 1e9;
   object["news"] = news_json(status.work());
+  object["quotas"] = co_await quotas_.get();
   seen_ = boost::json::serialize(object);
   co_return Result<void>();
 }

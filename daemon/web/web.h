@@ -1,6 +1,6 @@
 #pragma once
 // Web: what a node shows over HTTP: / a page of the whole ring, /status.json what the page draws, /metrics for
-// Prometheus. Shows no names of files, and changes nothing.
+// Prometheus. It changes nothing, and shows no paths but those of directories with quotas.
 //
 // Owner: the program, after its Node has started. Thread: the Runtime's. stop() before destruction, and before the Node
 // stops. However many look at the page, the ring is asked once every kLookEvery.
@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "daemon/web/quota_list.h"
 #include "daemon/web/web_server.h"
 #include "proto/client/ring_client.h"
 #include "proto/overview/health.h"
@@ -46,6 +47,7 @@ class Web {
   bool looking_ = false;
   Signal looked_;
   Filling filling_;
+  QuotaList quotas_{*sources_.client};
   WebServer server_;
 };
 

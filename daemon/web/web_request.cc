@@ -30,6 +30,7 @@ bool is_ours(std::string_view host, const std::vector<std::string>& names) {
   boost::system::error_code error;
   boost::asio::ip::make_address(host, error);
   if (!error) return true;
+  if (host.ends_with('.')) host.remove_suffix(1);
   const auto is_host = [host](std::string_view name) { return !name.empty() && boost::beast::iequals(host, name); };
   return is_host("localhost") || std::ranges::any_of(names, is_host);
 }
@@ -52,7 +53,8 @@ std::expected<WebRequest, WebAnswer> parse_web_request(std::string_view bytes, c
   if (request.method() != http::verb::get && request.method() != http::verb::head)
     return refuse(http::status::method_not_allowed, "only GET and HEAD");
   if (!is_ours(host_of(request[http::field::host]), names))
-    return refuse(http::status::misdirected_request, "this node is not called so: use its address");
+    return refuse(http::status::misdirected_request,
+                  "this node is not called so: use its address, or give it this name with --web-name");
   const std::string_view target = request.target();
   return WebRequest{std::string(target.substr(0, target.find('?'))), request.method() == http::verb::head};
 }

@@ -165,6 +165,10 @@ bool FileSystem::is_in_snapshot(Ino ino) const {
 Ino FileSystem::origin_of(Ino ino) const {
   return impl_->core.metadata.origin_of(ino);
 }
+Ino FileSystem::st_ino_of(Ino ino) const {
+  return impl_->core.metadata.st_ino_of(ino);
+}
+
 void FileSystem::forget_snapshots_unless(std::function<bool(Ino)> is_referred_to) {
   impl_->core.tasks.spawn("forget inodes of snapshots", impl_->forget_snapshots(std::move(is_referred_to)));
 }
@@ -208,6 +212,10 @@ awaitable<Result<void>> FileSystem::sync(Handle handle, Ino ino) {
   CO_TRY_VOID(co_await impl_->files.flush(handle));
   co_return co_await sync_directory(ino);
 }
+awaitable<Result<void>> FileSystem::flush_journal() {
+  return impl_->core.delegations.flush();
+}
+
 awaitable<Result<void>> FileSystem::sync_directory(Ino ino) {
   if (!planted(Defect::fsync_without_names)) CO_TRY_VOID(co_await impl_->core.delegations.sync(ino));
   co_return co_await client().sync(client().arc_of_ino(ino));

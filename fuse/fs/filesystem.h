@@ -68,6 +68,8 @@ class FileSystem {
   /// Files, directories, links, devices: `exists` if the name is taken. A set-gid parent hands its group down, and to
   /// directories the bit as well; a parent's default access control list takes the place of the umask.
   awaitable<Result<wire::Attr>> make(Ino dir, std::string name, NewObject object, Caller caller, CallNumber call = 0);
+  /// With an empty name the file has none until link() gives it one, as with O_TMPFILE. A ring that is not upgraded
+  /// refuses that with not_supported.
   awaitable<Result<Opened>> create(Ino dir, std::string name, NewObject object, Caller caller, CallNumber call = 0);
   awaitable<Result<wire::Attr>> link(Ino ino, Ino dir, std::string name, CallNumber call = 0);
   /// The name goes into the trash, as does one that a rename replaces. The trash notes the `remover`.
@@ -110,6 +112,8 @@ class FileSystem {
   /// file as well.
   awaitable<Result<void>> sync(Handle handle, Ino ino);
   awaitable<Result<void>> sync_directory(Ino ino);
+  /// Returns when the arcs have all metadata that was written back. Unlike sync(), it leaves losses to be reported.
+  awaitable<Result<void>> flush_journal();
   awaitable<Result<void>> allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how,
                                    CallNumber call = 0);
   /// The first byte from `offset` on that is data, or belongs to a hole (the end of the file is one); none: ENXIO.
@@ -142,6 +146,9 @@ class FileSystem {
   bool is_in_snapshot(Ino ino) const;
   /// The inode of today that one in a snapshot was.
   Ino origin_of(Ino ino) const;
+  /// Returns the inode number that programs see. In a snapshot it depends on the snapshot's name and not on its
+  /// identity, so that a backup recognizes its files after the snapshot was taken anew.
+  Ino st_ino_of(Ino ino) const;
   /// From now on inodes of snapshots are forgotten unless they are open, or the caller refers to them.
   void forget_snapshots_unless(std::function<bool(Ino)> is_referred_to);
 

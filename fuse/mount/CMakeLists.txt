@@ -4,7 +4,7 @@ chordfs_library(chordfs_invalidator
 
 chordfs_library(chordfs_mount
   SOURCES kernel/attributes.cc kernel/directory.cc kernel/flags.cc kernel/kernel_inodes.cc kernel/moved_names.cc
-    kernel/owners.cc kernel/request.cc kernel/rights.cc kernel/whole_write.cc
+    kernel/owners.cc kernel/request.cc kernel/rights.cc kernel/subtree.cc kernel/whole_write.cc
     restart/keeper.cc restart/kept.cc restart/line.cc restart/memory_file.cc restart/receive_buffer.cc
     restart/replace.cc restart/unanswered.cc
     serve/callbacks.cc serve/killed_calls.cc serve/operations.cc serve/serve.cc serve/session.cc serve/work.cc

@@ -113,8 +113,8 @@ awaitable<Problem> run_filesystem(Server server, Client& client, const Options& 
   client.wait_for_majorities(serves && options.hard);
   if (serves) {
     if (!(mount_flags(options.fuse) & (MS_NOATIME | MS_RDONLY))) files.keep_access_times();
-    problem = co_await serve(server.runtime, files, kept, std::move(unanswered), server.signals, options.mount_point,
-                             libfuse_options(options, geteuid() == 0), [&] { begin_to_serve(server.launch, options); });
+    problem = co_await serve(server.runtime, files, kept, std::move(unanswered), server.signals, options,
+                             [&] { begin_to_serve(server.launch, options); });
   }
   co_await files.stop();
   if (const auto flushed = files.final_flush(); !flushed && !problem)
@@ -143,6 +143,9 @@ awaitable<Problem> run_client(Server server, Transport& transport, Guard& guard,
   }
   RingClient client(runtime, transport, std::move(via));
   client.tell_work([&runtime, name = session_name(options)] { return work_of(runtime.counts(), name); });
+  client.when_shut_out([&options](const Error& error) {
+    spdlog::error("{}: the ring refuses this mount, and all its calls fail: {}", options.mount_point, error.context);
+  });
   Result<void> connected;
   if (!kept.resumes()) {
     connected = co_await client.connect();

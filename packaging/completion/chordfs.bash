@@ -22,9 +22,10 @@ _chordfs_options() {  # The options of a subcommand.
     upgrade) echo --help --via --plain --check ;;
     invite) echo --help --via --plain --json --read-only --uses --for ;;
     join) echo --help --via --plain --json --replace ;;
-    setup) echo --help --via --plain --listen --port --data --replace --config ;;
+    setup) echo --help --via --plain --listen --advertise --port --data --replace --config ;;
     keys) echo --help --via --plain --json --log ;;
-    revoke) echo --help --via --plain ;;
+    revoke) echo --help --via --plain --only --token ;;
+    volume-plugin) echo --help --via --plain --socket ;;
     secure) echo --help --via --plain --close --force ;;
     ls) echo --help --via --plain --json --long -l ;;
     cat) echo --help --via --plain ;;
@@ -36,14 +37,14 @@ _chordfs_options() {  # The options of a subcommand.
     trash) echo --help --via --plain --json --recursive -r ;;
     restore) echo --help --via --plain --json --recursive -r --dry-run -n --at --to ;;
     keep-deleted) echo --help --via --plain --json ;;
-    snapshot) echo --help --via --plain --json --every --keep --to ;;
+    snapshot) echo --help --via --plain --json --every --keep --paths --null --to ;;
     du) echo --help --via --plain --json --check ;;
     quota) echo --help --via --plain --json --size --files ;;
     replicas) echo --help --via --plain --json --no-wait --force ;;
     '') echo --help --version ;;
   esac
 }
-_chordfs_subcommands='ring status watch top doctor explain fingers files locate verify can-stop leave forget recover upgrade invite join setup keys revoke secure ls cat put get mkdir mv rm trash restore keep-deleted snapshot du quota replicas'
+_chordfs_subcommands='ring status watch top doctor explain fingers files locate verify can-stop leave forget recover upgrade invite join setup keys revoke secure ls cat put get mkdir mv rm trash restore keep-deleted snapshot du quota replicas volume-plugin'
 
 # What a typed word means once the shell has read it: "two\ words" is "two words". Sets `plain`. Never eval: the word may
 # hold whatever the names in the ring hold.
@@ -113,11 +114,11 @@ _chordfs() {
   fi
   case $subcommand:$place in
     :*) mapfile -t COMPREPLY < <(compgen -W "$_chordfs_subcommands" -- "$current") ;;
-    put:0 | get:1) _chordfs_local "$current" ;;
+    put:0 | get:1 | volume-plugin:0) _chordfs_local "$current" ;;
     put:1 | get:0 | ls:0 | locate:0 | explain:0 | mv:[01] | cat:* | rm:* | mkdir:*) _chordfs_paths "$current" ;;
     trash:0 | restore:0 | du:0 | quota:1 | snapshot:1) _chordfs_paths "$current" ;;
     snapshot:0)
-      mapfile -t COMPREPLY < <(compgen -W 'ls rm restore' -- "$current")
+      mapfile -t COMPREPLY < <(compgen -W 'ls diff rm restore' -- "$current")
       _chordfs_paths "$current"
       ;;
     quota:0) mapfile -t COMPREPLY < <(compgen -W 'set ls rm' -- "$current") ;;

@@ -15,6 +15,16 @@ add_user() {
   fi
 }
 
+# Without this, each machine that mounts would walk the whole ring every night. updatedb has no directory for additions.
+exclude_from_updatedb() {
+  [ -f /etc/updatedb.conf ] || return 0
+  if ! grep -q '^[[:space:]]*PRUNEFS[[:space:]]*=' /etc/updatedb.conf; then
+    printf '\nPRUNEFS="fuse.chordfs"\n' >>/etc/updatedb.conf
+  elif ! grep -qi '^[[:space:]]*PRUNEFS.*fuse\.chordfs' /etc/updatedb.conf; then
+    sed -i --follow-symlinks 's/^\([[:space:]]*PRUNEFS[[:space:]]*=[[:space:]]*"\)/\1fuse.chordfs /' /etc/updatedb.conf
+  fi
+}
+
 # The argument is empty for a first installation, and not empty for an upgrade.
 after_install() {
   if add_user; then
@@ -23,7 +33,9 @@ after_install() {
     echo "chordfs: the programs work, but chordfs-node.service will need a system user named chordfs-node" >&2
   fi
 
-  # Mounts continue with the new program. A mount that cannot do so says why, and keeps the old one.
+  exclude_from_updatedb
+
+# Mounts continue with the new program. A mount that cannot do so says why, and keeps the old one.
   if [ -n "$1" ]; then
     findmnt --list --noheadings --output TARGET --types fuse.chordfs | while IFS= read -r point; do
       timeout -s KILL 30 chordfs-mount --replace "$point" || true
@@ -33,7 +45,10 @@ after_install() {
   has_systemd || return 0
   systemctl daemon-reload
 
-  # A running node is restarted only if the ring can do without it for a moment.
+  # The plugin holds nothing that running containers need.
+  systemctl try-restart chordfs-volume-plugin || true
+
+# A running node is restarted only if the ring can do without it for a moment.
   if [ -n "$1" ] && systemctl --quiet is-active chordfs-node; then
     if runuser -u chordfs-node -- env -i PATH="$PATH" HOME=/var/lib/chordfs-node chordfs can-stop >/dev/null 2>&1; then
       systemctl restart chordfs-node
@@ -45,7 +60,8 @@ after_install() {
 }
 
 before_removal() {
-  if has_systemd; then systemctl --quiet disable --now chordfs-node || true; fi
+  if has_systemd; then systemctl --quiet disable --now chordfs-node chordfs-volume-plugin || true; fi
+  if [ -f /etc/updatedb.conf ]; then sed -i --follow-symlinks '/^[[:space:]]*PRUNEFS/s/fuse\.chordfs \{0,1\}//' /etc/updatedb.conf; fi
 }
 
 # /var/lib/chordfs-node stays, because it may hold the last copy of somebody's files.

@@ -21,6 +21,7 @@ class RingClient : public Client {
   awaitable<Result<void>> connect() { return router_.connect(); }
   void adopt(Uuid ring, ArcMap arcs) { router_.adopt(ring, arcs); }
   void add_peer(Endpoint peer) { router_.add_peer(std::move(peer)); }
+  std::vector<Endpoint> peers() const { return router_.peers(); }
   void was_silent(const Endpoint& node) { router_.was_silent(node); }
   const Uuid& ring() const { return router_.ring(); }
   const Router::Counters& counters() const { return router_.counters(); }
@@ -35,6 +36,8 @@ class RingClient : public Client {
   std::uint64_t session() const { return session_.session(); }
   /// Each renewal of the session carries what `work` returns, for `chordfs top` and the metrics.
   void tell_work(std::function<wire::MountWork()> work) { session_.tell_work(std::move(work)); }
+  /// `call` is called once when nodes begin to refuse the renewals of the session, as after a revocation of the key.
+  void when_shut_out(std::function<void(const Error&)> call) { session_.when_shut_out(std::move(call)); }
   /// Puts an operation into an arc's log. A retry may apply it twice, so it must be idempotent.
   awaitable<Result<wire::Answer>> operate(ArcNumber arc, wire::Operation operation) {
     return session_.operate(arc, std::move(operation));

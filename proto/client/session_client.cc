@@ -237,6 +237,8 @@ awaitable<void> SessionClient::assert_opens(ArcNumber arc, std::vector<std::uint
   auto reply = co_await router_.call_arc(arc, std::move(request), kSessionRenewEvery);
   if (reply && session_ == session && arc == client_.arc_of_ino(session)) renewed_ = std::max(renewed_, asked);
   if (reply.code() == Errc::session_closed && session_ == session) session_ = 0;
+  if (reply) is_shut_out_ = false;
+  if (reply.code() == Errc::not_permitted && !std::exchange(is_shut_out_, true) && shut_out_) shut_out_(reply.error());
 }
 
 void SessionClient::opened(std::uint64_t ino) {

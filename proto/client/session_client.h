@@ -36,6 +36,7 @@ class SessionClient {
   void released(std::uint64_t ino);
 
   void keep_facts(std::function<void(const SessionFacts&)> keep) { keep_facts_ = std::move(keep); }
+  void when_shut_out(std::function<void(const Error&)> call) { shut_out_ = std::move(call); }
   /// Passes the current facts to the function of keep_facts().
   void facts_changed();
   void resume(const SessionFacts& facts, std::uint64_t generation);
@@ -77,6 +78,8 @@ class SessionClient {
   std::map<std::uint64_t, std::size_t> opens_;
 
   std::function<void(const SessionFacts&)> keep_facts_;
+  std::function<void(const Error&)> shut_out_;
+  bool is_shut_out_ = false;
   std::uint64_t generation_ = 0;
   std::uint64_t next_seq_ = 1;
   std::uint64_t unused_seq_ = 1;  ///< The facts promise that no transaction has this number or a higher one.

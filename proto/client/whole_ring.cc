@@ -4,6 +4,7 @@
 #include <set>
 
 #include "proto/base/at_once.h"
+#include "proto/wire/posix/names.h"
 #include "proto/wire/settings.h"
 
 namespace chordfs {
@@ -19,6 +20,22 @@ awaitable<Result<wire::Inode>> read_inode(Client& client, std::uint64_t ino) {
   query.mutable_get_inode()->set_ino(ino);
   CO_TRY(auto answer, co_await client.query(client.arc_of_ino(ino), std::move(query)));
   co_return std::move(*answer.mutable_inode());
+}
+}  // namespace
+
+namespace {
+/// Returns the entries of a directory whose names have this hash, from whichever partition has them.
+awaitable<Result<wire::QueryAnswer>> read_entries_at(Client& client, std::uint64_t dir, std::uint64_t hash) {
+  wire::Query query;
+  query.mutable_read_partitions()->set_dir(dir);
+  CO_TRY(const auto partitioned, co_await client.query(client.arc_of_ino(dir), query));
+  std::uint64_t from = 0;
+  for (const auto start : partitioned.partitions())
+    if (start <= hash) from = std::max<std::uint64_t>(from, start);
+  query.mutable_read_dir()->set_dir(dir);
+  query.mutable_read_dir()->set_after(cookie_of(hash) - 1);
+  query.mutable_read_dir()->set_entries_max(1);
+  co_return co_await client.query(arc_of_partition(client.arcs(), dir, from), std::move(query));
 }
 }  // namespace
 
@@ -114,6 +131,47 @@ awaitable<Result<void>> settle_sums(Client& client) {
   const auto answers = co_await ask_all_leaders(client, std::move(query));
   if (!answers) co_return needs_upgrade(answers.error());
   co_return Result<void>();
+}
+
+awaitable<Result<void>> settle_sums(Client& client, std::vector<ArcNumber> arcs) {
+  if (arcs.size() > kArcsAskedAtOnce) co_return co_await settle_sums(client);
+  wire::Query query;
+  query.mutable_settle()->set_only_this_arc(true);
+  co_return co_await at_once(client.runtime(), arcs.size(), kArcsAskedAtOnce,
+                             [&](std::size_t i) -> awaitable<Result<void>> {
+                               CO_TRY_VOID(co_await client.query(arcs[i], query));
+                               co_return Result<void>();
+                             });
+}
+
+awaitable<Result<std::vector<std::uint64_t>>> directories_with_quotas(Client& client) {
+  wire::Query query;
+  query.mutable_list_quotas();
+  CO_TRY(auto pages, co_await ask_all_arcs(client, query));
+  std::vector<std::uint64_t> dirs;
+  for (ArcNumber arc = 0; arc < pages.size(); ++arc)
+    for (auto& page = pages[arc]; !page.quotas().empty();) {
+      dirs.insert(dirs.end(), page.quotas().begin(), page.quotas().end());
+      if (page.end()) break;
+      query.mutable_list_quotas()->set_after(dirs.back());
+      CO_TRY(page, co_await client.query(arc, query));
+    }
+  co_return dirs;
+}
+
+awaitable<std::optional<std::string>> known_path(Client& client, std::uint64_t ino) {
+  std::string path;
+  for (int level = 0; ino != kRootIno; ++level) {
+    const auto inode = co_await read_inode(client, ino);
+    if (!inode || !inode->attr().has_name_hash() || level == kLevelsMax) co_return std::nullopt;
+    const auto page = co_await read_entries_at(client, inode->attr().parent(), inode->attr().name_hash());
+    if (!page) co_return std::nullopt;
+    const auto entry = std::ranges::find(page->entries(), ino, &wire::DirEntry::ino);
+    if (entry == page->entries().end()) co_return std::nullopt;
+    path.insert(0, "/" + entry->name());
+    ino = inode->attr().parent();
+  }
+  co_return path.empty() ? "/" : path;
 }
 
 awaitable<Result<wire::QueryAnswer>> read_sum(Client& client, std::uint64_t dir) {

@@ -31,6 +31,13 @@ awaitable<Result<std::vector<wire::QueryAnswer>>> ask_all_leaders(Client& client
 
 /// When this returns, the sums of all directories contain what arcs had acknowledged when it was called.
 awaitable<Result<void>> settle_sums(Client& client);
+/// Does the same for what these arcs had acknowledged.
+awaitable<Result<void>> settle_sums(Client& client, std::vector<ArcNumber> arcs);
+/// Returns the directories that have a quota, also those in the trash.
+awaitable<Result<std::vector<std::uint64_t>>> directories_with_quotas(Client& client);
+/// Returns the path of an inode without a search. Nothing: it has no name, or an inode on the way does not know its
+/// own.
+awaitable<std::optional<std::string>> known_path(Client& client, std::uint64_t ino);
 /// `sum`, `inode` and `demands` of a directory, as they are without settling.
 awaitable<Result<wire::QueryAnswer>> read_sum(Client& client, std::uint64_t dir);
 

@@ -3,6 +3,7 @@
 #include <openssl/rand.h>
 
 #include "proto/base/check.h"
+#include "proto/base/text/words.h"
 
 namespace chordfs {
 
@@ -23,13 +24,6 @@ std::string encode(std::string_view bytes) {
   }
   if (bits > 0) text.push_back(kLetters[held << static_cast<unsigned>(kBitsPerLetter - bits) & 31U]);
   return text;
-}
-
-std::string lower(std::string_view text) {
-  std::string out(text);
-  for (char& letter : out)
-    if (letter >= 'A' && letter <= 'Z') letter = static_cast<char>(letter - 'A' + 'a');
-  return out;
 }
 
 /// Empty: there is a letter that no token has.
@@ -69,7 +63,7 @@ std::string Token::text() const {
 }
 
 Result<Token> Token::parse(std::string_view text) {
-  const auto typed = lower(text);
+  const auto typed = lower_case(trimmed(text));
   const auto bytes = decode(typed);
   constexpr auto kBytes = 2 * kPartBytes;
   if (bytes.size() != kBytes + 1 || encode(bytes) != typed ||

@@ -36,6 +36,8 @@ inline constexpr Feature kFileRecall{7};     ///< A change of a file waits for t
 inline constexpr Feature kPreallocation{7};  ///< Ranges from fallocate(2) are recorded and count as used.
 inline constexpr Feature kMappedLocks{7};  ///< Only one session at a time locks a file that is written through mmap(2).
 inline constexpr Feature kRemovalOrigin{7};  ///< Inodes have a birth time, and removals name their process.
+inline constexpr Feature kUnnamedFiles{7};  ///< A file that was created without a name can get one, as after O_TMPFILE.
+inline constexpr Feature kTokenWithdrawal{7};  ///< A token can be ended before its time.
 
 }  // namespace feature
 

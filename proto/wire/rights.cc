@@ -60,6 +60,7 @@ Role needed(const wire::KeyChange& change) {
   switch (change.kind_case()) {
     case wire::KeyChange::kInvite:
     case wire::KeyChange::kRevoke:
+    case wire::KeyChange::kWithdraw:
       return Role::admin;
     case wire::KeyChange::kAdd:
     case wire::KeyChange::kEnrol:

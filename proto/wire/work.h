@@ -15,4 +15,14 @@ Timed to_wire(std::string_view what, const Latencies& latencies, Parts parts);
 /// How long one took; 0 if there was none.
 Duration mean(std::uint64_t count, std::uint64_t microseconds);
 
+/// Adds up the counts and times of all kinds of work.
+inline Timed sum_of(const google::protobuf::RepeatedPtrField<Timed>& kinds) {
+  Timed sum;
+  for (const auto& timed : kinds) {
+    sum.set_count(sum.count() + timed.count());
+    sum.set_microseconds(sum.microseconds() + timed.microseconds());
+  }
+  return sum;
+}
+
 }  // namespace chordfs::wire

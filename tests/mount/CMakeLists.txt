@@ -9,11 +9,11 @@ set(short addresses append append_whole bad_input basic beginnings bench big_fil
   errors fio full_disk git hard keeper keys kill_all make many_entries many_pieces many_tables memory new_addresses old_kernel
   one_full options overlay paused private privileges random_writes relaxed relay restart rsync session soak trash
   trash_room tree_copy two_mounts under_way user_namespace vim web which_ring across_mounts comebacks fallocate paths restore
-  unmount quick_start)
+  unmount quick_start backups image machine_keys nat subdir tmpfile typed volumes)
 
 # These tests do noticeably more with CHORDFS_TEST_FULL=1. For full_ring, lost_node, memory, new_addresses and ring_gone
 # that is only the default number of arcs.
-set(sized append append_whole beginnings big_file busy churn coherence copies counts every_step fio full_ring garbage git hostile
+set(sized backups append append_whole beginnings big_file busy churn coherence copies counts every_step fio full_ring garbage git hostile
   keeper kill_all kill_one locks lost_node make many_entries many_pieces many_tables memory new_addresses old_kernel one_full
   overlay posix_basics postgres power_loss quotas random_writes recover relaxed restart ring_gone snapshots snapshots_postgres
   soak split sqlite trash trash_room tree_copy two_mounts upgrade vim redundancy upgrade_0e667dd)
@@ -26,12 +26,12 @@ set(sanitized basic keeper kill_one two_mounts append cli trash)
 # These tests also run on the lived-in ring (lib/lived_in_lib.sh). The others make rings of their own, count what is in the
 # ring, or name paths from its root.
 set(lived_in across_mounts append append_whole coherence fallocate fio git locks make overlay posix_basics postgres privileges
-  restore rsync sqlite two_mounts vim every_step kill_one many_entries snapshots_postgres split still_referred)
+  restore rsync sqlite two_mounts vim every_step kill_one many_entries snapshots_postgres split still_referred backups)
 
 # timeout(1) ends a test that takes too long, because ctest would kill the script and leave its mounts and nodes behind.
 set(seconds 1500)
 math(EXPR seconds_at_most "${seconds} + 120")
-set(folders posix coherence apps crashes membership space security commands)
+set(folders posix coherence apps crashes membership space security commands containers)
 foreach(test ${long} ${short})
   set(script ${test})
   set(arguments)

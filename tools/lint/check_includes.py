@@ -45,7 +45,7 @@ LIBRARIES |= {"chordfs_startup": "daemon/main", "chordfs_sim": "tools"}
 # Folders within a layer, from the bottom up: each may include those before it. Files that stand beside the folders may
 # include all of them. The folders may include only those of these files that the set names.
 FLOORS = {
-    "proto/base": (["text", "process"], {"runtime.h", "task.h"}),
+    "proto/base": (["text", "process"], {"result.h", "runtime.h", "task.h"}),
     "proto/wire": (["posix"], {"limits.h", "tree.pb.h"}),
     "proto/rpc": (["os", "stream", "tcp"], {"endpoint.h", "transport.h"}),
     "proto/tree": (["records", "data", "names", "lifetime", "admin", "steps"], set()),
@@ -53,7 +53,7 @@ FLOORS = {
     "daemon/arc": (["raft", "copies", "news", "membership"], {"arc.h", "messenger.h"}),
     "daemon/node": (["shared", "placement", "auth", "sessions", "transactions", "background", "snapshots", "metadata"], set()),
     "fuse/mount": (["startup", "kernel", "restart", "serve"], set()),
-    "tools/cli": (["output", "frame", "files", "reports", "inspect", "access", "admin", "retention"], set()),
+    "tools/cli": (["output", "frame", "files", "reports", "inspect", "access", "admin", "retention", "volumes"], set()),
     "fuse/fs": (["handoff", "cache", "core", "data", "locks", "entries"], {"calls.h", "ino.h", "interruption.h"}),
     "tools/sim": (["world", "rings", "load", "scenarios", "explorer", "experiments"], set()),
 }
@@ -64,7 +64,7 @@ REAL_DISK = r"daemon/store/(real_disk\.|files/(?!os_error)|records/(real_scan|re
 PROGRAMS = (r"proto/base/process/(state_directory|mount_table)|proto/keys/keyring|fuse/mount/|tools/cli/|tools/sim/main"
             r"|daemon/main/(main|options|identity)")
 DOORS = [
-    ("socket", r"proto/rpc/|daemon/web/web_|fuse/mount/restart/line\.cc|tests/",
+    ("socket", r"proto/rpc/|daemon/web/web_|fuse/mount/restart/line\.cc|tools/cli/volumes/volume_plugin\.cc|tests/",
      r'#include\s*[<"](boost/asio/(ip/|local/|generic/|steady_timer|system_timer|deadline_timer|basic_waitable_timer)'
      r'|boost/asio\.hpp|boost/beast|sys/(socket|un)\.h|netinet/|arpa/inet\.h|netdb\.h)',
      "sockets and timers live in proto/rpc: use Transport and Runtime"),

@@ -56,11 +56,11 @@ awaitable<Result<bool>> SumCarrier::has_news(ArcNumber number, Time until) {
   co_return listed.has_news();
 }
 
-awaitable<Result<wire::QueryAnswer>> SumCarrier::settle(ArcNumber asked, Duration within) {
+awaitable<Result<wire::QueryAnswer>> SumCarrier::settle(ArcNumber asked, wire::Settle how, Duration within) {
   const auto until = runtime_.now() + within;
   std::vector<ArcNumber> led{asked};
   for (const auto& arc : arcs_.all())
-    if (arc->serves() && arc->number != asked) led.push_back(arc->number);
+    if (arc->serves() && arc->number != asked && !how.only_this_arc()) led.push_back(arc->number);
   wire::QueryAnswer answer;
   std::set<ArcNumber> with_news;
   CO_TRY_VOID(co_await at_once(runtime_, led.size(), led.size(), [&](std::size_t i) -> awaitable<Result<void>> {

@@ -28,7 +28,7 @@ class SumCarrier final : public LeaderJob {
   void expect(ArcNumber arc) { with_news_.insert(arc); }
   awaitable<void> look_for_news(ArcNumber arc);
   /// Answers wire::Settle. Errors: timed_out; busy.
-  awaitable<Result<wire::QueryAnswer>> settle(ArcNumber asked, Duration within);
+  awaitable<Result<wire::QueryAnswer>> settle(ArcNumber asked, wire::Settle how, Duration within);
 
  private:
   using Notes = std::vector<wire::SumNote>;

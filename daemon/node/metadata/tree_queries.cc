@@ -114,7 +114,7 @@ awaitable<Result<wire::QueryAnswer>> TreeService::query_of_leader(ArcNumber arc,
     case wire::Query::kTransactionState:
       co_return co_await transactions_.state(arc, std::move(query));
     case wire::Query::kSettle:
-      co_return co_await sums_.settle(arc, within);
+      co_return co_await sums_.settle(arc, query.settle(), within);
     case wire::Query::kFindLeader:
       co_return find_leader(arc);
     default:

@@ -7,6 +7,7 @@
 
 #include "proto/base/text/printable.h"
 #include "proto/wire/limits.h"
+#include "proto/wire/work.h"
 
 namespace chordfs {
 
@@ -30,14 +31,35 @@ void make_fit(wire::MountWork& work) {
 }
 }  // namespace
 
-void MountReports::take(Session session, wire::MountWork work, Time now) {
+void MountReports::add_to_history(const wire::MountWork& before, const wire::MountWork& after, std::int64_t wall_now) {
+  constexpr std::int64_t kMinuteNanoseconds = 60'000'000'000;
+  const auto earlier = wire::sum_of(before.calls()), later = wire::sum_of(after.calls());
+  // A mount whose worker was restarted counts from zero again.
+  if (later.count() <= earlier.count()) return;
+  const auto number = wall_now / kMinuteNanoseconds;
+  if (history_.empty() || history_.back().number() != number) history_.emplace_back().set_number(number);
+  if (history_.size() > kMinutesKept) history_.pop_front();
+  const auto growth = [](std::uint64_t from, std::uint64_t to) { return to - std::min(from, to); };
+  auto& minute = history_.back();
+  minute.set_calls(minute.calls() + growth(earlier.count(), later.count()));
+  minute.set_microseconds(minute.microseconds() + growth(earlier.microseconds(), later.microseconds()));
+  minute.set_bytes_read(minute.bytes_read() + growth(before.bytes_read(), after.bytes_read()));
+  minute.set_bytes_written(minute.bytes_written() + growth(before.bytes_written(), after.bytes_written()));
+}
+
+void MountReports::take(Session session, wire::MountWork work, Time now, std::int64_t wall_now) {
   std::erase_if(reports_, [now](const auto& one) { return one.second.at + kSessionTtl <= now; });
   if (reports_.size() >= kMountsShownMax && !reports_.contains(session)) return;
   make_fit(work);
+  // The first report of a mount also counts what it has told other nodes, so only the following ones add to the
+  // history.
+  if (const auto last = reports_.find(session); last != reports_.end())
+    add_to_history(last->second.work, work, wall_now);
   reports_[session] = {std::move(work), now};
 }
 
 void MountReports::add_to(wire::NodeWork& work, Time now) const {
+  work.mutable_history()->Add(history_.begin(), history_.end());
   std::set<std::string> names;
   for (const auto& [session, report] : reports_) {
     if (report.at + kSessionTtl <= now) continue;

@@ -1,7 +1,7 @@
 #pragma once
 // Owned: what stands in the directories that this mount owns (wire::Own). So it has their arc's records of them here,
-// and does with these what the arc will do with its own when it hears of it (fuse/fs/core/delegation/journal.h): one code, one
-// result. What is asked of them is answered from here.
+// and does with these what the arc will do with its own when it hears of it (fuse/fs/core/delegation/journal.h): one
+// code, one result. What is asked of them is answered from here.
 //
 // Of a directory that the mount has made, and nobody else has seen since, everything is here. One that was filled
 // before has all its names here, but of its files only those that are reserved, and of these only the attributes:

@@ -37,7 +37,7 @@ Snapshots::Snapshots(Client& client, Memos& memos, std::size_t answer_bytes)
     : client_(client), memos_(memos), answers_(answer_bytes) {
   for (auto& memo : memos_.inherit(memo::Head::kInSnapshot)) {
     const auto noted = memo.head().in_snapshot();
-    const What what{noted.ino(), noted.snapshot(), noted.cut(), noted.top()};
+    const What what{noted.ino(), noted.snapshot(), noted.cut(), noted.top(), noted.name_hash()};
     numbers_[noted.number()] = {what, std::move(memo)};
   }
 }
@@ -52,6 +52,16 @@ Ino Snapshots::number_of(const What& what) const {
   return (what.ino & ~within_arc) | std::max(name_hash(both) & within_arc, kRootIno + 1);
 }
 
+Ino Snapshots::st_ino_of(Ino ino) const {
+  if (!has(ino)) return ino;
+  const auto& what = numbers_.at(ino).what;
+  // The list of snapshots has no name, and neither has what a worker of an earlier version has handed out.
+  if (what.name_hash == 0) return ino;
+  std::string all;
+  for (const auto part : {what.top, what.name_hash, what.ino}) append_u64(all, part);
+  return std::max(name_hash(all), kRootIno + 1);
+}
+
 Ino Snapshots::hand_out(const What& what) {
   const auto ino = number_of(what);
   const auto [at, is_new] = numbers_.try_emplace(ino);
@@ -64,6 +74,7 @@ Ino Snapshots::hand_out(const What& what) {
   noted.set_snapshot(what.snapshot);
   noted.set_cut(what.cut);
   noted.set_top(what.top);
+  noted.set_name_hash(what.name_hash);
   at->second = {what, memos_.put(head)};
   return ino;
 }
@@ -88,16 +99,15 @@ wire::Attr Snapshots::list_of(Ino dir) {
 }
 
 void Snapshots::show(const What& about, wire::Attr& attr) {
-  const auto with = [&](Ino ino) { return What{ino, about.snapshot, about.cut, about.top}; };
-  attr.set_parent(attr.ino() == about.top ? list_of(about.top).ino() : number_of(with(attr.parent())));
-  attr.set_ino(hand_out(with(attr.ino())));
+  attr.set_parent(attr.ino() == about.top ? list_of(about.top).ino() : number_of(about.with(attr.parent())));
+  attr.set_ino(hand_out(about.with(attr.ino())));
   attr.clear_writer();
   attr.clear_has_snapshots();
 }
 
 void Snapshots::show(const What& about, wire::QueryAnswer& answer) {
   const auto show_entry = [&](wire::DirEntry& entry) {
-    entry.set_ino(hand_out({entry.ino(), about.snapshot, about.cut, about.top}));
+    entry.set_ino(hand_out(about.with(entry.ino())));
     if (entry.has_attr()) show(about, *entry.mutable_attr());
   };
   if (answer.has_attr()) show(about, *answer.mutable_attr());
@@ -188,7 +198,7 @@ awaitable<Result<wire::QueryAnswer>> Snapshots::ask_list(What list, wire::Query 
     if (snapshot.cut() == 0 || cookie <= query.read_dir().after()) continue;
     auto& entry = query.has_lookup() ? *answer.mutable_entry() : *answer.add_entries();
     entry.set_name(snapshot.name());
-    entry.set_ino(hand_out({list.ino, snapshot.id(), snapshot.cut(), list.ino}));
+    entry.set_ino(hand_out({list.ino, snapshot.id(), snapshot.cut(), list.ino, name_hash(snapshot.name())}));
     entry.set_type(wire::FILE_DIRECTORY);
     entry.set_cookie(cookie);
   }

@@ -33,6 +33,8 @@ class Snapshots {
   bool is_list(Ino ino) const { return has(ino) && numbers_.at(ino).what.snapshot == 0; }
   /// The inode of today that this one was.
   Ino origin_of(Ino ino) const { return has(ino) ? numbers_.at(ino).what.ino : ino; }
+  /// See FileSystem::st_ino_of().
+  Ino st_ino_of(Ino ino) const;
   /// The attributes of the list of this directory's snapshots.
   wire::Attr list_of(Ino dir);
 
@@ -48,6 +50,9 @@ class Snapshots {
     Ino ino = 0;
     std::uint64_t snapshot = 0, cut = 0;
     Ino top = 0;
+    std::uint64_t name_hash = 0;
+
+    What with(Ino other) const { return {other, snapshot, cut, top, name_hash}; }
   };
   struct Number {
     What what;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "proto/base/at_end.h"
+#include "proto/client/whole_ring.h"
 #include "proto/wire/posix/names.h"
 #include "proto/wire/steps.h"
 
@@ -61,6 +63,9 @@ bool MetadataStore::changes_snapshot(const wire::Transaction& transaction) const
 awaitable<Result<wire::Answer>> MetadataStore::change(const wire::Transaction& transaction, Ino opened,
                                                       Purpose purpose) {
   if (changes_snapshot(transaction)) co_return Error{Errc::read_only, "a snapshot cannot be changed"};
+  const AtEnd changed([&] {
+    for (const auto& part : transaction.parts()) unsettled_.insert(part.arc());
+  });
   const auto present = session_.number();
   if (delegations_.is_in_use()) co_await delegations_.prepare(transaction);
   // The arc does not recall a lease for a change by the mount that holds it. An answer that is on its way meanwhile may
@@ -100,6 +105,15 @@ awaitable<Result<wire::Answer>> MetadataStore::send(const wire::Transaction& tra
   memo = {};
   if (answer && answer->error() == 0) dirty_.settle(purpose, memo::Outcome::DONE);
   co_return answer;
+}
+
+awaitable<Result<void>> MetadataStore::settle_own_changes() {
+  if (unsettled_.empty()) co_return Result<void>();
+  auto arcs = std::exchange(unsettled_, {});
+  auto done = co_await delegations_.flush();
+  if (done) done = co_await settle_sums(client_, {arcs.begin(), arcs.end()});
+  if (!done) unsettled_.merge(arcs);
+  co_return done;
 }
 
 // ---- Queries ----

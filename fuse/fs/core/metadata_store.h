@@ -6,6 +6,7 @@
 
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "fuse/fs/cache/partitions.h"
@@ -53,6 +54,9 @@ class MetadataStore {
   awaitable<Result<wire::Answer>> transact_data(wire::Transaction transaction, Purpose purpose = {});
   awaitable<Result<wire::Answer>> transact_step(wire::Step step, Ino ino, Purpose purpose = {});
 
+  /// Returns when the usage of all directories contains this mount's changes. That needs no message if there are none.
+  awaitable<Result<void>> settle_own_changes();
+
   /// Returns the answer if that needs no message. Otherwise it returns nothing, and the caller uses ask().
   std::optional<Result<wire::QueryAnswer>> cached(const wire::Query& query);
   /// Answers a query about this inode, or about the entries of this directory.
@@ -73,6 +77,7 @@ class MetadataStore {
   wire::Attr snapshots_of(Ino dir) { return snapshots_.list_of(dir); }
   /// Returns the live inode of which this one is a snapshot.
   Ino origin_of(Ino ino) const { return snapshots_.origin_of(ino); }
+  Ino st_ino_of(Ino ino) const { return snapshots_.st_ino_of(ino); }
   void forget_snapshot_inodes(const std::function<bool(Ino)>& is_in_use) { snapshots_.tidy(is_in_use); }
 
  private:
@@ -93,6 +98,7 @@ class MetadataStore {
   MountSession& session_;
   Delegations& delegations_;
   Snapshots snapshots_;
+  std::set<ArcNumber> unsettled_;  ///< This mount has changed these arcs since settle_own_changes().
 };
 
 }  // namespace chordfs::fs

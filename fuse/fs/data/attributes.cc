@@ -6,6 +6,7 @@
 
 #include "fuse/fs/data/capacity.h"
 #include "proto/base/at_end.h"
+#include "proto/client/space.h"
 #include "proto/client/whole_ring.h"
 #include "proto/wire/settings.h"
 
@@ -276,18 +277,8 @@ awaitable<Result<Usage>> Attributes::usage() {
   auto turn = co_await asking_usage_.acquire();
   if (usage_at_ && core_.runtime().now() - *usage_at_ < kUsageAge) co_return usage_;
   CO_TRY(auto nodes, co_await core_.client.walk());
-  Usage sum;
-  std::vector<std::uint64_t> disks, free;
-  std::uint64_t trash = 0;
-  for (const auto& node : nodes) {
-    disks.push_back(node.disk_total());
-    free.push_back(node.disk_free());
-    trash += node.trash_bytes();
-    sum.inodes += node.files_total();
-  }
-  const auto copies = static_cast<std::size_t>(std::max(replicas_in(nodes), 1));
-  sum.bytes_total = what_fits(std::move(disks), copies);
-  sum.bytes_free = std::min(what_fits(std::move(free), copies) + trash, sum.bytes_total);
+  const auto space = space_of(nodes);
+  Usage sum{.bytes_total = space.bytes_total, .bytes_free = space.bytes_free, .inodes = space.inodes};
   usage_ = sum;
   usage_at_ = core_.runtime().now();
   co_return sum;
@@ -302,16 +293,15 @@ awaitable<Result<void>> Attributes::check_free_space(std::uint64_t bytes) {
 }
 
 awaitable<Result<Usage>> Attributes::usage(Ino ino) {
-  // Linux tells a FUSE filesystem of an unmount only afterwards, but umount(8) calls statfs(2) on the root before.
-  if (ino == kRootIno) std::ignore = co_await core_.delegations.flush();
   CO_TRY(auto usage, co_await this->usage());
   if (!core_.client.has_quotas()) co_return usage;
   const auto attr = co_await core_.metadata.get_attr(ino);
   if (!attr) co_return usage;
   CO_TRY(const auto dirs, co_await quotas_.above(attr->type() == wire::FILE_DIRECTORY ? ino : attr->parent()));
   if (dirs.empty()) co_return usage;
-  // While an arc has no majority the sums stay as they are, and `df` shows these.
-  if (co_await core_.delegations.flush()) std::ignore = co_await settle_sums(core_.client);
+  // Leaders add the changes of other mounts to the sums every few seconds. While an arc has no majority the sums stay
+  // as they are, and `df` shows these.
+  std::ignore = co_await core_.metadata.settle_own_changes();
   for (auto dir = dirs.rbegin(); dir != dirs.rend(); ++dir) {
     CO_TRY(const auto answer, co_await read_sum(core_.client, *dir));
     usage = within_quota(usage, answer.inode().attr().quota(), answer.sum());

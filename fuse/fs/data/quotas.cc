@@ -17,6 +17,8 @@ constexpr Duration kAccountLookEvery = 300ms;
 constexpr Duration kAccountIdleFor = 10s;
 /// Longer than names stay in the journal of another mount that has just removed files.
 constexpr Duration kAskRoomAgainAfter = 100ms;
+/// For so long after a refusal, a mount does not have the changes of other mounts settled before it refuses again.
+constexpr Duration kRefusalKnownFor = 1s;
 }  // namespace
 
 struct Quotas::Account {
@@ -31,6 +33,7 @@ struct Quotas::Account {
   std::uint64_t demands = 0;
   bool used_since_grant = false;
   Time used{};
+  Time refused_until{};
   int waiting = 0;
   Semaphore turn{1};
   Signal half_used;
@@ -153,18 +156,28 @@ awaitable<Result<Quotas::Charge>> Quotas::charge(std::vector<Ino> dirs, wire::Am
   }
 }
 
+awaitable<bool> Quotas::is_still_full(Account& account, wire::Amount amount) {
+  if (core_.runtime().now() >= account.refused_until || !co_await core_.metadata.settle_own_changes()) co_return false;
+  const auto now = co_await read_sum(core_.client, account.dir);
+  if (!now) co_return false;
+  const auto& limit = now->inode().attr().quota();
+  co_return !fits(amount, limit - now->sum(), limit);
+}
+
 awaitable<Result<void>> Quotas::wait_for_room(std::shared_ptr<Account> account, wire::Amount amount) {
   ++account->waiting;
   const AtEnd waited([&] { --account->waiting; });
   const auto until = core_.runtime().now() + kQuotaWaitMax;
+  const Error refusal{Errc::over_quota, fmt::format("the quota of directory {:x} is used up", account->dir)};
+  if (co_await is_still_full(*account, amount)) co_return refusal;
   for (bool was_full = false;;) {
     {
       auto turn = co_await account->turn.acquire();
       if (has_room(*account, amount)) co_return Result<void>();
       CO_TRY(const auto grant, co_await ask(*account, {.needs = amount}));
       if (!grant.is_short()) co_return Result<void>();
-      if ((grant.is_full() && was_full) || core_.runtime().now() >= until)
-        co_return Error{Errc::over_quota, fmt::format("the quota of directory {:x} is used up", account->dir)};
+      if (grant.is_full() && was_full) account->refused_until = core_.runtime().now() + kRefusalKnownFor;
+      if ((grant.is_full() && was_full) || core_.runtime().now() >= until) co_return refusal;
       was_full = grant.is_full();
     }
     co_await core_.runtime().sleep(core_.runtime().jitter(kAskRoomAgainAfter));

@@ -78,6 +78,8 @@ class Quotas {
   awaitable<Result<Charge>> charge(std::vector<Ino> dirs, wire::Amount amount, Ino file);
   std::shared_ptr<Account> account_of(Ino dir);
   bool has_room(Account& account, const wire::Amount& amount) const;
+  /// Returns true if the account was refused a moment ago, and the directory's sum still leaves no space for `amount`.
+  awaitable<bool> is_still_full(Account& account, wire::Amount amount);
   awaitable<Result<void>> wait_for_room(std::shared_ptr<Account> account, wire::Amount amount);
   /// The caller has the account's turn.
   awaitable<Result<wire::Grant>> ask(Account& account, Asking asking);

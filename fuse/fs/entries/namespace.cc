@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "fuse/fs/core/transactions.h"
 #include "proto/state/defects.h"
 #include "proto/wire/posix/acl.h"
 #include "proto/wire/posix/inode_flags.h"
@@ -143,6 +144,7 @@ awaitable<Result<wire::Attr>> Namespace::make(EntryPlace place, NewObject object
   CO_TRY_VOID(check_name(place));
   if (object.target.size() > kSymlinkBytesMax) co_return Error{Errc::name_too_long, "a target over 4095 bytes"};
   CO_TRY(auto inode, co_await new_inode(place.dir, std::move(object), caller));
+  if (place.name.empty() && how == Make::opens) co_return co_await make_unnamed(place.dir, std::move(inode), call);
   if (place.name == kSnapshotsName) CO_TRY_VOID(co_await check_not_snapshots(place));
   CO_TRY(const auto charge, co_await quotas_.charge_name(place.dir));
   auto made = co_await make_inode(std::move(place), std::move(inode), how, call);
@@ -192,6 +194,25 @@ awaitable<Result<wire::Attr>> Namespace::make_inode(EntryPlace place, wire::Inod
     co_return inode.attr();
   }
   co_return gave_up(place);
+}
+
+/// The file is an orphan that this session has open, so it goes when it is closed. Quotas count it from its link on.
+awaitable<Result<wire::Attr>> Namespace::make_unnamed(Ino dir, wire::Inode inode, CallNumber call) {
+  if (core_.metadata.is_read_only(dir)) co_return Error{Errc::read_only, "a snapshot cannot be changed"};
+  const auto ino = core_.client.new_ino(core_.client.arc_of_ino(dir));
+  inode.mutable_attr()->set_ino(ino);
+  inode.mutable_attr()->set_nlink(0);
+  inode.set_linkable(true);
+  wire::Step step;
+  step.mutable_create()->set_goes_on(core_.client.leases());
+  *step.mutable_create()->mutable_inode() = std::move(inode);
+  CO_TRY(const auto answer,
+         co_await core_.metadata.transact(transaction_of(core_.client, ino, std::move(step)), ino, {call, ino}));
+  const auto* made = attr_in(answer, ino);
+  // An arc that gives no birth time could not link the file. Programs fall back to a named one at this error.
+  if (made == nullptr || made->born() == 0) co_return Error{Errc::not_supported, "O_TMPFILE needs `chordfs upgrade`"};
+  core_.attrs.note_change(answer);
+  co_return *made;
 }
 
 /// Contents come before names: whatever dies then, nobody finds a file under its new name with less than was written.

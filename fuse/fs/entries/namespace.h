@@ -43,6 +43,7 @@ class Namespace {
   ArcNumber arc_for(const EntryPlace& place, wire::FileType type);
   /// Chooses the inode's number, and makes it together with its name.
   awaitable<Result<wire::Attr>> make_inode(EntryPlace place, wire::Inode inode, Make how, CallNumber call);
+  awaitable<Result<wire::Attr>> make_unnamed(Ino dir, wire::Inode inode, CallNumber call);
   awaitable<Result<void>> send_contents(Ino ino);
   /// Gives a further name to an inode. `plan` is called again when the directory turns out to be partitioned.
   awaitable<Result<wire::Answer>> add_name(EntryPlace place, Found what, std::function<wire::Transaction()> plan,

@@ -8,6 +8,7 @@
 #include <limits>
 
 #include "fuse/mount/kernel/owners.h"
+#include "proto/wire/limits.h"
 #include "proto/wire/posix/preallocation.h"
 
 namespace chordfs::mount {
@@ -82,9 +83,9 @@ wire::FileType type_of(mode_t mode) {
   }
 }
 
-struct stat stat_of(const wire::Attr& attr) {
+struct stat stat_of(const wire::Attr& attr, ShownAs as) {
   struct stat out{};
-  out.st_ino = attr.ino();
+  out.st_ino = as.st_ino != 0 ? as.st_ino : attr.ino();
   out.st_mode = type_bits(attr.type()) | (attr.mode() & 07777);
   out.st_nlink = attr.nlink();
   const auto shown = owners().shown(attr);
@@ -104,13 +105,14 @@ double attribute_timeout(Duration believable) {
   return std::max(kAttributeTimeoutSeconds, std::chrono::duration<double>(believable).count());
 }
 
-fuse_entry_param entry_of(const wire::Attr& attr, Duration believable) {
+fuse_entry_param entry_of(const wire::Attr& attr, Duration believable, ShownAs as) {
   fuse_entry_param entry{};
-  entry.ino = attr.ino();
+  entry.ino = as.node != 0 ? as.node : attr.ino();
   // A kernel that still refers to a removed directory takes it for dead. By another generation it knows that the
   // restored one is a new inode.
-  entry.generation = kGeneration + attr.revivals();
-  entry.attr = stat_of(attr);
+  // The kernel has given the top of the mount generation 0.
+  entry.generation = entry.ino == kRootIno ? 0 : kGeneration + attr.revivals();
+  entry.attr = stat_of(attr, as);
   entry.attr_timeout = attribute_timeout(believable);
   entry.entry_timeout = std::chrono::duration<double>(believable).count();
   return entry;

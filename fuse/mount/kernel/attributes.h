@@ -28,8 +28,14 @@ mode_t type_bits(wire::FileType type);
 /// FILE_NONE for what is no file type.
 wire::FileType type_of(mode_t mode);
 
-struct stat stat_of(const wire::Attr& attr);
-fuse_entry_param entry_of(const wire::Attr& attr, Duration believable = {});
+/// The kernel's node ID and the st_ino that programs see are the inode's number, unless these say otherwise.
+struct ShownAs {
+  std::uint64_t node = 0;
+  Ino st_ino = 0;
+};
+
+struct stat stat_of(const wire::Attr& attr, ShownAs as = {});
+fuse_entry_param entry_of(const wire::Attr& attr, Duration believable = {}, ShownAs as = {});
 
 /// From the `to_set` bits of a SETATTR. ctime is left out: the ring sets it.
 SetAttributes changes_of(const struct stat& wanted, int to_set);

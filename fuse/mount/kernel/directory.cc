@@ -23,11 +23,11 @@ std::size_t entries_max(Listing listing, std::size_t bytes_max) {
 
 }  // namespace
 
-bool EntryBuffer::add(const DirectoryEntry& entry, Duration believable) {
+bool EntryBuffer::add(const DirectoryEntry& entry, Duration believable, Ino st_ino) {
   fuse_entry_param param{};
   if (listing_ == Listing::attributes && entry.attr) param = entry_of(*entry.attr, believable);
   // Node id 0 (no attributes) tells the kernel that this entry is a name only. d_ino and d_type come from `attr`.
-  param.attr.st_ino = entry.ino;
+  param.attr.st_ino = st_ino != 0 ? st_ino : entry.ino;
   param.attr.st_mode = type_bits(entry.type);
   if (param.ino != 0) param.attr.st_mode |= entry.attr->mode() & 07777;
 
@@ -51,13 +51,13 @@ awaitable<Result<std::string>> Directory::read(Listing listing, std::uint64_t co
   if (cookie == kCookieStart) {
     page_valid_ = false;
     end_after_.reset();
-    if (!out.add(dot(".", ino_, kCookieSelf))) co_return std::move(out).take();
+    if (!out.add(dot(".", files_.st_ino_of(ino_), kCookieSelf))) co_return std::move(out).take();
     cookie = kCookieSelf;
   }
   if (cookie == kCookieSelf) {
     CO_TRY(wire::Attr self, co_await files_.get_attributes(ino_));
-    // The root has no parent but itself.
-    if (!out.add(dot("..", self.parent() ? self.parent() : ino_, kCookieParent))) co_return std::move(out).take();
+    const auto parent = self.parent() != 0 && ino_ != top_ ? self.parent() : ino_;
+    if (!out.add(dot("..", files_.st_ino_of(parent), kCookieParent))) co_return std::move(out).take();
     cookie = kCookieParent;
   }
   if (cookie == kCookieParent) cookie = 0;  // FileSystem's own start.
@@ -71,7 +71,7 @@ awaitable<Result<std::string>> Directory::read(Listing listing, std::uint64_t co
   const auto believable = [&](const DirectoryEntry& entry) {
     return listing == Listing::attributes && entry.attr ? files_.believable(*entry.attr, ino_, entry.name) : Duration();
   };
-  while (*at < page_.size() && out.add(page_[*at], believable(page_[*at]))) ++*at;
+  while (*at < page_.size() && out.add(page_[*at], believable(page_[*at]), files_.st_ino_of(page_[*at].ino))) ++*at;
   co_return std::move(out).take();
 }
 

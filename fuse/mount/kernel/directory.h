@@ -27,7 +27,7 @@ class EntryBuffer {
 
   /// False, and nothing added, once it is full. Attributes are passed on if the listing wants them and the entry has
   /// them; otherwise the kernel looks the entry up when it needs them.
-  bool add(const DirectoryEntry& entry, Duration believable = {});
+  bool add(const DirectoryEntry& entry, Duration believable = {}, Ino st_ino = 0);
   bool empty() const { return bytes_.empty(); }
   std::string take() && { return std::move(bytes_); }
 
@@ -39,7 +39,8 @@ class EntryBuffer {
 
 class Directory {
  public:
-  Directory(FileSystem& files, Ino ino) : files_(files), ino_(ino) {}
+  /// `top` is the top of the mount, whose ".." is itself.
+  Directory(FileSystem& files, Ino ino, Ino top = kRootIno) : files_(files), ino_(ino), top_(top) {}
 
   Ino ino() const { return ino_; }
   /// The entries after `cookie`, as many as fit into `bytes_max`; empty at the end. `looked_up`: those that were listed
@@ -53,7 +54,7 @@ class Directory {
   std::optional<std::size_t> position_after(std::uint64_t cookie) const;
 
   FileSystem& files_;
-  Ino ino_;
+  Ino ino_, top_;
   std::vector<DirectoryEntry> page_;  ///< Names only: see read_page().
   std::uint64_t page_after_ = 0;      ///< The cookie that the page was asked for with.
   bool page_valid_ = false;

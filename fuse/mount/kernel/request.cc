@@ -60,16 +60,16 @@ void Request::finish(const Result<void>& result) {
   finish();
 }
 
-void Request::entry(const Result<wire::Attr>& attr, Duration believable) {
+void Request::entry(const Result<wire::Attr>& attr, Duration believable, ShownAs as) {
   if (!attr) return fail(attr.error());
-  auto entry = entry_of(*attr, believable);
+  auto entry = entry_of(*attr, believable, as);
   // An answer that nobody waits for any more the kernel does not take.
   if (fuse_reply_entry(take(), &entry) == 0 && inodes_) inodes_->looked_up(entry.ino, dir_, entry_);
 }
 
-void Request::attributes(const Result<wire::Attr>& attr, Duration believable) {
+void Request::attributes(const Result<wire::Attr>& attr, Duration believable, ShownAs as) {
   if (!attr) return fail(attr.error());
-  auto stat = stat_of(*attr);
+  auto stat = stat_of(*attr, as);
   // Who asks for a file's attributes has it open, and others may write it.
   fuse_reply_attr(take(), &stat, attr->type() == wire::FILE_REGULAR ? 0 : attribute_timeout(believable));
 }

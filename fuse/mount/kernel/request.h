@@ -84,8 +84,8 @@ class Request {
   /// Success, or the error.
   void finish(const Result<void>& result);
   /// `believable`: as FileSystem::believable() says.
-  void entry(const Result<wire::Attr>& attr, Duration believable = {});
-  void attributes(const Result<wire::Attr>& attr, Duration believable = {});
+  void entry(const Result<wire::Attr>& attr, Duration believable = {}, ShownAs as = {});
+  void attributes(const Result<wire::Attr>& attr, Duration believable = {}, ShownAs as = {});
   void link_target(const Result<std::string>& target);
   void opened(const fuse_file_info& info) { fuse_reply_open(take(), &info); }
   void created(const wire::Attr& attr, const fuse_file_info& info);

@@ -1,6 +1,7 @@
 #pragma once
-// The kernel splits a write(2) past its pages into requests of 256 pages of the program's memory at most, and sends the
-// next when it has the answer to the last. No request says how much is to come; the thread that waits in the call does.
+// The kernel splits a write(2) past its pages into requests of the pages of 1 MiB of the program's memory, and sends
+// the next when it has the answer to the last. No request says how much is to come; the thread that waits in the call
+// does.
 
 #include <sys/types.h>
 
@@ -11,7 +12,9 @@
 namespace chordfs::mount {
 
 /// Up to here a write is never split: 1 MiB, less a page because it may begin and end within one.
-inline constexpr std::size_t kWholeBytesMax = (std::size_t{1} << 20) - 4096;
+constexpr std::size_t whole_bytes_max(std::size_t page_bytes) {
+  return (std::size_t{1} << 20) - page_bytes;
+}
 
 /// How many bytes this thread writes in the write(2) or pwrite(2) that it waits in; 0: it cannot be told.
 std::uint64_t bytes_of_write(pid_t thread);

@@ -18,6 +18,7 @@
 #include <filesystem>
 
 #include "fuse/mount/restart/replace.h"
+#include "proto/base/text/words.h"
 
 namespace chordfs::mount {
 
@@ -235,7 +236,7 @@ int Keeper::give_up() {
        fmt::format(
            "{0} processes have failed one after the other; what they had not sent is lost, and calls fail from now on. "
            "Unmount {1} (fusermount3 -u {1}) and mount it again",
-           kCrashesMax, options_.mount_point)});
+           kCrashesMax, shell_word(options_.mount_point))});
   return exit_code(Exit::failed, options_.caller);
 }
 

@@ -76,6 +76,13 @@ void ReceiveBuffer::serve_again(fuse_session* session, Unanswered requests) {
 void ReceiveBuffer::serve(fuse_session* session, const Text& text) {
   text_ = text;
   header_ = header_in(*text);
+  // Both changes give the same request again when a restarted worker repeats them. libfuse 3.14 does not know
+  // FUSE_TMPFILE, which has the arguments and the reply of FUSE_CREATE.
+  const auto as_sent = header_;
+  header_.nodeid = subtree_.inode_of(header_.nodeid);
+  if (header_.opcode == FUSE_TMPFILE) header_.opcode = FUSE_CREATE;
+  if (header_.nodeid != as_sent.nodeid || header_.opcode != as_sent.opcode)
+    std::memcpy(text->body().data(), &header_, sizeof header_);
   fuse_interrupt_in signal{};
   if (header_.opcode == FUSE_INTERRUPT) std::memcpy(&signal, text->body().data() + sizeof header_, sizeof signal);
   interrupted_ = signal.unique;

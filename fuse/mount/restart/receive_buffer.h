@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "fuse/mount/kernel/libfuse.h"
+#include "fuse/mount/kernel/subtree.h"
 #include "fuse/mount/restart/unanswered.h"
 #include "proto/base/bytes.h"
 
@@ -39,7 +40,7 @@ class ReceiveBuffer {
  public:
   enum class Served { one, none, over };
 
-  explicit ReceiveBuffer(fs::Memos& memos) : memos_(memos) {}
+  ReceiveBuffer(fs::Memos& memos, Subtree subtree) : memos_(memos), subtree_(subtree) {}
   ReceiveBuffer(const ReceiveBuffer&) = delete;
 
   /// Takes a request, if there is one, and hands it to its callback. `over`: the session has ended, and `error` says
@@ -72,6 +73,7 @@ class ReceiveBuffer {
   void serve(fuse_session* session, const Text& text);
 
   fs::Memos& memos_;
+  const Subtree subtree_;
   std::shared_ptr<Spares> spares_ = std::make_shared<Spares>(memos_);  ///< Shared with every Bytes of a write.
   Text buffer_, init_;
   std::unordered_map<CallNumber, Text> waiting_;

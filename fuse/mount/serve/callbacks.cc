@@ -175,6 +175,7 @@ void rmdir(fuse_req_t request, fuse_ino_t dir, const char* name) {
 
 void rename(fuse_req_t request, fuse_ino_t dir, const char* name, fuse_ino_t to_dir, const char* to_name,
             unsigned flags) {
+  to_dir = target_of(request).subtree.inode_of(to_dir);
   Rename how;
   switch (flags & ~static_cast<unsigned>(RENAME_WHITEOUT)) {
     case 0:
@@ -204,6 +205,10 @@ void link(fuse_req_t request, fuse_ino_t ino, fuse_ino_t dir, const char* name) 
 }
 
 void create(fuse_req_t request, fuse_ino_t dir, const char* name, mode_t mode, fuse_file_info* info) {
+  // ReceiveBuffer passes FUSE_TMPFILE on as a create, and the kernel calls such a file "/".
+  if (name == std::string_view("/"))
+    return begin(target_of(request), naming(request, "tmpfile", 0, name), &Operations::create_unnamed, dir,
+                 new_object(S_IFREG | (mode & 07777)), *info);
   begin(target_of(request), naming(request, "create", dir, name), &Operations::create, dir, name,
         new_object(S_IFREG | (mode & 07777)), *info);
 }

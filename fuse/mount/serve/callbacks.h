@@ -22,6 +22,7 @@ struct Target {
   KilledCalls& killed;
   FileSystem& files;
   Kept& kept;
+  Subtree subtree;
   bool initialised = false;  ///< The kernel and libfuse have agreed on the protocol.
 };
 

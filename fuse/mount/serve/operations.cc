@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <boost/asio/this_coro.hpp>
 #include <cerrno>
@@ -23,13 +24,17 @@ static constexpr std::string_view kUserXattrs = "user.";
 
 awaitable<void> Operations::lookup(Request request, Ino dir, std::string name) {
   if (looked_up_in_.insert(dir).second && looked_up_in_.size() > kLookedUpInMax) looked_up_in_ = {dir};
+  if (dir == subtree_.top() && name == "..") name = ".";
   auto attr = co_await files_.lookup(dir, name);
-  if (attr && request.has_name() && moved_names_.may_have_moved(*attr, dir, name)) {
+  if (!attr) co_return request.fail(attr.error());
+  // A directory that was moved out of the subtree must not lead to the ring's root, whose number is the top's node ID.
+  if (attr->ino() == kRootIno && subtree_.top() != kRootIno) co_return request.finish(ESTALE);
+  if (request.has_name() && moved_names_.may_have_moved(*attr, dir, name)) {
     const auto answer = co_await moved_names_.check(*attr, {dir, name});
     if (answer == MovedNames::Answer::stale) co_return request.finish(ESTALE);
     if (answer == MovedNames::Answer::entry_without_name) request.forget_name();
   }
-  request.entry(attr, attr ? files_.believable(*attr, dir, name) : Duration());
+  request.entry(attr, files_.believable(*attr, dir, name), shown_as(attr->ino()));
 }
 
 Caller Operations::caller_of(const Request& request) {
@@ -43,7 +48,7 @@ Caller Operations::caller_of(const Request& request) {
 
 awaitable<void> Operations::get_attributes(Request request, Ino ino) {
   auto attr = co_await files_.get_attributes(ino);
-  request.attributes(attr, attr ? files_.believable(*attr) : Duration());
+  request.attributes(attr, attr ? files_.believable(*attr) : Duration(), shown_as(ino));
 }
 
 Result<void> Operations::check_owner(const wire::Attr& attr) {
@@ -157,6 +162,13 @@ awaitable<void> Operations::create(Request request, Ino dir, std::string name, N
   }
 }
 
+awaitable<void> Operations::create_unnamed(Request request, Ino dir, NewObject object, fuse_file_info info) {
+  auto opened = co_await files_.create(dir, {}, std::move(object), caller_of(request), request.number());
+  if (!opened) co_return request.fail(opened.error());
+  describe(info, *opened, request.number());
+  request.created(opened->attr, info);
+}
+
 awaitable<void> Operations::open(Request request, Ino ino, fuse_file_info info) {
   if ((info.flags & O_ACCMODE) != O_RDONLY && files_.is_in_snapshot(ino)) co_return request.finish(EROFS);
   auto opened = co_await files_.open(ino, request.number());
@@ -226,7 +238,7 @@ awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, 
 }
 
 std::uint64_t Operations::rest_of_call(const Request& request, Handle handle, std::uint64_t offset, std::size_t size) {
-  const bool may_go_on = size > kWholeBytesMax;
+  const bool may_go_on = size > whole_bytes_max(static_cast<std::size_t>(getpagesize()));
   auto known = rests_.find(handle);
   // Does this request continue the write(2) of the last one? If not, that call ended early (a signal), and this is the
   // first request of another.
@@ -358,7 +370,7 @@ awaitable<void> Operations::read_directory(Request request, Ino ino, Handle hand
                                            std::uint64_t cookie, std::size_t bytes_max) {
   // A listing goes on from its cookie alone, also one that an earlier server has begun.
   auto& known = directories_[handle];
-  if (!known) known = std::make_shared<Directory>(files_, ino);
+  if (!known) known = std::make_shared<Directory>(files_, ino, subtree_.top());
   auto directory = known;  // The kernel may release it meanwhile.
   // The kernel wants attributes with the first page, and with others only if it may believe names for a time.
   const bool looked_up = looked_up_in_.erase(directory->ino()) > 0;
@@ -437,6 +449,8 @@ awaitable<void> Operations::set_flags(Request request, Ino ino, FlagsFormat form
 }
 
 awaitable<void> Operations::usage(Request request, Ino ino) {
+  // Linux tells a FUSE filesystem of an unmount only afterwards, but umount(8) calls statfs(2) on the top before.
+  if (ino == subtree_.top()) std::ignore = co_await files_.flush_journal();
   auto usage = co_await files_.usage(ino);
   if (!usage) co_return request.fail(usage.error());
   request.usage(*usage);

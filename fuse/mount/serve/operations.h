@@ -17,6 +17,7 @@
 #include "fuse/mount/kernel/invalidator.h"
 #include "fuse/mount/kernel/moved_names.h"
 #include "fuse/mount/kernel/request.h"
+#include "fuse/mount/kernel/subtree.h"
 #include "fuse/mount/restart/unanswered.h"
 #include "proto/base/bytes.h"
 
@@ -33,8 +34,8 @@ enum class Leaves { nothing, whiteout };
 
 class Operations {
  public:
-  Operations(FileSystem& files, Invalidator& invalidator, MovedNames& moved_names, fs::Memos& memos)
-      : files_(files), invalidator_(invalidator), moved_names_(moved_names), memos_(memos) {}
+  Operations(FileSystem& files, Invalidator& invalidator, MovedNames& moved_names, fs::Memos& memos, Subtree subtree)
+      : files_(files), invalidator_(invalidator), moved_names_(moved_names), memos_(memos), subtree_(subtree) {}
   Operations(const Operations&) = delete;
 
   /// Takes what earlier servers knew of the handles that the kernel has got.
@@ -52,6 +53,7 @@ class Operations {
                          Leaves leaves);
 
   awaitable<void> create(Request request, Ino dir, std::string name, NewObject object, fuse_file_info info);
+  awaitable<void> create_unnamed(Request request, Ino dir, NewObject object, fuse_file_info info);
   awaitable<void> open(Request request, Ino ino, fuse_file_info info);
   awaitable<void> read(Request request, Ino ino, fuse_file_info info, std::uint64_t offset, std::size_t size);
   awaitable<void> write(Request request, Ino ino, fuse_file_info info, std::uint64_t offset, Bytes bytes);
@@ -101,6 +103,7 @@ class Operations {
   awaitable<Result<void>> clear_foreign_set_gid(const Request& request, Ino ino);
   void describe(fuse_file_info& info, const Opened& opened, CallNumber call);
 
+  ShownAs shown_as(Ino ino) const { return {.node = subtree_.node_of(ino), .st_ino = files_.st_ino_of(ino)}; }
   /// Returns the caller with its process, by which the trash tells one `rm -r` from other removals.
   Caller caller_of(const Request& request);
 
@@ -111,6 +114,7 @@ class Operations {
   MovedNames& moved_names_;
   Lru<pid_t, pid_t> processes_{kThreadsMax};  ///< The kernel names threads, which belong to these processes.
   fs::Memos& memos_;
+  const Subtree subtree_;
   /// Opened so that the kernel writes past its pages, also if O_APPEND is cleared since.
   std::map<Handle, fs::Memo> past_pages_;
   /// How much is still to come of a write(2) that the kernel may have split.

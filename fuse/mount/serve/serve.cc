@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <spdlog/spdlog.h>
+#include <unistd.h>
 
 #include <boost/asio/use_awaitable.hpp>
 #include <cstring>
@@ -44,10 +45,14 @@ awaitable<End> first_end(Runtime& runtime, Session& session, Kept& kept, asio::s
 }  // namespace
 
 awaitable<Problem> serve(Runtime& runtime, FileSystem& files, Kept& kept, Unanswered unanswered,
-                         asio::signal_set& signals, std::string path, std::vector<std::string> options,
-                         std::function<void()> serving) {
-  Session session(runtime, files, kept);
-  Problem problem = session.mount(path, options, std::move(unanswered));
+                         asio::signal_set& signals, Options options, std::function<void()> serving) {
+  const auto& path = options.mount_point;
+  fs::Memo top;
+  const auto subtree = kept.resumes() ? Result<Subtree>(inherit_subtree(kept.memos(), top))
+                                      : co_await find_subtree(files, kept.memos(), options.subdir, top);
+  if (!subtree) co_return Failure{Exit::failed, subtree.error().context, subtree.code() == Errc::unavailable};
+  Session session(runtime, files, kept, *subtree);
+  Problem problem = session.mount(path, libfuse_options(options, geteuid() == 0), std::move(unanswered));
   if (!problem) problem = co_await session.ready();
   if (!problem) {
     serving();
@@ -64,6 +69,7 @@ awaitable<Problem> serve(Runtime& runtime, FileSystem& files, Kept& kept, Unansw
   }
   files.client().wait_for_majorities(false);
   co_await session.stop();
+
   co_return problem;
 }
 

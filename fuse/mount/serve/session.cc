@@ -72,19 +72,20 @@ class SignalsBlocked {
 
 }  // namespace
 
-Session::Session(Runtime& runtime, FileSystem& files, Kept& kept)
+Session::Session(Runtime& runtime, FileSystem& files, Kept& kept, Subtree subtree)
     : runtime_(runtime),
       reading_(runtime),
       calls_(runtime),
       files_(files),
       kept_(kept),
+      subtree_(subtree),
       invalidator_(runtime),
       inodes_(files.client(), kept.memos()),
       moved_names_(files, inodes_),
       killed_(runtime),
-      operations_(files, invalidator_, moved_names_, kept.memos()),
-      buffer_(kept.memos()),
-      target_{runtime, calls_, operations_, buffer_, inodes_, killed_, files, kept} {}
+      operations_(files, invalidator_, moved_names_, kept.memos(), subtree),
+      buffer_(kept.memos(), subtree),
+      target_{runtime, calls_, operations_, buffer_, inodes_, killed_, files, kept, subtree} {}
 
 Session::~Session() {
   CHECK(!session_, "stop() was not called");
@@ -113,31 +114,34 @@ Problem Session::mount(const std::string& path, const std::vector<std::string>& 
   SignalsBlocked blocked;
   invalidator_.start(
       {.drop =
-           [session = session_](Ino ino, std::uint64_t begin, std::uint64_t end) {
+           [session = session_, subtree = subtree_](Ino ino, std::uint64_t begin, std::uint64_t end) {
              // Whether the kernel knows the inode at all does not matter.
-             fuse_lowlevel_notify_inval_inode(session, ino, static_cast<off_t>(begin),
+             fuse_lowlevel_notify_inval_inode(session, subtree.node_of(ino), static_cast<off_t>(begin),
                                               end == 0 ? 0 : static_cast<off_t>(end - begin));
            },
-       .forget = [session = session_](Ino ino) { fuse_lowlevel_notify_inval_inode(session, ino, -1, 0); },
+       .forget = [session = session_, subtree = subtree_](
+                     Ino ino) { fuse_lowlevel_notify_inval_inode(session, subtree.node_of(ino), -1, 0); },
        .waits = waits_uninterruptibly});
   files_.when_pages_are_old([this](Ino ino) { invalidator_.drop_pages_later(ino); },
                             [this](Ino ino) { return invalidator_.drop_pages(ino); });
   const auto remove = [this](std::vector<KernelInodes::Removed> names) {
-    return apart(runtime_, [session = session_, names = std::move(names)] {
+    return apart(runtime_, [session = session_, subtree = subtree_, names = std::move(names)] {
       for (const auto& [ino, place] : names)
-        fuse_lowlevel_notify_delete(session, place.dir, ino, place.name.c_str(), place.name.size());
+        fuse_lowlevel_notify_delete(session, subtree.node_of(place.dir), ino, place.name.c_str(), place.name.size());
     });
   };
-  const auto knows = [this](Ino ino) { return fuse_lowlevel_notify_inval_inode(session_, ino, -1, 0) == 0; };
+  const auto knows = [this](Ino ino) {
+    return fuse_lowlevel_notify_inval_inode(session_, subtree_.node_of(ino), -1, 0) == 0;
+  };
   inodes_.start(remove, knows);
   moved_names_.start([this](MovedNames::Name name) {
-    return apart(runtime_, [session = session_, place = std::move(name)] {
-      fuse_lowlevel_notify_inval_entry(session, place.dir, place.name.c_str(), place.name.size());
+    return apart(runtime_, [session = session_, subtree = subtree_, place = std::move(name)] {
+      fuse_lowlevel_notify_inval_entry(session, subtree.node_of(place.dir), place.name.c_str(), place.name.size());
     });
   });
   // The kernel may also know an inode from an earlier server.
   target_.files.forget_snapshots_unless([this, knows](Ino ino) {
-    return inodes_.refers_to(ino) || (target_.kept.memos().generation() > 0 && knows(ino));
+    return ino == subtree_.top() || inodes_.refers_to(ino) || (target_.kept.memos().generation() > 0 && knows(ino));
   });
   const int device = fuse_session_fd(session_);
   fcntl(device, F_SETFL, fcntl(device, F_GETFL) | O_NONBLOCK);

@@ -33,7 +33,7 @@ inline constexpr Duration kLastCallsLimit = 5s;
 
 class Session {
  public:
-  Session(Runtime& runtime, FileSystem& files, Kept& kept);
+  Session(Runtime& runtime, FileSystem& files, Kept& kept, Subtree subtree);
   ~Session();
   Session(const Session&) = delete;
 
@@ -65,6 +65,7 @@ class Session {
   TaskGroup calls_;
   FileSystem& files_;
   Kept& kept_;
+  const Subtree subtree_;
   Invalidator invalidator_;
   KernelInodes inodes_;
   MovedNames moved_names_;

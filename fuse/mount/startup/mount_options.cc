@@ -5,10 +5,11 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <optional>
 
 #include "fuse/mount/startup/options.h"
+#include "proto/base/text/printable.h"
+#include "proto/base/text/quantities.h"
 #include "proto/client/introductions.h"
 
 namespace chordfs::mount {
@@ -78,6 +79,18 @@ constexpr std::array kWords = std::to_array<Word>({
     {"silent", Fate::nothing},
     {"loud", Fate::nothing},
     {"comment", Fate::nothing, 0, 0, true},
+    // ACLs and extended attributes are always on.
+    {"acl", Fate::nothing},
+    {"user_xattr", Fate::nothing},
+    // These come along when a line for NFS is adapted. They tune what ChordFS decides by itself.
+    {"intr", Fate::nothing},
+    {"nointr", Fate::nothing},
+    {"tcp", Fate::nothing},
+    {"fg", Fate::nothing},
+    {"rsize", Fate::nothing, 0, 0, true},
+    {"wsize", Fate::nothing, 0, 0, true},
+    {"timeo", Fate::nothing, 0, 0, true},
+    {"retrans", Fate::nothing, 0, 0, true},
     // mount -o remount repeats what the kernel shows of a mount.
     {"user_id", Fate::nothing, 0, 0, true},
     {"group_id", Fate::nothing, 0, 0, true},
@@ -108,6 +121,8 @@ bool add_own(std::string_view name, std::optional<std::string_view> value, Optio
     out.plain = true;
   else if (name == "remount" && !value)
     out.remount = true;
+  else if (name == "subdir" && value)
+    out.subdir = *value;
   else if (name == "log-file" && value)
     out.log_file = *value;
   else
@@ -126,12 +141,11 @@ Result<void> add_one(std::string_view option, Unknown unknown, Options& out) {
     return {};
   }
   if (name == "wait") {
-    const auto text = value.value_or("");
-    std::uint32_t seconds = 0;
-    const auto [end, error] = std::from_chars(text.begin(), text.end(), seconds);
-    if (error != std::errc() || end != text.end())
-      return Error{Errc::invalid, "the mount option 'wait' needs a number of seconds: wait=300"};
-    out.wait = std::chrono::seconds(seconds);
+    const auto wait = parse_duration(value.value_or(""), BareNumber::seconds);
+    if (!wait)
+      return Error{Errc::invalid,
+                   "the mount option 'wait' needs a time, as in wait=300 or wait=5min: " + wait.error().context};
+    out.wait = *wait;
     return {};
   }
   if (name == "ring" && value) {
@@ -141,7 +155,7 @@ Result<void> add_one(std::string_view option, Unknown unknown, Options& out) {
   const auto* word = find_word(name);
   if (!word) {
     if (unknown == Unknown::ignored) return {};
-    return Error{Errc::invalid, fmt::format("'{}' is no mount option that chordfs-mount knows", option)};
+    return Error{Errc::invalid, fmt::format("'{}' is no mount option that chordfs-mount knows", printable(option))};
   }
   if (word->valued && (!value || value->empty()))
     return Error{Errc::invalid, fmt::format("the mount option '{}' needs a value: {}=VALUE", name, name)};

@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "fuse/mount/startup/mount_options.h"
+#include "proto/base/text/words.h"
 extern char** environ;
 
 namespace chordfs::mount {
@@ -100,13 +101,15 @@ Problem check_mount_point(std::string& path, Contents contents) {
   if (!realpath(path.c_str(), absolute)) {
     if (errno == ENOENT) return problem("there is no such directory to mount on");
     if (errno == ENOTCONN)
-      return problem(fmt::format("a mount whose server has died is still there; remove it: fusermount3 -u {}", path));
+      return problem(
+          fmt::format("a mount whose server has died is still there; remove it: fusermount3 -u {}", shell_word(path)));
     return problem(std::strerror(errno));
   }
   path = absolute;
   // This comes before stat(2), because a mounted ChordFS may not answer.
   if (auto mounted = mounted_at(path); mounted && mounted->type == kMountType)
-    return problem(fmt::format("a ChordFS is mounted here already; unmount it first: fusermount3 -u {}", path));
+    return problem(
+        fmt::format("a ChordFS is mounted here already; unmount it first: fusermount3 -u {}", shell_word(path)));
   struct stat status;
   if (stat(path.c_str(), &status) != 0) return problem(std::strerror(errno));
   if (!S_ISDIR(status.st_mode)) return problem("the mount point is not a directory");

@@ -6,6 +6,8 @@
 
 #include "fuse/mount/startup/mount_options.h"
 #include "proto/base/process/command_line.h"
+#include "proto/base/process/mount_table.h"
+#include "proto/base/text/printable.h"
 #include "proto/client/introductions.h"
 #include "proto/rpc/endpoint.h"
 
@@ -14,7 +16,7 @@ namespace chordfs::mount {
 namespace {
 
 constexpr const char* kFooter = R"(
-PEER is PORT (on this machine), HOST:PORT or [IPV6]:PORT; of several with commas between them one must answer, and those
+PEER is PORT (on this machine), HOST, HOST:PORT or [IPV6]:PORT; of several with commas between them one must answer, and those
 that answer must belong to one ring.
 With -o dirsync, names that programs change are on the nodes' disks before each call returns. That is the default in a container
 without systemd, whose end kills the mount; -o nodirsync gives the faster write-back there, too.
@@ -31,7 +33,7 @@ Exit codes:
   6  a peer is not a ChordFS node, or of another version or ring)";
 
 constexpr const char* kHelperFooter = R"(
-SOURCE is PEER[,PEER...]: PORT, HOST:PORT or [IPV6]:PORT. The same in fstab(5):
+SOURCE is PEER[,PEER...][:/DIRECTORY], and PEER is PORT, HOST, HOST:PORT or [IPV6]:PORT. The same in fstab(5):
   node1:6000,node2:6000 /mnt/dht fuse.chordfs _netdev,nofail,wait=600,x-systemd.mount-timeout=0,ring=fd5045a9 0 0
 ring=ID (as `chordfs ring` shows it) keeps any other ring from being mounted there.
 wait=SECONDS: at boot the ring may come up later than this machine. systemd itself waits for 90 s unless told otherwise.)";
@@ -72,6 +74,7 @@ void describe_command(CommandLine& command_line, Given& given) {
   arguments
       .option("--ring", given.ring, "Mount this ring and no other, whoever answers: its 8 digits in `chordfs ring`")
       .value_name("ID");
+  arguments.option("--subdir", options.subdir, "Mount only this directory of the ring").value_name("PATH");
   arguments.flag("-f,--foreground", options.foreground, "Stay in the foreground, log to standard error");
   arguments.flag("--plain", options.plain, "Mount a ring that has no keys, though this user has a key of another one");
   arguments.option("-o", given.mount_options, kOptionHelp).value_name("OPTION[,OPTION...]").one_value_each();
@@ -117,11 +120,11 @@ StartedBy caller_of(std::string_view program) {
   return program.starts_with(kHelperPrefix) ? StartedBy::mount8 : StartedBy::person;
 }
 
-Result<std::uint64_t> parse_cache_size(std::string text) {
-  const auto bytes = parse_bytes(text);
-  if (!bytes) return Error{Errc::invalid, fmt::format("'{}' is no size: bytes, or with a unit, as 64M or 1GiB", text)};
-  if (*bytes < kCacheBytesMin) return Error{Errc::invalid, fmt::format("a cache of {} is less than 16M", text)};
-  return *bytes;
+Result<std::uint64_t> parse_cache_size(std::string_view text) {
+  TRY(const auto bytes, parse_size(text));
+  if (bytes < kCacheBytesMin)
+    return Error{Errc::invalid, fmt::format("a cache of {} is less than 16M", printable(text))};
+  return bytes;
 }
 
 std::variant<Options, Exit> parse_command_line(int argc, const char* const* argv) {
@@ -154,7 +157,13 @@ std::variant<Options, Exit> parse_command_line(int argc, const char* const* argv
     options.ring = *std::move(ring);
   }
   if (by_mount8) options.source = given.via;
-  auto endpoints = parse_endpoints(given.via);
+  const auto source = split_source(given.via);
+  options.subdir = normal_directory(options.subdir);
+  if (source.directory != "/" && options.subdir != "/" && source.directory != options.subdir)
+    return usage(program, printable(fmt::format("{} and {} are both to be mounted: name one directory",
+                                                source.directory, options.subdir)));
+  if (options.subdir == "/") options.subdir = source.directory;
+  auto endpoints = parse_endpoints(source.nodes);
   if (!endpoints) {
     fmt::print(stderr, "{}: {}{}\n", program, by_mount8 ? "" : "--via: ", endpoints.error().context);
     return Exit::usage;
@@ -170,6 +179,10 @@ std::vector<std::string> libfuse_options(const Options& options, bool root) {
   const bool for_root = std::ranges::find(options.fuse, "allow_root") != options.fuse.end();
   if (root && !for_root) all.emplace_back("allow_other");
   all.insert(all.end(), options.fuse.begin(), options.fuse.end());
+  // `chordfs` learns from the source which directory is mounted, whatever name the user has given to the mount.
+  for (auto& option : all)
+    if (option.starts_with("fsname=") && !option.contains(":/") && options.subdir != "/")
+      option += ":" + escaped(options.subdir);
   return all;
 }
 

@@ -17,7 +17,8 @@ namespace chordfs::mount {
 struct Options {
   std::string mount_point;
   std::vector<Endpoint> via;
-  std::string ring;  ///< How the identity of the one ring that may be mounted begins; empty: any.
+  std::string subdir = "/";  ///< This directory of the ring is the top of the mount.
+  std::string ring;          ///< How the identity of the one ring that may be mounted begins; empty: any.
   StartedBy caller = StartedBy::person;
   std::string source;  ///< As mount(8) gave it, which looks for it in the list of mounts; empty: it was not mount(8).
   bool foreground = false;
@@ -39,7 +40,7 @@ struct Options {
 std::variant<Options, Exit> parse_command_line(int argc, const char* const* argv);
 
 /// Bytes, or with a unit: 64M, 1GiB.
-Result<std::uint64_t> parse_cache_size(std::string text);
+Result<std::uint64_t> parse_cache_size(std::string_view text);
 
 /// Who calls a program of this name.
 StartedBy caller_of(std::string_view program);

@@ -3,23 +3,68 @@
 #include <fmt/format.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cstdlib>
 #include <sstream>
+#include <type_traits>
 
 #include "proto/base/text/printable.h"
+#include "proto/base/text/words.h"
 
 namespace chordfs {
 
 namespace {
-/// Editors on Windows begin a file with a byte order mark, which this reader skips.
-class ConfigFile final : public CLI::ConfigTOML {
+/// ConfigFormat passes the options of a file to CLI11, and keeps them with their lines in `config`.
+class ConfigFormat final : public CLI::ConfigTOML {
  public:
+  ConfigFormat(const CLI::App& app, chordfs::Config& config) : app_(app), config_(config) {}
+
   std::vector<CLI::ConfigItem> from_config(std::istream& input) const override {
-    constexpr std::string_view kMark = "\xef\xbb\xbf";
-    for (std::size_t i = 0; i < kMark.size() && input.peek() == static_cast<unsigned char>(kMark[i]); ++i) input.get();
-    return CLI::ConfigTOML::from_config(input);
+    const auto file = printable(app_.get_config_ptr()->as<std::string>());
+    auto parsed = parse_config(std::string(std::istreambuf_iterator<char>(input), {}));
+    if (!parsed) throw CLI::ConfigError(fmt::format("{}:{}", file, parsed.error().context));
+    config_ = *std::move(parsed);
+    for (const auto& warning : config_.warnings) fmt::print(stderr, "{}: {}:{}\n", app_.get_name(), file, warning);
+
+    std::vector<CLI::ConfigItem> items;
+    std::vector<ConfigOption> used;
+    for (const auto& option : config_.options) {
+      const auto* known = app_.get_option_no_throw("--" + option.name);
+      if (known == nullptr)
+        throw CLI::ConfigError(
+            fmt::format("{}:{}: {} is no option of {}", file, option.line, printable(option.name), app_.get_name()));
+      if (!known->empty()) continue;
+      items.push_back({.parents = {}, .name = option.name, .inputs = {option.value}});
+      used.push_back({.name = known->get_lnames().front(), .value = option.value, .line = option.line});
+    }
+    config_.options = std::move(used);
+    return items;
   }
+
+ private:
+  const CLI::App& app_;
+  chordfs::Config& config_;
 };
+
+/// Returns a CLI11 transformation that replaces a value by the number that `parse` reads in it.
+template <class Parse>
+CLI::Validator to_number(Parse parse) {
+  const auto transform = [parse](std::string& text) {
+    const auto number = parse(text);
+    if (!number) return number.error().context;
+    text = std::to_string(*number);
+    return std::string();
+  };
+  return {transform, ""};
+}
+
+/// CLI11 would take a number with a leading zero for octal.
+std::string without_leading_zeros(std::string& text) {
+  text = std::string(trimmed(text));
+  if (!text.empty() && text.find_first_not_of("0123456789") == std::string::npos)
+    text.erase(0, std::min(text.find_first_not_of('0'), text.size() - 1));
+  return {};
+}
 }  // namespace
 
 Option Option::required() const {
@@ -32,6 +77,10 @@ Option Option::not_required() const {
 
 Option Option::one_value_each() const {
   return Option(option_->allow_extra_args(false));
+}
+
+Option Option::comma_separated() const {
+  return Option(option_->delimiter(',')).one_value_each();
 }
 
 Option Option::from_environment(const std::string& variable) const {
@@ -79,22 +128,25 @@ Option Option::at_most(std::int64_t most) const {
 }
 
 Option Option::in_bytes() const {
-  return Option(option_->transform(CLI::AsSizeValue(/*kb_is_1000=*/false).description("")));
+  return Option(option_->transform(to_number(parse_size)));
 }
 
 Option Option::in_thousands() const {
-  return Option(option_->transform(CLI::AsSizeValue(/*kb_is_1000=*/true).description("")));
+  return Option(option_->transform(to_number(parse_count)));
 }
 
-Option Option::in_milliseconds(std::uint64_t least, std::uint64_t most) const {
-  const std::map<std::string, std::uint64_t> units{{"s", 1000}, {"min", 60'000}, {"h", 3'600'000}, {"d", 86'400'000}};
-  option_->transform(CLI::AsNumberWithUnit(units, CLI::AsNumberWithUnit::UNIT_REQUIRED).description(""));
-  return Option(option_->check(CLI::Range(least, most).description("")));
+Option Option::in_seconds(BareNumber bare) const {
+  return Option(option_->transform(to_number([bare](std::string_view text) -> Result<std::int64_t> {
+    TRY(const auto duration, parse_duration(text, bare));
+    return duration.count();
+  })));
 }
 
 template <class T>
 Option Arguments::option(const std::string& name, T& variable, const std::string& help) const {
-  return Option(app_->add_option(name, variable, help));
+  auto* option = app_->add_option(name, variable, help);
+  if constexpr (std::is_integral_v<T>) option->transform(CLI::Validator(without_leading_zeros, ""));
+  return Option(option);
 }
 template Option Arguments::option(const std::string&, std::string&, const std::string&) const;
 template Option Arguments::option(const std::string&, std::vector<std::string>&, const std::string&) const;
@@ -141,7 +193,7 @@ void CommandLine::add_version_flag() {
 }
 
 Option CommandLine::add_config_file(const std::string& name, const std::string& help) {
-  app_->config_formatter(std::make_shared<ConfigFile>());
+  app_->config_formatter(std::make_shared<ConfigFormat>(*app_, config_));
   app_->allow_config_extras(CLI::config_extras_mode::error);
   return Option(app_->set_config(name, "", help));
 }
@@ -167,18 +219,26 @@ std::optional<int> CommandLine::parse(int argc, const char* const* argv) {
 
 std::string CommandLine::explain(const CLI::Error& error) const {
   std::string name = app_->get_name();
-  if (error.get_name() == "ConfigError") {
-    // CLI11 says "INI was not able to parse NAME".
-    const std::string_view what = error.what();
-    return fmt::format("{0}: {1}: {2} is no option of {0}", name, printable(app_->get_config_ptr()->as<std::string>()),
-                       printable(what.substr(what.rfind(' ') + 1)));
-  }
+  if (error.get_name() == "ConfigError") return fmt::format("{}: {}", name, error.what());
   const auto unknown = app_->remaining();
   if (const auto chosen = app_->get_subcommands(); !chosen.empty())
     name += " " + chosen.front()->get_name();
   else if (explain_unknown_subcommand_ && !unknown.empty() && !unknown.front().starts_with('-'))
     return explain_unknown_subcommand_(unknown.front());
-  return fmt::format("{0}: {1} (see {0} --help)", name, error.what());
+  return fmt::format("{0}: {1} (see {0} --help)", name, with_origin(printable(error.what())));
+}
+
+std::string CommandLine::with_origin(const std::string& message) const {
+  for (const auto& option : config_.options)
+    for (const auto* after : {":", " "})
+      if (message.contains("--" + option.name + after))
+        return fmt::format("{}:{}: {}", printable(config_file()), option.line, message);
+  return message;
+}
+
+std::string CommandLine::config_file() const {
+  const auto* option = app_->get_config_ptr();
+  return option == nullptr || option->empty() ? std::string() : option->as<std::string>();
 }
 
 bool CommandLine::was_given(const std::string& option) const {
@@ -197,23 +257,6 @@ std::string CommandLine::help_of(const std::string& subcommand) const {
 
 bool CommandLine::takes(const std::string& subcommand, const std::string& option) const {
   return app_->get_subcommand(subcommand)->get_option_no_throw(option) != nullptr;
-}
-
-std::optional<std::uint64_t> parse_bytes(std::string text) {
-  try {
-    if (text.starts_with('-') || !CLI::AsSizeValue(/*kb_is_1000=*/false)(text).empty()) return std::nullopt;
-  } catch (const CLI::Error&) {
-    return std::nullopt;
-  }
-  return std::strtoull(text.c_str(), nullptr, 10);
-}
-
-std::map<std::string, std::string> parse_config(std::string_view text) {
-  std::istringstream lines{std::string(text)};
-  std::map<std::string, std::string> values;
-  for (const auto& item : ConfigFile().from_config(lines))
-    if (item.inputs.size() == 1) values[item.fullname()] = item.inputs.front();
-  return values;
 }
 
 }  // namespace chordfs

@@ -14,6 +14,9 @@
 #include <string_view>
 #include <vector>
 
+#include "proto/base/process/config_file.h"
+#include "proto/base/text/quantities.h"
+
 namespace CLI {
 class App;
 class Error;
@@ -34,6 +37,8 @@ class Option {
   Option not_required() const;
   /// The option may be repeated, but each occurrence takes one value.
   Option one_value_each() const;
+  /// The option may be repeated, and each occurrence takes a list.
+  Option comma_separated() const;
   /// The environment variable gives the value if the command line does not.
   Option from_environment(const std::string& variable) const;
   /// --help shows the value under this name.
@@ -51,12 +56,10 @@ class Option {
   /// The value may be at most `most` and not negative. --help does not show this bound.
   Option at_most(std::int64_t most) const;
 
-  /// The value may end in K, M, G and so on, as powers of 1024.
+  /// These three read the value with the parsers of quantities.h.
   Option in_bytes() const;
-  /// The value may end in k, M, G and so on, as powers of 1000.
   Option in_thousands() const;
-  /// The value must end in s, min, h or d, and is stored in milliseconds.
-  Option in_milliseconds(std::uint64_t least, std::uint64_t most) const;
+  Option in_seconds(BareNumber bare) const;
 
  private:
   CLI::Option* option_;
@@ -103,6 +106,10 @@ class CommandLine {
   /// Returns the exit code if the program is to end now: after --help, --version or a mistake.
   std::optional<int> parse(int argc, const char* const* argv);
   bool was_given(const std::string& option) const;
+  /// Puts the file and line before a message that names an option ("--zone") whose value came from a file.
+  std::string with_origin(const std::string& message) const;
+  /// Returns an empty text if no file was named.
+  std::string config_file() const;
 
   std::vector<std::string> subcommands() const;
   std::string help_of(const std::string& subcommand) const;
@@ -112,13 +119,9 @@ class CommandLine {
   std::string explain(const CLI::Error& error) const;
 
   std::unique_ptr<CLI::App> app_;
+  Config config_;
   std::string group_ = "Commands";
   std::function<std::string(const std::string&)> explain_unknown_subcommand_;
 };
-
-/// Reads a size as Option::in_bytes() does. Returns nothing if the text is no size.
-std::optional<std::uint64_t> parse_bytes(std::string text);
-/// Reads a file as CommandLine::add_config_file() does, and returns the options that have exactly one value.
-std::map<std::string, std::string> parse_config(std::string_view text);
 
 }  // namespace chordfs

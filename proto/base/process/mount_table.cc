@@ -1,6 +1,7 @@
 #include "proto/base/process/mount_table.h"
 
 #include <charconv>
+#include <filesystem>
 #include <fstream>
 #include <sstream>
 #include <utility>
@@ -42,6 +43,18 @@ std::vector<MountEntry> parse_mount_table(std::string_view mountinfo) {
     mounts.push_back(std::move(mount));
   }
   return mounts;
+}
+
+std::string normal_directory(std::string_view path) {
+  auto normal = (std::filesystem::path("/") / std::filesystem::path(path).relative_path()).lexically_normal().string();
+  if (normal.size() > 1 && normal.ends_with('/')) normal.pop_back();
+  return normal;
+}
+
+MountSource split_source(std::string_view source) {
+  const auto colon = std::min(source.find(":/"), source.size());
+  return {.nodes = std::string(source.substr(0, colon)),
+          .directory = normal_directory(source.substr(std::min(colon + 1, source.size())))};
 }
 
 std::vector<MountEntry> read_mount_table() {

@@ -18,6 +18,16 @@ struct MountEntry {
   std::string source;
 };
 
+/// The source of a ChordFS mount is NODE[,NODE...][:/DIRECTORY], as in the first field of fstab.
+struct MountSource {
+  std::string nodes;
+  std::string directory;  ///< This is "/" if the whole ring is mounted.
+};
+MountSource split_source(std::string_view source);
+
+/// Returns the path with one slash in front, none at the end, and no "." or "..".
+std::string normal_directory(std::string_view path);
+
 /// Of two mounts on one point, the later one is on top.
 std::vector<MountEntry> parse_mount_table(std::string_view mountinfo);
 std::vector<MountEntry> read_mount_table();

@@ -5,9 +5,12 @@
 #include <net/if.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <unistd.h>
 
+#include <array>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/udp.hpp>
+#include <climits>
 #include <cstring>
 #include <optional>
 
@@ -41,6 +44,19 @@ std::string address_towards(const std::string& host) {
     if (!failed) return socket.local_endpoint().address().to_string();
   }
   return {};
+}
+
+std::vector<std::string> own_names() {
+  std::array<char, HOST_NAME_MAX + 1> buffer{};
+  gethostname(buffer.data(), buffer.size() - 1);
+  const std::string name = buffer.data();
+  std::vector names{name, name.substr(0, name.find('.'))};
+  addrinfo wanted{}, *list = nullptr;
+  wanted.ai_flags = AI_CANONNAME;
+  if (getaddrinfo(name.c_str(), nullptr, &wanted, &list) != 0) return names;
+  if (list->ai_canonname != nullptr) names.emplace_back(list->ai_canonname);
+  freeaddrinfo(list);
+  return names;
 }
 
 std::vector<std::string> own_addresses() {

@@ -10,6 +10,9 @@ namespace chordfs {
 /// This machine's addresses at which others may reach it: no loopback, none that needs a zone; IPv4 first.
 std::vector<std::string> own_addresses();
 
+/// Returns this machine's host name, its first label, and the full name that `hostname --fqdn` prints. This may block
+/// on DNS.
+std::vector<std::string> own_names();
 /// Under which of its addresses this host sees this machine. Nothing is sent. Empty: there is no way to it.
 std::string address_towards(const std::string& host);
 

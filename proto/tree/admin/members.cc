@@ -134,6 +134,7 @@ wire::Answer enrol(MutableRecords& records, std::int64_t now, const wire::Enrolm
         fmt::format("this token was used by {0} {1}: ask for another; if nobody knows {0}, \"chordfs revoke {0}\"",
                     last.name(), ago(last.since(), now)));
   }
+  if (invite->withdrawn()) return refusal(Errc::not_permitted, "this token was withdrawn: ask for another");
   if (invite->ends() <= now)
     return refusal(Errc::not_permitted, fmt::format("this token ended {}: ask for another", ago(invite->ends(), now)));
   wire::Member member;
@@ -149,6 +150,17 @@ wire::Answer enrol(MutableRecords& records, std::int64_t now, const wire::Enrolm
   invite->add_used_by(asked.key());
   records.put(invite_key(asked.hash()), serialize(*invite));
   return answer;
+}
+
+wire::Answer withdraw(MutableRecords& records, std::int64_t now, const std::string& by, const std::string& hash) {
+  auto invite = load<wire::Invite>(records, invite_key(hash));
+  if (!invite) return refusal(Errc::not_found, "the ring has no such token: see \"chordfs keys\"");
+  if (invite->withdrawn()) return {};
+  invite->set_withdrawn(true);
+  invite->set_ends(std::min(invite->ends(), now));
+  records.put(invite_key(hash), serialize(*invite));
+  note_event(records, now, by, "withdrew a token of " + invite->invited_by());
+  return {};
 }
 
 wire::Answer revoke(MutableRecords& records, std::int64_t now, const std::string& by, const std::string& name) {
@@ -186,6 +198,9 @@ wire::Answer change_keys(const OwnArc& own_arc, MutableRecords& records, std::in
     case wire::KeyChange::kEvent:
       note_event(records, now, change.by(), change.event());
       return {};
+    case wire::KeyChange::kWithdraw:
+      if (!supports(level_of(records), feature::kTokenWithdrawal)) break;
+      return withdraw(records, now, change.by(), change.withdraw());
     case wire::KeyChange::KIND_NOT_SET:
       break;
   }
@@ -198,7 +213,8 @@ wire::QueryAnswer list_members(const Records& records, const wire::ListMembers& 
     const auto invites = keys_with_prefix(invite_key(""));
     records.scan(invites.from, invites.to, [&](std::string_view, std::string_view value) {
       CHECK(answer.add_invites()->ParseFromArray(value.data(), static_cast<int>(value.size())));
-      if (answer.invites().rbegin()->uses() == 0) answer.mutable_invites()->RemoveLast();
+      if (const auto& last = *answer.invites().rbegin(); last.uses() == 0 || last.withdrawn())
+        answer.mutable_invites()->RemoveLast();
       return true;
     });
   }

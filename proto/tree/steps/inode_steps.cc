@@ -68,6 +68,7 @@ Outcome StepRunner::create_inode(const wire::CreateInode& step) {
   if (supports(state_.level(), feature::kAccounting)) clear_books(inode);
   if (state_.keeps_books()) inode.set_born_after(state_.last_cut());
   if (supports(state_.level(), feature::kRemovalOrigin)) attr->set_born(state_.next_moment());
+  if (supports(state_.level(), feature::kUnnamedFiles)) inode.set_linkable(given.linkable() && attr->nlink() == 0);
   if (supports(state_.level(), feature::kPreallocation)) {
     attr->clear_preallocated();
     attr->clear_unwritten();
@@ -118,12 +119,16 @@ Outcome StepRunner::link_inode(const wire::LinkInode& step) {
     if (kept->kept_names() > 0) kept->set_kept_names(kept->kept_names() - 1);
     if (kept->attr().nlink() == 0) return revive(step);
   }
-  TRY_VOID(check_named(step.ino()));
+  const auto* found = supports(state_.level(), feature::kUnnamedFiles) ? state_.bare_inode(step.ino()) : nullptr;
+  const bool is_first_name = found != nullptr && found->linkable();
+  TRY_VOID(is_first_name ? check_unlocked(step.ino()) : check_named(step.ino()));
   auto& inode = *state_.bare_inode(step.ino());
   auto* attr = inode.mutable_attr();
   if (attr->type() == wire::FILE_DIRECTORY) return refusal(Errc::not_permitted, "a second name for a directory");
   TRY_VOID(check_flags(step.ino(), kFlagsSticking));
   if (attr->nlink() >= kLinksMax) return refusal(Errc::too_many_links, "65000 names");
+  if (is_first_name) inode.clear_linkable();
+  if (is_first_name && Cuts::of(state_.records(), step.ino()).empty()) state_.erase_orphan(step.ino());
   attr->set_nlink(attr->nlink() + 1);
   add_name(state_, inode, step.place());
   state_.changed(inode, state_.now());

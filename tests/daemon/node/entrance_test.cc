@@ -50,7 +50,11 @@ TEST(Entrance, WhereARingWasServedNoOtherIsFounded) {
   EXPECT_THAT(alone, AllOf(HasSubstr("ring fd5045a9 was served from /data"), HasSubstr("is its disk mounted?"),
                            HasSubstr("`chordfs-node 6000 --new-ring`"), Not(HasSubstr("lives on"))));
   const Answers others{.earlier = {silent(kPeer), says(kThird, kOurs)}};
-  EXPECT_THAT(refusal(way_in(founding(), served(), others)), HasSubstr("`chordfs-node 6000 127.0.0.1:6002`"));
+  EXPECT_THAT(refusal(way_in(founding(), served(), others)), HasSubstr("`chordfs-node 6000 --peer 127.0.0.1:6002`"));
+  auto service = founding();
+  service.service_file = "/etc/chordfs/node.toml";
+  EXPECT_THAT(refusal(way_in(service, served(), others)),
+              HasSubstr("set `peer = \"127.0.0.1:6002\"` in /etc/chordfs/node.toml and type `systemctl restart"));
   auto unmounted = served();
   unmounted.not_mounted = "/srv/disk";
   EXPECT_THAT(refusal(way_in(founding(), unmounted, {})), HasSubstr("its disk is not mounted at /srv/disk"));

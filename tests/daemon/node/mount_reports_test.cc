@@ -20,6 +20,23 @@ wire::NodeWork shown(const MountReports& reports, Time now = kNow) {
   return work;
 }
 
+TEST(MountReports, HistoryHasWhatWasAddedInEachOfTheLastMinutes) {
+  constexpr std::int64_t kMinute = 60'000'000'000;
+  MountReports reports;
+  auto work = work_of("m", {"read"});
+  for (std::int64_t report = 0; report < 200; ++report) {
+    work.mutable_calls(0)->set_count(1000 + (10 * report));
+    work.set_bytes_read(7 * report);
+    reports.take(1, work, kNow, report * kMinute / 2);
+  }
+  reports.take(1, work_of("m"), kNow, 100 * kMinute);  // The worker was restarted.
+  const auto history = shown(reports).history();
+  ASSERT_EQ(history.size(), kMinutesKept);
+  EXPECT_EQ(history.rbegin()->number(), 99);
+  EXPECT_EQ(history.rbegin()->calls(), 20U);
+  EXPECT_EQ(history.rbegin()->bytes_read(), 14U);
+}
+
 TEST(MountReports, ShowTheLastOfEachMountWhileItLives) {
   MountReports reports;
   reports.take(1, work_of("old"), kNow - 3s);

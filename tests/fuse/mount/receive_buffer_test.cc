@@ -34,7 +34,7 @@ TEST_F(Buffers, AreKeptUpToALimit) {
 TEST_F(Buffers, SmallWriteIsCopied) {
   std::string text(kTakeOverBytesMin - 1, 'x');
   fuse_bufvec vector{.count = 1, .buf = {{.size = text.size(), .mem = text.data()}}};
-  auto bytes = ReceiveBuffer(memos).written(vector);
+  auto bytes = ReceiveBuffer(memos, Subtree(kRootIno)).written(vector);
   EXPECT_EQ(bytes.view(), text);
   EXPECT_NE(bytes.data(), text.data());
 }

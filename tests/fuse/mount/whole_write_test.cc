@@ -21,3 +21,12 @@ TEST(WholeWrite, OrItIsNotKnown) {
 
 }  // namespace
 }  // namespace chordfs::mount
+
+// A write that begins at the last byte of a page has the rest of the request's pages for its other bytes.
+TEST(WholeWrite, FitsIntoOneRequestWithPagesOfEverySize) {
+  for (const std::size_t page : {4096, 16384, 65536}) {
+    const auto pages_of_request = (std::size_t{1} << 20U) / page;
+    const auto pages_touched = ((page - 1) + chordfs::mount::whole_bytes_max(page) + (page - 1)) / page;
+    EXPECT_EQ(pages_touched, pages_of_request) << page;
+  }
+}

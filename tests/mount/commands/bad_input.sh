@@ -42,20 +42,20 @@ for port in 0 65536 -5 99999999999999999999; do node_refuses 2 "port $port" '1 t
 node_refuses 2 "port abc" "'abc' is not a number" "$no_data" abc
 node_refuses 2 "no port" 'port|see chordfs-node --help' "$no_data"
 port=$(free_port)
-for other in 0 65536 abc localhost:0 :6000; do node_refuses 2 "peer $other" 'PORT or HOST:PORT' "$no_data" "$port" "$other"; done
+for other in 0 65536 a:bc localhost:0 :6000; do node_refuses 2 "peer $other" 'PORT or HOST:PORT' "$no_data" "$port" "$other"; done
 node_refuses 2 "itself as peer" 'cannot join through itself' "$no_data" "$port" "$port"
 node_refuses 2 "an option that does not exist" 'chordfs-node --help' "$no_data" "$port" --fast
 for n in 0 8 -1; do node_refuses 2 "--replicas $n" '--replicas: from 1 to 7, and odd' "$no_data" "$port" --replicas "$n"; done
 for n in 2 4 6; do node_refuses 2 "--replicas $n" "--replicas $n: an odd number" "$no_data" "$port" --replicas "$n"; done
 node_refuses 2 "--replicas many" 'replicas' "$no_data" "$port" --replicas many
 node_refuses 2 "a zone of 65 bytes" '--zone: up to 64' "$no_data" "$port" --zone "$(printf 'z%.0s' {1..65})"
-node_refuses 2 "a zone with a line break" '--zone: up to 64 printable' "$no_data" "$port" --zone $'rack\n1'
+node_refuses 2 "a zone with a line break" '--zone: up to 64 bytes of printable' "$no_data" "$port" --zone $'rack\n1'
 for n in 0 -5 999999999999; do
   node_refuses 2 "--evict-after $n" '--evict-after: seconds, from 1' "$no_data" "$port" --evict-after "$n"
 done
 node_refuses 2 "--sweep-every 0" '--sweep-every: seconds, from 1' "$no_data" "$port" --sweep-every 0
 node_refuses 2 "--evict-after soon" 'evict-after' "$no_data" "$port" --evict-after soon
-for other in 0 65536 abc; do mount_refuses 2 "mount by $other" 'PORT or HOST:PORT' "$work/mnt" "$other"; done
+for other in 0 65536 a:bc; do mount_refuses 2 "mount by $other" 'PORT or HOST:PORT' "$work/mnt" "$other"; done
 [ ! -e "$no_data" ] || fail "a wrong command line made a data directory"
 # Help says the codes.
 for program in "$node_program" "$mount_program"; do "$program" --help | grep -q 'Exit codes' || fail "$program --help: no exit codes"; done

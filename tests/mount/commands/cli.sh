@@ -88,7 +88,7 @@ ends_with 1 "$work/absent" put "$work/absent" /x
 ends_with 1 '/a' mkdir /a
 ends_with 1 '/a/large' ls /a/large/below
 ends_with 3 'no node answered' ring --via "$(free_port)"
-ends_with 2 'abc' ring --via abc
+ends_with 2 'a:bc' ring --via a:bc
 ends_with 2 '0' leave 0
 code=0
 chordfs frobnicate >/dev/null 2>&1 || code=$?

@@ -35,6 +35,17 @@ def read(path):
     os.close(file)
 
 
+def refused(path):
+    file = os.open(path, os.O_WRONLY)
+    try:
+        os.write(file, bytes(4096))
+    except OSError as error:
+        assert error.errno == errno.EDQUOT
+    else:
+        raise AssertionError("the write was not refused")
+    os.close(file)
+
+
 def look(path):
     """What `ls -l` asks of each file, but for the label, after which it asks once."""
     os.lstat(path)
@@ -48,7 +59,7 @@ def call(calls, text):
     os.chdir(os.environ["top"])
     code = compile(text, "call", "exec")
     for i in range(int(calls)):
-        exec(code, {"os": os, "subprocess": subprocess, "look": look, "read": read, "write": write, "i": i})
+        exec(code, {"os": os, "subprocess": subprocess, "look": look, "read": read, "refused": refused, "write": write, "i": i})
 
 
 class Counted:

@@ -84,6 +84,15 @@ mapfile -t folders < <(seq -f "$top/above/tree/%g" 0 $((calls / 10 - 1)))
 mkdir -p "${folders[@]}"
 for folder in "${folders[@]}"; do touch "$folder"/{0..9}; done
 remount_ring m a b c
+# Below a quota, statfs(2) and a refused write each ask one arc for the directory's sum.
+mkdir "$top/limited"
+chordfs quota set "$top/limited" --size 4K >/dev/null
+head -c 4096 /dev/zero >"$top/limited/full"
+touch "$top/limited/more"
+python3 "$here/commands/counts.py" call 1 'refused("limited/more"); os.statvfs("limited")'
+budget "statfs below a quota" 2.1 1.3 0.1 12 'os.statvfs("limited")'
+budget "refused write" 7.1 1.5 0.1 14 'refused("limited/more")'
+
 # Each directory costs a listing and an entry. The path leads through "tree", which changes all the while.
 # This comes last, because the nodes write more entries for these files ten seconds later.
 budget "rm -rf, a file" 4 0.25+1 0.3+1 3+8 "i or subprocess.check_call(['rm', '-rf', *(f'$top/above/tree/{d}' for d in range($calls // 10))])"

@@ -57,7 +57,7 @@ wait_until "the process ends after umount" 60 no_mount_process
 step "umount ended its process"
 
 must_fail "-o wait=soon" "$bin/chordfs-mount" "$(at two)" --via "$(peer a)" -o wait=soon
-grep -q 'needs a number of seconds' "$work/log/must_fail.out" || fail "$(cat "$work/log/must_fail.out")"
+grep -q 'needs a time' "$work/log/must_fail.out" || fail "$(cat "$work/log/must_fail.out")"
 for end in 'timeout 60:1' 'timeout --preserve-status -k 60 3:600'; do
   code=0
   CHORDFS_TEST=$work ${end%:*} "$bin/chordfs-mount" "$(at two)" -f --via "$(free_port)" -o "wait=${end#*:}" 2>/dev/null || code=$?

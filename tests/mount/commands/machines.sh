@@ -24,9 +24,8 @@ new_machine() {
 add_machine() {
   local invitation
   new_machine "$1"
-  read -ra invitation <<<"$(on 1 chordfs invite node 2>"$work/log/invite")"
-  [ ${#invitation[@]} -eq 4 ] || fail "chordfs invite node: $(cat "$work/log/invite")"
-  must "$1" chordfs setup "${invitation[@]:2}"
+  invitation=$(on 1 chordfs invite node 2>&1 | grep '^chordfs setup ') || fail "chordfs invite node prints no setup line"
+  must "$1" sh -c "$invitation"
 }
 node_of() { on "$1" systemctl show --value -p MainPID chordfs-node; }
 any_may_be_lost() { wait_until "all copies are there" 300 says 'you can lose any 1 node' 1 chordfs status --wait; }
@@ -41,6 +40,8 @@ grep -q 'runs on with the old program' "$work/log/out" || fail "the upgrade says
 add_machine 2
 add_machine 3
 any_may_be_lost
+must 2 chordfs setup
+says '"invites":\[\]' 1 chordfs keys --json || fail "setup has left a token open"
 step "three machines, with three commands each; an upgrade leaves a node alone that would be missed"
 
 echo "$(address 1):6000,$(address 2):6000 /mnt fuse.chordfs _netdev,nofail,wait=600,x-systemd.mount-timeout=0 0 0" >"$work/machines/1/root/etc/fstab"
@@ -64,10 +65,17 @@ must 1 cmp /usr/bin/chordfs /mnt/kept/chordfs
 step "mounts go before the node at shutdown, and wait for the ring at boot"
 
 before=$(node_of 1)
+must 1 sh -ec 'echo "PRUNEFS=\"nfs\"" >/etc/updatedb.conf; mkdir /mnt/volumes /var/lib/chordfs-volumes'
+echo "$(address 1),$(address 2):/volumes /var/lib/chordfs-volumes chordfs _netdev,nofail 0 0" >>"$work/machines/1/root/etc/fstab"
+must 1 sh -ec 'systemctl daemon-reload; systemctl enable --now chordfs-volume-plugin; test -S /run/docker/plugins/chordfs.sock'
+plugin=$(on 1 systemctl show --value -p MainPID chordfs-volume-plugin)
 must 1 sh -ec 'exec 3>/mnt/kept/open; printf "before " >&3; dpkg -i /root/chordfs.deb; echo after >&3'
 [ "$(node_of 1)" != "$before" ] || fail "an upgrade has not restarted the node: $(cat "$work/log/out")"
 says '^before after$' 1 cat /mnt/kept/open || fail "a file that was open during the upgrade"
-must 1 test "/proc/$(on 1 pgrep -x chordfs-keeper)/exe" -ef /usr/bin/chordfs-mount
+for keeper in $(on 1 pgrep -x chordfs-keeper); do must 1 test "/proc/$keeper/exe" -ef /usr/bin/chordfs-mount; done
+must 1 systemctl is-active chordfs-volume-plugin
+[ "$(on 1 systemctl show --value -p MainPID chordfs-volume-plugin)" != "$plugin" ] || fail "an upgrade has not restarted the plugin"
+says '^PRUNEFS="fuse.chordfs nfs"$' 1 cat /etc/updatedb.conf || fail "updatedb would walk the mounts"
 any_may_be_lost
 must 2 systemctl kill -s KILL chordfs-node
 wait_until "systemd starts a killed node again" 120 says 'NRestarts=1' 2 systemctl show -p NRestarts chordfs-node
@@ -114,6 +122,9 @@ wait_until "status says what is left to do" 60 says "chordfs forget $(address 3)
 must 1 chordfs forget "$(address 3):6000"
 must 4 sh -c "mount -t fuse.chordfs $(address 4):6000 /mnt && cmp /usr/bin/chordfs /mnt/kept/chordfs && umount /mnt"
 step "a lost machine is replaced"
+lost=$(on 1 chordfs keys --json | field 'j["members"][5]["name"].split("@")[-1]')
+must 1 chordfs revoke "$lost"
+is "the keys of a machine" "$(grep -c 'is no member any more' "$work/log/out")" 2
 
 must 4 dpkg --purge chordfs
 must_fail "a node after the package was purged" on 4 pgrep -x chordfs-node

@@ -167,7 +167,7 @@ refused 2 "'frobnicate' is no mount option" "${command[@]}" ro,frobnicate
 refused 2 "'frob=1' is no mount option" "${command[@]}" frob=1,ro
 refused 2 "'fsname' needs a value" "${command[@]}" fsname
 refused 2 "'ro' takes no value" "${command[@]}" ro=yes
-refused 2 "'user_xattr' is no mount option" "${command[@]}" user_xattr
+refused 2 "'nouser_xattr' is no mount option" "${command[@]}" nouser_xattr
 step "options that are not known, or not so, are refused in one line"
 
 if [ "$(id -u)" -eq 0 ]; then

@@ -49,7 +49,7 @@ refused() {  # refused PATTERN: with this file.
 }
 refused wrong.toml
 printf 'port = 6000\nreplica = 5\n' >"$work/wrong.toml"
-refused 'wrong.toml: replica is no option'
+refused 'wrong.toml:2: replica is no option'
 printf 'port = "many"\n' >"$work/wrong.toml"
 refused many
 
@@ -72,6 +72,8 @@ diff "$work/installed" - <<'END' || fail "other files are installed"
 ./bin/chordfs-node
 ./etc/chordfs/node.toml
 ./lib/systemd/system/chordfs-node.service
+./lib/systemd/system/chordfs-volume-plugin.service
+./sbin/mount.chordfs
 ./sbin/mount.fuse.chordfs
 ./sbin/umount.fuse.chordfs
 ./share/bash-completion/completions/chordfs

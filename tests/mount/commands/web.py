@@ -7,6 +7,7 @@
     web.py odd PORT                odd requests are refused, and at once
     web.py slow PORT               many slow clients, and one that gets its answer at once
 """
+import html
 import json
 import os
 import re
@@ -118,10 +119,12 @@ def page(port, path):
              "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", *(["--no-sandbox"] if os.geteuid() == 0 else []),
              "--virtual-time-budget=1000", "--dump-dom", f"http://127.0.0.1:{port}/"],
             capture_output=True, encoding="utf-8", check=True, timeout=time_limit(120)).stdout
-    text = " ".join(re.sub(r"<(script|style)>.*?</\1>|<[^>]*>", " ", shown, flags=re.S).split())
+    text = html.unescape(" ".join(re.sub(r"<(script|style)>.*?</\1>|<[^>]*>", " ", shown, flags=re.S).split()))
+    assert "<rect" in shown and "<meter" in shown, "the page has no charts or no fill bars"
     states = [node["state"] for node in status["nodes"]]
     assert states.count("down") == 1, states
-    for words in ("1 node down; all files are there", f"{len(states)} nodes, {states.count('up')} up",
+    for words in ("1 node down; all files are there", "for files with 3 replicas", "written: up to", "/limited <b>",
+                  "of 1.0 GiB", status["nodes"][0]["host"], f"{len(states)} nodes, {states.count('up')} up",
                   "{arcs_all} of {arcs} arcs with all of {copies_wanted} copies".format(**status),
                   *("{endpoint} {state}".format(**node) for node in status["nodes"])):
         assert words in text, f"the page does not say: {words}"

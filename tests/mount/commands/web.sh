@@ -40,10 +40,12 @@ remount_ring m a b c
 cat "$(at m)/file" >/dev/null
 head -c 300000 /dev/zero >"$(at m)/file"
 wait_until "the mount's work is shown" 20 web mount "$(port_of a)" "$(port_of b)" "$(port_of c)" "$(at m)" 300000
+mkdir "$(at m)/limited <b>"
+chordfs quota set "$(at m)/limited <b>" --size 1G >/dev/null
 step "what the mount did"
 
 # Chromium is expensive to start, so it is only asked once the node counts as down.
-same_page() { ! whole a && grep -q '"state":"down"' "$work/log/status" && web page "$(port_of a)" "$work/log/status"; }
+same_page() { date >"$(at m)/file" && ! whole a && grep -q '"state":"down"' "$work/log/status" && web page "$(port_of a)" "$work/log/status"; }
 restart_node d
 leave_node d a
 wait_whole a

@@ -11,6 +11,7 @@ install_helpers() {
   mount -t tmpfs none "$sbin"
   find "$work/sbin" -mindepth 1 -maxdepth 1 -type l -exec cp -d -t "$sbin" {} + -o -exec ln -s -t "$sbin" {} +
   ln -sf "$bin/chordfs-mount" "$sbin/mount.fuse.chordfs"
+  ln -sf "$bin/chordfs-mount" "$sbin/mount.chordfs"
   ln -sf "$bin/chordfs-mount" "$sbin/umount.fuse.chordfs"
 }
 

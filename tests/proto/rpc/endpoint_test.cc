@@ -31,6 +31,18 @@ TEST(Endpoint, HostAndPort) {
   EXPECT_EQ(parsed("a_b-c:65535"), (Endpoint{"a_b-c", 65535}));
 }
 
+TEST(Endpoint, HostAloneHasTheUsualPort) {
+  EXPECT_EQ(parsed(" node7\r\n"), (Endpoint{"node7", 6000}));
+  EXPECT_EQ(parsed("10.0.0.7"), (Endpoint{"10.0.0.7", 6000}));
+  for (const auto* text : {"[2001:db8::7]", "2001:db8::7"}) EXPECT_EQ(parsed(text), (Endpoint{"2001:db8::7", 6000}));
+}
+
+TEST(Endpoint, ListenAddressHasNoPortOfItsOwn) {
+  EXPECT_EQ(parse_listen_address("fd00::1:8", 7000).value(), (Endpoint{"fd00::1:8", 7000}));
+  EXPECT_EQ(parse_listen_address("10.0.0.8:7000", 7000).value(), (Endpoint{"10.0.0.8", 7000}));
+  EXPECT_FALSE(parse_listen_address("10.0.0.8:7001", 7000));
+}
+
 TEST(Endpoint, BracketsHoldAnIpv6Address) {
   EXPECT_EQ(parsed("[::1]:6000"), (Endpoint{"::1", 6000}));
 }
@@ -38,8 +50,7 @@ TEST(Endpoint, BracketsHoldAnIpv6Address) {
 TEST(Endpoint, Ipv6AddressWithoutBracketsIsTakenWithAPort) {
   EXPECT_EQ(parsed("::1:6000"), (Endpoint{"::1", 6000}));
   EXPECT_EQ(parsed("2001:db8::7:6000"), (Endpoint{"2001:db8::7", 6000}));
-  for (auto* text : {"2001:db8::7", "h:p:6000", "1:2:3"})
-    EXPECT_THAT(refusal(text), HasSubstr("[ADDRESS]:PORT")) << text;
+  for (auto* text : {"h:p:6000", "1:2:3"}) EXPECT_THAT(refusal(text), HasSubstr("[ADDRESS]:PORT")) << text;
 }
 
 TEST(Endpoint, WhatIsPrintedCanBeTyped) {
@@ -59,14 +70,13 @@ TEST(Endpoint, PortOutsideItsRangeIsRefused) {
 }
 
 TEST(Endpoint, PortThatIsNoNumberIsRefused) {
-  for (auto* text : {"port", "h:port", "6001x", "-1", "+1", " 6001", "h:6001 "})
-    EXPECT_THAT(refusal(text), HasSubstr("not a number")) << text;
+  for (auto* text : {"h:port", "6001x", "-1", "+1"}) EXPECT_THAT(refusal(text), HasSubstr("not a number")) << text;
 }
 
 TEST(Endpoint, MissingPartsAreNamed) {
   EXPECT_THAT(refusal(""), HasSubstr("port is missing"));
   EXPECT_THAT(refusal("h:"), HasSubstr("port is missing"));
-  EXPECT_THAT(refusal("[::1]"), HasSubstr("port is missing"));
+  EXPECT_THAT(refusal("[::1]6000"), HasSubstr("port is missing"));
   EXPECT_THAT(refusal(":6001"), HasSubstr("host is missing"));
   EXPECT_THAT(refusal("[]:6001"), HasSubstr("host is missing"));
   EXPECT_THAT(refusal("[::1:6001"), HasSubstr("']' is missing"));

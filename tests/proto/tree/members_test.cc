@@ -92,6 +92,24 @@ TEST_F(Members, TokenEndsByTheLogsTime) {
   EXPECT_EQ(error_of(enrol('t', 'a', "db2", 59)), Errc::ok);
 }
 
+TEST_F(Members, WithdrawnTokenAdmitsNobodyWhateverTheClock) {
+  ASSERT_EQ(error_of(invite('t', Role::rw)), Errc::ok);
+  wire::KeyChange withdrawal;
+  withdrawal.set_withdraw(hash('t'));
+  ASSERT_EQ(error_of(change(withdrawal, 100)), Errc::ok);
+  EXPECT_EQ(members().invites_size(), 0);
+  EXPECT_THAT(enrol('t', 'a', "db2", 50).context(), HasSubstr("withdrawn"));
+  withdrawal.set_withdraw(hash('u'));
+  EXPECT_EQ(error_of(change(withdrawal)), Errc::not_found);
+}
+
+TEST_F(Members, ArcOfLevelSixRefusesAWithdrawalAsItsRelease) {
+  World older(1, feature::kMemberKeys.first_level);
+  wire::Operation operation;
+  operation.mutable_keys()->set_withdraw(hash('t'));
+  EXPECT_EQ(error_of(older.apply(0, operation)), Errc::bad_message);
+}
+
 TEST_F(Members, UnknownTokenIsRefused) {
   EXPECT_EQ(error_of(enrol('x', 'a', "db2")), Errc::not_permitted);
   EXPECT_EQ(members().members_size(), 0);

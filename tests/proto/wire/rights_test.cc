@@ -92,6 +92,7 @@ const std::map<std::string, Role> kTable = {
     {"operation/keys/invite", Role::admin},
     {"operation/keys/enrol", Role::node},
     {"operation/keys/revoke", Role::admin},
+    {"operation/keys/withdraw", Role::admin},
     {"operation/keys/event", Role::node},
     // Read at one point of an arc's log.
     {"query/lookup", Role::ro},

@@ -22,7 +22,7 @@ TEST(CommandLine, EverySubcommandHasItsHelp) {
   Program program;
   add_all(program);
   const auto all = program.command_line.subcommands();
-  EXPECT_EQ(all.size(), 35U);
+  EXPECT_EQ(all.size(), 36U);
   for (const auto& name : all) {
     auto help = program.command_line.help_of(name);
     EXPECT_THAT(help, HasSubstr("Exit codes: 0 done; 1 failed")) << name;
@@ -51,8 +51,8 @@ TEST(CommandLine, WrongOnesAreRefused) {
   testing::internal::CaptureStderr();
   EXPECT_EQ(parse({}), kWrongUsage);
   EXPECT_EQ(parse({"dance"}), kWrongUsage);
-  EXPECT_EQ(parse({"fingers", "banana"}), kWrongUsage);
-  EXPECT_EQ(parse({"can-stop", "banana"}), kWrongUsage);
+  EXPECT_EQ(parse({"fingers", "ba/nana"}), kWrongUsage);
+  EXPECT_EQ(parse({"can-stop", "ba/nana"}), kWrongUsage);
   EXPECT_EQ(parse({"get", "/a", "--resume", "-r"}), kWrongUsage);
   EXPECT_EQ(parse({"put", "a", "/b", "--limit", "fast"}), kWrongUsage);
   EXPECT_EQ(parse({"watch", "--count", "-1"}), kWrongUsage);

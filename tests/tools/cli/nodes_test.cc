@@ -132,7 +132,8 @@ TEST(Nodes, NamesOfNodes) {
   EXPECT_EQ(wrong_node("6000"), "");
   EXPECT_EQ(wrong_node("host:6000"), "");
   EXPECT_EQ(wrong_node("1f2e3d4c"), "");
-  EXPECT_THAT(wrong_node("banana"), HasSubstr("banana"));
+  EXPECT_EQ(wrong_node("host"), "");
+  EXPECT_THAT(wrong_node("host:banana"), HasSubstr("banana"));
   EXPECT_THAT(wrong_node("1f"), HasSubstr("1f"));
 }
 

@@ -2,12 +2,15 @@
 
 #include <cstdio>
 
+#include "proto/base/text/words.h"
 #include "proto/client/introductions.h"
 #include "proto/keys/membership.h"
 #include "proto/keys/token.h"
+#include "proto/tree/admin/members.h"
 #include "tools/cli/access/members.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/output/text.h"
+#include "tools/cli/output/times.h"
 
 namespace chordfs::cli {
 
@@ -16,7 +19,7 @@ struct Invitation {
   std::string whom;
   bool read_only = false;
   std::uint32_t uses = 1;
-  std::uint64_t milliseconds = 86'400'000;
+  std::uint32_t seconds = 86'400;
 
   Role role() const {
     if (whom == "node") return Role::node;
@@ -25,17 +28,11 @@ struct Invitation {
   }
 };
 
-/// "24 h", "90 min"
-std::string span(std::uint32_t seconds) {
-  if (seconds % 3600 == 0) return fmt::format("{} h", seconds / 3600);
-  return seconds % 60 == 0 ? fmt::format("{} min", seconds / 60) : fmt::format("{} s", seconds);
-}
-
 awaitable<Result<int>> invite(RingClient& client, Invitation invitation, bool as_json) {
   Keyring keyring(Keyring::usual_directory());
   CO_TRY(const auto key, keyring.find(client.ring()));
   const auto token = Token::make(key->ring);
-  const auto seconds = static_cast<std::uint32_t>(invitation.milliseconds / 1000);
+  const auto seconds = invitation.seconds;
   wire::Operation operation;
   auto& asked = *operation.mutable_keys()->mutable_invite();
   asked.set_hash(sha256(token.secret()));
@@ -44,9 +41,11 @@ awaitable<Result<int>> invite(RingClient& client, Invitation invitation, bool as
   asked.set_seconds(seconds);
   CO_TRY_VOID(co_await change_members(client, std::move(operation)));
   CO_TRY(const auto peer, co_await way_in(client));
-  const auto command = fmt::format("chordfs join {} {}", peer.text(), token.text());
+  const auto command = fmt::format("chordfs join {} {}", shell_word(peer.text()), token.text());
+  const auto setup = fmt::format("chordfs setup {} {}", shell_word(peer.text()), token.text());
   if (as_json) {
     print_json({{"command", command},
+                {"setup", invitation.whom == "node" ? boost::json::value(setup) : nullptr},
                 {"peer", peer.text()},
                 {"token", token.text()},
                 {"role", std::string(name_of(invitation.role()))},
@@ -57,10 +56,14 @@ awaitable<Result<int>> invite(RingClient& client, Invitation invitation, bool as
   fmt::print("{}\n", command);
   std::fflush(stdout);
   fmt::print(stderr, "(to be run {}, within {}, as the user who will run {})\n",
-             invitation.uses == 1 ? "once" : fmt::format("{} times", invitation.uses), span(seconds),
+             invitation.uses == 1 ? "once" : fmt::format("{} times", invitation.uses),
+             span_text(std::chrono::seconds(seconds)),
              invitation.whom == "node"    ? "chordfs-node"
              : invitation.whom == "admin" ? "chordfs"
                                           : "chordfs-mount");
+  // Scripts run what standard output has, so that stays one line.
+  if (invitation.whom == "node")
+    fmt::print(stderr, "Or, to run the node as a service of the package, as root on the new machine:\n{}\n", setup);
   co_return kDone;
 }
 }  // namespace
@@ -72,7 +75,7 @@ void add_invite(Program& program) {
           {.name = "invite",
            .what = "Creates a token that admits another user or machine, and prints the command for it",
            .example = "chordfs invite node",
-           .json = "one object: command, peer, token, role (ro, rw, admin, node), uses, seconds"},
+           .json = "one object: command, setup (for a node), peer, token, role (ro, rw, admin, node), uses, seconds"},
           [invitation](const Shared& shared) {
             if (invitation->read_only && invitation->whom != "mount") {
               fmt::print(stderr, "chordfs invite: --read-only is for mounts\n");
@@ -87,9 +90,13 @@ void add_invite(Program& program) {
       .one_of({"mount", "admin", "node"});
   sub.flag("--read-only", invitation->read_only, "The mount only reads");
   sub.option("--uses", invitation->uses, "For so many users or machines (default: 1)").between(1, 10000);
-  sub.option("--for", invitation->milliseconds, "How long the token counts: 30min, 24h, 7d (default: 24h)")
+  sub.option("--for", invitation->seconds, "How long the token counts: 30min, 24h, 7d (default: 24h)")
       .value_name("TIME")
-      .in_milliseconds(1000, std::uint64_t{366} * 86'400'000);
+      .in_seconds(BareNumber::refused)
+      .check([](const std::string& seconds) {
+        return seconds == "0" || std::stoull(seconds) > tree::kInviteSecondsMax ? "a token counts for 1 s to 366 days"
+                                                                                : "";
+      });
 }
 
 }  // namespace chordfs::cli

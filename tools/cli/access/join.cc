@@ -11,6 +11,7 @@
 #include "proto/rpc/endpoint.h"
 #include "proto/rpc/os/asio_runtime.h"
 #include "proto/rpc/tcp/tcp_transport.h"
+#include "tools/cli/frame/known_nodes.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/output/text.h"
 
@@ -72,6 +73,18 @@ awaitable<Result<MemberKey>> enrol(Transport& transport, std::vector<Endpoint> p
   co_return last;
 }
 
+/// Returns the peers and the further nodes that these name.
+awaitable<std::vector<Endpoint>> nodes_behind(Runtime& runtime, Keyring& keyring, std::vector<Endpoint> peers) {
+  Guard guard(runtime, keyring);
+  TcpTransport transport(runtime, "chordfs " CHORDFS_VERSION, &guard);
+  RingClient client(runtime, transport, peers);
+  std::ignore = co_await client.connect();
+  peers = client.peers();
+  co_await client.stop();
+  co_await transport.stop();
+  co_return peers;
+}
+
 void say(const MemberKey& key, bool is_new, bool as_json) {
   const auto& says = key.says;
   if (as_json)
@@ -98,10 +111,11 @@ awaitable<Result<int>> join(Runtime& runtime, Keyring& keyring, std::vector<Endp
   Guard guard(runtime, keyring);
   guard.trust(token);
   TcpTransport transport(runtime, "chordfs " CHORDFS_VERSION, &guard);
-  const auto key = co_await enrol(transport, std::move(peers), std::move(token));
+  const auto key = co_await enrol(transport, peers, std::move(token));
   co_await transport.stop();
   if (!key) co_return key.error();
   CO_TRY_VOID(keyring.keep(*key));
+  remember_nodes(keyring, key->says.ring, co_await nodes_behind(runtime, keyring, std::move(peers)));
   say(*key, true, as_json);
   co_return kDone;
 }

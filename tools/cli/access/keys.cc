@@ -36,7 +36,8 @@ awaitable<Result<int>> show_members(RingClient& client, bool as_json) {
     json::array members, invites;
     for (const auto& member : all.members) members.push_back(to_json(member));
     for (const auto& invite : all.invites)
-      invites.push_back({{"role", role_name(invite.role())},
+      invites.push_back({{"id", id_of(invite)},
+                         {"role", role_name(invite.role())},
                          {"uses", invite.uses()},
                          {"ends", invite.ends() / 1'000'000'000},
                          {"invited_by", utf8(invite.invited_by())}});
@@ -50,8 +51,9 @@ awaitable<Result<int>> show_members(RingClient& client, bool as_json) {
         member.invited_by().empty() ? "-" : printable(member.invited_by()),
         member.revoked() == 0 ? "" : fmt::format("{} by {}", date(member.revoked()), printable(member.revoked_by())));
   for (const auto& invite : all.invites)
-    fmt::print("with a token of {} {} more can join, with role {}, until {}\n", printable(invite.invited_by()),
-               invite.uses(), role_name(invite.role()), date(invite.ends()));
+    fmt::print(
+        "with a token of {} {} more can join, with role {}, until {}; to withdraw it: chordfs revoke --token {}\n",
+        printable(invite.invited_by()), invite.uses(), role_name(invite.role()), date(invite.ends()), id_of(invite));
   co_return kDone;
 }
 
@@ -74,16 +76,6 @@ awaitable<Result<int>> show_events(RingClient& client, bool as_json) {
   co_return kDone;
 }
 
-awaitable<Result<int>> revoke(RingClient& client, std::string name) {
-  Keyring keyring(Keyring::usual_directory());
-  if (const auto own = keyring.find(client.ring()); own && (*own)->says.name == name)
-    co_return Error{Errc::not_permitted, fmt::format("{} is your own key: revoke it from another machine", name)};
-  wire::Operation operation;
-  operation.mutable_keys()->set_revoke(name);
-  CO_TRY_VOID(co_await change_members(client, std::move(operation)));
-  fmt::print("{} is no member any more: within seconds all nodes refuse its key\n", printable(name));
-  co_return kDone;
-}
 }  // namespace
 
 void add_keys(Program& program) {
@@ -93,7 +85,7 @@ void add_keys(Program& program) {
           {.name = "keys",
            .what = "Lists the members of the ring, and the open tokens",
            .example = "chordfs keys --log",
-           .json = "one object: members[] (name, role, key, since, invited_by, revoked or null), invites[] (role, "
+           .json = "one object: members[] (name, role, key, since, invited_by, revoked or null), invites[] (id, role,  "
                    "uses, ends, invited_by);\nwith --log an array: at, by, what. Times are seconds since 1970"},
           [log](const Shared& shared) {
             return with_client(shared, [&](RingClient& client) {
@@ -101,19 +93,6 @@ void add_keys(Program& program) {
             });
           });
   sub.flag("--log", *log, "Who invited, joined, revoked, or sent a node away, and when");
-}
-
-void add_revoke(Program& program) {
-  auto name = std::make_shared<std::string>();
-  const auto sub = add(program,
-                       {.name = "revoke",
-                        .what = "Revokes a member's key, for its mounts, commands and nodes",
-                        .example = "chordfs revoke db2",
-                        .json = ""},
-                       [name](const Shared& shared) {
-                         return with_client(shared, [&](RingClient& client) { return revoke(client, *name); });
-                       });
-  sub.option("NAME", *name, "As `chordfs keys` shows it").required();
 }
 
 }  // namespace chordfs::cli

@@ -22,6 +22,11 @@ awaitable<Result<Members>> list_members(RingClient& client) {
   }
 }
 
+std::string id_of(const wire::Invite& invite) {
+  constexpr std::size_t kIdBytes = 4;
+  return hex(invite.hash().substr(0, kIdBytes));
+}
+
 awaitable<Result<Endpoint>> way_in(RingClient& client) {
   CO_TRY(const auto location, co_await client.locate(client.arcs().point(0)));
   co_return endpoint_of(location.owner);

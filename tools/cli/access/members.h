@@ -15,6 +15,8 @@ struct Members {
   std::vector<wire::Invite> invites;
 };
 awaitable<Result<Members>> list_members(RingClient& client);
+/// Returns the digits by which `keys` and `revoke --token` name a token.
+std::string id_of(const wire::Invite& invite);
 
 /// A node under the address at which others know it.
 awaitable<Result<Endpoint>> way_in(RingClient& client);

@@ -84,7 +84,7 @@ awaitable<Result<int>> answer(RingClient& client, StopAsked asked, bool as_json)
 int can_stop(StopAsked asked, Shared shared) {
   if (asked.nodes.empty() && asked.zone.empty() && asked.host.empty()) asked.nodes.push_back(node_of_machine());
   if (!asked.nodes.empty() && asked.nodes[0].empty()) return wrong_usage(shared, "NODE is required");
-  if (shared.via.empty() && !asked.nodes.empty() && parse_endpoint(asked.nodes[0])) shared.via = asked.nodes[0];
+  if (!asked.nodes.empty()) enter_by(asked.nodes[0], shared);
   return with_client(shared, [&](RingClient& client) { return answer(client, asked, shared.json); });
 }
 

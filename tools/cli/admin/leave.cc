@@ -65,7 +65,7 @@ void add_leave(Program& program) {
                         .json = ""},
                        [node, force](Shared shared) {
                          // The node itself is the surest way into its ring.
-                         if (shared.via.empty() && parse_endpoint(*node)) shared.via = *node;
+                         enter_by(*node, shared);
                          return with_client(shared, [&](RingClient& client) {
                            return leave(client, *node, *force ? Few::accepted : Few::refused);
                          });

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "fuse/fs/data/capacity.h"
+#include "proto/client/space.h"
 #include "proto/client/whole_ring.h"
 #include "proto/overview/health.h"
 #include "proto/wire/limits.h"
@@ -48,7 +48,7 @@ Result<void> check_replicas(const RingLook& look, const ReplicasAsked& asked) {
                  fmt::format("{0} copies need {0} nodes, and {1} answer: add nodes first", copies, disks.size())};
   stored /= look.health.wanted();
   stored -= std::min(stored, trash);
-  if (const auto fits = fs::what_fits(std::move(disks), copies); fits < stored)
+  if (const auto fits = what_fits(std::move(disks), copies); fits < stored)
     return Error{Errc::disk_full,
                  fmt::format("the ring holds {}, and has space for {} replicas of {}: add nodes or disks",
                              human(stored), copies, human(fits))};

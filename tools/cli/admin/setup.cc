@@ -2,11 +2,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-// Else Boost.Process needs Boost.Filesystem.
-#define BOOST_PROCESS_USE_STD_FS
-
 #include <boost/json/parse.hpp>
-#include <boost/process.hpp>
 #include <cstdio>
 #include <filesystem>
 #include <fstream>
@@ -18,12 +14,12 @@
 #include "proto/rpc/stream/reach.h"
 #include "tools/cli/frame/node_file.h"
 #include "tools/cli/frame/subcommand.h"
+#include "tools/cli/frame/subprocess.h"
 #include "tools/cli/output/text.h"
 
 namespace chordfs::cli {
 
 namespace {
-namespace process = boost::process;
 
 constexpr const char* kUnit = "chordfs-node";
 /// What the node's user runs: with its own keys, wherever root's are.
@@ -31,32 +27,10 @@ const std::vector<std::string> kAsNode = {"runuser", "-u", "chordfs-node", "--",
                                           "env",     "-u", "CHORDFS_KEYS", "HOME=/var/lib/chordfs-node"};
 
 struct Setup {
-  std::string peers, token, listen, data, file = kNodeFile;
+  std::string peers, token, listen, advertise, data, file = kNodeFile;
   std::uint16_t port = 0;  ///< 0: none was given.
   bool replace = false;
 };
-
-struct Ended {
-  int code = 0;
-  std::string output;
-};
-
-/// What it complains of, the person sees. `input`: secrets are not for the command line, which every user can read.
-Ended run_program(std::vector<std::string> command, const std::string& input = {}) {
-  const auto program = process::search_path(command.front());
-  if (program.empty()) return {kFailed, {}};
-  command.erase(command.begin());
-  process::opstream in;
-  process::ipstream out;
-  process::child child(program, process::args(command), process::std_in<in, process::std_out> out);
-  in << input << '\n' << std::flush;
-  in.pipe().close();
-  Ended ended;
-  ended.output.assign(std::istreambuf_iterator<char>(out), {});
-  child.wait();
-  ended.code = child.exit_code();
-  return ended;
-}
 
 Ended run_as_node(std::vector<std::string> command, const std::string& input = {}) {
   command.insert(command.begin(), kAsNode.begin(), kAsNode.end());
@@ -77,22 +51,25 @@ std::string own_address(const std::vector<Endpoint>& peers) {
 
 /// Keeps the port of the file unless one was given. Returns why the file must stay as it is; empty if it may change.
 std::string adopt_options(Setup& setup) {
-  constexpr std::uint16_t kPortDefault = 6000;
   std::ifstream in(setup.file, std::ios::binary);
-  auto options = parse_config(std::string(std::istreambuf_iterator<char>(in), {}));
-  const auto before = parse_endpoint(options["port"]);
+  const auto options = parse_config(std::string(std::istreambuf_iterator<char>(in), {}));
+  if (!options) return fmt::format("{}:{}", setup.file, options.error().context);
+  const auto before = parse_endpoint(options->value_of("port"));
+  // A node that is set up again, as after the replacement of its disk, keeps its addresses.
+  if (setup.listen.empty()) setup.listen = options->value_of("listen");
+  if (setup.advertise.empty()) setup.advertise = options->value_of("advertise");
   const auto port = before ? before->port : kPortDefault;
   if (setup.port == 0) setup.port = port;
 
   // The packaged file names no address, and setup always writes one.
   const auto directory = [](const std::string& path) { return (std::filesystem::path(path) / "").lexically_normal(); };
   const bool is_same =
-      setup.port == port && (setup.data.empty() || directory(setup.data) == directory(options["data"]));
-  if (is_same || setup.replace || options["listen"].empty()) return {};
+      setup.port == port && (setup.data.empty() || directory(setup.data) == directory(options->value_of("data")));
+  if (is_same || setup.replace || options->value_of("listen").empty()) return {};
   return fmt::format(
       "{} describes this machine's node already: port {}, data in {}. Another disk needs a chordfs-node of its "
       "own. To change this one instead, add --replace",
-      setup.file, port, printable(options["data"]));
+      setup.file, port, printable(options->value_of("data")));
 }
 
 /// Nothing: the file could not be written. True: it says something else than before.
@@ -102,7 +79,8 @@ std::optional<bool> write_options(const Setup& setup, const std::vector<Endpoint
   const auto quoted = [](const std::string& text) { return fmt::format("\"{}\"", text); };
   auto text = with_option(before, "port", std::to_string(setup.port));
   text = with_option(std::move(text), "listen", quoted(setup.listen));
-  if (!peers.empty()) text = with_option(std::move(text), "peer", quoted(peers.front().text()));
+  if (!peers.empty()) text = with_option(std::move(text), "peer", quoted(text_of(peers)));
+  if (!setup.advertise.empty()) text = with_option(std::move(text), "advertise", quoted(setup.advertise));
   if (!setup.data.empty()) text = with_option(std::move(text), "data", quoted(setup.data));
   if (text == before) return false;
   const auto beside = setup.file + ".new";
@@ -118,13 +96,16 @@ std::optional<bool> write_options(const Setup& setup, const std::vector<Endpoint
 /// Root of this machine can use the node's key anyway. With one of his own he need not pretend to be the node's user,
 /// be it to mount or to invite the next machine.
 void make_root_a_member(const std::string& node) {
-  const auto invited = run_as_node({"chordfs", "invite", "node", "--json", "--via", node});
+  if (run_program({"chordfs", "ring", "--via", node}, {}, Complaints::in_output).code == kDone) return;
+  const auto invited = run_as_node({"chordfs", "invite", "node", "--for", "10min", "--json", "--via", node});
   boost::system::error_code wrong;
-  const auto token = boost::json::parse(invited.output, wrong);
-  if (invited.code == kDone && !wrong &&
-      run_program({"chordfs", "join", node, "-"}, std::string(token.at("token").as_string())).code == kDone)
-    return;
-  fmt::print("root has no key of the ring yet: chordfs invite --help\n");
+  const auto answer = boost::json::parse(invited.output, wrong);
+  if (invited.code == kDone && !wrong) {
+    const std::string token(answer.at("token").as_string());
+    if (run_program({"chordfs", "join", node, "-", "--replace"}, token).code == kDone) return;
+    run_as_node({"chordfs", "revoke", "--token", "-", "--via", node}, token);
+  }
+  fmt::print("root has no key of the ring yet: run this command again\n");
 }
 
 int run(Setup setup) {
@@ -141,6 +122,13 @@ int run(Setup setup) {
     return complain(fmt::format("say with --listen at which address other machines reach this one: {}",
                                 fmt::join(own_addresses(), ", ")),
                     kWrongUsage);
+  const auto listens = parse_listen_address(setup.listen, setup.port);
+  if (!listens) return complain("--listen: " + listens.error().context, kWrongUsage);
+  const auto self = setup.advertise.empty() ? listens : parse_endpoint(setup.advertise, setup.port);
+  if (!self) return complain("--advertise: " + self.error().context, kWrongUsage);
+  setup.listen = listens->host;
+  if (!setup.advertise.empty()) setup.advertise = self->text();
+
   if (setup.token == "-") std::getline(std::cin, setup.token);
   if (!setup.token.empty())
     if (const auto joined = run_as_node({"chordfs", "join", setup.peers, "-"}, setup.token); joined.code != kDone)
@@ -151,7 +139,7 @@ int run(Setup setup) {
 
   const auto changed = write_options(setup, *peers);
   if (!changed) return complain(setup.file + " cannot be written");
-  const auto node = Endpoint{setup.listen, setup.port}.text();
+  const auto node = self->text();
   const bool ran = run_program({"systemctl", "is-active", kUnit}).code == kDone;
   if (run_program({"systemctl", "enable", "--now", kUnit}).code != kDone)
     return complain(fmt::format("the node does not serve; why, says: journalctl -u {} -n 20", kUnit));
@@ -178,6 +166,8 @@ void add_setup(Program& program) {
   sub.option("TOKEN", setup->token, "What `chordfs invite node` printed; -: it is read from standard input");
   sub.option("--listen", setup->listen, "This machine's address for the others (default: the one that PEER sees)")
       .value_name("ADDR");
+  sub.option("--advertise", setup->advertise, "Behind NAT or a port mapping: where the others reach this node")
+      .value_name("HOST[:PORT]");
   sub.option("--port", setup->port, "Where the node listens (default: 6000)").between(1, 65535);
   sub.option("--data", setup->data, "Where it keeps its part of the files (default: below /var/lib/chordfs-node)")
       .value_name("DIR");

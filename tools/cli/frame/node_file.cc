@@ -42,10 +42,12 @@ std::string with_option(std::string text, std::string_view name, std::string_vie
 }
 
 std::string node_in(std::string_view text) {
-  auto values = parse_config(text);
-  const auto &host = values["listen"], &port = values["port"];
-  if (host.empty() || port.empty()) return port;
-  return (host.contains(':') && !host.starts_with('[') ? "[" + host + "]" : host) + ":" + port;
+  const auto config = parse_config(text).value_or(Config());
+  const auto port = parse_endpoint(config.value_of("port"));
+  if (!port) return {};
+  if (const auto advertised = parse_endpoint(config.value_of("advertise"), port->port)) return advertised->text();
+  const auto listens = parse_listen_address(config.value_of("listen"), port->port);
+  return listens ? listens->text() : std::to_string(port->port);
 }
 
 std::string node_of_machine() {

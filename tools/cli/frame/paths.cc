@@ -5,31 +5,17 @@
 #include <utility>
 #include <vector>
 
+#include "proto/client/whole_ring.h"
 #include "proto/wire/posix/names.h"
 #include "tools/cli/frame/tree.h"
 #include "tools/cli/output/progress.h"
 
 namespace chordfs::cli {
 
-awaitable<std::optional<std::string>> known_path(FileSystem& files, Ino ino) {
-  std::string path;
-  for (int level = 0; ino != kRootIno; ++level) {
-    const auto attr = co_await files.get_attributes(ino);
-    if (!attr || !attr->has_name_hash() || level == kLevelsMax) co_return std::nullopt;
-    const auto entries = co_await files.read_directory(attr->parent(), cookie_of(attr->name_hash()) - 1, 1, false);
-    if (!entries) co_return std::nullopt;
-    const auto entry = std::ranges::find(*entries, ino, &DirectoryEntry::ino);
-    if (entry == entries->end()) co_return std::nullopt;
-    path.insert(0, "/" + entry->name);
-    ino = attr->parent();
-  }
-  co_return path.empty() ? "/" : path;
-}
-
 awaitable<Paths> find_paths(FileSystem& files, std::set<Ino> wanted) {
   Paths paths;
   for (const auto ino : std::set(wanted))
-    if (auto path = co_await known_path(files, ino)) {
+    if (auto path = co_await known_path(files.client(), ino)) {
       paths.of[ino] = *std::move(path);
       wanted.erase(ino);
     }

@@ -19,7 +19,5 @@ struct Paths {
   bool whole_tree = true;         ///< The others have no name; false: the search was given up.
 };
 awaitable<Paths> find_paths(FileSystem& files, std::set<Ino> wanted);
-/// Without a search. Nothing: it has no name, or one on the way does not know its own.
-awaitable<std::optional<std::string>> known_path(FileSystem& files, Ino ino);
 
 }  // namespace chordfs::cli

@@ -13,6 +13,7 @@
 #include "proto/rpc/endpoint.h"
 #include "proto/rpc/os/asio_runtime.h"
 #include "proto/rpc/tcp/tcp_transport.h"
+#include "tools/cli/frame/known_nodes.h"
 #include "tools/cli/frame/node_file.h"
 #include "tools/cli/frame/tree.h"
 
@@ -25,11 +26,26 @@ constexpr Duration kUndoPause = 200ms;
 /// After the work, whether or not it went well: nothing cancels it.
 using Afterwards = std::function<awaitable<void>(bool well)>;
 
-std::string via_of(const Shared& shared) {
-  if (!shared.via.empty()) return shared.via;
-  if (const char* via = std::getenv("CHORDFS_VIA"); via && *via) return via;
-  if (auto node = node_of_machine(); !node.empty()) return node;
-  return "6000";
+/// An Entrance is one way into a ring. If its ring is known, no other may answer there.
+struct Entrance {
+  std::vector<Endpoint> nodes;
+  Uuid ring = {};
+};
+
+/// Returns the ways to try, in their order. Nodes that the user has named are the only way.
+Result<std::vector<Entrance>> entrances_of(const Shared& shared) {
+  const char* variable = std::getenv("CHORDFS_VIA");
+  const std::string named = !shared.via.empty() ? shared.via : variable != nullptr ? variable : "";
+  std::vector<Entrance> entrances;
+  if (auto likely = parse_endpoints(shared.likely_via); likely && shared.via.empty())
+    entrances.push_back({.nodes = *std::move(likely)});
+  const auto local = node_of_machine();
+  TRY(auto nodes, parse_endpoints(!named.empty() ? named : !local.empty() ? local : std::to_string(kPortDefault)));
+  entrances.push_back({.nodes = nodes});
+  if (auto known =
+          named.empty() && !shared.plain ? known_ring(Keyring(Keyring::usual_directory()), nodes) : std::nullopt)
+    entrances.push_back({.nodes = std::move(known->nodes), .ring = known->ring});
+  return entrances;
 }
 
 void complain(const std::string& subcommand, const std::string& text) {
@@ -56,13 +72,13 @@ std::string line_of(const Error& error) {
 
 class Run {
  public:
-  Run(AsioRuntime& runtime, const Shared& shared, std::vector<Endpoint> via)
-      : shared_(shared),
+  Run(AsioRuntime& runtime, const Shared& shared, const Entrance& entrance)
+      : entrance_(entrance),
         signals_(runtime.executor(), SIGINT, SIGTERM, SIGHUP),
         keyring_(Keyring::usual_directory()),
         guard_(runtime, keyring_),
         transport_(runtime, "chordfs " CHORDFS_VERSION, &guard_),
-        client_(runtime, transport_, std::move(via)),
+        client_(runtime, transport_, entrance.nodes),
         tasks_(runtime) {
     guard_.speak_plain(shared.plain);
   }
@@ -80,6 +96,8 @@ class Run {
     co_return result;
   }
 
+  bool has_connected() const { return has_connected_; }
+
  private:
   awaitable<void> wait_for_signal() {
     co_await signals_.async_wait(asio::use_awaitable);
@@ -88,13 +106,20 @@ class Run {
 
   awaitable<void> perform(const KeyWork& work) {
     auto connected = co_await client_.connect();
-    if (connected)
-      result_.set(co_await work(client_, guard_));
-    else
-      result_.set(not_connected(connected.error(), via_of(shared_)));
+    if (connected && !entrance_.ring.empty() && client_.ring() != entrance_.ring)
+      connected = Error{Errc::unreachable, "another ring has these addresses now"};
+    if (!connected) {
+      result_.set(not_connected(connected.error(), text_of(entrance_.nodes)));
+      co_return;
+    }
+    has_connected_ = true;
+    auto result = co_await work(client_, guard_);
+    remember_nodes(keyring_, client_.ring(), client_.peers());
+    result_.set(std::move(result));
   }
 
-  const Shared& shared_;
+  const Entrance& entrance_;
+  bool has_connected_ = false;
   asio::signal_set signals_;
   Keyring keyring_;
   Guard guard_;
@@ -105,15 +130,19 @@ class Run {
 };
 
 int run(const Shared& shared, const KeyWork& work, const Afterwards& afterwards) {
-  auto via = parse_endpoints(via_of(shared));
-  if (!via) {
-    complain(shared.name, via.error().context);
+  const auto entrances = entrances_of(shared);
+  if (!entrances) {
+    complain(shared.name, entrances.error().context);
     return kWrongUsage;
   }
-  asio::io_context io(1);
-  AsioRuntime runtime(io);
-  Run all(runtime, shared, *via);
-  auto result = run_to_end(io, all.all(work, afterwards));
+  Result<int> result = kFailed;
+  for (const auto& entrance : *entrances) {
+    asio::io_context io(1);
+    AsioRuntime runtime(io);
+    Run all(runtime, shared, entrance);
+    result = run_to_end(io, all.all(work, afterwards));
+    if (all.has_connected() || result.code() != Errc::unreachable) break;
+  }
   if (result) return *result;
   complain(shared.name, line_of(result.error()));
   return code_of(result.error());

@@ -37,7 +37,7 @@ Arguments add(Program& program, const Description& description, std::function<in
   const auto sub =
       program.command_line.add_subcommand(description.name, description.what, footer + kExitCodes, std::move(chosen));
   sub.option("--via", program.shared.via,
-             "Node(s) to ask, PORT or HOST:PORT[,...] (default: $CHORDFS_VIA, that of `chordfs setup`, 6000)")
+             "Nodes to ask: PORT, HOST or HOST:PORT[,...] (default: $CHORDFS_VIA, this machine's, remembered ones)")
       .value_name("PEER");
   sub.flag("--plain", program.shared.plain, "The ring has no keys, though this user has a key of another one");
   if (!description.json.empty()) sub.flag("--json", program.shared.json, "Print JSON, for programs");
@@ -61,7 +61,8 @@ void add_all(Program& program) {
     for (const auto add_one : subcommands) add_one(program);
   };
   group("Monitoring commands", {add_status, add_ring, add_watch, add_top, add_doctor, add_verify});
-  group("Cluster commands", {add_setup, add_can_stop, add_leave, add_forget, add_recover, add_replicas, add_upgrade});
+  group("Cluster commands",
+        {add_setup, add_can_stop, add_leave, add_forget, add_recover, add_replicas, add_upgrade, add_volume_plugin});
   group("Access commands", {add_invite, add_join, add_keys, add_revoke, add_secure});
   group("Snapshot, trash and quota commands",
         {add_snapshot, add_trash, add_restore, add_keep_deleted, add_quota, add_du});

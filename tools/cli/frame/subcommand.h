@@ -26,8 +26,9 @@ struct Anchor {
 
 /// What a person gave to every subcommand alike.
 struct Shared {
-  std::string name;  ///< Of the subcommand, for messages.
-  std::string via;   ///< As typed; empty: from $CHORDFS_VIA, the mount that a path lies in, or port 6000.
+  std::string name;             ///< Of the subcommand, for messages.
+  std::string via;              ///< As typed; empty: from $CHORDFS_VIA, the mount that a path lies in, or port 6000.
+  std::string likely_via = {};  ///< These are asked first if `via` is empty, and need not be nodes at all.
   bool json = false;
   bool plain = false;                ///< The ring has no keys, though this user has a key of another one.
   std::vector<Anchor> anchors = {};  ///< path_of() sets these two.
@@ -92,6 +93,7 @@ void add_snapshot(Program& program);
 void add_du(Program& program);
 void add_quota(Program& program);
 void add_replicas(Program& program);
+void add_volume_plugin(Program& program);
 void add_all(Program& program);
 
 }  // namespace chordfs::cli

@@ -12,6 +12,7 @@
 
 #include "proto/base/process/mount_table.h"
 #include "proto/base/text/printable.h"
+#include "proto/base/text/words.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/wire/settings.h"
 #include "tools/cli/frame/tree.h"
@@ -72,7 +73,7 @@ const MountEntry* mount_of(const LocalPath& path, const std::vector<MountEntry>&
 
 std::string path_in_ring(const LocalPath& path, const MountEntry& mount) {
   const auto below = path.lexically_relative(mount.point);
-  return below == "." ? mount.root : (mount.root / below).string();
+  return normal_directory(split_source(mount.source).directory + "/" + mount.root + "/" + below.string());
 }
 
 std::optional<Anchor> anchor_of(const LocalPath& path, const MountEntry& mount) {
@@ -91,8 +92,9 @@ std::optional<Anchor> anchor_of(const LocalPath& path, const MountEntry& mount) 
 
 std::string via_of(const MountEntry& mount) {
   constexpr std::string_view kPrefix = "chordfs:";
-  // mount(8) passes on the first field of fstab. An option fsname= may say anything, but hardly with a port.
-  const auto nodes = mount.source.starts_with(kPrefix) ? mount.source.substr(kPrefix.size()) : mount.source;
+  // mount(8) passes on the first field of fstab, where a host may be called chordfs too.
+  auto nodes = split_source(mount.source).nodes;
+  if (nodes.starts_with(kPrefix) && nodes.find(':', kPrefix.size()) < nodes.find(',')) nodes.erase(0, kPrefix.size());
   return parse_endpoints(nodes) ? nodes : std::string();
 }
 
@@ -126,12 +128,18 @@ Result<Where> where(const std::string& typed, Means means) {
   }
   if (means == Means::link_to_change && !link_is_in_ring)
     return wrong(fmt::format("it is a symbolic link outside of the ring: if you mean its target, type {}",
-                             printable(target.string())));
+                             shell_word(target.string())));
   if (mount->root.ends_with("//deleted")) return wrong("the directory that is mounted there was removed");
 
   auto in_ring = path_in_ring(path, *mount);
   if (typed.ends_with('/') && !in_ring.ends_with('/')) in_ring += '/';
-  return Where{.path = std::move(in_ring), .in_mount = true, .via = via_of(*mount), .anchor = anchor_of(path, *mount)};
+  const auto via = via_of(*mount);
+  const bool via_is_certain = via.contains(':') || via.find_first_not_of("0123456789,") == std::string::npos;
+  return Where{.path = std::move(in_ring),
+               .in_mount = true,
+               .via = via,
+               .via_is_certain = via_is_certain,
+               .anchor = anchor_of(path, *mount)};
 }
 
 namespace {
@@ -141,7 +149,7 @@ std::string note_path(const Result<Where>& found, Shared& shared) {
     if (!shared.wrong_path) shared.wrong_path = found.error();
     return {};
   }
-  if (shared.via.empty()) shared.via = found->via;
+  if (auto& via = found->via_is_certain ? shared.via : shared.likely_via; via.empty()) via = found->via;
   if (found->anchor) shared.anchors.push_back(*found->anchor);
   return found->path;
 }

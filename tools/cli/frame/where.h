@@ -22,7 +22,8 @@ enum class Means {
 struct Where {
   std::string path;  ///< This begins at the root of the ring.
   bool in_mount = false;
-  std::string via = {};  ///< These are the mount's nodes, if its source names them.
+  std::string via = {};        ///< These are the mount's nodes, if its source names them.
+  bool via_is_certain = true;  ///< A word without a port may be a host, or a name that fsname= has given to the mount.
   std::optional<Anchor> anchor = {};
 };
 

@@ -177,7 +177,7 @@ void add_files(Program& program) {
           [asked](Shared shared) {
             asked->json = shared.json;
             asked->below = path_of(asked->below, shared);
-            if (shared.via.empty() && parse_endpoint(asked->node)) shared.via = asked->node;
+            enter_by(asked->node, shared);
             return with_client(shared, [&](RingClient& client) -> awaitable<Result<int>> {
               FileSystem files(client);
               co_return co_await show(client, files, *asked);

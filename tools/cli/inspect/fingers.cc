@@ -143,7 +143,7 @@ void add_fingers(Program& program) {
            "fingers[first_power, last_power, position]], lookups{lookups, local, cache_hits, hops, timeouts,\n"
            "overtaken, stale, mean_path}; a position is id, endpoint, node, index. Finger i is successor(self + 2^i)"},
       [node](Shared shared) {
-        if (shared.via.empty() && parse_endpoint(*node)) shared.via = *node;
+        enter_by(*node, shared);
         return with_client(shared, [&](RingClient& client) { return show(client, *node, shared.json); });
       });
   sub.option("NODE", *node, "PORT, HOST:PORT, or the first digits of its identity").required().check(wrong_node);

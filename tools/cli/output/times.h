@@ -7,16 +7,19 @@
 #include <string>
 #include <string_view>
 
+#include "proto/base/result.h"
+
 namespace chordfs::cli {
 
-/// "90s", "30min", "24h", "7d"; "0" and "off". Nothing: it is none of these, or longer than kSettingTimeMax.
-std::optional<std::chrono::seconds> parse_span(std::string_view text);
+/// Reads a duration for a setting of the ring, which is at most kSettingTimeMax.
+Result<std::chrono::seconds> parse_span(std::string_view text);
 /// "24 h", "90 min", "7 d"
 std::string span_text(std::chrono::seconds span);
 
-/// "2026-12-25 14:03:05", the same with T, without seconds or without a time; "14:03" for today; "2h" for so long ago.
-/// Nanoseconds since 1970, as `now` is.
-std::optional<std::int64_t> parse_moment(const std::string& text, std::int64_t now);
+/// Reads ISO 8601 with or without a time, seconds and an offset; "14:03" for today; "yesterday 14:03"; "2h" or "2 hours
+/// ago"; "@1766671380". Returns nanoseconds since 1970, as `now` is. A local time that a change of daylight saving time
+/// skips or repeats is refused.
+Result<std::int64_t> parse_moment(std::string_view text, std::int64_t now);
 /// "2026-12-25 14:03:05"
 std::string moment_text(std::int64_t nanoseconds);
 /// For JSON: seconds since 1970.

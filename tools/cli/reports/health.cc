@@ -7,6 +7,7 @@
 #include "proto/overview/domains.h"
 #include "proto/rpc/endpoint.h"
 #include "tools/cli/output/text.h"
+#include "tools/cli/reports/nodes.h"
 
 namespace chordfs::cli {
 
@@ -106,7 +107,7 @@ Result<Node> find_among(const std::vector<Node>& nodes, const std::string& typed
   const auto at = parse_endpoint(typed);
   std::vector<const Node*> found;
   for (const auto& node : nodes)
-    if (at ? node.at == *at : node.node.starts_with(typed)) found.push_back(&node);
+    if ((at && node.at == *at) || (may_be_identity(typed) && node.node.starts_with(typed))) found.push_back(&node);
   if (found.size() == 1) return *found.front();
   return Error{Errc::invalid, fmt::format("{} {} are {}: see {}", found.size(), what, typed, see)};
 }

@@ -113,20 +113,30 @@ std::vector<std::string> changes(const RingView& before, const RingView& after) 
   return lines;
 }
 
+bool may_be_identity(const std::string& typed) {
+  constexpr std::size_t kDigitsMin = 4;
+  const bool is_port = typed.find_first_not_of("0123456789") == std::string::npos && parse_endpoint(typed);
+  return typed.size() >= kDigitsMin && typed.find_first_not_of("0123456789abcdef") == std::string::npos && !is_port;
+}
+
 std::string wrong_node(const std::string& typed) {
   auto endpoint = parse_endpoint(typed);
-  constexpr std::size_t kDigitsMin = 4;
-  bool digits = typed.size() >= kDigitsMin && typed.find_first_not_of("0123456789abcdef") == std::string::npos;
-  return endpoint || digits ? "" : endpoint.error().context;
+  return endpoint || may_be_identity(typed) ? "" : endpoint.error().context;
+}
+
+void enter_by(const std::string& node, Shared& shared) {
+  if (shared.via.empty() && !may_be_identity(node) && parse_endpoint(node)) shared.via = node;
 }
 
 awaitable<Result<Endpoint>> find_node(RingClient& client, std::string typed) {
   auto endpoint = parse_endpoint(typed);
-  if (endpoint) co_return endpoint;
+  if (!may_be_identity(typed)) co_return endpoint;
   CO_TRY(auto view, co_await look_at_nodes(client));
   std::vector<Endpoint> found;
   for (const auto& row : view.nodes)
     if (row.node.starts_with(typed)) found.push_back(row.at);
+  // A host may have a name of hexadecimal digits, such as db01.
+  if (endpoint && std::ranges::count(view.nodes, *endpoint, &NodeRow::at) > 0) co_return endpoint;
   if (found.size() == 1) co_return found.front();
   co_return Error{Errc::invalid,
                   fmt::format("{} nodes of this ring begin with {}: see chordfs ring", found.size(), typed)};

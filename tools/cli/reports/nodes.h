@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "proto/overview/nodes.h"
+#include "tools/cli/frame/subcommand.h"
 
 namespace chordfs::cli {
 
@@ -19,6 +20,10 @@ std::vector<std::string> changes(const RingView& before, const RingView& after);
 
 /// Why `typed` cannot mean a node; empty if it can. Asks nobody: a check of the command line.
 std::string wrong_node(const std::string& typed);
+/// Returns true if the text may be the first digits of a node's identity.
+bool may_be_identity(const std::string& typed);
+/// Makes the command enter the ring by this node, if that is an address and no other node was named.
+void enter_by(const std::string& node, Shared& shared);
 /// Where the node listens that a person means: PORT, HOST:PORT, or the first digits of its identity as `ring` shows it.
 awaitable<Result<Endpoint>> find_node(RingClient& client, std::string typed);
 awaitable<Result<wire::Status>> ask_status(RingClient& client, Endpoint node, wire::StatusRequest request);

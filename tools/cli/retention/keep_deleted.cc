@@ -40,9 +40,9 @@ void add_keep_deleted(Program& program) {
            .json = "one object: seconds, bytes (in the trash)"},
           [typed](const Shared& shared) {
             const auto span = parse_span(*typed);
-            if (!span && !typed->empty())
-              return wrong_usage(shared, *typed + " is no time of up to ten years: type 30min, 24h, 7d or 0");
-            return with_client(shared, [&](RingClient& client) { return keep_deleted(client, span, shared.json); });
+            if (!span && !typed->empty()) return wrong_usage(shared, span.error().context);
+            const auto wanted = span ? std::optional(*span) : std::nullopt;
+            return with_client(shared, [&](RingClient& client) { return keep_deleted(client, wanted, shared.json); });
           });
   sub.option("TIME", *typed, "30min, 24h, 7d; 0: not at all. What is older leaves the trash at once");
 }

@@ -35,7 +35,7 @@ struct QuotaLine {
 
 awaitable<Result<QuotaLine>> read_quota(FileSystem& files, Ino dir) {
   CO_TRY(const auto answer, co_await read_sum(files.client(), dir));
-  const auto path = co_await known_path(files, dir);
+  const auto path = co_await known_path(files.client(), dir);
   co_return QuotaLine{path.value_or(fmt::format("inode {:x}", dir)), answer.inode().attr().quota(), answer.sum()};
 }
 
@@ -60,24 +60,9 @@ void print_quotas(const std::vector<QuotaLine>& lines, bool as_json) {
   if (as_json) print_json({{"quotas", std::move(quotas)}});
 }
 
-awaitable<Result<std::vector<Ino>>> directories_with_quotas(Client& client) {
-  wire::Query query;
-  query.mutable_list_quotas();
-  CO_TRY(auto pages, co_await ask_all_arcs(client, query));
-  std::vector<Ino> dirs;
-  for (ArcNumber arc = 0; arc < pages.size(); ++arc)
-    for (auto& page = pages[arc]; !page.quotas().empty();) {
-      dirs.insert(dirs.end(), page.quotas().begin(), page.quotas().end());
-      if (page.end()) break;
-      query.mutable_list_quotas()->set_after(dirs.back());
-      CO_TRY(page, co_await client.query(arc, query));
-    }
-  co_return dirs;
-}
-
 awaitable<Result<int>> list_quotas(FileSystem& files, std::string below, bool as_json) {
   CO_TRY(const auto top, co_await resolve_directory(files, below));
-  const auto prefix = joined((co_await known_path(files, top.ino())).value_or(below), "");
+  const auto prefix = joined((co_await known_path(files.client(), top.ino())).value_or(below), "");
   CO_TRY_VOID(co_await settle_sums(files.client()));
   CO_TRY(const auto dirs, co_await directories_with_quotas(files.client()));
   std::vector<QuotaLine> lines;

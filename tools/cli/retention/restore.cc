@@ -166,7 +166,10 @@ int report(const Restorer& restorer, const RestoreAsked& asked, std::int64_t mom
 }
 
 awaitable<Result<int>> restore(FileSystem& files, RestoreAsked asked, bool as_json) {
-  const auto at = parse_moment(asked.at, files.client().runtime().wall_now());
+  std::optional<std::int64_t> at;
+  if (!asked.at.empty()) {
+    CO_TRY(at, parse_moment(asked.at, files.client().runtime().wall_now()));
+  }
   CO_TRY(auto way, co_await find_way(files, asked.path));
   auto items = std::move(way.ends);
   // What was removed from a directory of today has no other place to go to.
@@ -200,8 +203,10 @@ void add_restore(Program& program) {
            .json = "one object: path, restored (how many names), left[path, why], at (seconds since 1970),\n"
                    "would_restore[] (paths, with --dry-run). Ends with 1 if any is left"},
           [asked](Shared shared) {
-            if (!asked->at.empty() && !parse_moment(asked->at, 0))
-              return wrong_usage(shared, "--at " + asked->at + " is no time: type '2026-12-25 14:03', 14:03 or 2h");
+            // Any day serves to check the form, before the ring is asked.
+            constexpr std::int64_t kSomeDay = 1'000'000'000'000'000'000;
+            if (const auto at = parse_moment(asked->at, kSomeDay); !at && !asked->at.empty())
+              return wrong_usage(shared, "--at " + at.error().context);
             asked->path = path_of(asked->path, shared, Means::link);
             if (!asked->to.empty()) asked->to = path_of(asked->to, shared);
             return with_files(shared, Opens::files,
@@ -211,7 +216,7 @@ void add_restore(Program& program) {
   sub.flag("-r,--recursive", asked->recursive,
            "A directory as it was just before the last deletion in it began, without programs' temporary files");
   sub.flag("-n,--dry-run", asked->dry_run, "Change nothing, and list what would come back");
-  sub.option("--at", asked->at, "What was there then: '2026-12-25 14:03', 14:03, or 2h for so long ago")
+  sub.option("--at", asked->at, "What was there then: '2026-12-25 14:03', 2026-12-25T13:03Z, 14:03 or '2 hours ago'")
       .value_name("TIME");
   sub.option("--to", asked->to, "Another place for it; a directory: into it").value_name("PATH");
 }

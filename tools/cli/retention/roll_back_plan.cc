@@ -169,7 +169,7 @@ class RollBackPlanner {
     const auto& limit = dir.quota();
     plan_.is_tight = plan_.is_tight || !fits(peak, limit, limit);
     if (fits(peak - balance.replaced, limit, limit)) co_return Result<void>();
-    const auto path = (co_await known_path(files_, dir.ino())).value_or(fmt::format("inode {:x}", dir.ino()));
+    const auto path = (co_await known_path(files_.client(), dir.ino())).value_or(fmt::format("inode {:x}", dir.ino()));
     co_return Error{
         Errc::over_quota,
         fmt::format("{} would hold {}, which its quota does not allow: see chordfs quota ls. Nothing was changed",

@@ -16,6 +16,7 @@
 #include "tools/cli/output/text.h"
 #include "tools/cli/output/times.h"
 #include "tools/cli/retention/roll_back.h"
+#include "tools/cli/retention/tree_diff.h"
 
 namespace chordfs::cli {
 
@@ -24,9 +25,9 @@ constexpr Duration kSettingsLookEvery = 25ms;
 
 struct SnapshotAsked {
   std::vector<std::string> words;  ///< As typed; then DIR and NAME are taken from them.
-  std::string dir, name, every, to;
+  std::string dir, name, newer, every, to;
   std::uint32_t keep = 0;
-  bool json = false;
+  bool json = false, paths = false, null = false;
 };
 
 RingClient& ring_of(FileSystem& files) {
@@ -111,7 +112,8 @@ awaitable<Result<int>> list_snapshots(FileSystem& files, SnapshotAsked asked) {
   std::map<Ino, std::string> paths;
   for (const auto& one : settings.snapshots()) paths[one.dir()];
   for (const auto& one : settings.schedules()) paths[one.dir()];
-  for (auto& [dir, path] : paths) path = (co_await known_path(files, dir)).value_or(fmt::format("inode {:x}", dir));
+  for (auto& [dir, path] : paths)
+    path = (co_await known_path(files.client(), dir)).value_or(fmt::format("inode {:x}", dir));
   boost::json::array snapshots, schedules;
   if (!asked.json && paths.empty()) fmt::print("there is no snapshot\n");
   for (const auto& one : settings.snapshots()) {
@@ -169,13 +171,64 @@ awaitable<Result<int>> remove_snapshot(FileSystem& files, SnapshotAsked asked) {
   co_return kDone;
 }
 
+/// Returns the top of the snapshot `asked.name` of the directory.
+awaitable<Result<wire::Attr>> resolve_snapshot(FileSystem& files, Ino dir, SnapshotAsked asked) {
+  const auto top = co_await resolve(files, path_in_snapshot(asked.dir, asked.name), LastLink::keep);
+  if (top.code() == Errc::not_found ||
+      (top && (files.origin_of(top->ino()) != dir || !files.is_in_snapshot(top->ino()))))
+    co_return no_snapshot(asked);
+  co_return top;
+}
+
+void print_diff_json(const SnapshotAsked& asked, const std::vector<Difference>& differences) {
+  std::array<boost::json::array, 3> lists;
+  for (const auto& one : differences) {
+    boost::json::object row{{"path", utf8(one.path)}, {"type", type_name(one.type)}};
+    if (!is_utf8(one.path)) row["path_hex"] = hex(one.path);
+    lists.at(std::to_underlying(one.kind)).push_back(std::move(row));
+  }
+  print_json({{"dir", utf8(asked.dir)},
+              {"old", utf8(asked.name)},
+              {"new", asked.newer.empty() ? boost::json::value() : boost::json::value(utf8(asked.newer))},
+              {"added", std::move(lists[0])},
+              {"changed", std::move(lists[1])},
+              {"removed", std::move(lists[2])}});
+}
+
+Result<void> print_diff(const SnapshotAsked& asked, const std::vector<Difference>& differences) {
+  for (const auto& one : differences)
+    if (asked.paths && !asked.null && one.path.find_first_of("\r\n") != std::string::npos)
+      return {Errc::invalid, printable(one.path) + " has a line break in its name: use --null, and rsync --from0"};
+  for (const auto& one : differences)
+    // rsync takes a line that begins with # or ; for a comment.
+    if (asked.paths || asked.null)
+      fmt::print("./{}{}", one.path == "." ? "" : shown(one.path), asked.null ? '\0' : '\n');
+    else
+      fmt::print("{} {}{}\n", std::string_view("+M-")[std::to_underlying(one.kind)], printable(one.path),
+                 one.type == wire::FILE_DIRECTORY ? "/" : "");
+  return {};
+}
+
+awaitable<Result<int>> diff_snapshots(FileSystem& files, SnapshotAsked asked) {
+  CO_TRY(auto newer, co_await resolve_directory(files, asked.dir));
+  CO_TRY(auto older, co_await resolve_snapshot(files, newer.ino(), asked));
+  if (!asked.newer.empty()) {
+    auto other = asked;
+    other.name = asked.newer;
+    CO_TRY(newer, co_await resolve_snapshot(files, newer.ino(), std::move(other)));
+  }
+  const auto differences = co_await diff_trees(files, std::move(older), std::move(newer));
+  if (!differences) co_return about(asked.dir, differences.error());
+  if (asked.json)
+    print_diff_json(asked, *differences);
+  else
+    CO_TRY_VOID(print_diff(asked, *differences));
+  co_return kDone;
+}
+
 awaitable<Result<int>> restore_snapshot(FileSystem& files, Undo& undo, SnapshotAsked asked) {
   CO_TRY(auto today, co_await resolve_directory(files, asked.dir));
-  const auto then = co_await resolve(files, path_in_snapshot(asked.dir, asked.name), LastLink::keep);
-  if (then.code() == Errc::not_found || (then && files.origin_of(then->ino()) != today.ino()) ||
-      (then && !files.is_in_snapshot(then->ino())))
-    co_return no_snapshot(asked);
-  CO_TRY_VOID(then);
+  CO_TRY(const auto then, co_await resolve_snapshot(files, today.ino(), asked));
   const auto path = asked.to.empty() ? asked.dir : asked.to;
   RollBackTarget target{.path = path};
   if (asked.to.empty()) {
@@ -185,7 +238,7 @@ awaitable<Result<int>> restore_snapshot(FileSystem& files, Undo& undo, SnapshotA
     CO_TRY(const auto there, co_await look_at(files, target.place));
     if (there) co_return about(path, {Errc::exists, ""});
   }
-  CO_TRY(const auto done, co_await roll_back(files, undo, *then, std::move(target)));
+  CO_TRY(const auto done, co_await roll_back(files, undo, then, std::move(target)));
   if (asked.json)
     print_json(
         {{"dir", utf8(path)}, {"copied", done.copied}, {"removed", done.removed}, {"unchanged", done.unchanged}});
@@ -198,17 +251,24 @@ awaitable<Result<int>> restore_snapshot(FileSystem& files, Undo& undo, SnapshotA
 int snapshot(SnapshotAsked asked, Shared shared) {
   auto& words = asked.words;
   std::string action;
-  if (words[0] == "ls" || words[0] == "rm" || words[0] == "restore") {
+  if (words[0] == "ls" || words[0] == "rm" || words[0] == "restore" || (words[0] == "diff" && words.size() > 2)) {
     action = words[0];
     words.erase(words.begin());
   }
   const bool schedules = !asked.every.empty();
   const auto every = parse_span(asked.every);
+  if (action == "diff" && words.size() == 3) {
+    asked.newer = words.back();
+    words.pop_back();
+  }
   if (action == "ls" ? words.size() > 1 : words.size() != (schedules ? 1U : 2U))
-    return wrong_usage(shared, "type DIR NAME, DIR --every TIME, ls [DIR], rm DIR NAME or restore DIR NAME");
+    return wrong_usage(
+        shared, "type DIR NAME, DIR --every TIME, ls [DIR], diff DIR OLD [NEW], rm DIR NAME or restore DIR NAME");
+  if ((asked.paths || asked.null) && (action != "diff" || shared.json))
+    return wrong_usage(shared, "--paths and --null go with diff, and not with --json");
   if (((schedules || asked.keep != 0) && !action.empty()) || (!asked.to.empty() && action != "restore"))
     return wrong_usage(shared, "--every and --keep go with DIR alone, and --to with restore");
-  if (schedules && !every) return wrong_usage(shared, asked.every + " is no time: type 15min, 1h, 1d or off");
+  if (schedules && !every) return wrong_usage(shared, every.error().context);
   if ((every && every->count() > 0) != (asked.keep != 0))
     return wrong_usage(shared, "--every TIME and --keep go together");
   if (action == "restore" && asked.to.empty() && !words[0].starts_with('/'))
@@ -221,6 +281,7 @@ int snapshot(SnapshotAsked asked, Shared shared) {
   asked.json = shared.json;
   return with_files(shared, action == "restore" ? Opens::files : Opens::nothing, [&](FileSystem& files, Undo& undo) {
     if (action == "ls") return list_snapshots(files, asked);
+    if (action == "diff") return diff_snapshots(files, asked);
     if (action == "rm") return remove_snapshot(files, asked);
     if (action == "restore") return restore_snapshot(files, undo, asked);
     return schedules ? schedule_snapshots(files, asked) : take_snapshot(files, asked);
@@ -230,21 +291,26 @@ int snapshot(SnapshotAsked asked, Shared shared) {
 
 void add_snapshot(Program& program) {
   auto asked = std::make_shared<SnapshotAsked>();
-  const auto sub = add(program,
-                       {.name = "snapshot",
-                        .what = "Takes, lists, restores or removes snapshots, shown at DIR/.snapshots/NAME",
-                        .example = "chordfs snapshot /mnt/dht/db before-upgrade",
-                        .json = "one object: dir, name, taken (seconds since 1970), scheduled (bool);\n"
-                                "of ls and --every: snapshots[the same], schedules[dir, every_seconds, keep];\n"
-                                "of restore: dir, copied, removed, unchanged"},
-                       [asked](const Shared& shared) { return snapshot(*asked, shared); });
+  const auto sub =
+      add(program,
+          {.name = "snapshot",
+           .what = "Takes, lists, compares, restores or removes snapshots, shown at DIR/.snapshots/NAME",
+           .example = "chordfs snapshot /mnt/dht/db before-upgrade",
+           .json = "one object: dir, name, taken (seconds since 1970), scheduled (bool);\n"
+                   "of ls and --every: snapshots[the same], schedules[dir, every_seconds, keep];\n"
+                   "of diff: dir, old, new, added[path, type, path_hex if not UTF-8], changed[], removed[];\n"
+                   "of restore: dir, copied, removed, unchanged"},
+          [asked](const Shared& shared) { return snapshot(*asked, shared); });
   sub.option("WORDS", asked->words,
-             "DIR NAME takes one; ls [DIR] lists them; rm DIR NAME removes one; restore DIR NAME makes DIR as it "
+             "DIR NAME takes one; ls [DIR] lists them; diff DIR OLD [NEW] lists what was added (+), changed (M) and "
+             "removed (-) since OLD; rm DIR NAME removes one; restore DIR NAME makes DIR as it "
              "was, and puts what is newer into the trash")
       .required();
   sub.option("--every", asked->every, "With DIR alone: the ring takes one so often: 15min, 1h, 1d; off")
       .value_name("TIME");
   sub.option("--keep", asked->keep, "With --every: how many of these it keeps").between(1, 1000);
+  sub.flag("--paths", asked->paths, "With diff: print only the paths, for rsync --files-from");
+  sub.flag("--null", asked->null, "The same with a zero byte after each path, for rsync --from0");
   sub.option("--to", asked->to, "With restore: into this new directory, and DIR stays as it is").value_name("PATH");
 }
 

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "proto/client/space.h"
+
 namespace chordfs::fs {
 namespace {
 

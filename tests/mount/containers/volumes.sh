@@ -1,0 +1,96 @@
+#!/usr/bin/env bash
+# Podman's containers on two hosts share a volume, and notice neither a restart of the plugin nor a crash of the mount.
+# shellcheck source=tests/mount/lib/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
+# shellcheck source=tests/mount/lib/hosts_lib.sh
+. "$here/lib/hosts_lib.sh"
+
+ip address add 10.9.0.1/32 dev lo
+for name in a b c; do node_host[$name]=10.9.0.1; done
+start_ring a b c
+chordfs mkdir /volumes --via "$(peer a)"
+volumes=$(at volumes)
+mkdir "$volumes"
+declare -A plugin_pid=()
+start_plugin() {
+  new_log "mount-plugin$1"
+  CHORDFS_TEST=$work nsenter --target "${host_pid[$1]}" --net --uts --mount "$bin/chordfs" volume-plugin "$volumes" \
+    --socket "$work/podman$1/plugin.sock" >"$log" 2>&1 </dev/null &
+  plugin_pid[$1]=$!
+  wait_until "the plugin of host $1 serves" 60 grep -q serving "$log"
+}
+kill_plugin() {
+  kill -s KILL "${plugin_pid[$1]}"
+  wait "${plugin_pid[$1]}" 2>/dev/null || true
+}
+for host in 1 2; do
+  make_host $host
+  fails_saying 'not on a ChordFS mount' on_host $host "$bin/chordfs" volume-plugin "$volumes" --socket "$work/unused.sock"
+  new_log "mount-host$host"
+  on_host $host "$bin/chordfs-mount" "$volumes" --via "$(via a b):/volumes" --log-file "$log" -o nodirsync
+  start_plugin $host
+done
+
+# The containers run this machine's own shell.
+mkdir -p "$work/rootfs"/{usr,etc}
+for link in bin lib lib64; do ln -s "usr/$link" "$work/rootfs/$link"; done
+container() {  # container HOST SCRIPT [OPTION...]
+  podman_on "$1" run --network none --ulimit nofile=1024 --ulimit nproc=1024 -v /usr:/usr:ro -v data:/data "${@:3}" \
+    --rootfs "$work/rootfs" sh -ec "$2"
+}
+at_end=remove_containers
+remove_containers() { for host in "${!host_pid[@]}"; do podman_on "$host" rm --all --force --time 0 >/dev/null 2>&1; done; }
+
+fails_saying "'sise' is no option" podman_on 1 volume create --driver chordfs -o sise=10M data
+podman_on 1 volume create --driver chordfs -o size=10M -o mode=1777 data >/dev/null
+podman_on 2 volume create --driver chordfs data >/dev/null
+is "the volume on the second host" "$(container 2 'stat -c %a /data; df -k --output=size /data | tail -n 1 | tr -d " "' --rm)" $'1777\n10240'
+fails_saying 'quota exceeded' container 1 'dd if=/dev/zero of=/data/large bs=1M count=11' --rm
+container 2 'rm /data/large' --rm
+step "a volume with a quota, on two hosts"
+
+# Each container appends to one file that it keeps open, and creates and reads back others, until it is told to stop.
+for host in 1 2; do
+  container $host "exec 3>>/data/log; i=0
+    until [ -e /data/stop ]; do
+      i=\$((i + 1)); echo \"$host \$i\" >&3; echo \$i >/data/new$host; mv /data/new$host /data/count$host
+      [ \$(cat /data/count$host) = \$i ]; sleep 0.02
+    done" --detach --name writer >/dev/null
+done
+count_of() { on_host 2 cat "$volumes/data/count$1" 2>/dev/null || echo 0; }
+has_passed() { [ "$(count_of "$1")" -gt "$2" ]; }
+both_go_on() {
+  for host in 1 2; do wait_until "the container on host $host goes on" 120 has_passed $host $(($(count_of $host) + 10)); done
+}
+both_go_on
+for round in 1 2; do
+  kill_plugin $round
+  for pid in $(marked "$work"); do
+    if grep -qsx chordfs-mount "/proc/$pid/comm"; then kill -s KILL "$pid"; fi
+  done
+  both_go_on
+  start_plugin $round
+done
+on_host 1 touch "$volumes/data/stop"
+for host in 1 2; do
+  is "the exit code on host $host" "$(podman_on $host wait writer)$(podman_on $host logs writer 2>&1)" 0
+  is "the lines of host $host" "$(on_host 1 grep "^$host " "$volumes/data/log" | cut -d ' ' -f 2)" "$(seq "$(count_of $host)")"
+  podman_on $host rm writer >/dev/null
+done
+step "the plugins and the mounts' workers were killed, and the programs saw no error"
+
+container 2 'sleep 1000' --detach --name user >/dev/null
+fails_saying 'a container on host2.* uses volume data' podman_on 1 volume rm data
+on_host 2 test -s "$volumes/data/log" || fail "a refused removal has removed files"
+podman_on 2 rm --force --time 0 user >/dev/null
+podman_on 2 volume rm data >/dev/null
+is "the volumes that are left" "$(chordfs ls /volumes --via "$(peer a)" | sed '/^\./d')" ''
+chordfs restore -r /volumes/data --via "$(peer a)" >/dev/null
+on_host 1 test -s "$volumes/data/log" || fail "the trash does not have the volume"
+step "a volume that another host uses is not removed"
+
+for host in 1 2; do
+  kill_plugin $host
+  on_host $host umount "$volumes"
+done
+finish

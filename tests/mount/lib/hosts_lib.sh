@@ -1,0 +1,30 @@
+# A test sources this file after lib.sh to have further hosts: each has a network, a name and mounts of its own.
+# Host N is 10.9.N.2, and reaches the test's own network at 10.9.N.1. Nothing is routed between hosts.
+# shellcheck shell=bash disable=SC2154
+
+isolated || skip "further hosts need namespaces"
+declare -A host_pid=()
+
+on_host() { CHORDFS_TEST=$work nsenter --target "${host_pid[$1]}" --net --uts --mount --wd="$work" "${@:2}"; }
+has_own_network() { [ "$(readlink "/proc/$1/ns/net")" != "$(readlink /proc/self/ns/net)" ]; }
+make_host() {
+  unshare --net --uts --mount --propagation private sleep infinity &
+  host_pid[$1]=$!
+  background+=("$!")
+  wait_until "host $1 has its network" 60 has_own_network "$!"
+  ip link add "host$1" type veth peer name eth0 netns "${host_pid[$1]}"
+  ip address add "10.9.$1.1/24" dev "host$1"
+  ip link set "host$1" up
+  on_host "$1" sh -ec "hostname host$1; ip link set lo up; ip address add 10.9.$1.2/24 dev eth0; ip link set eth0 up
+    ip route add default via 10.9.$1.1"
+}
+end_hosts() { kill "${host_pid[@]}"; }
+
+# Each host's Podman keeps its state in the test's directory.
+podman_on() {
+  local state=$work/podman$1
+  mkdir -p "$state"
+  printf '[engine]\nevents_logger = "none"\nlock_type = "file"\n[engine.volume_plugins]\nchordfs = "%s"\n' "$state/plugin.sock" >"$state/containers.conf"
+  CONTAINERS_CONF=$state/containers.conf on_host "$1" podman --root "$state/root" --runroot "$state/run" --tmpdir "$state/tmp" \
+    --storage-driver vfs --runtime runc --cgroup-manager cgroupfs "${@:2}"
+}

@@ -1,0 +1,49 @@
+#!/usr/bin/env bash
+# Revoking a machine ends all its keys and tokens, and `chordfs` finds the ring without a local node.
+# shellcheck source=tests/mount/lib/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
+isolated || skip "giving a machine another name needs root"
+
+start_ring a b c
+via=$(peer a)
+token() { chordfs invite "$@" --via "$via" --json | field 'j["token"]'; }
+# A user namespace gives the command another user's name, and leaves it the files of root.
+join_as() {  # join_as KEYS HOST USER ROLE
+  # shellcheck disable=SC2016
+  CHORDFS_KEYS=$work/$1 unshare --uts sh -ec 'hostname "$0"; exec unshare --map-user="$1" "$2" join "$3" "$4"' "$2" "$3" \
+    "$bin/chordfs" "$via" "$(token "$4")" >/dev/null
+}
+members() { chordfs keys --via "$via" --json | field 'tuple(sorted(m["name"] for m in j["members"] if "db" in m["name"] and not m["revoked"]))'; }
+
+join_as root db2 root admin
+join_as daemon db2 daemon node
+join_as successor db2 root mount
+join_as neighbour db22 root mount
+back_door=$(CHORDFS_KEYS=$work/root token admin)
+CHORDFS_KEYS=$work/root mount_ring m a
+chordfs revoke db2 --via "$via" >"$work/log/out"
+is "the members that are left" "$(members)" "('db2-2', 'db22')"
+grep -q 'db2-2 stays a member' "$work/log/out" || fail "revoke says: $(cat "$work/log/out")"
+CHORDFS_KEYS=$work/again fails_saying withdrawn chordfs join "$via" "$back_door"
+wait_until "the mount logs that it is revoked" 60 grep -q 'error.*the ring refuses this mount.*revoked' "$work/log/mount-m.1.log"
+kill_mount m
+step "a machine loses both keys and its token, and its mount says so"
+
+unused=$(token node)
+chordfs revoke --token "$unused" --via "$via" >/dev/null
+CHORDFS_KEYS=$work/again fails_saying withdrawn chordfs join "$via" "$unused"
+fails_saying 'no such token' chordfs revoke --token "$unused" --via "$via"
+chordfs invite node --via "$via" 2>&1 >/dev/null | grep -qE '^chordfs setup [0-9.:]+ [a-z2-7]+$' || fail "invite prints no setup line"
+step "a token is withdrawn"
+
+export CHORDFS_KEYS=$work/neighbour
+chordfs mkdir /without-via
+CHORDFS_KEYS=$work/keys stop_node a
+is "the listing while the node of join is down" "$(chordfs ls /)" without-via/
+must_fail "another node than the one that was named" chordfs ls / --via "$via"
+# With the keys of two rings the command cannot know which one is meant.
+CHORDFS_KEYS=$work/keys start_node second
+cp -n "$work"/keys/*.pem "$CHORDFS_KEYS/"
+fails_saying 'no node answered' chordfs rm -r /without-via
+step "the command remembers the nodes of its ring"
+finish

@@ -1,0 +1,121 @@
+// chordfs revoke ends the keys of a machine or of one member, or withdraws a token.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <iostream>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "proto/base/text/words.h"
+#include "proto/client/whole_ring.h"
+#include "proto/keys/token.h"
+#include "tools/cli/access/members.h"
+#include "tools/cli/frame/session.h"
+#include "tools/cli/frame/subcommand.h"
+#include "tools/cli/output/text.h"
+
+namespace chordfs::cli {
+namespace {
+
+struct RevokeAsked {
+  std::string name;
+  bool is_token = false, only = false;
+};
+
+/// A member is called HOST, or USER@HOST. A second key of that name gets a number behind it.
+std::string_view machine_of(std::string_view member) {
+  return member.substr(member.rfind('@') + 1);
+}
+
+/// "db2-2" may be a second key on db2, or be the machine that has replaced it under its host name.
+bool may_be_on(std::string_view member, std::string_view machine) {
+  const auto own = machine_of(member);
+  return own == machine || (own.starts_with(std::string(machine) + "-") &&
+                            own.find_first_not_of("0123456789", machine.size() + 1) == std::string_view::npos);
+}
+
+awaitable<Result<void>> withdraw(RingClient& client, wire::Invite invite) {
+  wire::Operation operation;
+  operation.mutable_keys()->set_withdraw(invite.hash());
+  const auto done = co_await change_members(client, std::move(operation));
+  // Nodes of earlier versions do not know the change, and may take it for one that needs a higher role.
+  if (!done) co_return needs_upgrade(done.error());
+  fmt::print("token {} of {} is withdrawn\n", id_of(invite), printable(invite.invited_by()));
+  co_return Result<void>();
+}
+
+awaitable<Result<int>> withdraw_token(RingClient& client, std::string typed) {
+  CO_TRY(auto all, co_await list_members(client));
+  const auto token = Token::parse(typed);
+  std::erase_if(all.invites, [&](const wire::Invite& invite) {
+    return token ? invite.hash() != sha256(token->secret()) : id_of(invite) != lower_case(trimmed(typed));
+  });
+  if (all.invites.empty()) co_return Error{Errc::not_found, "no such token is open: see chordfs keys"};
+  for (const auto& invite : all.invites) CO_TRY_VOID(co_await withdraw(client, invite));
+  co_return kDone;
+}
+
+awaitable<Result<int>> revoke_keys(RingClient& client, RevokeAsked asked) {
+  CO_TRY(const auto all, co_await list_members(client));
+  std::vector<std::string> chosen, spared;
+  for (const auto& member : all.members) {
+    if (member.revoked() != 0) continue;
+    if (member.name() == asked.name || (!asked.only && machine_of(member.name()) == asked.name))
+      chosen.push_back(member.name());
+    else if (may_be_on(member.name(), machine_of(asked.name)))
+      spared.push_back(member.name());
+  }
+  if (chosen.empty())
+    co_return Error{Errc::not_found,
+                    fmt::format("no member is called {}: see \"chordfs keys\"", printable(asked.name))};
+  Keyring keyring(Keyring::usual_directory());
+  const auto own = keyring.find(client.ring());
+  for (const auto& member : all.members)
+    if (own && member.key() == (*own)->says.key.bytes() && std::ranges::count(chosen, member.name()) > 0)
+      co_return Error{Errc::not_permitted,
+                      fmt::format("{} is your own key: revoke it from another machine", printable(member.name()))};
+
+  for (const auto& name : chosen) {
+    wire::Operation operation;
+    operation.mutable_keys()->set_revoke(name);
+    CO_TRY_VOID(co_await change_members(client, std::move(operation)));
+    fmt::print("{} is no member any more: within seconds all nodes refuse its key\n", printable(name));
+  }
+  for (const auto& name : spared)
+    fmt::print("{} stays a member. If it is on the same machine, type `chordfs revoke {}`\n", printable(name),
+               shell_word(name));
+  // A revoked member could otherwise join again with a token that it has made.
+  for (const auto& invite : all.invites) {
+    if (std::ranges::count(chosen, invite.invited_by()) == 0 || invite.ends() <= client.runtime().wall_now()) continue;
+    if (const auto done = co_await withdraw(client, invite); !done)
+      fmt::print(stderr, "chordfs revoke: token {} of {} stays open until {}: {}\n", id_of(invite),
+                 printable(invite.invited_by()), date(invite.ends()), done.error().context);
+  }
+  co_return kDone;
+}
+
+}  // namespace
+
+void add_revoke(Program& program) {
+  auto asked = std::make_shared<RevokeAsked>();
+  const auto sub = add(program,
+                       {.name = "revoke",
+                        .what = "Revokes the keys of a machine or of one member, or withdraws a token",
+                        .example = "chordfs revoke db2",
+                        .json = ""},
+                       [asked](const Shared& shared) {
+                         if (asked->is_token && asked->name == "-") std::getline(std::cin, asked->name);
+                         return with_client(shared, [&](RingClient& client) {
+                           return asked->is_token ? withdraw_token(client, asked->name) : revoke_keys(client, *asked);
+                         });
+                       });
+  sub.option("NAME", asked->name, "As `chordfs keys` shows it. HOST means all keys of that machine, USER@HOST one")
+      .required();
+  const auto only = sub.flag("--only", asked->only, "Of a machine, revoke only the key of root");
+  sub.flag("--token", asked->is_token,
+           "NAME is a token, or its ID in `chordfs keys`; -: it is read from standard input")
+      .excludes(only);
+}
+
+}  // namespace chordfs::cli

@@ -1,0 +1,243 @@
+#include "tools/cli/volumes/volume_store.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <climits>
+#include <fstream>
+#include <system_error>
+
+#include "proto/base/at_end.h"
+#include "proto/base/text/quantities.h"
+#include "proto/base/text/words.h"
+#include "proto/wire/posix/names.h"
+#include "proto/wire/settings.h"
+#include "tools/cli/frame/subprocess.h"
+#include "tools/cli/frame/where.h"
+#include "tools/cli/output/text.h"
+
+namespace chordfs::cli {
+namespace {
+
+using VolumePath = std::filesystem::path;
+
+Error failure_at(const VolumePath& path, std::error_code code = {errno, std::generic_category()}) {
+  return {Errc::io_error, fmt::format("{}: {}", printable(path.string()), code.message())};
+}
+
+/// Docker has the same rule. It keeps names from leaving the directory, and away from the store's own dot-files.
+Result<void> check_volume_name(const std::string& name) {
+  const auto is_alphanumeric = [](char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0; };
+  const auto fits = [&](char c) { return is_alphanumeric(c) || c == '_' || c == '.' || c == '-'; };
+  constexpr std::size_t kVolumeNameMax = 200;
+  if (!name.empty() && name.size() <= kVolumeNameMax && is_alphanumeric(name.front()) &&
+      std::ranges::all_of(name, fits))
+    return {};
+  return {Errc::invalid, fmt::format("'{}' is no name for a volume: use up to {} letters, digits and _.-",
+                                     printable(name), kVolumeNameMax)};
+}
+
+Result<std::uint32_t> parse_id(const std::string& option, std::string_view text, int base, std::uint32_t most) {
+  std::uint32_t number = 0;
+  const auto [end, error] = std::from_chars(text.begin(), text.end(), number, base);
+  if (error == std::errc() && end == text.end() && number <= most) return number;
+  return {Errc::invalid,
+          fmt::format("{}={} is no {} number", option, printable(text), base == 8 ? "octal" : "decimal")};
+}
+
+std::string first_line_of(const VolumePath& file) {
+  std::string line;
+  std::getline(std::ifstream(file), line);
+  return line;
+}
+
+/// Returns a name for this machine that stays the same across boots.
+std::string this_host() {
+  std::array<char, HOST_NAME_MAX + 1> name{};
+  gethostname(name.data(), name.size() - 1);
+  auto host = fmt::format("{}-{:06x}", name.data(), name_hash(first_line_of("/etc/machine-id")) & 0xffffffU);
+  std::ranges::replace(host, '/', '_');
+  return host;
+}
+
+std::string this_boot() {
+  return first_line_of("/proc/sys/kernel/random/boot_id");
+}
+
+std::string name_of_use(const std::string& user) {
+  return fmt::format("{}@{:016x}", this_host(), name_hash(user));
+}
+
+/// Runs `work` while this host alone may create, remove or begin to use the volume. Each volume locks one byte of a
+/// file.
+template <class Work>
+auto with_volume_locked(const VolumePath& directory, const std::string& name, const Work& work) -> decltype(work()) {
+  TRY_VOID(check_volume_name(name));
+  const auto path = directory / ".lock";
+  const int file = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, S_IRUSR | S_IWUSR);
+  if (file < 0) return failure_at(path);
+  const AtEnd closed([file] { ::close(file); });
+  struct flock lock{};
+  lock.l_type = F_WRLCK;
+  lock.l_start = static_cast<off_t>(name_hash(name) >> 1U);
+  lock.l_len = 1;
+  if (::fcntl(file, F_SETLKW, &lock) != 0) return failure_at(path);
+  auto result = work();
+  // The engine must not hear of a change that a crash of this machine could still lose.
+  if (::fsync(file) != 0 && result) return failure_at(path);
+  return result;
+}
+
+}  // namespace
+
+Result<VolumeOptions> parse_volume_options(const std::map<std::string, std::string>& typed) {
+  constexpr std::uint32_t kIdMax = 0xfffffffe, kModeMax = 07777;
+  VolumeOptions options;
+  for (const auto& [name, value] : typed) {
+    if (name == "size") {
+      TRY(options.bytes, parse_size(value));
+    } else if (name == "files") {
+      TRY(options.files, parse_count(value));
+    } else if (name == "uid") {
+      TRY(options.uid, parse_id(name, value, 10, kIdMax));
+    } else if (name == "gid") {
+      TRY(options.gid, parse_id(name, value, 10, kIdMax));
+    } else if (name == "mode") {
+      TRY(options.mode, parse_id(name, value, 8, kModeMax));
+    } else {
+      return {Errc::invalid,
+              fmt::format("'{}' is no option of a volume: there are size, files, uid, gid and mode", printable(name))};
+    }
+  }
+  return options;
+}
+
+Result<void> VolumeStore::check_mounted() const {
+  TRY(const auto found, where(directory_.string(), Means::target));
+  if (!found.in_mount)
+    return {Errc::invalid, fmt::format("{} is not on a ChordFS mount: mount a directory of the ring there",
+                                       printable(directory_.string()))};
+  if (struct stat status{}; ::stat((directory_ / ".").c_str(), &status) != 0) return failure_at(directory_);
+  return {};
+}
+
+Result<VolumePath> VolumeStore::path_of(const std::string& name) const {
+  TRY_VOID(check_volume_name(name));
+  auto path = directory_ / name;
+  struct stat status{};
+  const bool exists = ::lstat(path.c_str(), &status) == 0;
+  if (!exists && errno != ENOENT) return failure_at(path);
+  // A symbolic link would hand a container any directory of the host.
+  if (!exists || !S_ISDIR(status.st_mode)) return {Errc::not_found, "no such volume: " + name};
+  return path;
+}
+
+Result<std::vector<std::string>> VolumeStore::list() const {
+  std::vector<std::string> names;
+  std::error_code failed;
+  for (std::filesystem::directory_iterator entry(directory_, failed), end; !failed && entry != end;
+       entry.increment(failed))
+    if (auto name = entry->path().filename().string(); path_of(name)) names.push_back(std::move(name));
+  if (failed) return failure_at(directory_, failed);
+  std::ranges::sort(names);
+  return names;
+}
+
+Result<void> VolumeStore::prepare(const VolumePath& path, const VolumeOptions& options) const {
+  constexpr std::uint32_t kUsualMode = 0755, kKeep = -1;
+  if (::mkdir(path.c_str(), S_IRWXU) != 0 ||
+      ::chown(path.c_str(), options.uid.value_or(kKeep), options.gid.value_or(kKeep)) != 0 ||
+      ::chmod(path.c_str(), options.mode.value_or(kUsualMode)) != 0)
+    return failure_at(path);
+  if (options.bytes == 0 && options.files == 0) return {};
+  const auto ended = run_program({"/proc/self/exe", "quota", "set", path.string(), "--size",
+                                  std::to_string(options.bytes), "--files", std::to_string(options.files)},
+                                 {}, Complaints::in_output);
+  if (ended.code != 0) return {Errc::io_error, std::string(trimmed(ended.output))};
+  return {};
+}
+
+Result<void> VolumeStore::create(const std::string& name, const VolumeOptions& options) const {
+  return with_volume_locked(directory_, name, [&]() -> Result<void> {
+    if (const auto path = path_of(name)) {
+      struct statvfs space{};
+      if (::statvfs(path->c_str(), &space) != 0) return failure_at(*path);
+      if (options.bytes == 0 || space.f_blocks == options.bytes / space.f_frsize) return {};
+      return {Errc::exists,
+              fmt::format("volume {} exists with another size. To change it, type `chordfs quota set {} --size {}`",
+                          name, shell_word(path->string()), options.bytes)};
+    }
+    // The volume gets its name last, so that no host ever finds it without its quota.
+    const auto unfinished = directory_ / (".new-" + name);
+    ::rmdir(unfinished.c_str());
+    const AtEnd removed([&] { ::rmdir(unfinished.c_str()); });
+    TRY_VOID(prepare(unfinished, options));
+    if (::rename(unfinished.c_str(), (directory_ / name).c_str()) != 0) return failure_at(directory_ / name);
+    return {};
+  });
+}
+
+Result<void> VolumeStore::check_unused(const std::string& name) const {
+  std::error_code failed;
+  for (std::filesystem::directory_iterator use(uses_of(name), failed), end; !failed && use != end;
+       use.increment(failed)) {
+    const auto user = use->path().filename().string();
+    const auto host = user.substr(0, user.rfind('@'));
+    // The containers of an earlier boot of this machine have ended without saying so.
+    if (host == this_host() && first_line_of(use->path()) != this_boot()) continue;
+    return {Errc::busy, fmt::format("a container on {} uses volume {}. If it has ended, type `rm {}`", printable(host),
+                                    name, shell_word(use->path().string()))};
+  }
+  if (failed && failed != std::errc::no_such_file_or_directory) return failure_at(uses_of(name), failed);
+  return {};
+}
+
+Result<void> VolumeStore::remove(const std::string& name) const {
+  return with_volume_locked(directory_, name, [&]() -> Result<void> {
+    const auto path = path_of(name);
+    // The engine of each host removes the volume from its own list.
+    if (path.code() == Errc::not_found) return {};
+    TRY_VOID(path);
+    TRY_VOID(check_unused(name));
+    std::error_code failed;
+    if (const auto snapshots = *path / kSnapshotsName;
+        std::filesystem::exists(snapshots, failed) && !std::filesystem::is_empty(snapshots, failed))
+      return {Errc::not_empty,
+              fmt::format("volume {} has snapshots: see `chordfs snapshot ls {}`", name, shell_word(path->string()))};
+    for (const auto& tree : {*path, uses_of(name)})
+      if (std::filesystem::remove_all(tree, failed); failed) return failure_at(tree, failed);
+    return {};
+  });
+}
+
+Result<VolumePath> VolumeStore::begin_use(const std::string& name, const std::string& user) const {
+  return with_volume_locked(directory_, name, [&]() -> Result<VolumePath> {
+    TRY(auto path, path_of(name));
+    std::error_code failed;
+    std::filesystem::create_directories(uses_of(name), failed);
+    const auto use = uses_of(name) / name_of_use(user);
+    const int file = ::open(use.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, S_IRUSR | S_IWUSR);
+    if (file < 0) return failure_at(use);
+    const auto boot = this_boot();
+    const bool written = ::write(file, boot.data(), boot.size()) >= 0;
+    if (::close(file) != 0 || !written) return failure_at(use);
+    return path;
+  });
+}
+
+Result<void> VolumeStore::end_use(const std::string& name, const std::string& user) const {
+  // The lock's fsync also flushes what the container has written, so that one on another host can take over.
+  return with_volume_locked(directory_, name, [&]() -> Result<void> {
+    const auto use = uses_of(name) / name_of_use(user);
+    if (::unlink(use.c_str()) != 0 && errno != ENOENT) return failure_at(use);
+    return {};
+  });
+}
+
+}  // namespace chordfs::cli

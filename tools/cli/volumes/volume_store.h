@@ -1,0 +1,51 @@
+#pragma once
+// A VolumeStore keeps the volumes of containers as sub-directories of one directory on a mounted ring.
+//
+// All state is in that directory, so every host that mounts it has the same volumes, and the plugin may be restarted at
+// any time. `.in-use/VOLUME/` has a file for each container that uses a volume, so that no host removes it meanwhile.
+// Thread: one; every call blocks on the mount. Errors: one line for the user of the container engine.
+
+#include <cstdint>
+#include <filesystem>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "proto/base/result.h"
+
+namespace chordfs::cli {
+
+struct VolumeOptions {
+  std::uint64_t bytes = 0, files = 0;  ///< Zero is no limit.
+  std::optional<std::uint32_t> uid, gid, mode;
+};
+
+/// Reads size, files, uid, gid and mode.
+Result<VolumeOptions> parse_volume_options(const std::map<std::string, std::string>& typed);
+
+class VolumeStore {
+ public:
+  explicit VolumeStore(std::filesystem::path directory) : directory_(std::move(directory)) {}
+
+  /// Fails unless the directory is on a ring. Otherwise containers would write to the disk below a missing mount.
+  Result<void> check_mounted() const;
+  /// Succeeds if the volume exists with this size, because the engine of each host creates it.
+  Result<void> create(const std::string& name, const VolumeOptions& options) const;
+  Result<void> remove(const std::string& name) const;
+  Result<std::filesystem::path> path_of(const std::string& name) const;
+  Result<std::vector<std::string>> list() const;
+  /// `user` is the engine's ID for one use of the volume.
+  Result<std::filesystem::path> begin_use(const std::string& name, const std::string& user) const;
+  Result<void> end_use(const std::string& name, const std::string& user) const;
+
+ private:
+  Result<void> prepare(const std::filesystem::path& path, const VolumeOptions& options) const;
+  std::filesystem::path uses_of(const std::string& name) const { return directory_ / ".in-use" / name; }
+  Result<void> check_unused(const std::string& name) const;
+
+  std::filesystem::path directory_;
+};
+
+}  // namespace chordfs::cli
