@@ -38,6 +38,23 @@ TEST(Recovery, TheOneThatIsLeftGoesOnInANewTerm) {
   EXPECT_TRUE(recovery.silent.empty());
 }
 
+TEST(Recovery, WaitsUntilSurvivorsHaveNoticedTheLoss) {
+  auto follower = says(3, 5, 40);
+  EXPECT_EQ(plan_recovery(kOneArc, {follower}, {at(1), at(2)}).undecided, 0U);
+  *follower.mutable_arcs(0)->mutable_leader() = node(1);
+  EXPECT_EQ(plan_recovery(kOneArc, {follower}, {at(1), at(2)}).undecided, 1U);
+
+  auto leader = says(3, 5, 40);
+  auto& row = *leader.mutable_arcs(0);
+  *row.mutable_leader() = node(3);
+  for (const int voter : {1, 2, 3}) *row.add_members()->mutable_peer() = node(voter);
+  row.mutable_members(2)->set_live(true);
+  EXPECT_EQ(plan_recovery(kOneArc, {leader}, {at(1), at(2)}).undecided, 1U);
+  row.mutable_members(1)->set_live(true);
+  EXPECT_EQ(plan_recovery(kOneArc, {leader}, {at(1), at(2)}).undecided, 1U);
+  EXPECT_EQ(plan_recovery(kOneArc, {leader}, {at(1)}).undecided, 0U);
+}
+
 TEST(Recovery, AmongSeveralTheWholeOneWithTheNewestLog) {
   // A learner beside the last voter: all that it has was committed, but it may lack the end.
   const auto recovery = plan_recovery(kOneArc, {says(9, 6, 99, false), says(3, 6, 40), says(8, 5, 80)}, {at(1), at(2)});

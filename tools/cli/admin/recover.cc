@@ -59,13 +59,25 @@ awaitable<Result<void>> carry_out(RingClient& client, const Recovery& recovery, 
   }
 }
 
+/// For a second after a failure, survivors still believe in their leader. Their arcs would be left out of the plan.
+awaitable<Result<std::vector<wire::Status>>> look_when_decided(RingClient& client, const std::set<Endpoint>& lost) {
+  for (const auto until = client.runtime().now() + kLedWithin;; co_await client.runtime().sleep(kRecoverPollEvery)) {
+    CO_TRY(auto statuses, co_await look_at_the_rest(client, lost));
+    const auto undecided = plan_recovery(client.arcs(), statuses, lost).undecided;
+    if (undecided == 0) co_return statuses;
+    if (client.runtime().now() > until)
+      co_return Error{Errc::invalid, fmt::format("{} arcs still hear from {}: stop what is to count as lost", undecided,
+                                                 names_of(lost))};
+  }
+}
+
 awaitable<Result<int>> recover(RingClient& client, std::vector<std::string> typed, bool sure) {
   std::set<Endpoint> lost;
   for (const auto& node : typed) {
     CO_TRY(auto endpoint, parse_endpoint(node));
     lost.insert(std::move(endpoint));
   }
-  CO_TRY(auto statuses, co_await look_at_the_rest(client, lost));
+  CO_TRY(auto statuses, co_await look_when_decided(client, lost));
   const auto recovery = plan_recovery(client.arcs(), statuses, lost);
   if (!recovery.silent.empty())
     co_return Error{Errc::unavailable, names_of(recovery.silent) +

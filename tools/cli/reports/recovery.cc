@@ -12,6 +12,7 @@ namespace {
 /// One arc, as those say who have a copy and follow nobody.
 struct Orphaned {
   bool led = false;
+  bool relies_on_lost = false;
   std::uint64_t term = 0;
   const wire::Status::Arc* best = nullptr;
   Endpoint at;
@@ -19,6 +20,22 @@ struct Orphaned {
 
 auto how_much(const wire::Status::Arc& row) {
   return std::tuple(row.whole(), row.last_term(), row.last());
+}
+
+bool has_live_majority(const wire::Status::Arc& row) {
+  int balance = 0;
+  for (const auto& member : row.members())
+    if (!member.learner()) balance += member.live() ? 1 : -1;
+  return balance > 0;
+}
+
+/// Returns true if the replica follows a lost leader, or leads with the votes of lost members.
+bool relies_on(const std::set<Endpoint>& lost, const wire::Status::Arc& row) {
+  const auto is_counted = [&](const auto& member) {
+    return member.live() && lost.contains(endpoint_of(member.peer()));
+  };
+  return (row.has_leader() && lost.contains(endpoint_of(row.leader()))) ||
+         std::ranges::any_of(row.members(), is_counted) || (!row.members().empty() && !has_live_majority(row));
 }
 }  // namespace
 
@@ -31,6 +48,7 @@ Recovery plan_recovery(const ArcMap& arcs, const std::vector<wire::Status>& stat
       if (row.arc() >= arcs.count()) continue;
       auto& arc = all[row.arc()];
       arc.led |= row.has_leader();
+      arc.relies_on_lost |= relies_on(lost, row);
       arc.term = std::max(arc.term, row.term());
       if (arc.best && how_much(*arc.best) >= how_much(row)) continue;
       arc.best = &row;
@@ -40,6 +58,7 @@ Recovery plan_recovery(const ArcMap& arcs, const std::vector<wire::Status>& stat
   Recovery recovery;
   for (ArcNumber number = 0; number < arcs.count(); ++number) {
     const auto& arc = all[number];
+    recovery.undecided += arc.relies_on_lost ? 1 : 0;
     if (arc.led) continue;
     if (!arc.best || !arc.best->whole()) {
       recovery.gone.push_back(number);

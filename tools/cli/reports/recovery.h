@@ -21,6 +21,8 @@ struct Recovery {
   std::set<Endpoint> silent;
   std::set<std::string> given_up;  ///< These are the identities of the voters without which the arcs go on.
   std::vector<ArcNumber> gone;     ///< Arcs of which no whole copy is left.
+  /// The survivors of so many arcs have not noticed yet that their leader or their majority is gone.
+  std::size_t undecided = 0;
 };
 
 /// `lost`: as a person says, and none of them answers. Arcs that have a leader, or can choose one, need nothing.
