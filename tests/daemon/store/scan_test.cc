@@ -135,7 +135,8 @@ TEST_F(ScanTest, FilesThatCameAndWentDoNotSlowAListing) {
     ASSERT_EQ(first(numbered(name) + '\0'), "");
     erase_numbers(name, name + 1);
   }
-  EXPECT_LT(steps() - before, kNumbers + 2UL * kListings * EmptyRanges::kStepsMin);
+  // The count depends on how soon RocksDB merges the deleted records away. Without the ranges it is 2,000,000.
+  EXPECT_LT(steps() - before, kNumbers + 4UL * kListings * EmptyRanges::kStepsMin);
 }
 
 TEST_F(ScanTest, WhoMustNotWaitDoesNotStepOverThousands) {
