@@ -50,9 +50,9 @@ for n in 2 4 6; do node_refuses 2 "--replicas $n" "--replicas $n: an odd number"
 node_refuses 2 "--replicas many" 'replicas' "$no_data" "$port" --replicas many
 node_refuses 2 "a zone of 65 bytes" '--zone: up to 64' "$no_data" "$port" --zone "$(printf 'z%.0s' {1..65})"
 node_refuses 2 "a zone with a line break" '--zone: up to 64 bytes of printable' "$no_data" "$port" --zone $'rack\n1'
-for n in 0 -5 999999999999; do
-  node_refuses 2 "--evict-after $n" '--evict-after: seconds, from 1' "$no_data" "$port" --evict-after "$n"
-done
+node_refuses 2 "--evict-after 0" '--evict-after: seconds, from 1' "$no_data" "$port" --evict-after 0
+node_refuses 2 "--evict-after -5" "--evict-after: '-5' .* negative" "$no_data" "$port" --evict-after -5
+node_refuses 2 "--evict-after 999999999999" '--evict-after: .*too long' "$no_data" "$port" --evict-after 999999999999
 node_refuses 2 "--sweep-every 0" '--sweep-every: seconds, from 1' "$no_data" "$port" --sweep-every 0
 node_refuses 2 "--evict-after soon" 'evict-after' "$no_data" "$port" --evict-after soon
 for other in 0 65536 a:bc; do mount_refuses 2 "mount by $other" 'PORT or HOST:PORT' "$work/mnt" "$other"; done
