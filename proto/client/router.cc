@@ -148,7 +148,7 @@ awaitable<Result<Location>> Router::search(Id id, Locations* known, std::optiona
   // A long timeout costs little if a node is silent, because the lookup soon asks others as well. If the node is only
   // slow, its answer still counts.
   if (until != Time::max()) config.timeout = hop;
-  Lookup search(runtime_, transport_, asks_, std::move(config), id);
+  Lookup search(runtime_, transport_, asks_, config, id);
   if (dead) search.avoid(*dead);
   for (const auto& door : via_) search.candidates().offer(door);
   auto found = co_await search.run();

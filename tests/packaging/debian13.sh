@@ -12,7 +12,7 @@ quietly inside trixie /src/packaging/install-build-deps.sh build
 # Chromium, PostgreSQL and the like would take minutes to install, so apt only resolves the whole list.
 # shellcheck disable=SC2016
 quietly inside trixie sh -ec 'apt-get install --simulate --no-install-recommends $(/src/packaging/install-build-deps.sh --list test)'
-apt_install trixie libgtest-dev libgmock-dev librapidcheck-dev python3 git procps iproute2 attr e2fsprogs xfsprogs
+apt_install trixie libgtest-dev libgmock-dev librapidcheck-dev python3 git procps iproute2 attr e2fsprogs xfsprogs btrfs-progs
 step "Debian 13 has all packages"
 
 # The test is about the system's headers and libraries, so it optimizes little and compiles faster.

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # packages.sh runs this on installed programs: a mount with bundled libraries survives a kill, and `--replace` works.
 # shellcheck source=tests/mount/lib/lib.sh
-. "$(dirname "${BASH_SOURCE[0]}")/../mount/lib.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/../mount/lib/lib.sh"
 
 # Debian has a libfuse and a libstdc++ of its own, which would hide a wrong run path.
 for library in libfuse3 libstdc++; do

@@ -19,8 +19,7 @@ TEST(ConfigFile, ReadsTheSameHoweverItWasSaved) {
            "port = 6000\nzone = \"München #4\"\n",
            "\xef\xbb\xbfport = 6000\r\nzone = \"München #4\"\r\n",
            "port=6000\rzone='München #4' # The \"rack\".",
-           "# Gr\xfc\xdf\n\tport\xc2\xa0=\xc2\xa0"
-           "6000  \nzone = “München #4”\n",
+           "# Gr\xfc\xdf\n\tport\u00a0=\u00a06000  \nzone = “München #4”\n",
            "\"port\" = 6000 # six\nzone = \"M\\u00fcnchen #4\"",
            "port = 6000\nzone = \"\"\"\nMünchen #4\"\"\"\n",
        })
