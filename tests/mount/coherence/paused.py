@@ -37,6 +37,9 @@ try:
     (there / "changed").write_bytes(b"by another mount")
     with open(there / "timer", "rb") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
+    # A new leader of the sleeper's arc counts the silence from its own start, so that session may end last.
+    while sum(log.read_text().count("has been silent for") for log in (mounts.parent / "log").glob("node-*")) < 2:
+        time.sleep(0.2)
 finally:
     os.kill(sleeper, signal.SIGCONT)
     os.kill(clock, signal.SIGCONT)
