@@ -32,7 +32,7 @@ Arcs::Arcs(Runtime& runtime, Disk& disk, BlockStore& blocks, std::shared_ptr<con
       hooks_(std::move(hooks)),
       messenger_(options_.self, hooks_.post),
       news_log_(runtime),
-      room_(runtime, disk, news_log_),
+      room_(runtime, blocks.disks(), news_log_),
       writer_(runtime, disk, {.written = [this](const ArcPtr& arc) { touch(arc); }, .fatal = hooks_.fatal}),
       applier_(runtime, disk, machine_,
                {.applied = [this](const ArcPtr& arc) { touch(arc); },
@@ -50,7 +50,8 @@ Arcs::Arcs(Runtime& runtime, Disk& disk, BlockStore& blocks, std::shared_ptr<con
                      return hooks_.call(messenger_.now(std::move(to)), std::move(request), timeout);
                    },
                .members = [this](ArcNumber arc) { return members_of(arc); },
-               .last_heard = [this](const Uuid& node) { return messenger_.last_heard(node); }}),
+               .last_heard = [this](const Uuid& node) { return messenger_.last_heard(node); },
+               .custody = hooks_.custody}),
       seeker_(runtime, {.silent = [this] { return silent_members(); }, .find = hooks_.find}),
       changer_(runtime, messenger_, copies_, options_.evict_after,
                {.arcs = [this] { return all(); },

@@ -27,7 +27,7 @@
 #include "daemon/arc/news/node_news.h"
 #include "daemon/arc/room_watch.h"
 #include "daemon/arc/snapshots.h"
-#include "daemon/store/block_store.h"
+#include "daemon/store/blocks/block_store.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/rpc/transport.h"
 #include "proto/state/state_machine.h"
@@ -64,6 +64,9 @@ class Arcs {
     std::function<void(ArcNumber)> answer_lost;
     /// A node was lost, and others have made the copies that it shared with this one.
     std::function<void(const Uuid&, const Endpoint&, Duration silent_for)> lost;
+    std::function<BlockCustody(ArcNumber)> custody;
+    /// Returns true if arcs may have placement tables, which then decide when this node's blocks go.
+    std::function<bool()> may_have_tables;
     /// The disk failed for good: the node must stop.
     std::function<void(Error)> fatal;
   };
@@ -138,6 +141,8 @@ class Arcs {
   void receive(const wire::RaftFrame& frame);
   /// The node has said that it listens there.
   void met(const Uuid& node, const Endpoint& at) { messenger_.met(node, at); }
+  /// Returns the same node with the address that it has given last.
+  wire::Peer latest_address(wire::Peer peer) const { return messenger_.now(std::move(peer)); }
   /// The process there has died: what Transport::on_death tells.
   void died(const Endpoint& at);
   awaitable<Result<Reply>> page(wire::ArcPageRequest request) { return snapshots_.page(std::move(request)); }
@@ -178,6 +183,9 @@ class Arcs {
   awaitable<void> roll_back(ArcPtr arc);
   awaitable<Result<void>> erase(ArcPtr arc, disk::ArcReplica replica, bool anew);
   awaitable<void> retire(ArcPtr arc);
+  awaitable<Result<void>> erase_blocks(ArcNumber arc);
+  awaitable<Result<void>> hash_blocks(wire::ArcHashRequest request, wire::ArcHash& hash);
+  std::uint64_t bytes_left_at(const Arc& arc, const Replica& member) const;
   awaitable<void> ask_if_member(ArcPtr arc);
   void check_membership(const ArcPtr& arc);
   awaitable<std::optional<std::pair<ArcView, std::uint64_t>>> ask_view(ArcNumber arc);

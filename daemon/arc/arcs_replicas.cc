@@ -147,17 +147,32 @@ awaitable<void> Arcs::retire(ArcPtr arc) {
   arc->retiring = true;
   const AtEnd retired([&] { arc->retiring = false; });
   while (!arc->raft && !arc->replacing) {
-    if (blocks_.list(arc->number).empty() && blocks_.suspects(arc->number).empty()) co_return;
+    if (blocks_.usage(arc->number).is_empty()) co_return;
+    if (hooks_.may_have_tables()) {
+      if (planted(Defect::retire_erases_blocks)) std::ignore = co_await erase_blocks(arc->number);
+      co_return;
+    }
     if (auto view = co_await ask_view(arc->number); view && view->first.find(self_) == nullptr) {
       auto back = co_await copies_.hand_back(arc->number, view->first);
       if (back && *back && !arc->raft && !arc->replacing) {
-        std::ignore = co_await blocks_.erase_arc(arc->number);
+        std::ignore = co_await erase_blocks(arc->number);
         co_return;
       }
     }
     spdlog::debug("arc {}: blocks not handed back yet", arc->number);
     co_await runtime_.sleep(runtime_.jitter(kRetirePause));
   }
+}
+
+awaitable<Result<void>> Arcs::erase_blocks(ArcNumber number) {
+  for (const auto arc = find(number); arc && !arc->raft && !arc->replacing && !blocks_.usage(number).is_empty();) {
+    CO_TRY(auto page, co_await blocks_.list(number, ~Buckets()));
+    if (arc->raft || page.blocks.empty() || (hooks_.may_have_tables() && !planted(Defect::retire_erases_blocks))) break;
+    std::vector<std::string> ids;
+    for (auto& block : page.blocks) ids.push_back(std::move(block.name.id));
+    CO_TRY_VOID(co_await blocks_.erase(number, std::move(ids)));
+  }
+  co_return Result<void>();
 }
 
 /// Asks the arc's leader for the committed view and its index.
@@ -272,6 +287,13 @@ void Arcs::add_work(wire::NodeWork& work) const {
   work.mutable_news()->Add(news_log_.lines().begin(), news_log_.lines().end());
 }
 
+std::uint64_t Arcs::bytes_left_at(const Arc& arc, const Replica& member) const {
+  const auto said = member.node == self_ ? copies_.bytes_left(arc.number) : copies_.bytes_left_at(arc.number, member);
+  const bool has_not_begun =
+      said == 0 && !arc.raft->view().votes(member) && !arc.complete.contains({member.node, member.generation});
+  return has_not_begun && hooks_.custody(arc.number) == BlockCustody::members ? blocks_.usage(arc.number).bytes : said;
+}
+
 void Arcs::add_status(wire::Status& status) const {
   std::map<Uuid, Endpoint> silent;
   const auto nodes = silent_members();
@@ -327,8 +349,7 @@ void Arcs::add_status(wire::Status& status) const {
       one.set_matched(member.node == self_ ? raft.durable() : (known != nullptr ? known->match : 0));
       one.set_lacks_blocks(counts_blocks && !copies_.owes_nothing(arc->number, member));
       one.set_complete(changer_.complete(arc, member) && !one.lacks_blocks());
-      one.set_bytes_left(member.node == self_ ? copies_.bytes_left(arc->number)
-                                              : copies_.bytes_left_at(arc->number, member));
+      one.set_bytes_left(bytes_left_at(*arc, member));
     }
   }
 }
@@ -382,33 +403,38 @@ awaitable<Result<Reply>> Arcs::hash(wire::ArcHashRequest request) {
   }));
   hash.set_applied(found->applied);
   hash.set_records(std::move(found->digest));
-  // A suspect block may be one that is still being written, or whose put failed: then it is missing, and not broken.
-  for (auto& suspect : blocks_.suspects(arc->number)) {
-    auto read = co_await blocks_.get(arc->number, suspect, 0, kBlockBytesMax);
-    if (!read && read.code() != Errc::no_block) hash.add_broken(std::move(suspect));
-  }
-  Sha256 sum;
-  for (const auto& held : blocks_.list(arc->number)) {
-    if (request.read_blocks()) {
-      auto read = co_await blocks_.get(arc->number, held.id, 0, held.length);
-      if (read.code() == Errc::no_block) continue;
-      if (!read) {
-        hash.add_broken(held.id);
-        // This read finds the copy broken, too, and replaces it by that of another member.
-        std::ignore = co_await copies_.get(arc->number, held.id, 0, held.length, Copies::Look::anywhere);
-        continue;
-      }
-    }
-    std::string length;
-    append_u32(length, held.length);
-    sum.add(held.id);
-    sum.add(length);
-    hash.set_blocks(hash.blocks() + 1);
-    hash.set_block_bytes(hash.block_bytes() + held.length);
-  }
-  hash.set_blocks_hash(sum.result());
+  if (!request.only_records()) CO_TRY_VOID(co_await hash_blocks(request, hash));
   if (raft != arc->raft) co_return not_owner(request.arc());
   co_return reply;
+}
+
+/// The hash covers the blocks in the order of their identifiers, as in version 0.2.
+awaitable<Result<void>> Arcs::hash_blocks(wire::ArcHashRequest request, wire::ArcHash& hash) {
+  std::map<std::string, std::uint32_t> sound;
+  BlockStore::Page page;
+  for (std::string after; after.empty() || page.more; after = position_in_arc(page.blocks.back().name.id)) {
+    CO_TRY(page, co_await blocks_.list(request.arc(), ~Buckets(), after));
+    if (page.blocks.empty()) break;
+    for (const auto& [name, entry, is_held] : page.blocks) {
+      Errc read = Errc::ok;
+      if (request.read_blocks() || !is_held) read = (co_await blocks_.get(name.arc, name.id, 0, entry.length)).code();
+      if (read == Errc::ok)
+        sound[name.id] = entry.length;
+      else if (read != Errc::no_block)
+        hash.add_broken(name.id);
+    }
+  }
+  Sha256 sum;
+  for (const auto& [id, bytes] : sound) {
+    std::string length;
+    append_u32(length, bytes);
+    sum.add(id);
+    sum.add(length);
+    hash.set_blocks(hash.blocks() + 1);
+    hash.set_block_bytes(hash.block_bytes() + bytes);
+  }
+  hash.set_blocks_hash(sum.result());
+  co_return Result<void>();
 }
 
 }  // namespace chordfs

@@ -15,7 +15,7 @@ awaitable<void> RoomWatch::stop() {
 
 awaitable<void> RoomWatch::watch() {
   for (;;) {
-    if (auto space = co_await disk_.space()) saw(*space);
+    if (auto space = co_await disks_.space()) saw(*space);
     co_await runtime_.sleep(runtime_.jitter(kLookEvery));
   }
 }

@@ -4,6 +4,7 @@
 
 #include <optional>
 
+#include "daemon/store/blocks/disks.h"
 #include "daemon/store/disk.h"
 #include "proto/base/task.h"
 
@@ -11,8 +12,8 @@ namespace chordfs {
 
 class RoomWatch {
  public:
-  RoomWatch(Runtime& runtime, Disk& disk, NewsLog& news)
-      : runtime_(runtime), disk_(disk), news_(news), tasks_(runtime) {}
+  RoomWatch(Runtime& runtime, Disks& disks, NewsLog& news)
+      : runtime_(runtime), disks_(disks), news_(news), tasks_(runtime) {}
 
   void start() { tasks_.spawn("watch the free space", watch()); }
   awaitable<void> stop();
@@ -25,7 +26,7 @@ class RoomWatch {
   void saw(const DiskSpace& space);
 
   Runtime& runtime_;
-  Disk& disk_;
+  Disks& disks_;
   NewsLog& news_;
   DiskSpace space_;
   std::optional<Time> seen_full_;  ///< When it was last full, as long as the log says that it is.

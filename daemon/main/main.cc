@@ -188,6 +188,8 @@ int serve(const NodeOptions& options) {
       .boot = boot_of_the_machine(),
       .zone = options.zone,
       .host = options.host,
+      .further_disks = options.further_disks,
+      .capacity = options.capacity,
       .open_files_max = static_cast<std::uint64_t>(sysconf(_SC_OPEN_MAX)),
       .entries_max = options.entries_max,
       .new_ring = prepared->new_ring,

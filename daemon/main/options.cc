@@ -68,6 +68,21 @@ Result<void> read_own_addresses(const TypedAddresses& typed, NodeOptions& option
   return {};
 }
 
+Result<void> read_disks(const std::vector<std::string>& typed, NodeOptions& options) {
+  constexpr std::uint64_t kCapacityMin = 16U << 20;
+  if (options.capacity != 0 && options.capacity < kCapacityMin) return {Errc::invalid, "--capacity: at least 16M"};
+  std::vector<std::string> paths;
+  for (const auto& directory : typed) {
+    if (directory.empty() && typed.size() > 1) return {Errc::invalid, "--data: an empty name is no directory"};
+    auto path = (std::filesystem::current_path() / directory / "").lexically_normal().parent_path().string();
+    if (std::ranges::count(paths, path) > 0)
+      return {Errc::invalid, fmt::format("--data: {} is given twice", printable(path))};
+    paths.push_back(std::move(path));
+  }
+  if (!paths.empty()) options.further_disks.assign(paths.begin() + 1, paths.end());
+  return {};
+}
+
 Result<void> read_addresses(const TypedAddresses& typed, NodeOptions& options) {
   TRY_VOID(read_own_addresses(typed, options));
   if (const auto web = lower_case(trimmed(typed.web)); web != "off" && web != "false" && web != "no") {
@@ -93,7 +108,8 @@ Result<void> read_addresses(const TypedAddresses& typed, NodeOptions& options) {
 std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
   NodeOptions options;
   TypedAddresses addresses;
-  std::string data, notes, durability = "full";
+  std::vector<std::string> disks;
+  std::string notes, durability = "full";
   int arcs = 1 << ArcMap::kBitsDefault;
   auto evict_after = std::chrono::duration_cast<std::chrono::seconds>(options.evict_after).count();
   auto sweep_every = std::chrono::duration_cast<std::chrono::seconds>(options.sweep_every).count();
@@ -116,10 +132,17 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
               "Nodes of the ring to join, of which one must answer: PORT (on this machine), HOST or HOST:PORT")
       .value_name("PEER[,PEER...]");
   arguments
-      .option("--data", data,
-              "Data directory (default: /var/lib/chordfs/PORT for root, else "
-              "$XDG_STATE_HOME/chordfs/PORT)")
-      .value_name("DIR");
+      .option(
+          "--data", disks,
+          "Data directory; repeat it for each disk, the fastest first (default: /var/lib/chordfs/PORT for root, else "
+          "$XDG_STATE_HOME/chordfs/PORT)")
+      .value_name("DIR")
+      .one_value_each();
+  arguments
+      .option("--capacity", options.capacity,
+              "Store at most so much in blocks, such as 500G (default: what the disks hold)")
+      .value_name("SIZE")
+      .in_bytes();
   arguments
       .option("--listen", addresses.listen,
               "Address to listen on, under which others reach this node (default: 127.0.0.1, which no other machine "
@@ -235,6 +258,8 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
   }
   if (options.new_ring && (!options.peers.empty() || !options.ring.empty()))
     return std::unexpected(refuse("--new-ring founds a ring: leave it away to join or to serve another"));
+  if (const auto read = read_disks(disks, options); !read) return std::unexpected(refuse(read.error().context));
+  const auto data = disks.empty() ? std::string() : disks.front();
   const auto state = state_directory();
   if (state.empty() && data.empty())
     return std::unexpected(refuse("this user has no home directory: name a data directory with --data"));

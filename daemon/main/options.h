@@ -22,6 +22,8 @@ struct NodeOptions {
   std::string service_file;     ///< This is the file of options if systemd runs the node, and otherwise empty.
   std::optional<Endpoint> web;  ///< Where it shows its page and metrics; nothing: nowhere.
   std::filesystem::path data;
+  std::vector<std::string> further_disks;  ///< These are the other data directories, as absolute paths.
+  std::uint64_t capacity = 0;
   std::filesystem::path notes;  ///< Where it is noted what was served from which data directory.
   std::string ring;             ///< --ring, as parse_ring gives it; empty: any.
   bool new_ring = false;

@@ -7,6 +7,7 @@
 #include "daemon/arc/keys.h"
 #include "daemon/store/records/log_record.h"
 #include "proto/base/at_once.h"
+#include "proto/client/space.h"
 #include "proto/wire/times.h"
 
 namespace chordfs {
@@ -76,7 +77,9 @@ awaitable<Result<void>> Node::save_ring() {
 }
 
 awaitable<Result<void>> Node::start() {
-  CO_TRY(blocks_, co_await BlockStore::open(disk_));
+  blocks_ = std::make_unique<BlockStore>(runtime_, disk_);
+  blocks_->disks().set_limit(config_.capacity);
+  CO_TRY(auto new_disks, co_await blocks_->open(config_.further_disks));
   CO_TRY(auto identity, co_await load_identity());
   self_.set_node(identity.node.bytes());
   self_.set_host(config_.self.host);
@@ -88,7 +91,9 @@ awaitable<Result<void>> Node::start() {
   CO_TRY_VOID(co_await keys_.load());
   CO_TRY_VOID(co_await lost_.load());
   CO_TRY_VOID(co_await enter_ring(identity));
+  CO_TRY_VOID(co_await add_disks(std::move(new_disks)));
   settings_->start();
+  block_service_->start();
   trees_->start();
   level_.start(*arcs_);
   keys_.start(*client_);
@@ -100,8 +105,21 @@ awaitable<Result<void>> Node::start() {
   co_return Result<void>();
 }
 
+awaitable<Result<void>> Node::add_disks(std::vector<std::string> paths) {
+  for (auto& path : paths) {
+    wire::DiskRequest request;
+    request.set_path(std::move(path));
+    CO_TRY_VOID(co_await block_service_->change_disk(std::move(request)));
+  }
+  co_return Result<void>();
+}
+
 awaitable<Result<void>> Node::keep_level(std::uint32_t level) {
   if (config_.keep_level) CO_TRY_VOID(config_.keep_level(level));
+  if (supports(level, feature::kPlacement)) {
+    CO_TRY_VOID(co_await blocks_->trust_index());
+    if (block_service_) block_service_->upgrade();
+  }
   ring_->set_level(level);
   // While a ring is founded or joined its record is still to be written, last of all.
   if (!serving_) co_return Result<void>();
@@ -227,7 +245,10 @@ void Node::make_layers() {
                   .post =
                       [this](Endpoint to, Request request) {
                         request.header.set_ring(ring_id_.bytes());
-                        if (request.header.has_raft()) request.header.mutable_raft()->set_clock(runtime_.wall_now());
+                        if (request.header.has_raft()) {
+                          request.header.mutable_raft()->set_clock(runtime_.wall_now());
+                          request.header.mutable_raft()->set_roster(block_service_->roster().known().number());
+                        }
                         transport_.post(std::move(to), std::move(request));
                       },
                   .desired = [this](ArcNumber arc, Replicas members) { return desired(arc, std::move(members)); },
@@ -243,11 +264,14 @@ void Node::make_layers() {
                   .answer_lost = [this](ArcNumber arc) { trees_->answer_lost(arc); },
                   .lost = [this](const Uuid& node, const Endpoint& at,
                                  Duration silent_for) { lost_.add(node, at, silent_for); },
+                  .custody = [this](ArcNumber arc) { return block_service_->custody(arc); },
+                  .may_have_tables = [this] { return block_service_->is_upgraded(); },
                   .fatal = [this](Error error) { fail(std::move(error)); }});
   // Where they were last: perhaps not where they were when they became members.
   for (const auto& peer : ring_->known_peers())
     if (Uuid node; Uuid::parse(peer.node(), node)) arcs_->met(node, endpoint_of(peer));
   settings_ = std::make_unique<SettingsWatch>(*client_, [this] { settings_changed(); });
+  make_block_service();
   trees_ = std::make_unique<TreeService>(
       runtime_, *arcs_, *client_, *settings_, clock_,
       TreeService::Options{.self = self_,
@@ -255,13 +279,47 @@ void Node::make_layers() {
                            .trim_every = config_.sweep_every,
                            .trash = {.keep = config_.keep_deleted,
                                      .tell = [this](std::uint64_t count) { transport_.tell_shortages(count); }}});
-  garbage_ = std::make_unique<Garbage>(runtime_, *blocks_, *client_, config_.sweep_every);
+  garbage_ = std::make_unique<Garbage>(runtime_, *blocks_, *client_, config_.sweep_every, [this](ArcNumber arc) {
+    return block_service_->custody(arc) == BlockCustody::table;
+  });
+}
+
+void Node::make_block_service() {
+  BlockPeers::Hooks network{.call = std::bind_front(&RingClient::call, client_.get()),
+                            .post =
+                                [this](Endpoint to, Request request) {
+                                  request.header.set_ring(ring_id_.bytes());
+                                  transport_.post(std::move(to), std::move(request));
+                                },
+                            .latest = std::bind_front(&Arcs::latest_address, arcs_.get())};
+  block_service_ = std::make_unique<BlockService>(
+      *client_, *arcs_, *blocks_, *settings_,
+      BlockService::Options{.self = self_,
+                            .zone = config_.zone,
+                            .host = config_.host,
+                            .evict_after = config_.evict_after,
+                            .is_upgraded = supports(level_.level(), feature::kPlacement),
+                            .replicas = [this] { return ring_->replicas(); },
+                            .is_fenced = [this](const Uuid& node) { return lost_.is_fenced(node); },
+                            .network = std::move(network)});
+}
+
+void Node::heard_of_roster(std::uint64_t number) {
+  if (number == 0 || !serving_) return;
+  block_service_->roster().heard(number);
+  if (!block_service_->is_upgraded() && !std::exchange(adopts_placement_, true))
+    tasks_.spawn("adopt the ring's level", adopt_placement());
+}
+
+awaitable<void> Node::adopt_placement() {
+  if (auto adopted = co_await level_.adopt(feature::kPlacement.first_level); !adopted) fail(adopted.error());
 }
 
 void Node::settings_changed() {
   const auto& settings = settings_->known();
   transport_.tell_settings(settings.number());
   trees_->settings_changed();
+  block_service_->settings_changed();
   const auto replicas = static_cast<int>(settings.replicas());
   if (replicas == 0 || replicas == ring_->replicas()) return;
   spdlog::info("the ring is to have {} copies of everything instead of {}", replicas, ring_->replicas());
@@ -312,10 +370,12 @@ awaitable<void> Node::stop() {
   co_await keys_.stop();
   co_await lost_.stop();
   if (trees_) co_await trees_->stop();
+  if (block_service_) co_await block_service_->stop();
   if (settings_) co_await settings_->stop();
   if (client_) co_await client_->stop();
   if (arcs_) co_await arcs_->stop();
   if (order_) co_await order_->stop();
+  if (blocks_) co_await blocks_->stop();
   if (boot_noted_ && !left_) std::ignore = co_await put_boot(std::string(kStoppedWell));
 }
 
@@ -375,12 +435,27 @@ awaitable<std::optional<Arcs::Desired>> Node::desired(ArcNumber arc, Replicas me
   co_return desired;
 }
 
-awaitable<Result<std::size_t>> Node::nodes_without_me() {
+awaitable<Result<void>> Node::check_leave() {
   // What this node remembers of the others may be seconds old, and they may have left meanwhile.
   ++asked_to_leave_;
   const AtEnd decided([this] { --asked_to_leave_; });
-  CO_TRY(const auto statuses, co_await client_->walk(false));
-  co_return static_cast<std::size_t>(std::ranges::count(statuses, false, &wire::Status::leaving));
+  CO_TRY(auto statuses, co_await client_->walk(false));
+  std::uint64_t stored = 0;
+  for (const auto& status : statuses) stored += status.blocks().bytes();
+  const auto promised = static_cast<std::size_t>(ring_->replicas());
+  const auto of_files = stored / std::clamp<std::size_t>(statuses.size(), 1, promised);
+  std::erase_if(statuses, [](const auto& status) { return status.leaving(); });
+  const auto rest = statuses.size();
+  if (rest < promised)
+    co_return Error{Errc::not_permitted,
+                    fmt::format("{} node{} would remain, for {} copies of everything: add one first, or use --force",
+                                rest, rest == 1 ? "" : "s", promised)};
+  const auto fits = what_fits(statuses, promised, [](const auto& status) { return status.blocks().weight(); });
+  if (block_service_->is_upgraded() && fits < of_files)
+    co_return Error{Errc::not_permitted, fmt::format("the other nodes have space for {} MiB of files, and the ring has "
+                                                     "{} MiB: add a node or a disk first, or use --force",
+                                                     fits >> 20U, of_files >> 20U)};
+  co_return Result<void>();
 }
 
 bool Node::turn_away_fenced(const Uuid& node, const Endpoint& at) {
@@ -396,6 +471,7 @@ bool Node::turn_away_fenced(const Uuid& node, const Endpoint& at) {
 awaitable<Result<void>> Node::forget(wire::ForgetNode request) {
   Uuid node;
   if (!Uuid::parse(request.node(), node)) co_return Error{Errc::bad_message, "no node to forget"};
+  if (request.node() != self_.node()) block_service_->roster().forget(node);
   if (!request.fence()) co_return co_await lost_.forget(node);
 
   if (config_.fence)
@@ -414,26 +490,26 @@ awaitable<Result<Reply>> Node::leave(bool force) {
   if (!leaving_) {
     if (is_alone())
       co_return Error{Errc::not_permitted, "the last node cannot leave: nobody would hold its files. Stop it instead"};
-    const auto promised = static_cast<std::size_t>(ring_->replicas());
-    CO_TRY(const auto rest, co_await nodes_without_me());
-    if (rest < promised && !force && !leaving_)
-      co_return Error{Errc::not_permitted,
-                      fmt::format("{} node{} would remain, for {} copies of everything: add one first, or use --force",
-                                  rest, rest == 1 ? "" : "s", promised)};
+    if (const auto allowed = co_await check_leave();
+        !allowed && !leaving_ && !(force && allowed.code() == Errc::not_permitted))
+      co_return allowed.error();
     if (!std::exchange(leaving_, true)) {
       spdlog::info("leaving the ring: {} arcs to hand over", arcs_->all().size());
       ring_->say_leaving();
       arcs_->leave();
+      block_service_->begin_leaving();
       tasks_.spawn("leave", leave_when_empty());
     }
   }
   progress.set_arcs_left(static_cast<std::uint32_t>(arcs_->parts_left()));
+  progress.set_bytes_left(blocks_->usage().bytes);
   progress.set_done(left_);
   co_return reply;
 }
 
 awaitable<void> Node::leave_when_empty() {
-  while (arcs_->parts_left() > 0) co_await runtime_.sleep(100ms);
+  while (arcs_->parts_left() > 0 || !block_service_->has_handed_over()) co_await runtime_.sleep(100ms);
+  co_await block_service_->say_farewell();
   if (auto gone = co_await ring_->leave(); !gone) spdlog::warn("neighbours not told: {}", gone.error().text());
   // What is left of this directory is a new node's.
   Batch batch;

@@ -16,6 +16,7 @@
 #include "daemon/node/background/garbage.h"
 #include "daemon/node/background/ring_level.h"
 #include "daemon/node/belongs.h"
+#include "daemon/node/blocks/block_service.h"
 #include "daemon/node/metadata/tree_service.h"
 #include "daemon/node/placement/lost_nodes.h"
 #include "daemon/node/placement/order.h"
@@ -39,9 +40,11 @@ struct NodeConfig {
   std::string boot;
   std::string zone;       ///< Copies go to different zones where there are enough.
   std::string host = {};  ///< Within a zone, copies go to different hosts. Without a label the node is its own.
-  std::uint64_t open_files_max = 0;         ///< Of the process, for `chordfs doctor`.
-  std::uint64_t entries_max = kEntriesMax;  ///< Of a directory in one arc; one that has more is split.
-  std::uint32_t level = kLevelCurrent;      ///< With which a new ring begins.
+  std::vector<std::string> further_disks = {};  ///< These are the data directories after the first.
+  std::uint64_t capacity = 0;                   ///< The node stores at most so many bytes of blocks, unless this is 0.
+  std::uint64_t open_files_max = 0;             ///< Of the process, for `chordfs doctor`.
+  std::uint64_t entries_max = kEntriesMax;      ///< Of a directory in one arc; one that has more is split.
+  std::uint32_t level = kLevelCurrent;          ///< With which a new ring begins.
   /// The identity of a ring that is founded; empty: drawn.
   Uuid new_ring = {};
   Founder founder = {};  ///< Of a ring that is founded.
@@ -80,6 +83,7 @@ class Node {
   const Ring* ring() const { return ring_.get(); }
   const Arcs* arcs() const { return arcs_.get(); }
   const BlockStore* blocks() const { return blocks_.get(); }
+  const BlockService* block_service() const { return block_service_.get(); }
   const wire::Peer& self() const { return self_; }
   const Uuid& ring_id() const { return ring_id_; }
   /// Began this run by making a ring, by joining one, or by coming back to one.
@@ -96,6 +100,8 @@ class Node {
   awaitable<Result<void>> put_boot(std::string boot);
   void make_ring(const wire::RingInfo& info);
   void make_layers();
+  void make_block_service();
+  awaitable<Result<void>> add_disks(std::vector<std::string> paths);
   void settings_changed();
   bool is_alone() const;
 
@@ -104,18 +110,17 @@ class Node {
   awaitable<Result<Reply>> dispatch_arcs(Request request, Sender sender);
   awaitable<Result<Reply>> operation(wire::ArcOperation request, Sender sender, Duration within);
   awaitable<Result<Reply>> renew_leases(wire::RenewLeases request);
-  awaitable<Result<Reply>> put_block(wire::PutBlock put, Bytes contents);
-  awaitable<Result<Bytes>> fetch_block(ArcNumber leads, wire::GetBlock get);
-  awaitable<Result<Reply>> get_block(wire::GetBlock get);
-  awaitable<Result<Reply>> drop_blocks(wire::DropBlock drop);
+  /// Another node has a roster, so the ring was upgraded, perhaps while this node was away.
+  void heard_of_roster(std::uint64_t number);
+  awaitable<void> adopt_placement();
   void add_work(wire::NodeWork& work) const;
   awaitable<Result<void>> forget(wire::ForgetNode request);
   void receive(const wire::RaftFrame& frame);
   /// Returns true, and tells the node to stop, if `chordfs recover` has given it up.
   bool turn_away_fenced(const Uuid& node, const Endpoint& at);
   awaitable<Result<Reply>> leave(bool force);
-  /// How many nodes would hold the arcs if this one left.
-  awaitable<Result<std::size_t>> nodes_without_me();
+  /// Refuses if too few nodes, or too little space, would remain.
+  awaitable<Result<void>> check_leave();
 
   awaitable<std::optional<Arcs::Desired>> desired(ArcNumber arc, Replicas members);
   awaitable<Result<Reply>> call(wire::Peer to, Request request, Duration timeout);
@@ -138,6 +143,7 @@ class Node {
   std::unique_ptr<Arcs> arcs_;
   std::unique_ptr<Order> order_;
   std::unique_ptr<SettingsWatch> settings_;
+  std::unique_ptr<BlockService> block_service_;
   std::unique_ptr<TreeService> trees_;
   std::unique_ptr<Garbage> garbage_;
   RingLevel level_;
@@ -150,6 +156,7 @@ class Node {
       0;  ///< So many requests to leave are being decided. Other nodes must not count on this one meanwhile.
   bool left_ = false;
   bool boot_noted_ = false;
+  bool adopts_placement_ = false;
   OneShot<Result<void>> ended_;
   TaskGroup tasks_;
 };

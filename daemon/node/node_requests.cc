@@ -40,8 +40,12 @@ std::optional<ArcNumber> led_arc(const wire::Request& request) {
       return request.assert_opens().arc();
     case wire::Request::kSyncArc:
       return request.sync_arc().arc();
+    case wire::Request::kHeartbeat:
+      return 0;
+    case wire::Request::kPlacementReport:
+      return request.placement_report().arc();
     case wire::Request::kPutBlock:
-      return request.put_block().arc();
+      return request.put_block().direct() ? std::nullopt : std::optional(request.put_block().arc());
     case wire::Request::kGetBlock:
       return request.get_block().arc();
     case wire::Request::kDropBlock:
@@ -54,6 +58,10 @@ std::optional<ArcNumber> led_arc(const wire::Request& request) {
     case wire::Request::kFind:
     case wire::Request::kLeaveNotice:
     case wire::Request::kRingInfo:
+    case wire::Request::kPlacementNews:
+    case wire::Request::kBuckets:
+    case wire::Request::kScrub:
+    case wire::Request::kDisk:
     case wire::Request::kRenewLeases:
     case wire::Request::kRaft:
     case wire::Request::kArcPage:
@@ -142,6 +150,12 @@ awaitable<Result<Reply>> Node::dispatch(Request request, Sender sender) {
     case wire::Request::kRenewLeases:
     case wire::Request::kPutBlock:
     case wire::Request::kGetBlock:
+    case wire::Request::kHeartbeat:
+    case wire::Request::kPlacementReport:
+    case wire::Request::kPlacementNews:
+    case wire::Request::kBuckets:
+    case wire::Request::kScrub:
+    case wire::Request::kDisk:
     case wire::Request::kDropBlock:
     case wire::Request::kRaft:
     case wire::Request::kArcPage:
@@ -176,6 +190,7 @@ void Node::receive(const wire::RaftFrame& frame) {
   Uuid from;
   if (!Uuid::parse(frame.from().node(), from) || turn_away_fenced(from, endpoint_of(frame.from()))) return;
   clock_.heard(from, frame.clock());
+  heard_of_roster(frame.roster());
   arcs_->receive(frame);
 }
 
@@ -202,11 +217,25 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
       CO_TRY_VOID(co_await arcs_->sync(header.sync_arc().arc()));
       co_return reply;
     case wire::Request::kPutBlock:
-      co_return co_await put_block(std::move(*header.mutable_put_block()), std::move(request.payload));
+      co_return co_await block_service_->put(std::move(*header.mutable_put_block()), std::move(request.payload));
     case wire::Request::kGetBlock:
-      co_return co_await get_block(header.get_block());
+      co_return co_await block_service_->get(std::move(*header.mutable_get_block()));
     case wire::Request::kDropBlock:
-      co_return co_await drop_blocks(std::move(*header.mutable_drop_block()));
+      co_return co_await block_service_->drop(std::move(*header.mutable_drop_block()));
+    case wire::Request::kHeartbeat:
+      co_return co_await block_service_->heartbeat(std::move(*header.mutable_heartbeat()));
+    case wire::Request::kPlacementReport:
+      CO_TRY_VOID(block_service_->report(std::move(*header.mutable_placement_report())));
+      co_return reply;
+    case wire::Request::kPlacementNews:
+      block_service_->receive(header.placement_news());
+      co_return reply;
+    case wire::Request::kBuckets:
+      co_return co_await block_service_->buckets(std::move(*header.mutable_buckets()));
+    case wire::Request::kScrub:
+      co_return co_await block_service_->scrub(header.scrub());
+    case wire::Request::kDisk:
+      co_return co_await block_service_->change_disk(header.disk());
     case wire::Request::kRaft:
       receive(header.raft());
       co_return reply;
@@ -220,7 +249,7 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
     case wire::Request::kArcHash:
       co_return co_await arcs_->hash(header.arc_hash());
     case wire::Request::kBlockSums: {
-      CO_TRY(*reply.header.mutable_block_sums(), arcs_->copies().sums(header.block_sums()));
+      CO_TRY(*reply.header.mutable_block_sums(), co_await arcs_->copies().sums(header.block_sums()));
       co_return reply;
     }
     case wire::Request::kCompareBlocks: {
@@ -284,53 +313,6 @@ awaitable<Result<Reply>> Node::operation(wire::ArcOperation request, Sender send
   co_return reply;
 }
 
-awaitable<Result<Reply>> Node::put_block(wire::PutBlock put, Bytes contents) {
-  if (put.block().size() != kBlockIdBytes) co_return Error{Errc::bad_message, "a block identifier of the wrong size"};
-  Reply reply;
-  if (put.has_from()) {
-    CO_TRY(contents, co_await fetch_block(put.arc(), std::move(*put.mutable_from())));
-    put.set_crc(crc32c(contents.view()));
-    reply.header.mutable_block()->set_crc(put.crc());
-  }
-  if (contents.empty() || contents.size() > kBlockBytesMax)
-    co_return Error{Errc::bad_message, fmt::format("a block of {} bytes", contents.size())};
-  CO_TRY_VOID(co_await (put.passed_on() ? arcs_->copies().put_here(std::move(put), std::move(contents))
-                                        : arcs_->put_block(put.arc(), put.block(), std::move(contents), put.crc())));
-  co_return reply;
-}
-
-/// Bytes of an existing block, to be copied into a block of the arc `leads`, which this node must lead.
-awaitable<Result<Bytes>> Node::fetch_block(ArcNumber leads, wire::GetBlock get) {
-  if (!arcs_->leads(leads)) co_return arcs_->not_owner(leads);
-  if (get.block().size() != kBlockIdBytes || get.arc() >= map_.count())
-    co_return Error{Errc::bad_message, "a block identifier of the wrong size, or no such arc"};
-  // In a small ring this node has most blocks itself.
-  auto here = co_await arcs_->copies().get(get.arc(), get.block(), get.offset(), get.length(), Copies::Look::here);
-  if (here) co_return std::move(here->bytes);
-  co_return co_await client_->get_block(get.block(), get.offset(), get.length());
-}
-
-awaitable<Result<Reply>> Node::get_block(wire::GetBlock get) {
-  if (get.block().size() != kBlockIdBytes) co_return Error{Errc::bad_message, "a block identifier of the wrong size"};
-  auto read = co_await arcs_->copies().get(get.arc(), get.block(), get.offset(), get.length(),
-                                           get.here() ? Copies::Look::here : Copies::Look::anywhere);
-  // Programs see only an I/O error. The log says which file on which disk has failed.
-  if (read.code() == Errc::corrupt || read.code() == Errc::io_error) spdlog::error("{}", read.error().text());
-  CO_TRY(auto part, std::move(read));
-  Reply reply;
-  reply.header.mutable_block()->set_crc(crc32c(part.bytes.view()));
-  reply.header.mutable_block()->set_block_length(part.block_length);
-  reply.payload = std::move(part.bytes);
-  co_return reply;
-}
-
-awaitable<Result<Reply>> Node::drop_blocks(wire::DropBlock drop) {
-  std::vector<std::string> blocks(drop.blocks().begin(), drop.blocks().end());
-  CO_TRY_VOID(co_await (drop.passed_on() ? arcs_->copies().drop(drop.arc(), std::move(blocks), Copies::Drop::passed_on)
-                                         : arcs_->drop_blocks(drop.arc(), std::move(blocks))));
-  co_return Reply{};
-}
-
 awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   // This node runs on only to tell `chordfs leave` that it is done.
   if (left_) co_return Error{Errc::not_owner, "this node has left the ring"};
@@ -341,7 +323,7 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   for (auto& view : ring_->neighbours()) *status.add_positions() = std::move(view);
   *status.mutable_lookups() = to_wire(ring_->lookups());
   if (request.fingers()) add_fingers(*ring_, status);
-  CO_TRY(auto space, co_await disk_.space());
+  CO_TRY(auto space, co_await blocks_->disks().space());
   status.set_disk_total(space.total);
   status.set_disk_free(space.free);
   status.set_disk_used(space.used);
@@ -353,6 +335,7 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   status.set_clock(runtime_.wall_now());
   *status.mutable_lost() = lost_.list().nodes();
   arcs_->add_status(status);
+  block_service_->add_status(status, request.placement());
   trees_->trash().add_status(status);
   status.set_settings(settings_->known().number());
   add_work(*status.mutable_work());

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "daemon/store/files/room.h"
+#include "daemon/store/volume.h"
 #include "proto/base/bytes.h"
 #include "proto/base/result.h"
 #include "proto/base/runtime.h"
@@ -58,19 +59,11 @@ inline constexpr std::size_t kRangeKeyBytesMax = 13;
 
 enum class Sync { no, yes };
 
-struct DiskSpace {
-  std::uint64_t total = 0, free = 0, used = 0;  ///< Bytes: of the file system, free for blocks, held by this store.
-  Room room = Room::blocks;                     ///< The first purpose that has room.
-};
-
-struct FileInfo {
-  std::string name;
-  std::uint64_t size = 0;
-};
-
-class Disk {
+/// As a Volume it is the node's first data directory.
+class Disk : public Volume {
  public:
-  virtual ~Disk() = default;
+  /// Files up to this size share the sync of the records, which is cheaper than a file of their own.
+  static constexpr std::size_t kSmallFileBytesMax = 16U << 10;
 
   // ---- Records. Commits are applied, and become durable, in the order of the calls: a crash keeps a prefix of them,
   // and everything up to the last one that was synced. A commit and an update that are under way at once may be applied
@@ -93,21 +86,13 @@ class Disk {
   virtual awaitable<Result<void>> read_at(std::shared_ptr<const RecordView> view,
                                           std::move_only_function<void(const RecordView&)> look) = 0;
 
-  // ---- Files: written once, whole, then read in parts. A name is [0-9a-f]{2,64}. Puts and erasures of one name
-  // happen in the order of the calls. ----
+  // ---- Further disks. ----
 
-  /// Durable under its name when it returns; before that a crash leaves the file absent. Replaces an existing one.
-  /// disk_full: the disk has no room for this purpose; nothing has changed.
-  virtual awaitable<Result<void>> put_file(std::string name, std::vector<Bytes> pieces,
-                                           Room purpose = Room::blocks) = 0;
-  /// Up to `size` bytes from `offset`; fewer at the end. no_block: no such file.
-  virtual awaitable<Result<Bytes>> read_file(std::string name, std::uint64_t offset, std::size_t size) = 0;
-  /// Fine if it is absent already. Not synced: a power loss may bring the file back.
-  virtual awaitable<Result<void>> erase_file(std::string name) = 0;
-  /// Every file, in no particular order.
-  virtual awaitable<Result<std::vector<FileInfo>>> list_files() = 0;
-
-  virtual awaitable<Result<DiskSpace>> space() = 0;
+  /// These two describe the first data directory. A path is absolute.
+  virtual std::string path() const = 0;
+  virtual std::uint64_t filesystem() const = 0;
+  /// Touches nothing yet. The volume must not outlive this.
+  virtual std::unique_ptr<ExtraVolume> extra_volume(std::string path) = 0;
 };
 
 }  // namespace chordfs

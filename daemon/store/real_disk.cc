@@ -1,6 +1,7 @@
 #include "daemon/store/real_disk.h"
 
 #include <fmt/format.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 #include <boost/asio/post.hpp>
@@ -10,21 +11,13 @@
 
 #include "daemon/store/file_name.h"
 #include "daemon/store/files/data_directory.h"
+#include "daemon/store/files/pool_call.h"
+#include "daemon/store/files/real_volume.h"
 #include "daemon/store/files/room.h"
 
 namespace chordfs {
 
 namespace {
-
-Error closing() {
-  return {Errc::cancelled, "the disk is closing"};
-}
-
-/// Takes the OneShot by value, so that it lives as long as the coroutine.
-template <class T>
-awaitable<Result<T>> finish(OneShot<Result<T>> done) {
-  co_return co_await done.wait();
-}
 
 std::size_t size_of(const Batch& batch) {
   std::size_t size = 0;
@@ -67,7 +60,8 @@ Result<std::unique_ptr<RealDisk>> RealDisk::open(Runtime& runtime, std::filesyst
   TRY(auto records, RecordEngine::open(directory / "records", {.block_cache_bytes = options.block_cache_bytes,
                                                                .memtable_bytes = options.memtable_bytes,
                                                                .table_bytes = options.table_bytes}));
-  TRY(auto files, FileDirectory::open(directory / "blocks"));
+  auto files = std::make_unique<FileDirectory>(directory / "blocks");
+  TRY_VOID(files->create_folders());
   if (state != DirectoryState::marked) TRY_VOID(mark_data_directory(directory));
   return std::unique_ptr<RealDisk>(
       new RealDisk(runtime, std::move(directory), options, std::move(lock), std::move(records), std::move(files)));
@@ -94,8 +88,8 @@ RealDisk::~RealDisk() {
   updates_changed_.notify_all();
   committer_.join();
   planner_.join();
-  for (auto& commit : commits_) commit.done.set(closing());
-  for (auto& update : updates_) update.done.set(closing());
+  for (auto& commit : commits_) commit.done.set(disk_closing());
+  for (auto& update : updates_) update.done.set(disk_closing());
   readers_.stop();
   records_->stop_merging();
   writers_.stop();
@@ -110,7 +104,7 @@ awaitable<Result<void>> RealDisk::commit(Batch batch, Sync sync) {
     commits_.push_back({std::move(batch), sync, done});
   }
   commits_changed_.notify_one();
-  return finish(std::move(done));
+  return result_of(std::move(done));
 }
 
 std::vector<RealDisk::Commit> RealDisk::take_commits(std::unique_lock<std::mutex>& lock) {
@@ -153,7 +147,7 @@ awaitable<Result<void>> RealDisk::update(std::move_only_function<Batch(const Rec
     updates_.push_back({std::move(plan), done, {}});
   }
   updates_changed_.notify_one();
-  return finish(std::move(done));
+  return result_of(std::move(done));
 }
 
 std::vector<RealDisk::Update> RealDisk::take_updates(std::unique_lock<std::mutex>& lock) {
@@ -191,16 +185,7 @@ void RealDisk::plan_thread() {
 
 template <class T>
 awaitable<Result<T>> RealDisk::submit(WorkerPool& pool, std::string key, std::move_only_function<Result<T>()> work) {
-  OneShot<Result<T>> done;
-  auto run = [executor = executor_, done, work = std::move(work)]() mutable {
-    auto result = work();
-    // The work goes back, too, so that what it captured is destroyed on the Runtime's thread.
-    asio::post(executor, [done = std::move(done), result = std::move(result), work = std::move(work)]() mutable {
-      done.set(std::move(result));
-    });
-  };
-  pool.add({std::move(key), std::move(run), [done] { done.set(closing()); }});
-  return finish(std::move(done));
+  return call_in<T>(pool, executor_, std::move(key), std::move(work));
 }
 
 awaitable<Result<void>> RealDisk::read(std::move_only_function<void(const RecordView&)> look) {
@@ -240,7 +225,7 @@ awaitable<Result<Bytes>> RealDisk::read_file(std::string name, std::uint64_t off
   if (auto cached = files_->read_at_once(name, offset, size)) {
     const OneShot<Result<Bytes>> done;
     done.set(*std::move(cached));
-    return finish(done);
+    return result_of(done);
   }
   return submit<Bytes>(readers_, "", [this, name = std::move(name), offset, size] {
     auto small = records_->read_file(name, offset, size);
@@ -256,13 +241,47 @@ awaitable<Result<void>> RealDisk::erase_file(std::string name) {
   });
 }
 
-awaitable<Result<std::vector<FileInfo>>> RealDisk::list_files() {
-  return submit<std::vector<FileInfo>>(readers_, "", [this]() -> Result<std::vector<FileInfo>> {
-    TRY(auto all, files_->list());
-    TRY(auto small, records_->list_files());
-    all.insert(all.end(), small.begin(), small.end());
-    return all;
+awaitable<Result<FilePage>> RealDisk::list_files(std::string cursor) {
+  return submit<FilePage>(readers_, "", [this, cursor = std::move(cursor)] { return list(cursor); });
+}
+
+/// The folders come first. A cursor that begins with "s" continues among the small files.
+Result<FilePage> RealDisk::list(const std::string& cursor) const {
+  constexpr std::size_t kSmallFilesPerPage = 10'000;
+  if (!cursor.starts_with('s')) {
+    TRY(auto page, files_->list(cursor));
+    if (page.next.empty()) page.next = "s";
+    return page;
+  }
+  TRY(auto names, records_->list_files(cursor.substr(1), kSmallFilesPerPage));
+  auto next = names.size() < kSmallFilesPerPage ? "" : "s" + names.back();
+  return FilePage{std::move(names), std::move(next)};
+}
+
+awaitable<Result<Volume::Sizes>> RealDisk::sizes_of(std::vector<std::string> names) {
+  return submit<Sizes>(readers_, "", [this, names = std::move(names)]() -> Result<Sizes> {
+    Sizes sizes;
+    for (const auto& name : names) {
+      TRY(sizes.emplace_back(), records_->size_of_file(name));
+      if (sizes.back()) continue;
+      TRY(sizes.back(), files_->size_of(name));
+    }
+    return sizes;
   });
+}
+
+std::string RealDisk::path() const {
+  std::error_code ignored;
+  return (std::filesystem::absolute(directory_, ignored) / "").lexically_normal().parent_path().string();
+}
+
+std::uint64_t RealDisk::filesystem() const {
+  struct stat status{};
+  return ::stat(directory_.c_str(), &status) == 0 ? status.st_dev : 0;
+}
+
+std::unique_ptr<ExtraVolume> RealDisk::extra_volume(std::string path) {
+  return std::make_unique<RealVolume>(executor_, std::move(path));
 }
 
 awaitable<Result<DiskSpace>> RealDisk::space() {
@@ -285,7 +304,7 @@ Result<DiskSpace> RealDisk::measure() {
                     merging_ = false;
                   },
                   [] {}});
-  return DiskSpace{disk.total, free_for_blocks(disk), disk.database + files_->bytes(), room};
+  return DiskSpace{disk.total, free_for_blocks(disk), disk.database, room};
 }
 
 }  // namespace chordfs

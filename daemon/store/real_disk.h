@@ -41,11 +41,8 @@ class RealDisk final : public Disk {
   using Options = RealDiskOptions;
   static constexpr std::size_t kGroupBytesMax = 8U << 20;
   static constexpr std::size_t kPlansPerTurnMax = 64;
-  /// Larger files are files of their own; smaller ones stand in RocksDB (record_engine.h). At 32 KiB both cost the
-  /// same.
-  static constexpr std::size_t kSmallFileBytesMax = 16U << 10;
 
-  /// Blocks until RocksDB has recovered and all files are counted: for start-up. Creates what is missing.
+  /// Blocks until RocksDB has recovered: for start-up. Creates what is missing.
   /// Errors: busy (another process has it), io_error (no directory, not writable), disk_full, corrupt, and those of
   /// data_directory.h, before anything is touched.
   static Result<std::unique_ptr<RealDisk>> open(Runtime& runtime, std::filesystem::path directory,
@@ -62,8 +59,13 @@ class RealDisk final : public Disk {
   awaitable<Result<void>> put_file(std::string name, std::vector<Bytes> pieces, Room purpose = Room::blocks) override;
   awaitable<Result<Bytes>> read_file(std::string name, std::uint64_t offset, std::size_t size) override;
   awaitable<Result<void>> erase_file(std::string name) override;
-  awaitable<Result<std::vector<FileInfo>>> list_files() override;
+  awaitable<Result<FilePage>> list_files(std::string cursor) override;
+  awaitable<Result<Sizes>> sizes_of(std::vector<std::string> names) override;
   awaitable<Result<DiskSpace>> space() override;
+
+  std::string path() const override;
+  std::uint64_t filesystem() const override;
+  std::unique_ptr<ExtraVolume> extra_volume(std::string path) override;
 
  private:
   struct Commit {
@@ -86,6 +88,7 @@ class RealDisk final : public Disk {
   std::vector<Update> take_updates(std::unique_lock<std::mutex>& lock);
   Result<void> run(Update& update);
   Result<void> put(const std::string& name, std::span<const Bytes> pieces, Room purpose);
+  Result<FilePage> list(const std::string& cursor) const;
   Result<FreeSpace> look_at_own_disk() const;
   /// On a full disk it also begins to merge tables, which frees the room of deleted records.
   Result<DiskSpace> measure();

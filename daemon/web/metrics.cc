@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "proto/base/latencies.h"
+#include "proto/base/text/printable.h"
 #include "proto/overview/health.h"
 
 namespace chordfs {
@@ -86,11 +87,31 @@ void add_arcs(Page& page, const wire::Status& status, const Uuid& ring, const Ar
                return arc.led && health.replicas > 1 &&
                       std::ranges::count_if(arc.members, &ArcHealth::Member::whole) <= 1;
              }));
-  page.gauge("chordfs_arcs_lacking_blocks",
-             "Arcs of which this node has not fetched or checked all blocks since their last election.",
-             std::ranges::count_if(status.arcs(), &wire::Status::Arc::lacks_blocks));
-  page.gauge("chordfs_copies_missing_bytes", "What members of the arcs that this node leads have still to copy.",
-             health.bytes_left());
+  page.gauge("chordfs_arcs_lacking_blocks", "Arcs in which this node may lack blocks that have too few replicas.",
+             std::ranges::count_if(status.arcs(), &wire::Status::Arc::lacks_blocks) + status.blocks().arcs_lacking());
+  page.gauge("chordfs_copies_missing_bytes",
+             "What this node, or members of the arcs that it leads, have still to copy.", health.bytes_left());
+}
+
+void add_blocks(Page& page, const wire::BlockStatus& blocks) {
+  page.gauge("chordfs_blocks", "Blocks that this node holds.", blocks.blocks());
+  page.gauge("chordfs_blocks_missing", "Blocks that are damaged here, or are on a failed disk.", blocks.missing());
+  page.gauge("chordfs_blocks_lost", "Blocks without any sound replica. One node counts each.", blocks.lost());
+  page.gauge("chordfs_weight_bytes", "The bytes of blocks that this node's disks can hold.", blocks.weight());
+  page.gauge("chordfs_repair_bytes", "What this node has still to fetch of blocks with too few replicas.",
+             blocks.repair_bytes());
+  page.gauge("chordfs_rebalance_bytes", "What this node has still to fetch of blocks that move.", blocks.move_bytes());
+  page.counter("chordfs_fetched_bytes_total", "Bytes that this node has fetched for repair and rebalancing.",
+               blocks.bytes_fetched());
+  const auto for_each_disk = [&](std::string name, std::string help, auto value) {
+    page.family(MetricType::Gauge, std::move(name), std::move(help));
+    for (const auto& disk : blocks.disks())
+      page.row(static_cast<double>(std::invoke(value, disk)), {{"path", printable(disk.path())}});
+  };
+  for_each_disk("chordfs_data_disk_failed", "1 if the disk has failed.",
+                [](const auto& disk) { return !disk.failure().empty(); });
+  for_each_disk("chordfs_data_disk_free_bytes", "What the disk still takes of blocks.", &wire::DiskStatus::free);
+  for_each_disk("chordfs_data_disk_block_bytes", "The bytes of blocks on the disk.", &wire::DiskStatus::block_bytes);
 }
 
 void add_mounts(Page& page, const wire::NodeWork& work) {
@@ -131,6 +152,7 @@ std::string metrics_of(const wire::Status& status, const Uuid& ring, const ArcMa
   page.gauge("chordfs_disk_size_bytes", "The size of the disk.", status.disk_total());
 
   add_arcs(page, status, ring, arcs);
+  add_blocks(page, status.blocks());
   page.counter("chordfs_elections_won_total", "How often this node became the leader of an arc.", work.elections());
   page.gauge("chordfs_nodes_lost", "Nodes that share arcs with this one and do not answer.", work.nodes_lost());
   page.gauge("chordfs_sessions", "Mounts and commands that renew their session here.", work.sessions());

@@ -42,6 +42,7 @@ json::array store_json(const RingLook& look) {
                                 {"store_bytes", node.store_bytes},
                                 {"free_bytes", node.free_bytes},
                                 {"disk_bytes", disks[node.node]},
+                                {"disks", node.disks.size()},
                                 {"requests", requests[node.node].count},
                                 {"request_seconds", requests[node.node].seconds()}});
   return rows;

@@ -17,7 +17,7 @@ void remember_contents(Core& core, InodeState& inode, wire::QueryAnswer answer) 
   add_to(*piece, std::move(answer));
   auto reached = piece->extents.empty() ? 0 : piece->extents.back().offset() + piece->extents.back().length();
   if (piece->record || (reached >= inode.attr.size() && reached <= kMapPieceBytes))
-    core.attrs.cache_map_piece(inode, 0, std::move(piece));
+    core.attrs.cache_map_piece(inode, std::move(piece));
 }
 }  // namespace
 

@@ -41,10 +41,12 @@ _chordfs_options() {  # The options of a subcommand.
     du) echo --help --via --plain --json --check ;;
     quota) echo --help --via --plain --json --size --files ;;
     replicas) echo --help --via --plain --json --no-wait --force ;;
+    disk) echo --help --via --plain --json --no-wait ;;
+    repair-rate | rebalance) echo --help --via --plain --json ;;
     '') echo --help --version ;;
   esac
 }
-_chordfs_subcommands='ring status watch top doctor explain fingers files locate verify can-stop leave forget recover upgrade invite join setup keys revoke secure ls cat put get mkdir mv rm trash restore keep-deleted snapshot du quota replicas volume-plugin'
+_chordfs_subcommands='ring status watch top doctor explain fingers files locate verify can-stop leave forget recover upgrade invite join setup keys revoke secure ls cat put get mkdir mv rm trash restore keep-deleted snapshot du quota replicas disk repair-rate rebalance volume-plugin'
 
 # What a typed word means once the shell has read it: "two\ words" is "two words". Sets `plain`. Never eval: the word may
 # hold whatever the names in the ring hold.
@@ -124,7 +126,9 @@ _chordfs() {
     quota:0) mapfile -t COMPREPLY < <(compgen -W 'set ls rm' -- "$current") ;;
     replicas:0) mapfile -t COMPREPLY < <(compgen -W '1 3 5 7' -- "$current") ;;
     invite:0) mapfile -t COMPREPLY < <(compgen -W 'mount admin node' -- "$current") ;;
-    fingers:0 | files:0 | can-stop:* | leave:0 | forget:0) _chordfs_nodes "$current" ;;
+    disk:0) mapfile -t COMPREPLY < <(compgen -W 'ls add drain forget' -- "$current") ;;
+    rebalance:0) mapfile -t COMPREPLY < <(compgen -W 'pause resume' -- "$current") ;;
+    disk:1 | fingers:0 | files:0 | can-stop:* | leave:0 | forget:0) _chordfs_nodes "$current" ;;
   esac
 }
 complete -F _chordfs chordfs

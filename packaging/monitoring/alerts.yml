@@ -52,6 +52,24 @@ groups:
           summary: "{{ $value }} arcs have been without all their copies for half an hour"
           description: The loss of another node may make files unreachable. `chordfs status` tells what is being copied, and what is in the way.
 
+      - alert: ChordfsDiskFailed
+        expr: chordfs_data_disk_failed > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The disk {{ $labels.path }} of {{ $labels.instance }} has failed"
+          description: Mount it again, or replace it. `chordfs disk ls` says what is wrong with it.
+
+      - alert: ChordfsBlocksLost
+        expr: sum by (job) (chordfs_blocks_lost) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} blocks have no sound replica"
+          description: Bring failed disks back. `chordfs verify` names the files, which otherwise have to come from a backup.
+
       - alert: ChordfsDiskNearlyFull
         expr: chordfs_disk_free_bytes < 0.1 * chordfs_disk_size_bytes
         for: 10m

@@ -17,7 +17,70 @@ wire::GetBlock part_of(ArcNumber arc, const std::string& block, std::uint32_t of
   return part;
 }
 
+constexpr std::size_t kHoldersTried = 2;
+constexpr Duration kFullNodeAvoidedFor = 10s;
+constexpr std::size_t kTableBytesPerNode = 200;
+
+/// Returns true for an error that another node would report as well.
+bool is_verdict(Errc code) {
+  return code == Errc::no_block || code == Errc::corrupt || code == Errc::stale || code == Errc::disk_full ||
+         code == Errc::session_closed || code == Errc::cancelled;
+}
 }  // namespace
+
+BlockClient::BlockClient(const Client& client, Router& router)
+    : client_(client), router_(router), suspects_(router.runtime(), std::bind_front(&Router::call, &router)) {}
+
+void BlockClient::learn(const wire::Reply& reply) {
+  for (const auto& node : reply.full()) full_until_[node.node()] = router_.runtime().now() + kFullNodeAvoidedFor;
+  if (!reply.has_placement()) return;
+  auto table = PlacementTable::parse(reply.placement());
+  if (!table) return;
+  const auto arc = table->arc;
+  const auto bytes = sizeof(PlacementTable) + table->nodes.size() * kTableBytesPerNode;
+  tables_.put(arc, std::make_shared<const PlacementTable>(*std::move(table)), bytes);
+}
+
+BlockClient::Table BlockClient::table_of(ArcNumber arc) {
+  const auto* known = tables_.find(arc);
+  return known == nullptr ? nullptr : *known;
+}
+
+int BlockClient::placement_cost(std::string_view block) {
+  std::erase_if(full_until_, [now = router_.runtime().now()](const auto& one) { return one.second <= now; });
+  if (full_until_.empty() && suspects_.empty()) return 0;
+  const auto table = table_of(client_.arc_of_block(block));
+  if (!table) return 1;
+  return 2 * static_cast<int>(std::ranges::count_if(table->row_of(block).holders(), [&](NodeIndex node) {
+           const auto& peer = table->nodes[node].peer();
+           return full_until_.contains(peer.node()) || suspects_.has(peer);
+         }));
+}
+
+template <class Wanted>
+awaitable<Result<Reply>> BlockClient::call(Request& request, Wanted& wanted) {
+  const auto table = table_of(wanted.arc());
+  const auto holders = table ? table->row_of(wanted.block()).holders() : std::span<const NodeIndex>();
+  wanted.set_version(table ? table->version : 0);
+  wanted.set_direct(true);
+  // The hash spreads the load over the holders, and keeps each block in the cache of one of them.
+  const auto first = hash_of_block(wanted.block());
+  for (std::size_t i = 0, tried = 0; i < holders.size() && tried < kHoldersTried; ++i) {
+    const auto& holder = table->nodes[holders[(first % holders.size() + i) % holders.size()]].peer();
+    // The Router and the Suspects share what they learn, so that a frozen node costs a call one wait and not two.
+    if (suspects_.has(holder) || router_.is_silent(endpoint_of(holder))) continue;
+    ++tried;
+    ++router_.runtime().counts().of("requests to arcs");
+    const auto began = router_.runtime().now();
+    auto reply = co_await suspects_.call(holder, request, timeout_.get());
+    if (reply || reply.code() == Errc::timed_out) timeout_.observe(router_.runtime().now() - began);
+    if (reply || is_verdict(reply.code())) co_return reply;
+    if (reply.code() != Errc::unreachable) break;
+    router_.was_silent(endpoint_of(holder));
+  }
+  wanted.set_direct(false);
+  co_return co_await router_.call_arc(wanted.arc(), request);
+}
 
 awaitable<Result<void>> BlockClient::put_block(std::string block, Bytes contents) {
   auto arc = client_.arc_of_block(block);
@@ -27,7 +90,7 @@ awaitable<Result<void>> BlockClient::put_block(std::string block, Bytes contents
   put.set_crc(crc32c(contents.view()));
   put.set_block(std::move(block));
   request.payload = std::move(contents);
-  CO_TRY_VOID(co_await router_.call_arc(arc, std::move(request)));
+  CO_TRY_VOID(co_await call(request, put));
   co_return Result<void>();
 }
 
@@ -35,8 +98,8 @@ awaitable<Result<Bytes>> BlockClient::get_block(std::string block, std::uint32_t
   auto arc = client_.arc_of_block(block);
   ++router_.runtime().counts().of(kBlocksAskedFor);
   Request request;
-  *request.header.mutable_get_block() = part_of(arc, block, offset, length);
-  CO_TRY(auto reply, co_await router_.call_arc(arc, std::move(request)));
+  auto& get = *request.header.mutable_get_block() = part_of(arc, block, offset, length);
+  CO_TRY(auto reply, co_await call(request, get));
   if (crc32c(reply.payload.view()) != reply.header.block().crc())
     co_return Error{Errc::corrupt, fmt::format("block {} of arc {} was altered on its way", hex(block), arc)};
   co_return std::move(reply.payload);
@@ -50,7 +113,7 @@ awaitable<Result<std::uint32_t>> BlockClient::copy_block(std::string block, std:
   put.set_arc(arc);
   put.set_block(std::move(block));
   *put.mutable_from() = part_of(client_.arc_of_block(from), from, offset, length);
-  CO_TRY(auto reply, co_await router_.call_arc(arc, std::move(request)));
+  CO_TRY(auto reply, co_await call(request, put));
   co_return reply.header.block().crc();
 }
 

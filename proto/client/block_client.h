@@ -1,12 +1,17 @@
 #pragma once
-// The BlockClient stores, reads, copies and deletes data blocks at their arcs, and verifies their checksums.
+// The BlockClient stores, reads, copies and deletes data blocks, and verifies their checksums. The first request for an
+// arc goes to its leader, whose reply brings the placement table. Later ones go straight to a holder of the block.
 // Owner: RingClient, which implements Client with it; client.h has the contracts. Thread: the Runtime's.
 
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "proto/base/lru.h"
 #include "proto/client/router.h"
+#include "proto/client/suspects.h"
+#include "proto/rpc/adaptive_timeout.h"
+#include "proto/wire/placement_table.h"
 
 namespace chordfs {
 
@@ -15,7 +20,13 @@ inline constexpr std::string_view kBlocksAskedFor = "blocks asked for";
 
 class BlockClient {
  public:
-  BlockClient(const Client& client, Router& router) : client_(client), router_(router) {}
+  BlockClient(const Client& client, Router& router);
+  void cancel() { suspects_.cancel(); }
+  awaitable<void> join() { return suspects_.join(); }
+
+  /// Takes the placement table and the full nodes from a reply.
+  void learn(const wire::Reply& reply);
+  int placement_cost(std::string_view block);
 
   awaitable<Result<void>> put_block(std::string block, Bytes contents);
   awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length);
@@ -24,8 +35,21 @@ class BlockClient {
   awaitable<Result<void>> drop_blocks(ArcNumber arc, std::vector<std::string> blocks);
 
  private:
+  using Table = std::shared_ptr<const PlacementTable>;
+  static constexpr std::size_t kTablesBytesMax = 32U << 20;
+
+  Table table_of(ArcNumber arc);
+  /// `wanted` is the part of `request` that names the block.
+  template <class Wanted>
+  awaitable<Result<Reply>> call(Request& request, Wanted& wanted);
+
   const Client& client_;
   Router& router_;
+  Suspects suspects_;
+  /// A holder that answers pings gets so long. Then the request goes through the arc's leader.
+  AdaptiveTimeout timeout_{1s, 8s};
+  Lru<ArcNumber, Table> tables_{kTablesBytesMax};
+  std::map<std::string, Time> full_until_;
 };
 
 }  // namespace chordfs

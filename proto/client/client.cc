@@ -1,5 +1,7 @@
 #include "proto/client/client.h"
 
+#include <limits>
+
 #include "proto/wire/block_id.h"
 #include "proto/wire/limits.h"
 
@@ -13,7 +15,17 @@ std::uint64_t Client::new_ino(ArcNumber arc) {
 }
 
 std::string Client::new_block(std::uint64_t ino) {
-  return block_id(ino, last_session(), next_block_++);
+  constexpr int kCandidatesMax = 32;
+  std::string best;
+  int least = std::numeric_limits<int>::max();
+  for (int candidate = 0; candidate < kCandidatesMax && least > 0; ++candidate) {
+    auto block = block_id(ino, last_session(), next_block_++);
+    const auto cost = placement_cost(block);
+    if (cost >= least) continue;
+    least = cost;
+    best = std::move(block);
+  }
+  return best;
 }
 
 awaitable<Result<wire::QueryAnswer>> Client::query(ArcNumber arc, wire::Query query) {

@@ -102,8 +102,11 @@ class Client {
   /// A new inode number of this arc: its top bits are the arc; never 0 or the root's. The rest counts on from a random
   /// number, so that inodes that are made together lie together on the nodes' disks.
   std::uint64_t new_ino(ArcNumber arc);
-  /// The identifier of a new block of this inode, which this session alone may name. Needs a session.
+  /// The identifier of a new block of this inode, which this session alone may name. Needs a session. It avoids
+  /// identifiers whose holders are known to be full or silent.
   std::string new_block(std::uint64_t ino);
+  /// Returns 0 if nothing speaks against the holders of this block, and more the more does.
+  virtual int placement_cost(std::string_view block) = 0;
   /// False: the block was made for a session that is over, and has to be stored anew under another identifier.
   bool may_name(std::string_view block) const;
 
@@ -159,7 +162,7 @@ class Client {
   /// Returns false until a node has reported that some directory has a quota.
   virtual bool has_quotas() const = 0;
 
-  /// Durable at the members of the block's arc when it returns. `block`: from new_block().
+  /// The block is durable on a quorum of its holders when it returns. `block`: from new_block().
   virtual awaitable<Result<void>> put_block(std::string block, Bytes contents) = 0;
   /// Verified bytes [offset, offset + length) of a block. no_block: no member has it (read the map again).
   virtual awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length) = 0;

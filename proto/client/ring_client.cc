@@ -5,14 +5,30 @@ namespace chordfs {
 RingClient::RingClient(Runtime& runtime, Transport& transport, const std::vector<Endpoint>& via)
     : router_(runtime, transport, via,
               {.prepare = [this](Request& request, const Endpoint& node) { session_.name_lease(request, node); },
+               .replied = [this](const wire::Reply& reply) { blocks_.learn(reply); },
                .peers_changed = [this] { session_.facts_changed(); },
                .waits_for_majorities = [this] { return waits_for_majorities(); }}) {}
 
 awaitable<void> RingClient::stop() {
   session_.cancel();
+  blocks_.cancel();
   router_.cancel();
   co_await session_.join();
+  co_await blocks_.join();
   co_await router_.join();
+}
+
+awaitable<Result<std::vector<wire::Status>>> RingClient::walk(bool with_blocks) {
+  wire::StatusRequest request;
+  request.set_blocks(with_blocks);
+  return router_.walk(std::move(request));
+}
+
+awaitable<Result<std::vector<wire::Status>>> RingClient::walk_with_placement(bool with_blocks) {
+  wire::StatusRequest request;
+  request.set_blocks(with_blocks);
+  request.set_placement(true);
+  return router_.walk(std::move(request));
 }
 
 void RingClient::resume(const SessionFacts& facts, std::uint64_t generation) {

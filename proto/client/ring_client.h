@@ -48,7 +48,9 @@ class RingClient : public Client {
   bool relaxed() const override { return router_.relaxed(); }
   bool has_quotas() const override { return router_.has_quotas(); }
   awaitable<Result<Location>> locate(Id id) override { return router_.locate(id); }
-  awaitable<Result<std::vector<wire::Status>>> walk(bool with_blocks) override { return router_.walk(with_blocks); }
+  awaitable<Result<std::vector<wire::Status>>> walk(bool with_blocks) override;
+  /// Does what walk() does, and also asks for the placement tables and for what each node lacks.
+  awaitable<Result<std::vector<wire::Status>>> walk_with_placement(bool with_blocks = false);
 
   std::uint64_t last_session() const override { return session_.last_session(); }
   awaitable<Result<void>> open_session(std::string name) override { return session_.open_session(std::move(name)); }
@@ -74,6 +76,7 @@ class RingClient : public Client {
   void opened(std::uint64_t ino) override { session_.opened(ino); }
   void released(std::uint64_t ino) override { session_.released(ino); }
 
+  int placement_cost(std::string_view block) override { return blocks_.placement_cost(block); }
   awaitable<Result<void>> put_block(std::string block, Bytes contents) override {
     return blocks_.put_block(std::move(block), std::move(contents));
   }

@@ -129,11 +129,17 @@ void Router::was_silent(const Endpoint& node) {
   silent_until_[node] = runtime_.now() + kSilentFor;
 }
 
+bool Router::is_silent(const Endpoint& node) const {
+  const auto found = silent_until_.find(node);
+  return found != silent_until_.end() && runtime_.now() < found->second;
+}
+
 awaitable<Result<Reply>> Router::call(Endpoint to, Request request, Duration timeout) {
   request.header.set_ring(ring_.bytes());
   ++counters_.calls;
   auto reply = co_await transport_.call(std::move(to), std::move(request), timeout);
   quotas_ = quotas_ || (reply && reply->header.quotas());
+  if (reply) hooks_.replied(reply->header);
   co_return reply;
 }
 

@@ -30,6 +30,7 @@ class Router {
   struct Hooks {
     /// Completes a request with what depends on the node that it goes to.
     std::function<void(Request&, const Endpoint&)> prepare;
+    std::function<void(const wire::Reply&)> replied;
     std::function<void()> peers_changed;
     /// Returns true if calls are to wait for an arc without a majority instead of failing (-o hard).
     std::function<bool()> waits_for_majorities;
@@ -67,6 +68,7 @@ class Router {
   awaitable<void> meet_nodes(Endpoint node);
   /// The node has timed out for another caller, so it is asked last for a while.
   void was_silent(const Endpoint& node);
+  bool is_silent(const Endpoint& node) const;
 
   /// Sends one request to one node, without a retry.
   awaitable<Result<Reply>> call(Endpoint to, Request request, Duration timeout);
@@ -75,7 +77,7 @@ class Router {
   /// Sends the request to the arc's leader, and gives up at the deadline also on a hard mount.
   awaitable<Result<Reply>> try_arc(ArcNumber arc, Request request, Duration deadline = kClientDeadline);
   awaitable<Result<Location>> locate(Id id);
-  awaitable<Result<std::vector<wire::Status>>> walk(bool with_blocks);
+  awaitable<Result<std::vector<wire::Status>>> walk(wire::StatusRequest request);
 
  private:
   struct Walk;

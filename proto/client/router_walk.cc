@@ -18,7 +18,7 @@ constexpr Duration kVisitTime = 2500ms;  // Enough for a busy node, which must n
 
 /// The whole ring, each node asked once, several at a time.
 struct Router::Walk {
-  bool with_blocks = false;
+  wire::StatusRequest request;
   std::map<std::string, wire::Status> found = {};
   std::deque<Endpoint> next = {};
   std::set<Endpoint> seen = {};
@@ -45,7 +45,7 @@ struct Router::Walk {
 awaitable<void> Router::visit(std::shared_ptr<Walk> walk, Endpoint node) {
   UnderWay asking(walk->asking, walk->progress);
   Request request;
-  request.header.mutable_status()->set_blocks(walk->with_blocks);
+  *request.header.mutable_status() = walk->request;
   auto reply = answered(co_await call(std::move(node), std::move(request), kVisitTime));
   if (reply)
     walk->take(std::move(*reply->header.mutable_status()));
@@ -53,8 +53,8 @@ awaitable<void> Router::visit(std::shared_ptr<Walk> walk, Endpoint node) {
     walk->last = reply.error();
 }
 
-awaitable<Result<std::vector<wire::Status>>> Router::walk(bool with_blocks) {
-  auto walk = std::make_shared<Walk>(with_blocks);
+awaitable<Result<std::vector<wire::Status>>> Router::walk(wire::StatusRequest request) {
+  auto walk = std::make_shared<Walk>(std::move(request));
   for (const auto& door : via_) walk->meet(door);
   while (!asks_.stopping() && walk->last.code != Errc::cancelled) {
     if (walk->asking < kWalkParallel && !walk->next.empty()) {

@@ -34,13 +34,14 @@ int majority_among(std::size_t voters) {
 }
 
 int ArcHealth::tolerance() const {
-  return led ? beyond_both(members, [](const Member& member) { return member.whole(); }) : -1;
+  return tolerance_without({});
 }
 
 int ArcHealth::tolerance_without(const std::set<std::string>& nodes) const {
-  return led ? beyond_both(members,
-                           [&](const Member& member) { return member.whole() && !nodes.contains(member.node); })
-             : -1;
+  if (!led) return -1;
+  const auto of_records =
+      beyond_both(members, [&](const Member& member) { return member.whole() && !nodes.contains(member.node); });
+  return blocks ? std::min(of_records, blocks->tolerance_without(nodes)) : of_records;
 }
 
 bool ArcHealth::votes(const std::string& node) const {
@@ -50,16 +51,18 @@ bool ArcHealth::votes(const std::string& node) const {
 ArcHealth::Copies ArcHealth::copies(std::size_t wanted) const {
   if (choosing) return Copies::majority;
   if (!led || beyond_both(members, [](const Member& member) { return member.live; }) < 0) return Copies::no_majority;
+  if (blocks && blocks->is_unreachable()) return Copies::no_majority;
   auto there = static_cast<std::size_t>(std::ranges::count_if(members, &Member::whole));
   // A voter that is missing is to be replaced, however many others there are.
   bool all = std::ranges::all_of(members, [](const Member& member) { return member.learner || member.whole(); });
-  return all && there >= wanted ? Copies::all : Copies::majority;
+  return all && there >= wanted && (!blocks || blocks->has_all(wanted)) ? Copies::all : Copies::majority;
 }
 
 bool Health::well() const {
-  bool all_up = std::ranges::none_of(
-      nodes, [](const NodeHealth& node) { return node.state == NodeHealth::State::down && !node.node.empty(); });
-  return all_up && count(ArcHealth::Copies::all) == arcs.size();
+  bool all_up = std::ranges::none_of(nodes, [](const NodeHealth& node) {
+    return (node.state == NodeHealth::State::down && !node.node.empty()) || !node.failed_disks.empty();
+  });
+  return all_up && transfers.lost_blocks == 0 && count(ArcHealth::Copies::all) == arcs.size();
 }
 
 std::size_t Health::count(NodeHealth::State state) const {
@@ -78,7 +81,8 @@ std::size_t Health::count(ArcHealth::Copies copies) const {
 
 std::size_t Health::wanted() const {
   const auto stay = std::ranges::count(nodes, false, &NodeHealth::leaving);
-  return static_cast<std::size_t>(std::clamp<std::ptrdiff_t>(stay, 1, std::max(replicas, 1)));
+  return static_cast<std::size_t>(std::clamp<std::ptrdiff_t>(
+      std::max(stay, static_cast<std::ptrdiff_t>(leaderless_voters)), 1, std::max(replicas, 1)));
 }
 
 std::size_t Health::learners() const {
@@ -93,8 +97,8 @@ std::size_t Health::choosing() const {
 }
 
 std::size_t Health::with_surplus() const {
-  return static_cast<std::size_t>(
-      std::ranges::count_if(arcs, [this](const ArcHealth& arc) { return std::ssize(arc.members) > replicas; }));
+  return static_cast<std::size_t>(std::ranges::count_if(
+      arcs, [this](const ArcHealth& arc) { return std::ssize(arc.members) > replicas || arc.is_moving(); }));
 }
 
 bool Health::long_gone() const {
@@ -109,7 +113,7 @@ bool Health::long_gone() const {
 }
 
 std::uint64_t Health::bytes_left() const {
-  std::uint64_t sum = 0;
+  std::uint64_t sum = transfers.repair_bytes + transfers.move_bytes;
   for (const auto& arc : arcs)
     for (const auto& member : arc.members) sum += member.bytes_left;
   return sum;
@@ -120,6 +124,16 @@ int Health::can_lose() const {
   int least = static_cast<int>(nodes.size());
   for (const auto& arc : arcs) least = std::min(least, arc.tolerance());
   return std::max(least, 0);
+}
+
+std::optional<double> rate_of(const Health& health, const Filling& filling) {
+  const auto measured = health.transfers.bytes_per_second;
+  return measured > 0 ? std::optional(static_cast<double>(measured)) : filling.rate();
+}
+
+std::optional<Duration> time_left_of(const Health& health, const Filling& filling) {
+  const auto& transfers = health.transfers;
+  return transfers.repair_bytes + transfers.move_bytes > 0 ? transfers.time_left : filling.time_left();
 }
 
 void Filling::left(std::uint64_t bytes, Time now) {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "proto/client/ring_client.h"
+#include "proto/overview/block_health.h"
 
 namespace chordfs {
 
@@ -27,6 +28,7 @@ struct NodeHealth {
   std::string node;  ///< Its identity in hexadecimal; empty: nobody says it.
   std::string zone;
   std::string host = {};  ///< This is the label of its machine, if it answers and has one.
+  std::vector<std::string> failed_disks = {};
 };
 
 /// Lost for so long that others have its copies, and not forgotten (`chordfs forget`).
@@ -35,7 +37,8 @@ struct LostNode {
   Uuid identity;     ///< The same, as nodes say it.
   Endpoint at;
   Duration silent_for{};
-  bool fenced = false;  ///< `chordfs recover` has given it up, so it must not be started with its data.
+  bool fenced = false;      ///< `chordfs recover` has given it up, so it must not be started with its data.
+  bool is_awaited = false;  ///< Some of its blocks may have no other replica yet.
 };
 
 /// One arc, as its leader sees it.
@@ -57,6 +60,10 @@ struct ArcHealth {
   bool choosing = false;
   std::optional<Duration> leaderless;  ///< Since a member that answers heard a leader; nothing: none says so.
   std::vector<Member> members;
+  std::shared_ptr<const BlockHealth> blocks;  ///< This is null while the members keep the arc's blocks.
+  bool is_planned = true;                     ///< Its placement table is as the newest roster wants it.
+
+  bool is_moving() const { return !is_planned || (blocks && blocks->is_moving()); }
 
   /// So many voters that are there and hold everything could be lost, beginning now, and a majority of them would be
   /// left; less than 0: it is lacking already. In a joint view: of both sets.
@@ -76,6 +83,10 @@ struct Health {
   std::vector<ArcHealth> arcs;                       ///< By number.
   std::map<std::string, std::set<ArcNumber>> parts;  ///< What each node says that it is a member of.
 
+  Transfers transfers = {};
+  std::size_t leaderless_voters =
+      0;  ///< An arc without a leader has so many voters, of which not all may be listed yet.
+
   std::size_t count(NodeHealth::State state) const;
   std::size_t full() const;  ///< Nodes whose disk is full.
   std::size_t count(ArcHealth::Copies copies) const;
@@ -83,14 +94,14 @@ struct Health {
   std::size_t wanted() const;
   std::size_t learners() const;  ///< Being filled.
   std::size_t choosing() const;
-  /// Arcs that have more copies than the ring is to have.
+  /// Returns how many arcs have more copies than the ring is to have, as they do while their blocks move.
   std::size_t with_surplus() const;
   /// Some arcs have been without a majority for longer than nodes take to join, to start or to come back from a pause.
   bool long_gone() const;
   std::uint64_t bytes_left() const;
   /// The largest N such that any N of the nodes may be lost now and every arc keeps a majority.
   int can_lose() const;
-  /// All copies are there, and nobody of whom an arc counts on is down.
+  /// Returns true if all copies are there, no node that an arc counts on is down, and no disk has failed.
   bool well() const;
 };
 
@@ -117,6 +128,10 @@ class Filling {
   };
   std::deque<Look> looks_;
 };
+
+/// These two prefer what the nodes have measured to what two looks show.
+std::optional<double> rate_of(const Health& health, const Filling& filling);
+std::optional<Duration> time_left_of(const Health& health, const Filling& filling);
 
 /// "you can lose any 2 nodes now"; and plainly what a small ring cannot survive.
 std::vector<std::string> what_may_be_lost(const Health& health);

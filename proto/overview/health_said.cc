@@ -45,13 +45,18 @@ std::vector<const wire::Status::Arc*> leaders(const ArcMap& arcs, const std::vec
 std::map<std::string, Endpoint> counted_on(const std::vector<wire::Status>& statuses) {
   std::map<std::string, Endpoint> nodes;
   auto add = [&](const wire::Peer& peer) {
-    if (!peer.node().empty() && nodes.size() < kNamedMax) nodes.try_emplace(peer.node(), endpoint_of(peer));
+    if (!peer.node().empty() && nodes.size() < kNamedMax + statuses.size() && !nodes.contains(peer.node()))
+      nodes.emplace(peer.node(), endpoint_of(peer));
   };
   for (const auto& status : statuses)
     for (const auto& row : status.arcs()) {
       if (row.has_leader()) add(row.leader());
       for (const auto& member : row.members()) add(member.peer());
     }
+  for (const auto& status : statuses)
+    for (const auto& table : status.blocks().tables())
+      for (const auto& node : table.nodes())
+        if (node.state() == wire::Roster::IN || node.state() == wire::Roster::LEAVING) add(node.peer());
   for (const auto& status : statuses) nodes.erase(status.peer().node());
   return nodes;
 }
@@ -118,6 +123,8 @@ void add_nodes(Health& health, const std::vector<wire::Status>& statuses) {
                             .node = hex(status.peer().node()),
                             .zone = status.zone(),
                             .host = status.host()});
+    for (const auto& disk : status.blocks().disks())
+      if (!disk.failure().empty()) health.nodes.back().failed_disks.push_back(disk.path());
   }
   auto down = counted_on(statuses);
   for (const auto& [node, at] : down)
@@ -181,6 +188,50 @@ void add_lacking_blocks(Health& health, const std::vector<wire::Status>& statuse
   }
 }
 
+/// A node that is out, and whose blocks an arc still waits for, has to be forgotten if it never comes back.
+void add_awaited(Health& health, const PlacementTable& table,
+                 const std::map<std::string, const wire::BlockStatus::Arc*>& said) {
+  for (std::size_t index = 0; index < table.nodes.size(); ++index) {
+    const auto& peer = table.nodes[index].peer();
+    const auto number = static_cast<NodeIndex>(index);
+    if (!table.is_out(number) || said.contains(peer.node())) continue;
+    LostNode node{.node = hex(peer.node()), .at = endpoint_of(peer), .is_awaited = true};
+    if (!Uuid::parse(peer.node(), node.identity) || (table.listing(number) & ~table.held_by(number)).none()) continue;
+    const auto known = std::ranges::find(health.lost, node.identity, &LostNode::identity);
+    if (known == health.lost.end())
+      health.lost.push_back(std::move(node));
+    else
+      known->is_awaited = true;
+  }
+}
+
+void add_placement(Health& health, const std::vector<wire::Status>& statuses) {
+  std::vector<std::map<std::string, const wire::BlockStatus::Arc*>> said(health.arcs.size());
+  std::uint64_t roster = 0;
+  bool all_listed = true;
+  for (const auto& status : statuses) {
+    roster = std::max(roster, status.blocks().roster());
+    all_listed = all_listed && status.blocks().roster() != 0;
+    for (auto& rows : said) rows[status.peer().node()] = nullptr;
+    for (const auto& row : status.blocks().arcs())
+      if (row.arc() < said.size()) said[row.arc()][status.peer().node()] = &row;
+  }
+  for (const auto& status : statuses) {
+    const auto node = hex(status.peer().node());
+    for (const auto& sent : status.blocks().tables()) {
+      if (sent.arc() >= health.arcs.size() || health.arcs[sent.arc()].leader != node) continue;
+      auto& arc = health.arcs[sent.arc()];
+      const auto table = PlacementTable::parse(sent);
+      arc.led = table.has_value();
+      if (!table) continue;
+      arc.blocks = std::make_shared<const BlockHealth>(*table, said[sent.arc()]);
+      arc.is_planned = all_listed && table->roster >= roster;
+      add_awaited(health, *table, said[sent.arc()]);
+    }
+  }
+  health.transfers = transfers_of(statuses);
+}
+
 std::vector<LostNode> lost_nodes(const std::vector<wire::Status>& statuses) {
   std::map<Uuid, LostNode> lost;
   for (const auto& status : statuses)
@@ -220,6 +271,8 @@ Health health_of(const Uuid& ring, const ArcMap& arcs, const std::vector<wire::S
     auto& parts = health.parts[hex(status.peer().node())];
     for (const auto& row : status.arcs())
       if (row.arc() < arcs.count() && replica_role(row) != ReplicaRole::learner) parts.insert(row.arc());
+    for (const auto& row : status.arcs())
+      health.leaderless_voters = std::max(health.leaderless_voters, static_cast<std::size_t>(row.voters_size()));
   }
   auto rows = leaders(arcs, statuses);
   for (ArcNumber arc = 0; arc < arcs.count(); ++arc) {
@@ -232,6 +285,7 @@ Health health_of(const Uuid& ring, const ArcMap& arcs, const std::vector<wire::S
     for (const auto& member : rows[arc]->members()) health.arcs[arc].members.push_back(member_of(member));
   }
   add_lacking_blocks(health, statuses);
+  add_placement(health, statuses);
   return health;
 }
 
@@ -245,11 +299,11 @@ std::vector<Endpoint> not_heard(const std::vector<wire::Status>& statuses) {
 
 namespace {
 awaitable<Result<RingLook>> look_once(RingClient& client) {
-  CO_TRY(auto statuses, co_await client.walk(false));
+  CO_TRY(auto statuses, co_await client.walk_with_placement());
   // One that the ring has dropped already may be alive, and an arc still counts on it: asked by name.
   if (auto more = not_heard(statuses); !more.empty()) {
     for (auto& at : more) client.add_peer(std::move(at));
-    CO_TRY(statuses, co_await client.walk(false));
+    CO_TRY(statuses, co_await client.walk_with_placement());
   }
   auto health = health_of(client.ring(), client.arcs(), statuses);
   co_return RingLook{std::move(statuses), std::move(health)};
@@ -262,6 +316,13 @@ bool is_between_leaders(const Health& health) {
     return std::ranges::any_of(arc.members, [](const auto& member) { return member.live && member.lacks_blocks; });
   };
   if (std::ranges::any_of(health.arcs, lacks_blocks)) return true;
+  // At a new epoch the holders take a moment to compare their buckets.
+  const auto is_unsure = [](const ArcHealth& arc) {
+    return arc.blocks && (!arc.is_planned || !arc.blocks->incomplete().empty());
+  };
+  if (health.count(NodeHealth::State::down) == 0 && health.transfers.repair_bytes == 0 &&
+      std::ranges::any_of(health.arcs, is_unsure))
+    return true;
   return health.count(NodeHealth::State::down) == 0 &&
          (health.choosing() > 0 || health.count(ArcHealth::Copies::no_majority) > 0);
 }

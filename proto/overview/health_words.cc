@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <boost/json/array.hpp>
 
+#include "proto/base/text/printable.h"
 #include "proto/base/text/utf8.h"
 #include "proto/overview/domains.h"
 #include "proto/overview/health.h"
@@ -83,6 +84,15 @@ std::vector<std::string> what_may_be_lost(const Health& health) {
     lines.push_back(fmt::format("you can lose no node now: {} would be left without a majority",
                                 arcs_text(static_cast<std::size_t>(bare))));
   }
+  if (const auto lost = health.transfers.lost_blocks; lost > 0)
+    lines.push_back(fmt::format("{} block{} no sound replica: chordfs verify names the files", lost,
+                                lost == 1 ? " has" : "s have"));
+  for (const auto& node : health.nodes)
+    for (const auto& disk : node.failed_disks)
+      lines.push_back(
+          fmt::format("the disk {} of {} has failed: see chordfs disk ls", printable(disk), printable(node.at.text())));
+  for (const auto& stall : health.transfers.stalls)
+    lines.push_back(fmt::format("{} copies no blocks: {}", printable(stall.node), printable(stall.why)));
   if (auto full = health.full(); full > 0)
     lines.push_back(fmt::format("the disk{} of {} {} full: delete files, add nodes, or give {} more disk",
                                 full == 1 ? "" : "s", nodes_text(full), full == 1 ? "is" : "are",
@@ -122,7 +132,8 @@ json::object to_json(const Health& health, const Filling& filling) {
                                  {"answers", node.answers},
                                  {"silent_for", seconds_or_null(node.silent_for)},
                                  {"full", node.full},
-                                 {"host", utf8(node.host)}});
+                                 {"host", utf8(node.host)},
+                                 {"failed_disks", node.failed_disks.size()}});
   for (const auto& line : what_may_be_lost(health)) notes.emplace_back(line);
   for (const auto& verdict : verdicts_on_domains(health)) notes.emplace_back(verdict.text);
   json::object object{{"ring", health.ring.hex()},
@@ -144,9 +155,13 @@ json::object to_json(const Health& health, const Filling& filling) {
                       {"can_lose", health.can_lose()},
                       {"notes", std::move(notes)},
                       {"hosts", domains_json(health, DomainKind::host)},
-                      {"zones", domains_json(health, DomainKind::zone)}};
-  if (auto rate = filling.rate()) object["bytes_per_second"] = *rate;
-  if (auto time = filling.time_left()) object["seconds_left"] = std::chrono::duration<double>(*time).count();
+                      {"zones", domains_json(health, DomainKind::zone)},
+                      {"repair_bytes", health.transfers.repair_bytes},
+                      {"rebalance_bytes", health.transfers.move_bytes},
+                      {"rebalance_paused", health.transfers.is_paused},
+                      {"lost_blocks", health.transfers.lost_blocks}};
+  if (auto rate = rate_of(health, filling)) object["bytes_per_second"] = *rate;
+  if (auto time = time_left_of(health, filling)) object["seconds_left"] = std::chrono::duration<double>(*time).count();
   return object;
 }
 

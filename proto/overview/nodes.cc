@@ -51,11 +51,19 @@ NodeRow row_of(const wire::Status& status) {
     row.file_bytes += arc.bytes();
     row.inodes += arc.inodes();
   }
+  if (!status.has_blocks()) return row;
+  const auto& blocks = status.blocks();
+  row.blocks = blocks.blocks();
+  row.block_bytes = blocks.bytes();
+  row.weight = blocks.weight();
+  row.arcs_moving = std::max<std::size_t>(row.arcs_moving, blocks.arcs_moving());
+  row.disks.assign(blocks.disks().begin(), blocks.disks().end());
   return row;
 }
 
 json::object to_json(const NodeRow& row) {
-  json::array positions;
+  json::array positions, disks;
+  for (const auto& disk : row.disks) disks.push_back(chordfs::to_json(disk));
   for (const auto& point : row.positions)
     positions.push_back(json::object{{"index", point.index}, {"id", point.id.hex()}, {"share", point.share}});
   return {{"node", row.node},
@@ -73,10 +81,19 @@ json::object to_json(const NodeRow& row) {
           {"free_bytes", row.free_bytes},
           {"full", row.full},
           {"zone", utf8(row.zone)},
-          {"host", utf8(row.host)}};
+          {"host", utf8(row.host)},
+          {"weight", row.weight},
+          {"block_bytes", row.block_bytes},
+          {"disks", std::move(disks)}};
 }
 
 }  // namespace
+
+json::object to_json(const wire::DiskStatus& disk) {
+  return {{"path", utf8(disk.path())},        {"state", utf8(disk.state())}, {"failure", utf8(disk.failure())},
+          {"total_bytes", disk.total()},      {"free_bytes", disk.free()},   {"blocks", disk.blocks()},
+          {"block_bytes", disk.block_bytes()}};
+}
 
 char letter_of(std::size_t number) {
   static constexpr std::string_view kLetters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";

@@ -30,6 +30,10 @@ struct NodeRow {
   bool full = false;  ///< Its disk takes no more data from writers.
 
   std::string zone = {}, host = {};
+  std::uint64_t weight = 0, block_bytes = 0;  ///< Its disks can hold so many bytes of blocks, and hold so many.
+  std::vector<wire::DiskStatus> disks = {};
+
+  double fill() const { return weight == 0 ? 0 : static_cast<double>(block_bytes) / static_cast<double>(weight); }
 
   double share() const;
   friend bool operator==(const NodeRow& a, const NodeRow& b) { return a.node == b.node; }
@@ -46,6 +50,7 @@ struct RingView {
 
 RingView view_of(const Uuid& ring, const ArcMap& arcs, const std::vector<wire::Status>& statuses);
 boost::json::object to_json(const RingView& view);
+boost::json::object to_json(const wire::DiskStatus& disk);
 /// Asks every node.
 awaitable<Result<RingView>> look_at_nodes(RingClient& client);
 

@@ -62,6 +62,18 @@ constexpr DefectName kDefects[] = {
     {Defect::history_keeps_no_blocks, "history_keeps_no_blocks"},
     {Defect::trim_forgets_blocks, "trim_forgets_blocks"},
     {Defect::trim_ignores_directories, "trim_ignores_directories"},
+    {Defect::entry_before_file, "entry_before_file"},
+    {Defect::failed_disk_confirms, "failed_disk_confirms"},
+    {Defect::deleted_on_old_epoch, "deleted_on_old_epoch"},
+    {Defect::deleted_before_all_confirm, "deleted_before_all_confirm"},
+    {Defect::epoch_ignored, "epoch_ignored"},
+    {Defect::retire_erases_blocks, "retire_erases_blocks"},
+    {Defect::late_release_accepted, "late_release_accepted"},
+    {Defect::put_acknowledged_early, "put_acknowledged_early"},
+    {Defect::miss_against_flow, "miss_against_flow"},
+    {Defect::miss_not_confirmed, "miss_not_confirmed"},
+    {Defect::drop_without_tombstone, "drop_without_tombstone"},
+    {Defect::moving_counted_twice, "moving_counted_twice"},
 };
 }  // namespace
 

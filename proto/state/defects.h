@@ -67,6 +67,18 @@ enum class Defect : std::uint8_t {
   trim_forgets_blocks,
   trim_ignores_directories,
   status_ignores_blocks,
+  entry_before_file,
+  failed_disk_confirms,
+  deleted_on_old_epoch,
+  deleted_before_all_confirm,
+  epoch_ignored,
+  retire_erases_blocks,
+  late_release_accepted,
+  put_acknowledged_early,
+  miss_against_flow,
+  miss_not_confirmed,
+  drop_without_tombstone,
+  moving_counted_twice,
 };
 
 struct DefectName {

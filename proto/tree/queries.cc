@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "proto/tree/admin/members.h"
+#include "proto/tree/admin/placement_records.h"
 #include "proto/tree/admin/ring_settings.h"
 #include "proto/tree/data/cuts.h"
 #include "proto/tree/data/extents.h"
@@ -145,7 +146,9 @@ Cuts cuts_of(const Records& records, std::uint64_t ino) {
 
 /// Adds extents within [from, to), with about `loose_max` loose bytes at most; sets `end` if there are no more.
 void add_extents(const Records& records, const wire::Attr& attr, std::uint64_t from, std::uint64_t to,
-                 std::size_t loose_max, wire::QueryAnswer& answer) {
+                 std::size_t loose_max, wire::QueryAnswer& answer, std::uint32_t extents_max = 0) {
+  const int most =
+      extents_max == 0 || extents_max > kExtentsPerAnswerMax ? kExtentsPerAnswerMax : static_cast<int>(extents_max);
   answer.set_end(true);
   const auto ino = attr.ino();
   to = std::min(to, attr.size());
@@ -155,7 +158,7 @@ void add_extents(const Records& records, const wire::Attr& attr, std::uint64_t f
   std::size_t loose = 0;
   bool whole = true;
   auto add = [&](const Cuts::Range& range, wire::Extent extent) {
-    if (answer.extents_size() == kExtentsPerAnswerMax || loose >= loose_max) {
+    if (answer.extents_size() == most || loose >= loose_max) {
       answer.set_end(false);
       return false;
     }
@@ -233,7 +236,7 @@ wire::QueryAnswer read_map(const Records& records, const wire::ReadMap& query) {
   }
   auto room = std::numeric_limits<std::uint64_t>::max() - query.offset();
   add_extents(records, inode.attr(), query.offset(), query.offset() + std::min(room, query.length()),
-              kLooseBytesPerAnswerMax, answer);
+              kLooseBytesPerAnswerMax, answer, query.extents_max());
   return answer;
 }
 
@@ -460,6 +463,10 @@ wire::QueryAnswer answer_from(const OwnArc& own_arc, const Records& records, con
       return list_revoked(records, query.list_revoked());
     case wire::Query::kFindKey:
       return find_key(records, query.find_key());
+    case wire::Query::kGetPlacement:
+      return get_placement(records, query.get_placement());
+    case wire::Query::kGetRoster:
+      return get_roster(records);
     case wire::Query::kGetSettings:
     case wire::Query::kListUnnamed:
     case wire::Query::kListRemovals:

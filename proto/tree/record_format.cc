@@ -9,6 +9,7 @@
 #include "proto/tree/records/shares.h"
 #include "proto/wire/block_id.h"
 #include "proto/wire/limits.h"
+#include "proto/wire/placement_table.h"
 #include "proto/wire/posix/names.h"
 #include "proto/wire/rights.h"
 #include "proto/wire/tree.pb.h"
@@ -42,6 +43,11 @@ bool is_extent(std::uint64_t ino, std::uint64_t end, std::string_view value) {
     return false;
   const auto length = read_u64(value);
   return length > 0 && length <= end && end <= kFileBytesMax;
+}
+
+bool is_placement(std::string_view value) {
+  wire::Placement table;
+  return table.ParseFromArray(value.data(), static_cast<int>(value.size())) && PlacementTable::parse(table);
 }
 
 bool is_prepared(std::string_view value) {
@@ -158,6 +164,10 @@ bool is_record(std::string_view key, std::string_view value) {
       return rest == 0 && is<wire::Settings>(value);
     case 's':
       return rest == 0 && is<wire::RingSettings>(value);
+    case 'g':
+      return rest == 0 && is_placement(value);
+    case 'n':
+      return rest == 0 && is<wire::Roster>(value);
     case 'a':
       return rest == 3 * kNumber && value.empty();
     case 'k':

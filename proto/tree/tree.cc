@@ -4,6 +4,7 @@
 #include <limits>
 
 #include "proto/tree/admin/members.h"
+#include "proto/tree/admin/placement_records.h"
 #include "proto/tree/admin/ring_settings.h"
 #include "proto/tree/lifetime/housekeeping.h"
 #include "proto/tree/lifetime/sessions.h"
@@ -158,6 +159,12 @@ wire::Answer apply_operation(const Moment& moment, MutableRecords& records, cons
     case wire::Operation::kTrim:
       if (!supports(level_of(records), feature::kAccounting)) break;
       return apply_newer(moment, records, operation);
+    case wire::Operation::kPutPlacement:
+      if (!supports(level_of(records), feature::kPlacement)) break;
+      return put_placement(moment.own_arc, records, operation.put_placement());
+    case wire::Operation::kPutRoster:
+      if (!supports(level_of(records), feature::kPlacement)) break;
+      return put_roster(moment.own_arc, records, operation.put_roster());
     case wire::Operation::KIND_NOT_SET:
       break;
   }

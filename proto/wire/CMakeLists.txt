@@ -1,9 +1,9 @@
-foreach(proto ring settings tree arc work rpc)
+foreach(proto ring settings placement tree arc work rpc)
   chordfs_protoc(${proto} generated)
 endforeach()
 
 chordfs_library(chordfs_wire
-  SOURCES frame.cc request_words.cc rights.cc settings.cc steps.cc work.cc
+  SOURCES frame.cc placement_table.cc request_words.cc rights.cc settings.cc steps.cc work.cc
     posix/acl.cc posix/lock_ranges.cc posix/names.cc
     ${generated}
   DEPENDS chordfs_id protobuf::libprotobuf)

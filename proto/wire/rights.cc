@@ -86,6 +86,8 @@ Role needed(const wire::Operation& operation) {
     case wire::Operation::kNoteSums:
     case wire::Operation::kCut:
     case wire::Operation::kTrim:
+    case wire::Operation::kPutPlacement:
+    case wire::Operation::kPutRoster:
     case wire::Operation::kExecute:
     case wire::Operation::kPrepare:
     case wire::Operation::kDecide:
@@ -120,6 +122,8 @@ Role needed(const wire::Query& query) {
     case wire::Query::kGetSum:
     case wire::Query::kListQuotas:
     case wire::Query::kSettle:
+    case wire::Query::kGetPlacement:
+    case wire::Query::kGetRoster:
       return Role::ro;
     case wire::Query::kListMembers:
     case wire::Query::kListKeyEvents:
@@ -206,6 +210,10 @@ Role needed(const wire::Request& request) {
       return request.drop_block().passed_on() ? Role::node : Role::rw;
     case wire::Request::kBlockSums:
       return request.block_sums().has_asker() ? Role::node : Role::admin;
+    case wire::Request::kBuckets:
+
+    case wire::Request::kScrub:
+    case wire::Request::kDisk:
     case wire::Request::kArcHash:
     case wire::Request::kLeave:
     case wire::Request::kTakeOver:
@@ -221,6 +229,9 @@ Role needed(const wire::Request& request) {
     case wire::Request::kCompareBlocks:
     case wire::Request::kCut:
     case wire::Request::kVouch:
+    case wire::Request::kHeartbeat:
+    case wire::Request::kPlacementNews:
+    case wire::Request::kPlacementReport:
       return Role::node;
   }
   return Role::node;

@@ -7,12 +7,12 @@ chordfs_fuzz(frame_fuzz
 
 chordfs_fuzz(block_fuzz
   SOURCES block_fuzz.cc
-  DEPENDS chordfs_store
+  DEPENDS chordfs_block_store
   RUNS 300000)
 
 chordfs_fuzz(record_fuzz
   SOURCES record_fuzz.cc
-  DEPENDS chordfs_store chordfs_tree
+  DEPENDS chordfs_block_store chordfs_tree
   RUNS 10000)
 
 chordfs_fuzz(reply_fuzz
@@ -33,5 +33,5 @@ chordfs_fuzz(recovery_fuzz
 # Writes the corpus that is in the tree: build-test/tests/fuzz_seeds tests/fuzz/corpus
 add_executable(fuzz_seeds EXCLUDE_FROM_ALL seeds.cc)
 set_target_properties(fuzz_seeds PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
-target_link_libraries(fuzz_seeds PRIVATE chordfs_options chordfs_store chordfs_tree)
+target_link_libraries(fuzz_seeds PRIVATE chordfs_block_store chordfs_options chordfs_tree)
 chordfs_precompile(fuzz_seeds)

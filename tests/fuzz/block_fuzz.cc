@@ -1,5 +1,5 @@
 // A block's file as a disk gives it back: the header, the pieces, the name. What is damaged is named and never served.
-#include "daemon/store/block_file.h"
+#include "daemon/store/blocks/block_file.h"
 #include "proto/base/check.h"
 #include "tests/fuzz/cuts.h"
 #include "tests/fuzz/quiet.h"

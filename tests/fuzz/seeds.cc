@@ -6,7 +6,7 @@
 #include <fstream>
 #include <iostream>
 
-#include "daemon/store/block_file.h"
+#include "daemon/store/blocks/block_file.h"
 #include "proto/state/memory_records.h"
 #include "proto/tree/records/keys.h"
 #include "proto/tree/tree.h"

@@ -103,6 +103,12 @@ TEST_P(StatusClaims, HoldWhenNodesAreDestroyed) {
 }
 INSTANTIATE_TEST_SUITE_P(Sim, StatusClaims, each_of({.deep = 10}), seed_name);
 
+class BlockPlacement : public ScenarioTest {};
+TEST_P(BlockPlacement, LosesNoReplica) {
+  run("placement", {.seed = GetParam(), .nodes = {}});
+}
+INSTANTIATE_TEST_SUITE_P(Sim, BlockPlacement, each_of({.deep = 100}), seed_name);
+
 class Keys : public ScenarioTest {};
 TEST_P(Keys, GiveNobodyMoreThanTheyAllow) {
   const auto report = run("keys", {.seed = GetParam(), .nodes = {}});
@@ -121,6 +127,9 @@ TEST(KnownSeeds, Hold) {
       {"churn", 4},     // A replica whose members had all left was never told that it is none.
       {"files", 5},     // One that was replaced while it fetched records hung.
       {"files", 56},    // A member that restarted was taken for a new one, and forgot its vote.
+      {"placement",
+       1439},  // A node that had just handed everything over became a holder again, and left with the blocks.
+      {"placement", 2370},  // A returning node deleted a replica while another holder was out.
   };
   for (const auto& [name, seed] : known) {
     SCOPED_TRACE(fmt::format("chordfs-sim run {} --seed {}", name, seed));

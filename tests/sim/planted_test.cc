@@ -1,7 +1,7 @@
 // The scenarios find mistakes that are planted into the program on purpose, which shows that they work. For each
 // mistake the first seed that is known to find it is tried, and then the next ones, because every change of the program
-// changes what happens with a seed. Two mistakes that only one seed in a hundred finds (stale_read, dirmove_shared) are
-// looked for by hand: tests/sim/INVARIANTS.md.
+// changes what happens with a seed. Mistakes that only one seed in a hundred or more finds are looked for by hand:
+// tests/sim/INVARIANTS.md.
 #include <gmock/gmock.h>
 
 #include "proto/state/defects.h"
@@ -46,8 +46,8 @@ constexpr Plant kPlants[] = {
     {Defect::amnesia_after_wipe, 2, "I7|I3|I5"},
     {Defect::quorum_shrunk_on_suspicion, 2, "I8"},
     {Defect::block_deleted_while_named, 15, "I19|I20|no_block"},
-    {Defect::block_acknowledged_early, 1, "I23"},
-    {Defect::learner_promoted_early, 2, "I19"},
+    {Defect::block_acknowledged_early, 3, "I23", "copies"},
+    {Defect::learner_promoted_early, 3, "I19", "copies"},
     {Defect::late_prepare_accepted, 2, "I15|nlink|left over"},
     {Defect::sweep_ignores_open_session, 2, "I19|I20|no_block"},
     {Defect::lease_not_recalled, 1, "linearizable|I25"},
@@ -81,6 +81,17 @@ constexpr Plant kPlants[] = {
     {Defect::trim_ignores_directories, 1, "R7", "snapshots"},
     {Defect::trim_forgets_blocks, 1, "R8", "snapshots"},
     {Defect::status_ignores_blocks, 2, "S1", "status"},
+    {Defect::entry_before_file, 1, "P4", "placement"},
+    {Defect::failed_disk_confirms, 1, "P2|P8", "placement"},
+
+    {Defect::deleted_before_all_confirm, 1, "P2", "placement"},
+    {Defect::epoch_ignored, 1, "P1", "placement"},
+    {Defect::retire_erases_blocks, 1, "P2", "placement"},
+    {Defect::put_acknowledged_early, 1, "P1", "placement"},
+    {Defect::miss_against_flow, 45, "P3", "placement"},
+    {Defect::miss_not_confirmed, 1, "P3", "placement"},
+    {Defect::drop_without_tombstone, 1, "P8", "placement"},
+    {Defect::moving_counted_twice, 1, "P10", "placement"},
 };
 INSTANTIATE_TEST_SUITE_P(Sim, Planted, testing::ValuesIn(kPlants),
                          [](const auto& info) { return std::string(name_of(info.param.defect)); });

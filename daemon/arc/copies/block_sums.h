@@ -7,21 +7,17 @@
 #include <string_view>
 #include <vector>
 
-#include "daemon/store/block_store.h"
+#include "daemon/store/blocks/block_store.h"
 #include "proto/wire/arc.pb.h"
+#include "proto/wire/bucket.h"
 
 namespace chordfs {
-
-inline constexpr std::size_t kBuckets = 256;
-
-/// Which of the kBuckets a block counts in. `id`: kBlockIdBytes.
-std::size_t bucket_of(std::string_view id);
 
 struct BlockSums {
   std::array<std::uint64_t, kBuckets> sums{};   ///< Of hashes of (identifier, length): in any order.
   std::array<std::uint64_t, kBuckets> bytes{};  ///< Of blocks.
 
-  explicit BlockSums(const std::vector<BlockStore::Held>& held);
+  BlockSums(const BlockStore& blocks, ArcNumber arc);
 };
 
 void write(const BlockSums& from, wire::BlockSums& to);

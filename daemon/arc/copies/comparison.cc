@@ -18,7 +18,16 @@ constexpr Duration kPushTimeout = 5s;
 constexpr Duration kSilenceTime = 3s;
 constexpr Duration kRunRetry = 1s;
 constexpr Duration kRunForgotten = 30s;
+/// The lists of more buckets of a large arc would not fit into one reply.
+constexpr std::uint64_t kBytesListedAtOnce = 64U << 20;
 constexpr int kBucketsAtOnce = 16;
+
+Buckets buckets_of(const wire::BlockSumsRequest& request) {
+  Buckets buckets;
+  for (const auto bucket : request.buckets())
+    if (bucket < kBuckets) buckets.set(bucket);
+  return buckets;
+}
 
 wire::BlockSumsRequest sums_request(ArcNumber arc) {
   wire::BlockSumsRequest request;
@@ -26,43 +35,56 @@ wire::BlockSumsRequest sums_request(ArcNumber arc) {
   return request;
 }
 
-/// Copies of `request` that together ask for all these buckets, kBucketsAtOnce in each.
+/// Returns copies of `request` that together ask for all these buckets.
 std::vector<wire::BlockSumsRequest> portions(const wire::BlockSumsRequest& request,
-                                             const std::vector<std::uint32_t>& all) {
+                                             const std::vector<std::uint32_t>& all, const wire::BlockSums& theirs) {
   std::vector<wire::BlockSumsRequest> requests;
+  std::uint64_t bytes = 0;
   for (auto bucket : all) {
-    if (requests.empty() || requests.back().buckets_size() == kBucketsAtOnce) requests.push_back(request);
+    if (requests.empty() || requests.back().buckets_size() == kBucketsAtOnce || bytes >= kBytesListedAtOnce) {
+      requests.push_back(request);
+      bytes = 0;
+    }
     requests.back().add_buckets(bucket);
+    bytes += theirs.bytes(static_cast<int>(bucket));
   }
   return requests;
 }
 }  // namespace
 
-Result<wire::BlockSums> Copies::sums(const wire::BlockSumsRequest& request) const {
-  auto members = hooks_.members(request.arc());
-  if (!members) return {Errc::not_owner, fmt::format("no replica of arc {} is here", request.arc())};
-  if (request.has_to()) TRY_VOID(meant_for(members->self, request.to()));
+awaitable<Result<std::vector<BlockStore::Listed>>> Copies::held_in(ArcNumber arc, Buckets buckets) {
+  std::vector<BlockStore::Listed> held;
+  for (std::string after;;) {
+    CO_TRY(auto page, co_await blocks_.list(arc, buckets, after));
+    std::ranges::copy_if(page.blocks, std::back_inserter(held), &BlockStore::Listed::is_held);
+    if (!page.more) co_return held;
+    after = position_in_arc(page.blocks.back().name.id);
+  }
+}
+
+awaitable<Result<wire::BlockSums>> Copies::sums(wire::BlockSumsRequest request) {
+  auto members = members_of(request.arc());
+  if (!members) co_return Error{Errc::not_owner, fmt::format("no replica of arc {} is here", request.arc())};
+  if (request.has_to()) CO_TRY_VOID(meant_for(members->self, request.to()));
   if (request.has_asker()) {
     Replica asker{.generation = {request.asker().term(), request.asker().index()}};
     if (!Uuid::parse(request.asker().peer().node(), asker.node))
-      return {Errc::bad_message, "an asker without identity"};
+      co_return Error{Errc::bad_message, "an asker without identity"};
     if (!members->view.has(asker) || members->term < request.term())
-      return {Errc::stale, fmt::format("arc {}: that view or term is not known here yet", request.arc())};
+      co_return Error{Errc::stale, fmt::format("arc {}: that view or term is not known here yet", request.arc())};
   }
   wire::BlockSums reply;
-  auto held = blocks_.list(request.arc());
   if (request.buckets().empty()) {
-    write(BlockSums(held), reply);
-    return reply;
+    write(BlockSums(blocks_, request.arc()), reply);
+    co_return reply;
   }
-  std::set<std::size_t> wanted(request.buckets().begin(), request.buckets().end());
+  CO_TRY(auto held, co_await held_in(request.arc(), buckets_of(request)));
   for (auto& block : held) {
-    if (!wanted.contains(bucket_of(block.id))) continue;
     auto& out = *reply.add_blocks();
-    out.set_block(std::move(block.id));
-    out.set_length(block.length);
+    out.set_block(std::move(block.name.id));
+    out.set_length(block.entry.length);
   }
-  return reply;
+  co_return reply;
 }
 
 awaitable<Result<wire::BlockSums>> Copies::ask_sums(Replica of, wire::BlockSumsRequest request) {
@@ -91,14 +113,14 @@ awaitable<Result<void>> Copies::compare_with(ArcNumber arc, std::uint64_t term, 
   else
     silent_.erase(other.node);
   CO_TRY(auto theirs, std::move(asked));
-  BlockSums ours(blocks_.list(arc));
+  BlockSums ours(blocks_, arc);
   CO_TRY(auto buckets, differing(ours, theirs));
   const AtEnd compared([&] { left_.erase(arc); });
   for (auto bucket : buckets) {
     auto there = theirs.bytes(static_cast<int>(bucket));
     left_[arc] += there - std::min(there, ours.bytes[bucket]);
   }
-  for (auto& portion : portions(request, buckets)) {
+  for (auto& portion : portions(request, buckets, theirs)) {
     CO_TRY(auto listed, co_await ask_sums(other, portion));
     CO_TRY_VOID(co_await fetch_all(arc, other, std::move(listed)));
   }
@@ -119,7 +141,8 @@ awaitable<Result<void>> Copies::fetch_all(ArcNumber arc, Replica from, wire::Blo
   auto fetching = std::make_shared<Fetching>(Fetching{arc, from});
   std::vector<std::string> never_told;
   for (auto& block : *listed.mutable_blocks()) {
-    if (blocks_.length_of(arc, block.block())) continue;
+    CO_TRY(const bool is_here, co_await blocks_.holds(arc, block.block()));
+    if (is_here) continue;
     if (dropped(arc, block.block()))
       never_told.push_back(std::move(*block.mutable_block()));
     else
@@ -145,7 +168,7 @@ awaitable<void> Copies::fetch_some(std::shared_ptr<Fetching> fetching) {
     {
       auto place = co_await transfers_.acquire();
       Result<void> kept;
-      if (blocks_.length_of(arc, block.block())) {
+      if ((co_await blocks_.holds(arc, block.block())).value_or(false)) {
         // Another member has sent it meanwhile.
       } else if (auto room = check_room_for_copies(); !room) {
         kept = room;
@@ -187,7 +210,7 @@ struct Copies::Run {
 
 awaitable<Result<wire::CompareProgress>> Copies::compare(wire::CompareBlocks ask) {
   auto arc = ask.arc();
-  auto members = hooks_.members(arc);
+  auto members = members_of(arc);
   if (!members) co_return Error{Errc::not_owner, fmt::format("no replica of arc {} is here", arc)};
   if (ask.has_to()) CO_TRY_VOID(meant_for(members->self, ask.to()));
   auto view = view_from(ask.view());
@@ -257,7 +280,7 @@ std::uint64_t Copies::bytes_left(ArcNumber arc) const {
 awaitable<Result<bool>> Copies::hand_back(ArcNumber arc, ArcView members) {
   std::set<Key> full;
   for (const auto& member : members.everybody()) {
-    if (auto now = hooks_.members(arc); now && now->view.has(now->self)) co_return false;
+    if (auto now = members_of(arc); now && now->view.has(now->self)) co_return false;
     auto pushed = co_await push_to(arc, member);
     if (pushed.code() == Errc::disk_full)
       full.insert(key(member));
@@ -275,16 +298,14 @@ awaitable<Result<bool>> Copies::hand_back(ArcNumber arc, ArcView members) {
 awaitable<Result<void>> Copies::push_to(ArcNumber arc, Replica member) {
   auto request = sums_request(arc);
   CO_TRY(auto theirs, co_await ask_sums(member, request));
-  auto held = blocks_.list(arc);
-  CO_TRY(auto buckets, differing(BlockSums(held), theirs));
-  for (auto& portion : portions(request, buckets)) {
+  CO_TRY(auto buckets, differing(BlockSums(blocks_, arc), theirs));
+  for (auto& portion : portions(request, buckets, theirs)) {
     CO_TRY(auto listed, co_await ask_sums(member, portion));
-    std::set<std::size_t> wanted(portion.buckets().begin(), portion.buckets().end());
+    CO_TRY(const auto held, co_await held_in(arc, buckets_of(portion)));
     std::set<std::string> there;
     for (const auto& block : listed.blocks()) there.insert(block.block());
     for (const auto& block : held)
-      if (wanted.contains(bucket_of(block.id)) && !there.contains(block.id))
-        CO_TRY_VOID(co_await push(arc, block.id, block.length, member));
+      if (!there.contains(block.name.id)) CO_TRY_VOID(co_await push(arc, block.name.id, block.entry.length, member));
   }
   co_return Result<void>();
 }

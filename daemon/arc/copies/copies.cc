@@ -73,12 +73,15 @@ Copies::Copies(Runtime& runtime, BlockStore& blocks, Hooks hooks)
 
 void Copies::start() {
   tasks_.spawn("compare blocks", compare_when_due());
-  tasks_.spawn("scrub blocks", scrub());
 }
 
 awaitable<void> Copies::stop() {
   tasks_.stop();
   co_await tasks_.join();
+}
+
+std::optional<Copies::Members> Copies::members_of(ArcNumber arc) const {
+  return hooks_.custody(arc) == BlockCustody::members ? hooks_.members(arc) : std::nullopt;
 }
 
 awaitable<Result<Reply>> Copies::call(const Replica& to, Request request, Duration timeout) {
@@ -88,7 +91,7 @@ awaitable<Result<Reply>> Copies::call(const Replica& to, Request request, Durati
 // ---- Put ----
 
 awaitable<Result<void>> Copies::put(ArcNumber arc, std::string block, Bytes contents, std::uint32_t crc) {
-  auto members = hooks_.members(arc);
+  auto members = members_of(arc);
   if (!members || !members->leads) co_return not_leader(arc);
   if (dropped(arc, block)) co_return Error{Errc::stale, fmt::format("block {} was dropped", hex(block))};
   auto put = std::make_shared<Put>(Put{arc, std::move(block), std::move(contents), crc, runtime_.now() + kPutTime});
@@ -96,7 +99,7 @@ awaitable<Result<void>> Copies::put(ArcNumber arc, std::string block, Bytes cont
     // The view is read again each time: members that have joined it must have the block, too. Older answers still
     // count: those members held the block before they knew the new view, so a learner that compares its blocks with
     // theirs finds it.
-    members = hooks_.members(arc);
+    members = members_of(arc);
     if (!members || !members->leads) break;
     Replicas added;
     for (const auto& member : members->view.everybody()) {
@@ -131,7 +134,7 @@ awaitable<Result<void>> Copies::put(ArcNumber arc, std::string block, Bytes cont
 }
 
 awaitable<void> Copies::store_own(std::shared_ptr<Put> put) {
-  auto self = hooks_.members(put->arc)->self;
+  auto self = members_of(put->arc)->self;
   auto stored = co_await blocks_.put(put->arc, put->block, put->contents, put->crc);
   answered_put(self.node, stored.code());
   // The put may still succeed: the other members may have room.
@@ -154,7 +157,7 @@ void Copies::answered_put(const Uuid& node, Errc code) {
 
 awaitable<void> Copies::send(std::shared_ptr<Put> put, Replica to) {
   while (!put->over && runtime_.now() < put->deadline) {
-    auto members = hooks_.members(put->arc);
+    auto members = members_of(put->arc);
     if (!members || !members->leads) break;
     Request request;
     auto& out = *request.header.mutable_put_block();
@@ -185,7 +188,7 @@ void Copies::note_missed(const Put& put, const Members& members) {
 
 awaitable<Result<void>> Copies::put_here(wire::PutBlock put, Bytes contents) {
   auto refused = [&]() -> std::optional<Error> {
-    auto members = hooks_.members(put.arc());
+    auto members = members_of(put.arc());
     if (!members) return Error{Errc::not_owner, fmt::format("no replica of arc {} is here", put.arc())};
     if (put.has_to())
       if (auto meant = meant_for(members->self, put.to()); !meant) return meant.error();
@@ -196,8 +199,8 @@ awaitable<Result<void>> Copies::put_here(wire::PutBlock put, Bytes contents) {
     return std::nullopt;
   };
   if (auto error = refused()) co_return *error;
-  const auto purpose = put.copy() ? Room::copies : Room::blocks;
-  CO_TRY_VOID(co_await blocks_.put(put.arc(), put.block(), std::move(contents), put.crc(), purpose));
+  const auto priority = put.copy() ? Priority::repair : Priority::user;
+  CO_TRY_VOID(co_await blocks_.put(put.arc(), put.block(), std::move(contents), put.crc(), priority));
   // Checked again after the write. During it, a learner of a newer view may have asked for the blocks here, and not
   // have heard of this one. If this member acknowledged the block, the learner might never get it.
   if (auto error = refused()) co_return *error;
@@ -207,7 +210,7 @@ awaitable<Result<void>> Copies::put_here(wire::PutBlock put, Bytes contents) {
 // ---- Drop ----
 
 awaitable<Result<void>> Copies::drop(ArcNumber arc, std::vector<std::string> blocks, Drop drop) {
-  auto members = hooks_.members(arc);
+  auto members = members_of(arc);
   if (drop == Drop::everywhere && (!members || !members->leads)) co_return not_leader(arc);
   for (const auto& block : blocks) tombstones_.add(arc, block, runtime_.now());
   if (drop == Drop::everywhere) {
@@ -218,12 +221,7 @@ awaitable<Result<void>> Copies::drop(ArcNumber arc, std::vector<std::string> blo
       start_settling(arc, member);
     }
   }
-  Result<void> first;
-  for (auto& block : blocks) {
-    auto erased = co_await blocks_.erase(arc, std::move(block));
-    if (!erased && first) first = erased;
-  }
-  co_return first;
+  co_return co_await blocks_.erase(arc, std::move(blocks));
 }
 
 }  // namespace chordfs

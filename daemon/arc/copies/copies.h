@@ -20,11 +20,14 @@
 
 #include "daemon/arc/copies/tombstones.h"
 #include "daemon/arc/raft/view.h"
-#include "daemon/store/block_store.h"
+#include "daemon/store/blocks/block_store.h"
 #include "proto/base/task.h"
 #include "proto/rpc/transport.h"
 
 namespace chordfs {
+
+/// This says who keeps the blocks of an arc. Copies works only for arcs whose members do.
+enum class BlockCustody : std::uint8_t { members, table, unknown };
 
 class Copies {
  public:
@@ -44,6 +47,7 @@ class Copies {
     std::function<std::optional<Members>(ArcNumber)> members;
     /// When the node last said anything to this one; the beginning of the clock if never.
     std::function<Time(const Uuid&)> last_heard;
+    std::function<BlockCustody(ArcNumber)> custody = [](ArcNumber) { return BlockCustody::members; };
   };
 
   Copies(Runtime& runtime, BlockStore& blocks, Hooks hooks);
@@ -74,7 +78,7 @@ class Copies {
 
   // ---- Comparing. ----
 
-  Result<wire::BlockSums> sums(const wire::BlockSumsRequest& request) const;
+  awaitable<Result<wire::BlockSums>> sums(wire::BlockSumsRequest request);
   /// At a member, asked by the leader: returns within kCompareReplyTime, done or not.
   awaitable<Result<wire::CompareProgress>> compare(wire::CompareBlocks ask);
   /// At the leader: lets the member (a learner, a voter, itself) compare until it is done. True: it holds every block
@@ -129,6 +133,8 @@ class Copies {
   };
 
   // copies.cc
+  /// Returns nothing unless the arc's members keep its blocks.
+  std::optional<Members> members_of(ArcNumber arc) const;
   awaitable<void> store_own(std::shared_ptr<Put> put);
   awaitable<void> send(std::shared_ptr<Put> put, Replica to);
   void note_missed(const Put& put, const Members& members);
@@ -152,6 +158,8 @@ class Copies {
   awaitable<void> fetch_some(std::shared_ptr<Fetching> fetching);
   awaitable<void> run(std::shared_ptr<Run> run);
   void abandon_run(ArcNumber arc);
+  /// Returns the blocks of these buckets that are held here.
+  awaitable<Result<std::vector<BlockStore::Listed>>> held_in(ArcNumber arc, Buckets buckets);
   awaitable<Result<void>> push_to(ArcNumber arc, Replica member);
   awaitable<Result<void>> push(ArcNumber arc, std::string block, std::uint32_t length, Replica to);
   // debts.cc
@@ -167,7 +175,6 @@ class Copies {
   // repair.cc
   awaitable<void> compare_when_due();
   awaitable<void> compare_own(ArcNumber arc);
-  awaitable<void> scrub();
 
   Runtime& runtime_;
   BlockStore& blocks_;
@@ -194,7 +201,7 @@ inline constexpr Duration kRetryFirst = 1s;
 inline constexpr Duration kRetryLast = 30s;
 inline constexpr Duration kCompareReplyTime = 500ms;
 inline constexpr Duration kCompareEvery = 10min;
-inline constexpr Duration kScrubTime = std::chrono::hours(7 * 24);
+
 inline constexpr std::size_t kComparisonsAtOnce = 4;
 inline constexpr std::size_t kTransfersAtOnce = 4;
 

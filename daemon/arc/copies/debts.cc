@@ -28,7 +28,7 @@ void Copies::start_settling(ArcNumber arc, const Replica& member) {
 awaitable<void> Copies::settle(ArcNumber arc, Replica member) {
   auto pause = kRetryFirst;
   for (;;) {
-    auto members = hooks_.members(arc);
+    auto members = members_of(arc);
     auto& debt = owe(arc, member);
     if (!members || !members->leads || !members->view.has(member)) {
       debts_.erase({arc, key(member)});
@@ -90,11 +90,11 @@ awaitable<Result<void>> Copies::let_compare(ArcNumber arc, Replica member) {
   const AtEnd compared([&] {
     if (auto debt = debts_.find({arc, key(member)}); debt != debts_.end()) debt->second.comparing = false;
   });
-  auto first = hooks_.members(arc);
+  auto first = members_of(arc);
   if (!first) co_return Error{Errc::stale, fmt::format("arc {}: no replica is here any more", arc)};
   auto run = runtime_.random();
   for (bool done = false;;) {
-    auto members = hooks_.members(arc);
+    auto members = members_of(arc);
     // Checked also after the comparison has ended: the member may have missed puts of another leader in the meantime.
     if (!members || !members->leads || !members->view.has(member) || members->term != first->term ||
         members->view_index != first->view_index)
@@ -124,6 +124,7 @@ awaitable<Result<wire::CompareProgress>> Copies::ask_to_compare(wire::CompareBlo
 }
 
 awaitable<Result<bool>> Copies::make_complete(ArcNumber arc, Replica member) {
+  if (hooks_.custody(arc) == BlockCustody::table) co_return true;
   auto missed = owe(arc, member).missed;
   CO_TRY_VOID(co_await let_compare(arc, member));
   if (owe(arc, member).missed != missed) co_return false;
@@ -133,7 +134,8 @@ awaitable<Result<bool>> Copies::make_complete(ArcNumber arc, Replica member) {
 
 bool Copies::owes_nothing(ArcNumber arc, const Replica& member) const {
   auto found = debts_.find({arc, key(member)});
-  return found == debts_.end() || found->second.missed == found->second.settled;
+  return found == debts_.end() || found->second.missed == found->second.settled ||
+         hooks_.custody(arc) == BlockCustody::table;
 }
 
 void Copies::resume_settling(ArcNumber arc, const Members& members) {
@@ -145,7 +147,7 @@ void Copies::resume_settling(ArcNumber arc, const Members& members) {
 
 std::uint64_t Copies::bytes_left_at(ArcNumber arc, const Replica& member) const {
   auto found = debts_.find({arc, key(member)});
-  return found == debts_.end() ? 0 : found->second.bytes_left;
+  return found == debts_.end() || hooks_.custody(arc) == BlockCustody::table ? 0 : found->second.bytes_left;
 }
 
 }  // namespace chordfs

@@ -23,7 +23,7 @@ awaitable<Result<BlockStore::Part>> Copies::get(ArcNumber arc, std::string block
                                                 std::uint32_t length, Look look) {
   auto own = co_await blocks_.get(arc, block, offset, length);
   if (own || !lacks(own.code())) co_return own;
-  auto members = hooks_.members(arc);
+  auto members = members_of(arc);
   if (look == Look::here) {
     if (own.code() == Errc::corrupt) start_mending(arc, block, std::nullopt);
     co_return own;
@@ -98,8 +98,9 @@ awaitable<Result<BlockStore::Part>> Copies::fetch_anywhere(ArcNumber arc, std::s
 }
 
 awaitable<Result<void>> Copies::keep(ArcNumber arc, std::string block, BlockStore::Part part) {
-  if (!hooks_.members(arc) || dropped(arc, block) || blocks_.length_of(arc, block)) co_return Result<void>();
-  auto kept = co_await blocks_.put(arc, std::move(block), std::move(part.bytes), part.block_crc, Room::copies);
+  CO_TRY(const bool is_here, co_await blocks_.holds(arc, block));
+  if (!members_of(arc) || dropped(arc, block) || is_here) co_return Result<void>();
+  auto kept = co_await blocks_.put(arc, std::move(block), std::move(part.bytes), part.block_crc, Priority::repair);
   if (kept.code() == Errc::disk_full)
     no_room_ = runtime_.now();
   else
@@ -120,7 +121,7 @@ void Copies::start_mending(ArcNumber arc, const std::string& block, std::optiona
 
 awaitable<void> Copies::mend(ArcNumber arc, std::string block, std::optional<BlockStore::Part> found) {
   Result<void> kept;
-  auto members = hooks_.members(arc);
+  auto members = members_of(arc);
   if (!found && members) {
     auto fetched = co_await fetch_anywhere(arc, block, *members);
     if (fetched)

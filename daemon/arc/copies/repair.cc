@@ -1,4 +1,4 @@
-// What a replica does by itself: voters compare with one another now and then, and everything is read once a week.
+// What a replica does by itself: voters compare with one another now and then.
 
 #include <algorithm>
 
@@ -8,12 +8,11 @@ namespace chordfs {
 
 namespace {
 constexpr Duration kSoon = 500ms;
-constexpr Duration kScrubPauseMin = 20ms;
-constexpr Duration kScrubPauseMax = std::chrono::hours(1);
+
 }  // namespace
 
 void Copies::changed(ArcNumber arc) {
-  auto members = hooks_.members(arc);
+  auto members = members_of(arc);
   std::erase_if(debts_, [&](const auto& entry) {
     return entry.first.first == arc && !entry.second.running &&
            (!members || std::ranges::none_of(members->view.everybody(),
@@ -31,7 +30,7 @@ void Copies::changed(ArcNumber arc) {
 }
 
 bool Copies::may_lack_blocks(ArcNumber arc) const {
-  const auto members = hooks_.members(arc);
+  const auto members = members_of(arc);
   if (!members || !members->view.votes(members->self)) return false;
   if (majority(members->view, [&](const Replica& one) { return one == members->self; })) return false;
   const auto due = due_.find(arc);
@@ -58,7 +57,7 @@ awaitable<void> Copies::compare_when_due() {
 }
 
 awaitable<void> Copies::compare_own(ArcNumber arc) {
-  auto members = hooks_.members(arc);
+  auto members = members_of(arc);
   if (!members || !members->view.votes(members->self)) {
     due_.erase(arc);  // changed() brings it back.
     co_return;
@@ -87,32 +86,6 @@ awaitable<void> Copies::compare_own(ArcNumber arc) {
     due.pause = all ? kRetryFirst : std::min(2 * due.pause, kRetryLast);
   }
   wake_.notify_all();
-}
-
-awaitable<void> Copies::scrub() {
-  // Not always from the start: a node that is restarted every day would never see the end.
-  auto arcs = blocks_.arcs();
-  ArcNumber from = arcs.empty() ? 0 : arcs[runtime_.below(arcs.size())];
-  for (;;) {
-    arcs = blocks_.arcs();
-    std::uint64_t total = 0;
-    for (auto arc : arcs) total += blocks_.usage(arc).blocks;
-    auto pause = std::clamp(Duration(kScrubTime / std::max<std::uint64_t>(total, 1)), kScrubPauseMin, kScrubPauseMax);
-    auto arc = std::ranges::lower_bound(arcs, from);
-    if (arc == arcs.end()) {
-      from = 0;
-      co_await runtime_.sleep(runtime_.jitter(pause));
-      continue;
-    }
-    auto number = *arc;
-    from = number + 1;
-    for (const auto& block : blocks_.list(number)) {
-      co_await runtime_.sleep(runtime_.jitter(pause));
-      if (!blocks_.length_of(number, block.id)) continue;
-      auto part = co_await blocks_.get(number, block.id, 0, block.length);
-      if (part.code() == Errc::corrupt) start_mending(number, block.id, std::nullopt);
-    }
-  }
 }
 
 }  // namespace chordfs

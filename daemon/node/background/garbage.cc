@@ -9,8 +9,14 @@
 
 namespace chordfs {
 
-Garbage::Garbage(Runtime& runtime, const BlockStore& blocks, RingClient& client, Duration every)
-    : runtime_(runtime), blocks_(blocks), client_(client), every_(every), tasks_(runtime) {}
+Garbage::Garbage(Runtime& runtime, BlockStore& blocks, RingClient& client, Duration every,
+                 std::function<bool(ArcNumber)> has_table)
+    : runtime_(runtime),
+      blocks_(blocks),
+      client_(client),
+      every_(every),
+      has_table_(std::move(has_table)),
+      tasks_(runtime) {}
 
 void Garbage::start() {
   tasks_.spawn("look for garbage", run());
@@ -29,17 +35,20 @@ awaitable<void> Garbage::run() {
 }
 
 awaitable<void> Garbage::walk() {
-  Questions questions;
-  std::size_t collected = 0;
-  for (auto arc : blocks_.arcs()) {
-    for (auto& block : blocks_.list(arc)) {
-      questions[client_.arc_of_ino(ino_of_block(block.id))].push_back(std::move(block.id));
-      if (++collected < kBlocksCollected) continue;
-      co_await ask_all(std::exchange(questions, {}));
-      collected = 0;
-    }
+  for (std::string after;;) {
+    const auto found = std::make_shared<std::vector<BlockName>>();
+    const auto read = co_await blocks_.records().read([found, after](const RecordView& view) {
+      block_index::scan_unconfirmed(view, after, [&](BlockName name) {
+        found->push_back(std::move(name));
+        return found->size() < kBlocksCollected;
+      });
+    });
+    if (!read || found->empty()) co_return;
+    after = block_index::position_of(found->back());
+    Questions questions;
+    for (auto& block : *found) questions[client_.arc_of_ino(ino_of_block(block.id))].push_back(std::move(block.id));
+    co_await ask_all(std::move(questions));
   }
-  co_await ask_all(std::move(questions));
 }
 
 awaitable<void> Garbage::ask_all(Questions questions) {
@@ -60,6 +69,14 @@ awaitable<Result<void>> Garbage::ask(ArcNumber arc, std::vector<std::string> blo
   auto& wanted = *query.mutable_find_garbage()->mutable_blocks();
   for (auto& block : blocks) *wanted.Add() = std::move(block);
   CO_TRY(auto answer, co_await client_.query(arc, std::move(query)));
+  std::vector<BlockName> named;
+  for (auto& block : *answer.mutable_named())
+    if (const auto of = client_.arc_of_block(block); block.size() == kBlockIdBytes && has_table_(of))
+      named.push_back({of, std::move(block)});
+  if (!named.empty())
+    CO_TRY_VOID(co_await blocks_.annotate([named = std::move(named)](IndexEdit& index) {
+      for (const auto& block : named) index.set_unconfirmed(block, false);
+    }));
   std::map<ArcNumber, std::vector<std::string>> drops;
   for (auto& block : *answer.mutable_garbage()) {
     const auto holder = client_.arc_of_block(block);
@@ -67,7 +84,9 @@ awaitable<Result<void>> Garbage::ask(ArcNumber arc, std::vector<std::string> blo
   }
   for (auto& [holder, garbage] : drops) {
     const auto count = garbage.size();
-    CO_TRY_VOID(co_await client_.drop_blocks(holder, std::move(garbage)));
+    CO_TRY_VOID(co_await client_.drop_blocks(holder, garbage));
+    // The arc's leader does not tell a node that it does not list.
+    CO_TRY_VOID(co_await blocks_.erase(holder, std::move(garbage)));
     spdlog::info("arc {}: {} blocks that no file names are deleted", holder, count);
   }
   co_return Result<void>();

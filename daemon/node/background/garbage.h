@@ -1,7 +1,7 @@
 #pragma once
 // Garbage: blocks that no file names and none ever will: those of a writer that died before it committed them, and
-// copies of deleted blocks that a member brought back which had been away. Every node walks through all blocks that it
-// holds (its leader need not know of a copy), asks the arcs of their inodes what may go
+// copies of deleted blocks that a member brought back which had been away. Every node walks through those of its blocks
+// that it has not yet heard to be named, asks the arcs of their inodes what may go
 // (proto/tree/lifetime/housekeeping.h says when), and has it dropped by the leader, on all members.
 //
 // No lock, no clock: what the answer rests on is for ever. An answer that is late, or lost, costs nothing but time.
@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-#include "daemon/store/block_store.h"
+#include "daemon/store/blocks/block_store.h"
 #include "proto/base/task.h"
 #include "proto/client/ring_client.h"
 
@@ -27,7 +27,10 @@ inline constexpr std::size_t kBlocksCollected = 100'000;
 class Garbage {
  public:
   /// `every`: from the end of one walk to the beginning of the next.
-  Garbage(Runtime& runtime, const BlockStore& blocks, RingClient& client, Duration every);
+  /// `has_table` says whether an arc has a placement table. Without one a node can miss a deletion unnoticed, so it
+  /// keeps asking about all blocks of the arc.
+  Garbage(Runtime& runtime, BlockStore& blocks, RingClient& client, Duration every,
+          std::function<bool(ArcNumber)> has_table);
 
   void start();
   awaitable<void> stop();
@@ -41,9 +44,10 @@ class Garbage {
   awaitable<Result<void>> ask(ArcNumber arc, std::vector<std::string> blocks);
 
   Runtime& runtime_;
-  const BlockStore& blocks_;
+  BlockStore& blocks_;
   RingClient& client_;
   const Duration every_;
+  const std::function<bool(ArcNumber)> has_table_;
   TaskGroup tasks_;
 };
 

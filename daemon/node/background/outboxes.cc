@@ -2,11 +2,14 @@
 
 #include <algorithm>
 
+#include "proto/base/at_once.h"
+
 namespace chordfs {
 
 namespace {
 constexpr Duration kOutboxesEvery = 500ms;
 constexpr std::uint32_t kOutboxPageMax = 500;
+constexpr std::size_t kDropsAtOnce = 16;
 /// In one round: orphans have to go as fast as a mount can make and remove files in its own directories.
 constexpr int kPagesAtOnce = 8;
 /// Orphans in one log entry. All other requests to the arc wait until it is applied.
@@ -94,9 +97,13 @@ awaitable<void> Outboxes::drop_blocks(ArcNumber number, const wire::QueryAnswer&
   // change back, the file would name a block that is gone.
   if (!drops.empty() && !co_await arcs_.sync(number)) co_return;
   if (!drops.empty()) trash_.expect_room();
-  for (auto& [holder, drop] : drops)
+  auto next = drops.begin();
+  std::ignore = co_await at_once(runtime_, drops.size(), kDropsAtOnce, [&](std::size_t) -> awaitable<Result<void>> {
+    auto& [holder, drop] = *next++;
     if (co_await client_.drop_blocks(holder, std::move(drop.first)))
       cleared.mutable_clear_outbox()->mutable_seqs()->Add(drop.second.begin(), drop.second.end());
+    co_return Result<void>();
+  });
   if (cleared.has_clear_outbox()) std::ignore = co_await propose_(number, std::move(cleared));
 }
 

@@ -123,6 +123,10 @@ Result<DirectoryState> look_at_data_directory(const fs::path& directory) {
   for (; !error && entry != end; entry.increment(error)) {
     auto name = entry->path().filename().string();
     if (name == kMarker) return check_marker(directory);
+    if (name == kDiskMarker)
+      return {Errc::not_permitted, fmt::format("{} is a further disk of a node: the first --data must be the directory "
+                                               "that has the node's records",
+                                               directory.string())};
     if (std::ranges::find(kOwnNames, name) == kOwnNames.end()) foreign = name;
   }
   if (error) return os_error(error.value(), "list data directory " + directory.string());

@@ -48,6 +48,9 @@ Result<void> create_directories_durably(const std::filesystem::path& directory);
 /// A node keeps its keys in this folder of its data directory if the usual place cannot be written.
 inline constexpr std::string_view kKeysFolder = "keys";
 
+/// A further disk of a node has a file of this name instead of `format`.
+inline constexpr std::string_view kDiskMarker = "chordfs-disk";
+
 /// What tells one boot of this machine from the next; empty if the kernel does not say.
 std::string boot_of_the_machine();
 

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <charconv>
 #include <cstdlib>
 #include <functional>
 #include <new>
@@ -61,32 +62,18 @@ Result<void> write_all(int file, std::span<const Bytes> pieces, std::size_t size
   return {};
 }
 
-std::uint64_t size_or_zero(const std::string& path) {
-  struct stat status{};
-  return ::stat(path.c_str(), &status) == 0 ? static_cast<std::uint64_t>(status.st_size) : 0;
+std::string new_temporary_prefix() {
+  static std::atomic<std::uint64_t> made = 0;
+  // A process in a container has the same number after each start, but its start has another time.
+  struct stat process{};
+  ::stat("/proc/self", &process);
+  return fmt::format("{}{}.{}.{}.{}-", kTemporaryPrefix, ::getpid(), process.st_ctim.tv_sec, process.st_ctim.tv_nsec,
+                     made++);
 }
-
-/// Calls `visit` for each entry of each folder.
-Result<void> for_each_entry(const std::filesystem::path& root,
-                            const std::function<Result<void>(const std::filesystem::directory_entry&)>& visit) {
-  for (int number = 0; number < kFolders; ++number) {
-    std::error_code error;
-    auto folder = root / folder_name(number);
-    std::filesystem::directory_iterator entry(folder, error), end;
-    for (; !error && entry != end; entry.increment(error)) TRY_VOID(visit(*entry));
-    if (error) return os_error(error.value(), "list " + folder.string());
-  }
-  return {};
-}
-
 }  // namespace
 
-Result<std::unique_ptr<FileDirectory>> FileDirectory::open(std::filesystem::path root) {
-  std::unique_ptr<FileDirectory> self(new FileDirectory(std::move(root)));
-  TRY_VOID(self->create_folders());
-  TRY_VOID(self->count_and_sweep());
-  return self;
-}
+FileDirectory::FileDirectory(std::filesystem::path root)
+    : root_(std::move(root)), temporary_prefix_(new_temporary_prefix()) {}
 
 std::string FileDirectory::folder_of(std::string_view name) const {
   // The last digits: a block's name begins with its arc's number, which is nearly the same for all.
@@ -110,23 +97,11 @@ Result<void> FileDirectory::create_folders() {
   return {};
 }
 
-Result<void> FileDirectory::count_and_sweep() {
-  return for_each_entry(root_, [this](const std::filesystem::directory_entry& entry) -> Result<void> {
-    auto path = entry.path().string();
-    if (!entry.path().filename().string().starts_with(kTemporaryPrefix))
-      bytes_ += size_or_zero(path);
-    else if (::unlink(path.c_str()) != 0)
-      return os_error(errno, "remove " + path);
-    return {};
-  });
-}
-
 Result<void> FileDirectory::put(std::string_view name, std::span<const Bytes> pieces) {
   auto folder = folder_of(name), path = path_of(name);
-  auto temporary = fmt::format("{}/{}{}", folder, kTemporaryPrefix, next_temporary_++);
+  auto temporary = fmt::format("{}/{}{}", folder, temporary_prefix_, next_temporary_++);
   // With O_TMPFILE, btrfs of Linux 6.1 loses the contents of a file that is linked after its fdatasync(2), and ZFS
-  // waits
-  // for a transaction group at each link.
+  // waits for a transaction group at each link.
   Descriptor file(::open(temporary.c_str(), O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0644));
   if (!file.valid()) return os_error(errno, "create " + path);
   auto done = write_and_publish(file.number(), pieces, path, temporary);
@@ -143,9 +118,9 @@ Result<void> FileDirectory::write_and_publish(int file, std::span<const Bytes> p
   TRY_VOID(write_all(file, pieces, size, path));
   // Before it has its name: a crash must never leave a name with half the contents.
   if (::fdatasync(file) != 0) return os_error(errno, "fdatasync " + path);
-  auto replaced = size_or_zero(path);
+
   if (::rename(temporary.c_str(), path.c_str()) != 0) return os_error(errno, "rename " + temporary);
-  bytes_ += size - replaced;
+
   return {};
 }
 
@@ -173,23 +148,34 @@ Result<Bytes> FileDirectory::read(std::string_view name, std::uint64_t offset, s
 
 Result<void> FileDirectory::erase(std::string_view name) {
   auto path = path_of(name);
-  auto before = size_or_zero(path);
-  if (::unlink(path.c_str()) == 0)
-    bytes_ -= before;
-  else if (errno != ENOENT)
-    return os_error(errno, "remove " + path);
+  if (::unlink(path.c_str()) != 0 && errno != ENOENT) return os_error(errno, "remove " + path);
   recent_.forget(std::string(name));
   return {};
 }
 
-Result<std::vector<FileInfo>> FileDirectory::list() const {
-  std::vector<FileInfo> files;
-  TRY_VOID(for_each_entry(root_, [&](const std::filesystem::directory_entry& entry) -> Result<void> {
-    auto name = entry.path().filename().string();
-    if (!name.starts_with(kTemporaryPrefix)) files.push_back({std::move(name), size_or_zero(entry.path().string())});
-    return {};
-  }));
-  return files;
+Result<FilePage> FileDirectory::list(const std::string& cursor) const {
+  int number = 0;
+  std::from_chars(cursor.data(), cursor.data() + cursor.size(), number, 16);
+  const auto folder = root_ / folder_name(number);
+  FilePage page{.names = {}, .next = number + 1 < kFolders ? folder_name(number + 1) : ""};
+  std::error_code error;
+  for (std::filesystem::directory_iterator entry(folder, error), end; !error && entry != end; entry.increment(error)) {
+    auto name = entry->path().filename().string();
+    if (!name.starts_with(kTemporaryPrefix))
+      page.names.push_back(std::move(name));
+    else if (!name.starts_with(temporary_prefix_))
+      ::unlink(entry->path().c_str());
+  }
+  if (error) return os_error(error.value(), "list " + folder.string());
+  return page;
+}
+
+Result<std::optional<std::uint64_t>> FileDirectory::size_of(std::string_view name) const {
+  const auto path = path_of(name);
+  struct stat status{};
+  if (::stat(path.c_str(), &status) == 0) return std::optional(static_cast<std::uint64_t>(status.st_size));
+  if (errno != ENOENT) return os_error(errno, "stat " + path);
+  return std::optional<std::uint64_t>();
 }
 
 }  // namespace chordfs

@@ -19,8 +19,9 @@ namespace chordfs {
 
 class FileDirectory {
  public:
-  /// Creates what is missing, removes what a crash left half written, counts the bytes of all files.
-  static Result<std::unique_ptr<FileDirectory>> open(std::filesystem::path root);
+  /// Touches nothing until create_folders().
+  explicit FileDirectory(std::filesystem::path root);
+  Result<void> create_folders();
 
   /// Durable under its name when it returns.
   Result<void> put(std::string_view name, std::span<const Bytes> pieces);
@@ -30,24 +31,21 @@ class FileDirectory {
     return RecentFiles::is_part(offset, size) ? recent_.read_at_once(name, offset, size) : std::nullopt;
   }
   Result<void> erase(std::string_view name);
-  Result<std::vector<FileInfo>> list() const;
-  /// Contents of all files together.
-  std::uint64_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
+  /// Lists one folder, and removes from it what an earlier process left half written.
+  Result<FilePage> list(const std::string& cursor) const;
+  Result<std::optional<std::uint64_t>> size_of(std::string_view name) const;
 
  private:
-  explicit FileDirectory(std::filesystem::path root) : root_(std::move(root)) {}
-
   std::string folder_of(std::string_view name) const;
   std::string path_of(std::string_view name) const;
-  Result<void> create_folders();
-  Result<void> count_and_sweep();
+
   /// Fills the file at `temporary`, syncs it and renames it to `path`.
   Result<void> write_and_publish(int file, std::span<const Bytes> pieces, const std::string& path,
                                  const std::string& temporary);
 
   std::filesystem::path root_;
   mutable RecentFiles recent_;
-  std::atomic<std::uint64_t> bytes_ = 0;
+  const std::string temporary_prefix_;  ///< This tells the unfinished files of this object from older ones.
   std::atomic<std::uint64_t> next_temporary_ = 0;
 };
 

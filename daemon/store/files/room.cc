@@ -44,6 +44,7 @@ void apply_quotas(const std::string& directory, FreeSpace& disk) {
 }  // namespace
 
 std::uint64_t kept_free(Room purpose, FreeSpace disk) {
+  if (!disk.has_records) return purpose == Room::blocks ? share(disk.total) : 0;
   const auto shares = static_cast<std::uint64_t>(Room::none) - static_cast<std::uint64_t>(purpose);
   return share(disk.total) * shares + (purpose < Room::upkeep ? std::min(disk.database, kMergedAtOnceMax) : 0);
 }
@@ -67,14 +68,19 @@ std::uint64_t memtable_bytes_max(std::uint64_t total) {
 Result<void> check_room(FreeSpace disk, std::uint64_t bytes, Room purpose, const std::string& where) {
   const auto kept = kept_free(purpose, disk);
   if (disk.free >= kept && disk.free - kept >= bytes) return {};
-  return Error{Errc::disk_full, fmt::format("{} has {} MiB free, and {} MiB are kept for {}", where, disk.free / kMiB,
-                                            kept / kMiB, purpose < Room::upkeep ? "deletions" : "the database itself")};
+  return Error{Errc::disk_full,
+               fmt::format("{} has {} MiB free, and {} MiB are kept for {}", where, disk.free / kMiB, kept / kMiB,
+                           !disk.has_records        ? "repairs"
+                           : purpose < Room::upkeep ? "deletions"
+                                                    : "the database itself")};
 }
 
 Result<FreeSpace> look_at_disk(const std::string& directory) {
   struct statvfs found{};
   if (::statvfs(directory.c_str(), &found) != 0) return os_error(errno, "statvfs " + directory);
   FreeSpace disk{found.f_blocks * found.f_frsize, found.f_bavail * found.f_frsize};
+  // Each block takes an inode. Filesystems that allocate inodes as they go report none at all.
+  if (found.f_files > 0 && found.f_favail < disk.free / kMiB) disk.free = found.f_favail * kMiB;
   apply_quotas(directory, disk);
   return disk;
 }

@@ -22,6 +22,7 @@ enum class Room : std::uint8_t {
 struct FreeSpace {
   std::uint64_t total = 0, free = 0;  ///< Bytes of the file system; free for this process.
   std::uint64_t database = 0;         ///< What the database takes of it.
+  bool has_records = true;            ///< A disk without records keeps space free only for repairs.
 };
 
 /// What stays free when something is written for this purpose. For blocks: about 0.4 % of a disk of 1 TB, a quarter of

@@ -60,11 +60,14 @@ class EntryOrder final : public rocksdb::MemTableRep::KeyComparator {
 
 /// Tells RocksDB near which earlier key it finds the place of a new one. Version 7.8 also uses these hints for erased
 /// ranges, which stand in another list, and so damages both (pull request 12558). So keys that are short enough to
-/// begin a range get none.
+/// begin a range get none. Keys of the block index get none either: they are hashed, so each would keep a hint.
 class Neighbours final : public rocksdb::SliceTransform {
  public:
   const char* Name() const override { return "chordfs.Neighbours"; }
-  bool InDomain(const rocksdb::Slice& key) const override { return key.size() > kRangeKeyBytesMax; }
+  bool InDomain(const rocksdb::Slice& key) const override {
+    constexpr std::string_view kIndexLetters = "iud";
+    return key.size() > kRangeKeyBytesMax && !kIndexLetters.contains(key[0]);
+  }
   rocksdb::Slice Transform(const rocksdb::Slice& key) const override { return {key.data(), kNeighbourBytes}; }
 };
 

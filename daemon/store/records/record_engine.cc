@@ -490,13 +490,20 @@ Result<bool> RecordEngine::erase_file(std::string_view name) {
   return true;
 }
 
-Result<std::vector<FileInfo>> RecordEngine::list_files() const {
-  std::vector<FileInfo> files;
+Result<std::vector<std::string>> RecordEngine::list_files(std::string_view after, std::size_t limit) const {
+  std::vector<std::string> names;
   std::unique_ptr<rocksdb::Iterator> at(db_->NewIterator({}, files_));
-  for (at->Seek("s"); at->Valid() && view(at->value()).size() == sizeof(std::uint64_t); at->Next())
-    files.push_back({std::string(view(at->key()).substr(1)), read_u64(view(at->value()))});
+  for (at->Seek(size_key(after) + '\0'); at->Valid() && names.size() < limit; at->Next())
+    names.emplace_back(view(at->key()).substr(1));
   if (!at->status().ok()) return error_of(at->status());
-  return files;
+  return names;
+}
+
+Result<std::optional<std::uint64_t>> RecordEngine::size_of_file(std::string_view name) const {
+  rocksdb::PinnableSlice found;
+  const auto status = db_->Get({}, files_, size_key(name), &found);
+  if (!status.ok() && !status.IsNotFound()) return error_of(status);
+  return found.size() == sizeof(std::uint64_t) ? std::optional(read_u64(view(found))) : std::nullopt;
 }
 
 }  // namespace chordfs

@@ -73,7 +73,9 @@ class RecordEngine {
   Result<Bytes> read_file(std::string_view name, std::uint64_t offset, std::size_t size) const;
   /// False: there was none. Not synced.
   Result<bool> erase_file(std::string_view name);
-  Result<std::vector<FileInfo>> list_files() const;
+  /// Returns up to `limit` names that follow `after`, in order.
+  Result<std::vector<std::string>> list_files(std::string_view after, std::size_t limit) const;
+  Result<std::optional<std::uint64_t>> size_of_file(std::string_view name) const;
 
   /// On disk and in the log, roughly.
   std::uint64_t bytes() const;

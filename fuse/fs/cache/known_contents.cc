@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "proto/tree/data/extents.h"
 #include "proto/wire/limits.h"
 
 namespace chordfs::fs {
@@ -17,19 +18,94 @@ void add_to(MapPiece& piece, wire::QueryAnswer answer) {
   }
 }
 
-std::shared_ptr<const MapPiece> KnownContents::piece(std::uint64_t index, std::uint64_t size) const {
-  if (layout_ == Layout::in_record && record_)
-    return std::make_shared<const MapPiece>(MapPiece{.size = size, .record = record_});
-  const auto known = pieces_.find(index);
-  return known == pieces_.end() ? nullptr : known->second.lock();
+void patch(MapPiece& piece, const wire::Extent& extent) {
+  const auto end_of = [](const wire::Extent& one) { return one.offset() + one.length(); };
+  const auto from = std::max(extent.offset(), piece.from), to = std::min(end_of(extent), piece.to);
+  if (from >= to) return;
+  auto& extents = piece.extents;
+  const auto first = std::ranges::partition_point(extents, [&](const auto& one) { return end_of(one) <= from; });
+  const auto last = std::partition_point(first, extents.end(), [&](const auto& one) { return one.offset() < to; });
+  std::vector<wire::Extent> instead;
+  if (first != last && first->offset() < from) instead.push_back(tree::clipped(*first, 0, from));
+  instead.push_back(tree::clipped(extent, from, to));
+  if (first != last && end_of(*std::prev(last)) > to) instead.push_back(tree::clipped(*std::prev(last), to, piece.to));
+  for (const auto& added : instead) {
+    if (!added.block().empty()) piece.used[added.block()] += added.length();
+    piece.loose += added.data().size();
+  }
+  for (const auto& removed : std::span(first, last)) {
+    if (!removed.block().empty() && (piece.used[removed.block()] -= removed.length()) == 0)
+      piece.used.erase(removed.block());
+    piece.loose -= removed.data().size();
+  }
+  const auto reused = std::min(last - first, std::ssize(instead));
+  const auto rest = std::move(instead.begin(), instead.begin() + reused, first);
+  extents.insert(extents.erase(rest, last), std::move_iterator(instead.begin() + reused),
+                 std::move_iterator(instead.end()));
 }
 
-void KnownContents::remember(std::uint64_t index, std::shared_ptr<const MapPiece> piece) {
+std::shared_ptr<const MapPiece> KnownContents::piece(std::uint64_t offset, std::uint64_t size) const {
+  if (layout_ == Layout::in_record && record_)
+    return std::make_shared<const MapPiece>(MapPiece{.size = size, .record = record_});
+  const auto after = pieces_.upper_bound(offset);
+  auto known = after == pieces_.begin() ? nullptr : std::prev(after)->second.lock();
+  return known && offset < known->to ? known : nullptr;
+}
+
+std::pair<std::uint64_t, std::uint64_t> KnownContents::gap_around(std::uint64_t offset) const {
+  // A short piece of whole pages covers at least a mebibyte.
+  const auto unit = is_fragmented_ ? std::uint64_t{kShortPieceExtents} * 4096 : kMapPieceBytes;
+  auto from = offset / unit * unit, to = (offset / kMapPieceBytes + 1) * kMapPieceBytes;
+  const auto after = pieces_.upper_bound(offset);
+  if (after != pieces_.end() && !after->second.expired()) to = std::min(to, after->first);
+  if (const auto before = after == pieces_.begin() ? nullptr : std::prev(after)->second.lock())
+    from = std::clamp(before->to, from, offset);
+  return {from, to};
+}
+
+void KnownContents::remember(const std::shared_ptr<MapPiece>& piece) {
+  constexpr std::size_t kSweepAtLeast = 64;
   layout_ = piece->record ? Layout::in_record : Layout::in_blocks;
   record_ = piece->record;
   if (record_) return;
-  if (pieces_.size() >= kMapPiecesMax) pieces_.clear();
-  pieces_.insert_or_assign(index, std::move(piece));
+  is_fragmented_ = is_fragmented_ || piece->extents.size() >= kShortPieceExtents;
+  auto first = pieces_.lower_bound(piece->from);
+  if (const auto before = first == pieces_.begin() ? nullptr : std::prev(first)->second.lock();
+      before && before->to > piece->from)
+    --first;
+  pieces_.erase(first, pieces_.lower_bound(piece->to));
+  pieces_.emplace(piece->from, piece);
+  if (pieces_.size() < sweep_at_) return;
+  std::erase_if(pieces_, [](const auto& one) { return one.second.expired(); });
+  sweep_at_ = kSweepAtLeast + 2 * pieces_.size();
+}
+
+std::set<std::shared_ptr<MapPiece>> KnownContents::put_back(Pieces pieces, const wire::Commit& commit,
+                                                            std::optional<std::uint64_t> size) {
+  pieces_ = std::move(pieces);
+  std::set<std::shared_ptr<MapPiece>> changed;
+  for (const auto& extent : commit.extents()) {
+    auto at = pieces_.upper_bound(extent.offset());
+    if (at != pieces_.begin()) --at;
+    while (at != pieces_.end() && at->first < extent.offset() + extent.length()) {
+      const auto piece = at->second.lock();
+      if (piece && piece->to <= extent.offset()) {
+        ++at;
+      } else if (piece && piece->extents.size() < std::size_t{4} * kShortPieceExtents) {
+        patch(*piece, extent);
+        changed.insert(piece);
+        ++at;
+      } else {
+        // Patching a long piece would cost more than asking for short ones.
+        is_fragmented_ = is_fragmented_ || piece;
+        at = pieces_.erase(at);
+      }
+    }
+  }
+  if (size)
+    for (const auto& [from, known] : pieces_)
+      if (const auto piece = known.lock()) piece->size = *size;
+  return changed;
 }
 
 void KnownContents::changed(std::uint64_t allocated) {

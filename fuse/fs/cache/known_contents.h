@@ -1,8 +1,8 @@
 #pragma once
 // KnownContents: what this mount knows of one file's contents at the present version: where they are, as far as that
 // was asked for, which extended attributes the file lacks, and that no node answered a moment ago. The
-// questions themselves are Reader's. Owner: InodeState. Thread: the Runtime's. Limits: kMapPiecesMax pieces; their
-// memory is Core's, which may let go of them at any time.
+// questions themselves are Reader's. Owner: InodeState. Thread: the Runtime's. The memory of the pieces is
+// Core's, which may let go of them at any time.
 
 #include <cstdint>
 #include <map>
@@ -18,9 +18,10 @@
 
 namespace chordfs::fs {
 
-/// Extents are asked for, and remembered, in pieces of this many bytes of the file.
+/// Extents are asked for, and remembered, in pieces of at most this many bytes of the file.
 inline constexpr std::uint64_t kMapPieceBytes = std::uint64_t{64} << 20;
-inline constexpr std::size_t kMapPiecesMax = 64;
+/// A random read asks for so many extents, so that it costs the same in a file that was overwritten page by page.
+inline constexpr std::uint32_t kShortPieceExtents = 256;
 /// After a failed read the kernel asks again at once, page by page. For so long all these questions get the first
 /// error: otherwise one read of a program would wait for several deadlines.
 inline constexpr Duration kUnansweredFor = 200ms;
@@ -30,24 +31,40 @@ enum class Layout { unknown, in_record, in_blocks };
 
 /// A part of a file's map, or its contents, at one version.
 struct MapPiece {
-  std::uint64_t size = 0;                     ///< Of the whole file.
-  std::shared_ptr<const std::string> record;  ///< in_record: the contents from byte 0; then there are no extents.
-  std::vector<wire::Extent> extents;          ///< By offset, not overlapping.
-  std::map<std::string, std::uint64_t> used;  ///< How many bytes of each block the extents name.
-  std::size_t loose = 0;                      ///< Bytes that the extents have themselves.
+  std::uint64_t from = 0, to = kMapPieceBytes;  ///< The piece covers these bytes of the file.
+  bool is_short = false;                        ///< It covers less than a sequential read wants.
+  std::uint64_t size = 0;                       ///< Of the whole file.
+  std::shared_ptr<const std::string> record;    ///< in_record: the contents from byte 0; then there are no extents.
+  std::vector<wire::Extent> extents;            ///< By offset, not overlapping.
+  std::map<std::string, std::uint64_t> used;    ///< How many bytes of each block the extents name.
+  std::size_t loose = 0;                        ///< Bytes that the extents have themselves.
 };
 
 /// Adds what an answer (to ReadMap, or to GetInode with the contents along) tells of the map.
 void add_to(MapPiece& piece, wire::QueryAnswer answer);
+
+/// Lays an extent over the part of the piece that it overlaps.
+void patch(MapPiece& piece, const wire::Extent& extent);
 
 class KnownContents {
  public:
   // ---- Where they are ----
 
   Layout layout() const { return layout_; }
-  /// Null: it has to be asked for. `size`: of the file.
-  std::shared_ptr<const MapPiece> piece(std::uint64_t index, std::uint64_t size) const;
-  void remember(std::uint64_t index, std::shared_ptr<const MapPiece> piece);
+  using Pieces = std::map<std::uint64_t, std::weak_ptr<MapPiece>>;
+
+  /// Returns the piece that covers the offset, or null if it has to be asked for. `size` is that of the file.
+  std::shared_ptr<const MapPiece> piece(std::uint64_t offset, std::uint64_t size) const;
+  /// Returns the range around the offset that a random read should ask for. It overlaps no known piece.
+  std::pair<std::uint64_t, std::uint64_t> gap_around(std::uint64_t offset) const;
+  /// The piece replaces those that it overlaps.
+  void remember(const std::shared_ptr<MapPiece>& piece);
+
+  /// A commit of this mount takes the pieces out before the new version would drop them, and puts them back afterwards.
+  Pieces take_pieces() { return std::exchange(pieces_, {}); }
+  /// Returns the pieces that the commit's extents have changed. `size` is the file's new size, if it has another.
+  std::set<std::shared_ptr<MapPiece>> put_back(Pieces pieces, const wire::Commit& commit,
+                                               std::optional<std::uint64_t> size);
   /// The file has another version, with so many bytes allocated.
   void changed(std::uint64_t allocated);
   /// The map is not what it was; the layout may still be.
@@ -72,8 +89,10 @@ class KnownContents {
 
  private:
   Layout layout_ = Layout::unknown;
-  std::shared_ptr<const std::string> record_;                      ///< Null: not known.
-  std::map<std::uint64_t, std::weak_ptr<const MapPiece>> pieces_;  ///< Core keeps them, while there is room.
+  std::shared_ptr<const std::string> record_;  ///< Null: not known.
+  Pieces pieces_;                              ///< Core keeps them, while there is room.
+  std::size_t sweep_at_ = 0;                   ///< At so many pieces, those are removed that Core has let go of.
+  bool is_fragmented_ = false;
   Semaphore asking_{1};
   std::optional<Error> unanswered_;
   Time unanswered_at_{};

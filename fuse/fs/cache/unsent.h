@@ -32,7 +32,8 @@ struct Upload {
   enum class State { kept, storing, stored };
 
   ~Upload() {
-    if (state == State::stored && !sent && unnamed) unnamed->push_back(std::move(block));
+    // A put that has failed may have left a replica as well.
+    if (!block.empty() && !sent && unnamed) unnamed->push_back(std::move(block));
   }
 
   std::uint64_t number = 0;  ///< In the order of sealing.

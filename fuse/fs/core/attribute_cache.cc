@@ -41,11 +41,31 @@ wire::Attr AttributeCache::with_dirty_data(const wire::Attr& attr) {
   return shown;
 }
 
-void AttributeCache::cache_map_piece(InodeState& inode, std::uint64_t index, std::shared_ptr<const MapPiece> piece) {
-  inode.contents.remember(index, piece);
-  if (piece->record) return;
+void AttributeCache::note_commit(InodeState& inode, const wire::Commit& commit, const wire::Answer& answer) {
+  const auto attr = std::ranges::find(answer.attrs(), inode.ino, &wire::Attr::ino);
+  const bool is_next = attr != answer.attrs().end() && attr->version() == inode.attr.version() + 1;
+  const auto size_before = inode.attr.size();
+  auto pieces = is_next && !commit.has_append_at() ? inode.contents.take_pieces() : KnownContents::Pieces();
+  note_change(answer);
+  inode.contents.are(Layout::in_blocks);
+  if (pieces.empty() || inode.attr.version() != attr->version()) return;
+  const auto size = attr->size() == size_before ? std::nullopt : std::optional(attr->size());
+  const auto changed = inode.contents.put_back(std::move(pieces), commit, size);
+  // The order of addresses would make the cache differ between two runs of the simulator.
+  std::vector in_order(changed.begin(), changed.end());
+  std::ranges::sort(in_order, {}, &MapPiece::from);
+  for (auto& piece : in_order) keep(inode.ino, std::move(piece));
+}
+
+void AttributeCache::cache_map_piece(InodeState& inode, std::shared_ptr<MapPiece> piece) {
+  inode.contents.remember(piece);
+  if (!piece->record) keep(inode.ino, std::move(piece));
+}
+
+void AttributeCache::keep(Ino ino, std::shared_ptr<const MapPiece> piece) {
   const auto cost = kPieceCost + piece->extents.size() * kExtentCost + piece->loose;
-  maps_.put({inode.ino, index}, std::move(piece), cost);
+  const std::pair key(ino, piece->from);
+  maps_.put(key, std::move(piece), cost);
 }
 
 }  // namespace chordfs::fs

@@ -45,9 +45,14 @@ class AttributeCache {
   void note_access(Ino ino, std::int64_t time) { accessed_.put(ino, time); }
   void forget_access(Ino ino) { accessed_.erase(ino); }
   /// Keeps a piece of the inode's current extent map for as long as memory allows.
-  void cache_map_piece(InodeState& inode, std::uint64_t index, std::shared_ptr<const MapPiece> piece);
+  void cache_map_piece(InodeState& inode, std::shared_ptr<MapPiece> piece);
+  /// Does what note_change() does with the answer to a commit of extents. If nothing else has changed the file since
+  /// its map was read, the map is patched instead of dropped.
+  void note_commit(InodeState& inode, const wire::Commit& commit, const wire::Answer& answer);
 
  private:
+  void keep(Ino ino, std::shared_ptr<const MapPiece> piece);
+
   Client& client_;
   InodeTable& inodes_;
   Lru<Ino, DirectoryTraits> directories_;

@@ -1,2 +1,3 @@
 target_sources(chordfs_fs PRIVATE
-  attributes.cc commit.cc commit_plan.cc copying.cc data_runs.cc holes.cc quotas.cc reader.cc write_behind.cc)
+  attributes.cc commit.cc commit_plan.cc compactor.cc copying.cc data_runs.cc holes.cc quotas.cc reader.cc
+  write_behind.cc)

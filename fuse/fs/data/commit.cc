@@ -9,6 +9,7 @@ namespace chordfs::fs {
 
 awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, After after) {
   co_await inode->appending.wait_for_rest(core_.runtime());
+  co_await compactor_.keep_pace(inode->ino, after == After::done);
   const auto at_first = inode->failures.mark();
   auto turn = co_await inode->committing.acquire();
   if (inode->writing.unsent().empty()) co_return Result<void>();
@@ -108,7 +109,8 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
                                                            Pieces pieces, Goal goal) {
   auto sent = complete(commit, *inode, std::move(pieces), goal.after == After::goes_on && core_.client.leases());
   wire::Step step;
-  *step.mutable_commit() = std::move(commit);
+  *step.mutable_commit() = commit;
+  const auto allocated_before = inode->attr.allocated();
   const auto asked = core_.writers.begin_request();
   const auto present = core_.session.number(), sent_in = core_.client.last_session();
   const auto answer = co_await core_.metadata.transact_data(transaction_of(core_.client, inode->ino, std::move(step)),
@@ -126,7 +128,10 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
     }
     co_return answer.error();
   }
-  core_.attrs.note_change(*answer);
+  if (sent.in_extents)
+    core_.attrs.note_commit(*inode, commit, *answer);
+  else
+    core_.attrs.note_change(*answer);
   const auto* attr = attr_in(*answer, inode->ino);
   if (attr) core_.writers.note_writer(*inode, *attr, asked);
   const bool as_shown = commit_done(*inode, sent, attr, core_.runtime().now());
@@ -134,6 +139,7 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
   if (core_.session.has_expired(present)) inode->writer.written_in(sent_in);
   core_.dirty.recount(*inode);
   if (!as_shown) core_.inodes.invalidate_pages(inode->ino);
+  if (attr && sent.in_extents) compactor_.note_commit(*attr, allocated_before, sent.pieces);
   co_return Progress::made;
 }
 

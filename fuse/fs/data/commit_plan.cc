@@ -163,8 +163,8 @@ bool commit_done(InodeState& inode, const SentCommit& sent, const wire::Attr* at
   // Also if the answer told no attributes: what was known of the contents is old.
   if (sent.pieces.empty())
     inode.contents.forget_map();
-  else
-    inode.contents.are(sent.in_extents ? Layout::in_blocks : Layout::in_record);
+  else if (!sent.in_extents)
+    inode.contents.are(Layout::in_record);
   if (!sent.appended || !attr || attr->size() == sent.pieces.back().end()) return true;
   inode.pages.are_wrong();
   return false;

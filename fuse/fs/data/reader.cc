@@ -57,46 +57,41 @@ awaitable<Result<Bytes>> Reader::read_committed(std::shared_ptr<InodeState> inod
 // ---- The map ----
 
 awaitable<Result<std::shared_ptr<const MapPiece>>> Reader::map_piece(std::shared_ptr<InodeState> inode,
-                                                                     std::uint64_t index) {
+                                                                     std::uint64_t offset, bool is_sequential) {
   auto& contents = inode->contents;
   auto turn = co_await contents.turn_to_ask();
-  if (auto known = contents.piece(index, inode->attr.size())) co_return known;
+  // Only a long piece tells which blocks are worth fetching whole.
+  if (auto known = contents.piece(offset, inode->attr.size()); known && !(is_sequential && known->is_short))
+    co_return known;
   // If the read that had the turn before this one got no answer, this one does not wait for as long again.
   if (const auto* error = contents.unanswered(core_.runtime().now())) co_return *error;
-  auto piece = co_await ask_for_piece(inode, index);
+  auto piece = co_await ask_for_piece(inode, offset, is_sequential);
   if (!piece) contents.read_failed(piece.error(), core_.runtime().now());
   co_return piece;
 }
 
 awaitable<Result<std::shared_ptr<const MapPiece>>> Reader::ask_for_piece(std::shared_ptr<InodeState> inode,
-                                                                         std::uint64_t index) {
-  auto piece = std::make_shared<MapPiece>();
-  auto from = index * kMapPieceBytes;
-  auto version = inode->attr.version();
+                                                                         std::uint64_t offset, bool is_sequential) {
+  const auto first = offset / kMapPieceBytes * kMapPieceBytes;
+  auto [from, to] = is_sequential ? std::pair(first, first + kMapPieceBytes) : inode->contents.gap_around(offset);
   for (int page = 0; page < kMapPagesMax; ++page) {
     wire::Query query;
     auto& read = *query.mutable_read_map();
     read.set_ino(inode->ino);
     read.set_offset(from);
-    read.set_length((index + 1) * kMapPieceBytes - from);
+    read.set_length(to - from);
+    read.set_extents_max(is_sequential ? 0 : kShortPieceExtents);
     CO_TRY(auto answer, co_await core_.metadata.ask(inode->ino, std::move(query)));
     const auto attr = answer.inode().attr();
     core_.attrs.update(attr);
-    if (page > 0 && attr.version() != version) {
-      // It has changed between two pages, which therefore do not belong together.
-      piece = std::make_shared<MapPiece>();
-      from = index * kMapPieceBytes;
-      version = attr.version();
-      continue;
-    }
-    version = attr.version();
-    bool more = !answer.end() && answer.extents_size() > 0;
+    const bool is_cut = !answer.end() && answer.extents_size() > 0;
+    auto piece = std::make_shared<MapPiece>(
+        MapPiece{.from = from, .to = to, .is_short = !is_sequential && (is_cut || to - from < kMapPieceBytes)});
     add_to(*piece, std::move(answer));
-    if (!more) {
-      if (version == inode->attr.version()) core_.attrs.cache_map_piece(*inode, index, piece);
-      co_return std::shared_ptr<const MapPiece>(piece);
-    }
-    from = piece->extents.back().offset() + piece->extents.back().length();
+    if (is_cut) piece->to = piece->extents.back().offset() + piece->extents.back().length();
+    if (attr.version() == inode->attr.version()) core_.attrs.cache_map_piece(*inode, piece);
+    if (offset < piece->to) co_return std::shared_ptr<const MapPiece>(std::move(piece));
+    from = is_sequential ? piece->to : offset;
   }
   co_return Error{Errc::io_error, fmt::format("inode {:x}: its map changes faster than it can be read", inode->ino)};
 }
@@ -157,15 +152,24 @@ class Reader::Share {
 awaitable<Result<Bytes>> Reader::read_with_map(std::shared_ptr<InodeState> inode, Range range) {
   std::vector<Fetch> fetches;
   std::shared_ptr<const std::string> record;
-  for (auto index = range.from / kMapPieceBytes; index * kMapPieceBytes < range.to; ++index) {
-    CO_TRY(auto piece, co_await map_piece(inode, index));
-    auto start = std::max(range.from, index * kMapPieceBytes);
+  auto version = inode->attr.version();
+  int restarts = 0;
+  for (auto start = range.from; start < range.to;) {
+    CO_TRY(auto piece, co_await map_piece(inode, start, range.whole_blocks));
+    // Pieces of two versions might show half of a write.
+    if (std::exchange(version, inode->attr.version()) != inode->attr.version() && start != range.from &&
+        ++restarts <= kReadAttemptsMax) {
+      fetches.clear();
+      start = range.from;
+      continue;
+    }
     // The range was cut to the size in the attributes. The map may be of another version, in which the file is shorter.
     range.to = std::clamp(piece->size, start, range.to);
     if (piece->record) record = piece->record;
     if (record) break;
-    auto end = std::min(range.to, (index + 1) * kMapPieceBytes);
+    const auto end = std::min(range.to, piece->to);
     add_fetches(*piece, {start, end, range.whole_blocks, range.once}, fetches);
+    start = end;
   }
   const auto size = range.to - range.from;
   if (fetches.size() == 1 && fetches[0].length == size) co_return co_await fetch(fetches[0]);
@@ -216,11 +220,12 @@ awaitable<Result<Bytes>> Reader::fetch(Fetch what) {
 
 awaitable<void> Reader::read_ahead(std::shared_ptr<InodeState> inode, Range range) {
   std::vector<Fetch> fetches;
-  for (auto index = range.from / kMapPieceBytes; index * kMapPieceBytes < range.to; ++index) {
-    auto piece = co_await map_piece(inode, index);
+  for (auto start = range.from; start < range.to;) {
+    auto piece = co_await map_piece(inode, start, true);
     // An error will be met again by the read itself, which reports it.
     if (!piece || (*piece)->record) co_return;
     add_fetches(**piece, range, fetches);
+    start = (*piece)->to;
   }
   for (auto& what : fetches)
     if (what.whole && !cache_.expected(what.extent.block()))

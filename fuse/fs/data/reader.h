@@ -1,6 +1,6 @@
 #pragma once
 // Reader: bytes of files, from what this mount has not sent yet, from the inode's record and from blocks. Maps are kept
-// as long as the inode's version stays what it was; blocks as long as there is room.
+// until something else than a commit of this mount changes the inode; blocks as long as there is room.
 // Owner: FileSystem. Thread: the Runtime's.
 // Errors: no_block in spite of a fresh map, corrupt and unavailable become io_error naming the block.
 // Limits: CacheSizes::fetches blocks or parts of blocks for all reads together, as many again for reading ahead.
@@ -50,9 +50,11 @@ class Reader {
 
   awaitable<Result<Bytes>> read_committed(std::shared_ptr<InodeState> inode, Range range);
   awaitable<Result<Bytes>> read_with_map(std::shared_ptr<InodeState> inode, Range range);
-  awaitable<Result<std::shared_ptr<const MapPiece>>> map_piece(std::shared_ptr<InodeState> inode, std::uint64_t index);
+  /// These two return a piece of the map that covers the offset.
+  awaitable<Result<std::shared_ptr<const MapPiece>>> map_piece(std::shared_ptr<InodeState> inode, std::uint64_t offset,
+                                                               bool is_sequential);
   awaitable<Result<std::shared_ptr<const MapPiece>>> ask_for_piece(std::shared_ptr<InodeState> inode,
-                                                                   std::uint64_t index);
+                                                                   std::uint64_t offset, bool is_sequential);
   static void add_fetches(const MapPiece& piece, Range range, std::vector<Fetch>& fetches);
 
   awaitable<Result<Bytes>> fetch(Fetch what);

@@ -194,6 +194,20 @@ void WriteBehind::store(const std::shared_ptr<InodeState>& inode, const std::sha
   core_.tasks.spawn("store a block", store_block(inode, upload));
 }
 
+/// If the holders of a block are full or down, those of another identifier may not be.
+awaitable<Result<void>> WriteBehind::put(Ino ino, Upload& upload) {
+  constexpr int kIdentifiersTried = 8;
+  for (int tried = 1;; ++tried) {
+    const auto done = co_await core_.client.put_block(upload.block, upload.contents);
+    if ((done.code() != Errc::disk_full && done.code() != Errc::unavailable) || tried == kIdentifiersTried ||
+        !core_.client.may_name(upload.block))
+      co_return done;
+    auto other = core_.client.new_block(ino);
+    if (core_.client.placement_cost(other) >= core_.client.placement_cost(upload.block)) co_return done;
+    upload.unnamed->push_back(std::exchange(upload.block, std::move(other)));
+  }
+}
+
 awaitable<void> WriteBehind::store_block(std::shared_ptr<InodeState> inode, std::shared_ptr<Upload> upload) {
   // Commits that wait for the upload must hear of its end, also if this task is cancelled.
   const AtEnd end([&] {
@@ -208,11 +222,11 @@ awaitable<void> WriteBehind::store_block(std::shared_ptr<InodeState> inode, std:
   auto place = co_await places_.acquire();
   // The bytes were written over meanwhile: only this task still has the upload.
   if (upload.use_count() == 1) co_return;
-  auto done = co_await core_.client.put_block(upload->block, upload->contents);
+  auto done = co_await put(inode->ino, *upload);
   for (const auto since = core_.runtime().now(); done.code() == Errc::disk_full && co_await core_.trash.wait(since);) {
     ++progress_;
     core_.dirty.changed().notify_all();
-    done = co_await core_.client.put_block(upload->block, upload->contents);
+    done = co_await put(inode->ino, *upload);
   }
   disks_full_ = done.code() == Errc::disk_full;
   if (done) {

@@ -14,6 +14,7 @@
 #include "fuse/fs/core/core.h"
 #include "fuse/fs/core/inode/open_file.h"
 #include "fuse/fs/data/commit_plan.h"
+#include "fuse/fs/data/compactor.h"
 
 namespace chordfs::fs {
 
@@ -77,6 +78,7 @@ class WriteBehind {
 
   // Blocks (write_behind.cc).
   void store(const std::shared_ptr<InodeState>& inode, const std::shared_ptr<Upload>& upload);
+  awaitable<Result<void>> put(Ino ino, Upload& upload);
   awaitable<void> store_block(std::shared_ptr<InodeState> inode, std::shared_ptr<Upload> upload);
   awaitable<Result<void>> stored(std::shared_ptr<InodeState> inode, std::vector<std::shared_ptr<Upload>> uploads);
   awaitable<void> drop(std::shared_ptr<Upload::Blocks> blocks);
@@ -100,6 +102,7 @@ class WriteBehind {
   awaitable<Result<Progress>> send(std::shared_ptr<InodeState> inode, wire::Commit commit, Pieces pieces, Goal goal);
 
   Core& core_;
+  Compactor compactor_{core_};
   Semaphore places_{kBlocksInFlight};
   std::uint64_t progress_ = 0;  ///< Counts blocks that were stored, or for which the trash is making room.
   bool disks_full_ = false;     ///< The last block was refused for that.

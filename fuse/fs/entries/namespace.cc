@@ -15,6 +15,7 @@ namespace {
 constexpr std::uint32_t kSetGroup = 02000;
 constexpr std::uint64_t kLeavesOneIn = 8;
 constexpr std::uint32_t kTogetherMax = 1024;
+constexpr std::size_t kTreeInodesMax = 4096;
 constexpr Duration kGiveWay = 500us;
 
 Result<void> check_name(const EntryPlace& place) {
@@ -153,16 +154,30 @@ awaitable<Result<wire::Attr>> Namespace::make(EntryPlace place, NewObject object
 }
 
 /// Where a new inode goes. Most go to the arc of their name: there one log entry makes both, and one removes both. But
-/// so that trees are spread over the ring, a random arc gets the directories that stand in the root itself, those in a
-/// directory with more than kTogetherMax others, and one in kLeavesOneIn of the rest.
-/// Below a delegation nothing leaves, because a delegation covers a single arc.
+/// so that trees are spread over the ring, some directories go to the arc that the hash of their parent and name gives:
+/// those in the root itself, in a directory with more than kTogetherMax others, and one in kLeavesOneIn of the rest.
+/// A delegation covers a single arc, so below one a directory leaves only once its tree has kTreeInodesMax inodes
+/// there.
 ArcNumber Namespace::arc_for(const EntryPlace& place, wire::FileType type) {
   const auto beside = core_.partitions.arc_of(place);
-  if (type != wire::FILE_DIRECTORY || core_.delegations.holds(place.dir)) return beside;
-  const auto parent = core_.answers.about(place.dir);
-  const bool many = parent && parent->inode().attr().nlink() > kTogetherMax;
-  const bool leaves = place.dir == kRootIno || many || core_.runtime().below(kLeavesOneIn) == 0;
-  return leaves ? core_.client.random_arc() : beside;
+  if (type != wire::FILE_DIRECTORY) return beside;
+  std::string name;
+  append_u64(name, place.dir);
+  const auto key = Id::hash(name + place.name);
+  const auto* tree = tree_sizes_.find(place.dir);
+  bool leaves = tree != nullptr && **tree >= kTreeInodesMax;
+  if (!leaves && !core_.delegations.holds(place.dir)) {
+    const auto parent = core_.answers.about(place.dir);
+    const bool many = parent && parent->inode().attr().nlink() > kTogetherMax;
+    leaves = place.dir == kRootIno || many || key.top() % kLeavesOneIn == 0;
+  }
+  return leaves ? core_.client.arcs().arc_of(key) : beside;
+}
+
+void Namespace::count_in_tree(Ino dir, Ino made, wire::FileType type) {
+  const auto* above = core_.client.arc_of_ino(dir) == core_.client.arc_of_ino(made) ? tree_sizes_.find(dir) : nullptr;
+  if (above != nullptr) ++**above;
+  if (type == wire::FILE_DIRECTORY) tree_sizes_.put(made, above != nullptr ? *above : std::make_shared<std::size_t>(1));
 }
 
 awaitable<Result<wire::Attr>> Namespace::make_inode(EntryPlace place, wire::Inode inode, Make how, CallNumber call) {
@@ -179,6 +194,7 @@ awaitable<Result<wire::Attr>> Namespace::make_inode(EntryPlace place, wire::Inod
     if (answer->error() != 0) co_return gave_up(place);
     core_.attrs.note_change(*answer);
     core_.names.put(place, {ino, type});
+    count_in_tree(place.dir, ino, type);
     if (const auto* made = attr_in(*answer, ino)) {
       const auto attr = *made;
       *inode.mutable_attr() = attr;

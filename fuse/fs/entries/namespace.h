@@ -41,6 +41,7 @@ class Namespace {
   /// The new inode, complete but for its number.
   awaitable<Result<wire::Inode>> new_inode(Ino dir, NewObject object, Caller caller);
   ArcNumber arc_for(const EntryPlace& place, wire::FileType type);
+  void count_in_tree(Ino dir, Ino made, wire::FileType type);
   /// Chooses the inode's number, and makes it together with its name.
   awaitable<Result<wire::Attr>> make_inode(EntryPlace place, wire::Inode inode, Make how, CallNumber call);
   awaitable<Result<wire::Attr>> make_unnamed(Ino dir, wire::Inode inode, CallNumber call);
@@ -63,6 +64,8 @@ class Namespace {
   static constexpr std::size_t kCreatorsMax = 4096;
 
   Lru<Ino, std::uint32_t> creators_{kCreatorsMax};  ///< These processes have made the newest inodes.
+  /// A new directory shares its parent's count of inodes for as long as it stays in the parent's arc.
+  Lru<Ino, std::shared_ptr<std::size_t>> tree_sizes_{kCreatorsMax};
   Core& core_;
   WriteBehind& writes_;
   Attributes& attributes_;

@@ -34,7 +34,11 @@ class ConfigFormat final : public CLI::ConfigTOML {
         throw CLI::ConfigError(
             fmt::format("{}:{}: {} is no option of {}", file, option.line, printable(option.name), app_.get_name()));
       if (!known->empty()) continue;
-      items.push_back({.parents = {}, .name = option.name, .inputs = {option.value}});
+      // A plain string stays whole, so a single path may contain a comma.
+      const bool is_list = option.is_array && known->get_items_expected_max() > 1;
+      items.push_back({.parents = {},
+                       .name = option.name,
+                       .inputs = is_list ? CLI::detail::split(option.value, ',') : std::vector{option.value}});
       used.push_back({.name = known->get_lnames().front(), .value = option.value, .line = option.line});
     }
     config_.options = std::move(used);

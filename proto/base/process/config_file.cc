@@ -93,6 +93,7 @@ class ConfigReader {
     ConfigOption option{.name = between_quotes(key).value_or(std::string(key)), .value = "true", .line = line_};
     std::ranges::replace(option.name, '_', '-');
     if (equals != std::string_view::npos) {
+      option.is_array = trimmed(line.substr(equals + 1)).starts_with('[');
       TRY(option.value, read_value(trimmed(line.substr(equals + 1))));
     }
     const auto earlier = std::ranges::find(config_.options, option.name, &ConfigOption::name);

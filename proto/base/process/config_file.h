@@ -17,6 +17,7 @@ struct ConfigOption {
   std::string name;
   std::string value;  ///< The elements of an array have commas between them.
   std::size_t line = 0;
+  bool is_array = false;
 };
 
 struct Config {

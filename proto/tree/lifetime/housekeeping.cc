@@ -129,7 +129,10 @@ wire::QueryAnswer find_garbage(const OwnArc& own_arc, const Records& records, co
       answer.set_context("not a block of an inode of this arc");
       return answer;
     }
-    if (is_block_named(records, block)) continue;
+    if (is_block_named(records, block)) {
+      answer.add_named(block);
+      continue;
+    }
     auto session = session_of_block(block);
     if (is_closed(own_arc, records, session) || planted(Defect::sweep_ignores_open_session))
       answer.add_garbage(block);

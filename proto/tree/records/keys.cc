@@ -209,6 +209,12 @@ std::string settings_key() {
 std::string ring_settings_key() {
   return "s";
 }
+std::string placement_key() {
+  return "g";
+}
+std::string roster_key() {
+  return "n";
+}
 std::string further_names_key(std::uint64_t ino) {
   return key_of("a", ino);
 }

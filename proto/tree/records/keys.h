@@ -90,6 +90,8 @@ std::string revoked_counter_key();
 /// Stands there once a node's key was revoked.
 std::string listed_only_key();
 std::string ring_settings_key();
+std::string placement_key();
+std::string roster_key();
 /// The names of an inode besides the one in its record (inode_names.h).
 std::string further_names_key(std::uint64_t ino);
 std::string further_name_key(std::uint64_t ino, std::uint64_t dir, std::uint64_t hash);

@@ -7,6 +7,7 @@
 #include <algorithm>
 
 #include "daemon/arc/copies/block_sums.h"
+#include "daemon/store/upkeep/scrubber.h"
 #include "proto/state/defects.h"
 #include "tests/daemon/arc/copies_world.h"
 
@@ -533,7 +534,7 @@ TEST_P(CopiesChaos, NothingAcknowledgedIsLostAndAllAgreeInTheEnd) {
   std::vector<std::string> lists;
   for (int n = 0; n < 3; ++n) {
     std::string list;
-    for (const auto& held : it->blocks(n).list(kArc)) list += std::to_string(read_u32(held.id.substr(12))) + " ";
+    for (const auto& held : stored_blocks(it->disk(n))) list += std::to_string(read_u32(held.id.substr(12))) + " ";
     lists.push_back(list);
     for (int block : acknowledged) {
       auto read = it->get(n, block, true);
@@ -549,20 +550,25 @@ INSTANTIATE_TEST_SUITE_P(Seeds, CopiesChaos, testing::Range<std::uint64_t>(1, 31
 // ---- Pure ----
 
 TEST(BlockSums, DependOnWhatIsHeldAndNotOnItsOrder) {
-  std::vector<BlockStore::Held> held;
-  for (int block = 0; block < 1000; ++block) held.push_back({CopiesWorld::id(block), 7});
+  constexpr int kBlocks = 100;
+  CopiesWorld world(2);
+  world.start(0);
+  world.start(1);
+  for (int block = 0; block < kBlocks; ++block) {
+    world.place(0, block);
+    world.place(1, kBlocks - 1 - block);
+  }
+  const auto sums_of = [&](int node) { return BlockSums(world.blocks(node), CopiesWorld::kArc); };
   wire::BlockSums sums;
-  write(BlockSums(held), sums);
-  std::ranges::reverse(held);
-  EXPECT_TRUE(differing(BlockSums(held), sums)->empty());
-  held[17].length = 8;
-  held.pop_back();
-  std::set<std::uint32_t> expected{static_cast<std::uint32_t>(bucket_of(held[17].id)),
-                                   static_cast<std::uint32_t>(bucket_of(CopiesWorld::id(0)))};
-  auto buckets = *differing(BlockSums(held), sums);
-  EXPECT_EQ(std::set(buckets.begin(), buckets.end()), expected);
+  write(sums_of(0), sums);
+  EXPECT_TRUE(differing(sums_of(1), sums)->empty());
+  world.place(1, 17, 8);
+  world.place(1, kBlocks);
+  const auto buckets = *differing(sums_of(1), sums);
+  EXPECT_EQ(std::set(buckets.begin(), buckets.end()),
+            (std::set{bucket_of(CopiesWorld::id(17)), bucket_of(CopiesWorld::id(kBlocks))}));
   sums.mutable_sums()->RemoveLast();
-  EXPECT_EQ(differing(BlockSums(held), sums).code(), Errc::bad_message);
+  EXPECT_EQ(differing(sums_of(1), sums).code(), Errc::bad_message);
 }
 
 TEST(Tombstones, AreForgottenInTime) {

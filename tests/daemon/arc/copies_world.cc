@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "daemon/store/upkeep/scrubber.h"
 #include "proto/base/check.h"
 #include "proto/rpc/endpoint.h"
 
@@ -17,9 +18,9 @@ class CopiesWorld::NodeProgram final : public Program {
         disk_(world.disk(number).open(runtime)) {}
 
   awaitable<void> run() override {
-    auto opened = co_await BlockStore::open(*disk_);
+    blocks_ = std::make_unique<BlockStore>(runtime_, *disk_);
+    const auto opened = co_await blocks_->open();
     CHECK(opened, "{}", opened.error().text());
-    blocks_ = std::move(*opened);
     Copies::Hooks hooks;
     hooks.call = [this](wire::Peer to, Request request, Duration timeout) {
       return transport_.call(endpoint_of(to), std::move(request), timeout);
@@ -28,11 +29,15 @@ class CopiesWorld::NodeProgram final : public Program {
     hooks.last_heard = [](const Uuid&) { return Time(); };
     copies_ = std::make_unique<Copies>(runtime_, *blocks_, std::move(hooks));
     copies_->start();
+    blocks_->on_change([this](ArcNumber arc) { copies_->changed(arc); });
+    scrubber_.emplace(runtime_, *blocks_).start();
     copies_->changed(kArc);
     transport_.serve([this](Request request, Sender) { return serve(std::move(request)); });
   }
   awaitable<void> stop() override {
+    if (scrubber_) co_await scrubber_->stop();
     if (copies_) co_await copies_->stop();
+    if (blocks_) co_await blocks_->stop();
   }
 
   Copies& copies() { return *copies_; }
@@ -66,7 +71,7 @@ class CopiesWorld::NodeProgram final : public Program {
       CO_TRY_VOID(co_await copies_->drop(drop.arc(), {drop.blocks().begin(), drop.blocks().end()},
                                          drop.passed_on() ? Copies::Drop::passed_on : Copies::Drop::everywhere));
     } else if (request.header.has_block_sums()) {
-      CO_TRY(*reply.header.mutable_block_sums(), copies_->sums(request.header.block_sums()));
+      CO_TRY(*reply.header.mutable_block_sums(), co_await copies_->sums(request.header.block_sums()));
     } else if (request.header.has_compare_blocks()) {
       CO_TRY(*reply.header.mutable_compare_blocks(), co_await copies_->compare(request.header.compare_blocks()));
     }
@@ -80,6 +85,7 @@ class CopiesWorld::NodeProgram final : public Program {
   std::unique_ptr<Disk> disk_;
   std::unique_ptr<BlockStore> blocks_;
   std::unique_ptr<Copies> copies_;
+  std::optional<Scrubber> scrubber_;
 };
 
 CopiesWorld::CopiesWorld(int nodes, std::uint64_t seed) : world_(std::make_unique<World>(seed)) {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "daemon/arc/copies/copies.h"
+#include "tools/sim/rings/stored_blocks.h"
 #include "tools/sim/world/disk.h"
 #include "tools/sim/world/world.h"
 
@@ -62,7 +63,9 @@ class CopiesWorld {
   // ---- Past all protocol. ----
   void place(int n, int block, std::size_t size = 100);
   /// Whether node n, which is up, lists it as held.
-  bool holds(int n, int block) { return blocks(n).length_of(kArc, id(block)).has_value(); }
+  bool holds(int n, int block) {
+    return blocks(n).usage(kArc, bucket_of(id(block))).blocks > 0 && stores(disk(n), {kArc, id(block)});
+  }
   /// Whether it stands on the disk of node n, up or down.
   bool on_disk(int n, int block);
   bool wait_until_holds(int n, int block, Duration limit = 60s);

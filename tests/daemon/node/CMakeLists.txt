@@ -17,3 +17,8 @@ chordfs_test(soft_state_test
   SOURCES mount_reports_test.cc ring_clock_test.cc soft_state_test.cc
   DEPENDS chordfs_node chordfs_sim
   LABEL unit)
+
+chordfs_test(planner_test
+  SOURCES planner_test.cc
+  DEPENDS chordfs_planner
+  LABEL unit)

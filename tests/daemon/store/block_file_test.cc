@@ -1,4 +1,4 @@
-#include "daemon/store/block_file.h"
+#include "daemon/store/blocks/block_file.h"
 
 #include <gtest/gtest.h>
 

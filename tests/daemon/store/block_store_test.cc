@@ -1,6 +1,6 @@
 // BlockStore on a SimDisk, whose files can be damaged; what needs no damage is shown on the real disk by the contract.
 
-#include "daemon/store/block_store.h"
+#include "daemon/store/blocks/block_store.h"
 
 #include <gtest/gtest.h>
 
@@ -19,8 +19,16 @@ class BlockStoreTest : public testing::Test {
     blocks.reset();
     disk.reset();
     disk = platter.open(runtime);
-    blocks = *runtime.run(BlockStore::open(*disk));
+    blocks = open_store(runtime, *disk);
   }
+  static std::unique_ptr<BlockStore> open_store(TestRuntime& runtime, Disk& disk) {
+    auto store = std::make_unique<BlockStore>(runtime, disk);
+    EXPECT_TRUE(runtime.run(store->open()));
+    return store;
+  }
+  Result<void> erase(std::vector<std::string> ids) { return runtime.run(blocks->erase(kArc, std::move(ids))); }
+  std::uint64_t held() { return blocks->usage(kArc).blocks; }
+  std::uint64_t missing() { return blocks->usage(kArc).missing; }
   static std::string id(int number) {
     std::string bytes(20, 'i');
     append_u32(bytes, static_cast<std::uint32_t>(number));
@@ -74,32 +82,46 @@ TEST_F(BlockStoreTest, RefusesContentsThatDoNotMatch) {
 TEST_F(BlockStoreTest, RefusesWhatNoBlockHas) {
   EXPECT_EQ(runtime.run(blocks->put(kArc, "short", Bytes(), 0)).code(), Errc::bad_message);
   EXPECT_EQ(runtime.run(blocks->get(kArc, "short", 0, 1)).code(), Errc::bad_message);
-  EXPECT_EQ(runtime.run(blocks->erase(kArc, "")).code(), Errc::bad_message);
+  EXPECT_EQ(erase({""}).code(), Errc::bad_message);
   EXPECT_EQ(put(1, std::string(kBlockBytesMax + 1, 'x')).code(), Errc::bad_message);
 }
 
 TEST_F(BlockStoreTest, ListsInOrderAndCounts) {
   for (int number : {3, 1, 2}) ASSERT_TRUE(put(number, pattern(static_cast<std::size_t>(number))));
-  auto held = blocks->list(kArc);
-  ASSERT_EQ(held.size(), 3U);
-  EXPECT_EQ(held[0].id, id(1));
-  EXPECT_EQ(held[2].length, 3U);
+  const auto first = *runtime.run(blocks->list(kArc, ~Buckets(), "", 2));
+  ASSERT_EQ(first.blocks.size(), 2U);
+  EXPECT_TRUE(first.more);
+  const auto last = position_in_arc(first.blocks[1].name.id);
+  EXPECT_LT(position_in_arc(first.blocks[0].name.id), last);
+  const auto rest = *runtime.run(blocks->list(kArc, ~Buckets(), last, 2));
+  ASSERT_EQ(rest.blocks.size(), 1U);
+  EXPECT_FALSE(rest.more);
+  EXPECT_LT(last, position_in_arc(rest.blocks[0].name.id));
   EXPECT_EQ(blocks->usage(kArc).bytes, 6U);
   EXPECT_EQ(blocks->usage(kArc).blocks, 3U);
   EXPECT_EQ(blocks->arcs(), (std::vector<ArcNumber>{kArc}));
-  EXPECT_TRUE(blocks->list(kArc + 1).empty());
+  EXPECT_TRUE(blocks->usage(kArc + 1).is_empty());
 }
 
 TEST_F(BlockStoreTest, IndexIsTheSameAfterReopening) {
   for (int number = 0; number < 20; ++number)
     ASSERT_TRUE(put(number, pattern(static_cast<std::size_t>(number) * 5000)));
-  ASSERT_TRUE(runtime.run(blocks->erase(kArc, id(7))));
+  ASSERT_TRUE(erase({id(7)}));
   auto before = blocks->usage(kArc);
   reopen();
   EXPECT_EQ(blocks->usage(kArc).bytes, before.bytes);
-  EXPECT_EQ(blocks->list(kArc).size(), 19U);
-  EXPECT_EQ(blocks->length_of(kArc, id(3)), 15000U);
-  EXPECT_FALSE(blocks->length_of(kArc, id(7)));
+  EXPECT_EQ(held(), 19U);
+  EXPECT_EQ(blocks->usage(kArc).sum, before.sum);
+  EXPECT_EQ(get(3)->block_length, 15000U);
+  EXPECT_EQ(get(7).code(), Errc::no_block);
+}
+
+TEST_F(BlockStoreTest, ATrustedIndexOpensWithoutListingFiles) {
+  ASSERT_TRUE(runtime.run(blocks->trust_index()));
+  for (int number = 0; number < 20; ++number) ASSERT_TRUE(put(number, pattern(100)));
+  platter.fail_next(DiskOperation::list_files, Errc::io_error);
+  reopen();
+  EXPECT_EQ(held(), 20U);
 }
 
 TEST_F(BlockStoreTest, PutAgainCountsOnce) {
@@ -111,16 +133,20 @@ TEST_F(BlockStoreTest, PutAgainCountsOnce) {
 
 TEST_F(BlockStoreTest, EraseRepeatsAndForgets) {
   ASSERT_TRUE(put(1, pattern(10)));
-  EXPECT_TRUE(runtime.run(blocks->erase(kArc, id(1))));
-  EXPECT_TRUE(runtime.run(blocks->erase(kArc, id(1))));
+  EXPECT_TRUE(erase({id(1)}));
+  EXPECT_TRUE(erase({id(1)}));
   EXPECT_EQ(get(1).code(), Errc::no_block);
   EXPECT_TRUE(blocks->arcs().empty());
 }
 
 TEST_F(BlockStoreTest, EraseArcLeavesOtherArcs) {
-  for (int number = 0; number < 150; ++number) ASSERT_TRUE(put(number, pattern(10)));
+  std::vector<std::string> ids;
+  for (int number = 0; number < 150; ++number) {
+    ASSERT_TRUE(put(number, pattern(10)));
+    ids.push_back(id(number));
+  }
   ASSERT_TRUE(runtime.run(blocks->put(kArc + 1, id(1), Bytes::copy("x"), crc32c("x"))));
-  EXPECT_TRUE(runtime.run(blocks->erase_arc(kArc)));
+  EXPECT_TRUE(erase(ids));
   EXPECT_EQ(blocks->arcs(), (std::vector<ArcNumber>{kArc + 1}));
   EXPECT_EQ(platter.files().size(), 1U);
 }
@@ -148,13 +174,13 @@ TEST_F(BlockStoreTest, CorruptBlockIsSuspectUntilPutAgain) {
   ASSERT_TRUE(put(1, pattern(100000)));
   ASSERT_TRUE(platter.flip_file(file(1), data_at(100000, 2)));
   EXPECT_EQ(get(1).code(), Errc::corrupt);
-  EXPECT_TRUE(blocks->list(kArc).empty());
-  EXPECT_EQ(blocks->suspects(kArc), (std::vector<std::string>{id(1)}));
+  EXPECT_EQ(held(), 0U);
+  EXPECT_EQ(missing(), 1U);
   EXPECT_EQ(blocks->usage(kArc).bytes, 0U);
   ASSERT_TRUE(put(1, pattern(100000)));
   EXPECT_TRUE(get(1));
-  EXPECT_EQ(blocks->list(kArc).size(), 1U);
-  EXPECT_TRUE(blocks->suspects(kArc).empty());
+  EXPECT_EQ(held(), 1U);
+  EXPECT_EQ(missing(), 0U);
 }
 
 TEST_F(BlockStoreTest, CutFileIsReadableBeforeTheCut) {
@@ -171,11 +197,11 @@ TEST_F(BlockStoreTest, CutFileIsSuspectFromTheStart) {
   ASSERT_TRUE(put(2, pattern(10)));
   platter.set_file(file(2), Bytes());
   reopen();
-  EXPECT_EQ(blocks->list(kArc).size() + blocks->suspects(kArc).size(), 2U);
+  EXPECT_EQ(held() + missing(), 2U);
   EXPECT_EQ(get(1).code(), Errc::corrupt);
   EXPECT_EQ(get(2).code(), Errc::corrupt);
-  EXPECT_EQ(blocks->suspects(kArc).size(), 2U);
-  EXPECT_TRUE(runtime.run(blocks->erase_arc(kArc)));
+  EXPECT_EQ(missing(), 2U);
+  EXPECT_TRUE(erase({id(1), id(2)}));
   EXPECT_TRUE(platter.files().empty());
 }
 
@@ -187,11 +213,12 @@ TEST_F(BlockStoreTest, FileOfAnotherBlockIsCorrupt) {
   EXPECT_TRUE(get(2));
 }
 
-TEST_F(BlockStoreTest, LostFileIsNoBlockAndForgotten) {
+TEST_F(BlockStoreTest, LostFileIsNoBlockAndMissing) {
   ASSERT_TRUE(put(1, pattern(1000)));
   ASSERT_TRUE(runtime.run(disk->erase_file(file(1))));
   EXPECT_EQ(get(1).code(), Errc::no_block);
-  EXPECT_TRUE(blocks->arcs().empty());
+  EXPECT_EQ(held(), 0U);
+  EXPECT_EQ(missing(), 1U);
 }
 
 TEST_F(BlockStoreTest, EveryFlippedBitIsFound) {
@@ -210,12 +237,12 @@ TEST_F(BlockStoreTest, FullDiskRefusesAndForgetsOnRead) {
   platter.options().capacity_bytes = 2000;
   EXPECT_EQ(put(2, pattern(1000)).code(), Errc::disk_full);
   EXPECT_EQ(put(1, pattern(1000)).code(), Errc::disk_full);
-  EXPECT_EQ(blocks->list(kArc).size(), 1U) << "the old copy is as good as it was";
+  EXPECT_EQ(held(), 1U) << "the old copy is as good as it was";
   EXPECT_EQ(get(2).code(), Errc::no_block);
-  EXPECT_TRUE(blocks->suspects(kArc).empty());
+  EXPECT_EQ(missing(), 0U);
 }
 
-TEST_F(BlockStoreTest, CancelledPutLeavesItSuspect) {
+TEST_F(BlockStoreTest, CancelledPutGoesOnToItsEnd) {
   TaskGroup tasks(runtime);
   auto putting = [](BlockStore& store) -> awaitable<void> {
     (void)co_await store.put(kArc, id(1), Bytes::copy("x"), crc32c("x"));
@@ -224,9 +251,9 @@ TEST_F(BlockStoreTest, CancelledPutLeavesItSuspect) {
   runtime.settle();
   tasks.stop();
   runtime.run(tasks.join());
-  EXPECT_TRUE(blocks->list(kArc).empty());
-  EXPECT_EQ(blocks->suspects(kArc).size(), 1U);
+  EXPECT_EQ(held(), 0U);
   runtime.advance(1s);
+  EXPECT_EQ(held(), 1U);
   EXPECT_TRUE(get(1)) << "the disk went on";
 }
 
@@ -240,7 +267,7 @@ TEST_F(BlockStoreTest, EraseOvertakesNoPut) {
   };
   tasks.spawn("put", wait(std::move(putting)));
   runtime.settle();
-  tasks.spawn("erase", wait(blocks->erase(kArc, id(1))));
+  tasks.spawn("erase", wait(blocks->erase(kArc, {id(1)})));
   runtime.run(tasks.join());
   EXPECT_TRUE(blocks->arcs().empty());
   EXPECT_TRUE(platter.files().empty());
@@ -253,7 +280,7 @@ TEST_F(BlockStoreTest, TornFilesAreNeverHandedOut) {
     auto contents = pattern(50000);
     {
       auto handle = torn.open(own);
-      auto store = *own.run(BlockStore::open(*handle));
+      auto store = open_store(own, *handle);
       TaskGroup tasks(own);
       auto putting = [](BlockStore& s, int number, Bytes bytes) -> awaitable<void> {
         (void)co_await s.put(kArc, id(number), bytes, crc32c(bytes.view()));
@@ -264,7 +291,7 @@ TEST_F(BlockStoreTest, TornFilesAreNeverHandedOut) {
       own.run(tasks.join());
     }
     auto handle = torn.open(own);
-    auto store = *own.run(BlockStore::open(*handle));
+    auto store = open_store(own, *handle);
     for (int number = 0; number < 5; ++number) {
       auto part = own.run(store->get(kArc, id(number), 0, kBlockBytesMax));
       if (part) EXPECT_EQ(part->bytes.view(), contents) << "seed " << seed;

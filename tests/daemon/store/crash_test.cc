@@ -7,7 +7,7 @@
 
 #include <random>
 
-#include "daemon/store/block_store.h"
+#include "daemon/store/blocks/block_store.h"
 #include "daemon/store/real_disk.h"
 #include "proto/base/task.h"
 #include "proto/wire/limits.h"
@@ -73,11 +73,12 @@ int victim(const char* directory, int records_from, int blocks_from) {
   TestRuntime runtime;
   auto disk = RealDisk::open(runtime, directory, {.block_cache_bytes = 4U << 20, .memtable_bytes = 256U << 10});
   CHECK(disk, "{}", disk.error().text());
-  auto blocks = runtime.run(BlockStore::open(**disk));
+  BlockStore blocks(runtime, **disk);
+  CHECK(runtime.run(blocks.open()) && runtime.run(blocks.trust_index()));
   TaskGroup tasks(runtime);
   tasks.spawn("records", write_records(**disk, records_from));
-  tasks.spawn("blocks", write_blocks(**blocks, blocks_from, 2));
-  tasks.spawn("blocks", write_blocks(**blocks, blocks_from + 1, 2));
+  tasks.spawn("blocks", write_blocks(blocks, blocks_from, 2));
+  tasks.spawn("blocks", write_blocks(blocks, blocks_from + 1, 2));
   runtime.run(tasks.join());
   return 0;
 }
@@ -122,7 +123,8 @@ TEST(Crash, KilledProcessKeepsWhatItAcknowledged) {
     TestRuntime runtime;
     auto opened = RealDisk::open(runtime, directory.path(), {.block_cache_bytes = 4U << 20});
     ASSERT_TRUE(opened) << opened.error().text();
-    auto store = *runtime.run(BlockStore::open(**opened));
+    const auto store = std::make_unique<BlockStore>(runtime, **opened);
+    ASSERT_TRUE(runtime.run(store->open()));
     int record_acknowledged = records - 1;
     for (const auto& each : reports) {
       if (each.kind == 'r') record_acknowledged = std::max(record_acknowledged, each.number);

@@ -6,6 +6,7 @@
 
 #include "daemon/store/real_disk.h"
 #include "proto/base/task.h"
+#include "tests/daemon/store/all_files.h"
 #include "tests/daemon/store/temporary_directory.h"
 #include "tools/sim/world/disk.h"
 
@@ -62,13 +63,7 @@ class DiskContract : public testing::TestWithParam<MakeDiskPlace> {
     auto result = runtime.run(disk->read_file(std::move(name), offset, size));
     return result ? std::string(result->view()) : std::string(name_of(result.code()));
   }
-  std::vector<std::string> file_names() {
-    auto files = runtime.run(disk->list_files());
-    std::vector<std::string> names;
-    for (const auto& file : *files) names.push_back(file.name);
-    std::ranges::sort(names);
-    return names;
-  }
+  std::vector<std::string> file_names() { return all_files(runtime, *disk); }
 
   TestRuntime runtime;
   std::unique_ptr<DiskPlace> place = GetParam()(runtime);
@@ -256,10 +251,8 @@ TEST_P(DiskContract, FileOfAnySizeReplacesOneOfAnyOther) {
     const std::string all(size, static_cast<char>('a' + size % 7));
     put_file("abcd", {Bytes::copy(all)});
     EXPECT_EQ(read_file("abcd"), all);
-    auto files = runtime.run(disk->list_files());
-    ASSERT_TRUE(files);
-    ASSERT_EQ(files->size(), 1U);
-    EXPECT_EQ(files->front().size, size);
+    EXPECT_EQ(file_names(), std::vector<std::string>{"abcd"});
+    EXPECT_EQ(*runtime.run(disk->sizes_of({"abcd", "dcba"})), (Volume::Sizes{size, std::nullopt}));
     reopen();
     EXPECT_EQ(read_file("abcd"), all);
   }
@@ -298,22 +291,19 @@ TEST_P(DiskContract, ChangesOfOneFileHappenInOrderOfCalls) {
 TEST_P(DiskContract, ListsEveryFileWithItsSize) {
   for (int i = 0; i < 30; ++i)
     put_file(hex(std::string(20, static_cast<char>(i))), {Bytes::take(std::string(static_cast<std::size_t>(i), 'x'))});
-  auto files = runtime.run(disk->list_files());
-  ASSERT_TRUE(files);
-  ASSERT_EQ(files->size(), 30U);
-  for (const auto& file : *files) EXPECT_EQ(file.name, hex(std::string(20, static_cast<char>(file.size)))) << file.size;
+  const auto names = file_names();
+  ASSERT_EQ(names.size(), 30U);
+  const auto sizes = *runtime.run(disk->sizes_of(names));
+  for (std::size_t i = 0; i < names.size(); ++i) EXPECT_EQ(sizes[i], i) << names[i];
 }
 
-TEST_P(DiskContract, SpaceCountsFiles) {
+TEST_P(DiskContract, SpaceLeavesFilesToTheBlockIndex) {
   auto before = runtime.run(disk->space());
   put_file("abcd", {Bytes::take(std::string(1U << 20, 'x'))});
   auto with = runtime.run(disk->space());
   ASSERT_TRUE(before && with);
-  EXPECT_GE(with->used, before->used + (1U << 20));
-  EXPECT_LT(with->used, before->used + (2U << 20));
-  EXPECT_GE(with->total, with->free);
-  EXPECT_TRUE(runtime.run(disk->erase_file("abcd")));
-  EXPECT_LT(runtime.run(disk->space())->used, before->used + (1U << 20));
+  EXPECT_LT(with->used, before->used + (1U << 20));
+  EXPECT_GT(with->total, with->free);
 }
 
 TEST_P(DiskContract, OperationGoesOnWhenNobodyWaits) {

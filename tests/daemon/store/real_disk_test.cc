@@ -8,6 +8,7 @@
 
 #include <fstream>
 
+#include "tests/daemon/store/all_files.h"
 #include "tests/daemon/store/disk_contract.h"
 #include "tests/daemon/store/temporary_directory.h"
 
@@ -160,11 +161,8 @@ TEST_F(RealDiskTest, LeftoversOfACrashAreSweptAtOpen) {
   overwrite(node / "blocks" / "7f" / ".put-3", "half");
   overwrite(node / "blocks" / "7f" / "aa7f", "whole");
   auto disk = must_open(runtime, node);
+  EXPECT_EQ(all_files(runtime, *disk), std::vector<std::string>{"aa7f"});
   EXPECT_FALSE(fs::exists(node / "blocks" / "7f" / ".put-3"));
-  auto files = runtime.run(disk->list_files());
-  ASSERT_EQ(files->size(), 1U);
-  EXPECT_EQ(files->front().name, "aa7f");
-  EXPECT_GE(runtime.run(disk->space())->used, 5U);
 }
 
 TEST_F(RealDiskTest, FullFileSystemRefusesFilesAndLaterTakesThemAgain) {
@@ -177,7 +175,7 @@ TEST_F(RealDiskTest, FullFileSystemRefusesFilesAndLaterTakesThemAgain) {
   for (; result && written < 20; ++written)
     result = runtime.run(disk->put_file(fmt::format("{:02x}", written), {block}));
   EXPECT_EQ(result.code(), Errc::disk_full);
-  EXPECT_EQ(runtime.run(disk->list_files())->size(), static_cast<std::size_t>(written - 1)) << "nothing half written";
+  EXPECT_EQ(all_files(runtime, *disk).size(), static_cast<std::size_t>(written - 1)) << "nothing half written";
   EXPECT_TRUE(runtime.run(disk->erase_file("00")));
   EXPECT_TRUE(runtime.run(disk->put_file("ff", {block})));
 }

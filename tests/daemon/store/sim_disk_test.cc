@@ -99,7 +99,7 @@ TEST(SimDisk, OldHandleIsDeadAfterACrash) {
   EXPECT_EQ(runtime.run(std::move(waiting)).code(), Errc::cancelled);
   auto fresh = platter.open(runtime);
   EXPECT_EQ(runtime.run(old->commit(put("b", "1"), Sync::yes)).code(), Errc::cancelled);
-  EXPECT_EQ(runtime.run(old->list_files()).code(), Errc::cancelled);
+  EXPECT_EQ(runtime.run(old->list_files("")).code(), Errc::cancelled);
   old.reset();  // Must not harm the new one.
   EXPECT_TRUE(runtime.run(fresh->commit(put("c", "1"), Sync::yes)));
 }

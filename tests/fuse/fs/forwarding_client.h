@@ -35,6 +35,7 @@ class ForwardingClient : public Client {
   bool holds(ArcNumber arc, std::uint64_t stamp, Duration ahead) override { return client_.holds(arc, stamp, ahead); }
   std::uint64_t lease_stamp(ArcNumber arc) override { return client_.lease_stamp(arc); }
   bool has_quotas() const override { return client_.has_quotas(); }
+  int placement_cost(std::string_view block) override { return client_.placement_cost(block); }
   awaitable<Result<void>> put_block(std::string block, Bytes contents) override {
     return client_.put_block(std::move(block), std::move(contents));
   }

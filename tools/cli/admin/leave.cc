@@ -6,6 +6,7 @@
 #include "proto/rpc/endpoint.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/output/progress.h"
+#include "tools/cli/output/text.h"
 #include "tools/cli/reports/nodes.h"
 
 namespace chordfs::cli {
@@ -36,7 +37,9 @@ awaitable<Result<void>> hand_over(RingClient& client, Endpoint node, Few few) {
       silences = 0;
       const auto& progress = reply->header.leave();
       first = std::max(first, progress.arcs_left());
-      show_status(progress_line(node, progress.arcs_left(), first));
+      show_status(progress.bytes_left() == 0
+                      ? progress_line(node, progress.arcs_left(), first)
+                      : fmt::format("{}: {} of blocks left to hand over", node.text(), human(progress.bytes_left())));
       if (progress.done()) co_return Result<void>();
     } else if (reply.code() != Errc::timed_out || ++silences > kSilencesMax) {
       co_return Error{reply.code(), fmt::format("{}: {}", node.text(), reply.error().context)};
@@ -71,7 +74,7 @@ void add_leave(Program& program) {
                          });
                        });
   sub.option("NODE", *node, "PORT, HOST:PORT, or the first digits of its identity").required().check(wrong_node);
-  sub.flag("--force", *force, "Also if too few nodes remain for the replication factor");
+  sub.flag("--force", *force, "Also if too few nodes remain for the replication factor, or too little space");
 }
 
 }  // namespace chordfs::cli

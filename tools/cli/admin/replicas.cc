@@ -26,7 +26,7 @@ std::size_t count_done(const Health& health) {
   return static_cast<std::size_t>(std::ranges::count_if(health.arcs, [&](const ArcHealth& arc) {
     const auto voters = std::ranges::count_if(
         arc.members, [](const auto& member) { return !member.learner && member.votes_old && member.votes_new; });
-    return arc.copies(wanted) == ArcHealth::Copies::all && arc.members.size() == wanted &&
+    return arc.copies(wanted) == ArcHealth::Copies::all && arc.members.size() == wanted && !arc.is_moving() &&
            static_cast<std::size_t>(voters) + 1 >= wanted;
   }));
 }
@@ -36,19 +36,20 @@ Result<void> check_replicas(const RingLook& look, const ReplicasAsked& asked) {
   if (asked.replicas == 1 && look.health.replicas > 1 && !asked.force)
     return Error{Errc::not_permitted, "with one copy, losing any node loses files: add --force if that is meant"};
   if (asked.replicas <= look.health.replicas) return {};
-  std::vector<std::uint64_t> disks;
+  std::vector<wire::Status> disks;
   std::uint64_t stored = 0, trash = 0;
   for (const auto& status : look.statuses) {
     stored += status.disk_used();
     trash += status.trash_bytes();
-    if (!status.leaving()) disks.push_back(status.disk_used() + status.disk_free());
+    if (!status.leaving()) disks.push_back(status);
   }
   if (disks.size() < copies)
     return Error{Errc::not_permitted,
                  fmt::format("{0} copies need {0} nodes, and {1} answer: add nodes first", copies, disks.size())};
   stored /= look.health.wanted();
   stored -= std::min(stored, trash);
-  if (const auto fits = what_fits(std::move(disks), copies); fits < stored)
+  if (const auto fits = what_fits(disks, copies, [](const auto& node) { return node.disk_used() + node.disk_free(); });
+      fits < stored)
     return Error{Errc::disk_full,
                  fmt::format("the ring holds {}, and has space for {} replicas of {}: add nodes or disks",
                              human(stored), copies, human(fits))};

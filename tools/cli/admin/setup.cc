@@ -1,5 +1,6 @@
 // chordfs setup: makes this machine a node that systemd runs, and its root a member of the ring.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include <boost/json/parse.hpp>
@@ -27,7 +28,8 @@ const std::vector<std::string> kAsNode = {"runuser", "-u", "chordfs-node", "--",
                                           "env",     "-u", "CHORDFS_KEYS", "HOME=/var/lib/chordfs-node"};
 
 struct Setup {
-  std::string peers, token, listen, advertise, data, file = kNodeFile;
+  std::string peers, token, listen, advertise, file = kNodeFile;
+  std::vector<std::string> data;
   std::uint16_t port = 0;  ///< 0: none was given.
   bool replace = false;
 };
@@ -63,12 +65,14 @@ std::string adopt_options(Setup& setup) {
 
   // The packaged file names no address, and setup always writes one.
   const auto directory = [](const std::string& path) { return (std::filesystem::path(path) / "").lexically_normal(); };
-  const bool is_same =
-      setup.port == port && (setup.data.empty() || directory(setup.data) == directory(options->value_of("data")));
+  const auto disks = options->value_of("data");
+  const bool has_same_records = setup.data.empty() || directory(setup.data.front()) == directory(disks) ||
+                                directory(setup.data.front()) == directory(disks.substr(0, disks.find(',')));
+  const bool is_same = setup.port == port && has_same_records;
   if (is_same || setup.replace || options->value_of("listen").empty()) return {};
   return fmt::format(
-      "{} describes this machine's node already: port {}, data in {}. Another disk needs a chordfs-node of its "
-      "own. To change this one instead, add --replace",
+      "{} describes this machine's node already: port {}, data in {}. To give it another disk, run chordfs disk add. "
+      "To change it instead, add --replace",
       setup.file, port, printable(options->value_of("data")));
 }
 
@@ -81,7 +85,9 @@ std::optional<bool> write_options(const Setup& setup, const std::vector<Endpoint
   text = with_option(std::move(text), "listen", quoted(setup.listen));
   if (!peers.empty()) text = with_option(std::move(text), "peer", quoted(text_of(peers)));
   if (!setup.advertise.empty()) text = with_option(std::move(text), "advertise", quoted(setup.advertise));
-  if (!setup.data.empty()) text = with_option(std::move(text), "data", quoted(setup.data));
+  if (setup.data.size() == 1) text = with_option(std::move(text), "data", quoted(setup.data.front()));
+  if (setup.data.size() > 1)
+    text = with_option(std::move(text), "data", fmt::format("[\"{}\"]", fmt::join(setup.data, "\", \"")));
   if (text == before) return false;
   const auto beside = setup.file + ".new";
   std::ofstream out(beside, std::ios::binary);
@@ -111,8 +117,13 @@ void make_root_a_member(const std::string& node) {
 int run(Setup setup) {
   const auto peers = setup.peers.empty() ? Result<std::vector<Endpoint>>() : parse_endpoints(setup.peers);
   if (!peers) return complain(peers.error().context, kWrongUsage);
-  if (setup.data.find_first_of("\"\\\n") != std::string::npos || (!setup.data.empty() && setup.data.front() != '/'))
-    return complain("--data is a path from / on, without quotes and backslashes", kWrongUsage);
+  for (const auto& path : setup.data) {
+    if (path.find_first_of(setup.data.size() > 1 ? "\"\\\n," : "\"\\\n") != std::string::npos || !path.starts_with('/'))
+      return complain("--data is a path from / on, without quotes and backslashes; of several, none may have a comma",
+                      kWrongUsage);
+    if (std::ranges::count(setup.data, path) > 1)
+      return complain("--data: " + printable(path) + " is given twice", kWrongUsage);
+  }
   if (geteuid() != 0) return complain("only root can set up a service: sudo chordfs setup …");
   if (!std::filesystem::exists(setup.file))
     return complain(setup.file + " is not there: it comes with the Debian package of ChordFS, as the service does");
@@ -133,9 +144,9 @@ int run(Setup setup) {
   if (!setup.token.empty())
     if (const auto joined = run_as_node({"chordfs", "join", setup.peers, "-"}, setup.token); joined.code != kDone)
       return joined.code;
-  if (!setup.data.empty() &&
-      run_program({"install", "-d", "-o", kUnit, "-g", kUnit, "-m", "700", setup.data}).code != kDone)
-    return complain(setup.data + " cannot be given to the user " + kUnit);
+  for (const auto& path : setup.data)
+    if (run_program({"install", "-d", "-o", kUnit, "-g", kUnit, "-m", "700", path}).code != kDone)
+      return complain(printable(path) + " cannot be given to the user " + kUnit);
 
   const auto changed = write_options(setup, *peers);
   if (!changed) return complain(setup.file + " cannot be written");
@@ -169,8 +180,11 @@ void add_setup(Program& program) {
   sub.option("--advertise", setup->advertise, "Behind NAT or a port mapping: where the others reach this node")
       .value_name("HOST[:PORT]");
   sub.option("--port", setup->port, "Where the node listens (default: 6000)").between(1, 65535);
-  sub.option("--data", setup->data, "Where it keeps its part of the files (default: below /var/lib/chordfs-node)")
-      .value_name("DIR");
+  sub.option("--data", setup->data,
+             "Where it keeps its part of the files; repeat it for each disk, the fastest first (default: below "
+             "/var/lib/chordfs-node)")
+      .value_name("DIR")
+      .one_value_each();
   sub.flag("--replace", setup->replace, "Give a node that is set up already another port or data directory");
   sub.option("--config", setup->file, "The file of the node's options (default: /etc/chordfs/node.toml)")
       .value_name("FILE");

@@ -2,6 +2,7 @@
 
 #include <set>
 
+#include "proto/client/whole_ring.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/wire/limits.h"
 #include "tools/cli/frame/session.h"
@@ -84,6 +85,37 @@ awaitable<Result<void>> raise(RingClient& client, const std::vector<wire::Status
   }
 }
 
+/// Returns how many bytes of blocks have to move until each node has its share by weight.
+std::uint64_t bytes_to_move(const std::vector<wire::Status>& statuses) {
+  double stored = 0, weights = 0;
+  for (const auto& status : statuses) {
+    stored += static_cast<double>(status.blocks().bytes());
+    weights += static_cast<double>(status.blocks().weight());
+  }
+  const auto replicas = std::max(replicas_in(statuses), 1);
+  if (std::ssize(statuses) <= replicas || weights == 0) return 0;
+  // A node keeps as much of each of its blocks as it is to have of all blocks.
+  double kept = 0;
+  for (const auto& status : statuses)
+    kept += static_cast<double>(status.blocks().bytes()) *
+            std::min(1.0, replicas * static_cast<double>(status.blocks().weight()) / weights);
+  return static_cast<std::uint64_t>(std::max(0.0, stored - kept));
+}
+
+awaitable<Result<void>> announce_rebalancing(RingClient& client, std::uint64_t bytes) {
+  constexpr std::uint64_t kPausedAbove = 1'000'000'000'000;
+  if (bytes == 0) co_return Result<void>();
+  const bool pauses = bytes > kPausedAbove;
+  if (pauses)
+    CO_TRY_VOID(co_await change_settings(client, [](wire::RingSettings& settings) {
+      settings.set_rebalance_paused(true);
+      return Result<void>();
+    }));
+  fmt::print("about {} of blocks will move to spread them by weight; {}\n", human(bytes),
+             pauses ? "that is paused until: chordfs rebalance resume" : "chordfs status shows how far that is");
+  co_return Result<void>();
+}
+
 awaitable<Result<int>> upgrade(RingClient& client, bool check) {
   CO_TRY(const auto statuses, co_await client.walk(false));
   CO_TRY(const auto found, co_await find_obstacles(client, statuses));
@@ -98,12 +130,15 @@ awaitable<Result<int>> upgrade(RingClient& client, bool check) {
   }
   if (check) {
     fmt::print("all nodes and mounts run version {}: chordfs upgrade lets the ring use all of it\n", CHORDFS_VERSION);
+    if (const auto bytes = bytes_to_move(statuses); bytes > 0)
+      fmt::print("about {} of blocks will move afterwards\n", human(bytes));
     co_return kDone;
   }
   auto raised = co_await raise(client, statuses);
   show_status("");
   CO_TRY_VOID(std::move(raised));
   fmt::print("the ring uses all of version {}; older programs are refused from now on\n", CHORDFS_VERSION);
+  CO_TRY_VOID(co_await announce_rebalancing(client, bytes_to_move(statuses)));
   co_return kDone;
 }
 }  // namespace

@@ -11,6 +11,7 @@
 #include "tools/cli/frame/tree.h"
 #include "tools/cli/frame/where.h"
 #include "tools/cli/output/text.h"
+#include "tools/cli/reports/holders.h"
 #include "tools/cli/reports/nodes.h"
 
 namespace chordfs::cli {
@@ -46,8 +47,8 @@ std::string numbers_of(const std::set<ArcNumber>& arcs) {
 /// Goes through the tree and prints what lies on the node. Remembers no more than the path that it is on.
 class Search {
  public:
-  Search(FileSystem& files, std::set<ArcNumber> arcs, bool as_json)
-      : files_(files), client_(files.client()), arcs_(std::move(arcs)), json_(as_json) {}
+  Search(FileSystem& files, std::string node, std::set<ArcNumber> arcs, bool as_json)
+      : files_(files), client_(files.client()), node_(std::move(node)), arcs_(std::move(arcs)), json_(as_json) {}
 
   awaitable<Result<void>> visit(std::string path, Ino ino, wire::FileType type) {
     auto share = type == wire::FILE_REGULAR ? co_await blocks_of(ino) : Result<Share>(Share{});
@@ -80,7 +81,9 @@ class Search {
       CO_TRY(auto answer, co_await client_.query(client_.arc_of_ino(ino), std::move(query)));
       for (const auto& extent : answer.extents()) {
         if (extent.block().empty()) continue;  // With the inode.
-        bool here = arcs_.contains(client_.arc_of_block(extent.block()));
+        CO_TRY(const auto holders, co_await holders_.of(extent.block()));
+        const bool here = holders.empty() ? arcs_.contains(client_.arc_of_block(extent.block()))
+                                          : std::ranges::count(holders, node_, &wire::Peer::node) > 0;
         if (blocks.insert(extent.block()).second) share.blocks_here += here;
         if (here) share.bytes_here += extent.length();
       }
@@ -110,6 +113,8 @@ class Search {
 
   FileSystem& files_;
   Client& client_;
+  const std::string node_;
+  Holders holders_{client_};
   std::set<ArcNumber> arcs_;
   bool json_;
   std::uint64_t records_ = 0, blocks_ = 0, bytes_ = 0;
@@ -157,7 +162,7 @@ awaitable<Result<int>> show(RingClient& client, FileSystem& files, Asked asked) 
     print_json(to_json(status));
   else
     print_node(status, held);
-  Search search(files, std::move(held), asked.json);
+  Search search(files, status.peer().node(), std::move(held), asked.json);
   CO_TRY_VOID(co_await search.visit(asked.below, top.ino(), top.type()));
   if (!asked.json)
     fmt::print("{} records, {} blocks with {} of files\n", search.records(), search.blocks(), human(search.bytes()));

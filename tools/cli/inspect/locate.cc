@@ -1,4 +1,5 @@
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
@@ -9,6 +10,7 @@
 #include "tools/cli/frame/tree.h"
 #include "tools/cli/frame/where.h"
 #include "tools/cli/output/text.h"
+#include "tools/cli/reports/holders.h"
 
 namespace chordfs::cli {
 
@@ -20,6 +22,48 @@ struct Locate {
   bool trace = false;
   bool json = false;
 };
+
+/// So many blocks from the start of a file are shown.
+constexpr std::uint32_t kBlocksLocated = 8;
+
+struct LocatedBlock {
+  std::uint64_t offset = 0;
+  std::string id;
+  ArcNumber arc = 0;
+  std::vector<std::string> holders = {};
+};
+
+awaitable<Result<std::vector<LocatedBlock>>> locate_blocks(Client& client, wire::Attr attr) {
+  std::vector<LocatedBlock> blocks;
+  if (attr.type() != wire::FILE_REGULAR) co_return blocks;
+  wire::Query query;
+  query.mutable_read_map()->set_ino(attr.ino());
+  query.mutable_read_map()->set_length(attr.size());
+  query.mutable_read_map()->set_extents_max(kBlocksLocated);
+  const auto map = co_await client.query(client.arc_of_ino(attr.ino()), std::move(query));
+  // A file in a snapshot has another number than its records.
+  if (map.code() == Errc::bad_handle) co_return blocks;
+  CO_TRY_VOID(map);
+  Holders holders(client);
+  for (const auto& extent : map->extents()) {
+    if (extent.block().empty() || blocks.size() == kBlocksLocated) continue;
+    CO_TRY(const auto nodes, co_await holders.of(extent.block()));
+    auto& block = blocks.emplace_back(extent.offset(), extent.block(), client.arc_of_block(extent.block()));
+    for (const auto& node : nodes) block.holders.push_back(address(node));
+  }
+  co_return blocks;
+}
+
+json::array to_json(const std::vector<LocatedBlock>& blocks) {
+  json::array rows;
+  for (const auto& block : blocks)
+    rows.push_back(json::object{{"offset", block.offset},
+                                {"block", hex(block.id)},
+                                {"arc", block.arc},
+                                {"bucket", bucket_of(block.id)},
+                                {"holders", json::array(block.holders.begin(), block.holders.end())}});
+  return rows;
+}
 
 void print_trace(const Location& location) {
   int number = 0;
@@ -50,14 +94,21 @@ awaitable<Result<int>> show(FileSystem& files, Locate asked) {
   CO_TRY(auto attr, co_await resolve(files, asked.path, LastLink::keep));
   auto& client = files.client();
   CO_TRY(auto location, co_await client.locate(client.arcs().point(client.arc_of_ino(attr.ino()))));
+  CO_TRY(const auto blocks, co_await locate_blocks(client, attr));
   if (asked.json) {
-    print_json(to_json(asked, attr.ino(), location));
+    auto object = to_json(asked, attr.ino(), location);
+    object["blocks"] = to_json(blocks);
+    print_json(object);
     co_return kDone;
   }
   fmt::print("{}\n  inode  {:016x}\n  key    {}\n  arc    {} of {}\n  node   {}\n", shown(asked.path), attr.ino(),
              location.point.hex(), location.arc, client.arcs().count(), address(location.owner));
   for (const auto& peer : location.successors) fmt::print("  then   {}\n", address(peer));
   if (asked.trace) print_trace(location);
+  for (const auto& block : blocks)
+    fmt::print(
+        "  block  at {}: arc {}, bucket {}, on {}\n", human(block.offset), block.arc, bucket_of(block.id),
+        block.holders.empty() ? "the arc's members" : printable(fmt::format("{}", fmt::join(block.holders, " "))));
   co_return kDone;
 }
 }  // namespace
@@ -67,10 +118,10 @@ void add_locate(Program& program) {
   const auto sub =
       add(program,
           {.name = "locate",
-           .what = "Shows where a file's inode is stored: key, arc, nodes",
+           .what = "Shows where a file's inode and first blocks are stored: key, arc, nodes",
            .example = "chordfs locate /report.pdf --trace",
            .json = "one object: path, ino, key, arc, node, successors[], hops[node, index, position, outcome,\n"
-                   "milliseconds]"},
+                   "milliseconds], blocks[offset, block, arc, bucket, holders[]]"},
           [asked](Shared shared) {
             asked->path = path_of(asked->path, shared, Means::link);
             asked->json = shared.json;

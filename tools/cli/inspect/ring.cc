@@ -13,7 +13,7 @@ namespace {
 constexpr int kRadius = 9;
 
 awaitable<Result<int>> show(RingClient& client, bool as_json, bool draw) {
-  CO_TRY(const auto statuses, co_await client.walk(true));
+  CO_TRY(const auto statuses, co_await client.walk_with_placement(true));
   const auto view = view_of(client.ring(), client.arcs(), statuses);
   if (as_json) {
     print_json(to_json(view));
@@ -37,7 +37,8 @@ void add_ring(Program& program) {
            .example = "chordfs ring --via 6000",
            .json = "one object: ring, arcs, arcs_served, nodes[node, endpoint, version, state (up, leaving),\n"
                    "positions[index, id, share], arcs (that it leads), copies, arcs_moving, blocks, inodes, "
-                   "file_bytes, store_bytes, free_bytes, full, zone, host]"},
+                   "file_bytes, store_bytes, free_bytes, full, zone, host,\n"
+                   "weight (bytes of blocks that it can hold), block_bytes, disks[as in chordfs disk ls]]"},
           [draw](const Shared& shared) {
             return with_client(shared, [&](RingClient& client) { return show(client, shared.json, *draw); });
           });

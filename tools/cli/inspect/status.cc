@@ -30,7 +30,7 @@ awaitable<Result<int>> show_once(RingClient& client, bool as_json) {
   Filling filling;
   CO_TRY(auto health, co_await look_at_health(client));
   filling.left(health.bytes_left(), client.runtime().now());
-  if (health.bytes_left() > 0) {
+  if (health.bytes_left() > 0 && health.transfers.bytes_per_second == 0) {
     co_await client.runtime().sleep(kLookEvery);
     CO_TRY(health, co_await look_at_health(client));
     filling.left(health.bytes_left(), client.runtime().now());
@@ -89,29 +89,31 @@ awaitable<Result<int>> watch_in_lines(RingClient& client, bool as_json) {
 
 void add_status(Program& program) {
   auto watch = std::make_shared<bool>(false), wait = std::make_shared<bool>(false);
-  const auto sub =
-      add(program,
-          {.name = "status",
-           .what = "Shows whether all replicas exist, and which failures the ring would survive",
-           .example = "chordfs status --via 6000",
-           .json = "one object: ring, replicas, durability (full, relaxed), nodes[node, endpoint, state (up, suspect, "
-                   "down), leaving, zone, answers (bool),\n"
-                   "silent_for (seconds, or null), full (bool: its disk), host],\n"
-                   "lost[node, endpoint, silent_for, fenced (bool)] (others have their copies; see chordfs forget),\n"
-                   "arcs, copies_wanted, arcs_all, arcs_majority, arcs_no_majority,\n"
-                   "arcs_choosing (a leader; they have a majority), arcs_surplus (more copies than wanted),\n"
-                   "learners, bytes_left, bytes_per_second, seconds_left, can_lose, notes[],\n"
-                   "hosts[name, nodes, can_lose (bool)], zones[the same]; with --watch a line at "
-                   "first and after each change.\n"
-                   "Ends with 1 also if a copy or a node is missing"},
-          [watch, wait](const Shared& shared) {
-            return with_client(shared, [&](RingClient& client) {
-              if (*wait) return wait_until_well(client, shared.json);
-              if (!*watch) return show_once(client, shared.json);
-              return !shared.json && isatty(STDOUT_FILENO) == 1 ? watch_on_screen(client)
-                                                                : watch_in_lines(client, shared.json);
-            });
-          });
+  const auto sub = add(
+      program,
+      {.name = "status",
+       .what = "Shows whether all replicas exist, and which failures the ring would survive",
+       .example = "chordfs status --via 6000",
+       .json =
+           "one object: ring, replicas, durability (full, relaxed), nodes[node, endpoint, state (up, suspect, "
+           "down), leaving, zone, answers (bool),\n"
+           "silent_for (seconds, or null), full (bool: its disk), host, failed_disks],\n"
+           "lost[node, endpoint, silent_for, fenced (bool)] (others have their copies; see chordfs forget),\n"
+           "arcs, copies_wanted, arcs_all, arcs_majority, arcs_no_majority,\n"
+           "arcs_choosing (a leader; they have a majority), arcs_surplus (more copies than wanted),\n"
+           "learners, bytes_left, bytes_per_second, seconds_left, can_lose, notes[],\n"
+           "hosts[name, nodes, can_lose (bool)], zones[the same],\n"
+           "repair_bytes, rebalance_bytes (parts of bytes_left), rebalance_paused, lost_blocks; with --watch a line at "
+           "first and after each change.\n"
+           "Ends with 1 also if a copy, a node or a disk is missing"},
+      [watch, wait](const Shared& shared) {
+        return with_client(shared, [&](RingClient& client) {
+          if (*wait) return wait_until_well(client, shared.json);
+          if (!*watch) return show_once(client, shared.json);
+          return !shared.json && isatty(STDOUT_FILENO) == 1 ? watch_on_screen(client)
+                                                            : watch_in_lines(client, shared.json);
+        });
+      });
   const auto forever = sub.flag("--watch", *watch, "Look again every second, until q or Ctrl-C");
   sub.flag("--wait", *wait, "Wait until all replicas exist").excludes(forever);
 }

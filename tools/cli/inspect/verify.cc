@@ -1,5 +1,6 @@
-// chordfs verify: every member of every arc hashes what it has, and here the hashes are compared. An arc in which they
-// do not agree is asked again, a few times, because it may be changing; then its blocks are compared one by one.
+// chordfs verify: all nodes read their blocks. Then every member of every arc hashes its records, and here the hashes
+// are compared. An arc in which they do not agree is asked again, a few times, because it may be changing. Last, its
+// blocks are compared among their holders, or among its members while it has no placement table.
 
 #include <fmt/format.h>
 
@@ -10,13 +11,16 @@
 #include <memory>
 #include <optional>
 
+#include "proto/base/at_once.h"
 #include "proto/base/text/utf8.h"
 #include "proto/rpc/endpoint.h"
 #include "tools/cli/frame/paths.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/output/progress.h"
 #include "tools/cli/output/text.h"
+#include "tools/cli/reports/block_check.h"
 #include "tools/cli/reports/compare.h"
+#include "tools/cli/reports/holders.h"
 
 namespace chordfs::cli {
 
@@ -26,11 +30,14 @@ namespace {
 constexpr int kRounds = 8;
 constexpr Duration kPause = 150ms;
 constexpr Duration kCallTimeout = 10s;
+/// A node hashes some 100 MB of records in a second. One that is silent has not been listed, and is not asked.
+constexpr Duration kHashTimeout = 10min;
 /// Blocks are read at least so fast.
 constexpr double kBytesPerSecondMin = 4e6;
 /// Identifiers that one answer may bring: as many buckets are asked for at once as stay below it on the whole.
 constexpr std::size_t kBucketsAtOnce = 16;
 constexpr std::size_t kFindingsPrinted = 40;
+constexpr std::size_t kArcsAtOnce = 16;
 
 struct Report {
   std::size_t arcs = 0, copies = 0, filling = 0;
@@ -106,19 +113,41 @@ class Verify {
   awaitable<Result<void>> all() {
     CO_TRY_VOID(co_await look());
     report_.arcs = client_.arcs().count();
-    for (ArcNumber arc = 0; arc < client_.arcs().count(); ++arc) {
-      show_status(fmt::format("arc {} of {}, {} of blocks, {} found", arc, client_.arcs().count(),
-                              human(report_.block_bytes), report_.findings.size()));
-      CO_TRY_VOID(co_await one(arc));
+    if (depth_ == Depth::every_byte) {
+      CO_TRY(report_.findings, co_await scrub_nodes(client_, std::vector(statuses_)));
     }
+    CO_TRY_VOID(co_await at_once(client_.runtime(), report_.arcs, kArcsAtOnce, [this](std::size_t arc) {
+      show_status(fmt::format("comparing arc {} of {}, {} found", arc, report_.arcs, report_.findings.size()));
+      return one(static_cast<ArcNumber>(arc));
+    }));
+    for (const auto& status : statuses_) {
+      report_.blocks += status.blocks().blocks();
+      report_.block_bytes += status.blocks().bytes();
+    }
+    auto& findings = report_.findings;
+    std::ranges::sort(findings, {},
+                      [](const Finding& one) { return std::tie(one.arc, one.node, one.block, one.kind); });
+    // A replica that is bad is missing as well, and counts once.
+    std::ranges::reverse(findings);
+    findings.erase(std::ranges::unique(findings, {},
+                                       [](const Finding& one) {
+                                         return std::tuple(one.arc, one.node, one.block,
+                                                           one.block.empty() ? one.kind : Finding::Kind::block_bad);
+                                       })
+                       .begin(),
+                   findings.end());
+    std::ranges::reverse(findings);
     co_return Result<void>();
   }
   const Report& report() const { return report_; }
 
  private:
   awaitable<Result<void>> look() {
-    CO_TRY(auto statuses, co_await client_.walk(false));
-    members_ = members_of(statuses);
+    CO_TRY(statuses_, co_await client_.walk(false));
+    members_ = members_of(statuses_);
+    old_nodes_.clear();
+    for (const auto& status : statuses_)
+      if (!status.has_blocks()) old_nodes_.insert(address(status.peer()));
     co_return Result<void>();
   }
 
@@ -127,9 +156,9 @@ class Verify {
   }
 
   Duration time_for(const Members& members) const {
-    if (depth_ == Depth::hashes) return kCallTimeout;
+    if (depth_ == Depth::hashes || old_nodes_.empty()) return kHashTimeout;
     auto seconds = static_cast<double>(members.block_bytes) / kBytesPerSecondMin;
-    return kCallTimeout + std::chrono::duration_cast<Duration>(std::chrono::duration<double>(std::min(seconds, 1e6)));
+    return kHashTimeout + std::chrono::duration_cast<Duration>(std::chrono::duration<double>(std::min(seconds, 1e6)));
   }
 
   struct Asked {
@@ -139,6 +168,7 @@ class Verify {
     Copies copies;
     std::map<std::string, wire::ArcHash> last;
     bool read = false;  ///< Their blocks: once is enough.
+    bool only_records = false;
 
     bool agree() const {
       return silent.empty() && copies.records(nodes) == Copies::Verdict::equal &&
@@ -147,6 +177,13 @@ class Verify {
   };
 
   awaitable<Result<void>> one(ArcNumber arc) {
+    std::shared_ptr<const PlacementTable> table;
+    if (!members_[arc].nodes.empty()) {
+      const auto fetched = co_await fetch_table(client_, arc);
+      if (!fetched) found(Finding::Kind::no_leader, arc);
+      if (!fetched) co_return Result<void>();
+      table = *fetched;
+    }
     Asked asked;
     for (int round = 0; round < kRounds; ++round) {
       if (round > 0) {
@@ -154,6 +191,7 @@ class Verify {
         CO_TRY_VOID(co_await look());
       }
       take_members(arc, asked);
+      asked.only_records = table != nullptr;
       co_await hashes(arc, asked);
       if (asked.copies.records(asked.nodes) == Copies::Verdict::differ) break;
       // Where one arc has no leader for long, others are not waited for.
@@ -161,6 +199,9 @@ class Verify {
     }
     leaderless_ = leaderless_ || asked.members.nodes.empty();
     co_await tell(arc, std::move(asked));
+    if (!table) co_return Result<void>();
+    CO_TRY(auto findings, co_await compare_holders(client_, std::move(table), given_up_));
+    std::ranges::move(findings, std::back_inserter(report_.findings));
     co_return Result<void>();
   }
 
@@ -168,7 +209,10 @@ class Verify {
     asked.members = members_[arc];
     std::set<std::string> nodes;
     for (const auto& node : asked.members.nodes)
-      if (!given_up_.contains(node.text())) nodes.insert(node.text());
+      if (std::ranges::none_of(statuses_, [&](const auto& status) { return endpoint_of(status.peer()) == node; }))
+        given_up_.insert(node.text());
+      else if (!given_up_.contains(node.text()))
+        nodes.insert(node.text());
     if (nodes != asked.nodes) asked = {.members = asked.members, .nodes = std::move(nodes), .silent = {}, .copies = {}};
     asked.silent.clear();
   }
@@ -180,10 +224,11 @@ class Verify {
   }
 
   awaitable<void> hashes(ArcNumber arc, Asked& asked) {
-    bool read = depth_ == Depth::every_byte && !asked.read;
+    bool read = depth_ == Depth::every_byte && !asked.read && !old_nodes_.empty();
     Request request;
     request.header.mutable_arc_hash()->set_arc(arc);
     request.header.mutable_arc_hash()->set_read_blocks(read);
+    request.header.mutable_arc_hash()->set_only_records(asked.only_records);
     auto nodes = endpoints(asked);
     auto replies = co_await ask_all(client_, nodes, std::move(request), time_for(asked.members));
     for (std::size_t i = 0; i < replies.size(); ++i) {
@@ -206,6 +251,7 @@ class Verify {
     report_.copies += asked.last.size();
     report_.filling += asked.members.filling;
     for (const auto& [node, hash] : asked.last) {
+      if (!old_nodes_.contains(node)) continue;
       report_.blocks += hash.blocks();
       report_.block_bytes += hash.block_bytes();
     }
@@ -251,6 +297,8 @@ class Verify {
 
   RingClient& client_;
   Depth depth_;
+  std::vector<wire::Status> statuses_;
+  std::set<std::string> old_nodes_;  ///< Before version 0.3 a node reads its blocks only while it hashes an arc.
   std::map<ArcNumber, Members> members_;
   std::set<std::string> given_up_;  ///< Nodes that did not answer, however often they were asked.
   bool leaderless_ = false;         ///< Some arc had no leader all the while.

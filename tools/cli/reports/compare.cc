@@ -4,11 +4,12 @@
 #include <charconv>
 
 #include "proto/base/bytes.h"
+#include "proto/wire/bucket.h"
 
 namespace chordfs::cli {
 
 namespace {
-constexpr std::uint32_t kBuckets = 256;
+
 constexpr int kBadMax = 10'000;  // That one answer may name.
 }  // namespace
 

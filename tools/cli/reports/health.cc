@@ -1,6 +1,7 @@
 #include "tools/cli/reports/health.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 
@@ -26,6 +27,7 @@ std::map<std::string, std::size_t> being_filled(const Health& health) {
 /// Returns of how many arcs the node votes without having all blocks.
 static std::size_t arcs_lacking_blocks(const Health& health, const std::string& node) {
   return static_cast<std::size_t>(std::ranges::count_if(health.arcs, [&](const ArcHealth& arc) {
+    if (arc.blocks && arc.blocks->incomplete().contains(node)) return true;
     return std::ranges::any_of(arc.members,
                                [&](const auto& one) { return one.node == node && one.lacks_blocks && !one.learner; });
   }));
@@ -55,8 +57,9 @@ std::string text_of(const Health& health, const Filling& filling) {
   for (const auto& node : health.lost)
     text += fmt::format(
         "  {0:<21} lost for {1}; {2}: chordfs forget {0}\n", printable(node.at.text()), human(node.silent_for),
-        node.fenced ? "given up by recover, so never start it with its old data. Empty its data directory, and"
-                    : "others have its copies. Start it again, or");
+        node.fenced       ? "given up by recover, so never start it with its old data. Empty its data directory, and"
+        : node.is_awaited ? "others are copying its blocks. Start it again, or"
+                          : "others have its copies. Start it again, or");
   auto wanted = health.wanted();
   text += fmt::format("{}: {} with all of {} cop{}, {} with a majority, {} without a majority\n",
                       arcs_text(health.arcs.size()), health.count(Copies::all), wanted, wanted == 1 ? "y" : "ies",
@@ -64,13 +67,21 @@ std::string text_of(const Health& health, const Filling& filling) {
   auto learners = health.learners();
   auto left = health.bytes_left();
   if (learners > 0 || left > 0) {
-    text += fmt::format("{} cop{} being made, {} to go", learners, learners == 1 ? "y" : "ies", human(left));
-    if (auto rate = filling.rate()) text += fmt::format(", {}/s", human(static_cast<std::uint64_t>(*rate)));
-    if (auto time = filling.time_left()) text += fmt::format(", {} left", human(*time));
+    const auto& transfers = health.transfers;
+    std::vector<std::string> parts;
+    if (const auto others = left - transfers.repair_bytes - transfers.move_bytes; learners > 0 || others > 0)
+      parts.push_back(
+          fmt::format("{} cop{} being made, {} to go", learners, learners == 1 ? "y" : "ies", human(others)));
+    if (transfers.repair_bytes > 0) parts.push_back(fmt::format("repair: {} to go", human(transfers.repair_bytes)));
+    if (transfers.move_bytes > 0) parts.push_back(fmt::format("rebalancing: {} to go", human(transfers.move_bytes)));
+    text += fmt::format("{}", fmt::join(parts, "; "));
+    if (auto rate = rate_of(health, filling)) text += fmt::format(", {}/s", human(static_cast<std::uint64_t>(*rate)));
+    if (auto time = time_left_of(health, filling)) text += fmt::format(", {} left", human(*time));
     text += "\n";
   }
-  if (const auto surplus = health.with_surplus(); surplus > 0 && learners == 0)
+  if (const auto surplus = health.with_surplus(); surplus > 0 && learners == 0 && left == 0)
     text += fmt::format("{} with more copies than that, of which some are about to go\n", arcs_text(surplus));
+  if (health.transfers.is_paused) text += "rebalancing is paused: chordfs rebalance resume\n";
   if (health.relaxed) text += "durability relaxed: without fsync, a power loss of all takes up to 100 ms of changes\n";
   for (const auto& verdict : verdicts_on_domains(health)) text += verdict.text + "\n";
   for (const auto& line : what_may_be_lost(health)) text += line + "\n";
@@ -87,7 +98,9 @@ StopAdvice advice(const Health& health, const std::set<std::string>& nodes) {
       const auto own = health.parts.find(node);
       return row.votes(node) || (!row.led && own != health.parts.end() && own->second.contains(arc));
     });
-    if (!takes_part || row.tolerance_without(nodes) >= 0) continue;
+    const bool has_blocks = row.blocks && !nodes.empty() && row.blocks->needs(nodes);
+    if (!has_blocks && (!takes_part || row.tolerance_without(nodes) >= 0)) continue;
+    if (row.blocks) missing.insert(row.blocks->incomplete().begin(), row.blocks->incomplete().end());
     ++advice.broken;
     for (const auto& member : row.members)
       if (!nodes.contains(member.node) && !member.whole()) missing.insert(member.node);

@@ -40,10 +40,12 @@ constexpr Column kColumns[] = {
     {"BLOCKS", 7, [](const NodeRow& row) { return std::to_string(row.blocks); }},
     {"STORED", 10, [](const NodeRow& row) { return human(row.store_bytes); }},
     {"FREE", 10, [](const NodeRow& row) { return human(row.free_bytes); }},
+    {"WEIGHT", 10, [](const NodeRow& row) { return human(row.weight); }},
+    {"FILL", 4, [](const NodeRow& row) { return fmt::format("{:.0f}%", row.fill() * 100); }},
     {"VERSION", 8, [](const NodeRow& row) { return row.version; }, true},
 };
 /// On a narrow terminal.
-constexpr std::string_view kLeftOutFirst[] = {"VERSION", "POSITIONS", "BLOCKS", "INODES", "COPIES"};
+constexpr std::string_view kLeftOutFirst[] = {"VERSION", "POSITIONS", "BLOCKS", "INODES", "COPIES", "WEIGHT", "FILL"};
 
 void compare(const NodeRow& before, const NodeRow& after, std::vector<std::string>& lines) {
   if (before.state != after.state) lines.push_back(fmt::format("{} is {}", name(after), after.state));

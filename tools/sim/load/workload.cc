@@ -13,6 +13,7 @@
 #include "tools/sim/load/sign_worker.h"
 #include "tools/sim/load/vanisher.h"
 #include "tools/sim/load/worker.h"
+#include "tools/sim/rings/stored_blocks.h"
 
 namespace chordfs {
 
@@ -306,9 +307,8 @@ class Workload::Auditor final : public MountProgram {
   std::string lost(const std::set<std::string>& named) {
     std::set<std::string> held;
     for (std::size_t i = 0; i < load_.ring_.node_count(); ++i)
-      if (const auto* node = load_.ring_.node(i))
-        for (auto arc : node->blocks()->arcs())
-          for (auto& block : node->blocks()->list(arc)) held.insert(std::move(block.id));
+      if (load_.ring_.node(i) != nullptr)
+        for (auto& block : stored_blocks(load_.ring_.disk(i))) held.insert(std::move(block.id));
     std::string text;
     for (const auto& block : named)
       if (!held.contains(block)) text += " " + hex(block);
@@ -320,9 +320,9 @@ class Workload::Auditor final : public MountProgram {
     std::string text;
     for (const auto& block : named) {
       const auto arc = client_.arc_of_block(block);
-      for (auto i : load_.ring_.holders(arc))
-        if (const auto* node = load_.ring_.node(i);
-            node != nullptr && (!node->blocks()->length_of(arc, block) || !load_.ring_.blocks().whole(i, arc, block)))
+      for (auto i : load_.ring_.holders(BlockName{arc, block}))
+        if (const auto* node = load_.ring_.node(i); node != nullptr && (!stores(load_.ring_.disk(i), {arc, block}) ||
+                                                                        !load_.ring_.blocks().whole(i, arc, block)))
           text += fmt::format(" {} (arc {}) at node {}", hex(block), arc, i);
     }
     return text.empty() ? "" : "I19: blocks that are named are not held:" + text + "; ";
@@ -332,10 +332,9 @@ class Workload::Auditor final : public MountProgram {
   std::string garbage(const std::set<std::string>& named) {
     std::string text;
     for (std::size_t i = 0; i < load_.ring_.node_count(); ++i)
-      if (const auto* node = load_.ring_.node(i))
-        for (auto arc : node->blocks()->arcs())
-          for (const auto& block : node->blocks()->list(arc))
-            if (!named.contains(block.id)) text += fmt::format(" {} (arc {}) at node {}", hex(block.id), arc, i);
+      if (load_.ring_.node(i) != nullptr)
+        for (const auto& block : stored_blocks(load_.ring_.disk(i)))
+          if (!named.contains(block.id)) text += fmt::format(" {} (arc {}) at node {}", hex(block.id), block.arc, i);
     return text.empty() ? "" : "I21: blocks that nothing names are held:" + text + "; ";
   }
 
@@ -345,7 +344,7 @@ class Workload::Auditor final : public MountProgram {
     auto& ring = load_.ring_;
     for (const auto& block : named) {
       const auto arc = client_.arc_of_block(block);
-      for (auto i : ring.holders(arc)) {
+      for (auto i : ring.holders(BlockName{arc, block})) {
         if (ring.node(i) == nullptr || ring.blocks().whole(i, arc, block)) continue;
         Request request;
         auto& get = *request.header.mutable_get_block();

@@ -4,16 +4,25 @@
 
 #include <algorithm>
 
-#include "daemon/store/block_file.h"
+#include "daemon/store/blocks/block_file.h"
 #include "tools/sim/rings/ring_world.h"
 
 namespace chordfs {
 
 bool BlockWatch::wants_reply_to(const Request& request) const {
-  return request.header.has_put_block() && !request.header.put_block().passed_on();
+  return request.header.has_put_block() &&
+         (!request.header.put_block().passed_on() || request.header.put_block().version() != 0);
 }
 
-void BlockWatch::request_arrived(const SimHost& /*at*/, const Request& request) {
+void BlockWatch::check_epoch(const SimHost& at, const wire::PutBlock& put) {
+  if (!put.passed_on() || put.version() == 0 || put.arc() >= ring_.map().count()) return;
+  const auto* node = ring_.node(ring_.index_of(at));
+  const auto table = node == nullptr ? nullptr : node->block_service()->tables().known(put.arc());
+  (table && table->epoch > put.version() ? outdated_ : in_time_).emplace(&at, put.block(), put.version());
+}
+
+void BlockWatch::request_arrived(const SimHost& at, const Request& request) {
+  check_epoch(at, request.header.put_block());
   if (!request.header.has_drop_block()) return;
   // From now on it may be gone here and still be there elsewhere; and a second copy of the put may be answered late.
   for (const auto& block : request.header.drop_block().blocks()) {
@@ -31,7 +40,19 @@ void BlockWatch::served(const SimHost& at, const wire::Request& asked, const Rep
   const auto& put = asked.put_block();
   if (reply.header.error() != 0 || dropped_.contains(put.block())) return;
   const auto index = ring_.index_of(at);
+  if (put.passed_on()) {
+    if (const std::tuple key(&at, put.block(), put.version()); outdated_.contains(key) && !in_time_.contains(key))
+      ring_.violation(
+          fmt::format("P1: node {} takes block {} for an epoch that it knows to be over", index, hex(put.block())));
+    return;
+  }
   const auto* node = ring_.node(index);
+  if (const auto table = node == nullptr ? nullptr : node->block_service()->tables().known(put.arc())) {
+    ++acknowledgements_;
+    if (acknowledged_[put.arc()].insert(put.block()).second && !dropped_anywhere(put.arc(), put.block()))
+      check_quorum(index, *table, put.block());
+    return;
+  }
   const auto arc = node == nullptr ? nullptr : node->arcs()->find(put.arc());
   if (!arc || !arc->raft || !arc->raft->leads()) return;
   ++acknowledgements_;
@@ -46,6 +67,17 @@ void BlockWatch::served(const SimHost& at, const wire::Request& asked, const Rep
                                 put.arc(), index, hex(put.block()), view.text()));
 }
 
+void BlockWatch::check_quorum(std::size_t node, const PlacementTable& table, const std::string& block) {
+  const auto& row = table.row_of(block);
+  auto copies =
+      std::ranges::count_if(row.listed(), [&](NodeIndex one) { return !ring_.index_of(table.nodes[one].peer()); });
+  for (std::size_t i = 0; i < ring_.node_count(); ++i)
+    copies += ring_.disk(i).has_file(BlockName{table.arc, block}.file()) ? 1 : 0;
+  if (std::cmp_less(copies, row.min_copies()))
+    ring_.violation(fmt::format("P1: arc {}: node {} says that block {} is stored, and {} of {} nodes have it",
+                                table.arc, node, hex(block), copies, row.min_copies()));
+}
+
 void BlockWatch::spoil(std::size_t node) {
   auto files = ring_.disk(node).files();
   std::erase_if(files, [&](const FileInfo& file) {
@@ -54,7 +86,9 @@ void BlockWatch::spoil(std::size_t node) {
     std::size_t others = 0;
     for (std::size_t i = 0; i < ring_.node_count(); ++i)
       others += i != node && ring_.disk(i).has_file(file.name) && file_is_whole(i, file.name) ? 1 : 0;
-    return others < 2;
+    const auto table = ring_.table(BlockName::parse(file.name)->arc);
+    return others < 2 || (table && (ring_.replicas_set_min() < 3 ||
+                                    table->row_of(BlockName::parse(file.name)->id).holders().size() < 3));
   });
   if (files.empty()) return;
   auto& runtime = ring_.world().runtime();
@@ -67,7 +101,7 @@ void BlockWatch::spoil(std::size_t node) {
 void BlockWatch::unspoil(ArcNumber arc, const Replica& alone) {
   for (const auto& one : spoilt_) {
     const auto name = BlockName::parse(one.file);
-    if (name->arc != arc || ring_.arcs().disk_of(arc, alone) != one.node) continue;
+    if (!ring_.table(arc) && (name->arc != arc || ring_.arcs().disk_of(arc, alone) != one.node)) continue;
     if (ring_.disk(one.node).has_file(one.file) && !file_is_whole(one.node, one.file))
       ring_.disk(one.node).set_file(one.file, one.before);
   }
@@ -99,7 +133,7 @@ std::uint64_t BlockWatch::bad_copies() const {
 
 bool BlockWatch::dropped_at(std::size_t node, ArcNumber arc, const std::string& block) const {
   const auto* program = ring_.node(node);
-  return program != nullptr && program->arcs()->copies().dropped(arc, block);
+  return program != nullptr && program->block_service()->is_just_deleted(arc, block);
 }
 
 bool BlockWatch::dropped_anywhere(ArcNumber arc, const std::string& block) const {
@@ -119,6 +153,7 @@ void BlockWatch::dies(std::size_t node) {
 
 void BlockWatch::joint_begins(ArcNumber arc, const ArcView& view) {
   if (view.voters.size() == 1) unspoil(arc, view.voters.front());
+  if (ring_.table(arc)) return;
   auto is_new = [&](const Replica& voter) { return std::ranges::count(view.old_voters, voter) == 0; };
   for (const auto& block : acknowledged_[arc]) {
     auto lacks = [&](const Replica& voter) { return !may_hold(arc, voter, block); };

@@ -2,7 +2,9 @@
 // BlockWatch: the omniscient judge of blocks in a world of whole nodes. It hears what clients are told and looks at the
 // simulated disks:
 //   I23 whoever is told that a block is stored: then a majority of each set of voters has it on disk.
-//   I19 who is about to vote holds every block that was acknowledged and not dropped since; and of those who are to
+//   P1  the same with a placement table: then a quorum of nodes has it on disk.
+//   I19 without a table, who is about to vote holds every block that was acknowledged and not dropped since; and of
+//   those who are to
 //       vote, a majority does.
 // It also spoils copies, and says whether they were mended.
 // A disk that was wiped since is no witness, for or against.
@@ -16,6 +18,7 @@
 
 #include "daemon/arc/raft/view.h"
 #include "proto/id/id.h"
+#include "proto/wire/placement_table.h"
 #include "tools/sim/world/network.h"
 
 namespace chordfs {
@@ -53,6 +56,8 @@ class BlockWatch final : public NetworkWatch {
   };
   /// Who votes alone has the one copy that counts, and of that nothing is promised: others may drop theirs.
   void unspoil(ArcNumber arc, const Replica& alone);
+  void check_epoch(const SimHost& at, const wire::PutBlock& put);
+  void check_quorum(std::size_t node, const PlacementTable& table, const std::string& block);
   bool was_spoilt(ArcNumber arc, const std::string& block) const;
   bool dropped_at(std::size_t node, ArcNumber arc, const std::string& block) const;
   bool dropped_anywhere(ArcNumber arc, const std::string& block) const;
@@ -62,6 +67,9 @@ class BlockWatch final : public NetworkWatch {
   RingWorld& ring_;
   std::map<ArcNumber, std::set<std::string>> acknowledged_;
   std::set<std::string> dropped_;
+  /// These replicas have arrived at a node that already knew a later epoch than their version.
+  std::set<std::tuple<const SimHost*, std::string, std::uint64_t>> outdated_;
+  std::set<std::tuple<const SimHost*, std::string, std::uint64_t>> in_time_;
   std::uint64_t acknowledgements_ = 0;
   std::vector<Spoilt> spoilt_;
 };

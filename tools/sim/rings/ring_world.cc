@@ -69,6 +69,8 @@ class RingWorld::NodeProgram final : public Program {
                       .evict_after = ring.options_.evict_after,
                       .sweep_every = ring.options_.sweep_every,
                       .keep_deleted = ring.options_.keep_deleted};
+    for (std::size_t i = 0; i < ring.options_.further_disks; ++i) config.further_disks.push_back(further_disk(i));
+    if (ring.options_.configure) ring.options_.configure(index, config);
     config.ring.on_change = [&ring] { ring.ring_changed_ = true; };
     return config;
   }
@@ -116,6 +118,7 @@ class RingWorld::Operator final : public Program {
       if (ring_.gone(index)) continue;
       Request request;
       request.header.mutable_upgrade()->set_step(step);
+      request.header.mutable_upgrade()->set_level(kLevelCurrent);
       if (const auto* node = ring_.node(index)) request.header.set_ring(node->ring_id().bytes());
       const auto reply = answered(co_await transport_.call(ring_.host(index).endpoint(), std::move(request), 1s));
       all = all && reply && (step != wire::UpgradeRequest::BEGIN || reply->header.upgrade().arcs_left() == 0);
@@ -148,6 +151,8 @@ RingWorld::Index RingWorld::make_slot(std::vector<Endpoint> via) {
   auto& slot = *slots_.emplace_back(std::make_unique<Slot>());
   slot.via = std::move(via);
   slot.disk = std::make_unique<SimDisk>(world_.runtime(), options_.disk);
+  for (std::size_t i = 0; i < options_.further_disks; ++i)
+    slot.disk->attach(further_disk(i), options_.disk.capacity_bytes);
   double rate = 1;
   if (options_.clock_rates)
     rate = 0.8 + static_cast<double>(Rng::derived(options_.seed, "clock rate", index).below(46)) / 100;
@@ -415,6 +420,61 @@ std::vector<RingWorld::Index> RingWorld::holders(ArcNumber arc) const {
   return order;
 }
 
+TablePtr RingWorld::table(ArcNumber arc) const {
+  TablePtr newest;
+  for (Index i = 0; i < slots_.size(); ++i) {
+    const auto* service = node(i) == nullptr ? nullptr : node(i)->block_service();
+    const auto known = service == nullptr ? nullptr : service->tables().known(arc);
+    if (known && (!newest || known->version > newest->version)) newest = known;
+  }
+  return newest;
+}
+
+std::optional<RingWorld::Index> RingWorld::index_of(const wire::Peer& node) const {
+  for (Index i = 0; i < slots_.size(); ++i)
+    if (slots_[i]->disk->visible()->get(keys::node("identity")).value_or("").starts_with(node.node())) return i;
+  return std::nullopt;
+}
+
+std::vector<RingWorld::Index> RingWorld::holders(const BlockName& block) const {
+  const auto placement = table(block.arc);
+  if (!placement) return holders(block.arc);
+  std::vector<Index> nodes;
+  for (const auto holder : placement->row_of(block.id).holders())
+    if (const auto index = index_of(placement->nodes[holder].peer())) nodes.push_back(*index);
+  return nodes;
+}
+
+std::string RingWorld::unsettled_blocks(ArcNumber arc) const {
+  const auto placement = table(arc);
+  const auto members = holders(arc);
+  for (const auto i : serving_nodes()) {
+    const auto& service = *node(i)->block_service();
+    if (service.is_upgraded() && (upgraded_ || supports(options_.level, feature::kPlacement)) &&
+        (!placement || service.tables().known(arc) == nullptr))
+      return fmt::format("arc {}: node {} has no placement table", arc, i);
+    const auto stored = node(i)->blocks()->buckets(arc);
+    const bool has_strays = placement
+                                ? (stored & ~placement->held_by(placement->index_of(node(i)->self().node()))).any()
+                                : stored.any() && std::ranges::count(members, i) == 0;
+    if (has_strays) return fmt::format("arc {}: node {} keeps blocks that it should not hold", arc, i);
+  }
+  if (!placement) return {};
+  std::vector<bool> serves;
+  for (const auto& listed : placement->nodes)
+    serves.push_back(index_of(listed.peer()).transform([this](Index i) { return serving(i); }).value_or(false));
+  for (const auto& row : placement->rows) {
+    const auto served =
+        static_cast<std::size_t>(std::ranges::count_if(row.holders(), [&](NodeIndex one) { return serves[one]; }));
+    const bool is_moving = std::ranges::any_of(row.formers(), [&](NodeIndex one) { return serves[one]; });
+    if (served != members.size() || is_moving ||
+        (row.formers().empty() && row.min_copies() != write_quorum(row.holders().size())))
+      return fmt::format("arc {}: a bucket has {} holders, of which {} serve, and {} former ones", arc,
+                         row.holders().size(), served, row.formers().size());
+  }
+  return {};
+}
+
 std::string RingWorld::unsettled() const {
   if (auto wrong = unsettled_ring(); !wrong.empty()) return wrong;
   std::vector<std::string> wrong;
@@ -448,11 +508,7 @@ std::string RingWorld::unsettled_arc(ArcNumber number) const {
     const bool has = arc && arc->raft;
     if (has != wanted)
       return fmt::format("arc {}: node {} {} a replica", number, i, has ? "should not have" : "should have");
-    if (!has) {
-      if (!node->blocks()->list(number).empty())
-        return fmt::format("arc {}: node {} keeps blocks and is no member", number, i);
-      continue;
-    }
+    if (!has) continue;
     const auto& raft = *arc->raft;
     replicas[i] = &raft;
     if (arc->broken) return fmt::format("arc {}: node {}: {}", number, i, arc->broken->text());
@@ -474,7 +530,7 @@ std::string RingWorld::unsettled_arc(ArcNumber number) const {
   for (const auto& [i, raft] : replicas)
     if (raft->commit() + kBehindMax < first.commit() || raft->term() != first.term())
       return fmt::format("arc {}: node {} is behind", number, i);
-  return {};
+  return unsettled_blocks(number);
 }
 
 std::string RingWorld::settle(Duration limit) {

@@ -49,10 +49,16 @@ struct RingWorldOptions {
   /// A little longer than an orphan waits for its purge, so that the trash is passed through in every scenario.
   Duration keep_deleted = 14s;
   SimDiskOptions disk = {};
-  bool check_ring = false;   ///< Zave's invariant; only for failures that her theorem allows.
-  bool clock_rates = false;  ///< Nodes' clocks run at 0.8 to 1.25 of the world's.
+  bool check_ring = false;        ///< Zave's invariant; only for failures that her theorem allows.
+  bool clock_rates = false;       ///< Nodes' clocks run at 0.8 to 1.25 of the world's.
+  std::size_t further_disks = 0;  ///< Each node has so many, at further_disk(0) and so on.
+  std::function<void(std::size_t, NodeConfig&)> configure = nullptr;  ///< This is called at each start of a node.
   bool disk_faults = false;  ///< A node may stop because its disk failed; otherwise that is a violation.
 };
+
+inline std::string further_disk(std::size_t number) {
+  return "/disk" + std::to_string(number);
+}
 
 class RingWorld {
  public:
@@ -113,6 +119,12 @@ class RingWorld {
   /// Distinct nodes clockwise from the arc's point: who should hold it.
   std::vector<Index> holders(ArcNumber arc) const;
 
+  /// Returns the newest placement table that a running node knows, or null.
+  TablePtr table(ArcNumber arc) const;
+  /// Returns the nodes that should hold the block.
+  std::vector<Index> holders(const BlockName& block) const;
+  /// Returns nothing if no disk has this identity any more.
+  std::optional<Index> index_of(const wire::Peer& node) const;
   std::size_t node_count() const { return slots_.size(); }
   SimHost& host(Index index) { return *slots_.at(index)->host; }
   Index index_of(const SimHost& host) const;
@@ -198,6 +210,7 @@ class RingWorld {
   std::string unsettled_ring() const;
   std::string parts_text(Index index) const;
   std::string unsettled_arc(ArcNumber arc) const;
+  std::string unsettled_blocks(ArcNumber arc) const;
   /// Every member with its list, by node and index of position: what to look at when the invariant is broken.
   std::string ring_text() const;
 

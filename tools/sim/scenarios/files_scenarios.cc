@@ -28,11 +28,14 @@ class FilesScenario {
       : seed_(options.seed),
         rng_(Rng::derived(options.seed, "files scenario")),
         plan_(std::move(plan)),
-        ring_({.seed = options.seed,
-               .arc_bits = 4 + static_cast<int>(rng_.below(2)),
-               .entries_max = entries_max(options.seed),
-               .positions = 1 + static_cast<int>(rng_.below(4)),
-               .disk_faults = plan_.disk_faults}),
+        ring_(
+            {.seed = options.seed,
+             .arc_bits = 4 + static_cast<int>(rng_.below(2)),
+             .entries_max = entries_max(options.seed),
+             .positions = 1 + static_cast<int>(rng_.below(4)),
+             // Until a ring is upgraded, the members of each arc keep its blocks.
+             .level = plan_.changes_copies && options.seed % 3 == 0 ? feature::kAccounting.first_level : kLevelCurrent,
+             .disk_faults = plan_.disk_faults}),
         load_(ring_, plan_.load),
         nodes_(options.nodes.value_or(plan_.changes_copies ? 5 + rng_.below(2) : 3 + rng_.below(5))) {}
 

@@ -37,6 +37,9 @@ constexpr std::array kScenarios = {
              run_mixed},
     Scenario{"status", "what `chordfs status` says may be lost is destroyed: every acknowledged byte is still read",
              run_status},
+    Scenario{"placement",
+             "blocks move while weights change, nodes and disks fail, and tables are old: no replica is lost",
+             run_placement},
 };
 }  // namespace
 

@@ -69,7 +69,7 @@ awaitable<Result<std::string>> Stage::left_over(Client& client) {
   if (!removed.empty()) left += " R2: removed names";
   for (const auto index : ring_.serving_nodes())
     for (const auto* blocks = ring_.node(index)->blocks(); const auto arc : blocks->arcs())
-      if (!blocks->list(arc).empty()) left += fmt::format(" R2, R8: blocks on node {}", index);
+      if (!blocks->usage(arc).is_empty()) left += fmt::format(" R2, R8: blocks on node {}", index);
   co_return left;
 }
 

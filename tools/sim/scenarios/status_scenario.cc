@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "proto/overview/health.h"
+#include "tools/sim/rings/stored_blocks.h"
 #include "tools/sim/scenarios/stage.h"
 
 namespace chordfs {
@@ -76,11 +77,9 @@ class StatusScenario {
     co_return Result<void>();
   }
 
-  std::size_t copies_of(const std::string& block) const {
+  std::size_t copies_of(const std::string& block) {
     return static_cast<std::size_t>(std::ranges::count_if(ring_.serving_nodes(), [&](RingWorld::Index index) {
-      const auto* store = ring_.node(index)->blocks();
-      return std::ranges::any_of(store->arcs(),
-                                 [&](ArcNumber arc) { return store->length_of(arc, block).has_value(); });
+      return stores(ring_.disk(index), {ring_.map().arc_of(Id::hash(block)), block});
     }));
   }
 

@@ -33,11 +33,99 @@ awaitable<Result<T>> finish(OneShot<Result<T>> done) {
 
 }  // namespace
 
+// ---- Further disks ----
+
+struct SimDisk::Further {
+  Further(Runtime& world, const Options& options) : disk(world, options), filesystem(world.random()) {}
+
+  SimDisk disk;
+  std::uint64_t filesystem;
+  std::optional<std::string> marker;
+  VolumeState state = VolumeState::mounted;
+  std::shared_ptr<Disk> handle;  ///< It lasts until the node crashes.
+};
+
+class SimDisk::VolumeHandle final : public ExtraVolume {
+ public:
+  VolumeHandle(std::shared_ptr<Furthers> all, std::string path, Runtime& runtime, std::shared_ptr<Platter> first)
+      : all_(std::move(all)),
+        path_(std::move(path)),
+        runtime_(runtime),
+        first_(std::move(first)),
+        owner_(first_->handle) {}
+
+  awaitable<Result<VolumeProbe>> probe() override {
+    const auto found = co_await reach();
+    if (found.code() == Errc::no_block) co_return VolumeProbe{.marker = {}, .is_empty = true, .filesystem = 0};
+    if (!found) co_return found.error();
+    co_return VolumeProbe{
+        .marker = (*found)->marker, .is_empty = !(*found)->marker, .filesystem = (*found)->filesystem};
+  }
+  awaitable<Result<void>> open(std::string marker) override {
+    CO_TRY(const auto found, co_await reach());
+    if (found->marker.value_or(marker) != marker) co_return Error{Errc::not_permitted, path_ + " is another disk"};
+    found->marker = marker_ = marker;
+    co_return Result<void>();
+  }
+  awaitable<Result<void>> put_file(std::string name, std::vector<Bytes> pieces, Room purpose) override {
+    CO_TRY(const auto disk, co_await opened());
+    co_return co_await disk->put_file(std::move(name), std::move(pieces), purpose);
+  }
+  awaitable<Result<Bytes>> read_file(std::string name, std::uint64_t offset, std::size_t size) override {
+    CO_TRY(const auto disk, co_await opened());
+    co_return co_await disk->read_file(std::move(name), offset, size);
+  }
+  awaitable<Result<void>> erase_file(std::string name) override {
+    CO_TRY(const auto disk, co_await opened());
+    co_return co_await disk->erase_file(std::move(name));
+  }
+  awaitable<Result<FilePage>> list_files(std::string cursor) override {
+    CO_TRY(const auto disk, co_await opened());
+    co_return co_await disk->list_files(std::move(cursor));
+  }
+  awaitable<Result<Sizes>> sizes_of(std::vector<std::string> names) override {
+    CO_TRY(const auto disk, co_await opened());
+    co_return co_await disk->sizes_of(std::move(names));
+  }
+  awaitable<Result<DiskSpace>> space() override {
+    CO_TRY(const auto disk, co_await opened());
+    co_return co_await disk->space();
+  }
+
+ private:
+  /// no_block: the disk is not mounted.
+  awaitable<Result<std::shared_ptr<Further>>> reach() {
+    if (first_->handle != owner_) co_return dead();
+    const auto found = all_->find(path_);
+    if (found == all_->end()) co_return Error{Errc::not_found, path_ + " is no directory"};
+    const auto further = found->second;
+    if (further->state == VolumeState::hung) co_await OneShot<Nothing>().wait();
+    if (further->state == VolumeState::broken) co_return Error{Errc::io_error, path_ + " is broken"};
+    if (further->state == VolumeState::unmounted) co_return Error{Errc::no_block, path_};
+    co_return further;
+  }
+  awaitable<Result<std::shared_ptr<Disk>>> opened() {
+    const auto found = co_await reach();
+    if (found.code() == Errc::cancelled) co_return found.error();
+    if (!found || (*found)->marker != marker_) co_return Error{Errc::io_error, path_ + " has no marker"};
+    if (!(*found)->handle) (*found)->handle = (*found)->disk.open(runtime_);
+    co_return (*found)->handle;
+  }
+
+  const std::shared_ptr<Furthers> all_;
+  const std::string path_;
+  Runtime& runtime_;
+  const std::shared_ptr<Platter> first_;
+  const Disk* const owner_;
+  std::string marker_;
+};
+
 // ---- One incarnation's handle ----
 
 class SimDisk::Handle final : public Disk {
  public:
-  Handle(std::shared_ptr<Platter> platter, Runtime& runtime) : platter_(std::move(platter)), runtime_(runtime) {}
+  Handle(std::shared_ptr<Platter> platter, std::shared_ptr<Furthers> further, Runtime& runtime)
+      : platter_(std::move(platter)), further_(std::move(further)), runtime_(runtime) {}
   ~Handle() override { crash(Crash::process_kill); }
 
   void crash(Crash kind) {
@@ -49,6 +137,10 @@ class SimDisk::Handle final : public Disk {
       if (operation.put) puts.push_back(std::move(*operation.put));
     platter_->handle = nullptr;
     platter_->crash(kind, std::move(running), std::move(puts));
+    for (const auto& [path, further] : *further_) {
+      further->disk.crash(kind);
+      further->handle.reset();
+    }
     cancel_all();
   }
 
@@ -140,21 +232,41 @@ class SimDisk::Handle final : public Disk {
     });
   }
 
-  awaitable<Result<std::vector<FileInfo>>> list_files() override {
-    return start<std::vector<FileInfo>>(after(platter_->options.latency.list_files),
-                                        [this]() -> Result<std::vector<FileInfo>> {
-                                          if (auto error = platter_->fault(DiskOperation::list_files)) return *error;
-                                          std::vector<FileInfo> files;
-                                          for (const auto& [name, contents] : platter_->files)
-                                            files.push_back({name, contents.size()});
-                                          return files;
-                                        });
+  awaitable<Result<FilePage>> list_files(std::string cursor) override {
+    return start<FilePage>(after(platter_->options.latency.list_files),
+                           [this, cursor = std::move(cursor)]() -> Result<FilePage> {
+                             constexpr std::size_t kFilesPerPage = 16;
+                             if (auto error = platter_->fault(DiskOperation::list_files)) return *error;
+                             FilePage page;
+                             for (auto at = platter_->files.upper_bound(cursor);
+                                  at != platter_->files.end() && page.names.size() < kFilesPerPage; ++at)
+                               page.names.push_back(at->first);
+                             if (page.names.size() == kFilesPerPage) page.next = page.names.back();
+                             return page;
+                           });
+  }
+
+  awaitable<Result<Sizes>> sizes_of(std::vector<std::string> names) override {
+    return start<Sizes>(after(platter_->options.latency.read), [this, names = std::move(names)]() -> Result<Sizes> {
+      Sizes sizes;
+      for (const auto& name : names) {
+        const auto at = platter_->files.find(name);
+        sizes.push_back(at == platter_->files.end() ? std::nullopt : std::optional<std::uint64_t>(at->second.size()));
+      }
+      return sizes;
+    });
+  }
+
+  std::string path() const override { return "/data"; }
+  std::uint64_t filesystem() const override { return 0; }
+  std::unique_ptr<ExtraVolume> extra_volume(std::string path) override {
+    return std::make_unique<VolumeHandle>(further_, std::move(path), runtime_, platter_);
   }
 
   awaitable<Result<DiskSpace>> space() override {
     return start<DiskSpace>(after(platter_->options.latency.read), [this]() -> Result<DiskSpace> {
       const auto disk = platter_->space();
-      return DiskSpace{disk.total, free_for_blocks(disk), platter_->used(), room_in(disk)};
+      return DiskSpace{disk.total, free_for_blocks(disk), platter_->current.bytes(), room_in(disk)};
     });
   }
 
@@ -273,6 +385,7 @@ class SimDisk::Handle final : public Disk {
   }
 
   std::shared_ptr<Platter> platter_;
+  std::shared_ptr<Furthers> further_;
   Runtime& runtime_;
   std::vector<Commit> group_;   ///< Being written.
   std::deque<Commit> commits_;  ///< Waiting for the next group.
@@ -291,7 +404,7 @@ SimDisk::~SimDisk() = default;
 std::unique_ptr<Disk> SimDisk::open(Runtime& runtime) {
   crash(Crash::process_kill);
   platter_->sync();  // As RocksDB does: what recovery finds goes into synced tables.
-  auto handle = std::make_unique<Handle>(platter_, runtime);
+  auto handle = std::make_unique<Handle>(platter_, further_, runtime);
   handle_ = handle.get();
   platter_->handle = handle_;
   return handle;
@@ -307,6 +420,37 @@ void SimDisk::crash(Crash kind) {
 void SimDisk::wipe() {
   crash(Crash::process_kill);
   platter_ = std::make_shared<Platter>(platter_->world, platter_->options);
+  for (const auto& [path, further] : Furthers(*further_)) attach(path, further->disk.options().capacity_bytes);
+}
+
+void SimDisk::attach(const std::string& path, std::uint64_t capacity_bytes) {
+  auto options = platter_->options;
+  options.capacity_bytes = capacity_bytes;
+  auto& further = (*further_)[path];
+  if (further) further->disk.crash(Crash::process_kill);
+  further = std::make_shared<Further>(platter_->world, options);
+}
+
+void SimDisk::set_state(const std::string& path, VolumeState state) {
+  further_->at(path)->state = state;
+}
+
+VolumeState SimDisk::state_of(const std::string& path) const {
+  return further_->at(path)->state;
+}
+
+std::vector<Platter*> SimDisk::platters() const {
+  std::vector<Platter*> all{platter_.get()};
+  for (const auto& [path, further] : *further_)
+    if (further->state != VolumeState::broken) all.push_back(further->disk.platter_.get());
+  return all;
+}
+
+Platter& SimDisk::platter_with(const std::string& name) const {
+  for (const auto& [path, further] : *further_)
+    if (further->state != VolumeState::broken && further->disk.platter_->files.contains(name))
+      return *further->disk.platter_;
+  return *platter_;
 }
 
 void SimDisk::wipe_all_but(const std::string& from, const std::string& to) {
@@ -345,8 +489,9 @@ bool SimDisk::flip_any_record() {
 }
 
 bool SimDisk::flip_file(const std::string& name, std::uint64_t offset) {
-  auto at = platter_->files.find(name);
-  if (at == platter_->files.end() || offset >= at->second.size()) return false;
+  auto& files = platter_with(name).files;
+  auto at = files.find(name);
+  if (at == files.end() || offset >= at->second.size()) return false;
   std::string contents(at->second.view());
   contents[offset] ^= static_cast<char>(1 << platter_->world.below(8));
   at->second = Bytes::take(std::move(contents));
@@ -362,7 +507,7 @@ bool SimDisk::flip_any_file() {
 }
 
 void SimDisk::set_file(const std::string& name, Bytes contents) {
-  platter_->put(name, std::move(contents));
+  platter_with(name).put(name, std::move(contents));
 }
 
 std::shared_ptr<const RecordView> SimDisk::durable() const {
@@ -375,17 +520,19 @@ std::shared_ptr<const RecordView> SimDisk::visible() const {
 
 std::vector<FileInfo> SimDisk::files() const {
   std::vector<FileInfo> files;
-  for (const auto& [name, contents] : platter_->files) files.push_back({name, contents.size()});
+  for (const auto* platter : platters())
+    for (const auto& [name, contents] : platter->files) files.push_back({name, contents.size()});
   return files;
 }
 
 bool SimDisk::has_file(const std::string& name) const {
-  return platter_->files.contains(name);
+  return platter_with(name).files.contains(name);
 }
 
 Bytes SimDisk::file(const std::string& name) const {
-  auto at = platter_->files.find(name);
-  return at == platter_->files.end() ? Bytes() : at->second;
+  const auto& files = platter_with(name).files;
+  auto at = files.find(name);
+  return at == files.end() ? Bytes() : at->second;
 }
 
 }  // namespace chordfs

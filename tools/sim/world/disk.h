@@ -9,6 +9,7 @@
 // those that were asked for, and disk_full at `capacity_bytes`.
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -39,6 +40,18 @@ struct SimDiskOptions {
   bool torn_files = false;
 };
 
+struct FileInfo {
+  std::string name;
+  std::uint64_t size = 0;
+};
+
+enum class VolumeState : std::uint8_t {
+  mounted,
+  unmounted,  ///< Its directory is empty.
+  broken,     ///< Every request fails, and its files are lost.
+  hung,       ///< No request ends.
+};
+
 class Platter;
 
 class SimDisk {
@@ -58,6 +71,10 @@ class SimDisk {
   /// The same, and yet these records are still there: a disk that was not wiped as it should be.
   void wipe_all_but(const std::string& from, const std::string& to);
 
+  /// Mounts an empty further disk at the path, in the place of the one that may be there.
+  void attach(const std::string& path, std::uint64_t capacity_bytes);
+  void set_state(const std::string& path, VolumeState state);
+  VolumeState state_of(const std::string& path) const;
   /// May be changed at any time.
   Options& options();
   /// The next operation of this kind fails so. A commit or update that fails with io_error leaves unknown whether it
@@ -76,6 +93,7 @@ class SimDisk {
   /// What a power loss at this moment would leave at least: what invariant checks look at.
   std::shared_ptr<const RecordView> durable() const;
   std::shared_ptr<const RecordView> visible() const;
+  /// These three, flip_file() and set_file() cover all disks of the node that are not broken.
   std::vector<FileInfo> files() const;
   bool has_file(const std::string& name) const;
   /// Of one file, empty if there is none.
@@ -83,6 +101,15 @@ class SimDisk {
 
  private:
   class Handle;
+  class VolumeHandle;
+  struct Further;
+  using Furthers = std::map<std::string, std::shared_ptr<Further>>;
+
+  std::vector<Platter*> platters() const;
+  /// Returns the first disk if none has the file.
+  Platter& platter_with(const std::string& name) const;
+
+  std::shared_ptr<Furthers> further_ = std::make_shared<Furthers>();
   std::shared_ptr<Platter> platter_;
   Handle* handle_ = nullptr;  ///< Alive only while the platter says so.
 };

@@ -1,6 +1,6 @@
 #pragma once
 // A block as a file: its name, its header with checksums, and which bytes to read for a range. Pure; any thread.
-// Format: FORMAT.md, "Block file". Errors: corrupt, naming the file.
+// Format: daemon/store/FORMAT.md, "Block file". Errors: corrupt, naming the file.
 
 #include <cstdint>
 #include <optional>

@@ -1,0 +1,54 @@
+#pragma once
+// BlockPeers is how this node reaches the nodes that a placement table names, itself included.
+// Owner: BlockService. Thread: the Runtime's. Call stop() before destruction. Errors: those of Suspects::call().
+
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+
+#include "daemon/node/blocks/table_cache.h"
+#include "proto/client/bucket_comparison.h"
+#include "proto/client/suspects.h"
+
+namespace chordfs {
+
+class BlockPeers {
+ public:
+  struct Hooks {
+    /// These two fill in the ring's identity.
+    Suspects::Call call;
+    std::function<void(Endpoint, Request)> post;
+    /// Returns the same node with the address that it has given last.
+    std::function<wire::Peer(wire::Peer)> latest;
+  };
+
+  BlockPeers(Runtime& runtime, wire::Peer self, Hooks hooks)
+      : runtime_(runtime), self_(std::move(self)), hooks_(std::move(hooks)), suspects_(runtime, hooks_.call) {}
+  awaitable<void> stop();
+
+  const wire::Peer& self() const { return self_; }
+  NodeIndex self_in(const PlacementTable& table) const { return table.index_of(self_.node()); }
+  /// Refuses a request that is meant for another node, which had this address before. An empty `to` means any node.
+  Result<void> check_addressee(std::string_view to) const;
+
+  std::optional<Duration> silent_for(const PlacementTable& table, NodeIndex node);
+  bool is_suspect(const PlacementTable& table, NodeIndex node) { return silent_for(table, node).has_value(); }
+  /// Returns true if the node has been silent for so long that a program should get an error instead of waiting.
+  bool is_down(const PlacementTable& table, NodeIndex node);
+
+  awaitable<Result<Reply>> call(const PlacementTable& table, NodeIndex node, Request request, Duration timeout);
+  void post(const wire::Peer& to, wire::PlacementNews news);
+  /// Returns a comparison among the nodes that these buckets list.
+  BucketComparison compare(const TablePtr& table, const Buckets& buckets);
+
+ private:
+  wire::Peer address_of(const wire::Peer& listed);
+
+  Runtime& runtime_;
+  const wire::Peer self_;
+  const Hooks hooks_;
+  Suspects suspects_;
+};
+
+}  // namespace chordfs

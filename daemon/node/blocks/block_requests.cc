@@ -1,0 +1,253 @@
+// This part of the BlockService answers the requests of clients and of other nodes.
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+
+#include "daemon/node/blocks/block_service.h"
+#include "proto/state/defects.h"
+
+namespace chordfs {
+
+namespace {
+constexpr int kTablesTriedMax = 3;
+constexpr Duration kForwardTimeout = 5s;
+
+bool is_absent(Errc code) {
+  return code == Errc::no_block || code == Errc::corrupt || code == Errc::io_error;
+}
+
+Reply reply_with(BlockPart part) {
+  Reply reply;
+  reply.header.mutable_block()->set_crc(crc32c(part.bytes.view()));
+  reply.header.mutable_block()->set_block_length(part.block_length);
+  reply.payload = std::move(part.bytes);
+  return reply;
+}
+}  // namespace
+
+Result<void> BlockService::check(ArcNumber arc, std::string_view block) const {
+  if (block.size() == kBlockIdBytes && arc < tables_.arcs()) return {};
+  return {Errc::bad_message, "a block identifier of the wrong size, or no such arc"};
+}
+
+Result<Reply> BlockService::with_table(Result<Reply> reply, ArcNumber arc, std::uint64_t version,
+                                       bool is_direct) const {
+  const auto& table = tables_.known(arc);
+  if (!table || table->version == version || (!reply && !is_direct)) return reply;
+  if (!reply) reply = error_reply(reply.error());
+  *reply->header.mutable_placement() = table->to_wire();
+  return reply;
+}
+
+// ---- Put ----
+
+awaitable<Result<Reply>> BlockService::put(wire::PutBlock put, Bytes contents) {
+  CO_TRY_VOID(check(put.arc(), put.block()));
+  const auto arc = put.arc();
+  const auto version = put.version();
+  const bool is_direct = put.direct(), is_copy = put.has_from();
+  if (!put.passed_on() && !is_direct && !arcs_.leads(arc)) co_return arcs_.not_owner(arc);
+  if (is_copy) {
+    CO_TRY(contents, co_await read_source(put.from()));
+    put.set_crc(crc32c(contents.view()));
+    put.clear_from();
+  }
+  if (contents.empty() || contents.size() > kBlockBytesMax)
+    co_return Error{Errc::bad_message, fmt::format("a block of {} bytes", contents.size())};
+  if (put.passed_on()) co_return co_await put_replica(std::move(put), std::move(contents));
+  const auto crc = put.crc();
+  auto reply = co_await put_for_client(std::move(put), std::move(contents));
+  if (reply && is_copy) reply->header.mutable_block()->set_crc(crc);
+  co_return with_table(std::move(reply), arc, version, is_direct);
+}
+
+awaitable<Result<Bytes>> BlockService::read_source(wire::GetBlock get) {
+  CO_TRY_VOID(check(get.arc(), get.block()));
+  // In a small ring this node has most blocks itself.
+  if (auto here = co_await store_.get(get.arc(), get.block(), get.offset(), get.length()))
+    co_return std::move(here->bytes);
+  co_return co_await client_.get_block(get.block(), get.offset(), get.length());
+}
+
+awaitable<Result<Reply>> BlockService::put_replica(wire::PutBlock put, Bytes contents) {
+  if (put.version() == 0) {
+    CO_TRY_VOID(co_await arcs_.copies().put_here(std::move(put), std::move(contents)));
+    co_return Reply();
+  }
+  CO_TRY_VOID(peers_.check_addressee(put.to().peer().node()));
+  CO_TRY(const auto table, co_await tables_.at_least(put.arc(), put.version()));
+  const bool is_same_epoch = table && table->epoch <= put.version() && put.version() <= table->version;
+  if ((!is_same_epoch && !planted(Defect::epoch_ignored)) || state_ == wire::Roster::FORGOTTEN)
+    co_return Error{Errc::not_owner, fmt::format("the holders in arc {} have changed", put.arc())};
+  CO_TRY_VOID(co_await tables_.under_epoch(
+      put.arc(),
+      deleter_.store_unless_deleted(put.arc(), put.block(), std::move(contents), put.crc(), Priority::user)));
+  Reply reply;
+  // Clients hear of it while the blocks that they have under way still fit.
+  if (arcs_.disk_space().room != Room::blocks || store_.disks().left_below_limit() < kBlockBytesMax)
+    *reply.header.add_full() = options_.self;
+  co_return reply;
+}
+
+awaitable<Result<Reply>> BlockService::put_for_client(wire::PutBlock put, Bytes contents) {
+  CO_TRY(auto table, co_await tables_.at_least(put.arc(), put.version()));
+  if (!table) {
+    const auto stored = co_await arcs_.put_block(put.arc(), put.block(), contents, put.crc());
+    // If the arc has got its first table meanwhile, the members may be no holders.
+    if (options_.is_upgraded) {
+      CO_TRY(table, co_await tables_.fetch(put.arc()));
+    }
+    if (!table) co_return stored ? Result<Reply>(Reply()) : stored.error();
+  }
+  for (int tried = 0; table && tried < kTablesTriedMax; ++tried) {
+    auto reply = co_await put_with(table, put, contents);
+    if (reply.code() != Errc::not_owner ||
+        (put.direct() && !table->row_of(put.block()).is_holder(peers_.self_in(*table))))
+      co_return reply;
+    CO_TRY(table, co_await tables_.fetch(put.arc()));
+  }
+  co_return Error{Errc::busy, fmt::format("the holders in arc {} are changing", put.arc())};
+}
+
+awaitable<Result<Reply>> BlockService::put_with(TablePtr table, wire::PutBlock put, Bytes contents) {
+  // Only a holder coordinates, because only a holder finds out after a restart which other holder lacks the block.
+  if (!table->row_of(put.block()).is_holder(peers_.self_in(*table))) {
+    if (put.direct())
+      co_return Error{Errc::not_owner, fmt::format("this node does not hold block {}", hex(put.block()))};
+    co_return co_await forward(std::move(table), std::move(put), std::move(contents));
+  }
+  const auto outcome = co_await writer_.put(std::move(table), put.block(), std::move(contents), put.crc());
+  if (!outcome.result && outcome.result.code() != Errc::disk_full) co_return outcome.result.error();
+  auto reply = outcome.result ? Reply() : error_reply(outcome.result.error());
+  reply.header.mutable_full()->Add(outcome.full.begin(), outcome.full.end());
+  co_return reply;
+}
+
+awaitable<Result<Reply>> BlockService::forward(TablePtr table, wire::PutBlock put, Bytes contents) {
+  const auto holders = table->row_of(put.block()).holders();
+  put.set_direct(true);
+  put.set_version(table->version);
+  put.mutable_to()->Clear();
+  for (const auto holder : holders) {
+    Request request{.header = {}, .payload = contents};
+    *request.header.mutable_put_block() = put;
+    auto reply = co_await peers_.call(*table, holder, std::move(request), kForwardTimeout);
+    if (reply.code() == Errc::disk_full) co_return error_reply(reply.error());
+    if (reply.code() != Errc::unreachable) co_return reply;
+  }
+  const bool are_down = std::ranges::all_of(holders, [&](NodeIndex holder) { return peers_.is_down(*table, holder); });
+  co_return Error{are_down ? Errc::unavailable : Errc::busy,
+                  fmt::format("no holder of block {} answers", hex(put.block()))};
+}
+
+// ---- Get ----
+
+awaitable<Result<Reply>> BlockService::get(wire::GetBlock get) {
+  CO_TRY_VOID(check(get.arc(), get.block()));
+  CO_TRY_VOID(peers_.check_addressee(get.to()));
+  const auto priority = static_cast<Priority>(std::min(get.priority(), static_cast<std::uint32_t>(Priority::scrub)));
+  auto part = co_await store_.get(get.arc(), get.block(), get.offset(), get.length(), priority);
+  if (is_absent(part.code()) && !get.here()) part = co_await read_anywhere(get);
+  // Programs see only an I/O error, so the log says which file on which disk has failed.
+  if (part.code() == Errc::corrupt || (part.code() == Errc::io_error && !get.here()))
+    spdlog::error("{}", part.error().text());
+  auto reply = part ? Result<Reply>(reply_with(*std::move(part))) : part.error();
+  co_return get.here() ? std::move(reply) : with_table(std::move(reply), get.arc(), get.version(), get.direct());
+}
+
+awaitable<Result<BlockPart>> BlockService::read_anywhere(wire::GetBlock get) {
+  if (co_await deleter_.is_deleted(get.arc(), get.block()))
+    co_return Error{Errc::no_block, fmt::format("block {} was deleted", hex(get.block()))};
+  CO_TRY(auto table, co_await tables_.at_least(get.arc(), get.version()));
+  if (!table) {
+    auto part = co_await arcs_.copies().get(get.arc(), get.block(), get.offset(), get.length(), Copies::Look::anywhere);
+    if (part || !options_.is_upgraded) co_return part;
+    CO_TRY(table, co_await tables_.fetch(get.arc()));
+    if (!table) co_return part;
+  }
+  co_return co_await finder_.find(std::move(table), std::move(get));
+}
+
+// ---- Drop ----
+
+awaitable<Result<Reply>> BlockService::drop(wire::DropBlock drop) {
+  const auto arc = drop.arc();
+  if (drop.blocks().empty()) co_return Reply();
+  for (const auto& block : drop.blocks()) CO_TRY_VOID(check(arc, block));
+  std::vector<std::string> blocks(drop.blocks().begin(), drop.blocks().end());
+  if (drop.passed_on() && drop.to().empty()) {
+    CO_TRY_VOID(co_await arcs_.copies().drop(arc, std::move(blocks), Copies::Drop::passed_on));
+  } else if (drop.passed_on()) {
+    CO_TRY_VOID(peers_.check_addressee(drop.to()));
+    CO_TRY_VOID(co_await deleter_.delete_here(
+        arc, std::move(blocks), drop.remember() ? BlockStore::Tombstone::yes : BlockStore::Tombstone::no));
+    if (drop.remember()) surveyor_.deletion_missed(arc);
+  } else {
+    if (!arcs_.leads(arc)) co_return arcs_.not_owner(arc);
+    // A new leader's cached table may not list the nodes that have the blocks now.
+    CO_TRY(auto table, co_await (options_.is_upgraded ? tables_.fetch(arc) : tables_.at_least(arc, 0)));
+    CO_TRY_VOID(co_await (table ? deleter_.delete_everywhere(std::move(table), std::move(blocks))
+                                : arcs_.drop_blocks(arc, std::move(blocks))));
+  }
+  co_return Reply();
+}
+
+// ---- Comparing, scrubbing, disks ----
+
+awaitable<Result<Reply>> BlockService::buckets(wire::BucketsRequest request) {
+  const auto arc = request.arc();
+  if (arc >= tables_.arcs() || request.version() == 0) co_return Error{Errc::bad_message, "no such arc, or no table"};
+  CO_TRY_VOID(peers_.check_addressee(request.to()));
+  // A leader with an old roster may still make this node a holder. No node may delete a replica on its word.
+  if (state_ == wire::Roster::FORGOTTEN) co_return Error{Errc::unreachable, "this node has left the ring"};
+  CO_TRY(const auto table, co_await tables_.at_least(arc, request.version()));
+  if (!table || table->version < request.version() || table->epoch > request.version())
+    co_return Error{Errc::stale, fmt::format("the holders in arc {} have changed", arc)};
+  CO_TRY_VOID(co_await tables_.wait_for_earlier_epochs(arc));
+  const auto wanted = buckets_in(request.buckets());
+  Reply reply;
+  auto& answer = *reply.header.mutable_buckets();
+  if (!request.list()) {
+    for (Bucket bucket = 0; bucket < kBuckets; ++bucket) {
+      if (!wanted[bucket]) continue;
+      const auto usage = store_.usage(arc, bucket);
+      answer.add_sums(usage.sum);
+      answer.add_missing(usage.missing);
+    }
+    co_return reply;
+  }
+  CO_TRY(auto page, co_await store_.list(arc, wanted, request.after()));
+  for (auto& block : page.blocks) {
+    auto& listed = *answer.add_blocks();
+    listed.set_id(std::move(block.name.id));
+    listed.set_length(block.entry.length);
+    listed.set_missing(!block.is_held);
+  }
+  answer.set_more(page.more);
+  co_return reply;
+}
+
+awaitable<Result<Reply>> BlockService::scrub(wire::ScrubRequest request) {
+  Reply reply;
+  CO_TRY(*reply.header.mutable_scrub(), co_await scrubber_.scrub_some(request.after()));
+  co_return reply;
+}
+
+awaitable<Result<Reply>> BlockService::change_disk(wire::DiskRequest request) {
+  if (!options_.is_upgraded)
+    co_return Error{Errc::not_supported, "further disks need an upgraded ring: run \"chordfs upgrade\" first"};
+  auto& disks = store_.disks();
+  if (request.kind() == wire::DiskRequest::ADD) {
+    CO_TRY_VOID(co_await disks.add(request.path()));
+  } else if (request.kind() == wire::DiskRequest::DRAIN) {
+    CO_TRY_VOID(co_await disks.drain(request.path()));
+  } else if (request.kind() == wire::DiskRequest::FORGET) {
+    CO_TRY_VOID(co_await disks.forget(request.path()));
+  } else {
+    co_return Error{Errc::bad_message, "a request that this version does not know"};
+  }
+  roster_.hurry();
+  co_return Reply();
+}
+
+}  // namespace chordfs

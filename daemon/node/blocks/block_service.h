@@ -1,0 +1,108 @@
+#pragma once
+// The BlockService answers a node's requests about blocks, and owns the background work on them. An arc that has a
+// placement table is served by the classes of this folder. Until then its members keep its blocks (daemon/arc/copies).
+//
+// Owner: Node. Thread: the Runtime's. Call start(), and stop() before destruction.
+// Errors: bad_message; not_owner; those of the classes that it calls.
+
+#include <functional>
+#include <string>
+
+#include "daemon/arc/arcs.h"
+#include "daemon/node/blocks/block_finder.h"
+#include "daemon/node/blocks/block_writer.h"
+#include "daemon/node/blocks/fetcher.h"
+#include "daemon/node/blocks/roster_keeper.h"
+#include "daemon/node/blocks/table_keeper.h"
+#include "daemon/store/upkeep/disk_balancer.h"
+#include "daemon/store/upkeep/scrubber.h"
+
+namespace chordfs {
+
+class BlockService {
+ public:
+  struct Options {
+    wire::Peer self;
+    std::string zone, host;
+    Duration evict_after{};
+    bool is_upgraded = false;  ///< The ring's level has feature::kPlacement.
+    std::function<int()> replicas;
+    std::function<bool(const Uuid&)> is_fenced;
+    BlockPeers::Hooks network;
+  };
+
+  BlockService(RingClient& client, Arcs& arcs, BlockStore& store, const SettingsWatch& settings, Options options);
+  void start();
+  awaitable<void> stop();
+  /// The ring's level has reached feature::kPlacement.
+  void upgrade();
+  void settings_changed();
+
+  BlockCustody custody(ArcNumber arc) const;
+  bool is_upgraded() const { return options_.is_upgraded; }
+  const TableCache& tables() const { return tables_; }
+  RosterWatch& roster() { return roster_; }
+  bool is_just_deleted(ArcNumber arc, const std::string& block) const;
+
+  // ---- Requests (block_requests.cc) ----
+
+  awaitable<Result<Reply>> put(wire::PutBlock put, Bytes contents);
+  awaitable<Result<Reply>> get(wire::GetBlock get);
+  awaitable<Result<Reply>> drop(wire::DropBlock drop);
+  awaitable<Result<Reply>> buckets(wire::BucketsRequest request);
+  awaitable<Result<Reply>> scrub(wire::ScrubRequest request);
+  awaitable<Result<Reply>> change_disk(wire::DiskRequest request);
+  awaitable<Result<Reply>> heartbeat(wire::Heartbeat beat) { return roster_keeper_.heartbeat(std::move(beat)); }
+  Result<void> report(wire::PlacementReport report) { return table_keeper_.report(std::move(report)); }
+  void receive(const wire::PlacementNews& news);
+
+  /// `status` must have its arcs.
+  void add_status(wire::Status& status, bool with_placement) const;
+
+  /// From now on the planners move this node's buckets to others.
+  void begin_leaving();
+  /// Returns true if no table lists this node, and it has no blocks.
+  bool has_handed_over() const;
+  /// Takes no more blocks, and waits a few seconds for the roster to drop this node. Call it after has_handed_over().
+  awaitable<void> say_farewell();
+
+ private:
+  wire::Roster::Node describe_self();
+  void count_nodes_on_disk();
+  void start_placement();
+  void table_changed(ArcNumber arc, const TablePtr& before);
+
+  Result<void> check(ArcNumber arc, std::string_view block) const;
+  awaitable<Result<Reply>> put_replica(wire::PutBlock put, Bytes contents);
+  awaitable<Result<Reply>> put_for_client(wire::PutBlock put, Bytes contents);
+  awaitable<Result<Reply>> put_with(TablePtr table, wire::PutBlock put, Bytes contents);
+  awaitable<Result<Reply>> forward(TablePtr table, wire::PutBlock put, Bytes contents);
+  awaitable<Result<Bytes>> read_source(wire::GetBlock get);
+  awaitable<Result<BlockPart>> read_anywhere(wire::GetBlock get);
+  /// Adds the arc's table to a reply, or to an error that ends the client's attempt, unless the client has `version`.
+  Result<Reply> with_table(Result<Reply> reply, ArcNumber arc, std::uint64_t version, bool is_direct) const;
+
+  Runtime& runtime_;
+  RingClient& client_;
+  Arcs& arcs_;
+  BlockStore& store_;
+  const SettingsWatch& settings_;
+  Options options_;
+  wire::Roster::State state_ = wire::Roster::IN;
+  std::uint64_t weight_ = 0;
+  bool is_started_ = false;
+  TableCache tables_;
+  BlockPeers peers_;
+  RosterWatch roster_;
+  RosterKeeper roster_keeper_;
+  TableKeeper table_keeper_;
+  Deleter deleter_;
+  Surveyor surveyor_;
+  Fetcher fetcher_;
+  BlockWriter writer_;
+  BlockFinder finder_;
+  Scrubber scrubber_;
+  DiskBalancer balancer_;
+};
+
+}  // namespace chordfs

@@ -1,0 +1,69 @@
+#pragma once
+// The BlockWriter stores a client's block on all of its holders. It acknowledges the block once a quorum has synced it
+// and the other holders have answered, are silent, or have had kStragglerWait.
+//
+// Owner: BlockService. Thread: the Runtime's. Call stop() before destruction.
+// Errors: not_owner (a holder knows a later epoch), stale (the block was deleted), disk_full (no quorum has space),
+// busy (no quorum answers), unavailable (it has not for seconds), timed_out.
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+
+#include "daemon/node/blocks/block_peers.h"
+
+namespace chordfs {
+
+class BlockWriter {
+ public:
+  static constexpr Duration kStragglerWait = 700ms;
+
+  struct Hooks {
+    /// The holder may lack an acknowledged block of the bucket.
+    std::function<void(const PlacementTable&, NodeIndex, Bucket)> missed;
+    /// Returns the identity of the arc's voter if it has only one, and else an empty string.
+    std::function<std::string(ArcNumber)> sole_voter;
+  };
+  struct Outcome {
+    Result<void> result;
+    std::vector<wire::Peer> full = {};
+  };
+
+  BlockWriter(Runtime& runtime, BlockPeers& peers, Hooks hooks)
+      : runtime_(runtime), peers_(peers), hooks_(std::move(hooks)), tasks_(runtime) {}
+  awaitable<void> stop();
+
+  /// This node must be a holder of the block. A request that repeats a running one shares its work.
+  awaitable<Outcome> put(TablePtr table, std::string block, Bytes contents, std::uint32_t crc);
+
+ private:
+  enum class State : std::uint8_t { waiting, failing, full, stored };
+  struct Put {
+    TablePtr table;
+    std::string block;
+    Bytes contents;
+    std::uint32_t crc = 0;
+    Time began{};
+    std::map<NodeIndex, State> states = {};
+    std::vector<wire::Peer> full = {};
+    std::optional<Result<void>> result = {};
+    Signal changed = {};
+
+    std::size_t count(State state) const;
+  };
+
+  awaitable<void> coordinate(std::shared_ptr<Put> put);
+  awaitable<void> send(std::shared_ptr<Put> put, NodeIndex holder);
+  /// Returns true if a quorum of the holders is among those that `counts` accepts.
+  bool is_quorum(const Put& put, const std::function<bool(NodeIndex, State)>& counts) const;
+  std::optional<Result<void>> verdict(const Put& put);
+
+  Runtime& runtime_;
+  BlockPeers& peers_;
+  const Hooks hooks_;
+  std::map<std::string, std::shared_ptr<Put>> running_;
+  TaskGroup tasks_;
+};
+
+}  // namespace chordfs

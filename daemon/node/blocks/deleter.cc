@@ -1,0 +1,97 @@
+#include "daemon/node/blocks/deleter.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "proto/base/at_once.h"
+#include "proto/state/defects.h"
+
+namespace chordfs {
+
+namespace {
+constexpr Duration kDeleteTimeout = 3s;
+constexpr std::size_t kNodesToldAtOnce = 32;
+}  // namespace
+
+awaitable<std::set<NodeIndex>> Deleter::tell(TablePtr table, Orders orders, bool remember) {
+  std::vector<NodeIndex> nodes;
+  nodes.reserve(orders.size());
+  for (const auto& [node, blocks] : orders) nodes.push_back(node);
+  std::set<NodeIndex> failed;
+  std::ignore =
+      co_await at_once(runtime_, nodes.size(), kNodesToldAtOnce, [&](std::size_t i) -> awaitable<Result<void>> {
+        Request request;
+        auto& drop = *request.header.mutable_drop_block();
+        drop.set_arc(table->arc);
+        drop.set_passed_on(true);
+        drop.set_remember(remember);
+        drop.set_to(table->nodes[nodes[i]].peer().node());
+        drop.mutable_blocks()->Add(orders[nodes[i]].begin(), orders[nodes[i]].end());
+        if (!co_await peers_.call(*table, nodes[i], std::move(request), kDeleteTimeout)) failed.insert(nodes[i]);
+        co_return Result<void>();
+      });
+  co_return failed;
+}
+
+awaitable<Result<void>> Deleter::delete_everywhere(TablePtr table, std::vector<std::string> blocks) {
+  Orders orders;
+  bool remember = false;
+  for (const auto& block : blocks) {
+    recent_.add(table->arc, block, runtime_.now());
+    const auto& row = table->row_of(block);
+    for (const auto node : row.listed()) orders[node].push_back(block);
+    remember = remember || !row.hints().empty();
+  }
+  for (const auto& [node, some] : orders) remember = remember || peers_.is_suspect(*table, node);
+  auto failed = co_await tell(table, orders, remember);
+  if (!failed.empty() && !remember) failed = co_await tell(table, std::move(orders), true);
+  for (const auto& block : blocks)
+    if (std::ranges::all_of(table->row_of(block).listed(), [&](NodeIndex node) { return failed.contains(node); }))
+      co_return Error{Errc::unavailable, fmt::format("no holder of block {} answers", hex(block))};
+  co_return Result<void>();
+}
+
+awaitable<Result<void>> Deleter::delete_here(ArcNumber arc, std::vector<std::string> blocks,
+                                             BlockStore::Tombstone tombstone) {
+  for (const auto& block : blocks) recent_.add(arc, block, runtime_.now());
+  if (planted(Defect::drop_without_tombstone)) tombstone = BlockStore::Tombstone::no;
+  return store_.erase(arc, std::move(blocks), tombstone);
+}
+
+awaitable<Result<void>> Deleter::sift(TablePtr table, std::vector<BlockReplicas>& blocks) {
+  const auto self = peers_.self_in(*table);
+  std::vector<std::string> absent;
+  for (const auto& block : blocks)
+    if (!block.is_held_by(self)) absent.push_back(block.id);
+  CO_TRY(const auto remembered, co_await store_.with_tombstones(table->arc, std::move(absent)));
+  const std::set deleted(remembered.begin(), remembered.end());
+  Orders orders;
+  std::erase_if(blocks, [&](const BlockReplicas& block) {
+    if (!deleted.contains(block.id) && !is_just_deleted(table->arc, block.id)) return false;
+    for (const auto* nodes : {&block.held, &block.missing})
+      for (const auto node : *nodes) orders[node].push_back(block.id);
+    return true;
+  });
+  if (!orders.empty() && !(co_await tell(table, std::move(orders), false)).empty())
+    co_return Error{Errc::busy, "a node has not deleted its replicas of deleted blocks"};
+  co_return Result<void>();
+}
+
+awaitable<bool> Deleter::is_deleted(ArcNumber arc, std::string block) {
+  if (is_just_deleted(arc, block)) co_return true;
+  const auto remembered = co_await store_.with_tombstones(arc, std::vector(1, std::move(block)));
+  co_return remembered && !remembered->empty();
+}
+
+awaitable<Result<void>> Deleter::store_unless_deleted(ArcNumber arc, std::string block, Bytes contents,
+                                                      std::uint32_t crc, Priority priority) {
+  if (!is_just_deleted(arc, block)) {
+    CO_TRY_VOID(co_await store_.put(arc, block, std::move(contents), crc, priority));
+    if (!is_just_deleted(arc, block)) co_return Result<void>();
+    CO_TRY_VOID(co_await store_.erase(arc, std::vector(1, block)));
+  }
+  co_return Error{Errc::stale, fmt::format("block {} was deleted", hex(block))};
+}
+
+}  // namespace chordfs

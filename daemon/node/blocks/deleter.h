@@ -1,0 +1,46 @@
+#pragma once
+// The Deleter removes blocks from all nodes that list them. If one of these cannot be told, the others keep tombstones
+// on their disks, so that its replica is deleted when it returns, and is not copied back.
+//
+// Owner: BlockService. Thread: the Runtime's. Errors: busy if no node of a block has answered; those of the store.
+
+#include <string>
+#include <vector>
+
+#include "daemon/arc/copies/tombstones.h"
+#include "daemon/node/blocks/block_peers.h"
+#include "daemon/store/blocks/block_store.h"
+
+namespace chordfs {
+
+class Deleter {
+ public:
+  Deleter(Runtime& runtime, BlockStore& store, BlockPeers& peers) : runtime_(runtime), store_(store), peers_(peers) {}
+
+  awaitable<Result<void>> delete_everywhere(TablePtr table, std::vector<std::string> blocks);
+  awaitable<Result<void>> delete_here(ArcNumber arc, std::vector<std::string> blocks, BlockStore::Tombstone tombstone);
+  /// Removes those from `blocks` that this node knows to be deleted, and tells the nodes that still have them.
+  awaitable<Result<void>> sift(TablePtr table, std::vector<BlockReplicas>& blocks);
+
+  /// Returns true if the block was deleted a short while ago.
+  bool is_just_deleted(ArcNumber arc, const std::string& block) const {
+    return recent_.has(arc, block, runtime_.now());
+  }
+  awaitable<bool> is_deleted(ArcNumber arc, std::string block);
+  /// Stores a replica, unless the block is deleted before that is done. Errors: stale if it is.
+  awaitable<Result<void>> store_unless_deleted(ArcNumber arc, std::string block, Bytes contents, std::uint32_t crc,
+                                               Priority priority);
+
+ private:
+  using Orders = std::map<NodeIndex, std::vector<std::string>>;
+
+  /// Returns the nodes that have not confirmed.
+  awaitable<std::set<NodeIndex>> tell(TablePtr table, Orders orders, bool remember);
+
+  Runtime& runtime_;
+  BlockStore& store_;
+  BlockPeers& peers_;
+  Tombstones recent_;
+};
+
+}  // namespace chordfs

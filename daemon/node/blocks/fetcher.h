@@ -1,0 +1,59 @@
+#pragma once
+// The Fetcher copies the blocks that surveys have found lacking to this node. Repairs and moves have their own workers,
+// so a long rebalance never delays a repair. The disks' schedulers on both sides let the copies yield to users.
+//
+// Owner: BlockService. Thread: the Runtime's. Call stop() before destruction. Errors stay inside, and show in the
+// status.
+
+#include <deque>
+#include <string>
+
+#include "daemon/node/blocks/surveyor.h"
+#include "proto/rpc/adaptive_timeout.h"
+
+namespace chordfs {
+
+class Fetcher {
+ public:
+  /// Blocks of a failed disk are fetched only after `evict_after`, because the disk may come back.
+  Fetcher(Runtime& runtime, BlockStore& store, TableCache& tables, BlockPeers& peers, Deleter& deleter,
+          Surveyor& surveyor, Duration evict_after);
+  void start();
+  awaitable<void> stop();
+
+  void set_paused(bool paused);
+  /// `status` must have the bytes that are left.
+  void add_status(wire::BlockStatus& status) const;
+
+ private:
+  enum class Lane : std::uint8_t { repair, move };
+  struct Sample {
+    Time at;
+    std::uint64_t bytes = 0;
+  };
+
+  awaitable<void> run(Lane lane);
+  awaitable<Result<void>> fetch_all(const Surveyor::Work& work, bool& made_progress);
+  awaitable<Result<void>> fetch(TablePtr table, BlockReplicas block, Need need);
+  awaitable<Result<BlockPart>> read_from_any(TablePtr table, BlockReplicas block, Priority priority);
+  awaitable<Result<void>> check_failed_disk(ArcNumber arc, std::string block);
+  void count(std::uint64_t bytes);
+
+  Runtime& runtime_;
+  BlockStore& store_;
+  TableCache& tables_;
+  BlockPeers& peers_;
+  Deleter& deleter_;
+  Surveyor& surveyor_;
+  const Duration evict_after_;
+  bool is_paused_ = false;
+  AdaptiveTimeout timeout_{2s, 32s};  ///< This adapts to sources that pace their reads.
+  std::array<Time, 2> full_until_{};
+  std::uint64_t bytes_fetched_ = 0;
+  std::deque<Sample> samples_;
+  Time last_fetched_{};
+  std::string last_failure_;
+  TaskGroup tasks_;
+};
+
+}  // namespace chordfs

@@ -1,0 +1,197 @@
+#include "daemon/node/blocks/planner.h"
+
+#include <algorithm>
+#include <map>
+#include <numeric>
+
+#include "daemon/node/blocks/assignment.h"
+#include "proto/state/defects.h"
+
+namespace chordfs {
+
+namespace {
+
+/// This is a BucketRow that can be changed.
+struct RowDraft {
+  explicit RowDraft(const BucketRow& row)
+      : holders(row.holders().begin(), row.holders().end()),
+        formers(row.formers().begin(), row.formers().end()),
+        hints(row.hints().begin(), row.hints().end()),
+        min_copies(row.min_copies()) {}
+  BucketRow row() const { return {holders, formers, hints, min_copies}; }
+
+  std::vector<NodeIndex> holders, formers, hints;
+  std::size_t min_copies;
+};
+
+/// Removes the nodes that no row names.
+PlacementTable compacted(PlacementTable table) {
+  std::vector<NodeIndex> renumbered(table.nodes.size(), PlacementTable::kNobody);
+  for (const auto& row : table.rows)
+    for (const auto part : {row.listed(), row.hints()})
+      for (const auto node : part) renumbered[node] = node;
+  auto all = std::exchange(table.nodes, {});
+  for (auto& index : renumbered) {
+    if (index == PlacementTable::kNobody) continue;
+    table.nodes.push_back(std::move(all[index]));
+    index = static_cast<NodeIndex>(table.nodes.size() - 1);
+  }
+  if (table.nodes.size() == all.size()) return table;
+  for (auto& row : table.rows) {
+    RowDraft draft(row);
+    for (auto* part : {&draft.holders, &draft.formers, &draft.hints})
+      for (auto& node : *part) node = renumbered[node];
+    row = draft.row();
+  }
+  return table;
+}
+
+class Planner {
+ public:
+  Planner(PlacementTable table, const wire::Roster& roster, ArcNumber arcs)
+      : table_(std::move(table)), roster_(roster), candidates_(roster, table_.arc, arcs) {
+    std::map<std::string, NodeIndex> indices;
+    for (const auto& node : table_.nodes) indices.emplace(node.peer().node(), indices.size());
+    for (const auto& node : roster.nodes()) {
+      const auto index = indices.try_emplace(node.peer().node(), indices.size()).first->second;
+      if (index == table_.nodes.size()) table_.nodes.emplace_back();
+      *table_.nodes[index].mutable_peer() = node.peer();
+      table_.nodes[index].set_state(node.state());
+    }
+    candidate_of_.resize(table_.nodes.size(), kNoCandidate);
+    for (std::size_t candidate = 0; candidate < candidates_.size(); ++candidate) {
+      index_of_.push_back(indices.at(candidates_.identity(candidate)));
+      candidate_of_[index_of_.back()] = candidate;
+    }
+  }
+
+  PlacementTable plan() && {
+    Assignment::Rows rows;
+    for (Bucket bucket = 0; bucket < kBuckets; ++bucket) rows.at(bucket) = to_assign(table_.rows.at(bucket));
+    // Quotas mean little while the weight of a node is unknown.
+    bool rebalances = !roster_.paused();
+    for (std::size_t node = 0; node < table_.nodes.size(); ++node)
+      rebalances = rebalances && !is_unweighed(static_cast<NodeIndex>(node));
+    const Assignment assignment(candidates_, std::move(rows), mix_bits(roster_.number()) + table_.arc * kSeedsPerArc,
+                                rebalances);
+    for (Bucket bucket = 0; bucket < kBuckets; ++bucket)
+      table_.rows.at(bucket) = with_holders(table_.rows.at(bucket), assignment.holders(bucket));
+    table_.roster = roster_.number();
+    return compacted(std::move(table_));
+  }
+
+ private:
+  static constexpr std::size_t kNoCandidate = ~std::size_t{0};
+  static constexpr std::uint64_t kSeedsPerArc = std::uint64_t{1} << 32;
+
+  bool is(NodeIndex node, wire::Roster::State state) const { return table_.nodes[node].state() == state; }
+  /// Such a node has not reported to the roster yet. It keeps its slots, and gets no more.
+  bool is_unweighed(NodeIndex node) const { return is(node, wire::Roster::IN) && candidate_of_[node] == kNoCandidate; }
+
+  Assignment::Row to_assign(const BucketRow& row) const {
+    Assignment::Row assigned{.slots = roster_.replicas()};
+    for (const auto node : row.holders()) {
+      if (candidate_of_[node] != kNoCandidate) assigned.holders.push_back(candidate_of_[node]);
+      if (is_unweighed(node) && assigned.slots > 0) --assigned.slots;
+    }
+    for (const auto part : {row.formers(), row.hints()})
+      for (const auto node : part)
+        if (candidate_of_[node] != kNoCandidate) assigned.earlier.push_back(candidate_of_[node]);
+    return assigned;
+  }
+
+  BucketRow with_holders(const BucketRow& before, const Assignment::Nodes& assigned) const {
+    std::vector<NodeIndex> holders, formers, hints;
+    holders.reserve(roster_.replicas());
+    for (const auto candidate : assigned) holders.push_back(index_of_[candidate]);
+    // Silence replaces a holder if there is a candidate, and never makes a bucket's quorum smaller.
+    for (const auto node : before.holders())
+      if (is_unweighed(node) || (is(node, wire::Roster::OUT) && holders.size() < roster_.replicas()))
+        holders.push_back(node);
+    if (holders.empty() || holders.size() > kReplicasMax || std::ranges::is_permutation(holders, before.holders()))
+      holders.assign(before.holders().begin(), before.holders().end());
+
+    auto min_copies = before.min_copies();
+    for (const auto node : before.listed()) {
+      if (std::ranges::count(holders, node) > 0) continue;
+      if (!is(node, wire::Roster::FORGOTTEN))
+        formers.push_back(node);
+      else if (min_copies > 1)
+        --min_copies;
+    }
+    for (const auto node : before.hints())
+      if (is(node, wire::Roster::OUT)) hints.push_back(node);
+    return {holders, formers, hints, std::min(min_copies, write_quorum(holders.size()))};
+  }
+
+  PlacementTable table_;
+  const wire::Roster& roster_;
+  const Candidates candidates_;
+  std::vector<std::size_t> candidate_of_;
+  std::vector<NodeIndex> index_of_;
+};
+
+}  // namespace
+
+PlacementTable first_table(ArcNumber arc, const std::vector<wire::Peer>& voters) {
+  PlacementTable table{.arc = arc};
+  for (const auto& voter : voters) *table.nodes.emplace_back().mutable_peer() = voter;
+  std::vector<NodeIndex> all(voters.size());
+  std::iota(all.begin(), all.end(), 0);
+  table.rows.fill(BucketRow(all, {}, {}, write_quorum(all.size())));
+  return table;
+}
+
+PlacementTable plan(const PlacementTable& table, const wire::Roster& roster, ArcNumber arcs) {
+  return Planner(table, roster, arcs).plan();
+}
+
+bool awaits_settling(const PlacementTable& table, const BucketRow& row) {
+  return row.min_copies() < write_quorum(row.holders().size()) ||
+         std::ranges::any_of(row.formers(), [&](NodeIndex node) { return table.is_out(node); });
+}
+
+PlacementTable with_report(PlacementTable table, const wire::PlacementReport& report) {
+  if (report.from().node().size() != Uuid::kBytes) return table;
+  if (report.epoch() != table.epoch && !planted(Defect::late_release_accepted)) return table;
+  auto from = table.index_of(report.from().node());
+  if (from == PlacementTable::kNobody) {
+    from = static_cast<NodeIndex>(table.nodes.size());
+    *table.nodes.emplace_back().mutable_peer() = report.from();
+  }
+  const auto released = buckets_in(report.released()), settled = buckets_in(report.settled()),
+             strays = buckets_in(report.strays());
+  for (Bucket bucket = 0; bucket < kBuckets; ++bucket) {
+    if (!released[bucket] && !settled[bucket] && !strays[bucket]) continue;
+    auto& row = table.rows.at(bucket);
+    RowDraft draft(row);
+    if (released[bucket]) std::erase(draft.formers, from);
+    if (settled[bucket]) {
+      const auto is_out = [&](NodeIndex node) { return table.is_out(node); };
+      std::ranges::copy_if(draft.formers, std::back_inserter(draft.hints), is_out);
+      std::erase_if(draft.formers, is_out);
+      draft.min_copies = write_quorum(draft.holders.size());
+    }
+    if (strays[bucket] && !row.is_listed(from)) {
+      std::erase(draft.hints, from);
+      draft.formers.push_back(from);
+    }
+    row = draft.row();
+  }
+  return compacted(std::move(table));
+}
+
+bool needs_new_epoch(const PlacementTable& before, const PlacementTable& after) {
+  std::vector<NodeIndex> index_before;
+  for (const auto& node : after.nodes) {
+    const auto index = index_before.emplace_back(before.index_of(node.peer().node()));
+    if (node.state() == wire::Roster::OUT && (index == PlacementTable::kNobody || !before.is_out(index))) return true;
+  }
+  for (Bucket bucket = 0; bucket < kBuckets; ++bucket)
+    if (!std::ranges::equal(before.rows.at(bucket).holders(), after.rows.at(bucket).holders(), {}, {},
+                            [&](NodeIndex node) { return index_before[node]; }))
+      return true;
+  return false;
+}
+
+}  // namespace chordfs

@@ -1,0 +1,186 @@
+#include "daemon/node/blocks/roster_keeper.h"
+
+#include <algorithm>
+
+#include "daemon/node/shared/propose.h"
+#include "proto/client/position.h"
+#include "proto/client/whole_ring.h"
+#include "proto/rpc/endpoint.h"
+#include "proto/wire/placement_table.h"
+#include "proto/wire/settings.h"
+#include "proto/wire/times.h"
+
+namespace chordfs {
+
+namespace {
+constexpr Duration kRosterStep = 250ms, kReweighAfter = 5s;
+/// By then every arc has removed the node from its table.
+constexpr Duration kForgottenKeptFor = std::chrono::hours(7 * 24);
+constexpr std::uint64_t kWeightTolerancePercent = 3, kWeightToleranceMin = 1U << 20;
+
+bool is_valid(const wire::Peer& peer) {
+  Uuid node;
+  Endpoint at;
+  return parse(peer, node, at);
+}
+
+bool is_present(const wire::Roster::Node& node) {
+  return node.state() == wire::Roster::IN || node.state() == wire::Roster::LEAVING;
+}
+}  // namespace
+
+RosterKeeper::RosterKeeper(Runtime& runtime, Arcs& arcs, const SettingsWatch& settings, std::function<int()> replicas,
+                           Duration evict_after)
+    : runtime_(runtime),
+      arcs_(arcs),
+      settings_(settings),
+      replicas_(std::move(replicas)),
+      evict_after_(evict_after),
+      tasks_(runtime) {}
+
+awaitable<void> RosterKeeper::stop() {
+  tasks_.stop();
+  co_await tasks_.join();
+}
+
+awaitable<Result<Reply>> RosterKeeper::heartbeat(wire::Heartbeat beat) {
+  if (!arcs_.leads(0)) co_return arcs_.not_owner(0);
+  if (!is_valid(beat.self().peer()) || !wire::Roster::State_IsValid(beat.self().state()))
+    co_return Error{Errc::bad_message, "a heartbeat without a sender"};
+  const auto& sender = beat.self().peer().node();
+  heard_[sender] = {.report = beat.self(), .silence = {}, .period = wire::from_milliseconds(beat.period())};
+  for (const auto& other : beat.others())
+    if (is_valid(other)) mentioned_[other.node()] = other;
+  to_forget_.insert(beat.forgotten().begin(), beat.forgotten().end());
+
+  const auto* listed = roster_ ? find_in_roster(*roster_, sender) : nullptr;
+  if (listed == nullptr || listed->state() != beat.self().state() || !to_forget_.empty()) {
+    wake_.notify_all();
+    co_await changed_.wait_for(runtime_, kAnswerWithin / 2);
+  }
+  Reply reply;
+  if (roster_ && roster_->number() != beat.known()) *reply.header.mutable_heartbeat() = *roster_;
+  co_return reply;
+}
+
+awaitable<void> RosterKeeper::run() {
+  for (auto counted_at = runtime_.now();; co_await wake_.wait_for(runtime_, kRosterStep)) {
+    const auto passed = std::min(runtime_.now() - std::exchange(counted_at, runtime_.now()), 2 * kRosterStep);
+    for (auto& [node, heard] : heard_) heard.silence += passed;
+    if (!co_await step()) roster_.reset();
+  }
+}
+
+awaitable<Result<void>> RosterKeeper::step() {
+  const auto arc = arcs_.find(0);
+  if (!arc || !arc->leads()) heard_.clear();
+  if (!arc || !arc->serves() || !settings_.is_sure()) co_return arcs_.not_owner(0);
+  const auto term = arc->raft->term();
+  if (std::exchange(term_, term) != term || !roster_) {
+    wire::Query query;
+    query.mutable_get_roster();
+    CO_TRY(auto answer, accepted(co_await ask(arcs_, 0, std::move(query))));
+    if (!supports(answer.level(), feature::kPlacement)) co_return Error{Errc::not_supported, "arc 0 is not upgraded"};
+    roster_ = std::move(*answer.mutable_roster());
+  }
+  const auto before = *roster_;
+  for (const auto& node : before.nodes()) heard_.try_emplace(node.peer().node());
+
+  wire::Operation operation;
+  auto& next = *operation.mutable_put_roster()->mutable_roster() = next_roster();
+  mentioned_.clear();
+  to_forget_.clear();
+  if (next.nodes().empty() || next.SerializeAsString() == before.SerializeAsString()) co_return Result<void>();
+  next.set_number(next_version(before.number(), term));
+  operation.mutable_put_roster()->set_replaces(before.number());
+  CO_TRY_VOID(accepted(co_await propose(runtime_, arcs_, 0, operation)));
+  // A node that was marked as out or forgotten comes back only with a new heartbeat.
+  for (const auto& node : next.nodes())
+    if (!is_present(node)) heard_[node.peer().node()].report.reset();
+  roster_ = std::move(next);
+  changed_at_ = runtime_.now();
+  changed_.notify_all();
+  co_return Result<void>();
+}
+
+const wire::Roster::Node* RosterKeeper::report_of(const wire::Roster::Node& node) const {
+  const auto heard = heard_.find(node.peer().node());
+  if (heard == heard_.end()) return nullptr;
+  const auto& report = heard->second.report;
+  return report ? &*report : nullptr;
+}
+
+wire::Roster RosterKeeper::next_roster() const {
+  auto roster = roster_.value_or(wire::Roster());
+  roster.set_replicas(static_cast<std::uint32_t>(replicas_()));
+  roster.set_paused(settings_.known().rebalance_paused());
+  for (auto& node : *roster.mutable_nodes()) update(node);
+  add_new_nodes(roster);
+  update_weights(roster);
+  const auto long_ago = runtime_.wall_now() - std::chrono::nanoseconds(kForgottenKeptFor).count();
+  erase_where(*roster.mutable_nodes(),
+              [&](const auto& node) { return node.state() == wire::Roster::FORGOTTEN && node.since() < long_ago; });
+  return roster;
+}
+
+void RosterKeeper::set_state(wire::Roster::Node& node, wire::Roster::State state) const {
+  if (node.state() == state) return;
+  node.set_state(state);
+  node.set_since(runtime_.wall_now());
+}
+
+void RosterKeeper::update(wire::Roster::Node& node) const {
+  const auto& heard = heard_.at(node.peer().node());
+  const auto* report = report_of(node);
+  const bool is_silent = heard.silence >= std::max(evict_after_, 3 * heard.period);
+  if (to_forget_.contains(node.peer().node())) {
+    set_state(node, wire::Roster::FORGOTTEN);
+  } else if (is_silent) {
+    if (is_present(node)) set_state(node, wire::Roster::OUT);
+  } else if (report != nullptr) {
+    *node.mutable_peer() = report->peer();
+    node.set_host(report->host());
+    node.set_zone(report->zone());
+    node.set_filesystem(report->filesystem());
+    set_state(node, report->state());
+  }
+}
+
+void RosterKeeper::add_new_nodes(wire::Roster& roster) const {
+  std::set<std::string> listed;
+  for (const auto& node : roster.nodes()) listed.insert(node.peer().node());
+  const auto may_add = [&](const std::string& node) {
+    return roster.nodes_size() < kRosterNodesMax && listed.insert(node).second;
+  };
+  for (const auto& [identity, heard] : heard_) {
+    if (!heard.report || !may_add(identity)) continue;
+    // A new node at the address of another has replaced that one's disk, so there is no reason to wait for it.
+    for (auto& other : *roster.mutable_nodes())
+      if (is_present(other) && endpoint_of(other.peer()) == endpoint_of(heard.report->peer()))
+        set_state(other, wire::Roster::OUT);
+    auto& node = *roster.add_nodes() = *heard.report;
+    node.set_since(runtime_.wall_now());
+  }
+  for (const auto& [identity, peer] : mentioned_) {
+    if (!may_add(identity)) continue;
+    auto& node = *roster.add_nodes();
+    *node.mutable_peer() = peer;
+    node.set_since(runtime_.wall_now());
+  }
+}
+
+/// All weights are published together. Otherwise nodes that share a filling filesystem would pass blocks to and fro.
+void RosterKeeper::update_weights(wire::Roster& roster) const {
+  const bool is_due = std::ranges::any_of(roster.nodes(), [&](const auto& node) {
+    const auto* report = report_of(node);
+    if (report == nullptr || node.state() != wire::Roster::IN) return false;
+    const auto change = std::max(node.weight(), report->weight()) - std::min(node.weight(), report->weight());
+    const auto tolerance = std::max(node.weight() / 100 * kWeightTolerancePercent, kWeightToleranceMin);
+    return node.weight() == 0 || (change > tolerance && runtime_.now() >= changed_at_ + kReweighAfter);
+  });
+  if (!is_due) return;
+  for (auto& node : *roster.mutable_nodes())
+    if (const auto* report = report_of(node)) node.set_weight(std::max<std::uint64_t>(report->weight(), 1));
+}
+
+}  // namespace chordfs

@@ -1,0 +1,69 @@
+#pragma once
+// The RosterKeeper maintains the roster while this node leads arc 0. It enters nodes from their heartbeats, and marks
+// those as out that have been silent for --evict-after. Heartbeats that change nothing cost no log entry.
+//
+// Owner: BlockService. Thread: the Runtime's. Call stop() before destruction. Errors stay inside.
+// Limits: kRosterNodesMax.
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "daemon/arc/arcs.h"
+#include "daemon/node/shared/settings_watch.h"
+#include "proto/wire/placement.pb.h"
+
+namespace chordfs {
+
+inline constexpr int kRosterNodesMax = 10'000;
+
+/// Returns a number above `before`, and above all that leaders of earlier terms have given. So numbers also grow after
+/// `chordfs recover` has taken log entries back.
+constexpr std::uint64_t next_version(std::uint64_t before, std::uint64_t term) {
+  return std::max(before + 1, term << 32U);
+}
+
+class RosterKeeper {
+ public:
+  /// `replicas` returns how many replicas the ring is to have, once the settings are known for sure.
+  RosterKeeper(Runtime& runtime, Arcs& arcs, const SettingsWatch& settings, std::function<int()> replicas,
+               Duration evict_after);
+  void start() { tasks_.spawn("keep the roster", run()); }
+  awaitable<void> stop();
+
+  /// Waits a moment for the roster to take the heartbeat in. not_owner: this node does not lead arc 0.
+  awaitable<Result<Reply>> heartbeat(wire::Heartbeat beat);
+
+ private:
+  struct Heard {
+    std::optional<wire::Roster::Node> report;
+    Duration silence{};  ///< This is counted in steps, so that a leader that was suspended blames no other node.
+    Duration period{};
+  };
+
+  awaitable<void> run();
+  awaitable<Result<void>> step();
+  wire::Roster next_roster() const;
+  void update(wire::Roster::Node& node) const;
+  void set_state(wire::Roster::Node& node, wire::Roster::State state) const;
+  void add_new_nodes(wire::Roster& roster) const;
+  void update_weights(wire::Roster& roster) const;
+  const wire::Roster::Node* report_of(const wire::Roster::Node& node) const;
+
+  Runtime& runtime_;
+  Arcs& arcs_;
+  const SettingsWatch& settings_;
+  const std::function<int()> replicas_;
+  const Duration evict_after_;
+  std::uint64_t term_ = 0;  ///< What follows belongs to this term.
+  std::optional<wire::Roster> roster_;
+  std::map<std::string, Heard> heard_;
+  std::map<std::string, wire::Peer> mentioned_;
+  std::set<std::string> to_forget_;
+  Time changed_at_{};
+  Signal wake_, changed_;
+  TaskGroup tasks_;
+};
+
+}  // namespace chordfs

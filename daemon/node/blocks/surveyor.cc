@@ -1,0 +1,302 @@
+#include "daemon/node/blocks/surveyor.h"
+
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+
+#include "daemon/node/blocks/planner.h"
+#include "proto/state/defects.h"
+
+namespace chordfs {
+
+namespace {
+constexpr std::size_t kSurveysAtOnce = 8;
+constexpr Duration kSurveyRetryFirst = 1s, kSurveyRetryMax = 4s, kLookForReturnsEvery = 250ms;
+/// A long repair must not spend its time listing, so an arc with many differences is surveyed less often.
+constexpr Duration kPausePerListedBlock = 10ms;
+
+void merge(std::map<std::string, Buckets>& into, const std::map<std::string, Buckets>& more) {
+  for (const auto& [node, buckets] : more) into[node] |= buckets;
+}
+}  // namespace
+
+Surveyor::Surveyor(RingClient& client, BlockStore& store, TableCache& tables, BlockPeers& peers, Deleter& deleter)
+    : runtime_(client.runtime()),
+      client_(client),
+      store_(store),
+      tables_(tables),
+      peers_(peers),
+      deleter_(deleter),
+      places_(kSurveysAtOnce),
+      tasks_(runtime_) {}
+
+awaitable<void> Surveyor::stop() {
+  tasks_.stop();
+  co_await tasks_.join();
+}
+
+// ---- When ----
+
+void Surveyor::schedule(ArcNumber arc, Duration after) {
+  auto& due = arcs_[arc].due;
+  due = std::min(due, runtime_.now() + after);
+  if (due >= next_due_) return;
+  next_due_ = due;
+  wake_.notify_all();
+}
+
+void Surveyor::table_changed(ArcNumber arc, const TablePtr& before) {
+  const auto& table = tables_.known(arc);
+  if (!table) return;
+  const auto listed = table->listing(peers_.self_in(*table));
+  const bool is_news =
+      !before || before->epoch != table->epoch || (listed & ~before->listing(peers_.self_in(*before))).any();
+  if (!is_news) return;
+  arcs_[arc].pause = {};
+  survey_soon(arc);
+}
+
+void Surveyor::store_changed(ArcNumber arc) {
+  auto& state = arcs_[arc];
+  state.epoch = 0;
+  state.pause = {};
+  ++state.doubts;
+  survey_soon(arc);
+}
+
+void Surveyor::missed(const PlacementTable& table, NodeIndex holder, Bucket bucket) {
+  const auto& node = table.nodes[holder].peer().node();
+  auto& state = arcs_[table.arc];
+  state.missed[node].set(bucket);
+  if (peers_.is_suspect(table, holder)) {
+    awaited_[node].insert(table.arc);
+    wake_.notify_all();
+  } else {
+    schedule(table.arc, std::max(state.pause, kSurveyRetryFirst / 2));
+  }
+}
+
+void Surveyor::deletion_missed(ArcNumber arc) {
+  schedule(arc, std::max(arcs_[arc].pause, kSurveyRetryFirst));
+}
+
+void Surveyor::look_for_returns() {
+  for (auto at = awaited_.begin(); at != awaited_.end();) {
+    const auto& table = tables_.known(*at->second.begin());
+    const auto node = table ? table->index_of(at->first) : PlacementTable::kNobody;
+    if (node != PlacementTable::kNobody && peers_.is_suspect(*table, node)) {
+      ++at;
+      continue;
+    }
+    for (const auto arc : at->second) survey_soon(arc);
+    at = awaited_.erase(at);
+  }
+}
+
+awaitable<void> Surveyor::run() {
+  for (;;) {
+    look_for_returns();
+    if (const auto now = runtime_.now(); next_due_ <= now) {
+      next_due_ = Time::max();
+      for (auto& [arc, state] : arcs_) {
+        if (state.is_running) continue;
+        if (state.due > now)
+          next_due_ = std::min(next_due_, state.due);
+        else
+          tasks_.spawn("survey an arc", survey_and_reschedule(arc));
+      }
+    }
+    const auto wait = next_due_ == Time::max() ? kSurveyEvery : next_due_ - runtime_.now();
+    co_await wake_.wait_for(runtime_, awaited_.empty() ? wait : std::min(wait, kLookForReturnsEvery));
+  }
+}
+
+awaitable<void> Surveyor::survey_and_reschedule(ArcNumber arc) {
+  auto& state = arcs_[arc];
+  state.is_running = true;
+  const auto place = co_await places_.acquire();
+  state.due = Time::max();
+  const auto table = tables_.known(arc);
+  const auto again = table ? co_await survey(table, state) : Result<bool>(false);
+  if (!again) spdlog::debug("arc {}: its buckets were not compared: {}", arc, again.error().text());
+  state.is_running = false;
+  state.has_more_to_do = again.value_or(true);
+  if (!state.has_more_to_do) {
+    state.pause = {};
+    schedule(arc, runtime_.jitter(kSurveyEvery));
+    co_return;
+  }
+  const auto by_size = std::min(kPausePerListedBlock * static_cast<std::int64_t>(state.findings.listed), kSurveyEvery);
+  state.pause = std::max(std::clamp(2 * state.pause, kSurveyRetryFirst, kSurveyRetryMax), by_size);
+  schedule(arc, runtime_.jitter(state.pause));
+}
+
+// ---- One survey ----
+
+awaitable<Result<bool>> Surveyor::survey(TablePtr table, State& state) {
+  const auto self = peers_.self_in(*table);
+  const auto doubts = state.doubts;
+  merge(state.checking, std::exchange(state.missed, {}));
+  auto comparison = peers_.compare(table, table->listing(self));
+  CO_TRY(auto findings, co_await compare(table, comparison));
+
+  bool again = !findings.behind.empty() || (findings.lacking.any() && comparison.silent().empty()) ||
+               findings.lost > 0 || findings.repair_bytes + findings.move_bytes > 0;
+  for (const auto node : comparison.silent()) {
+    const auto& identity = table->nodes[node].peer().node();
+    if (const auto missed = state.checking.find(identity); missed != state.checking.end())
+      findings.owed[identity] |= missed->second;
+    if (peers_.is_suspect(*table, node))
+      awaited_[identity].insert(table->arc);
+    else
+      again = true;
+  }
+  wake_.notify_all();
+  const bool is_repeated = state.epoch == table->epoch;
+  state.checking.clear();
+  state.findings = std::move(findings);
+  state.epoch = doubts == state.doubts ? table->epoch : 0;
+  // At a new epoch the other nodes survey the arc by themselves.
+  if (is_repeated) notify(*table, state);
+  found_work_.notify_all();
+  co_return report(*table, state.findings) || again;
+}
+
+awaitable<Result<Findings>> Surveyor::compare(TablePtr table, BucketComparison& comparison) {
+  const auto self = peers_.self_in(*table);
+  if (const auto begun = co_await comparison.begin(); !begun) {
+    if (begun.code() == Errc::stale) std::ignore = co_await tables_.fetch(table->arc);
+    co_return begun.error();
+  }
+  if (std::ranges::count(comparison.silent(), self) > 0) co_return Error{Errc::busy, "this node's own disks are slow"};
+  Findings findings;
+  while (!comparison.is_done()) {
+    CO_TRY(auto blocks, co_await comparison.next());
+    CO_TRY_VOID(co_await deleter_.sift(table, blocks));
+    for (const auto& block : blocks) findings.add(*table, self, comparison, block);
+    CO_TRY_VOID(co_await release(table, comparison, blocks));
+  }
+  findings.finish(*table, self, comparison, store_.buckets(table->arc));
+  co_return findings;
+}
+
+awaitable<Result<void>> Surveyor::release(TablePtr table, const BucketComparison& comparison,
+                                          const std::vector<BlockReplicas>& blocks) {
+  const auto self = peers_.self_in(*table);
+  std::vector<std::string> handed_over;
+  for (const auto& block : blocks) {
+    if (table->rows.at(block.bucket).is_holder(self) || !(block.is_held_by(self) || block.is_missing_at(self)))
+      continue;
+    // A node that leaves cannot keep the memory of a block that is lost.
+    const bool is_leaving = table->nodes[self].state() == wire::Roster::LEAVING;
+    if ((is_leaving && is_lost(*table, comparison, block)) || may_release(*table, block, is_leaving))
+      handed_over.push_back(block.id);
+  }
+  if (handed_over.empty()) co_return Result<void>();
+  // Under a later epoch this node may be the holder on whose replicas the others rely.
+  const auto& newest = tables_.known(table->arc);
+  if ((!newest || newest->epoch != table->epoch) && !planted(Defect::deleted_on_old_epoch))
+    co_return Error{Errc::stale, "the holders have changed"};
+  co_return co_await tables_.under_epoch(table->arc, store_.erase(table->arc, std::move(handed_over)));
+}
+
+void Surveyor::notify(const PlacementTable& table, State& state) {
+  if (state.findings.behind.empty() || runtime_.now() < state.notify_at) return;
+  // Without this pause, two full nodes that lack each other's blocks would keep each other surveying.
+  state.notify_at = runtime_.now() + std::max(state.pause, kSurveyRetryFirst) / 2;
+  wire::PlacementNews news;
+  news.add_compare(table.arc);
+  for (const auto node : state.findings.behind) peers_.post(table.nodes[node].peer(), news);
+}
+
+bool Surveyor::report(const PlacementTable& table, const Findings& findings) {
+  const auto self = peers_.self_in(table);
+  const auto stored = store_.buckets(table.arc), listed = table.listing(self);
+  const auto former = listed & ~table.held_by(self);
+  Buckets settled;
+  for (Bucket bucket = 0; bucket < kBuckets; ++bucket)
+    settled[bucket] = findings.settled[bucket] && awaits_settling(table, table.rows.at(bucket));
+  wire::PlacementReport report;
+  report.set_released(bitmap_of(former & ~stored));
+  report.set_settled(bitmap_of(settled));
+  report.set_strays(bitmap_of(stored & ~listed));
+  if (report.ByteSizeLong() == 0) return former.any() && findings.owed.empty();
+  report.set_arc(table.arc);
+  report.set_epoch(table.epoch);
+  *report.mutable_from() = peers_.self();
+  if (reporting_.insert(table.arc).second) tasks_.spawn("report to an arc", send_report(std::move(report)));
+  return true;
+}
+
+awaitable<void> Surveyor::send_report(wire::PlacementReport report) {
+  const auto arc = report.arc();
+  Request request;
+  *request.header.mutable_placement_report() = std::move(report);
+  // The next survey repeats a report that was lost.
+  std::ignore = co_await client_.call_arc(arc, std::move(request));
+  reporting_.erase(arc);
+}
+
+// ---- Work for the Fetcher ----
+
+std::optional<Surveyor::Work> Surveyor::take_work(std::span<const Need> needs) {
+  for (const auto need : needs)
+    for (auto& [arc, state] : arcs_)
+      if (auto& buckets = state.findings.wanted(need); buckets.any() && state.taken.insert(need).second)
+        return Work{arc, need, std::exchange(buckets, {})};
+  return std::nullopt;
+}
+
+void Surveyor::fetched(ArcNumber arc, Need need, std::uint64_t bytes) {
+  auto& findings = arcs_[arc].findings;
+  auto& left = need == Need::urgent || need == Need::repair ? findings.repair_bytes : findings.move_bytes;
+  left -= std::min(left, bytes);
+}
+
+void Surveyor::end_work(const Work& work, bool made_progress) {
+  auto& state = arcs_[work.arc];
+  state.taken.erase(work.need);
+  state.findings.wanted(work.need).reset();
+  const auto& table = tables_.known(work.arc);
+  if (!made_progress || !table) return;
+  state.pause = {};
+  survey_soon(work.arc);
+  std::set<NodeIndex> others;
+  for (Bucket bucket = 0; bucket < kBuckets; ++bucket)
+    if (const auto listed = table->rows.at(bucket).listed(); work.buckets[bucket])
+      others.insert(listed.begin(), listed.end());
+  others.erase(peers_.self_in(*table));
+  wire::PlacementNews news;
+  news.add_compare(work.arc);
+  for (const auto node : others)
+    if (!peers_.is_suspect(*table, node)) peers_.post(table->nodes[node].peer(), news);
+}
+
+void Surveyor::add_status(wire::BlockStatus& status, bool with_arcs) const {
+  for (const auto& [arc, state] : arcs_) {
+    const auto& table = tables_.known(arc);
+    if (!table) continue;
+    const auto& findings = state.findings;
+    status.set_repair_bytes(status.repair_bytes() + findings.repair_bytes);
+    status.set_move_bytes(status.move_bytes() + findings.move_bytes);
+    status.set_lost(status.lost() + findings.lost);
+    if (state.epoch != table->epoch || state.has_more_to_do) status.set_arcs_moving(status.arcs_moving() + 1);
+    if (state.epoch != table->epoch || findings.lacking.any()) status.set_arcs_lacking(status.arcs_lacking() + 1);
+    if (!with_arcs) continue;
+    auto& row = *status.add_arcs();
+    row.set_arc(arc);
+    row.set_epoch(state.epoch);
+    row.set_lacking(bitmap_of(findings.lacking));
+    row.set_moving(bitmap_of(findings.moving));
+    auto owed = findings.owed;
+    merge(owed, state.checking);
+    merge(owed, state.missed);
+    for (const auto& [node, buckets] : owed) {
+      auto& one = *row.add_owed();
+      one.set_node(node);
+      one.set_buckets(bitmap_of(buckets));
+    }
+  }
+}
+
+}  // namespace chordfs

@@ -1,0 +1,150 @@
+#include "daemon/node/blocks/table_keeper.h"
+
+#include <spdlog/spdlog.h>
+
+#include "daemon/node/blocks/planner.h"
+#include "daemon/node/blocks/roster_keeper.h"
+#include "daemon/node/shared/propose.h"
+#include "proto/client/whole_ring.h"
+
+namespace chordfs {
+
+namespace {
+constexpr Duration kKeepTablesEvery = 200ms, kTableRetry = 500ms;
+/// Announcements are repeated for nodes that have missed one. A larger ring repeats them less often.
+constexpr Duration kAnnounceEvery = 1s, kAnnouncePausePerNode = 30ms;
+constexpr std::size_t kTablesKeptAtOnce = 64;
+}  // namespace
+
+TableKeeper::TableKeeper(Runtime& runtime, Arcs& arcs, TableCache& tables, RosterWatch& roster, BlockPeers& peers)
+    : runtime_(runtime),
+      arcs_(arcs),
+      tables_(tables),
+      roster_(roster),
+      peers_(peers),
+      places_(kTablesKeptAtOnce),
+      tasks_(runtime) {}
+
+awaitable<void> TableKeeper::stop() {
+  tasks_.stop();
+  co_await tasks_.join();
+}
+
+Result<void> TableKeeper::report(wire::PlacementReport report) {
+  if (!arcs_.leads(report.arc())) return arcs_.not_owner(report.arc());
+  auto& place = led_[report.arc()].reports[report.from().node()];
+  place = std::move(report);
+  return {};
+}
+
+void TableKeeper::add_status(wire::BlockStatus& status) const {
+  for (const auto& [arc, led] : led_) {
+    const auto& table = tables_.known(arc);
+    if (!table || !arcs_.leads(arc) || led.term != arcs_.find(arc)->raft->term()) continue;
+    *status.add_tables() = table->to_wire();
+    status.mutable_tables()->rbegin()->set_roster(led.roster);
+  }
+}
+
+awaitable<void> TableKeeper::run() {
+  for (auto announce_at = runtime_.now();; co_await runtime_.sleep(runtime_.jitter(kKeepTablesEvery))) {
+    const bool announces_all = runtime_.now() >= announce_at;
+    if (announces_all)
+      announce_at = runtime_.now() + kAnnounceEvery + roster_.known().nodes_size() * kAnnouncePausePerNode;
+    auto to_announce = std::exchange(changed_, {});
+    if (announces_all) to_announce.clear();
+    for (const auto& [number, arc] : arcs_.parts()) {
+      if (!arc->serves()) continue;
+      if (announces_all) to_announce.push_back(number);
+      auto& led = led_[number];
+      const bool is_due =
+          led.term != arc->raft->term() || led.roster != roster_.known().number() || !led.reports.empty();
+      if (is_due && runtime_.now() >= led.not_before && !std::exchange(led.is_running, true))
+        tasks_.spawn("plan an arc", keep(arc));
+    }
+    announce(to_announce);
+  }
+}
+
+void TableKeeper::announce(const std::vector<ArcNumber>& arcs) {
+  wire::PlacementNews news;
+  std::map<std::string, wire::Peer> nodes;
+  for (const auto arc : arcs) {
+    const auto& table = tables_.known(arc);
+    if (!arcs_.leads(arc) || (!table && !tables_.has_none(arc))) continue;
+    news.add_arcs(arc);
+    news.add_versions(table ? table->version : 0);
+    // Without a table the members keep the blocks, and they may be in no roster yet.
+    if (!table)
+      for (const auto& member : arcs_.find(arc)->raft->view().everybody())
+        nodes.try_emplace(member.node.bytes(), peer_of(member, member.at));
+  }
+  if (news.arcs().empty()) return;
+  for (const auto& node : roster_.known().nodes())
+    if (node.state() == wire::Roster::IN || node.state() == wire::Roster::LEAVING)
+      nodes[node.peer().node()] = node.peer();
+  nodes.erase(peers_.self().node());
+  for (const auto& [identity, peer] : nodes) peers_.post(peer, news);
+}
+
+awaitable<void> TableKeeper::keep(ArcPtr arc) {
+  const auto place = co_await places_.acquire();
+  auto& led = led_[arc->number];
+  if (const auto updated = co_await update(arc, led); !updated) {
+    spdlog::debug("arc {}: its placement table is not updated: {}", arc->number, updated.error().text());
+    led.term = 0;
+    led.not_before = runtime_.now() + kTableRetry;
+  }
+  led.is_running = false;
+}
+
+/// Until now every acknowledged block is on a majority of the voters. The table says just that.
+awaitable<Result<PlacementTable>> TableKeeper::first_table_of(ArcPtr arc) {
+  wire::Query query;
+  query.mutable_get_placement();
+  CO_TRY(const auto answer, accepted(co_await ask(arcs_, arc->number, std::move(query))));
+  if (!supports(answer.level(), feature::kPlacement) || !arc->serves() || !arc->raft->view_committed() ||
+      arc->raft->view().joint())
+    co_return Error{Errc::busy, "the arc is not upgraded, or its members are changing"};
+  std::vector<wire::Peer> voters;
+  for (const auto& voter : arc->raft->view().voters) voters.push_back(peer_of(voter, voter.at));
+  co_return first_table(arc->number, voters);
+}
+
+awaitable<Result<void>> TableKeeper::update(ArcPtr arc, Led& led) {
+  if (!arc->serves()) co_return arcs_.not_owner(arc->number);
+  const auto term = arc->raft->term();
+  if (led.term != term) {
+    CO_TRY_VOID(co_await tables_.fetch(arc->number));
+    led.term = term;
+    led.roster = 0;
+  }
+  const auto before = tables_.known(arc->number);
+  CO_TRY(auto next, before ? Result<PlacementTable>(*before) : co_await first_table_of(arc));
+  for (const auto& [from, report] : std::exchange(led.reports, {})) next = with_report(std::move(next), report);
+
+  const auto& roster = roster_.known();
+  const auto roster_number = roster.number();
+  if (roster_number != 0 && roster_number >= next.roster) {
+    next = plan(next, roster, tables_.arcs());
+    for (const auto& node : next.nodes)
+      if (find_in_roster(roster, node.peer().node()) == nullptr) roster_.mention(node.peer());
+  }
+  const auto same_node = [](const auto& one, const auto& other) {
+    return one.SerializeAsString() == other.SerializeAsString();
+  };
+  if (!before || next.rows != before->rows || !std::ranges::equal(next.nodes, before->nodes, same_node)) {
+    wire::Operation operation;
+    operation.mutable_put_placement()->set_replaces(next.version);
+    next.version = next_version(next.version, term);
+    if (!before || needs_new_epoch(*before, next)) next.epoch = next.version;
+    *operation.mutable_put_placement()->mutable_placement() = next.to_wire();
+    CO_TRY_VOID(accepted(co_await propose(runtime_, arcs_, arc->number, std::move(operation))));
+    CO_TRY_VOID(co_await tables_.fetch(arc->number));
+    changed_.push_back(arc->number);
+  }
+  led.roster = roster_number;
+  co_return Result<void>();
+}
+
+}  // namespace chordfs

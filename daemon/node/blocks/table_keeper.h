@@ -1,0 +1,54 @@
+#pragma once
+// The TableKeeper maintains the placement tables of the arcs that this node leads. It logs an arc's first table, plans
+// again when the roster changes, takes in what nodes report, and announces the versions.
+//
+// Owner: BlockService. Thread: the Runtime's. Call stop() before destruction. Errors stay inside.
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "daemon/arc/arcs.h"
+#include "daemon/node/blocks/block_peers.h"
+#include "daemon/node/blocks/roster_watch.h"
+
+namespace chordfs {
+
+class TableKeeper {
+ public:
+  TableKeeper(Runtime& runtime, Arcs& arcs, TableCache& tables, RosterWatch& roster, BlockPeers& peers);
+  void start() { tasks_.spawn("keep placement tables", run()); }
+  awaitable<void> stop();
+
+  /// The report is taken in soon, or never. The sender sees that from the table. Errors: not_owner.
+  Result<void> report(wire::PlacementReport report);
+  /// Adds the tables of the arcs that this node leads, each with the number of the roster that it was checked against.
+  void add_status(wire::BlockStatus& status) const;
+
+ private:
+  struct Led {
+    std::uint64_t term = 0;    ///< The table was fetched in this term.
+    std::uint64_t roster = 0;  ///< The table is as this roster wants it.
+    std::map<std::string, wire::PlacementReport> reports;
+    bool is_running = false;
+    Time not_before{};
+  };
+
+  awaitable<void> run();
+  awaitable<void> keep(ArcPtr arc);
+  awaitable<Result<void>> update(ArcPtr arc, Led& led);
+  awaitable<Result<PlacementTable>> first_table_of(ArcPtr arc);
+  void announce(const std::vector<ArcNumber>& arcs);
+
+  Runtime& runtime_;
+  Arcs& arcs_;
+  TableCache& tables_;
+  RosterWatch& roster_;
+  BlockPeers& peers_;
+  std::map<ArcNumber, Led> led_;
+  std::vector<ArcNumber> changed_;  ///< Their versions are still to be announced.
+  Semaphore places_;
+  TaskGroup tasks_;
+};
+
+}  // namespace chordfs

@@ -1,0 +1,100 @@
+#pragma once
+// The block index says which blocks a node has, and on which disk. It lives in the node's records, so it costs no
+// memory and no start-up time for each block. The keys are in ../FORMAT.md. Thread: these functions run inside
+// Disk::read() and Disk::update(), and share no state.
+
+#include <compare>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "daemon/store/blocks/block_file.h"
+#include "daemon/store/disk.h"
+#include "proto/wire/bucket.h"
+
+namespace chordfs {
+
+using DiskNumber = std::uint16_t;
+
+struct BlockEntry {
+  std::uint32_t length = 0;
+  DiskNumber disk = 0;
+  bool damaged = false;  ///< The file is gone, or has failed its checksum.
+
+  friend bool operator==(const BlockEntry&, const BlockEntry&) = default;
+};
+
+struct TallyKey {
+  std::uint32_t arc = 0;
+  Bucket bucket = 0;
+  DiskNumber disk = 0;
+  bool damaged = false;
+
+  friend auto operator<=>(const TallyKey&, const TallyKey&) = default;
+};
+
+/// A Tally counts the entries of one TallyKey. It is also used for differences, so its numbers wrap around.
+struct Tally {
+  std::uint64_t blocks = 0, bytes = 0, sum = 0;
+
+  void add(const Tally& more) { *this = {blocks + more.blocks, bytes + more.bytes, sum + more.sum}; }
+  friend bool operator==(const Tally&, const Tally&) = default;
+};
+
+using Tallies = std::map<TallyKey, Tally>;
+
+/// An IndexEdit collects changes of entries, and keeps the stored tallies equal to a recount.
+class IndexEdit {
+ public:
+  explicit IndexEdit(const RecordView& view) : view_(view) {}
+
+  std::optional<BlockEntry> find(const BlockName& block) const;
+  /// An empty `entry` removes the block.
+  void set(const BlockName& block, const std::optional<BlockEntry>& entry);
+  /// The garbage collection asks about a block until it has heard that a file names it.
+  void set_unconfirmed(const BlockName& block, bool unconfirmed);
+  void set_tombstone(const BlockName& block, std::optional<std::int64_t> at);
+
+  /// Returns by how much the tallies change.
+  const Tallies& changes() const { return changes_; }
+  Batch take();
+
+ private:
+  const RecordView& view_;
+  std::map<std::string, std::optional<BlockEntry>> edited_;
+  Tallies changes_;
+  Batch batch_;
+};
+
+namespace block_index {
+
+/// The index is ordered by these positions. An empty one comes before all others.
+std::string position_of(const BlockName& block);
+/// This position comes before all blocks of the bucket. `bucket` may be kBuckets.
+std::string start_of(std::uint32_t arc, Bucket bucket);
+
+/// An entry that fails its checksum counts as absent, here and in scan().
+std::optional<BlockEntry> find(const RecordView& view, const BlockName& block);
+bool has_tombstone(const RecordView& view, const BlockName& block);
+
+/// These three visit the blocks after the position `after` until `visit` returns false. An empty `to` means no end.
+void scan(const RecordView& view, std::string_view after, std::string_view to,
+          const std::function<bool(BlockName, BlockEntry)>& visit);
+void scan_unconfirmed(const RecordView& view, std::string_view after, const std::function<bool(BlockName)>& visit);
+void scan_tombstones(const RecordView& view, std::string_view after,
+                     const std::function<bool(BlockName, std::int64_t at)>& visit);
+
+/// Returns nothing if the index has to be rebuilt from the files: an earlier version may have changed them, or a tally
+/// has failed its checksum.
+std::optional<Tallies> load_tallies(const RecordView& view);
+/// Erases the index but for its tombstones.
+void clear(Batch& batch);
+/// From now on no program changes the files without the index.
+void set_trusted(Batch& batch);
+bool is_trusted(const RecordView& view);
+
+}  // namespace block_index
+}  // namespace chordfs

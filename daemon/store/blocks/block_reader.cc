@@ -1,0 +1,59 @@
+#include "daemon/store/blocks/block_reader.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace chordfs {
+namespace {
+
+/// A range that begins this early is read together with the header, which is cheaper than a second call.
+constexpr std::size_t kReadTogetherBytesMax = 64U << 10;
+
+Result<std::shared_ptr<const BlockHeader>> decode_header(const BlockName& name, std::uint32_t length,
+                                                         const Bytes& beginning) {
+  TRY(auto header, BlockHeader::decode(name, beginning.view()));
+  if (header.length == length) return std::make_shared<const BlockHeader>(std::move(header));
+  return {Errc::corrupt, fmt::format("block {} of arc {}, file {}: {} bytes by its header, {} by the index",
+                                     hex(name.id), name.arc, name.file(), header.length, length)};
+}
+
+}  // namespace
+
+awaitable<Result<BlockPart>> BlockReader::read(Volume& volume, BlockName name, std::uint32_t block_length,
+                                               std::uint32_t offset, std::uint32_t length) {
+  const auto range = pieces_around(block_length, offset, length);
+  CO_TRY(const auto raw, co_await read_pieces(volume, name, block_length, range));
+  CO_TRY_VOID(verify_pieces(name, *raw.header, range, raw.data.view()));
+  const auto end = std::min<std::size_t>(std::size_t{offset} + length, range.end);
+  auto part = range.end == 0 ? Bytes() : raw.data.slice(offset - range.begin, end - offset);
+  co_return BlockPart{std::move(part), raw.header->length, raw.header->crc};
+}
+
+awaitable<Result<BlockReader::Raw>> BlockReader::read_pieces(Volume& volume, BlockName name, std::uint32_t block_length,
+                                                             PieceRange range) {
+  const auto header_bytes = block_header_bytes(block_length);
+  if (range.begin <= kReadTogetherBytesMax) {
+    CO_TRY(const auto beginning, co_await volume.read_file(name.file(), 0, header_bytes + range.end));
+    CO_TRY(auto header, decode_header(name, block_length, beginning));
+    co_return Raw{std::move(header), beginning.slice(header_bytes + range.begin, range.end - range.begin)};
+  }
+  auto reading = volume.read_file(name.file(), header_bytes + range.begin, range.end - range.begin);
+  const auto* known = headers_.find({name.arc, name.id});
+  auto header = known != nullptr ? *known : nullptr;
+  if (!header) {
+    const auto changes = changes_;
+    CO_TRY(const auto beginning, co_await volume.read_file(name.file(), 0, header_bytes));
+    CO_TRY(header, decode_header(name, block_length, beginning));
+    if (changes == changes_) headers_.put({name.arc, name.id}, header, header_bytes);
+  }
+  CO_TRY(auto data, co_await std::move(reading));
+  co_return Raw{std::move(header), std::move(data)};
+}
+
+void BlockReader::forget(const BlockName& name) {
+  ++changes_;
+  headers_.erase({name.arc, name.id});
+}
+
+}  // namespace chordfs

@@ -1,0 +1,144 @@
+#pragma once
+// The BlockStore has this node's replicas of immutable blocks, one file each, and verifies them on every read.
+//
+// The block index (block_index.h) says what is here. An entry is synced after its file, and erased before it. A block
+// is held unless it is damaged or on a failed disk; then it is missing, and repair fetches it again. What can still be
+// verified of a damaged block can still be read.
+//
+// Owner: the node, which also owns the Disk. Thread: the Runtime's. Call stop() before destruction.
+// Errors: those of Disk and BlockReader; bad_message for an identifier or a size that no block has; busy for background
+// work that has to wait for too long.
+// Limits: blocks up to kBlockBytesMax. Memory grows with the buckets, not with the blocks.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "daemon/store/blocks/block_reader.h"
+#include "daemon/store/blocks/disks.h"
+#include "proto/id/id.h"
+
+namespace chordfs {
+
+class BlockStore {
+ public:
+  using Part = BlockPart;
+  /// This says for a listing whether the block is here.
+  struct Listed {
+    BlockName name;
+    BlockEntry entry;
+    bool is_held = false;
+  };
+  struct Page {
+    std::vector<Listed> blocks;
+    bool more = false;
+  };
+  struct Usage {
+    std::uint64_t blocks = 0, bytes = 0, sum = 0;  ///< These count what is held.
+    std::uint64_t missing = 0;
+
+    bool is_empty() const { return blocks == 0 && missing == 0; }
+  };
+  /// These count bytes of blocks since the start.
+  struct Traffic {
+    std::uint64_t read = 0, written = 0;
+  };
+  static constexpr std::size_t kPageMax = 4096;
+
+  BlockStore(Runtime& runtime, Disk& disk);
+
+  /// Opens the disks as Disks::load() does, and returns the new ones. It reads only the tallies, unless the index has
+  /// to be rebuilt.
+  awaitable<Result<std::vector<std::string>>> open(std::vector<std::string> further_disks = {});
+  awaitable<void> stop();
+  /// Call this once no earlier version can open the data directory. Until then each start rebuilds the index.
+  awaitable<Result<void>> trust_index();
+  /// `call` hears of an arc in which blocks went missing or came back, other than by put() and erase().
+  void on_change(std::function<void(ArcNumber)> call) { changed_ = std::move(call); }
+
+  /// The block is durable when this returns, and replaces what was there. Only a repair may use the space that
+  /// is kept for repairs. corrupt: `contents` do not match `crc`.
+  awaitable<Result<void>> put(ArcNumber arc, std::string id, Bytes contents, std::uint32_t crc,
+                              Priority priority = Priority::user);
+  /// no_block: it is not here. After corrupt it counts as damaged.
+  awaitable<Result<Part>> get(ArcNumber arc, std::string id, std::uint32_t offset, std::uint32_t length,
+                              Priority priority = Priority::user);
+  /// The entries are durably gone when this returns. Absent blocks are no error.
+  enum class Tombstone : std::uint8_t { no, yes };
+  awaitable<Result<void>> erase(ArcNumber arc, std::vector<std::string> ids, Tombstone tombstone = Tombstone::no);
+  /// Moves a block to another disk: copy, sync, change the entry, erase.
+  awaitable<Result<void>> relocate(BlockName name, DiskNumber to, Priority priority);
+  /// Enters the files of a disk that the index lacks, and erases those that it has on another disk. Returns how many of
+  /// the files have an entry afterwards.
+  awaitable<Result<std::size_t>> adopt(DiskNumber number, std::vector<std::string> files);
+  /// Reads the block, and marks it as damaged if that fails.
+  awaitable<void> check(BlockName name);
+
+  awaitable<Result<std::optional<BlockEntry>>> find(BlockName name);
+  awaitable<Result<bool>> holds(ArcNumber arc, std::string id);
+  /// Lists some buckets from the position `after` (position_in_arc) on. A block that is being changed counts as
+  /// missing, so whatever is listed as held is durable.
+  awaitable<Result<Page>> list(ArcNumber arc, Buckets buckets, std::string after = {}, std::size_t limit = kPageMax);
+  /// Lists all arcs from the position `after` (block_index::position_of) on.
+  awaitable<Result<Page>> list_all(std::string after, std::size_t limit);
+  /// Returns those of the blocks that have a tombstone on the disk.
+  awaitable<Result<std::vector<std::string>>> with_tombstones(ArcNumber arc, std::vector<std::string> ids);
+  /// Changes marks and tombstones without a sync. `change` runs on another thread.
+  awaitable<Result<void>> annotate(std::function<void(IndexEdit&)> change) { return edit(std::move(change), Sync::no); }
+
+  Usage usage(ArcNumber arc, Bucket bucket) const { return usage_of({arc, bucket}, {arc, bucket + 1}); }
+  Usage usage(ArcNumber arc) const { return usage_of({arc}, {arc + 1}); }
+  Usage usage() const { return usage_of({}, {~ArcNumber{0}}); }
+  /// These two count what is held and what is missing.
+  Buckets buckets(ArcNumber arc) const;
+  std::vector<ArcNumber> arcs() const;
+  const Tallies& tallies() const { return tallies_; }
+
+  Disk& records() { return disk_; }
+  Disks& disks() { return disks_; }
+  const Disks& disks() const { return disks_; }
+  RateLimit& rate_limit() { return rate_limit_; }
+  const Traffic& traffic() const { return traffic_; }
+
+ private:
+  class Lock;
+  awaitable<Lock> lock(std::vector<BlockName> names);
+  /// Runs a change to its end even if the caller is cancelled, so that the tallies in memory stay right.
+  awaitable<Result<void>> to_the_end(awaitable<Result<void>> change);
+  awaitable<Result<void>> edit(std::function<void(IndexEdit&)> change, Sync sync);
+  void count(const Tallies& changes);
+  awaitable<Result<void>> rebuild();
+
+  awaitable<Result<Page>> read_page(std::function<void(const RecordView&, Page&)> fill);
+  bool is_held(DiskNumber disk, bool damaged) const;
+  Usage usage_of(TallyKey from, TallyKey to) const;
+  void disks_changed();
+
+  std::vector<BlockDisk*> targets(const BlockName& name, std::size_t length) const;
+  awaitable<Result<void>> write(BlockName name, Bytes contents, std::uint32_t crc, Priority priority);
+  awaitable<Result<void>> write_to(BlockDisk& disk, BlockName name, Bytes contents, std::uint32_t crc,
+                                   Priority priority);
+  awaitable<Result<void>> remove(std::vector<BlockName> names, Tombstone tombstone);
+  awaitable<Result<void>> move(BlockName name, DiskNumber to, Priority priority);
+  awaitable<Result<void>> mark_if_damaged(BlockName name);
+  awaitable<Result<void>> enter(DiskNumber number, std::vector<BlockName> names, std::shared_ptr<std::size_t> entered);
+  awaitable<Result<Part>> read(BlockName name, BlockEntry entry, std::uint32_t offset, std::uint32_t length,
+                               Priority priority);
+
+  Runtime& runtime_;
+  Disk& disk_;
+  Disks disks_;
+  RateLimit rate_limit_;
+  BlockReader reader_;
+  Tallies tallies_;
+  std::set<std::string> locked_;  ///< These are the positions of the blocks that are being changed.
+  Signal unlocked_;
+  Traffic traffic_;
+  std::function<void(ArcNumber)> changed_ = [](ArcNumber) {};
+  TaskGroup tasks_;
+};
+
+}  // namespace chordfs

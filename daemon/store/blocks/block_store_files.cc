@@ -1,0 +1,318 @@
+// This part of the BlockStore reads, writes, moves and erases block files, and keeps the index in step with them.
+#include <fmt/format.h>
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+
+#include "daemon/store/blocks/block_store.h"
+#include "proto/base/at_once.h"
+#include "proto/state/defects.h"
+#include "proto/wire/limits.h"
+
+namespace chordfs {
+namespace {
+
+constexpr std::size_t kErasuresAtOnce = 64;
+
+Result<void> check_id(std::string_view id) {
+  if (id.size() == kBlockIdBytes) return {};
+  return {Errc::bad_message, fmt::format("block identifier of {} bytes", id.size())};
+}
+
+bool is_small(std::size_t length) {
+  return block_header_bytes(length) + length <= Disk::kSmallFileBytesMax;
+}
+
+bool is_unreadable(Errc code) {
+  return code == Errc::no_block || code == Errc::corrupt || code == Errc::io_error;
+}
+
+/// Only repairs may use the space that is kept free.
+Room purpose_of(Priority priority) {
+  return priority == Priority::user || priority == Priority::move ? Room::blocks : Room::copies;
+}
+
+bool is_rate_limited(Priority priority) {
+  return priority != Priority::user && priority != Priority::scrub;
+}
+
+awaitable<void> run_change(awaitable<Result<void>> change, OneShot<Result<void>> done) {
+  const AtEnd cancelled([&] { done.set(Error{Errc::cancelled, "the node is stopping"}); });
+  done.set(co_await std::move(change));
+}
+
+}  // namespace
+
+/// One change at a time works on a block.
+class BlockStore::Lock {
+ public:
+  Lock(BlockStore& store, std::vector<std::string> positions) : store_(store), positions_(std::move(positions)) {
+    store_.locked_.insert(positions_.begin(), positions_.end());
+  }
+  Lock(Lock&& other) noexcept : store_(other.store_), positions_(std::exchange(other.positions_, {})) {}
+  Lock(const Lock&) = delete;
+  Lock& operator=(const Lock&) = delete;
+  Lock& operator=(Lock&&) = delete;
+  ~Lock() {
+    for (const auto& position : positions_) store_.locked_.erase(position);
+    if (!positions_.empty()) store_.unlocked_.notify_all();
+  }
+
+ private:
+  BlockStore& store_;
+  std::vector<std::string> positions_;
+};
+
+awaitable<BlockStore::Lock> BlockStore::lock(std::vector<BlockName> names) {
+  std::vector<std::string> positions;
+  positions.reserve(names.size());
+  for (const auto& name : names) positions.push_back(block_index::position_of(name));
+  while (std::ranges::any_of(positions, [this](const auto& one) { return locked_.contains(one); }))
+    co_await unlocked_.wait();
+  co_return Lock(*this, std::move(positions));
+}
+
+awaitable<Result<void>> BlockStore::to_the_end(awaitable<Result<void>> change) {
+  if (tasks_.stopping()) co_return Error{Errc::cancelled, "the node is stopping"};
+  const OneShot<Result<void>> done;
+  tasks_.spawn("change blocks", run_change(std::move(change), done));
+  co_return co_await done.wait();
+}
+
+// ---- Writing ----
+
+awaitable<Result<void>> BlockStore::put(ArcNumber arc, std::string id, Bytes contents, std::uint32_t crc,
+                                        Priority priority) {
+  CO_TRY_VOID(check_id(id));
+  if (contents.size() > kBlockBytesMax)
+    co_return Error{Errc::bad_message, fmt::format("block {} has {} bytes", hex(id), contents.size())};
+  if (crc32c(contents.view()) != crc)
+    co_return Error{Errc::corrupt, fmt::format("contents for block {} do not match their checksum", hex(id))};
+  if (purpose_of(priority) == Room::blocks && contents.size() > disks_.left_below_limit())
+    co_return Error{Errc::disk_full, "this node has reached its --capacity"};
+  if (is_rate_limited(priority)) CO_TRY_VOID(co_await rate_limit_.take(contents.size()));
+  co_return co_await to_the_end(write({arc, std::move(id)}, std::move(contents), crc, priority));
+}
+
+/// A bucket stays on one disk, which keeps the combinations of failed disks few that lose data.
+std::vector<BlockDisk*> BlockStore::targets(const BlockName& name, std::size_t length) const {
+  if (is_small(length)) return {&disks_.first()};
+  auto disks = disks_.targets();
+  if (disks.size() < 2) return disks;
+  const auto bytes_on = [&](const BlockDisk* disk) {
+    const auto tally = tallies_.find({name.arc, bucket_of(name.id), disk->number()});
+    const bool has_files =
+        tally != tallies_.end() && !is_small(tally->second.bytes / std::max<std::uint64_t>(tally->second.blocks, 1));
+    return has_files ? tally->second.bytes : 0;
+  };
+  const auto home = std::ranges::max_element(disks, {}, bytes_on);
+  std::rotate(disks.begin(), home, home + 1);
+  return disks;
+}
+
+awaitable<Result<void>> BlockStore::write(BlockName name, Bytes contents, std::uint32_t crc, Priority priority) {
+  const auto locked = co_await lock({name});
+  Result<void> written = Error{Errc::disk_full, "no disk of this node takes blocks"};
+  for (auto* disk : targets(name, contents.size())) {
+    written = co_await write_to(*disk, name, contents, crc, priority);
+    if (written.code() != Errc::disk_full && !(written.code() == Errc::io_error && disk->failure())) break;
+  }
+  co_return written;
+}
+
+awaitable<Result<void>> BlockStore::write_to(BlockDisk& disk, BlockName name, Bytes contents, std::uint32_t crc,
+                                             Priority priority) {
+  if (disk.number() != 0 && disks_.first().last_space().room > Room::copies)
+    co_return Error{Errc::disk_full, disks_.first().record().path() + " has no space for the block index"};
+  const BlockEntry entry{.length = static_cast<std::uint32_t>(contents.size()), .disk = disk.number()};
+  const auto before = std::make_shared<std::optional<BlockEntry>>();
+  const auto enter = [name, entry, before](IndexEdit& index) {
+    *before = index.find(name);
+    index.set(name, entry);
+    if (!*before) index.set_unconfirmed(name, true);
+  };
+  {
+    CO_TRY(const auto turn, co_await disk.scheduler().turn(priority));
+    if (planted(Defect::entry_before_file)) CO_TRY_VOID(co_await edit(enter, Sync::yes));
+    auto header = Bytes::take(BlockHeader::encode(name, contents.view(), crc));
+    reader_.forget(name);
+    CO_TRY_VOID(co_await disk.put_file(name.file(), {std::move(header), std::move(contents)}, purpose_of(priority)));
+    reader_.forget(name);
+    CO_TRY_VOID(co_await edit(enter, Sync::yes));
+  }
+  traffic_.written += entry.length;
+  if (const auto& old = *before; old && old->disk != entry.disk && disks_.is_readable(old->disk))
+    std::ignore = co_await disks_.find(old->disk)->erase_file(name.file());
+  co_return Result<void>();
+}
+
+awaitable<Result<void>> BlockStore::relocate(BlockName name, DiskNumber to, Priority priority) {
+  return to_the_end(move(std::move(name), to, priority));
+}
+
+awaitable<Result<void>> BlockStore::move(BlockName name, DiskNumber to, Priority priority) {
+  CO_TRY(const auto entry, co_await find(name));
+  if (!entry || entry->disk == to || !is_held(entry->disk, entry->damaged)) co_return Result<void>();
+  if (is_small(entry->length) && to != 0) co_return Error{Errc::invalid, "small blocks stay with the records"};
+  CO_TRY(auto whole, co_await get(name.arc, name.id, 0, entry->length, priority));
+  const auto locked = co_await lock({name});
+  // The block may have been erased while it was read.
+  CO_TRY(const auto now, co_await find(name));
+  if (now != entry) co_return Result<void>();
+  co_return co_await write_to(*disks_.find(to), std::move(name), std::move(whole.bytes), whole.block_crc, priority);
+}
+
+// ---- Erasing ----
+
+awaitable<Result<void>> BlockStore::erase(ArcNumber arc, std::vector<std::string> ids, Tombstone tombstone) {
+  std::vector<BlockName> names;
+  for (auto& id : ids) {
+    CO_TRY_VOID(check_id(id));
+    names.push_back({arc, std::move(id)});
+  }
+  if (names.empty()) co_return Result<void>();
+  co_return co_await to_the_end(remove(std::move(names), tombstone));
+}
+
+awaitable<Result<void>> BlockStore::remove(std::vector<BlockName> names, Tombstone tombstone) {
+  const auto locked = co_await lock(names);
+  const auto files = std::make_shared<std::vector<std::pair<BlockName, DiskNumber>>>();
+  const auto dropped_at = tombstone == Tombstone::yes ? std::optional(runtime_.wall_now()) : std::nullopt;
+  const auto change = [names, files, dropped_at](IndexEdit& index) {
+    files->clear();
+    for (const auto& name : names) {
+      if (const auto entry = index.find(name)) files->emplace_back(name, entry->disk);
+      index.set(name, std::nullopt);
+      if (dropped_at) index.set_tombstone(name, dropped_at);
+    }
+  };
+  const auto removed = co_await edit(change, Sync::yes);
+  // On a disk that is full to the last byte the files must go first, to make space for the change of the index.
+  if (removed.code() != Errc::disk_full) CO_TRY_VOID(removed);
+  CO_TRY_VOID(co_await at_once(runtime_, files->size(), kErasuresAtOnce, [&](std::size_t i) -> awaitable<Result<void>> {
+    const auto& [name, number] = (*files)[i];
+    reader_.forget(name);
+    // A file that stays is adopted after the next start, and is then collected as garbage.
+    if (disks_.is_readable(number)) std::ignore = co_await disks_.find(number)->erase_file(name.file());
+    co_return Result<void>();
+  }));
+  co_return removed ? removed : co_await edit(change, Sync::yes);
+}
+
+// ---- Reading ----
+
+awaitable<Result<BlockStore::Part>> BlockStore::read(BlockName name, BlockEntry entry, std::uint32_t offset,
+                                                     std::uint32_t length, Priority priority) {
+  auto* disk = disks_.find(entry.disk);
+  if (disk == nullptr) co_return Error{Errc::io_error, fmt::format("block {} is on an unknown disk", hex(name.id))};
+  if (is_rate_limited(priority) && disk->is_readable())
+    CO_TRY_VOID(co_await rate_limit_.take(std::min(length, entry.length)));
+  CO_TRY(const auto turn, co_await disk->scheduler().turn(priority));
+  co_return co_await reader_.read(*disk, std::move(name), entry.length, offset, length);
+}
+
+awaitable<Result<BlockStore::Part>> BlockStore::get(ArcNumber arc, std::string id, std::uint32_t offset,
+                                                    std::uint32_t length, Priority priority) {
+  CO_TRY_VOID(check_id(id));
+  const BlockName name{arc, std::move(id)};
+  CO_TRY(auto entry, co_await find(name));
+  while (entry) {
+    auto part = co_await read(name, *entry, offset, length, priority);
+    if (part) traffic_.read += part->bytes.size();
+    if (!is_unreadable(part.code())) co_return part;
+    // The block may have moved to another disk meanwhile.
+    CO_TRY(const auto now, co_await find(name));
+    if (std::exchange(entry, now) != now) continue;
+    if (now && is_held(now->disk, now->damaged)) co_await check(name);
+    co_return part;
+  }
+  co_return Error{Errc::no_block, fmt::format("block {} of arc {}", hex(name.id), arc)};
+}
+
+awaitable<void> BlockStore::check(BlockName name) {
+  std::ignore = co_await to_the_end(mark_if_damaged(std::move(name)));
+}
+
+awaitable<Result<void>> BlockStore::mark_if_damaged(BlockName name) {
+  {
+    const auto locked = co_await lock({name});
+    CO_TRY(auto entry, co_await find(name));
+    if (!entry || !is_held(entry->disk, entry->damaged)) co_return Result<void>();
+    auto& disk = *disks_.find(entry->disk);
+    const auto whole = co_await reader_.read(disk, name, entry->length, 0, entry->length);
+    // The blocks of an unmounted disk are not damaged: they come back with it.
+    if (!is_unreadable(whole.code()) || !co_await disk.space()) co_return Result<void>();
+    spdlog::error("block {} of arc {} is damaged or gone, and is fetched again: {}", hex(name.id), name.arc,
+                  whole.error().text());
+    entry->damaged = true;
+    CO_TRY_VOID(co_await edit(
+        [name, entry](IndexEdit& index) {
+          index.set(name, entry);
+          index.set_unconfirmed(name, true);
+        },
+        Sync::no));
+  }
+  changed_(name.arc);
+  co_return Result<void>();
+}
+
+// ---- Files without an entry ----
+
+awaitable<Result<std::size_t>> BlockStore::adopt(DiskNumber number, std::vector<std::string> files) {
+  const auto names = std::make_shared<std::vector<BlockName>>();
+  for (const auto& file : files)
+    if (auto name = BlockName::parse(file)) names->push_back(*std::move(name));
+  if (names->empty()) co_return std::size_t{0};
+  const auto count = names->size();
+  CO_TRY_VOID(co_await disk_.read([names, number](const RecordView& view) {
+    std::erase_if(*names, [&](const BlockName& name) {
+      const auto entry = block_index::find(view, name);
+      return entry && entry->disk == number;
+    });
+  }));
+  const auto entered = std::make_shared<std::size_t>(count - names->size());
+  if (!names->empty()) CO_TRY_VOID(co_await to_the_end(enter(number, std::move(*names), entered)));
+  co_return *entered;
+}
+
+awaitable<Result<void>> BlockStore::enter(DiskNumber number, std::vector<BlockName> names,
+                                          std::shared_ptr<std::size_t> entered) {
+  auto& disk = *disks_.find(number);
+  std::set<ArcNumber> arcs;
+  {
+    const auto locked = co_await lock(names);
+    std::vector<std::string> files;
+    for (const auto& name : names) {
+      files.push_back(name.file());
+      arcs.insert(name.arc);
+    }
+    CO_TRY(auto sizes, co_await disk.sizes_of(std::move(files)));
+    std::set<DiskNumber> readable;
+    for (const auto* one : disks_.all())
+      if (one->is_readable()) readable.insert(one->number());
+    const auto surplus = std::make_shared<std::vector<std::string>>();
+    CO_TRY_VOID(co_await edit(
+        [names, sizes = std::move(sizes), readable, number, surplus, entered](IndexEdit& index) {
+          for (std::size_t i = 0; i < names.size(); ++i) {
+            const auto& size = sizes[i];
+            if (!size) continue;
+            const auto entry = index.find(names[i]);
+            if (entry && entry->disk != number && !entry->damaged && readable.contains(entry->disk)) {
+              surplus->push_back(names[i].file());
+              continue;
+            }
+            ++*entered;
+            if (entry && entry->disk == number) continue;
+            const auto length = block_length_of_file(*size);
+            index.set(names[i], BlockEntry{.length = length.value_or(0), .disk = number, .damaged = !length});
+            index.set_unconfirmed(names[i], true);
+          }
+        },
+        Sync::yes));
+    for (auto& file : *surplus) CO_TRY_VOID(co_await disk.erase_file(std::move(file)));
+  }
+  for (const auto arc : arcs) changed_(arc);
+  co_return Result<void>();
+}
+
+}  // namespace chordfs

@@ -1,0 +1,175 @@
+#include "daemon/store/upkeep/scrubber.h"
+
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+
+#include "proto/base/at_once.h"
+
+namespace chordfs {
+namespace {
+
+constexpr std::string_view kScrubCursorKey = "y";
+constexpr Duration kScrubPauseMin = 20ms, kScrubPauseMax = std::chrono::hours(1);
+constexpr std::size_t kScrubPage = 16;
+/// A comparison of files and index takes at most about a hundredth of a processor.
+constexpr Duration kPausePerFile = 500us;
+constexpr Duration kWatchDisksEvery = 1s, kExpireTombstonesEvery = std::chrono::hours(24), kReconcileRetry = 10s;
+
+}  // namespace
+
+void Scrubber::start() {
+  tasks_.spawn("scrub blocks", scrub());
+  tasks_.spawn("compare files and index", watch_disks());
+}
+
+awaitable<void> Scrubber::stop() {
+  tasks_.stop();
+  co_await tasks_.join();
+}
+
+// ---- Contents ----
+
+awaitable<void> Scrubber::scrub() {
+  const auto cursor = std::make_shared<std::string>();
+  std::ignore = co_await blocks_.records().read(
+      [cursor](const RecordView& view) { *cursor = view.get(kScrubCursorKey).value_or(""); });
+  for (;;)
+    if (!co_await scrub_page(*cursor) || cursor->empty()) co_await runtime_.sleep(runtime_.jitter(kScrubPauseMax));
+}
+
+awaitable<Result<void>> Scrubber::scrub_page(std::string& cursor) {
+  CO_TRY(const auto page, co_await blocks_.list_all(cursor, kScrubPage));
+  if (page.blocks.empty() && cursor.empty()) co_return Result<void>();
+  std::uint64_t blocks = 1, disks = 0;
+  for (const auto* disk : blocks_.disks().all()) {
+    blocks += disk->stored().blocks;
+    disks += disk->stored().blocks > 0 ? 1 : 0;
+  }
+  const auto even = std::clamp(Duration(kScrubTime / blocks), kScrubPauseMin, kScrubPauseMax);
+  for (const auto& block : page.blocks) {
+    const Duration by_rate =
+        Duration(1s) * block.entry.length / (kScrubBytesPerSecond * std::max<std::uint64_t>(disks, 1));
+    co_await runtime_.sleep(runtime_.jitter(std::max(even, by_rate)));
+    // The store itself notes a block that it cannot read.
+    std::ignore = co_await blocks_.get(block.name.arc, block.name.id, 0, block.entry.length, Priority::scrub);
+  }
+  // The garbage collection then asks about these blocks again, which finds those whose deletion this node has missed.
+  CO_TRY_VOID(co_await blocks_.annotate([page](IndexEdit& index) {
+    for (const auto& block : page.blocks)
+      if (index.find(block.name)) index.set_unconfirmed(block.name, true);
+  }));
+  cursor = page.more ? block_index::position_of(page.blocks.back().name) : "";
+  Batch batch;
+  batch.put(std::string(kScrubCursorKey), cursor);
+  co_return co_await blocks_.records().commit(std::move(batch), Sync::no);
+}
+
+awaitable<Result<wire::ScrubReply>> Scrubber::scrub_some(std::string after) {
+  wire::ScrubReply reply;
+  const auto width = 2 * blocks_.disks().all().size();
+  for (const auto until = runtime_.now() + 1s; runtime_.now() < until;) {
+    CO_TRY(const auto page, co_await blocks_.list_all(after, 2 * width));
+    CO_TRY_VOID(co_await at_once(runtime_, page.blocks.size(), width, [&](std::size_t i) -> awaitable<Result<void>> {
+      const auto& [name, entry, is_held] = page.blocks[i];
+      // The comparison of buckets reports the blocks of a failed disk.
+      if (!blocks_.disks().is_readable(entry.disk)) co_return Result<void>();
+      auto read = co_await blocks_.get(name.arc, name.id, 0, entry.length, Priority::scrub);
+      if (read.code() == Errc::busy || read.code() == Errc::cancelled) co_return read.error();
+      if (read) {
+        reply.set_blocks(reply.blocks() + 1);
+        reply.set_bytes(reply.bytes() + entry.length);
+      } else if (read.code() != Errc::no_block) {
+        auto& damaged = *reply.add_damaged();
+        damaged.set_arc(name.arc);
+        damaged.set_id(name.id);
+      }
+      co_return Result<void>();
+    }));
+    if (!page.more) co_return reply;
+    after = block_index::position_of(page.blocks.back().name);
+  }
+  reply.set_after(std::move(after));
+  co_return reply;
+}
+
+// ---- Files and index ----
+
+awaitable<void> Scrubber::watch_disks() {
+  std::map<DiskNumber, Time> due;
+  for (auto expire_at = runtime_.now();; co_await runtime_.sleep(runtime_.jitter(kWatchDisksEvery))) {
+    std::erase_if(due, [this](const auto& one) { return !blocks_.disks().is_readable(one.first); });
+    for (const auto* disk : blocks_.disks().all()) {
+      const auto number = disk->number();
+      if (!disk->is_readable() || (due.contains(number) && runtime_.now() < due[number])) continue;
+      const auto done = co_await reconcile(number);
+      if (!done)
+        spdlog::debug("the files of disk {} were not compared with the index: {}", number, done.error().text());
+      due[number] = runtime_.now() + (done ? kScrubTime : kReconcileRetry);
+    }
+    if (runtime_.now() >= expire_at && co_await expire_tombstones())
+      expire_at = runtime_.now() + kExpireTombstonesEvery;
+  }
+}
+
+awaitable<Result<void>> Scrubber::reconcile(DiskNumber number) {
+  auto& disk = *blocks_.disks().find(number);
+  const auto expected = disk.stored().blocks;
+  std::uint64_t found = 0;
+  FilePage page;
+  do {
+    CO_TRY(page, co_await disk.list_files(page.next));
+    for (std::size_t first = 0; first < page.names.size(); first += BlockStore::kPageMax) {
+      const auto some = std::span(page.names).subspan(first, std::min(BlockStore::kPageMax, page.names.size() - first));
+      CO_TRY(const auto entered, co_await blocks_.adopt(number, {some.begin(), some.end()}));
+      found += entered;
+      co_await runtime_.sleep(kPausePerFile * std::ssize(some));
+    }
+  } while (!page.next.empty());
+  if (found >= std::max(expected, disk.stored().blocks)) co_return Result<void>();
+  co_return co_await find_lost_files(number);
+}
+
+awaitable<Result<void>> Scrubber::find_lost_files(DiskNumber number) {
+  constexpr std::size_t kFilesAtOnce = 256;
+  auto& disk = *blocks_.disks().find(number);
+  for (std::string after;;) {
+    CO_TRY(auto page, co_await blocks_.list_all(after, kFilesAtOnce));
+    if (page.more) after = block_index::position_of(page.blocks.back().name);
+    std::erase_if(page.blocks, [&](const auto& block) { return !block.is_held || block.entry.disk != number; });
+    std::vector<std::string> files;
+    files.reserve(page.blocks.size());
+    for (const auto& block : page.blocks) files.push_back(block.name.file());
+    CO_TRY(const auto sizes, co_await disk.sizes_of(std::move(files)));
+    for (std::size_t i = 0; i < sizes.size(); ++i)
+      if (!sizes[i]) co_await blocks_.check(page.blocks[i].name);
+    if (!page.more) co_return Result<void>();
+    co_await runtime_.sleep(kPausePerFile * kFilesAtOnce);
+  }
+}
+
+awaitable<Result<void>> Scrubber::expire_tombstones() {
+  struct Found {
+    std::vector<BlockName> expired;
+    std::string after;
+    std::size_t seen = 0;
+  };
+  const auto before = runtime_.wall_now() - std::chrono::nanoseconds(kTombstoneKeptFor).count();
+  for (auto found = std::make_shared<Found>();; co_await runtime_.sleep(kScrubPauseMin)) {
+    *found = {.expired = {}, .after = found->after};
+    CO_TRY_VOID(co_await blocks_.records().read([found, before](const RecordView& view) {
+      block_index::scan_tombstones(view, std::string(found->after), [&](BlockName name, std::int64_t at) {
+        found->after = block_index::position_of(name);
+        if (at < before) found->expired.push_back(std::move(name));
+        return ++found->seen < BlockStore::kPageMax;
+      });
+    }));
+    if (!found->expired.empty())
+      CO_TRY_VOID(co_await blocks_.annotate([found](IndexEdit& index) {
+        for (const auto& name : found->expired) index.set_tombstone(name, std::nullopt);
+      }));
+    if (found->seen < BlockStore::kPageMax) co_return Result<void>();
+  }
+}
+
+}  // namespace chordfs

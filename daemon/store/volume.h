@@ -1,0 +1,68 @@
+#pragma once
+// A Volume is a directory on one filesystem that holds block files. Files are written once and whole, and are then read
+// in parts. A name is [0-9a-f]{2,64}. Puts and erasures of one name happen in the order of the calls.
+//
+// Thread: the Runtime's. An operation starts when it is called, and goes on if its waiter is cancelled.
+// Errors: io_error, disk_full, cancelled (the volume is closing).
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "daemon/store/files/room.h"
+#include "proto/base/bytes.h"
+#include "proto/base/result.h"
+#include "proto/base/runtime.h"
+
+namespace chordfs {
+
+struct DiskSpace {
+  std::uint64_t total = 0, free = 0;  ///< The filesystem has so many bytes, and so many are free for blocks.
+  std::uint64_t used = 0;             ///< A Volume counts its records here, and the BlockStore adds the blocks.
+  Room room = Room::blocks;           ///< This is the first purpose that has room.
+};
+
+struct FilePage {
+  std::vector<std::string> names;
+  std::string next;  ///< The listing continues with this cursor. It is empty after the last page.
+};
+
+class Volume {
+ public:
+  using Sizes = std::vector<std::optional<std::uint64_t>>;
+
+  virtual ~Volume() = default;
+
+  /// The file is durable under its name when this returns; before that a crash leaves it absent. It replaces an
+  /// existing one. disk_full: there is no room for this purpose, and nothing has changed.
+  virtual awaitable<Result<void>> put_file(std::string name, std::vector<Bytes> pieces,
+                                           Room purpose = Room::blocks) = 0;
+  /// Returns up to `size` bytes from `offset`. no_block: there is no such file.
+  virtual awaitable<Result<Bytes>> read_file(std::string name, std::uint64_t offset, std::size_t size) = 0;
+  /// Succeeds also if the file is absent. It is not synced, so a power loss may bring the file back.
+  virtual awaitable<Result<void>> erase_file(std::string name) = 0;
+  /// Lists files in no particular order, beginning with an empty cursor. It removes what a crash left half written.
+  virtual awaitable<Result<FilePage>> list_files(std::string cursor) = 0;
+  /// Returns nothing in the place of an absent file.
+  virtual awaitable<Result<Sizes>> sizes_of(std::vector<std::string> names) = 0;
+  virtual awaitable<Result<DiskSpace>> space() = 0;
+};
+
+struct VolumeProbe {
+  std::optional<std::string> marker;
+  bool is_empty = false;
+  std::uint64_t filesystem = 0;
+};
+
+/// This is a further disk of a node. It has its own threads, so a disk that hangs stops no other.
+class ExtraVolume : public Volume {
+ public:
+  /// Looks at the directory without changing it. not_found: there is no such directory.
+  virtual awaitable<Result<VolumeProbe>> probe() = 0;
+  /// Writes the marker unless it is there, and creates the folders. Files can be used afterwards. Once the marker is
+  /// gone, as after an unmount, space() fails.
+  virtual awaitable<Result<void>> open(std::string marker) = 0;
+};
+
+}  // namespace chordfs

@@ -1,0 +1,231 @@
+#include "fuse/fs/data/compactor.h"
+
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+#include <cstring>
+
+#include "proto/base/at_once.h"
+
+namespace chordfs::fs {
+
+namespace {
+constexpr std::uint64_t kCompactionStepMin = 256U << 10, kLooksPerOverwrite = 5;
+/// A commit of the file's own writes waits while a rewrite reads the map and commits, so its range is kept short.
+constexpr std::uint32_t kExtentsPerRewrite = 1000;
+constexpr std::size_t kCompactionReadsAtOnce = 8;
+/// Reading so many dead bytes between two extents is cheaper than a second request.
+constexpr std::uint32_t kGapReadMax = 64U << 10;
+constexpr Duration kPaceWaitMax = 1s, kCloseWaitMax = 2s;
+
+std::uint64_t end_in_file(const wire::Extent& extent) {
+  return extent.offset() + extent.length();
+}
+}  // namespace
+
+void Compactor::note_commit(const wire::Attr& attr, std::uint64_t allocated_before, const Pieces& pieces) {
+  std::uint64_t reached = allocated_before;
+  for (const auto& piece : pieces) reached += piece.length;
+  if (reached <= attr.allocated()) return;
+  const auto step = std::max(attr.allocated() / kLooksPerOverwrite, kCompactionStepMin);
+  // The count begins at random, so a file that many short-lived mounts overwrite is looked at just as often.
+  if (!counts_.contains(attr.ino())) counts_.put(attr.ino(), {.overwritten = core_.runtime().below(step)});
+  auto& count = *counts_.find(attr.ino());
+  count = {.overwritten = count.overwritten + reached - attr.allocated(), .step = step};
+  if (count.overwritten >= step && !core_.tasks.stopping() && running_.insert(attr.ino()).second)
+    core_.tasks.spawn("compact a file", run(attr.ino()));
+}
+
+awaitable<void> Compactor::keep_pace(Ino ino, bool closes) {
+  auto& runtime = core_.runtime();
+  const auto until = runtime.now() + (closes ? kCloseWaitMax : kPaceWaitMax);
+  while (running_.contains(ino) && runtime.now() < until) {
+    if (const auto* count = counts_.find(ino); !closes && (count == nullptr || count->overwritten < count->step))
+      co_return;
+    co_await ended_.wait_for(runtime, until - runtime.now());
+  }
+}
+
+awaitable<void> Compactor::run(Ino ino) {
+  const AtEnd end([&] {
+    running_.erase(ino);
+    ended_.notify_all();
+  });
+  for (auto* count = counts_.find(ino); count != nullptr && count->overwritten >= count->step;
+       count = counts_.find(ino)) {
+    count->overwritten = 0;
+    ended_.notify_all();
+    const auto place = co_await places_.acquire();
+    if (const auto done = co_await compact(ino); !done) {
+      spdlog::debug("inode {:x} was not compacted: {}", ino, done.error().text());
+      co_return;
+    }
+  }
+}
+
+awaitable<Result<wire::QueryAnswer>> Compactor::read_map(Ino ino, std::uint64_t from, std::uint64_t to) {
+  wire::Query query;
+  auto& read = *query.mutable_read_map();
+  read.set_ino(ino);
+  read.set_offset(from);
+  read.set_length(to - from);
+  read.set_extents_max(2 * kExtentsPerRewrite);
+  return core_.metadata.ask(ino, std::move(query));
+}
+
+awaitable<Result<std::set<std::string>>> Compactor::choose_victims(Ino ino) {
+  struct Use {
+    std::uint64_t live = 0, length = 0;
+  };
+  std::map<std::string, Use> blocks;
+  for (std::uint64_t from = 0;;) {
+    CO_TRY(const auto page, co_await read_map(ino, from, kFileBytesMax));
+    for (const auto& extent : page.extents())
+      if (!extent.block().empty())
+        blocks[extent.block()] = {blocks[extent.block()].live + extent.length(), extent.block_length()};
+    if (page.end() || page.extents().empty()) break;
+    from = end_in_file(*page.extents().rbegin());
+  }
+  std::uint64_t live = 0, stored = 0;
+  std::multimap<double, const std::pair<const std::string, Use>*> by_use;
+  for (const auto& block : blocks) {
+    const auto& use = block.second;
+    live += use.live;
+    stored += use.length;
+    if (use.live < use.length) by_use.emplace(static_cast<double>(use.live) / static_cast<double>(use.length), &block);
+  }
+  const auto allowed = live + std::max(live / 100 * kDeadPercentMax, kCompactionStepMin);
+  std::set<std::string> victims;
+  for (const auto& [share, block] : by_use) {
+    if (stored <= allowed) break;
+    stored -= block->second.length - block->second.live;
+    victims.insert(block->first);
+  }
+  co_return victims;
+}
+
+awaitable<Result<void>> Compactor::compact(Ino ino) {
+  CO_TRY(const auto victims, co_await choose_victims(ino));
+  for (std::uint64_t from = 0; !victims.empty();) {
+    CO_TRY(const auto page, co_await read_map(ino, from, kFileBytesMax));
+    Extents batch;
+    std::uint64_t bytes = 0;
+    for (const auto& extent : page.extents()) {
+      if (!victims.contains(extent.block())) continue;
+      if (batch.size() == kExtentsPerRewrite || (bytes > 0 && bytes + extent.length() > kWriteBlockBytes)) {
+        CO_TRY_VOID(co_await rewrite(ino, std::exchange(batch, {})));
+        bytes = 0;
+      }
+      batch.push_back(extent);
+      bytes += extent.length();
+    }
+    if (!batch.empty()) CO_TRY_VOID(co_await rewrite(ino, std::move(batch)));
+    if (page.end() || page.extents().empty()) break;
+    from = end_in_file(*page.extents().rbegin());
+  }
+  co_return Result<void>();
+}
+
+awaitable<Result<Bytes>> Compactor::gather(const Extents& extents) {
+  struct Read {
+    std::string block;
+    std::uint32_t from = 0, to = 0;
+    std::vector<std::pair<const wire::Extent*, std::size_t>> parts = {};  ///< Each has its place in the new block.
+  };
+  std::map<std::pair<std::string, std::uint32_t>, std::vector<std::pair<const wire::Extent*, std::size_t>>> by_place;
+  std::size_t size = 0;
+  for (const auto& extent : extents)
+    by_place[{extent.block(), extent.block_offset()}].emplace_back(&extent,
+                                                                   std::exchange(size, size + extent.length()));
+  std::vector<Read> reads;
+  for (const auto& [place, parts] : by_place) {
+    if (reads.empty() || reads.back().block != place.first || place.second > reads.back().to + kGapReadMax)
+      reads.push_back({place.first, place.second});
+    for (const auto& part : parts) {
+      reads.back().to = std::max(reads.back().to, place.second + static_cast<std::uint32_t>(part.first->length()));
+      reads.back().parts.push_back(part);
+    }
+  }
+  Buffer buffer(size);
+  CO_TRY_VOID(co_await at_once(
+      core_.runtime(), reads.size(), kCompactionReadsAtOnce, [&](std::size_t i) -> awaitable<Result<void>> {
+        const auto& read = reads[i];
+        const auto bytes = co_await core_.client.get_block(read.block, read.from, read.to - read.from);
+        if (!bytes) co_return bytes.error();
+        if (bytes->size() != read.to - read.from) co_return Error{Errc::corrupt, "a part of a block is too short"};
+        for (const auto& [extent, at] : read.parts)
+          std::memcpy(buffer.data() + at, bytes->data() + (extent->block_offset() - read.from), extent->length());
+        co_return Result<void>();
+      }));
+  co_return std::move(buffer).freeze();
+}
+
+awaitable<Result<void>> Compactor::rewrite(Ino ino, Extents extents) {
+  const auto contents = co_await gather(extents);
+  // The rest of a block may have been overwritten meanwhile. The other blocks of the batch wait for the next look.
+  if (!contents) co_return contents.code() == Errc::no_block ? Result<void>() : contents.error();
+  wire::Extent copy;
+  copy.set_block(core_.client.new_block(ino));
+  copy.set_block_length(static_cast<std::uint32_t>(contents->size()));
+  copy.set_block_crc(crc32c(contents->view()));
+  const auto stored = co_await core_.client.put_block(copy.block(), *contents);
+  const auto done = stored ? co_await commit(ino, extents, copy) : stored;
+  // Only after these errors is it certain that no commit names the block.
+  if (!stored || done.code() == Errc::stale || done.code() == Errc::would_block)
+    std::ignore =
+        co_await core_.client.drop_blocks(core_.client.arc_of_block(copy.block()), std::vector(1, copy.block()));
+  co_return done.code() == Errc::stale ? Result<void>() : done;
+}
+
+awaitable<Result<void>> Compactor::commit(Ino ino, const Extents& extents, const wire::Extent& copy) {
+  const auto inode = core_.inodes.find(ino);
+  const auto turn = inode ? co_await inode->committing.acquire() : Semaphore::Hold();
+  CO_TRY(const auto map, co_await read_map(ino, extents.front().offset(), end_in_file(extents.back())));
+  const auto& attr = map.inode().attr();
+  const bool is_writer = attr.writer() == core_.client.last_session();
+  // Another mount's writes must not wait for this, and a file that was opened meanwhile has commits of its own.
+  if ((attr.writer() != 0 && !is_writer) || core_.inodes.find(ino) != inode || (inode && inode->writer.former() != 0))
+    co_return Error{Errc::would_block, "another writer has the file"};
+
+  wire::Step step;
+  auto& commit = *step.mutable_commit();
+  auto copied = extents.begin();
+  std::uint64_t place = 0;
+  for (auto extent : map.extents()) {
+    for (; copied != extents.end() && end_in_file(*copied) <= extent.offset(); ++copied) place += copied->length();
+    // Blocks never change, so an extent that still names the same bytes of the same block has what was copied.
+    if (copied == extents.end() || extent.block() != copied->block() || extent.offset() < copied->offset() ||
+        end_in_file(extent) > end_in_file(*copied) ||
+        extent.block_offset() - copied->block_offset() != extent.offset() - copied->offset())
+      continue;
+    extent.MergeFrom(copy);
+    extent.set_block_crc(copy.block_crc());
+    extent.set_block_offset(static_cast<std::uint32_t>(place + extent.offset() - copied->offset()));
+    auto* last = commit.extents().empty() ? nullptr : &*commit.mutable_extents()->rbegin();
+    if (last != nullptr && end_in_file(*last) == extent.offset() &&
+        last->block_offset() + last->length() == extent.block_offset())
+      last->set_length(last->length() + extent.length());
+    else
+      *commit.add_extents() = std::move(extent);
+  }
+  if (commit.extents().empty()) co_return Error{Errc::stale, "everything was overwritten meanwhile"};
+  commit.set_ino(ino);
+  commit.set_copies(static_cast<std::uint32_t>(commit.extents_size()));
+  commit.set_copied_at(attr.version());
+  commit.set_mtime(attr.mtime());
+  commit.set_ctime(attr.ctime());
+  commit.set_goes_on(is_writer);
+
+  const auto asked = core_.writers.begin_request();
+  CO_TRY(const auto answer, co_await core_.metadata.transact_data(transaction_of(core_.client, ino, step)));
+  if (answer.error() != 0) co_return Error{static_cast<Errc>(answer.error()), answer.context()};
+  if (!inode || core_.inodes.find(ino) != inode) {
+    core_.attrs.note_change(answer);
+    co_return Result<void>();
+  }
+  core_.attrs.note_commit(*inode, commit, answer);
+  if (const auto* now = attr_in(answer, ino)) core_.writers.note_writer(*inode, *now, asked);
+  co_return Result<void>();
+}
+
+}  // namespace chordfs::fs

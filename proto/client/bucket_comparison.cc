@@ -1,0 +1,128 @@
+#include "proto/client/bucket_comparison.h"
+
+#include <algorithm>
+#include <optional>
+
+#include "proto/base/at_once.h"
+
+namespace chordfs {
+
+namespace {
+constexpr std::size_t kNodesComparedAtOnce = 16;
+}
+
+BucketComparison::BucketComparison(Runtime& runtime, std::shared_ptr<const PlacementTable> table,
+                                   const Buckets& buckets, Call call)
+    : runtime_(runtime), table_(std::move(table)), call_(std::move(call)) {
+  for (Bucket bucket = 0; bucket < kBuckets; ++bucket)
+    if (buckets[bucket])
+      for (const auto node : table_->rows.at(bucket).listed()) sources_[node].buckets.set(bucket);
+}
+
+awaitable<Result<wire::BucketsReply>> BucketComparison::ask(NodeIndex node, bool list) {
+  Request request;
+  auto& wanted = *request.header.mutable_buckets();
+  wanted.set_arc(table_->arc);
+  wanted.set_version(table_->version);
+  wanted.set_to(table_->nodes[node].peer().node());
+  wanted.set_buckets(bitmap_of(sources_.at(node).buckets));
+  wanted.set_list(list);
+  wanted.set_after(sources_.at(node).after);
+  CO_TRY(auto reply, co_await call_(node, std::move(request)));
+  co_return std::move(*reply.header.mutable_buckets());
+}
+
+awaitable<Result<void>> BucketComparison::begin() {
+  std::vector<NodeIndex> nodes;
+  nodes.reserve(sources_.size());
+  for (const auto& [node, source] : sources_) nodes.push_back(node);
+  std::map<NodeIndex, wire::BucketsReply> replies;
+  CO_TRY_VOID(
+      co_await at_once(runtime_, nodes.size(), kNodesComparedAtOnce, [&](std::size_t i) -> awaitable<Result<void>> {
+        auto reply = co_await ask(nodes[i], false);
+        if (reply.code() == Errc::stale || reply.code() == Errc::cancelled) co_return reply.error();
+        const auto count = static_cast<int>(sources_.at(nodes[i]).buckets.count());
+        if (reply && reply->sums_size() == count && reply->missing_size() == count)
+          replies[nodes[i]] = *std::move(reply);
+        co_return Result<void>();
+      }));
+  const auto to_list = differing(replies);
+  for (const auto node : nodes) {
+    auto& source = sources_.at(node);
+    source.buckets &= to_list;
+    source.has_more = source.buckets.any();
+    if (replies.contains(node)) continue;
+    sources_.erase(node);
+    silent_.push_back(node);
+  }
+  co_return Result<void>();
+}
+
+Buckets BucketComparison::differing(const std::map<NodeIndex, wire::BucketsReply>& replies) const {
+  Buckets found;
+  std::array<std::optional<std::uint64_t>, kBuckets> holders_sums;
+  for (const auto& [node, reply] : replies) {
+    const auto& asked = sources_.at(node).buckets;
+    int next = 0;
+    for (Bucket bucket = 0; bucket < kBuckets; ++bucket) {
+      if (!asked[bucket]) continue;
+      const auto sum = reply.sums(next);
+      const bool is_holder = table_->rows.at(bucket).is_holder(node);
+      auto& expected = holders_sums.at(bucket);
+      if (reply.missing(next++) > 0 || sum != (is_holder ? expected.value_or(sum) : 0)) found.set(bucket);
+      if (is_holder) expected = sum;
+    }
+  }
+  return found;
+}
+
+bool BucketComparison::is_done() const {
+  return std::ranges::none_of(sources_,
+                              [](const auto& one) { return one.second.has_more || !one.second.page.empty(); });
+}
+
+awaitable<Result<void>> BucketComparison::refill(NodeIndex node) {
+  CO_TRY(auto reply, co_await ask(node, true));
+  auto& source = sources_.at(node);
+  for (auto& block : *reply.mutable_blocks()) {
+    auto position = block.id().size() == kBlockIdBytes ? position_in_arc(block.id()) : "";
+    if (position <= source.after || !source.buckets[bucket_of(block.id())])
+      co_return Error{Errc::bad_message, "a list of blocks that were not asked for"};
+    source.after = position;
+    source.page.emplace_back(std::move(position), std::move(block));
+  }
+  source.has_more = reply.more() && !source.page.empty();
+  co_return Result<void>();
+}
+
+awaitable<Result<std::vector<BlockReplicas>>> BucketComparison::next() {
+  std::vector<NodeIndex> empty;
+  for (const auto& [node, source] : sources_)
+    if (source.has_more && source.page.empty()) empty.push_back(node);
+  CO_TRY_VOID(
+      co_await at_once(runtime_, empty.size(), kNodesComparedAtOnce, [&](std::size_t i) { return refill(empty[i]); }));
+
+  // Only up to this position have all nodes listed their blocks.
+  const std::string* end = nullptr;
+  for (const auto& [node, source] : sources_)
+    if (source.has_more && (end == nullptr || source.after < *end)) end = &source.after;
+  std::map<std::string, BlockReplicas> merged;
+  for (auto& [node, source] : sources_) {
+    for (auto& page = source.page; !page.empty() && (end == nullptr || page.front().first <= *end); page.pop_front()) {
+      const auto& [position, listed] = page.front();
+      auto& block = merged[position];
+      if (block.id.empty()) block = {.id = listed.id(), .bucket = bucket_of(listed.id()), .length = listed.length()};
+      if (!listed.missing()) {
+        block.lengths_differ = block.lengths_differ || (!block.held.empty() && block.length != listed.length());
+        block.length = listed.length();
+      }
+      (listed.missing() ? block.missing : block.held).push_back(node);
+    }
+  }
+  std::vector<BlockReplicas> blocks;
+  blocks.reserve(merged.size());
+  for (auto& [position, block] : merged) blocks.push_back(std::move(block));
+  co_return blocks;
+}
+
+}  // namespace chordfs

@@ -1,0 +1,123 @@
+#include "proto/overview/block_health.h"
+
+#include <algorithm>
+#include <limits>
+#include <tuple>
+
+#include "proto/base/bytes.h"
+#include "proto/rpc/endpoint.h"
+#include "proto/state/defects.h"
+
+namespace chordfs {
+
+bool BlockHealth::Row::operator<(const Row& other) const {
+  return std::tie(holders, complete, sources, is_reachable) <
+         std::tie(other.holders, other.complete, other.sources, other.is_reachable);
+}
+
+BlockHealth::BlockHealth(const PlacementTable& table,
+                         const std::map<std::string, const wire::BlockStatus::Arc*>& said) {
+  std::vector<Buckets> lacking(table.nodes.size()), moving(table.nodes.size());
+  std::vector<std::string> names;
+  for (const auto& node : table.nodes) {
+    const auto index = static_cast<NodeIndex>(answers_.size());
+    indices_[names.emplace_back(hex(node.peer().node()))] = index;
+    const auto found = said.find(node.peer().node());
+    answers_.push_back(found != said.end());
+    const auto* row = found == said.end() ? nullptr : found->second;
+    lacking[index] |= row != nullptr && row->epoch() == table.epoch ? buckets_in(row->lacking()) : ~Buckets();
+    if (row == nullptr) continue;
+    moving[index] = buckets_in(row->moving());
+    for (const auto& owed : row->owed())
+      if (const auto holder = table.index_of(owed.node()); holder != PlacementTable::kNobody)
+        lacking[holder] |= buckets_in(owed.buckets());
+  }
+  for (Bucket bucket = 0; bucket < kBuckets; ++bucket) {
+    const auto& listed = table.rows.at(bucket);
+    Row row{.holders = listed.holders().size()};
+    bool is_being_filled = false;
+    for (const auto holder : listed.holders()) {
+      const bool lacks = lacking[holder][bucket] && !(planted(Defect::status_ignores_blocks) && answers_[holder]);
+      if (lacks)
+        incomplete_.insert(names[holder]);
+      else
+        row.complete.push_back(holder);
+      is_being_filled = is_being_filled || (!lacks && moving[holder][bucket]);
+    }
+    for (const auto former : listed.formers())
+      if (is_being_filled && !table.is_out(former))
+        (planted(Defect::moving_counted_twice) ? row.complete : row.sources).push_back(former);
+    row.is_reachable = std::ranges::any_of(listed.listed(), [this](NodeIndex node) { return answers_[node]; });
+    is_moving_ = is_moving_ || !listed.formers().empty();
+    std::ranges::sort(row.complete);
+    rows_.insert(std::move(row));
+  }
+}
+
+std::vector<bool> BlockHealth::among(const std::set<std::string>& nodes) const {
+  std::vector<bool> found(answers_.size());
+  for (const auto& node : nodes)
+    if (const auto index = indices_.find(node); index != indices_.end()) found[index->second] = true;
+  return found;
+}
+
+/// A holder that is being filled counts as a replica only together with the former holders.
+int BlockHealth::replicas_without(const Row& row, const std::vector<bool>& gone) const {
+  const auto is_gone = [&](NodeIndex node) { return gone[node] || !answers_[node]; };
+  return static_cast<int>(std::ssize(row.complete) - std::ranges::count_if(row.complete, is_gone) -
+                          std::ranges::count_if(row.sources, is_gone));
+}
+
+int BlockHealth::tolerance_without(const std::set<std::string>& nodes) const {
+  const auto gone = among(nodes);
+  int least = std::numeric_limits<int>::max();
+  for (const auto& row : rows_)
+    least = std::min(least, replicas_without(row, gone) - static_cast<int>(write_quorum(row.holders)));
+  return least;
+}
+
+bool BlockHealth::needs(const std::set<std::string>& nodes) const {
+  const auto gone = among(nodes), none = among({});
+  return std::ranges::any_of(rows_, [&](const Row& row) {
+    const auto left = replicas_without(row, gone);
+    // Where a holder is incomplete, any node may have the only replica of a block.
+    return left < static_cast<int>(write_quorum(row.holders)) &&
+           (left < replicas_without(row, none) || row.complete.size() < row.holders);
+  });
+}
+
+bool BlockHealth::has_all(std::size_t wanted) const {
+  const auto none = among({});
+  return std::ranges::all_of(rows_, [&](const Row& row) {
+    return replicas_without(row, none) >= static_cast<int>(std::max(wanted, row.holders));
+  });
+}
+
+bool BlockHealth::is_unreachable() const {
+  return !std::ranges::all_of(rows_, &Row::is_reachable);
+}
+
+Transfers transfers_of(const std::vector<wire::Status>& statuses) {
+  constexpr double kSecondsMax = 1e8;
+  Transfers transfers;
+  double slowest = 0;
+  for (const auto& status : statuses) {
+    const auto& blocks = status.blocks();
+    transfers.repair_bytes += blocks.repair_bytes();
+    transfers.move_bytes += blocks.move_bytes();
+    transfers.bytes_per_second += blocks.bytes_per_second();
+    transfers.lost_blocks += blocks.lost();
+    transfers.is_paused = transfers.is_paused || blocks.paused();
+    if (!blocks.stalled().empty()) transfers.stalls.push_back({endpoint_of(status.peer()).text(), blocks.stalled()});
+    const auto left = static_cast<double>(blocks.repair_bytes() + (blocks.paused() ? 0 : blocks.move_bytes()));
+    if (left > 0)
+      slowest =
+          std::max(slowest, blocks.bytes_per_second() == 0 ? kSecondsMax
+                                                           : left / static_cast<double>(blocks.bytes_per_second()));
+  }
+  if (slowest > 0 && slowest < kSecondsMax)
+    transfers.time_left = std::chrono::duration_cast<Duration>(std::chrono::duration<double>(slowest));
+  return transfers;
+}
+
+}  // namespace chordfs

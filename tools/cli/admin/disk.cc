@@ -1,0 +1,133 @@
+// chordfs disk lists the data directories of nodes, and adds, drains or forgets one.
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <filesystem>
+
+#include "proto/overview/nodes.h"
+#include "tools/cli/frame/session.h"
+#include "tools/cli/frame/subcommand.h"
+#include "tools/cli/output/progress.h"
+#include "tools/cli/output/text.h"
+#include "tools/cli/reports/nodes.h"
+
+namespace chordfs::cli {
+
+namespace {
+/// A node waits 30 s for a disk that hangs.
+constexpr Duration kDiskCommandTimeout = 40s, kLookAtDrainEvery = 500ms;
+
+struct DiskAsked {
+  std::string verb = "ls", node, path;
+  bool no_wait = false;
+};
+
+void print_disks(const std::vector<NodeRow>& nodes) {
+  constexpr auto kLine = "{:<21} {:<8} {:>10} {:>10} {:>4} {:>9}  {}\n";
+  fmt::print(kLine, "NODE", "STATE", "STORED", "FREE", "FILL", "BLOCKS", "PATH");
+  for (const auto& node : nodes) {
+    for (const auto& disk : node.disks) {
+      const auto fill = 100 * disk.block_bytes() / std::max<std::uint64_t>(disk.block_bytes() + disk.free(), 1);
+      fmt::print(kLine, printable(node.at.text()), printable(disk.state()), human(disk.block_bytes()),
+                 human(disk.free()), disk.failure().empty() ? fmt::format("{}%", fill) : "-", disk.blocks(),
+                 printable(disk.path()));
+      if (!disk.failure().empty()) fmt::print("  {}\n", printable(disk.failure()));
+    }
+  }
+}
+
+awaitable<Result<int>> list_disks(RingClient& client, std::optional<Endpoint> node, bool as_json, bool prints) {
+  std::vector<wire::Status> statuses;
+  if (node) {
+    CO_TRY(statuses.emplace_back(), co_await ask_status(client, *node, {}));
+  } else {
+    CO_TRY(statuses, co_await client.walk(false));
+  }
+  const auto view = view_of(client.ring(), client.arcs(), statuses);
+  boost::json::array disks;
+  bool has_failure = false;
+  for (const auto& row : view.nodes) {
+    for (const auto& disk : row.disks) {
+      auto one = chordfs::to_json(disk);
+      one["endpoint"] = row.at.text();
+      disks.push_back(std::move(one));
+      has_failure = has_failure || !disk.failure().empty();
+    }
+  }
+  if (as_json)
+    print_json({{"disks", std::move(disks)}});
+  else if (prints)
+    print_disks(view.nodes);
+  co_return has_failure&& prints ? kFailed : kDone;
+}
+
+awaitable<Result<void>> wait_until_drained(RingClient& client, Endpoint node, std::string path) {
+  const AtEnd clear([] { show_status(""); });
+  for (;; co_await client.runtime().sleep(kLookAtDrainEvery)) {
+    CO_TRY(const auto status, co_await ask_status(client, node, {}));
+    const auto& disks = status.blocks().disks();
+    const auto disk = std::ranges::find(disks, path, &wire::DiskStatus::path);
+    if (disk == disks.end() || disk->state() == "drained") co_return Result<void>();
+    if (disk->state() != "draining")
+      co_return Error{Errc::stale, fmt::format("{} is {} now: see chordfs disk ls", path, disk->state())};
+    if (std::ranges::none_of(disks, [](const auto& other) { return other.state() == "active" && other.free() > 0; }))
+      co_return Error{Errc::disk_full, fmt::format("{} is left on {}, and the other disks are full: add a disk",
+                                                   human(disk->block_bytes()), path)};
+    show_status(
+        fmt::format("{} left on {}; Ctrl-C stops only this command", human(disk->block_bytes()), printable(path)));
+  }
+}
+
+awaitable<Result<int>> run_disk(RingClient& client, DiskAsked asked, bool as_json) {
+  if (asked.node.empty()) co_return co_await list_disks(client, std::nullopt, as_json, true);
+  CO_TRY(const auto node, co_await find_node(client, asked.node));
+  if (asked.verb == "ls") co_return co_await list_disks(client, node, as_json, true);
+  Request request;
+  auto& change = *request.header.mutable_disk();
+  change.set_path(asked.path);
+  if (asked.verb != "add")
+    change.set_kind(asked.verb == "drain" ? wire::DiskRequest::DRAIN : wire::DiskRequest::FORGET);
+  const auto reply = answered(co_await client.call(node, std::move(request), kDiskCommandTimeout));
+  if (!reply) co_return Error{reply.code(), fmt::format("{}: {}", node.text(), reply.error().context)};
+  std::string_view outcome = asked.verb == "add" ? "takes blocks from now on" : "is forgotten, and may be removed";
+  if (asked.verb == "drain") {
+    if (!asked.no_wait) CO_TRY_VOID(co_await wait_until_drained(client, node, asked.path));
+    outcome = asked.no_wait ? "is being drained: see chordfs disk ls" : "is empty: remove it with chordfs disk forget";
+  }
+  if (as_json) co_return co_await list_disks(client, node, true, false);
+  fmt::print("{} of {} {}\n", printable(asked.path), node.text(), outcome);
+  co_return kDone;
+}
+
+int disk(DiskAsked asked, Shared shared) {
+  if (asked.verb == "list") asked.verb = "ls";
+  if (asked.verb == "ls" && !asked.path.empty()) return wrong_usage(shared, "ls takes no DIR");
+  if (asked.verb != "ls" && !asked.path.starts_with('/'))
+    return wrong_usage(shared, fmt::format("{} needs NODE, and DIR as a path from / on that node", asked.verb));
+  if (!asked.path.empty())
+    asked.path = (std::filesystem::path(asked.path) / "").lexically_normal().parent_path().string();
+  if (!asked.node.empty()) enter_by(asked.node, shared);
+  return with_client(shared, [&](RingClient& client) { return run_disk(client, asked, shared.json); });
+}
+}  // namespace
+
+void add_disk(Program& program) {
+  auto asked = std::make_shared<DiskAsked>();
+  const auto sub =
+      add(program,
+          {.name = "disk",
+           .what = "Lists the disks of nodes; adds, drains or forgets one",
+           .example = "chordfs disk add 10.0.0.7:6000 /srv/disk2",
+           .json = "one object: disks[path, state (active, records, draining, drained, failed), failure,\n"
+                   "total_bytes, free_bytes, blocks, block_bytes, endpoint]. ls ends with 1 if a disk has failed"},
+          [asked](const Shared& shared) { return disk(*asked, shared); });
+  sub.option(
+         "VERB", asked->verb,
+         "ls; add an empty directory; drain: move its blocks to the node's other disks; forget a drained or failed one")
+      .one_of(std::vector<std::string>{"ls", "list", "add", "drain", "forget"});
+  sub.option("NODE", asked->node, "PORT, HOST:PORT, or the first digits of its identity").check(wrong_node);
+  sub.option("DIR", asked->path, "The directory on that node");
+  sub.flag("--no-wait", asked->no_wait, "drain: end at once");
+}
+
+}  // namespace chordfs::cli
