@@ -3,6 +3,7 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
+#include <ranges>
 
 #include "daemon/node/blocks/planner.h"
 #include "proto/state/defects.h"
@@ -14,6 +15,13 @@ constexpr std::size_t kSurveysAtOnce = 8;
 constexpr Duration kSurveyRetryFirst = 1s, kSurveyRetryMax = 4s, kLookForReturnsEvery = 250ms;
 /// A long repair must not spend its time listing, so an arc with many differences is surveyed less often.
 constexpr Duration kPausePerListedBlock = 10ms;
+/// Arcs wait their turn to be copied, and each copy is announced. So the more of them wait, the less often they are
+/// surveyed.
+constexpr Duration kPausePerWaitingArc = 100ms;
+
+bool waits_for_copies(const Findings& findings) {
+  return findings.repair_bytes + findings.move_bytes > 0 || !findings.behind.empty();
+}
 
 void merge(std::map<std::string, Buckets>& into, const std::map<std::string, Buckets>& more) {
   for (const auto& [node, buckets] : more) into[node] |= buckets;
@@ -123,11 +131,16 @@ awaitable<void> Surveyor::survey_and_reschedule(ArcNumber arc) {
   state.has_more_to_do = again.value_or(true);
   if (!state.has_more_to_do) {
     state.pause = {};
+    state.notify_at = {};
     schedule(arc, runtime_.jitter(kSurveyEvery));
     co_return;
   }
-  const auto by_size = std::min(kPausePerListedBlock * static_cast<std::int64_t>(state.findings.listed), kSurveyEvery);
-  state.pause = std::max(std::clamp(2 * state.pause, kSurveyRetryFirst, kSurveyRetryMax), by_size);
+  auto by_size = kPausePerListedBlock * static_cast<std::int64_t>(state.findings.listed);
+  if (again && waits_for_copies(state.findings))
+    by_size +=
+        kPausePerWaitingArc * std::ranges::count_if(arcs_ | std::views::values, waits_for_copies, &State::findings);
+  state.pause =
+      std::max(std::clamp(2 * state.pause, kSurveyRetryFirst, kSurveyRetryMax), std::min(by_size, kSurveyEvery));
   schedule(arc, runtime_.jitter(state.pause));
 }
 
@@ -140,8 +153,8 @@ awaitable<Result<bool>> Surveyor::survey(TablePtr table, State& state) {
   auto comparison = peers_.compare(table, table->listing(self));
   CO_TRY(auto findings, co_await compare(table, comparison));
 
-  bool again = !findings.behind.empty() || (findings.lacking.any() && comparison.silent().empty()) ||
-               findings.lost > 0 || findings.repair_bytes + findings.move_bytes > 0;
+  bool again =
+      waits_for_copies(findings) || (findings.lacking.any() && comparison.silent().empty()) || findings.lost > 0;
   for (const auto node : comparison.silent()) {
     const auto& identity = table->nodes[node].peer().node();
     if (const auto missed = state.checking.find(identity); missed != state.checking.end())

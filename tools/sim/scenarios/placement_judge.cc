@@ -107,13 +107,15 @@ void PlacementJudge::check_claims(const Health& health) {
   for (const auto& [block, floor] : live_) {
     const auto name = name_of(block);
     const auto& claim = health.arcs[name.arc].blocks;
-    if (!claim) continue;
+    const auto table = ring_.table(name.arc);
+    if (!claim || !table) continue;
+    const auto quorum = static_cast<int>(write_quorum(table->row_of(block).holders().size()));
     const auto nodes = nodes_with(block);
     // The claim must hold now, and after the loss of any one more node.
     for (RingWorld::Index lost = 0; lost <= ring_.node_count(); ++lost) {
       std::set<std::string> without;
       if (lost < ring_.node_count() && ring_.serving(lost)) without.insert(hex(ring_.node(lost)->self().node()));
-      const auto claimed = claim->tolerance_without(without) + static_cast<int>(write_quorum(health.wanted()));
+      const auto claimed = claim->tolerance_without(without) + quorum;
       const auto left = std::ranges::count_if(
           nodes, [&](auto node) { return ring_.host(node).alive() && (node != lost || without.empty()); });
       if (left < claimed)
