@@ -52,15 +52,17 @@ std::shared_ptr<const MapPiece> KnownContents::piece(std::uint64_t offset, std::
   return known && offset < known->to ? known : nullptr;
 }
 
-std::pair<std::uint64_t, std::uint64_t> KnownContents::gap_around(std::uint64_t offset) const {
-  // A short piece of whole pages covers at least a mebibyte.
-  const auto unit = is_fragmented_ ? std::uint64_t{kShortPieceExtents} * 4096 : kMapPieceBytes;
+KnownContents::Gap KnownContents::gap_around(std::uint64_t offset, std::uint64_t length) const {
+  // The map of a large fragmented file does not fit into the cache, so a read asks for little more than it needs.
+  constexpr std::uint64_t kPageBytes = 4096, kPagesAround = 4;
+  const auto unit = is_fragmented_ ? kPagesAround * kPageBytes : kMapPieceBytes;
+  const auto extents = is_fragmented_ ? kPagesAround + (length - 1) / kPageBytes : kShortPieceExtents;
   auto from = offset / unit * unit, to = (offset / kMapPieceBytes + 1) * kMapPieceBytes;
   const auto after = pieces_.upper_bound(offset);
   if (after != pieces_.end() && !after->second.expired()) to = std::min(to, after->first);
   if (const auto before = after == pieces_.begin() ? nullptr : std::prev(after)->second.lock())
     from = std::clamp(before->to, from, offset);
-  return {from, to};
+  return {from, to, static_cast<std::uint32_t>(std::min<std::uint64_t>(extents, kShortPieceExtents))};
 }
 
 void KnownContents::remember(const std::shared_ptr<MapPiece>& piece) {

@@ -20,7 +20,7 @@ namespace chordfs::fs {
 
 /// Extents are asked for, and remembered, in pieces of at most this many bytes of the file.
 inline constexpr std::uint64_t kMapPieceBytes = std::uint64_t{64} << 20;
-/// A random read asks for so many extents, so that it costs the same in a file that was overwritten page by page.
+/// A random read asks for at most so many extents. A file counts as fragmented once a piece has had as many.
 inline constexpr std::uint32_t kShortPieceExtents = 256;
 /// After a failed read the kernel asks again at once, page by page. For so long all these questions get the first
 /// error: otherwise one read of a program would wait for several deadlines.
@@ -55,8 +55,12 @@ class KnownContents {
 
   /// Returns the piece that covers the offset, or null if it has to be asked for. `size` is that of the file.
   std::shared_ptr<const MapPiece> piece(std::uint64_t offset, std::uint64_t size) const;
-  /// Returns the range around the offset that a random read should ask for. It overlaps no known piece.
-  std::pair<std::uint64_t, std::uint64_t> gap_around(std::uint64_t offset) const;
+  struct Gap {
+    std::uint64_t from = 0, to = 0;
+    std::uint32_t extents_max = 0;
+  };
+  /// Returns what a random read of `length` bytes should ask for. It overlaps no known piece.
+  Gap gap_around(std::uint64_t offset, std::uint64_t length) const;
   /// The piece replaces those that it overlaps.
   void remember(const std::shared_ptr<MapPiece>& piece);
 

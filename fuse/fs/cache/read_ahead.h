@@ -24,7 +24,10 @@ class ReadAhead {
   /// The program reads [from, to) of a file with `size` bytes.
   Advice read(std::uint64_t from, std::uint64_t to, std::uint64_t size) {
     // The kernel sends several requests at once, and they may overtake one another.
-    bool follows = from + kReadAheadBytesFirst >= next_ && from <= next_ + kReadAheadBytesFirst;
+    // A small read that lands near the last one by chance does not begin a stream, which is costly in a fragmented
+    // file.
+    const auto slack = window_ > 0 || to - from >= kLargeReadBytes ? kReadAheadBytesFirst : to - from;
+    bool follows = from + slack >= next_ && from <= next_ + slack;
     if (!follows) {
       fetched_to_ = 0;
       window_ = 0;

@@ -56,31 +56,33 @@ awaitable<Result<Bytes>> Reader::read_committed(std::shared_ptr<InodeState> inod
 
 // ---- The map ----
 
-awaitable<Result<std::shared_ptr<const MapPiece>>> Reader::map_piece(std::shared_ptr<InodeState> inode,
-                                                                     std::uint64_t offset, bool is_sequential) {
+awaitable<Result<std::shared_ptr<const MapPiece>>> Reader::map_piece(std::shared_ptr<InodeState> inode, Range range) {
   auto& contents = inode->contents;
   auto turn = co_await contents.turn_to_ask();
   // Only a long piece tells which blocks are worth fetching whole.
-  if (auto known = contents.piece(offset, inode->attr.size()); known && !(is_sequential && known->is_short))
+  if (auto known = contents.piece(range.from, inode->attr.size()); known && !(range.whole_blocks && known->is_short))
     co_return known;
   // If the read that had the turn before this one got no answer, this one does not wait for as long again.
   if (const auto* error = contents.unanswered(core_.runtime().now())) co_return *error;
-  auto piece = co_await ask_for_piece(inode, offset, is_sequential);
+  auto piece = co_await ask_for_piece(inode, range);
   if (!piece) contents.read_failed(piece.error(), core_.runtime().now());
   co_return piece;
 }
 
 awaitable<Result<std::shared_ptr<const MapPiece>>> Reader::ask_for_piece(std::shared_ptr<InodeState> inode,
-                                                                         std::uint64_t offset, bool is_sequential) {
+                                                                         Range range) {
+  const auto offset = range.from;
+  const bool is_sequential = range.whole_blocks;
   const auto first = offset / kMapPieceBytes * kMapPieceBytes;
-  auto [from, to] = is_sequential ? std::pair(first, first + kMapPieceBytes) : inode->contents.gap_around(offset);
+  auto [from, to, extents_max] = is_sequential ? KnownContents::Gap{first, first + kMapPieceBytes}
+                                               : inode->contents.gap_around(offset, range.to - offset);
   for (int page = 0; page < kMapPagesMax; ++page) {
     wire::Query query;
     auto& read = *query.mutable_read_map();
     read.set_ino(inode->ino);
     read.set_offset(from);
     read.set_length(to - from);
-    read.set_extents_max(is_sequential ? 0 : kShortPieceExtents);
+    read.set_extents_max(extents_max);
     CO_TRY(auto answer, co_await core_.metadata.ask(inode->ino, std::move(query)));
     const auto attr = answer.inode().attr();
     core_.attrs.update(attr);
@@ -155,7 +157,7 @@ awaitable<Result<Bytes>> Reader::read_with_map(std::shared_ptr<InodeState> inode
   auto version = inode->attr.version();
   int restarts = 0;
   for (auto start = range.from; start < range.to;) {
-    CO_TRY(auto piece, co_await map_piece(inode, start, range.whole_blocks));
+    CO_TRY(auto piece, co_await map_piece(inode, {start, range.to, range.whole_blocks}));
     // Pieces of two versions might show half of a write.
     if (std::exchange(version, inode->attr.version()) != inode->attr.version() && start != range.from &&
         ++restarts <= kReadAttemptsMax) {
@@ -221,7 +223,7 @@ awaitable<Result<Bytes>> Reader::fetch(Fetch what) {
 awaitable<void> Reader::read_ahead(std::shared_ptr<InodeState> inode, Range range) {
   std::vector<Fetch> fetches;
   for (auto start = range.from; start < range.to;) {
-    auto piece = co_await map_piece(inode, start, true);
+    auto piece = co_await map_piece(inode, {start, range.to, true});
     // An error will be met again by the read itself, which reports it.
     if (!piece || (*piece)->record) co_return;
     add_fetches(**piece, range, fetches);

@@ -50,11 +50,9 @@ class Reader {
 
   awaitable<Result<Bytes>> read_committed(std::shared_ptr<InodeState> inode, Range range);
   awaitable<Result<Bytes>> read_with_map(std::shared_ptr<InodeState> inode, Range range);
-  /// These two return a piece of the map that covers the offset.
-  awaitable<Result<std::shared_ptr<const MapPiece>>> map_piece(std::shared_ptr<InodeState> inode, std::uint64_t offset,
-                                                               bool is_sequential);
-  awaitable<Result<std::shared_ptr<const MapPiece>>> ask_for_piece(std::shared_ptr<InodeState> inode,
-                                                                   std::uint64_t offset, bool is_sequential);
+  /// These two return a piece of the map that covers the start of the range.
+  awaitable<Result<std::shared_ptr<const MapPiece>>> map_piece(std::shared_ptr<InodeState> inode, Range range);
+  awaitable<Result<std::shared_ptr<const MapPiece>>> ask_for_piece(std::shared_ptr<InodeState> inode, Range range);
   static void add_fetches(const MapPiece& piece, Range range, std::vector<Fetch>& fetches);
 
   awaitable<Result<Bytes>> fetch(Fetch what);

@@ -59,6 +59,13 @@ TEST(ReadAhead, StaysBackAtRandom) {
   }
 }
 
+TEST(ReadAhead, SmallReadsThatAreMerelyNearBeginNoStream) {
+  ReadAhead ahead;
+  for (const std::uint64_t page : {1000, 1100, 1010, 1200})
+    EXPECT_FALSE(ahead.read(page * 4096, (page + 1) * 4096, kLarge).whole_blocks);
+  EXPECT_TRUE(ahead.read(std::uint64_t{1201} * 4096, std::uint64_t{1202} * 4096, kLarge).whole_blocks);
+}
+
 TEST(ReadAhead, StaysBackAtRandomHoweverMuchIsRead) {
   ReadAhead ahead;
   EXPECT_TRUE(ahead.read(50 << 20, (50 << 20) + kStep, kLarge).whole_blocks) << "perhaps the beginning of more";

@@ -36,7 +36,8 @@ TEST(KnownContents, APieceReplacesThoseThatItOverlaps) {
   const auto low = in_blocks(9, 0, 100), high = in_blocks(9, 300, 400), middle = in_blocks(9, 50, 200);
   known.remember(low);
   known.remember(high);
-  EXPECT_EQ(known.gap_around(250), std::pair(std::uint64_t{100}, std::uint64_t{300}));
+  EXPECT_EQ(known.gap_around(250, 1).from, 100U);
+  EXPECT_EQ(known.gap_around(250, 1).to, 300U);
   known.remember(middle);
   EXPECT_EQ(known.piece(10, 9), nullptr);
   EXPECT_EQ(known.piece(199, 9), middle);
