@@ -7,7 +7,7 @@
 
 namespace chordfs {
 
-Assignment::Assignment(const Candidates& candidates, Rows rows, std::uint64_t seed, bool rebalances)
+Assignment::Assignment(const EligibleNodes& candidates, Rows rows, std::uint64_t seed, bool rebalances)
     : candidates_(candidates), rows_(std::move(rows)), before_(rows_), load_(candidates.size()), random_(seed) {
   for (const auto& row : rows_)
     for (const auto node : row.holders) ++load_[node];

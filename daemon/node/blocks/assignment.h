@@ -16,14 +16,14 @@ class Assignment {
  public:
   using Nodes = std::vector<std::size_t>;
   struct Row {
-    std::size_t slots = 0;  ///< Candidates are to fill so many.
+    std::size_t slots = 0;  ///< EligibleNodes are to fill so many.
     Nodes holders = {};
     Nodes earlier = {};  ///< These nodes may have the bucket's blocks already.
   };
   using Rows = std::array<Row, kBuckets>;
 
   /// `seed` decides among equal choices. Unless `rebalances`, a slot moves only if it breaks a limit.
-  Assignment(const Candidates& candidates, Rows rows, std::uint64_t seed, bool rebalances);
+  Assignment(const EligibleNodes& candidates, Rows rows, std::uint64_t seed, bool rebalances);
   const Nodes& holders(Bucket bucket) const { return rows_.at(bucket).holders; }
 
  private:
@@ -52,7 +52,7 @@ class Assignment {
   bool move_one(Bucket bucket, Movable movable);
   std::vector<Move> shortest_chain(Movable movable) const;
 
-  const Candidates& candidates_;
+  const EligibleNodes& candidates_;
   Rows rows_;
   const Rows before_;
   std::vector<std::size_t> load_;

@@ -80,7 +80,7 @@ awaitable<Result<void>> Deleter::sift(TablePtr table, std::vector<BlockReplicas>
 
 awaitable<bool> Deleter::is_deleted(ArcNumber arc, std::string block) {
   if (is_just_deleted(arc, block)) co_return true;
-  const auto remembered = co_await store_.with_tombstones(arc, std::vector(1, std::move(block)));
+  const auto remembered = co_await store_.with_tombstones(arc, std::vector(1, block));
   co_return remembered && !remembered->empty();
 }
 

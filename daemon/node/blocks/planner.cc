@@ -126,7 +126,7 @@ class Planner {
 
   PlacementTable table_;
   const wire::Roster& roster_;
-  const Candidates candidates_;
+  const EligibleNodes candidates_;
   std::vector<std::size_t> candidate_of_;
   std::vector<NodeIndex> index_of_;
 };

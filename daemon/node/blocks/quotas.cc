@@ -10,7 +10,7 @@
 
 namespace chordfs {
 
-Candidates::Candidates(const wire::Roster& roster, ArcNumber arc, ArcNumber arcs) {
+EligibleNodes::EligibleNodes(const wire::Roster& roster, ArcNumber arc, ArcNumber arcs) {
   std::map<std::string, std::size_t> hosts, zones;
   for (const auto& node : roster.nodes()) {
     if (node.state() != wire::Roster::IN || node.weight() == 0) continue;
@@ -28,7 +28,7 @@ Candidates::Candidates(const wire::Roster& roster, ArcNumber arc, ArcNumber arcs
   hand_out(replicas, arc, arcs);
 }
 
-std::size_t Candidates::replicas_within(std::size_t zone_limit, std::size_t host_limit) const {
+std::size_t EligibleNodes::replicas_within(std::size_t zone_limit, std::size_t host_limit) const {
   std::vector<std::size_t> on_host(size()), in_zone(size());
   std::size_t replicas = 0;
   for (const auto& node : nodes_) {
@@ -40,7 +40,7 @@ std::size_t Candidates::replicas_within(std::size_t zone_limit, std::size_t host
   return replicas;
 }
 
-bool Candidates::fits(std::size_t node, std::span<const std::size_t> others) const {
+bool EligibleNodes::fits(std::size_t node, std::span<const std::size_t> others) const {
   std::size_t on_host = 0, in_zone = 0;
   for (const auto other : others) {
     if (other == node) return false;
@@ -52,7 +52,7 @@ bool Candidates::fits(std::size_t node, std::span<const std::size_t> others) con
 
 /// Each slot goes to the node with the lowest (slots so far + u) / weight. Over all arcs a node's u takes evenly spaced
 /// values between 0 and 1, so the rounding errors of the arcs cancel without any coordination between their leaders.
-void Candidates::hand_out(std::size_t replicas, ArcNumber arc, ArcNumber arcs) {
+void EligibleNodes::hand_out(std::size_t replicas, ArcNumber arc, ArcNumber arcs) {
   using Wide = boost::multiprecision::uint128_t;
   std::vector<std::uint64_t> offsets;
   offsets.reserve(size());

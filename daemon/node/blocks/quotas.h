@@ -13,9 +13,9 @@
 namespace chordfs {
 
 /// The nodes that can take blocks are numbered from 0, and so are their hosts and zones.
-class Candidates {
+class EligibleNodes {
  public:
-  Candidates(const wire::Roster& roster, ArcNumber arc, ArcNumber arcs);
+  EligibleNodes(const wire::Roster& roster, ArcNumber arc, ArcNumber arcs);
 
   std::size_t size() const { return nodes_.size(); }
   const std::string& identity(std::size_t node) const { return nodes_[node].identity; }

@@ -34,8 +34,10 @@ void patch(MapPiece& piece, const wire::Extent& extent) {
     piece.loose += added.data().size();
   }
   for (const auto& removed : std::span(first, last)) {
-    if (!removed.block().empty() && (piece.used[removed.block()] -= removed.length()) == 0)
-      piece.used.erase(removed.block());
+    if (const auto used = piece.used.find(removed.block()); used != piece.used.end()) {
+      used->second -= removed.length();
+      if (used->second == 0) piece.used.erase(used);
+    }
     piece.loose -= removed.data().size();
   }
   const auto reused = std::min(last - first, std::ssize(instead));

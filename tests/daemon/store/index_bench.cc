@@ -1,8 +1,7 @@
 // This program fills the data directory of a stopped node with blocks of one byte, so that the start time, memory and
 // idle cost of a large node can be measured. With "entries" it writes only their index entries, which is much faster.
 // No file names these blocks, so start the node with a long --sweep-every.
-#include <fmt/format.h>
-
+#include <cstdio>
 #include <vector>
 
 #include "daemon/store/blocks/block_store.h"
@@ -60,11 +59,12 @@ void fill(const std::filesystem::path& directory, std::uint32_t count, bool with
 }  // namespace chordfs
 
 int main(int argc, char** argv) {
-  const std::vector<std::string> arguments(argv + 1, argv + argc);
-  if (arguments.size() < 2) {
-    fmt::print(stderr, "usage: index_bench DIRECTORY BLOCKS [entries]\n");
+  try {
+    const std::vector<std::string> arguments(argv + 1, argv + argc);
+    chordfs::fill(arguments.at(0), static_cast<std::uint32_t>(std::stoul(arguments.at(1))), arguments.size() == 2);
+    return 0;
+  } catch (const std::exception&) {
+    std::ignore = std::fputs("usage: index_bench DIRECTORY BLOCKS [entries]\n", stderr);
     return 2;
   }
-  chordfs::fill(arguments[0], static_cast<std::uint32_t>(std::stoul(arguments[1])), arguments.size() == 2);
-  return 0;
 }

@@ -49,7 +49,8 @@ void PlacementJudge::look() {
 
     const auto arc = name_of(block).arc;
     auto& [table, indices] = tables[arc];
-    if (!table && (table = ring_.table(arc)))
+    if (!table) table = ring_.table(arc);
+    if (table && indices.empty())
       for (const auto& node : table->nodes) indices.push_back(ring_.index_of(node.peer()));
     for (const auto node : ring_.serving_nodes())
       if (const auto& known = ring_.node(node)->block_service()->tables().known(arc))

@@ -101,7 +101,7 @@ class PlacementScenario {
   awaitable<Result<void>> remove(Client& client, std::string block) {
     judge_.forget(block);
     const auto arc = client.arc_of_block(block);
-    co_return co_await client.drop_blocks(arc, std::vector(1, std::move(block)));
+    co_return co_await client.drop_blocks(arc, std::vector(1, block));
   }
 
   awaitable<void> read(Client& client, std::string block, bool may_fail) {
