@@ -52,7 +52,8 @@ def private_names(text):
     """What a source defines for itself alone: two sources that share one cannot be compiled as one."""
     inside = re.findall(r"^namespace \{$(.*?)^\}  // namespace$", text, flags=re.M | re.S)
     lines = (line for part in inside for line in part.split("\n") if re.match(r"[a-zA-Z]| +k\w+ = ", line))
-    return {name for line in lines for name in re.findall(PRIVATE_NAME, line) if not name.isupper()}
+    names = {name for line in lines for name in re.findall(PRIVATE_NAME, line) if not name.isupper()}
+    return names | set(re.findall(r"^int (main)\(", text, flags=re.M))
 
 
 def is_constant(name):
