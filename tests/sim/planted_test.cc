@@ -83,7 +83,7 @@ constexpr Plant kPlants[] = {
     {Defect::status_ignores_blocks, 2, "S1", "status"},
     {Defect::entry_before_file, 1, "P4", "placement"},
     {Defect::failed_disk_confirms, 1, "P2|P8", "placement"},
-
+    {Defect::deleted_on_old_epoch, 87, "P2", "placement"},
     {Defect::deleted_before_all_confirm, 1, "P2", "placement"},
     {Defect::epoch_ignored, 1, "P1", "placement"},
     {Defect::retire_erases_blocks, 1, "P2", "placement"},

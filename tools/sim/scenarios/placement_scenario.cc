@@ -1,6 +1,7 @@
 // The scenario "placement" (P1 to P10 of tests/sim/INVARIANTS.md) stores, reads and deletes blocks on nodes of changing
 // weights. Each seed goes through some of these episodes: chaos, a missed deletion, a failed disk, a slow join or
-// leave, slow reads, and a node with an old table. One seed in four begins before the upgrade.
+// leave, slow reads, a node with an old table, and buckets that move away and back. One seed in four begins before the
+// upgrade.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -52,20 +53,21 @@ class PlacementScenario {
     slow_move,
     slow_leave,
     slow_reads,
-    old_table
+    old_table,
+    away_and_back
   };
 
   /// The seeds take turns, and those beyond the last Episode begin with chaos as well.
   static Episode first_episode(std::uint64_t seed) {
     const auto number = seed % 10;
-    return number > std::to_underlying(Episode::old_table) ? Episode::chaos : static_cast<Episode>(number);
+    return number > std::to_underlying(Episode::away_and_back) ? Episode::chaos : static_cast<Episode>(number);
   }
 
   void play(Episode episode) {
     constexpr std::array kEpisodes{&PlacementScenario::chaos,       &PlacementScenario::missed_deletion,
                                    &PlacementScenario::failed_disk, &PlacementScenario::slow_move,
                                    &PlacementScenario::slow_leave,  &PlacementScenario::slow_reads,
-                                   &PlacementScenario::old_table};
+                                   &PlacementScenario::old_table,   &PlacementScenario::away_and_back};
     (this->*kEpisodes.at(std::to_underlying(episode)))();
   }
 
@@ -346,6 +348,24 @@ class PlacementScenario {
     });
     visitors_[0]->run([&](FileSystem& files) { return ask_node(ring_client_of(files), deaf.endpoint()); });
     ring_.world().network().heal();
+  }
+
+  /// A node loses its buckets and gets them back, while some reads of its index stall for the whole time.
+  void away_and_back() {
+    const auto node = any_node();
+    const auto weigh = [&](std::uint64_t units, std::uint64_t units_of_others) {
+      for (const auto one : ring_.serving_nodes())
+        ring_.disk(one).options().capacity_bytes = kCapacityUnit * (one == node ? units : units_of_others);
+    };
+    under_load(true, [&] {
+      for_all_disks({.put_file = 500ms});
+      weigh(1, 10);
+      for (const auto until = ring_.world().now() + 11s; ring_.world().now() < until; ring_.world().run_for(100us))
+        ring_.disk(node).options().latency.read = rng_.chance(0.3) ? Duration(15s) : SimDiskOptions::Latency().read;
+      for_all_disks({});
+      weigh(10, 1);
+      ring_.world().run_for(15s);
+    });
   }
 
   Rng rng_;
