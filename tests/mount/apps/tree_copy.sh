@@ -23,7 +23,7 @@ same_tree "$tree" "$ring/tree"
 step "diff -r, mode, owner, mtime, links, sizes: the same, through another node"
 
 part=$tree/c++
-[ -d "$part" ] || part=$(find "$tree" -mindepth 1 -maxdepth 1 -type d | sort | head -1)
+[ -d "$part" ] || part=$(find "$tree" -mindepth 1 -maxdepth 1 -type d | sort | sed -n 1p)
 tar -C "$part" -cf "$work/native.tar" --sort=name .
 tar -C "$ring/tree/$(basename "$part")" -cf "$work/ring.tar" --sort=name .
 cmp "$work/native.tar" "$work/ring.tar" || fail "tar of the same tree differs"

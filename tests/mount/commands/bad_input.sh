@@ -58,7 +58,7 @@ node_refuses 2 "--evict-after soon" 'evict-after' "$no_data" "$port" --evict-aft
 for other in 0 65536 a:bc; do mount_refuses 2 "mount by $other" 'PORT or HOST:PORT' "$work/mnt" "$other"; done
 [ ! -e "$no_data" ] || fail "a wrong command line made a data directory"
 # Help says the codes.
-for program in "$node_program" "$mount_program"; do "$program" --help | grep -q 'Exit codes' || fail "$program --help: no exit codes"; done
+for program in "$node_program" "$mount_program"; do "$program" --help | contains 'Exit codes' || fail "$program --help: no exit codes"; done
 
 closed=$(free_port)
 node_refuses 3 "a peer that is not there" "no node answers at 127.0.0.1:$closed" "$work/data/n1" "$port" "$closed"

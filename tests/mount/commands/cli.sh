@@ -42,7 +42,7 @@ chordfs cat /a/b/small /a/piped | cmp - <(cat "$work/small" "$work/small")
 chordfs get /a/large "$work/back"
 cmp "$work/large" "$work/back"
 [ "$(chordfs ls /a)" = $'b/\nlarge\npiped' ] || fail "ls /a: $(chordfs ls /a)"
-chordfs ls -l /a | grep -qE '^-rw.* 4\.8 MiB .* large$' || fail "ls -l: $(chordfs ls -l /a)"
+chordfs ls -l /a | contains -E '^-rw.* 4\.8 MiB .* large$' || fail "ls -l: $(chordfs ls -l /a)"
 chordfs mv /a/piped /a/b/moved
 [ "$(chordfs ls /a/b)" = $'moved\nsmall' ] || fail "ls /a/b: $(chordfs ls /a/b)"
 chordfs get -r /a "$work/tree"
@@ -73,8 +73,8 @@ records_on_all_nodes() {
 }
 wait_until "each record is on all three nodes" 120 records_on_all_nodes
 grep -q '"path":"/a/large".*"blocks_here":[1-9]' "$work/files" || fail "no node stores blocks of /a/large"
-chordfs fingers "$(peer b)" | grep -qi lookups || fail "fingers tells nothing of lookups"
-chordfs ring --drawing | grep -q ring || fail "ring --drawing"
+chordfs fingers "$(peer b)" | contains -i lookups || fail "fingers tells nothing of lookups"
+chordfs ring --drawing | contains ring || fail "ring --drawing"
 step "what is where"
 
 # Quiet when not a terminal.
@@ -109,7 +109,7 @@ kill $stranger
 step "errors"
 
 # Interrupted: at a byte a second it takes weeks, so it is certainly under way.
-temporary() { chordfs ls / | grep -q '^\.chordfs-put\.'; }
+temporary() { chordfs ls / | contains '^\.chordfs-put\.'; }
 interrupted() {  # interrupted "begun" COMMAND...
   local begun=$1 pid code=0
   shift

@@ -23,7 +23,7 @@ expect() {  # expect LINES WORD...
   [ "$got" = "$wanted" ] || fail "chordfs $*<Tab> offers: $got; not: $wanted"
 }
 
-complete -p chordfs | grep -q -- '-F _chordfs chordfs' || fail "nothing completes chordfs"
+complete -p chordfs | contains -- '-F _chordfs chordfs' || fail "nothing completes chordfs"
 
 # ---- It knows what --help names, and nothing else. ----
 

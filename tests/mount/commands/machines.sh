@@ -51,7 +51,7 @@ wait_until "the mount logs to the journal" 60 says 'serving /mnt' 1 journalctl -
 power_off 3
 must 1 sh -c 'mkdir /mnt/kept && cp /usr/bin/chordfs /mnt/kept/'
 power_off 1
-grep -aoE 'Unmounted mnt.mount|Stopping chordfs-node' "$work/log/node-machine1.1.log" | head -n 1 | grep -q Unmounted ||
+grep -aoE 'Unmounted mnt.mount|Stopping chordfs-node' "$work/log/node-machine1.1.log" | head -n 1 | contains Unmounted ||
   fail "the node was stopped before the mount"
 power_off 2
 boot 1

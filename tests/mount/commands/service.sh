@@ -54,7 +54,7 @@ printf 'port = "many"\n' >"$work/wrong.toml"
 refused many
 
 cmake --install "$bin/.." --prefix "$work/prefix" >"$work/log/install"
-gzip -dc "$work/prefix/share/man/man1/chordfs-put.1.gz" | grep -q "^chordfs-put .- Copies a file" || fail "no page for chordfs put"
+gzip -dc "$work/prefix/share/man/man1/chordfs-put.1.gz" | contains "^chordfs-put .- Copies a file" || fail "no page for chordfs put"
 diff -r "$root/packaging/manual" "$work/prefix/share/doc/chordfs/manual"
 # A build with the system's libraries, such as one with sanitizers, bundles none.
 if [[ $(readelf -d "$bin/chordfs-mount") = */lib/chordfs* ]]; then

@@ -197,7 +197,7 @@ wait_until "c ends" 60 gone "${node_pid[c]}"
 wait "${node_pid[c]}" || fail "c left and ended badly"
 unset "node_pid[c]"
 wait_until "two nodes have copies of everything" 120 two_copies
-two_seen() { tail -1 "$work/watched" | grep -q '"copies_wanted":2,"arcs_all":256'; }
+two_seen() { tail -1 "$work/watched" | contains '"copies_wanted":2,"arcs_all":256'; }
 wait_until "status --watch has seen it" 60 two_seen
 kill -s INT "$watcher"
 wait "$watcher" || true

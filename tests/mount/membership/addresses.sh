@@ -28,7 +28,7 @@ node_host[six]=[::1]
 start_node six
 at=$(printed "$(peer six)")
 [ "$at" = "[::1]:${node_port[six]}" ] || fail "ring prints $at"
-chordfs ring --via "$at" | grep -qF " $at " || fail "the table of ring"
+chordfs ring --via "$at" | contains -F " $at " || fail "the table of ring"
 chordfs status --via "$at" --json >status || true  # One node keeps too few copies.
 grep -qF "\"$at\"" status || fail "status"
 code=0
@@ -36,9 +36,9 @@ chordfs can-stop "$at" >answer || code=$?
 [ $code -le 1 ] && grep -qF "$at" answer || fail "can-stop $at"
 echo text >text
 chordfs put text /text --via "$at"
-chordfs locate /text --via "$at" | grep -qF "  $at" || fail "locate"
+chordfs locate /text --via "$at" | contains -F "  $at" || fail "locate"
 mount_ring m "$at"
-getfattr -n user.chordfs.location "$(at m)/text" | grep -qF "node $at" || fail "user.chordfs.location"
+getfattr -n user.chordfs.location "$(at m)/text" | contains -F "node $at" || fail "user.chordfs.location"
 # By way of what /proc/self/mounts says.
 chordfs cat "$(at m)/text" | cmp text - || fail "the address in the table of mounts"
 unmount_ring m

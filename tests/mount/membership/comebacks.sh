@@ -18,7 +18,7 @@ enrol new >/dev/null
 for try in $(seq 100); do
   CHORDFS_KEYS=$work/keys-new start_node "new$try" a
   wait_until "the ring has 3 nodes" 60 ring_has a 3
-  ! chordfs locate / | grep -q "^ *node .*$(peer "new$try")" || break
+  ! chordfs locate / | contains "^ *node .*$(peer "new$try")" || break
   leave_node "new$try" a --force >/dev/null
 done
 restart_node c

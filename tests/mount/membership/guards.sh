@@ -33,12 +33,12 @@ END
 echo precious >file
 chordfs put file /file
 chordfs rm /file
-leader() { for name in a b c; do ! chordfs locate / | grep -q "^ *node .*$(peer $name)" || echo $name; done; }
+leader() { for name in a b c; do ! chordfs locate / | contains "^ *node .*$(peer $name)" || echo $name; done; }
 wrong=$(leader)
 stop_node "$wrong"
 LD_PRELOAD=$work/ahead.so launch_node "$wrong"
 node_serves "$wrong"
-leads_root() { chordfs files "$(peer "$wrong")" --json | grep -q '"arc":0,"state":"leader"'; }
+leads_root() { chordfs files "$(peer "$wrong")" --json | contains '"arc":0,"state":"leader"'; }
 wait_until "it leads again" 60 leads_root
 fails_saying 'its clock is .* ahead' chordfs doctor
 sleep 2  # The trash is looked at four times a second.

@@ -25,7 +25,7 @@ named || fail "status of a whole ring names lost nodes"
 
 kill_node d
 wait_until "others have the copies of d, and status names it" 120 lost d
-chordfs status | grep -q "$(peer d) .*lost for .*others have its copies.*chordfs forget $(peer d)" || fail "status: $(chordfs status)"
+chordfs status | contains "$(peer d) .*lost for .*others have its copies.*chordfs forget $(peer d)" || fail "status: $(chordfs status)"
 step "d is lost, and nothing else"
 
 stop_node a
@@ -39,7 +39,7 @@ kill_node d
 wait_until "d is lost again" 120 lost d
 must_fail "to forget a node that is not lost" chordfs forget "$(peer b)"
 grep -q "0 lost nodes are $(peer b)" "$work/log/must_fail.out" || fail "forget says: $(cat "$work/log/must_fail.out")"
-chordfs forget "$(peer d)" | grep -q "$(peer d) is forgotten" || fail "forget"
+chordfs forget "$(peer d)" | contains "$(peer d) is forgotten" || fail "forget"
 wait_whole a
 named || fail "status names a node that was forgotten"
 step "d is forgotten"

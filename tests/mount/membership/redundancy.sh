@@ -17,7 +17,7 @@ start_ring a b c
 CHORDFS_VIA=$(peer a)
 export CHORDFS_VIA
 wait_whole a
-chordfs status | grep -q 'all nodes are on one machine' || fail "status does not say that the nodes share a machine"
+chordfs status | contains 'all nodes are on one machine' || fail "status does not say that the nodes share a machine"
 stop_node c
 head -c 60M /dev/zero | chordfs put - /file
 restart_node c
@@ -66,7 +66,7 @@ for number in $(seq "$many"); do
 done
 wait_until "any zone may be lost" 300 survives zones
 is "arcs in the small zone" "$(arcs_of a | wc -l)" $arcs
-chordfs ring | grep -q '^3 zones (large-0, large-1, small): ' || fail "chordfs ring does not show the zones"
+chordfs ring | contains '^3 zones (large-0, large-1, small): ' || fail "chordfs ring does not show the zones"
 
 step "no copy leaves a zone because its node is stopped"
 CHORDFS_VIA=$(via n1 n2)

@@ -38,7 +38,7 @@ ln "$sub/moved" "$sub/new/linked"
 is "what the whole ring shows" "$(cat "$maps/moved" "$maps/new/linked")" $'inside\ninside'
 chmod 750 "$maps"
 is "the top's mode" "$(stat -c %a "$sub/.")" 750
-(cd "$sub" && chordfs rm -r data) | grep -qF '/projects/old maps/data' || fail "chordfs rm does not name the ring's path"
+(cd "$sub" && chordfs rm -r data) | contains -F '/projects/old maps/data' || fail "chordfs rm does not name the ring's path"
 if [ -e "$maps/data" ] || [ ! -e "$whole/data/file" ]; then fail "chordfs rm has removed another directory"; fi
 chordfs snapshot "$sub" first >/dev/null
 is "the snapshot of the top" "$(cat "$sub/.snapshots/first/moved")" inside

@@ -45,7 +45,7 @@ fi
 # ---- Roles ----
 
 join reader mount --read-only
-as reader chordfs cat /file --via "$(peer a)" | grep -q text || fail "a reader cannot read"
+as reader chordfs cat /file --via "$(peer a)" | contains text || fail "a reader cannot read"
 must_fail "a reader writes" as reader chordfs rm /file --via "$(peer a)"
 says 'this needs a key of role rw; yours for ring'
 must_fail "a reader sends a node away" as reader chordfs leave "$(peer c)" --force
@@ -65,7 +65,7 @@ step "each role gets what it may have"
 
 one=$(token mount)
 as first chordfs join "$(peer a)" - <<<"$one" >/dev/null || fail "a token from standard input"
-as first chordfs join "$(peer b)" "$one" | grep -q "nothing is to be done" || fail "with a good key a second call does nothing"
+as first chordfs join "$(peer b)" "$one" | contains "nothing is to be done" || fail "with a good key a second call does nothing"
 must_fail "a token is used twice" as second chordfs join "$(peer a)" "$one"
 says 'this token was used by'
 short=$(token mount --for 1s)
@@ -129,7 +129,7 @@ says 'was revoked'
 kill_node d
 step "a revoked node is out of the ring"
 
-chordfs keys --log --via "$(peer a)" | grep -q 'revoked' || fail "the log of keys"
+chordfs keys --log --via "$(peer a)" | contains 'revoked' || fail "the log of keys"
 chordfs keys --json --via "$(peer a)" | python3 -c '
 import json, sys
 keys = json.load(sys.stdin)

@@ -33,7 +33,7 @@ unused=$(token node)
 chordfs revoke --token "$unused" --via "$via" >/dev/null
 CHORDFS_KEYS=$work/again fails_saying withdrawn chordfs join "$via" "$unused"
 fails_saying 'no such token' chordfs revoke --token "$unused" --via "$via"
-chordfs invite node --via "$via" 2>&1 >/dev/null | grep -qE '^chordfs setup [0-9.:]+ [a-z2-7]+$' || fail "invite prints no setup line"
+chordfs invite node --via "$via" 2>&1 >/dev/null | contains -E '^chordfs setup [0-9.:]+ [a-z2-7]+$' || fail "invite prints no setup line"
 step "a token is withdrawn"
 
 export CHORDFS_KEYS=$work/neighbour
