@@ -4,6 +4,7 @@
 
 #include <optional>
 
+#include "daemon/arc/news/news_log.h"
 #include "daemon/store/blocks/disks.h"
 #include "daemon/store/disk.h"
 #include "proto/base/task.h"

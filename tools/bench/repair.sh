@@ -47,6 +47,6 @@ until holds "j['bytes_left'] == 0"; do
   estimates+=("$(status "$((SECONDS - began)) + round(j['seconds_left'] or 0)")")
   sleep 5
 done
-step "a cap of 30 MiB/s moved $(((($(blocks_of f) - first)) / (SECONDS - began))) MiB/s for $((SECONDS - began)) s"
+step "a cap of 30 MiB/s moved $((($(blocks_of f) - first) / (SECONDS - began))) MiB/s for $((SECONDS - began)) s"
 step "every five seconds, status expected the end after: ${estimates[*]}"
 finish

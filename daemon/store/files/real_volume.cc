@@ -16,7 +16,7 @@ RealVolume::RealVolume(asio::any_io_executor executor, std::filesystem::path dir
     : executor_(std::move(executor)), directory_(std::move(directory)), files_(directory_ / "blocks") {}
 
 Result<VolumeProbe> RealVolume::look() const {
-  struct stat status {};
+  struct stat status{};
   const int failure = ::stat(directory_.c_str(), &status) == 0 ? 0 : errno;
   if (failure != 0 && failure != ENOENT && failure != ENOTDIR) return os_error(failure, directory_.string());
   if (failure != 0 || !S_ISDIR(status.st_mode))

@@ -11,6 +11,7 @@
 #include "proto/wire/block_id.h"
 #include "tools/sim/scenarios/placement_judge.h"
 #include "tools/sim/scenarios/stage.h"
+#include "tools/sim/world/chaos.h"
 
 namespace chordfs {
 namespace {
