@@ -5,24 +5,30 @@
 
 arcs=2
 start_ring a b c
-CHORDFS_VIA=$(via a b)
+CHORDFS_VIA=$(via a b c)
 export CHORDFS_VIA
 wait_whole a
-enrol() { CHORDFS_KEYS=$work/keys-$1 chordfs join --json "$(peer a)" "$(chordfs invite node --json | field "j['token']")" | field "j['name']"; }
+enrol() { CHORDFS_KEYS=$work/keys-$1 chordfs join --json "$(peer "$2")" "$(chordfs invite node --json | field "j['token']")" | field "j['name']"; }
 
 step "while one node is down, arc 0 goes to a node whose key it has never seen"
-chordfs revoke "$(enrol retired)"
+chordfs revoke "$(enrol retired a)"
 sleep 3  # Nodes hear of it with their next requests.
-stop_node c
-enrol new >/dev/null
+leads() { chordfs locate / | contains "^ *node .*$(peer "$1")\b"; }
+# Positions are random. With the nearest node down, a new one soon lands nearer to the arc than the other two.
+for down in a b c; do ! leads $down || break; done
+up=a
+[ $down != a ] || up=b
+stop_node $down
+enrol new $up >/dev/null
 for try in $(seq 100); do
-  CHORDFS_KEYS=$work/keys-new start_node "new$try" a
-  wait_until "the ring has 3 nodes" 60 ring_has a 3
-  ! chordfs locate / | contains "^ *node .*$(peer "new$try")" || break
-  leave_node "new$try" a --force >/dev/null
+  CHORDFS_KEYS=$work/keys-new start_node "new$try" $up
+  wait_until "the ring has 3 nodes" 60 ring_has $up 3
+  ! leads "new$try" || break
+  leave_node "new$try" $up --force >/dev/null
 done
-restart_node c
-wait_whole c
+leads "new$try" || fail "no new node has come to lead arc 0"
+restart_node $down
+wait_whole $down
 
 step "--replace runs the program that a link leads to now"
 mkdir old new current
