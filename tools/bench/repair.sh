@@ -42,11 +42,11 @@ rm "$(at m)/new"
 chordfs repair-rate 30M >/dev/null
 start_node f a
 wait_until "rebalancing begins" 60 holds "j['bytes_left'] > 2**30"
-began=$SECONDS first=$(blocks_of f) estimates=()
+began=$SECONDS first=$(block_mib_of f) estimates=()
 until holds "j['bytes_left'] == 0"; do
   estimates+=("$(status "$((SECONDS - began)) + round(j['seconds_left'] or 0)")")
   sleep 5
 done
-step "a cap of 30 MiB/s moved $((($(blocks_of f) - first) / (SECONDS - began))) MiB/s for $((SECONDS - began)) s"
+step "a cap of 30 MiB/s moved $((($(block_mib_of f) - first) / (SECONDS - began))) MiB/s for $((SECONDS - began)) s"
 step "every five seconds, status expected the end after: ${estimates[*]}"
 finish

@@ -31,6 +31,8 @@ void Unsent::write(std::uint64_t offset, std::string_view bytes) {
   CHECK(!bytes.empty() && bytes.size() <= kWriteBlockBytes, "{} bytes", bytes.size());
   if (dirty_.empty()) dirty_owed_ = false;
   if (attributes_) attributes_->clear_mtime();
+  stream_bytes_ = (offset == stream_end_ ? stream_bytes_ : 0) + bytes.size();
+  stream_end_ = offset + bytes.size();
   if (overwrite_in_place(offset, bytes)) return;
   cut_dirty(offset, offset + bytes.size());
   append_or_add(offset, bytes);
@@ -68,16 +70,13 @@ void Unsent::cut_dirty(std::uint64_t from, std::uint64_t to) {
 void Unsent::append_or_add(std::uint64_t offset, std::string_view bytes) {
   dirty_bytes_ += bytes.size();
   auto at = at_or_before(dirty_, offset);
-  if (at == dirty_.end() || at->first + at->second.size() != offset) {
-    dirty_.emplace(offset, bytes);
-    full_ = full_ || bytes.size() >= kWriteBlockBytes;
-    return;
-  }
+  if (at == dirty_.end() || at->first + at->second.size() != offset) at = dirty_.try_emplace(offset).first;
   auto& piece = at->second;
-  auto size = piece.size() + bytes.size();
-  if (size >= kGrowsLargeBytes && size <= kWriteBlockBytes) piece.reserve(kWriteBlockBytes);
+  const auto size = piece.size() + bytes.size();
+  const bool is_growing = !piece.empty() || stream_bytes_ > kLongStreamBytes;
+  if (is_growing && size >= kGrowsLargeBytes && size <= block_bytes()) piece.reserve(block_bytes());
   piece.append(bytes);
-  full_ = full_ || piece.size() >= kWriteBlockBytes;
+  full_ = full_ || piece.size() >= block_bytes();
 }
 
 // ---- Sealing ----
@@ -86,7 +85,7 @@ std::vector<std::shared_ptr<Upload>> Unsent::seal_full() {
   std::vector<std::shared_ptr<Upload>> uploads;
   for (auto at = full_ ? dirty_.begin() : dirty_.end(); at != dirty_.end();) {
     auto piece = at++;
-    if (piece->second.size() >= kWriteBlockBytes) uploads.push_back(seal(piece, at));
+    if (piece->second.size() >= block_bytes()) uploads.push_back(seal(piece, at));
   }
   full_ = false;
   // Scattered small writes: one block for many of them.

@@ -2,7 +2,7 @@
 // Unsent: what was written to one file, or set of its attributes, and is not committed yet. Bytes have two layers:
 // dirty bytes, still open to change, and below them sealed bytes, which belong to a block that is being stored. Where
 // both have a byte, the dirty one counts. Pure: no I/O, no clock. Owner: InodeState. Thread: the Runtime's. Limits: a
-// dirty piece is cut off as a block at kWriteBlockBytes, all of them together at kBlockBytesMax; how much there may be
+// dirty piece is cut off as a block at block_bytes(), all of them together at kBlockBytesMax; how much there may be
 // altogether is the business of WriteBehind.
 
 #include <cstdint>
@@ -22,9 +22,12 @@ namespace chordfs::fs {
 
 /// Sequential data becomes blocks of this size.
 inline constexpr std::size_t kWriteBlockBytes = 1U << 20;
+/// A stream of more than kLongStreamBytes goes on in larger blocks, because each block costs each of its holders a
+/// file, an index entry and three syncs. Still larger ones would leave too few in the read-ahead window.
+inline constexpr std::size_t kStreamBlockBytes = 2U << 20, kLongStreamBytes = 16U << 20;
 /// Scattered writes, however small, become a block at this number.
 inline constexpr std::size_t kDirtyPiecesMax = 4096;
-static_assert(4 * kWriteBlockBytes <= kBlockBytesMax, "a piece, a write and what they border on fit into one block");
+static_assert(kStreamBlockBytes + kWriteBlockBytes <= kBlockBytesMax, "a piece and a write fit into one block");
 
 /// Bytes that do not change any more, and the block that they are to become.
 struct Upload {
@@ -105,6 +108,7 @@ class Unsent {
   using Dirty = std::map<std::uint64_t, std::string>;
   using Sealed = std::map<std::uint64_t, Piece>;
 
+  std::size_t block_bytes() const { return stream_bytes_ > kLongStreamBytes ? kStreamBlockBytes : kWriteBlockBytes; }
   bool overwrite_in_place(std::uint64_t offset, std::string_view bytes);
   void cut_dirty(std::uint64_t from, std::uint64_t to);
   void append_or_add(std::uint64_t offset, std::string_view bytes);
@@ -117,7 +121,9 @@ class Unsent {
   Sealed sealed_;  ///< By offset; never overlapping.
   std::uint64_t dirty_bytes_ = 0;
   std::uint64_t sealed_bytes_ = 0;
-  bool full_ = false;  ///< Some dirty piece has reached kWriteBlockBytes.
+  /// The last writes have followed one another for so many bytes, up to this offset.
+  std::uint64_t stream_bytes_ = 0, stream_end_ = 0;
+  bool full_ = false;  ///< Some dirty piece has reached block_bytes().
   std::uint64_t last_number_ = 0;
   std::uint64_t owed_ = 0;   ///< Sealed bytes up to this number were acknowledged,
   bool dirty_owed_ = false;  ///< and some of the dirty ones.

@@ -57,6 +57,21 @@ TEST(Unsent, SequentialDataIsSealedBlockByBlock) {
   EXPECT_EQ(unsent.bytes(), 20 * part.size());
 }
 
+TEST(Unsent, ALongStreamGetsLargerBlocksUntilAWriteGoesElsewhere) {
+  Unsent unsent;
+  const std::string part(kWriteBlockBytes, 'x');
+  std::vector<std::size_t> sizes;
+  const auto write = [&](std::uint64_t offset) {
+    unsent.write(offset, part);
+    for (const auto& upload : unsent.seal_full()) sizes.push_back(upload->contents.size());
+  };
+  for (std::uint64_t at = 0; at < kLongStreamBytes + 2 * kStreamBlockBytes; at += part.size()) write(at);
+  write(10 * kLongStreamBytes);
+  std::vector expected(kLongStreamBytes / kWriteBlockBytes, kWriteBlockBytes);
+  expected.insert(expected.end(), {kStreamBlockBytes, kStreamBlockBytes, kWriteBlockBytes});
+  EXPECT_EQ(sizes, expected);
+}
+
 TEST(Unsent, ScatteredWritesShareABlock) {
   Unsent unsent;
   std::string part(4096, 'x');

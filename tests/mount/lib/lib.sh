@@ -16,7 +16,8 @@
 #   step TEXT · fail TEXT · must_fail "what" COMMAND... · wait_until "what" SECONDS COMMAND... · same_tree A B
 #   adorned_tree DIR            one of everything that tar and rsync can carry; same_adornments A B: its lists, attributes, devices
 #   wide_tree DIR COUNT         so many small files, a hundred to a directory, and one directory that is split
-#   is WHAT FOUND EXPECTED · fails_saying PATTERN COMMAND... · field EXPRESSION (of the JSON j) · verifies NAME · blocks_of NAME
+#   is WHAT FOUND EXPECTED · fails_saying PATTERN COMMAND... · field EXPRESSION (of the JSON j) · verifies NAME
+#   blocks_of NAME · block_mib_of NAME
 #   sized SHORT FULL            prints FULL with CHORDFS_TEST_FULL=1, else SHORT; settings.py has the same for Python
 #   time_limit SECONDS          prints SECONDS with CHORDFS_TEST_TIMED=1, else a limit that only a hang exceeds
 #   arcs=COUNT                  of rings founded from then on; empty for the node's default
@@ -241,6 +242,7 @@ fails_saying() {  # fails_saying PATTERN COMMAND...: it fails, and says so.
 }
 verifies() { chordfs verify --via "$(peer "$1")" >"$work/log/verify" 2>&1; }
 blocks_of() { find "$work/data/$1/blocks" -type f -not -name '.put-*' 2>/dev/null | wc -l; }
+block_mib_of() { find "$work/data/$1/blocks" -type f -not -name '.put-*' -printf '%s\n' | awk '{ sum += $1 } END { print int(sum / 2^20) }'; }
 inodes_in_ring() { chordfs ring --via "$(peer "$1")" --json | field 'sum(node.get("inodes", 0) for node in j["nodes"])'; }
 # The ring as seen from NAME has exactly so many nodes.
 ring_has() { [ "$(chordfs ring --via "$(peer "$1")" --json 2>/dev/null | python3 "$here/lib/ring_facts.py" nodes)" = "$2" ]; }

@@ -53,7 +53,7 @@ mount_ring m a b
 head -c 200M /dev/urandom >"$work/contents"
 cp "$work/contents" "$(at m)/file"
 sync "$(at m)/file"
-for name in d1 d2 d3 d4; do [ "$(blocks_of $name)" -gt 10 ] || fail "$name has $(blocks_of $name) of 200 blocks"; done
+for name in d1 d2 d3 d4; do [ "$(block_mib_of $name)" -gt 10 ] || fail "$name has $(block_mib_of $name) of 200 MiB"; done
 start_probe disks m 60
 
 step "an unmounted disk is never written to, also after a restart, and is used again when it is back"

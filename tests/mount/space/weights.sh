@@ -35,7 +35,7 @@ is "blocks on the new node" "$(blocks_of f)" 0
 began=$SECONDS
 chordfs rebalance resume
 wait_until "status names the bytes and the time to go" 300 holds "j['rebalance_bytes'] > 2**20 * $unit / 2 and (j['seconds_left'] or 0) > 10"
-[ "$(blocks_of f)" -le $((SECONDS - began + 2)) ] || fail "$(blocks_of f) MiB have moved in $((SECONDS - began)) s at 1 MiB/s"
+[ "$(block_mib_of f)" -le $((SECONDS - began + 3)) ] || fail "$(block_mib_of f) MiB have moved in $((SECONDS - began)) s at 1 MiB/s"
 wait_until "every block has all its replicas meanwhile" 300 holds "j['arcs_all'] == j['arcs'] and j['can_lose'] == 1"
 chordfs repair-rate auto
 wait_until "the new node has its share" 300 is_balanced
