@@ -45,7 +45,8 @@ void WorkerPool::work() {
     lock.lock();
     if (job.key.empty()) continue;
     running_.erase(job.key);
-    changed_.notify_all();  // A job that waited for the key may run now.
+    // A job may have waited for the key. This thread takes one job itself, which need not be that one.
+    if (jobs_.size() > 1) changed_.notify_one();
   }
 }
 
