@@ -22,11 +22,12 @@ enum class Priority : std::uint8_t {
   scrub = 4,
 };
 
-/// Returns the percentage of a disk's time that the work may take beside users.
+/// Returns the percentage of a disk's time that the work may take beside users. A replica also costs network and
+/// processor time, so users of a fast disk lose about twice this share.
 constexpr int share_of_time(Priority priority) {
   if (priority == Priority::user) return 100;
   if (priority == Priority::urgent) return 50;
-  return priority == Priority::repair ? 25 : 10;
+  return priority == Priority::repair ? 15 : 10;
 }
 
 class IoScheduler {
