@@ -9,7 +9,7 @@ set(short addresses append append_whole bad_input basic beginnings bench big_fil
   errors fio full_disk git hard keeper keys kill_all make many_entries many_pieces many_tables memory new_addresses old_kernel
   one_full options overlay paused private privileges random_writes relaxed relay restart rsync session soak trash
   trash_room tree_copy two_mounts under_way user_namespace vim web which_ring across_mounts comebacks fallocate paths restore
-  unmount quick_start backups image machine_keys nat subdir tmpfile typed volumes overwritten)
+  unmount quick_start backups image machine_keys nat subdir tmpfile typed volumes overwritten bench_round_trip)
 
 # These tests do noticeably more with CHORDFS_TEST_FULL=1. For full_ring, lost_node, memory, new_addresses and ring_gone
 # that is only the default number of arcs.

@@ -18,7 +18,8 @@ from world import World
 
 # Far longer than anything that is timed takes. What has not answered by then hangs.
 _PATIENCE_SECONDS = 600
-_PACKAGES = {"unshare": "util-linux", "mount": "mount", "ip": "iproute2", "git": "git", "tar": "tar", "cmp": "diffutils"}
+_PACKAGES = {"unshare": "util-linux", "mount": "mount", "ip": "iproute2", "git": "git", "tar": "tar", "cmp": "diffutils",
+             "rsync": "rsync"}
 
 
 def say(text):
@@ -34,6 +35,8 @@ def obstacle(chosen):
         return f"{', '.join(missing)} missing: apt-get install {' '.join(_PACKAGES[program] for program in missing)}"
     if not os.path.exists("/dev/fuse"):
         return "there is no /dev/fuse here: modprobe fuse, or let this container have it"
+    if chosen.round_trip and not os.path.exists("/dev/net/tun"):
+        return "--round-trip needs /dev/net/tun: modprobe tun, or let this container have it"
     if not os.path.isdir(chosen.dir):
         return f"--dir {chosen.dir}: there is no such directory"
     if chosen.json:
@@ -86,7 +89,7 @@ class Comparison:
     def _session(self, target, works, folder):
         """Returns which works are done (None: the target did not even start) and, if some are left, why."""
         done = None
-        order = {"target": target, "works": works, "scale": self._chosen.scale}
+        order = {"target": target, "works": works, "scale": self._chosen.scale, "round_trip": self._chosen.round_trip / 1000}
         with World(folder, order) as world:
             try:
                 for message in world.messages(_PATIENCE_SECONDS):
@@ -110,7 +113,7 @@ class Comparison:
 
 def machine(chosen):
     return {"started": time.strftime("%Y-%m-%d %H:%M"), "kernel": platform.release(), "cores": os.cpu_count(),
-            "rounds": chosen.rounds, "scale": chosen.scale}
+            "rounds": chosen.rounds, "scale": chosen.scale, "round_trip_ms": chosen.round_trip}
 
 
 def compare(chosen, comparison, names):

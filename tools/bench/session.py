@@ -1,6 +1,6 @@
 """What runs inside a world (world.py): starts one target, mounts it, measures, and says each figure as a line of JSON.
 
-Its only argument is the order: {"target": NAME, "works": [NAME…], "scale": NUMBER, "folder": PATH}.
+Its only argument is the order: {"target": NAME, "works": [NAME…], "scale": NUMBER, "round_trip": SECONDS, "folder": PATH}.
 """
 
 import json
@@ -10,6 +10,7 @@ import subprocess
 import sys
 import threading
 
+import link
 from processes import run
 from stage import Stage
 from targets import TARGETS
@@ -39,6 +40,8 @@ def first_process(order):
     run("mount", "-t", "proc", "proc", "/proc")
     run("ip", "link", "set", "lo", "up")
     run("ip", "address", "add", f"{ADDRESS}/32", "dev", "lo")
+    if order["round_trip"]:
+        link.connect(ADDRESS, order["round_trip"])
     measuring = subprocess.Popen([sys.executable, "-B", __file__, json.dumps(order)], stdin=subprocess.DEVNULL)
 
     def end_with_input():
@@ -52,7 +55,7 @@ def first_process(order):
 
 
 def measure(order):
-    target = TARGETS[order["target"]](FOLDER, ADDRESS)
+    target = TARGETS[order["target"]](FOLDER, ADDRESS, link.ON_FAR_SIDE if order["round_trip"] else ())
     target.start()
     stage = Stage(target, FOLDER, MACHINE, order["scale"], say)
     say(version=target.version())

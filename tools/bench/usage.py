@@ -28,8 +28,10 @@ class Usage:
 
     def __init__(self, machine):
         own = os.times()
-        self._own = sum(own[:4]) * _TICKS  # with the programs that it has run
-        self._servers = {number: ticks for number, (_, ticks) in _processes("/proc").items() if number not in (1, os.getpid())}
+        world = _processes("/proc")
+        # The benchmark's own time includes the programs that it has run, and process 1, which delays the packets.
+        self._own = sum(own[:4]) * _TICKS + world[1][1]
+        self._servers = {number: ticks for number, (_, ticks) in world.items() if number not in (1, os.getpid())}
         # The kernel's own threads write to the disk and serve the network for all programs. Their time is left out,
         # because it cannot be told for which program they work.
         self._kernel = {number: ticks for number, (parent, ticks) in _processes(machine).items() if parent == 2}

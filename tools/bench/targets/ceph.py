@@ -72,7 +72,7 @@ class Ceph(Target):
         return [state["state_name"] for state in groups.get("pgs_by_state", [])] == ["active+clean"]
 
     def mount(self, point):
-        run("ceph-fuse", "-c", self._settings, "--id", "admin", point)
+        self.run_on_client("ceph-fuse", "-c", self._settings, "--id", "admin", point)
 
     def forget(self):
         self._ceph("tell", "osd.*", "cache", "drop")

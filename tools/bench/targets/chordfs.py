@@ -42,7 +42,7 @@ class ChordFS(Target):
         return "serving" in text
 
     def mount(self, point):
-        run(self.programs[1], point, "--via", f"{self.address}:6000,{self.address}:6001", *self._delegations())
+        self.run_on_client(self.programs[1], point, "--via", f"{self.address}:6000,{self.address}:6001", *self._delegations())
 
     def _delegations(self):
         """A mount in a container is synchronous by default. The figures are to be those of a host."""

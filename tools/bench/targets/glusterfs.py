@@ -26,7 +26,7 @@ class GlusterFS(Target):
         run("gluster", "--mode=script", "volume", "start", "bench")
 
     def mount(self, point):
-        run("mount", "-t", "glusterfs", f"{self.address}:/bench", point)
+        self.run_on_client("mount", "-t", "glusterfs", f"{self.address}:/bench", point)
 
     def version(self):
         return run("glusterfs", "--version").splitlines()[0]

@@ -50,9 +50,9 @@ class MooseFS(Target):
         return sum(line.startswith("chunk servers:|") for line in lines)
 
     def mount(self, point):
-        run("mfsmount", "-H", self.address, point)
-        run("mfssetgoal", "3", point)
-        run("mfssettrashtime", "0", point)  # Else deleted files would fill the disk for a day.
+        self.run_on_client("mfsmount", "-H", self.address, point)
+        self.run_on_client("mfssetgoal", "3", point)
+        self.run_on_client("mfssettrashtime", "0", point)  # Else deleted files would fill the disk for a day.
 
     def version(self):
         return run("mfsmaster", "-v").splitlines()[0]

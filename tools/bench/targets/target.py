@@ -2,6 +2,8 @@
 
 import shutil
 
+from processes import run
+
 
 class Target:
     """One system with three servers on this machine, each with a folder of its own, and three copies of everything.
@@ -12,8 +14,12 @@ class Target:
     programs = ()  # that it needs
     remedy = ""  # how to get them
 
-    def __init__(self, folder, address):
-        self.folder, self.address = folder, address
+    def __init__(self, folder, address, on_client):
+        """`on_client`: the words that make a command run in the network of the mounts."""
+        self.folder, self.address, self._on_client = folder, address, on_client
+
+    def run_on_client(self, *command):
+        return run(*self._on_client, *command)
 
     @classmethod
     def missing(cls):

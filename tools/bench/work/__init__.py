@@ -4,11 +4,12 @@ from work.blocks import blocks
 from work.copies import copies
 from work.databases import databases
 from work.directory import directory
+from work.existing import existing, shared
 from work.files import files
 from work.names import names, names_by_4
 from work.overwrites import overwrites
 from work.streams import streams, streams_by_4
 from work.trees import trees
 
-WORKS = {work.__name__: work
-         for work in (names, names_by_4, files, trees, directory, streams, streams_by_4, copies, blocks, databases, overwrites)}
+WORKS = {work.__name__: work for work in (names, names_by_4, files, trees, existing, shared, directory, streams, streams_by_4,
+                                          copies, blocks, databases, overwrites)}

@@ -6,10 +6,10 @@ import time
 
 from processes import run
 
-_GIT = ("git", "-c", "user.name=bench", "-c", "user.email=bench", "-c", "commit.gpgsign=false", "-c", "gc.auto=0")
+GIT = ("git", "-c", "user.name=bench", "-c", "user.email=bench", "-c", "commit.gpgsign=false", "-c", "gc.auto=0")
 
 
-def _plant(top, count):
+def plant(top, count):
     """Writes so many text files, the same ones each time. The median has 3 KiB, and some are far larger."""
     chance = random.Random(1)
     words = ["".join(chance.choices("abcdefghijklmnopqrstuvwxyz_", k=chance.randint(2, 12))) for _ in range(2000)]
@@ -23,17 +23,17 @@ def _plant(top, count):
 
 def trees(stage):
     source, archive, count = f"{stage.memory}/source", f"{stage.memory}/source.tar", stage.scaled(1000)
-    _plant(source, count)
+    plant(source, count)
     run("tar", "-cf", archive, "-C", source, ".")
     run("git", "init", "-q", source)
-    run(*_GIT, "-C", source, "add", ".")
-    run(*_GIT, "-C", source, "commit", "-q", "-m", "All")
+    run(*GIT, "-C", source, "add", ".")
+    run(*GIT, "-C", source, "commit", "-q", "-m", "All")
 
     clone = f"{stage.folder}/clone"
-    status = (*_GIT, "-C", clone, "status", "--porcelain")
+    status = (*GIT, "-C", clone, "status", "--porcelain")
     with stage.timed("git-clone") as timing:
         # Without --no-local, git would copy its files instead of unpacking them.
-        run(*_GIT, "clone", "-q", "--no-local", source, clone)
+        run(*GIT, "clone", "-q", "--no-local", source, clone)
         timing.count = count
     # Git reads each file again that is of the same second as its index: the faster the clone, the more. Once is enough.
     time.sleep(1.1)

@@ -1,0 +1,56 @@
+"""The network between the mounts and the servers of a world, with a round trip of a chosen length.
+
+Not every kernel has netem, so the mounts get a network namespace of their own, and a thread delays each packet between two TUN
+devices. The servers reach each other without delay, as servers in one rack nearly do.
+"""
+
+import collections
+import fcntl
+import os
+import select
+import struct
+import threading
+import time
+
+from processes import run
+
+_NAMESPACE = "mounts"
+_MOUNTS_ADDRESS = "10.9.0.2"
+# The loopback interface has packets of this size too, and with smaller ones the thread would limit the streams.
+_MTU = 65535
+# These are from <linux/if_tun.h>.
+_TUNSETIFF, _IFF_TUN, _IFF_NO_PI = 0x400454CA, 0x0001, 0x1000
+
+# A command that begins with these words runs at the mounts' end of the link.
+ON_FAR_SIDE = ("nsenter", f"--net=/run/netns/{_NAMESPACE}")
+
+
+def _tun(name: str) -> int:
+    device = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK)
+    fcntl.ioctl(device, _TUNSETIFF, struct.pack("16sH22x", name.encode(), _IFF_TUN | _IFF_NO_PI))
+    return device
+
+
+def _forward(one: int, other: int, delay: float) -> None:
+    """Passes the packets of each device to the other, in their order, `delay` seconds later."""
+    under_way: collections.deque[tuple[float, int, bytes]] = collections.deque()
+    while True:
+        timeout = max(0.0, under_way[0][0] - time.monotonic()) if under_way else None
+        for device in select.select([one, other], [], [], timeout)[0]:
+            under_way.append((time.monotonic() + delay, other if device == one else one, os.read(device, _MTU)))
+        while under_way and under_way[0][0] <= time.monotonic():
+            _, device, packet = under_way.popleft()
+            os.write(device, packet)
+
+
+def connect(servers_address: str, round_trip: float) -> None:
+    """Makes the mounts' end, `round_trip` seconds from the servers. The link works for as long as this process runs."""
+    near, far = _tun("to-mounts"), _tun("to-servers")
+    run("ip", "netns", "add", _NAMESPACE)
+    run("ip", "link", "set", "to-servers", "netns", _NAMESPACE)
+    run(*ON_FAR_SIDE, "ip", "link", "set", "lo", "up")
+    for side, name, own, peer in (((), "to-mounts", servers_address, _MOUNTS_ADDRESS),
+                                  (ON_FAR_SIDE, "to-servers", _MOUNTS_ADDRESS, servers_address)):
+        run(*side, "ip", "address", "add", own, "peer", peer, "dev", name)
+        run(*side, "ip", "link", "set", name, "mtu", str(_MTU), "up")
+    threading.Thread(target=_forward, args=(near, far, round_trip / 2), daemon=True).start()
