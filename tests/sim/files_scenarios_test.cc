@@ -130,6 +130,7 @@ TEST(KnownSeeds, Hold) {
       {"placement",
        1439},  // A node that had just handed everything over became a holder again, and left with the blocks.
       {"placement", 2370},  // A returning node deleted a replica while another holder was out.
+      {"placement", 1600},  // A late report of a node that had left kept a bucket's minimum of replicas too low.
   };
   for (const auto& [name, seed] : known) {
     SCOPED_TRACE(fmt::format("chordfs-sim run {} --seed {}", name, seed));

@@ -23,6 +23,12 @@ bool waits_for_copies(const Findings& findings) {
   return findings.repair_bytes + findings.move_bytes > 0 || !findings.behind.empty();
 }
 
+Buckets awaiting_settling(const PlacementTable& table) {
+  Buckets buckets;
+  for (Bucket bucket = 0; bucket < kBuckets; ++bucket) buckets[bucket] = awaits_settling(table, table.rows.at(bucket));
+  return buckets;
+}
+
 void merge(std::map<std::string, Buckets>& into, const std::map<std::string, Buckets>& more) {
   for (const auto& [node, buckets] : more) into[node] |= buckets;
 }
@@ -57,8 +63,10 @@ void Surveyor::table_changed(ArcNumber arc, const TablePtr& before) {
   const auto& table = tables_.known(arc);
   if (!table) return;
   const auto listed = table->listing(peers_.self_in(*table));
-  const bool is_news =
-      !before || before->epoch != table->epoch || (listed & ~before->listing(peers_.self_in(*before))).any();
+  // A bucket may need settling under the same epoch, when a node that was listed for it is forgotten.
+  const bool is_news = !before || before->epoch != table->epoch ||
+                       (listed & ~before->listing(peers_.self_in(*before))).any() ||
+                       (listed & awaiting_settling(*table) & ~awaiting_settling(*before)).any();
   if (!is_news) return;
   arcs_[arc].pause = {};
   survey_soon(arc);
@@ -226,12 +234,9 @@ bool Surveyor::report(const PlacementTable& table, const Findings& findings) {
   const auto self = peers_.self_in(table);
   const auto stored = store_.buckets(table.arc), listed = table.listing(self);
   const auto former = listed & ~table.held_by(self);
-  Buckets settled;
-  for (Bucket bucket = 0; bucket < kBuckets; ++bucket)
-    settled[bucket] = findings.settled[bucket] && awaits_settling(table, table.rows.at(bucket));
   wire::PlacementReport report;
   report.set_released(bitmap_of(former & ~stored));
-  report.set_settled(bitmap_of(settled));
+  report.set_settled(bitmap_of(findings.settled & awaiting_settling(table)));
   report.set_strays(bitmap_of(stored & ~listed));
   if (report.ByteSizeLong() == 0) return former.any() && findings.owed.empty();
   report.set_arc(table.arc);

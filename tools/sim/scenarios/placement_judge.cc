@@ -18,6 +18,15 @@ std::size_t replicas_possible(const PlacementTable& table, const std::string& bl
   const auto present = std::ranges::count_if(holders, [&](NodeIndex node) { return !table.is_out(node); });
   return std::max(static_cast<std::size_t>(present), write_quorum(holders.size()));
 }
+
+std::string describe(const PlacementTable& table, const std::string& block) {
+  const auto& row = table.row_of(block);
+  std::vector<std::string> nodes;
+  for (const auto node : row.listed())
+    nodes.push_back(fmt::format("{} {} {}", row.is_holder(node) ? "holder" : "former", table.nodes[node].peer().port(),
+                                wire::Roster::State_Name(table.nodes[node].state())));
+  return fmt::format("arc {} lists {}", table.arc, fmt::join(nodes, ", "));
+}
 }  // namespace
 
 std::vector<std::string> PlacementJudge::live() const {
@@ -52,11 +61,14 @@ void PlacementJudge::look() {
     if (!table) table = ring_.table(arc);
     if (table && indices.empty())
       for (const auto& node : table->nodes) indices.push_back(ring_.index_of(node.peer()));
+    std::size_t possible = kReplicasMax;
     for (const auto node : ring_.serving_nodes())
       if (const auto& known = ring_.node(node)->block_service()->tables().known(arc))
-        floor = std::min(floor, replicas_possible(*known, block));
+        possible = std::min(possible, replicas_possible(*known, block));
+    floor = std::min(floor, possible);
     if (nodes.size() < floor)
-      ring_.violation(fmt::format("P2: block {} had {} replicas, and is now on nodes {}", hex(block), floor, nodes));
+      ring_.violation(fmt::format("P2: block {} had {} replicas, and is now on nodes {}; {}", hex(block), floor, nodes,
+                                  table ? describe(*table, block) : "there is no table"));
     if (!table) continue;
     const auto& row = table->row_of(block);
     const auto listed = static_cast<std::size_t>(std::ranges::count_if(
@@ -64,7 +76,7 @@ void PlacementJudge::look() {
     // While nodes are down, the newest table that a running one knows may be old.
     if (listed == 0 && ring_.serving_nodes().size() == ring_.members().size() && is_newest(*table))
       ring_.violation(fmt::format("P1: block {} is on nodes {}, and the table lists none of them", hex(block), nodes));
-    floor = std::max(floor, std::min(listed, row.holders().size()));
+    floor = std::max(floor, std::min({listed, row.holders().size(), possible}));
   }
 }
 
