@@ -128,10 +128,11 @@ TEST_F(Data, LargeFileInOrder) {
   auto handle = a.create(root, "f");
   for (std::size_t at = 0; at < contents.size(); at += 128 << 10) a.write(handle, at, contents.substr(at, 128 << 10));
   a.close(handle);
-  EXPECT_EQ(ring.blocks().size(), 21);
+  // Sixteen blocks have 1 MiB, two have 2 MiB, and one has the rest.
+  EXPECT_EQ(ring.blocks().size(), 19);
   EXPECT_TRUE(b.load(b.ino(root, "f")) == contents);
   // Read ahead and shared fetches: no block comes twice.
-  EXPECT_EQ(calls("get_block"), 21);
+  EXPECT_EQ(calls("get_block"), 19);
 }
 
 TEST_F(Data, StreamThatIsLargerThanTheCacheLeavesOtherBlocksThere) {
