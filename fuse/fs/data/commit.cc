@@ -83,7 +83,13 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::commit_extents(std::shared
   all.insert(all.end(), pieces.begin(), pieces.end());
   if (!may_be_loose(all)) CO_TRY_VOID(co_await stored(inode, uploads_of(all)));
   auto commit = commit_in_extents(copy, pieces);
-  co_return co_await send(std::move(inode), std::move(commit), std::move(pieces), goal);
+  // The copy's block must not count as unnamed, or closing the file would delete it. Only a stale commit is certain not
+  // to have named it.
+  const auto packed = uploads_of(copy.pieces);
+  for (const auto& upload : packed) upload->sent = true;
+  const auto progress = co_await send(std::move(inode), std::move(commit), std::move(pieces), goal);
+  for (const auto& upload : packed) upload->sent = !progress || *progress != Progress::plan_again;
+  co_return progress;
 }
 
 awaitable<Result<LooseCopy>> WriteBehind::copy_loose(std::shared_ptr<InodeState> inode) {

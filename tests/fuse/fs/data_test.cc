@@ -123,6 +123,20 @@ TEST_F(Data, ManySmallWritesArePackedIntoBlocks) {
   EXPECT_TRUE(b.load(ino) == contents);
 }
 
+TEST_F(Data, ABlockThatTheLastCommitHasPackedOutlastsTheClose) {
+  std::string contents;
+  auto handle = a.create(root, "f");
+  for (std::size_t i = 0; ring.blocks().empty(); ++i) {
+    ASSERT_LT(i, 1000);
+    a.write(handle, contents.size(), pattern(4096, i));
+    contents += pattern(4096, i);
+    a.flush(handle);
+  }
+  a.close(handle);
+  world.run_for(5s);
+  EXPECT_TRUE(b.load(b.ino(root, "f")) == contents);
+}
+
 TEST_F(Data, LargeFileInOrder) {
   auto contents = pattern(20 * kMiB + 12345);
   auto handle = a.create(root, "f");
