@@ -36,10 +36,6 @@ awaitable<Result<void>> add_details(FileSystem& files, Line& line, Ino ino, std:
   co_return Result<void>();
 }
 
-bool removed_meanwhile(Errc code) {
-  return code == Errc::not_found || code == Errc::bad_handle;
-}
-
 awaitable<Result<std::vector<Line>>> lines_of(FileSystem& files, const List& list, wire::Attr attr) {
   std::vector<Line> lines;
   bool details = list.details || list.json;

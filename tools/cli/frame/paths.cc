@@ -31,8 +31,7 @@ awaitable<Paths> find_paths(FileSystem& files, std::set<Ino> wanted) {
       if (entry.type == wire::FILE_DIRECTORY) directories.emplace_back(entry.ino, joined(path, entry.name));
       co_return Result<void>();
     });
-    const bool removed = listed.code() == Errc::not_found || listed.code() == Errc::bad_handle;
-    paths.whole_tree = (listed || removed) && searched < kEntriesSearchedMax;
+    paths.whole_tree = (listed || removed_meanwhile(listed.code())) && searched < kEntriesSearchedMax;
   }
   co_return paths;
 }

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "fuse/fs/filesystem.h"
+#include "proto/wire/limits.h"
 
 namespace chordfs::cli {
 
@@ -43,6 +44,18 @@ using EachEntry = std::function<awaitable<Result<void>>(DirectoryEntry)>;
 awaitable<Result<void>> for_each_entry(FileSystem& files, Ino dir, EachEntry each);
 /// All entries by name, each with its attributes. Those that are removed meanwhile are left out.
 awaitable<Result<std::map<std::string, wire::Attr>>> read_entries(FileSystem& files, Ino dir);
+
+struct ByteRange {
+  std::uint64_t from = 0, to = kFileBytesMax;
+};
+using Extents = google::protobuf::RepeatedPtrField<wire::Extent>;
+/// Calls `each` with the file's extents in this range, a page at a time.
+awaitable<Result<void>> for_each_map_page(Client& client, Ino ino, ByteRange range,
+                                          std::function<awaitable<Result<void>>(const Extents&)> each);
+/// A walk through the tree meets these errors when a program has removed what it had listed.
+inline bool removed_meanwhile(Errc code) {
+  return code == Errc::not_found || code == Errc::bad_handle;
+}
 
 /// Removes what stands there and, if it is a directory, everything below it.
 awaitable<Result<void>> remove_all(FileSystem& files, EntryPlace place, std::string path);

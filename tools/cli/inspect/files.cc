@@ -68,18 +68,11 @@ class Search {
   std::uint64_t bytes() const { return bytes_; }
 
  private:
-  static bool removed_meanwhile(Errc code) { return code == Errc::not_found || code == Errc::bad_handle; }
-
   awaitable<Result<Share>> blocks_of(Ino ino) {
     Share share;
     std::set<std::string> blocks;
-    for (std::uint64_t at = 0;;) {
-      wire::Query query;
-      query.mutable_read_map()->set_ino(ino);
-      query.mutable_read_map()->set_offset(at);
-      query.mutable_read_map()->set_length(kFileBytesMax - at);
-      CO_TRY(auto answer, co_await client_.query(client_.arc_of_ino(ino), std::move(query)));
-      for (const auto& extent : answer.extents()) {
+    CO_TRY_VOID(co_await for_each_map_page(client_, ino, {}, [&](const Extents& page) -> awaitable<Result<void>> {
+      for (const auto& extent : page) {
         if (extent.block().empty()) continue;  // With the inode.
         CO_TRY(const auto holders, co_await holders_.of(extent.block()));
         const bool here = holders.empty() ? arcs_.contains(client_.arc_of_block(extent.block()))
@@ -87,9 +80,8 @@ class Search {
         if (blocks.insert(extent.block()).second) share.blocks_here += here;
         if (here) share.bytes_here += extent.length();
       }
-      if (answer.end() || answer.extents().empty()) break;
-      at = answer.extents().rbegin()->offset() + answer.extents().rbegin()->length();
-    }
+      co_return Result<void>();
+    }));
     share.blocks = blocks.size();
     co_return share;
   }

@@ -1,6 +1,7 @@
 // chordfs verify: all nodes read their blocks. Then every member of every arc hashes its records, and here the hashes
-// are compared. An arc in which they do not agree is asked again, a few times, because it may be changing. Last, its
-// blocks are compared among their holders, or among its members while it has no placement table.
+// are compared. An arc in which they do not agree is asked again, a few times, because it may be changing. Then its
+// blocks are compared among their holders, or among its members while it has no placement table. Last, the blocks of
+// each file are looked for.
 
 #include <fmt/format.h>
 
@@ -20,6 +21,7 @@
 #include "tools/cli/output/text.h"
 #include "tools/cli/reports/block_check.h"
 #include "tools/cli/reports/compare.h"
+#include "tools/cli/reports/file_check.h"
 #include "tools/cli/reports/holders.h"
 
 namespace chordfs::cli {
@@ -108,7 +110,7 @@ class Verify {
  public:
   enum class Depth { hashes, every_byte };
 
-  Verify(RingClient& client, Depth depth) : client_(client), depth_(depth) {}
+  Verify(RingClient& client, FileSystem& files, Depth depth) : client_(client), files_(files), depth_(depth) {}
 
   awaitable<Result<void>> all() {
     CO_TRY_VOID(co_await look());
@@ -125,6 +127,10 @@ class Verify {
       report_.block_bytes += status.blocks().bytes();
     }
     auto& findings = report_.findings;
+    if (depth_ == Depth::every_byte && !leaderless_) {
+      CO_TRY(auto lost, co_await check_files(files_));
+      std::ranges::move(lost, std::back_inserter(findings));
+    }
     std::ranges::sort(findings, {},
                       [](const Finding& one) { return std::tie(one.arc, one.node, one.block, one.kind); });
     // A replica that is bad is missing as well, and counts once.
@@ -296,6 +302,7 @@ class Verify {
   }
 
   RingClient& client_;
+  FileSystem& files_;
   Depth depth_;
   std::vector<wire::Status> statuses_;
   std::set<std::string> old_nodes_;  ///< Before version 0.3 a node reads its blocks only while it hashes an arc.
@@ -357,7 +364,7 @@ void print(const Report& report, const Paths& paths, bool quick) {
 }
 
 awaitable<Result<int>> verify(RingClient& client, FileSystem& files, bool quick, bool as_json) {
-  Verify verify(client, quick ? Verify::Depth::hashes : Verify::Depth::every_byte);
+  Verify verify(client, files, quick ? Verify::Depth::hashes : Verify::Depth::every_byte);
   auto done = co_await verify.all();
   std::set<Ino> concerned;
   for (const auto& finding : verify.report().findings)
@@ -382,7 +389,8 @@ void add_verify(Program& program) {
        .example = "chordfs verify --via 6000",
        .json = "one object: arcs, copies, being_filled, blocks, block_bytes, blocks_read (bool), equal (bool),\n"
                "findings[arc, kind (no_leader, no_answer, changing, records_differ, block_missing,\n"
-               "block_differs, block_bad), node, block, path]. Ends with 1 also if something was found"},
+               "block_differs, block_bad, block_lost, files_unchecked), node, block, path].\n"
+               "Ends with 1 also if something was found"},
       [quick](const Shared& shared) {
         return with_client_and_files(
             shared, [&](RingClient& client, FileSystem& files) { return verify(client, files, *quick, shared.json); });

@@ -27,6 +27,10 @@ std::string name_of(Finding::Kind kind) {
       return "block_missing";
     case Finding::Kind::block_differs:
       return "block_differs";
+    case Finding::Kind::block_lost:
+      return "block_lost";
+    case Finding::Kind::files_unchecked:
+      return "files_unchecked";
     case Finding::Kind::block_bad:
       return "block_bad";
   }
@@ -47,6 +51,10 @@ std::string text_of(const Finding& finding) {
       return "lacks block " + finding.block;
     case Finding::Kind::block_differs:
       return "has block " + finding.block + " in another length than others";
+    case Finding::Kind::block_lost:
+      return "no node has block " + finding.block;
+    case Finding::Kind::files_unchecked:
+      return "the search for the blocks of each file has failed here: run verify again when all nodes answer";
     case Finding::Kind::block_bad:
       return "cannot read block " + finding.block + " as it was written";
   }
@@ -59,7 +67,10 @@ std::string sequel_of(Finding::Kind kind) {
     case Finding::Kind::no_answer:
       return "`chordfs status` says what follows from nodes that do not answer.";
     case Finding::Kind::changing:
+    case Finding::Kind::files_unchecked:
       break;
+    case Finding::Kind::block_lost:
+      return "Reading a file fails where its block is lost: restore the file from a backup.";
     case Finding::Kind::records_differ:
       return "No node repairs other records by itself: `chordfs leave` the node that has them, and let it join again.";
     case Finding::Kind::block_missing:

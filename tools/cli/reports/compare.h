@@ -13,7 +13,17 @@ namespace chordfs::cli {
 
 /// Something that is not as it should be.
 struct Finding {
-  enum class Kind { no_leader, no_answer, changing, records_differ, block_missing, block_differs, block_bad };
+  enum class Kind {
+    no_leader,
+    no_answer,
+    changing,
+    records_differ,
+    block_missing,
+    block_differs,
+    block_lost,
+    files_unchecked,
+    block_bad
+  };
   Kind kind = Kind::no_leader;
   std::uint32_t arc = 0;
   std::string node;   ///< HOST:PORT; empty: of the arc as a whole.

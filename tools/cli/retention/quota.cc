@@ -70,8 +70,7 @@ awaitable<Result<int>> list_quotas(FileSystem& files, std::string below, bool as
                                [&](std::size_t i) -> awaitable<Result<void>> {
                                  auto line = co_await read_quota(files, dirs[i]);
                                  // A directory keeps its quota in the trash.
-                                 if (line.code() == Errc::not_found || line.code() == Errc::bad_handle)
-                                   co_return Result<void>();
+                                 if (removed_meanwhile(line.code())) co_return Result<void>();
                                  if (!line) co_return line.error();
                                  if (joined(line->path, "").starts_with(prefix)) lines.push_back(*std::move(line));
                                  co_return Result<void>();

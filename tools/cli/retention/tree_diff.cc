@@ -58,7 +58,7 @@ class TreeDiff {
     }
     auto newer = co_await read_entries(files_, directories.newer);
     // Programs may remove a live directory while it is compared. A snapshot that is removed must end the comparison.
-    const bool is_gone = newer.code() == Errc::not_found || newer.code() == Errc::bad_handle;
+    const bool is_gone = removed_meanwhile(newer.code());
     if (is_gone && !files_.is_in_snapshot(directories.newer)) newer = std::map<std::string, wire::Attr>();
     CO_TRY_VOID(newer);
     const auto prefix = directories.path.empty() ? "" : directories.path + "/";
