@@ -17,9 +17,9 @@ leads() { chordfs locate / | contains "^ *node .*$(peer "$1")\b"; }
 # Positions are random. With the nearest node down, a new one soon lands nearer to the arc than the other two.
 for down in a b c; do ! leads $down || break; done
 up=a
-[ $down != a ] || up=b
-stop_node $down
-enrol new $up >/dev/null
+[ "$down" != a ] || up=b
+stop_node "$down"
+enrol new "$up" >/dev/null
 for try in $(seq 100); do
   CHORDFS_KEYS=$work/keys-new start_node "new$try" $up
   wait_until "the ring has 3 nodes" 60 ring_has $up 3
@@ -27,8 +27,8 @@ for try in $(seq 100); do
   leave_node "new$try" $up --force >/dev/null
 done
 leads "new$try" || fail "no new node has come to lead arc 0"
-restart_node $down
-wait_whole $down
+restart_node "$down"
+wait_whole "$down"
 
 step "--replace runs the program that a link leads to now"
 mkdir old new current
