@@ -25,7 +25,7 @@ quietly inside trixie /build/tests/store_test
 step "store_test passes with RocksDB $(inside trixie pkg-config --modversion rocksdb)"
 for script in power_loss keeper; do
   code=0
-  inside trixie env CHORDFS_BIN=/build/bin "/src/tests/mount/crashes/$script.sh" || code=$?
+  inside trixie env CHORDFS_BIN=/build/bin CHORDFS_TEST_THIS_KERNEL_ONLY=1 "/src/tests/mount/crashes/$script.sh" || code=$?
   # The script has printed the reason for a skip.
   [ $code -ne 77 ] || exit 77
   [ $code -eq 0 ] || fail "$script.sh"

@@ -21,8 +21,8 @@ unshare --net sh -ec 'ip link set lo up; exec "$0"' "$root/packaging/try.sh" 2>&
 grep -qE '^\[[0-9]+/[0-9]+, |^ninja: no work to do' "$work/output" || fail "the build shows no progress"
 grep -q '^ring .*: 5 nodes, 256 of 256 arcs served' "$work/output" || fail "the ring is not complete"
 # Each of the five shares is rounded to a tenth of a percent.
-grep -E '^[a-e] .* up ' "$work/output" | grep -oE '[0-9.]+%' |
-  awk '{ sum += $1 } END { print "CIRCLE adds up to " sum " %"; exit NR != 5 || sum < 99.74 || sum > 100.26 }' ||
+grep -E '^[a-e] .* up ' "$work/output" |
+  awk '{ sum += $6 } END { print "CIRCLE adds up to " sum " %"; exit NR != 5 || sum < 99.74 || sum > 100.26 }' ||
   fail "the CIRCLE column does not add up to 100 %"
 grep -q '^The same bytes came back' "$work/output" || fail "the file did not come back"
 

@@ -50,6 +50,8 @@ for kind in ext4 xfs; do
   node_port=()
 done
 
+# The rest tests Linux 6.1, which a test of another system's libraries need not repeat.
+if [ -n "${CHORDFS_TEST_THIS_KERNEL_ONLY-}" ]; then finish; exit; fi
 rm -f "$work/disk"
 truncate -s 1G "$work/disk"
 mkfs.btrfs -q "$work/disk" >/dev/null
