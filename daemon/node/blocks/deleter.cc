@@ -46,8 +46,9 @@ awaitable<Result<void>> Deleter::delete_everywhere(TablePtr table, std::vector<s
   for (const auto& [node, some] : orders) remember = remember || peers_.is_suspect(*table, node);
   auto failed = co_await tell(table, orders, remember);
   if (!failed.empty() && !remember) failed = co_await tell(table, std::move(orders), true);
+  // A former holder's tombstone is not enough: holders that agree with each other never list the bucket.
   for (const auto& block : blocks)
-    if (std::ranges::all_of(table->row_of(block).listed(), [&](NodeIndex node) { return failed.contains(node); }))
+    if (std::ranges::all_of(table->row_of(block).holders(), [&](NodeIndex node) { return failed.contains(node); }))
       co_return Error{Errc::unavailable, fmt::format("no holder of block {} answers", hex(block))};
   co_return Result<void>();
 }

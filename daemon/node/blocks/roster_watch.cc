@@ -65,13 +65,23 @@ bool RosterWatch::is_up_to_date() {
   return listed != nullptr && listed->state() == beat.self().state() && beat.forgotten().empty();
 }
 
+awaitable<void> RosterWatch::send_heartbeat(OneShot<Result<Reply>> done) {
+  Request request;
+  *request.header.mutable_heartbeat() = next_heartbeat();
+  done.set(co_await client_.call_arc(0, std::move(request)));
+}
+
 awaitable<void> RosterWatch::run() {
   auto& runtime = client_.runtime();
   for (;;) {
     is_hurried_ = false;
-    Request request;
-    *request.header.mutable_heartbeat() = next_heartbeat();
-    auto reply = co_await client_.call_arc(0, std::move(request));
+    // A lost request must not hold up the next heartbeat for as long as a call may take: the node would count as out.
+    const auto began = runtime.now();
+    const OneShot<Result<Reply>> done;
+    tasks_.spawn("send a heartbeat", send_heartbeat(done));
+    auto answer = co_await done.wait_for(runtime, timeout_.get());
+    if (!answer || answer->has_value()) timeout_.observe(runtime.now() - began);
+    auto reply = std::move(answer).value_or(Error{Errc::timed_out, "arc 0 does not answer"});
     if (reply && reply->header.has_heartbeat()) roster_ = std::move(*reply->header.mutable_heartbeat());
     co_await runtime.sleep(kHeartbeatPauseMin);
     const auto pause = reply && is_up_to_date() ? period_ : std::min(period_, kHeartbeatRetry);

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "proto/client/ring_client.h"
+#include "proto/rpc/adaptive_timeout.h"
 
 namespace chordfs {
 
@@ -35,6 +36,7 @@ class RosterWatch {
   void forget(const Uuid& node);
 
  private:
+  awaitable<void> send_heartbeat(OneShot<Result<Reply>> done);
   awaitable<void> run();
   wire::Heartbeat next_heartbeat();
   /// Returns true if the roster has taken in everything that this node has to say.
@@ -49,6 +51,7 @@ class RosterWatch {
   std::set<std::string> to_forget_;
   bool is_hurried_ = false;
   Signal wake_;
+  AdaptiveTimeout timeout_{3s, 60s};
   TaskGroup tasks_;
 };
 
