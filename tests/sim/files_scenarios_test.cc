@@ -129,8 +129,9 @@ TEST(KnownSeeds, Hold) {
       {"files", 56},    // A member that restarted was taken for a new one, and forgot its vote.
       {"placement",
        1439},  // A node that had just handed everything over became a holder again, and left with the blocks.
-      {"placement", 2370},  // A returning node deleted a replica while another holder was out.
-      {"placement", 1600},  // A late report of a node that had left kept a bucket's minimum of replicas too low.
+      {"placement", 2370},   // A returning node deleted a replica while another holder was out.
+      {"placement", 1600},   // A late report of a node that had left kept a bucket's minimum of replicas too low.
+      {"replicas", 820208},  // A lost report kept a former holder listed until the call timed out.
   };
   for (const auto& [name, seed] : known) {
     SCOPED_TRACE(fmt::format("chordfs-sim run {} --seed {}", name, seed));

@@ -242,7 +242,8 @@ bool Surveyor::report(const PlacementTable& table, const Findings& findings) {
   report.set_arc(table.arc);
   report.set_epoch(table.epoch);
   *report.mutable_from() = peers_.self();
-  if (reporting_.insert(table.arc).second) tasks_.spawn("report to an arc", send_report(std::move(report)));
+  // An earlier report is not waited for, because a lost one ends only when its call times out.
+  tasks_.spawn("report to an arc", send_report(std::move(report)));
   return true;
 }
 
@@ -252,7 +253,6 @@ awaitable<void> Surveyor::send_report(wire::PlacementReport report) {
   *request.header.mutable_placement_report() = std::move(report);
   // The next survey repeats a report that was lost.
   std::ignore = co_await client_.call_arc(arc, std::move(request));
-  reporting_.erase(arc);
 }
 
 // ---- Work for the Fetcher ----

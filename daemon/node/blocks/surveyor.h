@@ -83,7 +83,6 @@ class Surveyor {
   Deleter& deleter_;
   std::map<ArcNumber, State> arcs_;
   std::map<std::string, std::set<ArcNumber>> awaited_;  ///< These arcs are surveyed when a silent node returns.
-  std::set<ArcNumber> reporting_;
   Time next_due_ = Time::max();
   Signal wake_, found_work_;
   Semaphore places_;
