@@ -228,6 +228,7 @@ class Raft {
   std::uint64_t durable_ = 0;  ///< The log is on disk up to here.
   std::uint64_t agreed_ = 0;   ///< Equal to the log of leader_ up to here.
   std::uint64_t acknowledged_ = 0;
+  std::uint64_t heard_round_ = 0;  ///< The leader's last message had this read round.
   std::optional<Replica> leader_;
   std::optional<Replica> wanted_snapshot_;
   bool passive_ = false;

@@ -64,7 +64,7 @@ std::string Raft::fingerprint() const {
     all(first_of_term_, rounds_wanted_, rounds_started_, since_heartbeat_, since_check_);
     all(lease_pause_, transfer_, transfer_ticks_, transfer_rest_, transfer_pause_);
   } else {
-    all(agreed_, acknowledged_);
+    all(agreed_, acknowledged_, heard_round_);
   }
   if (role_ == Role::candidate || role_ == Role::pre_candidate) {
     all(votes_.size(), doubtful_.size());

@@ -27,12 +27,18 @@ void Raft::on_append(const Replica& from, const wire::RaftMessage& message) {
   agreed_ = std::max(agreed_, stable());
   if (message.log_index() >= log_.base() && !log_.matches(message.log_index(), message.log_term()))
     return reject(from, message);
+  const bool was_synced = durable_ >= log_.last();
   if (!take_entries(message)) return;
   const auto upto = message.log_index() + static_cast<std::uint64_t>(message.entries_size());
   // A message that ends before the log's base proves nothing: the entries there are gone and cannot be compared.
   if (upto >= log_.base()) agreed_ = std::max(agreed_, std::min(upto, log_.last()));
   commit_up_to(std::min(message.commit(), agreed_));
-  acknowledge(from, message.round());
+  // The reply after the sync says all that one before it would. A follower that is still syncing older entries replies
+  // at once, so that a slow disk does not look like a dead node. A relaxed ring does not wait for syncs.
+  const bool replies_after_sync = !options_.relaxed && was_synced && agreed_ > durable_ && acknowledged_ >= durable_ &&
+                                  message.round() == heard_round_ && !planted(Defect::ack_before_fsync);
+  heard_round_ = message.round();
+  if (!replies_after_sync) acknowledge(from, message.round());
 }
 
 /// False if the entries are invalid, or contradict what is committed here.
