@@ -15,7 +15,7 @@ chordfs_library(chordfs_node
     blocks/block_finder.cc blocks/block_peers.cc blocks/block_requests.cc blocks/block_service.cc
     blocks/block_writer.cc blocks/deleter.cc blocks/fetcher.cc blocks/findings.cc blocks/roster_keeper.cc
     blocks/roster_watch.cc blocks/surveyor.cc blocks/table_cache.cc blocks/table_keeper.cc
-    metadata/tree_queries.cc metadata/tree_service.cc metadata/tree_waits.cc
+    metadata/tree_delegations.cc metadata/tree_queries.cc metadata/tree_service.cc metadata/tree_waits.cc
     placement/lost_nodes.cc
     sessions/leases.cc sessions/lock_queue.cc sessions/lock_service.cc sessions/mount_reports.cc
     sessions/session_watch.cc

@@ -112,7 +112,9 @@ bool Coherence::recalled(Ino ino, bool writing) {
   if (ino == kAllUnsent) return false;
   core_.answers.forget(ino);
   const bool disbelieved = core_.believed.recalled(ino);
-  const bool owned = core_.delegations.recall(ino) || core_.delegations.journal().has_inherited();
+  // The mount may have dropped the delegation a moment ago, with changes still in the journal.
+  const auto& journal = core_.delegations.journal();
+  const bool owned = core_.delegations.recall(ino) || journal.has_inherited() || (writing && journal.is_dirty(ino));
   auto inode = core_.inodes.find(ino);
   if (!inode) return disbelieved && !owned;
   inode->contents.forget_xattrs();

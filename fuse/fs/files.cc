@@ -92,6 +92,7 @@ awaitable<Result<Opened>> Files::create(EntryPlace place, NewObject object, Call
 
 awaitable<Result<Opened>> Files::open(Ino ino, CallNumber call) {
   core_.lookups.opened(ino);
+  co_await read_ahead_.before_open(ino);
   CO_TRY(auto answer, co_await core_.metadata.get_inode(ino, GetInode::opens));
   const auto attr = answer.inode().attr();
   if (attr.type() == wire::FILE_DIRECTORY) co_return Error{Errc::is_directory, fmt::format("inode {:x}", ino)};
@@ -137,6 +138,7 @@ awaitable<Result<void>> Files::close(Handle handle, std::uint64_t lock_owner) {
 
 awaitable<Result<Bytes>> Files::read(Handle handle, std::uint64_t offset, std::size_t size) {
   CO_TRY(auto file, co_await usable(handle));
+  if (offset == 0) read_ahead_.note_read(file->inode->attr);
   const auto& pages = file->inode->pages;
   for (int attempt = 1;; ++attempt) {
     const auto before = pages.recalls();

@@ -8,6 +8,7 @@
 #include "fuse/fs/coherence.h"
 #include "fuse/fs/core/inode/open_file.h"
 #include "fuse/fs/data/copying.h"
+#include "fuse/fs/data/directory_read_ahead.h"
 #include "fuse/fs/data/holes.h"
 #include "fuse/fs/data/reader.h"
 #include "fuse/fs/data/write_behind.h"
@@ -18,12 +19,13 @@ namespace chordfs::fs {
 
 class Files {
  public:
-  Files(Core& core, Namespace& names, WriteBehind& writes, Reader& reader, Holes& holes, Copying& copying,
-        FileLocks& locks, Coherence& coherence, Quotas& quotas)
+  Files(Core& core, Namespace& names, WriteBehind& writes, Reader& reader, DirectoryReadAhead& read_ahead, Holes& holes,
+        Copying& copying, FileLocks& locks, Coherence& coherence, Quotas& quotas)
       : core_(core),
         names_(names),
         writes_(writes),
         reader_(reader),
+        read_ahead_(read_ahead),
         holes_(holes),
         copying_(copying),
         locks_(locks),
@@ -72,6 +74,7 @@ class Files {
   Namespace& names_;
   WriteBehind& writes_;
   Reader& reader_;
+  DirectoryReadAhead& read_ahead_;
   Holes& holes_;
   Copying& copying_;
   FileLocks& locks_;

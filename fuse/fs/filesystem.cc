@@ -2,6 +2,7 @@
 
 #include "fuse/fs/data/attributes.h"
 #include "fuse/fs/data/copying.h"
+#include "fuse/fs/data/directory_read_ahead.h"
 #include "fuse/fs/data/holes.h"
 #include "fuse/fs/data/reader.h"
 #include "fuse/fs/data/write_behind.h"
@@ -37,11 +38,12 @@ class FileSystem::Impl {
   fs::FileLocks locks{core, writes};
   fs::Coherence coherence{core, writes, locks};
   fs::Reader reader{core};
-  fs::Attributes attributes{core, writes, quotas};
+  fs::DirectoryReadAhead read_ahead{core, reader};
+  fs::Attributes attributes{core, writes, quotas, read_ahead};
   fs::Namespace names{core, writes, attributes, quotas};
   fs::Holes holes{core, writes, attributes, quotas};
   fs::Copying copying{core, writes, quotas};
-  fs::Files files{core, names, writes, reader, holes, copying, locks, coherence, quotas};
+  fs::Files files{core, names, writes, reader, read_ahead, holes, copying, locks, coherence, quotas};
   fs::Xattrs xattrs{core};
   fs::AccessTimes access_times{core};
   fs::Resumption resumption{core, files, writes, locks};
@@ -61,6 +63,7 @@ void FileSystem::own_directories() {
 
 awaitable<Result<void>> FileSystem::start(std::string name) {
   CO_TRY_VOID(co_await impl_->core.session.open(std::move(name)));
+  impl_->core.delegations.start();
   impl_->writes.start();
   impl_->coherence.start();
   co_return Result<void>();
@@ -70,6 +73,7 @@ awaitable<void> FileSystem::resume(std::string name, std::set<CallNumber> waitin
   co_await impl_->resumption.resume(std::move(name), std::move(waiting));
   // The earlier process may have used write-back. Without delegations no call would wait for its journal.
   if (!impl_->core.delegations.is_enabled()) std::ignore = co_await impl_->core.delegations.inherited_committed();
+  impl_->core.delegations.start();
   impl_->writes.start();
   impl_->coherence.start();
 }

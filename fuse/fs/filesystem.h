@@ -40,7 +40,7 @@ class FileSystem {
   ~FileSystem();
 
   /// Call before start(): programs are told of what they do in directories that this mount has made, and nobody else
-  /// has seen, before the ring hears of it (fuse/fs/cache/owned.h, fs/core/journal.h).
+  /// has seen, before the ring hears of it (fuse/fs/cache/delegated_records.h, fs/core/journal.h).
   void own_directories();
   /// Opens the session. Call once, first.
   awaitable<Result<void>> start(std::string name);

@@ -16,6 +16,7 @@
 #include "proto/tree/lifetime/sums.h"
 #include "proto/tree/lifetime/trash.h"
 #include "proto/tree/lifetime/trimming.h"
+#include "proto/tree/names/delegation.h"
 #include "proto/tree/names/inode_names.h"
 #include "proto/tree/names/partitions.h"
 #include "proto/tree/records/history.h"
@@ -270,6 +271,18 @@ std::uint64_t add_entries(const Records& records, const wire::ReadDir& query, st
   return answer.end() ? here.end : last;
 }
 
+/// Adds the file's extents to its entry if they are few, and returns their size.
+std::size_t add_short_map(const Records& records, const wire::Attr& file, wire::DirEntry& entry) {
+  constexpr std::uint32_t kExtentsMax = 16;
+  if (file.size() > kOpenMapBytes || file.loose() > kOpenLooseBytes) return 0;
+  wire::QueryAnswer map;
+  add_extents(records, file, 0, file.size(), kOpenLooseBytes, map, kExtentsMax);
+  if (!map.end()) return 0;
+  const auto bytes = map.ByteSizeLong();
+  *entry.mutable_extents() = std::move(*map.mutable_extents());
+  return bytes;
+}
+
 /// Adds attributes, and contents if they are wanted, of inodes that are here and that no transaction is about to
 /// change. Mounts ask for the others.
 void add_inodes(const OwnArc& own_arc, const Records& records, const wire::ReadDir& query, wire::QueryAnswer& answer) {
@@ -289,9 +302,12 @@ void add_inodes(const OwnArc& own_arc, const Records& records, const wire::ReadD
     if (!own_arc.is_home_of(entry.ino()) || inode_lock(records, entry.ino()) ||
         !load_inode(records, entry.ino(), inode) || delegation_over(own_arc, records, inode.attr(), query.dir()))
       continue;
-    if (contents_max > 0 && inode.attr().type() == wire::FILE_REGULAR && load_if_inline(records, inode)) {
+    const bool with_contents = contents_max > 0 && inode.attr().type() == wire::FILE_REGULAR;
+    if (with_contents && load_if_inline(records, inode)) {
       bytes += inode.inline_data().size();
       entry.set_contents(std::move(*inode.mutable_inline_data()));
+    } else if (with_contents && query.maps()) {
+      bytes += add_short_map(records, inode.attr(), entry);
     }
     *entry.mutable_attr() = std::move(*inode.mutable_attr());
   }
@@ -467,6 +483,10 @@ wire::QueryAnswer answer_from(const OwnArc& own_arc, const Records& records, con
       return get_placement(records, query.get_placement());
     case wire::Query::kGetRoster:
       return get_roster(records);
+    case wire::Query::kReadDelegated:
+      if (supports(level_of(records), feature::kAnyDelegation))
+        return read_delegated(own_arc, records, query.read_delegated());
+      break;
     case wire::Query::kGetSettings:
     case wire::Query::kListUnnamed:
     case wire::Query::kListRemovals:

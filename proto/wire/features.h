@@ -38,6 +38,7 @@ inline constexpr Feature kMappedLocks{7};  ///< Only one session at a time locks
 inline constexpr Feature kRemovalOrigin{7};  ///< Inodes have a birth time, and removals name their process.
 inline constexpr Feature kUnnamedFiles{7};  ///< A file that was created without a name can get one, as after O_TMPFILE.
 inline constexpr Feature kTokenWithdrawal{7};  ///< A token can be ended before its time.
+inline constexpr Feature kAnyDelegation{7};    ///< Directories with entries are delegated, unless mounts share them.
 inline constexpr Feature kPlacement{7};        ///< Tables place blocks by weight, and nodes keep a block index.
 
 }  // namespace feature

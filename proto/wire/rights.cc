@@ -109,6 +109,7 @@ Role needed(const wire::Query& query) {
     case wire::Query::kGetInode:
     case wire::Query::kReadDir:
     case wire::Query::kReadMap:
+    case wire::Query::kReadDelegated:
     case wire::Query::kReadPartitions:
     case wire::Query::kSessionState:
     case wire::Query::kListOutbox:

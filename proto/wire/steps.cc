@@ -58,6 +58,11 @@ std::uint64_t changed_inode(const wire::Step& step) {
   return 0;
 }
 
+std::uint64_t touched_inode(const wire::Step& step) {
+  if (step.has_end_writing()) return step.end_writing().ino();
+  return step.has_accessed() ? step.accessed().ino() : changed_inode(step);
+}
+
 std::uint64_t directory_of(const wire::Step& step) {
   return step.has_insert() || step.has_remove() ? changed_inode(step) : 0;
 }

@@ -7,6 +7,11 @@ chordfs_test(scenarios_test
 # Sanitizers would see nothing in these runs that the seeds above do not show them.
 chordfs_test_entry(known_seeds_test PROGRAM scenarios_test LABEL sim FILTER Known*:*Determinism*)
 
+chordfs_test(budgets_test
+  SOURCES budgets_test.cc
+  DEPENDS chordfs_scenarios
+  LABEL sim)
+
 # Sanitizers see the same code in ring_protocol_test and chord_world_test.
 chordfs_test(membership_test
   SOURCES chord_scenarios_test.cc ring_scenarios_test.cc

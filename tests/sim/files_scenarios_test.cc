@@ -28,6 +28,12 @@ TEST_P(Beginnings, AreWhatADeadMountLeaves) {
 }
 INSTANTIATE_TEST_SUITE_P(Sim, Beginnings, each_of({.quick = 10, .deep = 100}), seed_name);
 
+class Existing : public ScenarioTest {};
+TEST_P(Existing, TreesKeepAPrefixOfWhatWasAcknowledged) {
+  run("existing", {.seed = GetParam(), .nodes = {}});
+}
+INSTANTIATE_TEST_SUITE_P(Sim, Existing, each_of({.quick = 12, .deep = 200}), seed_name);
+
 class Neighbours : public ScenarioTest {};
 TEST_P(Neighbours, ShareADirectoryExactly) {
   run("neighbours", {.seed = GetParam(), .nodes = {}});

@@ -7,6 +7,7 @@
 #include <map>
 #include <utility>
 
+#include "proto/tree/names/delegation.h"
 #include "tests/sim/scenario_test.h"
 #include "tools/sim/load/visitor.h"
 #include "tools/sim/scenarios/scenarios.h"
@@ -92,6 +93,8 @@ TEST(LargeDirectory, IsEmptiedInBatchesByAnotherMount) {
     for (int i = 0; i < kNames; ++i) EXPECT_TRUE(co_await files.make(dir, std::to_string(i), {}, {}));
   });
   maker.unmount();
+  // Any sooner, the directory would count as shared between the two machines.
+  ring.world().run_for(tree::kSharedWithin);
   const auto before = ring.arcs().entries_committed();
   remover.run([&](FileSystem& files) -> awaitable<void> {
     for (int page = 0; page < kNames / 1000; ++page) {

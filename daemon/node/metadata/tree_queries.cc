@@ -26,6 +26,13 @@ awaitable<Result<Reply>> TreeService::query(wire::ArcQuery request, Duration wit
     CO_TRY(*reply.header.mutable_query(), co_await query_snapshot(arc, std::move(*request.mutable_query()), within));
     co_return reply;
   }
+  if (request.query().has_read_delegated()) {
+    const Leases::Changer holder{.incarnation = request.lease(), .session = request.session(), .within = within};
+    Reply reply;
+    CO_TRY(*reply.header.mutable_query(),
+           co_await read_delegated(arc, std::move(*request.mutable_query()), holder, Arcs::Confirmed::now));
+    co_return reply;
+  }
   // Registered before it is read: a purge that comes between sees that the inode is open.
   if (request.query().get_inode().open() && request.session() != 0)
     open_files_.opened(arc, request.query().get_inode().ino(), request.session(), runtime_.now());
@@ -64,6 +71,7 @@ std::optional<wire::Attr> TreeService::written_elsewhere(const wire::ArcQuery& a
     if (entry.has_attr() && elsewhere(entry.attr())) {
       entry.clear_attr();
       entry.clear_contents();
+      entry.clear_extents();
     }
   if (answer.has_owner() && elsewhere(answer.owner())) return answer.owner();
   answer.clear_owner();

@@ -21,6 +21,10 @@ bool may_stay_whole(const wire::Part& part) {
                                    std::ranges::none_of(part.steps(), &wire::Step::has_insert));
 }
 
+bool requests_delegation(const wire::Step& step) {
+  return step.own().entries_max() > 0;
+}
+
 bool revives(const wire::Step& step) {
   return step.link().revives();
 }
@@ -168,17 +172,20 @@ awaitable<Result<Reply>> TreeService::change_when_free(ArcNumber arc, wire::Tran
   if (request.opened() != 0)
     open_files_.opened(client_.arc_of_ino(request.opened()), request.opened(), session, runtime_.now());
   auto& wanted = *request.mutable_transaction();
+  const Leases::Changer changer{request.lease(), request.lease_number(), session, within,
+                                request.identity().generation()};
+  const bool requests = std::ranges::any_of(wanted.parts(0).steps(), requests_delegation);
   for (;;) {
     auto transaction = wanted;
     if (is_alone(transaction)) let_others_go_first(arc, session, *transaction.mutable_parts(0));
-    CO_TRY(auto answer, co_await change_when_recalled(std::move(transaction), request.identity(),
-                                                      {request.lease(), request.lease_number(), session, within,
-                                                       request.identity().generation()}));
+    if (requests) drop_busy_requests(session, *transaction.mutable_parts(0));
+    CO_TRY(auto answer, co_await change_when_recalled(std::move(transaction), request.identity(), changer));
     const auto error = tree::error_of(answer);
     if (error == Errc::being_written) {
       CO_TRY_VOID(co_await wait_for_writer(arc, std::move(*answer.mutable_written()), until));
     } else if (error != Errc::locked) {
       if (error == Errc::ok) locks_.applied(arc, session, wanted.parts(0));
+      if (requests) co_await add_pages(wanted.parts(0), changer, answer);
       co_return reply_with(std::move(answer));
     } else if (runtime_.now() >= until) {
       co_return Error{Errc::busy, "a transaction holds what this one needs"};

@@ -114,6 +114,15 @@ class TreeService {
   awaitable<Result<wire::QueryAnswer>> query_snapshot(ArcNumber arc, wire::Query query, Duration within);
   wire::QueryAnswer find_leader(ArcNumber asked) const;
 
+  // tree_delegations.cc
+  /// Drops the part's speculative requests for directories that other mounts use.
+  void drop_busy_requests(Session session, wire::Part& part) const;
+  /// Adds the first pages of the directories whose delegation the part has requested and got.
+  awaitable<void> add_pages(const wire::Part& part, Leases::Changer holder, wire::Answer& answer);
+  /// When this returns, no other mount has a lease on a file in the pages.
+  awaitable<Result<wire::QueryAnswer>> read_delegated(ArcNumber arc, wire::Query query, Leases::Changer holder,
+                                                      Arcs::Confirmed confirmed);
+
   // tree_waits.cc
   /// Until something changes in the arc, or a moment has passed.
   awaitable<void> wait_for_change(ArcNumber arc);

@@ -123,6 +123,14 @@ awaitable<Result<Reply>> Leases::renew(wire::RenewLeases request) {
   co_return reply;
 }
 
+bool Leases::is_leased_to_other(std::uint64_t ino, Session session) const {
+  const auto found = held_.find(ino);
+  return found != held_.end() && std::ranges::any_of(found->second, [&](Incarnation incarnation) {
+           const auto& holder = *holders_.at(incarnation);
+           return holder.session != session && runs(holder);
+         });
+}
+
 // ---- Granting ----
 
 Leases::Mark Leases::mark(ArcNumber arc, Incarnation incarnation) {
@@ -205,6 +213,15 @@ Leases::Change::Change(Leases& leases, ArcNumber arc, const google::protobuf::Re
     if (auto ino = changed_inode(step); ino != 0) inos_.insert(ino);
     unlinks_ |= step.has_unlink() || step.has_reserve();
   }
+  begin();
+}
+
+Leases::Change::Change(Leases& leases, ArcNumber arc, std::set<std::uint64_t> inos)
+    : leases_(leases), arc_(arc), inos_(std::move(inos)), unlinks_(true) {
+  begin();
+}
+
+void Leases::Change::begin() {
   auto& state = leases_.states_[arc_];
   for (auto ino : inos_) {
     ++state.changing[ino];

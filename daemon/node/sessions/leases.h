@@ -86,6 +86,8 @@ class Leases {
   class Change {
    public:
     Change(Leases& leases, ArcNumber arc, const google::protobuf::RepeatedPtrField<wire::Step>& steps);
+    /// The holder of a delegation loads these inodes, and may then change or unlink them without telling the leader.
+    Change(Leases& leases, ArcNumber arc, std::set<std::uint64_t> inos);
     ~Change();
     Change(const Change&) = delete;
     /// Returns once no other mount holds leases on the inodes. Where a name is taken away, it has then been noted which
@@ -96,11 +98,16 @@ class Leases {
 
    private:
     friend class Leases;
+    void begin();
+
     Leases& leases_;
     const ArcNumber arc_;
     std::set<std::uint64_t> inos_;
     bool unlinks_ = false;
   };
+
+  /// Returns true if a session other than this one has a running lease on the inode.
+  bool is_leased_to_other(std::uint64_t ino, Session session) const;
 
   /// Asks the file's writer to commit what it has, and to keep no more writes to itself. True: it has done so, or its
   /// time is over, and it can be ended as the writer. False: wait and call this again.

@@ -57,21 +57,24 @@ Answers::Times Answers::times_of(Ino ino) const {
 }
 
 std::shared_ptr<const wire::QueryAnswer> Answers::find(const wire::Query& query) {
-  if (auto owned = owned_.answer(query)) return owned;
+  if (auto local = delegated_.answer(query)) return local;
   auto subject = subject_of(query);
   if (!subject) return nullptr;
   // An open may get the contents as well. If they are not here, any answer with the inode's attributes is enough.
   if (subject->what == "o") {
+    if (!valid(contents_.find(subject->ino))) take_from_listing(listings_.find(subject->ino));
     auto contents = valid(contents_.find(subject->ino));
     return contents ? contents : about(subject->ino);
   }
+  // The pages that are kept may lack the contents.
+  if (query.read_dir().maps()) return nullptr;
   const Key key{subject->ino, subject->what};
   auto kept = valid(kept_.find(key));
   if (!kept && query.has_read_dir()) return listed(query.read_dir());
   if (!kept && subject->what == "i") return attributes_from_listing(subject->ino);
   if (kept || !query.has_lookup()) return kept;
   // An own directory changes with each name in it, and every path to these names leads through its own.
-  if (const auto* entry = still_named(key); entry && owned_.knows(entry->ino())) {
+  if (const auto* entry = still_named(key); entry && delegated_.has(entry->ino())) {
     auto answer = std::make_shared<wire::QueryAnswer>();
     *answer->mutable_entry() = *entry;
     return answer;
@@ -170,10 +173,10 @@ Answers::OwnChange::~OwnChange() {
 // ---- Answers ----
 
 std::shared_ptr<const wire::QueryAnswer> Answers::about(Ino ino, Duration ahead) {
-  if (owned_.knows(ino)) {
+  if (delegated_.has(ino)) {
     wire::Query query;
     query.mutable_get_inode()->set_ino(ino);
-    return owned_.holds(ino, ahead) ? owned_.answer(query) : nullptr;
+    return delegated_.is_leased(ino, ahead) ? delegated_.answer(query) : nullptr;
   }
   auto* kept = kept_.find({ino, "o"});
   if (auto answer = valid(kept ? kept : kept_.find({ino, "i"}), ahead)) return answer;
@@ -195,19 +198,19 @@ void Answers::take_from_listing(const Listings::Place& place) {
   if (entry.has_attr()) {
     if (!unchanged_since(entry.ino(), since)) return;
     keep_attr(entry.attr(), arc, lease);
-    if (entry.has_contents()) keep_contents(entry.attr(), entry.contents(), arc, lease);
+    keep_contents(entry, arc, lease);
   }
   if (times_of(dir).forgotten <= since) keep_entry(dir, entry, arc, lease);
 }
 
 bool Answers::will_know(const wire::Attr& attr, Duration ahead) {
-  if (owned_.knows(attr.ino())) return owned_.holds(attr.ino(), ahead);
+  if (delegated_.has(attr.ino())) return delegated_.is_leased(attr.ino(), ahead);
   const auto known = about(attr.ino(), ahead);
   return known && known->inode().attr().version() == attr.version();
 }
 
 bool Answers::will_know(const EntryPlace& place, Ino ino, Duration ahead) {
-  if (owned_.owns(place.dir)) return owned_.holds(place.dir, ahead);
+  if (delegated_.holds(place.dir)) return delegated_.is_leased(place.dir, ahead);
   const auto* entry = still_named({place.dir, lookup_key(place.name)}, ahead);
   return entry && entry->ino() == ino;
 }
@@ -250,12 +253,14 @@ void Answers::keep_attr(const wire::Attr& attr, ArcNumber arc, std::uint64_t lea
   put({attr.ino(), "i"}, arc, std::move(plain), {attr.ino()}, 0);
 }
 
-void Answers::keep_contents(const wire::Attr& attr, std::string contents, ArcNumber arc, std::uint64_t lease) {
-  const auto ino = attr.ino();
+void Answers::keep_contents(const wire::DirEntry& entry, ArcNumber arc, std::uint64_t lease) {
+  if (!entry.has_contents() && entry.extents().empty()) return;
+  const auto ino = entry.attr().ino();
   auto opened = std::make_shared<wire::QueryAnswer>();
-  *opened->mutable_inode()->mutable_attr() = attr;
-  opened->mutable_inode()->set_inline_data(std::move(contents));
-  opened->set_has_inline(true);
+  *opened->mutable_inode()->mutable_attr() = entry.attr();
+  opened->mutable_inode()->set_inline_data(entry.contents());
+  opened->set_has_inline(entry.has_contents());
+  *opened->mutable_extents() = entry.extents();
   opened->set_end(true);
   opened->set_lease(lease);
   const auto cost = opened->ByteSizeLong() + kOverhead;
@@ -322,7 +327,10 @@ void Answers::keep(const wire::Query& query, const wire::QueryAnswer& answer, As
       if (!unchanged_since(answer.attr().ino(), asked)) return;
       strict.push_back(answer.attr().ino());
       keep_attr(answer.attr(), arc, answer.lease());
-      if (answer.has_inline()) keep_contents(answer.attr(), answer.inode().inline_data(), arc, answer.lease());
+      wire::DirEntry entry;
+      *entry.mutable_attr() = answer.attr();
+      if (answer.has_inline()) entry.set_contents(answer.inode().inline_data());
+      keep_contents(entry, arc, answer.lease());
       shared->clear_inode();
     }
     if (answer.empty()) keep_names(subject->ino, 0, true, answer, arc);

@@ -15,8 +15,8 @@
 #include <string>
 #include <vector>
 
+#include "fuse/fs/cache/delegated_records.h"
 #include "fuse/fs/cache/listings.h"
-#include "fuse/fs/cache/owned.h"
 #include "fuse/fs/calls.h"
 #include "proto/base/lru.h"
 #include "proto/client/client.h"
@@ -25,9 +25,9 @@ namespace chordfs::fs {
 
 class Answers {
  public:
-  Answers(Client& client, Owned& owned, std::size_t bytes_max)
+  Answers(Client& client, DelegatedRecords& delegated, std::size_t bytes_max)
       : client_(client),
-        owned_(owned),
+        delegated_(delegated),
         inodes_tracked_max_(bytes_max / kBytesPerInode),
         kept_(bytes_max),
         listings_(bytes_max),
@@ -76,6 +76,7 @@ class Answers {
   void changed(const wire::Transaction& transaction);
   /// Since then neither this mount nor another has changed any of the transaction's inodes, or was about to.
   bool unchanged_since(const wire::Transaction& transaction, Asked asked) const;
+  bool unchanged_since(Ino ino, Asked asked) const;
   /// Keeps what the answer to this change tells of the inodes, if it is leased. Call after changed(), and only if
   /// nothing else changed them meanwhile.
   void keep(const wire::Transaction& transaction, const wire::Answer& answer);
@@ -113,7 +114,7 @@ class Answers {
   void put_whole(Ino dir, Whole whole);
   Times times_of(Ino ino) const;
   void changed(Ino ino);
-  bool unchanged_since(Ino ino, Asked asked) const;
+
   bool is_leased(const Kept* kept, Duration ahead) const;
   bool holds(const Dependency& one) const;
   std::shared_ptr<const wire::QueryAnswer> valid(const Kept* kept, Duration ahead = {}) const;
@@ -124,7 +125,8 @@ class Answers {
   std::shared_ptr<const wire::QueryAnswer> attributes_from_listing(Ino ino, Duration ahead = {});
   /// If a listing told of the inode, or of the name, it is kept for questions about that one.
   void take_from_listing(const Listings::Place& place);
-  void keep_contents(const wire::Attr& attr, std::string contents, ArcNumber arc, std::uint64_t lease);
+  /// Keeps the entry's inline contents or its extents, if it has either, as the answer to an open.
+  void keep_contents(const wire::DirEntry& entry, ArcNumber arc, std::uint64_t lease);
   void keep_attr(const wire::Attr& attr, ArcNumber arc, std::uint64_t lease);
   /// `entry.attr`: if it lives in the same arc.
   void keep_entry(Ino dir, const wire::DirEntry& entry, ArcNumber arc, std::uint64_t lease);
@@ -137,7 +139,7 @@ class Answers {
   static constexpr std::size_t kBytesPerInode = 400;
 
   Client& client_;
-  Owned& owned_;  ///< What this mount owns it knows without asking.
+  DelegatedRecords& delegated_;
   const std::size_t inodes_tracked_max_;
   Lru<Key, Kept> kept_;
   Listings listings_;

@@ -22,7 +22,7 @@ struct CacheSizes {
   std::size_t fetches;                       ///< Blocks that are on their way here.
   std::uint64_t ahead_bytes;                 ///< How far one handle is read ahead of.
   std::size_t answer_bytes;                  ///< What arcs answered and leased.
-  std::size_t owned_bytes;                   ///< What is in directories of this mount's own: about 500 for a file.
+  std::size_t delegated_bytes;               ///< Delegated directories take about 500 bytes for a file.
   std::size_t map_bytes;                     ///< Where the blocks of open files are.
   std::size_t names, versions, directories;  ///< How many are remembered.
 };
@@ -42,7 +42,7 @@ inline CacheSizes::CacheSizes(std::uint64_t all) {
   dirty_bytes = share(16);
   block_bytes = share(10);
   answer_bytes = share(2);
-  owned_bytes = share(5);
+  delegated_bytes = share(5);
   map_bytes = share(1);
   names = share(1) / kNameCost;
   versions = share(1) / kVersionCost;

@@ -46,6 +46,7 @@ struct Upload {
   State state = State::kept;
   std::optional<Error> error;       ///< Why the last attempt to store it failed.
   bool sent = false;                ///< A commit named the block, or may have.
+  bool is_pending = false;          ///< A commit names the block already, and does without it if it cannot be stored.
   std::shared_ptr<Blocks> unnamed;  ///< Where the block is noted if no commit ever names it.
 };
 

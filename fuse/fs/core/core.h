@@ -34,7 +34,7 @@ class Core {
   Partitions partitions;
 
  private:
-  Owned delegated_records_;
+  DelegatedRecords delegated_records_;
 
  public:
   Answers answers;

@@ -32,6 +32,9 @@ Duration MetadataStore::kernel_timeout(const wire::Attr& attr, Ino dir, const st
 
 awaitable<Result<wire::Answer>> MetadataStore::transact(wire::Transaction transaction, Ino opened, Purpose purpose) {
   CO_TRY_VOID(co_await session_.confirm_locks());
+  for (auto& part : *transaction.mutable_parts())
+    for (auto& step : *part.mutable_steps())
+      if (directory_of(step) != 0) step.set_origin(session_.origin());
   auto present = session_.number();
   auto answer = co_await change(transaction, opened, purpose);
   if (answer.code() != Errc::session_closed) co_return answer;
@@ -74,12 +77,15 @@ awaitable<Result<wire::Answer>> MetadataStore::change(const wire::Transaction& t
   Delegations::ArcChange at_arcs(delegations_);
   if (delegations_.is_enabled())
     if (auto local = co_await delegations_.apply(transaction, purpose, at_arcs)) co_return *std::move(local);
+  if (purpose.pending) co_await purpose.pending->wait();
   if (session_.has_expired(present)) co_return Error{Errc::session_closed, "the session has expired"};
   CO_TRY_VOID(dirty_.check_replacing(transaction));
   const auto asked = answers_.asking();
   // Unlike a block, a transaction that met a full disk is not sent again: an earlier try may have been carried out.
-  auto answer = co_await send(transaction, opened, purpose);
-  at_arcs.release_reserved();
+  std::optional<wire::Transaction> loose;
+  if (purpose.pending && !purpose.pending->are_stored()) loose = purpose.pending->without_blocks(transaction);
+  auto answer = co_await send(loose ? *loose : transaction, opened, purpose);
+  delegations_.note_answer(transaction, answer);
   const bool alone = answers_.unchanged_since(transaction, asked);
   answers_.changed(transaction);
   if (answer && alone) answers_.keep(transaction, *answer);

@@ -8,6 +8,7 @@ namespace chordfs::fs {
 
 awaitable<Result<void>> MountSession::open(std::string name) {
   name_ = std::move(name);
+  origin_ = Id::hash(name_).top() | 1U;
   CO_TRY_VOID(co_await client_.open_session(name_));
   ++number_;
   co_return Result<void>();
@@ -15,6 +16,7 @@ awaitable<Result<void>> MountSession::open(std::string name) {
 
 void MountSession::resume(std::string name) {
   name_ = std::move(name);
+  origin_ = Id::hash(name_).top() | 1U;
   number_ = first_number(memos_.generation());
 }
 

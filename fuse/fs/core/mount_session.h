@@ -32,6 +32,9 @@ class MountSession {
   std::uint64_t number() const { return number_; }
   bool has_expired(std::uint64_t number) const { return expired_ != 0 && number <= expired_; }
 
+  /// Returns a number that tells this mount from others and survives a remount, like the client ID of NFSv4.
+  std::uint64_t origin() const { return origin_; }
+
   /// Replaces the session if it has expired. This needs no message while the session is renewed in time.
   awaitable<Result<void>> confirm();
   /// Call this before acting under a file lock: a process that was suspended for long may have lost the lock.
@@ -47,6 +50,7 @@ class MountSession {
   const std::function<void()> on_expiry_;
   SessionMemo session_memo_{memos_, client_};
   std::string name_;
+  std::uint64_t origin_ = 0;
   std::uint64_t number_ = 0;
   std::uint64_t expired_ = 0;  ///< This is the last session whose losses have been handled.
   Semaphore replacing_{1};

@@ -81,13 +81,17 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::commit_extents(std::shared
   }
   auto all = copy.pieces;
   all.insert(all.end(), pieces.begin(), pieces.end());
-  if (!may_be_loose(all)) CO_TRY_VOID(co_await stored(inode, uploads_of(all)));
+  std::shared_ptr<PendingBlocks> pending;
+  if (!may_be_loose(all)) {
+    if (goal.after == After::done && copy.pieces.empty()) pending = store_behind(inode, uploads_of(all));
+    if (!pending) CO_TRY_VOID(co_await stored(inode, uploads_of(all)));
+  }
   auto commit = commit_in_extents(copy, pieces);
   // The copy's block must not count as unnamed, or closing the file would delete it. Only a stale commit is certain not
   // to have named it.
   const auto packed = uploads_of(copy.pieces);
   for (const auto& upload : packed) upload->sent = true;
-  const auto progress = co_await send(std::move(inode), std::move(commit), std::move(pieces), goal);
+  const auto progress = co_await send(std::move(inode), std::move(commit), std::move(pieces), goal, std::move(pending));
   for (const auto& upload : packed) upload->sent = !progress || *progress != Progress::plan_again;
   co_return progress;
 }
@@ -112,17 +116,21 @@ awaitable<Result<LooseCopy>> WriteBehind::copy_loose(std::shared_ptr<InodeState>
 }
 
 awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<InodeState> inode, wire::Commit commit,
-                                                           Pieces pieces, Goal goal) {
+                                                           Pieces pieces, Goal goal,
+                                                           std::shared_ptr<PendingBlocks> pending) {
   auto sent = complete(commit, *inode, std::move(pieces), goal.after == After::goes_on && core_.client.leases());
   wire::Step step;
   *step.mutable_commit() = commit;
   const auto allocated_before = inode->attr.allocated();
   const auto asked = core_.writers.begin_request();
   const auto present = core_.session.number(), sent_in = core_.client.last_session();
-  const auto answer = co_await core_.metadata.transact_data(transaction_of(core_.client, inode->ino, std::move(step)),
-                                                            {.ino = inode->ino, .written = goal.written});
+  const auto answer =
+      co_await core_.metadata.transact_data(transaction_of(core_.client, inode->ino, std::move(step)),
+                                            {.ino = inode->ino, .written = goal.written, .pending = pending});
   const auto outcome = outcome_of(answer);
   if (outcome != CommitOutcome::done) {
+    // The uploads are used again, so their state must be final.
+    if (pending) co_await abandon_pending(inode, uploads_of(sent.pieces));
     commit_failed(*inode, std::move(sent), outcome);
     if (outcome == CommitOutcome::stale) co_return Progress::plan_again;
     if (outcome != CommitOutcome::impossible) co_return answer.error();

@@ -35,6 +35,7 @@ awaitable<Result<std::uint64_t>> Copying::copy(std::shared_ptr<InodeState> from,
 
 awaitable<Result<Copying::Contents>> Copying::contents_of(const InodeState& inode, std::uint64_t offset,
                                                           std::uint64_t length) {
+  CO_TRY_VOID(co_await core_.delegations.flush_pending_blocks(inode.ino));
   wire::Query query;
   auto& read = *query.mutable_read_map();
   read.set_ino(inode.ino);

@@ -44,6 +44,7 @@ awaitable<Result<Bytes>> Reader::read(std::shared_ptr<OpenFile> file, std::uint6
 awaitable<Result<Bytes>> Reader::read_committed(std::shared_ptr<InodeState> inode, Range range) {
   if (const auto* error = inode->contents.unanswered(core_.runtime().now())) co_return *error;
   for (int attempt = 1;; ++attempt) {
+    CO_TRY_VOID(co_await core_.delegations.flush_pending_blocks(inode->ino));
     auto bytes = co_await read_with_map(inode, range);
     if (!bytes) inode->contents.read_failed(bytes.error(), core_.runtime().now());
     if (bytes.code() != Errc::no_block && bytes.code() != Errc::corrupt) co_return bytes;
@@ -232,6 +233,11 @@ awaitable<void> Reader::read_ahead(std::shared_ptr<InodeState> inode, Range rang
   for (auto& what : fetches)
     if (what.whole && !cache_.expected(what.extent.block()))
       core_.tasks.spawn("fetch ahead", fetch_ahead(std::move(what)));
+}
+
+void Reader::prefetch(const wire::Extent& extent) {
+  if (!cache_.expected(extent.block()))
+    core_.tasks.spawn("fetch ahead", fetch_ahead({.extent = extent, .whole = true}));
 }
 
 awaitable<void> Reader::fetch_ahead(Fetch what) {

@@ -28,6 +28,8 @@ class Reader {
         fetching_ahead_(core.sizes.fetches) {}
 
   awaitable<Result<Bytes>> read(std::shared_ptr<OpenFile> file, std::uint64_t offset, std::size_t size);
+  /// Fetches the extent's block into the cache in the background.
+  void prefetch(const wire::Extent& extent);
 
  private:
   struct Range {

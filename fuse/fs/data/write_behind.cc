@@ -12,7 +12,10 @@ namespace chordfs::fs {
 
 namespace {
 constexpr Duration kLookEvery = 100ms;
-}
+constexpr Duration kClosesWaitFor = 30s;
+/// Behind a longer queue a block might not be stored within kPendingWaitMax.
+constexpr std::size_t kQueuedBeforePendingMax = 4 * kBlocksInFlight;
+}  // namespace
 
 // ---- Writing ----
 
@@ -200,7 +203,7 @@ awaitable<Result<void>> WriteBehind::put(Ino ino, Upload& upload) {
   for (int tried = 1;; ++tried) {
     const auto done = co_await core_.client.put_block(upload.block, upload.contents);
     if ((done.code() != Errc::disk_full && done.code() != Errc::unavailable) || tried == kIdentifiersTried ||
-        !core_.client.may_name(upload.block))
+        upload.is_pending || !core_.client.may_name(upload.block))
       co_return done;
     auto other = core_.client.new_block(ino);
     if (core_.client.placement_cost(other) >= core_.client.placement_cost(upload.block)) co_return done;
@@ -236,7 +239,42 @@ awaitable<void> WriteBehind::store_block(std::shared_ptr<InodeState> inode, std:
   }
   // Stale: the arc has deleted the block before any commit named it, as it does when the session has ended.
   upload->error = done.code() == Errc::stale ? Error{Errc::session_closed, done.error().context} : done.error();
-  if (done.code() != Errc::stale) inode->failures.add(*upload->error);
+  if (done.code() != Errc::stale && !upload->is_pending) inode->failures.add(*upload->error);
+}
+
+std::shared_ptr<PendingBlocks> WriteBehind::store_behind(const std::shared_ptr<InodeState>& inode,
+                                                         const std::vector<std::shared_ptr<Upload>>& uploads) {
+  std::size_t bytes = 0;
+  for (const auto& upload : uploads) bytes += upload->state == Upload::State::stored ? 0 : upload->contents.size();
+  if (bytes == 0 || bytes > kPendingBytesMax || disks_full_ || under_way_ >= kQueuedBeforePendingMax ||
+      core_.runtime().now() < closes_wait_until_ || core_.tasks.stopping() ||
+      !core_.delegations.covers_contents(inode->ino))
+    return nullptr;
+  auto pending = std::make_shared<PendingBlocks>();
+  for (const auto& upload : uploads) {
+    store(inode, upload);
+    if (upload->state == Upload::State::stored) continue;
+    upload->is_pending = true;
+    pending->add(upload->block, upload->contents);
+  }
+  core_.tasks.spawn("watch pending blocks", watch_pending(inode, uploads, pending));
+  return pending;
+}
+
+/// A block that has failed here may still be stored later. The nodes delete it when the session has ended.
+awaitable<void> WriteBehind::watch_pending(std::shared_ptr<InodeState> inode,
+                                           std::vector<std::shared_ptr<Upload>> uploads,
+                                           std::shared_ptr<PendingBlocks> pending) {
+  const AtEnd end([&] { pending->end(false); });
+  auto& runtime = core_.runtime();
+  const auto until = runtime.now() + kPendingWaitMax;
+  const auto is_in = [](Upload::State state) { return [state](const auto& upload) { return upload->state == state; }; };
+  while (std::ranges::any_of(uploads, is_in(Upload::State::storing)) && runtime.now() < until)
+    co_await inode->stored.wait_for(runtime, until - runtime.now());
+  if (std::ranges::all_of(uploads, is_in(Upload::State::stored)))
+    pending->end(true);
+  else
+    closes_wait_until_ = runtime.now() + kClosesWaitFor;
 }
 
 awaitable<Result<void>> WriteBehind::stored(std::shared_ptr<InodeState> inode,
@@ -248,6 +286,14 @@ awaitable<Result<void>> WriteBehind::stored(std::shared_ptr<InodeState> inode,
       co_return upload->error.value_or(Error{Errc::cancelled, "the mount is stopping"});
   }
   co_return Result<void>();
+}
+
+awaitable<void> WriteBehind::abandon_pending(std::shared_ptr<InodeState> inode,
+                                             std::vector<std::shared_ptr<Upload>> uploads) {
+  for (const auto& upload : uploads) {
+    while (upload->state == Upload::State::storing) co_await inode->stored.wait();
+    upload->is_pending = false;
+  }
 }
 
 void WriteBehind::drop_unnamed(std::shared_ptr<Upload::Blocks> blocks) {

@@ -5,7 +5,7 @@
 // Owner: FileSystem. Thread: the Runtime's. Commits of one inode are one after the other.
 // Errors: a failure in the background is kept in the inode and reported once by each of its handles; the data stays
 // and is tried again by the next commit, unless it can never be stored (the file is gone, the session lost).
-// Never commits an extent before its block is durable; never names a block again after an outcome was unknown.
+// No arc gets an extent before its block is durable; never names a block again after an outcome was unknown.
 // Limits: CacheSizes::dirty_bytes of unsent data and its memos, then writers wait up to kRoomWaitMax; kBlocksInFlight
 // blocks on their way.
 
@@ -24,6 +24,10 @@ inline constexpr Duration kRoomWaitMax = 10s;
 /// answer to the last one. An arc's leader must wait longer than this for a mount that gives a lease back.
 inline constexpr Duration kRestWaitMax = 200ms;
 inline constexpr std::size_t kBlocksInFlight = 8;
+/// Under a delegation a close does not wait for blocks of up to this size together.
+inline constexpr std::size_t kPendingBytesMax = 1U << 20;
+/// Later changes wait in the journal for such blocks, but no longer than this.
+inline constexpr Duration kPendingWaitMax = 500ms;
 /// One log entry holds up its whole arc: 10 µs for an extent.
 inline constexpr std::size_t kExtentsPerCommit = 1000;
 
@@ -81,6 +85,12 @@ class WriteBehind {
   awaitable<Result<void>> put(Ino ino, Upload& upload);
   awaitable<void> store_block(std::shared_ptr<InodeState> inode, std::shared_ptr<Upload> upload);
   awaitable<Result<void>> stored(std::shared_ptr<InodeState> inode, std::vector<std::shared_ptr<Upload>> uploads);
+  /// Begins to store the blocks, and returns null if the caller has to wait for them.
+  std::shared_ptr<PendingBlocks> store_behind(const std::shared_ptr<InodeState>& inode,
+                                              const std::vector<std::shared_ptr<Upload>>& uploads);
+  awaitable<void> watch_pending(std::shared_ptr<InodeState> inode, std::vector<std::shared_ptr<Upload>> uploads,
+                                std::shared_ptr<PendingBlocks> pending);
+  awaitable<void> abandon_pending(std::shared_ptr<InodeState> inode, std::vector<std::shared_ptr<Upload>> uploads);
   awaitable<void> drop(std::shared_ptr<Upload::Blocks> blocks);
 
   // In the background (write_behind.cc).
@@ -99,13 +109,15 @@ class WriteBehind {
   /// `packs`: if the file has many loose extents, they are packed into a block.
   awaitable<Result<Progress>> commit_extents(std::shared_ptr<InodeState> inode, Pieces pieces, bool packs, Goal goal);
   awaitable<Result<LooseCopy>> copy_loose(std::shared_ptr<InodeState> inode);
-  awaitable<Result<Progress>> send(std::shared_ptr<InodeState> inode, wire::Commit commit, Pieces pieces, Goal goal);
+  awaitable<Result<Progress>> send(std::shared_ptr<InodeState> inode, wire::Commit commit, Pieces pieces, Goal goal,
+                                   std::shared_ptr<PendingBlocks> pending = nullptr);
 
   Core& core_;
   Compactor compactor_{core_};
   Semaphore places_{kBlocksInFlight};
   std::uint64_t progress_ = 0;  ///< Counts blocks that were stored, or for which the trash is making room.
   bool disks_full_ = false;     ///< The last block was refused for that.
+  Time closes_wait_until_{};    ///< Pending blocks have failed lately.
   std::size_t under_way_ = 0;   ///< Blocks on their way or waiting for a place.
   Signal unsent_;               ///< There is something to watch over.
   Signal hurry_;                ///< A writer waits for room.

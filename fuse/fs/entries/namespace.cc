@@ -57,12 +57,13 @@ awaitable<void> Namespace::give_way(int attempt) {
 }
 
 awaitable<Result<Namespace::Outcome>> Namespace::carry_out(Result<wire::Transaction> plan, bool hinted, Ino gone,
-                                                           CallNumber call) {
+                                                           Purpose purpose) {
   if (plan && plan->parts_size() == 0 && !hinted) co_return Outcome::done;
   if (plan && plan->parts_size() == 0) co_return Outcome::plan_again;
   Error error;
   if (plan) {
-    auto answer = co_await core_.metadata.transact(std::move(*plan), core_.inodes.find(gone) ? gone : 0, {call});
+    auto answer =
+        co_await core_.metadata.transact(std::move(*plan), core_.inodes.find(gone) ? gone : 0, std::move(purpose));
     if (answer) {
       if (static_cast<Errc>(answer->error()) == Errc::stale) co_return Outcome::plan_again;
       core_.attrs.note_change(*answer);
@@ -133,7 +134,7 @@ awaitable<Result<wire::Inode>> Namespace::new_inode(Ino dir, NewObject object, C
   attr.set_gid(inherits ? parent.gid : caller.gid);
   attr.set_nlink(is_directory ? 2 : 1);
   attr.set_rdev(object.rdev);
-  attr.set_flags(parent.flags & kFlagsInherited);
+  attr.set_flags(parent.flags & (kFlagsInherited | (is_directory ? kFlagDirSync : 0)));
   if (is_directory) attr.set_parent(dir);
   CO_TRY_VOID(hand_down(parent, caller.umask, inode));
   inode.set_target(std::move(object.target));
@@ -166,7 +167,7 @@ ArcNumber Namespace::arc_for(const EntryPlace& place, wire::FileType type) {
   const auto key = Id::hash(name + place.name);
   const auto* tree = tree_sizes_.find(place.dir);
   bool leaves = tree != nullptr && **tree >= kTreeInodesMax;
-  if (!leaves && !core_.delegations.holds(place.dir)) {
+  if (!leaves && (place.dir == kRootIno || !core_.delegations.is_likely_held(place.dir))) {
     const auto parent = core_.answers.about(place.dir);
     const bool many = parent && parent->inode().attr().nlink() > kTogetherMax;
     leaves = place.dir == kRootIno || many || key.top() % kLeavesOneIn == 0;
@@ -175,6 +176,9 @@ ArcNumber Namespace::arc_for(const EntryPlace& place, wire::FileType type) {
 }
 
 void Namespace::count_in_tree(Ino dir, Ino made, wire::FileType type) {
+  // A delegated directory keeps new subdirectories in its arc, whoever has made it.
+  if (core_.delegations.holds(dir) && !tree_sizes_.contains(dir))
+    tree_sizes_.put(dir, std::make_shared<std::size_t>(1));
   const auto* above = core_.client.arc_of_ino(dir) == core_.client.arc_of_ino(made) ? tree_sizes_.find(dir) : nullptr;
   if (above != nullptr) ++**above;
   if (type == wire::FILE_DIRECTORY) tree_sizes_.put(made, above != nullptr ? *above : std::make_shared<std::size_t>(1));
@@ -183,7 +187,7 @@ void Namespace::count_in_tree(Ino dir, Ino made, wire::FileType type) {
 awaitable<Result<wire::Attr>> Namespace::make_inode(EntryPlace place, wire::Inode inode, Make how, CallNumber call) {
   const auto type = inode.attr().type();
   const bool opens = how == Make::opens;
-  co_await core_.delegations.acquire(place.dir);
+  co_await core_.delegations.acquire_new(place.dir);
   for (int attempt = 0; attempt < kPlansMax; ++attempt) {
     const auto ino = core_.client.new_ino(arc_for(place, type));
     inode.mutable_attr()->set_ino(ino);
@@ -291,7 +295,7 @@ awaitable<Result<void>> Namespace::remove(EntryPlace place, wire::UnlinkInode::K
     co_await give_way(attempt);
     CO_TRY(auto there, co_await believe(place, trust));
     auto plan = plan_unlink(core_.partitions, place, there.found, kind, remover_of(remover, there.found.ino));
-    CO_TRY(auto outcome, co_await carry_out(std::move(plan), there.hint, there.found.ino, call));
+    CO_TRY(auto outcome, co_await carry_out(std::move(plan), there.hint, there.found.ino, {call}));
     if (outcome == Outcome::plan_again) continue;
     core_.names.put(place, {});
     co_return Result<void>();
@@ -330,7 +334,8 @@ awaitable<Result<void>> Namespace::rename(RenameAsk ask, Caller remover, std::op
     CO_TRY(const auto there, co_await quotas_.charge_move(source.found.ino, from, ask.to.dir));
     CO_TRY(const auto back,
            co_await quotas_.charge_move(target.found.ino, ask.how == Rename::exchange ? ask.to.dir : from, from));
-    auto outcome = co_await carry_out(std::move(plan), source.hint || target.hint, target.found.ino, call);
+    auto outcome = co_await carry_out(std::move(plan), source.hint || target.hint, target.found.ino,
+                                      {.call = call, .write_through = ask.how == Rename::no_replace});
     // Another program has made the target since it was looked for: it is replaced like any other.
     if (outcome.code() == Errc::exists && ask.how == Rename::plain) outcome = Outcome::plan_again;
     if (!outcome) co_return outcome.error();

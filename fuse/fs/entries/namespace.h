@@ -54,7 +54,7 @@ class Namespace {
   awaitable<void> give_way(int attempt);
   /// Carries a plan out. `hinted`: its errors are to be believed only after a look at what really stands there.
   /// `gone`: the inode whose name it takes away, if any; the arc is told if it is open here, and keeps it.
-  awaitable<Result<Outcome>> carry_out(Result<wire::Transaction> plan, bool hinted, Ino gone, CallNumber call);
+  awaitable<Result<Outcome>> carry_out(Result<wire::Transaction> plan, bool hinted, Ino gone, Purpose purpose);
   awaitable<Result<void>> check_ancestors(RenameAsk ask, Found source, Found target);
   awaitable<Result<bool>> lies_below(Ino dir, Ino ancestor);
 

@@ -4,6 +4,7 @@
 // Owner: Core. Thread: the Runtime's.
 
 #include <cstdint>
+#include <memory>
 #include <set>
 #include <unordered_map>
 
@@ -12,11 +13,15 @@
 
 namespace chordfs::fs {
 
+class PendingBlocks;
+
 /// What is settled once a transaction has happened.
 struct Purpose {
-  CallNumber call = 0;        ///< This call has happened.
-  Ino ino = 0;                ///< What it has made, or written.
-  std::uint64_t written = 0;  ///< The file's WrittenMemos up to this number are not needed any more.
+  CallNumber call = 0;         ///< This call has happened.
+  Ino ino = 0;                 ///< What it has made, or written.
+  std::uint64_t written = 0;   ///< The file's WrittenMemos up to this number are not needed any more.
+  bool write_through = false;  ///< The call may take a lock between hosts, so it is not acknowledged from the journal.
+  std::shared_ptr<PendingBlocks> pending = nullptr;  ///< The transaction is a commit that names these blocks.
 };
 
 class Outcomes {

@@ -11,7 +11,7 @@
 namespace chordfs::mount {
 
 static_assert(kFlagImmutable == FS_IMMUTABLE_FL && kFlagAppend == FS_APPEND_FL && kFlagNoDump == FS_NODUMP_FL &&
-              kFlagNoAtime == FS_NOATIME_FL);
+              kFlagNoAtime == FS_NOATIME_FL && kFlagDirSync == FS_DIRSYNC_FL);
 
 namespace {
 
@@ -70,7 +70,7 @@ Result<std::uint32_t> decode_flags(FlagsFormat format, std::string_view bytes) {
   std::uint32_t flags = 0;
   if (format == FlagsFormat::flags) {
     if (!read(bytes, flags)) return too_short;
-    if (flags & ~kFlagsAll) return not_kept;
+    if (flags & ~(kFlagsAll | kFlagDirSync)) return not_kept;
     return flags;
   }
   fsxattr wanted;

@@ -13,6 +13,7 @@
 #include "fuse/mount/kernel/rights.h"
 #include "fuse/mount/serve/work.h"
 #include "proto/wire/posix/acl.h"
+#include "proto/wire/posix/inode_flags.h"
 
 namespace chordfs::mount {
 
@@ -431,9 +432,11 @@ awaitable<void> Operations::set_flags(Request request, Ino ino, FlagsFormat form
   SetAttributes set;
   auto flags = decode_flags(format, value);
   if (!flags) co_return request.fail(flags.error());
+  auto attr = co_await files_.get_attributes(ino);
+  if (!attr) co_return request.fail(attr.error());
+  // struct fsxattr has no bit for this flag, so it must not clear it.
+  if (format == FlagsFormat::fsxattr) *flags |= attr->flags() & kFlagDirSync;
   if (checked == FlagsChecked::not_yet) {
-    auto attr = co_await files_.get_attributes(ino);
-    if (!attr) co_return request.fail(attr.error());
     const auto uid = owners().users.here(attr->uid()), gid = owners().groups.here(attr->gid());
     if (!uid || !gid) co_return request.finish(EPERM);
     attr->set_uid(*uid);

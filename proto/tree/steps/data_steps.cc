@@ -135,7 +135,7 @@ Outcome StepRunner::check_delegation(std::uint64_t ino) {
   const auto dir = inode ? covering_directory(state_.own_arc(), inode->attr()) : 0;
   const auto* directory = dir != 0 ? state_.bare_inode(dir) : nullptr;
   if (!directory || directory->attr().writer() == 0 || directory->attr().writer() == writer_) return {};
-  if (planted(Defect::written_behind_others)) return {};
+  if (planted(Defect::written_behind_others) || (dir != ino && planted(Defect::parent_not_consulted))) return {};
   auto answer = refusal(Errc::being_written, "another session holds the delegation of its directory");
   *answer.mutable_written() = directory->attr();
   return answer;
@@ -184,7 +184,9 @@ Outcome StepRunner::accessed(const wire::Accessed& step) {
 /// As notify_change() of Linux and ext4 have it: a file that may only be appended to can get the present time, but no
 /// other time, mode, owner or size.
 Outcome StepRunner::check_settable(const wire::SetAttr& step) {
-  if (step.has_flags() && step.flags() & ~kFlagsAll) return refusal(Errc::not_supported, "unknown flags");
+  const bool is_directory = state_.bare_inode(step.ino())->attr().type() == wire::FILE_DIRECTORY;
+  const auto known = kFlagsAll | (is_directory && supports(state_.level(), feature::kAnyDelegation) ? kFlagDirSync : 0);
+  if (step.has_flags() && step.flags() & ~known) return refusal(Errc::not_supported, "unknown flags");
   const bool times = step.has_atime() || step.has_mtime() || (step.atime_now() != step.mtime_now());
   if (step.has_mode() || step.has_uid() || step.has_gid() || step.has_size() || times)
     return check_flags(step.ino(), kFlagsSticking);

@@ -59,7 +59,9 @@ Outcome StepRunner::create_inode(const wire::CreateInode& step) {
   attr->set_mtime(now);
   attr->set_ctime(now);
   attr->set_version(1);
-  attr->set_flags(attr->flags() & kFlagsInherited);
+  const bool may_be_synchronous =
+      attr->type() == wire::FILE_DIRECTORY && supports(state_.level(), feature::kAnyDelegation);
+  attr->set_flags(attr->flags() & (kFlagsInherited | (may_be_synchronous ? kFlagDirSync : 0)));
   attr->set_allocated(inode.inline_data().size());
   attr->set_writer(0);
   note_xattrs(inode);

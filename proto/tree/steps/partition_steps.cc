@@ -1,6 +1,7 @@
 // Steps on the partitions of directories that have grown (partitions.h). They lock the whole partition, or the inode.
 #include <algorithm>
 
+#include "proto/tree/names/delegation.h"
 #include "proto/tree/names/partitions.h"
 #include "proto/tree/records/keys.h"
 #include "proto/tree/steps/steps.h"
@@ -50,6 +51,8 @@ void StepRunner::directory_changed(std::uint64_t dir, std::optional<PartitionRec
     attr->set_nlink(with_more(attr->nlink(), links));
     attr->set_mtime(state_.now());
     if (!partition) inode.set_entries(plus(inode.entries(), more));
+    if (origin_ != 0 && supports(state_.level(), feature::kAnyDelegation))
+      note_name_change(inode, origin_, state_.now());
     state_.changed(inode, state_.now());
     changed.set_end(kNameHashMax);
     changed.set_entries(inode.entries());

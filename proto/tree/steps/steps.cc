@@ -6,6 +6,7 @@
 #include "proto/state/defects.h"
 #include "proto/tree/lifetime/quotas.h"
 #include "proto/tree/lifetime/trash.h"
+#include "proto/tree/names/delegation.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/posix/names.h"
@@ -38,6 +39,7 @@ Outcome StepRunner::run(const Steps& steps, int steps_max) {
 }
 
 Outcome StepRunner::run(const wire::Step& step) {
+  origin_ = step.origin();
   switch (step.kind_case()) {
     case wire::Step::kInsert:
       return insert_entry(step.insert());
@@ -146,14 +148,32 @@ Outcome StepRunner::check_owned(const google::protobuf::RepeatedPtrField<wire::O
   return {};
 }
 
+Outcome StepRunner::check_no_locks_in(std::uint64_t dir) {
+  if (locks_ == Locks::own) return {};
+  if (auto lock = inode_lock(state_.records(), dir)) return locked_by(lock->holder);
+  if (auto holder = entry_lock_within(state_.records(), dir, 0, kNameHashMax)) return locked_by(*holder);
+  return {};
+}
+
+Outcome StepRunner::request_delegation(const wire::Own& step) {
+  auto* inode = state_.bare_inode(step.dir());
+  if (!inode || !may_be_delegated(inode->attr(), state_.now()) || is_named_by_other(*inode, origin_, state_.now()) ||
+      inode->partitioned() || inode->entries() > step.entries_max())
+    return {};
+  if (inode->attr().writer() != 0 && inode->attr().writer() != writer_) return {};
+  if (auto unlocked = check_no_locks_in(step.dir()); !unlocked) return step.if_idle() ? Outcome() : unlocked;
+  // Each delegation has a version of its own, so that a late EndWriting for an earlier one cannot end it.
+  state_.changed(*inode);
+  state_.set_writer(*inode, writer_.value_or(0));
+  return {};
+}
+
 Outcome StepRunner::own_directory(const wire::Own& step) {
   if (writer_.value_or(0) == 0) return refusal(Errc::invalid, "a directory for no session");
+  if (step.entries_max() > 0 && supports(state_.level(), feature::kAnyDelegation)) return request_delegation(step);
   TRY_VOID(check_directory(step.dir()));
   TRY_VOID(check_writer(step.dir()));
-  if (locks_ == Locks::foreign) {
-    if (auto lock = inode_lock(state_.records(), step.dir())) return locked_by(lock->holder);
-    if (auto holder = entry_lock_within(state_.records(), step.dir(), 0, kNameHashMax)) return locked_by(*holder);
-  }
+  TRY_VOID(check_no_locks_in(step.dir()));
   auto& inode = *state_.bare_inode(step.dir());
   if (inode.attr().version() != step.version() || (inode.entries() > 0 && !step.filled()) || inode.partitioned())
     return refusal(Errc::stale, "the directory is not as the session knows it");

@@ -43,6 +43,8 @@ class StepRunner {
   Outcome insert_entry(const wire::InsertEntry& step);
   Outcome remove_entry(const wire::RemoveEntry& step);
   Outcome own_directory(const wire::Own& step);
+  Outcome request_delegation(const wire::Own& step);
+  Outcome check_no_locks_in(std::uint64_t dir);
   Outcome reserve(const wire::Reserve& step);
   Outcome take_dirmove();
   /// The kinds of steps that the first level does not know.
@@ -109,6 +111,7 @@ class StepRunner {
   State& state_;
   Locks locks_;
   Writer writer_;
+  std::uint64_t origin_ = 0;                 ///< The step that is running comes from this mount.
   std::vector<wire::Answer::Place> places_;  ///< Where entries came or went.
   std::optional<wire::Grant> grant_;
 };

@@ -107,6 +107,7 @@ const std::map<std::string, Role> kTable = {
     {"query/get_inode", Role::ro},
     {"query/read_dir", Role::ro},
     {"query/read_map", Role::ro},
+    {"query/read_delegated", Role::ro},
     {"query/list_transactions", Role::node},
     {"query/transaction_state", Role::node},
     {"query/list_outbox", Role::ro},  // A mount looks which removed files its kernel still refers to.

@@ -15,13 +15,15 @@ class Visitor {
  public:
   using Work = std::function<awaitable<void>(FileSystem&)>;
 
-  /// Returns once the ring is mounted, as a real mount does it: with directories of its own.
-  explicit Visitor(RingWorld& ring, double clock_rate = 1.0)
+  /// Returns once the ring is mounted, with write-back. A Visitor with the `name` of an earlier one is a remount.
+  explicit Visitor(RingWorld& ring, double clock_rate = 1.0, std::string name = {})
       : ring_(ring),
-        host_(ring.world().add_host(
-            {.clock_rate = clock_rate, .program = [&ring](Runtime& runtime, Transport& transport) {
-               return std::make_unique<Mount>(ring, runtime, transport);
-             }})) {
+        host_(ring.world().add_host({.clock_rate = clock_rate,
+                                     .program =
+                                         [this](Runtime& runtime, Transport& transport) {
+                                           return std::make_unique<Mount>(ring_, runtime, transport, name_);
+                                         }})),
+        name_(name.empty() ? "visitor " + std::to_string(host_.index()) : std::move(name)) {
     host_.start();
     wait();
   }
@@ -59,13 +61,14 @@ class Visitor {
 
   class Mount final : public MountProgram {
    public:
-    Mount(RingWorld& ring, Runtime& runtime, Transport& transport) : MountProgram(ring, runtime, transport) {
+    Mount(RingWorld& ring, Runtime& runtime, Transport& transport, std::string name)
+        : MountProgram(ring, runtime, transport), name_(std::move(name)) {
       files_.own_directories();
     }
     using MountProgram::unmount;
 
     awaitable<void> run() override {
-      co_await mount_at_last("visitor", kMountAgainAfter);
+      co_await mount_at_last(name_, kMountAgainAfter);
       ready_ = true;
     }
     awaitable<void> stop() override {
@@ -79,15 +82,25 @@ class Visitor {
    private:
     awaitable<void> keep(Work work) { co_await work(files_); }
 
+    const std::string name_;
     TaskGroup programs_{runtime_};
     bool ready_ = false;
   };
 
   RingWorld& ring_;
   SimHost& host_;
+  const std::string name_;
 };
 
 inline const NewObject kNewDirectory{.type = wire::FILE_DIRECTORY, .mode = 0777, .target = {}};
+
+/// Writes the bytes at the start of the open file, and closes it as close(2) does.
+inline awaitable<Result<void>> write_and_close(FileSystem& files, Handle handle, std::string bytes) {
+  auto done = co_await files.write(handle, 0, Bytes::take(std::move(bytes)));
+  if (done) done = co_await files.close(handle, 0);
+  co_await files.release(handle);
+  co_return done;
+}
 
 /// All of a file of up to 4 MiB.
 inline awaitable<Result<std::string>> contents_of(FileSystem& files, Ino ino) {

@@ -146,7 +146,7 @@ awaitable<bool> Workload::Worker::write_and_close(Handle handle, std::uint64_t o
     auto written = co_await files_.write(handle, offset + done, whole.slice(done, kWriteBytes));
     all = judge("write", written);
   }
-  auto flushed = co_await files_.flush(handle);
+  auto flushed = co_await files_.close(handle, 0);
   all = judge("flush", flushed) && all;
   co_await files_.release(handle);
   co_return all;

@@ -66,10 +66,11 @@ class Life {
         world_(ring.world()),
         rng_(rng),
         name_(std::move(name)),
-        worker_(ring, rng.chance(0.5) ? 0.8 : 1.25),
+        worker_(ring, rng.chance(0.5) ? 0.8 : 1.25, name_),
         other_(ring) {}
 
   void run() {
+    if (rng_.chance(0.5)) fill_earlier();
     worker_.begin([this](FileSystem& files) { return work(files); });
     world_.run_until([this] { return calls_ > Call::kPerRound; }, 60s);
     world_.run_for(rng_.between(10ms, 150ms));
@@ -87,6 +88,17 @@ class Life {
 
  private:
   // ---- What happens to the machine ----
+
+  /// An earlier mount of the machine has made the directory, and has left a file that the program does not touch.
+  void fill_earlier() {
+    Visitor earlier(ring_, 1.0, name_);
+    earlier.run([this](FileSystem& files) -> awaitable<void> {
+      const auto made = co_await files.make(kRootIno, name_, kNewDirectory, {});
+      if (!made || !co_await files.make(made->ino(), "old", {}, {})) co_return wrong("a directory cannot be filled");
+      dir_ = made->ino();
+    });
+    earlier.unmount();
+  }
 
   void die() {
     struck_ = true;
@@ -138,7 +150,8 @@ class Life {
 
   awaitable<void> work(FileSystem& files) {
     auto& runtime = files.client().runtime();
-    const auto made = co_await files.make(kRootIno, name_, kNewDirectory, {});
+    const auto made =
+        co_await (dir_ == 0 ? files.make(kRootIno, name_, kNewDirectory, {}) : files.lookup(kRootIno, name_));
     if (!made) co_return wrong("a directory cannot be made: " + made.error().text());
     dir_ = made->ino();
     // A program that was stopped between a write and its rename makes that call when it runs again.
@@ -167,7 +180,7 @@ class Life {
       case Call::Kind::write:
         CO_TRY_VOID(co_await files.write(handle_, 0, Bytes::take(call.contents())));
         if (call.closes_late()) break;
-        CO_TRY_VOID(co_await files.flush(handle_));
+        CO_TRY_VOID(co_await files.close(handle_, 0));
         co_await files.release(handle_);
         break;
       case Call::Kind::rename:
@@ -207,6 +220,7 @@ class Life {
     found.clear();
     CO_TRY(auto entries, co_await files.read_directory(dir_, 0, 100, false));
     for (const auto& entry : entries) {
+      if (entry.name == "old") continue;
       found[entry.name] = std::nullopt;
       if (entry.type != wire::FILE_REGULAR) continue;
       CO_TRY(found[entry.name], co_await contents_of(files, entry.ino));

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "fuse/fs/core/delegation/delegations.h"
 #include "tools/sim/load/visitor.h"
 #include "tools/sim/scenarios/scenarios.h"
 #include "tools/sim/world/rng.h"
@@ -19,6 +20,7 @@ class Neighbours {
 
   void change_what_is_believed() {
     make_directory(rng_.chance(0.5) ? one_ : other_);
+    if (rng_.chance(0.3)) take_over();
     done_ = false;
     acknowledged_ = Stage::made;
     one_.begin([this](FileSystem& files) { return look_as_a_kernel(files); });
@@ -37,7 +39,11 @@ class Neighbours {
   }
 
   void race_for_a_lock() {
-    make_directory(other_);
+    // A name that does not look like a lock is safe once both machines have changed the directory.
+    const bool is_shared = rng_.chance(0.5);
+    lock_ = is_shared ? "turn" : "lock";
+    make_directory(is_shared ? other_ : one_);
+    if (rng_.chance(0.5)) ring_.world().run_for(fs::kReturnAfter + 2s);
     done_ = false;
     one_.begin([this](FileSystem& files) { return take_turns(files); });
     const auto join_in = [this] { other_.begin([this](FileSystem& files) { return take_turns(files); }); };
@@ -75,6 +81,16 @@ class Neighbours {
       if (!file || !co_await files.sync_directory(dir->ino())) co_return ring_.violation("a file cannot be made");
       dir_ = dir->ino();
       file_ = file->ino();
+    });
+  }
+
+  /// The first machine gets the directory's delegation anew, and loads the file under it.
+  void take_over() {
+    other_.run([this](FileSystem& files) -> awaitable<void> { std::ignore = co_await files.lookup(dir_, "file"); });
+    one_.run([this](FileSystem& files) -> awaitable<void> {
+      for (std::uint32_t mode = 0; mode < 8; ++mode)
+        if (!co_await files.lookup(dir_, "file") || !co_await files.set_attributes(file_, {.mode = mode}))
+          ring_.violation("a file cannot be changed");
     });
   }
 
@@ -118,22 +134,23 @@ class Neighbours {
     }
   }
 
-  /// A mount that removes the lock file again and again takes the directory over.
+  /// A mount that makes and removes the lock file again and again asks for the directory's delegation.
   awaitable<void> take_turns(FileSystem& files) {
     auto& runtime = files.client().runtime();
     for (; !done_; co_await runtime.sleep(rng_.between({}, 5ms))) {
-      if (!co_await files.make(dir_, "lock", {}, {})) continue;
+      if (!co_await files.make(dir_, lock_, {}, {})) continue;
       if (std::exchange(held_, true)) co_return ring_.violation("N6: two machines have made the same lock file");
       ++turns_;
       co_await runtime.sleep(rng_.between({}, 10ms));
       held_ = false;
-      if (!co_await files.unlink(dir_, "lock")) co_return;
+      if (!co_await files.unlink(dir_, lock_)) co_return;
     }
   }
 
   RingWorld& ring_;
   Rng& rng_;
   Ino dir_ = 0, file_ = 0;
+  std::string lock_;
   Stage acknowledged_ = Stage::made;
   bool done_ = false, held_ = false;
   std::uint64_t directories_ = 0, turns_ = 0, believed_ = 0;

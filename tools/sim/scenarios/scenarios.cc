@@ -15,6 +15,8 @@ constexpr std::array kScenarios = {
     Scenario{"owners", "the same, while mounts own the directories that they make", run_owners},
     Scenario{"beginnings", "a mount dies with what it had not sent: the ring has a beginning of what it did",
              run_beginnings},
+    Scenario{"existing", "a mount changes a tree that was there before, another one looks, and the first one fails",
+             run_existing},
     Scenario{"neighbours", "two machines in one directory: a lock file is made once, and no kernel shows what is old",
              run_neighbours},
     Scenario{"resumed", "a mount's process dies again and again, at any of its memos: each call happens once",

@@ -50,6 +50,7 @@ ScenarioReport run_churn(const ScenarioOptions& options);
 ScenarioReport run_files(const ScenarioOptions& options);
 ScenarioReport run_owners(const ScenarioOptions& options);
 ScenarioReport run_beginnings(const ScenarioOptions& options);
+ScenarioReport run_existing(const ScenarioOptions& options);
 ScenarioReport run_neighbours(const ScenarioOptions& options);
 ScenarioReport run_resumed(const ScenarioOptions& options);
 /// Clients at work while one node's disk returns errors or is full.

@@ -1,53 +1,53 @@
-// This part of Delegations acquires them: for new directories, and for old ones that a program is emptying.
+// This part of Delegations acquires them, and loads the records that they cover.
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "fuse/fs/core/delegation/delegations.h"
 #include "fuse/fs/core/metadata_store.h"
-#include "proto/client/whole_ring.h"
+#include "fuse/fs/core/transactions.h"
 #include "proto/state/defects.h"
+#include "proto/tree/names/delegation.h"
 #include "proto/wire/limits.h"
-#include "proto/wire/posix/inode_flags.h"
+#include "proto/wire/posix/names.h"
 #include "proto/wire/steps.h"
 
 namespace chordfs::fs {
 
 namespace {
 
-/// One name alone is as fast taken by its arc. But whoever has listed a directory (`rm -r`) is likely to take more.
-constexpr std::uint64_t kRemovalsFirst = 2;
+/// A program that changes one subdirectory itself, as `chmod -R` and `rm -r` do, is likely to go on with the next. So
+/// up to kSiblingsMax of them are requested in the same log entry, if they are small.
+constexpr std::size_t kSiblingsMax = 96;
+constexpr std::uint32_t kSiblingEntriesMax = 128;
+/// A file that is missing is loaded with those that follow it, up to this number.
+constexpr std::uint32_t kFilesAtOnce = 256;
+constexpr Duration kUpgradeCheckEvery = 1min;
 
-/// To list so many names takes as long as to have an arc take one.
-constexpr std::uint64_t kNamesPerRemoval = 500;
+bool changes_name_of_inode(const wire::Step& step) {
+  return step.has_link() || step.has_unlink() || step.has_moved();
+}
 
-/// Half of what one log entry takes: the rest is reserved when its turn comes.
-constexpr std::size_t kReservedAtOnce = kStepsPerPartMax / 2;
-
-constexpr Duration kNotAgainFor = 1s;
-
-bool can_be_owned(const wire::Inode& dir) {
-  const auto& attr = dir.attr();
-  return attr.type() == wire::FILE_DIRECTORY && attr.nlink() > 0 && !attr.default_acl() && !dir.partitioned() &&
-         (attr.flags() & kFlagsSticking) == 0;
+/// Commits are left out, because they need the contents of the file.
+bool changes_attributes(const wire::Step& step) {
+  return (step.has_set_attr() && !step.set_attr().has_flags()) || step.has_set_xattr() || step.has_remove_xattr();
 }
 
 }  // namespace
 
-struct Delegations::Listing {
-  wire::Inode directory;
-  std::vector<wire::DirEntry> entries = {};
-};
+// ---- New directories ----
 
 void Delegations::note_new_directory(wire::Inode directory) {
   const auto ino = directory.attr().ino();
-  if (enabled_ && !owned_.owns(ino)) new_directories_.put(ino, std::move(directory));
+  if (enabled_ && !records_.holds(ino) && tree::may_be_delegated(directory.attr(), 0))
+    new_directories_.put(ino, std::move(directory));
 }
 
-awaitable<void> Delegations::acquire(Ino dir) {
+awaitable<void> Delegations::acquire_new(Ino dir) {
   while (acquiring_.contains(dir)) co_await changed_.wait();
   auto* made = new_directories_.find(dir);
   // Its record would lack what an arc is just changing.
-  if (!enabled_ || !made || changing_.contains(dir) || client_.runtime().now() < suspended_until_) co_return;
+  if (!enabled_ || made == nullptr || changing_.contains(dir) || client_.runtime().now() < suspended_until_) co_return;
   auto inode = std::move(*made);
   new_directories_.erase(dir);
   const Acquiring acquiring(*this, {dir});
@@ -58,140 +58,184 @@ awaitable<void> Delegations::acquire(Ino dir) {
   const auto asked = answers_.asking();
   const auto answer = co_await client_.transact(transaction_of(client_, dir, std::move(step)), 0);
   if (answer.code() == Errc::bad_message) {
-    // A ring that is not upgraded yet has no delegations.
-    suspended_until_ = Time::max();
+    // A ring of level 5 has no delegations.
+    suspended_until_ = client_.runtime().now() + kUpgradeCheckEvery;
     co_return;
   }
   const auto* attr = answer && answer->error() == 0 ? attr_in(*answer, dir) : nullptr;
-  if (attr && !answers_.forgotten_since(dir, asked)) {
+  if (attr != nullptr && !answers_.forgotten_since(dir, asked) && attr->writer() == client_.last_session()) {
     *inode.mutable_attr() = *attr;
-    owned_.adopt(std::move(inode), answer->lease());
+    records_.add_directory(inode, {}, answer->lease());
     co_return;
   }
-  Owned::GivenUp nothing{.steps = {}, .inodes = {dir}};
-  nothing.steps[client_.arc_of_ino(dir)].push_back(end_of_writing(dir, client_.last_session(), inode.attr().version()));
-  release(std::move(nothing));
+  answers_.forget(dir);
+  journal_.add(transaction_of(client_, dir, end_of_writing(dir, client_.last_session(), inode.attr().version())));
+}
+
+// ---- Any directory ----
+
+bool Delegations::may_acquire() const {
+  return client_.leases() && client_.runtime().now() >= std::max(suspended_until_, old_ring_until_);
 }
 
 awaitable<void> Delegations::acquire_for(const wire::Transaction& wanted) {
-  if (wanted.parts_size() != 1) co_return;
+  if (!is_alone(wanted) || !may_acquire()) co_return;
   const auto& steps = wanted.parts(0).steps();
-  // Of names that move it cannot be told whether more will. And a directory that is not this mount's own is as fast
-  // removed by its arc.
-  const bool alone = std::ranges::any_of(steps, [this](const auto& step) {
-    return step.has_insert() ||
-           (step.unlink().kind() == wire::UnlinkInode::MUST_BE_DIRECTORY && !owned_.owns(step.unlink().ino()));
-  });
+  // Without its other directory, a rename would end the delegation that this mount has.
+  const bool has_one = std::ranges::any_of(steps, [this](const auto& step) { return holds(directory_of(step)); });
+  bool has_all = true;
+  Ino counted = 0;
   for (const auto& step : steps) {
-    const bool replaces = step.has_insert() && step.insert().expected() != 0;
-    if (!step.has_remove() && !replaces) continue;
-    const auto dir = replaces ? step.insert().dir() : step.remove().dir();
-    const auto& name = replaces ? step.insert().name() : step.remove().name();
-    while (acquiring_.contains(dir)) co_await changed_.wait();
-    if (!owned_.owns(dir) && !alone) co_await acquire_populated(dir, name);
-    if (owned_.owns(dir)) co_await reserve(dir, name);
+    const auto dir = directory_of(step);
+    if (dir == 0 || holds(dir) || std::exchange(counted, dir) == dir) continue;
+    if (client_.arc_of_ino(dir) == wanted.parts(0).arc()) co_await acquire(dir, has_one);
+    has_all = has_all && holds(dir);
   }
+  if (!has_all) co_return;
   for (const auto& step : steps)
-    if (step.has_unlink()) co_await acquire_empty(step.unlink().ino());
+    if ((changes_name_of_inode(step) || changes_attributes(step)) && !records_.has(changed_inode(step)))
+      co_await acquire_inode(changed_inode(step), changes_name_of_inode(step));
 }
 
-/// Whoever owns a directory can remove another from it only if that is its own as well.
-awaitable<void> Delegations::acquire_empty(Ino dir) {
-  if (owned_.empty() || owned_.knows(dir)) co_return;
-  const auto known = answers_.about(dir);
-  if (!known) co_return;
-  const auto& attr = known->inode().attr();
-  if (attr.type() != wire::FILE_DIRECTORY || !attr.no_xattrs() || !owned_.owns(attr.parent())) co_return;
-  new_directories_.put(dir, known->inode());
-  co_await acquire(dir);
-}
-
-awaitable<void> Delegations::acquire_populated(Ino dir, const std::string& name) {
-  const auto* known = removals_.find(dir);
-  auto removals = known ? *known : Removals();
-  ++removals.count;
-  removals_.put(dir, removals);
-  const auto arc = client_.arc_of_ino(dir);
-  if ((removals.count < kRemovalsFirst && !answers_.has_whole(dir)) ||
-      client_.runtime().now() < std::max(removals.from, suspended_until_) || client_.lease_stamp(arc) == 0)
+awaitable<void> Delegations::acquire_inode(Ino ino, bool by_name) {
+  // The kernel has just looked the inode up. If the answer is not cached, other mounts are probably changing it.
+  const auto cached = answers_.about(ino);
+  if (!cached && !by_name) co_return;
+  const auto attr = cached ? Result<wire::Attr>(cached->inode().attr()) : co_await metadata_.get_attr(ino);
+  if (!attr) co_return;
+  const auto parent = attr->parent();
+  const bool is_directory = attr->type() == wire::FILE_DIRECTORY;
+  if (is_directory && (parent == ino || client_.arc_of_ino(parent) != client_.arc_of_ino(ino)))
+    co_return co_await acquire(ino, false);
+  if (!is_directory && (!tree::may_be_loaded(*attr, parent) || client_.arc_of_ino(parent) != client_.arc_of_ino(ino)))
     co_return;
-  const Acquiring acquiring(*this, {dir});
-  // What arcs are just doing there for this mount would be missing here.
-  while (changing_.contains(dir)) co_await changed_.wait();
+  if (!holds(parent)) co_await acquire(parent, false);
+  if (!holds(parent) || records_.has(ino)) co_return;
+  if (!is_directory) co_return co_await load_file(*attr);
+  auto siblings = records_.subdirectories(parent, attr->name_hash(), kSiblingsMax);
+  co_await acquire(ino, true, std::move(siblings));
+}
+
+awaitable<void> Delegations::acquire(Ino dir, bool more_expected, std::vector<Ino> siblings) {
+  while (acquiring_.contains(dir)) co_await changed_.wait();
+  if (holds(dir) || !may_acquire()) co_return;
+  const auto cached = answers_.about(dir);
+  if (cached && !tree::may_be_delegated(cached->inode().attr(), client_.runtime().wall_now())) co_return;
+  // A program that has listed the directory, or has just worked through another one, is not done after one change.
+  more_expected = more_expected || answers_.has_whole(dir) || is_on_a_run();
+  const auto entries_max = policy_.note_change(dir, more_expected);
+  if (entries_max == 0) co_return;
+  std::erase_if(siblings, [&](Ino one) {
+    return one == dir || holds(one) || acquiring_.contains(one) || changing_.contains(one) || journal_.is_dirty(one) ||
+           !policy_.may_speculate(one);
+  });
+  siblings.insert(siblings.begin(), dir);
+  co_await request(std::move(siblings), entries_max);
+  if (!holds(dir)) policy_.note_refused(dir);
+}
+
+awaitable<void> Delegations::request(std::vector<Ino> dirs, std::uint32_t entries_max) {
+  const auto first = dirs.front();
+  const auto arc = client_.arc_of_ino(first);
+  const Acquiring acquiring(*this, dirs);
+  // The pages would lack what the arc is just changing there for this mount.
+  while (changing_.contains(first)) co_await changed_.wait();
   co_await revalidate(arc);
-  auto answer = co_await metadata_.get_inode(dir, GetInode::plain);
-  // What is known here of the directory may lack its extended attributes, and the number of its names.
-  if (answer && (!answer->inode().attr().no_xattrs() || !answers_.has_whole(dir, kNamesPerRemoval)))
-    answer = co_await metadata_.get_inode(dir, GetInode::with_xattrs);
-  if (!answer || !can_be_owned(answer->inode()) || answer->inode().entries() > removals.count * kNamesPerRemoval)
-    co_return;
-  Listing filled{.directory = std::move(*answer->mutable_inode())};
-  auto& entries = filled.entries;
-  wire::Query query;
-  auto& read = *query.mutable_read_dir();
-  read.set_dir(dir);
-  read.set_entries_max(kDirEntriesPerPageMax);
-  for (bool whole = false; !whole;) {
-    auto page = co_await metadata_.ask(dir, query);
-    if (!page || (page->entries().empty() && !page->end())) co_return;
-    for (auto& entry : *page->mutable_entries()) entries.push_back(std::move(entry));
-    whole = page->end();
-    if (!whole) read.set_after(entries.back().cookie());
-  }
-  std::vector<Ino> inos;
-  for (auto one = std::ranges::find(entries, name, &wire::DirEntry::name);
-       one != entries.end() && inos.size() < kReservedAtOnce; ++one)
-    if (owned_.can_reserve(arc, one->ino(), one->type())) inos.push_back(one->ino());
-  co_await reserve(dir, std::move(inos), std::move(filled));
-}
-
-awaitable<void> Delegations::reserve(Ino dir, const std::string& name) {
-  auto inos = owned_.to_reserve(dir, name, kReservedAtOnce);
-  if (inos.empty()) co_return;
-  const Acquiring acquiring(*this, {dir});
-  co_await reserve(dir, std::move(inos), std::nullopt);
-}
-
-awaitable<void> Delegations::reserve(Ino dir, std::vector<Ino> inos, std::optional<Listing> taken) {
-  const Acquiring acquiring(*this, inos);
-  while (std::ranges::any_of(inos, [this](Ino ino) { return changing_.contains(ino); })) co_await changed_.wait();
-  // What was said of these before comes first: that one of them is given up must not end what begins here.
-  const auto is_unsent = [this](Ino ino) { return journal_.is_dirty(ino); };
-  if ((is_unsent(dir) || std::ranges::any_of(inos, is_unsent)) && !co_await flush(dir)) co_return;
+  // Changes under an earlier delegation of the directory would be refused under the new one.
+  if ((journal_.is_dirty(first) || journal_.has_inherited()) && !co_await flush(first)) co_return;
   wire::Transaction transaction;
   auto& part = *transaction.add_parts();
-  part.set_arc(client_.arc_of_ino(dir));
-  if (taken) {
-    auto& own = *part.add_steps()->mutable_own();
-    own.set_dir(dir);
-    own.set_version(taken->directory.attr().version());
-    own.set_filled(true);
+  part.set_arc(arc);
+  for (const auto dir : dirs) {
+    new_directories_.erase(dir);
+    auto& step = *part.add_steps();
+    step.set_origin(session_.origin());
+    step.mutable_own()->set_dir(dir);
+    step.mutable_own()->set_entries_max(dir == first ? entries_max : kSiblingEntriesMax);
+    step.mutable_own()->set_if_idle(dir != first);
   }
-  for (auto ino : inos) part.add_steps()->mutable_reserve()->set_ino(ino);
-  const auto asked = answers_.asking();
-  const auto answer = co_await client_.transact(std::move(transaction), 0);
-  if (answer.code() == Errc::bad_message) suspended_until_ = Time::max();  // As in own().
-  if (!answer || answer->error() != 0) {
-    // Somebody else is at work there.
-    removals_.put(dir, {.count = 0, .from = client_.runtime().now() + kNotAgainFor});
-    co_return release(owned_.give_up(dir, false));
+  // The grant changes the version of each directory.
+  const Answers::OwnChange changing(answers_, transaction);
+  const auto start = begin_read(first);
+  auto answer = co_await client_.transact(transaction, 0);
+  answers_.changed(transaction);
+  if (answer.code() == Errc::bad_message || (answer && static_cast<Errc>(answer->error()) == Errc::stale))
+    old_ring_until_ = client_.runtime().now() + kUpgradeCheckEvery;
+  if (!answer) co_return;
+  DelegatedRecords::Dropped unused;
+  auto& pages = *answer->mutable_pages();
+  for (const auto& attr : answer->attrs()) {
+    const auto dir = attr.ino();
+    if (attr.writer() != client_.last_session()) continue;
+    const auto found = std::ranges::find(pages, dir, [](const auto& page) { return page.directory().attr().ino(); });
+    auto page = found == pages.end() ? std::nullopt : std::optional(std::move(*found));
+    if ((page || dir == first) && co_await install(attr, std::move(page), answer->lease(), start)) continue;
+    unused.steps[arc].push_back(end_of_writing(dir, attr.writer(), attr.written_as()));
   }
-  const auto holds = [&](Ino ino) { return answer->lease() != 0 && !answers_.forgotten_since(ino, asked); };
-  const auto* attr = attr_in(*answer, dir);
-  if (taken && attr && holds(dir)) {
-    *taken->directory.mutable_attr() = *attr;
-    owned_.adopt(std::move(taken->directory), taken->entries, answer->lease());
+  release(std::move(unused));
+  release_excess();
+}
+
+awaitable<bool> Delegations::install(wire::Attr granted, std::optional<wire::DelegatedPage> page, std::uint64_t lease,
+                                     ReadStart start) {
+  const auto dir = granted.ino();
+  wire::ReadDelegated read;
+  read.set_entries_max(kDirEntriesPerPageMax);
+  wire::DelegatedPage whole;
+  std::vector<wire::DirEntry> entries;
+  for (bool end = false; !end; page.reset()) {
+    if (!page) page = co_await read_page(dir, read);
+    if (!page || page->directory().attr().written_as() != granted.written_as()) co_return false;
+    end = page->end() || page->entries().empty();
+    std::ranges::move(*page->mutable_entries(), std::back_inserter(entries));
+    for (auto& file : *page->mutable_files()) *whole.add_files() = std::move(file);
+    *whole.mutable_directory() = std::move(*page->mutable_directory());
+    if (!end) read.set_from(hash_after(entries.back().cookie()));
   }
-  Owned::GivenUp nothing;
-  for (const auto& one : answer->attrs()) {
-    if (one.ino() == dir && owned_.owns(dir)) continue;
-    if (one.ino() != dir && owned_.owns(dir) && holds(one.ino())) {
-      owned_.reserved(dir, one);
-      continue;
-    }
-    nothing.steps[client_.arc_of_ino(dir)].push_back(end_of_writing(one.ino(), one.writer(), one.written_as()));
+  if (answers_.forgotten_since(dir, start.asked) || granted.writer() != client_.last_session() ||
+      session_.has_expired(session_.number()) || client_.runtime().now() < suspended_until_)
+    co_return false;
+  records_.add_directory(whole.directory(), entries, lease);
+  add_files(whole, start, 0);
+  co_return true;
+}
+
+// ---- Files ----
+
+awaitable<std::optional<wire::DelegatedPage>> Delegations::read_page(Ino dir, wire::ReadDelegated read) {
+  wire::Query query;
+  read.add_dirs(dir);
+  *query.mutable_read_delegated() = std::move(read);
+  auto answer = co_await client_.query(client_.arc_of_ino(dir), std::move(query));
+  if (answer.code() == Errc::bad_message) old_ring_until_ = client_.runtime().now() + kUpgradeCheckEvery;
+  if (!answer || answer->pages().empty()) co_return std::nullopt;
+  co_return std::move(*answer->mutable_pages(0));
+}
+
+awaitable<void> Delegations::load_file(wire::Attr file) {
+  const auto dir = file.parent();
+  if (journal_.is_dirty(file.ino()) && !co_await flush(dir)) co_return;
+  wire::ReadDelegated read;
+  read.set_from(file.name_hash());
+  read.set_entries_max(kFilesAtOnce);
+  read.set_recall(true);
+  const auto start = begin_read(dir);
+  const auto page = co_await read_page(dir, std::move(read));
+  if (!page || !holds(dir) || records_.delegation_of(dir).written_as() != page->directory().attr().written_as())
+    co_return;
+  add_files(*page, start, file.ino());
+  release_excess();
+}
+
+void Delegations::add_files(const wire::DelegatedPage& page, ReadStart start, Ino wanted) {
+  for (const auto& file : page.files()) {
+    const auto ino = file.inode().attr().ino();
+    const bool is_outdated = records_.has(ino) || journal_.last_about(ino) > start.sent || changing_.contains(ino) ||
+                             !answers_.unchanged_since(ino, start.asked);
+    // An open file would lose its pages in the kernel when the delegation ends.
+    if ((is_outdated && !planted(Defect::loaded_over_dirty)) || (inodes_.contains(ino) && ino != wanted)) continue;
+    records_.add_file(file);
   }
-  release(std::move(nothing));
 }
 
 }  // namespace chordfs::fs

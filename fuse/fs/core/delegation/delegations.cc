@@ -8,8 +8,10 @@
 #include <utility>
 
 #include "fuse/fs/core/metadata_store.h"
+#include "fuse/fs/core/transactions.h"
 #include "proto/client/whole_ring.h"
 #include "proto/state/defects.h"
+#include "proto/tree/names/delegation.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/steps.h"
 
@@ -20,18 +22,29 @@ namespace {
 /// After the nodes' disks were seen to be nearly full.
 constexpr Duration kNothingFor = 30s;
 
-/// A directory that somebody else has asked for is likely to be asked for again.
-constexpr Duration kSharedFor = 10min;
+/// A mount that looks at a directory is likely to go on below it. So a recall also returns the subdirectories that
+/// have not been used for this long.
+constexpr Duration kActiveFor = 1s;
+constexpr Duration kIdleCheckEvery = 1s;
 
 /// After an unmount the journal waits so long for nodes that are being restarted. systemd allows 90 s.
 constexpr Duration kFinalFlushMax = 30s;
+
+/// Programs take locks between hosts by making a name. O_EXCL cannot be the sign of that, because git, tar and rsync
+/// use it for every file.
+bool may_take_lock(const wire::Step& step) {
+  const std::string_view name = step.insert().name();
+  return step.has_link() || (step.insert().expected() == 0 &&
+                             (name.ends_with("lock") || name.ends_with(".lck") || name.ends_with(".pid")));
+}
 
 }  // namespace
 
 Delegations::Delegations(const Parts& parts)
     : client_(parts.client),
       outcomes_(parts.outcomes),
-      owned_(parts.owned),
+      tasks_(parts.tasks),
+      records_(parts.records),
       answers_(parts.answers),
       believed_(parts.believed),
       inodes_(parts.inodes),
@@ -41,7 +54,20 @@ Delegations::Delegations(const Parts& parts)
       journal_(parts.client, parts.tasks, parts.memos,
                {.lost = [this](const Journal::Loss& loss) { handle_loss(loss); },
                 .no_room = [this] { suspend(); },
-                .last_call = [this] { before_batch_(); }}) {}
+                .last_call = [this] { before_batch_(); },
+                .blocks_failed = [this](Ino file) { release(records_.drop(file)); }}) {}
+
+void Delegations::start() {
+  if (enabled_) tasks_.spawn("return idle delegations", return_idle());
+}
+
+awaitable<void> Delegations::return_idle() {
+  for (;;) {
+    co_await client_.runtime().sleep(kIdleCheckEvery);
+    release(records_.drop_unused(client_.runtime().now() - kReturnAfter));
+    if (records_.empty()) local_in_a_row_ = 0;
+  }
+}
 
 void Delegations::resume() {
   has_forgotten_ = true;
@@ -58,12 +84,26 @@ awaitable<std::optional<Result<wire::Answer>>> Delegations::apply(const wire::Tr
   if (!enabled_) co_return std::nullopt;
   do {
     if (auto answer = co_await apply_locally(transaction, purpose)) co_return answer;
-    CO_TRY_VOID(co_await release_concerned(transaction, change.reserved_));
+    CO_TRY_VOID(co_await release_touched(transaction));
     // Another program's call may have acquired a delegation meanwhile.
-  } while (is_acquiring(transaction) || !owned_.concerned(transaction).empty());
+  } while (is_acquiring(transaction) || !records_.touched_by(transaction).empty());
   for (const auto& part : transaction.parts())
     for (const auto& step : part.steps()) change.inos_.push_back(changing_.insert(changed_inode(step)));
   co_return std::nullopt;
+}
+
+void Delegations::note_answer(const wire::Transaction& transaction, const Result<wire::Answer>& answer) {
+  if (!enabled_) return;
+  const auto& steps = transaction.parts(0).steps();
+  if (std::ranges::any_of(steps, [](const auto& step) { return directory_of(step) != 0; })) local_in_a_row_ = 0;
+  // The transaction may still be applied, behind the back of a record that is loaded meanwhile. Only the next log entry
+  // of this session rules that out, as the next grant is one.
+  if (answer.code() == Errc::unavailable || answer.code() == Errc::timed_out)
+    for (const auto& part : transaction.parts()) release(records_.drop_arc(part.arc()));
+  if (!answer) return;
+  for (const auto& attr : answer->attrs())
+    if (attr.type() == wire::FILE_DIRECTORY && !tree::may_be_delegated(attr, client_.runtime().wall_now()))
+      policy_.note_synchronous(attr.ino());
 }
 
 bool Delegations::is_acquiring(const wire::Transaction& transaction) const {
@@ -76,11 +116,11 @@ bool Delegations::is_acquiring(const wire::Transaction& transaction) const {
 awaitable<std::optional<Result<wire::Answer>>> Delegations::apply_locally(const wire::Transaction& wanted,
                                                                           Purpose purpose) {
   while (is_acquiring(wanted)) co_await changed_.wait();
-  if (owned_.empty() || !is_alone(wanted)) co_return std::nullopt;
+  if (records_.empty() || !is_alone(wanted)) co_return std::nullopt;
   const auto arc = wanted.parts(0).arc();
   co_await revalidate(arc);
   // If the journal is lost with a commit in it, the file's handles fail. So without a lease the arc is asked first.
-  if (!owned_.is_leased(arc) && owned_.knows(wanted.parts(0).steps(0).commit().ino())) {
+  if (!records_.is_arc_leased(arc) && records_.has_contents(wanted.parts(0).steps(0).commit().ino())) {
     const auto sure = co_await confirm(arc);
     if (!sure && sure.code() != Errc::overtaken) co_return sure.error();
   }
@@ -89,16 +129,21 @@ awaitable<std::optional<Result<wire::Answer>>> Delegations::apply_locally(const 
   if (!client_.is_session_sure()) co_return std::nullopt;
   CO_TRY_VOID(dirty_.check_replacing(wanted));
   auto transaction = wanted;
-  auto answer = owned_.take(transaction);
+  auto answer = records_.apply(transaction);
   if (!answer) co_return std::nullopt;
-  const bool leased = owned_.is_leased(arc),
-             certain = owned_.is_certain(transaction) && !planted(Defect::shared_name_behind);
+  const bool leased = records_.is_arc_leased(arc);
+  const bool write_through = (purpose.write_through || std::ranges::any_of(wanted.parts(0).steps(), may_take_lock)) &&
+                             !planted(Defect::shared_name_behind);
   const auto code = static_cast<Errc>(answer->error());
   Journal::Position position = 0;
-  if (code == Errc::ok)
-    position = journal_.add(std::move(transaction), [&] { dirty_.settle(purpose, memo::Outcome::IN_JOURNAL); });
-  if (const auto dir = owned_.superfluous()) release(owned_.give_up(*dir, false));
-  if (!leased || (certain && code == Errc::ok)) {
+  if (code == Errc::ok) {
+    answers_.changed(wanted);
+    ++local_in_a_row_;
+    position = journal_.add(
+        std::move(transaction), [&] { dirty_.settle(purpose, memo::Outcome::IN_JOURNAL); }, purpose.pending);
+  }
+  release_excess();
+  if (!leased || (write_through && code == Errc::ok)) {
     // Without a lease this mount would not hear a recall, so the arc itself must confirm the delegation. If that is
     // gone, the change is sent like one in any other directory.
     const auto sure = code == Errc::ok ? co_await journal_.committed(arc, position) : co_await confirm(arc);
@@ -113,26 +158,43 @@ awaitable<std::optional<Result<wire::Answer>>> Delegations::apply_locally(const 
 awaitable<Result<void>> Delegations::confirm(ArcNumber arc) {
   CO_TRY_VOID(co_await journal_.flush({arc}));
   wire::Transaction check;
-  *check.add_parts() = owned_.still_owned(arc);
-  if (check.parts(0).owned().empty()) co_return Error{Errc::overtaken, "nothing is owned any more"};
+  *check.add_parts() = records_.check_for(arc);
+  if (check.parts(0).owned().empty()) co_return Error{Errc::overtaken, "no delegation is left"};
   auto answer = co_await client_.transact(std::move(check), 0);
-  if (answer.code() == Errc::overtaken) release(owned_.give_up_arc(arc));
+  if (answer.code() == Errc::overtaken) release(records_.drop_arc(arc));
   if (!answer) co_return answer.error();
   co_return Result<void>();
 }
 
+awaitable<Result<void>> Delegations::confirm_by_read(Ino ino) {
+  const auto arc = client_.arc_of_ino(ino);
+  const auto dir = records_.directory_over(ino);
+  // Only a log entry tells that the session has expired.
+  if (dir == 0 || !client_.is_session_sure()) co_return co_await confirm(arc);
+  const auto held = records_.delegation_of(dir);
+  if (journal_.is_dirty(dir)) CO_TRY_VOID(co_await journal_.flush({arc}));
+  wire::Query query;
+  query.mutable_get_inode()->set_ino(dir);
+  CO_TRY(const auto answer, co_await client_.look(arc, std::move(query)));
+  const auto& attr = answer.inode().attr();
+  if (attr.writer() == client_.last_session() && attr.written_as() == held.written_as() &&
+      records_.directory_over(ino) == dir)
+    co_return Result<void>();
+  co_return co_await confirm(arc);
+}
+
 awaitable<std::optional<Result<wire::QueryAnswer>>> Delegations::answer(const wire::Query& query) {
-  if (const auto lapsed = owned_.has(query)) co_await revalidate(*lapsed);
-  const auto arc = owned_.has(query);
-  if (!arc) co_return std::nullopt;
-  if (!owned_.is_leased(*arc)) {
+  if (const auto lapsed = records_.subject_of(query); lapsed != 0) co_await revalidate(client_.arc_of_ino(lapsed));
+  const auto ino = records_.subject_of(query);
+  if (ino == 0) co_return std::nullopt;
+  if (!records_.is_leased(ino)) {
     const auto present = session_.number();
-    const auto sure = co_await confirm(*arc);
+    const auto sure = co_await confirm_by_read(ino);
     if (sure.code() == Errc::session_closed) CO_TRY_VOID(co_await session_.replace(present));
     if (sure.code() == Errc::overtaken || sure.code() == Errc::session_closed) co_return std::nullopt;
     if (!sure) co_return sure.error();
   }
-  const auto answer = owned_.answer(query, Owned::Sure::by_arc);
+  const auto answer = records_.answer(query, DelegatedRecords::Valid::by_arc);
   if (!answer) co_return std::nullopt;
   co_return accepted(Result<wire::QueryAnswer>(*answer));
 }
@@ -144,14 +206,23 @@ bool Delegations::tells_of_change_since(const wire::QueryAnswer& answer, Journal
          std::ranges::any_of(answer.entries(), [&](const auto& entry) { return is_old(entry.attr()); });
 }
 
-awaitable<Result<void>> Delegations::release_concerned(const wire::Transaction& transaction, Owned::GivenUp& later) {
-  for (auto ino : owned_.concerned(transaction)) {
-    const bool reserved = owned_.is_reserved(ino);
-    auto given_up = owned_.give_up(ino, false);
-    if (reserved)
-      for (auto& [arc, steps] : given_up.steps) std::ranges::move(steps, std::back_inserter(later.steps[arc]));
-    else
-      release(std::move(given_up));
+awaitable<Result<void>> Delegations::flush_pending_blocks(Ino file) {
+  if (journal_.has_pending_blocks(file)) co_return co_await flush(file);
+  co_return Result<void>();
+}
+
+awaitable<Result<void>> Delegations::release_touched(const wire::Transaction& transaction) {
+  const auto& first = transaction.parts(0).steps();
+  // A file that keeps its names stays under its directory's delegation, so the kernel may go on caching it.
+  const bool keeps_names = is_alone(transaction) && std::ranges::none_of(first, directory_of);
+  for (const auto ino : records_.touched_by(transaction)) {
+    auto dropped = records_.drop(ino);
+    if (keeps_names && dropped.directories.empty()) {
+      believed_until_ = std::max(believed_until_, believed_.until(ino));
+      invalidate(ino);
+    } else {
+      release_early(std::move(dropped));
+    }
   }
   Journal::ArcSet needed;
   for (const auto& part : transaction.parts()) needed.insert(part.arc());
@@ -159,26 +230,24 @@ awaitable<Result<void>> Delegations::release_concerned(const wire::Transaction& 
 }
 
 awaitable<void> Delegations::revalidate(ArcNumber arc) {
-  if (!owned_.has_lapsed(arc)) co_return;
+  if (!records_.has_lapsed(arc)) co_return;
   auto turn = co_await revalidating_.try_emplace(arc, 1).first->second.acquire();
-  while (owned_.has_lapsed(arc)) {
-    // Others may have asked for these while this mount could not hear it.
-    release(owned_.give_up_reserved(arc));
+  while (records_.has_lapsed(arc)) {
     const auto lease = client_.lease_stamp(arc);
     if (!co_await confirm(arc)) co_return;
-    owned_.renewed(arc, lease);
+    records_.renewed(arc, lease);
   }
 }
 
 void Delegations::suspend() {
   suspended_until_ = client_.runtime().now() + kNothingFor;
-  release(owned_.give_up_all());
+  release(records_.drop_all());
 }
 
 awaitable<Result<void>> Delegations::flush_for_unmount() {
   const auto losses = journal_losses_;
   const auto until = client_.runtime().now() + kFinalFlushMax;
-  release(owned_.give_up_all());
+  release(records_.drop_all());
   while (!co_await journal_.flush(journal_.dirty_arcs())) {
     const auto left = journal_.dirty_changes();
     if (left == 0) break;
@@ -190,29 +259,47 @@ awaitable<Result<void>> Delegations::flush_for_unmount() {
 }
 
 bool Delegations::recall(Ino ino) {
-  if ((!owned_.owns(ino) && !owned_.is_reserved(ino)) || planted(Defect::owner_goes_on)) return false;
-  if (owned_.owns(ino)) removals_.put(ino, {.count = 0, .from = client_.runtime().now() + kSharedFor});
-  release(owned_.give_up(ino, true));
+  if (!records_.holds(ino) || planted(Defect::owner_goes_on)) return false;
+  auto dropped = records_.drop_tree(ino, client_.runtime().now() - kActiveFor);
+  policy_.note_ended(ino, dropped.directories.front().changes);
+  release(std::move(dropped));
   return true;
 }
 
-void Delegations::release(Owned::GivenUp given_up) {
-  // Once the arc has heard of this, others change these inodes without asking this mount.
-  for (auto ino : given_up.inodes) journal_.hold_until(believed_.until(ino));
-  for (auto& transaction : transactions_of(std::move(given_up.steps))) journal_.add(std::move(transaction));
-  for (auto ino : given_up.inodes) {
-    answers_.forget(ino);
-    // The arc does not know that this mount has anything of the file, and would not tell it of changes.
-    auto inode = inodes_.find(ino);
-    if (!inode) continue;
-    inode->pages.recalled();
-    inode->pages.keep_under(0);
-    inodes_.invalidate_pages(ino);
-  }
+void Delegations::release(DelegatedRecords::Dropped dropped) {
+  // Once the arc has heard of this, others change these inodes without asking this mount, unless it has a lease.
+  for (const auto& dir : dropped.directories)
+    if (!dir.leased) journal_.hold_until(believed_.until(dir.ino));
+  for (const auto file : dropped.files) journal_.hold_until(believed_.until(file));
+  if (!dropped.directories.empty()) journal_.hold_until(believed_until_);
+  for (auto& transaction : transactions_of(std::move(dropped.steps))) journal_.add(std::move(transaction));
+  for (const auto& dir : dropped.directories) invalidate(dir.ino);
+  for (const auto file : dropped.files) invalidate(file);
+}
+
+void Delegations::release_early(DelegatedRecords::Dropped dropped) {
+  for (const auto& dir : dropped.directories) policy_.note_ended(dir.ino, dir.changes);
+  release(std::move(dropped));
+}
+
+/// The arc does not know that this mount has cached the inode, and would not recall that.
+void Delegations::invalidate(Ino ino) {
+  answers_.forget(ino);
+  const auto inode = inodes_.find(ino);
+  if (!inode) return;
+  inode->pages.recalled();
+  inode->pages.keep_under(0);
+  inodes_.invalidate_pages(ino);
+}
+
+void Delegations::release_excess() {
+  while (const auto dir = records_.least_used()) release_early(records_.drop(*dir));
 }
 
 void Delegations::forget_all() {
-  release({.steps = {}, .inodes = owned_.clear()});
+  auto dropped = records_.drop_all();
+  dropped.steps.clear();
+  release(std::move(dropped));
 }
 
 awaitable<void> Delegations::end_forgotten(const wire::Transaction& transaction) {
@@ -220,9 +307,10 @@ awaitable<void> Delegations::end_forgotten(const wire::Transaction& transaction)
   for (const auto& part : transaction.parts())
     for (const auto& step : part.steps()) {
       const auto dir = directory_of(step);
-      if (dir == 0 || owned_.owns(dir)) continue;
+      if (dir == 0 || records_.holds(dir)) continue;
       const auto attr = co_await metadata_.get_attr(dir);
-      if (!attr || attr->writer() != client_.last_session() || owned_.owns(dir) || acquiring_.contains(dir)) continue;
+      if (!attr || attr->writer() != client_.last_session() || records_.holds(dir) || acquiring_.contains(dir))
+        continue;
       answers_.forget(dir);
       journal_.add(transaction_of(client_, dir, end_of_writing(dir, attr->writer(), attr->written_as())));
     }
@@ -232,7 +320,7 @@ void Delegations::handle_loss(const Journal::Loss& loss) {
   for (const auto ino : loss.written) dirty_.note_incomplete(ino);
   // The cached records contain the lost changes, so they must go.
   if (loss.arc) {
-    release(owned_.give_up_arc(*loss.arc));
+    release(records_.drop_arc(*loss.arc));
   } else {
     forget_all();
     has_forgotten_ = true;

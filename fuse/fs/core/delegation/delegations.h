@@ -1,9 +1,11 @@
 #pragma once
 // Delegations acquires and returns directory delegations, as NFSv4 has them. While this mount holds one, it applies
-// changes of the directory to its own copy of the records (cache/owned.h), and the Journal writes them back.
+// changes of the directory to its own copy of the records (cache/delegated_records.h), and the Journal writes them
+// back.
 //
-// A mount acquires the delegation of a directory that it has made, and of an old one that a program is emptying. It
-// returns it when the arc recalls it, or when a transaction needs an inode that it does not cover.
+// A mount acquires the delegation of a directory in which it keeps changing things (policy.h). It returns it when the
+// arc recalls it, when a transaction on the directory needs an inode that no delegation covers, or after kReturnAfter
+// without use.
 //
 // Owner: Core. Thread: the Runtime's. Errors: those of Client and Journal.
 
@@ -16,13 +18,17 @@
 
 #include "fuse/fs/cache/answers.h"
 #include "fuse/fs/cache/believed.h"
-#include "fuse/fs/cache/owned.h"
+#include "fuse/fs/cache/delegated_records.h"
 #include "fuse/fs/core/delegation/journal.h"
+#include "fuse/fs/core/delegation/policy.h"
 #include "fuse/fs/core/mount_session.h"
 
 namespace chordfs::fs {
 
 class MetadataStore;
+
+/// An idle delegation would make other mounts wait for a machine that may have gone to sleep.
+inline constexpr Duration kReturnAfter = 10s;
 
 class Delegations {
  public:
@@ -32,7 +38,7 @@ class Delegations {
     TaskGroup& tasks;
     Memos& memos;
     Outcomes& outcomes;
-    Owned& owned;
+    DelegatedRecords& records;
     Answers& answers;
     Believed& believed;
     InodeTable& inodes;
@@ -45,20 +51,27 @@ class Delegations {
   /// Without this call the mount acquires no delegation, and every change waits for its arc (-o dirsync).
   void enable() { enabled_ = true; }
   bool is_enabled() const { return enabled_; }
+  /// Begins to return idle delegations.
+  void start();
   /// Takes over the journal of a crashed process. That process's delegations are not taken over.
   void resume();
   /// Drops all delegations without telling the arcs, because the session has expired.
   void forget_all();
 
-  bool holds(Ino dir) const { return owned_.owns(dir); }
-  /// Keeps the record of a directory that this mount has just made, for a later acquire().
+  bool holds(Ino dir) const { return records_.holds(dir); }
+  /// Returns true if this mount holds the directory's delegation, or will request it with its next change there.
+  bool is_likely_held(Ino dir) { return holds(dir) || (is_on_a_run() && may_acquire() && policy_.may_speculate(dir)); }
+  /// Returns true if a commit of this file would be applied locally.
+  bool covers_contents(Ino file) const { return records_.has_contents(file) && records_.is_leased(file); }
+  /// Keeps the record of a directory that this mount has just made, for a later acquire_new().
   void note_new_directory(wire::Inode directory);
-  /// Tries to get the delegation of such a directory, before the first entry is made in it.
-  awaitable<void> acquire(Ino dir);
+  /// Tries to get the delegation of such a directory, before the first entry is made in it. Rings of every level since
+  /// 6 grant this.
+  awaitable<void> acquire_new(Ino dir);
   /// Another mount needs this inode. Returns true if the journal must be flushed before the recall is answered.
   bool recall(Ino ino);
   /// The last handle of the inode was closed.
-  void note_closed(Ino ino) { owned_.closed(ino); }
+  void note_closed(Ino ino) { records_.note_closed(ino); }
 
   // ---- The journal ----
 
@@ -70,6 +83,8 @@ class Delegations {
   awaitable<Result<void>> flush_arcs(Journal::ArcSet needed) { return journal_.flush(std::move(needed)); }
   awaitable<Result<void>> flush(Ino needed) { return flush_arcs({client_.arc_of_ino(needed)}); }
   awaitable<Result<void>> flush() { return flush_arcs({}); }
+  /// Call this before reading the file's blocks. Afterwards the nodes have all that its map names.
+  awaitable<Result<void>> flush_pending_blocks(Ino file);
   /// Flushes for fsync(2), and reports lost changes of this inode.
   awaitable<Result<void>> sync(Ino ino) { return journal_.sync(ino); }
   /// Waits until the arcs have the changes of the crashed process, and fails if any was lost.
@@ -85,14 +100,11 @@ class Delegations {
     explicit ArcChange(Delegations& delegations) : delegations_(delegations) {}
     ~ArcChange();
     ArcChange(const ArcChange&) = delete;
-    /// Call this once the arcs have answered. It ends the reservations of the files that the transaction touched.
-    void release_reserved() { delegations_.release(std::move(reserved_)); }
 
    private:
     friend class Delegations;
     Delegations& delegations_;
     std::vector<std::multiset<Ino>::iterator> inos_;
-    Owned::GivenUp reserved_;
   };
 
   /// Returns false if prepare() has nothing to do.
@@ -106,6 +118,8 @@ class Delegations {
   /// touches, flushes the journal and returns nothing; the caller then sends it to the arcs.
   awaitable<std::optional<Result<wire::Answer>>> apply(const wire::Transaction& transaction, Purpose purpose,
                                                        ArcChange& change);
+  /// Call this with the arcs' answer to a transaction that was not applied locally.
+  void note_answer(const wire::Transaction& transaction, const Result<wire::Answer>& answer);
   /// Answers the query from the local records. Returns nothing if no delegation covers it.
   awaitable<std::optional<Result<wire::QueryAnswer>>> answer(const wire::Query& query);
   /// Returns true if an arc's answer shows an inode that the journal has changed after the position `sent`.
@@ -114,11 +128,6 @@ class Delegations {
  private:
   static constexpr std::size_t kDirectoriesMax = 1000;
 
-  /// This counts the entries that this mount has removed from a directory without holding its delegation.
-  struct Removals {
-    std::uint64_t count = 0;
-    Time from{};  ///< The delegation is not requested before this time.
-  };
   /// While this object lives, delegations of these inodes are being acquired, and other calls on them wait.
   class Acquiring {
    public:
@@ -135,27 +144,49 @@ class Delegations {
     Delegations& delegations_;
     const std::vector<Ino> inos_;
   };
-  struct Listing;
+  /// Records that were read after this moment are outdated if this mount has changed their inode since.
+  struct ReadStart {
+    Answers::Asked asked = 0;
+    Journal::Position sent = 0;
+  };
 
   // These are in acquiring.cc.
   awaitable<void> acquire_for(const wire::Transaction& wanted);
-  awaitable<void> acquire_populated(Ino dir, const std::string& name);
-  awaitable<void> acquire_empty(Ino dir);
-  awaitable<void> reserve(Ino dir, const std::string& name);
-  /// With a listing in `taken`, the same log entry also grants the directory's delegation.
-  awaitable<void> reserve(Ino dir, std::vector<Ino> inos, std::optional<Listing> taken);
+  /// Makes an inode that the transaction changes locally available, if that is worthwhile.
+  awaitable<void> acquire_inode(Ino ino, bool by_name);
+  /// Counts a change, and requests the delegation when the policy says so. `siblings` are requested speculatively.
+  awaitable<void> acquire(Ino dir, bool more_expected, std::vector<Ino> siblings = {});
+  awaitable<void> request(std::vector<Ino> dirs, std::uint32_t entries_max);
+  /// Reads the rest of a directory that was granted. Returns false if the delegation cannot be used.
+  awaitable<bool> install(wire::Attr granted, std::optional<wire::DelegatedPage> page, std::uint64_t lease,
+                          ReadStart start);
+  awaitable<void> load_file(wire::Attr file);
+  awaitable<std::optional<wire::DelegatedPage>> read_page(Ino dir, wire::ReadDelegated read);
+  /// `wanted` is added even if it is open.
+  void add_files(const wire::DelegatedPage& page, ReadStart start, Ino wanted);
+  ReadStart begin_read(Ino dir) const { return {answers_.asking(), journal_.sent(client_.arc_of_ino(dir))}; }
+  bool may_acquire() const;
+  /// Returns true if programs have just worked through a delegated directory, and are likely to go on with another.
+  bool is_on_a_run() const { return local_in_a_row_ >= DelegationPolicy::kChangesToPayOff; }
 
   bool is_acquiring(const wire::Transaction& transaction) const;
   awaitable<std::optional<Result<wire::Answer>>> apply_locally(const wire::Transaction& wanted, Purpose purpose);
   /// Asks the arc whether this mount still holds its delegations there. If not, they are dropped, with the error
   /// `overtaken`.
   awaitable<Result<void>> confirm(ArcNumber arc);
+  /// Does the same for the one directory that covers the inode, with a read instead of a log entry.
+  awaitable<Result<void>> confirm_by_read(Ino ino);
   /// Confirms the delegations in this arc if its lease had run out and another was granted since.
   awaitable<void> revalidate(ArcNumber arc);
-  /// Returns the delegations that the transaction touches, and flushes. `later` gets the reservations to end
-  /// afterwards.
-  awaitable<Result<void>> release_concerned(const wire::Transaction& transaction, Owned::GivenUp& later);
-  void release(Owned::GivenUp given_up);
+  /// Drops the records that the transaction touches, and flushes.
+  awaitable<Result<void>> release_touched(const wire::Transaction& transaction);
+  /// Returns the delegations, and invalidates what was cached under them.
+  void release(DelegatedRecords::Dropped dropped);
+  /// Does the same, and makes the policy more reluctant about those that have not paid off.
+  void release_early(DelegatedRecords::Dropped dropped);
+  void invalidate(Ino ino);
+  void release_excess();
+  awaitable<void> return_idle();
   /// Returns all delegations and takes none for a while, so that programs get ENOSPC at once when disks are nearly
   /// full.
   void suspend();
@@ -166,7 +197,8 @@ class Delegations {
 
   Client& client_;
   Outcomes& outcomes_;
-  Owned& owned_;
+  TaskGroup& tasks_;
+  DelegatedRecords& records_;
   Answers& answers_;
   Believed& believed_;
   InodeTable& inodes_;
@@ -178,7 +210,10 @@ class Delegations {
   bool has_forgotten_ = false;  ///< Arcs may record delegations of this session that this process does not know.
   Time suspended_until_{};
   Lru<Ino, wire::Inode> new_directories_{kDirectoriesMax};
-  Lru<Ino, Removals> removals_{kDirectoriesMax};
+  Time old_ring_until_{};  ///< The ring delegates only new directories, but it may be upgraded meanwhile.
+  Time believed_until_{};  ///< Until then the kernel may cache a file that was dropped without its directory.
+  DelegationPolicy policy_;
+  std::uint64_t local_in_a_row_ = 0;  ///< So many changes were applied locally since the last synchronous one.
   std::multiset<Ino> acquiring_;
   std::multiset<Ino> changing_;  ///< Transactions on these inodes are in flight to the arcs.
   Signal changed_;               ///< This is notified when an inode leaves one of the two sets.

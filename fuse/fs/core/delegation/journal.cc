@@ -15,11 +15,6 @@ namespace {
 /// The journal remembers the last change of about so many inodes.
 constexpr std::size_t kAboutMax = 20'000;
 
-Ino subject_of(const wire::Step& step) {
-  if (step.has_end_writing()) return step.end_writing().ino();
-  return step.has_accessed() ? step.accessed().ino() : changed_inode(step);
-}
-
 }  // namespace
 
 void Journal::note(const wire::Part& change) {
@@ -29,7 +24,7 @@ void Journal::note(const wire::Part& change) {
       about_from_ = std::max(about_from_, one.second);
       return true;
     });
-  for (const auto& step : change.steps()) about_[subject_of(step)] = end_;
+  for (const auto& step : change.steps()) about_[touched_inode(step)] = end_;
 }
 
 Journal::Position Journal::last_about(Ino ino) const {
@@ -40,6 +35,15 @@ Journal::Position Journal::last_about(Ino ino) const {
 Journal::Position Journal::sent(ArcNumber arc) const {
   const auto queue = queues_.find(arc);
   return queue == queues_.end() || queue->second.changes.empty() ? end_ : queue->second.changes.front().first() - 1;
+}
+
+bool Journal::has_pending_blocks(Ino ino) const {
+  const auto queue = queues_.find(client_.arc_of_ino(ino));
+  if (queue == queues_.end() || !is_dirty(ino)) return false;
+  return std::ranges::any_of(queue->second.changes, [ino](const Change& change) {
+    return change.pending && !change.pending->are_stored() &&
+           change.transaction.parts(0).steps(0).commit().ino() == ino;
+  });
 }
 
 Journal::ArcSet Journal::dirty_arcs() const {
@@ -62,7 +66,10 @@ void Journal::write_memo(Change& change) {
   memo::Head head;
   head.mutable_change()->set_position(change.position);
   head.mutable_change()->set_seq(change.seq);
-  memos_.replace(change.memo, head, change.transaction);
+  if (change.pending && !planted(Defect::commit_before_blocks))
+    memos_.replace(change.memo, head, change.pending->without_blocks(change.transaction));
+  else
+    memos_.replace(change.memo, head, change.transaction);
 }
 
 void Journal::inherit() {
@@ -89,14 +96,16 @@ bool Journal::has_inherited() const {
   return std::ranges::any_of(queues_, [this](const auto& one) { return sent(one.first) < inherited_end_; });
 }
 
-Journal::Position Journal::add(wire::Transaction change, const std::function<void()>& with_it) {
+Journal::Position Journal::add(wire::Transaction change, const std::function<void()>& with_it,
+                               std::shared_ptr<PendingBlocks> pending) {
   if (waiting_ == 0) lost_changes_.clear();
   session_loss_.reset();
   auto& queue = queues_[change.parts(0).arc()];
   auto& changes = queue.changes;
-  const auto bytes = change.ByteSizeLong();
+  const auto bytes = change.ByteSizeLong() + (pending ? pending->bytes() : 0);
   const auto position = ++end_;
   changes.push_back({std::move(change), bytes, client_.runtime().now(), position});
+  changes.back().pending = std::move(pending);
   {
     const Memos::Together together(memos_);
     write_memo(changes.back());

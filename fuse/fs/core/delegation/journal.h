@@ -15,12 +15,14 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <unordered_map>
 #include <unordered_set>
 #include <vector>
 
+#include "fuse/fs/core/delegation/pending_blocks.h"
 #include "fuse/fs/handoff/memos.h"
 #include "fuse/fs/ino.h"
 #include "proto/base/lru.h"
@@ -48,6 +50,7 @@ class Journal {
     std::function<void(const Loss&)> lost;
     std::function<void()> no_room;            ///< The nodes' disks are nearly full.
     std::function<void()> last_call = [] {};  ///< A batch is about to leave, and takes along what is added now.
+    std::function<void(Ino)> blocks_failed = [](Ino) {};  ///< The file's commit is sent without its PendingBlocks.
   };
   Journal(Client& client, TaskGroup& tasks, Memos& memos, Hooks hooks)
       : client_(client), tasks_(tasks), memos_(memos), hooks_(std::move(hooks)) {}
@@ -57,7 +60,8 @@ class Journal {
   bool has_inherited() const;
 
   /// Adds a transaction of one part. What `with_it` does to memos is atomic with the change.
-  Position add(wire::Transaction change, const std::function<void()>& with_it = {});
+  Position add(wire::Transaction change, const std::function<void()>& with_it = {},
+               std::shared_ptr<PendingBlocks> pending = nullptr);
   /// No batch leaves before this time, which must be less than kJournalAgeMax away.
   void hold_until(Time time) { held_until_ = std::max(held_until_, time); }
 
@@ -66,6 +70,8 @@ class Journal {
   /// Returns the position of the last change of this inode, or a later one.
   Position last_about(Ino ino) const;
   bool is_dirty(Ino ino) const { return last_about(ino) > sent(client_.arc_of_ino(ino)); }
+  /// Returns true if a commit of this file may name blocks that no node has yet.
+  bool has_pending_blocks(Ino ino) const;
   /// Returns how many changes are left that a program would miss.
   std::size_t dirty_changes() const;
   ArcSet dirty_arcs() const;
@@ -97,6 +103,7 @@ class Journal {
     std::uint64_t seq = 0;  ///< If this is not 0, the change was sent under this number and has no answer.
     std::vector<Member> members;
     Memo memo;
+    std::shared_ptr<PendingBlocks> pending = nullptr;
 
     Position first() const { return members.empty() ? position : members.front().position; }
   };
@@ -123,6 +130,8 @@ class Journal {
   void dispatch();
   awaitable<void> let_batch_fill(ArcNumber arc);
   awaitable<void> send(ArcNumber arc);
+  /// Returns false while the change still waits for its blocks.
+  bool settle_blocks(Queue& queue, Change& change);
   void batch_first(Queue& queue, Position barrier);
   awaitable<Result<wire::Answer>> send_first(Queue& queue);
   void stall(Queue& queue);

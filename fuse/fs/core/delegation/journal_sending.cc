@@ -8,6 +8,7 @@
 #include "fuse/fs/handoff/contents.h"
 #include "proto/base/at_end.h"
 #include "proto/client/whole_ring.h"
+#include "proto/state/defects.h"
 #include "proto/wire/steps.h"
 
 namespace chordfs::fs {
@@ -97,6 +98,8 @@ awaitable<void> Journal::send(ArcNumber arc) {
   auto& runtime = client_.runtime();
   const AtEnd ended([this] { progress_.notify_all(); });
   while (!queue.changes.empty() && queue.changes.front().first() < barrier_for(arc)) {
+    if (const auto pending = queue.changes.front().pending; pending && !planted(Defect::commit_before_blocks))
+      co_await pending->wait();
     co_await let_batch_fill(arc);
     if (waiting_ == 0) hooks_.last_call();
     while (runtime.now() < held_until_) co_await runtime.sleep(held_until_ - runtime.now());
@@ -122,15 +125,32 @@ awaitable<void> Journal::send(ArcNumber arc) {
   dispatch();
 }
 
+bool Journal::settle_blocks(Queue& queue, Change& change) {
+  if (!change.pending) return true;
+  const bool hurries = planted(Defect::commit_before_blocks);
+  if (!change.pending->has_ended() && !hurries) return false;
+  const auto pending = std::move(change.pending);
+  if (pending->are_stored() || hurries) {
+    change.bytes -= pending->bytes();
+    queue.bytes -= pending->bytes();
+    return true;
+  }
+  change.transaction = pending->without_blocks(std::move(change.transaction));
+  hooks_.blocks_failed(change.transaction.parts(0).steps(0).commit().ino());
+  return true;
+}
+
 void Journal::batch_first(Queue& queue, Position barrier) {
   auto& changes = queue.changes;
   auto& first = changes.front();
+  settle_blocks(queue, first);
   // A request that may have been applied is sent again exactly as it was.
   if (first.seq != 0 || first.position <= queue.singly_until || !first.members.empty()) return;
   auto& batch = *first.transaction.mutable_parts(0);
   std::vector<Member> members{{batch.steps_size(), batch.owned(), first.position, first.bytes}};
   auto next = changes.begin() + 1;
-  for (; next != changes.end() && next->position < barrier && first.bytes + next->bytes <= kBatchBytesMax; ++next) {
+  for (; next != changes.end() && next->position < barrier; ++next) {
+    if (!settle_blocks(queue, *next) || first.bytes + next->bytes > kBatchBytesMax) break;
     auto& part = *next->transaction.mutable_parts(0);
     if (!merge(batch, part)) break;
     members.push_back({part.steps_size(), std::move(*part.mutable_owned()), next->position, next->bytes});

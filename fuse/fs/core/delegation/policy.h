@@ -1,0 +1,59 @@
+#pragma once
+// The DelegationPolicy decides when a directory's delegation is worth its cost: a log entry, the loading of all
+// entries, and a recall when another mount looks. Pure. Owner: Delegations. Thread: the Runtime's.
+
+#include <algorithm>
+#include <cstdint>
+
+#include "fuse/fs/ino.h"
+#include "proto/base/lru.h"
+
+namespace chordfs::fs {
+
+class DelegationPolicy {
+ public:
+  static constexpr std::uint32_t kChangesFirst = 2, kChangesMax = 256;
+  /// A delegation has paid off once so many changes were applied under it.
+  static constexpr std::uint64_t kChangesToPayOff = 8;
+  /// Loading so many entries takes about as long as one synchronous change.
+  static constexpr std::uint32_t kEntriesPerChange = 250;
+
+  /// Counts a change in a directory that is not delegated. Returns 0, or that the delegation is to be requested if the
+  /// directory has no more entries than the result. With `more_expected` the first change is enough, unless an earlier
+  /// delegation has not paid off.
+  std::uint32_t note_change(Ino dir, bool more_expected) {
+    if (!directories_.contains(dir)) directories_.put(dir, {});
+    auto& one = *directories_.find(dir);
+    if (++one.changes < one.threshold && !(more_expected && one.threshold == kChangesFirst)) return 0;
+    one.changes = 0;
+    return one.threshold * kEntriesPerChange;
+  }
+  /// Returns true if nothing speaks against requesting the delegation before any change.
+  bool may_speculate(Ino dir) {
+    const auto* one = directories_.find(dir);
+    return one == nullptr || one->threshold == kChangesFirst;
+  }
+  /// The directory is synchronous for now, so its changes do not count.
+  void note_synchronous(Ino dir) {
+    if (auto* one = directories_.find(dir)) *one = {.changes = 0, .threshold = kChangesMax};
+  }
+  void note_refused(Ino dir) { note_ended(dir, 0); }
+  /// The delegation was recalled, or stood in the way of a change, after so many changes.
+  void note_ended(Ino dir, std::uint64_t changes) {
+    if (changes >= kChangesToPayOff) return directories_.put(dir, {.changes = kChangesFirst - 1});
+    const auto* one = directories_.find(dir);
+    const auto before = one == nullptr ? kChangesFirst : one->threshold;
+    directories_.put(dir, {.changes = 0, .threshold = std::min(2 * before, kChangesMax)});
+  }
+
+ private:
+  static constexpr std::size_t kDirectoriesMax = 4096;
+
+  struct Directory {
+    std::uint32_t changes = 0;
+    std::uint32_t threshold = kChangesFirst;
+  };
+  Lru<Ino, Directory> directories_{kDirectoriesMax};
+};
+
+}  // namespace chordfs::fs

@@ -1,0 +1,281 @@
+// These tests hold the budgets for work in trees that an earlier mount has made: how many calls wait for a node, and
+// how many log entries they cost. Time is virtual, so a call has waited if the clock has moved.
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+
+#include <set>
+
+#include "fuse/fs/core/delegation/delegations.h"
+#include "proto/wire/posix/inode_flags.h"
+#include "tools/sim/load/visitor.h"
+#include "tools/sim/scenarios/scenarios.h"
+
+namespace chordfs {
+namespace {
+
+constexpr int kDirectories = 10, kFilesEach = 100, kFiles = kDirectories * kFilesEach;
+
+std::string name_of(int file, std::string_view suffix = ".c") {
+  return fmt::format("file{}{}", file, suffix);
+}
+
+class Budgets : public testing::Test {
+ protected:
+  using Each = std::function<awaitable<Result<void>>(FileSystem&, Ino dir, int file)>;
+  struct Cost {
+    std::uint64_t waits = 0, entries = 0;
+  };
+
+  void SetUp() override {
+    found_calmly(ring, 3);
+    remount();
+    run([this](FileSystem& files) -> awaitable<Result<void>> {
+      CO_TRY(const auto made, co_await files.make(kRootIno, "top", kNewDirectory, {}));
+      top = made.ino();
+      for (int i = 0; i < kDirectories; ++i) {
+        CO_TRY(const auto dir, co_await files.make(top, std::to_string(i), kNewDirectory, {}));
+        dirs.push_back(dir.ino());
+        for (int file = 0; file < kFilesEach; ++file)
+          CO_TRY_VOID(co_await save(files, dir.ino(), name_of(file), file % 10 == 0 ? 30'000 : 100 * file));
+      }
+      co_return Result<void>();
+    });
+    remount();
+  }
+  void TearDown() override {
+    mount.value().unmount();
+    EXPECT_TRUE(report_of(ring).violations.empty());
+  }
+
+  void remount() {
+    if (mount) mount->unmount();
+    mount.emplace(ring, 1.0, "host:/mnt");
+    ring.world().run_for(5s);
+  }
+  static void run(Visitor& visitor, const std::function<awaitable<Result<void>>(FileSystem&)>& work) {
+    visitor.run([&](FileSystem& files) -> awaitable<void> {
+      const auto done = co_await work(files);
+      EXPECT_TRUE(done) << done.error().text();
+    });
+  }
+  void run(const std::function<awaitable<Result<void>>(FileSystem&)>& work) { run(mount.value(), work); }
+
+  template <class T>
+  awaitable<T> counted(awaitable<T> call) {
+    const auto before = ring.world().now();
+    auto result = co_await std::move(call);
+    waits += ring.world().now() > before ? 1 : 0;
+    co_return result;
+  }
+  awaitable<Result<void>> save(FileSystem& files, Ino dir, std::string name, int bytes) {
+    CO_TRY(const auto opened, co_await counted(files.create(dir, std::move(name), {.mode = 0644}, {})));
+    co_return co_await counted(
+        write_and_close(files, opened.handle, std::string(static_cast<std::size_t>(bytes), 'x')));
+  }
+  awaitable<Result<void>> chmod(FileSystem& files, Ino dir, int file, std::uint32_t mode) {
+    CO_TRY(const auto attr, co_await counted(files.lookup(dir, name_of(file))));
+    CO_TRY_VOID(co_await counted(files.set_attributes(attr.ino(), {.mode = mode})));
+    co_return Result<void>();
+  }
+
+  /// A program takes 200 µs for each file.
+  Cost cost_of(const Each& each) {
+    waits = 0;
+    const auto entries = ring.arcs().entries_committed();
+    run([&](FileSystem& files) -> awaitable<Result<void>> {
+      for (const auto dir : dirs)
+        for (int file = 0; file < kFilesEach; ++file) {
+          CO_TRY_VOID(co_await each(files, dir, file));
+          co_await files.client().runtime().sleep(200us);
+        }
+      co_return co_await files.sync_directory(top);
+    });
+    return {waits, ring.arcs().entries_committed() - entries};
+  }
+  Cost cost_of_chmod(std::uint32_t mode) {
+    return cost_of([this, mode](FileSystem& files, Ino dir, int file) { return chmod(files, dir, file, mode); });
+  }
+  static void expect_within_budget(Cost cost) {
+    EXPECT_LE(cost.waits, kFiles / 10);
+    EXPECT_LE(cost.entries, kFiles / 10);
+  }
+  wire::Attr attr_of(Ino ino) {
+    wire::Attr found;
+    run([&](FileSystem& files) -> awaitable<Result<void>> {
+      wire::Query query;
+      query.mutable_get_inode()->set_ino(ino);
+      CO_TRY(const auto answer, co_await files.client().query(files.client().arc_of_ino(ino), std::move(query)));
+      found = answer.inode().attr();
+      co_return Result<void>();
+    });
+    return found;
+  }
+
+  RingWorld ring{{.seed = 1, .arc_bits = 6}};
+  std::optional<Visitor> mount;
+  Ino top = 0;
+  std::vector<Ino> dirs;
+  std::uint64_t waits = 0;
+};
+
+TEST_F(Budgets, Rsync) {
+  expect_within_budget(cost_of([this](FileSystem& files, Ino dir, int file) -> awaitable<Result<void>> {
+    CO_TRY_VOID(co_await counted(files.lookup(dir, name_of(file))));
+    CO_TRY_VOID(co_await save(files, dir, ".new", 3'000));
+    CO_TRY(const auto attr, co_await counted(files.lookup(dir, ".new")));
+    CO_TRY_VOID(co_await counted(files.set_attributes(attr.ino(), {.mode = 0600, .mtime = 1})));
+    co_return co_await counted(files.rename(dir, ".new", dir, name_of(file), Rename::plain));
+  }));
+}
+
+TEST_F(Budgets, Chmod) {
+  expect_within_budget(cost_of_chmod(0600));
+}
+
+TEST_F(Budgets, Overwrite) {
+  expect_within_budget(cost_of([this](FileSystem& files, Ino dir, int file) -> awaitable<Result<void>> {
+    CO_TRY(const auto attr, co_await counted(files.lookup(dir, name_of(file))));
+    CO_TRY(const auto opened, co_await counted(files.open(attr.ino())));
+    CO_TRY_VOID(co_await counted(files.set_attributes(attr.ino(), {.size = 0, .goes_on = true})));
+    co_return co_await counted(write_and_close(files, opened.handle, "short"));
+  }));
+}
+
+TEST_F(Budgets, MkdirAndRmdir) {
+  expect_within_budget(cost_of([this](FileSystem& files, Ino dir, int file) -> awaitable<Result<void>> {
+    CO_TRY_VOID(co_await counted(files.make(dir, name_of(file, ".d"), kNewDirectory, {})));
+    co_return Result<void>();
+  }));
+  remount();
+  expect_within_budget(cost_of([this](FileSystem& files, Ino dir, int file) -> awaitable<Result<void>> {
+    CO_TRY_VOID(co_await counted(files.lookup(dir, name_of(file, ".d"))));
+    co_return co_await counted(files.remove_directory(dir, name_of(file, ".d")));
+  }));
+}
+
+TEST_F(Budgets, Unlink) {
+  expect_within_budget(cost_of([this](FileSystem& files, Ino dir, int file) -> awaitable<Result<void>> {
+    CO_TRY_VOID(co_await counted(files.lookup(dir, name_of(file))));
+    co_return co_await counted(files.unlink(dir, name_of(file)));
+  }));
+}
+
+TEST_F(Budgets, CloseDoesNotWaitForASmallBlock) {
+  const auto blocks = ring.blocks().acknowledged();
+  const auto cost = cost_of([this](FileSystem& files, Ino dir, int file) -> awaitable<Result<void>> {
+    co_await files.client().runtime().sleep(1ms);
+    co_return co_await save(files, dir, name_of(file, ".o"), 30'000);
+  });
+  EXPECT_LE(cost.waits, kFiles / 10);
+  EXPECT_EQ(ring.blocks().acknowledged() - blocks, kFiles);
+}
+
+TEST_F(Budgets, Grep) {
+  std::vector<DirectoryEntry> listed;
+  const auto cost = cost_of([&](FileSystem& files, Ino dir, int file) -> awaitable<Result<void>> {
+    if (file == 0) {
+      CO_TRY_VOID(co_await counted(files.get_attributes(dir)));
+      for (listed.clear(); listed.size() < kFilesEach;) {
+        CO_TRY(const auto page,
+               co_await counted(files.read_directory(dir, listed.empty() ? 0 : listed.back().cookie, 25, true)));
+        listed.insert(listed.end(), page.begin(), page.end());
+      }
+    }
+    CO_TRY_VOID(co_await counted(contents_of(files, listed.at(static_cast<std::size_t>(file)).ino)));
+    co_return Result<void>();
+  });
+  EXPECT_LE(cost.waits, kFiles * 15 / 100);
+}
+
+TEST_F(Budgets, AForeignListingCostsThreeWaitsForEachDirectory) {
+  const auto alone = cost_of_chmod(0600);
+  Visitor other(ring);
+  run(other, [this](FileSystem& files) -> awaitable<Result<void>> {
+    for (const auto dir : dirs) CO_TRY_VOID(co_await files.read_directory(dir, 0, kFilesEach, true));
+    co_return Result<void>();
+  });
+  EXPECT_LE(cost_of_chmod(0640).waits, alone.waits + 3 * dirs.size());
+}
+
+TEST_F(Budgets, ARenameIntoAnotherArcCostsThreeWaitsAndLeavesOtherDirectoriesAlone) {
+  cost_of_chmod(0600);
+  run([this](FileSystem& files) -> awaitable<Result<void>> {
+    EXPECT_NE(files.client().arc_of_ino(dirs[0]), 0);
+    CO_TRY_VOID(co_await save(files, dirs[0], "moved", 1));
+    co_return co_await files.rename(dirs[0], "moved", kRootIno, "moved", Rename::plain);
+  });
+  EXPECT_NE(attr_of(dirs[1]).writer(), 0);
+  EXPECT_LE(cost_of_chmod(0640).waits, 3);
+}
+
+TEST_F(Budgets, ASharedDirectoryIsNotDelegated) {
+  Visitor other(ring);
+  run(other, [this](FileSystem& files) -> awaitable<Result<void>> {
+    for (const auto dir : dirs) CO_TRY_VOID(co_await save(files, dir, "theirs", 1));
+    co_return Result<void>();
+  });
+  other.unmount();
+  const auto cost = cost_of([this](FileSystem& files, Ino dir, int file) -> awaitable<Result<void>> {
+    CO_TRY_VOID(co_await counted(files.make(dir, name_of(file, ".o"), {}, {})));
+    co_return Result<void>();
+  });
+  EXPECT_EQ(cost.waits, kFiles);
+  EXPECT_LE(cost.entries, kFiles + kFiles / 20) << "one entry for each create, and those of the background jobs";
+  for (const auto dir : dirs) EXPECT_EQ(attr_of(dir).writer(), 0);
+}
+
+TEST_F(Budgets, TheFlagDirSyncKeepsADirectoryAndNewOnesBelowItSynchronous) {
+  cost_of_chmod(0600);
+  run([this](FileSystem& files) -> awaitable<Result<void>> {
+    CO_TRY_VOID(co_await files.set_attributes(dirs[0], {.flags = kFlagDirSync}));
+    CO_TRY(const auto below, co_await files.make(dirs[0], "below", kNewDirectory, {}));
+    EXPECT_EQ(below.flags(), kFlagDirSync);
+    waits = 0;
+    for (const auto dir : {dirs[0], below.ino()})
+      for (int file = 0; file < kFilesEach; ++file) {
+        CO_TRY(const auto made, co_await counted(files.make(dir, name_of(file, ".o"), {}, {})));
+        EXPECT_EQ(made.flags(), 0);
+      }
+    co_return Result<void>();
+  });
+  EXPECT_EQ(waits, 2 * kFilesEach);
+}
+
+TEST_F(Budgets, NamesOfLocksAreWrittenThroughUnderTheDelegation) {
+  cost_of_chmod(0600);
+  const auto delegation = attr_of(dirs[0]).written_as();
+  ASSERT_NE(delegation, 0);
+  waits = 0;
+  run([this](FileSystem& files) -> awaitable<Result<void>> {
+    for (const auto* name : {"index.lock", "LCK.lck", "daemon.pid", "lock"})
+      CO_TRY_VOID(co_await counted(files.make(dirs[0], name, {}, {})));
+    CO_TRY(const auto attr, co_await files.lookup(dirs[0], name_of(1)));
+    CO_TRY_VOID(co_await counted(files.link(attr.ino(), dirs[0], "second")));
+    co_return co_await counted(files.rename(dirs[0], name_of(2), dirs[0], "third", Rename::no_replace));
+  });
+  EXPECT_EQ(waits, 6);
+  EXPECT_EQ(attr_of(dirs[0]).written_as(), delegation);
+}
+
+TEST_F(Budgets, IdleDelegationsAreReturned) {
+  cost_of_chmod(0600);
+  EXPECT_NE(attr_of(dirs.back()).writer(), 0);
+  ring.world().run_for(fs::kReturnAfter + 2s);
+  for (const auto dir : dirs) EXPECT_EQ(attr_of(dir).writer(), 0);
+}
+
+TEST_F(Budgets, ALargeNewTreeSpreadsOverTheArcs) {
+  std::set<ArcNumber> arcs;
+  run([&](FileSystem& files) -> awaitable<Result<void>> {
+    for (int i = 0; i < 1000; ++i) {
+      CO_TRY(const auto dir, co_await files.make(dirs[0], fmt::format("new{}", i), kNewDirectory, {}));
+      arcs.insert(files.client().arc_of_ino(dir.ino()));
+      for (int file = 0; file < kFilesEach; ++file) CO_TRY_VOID(co_await files.make(dir.ino(), name_of(file), {}, {}));
+    }
+    co_return Result<void>();
+  });
+  EXPECT_GE(arcs.size(), 16);
+}
+
+}  // namespace
+}  // namespace chordfs
