@@ -173,7 +173,8 @@ bool ViewChanger::take(const ArcPtr& arc, ViewStep step) {
     const auto* known = raft.progress(*step.make_whole);
     const bool near = *step.make_whole == raft.self() ||
                       (known != nullptr && !known->snapshot && known->match + kNearly >= raft.commit());
-    if (!near || arc->completing) return false;
+    // A member that has all blocks only waits for its log. Comparing again would wake this loop without end.
+    if (!near || arc->completing || whole(arc, *step.make_whole)) return false;
     arc->completing = true;
     spdlog::debug("arc {}: {} is to have all blocks", arc->number, step.make_whole->at.text());
     tasks_.spawn("make a member whole", make_whole(arc, *step.make_whole, raft.term()));
