@@ -26,17 +26,20 @@ bool is_awaited(const Activity& activity) {
   return activity.kind() != Kind::task;
 }
 
+std::string waits_of(const Activity& task, const Activities& activities, Time now, std::string_view opening) {
+  std::string waits;
+  for (const auto& one : activities)
+    if (one.kind() == Kind::wait && one.same_coroutine(task))
+      waits += fmt::format("{} {} ({})", waits.empty() ? opening : ", for", one.words(), text_of(now - one.begun()));
+  return waits;
+}
+
 std::string line_of(const Activity& task, const Activities& activities, Time now) {
   std::string line = text_of(now - task.begun()) + ":";
   if (task.kind() == Kind::wait) return line + " waits for " + task.words();
   line.append(" ").append(task.name());
   if (const auto words = task.words(); !words.empty()) line += " " + words;
-  std::string waits;
-  for (const auto& one : activities)
-    if (one.kind() == Kind::wait && one.same_coroutine(task))
-      waits +=
-          fmt::format("{} {} ({})", waits.empty() ? ", waits for" : ", for", one.words(), text_of(now - one.begun()));
-  return line + waits;
+  return line + waits_of(task, activities, now, ", waits for");
 }
 
 /// The tasks that have one name.
@@ -68,6 +71,11 @@ std::vector<std::string> activity_report(const Activities& activities, Time now)
             fmt::format("{}: {}, {} more, none for longer", text_of(now - tasks.others_since), name, tasks.others));
   }
   return lines;
+}
+
+std::string waits_of_task(const Activities& activities, std::string_view name, Time now) {
+  const auto task = std::ranges::find(activities, name, &Activity::name);
+  return task == activities.end() ? "" : waits_of(*task, activities, now, ", which waits for");
 }
 
 std::vector<std::string> late_calls(Activities& activities, Time now) {

@@ -18,6 +18,9 @@ inline constexpr std::size_t kActivitiesShownEach = 10;
 /// for, and of these the longest first.
 std::vector<std::string> activity_report(const Activities& activities, Time now);
 
+/// Returns ", which waits for …" with the waits of the oldest task of this name, or nothing if it has none.
+std::string waits_of_task(const Activities& activities, std::string_view name, Time now);
+
 /// The calls, of other programs and to others, that have become late since this was asked last. Each is told of once.
 std::vector<std::string> late_calls(Activities& activities, Time now);
 

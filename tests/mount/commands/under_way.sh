@@ -9,7 +9,11 @@ logged() { grep -qE "$2" "$work/log/$1.1.log"; }
 says() { wait_until "$1 logs: $3" "$2" logged "$1" "$3"; }
 
 start_node a
+# Under a delegation the mkdir below would not wait at all.
+mount_options=(-o dirsync)
 mount_ring m a
+mount_options=()
+mount_ring behind a
 node=$(peer a)
 node=${node//./\\.}
 
@@ -30,8 +34,13 @@ tells_of_lock() {
 }
 wait_until "the mount says who waits for a lock" 60 tells_of_lock
 
+mkdir "$(at behind)/own"
+touch "$(at behind)"/own/{1..5}
+
 step "the node is frozen, and a program makes a directory whose name would spoil the log"
 kill -s STOP "${node_pid[a]}"
+{ { touch "$(at behind)/own/6" && sync "$(at behind)/own"; } || true; } >"$work/log/sync" 2>&1 9>&- &
+background+=($!)
 # The kernel looks the name up before it makes the directory. If the mount remembers that there is no such name, only
 # the second call waits.
 { mkdir "$(at m)/"$'odd\nname' || true; } >"$work/log/mkdir" 2>&1 9>&- &
@@ -42,9 +51,11 @@ tells_of_node() {
   logged mount-m "$call.* \([0-9.]+ s\), for node $node to answer: "
 }
 wait_until "the mount says who waits for the node" 30 tells_of_node
+# The delegation's lease may have lapsed already. Then the touch itself waits for the arc.
+says mount-behind 60 "a call takes long: .*, waits for (the journal, which waits for )?arc [0-9]+.* $node"
 says mount-m 60 "a call takes long: [1-9][0-9]\.[0-9] s: $call.* $node"
 kill -s CONT "${node_pid[a]}"
-wait "${background[-1]}"
+wait "${background[@]: -2}"
 [ "$(grep -cE 'a call takes long: .*: (lookup|mkdir) of "odd' "$work/log/mount-m.1.log")" -eq 1 ] || fail "a call is told of more than once"
 ! logged mount-m 'a call takes long: .*(setlk|flock)' || fail "who waits for a lock is told of as if that were wrong"
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "fuse/fs/handoff/contents.h"
+#include "proto/base/activity_report.h"
 #include "proto/base/at_end.h"
 #include "proto/state/defects.h"
 #include "proto/wire/steps.h"
@@ -131,6 +132,10 @@ awaitable<Result<void>> Journal::wait_until(const ArcSet& needed, std::function<
       if (const auto queue = queues_.find(arc); queue != queues_.end()) sum += queue->second.timeouts;
     return sum;
   };
+  auto& runtime = client_.runtime();
+  const auto sender = waits_for(runtime, co_await asio::this_coro::cancellation_state, [&runtime] {
+    return "the journal" + waits_of_task(runtime.activities(), kSenderTask, runtime.now());
+  });
   while (!done()) {
     const auto before = timeouts();
     awaited_.notify_all();

@@ -87,6 +87,8 @@ class Journal {
   awaitable<Result<void>> wait_for_room(ArcNumber arc);
 
  private:
+  static constexpr const char* kSenderTask = "send the journal";
+
   /// A batch remembers this of each change in it, so that it can be taken apart when it is refused.
   struct Member {
     int steps = 0;

@@ -79,7 +79,7 @@ void Journal::dispatch() {
     if (oldest == queues_.end() || changes.front().first() < oldest->second.changes.front().first()) oldest = queue;
   }
   if (oldest == queues_.end() || tasks_.stopping() || std::exchange(oldest->second.sending, true)) return;
-  tasks_.spawn("send names", send(oldest->first));
+  tasks_.spawn(kSenderTask, send(oldest->first));
 }
 
 awaitable<void> Journal::let_batch_fill(ArcNumber arc) {
