@@ -235,7 +235,10 @@ void cut(wire::QueryAnswer& answer, int wanted) {
 
 awaitable<Result<std::vector<DirectoryEntry>>> Attributes::read_directory(Ino dir, std::uint64_t cookie,
                                                                           std::size_t entries_max, bool plus) {
-  if (cookie == 0) co_await read_ahead_.before_listing(dir);
+  if (cookie == 0) {
+    co_await core_.delegations.before_listing(dir);
+    co_await read_ahead_.before_listing(dir);
+  }
   wire::QueryAnswer answer;
   for (;;) {
     const auto wanted = static_cast<std::uint32_t>(std::clamp<std::size_t>(entries_max, 1, kEntriesPerPageMax));

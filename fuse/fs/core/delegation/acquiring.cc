@@ -20,6 +20,8 @@ namespace {
 /// up to kSiblingsMax of them are requested in the same log entry, if they are small.
 constexpr std::size_t kSiblingsMax = 96;
 constexpr std::uint32_t kSiblingEntriesMax = 128;
+/// Other programs earn one speculative delegation with so many changes in a row.
+constexpr std::uint64_t kChangesPerGuess = 2;
 /// A file that is missing is loaded with those that follow it, up to this number.
 constexpr std::uint32_t kFilesAtOnce = 256;
 constexpr Duration kUpgradeCheckEvery = 1min;
@@ -125,16 +127,53 @@ awaitable<void> Delegations::acquire(Ino dir, bool more_expected, std::vector<In
   more_expected = more_expected || answers_.has_whole(dir) || is_on_a_run();
   const auto entries_max = policy_.note_change(dir, more_expected);
   if (entries_max == 0) co_return;
-  std::erase_if(siblings, [&](Ino one) {
-    return one == dir || holds(one) || acquiring_.contains(one) || changing_.contains(one) || journal_.is_dirty(one) ||
-           !policy_.may_speculate(one);
-  });
+  if (siblings.empty() && cached && is_on_a_run()) {
+    siblings = co_await siblings_of(cached->inode().attr());
+    while (acquiring_.contains(dir)) co_await changed_.wait();
+    if (holds(dir)) co_return;
+  }
+  std::erase_if(siblings, [&](Ino one) { return one == dir || !is_worth_a_guess(one); });
   siblings.insert(siblings.begin(), dir);
   co_await request(std::move(siblings), entries_max);
   if (!holds(dir)) policy_.note_refused(dir);
 }
 
+bool Delegations::is_worth_a_guess(Ino dir) {
+  return !holds(dir) && !acquiring_.contains(dir) && !changing_.contains(dir) && !journal_.is_dirty(dir) &&
+         policy_.may_guess(dir);
+}
+
+std::size_t Delegations::guesses_earned() const {
+  return std::min<std::uint64_t>(local_in_a_row_ / kChangesPerGuess, kSiblingsMax);
+}
+
+awaitable<std::vector<Ino>> Delegations::siblings_of(wire::Attr dir) {
+  const auto parent = dir.parent();
+  const auto arc = client_.arc_of_ino(dir.ino());
+  std::vector<Ino> siblings;
+  if (parent == dir.ino() || client_.arc_of_ino(parent) != arc) co_return siblings;
+  if (holds(parent)) co_return records_.subdirectories(parent, 0, guesses_earned());
+  wire::Query query;
+  query.mutable_read_dir()->set_dir(parent);
+  query.mutable_read_dir()->set_entries_max(kSiblingEntriesMax);
+  const auto page = co_await metadata_.ask(parent, std::move(query));
+  if (!page) co_return siblings;
+  for (const auto& entry : page->entries())
+    if (entry.type() == wire::FILE_DIRECTORY && client_.arc_of_ino(entry.ino()) == arc &&
+        siblings.size() < guesses_earned() && is_worth_a_guess(entry.ino()))
+      siblings.push_back(entry.ino());
+  co_return siblings;
+}
+
+awaitable<void> Delegations::before_listing(Ino dir) {
+  if (!holds(dir) || !is_on_a_run() || !may_acquire()) co_return;
+  auto below = records_.subdirectories(dir, 0, guesses_earned());
+  std::erase_if(below, [this](Ino one) { return !is_worth_a_guess(one); });
+  if (!below.empty()) co_await request(std::move(below), 0);
+}
+
 awaitable<void> Delegations::request(std::vector<Ino> dirs, std::uint32_t entries_max) {
+  const Ino needed = entries_max == 0 ? 0 : dirs.front();
   const auto first = dirs.front();
   const auto arc = client_.arc_of_ino(first);
   const Acquiring acquiring(*this, dirs);
@@ -151,8 +190,8 @@ awaitable<void> Delegations::request(std::vector<Ino> dirs, std::uint32_t entrie
     auto& step = *part.add_steps();
     step.set_origin(session_.origin());
     step.mutable_own()->set_dir(dir);
-    step.mutable_own()->set_entries_max(dir == first ? entries_max : kSiblingEntriesMax);
-    step.mutable_own()->set_if_idle(dir != first);
+    step.mutable_own()->set_entries_max(dir == needed ? entries_max : kSiblingEntriesMax);
+    step.mutable_own()->set_if_idle(dir != needed);
   }
   // The grant changes the version of each directory.
   const Answers::OwnChange changing(answers_, transaction);
@@ -169,9 +208,11 @@ awaitable<void> Delegations::request(std::vector<Ino> dirs, std::uint32_t entrie
     if (attr.writer() != client_.last_session()) continue;
     const auto found = std::ranges::find(pages, dir, [](const auto& page) { return page.directory().attr().ino(); });
     auto page = found == pages.end() ? std::nullopt : std::optional(std::move(*found));
-    if ((page || dir == first) && co_await install(attr, std::move(page), answer->lease(), start)) continue;
+    if ((page || dir == needed) && co_await install(attr, std::move(page), answer->lease(), start)) continue;
     unused.steps[arc].push_back(end_of_writing(dir, attr.writer(), attr.written_as()));
   }
+  for (const auto dir : dirs)
+    if (dir != needed && !holds(dir)) policy_.note_guess_refused(dir);
   release(std::move(unused));
   release_excess();
 }

@@ -68,6 +68,9 @@ class Delegations {
   /// Tries to get the delegation of such a directory, before the first entry is made in it. Rings of every level since
   /// 6 grant this.
   awaitable<void> acquire_new(Ino dir);
+  /// A program that lists a directory in the middle of many changes is walking a tree, so this requests the
+  /// subdirectories. The grant also brings the attributes that the listing needs.
+  awaitable<void> before_listing(Ino dir);
   /// Another mount needs this inode. Returns true if the journal must be flushed before the recall is answered.
   bool recall(Ino ino);
   /// The last handle of the inode was closed.
@@ -156,7 +159,12 @@ class Delegations {
   awaitable<void> acquire_inode(Ino ino, bool by_name);
   /// Counts a change, and requests the delegation when the policy says so. `siblings` are requested speculatively.
   awaitable<void> acquire(Ino dir, bool more_expected, std::vector<Ino> siblings = {});
+  /// Requests the first directory if it has no more than `entries_max` entries, and the others speculatively: only if
+  /// they are small and no other mount uses them. With 0 all are speculative.
   awaitable<void> request(std::vector<Ino> dirs, std::uint32_t entries_max);
+  awaitable<std::vector<Ino>> siblings_of(wire::Attr dir);
+  bool is_worth_a_guess(Ino dir);
+  std::size_t guesses_earned() const;
   /// Reads the rest of a directory that was granted. Returns false if the delegation cannot be used.
   awaitable<bool> install(wire::Attr granted, std::optional<wire::DelegatedPage> page, std::uint64_t lease,
                           ReadStart start);

@@ -33,6 +33,16 @@ class DelegationPolicy {
     const auto* one = directories_.find(dir);
     return one == nullptr || one->threshold == kChangesFirst;
   }
+  /// Returns true if a speculative request may be granted, as far as is known.
+  bool may_guess(Ino dir) {
+    const auto* one = directories_.find(dir);
+    return may_speculate(dir) && (one == nullptr || !one->guess_refused);
+  }
+  /// The directory is large, or another mount uses it. A change in it still asks for the delegation.
+  void note_guess_refused(Ino dir) {
+    if (!directories_.contains(dir)) directories_.put(dir, {});
+    directories_.find(dir)->guess_refused = true;
+  }
   /// The directory is synchronous for now, so its changes do not count.
   void note_synchronous(Ino dir) {
     if (auto* one = directories_.find(dir)) *one = {.changes = 0, .threshold = kChangesMax};
@@ -52,6 +62,7 @@ class DelegationPolicy {
   struct Directory {
     std::uint32_t changes = 0;
     std::uint32_t threshold = kChangesFirst;
+    bool guess_refused = false;
   };
   Lru<Ino, Directory> directories_{kDirectoriesMax};
 };
