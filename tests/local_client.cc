@@ -256,7 +256,8 @@ awaitable<Result<wire::QueryAnswer>> LocalClient::look(ArcNumber arc, wire::Quer
   co_return answer;
 }
 
-awaitable<Result<void>> LocalClient::put_block(std::string block, Bytes contents) {
+awaitable<Result<void>> LocalClient::put_block(std::string block, Bytes contents, KnownCrc crc) {
+  CHECK(!crc || *crc == crc32c(contents.view()), "block {} comes with a wrong checksum", hex(block));
   CO_TRY_VOID(co_await enter("put_block"));
   CHECK(block.size() == kBlockIdBytes && contents.size() <= kBlockBytesMax, "{} bytes", contents.size());
   // Copied: the caller's memory may be reused by a client that breaks the promise of Bytes, and here that would show.
@@ -264,13 +265,16 @@ awaitable<Result<void>> LocalClient::put_block(std::string block, Bytes contents
   co_return Result<void>();
 }
 
-awaitable<Result<Bytes>> LocalClient::get_block(std::string block, std::uint32_t offset, std::uint32_t length) {
+awaitable<Result<Bytes>> LocalClient::get_block(std::string block, std::uint32_t offset, std::uint32_t length,
+                                                KnownCrc crc) {
   CO_TRY_VOID(co_await enter("get_block"));
   auto at = ring_.blocks_.find(block);
   if (at == ring_.blocks_.end()) co_return Error{Errc::no_block, "no block " + hex(block)};
   if (offset > at->second.size() || length > at->second.size() - offset)
     co_return Error{Errc::invalid, "beyond the block's end"};
-  co_return at->second.slice(offset, length);
+  auto bytes = at->second.slice(offset, length);
+  if (crc && *crc != crc32c(bytes.view())) co_return Error{Errc::corrupt, "another checksum of block " + hex(block)};
+  co_return bytes;
 }
 
 awaitable<Result<void>> LocalClient::drop_blocks(ArcNumber arc, std::vector<std::string> blocks) {

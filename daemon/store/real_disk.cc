@@ -228,6 +228,11 @@ awaitable<Result<Bytes>> RealDisk::read_file(std::string name, std::uint64_t off
     return result_of(done);
   }
   return submit<Bytes>(readers_, "", [this, name = std::move(name), offset, size] {
+    // The BlockReader asks for no more than a block has, so a range that ends late is in a large file.
+    if (offset + size > kSmallFileBytesMax) {
+      auto large = files_->read(name, offset, size);
+      return large.code() == Errc::no_block ? records_->read_file(name, offset, size) : large;
+    }
     auto small = records_->read_file(name, offset, size);
     return small.code() == Errc::no_block ? files_->read(name, offset, size) : small;
   });
@@ -276,7 +281,7 @@ std::string RealDisk::path() const {
 }
 
 std::uint64_t RealDisk::filesystem() const {
-  struct stat status{};
+  struct stat status {};
   return ::stat(directory_.c_str(), &status) == 0 ? status.st_dev : 0;
 }
 

@@ -28,8 +28,8 @@ struct RealDiskOptions {
   std::size_t block_cache_bytes = 256U << 20;
   std::size_t memtable_bytes = 64U << 20;
   std::size_t table_bytes = 64U << 20;  ///< Records are merged into table files of this size.
-  int read_threads = 2;
-  int file_threads = 4;
+  int read_threads = disk_threads(2);
+  int file_threads = disk_threads(4);
 };
 
 /// The usual ones; but CHORDFS_TABLE_BYTES in the environment sets the size of tables, and memtables to 16 times that:

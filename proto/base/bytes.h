@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <cstring>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -65,10 +66,16 @@ class Bytes {
   std::size_t size_ = 0;
 };
 
+/// Direct I/O needs addresses, offsets and lengths that are multiples of this.
+inline constexpr std::size_t kPageBytes = 4096;
+
 /// Memory to be filled once (by a socket, by a file) and then frozen into Bytes. Not zeroed first.
 class Buffer {
  public:
   explicit Buffer(std::size_t size) : memory_(std::make_shared_for_overwrite<char[]>(size)), size_(size) {}
+
+  /// The first byte lies `offset` bytes behind the start of a page.
+  static Buffer at_page_offset(std::size_t size, std::size_t offset);
 
   char* data() { return memory_.get(); }
   std::size_t size() const { return size_; }
@@ -87,6 +94,20 @@ class Buffer {
 
 /// CRC-32C (Castagnoli, RFC 3720) as every checksum here is; `seed` continues an earlier one.
 std::uint32_t crc32c(std::string_view bytes, std::uint32_t seed = 0);
+
+using KnownCrc = std::optional<std::uint32_t>;
+/// Returns how many bytes this thread has given to crc32c(). Tests hold the number of passes over data with it.
+std::uint64_t bytes_checksummed();
+
+/// A Crc32cJoiner computes the checksum of two runs of bytes together from theirs, for one length of the second.
+class Crc32cJoiner {
+ public:
+  explicit Crc32cJoiner(std::size_t second_bytes);
+  std::uint32_t join(std::uint32_t first, std::uint32_t second) const;
+
+ private:
+  std::uint32_t shift_;  ///< This is x to the power of the second run's bits, modulo the polynomial.
+};
 
 /// Lower-case hexadecimal.
 std::string hex(std::string_view bytes);

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 namespace chordfs {
@@ -64,9 +65,15 @@ awaitable<Result<Reply>> BlockClient::call(Request& request, Wanted& wanted) {
   wanted.set_version(table ? table->version : 0);
   wanted.set_direct(true);
   // The hash spreads the load over the holders, and keeps each block in the cache of one of them.
-  const auto first = hash_of_block(wanted.block());
+  std::vector<NodeIndex> order(holders.begin(), holders.end());
+  if (!order.empty())
+    std::ranges::rotate(order,
+                        order.begin() + static_cast<std::ptrdiff_t>(hash_of_block(wanted.block()) % order.size()));
+  // A replica on this machine is read without the network.
+  const auto is_local = [&](NodeIndex node) { return router_.is_local(endpoint_of(table->nodes[node].peer())); };
+  if (request.header.has_get_block()) std::ranges::rotate(order, std::ranges::find_if(order, is_local));
   for (std::size_t i = 0, tried = 0; i < holders.size() && tried < kHoldersTried; ++i) {
-    const auto& holder = table->nodes[holders[(first % holders.size() + i) % holders.size()]].peer();
+    const auto& holder = table->nodes[order[i]].peer();
     // The Router and the Suspects share what they learn, so that a frozen node costs a call one wait and not two.
     if (suspects_.has(holder) || router_.is_silent(endpoint_of(holder))) continue;
     ++tried;
@@ -82,19 +89,20 @@ awaitable<Result<Reply>> BlockClient::call(Request& request, Wanted& wanted) {
   co_return co_await router_.call_arc(wanted.arc(), request);
 }
 
-awaitable<Result<void>> BlockClient::put_block(std::string block, Bytes contents) {
+awaitable<Result<void>> BlockClient::put_block(std::string block, Bytes contents, KnownCrc crc) {
   auto arc = client_.arc_of_block(block);
   Request request;
   auto& put = *request.header.mutable_put_block();
   put.set_arc(arc);
-  put.set_crc(crc32c(contents.view()));
+  put.set_crc(crc ? *crc : crc32c(contents.view()));
   put.set_block(std::move(block));
   request.payload = std::move(contents);
   CO_TRY_VOID(co_await call(request, put));
   co_return Result<void>();
 }
 
-awaitable<Result<Bytes>> BlockClient::get_block(std::string block, std::uint32_t offset, std::uint32_t length) {
+awaitable<Result<Bytes>> BlockClient::get_block(std::string block, std::uint32_t offset, std::uint32_t length,
+                                                KnownCrc crc) {
   auto arc = client_.arc_of_block(block);
   ++router_.runtime().counts().of(kBlocksAskedFor);
   Request request;
@@ -102,6 +110,8 @@ awaitable<Result<Bytes>> BlockClient::get_block(std::string block, std::uint32_t
   CO_TRY(auto reply, co_await call(request, get));
   if (crc32c(reply.payload.view()) != reply.header.block().crc())
     co_return Error{Errc::corrupt, fmt::format("block {} of arc {} was altered on its way", hex(block), arc)};
+  if (crc && *crc != reply.header.block().crc())
+    co_return Error{Errc::corrupt, fmt::format("block {} is not what the file's map says", hex(block))};
   co_return std::move(reply.payload);
 }
 

@@ -28,8 +28,8 @@ class BlockClient {
   void learn(const wire::Reply& reply);
   int placement_cost(std::string_view block);
 
-  awaitable<Result<void>> put_block(std::string block, Bytes contents);
-  awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length);
+  awaitable<Result<void>> put_block(std::string block, Bytes contents, KnownCrc crc);
+  awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length, KnownCrc crc);
   awaitable<Result<std::uint32_t>> copy_block(std::string block, std::string from, std::uint32_t offset,
                                               std::uint32_t length);
   awaitable<Result<void>> drop_blocks(ArcNumber arc, std::vector<std::string> blocks);

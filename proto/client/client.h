@@ -162,10 +162,13 @@ class Client {
   /// Returns false until a node has reported that some directory has a quota.
   virtual bool has_quotas() const = 0;
 
-  /// The block is durable on a quorum of its holders when it returns. `block`: from new_block().
-  virtual awaitable<Result<void>> put_block(std::string block, Bytes contents) = 0;
+  /// The block is durable on a quorum of its holders when it returns. `block`: from new_block(). A caller that has the
+  /// CRC-32C of the contents saves a pass over them.
+  virtual awaitable<Result<void>> put_block(std::string block, Bytes contents, KnownCrc crc = {}) = 0;
   /// Verified bytes [offset, offset + length) of a block. no_block: no member has it (read the map again).
-  virtual awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length) = 0;
+  /// corrupt: the bytes do not have the given CRC-32C.
+  virtual awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length,
+                                             KnownCrc crc = {}) = 0;
   /// A block from new_block() with the bytes [offset, offset + length) of another one, and as durable; returns its
   /// CRC-32C.
   virtual awaitable<Result<std::uint32_t>> copy_block(std::string block, std::string from, std::uint32_t offset,

@@ -77,11 +77,12 @@ class RingClient : public Client {
   void released(std::uint64_t ino) override { session_.released(ino); }
 
   int placement_cost(std::string_view block) override { return blocks_.placement_cost(block); }
-  awaitable<Result<void>> put_block(std::string block, Bytes contents) override {
-    return blocks_.put_block(std::move(block), std::move(contents));
+  awaitable<Result<void>> put_block(std::string block, Bytes contents, KnownCrc crc = {}) override {
+    return blocks_.put_block(std::move(block), std::move(contents), crc);
   }
-  awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length) override {
-    return blocks_.get_block(std::move(block), offset, length);
+  awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length,
+                                     KnownCrc crc = {}) override {
+    return blocks_.get_block(std::move(block), offset, length, crc);
   }
   awaitable<Result<std::uint32_t>> copy_block(std::string block, std::string from, std::uint32_t offset,
                                               std::uint32_t length) override {

@@ -69,6 +69,7 @@ class Router {
   /// The node has timed out for another caller, so it is asked last for a while.
   void was_silent(const Endpoint& node);
   bool is_silent(const Endpoint& node) const;
+  bool is_local(const Endpoint& node) const { return transport_.is_local(node); }
 
   /// Sends one request to one node, without a retry.
   awaitable<Result<Reply>> call(Endpoint to, Request request, Duration timeout);

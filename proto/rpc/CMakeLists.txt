@@ -1,7 +1,7 @@
 chordfs_library(chordfs_rpc
   SOURCES endpoint.cc transport.cc
-    os/asio_runtime.cc os/inspection.cc os/lasting_signals.cc os/timer_queue.cc
+    os/asio_runtime.cc os/io_threads.cc os/inspection.cc os/lasting_signals.cc os/timer_queue.cc
     stream/connector.cc stream/guard.cc stream/handshakes.cc stream/listening.cc stream/reach.cc stream/stream.cc
-    stream/tls_stream.cc
+    stream/threaded_stream.cc stream/tls_stream.cc
     tcp/connection_log.cc tcp/incoming.cc tcp/incoming_limits.cc tcp/link.cc tcp/outgoing.cc tcp/tcp_transport.cc
   DEPENDS chordfs_keys OpenSSL::SSL)

@@ -50,6 +50,9 @@ class Transport {
   /// order, as long as the connection holds.
   virtual void post(Endpoint to, Request request) = 0;
 
+  /// Returns true if the node is known to run on this machine.
+  virtual bool is_local(const Endpoint& /*node*/) const { return false; }
+
   /// From now on requests to this node go to `handler`, one coroutine each. At most once.
   virtual void serve(Handler handler) = 0;
 

@@ -10,6 +10,7 @@
 #include "proto/base/at_end.h"
 #include "proto/base/check.h"
 #include "proto/base/text/printable.h"
+#include "proto/wire/block_layout.h"
 
 namespace chordfs {
 
@@ -135,7 +136,7 @@ std::size_t FrameDecoder::held_bytes() const {
 }
 
 std::size_t FrameDecoder::memory_bytes() const {
-  return held_bytes() + (section_ ? section_->memory.size() - section_->filled : 0);
+  return held_bytes() + missing_bytes();
 }
 
 Result<std::optional<Frame>> FrameDecoder::next() {
@@ -194,7 +195,8 @@ void FrameDecoder::grant() {
 void FrameDecoder::begin_section(std::size_t size) {
   // The memory is not touched before the bytes come. So a peer that only claims to send much costs address space, but
   // no memory.
-  auto& section = section_.emplace(size);
+  auto& section =
+      section_.emplace(size < kDirectBytesMin ? Buffer(size) : Buffer::at_page_offset(size, block_header_bytes(size)));
   section.filled = std::min(size, buffered().size());
   std::memcpy(section.memory.data(), buffered().data(), section.filled);
   begin_ += section.filled;

@@ -83,13 +83,15 @@ class FrameDecoder {
   /// The memory for them. A large section counts as a whole from its beginning, since its first byte may already cost a
   /// huge page.
   std::size_t memory_bytes() const;
+  /// Returns how much is still to come of a section that has memory of its own.
+  std::size_t missing_bytes() const { return section_ ? section_->memory.size() - section_->filled : 0; }
   void greeted() { caps_ = {kFrameHeaderBytesMax, kFramePayloadBytesMax}; }
 
  private:
   enum class Stage { prefix, header, payload };
   /// A section of a frame that gets memory of its own.
   struct Section {
-    explicit Section(std::size_t size) : memory(size) {}
+    explicit Section(Buffer room) : memory(std::move(room)) {}
     bool whole() const { return filled == memory.size(); }
     Buffer memory;
     std::size_t filled = 0;

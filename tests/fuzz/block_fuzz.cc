@@ -50,7 +50,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string contents(std::size_t{input.byte()} * 311, 'c');
   std::string file(input.text());
   if (whole) {
-    file = BlockHeader::encode(name, contents, crc32c(contents)) + contents;
+    file = BlockHeader::of(contents).encode(name) + contents;
     damage(file, input);
   }
   read(name, file, offset, length, contents);

@@ -148,8 +148,7 @@ void blocks(const Corpus& corpus) {
   const std::string contents(1000, 'c');
   corpus.add("block_fuzz", "whole", input(true, name.file(), '\x70', ""));
   corpus.add("block_fuzz", "empty", input(true, name.file(), '\0', ""));
-  corpus.add("block_fuzz", "raw",
-             input(false, name.file(), '\x03', BlockHeader::encode(name, contents, crc32c(contents)) + contents));
+  corpus.add("block_fuzz", "raw", input(false, name.file(), '\x03', BlockHeader::of(contents).encode(name) + contents));
   for (char what : {'\0', '\1', '\2'}) {
     auto damaged = input(true, "", '\x70', "") + what + std::string("\0\x20", 2);
     fuzz::append_text(damaged, "damage");

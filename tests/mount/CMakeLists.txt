@@ -9,7 +9,8 @@ set(short addresses append append_whole bad_input basic beginnings bench big_fil
   errors fio full_disk git hard keeper keys kill_all make many_entries many_pieces many_tables memory new_addresses old_kernel
   one_full options overlay paused private privileges random_writes relaxed relay restart rsync session soak trash
   trash_room tree_copy two_mounts under_way user_namespace vim web which_ring across_mounts comebacks fallocate paths restore
-  unmount quick_start backups image machine_keys nat subdir tmpfile typed volumes overwritten bench_round_trip lock_files)
+  unmount quick_start backups image machine_keys nat subdir tmpfile typed volumes overwritten bench_round_trip lock_files
+  local_reads)
 
 # These tests do noticeably more with CHORDFS_TEST_FULL=1. For full_ring, lost_node, memory, new_addresses and ring_gone
 # that is only the default number of arcs.
@@ -22,6 +23,9 @@ set(sized backups append append_whole beginnings big_file busy churn coherence c
 set(timed busy counts kill_all kill_one locks many_pieces new_addresses old_kernel split upgrade web)
 # These tests also run against programs that were built with sanitizers.
 set(sanitized basic keeper kill_one two_mounts append cli trash disks overwritten)
+
+# These tests run with I/O threads, which a machine with two processors would not start by itself.
+set(threaded basic big_file coherence disks fio hostile keeper kill_one memory paused two_mounts upgrade_0e667dd)
 
 # These tests also run on the lived-in ring (lib/lived_in_lib.sh). The others make rings of their own, count what is in the
 # ring, or name paths from its root.
@@ -62,10 +66,14 @@ foreach(test ${long} ${short})
   if(test IN_LIST long)
     set(cost 2000)
   endif()
+  set(environment CHORDFS_BIN=${CMAKE_BINARY_DIR}/bin)
+  if(test IN_LIST threaded)
+    list(APPEND environment CHORDFS_IO_THREADS=2)
+  endif()
   add_test(NAME mount_${test} COMMAND timeout -k 60 ${seconds} ${command})
   set_tests_properties(mount_${test} PROPERTIES
     LABELS "${labels}" COST ${cost} SKIP_RETURN_CODE 77 TIMEOUT ${seconds_at_most}
-    ENVIRONMENT "CHORDFS_BIN=${CMAKE_BINARY_DIR}/bin")
+    ENVIRONMENT "${environment}")
 endforeach()
 # These tests keep whole processors busy even at the short size, so fewer tests run beside them.
 set_tests_properties(mount_busy mount_old_kernel PROPERTIES PROCESSORS 2)

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "fuse/fs/core/delegation/delegations.h"
+#include "proto/client/block_client.h"
 #include "proto/wire/posix/inode_flags.h"
 #include "tools/sim/load/visitor.h"
 #include "tools/sim/scenarios/scenarios.h"
@@ -132,6 +133,28 @@ TEST_F(Budgets, Chmod) {
   expect_within_budget(cost_of_chmod(0600));
 }
 
+TEST_F(Budgets, AWalkGetsSubdirectoriesAhead) {
+  constexpr int kBelow = 10;
+  run([this](FileSystem& files) -> awaitable<Result<void>> {
+    for (const auto dir : dirs)
+      for (int i = 0; i < kBelow; ++i) CO_TRY_VOID(co_await files.make(dir, name_of(i, ".d"), kNewDirectory, {}));
+    co_return Result<void>();
+  });
+  remount();
+  waits = 0;
+  std::function<awaitable<Result<void>>(FileSystem&, Ino)> walk = [&](FileSystem& files,
+                                                                      Ino dir) -> awaitable<Result<void>> {
+    CO_TRY(const auto entries, co_await counted(files.read_directory(dir, 0, 2 * kFilesEach, true)));
+    for (const auto& entry : entries) {
+      CO_TRY_VOID(co_await counted(files.set_attributes(entry.ino, {.mode = 0700})));
+      if (entry.type == wire::FILE_DIRECTORY) CO_TRY_VOID(co_await walk(files, entry.ino));
+    }
+    co_return Result<void>();
+  };
+  run([&](FileSystem& files) { return walk(files, top); });
+  EXPECT_LE(waits, kDirectories + 6) << "one for each directory that has subdirectories, and a few at the start";
+}
+
 TEST_F(Budgets, Overwrite) {
   expect_within_budget(cost_of([this](FileSystem& files, Ino dir, int file) -> awaitable<Result<void>> {
     CO_TRY(const auto attr, co_await counted(files.lookup(dir, name_of(file))));
@@ -187,6 +210,33 @@ TEST_F(Budgets, Grep) {
   EXPECT_LE(cost.waits, kFiles * 15 / 100);
 }
 
+TEST_F(Budgets, EachProcessChecksumsAStreamOnceAndFetchesEachBlockOnce) {
+  constexpr std::uint64_t kMiB = 1U << 20, kBlocks = 16, kBytes = kBlocks * kMiB;
+  // The simulated network checksums each message for its trace.
+  const auto checksummed = [&traffic = ring.world().network().counters()] {
+    return static_cast<double>(bytes_checksummed()) -
+           static_cast<double>(traffic.requests.bytes + traffic.replies.bytes);
+  };
+  const auto passes_since = [&](double before) { return (checksummed() - before) / kBytes; };
+  auto before = checksummed();
+  run([this](FileSystem& files) { return save(files, top, "stream", kBytes); });
+  remount();
+  EXPECT_NEAR(passes_since(before), 4, 0.2) << "the mount and three nodes";
+
+  before = checksummed();
+  run([&](FileSystem& files) -> awaitable<Result<void>> {
+    auto& counts = files.client().runtime().counts();
+    const auto fetches = counts.of(kBlocksAskedFor);
+    CO_TRY(const auto attr, co_await files.lookup(top, "stream"));
+    CO_TRY(const auto opened, co_await files.open(attr.ino()));
+    for (std::uint64_t at = 0; at < kBytes; at += kMiB / 4)
+      CO_TRY_VOID(co_await files.read(opened.handle, at, kMiB / 4));
+    EXPECT_EQ(counts.of(kBlocksAskedFor) - fetches, kBlocks);
+    co_return Result<void>();
+  });
+  EXPECT_NEAR(passes_since(before), 2, 0.1) << "the mount and one node";
+}
+
 TEST_F(Budgets, AForeignListingCostsThreeWaitsForEachDirectory) {
   const auto alone = cost_of_chmod(0600);
   Visitor other(ring);
@@ -222,6 +272,30 @@ TEST_F(Budgets, ASharedDirectoryIsNotDelegated) {
   EXPECT_EQ(cost.waits, kFiles);
   EXPECT_LE(cost.entries, kFiles + kFiles / 20) << "one entry for each create, and those of the background jobs";
   for (const auto dir : dirs) EXPECT_EQ(attr_of(dir).writer(), 0);
+}
+
+TEST_F(Budgets, ASynchronousChangeCostsFourMessagesAndThreeSyncs) {
+  run([this](FileSystem& files) -> awaitable<Result<void>> {
+    for (const auto dir : dirs) CO_TRY_VOID(co_await files.set_attributes(dir, {.flags = kFlagDirSync}));
+    co_return Result<void>();
+  });
+  const auto messages = [this] { return static_cast<double>(ring.world().network().counters().requests.messages); };
+  const auto syncs = [this] {
+    return static_cast<double>(ring.disk(0).syncs() + ring.disk(1).syncs() + ring.disk(2).syncs());
+  };
+  const auto messages_before = messages();
+  const auto syncs_before = syncs();
+  const auto began = ring.world().now();
+  cost_of([](FileSystem& files, Ino dir, int file) -> awaitable<Result<void>> {
+    CO_TRY_VOID(co_await files.make(dir, name_of(file, ".o"), {}, {}));
+    co_return Result<void>();
+  });
+  EXPECT_LE((syncs() - syncs_before) / kFiles, 3.2);
+  const auto messages_after = messages();
+  ring.world().run_for(ring.world().now() - began);
+  const auto at_rest = messages() - messages_after;
+  EXPECT_LE((messages_after - messages_before - at_rest) / kFiles, 1 + 4.2)
+      << "the mount's request, and four among the nodes";
 }
 
 TEST_F(Budgets, TheFlagDirSyncKeepsADirectoryAndNewOnesBelowItSynchronous) {

@@ -18,7 +18,8 @@ bool is_absent(Errc code) {
 
 Reply reply_with(BlockPart part) {
   Reply reply;
-  reply.header.mutable_block()->set_crc(crc32c(part.bytes.view()));
+  reply.header.mutable_block()->set_crc(part.bytes.size() == part.block_length ? part.block_crc
+                                                                               : crc32c(part.bytes.view()));
   reply.header.mutable_block()->set_block_length(part.block_length);
   reply.payload = std::move(part.bytes);
   return reply;

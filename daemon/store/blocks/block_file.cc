@@ -41,19 +41,29 @@ std::optional<BlockName> BlockName::parse(std::string_view file) {
   return BlockName{read_u32(bytes), bytes.substr(4)};
 }
 
-std::string BlockHeader::encode(const BlockName& name, std::string_view contents, std::uint32_t crc) {
+BlockHeader BlockHeader::of(std::string_view contents) {
+  static const Crc32cJoiner whole_pieces(kPieceBytes);
+  BlockHeader header{.length = static_cast<std::uint32_t>(contents.size()), .crc = 0, .piece_crcs = {}};
+  for (std::size_t at = 0; at < contents.size(); at += kPieceBytes) {
+    const auto piece = contents.substr(at, kPieceBytes);
+    const auto crc = header.piece_crcs.emplace_back(crc32c(piece));
+    header.crc = (piece.size() == kPieceBytes ? whole_pieces : Crc32cJoiner(piece.size())).join(header.crc, crc);
+  }
+  return header;
+}
+
+std::string BlockHeader::encode(const BlockName& name) const {
   std::string out;
-  out.reserve(block_header_bytes(contents.size()));
+  out.reserve(block_header_bytes(length));
   append_u32(out, kBlockMagic);
   append_u16(out, kBlockFormatVersion);
   append_u16(out, 0);
   append_u32(out, name.arc);
   out += name.id;
-  append_u32(out, static_cast<std::uint32_t>(contents.size()));
+  append_u32(out, length);
   append_u32(out, kPieceBytes);
   append_u32(out, crc);
-  for (std::size_t at = 0; at < contents.size(); at += kPieceBytes)
-    append_u32(out, crc32c(contents.substr(at, kPieceBytes)));
+  for (const auto piece_crc : piece_crcs) append_u32(out, piece_crc);
   append_u32(out, crc32c(out));
   return out;
 }

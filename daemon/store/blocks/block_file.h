@@ -10,11 +10,10 @@
 
 #include "proto/base/bytes.h"
 #include "proto/base/result.h"
+#include "proto/wire/block_layout.h"
 #include "proto/wire/limits.h"
 
 namespace chordfs {
-
-inline constexpr std::size_t kPieceBytes = 16U << 10;  ///< What one checksum covers: a read verifies whole pieces.
 
 /// Which block: names are hexadecimal of both, 56 digits.
 struct BlockName {
@@ -31,16 +30,13 @@ struct BlockHeader {
   std::uint32_t crc = 0;                  ///< Of the whole block.
   std::vector<std::uint32_t> piece_crcs;  ///< Of each piece; the last may be short.
 
-  /// The header's bytes for these contents.
-  static std::string encode(const BlockName& name, std::string_view contents, std::uint32_t crc);
+  /// Computes all checksums in one pass over the contents.
+  static BlockHeader of(std::string_view contents);
+  std::string encode(const BlockName& name) const;
   /// From a file's beginning; `name` is the name it lies under.
   static Result<BlockHeader> decode(const BlockName& name, std::string_view beginning);
 };
 
-/// Of a block of this length.
-constexpr std::size_t block_header_bytes(std::size_t length) {
-  return 52 + (length + kPieceBytes - 1) / kPieceBytes * 4;
-}
 inline constexpr std::size_t kBlockHeaderBytesMax = block_header_bytes(kBlockBytesMax);
 /// The length of the block in a file of this size; nothing, if no block makes such a file.
 std::optional<std::uint32_t> block_length_of_file(std::uint64_t size);

@@ -118,8 +118,8 @@ class BlockStore {
   void disks_changed();
 
   std::vector<BlockDisk*> targets(const BlockName& name, std::size_t length) const;
-  awaitable<Result<void>> write(BlockName name, Bytes contents, std::uint32_t crc, Priority priority);
-  awaitable<Result<void>> write_to(BlockDisk& disk, BlockName name, Bytes contents, std::uint32_t crc,
+  awaitable<Result<void>> write(BlockName name, Bytes contents, BlockHeader header, Priority priority);
+  awaitable<Result<void>> write_to(BlockDisk& disk, BlockName name, Bytes contents, BlockHeader header,
                                    Priority priority);
   awaitable<Result<void>> remove(std::vector<BlockName> names, Tombstone tombstone);
   awaitable<Result<void>> move(BlockName name, DiskNumber to, Priority priority);

@@ -86,12 +86,13 @@ awaitable<Result<void>> BlockStore::put(ArcNumber arc, std::string id, Bytes con
   CO_TRY_VOID(check_id(id));
   if (contents.size() > kBlockBytesMax)
     co_return Error{Errc::bad_message, fmt::format("block {} has {} bytes", hex(id), contents.size())};
-  if (crc32c(contents.view()) != crc)
+  auto header = BlockHeader::of(contents.view());
+  if (header.crc != crc)
     co_return Error{Errc::corrupt, fmt::format("contents for block {} do not match their checksum", hex(id))};
   if (purpose_of(priority) == Room::blocks && contents.size() > disks_.left_below_limit())
     co_return Error{Errc::disk_full, "this node has reached its --capacity"};
   if (is_rate_limited(priority)) CO_TRY_VOID(co_await rate_limit_.take(contents.size()));
-  co_return co_await to_the_end(write({arc, std::move(id)}, std::move(contents), crc, priority));
+  co_return co_await to_the_end(write({arc, std::move(id)}, std::move(contents), std::move(header), priority));
 }
 
 /// A bucket stays on one disk, which keeps the combinations of failed disks few that lose data.
@@ -110,17 +111,17 @@ std::vector<BlockDisk*> BlockStore::targets(const BlockName& name, std::size_t l
   return disks;
 }
 
-awaitable<Result<void>> BlockStore::write(BlockName name, Bytes contents, std::uint32_t crc, Priority priority) {
+awaitable<Result<void>> BlockStore::write(BlockName name, Bytes contents, BlockHeader header, Priority priority) {
   const auto locked = co_await lock({name});
   Result<void> written = Error{Errc::disk_full, "no disk of this node takes blocks"};
   for (auto* disk : targets(name, contents.size())) {
-    written = co_await write_to(*disk, name, contents, crc, priority);
+    written = co_await write_to(*disk, name, contents, header, priority);
     if (written.code() != Errc::disk_full && !(written.code() == Errc::io_error && disk->failure())) break;
   }
   co_return written;
 }
 
-awaitable<Result<void>> BlockStore::write_to(BlockDisk& disk, BlockName name, Bytes contents, std::uint32_t crc,
+awaitable<Result<void>> BlockStore::write_to(BlockDisk& disk, BlockName name, Bytes contents, BlockHeader header,
                                              Priority priority) {
   if (disk.number() != 0 && disks_.first().last_space().room > Room::copies)
     co_return Error{Errc::disk_full, disks_.first().record().path() + " has no space for the block index"};
@@ -134,9 +135,9 @@ awaitable<Result<void>> BlockStore::write_to(BlockDisk& disk, BlockName name, By
   {
     CO_TRY(const auto turn, co_await disk.scheduler().turn(priority));
     if (planted(Defect::entry_before_file)) CO_TRY_VOID(co_await edit(enter, Sync::yes));
-    auto header = Bytes::take(BlockHeader::encode(name, contents.view(), crc));
+    auto head = Bytes::take(header.encode(name));
     reader_.forget(name);
-    CO_TRY_VOID(co_await disk.put_file(name.file(), {std::move(header), std::move(contents)}, purpose_of(priority)));
+    CO_TRY_VOID(co_await disk.put_file(name.file(), {std::move(head), std::move(contents)}, purpose_of(priority)));
     reader_.forget(name);
     CO_TRY_VOID(co_await edit(enter, Sync::yes));
   }
@@ -159,7 +160,10 @@ awaitable<Result<void>> BlockStore::move(BlockName name, DiskNumber to, Priority
   // The block may have been erased while it was read.
   CO_TRY(const auto now, co_await find(name));
   if (now != entry) co_return Result<void>();
-  co_return co_await write_to(*disks_.find(to), std::move(name), std::move(whole.bytes), whole.block_crc, priority);
+  auto header = BlockHeader::of(whole.bytes.view());
+  if (header.crc != whole.block_crc)
+    co_return Error{Errc::corrupt, fmt::format("block {} does not match its checksum", hex(name.id))};
+  co_return co_await write_to(*disks_.find(to), std::move(name), std::move(whole.bytes), std::move(header), priority);
 }
 
 // ---- Erasing ----

@@ -3,53 +3,86 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/stat.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <charconv>
-#include <cstdlib>
 #include <functional>
-#include <new>
 
 #include "daemon/store/files/data_directory.h"
+#include "proto/wire/block_layout.h"
 
 namespace chordfs {
 
 namespace {
 
 constexpr int kFolders = 256;
-constexpr std::size_t kPageBytes = 4096;
-constexpr std::size_t kDirectBytesMin = 256U << 10;
+
 constexpr std::string_view kTemporaryPrefix = ".put-";
 
 std::string folder_name(int number) {
   return fmt::format("{:02x}", number);
 }
 
-struct Free {
-  void operator()(char* memory) const { std::free(memory); }
-};
-using AlignedMemory = std::unique_ptr<char, Free>;
+std::size_t whole_pages(std::size_t bytes) {
+  return (bytes + kPageBytes - 1) / kPageBytes * kPageBytes;
+}
 
-/// The pieces one after the other, where the disk can fetch them.
-AlignedMemory gathered(std::span<const Bytes> pieces, std::size_t size) {
-  AlignedMemory memory(static_cast<char*>(std::aligned_alloc(kPageBytes, (size / kPageBytes + 1) * kPageBytes)));
-  if (!memory) throw std::bad_alloc();
-  char* end = memory.get();
-  for (const auto& piece : pieces) end = std::copy_n(piece.data(), piece.size(), end);
-  return memory;
+/// Returns the file's bytes in two runs, each of which begins with a page of the file and of memory. Only the first is
+/// a copy: the last piece stays where it is if it lies at the right offset within a page.
+std::array<Bytes, 2> aligned(std::span<const Bytes> pieces, std::size_t size) {
+  if (pieces.empty()) return {};
+  const auto& last = pieces.back();
+  const auto before = size - last.size();
+  const bool is_placed = (reinterpret_cast<std::uintptr_t>(last.data()) - before) % kPageBytes == 0;
+  const auto copied = is_placed ? std::min(whole_pages(before), size) : size;
+  auto head = Buffer::at_page_offset(copied, 0);
+  char* end = head.data();
+  for (const auto& piece : pieces.first(pieces.size() - 1)) end = std::copy_n(piece.data(), piece.size(), end);
+  std::copy_n(last.data(), copied - before, end);
+  return {std::move(head).freeze(), last.slice(copied - before, size - copied)};
+}
+
+/// Writes the bytes [from, to) of the runs at the file's position, with one system call.
+ssize_t write_part(int file, const std::array<Bytes, 2>& runs, std::size_t from, std::size_t to) {
+  const auto head = runs[0].slice(from, to - from);
+  const auto rest = runs[1].slice(from - std::min(from, runs[0].size()), to - from - head.size());
+  const std::array<iovec, 2> parts{
+      {{const_cast<char*>(head.data()), head.size()}, {const_cast<char*>(rest.data()), rest.size()}}};
+  return ::writev(file, &parts[head.empty() ? 1 : 0], head.empty() || rest.empty() ? 1 : 2);
+}
+
+/// Reads up to `size` bytes. With `direct` it bypasses the page cache as far as the filesystem allows that.
+Result<Bytes> read_all(int file, std::uint64_t offset, std::size_t size, bool direct, const std::string& path) {
+  auto buffer = direct ? Buffer::at_page_offset(whole_pages(size), 0) : Buffer(size);
+  direct = direct && ::fcntl(file, F_SETFL, O_DIRECT) == 0;
+  std::size_t done = 0;
+  while (done < size) {
+    const auto got = ::pread(file, buffer.data() + done, buffer.size() - done, static_cast<off_t>(offset + done));
+    if (got == 0) break;
+    if (got > 0) {
+      done += static_cast<std::size_t>(got);
+    } else if (errno == EINVAL && std::exchange(direct, false)) {
+      ::fcntl(file, F_SETFL, 0);
+    } else if (errno != EINTR) {
+      return os_error(errno, "read " + path);
+    }
+  }
+  return std::move(buffer).freeze(std::min(done, size));
 }
 
 /// Writes all pieces into the empty file; of a large one all whole pages past the kernel's cache. To fill the cache
 /// costs as much as everything else that a node does for a block, and it may be long before anybody reads it.
 Result<void> write_all(int file, std::span<const Bytes> pieces, std::size_t size, const std::string& path) {
-  const auto memory = gathered(pieces, size);
+  const auto runs = aligned(pieces, size);
   const auto direct_bytes = size < kDirectBytesMin ? 0 : size / kPageBytes * kPageBytes;
   const int flags = ::fcntl(file, F_GETFL);
   bool direct = direct_bytes > 0 && ::fcntl(file, F_SETFL, flags | O_DIRECT) == 0;
   for (std::size_t done = 0; done < size;) {
-    const auto written = ::write(file, memory.get() + done, (direct ? direct_bytes : size) - done);
+    const auto written = write_part(file, runs, done, direct ? direct_bytes : size);
     if (written > 0) done += static_cast<std::size_t>(written);
     // What is left is no whole page, or this disk wants more than pages.
     if (direct && (written < 0 ? errno == EINVAL : done % kPageBytes != 0 || done == direct_bytes)) {
@@ -126,6 +159,9 @@ Result<void> FileDirectory::write_and_publish(int file, std::span<const Bytes> p
 
 Result<Bytes> FileDirectory::read(std::string_view name, std::uint64_t offset, std::size_t size) const {
   auto path = path_of(name);
+  const bool is_part = RecentFiles::is_part(offset, size);
+  if (const auto kept = is_part ? recent_.find(std::string(name)) : nullptr)
+    return read_all(kept->number(), offset, size, false, path);
   Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (!file.valid() && errno == ENOENT) return {Errc::no_block, path};
   if (!file.valid()) return os_error(errno, "open " + path);
@@ -133,17 +169,14 @@ Result<Bytes> FileDirectory::read(std::string_view name, std::uint64_t offset, s
   if (::fstat(file.number(), &status) != 0) return os_error(errno, "stat " + path);
   auto length = static_cast<std::uint64_t>(status.st_size);
   if (offset >= length) return Bytes();
-  Buffer buffer(std::min<std::uint64_t>(size, length - offset));
-  std::size_t done = 0;
-  while (done < buffer.size()) {
-    auto got = ::pread(file.number(), buffer.data() + done, buffer.size() - done, static_cast<off_t>(offset + done));
-    if (got < 0 && errno == EINTR) continue;
-    if (got < 0) return os_error(errno, "read " + path);
-    if (got == 0) break;
-    done += static_cast<std::size_t>(got);
-  }
-  if (RecentFiles::is_part(offset, size)) recent_.keep(std::string(name), std::move(file));
-  return std::move(buffer).freeze(done);
+  const auto wanted = std::min<std::uint64_t>(size, length - offset);
+  // Mounts read ahead by whole blocks, so the kernel's read-ahead around a part would only load the disk.
+  if (wanted < length) ::posix_fadvise(file.number(), 0, 0, POSIX_FADV_RANDOM);
+  // Filling the page cache costs ten times as much as the read itself, so only a file that is read again goes there.
+  const bool direct = offset == 0 && wanted >= kDirectBytesMin && !recent_.note_whole_read(name);
+  TRY(auto bytes, read_all(file.number(), offset, wanted, direct, path));
+  if (is_part) recent_.keep(std::string(name), std::move(file));
+  return bytes;
 }
 
 Result<void> FileDirectory::erase(std::string_view name) {

@@ -25,15 +25,13 @@ class RealVolume final : public ExtraVolume {
   awaitable<Result<DiskSpace>> space() override;
 
  private:
-  static constexpr int kReadThreads = 2, kWriteThreads = 4;
-
   Result<VolumeProbe> look() const;
   Result<FreeSpace> free_space() const;
 
   const asio::any_io_executor executor_;
   const std::filesystem::path directory_;
   FileDirectory files_;
-  WorkerPool readers_{kReadThreads}, writers_{kWriteThreads};
+  WorkerPool readers_{disk_threads(2)}, writers_{disk_threads(4)};
 };
 
 }  // namespace chordfs

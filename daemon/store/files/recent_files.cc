@@ -1,8 +1,10 @@
 #include "daemon/store/files/recent_files.h"
 
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
 
+#include <algorithm>
 #include <utility>
 
 namespace chordfs {
@@ -13,6 +15,20 @@ bool has_name(const Descriptor& file) {
   return ::fstat(file.number(), &status) == 0 && status.st_nlink > 0;
 }
 }  // namespace
+
+std::size_t RecentFiles::open_max() {
+  rlimit files{};
+  ::getrlimit(RLIMIT_NOFILE, &files);
+  return std::clamp<std::size_t>(files.rlim_cur / 64, 128, 4096);
+}
+
+bool RecentFiles::note_whole_read(std::string_view name) {
+  const auto hash = std::hash<std::string_view>()(name);
+  const std::lock_guard lock(mutex_);
+  if (read_whole_.find(hash) != nullptr) return true;
+  read_whole_.put(hash, true);
+  return false;
+}
 
 void RecentFiles::keep(const std::string& name, Descriptor file) {
   const std::lock_guard lock(mutex_);
@@ -28,13 +44,18 @@ void RecentFiles::forget(const std::string& name) {
   open_.erase(name);
 }
 
-std::optional<Bytes> RecentFiles::read_at_once(const std::string& name, std::uint64_t offset, std::size_t size) {
+std::shared_ptr<const Descriptor> RecentFiles::find(const std::string& name) {
   std::shared_ptr<const Descriptor> file;
   {
     const std::lock_guard lock(mutex_);
     if (const auto* found = open_.find(name)) file = *found;
   }
-  if (!file || !has_name(*file)) return std::nullopt;
+  return file && has_name(*file) ? file : nullptr;
+}
+
+std::optional<Bytes> RecentFiles::read_at_once(const std::string& name, std::uint64_t offset, std::size_t size) {
+  const auto file = find(name);
+  if (!file) return std::nullopt;
   Buffer buffer(size);
   const iovec into{.iov_base = buffer.data(), .iov_len = size};
   // Fewer bytes need not mean the end of the file: some are not cached, and Linux 5.10 may give none (readv(2), BUGS).

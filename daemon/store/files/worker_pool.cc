@@ -4,6 +4,11 @@
 
 namespace chordfs {
 
+int disk_threads(int least) {
+  constexpr int kThreadsMax = 8;
+  return std::clamp(static_cast<int>(std::thread::hardware_concurrency() / 2), least, kThreadsMax);
+}
+
 WorkerPool::WorkerPool(int threads) {
   for (int i = 0; i < threads; ++i) threads_.emplace_back([this] { work(); });
 }

@@ -14,6 +14,9 @@
 
 namespace chordfs {
 
+/// Returns the size of a pool for one disk, which grows with the machine's processors.
+int disk_threads(int least);
+
 class WorkerPool {
  public:
   struct Job {

@@ -56,7 +56,7 @@ std::shared_ptr<const MapPiece> KnownContents::piece(std::uint64_t offset, std::
 
 KnownContents::Gap KnownContents::gap_around(std::uint64_t offset, std::uint64_t length) const {
   // The map of a large fragmented file does not fit into the cache, so a read asks for little more than it needs.
-  constexpr std::uint64_t kPageBytes = 4096, kPagesAround = 4;
+  constexpr std::uint64_t kPagesAround = 4;
   const auto unit = is_fragmented_ ? kPagesAround * kPageBytes : kMapPieceBytes;
   const auto extents = is_fragmented_ ? kPagesAround + (length - 1) / kPageBytes : kShortPieceExtents;
   auto from = offset / unit * unit, to = (offset / kMapPieceBytes + 1) * kMapPieceBytes;

@@ -201,7 +201,7 @@ void WriteBehind::store(const std::shared_ptr<InodeState>& inode, const std::sha
 awaitable<Result<void>> WriteBehind::put(Ino ino, Upload& upload) {
   constexpr int kIdentifiersTried = 8;
   for (int tried = 1;; ++tried) {
-    const auto done = co_await core_.client.put_block(upload.block, upload.contents);
+    const auto done = co_await core_.client.put_block(upload.block, upload.contents, upload.crc);
     if ((done.code() != Errc::disk_full && done.code() != Errc::unavailable) || tried == kIdentifiersTried ||
         upload.is_pending || !core_.client.may_name(upload.block))
       co_return done;

@@ -54,11 +54,11 @@ void Invalidator::start(Kernel kernel) {
 
 // ---- What is locked ----
 
-Invalidator::Locked::~Locked() {
+void Invalidator::Locked::release() {
   if (!owner_) return;
   if (range_->back) owner_->progress_.notify_all();
   file_->second.locked.erase(range_);
-  owner_->let_go(file_);
+  std::exchange(owner_, nullptr)->let_go(file_);
 }
 
 void Invalidator::let_go(Files::iterator file) {

@@ -94,7 +94,9 @@ class Invalidator {
         : owner_(&owner), file_(file), range_(range) {}
     Locked(Locked&& other) noexcept
         : owner_(std::exchange(other.owner_, nullptr)), file_(other.file_), range_(other.range_) {}
-    ~Locked();
+    ~Locked() { release(); }
+    /// The reply needs nothing more from the event loop, so a drop may wait for these pages.
+    void release();
     /// Something was written past these pages since the last call: what was read for them is to be read again.
     bool is_old() { return owner_ && std::exchange(range_->old, false); }
 

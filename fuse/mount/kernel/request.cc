@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "fuse/mount/kernel/owners.h"
+#include "proto/rpc/os/io_threads.h"
 #include "proto/wire/limits.h"
 
 namespace chordfs::mount {
@@ -88,8 +89,18 @@ void Request::data(std::string_view bytes) {
   if (fuse_reply_buf(take(), bytes.data(), bytes.size()) == 0 && inodes_) inodes_->listed(dir_, bytes);
 }
 
+awaitable<void> Request::data_from(asio::any_io_executor thread, Bytes bytes) {
+  const auto reply = [](fuse_req_t request, std::string_view text) -> awaitable<void> {
+    fuse_reply_buf(request, text.data(), text.size());
+    co_return;
+  };
+  // Nothing may throw between take() and the reply, or the program would wait for ever.
+  co_await asio::this_coro::throw_if_cancelled(false);
+  co_await IoThreads::run(std::move(thread), reply(take(), bytes.view()));
+}
+
 void Request::usage(const Usage& usage) {
-  struct statvfs out{};
+  struct statvfs out {};
   out.f_bsize = out.f_frsize = kUsageBlockBytes;
   out.f_blocks = usage.bytes_total / kUsageBlockBytes;
   out.f_bavail = usage.bytes_free / kUsageBlockBytes;

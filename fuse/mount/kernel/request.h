@@ -90,6 +90,8 @@ class Request {
   void opened(const fuse_file_info& info) { fuse_reply_open(take(), &info); }
   void created(const wire::Attr& attr, const fuse_file_info& info);
   void data(std::string_view bytes);
+  /// Does the same on an I/O thread, because the kernel copies the bytes during the reply.
+  awaitable<void> data_from(asio::any_io_executor thread, Bytes bytes);
   void written(std::size_t size) { fuse_reply_write(take(), size); }
   void offset(std::uint64_t offset) { fuse_reply_lseek(take(), static_cast<off_t>(offset)); }
   void ioctl(std::string_view answer) { fuse_reply_ioctl(take(), 0, answer.data(), answer.size()); }

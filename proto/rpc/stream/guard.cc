@@ -38,6 +38,7 @@ class Begun final : public Stream {
   }
   awaitable<Moved> write_some(std::span<const asio::const_buffer> from) override { return below_->write_some(from); }
   void close() override { below_->close(); }
+  void move_to(asio::any_io_executor thread) override { below_->move_to(std::move(thread)); }
 
  private:
   awaitable<Moved> give_first(std::span<const asio::mutable_buffer> into) {
@@ -60,6 +61,7 @@ class Replaced : public Stream {
   awaitable<Moved> read_some(std::span<const asio::mutable_buffer> into) override { return stream_->read_some(into); }
   awaitable<Moved> write_some(std::span<const asio::const_buffer> from) override { return stream_->write_some(from); }
   void close() override { stream_->close(); }
+  void move_to(asio::any_io_executor thread) override { stream_->move_to(std::move(thread)); }
 
  protected:
   std::unique_ptr<Stream> stream_;

@@ -2,6 +2,7 @@
 
 #include <netinet/tcp.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 namespace chordfs {
 
@@ -29,6 +30,16 @@ class TcpStream final : public Stream {
   void close() override {
     boost::system::error_code ignored;
     socket_.close(ignored);
+  }
+  /// If any step fails, the socket is left closed, and the next read reports that.
+  void move_to(asio::any_io_executor thread) override {
+    asio::ip::tcp::socket moved(thread);
+    boost::system::error_code error;
+    const auto protocol = socket_.local_endpoint(error).protocol();
+    const int descriptor = error ? -1 : socket_.release(error);
+    if (!error) moved.assign(protocol, descriptor, error);
+    if (error && descriptor >= 0) ::close(descriptor);
+    socket_ = std::move(moved);
   }
 
  private:

@@ -31,10 +31,16 @@ class Stream {
   virtual awaitable<Result<Sender>> open() = 0;
   /// At least one byte. The memory must stay until the call has ended.
   virtual awaitable<Moved> read_some(std::span<const asio::mutable_buffer> into) = 0;
+  /// Does the same, but may wait for the `expected` bytes that the peer has announced.
+  virtual awaitable<Moved> read_expected(std::span<const asio::mutable_buffer> into, std::size_t /*expected*/) {
+    return read_some(into);
+  }
   /// At most 64 buffers go in one system call.
   virtual awaitable<Moved> write_some(std::span<const asio::const_buffer> from) = 0;
   /// Ends what is under way with operation_aborted. Further calls fail.
   virtual void close() = 0;
+  /// From now on only this thread calls the stream. It is open, and no read or write is under way.
+  virtual void move_to(asio::any_io_executor thread) = 0;
 };
 
 inline constexpr std::size_t kGatherBuffersMax = 64;

@@ -32,6 +32,7 @@ class TlsStream final : public Stream {
   awaitable<Moved> read_some(std::span<const asio::mutable_buffer> into) override;
   awaitable<Moved> write_some(std::span<const asio::const_buffer> from) override;
   void close() override { below_->close(); }
+  void move_to(asio::any_io_executor thread) override { below_->move_to(std::move(thread)); }
 
   /// The first byte that came; nothing before one has.
   std::optional<char> first_received() const { return first_received_; }

@@ -4,6 +4,9 @@
 
 #include <algorithm>
 
+#include "proto/rpc/os/io_threads.h"
+#include "proto/rpc/stream/threaded_stream.h"
+
 namespace chordfs {
 
 namespace {
@@ -59,6 +62,11 @@ awaitable<Result<void>> Link::greet(Greeting greeting) {
   }
 }
 
+void Link::use_io_thread(Runtime& runtime) {
+  auto& threads = IoThreads::of(runtime);
+  if (threads.count() > 0 && !closed_) stream_ = threaded_stream(std::move(stream_), threads.next());
+}
+
 Result<std::optional<Frame>> Link::next() {
   auto frame = decoder_.next();
   if (!frame) return {frame.error().code, fmt::format("{}: {}", peer_, frame.error().context)};
@@ -69,7 +77,7 @@ awaitable<Result<void>> Link::fill() {
   auto room = decoder_.room();
   const std::array<asio::mutable_buffer, 2> buffers{asio::buffer(room[0].data(), room[0].size()),
                                                     asio::buffer(room[1].data(), room[1].size())};
-  auto [error, bytes] = co_await stream_->read_some(buffers);
+  auto [error, bytes] = co_await stream_->read_expected(buffers, decoder_.missing_bytes());
   if (error) co_return lost(error);
   decoder_.filled(bytes);
   co_return Result<void>();

@@ -18,6 +18,8 @@
 namespace chordfs {
 
 inline constexpr std::size_t kQueuedBytesMax = 64U << 20;
+/// A call that carries or asks for this much uses a bulk connection.
+inline constexpr std::size_t kBulkBytesMin = 64U << 10;
 
 class Link {
  public:
@@ -32,6 +34,10 @@ class Link {
   const wire::Hello& hello() const { return hello_; }
   /// Who the other side is, as its key says.
   const Sender& other() const { return other_; }
+
+  /// Moves the stream to an I/O thread, if the program has any. Call it after greet(), before the first send(), and
+  /// not during fill().
+  void use_io_thread(Runtime& runtime);
 
   /// The next frame if it has arrived whole already; otherwise fill() and ask again.
   Result<std::optional<Frame>> next();

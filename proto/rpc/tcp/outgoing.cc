@@ -16,13 +16,21 @@ constexpr Duration kLookAgainAfter = 100ms, kAskAgainAfter = 500ms, kBulkTimeMax
 long long milliseconds(Duration duration) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
 }
+
+/// Linux connects to one of its own addresses from that same address.
+bool ends_on_this_machine(const asio::ip::tcp::socket& socket) {
+  boost::system::error_code error;
+  const auto remote = socket.remote_endpoint(error).address();
+  return !error && (remote.is_loopback() || remote == socket.local_endpoint(error).address());
+}
 }  // namespace
 
-Outgoing::Outgoing(Runtime& runtime, ConnectionLog& log, Guard* guard, Endpoint to)
+Outgoing::Outgoing(Runtime& runtime, ConnectionLog& log, Guard* guard, Endpoint to, bool is_bulk)
     : runtime_(runtime),
       log_(log),
       guard_(guard),
       to_(std::move(to)),
+      is_bulk_(is_bulk),
       resolver_(runtime.executor()),
       connector_(runtime) {}
 
@@ -46,6 +54,7 @@ awaitable<void> Outgoing::run(std::shared_ptr<Outgoing> self, TaskGroup& tasks, 
   if (result && self->guard_ && !self->guard_->counts(self->link_->other()))
     result = Error{Errc::unreachable, self->peer() + ": its key was revoked"};
   if (result && !self->has_ended()) {
+    if (self->is_bulk_) self->link_->use_io_thread(self->runtime_);
     self->state_ = State::open;
     self->settled_.notify_all();
     tasks.spawn("send calls", write(self));
@@ -60,6 +69,7 @@ awaitable<Result<void>> Outgoing::open(TaskGroup& tasks, Greeting greeting) {
   auto socket = co_await connector_.connect(tasks, std::move(addresses));
   if (has_ended()) co_return Error{why_};
   if (!socket) co_return Error{socket.code(), fmt::format("connect to {}: {}", to_.text(), socket.error().context)};
+  is_local_ = ends_on_this_machine(*socket);
   auto stream = tcp_stream(*std::move(socket));
   if (guard_) stream = guard_->outgoing(std::move(stream), peer());
   link_.emplace(std::move(stream), to_.text());
@@ -145,8 +155,9 @@ awaitable<void> Outgoing::write(std::shared_ptr<Outgoing> self) {
 }
 
 awaitable<void> Outgoing::retire(std::shared_ptr<Outgoing> self) {
-  const AtEnd ended(
-      [&] { self->end({Errc::unreachable, self->peer() + ": a connection with keys has replaced this one"}); });
+  const AtEnd ended([&] {
+    self->end({Errc::unreachable, self->peer() + ": a connection with keys has replaced this one"});
+  });
   do {
     // Also the first time: callers that waited for the connection may be about to use it.
     co_await self->runtime_.sleep(kLookAgainAfter);

@@ -28,7 +28,7 @@ inline constexpr Duration kMovesWithin = 250ms;
 class Outgoing {
  public:
   /// `log` and `guard`, which may be none, outlive the connection.
-  Outgoing(Runtime& runtime, ConnectionLog& log, Guard* guard, Endpoint to);
+  Outgoing(Runtime& runtime, ConnectionLog& log, Guard* guard, Endpoint to, bool is_bulk);
 
   /// The connection's whole life, to be spawned once. `tasks` also gets its writer.
   static awaitable<void> run(std::shared_ptr<Outgoing> self, TaskGroup& tasks, Greeting greeting);
@@ -47,6 +47,9 @@ class Outgoing {
   /// without being refused.
   void set_probes(int probes) { probes_ = probes; }
   int probes() const { return probes_; }
+  /// Returns true once the connection has turned out to end on this machine.
+  bool is_local() const { return is_local_; }
+  std::size_t calls_in_flight() const { return pending_.size(); }
   /// When something was last sent; the clock's beginning if never.
   Time last_used() const { return last_used_; }
 
@@ -93,6 +96,8 @@ class Outgoing {
   ConnectionLog& log_;
   Guard* const guard_;
   const Endpoint to_;
+  const bool is_bulk_;
+  bool is_local_ = false;
   State state_ = State::opening;
   int probes_ = 0;
   Time last_used_{}, last_filled_{};

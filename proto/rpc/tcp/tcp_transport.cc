@@ -9,6 +9,7 @@
 #include "proto/base/check.h"
 #include "proto/base/text/printable.h"
 #include "proto/rpc/endpoint.h"
+#include "proto/rpc/os/io_threads.h"
 #include "proto/rpc/stream/listening.h"
 
 namespace chordfs {
@@ -58,7 +59,7 @@ awaitable<Result<Reply>> TcpTransport::call(Endpoint to, Request request, Durati
     if (--calls_ == 0) call_ended_.notify_all();
   });
   const bool bulk = data_bytes(request.header, request.payload.size()) >= kBulkBytesMin;
-  auto connection = connection_to({to, bulk ? Kind::bulk : Kind::small});
+  auto connection = connection_to({to, bulk ? least_busy_bulk(to) : kSmall});
   if (!connection->is_open()) {
     const Time begun = runtime_.now();
     CO_TRY_VOID(co_await connection->opened(timeout));
@@ -81,7 +82,7 @@ awaitable<Result<Reply>> TcpTransport::call(Endpoint to, Request request, Durati
 void TcpTransport::post(Endpoint to, Request request) {
   if (stopping_) return;
   ++runtime_.counts().of("messages to programs");
-  auto connection = connection_to({std::move(to), Kind::small});
+  auto connection = connection_to({std::move(to), kSmall});
   if (connection->is_open())
     connection->post(std::move(request));
   else
@@ -98,12 +99,33 @@ std::shared_ptr<Outgoing> TcpTransport::connection_to(const Key& key) {
     retire_plain();
   }
   std::erase_if(outgoing_, [](const auto& entry) { return entry.second->has_ended(); });
-  auto connection = std::make_shared<Outgoing>(runtime_, log_, guard_, key.first);
+  auto connection = std::make_shared<Outgoing>(runtime_, log_, guard_, key.first, key.second != kSmall);
   outgoing_.emplace(key, connection);
   tasks_.spawn(
       Activity::Kind::task, "connection", [connection] { return "to " + connection->peer(); },
       run(connection, key.first));
   return connection;
+}
+
+std::size_t TcpTransport::least_busy_bulk(const Endpoint& to) {
+  // A connection that does not exist yet counts as this busy, because it costs a handshake.
+  constexpr std::size_t kCallsWorthAnother = 2;
+  const auto load_of = [&](std::size_t number) {
+    const auto found = outgoing_.find({to, number});
+    return found == outgoing_.end() || !found->second->is_open() ? kCallsWorthAnother
+                                                                 : found->second->calls_in_flight();
+  };
+  const auto connections = std::min(IoThreads::of(runtime_).count(), kBulkConnectionsMax);
+  std::size_t best = kSmall + 1;
+  for (auto number = best + 1; number <= connections; ++number)
+    if (load_of(number) < load_of(best)) best = number;
+  return best;
+}
+
+bool TcpTransport::is_local(const Endpoint& node) const {
+  for (auto at = outgoing_.lower_bound({node, kSmall}); at != outgoing_.end() && at->first.first == node; ++at)
+    if (at->second->is_local()) return true;
+  return false;
 }
 
 void TcpTransport::on_death(DeathWatch watch) {
@@ -170,7 +192,7 @@ awaitable<void> TcpTransport::run(std::shared_ptr<Outgoing> connection, Endpoint
   // accepts connections for a moment longer.
   const bool used = connection->last_used() + kLatelyUsed > runtime_.now();
   const int probes = used ? kProbes : connection->probes();
-  if (probes > 0) connection_to({std::move(to), Kind::small})->set_probes(probes - 1);
+  if (probes > 0) connection_to({std::move(to), kSmall})->set_probes(probes - 1);
 }
 
 awaitable<void> TcpTransport::accept_loop() {

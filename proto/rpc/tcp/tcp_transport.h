@@ -1,6 +1,6 @@
 #pragma once
-// TcpTransport: the real Transport. Two connections per endpoint, opened when first needed: one for small frames and
-// one for blocks, so that a small call never queues behind megabytes.
+// TcpTransport: the real Transport. Connections to an endpoint are opened when first needed: one for small frames, and
+// bulk connections for blocks, so that a small call never queues behind megabytes. Bulk connections run on I/O threads.
 // Owner: the program; after listen() or call() it must be stopped before it is destroyed. Thread: the Runtime's.
 // Errors: as Transport says; besides, busy when too much waits to be sent to that endpoint already.
 // Limits: on connections from others those of incoming_limits.h; on each that of link.h. Where a limit is reached, who
@@ -20,8 +20,8 @@
 
 namespace chordfs {
 
-/// A call that carries or asks for this much uses the endpoint's second connection.
-inline constexpr std::size_t kBulkBytesMin = 64U << 10;
+/// One connection is encrypted by one thread, so a busy peer gets several if there are so many I/O threads.
+inline constexpr std::size_t kBulkConnectionsMax = 4;
 
 class TcpTransport final : public Transport {
  public:
@@ -38,6 +38,7 @@ class TcpTransport final : public Transport {
   void serve(Handler handler) override;
   awaitable<Result<Reply>> call(Endpoint to, Request request, Duration timeout) override;
   void post(Endpoint to, Request request) override;
+  bool is_local(const Endpoint& node) const override;
   void on_death(DeathWatch watch) override;
   void cut(const Uuid& key) override;
   void require_version(std::uint32_t version) override;
@@ -49,11 +50,13 @@ class TcpTransport final : public Transport {
   awaitable<void> stop();
 
  private:
-  enum class Kind { small, bulk };
-  using Key = std::pair<Endpoint, Kind>;
+  /// The connections to one endpoint are numbered. The bulk connections follow the one for small frames.
+  static constexpr std::size_t kSmall = 0;
+  using Key = std::pair<Endpoint, std::size_t>;
 
   std::vector<std::string> programs_where(const std::function<bool(const Incoming&)>& wanted) const;
   std::shared_ptr<Outgoing> connection_to(const Key& key);
+  std::size_t least_busy_bulk(const Endpoint& to);
   void retire_plain();
   awaitable<void> run(std::shared_ptr<Outgoing> connection, Endpoint to);
   static awaitable<void> post_when_open(std::shared_ptr<Outgoing> connection, Request request);

@@ -42,17 +42,17 @@ TEST(BlockFile, SizeThatNoBlockHasTellsNothing) {
 
 TEST(BlockFile, HeaderDecodesAsEncoded) {
   std::string contents(20000, 'x');
-  auto bytes = BlockHeader::encode(kName, contents, 77);
+  auto bytes = BlockHeader::of(contents).encode(kName);
   EXPECT_EQ(bytes.size(), block_header_bytes(contents.size()));
   auto header = BlockHeader::decode(kName, bytes);
   ASSERT_TRUE(header);
   EXPECT_EQ(header->length, 20000U);
-  EXPECT_EQ(header->crc, 77U);
+  EXPECT_EQ(header->crc, crc32c(contents));
   EXPECT_EQ(header->piece_crcs.size(), 2U);
 }
 
 TEST(BlockFile, AnyFlippedBitOfTheHeaderIsCorrupt) {
-  auto bytes = BlockHeader::encode(kName, std::string(20000, 'x'), 77);
+  auto bytes = BlockHeader::of(std::string(20000, 'x')).encode(kName);
   for (std::size_t bit = 0; bit < bytes.size() * 8; ++bit) {
     auto damaged = bytes;
     damaged[bit / 8] ^= static_cast<char>(1 << bit % 8);
@@ -61,7 +61,7 @@ TEST(BlockFile, AnyFlippedBitOfTheHeaderIsCorrupt) {
 }
 
 TEST(BlockFile, HeaderOfAnotherBlockIsCorrupt) {
-  auto bytes = BlockHeader::encode(kName, "x", 77);
+  auto bytes = BlockHeader::of("x").encode(kName);
   EXPECT_EQ(BlockHeader::decode({6, kName.id}, bytes).code(), Errc::corrupt);
   EXPECT_EQ(BlockHeader::decode({5, "0123456789abcdefghijklmX"}, bytes).code(), Errc::corrupt);
 }

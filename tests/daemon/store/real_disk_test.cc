@@ -8,6 +8,7 @@
 
 #include <fstream>
 
+#include "proto/wire/block_layout.h"
 #include "tests/daemon/store/all_files.h"
 #include "tests/daemon/store/disk_contract.h"
 #include "tests/daemon/store/temporary_directory.h"
@@ -18,7 +19,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr RealDiskOptions kSmall{.block_cache_bytes = 8U << 20, .memtable_bytes = 1U << 20};
+const RealDiskOptions kSmall{.block_cache_bytes = 8U << 20, .memtable_bytes = 1U << 20};
 
 std::unique_ptr<RealDisk> must_open(Runtime& runtime, const fs::path& path, RealDiskOptions options = kSmall) {
   auto disk = RealDisk::open(runtime, path, options);
@@ -154,6 +155,28 @@ TEST_F(RealDiskTest, FilesThatStayOpenShowNothingThatIsGone) {
   EXPECT_EQ(part(1), "none") << "somebody else has removed it";
   ASSERT_TRUE(runtime.run(disk->erase_file("aa7f")));
   EXPECT_EQ(open_files(), 0) << "its room is free";
+}
+
+TEST_F(RealDiskTest, LargeFilesComeBackWholeWhereverTheirBytesLayInMemory) {
+  auto disk = must_open(runtime, node);
+  int number = 0;
+  for (const std::size_t head : {0, 308, 4096, 5000})
+    for (const std::size_t size : {std::size_t{20'000}, kDirectBytesMin - head, 2 * kDirectBytesMin + 1})
+      for (const auto offset : {head, head + 1}) {
+        auto body = Buffer::at_page_offset(size, offset);
+        for (std::size_t i = 0; i < size; ++i) body.data()[i] = static_cast<char>(i % 251);
+        const std::vector pieces{Bytes::take(std::string(head, 'h')), std::move(body).freeze()};
+        const auto whole = std::string(pieces[0].view()).append(pieces[1].view());
+        const auto name = std::to_string(1000 + number++);
+        ASSERT_TRUE(runtime.run(disk->put_file(name, pieces)));
+        // The first read is direct, and the later ones go through the page cache.
+        for (const auto length : {whole.size() + 1, whole.size(), whole.size() - 1}) {
+          const auto read = runtime.run(disk->read_file(name, 0, length));
+          ASSERT_TRUE(read);
+          EXPECT_TRUE(read->view() == std::string_view(whole).substr(0, length))
+              << head << " " << size << " " << offset;
+        }
+      }
 }
 
 TEST_F(RealDiskTest, LeftoversOfACrashAreSweptAtOpen) {

@@ -17,11 +17,12 @@ class DelayedClient final : public ForwardingClient {
   awaitable<Result<wire::QueryAnswer>> look(ArcNumber arc, wire::Query query) override {
     return delayed(ForwardingClient::look(arc, std::move(query)));
   }
-  awaitable<Result<void>> put_block(std::string block, Bytes contents) override {
-    return delayed(ForwardingClient::put_block(std::move(block), std::move(contents)));
+  awaitable<Result<void>> put_block(std::string block, Bytes contents, KnownCrc crc = {}) override {
+    return delayed(ForwardingClient::put_block(std::move(block), std::move(contents), crc));
   }
-  awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length) override {
-    return delayed(ForwardingClient::get_block(std::move(block), offset, length));
+  awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length,
+                                     KnownCrc crc = {}) override {
+    return delayed(ForwardingClient::get_block(std::move(block), offset, length, crc));
   }
   awaitable<Result<std::uint32_t>> copy_block(std::string block, std::string from, std::uint32_t offset,
                                               std::uint32_t length) override {

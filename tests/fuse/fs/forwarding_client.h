@@ -36,11 +36,12 @@ class ForwardingClient : public Client {
   std::uint64_t lease_stamp(ArcNumber arc) override { return client_.lease_stamp(arc); }
   bool has_quotas() const override { return client_.has_quotas(); }
   int placement_cost(std::string_view block) override { return client_.placement_cost(block); }
-  awaitable<Result<void>> put_block(std::string block, Bytes contents) override {
-    return client_.put_block(std::move(block), std::move(contents));
+  awaitable<Result<void>> put_block(std::string block, Bytes contents, KnownCrc crc = {}) override {
+    return client_.put_block(std::move(block), std::move(contents), crc);
   }
-  awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length) override {
-    return client_.get_block(std::move(block), offset, length);
+  awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length,
+                                     KnownCrc crc = {}) override {
+    return client_.get_block(std::move(block), offset, length, crc);
   }
   awaitable<Result<std::uint32_t>> copy_block(std::string block, std::string from, std::uint32_t offset,
                                               std::uint32_t length) override {

@@ -11,6 +11,25 @@ TEST(Bytes, TakeKeepsLongAndShortStrings) {
   EXPECT_TRUE(Bytes::take("").empty());
 }
 
+TEST(Crc32c, JoinedChecksumsAreThatOfTheWhole) {
+  std::string text(70'000, '\0');
+  for (std::size_t i = 0; i < text.size(); ++i) text[i] = static_cast<char>(i * i >> 3);
+  const std::string_view all = text;
+  for (const std::size_t cut : {0, 1, 7, 16'384, 69'999, 70'000})
+    EXPECT_EQ(Crc32cJoiner(all.size() - cut).join(crc32c(all.substr(0, cut)), crc32c(all.substr(cut))), crc32c(all))
+        << cut;
+}
+
+TEST(Buffer, BeginsAtTheWantedOffsetOfAPage) {
+  for (const std::size_t offset : {0, 52, 4095}) {
+    auto buffer = Buffer::at_page_offset(10'000, offset);
+    std::ranges::fill(buffer.span(), 'x');
+    const auto bytes = std::move(buffer).freeze();
+    EXPECT_EQ(reinterpret_cast<std::uintptr_t>(bytes.data()) % kPageBytes, offset);
+    EXPECT_EQ(bytes.view(), std::string(10'000, 'x'));
+  }
+}
+
 TEST(Bytes, SliceSharesMemoryAndOutlivesItsOwner) {
   Bytes slice;
   {

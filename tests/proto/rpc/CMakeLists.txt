@@ -13,6 +13,11 @@ chordfs_test(tcp_transport_test
   DEPENDS chordfs_rpc
   LABEL unit)
 
+chordfs_test(io_threads_test
+  SOURCES io_threads_test.cc
+  DEPENDS chordfs_rpc
+  LABEL unit tsan)
+
 # Not a test: prints what calls cost. build-test/tests/calls_bench
 add_executable(calls_bench EXCLUDE_FROM_ALL calls_bench.cc)
 set_target_properties(calls_bench PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)

@@ -47,6 +47,7 @@ class PipeStream final : public Stream {
     out_.changed.notify_all();
     co_return Moved{{}, all};
   }
+  void move_to(asio::any_io_executor /*thread*/) override {}
   void close() override {
     for (auto* pipe : {&in_, &out_}) {
       pipe->closed = true;

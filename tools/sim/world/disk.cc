@@ -510,6 +510,10 @@ void SimDisk::set_file(const std::string& name, Bytes contents) {
   platter_with(name).put(name, std::move(contents));
 }
 
+std::uint64_t SimDisk::syncs() const {
+  return platter_->syncs();
+}
+
 std::shared_ptr<const RecordView> SimDisk::durable() const {
   return std::make_shared<MapView>(platter_->durable.share());
 }

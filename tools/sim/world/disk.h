@@ -90,6 +90,8 @@ class SimDisk {
   /// Replaces a file's contents, without time or sync; for tests that damage one.
   void set_file(const std::string& name, Bytes contents);
 
+  /// Returns how often the records have been synced.
+  std::uint64_t syncs() const;
   /// What a power loss at this moment would leave at least: what invariant checks look at.
   std::shared_ptr<const RecordView> durable() const;
   std::shared_ptr<const RecordView> visible() const;

@@ -108,6 +108,7 @@ void Platter::apply(Batch batch) {
 }
 
 void Platter::sync() {
+  ++syncs_;
   for (auto& batch : unsynced_) durable.apply(std::move(batch));
   unsynced_.clear();
 }

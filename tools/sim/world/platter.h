@@ -88,6 +88,7 @@ class Platter {
   void apply(Batch batch);
   /// Makes everything applied durable.
   void sync();
+  std::uint64_t syncs() const { return syncs_; }
   /// A write that failed: may or may not be there after the next crash.
   void doubt(Batch batch) { doubtful_.push_back(std::move(batch)); }
 
@@ -116,6 +117,7 @@ class Platter {
   void resurrect();
 
   std::deque<Batch> unsynced_;  ///< In `current`, not in `durable`.
+  std::uint64_t syncs_ = 0;
   std::deque<Batch> doubtful_;
   std::uint64_t file_bytes_ = 0;
   std::vector<Erased> erased_;
