@@ -281,7 +281,7 @@ std::string RealDisk::path() const {
 }
 
 std::uint64_t RealDisk::filesystem() const {
-  struct stat status {};
+  struct stat status{};
   return ::stat(directory_.c_str(), &status) == 0 ? status.st_dev : 0;
 }
 

@@ -144,7 +144,7 @@ TEST_F(Budgets, AWalkGetsSubdirectoriesAhead) {
   waits = 0;
   std::function<awaitable<Result<void>>(FileSystem&, Ino)> walk = [&](FileSystem& files,
                                                                       Ino dir) -> awaitable<Result<void>> {
-    CO_TRY(const auto entries, co_await counted(files.read_directory(dir, 0, 2 * kFilesEach, true)));
+    CO_TRY(const auto entries, co_await counted(files.read_directory(dir, 0, kFilesEach + kBelow, true)));
     for (const auto& entry : entries) {
       CO_TRY_VOID(co_await counted(files.set_attributes(entry.ino, {.mode = 0700})));
       if (entry.type == wire::FILE_DIRECTORY) CO_TRY_VOID(co_await walk(files, entry.ino));

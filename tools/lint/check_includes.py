@@ -80,12 +80,12 @@ DOORS = [
     ("entropy", r"proto/(rpc|keys)/", r"\b(random_device|arc4random)\b"
      r"|(?<![\w.>])(s?rand|random_r|rand_r|drand48|getrandom|getentropy|RAND_(priv_)?bytes)\s*\(|/dev/u?random",
      "chance comes from Runtime: random(), below(n)"),
-    ("thread", rf"fuse/mount/|{REAL_DISK}|tests/",
+    ("thread", rf"fuse/mount/|{REAL_DISK}|proto/rpc/os/io_threads\.cc|tests/",
      r'#include\s*[<"](thread|mutex|shared_mutex|condition_variable|future|semaphore|latch|barrier|stop_token|pthread\.h'
      r"|boost/asio/thread_pool\.hpp|boost/thread)"
      r"|\bstd::(jthread|thread|async|mutex|shared_mutex|recursive_mutex|condition_variable)\b|\bpthread_\w+\s*\("
      r"|\b(asio::)?thread_pool\b",
-     "one thread owns all state of a node: threads live in fuse/mount and the real Disk"),
+     "one thread owns all state of a node: threads live in fuse/mount, the real Disk and IoThreads"),
     ("level", r"proto/wire/features\.h", r"(?<![<>-])([<>]=?|[=!]=)\s*kLevelCurrent\b|\bkLevelCurrent\s*([<>]=?|[=!]=)",
      "the newest level changes with each release: ask supports(level, feature::…) of proto/wire/features.h"),
     ("libfuse", r"fuse/mount/", r'#include\s*[<"](fuse\.h|fuse_\w+\.h|fuse3/)', "libfuse is seen by fuse/mount only"),

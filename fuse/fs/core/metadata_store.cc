@@ -143,17 +143,19 @@ awaitable<Result<wire::QueryAnswer>> MetadataStore::ask(Ino ino, wire::Query que
   if (auto answer = cached(query)) co_return *std::move(answer);
   if (delegations_.is_enabled()) {
     if (auto answer = co_await delegations_.answer(query)) co_return *std::move(answer);
-    if (delegations_.journal().is_dirty(ino)) CO_TRY_VOID(co_await delegations_.flush(ino));
+    if (delegations_.journal().is_dirty(ino))
+      CO_TRY_VOID(co_await delegations_.flush_for_read(client_.arc_of_ino(ino)));
   }
   bool all_sent = false;
   for (int attempt = 0;; ++attempt) {
     const auto asked = answers_.asking();
     const auto arc = arc_of(ino, query);
     const auto sent = delegations_.journal().sent(arc);
+    const bool is_held_up = delegations_.journal().is_held_up(arc);
     auto looked = co_await client_.look(arc, query);
     // What is asked of one directory may tell of another: of what a name stands for.
     if (looked && delegations_.is_enabled() && !all_sent && delegations_.tells_of_change_since(*looked, sent)) {
-      CO_TRY_VOID(co_await delegations_.flush_arcs({arc}));
+      CO_TRY_VOID(co_await delegations_.flush_for_read(arc));
       all_sent = true;
       continue;
     }
@@ -163,7 +165,8 @@ awaitable<Result<wire::QueryAnswer>> MetadataStore::ask(Ino ino, wire::Query que
       continue;
     }
     CO_TRY(auto answer, std::move(looked));
-    answers_.keep(query, answer, asked, arc);
+    // The arc does not recall what this mount's own journal is still going to change.
+    if (!is_held_up) answers_.keep(query, answer, asked, arc);
     if (error != Errc::ok) co_return Error{error, answer.context()};
     co_return answer;
   }

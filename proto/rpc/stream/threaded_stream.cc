@@ -53,6 +53,7 @@ class ThreadedStream final : public Stream {
   ThreadedStream& operator=(const ThreadedStream&) = delete;
   ThreadedStream(ThreadedStream&&) = delete;
   ThreadedStream& operator=(ThreadedStream&&) = delete;
+  // NOLINTNEXTLINE(bugprone-exception-escape): posting throws only without memory, which ends the process anyway.
   ~ThreadedStream() override {
     asio::post(thread_, [last = std::move(stream_)] {});
   }

@@ -155,9 +155,8 @@ awaitable<void> Outgoing::write(std::shared_ptr<Outgoing> self) {
 }
 
 awaitable<void> Outgoing::retire(std::shared_ptr<Outgoing> self) {
-  const AtEnd ended([&] {
-    self->end({Errc::unreachable, self->peer() + ": a connection with keys has replaced this one"});
-  });
+  const AtEnd ended(
+      [&] { self->end({Errc::unreachable, self->peer() + ": a connection with keys has replaced this one"}); });
   do {
     // Also the first time: callers that waited for the connection may be about to use it.
     co_await self->runtime_.sleep(kLookAgainAfter);

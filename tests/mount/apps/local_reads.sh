@@ -19,7 +19,7 @@ wait_until "the ring has three nodes" 120 ring_has near 3
 wait_whole near
 
 received() { awk '$1 == "host1:" { print $2 }' /proc/self/net/dev; }
-# Prints how many MiB came from the other host while a fresh mount read the file.
+# Prints how many MiB came from the other host while the file was read.
 remote_mib_of_a_read() {
   local before
   before=$(received)
@@ -30,14 +30,16 @@ remote_mib_of_a_read() {
 head -c "${mib}M" /dev/urandom >file
 mount_ring m near
 cp file "$(at m)/file"
+cp file "$(at m)/first"
 unmount_ring m
 wait_whole near
 
 step "the node on this machine serves the blocks"
 mount_ring m near
-remote=$(remote_mib_of_a_read)
 # The first read of each arc goes through its leader, whose reply brings the placement table.
-[ "$remote" -le $((mib / 3)) ] || fail "$remote of $mib MiB came over the network"
+cmp file "$(at m)/first"
+remote=$(remote_mib_of_a_read)
+[ "$remote" -le $((mib / 4)) ] || fail "$remote of $mib MiB came over the network"
 unmount_ring m
 
 step "without it the other machine does"

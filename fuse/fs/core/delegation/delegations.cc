@@ -172,7 +172,7 @@ awaitable<Result<void>> Delegations::confirm_by_read(Ino ino) {
   // Only a log entry tells that the session has expired.
   if (dir == 0 || !client_.is_session_sure()) co_return co_await confirm(arc);
   const auto held = records_.delegation_of(dir);
-  if (journal_.is_dirty(dir)) CO_TRY_VOID(co_await journal_.flush({arc}));
+  if (journal_.is_dirty(dir)) CO_TRY_VOID(co_await journal_.flush_for_read(arc));
   wire::Query query;
   query.mutable_get_inode()->set_ino(dir);
   CO_TRY(const auto answer, co_await client_.look(arc, std::move(query)));
@@ -184,9 +184,9 @@ awaitable<Result<void>> Delegations::confirm_by_read(Ino ino) {
 }
 
 awaitable<std::optional<Result<wire::QueryAnswer>>> Delegations::answer(const wire::Query& query) {
-  if (const auto lapsed = records_.subject_of(query); lapsed != 0) co_await revalidate(client_.arc_of_ino(lapsed));
   const auto ino = records_.subject_of(query);
   if (ino == 0) co_return std::nullopt;
+  revalidate_later(client_.arc_of_ino(ino));
   if (!records_.is_leased(ino)) {
     const auto present = session_.number();
     const auto sure = co_await confirm_by_read(ino);
@@ -237,6 +237,15 @@ awaitable<void> Delegations::revalidate(ArcNumber arc) {
     if (!co_await confirm(arc)) co_return;
     records_.renewed(arc, lease);
   }
+}
+
+/// Revalidation is a log entry, and a read must not wait for one: the nodes' disks may be full.
+void Delegations::revalidate_later(ArcNumber arc) {
+  if (!records_.has_lapsed(arc) || !revalidating_later_.insert(arc).second) return;
+  tasks_.spawn("revalidate delegations", [](Delegations& self, ArcNumber lapsed) -> awaitable<void> {
+    const AtEnd ended([&] { self.revalidating_later_.erase(lapsed); });
+    co_await self.revalidate(lapsed);
+  }(*this, arc));
 }
 
 void Delegations::suspend() {

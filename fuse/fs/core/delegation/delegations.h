@@ -83,9 +83,10 @@ class Delegations {
   void before_each_batch(std::function<void()> call) { before_batch_ = std::move(call); }
   /// Returns when the arcs have all acknowledged changes. An arc without a majority is waited for only if it is
   /// `needed`. Lost changes are no error here, because their programs learn of them at fsync(2).
-  awaitable<Result<void>> flush_arcs(Journal::ArcSet needed) { return journal_.flush(std::move(needed)); }
-  awaitable<Result<void>> flush(Ino needed) { return flush_arcs({client_.arc_of_ino(needed)}); }
-  awaitable<Result<void>> flush() { return flush_arcs({}); }
+
+  awaitable<Result<void>> flush(Ino needed) { return journal_.flush({client_.arc_of_ino(needed)}); }
+  awaitable<Result<void>> flush() { return journal_.flush({}); }
+  awaitable<Result<void>> flush_for_read(ArcNumber arc) { return journal_.flush_for_read(arc); }
   /// Call this before reading the file's blocks. Afterwards the nodes have all that its map names.
   awaitable<Result<void>> flush_pending_blocks(Ino file);
   /// Flushes for fsync(2), and reports lost changes of this inode.
@@ -186,6 +187,7 @@ class Delegations {
   awaitable<Result<void>> confirm_by_read(Ino ino);
   /// Confirms the delegations in this arc if its lease had run out and another was granted since.
   awaitable<void> revalidate(ArcNumber arc);
+  void revalidate_later(ArcNumber arc);
   /// Drops the records that the transaction touches, and flushes.
   awaitable<Result<void>> release_touched(const wire::Transaction& transaction);
   /// Returns the delegations, and invalidates what was cached under them.
@@ -226,6 +228,7 @@ class Delegations {
   std::multiset<Ino> changing_;  ///< Transactions on these inodes are in flight to the arcs.
   Signal changed_;               ///< This is notified when an inode leaves one of the two sets.
   std::map<ArcNumber, Semaphore> revalidating_;
+  std::set<ArcNumber> revalidating_later_;
   std::function<void()> before_batch_ = [] {};
   Journal journal_;
   std::uint64_t journal_losses_ = 0;

@@ -16,6 +16,10 @@ namespace {
 /// The journal remembers the last change of about so many inodes.
 constexpr std::size_t kAboutMax = 20'000;
 
+bool would_be_missed(const wire::Transaction& change) {
+  return std::ranges::any_of(change.parts(0).steps(), [](const auto& step) { return changed_inode(step) != 0; });
+}
+
 }  // namespace
 
 void Journal::note(const wire::Part& change) {
@@ -54,12 +58,10 @@ Journal::ArcSet Journal::dirty_arcs() const {
 }
 
 std::size_t Journal::dirty_changes() const {
-  const auto is_missed = [](const wire::Step& step) { return changed_inode(step) != 0; };
   std::size_t count = 0;
   for (const auto& [arc, queue] : queues_)
     for (const auto& change : queue.changes)
-      if (std::ranges::any_of(change.transaction.parts(0).steps(), is_missed))
-        count += std::max<std::size_t>(change.members.size(), 1);
+      if (would_be_missed(change.transaction)) count += std::max<std::size_t>(change.members.size(), 1);
   return count;
 }
 
@@ -169,6 +171,18 @@ awaitable<Result<void>> Journal::wait_for_room(ArcNumber arc) {
 
 awaitable<Result<void>> Journal::flush(ArcSet needed) {
   co_return co_await wait_until(needed, [&, position = end_] { return is_flushed(needed, position); });
+}
+
+bool Journal::is_held_up(ArcNumber arc) const {
+  const auto queue = queues_.find(arc);
+  return queue != queues_.end() && queue->second.stalled &&
+         std::ranges::none_of(queue->second.changes, would_be_missed, &Change::transaction);
+}
+
+awaitable<Result<void>> Journal::flush_for_read(ArcNumber arc) {
+  const ArcSet needed{arc};
+  co_return co_await wait_until(needed,
+                                [&, position = end_] { return is_held_up(arc) || is_flushed(needed, position); });
 }
 
 awaitable<Result<void>> Journal::committed(ArcNumber arc, Position position) {

@@ -78,6 +78,10 @@ class Journal {
 
   /// Returns when all earlier changes are sent or lost, except for those of stalled arcs that are not `needed`.
   awaitable<Result<void>> flush(ArcSet needed);
+  /// Does the same before a read from the arc, but does not wait for an arc that is held up.
+  awaitable<Result<void>> flush_for_read(ArcNumber arc);
+  /// Returns true if the arc takes no changes, and lacks only access times and returned delegations.
+  bool is_held_up(ArcNumber arc) const;
   /// Waits for the change that was just added, and returns the error with which it was lost.
   awaitable<Result<void>> committed(ArcNumber arc, Position position);
   /// Does the same for all changes of the earlier process.
