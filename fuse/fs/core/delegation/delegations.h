@@ -83,7 +83,6 @@ class Delegations {
   void before_each_batch(std::function<void()> call) { before_batch_ = std::move(call); }
   /// Returns when the arcs have all acknowledged changes. An arc without a majority is waited for only if it is
   /// `needed`. Lost changes are no error here, because their programs learn of them at fsync(2).
-
   awaitable<Result<void>> flush(Ino needed) { return journal_.flush({client_.arc_of_ino(needed)}); }
   awaitable<Result<void>> flush() { return journal_.flush({}); }
   awaitable<Result<void>> flush_for_read(ArcNumber arc) { return journal_.flush_for_read(arc); }

@@ -26,7 +26,7 @@ class DelegationPolicy {
     auto& one = *directories_.find(dir);
     if (++one.changes < one.threshold && !(more_expected && one.threshold == kChangesFirst)) return 0;
     one.changes = 0;
-    return one.threshold * kEntriesPerChange;
+    return std::max(one.threshold, one.saved) * kEntriesPerChange;
   }
   /// Returns true if nothing speaks against requesting the delegation before any change.
   bool may_speculate(Ino dir) {
@@ -50,7 +50,8 @@ class DelegationPolicy {
   void note_refused(Ino dir) { note_ended(dir, 0); }
   /// The delegation was recalled, or stood in the way of a change, after so many changes.
   void note_ended(Ino dir, std::uint64_t changes) {
-    if (changes >= kChangesToPayOff) return directories_.put(dir, {.changes = kChangesFirst - 1});
+    const auto saved = static_cast<std::uint32_t>(std::min<std::uint64_t>(changes, kChangesMax));
+    if (changes >= kChangesToPayOff) return directories_.put(dir, {.changes = kChangesFirst - 1, .saved = saved});
     const auto* one = directories_.find(dir);
     const auto before = one == nullptr ? kChangesFirst : one->threshold;
     directories_.put(dir, {.changes = 0, .threshold = std::min(2 * before, kChangesMax)});
@@ -62,6 +63,8 @@ class DelegationPolicy {
   struct Directory {
     std::uint32_t changes = 0;
     std::uint32_t threshold = kChangesFirst;
+    /// The last delegation has saved so many synchronous changes, which pay for loading a large directory again.
+    std::uint32_t saved = 0;
     bool guess_refused = false;
   };
   Lru<Ino, Directory> directories_{kDirectoriesMax};
