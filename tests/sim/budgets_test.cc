@@ -258,6 +258,19 @@ TEST_F(Budgets, ARenameIntoAnotherArcCostsThreeWaitsAndLeavesOtherDirectoriesAlo
   EXPECT_LE(cost_of_chmod(0640).waits, 3);
 }
 
+TEST_F(Budgets, RmdirDoesNotWaitForTheKernelAfterTheParentHasLostItsDelegation) {
+  cost_of_chmod(0600);
+  run([this](FileSystem& files) -> awaitable<Result<void>> {
+    CO_TRY_VOID(co_await files.make(dirs.back(), "empty", kNewDirectory, {}));
+    CO_TRY(const auto before, co_await files.lookup(dirs.back(), "empty"));
+    EXPECT_GT(files.believable(before, dirs.back(), "empty"), Duration());
+    CO_TRY_VOID(co_await files.rename(dirs.back(), name_of(0), kRootIno, "moved", Rename::plain));
+    CO_TRY(const auto after, co_await files.lookup(dirs.back(), "empty"));
+    EXPECT_EQ(files.believable(after, dirs.back(), "empty"), Duration());
+    co_return co_await files.remove_directory(dirs.back(), "empty");
+  });
+}
+
 TEST_F(Budgets, ASharedDirectoryIsNotDelegated) {
   Visitor other(ring);
   run(other, [this](FileSystem& files) -> awaitable<Result<void>> {

@@ -204,7 +204,7 @@ void Answers::take_from_listing(const Listings::Place& place) {
 }
 
 bool Answers::will_know(const wire::Attr& attr, Duration ahead) {
-  if (delegated_.has(attr.ino())) return delegated_.is_leased(attr.ino(), ahead);
+  if (delegated_.has(attr.ino())) return delegated_.is_leased(attr.ino(), ahead) && !delegated_.is_stranded(attr);
   const auto known = about(attr.ino(), ahead);
   return known && known->inode().attr().version() == attr.version();
 }

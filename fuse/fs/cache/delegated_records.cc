@@ -121,6 +121,12 @@ bool DelegatedRecords::is_leased(Ino ino, Duration ahead) const {
   return arc != nullptr && client_.holds(client_.arc_of_ino(ino), arc->lease, ahead);
 }
 
+bool DelegatedRecords::is_stranded(const wire::Attr& directory) const {
+  const auto found = directories_.find(directory.ino());
+  return found != directories_.end() && found->second.changes == 0 && !holds(directory.parent()) &&
+         !client_.holds(client_.arc_of_ino(directory.ino()), found->second.lease);
+}
+
 bool DelegatedRecords::has_lapsed(ArcNumber arc) const {
   return arcs_.contains(arc) && !is_arc_leased(arc) && client_.lease_stamp(arc) != 0 && holds_any_in(arc);
 }

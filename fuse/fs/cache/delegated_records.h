@@ -54,6 +54,9 @@ class DelegatedRecords {
   }
   /// Does the same for the inode's arc, now and for the time `ahead`.
   bool is_leased(Ino ino, Duration ahead = {}) const;
+  /// Returns true for an unused directory that was delegated at birth, and whose parent no longer is. Removing it
+  /// returns the delegation first, and that has to wait for whatever the kernel has cached of it.
+  bool is_stranded(const wire::Attr& directory) const;
   /// Returns true if the arc's lease had run out and another was granted. Once the arc has accepted check_for(), call
   /// renewed().
   bool has_lapsed(ArcNumber arc) const;
