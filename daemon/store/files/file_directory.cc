@@ -20,7 +20,6 @@ namespace chordfs {
 namespace {
 
 constexpr int kFolders = 256;
-
 constexpr std::string_view kTemporaryPrefix = ".put-";
 
 std::string folder_name(int number) {

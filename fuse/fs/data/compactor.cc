@@ -168,7 +168,7 @@ awaitable<Result<void>> Compactor::rewrite(Ino ino, Extents extents) {
   copy.set_block(core_.client.new_block(ino));
   copy.set_block_length(static_cast<std::uint32_t>(contents->size()));
   copy.set_block_crc(crc32c(contents->view()));
-  const auto stored = co_await core_.client.put_block(copy.block(), *contents);
+  const auto stored = co_await core_.client.put_block(copy.block(), *contents, copy.block_crc());
   const auto done = stored ? co_await commit(ino, extents, copy) : stored;
   // Only after these errors is it certain that no commit names the block.
   if (!stored || done.code() == Errc::stale || done.code() == Errc::would_block)

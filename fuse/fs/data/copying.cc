@@ -70,7 +70,7 @@ awaitable<Result<void>> Copying::pack_loose(Ino to, std::vector<wire::Extent>& e
   const auto block = core_.client.new_block(to);
   const auto crc = crc32c(loose);
   const auto length = static_cast<std::uint32_t>(loose.size());
-  CO_TRY_VOID(co_await core_.client.put_block(block, Bytes::take(std::move(loose))));
+  CO_TRY_VOID(co_await core_.client.put_block(block, Bytes::take(std::move(loose)), crc));
   std::uint32_t offset = 0;
   for (auto& extent : extents) {
     if (!extent.block().empty()) continue;

@@ -237,11 +237,11 @@ awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, 
   if (!(info.flags & O_NOATIME)) files_.accessed(ino);
   files_.client().runtime().counts().of(kBytesRead) += bytes->size();
   constexpr std::size_t kWorthAThreadBytes = 128U << 10;
-  auto& threads = IoThreads::of(files_.client().runtime());
-  if (threads.count() == 0 || bytes->size() < kWorthAThreadBytes) co_return request.data(bytes->view());
+  auto* threads = bytes->size() < kWorthAThreadBytes ? nullptr : &IoThreads::of(files_.client().runtime());
+  if (threads == nullptr || threads->count() == 0) co_return request.data(bytes->view());
   // The bytes are final, so a recall must not leave their pages out any more. It waits for the reply in the kernel.
   locked.release();
-  co_await request.data_from(threads.next(), *std::move(bytes));
+  co_await request.data_from(threads->next(), *std::move(bytes));
 }
 
 std::uint64_t Operations::rest_of_call(const Request& request, Handle handle, std::uint64_t offset, std::size_t size) {

@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "proto/base/check.h"
+#include "proto/rpc/os/io_threads.h"
 
 namespace chordfs::mount {
 
@@ -55,20 +56,6 @@ fuse_session* new_session(const std::vector<std::string>& options, Target& targe
   fuse_opt_free_args(&arguments);
   return session;
 }
-
-/// All signals belong to the Runtime's thread.
-class SignalsBlocked {
- public:
-  SignalsBlocked() {
-    sigset_t all;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before_);
-  }
-  ~SignalsBlocked() { pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
-
- private:
-  sigset_t before_;
-};
 
 }  // namespace
 

@@ -42,15 +42,20 @@ std::size_t io_threads_for(std::size_t processors) {
   return processors <= 2 ? 0 : std::min(processors / 2, kUsualThreadsMax);
 }
 
+SignalsBlocked::SignalsBlocked() {
+  sigset_t all;
+  sigfillset(&all);
+  pthread_sigmask(SIG_SETMASK, &all, &before_);
+}
+
+SignalsBlocked::~SignalsBlocked() {
+  pthread_sigmask(SIG_SETMASK, &before_, nullptr);
+}
+
 struct IoThreads::Thread {
   Thread() {
-    // The thread inherits this mask, because all signals belong to the event loop.
-    sigset_t all;
-    sigset_t before;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
+    const SignalsBlocked blocked;
     thread = std::thread([this] { context.run(); });
-    pthread_sigmask(SIG_SETMASK, &before, nullptr);
     pthread_setname_np(thread.native_handle(), "chordfs-io");
   }
 

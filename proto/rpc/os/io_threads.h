@@ -4,6 +4,7 @@
 // A thread starts when it first gets work, so a process that forks before it moves data has none.
 
 #include <boost/asio/execution_context.hpp>
+#include <csignal>
 #include <cstddef>
 #include <functional>
 #include <memory>
@@ -17,6 +18,20 @@ inline constexpr std::size_t kIoThreadsMax = 64;
 
 /// Returns how many I/O threads suit a machine. With two processors, handing work over costs more than it gains.
 std::size_t io_threads_for(std::size_t processors);
+
+/// A thread that starts during the life of this object blocks all signals, because they belong to the event loop.
+class SignalsBlocked {
+ public:
+  SignalsBlocked();
+  ~SignalsBlocked();
+  SignalsBlocked(const SignalsBlocked&) = delete;
+  SignalsBlocked& operator=(const SignalsBlocked&) = delete;
+  SignalsBlocked(SignalsBlocked&&) = delete;
+  SignalsBlocked& operator=(SignalsBlocked&&) = delete;
+
+ private:
+  sigset_t before_{};
+};
 
 class IoThreads final : public asio::execution_context::service {
  public:

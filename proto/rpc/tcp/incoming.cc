@@ -80,8 +80,7 @@ awaitable<Result<void>> Incoming::serve(std::shared_ptr<Incoming> self, TaskGrou
     if (!frame->header.has_request())
       co_return Error{Errc::bad_message, peer() + " sent something else than a request"};
     // A peer sends only large calls over a bulk connection, so the first request tells which kind this one is.
-    if (!std::exchange(has_asked_, true) && !is_stranger() &&
-        data_bytes(frame->header.request(), frame->payload.size()) >= kBulkBytesMin)
+    if (!std::exchange(has_asked_, true) && !is_stranger() && is_bulk(frame->header.request(), frame->payload.size()))
       link_.use_io_thread(shared_.runtime);
     Request request{std::move(*frame->header.mutable_request()), std::move(frame->payload)};
     RequestAccount account(self, request_bytes(request.header, frame->header_bytes, request.payload.size()));

@@ -95,5 +95,9 @@ class Link {
 
 /// Bytes of data that the request brings or asks for: what a connection keeps an account of.
 std::size_t data_bytes(const wire::Request& request, std::size_t payload_bytes);
+/// Both ends of a connection must agree on which calls belong on a bulk connection.
+inline bool is_bulk(const wire::Request& request, std::size_t payload_bytes) {
+  return data_bytes(request, payload_bytes) >= kBulkBytesMin;
+}
 
 }  // namespace chordfs

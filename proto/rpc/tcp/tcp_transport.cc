@@ -58,7 +58,7 @@ awaitable<Result<Reply>> TcpTransport::call(Endpoint to, Request request, Durati
   const AtEnd ended([this] {
     if (--calls_ == 0) call_ended_.notify_all();
   });
-  const bool bulk = data_bytes(request.header, request.payload.size()) >= kBulkBytesMin;
+  const bool bulk = is_bulk(request.header, request.payload.size());
   auto connection = connection_to({to, bulk ? least_busy_bulk(to) : kSmall});
   if (!connection->is_open()) {
     const Time begun = runtime_.now();

@@ -71,6 +71,12 @@ class IoThreadsTest : public ::testing::Test {
   void start_puts(std::size_t count) {
     for (std::size_t i = 0; i < count; ++i) tasks.spawn("put", put(kBulkBytesMin + i * 65'537));
   }
+  awaitable<void> stop_amid_puts(TcpTransport& side) {
+    start_puts(24);
+    while (requests < 3) co_await requested.wait();
+    co_await side.stop();
+    co_await tasks.join();
+  }
   Endpoint address() const { return {"127.0.0.1", node.port()}; }
 
   asio::io_context io{1};
@@ -115,23 +121,13 @@ TEST_F(IoThreadsTest, BlocksGoBothWaysOverSeveralThreads) {
 }
 
 TEST_F(IoThreadsTest, TheNodeStopsInTheMiddleOfTransfers) {
-  run([this]() -> awaitable<void> {
-    start_puts(24);
-    while (requests < 3) co_await requested.wait();
-    co_await node.stop();
-    co_await tasks.join();
-  });
+  run([this] { return stop_amid_puts(node); });
   EXPECT_EQ(codes.size(), 24);
   EXPECT_THAT(codes, Each(AnyOf(Errc::ok, Errc::timed_out, Errc::unreachable)));
 }
 
 TEST_F(IoThreadsTest, TheCallerStopsInTheMiddleOfTransfers) {
-  run([this]() -> awaitable<void> {
-    start_puts(24);
-    while (requests < 3) co_await requested.wait();
-    co_await caller.stop();
-    co_await tasks.join();
-  });
+  run([this] { return stop_amid_puts(caller); });
   EXPECT_EQ(codes.size(), 24);
   EXPECT_THAT(codes, Each(AnyOf(Errc::ok, Errc::cancelled)));
 }
