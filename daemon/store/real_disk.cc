@@ -4,7 +4,6 @@
 #include <sys/stat.h>
 
 #include <algorithm>
-#include <boost/asio/post.hpp>
 #include <cerrno>
 #include <charconv>
 #include <cstdlib>
@@ -14,6 +13,7 @@
 #include "daemon/store/files/pool_call.h"
 #include "daemon/store/files/real_volume.h"
 #include "daemon/store/files/room.h"
+#include "proto/base/run_queue.h"
 
 namespace chordfs {
 
@@ -80,16 +80,10 @@ RealDisk::RealDisk(Runtime& runtime, std::filesystem::path directory, Options op
       planner_([this] { plan_thread(); }) {}
 
 RealDisk::~RealDisk() {
-  {
-    std::lock_guard lock(mutex_);
-    stopping_ = true;
-  }
-  commits_changed_.notify_all();
-  updates_changed_.notify_all();
+  for (auto& commit : commits_.stop()) commit.done.set(disk_closing());
+  for (auto& update : updates_.stop()) update.done.set(disk_closing());
   committer_.join();
   planner_.join();
-  for (auto& commit : commits_) commit.done.set(disk_closing());
-  for (auto& update : updates_) update.done.set(disk_closing());
   readers_.stop();
   records_->stop_merging();
   writers_.stop();
@@ -99,31 +93,14 @@ RealDisk::~RealDisk() {
 
 awaitable<Result<void>> RealDisk::commit(Batch batch, Sync sync) {
   OneShot<Result<void>> done;
-  {
-    std::lock_guard lock(mutex_);
-    commits_.push_back({std::move(batch), sync, done});
-  }
-  commits_changed_.notify_one();
+  commits_.add({std::move(batch), sync, done});
   return result_of(std::move(done));
 }
 
-std::vector<RealDisk::Commit> RealDisk::take_commits(std::unique_lock<std::mutex>& lock) {
-  commits_changed_.wait(lock, [this] { return stopping_ || !commits_.empty(); });
-  std::vector<Commit> group;
-  if (stopping_) return group;
-  for (std::size_t size = 0; !commits_.empty() && size < kGroupBytesMax; commits_.pop_front()) {
-    size += size_of(commits_.front().batch);
-    group.push_back(std::move(commits_.front()));
-  }
-  return group;
-}
-
 void RealDisk::commit_thread() {
-  std::unique_lock lock(mutex_);
   while (true) {
-    auto group = take_commits(lock);
+    auto group = commits_.take(kGroupBytesMax, [](const Commit& commit) { return size_of(commit.batch); });
     if (group.empty()) return;
-    lock.unlock();
     std::vector<const Batch*> batches;
     auto sync = Sync::no;
     for (const auto& commit : group) {
@@ -131,10 +108,9 @@ void RealDisk::commit_thread() {
       if (commit.sync == Sync::yes) sync = Sync::yes;
     }
     auto result = records_->write(batches, sync);
-    asio::post(executor_, [group = std::move(group), result = std::move(result)] {
+    RunQueue::post_from_thread(executor_, [group = std::move(group), result = std::move(result)] {
       for (const auto& commit : group) commit.done.set(result);
     });
-    lock.lock();
   }
 }
 
@@ -142,21 +118,8 @@ void RealDisk::commit_thread() {
 
 awaitable<Result<void>> RealDisk::update(std::move_only_function<Batch(const RecordView&)> plan) {
   OneShot<Result<void>> done;
-  {
-    std::lock_guard lock(mutex_);
-    updates_.push_back({std::move(plan), done, {}});
-  }
-  updates_changed_.notify_one();
+  updates_.add({std::move(plan), done, {}});
   return result_of(std::move(done));
-}
-
-std::vector<RealDisk::Update> RealDisk::take_updates(std::unique_lock<std::mutex>& lock) {
-  updates_changed_.wait(lock, [this] { return stopping_ || !updates_.empty(); });
-  std::vector<Update> turn;
-  if (stopping_) return turn;
-  for (; !updates_.empty() && turn.size() < kPlansPerTurnMax; updates_.pop_front())
-    turn.push_back(std::move(updates_.front()));
-  return turn;
 }
 
 Result<void> RealDisk::run(Update& update) {
@@ -168,16 +131,13 @@ Result<void> RealDisk::run(Update& update) {
 }
 
 void RealDisk::plan_thread() {
-  std::unique_lock lock(mutex_);
   while (true) {
-    auto turn = take_updates(lock);
+    auto turn = updates_.take(kPlansPerTurnMax, [](const Update&) { return std::size_t{1}; });
     if (turn.empty()) return;
-    lock.unlock();
     for (auto& update : turn) update.result = run(update);
-    asio::post(executor_, [turn = std::move(turn)]() mutable {
+    RunQueue::post_from_thread(executor_, [turn = std::move(turn)]() mutable {
       for (auto& update : turn) update.done.set(std::move(update.result));
     });
-    lock.lock();
   }
 }
 

@@ -9,15 +9,13 @@
 // Errors: as Disk says. Limits: Options; a group commit takes at most kGroupBytesMax.
 
 #include <atomic>
-#include <condition_variable>
-#include <deque>
 #include <filesystem>
-#include <mutex>
 #include <thread>
 
 #include "daemon/store/disk.h"
 #include "daemon/store/files/directory_lock.h"
 #include "daemon/store/files/file_directory.h"
+#include "daemon/store/files/work_queue.h"
 #include "daemon/store/files/worker_pool.h"
 #include "daemon/store/records/record_engine.h"
 #include "proto/base/task.h"
@@ -84,8 +82,6 @@ class RealDisk final : public Disk {
 
   void commit_thread();
   void plan_thread();
-  std::vector<Commit> take_commits(std::unique_lock<std::mutex>& lock);
-  std::vector<Update> take_updates(std::unique_lock<std::mutex>& lock);
   Result<void> run(Update& update);
   Result<void> put(const std::string& name, std::span<const Bytes> pieces, Room purpose);
   Result<FilePage> list(const std::string& cursor) const;
@@ -101,11 +97,8 @@ class RealDisk final : public Disk {
   std::unique_ptr<RecordEngine> records_;
   std::unique_ptr<FileDirectory> files_;
 
-  std::mutex mutex_;  ///< Guards the queues and stopping_.
-  std::condition_variable commits_changed_, updates_changed_;
-  std::deque<Commit> commits_;
-  std::deque<Update> updates_;
-  bool stopping_ = false;
+  WorkQueue<Commit> commits_;
+  WorkQueue<Update> updates_;
 
   std::atomic<bool> merging_ = false;
   WorkerPool readers_, writers_;

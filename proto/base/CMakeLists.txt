@@ -1,5 +1,5 @@
 chordfs_library(chordfs_base
-  SOURCES activity.cc activity_report.cc asio.cc at_once.cc bytes.cc check.cc range_set.cc result.cc task.cc
+  SOURCES activity.cc activity_report.cc asio.cc at_once.cc bytes.cc check.cc range_set.cc result.cc run_queue.cc task.cc
     process/log_format.cc process/log_limiter.cc process/mount_table.cc process/private_process.cc
     process/state_directory.cc
     text/formatter.cc text/printable.cc text/quantities.cc text/utf8.cc text/words.cc

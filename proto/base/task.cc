@@ -5,6 +5,7 @@
 
 #include "proto/base/at_end.h"
 #include "proto/base/check.h"
+#include "proto/base/run_queue.h"
 
 namespace chordfs {
 
@@ -18,7 +19,7 @@ struct Suspension::CoroutineOf final : Coroutine {
   explicit CoroutineOf(Handler h) : handler(std::move(h)) {}
   void resume(boost::system::error_code error) override {
     auto executor = asio::get_associated_executor(handler);
-    asio::post(executor, [h = std::move(handler), error]() mutable { std::move(h)(error); });
+    RunQueue::add(executor, [h = std::move(handler), error]() mutable { std::move(h)(error); });
   }
   Handler handler;
 };

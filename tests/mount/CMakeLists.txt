@@ -10,17 +10,18 @@ set(short addresses append append_whole bad_input basic beginnings bench big_fil
   one_full options overlay paused private privileges random_writes relaxed relay restart rsync session soak trash
   trash_room tree_copy two_mounts under_way user_namespace vim web which_ring across_mounts comebacks fallocate paths restore
   unmount quick_start backups image machine_keys nat subdir tmpfile typed volumes overwritten bench_round_trip lock_files
-  local_reads)
+  local_reads system_calls)
 
 # These tests do noticeably more with CHORDFS_TEST_FULL=1. For full_ring, lost_node, memory, new_addresses and ring_gone
 # that is only the default number of arcs.
 set(sized backups append append_whole beginnings big_file busy churn coherence copies counts every_step fio full_ring garbage git hostile
   keeper kill_all kill_one locks lost_node make many_entries many_pieces many_tables memory new_addresses old_kernel one_full
   overlay posix_basics postgres power_loss quotas random_writes recover relaxed restart ring_gone snapshots snapshots_postgres
-  soak split sqlite trash trash_room tree_copy two_mounts upgrade vim redundancy upgrade_0e667dd weights overwritten lock_files)
+  soak split sqlite trash trash_room tree_copy two_mounts upgrade vim redundancy upgrade_0e667dd weights overwritten lock_files
+  system_calls)
 # These tests assert limits in seconds with CHORDFS_TEST_TIMED=1, and need the machine for themselves then. At full size
 # busy and old_kernel need that too: one overloads the machine, and the other is some ten times slower than the machine.
-set(timed busy counts kill_all kill_one locks many_pieces new_addresses old_kernel split upgrade web)
+set(timed busy counts kill_all kill_one locks many_pieces new_addresses old_kernel split system_calls upgrade web)
 # These tests also run against programs that were built with sanitizers.
 set(sanitized basic keeper kill_one two_mounts append cli trash disks overwritten)
 

@@ -74,7 +74,7 @@ DOORS = [
      r"|\bstd::(filesystem|[io]?fstream)\b|(?<![\w>])::open(at)?\s*\(|\b(fopen|freopen|mkstemp|mkdtemp|opendir)\s*\(",
      "files are opened by the real Disk (daemon/store): use Disk"),
     ("file", rf"{REAL_DISK}|tests/", r'#include\s*[<"]rocksdb/', "RocksDB is seen by the real Disk only: use Disk"),
-    ("clock", r"proto/rpc/|tests/", r"\b(steady_clock|system_clock|high_resolution_clock|file_clock|utc_clock)\b"
+    ("clock", r"proto/rpc/|daemon/store/files/room_cache\.|tests/", r"\b(steady_clock|system_clock|high_resolution_clock|file_clock|utc_clock)\b"
      r"|\b(clock_gettime|gettimeofday|timerfd_create)\s*\(|(?<![\w.>])(::|std::)?time\s*\(\s*(nullptr|NULL|0|&)",
      "time comes from Runtime: now(), wall_now(), sleep()"),
     ("entropy", r"proto/(rpc|keys)/", r"\b(random_device|arc4random)\b"

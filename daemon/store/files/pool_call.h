@@ -1,11 +1,11 @@
 #pragma once
 // These functions run a blocking call in a WorkerPool, and hand its result to a coroutine. Thread: the Runtime's.
 
-#include <boost/asio/post.hpp>
 #include <functional>
 #include <string>
 
 #include "daemon/store/files/worker_pool.h"
+#include "proto/base/run_queue.h"
 #include "proto/base/task.h"
 
 namespace chordfs {
@@ -28,9 +28,8 @@ awaitable<Result<T>> call_in(WorkerPool& pool, const asio::any_io_executor& exec
   auto run = [executor, done, work = std::move(work)]() mutable {
     auto result = work();
     // The work goes back, too, so that what it captured is destroyed on the Runtime's thread.
-    asio::post(executor, [done = std::move(done), result = std::move(result), work = std::move(work)]() mutable {
-      done.set(std::move(result));
-    });
+    RunQueue::post_from_thread(executor, [done = std::move(done), result = std::move(result),
+                                          work = std::move(work)]() mutable { done.set(std::move(result)); });
   };
   pool.add({std::move(key), std::move(run), [done] { done.set(disk_closing()); }});
   return result_of(done);

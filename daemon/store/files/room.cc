@@ -85,10 +85,4 @@ Result<FreeSpace> look_at_disk(const std::string& directory) {
   return disk;
 }
 
-Result<void> check_room(const std::string& directory, std::uint64_t bytes, Room purpose) {
-  const auto disk = look_at_disk(directory);
-  // A disk that cannot be asked says by itself what is wrong with it.
-  return disk ? check_room(*disk, bytes, purpose, directory) : Result<void>();
-}
-
 }  // namespace chordfs

@@ -1,6 +1,6 @@
 #pragma once
 // How much of a disk stays free, and for what: whatever fills a disk must leave room for what empties it again. So
-// blocks are refused first, and the log last. Thread: any; look_at_disk() and check_room() block. Errors: disk_full,
+// blocks are refused first, and the log last. Thread: any; look_at_disk() blocks. Errors: disk_full,
 // which says how much is free and how much is kept.
 
 #include <cstdint>
@@ -42,7 +42,5 @@ Result<void> check_room(FreeSpace disk, std::uint64_t bytes, Room purpose, const
 
 /// As much as the file system, and quotas of this user, let it have.
 Result<FreeSpace> look_at_disk(const std::string& directory);
-/// The same for the disk of a directory.
-Result<void> check_room(const std::string& directory, std::uint64_t bytes, Room purpose);
 
 }  // namespace chordfs

@@ -281,7 +281,8 @@ RecordEngine::RecordEngine(std::shared_ptr<rocksdb::DB> db, rocksdb::ColumnFamil
       files_(files),
       empty_(std::make_shared<SharedRanges>()),
       listener_(std::move(listener)),
-      mark_(std::move(mark)) {
+      mark_(std::move(mark)),
+      room_(db_->GetName()) {
   listener_->watch(this);
 }
 
@@ -373,7 +374,7 @@ Result<void> RecordEngine::write(rocksdb::WriteBatch& all, Sync sync) {
   TRY_VOID(writable());
   if (all.Count() == 0) return sync == Sync::yes ? sync_log() : Result<void>();
   // Everything is written twice: into the log, and later into a table.
-  TRY_VOID(check_room(db_->GetName(), 2 * all.GetDataSize(), Room::upkeep));
+  TRY_VOID(room_.check(2 * all.GetDataSize(), Room::upkeep));
   rocksdb::WriteOptions options;
   options.sync = sync == Sync::yes;
   // Other threads may write meanwhile. In any case the log has at least so many changes at the end of this batch.

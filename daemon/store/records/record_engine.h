@@ -17,6 +17,7 @@
 #include <span>
 
 #include "daemon/store/disk.h"
+#include "daemon/store/files/room_cache.h"
 #include "daemon/store/records/sync_mark.h"
 
 namespace rocksdb {
@@ -96,6 +97,7 @@ class RecordEngine {
   std::shared_ptr<SharedRanges> empty_;  ///< Where no record is. Snapshots share it.
   std::shared_ptr<SealListener> listener_;
   std::unique_ptr<SyncMark> mark_;
+  RoomCache room_;
   std::atomic<std::uint64_t> deletions_ = 0;  ///< Since the last merge() began.
   std::atomic<bool> stop_merging_ = false;
   /// A write to the log has failed. RocksDB must not touch that file again: built with assertions, as Debian's is, it

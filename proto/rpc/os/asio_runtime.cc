@@ -6,11 +6,14 @@
 #include <ctime>
 
 #include "proto/base/check.h"
+#include "proto/base/run_queue.h"
 
 namespace chordfs {
 
 AsioRuntime::AsioRuntime(asio::io_context& io, Suspension suspension)
-    : executor_(io.get_executor()), suspension_(suspension), alarm_(io) {}
+    : executor_(io.get_executor()), suspension_(suspension), alarm_(io) {
+  RunQueue::install(executor_);
+}
 
 Time AsioRuntime::now() const {
   timespec time{};

@@ -14,6 +14,9 @@ constexpr unsigned kUnacknowledgedMillisecondsMax = 5000;
 constexpr int kKeepAliveIdleSeconds = 60;
 constexpr int kKeepAliveIntervalSeconds = 10;
 
+/// A message of up to this size is sent at once, which saves a turn of the event loop. Bulk data yields to other work.
+constexpr std::size_t kSentAtOnceBytesMax = 32U << 10;
+
 class TcpStream final : public Stream {
  public:
   explicit TcpStream(asio::ip::tcp::socket socket) : socket_(std::move(socket)) {}
@@ -24,6 +27,11 @@ class TcpStream final : public Stream {
     co_return Moved{error, bytes};
   }
   awaitable<Moved> write_some(std::span<const asio::const_buffer> from) override {
+    if (from.size() == 1 && from[0].size() <= kSentAtOnceBytesMax) {
+      // After a failure the asynchronous call waits for buffer space, or reports that the connection has ended.
+      const auto sent = ::send(socket_.native_handle(), from[0].data(), from[0].size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+      if (sent > 0) co_return Moved{{}, static_cast<std::size_t>(sent)};
+    }
     auto [error, bytes] = co_await socket_.async_write_some(from, kNoThrow);
     co_return Moved{error, bytes};
   }

@@ -5,6 +5,7 @@
 #include <cerrno>
 
 #include "daemon/store/files/os_error.h"
+#include "daemon/store/files/room_cache.h"
 
 namespace chordfs {
 namespace {
@@ -49,6 +50,22 @@ INSTANTIATE_TEST_SUITE_P(Sizes, RoomOfDisk, testing::Values(kGB, 16 * kGB, 500 *
 TEST(Room, ADiskOfNothingHasNone) {
   EXPECT_EQ(room_in({}), Room::none);
   EXPECT_EQ(room_in({1, 0}), Room::none);
+}
+
+TEST(RoomCache, AsksADiskWithMuchSpaceOnlyFromTimeToTime) {
+  FreeSpace disk{.total = std::uint64_t{100} << 30, .free = std::uint64_t{50} << 30};
+  int looks = 0;
+  RoomCache cache("data", [&](const std::string&) { return ++looks, Result<FreeSpace>(disk); });
+  RoomCache::Instant now{std::chrono::hours(1)};
+  for (int i = 0; i < 10; ++i) EXPECT_TRUE(cache.check(4096, Room::upkeep, now));
+  EXPECT_EQ(looks, 1);
+  EXPECT_EQ(cache.check(disk.free, Room::upkeep, now).code(), Errc::disk_full);
+
+  disk.free = kept_free(Room::blocks, disk) + RoomCache::kMarginBytes;
+  now += RoomCache::kTrustedFor;
+  EXPECT_TRUE(cache.check(4096, Room::upkeep, now));
+  disk.free = 0;
+  EXPECT_EQ(cache.check(4096, Room::upkeep, now).code(), Errc::disk_full) << "near the reserves every write asks";
 }
 
 TEST(Room, AQuotaIsAFullDiskToo) {
