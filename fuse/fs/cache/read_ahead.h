@@ -12,6 +12,9 @@ inline constexpr std::uint64_t kReadAheadBytesFirst = std::uint64_t{1} << 20;
 /// A first request of this size is taken for the beginning of more; one elsewhere in the file is not.
 inline constexpr std::uint64_t kLargeReadBytes = 64U << 10;
 
+/// After a seek, a stream begins only once so many requests have followed. Fewer may be the parts of one random read.
+inline constexpr int kRequestsAfterSeek = 3;
+
 class ReadAhead {
  public:
   explicit ReadAhead(std::uint64_t window_max = kReadAheadBytesMax) : window_max_(window_max) {}
@@ -32,9 +35,11 @@ class ReadAhead {
       fetched_to_ = 0;
       window_ = 0;
     }
-    const bool goes_on = follows && next_ > 0, jumps = !follows && next_ > 0;
+    const bool is_first = next_ == 0;
+    if (!is_first) requests_awaited_ = follows ? std::max(requests_awaited_ - 1, 0) : kRequestsAfterSeek;
+    const bool goes_on = !is_first && requests_awaited_ == 0;
     next_ = follows ? std::max(next_, to) : to;
-    Advice advice{goes_on || (to - from >= kLargeReadBytes && !jumps)};
+    Advice advice{goes_on || (to - from >= kLargeReadBytes && is_first)};
     if (!goes_on) return advice;
     window_ = std::clamp(window_ * 2, kReadAheadBytesFirst, window_max_);
     advice.from = std::max(to, fetched_to_);
@@ -53,6 +58,7 @@ class ReadAhead {
   std::uint64_t next_ = 0;        ///< Where the next request starts if it is read in order.
   std::uint64_t window_ = 0;      ///< Grows while it goes on like this.
   std::uint64_t fetched_to_ = 0;  ///< Advised so far.
+  int requests_awaited_ = 0;
 };
 
 }  // namespace chordfs::fs

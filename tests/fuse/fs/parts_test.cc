@@ -63,7 +63,15 @@ TEST(ReadAhead, SmallReadsThatAreMerelyNearBeginNoStream) {
   ReadAhead ahead;
   for (const std::uint64_t page : {1000, 1100, 1010, 1200})
     EXPECT_FALSE(ahead.read(page * 4096, (page + 1) * 4096, kLarge).whole_blocks);
-  EXPECT_TRUE(ahead.read(std::uint64_t{1201} * 4096, std::uint64_t{1202} * 4096, kLarge).whole_blocks);
+}
+
+TEST(ReadAhead, ARandomReadInPartsBeginsNoStream) {
+  ReadAhead ahead;
+  ahead.read(0, kStep, kLarge);
+  std::uint64_t at = 50 << 20;
+  for (int part = 0; part < kRequestsAfterSeek; ++part, at += kStep)
+    EXPECT_FALSE(ahead.read(at, at + kStep, kLarge).whole_blocks);
+  EXPECT_GT(ahead.read(at, at + kStep, kLarge).to, at + kStep) << "this one goes on in order";
 }
 
 TEST(ReadAhead, StaysBackAtRandomHoweverMuchIsRead) {
