@@ -364,5 +364,16 @@ TEST_F(Budgets, ALargeNewTreeSpreadsOverTheArcs) {
   EXPECT_GE(arcs.size(), 16);
 }
 
+TEST_F(Budgets, EmptyDirectoriesOfALargeTreeSeldomWait) {
+  constexpr int kDirectories = 6000;
+  waits = 0;
+  run([&](FileSystem& files) -> awaitable<Result<void>> {
+    for (int i = 0; i < kDirectories; ++i)
+      CO_TRY_VOID(co_await counted(files.make(dirs[0], name_of(i, ".d"), kNewDirectory, {})));
+    co_return Result<void>();
+  });
+  EXPECT_LE(waits, kDirectories / 50);
+}
+
 }  // namespace
 }  // namespace chordfs

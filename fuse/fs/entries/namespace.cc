@@ -16,6 +16,8 @@ constexpr std::uint32_t kSetGroup = 02000;
 constexpr std::uint64_t kLeavesOneIn = 8;
 constexpr std::uint32_t kTogetherMax = 1024;
 constexpr std::size_t kTreeInodesMax = 4096;
+/// A directory in another arc costs several round trips. So many new files, or directories, pay for one.
+constexpr std::size_t kFilesPerDeparture = 16, kDirectoriesPerDeparture = 1024;
 constexpr Duration kGiveWay = 500us;
 
 Result<void> check_name(const EntryPlace& place) {
@@ -158,7 +160,7 @@ awaitable<Result<wire::Attr>> Namespace::make(EntryPlace place, NewObject object
 /// so that trees are spread over the ring, some directories go to the arc that the hash of their parent and name gives:
 /// those in the root itself, in a directory with more than kTogetherMax others, and one in kLeavesOneIn of the rest.
 /// A delegation covers a single arc, so below one a directory leaves only once its tree has kTreeInodesMax inodes
-/// there.
+/// there, and the mount has made enough inodes since the last departure to hide the cost.
 ArcNumber Namespace::arc_for(const EntryPlace& place, wire::FileType type) {
   const auto beside = core_.partitions.arc_of(place);
   if (type != wire::FILE_DIRECTORY) return beside;
@@ -166,7 +168,9 @@ ArcNumber Namespace::arc_for(const EntryPlace& place, wire::FileType type) {
   append_u64(name, place.dir);
   const auto key = Id::hash(name + place.name);
   const auto* tree = tree_sizes_.find(place.dir);
-  bool leaves = tree != nullptr && **tree >= kTreeInodesMax;
+  bool leaves =
+      tree != nullptr && **tree >= kTreeInodesMax &&
+      (files_since_departure_ >= kFilesPerDeparture || directories_since_departure_ >= kDirectoriesPerDeparture);
   if (!leaves && (place.dir == kRootIno || !core_.delegations.is_likely_held(place.dir))) {
     const auto parent = core_.answers.about(place.dir);
     const bool many = parent && parent->inode().attr().nlink() > kTogetherMax;
@@ -181,7 +185,10 @@ void Namespace::count_in_tree(Ino dir, Ino made, wire::FileType type) {
     tree_sizes_.put(dir, std::make_shared<std::size_t>(1));
   const auto* above = core_.client.arc_of_ino(dir) == core_.client.arc_of_ino(made) ? tree_sizes_.find(dir) : nullptr;
   if (above != nullptr) ++**above;
-  if (type == wire::FILE_DIRECTORY) tree_sizes_.put(made, above != nullptr ? *above : std::make_shared<std::size_t>(1));
+  ++(type == wire::FILE_DIRECTORY ? directories_since_departure_ : files_since_departure_);
+  if (type != wire::FILE_DIRECTORY) return;
+  if (above == nullptr) files_since_departure_ = directories_since_departure_ = 0;
+  tree_sizes_.put(made, above != nullptr ? *above : std::make_shared<std::size_t>(1));
 }
 
 awaitable<Result<wire::Attr>> Namespace::make_inode(EntryPlace place, wire::Inode inode, Make how, CallNumber call) {

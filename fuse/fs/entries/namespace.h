@@ -66,6 +66,7 @@ class Namespace {
   Lru<Ino, std::uint32_t> creators_{kCreatorsMax};  ///< These processes have made the newest inodes.
   /// A new directory shares its parent's count of inodes for as long as it stays in the parent's arc.
   Lru<Ino, std::shared_ptr<std::size_t>> tree_sizes_{kCreatorsMax};
+  std::size_t files_since_departure_ = 0, directories_since_departure_ = 0;
   Core& core_;
   WriteBehind& writes_;
   Attributes& attributes_;
