@@ -370,7 +370,8 @@ awaitable<Result<std::string>> Arcs::query(ArcNumber number, std::string query, 
   const auto round = by_itself ? 0 : raft->request_round();
   if (!by_itself) touch(arc);
   // ReadIndex (Ongaro 6.4): a majority says, after we were asked, that we lead; and all that was committed is applied.
-  while ((raft->confirmed_round() < round && !planted(Defect::stale_read)) || arc->applied < index) {
+  // A full disk cannot apply. The read may then precede those entries, because only applying them acknowledges them.
+  while ((raft->confirmed_round() < round && !planted(Defect::stale_read)) || (arc->applied < index && !is_full())) {
     if (raft != arc->raft || !raft->leads() || raft->term() != term) co_return not_owner(number);
     if (runtime_.now() >= until)
       co_return Error{raft->heard_majority() ? Errc::timed_out : Errc::busy,

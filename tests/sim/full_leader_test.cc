@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 #include <spdlog/spdlog.h>
 
+#include "tools/sim/load/visitor.h"
 #include "tools/sim/rings/ring_world.h"
 
 namespace chordfs {
@@ -14,10 +15,10 @@ class FullLeader : public testing::TestWithParam<std::uint64_t> {
  protected:
   static void SetUpTestSuite() { spdlog::set_level(spdlog::level::off); }
 
-  /// The log of node 0 is written, and nothing of it can be applied.
-  void run_full(Duration duration) {
+  /// The logs of the first `nodes` are written, and nothing of them can be applied.
+  void run_full(Duration duration, Index nodes = 1) {
     for (const auto until = ring_.world().now() + duration; ring_.world().now() < until;) {
-      ring_.disk(0).fail_next(DiskOperation::update, Errc::disk_full);
+      for (Index node = 0; node < nodes; ++node) ring_.disk(node).fail_next(DiskOperation::update, Errc::disk_full);
       ring_.world().run_for(10ms);
     }
   }
@@ -48,6 +49,30 @@ TEST_P(FullLeader, HandsOverWhatItCannotServe) {
   run_full(20s);
   EXPECT_EQ(unserved(), 0U);
   EXPECT_EQ(ring_.settle(kFullLeaderSettleMax), "") << "there is room again";
+  for (const auto& violation : ring_.violations()) ADD_FAILURE() << violation;
+}
+
+TEST_P(FullLeader, AnswersReadsWhileACommittedEntryCannotBeApplied) {
+  ring_.found();
+  for (Index i = 1; i < 3; ++i) ring_.add_node({0});
+  ASSERT_EQ(ring_.settle(kFullLeaderSettleMax), "");
+  Visitor writer(ring_), reader(ring_);
+  bool is_created = false, is_read = false;
+  run_full(10ms, 3);
+  writer.begin([&](FileSystem& files) -> awaitable<void> {
+    is_created = (co_await files.make(kRootIno, "new", kNewDirectory, {})).has_value();
+  });
+  run_full(1s, 3);
+  reader.begin([&](FileSystem& files) -> awaitable<void> {
+    wire::Query query;
+    query.mutable_get_roster();
+    is_read = (co_await files.client().query(0, std::move(query))).has_value();
+  });
+  run_full(5s, 3);
+  EXPECT_FALSE(is_created);
+  EXPECT_TRUE(is_read);
+  writer.wait();
+  reader.wait();
   for (const auto& violation : ring_.violations()) ADD_FAILURE() << violation;
 }
 

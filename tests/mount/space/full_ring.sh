@@ -34,9 +34,6 @@ writes() { head -c 4000000 "$work/kept" 2>/dev/null >"$m/again" && sync "$m/agai
 head -c 8000000 /dev/urandom >"$work/kept"
 cp "$work/kept" "$m/kept"
 sync "$m/kept"
-# The mount returns the file's delegation first. An entry that is committed and finds no space to be applied in would
-# hold up the reads of its arc.
-sleep 3
 for name in a b c; do cat /dev/zero >"$work/data/$name/not_ours" 2>/dev/null || true; done
 wait_until "chordfs status says that disks are full" 60 says_full
 sleep 3  # More than the silence after which a node is suspect.
