@@ -34,31 +34,38 @@ tells_of_lock() {
 }
 wait_until "the mount says who waits for a lock" 60 tells_of_lock
 
-mkdir "$(at behind)/own"
-touch "$(at behind)"/own/{1..5}
-
-stat "$(at m)" >/dev/null
-
 step "the node is frozen, and a program makes a directory whose name would spoil the log"
-kill -s STOP "${node_pid[a]}"
-{ { touch "$(at behind)/own/6" && sync "$(at behind)/own"; } || true; } >"$work/log/sync" 2>&1 9>&- &
-background+=($!)
 # The kernel looks the name up before it makes the directory. If the mount remembers that there is no such name, only
-# the second call waits. If the mount's lease on the root has lapsed, the kernel's permission check waits before both.
-{ mkdir "$(at m)/"$'odd\nname' || true; } >"$work/log/mkdir" 2>&1 9>&- &
-background+=($!)
-request="((lookup|mkdir) of \"odd.x0aname\" in|getattr of) inode 1 for process [0-9]+"
+# the second call waits.
+request="(lookup|mkdir) of \"odd.x0aname\" in inode 1 for process [0-9]+"
 call="$request, waits for arc [0-9]+"
-tells_of_node() {
+tells_of_program() {
   kill -s USR1 "${mount_pid[m]}"
-  logged mount-m "$call.* \([0-9.]+ s\), for node $node to answer: "
+  logged mount-m "for process $program, waits for arc [0-9]+.* \([0-9.]+ s\), for node $node to answer: "
 }
-wait_until "the mount says who waits for the node" 30 tells_of_node
+# If the mount's lease on the root has just lapsed, the kernel's permission check waits instead, which has no name.
+for attempt in {1..10}; do
+  mkdir "$(at behind)/own$attempt"
+  touch "$(at behind)/own$attempt"/{1..5}
+  stat "$(at m)" >/dev/null
+  kill -s STOP "${node_pid[a]}"
+  { { touch "$(at behind)/own$attempt/6" && sync "$(at behind)/own$attempt"; } || true; } >"$work/log/sync" 2>&1 9>&- &
+  background+=($!)
+  mkdir "$(at m)/"$'odd\nname' >"$work/log/mkdir" 2>&1 9>&- &
+  program=$!
+  background+=("$program")
+  wait_until "the mount says who waits for the node" 30 tells_of_program
+  if logged mount-m "$call"; then break; fi
+  kill -s CONT "${node_pid[a]}"
+  wait "${background[@]: -2}"
+  rmdir "$(at m)/"$'odd\nname'
+done
+logged mount-m "$call" || fail "the mount does not log the escaped name"
 # The delegation's lease may have lapsed already. Then the touch itself waits for the arc.
 says mount-behind 60 "a call takes long: .*, waits for (the journal, which waits for )?arc [0-9]+.* $node"
 says mount-m 60 "a call takes long: [1-9][0-9]\.[0-9] s: $call.* $node"
 kill -s CONT "${node_pid[a]}"
-wait "${background[@]: -2}"
+wait "${background[@]: -2}" || true
 [ "$(grep -cE "a call takes long: .*: $request" "$work/log/mount-m.1.log")" -eq 1 ] || fail "a call is told of more than once"
 ! logged mount-m 'a call takes long: .*(setlk|flock)' || fail "who waits for a lock is told of as if that were wrong"
 
