@@ -108,7 +108,9 @@ class Nemesis:
             if any(what == "mend" for _, _, what in planned):
                 self._heal(node, "mend")
             self.starting.discard(node.number)
-            self._later(now, node, "start", self.dice.uniform(*DOWN))
+            # A wiped node that is started without a peer would found a ring of its own.
+            is_wiped = any(what == "join" for _, _, what in planned)
+            self._later(now, node, "join" if is_wiped else "start", self.dice.uniform(*DOWN))
 
     def _wipe(self, node):
         if not self.ring.whole():
