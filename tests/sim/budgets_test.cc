@@ -365,10 +365,10 @@ TEST_F(Budgets, ALargeNewTreeSpreadsOverTheArcs) {
 }
 
 TEST_F(Budgets, EmptyDirectoriesOfALargeTreeSeldomWait) {
-  constexpr int kDirectories = 6000;
+  constexpr int kNewDirectories = 6000;
   waits = 0;
   run([&](FileSystem& files) -> awaitable<Result<void>> {
-    for (int i = 0; i < kDirectories; ++i)
+    for (int i = 0; i < kNewDirectories; ++i)
       CO_TRY_VOID(co_await counted(files.make(dirs[0], name_of(i, ".d"), kNewDirectory, {})));
     co_return Result<void>();
   });

@@ -22,9 +22,12 @@ struct TrashAsked {
   bool recursive = false;
 };
 
-void print_trash(const std::vector<const Item*>& lines, const std::string& path, bool as_json) {
+void print_trash(const std::vector<const Item*>& lines, const TrashAsked& asked, bool as_json) {
+  const auto& path = asked.path;
   boost::json::array removed;
-  if (!as_json && lines.empty()) fmt::print("nothing of {} is in the trash\n", shown(path));
+  if (!as_json && lines.empty())
+    fmt::print("nothing of {} is in the trash{}\n", shown(path),
+               asked.recursive ? "" : "; -r also looks in its subdirectories");
   if (!as_json && !lines.empty()) fmt::print("{:<19} {:>6} {:>10}  PATH\n", "REMOVED", "BY", "SIZE");
   for (const auto* item : lines) {
     const auto& size = item->size;
@@ -51,7 +54,7 @@ awaitable<Result<int>> show_trash(FileSystem& files, TrashAsked asked, bool as_j
     if (item.removed && item.size) lines.push_back(&item);
   std::ranges::sort(lines, {},
                     [](const Item* item) { return std::pair(std::string_view(item->path), item->removed->what.at()); });
-  print_trash(lines, asked.path, as_json);
+  print_trash(lines, asked, as_json);
   co_return kDone;
 }
 }  // namespace
