@@ -38,9 +38,9 @@ class Limited {
   awaitable<RawPeer> connect() { co_return co_await RawPeer::connect(test_.runtime_, server_.port()); }
   /// One that has sent `bytes` and is read from until it is closed.
   awaitable<void> add(std::string bytes) {
-    auto& peer = *peers_.emplace_back(std::make_unique<Peer>(co_await connect()));
+    const auto peer = peers_.emplace_back(std::make_shared<Peer>(co_await connect()));
     test_.tasks_.spawn("peer", watch(peer));
-    co_await peer.raw.send(std::move(bytes));
+    co_await peer->raw.send(std::move(bytes));
   }
   awaitable<void> send(std::size_t which, std::string bytes) { co_await peers_[which]->raw.send(std::move(bytes)); }
   bool closed(std::size_t which) const { return peers_[which]->closed; }
@@ -72,15 +72,16 @@ class Limited {
     int frames = 0;
     bool closed = false;
   };
-  static awaitable<void> watch(Peer& peer) {
-    while (co_await peer.raw.receive()) ++peer.frames;
-    peer.closed = true;
+  /// This task may learn of the connection's end only after the server is destroyed, so it shares the peer.
+  static awaitable<void> watch(std::shared_ptr<Peer> peer) {
+    while (co_await peer->raw.receive()) ++peer->frames;
+    peer->closed = true;
   }
 
   LoopbackTest& test_;
   ManualRuntime clock_;
   TcpTransport server_;
-  std::vector<std::unique_ptr<Peer>> peers_;
+  std::vector<std::shared_ptr<Peer>> peers_;
 };
 
 class LimitsTest : public LoopbackTest {
