@@ -372,7 +372,7 @@ TEST_F(Budgets, EmptyDirectoriesOfALargeTreeSeldomWait) {
       CO_TRY_VOID(co_await counted(files.make(dirs[0], name_of(i, ".d"), kNewDirectory, {})));
     co_return Result<void>();
   });
-  EXPECT_LE(waits, kDirectories / 50);
+  EXPECT_LE(waits, kNewDirectories / 50);
 }
 
 }  // namespace
