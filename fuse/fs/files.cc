@@ -92,6 +92,7 @@ awaitable<Result<Opened>> Files::create(EntryPlace place, NewObject object, Call
 
 awaitable<Result<Opened>> Files::open(Ino ino, CallNumber call) {
   core_.lookups.opened(ino);
+  if (core_.delegations.lacks_inline_data(ino)) co_await core_.delegations.before_open(ino);
   co_await read_ahead_.before_open(ino);
   CO_TRY(auto answer, co_await core_.metadata.get_inode(ino, GetInode::opens));
   const auto attr = answer.inode().attr();

@@ -164,6 +164,28 @@ TEST_F(Budgets, Overwrite) {
   }));
 }
 
+TEST_F(Budgets, SmallFilesOfADelegatedDirectoryAreReadAndPatchedLocally) {
+  constexpr int kBytes = 3'000;
+  cost_of([this](FileSystem& files, Ino dir, int file) { return save(files, dir, name_of(file, ".h"), kBytes); });
+  remount();
+  cost_of_chmod(0600);
+  const auto patched = "new" + std::string(kBytes - 3, 'x');
+  const auto check = [&](FileSystem& files, Ino dir, int file) -> awaitable<Result<void>> {
+    CO_TRY(const auto attr, co_await counted(files.lookup(dir, name_of(file, ".h"))));
+    CO_TRY(const auto contents, co_await counted(contents_of(files, attr.ino())));
+    EXPECT_EQ(contents, patched);
+    co_return Result<void>();
+  };
+  expect_within_budget(cost_of([&](FileSystem& files, Ino dir, int file) -> awaitable<Result<void>> {
+    CO_TRY(const auto attr, co_await counted(files.lookup(dir, name_of(file, ".h"))));
+    CO_TRY(const auto opened, co_await counted(files.open(attr.ino())));
+    CO_TRY_VOID(co_await counted(write_and_close(files, opened.handle, "new")));
+    co_return co_await check(files, dir, file);
+  }));
+  remount();
+  cost_of(check);
+}
+
 TEST_F(Budgets, MkdirAndRmdir) {
   expect_within_budget(cost_of([this](FileSystem& files, Ino dir, int file) -> awaitable<Result<void>> {
     CO_TRY_VOID(co_await counted(files.make(dir, name_of(file, ".d"), kNewDirectory, {})));
@@ -364,7 +386,22 @@ TEST_F(Budgets, ALargeNewTreeSpreadsOverTheArcs) {
   EXPECT_GE(arcs.size(), 16);
 }
 
-TEST_F(Budgets, EmptyDirectoriesOfALargeTreeSeldomWait) {
+TEST_F(Budgets, ALargeTreeOfDirectoriesAloneSpreadsToo) {
+  std::set<ArcNumber> arcs;
+  run([&](FileSystem& files) -> awaitable<Result<void>> {
+    for (int i = 0; i < kFilesEach; ++i) {
+      CO_TRY(const auto dir, co_await files.make(dirs[0], name_of(i, ".d"), kNewDirectory, {}));
+      for (int below = 0; below < kFilesEach; ++below) {
+        CO_TRY(const auto made, co_await files.make(dir.ino(), name_of(below), kNewDirectory, {}));
+        arcs.insert(files.client().arc_of_ino(made.ino()));
+      }
+    }
+    co_return Result<void>();
+  });
+  EXPECT_GE(arcs.size(), 4);
+}
+
+TEST_F(Budgets, EmptyDirectoriesInOneParentKeepItsDelegation) {
   constexpr int kNewDirectories = 6000;
   waits = 0;
   run([&](FileSystem& files) -> awaitable<Result<void>> {
@@ -372,7 +409,7 @@ TEST_F(Budgets, EmptyDirectoriesOfALargeTreeSeldomWait) {
       CO_TRY_VOID(co_await counted(files.make(dirs[0], name_of(i, ".d"), kNewDirectory, {})));
     co_return Result<void>();
   });
-  EXPECT_LE(waits, kNewDirectories / 50);
+  EXPECT_LE(waits, 3) << "only the first calls wait, for the delegation";
 }
 
 }  // namespace

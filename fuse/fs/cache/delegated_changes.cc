@@ -29,7 +29,8 @@ bool DelegatedRecords::can_apply(const wire::Step& step, const std::vector<Ino>&
     case wire::Step::kSetAttr:
       // The flags of a directory may end its delegation.
       if (step.set_attr().has_flags() && holds(ino)) return false;
-      if (partial != without_contents_.end() && step.set_attr().has_size()) return empties(step) && partial->second;
+      if (partial != without_contents_.end() && step.set_attr().has_size())
+        return empties(step) && partial->second.short_map;
       return is_known(ino);
     case wire::Step::kCommit:
     case wire::Step::kAllocate:

@@ -56,7 +56,10 @@ void DelegatedRecords::add_directory(const wire::Inode& directory, const std::ve
 void DelegatedRecords::add_file(const wire::DelegatedPage::File& file) {
   const auto& attr = file.inode().attr();
   arcs_.at(client_.arc_of_ino(attr.ino())).records.put(tree::inode_key(attr.ino()), tree::serialize(file.inode()));
-  if (attr.allocated() > file.inode().inline_data().size()) without_contents_[attr.ino()] = file.short_map();
+  if (attr.allocated() > file.inode().inline_data().size())
+    without_contents_[attr.ino()] = {file.short_map(), file.inline_data_omitted()};
+  else
+    without_contents_.erase(attr.ino());
 }
 
 // ---- What is here ----
@@ -69,6 +72,11 @@ const DelegatedRecords::Arc* DelegatedRecords::arc_of(Ino ino) const {
 bool DelegatedRecords::has(Ino ino) const {
   const auto* arc = arc_of(ino);
   return arc != nullptr && arc->records.contains(tree::inode_key(ino));
+}
+
+bool DelegatedRecords::lacks_inline_data(Ino file) const {
+  const auto missing = without_contents_.find(file);
+  return missing != without_contents_.end() && missing->second.is_inline;
 }
 
 std::optional<wire::Attr> DelegatedRecords::attr_of(Ino ino) const {

@@ -41,6 +41,8 @@ class DelegatedRecords {
   /// Returns true if the inode's record is here.
   bool has(Ino ino) const;
   bool has_contents(Ino file) const { return has(file) && !without_contents_.contains(file); }
+  /// Returns true if the file's record is here without its data, and a page with contents would bring that.
+  bool lacks_inline_data(Ino file) const;
   /// Returns the delegated directory that covers this inode if its record is here, and otherwise 0.
   Ino directory_over(Ino ino) const;
   wire::Owned delegation_of(Ino dir) const;
@@ -110,6 +112,11 @@ class DelegatedRecords {
     std::uint64_t use = 0;  ///< This orders uses at the same time. It is 0 for a new directory until it is used.
     std::uint64_t changes = 0;
   };
+  /// The fields are those of wire::DelegatedPage::File.
+  struct MissingContents {
+    bool short_map = false;
+    bool is_inline = false;
+  };
   const Arc* arc_of(Ino ino) const;
   std::optional<wire::Attr> attr_of(Ino ino) const;
   bool holds_any_in(ArcNumber arc) const;
@@ -128,8 +135,7 @@ class DelegatedRecords {
   std::optional<Tree> tree_;  ///< This is set once the ring is known.
   std::map<ArcNumber, Arc> arcs_;
   std::map<Ino, Directory> directories_;
-  /// The arc has the contents of these files. The value is true if the file's map is short (wire::DelegatedPage).
-  std::unordered_map<Ino, bool> without_contents_;
+  std::unordered_map<Ino, MissingContents> without_contents_;  ///< Only the arc has the contents of these files.
   std::map<Ino, Ino> unlinked_;  ///< These files are open and have lost their last name, which was in this directory.
   std::uint64_t uses_ = 0;
 };

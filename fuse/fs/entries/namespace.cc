@@ -168,15 +168,22 @@ ArcNumber Namespace::arc_for(const EntryPlace& place, wire::FileType type) {
   append_u64(name, place.dir);
   const auto key = Id::hash(name + place.name);
   const auto* tree = tree_sizes_.find(place.dir);
-  bool leaves =
-      tree != nullptr && **tree >= kTreeInodesMax &&
-      (files_since_departure_ >= kFilesPerDeparture || directories_since_departure_ >= kDirectoriesPerDeparture);
+  bool leaves = tree != nullptr && **tree >= kTreeInodesMax && has_paid_for_departure(place.dir);
   if (!leaves && (place.dir == kRootIno || !core_.delegations.is_likely_held(place.dir))) {
     const auto parent = core_.answers.about(place.dir);
     const bool many = parent && parent->inode().attr().nlink() > kTogetherMax;
     leaves = place.dir == kRootIno || many || key.top() % kLeavesOneIn == 0;
   }
   return leaves ? core_.client.arcs().arc_of(key) : beside;
+}
+
+/// A departure returns the parent's delegation, and all its entries are loaded again afterwards. So the parent's own
+/// subdirectories do not pay for one; moving one of many empty directories would not spread anything either.
+bool Namespace::has_paid_for_departure(Ino dir) {
+  if (files_since_departure_ >= kFilesPerDeparture) return true;
+  if (directories_since_departure_ < kDirectoriesPerDeparture) return false;
+  const auto parent = core_.answers.about(dir);
+  return !parent || directories_since_departure_ >= kDirectoriesPerDeparture + parent->inode().attr().nlink();
 }
 
 void Namespace::count_in_tree(Ino dir, Ino made, wire::FileType type) {

@@ -41,6 +41,7 @@ class Namespace {
   /// The new inode, complete but for its number.
   awaitable<Result<wire::Inode>> new_inode(Ino dir, NewObject object, Caller caller);
   ArcNumber arc_for(const EntryPlace& place, wire::FileType type);
+  bool has_paid_for_departure(Ino dir);
   void count_in_tree(Ino dir, Ino made, wire::FileType type);
   /// Chooses the inode's number, and makes it together with its name.
   awaitable<Result<wire::Attr>> make_inode(EntryPlace place, wire::Inode inode, Make how, CallNumber call);

@@ -28,7 +28,6 @@ std::int64_t plausible(std::int64_t time) {
 
 bool has_short_map(const Records& records, const wire::Attr& file) {
   if (file.allocated() <= kShortMapExtents) return true;
-  if (file.allocated() <= kInlineBytesMax && records.get(contents_key(file.ino()))) return true;
   std::size_t extents = 0;
   std::uint64_t bytes = 0;
   // The scan ends at the last extent, because only deleted records would follow.
@@ -62,7 +61,8 @@ void add_entries(const Records& records, const wire::ReadDelegated& query, wire:
                });
 }
 
-void add_files(const OwnArc& own_arc, const Records& records, wire::DelegatedPage& page, std::size_t& bytes) {
+void add_files(const OwnArc& own_arc, const Records& records, bool with_contents, wire::DelegatedPage& page,
+               std::size_t& bytes) {
   const bool has_cuts = load_usage(records).orphans > 0;
   for (const auto& entry : page.entries()) {
     if (bytes >= kRecordBytesMax) return;
@@ -73,9 +73,12 @@ void add_files(const OwnArc& own_arc, const Records& records, wire::DelegatedPag
       continue;
     // The leader cleans the cuts of a file without a recall.
     if (has_cuts && inode.attr().type() == wire::FILE_REGULAR && records.get(orphan_key(ino))) continue;
-    bytes += inode.ByteSizeLong();
     auto& file = *page.add_files();
-    file.set_short_map(has_short_map(records, inode.attr()));
+    const bool has_separate_data = load_contents(records, inode);
+    file.set_short_map(has_separate_data || has_short_map(records, inode.attr()));
+    file.set_inline_data_omitted(has_separate_data && !with_contents);
+    if (file.inline_data_omitted()) inode.clear_inline_data();
+    bytes += inode.ByteSizeLong();
     *file.mutable_inode() = std::move(inode);
   }
 }
@@ -116,7 +119,7 @@ wire::QueryAnswer read_delegated(const OwnArc& own_arc, const Records& records, 
     *page.mutable_directory() = std::move(inode);
     add_entries(records, query, page);
     bytes += page.ByteSizeLong();
-    add_files(own_arc, seldom, page, bytes);
+    add_files(own_arc, seldom, query.contents(), page, bytes);
   }
   return answer;
 }

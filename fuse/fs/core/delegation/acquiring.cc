@@ -24,6 +24,8 @@ constexpr std::uint32_t kSiblingEntriesMax = 128;
 constexpr std::uint64_t kChangesPerGuess = 2;
 /// A file that is missing is loaded with those that follow it, up to this number.
 constexpr std::uint32_t kFilesAtOnce = 256;
+/// A page with contents has so many entries at most, which is 512 KiB of inline data.
+constexpr std::uint32_t kContentsAtOnce = 128;
 constexpr Duration kUpgradeCheckEvery = 1min;
 
 bool changes_name_of_inode(const wire::Step& step) {
@@ -113,7 +115,12 @@ awaitable<void> Delegations::acquire_inode(Ino ino, bool by_name) {
     co_return;
   if (!holds(parent)) co_await acquire(parent, false);
   if (!holds(parent) || records_.has(ino)) co_return;
-  if (!is_directory) co_return co_await load_file(*attr);
+  if (!is_directory) {
+    wire::ReadDelegated read;
+    read.set_entries_max(kFilesAtOnce);
+    read.set_recall(true);
+    co_return co_await load_file(*attr, std::move(read));
+  }
   auto siblings = records_.subdirectories(parent, attr->name_hash(), kSiblingsMax);
   co_await acquire(ino, true, std::move(siblings));
 }
@@ -253,13 +260,22 @@ awaitable<std::optional<wire::DelegatedPage>> Delegations::read_page(Ino dir, wi
   co_return std::move(*answer->mutable_pages(0));
 }
 
-awaitable<void> Delegations::load_file(wire::Attr file) {
+awaitable<void> Delegations::before_open(Ino file) {
+  const auto known = answers_.about(file);
+  if (!known || !records_.lacks_inline_data(file)) co_return;
+  const auto& attr = known->inode().attr();
+  // An open must not wait for the journal longer than its own request to the arc would.
+  if (std::exchange(last_opened_in_, attr.parent()) != attr.parent() || journal_.is_dirty(file)) co_return;
+  wire::ReadDelegated read;
+  read.set_entries_max(kContentsAtOnce);
+  read.set_contents(true);
+  co_await load_file(attr, std::move(read));
+}
+
+awaitable<void> Delegations::load_file(wire::Attr file, wire::ReadDelegated read) {
   const auto dir = file.parent();
   if (journal_.is_dirty(file.ino()) && !co_await flush(dir)) co_return;
-  wire::ReadDelegated read;
   read.set_from(file.name_hash());
-  read.set_entries_max(kFilesAtOnce);
-  read.set_recall(true);
   const auto start = begin_read(dir);
   const auto page = co_await read_page(dir, std::move(read));
   if (!page || !holds(dir) || records_.delegation_of(dir).written_as() != page->directory().attr().written_as())
@@ -271,7 +287,8 @@ awaitable<void> Delegations::load_file(wire::Attr file) {
 void Delegations::add_files(const wire::DelegatedPage& page, ReadStart start, Ino wanted) {
   for (const auto& file : page.files()) {
     const auto ino = file.inode().attr().ino();
-    const bool is_outdated = records_.has(ino) || journal_.last_about(ino) > start.sent || changing_.contains(ino) ||
+    const bool is_news = !records_.has(ino) || (records_.lacks_inline_data(ino) && !file.inline_data_omitted());
+    const bool is_outdated = !is_news || journal_.last_about(ino) > start.sent || changing_.contains(ino) ||
                              !answers_.unchanged_since(ino, start.asked);
     // An open file would lose its pages in the kernel when the delegation ends.
     if ((is_outdated && !planted(Defect::loaded_over_dirty)) || (inodes_.contains(ino) && ino != wanted)) continue;

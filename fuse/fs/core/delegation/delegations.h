@@ -71,6 +71,10 @@ class Delegations {
   /// A program that lists a directory in the middle of many changes is walking a tree, so this requests the
   /// subdirectories. The grant also brings the attributes that the listing needs.
   awaitable<void> before_listing(Ino dir);
+  /// A program that opens one small file of a delegated directory after another gets their data by the page. Reads and
+  /// writes of these files are then local.
+  awaitable<void> before_open(Ino file);
+  bool lacks_inline_data(Ino file) const { return records_.lacks_inline_data(file); }
   /// Another mount needs this inode. Returns true if the journal must be flushed before the recall is answered.
   bool recall(Ino ino);
   /// The last handle of the inode was closed.
@@ -168,7 +172,8 @@ class Delegations {
   /// Reads the rest of a directory that was granted. Returns false if the delegation cannot be used.
   awaitable<bool> install(wire::Attr granted, std::optional<wire::DelegatedPage> page, std::uint64_t lease,
                           ReadStart start);
-  awaitable<void> load_file(wire::Attr file);
+  /// Loads the page that begins with this file. `read` says what the page is to contain.
+  awaitable<void> load_file(wire::Attr file, wire::ReadDelegated read);
   awaitable<std::optional<wire::DelegatedPage>> read_page(Ino dir, wire::ReadDelegated read);
   /// `wanted` is added even if it is open.
   void add_files(const wire::DelegatedPage& page, ReadStart start, Ino wanted);
@@ -222,6 +227,7 @@ class Delegations {
   Time old_ring_until_{};  ///< The ring delegates only new directories, but it may be upgraded meanwhile.
   Time believed_until_{};  ///< Until then the kernel may cache a file that was dropped without its directory.
   DelegationPolicy policy_;
+  Ino last_opened_in_ = 0;            ///< A file without its inline data was last opened in this directory.
   std::uint64_t local_in_a_row_ = 0;  ///< So many changes were applied locally since the last synchronous one.
   std::multiset<Ino> acquiring_;
   std::multiset<Ino> changing_;  ///< Transactions on these inodes are in flight to the arcs.
