@@ -65,6 +65,14 @@ TEST(ReadAhead, SmallReadsThatAreMerelyNearBeginNoStream) {
     EXPECT_FALSE(ahead.read(page * 4096, (page + 1) * 4096, kLarge).whole_blocks);
 }
 
+TEST(ReadAhead, SmallAdjacentReadsAfterASeekBeginAStream) {
+  ReadAhead ahead;
+  ahead.read(0, 4096, kLarge);
+  std::uint64_t at = 50 << 20;
+  for (int read = 0; read < kRequestsAfterSeek; ++read, at += 4096) ahead.read(at, at + 4096, kLarge);
+  EXPECT_TRUE(ahead.read(at, at + 4096, kLarge).whole_blocks);
+}
+
 TEST(ReadAhead, ARandomReadInPartsBeginsNoStream) {
   ReadAhead ahead;
   ahead.read(0, kStep, kLarge);

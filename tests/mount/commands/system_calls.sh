@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # This test holds the budgets of system calls: for a change that waits for its log entry, and for a small block. strace
-# counts them in the mount and in three nodes. What they call at rest is subtracted, which is exact enough only in a
-# timed run.
+# counts them in the mount and in three nodes. A timed run subtracts what they call at rest. Any other run checks only
+# the lower bounds, because the rate at rest varies on a busy machine.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
 
@@ -29,11 +29,11 @@ traced() {
 }
 # each NAME PATTERN prints how many system calls of that log match, for each of the calls and beyond those at rest.
 each() {
-  awk -v calls="$calls" -v pattern="$2" '
+  awk -v calls="$calls" -v pattern="$2" -v timed="${CHORDFS_TEST_TIMED-0}" '
     FNR == 1 { begin[++n] = $2 }
     { end[n] = $2 }
     $3 ~ /^[a-z]/ && $3 ~ pattern { count[n]++ }
-    END { printf "%.2f\n", (count[2] - count[1] / (end[1] - begin[1]) * (end[2] - begin[2])) / calls }' \
+    END { printf "%.2f\n", (count[2] - timed * count[1] / (end[1] - begin[1]) * (end[2] - begin[2])) / calls }' \
     "$work/log/rest" "$work/log/$1"
 }
 # budget WHAT FOUND LEAST MOST
