@@ -49,8 +49,9 @@ include(Libraries)
 add_library(chordfs_options INTERFACE)
 target_include_directories(chordfs_options INTERFACE ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR})
 # Asio would build a source location at every co_await, and it would only ever name a line of Asio's own headers.
+# Its cache of two coroutine frames mostly misses, and then takes a slower path through jemalloc than operator new does.
 target_compile_definitions(chordfs_options INTERFACE BOOST_ASIO_SEPARATE_COMPILATION BOOST_ASIO_NO_DEPRECATED
-  BOOST_ASIO_DISABLE_BOOST_SOURCE_LOCATION CHORDFS_VERSION="${PROJECT_VERSION}")
+  BOOST_ASIO_DISABLE_BOOST_SOURCE_LOCATION BOOST_ASIO_DISABLE_AWAITABLE_FRAME_RECYCLING CHORDFS_VERSION="${PROJECT_VERSION}")
 target_compile_options(chordfs_options INTERFACE -Wall -Wextra -Wshadow -Wno-missing-field-initializers
   -fno-omit-frame-pointer "SHELL:-Xclang -fno-pch-timestamp")
 target_link_libraries(chordfs_options INTERFACE Boost::headers spdlog::spdlog)

@@ -164,17 +164,19 @@ awaitable<Result<wire::Attr>> Namespace::make(EntryPlace place, NewObject object
 ArcNumber Namespace::arc_for(const EntryPlace& place, wire::FileType type) {
   const auto beside = core_.partitions.arc_of(place);
   if (type != wire::FILE_DIRECTORY) return beside;
-  std::string name;
-  append_u64(name, place.dir);
-  const auto key = Id::hash(name + place.name);
+  const auto key = [&] {
+    std::string name;
+    append_u64(name, place.dir);
+    return Id::hash(name + place.name);
+  };
   const auto* tree = tree_sizes_.find(place.dir);
   bool leaves = tree != nullptr && **tree >= kTreeInodesMax && has_paid_for_departure(place.dir);
   if (!leaves && (place.dir == kRootIno || !core_.delegations.is_likely_held(place.dir))) {
     const auto parent = core_.answers.about(place.dir);
     const bool many = parent && parent->inode().attr().nlink() > kTogetherMax;
-    leaves = place.dir == kRootIno || many || key.top() % kLeavesOneIn == 0;
+    leaves = place.dir == kRootIno || many || key().top() % kLeavesOneIn == 0;
   }
-  return leaves ? core_.client.arcs().arc_of(key) : beside;
+  return leaves ? core_.client.arcs().arc_of(key()) : beside;
 }
 
 /// A departure returns the parent's delegation, and all its entries are loaded again afterwards. So the parent's own

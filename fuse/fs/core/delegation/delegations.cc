@@ -118,7 +118,7 @@ awaitable<std::optional<Result<wire::Answer>>> Delegations::apply_locally(const 
   while (is_acquiring(wanted)) co_await changed_.wait();
   if (records_.empty() || !is_alone(wanted)) co_return std::nullopt;
   const auto arc = wanted.parts(0).arc();
-  co_await revalidate(arc);
+  if (records_.has_lapsed(arc)) co_await revalidate(arc);
   // If the journal is lost with a commit in it, the file's handles fail. So without a lease the arc is asked first.
   if (!records_.is_arc_leased(arc) && records_.has_contents(wanted.parts(0).steps(0).commit().ino())) {
     const auto sure = co_await confirm(arc);
