@@ -4,7 +4,7 @@ chordfs_library(chordfs_order
   DEPENDS chordfs_ring)
 
 chordfs_library(chordfs_planner
-  SOURCES blocks/assignment.cc blocks/planner.cc blocks/quotas.cc
+  SOURCES planner/assignment.cc planner/planner.cc planner/quotas.cc
   DEPENDS chordfs_state chordfs_wire)
 
 chordfs_library(chordfs_node

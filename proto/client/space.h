@@ -14,7 +14,7 @@ namespace chordfs {
 
 /// Returns how many bytes of files fit on the nodes, of which `bytes` tells the space. With fewer nodes than `copies`
 /// there are fewer replicas. The replicas of a block are spread over zones and then over hosts
-/// (daemon/node/blocks/quotas.h), so a zone or a host holds only so many of them, however large it is.
+/// (daemon/node/planner/quotas.h), so a zone or a host holds only so many of them, however large it is.
 inline std::uint64_t what_fits(const std::vector<wire::Status>& nodes, std::size_t copies,
                                const std::function<std::uint64_t(const wire::Status&)>& bytes) {
   std::map<std::string, std::map<std::string, std::vector<std::uint64_t>>> zones;

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <ranges>
 
-#include "daemon/node/blocks/planner.h"
+#include "daemon/node/planner/planner.h"
 #include "proto/state/defects.h"
 
 namespace chordfs {

@@ -2,8 +2,8 @@
 
 #include <spdlog/spdlog.h>
 
-#include "daemon/node/blocks/planner.h"
 #include "daemon/node/blocks/roster_keeper.h"
+#include "daemon/node/planner/planner.h"
 #include "daemon/node/shared/propose.h"
 #include "proto/client/whole_ring.h"
 

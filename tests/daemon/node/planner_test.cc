@@ -1,5 +1,5 @@
 // The planner spreads an arc's buckets by weight, keeps the limits (P6), comes to rest (P7), and moves little.
-#include "daemon/node/blocks/planner.h"
+#include "daemon/node/planner/planner.h"
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>

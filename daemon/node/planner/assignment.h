@@ -7,7 +7,7 @@
 #include <optional>
 #include <vector>
 
-#include "daemon/node/blocks/quotas.h"
+#include "daemon/node/planner/quotas.h"
 #include "proto/wire/bucket.h"
 
 namespace chordfs {

@@ -1,10 +1,10 @@
-#include "daemon/node/blocks/planner.h"
+#include "daemon/node/planner/planner.h"
 
 #include <algorithm>
 #include <map>
 #include <numeric>
 
-#include "daemon/node/blocks/assignment.h"
+#include "daemon/node/planner/assignment.h"
 #include "proto/state/defects.h"
 
 namespace chordfs {

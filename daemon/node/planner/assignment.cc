@@ -1,4 +1,4 @@
-#include "daemon/node/blocks/assignment.h"
+#include "daemon/node/planner/assignment.h"
 
 #include <algorithm>
 #include <deque>

@@ -1,4 +1,4 @@
-#include "daemon/node/blocks/quotas.h"
+#include "daemon/node/planner/quotas.h"
 
 #include <algorithm>
 #include <boost/multiprecision/cpp_int.hpp>
