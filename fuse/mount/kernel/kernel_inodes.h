@@ -12,6 +12,7 @@
 // Owner: Session. Thread: the Runtime's. Memory: in proportion to what the kernel remembers, about a seventh of that.
 
 #include <boost/unordered/unordered_flat_map.hpp>
+#include <boost/unordered/unordered_map.hpp>
 #include <functional>
 #include <map>
 #include <set>
@@ -39,6 +40,7 @@ class KernelInodes {
     Ino dir = 0;
     std::string name;
     friend auto operator<=>(const KnownName&, const KnownName&) = default;
+    friend std::size_t hash_value(const KnownName& place) { return std::hash<std::string>()(place.name) ^ place.dir; }
   };
   struct Removed {
     Ino ino = 0;
@@ -97,7 +99,7 @@ class KernelInodes {
   std::vector<fs::Memo> arc_memos_;     ///< Of each arc of which the kernel was ever told.
   std::set<ArcNumber> inherited_arcs_;  ///< Those of which earlier servers have told it.
   boost::unordered_flat_map<Ino, std::uint64_t> references_;
-  std::map<KnownName, Dentry> names_;
+  boost::unordered_map<KnownName, Dentry> names_;
   std::set<std::pair<Ino, const KnownName*>> by_inode_;  ///< `names_` the other way round; points to its keys.
   std::vector<std::size_t> in_arc_;                      ///< How many inodes of each arc the kernel refers to.
   std::set<Ino> held_;                                   ///< Inodes without a name that are in use here.

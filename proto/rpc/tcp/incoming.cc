@@ -52,12 +52,12 @@ awaitable<void> Incoming::run(std::shared_ptr<Incoming> self, TaskGroup& tasks, 
   auto result = co_await self->link_.greet(greeting);
   runtime.cancel(limit);
   self->greeted_ = true;
-  if (result) result = co_await self->serve(self, tasks, std::move(greeting));
+  if (result) result = co_await self->serve(self, tasks);
   self->leave_room();
   if (!result) self->end(result.error());
 }
 
-awaitable<Result<void>> Incoming::serve(std::shared_ptr<Incoming> self, TaskGroup& tasks, Greeting greeting) {
+awaitable<Result<void>> Incoming::serve(std::shared_ptr<Incoming> self, TaskGroup& tasks) {
   tasks.spawn("send replies", write(self));
   for (;;) {
     // A frame that was given room is read to its end, since others wait for that room.

@@ -70,7 +70,7 @@ class Incoming {
     std::size_t bytes_;
   };
 
-  awaitable<Result<void>> serve(std::shared_ptr<Incoming> self, TaskGroup& tasks, Greeting greeting);
+  awaitable<Result<void>> serve(std::shared_ptr<Incoming> self, TaskGroup& tasks);
   awaitable<Result<void>> fill();
   /// Waits until there is memory for the large frame that has begun.
   awaitable<void> take_room();
