@@ -266,14 +266,15 @@ awaitable<Result<void>> LocalClient::put_block(std::string block, Bytes contents
 }
 
 awaitable<Result<Bytes>> LocalClient::get_block(std::string block, std::uint32_t offset, std::uint32_t length,
-                                                KnownCrc crc) {
+                                                BlockFacts known) {
   CO_TRY_VOID(co_await enter("get_block"));
   auto at = ring_.blocks_.find(block);
   if (at == ring_.blocks_.end()) co_return Error{Errc::no_block, "no block " + hex(block)};
   if (offset > at->second.size() || length > at->second.size() - offset)
     co_return Error{Errc::invalid, "beyond the block's end"};
   auto bytes = at->second.slice(offset, length);
-  if (crc && *crc != crc32c(bytes.view())) co_return Error{Errc::corrupt, "another checksum of block " + hex(block)};
+  if (known.crc && *known.crc != crc32c(bytes.view()))
+    co_return Error{Errc::corrupt, "another checksum of block " + hex(block)};
   co_return bytes;
 }
 

@@ -96,7 +96,7 @@ class LocalClient : public Client {
   int placement_cost(std::string_view /*block*/) override { return 0; }
   awaitable<Result<void>> put_block(std::string block, Bytes contents, KnownCrc crc = {}) override;
   awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length,
-                                     KnownCrc crc = {}) override;
+                                     BlockFacts known = {}) override;
   awaitable<Result<void>> drop_blocks(ArcNumber arc, std::vector<std::string> blocks) override;
   void opened(std::uint64_t ino) override;
   void released(std::uint64_t ino) override;

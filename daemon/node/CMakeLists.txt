@@ -13,8 +13,9 @@ chordfs_library(chordfs_node
     background/garbage.cc background/name_walk.cc background/outboxes.cc background/ring_level.cc
     background/sum_carrier.cc background/trash.cc
     blocks/block_finder.cc blocks/block_peers.cc blocks/block_requests.cc blocks/block_service.cc
-    blocks/block_writer.cc blocks/deleter.cc blocks/fetcher.cc blocks/findings.cc blocks/roster_keeper.cc
-    blocks/roster_watch.cc blocks/surveyor.cc blocks/table_cache.cc blocks/table_keeper.cc
+    blocks/block_writer.cc blocks/deleter.cc blocks/fetcher.cc blocks/findings.cc blocks/range_read.cc
+    blocks/roster_keeper.cc blocks/roster_watch.cc blocks/surveyor.cc blocks/table_cache.cc blocks/table_keeper.cc
+    blocks/transfer_rules.cc
     metadata/tree_delegations.cc metadata/tree_queries.cc metadata/tree_service.cc metadata/tree_waits.cc
     placement/lost_nodes.cc
     sessions/leases.cc sessions/lock_queue.cc sessions/lock_service.cc sessions/mount_reports.cc
@@ -22,4 +23,4 @@ chordfs_library(chordfs_node
     shared/chores.cc shared/propose.cc shared/ring_clock.cc shared/settings_watch.cc shared/soft_state.cc
     snapshots/cut_gate.cc snapshots/snapshot_taker.cc snapshots/trimmer.cc
     transactions/splitter.cc transactions/transactions.cc
-  DEPENDS chordfs_arc chordfs_client chordfs_order chordfs_planner chordfs_ring chordfs_tree)
+  DEPENDS chordfs_arc chordfs_client chordfs_order chordfs_overview chordfs_planner chordfs_ring chordfs_tree)

@@ -8,6 +8,7 @@
 #include "daemon/store/records/log_record.h"
 #include "proto/base/at_once.h"
 #include "proto/client/space.h"
+#include "proto/overview/layouts.h"
 #include "proto/wire/times.h"
 
 namespace chordfs {
@@ -439,22 +440,30 @@ awaitable<Result<void>> Node::check_leave() {
   // What this node remembers of the others may be seconds old, and they may have left meanwhile.
   ++asked_to_leave_;
   const AtEnd decided([this] { --asked_to_leave_; });
-  CO_TRY(auto statuses, co_await client_->walk(false));
-  std::uint64_t stored = 0;
-  for (const auto& status : statuses) stored += status.blocks().bytes();
+  CO_TRY(const auto statuses, co_await client_->walk(false));
   const auto promised = static_cast<std::size_t>(ring_->replicas());
-  const auto of_files = stored / std::clamp<std::size_t>(statuses.size(), 1, promised);
-  std::erase_if(statuses, [](const auto& status) { return status.leaving(); });
-  const auto rest = statuses.size();
+  const auto layout = layout_in(statuses);
+  const auto after = outlook_for(layout, statuses);
+  const auto rest = after.nodes;
+  // --force cannot help here, because no node could take this one's fragments.
+  if (!after.has_enough_nodes())
+    co_return Error{
+        Errc::invalid,
+        fmt::format(
+            "the code {} needs {} nodes, and {} would remain: add one first, or change the code with chordfs coding",
+            layout.text(), layout.width(), rest)};
   if (rest < promised)
     co_return Error{Errc::not_permitted,
                     fmt::format("{} node{} would remain, for {} copies of everything: add one first, or use --force",
                                 rest, rest == 1 ? "" : "s", promised)};
-  const auto fits = what_fits(statuses, promised, [](const auto& status) { return status.blocks().weight(); });
-  if (block_service_->is_upgraded() && fits < of_files)
+  if (!after.has_enough_hosts() && after.shards_per_host > ShardSpread(statuses, layout.width()).host_limit())
+    co_return Error{Errc::not_permitted, fmt::format("one host would have {} fragments of a block, which the code {} "
+                                                     "cannot spare: add a host first, or use --force",
+                                                     after.shards_per_host, layout.text())};
+  if (block_service_->is_upgraded() && !after.has_enough_space())
     co_return Error{Errc::not_permitted, fmt::format("the other nodes have space for {} MiB of files, and the ring has "
                                                      "{} MiB: add a node or a disk first, or use --force",
-                                                     fits >> 20U, of_files >> 20U)};
+                                                     after.usable_bytes >> 20U, after.file_bytes >> 20U)};
   co_return Result<void>();
 }
 

@@ -10,6 +10,7 @@
 #include "proto/base/latencies.h"
 #include "proto/base/text/printable.h"
 #include "proto/overview/health.h"
+#include "proto/overview/layouts.h"
 
 namespace chordfs {
 
@@ -96,13 +97,26 @@ void add_arcs(Page& page, const wire::Status& status, const Uuid& ring, const Ar
 void add_blocks(Page& page, const wire::BlockStatus& blocks) {
   page.gauge("chordfs_blocks", "Blocks that this node holds.", blocks.blocks());
   page.gauge("chordfs_blocks_missing", "Blocks that are damaged here, or are on a failed disk.", blocks.missing());
-  page.gauge("chordfs_blocks_lost", "Blocks without any sound replica. One node counts each.", blocks.lost());
+  page.gauge("chordfs_blocks_lost", "Blocks without a sound replica or enough fragments. One node counts each.",
+             blocks.lost());
   page.gauge("chordfs_weight_bytes", "The bytes of blocks that this node's disks can hold.", blocks.weight());
   page.gauge("chordfs_repair_bytes", "What this node has still to fetch of blocks with too few replicas.",
              blocks.repair_bytes());
   page.gauge("chordfs_rebalance_bytes", "What this node has still to fetch of blocks that move.", blocks.move_bytes());
-  page.counter("chordfs_fetched_bytes_total", "Bytes that this node has fetched for repair and rebalancing.",
-               blocks.bytes_fetched());
+  const auto layout = Layout::from_number(blocks.layout()).value_or(Layout());
+  page.family(MetricType::Gauge, "chordfs_coding_info", "The erasure code of large blocks.")
+      .row(1, {{"coding", layout.text()}});
+  page.gauge("chordfs_fragment_bytes", "What this node stores of coded blocks.", fragment_bytes(blocks));
+  page.gauge("chordfs_unconverted_bytes", "What this node stores in another layout than the ring's.",
+             unconverted_bytes(blocks, layout));
+  page.gauge("chordfs_coded_arcs_degraded", "Arcs in which coded blocks of this node lack fragments.",
+             blocks.arcs_degraded());
+  page.gauge("chordfs_coded_arcs_at_risk", "Arcs in which coded blocks of this node survive no further loss.",
+             blocks.arcs_at_risk());
+  page.counter("chordfs_decodings_total", "Reads for which this node has reconstructed data from parity.",
+               blocks.decodings());
+  page.counter("chordfs_fetched_bytes_total",
+               "Bytes that this node has fetched for repair, rebalancing and conversion.", blocks.bytes_fetched());
   const auto for_each_disk = [&](std::string name, std::string help, auto value) {
     page.family(MetricType::Gauge, std::move(name), std::move(help));
     for (const auto& disk : blocks.disks())

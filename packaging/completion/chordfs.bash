@@ -40,13 +40,13 @@ _chordfs_options() {  # The options of a subcommand.
     snapshot) echo --help --via --plain --json --every --keep --paths --null --to ;;
     du) echo --help --via --plain --json --check ;;
     quota) echo --help --via --plain --json --size --files ;;
-    replicas) echo --help --via --plain --json --no-wait --force ;;
+    replicas | coding) echo --help --via --plain --json --no-wait --force ;;
     disk) echo --help --via --plain --json --no-wait ;;
     repair-rate | rebalance) echo --help --via --plain --json ;;
     '') echo --help --version ;;
   esac
 }
-_chordfs_subcommands='ring status watch top doctor explain fingers files locate verify can-stop leave forget recover upgrade invite join setup keys revoke secure ls cat put get mkdir mv rm trash restore keep-deleted snapshot du quota replicas disk repair-rate rebalance volume-plugin'
+_chordfs_subcommands='ring status watch top doctor explain fingers files locate verify can-stop leave forget recover upgrade invite join setup keys revoke secure ls cat put get mkdir mv rm trash restore keep-deleted snapshot du quota replicas coding disk repair-rate rebalance volume-plugin'
 
 # What a typed word means once the shell has read it: "two\ words" is "two words". Sets `plain`. Never eval: the word may
 # hold whatever the names in the ring hold.
@@ -127,6 +127,7 @@ _chordfs() {
     replicas:0) mapfile -t COMPREPLY < <(compgen -W '1 3 5 7' -- "$current") ;;
     invite:0) mapfile -t COMPREPLY < <(compgen -W 'mount admin node' -- "$current") ;;
     disk:0) mapfile -t COMPREPLY < <(compgen -W 'ls add drain forget' -- "$current") ;;
+    coding:0) mapfile -t COMPREPLY < <(compgen -W 'off 2+1 4+2 8+3' -- "$current") ;;
     rebalance:0) mapfile -t COMPREPLY < <(compgen -W 'pause resume' -- "$current") ;;
     disk:1 | fingers:0 | files:0 | can-stop:* | leave:0 | forget:0) _chordfs_nodes "$current" ;;
   esac

@@ -52,6 +52,33 @@ groups:
           summary: "{{ $value }} arcs have been without all their copies for half an hour"
           description: The loss of another node may make files unreachable. `chordfs status` tells what is being copied, and what is in the way.
 
+      - alert: ChordfsNoSpareFragment
+        expr: max by (job) (chordfs_coded_arcs_at_risk) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: Coded blocks survive no further loss
+          description: The loss of one disk loses files. Bring nodes and failed disks back, or let new nodes join.
+
+      - alert: ChordfsFragmentsMissing
+        expr: max by (job) (chordfs_coded_arcs_degraded) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: Coded blocks have been without all their fragments for half an hour
+          description: A code K+M needs K+M nodes to repair them. `chordfs status` tells what is in the way.
+
+      - alert: ChordfsConversionStalled
+        expr: sum by (job) (chordfs_unconverted_bytes) > 0 and sum by (job) (rate(chordfs_fetched_bytes_total[30m])) == 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: Blocks are not being converted to the ring's layout
+          description: "`chordfs coding` tells what the conversion waits for."
+
       - alert: ChordfsDiskFailed
         expr: chordfs_data_disk_failed > 0
         for: 1m
@@ -67,7 +94,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $value }} blocks have no sound replica"
+          summary: "{{ $value }} blocks have no sound replica, or too few fragments"
           description: Bring failed disks back. `chordfs verify` names the files, which otherwise have to come from a backup.
 
       - alert: ChordfsDiskNearlyFull

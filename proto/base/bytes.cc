@@ -28,6 +28,16 @@ Buffer Buffer::at_page_offset(std::size_t size, std::size_t offset) {
   return buffer;
 }
 
+Bytes concatenated(std::span<const Bytes> runs) {
+  if (runs.size() == 1) return runs.front();
+  std::size_t size = 0;
+  for (const auto& run : runs) size += run.size();
+  Buffer buffer(size);
+  char* end = buffer.data();
+  for (const auto& run : runs) end += run.view().copy(end, run.size());
+  return std::move(buffer).freeze();
+}
+
 Crc32cJoiner::Crc32cJoiner(std::size_t second_bytes) : shift_(kOne) {
   for (auto square = kOne >> 8; second_bytes != 0; second_bytes >>= 1, square = multiply(square, square))
     if (second_bytes & 1) shift_ = multiply(shift_, square);

@@ -92,6 +92,9 @@ class Buffer {
   std::size_t size_;
 };
 
+/// Returns the runs one after the other. A single run is not copied.
+Bytes concatenated(std::span<const Bytes> runs);
+
 /// CRC-32C (Castagnoli, RFC 3720) as every checksum here is; `seed` continues an earlier one.
 std::uint32_t crc32c(std::string_view bytes, std::uint32_t seed = 0);
 

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "proto/base/at_once.h"
+
 namespace chordfs {
 
 namespace {
@@ -38,7 +40,8 @@ void BlockClient::learn(const wire::Reply& reply) {
   auto table = PlacementTable::parse(reply.placement());
   if (!table) return;
   const auto arc = table->arc;
-  const auto bytes = sizeof(PlacementTable) + table->nodes.size() * kTableBytesPerNode;
+  const auto bytes = sizeof(PlacementTable) + table->nodes.size() * kTableBytesPerNode +
+                     2 * sizeof(NodeIndex) * kBuckets * table->layout.width();
   tables_.put(arc, std::make_shared<const PlacementTable>(*std::move(table)), bytes);
 }
 
@@ -52,30 +55,39 @@ int BlockClient::placement_cost(std::string_view block) {
   if (full_until_.empty() && suspects_.empty()) return 0;
   const auto table = table_of(client_.arc_of_block(block));
   if (!table) return 1;
-  return 2 * static_cast<int>(std::ranges::count_if(table->row_of(block).holders(), [&](NodeIndex node) {
-           const auto& peer = table->nodes[node].peer();
-           return full_until_.contains(peer.node()) || suspects_.has(peer);
-         }));
+  const auto is_in_the_way = [&](NodeIndex node) {
+    const auto& peer = table->nodes[node].peer();
+    return full_until_.contains(peer.node()) || suspects_.has(peer);
+  };
+  const auto& row = table->row_of(block);
+  return 2 * static_cast<int>(std::ranges::count_if(row.holders(), is_in_the_way) +
+                              std::ranges::count_if(row.slots(), is_in_the_way));
+}
+
+/// The Router and the Suspects share what they learn, so that a frozen node costs a call one wait and not two.
+bool BlockClient::is_silent(const wire::Peer& node) {
+  return suspects_.has(node) || router_.is_silent(endpoint_of(node));
+}
+
+BlockClient::Route BlockClient::route_for(ArcNumber arc, std::string_view block, std::size_t block_length) {
+  Route route{table_of(arc)};
+  if (!route.table) return route;
+  const auto& row = route.table->row_of(block);
+  const auto holders = route.table->layout.codes(block_length) ? row.slots() : row.holders();
+  // The hash spreads the load over the holders, and keeps each block in the cache of one of them.
+  std::ranges::rotate_copy(holders,
+                           holders.begin() + static_cast<std::ptrdiff_t>(hash_of_block(block) % holders.size()),
+                           std::back_inserter(route.nodes));
+  return route;
 }
 
 template <class Wanted>
-awaitable<Result<Reply>> BlockClient::call(Request& request, Wanted& wanted) {
-  const auto table = table_of(wanted.arc());
-  const auto holders = table ? table->row_of(wanted.block()).holders() : std::span<const NodeIndex>();
-  wanted.set_version(table ? table->version : 0);
+awaitable<Result<Reply>> BlockClient::call(Request& request, Wanted& wanted, Route route) {
+  wanted.set_version(route.table ? route.table->version : 0);
   wanted.set_direct(true);
-  // The hash spreads the load over the holders, and keeps each block in the cache of one of them.
-  std::vector<NodeIndex> order(holders.begin(), holders.end());
-  if (!order.empty())
-    std::ranges::rotate(order,
-                        order.begin() + static_cast<std::ptrdiff_t>(hash_of_block(wanted.block()) % order.size()));
-  // A replica on this machine is read without the network.
-  const auto is_local = [&](NodeIndex node) { return router_.is_local(endpoint_of(table->nodes[node].peer())); };
-  if (request.header.has_get_block()) std::ranges::rotate(order, std::ranges::find_if(order, is_local));
-  for (std::size_t i = 0, tried = 0; i < holders.size() && tried < kHoldersTried; ++i) {
-    const auto& holder = table->nodes[order[i]].peer();
-    // The Router and the Suspects share what they learn, so that a frozen node costs a call one wait and not two.
-    if (suspects_.has(holder) || router_.is_silent(endpoint_of(holder))) continue;
+  for (std::size_t i = 0, tried = 0; i < route.nodes.size() && tried < kHoldersTried; ++i) {
+    const auto& holder = route.table->nodes[route.nodes[i]].peer();
+    if (is_silent(holder)) continue;
     ++tried;
     ++router_.runtime().counts().of("requests to arcs");
     const auto began = router_.runtime().now();
@@ -97,22 +109,64 @@ awaitable<Result<void>> BlockClient::put_block(std::string block, Bytes contents
   put.set_crc(crc ? *crc : crc32c(contents.view()));
   put.set_block(std::move(block));
   request.payload = std::move(contents);
-  CO_TRY_VOID(co_await call(request, put));
+  CO_TRY_VOID(co_await call(request, put, route_for(arc, put.block(), request.payload.size())));
   co_return Result<void>();
 }
 
 awaitable<Result<Bytes>> BlockClient::get_block(std::string block, std::uint32_t offset, std::uint32_t length,
-                                                KnownCrc crc) {
+                                                BlockFacts known) {
   auto arc = client_.arc_of_block(block);
   ++router_.runtime().counts().of(kBlocksAskedFor);
-  Request request;
-  auto& get = *request.header.mutable_get_block() = part_of(arc, block, offset, length);
-  CO_TRY(auto reply, co_await call(request, get));
-  if (crc32c(reply.payload.view()) != reply.header.block().crc())
-    co_return Error{Errc::corrupt, fmt::format("block {} of arc {} was altered on its way", hex(block), arc)};
-  if (crc && *crc != reply.header.block().crc())
+  auto route = route_for(arc, block, known.length);
+  // A node on this machine is read without the network.
+  const auto is_local = [&](NodeIndex node) { return router_.is_local(endpoint_of(route.table->nodes[node].peer())); };
+  std::ranges::rotate(route.nodes, std::ranges::find_if(route.nodes, is_local));
+  const bool is_coded = route.table && route.table->layout.codes(known.length) && length > 0 && offset < known.length;
+  auto get = part_of(arc, block, offset, length);
+  CO_TRY(auto range, co_await (is_coded ? read_fragments(std::move(get), std::move(route), known.length)
+                                        : read(std::move(get), std::move(route))));
+  if (known.crc && *known.crc != range.crc)
     co_return Error{Errc::corrupt, fmt::format("block {} is not what the file's map says", hex(block))};
-  co_return std::move(reply.payload);
+  co_return std::move(range.bytes);
+}
+
+awaitable<Result<BlockClient::Checked>> BlockClient::read(wire::GetBlock get, Route route) {
+  Request request;
+  auto& wanted = *request.header.mutable_get_block() = std::move(get);
+  CO_TRY(auto reply, co_await call(request, wanted, std::move(route)));
+  if (crc32c(reply.payload.view()) != reply.header.block().crc())
+    co_return Error{Errc::corrupt,
+                    fmt::format("block {} of arc {} was altered on its way", hex(wanted.block()), wanted.arc())};
+  co_return Checked{std::move(reply.payload), reply.header.block().crc()};
+}
+
+awaitable<Result<BlockClient::Checked>> BlockClient::read_fragments(wire::GetBlock get, Route route,
+                                                                    std::uint32_t block_length) {
+  const auto& table = *route.table;
+  const auto each = table.layout.fragment_length(block_length);
+  const auto end = get.offset() + std::min(get.length(), block_length - get.offset()), first = get.offset() / each;
+  const auto holders = table.row_of(get.block()).slots().subspan(first, (end - 1) / each - first + 1);
+  // A node that decodes reads a whole stripe anyway, so it is asked for all of it.
+  if (end - get.offset() > each &&
+      std::ranges::any_of(holders, [&](NodeIndex node) { return is_silent(table.nodes[node].peer()); }))
+    co_return co_await read(std::move(get), std::move(route));
+  std::vector<Bytes> runs(holders.size());
+  std::vector<std::uint32_t> crcs(holders.size());
+  const auto read_one = [&](std::size_t i) -> awaitable<Result<void>> {
+    const auto begin = static_cast<std::uint32_t>(first + i) * each, from = std::max(begin, get.offset());
+    auto own = route;
+    std::ranges::iter_swap(own.nodes.begin(), std::ranges::find(own.nodes, holders[i]));
+    CO_TRY(auto part,
+           co_await read(part_of(get.arc(), get.block(), from, std::min(begin + each, end) - from), std::move(own)));
+    runs[i] = std::move(part.bytes);
+    crcs[i] = part.crc;
+    co_return Result<void>();
+  };
+  CO_TRY_VOID(co_await (holders.size() == 1 ? read_one(0)
+                                            : at_once(router_.runtime(), holders.size(), holders.size(), read_one)));
+  Checked all{concatenated(runs), crcs.front()};
+  for (std::size_t i = 1; i < runs.size(); ++i) all.crc = Crc32cJoiner(runs[i].size()).join(all.crc, crcs[i]);
+  co_return all;
 }
 
 awaitable<Result<std::uint32_t>> BlockClient::copy_block(std::string block, std::string from, std::uint32_t offset,
@@ -123,7 +177,7 @@ awaitable<Result<std::uint32_t>> BlockClient::copy_block(std::string block, std:
   put.set_arc(arc);
   put.set_block(std::move(block));
   *put.mutable_from() = part_of(client_.arc_of_block(from), from, offset, length);
-  CO_TRY(auto reply, co_await call(request, put));
+  CO_TRY(auto reply, co_await call(request, put, route_for(arc, put.block(), length)));
   co_return reply.header.block().crc();
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 // The BlockClient stores, reads, copies and deletes data blocks, and verifies their checksums. The first request for an
 // arc goes to its leader, whose reply brings the placement table. Later ones go straight to a holder of the block.
+// Any node answers for any range, so the client needs no decoder, and an outdated table costs only time.
 // Owner: RingClient, which implements Client with it; client.h has the contracts. Thread: the Runtime's.
 
 #include <string>
@@ -29,19 +30,32 @@ class BlockClient {
   int placement_cost(std::string_view block);
 
   awaitable<Result<void>> put_block(std::string block, Bytes contents, KnownCrc crc);
-  awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length, KnownCrc crc);
+  awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length, BlockFacts known);
   awaitable<Result<std::uint32_t>> copy_block(std::string block, std::string from, std::uint32_t offset,
                                               std::uint32_t length);
   awaitable<Result<void>> drop_blocks(ArcNumber arc, std::vector<std::string> blocks);
 
  private:
   using Table = std::shared_ptr<const PlacementTable>;
+  struct Route {
+    Table table;
+    std::vector<NodeIndex> nodes = {};
+  };
+  struct Checked {
+    Bytes bytes;
+    std::uint32_t crc = 0;
+  };
   static constexpr std::size_t kTablesBytesMax = 32U << 20;
 
   Table table_of(ArcNumber arc);
+  bool is_silent(const wire::Peer& node);
+  /// Returns the holders in the order in which they are tried.
+  Route route_for(ArcNumber arc, std::string_view block, std::size_t block_length);
   /// `wanted` is the part of `request` that names the block.
   template <class Wanted>
-  awaitable<Result<Reply>> call(Request& request, Wanted& wanted);
+  awaitable<Result<Reply>> call(Request& request, Wanted& wanted, Route route);
+  awaitable<Result<Checked>> read(wire::GetBlock get, Route route);
+  awaitable<Result<Checked>> read_fragments(wire::GetBlock get, Route route, std::uint32_t block_length);
 
   const Client& client_;
   Router& router_;

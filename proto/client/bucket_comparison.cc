@@ -42,7 +42,8 @@ awaitable<Result<void>> BucketComparison::begin() {
         auto reply = co_await ask(nodes[i], false);
         if (reply.code() == Errc::stale || reply.code() == Errc::cancelled) co_return reply.error();
         const auto count = static_cast<int>(sources_.at(nodes[i]).buckets.count());
-        if (reply && reply->sums_size() == count && reply->missing_size() == count)
+        if (reply && reply->sums_size() == count && reply->irregular_size() == count &&
+            reply->fragment_sums_size() == (table_->layout.is_coded() ? count : 0))
           replies[nodes[i]] = *std::move(reply);
         co_return Result<void>();
       }));
@@ -60,20 +61,31 @@ awaitable<Result<void>> BucketComparison::begin() {
 
 Buckets BucketComparison::differing(const std::map<NodeIndex, wire::BucketsReply>& replies) const {
   Buckets found;
-  std::array<std::optional<std::uint64_t>, kBuckets> holders_sums;
+  std::array<std::optional<std::uint64_t>, kBuckets> replica_sums, fragment_sums;
+  const auto differs = [](auto& last, std::uint64_t sum) { return std::exchange(last, sum).value_or(sum) != sum; };
   for (const auto& [node, reply] : replies) {
     const auto& asked = sources_.at(node).buckets;
     int next = 0;
     for (Bucket bucket = 0; bucket < kBuckets; ++bucket) {
       if (!asked[bucket]) continue;
-      const auto sum = reply.sums(next);
-      const bool is_holder = table_->rows.at(bucket).is_holder(node);
-      auto& expected = holders_sums.at(bucket);
-      if (reply.missing(next++) > 0 || sum != (is_holder ? expected.value_or(sum) : 0)) found.set(bucket);
-      if (is_holder) expected = sum;
+      const auto& row = table_->rows.at(bucket);
+      if (reply.irregular(next) || (row.is_holder(node) && differs(replica_sums.at(bucket), reply.sums(next))) ||
+          (std::ranges::count(row.slots(), node) > 0 && differs(fragment_sums.at(bucket), reply.fragment_sums(next))))
+        found.set(bucket);
+      ++next;
     }
   }
   return found;
+}
+
+bool BucketComparison::have_all_answered(Bucket bucket) const {
+  return std::ranges::all_of(table_->rows.at(bucket).listed(), [this](NodeIndex node) { return has_answered(node); });
+}
+
+bool BucketComparison::is_lost(const BlockShards& block) const {
+  return block.margin() < 0 && std::ranges::all_of(
+                                   table_->rows.at(block.bucket).listed(),
+                                   [this](NodeIndex node) { return has_answered(node) || table_->is_out(node); });
 }
 
 bool BucketComparison::is_done() const {
@@ -84,18 +96,23 @@ bool BucketComparison::is_done() const {
 awaitable<Result<void>> BucketComparison::refill(NodeIndex node) {
   CO_TRY(auto reply, co_await ask(node, true));
   auto& source = sources_.at(node);
-  for (auto& block : *reply.mutable_blocks()) {
+  for (const auto& block : reply.blocks()) {
     auto position = block.id().size() == kBlockIdBytes ? position_in_arc(block.id()) : "";
-    if (position <= source.after || !source.buckets[bucket_of(block.id())])
+    const auto stored = StoredShard::parse(node, block);
+    if (!stored) co_return Error{Errc::bad_message, "a list with a malformed shard"};
+    // The shards of one block follow each other within one page.
+    const bool is_next_shard =
+        !source.page.empty() && position == source.after && stored->shard > source.page.back().second.shard;
+    if ((position <= source.after && !is_next_shard) || !source.buckets[bucket_of(block.id())])
       co_return Error{Errc::bad_message, "a list of blocks that were not asked for"};
     source.after = position;
-    source.page.emplace_back(std::move(position), std::move(block));
+    source.page.emplace_back(std::move(position), *stored);
   }
   source.has_more = reply.more() && !source.page.empty();
   co_return Result<void>();
 }
 
-awaitable<Result<std::vector<BlockReplicas>>> BucketComparison::next() {
+awaitable<Result<std::vector<BlockShards>>> BucketComparison::next() {
   std::vector<NodeIndex> empty;
   for (const auto& [node, source] : sources_)
     if (source.has_more && source.page.empty()) empty.push_back(node);
@@ -106,20 +123,16 @@ awaitable<Result<std::vector<BlockReplicas>>> BucketComparison::next() {
   const std::string* end = nullptr;
   for (const auto& [node, source] : sources_)
     if (source.has_more && (end == nullptr || source.after < *end)) end = &source.after;
-  std::map<std::string, BlockReplicas> merged;
+  std::map<std::string, BlockShards> merged;
   for (auto& [node, source] : sources_) {
     for (auto& page = source.page; !page.empty() && (end == nullptr || page.front().first <= *end); page.pop_front()) {
-      const auto& [position, listed] = page.front();
+      const auto& [position, stored] = page.front();
       auto& block = merged[position];
-      if (block.id.empty()) block = {.id = listed.id(), .bucket = bucket_of(listed.id()), .length = listed.length()};
-      if (!listed.missing()) {
-        block.lengths_differ = block.lengths_differ || (!block.held.empty() && block.length != listed.length());
-        block.length = listed.length();
-      }
-      (listed.missing() ? block.missing : block.held).push_back(node);
+      if (block.id.empty()) block = {.id = position.substr(1), .bucket = static_cast<unsigned char>(position.front())};
+      block.shards.push_back(stored);
     }
   }
-  std::vector<BlockReplicas> blocks;
+  std::vector<BlockShards> blocks;
   blocks.reserve(merged.size());
   for (auto& [position, block] : merged) blocks.push_back(std::move(block));
   co_return blocks;

@@ -6,7 +6,6 @@
 // Owner: one coroutine of a node or of `chordfs verify`. Thread: the Runtime's.
 // Errors: stale if the table is out of date; the error of a node that stops answering half-way.
 
-#include <boost/container/small_vector.hpp>
 #include <deque>
 #include <functional>
 #include <map>
@@ -16,24 +15,9 @@
 
 #include "proto/base/runtime.h"
 #include "proto/rpc/transport.h"
-#include "proto/wire/placement_table.h"
+#include "proto/wire/block_shards.h"
 
 namespace chordfs {
-
-/// This says where the replicas of one block are, among the nodes that have answered.
-struct BlockReplicas {
-  using Nodes = boost::container::small_vector<NodeIndex, 4>;
-
-  std::string id;
-  Bucket bucket = 0;
-  std::uint32_t length = 0;
-  Nodes held = {};
-  Nodes missing = {};  ///< The replica is damaged there, is on a failed disk, or is being changed.
-  bool lengths_differ = false;
-
-  bool is_held_by(NodeIndex node) const { return std::ranges::count(held, node) > 0; }
-  bool is_missing_at(NodeIndex node) const { return std::ranges::count(missing, node) > 0; }
-};
 
 class BucketComparison {
  public:
@@ -44,11 +28,14 @@ class BucketComparison {
   /// Asks every node that these buckets list for its sums. A node that does not answer is left out from then on.
   awaitable<Result<void>> begin();
   bool has_answered(NodeIndex node) const { return sources_.contains(node); }
+  bool have_all_answered(Bucket bucket) const;
+  /// Returns true if the block cannot be read, and all nodes that may have shards have answered or are out.
+  bool is_lost(const BlockShards& block) const;
   /// Returns the nodes that were left out.
   const std::vector<NodeIndex>& silent() const { return silent_; }
   bool is_done() const;
-  /// Returns the next blocks of the buckets that differ, or that a former holder still has. It may return none.
-  awaitable<Result<std::vector<BlockReplicas>>> next();
+  /// Returns the next blocks of the buckets that differ, or that have a shard in the wrong place. It may return none.
+  awaitable<Result<std::vector<BlockShards>>> next();
 
  private:
   struct Source {
@@ -56,7 +43,7 @@ class BucketComparison {
     std::string after = {};
     bool has_more = false;
     /// These are the positions and entries that the node has listed and next() has not returned.
-    std::deque<std::pair<std::string, wire::BucketsReply::Block>> page = {};
+    std::deque<std::pair<std::string, StoredShard>> page = {};
   };
 
   awaitable<Result<wire::BucketsReply>> ask(NodeIndex node, bool list);

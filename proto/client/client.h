@@ -87,6 +87,12 @@ constexpr std::uint64_t first_number(std::uint64_t generation) {
   return (generation << 40) + 1;
 }
 
+/// A reader knows this from a file's map.
+struct BlockFacts {
+  std::uint32_t length = 0;  ///< With the block's length, a read goes straight to the fragments that have its range.
+  KnownCrc crc = {};         ///< This covers the range that is read.
+};
+
 class Client {
  public:
   virtual ~Client() = default;
@@ -168,7 +174,7 @@ class Client {
   /// Verified bytes [offset, offset + length) of a block. no_block: no member has it (read the map again).
   /// corrupt: the bytes do not have the given CRC-32C.
   virtual awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length,
-                                             KnownCrc crc = {}) = 0;
+                                             BlockFacts known = {}) = 0;
   /// A block from new_block() with the bytes [offset, offset + length) of another one, and as durable; returns its
   /// CRC-32C.
   virtual awaitable<Result<std::uint32_t>> copy_block(std::string block, std::string from, std::uint32_t offset,

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "proto/base/at_once.h"
+#include "proto/wire/block_id.h"
 #include "proto/wire/posix/names.h"
 #include "proto/wire/settings.h"
 
@@ -84,13 +85,49 @@ awaitable<Result<wire::RingSettings>> change_settings(RingClient& client,
   co_return Error{Errc::busy, "others keep changing the ring's settings: try again"};
 }
 
+awaitable<Result<void>> require_feature(Client& client, Feature feature) {
+  wire::Query query;
+  query.mutable_get_roster();
+  const auto roster = co_await client.query(0, std::move(query));
+  if (!roster) co_return needs_upgrade(roster.error());
+  if (!supports(roster->level(), feature)) co_return needs_upgrade({Errc::bad_message, ""});
+  co_return Result<void>();
+}
+
 int replicas_in(const std::vector<wire::Status>& statuses) {
   std::pair<std::uint64_t, std::uint32_t> latest;
   for (const auto& status : statuses) latest = std::max(latest, {status.settings(), status.replicas()});
   return static_cast<int>(std::min<std::uint32_t>(latest.second, 99));
 }
 
+Layout layout_in(const std::vector<wire::Status>& statuses) {
+  const auto latest = std::ranges::max_element(statuses, {}, &wire::Status::settings);
+  return latest == statuses.end() ? Layout() : Layout::from_number(latest->blocks().layout()).value_or(Layout());
+}
+
 // ---- All arcs ----
+
+awaitable<Result<std::set<std::string>>> named_among(Client& client, std::vector<std::string> blocks) {
+  constexpr int kBlocksPerQuery = 1000;
+  std::ranges::sort(blocks);
+  std::vector<std::pair<ArcNumber, wire::Query>> queries;
+  for (auto& block : blocks) {
+    const auto arc = client.arc_of_ino(ino_of_block(block));
+    if (arc >= client.arcs().count()) continue;
+    if (queries.empty() || queries.back().first != arc ||
+        queries.back().second.find_garbage().blocks_size() == kBlocksPerQuery)
+      queries.emplace_back(arc, wire::Query()).second.mutable_find_garbage()->set_only_named(true);
+    queries.back().second.mutable_find_garbage()->add_blocks(std::move(block));
+  }
+  std::set<std::string> named;
+  const auto ask = [&](std::size_t i) -> awaitable<Result<void>> {
+    CO_TRY(const auto answer, co_await client.query(queries[i].first, std::move(queries[i].second)));
+    named.insert(answer.named().begin(), answer.named().end());
+    co_return Result<void>();
+  };
+  CO_TRY_VOID(co_await at_once(client.runtime(), queries.size(), kArcsAskedAtOnce, ask));
+  co_return named;
+}
 
 awaitable<Result<std::vector<wire::QueryAnswer>>> ask_all_arcs(Client& client, wire::Query query) {
   std::vector<wire::QueryAnswer> answers(client.arcs().count());

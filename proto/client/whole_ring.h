@@ -3,14 +3,19 @@
 // Thread: the Runtime's. Errors: those of Client; not_supported, with what to do, where the ring is not upgraded.
 
 #include <functional>
+#include <set>
+#include <string>
 #include <vector>
 
 #include "proto/client/ring_client.h"
+#include "proto/wire/layout.h"
 
 namespace chordfs {
 
 /// The same error, but one that a ring of the first level gives says that it has to be upgraded.
 Error needs_upgrade(Error error);
+/// Fails unless arc 0 has the feature, which must be of level 7 or later.
+awaitable<Result<void>> require_feature(Client& client, Feature feature);
 /// The error in an answer, if there is one.
 Result<wire::Answer> accepted(Result<wire::Answer> answer);
 Result<wire::QueryAnswer> accepted(Result<wire::QueryAnswer> answer);
@@ -23,6 +28,11 @@ awaitable<Result<wire::RingSettings>> change_settings(RingClient& client,
 
 /// How many copies the ring is to have, by the nodes that know the latest settings. 0: no node says.
 int replicas_in(const std::vector<wire::Status>& statuses);
+/// Returns the layout that large blocks are to have, by the same nodes.
+Layout layout_in(const std::vector<wire::Status>& statuses);
+
+/// Returns those of the blocks that a file, a snapshot or the trash names.
+awaitable<Result<std::set<std::string>>> named_among(Client& client, std::vector<std::string> blocks);
 
 /// The answers by arc.
 awaitable<Result<std::vector<wire::QueryAnswer>>> ask_all_arcs(Client& client, wire::Query query);

@@ -5,6 +5,8 @@
 #include <tuple>
 
 #include "proto/base/bytes.h"
+#include "proto/client/whole_ring.h"
+#include "proto/overview/layouts.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/state/defects.h"
 
@@ -15,18 +17,21 @@ bool BlockHealth::Row::operator<(const Row& other) const {
          std::tie(other.holders, other.complete, other.sources, other.is_reachable);
 }
 
-BlockHealth::BlockHealth(const PlacementTable& table,
-                         const std::map<std::string, const wire::BlockStatus::Arc*>& said) {
+BlockHealth::BlockHealth(const PlacementTable& table, const std::map<std::string, const wire::BlockStatus::Arc*>& said)
+    : layout_(table.layout) {
   std::vector<Buckets> lacking(table.nodes.size()), moving(table.nodes.size());
   std::vector<std::string> names;
+  std::vector<bool> is_current;
   for (const auto& node : table.nodes) {
     const auto index = static_cast<NodeIndex>(answers_.size());
     indices_[names.emplace_back(hex(node.peer().node()))] = index;
     const auto found = said.find(node.peer().node());
     answers_.push_back(found != said.end());
     const auto* row = found == said.end() ? nullptr : found->second;
-    lacking[index] |= row != nullptr && row->epoch() == table.epoch ? buckets_in(row->lacking()) : ~Buckets();
+    is_current.push_back(row != nullptr && row->epoch() == table.epoch);
+    if (!is_current.back()) lacking[index].set();
     if (row == nullptr) continue;
+    lacking[index] |= buckets_in(row->lacking());
     moving[index] = buckets_in(row->moving());
     for (const auto& owed : row->owed())
       if (const auto holder = table.index_of(owed.node()); holder != PlacementTable::kNobody)
@@ -44,14 +49,68 @@ BlockHealth::BlockHealth(const PlacementTable& table,
         row.complete.push_back(holder);
       is_being_filled = is_being_filled || (!lacks && moving[holder][bucket]);
     }
-    for (const auto former : listed.formers())
+    // A holder of fragments may have been a holder of replicas before.
+    for (const auto former : listed.listed().subspan(row.holders))
       if (is_being_filled && !table.is_out(former))
         (planted(Defect::moving_counted_twice) ? row.complete : row.sources).push_back(former);
-    row.is_reachable = std::ranges::any_of(listed.listed(), [this](NodeIndex node) { return answers_[node]; });
+    row.is_reachable = std::cmp_greater_equal(
+        std::ranges::count_if(listed.listed(), [this](NodeIndex node) { return answers_[node]; }),
+        layout_.read_quorum());
     is_moving_ = is_moving_ || !listed.formers().empty();
     std::ranges::sort(row.complete);
     rows_.insert(std::move(row));
+
+    for (const auto node : listed.listed())
+      if (lacking[node][bucket] && (listed.is_any_holder(node) ? layout_.is_coded() : is_current[node]))
+        incomplete_.insert(names[node]);
+    if (!layout_.is_coded()) continue;
+    Stripe stripe;
+    std::ranges::copy_if(listed.slots(), std::back_inserter(stripe.nodes),
+                         [&](NodeIndex node) { return !lacking[node][bucket]; });
+    stripe.margin = static_cast<int>(stripe.nodes.size()) - layout_.data;
+    std::ranges::sort(stripe.nodes);
+    stripes_.insert(std::move(stripe));
   }
+  for (const auto& [node, row] : said)
+    if (row != nullptr && row->epoch() == table.epoch && !planted(Defect::status_ignores_old_code))
+      add_margins(table, *row, is_current);
+}
+
+void BlockHealth::add_margins(const PlacementTable& table, const wire::BlockStatus::Arc& said,
+                              const std::vector<bool>& is_current) {
+  for (int margin = 0; margin < said.margins_size(); ++margin) {
+    const auto buckets = buckets_in(said.margins(margin));
+    for (Bucket bucket = 0; bucket < kBuckets; ++bucket) {
+      if (!buckets[bucket]) continue;
+      Stripe stripe{margin};
+      for (const auto node : table.rows.at(bucket).listed()) {
+        if (std::ranges::count(said.silent(), table.nodes[node].peer().node()) > 0) continue;
+        if (is_current[node])
+          stripe.nodes.push_back(node);
+        else
+          --stripe.margin;
+      }
+      std::ranges::sort(stripe.nodes);
+      stripes_.insert(std::move(stripe));
+    }
+  }
+}
+
+int BlockHealth::Stripe::margin_without(const std::vector<bool>& gone) const {
+  return margin - static_cast<int>(std::ranges::count_if(nodes, [&](NodeIndex node) { return gone[node]; }));
+}
+
+int BlockHealth::coded_margin(const std::vector<bool>& gone) const {
+  int least = std::numeric_limits<int>::max();
+  for (const auto& stripe : stripes_) least = std::min(least, stripe.margin_without(gone));
+  return least;
+}
+
+int BlockHealth::margin_without(const std::set<std::string>& nodes) const {
+  const auto gone = among(nodes);
+  int least = coded_margin(gone);
+  for (const auto& row : rows_) least = std::min(least, replicas_without(row, gone) - 1);
+  return least;
 }
 
 std::vector<bool> BlockHealth::among(const std::set<std::string>& nodes) const {
@@ -70,7 +129,7 @@ int BlockHealth::replicas_without(const Row& row, const std::vector<bool>& gone)
 
 int BlockHealth::tolerance_without(const std::set<std::string>& nodes) const {
   const auto gone = among(nodes);
-  int least = std::numeric_limits<int>::max();
+  int least = coded_margin(gone);
   for (const auto& row : rows_)
     least = std::min(least, replicas_without(row, gone) - static_cast<int>(write_quorum(row.holders)));
   return least;
@@ -78,19 +137,20 @@ int BlockHealth::tolerance_without(const std::set<std::string>& nodes) const {
 
 bool BlockHealth::needs(const std::set<std::string>& nodes) const {
   const auto gone = among(nodes), none = among({});
-  return std::ranges::any_of(rows_, [&](const Row& row) {
-    const auto left = replicas_without(row, gone);
-    // Where a holder is incomplete, any node may have the only replica of a block.
-    return left < static_cast<int>(write_quorum(row.holders)) &&
-           (left < replicas_without(row, none) || row.complete.size() < row.holders);
-  });
+  const auto becomes_unreadable = [&](const Stripe& stripe) { return stripe.margin_without(gone) < 0; };
+  return std::ranges::any_of(stripes_, becomes_unreadable) || std::ranges::any_of(rows_, [&](const Row& row) {
+           const auto left = replicas_without(row, gone);
+           // Where a holder is incomplete, any node may have the only replica of a block.
+           return left < static_cast<int>(write_quorum(row.holders)) &&
+                  (left < replicas_without(row, none) || row.complete.size() < row.holders);
+         });
 }
 
 bool BlockHealth::has_all(std::size_t wanted) const {
   const auto none = among({});
-  return std::ranges::all_of(rows_, [&](const Row& row) {
-    return replicas_without(row, none) >= static_cast<int>(std::max(wanted, row.holders));
-  });
+  return incomplete_.empty() && std::ranges::all_of(rows_, [&](const Row& row) {
+           return replicas_without(row, none) >= static_cast<int>(std::max(wanted, row.holders));
+         });
 }
 
 bool BlockHealth::is_unreachable() const {
@@ -101,15 +161,19 @@ Transfers transfers_of(const std::vector<wire::Status>& statuses) {
   constexpr double kSecondsMax = 1e8;
   Transfers transfers;
   double slowest = 0;
+  const auto layout = layout_in(statuses);
   for (const auto& status : statuses) {
     const auto& blocks = status.blocks();
     transfers.repair_bytes += blocks.repair_bytes();
     transfers.move_bytes += blocks.move_bytes();
+    transfers.convert_bytes += blocks.convert_bytes();
+    transfers.unconverted_bytes += unconverted_bytes(blocks, layout);
     transfers.bytes_per_second += blocks.bytes_per_second();
     transfers.lost_blocks += blocks.lost();
     transfers.is_paused = transfers.is_paused || blocks.paused();
     if (!blocks.stalled().empty()) transfers.stalls.push_back({endpoint_of(status.peer()).text(), blocks.stalled()});
-    const auto left = static_cast<double>(blocks.repair_bytes() + (blocks.paused() ? 0 : blocks.move_bytes()));
+    const auto left = static_cast<double>(blocks.repair_bytes() +
+                                          (blocks.paused() ? 0 : blocks.move_bytes() + blocks.convert_bytes()));
     if (left > 0)
       slowest =
           std::max(slowest, blocks.bytes_per_second() == 0 ? kSecondsMax

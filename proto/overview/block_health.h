@@ -20,15 +20,18 @@ class BlockHealth {
   /// `said` has the rows of this arc by the identity of each node that answers. A row is null if the node has none.
   BlockHealth(const PlacementTable& table, const std::map<std::string, const wire::BlockStatus::Arc*>& said);
 
-  /// Returns how many further nodes may be lost, besides `nodes`, while every bucket keeps a majority of its replicas.
-  /// It is negative if one has none. Nodes are named as in NodeHealth.
+  /// Returns how many further nodes may be lost, besides `nodes`, while every bucket keeps a majority of its replicas,
+  /// and enough fragments to be read. It is negative if one has not. Nodes are named as in NodeHealth.
   int tolerance_without(const std::set<std::string>& nodes) const;
-  /// Returns true if every bucket has all its replicas, and at least `wanted`.
+  /// Does the same while every block can still be read.
+  int margin_without(const std::set<std::string>& nodes) const;
+  /// Returns true if every bucket has all its fragments and replicas, and at least `wanted` of these.
   bool has_all(std::size_t wanted) const;
-  /// Returns true if no node of some bucket answers.
+  /// Returns true if too few nodes of some bucket answer to read it.
   bool is_unreachable() const;
-  /// Returns true if the loss of these nodes would leave a bucket that needs one of them without a majority.
+  /// Returns true if the loss of these nodes would leave a bucket that needs one of them without service.
   bool needs(const std::set<std::string>& nodes) const;
+  Layout layout() const { return layout_; }
   bool is_moving() const { return is_moving_; }
   /// Returns the holders that do not answer, or may lack blocks that have too few replicas.
   const std::set<std::string>& incomplete() const { return incomplete_; }
@@ -44,6 +47,18 @@ class BlockHealth {
     bool operator<(const Row& other) const;
   };
 
+  /// Coded blocks survive the loss of `margin` of these nodes.
+  struct Stripe {
+    int margin = 0;
+    std::vector<NodeIndex> nodes = {};
+    auto operator<=>(const Stripe&) const = default;
+    int margin_without(const std::vector<bool>& gone) const;
+  };
+
+  /// Adds what a node has found of blocks whose fragments are not where the table wants them.
+  void add_margins(const PlacementTable& table, const wire::BlockStatus::Arc& said,
+                   const std::vector<bool>& is_current);
+  int coded_margin(const std::vector<bool>& gone) const;
   /// Returns whether each node is among `nodes`.
   std::vector<bool> among(const std::set<std::string>& nodes) const;
   int replicas_without(const Row& row, const std::vector<bool>& gone) const;
@@ -51,6 +66,8 @@ class BlockHealth {
   std::map<std::string, NodeIndex> indices_;
   std::vector<bool> answers_;
   std::set<Row> rows_;
+  std::set<Stripe> stripes_;
+  Layout layout_;
   std::set<std::string> incomplete_;
   bool is_moving_ = false;
 };
@@ -60,12 +77,15 @@ struct Transfers {
     std::string node, why;
   };
 
-  std::uint64_t repair_bytes = 0, move_bytes = 0, bytes_per_second = 0;
+  std::uint64_t repair_bytes = 0, move_bytes = 0, convert_bytes = 0, bytes_per_second = 0;
+  std::uint64_t unconverted_bytes = 0;  ///< Shards of so many bytes are in another layout than the ring's.
   std::uint64_t lost_blocks = 0;
   /// The slowest node needs so long. It is unknown until every node with work has made progress.
   std::optional<Duration> time_left;
   bool is_paused = false;
   std::vector<Stall> stalls;
+
+  std::uint64_t bytes_left() const { return repair_bytes + move_bytes + convert_bytes; }
 };
 Transfers transfers_of(const std::vector<wire::Status>& statuses);
 

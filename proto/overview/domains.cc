@@ -11,11 +11,13 @@
 namespace chordfs {
 namespace {
 
-DomainVerdict verdict_on(const std::vector<Domain>& domains, std::string_view kind, const std::string& which) {
+DomainVerdict verdict_on(const Health& health, const std::vector<Domain>& domains, std::string_view kind,
+                         const std::string& which) {
   const auto& worst = *std::ranges::max_element(domains, {}, &Domain::arcs_needing);
-  const auto text = worst.arcs_needing == 0 ? fmt::format("any one {} may be lost now", kind)
-                                            : fmt::format("losing {} {} would leave {} without a majority", kind,
-                                                          printable(worst.name), arcs_text(worst.arcs_needing));
+  const auto text = worst.arcs_needing == 0
+                        ? fmt::format("any one {} may be lost now", kind)
+                        : fmt::format("losing {} {} would leave {} without {}", kind, printable(worst.name),
+                                      arcs_text(worst.arcs_needing), quorum_text(health));
   return {.domains = domains.size(),
           .any_may_be_lost = worst.arcs_needing == 0,
           .text = fmt::format("{} {}{}{}: {}", domains.size(), kind, domains.size() == 1 ? "" : "s", which, text)};
@@ -33,7 +35,11 @@ std::vector<Domain> domains_of(const Health& health, DomainKind kind) {
   for (const auto& [name, members] : nodes) {
     const auto needing =
         std::ranges::count_if(health.arcs, [&](const ArcHealth& arc) { return arc.tolerance_without(members) < 0; });
-    domains.push_back({.name = name, .nodes = members, .arcs_needing = static_cast<std::size_t>(needing)});
+    domains.push_back({.name = name,
+                       .nodes = members,
+                       .arcs_needing = static_cast<std::size_t>(needing),
+                       .data_survives = std::ranges::all_of(
+                           health.arcs, [&](const ArcHealth& arc) { return arc.margin_without(members) >= 0; })});
   }
   return domains;
 }
@@ -49,13 +55,13 @@ std::vector<DomainVerdict> verdicts_on_domains(const Health& health) {
                         .text = fmt::format("all nodes are on one machine, {}: losing it loses everything",
                                             printable(hosts[0].name))});
   else if (all_tell && are_shared && hosts.size() > 1)
-    verdicts.push_back(verdict_on(hosts, "host", ""));
+    verdicts.push_back(verdict_on(health, hosts, "host", ""));
 
   if (const auto zones = domains_of(health, DomainKind::zone); !zones.empty()) {
     std::vector<std::string> names;
     names.reserve(zones.size());
     for (const auto& zone : zones) names.push_back(printable(zone.name));
-    verdicts.push_back(verdict_on(zones, "zone", fmt::format(" ({})", fmt::join(names, ", "))));
+    verdicts.push_back(verdict_on(health, zones, "zone", fmt::format(" ({})", fmt::join(names, ", "))));
   }
   return verdicts;
 }

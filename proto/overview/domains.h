@@ -15,6 +15,7 @@ struct Domain {
   std::string name;
   std::set<std::string> nodes;   ///< These are identities, as in NodeHealth.
   std::size_t arcs_needing = 0;  ///< So many arcs would have no majority of complete replicas without these nodes.
+  bool data_survives = false;
 };
 
 /// Returns the labelled domains of the nodes that answer, by name.

@@ -44,6 +44,13 @@ int ArcHealth::tolerance_without(const std::set<std::string>& nodes) const {
   return blocks ? std::min(of_records, blocks->tolerance_without(nodes)) : of_records;
 }
 
+int ArcHealth::margin_without(const std::set<std::string>& nodes) const {
+  const auto left = std::ranges::count_if(
+      members, [&](const Member& member) { return member.whole() && !nodes.contains(member.node); });
+  const auto of_records = static_cast<int>(left) - 1;
+  return blocks ? std::min(of_records, blocks->margin_without(nodes)) : of_records;
+}
+
 bool ArcHealth::votes(const std::string& node) const {
   return std::ranges::any_of(members, [&](const Member& member) { return member.node == node && !member.learner; });
 }
@@ -113,7 +120,7 @@ bool Health::long_gone() const {
 }
 
 std::uint64_t Health::bytes_left() const {
-  std::uint64_t sum = transfers.repair_bytes + transfers.move_bytes;
+  std::uint64_t sum = transfers.bytes_left();
   for (const auto& arc : arcs)
     for (const auto& member : arc.members) sum += member.bytes_left;
   return sum;
@@ -126,6 +133,21 @@ int Health::can_lose() const {
   return std::max(least, 0);
 }
 
+int Health::data_survives() const {
+  if (transfers.lost_blocks > 0) return 0;
+  int least = static_cast<int>(nodes.size());
+  for (const auto& arc : arcs) least = std::min(least, arc.margin_without({}));
+  return std::max(least, 0);
+}
+
+bool Health::is_converted() const {
+  const auto has_layout = [this](const ArcHealth& arc) {
+    return arc.led && (arc.blocks ? arc.blocks->layout() : Layout()) == layout;
+  };
+  return transfers.unconverted_bytes == 0 && count(NodeHealth::State::down) == 0 &&
+         std::ranges::all_of(arcs, has_layout);
+}
+
 std::optional<double> rate_of(const Health& health, const Filling& filling) {
   const auto measured = health.transfers.bytes_per_second;
   return measured > 0 ? std::optional(static_cast<double>(measured)) : filling.rate();
@@ -133,7 +155,7 @@ std::optional<double> rate_of(const Health& health, const Filling& filling) {
 
 std::optional<Duration> time_left_of(const Health& health, const Filling& filling) {
   const auto& transfers = health.transfers;
-  return transfers.repair_bytes + transfers.move_bytes > 0 ? transfers.time_left : filling.time_left();
+  return transfers.bytes_left() > 0 ? transfers.time_left : filling.time_left();
 }
 
 void Filling::left(std::uint64_t bytes, Time now) {

@@ -70,6 +70,8 @@ struct ArcHealth {
   int tolerance() const;
   /// The same, without these.
   int tolerance_without(const std::set<std::string>& nodes) const;
+  /// Returns how many further nodes may be lost, besides these, while its records and blocks still exist.
+  int margin_without(const std::set<std::string>& nodes) const;
   bool votes(const std::string& node) const;
   Copies copies(std::size_t wanted) const;
 };
@@ -84,6 +86,7 @@ struct Health {
   std::map<std::string, std::set<ArcNumber>> parts;  ///< What each node says that it is a member of.
 
   Transfers transfers = {};
+  Layout layout = {};
   std::size_t leaderless_voters =
       0;  ///< An arc without a leader has so many voters, of which not all may be listed yet.
 
@@ -101,6 +104,10 @@ struct Health {
   std::uint64_t bytes_left() const;
   /// The largest N such that any N of the nodes may be lost now and every arc keeps a majority.
   int can_lose() const;
+  /// Returns how many nodes may be lost now while all data survives. Service may then need `chordfs recover`.
+  int data_survives() const;
+  /// Returns true if every node answers, and no block is left in another layout.
+  bool is_converted() const;
   /// Returns true if all copies are there, no node that an arc counts on is down, and no disk has failed.
   bool well() const;
 };
@@ -141,6 +148,8 @@ boost::json::object to_json(const Health& health, const Filling& filling);
 std::string_view name_of(NodeHealth::State state);
 /// "all", "majority", "no_majority"
 std::string_view name_of(ArcHealth::Copies copies);
+/// Returns what an arc needs to serve: "a majority", and under an erasure code enough fragments.
+std::string_view quorum_text(const Health& health);
 /// "1 arc", "3 arcs"
 std::string arcs_text(std::size_t count);
 

@@ -38,6 +38,11 @@ std::string_view name_of(ArcHealth::Copies copies) {
   return "?";
 }
 
+std::string_view quorum_text(const Health& health) {
+  return health.layout.is_coded() || health.transfers.unconverted_bytes > 0 ? "a majority or enough fragments"
+                                                                            : "a majority";
+}
+
 std::string arcs_text(std::size_t count) {
   return fmt::format("{} arc{}", count, count == 1 ? "" : "s");
 }
@@ -62,6 +67,24 @@ std::vector<std::string> of_a_small_ring(const Health& health) {
   return {"2 nodes: every arc is led by one voter; a second copy of it on the other node cannot take over by itself",
           "losing either node stops the arcs that it leads until it is back; a third node ends that"};
 }
+
+void add_coding(const Health& health, std::vector<std::string>& lines) {
+  const auto layout = health.layout;
+  if (!layout.is_coded()) return;
+  const auto survived = health.data_survives(), served = health.can_lose();
+  lines.push_back(fmt::format(
+      "erasure code {}: data survives the loss of {}{}", layout.text(),
+      survived == 0 ? "no node" : nodes_text(static_cast<std::size_t>(survived)),
+      served < survived
+          ? fmt::format(", service that of {}, because metadata and small blocks need a majority of their replicas",
+                        served == 0 ? "none" : std::to_string(served))
+          : ""));
+  const auto there = static_cast<std::size_t>(std::ranges::count_if(health.nodes, &NodeHealth::answers));
+  if (there < layout.width())
+    lines.push_back(fmt::format(
+        "the code needs {} nodes, and {} answer: {} until a node returns or joins", layout.width(), there,
+        there < layout.write_quorum() ? "fragments are missing and new blocks get replicas" : "fragments are missing"));
+}
 }  // namespace
 
 std::vector<std::string> what_may_be_lost(const Health& health) {
@@ -81,12 +104,14 @@ std::vector<std::string> what_may_be_lost(const Health& health) {
                                 choosing == 1 ? "is" : "are"));
   } else if (lines.empty()) {
     auto bare = std::ranges::count_if(health.arcs, [](const ArcHealth& arc) { return arc.tolerance() <= 0; });
-    lines.push_back(fmt::format("you can lose no node now: {} would be left without a majority",
-                                arcs_text(static_cast<std::size_t>(bare))));
+    lines.push_back(fmt::format("you can lose no node now: {} would be left without {}",
+                                arcs_text(static_cast<std::size_t>(bare)), quorum_text(health)));
   }
+  add_coding(health, lines);
   if (const auto lost = health.transfers.lost_blocks; lost > 0)
-    lines.push_back(fmt::format("{} block{} no sound replica: chordfs verify names the files", lost,
-                                lost == 1 ? " has" : "s have"));
+    lines.push_back(fmt::format("{} block{} no sound replica{}: chordfs verify names the files", lost,
+                                lost == 1 ? " has" : "s have",
+                                health.layout.is_coded() ? ", or too few fragments" : ""));
   for (const auto& node : health.nodes)
     for (const auto& disk : node.failed_disks)
       lines.push_back(
@@ -104,8 +129,10 @@ namespace {
 json::array domains_json(const Health& health, DomainKind kind) {
   json::array rows;
   for (const auto& domain : domains_of(health, kind))
-    rows.push_back(json::object{
-        {"name", utf8(domain.name)}, {"nodes", domain.nodes.size()}, {"can_lose", domain.arcs_needing == 0}});
+    rows.push_back(json::object{{"name", utf8(domain.name)},
+                                {"nodes", domain.nodes.size()},
+                                {"can_lose", domain.arcs_needing == 0},
+                                {"data_survives", domain.data_survives}});
   return rows;
 }
 
@@ -159,7 +186,11 @@ json::object to_json(const Health& health, const Filling& filling) {
                       {"repair_bytes", health.transfers.repair_bytes},
                       {"rebalance_bytes", health.transfers.move_bytes},
                       {"rebalance_paused", health.transfers.is_paused},
-                      {"lost_blocks", health.transfers.lost_blocks}};
+                      {"lost_blocks", health.transfers.lost_blocks},
+                      {"coding", health.layout.text()},
+                      {"data_survives", health.data_survives()},
+                      {"convert_bytes", health.transfers.convert_bytes},
+                      {"unconverted_bytes", health.transfers.unconverted_bytes}};
   if (auto rate = rate_of(health, filling)) object["bytes_per_second"] = *rate;
   if (auto time = time_left_of(health, filling)) object["seconds_left"] = std::chrono::duration<double>(*time).count();
   return object;

@@ -79,6 +79,10 @@ constexpr DefectName kDefects[] = {
     {Defect::miss_not_confirmed, "miss_not_confirmed"},
     {Defect::drop_without_tombstone, "drop_without_tombstone"},
     {Defect::moving_counted_twice, "moving_counted_twice"},
+    {Defect::coded_put_acknowledged_at_k, "coded_put_acknowledged_at_k"},
+    {Defect::converted_before_all_confirm, "converted_before_all_confirm"},
+    {Defect::rebuilt_for_wrong_slot, "rebuilt_for_wrong_slot"},
+    {Defect::status_ignores_old_code, "status_ignores_old_code"},
 };
 }  // namespace
 

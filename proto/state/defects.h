@@ -84,6 +84,10 @@ enum class Defect : std::uint8_t {
   miss_not_confirmed,
   drop_without_tombstone,
   moving_counted_twice,
+  coded_put_acknowledged_at_k,
+  converted_before_all_confirm,
+  rebuilt_for_wrong_slot,
+  status_ignores_old_code,
 };
 
 struct DefectName {

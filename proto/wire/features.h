@@ -40,6 +40,7 @@ inline constexpr Feature kUnnamedFiles{7};  ///< A file that was created without
 inline constexpr Feature kTokenWithdrawal{7};  ///< A token can be ended before its time.
 inline constexpr Feature kAnyDelegation{7};    ///< Directories with entries are delegated, unless mounts share them.
 inline constexpr Feature kPlacement{7};        ///< Tables place blocks by weight, and nodes keep a block index.
+inline constexpr Feature kErasureCoding{7};    ///< Tables may give large blocks an erasure code.
 
 }  // namespace feature
 

@@ -10,31 +10,60 @@ namespace chordfs {
 namespace {
 
 constexpr std::size_t kRowHead = 4;
+constexpr int kSlotHintNumbers = 3;
 
-/// Reads one row from the front of `rest`, and removes it there.
-std::optional<BucketRow> take_row(std::span<const std::uint32_t>& rest, std::size_t nodes) {
-  if (rest.size() < kRowHead) return std::nullopt;
-  const std::size_t min_copies = rest[0], holders = rest[1], formers = rest[2], count = holders + formers + rest[3];
-  if (min_copies == 0 || min_copies > kReplicasMax || holders == 0 || holders > kReplicasMax) return std::nullopt;
-  if (count > nodes || rest.size() < kRowHead + count) return std::nullopt;
-  boost::container::small_vector<NodeIndex, 8> named;
-  for (const auto index : rest.subspan(kRowHead, count)) {
+using RowNodes = boost::container::small_vector<NodeIndex, kFragmentsMax>;
+
+/// Reads `count` different nodes from the front of `rest`, and removes them there.
+std::optional<RowNodes> take_nodes(std::span<const std::uint32_t>& rest, std::size_t count, std::size_t nodes) {
+  if (count > nodes || rest.size() < count) return std::nullopt;
+  RowNodes named;
+  for (const auto index : rest.first(count)) {
     if (index >= nodes || std::ranges::count(named, index) > 0) return std::nullopt;
     named.push_back(static_cast<NodeIndex>(index));
   }
-  rest = rest.subspan(kRowHead + count);
-  const std::span<const NodeIndex> all(named.data(), named.size());
-  return BucketRow(all.first(holders), all.subspan(holders, formers), all.subspan(holders + formers), min_copies);
+  rest = rest.subspan(count);
+  return named;
+}
+
+/// Reads one row from the front of `rest`, and removes it there.
+std::optional<BucketRow> take_row(std::span<const std::uint32_t>& rest, std::size_t nodes, Layout layout) {
+  if (rest.size() < kRowHead) return std::nullopt;
+  const std::size_t min_copies = rest[0], holders = rest[1], formers = rest[2], count = holders + formers + rest[3];
+  if (min_copies == 0 || min_copies > kReplicasMax || holders == 0 || holders > kReplicasMax) return std::nullopt;
+  rest = rest.subspan(kRowHead);
+  const auto named = take_nodes(rest, count, nodes);
+  const auto slots = take_nodes(rest, layout.width(), nodes);
+  if (!named || !slots) return std::nullopt;
+  const std::span<const NodeIndex> all(named->data(), named->size());
+  if (std::ranges::find_first_of(*slots, all.subspan(holders)) != slots->end()) return std::nullopt;
+  return BucketRow(all.first(holders), all.subspan(holders, formers), all.subspan(holders + formers), min_copies,
+                   {slots->data(), slots->size()});
 }
 
 }  // namespace
 
 BucketRow::BucketRow(std::span<const NodeIndex> holders, std::span<const NodeIndex> formers,
-                     std::span<const NodeIndex> hints, std::size_t min_copies)
-    : holders_(static_cast<std::uint16_t>(holders.size())),
+                     std::span<const NodeIndex> hints, std::size_t min_copies, std::span<const NodeIndex> slots)
+    : nodes_(holders.begin(), holders.end()),
       formers_(static_cast<std::uint16_t>(formers.size())),
-      min_copies_(static_cast<std::uint16_t>(min_copies)) {
-  for (const auto part : {holders, formers, hints}) nodes_.insert(nodes_.end(), part.begin(), part.end());
+      holders_(static_cast<std::uint8_t>(holders.size())),
+      slots_(static_cast<std::uint8_t>(slots.size())),
+      min_copies_(static_cast<std::uint8_t>(min_copies)) {
+  nodes_.reserve(holders.size() + formers.size() + hints.size() + 2 * slots.size());
+  for (const auto node : slots)
+    if (!is_holder(node)) nodes_.push_back(node);
+  all_holders_ = static_cast<std::uint8_t>(nodes_.size());
+  for (const auto part : {formers, hints, slots}) nodes_.insert(nodes_.end(), part.begin(), part.end());
+}
+
+std::size_t BucketRow::min_copies_of_new_blocks() const {
+  constexpr auto kCodedQuorumMin = Layout{kDataFragmentsMin, 1}.write_quorum();
+  return slots_ == 0 ? write_quorum(holders_) : std::min(write_quorum(holders_), kCodedQuorumMin);
+}
+
+bool BucketRow::is_any_holder(NodeIndex node) const {
+  return std::ranges::count(all_holders(), node) > 0;
 }
 
 bool BucketRow::is_holder(NodeIndex node) const {
@@ -49,6 +78,9 @@ Result<PlacementTable> PlacementTable::parse(const wire::Placement& from) {
   const auto malformed = [] { return Error{Errc::bad_message, "a malformed placement table"}; };
   if (from.nodes_size() >= kNobody || from.epoch() == 0 || from.epoch() > from.version()) return malformed();
   PlacementTable table{.arc = from.arc(), .version = from.version(), .epoch = from.epoch(), .roster = from.roster()};
+  const auto layout = Layout::from_number(from.layout());
+  if (!layout || from.slot_hints_size() % kSlotHintNumbers != 0) return malformed();
+  table.layout = *layout;
   std::set<std::string_view> identities;
   for (const auto& node : from.nodes()) {
     if (node.peer().node().size() != Uuid::kBytes || !identities.insert(node.peer().node()).second) return malformed();
@@ -56,11 +88,16 @@ Result<PlacementTable> PlacementTable::parse(const wire::Placement& from) {
   }
   std::span<const std::uint32_t> rest(from.rows().data(), static_cast<std::size_t>(from.rows_size()));
   for (auto& row : table.rows) {
-    auto taken = take_row(rest, table.nodes.size());
+    auto taken = take_row(rest, table.nodes.size(), table.layout);
     if (!taken) return malformed();
     row = *std::move(taken);
   }
   if (!rest.empty()) return malformed();
+  for (int i = 0; i < from.slot_hints_size(); i += kSlotHintNumbers) {
+    const auto bucket = from.slot_hints(i), slot = from.slot_hints(i + 1), node = from.slot_hints(i + 2);
+    if (bucket >= kBuckets || slot >= table.layout.width() || node >= table.nodes.size()) return malformed();
+    table.slot_hints.push_back({bucket, static_cast<std::uint8_t>(slot), static_cast<NodeIndex>(node)});
+  }
   return table;
 }
 
@@ -74,10 +111,27 @@ wire::Placement PlacementTable::to_wire() const {
   for (const auto& row : rows) {
     for (const auto count : {row.min_copies(), row.holders().size(), row.formers().size(), row.hints().size()})
       to.add_rows(static_cast<std::uint32_t>(count));
-    for (const auto part : {row.listed(), row.hints()})
+    for (const auto part : {row.holders(), row.formers(), row.hints(), row.slots()})
       for (const auto node : part) to.add_rows(node);
   }
+  to.set_layout(layout.number());
+  for (const auto& hint : slot_hints)
+    for (const auto number : std::array<std::uint32_t, kSlotHintNumbers>{hint.bucket, hint.slot, hint.node})
+      to.add_slot_hints(number);
   return to;
+}
+
+std::vector<ShardPlace> PlacementTable::places(Bucket bucket, Layout of) const {
+  std::vector<ShardPlace> all;
+  for (const auto node : of.is_coded() ? rows.at(bucket).slots() : rows.at(bucket).holders())
+    all.push_back({node, {of, static_cast<std::uint8_t>(of.is_coded() ? all.size() : 0)}});
+  return all;
+}
+
+bool PlacementTable::wants(Bucket bucket, ShardPlace place) const {
+  const auto& row = rows.at(bucket);
+  if (!place.shard.is_fragment()) return row.is_holder(place.node);
+  return place.shard.layout == layout && row.slots()[place.shard.slot] == place.node;
 }
 
 NodeIndex PlacementTable::index_of(std::string_view identity) const {
@@ -87,7 +141,7 @@ NodeIndex PlacementTable::index_of(std::string_view identity) const {
 
 Buckets PlacementTable::held_by(NodeIndex node) const {
   Buckets buckets;
-  for (Bucket bucket = 0; bucket < kBuckets; ++bucket) buckets[bucket] = rows.at(bucket).is_holder(node);
+  for (Bucket bucket = 0; bucket < kBuckets; ++bucket) buckets[bucket] = rows.at(bucket).is_any_holder(node);
   return buckets;
 }
 

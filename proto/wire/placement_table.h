@@ -13,6 +13,7 @@
 
 #include "proto/base/result.h"
 #include "proto/wire/bucket.h"
+#include "proto/wire/layout.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/placement.pb.h"
 
@@ -30,20 +31,27 @@ class BucketRow {
  public:
   BucketRow() = default;
   BucketRow(std::span<const NodeIndex> holders, std::span<const NodeIndex> formers, std::span<const NodeIndex> hints,
-            std::size_t min_copies);
+            std::size_t min_copies, std::span<const NodeIndex> slots = {});
 
-  /// Holders take new blocks, and are to have all blocks.
+  /// Holders take new replicas, and are to have all blocks that are not coded.
   std::span<const NodeIndex> holders() const { return all().first(holders_); }
+  /// These nodes hold the fragments of the table's code, by slot. They may be holders of replicas too.
+  std::span<const NodeIndex> slots() const { return all().last(slots_); }
+  /// Returns each holder of replicas or of fragments once.
+  std::span<const NodeIndex> all_holders() const { return all().first(all_holders_); }
   /// Former holders may still have blocks.
-  std::span<const NodeIndex> formers() const { return all().subspan(holders_, formers_); }
-  /// Returns the holders, followed by the former holders.
-  std::span<const NodeIndex> listed() const { return all().first(std::size_t{holders_} + formers_); }
+  std::span<const NodeIndex> formers() const { return listed().last(formers_); }
+  /// Returns all holders, followed by the former holders. Any of them may have shards of an earlier layout.
+  std::span<const NodeIndex> listed() const { return all().first(std::size_t{all_holders_} + formers_); }
   /// These nodes were replaced while they were out. The planner gives them the bucket back when they return.
-  std::span<const NodeIndex> hints() const { return all().subspan(std::size_t{holders_} + formers_); }
+  std::span<const NodeIndex> hints() const { return all().first(nodes_.size() - slots_).subspan(listed().size()); }
   /// Every acknowledged block was stored on at least so many listed nodes.
   std::size_t min_copies() const { return min_copies_; }
+  /// A new block is stored on at least so many nodes.
+  std::size_t min_copies_of_new_blocks() const;
 
   bool is_holder(NodeIndex node) const;
+  bool is_any_holder(NodeIndex node) const;
   bool is_listed(NodeIndex node) const;
   friend bool operator==(const BucketRow&, const BucketRow&) = default;
 
@@ -51,7 +59,21 @@ class BucketRow {
   std::span<const NodeIndex> all() const { return {nodes_.data(), nodes_.size()}; }
 
   boost::container::small_vector<NodeIndex, 4> nodes_;
-  std::uint16_t holders_ = 0, formers_ = 0, min_copies_ = 1;
+  std::uint16_t formers_ = 0;
+  std::uint8_t holders_ = 0, all_holders_ = 0, slots_ = 0, min_copies_ = 1;
+};
+
+/// A table wants this shard on this node.
+struct ShardPlace {
+  NodeIndex node = 0;
+  Shard shard = {};
+};
+
+/// This node lost the slot while it was out, and gets it back when it returns.
+struct SlotHint {
+  Bucket bucket = 0;
+  std::uint8_t slot = 0;
+  NodeIndex node = 0;
 };
 
 struct PlacementTable {
@@ -65,7 +87,16 @@ struct PlacementTable {
   /// Returns kNobody for a node that the table does not name.
   NodeIndex index_of(std::string_view identity) const;
   const BucketRow& row_of(std::string_view block) const { return rows.at(bucket_of(block)); }
-  bool is_out(NodeIndex node) const { return nodes[node].state() == wire::Roster::OUT; }
+  /// A forgotten node keeps the slots of a code until another node can take them.
+  bool is_out(NodeIndex node) const {
+    return nodes[node].state() == wire::Roster::OUT || nodes[node].state() == wire::Roster::FORGOTTEN;
+  }
+  bool is_leaving(NodeIndex node) const { return nodes[node].state() == wire::Roster::LEAVING; }
+  Layout layout_for(std::size_t block_length) const { return layout.codes(block_length) ? layout : Layout(); }
+  /// `of` is the table's own layout, or that of replicas.
+  std::vector<ShardPlace> places(Bucket bucket, Layout of) const;
+  bool wants(Bucket bucket, ShardPlace place) const;
+  /// Returns the buckets in which the node holds replicas or fragments.
   Buckets held_by(NodeIndex node) const;
   Buckets listing(NodeIndex node) const;
 
@@ -73,6 +104,8 @@ struct PlacementTable {
   std::uint64_t version = 0, epoch = 0, roster = 0;
   std::vector<wire::Placement::Node> nodes = {};
   std::array<BucketRow, kBuckets> rows = {};
+  Layout layout = {};  ///< Large blocks are to have it.
+  std::vector<SlotHint> slot_hints = {};
 };
 
 /// Returns null for a node that the roster does not list.

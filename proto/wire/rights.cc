@@ -126,13 +126,14 @@ Role needed(const wire::Query& query) {
     case wire::Query::kGetPlacement:
     case wire::Query::kGetRoster:
       return Role::ro;
+    case wire::Query::kFindGarbage:
+      return query.find_garbage().only_named() ? Role::ro : Role::node;
     case wire::Query::kListMembers:
     case wire::Query::kListKeyEvents:
       return Role::admin;
     case wire::Query::kListTransactions:
     case wire::Query::kTransactionState:
     case wire::Query::kListSessions:
-    case wire::Query::kFindGarbage:
     case wire::Query::kFindPartitions:
     case wire::Query::kFillSplit:
     case wire::Query::kListRevoked:

@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 
+#include "proto/wire/layout.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/posix/names.h"
 
@@ -14,6 +15,11 @@ Result<void> check_settings(const wire::RingSettings& settings) {
   const auto seconds_max = static_cast<std::uint64_t>(kSettingTimeMax.count());
   if (settings.replicas() != 0 && (settings.replicas() > kReplicasMax || settings.replicas() % 2 == 0))
     return Error{Errc::invalid, fmt::format("the number of copies is odd, from 1 to {}", kReplicasMax)};
+  const auto layout = Layout::from_number(settings.layout());
+  if (!layout) return Error{Errc::invalid, "there is no such erasure code"};
+  if (settings.replicas() != 0 && layout->parity >= settings.replicas())
+    return Error{Errc::invalid, fmt::format("the code {} needs {} replicas of the metadata: see chordfs coding",
+                                            layout->text(), (layout->parity + 1U) | 1U)};
   if (settings.keep_deleted_seconds() > seconds_max)
     return Error{Errc::invalid, "removed files are kept for ten years at most"};
   if (std::max({settings.snapshots_size(), settings.schedules_size(), settings.marked_size() / 2}) > kSnapshotsMax)

@@ -1,8 +1,8 @@
 # A library, so that tests link it.
 chordfs_library(chordfs_cli
   SOURCES access/invite.cc access/join.cc access/keys.cc access/members.cc access/revoke.cc access/secure.cc
-    admin/background.cc admin/can_stop.cc admin/disk.cc admin/forget.cc admin/leave.cc admin/recover.cc
-    admin/replicas.cc admin/setup.cc admin/upgrade.cc
+    admin/background.cc admin/can_stop.cc admin/coding.cc admin/disk.cc admin/forget.cc admin/leave.cc
+    admin/recover.cc admin/replicas.cc admin/setup.cc admin/upgrade.cc
     files/cat.cc files/get.cc files/ls.cc files/mkdir.cc files/mv.cc files/put.cc files/rm.cc
     frame/known_nodes.cc frame/local_file.cc frame/node_file.cc frame/paths.cc frame/session.cc frame/subcommand.cc
     frame/subprocess.cc frame/suggestion.cc frame/transfer.cc frame/tree.cc frame/where.cc
@@ -10,7 +10,7 @@ chordfs_library(chordfs_cli
     inspect/status.cc inspect/top.cc inspect/verify.cc inspect/watch.cc
     output/circle.cc output/progress.cc output/screen.cc output/text.cc output/times.cc
     reports/activity.cc reports/block_check.cc reports/compare.cc reports/file_check.cc reports/holders.cc
-    reports/examination.cc reports/health.cc reports/nodes.cc reports/recovery.cc
+    reports/examination.cc reports/health.cc reports/layouts.cc reports/nodes.cc reports/recovery.cc
     retention/du.cc retention/keep_deleted.cc retention/quota.cc retention/removed.cc retention/restore.cc
     retention/restore_choice.cc retention/roll_back.cc retention/roll_back_plan.cc retention/snapshot.cc
     retention/sums.cc retention/trash.cc retention/tree_diff.cc

@@ -70,9 +70,9 @@ awaitable<Result<void>> Garbage::ask(ArcNumber arc, std::vector<std::string> blo
   for (auto& block : blocks) *wanted.Add() = std::move(block);
   CO_TRY(auto answer, co_await client_.query(arc, std::move(query)));
   std::vector<BlockName> named;
-  for (auto& block : *answer.mutable_named())
+  for (const auto& block : answer.named())
     if (const auto of = client_.arc_of_block(block); block.size() == kBlockIdBytes && has_table_(of))
-      named.push_back({of, std::move(block)});
+      std::ranges::move(blocks_.possible_shards(of, block), std::back_inserter(named));
   if (!named.empty())
     CO_TRY_VOID(co_await blocks_.annotate([named = std::move(named)](IndexEdit& index) {
       for (const auto& block : named) index.set_unconfirmed(block, false);

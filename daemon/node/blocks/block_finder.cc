@@ -4,27 +4,21 @@
 
 #include <algorithm>
 
+#include "daemon/store/blocks/reed_solomon.h"
 #include "proto/state/defects.h"
 
 namespace chordfs {
 
 namespace {
-constexpr Duration kHedgeAfter = 300ms, kReplicaReadTimeout = 3s;
-}
+constexpr Duration kHedgeAfter = 300ms, kShardReadTimeout = 3s;
 
-awaitable<Result<BlockPart>> read_replica(BlockPeers& peers, TablePtr table, NodeIndex node, wire::GetBlock get,
-                                          Duration timeout) {
-  Request request;
-  auto& wanted = *request.header.mutable_get_block() = get;
-  wanted.set_here(true);
-  wanted.set_to(table->nodes[node].peer().node());
-  CO_TRY(auto reply, co_await peers.call(*table, node, std::move(request), timeout));
-  const auto& header = reply.header.block();
-  if (crc32c(reply.payload.view()) != header.crc())
-    co_return Error{Errc::corrupt,
-                    fmt::format("block {} of arc {} was altered on its way", hex(get.block()), get.arc())};
-  co_return BlockPart{std::move(reply.payload), header.block_length(), header.crc()};
+/// A shard is deleted only after its successor is complete. Within one epoch a block takes at most two such steps, to
+/// the holders of replicas and then into the code, and each can make one search miss it.
+int searches_needed(const PlacementTable& table) {
+  if (planted(Defect::miss_against_flow)) return 1;
+  return table.layout.is_coded() ? 3 : 2;
 }
+}  // namespace
 
 awaitable<void> BlockFinder::stop() {
   tasks_.stop();
@@ -37,58 +31,102 @@ awaitable<void> BlockFinder::ask_node(std::shared_ptr<Search> search, NodeIndex 
     --search->asking;
     search->changed.notify_all();
   });
-  auto part = co_await read_replica(peers_, search->table, node, search->get, kReplicaReadTimeout);
-  if (part)
-    search->found = *std::move(part);
-  else if (part.code() == Errc::corrupt || part.code() == Errc::io_error)
+  const auto& table = *search->table;
+  const auto reply =
+      co_await peers_.call(table, node, {inventory_request(table, node, search->get.block()), {}}, kShardReadTimeout);
+  if (!reply) {
+    search->silent.insert(node);
+    co_return;
+  }
+  for (const auto& stored : inventory_in(reply->header, node)) {
+    search->range.offer(stored);
+    search->has_seen_shards = true;
+    search->has_seen_fragments = search->has_seen_fragments || stored.shard.is_fragment();
+  }
+}
+
+awaitable<void> BlockFinder::read_shard(std::shared_ptr<Search> search, RangeRead::Step step) {
+  ++search->reading;
+  const AtEnd end([&] {
+    --search->reading;
+    search->changed.notify_all();
+  });
+  auto get = search->get;
+  get.set_here(true);
+  get.set_shard(step.from.shard.number());
+  get.set_offset(step.offset);
+  get.set_length(step.length);
+  const bool is_paced = get.priority() != 0;
+  const auto began = runtime_.now();
+  auto part = co_await peers_.read(search->table, step.from.node, std::move(get),
+                                   is_paced ? background_timeout_.get() : kShardReadTimeout);
+  if (is_paced && (part || part.code() == Errc::timed_out)) background_timeout_.observe(runtime_.now() - began);
+  if (search->found) co_return;
+  if (part) {
+    search->found = search->range.received(step, *std::move(part));
+    co_return;
+  }
+  search->range.failed(step);
+  if (part.code() == Errc::corrupt || part.code() == Errc::io_error)
     search->damage = part.error();
   else if (part.code() != Errc::no_block)
-    search->silent.insert(node);
+    search->silent.insert(step.from.node);
 }
 
-awaitable<void> BlockFinder::ask_all(std::shared_ptr<Search> search, std::span<const NodeIndex> nodes) {
-  for (const auto node : nodes) {
-    if (search->found) co_return;
-    const auto before = search->asking;
-    tasks_.spawn("look for a block", ask_node(search, node));
-    if (search->asking > before) co_await search->changed.wait_for(runtime_, kHedgeAfter);
+awaitable<std::shared_ptr<BlockFinder::Search>> BlockFinder::search_once(TablePtr table, wire::GetBlock get) {
+  const auto search = std::make_shared<Search>(table, get, RangeRead(get.offset(), get.length()));
+  for (const auto node : table->row_of(get.block()).listed()) tasks_.spawn("look for a block", ask_node(search, node));
+  for (const auto began = runtime_.now(); !search->found && !tasks_.stopping();) {
+    const auto now = runtime_.now();
+    const auto means =
+        search->asking > 0 && now < began + kHedgeAfter ? RangeRead::Means::cheap : RangeRead::Means::any;
+    // Background reads wait their turn at the disk, so a slow one is no sign of trouble.
+    const auto steps = search->range.next(means, now, get.priority() == 0 ? now + kHedgeAfter : Time::max());
+    for (const auto& step : steps) tasks_.spawn("read a shard", read_shard(search, step));
+    if (!steps.empty()) continue;
+    if (search->asking + search->reading == 0) break;
+    co_await search->changed.wait_for(runtime_, kHedgeAfter);
   }
-  while (!search->found && search->asking > 0) co_await search->changed.wait();
+  decodings_ += search->range.has_decoded() ? 1 : 0;
+  co_return search;
 }
 
-Result<void> BlockFinder::check_answers(const Search& search) {
+Error BlockFinder::failure_of(const Search& search) {
   const auto& table = *search.table;
   const auto& silent = search.silent;
+  const auto block = fmt::format("block {} of arc {}", hex(search.get.block()), table.arc);
   const bool only_out = std::ranges::all_of(silent, [&](NodeIndex node) { return table.is_out(node); });
-  if (only_out && silent.size() < table.row_of(search.get.block()).min_copies() && !tasks_.stopping()) return {};
-  const bool all_down = std::ranges::all_of(silent, [&](NodeIndex node) { return peers_.is_down(table, node); });
-  return {
-      all_down ? Errc::unavailable : Errc::busy,
-      fmt::format("block {} of arc {}: the nodes that may have it do not answer", hex(search.get.block()), table.arc)};
+  // One silent node may have the fragment that is missing.
+  const auto enough_to_hide = search.has_seen_fragments ? 1 : table.row_of(search.get.block()).min_copies();
+  if (!only_out || silent.size() >= enough_to_hide || tasks_.stopping()) {
+    const bool all_down = std::ranges::all_of(silent, [&](NodeIndex node) { return peers_.is_down(table, node); });
+    return {all_down ? Errc::unavailable : Errc::busy, block + ": the nodes that may have it do not answer"};
+  }
+  if (!search.has_seen_shards) return {Errc::no_block, "no node has " + block};
+  return {Errc::corrupt,
+          fmt::format("{} has {}{}", block, search.has_seen_fragments ? "too few sound fragments" : "no sound replica",
+                      search.damage ? ": " + search.damage->context : "")};
 }
 
 awaitable<Result<BlockPart>> BlockFinder::find(TablePtr table, wire::GetBlock get) {
-  for (;;) {
-    const auto search = std::make_shared<Search>(table, get);
-    const auto& row = table->row_of(get.block());
-    co_await ask_all(search, row.listed());
-    // A former holder deletes a block only after the holders have it, so they are asked once more after it.
-    if (!row.formers().empty() && !planted(Defect::miss_against_flow)) co_await ask_all(search, row.holders());
-    if (search->found) co_return *search->found;
-
-    if (!planted(Defect::miss_not_confirmed)) {
-      CO_TRY(auto newest, co_await tables_.fetch(table->arc));
-      if (newest && newest->version != table->version) {
-        table = std::move(newest);
-        continue;
-      }
-    }
-    CO_TRY_VOID(check_answers(*search));
-    if (search->damage)
-      co_return Error{Errc::corrupt, fmt::format("block {} of arc {} has no sound replica: {}", hex(get.block()),
-                                                 table->arc, search->damage->context)};
-    co_return Error{Errc::no_block, fmt::format("no node has block {} of arc {}", hex(get.block()), table->arc)};
+  for (int searches = 1;; ++searches) {
+    const auto search = co_await search_once(table, get);
+    if (auto& found = search->found) co_return *found;
+    auto failure = failure_of(*search);
+    // The caller tries again after busy, so further searches would only make it wait.
+    if (searches < searches_needed(*table) && failure.code != Errc::busy) continue;
+    if (planted(Defect::miss_not_confirmed)) co_return failure;
+    CO_TRY(auto newest, co_await tables_.fetch(table->arc));
+    if (!newest || newest->version == table->version) co_return failure;
+    table = std::move(newest);
+    searches = 0;
   }
+}
+
+awaitable<Result<std::vector<BlockPart>>> BlockFinder::encode(TablePtr table, std::string block, Layout layout,
+                                                              Priority priority) {
+  CO_TRY(const auto whole, co_await find(table, whole_block(table->arc, std::move(block), priority)));
+  co_return encode_block(layout, whole);
 }
 
 }  // namespace chordfs

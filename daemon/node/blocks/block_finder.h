@@ -1,23 +1,19 @@
 #pragma once
-// The BlockFinder reads a block that this node lacks from another node. It says that there is no such block only if
-// the block cannot have slipped past it in a move.
+// The BlockFinder reads a range of a block from whichever shards the listed nodes have, in any layout. It says that
+// there is no such block only if the block cannot have slipped past it in a move or a conversion.
 //
 // Owner: BlockService. Thread: the Runtime's. Call stop() before destruction.
-// Errors: no_block; corrupt (no replica is sound); busy (a node that may have it does not answer); unavailable (it has
-// not for seconds).
+// Errors: no_block; corrupt (too few shards are sound); busy (a node that may have one does not answer); unavailable
+// (it has not for seconds).
 
 #include <memory>
 #include <optional>
 #include <vector>
 
 #include "daemon/node/blocks/block_peers.h"
-#include "daemon/store/blocks/block_reader.h"
+#include "daemon/node/blocks/range_read.h"
 
 namespace chordfs {
-
-/// Asks one node for its own replica, and verifies the reply.
-awaitable<Result<BlockPart>> read_replica(BlockPeers& peers, TablePtr table, NodeIndex node, wire::GetBlock get,
-                                          Duration timeout);
 
 class BlockFinder {
  public:
@@ -26,27 +22,34 @@ class BlockFinder {
   awaitable<void> stop();
 
   awaitable<Result<BlockPart>> find(TablePtr table, wire::GetBlock get);
+  /// Reads the whole block, verifies it, and returns its shards in this layout.
+  awaitable<Result<std::vector<BlockPart>>> encode(TablePtr table, std::string block, Layout layout, Priority priority);
+  std::uint64_t decodings() const { return decodings_; }
 
  private:
   struct Search {
     TablePtr table;
     wire::GetBlock get;
+    RangeRead range;
     std::optional<BlockPart> found = {};
     std::optional<Error> damage = {};
     std::set<NodeIndex> silent = {};
-    std::size_t asking = 0;
+    bool has_seen_shards = false, has_seen_fragments = false;
+    std::size_t asking = 0, reading = 0;
     Signal changed = {};
   };
 
-  /// Asks one node after the other, and does not wait long for a slow one. Returns once all have answered, or one has
-  /// it.
-  awaitable<void> ask_all(std::shared_ptr<Search> search, std::span<const NodeIndex> nodes);
+  /// Asks all listed nodes what they have, and reads that. Returns once it has the range, or nothing is left to try.
+  awaitable<std::shared_ptr<Search>> search_once(TablePtr table, wire::GetBlock get);
   awaitable<void> ask_node(std::shared_ptr<Search> search, NodeIndex node);
-  Result<void> check_answers(const Search& search);
+  awaitable<void> read_shard(std::shared_ptr<Search> search, RangeRead::Step step);
+  Error failure_of(const Search& search);
 
   Runtime& runtime_;
   TableCache& tables_;
   BlockPeers& peers_;
+  AdaptiveTimeout background_timeout_{2s, 32s};  ///< This adapts to sources that pace their reads.
+  std::uint64_t decodings_ = 0;
   TaskGroup tasks_;
 };
 

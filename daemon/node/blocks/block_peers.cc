@@ -1,11 +1,22 @@
 #include "daemon/node/blocks/block_peers.h"
 
+#include <fmt/core.h>
+
 #include "proto/rpc/endpoint.h"
 
 namespace chordfs {
 
 namespace {
 constexpr Duration kDownAfter = 5s, kComparisonTimeout = 3s;
+}
+
+wire::GetBlock whole_block(ArcNumber arc, std::string block, Priority priority) {
+  wire::GetBlock get;
+  get.set_arc(arc);
+  get.set_block(std::move(block));
+  get.set_length(kBlockBytesMax);
+  get.set_priority(std::to_underlying(priority));
+  return get;
 }
 
 awaitable<void> BlockPeers::stop() {
@@ -37,6 +48,38 @@ bool BlockPeers::is_down(const PlacementTable& table, NodeIndex node) {
 awaitable<Result<Reply>> BlockPeers::call(const PlacementTable& table, NodeIndex node, Request request,
                                           Duration timeout) {
   return suspects_.call(address_of(table.nodes[node].peer()), std::move(request), timeout);
+}
+
+awaitable<Result<BlockPart>> BlockPeers::read(TablePtr table, NodeIndex node, wire::GetBlock get, Duration timeout) {
+  Request request;
+  auto& wanted = *request.header.mutable_get_block() = get;
+  wanted.set_to(table->nodes[node].peer().node());
+  wanted.set_version(table->version);
+  CO_TRY(auto reply, co_await call(*table, node, std::move(request), timeout));
+  const auto& header = reply.header.block();
+  if (crc32c(reply.payload.view()) != header.crc())
+    co_return Error{Errc::corrupt,
+                    fmt::format("block {} of arc {} was altered on its way", hex(get.block()), get.arc())};
+  co_return BlockPart{std::move(reply.payload), header.block_length(), header.block_crc(), header.crc()};
+}
+
+awaitable<Result<Reply>> BlockPeers::write(const PlacementTable& table, ShardPlace place, const std::string& block,
+                                           const BlockPart& shard, Priority priority, Duration timeout) {
+  Request request{.header = {}, .payload = shard.bytes};
+  auto& put = *request.header.mutable_put_block();
+  put.set_arc(table.arc);
+  put.set_block(block);
+  put.set_crc(shard.checksum());
+  put.set_passed_on(true);
+  put.set_version(table.version);
+  put.set_priority(std::to_underlying(priority));
+  put.mutable_to()->mutable_peer()->set_node(table.nodes[place.node].peer().node());
+  if (place.shard.is_fragment()) {
+    put.set_shard(place.shard.number());
+    put.set_block_length(shard.block_length);
+    put.set_block_crc(shard.block_crc);
+  }
+  return call(table, place.node, std::move(request), timeout);
 }
 
 void BlockPeers::post(const wire::Peer& to, wire::PlacementNews news) {

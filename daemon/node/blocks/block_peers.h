@@ -8,10 +8,15 @@
 #include <string>
 
 #include "daemon/node/blocks/table_cache.h"
+#include "daemon/store/blocks/block_file.h"
+#include "daemon/store/blocks/io_scheduler.h"
 #include "proto/client/bucket_comparison.h"
 #include "proto/client/suspects.h"
 
 namespace chordfs {
+
+/// Returns a request for all bytes of a block.
+wire::GetBlock whole_block(ArcNumber arc, std::string block, Priority priority);
 
 class BlockPeers {
  public:
@@ -38,6 +43,10 @@ class BlockPeers {
   bool is_down(const PlacementTable& table, NodeIndex node);
 
   awaitable<Result<Reply>> call(const PlacementTable& table, NodeIndex node, Request request, Duration timeout);
+  /// Verifies the bytes of the reply. corrupt: they were altered on their way.
+  awaitable<Result<BlockPart>> read(TablePtr table, NodeIndex node, wire::GetBlock get, Duration timeout);
+  awaitable<Result<Reply>> write(const PlacementTable& table, ShardPlace place, const std::string& block,
+                                 const BlockPart& shard, Priority priority, Duration timeout);
   void post(const wire::Peer& to, wire::PlacementNews news);
   /// Returns a comparison among the nodes that these buckets list.
   BucketComparison compare(const TablePtr& table, const Buckets& buckets);

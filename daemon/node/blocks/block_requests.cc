@@ -18,11 +18,23 @@ bool is_absent(Errc code) {
 
 Reply reply_with(BlockPart part) {
   Reply reply;
-  reply.header.mutable_block()->set_crc(part.bytes.size() == part.block_length ? part.block_crc
-                                                                               : crc32c(part.bytes.view()));
+  reply.header.mutable_block()->set_crc(part.checksum());
+  reply.header.mutable_block()->set_block_crc(part.block_crc);
   reply.header.mutable_block()->set_block_length(part.block_length);
   reply.payload = std::move(part.bytes);
   return reply;
+}
+
+Result<Shard> shard_numbered(std::uint32_t number) {
+  if (const auto shard = Shard::from_number(number)) return *shard;
+  return {Errc::bad_message, "a fragment that no erasure code has"};
+}
+
+void describe(BlockStore::Listed stored, wire::BucketsReply::Block& listed) {
+  listed.set_id(std::move(stored.name.id));
+  listed.set_shard(stored.name.shard.number());
+  listed.set_length(stored.entry.length);
+  listed.set_missing(!stored.is_held);
 }
 }  // namespace
 
@@ -55,7 +67,7 @@ awaitable<Result<Reply>> BlockService::put(wire::PutBlock put, Bytes contents) {
   }
   if (contents.empty() || contents.size() > kBlockBytesMax)
     co_return Error{Errc::bad_message, fmt::format("a block of {} bytes", contents.size())};
-  if (put.passed_on()) co_return co_await put_replica(std::move(put), std::move(contents));
+  if (put.passed_on()) co_return co_await put_shard(std::move(put), std::move(contents));
   const auto crc = put.crc();
   auto reply = co_await put_for_client(std::move(put), std::move(contents));
   if (reply && is_copy) reply->header.mutable_block()->set_crc(crc);
@@ -65,12 +77,11 @@ awaitable<Result<Reply>> BlockService::put(wire::PutBlock put, Bytes contents) {
 awaitable<Result<Bytes>> BlockService::read_source(wire::GetBlock get) {
   CO_TRY_VOID(check(get.arc(), get.block()));
   // In a small ring this node has most blocks itself.
-  if (auto here = co_await store_.get(get.arc(), get.block(), get.offset(), get.length()))
-    co_return std::move(here->bytes);
+  if (auto here = co_await read_locally(get)) co_return std::move(here->bytes);
   co_return co_await client_.get_block(get.block(), get.offset(), get.length());
 }
 
-awaitable<Result<Reply>> BlockService::put_replica(wire::PutBlock put, Bytes contents) {
+awaitable<Result<Reply>> BlockService::put_shard(wire::PutBlock put, Bytes contents) {
   if (put.version() == 0) {
     CO_TRY_VOID(co_await arcs_.copies().put_here(std::move(put), std::move(contents)));
     co_return Reply();
@@ -80,9 +91,19 @@ awaitable<Result<Reply>> BlockService::put_replica(wire::PutBlock put, Bytes con
   const bool is_same_epoch = table && table->epoch <= put.version() && put.version() <= table->version;
   if ((!is_same_epoch && !planted(Defect::epoch_ignored)) || state_ == wire::Roster::FORGOTTEN)
     co_return Error{Errc::not_owner, fmt::format("the holders in arc {} have changed", put.arc())};
-  CO_TRY_VOID(co_await tables_.under_epoch(
-      put.arc(),
-      deleter_.store_unless_deleted(put.arc(), put.block(), std::move(contents), put.crc(), Priority::user)));
+  CO_TRY(const auto shard, shard_numbered(put.shard()));
+  auto part = shard.is_fragment() ? BlockPart{std::move(contents), put.block_length(), put.block_crc(), put.crc()}
+                                  : BlockPart::whole(std::move(contents), put.crc());
+  const auto priority = priority_from_number(put.priority());
+  auto storing = deleter_.store_unless_deleted({put.arc(), put.block(), shard}, std::move(part), priority);
+  if (priority == Priority::user) {
+    CO_TRY_VOID(co_await tables_.under_epoch(put.arc(), std::move(storing)));
+  } else {
+    // No acknowledgement rests on a conversion, so comparisons need not wait while it yields to users.
+    CO_TRY_VOID(co_await std::move(storing));
+    if (const auto& newest = tables_.known(put.arc()); newest && newest->epoch > put.version())
+      surveyor_.survey_soon(put.arc());
+  }
   Reply reply;
   // Clients hear of it while the blocks that they have under way still fit.
   if (arcs_.disk_space().room != Room::blocks || store_.disks().left_below_limit() < kBlockBytesMax)
@@ -103,7 +124,7 @@ awaitable<Result<Reply>> BlockService::put_for_client(wire::PutBlock put, Bytes 
   for (int tried = 0; table && tried < kTablesTriedMax; ++tried) {
     auto reply = co_await put_with(table, put, contents);
     if (reply.code() != Errc::not_owner ||
-        (put.direct() && !table->row_of(put.block()).is_holder(peers_.self_in(*table))))
+        (put.direct() && !table->row_of(put.block()).is_any_holder(peers_.self_in(*table))))
       co_return reply;
     CO_TRY(table, co_await tables_.fetch(put.arc()));
   }
@@ -112,7 +133,7 @@ awaitable<Result<Reply>> BlockService::put_for_client(wire::PutBlock put, Bytes 
 
 awaitable<Result<Reply>> BlockService::put_with(TablePtr table, wire::PutBlock put, Bytes contents) {
   // Only a holder coordinates, because only a holder finds out after a restart which other holder lacks the block.
-  if (!table->row_of(put.block()).is_holder(peers_.self_in(*table))) {
+  if (!table->row_of(put.block()).is_any_holder(peers_.self_in(*table))) {
     if (put.direct())
       co_return Error{Errc::not_owner, fmt::format("this node does not hold block {}", hex(put.block()))};
     co_return co_await forward(std::move(table), std::move(put), std::move(contents));
@@ -125,7 +146,7 @@ awaitable<Result<Reply>> BlockService::put_with(TablePtr table, wire::PutBlock p
 }
 
 awaitable<Result<Reply>> BlockService::forward(TablePtr table, wire::PutBlock put, Bytes contents) {
-  const auto holders = table->row_of(put.block()).holders();
+  const auto holders = table->row_of(put.block()).all_holders();
   put.set_direct(true);
   put.set_version(table->version);
   put.mutable_to()->Clear();
@@ -146,14 +167,51 @@ awaitable<Result<Reply>> BlockService::forward(TablePtr table, wire::PutBlock pu
 awaitable<Result<Reply>> BlockService::get(wire::GetBlock get) {
   CO_TRY_VOID(check(get.arc(), get.block()));
   CO_TRY_VOID(peers_.check_addressee(get.to()));
-  const auto priority = static_cast<Priority>(std::min(get.priority(), static_cast<std::uint32_t>(Priority::scrub)));
-  auto part = co_await store_.get(get.arc(), get.block(), get.offset(), get.length(), priority);
-  if (is_absent(part.code()) && !get.here()) part = co_await read_anywhere(get);
+  if (get.inventory()) {
+    CO_TRY(auto shards, co_await store_.inventory(get.arc(), get.block()));
+    Reply reply;
+    for (auto& stored : shards) describe(std::move(stored), *reply.header.mutable_block()->add_inventory());
+    co_return reply;
+  }
+  CO_TRY(const auto shard, shard_numbered(get.shard()));
+  const auto priority = priority_from_number(get.priority());
+  Result<BlockPart> part;
+  if (get.here()) {
+    part = co_await store_.get({get.arc(), get.block(), shard}, get.offset(), get.length(), priority);
+  } else if (shard.is_fragment()) {
+    part = co_await rebuild({get.arc(), get.block(), shard}, get.version(), priority);
+  } else {
+    part = co_await read_locally(get);
+    if (is_absent(part.code())) part = co_await read_anywhere(get);
+  }
   // Programs see only an I/O error, so the log says which file on which disk has failed.
   if (part.code() == Errc::corrupt || (part.code() == Errc::io_error && !get.here()))
     spdlog::error("{}", part.error().text());
   auto reply = part ? Result<Reply>(reply_with(*std::move(part))) : part.error();
   co_return get.here() ? std::move(reply) : with_table(std::move(reply), get.arc(), get.version(), get.direct());
+}
+
+awaitable<Result<BlockPart>> BlockService::read_locally(wire::GetBlock get) {
+  const auto priority = priority_from_number(get.priority());
+  for (const auto& name : store_.possible_shards(get.arc(), get.block())) {
+    if (!name.shard.is_fragment() || name.shard.is_parity()) continue;
+    CO_TRY(const auto entry, co_await store_.find(name));
+    if (!entry) continue;
+    const auto begin = name.shard.slot * entry->length;
+    if (get.offset() < begin || std::size_t{get.offset()} + get.length() > begin + entry->length) continue;
+    CO_TRY(auto part, co_await store_.get(name, get.offset() - begin, get.length(), priority));
+    // The padding behind the block's end is not handed out.
+    const auto left = part.block_length - std::min(get.offset(), part.block_length);
+    co_return left < part.bytes.size() ? BlockPart{part.bytes.slice(0, left), part.block_length, part.block_crc} : part;
+  }
+  co_return co_await store_.get(get.arc(), get.block(), get.offset(), get.length(), priority);
+}
+
+awaitable<Result<BlockPart>> BlockService::rebuild(BlockName fragment, std::uint64_t version, Priority priority) {
+  CO_TRY(auto table, co_await tables_.at_least(fragment.arc, version));
+  if (!table) co_return Error{Errc::no_block, fmt::format("arc {} has no coded blocks", fragment.arc)};
+  CO_TRY(auto shards, co_await finder_.encode(std::move(table), fragment.id, fragment.shard.layout, priority));
+  co_return std::move(shards[planted(Defect::rebuilt_for_wrong_slot) ? 0 : fragment.shard.slot]);
 }
 
 awaitable<Result<BlockPart>> BlockService::read_anywhere(wire::GetBlock get) {
@@ -209,28 +267,49 @@ awaitable<Result<Reply>> BlockService::buckets(wire::BucketsRequest request) {
   Reply reply;
   auto& answer = *reply.header.mutable_buckets();
   if (!request.list()) {
-    for (Bucket bucket = 0; bucket < kBuckets; ++bucket) {
-      if (!wanted[bucket]) continue;
-      const auto usage = store_.usage(arc, bucket);
-      answer.add_sums(usage.sum);
-      answer.add_missing(usage.missing);
-    }
+    add_sums(*table, wanted, answer);
     co_return reply;
   }
   CO_TRY(auto page, co_await store_.list(arc, wanted, request.after()));
-  for (auto& block : page.blocks) {
-    auto& listed = *answer.add_blocks();
-    listed.set_id(std::move(block.name.id));
-    listed.set_length(block.entry.length);
-    listed.set_missing(!block.is_held);
-  }
+  for (auto& block : page.blocks) describe(std::move(block), *answer.add_blocks());
   answer.set_more(page.more);
   co_return reply;
 }
 
+void BlockService::add_sums(const PlacementTable& table, const Buckets& buckets, wire::BucketsReply& reply) const {
+  const auto self = peers_.self_in(table);
+  for (Bucket bucket = 0; bucket < kBuckets; ++bucket) {
+    if (!buckets[bucket]) continue;
+    std::uint64_t replicas = 0, fragments = 0;
+    bool is_irregular = false;
+    for (auto [at, end] = store_.tallies(table.arc, bucket); at != end; ++at) {
+      const auto& [key, tally] = *at;
+      (key.shard.is_fragment() ? fragments : replicas) += tally.sum;
+      is_irregular = is_irregular || !store_.is_held(key.disk, key.damaged) ||
+                     !table.wants(bucket, {self, key.shard}) || tally.codable_bytes(table.layout.data) > 0;
+    }
+    reply.add_sums(replicas);
+    reply.add_irregular(is_irregular);
+    if (table.layout.is_coded()) reply.add_fragment_sums(fragments);
+  }
+}
+
+awaitable<Result<void>> BlockService::check_parity(BlockName fragment, BlockPart stored) {
+  const auto expected = co_await rebuild(fragment, 0, Priority::scrub);
+  if (expected.code() == Errc::busy || expected.code() == Errc::cancelled) co_return expected.error();
+  // The comparison of buckets reports a block that cannot be read.
+  if (!expected || expected->bytes == stored.bytes) co_return Result<void>();
+  const auto what =
+      fmt::format("a parity fragment of block {} of arc {} does not match the block", hex(fragment.id), fragment.arc);
+  spdlog::error("{}, and is rebuilt", what);
+  CO_TRY_VOID(co_await deleter_.store_unless_deleted(std::move(fragment), *expected, Priority::repair));
+  co_return Error{Errc::corrupt, what};
+}
+
 awaitable<Result<Reply>> BlockService::scrub(wire::ScrubRequest request) {
   Reply reply;
-  CO_TRY(*reply.header.mutable_scrub(), co_await scrubber_.scrub_some(request.after()));
+  CO_TRY(*reply.header.mutable_scrub(),
+         co_await scrubber_.scrub_some(request.after(), std::bind_front(&BlockService::check_parity, this)));
   co_return reply;
 }
 

@@ -34,13 +34,13 @@ BlockService::BlockService(RingClient& client, Arcs& arcs, BlockStore& store, co
                .is_fenced = options_.is_fenced}),
       roster_keeper_(runtime_, arcs, settings, options_.replicas, options_.evict_after),
       table_keeper_(runtime_, arcs, tables_, roster_, peers_),
+      finder_(runtime_, tables_, peers_),
       deleter_(runtime_, store, peers_),
-      surveyor_(client, store, tables_, peers_, deleter_),
-      fetcher_(runtime_, store, tables_, peers_, deleter_, surveyor_, options_.evict_after),
+      surveyor_(client, store, tables_, peers_, finder_, deleter_),
+      fetcher_(runtime_, store, tables_, peers_, finder_, deleter_, surveyor_, options_.evict_after),
       writer_(runtime_, peers_,
               {.missed = std::bind_front(&Surveyor::missed, &surveyor_),
                .sole_voter = [&arcs](ArcNumber arc) { return sole_voter_of(arcs, arc); }}),
-      finder_(runtime_, tables_, peers_),
       scrubber_(runtime_, store),
       balancer_(runtime_, store) {
   store_.on_change([this](ArcNumber arc) {
@@ -143,12 +143,9 @@ void BlockService::count_nodes_on_disk() {
 
 void BlockService::add_status(wire::Status& status, bool with_placement) const {
   auto& blocks = *status.mutable_blocks();
-  const auto usage = store_.usage();
-  blocks.set_blocks(usage.blocks);
-  blocks.set_bytes(usage.bytes);
-  blocks.set_missing(usage.missing);
-  blocks.set_weight(store_.disks().capacity());
-  store_.disks().add_status(blocks);
+  store_.add_status(blocks);
+  blocks.set_layout(settings_.known().layout());
+  blocks.set_decodings(finder_.decodings());
   surveyor_.add_status(blocks, with_placement);
   fetcher_.add_status(blocks);
   if (const auto* listed = find_in_roster(roster_.known(), options_.self.node());

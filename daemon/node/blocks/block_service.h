@@ -73,12 +73,17 @@ class BlockService {
   void table_changed(ArcNumber arc, const TablePtr& before);
 
   Result<void> check(ArcNumber arc, std::string_view block) const;
-  awaitable<Result<Reply>> put_replica(wire::PutBlock put, Bytes contents);
+  awaitable<Result<Reply>> put_shard(wire::PutBlock put, Bytes contents);
   awaitable<Result<Reply>> put_for_client(wire::PutBlock put, Bytes contents);
   awaitable<Result<Reply>> put_with(TablePtr table, wire::PutBlock put, Bytes contents);
   awaitable<Result<Reply>> forward(TablePtr table, wire::PutBlock put, Bytes contents);
   awaitable<Result<Bytes>> read_source(wire::GetBlock get);
+  /// Reads from this node's replica, or from a data fragment that has the whole range.
+  awaitable<Result<BlockPart>> read_locally(wire::GetBlock get);
   awaitable<Result<BlockPart>> read_anywhere(wire::GetBlock get);
+  awaitable<Result<BlockPart>> rebuild(BlockName fragment, std::uint64_t version, Priority priority);
+  awaitable<Result<void>> check_parity(BlockName fragment, BlockPart stored);
+  void add_sums(const PlacementTable& table, const Buckets& buckets, wire::BucketsReply& reply) const;
   /// Adds the arc's table to a reply, or to an error that ends the client's attempt, unless the client has `version`.
   Result<Reply> with_table(Result<Reply> reply, ArcNumber arc, std::uint64_t version, bool is_direct) const;
 
@@ -96,11 +101,11 @@ class BlockService {
   RosterWatch roster_;
   RosterKeeper roster_keeper_;
   TableKeeper table_keeper_;
+  BlockFinder finder_;
   Deleter deleter_;
   Surveyor surveyor_;
   Fetcher fetcher_;
   BlockWriter writer_;
-  BlockFinder finder_;
   Scrubber scrubber_;
   DiskBalancer balancer_;
 };

@@ -4,13 +4,18 @@
 
 #include <algorithm>
 
+#include "daemon/store/blocks/reed_solomon.h"
 #include "proto/state/defects.h"
 
 namespace chordfs {
 
 namespace {
-constexpr Duration kReplicaTimeoutFirst = 1s, kReplicaRetry = 100ms, kPutTimeout = 20s;
+constexpr Duration kReplicaTimeoutFirst = 1s, kReplicaRetry = 100ms, kPutTimeout = 20s, kCodedPutTimeout = 5s;
+
+bool is_lack_of_quorum(Errc code) {
+  return code == Errc::busy || code == Errc::unavailable || code == Errc::timed_out || code == Errc::disk_full;
 }
+}  // namespace
 
 std::size_t BlockWriter::Put::count(State state) const {
   return static_cast<std::size_t>(
@@ -23,36 +28,59 @@ awaitable<void> BlockWriter::stop() {
 }
 
 awaitable<BlockWriter::Outcome> BlockWriter::put(TablePtr table, std::string block, Bytes contents, std::uint32_t crc) {
-  const auto running = running_.find(block);
-  const auto put = running != running_.end()
-                       ? running->second
-                       : std::make_shared<Put>(std::move(table), block, std::move(contents), crc, runtime_.now());
-  if (running_.try_emplace(std::move(block), put).second) tasks_.spawn("store a block", coordinate(put));
-  while (!put->result && !tasks_.stopping()) co_await put->changed.wait();
-  co_return Outcome{put->result.value_or(Error{Errc::cancelled, "the node is stopping"}), put->full};
+  const auto [entry, is_new] = running_.try_emplace(block, std::make_shared<Running>());
+  const auto running = entry->second;
+  if (is_new)
+    tasks_.spawn("store a block",
+                 coordinate(running, std::move(table), std::move(block), BlockPart::whole(std::move(contents), crc)));
+  while (!running->outcome && !tasks_.stopping()) co_await running->ended.wait();
+  co_return running->outcome.value_or(Outcome{Error{Errc::cancelled, "the node is stopping"}});
 }
 
-awaitable<void> BlockWriter::coordinate(std::shared_ptr<Put> put) {
+awaitable<void> BlockWriter::coordinate(std::shared_ptr<Running> running, TablePtr table, std::string block,
+                                        BlockPart whole) {
   const AtEnd end([&] {
-    running_.erase(put->block);
-    put->changed.notify_all();
+    running_.erase(block);
+    running->ended.notify_all();
   });
-  const auto holders = put->table->row_of(put->block).holders();
-  for (const auto holder : holders) put->states[holder] = State::waiting;
-  for (const auto holder : holders) tasks_.spawn("send a replica", send(put, holder));
-  while (!put->result) {
-    put->result = verdict(*put);
-    if (!put->result)
-      co_await put->changed.wait_for(runtime_, std::max(put->began + kStragglerWait - runtime_.now(), kReplicaRetry));
+  Outcome outcome;
+  std::set<NodeIndex> missed;
+  for (const auto layout : {table->layout_for(whole.block_length), Layout()}) {
+    const auto put = std::make_shared<Put>(table, block, layout, runtime_.now());
+    outcome.result = co_await store(put, whole);
+    std::ranges::copy(put->full, std::back_inserter(outcome.full));
+    for (const auto& [holder, state] : put->states)
+      if (state != State::stored) missed.insert(holder);
+    if (!layout.is_coded() || !is_lack_of_quorum(outcome.result.code())) break;
   }
-  if (!put->result->has_value()) co_return;
-  for (const auto& [holder, state] : put->states)
-    if (state != State::stored) hooks_.missed(*put->table, holder, bucket_of(put->block));
+  // The survey that follows a miss also finds the replicas that have to be converted.
+  if (outcome.result)
+    for (const auto holder : missed) hooks_.missed(*table, holder, bucket_of(block));
+  running->outcome = std::move(outcome);
+}
+
+awaitable<Result<void>> BlockWriter::store(std::shared_ptr<Put> put, BlockPart whole) {
+  const auto places = put->table->places(bucket_of(put->block), put->layout);
+  for (const auto& place : places) put->states[place.node] = State::waiting;
+  const auto answers = [&](NodeIndex node, State) { return !peers_.is_suspect(*put->table, node); };
+  if (put->layout.is_coded() && !is_quorum(*put, answers)) {
+    std::erase_if(put->states, [&](const auto& one) { return answers(one.first, one.second); });
+    co_return Error{Errc::unavailable, "too few holders of fragments answer"};
+  }
+  CO_TRY(const auto shards, encode_block(put->layout, whole));
+  for (const auto& place : places) tasks_.spawn("send a shard", send(put, place, shards[place.shard.slot]));
+  for (auto& result = put->result;;) {
+    if (!result) result = verdict(*put);
+    if (result) co_return *result;
+    co_await put->changed.wait_for(runtime_, std::max(put->began + kStragglerWait - runtime_.now(), kReplicaRetry));
+  }
 }
 
 bool BlockWriter::is_quorum(const Put& put, const std::function<bool(NodeIndex, State)>& counts) const {
   const auto count = static_cast<std::size_t>(
       std::ranges::count_if(put.states, [&](const auto& one) { return counts(one.first, one.second); }));
+  if (put.layout.is_coded())
+    return count >= (planted(Defect::coded_put_acknowledged_at_k) ? put.layout.data : put.layout.write_quorum());
   if (put.states.size() != 2 || count != 1) return count >= write_quorum(put.states.size());
   // One of two holders is enough only if the arc's records depend on that node alone as well.
   const auto voter = put.states.find(put.table->index_of(hooks_.sole_voter(put.table->arc)));
@@ -77,25 +105,16 @@ std::optional<Result<void>> BlockWriter::verdict(const Put& put) {
   if (waited >= kStragglerWait &&
       !is_quorum(put, [](NodeIndex, State state) { return state == State::stored || state == State::waiting; }))
     return refusal(Errc::busy, "do not answer");
-  if (waited >= kPutTimeout) return refusal(Errc::timed_out, "are too slow");
+  if (waited >= (put.layout.is_coded() ? kCodedPutTimeout : kPutTimeout))
+    return refusal(Errc::timed_out, "are too slow");
   return std::nullopt;
 }
 
-awaitable<void> BlockWriter::send(std::shared_ptr<Put> put, NodeIndex holder) {
-  const auto& peer = put->table->nodes[holder].peer();
-  auto& state = put->states[holder];
+awaitable<void> BlockWriter::send(std::shared_ptr<Put> put, ShardPlace place, BlockPart shard) {
+  const auto& peer = put->table->nodes[place.node].peer();
+  auto& state = put->states[place.node];
   for (auto timeout = kReplicaTimeoutFirst; !put->result; co_await runtime_.sleep(kReplicaRetry)) {
-    Request request;
-    auto& replica = *request.header.mutable_put_block();
-    replica.set_arc(put->table->arc);
-    replica.set_block(put->block);
-    replica.set_crc(put->crc);
-    replica.set_passed_on(true);
-    replica.set_version(put->table->version);
-    replica.mutable_to()->mutable_peer()->set_node(peer.node());
-    request.payload = put->contents;
-    const auto reply = co_await peers_.call(*put->table, holder, std::move(request), timeout);
-
+    const auto reply = co_await peers_.write(*put->table, place, put->block, shard, Priority::user, timeout);
     const auto code = reply.code();
     if (code == Errc::disk_full || (reply && !reply->header.full().empty())) put->full.push_back(peer);
     if (!put->result && (code == Errc::not_owner || code == Errc::stale || code == Errc::corrupt))

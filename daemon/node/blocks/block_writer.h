@@ -1,6 +1,7 @@
 #pragma once
 // The BlockWriter stores a client's block on all of its holders. It acknowledges the block once a quorum has synced it
-// and the other holders have answered, are silent, or have had kStragglerWait.
+// and the other holders have answered, are silent, or have had kStragglerWait. A large block is stored in the table's
+// code, or as replicas while the quorum of that is out of reach.
 //
 // Owner: BlockService. Thread: the Runtime's. Call stop() before destruction.
 // Errors: not_owner (a holder knows a later epoch), stale (the block was deleted), disk_full (no quorum has space),
@@ -34,7 +35,7 @@ class BlockWriter {
       : runtime_(runtime), peers_(peers), hooks_(std::move(hooks)), tasks_(runtime) {}
   awaitable<void> stop();
 
-  /// This node must be a holder of the block. A request that repeats a running one shares its work.
+  /// This node must be a holder in the block's bucket. A request that repeats a running one shares its work.
   awaitable<Outcome> put(TablePtr table, std::string block, Bytes contents, std::uint32_t crc);
 
  private:
@@ -42,8 +43,7 @@ class BlockWriter {
   struct Put {
     TablePtr table;
     std::string block;
-    Bytes contents;
-    std::uint32_t crc = 0;
+    Layout layout;
     Time began{};
     std::map<NodeIndex, State> states = {};
     std::vector<wire::Peer> full = {};
@@ -53,8 +53,14 @@ class BlockWriter {
     std::size_t count(State state) const;
   };
 
-  awaitable<void> coordinate(std::shared_ptr<Put> put);
-  awaitable<void> send(std::shared_ptr<Put> put, NodeIndex holder);
+  struct Running {
+    std::optional<Outcome> outcome;
+    Signal ended;
+  };
+
+  awaitable<void> coordinate(std::shared_ptr<Running> running, TablePtr table, std::string block, BlockPart whole);
+  awaitable<Result<void>> store(std::shared_ptr<Put> put, BlockPart whole);
+  awaitable<void> send(std::shared_ptr<Put> put, ShardPlace place, BlockPart shard);
   /// Returns true if a quorum of the holders is among those that `counts` accepts.
   bool is_quorum(const Put& put, const std::function<bool(NodeIndex, State)>& counts) const;
   std::optional<Result<void>> verdict(const Put& put);
@@ -62,7 +68,7 @@ class BlockWriter {
   Runtime& runtime_;
   BlockPeers& peers_;
   const Hooks hooks_;
-  std::map<std::string, std::shared_ptr<Put>> running_;
+  std::map<std::string, std::shared_ptr<Running>> running_;
   TaskGroup tasks_;
 };
 

@@ -48,8 +48,9 @@ awaitable<Result<void>> Deleter::delete_everywhere(TablePtr table, std::vector<s
   if (!failed.empty() && !remember) failed = co_await tell(table, std::move(orders), true);
   // A former holder's tombstone is not enough: holders that agree with each other never list the bucket.
   for (const auto& block : blocks)
-    if (std::ranges::all_of(table->row_of(block).holders(), [&](NodeIndex node) { return failed.contains(node); }))
-      co_return Error{Errc::unavailable, fmt::format("no holder of block {} answers", hex(block))};
+    for (const auto holders : {table->row_of(block).holders(), table->row_of(block).slots()})
+      if (!holders.empty() && std::ranges::all_of(holders, [&](NodeIndex node) { return failed.contains(node); }))
+        co_return Error{Errc::unavailable, fmt::format("no holder of block {} answers", hex(block))};
   co_return Result<void>();
 }
 
@@ -60,7 +61,7 @@ awaitable<Result<void>> Deleter::delete_here(ArcNumber arc, std::vector<std::str
   return store_.erase(arc, std::move(blocks), tombstone);
 }
 
-awaitable<Result<void>> Deleter::sift(TablePtr table, std::vector<BlockReplicas>& blocks) {
+awaitable<Result<void>> Deleter::sift(TablePtr table, std::vector<BlockShards>& blocks) {
   const auto self = peers_.self_in(*table);
   std::vector<std::string> absent;
   for (const auto& block : blocks)
@@ -68,10 +69,9 @@ awaitable<Result<void>> Deleter::sift(TablePtr table, std::vector<BlockReplicas>
   CO_TRY(const auto remembered, co_await store_.with_tombstones(table->arc, std::move(absent)));
   const std::set deleted(remembered.begin(), remembered.end());
   Orders orders;
-  std::erase_if(blocks, [&](const BlockReplicas& block) {
+  std::erase_if(blocks, [&](const BlockShards& block) {
     if (!deleted.contains(block.id) && !is_just_deleted(table->arc, block.id)) return false;
-    for (const auto* nodes : {&block.held, &block.missing})
-      for (const auto node : *nodes) orders[node].push_back(block.id);
+    for (const auto& stored : block.shards) orders[stored.node].push_back(block.id);
     return true;
   });
   if (!orders.empty() && !(co_await tell(table, std::move(orders), false)).empty())
@@ -85,14 +85,13 @@ awaitable<bool> Deleter::is_deleted(ArcNumber arc, std::string block) {
   co_return remembered && !remembered->empty();
 }
 
-awaitable<Result<void>> Deleter::store_unless_deleted(ArcNumber arc, std::string block, Bytes contents,
-                                                      std::uint32_t crc, Priority priority) {
-  if (!is_just_deleted(arc, block)) {
-    CO_TRY_VOID(co_await store_.put(arc, block, std::move(contents), crc, priority));
-    if (!is_just_deleted(arc, block)) co_return Result<void>();
-    CO_TRY_VOID(co_await store_.erase(arc, std::vector(1, block)));
+awaitable<Result<void>> Deleter::store_unless_deleted(BlockName name, BlockPart shard, Priority priority) {
+  if (!is_just_deleted(name.arc, name.id)) {
+    CO_TRY_VOID(co_await store_.put(name, std::move(shard), priority));
+    if (!is_just_deleted(name.arc, name.id)) co_return Result<void>();
+    CO_TRY_VOID(co_await store_.erase(name.arc, std::vector(1, name.id)));
   }
-  co_return Error{Errc::stale, fmt::format("block {} was deleted", hex(block))};
+  co_return Error{Errc::stale, fmt::format("block {} was deleted", hex(name.id))};
 }
 
 }  // namespace chordfs

@@ -20,16 +20,15 @@ class Deleter {
   awaitable<Result<void>> delete_everywhere(TablePtr table, std::vector<std::string> blocks);
   awaitable<Result<void>> delete_here(ArcNumber arc, std::vector<std::string> blocks, BlockStore::Tombstone tombstone);
   /// Removes those from `blocks` that this node knows to be deleted, and tells the nodes that still have them.
-  awaitable<Result<void>> sift(TablePtr table, std::vector<BlockReplicas>& blocks);
+  awaitable<Result<void>> sift(TablePtr table, std::vector<BlockShards>& blocks);
 
   /// Returns true if the block was deleted a short while ago.
   bool is_just_deleted(ArcNumber arc, const std::string& block) const {
     return recent_.has(arc, block, runtime_.now());
   }
   awaitable<bool> is_deleted(ArcNumber arc, std::string block);
-  /// Stores a replica, unless the block is deleted before that is done. Errors: stale if it is.
-  awaitable<Result<void>> store_unless_deleted(ArcNumber arc, std::string block, Bytes contents, std::uint32_t crc,
-                                               Priority priority);
+  /// Stores a shard, unless the block is deleted before that is done. Errors: stale if it is.
+  awaitable<Result<void>> store_unless_deleted(BlockName name, BlockPart shard, Priority priority);
 
  private:
   using Orders = std::map<NodeIndex, std::vector<std::string>>;

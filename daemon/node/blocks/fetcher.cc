@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "daemon/node/blocks/block_finder.h"
 #include "proto/base/at_once.h"
+#include "proto/rpc/endpoint.h"
 
 namespace chordfs {
 
@@ -16,22 +16,23 @@ constexpr Duration kRateWindow = 5min, kSampleEvery = 5s;
 /// After so long without a copy the job counts as stalled or over, and the next one is measured anew.
 constexpr Duration kStalledAfter = 10s;
 
-Priority priority_of(Need need) {
-  if (need == Need::urgent) return Priority::urgent;
-  return need == Need::move ? Priority::move : Priority::repair;
+Priority priority_of(const ShardTransfer& what) {
+  if (what.need == Need::urgent) return Priority::urgent;
+  if (what.need == Need::convert && what.shard.is_fragment()) return Priority::encode;
+  return can_wait(what.need) ? Priority::move : Priority::repair;
 }
 }  // namespace
 
-Fetcher::Fetcher(Runtime& runtime, BlockStore& store, TableCache& tables, BlockPeers& peers, Deleter& deleter,
-                 Surveyor& surveyor, Duration evict_after)
+Fetcher::Fetcher(Runtime& runtime, BlockStore& store, TableCache& tables, BlockPeers& peers, BlockFinder& finder,
+                 Deleter& deleter, Surveyor& surveyor, Duration evict_after)
     : runtime_(runtime),
       store_(store),
       tables_(tables),
       peers_(peers),
+      finder_(finder),
       deleter_(deleter),
       surveyor_(surveyor),
       evict_after_(evict_after),
-
       tasks_(runtime) {}
 
 void Fetcher::start() {
@@ -51,10 +52,11 @@ void Fetcher::set_paused(bool paused) {
 }
 
 awaitable<void> Fetcher::run(Lane lane) {
-  static constexpr std::array kRepairs{Need::urgent, Need::repair}, kMoves{Need::drain, Need::move};
+  static constexpr std::array kRepairs{Need::urgent, Need::repair};
+  static constexpr std::array kMoves{Need::drain, Need::move, Need::convert};
   for (;;) {
     const auto needs = lane == Lane::repair ? std::span<const Need>(kRepairs)
-                                            : std::span<const Need>(kMoves).first(is_paused_ ? 1 : 2);
+                                            : std::span<const Need>(kMoves).first(is_paused_ ? 1 : kMoves.size());
     const auto work = surveyor_.take_work(needs);
     if (!work) {
       co_await surveyor_.found_work().wait();
@@ -68,31 +70,31 @@ awaitable<void> Fetcher::run(Lane lane) {
 }
 
 awaitable<Result<void>> Fetcher::fetch_all(const Surveyor::Work& work, bool& made_progress) {
-  auto& full_until = full_until_.at(work.need == Need::move ? 1 : 0);
-  const auto full = Error{Errc::disk_full, "its disks are full"};
-  if (runtime_.now() < full_until) co_return full;
+  auto& full_until = full_until_.at(std::to_underlying(work.need));
   const auto table = tables_.known(work.arc);
-  if (!table) co_return Result<void>();
+  if (!table || runtime_.now() < full_until) co_return Result<void>();
   const auto self = peers_.self_in(*table);
-  auto comparison = peers_.compare(table, work.buckets & table->held_by(self));
+  auto comparison = peers_.compare(table, work.buckets & table->listing(self));
   CO_TRY_VOID(co_await comparison.begin());
   Result<void> all;
   while (comparison.has_answered(self) && !comparison.is_done()) {
     CO_TRY(auto blocks, co_await comparison.next());
-    std::erase_if(blocks, [&](const auto& block) {
-      return block.held.empty() || block.is_held_by(self) || need_of(*table, block) != work.need;
-    });
     CO_TRY_VOID(co_await deleter_.sift(table, blocks));
-    const auto width = kTransfersPerDisk * store_.disks().all().size();
-    CO_TRY_VOID(co_await at_once(runtime_, blocks.size(), width, [&](std::size_t i) -> awaitable<Result<void>> {
+    std::vector<std::pair<const BlockShards*, ShardTransfer>> jobs;
+    for (const auto& block : blocks)
+      for (const auto& what : transfers_for(*table, comparison, block))
+        if (what.by == self && what.need == work.need && what.is_due) jobs.emplace_back(&block, what);
+    // A conversion keeps several other disks busy.
+    const auto width = (work.need == Need::convert ? 1 : kTransfersPerDisk) * store_.disks().all().size();
+    CO_TRY_VOID(co_await at_once(runtime_, jobs.size(), width, [&](std::size_t i) -> awaitable<Result<void>> {
       const auto& newest = tables_.known(work.arc);
-      if (!newest || newest->epoch != table->epoch || (is_paused_ && work.need == Need::move))
+      if (!newest || newest->epoch != table->epoch || (is_paused_ && can_wait(work.need)))
         co_return Error{Errc::stale, "the plan has changed"};
-      const auto fetched = co_await fetch(table, std::move(blocks[i]), work.need);
+      auto fetched = co_await transfer(table, *jobs[i].first, jobs[i].second);
       made_progress = made_progress || fetched;
       if (fetched.code() == Errc::disk_full) {
         full_until = runtime_.now() + kFullDiskPause;
-        co_return full;
+        co_return fetched;
       }
       // A block that was deleted meanwhile is no failure, and one that fails must not hold up the others.
       if (!fetched && fetched.code() != Errc::no_block && fetched.code() != Errc::stale) all = fetched;
@@ -102,54 +104,85 @@ awaitable<Result<void>> Fetcher::fetch_all(const Surveyor::Work& work, bool& mad
   co_return all;
 }
 
-awaitable<Result<void>> Fetcher::check_failed_disk(ArcNumber arc, std::string block) {
-  CO_TRY(const auto entry, co_await store_.find({arc, std::move(block)}));
+awaitable<Result<void>> Fetcher::check_failed_disk(BlockName name) {
+  CO_TRY(const auto entry, co_await store_.find(std::move(name)));
   if (!entry || !store_.disks().has_just_failed(entry->disk, evict_after_)) co_return Result<void>();
   co_return Error{Errc::busy, "it waits for a failed disk, until --evict-after is over or the disk is forgotten"};
 }
 
-awaitable<Result<void>> Fetcher::fetch(TablePtr table, BlockReplicas block, Need need) {
-  if (need != Need::urgent && block.is_missing_at(peers_.self_in(*table)))
-    CO_TRY_VOID(co_await check_failed_disk(table->arc, block.id));
+template <class Attempt>
+std::invoke_result_t<Attempt> Fetcher::patiently(Attempt attempt) {
+  for (int made = 1;; ++made) {
+    auto result = co_await attempt();
+    if (result.code() != Errc::busy || made == kBusySourceAttempts) co_return result;
+    co_await runtime_.sleep(runtime_.jitter(kBusySourcePause));
+  }
+}
+
+awaitable<Result<void>> Fetcher::transfer(TablePtr table, const BlockShards& block, ShardTransfer what) {
+  const bool converts = what.kind == ShardTransfer::Kind::convert;
+  if (!converts && what.need != Need::urgent && std::ranges::count(block.shards, what.by, &StoredShard::node) > 0)
+    CO_TRY_VOID(co_await check_failed_disk({table->arc, block.id, what.shard}));
   if (samples_.empty() || runtime_.now() > last_fetched_ + kStalledAfter) {
     samples_.assign(1, {runtime_.now(), bytes_fetched_});
     last_fetched_ = runtime_.now();
   }
-  CO_TRY(auto whole, co_await read_from_any(table, block, priority_of(need)));
-  for (int attempt = 1;; ++attempt) {
-    const auto stored =
-        co_await deleter_.store_unless_deleted(table->arc, block.id, whole.bytes, whole.block_crc, priority_of(need));
-    if (stored) break;
-    if (stored.code() != Errc::busy || attempt == kBusySourceAttempts) co_return stored;
-    co_await runtime_.sleep(runtime_.jitter(kBusySourcePause));
-  }
-  surveyor_.fetched(table->arc, need, block.length);
-  count(block.length);
+  CO_TRY_VOID(co_await (converts ? convert(table, block, what) : fetch(table, block, what)));
+  surveyor_.fetched(table->arc, what.need, what.bytes);
+  count(what.bytes);
   co_return Result<void>();
 }
 
-awaitable<Result<BlockPart>> Fetcher::read_from_any(TablePtr table, BlockReplicas block, Priority priority) {
-  wire::GetBlock get;
-  get.set_arc(table->arc);
-  get.set_block(block.id);
-  get.set_length(kBlockBytesMax);
-  get.set_priority(static_cast<std::uint32_t>(priority));
-  Result<BlockPart> whole;
-  const auto first = runtime_.below(block.held.size());
-  for (int attempt = 0; attempt < kBusySourceAttempts; ++attempt) {
-    bool is_any_busy = false;
-    for (std::size_t i = 0; i < block.held.size(); ++i) {
-      const auto began = runtime_.now();
-      whole = co_await read_replica(peers_, table, block.held[(first + i) % block.held.size()], get, timeout_.get());
-      if (whole || whole.code() == Errc::timed_out) timeout_.observe(runtime_.now() - began);
-      if (whole && whole->bytes.size() == whole->block_length) co_return whole;
-      if (whole) whole = Error{Errc::corrupt, "a node has sent a part of a block"};
-      is_any_busy = is_any_busy || whole.code() == Errc::busy;
-    }
-    if (!is_any_busy) break;
-    co_await runtime_.sleep(runtime_.jitter(kBusySourcePause));
+awaitable<Result<void>> Fetcher::fetch(TablePtr table, const BlockShards& block, ShardTransfer what) {
+  CO_TRY(const auto shard, co_await patiently([&] { return read_from_any(table, block, what); }));
+  const BlockName name{table->arc, block.id, what.shard};
+  const auto stored = co_await patiently([&] { return deleter_.store_unless_deleted(name, shard, priority_of(what)); });
+  co_return stored.code() == Errc::disk_full ? Error{Errc::disk_full, "its disks are full"} : stored;
+}
+
+/// A node that has another fragment rebuilds a lost one, so only one fragment enters the node under repair.
+awaitable<Result<BlockPart>> Fetcher::read_from_any(TablePtr table, const BlockShards& block, ShardTransfer what) {
+  auto get = whole_block(table->arc, block.id, priority_of(what));
+  get.set_shard(what.shard.number());
+  get.set_here(what.kind == ShardTransfer::Kind::copy);
+  std::vector<NodeIndex> sources;
+  for (const auto& stored : block.shards)
+    if (stored.is_sound && (stored.shard == what.shard || !get.here())) sources.push_back(stored.node);
+  Result<BlockPart> failure;
+  const auto first = runtime_.below(sources.size());
+  for (std::size_t i = 0; i < sources.size(); ++i) {
+    const auto began = runtime_.now();
+    auto shard = co_await peers_.read(table, sources[(first + i) % sources.size()], get, timeout_.get());
+    if (shard || shard.code() == Errc::timed_out) timeout_.observe(runtime_.now() - began);
+    // Every node would rebuild from the same busy disks.
+    if (shard || (shard.code() == Errc::busy && !get.here())) co_return shard;
+    if (failure.code() != Errc::busy) failure = std::move(shard);
   }
-  co_return whole;
+  co_return failure;
+}
+
+awaitable<Result<void>> Fetcher::convert(TablePtr table, const BlockShards& block, ShardTransfer what) {
+  const auto layout = what.shard.layout;
+  const auto priority = priority_of(what);
+  CO_TRY(const auto shards, co_await patiently([&] { return finder_.encode(table, block.id, layout, priority); }));
+  auto places = block.lacking(*table, layout);
+  std::erase_if(places, [&](ShardPlace place) { return peers_.is_suspect(*table, place.node); });
+  if (places.empty()) co_return Error{Errc::unreachable, "the holders of a block do not answer"};
+  co_return co_await at_once(runtime_, places.size(), places.size(), [&](std::size_t i) {
+    return patiently(
+        [&, place = places[i]] { return send(table, place, block.id, shards[place.shard.slot], priority); });
+  });
+}
+
+awaitable<Result<void>> Fetcher::send(TablePtr table, ShardPlace place, std::string block, BlockPart shard,
+                                      Priority priority) {
+  const auto began = runtime_.now();
+  const auto reply = co_await peers_.write(*table, place, block, shard, priority, timeout_.get());
+  if (reply || reply.code() == Errc::timed_out) timeout_.observe(runtime_.now() - began);
+  if (reply.code() == Errc::disk_full)
+    co_return Error{Errc::disk_full,
+                    "the disks of " + endpoint_of(table->nodes[place.node].peer()).text() + " are full"};
+  co_return reply ? Result<void>() : reply.error();
 }
 
 void Fetcher::count(std::uint64_t bytes) {
@@ -163,7 +196,7 @@ void Fetcher::count(std::uint64_t bytes) {
 void Fetcher::add_status(wire::BlockStatus& status) const {
   status.set_bytes_fetched(bytes_fetched_);
   status.set_paused(is_paused_);
-  if (status.repair_bytes() + status.move_bytes() == 0) return;
+  if (status.repair_bytes() + status.move_bytes() + status.convert_bytes() == 0) return;
   const auto now = runtime_.now();
   if (!samples_.empty() && now <= last_fetched_ + kStalledAfter && bytes_fetched_ > samples_.front().bytes) {
     const std::chrono::duration<double> took = std::max<Duration>(now - samples_.front().at, 1ms);

@@ -1,5 +1,6 @@
 #pragma once
-// The Fetcher copies the blocks that surveys have found lacking to this node. Repairs and moves have their own workers,
+// The Fetcher makes the transfers that surveys have found for this node: it fetches shards, and converts blocks.
+// Repairs and moves have their own workers,
 // so a long rebalance never delays a repair. The disks' schedulers on both sides let the copies yield to users.
 //
 // Owner: BlockService. Thread: the Runtime's. Call stop() before destruction. Errors stay inside, and show in the
@@ -16,8 +17,8 @@ namespace chordfs {
 class Fetcher {
  public:
   /// Blocks of a failed disk are fetched only after `evict_after`, because the disk may come back.
-  Fetcher(Runtime& runtime, BlockStore& store, TableCache& tables, BlockPeers& peers, Deleter& deleter,
-          Surveyor& surveyor, Duration evict_after);
+  Fetcher(Runtime& runtime, BlockStore& store, TableCache& tables, BlockPeers& peers, BlockFinder& finder,
+          Deleter& deleter, Surveyor& surveyor, Duration evict_after);
   void start();
   awaitable<void> stop();
 
@@ -34,21 +35,28 @@ class Fetcher {
 
   awaitable<void> run(Lane lane);
   awaitable<Result<void>> fetch_all(const Surveyor::Work& work, bool& made_progress);
-  awaitable<Result<void>> fetch(TablePtr table, BlockReplicas block, Need need);
-  awaitable<Result<BlockPart>> read_from_any(TablePtr table, BlockReplicas block, Priority priority);
-  awaitable<Result<void>> check_failed_disk(ArcNumber arc, std::string block);
+  awaitable<Result<void>> transfer(TablePtr table, const BlockShards& block, ShardTransfer what);
+  awaitable<Result<void>> fetch(TablePtr table, const BlockShards& block, ShardTransfer what);
+  awaitable<Result<void>> convert(TablePtr table, const BlockShards& block, ShardTransfer what);
+  awaitable<Result<BlockPart>> read_from_any(TablePtr table, const BlockShards& block, ShardTransfer what);
+  awaitable<Result<void>> send(TablePtr table, ShardPlace place, std::string block, BlockPart shard, Priority priority);
+  /// Repeats `attempt` a few times while it fails with busy.
+  template <class Attempt>
+  std::invoke_result_t<Attempt> patiently(Attempt attempt);
+  awaitable<Result<void>> check_failed_disk(BlockName name);
   void count(std::uint64_t bytes);
 
   Runtime& runtime_;
   BlockStore& store_;
   TableCache& tables_;
   BlockPeers& peers_;
+  BlockFinder& finder_;
   Deleter& deleter_;
   Surveyor& surveyor_;
   const Duration evict_after_;
   bool is_paused_ = false;
   AdaptiveTimeout timeout_{2s, 32s};  ///< This adapts to sources that pace their reads.
-  std::array<Time, 2> full_until_{};
+  std::array<Time, kNeeds> full_until_{};
   std::uint64_t bytes_fetched_ = 0;
   std::deque<Sample> samples_;
   Time last_fetched_{};

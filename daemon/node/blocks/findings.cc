@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "proto/state/defects.h"
-
 namespace chordfs {
 
 namespace {
@@ -18,68 +16,73 @@ bool has_seen_all(const PlacementTable& table, const BucketRow& row, const Bucke
 }
 }  // namespace
 
-Need need_of(const PlacementTable& table, const BlockReplicas& block) {
-  if (block.held.size() < table.rows.at(block.bucket).holders().size())
-    return block.held.size() == 1 ? Need::urgent : Need::repair;
-  const auto leaves = [&](NodeIndex node) { return table.nodes[node].state() == wire::Roster::LEAVING; };
-  return std::ranges::any_of(block.held, leaves) ? Need::drain : Need::move;
-}
-
-bool is_lost(const PlacementTable& table, const BucketComparison& comparison, const BlockReplicas& block) {
-  return block.held.empty() && std::ranges::all_of(table.rows.at(block.bucket).listed(), [&](NodeIndex node) {
-           return comparison.has_answered(node) || table.is_out(node);
-         });
-}
-
-bool may_release(const PlacementTable& table, const BlockReplicas& block, bool is_leaving) {
-  const auto holders = table.rows.at(block.bucket).holders();
-  const auto has_it = [&](NodeIndex node) { return block.is_held_by(node); };
-  if (planted(Defect::deleted_before_all_confirm)) return std::ranges::any_of(holders, has_it);
-  // A holder stays out only if no other node can replace it. Waiting for it would keep a node from leaving for ever.
-  return static_cast<std::size_t>(std::ranges::count_if(holders, has_it)) >= write_quorum(holders.size()) &&
-         std::ranges::all_of(holders,
-                             [&](NodeIndex node) { return has_it(node) || (is_leaving && table.is_out(node)); });
+std::uint64_t& Findings::bytes_left(Need need) {
+  if (is_repair(need)) return repair_bytes;
+  return need == Need::convert ? convert_bytes : move_bytes;
 }
 
 void Findings::add(const PlacementTable& table, NodeIndex self, const BucketComparison& comparison,
-                   const BlockReplicas& block) {
+                   const BlockShards& block) {
   ++listed;
-  const auto& row = table.rows.at(block.bucket);
-  if (block.held.empty()) {
-    const bool is_gone = is_lost(table, comparison, block);
-    if (is_gone && block.missing.front() == self) ++lost;
-    if (!is_gone && row.is_holder(self)) lacking.set(block.bucket);
+  const bool is_coded = block.has_fragments() && !relies_on_replicas(table, block);
+  const auto margin = block.margin();
+  if (is_coded && !block.lacking(table, block.wanted_layout(table)).empty()) add_margin(block.bucket, margin);
+  if (margin < 0) {
+    const bool is_gone = comparison.is_lost(block);
+    if (is_gone && block.shards.front().node == self) ++lost;
+    if (!is_gone && table.rows.at(block.bucket).is_any_holder(self)) lacking.set(block.bucket);
     differing_.set(block.bucket);
-    return;
   }
-  const auto need = need_of(table, block);
-  const bool is_degraded = need == Need::urgent || need == Need::repair;
-  for (const auto holder : row.holders()) {
-    if (block.is_held_by(holder) || !comparison.has_answered(holder)) continue;
-    differing_.set(block.bucket);
-    if (holder == self) {
-      (is_degraded ? lacking : moving).set(block.bucket);
-      (is_degraded ? repair_bytes : move_bytes) += block.length;
-      wanted(need).set(block.bucket);
-    } else if (block.is_held_by(self)) {
-      behind.insert(holder);
-      if (is_degraded) owed[table.nodes[holder].peer().node()].set(block.bucket);
+  for (const auto& transfer : transfers_for(table, comparison, block)) {
+    // Complete replicas need no former holder, even though they are still to be converted.
+    if (is_coded || transfer.kind != ShardTransfer::Kind::convert) differing_.set(block.bucket);
+    lacks_fragments = lacks_fragments || (is_coded && is_repair(transfer.need));
+    if (transfer.by == self) {
+      add_own(block.bucket, transfer);
+    } else if (transfer.is_due && (block.is_held_by(self) || table.layout.is_coded())) {
+      // Under a code the node that has acknowledged a block need not have a shard of it.
+      behind.insert(transfer.by);
+      if (is_repair(transfer.need)) owed[table.nodes[transfer.by].peer().node()].set(block.bucket);
     }
   }
 }
 
+void Findings::add_margin(Bucket bucket, int margin) {
+  const auto index = static_cast<std::size_t>(std::max(margin, 0));
+  margins.resize(std::max(margins.size(), index + 1));
+  margins[index].set(bucket);
+  is_at_risk = is_at_risk || index == 0;
+}
+
+void Findings::add_own(Bucket bucket, const ShardTransfer& transfer) {
+  if (is_repair(transfer.need))
+    lacking.set(bucket);
+  else if (transfer.kind == ShardTransfer::Kind::copy && !transfer.shard.is_fragment())
+    moving.set(bucket);
+  if (!transfer.is_due) return;
+  bytes_left(transfer.need) += transfer.bytes;
+  wanted(transfer.need).set(bucket);
+}
+
 void Findings::finish(const PlacementTable& table, NodeIndex self, const BucketComparison& comparison,
                       const Buckets& stored) {
+  for (const auto node : comparison.silent()) silent.push_back(table.nodes[node].peer().node());
   for (Bucket bucket = 0; bucket < kBuckets; ++bucket) {
     const auto& row = table.rows.at(bucket);
     if (!row.is_listed(self)) continue;
     bool is_settled = has_seen_all(table, row, comparison);
-    if (!is_settled && row.is_holder(self)) lacking.set(bucket);
-    for (const auto holder : row.holders()) {
+    if (!is_settled && row.is_any_holder(self)) lacking.set(bucket);
+    const auto absent =
+        std::ranges::count_if(row.slots(), [&](NodeIndex node) { return !comparison.has_answered(node); });
+    if (absent > 0 && stored[bucket]) {
+      lacks_fragments = true;
+      is_at_risk = is_at_risk || absent >= table.layout.parity;
+    }
+    for (const auto holder : row.all_holders()) {
       if (comparison.has_answered(holder)) continue;
       is_settled = false;
       // This node may have acknowledged blocks without that holder before a restart, and no other node knows.
-      if (stored[bucket]) owed[table.nodes[holder].peer().node()].set(bucket);
+      if (stored[bucket] || table.layout.is_coded()) owed[table.nodes[holder].peer().node()].set(bucket);
     }
     settled[bucket] = is_settled && !differing_[bucket];
   }

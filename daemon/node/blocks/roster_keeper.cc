@@ -114,6 +114,7 @@ wire::Roster RosterKeeper::next_roster() const {
   auto roster = roster_.value_or(wire::Roster());
   roster.set_replicas(static_cast<std::uint32_t>(replicas_()));
   roster.set_paused(settings_.known().rebalance_paused());
+  roster.set_layout(settings_.known().layout());
   for (auto& node : *roster.mutable_nodes()) update(node);
   add_new_nodes(roster);
   update_weights(roster);

@@ -6,6 +6,7 @@
 #include <ranges>
 
 #include "daemon/node/planner/planner.h"
+#include "proto/client/whole_ring.h"
 #include "proto/state/defects.h"
 
 namespace chordfs {
@@ -20,7 +21,7 @@ constexpr Duration kPausePerListedBlock = 10ms;
 constexpr Duration kPausePerWaitingArc = 100ms;
 
 bool waits_for_copies(const Findings& findings) {
-  return findings.repair_bytes + findings.move_bytes > 0 || !findings.behind.empty();
+  return findings.repair_bytes + findings.move_bytes + findings.convert_bytes > 0 || !findings.behind.empty();
 }
 
 Buckets awaiting_settling(const PlacementTable& table) {
@@ -34,12 +35,14 @@ void merge(std::map<std::string, Buckets>& into, const std::map<std::string, Buc
 }
 }  // namespace
 
-Surveyor::Surveyor(RingClient& client, BlockStore& store, TableCache& tables, BlockPeers& peers, Deleter& deleter)
+Surveyor::Surveyor(RingClient& client, BlockStore& store, TableCache& tables, BlockPeers& peers, BlockFinder& finder,
+                   Deleter& deleter)
     : runtime_(client.runtime()),
       client_(client),
       store_(store),
       tables_(tables),
       peers_(peers),
+      finder_(finder),
       deleter_(deleter),
       places_(kSurveysAtOnce),
       tasks_(runtime_) {}
@@ -161,8 +164,8 @@ awaitable<Result<bool>> Surveyor::survey(TablePtr table, State& state) {
   auto comparison = peers_.compare(table, table->listing(self));
   CO_TRY(auto findings, co_await compare(table, comparison));
 
-  bool again =
-      waits_for_copies(findings) || (findings.lacking.any() && comparison.silent().empty()) || findings.lost > 0;
+  bool again = waits_for_copies(findings) || (findings.lacking.any() && comparison.silent().empty()) ||
+               findings.lost > 0 || findings.is_outdated;
   for (const auto node : comparison.silent()) {
     const auto& identity = table->nodes[node].peer().node();
     if (const auto missed = state.checking.find(identity); missed != state.checking.end())
@@ -194,31 +197,61 @@ awaitable<Result<Findings>> Surveyor::compare(TablePtr table, BucketComparison& 
   while (!comparison.is_done()) {
     CO_TRY(auto blocks, co_await comparison.next());
     CO_TRY_VOID(co_await deleter_.sift(table, blocks));
-    for (const auto& block : blocks) findings.add(*table, self, comparison, block);
-    CO_TRY_VOID(co_await release(table, comparison, blocks));
+    std::vector<BlockName> surplus;
+    const auto add_surplus = [&](const BlockShards& block, auto may_go) {
+      for (const auto& stored : block.shards)
+        if (stored.node == self && may_go(*table, comparison, block, stored))
+          surplus.push_back({table->arc, block.id, stored.shard});
+    };
+    for (const auto& block : co_await take_unfinished(table, comparison, blocks, findings)) {
+      if (!comparison.have_all_answered(block.bucket)) findings.add_unclear(block.bucket);
+      add_surplus(block, may_discard);
+    }
+    for (const auto& block : blocks) {
+      findings.add(*table, self, comparison, block);
+      add_surplus(block, may_release);
+    }
+    CO_TRY_VOID(co_await release(table, std::move(surplus)));
   }
   findings.finish(*table, self, comparison, store_.buckets(table->arc));
   co_return findings;
 }
 
-awaitable<Result<void>> Surveyor::release(TablePtr table, const BucketComparison& comparison,
-                                          const std::vector<BlockReplicas>& blocks) {
-  const auto self = peers_.self_in(*table);
-  std::vector<std::string> handed_over;
-  for (const auto& block : blocks) {
-    if (table->rows.at(block.bucket).is_holder(self) || !(block.is_held_by(self) || block.is_missing_at(self)))
-      continue;
-    // A node that leaves cannot keep the memory of a block that is lost.
-    const bool is_leaving = table->nodes[self].state() == wire::Roster::LEAVING;
-    if ((is_leaving && is_lost(*table, comparison, block)) || may_release(*table, block, is_leaving))
-      handed_over.push_back(block.id);
+/// A coded put that is running, or has failed, leaves too few fragments as well.
+awaitable<std::vector<BlockShards>> Surveyor::take_unfinished(TablePtr table, const BucketComparison& comparison,
+                                                              std::vector<BlockShards>& blocks, Findings& findings) {
+  std::vector<BlockShards> doubtful, unnamed;
+  std::vector<std::string> ids;
+  for (auto& block : std::exchange(blocks, {})) {
+    const bool is_doubtful = block.has_fragments() && comparison.is_lost(block);
+    if (is_doubtful) ids.push_back(block.id);
+    (is_doubtful ? doubtful : blocks).push_back(std::move(block));
   }
-  if (handed_over.empty()) co_return Result<void>();
+  if (doubtful.empty()) co_return unnamed;
+  const auto named = co_await named_among(client_, std::move(ids));
+  bool is_any_lost = false;
+  for (auto& block : doubtful) {
+    if (named && !named->contains(block.id)) {
+      unnamed.push_back(std::move(block));
+    } else if (named &&
+               (is_any_lost || !co_await finder_.find(table, whole_block(table->arc, block.id, Priority::user)))) {
+      is_any_lost = true;
+      blocks.push_back(std::move(block));
+    } else {
+      findings.add_unclear(block.bucket);
+      findings.is_outdated = true;
+    }
+  }
+  co_return unnamed;
+}
+
+awaitable<Result<void>> Surveyor::release(TablePtr table, std::vector<BlockName> shards) {
+  if (shards.empty()) co_return Result<void>();
   // Under a later epoch this node may be the holder on whose replicas the others rely.
   const auto& newest = tables_.known(table->arc);
   if ((!newest || newest->epoch != table->epoch) && !planted(Defect::deleted_on_old_epoch))
     co_return Error{Errc::stale, "the holders have changed"};
-  co_return co_await tables_.under_epoch(table->arc, store_.erase(table->arc, std::move(handed_over)));
+  co_return co_await tables_.under_epoch(table->arc, store_.erase_shards(std::move(shards)));
 }
 
 void Surveyor::notify(const PlacementTable& table, State& state) {
@@ -266,8 +299,7 @@ std::optional<Surveyor::Work> Surveyor::take_work(std::span<const Need> needs) {
 }
 
 void Surveyor::fetched(ArcNumber arc, Need need, std::uint64_t bytes) {
-  auto& findings = arcs_[arc].findings;
-  auto& left = need == Need::urgent || need == Need::repair ? findings.repair_bytes : findings.move_bytes;
+  auto& left = arcs_[arc].findings.bytes_left(need);
   left -= std::min(left, bytes);
 }
 
@@ -297,6 +329,9 @@ void Surveyor::add_status(wire::BlockStatus& status, bool with_arcs) const {
     const auto& findings = state.findings;
     status.set_repair_bytes(status.repair_bytes() + findings.repair_bytes);
     status.set_move_bytes(status.move_bytes() + findings.move_bytes);
+    status.set_convert_bytes(status.convert_bytes() + findings.convert_bytes);
+    if (findings.lacks_fragments) status.set_arcs_degraded(status.arcs_degraded() + 1);
+    if (findings.is_at_risk) status.set_arcs_at_risk(status.arcs_at_risk() + 1);
     status.set_lost(status.lost() + findings.lost);
     if (state.epoch != table->epoch || state.has_more_to_do) status.set_arcs_moving(status.arcs_moving() + 1);
     if (state.epoch != table->epoch || findings.lacking.any()) status.set_arcs_lacking(status.arcs_lacking() + 1);
@@ -306,6 +341,8 @@ void Surveyor::add_status(wire::BlockStatus& status, bool with_arcs) const {
     row.set_epoch(state.epoch);
     row.set_lacking(bitmap_of(findings.lacking));
     row.set_moving(bitmap_of(findings.moving));
+    for (const auto& buckets : findings.margins) row.add_margins(bitmap_of(buckets));
+    if (!findings.margins.empty()) row.mutable_silent()->Add(findings.silent.begin(), findings.silent.end());
     auto owed = findings.owed;
     merge(owed, state.checking);
     merge(owed, state.missed);

@@ -10,6 +10,7 @@
 #include <optional>
 #include <set>
 
+#include "daemon/node/blocks/block_finder.h"
 #include "daemon/node/blocks/deleter.h"
 #include "daemon/node/blocks/findings.h"
 #include "proto/client/ring_client.h"
@@ -27,7 +28,8 @@ class Surveyor {
     Buckets buckets;
   };
 
-  Surveyor(RingClient& client, BlockStore& store, TableCache& tables, BlockPeers& peers, Deleter& deleter);
+  Surveyor(RingClient& client, BlockStore& store, TableCache& tables, BlockPeers& peers, BlockFinder& finder,
+           Deleter& deleter);
   void start() { tasks_.spawn("survey arcs", run()); }
   awaitable<void> stop();
 
@@ -68,8 +70,10 @@ class Surveyor {
   /// Returns true if the arc has to be surveyed again soon.
   awaitable<Result<bool>> survey(TablePtr table, State& state);
   awaitable<Result<Findings>> compare(TablePtr table, BucketComparison& comparison);
-  awaitable<Result<void>> release(TablePtr table, const BucketComparison& comparison,
-                                  const std::vector<BlockReplicas>& blocks);
+  /// Removes the blocks that only seem to be lost, and returns those of them that no file names.
+  awaitable<std::vector<BlockShards>> take_unfinished(TablePtr table, const BucketComparison& comparison,
+                                                      std::vector<BlockShards>& blocks, Findings& findings);
+  awaitable<Result<void>> release(TablePtr table, std::vector<BlockName> shards);
   void notify(const PlacementTable& table, State& state);
   /// Returns true if there was something to report.
   bool report(const PlacementTable& table, const Findings& findings);
@@ -80,6 +84,7 @@ class Surveyor {
   BlockStore& store_;
   TableCache& tables_;
   BlockPeers& peers_;
+  BlockFinder& finder_;
   Deleter& deleter_;
   std::map<ArcNumber, State> arcs_;
   std::map<std::string, std::set<ArcNumber>> awaited_;  ///< These arcs are surveyed when a silent node returns.

@@ -128,12 +128,14 @@ awaitable<Result<void>> TableKeeper::update(ArcPtr arc, Led& led) {
   if (roster_number != 0 && roster_number >= next.roster) {
     next = plan(next, roster, tables_.arcs());
     for (const auto& node : next.nodes)
-      if (find_in_roster(roster, node.peer().node()) == nullptr) roster_.mention(node.peer());
+      if (node.state() != wire::Roster::FORGOTTEN && find_in_roster(roster, node.peer().node()) == nullptr)
+        roster_.mention(node.peer());
   }
   const auto same_node = [](const auto& one, const auto& other) {
     return one.SerializeAsString() == other.SerializeAsString();
   };
-  if (!before || next.rows != before->rows || !std::ranges::equal(next.nodes, before->nodes, same_node)) {
+  if (!before || next.layout != before->layout || next.rows != before->rows ||
+      !std::ranges::equal(next.nodes, before->nodes, same_node)) {
     wire::Operation operation;
     operation.mutable_put_placement()->set_replaces(next.version);
     next.version = next_version(next.version, term);

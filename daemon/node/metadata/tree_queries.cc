@@ -20,7 +20,8 @@ bool speaks_of_names(const wire::Query& query) {
 awaitable<Result<Reply>> TreeService::query(wire::ArcQuery request, Duration within) {
   auto arc = request.arc();
   if (!arcs_.leads(arc)) co_return arcs_.not_owner(arc);
-  if (request.query().has_find_garbage()) co_return co_await find_garbage(arc, std::move(*request.mutable_query()));
+  if (request.query().has_find_garbage() && !request.query().find_garbage().only_named())
+    co_return co_await find_garbage(arc, std::move(*request.mutable_query()));
   if (request.query().at() != 0) {
     Reply reply;
     CO_TRY(*reply.header.mutable_query(), co_await query_snapshot(arc, std::move(*request.mutable_query()), within));

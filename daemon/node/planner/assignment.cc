@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <deque>
 
-#include "proto/wire/limits.h"
+#include "proto/wire/layout.h"
 
 namespace chordfs {
 
@@ -23,7 +23,7 @@ std::ptrdiff_t Assignment::excess(std::size_t node) const {
 }
 
 bool Assignment::is_possible(const Move& move) const {
-  std::array<std::size_t, kReplicasMax> others{};
+  std::array<std::size_t, kFragmentsMax> others{};
   const auto end = std::ranges::remove_copy(holders(move.bucket), others.begin(), move.from).out;
   return move.to != move.from && candidates_.fits(move.to, {others.begin(), end});
 }

@@ -17,10 +17,11 @@ struct RowDraft {
       : holders(row.holders().begin(), row.holders().end()),
         formers(row.formers().begin(), row.formers().end()),
         hints(row.hints().begin(), row.hints().end()),
+        slots(row.slots().begin(), row.slots().end()),
         min_copies(row.min_copies()) {}
-  BucketRow row() const { return {holders, formers, hints, min_copies}; }
+  BucketRow row() const { return {holders, formers, hints, min_copies, slots}; }
 
-  std::vector<NodeIndex> holders, formers, hints;
+  std::vector<NodeIndex> holders, formers, hints, slots;
   std::size_t min_copies;
 };
 
@@ -30,6 +31,7 @@ PlacementTable compacted(PlacementTable table) {
   for (const auto& row : table.rows)
     for (const auto part : {row.listed(), row.hints()})
       for (const auto node : part) renumbered[node] = node;
+  for (const auto& hint : table.slot_hints) renumbered[hint.node] = hint.node;
   auto all = std::exchange(table.nodes, {});
   for (auto& index : renumbered) {
     if (index == PlacementTable::kNobody) continue;
@@ -37,9 +39,10 @@ PlacementTable compacted(PlacementTable table) {
     index = static_cast<NodeIndex>(table.nodes.size() - 1);
   }
   if (table.nodes.size() == all.size()) return table;
+  for (auto& hint : table.slot_hints) hint.node = renumbered[hint.node];
   for (auto& row : table.rows) {
     RowDraft draft(row);
-    for (auto* part : {&draft.holders, &draft.formers, &draft.hints})
+    for (auto* part : {&draft.holders, &draft.formers, &draft.hints, &draft.slots})
       for (auto& node : *part) node = renumbered[node];
     row = draft.row();
   }
@@ -49,7 +52,10 @@ PlacementTable compacted(PlacementTable table) {
 class Planner {
  public:
   Planner(PlacementTable table, const wire::Roster& roster, ArcNumber arcs)
-      : table_(std::move(table)), roster_(roster), candidates_(roster, table_.arc, arcs) {
+      : table_(std::move(table)),
+        roster_(roster),
+        arcs_(arcs),
+        candidates_(roster, roster.replicas(), table_.arc, arcs) {
     std::map<std::string, NodeIndex> indices;
     for (const auto& node : table_.nodes) indices.emplace(node.peer().node(), indices.size());
     for (const auto& node : roster.nodes()) {
@@ -66,16 +72,16 @@ class Planner {
   }
 
   PlacementTable plan() && {
-    Assignment::Rows rows;
-    for (Bucket bucket = 0; bucket < kBuckets; ++bucket) rows.at(bucket) = to_assign(table_.rows.at(bucket));
     // Quotas mean little while the weight of a node is unknown.
     bool rebalances = !roster_.paused();
     for (std::size_t node = 0; node < table_.nodes.size(); ++node)
       rebalances = rebalances && !is_unweighed(static_cast<NodeIndex>(node));
-    const Assignment assignment(candidates_, std::move(rows), mix_bits(roster_.number()) + table_.arc * kSeedsPerArc,
-                                rebalances);
+    const auto slots = plan_slots(rebalances);
+    Assignment::Rows rows;
+    for (Bucket bucket = 0; bucket < kBuckets; ++bucket) rows.at(bucket) = to_assign(table_.rows.at(bucket));
+    const Assignment assignment(candidates_, std::move(rows), seed(), rebalances);
     for (Bucket bucket = 0; bucket < kBuckets; ++bucket)
-      table_.rows.at(bucket) = with_holders(table_.rows.at(bucket), assignment.holders(bucket));
+      table_.rows.at(bucket) = with_holders(table_.rows.at(bucket), assignment.holders(bucket), slots.at(bucket));
     table_.roster = roster_.number();
     return compacted(std::move(table_));
   }
@@ -84,23 +90,79 @@ class Planner {
   static constexpr std::size_t kNoCandidate = ~std::size_t{0};
   static constexpr std::uint64_t kSeedsPerArc = std::uint64_t{1} << 32;
 
+  using Slots = std::vector<NodeIndex>;
+
+  std::uint64_t seed() const { return mix_bits(roster_.number()) + table_.arc * kSeedsPerArc; }
   bool is(NodeIndex node, wire::Roster::State state) const { return table_.nodes[node].state() == state; }
   /// Such a node has not reported to the roster yet. It keeps its slots, and gets no more.
   bool is_unweighed(NodeIndex node) const { return is(node, wire::Roster::IN) && candidate_of_[node] == kNoCandidate; }
 
-  Assignment::Row to_assign(const BucketRow& row) const {
-    Assignment::Row assigned{.slots = roster_.replicas()};
-    for (const auto node : row.holders()) {
+  Assignment::Row to_assign(std::span<const NodeIndex> holders, std::size_t slots) const {
+    Assignment::Row assigned{.slots = slots};
+    for (const auto node : holders) {
       if (candidate_of_[node] != kNoCandidate) assigned.holders.push_back(candidate_of_[node]);
       if (is_unweighed(node) && assigned.slots > 0) --assigned.slots;
     }
+    return assigned;
+  }
+
+  Assignment::Row to_assign(const BucketRow& row) const {
+    auto assigned = to_assign(row.holders(), roster_.replicas());
     for (const auto part : {row.formers(), row.hints()})
       for (const auto node : part)
         if (candidate_of_[node] != kNoCandidate) assigned.earlier.push_back(candidate_of_[node]);
     return assigned;
   }
 
-  BucketRow with_holders(const BucketRow& before, const Assignment::Nodes& assigned) const {
+  /// Sets the table's layout and slot hints, and returns the holders of each bucket's fragments.
+  std::array<Slots, kBuckets> plan_slots(bool rebalances) {
+    std::array<Slots, kBuckets> slots;
+    const auto wanted = Layout::from_number(roster_.layout()).value_or(table_.layout);
+    if (wanted != table_.layout && wanted.width() <= candidates_.size()) {
+      table_.layout = wanted;
+      table_.slot_hints.clear();
+    } else {
+      for (Bucket bucket = 0; bucket < kBuckets; ++bucket) slots.at(bucket) = RowDraft(table_.rows.at(bucket)).slots;
+    }
+    if (!table_.layout.is_coded()) return slots;
+    for (const auto& hint : table_.slot_hints)
+      if (auto& row = slots.at(hint.bucket);
+          rebalances && candidate_of_[hint.node] != kNoCandidate && std::ranges::count(row, hint.node) == 0)
+        row[hint.slot] = hint.node;
+    std::erase_if(table_.slot_hints, [this](const SlotHint& hint) { return !is(hint.node, wire::Roster::OUT); });
+
+    const auto width = table_.layout.width();
+    const EligibleNodes candidates(roster_, width, table_.arc, arcs_);
+    Assignment::Rows rows;
+    for (Bucket bucket = 0; bucket < kBuckets; ++bucket) rows.at(bucket) = to_assign(slots.at(bucket), width);
+    const Assignment assignment(candidates, std::move(rows), seed(), rebalances);
+    for (Bucket bucket = 0; bucket < kBuckets; ++bucket)
+      fill_slots(bucket, slots.at(bucket), assignment.holders(bucket));
+    return slots;
+  }
+
+  /// A node that stays keeps its slot, and a slot without a successor keeps its node.
+  void fill_slots(Bucket bucket, Slots& slots, const Assignment::Nodes& assigned) {
+    Slots added;
+    for (const auto candidate : assigned)
+      if (std::ranges::count(slots, index_of_[candidate]) == 0) added.push_back(index_of_[candidate]);
+    if (slots.empty()) {
+      // Reads go to the data fragments, so every node gets its share of those.
+      std::ranges::rotate(added, added.begin() + bucket % std::ssize(added));
+      slots = std::move(added);
+      return;
+    }
+    for (const auto state : {wire::Roster::FORGOTTEN, wire::Roster::OUT, wire::Roster::LEAVING, wire::Roster::IN})
+      for (std::size_t slot = 0; slot < slots.size() && !added.empty(); ++slot) {
+        const auto node = slots[slot];
+        if (!is(node, state) || is_unweighed(node) || std::ranges::count(assigned, candidate_of_[node]) > 0) continue;
+        if (state == wire::Roster::OUT) table_.slot_hints.push_back({bucket, static_cast<std::uint8_t>(slot), node});
+        slots[slot] = added.back();
+        added.pop_back();
+      }
+  }
+
+  BucketRow with_holders(const BucketRow& before, const Assignment::Nodes& assigned, const Slots& slots) const {
     std::vector<NodeIndex> holders, formers, hints;
     holders.reserve(roster_.replicas());
     for (const auto candidate : assigned) holders.push_back(index_of_[candidate]);
@@ -111,9 +173,10 @@ class Planner {
     if (holders.empty() || holders.size() > kReplicasMax || std::ranges::is_permutation(holders, before.holders()))
       holders.assign(before.holders().begin(), before.holders().end());
 
+    const BucketRow planned(holders, {}, {}, 1, slots);
     auto min_copies = before.min_copies();
     for (const auto node : before.listed()) {
-      if (std::ranges::count(holders, node) > 0) continue;
+      if (planned.is_any_holder(node)) continue;
       if (!is(node, wire::Roster::FORGOTTEN))
         formers.push_back(node);
       else if (min_copies > 1)
@@ -121,11 +184,12 @@ class Planner {
     }
     for (const auto node : before.hints())
       if (is(node, wire::Roster::OUT)) hints.push_back(node);
-    return {holders, formers, hints, std::min(min_copies, write_quorum(holders.size()))};
+    return {holders, formers, hints, std::min(min_copies, planned.min_copies_of_new_blocks()), slots};
   }
 
   PlacementTable table_;
   const wire::Roster& roster_;
+  const ArcNumber arcs_;
   const EligibleNodes candidates_;
   std::vector<std::size_t> candidate_of_;
   std::vector<NodeIndex> index_of_;
@@ -147,7 +211,7 @@ PlacementTable plan(const PlacementTable& table, const wire::Roster& roster, Arc
 }
 
 bool awaits_settling(const PlacementTable& table, const BucketRow& row) {
-  return row.min_copies() < write_quorum(row.holders().size()) ||
+  return row.min_copies() < row.min_copies_of_new_blocks() ||
          std::ranges::any_of(row.formers(), [&](NodeIndex node) { return table.is_out(node); });
 }
 
@@ -170,7 +234,7 @@ PlacementTable with_report(PlacementTable table, const wire::PlacementReport& re
       const auto is_out = [&](NodeIndex node) { return table.is_out(node); };
       std::ranges::copy_if(draft.formers, std::back_inserter(draft.hints), is_out);
       std::erase_if(draft.formers, is_out);
-      draft.min_copies = write_quorum(draft.holders.size());
+      draft.min_copies = row.min_copies_of_new_blocks();
     }
     if (strays[bucket] && !row.is_listed(from)) {
       std::erase(draft.hints, from);
@@ -188,10 +252,11 @@ bool needs_new_epoch(const PlacementTable& before, const PlacementTable& after) 
     if (node.state() == wire::Roster::OUT && (index == PlacementTable::kNobody || !before.is_out(index))) return true;
   }
   for (Bucket bucket = 0; bucket < kBuckets; ++bucket)
-    if (!std::ranges::equal(before.rows.at(bucket).holders(), after.rows.at(bucket).holders(), {}, {},
-                            [&](NodeIndex node) { return index_before[node]; }))
-      return true;
-  return false;
+    for (const auto part : {&BucketRow::holders, &BucketRow::slots})
+      if (!std::ranges::equal((before.rows.at(bucket).*part)(), (after.rows.at(bucket).*part)(), {}, {},
+                              [&](NodeIndex node) { return index_before[node]; }))
+        return true;
+  return before.layout != after.layout;
 }
 
 }  // namespace chordfs

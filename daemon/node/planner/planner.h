@@ -18,7 +18,8 @@ PlacementTable plan(const PlacementTable& table, const wire::Roster& roster, Arc
 /// Returns the table with the changes that a node asks for. A report of another epoch changes nothing.
 PlacementTable with_report(PlacementTable table, const wire::PlacementReport& report);
 
-/// Returns true if nodes have to compare their blocks again: a bucket has other holders, or a node has gone out.
+/// Returns true if nodes have to compare their blocks again: a bucket has other holders or another layout, or a node
+/// has gone out.
 bool needs_new_epoch(const PlacementTable& before, const PlacementTable& after);
 
 /// Returns true if the row changes once its holders are known to have all blocks.

@@ -10,7 +10,7 @@
 
 namespace chordfs {
 
-EligibleNodes::EligibleNodes(const wire::Roster& roster, ArcNumber arc, ArcNumber arcs) {
+EligibleNodes::EligibleNodes(const wire::Roster& roster, std::size_t slots, ArcNumber arc, ArcNumber arcs) {
   std::map<std::string, std::size_t> hosts, zones;
   for (const auto& node : roster.nodes()) {
     if (node.state() != wire::Roster::IN || node.weight() == 0) continue;
@@ -22,7 +22,7 @@ EligibleNodes::EligibleNodes(const wire::Roster& roster, ArcNumber arc, ArcNumbe
                       .zone = zone,
                       .weight = node.weight()});
   }
-  const auto replicas = std::min<std::size_t>(roster.replicas(), nodes_.size());
+  const auto replicas = std::min(slots, nodes_.size());
   while (replicas_within(zone_limit_, replicas) < replicas) ++zone_limit_;
   while (replicas_within(zone_limit_, host_limit_) < replicas) ++host_limit_;
   hand_out(replicas, arc, arcs);

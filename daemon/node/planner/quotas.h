@@ -15,7 +15,8 @@ namespace chordfs {
 /// The nodes that can take blocks are numbered from 0, and so are their hosts and zones.
 class EligibleNodes {
  public:
-  EligibleNodes(const wire::Roster& roster, ArcNumber arc, ArcNumber arcs);
+  /// Each bucket has `slots` for replicas or for fragments.
+  EligibleNodes(const wire::Roster& roster, std::size_t slots, ArcNumber arc, ArcNumber arcs);
 
   std::size_t size() const { return nodes_.size(); }
   const std::string& identity(std::size_t node) const { return nodes_[node].identity; }

@@ -10,7 +10,12 @@ namespace {
 
 constexpr std::uint32_t kBlockMagic = 0x4368426c;  // "ChBl"
 constexpr std::uint16_t kBlockFormatVersion = 2;   // 1: identifiers of 16 bytes.
-constexpr std::size_t kFixedBytes = 48;
+constexpr std::uint16_t kFragmentFormatVersion = 3;
+constexpr std::size_t kFixedBytes = 48, kReplicaNameBytes = 4 + kBlockIdBytes;
+
+std::uint16_t version_of(const BlockName& name) {
+  return name.shard.is_fragment() ? kFragmentFormatVersion : kBlockFormatVersion;
+}
 
 int digit(char c) {
   if (c >= '0' && c <= '9') return c - '0';
@@ -26,19 +31,23 @@ Error corrupt(const BlockName& name, const std::string& why) {
 
 std::string BlockName::file() const {
   std::string bytes;
+  if (shard.is_fragment()) append_u16(bytes, shard.number());
   append_u32(bytes, arc);
   return hex(bytes + id);
 }
 
 std::optional<BlockName> BlockName::parse(std::string_view file) {
-  if (file.size() != 2 * (4 + kBlockIdBytes)) return std::nullopt;
+  if (file.size() != 2 * kReplicaNameBytes && file.size() != 2 * (2 + kReplicaNameBytes)) return std::nullopt;
   std::string bytes;
   for (std::size_t i = 0; i < file.size(); i += 2) {
     int high = digit(file[i]), low = digit(file[i + 1]);
     if (high < 0 || low < 0) return std::nullopt;
     bytes.push_back(static_cast<char>(high << 4 | low));
   }
-  return BlockName{read_u32(bytes), bytes.substr(4)};
+  if (bytes.size() == kReplicaNameBytes) return BlockName{read_u32(bytes), bytes.substr(4)};
+  const auto shard = Shard::from_number(read_u16(bytes));
+  if (!shard || !shard->is_fragment()) return std::nullopt;
+  return BlockName{read_u32(bytes.substr(2)), bytes.substr(6), *shard};
 }
 
 BlockHeader BlockHeader::of(std::string_view contents) {
@@ -49,6 +58,19 @@ BlockHeader BlockHeader::of(std::string_view contents) {
     const auto crc = header.piece_crcs.emplace_back(crc32c(piece));
     header.crc = (piece.size() == kPieceBytes ? whole_pieces : Crc32cJoiner(piece.size())).join(header.crc, crc);
   }
+  header.block_length = header.length;
+  header.block_crc = header.crc;
+  return header;
+}
+
+Result<BlockHeader> BlockHeader::of(const BlockName& name, const BlockPart& shard) {
+  if (shard.block_length > kBlockBytesMax || shard.bytes.size() != name.shard.length(shard.block_length))
+    return {Errc::bad_message, fmt::format("block {} has {} bytes", hex(name.id), shard.bytes.size())};
+  auto header = of(shard.bytes.view());
+  if (header.crc != shard.crc)
+    return {Errc::corrupt, fmt::format("contents for block {} do not match their checksum", hex(name.id))};
+  header.block_length = shard.block_length;
+  header.block_crc = shard.block_crc;
   return header;
 }
 
@@ -56,12 +78,12 @@ std::string BlockHeader::encode(const BlockName& name) const {
   std::string out;
   out.reserve(block_header_bytes(length));
   append_u32(out, kBlockMagic);
-  append_u16(out, kBlockFormatVersion);
-  append_u16(out, 0);
+  append_u16(out, version_of(name));
+  append_u16(out, name.shard.number());
   append_u32(out, name.arc);
   out += name.id;
-  append_u32(out, length);
-  append_u32(out, kPieceBytes);
+  append_u32(out, block_length);
+  append_u32(out, name.shard.is_fragment() ? block_crc : kPieceBytes);
   append_u32(out, crc);
   for (const auto piece_crc : piece_crcs) append_u32(out, piece_crc);
   append_u32(out, crc32c(out));
@@ -71,11 +93,12 @@ std::string BlockHeader::encode(const BlockName& name) const {
 Result<BlockHeader> BlockHeader::decode(const BlockName& name, std::string_view beginning) {
   if (beginning.size() < block_header_bytes(0)) return corrupt(name, "cut within its header");
   if (read_u32(beginning) != kBlockMagic) return corrupt(name, "not a block file");
-  if (auto version = read_u16(beginning.substr(4)); version != kBlockFormatVersion)
-    return corrupt(name, fmt::format("format version {}, expected {}", version, kBlockFormatVersion));
+  if (auto version = read_u16(beginning.substr(4)); version != version_of(name))
+    return corrupt(name, fmt::format("format version {}, expected {}", version, version_of(name)));
   BlockHeader header;
-  header.length = read_u32(beginning.substr(36));
-  if (header.length > kBlockBytesMax) return corrupt(name, "header damaged");
+  header.block_length = read_u32(beginning.substr(36));
+  if (header.block_length > kBlockBytesMax) return corrupt(name, "header damaged");
+  header.length = name.shard.length(header.block_length);
   auto size = block_header_bytes(header.length);
   if (beginning.size() < size) return corrupt(name, "cut within its header");
   if (read_u32(beginning.substr(size - 4)) != crc32c(beginning.substr(0, size - 4)))
@@ -83,8 +106,11 @@ Result<BlockHeader> BlockHeader::decode(const BlockName& name, std::string_view 
   if (read_u32(beginning.substr(8)) != name.arc || beginning.substr(12, kBlockIdBytes) != name.id)
     return corrupt(name, fmt::format("holds block {} of arc {}", hex(beginning.substr(12, kBlockIdBytes)),
                                      read_u32(beginning.substr(8))));
-  if (read_u32(beginning.substr(40)) != kPieceBytes) return corrupt(name, "unknown piece size");
+  if (read_u16(beginning.substr(6)) != name.shard.number()) return corrupt(name, "holds another fragment");
+  if (!name.shard.is_fragment() && read_u32(beginning.substr(40)) != kPieceBytes)
+    return corrupt(name, "unknown piece size");
   header.crc = read_u32(beginning.substr(44));
+  header.block_crc = name.shard.is_fragment() ? read_u32(beginning.substr(40)) : header.crc;
   for (auto at = kFixedBytes; at < size - 4; at += 4) header.piece_crcs.push_back(read_u32(beginning.substr(at)));
   return header;
 }

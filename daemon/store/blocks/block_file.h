@@ -11,27 +11,46 @@
 #include "proto/base/bytes.h"
 #include "proto/base/result.h"
 #include "proto/wire/block_layout.h"
+#include "proto/wire/layout.h"
 #include "proto/wire/limits.h"
 
 namespace chordfs {
 
-/// Which block: names are hexadecimal of both, 56 digits.
+/// This names one shard of a block.
 struct BlockName {
   std::uint32_t arc = 0;
   std::string id;  ///< kBlockIdBytes
+  Shard shard = {};
 
   std::string file() const;
   /// Nothing, if it is not a name that file() makes.
   static std::optional<BlockName> parse(std::string_view file);
 };
 
+/// These are bytes of a block, or of one of its fragments.
+struct BlockPart {
+  Bytes bytes;
+  std::uint32_t block_length = 0;
+  std::uint32_t block_crc = 0;  ///< This covers the whole block.
+  KnownCrc crc = {};            ///< This covers `bytes`. A whole shard has it.
+
+  static BlockPart whole(Bytes block, std::uint32_t crc) {
+    const auto length = static_cast<std::uint32_t>(block.size());
+    return {std::move(block), length, crc, crc};
+  }
+  std::uint32_t checksum() const { return crc ? *crc : crc32c(bytes.view()); }
+};
+
 struct BlockHeader {
   std::uint32_t length = 0;
-  std::uint32_t crc = 0;                  ///< Of the whole block.
-  std::vector<std::uint32_t> piece_crcs;  ///< Of each piece; the last may be short.
+  std::uint32_t crc = 0;                          ///< Of the whole shard.
+  std::vector<std::uint32_t> piece_crcs;          ///< Of each piece; the last may be short.
+  std::uint32_t block_length = 0, block_crc = 0;  ///< These differ from the first two only in a fragment.
 
   /// Computes all checksums in one pass over the contents.
   static BlockHeader of(std::string_view contents);
+  /// Does the same for a whole shard, and checks its length and checksum.
+  static Result<BlockHeader> of(const BlockName& name, const BlockPart& shard);
   std::string encode(const BlockName& name) const;
   /// From a file's beginning; `name` is the name it lies under.
   static Result<BlockHeader> decode(const BlockName& name, std::string_view beginning);

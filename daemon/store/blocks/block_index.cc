@@ -1,5 +1,7 @@
 #include "daemon/store/blocks/block_index.h"
 
+#include <algorithm>
+
 #include "daemon/store/records/log_record.h"
 #include "proto/wire/limits.h"
 
@@ -23,9 +25,20 @@ void append_place(std::string& out, DiskNumber disk, bool damaged) {
   out.push_back(damaged ? 1 : 0);
 }
 
+void append_shard(std::string& out, Shard shard) {
+  if (shard.is_fragment()) append_u16(out, shard.number());
+}
+
+/// Returns the shard at the end of a key, which has `bytes` without it.
+std::optional<Shard> shard_in(std::string_view key, std::size_t bytes) {
+  if (key.size() == bytes) return Shard();
+  return key.size() == bytes + 2 ? Shard::from_number(read_u16(key.substr(bytes))) : std::nullopt;
+}
+
 std::string tally_key(const TallyKey& key) {
   auto out = kTallyLetter + block_index::start_of(key.arc, key.bucket);
   append_place(out, key.disk, key.damaged);
+  append_shard(out, key.shard);
   return out;
 }
 
@@ -37,24 +50,47 @@ std::optional<BlockEntry> parse_entry(std::string_view key, std::string_view sto
 
 std::optional<Tally> parse_tally(std::string_view key, std::string_view stored) {
   const auto value = open_record(key, stored);
-  if (!value || value->size() != 3 * sizeof(std::uint64_t)) return std::nullopt;
-  return Tally{.blocks = read_u64(*value), .bytes = read_u64(value->substr(8)), .sum = read_u64(value->substr(16))};
+  constexpr std::size_t kTotalsBytes = 3 * sizeof(std::uint64_t);
+  if (!value || value->size() != kTotalsBytes + sizeof(Tally::codable_pages)) return std::nullopt;
+  Tally tally{.blocks = read_u64(*value), .bytes = read_u64(value->substr(8)), .sum = read_u64(value->substr(16))};
+  for (std::size_t i = 0; i < kDataFragmentsMax; ++i)
+    tally.codable_pages.at(i) = read_u32(value->substr(kTotalsBytes + 4 * i));
+  return tally;
 }
 
 void scan_letter(const RecordView& view, char letter, std::string_view after, std::string_view to,
                  const std::function<bool(BlockName, std::string_view key, std::string_view value)>& visit) {
   const auto end = to.empty() ? end_of_letter(letter) : letter + std::string(to);
   // A position that is only a prefix comes before the blocks that begin with it.
-  const bool is_block = after.size() + 1 == kBucketKeyBytes + kBlockIdBytes;
-  const auto begin = letter + std::string(after) + std::string(is_block ? 1 : 0, '\0');
+  const bool is_block = after.size() + 1 >= kBucketKeyBytes + kBlockIdBytes;
+  const auto begin = letter + std::string(after) + std::string(is_block ? 1 : 0, '\xff');
   if (begin >= end) return;
   view.scan(begin, end, [&](std::string_view key, std::string_view value) {
-    if (key.size() != kBucketKeyBytes + kBlockIdBytes) return true;
-    return visit({read_u32(key.substr(1)), std::string(key.substr(kBucketKeyBytes))}, key, value);
+    const auto shard = shard_in(key, kBucketKeyBytes + kBlockIdBytes);
+    if (!shard) return true;
+    return visit({read_u32(key.substr(1)), std::string(key.substr(kBucketKeyBytes, kBlockIdBytes)), *shard}, key,
+                 value);
   });
 }
 
 }  // namespace
+
+Tally Tally::of(const BlockName& block, std::uint32_t length) {
+  Tally tally{.blocks = 1, .bytes = length, .sum = sum_of_block(block.id, length)};
+  if (!block.shard.is_fragment())
+    std::fill_n(tally.codable_pages.begin(), std::min(length / kFragmentBytesMin, kDataFragmentsMax),
+                length / kPageBytes);
+  return tally;
+}
+
+void Tally::add(const Tally& more, int times) {
+  const auto factor = static_cast<std::uint64_t>(times);
+  blocks += factor * more.blocks;
+  bytes += factor * more.bytes;
+  sum += factor * more.sum;
+  for (std::size_t i = 0; i < kDataFragmentsMax; ++i)
+    codable_pages.at(i) += static_cast<std::uint32_t>(factor * more.codable_pages.at(i));
+}
 
 std::optional<BlockEntry> IndexEdit::find(const BlockName& block) const {
   const auto edited = edited_.find(index_key(kEntryLetter, block));
@@ -62,16 +98,16 @@ std::optional<BlockEntry> IndexEdit::find(const BlockName& block) const {
 }
 
 void IndexEdit::set(const BlockName& block, const std::optional<BlockEntry>& entry) {
-  const auto count = [&](const BlockEntry& one, std::uint64_t sign) {
-    changes_[{block.arc, bucket_of(block.id), one.disk, one.damaged}].add(
-        {sign, sign * one.length, sign * sum_of_block(block.id, one.length)});
+  const auto count = [&](const BlockEntry& one, int times) {
+    changes_[{block.arc, bucket_of(block.id), one.disk, one.damaged, block.shard}].add(Tally::of(block, one.length),
+                                                                                       times);
   };
   const auto key = index_key(kEntryLetter, block);
   const auto before = find(block);
   // The tallies still count an entry that has failed its checksum, so the next start rebuilds them.
   if (!before && !edited_.contains(key) && view_.get(key)) batch_.erase(std::string(kTrustedKey));
   if (before == entry) return;
-  if (before) count(*before, ~std::uint64_t{0});
+  if (before) count(*before, -1);
   edited_[key] = entry;
   if (!entry) {
     batch_.erase(key);
@@ -119,6 +155,7 @@ Batch IndexEdit::take() {
     }
     std::string value;
     for (const auto number : {tally.blocks, tally.bytes, tally.sum}) append_u64(value, number);
+    for (const auto pages : tally.codable_pages) append_u32(value, pages);
     batch_.put(key, seal_record(key, std::move(value)));
   }
   return std::move(batch_);
@@ -134,7 +171,9 @@ std::string start_of(std::uint32_t arc, Bucket bucket) {
 }
 
 std::string position_of(const BlockName& block) {
-  return start_of(block.arc, bucket_of(block.id)) + block.id;
+  auto position = start_of(block.arc, bucket_of(block.id)) + block.id;
+  append_shard(position, block.shard);
+  return position;
 }
 
 std::optional<BlockEntry> find(const RecordView& view, const BlockName& block) {
@@ -175,11 +214,12 @@ std::optional<Tallies> load_tallies(const RecordView& view) {
     view.scan(
         std::string(1, kTallyLetter), end_of_letter(kTallyLetter), [&](std::string_view key, std::string_view value) {
           const auto tally = parse_tally(key, value);
-          is_sound = tally && key.size() == kBucketKeyBytes + kPlaceBytes;
-          if (!tally || !is_sound) return false;
+          const auto shard = shard_in(key, kBucketKeyBytes + kPlaceBytes);
+          is_sound = tally && shard;
+          if (!tally || !shard) return false;
           tallies.emplace_hint(tallies.end(),
                                TallyKey{read_u32(key.substr(1)), static_cast<unsigned char>(key[kBucketKeyBytes - 1]),
-                                        read_u16(key.substr(kBucketKeyBytes)), key.back() != 0},
+                                        read_u16(key.substr(kBucketKeyBytes)), key[kBucketKeyBytes + 2] != 0, *shard},
                                *tally);
           return true;
         });

@@ -3,6 +3,7 @@
 // memory and no start-up time for each block. The keys are in ../FORMAT.md. Thread: these functions run inside
 // Disk::read() and Disk::update(), and share no state.
 
+#include <array>
 #include <compare>
 #include <cstdint>
 #include <functional>
@@ -32,6 +33,7 @@ struct TallyKey {
   Bucket bucket = 0;
   DiskNumber disk = 0;
   bool damaged = false;
+  Shard shard = {};
 
   friend auto operator<=>(const TallyKey&, const TallyKey&) = default;
 };
@@ -39,8 +41,16 @@ struct TallyKey {
 /// A Tally counts the entries of one TallyKey. It is also used for differences, so its numbers wrap around.
 struct Tally {
   std::uint64_t blocks = 0, bytes = 0, sum = 0;
+  /// Element k - 1 counts the pages of the replicas that are long enough for k data fragments. So a bucket tells
+  /// without a listing whether it has blocks to convert.
+  std::array<std::uint32_t, kDataFragmentsMax> codable_pages = {};
 
-  void add(const Tally& more) { *this = {blocks + more.blocks, bytes + more.bytes, sum + more.sum}; }
+  static Tally of(const BlockName& block, std::uint32_t length);
+  /// `times` is -1 for a subtraction.
+  void add(const Tally& more, int times = 1);
+  std::uint64_t codable_bytes(std::size_t data_fragments) const {
+    return data_fragments == 0 ? 0 : codable_pages.at(data_fragments - 1) * kPageBytes;
+  }
   friend bool operator==(const Tally&, const Tally&) = default;
 };
 
@@ -71,7 +81,7 @@ class IndexEdit {
 
 namespace block_index {
 
-/// The index is ordered by these positions. An empty one comes before all others.
+/// The index is ordered by these positions. An empty one comes before all others. The shards of a block are adjacent.
 std::string position_of(const BlockName& block);
 /// This position comes before all blocks of the bucket. `bucket` may be kBuckets.
 std::string start_of(std::uint32_t arc, Bucket bucket);
@@ -80,7 +90,8 @@ std::string start_of(std::uint32_t arc, Bucket bucket);
 std::optional<BlockEntry> find(const RecordView& view, const BlockName& block);
 bool has_tombstone(const RecordView& view, const BlockName& block);
 
-/// These three visit the blocks after the position `after` until `visit` returns false. An empty `to` means no end.
+/// These three visit the blocks after the position `after` until `visit` returns false. An empty `to` means no end. The
+/// position of a replica stands for all shards of its block.
 void scan(const RecordView& view, std::string_view after, std::string_view to,
           const std::function<bool(BlockName, BlockEntry)>& visit);
 void scan_unconfirmed(const RecordView& view, std::string_view after, const std::function<bool(BlockName)>& visit);

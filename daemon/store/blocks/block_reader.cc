@@ -27,7 +27,8 @@ awaitable<Result<BlockPart>> BlockReader::read(Volume& volume, BlockName name, s
   CO_TRY_VOID(verify_pieces(name, *raw.header, range, raw.data.view()));
   const auto end = std::min<std::size_t>(std::size_t{offset} + length, range.end);
   auto part = range.end == 0 ? Bytes() : raw.data.slice(offset - range.begin, end - offset);
-  co_return BlockPart{std::move(part), raw.header->length, raw.header->crc};
+  const auto crc = part.size() == raw.header->length ? KnownCrc(raw.header->crc) : std::nullopt;
+  co_return BlockPart{std::move(part), raw.header->block_length, raw.header->block_crc, crc};
 }
 
 awaitable<Result<BlockReader::Raw>> BlockReader::read_pieces(Volume& volume, BlockName name, std::uint32_t block_length,
@@ -39,13 +40,13 @@ awaitable<Result<BlockReader::Raw>> BlockReader::read_pieces(Volume& volume, Blo
     co_return Raw{std::move(header), beginning.slice(header_bytes + range.begin, range.end - range.begin)};
   }
   auto reading = volume.read_file(name.file(), header_bytes + range.begin, range.end - range.begin);
-  const auto* known = headers_.find({name.arc, name.id});
+  const auto* known = headers_.find({name.arc, name.id, name.shard.number()});
   auto header = known != nullptr ? *known : nullptr;
   if (!header) {
     const auto changes = changes_;
     CO_TRY(const auto beginning, co_await volume.read_file(name.file(), 0, header_bytes));
     CO_TRY(header, decode_header(name, block_length, beginning));
-    if (changes == changes_) headers_.put({name.arc, name.id}, header, header_bytes);
+    if (changes == changes_) headers_.put({name.arc, name.id, name.shard.number()}, header, header_bytes);
   }
   CO_TRY(auto data, co_await std::move(reading));
   co_return Raw{std::move(header), std::move(data)};
@@ -53,7 +54,7 @@ awaitable<Result<BlockReader::Raw>> BlockReader::read_pieces(Volume& volume, Blo
 
 void BlockReader::forget(const BlockName& name) {
   ++changes_;
-  headers_.erase({name.arc, name.id});
+  headers_.erase({name.arc, name.id, name.shard.number()});
 }
 
 }  // namespace chordfs

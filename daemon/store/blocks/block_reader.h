@@ -4,19 +4,13 @@
 
 #include <memory>
 #include <string>
-#include <utility>
+#include <tuple>
 
 #include "daemon/store/blocks/block_file.h"
 #include "daemon/store/volume.h"
 #include "proto/base/lru.h"
 
 namespace chordfs {
-
-struct BlockPart {
-  Bytes bytes;
-  std::uint32_t block_length = 0;
-  std::uint32_t block_crc = 0;  ///< This covers the whole block.
-};
 
 class BlockReader {
  public:
@@ -38,7 +32,7 @@ class BlockReader {
 
   std::uint64_t changes_ = 0;
   /// With these, a read in the middle of a block opens its file once, not twice.
-  Lru<std::pair<std::uint32_t, std::string>, Header> headers_{kHeaderBytesMax};
+  Lru<std::tuple<std::uint32_t, std::string, std::uint16_t>, Header> headers_{kHeaderBytesMax};
 };
 
 }  // namespace chordfs

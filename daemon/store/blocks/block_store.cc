@@ -119,7 +119,46 @@ std::vector<ArcNumber> BlockStore::arcs() const {
   return arcs;
 }
 
+void BlockStore::add_status(wire::BlockStatus& status) const {
+  std::map<Layout, std::uint64_t> fragments;
+  std::array<std::uint64_t, kDataFragmentsMax + 1> codable{};
+  for (const auto& [key, tally] : tallies_) {
+    if (!is_held(key.disk, key.damaged)) {
+      status.set_missing(status.missing() + tally.blocks);
+      continue;
+    }
+    status.set_blocks(status.blocks() + tally.blocks);
+    status.set_bytes(status.bytes() + tally.bytes);
+    if (key.shard.is_fragment()) fragments[key.shard.layout] += tally.bytes;
+    for (std::size_t k = 0; k < codable.size(); ++k) codable.at(k) += tally.codable_bytes(k);
+  }
+  status.mutable_codable_bytes()->Add(codable.begin(), codable.end());
+  for (const auto& [layout, bytes] : fragments) {
+    auto& row = *status.add_fragments();
+    row.set_layout(layout.number());
+    row.set_bytes(bytes);
+  }
+  status.set_weight(disks_.capacity());
+  disks_.add_status(status);
+}
+
 // ---- Entries ----
+
+std::vector<BlockName> BlockStore::possible_shards(ArcNumber arc, const std::string& id) const {
+  std::vector<BlockName> names{{arc, id}};
+  for (auto [at, end] = tallies(arc, bucket_of(id)); at != end; ++at)
+    if (std::ranges::count(names, at->first.shard, &BlockName::shard) == 0) names.push_back({arc, id, at->first.shard});
+  return names;
+}
+
+awaitable<Result<std::vector<BlockStore::Listed>>> BlockStore::inventory(ArcNumber arc, std::string id) {
+  std::vector<Listed> found;
+  for (auto& name : possible_shards(arc, id)) {
+    CO_TRY(const auto entry, co_await find(name));
+    if (entry) found.push_back({std::move(name), *entry, is_held(entry->disk, entry->damaged)});
+  }
+  co_return found;
+}
 
 awaitable<Result<std::optional<BlockEntry>>> BlockStore::find(BlockName name) {
   std::optional<BlockEntry> cached;
@@ -154,7 +193,7 @@ namespace {
 bool add_entries(const RecordView& view, std::string_view after, std::string_view to, std::size_t limit,
                  BlockStore::Page& page) {
   block_index::scan(view, after, to, [&](BlockName name, BlockEntry entry) {
-    page.more = page.blocks.size() == limit;
+    page.more = page.blocks.size() >= limit && (page.blocks.empty() || page.blocks.back().name.id != name.id);
     if (!page.more) page.blocks.push_back({.name = std::move(name), .entry = entry});
     return !page.more;
   });

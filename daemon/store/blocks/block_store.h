@@ -1,5 +1,6 @@
 #pragma once
-// The BlockStore has this node's replicas of immutable blocks, one file each, and verifies them on every read.
+// The BlockStore has this node's replicas and fragments of immutable blocks, one file each, and verifies them on every
+// read.
 //
 // The block index (block_index.h) says what is here. An entry is synced after its file, and erased before it. A block
 // is held unless it is damaged or on a failed disk; then it is missing, and repair fetches it again. What can still be
@@ -60,15 +61,25 @@ class BlockStore {
   void on_change(std::function<void(ArcNumber)> call) { changed_ = std::move(call); }
 
   /// The block is durable when this returns, and replaces what was there. Only a repair may use the space that
-  /// is kept for repairs. corrupt: `contents` do not match `crc`.
-  awaitable<Result<void>> put(ArcNumber arc, std::string id, Bytes contents, std::uint32_t crc,
-                              Priority priority = Priority::user);
+  /// is kept for repairs. corrupt: the bytes do not match their checksum.
+  awaitable<Result<void>> put(BlockName name, Part shard, Priority priority);
   /// no_block: it is not here. After corrupt it counts as damaged.
+  awaitable<Result<Part>> get(BlockName name, std::uint32_t offset, std::uint32_t length, Priority priority);
+  /// These two do the same with a replica.
+  awaitable<Result<void>> put(ArcNumber arc, std::string id, Bytes contents, std::uint32_t crc,
+                              Priority priority = Priority::user) {
+    return put({arc, std::move(id)}, Part::whole(std::move(contents), crc), priority);
+  }
   awaitable<Result<Part>> get(ArcNumber arc, std::string id, std::uint32_t offset, std::uint32_t length,
-                              Priority priority = Priority::user);
-  /// The entries are durably gone when this returns. Absent blocks are no error.
+                              Priority priority = Priority::user) {
+    return get({arc, std::move(id)}, offset, length, priority);
+  }
+  /// The entries of all their shards are durably gone when this returns. Absent blocks are no error.
   enum class Tombstone : std::uint8_t { no, yes };
   awaitable<Result<void>> erase(ArcNumber arc, std::vector<std::string> ids, Tombstone tombstone = Tombstone::no);
+  awaitable<Result<void>> erase_shards(std::vector<BlockName> names) {
+    return to_the_end(remove(std::move(names), Tombstone::no));
+  }
   /// Moves a block to another disk: copy, sync, change the entry, erase.
   awaitable<Result<void>> relocate(BlockName name, DiskNumber to, Priority priority);
   /// Enters the files of a disk that the index lacks, and erases those that it has on another disk. Returns how many of
@@ -78,9 +89,13 @@ class BlockStore {
   awaitable<void> check(BlockName name);
 
   awaitable<Result<std::optional<BlockEntry>>> find(BlockName name);
+  /// Returns the name of the block's replica, and of each fragment that this node has of any block of its bucket.
+  std::vector<BlockName> possible_shards(ArcNumber arc, const std::string& id) const;
+  /// Returns those of them that have an entry.
+  awaitable<Result<std::vector<Listed>>> inventory(ArcNumber arc, std::string id);
   awaitable<Result<bool>> holds(ArcNumber arc, std::string id);
   /// Lists some buckets from the position `after` (position_in_arc) on. A block that is being changed counts as
-  /// missing, so whatever is listed as held is durable.
+  /// missing, so whatever is listed as held is durable. A page has all shards of its last block.
   awaitable<Result<Page>> list(ArcNumber arc, Buckets buckets, std::string after = {}, std::size_t limit = kPageMax);
   /// Lists all arcs from the position `after` (block_index::position_of) on.
   awaitable<Result<Page>> list_all(std::string after, std::size_t limit);
@@ -96,6 +111,12 @@ class BlockStore {
   Buckets buckets(ArcNumber arc) const;
   std::vector<ArcNumber> arcs() const;
   const Tallies& tallies() const { return tallies_; }
+  std::pair<Tallies::const_iterator, Tallies::const_iterator> tallies(ArcNumber arc, Bucket bucket) const {
+    return {tallies_.lower_bound({arc, bucket}), tallies_.lower_bound({arc, bucket + 1})};
+  }
+  bool is_held(DiskNumber disk, bool damaged) const;
+  /// Adds how much is stored, and in which layouts.
+  void add_status(wire::BlockStatus& status) const;
 
   Disk& records() { return disk_; }
   Disks& disks() { return disks_; }
@@ -113,7 +134,6 @@ class BlockStore {
   awaitable<Result<void>> rebuild();
 
   awaitable<Result<Page>> read_page(std::function<void(const RecordView&, Page&)> fill);
-  bool is_held(DiskNumber disk, bool damaged) const;
   Usage usage_of(TallyKey from, TallyKey to) const;
   void disks_changed();
 

@@ -27,7 +27,7 @@ bool is_unreadable(Errc code) {
   return code == Errc::no_block || code == Errc::corrupt || code == Errc::io_error;
 }
 
-/// Only repairs may use the space that is kept free.
+/// Only repairs and conversions to a code may use the space that is kept free.
 Room purpose_of(Priority priority) {
   return priority == Priority::user || priority == Priority::move ? Room::blocks : Room::copies;
 }
@@ -81,18 +81,13 @@ awaitable<Result<void>> BlockStore::to_the_end(awaitable<Result<void>> change) {
 
 // ---- Writing ----
 
-awaitable<Result<void>> BlockStore::put(ArcNumber arc, std::string id, Bytes contents, std::uint32_t crc,
-                                        Priority priority) {
-  CO_TRY_VOID(check_id(id));
-  if (contents.size() > kBlockBytesMax)
-    co_return Error{Errc::bad_message, fmt::format("block {} has {} bytes", hex(id), contents.size())};
-  auto header = BlockHeader::of(contents.view());
-  if (header.crc != crc)
-    co_return Error{Errc::corrupt, fmt::format("contents for block {} do not match their checksum", hex(id))};
-  if (purpose_of(priority) == Room::blocks && contents.size() > disks_.left_below_limit())
+awaitable<Result<void>> BlockStore::put(BlockName name, Part shard, Priority priority) {
+  CO_TRY_VOID(check_id(name.id));
+  CO_TRY(auto header, BlockHeader::of(name, shard));
+  if (purpose_of(priority) == Room::blocks && header.length > disks_.left_below_limit())
     co_return Error{Errc::disk_full, "this node has reached its --capacity"};
-  if (is_rate_limited(priority)) CO_TRY_VOID(co_await rate_limit_.take(contents.size()));
-  co_return co_await to_the_end(write({arc, std::move(id)}, std::move(contents), std::move(header), priority));
+  if (is_rate_limited(priority)) CO_TRY_VOID(co_await rate_limit_.take(header.length));
+  co_return co_await to_the_end(write(std::move(name), std::move(shard.bytes), std::move(header), priority));
 }
 
 /// A bucket stays on one disk, which keeps the combinations of failed disks few that lose data.
@@ -101,7 +96,7 @@ std::vector<BlockDisk*> BlockStore::targets(const BlockName& name, std::size_t l
   auto disks = disks_.targets();
   if (disks.size() < 2) return disks;
   const auto bytes_on = [&](const BlockDisk* disk) {
-    const auto tally = tallies_.find({name.arc, bucket_of(name.id), disk->number()});
+    const auto tally = tallies_.find({name.arc, bucket_of(name.id), disk->number(), false, name.shard});
     const bool has_files =
         tally != tallies_.end() && !is_small(tally->second.bytes / std::max<std::uint64_t>(tally->second.blocks, 1));
     return has_files ? tally->second.bytes : 0;
@@ -155,14 +150,12 @@ awaitable<Result<void>> BlockStore::move(BlockName name, DiskNumber to, Priority
   CO_TRY(const auto entry, co_await find(name));
   if (!entry || entry->disk == to || !is_held(entry->disk, entry->damaged)) co_return Result<void>();
   if (is_small(entry->length) && to != 0) co_return Error{Errc::invalid, "small blocks stay with the records"};
-  CO_TRY(auto whole, co_await get(name.arc, name.id, 0, entry->length, priority));
+  CO_TRY(auto whole, co_await get(name, 0, entry->length, priority));
   const auto locked = co_await lock({name});
   // The block may have been erased while it was read.
   CO_TRY(const auto now, co_await find(name));
   if (now != entry) co_return Result<void>();
-  auto header = BlockHeader::of(whole.bytes.view());
-  if (header.crc != whole.block_crc)
-    co_return Error{Errc::corrupt, fmt::format("block {} does not match its checksum", hex(name.id))};
+  CO_TRY(auto header, BlockHeader::of(name, whole));
   co_return co_await write_to(*disks_.find(to), std::move(name), std::move(whole.bytes), std::move(header), priority);
 }
 
@@ -170,9 +163,9 @@ awaitable<Result<void>> BlockStore::move(BlockName name, DiskNumber to, Priority
 
 awaitable<Result<void>> BlockStore::erase(ArcNumber arc, std::vector<std::string> ids, Tombstone tombstone) {
   std::vector<BlockName> names;
-  for (auto& id : ids) {
+  for (const auto& id : ids) {
     CO_TRY_VOID(check_id(id));
-    names.push_back({arc, std::move(id)});
+    std::ranges::move(possible_shards(arc, id), std::back_inserter(names));
   }
   if (names.empty()) co_return Result<void>();
   co_return co_await to_the_end(remove(std::move(names), tombstone));
@@ -187,7 +180,7 @@ awaitable<Result<void>> BlockStore::remove(std::vector<BlockName> names, Tombsto
     for (const auto& name : names) {
       if (const auto entry = index.find(name)) files->emplace_back(name, entry->disk);
       index.set(name, std::nullopt);
-      if (dropped_at) index.set_tombstone(name, dropped_at);
+      if (dropped_at && !name.shard.is_fragment()) index.set_tombstone(name, dropped_at);
     }
   };
   const auto removed = co_await edit(change, Sync::yes);
@@ -215,10 +208,9 @@ awaitable<Result<BlockStore::Part>> BlockStore::read(BlockName name, BlockEntry 
   co_return co_await reader_.read(*disk, std::move(name), entry.length, offset, length);
 }
 
-awaitable<Result<BlockStore::Part>> BlockStore::get(ArcNumber arc, std::string id, std::uint32_t offset,
-                                                    std::uint32_t length, Priority priority) {
-  CO_TRY_VOID(check_id(id));
-  const BlockName name{arc, std::move(id)};
+awaitable<Result<BlockStore::Part>> BlockStore::get(BlockName name, std::uint32_t offset, std::uint32_t length,
+                                                    Priority priority) {
+  CO_TRY_VOID(check_id(name.id));
   CO_TRY(auto entry, co_await find(name));
   while (entry) {
     auto part = co_await read(name, *entry, offset, length, priority);
@@ -230,7 +222,7 @@ awaitable<Result<BlockStore::Part>> BlockStore::get(ArcNumber arc, std::string i
     if (now && is_held(now->disk, now->damaged)) co_await check(name);
     co_return part;
   }
-  co_return Error{Errc::no_block, fmt::format("block {} of arc {}", hex(name.id), arc)};
+  co_return Error{Errc::no_block, fmt::format("block {} of arc {}", hex(name.id), name.arc)};
 }
 
 awaitable<void> BlockStore::check(BlockName name) {

@@ -16,11 +16,16 @@ namespace chordfs {
 /// The numbers are on the wire.
 enum class Priority : std::uint8_t {
   user = 0,
-  urgent = 1,  ///< The repair of a block that has one replica left.
+  urgent = 1,  ///< The repair of a block that survives no further loss.
   repair = 2,
   move = 3,
-  scrub = 4,
+  encode = 4,  ///< A conversion to an erasure code frees space, so it may use what is kept free for repairs.
+  scrub = 5,
 };
+
+constexpr Priority priority_from_number(std::uint32_t number) {
+  return number < std::to_underlying(Priority::scrub) ? static_cast<Priority>(number) : Priority::scrub;
+}
 
 /// Returns the percentage of a disk's time that the work may take beside users. A replica also costs network and
 /// processor time, so users of a fast disk lose about twice this share.

@@ -52,7 +52,7 @@ awaitable<Result<void>> Scrubber::scrub_page(std::string& cursor) {
         Duration(1s) * block.entry.length / (kScrubBytesPerSecond * std::max<std::uint64_t>(disks, 1));
     co_await runtime_.sleep(runtime_.jitter(std::max(even, by_rate)));
     // The store itself notes a block that it cannot read.
-    std::ignore = co_await blocks_.get(block.name.arc, block.name.id, 0, block.entry.length, Priority::scrub);
+    std::ignore = co_await blocks_.get(block.name, 0, block.entry.length, Priority::scrub);
   }
   // The garbage collection then asks about these blocks again, which finds those whose deletion this node has missed.
   CO_TRY_VOID(co_await blocks_.annotate([page](IndexEdit& index) {
@@ -65,7 +65,7 @@ awaitable<Result<void>> Scrubber::scrub_page(std::string& cursor) {
   co_return co_await blocks_.records().commit(std::move(batch), Sync::no);
 }
 
-awaitable<Result<wire::ScrubReply>> Scrubber::scrub_some(std::string after) {
+awaitable<Result<wire::ScrubReply>> Scrubber::scrub_some(std::string after, CrossCheck check_parity) {
   wire::ScrubReply reply;
   const auto width = 2 * blocks_.disks().all().size();
   for (const auto until = runtime_.now() + 1s; runtime_.now() < until;) {
@@ -74,7 +74,9 @@ awaitable<Result<wire::ScrubReply>> Scrubber::scrub_some(std::string after) {
       const auto& [name, entry, is_held] = page.blocks[i];
       // The comparison of buckets reports the blocks of a failed disk.
       if (!blocks_.disks().is_readable(entry.disk)) co_return Result<void>();
-      auto read = co_await blocks_.get(name.arc, name.id, 0, entry.length, Priority::scrub);
+      auto read = co_await blocks_.get(name, 0, entry.length, Priority::scrub);
+      if (read && name.shard.is_parity())
+        if (const auto checked = co_await check_parity(name, *read); !checked) read = checked.error();
       if (read.code() == Errc::busy || read.code() == Errc::cancelled) co_return read.error();
       if (read) {
         reply.set_blocks(reply.blocks() + 1);

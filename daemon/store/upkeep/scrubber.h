@@ -24,8 +24,10 @@ class Scrubber {
   void start();
   awaitable<void> stop();
 
+  /// This checks a shard that matches its own checksums against the rest of its block.
+  using CrossCheck = std::function<awaitable<Result<void>>(BlockName, BlockPart)>;
   /// Reads blocks for about a second, as fast as users allow. `chordfs verify` calls it until the end.
-  awaitable<Result<wire::ScrubReply>> scrub_some(std::string after);
+  awaitable<Result<wire::ScrubReply>> scrub_some(std::string after, CrossCheck check_parity);
 
  private:
   awaitable<void> scrub();

@@ -150,7 +150,8 @@ awaitable<Result<Bytes>> Compactor::gather(const Extents& extents) {
   CO_TRY_VOID(co_await at_once(
       core_.runtime(), reads.size(), kCompactionReadsAtOnce, [&](std::size_t i) -> awaitable<Result<void>> {
         const auto& read = reads[i];
-        const auto bytes = co_await core_.client.get_block(read.block, read.from, read.to - read.from);
+        const auto bytes = co_await core_.client.get_block(read.block, read.from, read.to - read.from,
+                                                           {read.parts.front().first->block_length()});
         if (!bytes) co_return bytes.error();
         if (bytes->size() != read.to - read.from) co_return Error{Errc::corrupt, "a part of a block is too short"};
         for (const auto& [extent, at] : read.parts)

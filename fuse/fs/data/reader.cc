@@ -213,7 +213,8 @@ awaitable<Result<Bytes>> Reader::fetch(Fetch what) {
     CO_TRY(const auto block, co_await cache_.fetch(extent.block(), extent.block_length(), extent.block_crc()));
     co_return part_of(block);
   }
-  auto part = co_await core_.client.get_block(extent.block(), static_cast<std::uint32_t>(from), what.length);
+  auto part = co_await core_.client.get_block(extent.block(), static_cast<std::uint32_t>(from), what.length,
+                                              {extent.block_length()});
   if (part && part->size() != what.length)
     co_return Error{Errc::corrupt, fmt::format("block {}: a part is too short", hex(extent.block()))};
   co_return part;

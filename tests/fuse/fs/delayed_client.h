@@ -21,8 +21,8 @@ class DelayedClient final : public ForwardingClient {
     return delayed(ForwardingClient::put_block(std::move(block), std::move(contents), crc));
   }
   awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length,
-                                     KnownCrc crc = {}) override {
-    return delayed(ForwardingClient::get_block(std::move(block), offset, length, crc));
+                                     BlockFacts known = {}) override {
+    return delayed(ForwardingClient::get_block(std::move(block), offset, length, known));
   }
   awaitable<Result<std::uint32_t>> copy_block(std::string block, std::string from, std::uint32_t offset,
                                               std::uint32_t length) override {

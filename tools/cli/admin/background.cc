@@ -15,11 +15,7 @@ using SettingsChange = std::function<void(wire::RingSettings&)>;
 
 /// An empty `change` only reads the settings.
 awaitable<Result<int>> set_background(RingClient& client, SettingsChange change, bool as_json) {
-  wire::Query query;
-  query.mutable_get_roster();
-  const auto roster = co_await client.query(0, std::move(query));
-  if (!roster) co_return needs_upgrade(roster.error());
-  if (!supports(roster->level(), feature::kPlacement)) co_return needs_upgrade({Errc::bad_message, ""});
+  CO_TRY_VOID(co_await require_feature(client, feature::kPlacement));
   CO_TRY(const auto settings, co_await change_settings(client, [&](wire::RingSettings& wanted) {
            if (change) change(wanted);
            return Result<void>();
@@ -75,7 +71,7 @@ void add_rebalance(Program& program) {
   const auto sub =
       add(program,
           {.name = "rebalance",
-           .what = "Pauses or resumes the moves that even out the nodes",
+           .what = "Pauses or resumes the moves that even out the nodes, and conversions",
            .example = "chordfs rebalance pause",
            .json = kBackgroundJson},
           [verb](const Shared& shared) {

@@ -34,13 +34,14 @@ json::object to_json(const std::vector<NodeHealth>& nodes, const StopAdvice& adv
           {"endpoints", std::move(endpoints)}};
 }
 
-std::string advice_text(const std::vector<NodeHealth>& nodes, const StopAdvice& advice) {
+std::string advice_text(const Health& health, const std::vector<NodeHealth>& nodes, const StopAdvice& advice) {
   std::string names;
   for (const auto& node : nodes) names += (names.empty() ? "" : ", ") + printable(node.at.text());
   if (nodes.size() == 1 && nodes[0].state == NodeHealth::State::down)
     return names + " is down already: nothing changes";
   if (advice.may()) return fmt::format("{} can stop: every arc keeps its majority", names);
-  auto text = fmt::format("{} cannot stop: {} would be without a majority", names, arcs_text(advice.broken));
+  auto text =
+      fmt::format("{} cannot stop: {} would be without {}", names, arcs_text(advice.broken), quorum_text(health));
   if (advice.waited_for.empty())
     return text + (nodes.size() > 1 ? "; stop them one after the other"
                                     : "; there are too few nodes: start more, or use chordfs leave");
@@ -77,7 +78,7 @@ awaitable<Result<int>> answer(RingClient& client, StopAsked asked, bool as_json)
   if (as_json)
     print_json(to_json(nodes, advised));
   else
-    fmt::print("{}\n", advice_text(nodes, advised));
+    fmt::print("{}\n", advice_text(health, nodes, advised));
   co_return advised.may() ? kDone : kFailed;
 }
 

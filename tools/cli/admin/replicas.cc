@@ -5,6 +5,7 @@
 #include "proto/client/space.h"
 #include "proto/client/whole_ring.h"
 #include "proto/overview/health.h"
+#include "proto/overview/layouts.h"
 #include "proto/wire/limits.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/output/progress.h"
@@ -38,8 +39,11 @@ Result<void> check_replicas(const RingLook& look, const ReplicasAsked& asked) {
   if (asked.replicas <= look.health.replicas) return {};
   std::vector<wire::Status> disks;
   std::uint64_t stored = 0, trash = 0;
+  const auto replicated = [](const wire::Status& node) {
+    return node.disk_used() - std::min(node.disk_used(), fragment_bytes(node.blocks()));
+  };
   for (const auto& status : look.statuses) {
-    stored += status.disk_used();
+    stored += replicated(status);
     trash += status.trash_bytes();
     if (!status.leaving()) disks.push_back(status);
   }
@@ -48,7 +52,7 @@ Result<void> check_replicas(const RingLook& look, const ReplicasAsked& asked) {
                  fmt::format("{0} copies need {0} nodes, and {1} answer: add nodes first", copies, disks.size())};
   stored /= look.health.wanted();
   stored -= std::min(stored, trash);
-  if (const auto fits = what_fits(disks, copies, [](const auto& node) { return node.disk_used() + node.disk_free(); });
+  if (const auto fits = what_fits(disks, copies, [&](const auto& node) { return replicated(node) + node.disk_free(); });
       fits < stored)
     return Error{Errc::disk_full,
                  fmt::format("the ring holds {}, and has space for {} replicas of {}: add nodes or disks",

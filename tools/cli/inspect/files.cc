@@ -74,11 +74,11 @@ class Search {
     CO_TRY_VOID(co_await for_each_map_page(client_, ino, {}, [&](const Extents& page) -> awaitable<Result<void>> {
       for (const auto& extent : page) {
         if (extent.block().empty()) continue;  // With the inode.
-        CO_TRY(const auto holders, co_await holders_.of(extent.block()));
-        const bool here = holders.empty() ? arcs_.contains(client_.arc_of_block(extent.block()))
-                                          : std::ranges::count(holders, node_, &wire::Peer::node) > 0;
+        CO_TRY(const auto holders, co_await holders_.of(extent));
+        const bool here = holders.nodes.empty() ? arcs_.contains(client_.arc_of_block(extent.block()))
+                                                : std::ranges::count(holders.nodes, node_, &wire::Peer::node) > 0;
         if (blocks.insert(extent.block()).second) share.blocks_here += here;
-        if (here) share.bytes_here += extent.length();
+        if (here) share.bytes_here += extent.length() / holders.layout.read_quorum();
       }
       co_return Result<void>();
     }));

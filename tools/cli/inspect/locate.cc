@@ -30,10 +30,11 @@ struct LocatedBlock {
   std::uint64_t offset = 0;
   std::string id;
   ArcNumber arc = 0;
+  Layout layout = {};
   std::vector<std::string> holders = {};
 };
 
-awaitable<Result<std::vector<LocatedBlock>>> locate_blocks(Client& client, wire::Attr attr) {
+awaitable<Result<std::vector<LocatedBlock>>> locate_blocks(RingClient& client, wire::Attr attr) {
   std::vector<LocatedBlock> blocks;
   if (attr.type() != wire::FILE_REGULAR) co_return blocks;
   wire::Query query;
@@ -47,9 +48,10 @@ awaitable<Result<std::vector<LocatedBlock>>> locate_blocks(Client& client, wire:
   Holders holders(client);
   for (const auto& extent : map->extents()) {
     if (extent.block().empty() || blocks.size() == kBlocksLocated) continue;
-    CO_TRY(const auto nodes, co_await holders.of(extent.block()));
-    auto& block = blocks.emplace_back(extent.offset(), extent.block(), client.arc_of_block(extent.block()));
-    for (const auto& node : nodes) block.holders.push_back(address(node));
+    CO_TRY(const auto found, co_await holders.ask(client, extent));
+    auto& block =
+        blocks.emplace_back(extent.offset(), extent.block(), client.arc_of_block(extent.block()), found.layout);
+    for (const auto& node : found.nodes) block.holders.push_back(address(node));
   }
   co_return blocks;
 }
@@ -61,6 +63,7 @@ json::array to_json(const std::vector<LocatedBlock>& blocks) {
                                 {"block", hex(block.id)},
                                 {"arc", block.arc},
                                 {"bucket", bucket_of(block.id)},
+                                {"coding", block.layout.text()},
                                 {"holders", json::array(block.holders.begin(), block.holders.end())}});
   return rows;
 }
@@ -90,9 +93,8 @@ json::object to_json(const Locate& asked, Ino ino, const Location& location) {
           {"hops", std::move(hops)}};
 }
 
-awaitable<Result<int>> show(FileSystem& files, Locate asked) {
+awaitable<Result<int>> show(RingClient& client, FileSystem& files, Locate asked) {
   CO_TRY(auto attr, co_await resolve(files, asked.path, LastLink::keep));
-  auto& client = files.client();
   CO_TRY(auto location, co_await client.locate(client.arcs().point(client.arc_of_ino(attr.ino()))));
   CO_TRY(const auto blocks, co_await locate_blocks(client, attr));
   if (asked.json) {
@@ -107,7 +109,8 @@ awaitable<Result<int>> show(FileSystem& files, Locate asked) {
   if (asked.trace) print_trace(location);
   for (const auto& block : blocks)
     fmt::print(
-        "  block  at {}: arc {}, bucket {}, on {}\n", human(block.offset), block.arc, bucket_of(block.id),
+        "  block  at {}: arc {}, bucket {}, {}on {}\n", human(block.offset), block.arc, bucket_of(block.id),
+        block.layout.is_coded() ? "coded " + block.layout.text() + ", " : "",
         block.holders.empty() ? "the arc's members" : printable(fmt::format("{}", fmt::join(block.holders, " "))));
   co_return kDone;
 }
@@ -121,11 +124,12 @@ void add_locate(Program& program) {
            .what = "Shows where a file's inode and first blocks are stored: key, arc, nodes",
            .example = "chordfs locate /report.pdf --trace",
            .json = "one object: path, ino, key, arc, node, successors[], hops[node, index, position, outcome,\n"
-                   "milliseconds], blocks[offset, block, arc, bucket, holders[]]"},
+                   "milliseconds], blocks[offset, block, arc, bucket, coding, holders[]]"},
           [asked](Shared shared) {
             asked->path = path_of(asked->path, shared, Means::link);
             asked->json = shared.json;
-            return with_files(shared, Opens::nothing, [&](FileSystem& files, Undo&) { return show(files, *asked); });
+            return with_client_and_files(
+                shared, [&](RingClient& client, FileSystem& files) { return show(client, files, *asked); });
           });
   sub.option("PATH", asked->path, "A path in a mounted ring, or from the ring's root").required();
   sub.flag("--trace", asked->trace, "Show every hop of the lookup, with its time");

@@ -94,18 +94,20 @@ void add_status(Program& program) {
       {.name = "status",
        .what = "Shows whether all replicas exist, and which failures the ring would survive",
        .example = "chordfs status --via 6000",
-       .json =
-           "one object: ring, replicas, durability (full, relaxed), nodes[node, endpoint, state (up, suspect, "
-           "down), leaving, zone, answers (bool),\n"
-           "silent_for (seconds, or null), full (bool: its disk), host, failed_disks],\n"
-           "lost[node, endpoint, silent_for, fenced (bool)] (others have their copies; see chordfs forget),\n"
-           "arcs, copies_wanted, arcs_all, arcs_majority, arcs_no_majority,\n"
-           "arcs_choosing (a leader; they have a majority), arcs_surplus (more copies than wanted),\n"
-           "learners, bytes_left, bytes_per_second, seconds_left, can_lose, notes[],\n"
-           "hosts[name, nodes, can_lose (bool)], zones[the same],\n"
-           "repair_bytes, rebalance_bytes (parts of bytes_left), rebalance_paused, lost_blocks; with --watch a line at "
-           "first and after each change.\n"
-           "Ends with 1 also if a copy, a node or a disk is missing"},
+       .json = "one object: ring, replicas, durability (full, relaxed), nodes[node, endpoint, state (up, suspect, "
+               "down), leaving, zone, answers (bool),\n"
+               "silent_for (seconds, or null), full (bool: its disk), host, failed_disks],\n"
+               "lost[node, endpoint, silent_for, fenced (bool)] (others have their copies; see chordfs forget),\n"
+               "arcs, copies_wanted, arcs_all, arcs_majority, arcs_no_majority,\n"
+               "arcs_choosing (a leader; they have a majority), arcs_surplus (more copies than wanted),\n"
+               "learners, bytes_left, bytes_per_second, seconds_left, can_lose, notes[],\n"
+               "hosts[name, nodes, can_lose (bool), data_survives (bool)], zones[the same],\n"
+               "coding (off, or K+M), data_survives (so many nodes; service survives can_lose), unconverted_bytes (on "
+               "disks),\n"
+               "repair_bytes, rebalance_bytes, convert_bytes (parts of bytes_left), rebalance_paused, lost_blocks;\n"
+               "with --watch a line at "
+               "first and after each change.\n"
+               "Ends with 1 also if a copy, a node or a disk is missing"},
       [watch, wait](const Shared& shared) {
         return with_client(shared, [&](RingClient& client) {
           if (*wait) return wait_until_well(client, shared.json);

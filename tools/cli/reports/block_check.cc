@@ -4,6 +4,7 @@
 
 #include "proto/base/at_once.h"
 #include "proto/client/bucket_comparison.h"
+#include "proto/client/whole_ring.h"
 #include "tools/cli/output/progress.h"
 #include "tools/cli/output/text.h"
 #include "tools/cli/reports/holders.h"
@@ -17,18 +18,33 @@ constexpr int kScrubFailuresMax = 5, kComparisonRounds = 5;
 /// The comparison of an arc stops naming blocks here, as after the loss of a large disk.
 constexpr std::size_t kFindingsPerArcMax = 1000;
 
-void add_findings(const PlacementTable& table, const BucketComparison& comparison, const BlockReplicas& block,
+void add_findings(const PlacementTable& table, const BucketComparison& comparison, const BlockShards& block,
                   std::set<Finding>& findings) {
   const auto add = [&](Finding::Kind kind, NodeIndex node) {
     if (findings.size() < kFindingsPerArcMax)
       findings.insert({kind, table.arc, address(table.nodes[node].peer()), hex(block.id)});
   };
-  const auto holders = table.rows.at(block.bucket).holders();
-  if (block.lengths_differ)
-    for (const auto node : block.held) add(Finding::Kind::block_differs, node);
-  if (block.held.size() >= holders.size()) return;
-  for (const auto holder : holders)
-    if (comparison.has_answered(holder) && !block.is_held_by(holder)) add(Finding::Kind::block_missing, holder);
+  if (block.lengths_differ())
+    for (const auto& stored : block.shards)
+      if (stored.is_sound) add(Finding::Kind::block_differs, stored.node);
+  const auto wanted = block.wanted_layout(table), present = block.present_layout(table);
+  if (block.has_full_margin(table, present)) return;
+  // A block in an earlier code is repaired by its conversion.
+  for (const auto& place : block.lacking(table, present.is_coded() ? wanted : present))
+    if (comparison.has_answered(place.node)) add(Finding::Kind::block_missing, place.node);
+}
+
+/// A failed put leaves too few fragments as well, so only a block that is named counts. One stands for its file.
+awaitable<Result<void>> add_lost(RingClient& client, ArcNumber arc, std::vector<std::string> unreadable,
+                                 std::set<Finding>& findings) {
+  CO_TRY(const auto named, co_await named_among(client, std::move(unreadable)));
+  for (const auto& block : named) {
+    const auto first =
+        findings.lower_bound({Finding::Kind::block_lost, arc, "", hex(block.substr(0, sizeof(std::uint64_t)))});
+    const Finding lost{Finding::Kind::block_lost, arc, "", hex(block)};
+    if (first == findings.end() || first->kind != lost.kind || ino_of(*first) != ino_of(lost)) findings.insert(lost);
+  }
+  co_return Result<void>();
 }
 
 awaitable<Result<std::set<Finding>>> compare_once(RingClient& client, std::shared_ptr<const PlacementTable> table,
@@ -47,7 +63,14 @@ awaitable<Result<std::set<Finding>>> compare_once(RingClient& client, std::share
     findings.insert({Finding::Kind::no_answer, table->arc, address(table->nodes[node].peer())});
   while (!comparison.is_done()) {
     CO_TRY(const auto blocks, co_await comparison.next());
-    for (const auto& block : blocks) add_findings(*table, comparison, block, findings);
+    std::vector<std::string> unreadable;
+    for (const auto& block : blocks) {
+      if (!block.has_fragments() || block.margin() >= 0)
+        add_findings(*table, comparison, block, findings);
+      else if (comparison.is_lost(block))
+        unreadable.push_back(block.id);
+    }
+    CO_TRY_VOID(co_await add_lost(client, table->arc, std::move(unreadable), findings));
   }
   co_return findings;
 }

@@ -52,7 +52,7 @@ std::string text_of(const Finding& finding) {
     case Finding::Kind::block_differs:
       return "has block " + finding.block + " in another length than others";
     case Finding::Kind::block_lost:
-      return "no node has block " + finding.block;
+      return "no node has block " + finding.block + ", or enough fragments of it";
     case Finding::Kind::files_unchecked:
       return "the search for the blocks of each file has failed here: run verify again when all nodes answer";
     case Finding::Kind::block_bad:

@@ -69,11 +69,13 @@ std::string text_of(const Health& health, const Filling& filling) {
   if (learners > 0 || left > 0) {
     const auto& transfers = health.transfers;
     std::vector<std::string> parts;
-    if (const auto others = left - transfers.repair_bytes - transfers.move_bytes; learners > 0 || others > 0)
+    if (const auto others = left - transfers.bytes_left(); learners > 0 || others > 0)
       parts.push_back(
           fmt::format("{} cop{} being made, {} to go", learners, learners == 1 ? "y" : "ies", human(others)));
     if (transfers.repair_bytes > 0) parts.push_back(fmt::format("repair: {} to go", human(transfers.repair_bytes)));
     if (transfers.move_bytes > 0) parts.push_back(fmt::format("rebalancing: {} to go", human(transfers.move_bytes)));
+    if (transfers.convert_bytes > 0)
+      parts.push_back(fmt::format("conversion: {} to go", human(transfers.convert_bytes)));
     text += fmt::format("{}", fmt::join(parts, "; "));
     if (auto rate = rate_of(health, filling)) text += fmt::format(", {}/s", human(static_cast<std::uint64_t>(*rate)));
     if (auto time = time_left_of(health, filling)) text += fmt::format(", {} left", human(*time));
@@ -81,6 +83,9 @@ std::string text_of(const Health& health, const Filling& filling) {
   }
   if (const auto surplus = health.with_surplus(); surplus > 0 && learners == 0 && left == 0)
     text += fmt::format("{} with more copies than that, of which some are about to go\n", arcs_text(surplus));
+  if (health.transfers.unconverted_bytes > 0 && health.transfers.convert_bytes == 0)
+    text += fmt::format("{} are stored in another layout, and wait to be converted\n",
+                        human(health.transfers.unconverted_bytes));
   if (health.transfers.is_paused) text += "rebalancing is paused: chordfs rebalance resume\n";
   if (health.relaxed) text += "durability relaxed: without fsync, a power loss of all takes up to 100 ms of changes\n";
   for (const auto& verdict : verdicts_on_domains(health)) text += verdict.text + "\n";

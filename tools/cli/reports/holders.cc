@@ -1,5 +1,9 @@
 #include "tools/cli/reports/holders.h"
 
+#include <algorithm>
+
+#include "proto/wire/block_shards.h"
+
 namespace chordfs::cli {
 
 awaitable<Result<std::shared_ptr<const PlacementTable>>> fetch_table(Client& client, ArcNumber arc) {
@@ -13,15 +17,40 @@ awaitable<Result<std::shared_ptr<const PlacementTable>>> fetch_table(Client& cli
   co_return std::make_shared<const PlacementTable>(std::move(table));
 }
 
-awaitable<Result<std::vector<wire::Peer>>> Holders::of(std::string block) {
-  const auto arc = client_.arc_of_block(block);
+awaitable<Result<Holders::Found>> Holders::of(wire::Extent extent) {
+  const auto arc = client_.arc_of_block(extent.block());
   if (!tables_.contains(arc)) {
     CO_TRY(tables_[arc], co_await fetch_table(client_, arc));
   }
-  std::vector<wire::Peer> holders;
-  if (const auto& table = tables_[arc])
-    for (const auto node : table->row_of(block).holders()) holders.push_back(table->nodes[node].peer());
-  co_return holders;
+  const auto& table = tables_[arc];
+  if (!table) co_return Found();
+  Found found{table->layout_for(extent.block_length())};
+  for (const auto& place : table->places(bucket_of(extent.block()), found.layout))
+    found.nodes.push_back(table->nodes[place.node].peer());
+  co_return found;
+}
+
+awaitable<Result<Holders::Found>> Holders::ask(RingClient& client, wire::Extent extent) {
+  CO_TRY(auto wanted, co_await of(extent));
+  const auto table = tables_[client_.arc_of_block(extent.block())];
+  if (!table) co_return wanted;
+  BlockShards block{.id = extent.block(), .bucket = bucket_of(extent.block())};
+  for (const auto node : table->row_of(block.id).listed()) {
+    const auto& peer = table->nodes[node].peer();
+    if (table->is_out(node) || silent_.contains(peer.node())) continue;
+    const auto reply =
+        co_await client.call(endpoint_of(peer), {inventory_request(*table, node, block.id), {}}, kClientCallTimeout);
+    if (reply)
+      std::ranges::copy(inventory_in(reply->header, node), std::back_inserter(block.shards));
+    else
+      silent_.insert(peer.node());
+  }
+  Found found{block.present_layout(*table)};
+  if (found.layout == wanted.layout || block.margin() < 0) co_return wanted;
+  std::ranges::sort(block.shards, {}, &StoredShard::shard);
+  for (const auto& stored : block.shards)
+    if (stored.is_sound && stored.shard.layout == found.layout) found.nodes.push_back(table->nodes[stored.node].peer());
+  co_return found;
 }
 
 }  // namespace chordfs::cli

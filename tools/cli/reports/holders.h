@@ -4,8 +4,9 @@
 
 #include <map>
 #include <memory>
+#include <set>
 
-#include "proto/client/client.h"
+#include "proto/client/ring_client.h"
 #include "proto/wire/placement_table.h"
 
 namespace chordfs::cli {
@@ -17,10 +18,18 @@ class Holders {
  public:
   explicit Holders(Client& client) : client_(client) {}
 
-  /// Returns no node if the block's arc has no table.
-  awaitable<Result<std::vector<wire::Peer>>> of(std::string block);
+  /// `nodes` is empty if the block's arc has no table. Holders of fragments come by slot.
+  struct Found {
+    Layout layout = {};
+    std::vector<wire::Peer> nodes = {};
+  };
+  /// Returns where the table wants the block.
+  awaitable<Result<Found>> of(wire::Extent extent);
+  /// Asks the nodes too, and so returns the present shards of a block that is still to be converted.
+  awaitable<Result<Found>> ask(RingClient& client, wire::Extent extent);
 
  private:
+  std::set<std::string> silent_;
   Client& client_;
   std::map<ArcNumber, std::shared_ptr<const PlacementTable>> tables_;
 };

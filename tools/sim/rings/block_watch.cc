@@ -67,13 +67,26 @@ void BlockWatch::served(const SimHost& at, const wire::Request& asked, const Rep
                                 put.arc(), index, hex(put.block()), view.text()));
 }
 
+bool BlockWatch::has_coded_quorum(const std::string& block, std::size_t wiped) const {
+  const auto digits = hex(block);
+  std::map<Layout, std::set<Shard>> found;
+  for (std::size_t i = 0; i < ring_.node_count(); ++i)
+    for (const auto& file : ring_.disk(i).files())
+      if (const auto name = file.name.ends_with(digits) ? BlockName::parse(file.name) : std::nullopt)
+        found[name->shard.layout].insert(name->shard);
+  found.erase(Layout());
+  return std::ranges::any_of(found,
+                             [&](const auto& one) { return one.second.size() + wiped >= one.first.write_quorum(); });
+}
+
 void BlockWatch::check_quorum(std::size_t node, const PlacementTable& table, const std::string& block) {
   const auto& row = table.row_of(block);
   auto copies =
       std::ranges::count_if(row.listed(), [&](NodeIndex one) { return !ring_.index_of(table.nodes[one].peer()); });
+  const auto wiped = static_cast<std::size_t>(copies);
   for (std::size_t i = 0; i < ring_.node_count(); ++i)
     copies += ring_.disk(i).has_file(BlockName{table.arc, block}.file()) ? 1 : 0;
-  if (std::cmp_less(copies, row.min_copies()))
+  if (std::cmp_less(copies, row.min_copies()) && !has_coded_quorum(block, wiped))
     ring_.violation(fmt::format("P1: arc {}: node {} says that block {} is stored, and {} of {} nodes have it",
                                 table.arc, node, hex(block), copies, row.min_copies()));
 }

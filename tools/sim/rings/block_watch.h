@@ -57,6 +57,7 @@ class BlockWatch final : public NetworkWatch {
   /// Who votes alone has the one copy that counts, and of that nothing is promised: others may drop theirs.
   void unspoil(ArcNumber arc, const Replica& alone);
   void check_epoch(const SimHost& at, const wire::PutBlock& put);
+  bool has_coded_quorum(const std::string& block, std::size_t wiped) const;
   void check_quorum(std::size_t node, const PlacementTable& table, const std::string& block);
   bool was_spoilt(ArcNumber arc, const std::string& block) const;
   bool dropped_at(std::size_t node, ArcNumber arc, const std::string& block) const;

@@ -468,7 +468,7 @@ std::string RingWorld::unsettled_blocks(ArcNumber arc) const {
         static_cast<std::size_t>(std::ranges::count_if(row.holders(), [&](NodeIndex one) { return serves[one]; }));
     const bool is_moving = std::ranges::any_of(row.formers(), [&](NodeIndex one) { return serves[one]; });
     if (served != members.size() || is_moving ||
-        (row.formers().empty() && row.min_copies() != write_quorum(row.holders().size())))
+        (row.formers().empty() && row.min_copies() != row.min_copies_of_new_blocks()))
       return fmt::format("arc {}: a bucket has {} holders, of which {} serve, and {} former ones", arc,
                          row.holders().size(), served, row.formers().size());
   }

@@ -1,7 +1,7 @@
 // The scenario "mixed" (X1 of tests/sim/INVARIANTS.md) lets features meet while nodes fail. Two mounts make files in
 // directories that are delegated to them, below a quota and a snapshot schedule. Both reach each file by its inode
 // number, as a file handle does. They link, unlink, restore and preallocate it, and keep it open. Whoever reads a file
-// must find what was written last, and no change may be lost.
+// must find what was written last, and no change may be lost. Every other seed has an erasure code.
 #include <fmt/format.h>
 
 #include <deque>
@@ -56,6 +56,7 @@ class MixedScenario {
     top_ = top.ino();
     CO_TRY_VOID(co_await change_settings(ring_client_of(files), [this](wire::RingSettings& settings) {
       settings.set_quotas(true);
+      if (stage_.ring().options().seed % 2 == 0) settings.set_layout(Layout{2, 1}.number());
       settings.set_keep_deleted_seconds(3600);
       settings.clear_schedules();
       auto& schedule = *settings.add_schedules();

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "daemon/store/blocks/reed_solomon.h"
 #include "tools/sim/rings/stored_blocks.h"
 
 namespace chordfs {
@@ -14,17 +15,32 @@ namespace {
 std::size_t replicas_possible(const PlacementTable& table, const std::string& block) {
   const auto holders = table.row_of(block).holders();
   const auto leaves = [&](NodeIndex node) { return table.nodes[node].state() == wire::Roster::LEAVING; };
-  if (std::ranges::none_of(table.row_of(block).formers(), leaves)) return kReplicasMax;
+  if (std::ranges::none_of(table.row_of(block).listed().subspan(holders.size()), leaves)) return kReplicasMax;
   const auto present = std::ranges::count_if(holders, [&](NodeIndex node) { return !table.is_out(node); });
   return std::max(static_cast<std::size_t>(present), write_quorum(holders.size()));
+}
+
+/// Returns how many of the nodes that `counts` accepts must be lost to lose the block.
+template <class Counts>
+std::size_t strength_of(BlockShards block, Counts counts) {
+  for (auto& stored : block.shards) stored.is_sound = counts(stored.node);
+  const auto margin = block.margin();
+  return margin < 0 ? 0 : static_cast<std::size_t>(margin) + 1;
+}
+
+std::string describe(const BlockShards& block) {
+  std::set<std::string> shards;
+  for (const auto& stored : block.shards)
+    shards.insert(fmt::format("{:04x} on {}", stored.shard.number(), stored.node));
+  return fmt::format("[{}]", fmt::join(shards, ", "));
 }
 
 std::string describe(const PlacementTable& table, const std::string& block) {
   const auto& row = table.row_of(block);
   std::vector<std::string> nodes;
   for (const auto node : row.listed())
-    nodes.push_back(fmt::format("{} {} {}", row.is_holder(node) ? "holder" : "former", table.nodes[node].peer().port(),
-                                wire::Roster::State_Name(table.nodes[node].state())));
+    nodes.push_back(fmt::format("{} {} {}", row.is_any_holder(node) ? "holder" : "former",
+                                table.nodes[node].peer().port(), wire::Roster::State_Name(table.nodes[node].state())));
   return fmt::format("arc {} lists {}", table.arc, fmt::join(nodes, ", "));
 }
 }  // namespace
@@ -32,50 +48,78 @@ std::string describe(const PlacementTable& table, const std::string& block) {
 std::vector<std::string> PlacementJudge::live() const {
   std::vector<std::string> blocks;
   blocks.reserve(live_.size());
-  for (const auto& [block, floor] : live_) blocks.push_back(block);
+  for (const auto& [block, live] : live_) blocks.push_back(block);
   return blocks;
 }
 
-std::vector<RingWorld::Index> PlacementJudge::nodes_with(const std::string& block) const {
-  const auto name = name_of(block);
-  const auto file = name.file();
-  std::vector<RingWorld::Index> nodes;
+PlacementJudge::Stored PlacementJudge::stored() const {
+  Stored all;
   for (RingWorld::Index node = 0; node < ring_.node_count(); ++node)
-    if (!ring_.gone(node) && ring_.disk(node).has_file(file) && stores(ring_.disk(node), name)) nodes.push_back(node);
+    for (const auto& name : stored_blocks(ring_.disk(node)))
+      if (!ring_.gone(node) && ring_.disk(node).has_file(name.file()))
+        all[name.id].shards.push_back({static_cast<NodeIndex>(node), name.shard});
+  return all;
+}
+
+std::vector<RingWorld::Index> PlacementJudge::nodes_with(const std::string& block) const {
+  auto all = stored();
+  std::vector<RingWorld::Index> nodes;
+  for (const auto& one : all[block].shards) nodes.push_back(one.node);
   return nodes;
 }
 
 void PlacementJudge::disk_destroyed(RingWorld::Index node) {
   had_broken_disk_.insert(node);
-  for (auto& [block, floor] : live_) floor = std::max<std::size_t>(floor, 2) - 1;
+  has_lost_disk_ = true;
+  for (auto& [block, live] : live_) live.floor = std::max<std::size_t>(live.floor, 2) - 1;
+}
+
+std::pair<RingWorld::Index, BlockName> PlacementJudge::damage(const std::string& block, Rng& rng) {
+  const auto shards = stored()[block].shards;
+  const auto& victim = shards[rng.below(shards.size())];
+  const BlockName name{name_of(block).arc, block, victim.shard};
+  auto& disk = ring_.disk(victim.node);
+  disk.flip_file(name.file(), rng.below(disk.file(name.file()).size()));
+  damaged_.insert(block);
+  return {victim.node, name};
 }
 
 void PlacementJudge::look() {
   check_entries(looks_++ % ring_.node_count());
   std::map<ArcNumber, std::pair<TablePtr, std::vector<std::optional<RingWorld::Index>>>> tables;
-  for (auto& [block, floor] : live_) {
-    const auto nodes = nodes_with(block);
-
+  auto all = stored();
+  const auto serving = ring_.serving_nodes();
+  for (auto& [block, live] : live_) {
+    auto& floor = live.floor;
+    const auto& shards = all[block];
     const auto arc = name_of(block).arc;
     auto& [table, indices] = tables[arc];
     if (!table) table = ring_.table(arc);
     if (table && indices.empty())
       for (const auto& node : table->nodes) indices.push_back(ring_.index_of(node.peer()));
-    std::size_t possible = kReplicasMax;
-    for (const auto node : ring_.serving_nodes())
-      if (const auto& known = ring_.node(node)->block_service()->tables().known(arc))
-        possible = std::min(possible, replicas_possible(*known, block));
+    std::size_t possible = damaged_.contains(block) ? 1 : kReplicasMax;
+    for (const auto node : serving) {
+      const auto& known = ring_.node(node)->block_service()->tables().known(arc);
+      if (known) possible = std::min(possible, replicas_possible(*known, block));
+      if (known && known->layout.is_coded() && shards.has_fragments())
+        possible = std::min(possible, known->layout.parity + std::size_t{1});
+    }
+    // A conversion may end on the word of a disk that was destroyed just afterwards.
+    if (has_lost_disk_ && shards.has_fragments())
+      possible = std::min<std::size_t>(possible, ring_.options().replicas) - 1;
     floor = std::min(floor, possible);
-    if (nodes.size() < floor)
-      ring_.violation(fmt::format("P2: block {} had {} replicas, and is now on nodes {}; {}", hex(block), floor, nodes,
-                                  table ? describe(*table, block) : "there is no table"));
+    if (strength_of(shards, [](NodeIndex) { return true; }) < floor)
+      ring_.violation(fmt::format("P2: block {} was as safe as {} replicas, and now has {}; {}", hex(block), floor,
+                                  describe(shards), table ? describe(*table, block) : "there is no table"));
     if (!table) continue;
     const auto& row = table->row_of(block);
-    const auto listed = static_cast<std::size_t>(std::ranges::count_if(
-        row.listed(), [&](NodeIndex one) { return std::ranges::count(nodes, indices[one]) > 0; }));
+    const auto listed = strength_of(shards, [&](NodeIndex node) {
+      return std::ranges::any_of(row.listed(), [&](NodeIndex one) { return indices[one] == node; });
+    });
     // While nodes are down, the newest table that a running one knows may be old.
     if (listed == 0 && ring_.serving_nodes().size() == ring_.members().size() && is_newest(*table))
-      ring_.violation(fmt::format("P1: block {} is on nodes {}, and the table lists none of them", hex(block), nodes));
+      ring_.violation(
+          fmt::format("P1: block {} has {}, and the table lists too few of these nodes", hex(block), describe(shards)));
     floor = std::max(floor, std::min({listed, row.holders().size(), possible}));
   }
 }
@@ -87,7 +131,23 @@ bool PlacementJudge::is_newest(const PlacementTable& table) const {
   });
 }
 
+void PlacementJudge::check_fragment(RingWorld::Index node, const BlockName& name) {
+  const auto header = BlockHeader::decode(name, ring_.disk(node).file(name.file()).view());
+  if (!header) return;
+  auto& live = live_.at(name.id);
+  auto& crcs = live.fragment_crcs[name.shard.layout];
+  if (crcs.empty()) {
+    const auto fragments =
+        encode_block(name.shard.layout, BlockPart::whole(live.contents, crc32c(live.contents.view())));
+    for (const auto& fragment : *fragments) crcs.push_back(fragment.checksum());
+  }
+  if (header->crc != crcs[name.shard.slot] || header->block_length != live.contents.size())
+    ring_.violation(fmt::format("P5: {} on node {} is not the encoding of its block", name.file(), node));
+}
+
 void PlacementJudge::check_entries(RingWorld::Index node) {
+  for (const auto& name : stored_blocks(ring_.disk(node)))
+    if (name.shard.is_fragment() && is_live(name.id)) check_fragment(node, name);
   if (had_broken_disk_.contains(node)) return;
   block_index::scan(*ring_.disk(node).durable(), {}, {}, [&](const BlockName& name, BlockEntry entry) {
     if (entry.damaged || ring_.disk(node).has_file(name.file())) return true;
@@ -96,18 +156,28 @@ void PlacementJudge::check_entries(RingWorld::Index node) {
   });
 }
 
-std::string PlacementJudge::unsettled() const {
-  for (const auto& [block, floor] : live_) {
-    auto holders = ring_.holders(name_of(block));
-    std::ranges::sort(holders);
-    if (const auto nodes = nodes_with(block); nodes != holders)
-      return fmt::format("P8: block {} is on nodes {}, and its holders are {}", hex(block), nodes, holders);
+std::string PlacementJudge::unsettled(Layout layout) const {
+  auto all = stored();
+  for (const auto& [block, live] : live_) {
+    const auto table = ring_.table(name_of(block).arc);
+    if (!table || table->layout != layout) return "P8: a table does not have the layout " + layout.text();
+    // A block that was coded before may count as longer by its padding.
+    const auto padding = all[block].has_fragments() ? kDataFragmentsMax * kPageBytes : 0;
+    BlockShards wanted;
+    for (const auto& place : table->places(bucket_of(block), table->layout_for(live.contents.size() + padding)))
+      if (const auto node = ring_.index_of(table->nodes[place.node].peer()))
+        wanted.shards.push_back({static_cast<NodeIndex>(*node), place.shard});
+    if (describe(all[block]) != describe(wanted))
+      return fmt::format("P8: block {} has {}, and should have {}", hex(block), describe(all[block]), describe(wanted));
   }
+  for (const auto& [block, found] : all)
+    for (const auto& one : found.shards)
+      if (one.shard.is_fragment() && one.shard.layout != layout)
+        return fmt::format("P8: an earlier code is left of block {}: {}", hex(block), describe(found));
   for (const auto node : ring_.serving_nodes()) {
     Tallies recount;
     block_index::scan(*ring_.disk(node).visible(), {}, {}, [&](const BlockName& name, BlockEntry entry) {
-      recount[{name.arc, bucket_of(name.id), entry.disk, entry.damaged}].add(
-          {1, entry.length, sum_of_block(name.id, entry.length)});
+      recount[{name.arc, bucket_of(name.id), entry.disk, entry.damaged, name.shard}].add(Tally::of(name, entry.length));
       return true;
     });
     if (recount != ring_.node(node)->blocks()->tallies())
@@ -117,23 +187,24 @@ std::string PlacementJudge::unsettled() const {
 }
 
 void PlacementJudge::check_claims(const Health& health) {
-  for (const auto& [block, floor] : live_) {
+  auto all = stored();
+  for (const auto& [block, live] : live_) {
     const auto name = name_of(block);
     const auto& claim = health.arcs[name.arc].blocks;
     const auto table = ring_.table(name.arc);
     if (!claim || !table) continue;
-    const auto quorum = static_cast<int>(write_quorum(table->row_of(block).holders().size()));
-    const auto nodes = nodes_with(block);
+    const auto quorum =
+        all[block].has_fragments() ? 1 : static_cast<int>(write_quorum(table->row_of(block).holders().size()));
     // The claim must hold now, and after the loss of any one more node.
     for (RingWorld::Index lost = 0; lost <= ring_.node_count(); ++lost) {
       std::set<std::string> without;
       if (lost < ring_.node_count() && ring_.serving(lost)) without.insert(hex(ring_.node(lost)->self().node()));
-      const auto claimed = claim->tolerance_without(without) + quorum;
-      const auto left = std::ranges::count_if(
-          nodes, [&](auto node) { return ring_.host(node).alive() && (node != lost || without.empty()); });
-      if (left < claimed)
+      const auto claimed = std::max(claim->tolerance_without(without) + quorum, claim->margin_without(without) + 1);
+      const auto left = strength_of(
+          all[block], [&](auto node) { return ring_.host(node).alive() && (node != lost || without.empty()); });
+      if (std::cmp_less(left, claimed))
         ring_.violation(fmt::format("P10: status counts {} replicas without node {}, and block {} has {}", claimed,
-                                    lost, hex(block), left));
+                                    lost, hex(block), describe(all[block])));
     }
   }
 }

@@ -1,13 +1,15 @@
 // The scenario "placement" (P1 to P10 of tests/sim/INVARIANTS.md) stores, reads and deletes blocks on nodes of changing
 // weights. Each seed goes through some of these episodes: chaos, a missed deletion, a failed disk, a slow join or
 // leave, slow reads, a node with an old table, and buckets that move away and back. One seed in four begins before the
-// upgrade.
+// upgrade. The scenario "coding" does the same with larger blocks while the layout changes, and adds episodes with
+// damaged shards, and with nodes that are down or replaced.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <memory>
 
 #include "proto/base/at_once.h"
+#include "proto/client/whole_ring.h"
 #include "proto/wire/block_id.h"
 #include "tools/sim/scenarios/placement_judge.h"
 #include "tools/sim/scenarios/stage.h"
@@ -18,31 +20,44 @@ namespace {
 
 class PlacementScenario {
  public:
-  explicit PlacementScenario(const ScenarioOptions& options)
-      : rng_(Rng::derived(options.seed, "placement")), ring_(world_of(options.seed)) {
-    found_calmly(ring_, options.nodes.value_or(4 + rng_.below(2)));
+  enum class Layouts : std::uint8_t { replicas, changing };
+
+  PlacementScenario(const ScenarioOptions& options, Layouts layouts)
+      : codes_(layouts == Layouts::changing),
+        rng_(Rng::derived(options.seed, "placement")),
+        ring_(world_of(options.seed)) {
+    found_calmly(ring_, options.nodes.value_or(4 + rng_.below(codes_ ? 3 : 2)));
   }
 
   ScenarioReport run() {
     for (auto& visitor : visitors_) visitor = std::make_unique<Visitor>(ring_);
+    if (codes_) administrator_ = std::make_unique<Visitor>(ring_);
     visitors_[0]->run([this](FileSystem& files) -> awaitable<void> {
       for (std::size_t i = 0; i < kLiveBlocksMax; ++i) co_await store(files.client());
     });
     watch();
     if (!supports(ring_.options().level, feature::kPlacement)) upgrade();
-    for (int i = 0; i < kEpisodesPerSeed && ring_.violations().empty(); ++i) {
-      play(i == 0 ? first_episode(ring_.options().seed) : first_episode(rng_.next()));
+    if (codes_) {
+      change_layout();
       settle();
+    }
+    for (int i = 0; i < kEpisodesPerSeed && ring_.violations().empty(); ++i) {
+      const auto episode = first_episode(i == 0 ? ring_.options().seed : rng_.next());
+      if (codes_ && episode != Episode::damage && rng_.chance(0.6)) change_layout();
+      play(episode);
+      settle();
+      judge_.damage_is_repaired();
     }
     check_rest();
     ring_.world().cancel(next_look_);
     auto report = report_of(ring_);
     report.numbers["blocks read"] = reads_;
+    report.numbers["layout changes"] = layouts_;
     return report;
   }
 
  private:
-  static constexpr std::size_t kLiveBlocksMax = 24, kBlockBytes = 17'000;
+  static constexpr std::size_t kLiveBlocksMax = 24, kBlockBytes = 17'024;
   static constexpr int kEpisodesPerSeed = 2;
   static constexpr std::uint64_t kCapacityUnit = std::uint64_t{1} << 36;
   static constexpr Duration kJudgeEvery = 100ms, kCalmWithin = 90s;
@@ -55,20 +70,26 @@ class PlacementScenario {
     slow_leave,
     slow_reads,
     old_table,
-    away_and_back
+    away_and_back,
+    damage,
+    node_down,
+    node_replaced,
+    slow_conversion
   };
 
   /// The seeds take turns, and those beyond the last Episode begin with chaos as well.
-  static Episode first_episode(std::uint64_t seed) {
-    const auto number = seed % 10;
-    return number > std::to_underlying(Episode::away_and_back) ? Episode::chaos : static_cast<Episode>(number);
+  Episode first_episode(std::uint64_t seed) const {
+    const std::uint64_t last = std::to_underlying(codes_ ? Episode::slow_conversion : Episode::away_and_back);
+    const auto number = seed % (last + 3);
+    return number > last ? Episode::chaos : static_cast<Episode>(number);
   }
 
   void play(Episode episode) {
-    constexpr std::array kEpisodes{&PlacementScenario::chaos,       &PlacementScenario::missed_deletion,
-                                   &PlacementScenario::failed_disk, &PlacementScenario::slow_move,
-                                   &PlacementScenario::slow_leave,  &PlacementScenario::slow_reads,
-                                   &PlacementScenario::old_table,   &PlacementScenario::away_and_back};
+    constexpr std::array kEpisodes{
+        &PlacementScenario::chaos,     &PlacementScenario::missed_deletion, &PlacementScenario::failed_disk,
+        &PlacementScenario::slow_move, &PlacementScenario::slow_leave,      &PlacementScenario::slow_reads,
+        &PlacementScenario::old_table, &PlacementScenario::away_and_back,   &PlacementScenario::damage,
+        &PlacementScenario::node_down, &PlacementScenario::node_replaced,   &PlacementScenario::slow_conversion};
     (this->*kEpisodes.at(std::to_underlying(episode)))();
   }
 
@@ -80,7 +101,7 @@ class PlacementScenario {
     if (first == Episode::slow_reads || first == Episode::old_table) chance_of_one_replica = 0.7;
     return {.seed = seed,
             .arc_bits = 1,
-            .replicas = rng_.chance(chance_of_one_replica) ? 1 : 3,
+            .replicas = !codes_ && rng_.chance(chance_of_one_replica) ? 1 : 3,
             .level = is_old ? feature::kAccounting.first_level : kLevelCurrent,
             .sweep_every = 24h,
             .disk = {.capacity_bytes = kCapacityUnit},
@@ -92,13 +113,45 @@ class PlacementScenario {
     return nodes[rng_.below(nodes.size())];
   }
   bool has_redundancy() const { return ring_.options().replicas > 1; }
-  static std::string contents_of(const std::string& block) { return std::string(kBlockBytes, 'b') + block; }
+  /// Some lengths lie just below what a code takes, and most need padding.
+  Bytes new_contents() {
+    static const auto kNoise = [] {
+      std::string noise;
+      for (std::uint64_t i = 0; i < 20'000; ++i) append_u64(noise, mix_bits(i));
+      return Bytes::take(std::move(noise));
+    }();
+    constexpr std::array<std::size_t, 6> kLengths{kBlockBytes, 65'536, 70'001, 98'000, 131'072, 133'333};
+    return kNoise.slice(last_block_ % 20'000, codes_ ? kLengths.at(rng_.below(kLengths.size())) : kBlockBytes);
+  }
+
+  /// A leave needs another node for each fragment.
+  bool has_node_to_spare() { return ring_.members().size() > std::max(widest_, std::size_t{3}); }
+
+  void change_layout() {
+    constexpr std::array<Layout, 7> kLayouts{{{}, {}, {2, 1}, {3, 1}, {2, 2}, {3, 2}, {4, 2}}};
+    const auto nodes = ring_.members().size() - (ring_.comes_or_goes() ? 1 : 0);
+    for (const auto before = layout_; layout_ == before || layout_.width() > nodes;)
+      layout_ = kLayouts.at(rng_.below(kLayouts.size()));
+    widest_ = std::max(widest_, layout_.width());
+    ring_.world().note("the layout becomes " + layout_.text());
+    administrator_->run([this](FileSystem& files) -> awaitable<void> {
+      const auto change = [this](wire::RingSettings& settings) {
+        settings.set_layout(layout_.number());
+        return Result<void>();
+      };
+      while (!co_await change_settings(ring_client_of(files), change)) co_await files.client().runtime().sleep(500ms);
+    });
+    ++layouts_;
+  }
 
   // ---- The programs ----
 
-  awaitable<void> store(Client& client) {
+  awaitable<bool> store(Client& client) {
     auto block = block_id(kRootIno, client.last_session(), ++last_block_);
-    if (co_await client.put_block(block, Bytes::take(contents_of(block)))) judge_.acknowledged(block);
+    const auto contents = new_contents();
+    const auto stored = co_await client.put_block(block, contents);
+    if (stored) judge_.acknowledged(block, contents);
+    co_return stored.has_value();
   }
 
   awaitable<Result<void>> remove(Client& client, std::string block) {
@@ -108,9 +161,14 @@ class PlacementScenario {
   }
 
   awaitable<void> read(Client& client, std::string block, bool may_fail) {
-    const auto bytes = co_await client.get_block(block, 0, kBlockBytesMax);
+    const auto contents = judge_.contents_of(block);
+    const auto size = static_cast<std::uint32_t>(contents.size());
+    const bool is_part = codes_ && size > 0 && rng_.chance(0.7);
+    const auto offset = static_cast<std::uint32_t>(is_part ? rng_.below(size) : 0);
+    const auto length = static_cast<std::uint32_t>(is_part ? 1 + rng_.below(20'000) : kBlockBytesMax);
+    const auto bytes = co_await client.get_block(block, offset, length, {codes_ && rng_.chance(0.8) ? size : 0});
     reads_ += bytes ? 1 : 0;
-    const bool is_right = bytes ? bytes->view() == contents_of(block)
+    const bool is_right = bytes ? *bytes == contents.slice(offset, length)
                                 : may_fail && bytes.code() != Errc::no_block && bytes.code() != Errc::corrupt;
     if (!is_right && judge_.is_live(block))
       ring_.violation(fmt::format("P3: block {}: {}", hex(block), bytes ? "other bytes" : bytes.error().text()));
@@ -158,8 +216,9 @@ class PlacementScenario {
   void settle() {
     wait_until([this] {
       const auto wrong = ring_.unsettled();
-      return wrong.empty() ? judge_.unsettled() : "P8: does not settle: " + wrong;
+      return wrong.empty() ? judge_.unsettled(layout_) : "P8: does not settle: " + wrong;
     });
+    widest_ = layout_.width();
   }
 
   void check_claims() {
@@ -210,7 +269,8 @@ class PlacementScenario {
         ring_.add_node({any_node()});
     };
     rules.leave = [this](SimHost& host) {
-      if (ring_.members().size() > 4 && !ring_.comes_or_goes() && ring_.may_leave(ring_.index_of(host)))
+      if (ring_.members().size() > 4 && has_node_to_spare() && !ring_.comes_or_goes() &&
+          ring_.may_leave(ring_.index_of(host)))
         ring_.leave(ring_.index_of(host));
     };
     rules.harm_disk = [this](SimHost& host, const Fault&) {
@@ -221,7 +281,10 @@ class PlacementScenario {
     under_load(true, [&] {
       Chaos faults(ring_.world(), options, plan_chaos(options, rng_.next()), std::move(rules));
       faults.start();
-      ring_.world().run_for(options.duration);
+      for (int third = 0; third < 3; ++third) {
+        if (codes_ && third > 0 && rng_.chance(0.5)) change_layout();
+        ring_.world().run_for(options.duration / 3);
+      }
       faults.calm();
     });
     for_all_disks({});
@@ -281,7 +344,7 @@ class PlacementScenario {
 
   void slow_leave() {
     const auto leaver = any_node();
-    if (!has_redundancy() || ring_.members().size() < 4 || !ring_.may_leave(leaver)) return;
+    if (!has_redundancy() || !has_node_to_spare() || !ring_.may_leave(leaver)) return;
     for_all_disks({.put_file = 3s});
     ring_.leave(leaver);
     ring_.world().run_for(2s);
@@ -369,19 +432,77 @@ class PlacementScenario {
     });
   }
 
+  /// Programs read beside a damaged shard of each block, and then a scrub comes by.
+  void damage() {
+    std::vector<std::pair<RingWorld::Index, BlockName>> shards;
+    for (const auto& block : judge_.live()) shards.push_back(judge_.damage(block, rng_));
+    under_load(false, [this] { ring_.world().run_for(2s); });
+    visitors_[0]->run([&](FileSystem& files) -> awaitable<void> {
+      for (const auto& [node, name] : shards) {
+        Request request;
+        auto& get = *request.header.mutable_get_block() = whole_block(name.arc, name.id, Priority::user);
+        get.set_here(true);
+        get.set_shard(name.shard.number());
+        std::ignore =
+            co_await ring_client_of(files).call(ring_.host(node).endpoint(), std::move(request), kClientCallTimeout);
+      }
+    });
+  }
+
+  /// Reads and writes go on, if need be with replicas.
+  void node_down() {
+    const auto node = any_node();
+    ring_.host(node).crash();
+    visitors_[0]->run([this](FileSystem& files) -> awaitable<void> {
+      for (int i = 0; i < 6; ++i)
+        if (!co_await store(files.client())) ring_.violation("P1: a put fails with one node down");
+    });
+    under_load(false, [this] { ring_.world().run_for(rng_.between(1s, 6s)); });
+    check_claims();
+    ring_.restart(node);
+  }
+
+  void node_replaced() {
+    const auto node = any_node();
+    ring_.host(node).crash();
+    ring_.world().run_for(1ms);
+    judge_.disk_destroyed(node);
+    ring_.wipe(node, any_node());
+    under_load(false, [this] { ring_.world().run_for(5s); });
+  }
+
+  /// The layout changes back and forth before the blocks have followed.
+  void slow_conversion() {
+    for_all_disks({.put_file = 700ms});
+    for (int change = 0; change < 3; ++change) {
+      change_layout();
+      under_load(true, [this] { ring_.world().run_for(rng_.between(1s, 3s)); });
+      check_claims();
+    }
+    for_all_disks({});
+  }
+
+  const bool codes_;
   Rng rng_;
   RingWorld ring_;
   PlacementJudge judge_{ring_};
   std::array<std::unique_ptr<Visitor>, 2> visitors_;
+  std::unique_ptr<Visitor> administrator_;
+  Layout layout_;
+  std::size_t widest_ = 0;  ///< Tables may still have a code of so many fragments.
   EventQueue::Id next_look_{};
-  std::uint64_t last_block_ = 0, reads_ = 0;
+  std::uint64_t last_block_ = 0, reads_ = 0, layouts_ = 0;
   bool is_working_ = false;
 };
 
 }  // namespace
 
 ScenarioReport run_placement(const ScenarioOptions& options) {
-  return PlacementScenario(options).run();
+  return PlacementScenario(options, PlacementScenario::Layouts::replicas).run();
+}
+
+ScenarioReport run_coding(const ScenarioOptions& options) {
+  return PlacementScenario(options, PlacementScenario::Layouts::changing).run();
 }
 
 }  // namespace chordfs

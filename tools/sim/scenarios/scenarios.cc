@@ -42,6 +42,7 @@ constexpr std::array kScenarios = {
     Scenario{"placement",
              "blocks move while weights change, nodes and disks fail, and tables are old: no replica is lost",
              run_placement},
+    Scenario{"coding", "the same while blocks are converted between replicas and erasure codes", run_coding},
 };
 }  // namespace
 

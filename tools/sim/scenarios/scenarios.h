@@ -80,6 +80,7 @@ ScenarioReport run_snapshots(const ScenarioOptions& options);
 ScenarioReport run_mixed(const ScenarioOptions& options);
 ScenarioReport run_status(const ScenarioOptions& options);
 ScenarioReport run_placement(const ScenarioOptions& options);
+ScenarioReport run_coding(const ScenarioOptions& options);
 
 /// In every other seed a handful of entries is enough for a directory to be split.
 std::uint64_t entries_max(std::uint64_t seed);

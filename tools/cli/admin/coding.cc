@@ -1,0 +1,109 @@
+// chordfs coding shows and changes the erasure code of a ring, and follows the conversion.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+
+#include "proto/client/whole_ring.h"
+#include "tools/cli/frame/session.h"
+#include "tools/cli/frame/subcommand.h"
+#include "tools/cli/output/progress.h"
+#include "tools/cli/output/text.h"
+#include "tools/cli/reports/layouts.h"
+
+namespace chordfs::cli {
+
+namespace {
+constexpr Duration kConversionLookEvery = 1s;
+
+struct CodingAsked {
+  std::vector<std::string> words;
+  std::optional<Layout> layout;
+  bool no_wait = false, force = false;
+};
+
+/// Returns the number of the settings that have the layout.
+awaitable<Result<std::uint64_t>> set_layout(RingClient& client, const RingLook& look, Layout layout, bool force) {
+  CO_TRY(const auto settings, co_await change_settings(client, [&](wire::RingSettings& wanted) -> Result<void> {
+           if (wanted.layout() == layout.number()) return {};
+           wanted.set_layout(layout.number());
+           const auto allowed = check_layout(outlook_for(layout, look.statuses), look.health.replicas);
+           return force && allowed.code() == Errc::not_permitted ? Result<void>() : allowed;
+         }));
+  co_return settings.number();
+}
+
+/// Fails if the conversion cannot end without an administrator.
+Result<void> check_progress(const Health& health) {
+  const auto& transfers = health.transfers;
+  if (transfers.unconverted_bytes == 0) return {};
+  if (transfers.is_paused)
+    return {Errc::not_permitted,
+            "the layout is set, but existing data is converted only after: chordfs rebalance resume"};
+  if (transfers.lost_blocks > 0)
+    return {Errc::corrupt, "the conversion goes on, but some blocks cannot be read: chordfs verify names the files"};
+  return {};
+}
+
+awaitable<Result<RingLook>> follow_conversion(RingClient& client, Layout layout, std::uint64_t settings, bool no_wait) {
+  const AtEnd clear([] { show_status(""); });
+  for (;; co_await client.runtime().sleep(kConversionLookEvery)) {
+    auto look = co_await look_at_ring(client);
+    if (look.code() == Errc::not_permitted || look.code() == Errc::cancelled || (!look && no_wait)) co_return look;
+    if (!look) show_status("no node answers");
+    if (!look || std::ranges::none_of(look->statuses, [&](const auto& node) { return node.settings() >= settings; }))
+      continue;
+    const auto& health = look->health;
+    if (health.layout != layout)
+      co_return Error{Errc::stale,
+                      fmt::format("another command has set the code to {} meanwhile", health.layout.text())};
+    if (no_wait || health.is_converted()) co_return look;
+    CO_TRY_VOID(check_progress(health));
+    show_status(conversion_text(health).substr(0, terminal_width() - 1));
+  }
+}
+
+awaitable<Result<int>> coding(RingClient& client, CodingAsked asked, bool as_json) {
+  CO_TRY_VOID(co_await require_feature(client, feature::kErasureCoding));
+  CO_TRY(auto look, co_await look_at_ring(client));
+  if (const auto layout = asked.layout) {
+    CO_TRY(const auto settings, co_await set_layout(client, look, *layout, asked.force));
+    if (!asked.no_wait && stderr_is_terminal())
+      fmt::print(stderr, "The nodes convert in the background; Ctrl-C stops only this command.\n");
+    CO_TRY(look, co_await follow_conversion(client, *layout, settings, asked.no_wait));
+  }
+  if (as_json)
+    print_json(coding_json(look));
+  else
+    fmt::print("{}\n{}", conversion_text(look.health), asked.layout ? "" : layouts_text(look));
+  co_return kDone;
+}
+}  // namespace
+
+void add_coding(Program& program) {
+  auto asked = std::make_shared<CodingAsked>();
+  const auto sub =
+      add(program,
+          {.name = "coding",
+           .what = "Shows or changes the erasure code of large blocks",
+           .example = "chordfs coding 4+2",
+           .json = "one object: coding (off, or K+M), done (bool), paused (bool), stored_bytes, unconverted_bytes (a "
+                   "part of it),\n"
+                   "convert_bytes (of files, to go), bytes_per_second, seconds_left (or null),\n"
+                   "choices[coding, overhead, stored_bytes, capacity_bytes, data_survives_nodes, data_survives_hosts,\n"
+                   "service_survives_nodes, service_survives_hosts, needs_force (bool)]"},
+          [asked](const Shared& shared) {
+            if (!asked->words.empty()) {
+              const auto layout = parse_layout(fmt::format("{}", fmt::join(asked->words, " ")));
+              if (!layout) return wrong_usage(shared, "CODE: " + layout.error().context);
+              asked->layout = *layout;
+            }
+            return with_client(shared, [&](RingClient& client) { return coding(client, *asked, shared.json); });
+          });
+  sub.option("CODE", asked->words,
+             "K+M for K data and M parity fragments, or off for replicas (default: compare the choices)");
+  sub.flag("--no-wait", asked->no_wait, "End at once; chordfs coding shows how far the conversion is");
+  sub.flag("--force", asked->force, "Also if the loss of one host would lose data, or if space is short");
+}
+
+}  // namespace chordfs::cli

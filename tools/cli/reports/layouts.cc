@@ -1,0 +1,139 @@
+#include "tools/cli/reports/layouts.h"
+
+#include <fmt/format.h>
+
+#include <boost/json/array.hpp>
+#include <charconv>
+
+#include "proto/base/text/words.h"
+#include "tools/cli/output/text.h"
+
+namespace chordfs::cli {
+
+namespace {
+std::vector<LayoutOutlook> possible_layouts(const RingLook& look) {
+  std::vector outlooks{outlook_for({}, look.statuses)};
+  for (std::uint8_t parity = 1; parity <= kParityFragmentsMax; ++parity)
+    for (std::uint8_t data = kDataFragmentsMin; data <= kDataFragmentsMax; ++data) {
+      const Layout layout{data, parity};
+      if (check_layout({.layout = layout, .nodes = outlooks.front().nodes}, look.health.replicas))
+        outlooks.push_back(outlook_for(layout, look.statuses));
+    }
+  return outlooks;
+}
+
+double overhead_of(Layout layout, const Health& health) {
+  return layout.is_coded() ? static_cast<double>(layout.width()) / layout.data : static_cast<double>(health.wanted());
+}
+
+std::string_view remark_on(const LayoutOutlook& outlook, Layout present) {
+  if (outlook.layout == present) return "  in use";
+  if (!outlook.has_enough_space()) return "  too little space";
+  return outlook.has_enough_hosts() ? "" : "  too few hosts";
+}
+
+/// Returns 0 unless the text is a number.
+std::size_t fragments_in(std::string_view text) {
+  std::size_t number = 0;
+  return std::from_chars(text.begin(), text.end(), number).ptr == text.end() ? number : 0;
+}
+}  // namespace
+
+Result<Layout> parse_layout(std::string_view typed) {
+  const auto text = lower_case(trimmed(typed));
+  if (text == "off" || text == "none" || text == "replicas" || text == "copies") return Layout();
+  auto sign = text.find_first_of("+:,");
+  if (sign == std::string::npos) sign = text.find(' ');
+  if (sign != std::string::npos)
+    if (const auto code =
+            Layout::code(fragments_in(trimmed(text.substr(0, sign))), fragments_in(trimmed(text.substr(sign + 1)))))
+      return *code;
+  return {Errc::invalid,
+          fmt::format("'{}' is neither off nor a code like 4+2, with {} to {} data and 1 to {} parity fragments",
+                      printable(typed), kDataFragmentsMin, kDataFragmentsMax, kParityFragmentsMax)};
+}
+
+Result<void> check_layout(const LayoutOutlook& outlook, int replicas) {
+  const auto layout = outlook.layout;
+  if (!outlook.has_enough_nodes())
+    return {Errc::invalid, fmt::format("the code {} needs {} nodes, and the ring has {} that answer and stay: add "
+                                       "nodes, or see chordfs coding for others",
+                                       layout.text(), layout.width(), outlook.nodes)};
+  if (layout.parity >= replicas)
+    return {Errc::invalid,
+            fmt::format("the metadata would be less safe than the code {}: run chordfs replicas {} first",
+                        layout.text(), (layout.parity + 1U) | 1U)};
+  if (!outlook.has_enough_space())
+    return {Errc::not_permitted,
+            fmt::format("the ring has {} of files, and would have space for {}: add nodes or disks, or use --force",
+                        human(outlook.file_bytes), human(outlook.usable_bytes))};
+  if (!outlook.has_enough_hosts())
+    return {
+        Errc::not_permitted,
+        fmt::format(
+            "one host would have {} fragments of a block, and {} survives the loss of {}: add hosts, or use --force",
+            outlook.shards_per_host, layout.text(), layout.parity)};
+  return {};
+}
+
+std::string conversion_text(const Health& health) {
+  const auto& transfers = health.transfers;
+  auto text = health.layout.is_coded() ? "erasure code " + health.layout.text() : "erasure coding is off";
+  if (health.is_converted())
+    return text + (health.layout.is_coded() ? ": all large blocks are coded" : ": all blocks have replicas");
+  text += transfers.convert_bytes > 0 ? fmt::format(": {} to convert", human(transfers.convert_bytes))
+                                      : fmt::format(": {} stored in other layouts", human(transfers.unconverted_bytes));
+  if (transfers.is_paused) return text + ", paused";
+  if (transfers.bytes_per_second > 0) text += fmt::format(", {}/s", human(transfers.bytes_per_second));
+  if (transfers.time_left) return text + fmt::format(", {} left", human(*transfers.time_left));
+  if (!transfers.stalls.empty())
+    return text + fmt::format("; {}: {}", printable(transfers.stalls[0].node), printable(transfers.stalls[0].why));
+  const bool lacks_nodes = health.count(NodeHealth::State::down) > 0 || health.nodes.size() < health.layout.width();
+  return lacks_nodes ? text + "; waiting for a node" : text;
+}
+
+std::string layouts_text(const RingLook& look) {
+  static constexpr auto kLayoutLine = "{:<6} {:>8} {:>10} {:>10} {:>10}  {:>13}  {:>15}{}\n";
+  const auto outlooks = possible_layouts(look);
+  auto text = fmt::format(kLayoutLine, "CODE", "OVERHEAD", "STORED", "SAVED", "CAPACITY", "DATA SURVIVES",
+                          "SERVICE GOES ON", "");
+  const auto replicated = outlooks.front().stored_bytes;
+  for (const auto& one : outlooks)
+    text += fmt::format(kLayoutLine, one.layout.text(), fmt::format("{:.2f}x", overhead_of(one.layout, look.health)),
+                        human(one.stored_bytes), human(replicated - std::min(replicated, one.stored_bytes)),
+                        human(one.usable_bytes), fmt::format("{} / {}", one.nodes_survived, one.hosts_survived),
+                        fmt::format("{} / {}", one.nodes_served, one.hosts_served), remark_on(one, look.health.layout));
+  return text +
+         "The last two columns count lost nodes / hosts. A code K+M needs K+M nodes, and more than M replicas.\n";
+}
+
+boost::json::object coding_json(const RingLook& look) {
+  const auto& health = look.health;
+  const auto& transfers = health.transfers;
+  boost::json::array choices;
+  for (const auto& one : possible_layouts(look))
+    choices.push_back(boost::json::object{{"coding", one.layout.text()},
+                                          {"overhead", overhead_of(one.layout, health)},
+                                          {"stored_bytes", one.stored_bytes},
+                                          {"capacity_bytes", one.usable_bytes},
+                                          {"data_survives_nodes", one.nodes_survived},
+                                          {"data_survives_hosts", one.hosts_survived},
+                                          {"service_survives_nodes", one.nodes_served},
+                                          {"service_survives_hosts", one.hosts_served},
+                                          {"needs_force", !check_layout(one, health.replicas)}});
+  std::uint64_t stored = 0;
+  for (const auto& status : look.statuses) stored += status.blocks().bytes();
+  return {
+      {"coding", health.layout.text()},
+      {"done", health.is_converted()},
+      {"paused", transfers.is_paused},
+      {"stored_bytes", stored},
+      {"unconverted_bytes", transfers.unconverted_bytes},
+      {"convert_bytes", transfers.convert_bytes},
+      {"bytes_per_second", transfers.bytes_per_second},
+      {"seconds_left",
+       transfers.time_left ? boost::json::value(std::chrono::duration<double>(*transfers.time_left).count()) : nullptr},
+      {"choices", std::move(choices)}};
+}
+
+}  // namespace chordfs::cli
