@@ -7,7 +7,7 @@ from targets import TARGETS, USUAL
 
 _DESCRIPTION = """\
 Measures ChordFS beside GlusterFS, MooseFS and Ceph on this machine, one after the other, and prints a table.
-Each has three servers and keeps three copies. Whatever is started, mounted or written is gone afterwards.
+By default each has three servers and three copies. Whatever is started, mounted or written is gone afterwards.
 """
 
 

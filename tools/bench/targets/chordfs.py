@@ -18,21 +18,26 @@ class ChordFS(Target):
     programs = tuple(str(_BIN / program) for program in ("chordfs-node", "chordfs-mount", "chordfs"))
     remedy = "build it: cmake -S . -B build -G Ninja && ninja -C build chordfs-node chordfs-mount chordfs (or set CHORDFS_BIN)"
     node_options = ()
+    nodes = 3
 
     def start(self):
         node, _, command = self.programs
         # Else the ring would be noted on the machine, and its key be there for ever.
         notes = self.folder / "notes"
         os.environ["CHORDFS_KEYS"] = str(self.folder / "keys")
-        for port in (6000, 6001, 6002):
+        for port in range(6000, 6000 + self.nodes):
             peer = [] if port == 6000 else [f"{self.address}:6000"]
             log = self.folder / f"node{port}.log"
             server = start(log, node, str(port), *peer, "--listen", self.address, "--data", self.folder / f"data{port}",
                            "--notes", notes, *self.node_options)
             wait_until(f"node {port} serves", lambda server=server, log=log: self._serves(server, log))
+        self.configure(command, f"{self.address}:6000")
         # Nodes that have just joined are still being filled. That is not what is measured.
         wait_until("all copies are there", lambda: succeeds(command, "status", "--via", f"{self.address}:6000"))
         time.sleep(_LEADERS_MOVE)
+
+    def configure(self, command: str, via: str) -> None:
+        """Changes the settings of the new ring."""
 
     @staticmethod
     def _serves(server, log):
@@ -50,6 +55,19 @@ class ChordFS(Target):
 
     def version(self):
         return run(self.programs[2], "--version")
+
+
+class SixNodes(ChordFS):
+    """This has the nodes of Coded, and replicas."""
+    title = "ChordFS, 6 nodes"
+    nodes = 6
+
+
+class Coded(SixNodes):
+    title = "ChordFS 4+2"
+
+    def configure(self, command: str, via: str) -> None:
+        wait_until("the code is set", lambda: succeeds(command, "coding", "4+2", "--force", "--via", via))
 
 
 class Relaxed(ChordFS):

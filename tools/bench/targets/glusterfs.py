@@ -10,6 +10,8 @@ class GlusterFS(Target):
     title = "GlusterFS"
     programs = ("glusterd", "gluster", "glusterfs", "mount.glusterfs")
     remedy = "apt-get install glusterfs-server"
+    bricks = 3
+    layout: tuple[str, ...] = ("replica", "3")
 
     def start(self):
         # Where it keeps its settings and logs: in this world, these are folders of the target's own.
@@ -20,9 +22,9 @@ class GlusterFS(Target):
             run("mount", "--bind", own, place)
         run("glusterd")
         wait_until("glusterd answers", lambda: succeeds("gluster", "--mode=script", "volume", "list"))
-        bricks = [f"{self.address}:{self.folder}/brick{i}" for i in range(3)]
+        bricks = [f"{self.address}:{self.folder}/brick{i}" for i in range(self.bricks)]
         # Without "force" it takes no bricks on the disk of the system.
-        run("gluster", "--mode=script", "volume", "create", "bench", "replica", "3", *bricks, "force")
+        run("gluster", "--mode=script", "volume", "create", "bench", *self.layout, *bricks, "force")
         run("gluster", "--mode=script", "volume", "start", "bench")
 
     def mount(self, point):
@@ -30,3 +32,9 @@ class GlusterFS(Target):
 
     def version(self):
         return run("glusterfs", "--version").splitlines()[0]
+
+
+class Dispersed(GlusterFS):
+    title = "GlusterFS 4+2"
+    bricks = 6
+    layout = ("disperse", "6", "redundancy", "2")

@@ -6,7 +6,7 @@ from processes import run
 
 
 class Target:
-    """One system with three servers on this machine, each with a folder of its own, and three copies of everything.
+    """One system with its servers on this machine, each with a folder of its own.
 
     It lives inside a world (world.py), and needs to stop nothing: the world's end does that.
     """
