@@ -32,3 +32,19 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 35m
         exp_samples: [{labels: '{alertname="ChordfsCopiesMissing"}', value: 1}]
+
+  - name: two nodes of a ring with 4+2 stay away, so new blocks get replicas
+    interval: 1m
+    input_series:
+      - {series: 'chordfs_coded_arcs_at_risk{job="storage",instance="a"}', values: 0x5 256x90}
+      - {series: 'chordfs_coded_arcs_degraded{job="storage",instance="a"}', values: 0x5 256x90}
+      - {series: 'chordfs_unconverted_bytes{job="storage",instance="a"}', values: 0x5 1000000x90}
+      - {series: 'chordfs_fetched_bytes_total{job="storage",instance="a"}', values: 7x95}
+    promql_expr_test:
+      - {expr: 'ALERTS', eval_time: 4m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="ChordfsNoSpareFragment"}', value: 1}
+          - {labels: '{alertname="ChordfsFragmentsMissing"}', value: 1}
+          - {labels: '{alertname="ChordfsConversionStalled"}', value: 1}

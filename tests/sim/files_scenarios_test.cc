@@ -115,6 +115,12 @@ TEST_P(BlockPlacement, LosesNoReplica) {
 }
 INSTANTIATE_TEST_SUITE_P(Sim, BlockPlacement, each_of({.deep = 100}), seed_name);
 
+class ErasureCoding : public ScenarioTest {};
+TEST_P(ErasureCoding, LosesNoBlockInAConversion) {
+  run("coding", {.seed = GetParam(), .nodes = {}});
+}
+INSTANTIATE_TEST_SUITE_P(Sim, ErasureCoding, each_of({.deep = 100}), seed_name);
+
 class Keys : public ScenarioTest {};
 TEST_P(Keys, GiveNobodyMoreThanTheyAllow) {
   const auto report = run("keys", {.seed = GetParam(), .nodes = {}});

@@ -97,6 +97,10 @@ constexpr Plant kPlants[] = {
     {Defect::miss_not_confirmed, 1, "P3", "placement"},
     {Defect::drop_without_tombstone, 1, "P8", "placement"},
     {Defect::moving_counted_twice, 1, "P10", "placement"},
+    {Defect::coded_put_acknowledged_at_k, 1, "P1:", "coding"},
+    {Defect::converted_before_all_confirm, 1, "P2", "coding"},
+    {Defect::rebuilt_for_wrong_slot, 1, "P5", "coding"},
+    {Defect::status_ignores_old_code, 1, "P10", "coding"},
 };
 INSTANTIATE_TEST_SUITE_P(Sim, Planted, testing::ValuesIn(kPlants),
                          [](const auto& info) { return std::string(name_of(info.param.defect)); });

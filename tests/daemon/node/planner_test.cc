@@ -41,7 +41,7 @@ class Planning {
         auto& row = table.rows.at(bucket);
         for (const auto node : before.rows.at(bucket).holders())
           moved += row.is_holder(table.index_of(before.nodes[node].peer().node())) ? 0 : 1;
-        if (releases) row = BucketRow(row.holders(), {}, {}, write_quorum(row.holders().size()));
+        if (releases) row = BucketRow(row.holders(), {}, {}, write_quorum(row.holders().size()), row.slots());
       }
     }
     return moved;
@@ -92,6 +92,75 @@ class Planning {
  private:
   ArcNumber arcs_;
 };
+
+/// Returns the identity of the holder of every fragment slot.
+std::vector<std::string> fragment_holders(const Planning& ring) {
+  std::vector<std::string> holders;
+  for (const auto& table : ring.tables)
+    for (const auto& row : table.rows)
+      for (const auto node : row.slots()) holders.push_back(table.nodes[node].peer().node());
+  return holders;
+}
+
+Planning coded_ring(int nodes, int hosts) {
+  Planning ring(4);
+  for (int node = 0; node < nodes; ++node) ring.add(1'000, std::to_string(node % hosts));
+  ring.roster.set_layout(Layout{4, 2}.number());
+  ring.replan();
+  return ring;
+}
+
+TEST(PlannerOfCodes, SpreadsFragmentsEvenlyOverHosts) {
+  const auto ring = coded_ring(12, 3);
+  const auto holders = fragment_holders(ring);
+  for (const auto& node : ring.roster.nodes()) EXPECT_EQ(std::ranges::count(holders, node.peer().node()), 512);
+  for (std::size_t first = 0; first < holders.size(); first += 6) {
+    std::map<std::string, int> on_host;
+    for (const auto& node : std::span(holders).subspan(first, 6))
+      ASSERT_LE(++on_host[find_in_roster(ring.roster, node)->host()], 2);
+  }
+}
+
+TEST(PlannerOfCodes, AJoinMovesOnlyTheNewNodesFragments) {
+  auto ring = coded_ring(7, 7);
+  const auto before = fragment_holders(ring);
+  const auto added = ring.add(1'000).peer().node();
+  ring.replan();
+  const auto after = fragment_holders(ring);
+  EXPECT_EQ(std::ranges::count(after, added), 768);
+  for (std::size_t i = 0; i < after.size(); ++i) ASSERT_TRUE(after[i] == before[i] || after[i] == added);
+  ring.replan();
+  EXPECT_TRUE(fragment_holders(ring) == after);
+}
+
+TEST(PlannerOfCodes, ANodeThatReturnsGetsItsOwnSlotsBack) {
+  auto ring = coded_ring(8, 8);
+  const auto before = fragment_holders(ring);
+  ring.roster.mutable_nodes(3)->set_state(wire::Roster::OUT);
+  ring.replan();
+  EXPECT_EQ(std::ranges::count(fragment_holders(ring), ring.roster.nodes(3).peer().node()), 0);
+  for (auto& table : ring.tables) {
+    table.version = table.epoch = 1;
+    table = PlacementTable::parse(table.to_wire()).value();
+  }
+  ring.roster.mutable_nodes(3)->set_state(wire::Roster::IN);
+  ring.replan();
+  EXPECT_TRUE(fragment_holders(ring) == before);
+}
+
+TEST(PlannerOfCodes, WaitsForEnoughNodes) {
+  auto ring = coded_ring(5, 5);
+  EXPECT_EQ(ring.tables[0].layout, Layout());
+  ring.add(1'000);
+  ring.replan();
+  auto expected = fragment_holders(ring);
+  ring.roster.mutable_nodes(0)->set_state(wire::Roster::FORGOTTEN);
+  ring.replan();
+  EXPECT_TRUE(!expected.empty() && fragment_holders(ring) == expected);
+  std::ranges::replace(expected, ring.roster.nodes(0).peer().node(), ring.add(1'000).peer().node());
+  ring.replan();
+  EXPECT_TRUE(fragment_holders(ring) == expected);
+}
 
 class PlannerOfRings : public testing::TestWithParam<int> {};
 

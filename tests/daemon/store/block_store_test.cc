@@ -4,7 +4,9 @@
 
 #include <gtest/gtest.h>
 
+#include "daemon/store/blocks/reed_solomon.h"
 #include "proto/base/task.h"
+#include "tests/daemon/store/counting_block.h"
 #include "tests/daemon/store/test_runtime.h"
 #include "tools/sim/world/disk.h"
 
@@ -71,6 +73,30 @@ TEST_F(BlockStoreTest, GivesBackAnyPart) {
         EXPECT_EQ(part->block_crc, crc32c(contents));
       }
   }
+}
+
+TEST_F(BlockStoreTest, ListsAndErasesTheShardsOfABlockTogether) {
+  const auto block = counting_block(100'000);
+  for (const int number : {1, 2})
+    for (const Shard shard : {Shard(), Shard{{2, 1}, 2}, Shard{{3, 2}, 0}})
+      ASSERT_TRUE(runtime.run(
+          blocks->put({kArc, id(number), shard}, encode_block(shard.layout, block)->at(shard.slot), Priority::user)));
+  const auto tallies = blocks->tallies();
+  reopen();
+  EXPECT_TRUE(blocks->tallies() == tallies) << "rebuilt from the files";
+  ASSERT_TRUE(runtime.run(blocks->trust_index()));
+  reopen();
+  EXPECT_TRUE(blocks->tallies() == tallies) << "loaded from the records";
+
+  const auto first = *runtime.run(blocks->list(kArc, ~Buckets(), "", 1));
+  ASSERT_EQ(first.blocks.size(), 3U);
+  EXPECT_EQ(runtime.run(blocks->list(kArc, ~Buckets(), position_in_arc(first.blocks[0].name.id)))->blocks.size(), 3U);
+  ASSERT_TRUE(erase({id(1)}));
+  EXPECT_EQ(platter.files().size(), 3U);
+  wire::BlockStatus status;
+  blocks->add_status(status);
+  EXPECT_EQ(status.codable_bytes(3), 24 * kPageBytes);
+  EXPECT_EQ(status.codable_bytes(4), 0U);
 }
 
 TEST_F(BlockStoreTest, RefusesContentsThatDoNotMatch) {

@@ -1,6 +1,7 @@
 # With CHORDFS_TEST_LIVED_IN=1 lib.sh sources this file, which replaces the new, plain ring of a test by one with a past:
 #
 # - Three nodes have the store of the release 0e667dd, upgraded. Two more have joined. Their disks differ, in three zones.
+# - The erasure code 3+2 has just been set, so the old data is being converted.
 # - Each mount is made by mount(8), and the test reaches it by a bind mount of /lived/in, which an earlier mount has made.
 # - /lived has a quota and a snapshot schedule, and one more mount keeps listing the test's files.
 #
@@ -36,6 +37,7 @@ start_ring() {
   wait_until "the ring has 5 nodes" 60 ring_has "$1" 5
   wait_whole "$1"
   chordfs upgrade --via "$(peer "$1")" >"$work/log/upgrade"
+  chordfs coding 3+2 --force --no-wait --via "$(peer "$1")" >>"$work/log/upgrade"
 
   fstab_mount "$(behind earlier)" "$(peer "$1")"
   mkdir -p "$(behind earlier)/lived/in"

@@ -190,6 +190,12 @@ TEST(Rights, EachKindStandsInTheTable) {
   for (const auto& [name, role] : kTable) EXPECT_TRUE(kinds.all().contains(name)) << name << " is no request";
 }
 
+TEST(Rights, AReaderMayAskWhichBlocksAreNamed) {
+  wire::Request request;
+  request.mutable_query()->mutable_query()->mutable_find_garbage()->set_only_named(true);
+  EXPECT_EQ(needed(request), Role::ro);
+}
+
 TEST(Rights, WhatOnlyNodesSayToOneAnother) {
   wire::Request request;
   request.mutable_put_block()->set_passed_on(true);

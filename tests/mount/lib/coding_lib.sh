@@ -1,0 +1,40 @@
+# The tests of erasure coding source this after lib.sh.
+# shellcheck shell=bash disable=SC2154
+
+status() { { chordfs status --json || true; } | field "$1"; }
+holds() { [ "$(status "$1")" = True ]; }
+is_calm() { holds "j['arcs_all'] == j['arcs'] and j['arcs_surplus'] == j['bytes_left'] == j['unconverted_bytes'] == 0"; }
+coding_of() { chordfs locate "$1" --json | field "j['blocks'][0]['coding'], len(j['blocks'][0]['holders'])"; }
+
+# start_host NAME [PEER] starts a node on a host of its own. $work/data/NAME.disk is its block disk, if that exists.
+start_host() {
+  local node_options=(--host "host-$1")
+  [ ! -d "$work/data/$1.disk" ] || node_options+=(--data "$work/data/$1.disk")
+  start_node "$@"
+}
+
+start_hosts() {
+  local name
+  start_host "$1"
+  for name in "${@:2}"; do start_host "$name" "$1"; done
+  CHORDFS_VIA=$(peer "$1")
+  export CHORDFS_VIA
+  wait_until "all nodes have joined" 300 ring_has "$1" $#
+  wait_until "the buckets are spread" 300 is_calm
+}
+
+block_files() { find "$work"/data/*/blocks -ignore_readdir_race -type f -not -name '.put-*' "$@"; }
+# takes MIB LEAST MOST succeeds if the block files take between so many percent of MIB.
+takes() {
+  block_files -printf '%s\n' | awk -v mib="$1" -v least="$2" -v most="$3" \
+    '{ sum += $1 } END { percent = 100 * sum / mib / 2^20; exit percent < least || percent > most }'
+}
+
+# metric NAME NODE... prints the sum over these nodes.
+metric() {
+  local node
+  for node in "${@:2}"; do
+    python3 -c 'import sys, urllib.request as u; print(u.build_opener(u.ProxyHandler({})).open(sys.argv[1]).read().decode())' \
+      "$(grep -o 'http://[^ ]*/' "${node_log[$node]}" | tail -n 1)metrics"
+  done | awk -v name="$1" '$1 == name { sum += $2 } END { printf "%d\n", sum }'
+}
