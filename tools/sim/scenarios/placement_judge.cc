@@ -84,6 +84,18 @@ std::pair<RingWorld::Index, BlockName> PlacementJudge::damage(const std::string&
   return {victim.node, name};
 }
 
+void PlacementJudge::expect_layout(Layout layout) {
+  if (layout.is_coded()) weakest_layout_ = std::min(weakest_layout_, layout.parity + std::size_t{1});
+}
+
+void PlacementJudge::has_settled(Layout layout) {
+  look();
+  damaged_.clear();
+  has_lost_disk_ = false;
+  weakest_layout_ = kReplicasMax;
+  expect_layout(layout);
+}
+
 void PlacementJudge::look() {
   check_entries(looks_++ % ring_.node_count());
   std::map<ArcNumber, std::pair<TablePtr, std::vector<std::optional<RingWorld::Index>>>> tables;
@@ -101,9 +113,8 @@ void PlacementJudge::look() {
     for (const auto node : serving) {
       const auto& known = ring_.node(node)->block_service()->tables().known(arc);
       if (known) possible = std::min(possible, replicas_possible(*known, block));
-      if (known && known->layout.is_coded() && shards.has_fragments())
-        possible = std::min(possible, known->layout.parity + std::size_t{1});
     }
+    if (shards.has_fragments()) possible = std::min(possible, weakest_layout_);
     // A conversion may end on the word of a disk that was destroyed just afterwards.
     if (has_lost_disk_ && shards.has_fragments())
       possible = std::min<std::size_t>(possible, ring_.options().replicas) - 1;

@@ -28,10 +28,10 @@ class PlacementJudge {
   void disk_destroyed(RingWorld::Index node);
   /// Flips a bit in one shard of the block, and returns its node and name.
   std::pair<RingWorld::Index, BlockName> damage(const std::string& block, Rng& rng);
-  void damage_is_repaired() {
-    damaged_.clear();
-    has_lost_disk_ = false;
-  }
+  /// From now on a conversion may leave blocks only as safe as this layout is.
+  void expect_layout(Layout layout);
+  /// All blocks are complete in this layout.
+  void has_settled(Layout layout);
 
   /// Checks what must hold at every moment.
   void look();
@@ -60,6 +60,7 @@ class PlacementJudge {
   std::map<std::string, Live> live_;
   std::set<RingWorld::Index> had_broken_disk_;
   std::set<std::string> damaged_;
+  std::size_t weakest_layout_ = kReplicasMax;  ///< A layout in play is as safe as so many replicas.
   bool has_lost_disk_ = false;
   std::uint64_t looks_ = 0;
 };

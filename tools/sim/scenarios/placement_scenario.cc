@@ -46,7 +46,6 @@ class PlacementScenario {
       if (codes_ && episode != Episode::damage && rng_.chance(0.6)) change_layout();
       play(episode);
       settle();
-      judge_.damage_is_repaired();
     }
     check_rest();
     ring_.world().cancel(next_look_);
@@ -133,6 +132,7 @@ class PlacementScenario {
     for (const auto before = layout_; layout_ == before || layout_.width() > nodes;)
       layout_ = kLayouts.at(rng_.below(kLayouts.size()));
     widest_ = std::max(widest_, layout_.width());
+    judge_.expect_layout(layout_);
     ring_.world().note("the layout becomes " + layout_.text());
     administrator_->run([this](FileSystem& files) -> awaitable<void> {
       const auto change = [this](wire::RingSettings& settings) {
@@ -219,6 +219,7 @@ class PlacementScenario {
       return wrong.empty() ? judge_.unsettled(layout_) : "P8: does not settle: " + wrong;
     });
     widest_ = layout_.width();
+    judge_.has_settled(layout_);
   }
 
   void check_claims() {
