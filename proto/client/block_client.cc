@@ -21,6 +21,8 @@ wire::GetBlock part_of(ArcNumber arc, const std::string& block, std::uint32_t of
 }
 
 constexpr std::size_t kHoldersTried = 2;
+/// A read of this size is cheaper with a second request than through a leader that has to fetch it.
+constexpr std::uint32_t kReferredBytesMin = 256U << 10;
 constexpr Duration kFullNodeAvoidedFor = 10s;
 constexpr std::size_t kTableBytesPerNode = 200;
 
@@ -117,14 +119,24 @@ awaitable<Result<Bytes>> BlockClient::get_block(std::string block, std::uint32_t
                                                 BlockFacts known) {
   auto arc = client_.arc_of_block(block);
   ++router_.runtime().counts().of(kBlocksAskedFor);
-  auto route = route_for(arc, block, known.length);
-  // A node on this machine is read without the network.
-  const auto is_local = [&](NodeIndex node) { return router_.is_local(endpoint_of(route.table->nodes[node].peer())); };
-  std::ranges::rotate(route.nodes, std::ranges::find_if(route.nodes, is_local));
-  const bool is_coded = route.table && route.table->layout.codes(known.length) && length > 0 && offset < known.length;
-  auto get = part_of(arc, block, offset, length);
-  CO_TRY(auto range, co_await (is_coded ? read_fragments(std::move(get), std::move(route), known.length)
-                                        : read(std::move(get), std::move(route))));
+  const auto attempt = [&](bool may_be_referred) {
+    auto route = route_for(arc, block, known.length);
+    // A node on this machine is read without the network.
+    const auto is_local = [&](NodeIndex node) {
+      return router_.is_local(endpoint_of(route.table->nodes[node].peer()));
+    };
+    std::ranges::rotate(route.nodes, std::ranges::find_if(route.nodes, is_local));
+    const bool is_coded = route.table && route.table->layout.codes(known.length) && length > 0 && offset < known.length;
+    auto get = part_of(arc, block, offset, length);
+    get.set_inventory(may_be_referred);
+    return is_coded ? read_fragments(std::move(get), std::move(route), known.length)
+                    : read(std::move(get), std::move(route));
+  };
+  const bool may_be_referred = !table_of(arc) && std::min(length, known.length) >= kReferredBytesMin;
+  CO_TRY(auto range, co_await attempt(may_be_referred));
+  if (may_be_referred && range.bytes.empty()) {
+    CO_TRY(range, co_await attempt(false));
+  }
   if (known.crc && *known.crc != range.crc)
     co_return Error{Errc::corrupt, fmt::format("block {} is not what the file's map says", hex(block))};
   co_return std::move(range.bytes);

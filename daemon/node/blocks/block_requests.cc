@@ -167,7 +167,7 @@ awaitable<Result<Reply>> BlockService::forward(TablePtr table, wire::PutBlock pu
 awaitable<Result<Reply>> BlockService::get(wire::GetBlock get) {
   CO_TRY_VOID(check(get.arc(), get.block()));
   CO_TRY_VOID(peers_.check_addressee(get.to()));
-  if (get.inventory()) {
+  if (get.inventory() && get.here()) {
     CO_TRY(auto shards, co_await store_.inventory(get.arc(), get.block()));
     Reply reply;
     for (auto& stored : shards) describe(std::move(stored), *reply.header.mutable_block()->add_inventory());
@@ -182,6 +182,8 @@ awaitable<Result<Reply>> BlockService::get(wire::GetBlock get) {
     part = co_await rebuild({get.arc(), get.block(), shard}, get.version(), priority);
   } else {
     part = co_await read_locally(get);
+    if (is_absent(part.code()) && get.inventory() && tables_.known(get.arc()))
+      co_return with_table(Reply(), get.arc(), get.version(), get.direct());
     if (is_absent(part.code())) part = co_await read_anywhere(get);
   }
   // Programs see only an I/O error, so the log says which file on which disk has failed.
