@@ -24,9 +24,9 @@ start_hosts() {
 }
 
 block_files() { find "$work"/data/*/blocks -ignore_readdir_race -type f -not -name '.put-*' "$@"; }
-# takes MIB LEAST MOST succeeds if the block files take between so many percent of MIB.
+# takes MIB LEAST MOST [FIND-TEST...] succeeds if the block files take between so many percent of MIB.
 takes() {
-  block_files -printf '%s\n' | awk -v mib="$1" -v least="$2" -v most="$3" \
+  block_files "${@:4}" -printf '%s\n' | awk -v mib="$1" -v least="$2" -v most="$3" \
     '{ sum += $1 } END { percent = 100 * sum / mib / 2^20; exit percent < least || percent > most }'
 }
 

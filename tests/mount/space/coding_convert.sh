@@ -22,6 +22,10 @@ chordfs snapshot "$(at m)/kept" before
 stream removed --do_verify=0
 rm "$(at m)/kept/removed"
 stream plain --do_verify=0
+# Beside a snapshot, arcs may keep blocks of fio's removed files for minutes. So only the inodes of these three are counted.
+counted=(-false)
+for inode in $(block_files -printf '%f\n' | cut -c 9-24 | sort -u); do counted+=(-o -name "*$inode*"); done
+counted=('(' "${counted[@]}" ')')
 usage() { chordfs du /kept --json | field "j['bytes'], j['files']"; }
 used=$(usage)
 wait_until "three replicas take three times the size" 120 takes "$mib" 300 303
@@ -64,8 +68,8 @@ convert() {  # convert CODE VICTIM...
 
 step "to 4+2"
 convert 4+2 c e
-wait_until "the code takes 1.5 times the size" 300 takes "$mib" 150 153
-step "$(block_files -printf '%b\n' | awk '{ sum += $1 } END { printf "%d", sum / 2048 }') MiB are allocated for $mib MiB"
+wait_until "the code takes 1.5 times the size" 300 takes "$mib" 150 153 "${counted[@]}"
+step "$(block_files "${counted[@]}" -printf '%b\n' | awk '{ sum += $1 } END { printf "%d", sum / 2048 }') MiB are allocated for $mib MiB"
 
 step "a pause holds the conversion"
 chordfs rebalance pause
@@ -76,7 +80,7 @@ chordfs rebalance resume
 
 step "back to replicas"
 convert off d b
-wait_until "three replicas take three times the size" 300 takes "$mib" 300 303
+wait_until "three replicas take three times the size" 300 takes "$mib" 300 303 "${counted[@]}"
 chordfs restore "$(at m)/kept/removed"
 stream removed --verify_only
 finish
