@@ -37,11 +37,12 @@ class PlacementScenario {
     });
     watch();
     if (!supports(ring_.options().level, feature::kPlacement)) upgrade();
+    // The first conversion counts as an episode.
     if (codes_) {
       change_layout();
       settle();
     }
-    for (int i = 0; i < kEpisodesPerSeed && ring_.violations().empty(); ++i) {
+    for (int i = 0; i < kEpisodesPerSeed - (codes_ ? 1 : 0) && ring_.violations().empty(); ++i) {
       const auto episode = first_episode(i == 0 ? ring_.options().seed : rng_.next());
       if (codes_ && episode != Episode::damage && rng_.chance(0.6)) change_layout();
       play(episode);
