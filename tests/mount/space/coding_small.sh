@@ -18,6 +18,8 @@ fill() {
   grep -q 'No space' "$work/log/full" || fail "$(cat "$work/log/full")"
   rm -f "$(at m)/$1-$written"
 }
+# The blocks of a write that has failed may stay until the next garbage collection.
+is_coded() { takes "$1" 150 165; }
 reads_whole() {
   local file
   remount_ring m a b
@@ -27,7 +29,7 @@ reads_whole() {
 fill old
 step "the ring is full with $written MiB, and is converted"
 chordfs coding 2+1
-wait_until "the code takes 1.5 times the size" 300 takes "$written" 150 153
+wait_until "the code takes 1.5 times the size" 300 is_coded "$written"
 reads_whole
 
 step "with a node down"
@@ -40,7 +42,7 @@ reads_whole
 fails_saying 'new blocks get replicas' chordfs status
 fails_saying 'enough fragments' chordfs can-stop "$(peer b)"
 start_host c
-wait_until "the new file is coded" 300 takes "$written" 150 153
+wait_until "the new file is coded" 300 is_coded "$written"
 wait_until "all fragments are there" 300 is_calm
 is "the new file" "$(coding_of /meanwhile)" "('2+1', 3)"
 
@@ -54,6 +56,7 @@ step "df promised $promised MiB, and $((written - before)) MiB were written"
 [ $((written - before)) -le $((promised + 4)) ] || fail "df has promised too little"
 fails_saying 'would have space for' chordfs coding off
 rm "$(at m)"/new-*
+wait_until "the fragments of removed files are deleted" 300 is_coded "$before"
 
 step "a node joins, and another leaves"
 start_host d a
