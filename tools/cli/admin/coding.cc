@@ -46,7 +46,6 @@ Result<void> check_progress(const Health& health) {
 }
 
 awaitable<Result<RingLook>> follow_conversion(RingClient& client, Layout layout, std::uint64_t settings, bool no_wait) {
-  const AtEnd clear([] { show_status(""); });
   for (;; co_await client.runtime().sleep(kConversionLookEvery)) {
     auto look = co_await look_at_ring(client);
     if (look.code() == Errc::not_permitted || look.code() == Errc::cancelled || (!look && no_wait)) co_return look;
@@ -70,7 +69,9 @@ awaitable<Result<int>> coding(RingClient& client, CodingAsked asked, bool as_jso
     CO_TRY(const auto settings, co_await set_layout(client, look, *layout, asked.force));
     if (!asked.no_wait && stderr_is_terminal())
       fmt::print(stderr, "The nodes convert in the background; Ctrl-C stops only this command.\n");
-    CO_TRY(look, co_await follow_conversion(client, *layout, settings, asked.no_wait));
+    auto last = co_await follow_conversion(client, *layout, settings, asked.no_wait);
+    show_status("");
+    CO_TRY(look, std::move(last));
   }
   if (as_json)
     print_json(coding_json(look));

@@ -54,10 +54,12 @@ std::string text_of(const Health& health, const Filling& filling) {
       text += fmt::format(", {} cop{} being made there", copies->second, copies->second == 1 ? "y" : "ies");
     text += "\n";
   }
+  const bool lacks_nodes = health.nodes.size() < health.layout.width();
   for (const auto& node : health.lost)
     text += fmt::format(
         "  {0:<21} lost for {1}; {2}: chordfs forget {0}\n", printable(node.at.text()), human(node.silent_for),
         node.fenced       ? "given up by recover, so never start it with its old data. Empty its data directory, and"
+        : lacks_nodes     ? "no other node can take its fragments. Start it again, or add a node, and"
         : node.is_awaited ? "others are copying its blocks. Start it again, or"
                           : "others have its copies. Start it again, or");
   auto wanted = health.wanted();
