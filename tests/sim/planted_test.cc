@@ -93,7 +93,7 @@ constexpr Plant kPlants[] = {
     {Defect::epoch_ignored, 1, "P1", "placement"},
     {Defect::retire_erases_blocks, 1, "P2", "placement"},
     {Defect::put_acknowledged_early, 1, "P1", "placement"},
-    {Defect::miss_against_flow, 45, "P3", "placement"},
+    {Defect::miss_against_flow, 5, "P3", "placement"},
     {Defect::miss_not_confirmed, 1, "P3", "placement"},
     {Defect::drop_without_tombstone, 1, "P8", "placement"},
     {Defect::moving_counted_twice, 1, "P10", "placement"},
