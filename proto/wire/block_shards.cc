@@ -99,7 +99,8 @@ std::uint32_t BlockShards::length() const {
   for (const auto& one : shards) {
     if (!one.is_sound) continue;
     if (!one.shard.is_fragment()) return one.length;
-    longest = std::max(longest, one.length * one.shard.layout.data);
+    const auto without_last_page = one.length - std::min<std::uint32_t>(one.length, kPageBytes);
+    longest = std::max(longest, without_last_page * one.shard.layout.data + 1);
   }
   return longest;
 }

@@ -28,12 +28,13 @@ TEST(BlockShards, FragmentsOfDifferentCodesDoNotAddUp) {
   EXPECT_EQ(block.margin(), -1);
 }
 
-TEST(BlockShards, ABlockThatWasCodedForItsPaddingKeepsTheCode) {
+TEST(BlockShards, PaddingMakesNoBlockLongEnoughForACode) {
   const PlacementTable table{.layout = {3, 1}};
   auto block = coded_on({{0, 0}, {1, 1}});
-  EXPECT_EQ(block.wanted_layout(table), table.layout);
-  block.shards.push_back({.node = 2, .length = 98'000});
   EXPECT_EQ(block.wanted_layout(table), Layout());
+  block.shards.push_back({.node = 2, .length = 98'304});
+  EXPECT_EQ(block.wanted_layout(table), table.layout);
+  block.shards.pop_back();
   block.shards.push_back({.node = 3, .shard = {table.layout}, .length = 32'768});
   EXPECT_EQ(block.wanted_layout(table), table.layout);
 }

@@ -172,10 +172,8 @@ std::string PlacementJudge::unsettled(Layout layout) const {
   for (const auto& [block, live] : live_) {
     const auto table = ring_.table(name_of(block).arc);
     if (!table || table->layout != layout) return "P8: a table does not have the layout " + layout.text();
-    // A block that was coded before may count as longer by its padding.
-    const auto padding = all[block].has_fragments() ? kDataFragmentsMax * kPageBytes : 0;
     BlockShards wanted;
-    for (const auto& place : table->places(bucket_of(block), table->layout_for(live.contents.size() + padding)))
+    for (const auto& place : table->places(bucket_of(block), table->layout_for(live.contents.size())))
       if (const auto node = ring_.index_of(table->nodes[place.node].peer()))
         wanted.shards.push_back({static_cast<NodeIndex>(*node), place.shard});
     if (describe(all[block]) != describe(wanted))
