@@ -29,7 +29,8 @@ void Findings::add(const PlacementTable& table, NodeIndex self, const BucketComp
   if (is_coded && !block.lacking(table, block.wanted_layout(table)).empty()) add_margin(block.bucket, margin);
   if (margin < 0) {
     const bool is_gone = comparison.is_lost(block);
-    if (is_gone && block.shards.front().node == self) ++lost;
+    // A node that has lost its shard counts the block, because the others may have no reason to survey.
+    if (is_gone && std::ranges::min(block.shards, {}, &StoredShard::is_sound).node == self) ++lost;
     if (!is_gone && table.rows.at(block.bucket).is_any_holder(self)) lacking.set(block.bucket);
     differing_.set(block.bucket);
   }
