@@ -37,7 +37,7 @@ struct BlockShards {
   std::vector<NodeIndex> nodes_with(Shard shard) const;
 
   bool has_fragments() const;
-  /// Fragments are padded, so without a replica this is an upper bound.
+  /// Fragments are padded, so without a replica this is a lower bound.
   std::uint32_t length() const;
   /// Returns true if two sound shards of one layout have different lengths.
   bool lengths_differ() const;
