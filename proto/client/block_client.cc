@@ -128,13 +128,13 @@ awaitable<Result<Bytes>> BlockClient::get_block(std::string block, std::uint32_t
     std::ranges::rotate(route.nodes, std::ranges::find_if(route.nodes, is_local));
     const bool is_coded = route.table && route.table->layout.codes(known.length) && length > 0 && offset < known.length;
     auto get = part_of(arc, block, offset, length);
-    get.set_inventory(may_be_referred);
+    get.set_may_refer(may_be_referred);
     return is_coded ? read_fragments(std::move(get), std::move(route), known.length)
                     : read(std::move(get), std::move(route));
   };
   const bool may_be_referred = !table_of(arc) && std::min(length, known.length) >= kReferredBytesMin;
   CO_TRY(auto range, co_await attempt(may_be_referred));
-  if (may_be_referred && range.bytes.empty()) {
+  if (range.is_referral) {
     CO_TRY(range, co_await attempt(false));
   }
   if (known.crc && *known.crc != range.crc)
@@ -149,7 +149,8 @@ awaitable<Result<BlockClient::Checked>> BlockClient::read(wire::GetBlock get, Ro
   if (crc32c(reply.payload.view()) != reply.header.block().crc())
     co_return Error{Errc::corrupt,
                     fmt::format("block {} of arc {} was altered on its way", hex(wanted.block()), wanted.arc())};
-  co_return Checked{std::move(reply.payload), reply.header.block().crc()};
+  co_return Checked{std::move(reply.payload), reply.header.block().crc(),
+                    wanted.may_refer() && reply.header.block().referred()};
 }
 
 awaitable<Result<BlockClient::Checked>> BlockClient::read_fragments(wire::GetBlock get, Route route,

@@ -44,6 +44,7 @@ class BlockClient {
   struct Checked {
     Bytes bytes;
     std::uint32_t crc = 0;
+    bool is_referral = false;
   };
   static constexpr std::size_t kTablesBytesMax = 32U << 20;
 

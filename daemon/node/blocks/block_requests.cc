@@ -167,7 +167,7 @@ awaitable<Result<Reply>> BlockService::forward(TablePtr table, wire::PutBlock pu
 awaitable<Result<Reply>> BlockService::get(wire::GetBlock get) {
   CO_TRY_VOID(check(get.arc(), get.block()));
   CO_TRY_VOID(peers_.check_addressee(get.to()));
-  if (get.inventory() && get.here()) {
+  if (get.inventory()) {
     CO_TRY(auto shards, co_await store_.inventory(get.arc(), get.block()));
     Reply reply;
     for (auto& stored : shards) describe(std::move(stored), *reply.header.mutable_block()->add_inventory());
@@ -182,8 +182,11 @@ awaitable<Result<Reply>> BlockService::get(wire::GetBlock get) {
     part = co_await rebuild({get.arc(), get.block(), shard}, get.version(), priority);
   } else {
     part = co_await read_locally(get);
-    if (is_absent(part.code()) && get.inventory() && tables_.known(get.arc()))
-      co_return with_table(Reply(), get.arc(), get.version(), get.direct());
+    if (is_absent(part.code()) && get.may_refer() && tables_.known(get.arc())) {
+      Reply referral;
+      referral.header.mutable_block()->set_referred(true);
+      co_return with_table(std::move(referral), get.arc(), get.version(), get.direct());
+    }
     if (is_absent(part.code())) part = co_await read_anywhere(get);
   }
   // Programs see only an I/O error, so the log says which file on which disk has failed.
@@ -201,7 +204,7 @@ awaitable<Result<BlockPart>> BlockService::read_locally(wire::GetBlock get) {
     if (!entry) continue;
     const auto begin = name.shard.slot * entry->length;
     if (get.offset() < begin || std::size_t{get.offset()} + get.length() > begin + entry->length) continue;
-    CO_TRY(auto part, co_await store_.get(name, get.offset() - begin, get.length(), priority));
+    CO_TRY(auto part, co_await store_.get(name, entry, get.offset() - begin, get.length(), priority));
     // The padding behind the block's end is not handed out.
     const auto left = part.block_length - std::min(get.offset(), part.block_length);
     co_return left < part.bytes.size() ? BlockPart{part.bytes.slice(0, left), part.block_length, part.block_crc} : part;

@@ -65,6 +65,9 @@ class BlockStore {
   awaitable<Result<void>> put(BlockName name, Part shard, Priority priority);
   /// no_block: it is not here. After corrupt it counts as damaged.
   awaitable<Result<Part>> get(BlockName name, std::uint32_t offset, std::uint32_t length, Priority priority);
+  /// A caller that has called find() saves the second lookup with this.
+  awaitable<Result<Part>> get(BlockName name, std::optional<BlockEntry> entry, std::uint32_t offset,
+                              std::uint32_t length, Priority priority);
   /// These two do the same with a replica.
   awaitable<Result<void>> put(ArcNumber arc, std::string id, Bytes contents, std::uint32_t crc,
                               Priority priority = Priority::user) {

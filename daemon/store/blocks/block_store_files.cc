@@ -211,7 +211,12 @@ awaitable<Result<BlockStore::Part>> BlockStore::read(BlockName name, BlockEntry 
 awaitable<Result<BlockStore::Part>> BlockStore::get(BlockName name, std::uint32_t offset, std::uint32_t length,
                                                     Priority priority) {
   CO_TRY_VOID(check_id(name.id));
-  CO_TRY(auto entry, co_await find(name));
+  CO_TRY(const auto entry, co_await find(name));
+  co_return co_await get(std::move(name), entry, offset, length, priority);
+}
+
+awaitable<Result<BlockStore::Part>> BlockStore::get(BlockName name, std::optional<BlockEntry> entry,
+                                                    std::uint32_t offset, std::uint32_t length, Priority priority) {
   while (entry) {
     auto part = co_await read(name, *entry, offset, length, priority);
     if (part) traffic_.read += part->bytes.size();
