@@ -1,8 +1,6 @@
 # The tests of erasure coding source this after lib.sh.
 # shellcheck shell=bash disable=SC2154
 
-status() { { chordfs status --json || true; } | field "$1"; }
-holds() { [ "$(status "$1")" = True ]; }
 is_calm() { holds "j['arcs_all'] == j['arcs'] and j['arcs_surplus'] == j['bytes_left'] == j['unconverted_bytes'] == 0"; }
 coding_of() { chordfs locate "$1" --json | field "j['blocks'][0]['coding'], len(j['blocks'][0]['holders'])"; }
 

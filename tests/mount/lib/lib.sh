@@ -233,6 +233,8 @@ remount_ring() { unmount_ring "$1"; mount_ring "$@"; }
 
 chordfs() { CHORDFS_TEST=$work timeout 300 "$bin/chordfs" "$@"; }
 field() { python3 -c 'import json, sys; j = json.load(sys.stdin); print(eval(sys.argv[1]))' "$1"; }  # field "j['bytes']"
+status() { { chordfs status --json || true; } | field "$1"; }
+holds() { [ "$(status "$1")" = True ]; }
 # Unlike grep -q, this reads all its input. Otherwise the writer could die of SIGPIPE, and pipefail would report that.
 contains() { grep "$@" >/dev/null; }  # COMMAND | contains [GREP-OPTION...] PATTERN
 is() { [ "$2" = "$3" ] || fail "$1: '$2', not '$3'"; }  # is WHAT FOUND EXPECTED

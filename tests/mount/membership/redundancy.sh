@@ -4,7 +4,6 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
 
 arcs=16
-status() { chordfs status --json | field "$1" || true; }
 survives() { [ "$(status "j['learners'] + j['arcs_surplus'], [d['can_lose'] for d in j['$1']]")" = "(0, [True, True, True])" ]; }
 arcs_of() { chordfs files "$(peer "$1")" --json | { grep -oE '"arc":[0-9]+,"state":"(leader|voter)"' || true; } | tr -dc '0-9\n'; }
 end_ring() {

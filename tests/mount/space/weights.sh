@@ -5,8 +5,6 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
 
 unit=$(sized 64 256)
-status() { { chordfs status --json || true; } | field "$1"; }
-holds() { [ "$(status "$1")" = True ]; }
 is_balanced() { holds "j['arcs_all'] == j['arcs'] and j['arcs_surplus'] == 0 and j['bytes_left'] == 0"; }
 available() { df -m --output=avail "$(at m)" | tail -n 1 | tr -d ' '; }
 write_mib() { dd if=/dev/zero of="$(at m)/$1" bs=1M count="$2" conv=fsync status=none; }
