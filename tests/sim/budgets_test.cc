@@ -79,6 +79,13 @@ class Budgets : public testing::Test {
     co_return Result<void>();
   }
 
+  /// The first answer of an arc comes without a lease, and is not cached. The kernel's path walk gets that answer.
+  awaitable<Result<void>> get_lease(FileSystem& files) const {
+    CO_TRY_VOID(co_await files.get_attributes(top));
+    co_await files.client().runtime().sleep(100ms);
+    co_return Result<void>();
+  }
+
   /// A program takes 200 µs for each file.
   Cost cost_of(const Each& each) {
     waits = 0;
@@ -148,11 +155,30 @@ TEST_F(Budgets, AWalkGetsSubdirectoriesAhead) {
     for (const auto& entry : entries) {
       CO_TRY_VOID(co_await counted(files.set_attributes(entry.ino, {.mode = 0700})));
       if (entry.type == wire::FILE_DIRECTORY) CO_TRY_VOID(co_await walk(files, entry.ino));
+      co_await files.client().runtime().sleep(200us);
     }
     co_return Result<void>();
   };
+  run([this](FileSystem& files) { return get_lease(files); });
   run([&](FileSystem& files) { return walk(files, top); });
-  EXPECT_LE(waits, kDirectories + 6) << "one for each directory that has subdirectories, and a few at the start";
+  EXPECT_LE(waits, 6U) << "a few at the start; later grants come while the program works";
+}
+
+TEST_F(Budgets, AGrantLeavesTheNamesInItsParentCached) {
+  run([this](FileSystem& files) -> awaitable<Result<void>> {
+    CO_TRY_VOID(co_await get_lease(files));
+    CO_TRY_VOID(co_await files.read_directory(top, 0, kDirectories + 1, true));
+    waits = 0;
+    for (int i = 0; i < kDirectories; ++i) {
+      for (int file = 0; file < 10; ++file)
+        CO_TRY_VOID(co_await files.make(dirs[i], name_of(file, ".d"), kNewDirectory, {}));
+      CO_TRY(const auto found, co_await counted(files.lookup(top, std::to_string(i))));
+      EXPECT_EQ(found.ino(), dirs[i]);
+      EXPECT_EQ(found.nlink(), 12U);
+    }
+    co_return Result<void>();
+  });
+  EXPECT_EQ(waits, 0U);
 }
 
 TEST_F(Budgets, Overwrite) {

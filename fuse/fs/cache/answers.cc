@@ -74,12 +74,15 @@ std::shared_ptr<const wire::QueryAnswer> Answers::find(const wire::Query& query)
   if (!kept && subject->what == "i") return attributes_from_listing(subject->ino);
   if (kept || !query.has_lookup()) return kept;
   // An own directory changes with each name in it, and every path to these names leads through its own.
+  const auto listed = listings_.find(subject->ino, query.lookup().name());
+  if (listed.entry != nullptr && delegated_.has(listed.entry->ino()) && still_named(key) == nullptr)
+    take_name_from_listing(listed);
   if (const auto* entry = still_named(key); entry && delegated_.has(entry->ino())) {
     auto answer = std::make_shared<wire::QueryAnswer>();
     *answer->mutable_entry() = *entry;
     return answer;
   }
-  take_from_listing(listings_.find(subject->ino, query.lookup().name()));
+  take_from_listing(listed);
   kept = valid(kept_.find(key));
   return !kept && is_absent(subject->ino, query.lookup().name()) ? no_such_entry() : kept;
 }
@@ -201,6 +204,15 @@ void Answers::take_from_listing(const Listings::Place& place) {
     keep_contents(entry, arc, lease);
   }
   if (times_of(dir).forgotten <= since) keep_entry(dir, entry, arc, lease);
+}
+
+/// The grant of a delegation outdates the attributes in the parent's listing, but not the name.
+void Answers::take_name_from_listing(const Listings::Place& place) {
+  const auto& page = *place.page;
+  if (times_of(page.dir).forgotten > page.since) return;
+  auto entry = *place.entry;
+  entry.clear_attr();
+  keep_entry(page.dir, entry, page.arc, page.answer->lease());
 }
 
 bool Answers::will_know(const wire::Attr& attr, Duration ahead) {

@@ -125,6 +125,7 @@ class Answers {
   std::shared_ptr<const wire::QueryAnswer> attributes_from_listing(Ino ino, Duration ahead = {});
   /// If a listing told of the inode, or of the name, it is kept for questions about that one.
   void take_from_listing(const Listings::Place& place);
+  void take_name_from_listing(const Listings::Place& place);
   /// Keeps the entry's inline contents or its extents, if it has either, as the answer to an open.
   void keep_contents(const wire::DirEntry& entry, ArcNumber arc, std::uint64_t lease);
   void keep_attr(const wire::Attr& attr, ArcNumber arc, std::uint64_t lease);

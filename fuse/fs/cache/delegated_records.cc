@@ -99,7 +99,7 @@ wire::Owned DelegatedRecords::delegation_of(Ino dir) const {
   return delegation;
 }
 
-std::vector<Ino> DelegatedRecords::subdirectories(Ino dir, std::uint64_t from, std::size_t max) const {
+std::vector<Ino> DelegatedRecords::subdirectories(Ino dir, std::uint64_t from, std::size_t max, Delegated which) const {
   // A directory of files would be scanned to its end for each of its few subdirectories.
   constexpr std::size_t kEntriesPerResultMax = 16;
   std::vector<Ino> found;
@@ -107,11 +107,27 @@ std::vector<Ino> DelegatedRecords::subdirectories(Ino dir, std::uint64_t from, s
   const auto visit = [&](std::string_view, std::string_view value) {
     const auto entry = tree::decode_entry(value);
     if (entry.type == wire::FILE_DIRECTORY && client_.arc_of_ino(entry.ino) == client_.arc_of_ino(dir) &&
-        !holds(entry.ino))
+        holds(entry.ino) == (which == Delegated::yes))
       found.push_back(entry.ino);
     return found.size() < max && ++scanned < kEntriesPerResultMax * max;
   };
   if (holds(dir)) arc_of(dir)->records.scan(tree::entry_key_from(dir, from), tree::entry_keys(dir).to, visit);
+  return found;
+}
+
+std::vector<Ino> DelegatedRecords::below_next_siblings(Ino dir, std::size_t max) const {
+  constexpr std::size_t kSiblingsAheadMax = 16;
+  const auto has_subdirectories = [](const std::optional<wire::Attr>& attr) { return attr && attr->nlink() > 2; };
+  std::vector<Ino> found;
+  // Most directories are leaves, and must not each pay for a scan of their siblings.
+  const auto attr = attr_of(dir);
+  if (!attr || !has_subdirectories(attr)) return found;
+  for (const auto sibling : subdirectories(attr->parent(), attr->name_hash(), kSiblingsAheadMax, Delegated::yes)) {
+    if (found.size() >= max) break;
+    if (sibling == dir || !has_subdirectories(attr_of(sibling))) continue;
+    const auto below = subdirectories(sibling, 0, max - found.size());
+    found.insert(found.end(), below.begin(), below.end());
+  }
   return found;
 }
 

@@ -46,8 +46,12 @@ class DelegatedRecords {
   /// Returns the delegated directory that covers this inode if its record is here, and otherwise 0.
   Ino directory_over(Ino ino) const;
   wire::Owned delegation_of(Ino dir) const;
-  /// Returns up to `max` subdirectories in the same arc that are not delegated, from this hash of a name on.
-  std::vector<Ino> subdirectories(Ino dir, std::uint64_t from, std::size_t max) const;
+  enum class Delegated : std::uint8_t { no, yes };
+  /// Returns up to `max` subdirectories in the same arc, from this hash of a name on.
+  std::vector<Ino> subdirectories(Ino dir, std::uint64_t from, std::size_t max, Delegated which = Delegated::no) const;
+  /// Returns up to `max` directories that are not delegated, below those delegated siblings that follow `dir` in a
+  /// listing. A walk through the tree comes to them next.
+  std::vector<Ino> below_next_siblings(Ino dir, std::size_t max) const;
 
   /// Returns true if this mount would hear a recall in the arc.
   bool is_arc_leased(ArcNumber arc) const {

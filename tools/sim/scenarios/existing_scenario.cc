@@ -193,11 +193,28 @@ class Existing {
     if (kind < 3 || model_.names.size() < 10) co_return co_await create(files);
     if (kind < 4) co_return co_await make_directory(files);
     if (kind < 8 && model_.is_empty(index)) co_return co_await remove(files, name, index);
-    if (kind < 12 || node.is_directory) co_return co_await change_mode(files, index);
+    if (kind < 12) co_return co_await change_mode(files, index);
+    if (node.is_directory) co_return co_await list(files, index);
     if (kind < 15) co_return co_await rename(files, name, index);
     if (kind < 18) co_return co_await rewrite(files, index, kind < 17);
     if (kind == 18 && rng_.chance(0.3)) co_return co_await link(files, index);
     co_return co_await check(files, index);
+  }
+
+  /// A listing amid changes makes the mount acquire delegations ahead of the program.
+  awaitable<Result<void>> list(FileSystem& files, std::size_t index) {
+    std::map<std::string, Ino> found, expected;
+    for (std::uint64_t cookie = 0;;) {
+      CO_TRY(const auto page, co_await files.read_directory(model_.nodes[index].ino, cookie, 25, true));
+      if (page.empty()) break;
+      for (const auto& entry : page) found[entry.name] = entry.ino;
+      cookie = page.back().cookie;
+    }
+    for (const auto& [name, node] : model_.names)
+      if (name.first == index) expected[name.second] = model_.nodes[node].ino;
+    if (!struck_ && found != expected)
+      wrong(fmt::format("N2: the listing of inode {:x} lacks a change of its own mount", model_.nodes[index].ino));
+    co_return Result<void>();
   }
 
   awaitable<Result<void>> make_directory(FileSystem& files) {

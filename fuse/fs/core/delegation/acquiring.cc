@@ -6,6 +6,7 @@
 #include "fuse/fs/core/delegation/delegations.h"
 #include "fuse/fs/core/metadata_store.h"
 #include "fuse/fs/core/transactions.h"
+#include "proto/base/at_end.h"
 #include "proto/state/defects.h"
 #include "proto/tree/names/delegation.h"
 #include "proto/wire/limits.h"
@@ -174,9 +175,27 @@ awaitable<std::vector<Ino>> Delegations::siblings_of(wire::Attr dir) {
 
 awaitable<void> Delegations::before_listing(Ino dir) {
   if (!holds(dir) || !is_on_a_run() || !may_acquire()) co_return;
-  auto below = records_.subdirectories(dir, 0, guesses_earned());
-  std::erase_if(below, [this](Ino one) { return !is_worth_a_guess(one); });
-  if (!below.empty()) co_await request(std::move(below), 0);
+  const auto below = records_.subdirectories(dir, 0, guesses_earned());
+  while (std::ranges::any_of(below, [this](Ino one) { return acquiring_.contains(one); })) co_await changed_.wait();
+  co_await guess(below);
+  if (is_acquiring_ahead_ || tasks_.stopping()) co_return;
+  auto next = records_.below_next_siblings(dir, guesses_earned());
+  if (next.empty()) co_return;
+  is_acquiring_ahead_ = true;
+  tasks_.spawn("acquire delegations ahead", acquire_ahead(std::move(next)));
+}
+
+awaitable<void> Delegations::acquire_ahead(std::vector<Ino> dirs) {
+  const AtEnd ended([this] {
+    is_acquiring_ahead_ = false;
+    changed_.notify_all();
+  });
+  co_await guess(std::move(dirs));
+}
+
+awaitable<void> Delegations::guess(std::vector<Ino> dirs) {
+  std::erase_if(dirs, [this](Ino one) { return !is_worth_a_guess(one); });
+  if (!dirs.empty() && may_acquire()) co_await request(std::move(dirs), 0);
 }
 
 awaitable<void> Delegations::request(std::vector<Ino> dirs, std::uint32_t entries_max) {

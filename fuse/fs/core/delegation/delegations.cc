@@ -29,6 +29,8 @@ constexpr Duration kIdleCheckEvery = 1s;
 
 /// After an unmount the journal waits so long for nodes that are being restarted. systemd allows 90 s.
 constexpr Duration kFinalFlushMax = 30s;
+/// An arc that takes longer for a speculative grant does not delay the unmount further.
+constexpr Duration kGrantWaitMax = 1s;
 
 /// Programs take locks between hosts by making a name. O_EXCL cannot be the sign of that, because git, tar and rsync
 /// use it for every file.
@@ -256,6 +258,8 @@ void Delegations::suspend() {
 awaitable<Result<void>> Delegations::flush_for_unmount() {
   const auto losses = journal_losses_;
   const auto until = client_.runtime().now() + kFinalFlushMax;
+  // A grant that is still on its way is returned with the others.
+  while (is_acquiring_ahead_ && co_await changed_.wait_for(client_.runtime(), kGrantWaitMax)) continue;
   release(records_.drop_all());
   while (!co_await journal_.flush(journal_.dirty_arcs())) {
     const auto left = journal_.dirty_changes();

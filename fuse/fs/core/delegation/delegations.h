@@ -69,7 +69,8 @@ class Delegations {
   /// 6 grant this.
   awaitable<void> acquire_new(Ino dir);
   /// A program that lists a directory in the middle of many changes is walking a tree, so this requests the
-  /// subdirectories. The grant also brings the attributes that the listing needs.
+  /// subdirectories. The grant also brings the attributes that the listing needs. Those of the next directories are
+  /// requested in the background, while the program works on this one.
   awaitable<void> before_listing(Ino dir);
   /// A program that opens one small file of a delegated directory after another gets their data by the page. Reads and
   /// writes of these files are then local.
@@ -166,6 +167,9 @@ class Delegations {
   /// Requests the first directory if it has no more than `entries_max` entries, and the others speculatively: only if
   /// they are small and no other mount uses them. With 0 all are speculative.
   awaitable<void> request(std::vector<Ino> dirs, std::uint32_t entries_max);
+  /// Requests those of the directories speculatively that are worth it. All are in one arc.
+  awaitable<void> guess(std::vector<Ino> dirs);
+  awaitable<void> acquire_ahead(std::vector<Ino> dirs);
   awaitable<std::vector<Ino>> siblings_of(wire::Attr dir);
   bool is_worth_a_guess(Ino dir);
   std::size_t guesses_earned() const;
@@ -229,6 +233,7 @@ class Delegations {
   DelegationPolicy policy_;
   Ino last_opened_in_ = 0;            ///< A file without its inline data was last opened in this directory.
   std::uint64_t local_in_a_row_ = 0;  ///< So many changes were applied locally since the last synchronous one.
+  bool is_acquiring_ahead_ = false;
   std::multiset<Ino> acquiring_;
   std::multiset<Ino> changing_;  ///< Transactions on these inodes are in flight to the arcs.
   Signal changed_;               ///< This is notified when an inode leaves one of the two sets.
