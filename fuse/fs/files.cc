@@ -54,7 +54,6 @@ void Files::add(std::shared_ptr<InodeState> inode, const memo::Handle& what, Mem
   auto file = std::make_shared<OpenFile>();
   file->handle = what.handle();
   file->memo = std::move(memo);
-  file->ahead = ReadAhead(core_.sizes.ahead_bytes);
   file->session = what.session();
   file->reported = inode->failures.mark();
   file->inode = std::move(inode);
@@ -225,6 +224,7 @@ awaitable<void> Files::release(Handle handle) {
   auto file = found->second;
   auto inode = file->inode;
   handles_.erase(found);
+  reader_.note_closed(handle);
   // An unlinked file that no other handle has open: its last bytes are not worth sending.
   bool needless = inode->handles == 1 && inode->attr.version() > 0 && inode->attr.nlink() == 0;
   if (!needless) {

@@ -15,9 +15,14 @@ std::optional<Bytes> BlockCache::find(const std::string& block) {
 
 void BlockCache::passed(const std::string& block, std::size_t bytes) {
   auto* kept = blocks_.find(block);
-  if (!kept) return;
+  if (!kept || kept->passed >= kept->bytes.size()) return;
   kept->passed += bytes;
-  if (kept->passed >= kept->bytes.size()) blocks_.erase(block);
+  if (kept->passed < kept->bytes.size()) return;
+  behind_bytes_ += behind_.emplace_back(block, kept->bytes.size()).second;
+  for (; behind_bytes_ > behind_bytes_max_; behind_.pop_front()) {
+    blocks_.erase(behind_.front().first);
+    behind_bytes_ -= behind_.front().second;
+  }
 }
 
 awaitable<Result<Bytes>> BlockCache::fetch(std::string block, std::uint32_t length, std::uint32_t crc) {

@@ -4,6 +4,7 @@
 // Owner: Reader. Thread: the Runtime's. Errors: those of Client::get_block; `corrupt` if the bytes are not those that
 // the map promises. Limits: the bytes that it is given; the oldest blocks go first.
 
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -19,15 +20,16 @@ inline constexpr std::string_view kBlocksFound = "blocks found in memory";
 
 class BlockCache {
  public:
-  BlockCache(Client& client, std::size_t bytes_max) : client_(client), blocks_(bytes_max) {}
+  BlockCache(Client& client, std::size_t bytes_max)
+      : client_(client), blocks_(bytes_max), behind_bytes_max_(bytes_max / 4) {}
 
   std::optional<Bytes> find(const std::string& block);
   /// In the cache or on its way into it.
   bool expected(const std::string& block) const { return blocks_.contains(block) || flights_.contains(block); }
   /// The whole block that an extent names.
   awaitable<Result<Bytes>> fetch(std::string block, std::uint32_t length, std::uint32_t crc);
-  /// So many bytes of it were read by a program that will not come back to them. When all were, the block goes: the
-  /// next one gets its memory, and the blocks of other files stay.
+  /// So many bytes of it were read by a program that will not come back to them. Once all were, the block is soon
+  /// dropped, so that those of other files stay. The delay is for pages that the kernel reads ahead and then loses.
   void passed(const std::string& block, std::size_t bytes);
 
  private:
@@ -43,6 +45,10 @@ class BlockCache {
 
   Client& client_;
   Lru<std::string, Kept> blocks_;
+  /// Streams have passed these blocks, the oldest first. Each has its size.
+  std::deque<std::pair<std::string, std::size_t>> behind_;
+  std::size_t behind_bytes_ = 0;
+  const std::size_t behind_bytes_max_;
   std::map<std::string, std::shared_ptr<Flight>> flights_;
 };
 

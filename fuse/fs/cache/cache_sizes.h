@@ -15,12 +15,18 @@ namespace chordfs::fs {
 struct CacheSizes {
   explicit CacheSizes(std::uint64_t all);
 
+  /// Returns the read-ahead window of each of so many streams. Blocks of a larger one would be evicted unread.
+  std::uint64_t ahead_bytes(std::size_t streams = 1) const {
+    return std::clamp<std::uint64_t>(block_bytes / streams / 3, kReadAheadBytesFirst, kReadAheadBytesMax);
+  }
+  /// Returns the largest block that each of so many streams can keep cached beside its window.
+  std::uint64_t whole_block_bytes(std::size_t streams) const { return block_bytes / streams / 2; }
+
   std::uint64_t dirty_bytes;                 ///< Written and not committed; then writers wait.
   std::uint64_t commit_bytes;                ///< Of one file: that much is committed at once.
   std::size_t blocks_queued;                 ///< Written blocks on their way, or waiting for it.
   std::size_t block_bytes;                   ///< Blocks that were read.
   std::size_t fetches;                       ///< Blocks that are on their way here.
-  std::uint64_t ahead_bytes;                 ///< How far one handle is read ahead of.
   std::size_t answer_bytes;                  ///< What arcs answered and leased.
   std::size_t delegated_bytes;               ///< Delegated directories take about 500 bytes for a file.
   std::size_t map_bytes;                     ///< Where the blocks of open files are.
@@ -51,8 +57,6 @@ inline CacheSizes::CacheSizes(std::uint64_t all) {
   blocks_queued = std::clamp<std::size_t>(dirty_bytes >> 20, 8, kBlocksQueuedMax);
   // So many blocks of 4 MiB for reads, and as many for reading ahead, may be in memory beside those that are kept.
   fetches = std::clamp<std::size_t>(block_bytes / (std::size_t{6} << 20), 2, kFetchesMax);
-  // Else what was fetched ahead would be gone before it is read.
-  ahead_bytes = std::clamp<std::uint64_t>(block_bytes / 3, kReadAheadBytesFirst, kReadAheadBytesMax);
 }
 
 }  // namespace chordfs::fs

@@ -17,20 +17,18 @@ inline constexpr int kRequestsAfterSeek = 3;
 
 class ReadAhead {
  public:
-  explicit ReadAhead(std::uint64_t window_max = kReadAheadBytesMax) : window_max_(window_max) {}
-
   struct Advice {
     bool whole_blocks = false;
     std::uint64_t from = 0, to = 0;  ///< To be fetched before it is asked for; empty: nothing.
   };
 
   /// The program reads [from, to) of a file with `size` bytes.
-  Advice read(std::uint64_t from, std::uint64_t to, std::uint64_t size) {
+  Advice read(std::uint64_t from, std::uint64_t to, std::uint64_t size, std::uint64_t window_max = kReadAheadBytesMax) {
     // The kernel sends several requests at once, and they may overtake one another.
     // A small read that lands near the last one by chance does not begin a stream, which is costly in a fragmented
     // file.
     const auto slack = window_ > 0 || to - from >= kLargeReadBytes ? kReadAheadBytesFirst : to - from;
-    bool follows = from + slack >= next_ && from <= next_ + slack;
+    bool follows = from + std::max(slack, window_) >= next_ && from <= next_ + slack;
     if (!follows) {
       fetched_to_ = 0;
       window_ = 0;
@@ -41,7 +39,7 @@ class ReadAhead {
     next_ = follows ? std::max(next_, to) : to;
     Advice advice{goes_on || (to - from >= kLargeReadBytes && is_first)};
     if (!goes_on) return advice;
-    window_ = std::clamp(window_ * 2, kReadAheadBytesFirst, window_max_);
+    window_ = std::clamp(window_ * 2, kReadAheadBytesFirst, window_max);
     advice.from = std::max(to, fetched_to_);
     advice.to = std::min(size, to + window_);
     // In steps of a quarter of the window at least: not a task for every request.
@@ -52,9 +50,9 @@ class ReadAhead {
     fetched_to_ = advice.to;
     return advice;
   }
+  bool is_streaming() const { return window_ > 0; }
 
  private:
-  std::uint64_t window_max_;
   std::uint64_t next_ = 0;        ///< Where the next request starts if it is read in order.
   std::uint64_t window_ = 0;      ///< Grows while it goes on like this.
   std::uint64_t fetched_to_ = 0;  ///< Advised so far.

@@ -102,7 +102,7 @@ awaitable<void> DirectoryReadAhead::fetch(Ino dir, std::uint64_t after) {
     for (const auto& extent : entry.extents()) {
       if (extent.block().empty()) continue;
       bytes += extent.block_length();
-      if (bytes > core_.sizes.ahead_bytes / 2) co_return;
+      if (bytes > core_.sizes.ahead_bytes() / 2) co_return;
       reader_.prefetch(extent);
     }
 }

@@ -19,10 +19,16 @@ awaitable<Result<Bytes>> Reader::read(std::shared_ptr<OpenFile> file, std::uint6
   auto file_size = inode->shown_size();
   if (offset >= file_size || size == 0) co_return Bytes();
   Range range{offset, offset + std::min<std::uint64_t>(size, file_size - offset)};
-  auto advice = file->ahead.read(range.from, range.to, inode->attr.size());
+  const auto now = core_.runtime().now();
+  const auto streams = streams_.count_with(file->handle, now);
+  auto advice = file->ahead.read(range.from, range.to, inode->attr.size(), core_.sizes.ahead_bytes(streams));
+  if (file->ahead.is_streaming()) streams_.note_read(file->handle, now);
+  // For small reads, a round trip each would cost more than a block that is evicted and fetched again.
+  if (size >= kLargeReadBytes) range.whole_bytes_max = core_.sizes.whole_block_bytes(streams);
   range.whole_blocks = advice.whole_blocks;
   range.once = advice.whole_blocks && file_size > core_.sizes.block_bytes;
-  if (advice.from < advice.to) core_.tasks.spawn("read ahead", read_ahead(inode, {advice.from, advice.to, true}));
+  if (advice.from < advice.to)
+    core_.tasks.spawn("read ahead", read_ahead(inode, range.with_bounds(advice.from, advice.to)));
 
   // Unsent bytes are taken before the committed ones are read. Otherwise bytes that are committed in between could be
   // missing in both.
@@ -110,7 +116,8 @@ void Reader::add_fetches(const MapPiece& piece, Range range, std::vector<Fetch>&
       continue;
     }
     // A block of which most has been written over is not worth fetching whole.
-    bool worth = range.whole_blocks && piece.used.at(at->block()) >= at->block_length() / 4;
+    bool worth = range.whole_blocks && at->block_length() <= range.whole_bytes_max &&
+                 piece.used.at(at->block()) >= at->block_length() / 4;
     bool whole = worth || at->block_length() <= kSmallBlockBytes;
     fetches.push_back({from, static_cast<std::uint32_t>(to - from), *at, whole, range.once});
   }
@@ -171,7 +178,7 @@ awaitable<Result<Bytes>> Reader::read_with_map(std::shared_ptr<InodeState> inode
     if (piece->record) record = piece->record;
     if (record) break;
     const auto end = std::min(range.to, piece->to);
-    add_fetches(*piece, {start, end, range.whole_blocks, range.once}, fetches);
+    add_fetches(*piece, range.with_bounds(start, end), fetches);
     start = end;
   }
   const auto size = range.to - range.from;
@@ -209,6 +216,7 @@ awaitable<Result<Bytes>> Reader::fetch(Fetch what) {
   };
   if (const auto block = cache_.find(extent.block())) co_return part_of(*block);
   auto place = co_await fetching_.acquire();
+  queued_.erase(extent.block());
   if (what.whole || cache_.expected(extent.block())) {
     CO_TRY(const auto block, co_await cache_.fetch(extent.block(), extent.block_length(), extent.block_crc()));
     co_return part_of(block);
@@ -231,21 +239,20 @@ awaitable<void> Reader::read_ahead(std::shared_ptr<InodeState> inode, Range rang
     add_fetches(**piece, range, fetches);
     start = (*piece)->to;
   }
-  for (auto& what : fetches)
-    if (what.whole && !cache_.expected(what.extent.block()))
-      core_.tasks.spawn("fetch ahead", fetch_ahead(std::move(what)));
+  for (const auto& what : fetches)
+    if (what.whole) prefetch(what.extent);
 }
 
 void Reader::prefetch(const wire::Extent& extent) {
-  if (!cache_.expected(extent.block()))
-    core_.tasks.spawn("fetch ahead", fetch_ahead({.extent = extent, .whole = true}));
+  if (!cache_.expected(extent.block()) && queued_.insert(extent.block()).second)
+    core_.tasks.spawn("fetch ahead", fetch_ahead(extent));
 }
 
-awaitable<void> Reader::fetch_ahead(Fetch what) {
+awaitable<void> Reader::fetch_ahead(wire::Extent extent) {
   auto place = co_await fetching_ahead_.acquire();
-  if (cache_.expected(what.extent.block())) co_return;
+  if (queued_.erase(extent.block()) == 0 || cache_.expected(extent.block())) co_return;
   // Whether it succeeded does not matter: the read itself will see.
-  auto ignored = co_await cache_.fetch(what.extent.block(), what.extent.block_length(), what.extent.block_crc());
+  auto ignored = co_await cache_.fetch(extent.block(), extent.block_length(), extent.block_crc());
   (void)ignored;
 }
 

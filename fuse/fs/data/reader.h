@@ -6,8 +6,11 @@
 // Limits: CacheSizes::fetches blocks or parts of blocks for all reads together, as many again for reading ahead.
 
 #include <memory>
+#include <set>
+#include <string>
 #include <vector>
 
+#include "fuse/fs/cache/active_streams.h"
 #include "fuse/fs/cache/block_cache.h"
 #include "fuse/fs/core/core.h"
 #include "fuse/fs/core/inode/open_file.h"
@@ -30,6 +33,7 @@ class Reader {
   awaitable<Result<Bytes>> read(std::shared_ptr<OpenFile> file, std::uint64_t offset, std::size_t size);
   /// Fetches the extent's block into the cache in the background.
   void prefetch(const wire::Extent& extent);
+  void note_closed(Handle handle) { streams_.end(handle); }
 
  private:
   struct Range {
@@ -37,6 +41,11 @@ class Reader {
     bool whole_blocks = false;
     /// Read in order, from a file that does not fit into the cache: its start would be gone before it is read again.
     bool once = false;
+    std::uint64_t whole_bytes_max = kBlockBytesMax;  ///< Of a larger block only the wanted part is fetched.
+
+    Range with_bounds(std::uint64_t begin, std::uint64_t end) const {
+      return {begin, end, whole_blocks, once, whole_bytes_max};
+    }
   };
   /// A part of a block that is a part of the file.
   struct Fetch {
@@ -62,12 +71,15 @@ class Reader {
   awaitable<void> fetch_share(Share share, Fetch what);
 
   awaitable<void> read_ahead(std::shared_ptr<InodeState> inode, Range range);
-  awaitable<void> fetch_ahead(Fetch what);
+  awaitable<void> fetch_ahead(wire::Extent extent);
 
   Core& core_;
   BlockCache cache_;
   Semaphore fetching_;
   Semaphore fetching_ahead_;
+  /// The read-ahead of these blocks waits for its turn. A read that comes first cancels it.
+  std::set<std::string> queued_;
+  ActiveStreams streams_;
 };
 
 }  // namespace chordfs::fs
