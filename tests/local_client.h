@@ -94,6 +94,7 @@ class LocalClient : public Client {
   awaitable<Result<void>> sync(ArcNumber) override { co_return Result<void>(); }
 
   int placement_cost(std::string_view /*block*/) override { return 0; }
+  bool is_erasure_coded() const override { return false; }
   awaitable<Result<void>> put_block(std::string block, Bytes contents, KnownCrc crc = {}) override;
   awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length,
                                      BlockFacts known = {}) override;

@@ -41,6 +41,7 @@ void BlockClient::learn(const wire::Reply& reply) {
   if (!reply.has_placement()) return;
   auto table = PlacementTable::parse(reply.placement());
   if (!table) return;
+  is_erasure_coded_ = table->layout.is_coded();
   const auto arc = table->arc;
   const auto bytes = sizeof(PlacementTable) + table->nodes.size() * kTableBytesPerNode +
                      2 * sizeof(NodeIndex) * kBuckets * table->layout.width();
@@ -62,8 +63,9 @@ int BlockClient::placement_cost(std::string_view block) {
     return full_until_.contains(peer.node()) || suspects_.has(peer);
   };
   const auto& row = table->row_of(block);
-  return 2 * static_cast<int>(std::ranges::count_if(row.holders(), is_in_the_way) +
-                              std::ranges::count_if(row.slots(), is_in_the_way));
+  // If every node has a fragment of each block, no identifier avoids any of them.
+  const auto slots = row.slots().size() < table->nodes.size() ? std::ranges::count_if(row.slots(), is_in_the_way) : 0;
+  return 2 * static_cast<int>(std::ranges::count_if(row.holders(), is_in_the_way) + slots);
 }
 
 /// The Router and the Suspects share what they learn, so that a frozen node costs a call one wait and not two.

@@ -28,6 +28,7 @@ class BlockClient {
   /// Takes the placement table and the full nodes from a reply.
   void learn(const wire::Reply& reply);
   int placement_cost(std::string_view block);
+  bool is_erasure_coded() const { return is_erasure_coded_; }
 
   awaitable<Result<void>> put_block(std::string block, Bytes contents, KnownCrc crc);
   awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length, BlockFacts known);
@@ -65,6 +66,7 @@ class BlockClient {
   AdaptiveTimeout timeout_{1s, 8s};
   Lru<ArcNumber, Table> tables_{kTablesBytesMax};
   std::map<std::string, Time> full_until_;
+  bool is_erasure_coded_ = false;
 };
 
 }  // namespace chordfs

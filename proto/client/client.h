@@ -113,6 +113,8 @@ class Client {
   std::string new_block(std::uint64_t ino);
   /// Returns 0 if nothing speaks against the holders of this block, and more the more does.
   virtual int placement_cost(std::string_view block) = 0;
+  /// Returns true if the last placement table that has arrived has an erasure code. This is only a hint.
+  virtual bool is_erasure_coded() const = 0;
   /// False: the block was made for a session that is over, and has to be stored anew under another identifier.
   bool may_name(std::string_view block) const;
 

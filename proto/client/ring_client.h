@@ -77,6 +77,7 @@ class RingClient : public Client {
   void released(std::uint64_t ino) override { session_.released(ino); }
 
   int placement_cost(std::string_view block) override { return blocks_.placement_cost(block); }
+  bool is_erasure_coded() const override { return blocks_.is_erasure_coded(); }
   awaitable<Result<void>> put_block(std::string block, Bytes contents, KnownCrc crc = {}) override {
     return blocks_.put_block(std::move(block), std::move(contents), crc);
   }

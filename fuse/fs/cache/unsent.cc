@@ -33,6 +33,7 @@ void Unsent::write(std::uint64_t offset, std::string_view bytes) {
   if (attributes_) attributes_->clear_mtime();
   stream_bytes_ = (offset == stream_end_ ? stream_bytes_ : 0) + bytes.size();
   stream_end_ = offset + bytes.size();
+  last_write_bytes_ = bytes.size();
   if (overwrite_in_place(offset, bytes)) return;
   cut_dirty(offset, offset + bytes.size());
   append_or_add(offset, bytes);
@@ -70,13 +71,15 @@ void Unsent::cut_dirty(std::uint64_t from, std::uint64_t to) {
 void Unsent::append_or_add(std::uint64_t offset, std::string_view bytes) {
   dirty_bytes_ += bytes.size();
   auto at = at_or_before(dirty_, offset);
-  if (at == dirty_.end() || at->first + at->second.size() != offset) at = dirty_.try_emplace(offset).first;
+  const bool is_adjacent = at != dirty_.end() && at->first + at->second.size() == offset;
+  const bool overflows = is_adjacent && at->second.size() + bytes.size() > kBlockBytesMax;
+  if (!is_adjacent || overflows) at = dirty_.try_emplace(offset).first;
   auto& piece = at->second;
   const auto size = piece.size() + bytes.size();
   const bool is_growing = !piece.empty() || stream_bytes_ > kLongStreamBytes;
   if (is_growing && size >= kGrowsLargeBytes && size <= block_bytes()) piece.reserve(block_bytes());
   piece.append(bytes);
-  full_ = full_ || piece.size() >= block_bytes();
+  full_ = full_ || overflows || is_full(piece);
 }
 
 // ---- Sealing ----
@@ -85,7 +88,7 @@ std::vector<std::shared_ptr<Upload>> Unsent::seal_full() {
   std::vector<std::shared_ptr<Upload>> uploads;
   for (auto at = full_ ? dirty_.begin() : dirty_.end(); at != dirty_.end();) {
     auto piece = at++;
-    if (piece->second.size() >= block_bytes()) uploads.push_back(seal(piece, at));
+    if (is_full(piece->second)) uploads.push_back(seal(piece, at));
   }
   full_ = false;
   // Scattered small writes: one block for many of them.

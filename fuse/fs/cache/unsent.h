@@ -25,9 +25,10 @@ inline constexpr std::size_t kWriteBlockBytes = 1U << 20;
 /// A stream of more than kLongStreamBytes goes on in larger blocks, because each block costs each of its holders a
 /// file, an index entry and three syncs. Still larger ones would leave too few in the read-ahead window.
 inline constexpr std::size_t kStreamBlockBytes = 2U << 20, kLongStreamBytes = 16U << 20;
+/// Under an erasure code these costs are paid for each fragment, and one block is read with several requests at once.
+inline constexpr std::size_t kCodedStreamBlockBytes = kBlockBytesMax;
 /// Scattered writes, however small, become a block at this number.
 inline constexpr std::size_t kDirtyPiecesMax = 4096;
-static_assert(kStreamBlockBytes + kWriteBlockBytes <= kBlockBytesMax, "a piece and a write fit into one block");
 
 /// Bytes that do not change any more, and the block that they are to become.
 struct Upload {
@@ -74,6 +75,7 @@ class Unsent {
 
   /// At most kWriteBlockBytes, not empty.
   void write(std::uint64_t offset, std::string_view bytes);
+  void set_stream_block_bytes(std::size_t bytes) { stream_block_bytes_ = bytes; }
   /// Seals what has become large enough for a block; returns the new uploads.
   std::vector<std::shared_ptr<Upload>> seal_full();
   /// Seals everything: after this, all there is has a number up to the one returned.
@@ -109,7 +111,11 @@ class Unsent {
   using Dirty = std::map<std::uint64_t, std::string>;
   using Sealed = std::map<std::uint64_t, Piece>;
 
-  std::size_t block_bytes() const { return stream_bytes_ > kLongStreamBytes ? kStreamBlockBytes : kWriteBlockBytes; }
+  std::size_t block_bytes() const { return stream_bytes_ > kLongStreamBytes ? stream_block_bytes_ : kWriteBlockBytes; }
+  /// A write is never split, so a piece is also full if another write like the last would not fit into its block.
+  bool is_full(const std::string& piece) const {
+    return piece.size() >= block_bytes() || piece.size() + last_write_bytes_ > kBlockBytesMax;
+  }
   bool overwrite_in_place(std::uint64_t offset, std::string_view bytes);
   void cut_dirty(std::uint64_t from, std::uint64_t to);
   void append_or_add(std::uint64_t offset, std::string_view bytes);
@@ -124,7 +130,8 @@ class Unsent {
   std::uint64_t sealed_bytes_ = 0;
   /// The last writes have followed one another for so many bytes, up to this offset.
   std::uint64_t stream_bytes_ = 0, stream_end_ = 0;
-  bool full_ = false;  ///< Some dirty piece has reached block_bytes().
+  std::size_t stream_block_bytes_ = kStreamBlockBytes, last_write_bytes_ = 0;
+  bool full_ = false;  ///< Some dirty piece is full.
   std::uint64_t last_number_ = 0;
   std::uint64_t owed_ = 0;   ///< Sealed bytes up to this number were acknowledged,
   bool dirty_owed_ = false;  ///< and some of the dirty ones.

@@ -137,6 +137,7 @@ void WriteBehind::take(const std::shared_ptr<InodeState>& inode, std::uint64_t o
   const Writing::Moment moment{core_.runtime().now(), core_.runtime().wall_now()};
   auto head = head_of(*inode, moment.wall);
   head.set_call(call);
+  inode->writing.set_stream_block_bytes(core_.client.is_erasure_coded() ? kCodedStreamBlockBytes : kStreamBlockBytes);
   std::vector<std::shared_ptr<Upload>> full_blocks;
   {
     const Memos::Together together(core_.memos);

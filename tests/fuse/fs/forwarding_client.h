@@ -36,6 +36,7 @@ class ForwardingClient : public Client {
   std::uint64_t lease_stamp(ArcNumber arc) override { return client_.lease_stamp(arc); }
   bool has_quotas() const override { return client_.has_quotas(); }
   int placement_cost(std::string_view block) override { return client_.placement_cost(block); }
+  bool is_erasure_coded() const override { return client_.is_erasure_coded(); }
   awaitable<Result<void>> put_block(std::string block, Bytes contents, KnownCrc crc = {}) override {
     return client_.put_block(std::move(block), std::move(contents), crc);
   }

@@ -72,6 +72,42 @@ TEST(Unsent, ALongStreamGetsLargerBlocksUntilAWriteGoesElsewhere) {
   EXPECT_EQ(sizes, expected);
 }
 
+TEST(Unsent, ACodedStreamFillsTheLargestBlocksWithWritesOfAnySize) {
+  const std::string part(kWriteBlockBytes, 'x');
+  const std::vector<std::vector<std::size_t>> cycles{{kWriteBlockBytes}, {1'000'000}, {10'240}, {1, kWriteBlockBytes}};
+  for (const auto& sizes : cycles) {
+    Unsent unsent;
+    unsent.set_stream_block_bytes(kCodedStreamBlockBytes);
+    std::vector<std::size_t> blocks;
+    std::uint64_t end = 0;
+    for (std::size_t i = 0; end < 3 * kLongStreamBytes; end += sizes[i++ % sizes.size()]) {
+      unsent.write(end, std::string_view(part).substr(0, sizes[i % sizes.size()]));
+      for (const auto& upload : unsent.seal_full())
+        if (end > kLongStreamBytes) blocks.push_back(upload->contents.size());
+    }
+    EXPECT_TRUE(unsent.covers(0, end));
+    ASSERT_FALSE(blocks.empty());
+    EXPECT_GT(std::ranges::min(blocks), kBlockBytesMax - sizes.back());
+    EXPECT_LE(std::ranges::max(blocks), kBlockBytesMax);
+  }
+}
+
+TEST(Unsent, AWriteThatDoesNotFitBeginsTheNextBlock) {
+  Unsent unsent;
+  unsent.set_stream_block_bytes(kCodedStreamBlockBytes);
+  const std::string small(kPageBytes, 'x');
+  std::uint64_t end = 0;
+  for (; end < kLongStreamBytes + kBlockBytesMax - small.size(); end += small.size()) {
+    unsent.write(end, small);
+    unsent.seal_full();
+  }
+  unsent.write(end, small + small);
+  const auto sealed = unsent.seal_full();
+  ASSERT_EQ(sealed.size(), 1);
+  EXPECT_EQ(sealed[0]->contents.size(), kBlockBytesMax - small.size());
+  EXPECT_EQ(unsent.bytes(), end + 2 * small.size());
+}
+
 TEST(Unsent, ScatteredWritesShareABlock) {
   Unsent unsent;
   std::string part(4096, 'x');

@@ -35,6 +35,7 @@ class Writing {
   /// Mode, owner and times, with those that are to be set to now filled in.
   void set(const wire::SetAttr& attributes, Moment at);
   /// As those of Unsent.
+  void set_stream_block_bytes(std::size_t bytes) { unsent_.set_stream_block_bytes(bytes); }
   std::vector<std::shared_ptr<Upload>> seal_full() { return unsent_.seal_full(); }
   std::uint64_t seal_all() { return unsent_.seal_all(); }
   void acknowledged() { unsent_.acknowledged(); }
