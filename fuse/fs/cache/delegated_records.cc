@@ -15,13 +15,20 @@ namespace {
 /// If a listing lacks the attributes of so many inodes, the arc's listing is cheaper than a lookup for each.
 constexpr int kMissingAttrsMax = 4;
 
-/// The name's inode is not here, so the caller asks the arc for its attributes.
-wire::QueryAnswer entry_alone(const MemoryRecords& records, const wire::Lookup& query) {
-  const auto found = tree::decode_entry(records.get(tree::entry_key(query.dir(), query.name())).value_or(""));
+/// A lookup precedes every change, so it omits the arc's checks: a delegated directory has no partitions and no locks.
+/// If the name's inode is not here, the caller asks the arc for its attributes.
+wire::QueryAnswer look_up_entry(const MemoryRecords& records, const wire::Lookup& query) {
   wire::QueryAnswer answer;
+  const auto record = records.get(tree::entry_key(query.dir(), query.name()));
+  if (!record) {
+    answer.set_error(static_cast<std::uint32_t>(Errc::not_found));
+    return answer;
+  }
+  const auto found = tree::decode_entry(*record);
   answer.mutable_entry()->set_name(query.name());
   answer.mutable_entry()->set_ino(found.ino);
   answer.mutable_entry()->set_type(found.type);
+  if (wire::Inode inode; tree::load_inode(records, found.ino, inode)) answer.set_allocated_attr(inode.release_attr());
   return answer;
 }
 }  // namespace
@@ -194,9 +201,8 @@ std::shared_ptr<const wire::QueryAnswer> DelegatedRecords::answer(const wire::Qu
   const auto& arc = arcs_.at(number);
   const bool leased = client_.holds(number, arc.lease);
   if (!tree_ || (!leased && valid == Valid::by_lease)) return nullptr;
-  auto answer = std::make_shared<wire::QueryAnswer>(tree_->answer(number, arc.records, query));
-  if (query.has_lookup() && static_cast<Errc>(answer->error()) == Errc::bad_handle)
-    *answer = entry_alone(arc.records, query.lookup());
+  auto answer = std::make_shared<wire::QueryAnswer>(query.has_lookup() ? look_up_entry(arc.records, query.lookup())
+                                                                       : tree_->answer(number, arc.records, query));
   const auto lacks_attr = [&](const wire::DirEntry& entry) {
     return !entry.has_attr() && client_.arc_of_ino(entry.ino()) == number;
   };

@@ -117,7 +117,7 @@ void StepRunner::describe(const Steps& steps, wire::Answer& answer) {
     const auto* inode = state_.bare_inode(ino);
     if (!inode) continue;
     *answer.add_attrs() = inode->attr();
-    if (changer(state_.records(), inode->attr())) answer.set_unsettled(true);
+    if (!state_.settings().mirror() && changer(state_.records(), inode->attr())) answer.set_unsettled(true);
   }
   describe_places(answer);
   if (grant_) *answer.mutable_grant() = *grant_;

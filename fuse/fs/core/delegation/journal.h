@@ -3,7 +3,7 @@
 //
 // Changes are sent in the order in which they were made, one batch at a time, so the ring has a prefix of them whenever
 // the mount dies. A batch takes as many changes as fit into one log entry. It leaves when none is in flight, or up to
-// 10 ms later while programs keep adding to it. Two things break the order, because they would otherwise stop or lose
+// 25 ms later while programs keep adding to it. Two things break the order, because they would otherwise stop or lose
 // unrelated work:
 // - An arc without a majority is *stalled*. Changes of other arcs overtake its own.
 // - A change that its arc refuses is lost with those that depend on it. The others are sent.

@@ -19,7 +19,8 @@ constexpr std::size_t kBatchBytesMax = 1U << 20;
 constexpr Duration kResendAfter = 100ms;
 /// A change goes out immediately unless a batch has left within kBatchEvery. Otherwise it waits for that time to pass,
 /// or for programs to pause for kIdleAfter: a log entry for every round trip would double the CPU time of `tar -x`.
-constexpr Duration kBatchEvery = 10ms, kIdleAfter = 2ms;
+/// The other half of kJournalAgeMax is left for the commit.
+constexpr Duration kBatchEvery = kJournalAgeMax / 2, kIdleAfter = 2ms;
 
 /// Moves the steps of a later change into the batch. Returns false if they do not fit.
 bool merge(wire::Part& batch, wire::Part& next) {
