@@ -27,6 +27,11 @@ Error corrupt(const BlockName& name, const std::string& why) {
   return {Errc::corrupt, fmt::format("block {} of arc {}, file {}: {}", hex(name.id), name.arc, name.file(), why)};
 }
 
+const Crc32cJoiner& whole_pieces() {
+  static const Crc32cJoiner joiner(kPieceBytes);
+  return joiner;
+}
+
 }  // namespace
 
 std::string BlockName::file() const {
@@ -50,13 +55,20 @@ std::optional<BlockName> BlockName::parse(std::string_view file) {
   return BlockName{read_u32(bytes.substr(2)), bytes.substr(6), *shard};
 }
 
+KnownCrc BlockHeader::crc_of(std::size_t begin, std::size_t end) const {
+  if (begin == 0 && end == length) return crc;
+  if (begin % kPieceBytes != 0 || end % kPieceBytes != 0) return std::nullopt;
+  std::uint32_t joined = 0;
+  for (auto at = begin; at < end; at += kPieceBytes) joined = whole_pieces().join(joined, piece_crcs[at / kPieceBytes]);
+  return joined;
+}
+
 BlockHeader BlockHeader::of(std::string_view contents) {
-  static const Crc32cJoiner whole_pieces(kPieceBytes);
   BlockHeader header{.length = static_cast<std::uint32_t>(contents.size()), .crc = 0, .piece_crcs = {}};
   for (std::size_t at = 0; at < contents.size(); at += kPieceBytes) {
     const auto piece = contents.substr(at, kPieceBytes);
     const auto crc = header.piece_crcs.emplace_back(crc32c(piece));
-    header.crc = (piece.size() == kPieceBytes ? whole_pieces : Crc32cJoiner(piece.size())).join(header.crc, crc);
+    header.crc = (piece.size() == kPieceBytes ? whole_pieces() : Crc32cJoiner(piece.size())).join(header.crc, crc);
   }
   header.block_length = header.length;
   header.block_crc = header.crc;

@@ -51,6 +51,8 @@ struct BlockHeader {
   static BlockHeader of(std::string_view contents);
   /// Does the same for a whole shard, and checks its length and checksum.
   static Result<BlockHeader> of(const BlockName& name, const BlockPart& shard);
+  /// Returns the checksum of the bytes [begin, end) if these are whole pieces.
+  KnownCrc crc_of(std::size_t begin, std::size_t end) const;
   std::string encode(const BlockName& name) const;
   /// From a file's beginning; `name` is the name it lies under.
   static Result<BlockHeader> decode(const BlockName& name, std::string_view beginning);

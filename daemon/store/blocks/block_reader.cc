@@ -27,7 +27,7 @@ awaitable<Result<BlockPart>> BlockReader::read(Volume& volume, BlockName name, s
   CO_TRY_VOID(verify_pieces(name, *raw.header, range, raw.data.view()));
   const auto end = std::min<std::size_t>(std::size_t{offset} + length, range.end);
   auto part = range.end == 0 ? Bytes() : raw.data.slice(offset - range.begin, end - offset);
-  const auto crc = part.size() == raw.header->length ? KnownCrc(raw.header->crc) : std::nullopt;
+  const auto crc = raw.header->crc_of(offset, offset + part.size());
   co_return BlockPart{std::move(part), raw.header->block_length, raw.header->block_crc, crc};
 }
 

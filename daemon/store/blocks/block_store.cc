@@ -161,8 +161,13 @@ awaitable<Result<std::vector<BlockStore::Listed>>> BlockStore::inventory(ArcNumb
 }
 
 awaitable<Result<std::optional<BlockEntry>>> BlockStore::find(BlockName name) {
+  const auto position = block_index::position_of(name);
+  if (const auto* recent = recent_entries_.find(position)) co_return std::optional(*recent);
   std::optional<BlockEntry> cached;
-  if (disk_.try_read([&](const RecordView& view) { cached = block_index::find(view, name); })) co_return cached;
+  if (disk_.try_read([&](const RecordView& view) { cached = block_index::find(view, name); })) {
+    if (cached && !locked_.contains(position)) recent_entries_.put(position, *cached);
+    co_return cached;
+  }
   const auto entry = std::make_shared<std::optional<BlockEntry>>();
   CO_TRY_VOID(co_await disk_.read([entry, name](const RecordView& view) { *entry = block_index::find(view, name); }));
   co_return *entry;

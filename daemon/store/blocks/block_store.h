@@ -128,6 +128,8 @@ class BlockStore {
   const Traffic& traffic() const { return traffic_; }
 
  private:
+  static constexpr std::size_t kRecentEntriesMax = 8192;
+
   class Lock;
   awaitable<Lock> lock(std::vector<BlockName> names);
   /// Runs a change to its end even if the caller is cancelled, so that the tallies in memory stay right.
@@ -158,6 +160,8 @@ class BlockStore {
   BlockReader reader_;
   Tallies tallies_;
   std::set<std::string> locked_;  ///< These are the positions of the blocks that are being changed.
+  /// Random reads ask for the same entries again and again. A locked position is never cached.
+  Lru<std::string, BlockEntry> recent_entries_{kRecentEntriesMax};
   Signal unlocked_;
   Traffic traffic_;
   std::function<void(ArcNumber)> changed_ = [](ArcNumber) {};

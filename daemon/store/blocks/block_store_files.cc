@@ -48,6 +48,7 @@ class BlockStore::Lock {
  public:
   Lock(BlockStore& store, std::vector<std::string> positions) : store_(store), positions_(std::move(positions)) {
     store_.locked_.insert(positions_.begin(), positions_.end());
+    for (const auto& position : positions_) store_.recent_entries_.erase(position);
   }
   Lock(Lock&& other) noexcept : store_(other.store_), positions_(std::exchange(other.positions_, {})) {}
   Lock(const Lock&) = delete;

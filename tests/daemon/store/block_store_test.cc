@@ -64,11 +64,12 @@ TEST_F(BlockStoreTest, GivesBackAnyPart) {
     auto contents = pattern(size);
     ASSERT_TRUE(put(1, contents));
     for (std::uint32_t offset : {0U, 1U, 16383U, 16384U, 70000U, 90000U, 1U << 21})
-      for (std::uint32_t length : {0U, 1U, 16384U, 50000U, 0xffffffffU}) {
+      for (std::uint32_t length : {0U, 1U, 16384U, 49152U, 50000U, 0xffffffffU}) {
         auto part = get(1, offset, length);
         ASSERT_TRUE(part) << part.error().text();
         auto expected = offset < size ? std::string_view(contents).substr(offset, length) : std::string_view();
         EXPECT_EQ(part->bytes.view(), expected) << size << " " << offset << " " << length;
+        EXPECT_EQ(part->checksum(), crc32c(expected));
         EXPECT_EQ(part->block_length, size);
         EXPECT_EQ(part->block_crc, crc32c(contents));
       }
@@ -97,6 +98,21 @@ TEST_F(BlockStoreTest, ListsAndErasesTheShardsOfABlockTogether) {
   blocks->add_status(status);
   EXPECT_EQ(status.codable_bytes(3), 24 * kPageBytes);
   EXPECT_EQ(status.codable_bytes(4), 0U);
+}
+
+TEST_F(BlockStoreTest, AnEntryThatWasJustReadFollowsEveryChange) {
+  const auto length = [this] {
+    std::optional<BlockEntry> entry;
+    // The simulated disk has a record in memory only at some of the reads.
+    for (int i = 0; i < 10; ++i) entry = *runtime.run(blocks->find({kArc, id(1)}));
+    return entry.value_or(BlockEntry()).length;
+  };
+  for (const std::size_t size : {100, 200}) {
+    ASSERT_TRUE(put(1, pattern(size)));
+    EXPECT_EQ(length(), size);
+  }
+  ASSERT_TRUE(erase({id(1)}));
+  EXPECT_EQ(length(), 0);
 }
 
 TEST_F(BlockStoreTest, RefusesContentsThatDoNotMatch) {
