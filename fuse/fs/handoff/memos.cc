@@ -1,6 +1,8 @@
 #include "fuse/fs/handoff/memos.h"
 
 #include <algorithm>
+#include <atomic>
+#include <cstring>
 
 #include "proto/base/check.h"
 
@@ -16,6 +18,24 @@ struct Label {
 
 Label& label_of(Slots::Slot slot) {
   return *reinterpret_cast<Label*>(slot.data());
+}
+
+/// Only a restarted process reads a large memo, so its bytes bypass the processor's caches. An ordinary copy would
+/// first load each line of the destination from memory.
+void copy_body(std::string_view body, char* to) {
+  constexpr std::size_t kUncachedBytesMin = 64U << 10, kLineBytes = 64;
+  using Line = std::uint64_t __attribute__((vector_size(kLineBytes), may_alias));
+  std::size_t done = 0;
+  if (body.size() >= kUncachedBytesMin) {
+    done = body.copy(to, -reinterpret_cast<std::uintptr_t>(to) % kLineBytes);
+    for (Line line; done + kLineBytes <= body.size(); done += kLineBytes) {
+      std::memcpy(&line, body.data() + done, kLineBytes);
+      __builtin_nontemporal_store(line, reinterpret_cast<Line*>(to + done));
+    }
+    // Such stores are not ordered with the one that publishes the memo.
+    std::atomic_thread_fence(std::memory_order_seq_cst);
+  }
+  body.copy(to + done, body.size() - done, done);
 }
 }  // namespace
 
@@ -89,7 +109,7 @@ Memo Memos::put(const memo::Head& head, std::string_view body) {
   if (!kept()) return {};
   const Together together(*this);
   auto memo = begin(head, body.size());
-  std::copy_n(body.data(), body.size(), memo.body().data());
+  copy_body(body, memo.body().data());
   return memo;
 }
 

@@ -35,6 +35,17 @@ class MemosTest : public testing::Test {
   Memos memos{memory};
 };
 
+TEST_F(MemosTest, LargeBodiesOfAnyLengthArriveWhole) {
+  std::string text;
+  for (int i = 0; text.size() < 100'000; ++i) text += std::to_string(i);
+  for (std::size_t skipped = 0; skipped <= 64; ++skipped) {
+    const auto body = std::string_view(text).substr(skipped);
+    const auto memo = memos.put(numbered(7), body);
+    EXPECT_TRUE(memo.text() == body) << skipped;
+    EXPECT_EQ(memo.head().past_pages(), 7);
+  }
+}
+
 TEST_F(MemosTest, AreFoundInTheirOrderUntilTheyEnd) {
   auto first = memos.put(numbered(), "first");
   const auto second = memos.put(numbered(), "second");
