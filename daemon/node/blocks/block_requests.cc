@@ -95,13 +95,17 @@ awaitable<Result<Reply>> BlockService::put_shard(wire::PutBlock put, Bytes conte
   auto part = shard.is_fragment() ? BlockPart{std::move(contents), put.block_length(), put.block_crc(), put.crc()}
                                   : BlockPart::whole(std::move(contents), put.crc());
   const auto priority = priority_from_number(put.priority());
+  const auto block_length = part.block_length;
   auto storing = deleter_.store_unless_deleted({put.arc(), put.block(), shard}, std::move(part), priority);
   if (priority == Priority::user) {
     CO_TRY_VOID(co_await tables_.under_epoch(put.arc(), std::move(storing)));
   } else {
     // No acknowledgement rests on a conversion, so comparisons need not wait while it yields to users.
     CO_TRY_VOID(co_await std::move(storing));
-    if (const auto& newest = tables_.known(put.arc()); newest && newest->epoch > put.version())
+    // The shard may be surplus by now, and a sender that has died asks for no survey. A block near the code's minimum
+    // length passes through replicas, because its fragments do not tell that length exactly.
+    const auto& newest = tables_.known(put.arc());
+    if (newest && (newest->epoch > put.version() || newest->layout_for(block_length) != shard.layout))
       surveyor_.survey_soon(put.arc());
   }
   Reply reply;
