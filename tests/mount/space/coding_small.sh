@@ -55,6 +55,14 @@ step "df promised $promised MiB, and $((written - before)) MiB were written"
 [ $((written - before + 12)) -ge $((promised * 95 / 100)) ] || fail "that is too little"
 [ $((written - before)) -le $((promised + 4)) ] || fail "df has promised too little"
 fails_saying 'would have space for' chordfs coding off
+
+step "a conversion without space says why it waits, and can be called off"
+chordfs coding off --force 2>"$work/log/stalled" &
+stalled=$!
+background+=("$stalled")
+wait_until "the command names the cause" 280 grep -qs 'are full. The conversion is stalled' "$work/log/stalled"
+chordfs coding 2+1 --force --no-wait
+if wait "$stalled"; then fail "the conversion that was called off has succeeded"; fi
 rm "$(at m)"/new-*
 wait_until "the fragments of removed files are deleted" 300 is_coded "$before"
 

@@ -46,7 +46,7 @@ Result<void> check_progress(const Health& health) {
 }
 
 awaitable<Result<RingLook>> follow_conversion(RingClient& client, Layout layout, std::uint64_t settings, bool no_wait) {
-  for (;; co_await client.runtime().sleep(kConversionLookEvery)) {
+  for (bool was_stalled = false;; co_await client.runtime().sleep(kConversionLookEvery)) {
     auto look = co_await look_at_ring(client);
     if (look.code() == Errc::not_permitted || look.code() == Errc::cancelled || (!look && no_wait)) co_return look;
     if (!look) show_status("no node answers");
@@ -58,6 +58,13 @@ awaitable<Result<RingLook>> follow_conversion(RingClient& client, Layout layout,
                       fmt::format("another command has set the code to {} meanwhile", health.layout.text())};
     if (no_wait || health.is_converted()) co_return look;
     CO_TRY_VOID(check_progress(health));
+    // The status line may be too short for the cause, and a script has none.
+    const bool is_stalled = health.transfers.bytes_per_second == 0 && !health.transfers.stalls.empty();
+    if (is_stalled && !was_stalled) {
+      show_status("");
+      fmt::print(stderr, "{}. The conversion is stalled: see chordfs status.\n", conversion_text(health));
+    }
+    was_stalled = is_stalled;
     show_status(conversion_text(health).substr(0, terminal_width() - 1));
   }
 }
