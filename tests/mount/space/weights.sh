@@ -25,7 +25,9 @@ is "holders of a block" "$(chordfs locate /first --json | field "len(j['blocks']
 
 step "nothing moves during a pause, and then no faster than the rate allows"
 fails_saying 'at least 1M' chordfs repair-rate 5
-chordfs rebalance pause
+# Writing changes the weights a little, and a pause would freeze the moves that follow from that.
+pauses_at_rest() { chordfs rebalance resume && is_balanced && chordfs rebalance pause && is_balanced; }
+wait_until "no move is left at the pause" 300 pauses_at_rest >/dev/null
 is "the rate" "$(chordfs repair-rate 1M/s --json | field "j['bytes_per_second'], j['rebalance_paused']")" "(1048576, True)"
 start_node f a
 wait_until "the new node is in every table" 300 is_balanced
