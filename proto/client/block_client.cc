@@ -21,6 +21,9 @@ wire::GetBlock part_of(ArcNumber arc, const std::string& block, std::uint32_t of
 }
 
 constexpr std::size_t kHoldersTried = 2;
+/// A call must outlast the ping beside it. Otherwise a frozen holder passes for a slow one, and the request waits for
+/// it again at the arc's leader.
+constexpr Duration kHolderTimeoutMin = Suspects::kPingAfter + Suspects::kPingPatience + 250ms;
 /// A read of this size is cheaper with a second request than through a leader that has to fetch it.
 constexpr std::uint32_t kReferredBytesMin = 256U << 10;
 constexpr Duration kFullNodeAvoidedFor = 10s;
@@ -95,7 +98,7 @@ awaitable<Result<Reply>> BlockClient::call(Request& request, Wanted& wanted, Rou
     ++tried;
     ++router_.runtime().counts().of("requests to arcs");
     const auto began = router_.runtime().now();
-    auto reply = co_await suspects_.call(holder, request, timeout_.get());
+    auto reply = co_await suspects_.call(holder, request, std::max(timeout_.get(), kHolderTimeoutMin));
     if (reply || reply.code() == Errc::timed_out) timeout_.observe(router_.runtime().now() - began);
     if (reply || is_verdict(reply.code())) co_return reply;
     if (reply.code() != Errc::unreachable) break;

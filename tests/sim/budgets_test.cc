@@ -6,6 +6,7 @@
 #include <set>
 
 #include "fuse/fs/core/delegation/delegations.h"
+#include "proto/base/at_once.h"
 #include "proto/client/block_client.h"
 #include "proto/wire/posix/inode_flags.h"
 #include "tools/sim/load/visitor.h"
@@ -283,6 +284,24 @@ TEST_F(Budgets, EachProcessChecksumsAStreamOnceAndFetchesEachBlockOnce) {
     co_return Result<void>();
   });
   EXPECT_NEAR(passes_since(before), 2, 0.1) << "the mount and one node";
+}
+
+TEST_F(Budgets, AMountWaitsOnlyOnceForAFrozenHolder) {
+  const auto put_blocks = [this](std::size_t count) {
+    run([&](FileSystem& files) {
+      auto& client = files.client();
+      return at_once(client.runtime(), count, count, [this, &client](std::size_t) {
+        return client.put_block(client.new_block(top), Bytes::copy("contents"));
+      });
+    });
+  };
+  // These bring the placement tables of all arcs.
+  for (int i = 0; i < 20; ++i) put_blocks(32);
+  ring.host(0).pause();
+  const auto began = ring.world().now();
+  put_blocks(32);
+  EXPECT_LT(ring.world().now() - began, 2s) << "one wait for the ping, and that of the next holder for a straggler";
+  ring.host(0).resume();
 }
 
 TEST_F(Budgets, AForeignListingCostsThreeWaitsForEachDirectory) {
