@@ -9,6 +9,7 @@ template <class Undo>
 class [[nodiscard]] AtEnd {
  public:
   explicit AtEnd(Undo undo) : undo_(std::move(undo)) {}
+  // NOLINTNEXTLINE(bugprone-exception-escape): an exception during clean-up is a bug, and must end the process.
   ~AtEnd() { undo_(); }
   AtEnd(const AtEnd&) = delete;
 
