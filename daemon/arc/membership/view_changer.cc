@@ -16,6 +16,8 @@ constexpr Duration kCalm = 2s;
 constexpr std::size_t kLooksAtOnce = 16;
 /// A learner that lacks no more entries than this has them soon: what it needs is under way.
 constexpr std::uint64_t kNearly = 5;
+/// Disks often fill up together, and news of the others takes some ticks. So a full node keeps its arcs for this long.
+constexpr Duration kFullLeaderGrace = 1s;
 }  // namespace
 
 ViewChanger::ViewChanger(Runtime& runtime, const Messenger& messenger, Copies& copies, Duration evict_after,
@@ -41,6 +43,7 @@ awaitable<void> ViewChanger::rounds() {
   for (;;) {
     co_await wake_.wait_for(runtime_, runtime_.jitter(kRoundEvery));
     for (const auto& arc : hooks_.arcs()) {
+      if (arc->leads() && !is_full(arc->raft->self().node)) had_space_at_ = runtime_.now();
       if (!arc->leads())
         hooks_.check_membership(arc);
       else if (!arc->serves())
@@ -53,15 +56,24 @@ awaitable<void> ViewChanger::rounds() {
   }
 }
 
+/// An election needs a majority that can write its votes. Without one the arc would lose its leader, and with it the
+/// reads that even a full leader serves.
+void ViewChanger::transfer_leadership(const ArcPtr& arc, const Uuid& to) {
+  auto& raft = *arc->raft;
+  if (is_full(raft.self().node) && runtime_.now() < had_space_at_ + kFullLeaderGrace) return;
+  if (!majority(raft.view(), [&](const Replica& voter) { return raft.live(voter) && !is_full(voter.node); })) return;
+  raft.transfer(to);
+  hooks_.touch(arc);
+}
+
 /// A new leader serves once it has applied what was there before. Without room for that it would wait, and nothing in
 /// the arc could be deleted, which is what makes room.
 void ViewChanger::hand_over_if_full(const ArcPtr& arc) {
   auto& raft = *arc->raft;
-  if (hooks_.room_of(raft.self().node) != Room::none) return;
+  if (!is_full(raft.self().node)) return;
   for (const auto& voter : raft.view().voters)
-    if (!(voter == raft.self()) && raft.live(voter) && hooks_.room_of(voter.node) != Room::none) {
-      raft.transfer(voter.node);
-      hooks_.touch(arc);
+    if (!(voter == raft.self()) && raft.live(voter) && !is_full(voter.node)) {
+      transfer_leadership(arc, voter.node);
       return;
     }
 }
@@ -128,7 +140,7 @@ awaitable<void> ViewChanger::round(ArcPtr arc) {
                     .complete = [&](const Replica& one) { return complete(arc, one); },
                     .whole = [&](const Replica& one) { return whole(arc, one); },
                     .leaving = leaving,
-                    .full = [&](const Uuid& node) { return hooks_.room_of(node) == Room::none; },
+                    .full = [&](const Uuid& node) { return is_full(node); },
                 }));
   if (!settled) co_return;
   if (auto view = readdressed(*raft)) {
@@ -179,8 +191,7 @@ bool ViewChanger::take(const ArcPtr& arc, ViewStep step) {
     spdlog::debug("arc {}: {} is to have all blocks", arc->number, step.make_whole->at.text());
     tasks_.spawn("make a member whole", make_whole(arc, *step.make_whole, raft.term()));
   } else if (step.hand_over_to) {
-    raft.transfer(*step.hand_over_to);
-    hooks_.touch(arc);
+    transfer_leadership(arc, *step.hand_over_to);
   }
   return step.settled() && raft.view_committed();
 }

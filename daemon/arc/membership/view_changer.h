@@ -58,6 +58,8 @@ class ViewChanger {
 
  private:
   awaitable<void> rounds();
+  bool is_full(const Uuid& node) const { return hooks_.room_of(node) == Room::none; }
+  void transfer_leadership(const ArcPtr& arc, const Uuid& to);
   void hand_over_if_full(const ArcPtr& arc);
   awaitable<void> look(ArcPtr arc);
   awaitable<void> round(ArcPtr arc);
@@ -72,6 +74,7 @@ class ViewChanger {
   const int evict_ticks_;
   const Hooks hooks_;
   std::uint64_t news_ = 0;
+  Time had_space_at_ = Time::min();  ///< This node's disk was last seen to have space for the log then.
   Semaphore looks_;
   Signal wake_;
   TaskGroup tasks_;

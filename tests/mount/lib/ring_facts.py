@@ -4,6 +4,7 @@
     ring_facts.py ports          their ports, sorted, one a line
     ring_facts.py busiest P...   the port of the node that leads most arcs, of those on ports P...
     ring_facts.py idlest P...    the one that leads fewest
+    ring_facts.py arcs P...      how many arcs each of them leads
 """
 import json
 import sys
@@ -24,6 +25,8 @@ def by_arcs(value, candidates):
 what, ring = sys.argv[1], json.load(sys.stdin)
 if what in ("busiest", "idlest"):
     print(by_arcs(ring, {int(port) for port in sys.argv[2:]})[-1 if what == "busiest" else 0])
+elif what == "arcs":
+    print(*(node["arcs"] for port in sys.argv[2:] for node in ring["nodes"] if ports([node]) == [int(port)]))
 else:
     found = ports(ring)
     print(len(found) if what == "nodes" else "\n".join(map(str, found)))

@@ -29,12 +29,26 @@ fill() {  # With files that are synced one by one, until the first that finds no
 stays_full() {  # What was written over goes a moment later, and makes room for another file.
   says_full || { fill && false; }
 }
+take_last_byte() { cat /dev/zero >"$work/data/$1/not_ours" 2>/dev/null || true; }
+others_lead() {  # The node leads no arc, and no leader has changed for two seconds.
+  local before
+  before=$(arcs_led "$1")
+  sleep 2
+  [[ $before == "0 "* && $before == "$(arcs_led "$1")" ]]
+}
+arcs_led() {  # This prints the number of arcs that each node leads, the named one first.
+  chordfs ring --via "$(peer "$1")" --json | python3 "$here/lib/ring_facts.py" arcs "${node_port[$1]}" "${node_port[@]}"
+}
 writes() { head -c 4000000 "$work/kept" 2>/dev/null >"$m/again" && sync "$m/again" 2>/dev/null; }
 
 head -c 8000000 /dev/urandom >"$work/kept"
 cp "$work/kept" "$m/kept"
 sync "$m/kept"
-for name in a b c; do cat /dev/zero >"$work/data/$name/not_ours" 2>/dev/null || true; done
+take_last_byte a
+# An election cannot end once two disks are full, so the next disk waits for those that the first one causes.
+wait_until "the other nodes lead all arcs" 60 others_lead a
+take_last_byte b
+take_last_byte c
 wait_until "chordfs status says that disks are full" 60 says_full
 sleep 3  # More than the silence after which a node is suspect.
 says_full || fail "status tells of no full disk any more"
