@@ -171,8 +171,12 @@ awaitable<Result<void>> Delegations::confirm(ArcNumber arc) {
 awaitable<Result<void>> Delegations::confirm_by_read(Ino ino) {
   const auto arc = client_.arc_of_ino(ino);
   const auto dir = records_.directory_over(ino);
-  // Only a log entry tells that the session has expired.
-  if (dir == 0 || !client_.is_session_sure()) co_return co_await confirm(arc);
+  // Only a log entry would tell whether the session has expired, and full disks take none. Reads need no delegation.
+  if (!client_.is_session_sure()) {
+    release(records_.drop_arc(arc));
+    co_return Error{Errc::overtaken, "the session may have expired"};
+  }
+  if (dir == 0) co_return co_await confirm(arc);
   const auto held = records_.delegation_of(dir);
   if (journal_.is_dirty(dir)) CO_TRY_VOID(co_await journal_.flush_for_read(arc));
   wire::Query query;

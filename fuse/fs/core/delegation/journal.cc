@@ -15,6 +15,8 @@ namespace {
 
 /// The journal remembers the last change of about so many inodes.
 constexpr std::size_t kAboutMax = 20'000;
+/// A read waits for so long behind access times and returned delegations, so that its answer can be cached.
+constexpr Duration kHeldUpAfter = 1s;
 
 bool would_be_missed(const wire::Transaction& change) {
   return std::ranges::any_of(change.parts(0).steps(), [](const auto& step) { return changed_inode(step) != 0; });
@@ -125,7 +127,8 @@ Journal::Position Journal::add(wire::Transaction change, const std::function<voi
 
 // ---- Waiting ----
 
-awaitable<Result<void>> Journal::wait_until(const ArcSet& needed, std::function<bool()> done) {
+awaitable<Result<void>> Journal::wait_until(const ArcSet& needed, std::function<bool()> done,
+                                            std::optional<Duration> poll) {
   ++waiting_;
   const AtEnd waited([this] { --waiting_; });
   const auto timeouts = [&] {
@@ -141,7 +144,10 @@ awaitable<Result<void>> Journal::wait_until(const ArcSet& needed, std::function<
   while (!done()) {
     const auto before = timeouts();
     awaited_.notify_all();
-    co_await progress_.wait();
+    if (poll)
+      co_await progress_.wait_for(runtime, *poll);
+    else
+      co_await progress_.wait();
     if (timeouts() > before && !done() && !client_.waits_for_majorities())
       co_return Error{Errc::unavailable, "no node takes what was changed before"};
   }
@@ -175,14 +181,15 @@ awaitable<Result<void>> Journal::flush(ArcSet needed) {
 
 bool Journal::is_held_up(ArcNumber arc) const {
   const auto queue = queues_.find(arc);
-  return queue != queues_.end() && queue->second.stalled &&
-         std::ranges::none_of(queue->second.changes, would_be_missed, &Change::transaction);
+  if (queue == queues_.end()) return false;
+  const auto& changes = queue->second.changes;
+  return !changes.empty() && client_.runtime().now() >= changes.front().since + kHeldUpAfter &&
+         std::ranges::none_of(changes, would_be_missed, &Change::transaction);
 }
 
 awaitable<Result<void>> Journal::flush_for_read(ArcNumber arc) {
-  const ArcSet needed{arc};
-  co_return co_await wait_until(needed,
-                                [&, position = end_] { return is_held_up(arc) || is_flushed(needed, position); });
+  co_return co_await wait_until(
+      {arc}, [&, position = end_] { return sent(arc) >= position || is_held_up(arc); }, kHeldUpAfter);
 }
 
 awaitable<Result<void>> Journal::committed(ArcNumber arc, Position position) {

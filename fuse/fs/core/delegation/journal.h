@@ -78,9 +78,9 @@ class Journal {
 
   /// Returns when all earlier changes are sent or lost, except for those of stalled arcs that are not `needed`.
   awaitable<Result<void>> flush(ArcSet needed);
-  /// Does the same before a read from the arc, but does not wait for an arc that is held up.
+  /// Returns when this arc has its earlier changes, or is held up.
   awaitable<Result<void>> flush_for_read(ArcNumber arc);
-  /// Returns true if the arc takes no changes, and lacks only access times and returned delegations.
+  /// Returns true if the arc has taken no changes for a while, and lacks only access times and returned delegations.
   bool is_held_up(ArcNumber arc) const;
   /// Waits for the change that was just added, and returns the error with which it was lost.
   awaitable<Result<void>> committed(ArcNumber arc, Position position);
@@ -124,7 +124,9 @@ class Journal {
   };
 
   // These are in journal.cc.
-  awaitable<Result<void>> wait_until(const ArcSet& needed, std::function<bool()> done);
+  /// A condition that time alone can fulfil needs `poll`.
+  awaitable<Result<void>> wait_until(const ArcSet& needed, std::function<bool()> done,
+                                     std::optional<Duration> poll = {});
   bool is_flushed(const ArcSet& needed, Position position) const;
   bool is_full(ArcNumber arc) const;
   void write_memo(Change& change);
