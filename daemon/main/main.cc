@@ -104,7 +104,7 @@ awaitable<int> run(Runtime& runtime, TcpTransport& transport, Disk& disk, Node& 
   TaskGroup waiting(runtime);
   waiting.spawn("wait for signals", wait_for_signal(signals, ended));
   auto started = transport.listen(options.listen.host, options.listen.port);
-  if (started) started = co_await node.start();
+  if (started) started = co_await node.start([&ended] { return ended.ready(); });
   Result<void> result = started;
   std::optional<Twins> twins;
   std::unique_ptr<Web> web;
@@ -151,6 +151,7 @@ awaitable<int> run(Runtime& runtime, TcpTransport& transport, Disk& disk, Node& 
   waiting.stop();
   co_await waiting.join();
   if (twins) co_await twins->stop();
+  if (started.code() == Errc::cancelled && ended.ready()) co_return 0;
   if (!started) {
     complain(started.error());
     co_return exit_code_of(started.error());

@@ -77,7 +77,7 @@ awaitable<Result<void>> Node::save_ring() {
   co_return Result<void>();
 }
 
-awaitable<Result<void>> Node::start() {
+awaitable<Result<void>> Node::start(std::function<bool()> is_interrupted) {
   blocks_ = std::make_unique<BlockStore>(runtime_, disk_);
   blocks_->disks().set_limit(config_.capacity);
   CO_TRY(auto new_disks, co_await blocks_->open(config_.further_disks));
@@ -91,7 +91,7 @@ awaitable<Result<void>> Node::start() {
   });
   CO_TRY_VOID(co_await keys_.load());
   CO_TRY_VOID(co_await lost_.load());
-  CO_TRY_VOID(co_await enter_ring(identity));
+  CO_TRY_VOID(co_await enter_ring(identity, std::move(is_interrupted)));
   CO_TRY_VOID(co_await add_disks(std::move(new_disks)));
   settings_->start();
   block_service_->start();
@@ -152,7 +152,7 @@ awaitable<Result<void>> Node::look_at_boot(const Belongs& identity) {
   co_return Result<void>();
 }
 
-awaitable<Result<void>> Node::enter_ring(const Belongs& identity) {
+awaitable<Result<void>> Node::enter_ring(const Belongs& identity, std::function<bool()> is_interrupted) {
   auto info = identity.ring.value_or(wire::RingInfo());
   bool known = identity.ring.has_value();
   if (known) {
@@ -167,7 +167,7 @@ awaitable<Result<void>> Node::enter_ring(const Belongs& identity) {
     CO_TRY_VOID(co_await look_at_boot(identity));
     CO_TRY_VOID(co_await arcs_->recover(map_));
     arcs_->start();
-    auto resumed = co_await ring_->resume(config_.join);
+    auto resumed = co_await ring_->resume(config_.join, std::move(is_interrupted));
     if (resumed.code() == Errc::wrong_ring && !config_.join.empty())
       co_return Error{Errc::wrong_ring, fmt::format("the data directory belongs to ring {}, {} to another: name a PEER "
                                                     "of its own ring, or another directory with --data",

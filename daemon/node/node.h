@@ -67,7 +67,8 @@ class Node {
   Node(Runtime& runtime, Transport& transport, Disk& disk, NodeConfig config);
   ~Node();
 
-  awaitable<Result<void>> start();
+  /// A restart may wait for its ring without a time limit, and ends with `cancelled` once `is_interrupted` says so.
+  awaitable<Result<void>> start(std::function<bool()> is_interrupted = {});
   /// Call before a clean stop: mounts flush what they have not sent, which may need this node's vote.
   awaitable<void> drain();
   awaitable<void> stop();
@@ -93,7 +94,7 @@ class Node {
   awaitable<Result<Belongs>> load_identity();
   /// What a restart needs to find its ring again; written only when it has changed.
   awaitable<Result<void>> save_ring();
-  awaitable<Result<void>> enter_ring(const Belongs& identity);
+  awaitable<Result<void>> enter_ring(const Belongs& identity, std::function<bool()> is_interrupted);
   awaitable<Result<void>> look_at_boot(const Belongs& identity);
   awaitable<Result<void>> keep_level(std::uint32_t level);
   awaitable<Result<void>> keep_admission(wire::Admission admission);

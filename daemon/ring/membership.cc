@@ -1,6 +1,7 @@
 // How a node's positions get into a ring and out of it.
 
 #include <fmt/format.h>
+#include <spdlog/spdlog.h>
 
 #include <algorithm>
 #include <set>
@@ -43,7 +44,7 @@ awaitable<Result<void>> Ring::join(std::vector<Endpoint> via) {
   }
 }
 
-awaitable<Result<void>> Ring::resume(std::vector<Endpoint> via) {
+awaitable<Result<void>> Ring::resume(std::vector<Endpoint> via, std::function<bool()> is_interrupted) {
   doors_ = via;
   if (!via.empty()) {
     auto named = co_await introduce(via, runtime_.now(), config_.call_timeout);
@@ -53,7 +54,7 @@ awaitable<Result<void>> Ring::resume(std::vector<Endpoint> via) {
   }
   for (const auto& peer : peers_.list())
     if (via.size() < kResumePeersMax) via.push_back(peer.at);
-  const Time deadline = runtime_.now() + config_.join_for;
+  Time deadline = runtime_.now() + config_.join_for;
   while (!via.empty()) {
     auto seeds = co_await introduce(via, runtime_.now() + kResumeFor, config_.call_timeout);
     // Whoever is refused by all would else found a ring of his own.
@@ -63,7 +64,13 @@ awaitable<Result<void>> Ring::resume(std::vector<Endpoint> via) {
     // Whoever let us in may be gone, and all others in our place: then nobody is in the ring. Ask again soon.
     auto entered = co_await enter(seeds.value_or(via), std::min(deadline, runtime_.now() + kResumeFor));
     if (entered || entered.code() == Errc::cancelled || entered.code() == Errc::invalid) co_return entered;
-    if (runtime_.now() >= deadline) co_return entered;
+    if (is_interrupted && is_interrupted()) co_return Error{Errc::cancelled, "stopped before it had rejoined its ring"};
+    if (runtime_.now() < deadline) continue;
+    if (entered.code() != Errc::busy && entered.code() != Errc::unavailable) co_return entered;
+    spdlog::error(
+        "this node has not rejoined its ring yet, and keeps trying. Check that it reaches every other node ({})",
+        entered.error().text());
+    deadline = runtime_.now() + config_.join_for;
   }
   create();
   start();

@@ -79,8 +79,9 @@ class Ring {
   awaitable<Result<void>> join(std::vector<Endpoint> via);
   /// Restart of a node that was in config.ring: joins through `via` and remembered peers. If none of them is in the
   /// ring now, perhaps because all restart at once, its own positions are a ring, and merging finds the others. Errors:
-  /// wrong_ring (those in `via` belong to another), busy and unavailable as join().
-  awaitable<Result<void>> resume(std::vector<Endpoint> via);
+  /// wrong_ring (those in `via` belong to another), cancelled (`is_interrupted` has said so). The node
+  /// serves its replicas meanwhile, so it keeps trying for as long as the ring is in flux.
+  awaitable<Result<void>> resume(std::vector<Endpoint> via, std::function<bool()> is_interrupted = {});
   /// Background maintenance; after create(). Harmless if it runs already.
   void start();
   awaitable<void> stop();

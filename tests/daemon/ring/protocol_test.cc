@@ -249,6 +249,20 @@ TEST_P(RingProtocol, RestartsAfterEveryoneNoticed) {
   EXPECT_TRUE(well(cluster, 20s));
 }
 
+TEST_P(RingProtocol, ARestartedNodeKeepsTryingToRejoin) {
+  Cluster cluster(seed());
+  cluster.grow(3);
+  cluster.crash(1);
+  ASSERT_EQ(cluster.settle(), "");
+  cluster.network.link = [](const Endpoint& from, const Endpoint& to) {
+    return from == Cluster::at(1) && to == Cluster::at(2) ? Link::silent : Link::up;
+  };
+  cluster.resume_soon(1);
+  cluster.world.run_for(3 * RingConfig().join_for);
+  cluster.network.link = nullptr;
+  EXPECT_TRUE(well(cluster, 60s));
+}
+
 TEST_P(RingProtocol, AllRestartAtOnce) {
   for (int nodes : {2, 7}) {
     Cluster cluster(seed(), 4);
