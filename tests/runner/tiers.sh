@@ -1,7 +1,7 @@
 # tests/run.sh sources this file. It defines the quick tier and the shares of the deep tier; tests/README.md describes them.
 # shellcheck shell=bash disable=SC2154
 
-shares=(asan exhaustive sizes timed packages debian13 programs seeds lived_in)
+shares=(asan exhaustive sizes timed packages debian13 programs seeds lived_in faults)
 programs=(chordfs-node chordfs-mount chordfs)
 address_sanitizer=address,undefined,fuzzer-no-link
 
@@ -50,8 +50,15 @@ share_seeds() {
   CHORDFS_TEST_FULL=1 CHORDFS_SIM_FIRST_SEED=$first check seeds build-test -L '^sim$'
 }
 
+# The full-size tests are too long for one share, so those in these folders have their own.
+fault_folders='coherence|crashes|membership'
+
 share_sizes() {
-  CHORDFS_TEST_FULL=1 check sizes build-test -j $((jobs + 1)) -L '^sized$' -LE '^timed$'
+  CHORDFS_TEST_FULL=1 check sizes build-test -j $((jobs + 1)) -L '^sized$' -LE "^(timed|$fault_folders)\$"
+}
+
+share_faults() {
+  CHORDFS_TEST_FULL=1 check faults build-test -j $((jobs + 1)) -L '^sized$' -L "^($fault_folders)\$" -LE '^timed$'
 }
 
 share_lived_in() {
