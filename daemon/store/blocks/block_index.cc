@@ -92,29 +92,30 @@ void Tally::add(const Tally& more, int times) {
     codable_pages.at(i) += static_cast<std::uint32_t>(factor * more.codable_pages.at(i));
 }
 
+void count_entry(Tallies& tallies, const BlockName& block, const BlockEntry& entry, int times) {
+  auto& tally = tallies[{block.arc, bucket_of(block.id), entry.disk, entry.damaged, block.shard}];
+  tally.add(Tally::of(block, entry.length), times);
+}
+
 std::optional<BlockEntry> IndexEdit::find(const BlockName& block) const {
   const auto edited = edited_.find(index_key(kEntryLetter, block));
   return edited == edited_.end() ? block_index::find(view_, block) : edited->second;
 }
 
 void IndexEdit::set(const BlockName& block, const std::optional<BlockEntry>& entry) {
-  const auto count = [&](const BlockEntry& one, int times) {
-    changes_[{block.arc, bucket_of(block.id), one.disk, one.damaged, block.shard}].add(Tally::of(block, one.length),
-                                                                                       times);
-  };
   const auto key = index_key(kEntryLetter, block);
   const auto before = find(block);
   // The tallies still count an entry that has failed its checksum, so the next start rebuilds them.
   if (!before && !edited_.contains(key) && view_.get(key)) batch_.erase(std::string(kTrustedKey));
   if (before == entry) return;
-  if (before) count(*before, -1);
+  if (before) count_entry(changes_, block, *before, -1);
   edited_[key] = entry;
   if (!entry) {
     batch_.erase(key);
     set_unconfirmed(block, false);
     return;
   }
-  count(*entry, 1);
+  count_entry(changes_, block, *entry, 1);
   std::string value;
   append_u32(value, entry->length);
   append_place(value, entry->disk, entry->damaged);

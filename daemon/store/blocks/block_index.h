@@ -55,6 +55,8 @@ struct Tally {
 };
 
 using Tallies = std::map<TallyKey, Tally>;
+/// Adds an entry to its tally, or subtracts it if `times` is -1.
+void count_entry(Tallies& tallies, const BlockName& block, const BlockEntry& entry, int times);
 
 /// An IndexEdit collects changes of entries, and keeps the stored tallies equal to a recount.
 class IndexEdit {

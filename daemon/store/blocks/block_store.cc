@@ -162,6 +162,7 @@ awaitable<Result<std::vector<BlockStore::Listed>>> BlockStore::inventory(ArcNumb
 
 awaitable<Result<std::optional<BlockEntry>>> BlockStore::find(BlockName name) {
   const auto position = block_index::position_of(name);
+  if (stale_entries_.contains(position)) co_return std::optional<BlockEntry>();
   if (const auto* recent = recent_entries_.find(position)) co_return std::optional(*recent);
   std::optional<BlockEntry> cached;
   if (disk_.try_read([&](const RecordView& view) { cached = block_index::find(view, name); })) {
@@ -185,9 +186,10 @@ awaitable<Result<BlockStore::Page>> BlockStore::read_page(std::function<void(con
   CO_TRY_VOID(co_await disk_.read([page, fill = std::move(fill)](const RecordView& view) { fill(view, *page); }));
   for (auto& block : page->blocks) {
     block.is_held = is_held(block.entry.disk, block.entry.damaged);
-    if (locked_before.empty() && locked_.empty()) continue;
+    if (locked_before.empty() && locked_.empty() && stale_entries_.empty()) continue;
     const auto position = block_index::position_of(block.name);
-    block.is_held = block.is_held && !locked_before.contains(position) && !locked_.contains(position);
+    block.is_held = block.is_held && !locked_before.contains(position) && !locked_.contains(position) &&
+                    !stale_entries_.contains(position);
   }
   co_return std::move(*page);
 }

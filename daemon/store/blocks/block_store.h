@@ -147,6 +147,11 @@ class BlockStore {
   awaitable<Result<void>> write_to(BlockDisk& disk, BlockName name, Bytes contents, BlockHeader header,
                                    Priority priority);
   awaitable<Result<void>> remove(std::vector<BlockName> names, Tombstone tombstone);
+  /// The block's file is erased, but the disk is too full to erase its entry. The caller has the lock.
+  void add_stale_entry(const Listed& block);
+  /// Call this with the lock, after the block's entry was erased or replaced.
+  void forget_stale_entry(const BlockName& name);
+  awaitable<void> erase_stale_entries();
   awaitable<Result<void>> move(BlockName name, DiskNumber to, Priority priority);
   awaitable<Result<void>> mark_if_damaged(BlockName name);
   awaitable<Result<void>> enter(DiskNumber number, std::vector<BlockName> names, std::shared_ptr<std::size_t> entered);
@@ -162,6 +167,9 @@ class BlockStore {
   std::set<std::string> locked_;  ///< These are the positions of the blocks that are being changed.
   /// Random reads ask for the same entries again and again. A locked position is never cached.
   Lru<std::string, BlockEntry> recent_entries_{kRecentEntriesMax};
+  /// These entries of the index have no file, and tallies_ does not count them. The keys are positions.
+  std::map<std::string, Listed> stale_entries_;
+  bool is_erasing_stale_entries_ = false;
   Signal unlocked_;
   Traffic traffic_;
   std::function<void(ArcNumber)> changed_ = [](ArcNumber) {};

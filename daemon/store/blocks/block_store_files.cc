@@ -13,6 +13,7 @@ namespace chordfs {
 namespace {
 
 constexpr std::size_t kErasuresAtOnce = 64;
+constexpr Duration kEraseStaleEntriesEvery = 500ms;
 
 Result<void> check_id(std::string_view id) {
   if (id.size() == kBlockIdBytes) return {};
@@ -136,6 +137,7 @@ awaitable<Result<void>> BlockStore::write_to(BlockDisk& disk, BlockName name, By
     CO_TRY_VOID(co_await disk.put_file(name.file(), {std::move(head), std::move(contents)}, purpose_of(priority)));
     reader_.forget(name);
     CO_TRY_VOID(co_await edit(enter, Sync::yes));
+    forget_stale_entry(name);
   }
   traffic_.written += entry.length;
   if (const auto& old = *before; old && old->disk != entry.disk && disks_.is_readable(old->disk))
@@ -174,12 +176,12 @@ awaitable<Result<void>> BlockStore::erase(ArcNumber arc, std::vector<std::string
 
 awaitable<Result<void>> BlockStore::remove(std::vector<BlockName> names, Tombstone tombstone) {
   const auto locked = co_await lock(names);
-  const auto files = std::make_shared<std::vector<std::pair<BlockName, DiskNumber>>>();
+  const auto files = std::make_shared<std::vector<Listed>>();
   const auto dropped_at = tombstone == Tombstone::yes ? std::optional(runtime_.wall_now()) : std::nullopt;
   const auto change = [names, files, dropped_at](IndexEdit& index) {
     files->clear();
     for (const auto& name : names) {
-      if (const auto entry = index.find(name)) files->emplace_back(name, entry->disk);
+      if (const auto entry = index.find(name)) files->push_back({.name = name, .entry = *entry});
       index.set(name, std::nullopt);
       if (dropped_at && !name.shard.is_fragment()) index.set_tombstone(name, dropped_at);
     }
@@ -187,14 +189,60 @@ awaitable<Result<void>> BlockStore::remove(std::vector<BlockName> names, Tombsto
   const auto removed = co_await edit(change, Sync::yes);
   // On a disk that is full to the last byte the files must go first, to make space for the change of the index.
   if (removed.code() != Errc::disk_full) CO_TRY_VOID(removed);
+  if (removed)
+    for (const auto& name : names) forget_stale_entry(name);
+  std::vector<Listed> erased;
   CO_TRY_VOID(co_await at_once(runtime_, files->size(), kErasuresAtOnce, [&](std::size_t i) -> awaitable<Result<void>> {
-    const auto& [name, number] = (*files)[i];
-    reader_.forget(name);
+    const auto& block = (*files)[i];
+    reader_.forget(block.name);
     // A file that stays is adopted after the next start, and is then collected as garbage.
-    if (disks_.is_readable(number)) std::ignore = co_await disks_.find(number)->erase_file(name.file());
+    if (disks_.is_readable(block.entry.disk) && co_await disks_.find(block.entry.disk)->erase_file(block.name.file()))
+      erased.push_back(block);
     co_return Result<void>();
   }));
-  co_return removed ? removed : co_await edit(change, Sync::yes);
+  if (removed) co_return removed;
+  if (const auto again = co_await edit(change, Sync::no); !again) {
+    for (const auto& block : erased) add_stale_entry(block);
+    co_return again;
+  }
+  for (const auto& name : names) forget_stale_entry(name);
+  co_return co_await disk_.commit({}, Sync::yes);
+}
+
+void BlockStore::add_stale_entry(const Listed& block) {
+  if (!stale_entries_.emplace(block_index::position_of(block.name), block).second) return;
+  Tallies change;
+  count_entry(change, block.name, block.entry, -1);
+  count(change);
+  if (!tasks_.stopping() && !std::exchange(is_erasing_stale_entries_, true))
+    tasks_.spawn("erase stale index entries", erase_stale_entries());
+}
+
+void BlockStore::forget_stale_entry(const BlockName& name) {
+  const auto stale = stale_entries_.extract(block_index::position_of(name));
+  if (!stale) return;
+  // The change of the index has subtracted the entry a second time.
+  Tallies change;
+  count_entry(change, name, stale.mapped().entry, 1);
+  count(change);
+}
+
+awaitable<void> BlockStore::erase_stale_entries() {
+  while (!stale_entries_.empty()) {
+    co_await runtime_.sleep(kEraseStaleEntriesEvery);
+    std::vector<BlockName> names;
+    for (auto at = stale_entries_.begin(); at != stale_entries_.end() && names.size() < kPageMax; ++at)
+      names.push_back(at->second.name);
+    const auto locked = co_await lock(names);
+    // A block may have been stored again before the lock was free.
+    std::erase_if(names, [this](const auto& name) { return !stale_entries_.contains(block_index::position_of(name)); });
+    const auto change = [names](IndexEdit& index) {
+      for (const auto& name : names) index.set(name, std::nullopt);
+    };
+    if (co_await edit(change, Sync::no))
+      for (const auto& name : names) forget_stale_entry(name);
+  }
+  is_erasing_stale_entries_ = false;
 }
 
 // ---- Reading ----

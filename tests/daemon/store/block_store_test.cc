@@ -284,6 +284,34 @@ TEST_F(BlockStoreTest, FullDiskRefusesAndForgetsOnRead) {
   EXPECT_EQ(missing(), 0U);
 }
 
+TEST_F(BlockStoreTest, ABlockErasedOnAFullDiskIsNotHeldAnyMore) {
+  ASSERT_TRUE(runtime.run(blocks->trust_index()));
+  for (int number = 1; number <= 4; ++number) ASSERT_TRUE(put(number, pattern(1000)));
+  const auto erase_on_full_disk = [&](std::vector<std::string> ids) {
+    const auto capacity = std::exchange(platter.options().capacity_bytes, 1);
+    EXPECT_EQ(runtime.run(blocks->erase(kArc, std::move(ids), BlockStore::Tombstone::yes)).code(), Errc::disk_full);
+    platter.options().capacity_bytes = capacity;
+  };
+  erase_on_full_disk({id(1), id(2), id(3)});
+  erase_on_full_disk({id(1)});
+  EXPECT_FALSE(platter.has_file(file(1)));
+  EXPECT_EQ(held(), 1U);
+  EXPECT_FALSE(*runtime.run(blocks->holds(kArc, id(1))));
+  const auto page = runtime.run(blocks->list(kArc, ~Buckets()));
+  EXPECT_EQ(std::ranges::count(page->blocks, true, &BlockStore::Listed::is_held), 1);
+
+  ASSERT_TRUE(put(1, pattern(1000)));
+  ASSERT_TRUE(erase({id(2)}));
+  EXPECT_EQ(held(), 2U);
+  runtime.run(runtime.sleep(5s));
+  EXPECT_EQ(held(), 2U);
+  reopen();
+  EXPECT_EQ(held(), 2U);
+  EXPECT_TRUE(get(1));
+  EXPECT_EQ(get(3).code(), Errc::no_block);
+  EXPECT_EQ(missing(), 0U);
+}
+
 TEST_F(BlockStoreTest, CancelledPutGoesOnToItsEnd) {
   TaskGroup tasks(runtime);
   auto putting = [](BlockStore& store) -> awaitable<void> {
