@@ -1,7 +1,7 @@
 # tests/run.sh sources this file. It defines the quick tier and the shares of the deep tier; tests/README.md describes them.
 # shellcheck shell=bash disable=SC2154
 
-shares=(asan exhaustive sizes timed packages debian13 programs seeds lived_in faults)
+shares=(asan exhaustive sizes timed packages debian13 programs seeds lived_in faults asan_sim)
 programs=(chordfs-node chordfs-mount chordfs)
 address_sanitizer=address,undefined,fuzzer-no-link
 
@@ -30,9 +30,14 @@ quick_tier() {
 }
 
 share_asan() {
-  build asan-build build-asan "$address_sanitizer" tests_unit tests_asan tests_fuzz || return
+  build asan-build build-asan "$address_sanitizer" tests_unit tests_fuzz || return
+  CHORDFS_SIM_SEEDS=1 check asan build-asan -L '^(unit|fuzz)$'
+}
+
+share_asan_sim() {
+  build asan-sim-build build-asan "$address_sanitizer" tests_asan || return
   # Instrumented code is ten times slower, so each scenario gets one seed.
-  CHORDFS_SIM_SEEDS=1 check asan build-asan -L '^(unit|asan|fuzz)$'
+  CHORDFS_SIM_SEEDS=1 check asan-sim build-asan -L '^asan$'
 }
 
 share_programs() {
