@@ -115,7 +115,10 @@ awaitable<Result<void>> FileLocks::hand_over(std::shared_ptr<InodeState> inode) 
   if (session != core_.session.number()) co_return Result<void>();
   auto answer = co_await core_.metadata.transact_data(std::move(transaction));
   // With the session, or the inode, they have gone as well.
-  if (!answer && answer.code() != Errc::session_closed && answer.code() != Errc::bad_handle) co_return answer.error();
+  if (!answer && answer.code() != Errc::session_closed && answer.code() != Errc::bad_handle) {
+    inode->locks.hand_over_failed();
+    co_return answer.error();
+  }
   if (session != core_.session.number()) co_return Result<void>();
   inode->locks.handed_over();
   co_return Result<void>();

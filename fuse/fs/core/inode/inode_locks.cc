@@ -105,9 +105,11 @@ void InodeLocks::lock_here(const wire::FileLock& lock, const OpenFile* through) 
 bool InodeLocks::unlock_here(const wire::FileLock& lock) {
   if (!kept_) return false;
   kept_->set(lock);
-  if (!kept_->has_any(owner_of(lock))) forget(owner_of(lock));
+  // After a crash or a failed hand-over the arc may have this lock too, and the next hand-over would not remove it.
+  const bool is_only_here = kept_under_ != 0;
+  if (is_only_here && !kept_->has_any(owner_of(lock))) forget(owner_of(lock));
   write_memo(owner_of(lock));
-  return true;
+  return is_only_here;
 }
 
 void InodeLocks::handed_over() {

@@ -69,9 +69,11 @@ class InodeLocks {
   void keep(std::uint64_t lease);
   /// Call only while the locks are kept here, and no other lock is in the way.
   void lock_here(const wire::FileLock& lock, const OpenFile* through);
-  /// False: the arc has the file's locks, and must be asked to unlock.
+  /// False: the arc has the file's locks, or may have them, and must be asked to unlock.
   bool unlock_here(const wire::FileLock& lock);
   void handed_over();
+  /// The arc may have got the locks all the same, so none is granted or released without it from now on.
+  void hand_over_failed() { kept_under_ = 0; }
 
  private:
   struct Held {
