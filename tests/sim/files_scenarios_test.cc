@@ -146,7 +146,8 @@ TEST(KnownSeeds, Hold) {
       {"replicas", 820208},  // A lost report kept a former holder listed until the call timed out.
       {"coding", 1159},      // A block that was coded for its padding kept its replicas too.
       {"coding", 227},       // A replica stayed that arrived after its block was coded, from a node that had died.
-      {"replicas", 889272},  // A damaged block of no file outlasted the time for healing (a fault of the scenario).
+      {"replicas", 889249},  // A former holder kept the only, damaged replica of a block that no file named.
+      {"resumed", 889005},   // An unlock after a crash left the lock that the crashed process had handed to the arc.
       {"owners", 57},        // A leader compared blocks without end with a learner that only lacked its log.
   };
   for (const auto& [name, seed] : known) {

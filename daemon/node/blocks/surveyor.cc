@@ -217,13 +217,13 @@ awaitable<Result<Findings>> Surveyor::compare(TablePtr table, BucketComparison& 
   co_return findings;
 }
 
-/// A coded put that is running, or has failed, leaves too few fragments as well.
+/// A put that is running, or has failed, looks like a lost block if it has left too few fragments or a damaged replica.
 awaitable<std::vector<BlockShards>> Surveyor::take_unfinished(TablePtr table, const BucketComparison& comparison,
                                                               std::vector<BlockShards>& blocks, Findings& findings) {
   std::vector<BlockShards> doubtful, unnamed;
   std::vector<std::string> ids;
   for (auto& block : std::exchange(blocks, {})) {
-    const bool is_doubtful = block.has_fragments() && comparison.is_lost(block);
+    const bool is_doubtful = comparison.is_lost(block);
     if (is_doubtful) ids.push_back(block.id);
     (is_doubtful ? doubtful : blocks).push_back(std::move(block));
   }

@@ -76,9 +76,7 @@ class ReplicasScenario {
     const Time calm = ring_.world().now();
     // A store that is gone for ever is given up first: a dead node's, or the one before the disk was lost.
     const auto limit = kHealMax + (healed_without_ || wiped_ > 0 ? kGiveUp : 0s);
-    auto unhealed = ring_.settle(limit);
-    if (!unhealed.empty() && former_holder_has_damaged_block()) unhealed = ring_.settle(kSessionTtl + kHealMax);
-    if (!unhealed.empty()) ring_.violation("I29: does not heal: " + unhealed);
+    if (auto wrong = ring_.settle(limit); !wrong.empty()) ring_.violation("I29: does not heal: " + wrong);
     const auto healed_in = ring_.world().now() - calm;
     if (upgrades() && !ring_.world().run_until([this] { return ring_.upgraded(); }, kHealMax))
       ring_.violation("the ring's level is not raised");
@@ -114,22 +112,6 @@ class ReplicasScenario {
   }
 
  private:
-  /// A failed put may leave one replica, and a bit flip may hit it. Such a block cannot move. It stays until its
-  /// writer's session has expired, and it is collected as garbage.
-  bool former_holder_has_damaged_block() {
-    for (const auto index : ring_.serving_nodes()) {
-      auto& node = *ring_.node(index);
-      for (const auto arc : node.blocks()->arcs()) {
-        const auto table = ring_.table(arc);
-        if (!table) continue;
-        const auto held = table->held_by(table->index_of(node.self().node()));
-        for (Bucket bucket = 0; bucket < kBuckets; ++bucket)
-          if (!held[bucket] && node.blocks()->usage(arc, bucket).missing > 0) return true;
-      }
-    }
-    return false;
-  }
-
   bool upgrades() const { return Rng::derived(seed_, "upgrade").below(4) == 0; }
 
   ChaosRules rules() {
