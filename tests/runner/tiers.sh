@@ -1,7 +1,7 @@
 # tests/run.sh sources this file. It defines the quick tier and the shares of the deep tier; tests/README.md describes them.
 # shellcheck shell=bash disable=SC2154
 
-shares=(asan exhaustive sizes timed packages debian13 programs seeds lived_in faults asan_sim)
+shares=(asan exhaustive sizes timed packages debian13 programs seeds lived_in faults asan_sim ring_seeds)
 programs=(chordfs-node chordfs-mount chordfs)
 address_sanitizer=address,undefined,fuzzer-no-link
 
@@ -49,11 +49,14 @@ share_exhaustive() {
   check exhaustive build-test -L '^(exhaustive|tidy)$'
 }
 
-share_seeds() {
+# many_seeds NAME CTEST-OPTION... runs simulations from a first seed that changes with the commit.
+many_seeds() {
   local first=${CHORDFS_SIM_FIRST_SEED:-$((1000 * $(commit_count) + 1))}
   echo "The first seed is $first."
-  CHORDFS_TEST_FULL=1 CHORDFS_SIM_FIRST_SEED=$first check seeds build-test -L '^sim$'
+  CHORDFS_TEST_FULL=1 CHORDFS_SIM_FIRST_SEED=$first check "$1" build-test -L '^sim$' "${@:2}"
 }
+share_seeds() { many_seeds seeds -R '^scenarios_test'; }
+share_ring_seeds() { many_seeds ring_seeds -E '^scenarios_test'; }
 
 # The full-size tests are too long for one share, so those in these folders have their own.
 fault_folders='coherence|crashes|membership'
