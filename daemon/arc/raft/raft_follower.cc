@@ -102,7 +102,10 @@ void Raft::on_snapshot(const Replica& from, const wire::RaftMessage& message) {
   if (leads()) return;
   follow(from);
   if (message.leasing()) since_leases_ = 0;  // A snapshot message confirms rounds, too.
-  const bool needless = message.log_index() <= stable() || log_.matches(message.log_index(), message.log_term());
+  // A late message may name an entry before the log's base. It cannot be compared, but is no sign of divergence if
+  // this log agrees with the leader's beyond it.
+  const bool needless =
+      message.log_index() <= std::max(stable(), agreed_) || log_.matches(message.log_index(), message.log_term());
   if (needless && !passive_) {
     if (log_.matches(message.log_index(), message.log_term())) {
       agreed_ = std::max(agreed_, message.log_index());

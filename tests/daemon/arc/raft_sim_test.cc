@@ -61,6 +61,12 @@ TEST(RaftSim, relaxed_loses_nothing_synced_in_blackouts) {
   relaxed_is_safe(Durability::blackouts, "blackouts");
 }
 
+TEST(RaftSim, relaxed_does_not_roll_back_for_a_late_snapshot_message) {
+  RaftWorld world(890016, Durability::power);
+  world.run();
+  EXPECT_EQ(world.violation(), std::nullopt);
+}
+
 /// In these runs a replica rolls back a lost entry after the new leader's entry at the same index has become stable.
 TEST(RaftSim, relaxed_rolls_back_a_lost_entry_below_the_stable_index) {
   for (std::uint64_t seed : {772092, 774735, 775214}) {
