@@ -20,8 +20,9 @@ sim=$dir/$kind/bin/chordfs-sim
 renice -n 19 $$ >/dev/null
 [ ! -w /proc/self/autogroup ] || echo 19 >/proc/self/autogroup
 
-build() {  # build FOLDER COMPILER-OPTIONS
-  cmake -S . -B "$dir/$1" -G Ninja -DCHORDFS_TESTS=ON -DCMAKE_BUILD_TYPE=Release -DCMAKE_CXX_FLAGS="-march=native $2" >/dev/null
+build() {  # build FOLDER COMPILER-OPTIONS [LINKER-OPTIONS]
+  cmake -S . -B "$dir/$1" -G Ninja -DCHORDFS_TESTS=ON -DCMAKE_BUILD_TYPE=Release -DCMAKE_CXX_FLAGS="-march=native $2" \
+    -DCMAKE_EXE_LINKER_FLAGS="${3-}" >/dev/null
   ninja -C "$dir/$1" -j "$jobs" bin/chordfs-sim | tail -n 1
 }
 
@@ -33,10 +34,11 @@ if [ $kind = lines ]; then
 else
   if [ ! -e "$dir/profile" ]; then
     build first "-fprofile-generate=$dir/raw"
-    "$dir/first/bin/chordfs-sim" run "$scenario" --seed 101 --seeds 5 | tail -n 1
+    "$dir/first/bin/chordfs-sim" run "$scenario" --seed 101 --seeds 30 | tail -n 1
     llvm-profdata-19 merge -o "$dir/profile" "$dir/raw"
   fi
-  build fast "-flto=thin -fprofile-use=$dir/profile -Wno-profile-instr-unprofiled -Wno-profile-instr-out-of-date -Wno-backend-plugin"
+  build fast "-flto=thin -fprofile-use=$dir/profile -Wno-profile-instr-unprofiled -Wno-profile-instr-out-of-date -Wno-backend-plugin" \
+    "-fuse-ld=lld -Wl,--thinlto-cache-dir=$dir/lto"
 fi
 
 sum_up() {
