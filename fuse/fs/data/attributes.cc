@@ -293,13 +293,14 @@ awaitable<Result<std::vector<DirectoryEntry>>> Attributes::read_directory(Ino di
   co_return entries;
 }
 
-awaitable<Result<Usage>> Attributes::usage() {
+awaitable<Result<Usage>> Attributes::usage(SlowNodes slow) {
   auto turn = co_await asking_usage_.acquire();
-  if (usage_at_ && core_.runtime().now() - *usage_at_ < kUsageAge) co_return usage_;
-  CO_TRY(auto nodes, co_await core_.client.quick_walk());
+  if (usage_at_ && core_.runtime().now() - *usage_at_ < kUsageAge && usage_with_ >= slow) co_return usage_;
+  CO_TRY(auto nodes, co_await (slow == SlowNodes::counted ? core_.client.walk() : core_.client.quick_walk()));
   const auto space = space_of(nodes);
   Usage sum{.bytes_total = space.bytes_total, .bytes_free = space.bytes_free, .inodes = space.inodes};
   usage_ = sum;
+  usage_with_ = slow;
   usage_at_ = core_.runtime().now();
   co_return sum;
 }
@@ -307,9 +308,11 @@ awaitable<Result<Usage>> Attributes::usage() {
 awaitable<Result<void>> Attributes::check_free_space(std::uint64_t bytes) {
   if (usage_at_ && core_.runtime().now() < *usage_at_ + kRoughUsageAge && bytes < usage_.bytes_free / kSmallShareOfFree)
     co_return Result<void>();
-  CO_TRY(const auto now, co_await usage());
-  if (bytes > now.bytes_free) co_return Error{Errc::disk_full, "more bytes than the ring has free"};
-  co_return Result<void>();
+  for (const auto slow : {SlowNodes::left_out, SlowNodes::counted}) {
+    CO_TRY(const auto now, co_await usage(slow));
+    if (bytes <= now.bytes_free) co_return Result<void>();
+  }
+  co_return Error{Errc::disk_full, "more bytes than the ring has free"};
 }
 
 awaitable<Result<Usage>> Attributes::usage(Ino ino) {

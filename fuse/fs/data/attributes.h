@@ -25,8 +25,9 @@ class Attributes {
   awaitable<Result<std::string>> read_link(Ino ino);
   awaitable<Result<std::vector<DirectoryEntry>>> read_directory(Ino dir, std::uint64_t cookie, std::size_t entries_max,
                                                                 bool plus);
+  enum class SlowNodes : std::uint8_t { left_out, counted };
   /// Of the ring. The trash counts as free.
-  awaitable<Result<Usage>> usage();
+  awaitable<Result<Usage>> usage(SlowNodes slow = SlowNodes::left_out);
   /// The same, or less where the inode lies below a quota.
   awaitable<Result<Usage>> usage(Ino ino);
   /// Fails with disk_full if the ring has no room for so many more bytes.
@@ -66,6 +67,7 @@ class Attributes {
   DirectoryReadAhead& read_ahead_;
   std::map<Ino, std::shared_ptr<Signal>> fetching_;  ///< By directory: notified when its page has come.
   Usage usage_;
+  SlowNodes usage_with_ = SlowNodes::left_out;
   std::optional<Time> usage_at_;
   Semaphore asking_usage_{1};
 };
