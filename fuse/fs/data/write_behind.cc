@@ -235,16 +235,18 @@ void WriteBehind::store(const std::shared_ptr<InodeState>& inode, const std::sha
   core_.tasks.spawn("store a block", store_block(inode, upload));
 }
 
-/// If the holders of a block are full or down, those of another identifier may not be.
+/// If the holders of a block are full or down, those of another identifier may not be. A deleted identifier is refused
+/// for good.
 awaitable<Result<void>> WriteBehind::put(Ino ino, Upload& upload) {
   constexpr int kIdentifiersTried = 8;
   for (int tried = 1;; ++tried) {
     const auto done = co_await core_.client.put_block(upload.block, upload.contents, upload.crc);
-    if ((done.code() != Errc::disk_full && done.code() != Errc::unavailable) || tried == kIdentifiersTried ||
-        upload.is_pending || !core_.client.may_name(upload.block))
+    const bool is_deleted = done.code() == Errc::stale;
+    if ((!is_deleted && done.code() != Errc::disk_full && done.code() != Errc::unavailable) ||
+        tried == kIdentifiersTried || upload.is_pending || !core_.client.may_name(upload.block))
       co_return done;
     auto other = core_.client.new_block(ino);
-    if (core_.client.placement_cost(other) >= core_.client.placement_cost(upload.block)) co_return done;
+    if (!is_deleted && core_.client.placement_cost(other) >= core_.client.placement_cost(upload.block)) co_return done;
     REACHED("put tries another identifier");
     upload.unnamed->push_back(std::exchange(upload.block, std::move(other)));
   }

@@ -1,5 +1,6 @@
 // Blocks that cannot be stored, answers that do not come, sessions that end.
 #include "fuse/fs/data/write_behind.h"
+#include "tests/fuse/fs/forwarding_client.h"
 #include "tests/fuse/fs/mounts.h"
 
 namespace chordfs {
@@ -162,6 +163,36 @@ TEST_F(Faults, RestOfAHalfCommittedBlockOutlivesTheCommittedPart) {
   const auto contents = b.load(b.ino(root, "f"));
   ASSERT_EQ(contents.size(), kFar + large.size());
   EXPECT_TRUE(contents.substr(last, record.size()) == record);
+}
+
+TEST_F(Faults, BlockThatIsDeletedBeforeItIsStoredGetsAnotherIdentifier) {
+  const auto handle = a.create(root, "f");
+  int puts = 0;
+  ring.fault = [&puts](std::string_view name) -> Result<void> {
+    if (name == "put_block" && ++puts <= 3) return Error{Errc::stale, "injected"};
+    return {};
+  };
+  const auto contents = pattern(100'000);
+  a.write(handle, 0, contents);
+  EXPECT_EQ(flush(handle), Errc::ok);
+  a.close(handle);
+  EXPECT_TRUE(b.load(b.ino(root, "f")) == contents);
+  mend();
+}
+
+TEST_F(Faults, FallocateCountsTheFreeSpaceOfSlowNodes) {
+  struct ClientOfSlowNode : ForwardingClient {
+    using ForwardingClient::ForwardingClient;
+    awaitable<Result<std::vector<wire::Status>>> quick_walk() override { co_return std::vector<wire::Status>(1); }
+  } client(a.client());
+  FileSystem files(client);
+  const auto ino = a.make_file(root, "f").ino();
+  ASSERT_TRUE(a.run(files.start("c")));
+  const auto opened = a.run(files.open(ino));
+  ASSERT_TRUE(opened);
+  EXPECT_EQ(a.run(files.allocate(opened->handle, 0, 1U << 20, Allocate::extend)).code(), Errc::ok);
+  EXPECT_EQ(a.run(files.allocate(opened->handle, 0, std::uint64_t{1} << 41, Allocate::extend)).code(), Errc::disk_full);
+  a.run(files.stop());
 }
 
 TEST_F(Faults, WriterWaitsForRoomAndGivesUpInTheEnd) {
