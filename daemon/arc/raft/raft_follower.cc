@@ -116,7 +116,6 @@ void Raft::on_snapshot(const Replica& from, const wire::RaftMessage& message) {
     }
   } else if (!passive_ && options_.relaxed && log_.base() <= index && index <= commit_) {
     // Only this entry is known to differ. Those before it stay, because the leader may count on them.
-    REACHED("snapshot message shows a lost entry");
     diverged_ = std::max(index, log_.base() + 1);
     return;
   } else {
