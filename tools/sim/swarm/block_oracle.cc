@@ -16,6 +16,7 @@ namespace chordfs::swarm {
 
 namespace {
 constexpr Duration kNeededLookEvery = 250ms;
+constexpr std::size_t kLatestBlocksMax = 4;
 
 /// Returns how many nodes may be lost while the block can still be read; less than 0 if it cannot be read now.
 template <class Copies>
@@ -136,6 +137,8 @@ void BlockOracle::written(const std::string& file, const Bytes& contents) {
   const auto header = BlockHeader::decode(*name, contents.view());
   if (!header) return;
   auto& block = blocks_.try_emplace(name->id, Block{header->block_length, header->block_crc, {}}).first->second;
+  if (block.files.empty()) latest_.push_front(name->id);
+  if (latest_.size() > kLatestBlocksMax) latest_.pop_back();
   block.files.try_emplace(file, *name);
   if (block.length != header->block_length || block.crc != header->block_crc)
     ring_.violation(fmt::format("W6: block {} is stored with other contents than before", hex(name->id)));

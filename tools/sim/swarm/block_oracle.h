@@ -3,6 +3,7 @@
 // tests/sim/INVARIANTS.md). A block is needed while a file or a snapshot names it in the records of its arc's leader.
 // Owner: the swarm, until the world ends. Thread: the world's. Errors: to RingWorld::violation.
 
+#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -27,6 +28,8 @@ class BlockOracle {
   /// This node's disk may fail to erase a file. Only the node's next scrub finds that one.
   void excuse_garbage(RingWorld::Index node) { failing_.insert(node); }
 
+  /// Returns the blocks that were stored last, the newest first.
+  const std::deque<std::string>& latest() const { return latest_; }
   /// Returns true if every needed block is as redundant as it should be.
   bool is_fully_redundant();
   enum class Keeps { needed, nothing };
@@ -64,6 +67,7 @@ class BlockOracle {
   RingWorld& ring_;
   Model& model_;
   std::map<std::string, Block> blocks_;
+  std::deque<std::string> latest_;
   std::set<std::string> excused_;
   std::set<RingWorld::Index> failing_;
   std::vector<ArcState> arcs_;

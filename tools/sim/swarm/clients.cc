@@ -40,7 +40,7 @@ void Clients::stop() {
 }
 
 bool Clients::is_idle() const {
-  return unmounting_ == 0 && std::ranges::all_of(all_, [](const Client& client) { return client.programs == 0; });
+  return tasks_ == 0 && std::ranges::all_of(all_, [](const Client& client) { return client.programs == 0; });
 }
 
 std::string Clients::activities() {
@@ -69,7 +69,7 @@ std::vector<SimHost*> Clients::hosts() {
 
 void Clients::remount(Client& client) {
   client.is_closing = true;
-  ++unmounting_;
+  ++tasks_;
   run_.ring.world().spawn("remount", unmount_and_start(client));
 }
 
@@ -81,9 +81,22 @@ awaitable<void> Clients::unmount_and_start(Client& client) {
   run_.ring.world().note(fmt::format("mount {} is unmounted: {}", client.id(), name_of(done.code())));
   if (done && !run_.config.ring.relaxed) model.synced(client.id(), nullptr, {client.last_error, begun});
   if (!done && done.code() != Errc::cancelled) model.check_error("unmount", client.mounted, done.error());
-  --unmounting_;
+  --tasks_;
   if (const auto machine = std::ranges::find(machines_, &client); machine != machines_.end())
     start(static_cast<std::size_t>(machine - machines_.begin()));
+}
+
+void Clients::drop_blocks(Client& client, std::deque<std::string> blocks) {
+  ++tasks_;
+  run_.ring.world().spawn("drop blocks", drop(client, std::move(blocks)));
+}
+
+awaitable<void> Clients::drop(Client& client, std::deque<std::string> blocks) {
+  for (const auto& block : blocks)
+    std::ignore = co_await client.call([&](FileSystem& files, CallNumber) {
+      return files.client().drop_blocks(files.client().arc_of_block(block), std::vector(1, block));
+    });
+  --tasks_;
 }
 
 void Clients::power_off(Client& client, Duration reboot) {

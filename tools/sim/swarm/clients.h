@@ -27,19 +27,22 @@ class Clients {
   std::vector<SimHost*> hosts();
   /// Its programs end, it unmounts, and its machine mounts again.
   void remount(Client& client);
+  /// The mount proposes to delete these blocks, whoever has written them.
+  void drop_blocks(Client& client, std::deque<std::string> blocks);
   void power_off(Client& client, Duration reboot);
   void power_off_all();
 
  private:
   void start(std::size_t machine);
   awaitable<void> unmount_and_start(Client& client);
+  awaitable<void> drop(Client& client, std::deque<std::string> blocks);
 
   Run& run_;
   Rng rng_;
   std::deque<Client> all_;
   std::vector<Client*> machines_;
   std::deque<Program> programs_;
-  std::size_t unmounting_ = 0;
+  std::size_t tasks_ = 0;  ///< Those that are no programs.
   bool is_running_ = false;
 };
 

@@ -100,6 +100,8 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
   calls[Call::write] += 4;
   calls[Call::read] += 2;
   if (rng.chance(0.3)) calls.favour({Call::scatter});
+  keeps_files_open = rng.chance(0.3);
+  backoff_max = rng.chance(0.4) ? 3s : 0s;
   chaos = draw_chaos(rng, ring.relaxed);
   if (has_sole_mishap && rng.chance(0.4))
     for (auto& [kind, rate] : chaos.per_minute) rate = 0;

@@ -187,7 +187,10 @@ void Faults::strike(Mishap mishap, Duration lasts, Client* client, const SimHost
   if (client == nullptr) client = clients_.any();
   if (client == nullptr || !client->is_mounted() || client->is_closing || !client->host().alive()) return;
   auto& host = client->host();
-  if (mishap == Mishap::mount_dies) {
+  if (mishap == Mishap::blocks_dropped) {
+    // As a mount of version 0.2 may. Named blocks must stay, and the others must never be named.
+    if (administrator_.has(feature::kFinalBlockDeath)) clients_.drop_blocks(*client, blocks_.latest());
+  } else if (mishap == Mishap::mount_dies) {
     clients_.power_off(*client, lasts / 4);
   } else if (mishap == Mishap::mount_paused) {
     host.pause();

@@ -46,7 +46,7 @@ awaitable<void> Program::on_file(Call call, Open& open) {
       }
       co_return;
     case Call::read:
-      co_return co_await read(open);
+      co_return co_await (rng_.chance(0.15) ? read_once(*open.file) : read(open));
     case Call::stat:
       co_return co_await stat(open);
     case Call::seek:
@@ -118,6 +118,20 @@ awaitable<void> Program::close(Open& open) {
     model_.closed(client_.id(), *open.file, begun);
   std::ignore = co_await client_.release(open.handle);
   open_.remove_if([&](const Open& one) { return &one == &open; });
+}
+
+/// As `cat` does. The close of a read-only handle flushes nothing, so the model hears nothing of it.
+awaitable<void> Program::read_once(File& file) {
+  const auto begun = begin(fmt::format("open {:x} to read", file.ino));
+  const auto opened = co_await client_.call(
+      [&](FileSystem& files, CallNumber call) { return files.open(file.ino, call, Access::read_only); });
+  if (is_gone(file, opened.code()) || !ok(opened, begun)) co_return;
+  if (!opened->unchanged) client_.pages.invalidate(file.ino);
+  Open open{opened->handle, &file, begun, begun};
+  co_await read(open);
+  begin(fmt::format("close {:x} after reading", file.ino));
+  ok(co_await client_.call([&](FileSystem& files, CallNumber) { return files.close(open.handle, open.handle); }), open);
+  std::ignore = co_await client_.release(open.handle);
 }
 
 awaitable<void> Program::write(Open& open, std::uint64_t offset, std::size_t length) {

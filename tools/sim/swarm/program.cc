@@ -20,6 +20,7 @@ awaitable<void> Program::run() {
     const auto call = *run_.config.calls.draw(rng_);
     co_await make(call);
     run_.call_ended(call, client_);
+    if (std::exchange(has_failed_, false)) co_await runtime.sleep(rng_.between({}, run_.config.backoff_max));
   }
   while (!open_.empty()) co_await close(open_.front());
   --client_.programs;
@@ -27,7 +28,9 @@ awaitable<void> Program::run() {
 
 awaitable<void> Program::make(Call call) {
   using enum Call;
-  if (open_.size() > kOpenFilesMax) co_return co_await this->close(open_.front());
+  if (open_.size() > kOpenFilesMax)
+    co_return co_await this->close(run_.config.keeps_files_open ? open_.back() : open_.front());
+  if (call == close && run_.config.keeps_files_open) co_return;
   switch (call) {
     case append:
     case read_log: {
@@ -83,6 +86,7 @@ bool Program::succeeded(const Error* error, Moment begun, std::initializer_list<
     return error == nullptr;
   }
   ++run_.calls_failed;
+  has_failed_ = true;
   client_.last_error = model_.now();
   if (!client_.has_ended()) model_.check_error(fmt::format("mount {}: {}", client_.id(), call_), begun, *error);
   return false;

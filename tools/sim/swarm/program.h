@@ -94,6 +94,7 @@ class Program {
   awaitable<void> on_log(Call call, Open& open);
   awaitable<void> open(File& file);
   awaitable<void> close(Open& open);
+  awaitable<void> read_once(File& file);
   awaitable<void> write(Open& open, std::uint64_t offset, std::size_t length);
   awaitable<void> read(Open& open);
   void read_page_cache(Open& open);
@@ -136,6 +137,7 @@ class Program {
   std::list<Open> open_;
   std::string call_;  ///< The call that is in flight, for messages.
   Time deadline_ = Time::max();
+  bool has_failed_ = false;
 };
 
 }  // namespace chordfs::swarm
