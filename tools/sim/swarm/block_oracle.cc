@@ -162,12 +162,26 @@ void BlockOracle::check_needed_blocks() {
   ring_.world().after(kNeededLookEvery, [this] { check_needed_blocks(); });
   std::set<std::string> needed;
   for (ArcNumber arc = 0; arc < arcs_.size() && !is_suspended_; ++arc)
-    if (const auto disk = leader_records(arc)) add_needed(arc, *disk, needed);
+    if (const auto disk = leader_records(arc)) {
+      add_needed(arc, *disk, needed);
+      if (supports(ring_.options().level, feature::kFinalBlockDeath)) check_dead_blocks(arc, *disk);
+    }
   for (const auto& block : needed) {
     if (margin_of(sound_copies(block)) >= 0) continue;
     ring_.violation(fmt::format("W5: block {} is needed, and cannot be read", hex(block)));
     excused_.insert(block);
   }
+}
+
+/// Whether such a block is erased depends on when the outbox is emptied, so it is wrong before anything is lost.
+void BlockOracle::check_dead_blocks(ArcNumber arc, const RecordView& disk) {
+  Overlay overlay(disk);
+  const ArcRecords records(arc, overlay);
+  records.scan(tree::outbox_key(0), tree::outbox_key(kNoEnd), [&](auto, std::string_view block) {
+    if (records.get(tree::block_key(block)))
+      ring_.violation(fmt::format("W5: block {} is dead, and a file names it again", hex(block)));
+    return true;
+  });
 }
 
 void BlockOracle::look_at_leaders() {

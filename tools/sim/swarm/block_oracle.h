@@ -54,6 +54,7 @@ class BlockOracle {
   void erased(RingWorld::Index node, const std::string& file, const Bytes& contents);
   void look_at_leaders();
   void check_needed_blocks();
+  void check_dead_blocks(ArcNumber arc, const RecordView& disk);
 
   /// Returns the disk of the arc's newest leader, if that has applied all that was committed before its term.
   std::shared_ptr<const RecordView> leader_records(ArcNumber arc) const;
