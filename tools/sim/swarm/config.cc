@@ -71,7 +71,10 @@ Layout draw_layout(Rng& rng, std::size_t nodes) {
 }
 
 Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size_t> node_count)
-    : rng(Rng::derived(seed, "swarm config")), calls(rng, 0.55), commands(rng, 0.35), mishaps(rng, 0.45) {
+    : rng(Rng::derived(seed, "swarm config")),
+      calls(rng, rng.chance(0.3) ? 0.15 : 0.55),
+      commands(rng, 0.35),
+      mishaps(rng, 0.45) {
   constexpr std::array<std::size_t, 12> kNodes{1, 1, 2, 3, 3, 3, 3, 4, 4, 4, 5, 6};
   nodes = node_count.value_or(std::max(preset.nodes_min, pick(rng, kNodes)));
   ring = draw_ring(rng, seed, nodes);
@@ -82,6 +85,7 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
   names_per_directory = log_uniform(rng, 1, 8);
   directories_max = log_uniform(rng, 1, 6);
   file_bytes_max = log_uniform(rng, 8U << 10, 128U << 10);
+  scattered_bytes_max = log_uniform(rng, 256, file_bytes_max / 4);
   think = Duration(1s) * (mounts * programs_per_mount) / kCallsPerSecond;
   command_every = rng.between(500ms, 3s);
   mishap_every = Duration(1ms) * log_uniform(rng, 300, 3000);
@@ -92,6 +96,7 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
   if (has_sole_mishap) {
     mishaps.clear();
     mishaps.favour({pick(rng, kSole)});
+    mishap_every /= mishaps.has(Mishap::writes_refused) ? 4 : 1;
   }
   if (ring.relaxed && rng.chance(0.5)) mishaps.favour({Mishap::power_cut});
   // Without these, nothing else would have anything to work on.
@@ -99,7 +104,7 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
   calls[Call::open] += 2;
   calls[Call::write] += 4;
   calls[Call::read] += 2;
-  if (rng.chance(0.3)) calls.favour({Call::scatter});
+  if (rng.chance(0.4)) calls.favour({Call::scatter});
   keeps_files_open = rng.chance(0.3);
   backoff_max = rng.chance(0.4) ? 3s : 0s;
   chaos = draw_chaos(rng, ring.relaxed);

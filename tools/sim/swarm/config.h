@@ -1,5 +1,5 @@
 #pragma once
-// Config: everything that one seed of the swarm draws before its world begins. A seed leaves out about half of the
+// Config: everything that one seed of the swarm draws before its world begins. A seed leaves out half or more of the
 // calls, commands and faults, because those that it keeps then reach states that a uniform mix would undo (Groce and
 // others, "Swarm Testing", 2012).
 
@@ -29,8 +29,8 @@ enum class Command : std::uint8_t {
 };
 /// These come on top of the FaultKinds.
 enum class Mishap : std::uint8_t {
-  mount_dies, mount_cut_off, mount_paused, ring_full, writes_refused, retries_refused, disk_fails, node_dies,
-  node_crashes, power_cut, blocks_dropped,
+  mount_dies, mount_cut_off, mount_paused, ring_full, writes_refused, retries_refused, reads_refused, disk_fails,
+  node_dies, node_crashes, power_cut, blocks_dropped,
   count
 };
 // clang-format on
@@ -86,7 +86,7 @@ struct Config {
   std::size_t nodes = 0;
   Layout layout;
   std::size_t mounts = 0, programs_per_mount = 0, names_per_directory = 0, directories_max = 0;
-  std::uint64_t file_bytes_max = 0;
+  std::uint64_t file_bytes_max = 0, scattered_bytes_max = 0;
   Duration think{}, command_every{}, mishap_every{};
   Duration backoff_max{};         ///< After a call has failed, a program pauses for up to so long.
   bool keeps_files_open = false;  ///< As a database does: a program closes its files only when it ends.

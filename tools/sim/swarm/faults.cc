@@ -19,6 +19,10 @@ Faults::Faults(Run& run, Clients& clients, BlockOracle& blocks, Administrator& a
       administrator_(administrator),
       rng_(Rng::derived(run.config.ring.seed, "swarm faults")),
       chaos_(ring_.world(), run.config.chaos, plan_chaos(run.config.chaos, run.config.ring.seed), rules()) {
+  // If only large blocks are refused, but always, a commit stays half done for long.
+  refused_writes_ = rng_.chance(0.6)
+                        ? Refusals{.puts = 1, .put_bytes_min = log_uniform(rng_, 2048, run.config.file_bytes_max / 2)}
+                        : Refusals{.puts = 0.3, .commits = rng_.chance(0.8) ? 0.3 : 0};
   for (const auto* point = CoveragePoint::first; point != nullptr; point = point->next)
     hits_at_start_.emplace_back(point, point->hits);
   std::ranges::sort(hits_at_start_, {}, [](const auto& one) { return one.first->name; });
@@ -143,7 +147,9 @@ void Faults::fire(Client* client, const SimHost* host) {
   ring_.world().after({}, [this, armed, client, host] {
     if (is_over_) return;
     const auto repairs = repairs_.size();
-    const auto lasts = rng_.between(200ms, rng_.chance(0.5) ? 1s : run_.config.chaos.lasts_max);
+    // Programs write in bursts, and short refusals would miss most of them.
+    const bool is_short = armed.mishap != Mishap::writes_refused && rng_.chance(0.5);
+    const auto lasts = rng_.between(200ms, is_short ? 1s : run_.config.chaos.lasts_max);
     ring_.world().note(fmt::format("mishap {} for {} ms, after: {}", std::to_underlying(armed.mishap), lasts / 1ms,
                                    armed.point != nullptr ? armed.point->name : "a call or a pause"));
     run_.model.disturb();
@@ -180,8 +186,9 @@ void Faults::stop_nodes(Mishap mishap, const SimHost* host) {
 void Faults::strike(Mishap mishap, Duration lasts, Client* client, const SimHost* cause) {
   if (mishap == Mishap::node_crashes || mishap == Mishap::power_cut) return stop_nodes(mishap, cause);
   if (mishap == Mishap::ring_full) return fill_disks(lasts);
-  if (mishap == Mishap::writes_refused || mishap == Mishap::retries_refused)
-    return refuse_writes(mishap == Mishap::retries_refused);
+  if (mishap == Mishap::writes_refused) return refuse(refused_writes_);
+  if (mishap == Mishap::retries_refused) return refuse({.puts = 0.3, .commits = 0.2, .are_served = true});
+  if (mishap == Mishap::reads_refused) return refuse({.reads = 0.7});
   if (mishap == Mishap::disk_fails) return fail_disk();
   if (mishap == Mishap::node_dies) return lose_node();
   if (client == nullptr) client = clients_.any();
@@ -221,25 +228,26 @@ void Faults::fill_disks(Duration lasts) {
   });
 }
 
-/// Some of the mounts' puts and commits get ENOSPC, as from nodes that are full for a moment. So work of many steps
-/// fails half-way, and no timeout has to pass. If they are served, it is as if the first answer had been lost.
-void Faults::refuse_writes(bool are_served) {
-  // Or only large blocks are refused, but always, so that a commit stays half done for long.
-  const bool is_by_size = !are_served && rng_.chance(0.5);
-  const auto bytes_min = is_by_size ? log_uniform(rng_, 1024, 16384) : 0;
-  const double puts = is_by_size ? 1 : 0.3, commits = are_served || (!is_by_size && rng_.chance(0.5)) ? 0.2 : 0;
-  ring_.world().network().options().serves_refused = are_served;
-  auto& refuse = ring_.world().network().options().refuse;
-  refuse = [=, this](const SimHost& from, const Request& request) -> Result<void> {
+/// Some requests of clients fail at once, as at nodes that are full or cut off for a moment. So work of many steps
+/// fails half-way, and no timeout has to pass.
+void Faults::refuse(Refusals refusals) {
+  ring_.world().network().options().serves_refused = refusals.are_served;
+  auto& hook = ring_.world().network().options().refuse;
+  hook = [refusals, this](const SimHost& from, const Request& request) -> Result<void> {
     const auto& parts = request.header.transaction().transaction().parts();
+    const auto hits = [this](double chance) { return !is_over_ && chance > 0 && rng_.chance(chance); };
     const bool is_commit = !parts.empty() && std::ranges::any_of(parts[0].steps(), &wire::Step::has_commit);
-    const auto chance = request.header.has_put_block() && request.payload.size() >= bytes_min ? puts
-                        : is_commit                                                           ? commits
-                                                                                              : 0;
-    if (is_over_ || chance == 0 || clients_.on(&from) == nullptr || !rng_.chance(chance)) return {};
-    return Error{Errc::disk_full, "the disks are full for a moment"};
+    const bool is_put = request.header.has_put_block() && request.payload.size() >= refusals.put_bytes_min;
+    if (request.header.has_get_block() && std::ranges::count(ring_.members(), &from) == 0 && hits(refusals.reads))
+      return Error{Errc::unavailable, "the holders are away for a moment"};
+    if ((is_put || is_commit) && clients_.on(&from) != nullptr && hits(is_put ? refusals.puts : refusals.commits))
+      return Error{Errc::disk_full, "the disks are full for a moment"};
+    return {};
   };
-  repairs_.emplace_back([&refuse] { refuse = nullptr; });
+  // The end of an earlier mishap must not cut a later one short.
+  repairs_.emplace_back([this, &hook, mishap = refusing_ = mishaps_] {
+    if (refusing_ == mishap) hook = nullptr;
+  });
 }
 
 void Faults::lose_node() {

@@ -29,6 +29,13 @@ class Faults {
     std::uint64_t hits = 0;
   };
 
+  /// The chance with which each kind of request fails.
+  struct Refusals {
+    double puts = 0, commits = 0, reads = 0;
+    std::size_t put_bytes_min = 0;
+    bool are_served = false;  ///< The node carries it out all the same, as if the answer to a first attempt were lost.
+  };
+
   ChaosRules rules();
   void harm_disk(RingWorld::Index node, const Fault& fault);
   void mend_disk(RingWorld::Index node);
@@ -40,7 +47,7 @@ class Faults {
   void strike(Mishap mishap, Duration lasts, Client* client, const SimHost* cause);
   void stop_nodes(Mishap mishap, const SimHost* host);
   void fill_disks(Duration lasts);
-  void refuse_writes(bool are_served);
+  void refuse(Refusals refusals);
   void lose_node();
   void fail_disk();
 
@@ -54,7 +61,9 @@ class Faults {
   std::vector<std::function<void()>> repairs_;  ///< These end the mishaps, and do no harm if called twice.
   std::vector<std::pair<const CoveragePoint*, std::uint64_t>> hits_at_start_;
   std::optional<Armed> armed_;
+  Refusals refused_writes_;
   std::size_t mishaps_ = 0;
+  std::size_t refusing_ = 0;  ///< The number of the last mishap that refuses requests.
   bool is_over_ = false, has_destroyed_ = false;
 };
 

@@ -36,7 +36,9 @@ awaitable<void> Program::on_file(Call call, Open& open) {
     case Call::scatter:
       for (auto left = log_uniform(rng_, 2, 64); left > 0; --left) {
         const auto [offset, length] = draw_range();
-        co_await write(open, offset, rng_.chance(0.05) ? length : log_uniform(rng_, 8, 512));
+        co_await write(
+            open, offset,
+            rng_.chance(0.05) ? length : std::min(length, log_uniform(rng_, 8, run_.config.scattered_bytes_max)));
       }
       co_return;
     case Call::stream:
