@@ -1,21 +1,34 @@
-# A library, so that tests link it.
-chordfs_library(chordfs_cli
+# Each library is one translation unit: several of them compile side by side.
+chordfs_library(chordfs_cli_frame
+  SOURCES frame/known_nodes.cc frame/local_file.cc frame/node_file.cc frame/session.cc frame/subcommand.cc
+    frame/subprocess.cc frame/suggestion.cc frame/transfer.cc frame/tree.cc frame/where.cc
+    output/circle.cc output/progress.cc output/screen.cc output/text.cc output/times.cc
+    reports/activity.cc reports/examination.cc reports/health.cc reports/holders.cc reports/layouts.cc reports/nodes.cc
+  DEPENDS chordfs_fs chordfs_overview chordfs_client chordfs_command_line Boost::json)
+
+chordfs_library(chordfs_cli_inspect
+  SOURCES files/cat.cc files/get.cc files/ls.cc files/mkdir.cc files/mv.cc files/put.cc files/rm.cc
+    inspect/doctor.cc inspect/explain.cc inspect/files.cc inspect/fingers.cc inspect/locate.cc inspect/ring.cc
+    inspect/status.cc inspect/top.cc inspect/verify.cc inspect/watch.cc
+  DEPENDS chordfs_cli_frame chordfs_fsck)
+
+chordfs_library(chordfs_cli_admin
   SOURCES access/invite.cc access/join.cc access/keys.cc access/members.cc access/revoke.cc access/secure.cc
     admin/background.cc admin/can_stop.cc admin/coding.cc admin/disk.cc admin/forget.cc admin/leave.cc
     admin/recover.cc admin/replicas.cc admin/setup.cc admin/upgrade.cc
-    files/cat.cc files/get.cc files/ls.cc files/mkdir.cc files/mv.cc files/put.cc files/rm.cc
-    frame/known_nodes.cc frame/local_file.cc frame/node_file.cc frame/session.cc frame/subcommand.cc
-    frame/subprocess.cc frame/suggestion.cc frame/transfer.cc frame/tree.cc frame/where.cc
-    inspect/doctor.cc inspect/explain.cc inspect/files.cc inspect/fingers.cc inspect/locate.cc inspect/ring.cc
-    inspect/status.cc inspect/top.cc inspect/verify.cc inspect/watch.cc
-    output/circle.cc output/progress.cc output/screen.cc output/text.cc output/times.cc
-    reports/activity.cc reports/holders.cc
-    reports/examination.cc reports/health.cc reports/layouts.cc reports/nodes.cc
-    retention/du.cc retention/keep_deleted.cc retention/quota.cc retention/removed.cc retention/restore.cc
+  DEPENDS chordfs_cli_frame PkgConfig::SYSTEMD)
+
+chordfs_library(chordfs_cli_retention
+  SOURCES retention/du.cc retention/keep_deleted.cc retention/quota.cc retention/removed.cc retention/restore.cc
     retention/restore_choice.cc retention/roll_back.cc retention/roll_back_plan.cc retention/snapshot.cc
     retention/sums.cc retention/trash.cc retention/tree_diff.cc
     volumes/volume_plugin.cc volumes/volume_protocol.cc volumes/volume_store.cc
-  DEPENDS chordfs_fs chordfs_fsck chordfs_overview chordfs_client chordfs_command_line Boost::json PkgConfig::SYSTEMD)
+  DEPENDS chordfs_cli_frame PkgConfig::SYSTEMD)
+
+# All subcommands. A library, so that tests link it.
+chordfs_library(chordfs_cli
+  SOURCES subcommands.cc
+  DEPENDS chordfs_cli_admin chordfs_cli_inspect chordfs_cli_retention)
 
 chordfs_program(chordfs
   SOURCES main.cc

@@ -55,20 +55,4 @@ int wrong_usage(const Shared& shared, const std::string& what) {
   return kWrongUsage;
 }
 
-void add_all(Program& program) {
-  const auto group = [&](const char* heading, std::initializer_list<void (*)(Program&)> subcommands) {
-    program.command_line.begin_group(heading);
-    for (const auto add_one : subcommands) add_one(program);
-  };
-  group("Monitoring commands", {add_status, add_ring, add_watch, add_top, add_doctor, add_verify});
-  group("Cluster commands",
-        {add_setup, add_can_stop, add_leave, add_forget, add_recover, add_replicas, add_upgrade, add_volume_plugin});
-  group("Capacity commands", {add_coding, add_disk, add_repair_rate, add_rebalance});
-  group("Access commands", {add_invite, add_join, add_keys, add_revoke, add_secure});
-  group("Snapshot, trash and quota commands",
-        {add_snapshot, add_trash, add_restore, add_keep_deleted, add_quota, add_du});
-  group("File commands", {add_ls, add_cat, add_put, add_get, add_mkdir, add_mv, add_rm});
-  group("Diagnostic commands", {add_explain, add_locate, add_files, add_fingers});
-}
-
 }  // namespace chordfs::cli
