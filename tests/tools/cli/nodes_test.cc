@@ -101,7 +101,7 @@ TEST(Nodes, TableHasALineANode) {
 TEST(Nodes, TableFitsANarrowTerminal) {
   const auto ring = view({status(1, 6000), status(2, 6001)});
   const auto width = [](const std::string& text) { return text.find('\n'); };
-  EXPECT_GT(width(table(ring)), 110);
+  EXPECT_GT(width(table(ring)), 100);
   EXPECT_THAT(table(ring), HasSubstr("VERSION"));
   const auto narrow = table(ring, 80);
   EXPECT_LE(width(narrow), 80);

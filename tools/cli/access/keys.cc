@@ -6,6 +6,7 @@
 #include "proto/wire/rights.h"
 #include "tools/cli/access/members.h"
 #include "tools/cli/frame/session.h"
+#include "tools/cli/output/table.h"
 #include "tools/cli/output/text.h"
 
 namespace chordfs::cli {
@@ -44,12 +45,13 @@ awaitable<Result<int>> show_members(RingClient& client, bool as_json) {
     print_json(json::object{{"members", std::move(members)}, {"invites", std::move(invites)}});
     co_return kDone;
   }
-  fmt::print("{:<24} {:<6} {:<16} {:<24} {}\n", "NAME", "ROLE", "SINCE", "INVITED BY", "REVOKED");
+  Table table({{"NAME"}, {"ROLE"}, {"SINCE"}, {"INVITED BY"}, {"REVOKED"}});
   for (const auto& member : all.members)
-    fmt::print(
-        "{:<24} {:<6} {:<16} {:<24} {}\n", printable(member.name()), role_name(member.role()), date(member.since()),
-        member.invited_by().empty() ? "-" : printable(member.invited_by()),
-        member.revoked() == 0 ? "" : fmt::format("{} by {}", date(member.revoked()), printable(member.revoked_by())));
+    table.add(
+        {printable(member.name()), std::string(role_name(member.role())), date(member.since()),
+         member.invited_by().empty() ? "-" : printable(member.invited_by()),
+         member.revoked() == 0 ? "" : fmt::format("{} by {}", date(member.revoked()), printable(member.revoked_by()))});
+  fmt::print("{}", table.text());
   for (const auto& invite : all.invites)
     fmt::print(
         "with a token of {} {} more can join, with role {}, until {}; to withdraw it: chordfs revoke --token {}\n",

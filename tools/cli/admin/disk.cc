@@ -9,6 +9,7 @@
 #include "tools/cli/frame/session.h"
 #include "tools/cli/frame/subcommand.h"
 #include "tools/cli/output/progress.h"
+#include "tools/cli/output/table.h"
 #include "tools/cli/output/text.h"
 #include "tools/cli/reports/nodes.h"
 
@@ -26,17 +27,18 @@ struct DiskAsked {
 };
 
 void print_disks(const std::vector<NodeRow>& nodes) {
-  constexpr auto kLine = "{:<21} {:<8} {:>10} {:>10} {:>4} {:>9}  {}\n";
-  fmt::print(kLine, "NODE", "STATE", "STORED", "FREE", "FILL", "BLOCKS", "PATH");
+  using enum Table::Align;
+  Table table({{"NODE"}, {"STATE"}, {"STORED", right}, {"FREE", right}, {"FILL", right}, {"BLOCKS", right}, {"PATH"}});
   for (const auto& node : nodes) {
     for (const auto& disk : node.disks) {
       const auto fill = 100 * disk.block_bytes() / std::max<std::uint64_t>(disk.block_bytes() + disk.free(), 1);
-      fmt::print(kLine, printable(node.at.text()), printable(disk.state()), human(disk.block_bytes()),
-                 human(disk.free()), disk.failure().empty() ? fmt::format("{}%", fill) : "-", disk.blocks(),
-                 printable(disk.path()));
-      if (!disk.failure().empty()) fmt::print("  {}\n", printable(disk.failure()));
+      table.add({printable(node.at.text()), printable(disk.state()), human(disk.block_bytes()), human(disk.free()),
+                 disk.failure().empty() ? fmt::format("{}%", fill) : "-", std::to_string(disk.blocks()),
+                 printable(disk.path())},
+                printable(disk.failure()));
     }
   }
+  fmt::print("{}", table.text());
 }
 
 awaitable<Result<int>> list_disks(RingClient& client, std::optional<Endpoint> node, bool as_json, bool prints) {

@@ -8,6 +8,7 @@
 #include "tools/cli/frame/session.h"
 #include "tools/cli/frame/tree.h"
 #include "tools/cli/frame/where.h"
+#include "tools/cli/output/table.h"
 #include "tools/cli/output/text.h"
 
 namespace chordfs::cli {
@@ -64,16 +65,19 @@ std::string name_of(const Line& line) {
 }
 
 void print(const std::vector<Line>& lines, bool details) {
+  using enum Table::Align;
+  Table table({{}, {.align = right}, {.align = right}, {.align = right}, {.align = right}, {}, {}});
   for (const auto& line : lines) {
     if (!details) {
       fmt::print("{}\n", name_of(line));
       continue;
     }
     const auto& attr = line.attr;
-    fmt::print("{} {:>3} {:>5} {:>5} {:>10} {} {}{}\n", mode_text(type_letter(line.type), attr.mode()), attr.nlink(),
-               attr.uid(), attr.gid(), human(attr.size()), date(attr.mtime()), name_of(line),
-               line.target.empty() ? "" : " -> " + shown(line.target));
+    table.add({mode_text(type_letter(line.type), attr.mode()), std::to_string(attr.nlink()), std::to_string(attr.uid()),
+               std::to_string(attr.gid()), human(attr.size()), date(attr.mtime()),
+               name_of(line) + (line.target.empty() ? "" : " -> " + shown(line.target))});
   }
+  fmt::print("{}", table.text());
 }
 
 json::object to_json(const Line& line) {

@@ -10,6 +10,7 @@
 #include "tools/cli/frame/session.h"
 #include "tools/cli/frame/tree.h"
 #include "tools/cli/frame/where.h"
+#include "tools/cli/output/table.h"
 #include "tools/cli/output/text.h"
 #include "tools/cli/reports/holders.h"
 #include "tools/cli/reports/nodes.h"
@@ -19,6 +20,12 @@ namespace chordfs::cli {
 namespace json = boost::json;
 
 namespace {
+/// Its rows are printed while the tree is walked, so its widths are fixed.
+Table stored_files_table() {
+  using enum Table::Align;
+  return Table({{"INODE HERE"}, {"BLOCKS HERE", right, 14}, {"BYTES", right, 10}, {"PATH"}});
+}
+
 struct Asked {
   std::string node;
   std::string below = "/";
@@ -99,8 +106,9 @@ class Search {
                               {"blocks", share.blocks},
                               {"bytes_here", share.bytes_here}});
     else
-      fmt::print("  {:<6} {:>5} of {:<5} {:>10}  {}\n", share.record ? "yes" : "-", share.blocks_here, share.blocks,
-                 human(share.bytes_here), shown(path));
+      fmt::print("{}", stored_files_table().line({share.record ? "yes" : "-",
+                                                  fmt::format("{} of {}", share.blocks_here, share.blocks),
+                                                  human(share.bytes_here), shown(path)}));
   }
 
   FileSystem& files_;
@@ -140,7 +148,7 @@ void print_node(const wire::Status& status, const std::set<ArcNumber>& held) {
                replica_role(arc) == ReplicaRole::learner ? "being filled" : printable(arc.state()),
                arc.has_leader() ? "led by " + address(arc.leader()) : "its leader is not known");
   }
-  fmt::print("  {:<6} {:>14} {:>10}  {}\n", "RECORD", "BLOCKS HERE", "BYTES", "PATH");
+  fmt::print("{}", stored_files_table().heading());
 }
 
 awaitable<Result<int>> show(RingClient& client, FileSystem& files, Asked asked) {

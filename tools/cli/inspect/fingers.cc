@@ -24,14 +24,14 @@ std::vector<Position> parse_all(const google::protobuf::RepeatedPtrField<wire::P
 }
 
 struct Tables {
-  std::vector<Table> positions;
+  std::vector<FingerTable> positions;
   wire::LookupCounters lookups;
 };
 
 Tables tables_of(const wire::Status& status) {
   Tables all{{}, status.lookups()};
   for (const auto& wire : status.positions()) {
-    Table table;
+    FingerTable table;
     if (!parse(wire.self(), table.self)) continue;
     if (Position predecessor; parse(wire.predecessor(), predecessor)) table.predecessor = predecessor;
     table.successors = parse_all(wire.successors());
@@ -76,7 +76,7 @@ json::object to_json(const Position& position) {
           {"index", position.index}};
 }
 
-json::object to_json(const Table& table) {
+json::object to_json(const FingerTable& table) {
   json::array successors, fingers;
   for (const auto& successor : table.successors) successors.push_back(to_json(successor));
   for (const auto& finger : table.fingers)

@@ -15,7 +15,7 @@ struct Finger {
   Position position;
 };
 
-struct Table {
+struct FingerTable {
   Position self;
   std::optional<Position> predecessor;
   std::vector<Position> successors;

@@ -11,6 +11,7 @@
 #include "proto/base/text/utf8.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/output/screen.h"
+#include "tools/cli/output/table.h"
 #include "tools/cli/output/text.h"
 #include "tools/cli/reports/activity.h"
 
@@ -42,19 +43,29 @@ std::string rate(double bytes) {
   return human(static_cast<std::uint64_t>(bytes));
 }
 
+std::string latency_text(Duration time) {
+  return fmt::format("{:.1f} ms", milliseconds(time));
+}
+
 std::string top_text(const Activity& activity) {
-  auto text = fmt::format("{:<40} {:>8} {:>9} {:>10} {:>10}  {}\n", "MOUNT", "CALLS/s", "EACH", "READ/s", "WRITTEN/s",
-                          "MOST TIME");
+  using enum Table::Align;
+  constexpr std::size_t kNameWidth = 24, kNumberWidth = 10;
+  const auto number = [](std::string_view title) { return Table::Column{title, right, kNumberWidth}; };
+  Table mounts({{"MOUNT", left, kNameWidth},
+                number("CALLS/s"),
+                number("LATENCY"),
+                number("READ/s"),
+                number("WRITTEN/s"),
+                {"TOP OPERATION"}});
   for (const auto& one : activity.mounts | std::views::take(kRowsMax))
-    text += fmt::format("{:<40} {:>8.0f} {:>6.1f} ms {:>10} {:>10}  {}\n", printable(one.name), one.per_second,
-                        milliseconds(one.each), rate(one.read), rate(one.written), printable(one.mostly));
-  if (activity.mounts.empty()) text += "(no program uses a mount)\n";
-  text += fmt::format("\n{:<40} {:>8} {:>9} {:>10}  {}\n", "NODE", "ASKED/s", "EACH", "DISK SYNC", "MOST TIME");
+    mounts.add({printable(one.name), fmt::format("{:.0f}", one.per_second), latency_text(one.each), rate(one.read),
+                rate(one.written), printable(one.mostly)});
+  Table nodes(
+      {{"NODE", left, kNameWidth}, number("REQUESTS/s"), number("LATENCY"), number("DISK SYNC"), {"TOP OPERATION"}});
   for (const auto& one : activity.nodes | std::views::take(kRowsMax))
-    text += fmt::format("{:<40} {:>8.0f} {:>6.1f} ms {:>10}  {}\n", printable(one.name), one.per_second,
-                        milliseconds(one.each), one.sync ? fmt::format("{:.1f} ms", milliseconds(*one.sync)) : "-",
-                        printable(one.mostly));
-  return text;
+    nodes.add({printable(one.name), fmt::format("{:.0f}", one.per_second), latency_text(one.each),
+               one.sync ? latency_text(*one.sync) : "-", printable(one.mostly)});
+  return mounts.text() + (activity.mounts.empty() ? "(no program uses a mount)\n\n" : "\n") + nodes.text();
 }
 
 json::array to_json(const std::vector<Doing>& all) {

@@ -6,6 +6,7 @@
 #include <charconv>
 
 #include "proto/base/text/words.h"
+#include "tools/cli/output/table.h"
 #include "tools/cli/output/text.h"
 
 namespace chordfs::cli {
@@ -27,9 +28,9 @@ double overhead_of(Layout layout, const Health& health) {
 }
 
 std::string_view remark_on(const LayoutOutlook& outlook, Layout present) {
-  if (outlook.layout == present) return "  in use";
-  if (!outlook.has_enough_space()) return "  too little space";
-  return outlook.has_enough_hosts() ? "" : "  too few hosts";
+  if (outlook.layout == present) return "in use";
+  if (!outlook.has_enough_space()) return "too little space";
+  return outlook.has_enough_hosts() ? "" : "too few hosts";
 }
 
 /// Returns 0 unless the text is a number.
@@ -93,17 +94,24 @@ std::string conversion_text(const Health& health) {
 }
 
 std::string layouts_text(const RingLook& look) {
-  static constexpr auto kLayoutLine = "{:<6} {:>8} {:>10} {:>10} {:>10}  {:>13}  {:>15}{}\n";
+  using enum Table::Align;
+  Table table({{"CODE"},
+               {"OVERHEAD", right},
+               {"STORED", right},
+               {"SAVED", right},
+               {"CAPACITY", right},
+               {"DATA SURVIVES", right},
+               {"SERVICE GOES ON", right},
+               {}});
   const auto outlooks = possible_layouts(look);
-  auto text = fmt::format(kLayoutLine, "CODE", "OVERHEAD", "STORED", "SAVED", "CAPACITY", "DATA SURVIVES",
-                          "SERVICE GOES ON", "");
   const auto replicated = outlooks.front().stored_bytes;
   for (const auto& one : outlooks)
-    text += fmt::format(kLayoutLine, one.layout.text(), fmt::format("{:.2f}x", overhead_of(one.layout, look.health)),
-                        human(one.stored_bytes), human(replicated - std::min(replicated, one.stored_bytes)),
-                        human(one.usable_bytes), fmt::format("{} / {}", one.nodes_survived, one.hosts_survived),
-                        fmt::format("{} / {}", one.nodes_served, one.hosts_served), remark_on(one, look.health.layout));
-  return text +
+    table.add({one.layout.text(), fmt::format("{:.2f}x", overhead_of(one.layout, look.health)), human(one.stored_bytes),
+               human(replicated - std::min(replicated, one.stored_bytes)), human(one.usable_bytes),
+               fmt::format("{} / {}", one.nodes_survived, one.hosts_survived),
+               fmt::format("{} / {}", one.nodes_served, one.hosts_served),
+               std::string(remark_on(one, look.health.layout))});
+  return table.text() +
          "The last two columns count lost nodes / hosts. A code K+M needs K+M nodes, and more than M replicas.\n";
 }
 

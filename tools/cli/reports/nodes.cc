@@ -8,6 +8,7 @@
 
 #include "proto/rpc/endpoint.h"
 #include "tools/cli/output/circle.h"
+#include "tools/cli/output/table.h"
 #include "tools/cli/output/text.h"
 
 namespace chordfs::cli {
@@ -19,33 +20,8 @@ std::string name(const NodeRow& row) {
   return fmt::format("{} {}", row.node.substr(0, kIdentityDigits), row.at.text());
 }
 
-/// Of table(), behind node, address and state.
-struct Column {
-  std::string_view title;
-  std::size_t width;
-  std::string (*text)(const NodeRow&);
-  bool left = false;  ///< The last one: its texts begin below its title.
-
-  std::string cell(std::string_view content) const {
-    return left ? fmt::format("  {}", content) : fmt::format(" {:>{}}", content, width);
-  }
-};
-constexpr std::size_t kFixedWidth = 41;
-constexpr Column kColumns[] = {
-    {"POSITIONS", 9, [](const NodeRow& row) { return std::to_string(row.positions.size()); }},
-    {"CIRCLE", 6, [](const NodeRow& row) { return fmt::format("{:.1f}%", row.share() * 100); }},
-    {"LEADS", 5, [](const NodeRow& row) { return std::to_string(row.arcs); }},
-    {"COPIES", 6, [](const NodeRow& row) { return std::to_string(row.copies); }},
-    {"INODES", 7, [](const NodeRow& row) { return std::to_string(row.inodes); }},
-    {"BLOCKS", 7, [](const NodeRow& row) { return std::to_string(row.blocks); }},
-    {"STORED", 10, [](const NodeRow& row) { return human(row.store_bytes); }},
-    {"FREE", 10, [](const NodeRow& row) { return human(row.free_bytes); }},
-    {"WEIGHT", 10, [](const NodeRow& row) { return human(row.weight); }},
-    {"FILL", 4, [](const NodeRow& row) { return fmt::format("{:.0f}%", row.fill() * 100); }},
-    {"VERSION", 8, [](const NodeRow& row) { return row.version; }, true},
-};
 /// On a narrow terminal.
-constexpr std::string_view kLeftOutFirst[] = {"VERSION", "POSITIONS", "BLOCKS", "INODES", "COPIES", "WEIGHT", "FILL"};
+constexpr std::string_view kLeftOutFirst[] = {"VERSION", "POSITIONS", "BLOCKS", "INODES", "REPLICAS", "WEIGHT", "FILL"};
 
 void compare(const NodeRow& before, const NodeRow& after, std::vector<std::string>& lines) {
   if (before.state != after.state) lines.push_back(fmt::format("{} is {}", name(after), after.state));
@@ -61,32 +37,33 @@ std::string headline(const RingView& view) {
 }
 
 std::string table(const RingView& view, std::size_t width_max) {
-  std::vector<Column> columns(std::begin(kColumns), std::end(kColumns));
-  auto width = std::accumulate(columns.begin(), columns.end(), kFixedWidth,
-                               [](std::size_t sum, const Column& one) { return sum + 1 + one.width; });
-  for (auto title : kLeftOutFirst) {
-    if (width <= width_max) break;
-    const auto column = std::ranges::find(columns, title, &Column::title);
-    width -= 1 + column->width;
-    columns.erase(column);
-  }
-  auto text = fmt::format("  {:<8}  {:<21} {:<7}", "NODE", "ADDRESS", "STATE");
-  for (const auto& column : columns) text += column.cell(column.title);
-  const bool has_zones = std::ranges::any_of(view.nodes, [](const NodeRow& row) { return !row.zone.empty(); });
-  if (has_zones) text += "  ZONE";
-  for (const auto& row : view.nodes) {
-    text += fmt::format("\n{} {:<8}  {:<21} {:<7}", row.letter, row.node.substr(0, kIdentityDigits), row.at.text(),
-                        row.state == "up" && row.full ? "full" : row.state);
-    for (const auto& column : columns) text += column.cell(column.text(row));
-    // The column VERSION is not padded, because it may be the last one.
-    if (has_zones)
-      text += fmt::format("{:{}}  {}", "",
-                          columns.back().left
-                              ? columns.back().title.size() - std::min(row.version.size(), columns.back().title.size())
-                              : 0,
-                          row.zone.empty() ? "-" : printable(row.zone));
-  }
-  return text + "\n";
+  using enum Table::Align;
+  Table nodes({{"  NODE"},
+               {"ADDRESS"},
+               {"STATE"},
+               {"POSITIONS", right},
+               {"CIRCLE", right},
+               {"LEADS", right},
+               {"REPLICAS", right},
+               {"INODES", right},
+               {"BLOCKS", right},
+               {"STORED", right},
+               {"FREE", right},
+               {"WEIGHT", right},
+               {"FILL", right},
+               {"VERSION"},
+               {"ZONE"}});
+  for (const auto& row : view.nodes)
+    nodes.add({fmt::format("{} {}", row.letter, row.node.substr(0, kIdentityDigits)), printable(row.at.text()),
+               row.state == "up" && row.full ? "full" : row.state, std::to_string(row.positions.size()),
+               fmt::format("{:.1f}%", row.share() * 100), std::to_string(row.arcs), std::to_string(row.copies),
+               std::to_string(row.inodes), std::to_string(row.blocks), human(row.store_bytes), human(row.free_bytes),
+               human(row.weight), fmt::format("{:.0f}%", row.fill() * 100), row.version,
+               row.zone.empty() ? "-" : printable(row.zone)});
+  if (std::ranges::all_of(view.nodes, [](const NodeRow& row) { return row.zone.empty(); })) nodes.remove_column("ZONE");
+  for (const auto title : kLeftOutFirst)
+    if (nodes.width() > width_max) nodes.remove_column(title);
+  return nodes.text();
 }
 
 std::string drawing(const RingView& view, int radius) {

@@ -11,6 +11,7 @@
 #include "tools/cli/frame/tree.h"
 #include "tools/cli/frame/where.h"
 #include "tools/cli/output/progress.h"
+#include "tools/cli/output/table.h"
 #include "tools/cli/output/text.h"
 #include "tools/cli/retention/sums.h"
 
@@ -42,7 +43,8 @@ void print_quotas(const std::vector<QuotaLine>& lines, bool as_json) {
   const auto or_null = [](std::int64_t limit) { return limit == 0 ? boost::json::value() : boost::json::value(limit); };
   boost::json::array quotas;
   if (!as_json && lines.empty()) fmt::print("no quota is set\n");
-  if (!as_json && !lines.empty()) fmt::print("{:>10} {:>10} {:>10} {:>10}  PATH\n", "USED", "SIZE", "FILES", "OF");
+  using enum Table::Align;
+  Table table({{"USED", right}, {"SIZE LIMIT", right}, {"FILES", right}, {"FILE LIMIT", right}, {"PATH"}});
   for (const auto& [path, limit, used] : lines) {
     if (as_json)
       quotas.push_back(boost::json::object{{"path", utf8(path)},
@@ -51,11 +53,11 @@ void print_quotas(const std::vector<QuotaLine>& lines, bool as_json) {
                                            {"files", used.files()},
                                            {"files_max", or_null(limit.files())}});
     else
-      fmt::print("{:>10} {:>10} {:>10} {:>10}  {}{}\n", human(bytes_of(used)),
-                 limit.bytes() == 0 ? "-" : human(bytes_of(limit)), used.files(),
-                 limit.files() == 0 ? "-" : std::to_string(limit.files()), shown(path),
-                 fits(used, limit, limit) ? "" : "  (over its quota)");
+      table.add({human(bytes_of(used)), limit.bytes() == 0 ? "-" : human(bytes_of(limit)), std::to_string(used.files()),
+                 limit.files() == 0 ? "-" : std::to_string(limit.files()),
+                 shown(path) + (fits(used, limit, limit) ? "" : "  (over its quota)")});
   }
+  if (!as_json && !lines.empty()) fmt::print("{}", table.text());
   if (as_json) print_json({{"quotas", std::move(quotas)}});
 }
 

@@ -9,6 +9,7 @@
 #include "tools/cli/frame/session.h"
 #include "tools/cli/frame/tree.h"
 #include "tools/cli/frame/where.h"
+#include "tools/cli/output/table.h"
 #include "tools/cli/output/text.h"
 #include "tools/cli/output/times.h"
 #include "tools/cli/retention/removed.h"
@@ -28,7 +29,8 @@ void print_trash(const std::vector<const Item*>& lines, const TrashAsked& asked,
   if (!as_json && lines.empty())
     fmt::print("nothing of {} is in the trash{}\n", shown(path),
                asked.recursive ? "" : "; -r also looks in its subdirectories");
-  if (!as_json && !lines.empty()) fmt::print("{:<19} {:>6} {:>10}  PATH\n", "REMOVED", "BY", "SIZE");
+  using enum Table::Align;
+  Table table({{"REMOVED"}, {"BY UID", right}, {"SIZE", right}, {"PATH"}});
   for (const auto* item : lines) {
     const auto& size = item->size;
     const auto& what = item->removed->what;
@@ -39,9 +41,10 @@ void print_trash(const std::vector<const Item*>& lines, const TrashAsked& asked,
                                             {"removed", seconds_of(what.at())},
                                             {"uid", what.uid()}});
     else
-      fmt::print("{} {:>6} {:>10}  {}{}\n", moment_text(what.at()), what.uid(), item->is_directory ? "-" : human(*size),
-                 shown(item->path), item->is_directory ? "/" : "");
+      table.add({moment_text(what.at()), std::to_string(what.uid()), item->is_directory ? "-" : human(*size),
+                 shown(item->path) + (item->is_directory ? "/" : "")});
   }
+  if (!as_json && !lines.empty()) fmt::print("{}", table.text());
   if (as_json) print_json({{"path", utf8(path)}, {"removed", std::move(removed)}});
 }
 
