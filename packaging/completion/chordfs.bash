@@ -115,7 +115,7 @@ _chordfs() {
     return
   fi
   case $subcommand:$place in
-    :*) mapfile -t COMPREPLY < <(compgen -W "$_chordfs_subcommands" -- "$current") ;;
+    :* | help:0) mapfile -t COMPREPLY < <(compgen -W "$_chordfs_subcommands" -- "$current") ;;
     put:0 | get:1 | volume-plugin:0) _chordfs_local "$current" ;;
     put:1 | get:0 | ls:0 | locate:0 | explain:0 | mv:[01] | cat:* | rm:* | mkdir:*) _chordfs_paths "$current" ;;
     trash:0 | restore:0 | du:0 | quota:1 | snapshot:1) _chordfs_paths "$current" ;;

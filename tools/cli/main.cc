@@ -14,7 +14,7 @@ int main(int argc, char** argv) {
   std::signal(SIGPIPE, SIG_IGN);
   Program program;
   add_all(program);
-  if (const auto code = program.command_line.parse(argc, argv)) return *code;
+  if (const auto code = program.parse({argv, argv + argc})) return *code;
   try {
     int code = program.chosen();
     return std::fflush(stdout) == 0 || code != kDone ? code : kFailed;

@@ -53,6 +53,7 @@ step "$(wc -l <<<"$subcommands") subcommands and all their options"
 
 expect 'leave' le
 expect 'can-stop' can
+expect 'status' help sta
 expect $'leave\nlocate\nls' l
 expect '--trace' locate --t
 expect $'--recursive\n--resume' get --re

@@ -14,7 +14,7 @@ int parse(std::vector<const char*> arguments) {
   Program program;
   add_all(program);
   arguments.insert(arguments.begin(), "chordfs");
-  if (const auto code = program.command_line.parse(static_cast<int>(arguments.size()), arguments.data())) return *code;
+  if (const auto code = program.parse(arguments)) return *code;
   return program.chosen ? kDone : kFailed;
 }
 
@@ -31,6 +31,27 @@ TEST(CommandLine, EverySubcommandHasItsHelp) {
     bool json = program.command_line.takes(name, "--json");
     EXPECT_EQ(json, help.find("--json prints ") != std::string::npos) << name;
   }
+}
+
+std::string printed_by(std::vector<const char*> arguments) {
+  testing::internal::CaptureStdout();
+  EXPECT_EQ(parse(std::move(arguments)), kDone);
+  return testing::internal::GetCapturedStdout();
+}
+
+TEST(CommandLine, HelpAndVersionAreWordsToo) {
+  EXPECT_THAT(printed_by({"help", "status"}), HasSubstr("--watch"));
+  EXPECT_EQ(printed_by({"help", "put"}), printed_by({"put", "--help"}));
+  EXPECT_EQ(printed_by({"help"}), printed_by({"--help"}));
+  EXPECT_EQ(printed_by({"help", "version"}), printed_by({"--help"}));
+  EXPECT_EQ(printed_by({"version"}), printed_by({"--version"}));
+  EXPECT_EQ(printed_by({"ls", "help"}), "") << "a file of that name";
+}
+
+TEST(CommandLine, HelpForAMisspeltSubcommandSuggestsOne) {
+  testing::internal::CaptureStderr();
+  EXPECT_EQ(parse({"help", "stauts"}), kWrongUsage);
+  EXPECT_THAT(testing::internal::GetCapturedStderr(), HasSubstr("did you mean chordfs status?"));
 }
 
 TEST(CommandLine, WhatPrintsDataPrintsJson) {

@@ -2,6 +2,9 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <string_view>
+
 #include "tools/cli/frame/suggestion.h"
 #include "tools/cli/output/text.h"
 
@@ -25,6 +28,20 @@ Program::Program()
     return fmt::format("chordfs: there is no command {}{}", printable(word),
                        meant ? fmt::format(": did you mean chordfs {}?", *meant) : " (see chordfs --help)");
   });
+}
+
+std::optional<int> Program::parse(std::vector<const char*> words) {
+  const auto is = [&](std::size_t at, std::string_view word) { return at < words.size() && words[at] == word; };
+  if (is(1, "version")) {
+    words[1] = "--version";
+  } else if (is(1, "help")) {
+    words.erase(words.begin() + 1);
+    if (is(1, "help") || is(1, "version")) words.resize(1);
+    // With --help, a misspelt subcommand would get the general help instead of a suggestion.
+    const auto names = command_line.subcommands();
+    if (words.size() == 1 || std::ranges::count(names, std::string_view(words[1])) > 0) words.push_back("--help");
+  }
+  return command_line.parse(static_cast<int>(words.size()), words.data());
 }
 
 Arguments add(Program& program, const Description& description, std::function<int(const Shared&)> run) {

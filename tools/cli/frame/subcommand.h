@@ -38,6 +38,9 @@ struct Shared {
 /// The command line while it is put together and parsed.
 struct Program {
   Program();
+  /// Does what CommandLine::parse() does with argv, and also takes `help [SUBCOMMAND]` and `version`.
+  std::optional<int> parse(std::vector<const char*> words);
+
   CommandLine command_line;
   Shared shared;
   std::function<int()> chosen;  ///< What the subcommand that was named does.
