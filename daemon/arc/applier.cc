@@ -146,8 +146,8 @@ awaitable<bool> Applier::round() {
   for (auto& part : parts) part.arc->applying = false;
   if (written && work->corrupt)
     written =
-        Error{Errc::corrupt, fmt::format("a record of arc {} failed its checksum: this data directory is damaged; "
-                                         "start with an empty one, the other copies fill it",
+        Error{Errc::corrupt, fmt::format("a record of arc {} failed its checksum: this data directory is damaged. "
+                                         "Start the node with an empty one; the other replicas will refill it",
                                          *work->corrupt)};
   if (!written) {
     for (auto& part : parts) part.arc->changed.notify_all();
@@ -170,7 +170,8 @@ awaitable<bool> Applier::round() {
       if (waiting.term == term)
         waiting.done.set(std::move(text));
       else
-        waiting.done.set(Error{Errc::not_owner, fmt::format("another leader of arc {} went before", arc.number)});
+        waiting.done.set(Error{
+            Errc::not_owner, fmt::format("the leader of arc {} changed before the request was committed", arc.number)});
     }
     arc.changed.notify_all();
     hooks_.applied(part.arc);

@@ -152,9 +152,10 @@ awaitable<Result<void>> Arcs::recover_arc(ArcNumber number) {
       return true;
     });
   }));
-  const Error damaged{Errc::corrupt, fmt::format("what stands of arc {} failed its checksum: this data directory is "
-                                                 "damaged; start with an empty one, the other copies fill it",
-                                                 number)};
+  const Error damaged{Errc::corrupt,
+                      fmt::format("the saved state of arc {} failed its checksum: this data directory is damaged. "
+                                  "Start the node with an empty one; the other replicas will refill it",
+                                  number)};
   disk::ArcReplica replica;
   disk::HardState hard;
   disk::LogBase base;
@@ -318,7 +319,10 @@ Result<void> Arcs::check_room(const Arc& arc, Room purpose) const {
   });
   REACHED_IF(!can_write, "proposal is refused for lack of space");
   if (!can_write) return Error{Errc::disk_full, fmt::format("no free space on the disk of {}", full)};
-  if (is_full()) return Error{Errc::busy, fmt::format("arc {}: this disk is full, so another node leads", arc.number)};
+  if (is_full())
+    return Error{
+        Errc::busy,
+        fmt::format("arc {}: this node's disk is full, so it is handing leadership to another node", arc.number)};
   return {};
 }
 
@@ -352,7 +356,7 @@ awaitable<Result<std::string>> Arcs::propose(ArcNumber number, std::string opera
     until = runtime_.now() + within;
     // The members live, but are slow. The caller must hear that in time, or it takes this node for dead.
     if (arc->leads() && arc->raft->heard_majority())
-      co_return Error{Errc::timed_out, fmt::format("arc {}: its members are slow", number)};
+      co_return Error{Errc::timed_out, fmt::format("arc {}: timed out waiting for its replicas", number)};
   }
 }
 
@@ -379,7 +383,7 @@ awaitable<Result<std::string>> Arcs::query(ArcNumber number, std::string query, 
     if (raft != arc->raft || !raft->leads() || raft->term() != term) co_return not_owner(number);
     if (runtime_.now() >= until)
       co_return Error{raft->heard_majority() ? Errc::timed_out : Errc::busy,
-                      fmt::format("arc {}: its members do not answer", number)};
+                      fmt::format("arc {}: its replicas do not answer", number)};
     co_await arc->changed.wait_for(runtime_, until - runtime_.now());
   }
   if (!raft->leads() || raft->term() != term) co_return not_owner(number);

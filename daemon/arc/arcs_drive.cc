@@ -63,7 +63,7 @@ void Arcs::flush(const ArcPtr& arc) {
   look_at_role(arc);
   if (raft.fault() && !arc->broken) {
     arc->broken = Error{Errc::corrupt, *raft.fault()};
-    spdlog::critical("{}: this copy of the arc serves no more", *raft.fault());
+    spdlog::critical("{}: this replica of the arc has stopped serving", *raft.fault());
   }
   if (raft.diverged()) {
     REACHED("diverged replica is rolled back");
@@ -98,13 +98,15 @@ void Arcs::look_at_role(const ArcPtr& arc) {
     if (arc->led_term == 0) return;
     arc->led_term = 0;
     arc->complete.clear();
-    fail_waiting(*arc, {Errc::timed_out, fmt::format("leadership of arc {} was lost meanwhile", arc->number)});
+    fail_waiting(*arc, {Errc::timed_out,
+                        fmt::format("this node lost the leadership of arc {} during the request", arc->number)});
     arc->changed.notify_all();
     return;
   }
   if (arc->serves() || !arc->raft->ready() || arc->applied < arc->raft->commit()) return;
   // Proposals that have waited since an earlier term of this leader may have been committed or not.
-  fail_waiting(*arc, {Errc::timed_out, fmt::format("leadership of arc {} was lost meanwhile", arc->number)});
+  fail_waiting(
+      *arc, {Errc::timed_out, fmt::format("this node lost the leadership of arc {} during the request", arc->number)});
   arc->led_term = arc->raft->term();
   arc->led_since = runtime_.now();
   ++elections_;

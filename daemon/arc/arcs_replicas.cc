@@ -125,7 +125,8 @@ awaitable<void> Arcs::roll_back(ArcPtr arc) {
   if (std::exchange(arc->replacing, true)) co_return;
   const auto number = arc->number;
   const auto from = *arc->raft->diverged();
-  spdlog::warn("arc {}: entries from {} on were lost by the others with their power: taken back here", number, from);
+  spdlog::warn("arc {}: rolling back log entries from {} on, because the other replicas lost them in a power failure",
+               number, from);
   fail_waiting(*arc, not_owner(number));
   arc->changed.notify_all();
   while (arc->applying || arc->fetching) co_await arc->changed.wait();
@@ -161,7 +162,7 @@ awaitable<void> Arcs::retire(ArcPtr arc) {
         co_return;
       }
     }
-    spdlog::debug("arc {}: blocks not handed back yet", arc->number);
+    spdlog::debug("arc {}: this replica has not handed its blocks over to the other replicas yet", arc->number);
     co_await runtime_.sleep(runtime_.jitter(kRetirePause));
   }
 }
@@ -209,10 +210,14 @@ Result<Reply> Arcs::take_over(const wire::TakeOver& request) {
   if (!arc || !arc->raft || arc->replacing) return not_owner(request.arc());
   const auto& log = arc->raft->log();
   if (log.last() != request.last() || log.last_term() != request.last_term())
-    return Error{Errc::stale, fmt::format("arc {}: its log has changed meanwhile", arc->number)};
+    return Error{Errc::stale,
+                 fmt::format("arc {}: its log changed during recovery; run chordfs recover again", arc->number)};
   if (!arc->raft->take_over(request.term()))
-    return Error{Errc::busy, fmt::format("arc {}: it has a leader, or is not whole here", arc->number)};
-  spdlog::warn("arc {}: told that its other voters are permanently lost, this replica continues alone", arc->number);
+    return Error{Errc::busy,
+                 fmt::format("arc {} cannot be recovered on this node: it has a leader, or this replica is incomplete",
+                             arc->number)};
+  spdlog::warn("arc {}: chordfs recover declared the other replicas permanently lost; this replica continues alone",
+               arc->number);
   touch(arc);
   return Reply{};
 }
@@ -403,7 +408,7 @@ awaitable<Result<void>> collect_entries(Runtime& runtime, ArcPtr arc, Replay& re
   const auto collect_for = [&](Duration time, std::uint64_t enough) -> awaitable<Result<void>> {
     for (const auto until = runtime.now() + time;; co_await arc->changed.wait_for(runtime, until - runtime.now())) {
       if (raft != arc->raft || raft->passive() || arc->replacing)
-        co_return Error{Errc::busy, "the records are being fetched"};
+        co_return Error{Errc::busy, "this replica is still fetching the arc's metadata"};
       const auto& log = raft->log();
       for (; next > log.base() && next <= raft->committed_here() && bytes < kReplayedBytesMax; ++next) {
         const auto& entry = log.at(next);
@@ -428,7 +433,8 @@ awaitable<Result<void>> collect_entries(Runtime& runtime, ArcPtr arc, Replay& re
 awaitable<Result<Reply>> Arcs::hash(wire::ArcHashRequest request) {
   auto arc = find(request.arc());
   if (!arc || !arc->raft) co_return not_owner(request.arc());
-  if (arc->raft->passive() || arc->replacing) co_return Error{Errc::busy, "the records are being fetched"};
+  if (arc->raft->passive() || arc->replacing)
+    co_return Error{Errc::busy, "this replica is still fetching the arc's metadata"};
   auto raft = arc->raft;
   Reply reply;
   auto& hash = *reply.header.mutable_arc_hash();

@@ -34,7 +34,7 @@ awaitable<Result<wire::Verified>> Arcs::verify(ArcNumber number, wire::Verify re
 Result<void> Arcs::update_commit(ArcNumber number, wire::Verified& verified) const {
   const auto arc = find(number);
   if (!arc || !arc->serves() || arc->raft->term() != verified.commit().term())
-    return Error{Errc::timed_out, fmt::format("leadership of arc {} was lost meanwhile", number)};
+    return Error{Errc::timed_out, fmt::format("this node lost the leadership of arc {} during the request", number)};
   set_commit(*arc->raft, verified);
   return {};
 }

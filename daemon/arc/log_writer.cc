@@ -33,7 +33,7 @@ std::string encode_entry(ArcNumber arc, std::uint64_t index, const LogEntry& ent
 Result<LogEntry> decode_entry(ArcNumber arc, std::uint64_t index, std::string_view stored) {
   TRY(auto record, decode_log_record(arc, index, stored));
   if (record.payload.size() < kTermBytes || record.kind > static_cast<std::uint8_t>(EntryKind::synced))
-    return Error{Errc::corrupt, fmt::format("entry {} of arc {} is none of ours", index, arc)};
+    return Error{Errc::corrupt, fmt::format("log entry {} of arc {} is malformed", index, arc)};
   return LogEntry{.term = read_u64(record.payload),
                   .kind = static_cast<EntryKind>(record.kind),
                   .payload = std::string(record.payload.substr(kTermBytes))};
@@ -134,7 +134,7 @@ awaitable<void> LogWriter::write_loop() {
     auto written = co_await commit_when_room(
         runtime_, disk_, std::move(batch), late ? Sync::no : Sync::yes, hooks_.fatal, [this](const Error& error) {
           if (!std::exchange(full_, true))
-            spdlog::error("{}: all changes are refused, even deletions, until space is freed on this disk",
+            spdlog::error("{}: all changes are refused, even deletions, until you free space on this disk",
                           error.text());
         });
     if (!written) co_return;
@@ -143,7 +143,8 @@ awaitable<void> LogWriter::write_loop() {
       syncs_.add(took);
       recent_syncs_.add(took);
     }
-    if (std::exchange(full_, false)) spdlog::info("the disk has space for the log again");
+    if (std::exchange(full_, false))
+      spdlog::info("the disk has free space for the Raft log again; changes are accepted");
     for (auto& job : group) {
       job.raft->persisted(job.write.id);
       if (job.raft == job.arc->raft) hooks_.written(job.arc);

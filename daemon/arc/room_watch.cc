@@ -26,12 +26,12 @@ void RoomWatch::saw(const DiskSpace& space) {
   if (space.room > Room::blocks) {
     if (!seen_full_)
       news_.warn(
-          "this node's disk is full: it takes no more data, and soon no new names. Reading and deleting go on. Delete "
-          "files, add a node, or give this one a larger disk");
+          "this node's disk is full: it refuses new data, and soon new files too. Reading and deleting still work. "
+          "Delete files, add a node, or give this node a larger disk");
     seen_full_ = now;
   } else if (seen_full_ && *seen_full_ + kSettled <= now) {
     seen_full_.reset();
-    news_.inform("this node's disk has space for data again");
+    news_.inform("this node's disk has free space again");
   }
 }
 

@@ -46,7 +46,7 @@ void Snapshots::close_idle() {
 
 awaitable<Result<std::uint64_t>> Snapshots::open(ArcPtr arc) {
   close_idle();
-  if (open_.size() >= kOpenMax) co_return Error{Errc::busy, "too many fetch records from this node"};
+  if (open_.size() >= kOpenMax) co_return Error{Errc::busy, "too many replicas are fetching metadata from this node"};
   auto raft = arc->raft;
   auto one = std::make_shared<Open>();
   one->arc = arc->number;
@@ -56,14 +56,15 @@ awaitable<Result<std::uint64_t>> Snapshots::open(ArcPtr arc) {
     if (auto applied = view.get(keys::applied(number)); applied && applied->size() == 8) *index = read_u64(*applied);
   }));
   const auto term = raft->log().term_at(*index);
-  if (raft != arc->raft || !term || raft->passive()) co_return Error{Errc::busy, "the arc is in flux here"};
+  if (raft != arc->raft || !term || raft->passive())
+    co_return Error{Errc::busy, "the replica on this node changed while its metadata was being read"};
   // In a relaxed ring entries that are not stable may be lost, and a replica that began with them would be useless. So
   // this waits until they are stable; but not for long, because the majority for that may need this very replica.
   const auto until = runtime_.now() + 1ms * kStableWaitMilliseconds;
   while (raft == arc->raft && raft->stable() < *index && runtime_.now() < until)
     co_await arc->changed.wait_for(runtime_, kStablePoll);
   if (raft != arc->raft || raft->passive() || !raft->log().term_at(*index))
-    co_return Error{Errc::busy, "the arc is in flux here"};
+    co_return Error{Errc::busy, "the replica on this node changed while its metadata was being read"};
   REACHED_IF(raft->stable() < *index, "snapshot has unstable entries");
   one->stable = std::min(raft->stable(), *index);
   one->index = *index;
@@ -80,14 +81,14 @@ awaitable<Result<std::uint64_t>> Snapshots::open(ArcPtr arc) {
 awaitable<Result<Reply>> Snapshots::page(wire::ArcPageRequest request) {
   auto arc = hooks_.find(request.arc());
   if (!arc || !arc->raft || arc->raft->passive() || arc->broken)
-    co_return Error{Errc::not_owner, fmt::format("this node has no whole copy of arc {}", request.arc())};
+    co_return Error{Errc::not_owner, fmt::format("this node has no complete replica of arc {}", request.arc())};
   auto id = request.snapshot();
   if (id == 0) {
     CO_TRY(id, co_await open(arc));
   }
   auto found = open_.find(id);
   if (found == open_.end() || found->second->arc != request.arc())
-    co_return Error{Errc::busy, "that snapshot is no more: begin again"};
+    co_return Error{Errc::busy, "the metadata transfer has expired and must start again"};
   auto one = found->second;
   one->touched = runtime_.now();
   arc->keep_log_from = one->index;
@@ -145,7 +146,7 @@ awaitable<void> Snapshots::run(ArcPtr arc, Replica from) {
       auto copied = co_await copy(arc, raft, from);
       if (!copied) {
         REACHED("snapshot transfer begins again");
-        spdlog::debug("arc {}: records not fetched: {}", arc->number, copied.error().text());
+        spdlog::debug("arc {}: cannot fetch its metadata: {}", arc->number, copied.error().text());
         co_await runtime_.sleep(runtime_.jitter(kPause));
       }
     }
@@ -176,8 +177,9 @@ awaitable<Result<void>> Snapshots::copy(ArcPtr arc, std::shared_ptr<Raft> raft, 
   CO_TRY(auto page, co_await ask(from, ask_for));
   const auto index = page.index(), term = page.term(), view_index = page.view_index(), stable = page.stable();
   auto view = view_from(page.view());
-  if (!view || term == 0) co_return Error{Errc::bad_message, "a snapshot without a view"};
-  if (index < raft->log().base()) co_return Error{Errc::stale, "these records are older than ours"};
+  if (!view || term == 0)
+    co_return Error{Errc::bad_message, "malformed metadata transfer: the Raft configuration is missing"};
+  if (index < raft->log().base()) co_return Error{Errc::stale, "the fetched metadata is older than this replica's"};
   // From here until the last page is there, the records on disk are incomplete. The log's base notes that.
   REACHED("records are erased for a snapshot");
   Batch begin;
@@ -185,35 +187,40 @@ awaitable<Result<void>> Snapshots::copy(ArcPtr arc, std::shared_ptr<Raft> raft, 
   begin.erase_range(keys::of_arc('a', number), keys::end_of_arc('a', number));
   CO_TRY_VOID(co_await commit_when_room(runtime_, disk_, std::move(begin), Sync::yes, hooks_.fatal));
   for (;;) {
-    if (page.keys_size() != page.values_size()) co_return Error{Errc::bad_message, "a page whose keys lack values"};
+    if (page.keys_size() != page.values_size())
+      co_return Error{Errc::bad_message, "malformed metadata transfer: the numbers of keys and values differ"};
     Batch batch;
     for (int i = 0; i < page.keys_size(); ++i) {
       auto value = open_record(page.keys(i), page.values(i));
-      if (!value) co_return Error{Errc::corrupt, "a record was altered on its way: " + value.error().context};
+      if (!value)
+        co_return Error{Errc::corrupt, "a metadata record was corrupted in transit: " + value.error().context};
       if (!machine_->is_record(page.keys(i), *value) || page.keys(i).size() + keys::kPrefixBytes >= kKeyBytesMax)
-        co_return Error{Errc::bad_message, "a record that the tree does not know"};
+        co_return Error{Errc::bad_message, "malformed metadata transfer: a record is of an unknown kind"};
       batch.put(keys::record(number, page.keys(i)), page.values(i));
     }
     CO_TRY_VOID(co_await commit_when_room(runtime_, disk_, std::move(batch), Sync::no, hooks_.fatal));
     if (page.last()) break;
-    if (page.keys().empty()) co_return Error{Errc::bad_message, "an empty page"};
+    if (page.keys().empty()) co_return Error{Errc::bad_message, "malformed metadata transfer: a page is empty"};
     REACHED("snapshot has several pages");
     ask_for.set_snapshot(page.snapshot());
     ask_for.set_from_key(page.keys(page.keys_size() - 1) + '\0');
     CO_TRY(page, co_await ask(from, ask_for));
-    if (page.index() != index) co_return Error{Errc::bad_message, "pages of two snapshots"};
+    if (page.index() != index)
+      co_return Error{Errc::bad_message, "malformed metadata transfer: its pages are from different points in the log"};
   }
-  if (raft != arc->raft || arc->replacing) co_return Error{Errc::stale, "the replica was replaced meanwhile"};
+  if (raft != arc->raft || arc->replacing)
+    co_return Error{Errc::stale, "the replica was replaced during the metadata transfer"};
   if (!raft->install(index, term, std::move(*view), view_index, stable, term_ends_from(page.term_ends())))
-    co_return Error{Errc::stale, "these records are older than ours"};
+    co_return Error{Errc::stale, "the fetched metadata is older than this replica's"};
   hooks_.touch(arc);
   // The log's writer writes the new base when its turn comes, and syncs it. Then the pages, which were written before,
   // are durable, too.
   while (raft == arc->raft && !arc->replacing && !raft->installed()) co_await arc->changed.wait();
-  if (raft != arc->raft || arc->replacing) co_return Error{Errc::stale, "the replica was replaced meanwhile"};
+  if (raft != arc->raft || arc->replacing)
+    co_return Error{Errc::stale, "the replica was replaced during the metadata transfer"};
   arc->applied = index;
   raft->set_passive(false);
-  spdlog::debug("arc {}: records as of {} fetched from {}", number, index, hooks_.address(from).text());
+  spdlog::debug("arc {}: fetched its metadata up to log entry {} from {}", number, index, hooks_.address(from).text());
   co_return Result<void>();
 }
 

@@ -27,24 +27,25 @@ std::optional<Endpoint> living(const Uuid& ring, const std::vector<Introduction>
 std::string story(const Wishes& wishes, const Noted& before) {
   const auto ring = before.served.ring.brief();
   if (before.served.left) return fmt::format("this node has left ring {}.", ring);
-  auto text = fmt::format("ring {} was served from {} (last noted {}), ", ring, wishes.data, before.at);
-  if (before.not_mounted.empty()) return text + "and nothing of it is there now: is its disk mounted?";
-  return text + fmt::format("and its disk is not mounted at {}: mount it.", before.not_mounted);
+  auto text = fmt::format("ring {} was served from {} (last seen {}), ", ring, wishes.data, before.at);
+  if (before.not_mounted.empty()) return text + "but that directory is empty now: is its disk mounted?";
+  return text + fmt::format("but its disk is not mounted at {}: mount it.", before.not_mounted);
 }
 
 /// Says how to start the node again with one more option. A flag has no value.
 std::string start_with(const Wishes& wishes, std::string_view option, const std::string& value = {}) {
   if (wishes.service_file.empty())
-    return fmt::format("type `{} --{}{}`", wishes.command, option, value.empty() ? "" : " " + shell_word(value));
-  return fmt::format("set `{} = {}` in {} and type `systemctl restart chordfs-node`", option,
+    return fmt::format("run `{} --{}{}`", wishes.command, option, value.empty() ? "" : " " + shell_word(value));
+  return fmt::format("set `{} = {}` in {} and run `systemctl restart chordfs-node`", option,
                      value.empty() ? "true" : '"' + value + '"', wishes.service_file);
 }
 
 Error will_not_found(const Wishes& wishes, const Noted& before, const std::optional<Endpoint>& alive) {
   auto text = story(wishes, before);
   if (alive)
-    text += fmt::format(" That ring lives on: to join it as a new node {}.", start_with(wishes, "peer", alive->text()));
-  return {Errc::not_permitted, text + " To found a new, empty ring " + start_with(wishes, "new-ring")};
+    text += fmt::format(" That ring is still running: to join it as a new node, {}.",
+                        start_with(wishes, "peer", alive->text()));
+  return {Errc::not_permitted, text + " To create a new, empty ring, " + start_with(wishes, "new-ring")};
 }
 
 Result<std::vector<Endpoint>> join(const Wishes& wishes, const std::optional<Noted>& before, const Answers& answers) {
@@ -58,14 +59,15 @@ Result<std::vector<Endpoint>> join(const Wishes& wishes, const std::optional<Not
       if (auto alive = living(before->served.ring, answers.earlier)) return std::vector{*alive};
     // Whoever comes to listen there in the next moment may belong to any ring.
     if (!wishes.ring.empty())
-      return {Errc::unreachable, fmt::format("no node of ring {} answers at {}: is it running, is the address right?",
-                                             wishes.ring, wishes.peer->text())};
+      return {Errc::unreachable,
+              fmt::format("no node of ring {} answers at {}: check the address, and that the node is running",
+                          wishes.ring, wishes.peer->text())};
     return std::vector{*wishes.peer};
   }
   if (!before) return std::vector{*wishes.peer};
   if (named->ring() != before->served.ring.bytes() && !before->served.left && wishes.ring.empty())
     return {Errc::not_permitted,
-            fmt::format("{} {} belongs to another ring, {}: to join that one {}", story(wishes, *before),
+            fmt::format("{} {} belongs to another ring, {}: to join that one, {}", story(wishes, *before),
                         wishes.peer->text(), brief(*named), start_with(wishes, "ring", brief(*named)))};
   return std::vector{*wishes.peer};
 }
@@ -83,10 +85,10 @@ Noted left_before(const wire::RingInfo& left) {
 
 Result<void> may_come_back(const Wishes& wishes, const wire::RingInfo& ring) {
   if (wishes.new_ring)
-    return {Errc::not_permitted,
-            fmt::format("{} holds files of ring {}: leave --new-ring away to serve them, or name an "
-                        "empty directory with --data",
-                        wishes.data, brief(ring))};
+    return {
+        Errc::not_permitted,
+        fmt::format("{} holds files of ring {}: omit --new-ring to serve them, or name an empty directory with --data",
+                    wishes.data, brief(ring))};
   if (!is_ring(ring, wishes.ring))
     return {Errc::wrong_ring, fmt::format("{} belongs to ring {}, not to {}: is the right disk mounted there?",
                                           wishes.data, brief(ring), wishes.ring)};
@@ -98,10 +100,9 @@ Result<std::vector<Endpoint>> way_in(const Wishes& wishes, const std::optional<N
   if (wishes.peer) return join(wishes, before, answers);
   if (before) return will_not_found(wishes, *before, living(before->served.ring, answers.earlier));
   if (!wishes.ring.empty())
-    return {Errc::not_permitted,
-            fmt::format("{} is empty, and a new ring would not be {}: is its disk mounted? To join "
-                        "that ring, with the address of one of its nodes, {}",
-                        wishes.data, wishes.ring, start_with(wishes, "peer", "HOST:PORT"))};
+    return {Errc::not_permitted, fmt::format("{} is empty, so it holds no data of ring {}: is its disk mounted? To "
+                                             "join that ring through one of its nodes, {}",
+                                             wishes.data, wishes.ring, start_with(wishes, "peer", "HOST:PORT"))};
   return std::vector<Endpoint>();
 }
 

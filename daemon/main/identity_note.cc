@@ -142,8 +142,9 @@ Result<std::optional<Noted>> IdentityNote::read() const {
   Noted noted;
   if (!parse_ring_line(first(lines, "ring"), noted.served.ring))
     return {Errc::corrupt,
-            fmt::format("the note {} about {} is damaged: if that directory is to be a new node's, remove it",
-                        file_.string(), data_.string())};
+            fmt::format(
+                "the file {}, which records the ring of {}, is damaged: remove it if that directory is for a new node",
+                file_.string(), data_.string())};
   const auto today = look_again({first(lines, "around"), first(lines, "disk"), first(lines, "mount")}, data_);
   if (today == Today::moved) return std::optional<Noted>();
   if (today == Today::not_mounted) noted.not_mounted = first(lines, "mount");
@@ -179,11 +180,10 @@ Result<void> IdentityNote::fence(const Uuid& node) const {
 Result<void> IdentityNote::check_not_fenced(const Uuid& node) const {
   const auto file = notes_ / kFencedFolder / node.hex();
   if (std::error_code unreadable; !fs::exists(file, unreadable)) return {};
-  return {
-      Errc::not_permitted,
-      fmt::format("chordfs recover has given up the node of {0}, and the ring went on without it: what it acknowledged "
-                  "now would be lost. Empty {0}, and join as a new node. (To run it all the same, remove {1})",
-                  data_.string(), file.string())};
+  return {Errc::not_permitted,
+          fmt::format("chordfs recover declared the node of {0} lost, and the ring continued without it, so writes to "
+                      "this node would be lost. Empty {0}, and join as a new node. (To start it anyway, remove {1})",
+                      data_.string(), file.string())};
 }
 
 }  // namespace chordfs

@@ -90,9 +90,9 @@ std::unique_ptr<Web> show_on_web(Runtime& runtime, Node& node, const NodeOptions
       runtime, std::move(names),
       Web::Sources{.client = node.make_client(), .status = [&node] { return node.status({}); }, .memory = memory_held});
   if (auto listens = web->listen(*options.web); !listens)
-    spdlog::warn("no web page and no metrics: {} (see --web)", listens.error().context);
+    spdlog::warn("the status page and metrics are off: {} (see --web)", listens.error().context);
   else
-    spdlog::info("web page on http://{}/", options.web->text());
+    spdlog::info("status page on http://{}/", options.web->text());
   return web;
 }
 
@@ -125,16 +125,17 @@ awaitable<int> run(Runtime& runtime, TcpTransport& transport, Disk& disk, Node& 
                  node.self().node().empty() ? "" : hex(node.self().node()).substr(0, 8), options.self.text(),
                  node.how_started(), node.ring_id().brief(), options.data.string(), reach.empty() ? "" : "; ", reach);
     if (const auto names = without_effect(options, *node.ring()); !names.empty())
-      spdlog::warn("{}: ring {} was made with another value, which stays: only a new ring takes this{}", names,
-                   node.ring_id().brief(), names.contains("--replicas") ? "; see chordfs replicas" : "");
+      spdlog::warn("{} ignored: ring {} was created with another value, and the option applies only to a new ring{}",
+                   names, node.ring_id().brief(), names.contains("--replicas") ? "; see chordfs replicas" : "");
     if (const auto keys = directory_of_keys(options.data); keys != Keyring::usual_directory())
       spdlog::warn(
-          "the keys are in {0}, because their usual place cannot be written: other programs need CHORDFS_KEYS={0}",
+          "the keys are stored in {0}, because the default directory is not writable: set CHORDFS_KEYS={0} for other "
+          "programs",
           printable(keys.string()));
     if (node.ring()->admission() == wire::EVERYBODY)
       spdlog::warn(
-          "whoever reaches this port can read, change and delete everything in ring {}: \"chordfs secure\" gives "
-          "it keys",
+          "ring {} has no keys, so anyone who reaches this port can read, change and delete everything: run \"chordfs "
+          "secure\"",
           node.ring_id().brief());
     sd_notify(0, "READY=1");  // Does nothing unless systemd has started this program.
     waiting.spawn("note the ring", notes.keep());

@@ -21,8 +21,10 @@ void NoteKeeper::write() {
     if (noted_.peers.size() < kNotedPeersMax) noted_.peers.push_back(endpoint_of(peer));
   written_at_ = runtime_.now();
   if (auto written = note_.write(noted_); !written && !std::exchange(complained_, true))
-    spdlog::warn("{}: a later start will not know that this data directory was not always empty (see --notes, --ring)",
-                 written.error().text());
+    spdlog::warn(
+        "{}: cannot record which ring this data directory belongs to, so a later start will not notice if its disk is "
+        "missing (see --notes, --ring)",
+        written.error().text());
 }
 
 bool NoteKeeper::out_of_date() const {

@@ -60,7 +60,7 @@ Result<void> read_own_addresses(const TypedAddresses& typed, NodeOptions& option
   const auto self = typed.advertise.empty() ? listen : parse_endpoint(typed.advertise, port->port);
   if (!self) return about_option("--advertise", self.error());
   if (is_wildcard(*self))
-    return {Errc::invalid, fmt::format("{} {}: name the one address under which other nodes reach this one{}",
+    return {Errc::invalid, fmt::format("{} {}: give the specific address at which other nodes reach this one{}",
                                        typed.advertise.empty() ? "--listen" : "--advertise", self->host,
                                        typed.advertise.empty() ? ", or add --advertise=ADDR" : "")};
   options.listen = *listen;
@@ -70,10 +70,11 @@ Result<void> read_own_addresses(const TypedAddresses& typed, NodeOptions& option
 
 Result<void> read_disks(const std::vector<std::string>& typed, NodeOptions& options) {
   constexpr std::uint64_t kCapacityMin = 16U << 20;
-  if (options.capacity != 0 && options.capacity < kCapacityMin) return {Errc::invalid, "--capacity: at least 16M"};
+  if (options.capacity != 0 && options.capacity < kCapacityMin)
+    return {Errc::invalid, "--capacity: must be at least 16M"};
   std::vector<std::string> paths;
   for (const auto& directory : typed) {
-    if (directory.empty() && typed.size() > 1) return {Errc::invalid, "--data: an empty name is no directory"};
+    if (directory.empty() && typed.size() > 1) return {Errc::invalid, "--data: the directory name is empty"};
     auto path = (std::filesystem::current_path() / directory / "").lexically_normal().parent_path().string();
     if (std::ranges::count(paths, path) > 0)
       return {Errc::invalid, fmt::format("--data: {} is given twice", printable(path))};
@@ -93,7 +94,8 @@ Result<void> read_addresses(const TypedAddresses& typed, NodeOptions& options) {
     options.web = *std::move(parsed);
   }
   for (const auto& name : options.web_names)
-    if (!is_host(name)) return {Errc::invalid, fmt::format("--web-name: '{}' is no host name", printable(name))};
+    if (!is_host(name))
+      return {Errc::invalid, fmt::format("--web-name: '{}' is not a valid host name", printable(name))};
   if (typed.peers.empty()) return {};
   auto peers = parse_endpoints(typed.peers);
   if (!peers) return about_option("--peer", peers.error());
@@ -116,13 +118,13 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
   auto join_wait = std::chrono::duration_cast<std::chrono::seconds>(options.join_wait).count();
   CommandLine command_line(
       "chordfs-node",
-      "One node of a ChordFS ring.\n"
-      "  chordfs-node 6000                starts a ring (or comes back to it, if its directory is in one)\n"
+      "Runs one node of a ChordFS ring.\n"
+      "  chordfs-node 6000                creates a ring, or rejoins the ring of its data directory\n"
       "  chordfs-node 6001 6000           joins it through the node on port 6000\n"
       "  chordfs-node 6000 10.0.0.7:6000 --listen 10.0.0.8\n"
-      "Which ring was served from DIR is noted elsewhere, too: if DIR is empty later, because its disk is not\n"
-      "mounted or was emptied, no other ring is founded there unless --new-ring is given.\n"
-      "Runs in the foreground; SIGTERM stops it cleanly, `chordfs leave` hands its files over first.\n"
+      "The node records its ring outside DIR too. If DIR is later empty, for example because its disk is not\n"
+      "mounted, the node refuses to create another ring there unless --new-ring is given.\n"
+      "Runs in the foreground; SIGTERM stops it cleanly, `chordfs leave` moves its replicas to other nodes first.\n"
       "Exit codes: 0 stopped or left; 1 could not start or the disk failed; 2 wrong command line;\n"
       "3 no ChordFS node answered at PEER.");
   const auto arguments = command_line.arguments();
@@ -140,13 +142,13 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
       .one_value_each();
   arguments
       .option("--capacity", options.capacity,
-              "Store at most so much in blocks, such as 500G (default: what the disks hold)")
+              "Maximum size of the blocks on this node, such as 500G (default: what the disks hold)")
       .value_name("SIZE")
       .in_bytes();
   arguments
-      .option("--listen", addresses.listen,
-              "Address to listen on, under which others reach this node (default: 127.0.0.1, which no other machine "
-              "reaches)")
+      .option(
+          "--listen", addresses.listen,
+          "Address to listen on, at which others reach this node (default: 127.0.0.1, which no other machine reaches)")
       .value_name("ADDR");
   arguments
       .option("--advertise", addresses.advertise,
@@ -154,24 +156,25 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
       .value_name("HOST[:PORT]");
   arguments
       .option("--web-name", options.web_names,
-              "Further DNS names under which the page and /metrics answer, besides the machine's own")
+              "Additional DNS names for the status page and /metrics, besides the machine's own")
       .value_name("NAME[,NAME...]")
       .comma_separated();
   arguments
       .option("--web", addresses.web,
-              "Where a page about the ring, and /metrics for Prometheus, are shown over HTTP: [HOST:]PORT, or off "
-              "(default: this machine only, port 10000 above PORT)")
+              "HTTP address of the status page and of /metrics for Prometheus: [HOST:]PORT, or off (default: this "
+              "machine only, port 10000 above PORT)")
       .value_name("WHERE");
   arguments.flag("--new-ring", options.new_ring,
-                 "Found a ring although another one was served from DIR, which is empty now");
-  arguments.option("--ring", options.ring, "Serve this ring and no other: its 8 digits in `chordfs ring`")
+                 "Create a new ring although DIR, which is empty now, held another one before");
+  arguments.option("--ring", options.ring, "Serve only the ring with this ID: the 8 digits that `chordfs ring` shows")
       .value_name("ID");
   arguments.flag("--new-ring-key", options.new_ring_key,
-                 "All keys of the ring are lost: make new ones, and invite everybody again");
-  arguments.flag("--plain", options.plain, "Join a ring that has no keys, though this user has a key of another one");
+                 "Create new keys for a ring whose keys are all lost; every member must then be invited again");
+  arguments.flag("--plain", options.plain,
+                 "Join a ring that has no keys, although this user has a key for another ring");
   arguments
       .option("--notes", notes,
-              "Where it is noted which ring was served from DIR (default: /var/lib/chordfs-notes for root, else "
+              "Directory that records which ring DIR belongs to (default: /var/lib/chordfs-notes for root, else "
               "$XDG_STATE_HOME/chordfs-notes)")
       .from_environment("CHORDFS_NOTES")
       .value_name("FOLDER");
@@ -187,13 +190,15 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
                    "New ring: the replication factor, an odd number up to 7 (default: 3)");
   arguments
       .option("--durability", durability,
-              "New ring: full (what is acknowledged is synced) or relaxed (synced within 100 ms, or by fsync)")
+              "New ring: full (writes are synced before they are acknowledged) or relaxed (synced within 100 ms, or by "
+              "fsync)")
       .one_of(std::vector<std::string>{"full", "relaxed"});
   arguments.option("--zone", options.zone, "Failure domain (a rack, a room): replicas go to different zones")
       .value_name("LABEL");
   arguments
-      .option("--host", options.host,
-              "Which machine this node runs on: replicas go to different ones (default: from its name and machine-id)")
+      .option(
+          "--host", options.host,
+          "The machine that this node runs on: replicas go to different hosts (default: from its name and machine-id)")
       .value_name("LABEL");
   arguments
       .option("--evict-after", evict_after,
@@ -207,14 +212,14 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
       .in_seconds(BareNumber::seconds);
   arguments
       .option("--split-at", options.entries_max,
-              "Entries that a directory may have in one arc; one that has more is spread over several (default: 8192)")
+              "Entries above which a directory is split across several arcs (default: 8192)")
       .between(std::uint64_t{2}, std::uint64_t{kEntriesMax})
       .value_name("ENTRIES");
   command_line
       .add_config_file("--config",
-                       "Take options from this file, a line each: listen = \"10.0.0.8\"; the command line wins")
+                       "Read options from this file, one a line: listen = \"10.0.0.8\"; the command line overrides it")
       .value_name("FILE");
-  arguments.flag("--verbose", options.verbose, "Log more");
+  arguments.flag("--verbose", options.verbose, "Also log debug messages");
   command_line.add_version_flag();
   if (const auto code = command_line.parse(argc, argv)) return std::unexpected(*code);
 
@@ -228,30 +233,29 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
   };
   if (const auto read = read_addresses(addresses, options); !read) return std::unexpected(refuse(read.error().context));
   if (!is_power_of_two(arcs) || arcs > 1 << ArcMap::kBitsMax)
-    return std::unexpected(refuse("--arcs: a power of two from 1 to 65536"));
+    return std::unexpected(refuse("--arcs: must be a power of two from 1 to 65536"));
   while (1 << options.arc_bits > arcs) --options.arc_bits;
   while (1 << options.arc_bits < arcs) ++options.arc_bits;
   if (options.replicas < 1 || options.replicas > kReplicasMax)
-    return std::unexpected(refuse(fmt::format("--replicas: from 1 to {}, and odd", kReplicasMax)));
+    return std::unexpected(refuse(fmt::format("--replicas: must be an odd number from 1 to {}", kReplicasMax)));
   // A majority of 4 is 3: four copies survive one failure, as three do.
   if (options.replicas % 2 == 0)
     return std::unexpected(
-        refuse(fmt::format("--replicas {}: an odd number, because {} copies survive no more failures "
-                           "than {}",
+        refuse(fmt::format("--replicas {}: must be an odd number, because {} replicas survive no more failures than {}",
                            options.replicas, options.replicas, options.replicas - 1)));
   if (!is_label(options.zone))
-    return std::unexpected(refuse(fmt::format("--zone: up to {} bytes of printable UTF-8", kZoneBytesMax)));
+    return std::unexpected(refuse(fmt::format("--zone: must be up to {} bytes of printable UTF-8", kZoneBytesMax)));
   if (!is_label(options.host))
-    return std::unexpected(refuse(fmt::format("--host: up to {} bytes of printable UTF-8", kZoneBytesMax)));
+    return std::unexpected(refuse(fmt::format("--host: must be up to {} bytes of printable UTF-8", kZoneBytesMax)));
   if (options.host.empty()) options.host = label_of_host();
   if (evict_after < 1 || evict_after > kSecondsMax)
-    return std::unexpected(refuse(fmt::format("--evict-after: seconds, from 1 to {}", kSecondsMax)));
+    return std::unexpected(refuse(fmt::format("--evict-after: must be from 1 to {} seconds", kSecondsMax)));
   options.evict_after = std::chrono::seconds(evict_after);
   if (sweep_every < 1 || sweep_every > kSecondsMax)
-    return std::unexpected(refuse(fmt::format("--sweep-every: seconds, from 1 to {}", kSecondsMax)));
+    return std::unexpected(refuse(fmt::format("--sweep-every: must be from 1 to {} seconds", kSecondsMax)));
   options.sweep_every = std::chrono::seconds(sweep_every);
   if (join_wait < 0 || join_wait > kSecondsMax)
-    return std::unexpected(refuse(fmt::format("--join-wait: seconds, from 0 to {}", kSecondsMax)));
+    return std::unexpected(refuse(fmt::format("--join-wait: must be from 0 to {} seconds", kSecondsMax)));
   options.join_wait = std::chrono::seconds(join_wait);
   if (!options.ring.empty()) {
     auto ring = parse_ring(options.ring);
@@ -259,7 +263,7 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
     options.ring = *std::move(ring);
   }
   if (options.new_ring && (!options.peers.empty() || !options.ring.empty()))
-    return std::unexpected(refuse("--new-ring founds a ring: leave it away to join or to serve another"));
+    return std::unexpected(refuse("--new-ring creates a ring: omit it to join or serve an existing one"));
   if (const auto read = read_disks(disks, options); !read) return std::unexpected(refuse(read.error().context));
   const auto data = disks.empty() ? std::string() : disks.front();
   const auto state = state_directory();

@@ -33,8 +33,8 @@ awaitable<Result<void>> is_the_only_one(Runtime& runtime, Transport& transport, 
   co_await twins.stop();
   if (!twin) co_return Result<void>();
   co_return Error{Errc::not_permitted,
-                  fmt::format("the node of {} runs already at {}, from a copy of this directory, and only one of them "
-                              "may run. To start a new node name an empty directory with --data",
+                  fmt::format("the node of {} is already running at {}, from a copy of this directory, and only one of "
+                              "them may run. To start a new node, name an empty directory with --data",
                               options.data.string(), printable(twin->text()))};
 }
 
@@ -67,8 +67,8 @@ Result<void> find_key(Guard& guard, const wire::RingInfo& info, const NodeOption
   Uuid::parse(info.ring(), ring);
   if (options.new_ring_key) {
     if (guard.keyring().find(ring))
-      return {Errc::not_permitted, fmt::format("there is a key of ring {} in {}: leave --new-ring-key away",
-                                               ring.brief(), printable(guard.keyring().directory().string()))};
+      return {Errc::not_permitted, fmt::format("there is a key for ring {} in {}: omit --new-ring-key", ring.brief(),
+                                               printable(guard.keyring().directory().string()))};
     TRY(const auto key, make_ring_keys(ring));
     TRY_VOID(guard.keyring().keep(key));
   }

@@ -112,8 +112,8 @@ awaitable<Error> Twins::watch(const Node& node) {
     if (verdict == Verdict::yield)
       co_return Error{
           Errc::not_permitted,
-          what + ": only one of them may run, so this one ends. To go on with this one, end that one first"};
-    if (looks == 1) spdlog::error("{}: it is to end; its files are not this ring's", what);
+          what + ": only one of them may run, so this one exits. To run this one instead, stop the other first"};
+    if (looks == 1) spdlog::error("{}: that node must stop, because its data has diverged from this ring's", what);
   }
 }
 

@@ -15,7 +15,7 @@ Result<std::optional<wire::RingInfo>> parse_ring(std::string_view name, const st
   TRY(auto value, open_record(keys::node(name), *stored));
   wire::RingInfo info;
   if (!info.ParseFromArray(value.data(), static_cast<int>(value.size())))
-    return {Errc::corrupt, fmt::format("the record '{}' of the node is damaged", name)};
+    return {Errc::corrupt, fmt::format("this node's stored record '{}' is damaged", name)};
   return std::optional(std::move(info));
 }
 

@@ -145,7 +145,7 @@ awaitable<Result<void>> Node::put_boot(std::string boot) {
 awaitable<Result<void>> Node::look_at_boot(const Belongs& identity) {
   if (!ring_->relaxed() || config_.boot.empty()) co_return Result<void>();
   if (identity.boot && *identity.boot != config_.boot && *identity.boot != kStoppedWell) {
-    how_started_ += " after its machine went down (its copies count again once they have caught up)";
+    how_started_ += " after its machine went down (its replicas count again once they have caught up)";
     CO_TRY_VOID(co_await arcs_->doubt());
   }
   CO_TRY_VOID(co_await put_boot(config_.boot));
@@ -170,8 +170,8 @@ awaitable<Result<void>> Node::enter_ring(const Belongs& identity, std::function<
     arcs_->start();
     auto resumed = co_await ring_->resume(config_.join, std::move(is_interrupted));
     if (resumed.code() == Errc::wrong_ring && !config_.join.empty())
-      co_return Error{Errc::wrong_ring, fmt::format("the data directory belongs to ring {}, {} to another: name a PEER "
-                                                    "of its own ring, or another directory with --data",
+      co_return Error{Errc::wrong_ring, fmt::format("the data directory belongs to ring {}, but {} belongs to another: "
+                                                    "name a PEER of its own ring, or another directory with --data",
                                                     ring_id_.brief(), config_.join.front().text())};
     // The ring may have got its keys while this node was away.
     if (resumed && ring_->admission() != info.admission()) CO_TRY_VOID(keys_.belong(ring_id_, ring_->admission()));
@@ -324,7 +324,7 @@ void Node::settings_changed() {
   block_service_->settings_changed();
   const auto replicas = static_cast<int>(settings.replicas());
   if (replicas == 0 || replicas == ring_->replicas()) return;
-  spdlog::info("the ring is to have {} copies of everything instead of {}", replicas, ring_->replicas());
+  spdlog::info("the replication factor is now {} instead of {}", replicas, ring_->replicas());
   ring_->set_replicas(replicas);
   saved_peers_.reset();  // So the next save_ring() writes the number.
   order_->changed();
@@ -386,7 +386,7 @@ awaitable<Result<void>> Node::ended() {
 }
 
 void Node::fail(Error error) {
-  spdlog::critical("{}: this node stops", error.text());
+  spdlog::critical("{}: this node is stopping", error.text());
   serving_ = false;
   ended_.set(std::move(error));
 }
@@ -448,18 +448,16 @@ awaitable<Result<void>> Node::check_leave() {
   const auto rest = after.nodes;
   // --force cannot help here, because no node could take this one's fragments.
   if (!after.has_enough_nodes())
-    co_return Error{
-        Errc::invalid,
-        fmt::format(
-            "the code {} needs {} nodes, and {} would remain: add one first, or change the code with chordfs coding",
-            layout.text(), layout.width(), rest)};
+    co_return Error{Errc::invalid, fmt::format("the erasure code {} needs {} nodes, and only {} would remain: add one "
+                                               "first, or change the code with chordfs coding",
+                                               layout.text(), layout.width(), rest)};
   if (rest < promised)
     co_return Error{Errc::not_permitted,
-                    fmt::format("{} node{} would remain, for {} copies of everything: add one first, or use --force",
-                                rest, rest == 1 ? "" : "s", promised)};
+                    fmt::format("{} node{} would remain, too few for {} replicas: add one first, or use --force", rest,
+                                rest == 1 ? "" : "s", promised)};
   if (!after.has_enough_hosts() && after.shards_per_host > ShardSpread(statuses, layout.width()).host_limit())
-    co_return Error{Errc::not_permitted, fmt::format("one host would have {} fragments of a block, which the code {} "
-                                                     "cannot spare: add a host first, or use --force",
+    co_return Error{Errc::not_permitted, fmt::format("one host would have {} fragments of a block, more than the "
+                                                     "erasure code {} can lose: add a host first, or use --force",
                                                      after.shards_per_host, layout.text())};
   if (block_service_->is_upgraded() && !after.has_enough_space())
     co_return Error{Errc::not_permitted, fmt::format("the other nodes have space for {} MiB of files, and the ring has "
@@ -480,7 +478,8 @@ bool Node::turn_away_fenced(const Uuid& node, const Endpoint& at) {
 
 awaitable<Result<void>> Node::forget(wire::ForgetNode request) {
   Uuid node;
-  if (!Uuid::parse(request.node(), node)) co_return Error{Errc::bad_message, "no node to forget"};
+  if (!Uuid::parse(request.node(), node))
+    co_return Error{Errc::bad_message, "malformed request: it names no node to forget"};
   if (request.node() != self_.node()) block_service_->roster().forget(node);
   if (!request.fence()) co_return co_await lost_.forget(node);
 
@@ -489,8 +488,8 @@ awaitable<Result<void>> Node::forget(wire::ForgetNode request) {
   if (request.node() != self_.node()) co_return co_await lost_.fence(node);
   if (serving_)
     fail({Errc::not_permitted,
-          "chordfs recover has given this node up, and the ring went on without it. Empty its data directory, and join "
-          "as a new node"});
+          "chordfs recover declared this node lost, and the ring continued without it. Empty its data directory, and "
+          "join as a new node"});
   co_return Result<void>();
 }
 
@@ -499,7 +498,8 @@ awaitable<Result<Reply>> Node::leave(bool force) {
   auto& progress = *reply.header.mutable_leave();
   if (!leaving_) {
     if (is_alone())
-      co_return Error{Errc::not_permitted, "the last node cannot leave: nobody would hold its files. Stop it instead"};
+      co_return Error{Errc::not_permitted,
+                      "the last node cannot leave, because no other node could take its files. Stop it instead"};
     if (const auto allowed = co_await check_leave();
         !allowed && !leaving_ && !(force && allowed.code() == Errc::not_permitted))
       co_return allowed.error();
@@ -521,13 +521,14 @@ awaitable<Result<Reply>> Node::leave(bool force) {
 awaitable<void> Node::leave_when_empty() {
   while (arcs_->parts_left() > 0 || !block_service_->has_handed_over()) co_await runtime_.sleep(100ms);
   co_await block_service_->say_farewell();
-  if (auto gone = co_await ring_->leave(); !gone) spdlog::warn("neighbours not told: {}", gone.error().text());
+  if (auto gone = co_await ring_->leave(); !gone)
+    spdlog::warn("cannot notify the neighbouring nodes that this node is leaving: {}", gone.error().text());
   // What is left of this directory is a new node's.
   Batch batch;
   batch.erase_range("n", "o");
   std::ignore = co_await disk_.commit(std::move(batch), Sync::yes);
   left_ = true;
-  spdlog::info("left the ring; everything was handed over");
+  spdlog::info("left the ring; all replicas were moved to other nodes");
   co_await runtime_.sleep(kFarewell);
   ended_.set(Result<void>());
 }
@@ -536,7 +537,8 @@ awaitable<void> Node::save_peers() {
   for (;;) {
     co_await runtime_.sleep(kSavePeersEvery);
     if (left_) co_return;
-    if (auto saved = co_await save_ring(); !saved) spdlog::warn("peers not saved: {}", saved.error().text());
+    if (auto saved = co_await save_ring(); !saved)
+      spdlog::warn("cannot save the addresses of the other nodes: {}", saved.error().text());
   }
 }
 

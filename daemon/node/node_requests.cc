@@ -104,7 +104,7 @@ awaitable<Reply> Node::handle(Request request, Sender sender) {
   const auto& ring = request.header.ring();
   if (!ring.empty() && ring_ && ring != ring_id_.bytes() && !planted(Defect::ring_not_asked)) {
     // not_owner lets a client that looks for an arc go on to another node instead of waiting for this one.
-    if (ring_id_.empty()) co_return error_reply({Errc::not_owner, "this node is not yet in its ring"});
+    if (ring_id_.empty()) co_return error_reply({Errc::not_owner, "this node has not joined its ring yet"});
     co_return error_reply({Errc::wrong_ring, "this node belongs to another ring"});
   }
   if (trees_ && sender.role == Role::node && !ring.empty()) {
@@ -259,7 +259,8 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
     case wire::Request::kArcView:
       co_return arcs_->view(header.arc_view());
     case wire::Request::kTakeOver:
-      keys_.note(sender, fmt::format("had {} go on alone with arc {}", config_.self.text(), header.take_over().arc()));
+      keys_.note(sender, fmt::format("made {} the only replica of arc {}, with chordfs recover", config_.self.text(),
+                                     header.take_over().arc()));
       co_return arcs_->take_over(header.take_over());
     case wire::Request::kArcHash:
       co_return co_await arcs_->hash(header.arc_hash());
@@ -290,11 +291,10 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
       co_return reply;
     case wire::Request::kSecure:
       if (!supports(level_.level(), feature::kMemberKeys))
-        co_return Error{Errc::not_supported,
-                        "the ring is still used as by an older version: run \"chordfs upgrade\" first"};
+        co_return Error{Errc::not_supported, "this needs an upgraded ring: run \"chordfs upgrade\" first"};
       co_return co_await keys_.secure(std::move(*header.mutable_secure()), std::move(sender));
     case wire::Request::kLeave:
-      if (!leaving_) keys_.note(sender, fmt::format("sent {} away", config_.self.text()));
+      if (!leaving_) keys_.note(sender, fmt::format("told {} to leave the ring", config_.self.text()));
       co_return co_await leave(header.leave().force());
     case wire::Request::kPing:
     case wire::Request::kNeighbours:
@@ -305,7 +305,7 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
     case wire::Request::KIND_NOT_SET:
       break;
   }
-  co_return Error{Errc::bad_message, "a request that this version does not know"};
+  co_return Error{Errc::bad_message, "this node's version does not support the request"};
 }
 
 awaitable<Result<Reply>> Node::operation(wire::ArcOperation request, Sender sender, Duration within) {
@@ -321,7 +321,7 @@ awaitable<Result<Reply>> Node::operation(wire::ArcOperation request, Sender send
   }
   if (role_of(wanted.keys().invite().role()) > sender.role)
     co_return Error{Errc::not_permitted,
-                    fmt::format("a key of role {} invites no others than up to that role", name_of(sender.role))};
+                    fmt::format("a key of role {} cannot invite a member with a higher role", name_of(sender.role))};
   const bool revokes = wanted.keys().kind_case() == wire::KeyChange::kRevoke;
   auto reply = co_await trees_->operation(std::move(request), within);
   if (revokes) keys_.look();

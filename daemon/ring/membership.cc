@@ -23,7 +23,8 @@ constexpr std::size_t kLeaveTellsMax = 3;     // Successors that a leaver tries 
 constexpr Duration kJoinTimeoutMax = 8s;
 
 Error in_flux(const Id& id) {
-  return {Errc::busy, fmt::format("join {}: the ring is changing there", id.brief())};
+  return {Errc::busy,
+          fmt::format("cannot join at position {} yet: other nodes are joining or leaving there", id.brief())};
 }
 
 /// Whom it has after itself, but for `id`, which may be there from before a restart.
@@ -64,7 +65,8 @@ awaitable<Result<void>> Ring::resume(std::vector<Endpoint> via, std::function<bo
     // Whoever let us in may be gone, and all others in our place: then nobody is in the ring. Ask again soon.
     auto entered = co_await enter(seeds.value_or(via), std::min(deadline, runtime_.now() + kResumeFor));
     if (entered || entered.code() == Errc::cancelled || entered.code() == Errc::invalid) co_return entered;
-    if (is_interrupted && is_interrupted()) co_return Error{Errc::cancelled, "stopped before it had rejoined its ring"};
+    if (is_interrupted && is_interrupted())
+      co_return Error{Errc::cancelled, "the node was stopped before it had rejoined its ring"};
     if (runtime_.now() < deadline) continue;
     if (entered.code() != Errc::busy && entered.code() != Errc::unavailable) co_return entered;
     spdlog::error(
@@ -110,10 +112,10 @@ awaitable<Result<std::vector<Endpoint>>> Ring::ask_ring_info(Endpoint at, Durati
   if (reply && reply->header.has_ring_info()) co_return learn_ring(reply->header.ring_info(), at);
   Error error = reply ? Error{Errc::bad_message, ""} : reply.error();
   if (error.code == Errc::unreachable || error.code == Errc::timed_out)
-    error.context =
-        fmt::format("no node answers at {}: is it running, is the address right? ({})", at.text(), error.context);
+    error.context = fmt::format("no node answers at {}: check the address, and that the node is running ({})",
+                                at.text(), error.context);
   if (error.code == Errc::bad_message)
-    error.context = fmt::format("what answers at {} is not a ChordFS node ({})", at.text(), error.context);
+    error.context = fmt::format("the program at {} is not a ChordFS node ({})", at.text(), error.context);
   co_return error;
 }
 
@@ -122,7 +124,7 @@ Result<std::vector<Endpoint>> Ring::learn_ring(const wire::RingInfo& info, const
   Endpoint self;
   if (!Uuid::parse(info.ring(), ring) || ring.empty() || info.arc_bits() > ArcMap::kBitsMax || info.positions() == 0 ||
       info.positions() > kPositionsMax || info.replicas() > kReplicasMax || !parse(info.self(), node, self))
-    return Error{Errc::bad_message, "ring info from " + at.text() + " makes no sense"};
+    return Error{Errc::bad_message, "the ring description from " + at.text() + " is malformed"};
   if (!ring_.empty() && ring != ring_)
     return Error{Errc::wrong_ring,
                  fmt::format("{} belongs to ring {}, this node to ring {}", at.text(), ring.brief(), ring_.brief())};
@@ -151,7 +153,7 @@ awaitable<Result<void>> Ring::enter(std::vector<Endpoint> seeds, Time deadline) 
   for (std::size_t i = 0; i < slots_.size();) {
     Slot& slot = *slots_[i];
     if (slot.state.standing() == RingState::Standing::left)
-      co_return Error{Errc::invalid, "this node has left the ring for good"};
+      co_return Error{Errc::invalid, "this node has permanently left the ring"};
     if (slot.state.member()) {
       ++i;
       continue;
@@ -253,7 +255,7 @@ awaitable<Result<void>> Ring::leave() {
     // Its other operations come first: each is bounded by a few timeouts.
     while (slot->state.standing() == RingState::Standing::member && !tasks_.stopping())
       co_await done.wait_for(runtime_, config_.call_timeout);
-    if (tasks_.stopping()) co_return Error{Errc::cancelled, "leave the ring"};
+    if (tasks_.stopping()) co_return Error{Errc::cancelled, "the node was stopped while it was leaving the ring"};
     if (!slot->state.member()) slot->state.leave();
   }
   co_return Result<void>();

@@ -250,7 +250,7 @@ Reply Ring::answer(const wire::Request& request) {
     case wire::Request::kRingInfo:
       return answer_ring_info(request.ring_info());
     default:
-      return error_reply({Errc::bad_message, "no request for the ring"});
+      return error_reply({Errc::bad_message, "malformed request: it is not a ring maintenance request"});
   }
 }
 
@@ -276,9 +276,10 @@ Reply Ring::answer_neighbours(const wire::NeighboursRequest& request) const {
 
 Reply Ring::answer_notify(const wire::NotifyRequest& request) {
   Position candidate;
-  if (!parse(request.candidate(), candidate)) return error_reply({Errc::bad_message, "notify: no candidate"});
+  if (!parse(request.candidate(), candidate))
+    return error_reply({Errc::bad_message, "malformed notify request: the candidate predecessor is missing"});
   if (request.index() >= slots_.size() || !slots_[request.index()]->state.member())
-    return error_reply({Errc::busy, "notify: not in the ring"});
+    return error_reply({Errc::busy, "cannot accept a predecessor: this position is not in the ring"});
   Slot& slot = *slots_[request.index()];
   if (request.stabilize()) {
     poke(slot);
@@ -293,8 +294,9 @@ Reply Ring::answer_notify(const wire::NotifyRequest& request) {
 
 Reply Ring::answer_find(const wire::FindRequest& request) {
   Id id;
-  if (!Id::parse(request.id(), id)) return error_reply({Errc::bad_message, "find: no identifier"});
-  if (members().empty()) return error_reply({Errc::busy, "find: not in the ring"});
+  if (!Id::parse(request.id(), id))
+    return error_reply({Errc::bad_message, "malformed lookup request: the key is missing"});
+  if (members().empty()) return error_reply({Errc::busy, "cannot look up a key: this position is not in the ring"});
   std::vector<Endpoint> silent;
   for (const auto& peer : request.silent())
     if (silent.size() < kLookupSilentMax) silent.push_back(endpoint_of(peer));
@@ -310,9 +312,10 @@ Reply Ring::answer_find(const wire::FindRequest& request) {
 
 Reply Ring::answer_leave(const wire::LeaveNotice& notice) {
   Notice left{.kind = Notice::Kind::left};
-  if (!parse(notice.leaver(), left.position)) return error_reply({Errc::bad_message, "leave notice: no leaver"});
+  if (!parse(notice.leaver(), left.position))
+    return error_reply({Errc::bad_message, "malformed leave notice: the leaving position is missing"});
   if (notice.has_predecessor() && !parse(notice.predecessor(), left.predecessor))
-    return error_reply({Errc::bad_message, "leave notice: no predecessor"});
+    return error_reply({Errc::bad_message, "malformed leave notice: the predecessor is missing"});
   for (const auto& wire : notice.successors())
     if (Position p; left.successors.size() < kSuccessorsMax && parse(wire, p)) left.successors.push_back(std::move(p));
   peers_.forget(left.position.node);
@@ -326,11 +329,13 @@ Reply Ring::answer_ring_info(const wire::RingInfoRequest& request) {
   if (request.has_joiner()) {
     Uuid node;
     Endpoint at;
-    if (!parse(request.joiner(), node, at)) return error_reply({Errc::bad_message, "ring info: no joiner"});
+    if (!parse(request.joiner(), node, at))
+      return error_reply({Errc::bad_message, "malformed join request: the joining node is missing"});
     if (node == node_)
-      return error_reply({Errc::invalid, fmt::format("{} has the same identity: one data directory, two nodes, or "
-                                                     "this is the joiner's own address",
-                                                     at_.text())});
+      return error_reply(
+          {Errc::invalid, fmt::format("{} has the same identity as the joining node: two nodes run from copies of one "
+                                      "data directory, or the node is joining through its own address",
+                                      at_.text())});
     met(node, at);
     // It is not in the ring, or not any more: whoever still follows it should notice now.
     for (auto& slot : slots_)

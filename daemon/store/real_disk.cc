@@ -43,8 +43,8 @@ Result<RealDiskOptions> disk_options_from_environment() {
   std::size_t bytes = 0;
   const auto [end, error] = std::from_chars(wanted.begin(), wanted.end(), bytes);
   if (error != std::errc() || end != wanted.end() || bytes < kTableBytesMin || bytes > options.table_bytes)
-    return {Errc::invalid, fmt::format("CHORDFS_TABLE_BYTES is for tests, and a number from {} to {}", kTableBytesMin,
-                                       options.table_bytes)};
+    return {Errc::invalid, fmt::format("CHORDFS_TABLE_BYTES (for tests only) must be a number from {} to {}",
+                                       kTableBytesMin, options.table_bytes)};
   options.table_bytes = bytes;
   options.memtable_bytes = std::min(options.memtable_bytes, kTablesOfMemtable * bytes);
   return options;

@@ -69,7 +69,7 @@ void add_arcs(Page& page, const wire::Status& status, const Uuid& ring, const Ar
     if (const auto state = states.find(arc.state()); state != states.end()) ++state->second;
     leaderless += arc.has_leaderless();
   }
-  page.family(MetricType::Gauge, "chordfs_arcs", "Arcs with a copy on this node, by its part in them.");
+  page.family(MetricType::Gauge, "chordfs_arcs", "Replicas of arcs on this node, by their role.");
   for (const auto& [state, count] : states) page.row(static_cast<double>(count), {{"state", state}});
   page.gauge("chordfs_arcs_leaderless", "Replicas on this node that know no leader; their arcs are unavailable.",
              leaderless);
@@ -79,11 +79,12 @@ void add_arcs(Page& page, const wire::Status& status, const Uuid& ring, const Ar
   std::map<Copies, std::size_t> led{{Copies::all, 0}, {Copies::majority, 0}, {Copies::no_majority, 0}};
   for (const auto& arc : health.arcs)
     if (arc.led) ++led[arc.copies(health.wanted())];
-  page.family(MetricType::Gauge, "chordfs_led_arcs", "Arcs that this node leads, by the copies that are there.");
+  page.family(MetricType::Gauge, "chordfs_led_arcs",
+              "Arcs that this node leads, by how many of their replicas are available.");
   for (const auto& [copies, count] : led)
     page.row(static_cast<double>(count), {{"copies", std::string(name_of(copies))}});
   page.gauge("chordfs_led_arcs_single_copy",
-             "Arcs that this node leads and that have one complete copy, although the ring is to keep more.",
+             "Arcs that this node leads and that have one complete replica, although the ring should keep more.",
              std::ranges::count_if(health.arcs, [&](const ArcHealth& arc) {
                return arc.led && health.replicas > 1 &&
                       std::ranges::count_if(arc.members, &ArcHealth::Member::whole) <= 1;
@@ -91,23 +92,25 @@ void add_arcs(Page& page, const wire::Status& status, const Uuid& ring, const Ar
   page.gauge("chordfs_arcs_lacking_blocks", "Arcs in which this node may lack blocks that have too few replicas.",
              std::ranges::count_if(status.arcs(), &wire::Status::Arc::lacks_blocks) + status.blocks().arcs_lacking());
   page.gauge("chordfs_copies_missing_bytes",
-             "What this node, or members of the arcs that it leads, have still to copy.", health.bytes_left());
+             "Bytes that this node, or replicas of the arcs that it leads, still have to copy.", health.bytes_left());
 }
 
 void add_blocks(Page& page, const wire::BlockStatus& blocks) {
   page.gauge("chordfs_blocks", "Blocks that this node holds.", blocks.blocks());
   page.gauge("chordfs_blocks_missing", "Blocks that are damaged here, or are on a failed disk.", blocks.missing());
-  page.gauge("chordfs_blocks_lost", "Blocks without a sound replica or enough fragments. One node counts each.",
-             blocks.lost());
+  page.gauge("chordfs_blocks_lost",
+             "Blocks without an intact replica or enough fragments. Each is counted by one node.", blocks.lost());
   page.gauge("chordfs_weight_bytes", "The bytes of blocks that this node's disks can hold.", blocks.weight());
-  page.gauge("chordfs_repair_bytes", "What this node has still to fetch of blocks with too few replicas.",
+  page.gauge("chordfs_repair_bytes", "Bytes that this node still has to fetch to repair blocks with too few replicas.",
              blocks.repair_bytes());
-  page.gauge("chordfs_rebalance_bytes", "What this node has still to fetch of blocks that move.", blocks.move_bytes());
+  page.gauge("chordfs_rebalance_bytes", "Bytes that this node still has to fetch for rebalancing.",
+             blocks.move_bytes());
   const auto layout = Layout::from_number(blocks.layout()).value_or(Layout());
   page.family(MetricType::Gauge, "chordfs_coding_info", "The erasure code of large blocks.")
       .row(1, {{"coding", layout.text()}});
-  page.gauge("chordfs_fragment_bytes", "What this node stores of coded blocks.", fragment_bytes(blocks));
-  page.gauge("chordfs_unconverted_bytes", "What this node stores in another layout than the ring's.",
+  page.gauge("chordfs_fragment_bytes", "Bytes of erasure-coded fragments on this node.", fragment_bytes(blocks));
+  page.gauge("chordfs_unconverted_bytes",
+             "Bytes on this node that are not yet converted to the ring's erasure code, or back to replicas.",
              unconverted_bytes(blocks, layout));
   page.gauge("chordfs_coded_arcs_degraded", "Arcs in which coded blocks of this node lack fragments.",
              blocks.arcs_degraded());
@@ -124,13 +127,14 @@ void add_blocks(Page& page, const wire::BlockStatus& blocks) {
   };
   for_each_disk("chordfs_data_disk_failed", "1 if the disk has failed.",
                 [](const auto& disk) { return !disk.failure().empty(); });
-  for_each_disk("chordfs_data_disk_free_bytes", "What the disk still takes of blocks.", &wire::DiskStatus::free);
+  for_each_disk("chordfs_data_disk_free_bytes", "Free space for blocks on the disk, in bytes.",
+                &wire::DiskStatus::free);
   for_each_disk("chordfs_data_disk_block_bytes", "The bytes of blocks on the disk.", &wire::DiskStatus::block_bytes);
 }
 
 void add_mounts(Page& page, const wire::NodeWork& work) {
   page.family(MetricType::Summary, "chordfs_mount_call_duration_seconds",
-              "Calls that programs made on a mount, by kind. A mount tells one node of its work.");
+              "System calls on a mount, by kind. Each mount reports through one node.");
   for (const auto& mount : work.mounts())
     for (const auto& call : mount.calls()) page.row(call, {{"mount", mount.name()}, {"call", call.what()}});
   const auto total = [&](std::string name, std::string help, std::uint64_t (wire::MountWork::*value)() const) {
@@ -139,8 +143,8 @@ void add_mounts(Page& page, const wire::NodeWork& work) {
   };
   total("chordfs_mount_read_bytes_total", "Bytes that programs read on a mount.", &wire::MountWork::bytes_read);
   total("chordfs_mount_written_bytes_total", "Bytes that programs wrote on a mount.", &wire::MountWork::bytes_written);
-  total("chordfs_mount_cache_hits_total", "Blocks that a mount found in its memory.", &wire::MountWork::blocks_cached);
-  total("chordfs_mount_block_fetches_total", "Blocks, whole or in part, that a mount asked nodes for.",
+  total("chordfs_mount_cache_hits_total", "Blocks that a mount found in its cache.", &wire::MountWork::blocks_cached);
+  total("chordfs_mount_block_fetches_total", "Blocks, whole or in part, that a mount fetched from nodes.",
         &wire::MountWork::blocks_fetched);
 }
 }  // namespace
@@ -148,21 +152,22 @@ void add_mounts(Page& page, const wire::NodeWork& work) {
 std::string metrics_of(const wire::Status& status, const Uuid& ring, const ArcMap& arcs, std::uint64_t memory_bytes) {
   const auto& work = status.work();
   Page page;
-  page.family(MetricType::Gauge, "chordfs_build_info", "The version that runs.")
+  page.family(MetricType::Gauge, "chordfs_build_info", "The version of this node.")
       .row(1, {{"version", status.version()}, {"ring", ring.brief()}});
-  page.gauge("chordfs_memory_bytes", "Memory that this node holds.", memory_bytes);
+  page.gauge("chordfs_memory_bytes", "Resident memory of this node, in bytes.", memory_bytes);
 
   page.family(MetricType::Histogram, "chordfs_request_duration_seconds",
-              "Requests of other nodes and of mounts, until this node had its answer.");
+              "Time to answer requests from other nodes and from mounts.");
   for (const auto& request : work.requests()) page.row(request, {{"kind", request.what()}});
-  page.family(MetricType::Histogram, "chordfs_log_sync_duration_seconds", "Writes of the log, until they were durable.")
+  page.family(MetricType::Histogram, "chordfs_log_sync_duration_seconds",
+              "Time until a write of the Raft log is durable.")
       .row(work.syncs());
-  page.counter("chordfs_log_entries_total", "Entries written to the log.", work.log_entries());
+  page.counter("chordfs_log_entries_total", "Entries written to the Raft log.", work.log_entries());
 
   page.counter("chordfs_block_read_bytes_total", "Bytes of blocks read from the disk.", work.block_bytes_read());
-  page.counter("chordfs_block_written_bytes_total", "Bytes of blocks written to it.", work.block_bytes_written());
-  page.gauge("chordfs_store_bytes", "What this node stores.", status.disk_used());
-  page.gauge("chordfs_disk_free_bytes", "What the disk still takes of files.", status.disk_free());
+  page.counter("chordfs_block_written_bytes_total", "Bytes of blocks written to the disk.", work.block_bytes_written());
+  page.gauge("chordfs_store_bytes", "Bytes that this node stores.", status.disk_used());
+  page.gauge("chordfs_disk_free_bytes", "Free space for files on this node, in bytes.", status.disk_free());
   page.gauge("chordfs_disk_size_bytes", "The size of the disk.", status.disk_total());
 
   add_arcs(page, status, ring, arcs);
@@ -170,7 +175,7 @@ std::string metrics_of(const wire::Status& status, const Uuid& ring, const ArcMa
   page.counter("chordfs_elections_won_total", "How often this node became the leader of an arc.", work.elections());
   page.gauge("chordfs_nodes_lost", "Nodes that share arcs with this one and do not answer.", work.nodes_lost());
   page.gauge("chordfs_sessions", "Mounts and commands that renew their session here.", work.sessions());
-  page.gauge("chordfs_leases", "Inodes that mounts may answer for from memory.", work.leases());
+  page.gauge("chordfs_leases", "Inodes that mounts may cache under a lease.", work.leases());
   add_mounts(page, work);
   return page.text();
 }

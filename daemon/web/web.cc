@@ -42,7 +42,7 @@ awaitable<WebAnswer> Web::answer(std::string path) {
   if (path == "/") co_return page_;
   if (path == "/metrics") co_return answer_of("text/plain; version=0.0.4; charset=utf-8", co_await metrics());
   if (path == "/status.json") co_return answer_of("application/json", co_await ring());
-  co_return WebAnswer{.status = 404, .body = "there are /, /status.json and /metrics\n"};
+  co_return WebAnswer{.status = 404, .body = "not found: the pages are /, /status.json and /metrics\n"};
 }
 
 awaitable<Result<std::string>> Web::metrics() {

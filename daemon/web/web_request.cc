@@ -48,13 +48,13 @@ std::expected<WebRequest, WebAnswer> parse_web_request(std::string_view bytes, c
   http::request_parser<http::empty_body> parser;
   boost::system::error_code error;
   parser.put(boost::asio::buffer(bytes), error);
-  if (error || !parser.is_header_done()) return refuse(http::status::bad_request, "not a request of HTTP/1.1");
+  if (error || !parser.is_header_done()) return refuse(http::status::bad_request, "not an HTTP/1.1 request");
   const auto& request = parser.get();
   if (request.method() != http::verb::get && request.method() != http::verb::head)
-    return refuse(http::status::method_not_allowed, "only GET and HEAD");
+    return refuse(http::status::method_not_allowed, "only GET and HEAD are supported");
   if (!is_ours(host_of(request[http::field::host]), names))
     return refuse(http::status::misdirected_request,
-                  "this node is not called so: use its address, or give it this name with --web-name");
+                  "unknown host name: use this node's address, or allow the name with --web-name");
   const std::string_view target = request.target();
   return WebRequest{std::string(target.substr(0, target.find('?'))), request.method() == http::verb::head};
 }

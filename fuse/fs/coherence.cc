@@ -204,7 +204,7 @@ void Coherence::rolled_back(const Rollback& rollback) {
   core_.delegations.roll_back(lost);
   if (lost.has_unknown_changes)
     core_.dirty.note_mount_error(
-        {Errc::io_error, "a power cut has taken changes from before the mount's restart: write them again"});
+        {Errc::io_error, "changes from before the mount's restart were lost in a power failure: write them again"});
 }
 
 void Coherence::closed(const std::shared_ptr<InodeState>& inode) {

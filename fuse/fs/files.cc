@@ -97,7 +97,8 @@ awaitable<Result<Opened>> Files::open(Ino ino, CallNumber call, Access access) {
   co_await read_ahead_.before_open(ino);
   CO_TRY(auto answer, co_await core_.metadata.get_inode(ino, GetInode::opens));
   const auto attr = answer.inode().attr();
-  if (attr.type() == wire::FILE_DIRECTORY) co_return Error{Errc::is_directory, fmt::format("inode {:x}", ino)};
+  if (attr.type() == wire::FILE_DIRECTORY)
+    co_return Error{Errc::is_directory, fmt::format("inode {:x} is a directory", ino)};
   auto inode = acquire(ino);
   inode->saw(attr);
   if (inode->attr.version() == attr.version()) remember_contents(core_, *inode, std::move(answer));
@@ -244,7 +245,7 @@ awaitable<void> Files::release(Handle handle) {
     if (!done && inode->handles == 1) {
       ++unsaved_;
       core_.dirty.note_mount_error(done.error());
-      spdlog::error("inode {:x} is closed with unsaved data: {}", inode->ino, done.error().text());
+      spdlog::error("inode {:x} was closed with data that could not be saved: {}", inode->ino, done.error().text());
     }
   }
   // Attributes that a program sets from here on must go to the arc at once: no later commit would take them along.
@@ -259,7 +260,8 @@ awaitable<Result<void>> Files::close_all() {
   const auto before = unsaved_;
   while (!handles_.empty()) co_await release(handles_.begin()->first);
   if (unsaved_ == before) co_return Result<void>();
-  co_return Error{Errc::io_error, fmt::format("{} open files have lost data that no node took", unsaved_ - before)};
+  co_return Error{Errc::io_error,
+                  fmt::format("{} open files have lost data, because no node accepted it", unsaved_ - before)};
 }
 
 }  // namespace chordfs::fs

@@ -72,7 +72,7 @@ awaitable<void> Resumption::send_again(Memo memo) {
   const auto head = memo.head();
   const auto& sent = head.sent();
   const auto transaction = transaction_in(memo);
-  Result<wire::Answer> answer = Error{Errc::session_closed, "it was sent in an earlier session"};
+  Result<wire::Answer> answer = Error{Errc::session_closed, "the request was sent in a session that has since ended"};
   // Under its old number, an arc that has done it answers from memory.
   const auto seq = planted(Defect::sent_under_new_number) ? 0 : sent.seq();
   const auto check = [&] { return core_.dirty.check_after_rollback(transaction); };
@@ -91,7 +91,8 @@ awaitable<void> Resumption::send_again(Memo memo) {
 
 awaitable<Result<void>> Resumption::answer(CallNumber call) {
   const auto kind = core_.outcomes.of(call).kind();
-  if (kind == memo::Outcome::UNKNOWN) co_return Error{Errc::io_error, "no node says whether the call has happened"};
+  if (kind == memo::Outcome::UNKNOWN)
+    co_return Error{Errc::io_error, "no node can confirm whether the call took effect"};
   if (kind == memo::Outcome::IN_JOURNAL) co_return co_await core_.delegations.inherited_committed();
   co_return Result<void>();
 }

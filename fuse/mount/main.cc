@@ -51,7 +51,7 @@ Failure not_connected(const Error& error, const std::vector<Endpoint>& via) {
   switch (error.code) {
     case Errc::bad_message:
       return {Exit::not_chordfs,
-              fmt::format("what answered at {} is not a ChordFS node, or not in a ring yet", joined(via)), true};
+              fmt::format("the program at {} is not a ChordFS node, or not in a ring yet", joined(via)), true};
     case Errc::wrong_version:
     case Errc::wrong_ring:
       return {Exit::not_chordfs, error.context};
@@ -106,7 +106,8 @@ awaitable<Problem> run_filesystem(Server server, Client& client, const Options& 
   if (kept.resumes())
     unanswered = co_await resume(files, kept, options);
   else if (const auto started = co_await files.start(session_name(options)); !started)
-    problem = Failure{Exit::failed, fmt::format("the ring answers, but gives no session: {}", started.error().text()),
+    problem = Failure{Exit::failed,
+                      fmt::format("the ring answers, but the mount cannot open a session: {}", started.error().text()),
                       started.code() != Errc::not_permitted};
   // If the last server died after the unmount, this one only sends what that had left.
   const bool serves = !problem && !(kept.resumes() && connection_dead(kept.device()));
@@ -197,9 +198,11 @@ awaitable<Problem> run_transport(Server server, asio::signal_set& hangups, const
 
 Problem run(const Options& options, Launch& launch, Kept& kept) {
   if (!kept.memos().complete())
-    return Failure{Exit::failed,
-                   fmt::format("the last process had no memory to hand its state over: unmount {} and mount it again",
-                               options.mount_point)};
+    return Failure{
+        Exit::failed,
+        fmt::format(
+            "the previous mount process had too little memory to hand over its state: unmount {} and mount it again",
+            options.mount_point)};
   asio::io_context io(1);
   AsioRuntime runtime(io, AsioRuntime::Suspension::counts);
   const Inspection inspection(runtime);

@@ -12,7 +12,7 @@ groups:
           severity: critical
         annotations:
           summary: No node of the ring answers
-          description: Start the nodes again. If they run, Prometheus cannot reach the address of their option --web.
+          description: Start the nodes again. If they are running, check that Prometheus can reach their --web address.
 
       - alert: ChordfsOneCopyLeft
         expr: sum by (job) (chordfs_led_arcs_single_copy) > 0
@@ -20,8 +20,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $value }} arcs have one copy left"
-          description: The loss of one disk loses files. Start the nodes that are down, or let new ones join.
+          summary: "{{ $value }} arcs have one replica left"
+          description: Losing one more disk would lose files. Start the nodes that are down, or add new ones.
 
       - alert: ChordfsNoMajority
         expr: sum by (job) (chordfs_arcs_leaderless) + sum by (job) (chordfs_led_arcs{copies="no_majority"}) > 0
@@ -30,7 +30,7 @@ groups:
           severity: critical
         annotations:
           summary: Some files can neither be read nor changed
-          description: Most nodes that hold them are down. Start these nodes again; `chordfs status` names them.
+          description: Their arcs have no majority. Start the nodes that `chordfs status` shows as down.
 
       - alert: ChordfsNodeLost
         expr: max by (job) (chordfs_nodes_lost) > 0
@@ -39,7 +39,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} node(s) of the ring do not answer"
-          description: Start them again, or new ones in their place. Meanwhile their copies are made elsewhere.
+          description: Restart or replace them. Their replicas are rebuilt on other nodes, if there are enough.
 
       - alert: ChordfsCopiesMissing
         expr: >-
@@ -49,8 +49,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value }} arcs have been without all their copies for half an hour"
-          description: The loss of another node may make files unreachable. `chordfs status` tells what is being copied, and what is in the way.
+          summary: "{{ $value }} arcs have lacked a replica for half an hour"
+          description: Losing another node may make files unavailable. `chordfs status` shows the progress of the repair, and what blocks it.
 
       - alert: ChordfsNoSpareFragment
         expr: max by (job) (chordfs_coded_arcs_at_risk) > 0
@@ -58,8 +58,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Coded blocks survive no further loss
-          description: The loss of one disk loses files. Bring nodes and failed disks back, or let new nodes join.
+          summary: Erasure-coded blocks have no fragment to spare
+          description: Losing one more disk would lose files. Bring nodes and failed disks back, or add new nodes.
 
       - alert: ChordfsFragmentsMissing
         expr: max by (job) (chordfs_coded_arcs_degraded) > 0
@@ -67,8 +67,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Coded blocks have been without all their fragments for half an hour
-          description: A code K+M needs K+M nodes to repair them. `chordfs status` tells what is in the way.
+          summary: Erasure-coded blocks have lacked fragments for half an hour
+          description: An erasure code K+M needs K+M nodes to repair them. `chordfs status` shows what blocks the repair.
 
       - alert: ChordfsConversionStalled
         expr: sum by (job) (chordfs_unconverted_bytes) > 0 and sum by (job) (rate(chordfs_fetched_bytes_total[30m])) == 0
@@ -76,8 +76,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Blocks are not being converted to the ring's layout
-          description: "`chordfs coding` tells what the conversion waits for."
+          summary: The conversion of blocks to or from an erasure code has stalled
+          description: "`chordfs coding` shows what the conversion is waiting for."
 
       - alert: ChordfsDiskFailed
         expr: chordfs_data_disk_failed > 0
@@ -94,8 +94,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $value }} blocks have no sound replica, or too few fragments"
-          description: Bring failed disks back. `chordfs verify` names the files, which otherwise have to come from a backup.
+          summary: "{{ $value }} blocks have no intact replica, or too few fragments"
+          description: Bring failed disks back. `chordfs verify` lists the affected files; if the blocks stay lost, restore these from a backup.
 
       - alert: ChordfsDiskNearlyFull
         expr: chordfs_disk_free_bytes < 0.1 * chordfs_disk_size_bytes

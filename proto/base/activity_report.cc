@@ -67,8 +67,8 @@ std::vector<std::string> activity_report(const Activities& activities, Time now)
     }
     for (const auto& [name, tasks] : by_name)
       if (tasks.others > 0)
-        lines.push_back(
-            fmt::format("{}: {}, {} more, none for longer", text_of(now - tasks.others_since), name, tasks.others));
+        lines.push_back(fmt::format("{}: {}, {} more, none older than this", text_of(now - tasks.others_since), name,
+                                    tasks.others));
   }
   return lines;
 }

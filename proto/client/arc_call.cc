@@ -95,7 +95,7 @@ ArcCall::Then ArcCall::take(const Asked& asked, Time now) {
     case Errc::not_owner:
       note(asked);
       if (asked.leader && *asked.leader != asked.node) follow(*asked.leader, now);
-      last_ = {Errc::unavailable, fmt::format("nobody holds arc {} now", arc_)};
+      last_ = {Errc::unavailable, fmt::format("arc {} has no leader at the moment", arc_)};
       return Then::next_node;
     case Errc::wrong_ring:
     case Errc::unreachable:
@@ -129,7 +129,7 @@ void ArcCall::note(const Asked& asked) {
 /// The node lives and leads the arc, but is slow. It is asked again, and no other: it has begun with this very request.
 ArcCall::Then ArcCall::slow(const Asked& asked, Time now) {
   patience_->lasts_until(std::min(now + deadline_, works_until_));
-  last_ = {Errc::unavailable, fmt::format("arc {} at {}: slow", arc_, asked.node.text())};
+  last_ = {Errc::unavailable, fmt::format("arc {} at {}: the node is slow to answer", arc_, asked.node.text())};
   return Then::same_node;
 }
 
@@ -163,7 +163,7 @@ std::string ArcCall::words() const {
   std::string silent;
   for (const auto& node : doubtful_ | std::views::take(kTriesTold))
     silent.append(silent.empty() ? "" : ", ").append(node.text());
-  if (!silent.empty()) words += ", silent before: " + silent;
+  if (!silent.empty()) words += ", did not answer earlier: " + silent;
   return printable(words);
 }
 

@@ -168,7 +168,8 @@ awaitable<Result<Bytes>> BlockClient::find_matching(ArcNumber arc, std::string b
     if (whole.code() == Errc::cancelled) co_return whole.error();
     if (whole && !whole->is_foreign && known.crc.value_or(whole->crc) == whole->crc) co_return std::move(whole->bytes);
   }
-  co_return Error{Errc::corrupt, fmt::format("no holder has block {} as the file's map describes it", hex(block))};
+  co_return Error{Errc::corrupt,
+                  fmt::format("no holder has block {} with the size and checksum in the file's metadata", hex(block))};
 }
 
 awaitable<Result<BlockClient::Checked>> BlockClient::read(wire::GetBlock get, Route route, BlockFacts known) {
@@ -177,7 +178,7 @@ awaitable<Result<BlockClient::Checked>> BlockClient::read(wire::GetBlock get, Ro
   CO_TRY(auto reply, co_await call(request, wanted, std::move(route)));
   if (crc32c(reply.payload.view()) != reply.header.block().crc())
     co_return Error{Errc::corrupt,
-                    fmt::format("block {} of arc {} was altered on its way", hex(wanted.block()), wanted.arc())};
+                    fmt::format("block {} of arc {} was corrupted in transit", hex(wanted.block()), wanted.arc())};
   co_return Checked{std::move(reply.payload), reply.header.block().crc(),
                     wanted.may_refer() && reply.header.block().referred(),
                     describes_another_block(reply.header.block(), known)};

@@ -99,12 +99,13 @@ awaitable<Result<void>> BucketComparison::refill(NodeIndex node) {
   for (const auto& block : reply.blocks()) {
     auto position = block.id().size() == kBlockIdBytes ? position_in_arc(block.id()) : "";
     const auto stored = StoredShard::parse(node, block);
-    if (!stored) co_return Error{Errc::bad_message, "a list with a malformed shard"};
+    if (!stored)
+      co_return Error{Errc::bad_message, "malformed block list: an entry is not a valid replica or fragment"};
     // The shards of one block follow each other within one page.
     const bool is_next_shard =
         !source.page.empty() && position == source.after && stored->shard > source.page.back().second.shard;
     if ((position <= source.after && !is_next_shard) || !source.buckets[bucket_of(block.id())])
-      co_return Error{Errc::bad_message, "a list of blocks that were not asked for"};
+      co_return Error{Errc::bad_message, "malformed block list: it has blocks that were not requested"};
     source.after = position;
     source.page.emplace_back(std::move(position), *stored);
   }

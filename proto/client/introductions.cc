@@ -28,7 +28,7 @@ Result<wire::RingInfo> checked(const Endpoint& node, Result<Reply> called) {
   if (!reply) return {reply.code(), fmt::format("{}: {}", node.text(), reply.error().context)};
   auto& info = *reply->header.mutable_ring_info();
   if (Uuid ring; !Uuid::parse(info.ring(), ring) || info.arc_bits() > ArcMap::kBitsMax)
-    return {Errc::bad_message, fmt::format("{} is no ChordFS node, or not yet in a ring", node.text())};
+    return {Errc::bad_message, fmt::format("{} is not a ChordFS node, or not yet in a ring", node.text())};
   return std::move(info);
 }
 
@@ -73,7 +73,7 @@ awaitable<std::vector<Introduction>> ask_for_rings(Runtime& runtime, Transport& 
 
 Result<wire::RingInfo> agreed(const std::vector<Introduction>& introductions, std::string_view ring) {
   const Introduction* first = nullptr;
-  Error last{Errc::unreachable, "no node was named"};
+  Error last{Errc::unreachable, "no node address was given"};
   for (const auto& one : introductions) {
     if (!one.info) {
       if (last.code != Errc::wrong_ring) last = one.info.error();
@@ -96,10 +96,10 @@ Result<wire::RingInfo> agreed(const std::vector<Introduction>& introductions, st
     for (const auto& other : introductions)
       if (other.info && other.info->self().node() == self.node() &&
           endpoint_of(other.info->self()) != endpoint_of(self))
-        return {
-            Errc::wrong_ring,
-            fmt::format("{} and {} are copies of one node, each with files of its own: stop the one that is not to be",
-                        printable(endpoint_of(other.info->self()).text()), printable(endpoint_of(self).text()))};
+        return {Errc::wrong_ring,
+                fmt::format("{} and {} run from copies of one data directory, and their files have diverged: stop the "
+                            "one that you do not want to keep",
+                            printable(endpoint_of(other.info->self()).text()), printable(endpoint_of(self).text()))};
   }
   if (!first) return last;
   return *first->info;
@@ -133,7 +133,7 @@ Result<std::string> parse_ring(std::string_view text) {
       std::ranges::all_of(ring, [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
   if (!digits || ring.size() < kRingDigitsMin || ring.size() > 2 * Uuid::kBytes)
     return {Errc::invalid,
-            fmt::format("'{}' names no ring: give the 8 digits that `chordfs ring` shows, as in fd5045a9", text)};
+            fmt::format("'{}' is not a ring ID: give the 8 digits that `chordfs ring` shows, as in fd5045a9", text)};
   return ring;
 }
 

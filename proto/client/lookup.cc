@@ -156,7 +156,7 @@ awaitable<Result<std::vector<Position>>> Lookup::run() {
   auto state = state_;
   ++state->counters().lookups;
   state->begin_with_cache();
-  Error ended{Errc::cancelled, fmt::format("look up {}", state->id.brief())};
+  Error ended{Errc::cancelled, fmt::format("lookup of key {} did not finish", state->id.brief())};
   while (!state->found && !state->asks.stopping()) {
     bool may_ask = !state->awaited && state->asking < kLookupParallel && state->hops.size() < kLookupHopsMax &&
                    state->runtime.now() < state->config.until;
@@ -166,7 +166,7 @@ awaitable<Result<std::vector<Position>>> Lookup::run() {
       co_await wait();
     } else {
       ended.code = Errc::unavailable;
-      ended.context += fmt::format(": nobody left to ask after {} hops", state->hops.size());
+      ended.context += fmt::format(": no node is left to ask after {} hops", state->hops.size());
       break;
     }
   }

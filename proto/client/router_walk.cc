@@ -70,7 +70,7 @@ awaitable<Result<std::vector<wire::Status>>> Router::walk(wire::StatusRequest re
       break;
     }
   }
-  if (asks_.stopping()) co_return Error{Errc::cancelled, "walk the ring"};
+  if (asks_.stopping()) co_return Error{Errc::cancelled, "cancelled while listing the ring's nodes"};
   if (walk->found.empty() || walk->last.code == Errc::cancelled) co_return walk->last;
   std::vector<wire::Status> nodes;
   for (auto& [id, status] : walk->found) nodes.push_back(std::move(status));

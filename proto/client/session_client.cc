@@ -119,7 +119,7 @@ std::uint64_t SessionClient::take_seq() {
 }
 
 awaitable<Result<wire::Answer>> SessionClient::send(wire::Transaction transaction, Sending how) {
-  if (transaction.parts().empty()) co_return Error{Errc::invalid, "a transaction without parts"};
+  if (transaction.parts().empty()) co_return Error{Errc::invalid, "malformed transaction: it has no parts"};
   const auto session = session_;
   if (verifies() && how.seq == 0) CO_TRY_VOID(co_await sync_replacements(transaction));
   auto place = co_await places_.acquire();
@@ -251,7 +251,7 @@ awaitable<Result<void>> SessionClient::confirm_session() {
     if (is_sure()) co_return Result<void>();
     // A busy node may answer so late that its answer proves nothing any more. It lives, so it is asked again.
   } while (client_.waits_for_majorities() || renewed_ != renewed_before);
-  co_return Error{Errc::unavailable, "whether the session is still open, nobody says"};
+  co_return Error{Errc::unavailable, "no node can confirm that the session is still open"};
 }
 
 awaitable<void> SessionClient::assert_opens(ArcNumber arc, std::vector<std::uint64_t> inos) {

@@ -52,7 +52,7 @@ awaitable<Result<std::shared_ptr<const PlacementTable>>> fetch_table(Client& cli
 
 Error needs_upgrade(Error error) {
   if (error.code != Errc::bad_message) return error;
-  return {Errc::not_supported, "the ring is still used as by an older version: run \"chordfs upgrade\" first"};
+  return {Errc::not_supported, "this needs an upgraded ring: run \"chordfs upgrade\" first"};
 }
 
 template <class Answer>
@@ -92,7 +92,7 @@ awaitable<Result<wire::RingSettings>> change_settings(RingClient& client,
     if (answer) co_return std::move(*answer->mutable_settings());
     if (answer.code() != Errc::stale) co_return answer.error();
   }
-  co_return Error{Errc::busy, "others keep changing the ring's settings: try again"};
+  co_return Error{Errc::busy, "other commands keep changing the ring's settings: try again"};
 }
 
 awaitable<Result<void>> require_feature(Client& client, Feature feature) {

@@ -21,52 +21,55 @@ struct KindTraits {
 
 KindTraits traits_of(Finding::Kind kind) {
   using enum Finding::Kind;
-  constexpr std::string_view kSeeStatus = "`chordfs status` says what follows from nodes that do not answer.";
+  constexpr std::string_view kSeeStatus = "`chordfs status` shows which nodes are down, and the consequences.";
   constexpr std::string_view kNodesRepair =
-      "Nodes replace such blocks from good copies, which programs read meanwhile. If no node has a good one, restore "
-      "the file from a backup.";
+      "Nodes replace such blocks from intact replicas, which programs read in the meantime. If no node has an intact "
+      "one, restore the file from a backup.";
   constexpr std::string_view kCopyAway =
       "Nothing repairs inconsistent metadata: copy what can be read to a new place, and report this output as a bug.";
   switch (kind) {
     case no_leader:
-      return {"no_leader", Severity::unknown, "has no leader: nobody can say who has copies", kSeeStatus};
+      return {"no_leader", Severity::unknown, "has no leader, so its replicas cannot be checked", kSeeStatus};
     case no_answer:
       return {"no_answer", Severity::unknown, "does not answer: not compared", kSeeStatus};
     case changing:
-      return {"changing", Severity::unknown, "changes too fast to be compared: again when it is quieter", ""};
+      return {"changing", Severity::unknown, "changes too fast to be compared: run verify again under less load", ""};
     case files_unchecked:
       return {"files_unchecked", Severity::unknown, "not all of its files and blocks could be checked",
               "Run verify again when all nodes answer."};
     case block_missing:
       return {"block_missing", Severity::degraded, "lacks block {}", kNodesRepair};
     case block_differs:
-      return {"block_differs", Severity::degraded, "has block {} in another length than others", kNodesRepair};
+      return {"block_differs", Severity::degraded, "has block {} with a different length than the other replicas",
+              kNodesRepair};
     case block_bad:
-      return {"block_bad", Severity::degraded, "cannot read block {} as it was written", kNodesRepair};
+      return {"block_bad", Severity::degraded, "cannot read block {}: its replica is damaged", kNodesRepair};
     case block_lost:
       return {"block_lost", Severity::damaged, "no node has block {} intact, or enough fragments of it",
               "Reading a file fails where its block is lost: restore the file from a backup."};
     case block_wrong:
-      return {"block_wrong", Severity::damaged, "has other contents in block {} than the file was given",
-              "No node repairs a block with other contents: restore the file from a backup."};
+      return {"block_wrong", Severity::damaged, "has different contents in block {} than were written to the file",
+              "Such a block is not repaired automatically: restore the file from a backup."};
     case records_differ:
-      return {
-          "records_differ", Severity::damaged, "has other records than the others",
-          "No node repairs other records by itself: `chordfs leave` the node that has them, and let it join again."};
+      return {"records_differ", Severity::damaged, "has different metadata than the other replicas",
+              "Differing metadata is not repaired automatically: run `chordfs leave` on the node that has it, and let "
+              "it join again."};
     case bad_record:
-      return {"bad_record", Severity::damaged, "an inode has wrong records", kCopyAway};
+      return {"bad_record", Severity::damaged, "an inode has inconsistent metadata", kCopyAway};
     case bad_link:
       return {"bad_link", Severity::damaged, "a directory and an inode disagree", kCopyAway};
     case link_count:
       return {"link_count", Severity::damaged, "an inode has a wrong count", kCopyAway};
     case block_count:
-      return {"block_count", Severity::damaged, "blocks may be freed too early or never", kCopyAway};
+      return {"block_count", Severity::damaged,
+              "a block has a wrong reference count, so it may be freed too early or never", kCopyAway};
     case bad_map:
       return {"bad_map", Severity::damaged, "a file has a wrong extent map", kCopyAway};
     case bad_orphan:
       return {"bad_orphan", Severity::damaged, "an inode may be freed too early or never", kCopyAway};
     case directory_loop:
-      return {"directory_loop", Severity::damaged, "a directory lies below itself, and no path leads to it", kCopyAway};
+      return {"directory_loop", Severity::damaged, "a directory is its own ancestor, so no path leads to it",
+              kCopyAway};
   }
   std::unreachable();
 }
@@ -108,7 +111,7 @@ std::string file_of(const Finding& finding) {
   const auto ino = ino_of(finding);
   if (ino == 0) return {};
   if (area == Place::Area::removed)
-    return finding.use && finding.use->is_old ? "an old version of a file, which no snapshot was found to have"
+    return finding.use && finding.use->is_old ? "an old version of a file, not found in any snapshot"
                                               : "a file that was removed";
   const auto name = path.empty() ? fmt::format("inode {}", ino) : printable(path, path.size() * 4);
   if (area == Place::Area::trash) return name + ", in the trash";

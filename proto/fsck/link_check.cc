@@ -39,7 +39,7 @@ awaitable<Result<LinkCheck::Ends>> LinkCheck::ask(Side side, const Links& links,
       *(side == Side::inode ? request.add_inode_ends() : request.add_entry_ends()) = links[i];
     CO_TRY(const auto page, co_await arcs_.check(arc, std::move(request)));
     if (page && std::cmp_not_equal(page->ends_size(), members.size()))
-      arcs_.give_up(arc, {Errc::bad_message, "an answer about other links than were asked for"});
+      arcs_.give_up(arc, {Errc::bad_message, "malformed reply: it is about other links than were requested"});
     else if (page)
       for (int i = 0; const auto member : members) ends[member] = page->ends(i++);
     co_return Result<void>();
@@ -102,17 +102,17 @@ std::optional<Finding> LinkCheck::mismatch(const wire::CheckLink& link, const En
   };
   if (is_present(entry) == is_present(inode)) {
     if (!is_present(entry) || !has_other_type(link, inode)) return std::nullopt;
-    return about(link.dir(), fmt::format("the entry states another file type than inode {}", link.ino()));
+    return about(link.dir(), fmt::format("the directory entry has a different file type than inode {}", link.ino()));
   }
   if (link.partition())
     return about(link.dir(), fmt::format("its partition {:x} is {}", link.hash(),
                                          is_present(entry) ? "not listed in the directory" : "missing"));
   if (is_present(entry))
-    return about(link.dir(), fmt::format("the entry leads to inode {}, which {}", link.ino(),
-                                         inode.type() == 0 ? "does not exist" : "does not count it"));
+    return about(link.dir(), fmt::format("the directory entry refers to inode {}, which {}", link.ino(),
+                                         inode.type() == 0 ? "does not exist" : "does not list that link"));
   // Without back-references the inode's end says only that it has some name.
   if (!back_references_) return std::nullopt;
-  return about(link.ino(), fmt::format("the inode counts a name that directory {} does not have", link.dir()));
+  return about(link.ino(), fmt::format("the inode lists a link that directory {} does not have", link.dir()));
 }
 
 awaitable<Result<void>> LinkCheck::confirm(Links suspects) {

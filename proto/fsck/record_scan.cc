@@ -124,11 +124,11 @@ class RecordScan {
     auto& unchecked = report_.unchecked;
     if (const auto count = arcs_.too_old().size(); count > 0)
       unchecked.push_back(
-          fmt::format("the records, snapshots and trash of {} arcs, whose leaders are older than version 0.4", count));
+          fmt::format("the metadata, snapshots and trash of {} arcs, whose leaders are older than version 0.4", count));
     if (!back_references_)
       unchecked.emplace_back(
           arcs_.failed().empty()
-              ? "the link counts of files, which inodes can prove only some time after `chordfs upgrade`"
+              ? "the link counts of files, which can be checked only some time after `chordfs upgrade`"
               : "the link counts of files, because not all arcs answer");
     if (changing_inodes_ > 0)
       unchecked.push_back(fmt::format("the totals of {} large inodes that kept changing", changing_inodes_));

@@ -64,7 +64,7 @@ Result<std::string> read_file(const std::filesystem::path& path, struct stat& as
   if (::fstat(file, &as) != 0) return failed("cannot read the key", path);
   if ((as.st_mode & S_IRWXO) != 0)
     return {Errc::not_permitted,
-            fmt::format("{} can be read by others: chmod 600 it, and revoke the key if somebody has",
+            fmt::format("{} can be read by others: chmod 600 it, and revoke the key if somebody may have read it",
                         printable(path.string()))};
   std::string text(kFileBytesMax, '\0');
   const auto size = ::read(file, text.data(), text.size());
@@ -75,7 +75,7 @@ Result<std::string> read_file(const std::filesystem::path& path, struct stat& as
 }  // namespace
 
 Result<MemberKey> MemberKey::of(PrivateKey own, Certificate certificate, Certificate ring, PrivateKey ring_key) {
-  if (!own || !certificate || !ring) return {Errc::corrupt, "a part of the key is missing"};
+  if (!own || !certificate || !ring) return {Errc::corrupt, "the key file is incomplete"};
   TRY(auto says, read_certificate(certificate));
   TRY(const auto ring_id, ring_of(ring));
   const bool fits = says.ring == ring_id && X509_check_private_key(certificate.get(), own.get()) == 1 &&
@@ -100,7 +100,7 @@ Result<MemberKeyPtr> Keyring::find(const Uuid& ring) {
     if (!directory_.empty() && errno != ENOENT && errno != ENOTDIR) return failed("cannot read the key", path);
     read_.erase(ring);
     return {Errc::not_found,
-            fmt::format("there is no key of ring {} in {}", ring.brief(), printable(directory_.string()))};
+            fmt::format("there is no key for ring {} in {}", ring.brief(), printable(directory_.string()))};
   }
   auto& known = read_[ring];
   const bool same = known.key && known.as.st_ino == now.st_ino && known.as.st_size == now.st_size &&
@@ -111,7 +111,7 @@ Result<MemberKeyPtr> Keyring::find(const Uuid& ring) {
   TRY(const auto text, read_file(path, as));
   auto key = from_text(text);
   if (!key || key->says.ring != ring)
-    return {Errc::corrupt, fmt::format("{} holds no good key of ring {}: restore it, or join again",
+    return {Errc::corrupt, fmt::format("{} holds no valid key for ring {}: restore it, or join again",
                                        printable(path.string()), ring.brief())};
   known = {as, std::make_shared<const MemberKey>(*std::move(key))};
   return known.key;
@@ -142,9 +142,9 @@ Result<void> Keyring::write(const MemberKey& key, Existing existing) {
   std::error_code error;
   if (std::filesystem::create_directories(directory_, error); error) {
     errno = error.value();
-    return failed("cannot make the directory of keys", directory_);
+    return failed("cannot create the key directory", directory_);
   }
-  if (::chmod(directory_.c_str(), S_IRWXU) != 0) return failed("cannot make the directory of keys private", directory_);
+  if (::chmod(directory_.c_str(), S_IRWXU) != 0) return failed("cannot make the key directory private", directory_);
   const auto temporary = fmt::format("{}.{}.new", path.string(), ::getpid());
   const int file = ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, S_IRUSR | S_IWUSR);
   if (file < 0) return failed("cannot write the key", temporary);

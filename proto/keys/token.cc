@@ -68,7 +68,7 @@ Result<Token> Token::parse(std::string_view text) {
   constexpr auto kBytes = 2 * kPartBytes;
   if (bytes.size() != kBytes + 1 || encode(bytes) != typed ||
       bytes.back() != check_byte(std::string_view(bytes).substr(0, kBytes)))
-    return {Errc::invalid, "this is no token: copy all of what \"chordfs invite\" printed"};
+    return {Errc::invalid, "this is not a valid token: copy the whole token that \"chordfs invite\" printed"};
   Token token;
   token.ring_hash_ = bytes.substr(0, kPartBytes);
   token.secret_ = bytes.substr(kPartBytes, kPartBytes);

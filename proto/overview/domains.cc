@@ -15,7 +15,7 @@ DomainVerdict verdict_on(const Health& health, const std::vector<Domain>& domain
                          const std::string& which) {
   const auto& worst = *std::ranges::max_element(domains, {}, &Domain::arcs_needing);
   const auto text = worst.arcs_needing == 0
-                        ? fmt::format("any one {} may be lost now", kind)
+                        ? fmt::format("you can lose any one {} now", kind)
                         : fmt::format("losing {} {} would leave {} without {}", kind, printable(worst.name),
                                       arcs_text(worst.arcs_needing), quorum_text(health));
   return {.domains = domains.size(),

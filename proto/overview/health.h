@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "proto/client/ring_client.h"
+#include "proto/client/space.h"
 #include "proto/overview/block_health.h"
 
 namespace chordfs {
@@ -87,6 +88,7 @@ struct Health {
 
   Transfers transfers = {};
   Layout layout = {};
+  RingSpace space = {};  ///< Of the nodes that answer.
   std::size_t leaderless_voters =
       0;  ///< An arc without a leader has so many voters, of which not all may be listed yet.
 

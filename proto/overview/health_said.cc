@@ -267,6 +267,7 @@ Health health_of(const Uuid& ring, const ArcMap& arcs, const std::vector<wire::S
   add_nodes(health, statuses);
   health.replicas = replicas_in(statuses);
   health.layout = layout_in(statuses);
+  health.space = space_of(statuses);
   for (const auto& status : statuses) {
     health.relaxed = health.relaxed || status.relaxed();
     auto& parts = health.parts[hex(status.peer().node())];

@@ -61,28 +61,28 @@ std::vector<std::string> of_a_small_ring(const Health& health) {
   });
   if (!one_voter) return {};
   if (health.replicas == 1)
-    return {fmt::format("{}, and the ring keeps one copy, as with --replicas 1: losing a node loses what it holds",
+    return {fmt::format("{}, and the ring keeps one replica, as with --replicas 1: losing a node loses its data",
                         nodes_text(nodes))};
   if (nodes > 2) return {};
-  return {"2 nodes: every arc is led by one voter; a second copy of it on the other node cannot take over by itself",
-          "losing either node stops the arcs that it leads until it is back; a third node ends that"};
+  return {"2 nodes: each arc has one voting replica; its replica on the other node cannot take over automatically",
+          "if either node is down, the arcs that it leads are unavailable; add a third node to avoid that"};
 }
 
 void add_coding(const Health& health, std::vector<std::string>& lines) {
   const auto layout = health.layout;
   if (!layout.is_coded()) return;
   const auto survived = health.data_survives(), served = health.can_lose();
-  lines.push_back(fmt::format(
-      "erasure code {}: data survives the loss of {}{}", layout.text(),
-      survived == 0 ? "no node" : nodes_text(static_cast<std::size_t>(survived)),
-      served < survived
-          ? fmt::format(", service that of {}, because metadata and small blocks need a majority of their replicas",
-                        served == 0 ? "none" : std::to_string(served))
-          : ""));
+  lines.push_back(fmt::format("erasure code {}: data survives the loss of {}{}", layout.text(),
+                              survived == 0 ? "no node" : nodes_text(static_cast<std::size_t>(survived)),
+                              served < survived
+                                  ? fmt::format("; files stay available through the loss of {}, because metadata and "
+                                                "small blocks need a majority of their replicas",
+                                                served == 0 ? "none" : std::to_string(served))
+                                  : ""));
   const auto there = static_cast<std::size_t>(std::ranges::count_if(health.nodes, &NodeHealth::answers));
   if (there < layout.width())
     lines.push_back(fmt::format(
-        "the code needs {} nodes, and {} answer: {} until a node returns or joins", layout.width(), there,
+        "the erasure code needs {} nodes, and {} answer: {} until a node returns or joins", layout.width(), there,
         there < layout.write_quorum() ? "fragments are missing and new blocks get replicas" : "fragments are missing"));
 }
 }  // namespace
@@ -94,13 +94,12 @@ std::vector<std::string> what_may_be_lost(const Health& health) {
   if (can_lose > 0) {
     lines.push_back(fmt::format("you can lose any {} now", nodes_text(static_cast<std::size_t>(can_lose))));
   } else if (without > 0 && health.full() > 0 && std::ranges::all_of(health.nodes, &NodeHealth::answers)) {
-    lines.push_back(fmt::format("{} can be read or changed once the disks have free space", arcs_text(without)));
+    lines.push_back(fmt::format("{} cannot be read or changed until the disks have free space", arcs_text(without)));
   } else if (without > 0) {
-    lines.push_back(
-        fmt::format("{} can neither be read nor changed until more of the nodes are back", arcs_text(without)));
-    if (health.long_gone()) lines.emplace_back("if they are permanently lost: chordfs recover");
+    lines.push_back(fmt::format("{} can neither be read nor changed until more nodes are back", arcs_text(without)));
+    if (health.long_gone()) lines.emplace_back("if those nodes are permanently lost, run chordfs recover");
   } else if (auto choosing = health.choosing(); choosing > 0) {
-    lines.push_back(fmt::format("{} {} choosing a leader: until then calls wait", arcs_text(choosing),
+    lines.push_back(fmt::format("{} {} electing a leader: calls wait until then", arcs_text(choosing),
                                 choosing == 1 ? "is" : "are"));
   } else if (lines.empty()) {
     auto bare = std::ranges::count_if(health.arcs, [](const ArcHealth& arc) { return arc.tolerance() <= 0; });
@@ -109,7 +108,7 @@ std::vector<std::string> what_may_be_lost(const Health& health) {
   }
   add_coding(health, lines);
   if (const auto lost = health.transfers.lost_blocks; lost > 0)
-    lines.push_back(fmt::format("{} block{} no sound replica{}: chordfs verify names the files", lost,
+    lines.push_back(fmt::format("{} block{} no intact replica{}: chordfs verify lists the affected files", lost,
                                 lost == 1 ? " has" : "s have",
                                 health.layout.is_coded() ? ", or too few fragments" : ""));
   for (const auto& node : health.nodes)
@@ -117,9 +116,9 @@ std::vector<std::string> what_may_be_lost(const Health& health) {
       lines.push_back(
           fmt::format("the disk {} of {} has failed: see chordfs disk ls", printable(disk), printable(node.at.text())));
   for (const auto& stall : health.transfers.stalls)
-    lines.push_back(fmt::format("{} copies no blocks: {}", printable(stall.node), printable(stall.why)));
+    lines.push_back(fmt::format("{} cannot copy blocks: {}", printable(stall.node), printable(stall.why)));
   if (auto full = health.full(); full > 0)
-    lines.push_back(fmt::format("the disk{} of {} {} full: delete files, add nodes, or give {} more disk",
+    lines.push_back(fmt::format("the disk{} of {} {} full: delete files, add nodes, or give {} more disk space",
                                 full == 1 ? "" : "s", nodes_text(full), full == 1 ? "is" : "are",
                                 full == 1 ? "it" : "them"));
   return lines;

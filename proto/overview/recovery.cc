@@ -53,7 +53,7 @@ awaitable<Result<std::vector<wire::Status>>> look_at_the_rest(RingClient& client
   CO_TRY(auto statuses, co_await client.walk(false));
   for (const auto& status : statuses)
     if (auto at = endpoint_of(status.peer()); lost.contains(at))
-      co_return Error{Errc::invalid, at.text() + " answers: it is not lost"};
+      co_return Error{Errc::invalid, at.text() + " still answers, so it is not lost"};
   co_return statuses;
 }
 
@@ -125,12 +125,14 @@ awaitable<Result<Recovery>> look_for_recovery(RingClient& client, std::set<Endpo
     auto recovery = plan_recovery(client.arcs(), statuses, lost);
     if (recovery.undecided == 0 && recovery.silent.empty()) co_return recovery;
     if (recovery.undecided == 0)
-      co_return Error{Errc::unavailable, names_of(recovery.silent) +
-                                             ": no answer, and perhaps the newest copies: start what can be started, "
-                                             "and name what is lost, too"};
+      co_return Error{
+          Errc::unavailable,
+          names_of(recovery.silent) +
+              ": no answer, and these nodes may have the newest replicas: start them, or name them as lost too"};
     if (client.runtime().now() > until)
-      co_return Error{Errc::invalid, fmt::format("{} arcs still hear from {}: stop what is to count as lost",
-                                                 recovery.undecided, names_of(lost))};
+      co_return Error{Errc::invalid,
+                      fmt::format("{} arcs still hear from {}: stop these nodes before you declare them lost",
+                                  recovery.undecided, names_of(lost))};
   }
 }
 

@@ -22,7 +22,7 @@ Result<std::uint16_t> parse_port(std::string_view text, std::string_view port) {
   auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), number);
   if (port.empty()) return bad(text, "the port is missing");
   if (end != port.data() + port.size()) return bad(text, fmt::format("'{}' is not a number", port));
-  if (error != std::errc() || number < 1 || number > 65535) return bad(text, "a port is 1 to 65535");
+  if (error != std::errc() || number < 1 || number > 65535) return bad(text, "the port must be from 1 to 65535");
   return static_cast<std::uint16_t>(number);
 }
 
@@ -40,7 +40,7 @@ bool is_ipv6(std::string_view text) {
 Result<Endpoint> endpoint(std::string_view text, std::string_view host, std::string_view port) {
   if (host.empty()) return bad(text, "the host is missing");
   if (host.size() > kHostBytesMax) return bad(text, "the host is too long");
-  if (!is_host(host)) return bad(text, "the host has a character that no host has");
+  if (!is_host(host)) return bad(text, "the host name contains an invalid character");
   TRY(std::uint16_t number, parse_port(text, port));
   return Endpoint{std::string(host), number};
 }

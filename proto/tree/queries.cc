@@ -39,14 +39,14 @@ wire::QueryAnswer query_refusal(Errc code, std::string context) {
 }
 
 wire::QueryAnswer query_locked(const wire::TxId& holder) {
-  auto answer = query_refusal(Errc::locked, "an undecided transaction is about to change it");
+  auto answer = query_refusal(Errc::locked, "a transaction in progress is about to change this metadata");
   *answer.mutable_locked_by() = holder;
   return answer;
 }
 
 wire::QueryAnswer query_missing(const Records& records, std::uint64_t ino) {
   if (auto lock = inode_lock(records, ino)) return query_locked(lock->holder);
-  return query_refusal(Errc::bad_handle, "the inode is gone");
+  return query_refusal(Errc::bad_handle, "the inode was deleted");
 }
 
 /// An error if there can be no names: the inode is gone, no directory, or a removed one. Else fills `inode`.
@@ -75,7 +75,7 @@ wire::QueryAnswer find_place(const OwnArc& own_arc, const Records& records, std:
   }
   if (auto holder = partition_lock(records, dir, hash, hash)) return query_locked(*holder);
   const auto partition = partition_of(records, dir, hash);
-  if (!partition) return query_refusal(Errc::elsewhere, "the name is of another partition");
+  if (!partition) return query_refusal(Errc::elsewhere, "the name is in another part of this split directory");
   here = {partition->partition.from(), partition->end, partition->partition.entries()};
   return {};
 }
@@ -99,7 +99,8 @@ bool load_if_inline(const Records& records, wire::Inode& inode) {
 wire::QueryAnswer look_up(const OwnArc& own_arc, const Records& records, const wire::Lookup& query, NamesHere& here) {
   const auto hash = name_hash(query.name());
   if (auto refused = find_place(own_arc, records, query.dir(), hash, here); refused.error() != 0) return refused;
-  if (query.name().size() > kNameBytesMax) return query_refusal(Errc::name_too_long, "a name over 255 bytes");
+  if (query.name().size() > kNameBytesMax)
+    return query_refusal(Errc::name_too_long, "the name is longer than 255 bytes");
   if (auto holder = entry_lock(records, query.dir(), query.name())) return query_locked(*holder);
   auto value = records.get(entry_key(query.dir(), query.name()));
   if (!value) {
@@ -180,7 +181,8 @@ void add_extents(const Records& records, const wire::Attr& attr, std::uint64_t f
   }
   // Or the record is only not in memory: then the arc's leader runs this query again on the disk.
   if (!whole)
-    answer = query_refusal(Errc::corrupt, fmt::format("inode {:x}: bytes of a loose extent are missing", ino));
+    answer = query_refusal(Errc::corrupt,
+                           fmt::format("inode {:x}: some of the data stored with its metadata is missing", ino));
 }
 
 void add_loose_extents(const Records& records, const wire::Attr& attr, std::uint64_t from, wire::QueryAnswer& answer) {
@@ -224,7 +226,7 @@ wire::QueryAnswer read_map(const Records& records, const wire::ReadMap& query) {
   wire::QueryAnswer answer;
   wire::Inode inode;
   if (!load_inode(records, query.ino(), inode)) return query_missing(records, query.ino());
-  if (inode.attr().type() == wire::FILE_DIRECTORY) return query_refusal(Errc::is_directory, "a directory");
+  if (inode.attr().type() == wire::FILE_DIRECTORY) return query_refusal(Errc::is_directory, "is a directory");
   if (inode.attr().type() != wire::FILE_REGULAR) return query_refusal(Errc::invalid, "not a regular file");
   *answer.mutable_inode()->mutable_attr() = inode.attr();
   if (load_if_inline(records, inode)) {
@@ -372,7 +374,8 @@ wire::QueryAnswer find_partitions(const OwnArc& own_arc, const Records& records,
 wire::QueryAnswer state_of_transaction(const OwnArc& own_arc, const Records& records,
                                        const wire::TransactionState& query) {
   wire::QueryAnswer answer;
-  if (query.tx().arc() != own_arc.number) return query_refusal(Errc::invalid, "coordinated by another arc");
+  if (query.tx().arc() != own_arc.number)
+    return query_refusal(Errc::invalid, "another arc coordinates this transaction");
   answer.set_tx_state(transaction_state(records, query.tx().number()));
   return answer;
 }
@@ -450,7 +453,7 @@ wire::QueryAnswer answer_from(const OwnArc& own_arc, const Records& records, con
       return answer;
     case wire::Query::kSessionState:
       if (!own_arc.is_home_of(query.session_state().session()))
-        return query_refusal(Errc::invalid, "a session of another arc");
+        return query_refusal(Errc::invalid, "the session belongs to another arc");
       answer.set_session_open(is_open(records, query.session_state().session()));
       answer.set_session_key(records.get(session_owner_key(query.session_state().session())).value_or(""));
       return answer;
@@ -505,7 +508,7 @@ wire::QueryAnswer answer_from(const OwnArc& own_arc, const Records& records, con
     case wire::Query::KIND_NOT_SET:
       break;
   }
-  return query_refusal(Errc::bad_message, "a query of unknown kind");
+  return query_refusal(Errc::bad_message, "unknown kind of query");
 }
 }  // namespace
 
@@ -513,7 +516,7 @@ wire::QueryAnswer answer_query(const OwnArc& own_arc, const Records& records, co
   if (query.at() == 0) return answer_from(own_arc, records, query);
   const bool of_files = query.has_lookup() || query.has_get_inode() || query.has_read_dir() || query.has_read_map() ||
                         query.has_read_partitions();
-  if (!of_files) return query_refusal(Errc::invalid, "a snapshot has no answer to this");
+  if (!of_files) return query_refusal(Errc::invalid, "this query is not supported in a snapshot");
   return answer_from(own_arc, RecordsAt(records, query.at()), query);
 }
 

@@ -337,7 +337,7 @@ class PageCheck {
     if (!inode) {
       const bool is_home = own_arc_.is_home_of(at_.ino());
       if (tally.live_records() > 0 || (is_home && tally.entries() > 0))
-        return flaw(Flaw::RECORD, "it has records, and no inode");
+        return flaw(Flaw::RECORD, "it has metadata records, but no inode");
       expect(Flaw::LINK_COUNT, "the entry count of its partitions", tally.partition_entries(), tally.entries());
       if (!is_home)
         expect(Flaw::LINK_COUNT, "the link count of its partitions", tally.partition_links(), tally.subdirectories());
@@ -357,7 +357,7 @@ class PageCheck {
              tally.entries());
       expect(Flaw::LINK_COUNT, "its link count", attr.nlink(), 2 + tally.subdirectories() + tally.noted_links());
     } else if (tally.entries() > 0) {
-      flaw(Flaw::RECORD, "it has entries, and is no directory or a removed one");
+      flaw(Flaw::RECORD, "it has entries, but is not a directory, or was removed");
     }
     if (!query_.back_references() || attr.ino() == kRootIno) return;
     if (is_directory)
@@ -406,7 +406,7 @@ wire::QueryAnswer check_records(const OwnArc& own_arc, const Records& records, c
   wire::QueryAnswer answer;
   if (query.from().kind() >= kKindsOfInode.size()) {
     answer.set_error(static_cast<std::uint32_t>(Errc::invalid));
-    answer.set_context("a cursor that no page has returned");
+    answer.set_context("malformed request: the page cursor is invalid");
     return answer;
   }
   auto& page = *answer.mutable_check();

@@ -81,7 +81,7 @@ wire::Answer with_state(const Moment& moment, MutableRecords& records, Work work
 /// Logged only after every node has refused older programs for good: these would not know what it means
 /// (daemon/node/background/ring_level.h).
 wire::Answer raise_level(MutableRecords& records, std::uint32_t level) {
-  if (!is_known_level(level)) return refusal(Errc::invalid, "a feature version of a newer release");
+  if (!is_known_level(level)) return refusal(Errc::invalid, "the feature version is from a newer release");
   if (level > level_of(records)) put_level(records, level);
   return {};
 }
@@ -172,7 +172,7 @@ wire::Answer apply_operation(const Moment& moment, MutableRecords& records, cons
     case wire::Operation::KIND_NOT_SET:
       break;
   }
-  return refusal(Errc::bad_message, "an operation of unknown kind");
+  return refusal(Errc::bad_message, "unknown kind of operation");
 }
 
 bool parse(google::protobuf::MessageLite& message, std::string_view bytes) {
@@ -207,7 +207,7 @@ void Tree::create(std::uint32_t arc, MutableRecords& records) const {
 std::string Tree::apply(std::uint32_t arc, MutableRecords& records, std::uint64_t /*index*/,
                         std::string_view operation) const {
   wire::Operation parsed;
-  if (!parse(parsed, operation)) return serialize(refusal(Errc::bad_message, "not an operation"));
+  if (!parse(parsed, operation)) return serialize(refusal(Errc::bad_message, "malformed operation"));
   KeepingHistory with_history(records);
   NotingWork noting(with_history);
   auto answer = apply_operation({{arcs_, arc}, parsed.now()}, noting, parsed);
@@ -222,7 +222,7 @@ std::string Tree::query(std::uint32_t arc, const Records& records, std::string_v
     answer = answer_query({arcs_, arc}, records, parsed);
   } else {
     answer.set_error(static_cast<std::uint32_t>(Errc::bad_message));
-    answer.set_context("not a query");
+    answer.set_context("malformed query");
   }
   return serialize(answer);
 }

@@ -51,9 +51,11 @@ Result<void> append_frame(std::string& out, std::uint64_t call, wire::Reply& hea
 Result<void> append_frame(std::string& out, const wire::Envelope& header, std::size_t payload_bytes) {
   const std::size_t header_bytes = header.ByteSizeLong();
   if (header_bytes > kFrameHeaderBytesMax)
-    return {Errc::bad_message, fmt::format("header of {} bytes; at most {} go", header_bytes, kFrameHeaderBytesMax)};
+    return {Errc::bad_message, fmt::format("cannot send a message header of {} bytes: the limit is {}", header_bytes,
+                                           kFrameHeaderBytesMax)};
   if (payload_bytes > kFramePayloadBytesMax)
-    return {Errc::bad_message, fmt::format("payload of {} bytes; at most {} go", payload_bytes, kFramePayloadBytesMax)};
+    return {Errc::bad_message, fmt::format("cannot send a message payload of {} bytes: the limit is {}", payload_bytes,
+                                           kFramePayloadBytesMax)};
   append_u32(out, static_cast<std::uint32_t>(header_bytes));
   append_u32(out, static_cast<std::uint32_t>(payload_bytes));
   const std::size_t at = out.size();
@@ -77,9 +79,9 @@ Result<FrameSizes> parse_prefix(std::string_view prefix, FrameSizes caps) {
 Result<wire::Envelope> parse_envelope(std::string_view header) {
   wire::Envelope envelope;
   if (!envelope.ParseFromArray(header.data(), static_cast<int>(header.size())))
-    return {Errc::bad_message, fmt::format("frame header of {} bytes is not a message", header.size())};
+    return {Errc::bad_message, fmt::format("frame header of {} bytes cannot be parsed", header.size())};
   if (envelope.kind_case() == wire::Envelope::KIND_NOT_SET)
-    return {Errc::bad_message, "frame header says neither hello nor request nor reply"};
+    return {Errc::bad_message, "frame header is not a handshake, a request or a reply"};
   return envelope;
 }
 
@@ -95,7 +97,7 @@ wire::Envelope hello_of(std::string program, std::uint32_t version_min) {
 
 Result<void> check_hello(const wire::Envelope& first, std::string_view peer, std::uint32_t version_min) {
   if (!first.has_hello() || first.hello().magic() != kMagic)
-    return {Errc::bad_message, fmt::format("{} is not a ChordFS node: it sent no valid Hello", peer)};
+    return {Errc::bad_message, fmt::format("{} is not a ChordFS node: it sent no valid handshake", peer)};
   const auto& hello = first.hello();
   if (hello.version_min() > kProtocolVersion || hello.version_max() < version_min)
     return {Errc::wrong_version,

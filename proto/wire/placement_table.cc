@@ -75,7 +75,7 @@ bool BucketRow::is_listed(NodeIndex node) const {
 }
 
 Result<PlacementTable> PlacementTable::parse(const wire::Placement& from) {
-  const auto malformed = [] { return Error{Errc::bad_message, "a malformed placement table"}; };
+  const auto malformed = [] { return Error{Errc::bad_message, "the block placement table is malformed"}; };
   if (from.nodes_size() >= kNobody || from.epoch() == 0 || from.epoch() > from.version()) return malformed();
   PlacementTable table{.arc = from.arc(), .version = from.version(), .epoch = from.epoch(), .roster = from.roster()};
   const auto layout = Layout::from_number(from.layout());

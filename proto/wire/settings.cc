@@ -14,23 +14,25 @@ namespace chordfs {
 Result<void> check_settings(const wire::RingSettings& settings) {
   const auto seconds_max = static_cast<std::uint64_t>(kSettingTimeMax.count());
   if (settings.replicas() != 0 && (settings.replicas() > kReplicasMax || settings.replicas() % 2 == 0))
-    return Error{Errc::invalid, fmt::format("the number of copies is odd, from 1 to {}", kReplicasMax)};
+    return Error{Errc::invalid, fmt::format("the replication factor must be an odd number from 1 to {}", kReplicasMax)};
   const auto layout = Layout::from_number(settings.layout());
   if (!layout) return Error{Errc::invalid, "there is no such erasure code"};
   if (settings.replicas() != 0 && layout->parity >= settings.replicas())
-    return Error{Errc::invalid, fmt::format("the code {} needs {} replicas of the metadata: see chordfs coding",
+    return Error{Errc::invalid, fmt::format("the erasure code {} needs {} replicas of the metadata: see chordfs coding",
                                             layout->text(), (layout->parity + 1U) | 1U)};
   if (settings.keep_deleted_seconds() > seconds_max)
-    return Error{Errc::invalid, "removed files are kept for ten years at most"};
+    return Error{Errc::invalid, "removed files can be kept for at most ten years"};
   if (std::max({settings.snapshots_size(), settings.schedules_size(), settings.marked_size() / 2}) > kSnapshotsMax)
-    return Error{Errc::invalid,
-                 fmt::format("a ring has {} snapshots at most: remove some with chordfs snapshot rm", kSnapshotsMax)};
+    return Error{
+        Errc::invalid,
+        fmt::format("a ring can have at most {} snapshots: remove some with chordfs snapshot rm", kSnapshotsMax)};
   for (const auto& snapshot : settings.snapshots())
     if (!is_name(snapshot.name()))
-      return Error{Errc::invalid, "the name of a snapshot is that of a file: 1 to 255 bytes without /, not . or .."};
+      return Error{Errc::invalid, "a snapshot name must have 1 to 255 bytes, contain no /, and not be . or .."};
   for (const auto& schedule : settings.schedules())
     if (schedule.every_seconds() == 0 || schedule.every_seconds() > seconds_max || schedule.keep() == 0)
-      return Error{Errc::invalid, "a schedule has a time of up to ten years, and keeps at least one snapshot"};
+      return Error{Errc::invalid,
+                   "a snapshot schedule needs an interval of up to ten years, and must keep at least one snapshot"};
   return {};
 }
 
@@ -47,7 +49,7 @@ bool has_cut(const wire::RingSettings& settings, std::uint64_t cut) {
 Result<void> want_snapshot(wire::RingSettings& settings, const wire::Snapshot& snapshot) {
   if (const auto* there = find_snapshot(settings, snapshot.dir(), snapshot.name())) {
     if (there->id() == snapshot.id()) return {};
-    return Error{Errc::exists, "it has a snapshot of this name: choose another, or remove that one"};
+    return Error{Errc::exists, "the directory already has a snapshot of this name: choose another, or remove that one"};
   }
   *settings.add_snapshots() = snapshot;
   if (std::ranges::count(settings.marked(), snapshot.dir()) == 0) settings.add_marked(snapshot.dir());

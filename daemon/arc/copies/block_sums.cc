@@ -19,7 +19,7 @@ void write(const BlockSums& from, wire::BlockSums& to) {
 
 Result<std::vector<std::uint32_t>> differing(const BlockSums& ours, const wire::BlockSums& theirs) {
   if (theirs.sums_size() != kBuckets || theirs.bytes_size() != kBuckets)
-    return {Errc::bad_message, "sums of blocks that are not 256"};
+    return {Errc::bad_message, "malformed reply: expected 256 checksums of block lists"};
   std::vector<std::uint32_t> buckets;
   for (std::uint32_t bucket = 0; bucket < kBuckets; ++bucket)
     if (ours.sums[bucket] != theirs.sums(static_cast<int>(bucket))) buckets.push_back(bucket);

@@ -64,14 +64,16 @@ awaitable<Result<std::vector<BlockStore::Listed>>> Copies::held_in(ArcNumber arc
 
 awaitable<Result<wire::BlockSums>> Copies::sums(wire::BlockSumsRequest request) {
   auto members = members_of(request.arc());
-  if (!members) co_return Error{Errc::not_owner, fmt::format("no replica of arc {} is here", request.arc())};
+  if (!members) co_return Error{Errc::not_owner, fmt::format("this node has no replica of arc {}", request.arc())};
   if (request.has_to()) CO_TRY_VOID(meant_for(members->self, request.to()));
   if (request.has_asker()) {
     Replica asker{.generation = {request.asker().term(), request.asker().index()}};
     if (!Uuid::parse(request.asker().peer().node(), asker.node))
-      co_return Error{Errc::bad_message, "an asker without identity"};
+      co_return Error{Errc::bad_message, "malformed request: the sender's node ID is missing"};
     if (!members->view.has(asker) || members->term < request.term())
-      co_return Error{Errc::stale, fmt::format("arc {}: that view or term is not known here yet", request.arc())};
+      co_return Error{
+          Errc::stale,
+          fmt::format("arc {}: this replica does not know the sender's Raft configuration or term yet", request.arc())};
   }
   wire::BlockSums reply;
   if (request.buckets().empty()) {
@@ -102,7 +104,7 @@ awaitable<Result<void>> Copies::compare_with(ArcNumber arc, std::uint64_t term, 
   if (auto silent = silent_.find(other.node); silent != silent_.end() &&
                                               silent->second + kSilenceTime > runtime_.now() &&
                                               hooks_.last_heard(other.node) <= silent->second)
-    co_return Error{Errc::timed_out, fmt::format("{} did not answer a moment ago", other.at.text())};
+    co_return Error{Errc::timed_out, fmt::format("{} is skipped because it timed out recently", other.at.text())};
   auto place = co_await comparisons_.acquire();
   auto request = sums_request(arc);
   *request.mutable_asker() = to_wire(self);
@@ -211,13 +213,15 @@ struct Copies::Run {
 awaitable<Result<wire::CompareProgress>> Copies::compare(wire::CompareBlocks ask) {
   auto arc = ask.arc();
   auto members = members_of(arc);
-  if (!members) co_return Error{Errc::not_owner, fmt::format("no replica of arc {} is here", arc)};
+  if (!members) co_return Error{Errc::not_owner, fmt::format("this node has no replica of arc {}", arc)};
   if (ask.has_to()) CO_TRY_VOID(meant_for(members->self, ask.to()));
   auto view = view_from(ask.view());
   Uuid leader;
-  if (!view || !Uuid::parse(ask.leader(), leader)) co_return Error{Errc::bad_message, "compare: no view or no leader"};
+  if (!view || !Uuid::parse(ask.leader(), leader))
+    co_return Error{Errc::bad_message,
+                    "malformed request to compare blocks: the Raft configuration or the leader is missing"};
   if (!view->has(members->self))
-    co_return Error{Errc::stale, fmt::format("arc {}: this replica is not in that view", arc)};
+    co_return Error{Errc::stale, fmt::format("arc {}: this replica is not in the leader's Raft configuration", arc)};
   auto found = runs_.find(arc);
   auto current = found == runs_.end() ? nullptr : found->second;
   if (!current || current->id != ask.run()) {
@@ -255,7 +259,7 @@ awaitable<void> Copies::run(std::shared_ptr<Run> run) {
       if (compared)
         run->compared.insert(key(other));
       else
-        spdlog::debug("arc {}: not compared with {}: {}", run->arc, other.at.text(), compared.error().text());
+        spdlog::debug("arc {}: cannot compare blocks with {}: {}", run->arc, other.at.text(), compared.error().text());
     }
     if (!run->complete()) co_await runtime_.sleep(runtime_.jitter(kRunRetry));
   }
@@ -291,7 +295,7 @@ awaitable<Result<bool>> Copies::hand_back(ArcNumber arc, ArcView members) {
   // and may be deleted here: otherwise a full ring would never get room.
   if (!majority(members, [&](const Replica& member) { return !full.contains(key(member)); }))
     co_return Error{Errc::disk_full,
-                    fmt::format("most members of arc {} have no space for the blocks that are here", arc)};
+                    fmt::format("a majority of the replicas of arc {} have no free space for this node's blocks", arc)};
   co_return true;
 }
 
@@ -315,7 +319,8 @@ awaitable<Result<void>> Copies::push(ArcNumber arc, std::string block, std::uint
   auto part = co_await blocks_.get(arc, block, 0, length);
   if (part.code() == Errc::no_block) co_return Result<void>();  // Dropped meanwhile.
   if (part.code() == Errc::corrupt) {
-    spdlog::error("the copy of block {} of arc {} cannot be handed back: {}", hex(block), arc, part.error().text());
+    spdlog::error("cannot hand block {} of arc {} over to the other replicas: {}", hex(block), arc,
+                  part.error().text());
     co_return Result<void>();  // A broken copy is of no use to the member.
   }
   if (!part) co_return part.error();

@@ -93,7 +93,7 @@ awaitable<Result<Reply>> Copies::call(const Replica& to, Request request, Durati
 awaitable<Result<void>> Copies::put(ArcNumber arc, std::string block, Bytes contents, std::uint32_t crc) {
   auto members = members_of(arc);
   if (!members || !members->leads) co_return not_leader(arc);
-  if (dropped(arc, block)) co_return Error{Errc::stale, fmt::format("block {} was dropped", hex(block))};
+  if (dropped(arc, block)) co_return Error{Errc::stale, fmt::format("block {} was deleted", hex(block))};
   auto put = std::make_shared<Put>(Put{arc, std::move(block), std::move(contents), crc, runtime_.now() + kPutTime});
   for (;;) {
     // The view is read again each time: members that have joined it must have the block, too. Older answers still
@@ -109,7 +109,8 @@ awaitable<Result<void>> Copies::put(ArcNumber arc, std::string block, Bytes cont
     }
     if (put->refused(*members)) {
       put->over = true;
-      co_return Error{Errc::disk_full, fmt::format("most members of arc {} have no space for blocks", arc)};
+      co_return Error{Errc::disk_full,
+                      fmt::format("a majority of the replicas of arc {} have no free space for blocks", arc)};
     }
     for (const auto& member : added) {
       if (member == members->self)
@@ -130,7 +131,9 @@ awaitable<Result<void>> Copies::put(ArcNumber arc, std::string block, Bytes cont
     co_await put->changed.wait_for(runtime_, late ? kLookAgain : put->deadline - runtime_.now());
   }
   put->over = true;
-  co_return Error{Errc::timed_out, fmt::format("block {} of arc {}: no majority has stored it", hex(put->block), arc)};
+  co_return Error{
+      Errc::timed_out,
+      fmt::format("block {} of arc {}: timed out before a majority of the replicas stored it", hex(put->block), arc)};
 }
 
 awaitable<void> Copies::store_own(std::shared_ptr<Put> put) {
@@ -189,13 +192,13 @@ void Copies::note_missed(const Put& put, const Members& members) {
 awaitable<Result<void>> Copies::put_here(wire::PutBlock put, Bytes contents) {
   auto refused = [&]() -> std::optional<Error> {
     auto members = members_of(put.arc());
-    if (!members) return Error{Errc::not_owner, fmt::format("no replica of arc {} is here", put.arc())};
+    if (!members) return Error{Errc::not_owner, fmt::format("this node has no replica of arc {}", put.arc())};
     if (put.has_to())
       if (auto meant = meant_for(members->self, put.to()); !meant) return meant.error();
     if (!put.copy() && (members->term > put.term() || members->view_index > put.view_index()))
-      return Error{Errc::stale, fmt::format("arc {} has a newer leader or view", put.arc())};
+      return Error{Errc::stale, fmt::format("arc {} has a newer leader or Raft configuration", put.arc())};
     if (dropped(put.arc(), put.block()))
-      return Error{Errc::stale, fmt::format("block {} was dropped", hex(put.block()))};
+      return Error{Errc::stale, fmt::format("block {} was deleted", hex(put.block()))};
     return std::nullopt;
   };
   if (auto error = refused()) co_return *error;

@@ -50,7 +50,8 @@ awaitable<void> Copies::settle(ArcNumber arc, Replica member) {
       pause = kRetryFirst;
       continue;
     }
-    spdlog::debug("arc {}: {} still lacks what it missed: {}", arc, member.at.text(), paid.error().text());
+    spdlog::debug("arc {}: cannot send {} the blocks that it missed yet: {}", arc, member.at.text(),
+                  paid.error().text());
     co_await runtime_.sleep(runtime_.jitter(pause));
     pause = std::min(2 * pause, kRetryLast);
   }
@@ -91,14 +92,14 @@ awaitable<Result<void>> Copies::let_compare(ArcNumber arc, Replica member) {
     if (auto debt = debts_.find({arc, key(member)}); debt != debts_.end()) debt->second.comparing = false;
   });
   auto first = members_of(arc);
-  if (!first) co_return Error{Errc::stale, fmt::format("arc {}: no replica is here any more", arc)};
+  if (!first) co_return Error{Errc::stale, fmt::format("arc {}: this node no longer has a replica", arc)};
   auto run = runtime_.random();
   for (bool done = false;;) {
     auto members = members_of(arc);
     // Checked also after the comparison has ended: the member may have missed puts of another leader in the meantime.
     if (!members || !members->leads || !members->view.has(member) || members->term != first->term ||
         members->view_index != first->view_index)
-      co_return Error{Errc::stale, fmt::format("arc {}: the view or its leader has changed", arc)};
+      co_return Error{Errc::stale, fmt::format("arc {}: its leader or Raft configuration has changed", arc)};
     if (done) co_return Result<void>();
     wire::CompareBlocks ask;
     ask.set_arc(arc);

@@ -28,8 +28,8 @@ awaitable<Result<BlockStore::Part>> Copies::get(ArcNumber arc, std::string block
     if (own.code() == Errc::corrupt) start_mending(arc, block, std::nullopt);
     co_return own;
   }
-  if (!members) co_return Error{Errc::not_owner, fmt::format("no replica of arc {} is here", arc)};
-  if (dropped(arc, block)) co_return Error{Errc::no_block, fmt::format("block {} was dropped", hex(block))};
+  if (!members) co_return Error{Errc::not_owner, fmt::format("this node has no replica of arc {}", arc)};
+  if (dropped(arc, block)) co_return Error{Errc::no_block, fmt::format("block {} was deleted", hex(block))};
   auto found = co_await fetch_anywhere(arc, block, *members);
   if (found.code() == Errc::no_block) co_return own;
   CO_TRY(auto whole, std::move(found));
@@ -50,7 +50,8 @@ awaitable<Result<BlockStore::Part>> Copies::fetch(ArcNumber arc, std::string blo
   CO_TRY(auto reply, co_await call(from, std::move(request), kFetchTimeout));
   const auto& header = reply.header.block();
   if (reply.payload.size() != header.block_length() || crc32c(reply.payload.view()) != header.crc())
-    co_return Error{Errc::corrupt, fmt::format("block {} of arc {} from {}", hex(block), arc, from.at.text())};
+    co_return Error{Errc::corrupt,
+                    fmt::format("block {} of arc {} from {} failed its checksum", hex(block), arc, from.at.text())};
   co_return BlockStore::Part{std::move(reply.payload), header.block_length(), header.crc()};
 }
 
@@ -91,10 +92,11 @@ awaitable<Result<BlockStore::Part>> Copies::fetch_anywhere(ArcNumber arc, std::s
   }
   if (asking->found) co_return *asking->found;
   if (asking->without == others.size() && asking->damaged)
-    co_return Error{Errc::corrupt, fmt::format("no member of arc {} has a sound copy of block {}", arc, hex(block))};
+    co_return Error{Errc::corrupt, fmt::format("no replica of arc {} has an intact copy of block {}", arc, hex(block))};
   if (asking->without == others.size())
-    co_return Error{Errc::no_block, fmt::format("no member of arc {} has block {}", arc, hex(block))};
-  co_return Error{Errc::busy, fmt::format("block {} of arc {}: not every member has answered", hex(block), arc)};
+    co_return Error{Errc::no_block, fmt::format("no replica of arc {} has block {}", arc, hex(block))};
+  co_return Error{Errc::busy, fmt::format("block {} of arc {} was not found, but some replicas have not answered",
+                                          hex(block), arc)};
 }
 
 awaitable<Result<void>> Copies::keep(ArcNumber arc, std::string block, BlockStore::Part part) {
@@ -110,7 +112,7 @@ awaitable<Result<void>> Copies::keep(ArcNumber arc, std::string block, BlockStor
 
 Result<void> Copies::check_room_for_copies() const {
   if (!no_room_ || *no_room_ + kNoRoomTime <= runtime_.now()) return {};
-  return Error{Errc::disk_full, "this disk had no space for a replica a moment ago"};
+  return Error{Errc::disk_full, "this node's disk was recently too full to store a replica"};
 }
 
 // ---- Mending ----

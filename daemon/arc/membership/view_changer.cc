@@ -189,7 +189,7 @@ bool ViewChanger::take(const ArcPtr& arc, ViewStep step) {
   auto& raft = *arc->raft;
   if (step.propose) {
     if (raft.propose_view(std::move(*step.propose))) {
-      spdlog::debug("arc {}: view {}", arc->number, raft.view().text());
+      spdlog::debug("arc {}: proposing Raft configuration {}", arc->number, raft.view().text());
       arc->view_since.reset();
     }
     hooks_.touch(arc);
@@ -200,7 +200,7 @@ bool ViewChanger::take(const ArcPtr& arc, ViewStep step) {
     // A member that has all blocks only waits for its log. Comparing again would wake this loop without end.
     if (!near || arc->completing || whole(arc, *step.make_whole)) return false;
     arc->completing = true;
-    spdlog::debug("arc {}: {} is to have all blocks", arc->number, step.make_whole->at.text());
+    spdlog::debug("arc {}: copying all blocks to the new replica on {}", arc->number, step.make_whole->at.text());
     tasks_.spawn("make a member whole", make_whole(arc, *step.make_whole, raft.term()));
   } else if (step.hand_over_to) {
     transfer_leadership(arc, *step.hand_over_to);
@@ -212,8 +212,8 @@ awaitable<void> ViewChanger::make_whole(ArcPtr arc, Replica member, std::uint64_
   const AtEnd ended([&] { arc->completing = false; });
   auto whole = co_await copies_.make_complete(arc->number, member);
   if (!whole || !*whole) {
-    spdlog::debug("arc {}: {} has not all blocks yet: {}", arc->number, member.at.text(),
-                  whole ? "some were put meanwhile" : whole.error().text());
+    spdlog::debug("arc {}: {} does not have all blocks yet: {}", arc->number, member.at.text(),
+                  whole ? "new blocks were written during the copy" : whole.error().text());
     REACHED("member is checked for its blocks again");
     co_await runtime_.sleep(kRoundEvery);
     co_return;

@@ -30,17 +30,17 @@ std::vector<NodeNews::Line> ConditionNews::look(const std::map<Uuid, Messenger::
       lines.push_back({warns, fmt::format("node {} {}", node.at.text(), what)});
     };
     if (!std::exchange(told.leaving, node.leaving) && node.leaving)
-      say(false, "leaves the ring, and hands its copies to others. Let it run until it ends by itself");
+      say(false, "is leaving the ring and moving its replicas to other nodes. Let it run until it exits");
     const auto full = follow(told.full, node.room > Room::growth, now);
     if (full == Turn::began)
       say(true, "has a full disk: writers may get ENOSPC. Delete files, add a node, or give it a larger disk");
     if (full == Turn::ended) say(false, "has free space again");
     const auto slow = follow(told.slow, own_sync > Duration() && is_slow_disk(node.sync_time, own_sync), now);
     if (slow == Turn::began)
-      say(true, fmt::format("has a slow disk: {} ms for a sync, {:.1f} ms here. Changes may wait for it. Look at dmesg "
-                            "and smartctl -a there",
+      say(true, fmt::format("has a slow disk: a sync takes {} ms there and {:.1f} ms here. Writes may be delayed. "
+                            "Check dmesg and smartctl -a on that machine",
                             node.sync_time / 1ms, own_sync / 1.0ms));
-    if (slow == Turn::ended) say(false, "syncs about as fast as this one again");
+    if (slow == Turn::ended) say(false, "no longer has a slow disk");
   }
   return lines;
 }

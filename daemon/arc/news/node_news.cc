@@ -18,10 +18,9 @@ std::vector<NodeNews::Line> NodeNews::look(const std::map<Uuid, Member>& members
     const auto& [node, lost] = one;
     const auto member = members.find(node);
     if (member == members.end()) {
-      lines.push_back(
-          {false,
-           fmt::format("node {}: others stand in for it after {} s; `chordfs status` says how many copies there are",
-                       lost.at.text(), seconds(now - lost.since))});
+      lines.push_back({false, fmt::format("node {} is evicted after {} s without an answer: its replicas are being "
+                                          "rebuilt on other nodes. See `chordfs status`",
+                                          lost.at.text(), seconds(now - lost.since))});
       replaced_.insert(one);
     } else if (member->second.heard > lost.since) {
       lines.push_back(
@@ -38,15 +37,17 @@ std::vector<NodeNews::Line> NodeNews::look(const std::map<Uuid, Member>& members
     const bool emptied = std::ranges::any_of(
         members, [&](const auto& other) { return other.second.at == member.at && other.second.heard > member.heard; });
     if (emptied && !std::exchange(lost->second.emptied, true))
-      lines.push_back({true, fmt::format("node {} has lost its disk: a new node answers there, and copies are made "
-                                         "again from the others. Stop no node before `chordfs status --wait` has ended",
-                                         member.at.text())});
+      lines.push_back(
+          {true, fmt::format("node {} has lost its data: an empty node answers at its address, and its replicas are "
+                             "being rebuilt. Do not stop another node until `chordfs status --wait` returns",
+                             member.at.text())});
     if (emptied || !is_news) continue;
     lines.push_back(
-        {true, fmt::format("node {} has not answered for {} s. Files are there as long as most nodes that "
-                           "have copies of them are; unless it comes back, what it held is copied to others "
-                           "in {} s. Start it again, or a new one in its place",
-                           member.at.text(), seconds(silence), seconds(std::max(Duration(), evict_after_ - silence)))});
+        {true,
+         fmt::format(
+             "node {} has not answered for {} s. Files remain available while a majority of their replicas is up. Its "
+             "replicas will be rebuilt on other nodes in {} s unless it returns. Restart it, or replace it",
+             member.at.text(), seconds(silence), seconds(std::max(Duration(), evict_after_ - silence)))});
   }
   return lines;
 }

@@ -48,8 +48,9 @@ bool Raft::take_entries(const wire::RaftMessage& message) {
   for (const auto& entry : message.entries()) {
     ++index;
     if (index == log_.base() && stable() < index && entry.term() != log_.base_term()) {
-      fault_ =
-          fmt::format("arc {}: the records as of {} were fetched before they were synced, and then lost", arc_, index);
+      fault_ = fmt::format(
+          "arc {}: this replica fetched metadata up to log entry {}, which the other replicas lost before syncing it",
+          arc_, index);
       return false;
     }
     if (index <= log_.base() || log_.matches(index, entry.term())) continue;
@@ -61,8 +62,8 @@ bool Raft::take_entries(const wire::RaftMessage& message) {
         return false;
       }
       if (index <= commit_) {
-        fault_ = fmt::format("arc {}: entry {} of term {} is committed here, and another is sent as of term {}", arc_,
-                             index, *log_.term_at(index), entry.term());
+        fault_ = fmt::format("arc {}: log entry {} is committed here with term {}, but the leader sent it with term {}",
+                             arc_, index, *log_.term_at(index), entry.term());
         return false;
       }
       REACHED("follower truncates its log");

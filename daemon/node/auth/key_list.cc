@@ -66,8 +66,8 @@ awaitable<void> KeyList::save() {
   }
   if (auto kept = co_await disk_.commit(std::move(batch), Sync::yes); !kept)
     spdlog::warn(
-        "cannot save which keys were revoked ({}): after a restart this node may accept them until it has asked "
-        "the ring",
+        "cannot save the list of revoked keys ({}): after a restart this node may accept them until it has asked the "
+        "ring",
         kept.error().text());
 }
 
@@ -161,13 +161,13 @@ bool KeyList::is_unknown(const Uuid& key) const {
 }
 
 awaitable<Result<void>> KeyList::look_up(Uuid key) {
-  if (!client_) co_return Error{Errc::busy, "this node is starting, and does not know whether this key counts"};
+  if (!client_) co_return Error{Errc::busy, "this node is starting, and cannot check yet whether the key is valid"};
   if (!is_unknown(key)) co_return Result<void>();
   if (asked_about_.insert(key).second) tasks_.spawn("ask arc 0 about a key", ask_arc_about(key));
   if (peers_asked_about_.insert(key).second) tasks_.spawn("ask peers about a key", ask_peers_about(key));
   while (is_unknown(key) && asked_about_.contains(key) && !tasks_.stopping()) co_await answered_.wait();
   if (is_unknown(key))
-    co_return Error{Errc::busy, "whether this key counts cannot be found out now: arc 0 does not answer"};
+    co_return Error{Errc::busy, "cannot check whether the key is valid: arc 0, which lists the keys, does not answer"};
   co_return Result<void>();
 }
 
@@ -215,8 +215,8 @@ awaitable<void> KeyList::ask_peers_about(Uuid key) {
   if (!is_unknown(key) || runtime_.now() < warn_at_) co_return;
   warn_at_ = runtime_.now() + kWarnOfKeysEvery;
   spdlog::warn(
-      "key {} is refused for now: it is new to this node, arc 0 does not answer, and no other node vouches for it. "
-      "Start the nodes that `chordfs status` names as down",
+      "key {} is refused for now: this node has not seen it before, arc 0 (which lists the keys) does not answer, and "
+      "no other node knows it. Start the nodes that `chordfs status` shows as down",
       key.brief());
 }
 

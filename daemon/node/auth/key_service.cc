@@ -33,11 +33,10 @@ Result<void> use_key(Guard& guard, const Uuid& ring, wire::Admission admission) 
   if (key.code() == Errc::not_found && admission != wire::EVERYBODY)
     if (const auto certified = certified_keys(guard).find(ring)) key = guard.keyring().keep_first(**certified);
   if (key && (*key)->says.role != Role::node)
-    return {
-        Errc::not_permitted,
-        fmt::format("this needs a key of role node; yours for ring {} is {}: run \"chordfs invite node\" where there "
-                    "is one, and here what it prints, with --replace",
-                    ring.brief(), name_of((*key)->says.role))};
+    return {Errc::not_permitted,
+            fmt::format("this needs a key of role node; yours for ring {} is {}: run \"chordfs invite node\" on a "
+                        "machine of the ring, then run the command that it prints here, with --replace",
+                        ring.brief(), name_of((*key)->says.role))};
   if (key) {
     guard.belong_to(*std::move(key), admission != wire::KEYS_ONLY);
     guard.speak_plain(false);
@@ -46,7 +45,7 @@ Result<void> use_key(Guard& guard, const Uuid& ring, wire::Admission admission) 
   if (key.code() != Errc::not_found) return std::move(key).error();
   if (admission != wire::EVERYBODY)
     return {Errc::not_found,
-            fmt::format("{}: restore it or join again; if all are lost, start one node with --new-ring-key",
+            fmt::format("{}: restore the key or join again; if all keys are lost, start one node with --new-ring-key",
                         key.error().context)};
   if (auto certified = certified_keys(guard).find(ring)) guard.belong_to(*std::move(certified), true);
   guard.speak_plain();
@@ -110,10 +109,9 @@ std::optional<Error> KeyService::refusal(const Sender& sender, const wire::Reque
     return Error{Errc::not_permitted,
                  fmt::format("your key for ring {} was revoked: join with a new token", ring_.brief())};
   if (has == Role::none)
-    return Error{Errc::not_permitted,
-                 fmt::format("ring {} lets in only who has a key: run \"chordfs invite\" where there "
-                             "is one",
-                             ring_.brief())};
+    return Error{Errc::not_permitted, fmt::format("you have no key for ring {}: run \"chordfs invite\" on a machine of "
+                                                  "the ring, then run the command that it prints here",
+                                                  ring_.brief())};
   return Error{Errc::not_permitted, fmt::format("this needs a key of role {}; yours for ring {} is {}", name_of(role),
                                                 ring_.brief(), name_of(has))};
 }
@@ -125,7 +123,7 @@ void KeyService::heard(const Sender& sender, std::uint64_t revoked) {
 
 Result<Reply> KeyService::vouch(const wire::VouchRequest& request) const {
   Uuid key;
-  if (!Uuid::parse(request.key(), key)) return Error{Errc::bad_message, "no key to vouch for"};
+  if (!Uuid::parse(request.key(), key)) return Error{Errc::bad_message, "malformed request: it names no key to check"};
   Reply reply;
   reply.header.mutable_vouch()->set_role(static_cast<std::uint32_t>(list_.vouch(key)));
   return reply;
@@ -168,23 +166,23 @@ awaitable<void> KeyService::log_event(std::string by, std::string what) {
   operation.mutable_keys()->set_by(std::move(by));
   operation.mutable_keys()->set_event(what);
   if (auto logged = co_await client_->operate(0, std::move(operation)); !logged)
-    spdlog::warn("not in the list of \"chordfs keys --log\": {}: {}", what, logged.error().text());
+    spdlog::warn("cannot add an event to \"chordfs keys --log\": {}: {}", what, logged.error().text());
 }
 
 awaitable<Result<Reply>> KeyService::enrol(wire::EnrolRequest request) {
   const auto key = guard_ ? guard_->own_key() : nullptr;
   if (!key || !client_) co_return Error{Errc::busy, "this node is starting, or its ring has no keys"};
   if (!key->ring_key)
-    co_return Error{Errc::not_supported, "this node cannot sign for newcomers: name another one of its ring"};
+    co_return Error{Errc::not_supported, "this node cannot issue keys: join through another node of the ring"};
   if (request.public_key().size() != kPublicKeyBytes || !is_member_name(request.name()))
-    co_return Error{Errc::invalid, "a key of 32 bytes and a name are needed"};
+    co_return Error{Errc::invalid, "a request to join needs a 32-byte public key and a name"};
   const auto hash = sha256(request.secret());
   // Looked up first, because strangers with a false token must not add entries to the log of arc 0.
   wire::Query query;
   query.mutable_find_key()->set_hash(hash);
   CO_TRY(const auto found, co_await client_->query(0, std::move(query)));
   if (found.invites().empty())
-    co_return Error{Errc::not_permitted, "nobody was invited with this token: ask for another"};
+    co_return Error{Errc::not_permitted, "this token is unknown to the ring: get a new one with \"chordfs invite\""};
   wire::Operation operation;
   auto& enrolment = *operation.mutable_keys()->mutable_enrol();
   enrolment.set_hash(hash);
@@ -218,7 +216,8 @@ awaitable<Result<Reply>> KeyService::secure(wire::SecureRequest request, Sender 
       CO_TRY_VOID(keep_ring_key(request, sender));
       break;
     case wire::SecureRequest::CLOSE:
-      if (admission_ == wire::EVERYBODY) co_return Error{Errc::invalid, "this node has no key yet: \"chordfs secure\""};
+      if (admission_ == wire::EVERYBODY)
+        co_return Error{Errc::invalid, "this node has no key yet: run \"chordfs secure\" first"};
       CO_TRY_VOID(co_await keep_(wire::KEYS_ONLY));
       CO_TRY_VOID(belong(ring_, wire::KEYS_ONLY));
       break;
@@ -248,7 +247,7 @@ Result<void> KeyService::certify(const wire::SecureRequest& request) {
     return {Errc::invalid, "this certificate is not for a node of this ring"};
   if (const auto known = guard_->keyring().find(ring_); known && to_der((*known)->ring) != request.ring_certificate())
     return {Errc::not_permitted,
-            "\"chordfs secure\" was begun by somebody else: run it as the same user on the same machine"};
+            "another user started \"chordfs secure\": run it again as that user, on the same machine"};
   TRY_VOID(certified_keys(*guard_).keep(key));
   return use_key(*guard_, ring_, admission_);
 }
@@ -270,7 +269,7 @@ awaitable<Result<void>> KeyService::begin() {
 }
 
 Result<void> KeyService::keep_ring_key(const wire::SecureRequest& request, const Sender& sender) {
-  if (sender.plain) return {Errc::busy, "the ring's key is not taken over a connection without keys"};
+  if (sender.plain) return {Errc::busy, "the ring's signing key is not accepted over an unencrypted connection"};
   const auto own = guard_->own_key();
   if (!own) return {Errc::invalid, "this node has no key yet"};
   if (own->ring_key) return {};

@@ -13,8 +13,7 @@ awaitable<Result<void>> SessionOwners::check(Sender sender, std::vector<std::uin
       wire::Query query;
       query.mutable_session_state()->set_session(session);
       const auto state = co_await client_.query(home, std::move(query));
-      if (!state)
-        co_return Error{Errc::busy, "whose session this is cannot be found out now: " + state.error().context};
+      if (!state) co_return Error{Errc::busy, "cannot check which key owns this session: " + state.error().context};
       // One that has ended is refused by the arcs themselves.
       if (!state->session_open()) continue;
       if (owners_.size() >= kOwnersMax) owners_.clear();

@@ -100,7 +100,7 @@ awaitable<Result<void>> Garbage::ask_all(Questions questions, Blocks which) {
       const auto first = blocks.begin() + static_cast<std::ptrdiff_t>(from);
       const auto count = std::min(kBlocksAsked, blocks.size() - from);
       if (auto asked = co_await ask(arc, {first, first + static_cast<std::ptrdiff_t>(count)}, which); !asked) {
-        spdlog::debug("arc {}: not asked for garbage: {}", arc, asked.error().text());
+        spdlog::debug("arc {}: cannot check for unreferenced blocks: {}", arc, asked.error().text());
         all = std::move(asked);
       }
       co_await runtime_.sleep(kQuestionPause);
@@ -136,7 +136,7 @@ awaitable<Result<void>> Garbage::ask(ArcNumber arc, std::vector<std::string> blo
     CO_TRY_VOID(co_await delete_dead_blocks(client_, holder, garbage));
     // The arc's leader does not tell a node that it does not list.
     CO_TRY_VOID(co_await blocks_.erase(holder, std::move(garbage)));
-    spdlog::info("arc {}: {} blocks that no file names are deleted", holder, count);
+    spdlog::info("arc {}: deleting {} blocks that no file refers to", holder, count);
   }
   co_return Result<void>();
 }

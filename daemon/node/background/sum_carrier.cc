@@ -49,7 +49,7 @@ awaitable<Result<bool>> SumCarrier::has_news(ArcNumber number, Time until) {
   auto listed = first;
   while (std::ranges::any_of(listed.intents(), [&](const auto& intent) { return is_among(intent, first); })) {
     const auto arc = arcs_.find(number);
-    if (!arc || runtime_.now() >= until) co_return Error{Errc::busy, "a transaction is not finished yet"};
+    if (!arc || runtime_.now() >= until) co_return Error{Errc::busy, "a metadata transaction is still in progress"};
     co_await arc->changed.wait_for(runtime_, kIntentsLookEvery);
     CO_TRY(listed, co_await ask(arcs_, number, news_query()));
   }
@@ -75,10 +75,11 @@ awaitable<Result<wire::QueryAnswer>> SumCarrier::settle(ArcNumber asked, wire::S
   const auto round = wanted_ = begun_ + 1;
   hurry_.notify_all();
   while (ended_ < round) {
-    if (runtime_.now() >= until) co_return Error{Errc::timed_out, "sums are still being carried up"};
+    if (runtime_.now() >= until)
+      co_return Error{Errc::timed_out, "timed out waiting for directory usage totals to be updated"};
     co_await round_ended_.wait_for(runtime_, until - runtime_.now());
   }
-  if (failed_ >= round) co_return Error{Errc::busy, "an arc has not taken the sums of others yet"};
+  if (failed_ >= round) co_return Error{Errc::busy, "an arc has not applied the latest directory usage updates yet"};
   co_return answer;
 }
 
@@ -90,7 +91,7 @@ awaitable<void> SumCarrier::rounds() {
     ++begun_;
     const auto arcs = std::exchange(with_news_, {});
     if (const auto done = co_await carry({arcs.begin(), arcs.end()}); !done) {
-      spdlog::debug("sums are not carried up yet: {}", done.error().text());
+      spdlog::debug("directory usage totals are not updated yet: {}", done.error().text());
       failed_ = begun_;
       for (const auto arc : arcs)
         if (arcs_.leads(arc)) expect(arc);
@@ -128,7 +129,9 @@ awaitable<Result<void>> SumCarrier::carry(std::vector<ArcNumber> arcs) {
 awaitable<Result<void>> SumCarrier::take_to_root(Notes notes) {
   for (int level = 0; !notes.empty(); ++level) {
     // While the parts of a move are finished, directories may seem to lie below one another for a moment.
-    if (level == kLevelsMax) co_return Error{Errc::busy, "a way to the root without an end"};
+    if (level == kLevelsMax)
+      co_return Error{Errc::busy,
+                      "cannot reach the root directory: the chain of parent directories is too long or has a loop"};
     std::vector<std::pair<ArcNumber, wire::Operation>> operations;
     std::map<ArcNumber, wire::NoteSums> by_arc;
     const auto send = [&](ArcNumber arc, wire::NoteSums& some) {

@@ -117,7 +117,7 @@ awaitable<void> Trash::expire(ArcNumber arc) {
     if (had.oldest() >= before - grace) co_return;
     if (std::min(had.oldest(), now) > now - keep().count() && runtime_.now() >= logged_at_ + kLogGivingWayEvery) {
       logged_at_ = runtime_.now();
-      spdlog::warn("a node's disk is nearly full: removed files leave the trash before their time, the oldest first");
+      spdlog::warn("a node's disk is nearly full: files are purged from the trash early, the oldest first");
     }
     wire::Operation operation;
     operation.mutable_expire()->set_before(before);

@@ -101,12 +101,12 @@ Error BlockFinder::failure_of(const Search& search) {
   const auto enough_to_hide = search.has_seen_fragments ? 1 : table.row_of(search.get.block()).min_copies();
   if (!only_out || silent.size() >= enough_to_hide || tasks_.stopping()) {
     const bool all_down = std::ranges::all_of(silent, [&](NodeIndex node) { return peers_.is_down(table, node); });
-    return {all_down ? Errc::unavailable : Errc::busy, block + ": the nodes that may have it do not answer"};
+    return {all_down ? Errc::unavailable : Errc::busy, block + ": the nodes that may hold it do not answer"};
   }
   if (!search.has_seen_shards) return {Errc::no_block, "no node has " + block};
-  return {Errc::corrupt,
-          fmt::format("{} has {}{}", block, search.has_seen_fragments ? "too few sound fragments" : "no sound replica",
-                      search.damage ? ": " + search.damage->context : "")};
+  return {Errc::corrupt, fmt::format("{} has {}{}", block,
+                                     search.has_seen_fragments ? "too few intact fragments" : "no intact replica",
+                                     search.damage ? ": " + search.damage->context : "")};
 }
 
 awaitable<Result<BlockPart>> BlockFinder::find(TablePtr table, wire::GetBlock get) {

@@ -59,7 +59,7 @@ awaitable<Result<BlockPart>> BlockPeers::read(TablePtr table, NodeIndex node, wi
   const auto& header = reply.header.block();
   if (crc32c(reply.payload.view()) != header.crc())
     co_return Error{Errc::corrupt,
-                    fmt::format("block {} of arc {} was altered on its way", hex(get.block()), get.arc())};
+                    fmt::format("block {} of arc {} was corrupted in transit", hex(get.block()), get.arc())};
   co_return BlockPart{std::move(reply.payload), header.block_length(), header.block_crc(), header.crc()};
 }
 

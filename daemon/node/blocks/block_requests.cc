@@ -28,7 +28,7 @@ Reply reply_with(BlockPart part) {
 
 Result<Shard> shard_numbered(std::uint32_t number) {
   if (const auto shard = Shard::from_number(number)) return *shard;
-  return {Errc::bad_message, "a fragment that no erasure code has"};
+  return {Errc::bad_message, "malformed request: the fragment is not part of a valid erasure code"};
 }
 
 void describe(BlockStore::Listed stored, wire::BucketsReply::Block& listed) {
@@ -41,7 +41,7 @@ void describe(BlockStore::Listed stored, wire::BucketsReply::Block& listed) {
 
 Result<void> BlockService::check(ArcNumber arc, std::string_view block) const {
   if (block.size() == kBlockIdBytes && arc < tables_.arcs()) return {};
-  return {Errc::bad_message, "a block identifier of the wrong size, or no such arc"};
+  return {Errc::bad_message, "malformed request: the block ID has the wrong size, or the arc does not exist"};
 }
 
 Result<Reply> BlockService::with_table(Result<Reply> reply, ArcNumber arc, std::uint64_t version,
@@ -67,7 +67,7 @@ awaitable<Result<Reply>> BlockService::put(wire::PutBlock put, Bytes contents) {
     put.clear_from();
   }
   if (contents.empty() || contents.size() > kBlockBytesMax)
-    co_return Error{Errc::bad_message, fmt::format("a block of {} bytes", contents.size())};
+    co_return Error{Errc::bad_message, fmt::format("malformed request: a block cannot have {} bytes", contents.size())};
   if (put.passed_on()) co_return co_await put_shard(std::move(put), std::move(contents));
   const auto crc = put.crc();
   auto reply = co_await put_for_client(std::move(put), std::move(contents));
@@ -91,7 +91,7 @@ awaitable<Result<Reply>> BlockService::put_shard(wire::PutBlock put, Bytes conte
   CO_TRY(const auto table, co_await tables_.at_least(put.arc(), put.version()));
   const bool is_same_epoch = table && table->epoch <= put.version() && put.version() <= table->version;
   if ((!is_same_epoch && !planted(Defect::epoch_ignored)) || state_ == wire::Roster::FORGOTTEN)
-    co_return Error{Errc::not_owner, fmt::format("the holders in arc {} have changed", put.arc())};
+    co_return Error{Errc::not_owner, fmt::format("the holders of the blocks of arc {} have changed", put.arc())};
   CO_TRY(const auto shard, shard_numbered(put.shard()));
   auto part = shard.is_fragment() ? BlockPart{std::move(contents), put.block_length(), put.block_crc(), put.crc()}
                                   : BlockPart::whole(std::move(contents), put.crc());
@@ -133,7 +133,7 @@ awaitable<Result<Reply>> BlockService::put_for_client(wire::PutBlock put, Bytes 
       co_return reply;
     CO_TRY(table, co_await tables_.fetch(put.arc()));
   }
-  co_return Error{Errc::busy, fmt::format("the holders in arc {} are changing", put.arc())};
+  co_return Error{Errc::busy, fmt::format("the holders of the blocks of arc {} are changing", put.arc())};
 }
 
 awaitable<Result<Reply>> BlockService::put_with(TablePtr table, wire::PutBlock put, Bytes contents) {
@@ -219,7 +219,7 @@ awaitable<Result<BlockPart>> BlockService::read_locally(wire::GetBlock get) {
 
 awaitable<Result<BlockPart>> BlockService::rebuild(BlockName fragment, std::uint64_t version, Priority priority) {
   CO_TRY(auto table, co_await tables_.at_least(fragment.arc, version));
-  if (!table) co_return Error{Errc::no_block, fmt::format("arc {} has no coded blocks", fragment.arc)};
+  if (!table) co_return Error{Errc::no_block, fmt::format("arc {} has no erasure-coded blocks", fragment.arc)};
   CO_TRY(auto shards, co_await finder_.encode(std::move(table), fragment.id, fragment.shard.layout, priority));
   co_return std::move(shards[planted(Defect::rebuilt_for_wrong_slot) ? 0 : fragment.shard.slot]);
 }
@@ -269,13 +269,14 @@ awaitable<Result<Reply>> BlockService::drop(wire::DropBlock drop) {
 
 awaitable<Result<Reply>> BlockService::buckets(wire::BucketsRequest request) {
   const auto arc = request.arc();
-  if (arc >= tables_.arcs() || request.version() == 0) co_return Error{Errc::bad_message, "no such arc, or no table"};
+  if (arc >= tables_.arcs() || request.version() == 0)
+    co_return Error{Errc::bad_message, "the arc does not exist, or has no block placement table"};
   CO_TRY_VOID(peers_.check_addressee(request.to()));
   // A leader with an old roster may still make this node a holder. No node may delete a replica on its word.
   if (state_ == wire::Roster::FORGOTTEN) co_return Error{Errc::unreachable, "this node has left the ring"};
   CO_TRY(const auto table, co_await tables_.at_least(arc, request.version()));
   if (!table || table->version < request.version() || table->epoch > request.version())
-    co_return Error{Errc::stale, fmt::format("the holders in arc {} have changed", arc)};
+    co_return Error{Errc::stale, fmt::format("the holders of the blocks of arc {} have changed", arc)};
   CO_TRY_VOID(co_await tables_.wait_for_earlier_epochs(arc));
   const auto wanted = buckets_in(request.buckets());
   Reply reply;
@@ -315,7 +316,7 @@ awaitable<Result<void>> BlockService::check_parity(BlockName fragment, BlockPart
   if (!expected || expected->bytes == stored.bytes) co_return Result<void>();
   const auto what =
       fmt::format("a parity fragment of block {} of arc {} does not match the block", hex(fragment.id), fragment.arc);
-  spdlog::error("{}, and is rebuilt", what);
+  spdlog::error("{}; rebuilding it", what);
   CO_TRY_VOID(co_await deleter_.store_unless_deleted(std::move(fragment), *expected, Priority::repair));
   co_return Error{Errc::corrupt, what};
 }
@@ -329,7 +330,7 @@ awaitable<Result<Reply>> BlockService::scrub(wire::ScrubRequest request) {
 
 awaitable<Result<Reply>> BlockService::change_disk(wire::DiskRequest request) {
   if (!options_.is_upgraded)
-    co_return Error{Errc::not_supported, "further disks need an upgraded ring: run \"chordfs upgrade\" first"};
+    co_return Error{Errc::not_supported, "additional disks need an upgraded ring: run \"chordfs upgrade\" first"};
   auto& disks = store_.disks();
   if (request.kind() == wire::DiskRequest::ADD) {
     CO_TRY_VOID(co_await disks.add(request.path()));
@@ -338,7 +339,7 @@ awaitable<Result<Reply>> BlockService::change_disk(wire::DiskRequest request) {
   } else if (request.kind() == wire::DiskRequest::FORGET) {
     CO_TRY_VOID(co_await disks.forget(request.path()));
   } else {
-    co_return Error{Errc::bad_message, "a request that this version does not know"};
+    co_return Error{Errc::bad_message, "this node's version does not support the request"};
   }
   roster_.hurry();
   co_return Reply();

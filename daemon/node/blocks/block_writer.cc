@@ -65,7 +65,7 @@ awaitable<Result<void>> BlockWriter::store(std::shared_ptr<Put> put, BlockPart w
   const auto answers = [&](NodeIndex node, State) { return !peers_.is_suspect(*put->table, node); };
   if (put->layout.is_coded() && !is_quorum(*put, answers)) {
     std::erase_if(put->states, [&](const auto& one) { return answers(one.first, one.second); });
-    co_return Error{Errc::unavailable, "too few holders of fragments answer"};
+    co_return Error{Errc::unavailable, "too few nodes answer to store the block's fragments"};
   }
   CO_TRY(const auto shards, encode_block(put->layout, whole));
   for (const auto& place : places) tasks_.spawn("send a shard", send(put, place, shards[place.shard.slot]));

@@ -91,7 +91,7 @@ awaitable<Result<bool>> Deleter::sift(TablePtr table, std::vector<BlockShards>& 
   });
   REACHED_IF(!orders.empty(), "tombstone deletes a replica");
   if (!orders.empty() && !(co_await tell(table, std::move(orders), false)).empty())
-    co_return Error{Errc::busy, "a node has not deleted its replicas of deleted blocks"};
+    co_return Error{Errc::busy, "a node has not yet removed its replicas of deleted blocks"};
   co_return named.has_value();
 }
 

@@ -89,7 +89,7 @@ awaitable<Result<void>> Fetcher::fetch_all(const Surveyor::Work& work, bool& mad
     CO_TRY_VOID(co_await at_once(runtime_, jobs.size(), width, [&](std::size_t i) -> awaitable<Result<void>> {
       const auto& newest = tables_.known(work.arc);
       if (!newest || newest->epoch != table->epoch || (is_paused_ && can_wait(work.need)))
-        co_return Error{Errc::stale, "the plan has changed"};
+        co_return Error{Errc::stale, "the block placement changed during the transfer"};
       auto fetched = co_await transfer(table, *jobs[i].first, jobs[i].second);
       made_progress = made_progress || fetched;
       if (fetched.code() == Errc::disk_full) {
@@ -107,7 +107,9 @@ awaitable<Result<void>> Fetcher::fetch_all(const Surveyor::Work& work, bool& mad
 awaitable<Result<void>> Fetcher::check_failed_disk(BlockName name) {
   CO_TRY(const auto entry, co_await store_.find(std::move(name)));
   if (!entry || !store_.disks().has_just_failed(entry->disk, evict_after_)) co_return Result<void>();
-  co_return Error{Errc::busy, "it waits for a failed disk, until --evict-after is over or the disk is forgotten"};
+  co_return Error{
+      Errc::busy,
+      "it is waiting for a failed disk to return, until --evict-after has passed or you run chordfs disk forget"};
 }
 
 template <class Attempt>

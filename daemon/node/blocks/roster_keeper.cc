@@ -46,7 +46,7 @@ awaitable<void> RosterKeeper::stop() {
 awaitable<Result<Reply>> RosterKeeper::heartbeat(wire::Heartbeat beat) {
   if (!arcs_.leads(0)) co_return arcs_.not_owner(0);
   if (!is_valid(beat.self().peer()) || !wire::Roster::State_IsValid(beat.self().state()))
-    co_return Error{Errc::bad_message, "a heartbeat without a sender"};
+    co_return Error{Errc::bad_message, "malformed heartbeat: the sender is missing"};
   const auto& sender = beat.self().peer().node();
   heard_[sender] = {.report = beat.self(), .silence = {}, .period = wire::from_milliseconds(beat.period())};
   for (const auto& other : beat.others())
@@ -80,7 +80,8 @@ awaitable<Result<void>> RosterKeeper::step() {
     wire::Query query;
     query.mutable_get_roster();
     CO_TRY(auto answer, accepted(co_await ask(arcs_, 0, std::move(query))));
-    if (!supports(answer.level(), feature::kPlacement)) co_return Error{Errc::not_supported, "arc 0 is not upgraded"};
+    if (!supports(answer.level(), feature::kPlacement))
+      co_return Error{Errc::not_supported, "arc 0 is not upgraded yet: run \"chordfs upgrade\""};
     roster_ = std::move(*answer.mutable_roster());
   }
   const auto before = *roster_;

@@ -138,7 +138,7 @@ awaitable<void> Surveyor::survey_and_reschedule(ArcNumber arc) {
   state.due = Time::max();
   const auto table = tables_.known(arc);
   const auto again = table ? co_await survey(table, state) : Result<bool>(false);
-  if (!again) spdlog::debug("arc {}: its buckets were not compared: {}", arc, again.error().text());
+  if (!again) spdlog::debug("arc {}: cannot compare its blocks with the other holders: {}", arc, again.error().text());
   state.is_running = false;
   state.has_more_to_do = again.value_or(true);
   if (!state.has_more_to_do) {
@@ -259,8 +259,8 @@ awaitable<Result<bool>> Surveyor::keeps_remains(ArcNumber arc, NodeIndex self, B
     if (!is_readable) continue;
     if (!std::exchange(arcs_[arc].has_told_of_remains, true))
       spdlog::warn(
-          "this node cannot leave yet: it has what can still be read of the damaged block {}. Save the files that "
-          "\"chordfs verify\" names, and remove them, also from the trash and from snapshots",
+          "this node cannot leave yet: it holds the last readable parts of the damaged block {}. Save the files that "
+          "\"chordfs verify\" lists, then remove them, also from the trash and from snapshots",
           hex(block.id));
     co_return true;
   }
@@ -272,7 +272,7 @@ awaitable<Result<void>> Surveyor::release(TablePtr table, std::vector<BlockName>
   // Under a later epoch this node may be the holder on whose replicas the others rely.
   const auto& newest = tables_.known(table->arc);
   if ((!newest || newest->epoch != table->epoch) && !planted(Defect::deleted_on_old_epoch))
-    co_return Error{Errc::stale, "the holders have changed"};
+    co_return Error{Errc::stale, "the holders of the blocks have changed"};
   REACHED("node releases surplus shards");
   co_return co_await tables_.under_epoch(table->arc, store_.erase_shards(std::move(shards)));
 }

@@ -61,7 +61,7 @@ awaitable<Result<void>> TableCache::fetch_once(ArcNumber arc) {
   tasks_.spawn("ask for a placement table", ask(arc, done));
   auto reply = co_await done.wait_for(runtime, timeout_.get());
   if (!reply || reply->has_value()) timeout_.observe(runtime.now() - began);
-  if (!reply) co_return Error{Errc::timed_out, "the arc does not answer"};
+  if (!reply) co_return Error{Errc::timed_out, "timed out fetching the arc's block placement table"};
   CO_TRY(const auto answer, *std::move(reply));
   if (!answer.has_placement() && (entry.table || entry.has_none)) co_return Result<void>();
   TablePtr table;
@@ -83,7 +83,7 @@ awaitable<Result<TablePtr>> TableCache::fetch(ArcNumber arc) {
   while (entry.answered < wanted && runtime.now() < until)
     co_await entry.fetched.wait_for(runtime, until - runtime.now());
   if (entry.answered >= wanted && !entry.error) co_return entry.table;
-  co_return Error{Errc::busy, fmt::format("arc {} has not told where its blocks are", arc)};
+  co_return Error{Errc::busy, fmt::format("arc {} has not sent its block placement table yet", arc)};
 }
 
 awaitable<Result<TablePtr>> TableCache::at_least(ArcNumber arc, std::uint64_t version) {

@@ -91,7 +91,7 @@ awaitable<void> TableKeeper::keep(ArcPtr arc) {
   const auto place = co_await places_.acquire();
   auto& led = led_[arc->number];
   if (const auto updated = co_await update(arc, led); !updated) {
-    spdlog::debug("arc {}: its placement table is not updated: {}", arc->number, updated.error().text());
+    spdlog::debug("arc {}: cannot update its block placement table: {}", arc->number, updated.error().text());
     led.term = 0;
     led.not_before = runtime_.now() + kTableRetry;
   }
@@ -105,7 +105,7 @@ awaitable<Result<PlacementTable>> TableKeeper::first_table_of(ArcPtr arc) {
   CO_TRY(const auto answer, accepted(co_await ask(arcs_, arc->number, std::move(query))));
   if (!supports(answer.level(), feature::kPlacement) || !arc->serves() || !arc->raft->view_committed() ||
       arc->raft->view().joint())
-    co_return Error{Errc::busy, "the arc is not upgraded, or its members are changing"};
+    co_return Error{Errc::busy, "the arc is not upgraded yet, or its replicas are changing"};
   std::vector<wire::Peer> voters;
   for (const auto& voter : arc->raft->view().voters) voters.push_back(peer_of(voter, voter.at));
   co_return first_table(arc->number, voters);

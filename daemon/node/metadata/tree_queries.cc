@@ -90,7 +90,8 @@ awaitable<Result<Reply>> TreeService::query(wire::ArcQuery request, Duration wit
       *reply.header.mutable_query() = std::move(answer);
       co_return reply;
     }
-    if (runtime_.now() >= until) co_return Error{Errc::busy, "a transaction holds what was asked for"};
+    if (runtime_.now() >= until)
+      co_return Error{Errc::busy, "the requested metadata is locked by a transaction in progress"};
     co_await wait_for_change(arc);
   }
 }

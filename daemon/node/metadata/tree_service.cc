@@ -136,15 +136,16 @@ Result<void> TreeService::check_parts(const wire::Transaction& transaction) cons
   std::set<ArcNumber> seen;
   for (const auto& part : transaction.parts()) {
     if (part.arc() >= client_.arcs().count()) return Error{Errc::bad_message, "no such arc"};
-    if (!seen.insert(part.arc()).second) return Error{Errc::bad_message, "two parts in one arc"};
+    if (!seen.insert(part.arc()).second)
+      return Error{Errc::bad_message, "malformed transaction: two of its parts are for the same arc"};
   }
-  if (seen.empty()) return Error{Errc::bad_message, "a transaction without parts"};
+  if (seen.empty()) return Error{Errc::bad_message, "malformed transaction: it has no parts"};
   return {};
 }
 
 awaitable<Result<Reply>> TreeService::transaction(wire::TransactionRequest request, Duration within) {
   CO_TRY_VOID(check_parts(request.transaction()));
-  if (request.identity().session() == 0) co_return Error{Errc::bad_message, "a transaction of no session"};
+  if (request.identity().session() == 0) co_return Error{Errc::bad_message, "malformed transaction: it has no session"};
   auto arc = request.transaction().parts(0).arc();
   if (!arcs_.leads(arc)) co_return arcs_.not_owner(arc);
   const auto session = request.identity().session();
@@ -155,7 +156,7 @@ awaitable<Result<Reply>> TreeService::transaction(wire::TransactionRequest reque
   OneShot<Result<Reply>> done;
   tasks_.spawn("transaction", change_and_tell(arc, std::move(request), within, done));
   if (auto reply = co_await done.wait_for(runtime_, within)) co_return std::move(*reply);
-  co_return Error{Errc::timed_out, fmt::format("a transaction of arc {} waits for another arc", arc)};
+  co_return Error{Errc::timed_out, fmt::format("a transaction of arc {} timed out waiting for another arc", arc)};
 }
 
 awaitable<void> TreeService::change_and_tell(ArcNumber arc, wire::TransactionRequest request, Duration within,
@@ -188,7 +189,7 @@ awaitable<Result<Reply>> TreeService::change_when_free(ArcNumber arc, wire::Tran
       if (requests) co_await add_pages(wanted.parts(0), changer, answer);
       co_return reply_with(std::move(answer));
     } else if (runtime_.now() >= until) {
-      co_return Error{Errc::busy, "a transaction holds what this one needs"};
+      co_return Error{Errc::busy, "the metadata is locked by another transaction in progress"};
     } else {
       co_await wait_until_free(arc, session, *wanted.mutable_parts(0));
     }
@@ -292,7 +293,7 @@ awaitable<Result<Reply>> TreeService::operation(wire::ArcOperation request, Dura
         co_return reply_with(std::move(marked));
       }
       if (!std::ranges::all_of(operation.execute().steps(), &wire::Step::has_note_partition))
-        co_return Error{Errc::bad_message, "this operation is not for clients"};
+        co_return Error{Errc::bad_message, "only nodes may send this operation"};
       break;
     case wire::Operation::kKeys:
     case wire::Operation::kPutSettings:
@@ -303,7 +304,7 @@ awaitable<Result<Reply>> TreeService::operation(wire::ArcOperation request, Dura
       sessions_.expect(arc);
       break;
     default:
-      co_return Error{Errc::bad_message, "this operation is not for clients"};
+      co_return Error{Errc::bad_message, "only nodes may send this operation"};
   }
   bool opening = operation.has_open_session();
   const auto closing = operation.close_session().session();

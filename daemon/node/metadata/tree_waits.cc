@@ -58,7 +58,9 @@ awaitable<Result<void>> TreeService::wait_for_writer(ArcNumber arc, wire::Attr f
   }
   // The writer lives and has much to send, or has just died. Both end soon, so the client is told to ask again.
   if (runtime_.now() >= until)
-    co_return Error{Errc::timed_out, fmt::format("inode {:x}: its writer has not committed yet", file.ino())};
+    co_return Error{
+        Errc::timed_out,
+        fmt::format("inode {:x}: timed out waiting for the mount that writes it to flush its data", file.ino())};
   co_await leases_.wait_for_letting_go();
   co_return Result<void>();
 }

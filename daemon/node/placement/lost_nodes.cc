@@ -45,7 +45,8 @@ awaitable<void> LostNodes::stop() {
 awaitable<void> LostNodes::run() {
   for (;;) {
     if (std::exchange(unsaved_, false))
-      if (auto saved = co_await save(); !saved) spdlog::warn("lost nodes not noted: {}", saved.error().text());
+      if (auto saved = co_await save(); !saved)
+        spdlog::warn("cannot save the list of lost nodes: {}", saved.error().text());
     if (!unsaved_) co_await changed_.wait_for(runtime_, kLookEvery);
     std::vector<Uuid> nodes;
     for (const auto& [node, lost] : lost_) nodes.push_back(node);

@@ -256,7 +256,9 @@ awaitable<Result<void>> Leases::recall(ArcNumber arc, std::set<std::uint64_t> in
     const auto leading = arcs_.find(arc);
     const bool elected = leading && leading->leads() && !leading->serves();
     if (elected || runtime_.now() < states_[arc].changes_from) {
-      if (runtime_.now() >= until) co_return Error{Errc::busy, fmt::format("arc {}: leases of its last leader", arc)};
+      if (runtime_.now() >= until)
+        co_return Error{Errc::busy,
+                        fmt::format("arc {}: waiting for the leases granted by its previous leader to expire", arc)};
       if (elected)
         co_await leading->changed.wait_for(runtime_, until - runtime_.now());
       else
@@ -297,7 +299,8 @@ awaitable<Result<void>> Leases::recall(ArcNumber arc, std::set<std::uint64_t> in
       }
     }
     if (!held) co_return Result<void>();
-    if (runtime_.now() >= until) co_return Error{Errc::busy, fmt::format("arc {}: mounts hold leases", arc)};
+    if (runtime_.now() >= until)
+      co_return Error{Errc::busy, fmt::format("arc {}: waiting for mounts to return their leases", arc)};
     co_await let_go_.wait_for(runtime_, std::max<Duration>(wake - runtime_.now(), 1ms));
   }
 }

@@ -145,7 +145,7 @@ awaitable<void> SessionWatch::close(ArcNumber arc, Session session) {
   if (!co_await propose_(arc, std::move(close))) co_return;
   known_.forget(session);
   co_await fence(arc, session);
-  spdlog::info("session {:x} has been silent for {} s: closed", session, kSessionTtl / 1s);
+  spdlog::info("closed session {:x}: its client has been silent for {} s", session, kSessionTtl / 1s);
 }
 
 awaitable<Result<bool>> SessionWatch::is_open(Session session) {

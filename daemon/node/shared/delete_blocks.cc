@@ -22,7 +22,8 @@ awaitable<Result<std::vector<std::string>>> propose_deletion(Client& client, std
   // Before feature::kFinalBlockDeath an open session's blocks are never `garbage`, so all that are not named may go.
   std::erase_if(blocks, [&named](const std::string& block) { return named.contains(block); });
   REACHED_IF(!blocks.empty(), "proposed block is deleted");
-  if (!named.empty()) spdlog::warn("a client asked to delete {} blocks that files name: they are kept", named.size());
+  if (!named.empty())
+    spdlog::warn("a client asked to delete {} blocks that files still refer to: they are kept", named.size());
   co_return blocks;
 }
 

@@ -30,7 +30,8 @@ awaitable<Result<void>> SettingsWatch::wait_until_sure(Duration within) {
   auto& runtime = client_.runtime();
   const auto until = runtime.now() + within;
   for (const auto doubt = asked_; answered_ < doubt;) {
-    if (runtime.now() >= until) co_return Error{Errc::busy, "arc 0 has not told the ring's settings yet"};
+    if (runtime.now() >= until)
+      co_return Error{Errc::busy, "this node has not received the ring's settings from arc 0 yet"};
     co_await news_.wait_for(runtime, until - runtime.now());
   }
   co_return Result<void>();

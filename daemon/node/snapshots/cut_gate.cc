@@ -33,12 +33,13 @@ void CutGate::open() {
 }
 
 Result<void> CutGate::check_closed(std::uint64_t number) const {
-  if (number != number_ || !holds_transactions()) return Error{Errc::stale, "the time for the cut was over"};
+  if (number != number_ || !holds_transactions())
+    return Error{Errc::stale, "the snapshot timed out before all arcs were ready"};
   return {};
 }
 
 awaitable<Result<void>> CutGate::quiet(wire::CutRequest request) {
-  if (request.number() <= number_) co_return Error{Errc::stale, "a later cut came first"};
+  if (request.number() <= number_) co_return Error{Errc::stale, "a newer snapshot has superseded this one"};
   number_ = request.number();
   open();
   terms_.clear();
@@ -61,7 +62,7 @@ awaitable<Result<void>> CutGate::quiet(wire::CutRequest request) {
 
 awaitable<Result<void>> CutGate::cut(std::uint64_t number) {
   CO_TRY_VOID(check_closed(number));
-  if (std::exchange(cut_, true)) co_return Error{Errc::stale, "the cut was asked for twice"};
+  if (std::exchange(cut_, true)) co_return Error{Errc::stale, "the same snapshot was requested twice"};
   const auto terms = terms_;
   co_return co_await at_once(runtime_, terms.size(), terms.size(), [&](std::size_t i) -> awaitable<Result<void>> {
     wire::Operation operation;
@@ -73,7 +74,7 @@ awaitable<Result<void>> CutGate::cut(std::uint64_t number) {
 
 awaitable<Result<void>> CutGate::release(std::uint64_t number) {
   auto held = check_closed(number);
-  if (held && !cut_) held = Error{Errc::stale, "there was no cut"};
+  if (held && !cut_) held = Error{Errc::stale, "the arc did not record the snapshot"};
   // A QUIET that comes after its RELEASE must close nothing.
   if (number >= number_) open();
   number_ = std::max(number_, number);

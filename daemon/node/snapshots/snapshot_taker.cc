@@ -75,7 +75,7 @@ awaitable<void> SnapshotTaker::rounds() {
     const auto done = co_await work();
     failures_ = done ? 0 : failures_ + 1;
     if (!done) last_failure_ = done.error().text();
-    if (!done) spdlog::debug("no snapshot is taken yet: {}", last_failure_);
+    if (!done) spdlog::debug("cannot take a snapshot yet: {}", last_failure_);
     if (!done || (settings_.is_sure() && settings_.known().number() == number))
       co_await runtime_.sleep(runtime_.jitter(kCutAgainAfter * std::clamp(failures_, 1, 10)));
   }
@@ -89,7 +89,7 @@ void SnapshotTaker::look_at_clock(wire::RingSettings& settings) {
     if (snapshot.at() == 0) snapshot.set_at(now);
   erase_where(*settings.mutable_snapshots(), [&](const auto& one) {
     const bool overdue = waits(one) && is_apart(one.at(), now, kSnapshotWithin);
-    if (overdue) spdlog::warn("the snapshot {} is given up: {}", one.name(), last_failure_);
+    if (overdue) spdlog::warn("the snapshot {} failed: {}", one.name(), last_failure_);
     return overdue;
   });
   for (auto& schedule : *settings.mutable_schedules()) {
@@ -102,8 +102,8 @@ void SnapshotTaker::look_at_clock(wire::RingSettings& settings) {
     snapshot.set_at(now);
     snapshot.set_scheduled(true);
     if (settings.snapshots_size() >= kSnapshotsMax || !want_snapshot(settings, snapshot))
-      spdlog::warn("the snapshot {} is not taken: the name is in use, or the ring has {} snapshots", snapshot.name(),
-                   kSnapshotsMax);
+      spdlog::warn("cannot take the snapshot {}: the name is in use, or the ring has reached its limit of {} snapshots",
+                   snapshot.name(), kSnapshotsMax);
   }
   // After `chordfs recover` other arcs may have made many cuts that arc 0 has lost, and refuse their numbers.
   const auto step = std::uint64_t{1} << std::min(2 * failures_, kCutStepBitsMax);

@@ -159,7 +159,9 @@ awaitable<void> Trimmer::rounds() {
     for (const auto& arc : arcs_.all()) {
       if (!arc->serves()) continue;
       const auto done = co_await round.walk(arc->number);
-      if (!done) spdlog::debug("arc {} is not trimmed yet: {}", arc->number, done.error().text());
+      if (!done)
+        spdlog::debug("arc {}: cannot yet delete the old versions that no snapshot needs: {}", arc->number,
+                      done.error().text());
       soon_ = soon_ || !done;
     }
     last_ = runtime_.now();

@@ -92,7 +92,8 @@ awaitable<void> Splitter::split(ArcNumber arc, wire::Answer::Place place) {
   if (done) co_return;
   const bool refused = done.code() == Errc::not_permitted;
   not_before_[key] = runtime_.now() + (refused ? kRefusedFor : runtime_.jitter(kRetry));
-  spdlog::debug("arc {}: directory {:x} is not split at {:x}: {}", arc, place.dir(), place.from(), done.error().text());
+  spdlog::debug("arc {}: cannot split directory {:x} at hash {:x}: {}", arc, place.dir(), place.from(),
+                done.error().text());
 }
 
 awaitable<Result<void>> Splitter::split_once(ArcNumber arc, wire::Answer::Place place) {
@@ -103,7 +104,8 @@ awaitable<Result<void>> Splitter::split_once(ArcNumber arc, wire::Answer::Place 
     if (!partitioned && partitioned.code() != Errc::exists) co_return partitioned.error();
   }
   auto transaction = plan(client_.arcs(), place, cut(place, entries_max_ / 2 + 1));
-  if (transaction.parts(0).arc() != arc) co_return Error{Errc::invalid, "the partition is of another arc"};
+  if (transaction.parts(0).arc() != arc)
+    co_return Error{Errc::invalid, "this part of the directory belongs to another arc"};
   CO_TRY_VOID(accepted(co_await change_(std::move(transaction))));
   co_return Result<void>();
 }

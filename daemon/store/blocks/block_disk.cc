@@ -8,7 +8,7 @@
 namespace chordfs {
 namespace {
 
-constexpr std::string_view kNotMounted = "its marker is missing: the disk is not mounted, or was replaced";
+constexpr std::string_view kNotMounted = "its marker file is missing: the disk is not mounted, or was replaced";
 
 template <class T>
 awaitable<void> deliver(awaitable<Result<T>> request, OneShot<Result<T>> done) {
@@ -50,7 +50,7 @@ awaitable<Result<T>> BlockDisk::with_timeout(awaitable<Result<T>> request) {
     if (auto result = co_await done.wait_for(runtime_, 1s)) co_return std::move(*result);
     if (tasks_.stopping()) co_return Error{Errc::cancelled, "the node is stopping"};
   }
-  const auto why = fmt::format("a request has not ended within {} s", kRequestTimeout / 1s);
+  const auto why = fmt::format("an I/O request did not finish within {} s", kRequestTimeout / 1s);
   fail(why, false);
   co_return Error{Errc::io_error, fmt::format("{}: {}", record_.path(), why)};
 }
@@ -60,7 +60,8 @@ awaitable<Result<T>> BlockDisk::unless_failed(Start start) {
   if (!extra_) return start();
   if (is_readable()) return with_timeout<T>(start());
   return refuse_request<T>(
-      {Errc::io_error, fmt::format("{}: {}", record_.path(), failure_ ? failure_->why : "it is forgotten")});
+      {Errc::io_error, fmt::format("{}: {}", record_.path(),
+                                   failure_ ? failure_->why : "the disk was removed with chordfs disk forget")});
 }
 
 void BlockDisk::fail(std::string why, bool may_return) {
@@ -68,7 +69,7 @@ void BlockDisk::fail(std::string why, bool may_return) {
     if (!may_return) failure_ = Failure{std::move(why), failure_->since, false};
     return;
   }
-  spdlog::error("the disk {} has failed, and the node goes on without it: {}. See chordfs disk ls",
+  spdlog::error("the disk {} has failed, and the node continues without it: {}. See chordfs disk ls",
                 printable(record_.path()), why);
   failure_ = Failure{std::move(why), runtime_.now(), may_return};
   failed_();

@@ -77,7 +77,8 @@ BlockHeader BlockHeader::of(std::string_view contents) {
 
 Result<BlockHeader> BlockHeader::of(const BlockName& name, const BlockPart& shard) {
   if (shard.block_length > kBlockBytesMax || shard.bytes.size() != name.shard.length(shard.block_length))
-    return {Errc::bad_message, fmt::format("block {} has {} bytes", hex(name.id), shard.bytes.size())};
+    return {Errc::bad_message,
+            fmt::format("block {} has an invalid size of {} bytes", hex(name.id), shard.bytes.size())};
   auto header = of(shard.bytes.view());
   if (header.crc != shard.crc)
     return {Errc::corrupt, fmt::format("contents for block {} do not match their checksum", hex(name.id))};
@@ -103,7 +104,7 @@ std::string BlockHeader::encode(const BlockName& name) const {
 }
 
 Result<BlockHeader> BlockHeader::decode(const BlockName& name, std::string_view beginning) {
-  if (beginning.size() < block_header_bytes(0)) return corrupt(name, "cut within its header");
+  if (beginning.size() < block_header_bytes(0)) return corrupt(name, "truncated within its header");
   if (read_u32(beginning) != kBlockMagic) return corrupt(name, "not a block file");
   if (auto version = read_u16(beginning.substr(4)); version != version_of(name))
     return corrupt(name, fmt::format("format version {}, expected {}", version, version_of(name)));
@@ -112,7 +113,7 @@ Result<BlockHeader> BlockHeader::decode(const BlockName& name, std::string_view 
   if (header.block_length > kBlockBytesMax) return corrupt(name, "header damaged");
   header.length = name.shard.length(header.block_length);
   auto size = block_header_bytes(header.length);
-  if (beginning.size() < size) return corrupt(name, "cut within its header");
+  if (beginning.size() < size) return corrupt(name, "truncated within its header");
   if (read_u32(beginning.substr(size - 4)) != crc32c(beginning.substr(0, size - 4)))
     return corrupt(name, "header damaged");
   if (read_u32(beginning.substr(8)) != name.arc || beginning.substr(12, kBlockIdBytes) != name.id)
@@ -120,7 +121,7 @@ Result<BlockHeader> BlockHeader::decode(const BlockName& name, std::string_view 
                                      read_u32(beginning.substr(8))));
   if (read_u16(beginning.substr(6)) != name.shard.number()) return corrupt(name, "holds another fragment");
   if (!name.shard.is_fragment() && read_u32(beginning.substr(40)) != kPieceBytes)
-    return corrupt(name, "unknown piece size");
+    return corrupt(name, "unknown checksum chunk size");
   header.crc = read_u32(beginning.substr(44));
   header.block_crc = name.shard.is_fragment() ? read_u32(beginning.substr(40)) : header.crc;
   for (auto at = kFixedBytes; at < size - 4; at += 4) header.piece_crcs.push_back(read_u32(beginning.substr(at)));
@@ -148,7 +149,7 @@ Result<void> verify_pieces(const BlockName& name, const BlockHeader& header, Pie
     auto size = std::min(kPieceBytes, range.end - at);
     auto piece = at - range.begin < data.size() ? data.substr(at - range.begin, size) : std::string_view();
     if (piece.size() < size)
-      return corrupt(name, fmt::format("cut at byte {} of {}", at + piece.size(), header.length));
+      return corrupt(name, fmt::format("truncated at byte {} of {}", at + piece.size(), header.length));
     if (crc32c(piece) != header.piece_crcs[at / kPieceBytes])
       return corrupt(name, fmt::format("bytes [{}, {}) do not match their checksum", at, at + size));
   }

@@ -14,8 +14,9 @@ Result<std::shared_ptr<const BlockHeader>> decode_header(const BlockName& name, 
                                                          const Bytes& beginning) {
   TRY(auto header, BlockHeader::decode(name, beginning.view()));
   if (header.length == length) return std::make_shared<const BlockHeader>(std::move(header));
-  return {Errc::corrupt, fmt::format("block {} of arc {}, file {}: {} bytes by its header, {} by the index",
-                                     hex(name.id), name.arc, name.file(), header.length, length)};
+  return {Errc::corrupt,
+          fmt::format("block {} of arc {}, file {}: its header says {} bytes, but the block index says {}",
+                      hex(name.id), name.arc, name.file(), header.length, length)};
 }
 
 }  // namespace

@@ -18,7 +18,7 @@ constexpr Duration kEraseStaleEntriesEvery = 500ms;
 
 Result<void> check_id(std::string_view id) {
   if (id.size() == kBlockIdBytes) return {};
-  return {Errc::bad_message, fmt::format("block identifier of {} bytes", id.size())};
+  return {Errc::bad_message, fmt::format("a block ID cannot have {} bytes", id.size())};
 }
 
 bool is_small(std::size_t length) {
@@ -119,8 +119,9 @@ awaitable<Result<bool>> BlockStore::is_written(BlockName name, BlockHeader heade
   if (!is_sound && priority == Priority::user) stored = co_await reader_.read(disk, name, entry->length, 0, 0);
   if (!stored) co_return is_unreadable(stored.code()) ? Result<bool>(false) : stored.error();
   if (stored->block_length != header.block_length || stored->block_crc != header.block_crc)
-    co_return Error{Errc::exists, fmt::format("block {} of arc {} is stored with other contents, which are kept",
-                                              hex(name.id), name.arc)};
+    co_return Error{Errc::exists,
+                    fmt::format("block {} of arc {} is already stored with different contents, which are kept",
+                                hex(name.id), name.arc)};
   // A parity fragment of the right block may still have been computed wrongly.
   co_return is_sound&& is_held(entry->disk, entry->damaged) && stored->checksum() == header.crc;
 }
@@ -132,7 +133,7 @@ awaitable<Result<void>> BlockStore::write(BlockName name, Bytes contents, BlockH
     REACHED("put finds its block stored");
     co_return Result<void>();
   }
-  Result<void> written = Error{Errc::disk_full, "no disk of this node takes blocks"};
+  Result<void> written = Error{Errc::disk_full, "no disk of this node can store more blocks"};
   for (auto* disk : targets(name, contents.size())) {
     written = co_await write_to(*disk, name, contents, header, priority);
     if (written.code() != Errc::disk_full && !(written.code() == Errc::io_error && disk->failure())) break;
@@ -143,7 +144,7 @@ awaitable<Result<void>> BlockStore::write(BlockName name, Bytes contents, BlockH
 awaitable<Result<void>> BlockStore::write_to(BlockDisk& disk, BlockName name, Bytes contents, BlockHeader header,
                                              Priority priority) {
   if (disk.number() != 0 && disks_.first().last_space().room > Room::copies)
-    co_return Error{Errc::disk_full, disks_.first().record().path() + " has no space for the block index"};
+    co_return Error{Errc::disk_full, disks_.first().record().path() + " has no free space for the block index"};
   const BlockEntry entry{.length = static_cast<std::uint32_t>(contents.size()), .disk = disk.number()};
   const auto before = std::make_shared<std::optional<BlockEntry>>();
   const auto enter = [name, entry, before](IndexEdit& index) {
@@ -174,7 +175,8 @@ awaitable<Result<void>> BlockStore::relocate(BlockName name, DiskNumber to, Prio
 awaitable<Result<void>> BlockStore::move(BlockName name, DiskNumber to, Priority priority) {
   CO_TRY(const auto entry, co_await find(name));
   if (!entry || entry->disk == to || !is_held(entry->disk, entry->damaged)) co_return Result<void>();
-  if (is_small(entry->length) && to != 0) co_return Error{Errc::invalid, "small blocks stay with the records"};
+  if (is_small(entry->length) && to != 0)
+    co_return Error{Errc::invalid, "small blocks cannot be moved off the disk that holds the metadata"};
   CO_TRY(auto whole, co_await get(name, 0, entry->length, priority));
   const auto locked = co_await lock({name});
   // The block may have been erased while it was read.
@@ -299,7 +301,7 @@ awaitable<Result<BlockStore::Part>> BlockStore::get(BlockName name, std::optiona
     if (now && is_held(now->disk, now->damaged)) co_await check(name);
     co_return part;
   }
-  co_return Error{Errc::no_block, fmt::format("block {} of arc {}", hex(name.id), name.arc)};
+  co_return Error{Errc::no_block, fmt::format("this node does not have block {} of arc {}", hex(name.id), name.arc)};
 }
 
 awaitable<Result<bool>> BlockStore::has_readable_header(BlockName name) {
@@ -322,8 +324,8 @@ awaitable<Result<void>> BlockStore::mark_if_damaged(BlockName name) {
     const auto whole = co_await reader_.read(disk, name, entry->length, 0, entry->length);
     // The blocks of an unmounted disk are not damaged: they come back with it.
     if (!is_unreadable(whole.code()) || !co_await disk.space()) co_return Result<void>();
-    spdlog::error("block {} of arc {} is damaged or gone, and is fetched again: {}", hex(name.id), name.arc,
-                  whole.error().text());
+    spdlog::error("block {} of arc {} is damaged or missing, and will be fetched from another node: {}", hex(name.id),
+                  name.arc, whole.error().text());
     entry->damaged = true;
     CO_TRY_VOID(co_await edit(
         [name, entry](IndexEdit& index) {

@@ -119,8 +119,8 @@ void Disks::start() {
   for (const auto& [number, disk] : disks_) {
     if (number != 0) tasks_.spawn("watch a disk", watch(number));
     if (disk->failure() && !is_forgotten(*disk))
-      spdlog::error("the node runs without its disk {}: {}. See chordfs disk ls", printable(disk->record().path()),
-                    disk->failure()->why);
+      spdlog::error("the node is running without its disk {}: {}. See chordfs disk ls",
+                    printable(disk->record().path()), disk->failure()->why);
   }
 }
 
@@ -158,9 +158,10 @@ BlockDisk* Disks::with_marker(const std::optional<std::string>& marker) const {
 
 Result<BlockDisk*> Disks::further_disk(const std::string& path) const {
   auto* disk = with_path(path);
-  if (disk == nullptr) return {Errc::not_found, path + " is no disk of this node: see chordfs disk ls"};
+  if (disk == nullptr) return {Errc::not_found, path + " is not a disk of this node: see chordfs disk ls"};
   if (disk->number() == 0)
-    return {Errc::not_permitted, path + " has the node's records: to replace it, let the node leave and join again"};
+    return {Errc::not_permitted,
+            path + " holds the node's metadata: to replace it, run chordfs leave, then join again"};
   return disk;
 }
 
@@ -174,17 +175,18 @@ Result<void> Disks::check_filesystem(const std::string& path, const VolumeProbe&
 
 Result<void> Disks::check_new(const std::string& path, const VolumeProbe& found) const {
   if (found.marker)
-    return {Errc::not_permitted, path + " is a disk of another node. If that node is gone for good, empty it first"};
+    return {Errc::not_permitted,
+            path + " is a disk of another node. If that node is permanently gone, empty the disk first"};
   TRY_VOID(check_filesystem(path, found, nullptr));
   if (!found.is_empty) return {Errc::not_permitted, path + " is not empty: name an empty directory on that disk"};
-  if (all().size() >= kDisksMax) return {Errc::invalid, fmt::format("a node has {} disks at most", kDisksMax)};
+  if (all().size() >= kDisksMax) return {Errc::invalid, fmt::format("a node can have at most {} disks", kDisksMax)};
   return {};
 }
 
 awaitable<Result<void>> Disks::add(std::string path) {
   const auto turn = co_await one_command_.acquire();
   if (!path.starts_with('/') || path.contains('\0'))
-    co_return Error{Errc::invalid, "a disk is named by its path from / on"};
+    co_return Error{Errc::invalid, "the path of a disk must be absolute"};
   const auto* there = with_path(path);
   if (there != nullptr && there->is_active()) co_return Error{Errc::exists, path + " is a disk of this node already"};
   const auto probed = co_await candidate(path).probe();
@@ -194,9 +196,10 @@ awaitable<Result<void>> Disks::add(std::string path) {
   if (there != nullptr && there != disk)
     co_return Error{
         Errc::not_permitted,
-        fmt::format("the disk that belongs at {} is missing. Mount it, or give it up with chordfs disk forget", path)};
+        fmt::format("the disk that belongs at {} is missing. Mount it, or remove it with chordfs disk forget", path)};
   if (disk != nullptr && disk != there && disk->is_readable())
-    co_return Error{Errc::exists, fmt::format("{} is the disk {} of this node", path, disk->record().path())};
+    co_return Error{Errc::exists,
+                    fmt::format("{} is already in use as the disk {} of this node", path, disk->record().path())};
   CO_TRY_VOID(disk != nullptr ? check_filesystem(path, found, disk) : check_new(path, found));
   if (disk == nullptr) {
     auto record = candidate(path).record();
@@ -213,7 +216,7 @@ awaitable<Result<void>> Disks::add(std::string path) {
   CO_TRY_VOID(co_await disk->open(true));
   disk->set_use(wire::DiskRecord::ACTIVE);
   CO_TRY_VOID(co_await save());
-  spdlog::info("the disk {} takes blocks from now on", printable(path));
+  spdlog::info("the disk {} was added and now stores blocks", printable(path));
   changed_();
   co_return Result<void>();
 }
@@ -223,7 +226,7 @@ awaitable<Result<void>> Disks::drain(std::string path) {
   CO_TRY(auto* disk, further_disk(path));
   if (const auto& failure = disk->failure())
     co_return Error{Errc::io_error,
-                    fmt::format("{} has failed ({}): give it up with chordfs disk forget", path, failure->why)};
+                    fmt::format("{} has failed ({}): remove it with chordfs disk forget", path, failure->why)};
   const auto before = disk->record().use();
   disk->set_use(wire::DiskRecord::DRAINING);
   std::uint64_t needed = 0, free = 0;
@@ -245,12 +248,12 @@ awaitable<Result<void>> Disks::forget(std::string path) {
   const auto turn = co_await one_command_.acquire();
   CO_TRY(auto* disk, further_disk(path));
   if (!disk->failure() && (disk->is_active() || disk->stored().blocks > 0))
-    co_return Error{
-        Errc::not_permitted,
-        fmt::format("{} works and has {} blocks: empty it with chordfs disk drain first", path, disk->stored().blocks)};
+    co_return Error{Errc::not_permitted,
+                    fmt::format("{} is working and holds {} blocks: empty it with chordfs disk drain first", path,
+                                disk->stored().blocks)};
   disk->set_use(wire::DiskRecord::FORGOTTEN);
   CO_TRY_VOID(co_await save());
-  spdlog::info("the disk {} is forgotten", printable(path));
+  spdlog::info("the disk {} is forgotten: the node no longer uses it", printable(path));
   changed_();
   co_return Result<void>();
 }

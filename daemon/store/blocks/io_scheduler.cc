@@ -27,7 +27,7 @@ IoScheduler::Turn::~Turn() {
 
 awaitable<Result<IoScheduler::Turn>> IoScheduler::turn(Priority priority) {
   if (priority == Priority::user) co_return Turn(*this, priority);
-  if (waiting_.size() >= kWaitingMax) co_return Error{Errc::busy, "too much background work waits for the disk"};
+  if (waiting_.size() >= kWaitingMax) co_return Error{Errc::busy, "too much background I/O is queued for the disk"};
   const auto ticket = waiting_.emplace(priority, ++last_ticket_).first;
   const AtEnd leave([&] {
     waiting_.erase(ticket);
@@ -52,7 +52,7 @@ awaitable<Result<void>> RateLimit::take(std::uint64_t bytes) {
   if (bytes_per_second_ == 0) co_return Result<void>();
   const auto now = runtime_.now();
   const auto start = std::max(free_at_, now - kBurst);
-  if (start > now + kWaitMax) co_return Error{Errc::busy, "the repair rate is used up"};
+  if (start > now + kWaitMax) co_return Error{Errc::busy, "the limit of chordfs repair-rate is reached"};
   const std::chrono::duration<double> takes(static_cast<double>(bytes) / static_cast<double>(bytes_per_second_));
   free_at_ = start + std::chrono::duration_cast<Duration>(takes);
   if (start > now) co_await runtime_.sleep(start - now);

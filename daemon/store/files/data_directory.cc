@@ -59,13 +59,12 @@ Result<DirectoryState> check_marker(const fs::path& directory) {
                                        path.string())};
   auto format = format_in(text.str());
   if (!format)
-    return {Errc::corrupt,
-            fmt::format("{} is damaged, or {} is not a ChordFS data directory: name another with --data, "
-                        "or correct the file, which reads '{}{}'",
-                        path.string(), directory.string(), kFirstWords, kFormat)};
+    return {Errc::corrupt, fmt::format("{} is damaged, or {} is not a ChordFS data directory: name another with "
+                                       "--data, or correct the file, which should read '{}{}'",
+                                       path.string(), directory.string(), kFirstWords, kFormat)};
   if (*format > kFormat)
-    return {Errc::wrong_version, fmt::format("data directory {} has format {}, this chordfs-node ({}) knows formats up "
-                                             "to {}: start it with the newer version that made it",
+    return {Errc::wrong_version, fmt::format("data directory {} has format {}, but this chordfs-node ({}) supports "
+                                             "formats up to {}: start it with the newer version that wrote it",
                                              directory.string(), *format, CHORDFS_VERSION, kFormat)};
   if (*format < kFormatMin)
     return {Errc::wrong_version, fmt::format("data directory {} has format {}, of an earlier version, and this "
@@ -124,8 +123,8 @@ Result<DirectoryState> look_at_data_directory(const fs::path& directory) {
     auto name = entry->path().filename().string();
     if (name == kMarker) return check_marker(directory);
     if (name == kDiskMarker)
-      return {Errc::not_permitted, fmt::format("{} is a further disk of a node: the first --data must be the directory "
-                                               "that has the node's records",
+      return {Errc::not_permitted, fmt::format("{} is an additional disk of a node: the first --data must be the "
+                                               "directory that holds the node's metadata",
                                                directory.string())};
     if (std::ranges::find(kOwnNames, name) == kOwnNames.end()) foreign = name;
   }

@@ -20,7 +20,7 @@ Result<VolumeProbe> RealVolume::look() const {
   const int failure = ::stat(directory_.c_str(), &status) == 0 ? 0 : errno;
   if (failure != 0 && failure != ENOENT && failure != ENOTDIR) return os_error(failure, directory_.string());
   if (failure != 0 || !S_ISDIR(status.st_mode))
-    return {Errc::not_found, directory_.string() + " is no directory: mount its disk, and create it there"};
+    return {Errc::not_found, directory_.string() + " is not a directory: mount its disk, and create it there"};
   VolumeProbe probe{.marker = {}, .is_empty = true, .filesystem = status.st_dev};
   std::error_code error;
   for (std::filesystem::directory_iterator entry(directory_, error), end; !error && entry != end;
@@ -40,7 +40,8 @@ awaitable<Result<VolumeProbe>> RealVolume::probe() {
 awaitable<Result<void>> RealVolume::open(std::string marker) {
   return call_in<void>(writers_, executor_, "", [this, marker = std::move(marker)]() -> Result<void> {
     TRY(const auto found, look());
-    if (found.marker && found.marker != marker) return {Errc::not_permitted, directory_.string() + " is another disk"};
+    if (found.marker && found.marker != marker)
+      return {Errc::not_permitted, directory_.string() + " is a different disk than the one this node used there"};
     if (!found.marker) TRY_VOID(write_durably(directory_ / kDiskMarker, marker + "\n"));
     keep_from_others(directory_);
     TRY_VOID(create_directories_durably(directory_ / "blocks"));

@@ -69,10 +69,10 @@ Result<void> check_room(FreeSpace disk, std::uint64_t bytes, Room purpose, const
   const auto kept = kept_free(purpose, disk);
   if (disk.free >= kept && disk.free - kept >= bytes) return {};
   return Error{Errc::disk_full,
-               fmt::format("{} has {} MiB free, and {} MiB are kept for {}", where, disk.free / kMiB, kept / kMiB,
+               fmt::format("{} has {} MiB free, and {} MiB are reserved for {}", where, disk.free / kMiB, kept / kMiB,
                            !disk.has_records        ? "repairs"
                            : purpose < Room::upkeep ? "deletions"
-                                                    : "the database itself")};
+                                                    : "the metadata database")};
 }
 
 Result<FreeSpace> look_at_disk(const std::string& directory) {

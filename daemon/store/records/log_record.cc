@@ -37,7 +37,8 @@ std::string encode_log_record(std::uint32_t arc, std::uint64_t index, std::uint8
 
 Result<LogRecord> decode_log_record(std::uint32_t arc, std::uint64_t index, std::string_view stored) {
   if (stored.size() < kLogRecordHeaderBytes || read_u32(stored) != log_checksum(arc, index, stored.substr(4)))
-    return {Errc::corrupt, fmt::format("log entry {} of arc {} ({} bytes)", index, arc, stored.size())};
+    return {Errc::corrupt,
+            fmt::format("log entry {} of arc {} ({} bytes) failed its checksum", index, arc, stored.size())};
   return LogRecord{static_cast<std::uint8_t>(stored[4]), stored.substr(kLogRecordHeaderBytes)};
 }
 
@@ -51,7 +52,7 @@ Result<std::string_view> open_record(std::string_view key, std::string_view stor
     auto value = stored.substr(0, stored.size() - kSealBytes);
     if (read_u32(stored.substr(value.size())) == record_checksum(key, value)) return value;
   }
-  return {Errc::corrupt, fmt::format("record {} ({} bytes)", hex(key), stored.size())};
+  return {Errc::corrupt, fmt::format("metadata record {} ({} bytes) failed its checksum", hex(key), stored.size())};
 }
 
 }  // namespace chordfs

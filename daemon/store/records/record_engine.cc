@@ -86,7 +86,7 @@ class Notes final : public rocksdb::Logger {
   void Logv(const char* format, va_list arguments) override {
     char text[512];
     std::vsnprintf(text, sizeof text, format, arguments);
-    spdlog::warn("records: {}", printable(text));
+    spdlog::warn("metadata database: {}", printable(text));
   }
 };
 
@@ -301,7 +301,7 @@ Error open_error(const std::filesystem::path& directory, const rocksdb::Status& 
   error.context = "open " + directory.string() + ": " + error.context;
   if (error.code == Errc::corrupt)
     error.context +=
-        "; the disk has damaged this database: restore the data directory, or remove it to start as a new node";
+        "; the metadata database is damaged: restore the data directory, or remove it to start as a new node";
   return error;
 }
 
@@ -322,8 +322,8 @@ Result<void> check_log(rocksdb::Options options, const std::filesystem::path& di
   if (!status.ok()) return open_error(directory, status);
   if (auto found = db->GetLatestSequenceNumber(); found < synced)
     return {Errc::corrupt,
-            fmt::format("the log in {} is damaged: it ends at change {}, but was synced up to change {}; "
-                        "restore the data directory, or remove {}.synced to go on without the rest",
+            fmt::format("the log in {} is damaged: it ends at change {}, but was synced up to change {}; restore the "
+                        "data directory, or remove {}.synced to start without the missing changes",
                         directory.string(), found, synced, directory.string())};
   return {};
 }
@@ -454,7 +454,8 @@ void RecordEngine::merge() {
   options.canceled = &stop_merging_;
   for (auto* family : {db_->DefaultColumnFamily(), files_})
     if (auto merged = db_->CompactRange(options, family, nullptr, nullptr); !merged.ok() && !stop_merging_)
-      spdlog::warn("records: deletions have not freed space yet: {}", printable(merged.ToString()));
+      spdlog::warn("metadata database: cannot reclaim the space of deleted records yet: {}",
+                   printable(merged.ToString()));
 }
 
 // ---- Small files ----

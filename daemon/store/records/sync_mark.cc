@@ -48,10 +48,9 @@ Result<std::uint64_t> decode_page(std::string_view page, const std::string& path
     for (auto at : kSlots)
       if (auto sequence = decode(page.substr(at, kSlotBytes))) newest = std::max(newest.value_or(0), *sequence);
   if (newest) return *newest;
-  return {Errc::corrupt,
-          fmt::format("{} is damaged, so that nobody can say whether the log beside it is whole; to start "
-                      "nevertheless, remove this file",
-                      path)};
+  return {Errc::corrupt, fmt::format("{} is damaged, so the write-ahead log beside it cannot be checked for "
+                                     "completeness; to start anyway, remove this file",
+                                     path)};
 }
 
 std::string first_page() {

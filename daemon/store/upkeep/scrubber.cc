@@ -111,7 +111,8 @@ awaitable<void> Scrubber::watch_disks() {
       if (!disk->is_readable() || (due.contains(number) && runtime_.now() < due[number])) continue;
       const auto done = co_await reconcile(number);
       if (!done)
-        spdlog::debug("the files of disk {} were not compared with the index: {}", number, done.error().text());
+        spdlog::debug("cannot compare the block files on disk {} with the block index: {}", number,
+                      done.error().text());
       due[number] = runtime_.now() + (done ? kScrubTime : kReconcileRetry);
     }
     if (runtime_.now() >= expire_at && co_await expire_tombstones())

@@ -52,7 +52,8 @@ awaitable<Result<Bytes>> BlockCache::fetch(std::string block, std::uint32_t leng
 awaitable<Result<Bytes>> BlockCache::fetch_verified(std::string block, std::uint32_t length, std::uint32_t crc) {
   CO_TRY(auto bytes, co_await client_.get_block(block, 0, length, {length, crc}));
   if (bytes.size() != length)
-    co_return Error{Errc::corrupt, fmt::format("block {} is not what the file's map says", hex(block))};
+    co_return Error{Errc::corrupt,
+                    fmt::format("block {} does not match the size or checksum in the file's metadata", hex(block))};
   co_return bytes;
 }
 

@@ -188,7 +188,8 @@ awaitable<Result<wire::QueryAnswer>> Snapshots::ask_list(What list, wire::Query 
     *answer.mutable_inode()->mutable_attr() = list_of(list.ino);
     co_return answer;
   }
-  if (!query.has_lookup() && !query.has_read_dir()) co_return Error{Errc::is_directory, "a list of snapshots"};
+  if (!query.has_lookup() && !query.has_read_dir())
+    co_return Error{Errc::is_directory, "the list of snapshots is a directory"};
   wire::Query ask;
   ask.mutable_get_settings()->set_snapshots_of(list.ino);
   ask.mutable_get_settings()->set_name(query.lookup().name());

@@ -71,7 +71,7 @@ Result<void> DirtyData::check_after_rollback(const wire::Transaction& transactio
   for (const auto& step : transaction.parts(0).steps())
     if (const auto inode = step.has_commit() ? inodes_.find(step.commit().ino()) : nullptr;
         inode && inode->appending.is_placed_by_forgotten_end(step.commit()))
-      return Error{Errc::stale, "the end of the file has moved"};
+      return Error{Errc::stale, "the file's size changed during the append"};
   return check_replacing(transaction);
 }
 
@@ -82,8 +82,9 @@ Result<void> DirtyData::check_replacing(const wire::Transaction& transaction) {
       const auto ino = step.insert().ino();
       if (step.insert().expected() == 0 || !incomplete_.contains(ino)) continue;
       incomplete_.erase(ino);
-      return Error{Errc::io_error,
-                   fmt::format("inode {:x} has lost contents: write it again before it replaces a file", ino)};
+      return Error{
+          Errc::io_error,
+          fmt::format("inode {:x} has lost unsaved data: write it again before you rename it over another file", ino)};
     }
   return {};
 }

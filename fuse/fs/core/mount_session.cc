@@ -34,7 +34,7 @@ awaitable<Result<void>> MountSession::replace(std::uint64_t expired) {
       if (state->locks.lose_session())
         dirty_.fail_handles(*state, expired, "the session expired: its locks are lost");
       else if (unsent && (had_locks || !client_.leases()))
-        dirty_.fail_handles(*state, expired, "the session expired: what was not synced is lost");
+        dirty_.fail_handles(*state, expired, "the session expired: unsynced data is lost");
       else if (unsent)
         state->writer.written_in(client_.last_session());
     }

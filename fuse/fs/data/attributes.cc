@@ -34,7 +34,7 @@ wire::Query page_of(Ino dir, std::uint64_t after, std::uint32_t entries, bool pl
 // ---- Names ----
 
 awaitable<Result<Attributes::Entry>> Attributes::entry(EntryPlace place) {
-  if (place.name.size() > kNameBytesMax) co_return Error{Errc::name_too_long, "a name over 255 bytes"};
+  if (place.name.size() > kNameBytesMax) co_return Error{Errc::name_too_long, "the name is longer than 255 bytes"};
   wire::Query query;
   query.mutable_lookup()->set_dir(place.dir);
   query.mutable_lookup()->set_name(place.name);
@@ -84,7 +84,8 @@ awaitable<void> Attributes::fetch_names(Ino dir, std::uint64_t after) {
 awaitable<Result<wire::QueryAnswer>> Attributes::fetch(wire::Query page) {
   const auto dir = page.read_dir().dir();
   const auto came = std::make_shared<Signal>();
-  if (!fetching_.emplace(dir, came).second) co_return Error{Errc::busy, "another page is on its way"};
+  if (!fetching_.emplace(dir, came).second)
+    co_return Error{Errc::busy, "another part of the directory listing is being fetched"};
   const AtEnd end([&] {
     fetching_.erase(dir);
     came->notify_all();
@@ -123,7 +124,7 @@ awaitable<void> Attributes::fetch(Ino ino, OneShot<Result<wire::Attr>> attr) {
 awaitable<Result<wire::Attr>> Attributes::by_number(Ino ino, bool parent) {
   CO_TRY(auto attr, co_await core_.metadata.get_attr(ino));
   if (parent && attr.type() != wire::FILE_DIRECTORY)
-    co_return Error{Errc::not_directory, fmt::format("inode {:x}", ino)};
+    co_return Error{Errc::not_directory, fmt::format("inode {:x} is not a directory", ino)};
   if (parent && attr.nlink() > 0) {
     CO_TRY(attr, co_await core_.metadata.get_attr(attr.parent()));
   }
@@ -133,7 +134,7 @@ awaitable<Result<wire::Attr>> Attributes::by_number(Ino ino, bool parent) {
 
 awaitable<Result<wire::Attr>> Attributes::list_of_snapshots(EntryPlace place) {
   CO_TRY(const auto dir, co_await core_.metadata.get_attr(place.dir));
-  if (!dir.has_snapshots()) co_return Error{Errc::not_found, "no entry " + place.name};
+  if (!dir.has_snapshots()) co_return Error{Errc::not_found, "no such entry: " + place.name};
   co_return core_.metadata.snapshots_of(place.dir);
 }
 
@@ -145,7 +146,7 @@ awaitable<Result<wire::Attr>> Attributes::lookup(EntryPlace place) {
   auto guessed = guess(place);
   for (int attempt = 0; attempt < kPlansMax; ++attempt) {
     CO_TRY(auto there, co_await entry(place));
-    if (!there.found.present()) co_return Error{Errc::not_found, "no entry " + place.name};
+    if (!there.found.present()) co_return Error{Errc::not_found, "no such entry: " + place.name};
     if (there.attr) co_return core_.attrs.with_dirty_data(*there.attr);
     bool right = attempt == 0 && guessed.ino == there.found.ino;
     auto attr = right ? co_await guessed.attr.wait() : co_await core_.metadata.get_attr(there.found.ino);
@@ -153,7 +154,7 @@ awaitable<Result<wire::Attr>> Attributes::lookup(EntryPlace place) {
     // Not found: the name was removed between the two questions, and is looked up again.
     if (attr.code() != Errc::not_found && attr.code() != Errc::bad_handle) co_return attr;
   }
-  co_return Error{Errc::io_error, "an entry without its inode: " + place.name};
+  co_return Error{Errc::io_error, "a directory entry refers to a missing inode: " + place.name};
 }
 
 // ---- Attributes ----
@@ -176,7 +177,7 @@ awaitable<Result<wire::Attr>> Attributes::set(Ino ino, SetAttributes set, CallNu
   step.set_atime_now(set.atime_now);
   step.set_mtime_now(set.mtime_now);
   if (set.flags) step.set_flags(*set.flags);
-  if (set.size && *set.size > kFileBytesMax) co_return Error{Errc::file_too_large, "a size over 2^63 bytes"};
+  if (set.size && *set.size > kFileBytesMax) co_return Error{Errc::file_too_large, "the size exceeds 2^63 bytes"};
 
   auto inode = core_.inodes.find(ino);
   if (inode && writes_.set(inode, step)) co_return inode->writing.shown(inode->attr);
@@ -312,7 +313,7 @@ awaitable<Result<void>> Attributes::check_free_space(std::uint64_t bytes) {
     CO_TRY(const auto now, co_await usage(slow));
     if (bytes <= now.bytes_free) co_return Result<void>();
   }
-  co_return Error{Errc::disk_full, "more bytes than the ring has free"};
+  co_return Error{Errc::disk_full, "the ring does not have that much free space"};
 }
 
 awaitable<Result<Usage>> Attributes::usage(Ino ino) {

@@ -76,7 +76,7 @@ awaitable<Result<void>> WriteBehind::commit_up_to(std::shared_ptr<InodeState> in
     if (!progress) co_return progress.error();
     if (*progress == Progress::plan_again) ++plan;
   }
-  co_return Error{Errc::io_error, fmt::format("inode {:x} changes faster than this mount can write to it", inode->ino)};
+  co_return Error{Errc::io_error, fmt::format("cannot write to inode {:x}: other mounts keep changing it", inode->ino)};
 }
 
 awaitable<Result<WriteBehind::Progress>> WriteBehind::commit_extents(std::shared_ptr<InodeState> inode, Pieces pieces,
@@ -157,7 +157,8 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
     if (outcome == CommitOutcome::stale) co_return Progress::plan_again;
     if (outcome != CommitOutcome::impossible) co_return answer.error();
     if (inode->writer.former() != 0) {
-      core_.dirty.fail_handles(*inode, core_.session.number() - 1, "others have changed it since the session expired");
+      core_.dirty.fail_handles(*inode, core_.session.number() - 1,
+                               "another mount changed the file after this mount's session expired");
     } else {
       core_.dirty.note_loss(*inode, answer.error());
       core_.dirty.recount(*inode);

@@ -188,7 +188,8 @@ awaitable<Result<Bytes>> Compactor::gather(const Extents& extents) {
         const auto bytes = co_await core_.client.get_block(read.block, read.from, read.to - read.from,
                                                            block_facts(*read.parts.front().first));
         if (!bytes) co_return bytes.error();
-        if (bytes->size() != read.to - read.from) co_return Error{Errc::corrupt, "a part of a block is too short"};
+        if (bytes->size() != read.to - read.from)
+          co_return Error{Errc::corrupt, "a node returned fewer bytes of a block than requested"};
         for (const auto& [extent, at] : read.parts)
           std::memcpy(buffer.data() + at, bytes->data() + (extent->block_offset() - read.from), extent->length());
         co_return Result<void>();
@@ -226,7 +227,7 @@ awaitable<Result<void>> Compactor::rewrite(Ino ino, Extents extents) {
   REACHED("compaction drops its unused block");
   std::ignore =
       co_await core_.client.drop_blocks(core_.client.arc_of_block(copy->block()), std::vector(1, copy->block()));
-  if (outcome == Outcome::other_writer) co_return Error{Errc::would_block, "another writer has the file"};
+  if (outcome == Outcome::other_writer) co_return Error{Errc::would_block, "another mount is writing the file"};
   co_return Result<void>();
 }
 

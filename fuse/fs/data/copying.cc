@@ -11,7 +11,7 @@
 namespace chordfs::fs {
 
 namespace {
-const Error kElsewise{Errc::not_supported, "to be read and written"};
+const Error kElsewise{Errc::not_supported, "the range cannot be copied within the ring, and must be read and written"};
 }
 
 awaitable<Result<std::uint64_t>> Copying::copy(std::shared_ptr<InodeState> from, std::uint64_t from_offset,
@@ -21,7 +21,7 @@ awaitable<Result<std::uint64_t>> Copying::copy(std::shared_ptr<InodeState> from,
   CO_TRY(auto contents, co_await contents_of(*from, from_offset, std::min(length, kCopyBytesMax)));
   const auto copied = contents.end - contents.begin;
   if (copied < kCopyBytesMin) co_return kElsewise;
-  if (to_offset > kFileBytesMax - copied) co_return Error{Errc::file_too_large, "a range beyond 2^63 bytes"};
+  if (to_offset > kFileBytesMax - copied) co_return Error{Errc::file_too_large, "the range ends beyond 2^63 bytes"};
   RangeSet data;
   for (auto& extent : contents.extents) {
     extent.set_offset(extent.offset() - from_offset + to_offset);

@@ -24,7 +24,7 @@ constexpr std::size_t kBytesPerRun = 64;
 awaitable<Result<void>> Holes::allocate(std::shared_ptr<InodeState> inode, std::uint64_t offset, std::uint64_t length,
                                         Allocate how, CallNumber call) {
   if (offset > kFileBytesMax || length > kFileBytesMax - offset)
-    co_return Error{Errc::file_too_large, "a range beyond 2^63 bytes"};
+    co_return Error{Errc::file_too_large, "the range ends beyond 2^63 bytes"};
   CO_TRY_VOID(co_await writes_.commit(inode));
   Replacement change{{offset, offset + length}};
   if (how == Allocate::hole) change.filled.clear();
@@ -72,7 +72,8 @@ awaitable<Result<std::optional<std::uint64_t>>> Holes::seek(std::shared_ptr<Inod
     }
     CO_TRY_VOID(co_await read_map(inode, offset));
   }
-  co_return Error{Errc::io_error, fmt::format("inode {:x}: its map changes faster than it can be read", inode->ino)};
+  co_return Error{Errc::io_error,
+                  fmt::format("cannot read the extents of inode {:x}: other mounts keep changing it", inode->ino)};
 }
 
 Holes::Known* Holes::known_at(const InodeState& inode, std::uint64_t offset) {

@@ -22,7 +22,7 @@ constexpr Duration kAskRoomAgainAfter = 100ms;
 constexpr Duration kRefusalKnownFor = 1s;
 
 Error quota_used_up(Ino dir) {
-  return {Errc::over_quota, fmt::format("the quota of directory {:x} is used up", dir)};
+  return {Errc::over_quota, fmt::format("the quota of directory {:x} is exceeded", dir)};
 }
 
 std::uint64_t filled_bytes(const Replacement& change) {
@@ -130,7 +130,8 @@ awaitable<Result<std::vector<Ino>>> Quotas::above(Ino dir) {
   std::vector<Ino> dirs;
   if (!core_.client.has_quotas() || core_.metadata.is_read_only(dir)) co_return dirs;
   for (int level = 0; dir != 0; ++level) {
-    if (level == kLevelsMax) co_return Error{Errc::io_error, "a path without an end"};
+    if (level == kLevelsMax)
+      co_return Error{Errc::io_error, "the chain of parent directories is too long or has a loop"};
     const auto* known = ways_.find(dir);
     Way way = known ? *known : Way{};
     if (const auto now = core_.runtime().now(); !known || now >= way.asked + kWayKnownFor) {

@@ -109,7 +109,8 @@ awaitable<Result<std::shared_ptr<const MapPiece>>> Reader::ask_for_piece(std::sh
     if (offset < piece->to) co_return std::shared_ptr<const MapPiece>(std::move(piece));
     from = is_sequential ? piece->to : offset;
   }
-  co_return Error{Errc::io_error, fmt::format("inode {:x}: its map changes faster than it can be read", inode->ino)};
+  co_return Error{Errc::io_error,
+                  fmt::format("cannot read the extents of inode {:x}: other mounts keep changing it", inode->ino)};
 }
 
 void Reader::add_fetches(const MapPiece& piece, Range range, std::vector<Fetch>& fetches) {
@@ -233,7 +234,8 @@ awaitable<Result<Bytes>> Reader::fetch(Fetch what) {
   auto part = co_await core_.client.get_block(extent.block(), static_cast<std::uint32_t>(from), what.length,
                                               block_facts(extent));
   if (part && part->size() != what.length)
-    co_return Error{Errc::corrupt, fmt::format("block {}: a part is too short", hex(extent.block()))};
+    co_return Error{Errc::corrupt,
+                    fmt::format("block {}: a node returned fewer bytes than requested", hex(extent.block()))};
   co_return part;
 }
 

@@ -24,7 +24,7 @@ constexpr std::size_t kQueuedBeforePendingMax = 4 * kBlocksInFlight;
 awaitable<Result<void>> WriteBehind::write(std::shared_ptr<OpenFile> file, std::uint64_t offset, Bytes bytes,
                                            CallNumber call) {
   if (offset > kFileBytesMax || bytes.size() > kFileBytesMax - offset)
-    co_return Error{Errc::file_too_large, "a write beyond 2^63 bytes"};
+    co_return Error{Errc::file_too_large, "the write ends beyond 2^63 bytes"};
   if (file->inode->attr.flags() & kFlagImmutable) co_return Error{Errc::not_permitted, "the file is immutable"};
   CO_TRY_VOID(file->take_error());
   if (core_.outcomes.has(call)) co_return co_await end_repeated_write(file->inode, call);
@@ -53,7 +53,7 @@ awaitable<Result<void>> WriteBehind::append(std::shared_ptr<OpenFile> file, std:
   if (inode->writing.unsent().bytes() == 0) inode->appending.committed();
   const auto end = inode->writing.unsent().bytes() == 0 ? inode->attr.size() : inode->writing.unsent().end();
   if (end > kFileBytesMax || bytes.size() > kFileBytesMax - end)
-    co_return Error{Errc::file_too_large, "a write beyond 2^63 bytes"};
+    co_return Error{Errc::file_too_large, "the write ends beyond 2^63 bytes"};
   // All at once: what one call appends is not torn apart.
   inode->appending.part_came(rest > 0 ? core_.runtime().now() + kRestWaitMax : Time{});
   const auto first = inode->writing.last_change() + 1;
@@ -114,7 +114,7 @@ awaitable<Result<void>> WriteBehind::end_write(std::shared_ptr<InodeState> inode
 
 awaitable<Result<void>> WriteBehind::end_repeated_write(std::shared_ptr<InodeState> inode, CallNumber call) {
   if (core_.outcomes.of(call).kind() == memo::Outcome::UNKNOWN)
-    co_return Error{Errc::io_error, "the write has failed before the mount's restart"};
+    co_return Error{Errc::io_error, "the write failed before the mount's restart"};
   co_return co_await keep_or_commit(std::move(inode));
 }
 
@@ -146,7 +146,7 @@ awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode) {
     auto now = core_.runtime().now();
     if (now >= until)
       co_return Error{disks_full_ ? Errc::disk_full : Errc::io_error,
-                      fmt::format("{} dirty bytes cannot be stored", least)};
+                      fmt::format("{} bytes of cached writes cannot be stored in the ring", least)};
     hurry_.notify_all();
     co_await core_.dirty.changed().wait_for(core_.runtime(), until - now);
     if (core_.dirty.bytes() >= least && progress_ == stored) continue;
@@ -396,7 +396,8 @@ awaitable<void> WriteBehind::commit_in_background(std::shared_ptr<InodeState> in
   auto done = co_await commit(inode);
   using Outcome = BackgroundCommit::Outcome;
   inode->background_commit.ended(done ? Outcome::committed : Outcome::failed, core_.runtime().now());
-  if (!done) spdlog::warn("inode {:x}: what was written could not be committed: {}", inode->ino, done.error().text());
+  if (!done)
+    spdlog::warn("inode {:x}: cannot write its cached data back to the ring: {}", inode->ino, done.error().text());
 }
 
 }  // namespace chordfs::fs

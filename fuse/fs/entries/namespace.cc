@@ -24,7 +24,7 @@ TUNABLE(std::size_t, kDirectoriesPerDeparture, 1024, 1);
 constexpr Duration kGiveWay = 500us;
 
 Result<void> check_name(const EntryPlace& place) {
-  if (place.name.size() > kNameBytesMax) return Error{Errc::name_too_long, "a name over 255 bytes"};
+  if (place.name.size() > kNameBytesMax) return Error{Errc::name_too_long, "the name is longer than 255 bytes"};
   return {};
 }
 
@@ -46,7 +46,7 @@ bool blames_hint(Errc code) {
 }
 
 Error gave_up(const EntryPlace& place) {
-  return {Errc::busy, place.name + " changes faster than it can be looked up"};
+  return {Errc::busy, place.name + " cannot be looked up: other mounts keep changing it"};
 }
 }  // namespace
 
@@ -90,7 +90,7 @@ awaitable<Result<Namespace::Outcome>> Namespace::carry_out(Result<wire::Transact
 
 awaitable<Result<void>> Namespace::check_not_snapshots(const EntryPlace& place) {
   CO_TRY(const auto dir, co_await core_.metadata.get_attr(place.dir));
-  if (dir.has_snapshots()) co_return Error{Errc::read_only, "the directory shows its snapshots under this name"};
+  if (dir.has_snapshots()) co_return Error{Errc::read_only, "this name is reserved for the directory's snapshots"};
   co_return Result<void>();
 }
 
@@ -109,7 +109,8 @@ awaitable<Result<DirectoryTraits>> Namespace::traits(Ino dir) {
   if (auto* known = core_.attrs.directory(dir)) co_return *known;
   CO_TRY(auto answer, co_await core_.metadata.get_inode(dir, GetInode::with_xattrs));
   const auto& attr = answer.inode().attr();
-  if (attr.type() != wire::FILE_DIRECTORY) co_return Error{Errc::not_directory, fmt::format("inode {:x}", dir)};
+  if (attr.type() != wire::FILE_DIRECTORY)
+    co_return Error{Errc::not_directory, fmt::format("inode {:x} is not a directory", dir)};
   DirectoryTraits traits{attr.mode(), attr.gid(), {}, attr.flags()};
   const auto& xattrs = answer.inode().xattrs();
   if (auto list = find_xattr(xattrs, kDefaultAcl); list != xattrs.end()) traits.default_acl = list->value();
@@ -153,7 +154,8 @@ awaitable<Result<wire::Inode>> Namespace::new_inode(Ino dir, NewObject object, C
 awaitable<Result<wire::Attr>> Namespace::make(EntryPlace place, NewObject object, Caller caller, Make how,
                                               CallNumber call) {
   CO_TRY_VOID(check_name(place));
-  if (object.target.size() > kSymlinkBytesMax) co_return Error{Errc::name_too_long, "a target over 4095 bytes"};
+  if (object.target.size() > kSymlinkBytesMax)
+    co_return Error{Errc::name_too_long, "the target of the symbolic link is longer than 4095 bytes"};
   CO_TRY(auto inode, co_await new_inode(place.dir, std::move(object), caller));
   if (place.name.empty() && how == Make::opens) co_return co_await make_unnamed(place.dir, std::move(inode), call);
   if (place.name == kSnapshotsName) CO_TRY_VOID(co_await check_not_snapshots(place));
@@ -287,7 +289,7 @@ awaitable<Result<wire::Attr>> Namespace::link(Ino ino, EntryPlace place, CallNum
   CO_TRY_VOID(check_name(place));
   CO_TRY_VOID(co_await send_contents(ino));
   CO_TRY(auto attr, co_await core_.metadata.get_attr(ino));
-  if (attr.type() == wire::FILE_DIRECTORY) co_return Error{Errc::not_permitted, "a second name for a directory"};
+  if (attr.type() == wire::FILE_DIRECTORY) co_return Error{Errc::not_permitted, "a directory cannot be hard-linked"};
   // The file will count under the new name once the others are gone, so there must be room for it.
   CO_TRY(const auto charge, co_await quotas_.charge_move(ino, attr.parent(), place.dir));
   const Found what{ino, attr.type()};
@@ -304,7 +306,7 @@ awaitable<Result<void>> Namespace::restore(Removed removed, EntryPlace place) {
   const Found what{removed.what.ino(), removed.what.type()};
   // A file that has other names counts where these lie already, as for link(2).
   const auto attr = co_await core_.metadata.get_attr(what.ino);
-  if (attr.code() == Errc::bad_handle) co_return Error{Errc::not_found, "it has left the trash"};
+  if (attr.code() == Errc::bad_handle) co_return Error{Errc::not_found, "the file is no longer in the trash"};
   CO_TRY_VOID(attr);
   CO_TRY(const auto charge, co_await quotas_.charge_move(what.ino, attr->nlink() > 0 ? attr->parent() : 0, place.dir));
   CO_TRY_VOID(co_await add_name(place, what, [&] { return plan_restore(core_.partitions, place, removed); }, 0));
@@ -337,7 +339,8 @@ awaitable<Result<void>> Namespace::rename(RenameAsk ask, Caller remover, std::op
   CO_TRY_VOID(check_name(ask.from));
   CO_TRY_VOID(check_name(ask.to));
   if (ask.to.name == kSnapshotsName) CO_TRY_VOID(co_await check_not_snapshots(ask.to));
-  if (whiteout && ask.how == Rename::exchange) co_return Error{Errc::invalid, "an exchange leaves nothing behind"};
+  if (whiteout && ask.how == Rename::exchange)
+    co_return Error{Errc::invalid, "RENAME_EXCHANGE cannot be combined with RENAME_WHITEOUT"};
   if (whiteout) {
     CO_TRY(ask.leaves,
            co_await new_inode(ask.from.dir, {.type = wire::FILE_CHAR, .mode = 0, .rdev = 0, .target = {}}, *whiteout));
@@ -389,7 +392,7 @@ awaitable<Result<void>> Namespace::check_ancestors(RenameAsk ask, Found source, 
   if (!source.is_directory() || !target.is_directory() || ask.from.dir == ask.to.dir) co_return Result<void>();
   CO_TRY(bool target_above, co_await lies_below(ask.from.dir, target.ino));
   CO_TRY(bool source_above, co_await lies_below(ask.to.dir, source.ino));
-  if (target_above || source_above) co_return Error{Errc::invalid, "a directory into itself"};
+  if (target_above || source_above) co_return Error{Errc::invalid, "a directory cannot be moved into itself"};
   co_return Result<void>();
 }
 
@@ -400,7 +403,7 @@ awaitable<Result<bool>> Namespace::lies_below(Ino dir, Ino ancestor) {
     CO_TRY(auto attr, co_await core_.metadata.get_attr(dir));
     dir = attr.parent();
   }
-  co_return Error{Errc::io_error, "a path without an end"};
+  co_return Error{Errc::io_error, "the chain of parent directories is too long or has a loop"};
 }
 
 }  // namespace chordfs::fs

@@ -127,7 +127,7 @@ wire::Transaction plan_restore(Partitions& partitions, const EntryPlace& place, 
 
 Result<wire::Transaction> plan_unlink(Partitions& partitions, const EntryPlace& place, Found found,
                                       wire::UnlinkInode::Kind kind, const wire::Remover& remover) {
-  if (!found.present()) return Error{Errc::not_found, "no entry " + place.name};
+  if (!found.present()) return Error{Errc::not_found, "no such entry: " + place.name};
   if (kind == wire::UnlinkInode::MUST_BE_DIRECTORY && !found.is_directory())
     return Error{Errc::not_directory, place.name};
   if (kind == wire::UnlinkInode::MUST_NOT_BE_DIRECTORY && found.is_directory())
@@ -142,13 +142,14 @@ Result<wire::Transaction> plan_unlink(Partitions& partitions, const EntryPlace& 
 namespace {
 /// What Linux (vfs_rename, may_delete) says before it begins.
 Result<void> check_rename(const RenameAsk& ask, Found source, Found target) {
-  if (!source.present()) return Error{Errc::not_found, "no entry " + ask.from.name};
+  if (!source.present()) return Error{Errc::not_found, "no such entry: " + ask.from.name};
   if (ask.how == Rename::no_replace && target.present()) return Error{Errc::exists, ask.to.name};
-  if (ask.how == Rename::exchange && !target.present()) return Error{Errc::not_found, "no entry " + ask.to.name};
-  if (source.is_directory() && ask.to.dir == source.ino) return Error{Errc::invalid, "a directory into itself"};
+  if (ask.how == Rename::exchange && !target.present()) return Error{Errc::not_found, "no such entry: " + ask.to.name};
+  if (source.is_directory() && ask.to.dir == source.ino)
+    return Error{Errc::invalid, "a directory cannot be moved into itself"};
   if (ask.how == Rename::exchange) {
     bool swallowed = target.is_directory() && ask.from.dir == target.ino;
-    if (swallowed) return Error{Errc::invalid, "a directory into itself"};
+    if (swallowed) return Error{Errc::invalid, "a directory cannot be moved into itself"};
     return {};
   }
   if (!target.present() || target.ino == source.ino) return {};

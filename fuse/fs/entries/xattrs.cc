@@ -11,7 +11,8 @@ namespace {
 const std::string kLabel = "security.selinux";
 
 Result<void> check_name(std::string_view name) {
-  if (name.empty() || name.size() > kXattrNameBytesMax) return Error{Errc::out_of_range, "an attribute's name"};
+  if (name.empty() || name.size() > kXattrNameBytesMax)
+    return Error{Errc::out_of_range, "the name of the extended attribute is empty or too long"};
   if (name.starts_with("system.") && !is_acl(name)) return Error{Errc::not_supported, std::string(name)};
   return {};
 }
@@ -76,7 +77,8 @@ awaitable<Result<std::vector<std::string>>> Xattrs::list(Ino ino) {
 awaitable<Result<void>> Xattrs::set(Ino ino, std::string name, std::string value, SetXattr how, CallNumber call) {
   CO_TRY_VOID(check_change(name));
   labels_seen_ = labels_seen_ || name == kLabel;
-  if (value.size() > kXattrValueBytesMax) co_return Error{Errc::too_big, "an attribute's value over 64 KiB"};
+  if (value.size() > kXattrValueBytesMax)
+    co_return Error{Errc::too_big, "the value of the extended attribute exceeds 64 KiB"};
   wire::Step step;
   auto& set = *step.mutable_set_xattr();
   set.set_ino(ino);
@@ -85,7 +87,8 @@ awaitable<Result<void>> Xattrs::set(Ino ino, std::string name, std::string value
   set.set_mode(mode_of(how));
   auto done = co_await send(std::move(step), ino, call);
   // The value alone would fit, so it is the sum that does not: ENOSPC, as on a disk.
-  if (done.code() == Errc::too_big) co_return Error{Errc::disk_full, "no more attributes fit into this inode"};
+  if (done.code() == Errc::too_big)
+    co_return Error{Errc::disk_full, "the inode has no space for more extended attributes"};
   co_return done;
 }
 

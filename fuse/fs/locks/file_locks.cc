@@ -21,10 +21,10 @@ awaitable<Result<void>> FileLocks::wait_for_giving_up(Ino ino, LockOwner owner, 
   const auto until = core_.runtime().now() + kClientDeadline;
   while (giving_up_.contains({ino, owner})) {
     if (core_.tasks.stopping()) co_return Error{Errc::cancelled, "the mount is stopping"};
-    if (interruption && interruption->requested()) co_return Error{Errc::interrupted, "a signal came"};
+    if (interruption && interruption->requested()) co_return Error{Errc::interrupted, "interrupted by a signal"};
     // A program that waits for its lock waits on; another gets an error, as if the arc had not answered.
     if (!interruption && core_.runtime().now() >= until)
-      co_return Error{Errc::unavailable, fmt::format("inode {:x}: its last lock cannot be given up yet", ino)};
+      co_return Error{Errc::unavailable, fmt::format("inode {:x}: an earlier lock on it cannot be released yet", ino)};
     co_await core_.runtime().sleep(kGivingUpPoll);
   }
   co_return Result<void>();
@@ -158,7 +158,7 @@ awaitable<void> FileLocks::give_up_later(std::shared_ptr<InodeState> inode, Lock
     co_await core_.runtime().sleep(kGiveUpAgainAfter);
     auto done = co_await give_up(inode, owner);
     if (done) co_return;
-    spdlog::warn("inode {:x}: a lock cannot be given up yet: {}", inode->ino, done.error().text());
+    spdlog::warn("inode {:x}: cannot release a file lock yet: {}", inode->ino, done.error().text());
   }
 }
 

@@ -54,7 +54,7 @@ awaitable<Result<FileLocks::Here>> FileLocks::lock_here(std::shared_ptr<OpenFile
       // As in lock_or_wait(): a conversion removes the old lock first.
       if (lock.kind() == wire::FileLock::FLOCK && there->has_any(owner_of(lock)))
         inode->locks.unlock_here(whole_file(inode->ino, owner_of(lock)).lock());
-      if (!waits) co_return Error{Errc::would_block, "another program's lock"};
+      if (!waits) co_return Error{Errc::would_block, "another process holds a conflicting lock"};
       // The program has to wait, and that is the arc's affair: it has a queue, and deadlocks are found there.
       inode->locks.leave_to_arc_until(core_.runtime().now() + kKeepAgainAfter);
     }

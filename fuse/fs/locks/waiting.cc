@@ -41,7 +41,7 @@ awaitable<Result<wire::Answer>> FileLocks::wait_and_lock(std::shared_ptr<OpenFil
     if (auto one = weak.lock()) one->changed.notify_all();
   });
   if (step.lock().kind() == wire::FileLock::RECORD) core_.tasks.spawn("look for a deadlock", watch(wait));
-  Result<wire::Answer> outcome = Error{Errc::interrupted, "a signal came"};
+  Result<wire::Answer> outcome = Error{Errc::interrupted, "interrupted by a signal"};
   {
     const AtEnd end([&] {
       wait->ended = true;
@@ -50,7 +50,7 @@ awaitable<Result<wire::Answer>> FileLocks::wait_and_lock(std::shared_ptr<OpenFil
     });
     while (!interruption->requested()) {
       if (wait->deadlock) {
-        outcome = Error{Errc::deadlock, "its holder waits for a lock of this owner"};
+        outcome = Error{Errc::deadlock, "the lock's holder is waiting for a lock that this process holds"};
         break;
       }
       if (core_.tasks.stopping()) {
@@ -73,7 +73,7 @@ awaitable<Result<wire::Answer>> FileLocks::wait_and_lock(std::shared_ptr<OpenFil
   // could be taken for a part of a deadlock.
   while (wait->watching) co_await wait->changed.wait();
   if (!outcome && !core_.tasks.stopping()) core_.tasks.spawn("wait no longer", leave(std::move(step)));
-  if (outcome.code() == Errc::would_block) outcome = Error{Errc::interrupted, "a signal came"};
+  if (outcome.code() == Errc::would_block) outcome = Error{Errc::interrupted, "interrupted by a signal"};
   co_return outcome;
 }
 

@@ -65,8 +65,8 @@ std::string encode_flags(FlagsFormat format, std::uint32_t flags) {
 }
 
 Result<std::uint32_t> decode_flags(FlagsFormat format, std::string_view bytes) {
-  const Error too_short{Errc::invalid, "flags that are too short"};
-  const Error not_kept{Errc::not_supported, "a flag that is not kept here"};
+  const Error too_short{Errc::invalid, "the buffer for the file flags is too short"};
+  const Error not_kept{Errc::not_supported, "this file flag is not supported"};
   std::uint32_t flags = 0;
   if (format == FlagsFormat::flags) {
     if (!read(bytes, flags)) return too_short;

@@ -17,13 +17,13 @@ awaitable<Result<Subtree>> find_subtree(FileSystem& files, fs::Memos& memos, std
     const auto attr = co_await files.lookup(top, name.string());
     if (attr.code() == Errc::not_found)
       co_return Error{Errc::not_found,
-                      fmt::format("the ring has no directory {}. To create it, type `chordfs mkdir -p {}`",
+                      fmt::format("the ring has no directory {}. To create it, run `chordfs mkdir -p {}`",
                                   printable(reached), shell_word(path))};
     if (!attr) co_return attr.error();
     // Following a symbolic link would let every user who may write there choose what root mounts.
     if (attr->type() != wire::FILE_DIRECTORY)
       co_return Error{Errc::not_directory,
-                      fmt::format("{} of the ring is {}: name a directory", printable(reached),
+                      fmt::format("{} in the ring is {}: name a directory", printable(reached),
                                   attr->type() == wire::FILE_SYMLINK ? "a symbolic link" : "a file")};
     top = attr->ino();
   }

@@ -213,7 +213,7 @@ std::optional<int> Keeper::after(pid_t server) {
   const bool crashed = status && !(WIFSIGNALED(*status) && WTERMSIG(*status) == SIGKILL);
   control_.crashes = !crashed ? 0 : state == Control::State::settled ? 1 : control_.crashes + 1;
   if (control_.crashes >= kCrashesMax) return give_up();
-  spdlog::warn("process {} has ended {}: another one goes on with {}", server,
+  spdlog::warn("mount process {} has ended {}: a new one takes over {}", server,
                status ? how_it_ended(*status) : "suddenly", options_.mount_point);
   return std::nullopt;
 }
@@ -225,25 +225,25 @@ int Keeper::end(pid_t server) {
   waitpid(server, &status, 0);
   const bool meant = control_.state == Control::State::ended;
   if (meant && WIFEXITED(status)) return WEXITSTATUS(status);
-  if (!meant) launch_.failed({Exit::failed, fmt::format("ended {} before it served", how_it_ended(status))});
+  if (!meant)
+    launch_.failed(
+        {Exit::failed, fmt::format("the mount process ended {} before the mount was ready", how_it_ended(status))});
   return exit_code(Exit::failed, options_.caller);
 }
 
 int Keeper::give_up() {
   close(device_);
   launch_.failed(
-      {Exit::failed,
-       fmt::format(
-           "{0} processes have failed one after the other; what they had not sent is lost, and calls fail from now on. "
-           "Unmount {1} (fusermount3 -u {1}) and mount it again",
-           kCrashesMax, shell_word(options_.mount_point))});
+      {Exit::failed, fmt::format("{0} mount processes have crashed in a row; their unsent changes are lost, and all "
+                                 "calls now fail. Unmount {1} (fusermount3 -u {1}) and mount it again",
+                                 kCrashesMax, shell_word(options_.mount_point))});
   return exit_code(Exit::failed, options_.caller);
 }
 
 std::string Keeper::replace() {
   if (!reads_our_memory(program_))
-    return fmt::format("{} does not run, or cannot go on with a mount of version " CHORDFS_VERSION, program_);
-  spdlog::info("{} goes on with {}", program_, options_.mount_point);
+    return fmt::format("{} cannot be run, or cannot take over a mount of version " CHORDFS_VERSION, program_);
+  spdlog::info("{} takes over the mount {}", program_, options_.mount_point);
   bequeath(kMemoryVariable, memory_.descriptor());
   bequeath(kDeviceVariable, device_);
   execv(program_.c_str(), argv_);

@@ -31,8 +31,8 @@ void Kept::mounted(int device, const std::string& numbers) {
 }
 
 std::string Kept::why_last() const {
-  if (getppid() != keeper_) return "its keeper has been killed";
-  return memos_.complete() ? "" : "its shared memory is too small for all that is open (see ulimit -f and -v)";
+  if (getppid() != keeper_) return "its supervisor process was killed";
+  return memos_.complete() ? "" : "its shared memory is too small for all open files (see ulimit -f and -v)";
 }
 
 awaitable<void> Kept::look_after(Runtime& runtime) {
@@ -41,14 +41,14 @@ awaitable<void> Kept::look_after(Runtime& runtime) {
   for (std::string said;; co_await runtime.sleep(kTrimEvery)) {
     memos_.trim(MemoryFile::release);
     if (const auto why = why_last(); std::exchange(said, why) != why && !why.empty())
-      spdlog::warn("the mount will not outlive this process: {}. Unmount it and mount it again", why);
+      spdlog::warn("the mount will not survive a crash of this process: {}. Unmount it and mount it again", why);
   }
 }
 
 std::string Kept::replace(CallNumber call) {
   if (control_.replacing_call == call) return control_.why_not_replaced.get();
   if (auto why = why_last(); !why.empty()) return why;
-  control_.why_not_replaced.set("its process was killed meanwhile");
+  control_.why_not_replaced.set("the mount process was killed during the replacement");
   control_.replacing_call = call;
   control_.state = Control::State::replace;
   // The next server goes on as after a kill: so there is one way, and it is the one that is tried most.

@@ -38,17 +38,17 @@ Problem replace_program(const std::string& mount_point) {
   if (error == EPERM) return failure(Exit::failed, "only root and the user who mounted it may replace its program");
   if (error != 0 && error != ENOTTY) return failure(Exit::failed, std::strerror(error));
   answer.back() = '\0';
-  const std::string_view why = error == ENOTTY ? "that is too old to be replaced" : answer.data();
+  const std::string_view why = error == ENOTTY ? "the running version is too old to be replaced" : answer.data();
   if (why.empty() && !tells_program)
     return failure(Exit::failed,
-                   "it has started its old version again, which is still at the path that it was mounted by. Unmount "
-                   "it and mount it again");
+                   "the mount restarted with its old version, which is still installed at the path that it was started "
+                   "from. Unmount it and mount it again");
   if (why.empty() && program.data() != running_program())
-    fmt::print("{} goes on with {}, which is at the path that it was mounted by\n", printable(mount_point),
+    fmt::print("{} now runs {}, the program at the path that it was started from\n", printable(mount_point),
                printable(program.data()));
   if (why.empty()) return {};
   return failure(Exit::failed,
-                 fmt::format("it goes on with the program that it has: {}. Unmount it and mount it again", why));
+                 fmt::format("the mount keeps running its current program: {}. Unmount it and mount it again", why));
 }
 
 }  // namespace chordfs::mount

@@ -50,8 +50,9 @@ Unanswered find_unanswered(fs::Memos& memos, int device, std::uint32_t crashes) 
     head.mutable_request()->set_crashes(std::min(head.request().crashes() + 1, crashes));
     // A program that waits for a lock is there at every crash.
     if (head.request().crashes() >= kCrashesOfOneRequest && header.opcode != FUSE_SETLKW) {
-      spdlog::error("a request of kind {} for inode {} was in flight at two crashes: process {} gets EIO",
-                    header.opcode, header.nodeid, header.pid);
+      spdlog::error(
+          "a FUSE request (opcode {}) for inode {} was in flight during two crashes of the mount: process {} gets EIO",
+          header.opcode, header.nodeid, header.pid);
       answer_with_error(device, header.unique, EIO);
       continue;
     }

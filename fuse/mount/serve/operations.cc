@@ -55,7 +55,7 @@ awaitable<void> Operations::get_attributes(Request request, Ino ino) {
 
 Result<void> Operations::check_owner(const wire::Attr& attr) {
   if (owners().know(attr)) return {};
-  return Error{Errc::not_permitted, "its owner does not exist in this user namespace"};
+  return Error{Errc::not_permitted, "the file's owner does not exist in this user namespace"};
 }
 
 awaitable<Result<void>> Operations::check_owner(Ino ino) {

@@ -171,7 +171,7 @@ awaitable<void> Session::read_requests() {
 awaitable<Problem> Session::ready() {
   if (kept_.resumes()) co_return std::nullopt;
   if (!co_await initialised_.wait_for(runtime_, kInitLimit))
-    co_return Failure{Exit::fuse, fmt::format("cannot mount on {}: the kernel did not speak to us", path_)};
+    co_return Failure{Exit::fuse, fmt::format("cannot mount on {}: the kernel sent no FUSE_INIT request", path_)};
   raise_read_ahead(device_);
   kept_.mounted(fuse_session_fd(session_), device_);
   co_return std::nullopt;
@@ -194,7 +194,7 @@ awaitable<Unmounted> Session::unmount() {
   unmounter_.join();
   gone_ = done.how != Unmounted::failed;
   if (done.how == Unmounted::detached)
-    spdlog::warn("{} is in use ({}): taken out of the tree, those who use it get errors", path_, done.reason);
+    spdlog::warn("{} is in use ({}): it was detached, and programs that still use it get errors", path_, done.reason);
   if (done.how == Unmounted::failed) spdlog::error("{} cannot be unmounted: {}", path_, done.reason);
   co_return done.how;
 }

@@ -48,8 +48,9 @@ void print(const std::string& text) {
   if (message.empty()) {
     int status = 0;
     waitpid(child, &status, 0);
-    print(WIFSIGNALED(status) ? fmt::format("ended by signal {} before it served", WTERMSIG(status))
-                              : "ended before it served");
+    print(WIFSIGNALED(status)
+              ? fmt::format("the mount process was killed by signal {} before the mount was ready", WTERMSIG(status))
+              : "the mount process ended before the mount was ready");
     std::_Exit(static_cast<int>(Exit::failed));
   }
   if (message.size() > 1) print(message.substr(1));

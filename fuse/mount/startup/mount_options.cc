@@ -155,7 +155,7 @@ Result<void> add_one(std::string_view option, Unknown unknown, Options& out) {
   const auto* word = find_word(name);
   if (!word) {
     if (unknown == Unknown::ignored) return {};
-    return Error{Errc::invalid, fmt::format("'{}' is no mount option that chordfs-mount knows", printable(option))};
+    return Error{Errc::invalid, fmt::format("unknown mount option '{}'", printable(option))};
   }
   if (word->valued && (!value || value->empty()))
     return Error{Errc::invalid, fmt::format("the mount option '{}' needs a value: {}=VALUE", name, name)};

@@ -99,10 +99,10 @@ Problem check_mount_point(std::string& path, Contents contents) {
   auto problem = [&](std::string_view why) { return Failure{Exit::mount_point, fmt::format("{}: {}", path, why)}; };
   char absolute[PATH_MAX];
   if (!realpath(path.c_str(), absolute)) {
-    if (errno == ENOENT) return problem("there is no such directory to mount on");
+    if (errno == ENOENT) return problem("the mount point does not exist: create the directory first");
     if (errno == ENOTCONN)
       return problem(
-          fmt::format("a mount whose server has died is still there; remove it: fusermount3 -u {}", shell_word(path)));
+          fmt::format("a mount whose process has died is still there; remove it: fusermount3 -u {}", shell_word(path)));
     return problem(std::strerror(errno));
   }
   path = absolute;
@@ -114,7 +114,7 @@ Problem check_mount_point(std::string& path, Contents contents) {
   if (stat(path.c_str(), &status) != 0) return problem(std::strerror(errno));
   if (!S_ISDIR(status.st_mode)) return problem("the mount point is not a directory");
   if (contents == Contents::must_be_empty && !empty_directory(path))
-    return problem("the mount point is not empty (to mount over what is there: -o nonempty)");
+    return problem("the mount point is not empty (to mount over its contents, use -o nonempty)");
   return {};
 }
 

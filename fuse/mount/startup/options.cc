@@ -39,8 +39,8 @@ ring=ID (as `chordfs ring` shows it) keeps any other ring from being mounted the
 wait=SECONDS: at boot the ring may come up later than this machine. systemd itself waits for 90 s unless told otherwise.)";
 
 constexpr const char* kOptionHelp =
-    "Mount options as of mount(8) and mount.fuse3(8); also hard (calls wait for nodes that are gone, as with NFS, "
-    "instead of failing), wait=SECONDS (for a ring that does not serve yet), nonempty, verbose, log-file=FILE, "
+    "Mount options as in mount(8) and mount.fuse3(8); also hard (calls wait for unavailable nodes instead of failing, "
+    "as with NFS), wait=SECONDS (for a ring that is still starting), nonempty, verbose, log-file=FILE, "
     "cache-size=SIZE, ring=ID, plain, nodirsync";
 
 /// Under a name that begins so (mount.fuse.chordfs) the program is called by mount(8), with the arguments that it gives
@@ -62,42 +62,38 @@ void describe_command(CommandLine& command_line, Given& given) {
   command_line.set_footer(kFooter);
   arguments.option("MOUNTPOINT", options.mount_point, "An empty directory").required();
   const auto via =
-      arguments.option("--via", given.via, "Nodes of the ring to enter it by").required().value_name("PEER[,PEER...]");
+      arguments.option("--via", given.via, "Nodes of the ring to connect to").required().value_name("PEER[,PEER...]");
   const auto replace = [&options, via] {
     options.replace = true;
     via.not_required();
   };
   arguments
       .flag("--replace", replace,
-            "Instead of mounting: let this mount go on with the program that is installed now; no file is closed")
+            "Do not mount: switch the running mount to the installed version of chordfs-mount; open files stay open")
       .excludes(via);
-  arguments
-      .option("--ring", given.ring, "Mount this ring and no other, whoever answers: its 8 digits in `chordfs ring`")
+  arguments.option("--ring", given.ring, "Mount only the ring with this ID: the 8 digits that `chordfs ring` shows")
       .value_name("ID");
   arguments.option("--subdir", options.subdir, "Mount only this directory of the ring").value_name("PATH");
   arguments.flag("-f,--foreground", options.foreground, "Stay in the foreground, log to standard error");
-  arguments.flag("--plain", options.plain, "Mount a ring that has no keys, though this user has a key of another one");
+  arguments.flag("--plain", options.plain,
+                 "Mount a ring that has no keys, although this user has a key for another ring");
   arguments.option("-o", given.mount_options, kOptionHelp).value_name("OPTION[,OPTION...]").one_value_each();
-  arguments
-      .option("--cache-size", given.cache_size,
-              "Memory for cached and dirty data, at least 16M; 256M unless said otherwise")
+  arguments.option("--cache-size", given.cache_size, "Memory for cached and dirty data, at least 16M (default: 256M)")
       .value_name("SIZE");
-  arguments
-      .option("--log-file", options.log_file,
-              "Append the log to this file (default: in the background to the journal, by syslog)")
+  arguments.option("--log-file", options.log_file, "Append the log to this file (default in the background: syslog)")
       .value_name("FILE");
-  arguments.flag("--verbose", options.verbose, "Log each call that failed, and more");
+  arguments.flag("--verbose", options.verbose, "Log every failed call, and debug messages");
 }
 
 void describe_helper(CommandLine& command_line, Given& given) {
   const auto arguments = command_line.arguments();
   auto& options = given.options;
   command_line.set_footer(kHelperFooter);
-  arguments.option("SOURCE", given.via, "Nodes of the ring to enter it by").required();
+  arguments.option("SOURCE", given.via, "Nodes of the ring to connect to").required();
   arguments.option("DIRECTORY", options.mount_point, "Where to mount").required();
   arguments.option("-o", given.mount_options, kOptionHelp).value_name("OPTION[,OPTION...]").one_value_each();
   arguments.flag("-f", options.nothing, "Do everything but mount");
-  arguments.flag("-s", [&given] { given.unknown = Unknown::ignored; }, "Ignore options that are not known");
+  arguments.flag("-s", [&given] { given.unknown = Unknown::ignored; }, "Ignore unknown options");
   arguments.ignored_flag("-n,-v", "Ignored");
   arguments.ignored_option("-t", "Ignored: the type is always fuse.chordfs");
 }
@@ -123,7 +119,7 @@ StartedBy caller_of(std::string_view program) {
 Result<std::uint64_t> parse_cache_size(std::string_view text) {
   TRY(const auto bytes, parse_size(text));
   if (bytes < kCacheBytesMin)
-    return Error{Errc::invalid, fmt::format("a cache of {} is less than 16M", printable(text))};
+    return Error{Errc::invalid, fmt::format("a cache of {} is too small: the minimum is 16M", printable(text))};
   return bytes;
 }
 
@@ -134,7 +130,7 @@ std::variant<Options, Exit> parse_command_line(int argc, const char* const* argv
   const bool by_mount8 = options.caller == StartedBy::mount8;
   const std::string program = by_mount8 ? "mount.fuse.chordfs" : "chordfs-mount";
 
-  CommandLine command_line(program, "Shows a ChordFS ring as a directory.");
+  CommandLine command_line(program, "Mounts a ChordFS ring as a directory.");
   command_line.add_version_flag();
   if (by_mount8)
     describe_helper(command_line, given);
@@ -160,7 +156,7 @@ std::variant<Options, Exit> parse_command_line(int argc, const char* const* argv
   const auto source = split_source(given.via);
   options.subdir = normal_directory(options.subdir);
   if (source.directory != "/" && options.subdir != "/" && source.directory != options.subdir)
-    return usage(program, printable(fmt::format("{} and {} are both to be mounted: name one directory",
+    return usage(program, printable(fmt::format("both {} and {} are given as the directory to mount: name only one",
                                                 source.directory, options.subdir)));
   if (options.subdir == "/") options.subdir = source.directory;
   auto endpoints = parse_endpoints(source.nodes);

@@ -39,7 +39,7 @@ bool is_unmount_helper(std::string_view program) {
 
 int run_unmount_helper(std::span<char*> arguments) {
   if (arguments.empty() || arguments.front()[0] == '-') {
-    fmt::print(stderr, "umount.fuse.chordfs: umount(8) runs this program: type umount DIRECTORY\n");
+    fmt::print(stderr, "umount.fuse.chordfs: this is a helper of umount(8): run umount DIRECTORY instead\n");
     return exit_code(Exit::usage, StartedBy::mount8);
   }
   if (std::ranges::none_of(arguments, skips_flush)) flush_mount(arguments.front());

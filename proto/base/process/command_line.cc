@@ -31,8 +31,8 @@ class ConfigFormat final : public CLI::ConfigTOML {
     for (const auto& option : config_.options) {
       const auto* known = app_.get_option_no_throw("--" + option.name);
       if (known == nullptr)
-        throw CLI::ConfigError(
-            fmt::format("{}:{}: {} is no option of {}", file, option.line, printable(option.name), app_.get_name()));
+        throw CLI::ConfigError(fmt::format("{}:{}: {} is not an option of {}", file, option.line,
+                                           printable(option.name), app_.get_name()));
       if (!known->empty()) continue;
       // A plain string stays whole, so a single path may contain a comma.
       const bool is_list = option.is_array && known->get_items_expected_max() > 1;

@@ -105,7 +105,7 @@ class ConfigReader {
     // Earlier releases took the first value, unless the second one came directly after it.
     const auto twice = fmt::format("{} is already set in line {}", printable(option.name), earlier->line);
     if (follows_itself) return refusal(twice + ": remove one of the two");
-    config_.warnings.push_back(refusal(twice + ", which counts: remove one of the two").context);
+    config_.warnings.push_back(refusal(twice + ", which takes effect: remove one of the two").context);
     return {};
   }
 
@@ -122,7 +122,7 @@ class ConfigReader {
     if (first.starts_with('[')) return read_loose_array(first);
     const auto bare = without_comment(first);
     if (bare.starts_with('"') || bare.starts_with('\''))
-      config_.warnings.push_back(refusal("a quote is not closed, so it counts as a part of the value").context);
+      config_.warnings.push_back(refusal("a quote is not closed, so it is taken as part of the value").context);
     return std::string(bare);
   }
 

@@ -144,7 +144,7 @@ Result<std::uint64_t> count_seconds(std::string_view text, BareNumber bare) {
 
 Result<std::uint64_t> quoting(Result<std::uint64_t> value, std::string_view text, std::string_view kind) {
   if (value) return value;
-  return {Errc::invalid, fmt::format("'{}' is no {}: {}", printable(text), kind, value.error().context)};
+  return {Errc::invalid, fmt::format("'{}' is not a valid {}: {}", printable(text), kind, value.error().context)};
 }
 
 }  // namespace

@@ -39,7 +39,7 @@ Inspection::Inspection(Runtime& runtime) : runtime_(runtime), signals_(runtime.e
     signals_.assign(descriptor);
     listen();
   } else {
-    spdlog::warn("SIGUSR1 will not be heard: {}", std::strerror(errno));
+    spdlog::warn("cannot handle SIGUSR1: {}", std::strerror(errno));
   }
   look_for_late_calls(runtime_.now());
 }
@@ -65,7 +65,7 @@ void Inspection::log_all() {
   const AtEnd as_before([level] { spdlog::set_level(level); });
   spdlog::set_level(std::min(level, spdlog::level::info));
   const auto lines = activity_report(runtime_.activities(), runtime_.now());
-  spdlog::info("SIGUSR1: what is in flight, in {} lines", lines.size());
+  spdlog::info("SIGUSR1: calls and tasks in flight follow, in {} lines", lines.size());
   for (const auto& line : lines) spdlog::info("  {}", line);
   std::string counts;
   for (const auto& [what, count] : runtime_.counts().all())
@@ -80,7 +80,7 @@ void Inspection::look_for_late_calls(Time planned) {
   if (now < planned + kLookEvery)
     for (const auto& line : late_calls(runtime_.activities(), now))
       if (const auto left_out = limiter_.admit("late", now))
-        spdlog::warn("a call takes long: {}{}", line,
+        spdlog::warn("slow call: {}{}", line,
                      *left_out == 0 ? "" : fmt::format(" (and {} that were not logged)", *left_out));
   const auto next = now + kLookEvery;
   next_look_ = runtime_.schedule(next, [this, next] { look_for_late_calls(next); });

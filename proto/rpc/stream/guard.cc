@@ -77,7 +77,7 @@ class OutgoingTls final : public Replaced {
     if (meeting_.guard.calls_plain()) co_return co_await stream_->open();
     if (const auto shunned = meeting_.guard.shunned_.find(meeting_.peer);
         shunned != meeting_.guard.shunned_.end() && meeting_.guard.runtime_.now() < shunned->second)
-      co_return Error{Errc::unreachable, meeting_.peer + ": the key of the node there does not count"};
+      co_return Error{Errc::unreachable, meeting_.peer + ": that node's key is not valid"};
     auto made = std::make_unique<TlsStream>(std::move(stream_), meeting_.guard.begin(meeting_, false));
     auto& tls = *made;
     stream_ = std::move(made);
@@ -94,7 +94,7 @@ class OutgoingTls final : public Replaced {
         !tls.first_received() || *tls.first_received() == kTlsRecord || *tls.first_received() == kTlsAlert;
     if (!speaks_tls)
       co_return Error{Errc::bad_message,
-                      fmt::format("{} is not a ChordFS node: it answers in another language", meeting_.peer)};
+                      fmt::format("{} is not a ChordFS node: it answers in another protocol", meeting_.peer)};
     co_return Error{opened.code(), fmt::format("{}: {}", meeting_.peer, opened.error().context)};
   }
 
@@ -119,7 +119,8 @@ class IncomingAny final : public Replaced {
       co_return Sender{.role = guard.plain_too_ ? Role::node : Role::none, .plain = true};
     }
     if (!co_await guard.handshakes_.turn())
-      co_return Error{Errc::unreachable, meeting_.peer + ": given up, because too many connections came at once"};
+      co_return Error{Errc::unreachable,
+                      meeting_.peer + ": handshake abandoned, because too many connections arrived at once"};
     auto made = std::make_unique<TlsStream>(std::move(stream_), guard.begin(meeting_, true),
                                             std::string_view(first.data(), first.size()));
     auto& tls = *made;
@@ -223,13 +224,14 @@ int Guard::check_certificate(X509_STORE_CTX* presented, void* /*unused*/) {
 Result<void> Guard::check_node(Meeting& meeting, const Certificate& certificate, STACK_OF(X509) * chain) {
   const auto& to = meeting.peer;
   auto says = read_certificate(certificate);
-  if (!says) return {Errc::not_permitted, fmt::format("{} is no ChordFS node: it shows a key of another kind", to)};
+  if (!says)
+    return {Errc::not_permitted, fmt::format("{} is not a ChordFS node: its certificate is not a ChordFS key", to)};
   Certificate ring;
   if (token_) {
     for (int i = 0; i < sk_X509_num(chain); ++i)
       if (auto one = share(sk_X509_value(chain, i)); token_->is_of(one)) ring = std::move(one);
     if (!ring)
-      return {Errc::wrong_ring, fmt::format("{} is not of the ring that made this token: check the address", to)};
+      return {Errc::wrong_ring, fmt::format("{} is not in the ring that issued this token: check the address", to)};
   } else {
     if (own_ && own_->says.ring != says->ring)
       return {Errc::wrong_ring,
@@ -239,17 +241,16 @@ Result<void> Guard::check_node(Meeting& meeting, const Certificate& certificate,
                : shown != shown_.end() ? Result<MemberKeyPtr>(shown->second)
                                        : keyring_.find(says->ring);
     if (key.code() == Errc::not_found)
-      return {Errc::not_permitted, fmt::format("ring {} lets in only who has a key: run \"chordfs invite\" where there "
-                                               "is one",
+      return {Errc::not_permitted, fmt::format("you have no key for ring {}: run \"chordfs invite\" on a machine of "
+                                               "the ring, then run the command that it prints here",
                                                says->ring.brief())};
     TRY(meeting.key, std::move(key));
     shown_.emplace(says->ring, meeting.key);
     ring = meeting.key->ring;
   }
   if (!is_signed_by(certificate, ring) || says->role != Role::node)
-    return {Errc::not_permitted, fmt::format("{} does not prove that it is a node of ring {}: another program may have "
-                                             "its address, or the ring has new keys (then "
-                                             "join again)",
+    return {Errc::not_permitted, fmt::format("{} cannot prove that it is a node of ring {}: another program may have "
+                                             "its address, or the ring has new keys (then join again)",
                                              to, says->ring.brief())};
   meeting.other = {says->role, says->key, std::move(says->name)};
   if (counts(meeting.other)) return {};

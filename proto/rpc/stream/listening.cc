@@ -17,8 +17,8 @@ Error listen_error(const std::string& host, std::uint16_t port, boost::system::e
   if (error == boost::system::errc::address_not_available)
     return {Errc::invalid, fmt::format("{} is not an address of this machine", host)};
   if (error == asio::error::access_denied)
-    return {Errc::not_permitted, fmt::format("port {} needs more rights: choose one above 1023", port)};
-  return {Errc::io_error, fmt::format("listen on {}: {}", Endpoint{host, port}.text(), error.message())};
+    return {Errc::not_permitted, fmt::format("port {} needs root privileges: choose one above 1023", port)};
+  return {Errc::io_error, fmt::format("cannot listen on {}: {}", Endpoint{host, port}.text(), error.message())};
 }
 }  // namespace
 
@@ -26,7 +26,7 @@ Result<void> listen_on(asio::ip::tcp::acceptor& acceptor, const std::string& hos
   boost::system::error_code error;
   asio::ip::tcp::resolver resolver(acceptor.get_executor());
   const auto found = resolver.resolve(host, std::to_string(port), asio::ip::tcp::resolver::passive, error);
-  if (error || found.empty()) return {Errc::invalid, fmt::format("find host {}: {}", host, error.message())};
+  if (error || found.empty()) return {Errc::invalid, fmt::format("cannot resolve host {}: {}", host, error.message())};
   const auto reachable =
       std::ranges::find_if(found, [](const auto& one) { return !one.endpoint().address().is_loopback(); });
   const asio::ip::tcp::endpoint address = (reachable == found.end() ? found.begin() : reachable)->endpoint();

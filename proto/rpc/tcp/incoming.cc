@@ -45,9 +45,9 @@ awaitable<void> Incoming::run(std::shared_ptr<Incoming> self, TaskGroup& tasks, 
   auto& runtime = self->shared_.runtime;
   auto limit = runtime.schedule(runtime.now() + self->shared_.limits.hello_time, [weak = std::weak_ptr(self)] {
     if (auto silent = weak.lock(); silent && !silent->greeted_)
-      silent->end(Complaint::silent, fmt::format("closed a connection: {} sent no Hello in time: is it a ChordFS "
-                                                 "program?",
-                                                 silent->peer()));
+      silent->end(
+          Complaint::silent,
+          fmt::format("closed a connection: {} sent no handshake in time: is it a ChordFS program?", silent->peer()));
   });
   auto result = co_await self->link_.greet(greeting);
   runtime.cancel(limit);
@@ -78,7 +78,7 @@ awaitable<Result<void>> Incoming::serve(std::shared_ptr<Incoming> self, TaskGrou
     leave_room();
     progress_ = {};
     if (!frame->header.has_request())
-      co_return Error{Errc::bad_message, peer() + " sent something else than a request"};
+      co_return Error{Errc::bad_message, peer() + " sent a message that is not a request"};
     // A peer sends only large calls over a bulk connection, so the first request tells which kind this one is.
     if (!std::exchange(has_asked_, true) && !is_stranger() && is_bulk(frame->header.request(), frame->payload.size()))
       link_.use_io_thread(shared_.runtime);
@@ -130,7 +130,7 @@ awaitable<void> Incoming::answer(std::shared_ptr<Incoming> self, std::uint64_t c
   }
   auto answer = co_await handler(std::move(request), self->link_.other());
   if (answer.header.error() == static_cast<std::uint32_t>(Errc::wrong_ring))
-    self->shared_.log.complain(Complaint::ring, "refused a request: " + self->peer() + " is of another ring");
+    self->shared_.log.complain(Complaint::ring, "refused a request: " + self->peer() + " belongs to another ring");
   self->reply(call, std::move(answer));
 }
 
@@ -166,7 +166,7 @@ void Incoming::look(Duration passed) {
     return;
   }
   if (!link_.midway() || !progress_.too_slow(passed, shared_.limits)) return;
-  end(Complaint::slow, fmt::format("closed a connection: {} sent {} bytes of a frame in {} s and not the rest", peer(),
+  end(Complaint::slow, fmt::format("closed a connection: {} sent only {} bytes of a message in {} s", peer(),
                                    link_.half_received(), progress_.waited() / 1s));
 }
 

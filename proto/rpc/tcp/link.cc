@@ -95,7 +95,7 @@ template <class Header>
 Result<std::uint64_t> Link::queue(std::uint64_t call, Header& header, Bytes payload) {
   if (closed_) return {Errc::unreachable, peer_ + ": the connection is closed"};
   if (queued_bytes() > kQueuedBytesMax)
-    return {Errc::busy, fmt::format("{}: {} bytes wait to be sent already", peer_, queued_bytes())};
+    return {Errc::busy, fmt::format("{}: the send queue is full, with {} bytes", peer_, queued_bytes())};
   const bool idle = queue_.empty();
   if (idle || !queue_.back().payload.empty() || queue_.back().text.size() > kTextBytesMax) queue_.emplace_back();
   auto& piece = queue_.back();

@@ -38,7 +38,7 @@ auto Outgoing::end_unless(const std::shared_ptr<Outgoing>& self, Duration limit,
   return self->runtime_.schedule(self->runtime_.now() + limit, [weak = std::weak_ptr(self), limit, is_done] {
     if (auto late = weak.lock(); late && !is_done(*late))
       late->end({Errc::unreachable,
-                 fmt::format("connect to {}: no answer within {} ms", late->to_.text(), milliseconds(limit))});
+                 fmt::format("cannot connect to {}: no answer within {} ms", late->to_.text(), milliseconds(limit))});
   });
 }
 
@@ -68,7 +68,8 @@ awaitable<Result<void>> Outgoing::open(TaskGroup& tasks, Greeting greeting) {
   if (has_ended()) co_return Error{why_};
   auto socket = co_await connector_.connect(tasks, std::move(addresses));
   if (has_ended()) co_return Error{why_};
-  if (!socket) co_return Error{socket.code(), fmt::format("connect to {}: {}", to_.text(), socket.error().context)};
+  if (!socket)
+    co_return Error{socket.code(), fmt::format("cannot connect to {}: {}", to_.text(), socket.error().context)};
   is_local_ = ends_on_this_machine(*socket);
   auto stream = tcp_stream(*std::move(socket));
   if (guard_) stream = guard_->outgoing(std::move(stream), peer());
@@ -81,7 +82,7 @@ awaitable<Result<Addresses>> Outgoing::resolve() {
   const auto address = asio::ip::make_address(to_.host, not_numeric);
   if (!not_numeric) co_return Addresses{{address, to_.port}};
   auto [error, found] = co_await resolver_.async_resolve(to_.host, std::to_string(to_.port), kNoThrow);
-  if (error) co_return Error{Errc::unreachable, fmt::format("find host {}: {}", to_.host, error.message())};
+  if (error) co_return Error{Errc::unreachable, fmt::format("cannot resolve host {}: {}", to_.host, error.message())};
   Addresses addresses;
   for (const auto& one : found) addresses.push_back(one.endpoint());
   if (addresses.empty()) co_return Error{Errc::unreachable, fmt::format("host {} has no address", to_.host)};
@@ -95,7 +96,7 @@ awaitable<Result<void>> Outgoing::opened(Duration limit) {
   while (state_ == State::opening) {
     if (!co_await settled_.wait_for(runtime_, deadline - runtime_.now()) && state_ == State::opening)
       co_return Error{Errc::unreachable,
-                      fmt::format("connect to {}: no answer within {} ms", to_.text(), milliseconds(limit))};
+                      fmt::format("cannot connect to {}: no answer within {} ms", to_.text(), milliseconds(limit))};
   }
   if (has_ended()) co_return Error{why_};
   co_return Result<void>();
@@ -142,7 +143,7 @@ awaitable<Result<void>> Outgoing::read_replies() {
 }
 
 Result<void> Outgoing::deliver(Frame frame) {
-  if (!frame.header.has_reply()) return {Errc::bad_message, to_.text() + " sent something else than a reply"};
+  if (!frame.header.has_reply()) return {Errc::bad_message, to_.text() + " sent a message that is not a reply"};
   // A reply that came too late, when its call had ended, is dropped.
   if (auto waiting = pending_.find(frame.header.call()); waiting != pending_.end())
     waiting->second.answer.set(Reply{std::move(*frame.header.mutable_reply()), std::move(frame.payload)});
@@ -156,7 +157,7 @@ awaitable<void> Outgoing::write(std::shared_ptr<Outgoing> self) {
 
 awaitable<void> Outgoing::retire(std::shared_ptr<Outgoing> self) {
   const AtEnd ended(
-      [&] { self->end({Errc::unreachable, self->peer() + ": a connection with keys has replaced this one"}); });
+      [&] { self->end({Errc::unreachable, self->peer() + ": an encrypted connection has replaced this one"}); });
   do {
     // Also the first time: callers that waited for the connection may be about to use it.
     co_await self->runtime_.sleep(kLookAgainAfter);

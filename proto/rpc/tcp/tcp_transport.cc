@@ -65,7 +65,7 @@ awaitable<Result<Reply>> TcpTransport::call(Endpoint to, Request request, Durati
     CO_TRY_VOID(co_await connection->opened(timeout));
     timeout -= runtime_.now() - begun;
     if (timeout <= Duration::zero())
-      co_return Error{Errc::unreachable, fmt::format("{}: no time was left after connecting", to.text())};
+      co_return Error{Errc::unreachable, fmt::format("{}: the call timed out while connecting", to.text())};
   }
   if (!bulk) co_return co_await connection->exchange(std::move(request), timeout);
   // Data that the call asks for may be had from another node, so the call ends in time. Data that it brings has to be
@@ -216,9 +216,11 @@ void TcpTransport::take(asio::ip::tcp::socket socket) {
   if (error) return;  // The peer has closed it already.
   const auto peer = Endpoint{remote.address().to_string(), remote.port()}.text();
   if (incoming_.size() >= shared_.limits.connections &&
-      !make_room(fmt::format("{} are open and {} wants to come in", incoming_.size(), peer))) {
-    log_.complain(Complaint::crowd,
-                  fmt::format("refused a connection from {}: {} are open and at work", peer, incoming_.size()));
+      !make_room(
+          fmt::format("{} connections are open, which is the limit, and {} is connecting", incoming_.size(), peer))) {
+    log_.complain(
+        Complaint::crowd,
+        fmt::format("refused a connection from {}: {} are open and busy, which is the limit", peer, incoming_.size()));
     return;
   }
   const auto number = next_incoming_++;
@@ -237,7 +239,7 @@ bool TcpTransport::make_room(std::string_view why) {
   if (!connection) return false;
   connection->end(Complaint::crowd,
                   fmt::format("closed a connection: {} {}: {}", connection->peer(),
-                              connection->is_stranger() ? "has not asked anything yet" : "is idle", why));
+                              connection->is_stranger() ? "has sent no request yet" : "is idle", why));
   return true;
 }
 
@@ -274,9 +276,10 @@ void TcpTransport::cut_the_greediest() {
     for (const auto& [number, connection] : incoming_)
       if (!greediest || connection->loose_bytes() > greediest->loose_bytes()) greediest = connection;
     if (!greediest || greediest->loose_bytes() <= budget.share(shared_.connections)) return;
-    greediest->end(Complaint::greedy,
-                   fmt::format("closed a connection: {} holds {} of {} bytes, and {} are allowed in all",
-                               greediest->peer(), greediest->loose_bytes(), budget.bytes(), budget.limit()));
+    greediest->end(
+        Complaint::greedy,
+        fmt::format("closed a connection: {} uses {} of {} bytes of buffers, and the limit for all connections is {}",
+                    greediest->peer(), greediest->loose_bytes(), budget.bytes(), budget.limit()));
   }
 }
 

@@ -67,7 +67,7 @@ wire::Answer answer_with(wire::Member member) {
 
 wire::Answer add(MutableRecords& records, std::int64_t now, wire::Member member, std::string what) {
   if (member.key().size() != Uuid::kBytes || !is_member_name(member.name()) || role_of(member.role()) == Role::none)
-    return refusal(Errc::invalid, "not a member: a key, a name and a role are needed");
+    return refusal(Errc::invalid, "a new member needs a key, a name and a role");
   if (auto known = load<wire::Member>(records, member_key(member.key()))) return answer_with(*std::move(known));
   member.set_name(free_name(records, member.name()));
   member.set_since(now);
@@ -99,15 +99,13 @@ wire::Answer invite(MutableRecords& records, std::int64_t now, const std::string
   const auto role = role_of(asked.role());
   if (asked.hash().size() != kHashBytes || role == Role::none || asked.uses() == 0 || asked.seconds() == 0 ||
       asked.uses() > kInviteUsesMax || asked.seconds() > kInviteSecondsMax)
-    return refusal(Errc::invalid, fmt::format("a token counts for 1 to {} machines and for at most {} days",
+    return refusal(Errc::invalid, fmt::format("a token can admit 1 to {} machines, and be valid for at most {} days",
                                               kInviteUsesMax, kInviteSecondsMax / 86400));
   if (records.get(invite_key(asked.hash()))) return {};
   if (tidy_invites(records, now) >= kInvitesMax)
-    return refusal(
-        Errc::busy,
-        fmt::format(
-            "the ring remembers {} tokens already, and each for a month after its end: use one that is still open",
-            kInvitesMax));
+    return refusal(Errc::busy, fmt::format("the ring has reached its limit of {} tokens, each of which is kept for a "
+                                           "month after it expires: use one that is still valid",
+                                           kInvitesMax));
   wire::Invite kept;
   kept.set_hash(asked.hash());
   kept.set_role(asked.role());
@@ -123,7 +121,8 @@ wire::Answer invite(MutableRecords& records, std::int64_t now, const std::string
 
 wire::Answer enrol(MutableRecords& records, std::int64_t now, const wire::Enrolment& asked) {
   auto invite = load<wire::Invite>(records, invite_key(asked.hash()));
-  if (!invite) return refusal(Errc::not_permitted, "nobody was invited with this token: ask for another");
+  if (!invite)
+    return refusal(Errc::not_permitted, "this token is unknown to the ring: get a new one with \"chordfs invite\"");
   // The answer may have been lost, and comes again.
   if (std::ranges::find(invite->used_by(), asked.key()) != invite->used_by().end())
     return answer_with(load<wire::Member>(records, member_key(asked.key())).value_or(wire::Member()));
@@ -131,12 +130,14 @@ wire::Answer enrol(MutableRecords& records, std::int64_t now, const wire::Enrolm
     const auto last = load<wire::Member>(records, member_key(*invite->used_by().rbegin())).value_or(wire::Member());
     return refusal(
         Errc::not_permitted,
-        fmt::format("this token was used by {0} {1}: ask for another; if nobody knows {0}, \"chordfs revoke {0}\"",
-                    last.name(), ago(last.since(), now)));
+        fmt::format(
+            "this token was used by {0} {1}: ask for another; if you do not know {0}, run \"chordfs revoke {0}\"",
+            last.name(), ago(last.since(), now)));
   }
   if (invite->withdrawn()) return refusal(Errc::not_permitted, "this token was withdrawn: ask for another");
   if (invite->ends() <= now)
-    return refusal(Errc::not_permitted, fmt::format("this token ended {}: ask for another", ago(invite->ends(), now)));
+    return refusal(Errc::not_permitted,
+                   fmt::format("this token expired {}: ask for another", ago(invite->ends(), now)));
   wire::Member member;
   member.set_key(asked.key());
   member.set_name(asked.name());
@@ -183,9 +184,9 @@ wire::Answer revoke(MutableRecords& records, std::int64_t now, const std::string
 
 wire::Answer change_keys(const OwnArc& own_arc, MutableRecords& records, std::int64_t now,
                          const wire::KeyChange& change) {
-  if (own_arc.number != 0) return refusal(Errc::invalid, "keys are kept in arc 0");
+  if (own_arc.number != 0) return refusal(Errc::invalid, "requests about keys must be sent to arc 0");
   if (!supports(level_of(records), feature::kMemberKeys))
-    return refusal(Errc::not_supported, "the ring is still used as by an older version: run \"chordfs upgrade\" first");
+    return refusal(Errc::not_supported, "this needs an upgraded ring: run \"chordfs upgrade\" first");
   switch (change.kind_case()) {
     case wire::KeyChange::kAdd:
       return add(records, now, change.add(), "was there when the ring got its keys");
@@ -204,7 +205,7 @@ wire::Answer change_keys(const OwnArc& own_arc, MutableRecords& records, std::in
     case wire::KeyChange::KIND_NOT_SET:
       break;
   }
-  return refusal(Errc::bad_message, "a change of keys of unknown kind");
+  return refusal(Errc::bad_message, "unknown kind of request about keys");
 }
 
 wire::QueryAnswer list_members(const Records& records, const wire::ListMembers& query) {

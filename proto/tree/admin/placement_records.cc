@@ -19,9 +19,9 @@ wire::QueryAnswer get_placement(const Records& records, const wire::GetPlacement
 wire::Answer put_placement(const OwnArc& own_arc, MutableRecords& records, const wire::PutPlacement& operation) {
   const auto& table = operation.placement();
   if (table.arc() != own_arc.number || table.version() <= operation.replaces() || !PlacementTable::parse(table))
-    return refusal(Errc::invalid, "a malformed placement table");
+    return refusal(Errc::invalid, "the block placement table is malformed");
   if (get_placement(records, {}).placement().version() != operation.replaces())
-    return refusal(Errc::stale, "the placement table has changed since");
+    return refusal(Errc::stale, "the block placement table was changed concurrently");
   records.put(placement_key(), serialize(table));
   return {};
 }
@@ -36,9 +36,9 @@ wire::QueryAnswer get_roster(const Records& records) {
 
 wire::Answer put_roster(const OwnArc& own_arc, MutableRecords& records, const wire::PutRoster& operation) {
   if (own_arc.number != 0 || operation.roster().number() <= operation.replaces())
-    return refusal(Errc::invalid, "the roster is in arc 0, and its number grows");
+    return refusal(Errc::invalid, "the list of nodes must be stored in arc 0, with an increasing version number");
   if (get_roster(records).roster().number() != operation.replaces())
-    return refusal(Errc::stale, "the roster has changed since");
+    return refusal(Errc::stale, "the list of nodes was changed concurrently");
   records.put(roster_key(), serialize(operation.roster()));
   return {};
 }

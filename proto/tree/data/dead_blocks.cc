@@ -69,7 +69,7 @@ wire::Answer fence_blocks(State& state, const wire::FenceBlocks& operation) {
   raise_marks(state, operation.marks());
   for (const auto& block : operation.blocks()) {
     if (block.size() != kBlockIdBytes || !state.own_arc().is_home_of(ino_of_block(block)))
-      return refusal(Errc::invalid, "not a block of an inode of this arc");
+      return refusal(Errc::invalid, "the block does not belong to an inode of this arc");
     if (!state.records().get(block_key(block))) fence_block(state, block);
   }
   return {};

@@ -229,7 +229,8 @@ Outcome set_file_lock(MutableRecords& records, std::uint32_t level, std::uint64_
   }
   const auto& own = around.own;
   const bool yields = step.yield() && lock.type() != wire::FileLock::NONE;
-  if (around.kept && !step.in_vain()) return refusal(Errc::locked, "another session keeps its locks to itself");
+  if (around.kept && !step.in_vain())
+    return refusal(Errc::locked, "another mount holds the delegation for this file's locks");
   if (around.blocked || (yields && own.empty() && !owner_has_any(records, ino, lock)))
     return refusal(Errc::would_block, "somebody else's lock");
   LockRanges ranges(own);

@@ -65,7 +65,7 @@ wire::Answer purge(State& state, const wire::Purge& operation) {
       break;
     }
   }
-  return found ? answer : refusal(Errc::not_found, "no orphan");
+  return found ? answer : refusal(Errc::not_found, "none of these inodes is waiting to be deleted");
 }
 
 void end_writings_of_session(const OwnArc& own_arc, MutableRecords& records, std::uint64_t session,
@@ -131,7 +131,7 @@ wire::QueryAnswer find_garbage(const OwnArc& own_arc, const Records& records, co
     if (block.size() != kBlockIdBytes || !own_arc.is_home_of(ino_of_block(block))) {
       answer.Clear();
       answer.set_error(static_cast<std::uint32_t>(Errc::invalid));
-      answer.set_context("not a block of an inode of this arc");
+      answer.set_context("the block does not belong to an inode of this arc");
       return answer;
     }
     if (is_block_named(records, block)) {

@@ -75,14 +75,15 @@ void give_up(MutableRecords& records, const wire::Identity& identity, std::uint6
 
 std::optional<wire::Answer> recall(const OwnArc& own_arc, MutableRecords& records, const wire::Identity& identity) {
   if (identity.session() == 0 || identity.seq() == 0 || identity.first_unacked() > identity.seq())
-    return refusal(Errc::invalid, "an identity that cannot be");
+    return refusal(Errc::invalid, "malformed request: its session or sequence number is invalid");
   if (own_arc.is_home_of(identity.session()) && !is_open(records, identity.session()))
     return refusal(Errc::session_closed, "the session is closed");
   auto first_unacked = acknowledge(records, identity);
-  if (is_end(records, first_unacked)) return refusal(Errc::session_closed, "the session is fenced");
-  if (identity.seq() < first_unacked) return refusal(Errc::invalid, "late duplicate");
+  if (is_end(records, first_unacked)) return refusal(Errc::session_closed, "the session has expired");
+  if (identity.seq() < first_unacked)
+    return refusal(Errc::invalid, "the request is a late duplicate of one that was already answered");
   if (identity.seq() - first_unacked >= kSessionWindow)
-    return refusal(Errc::busy, "too many operations unacknowledged");
+    return refusal(Errc::busy, "the session has too many unacknowledged requests");
   give_up(records, identity, first_unacked);
   auto value = records.get(answer_key(identity.session(), identity.seq()));
   if (!value || planted(Defect::requests_not_remembered)) return std::nullopt;
@@ -125,7 +126,7 @@ wire::Answer open_session(const OwnArc& own_arc, MutableRecords& records, const 
                           std::int64_t now) {
   const bool owned = operation.key().size() == Uuid::kBytes && supports(level_of(records), feature::kMemberKeys);
   if (owned && has_too_many(records, operation.key()))
-    return refusal(Errc::busy, fmt::format("{} sessions are open with this key", kSessionsPerKeyMax));
+    return refusal(Errc::busy, fmt::format("this key has reached its limit of {} open sessions", kSessionsPerKeyMax));
   auto counter = records.get(session_counter_key());
   auto number = (counter ? read_u64(*counter) : 0) + 1;
   // `chordfs recover` may take the counter back, and block identifiers contain the number. Milliseconds since 1970 are
@@ -145,7 +146,7 @@ wire::Answer open_session(const OwnArc& own_arc, MutableRecords& records, const 
 }
 
 wire::Answer close_session(const OwnArc& own_arc, MutableRecords& records, const wire::CloseSession& operation) {
-  if (!own_arc.is_home_of(operation.session())) return refusal(Errc::invalid, "a session of another arc");
+  if (!own_arc.is_home_of(operation.session())) return refusal(Errc::invalid, "the session belongs to another arc");
   records.erase(open_session_key(operation.session()));
   records.erase(session_owner_key(operation.session()));
   drop_answers(records, operation.session());
@@ -156,7 +157,7 @@ wire::Answer close_session(const OwnArc& own_arc, MutableRecords& records, const
 wire::Answer fence_session(const OwnArc& own_arc, MutableRecords& records, const wire::FenceSession& operation) {
   auto session = operation.session();
   const bool home = own_arc.is_home_of(session);
-  if (home && is_open(records, session)) return refusal(Errc::invalid, "the session is open");
+  if (home && is_open(records, session)) return refusal(Errc::invalid, "the session is still open");
   if (home && !is_ending(records, session)) return {};
   drop_answers(records, session);
   if (!drop_held(own_arc, records, session))

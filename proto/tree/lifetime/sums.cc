@@ -124,7 +124,8 @@ wire::Answer carry(State& state, const wire::Carry& operation) {
 wire::Answer note_sums(State& state, const wire::NoteSums& operation) {
   Ascent ascent(state);
   for (const auto& note : operation.notes()) {
-    if (!state.own_arc().is_home_of(note.dir())) return refusal(Errc::invalid, "a sum for another arc's directory");
+    if (!state.own_arc().is_home_of(note.dir()))
+      return refusal(Errc::invalid, "the usage update is for a directory of another arc");
     take_note(state, note);
     ascent.begin_at(note.dir());
   }

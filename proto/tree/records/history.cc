@@ -40,7 +40,7 @@ void put_history(MutableRecords& records, const History& history) {
 
 wire::Answer make_cut(MutableRecords& records, const wire::Cut& operation) {
   auto history = load_history(records);
-  if (operation.number() <= history.last_cut) return refusal(Errc::stale, "a later cut came first");
+  if (operation.number() <= history.last_cut) return refusal(Errc::stale, "a newer snapshot has superseded this one");
   history.last_cut = operation.number();
   history.kept = true;
   put_history(records, history);

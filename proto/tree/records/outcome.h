@@ -17,6 +17,8 @@ class [[nodiscard]] Outcome : public std::expected<void, wire::Answer> {
   Outcome(wire::Answer refusal) : std::expected<void, wire::Answer>(std::unexpect, std::move(refusal)) {}
 };
 
+/// The refusal of a step is remembered with its text, unless is_final() in tree.cc excludes it, and `chordfs verify`
+/// compares the replicas' records byte for byte. So such a text must stay as it was released.
 inline wire::Answer refusal(Errc code, std::string context) {
   wire::Answer answer;
   answer.set_error(static_cast<std::uint32_t>(code));
@@ -25,7 +27,7 @@ inline wire::Answer refusal(Errc code, std::string context) {
 }
 
 inline wire::Answer locked_by(const wire::TxId& holder) {
-  auto answer = refusal(Errc::locked, "an undecided transaction holds it");
+  auto answer = refusal(Errc::locked, "locked by a transaction in progress");
   *answer.mutable_tx() = holder;
   return answer;
 }

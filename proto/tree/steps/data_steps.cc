@@ -140,7 +140,7 @@ Outcome StepRunner::check_delegation(std::uint64_t ino) {
   const auto* directory = dir != 0 ? state_.bare_inode(dir) : nullptr;
   if (!directory || directory->attr().writer() == 0 || directory->attr().writer() == writer_) return {};
   if (planted(Defect::written_behind_others) || (dir != ino && planted(Defect::parent_not_consulted))) return {};
-  auto answer = refusal(Errc::being_written, "another session holds the delegation of its directory");
+  auto answer = refusal(Errc::being_written, "another mount holds the delegation of the file's directory");
   *answer.mutable_written() = directory->attr();
   return answer;
 }
@@ -154,8 +154,8 @@ Outcome StepRunner::check_writer(std::uint64_t ino) {
   // Of several arcs only the coordinator's waits for writers. Whoever changes a directory by a transaction of several
   // arcs has looked it up before, and its owner was waited for then.
   if (!writer_ && inode->attr().type() == wire::FILE_DIRECTORY)
-    return refusal(Errc::busy, "another session has just begun to own the directory");
-  auto answer = refusal(Errc::being_written, "another session writes it");
+    return refusal(Errc::busy, "another mount has just acquired the directory's delegation");
+  auto answer = refusal(Errc::being_written, "another mount is writing the file");
   *answer.mutable_written() = inode->attr();
   return answer;
 }
@@ -246,7 +246,7 @@ Outcome StepRunner::check_block(std::uint64_t ino, const std::string& block) {
   if (state_.records().get(block_key(block))) return {};
   if (!is_own) return refusal(Errc::stale, "a block of another session");
   REACHED("commit names a dead block");
-  auto answer = refusal(Errc::stale, "a block that is deleted");
+  auto answer = refusal(Errc::stale, "the block was deleted");
   answer.set_dead_block(true);
   return answer;
 }
@@ -278,7 +278,7 @@ Outcome StepRunner::commit(const wire::Commit& step) {
   const auto earlier = has_append_id ? find_append(inode, step) : EarlierAttempt::not_applied;
   REACHED_IF(earlier == EarlierAttempt::applied, "repeated append is recognized");
   if (earlier == EarlierAttempt::applied) return commit(without_contents(step));
-  if (earlier == EarlierAttempt::forgotten) return refusal(Errc::overtaken, "it may have been appended already");
+  if (earlier == EarlierAttempt::forgotten) return refusal(Errc::overtaken, "the data may have been appended already");
   const bool wrote_last = inode.wrote() == writer_ || (supports(state_.level(), feature::kSessionRecovery) &&
                                                        step.former() != 0 && inode.wrote() == step.former());
   if (step.behind() && !planted(Defect::written_behind_others) && inode.attr().writer() != writer_ && !wrote_last)

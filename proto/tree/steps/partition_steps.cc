@@ -119,7 +119,7 @@ Outcome StepRunner::split_partition(const wire::SplitPartition& step) {
     return refusal(Errc::invalid, "a split beyond the partition");
   // Entries could otherwise go to an arc whose walk is over before their inodes know these names.
   if (locks_ == Locks::foreign && supports(state_.level(), feature::kAccounting) && !state_.settings().walked())
-    return refusal(Errc::busy, "the arc's inodes are learning their names");
+    return refusal(Errc::busy, "the arc is still being upgraded: try again later");
   TRY_VOID(check_partition(step.dir(), step.from(), step.end()));
   auto partition = *partition_of(state_.records(), step.dir(), step.end());
   const auto gone = entries_within(state_.records(), step.dir(), step.at(), step.end());

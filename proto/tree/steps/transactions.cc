@@ -64,7 +64,8 @@ void stamp(const Moment& moment, Steps& steps) {
 
 wire::Answer prepare(const Moment& moment, MutableRecords& records, const wire::Prepare& prepare) {
   const auto& tx = prepare.tx();
-  if (tx.arc() >= moment.own_arc.map.count()) return refusal(Errc::invalid, "coordinated by no arc");
+  if (tx.arc() >= moment.own_arc.map.count())
+    return refusal(Errc::invalid, "malformed transaction: its coordinating arc does not exist");
   const bool over = tx.number() < read_mark(records, tx.arc()) || is_over(moment.own_arc, records, prepare.identity());
   if (over && !planted(Defect::late_prepare_accepted)) return refusal(Errc::invalid, "the transaction is over");
   auto key = prepared_key(tx.arc(), tx.number());
@@ -76,7 +77,8 @@ wire::Answer prepare(const Moment& moment, MutableRecords& records, const wire::
   *part.mutable_steps() = prepare.steps();
   fill_split(moment.own_arc, records, part);
   auto& steps = *part.mutable_steps();
-  if (std::ranges::any_of(steps, stands_alone)) return refusal(Errc::invalid, "a step that belongs to one arc alone");
+  if (std::ranges::any_of(steps, stands_alone))
+    return refusal(Errc::invalid, "malformed transaction: this step cannot span several arcs");
   stamp(moment, steps);
   State state(moment.own_arc, records, moment.now);
   if (auto outcome = StepRunner(state, Locks::foreign).run(steps); !outcome) return outcome.error();
@@ -105,16 +107,17 @@ void raise_mark(MutableRecords& records, std::uint32_t arc, std::uint64_t mark) 
 
 wire::Answer finish(const Moment& moment, MutableRecords& records, const wire::Finish& finish) {
   const auto& tx = finish.tx();
-  if (tx.arc() >= moment.own_arc.map.count()) return refusal(Errc::invalid, "coordinated by no arc");
+  if (tx.arc() >= moment.own_arc.map.count())
+    return refusal(Errc::invalid, "malformed transaction: its coordinating arc does not exist");
   if (tx.arc() == moment.own_arc.number && finish.commit())
-    return refusal(Errc::invalid, "the coordinator's own part is applied when it decides");
+    return refusal(Errc::invalid, "malformed transaction: the coordinating arc cannot be told to commit its own part");
   wire::Answer answer;
   auto key = prepared_key(tx.arc(), tx.number());
   auto value = records.get(key);
   bool is_prepared = value && value->front() == kPrepared;
   bool is_over = !is_prepared && (value || tx.number() < read_mark(records, tx.arc()));
   if (!is_prepared && !is_over && finish.commit())
-    return refusal(Errc::invalid, "committed without the vote of this arc");
+    return refusal(Errc::invalid, "malformed transaction: it was committed without being prepared in this arc");
   if (is_prepared && finish.commit())
     apply_part(moment, records, decode_prepared(*value).steps(), answer);
   else if (is_prepared)
@@ -138,7 +141,8 @@ wire::Answer apply_own(const Moment& moment, MutableRecords& records, const wire
   if (decide.prepared()) {
     const auto key = prepared_key(moment.own_arc.number, decide.number());
     const auto value = records.get(key);
-    if (!value || value->front() != kPrepared) return refusal(Errc::locked, "the coordinator's part was given up");
+    if (!value || value->front() != kPrepared)
+      return refusal(Errc::locked, "the coordinating arc has aborted its part of the transaction");
     apply_part(moment, records, decode_prepared(*value).steps(), answer);
     records.put(key, std::string(1, kCommitted));
     return answer;

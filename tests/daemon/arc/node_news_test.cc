@@ -47,7 +47,7 @@ TEST_F(NodeNewsTest, TellThatOthersHaveItsCopies) {
   members.clear();
   const auto copied = after(90s);
   ASSERT_EQ(copied.size(), 1);
-  EXPECT_THAT(copied[0].text, HasSubstr("others stand in for it after 90 s"));
+  EXPECT_THAT(copied[0].text, HasSubstr("is evicted after 90 s"));
   EXPECT_TRUE(news.take_replaced().contains(node));
   EXPECT_TRUE(news.take_replaced().empty());
 }
@@ -63,7 +63,7 @@ TEST_F(NodeNewsTest, ANewNodeAtTheSameAddressMeansALostDisk) {
   members[Uuid(3, 4)] = {members[node].at, start + 11s, false, false};
   const auto lost = after(12s);
   ASSERT_EQ(lost.size(), 1);
-  EXPECT_THAT(lost[0].text, HasSubstr("node 10.0.0.7:6000 has lost its disk"));
+  EXPECT_THAT(lost[0].text, HasSubstr("node 10.0.0.7:6000 has lost its data"));
   EXPECT_TRUE(after(14s).empty());
 }
 
@@ -84,7 +84,7 @@ class ConditionNewsTest : public testing::Test {
 TEST_F(ConditionNewsTest, TellOnceThatANodeLeaves) {
   EXPECT_EQ(at(1s), "");
   node.leaving = true;
-  EXPECT_THAT(at(2s), HasSubstr("node 10.0.0.7:6000 leaves the ring"));
+  EXPECT_THAT(at(2s), HasSubstr("node 10.0.0.7:6000 is leaving the ring"));
   EXPECT_EQ(at(3s), "");
 }
 
@@ -108,7 +108,7 @@ TEST_F(ConditionNewsTest, ADiskIsSlowOnlyBesideAFasterOne) {
     EXPECT_EQ(at(1s), "");
   }
   own_sync = 2ms;
-  EXPECT_THAT(at(2s), HasSubstr("has a slow disk: 90 ms for a sync, 2.0 ms here"));
+  EXPECT_THAT(at(2s), HasSubstr("has a slow disk: a sync takes 90 ms there and 2.0 ms here"));
 }
 
 TEST(RecentTimesTest, ShowASlowDiskAfterYearsAndNoSingleStall) {

@@ -48,13 +48,13 @@ TEST(Entrance, APlaceOfWhichNothingIsNotedGetsARing) {
 TEST(Entrance, WhereARingWasServedNoOtherIsFounded) {
   const auto alone = refusal(way_in(founding(), served(), {}));
   EXPECT_THAT(alone, AllOf(HasSubstr("ring fd5045a9 was served from /data"), HasSubstr("is its disk mounted?"),
-                           HasSubstr("`chordfs-node 6000 --new-ring`"), Not(HasSubstr("lives on"))));
+                           HasSubstr("`chordfs-node 6000 --new-ring`"), Not(HasSubstr("still running"))));
   const Answers others{.earlier = {silent(kPeer), says(kThird, kOurs)}};
   EXPECT_THAT(refusal(way_in(founding(), served(), others)), HasSubstr("`chordfs-node 6000 --peer 127.0.0.1:6002`"));
   auto service = founding();
   service.service_file = "/etc/chordfs/node.toml";
   EXPECT_THAT(refusal(way_in(service, served(), others)),
-              HasSubstr("set `peer = \"127.0.0.1:6002\"` in /etc/chordfs/node.toml and type `systemctl restart"));
+              HasSubstr("set `peer = \"127.0.0.1:6002\"` in /etc/chordfs/node.toml and run `systemctl restart"));
   auto unmounted = served();
   unmounted.not_mounted = "/srv/disk";
   EXPECT_THAT(refusal(way_in(founding(), unmounted, {})), HasSubstr("its disk is not mounted at /srv/disk"));
@@ -100,7 +100,7 @@ TEST(Entrance, ANamedRingIsTheOnlyOne) {
   wishes.ring = "fd5045a9";
   EXPECT_TRUE(may_come_back(wishes, info(kOurs)));
   EXPECT_EQ(may_come_back(wishes, info(kAnother)).code(), Errc::wrong_ring);
-  EXPECT_THAT(refusal(way_in(wishes, {}, {})), HasSubstr("would not be fd5045a9"));
+  EXPECT_THAT(refusal(way_in(wishes, {}, {})), HasSubstr("holds no data of ring fd5045a9"));
   wishes.peer = kPeer;
   EXPECT_EQ(way_in(wishes, {}, {.named = {says(kPeer, kAnother)}}).code(), Errc::wrong_ring);
   EXPECT_EQ(way_in(wishes, {}, {.named = {silent(kPeer)}}).code(), Errc::unreachable);

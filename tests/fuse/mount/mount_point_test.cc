@@ -60,7 +60,7 @@ TEST_F(MountPoint, EmptyDirectoryIsTakenAndMadeAbsolute) {
 }
 
 TEST_F(MountPoint, MissingDirectoryIsRefused) {
-  EXPECT_THAT(refusal(folder_ + "/none"), HasSubstr("no such directory"));
+  EXPECT_THAT(refusal(folder_ + "/none"), HasSubstr("does not exist"));
 }
 
 TEST_F(MountPoint, FileIsRefused) {

@@ -62,7 +62,7 @@ TEST(MountOptions, UnknownOnesAreNamed) {
   testing::internal::CaptureStderr();
   EXPECT_EQ(ended({"/mnt", "--via", "6001", "-o", "ro,frob"}), Exit::usage);
   EXPECT_EQ(testing::internal::GetCapturedStderr(),
-            "chordfs-mount: 'frob' is no mount option that chordfs-mount knows (see chordfs-mount --help)\n");
+            "chordfs-mount: unknown mount option 'frob' (see chordfs-mount --help)\n");
 }
 
 TEST(MountOptions, SizesHaveUnitsAndALeast) {
@@ -82,7 +82,7 @@ TEST(MountOptions, ARingCanBeNamed) {
   EXPECT_THAT(options.fuse, ElementsAre("ro"));
   testing::internal::CaptureStderr();
   EXPECT_EQ(ended({"/mnt", "--via", "6001", "-o", "ring=6000"}), Exit::usage);
-  EXPECT_THAT(testing::internal::GetCapturedStderr(), HasSubstr("'6000' names no ring"));
+  EXPECT_THAT(testing::internal::GetCapturedStderr(), HasSubstr("'6000' is not a ring ID"));
 }
 
 TEST(MountOptions, FlagsOfARemount) {
@@ -125,7 +125,7 @@ TEST(MountOptions, MistakeIsOneLineOnStandardError) {
   testing::internal::CaptureStderr();
   EXPECT_EQ(ended({"/mnt", "--via", "0"}), Exit::usage);
   EXPECT_EQ(testing::internal::GetCapturedStderr(),
-            "chordfs-mount: --via: '0' is not PORT or HOST:PORT: a port is 1 to 65535\n");
+            "chordfs-mount: --via: '0' is not PORT or HOST:PORT: the port must be from 1 to 65535\n");
   testing::internal::CaptureStderr();
   EXPECT_EQ(ended({"/mnt"}), Exit::usage);
   EXPECT_EQ(testing::internal::GetCapturedStderr(), "chordfs-mount: --via is required (see chordfs-mount --help)\n");

@@ -45,15 +45,15 @@ port=$(free_port)
 for other in 0 65536 a:bc localhost:0 :6000; do node_refuses 2 "peer $other" 'PORT or HOST:PORT' "$no_data" "$port" "$other"; done
 node_refuses 2 "itself as peer" 'cannot join through itself' "$no_data" "$port" "$port"
 node_refuses 2 "an option that does not exist" 'chordfs-node --help' "$no_data" "$port" --fast
-for n in 0 8 -1; do node_refuses 2 "--replicas $n" '--replicas: from 1 to 7, and odd' "$no_data" "$port" --replicas "$n"; done
-for n in 2 4 6; do node_refuses 2 "--replicas $n" "--replicas $n: an odd number" "$no_data" "$port" --replicas "$n"; done
+for n in 0 8 -1; do node_refuses 2 "--replicas $n" '--replicas: must be an odd number from 1 to 7' "$no_data" "$port" --replicas "$n"; done
+for n in 2 4 6; do node_refuses 2 "--replicas $n" "--replicas $n: must be an odd number" "$no_data" "$port" --replicas "$n"; done
 node_refuses 2 "--replicas many" 'replicas' "$no_data" "$port" --replicas many
-node_refuses 2 "a zone of 65 bytes" '--zone: up to 64' "$no_data" "$port" --zone "$(printf 'z%.0s' {1..65})"
-node_refuses 2 "a zone with a line break" '--zone: up to 64 bytes of printable' "$no_data" "$port" --zone $'rack\n1'
-node_refuses 2 "--evict-after 0" '--evict-after: seconds, from 1' "$no_data" "$port" --evict-after 0
+node_refuses 2 "a zone of 65 bytes" '--zone: must be up to 64' "$no_data" "$port" --zone "$(printf 'z%.0s' {1..65})"
+node_refuses 2 "a zone with a line break" '--zone: must be up to 64 bytes of printable' "$no_data" "$port" --zone $'rack\n1'
+node_refuses 2 "--evict-after 0" '--evict-after: must be from 1' "$no_data" "$port" --evict-after 0
 node_refuses 2 "--evict-after -5" "--evict-after: '-5' .* negative" "$no_data" "$port" --evict-after -5
 node_refuses 2 "--evict-after 999999999999" '--evict-after: .*too long' "$no_data" "$port" --evict-after 999999999999
-node_refuses 2 "--sweep-every 0" '--sweep-every: seconds, from 1' "$no_data" "$port" --sweep-every 0
+node_refuses 2 "--sweep-every 0" '--sweep-every: must be from 1' "$no_data" "$port" --sweep-every 0
 node_refuses 2 "--evict-after soon" 'evict-after' "$no_data" "$port" --evict-after soon
 for other in 0 65536 a:bc; do mount_refuses 2 "mount by $other" 'PORT or HOST:PORT' "$work/mnt" "$other"; done
 [ ! -e "$no_data" ] || fail "a wrong command line made a data directory"
@@ -152,7 +152,7 @@ fi
 
 # ---- Mount points ----
 
-mount_refuses 3 "a mount point that is missing" 'absent: there is no such directory' "$(at absent)"
+mount_refuses 3 "a mount point that is missing" 'absent: the mount point does not exist' "$(at absent)"
 : >"$work/mnt/file"
 mount_refuses 3 "a mount point that is a file" 'not a directory' "$work/mnt/file"
 mkdir "$(at filled)"

@@ -124,7 +124,7 @@ must 4 sh -c "mount -t fuse.chordfs $(address 4):6000 /mnt && cmp /usr/bin/chord
 step "a lost machine is replaced"
 lost=$(on 1 chordfs keys --json | field 'j["members"][5]["name"].split("@")[-1]')
 must 1 chordfs revoke "$lost"
-is "the keys of a machine" "$(grep -c 'is no member any more' "$work/log/out")" 2
+is "the keys of a machine" "$(grep -c 'is revoked: within' "$work/log/out")" 2
 
 must 4 dpkg --purge chordfs
 must_fail "a node after the package was purged" on 4 pgrep -x chordfs-node

@@ -163,11 +163,11 @@ PY
 fi
 
 command=("$bin/chordfs-mount" "$(at m)" --via "$(peer a)" -o)
-refused 2 "'frobnicate' is no mount option" "${command[@]}" ro,frobnicate
-refused 2 "'frob=1' is no mount option" "${command[@]}" frob=1,ro
+refused 2 "unknown mount option 'frobnicate'" "${command[@]}" ro,frobnicate
+refused 2 "unknown mount option 'frob=1'" "${command[@]}" frob=1,ro
 refused 2 "'fsname' needs a value" "${command[@]}" fsname
 refused 2 "'ro' takes no value" "${command[@]}" ro=yes
-refused 2 "'nouser_xattr' is no mount option" "${command[@]}" nouser_xattr
+refused 2 "unknown mount option 'nouser_xattr'" "${command[@]}" nouser_xattr
 step "options that are not known, or not so, are refused in one line"
 
 if [ "$(id -u)" -eq 0 ]; then
@@ -216,7 +216,7 @@ if [ "$(id -u)" -eq 0 ]; then
   end_mount "$(at m)"
   step "mount -t fuse.chordfs, remount, umount"
 
-  refused 1 "'frobnicate' is no mount option" mount -t fuse.chordfs "$source" "$(at m)" -o frobnicate
+  refused 1 "unknown mount option 'frobnicate'" mount -t fuse.chordfs "$source" "$(at m)" -o frobnicate
   refused 32 'no node answered' mount -t fuse.chordfs "$(free_port)" "$(at m)"
   mount -s -t fuse.chordfs "$source" "$(at m)" -o frobnicate,ro
   shows "$(at m)" ro

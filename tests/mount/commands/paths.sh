@@ -31,8 +31,8 @@ export CHORDFS_VIA
 fails_saying 'leads out of the mounted ring' chordfs rm -r "$m/out/file"
 fails_saying 'symbolic link outside' chordfs rm -r "$work/link"
 fails_saying 'a path is empty' chordfs snapshot restore '' any
-fails_saying 'type /' chordfs snapshot restore . any
-[[ $(cd "$work/local" && chordfs du data 2>&1) = *'data is in no mounted ring, so it means /data'* ]] || fail "a relative path is taken silently"
+fails_saying 'give /' chordfs snapshot restore . any
+[[ $(cd "$work/local" && chordfs du data 2>&1) = *'data is not in a mounted ring, so it is taken as /data'* ]] || fail "a relative path is taken silently"
 
 step "a snapshot of a volume, and its restore, leave the rest alone"
 chordfs snapshot "$volume" before

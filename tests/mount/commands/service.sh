@@ -49,7 +49,7 @@ refused() {  # refused PATTERN: with this file.
 }
 refused wrong.toml
 printf 'port = 6000\nreplica = 5\n' >"$work/wrong.toml"
-refused 'wrong.toml:2: replica is no option'
+refused 'wrong.toml:2: replica is not an option'
 printf 'port = "many"\n' >"$work/wrong.toml"
 refused many
 

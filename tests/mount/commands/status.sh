@@ -82,7 +82,7 @@ start_node b a
 wait_until "the ring has two nodes" 60 ring_has a 2
 two_copies() { json 'it["copies_wanted"] == 2 and it["arcs_all"] == 256' status; }
 wait_until "both nodes have copies of everything" 120 two_copies
-ends_with 0 '^2 nodes: every arc is led by one voter; .*cannot take over by itself' status
+ends_with 0 '^2 nodes: each arc has one voting replica; .*cannot take over automatically' status
 shows "status of two nodes" 'it["can_lose"] == 0 and it["bytes_left"] == 0' status
 ends_with 1 'cannot stop' can-stop "$(peer a)"
 ends_with 0 'all equal$' verify
@@ -95,21 +95,23 @@ wait_until "the ring has three nodes" 60 ring_has a 3
 may_lose_one() { json 'it["can_lose"] == 1 and it["arcs_all"] == 256 and it["copies_wanted"] == 3' status; }
 wait_until "three nodes have copies of everything" 180 may_lose_one
 enough
-never_said 'recover|neither be read nor changed|[1-9][0-9]* without a majority' "nodes joined, and nothing was lost"
-grep -q 'being made' "$work/answers" || fail "status did not say that copies were being made"
+never_said 'recover|neither be read nor changed|[1-9][0-9]* unavailable|UNAVAILABLE' "nodes joined, and nothing was lost"
+grep -q 'being built' "$work/answers" || fail "status did not say that copies were being made"
 step "asked $(grep -c '^ring ' "$work/answers") times while nodes joined: nothing was called lost"
 ends_with 0 '^you can lose any 1 node now$' status
-ends_with 0 '^256 arcs: 256 with all of 3 copies, 0 with a majority, 0 without a majority$' status
+ends_with 0 '^256 arcs with 3 replicas each: 256 fully replicated, 0 degraded, 0 unavailable$' status
+is "the verdict" "$(head -n 1 "$work/out")" 'HEALTHY: all replicas exist'
+grep -qE '^space: [0-9.]+ .iB free of [0-9.]+ .iB for files$' "$work/out" || fail "status has no line on space: $(cat "$work/out")"
 for name in a b c; do ends_with 0 'can stop: every arc keeps its majority' can-stop "$(peer $name)"; done
 shows "can-stop as JSON" 'it["can_stop"] is True and it["arcs_without_majority"] == 0 and it["waited_for"] == []' can-stop "$(peer b)"
-ends_with 0 '^256 arcs, 768 copies of them, .* all read: all equal$' verify
+ends_with 0 '^256 arcs, 768 replicas, .* all read: all equal$' verify
 ends_with 0 'not read: all equal$' verify --quick
 shows "verify as JSON" 'it["equal"] and it["findings"] == [] and it["copies"] == 768 and it["blocks"] > 0
   and it["blocks"] % 3 == 0 and it["block_bytes"] >= 3 * 4194304' verify
 step "three nodes: any one may be lost, all copies are equal"
 
 ask can-stop "$(free_port)" --via "$(peer a)"
-if [ $code -ne 1 ] || ! grep -q 'nodes of this ring are' "$work/err"; then
+if [ $code -ne 1 ] || ! grep -q 'is not a node of this ring' "$work/err"; then
   fail "can-stop of a stranger: $code, $(cat "$work/err")"
 fi
 ask status --via "$(free_port)"
@@ -119,7 +121,7 @@ ask status --via "$(free_port)"
 ask leave "$(peer c)"
 [ $code -eq 1 ] || fail "a leave that leaves two copies ends with $code: $(cat "$work/out" "$work/err")"
 [ "$(wc -l <"$work/err")" -eq 1 ] || fail "leave does not say one line: $(cat "$work/err")"
-grep -qE '2 nodes would remain, for 3 copies of everything.*--force' "$work/err" || fail "leave says: $(cat "$work/err")"
+grep -qE '2 nodes would remain, too few for 3 replicas.*--force' "$work/err" || fail "leave says: $(cat "$work/err")"
 ends_with 0 '^you can lose any 1 node now$' status
 step "a leave that would leave too few copies is refused"
 
@@ -132,6 +134,9 @@ b_is_down() {
 }
 wait_until "status says that b is down" 60 b_is_down
 ends_with 1 "$(peer b) +down" status
+ends_with 1 "^DEGRADED: $(peer b) is down" status
+ends_with 1 "^WARN  $(peer b) is down$" doctor
+fails_saying 'is down but not evicted yet' chordfs forget "$(peer b)"
 ends_with 1 '^you can lose no node now: [0-9]+ arcs? would be left without a majority$' status
 fails_saying 'NODE is required' chordfs can-stop
 ends_with 1 "cannot stop: [0-9]+ arcs would be without a majority; wait for $(peer b)" can-stop "$(peer a)"
@@ -205,6 +210,6 @@ python3 -c 'import json, sys; [json.loads(line) for line in open(sys.argv[1])]' 
 [ "$(wc -l <"$work/watched")" -ge 2 ] || fail "--watch saw no change"
 ends_with 0 'all equal$' verify
 chordfs cat /a/meanwhile | cmp - "$work/large" || fail "the file is another after the leave"
-wait_until "the log of a says once that c leaves" 60 a_says "info node $(peer c) leaves the ring"
+wait_until "the log of a says once that c leaves" 60 a_says "info node $(peer c) is leaving the ring"
 step "left by force; two copies of everything"
 finish

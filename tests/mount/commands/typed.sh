@@ -29,7 +29,7 @@ node_options=(--evict-after 6s)
 start_node c a
 wait_whole a
 is "the zone" "$(chordfs status --json --via localhost | field 'ascii(j["nodes"][0]["zone"]), j["arcs"]')" "(\"'M\\\\xfcnchen #4'\", 16)"
-if grep -q 'web page' "${node_log[b]}"; then fail "web = false shows a page"; fi
+if grep -q 'status page' "${node_log[b]}"; then fail "web = false shows a page"; fi
 http_status() {
   printf 'GET /metrics HTTP/1.1\r\nHost: %s:16000\r\n\r\n' "$1" | socat -t 60 - TCP:127.0.0.1:16000,shut-none | sed -n '1s/^[^ ]* \([0-9]*\).*/\1/p'
 }
@@ -69,7 +69,7 @@ is "open tokens" "$(chordfs keys --json | field 'len(j["invites"])')" 0
 wait_until "the first node notes its peers" 60 grep -rq 6001 "$CHORDFS_NOTES/"
 stop_node a
 rm -r "$work/data/a b"
-fails_saying 'lives on' chordfs-node --config "$work/a.toml"
+fails_saying 'is still running' chordfs-node --config "$work/a.toml"
 run_node a "$(advice --peer)"
 wait_whole a
 stop_node a

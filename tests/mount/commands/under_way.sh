@@ -62,12 +62,12 @@ for attempt in {1..10}; do
 done
 logged mount-m "$call" || fail "the mount does not log the escaped name"
 # The delegation's lease may have lapsed already. Then the touch itself waits for the arc.
-says mount-behind 60 "a call takes long: .*, waits for (the journal, which waits for )?arc [0-9]+.* $node"
-says mount-m 60 "a call takes long: [1-9][0-9]\.[0-9] s: $call.* $node"
+says mount-behind 60 "slow call: .*, waits for (the journal, which waits for )?arc [0-9]+.* $node"
+says mount-m 60 "slow call: [1-9][0-9]\.[0-9] s: $call.* $node"
 kill -s CONT "${node_pid[a]}"
 wait "${background[@]: -2}" || true
-[ "$(grep -cE "a call takes long: .*: $request" "$work/log/mount-m.1.log")" -eq 1 ] || fail "a call is told of more than once"
-! logged mount-m 'a call takes long: .*(setlk|flock)' || fail "who waits for a lock is told of as if that were wrong"
+[ "$(grep -cE "slow call: .*: $request" "$work/log/mount-m.1.log")" -eq 1 ] || fail "a call is told of more than once"
+! logged mount-m 'slow call: .*(setlk|flock)' || fail "who waits for a lock is told of as if that were wrong"
 
 exec 9>&-
 wait "$waiter" || fail "the lock was not given"

@@ -17,7 +17,7 @@ token=$(chordfs invite admin --json | field "j['token']")
 export CHORDFS_KEYS=$work/keys-admin
 chordfs join "$(peer a)" "$token" >/dev/null
 wait_until "verify is clean" 120 verifies a
-contains '^not checked: the records, snapshots and trash of 4 arcs' "$work/log/verify" || fail "$(cat "$work/log/verify")"
+contains '^not checked: the metadata, snapshots and trash of 4 arcs' "$work/log/verify" || fail "$(cat "$work/log/verify")"
 
 find "$work/data/a/blocks" -type f -size +30k -exec truncate -s 100 {} +
 must_fail "verify" chordfs verify --json

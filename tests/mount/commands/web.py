@@ -123,9 +123,9 @@ def page(port, path):
     assert "<rect" in shown and "<meter" in shown, "the page has no charts or no fill bars"
     states = [node["state"] for node in status["nodes"]]
     assert states.count("down") == 1, states
-    for words in ("1 node down; all files are there", "for files with 3 replicas", "written: up to", "/limited <b>",
+    for words in ("1 node down; every arc has a majority", "for files with 3 replicas", "written: up to", "/limited <b>",
                   "of 1.0 GiB", status["nodes"][0]["host"], f"{len(states)} nodes, {states.count('up')} up",
-                  "{arcs_all} of {arcs} arcs with all of {copies_wanted} copies".format(**status),
+                  "{arcs_all} of {arcs} arcs fully replicated, with {copies_wanted} replicas".format(**status),
                   *("{endpoint} {state}".format(**node) for node in status["nodes"])):
         assert words in text, f"the page does not say: {words}"
 

@@ -23,14 +23,14 @@ check slow "$(port_of b)"
 wait_whole b 20
 step "odd requests and slow clients"
 
-says a 'web page on http://127.0.0.1:'
+says a 'status page on http://127.0.0.1:'
 node_options=(--web "$(port_of a)")
 start_node d a
-says d 'no web page and no metrics: port'
+says d 'the status page and metrics are off: port'
 stop_node d
 node_options=(--web off)
 restart_node d
-if grep -q 'web page' "${node_log[d]}"; then fail "--web off shows a page"; fi
+if grep -q 'status page' "${node_log[d]}"; then fail "--web off shows a page"; fi
 stop_node d
 step "a port that is taken, and none"
 

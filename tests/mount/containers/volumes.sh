@@ -30,7 +30,7 @@ container() {  # container HOST SCRIPT [OPTION...]
 at_end=remove_containers
 remove_containers() { for host in "${!host_pid[@]}"; do podman_on "$host" rm --all --force --time 0 >/dev/null 2>&1; done; }
 
-fails_saying "'sise' is no option" podman_on 1 volume create --driver chordfs -o sise=10M data
+fails_saying "unknown volume option 'sise'" podman_on 1 volume create --driver chordfs -o sise=10M data
 podman_on 1 volume create --driver chordfs -o size=10M -o mode=1777 data >/dev/null
 podman_on 2 volume create --driver chordfs data >/dev/null
 is "the volume on the second host" "$(container 2 'stat -c %a /data; df -k --output=size /data | tail -n 1 | tr -d " "' --rm)" $'1777\n10240'

@@ -89,7 +89,7 @@ refused() {  # refused PATH WORDS
 }
 refused "$work" 'no ChordFS is mounted here'
 install_program /bin/true
-refused "$m" 'cannot go on with a mount of version'
+refused "$m" 'cannot take over a mount of version'
 echo still >"$m/still"
 step "a program that cannot go on with the mount does not get it"
 
@@ -104,7 +104,7 @@ server=$(server_of m)
 kill -s KILL "${mount_pid[m]}"
 wait "${mount_pid[m]}" 2>/dev/null || true
 unset 'mount_pid[m]'
-refused "$m" 'its keeper has been killed'
+refused "$m" 'its supervisor process was killed'
 echo alone >"$m/still"
 wait_until "fusermount3 -u m" 60 unmounted m
 wait_until "the server ends" 60 gone "$server"
@@ -115,7 +115,7 @@ crash() { pkill -SEGV -P "${mount_pid[other]}" || true; gone "${mount_pid[other]
 wait_until "the keeper gives up" 120 crash
 if wait "${mount_pid[other]}"; then fail "a keeper that gave up ends with 0"; fi
 unset 'mount_pid[other]'
-grep -q 'have failed one after the other' "$work/log/mount-other.1.log" || fail "the log does not say why"
+grep -q 'have crashed in a row' "$work/log/mount-other.1.log" || fail "the log does not say why"
 must_fail "a listing of a mount without a server" ls "$(at other)"
 wait_until "fusermount3 -u other" 60 unmounted other
 step "servers that crash at once are not started for ever"

@@ -48,14 +48,14 @@ wait_whole a
 step "nodes that recover has given up do not come back"
 kill_node b
 kill_node c
-recovers() { chordfs recover "$(peer b)" "$(peer c)" --yes >"$work/log/recover" 2>&1 && grep -q 'go on with one copy' "$work/log/recover"; }
+recovers() { chordfs recover "$(peer b)" "$(peer c)" --yes >"$work/log/recover" 2>&1 && grep -q 'continue from one replica' "$work/log/recover"; }
 wait_until "recover" 60 recovers
 chordfs put file /after
 names_them() { chordfs status >"$work/log/status" || true; ! grep -q 'Start it again' "$work/log/status" || fail "status advises a start"; }
 names_them
-fails_saying 'recover has given up' timeout 60 "$bin/chordfs-node" "${node_port[b]}" --data "$work/data/b"
+fails_saying 'recover declared the node of' timeout 60 "$bin/chordfs-node" "${node_port[b]}" --data "$work/data/b"
 # On another machine there is no note, so the node hears it from the one that is left.
-fails_saying 'recover has given this node up' timeout 300 "$bin/chordfs-node" "${node_port[c]}" --data "$work/data/c" --notes "$work/elsewhere"
+fails_saying 'recover declared this node lost' timeout 300 "$bin/chordfs-node" "${node_port[c]}" --data "$work/data/c" --notes "$work/elsewhere"
 is "the ring" "$(chordfs ls / | xargs)" "after file"
 
 step "a second setup leaves the first node's options alone"

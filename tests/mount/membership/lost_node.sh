@@ -25,7 +25,7 @@ named || fail "status of a whole ring names lost nodes"
 
 kill_node d
 wait_until "others have the copies of d, and status names it" 120 lost d
-chordfs status | contains "$(peer d) .*lost for .*others have its copies.*chordfs forget $(peer d)" || fail "status: $(chordfs status)"
+chordfs status | contains "$(peer d) .*lost for .*other nodes have its replicas.*chordfs forget $(peer d)" || fail "status: $(chordfs status)"
 step "d is lost, and nothing else"
 
 stop_node a
@@ -38,7 +38,7 @@ step "a restart forgets nothing; d is back"
 kill_node d
 wait_until "d is lost again" 120 lost d
 must_fail "to forget a node that is not lost" chordfs forget "$(peer b)"
-grep -q "0 lost nodes are $(peer b)" "$work/log/must_fail.out" || fail "forget says: $(cat "$work/log/must_fail.out")"
+grep -q "$(peer b) is running, so it is not lost" "$work/log/must_fail.out" || fail "forget says: $(cat "$work/log/must_fail.out")"
 chordfs forget "$(peer d)" | contains "$(peer d) is forgotten" || fail "forget"
 wait_whole a
 named || fail "status names a node that was forgotten"

@@ -15,7 +15,7 @@ wait_whole a
 via=$(peer c)
 says() { chordfs "$@" --via "$via" >"$work/out" 2>&1; }
 must_fail "recovery from the loss of a node that answers" says recover "$(peer a)"
-grep -q 'answers: it is not lost' "$work/out" || fail "$(cat "$work/out")"
+grep -q 'still answers, so it is not lost' "$work/out" || fail "$(cat "$work/out")"
 
 for name in a b; do
   kill_node "$name"
@@ -24,7 +24,7 @@ done
 must_fail "a write without a majority" timeout 60 sh -c "echo x >'$(at m)/beside/new' && sync '$(at m)/beside/new'"
 step "three nodes, two of them lost with their disks: writes fail"
 
-refuses() { ! says recover "$(peer a)" && grep -q 'no answer, and perhaps the newest copies' "$work/out"; }
+refuses() { ! says recover "$(peer a)" && grep -q 'no answer, and these nodes may have the newest replicas' "$work/out"; }
 wait_until "the node that is not named is asked about" 30 refuses
 must_fail "a recovery that nobody confirmed" chordfs recover "$(peer a)" "$(peer b)" --via "$via"
 # Not at once: they might just be starting.

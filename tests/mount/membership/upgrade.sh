@@ -62,7 +62,7 @@ for node in node2 node0 node1; do
   stop_node "$node"
   bin=$new
   own_keys "$node" start_node "$node"
-  ! is_first_release || grep -q 'can read, change and delete everything in ring .* "chordfs secure" gives it keys' "${node_log[$node]}" ||
+  ! is_first_release || grep -q 'has no keys, so anyone .* can read, change and delete everything: run "chordfs secure"' "${node_log[$node]}" ||
     fail "$node does not warn that everybody gets in"
   wait_whole node0
   if [ $node = node2 ]; then
@@ -115,7 +115,7 @@ for node in node0 node1 node2; do same "$work/data/fresh/format" "$work/data/$no
 ! has_placement || is "the released code" "$(chordfs status --json --via "$(peer node0)" | field "j['coding']")" 2+1
 wait_until "all copies are equal at the new level" 120 verifies node0
 all_is_there new
-grep -q 'nothing is to be done' <<<"$(chordfs upgrade --check --via "$(peer node0)")" || fail "there is more to upgrade"
+grep -q 'nothing to do' <<<"$(chordfs upgrade --check --via "$(peer node0)")" || fail "there is more to upgrade"
 
 step "what the released version stored has trash, sums, quotas, snapshots, and another number of copies"
 export CHORDFS_VIA
@@ -177,7 +177,7 @@ closes() { chordfs secure --close --via "$(peer node1)" >"$work/log/close" 2>&1;
 wait_until "the running mount uses its key, and the ring is closed" 60 closes
 stop_probe secure
 must_fail "somebody without a key" own_keys nobody chordfs ls --via "$(peer node0)"
-grep -q 'lets in only who has a key' "$work/log/must_fail.out" || { cat "$work/log/must_fail.out" >&2; fail "it is not said why"; }
+grep -q 'you have no key for ring' "$work/log/must_fail.out" || { cat "$work/log/must_fail.out" >&2; fail "it is not said why"; }
 for node in node1 node2; do
   stop_node "$node"
   own_keys "$node" restart_node "$node"

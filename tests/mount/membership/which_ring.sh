@@ -49,7 +49,7 @@ node_options=(--replicas 5 --arcs "${arcs:-256}")
 restart_node c a
 node_options=()
 [ "$(ring_of c)" = "$ours" ] || fail "joined another ring"
-grep -q "warning --replicas: ring $ours was made with another value" "${node_log[c]}" || fail "nothing says that --replicas changes nothing"
+grep -q "warning --replicas ignored: ring $ours was created with another value" "${node_log[c]}" || fail "nothing says that --replicas changes nothing"
 step "a joining command joins with an empty directory, too, and says that --replicas changes nothing"
 
 start_node d a
@@ -90,7 +90,7 @@ refuses "nodes of two rings" "$(peer other) belongs to ring $theirs, $(peer a) t
 refuses "a node of another ring than the named one" "ring $theirs, not to $ours" "$mount_program" "$(at two)" \
   --via "$(peer other)" --ring "$ours"
 refuses "the same by -o" "ring $theirs, not to $ours" "$mount_program" "$(at two)" --via "$(peer other)" -o "ring=$ours"
-refuses "a ring that is none" "'6000' names no ring" "$mount_program" "$(at two)" --via "$both" --ring 6000
+refuses "a ring that is none" "'6000' is not a ring ID" "$mount_program" "$(at two)" --via "$both" --ring 6000
 refuses "the command with nodes of two rings" "belongs to ring $theirs" "$bin/chordfs" ls / --via "$both"
 mount_options=(--ring "$ours")
 mount_ring named other a

@@ -18,7 +18,7 @@ chordfs quota set "$maps" --size 8M >/dev/null
 
 fails_saying 'has no directory /nothing' "$bin/chordfs-mount" "$sub" --via 6000 --subdir /nothing/here
 fails_saying 'a symbolic link' "$bin/chordfs-mount" "$sub" --via 6000 --subdir /projects/link
-fails_saying 'name one directory' "$bin/chordfs-mount" "$sub" --via 6000:/data --subdir /projects
+fails_saying 'name only one' "$bin/chordfs-mount" "$sub" --via 6000:/data --subdir /projects
 new_log mount-sub
 printf '%s\n' "localhost,$(peer b):/projects/old\\040maps/ $sub chordfs _netdev,nodirsync,log-file=$log 0 0" >"$work/fstab"
 for _ in first again; do CHORDFS_TEST=$work mount -a -T "$work/fstab"; done

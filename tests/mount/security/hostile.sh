@@ -43,7 +43,7 @@ at_work() { [ -s "$work/rounds" ] || gone "$worker"; }
 wait_until "somebody works" 300 at_work
 still_right() { running "$worker" || fail "$1: who works on the mount noticed: $(tail -5 "$work/log/work")"; }
 
-! grep -E 'is of another ring' "${node_log[@]}" || fail "nodes of one ring take one another for strangers"
+! grep -E 'belongs to another ring' "${node_log[@]}" || fail "nodes of one ring take one another for strangers"
 before_mb=$(extra_mb)
 before_fds=$(descriptors b)
 hostile http
@@ -58,7 +58,7 @@ hostile not_utf8
 hostile over_the_cap
 hostile stranger
 hostile other_ring
-says "another ring" 'is of another ring'
+says "another ring" 'belongs to another ring'
 ! grep -q libprotobuf "${node_log[b]}" || fail "libprotobuf writes into the log"
 still_right "single bad peers"
 
@@ -70,9 +70,9 @@ for kind in slow_hello slow_frame 'half_frames 40'; do
   slow+=("$!")
 done
 for pid in "${slow[@]}"; do wait "$pid" || fail "a slow peer was not cut"; done
-says "a Hello of one byte a second" 'sent no Hello in time'
-says "a frame of one byte a second" 'of a frame in [0-9]+ s and not the rest'
-says "40 frames of 4 MiB without their last byte" 'sent 41943[0-9]+ bytes of a frame in'
+says "a Hello of one byte a second" 'sent no handshake in time'
+says "a frame of one byte a second" 'sent only [0-9]+ bytes of a message in [0-9]+ s'
+says "40 frames of 4 MiB without their last byte" 'sent only 41943[0-9]+ bytes of a message in'
 still_right "slow peers"
 
 # As many connections as the node takes, and some more.
@@ -94,7 +94,7 @@ for kind in silent crowd half_handshakes; do
   kill -s KILL "$crowd"
   wait "$crowd" 2>/dev/null || true
 done
-says "a crowd that asks nothing" 'has not asked anything yet: [0-9]+ are open'
+says "a crowd that asks nothing" 'has sent no request yet: [0-9]+ connections are open'
 
 few_descriptors() { [ "$(descriptors b)" -lt $((before_fds + 200)) ]; }
 wait_until "the node has closed what the crowd left" 120 few_descriptors

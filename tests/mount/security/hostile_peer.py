@@ -152,7 +152,7 @@ def stranger(port, _):
     with connect(port) as peer:
         peer.sendall(hello() + request())
         got = b""
-        while b"lets in only who has a key" not in got:
+        while b"you have no key for ring" not in got:
             data = peer.recv(65536)
             if not data:
                 sys.exit("cut instead of answered")

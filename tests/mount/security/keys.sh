@@ -30,12 +30,12 @@ if root_for "acting as another user"; then
   chown 65534:65534 "$work/home"
   as_nobody=(setpriv --reuid 65534 --regid 65534 --clear-groups -- env -u CHORDFS_KEYS HOME="$work/home" CHORDFS_TEST="$work")
   must_fail "another user lists the files" "${as_nobody[@]}" "$work/programs/chordfs" ls --via "$(peer a)"
-  says 'lets in only who has a key: run "chordfs invite" where there is one'
+  says 'run "chordfs invite" on a machine of the ring'
   if mknod -m 666 "$work/fuse" c 10 229 2>/dev/null; then  # The machine's own may be for root alone.
     mkdir "$work/home/m"
     must_fail "another user mounts" unshare -m bash -c 'mount --bind "$0/fuse" /dev/fuse && exec "$@"' "$work" \
       "${as_nobody[@]}" "$work/programs/chordfs-mount" "$work/home/m" --via "$(peer a)"
-    says 'lets in only who has a key'
+    says 'you have no key for ring'
   else
     skip_part "a mount by another user: making a device is not permitted here"
   fi
@@ -65,18 +65,18 @@ step "each role gets what it may have"
 
 one=$(token mount)
 as first chordfs join "$(peer a)" - <<<"$one" >/dev/null || fail "a token from standard input"
-as first chordfs join "$(peer b)" "$one" | contains "nothing is to be done" || fail "with a good key a second call does nothing"
+as first chordfs join "$(peer b)" "$one" | contains "nothing to do" || fail "with a good key a second call does nothing"
 must_fail "a token is used twice" as second chordfs join "$(peer a)" "$one"
 says 'this token was used by'
 short=$(token mount --for 1s)
 sleep 2
 must_fail "a token is used too late" as second chordfs join "$(peer a)" "$short"
-says 'this token ended'
+says 'this token expired'
 CHORDFS_KEYS=$work/keys-other
 start_node other
 CHORDFS_KEYS=$root_keys
 must_fail "a token of another ring" as second chordfs join "$(peer other)" "$(token mount)"
-says 'is not of the ring that made this token: check the address'
+says 'is not in the ring that issued this token: check the address'
 must_fail "a token that was mistyped" as second chordfs join "$(peer a)" "${one/[a-m]/z}"
 stop_node other
 step "tokens count once, in time, and for their ring"
@@ -152,7 +152,7 @@ unmount_ring r
 for node in a b c; do stop_node "$node"; done
 rm -r "$root_keys"
 must_fail "a node without its key" "$bin/chordfs-node" "${node_port[a]}" --data "$work/data/a"
-says 'restore it or join again; if all are lost, start one node with --new-ring-key'
+says 'restore the key or join again; if all keys are lost, start one node with --new-ring-key'
 node_options=(--new-ring-key)
 launch_node a
 node_options=()

@@ -23,7 +23,7 @@ back_door=$(CHORDFS_KEYS=$work/root token admin)
 CHORDFS_KEYS=$work/root mount_ring m a
 chordfs revoke db2 --via "$via" >"$work/log/out"
 is "the members that are left" "$(members)" "('db2-2', 'db22')"
-grep -q 'db2-2 stays a member' "$work/log/out" || fail "revoke says: $(cat "$work/log/out")"
+grep -q 'db2-2 is still a member' "$work/log/out" || fail "revoke says: $(cat "$work/log/out")"
 CHORDFS_KEYS=$work/again fails_saying withdrawn chordfs join "$via" "$back_door"
 wait_until "the mount logs that it is revoked" 60 grep -q 'error.*the ring refuses this mount.*revoked' "$work/log/mount-m.1.log"
 kill_mount m

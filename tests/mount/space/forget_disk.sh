@@ -18,10 +18,10 @@ chordfs put "$work/contents" /file
 umount -l "$d"
 has_failed() { ! chordfs disk ls "$(peer "$1")" >/dev/null; }
 wait_until "the disk counts as failed" 60 has_failed a
-fails_saying 'may have their only replicas' chordfs disk forget "$(peer a)" "$d"
+fails_saying 'may hold their only replicas' chordfs disk forget "$(peer a)" "$d"
 step "the disk with the only replicas is not forgotten"
 
-chordfs disk forget "$(peer a)" "$d" --force | grep -q 'keep it' || fail "no warning with --force"
+chordfs disk forget "$(peer a)" "$d" --force | grep -q 'keep the disk' || fail "no warning with --force"
 step "with --force it is, and the operator is told to keep it"
 
 stop_node a

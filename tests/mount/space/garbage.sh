@@ -50,7 +50,7 @@ all_named() {
 }
 wait_until "every node holds what files name, and no more" 300 all_named
 find "$(at m)" -type f -exec cat {} + >/dev/null || fail "something cannot be read"
-grep -ch 'blocks that no file names are deleted' "$work"/log/node-*.log | awk '{ sum += $1 } END { exit sum == 0 }' ||
+grep -ch 'blocks that no file refers to' "$work"/log/node-*.log | awk '{ sum += $1 } END { exit sum == 0 }' ||
   fail "nothing was found to delete: no mount was killed in time"
 step "its garbage is gone: $(named) bytes of blocks, all of them named"
 

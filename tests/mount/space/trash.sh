@@ -73,7 +73,7 @@ step "what chordfs rm removed is there after all nodes were killed"
 rm -r "$m/tree/adorned" "$m/by_command"
 holds_bytes() { [ "$(chordfs keep-deleted --json | field "j['bytes']")" -ge "$(stat -c %s "$work/large")" ]; }
 wait_until "the trash counts what it holds" 60 holds_bytes
-fails_saying 'no time' chordfs keep-deleted soon
+fails_saying 'not a valid time' chordfs keep-deleted soon
 chordfs keep-deleted 2s
 all_gone() { [ -z "$(listed -r /)" ] && [ $(($(blocks_of a) + $(blocks_of b) + $(blocks_of c))) -eq 0 ]; }
 wait_until "what has expired is gone, with its blocks" 120 all_gone

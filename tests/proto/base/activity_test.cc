@@ -98,7 +98,7 @@ TEST_F(ActivityTest, ManyOfOneNameAreCounted) {
   const auto lines = report();
   ASSERT_EQ(lines.size(), kActivitiesShownEach + 1);
   EXPECT_EQ(lines.front(), "1.0 s: sweep");
-  EXPECT_EQ(lines.back(), "0.0 s: sweep, 1000 more, none for longer");
+  EXPECT_EQ(lines.back(), "0.0 s: sweep, 1000 more, none older than this");
 }
 
 TEST_F(ActivityTest, CoroutineThatNoGroupRunsStandsForItself) {

@@ -57,7 +57,7 @@ TEST_F(KeyringTest, WhatOthersCanReadIsRefused) {
   const auto found = keyring_.find(kRing);
   EXPECT_EQ(found.code(), Errc::not_permitted);
   EXPECT_EQ(found.error().context,
-            file.string() + " can be read by others: chmod 600 it, and revoke the key if somebody has");
+            file.string() + " can be read by others: chmod 600 it, and revoke the key if somebody may have read it");
   fs::permissions(file, fs::perms(0440));
   EXPECT_TRUE(keyring_.find(kRing)) << "so systemd hands out credentials";
 }

@@ -91,7 +91,7 @@ TEST(Endpoint, HostThatIsTooLongIsRefused) {
 }
 
 TEST(Endpoint, RefusalIsOneLineThatQuotesTheText) {
-  EXPECT_EQ(refusal("h:0"), "'h:0' is not PORT or HOST:PORT: a port is 1 to 65535");
+  EXPECT_EQ(refusal("h:0"), "'h:0' is not PORT or HOST:PORT: the port must be from 1 to 65535");
 }
 
 TEST(Endpoint, WhatAPeerCallsItselfIsNoCommand) {

@@ -113,7 +113,8 @@ TEST_F(GuardTest, RefusalsSayWhatToDo) {
                  "has no keys: run \"chordfs secure\" there, or connect without encryption with --plain");
   secure();
   expect_refusal(Errc::not_permitted,
-                 "ring fd5045a9 lets in only who has a key: run \"chordfs invite\" where there is one");
+                 "you have no key for ring fd5045a9: run \"chordfs invite\" on a machine of the ring, then run the "
+                 "command that it prints here");
   caller_.guard.belong_to(*caller_.keyring.find(kOtherRing), false);
   expect_refusal(Errc::wrong_ring, "belongs to ring fd5045a9, not to 1a2b3c4d");
   EXPECT_TRUE(senders_.empty());
@@ -132,7 +133,7 @@ TEST_F(GuardTest, OnlyNodesAreCalled) {
   ASSERT_TRUE(node_.keyring.keep(impostor));
   node_.guard.belong_to(*node_.keyring.find(kRing), false);
   ASSERT_TRUE(caller_.keyring.keep(ring_.member(Role::rw, "writer")));
-  expect_refusal(Errc::not_permitted, "does not prove that it is a node of ring fd5045a9");
+  expect_refusal(Errc::not_permitted, "cannot prove that it is a node of ring fd5045a9");
 }
 
 TEST_F(GuardTest, RevokedNodeIsNotCalled) {
@@ -145,7 +146,7 @@ TEST_F(GuardTest, RevokedNodeIsNotCalled) {
 TEST_F(GuardTest, TokenLeadsToItsRingOnly) {
   secure();
   caller_.guard.trust(Token::make(other_.founder().ring));
-  expect_refusal(Errc::wrong_ring, "is not of the ring that made this token: check the address");
+  expect_refusal(Errc::wrong_ring, "is not in the ring that issued this token: check the address");
   caller_.guard.trust(Token::make(ring_.founder().ring));
   ASSERT_TRUE(call());
   EXPECT_EQ(senders_.at(0).role, Role::none);
@@ -157,7 +158,7 @@ TEST_F(GuardTest, KeyOfAnotherRingIsAStrangers) {
   // The same ring's name, another ring's key: the caller trusts its own.
   const TestRing copy(kRing);
   ASSERT_TRUE(caller_.keyring.keep(copy.founder()));
-  expect_refusal(Errc::not_permitted, "does not prove that it is a node of ring fd5045a9");
+  expect_refusal(Errc::not_permitted, "cannot prove that it is a node of ring fd5045a9");
 }
 
 }  // namespace

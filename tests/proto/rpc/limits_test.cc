@@ -111,8 +111,8 @@ TEST_F(LimitsTest, OneByteASecondIsCut) {
       co_await l->send(0, "x");
       co_await l->advance_until([once = false]() mutable { return std::exchange(once, true); });
     }
-    EXPECT_THAT(l->log_.text(), HasSubstr("bytes of a frame in "));
-    EXPECT_THAT(l->log_.text(), HasSubstr("and not the rest"));
+    EXPECT_THAT(l->log_.text(), HasSubstr("bytes of a message in "));
+    EXPECT_THAT(l->log_.text(), HasSubstr("sent only "));
     co_await l->expect_served();
   });
 }
@@ -121,7 +121,7 @@ TEST_F(LimitsTest, FrameOfWhichNothingComesIsCut) {
   run_with({}, [](LimitsTest*, Limited* l) -> awaitable<void> {
     co_await l->add(hello_bytes() + put_bytes(kBlockBytesMax));
     co_await l->advance_until([l] { return l->closed(0); });
-    EXPECT_EQ(l->log_.count("and not the rest"), 1);
+    EXPECT_EQ(l->log_.count("bytes of a message in "), 1);
   });
 }
 
@@ -175,7 +175,7 @@ TEST_F(LimitsTest, HelloOneByteAtATimeIsCut) {
       co_await l->advance_until([once = false]() mutable { return std::exchange(once, true); });
     }
     co_await l->advance_until([l] { return l->closed(0); });
-    EXPECT_EQ(l->log_.count("sent no Hello in time"), 1);
+    EXPECT_EQ(l->log_.count("sent no handshake in time"), 1);
   });
 }
 
@@ -191,7 +191,7 @@ TEST_F(LimitsTest, SilentCrowdMakesRoomForWhoAsks) {
     EXPECT_TRUE(l->closed(0)) << "the oldest go first";
     EXPECT_FALSE(l->closed(299));
     co_await l->expect_served();
-    EXPECT_EQ(l->log_.count("has not asked anything yet"), 10) << l->log_.text();
+    EXPECT_EQ(l->log_.count("has sent no request yet"), 10) << l->log_.text();
   });
 }
 
@@ -268,7 +268,7 @@ TEST_F(LimitsTest, GreediestOfTooManyHalfFramesIsCut) {
     t->tasks_.spawn("greedy", l->send(5, std::string(kLargeBytes - 1, 'x')));
     co_await l->advance_until([l] { return l->closed(5); });
     EXPECT_EQ(l->closed_peers(), 1U) << l->log_.text();
-    EXPECT_EQ(l->log_.count("bytes, and 2097152 are allowed in all"), 1);
+    EXPECT_EQ(l->log_.count("the limit for all connections is 2097152"), 1);
     // The others do not notice.
     for (std::size_t i = 0; i < 5; ++i) co_await l->send(i, std::string(kSmallBytes - 100, 'x'));
     for (std::size_t i = 0; i < 5; ++i) co_await t->until([l, i] { return l->frames(i) == 2; });
@@ -362,7 +362,7 @@ TEST_F(LimitsTest, StringThatIsNotUtf8PrintsNothingOfItsOwn) {
     co_await l->add(bytes);
     co_await t->until([l] { return l->closed(0); });
     EXPECT_EQ(::testing::internal::GetCapturedStderr(), "");
-    EXPECT_EQ(l->log_.count("is not a message"), 1);
+    EXPECT_EQ(l->log_.count("cannot be parsed"), 1);
   });
 }
 
@@ -375,7 +375,7 @@ TEST_F(LimitsTest, RequestOfAnotherRingIsNamed) {
     EXPECT_TRUE(append_frame(bytes, 1, request, 0));
     co_await l->add(bytes + ping_bytes(2));
     co_await t->until([l] { return l->frames(0) == 3; });
-    EXPECT_EQ(l->log_.count("is of another ring"), 1);
+    EXPECT_EQ(l->log_.count("belongs to another ring"), 1);
   });
 }
 

@@ -103,7 +103,7 @@ TEST_F(TcpTransportTest, NobodyListens) {
     const auto port = RawListener(t->runtime_).port();  // Closed again at once.
     auto reply = co_await t->client_.call({"127.0.0.1", port}, ping(), 5s);
     EXPECT_EQ(reply.code(), Errc::unreachable);
-    EXPECT_EQ(reply.error().context, fmt::format("connect to 127.0.0.1:{}: Connection refused", port));
+    EXPECT_EQ(reply.error().context, fmt::format("cannot connect to 127.0.0.1:{}: Connection refused", port));
   }(this));
 }
 

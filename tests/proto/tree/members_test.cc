@@ -79,7 +79,7 @@ TEST_F(Members, WhoWasInvitedJoinsOnce) {
   const auto second = enrol('t', 'b', "thief", 3 * kHour);
   EXPECT_EQ(error_of(second), Errc::not_permitted);
   EXPECT_EQ(second.context(),
-            "this token was used by db2 3 h ago: ask for another; if nobody knows db2, \"chordfs revoke db2\"");
+            "this token was used by db2 3 h ago: ask for another; if you do not know db2, run \"chordfs revoke db2\"");
   EXPECT_EQ(members().members_size(), 1);
   EXPECT_EQ(members().invites_size(), 0);
 }
@@ -88,7 +88,7 @@ TEST_F(Members, TokenEndsByTheLogsTime) {
   ASSERT_EQ(error_of(invite('t', Role::node, 1, 60)), Errc::ok);
   const auto late = enrol('t', 'a', "db2", 60 + 3 * kHour);
   EXPECT_EQ(error_of(late), Errc::not_permitted);
-  EXPECT_EQ(late.context(), "this token ended 3 h ago: ask for another");
+  EXPECT_EQ(late.context(), "this token expired 3 h ago: ask for another");
   EXPECT_EQ(error_of(enrol('t', 'a', "db2", 59)), Errc::ok);
 }
 
@@ -187,7 +187,7 @@ TEST_F(Members, ManyArePagedAndInvitesTidiedUp) {
   asked.mutable_invite()->set_uses(1);
   asked.mutable_invite()->set_seconds(60);
   ASSERT_EQ(error_of(change(asked, 60 * kDay)), Errc::ok);
-  EXPECT_THAT(enrol('t', 'x', "late", 60 * kDay).context(), HasSubstr("nobody was invited"));
+  EXPECT_THAT(enrol('t', 'x', "late", 60 * kDay).context(), HasSubstr("unknown to the ring"));
 }
 
 TEST_F(Members, OnlyArcZeroKeepsKeysAndOnlyOnceTheRingIsUpgraded) {

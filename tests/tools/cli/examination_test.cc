@@ -37,7 +37,7 @@ TEST(ExaminationTest, NothingIsSaidOfNodesThatAreAlike) {
 TEST(ExaminationTest, OneSlowDiskIsNamedAndSlowOnesThatAreAlikeAreNot) {
   const auto found = complaints({node("10.0.0.1", 2000), node("10.0.0.2", 84'000), node("10.0.0.3", 2000)});
   ASSERT_EQ(found.size(), 1);
-  EXPECT_EQ(found[0], "10.0.0.2:6000: its disk takes 84 ms for a sync, the others 2.0 ms");
+  EXPECT_EQ(found[0], "10.0.0.2:6000: its disk takes 84 ms for a sync, those of the other nodes 2.0 ms");
   EXPECT_TRUE(complaints({node("10.0.0.1", 80'000), node("10.0.0.2", 84'000), node("10.0.0.3", 90'000)}).empty());
 }
 
@@ -47,6 +47,41 @@ TEST(ExaminationTest, FullDisksOtherVersionsAndAddressesOfOneMachine) {
   old.set_version("0");
   EXPECT_EQ(complaints({full, old, alone}).size(), 3);
   EXPECT_TRUE(complaints({alone, alone}).empty()) << "all on one machine";
+}
+
+/// Returns the notes on a ring of three replicas whose nodes have these zones and sizes in GiB.
+std::vector<std::string> notes_on(const std::vector<std::pair<std::string, std::uint64_t>>& nodes) {
+  RingLook look;
+  look.health.replicas = 3;
+  for (const auto& [zone, size] : nodes) {
+    auto& status = look.statuses.emplace_back(node("10.0.0." + std::to_string(look.statuses.size()), 1000));
+    status.set_zone(zone);
+    status.set_disk_total(size << 30U);
+    status.set_disk_free(size << 30U);
+    look.health.nodes.emplace_back();
+  }
+  std::vector<std::string> notes;
+  for (const auto& one : examine(look)) {
+    EXPECT_TRUE(one.fine) << "a note does not change the exit code: " << one.what;
+    if (!one.advice.empty()) notes.push_back(one.what);
+  }
+  return notes;
+}
+
+TEST(ExaminationTest, UnequalZonesOrNodesGetANoteOnTheCapacityThatTheyStrand) {
+  using Notes = std::vector<std::string>;
+  EXPECT_EQ(notes_on({{"a", 100}, {"a", 100}, {"a", 100}, {"b", 100}, {"c", 100}}),
+            Notes{"200.0 GiB of the disks' 500.0 GiB cannot be used, because the zones are unequal in size"});
+  EXPECT_EQ(notes_on({{"", 400}, {"", 100}, {"", 100}}),
+            Notes{"300.0 GiB of the disks' 600.0 GiB cannot be used, because the hosts or nodes are unequal in size"});
+  EXPECT_EQ(notes_on({{"a", 100}, {"a", 100}, {"b", 200}, {"c", 195}}), Notes{});
+}
+
+TEST(ExaminationTest, ANodeThatIsDownIsNamed) {
+  RingLook look{.statuses = {node("10.0.0.1", 1000)}, .health = {}};
+  look.health.nodes.push_back({.state = NodeHealth::State::down, .at = {"10.0.0.2", 6000}, .node = "02", .zone = ""});
+  EXPECT_FALSE(examine(look).front().fine);
+  EXPECT_EQ(examine(look).front().what, "10.0.0.2:6000 is down");
 }
 
 TEST(ExaminationTest, LimitsKeysAndNames) {

@@ -15,6 +15,7 @@ using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using ::testing::Not;
+using ::testing::StartsWith;
 using Copies = ArcHealth::Copies;
 using State = NodeHealth::State;
 
@@ -91,6 +92,61 @@ TEST_F(HealthTest, ThreeOfThreeMayLoseOne) {
   EXPECT_THAT(what_may_be_lost(seen), ElementsAre("you can lose any 1 node now"));
 }
 
+TEST_F(HealthTest, TheVerdictComesFirstAndWhatMayBeLostLast) {
+  nodes(3);
+  lead_all({1, 2, 3});
+  for (auto& status : statuses) {
+    status.set_disk_total(8ULL << 30U);
+    status.set_disk_free(2ULL << 30U);
+  }
+  EXPECT_THAT(text(), StartsWith("HEALTHY: all replicas exist\n"));
+  EXPECT_THAT(text(), testing::EndsWith("4 arcs with 3 replicas each: 4 fully replicated, 0 degraded, 0 unavailable\n"
+                                        "space: 2.0 GiB free of 8.0 GiB for files\n"
+                                        "you can lose any 1 node now\n"));
+  statuses[1].set_disk_free(0);
+  EXPECT_THAT(text(), StartsWith("FULL: all replicas exist, but there is no free space on 1 node\n"));
+  statuses[0].mutable_blocks()->set_lost(2);
+  EXPECT_THAT(text(), StartsWith("DAMAGED: 2 blocks cannot be read\n"));
+}
+
+TEST_F(HealthTest, TheVerdictCallsFilesAvailableOnlyWithAMajorityOfCompleteReplicas) {
+  nodes(3);
+  lead_all({1, 2, 3});
+  kill(3);
+  EXPECT_EQ(verdict_line(health()), "DEGRADED: 10.0.0.1:6003 is down; all files remain available");
+  EXPECT_THAT(text(), Not(HasSubstr("one replica left")));
+  of(1, 0, 1).set_complete(false);
+  EXPECT_EQ(verdict_line(health()), "DEGRADED: 10.0.0.1:6003 is down");
+  EXPECT_THAT(text(), HasSubstr("blocks of 1 arc may have only one replica left\n"));
+  kill(2);
+  EXPECT_EQ(verdict_line(health()), "UNAVAILABLE: the files in 4 of 4 arcs cannot be read or changed");
+}
+
+TEST_F(HealthTest, TheLastReplicaOfAnArcWithoutALeaderIsReported) {
+  nodes(3);
+  for (ArcNumber arc = 0; arc < 4; ++arc) follower(statuses[0], arc);
+  kill(2);
+  kill(3);
+  EXPECT_THAT(text(), HasSubstr("the metadata of 4 arcs has only one replica left"));
+}
+
+TEST_F(HealthTest, TheVerdictSaysThatASmallRingHasFewerReplicas) {
+  nodes(1);
+  lead_all({1});
+  EXPECT_EQ(verdict_line(health()), "HEALTHY, but with too few nodes: everything has 1 replica instead of 3");
+}
+
+TEST_F(HealthTest, ForgetSaysWhyANodeIsNotLost) {
+  nodes(3);
+  lead_all({1, 2, 3});
+  kill(3);
+  const auto why = [&](const std::string& typed) { return find_lost(health(), typed).error().context; };
+  EXPECT_THAT(why("10.0.0.1:6003"), StartsWith("10.0.0.1:6003 is down but not evicted yet"));
+  EXPECT_THAT(why("10.0.0.1:6002"), StartsWith("10.0.0.1:6002 is running"));
+  EXPECT_THAT(why("6009"), StartsWith("6009 is not a lost node"));
+  EXPECT_THAT(why("\033[2J"), Not(HasSubstr("\033")));
+}
+
 TEST_F(HealthTest, FiveOfFiveMayLoseTwo) {
   nodes(5, 5);
   lead_all({1, 2, 3, 4, 5});
@@ -149,7 +205,7 @@ TEST_F(HealthTest, ArcsBetweenTwoLeadersHaveTheirMajority) {
   EXPECT_EQ(seen.count(Copies::no_majority), 0U);
   EXPECT_EQ(seen.choosing(), 3U);
   EXPECT_FALSE(seen.well());
-  EXPECT_THAT(text(), HasSubstr("3 arcs are choosing a leader"));
+  EXPECT_THAT(text(), HasSubstr("3 arcs are electing a leader"));
   EXPECT_THAT(text(), Not(HasSubstr("recover")));
 }
 
@@ -172,7 +228,7 @@ TEST_F(HealthTest, RecoverIsNamedOnlyForWhatHasBeenGoneForLong) {
   for (auto& row : *statuses[0].mutable_arcs()) row.set_leaderless(wire::milliseconds_of(8s));
   EXPECT_THAT(text(), Not(HasSubstr("recover"))) << "the others may be starting";
   statuses[0].mutable_arcs(2)->set_leaderless(wire::milliseconds_of(2min));
-  EXPECT_THAT(text(), HasSubstr("if they are permanently lost: chordfs recover"));
+  EXPECT_THAT(text(), HasSubstr("if those nodes are permanently lost, run chordfs recover"));
 }
 
 TEST_F(HealthTest, SilenceIsCountedFromWhoHeardTheNodeLast) {
@@ -257,7 +313,7 @@ TEST_F(HealthTest, CopiesThatAreBeingMadeAreCounted) {
   auto seen = health();
   EXPECT_EQ(seen.learners(), 1U);
   EXPECT_EQ(seen.bytes_left(), 3U << 20);
-  EXPECT_THAT(text(), HasSubstr("1 copy being made, 3.0 MiB to go"));
+  EXPECT_THAT(text(), HasSubstr("1 replica being built, 3.0 MiB to go"));
   EXPECT_EQ(seen.can_lose(), 1) << "a learner has no vote";
 }
 
@@ -275,8 +331,8 @@ TEST_F(HealthTest, TwoNodesSayWhatTheyCannotSurvive) {
   EXPECT_EQ(health().wanted(), 2U);
   auto lines = what_may_be_lost(health());
   ASSERT_EQ(lines.size(), 2U);
-  EXPECT_THAT(lines[0], HasSubstr("2 nodes: every arc is led by one voter"));
-  EXPECT_THAT(lines[0], HasSubstr("cannot take over by itself"));
+  EXPECT_THAT(lines[0], HasSubstr("2 nodes: each arc has one voting replica"));
+  EXPECT_THAT(lines[0], HasSubstr("cannot take over automatically"));
 }
 
 TEST_F(HealthTest, SecondCopyThatIsNotCompleteIsMissing) {
@@ -291,7 +347,7 @@ TEST_F(HealthTest, MadeForOneCopyItSaysSo) {
   nodes(3, 1);
   lead_all({1});
   EXPECT_TRUE(health().well());
-  EXPECT_THAT(text(), HasSubstr("--replicas 1: losing a node loses what it holds"));
+  EXPECT_THAT(text(), HasSubstr("--replicas 1: losing a node loses its data"));
 }
 
 TEST_F(HealthTest, OneThatLeavesStillLeads) {
@@ -389,8 +445,8 @@ TEST_F(HealthTest, NodesWithFullDisksAreNotToBeGivenUp) {
   statuses[0].add_suspected("10.0.0.1:6002");
   EXPECT_EQ(health().full(), 2U);
   EXPECT_THAT(what_may_be_lost(health()),
-              ElementsAre("4 arcs can be read or changed once the disks have free space",
-                          "the disks of 2 nodes are full: delete files, add nodes, or give them more disk"));
+              ElementsAre("4 arcs cannot be read or changed until the disks have free space",
+                          "the disks of 2 nodes are full: delete files, add nodes, or give them more disk space"));
   EXPECT_THAT(text(), HasSubstr("suspect, disk full\n"));
   EXPECT_THAT(text(), HasSubstr("up, disk full\n"));
   EXPECT_THAT(boost::json::serialize(to_json(health(), Filling())), HasSubstr("\"full\":true"));

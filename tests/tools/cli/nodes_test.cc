@@ -87,8 +87,8 @@ TEST(Nodes, ChangesAreToldOneALine) {
   b = status(2, 6001, 1);
   b.set_leaving(true);
   EXPECT_THAT(changes(before, view({b, c})),
-              ElementsAre("00000002 127.0.0.1:6001 is leaving", "00000002 127.0.0.1:6001 leads 1 arcs, 0 before",
-                          "00000003 127.0.0.1:6002 joined, 0 arcs", "00000001 127.0.0.1:6000 is gone"));
+              ElementsAre("00000002 127.0.0.1:6001 is leaving", "00000002 127.0.0.1:6001 leads 1 arcs (was 0)",
+                          "00000003 127.0.0.1:6002 joined, and leads 0 arcs", "00000001 127.0.0.1:6000 is gone"));
   EXPECT_THAT(changes(before, before), IsEmpty());
 }
 

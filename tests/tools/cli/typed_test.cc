@@ -45,8 +45,8 @@ TEST_F(Moment, IsReadAsPeopleTypeIt) {
 
 TEST_F(Moment, RefusalNamesItsCause) {
   EXPECT_THAT(why_not("2026-10-25 02:30"), testing::HasSubstr("twice"));
-  EXPECT_THAT(why_not("2026-03-29 02:30"), testing::HasSubstr("does not have it"));
-  EXPECT_THAT(why_not("07/01/2026"), testing::HasSubstr("either order"));
+  EXPECT_THAT(why_not("2026-03-29 02:30"), testing::HasSubstr("does not exist"));
+  EXPECT_THAT(why_not("07/01/2026"), testing::HasSubstr("is ambiguous"));
   EXPECT_TRUE(parse_moment("2026-10-25 02:30+02:00", kNoon));
 }
 
@@ -80,7 +80,8 @@ TEST(VolumeOptions, AreReadOrRefusedByName) {
   EXPECT_EQ(options.files, 2000U);
   EXPECT_EQ(options.uid, 999U);
   EXPECT_EQ(options.mode, 0750U);
-  EXPECT_THAT(parse_volume_options({{"sise", "1G"}}).error().context, testing::HasSubstr("'sise' is no option"));
+  EXPECT_THAT(parse_volume_options({{"sise", "1G"}}).error().context,
+              testing::HasSubstr("unknown volume option 'sise'"));
   EXPECT_FALSE(parse_volume_options({{"mode", "999"}}));
 }
 

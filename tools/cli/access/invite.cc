@@ -55,7 +55,7 @@ awaitable<Result<int>> invite(RingClient& client, Invitation invitation, bool as
   }
   fmt::print("{}\n", command);
   std::fflush(stdout);
-  fmt::print(stderr, "(to be run {}, within {}, as the user who will run {})\n",
+  fmt::print(stderr, "(run this {}, within {}, as the user who will run {})\n",
              invitation.uses == 1 ? "once" : fmt::format("{} times", invitation.uses),
              span_text(std::chrono::seconds(seconds)),
              invitation.whom == "node"    ? "chordfs-node"
@@ -84,18 +84,19 @@ void add_invite(Program& program) {
             return with_client(shared, [&](RingClient& client) { return invite(client, *invitation, shared.json); });
           });
   sub.option("WHOM", invitation->whom,
-             "mount: reads and writes files; admin: also invites and revokes others, and sends nodes away; node: also "
-             "holds files")
+             "mount: reads and writes files; admin: also invites and revokes members, and removes nodes; node: also "
+             "stores data")
       .required()
       .one_of({"mount", "admin", "node"});
-  sub.flag("--read-only", invitation->read_only, "The mount only reads");
-  sub.option("--uses", invitation->uses, "For so many users or machines (default: 1)").between(1, 10000);
-  sub.option("--for", invitation->seconds, "How long the token counts: 30min, 24h, 7d (default: 24h)")
+  sub.flag("--read-only", invitation->read_only, "The invited mount can only read");
+  sub.option("--uses", invitation->uses, "How many users or machines may use the token (default: 1)").between(1, 10000);
+  sub.option("--for", invitation->seconds, "How long the token is valid: 30min, 24h, 7d (default: 24h)")
       .value_name("TIME")
       .in_seconds(BareNumber::refused)
       .check([](const std::string& seconds) {
-        return seconds == "0" || std::stoull(seconds) > tree::kInviteSecondsMax ? "a token counts for 1 s to 366 days"
-                                                                                : "";
+        return seconds == "0" || std::stoull(seconds) > tree::kInviteSecondsMax
+                   ? "a token can be valid for 1 s to 366 days"
+                   : "";
       });
 }
 

@@ -47,7 +47,7 @@ awaitable<bool> is_refused(Transport& transport, std::vector<Endpoint> peers) {
 
 awaitable<Result<MemberKey>> enrol(Transport& transport, std::vector<Endpoint> peers, Token token) {
   const auto own = make_private_key();
-  Error last{Errc::unreachable, "no node was named"};
+  Error last{Errc::unreachable, "no node address was given"};
   for (const auto& peer : peers) {
     Request request;
     auto& enrolment = *request.header.mutable_enrol();
@@ -63,7 +63,7 @@ awaitable<Result<MemberKey>> enrol(Transport& transport, std::vector<Endpoint> p
     const auto& enrolled = reply->header.enrol();
     CO_TRY(auto certificate, certificate_from_der(enrolled.certificate()));
     CO_TRY(auto ring, certificate_from_der(enrolled.ring_certificate()));
-    if (!token.is_of(ring)) co_return Error{Errc::bad_message, peer.text() + " gave a certificate of another ring"};
+    if (!token.is_of(ring)) co_return Error{Errc::bad_message, peer.text() + " returned a certificate of another ring"};
     PrivateKey ring_key;
     if (!enrolled.ring_key().empty()) {
       CO_TRY(ring_key, private_key_from_der(enrolled.ring_key()));
@@ -90,9 +90,10 @@ void say(const MemberKey& key, bool is_new, bool as_json) {
   if (as_json)
     print_json({{"ring", says.ring.hex()}, {"role", name_of(says.role)}, {"name", says.name}, {"new", is_new}});
   else if (is_new)
-    fmt::print("this user has a key of ring {} now: {}, as {}\n", says.ring.brief(), name_of(says.role), says.name);
+    fmt::print("this user now has a key for ring {}: role {}, name {}\n", says.ring.brief(), name_of(says.role),
+               says.name);
   else
-    fmt::print("nothing is to be done: this user has a key of ring {} already: {}, as {} (--replace joins anew)\n",
+    fmt::print("nothing to do: this user already has a key for ring {}: role {}, name {} (--replace gets a new one)\n",
                says.ring.brief(), name_of(says.role), says.name);
 }
 
@@ -144,14 +145,15 @@ void add_join(Program& program) {
   auto joining = std::make_shared<Joining>();
   const auto sub = add(program,
                        {.name = "join",
-                        .what = "Gets this user a key of the ring, with a token of `chordfs invite`",
+                        .what = "Gets this user a key for the ring, with a token from `chordfs invite`",
                         .example = "chordfs join 10.0.0.7:6000 TOKEN",
-                        .json = "one object: ring, role, name, new (false: there was a good key already)"},
+                        .json = "one object: ring, role, name, new (false: there was a valid key already)"},
                        [joining](const Shared& shared) { return run(*joining, shared.json); });
   sub.option("PEER", joining->peers, "A node of the ring: PORT or HOST:PORT[,...]").required();
-  sub.option("TOKEN", joining->token, "What `chordfs invite` printed; -: it is read from standard input").required();
+  sub.option("TOKEN", joining->token, "The token that `chordfs invite` printed; - reads it from standard input")
+      .required();
   sub.flag("--replace", joining->replace,
-           "Join although this user has a good key, to get another role; what runs goes on with the old one");
+           "Replace this user's valid key, to get another role; running programs keep the old one");
 }
 
 }  // namespace chordfs::cli

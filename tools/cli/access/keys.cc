@@ -53,9 +53,9 @@ awaitable<Result<int>> show_members(RingClient& client, bool as_json) {
          member.revoked() == 0 ? "" : fmt::format("{} by {}", date(member.revoked()), printable(member.revoked_by()))});
   fmt::print("{}", table.text());
   for (const auto& invite : all.invites)
-    fmt::print(
-        "with a token of {} {} more can join, with role {}, until {}; to withdraw it: chordfs revoke --token {}\n",
-        printable(invite.invited_by()), invite.uses(), role_name(invite.role()), date(invite.ends()), id_of(invite));
+    fmt::print("a token from {} admits {} more, with role {}, until {}; to withdraw it: chordfs revoke --token {}\n",
+               printable(invite.invited_by()), invite.uses(), role_name(invite.role()), date(invite.ends()),
+               id_of(invite));
   co_return kDone;
 }
 
@@ -94,7 +94,7 @@ void add_keys(Program& program) {
               return *log ? show_events(client, shared.json) : show_members(client, shared.json);
             });
           });
-  sub.flag("--log", *log, "Who invited, joined, revoked, or sent a node away, and when");
+  sub.flag("--log", *log, "Show the audit log: who invited, joined, revoked, or removed a node, and when");
 }
 
 }  // namespace chordfs::cli

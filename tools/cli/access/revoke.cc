@@ -51,7 +51,7 @@ awaitable<Result<int>> withdraw_token(RingClient& client, std::string typed) {
   std::erase_if(all.invites, [&](const wire::Invite& invite) {
     return token ? invite.hash() != sha256(token->secret()) : id_of(invite) != lower_case(trimmed(typed));
   });
-  if (all.invites.empty()) co_return Error{Errc::not_found, "no such token is open: see chordfs keys"};
+  if (all.invites.empty()) co_return Error{Errc::not_found, "no such token is valid: see chordfs keys"};
   for (const auto& invite : all.invites) CO_TRY_VOID(co_await withdraw(client, invite));
   co_return kDone;
 }
@@ -80,16 +80,16 @@ awaitable<Result<int>> revoke_keys(RingClient& client, RevokeAsked asked) {
     wire::Operation operation;
     operation.mutable_keys()->set_revoke(name);
     CO_TRY_VOID(co_await change_members(client, std::move(operation)));
-    fmt::print("{} is no member any more: within seconds all nodes refuse its key\n", printable(name));
+    fmt::print("{} is revoked: within seconds all nodes refuse its key\n", printable(name));
   }
   for (const auto& name : spared)
-    fmt::print("{} stays a member. If it is on the same machine, type `chordfs revoke {}`\n", printable(name),
+    fmt::print("{} is still a member. If it is on the same machine, run `chordfs revoke {}`\n", printable(name),
                shell_word(name));
   // A revoked member could otherwise join again with a token that it has made.
   for (const auto& invite : all.invites) {
     if (std::ranges::count(chosen, invite.invited_by()) == 0 || invite.ends() <= client.runtime().wall_now()) continue;
     if (const auto done = co_await withdraw(client, invite); !done)
-      fmt::print(stderr, "chordfs revoke: token {} of {} stays open until {}: {}\n", id_of(invite),
+      fmt::print(stderr, "chordfs revoke: token {} of {} stays valid until {}: {}\n", id_of(invite),
                  printable(invite.invited_by()), date(invite.ends()), done.error().context);
   }
   co_return kDone;
@@ -110,11 +110,10 @@ void add_revoke(Program& program) {
                            return asked->is_token ? withdraw_token(client, asked->name) : revoke_keys(client, *asked);
                          });
                        });
-  sub.option("NAME", asked->name, "As `chordfs keys` shows it. HOST means all keys of that machine, USER@HOST one")
+  sub.option("NAME", asked->name, "A name from `chordfs keys`: HOST for all keys of that machine, USER@HOST for one")
       .required();
-  const auto only = sub.flag("--only", asked->only, "Of a machine, revoke only the key of root");
-  sub.flag("--token", asked->is_token,
-           "NAME is a token, or its ID in `chordfs keys`; -: it is read from standard input")
+  const auto only = sub.flag("--only", asked->only, "With HOST: revoke only root's key on that machine");
+  sub.flag("--token", asked->is_token, "NAME is a token, or its ID in `chordfs keys`; - reads it from standard input")
       .excludes(only);
 }
 

@@ -70,12 +70,12 @@ Result<MemberKey> ring_keys(Keyring& keyring, const Uuid& ring, const std::vecto
   if (auto known = keyring.find(ring)) {
     if ((*known)->ring_key) return **known;
     return {Errc::not_permitted,
-            fmt::format("this user's key cannot make keys for others: run it as the user who ran it first")};
+            fmt::format("this user's key cannot issue keys: run chordfs secure as the user who first ran it")};
   }
   for (const auto& node : nodes)
     if (node.progress.admission() != wire::EVERYBODY)
       return {Errc::not_permitted,
-              fmt::format("{} has a key already: run it as the user who ran it first", node.at.text())};
+              fmt::format("{} has a key already: run chordfs secure as the user who first ran it", node.at.text())};
   return make_ring_keys(ring);
 }
 
@@ -128,11 +128,11 @@ awaitable<Result<int>> secure(RingClient& client, Guard& guard) {
   auto handed_out = co_await hand_out(client, guard, nodes);
   show_status("");
   CO_TRY_VOID(std::move(handed_out));
-  fmt::print("the nodes of ring {} have keys, and encrypt what they say to one another\n", client.ring().brief());
+  fmt::print("the nodes of ring {} have keys, and encrypt the traffic between them\n", client.ring().brief());
   fmt::print(
-      "programs without a key are still let in; to shut them out:\n"
+      "programs without a key are still admitted; to refuse them:\n"
       "  chordfs invite mount --uses N\n"
-      "  what that prints, on each machine that mounts\n"
+      "  run the command that it prints on each machine that mounts\n"
       "  chordfs secure --close\n");
   co_return kDone;
 }
@@ -147,12 +147,12 @@ awaitable<Result<int>> close_ring(RingClient& client, bool force) {
     plain.insert(node.progress.plain_programs().begin(), node.progress.plain_programs().end());
   }
   if (!plain.empty() && !force) {
-    fmt::print("the ring stays open, because these have no key yet (--force shuts them out):\n");
+    fmt::print("the ring stays open, because these programs have no key yet (--force disconnects them):\n");
     for (const auto& program : plain) fmt::print("  {}\n", printable(program));
     co_return kFailed;
   }
   for (const auto& node : nodes) CO_TRY_VOID(co_await ask(client, node.at, step(Step::CLOSE)));
-  fmt::print("ring {} lets in only who has a key\n", client.ring().brief());
+  fmt::print("ring {} now admits only members with a key\n", client.ring().brief());
   co_return kDone;
 }
 }  // namespace
@@ -172,8 +172,8 @@ void add_secure(Program& program) {
                            return given->close ? close_ring(client, given->force) : secure(client, guard);
                          });
                        });
-  const auto shut = sub.flag("--close", given->close, "Last: from now on only who has a key is let in");
-  sub.flag("--force", given->force, "Also if programs without a key are connected").needs(shut);
+  const auto shut = sub.flag("--close", given->close, "The last step: from now on admit only members with a key");
+  sub.flag("--force", given->force, "Close the ring even if programs without a key are connected").needs(shut);
 }
 
 }  // namespace chordfs::cli

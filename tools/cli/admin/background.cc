@@ -25,8 +25,8 @@ awaitable<Result<int>> set_background(RingClient& client, SettingsChange change,
     print_json({{"bytes_per_second", rate == 0 ? boost::json::value() : rate},
                 {"rebalance_paused", settings.rebalance_paused()}});
   else
-    fmt::print("each node repairs and moves {}; rebalancing is {}\n",
-               rate == 0 ? "as fast as users' work allows" : fmt::format("at most {}/s", human(rate)),
+    fmt::print("each node repairs and moves blocks {}; rebalancing is {}\n",
+               rate == 0 ? "as fast as the load allows" : fmt::format("at up to {}/s", human(rate)),
                settings.rebalance_paused() ? "paused" : "on");
   co_return kDone;
 }
@@ -38,7 +38,8 @@ Result<std::uint64_t> parse_rate(std::string_view typed) {
   if (text.ends_with("/s")) text.remove_suffix(2);
   TRY(const auto rate, parse_size(text));
   if (rate < kRateMin)
-    return {Errc::invalid, "the rate is at least 1M a second, or auto; chordfs rebalance pause stops moves"};
+    return {Errc::invalid,
+            "the rate must be at least 1M a second, or auto; to stop rebalancing, run chordfs rebalance pause"};
   return rate;
 }
 
@@ -62,8 +63,9 @@ void add_repair_rate(Program& program) {
             }
             return with_client(shared, [&](RingClient& client) { return set_background(client, change, shared.json); });
           });
-  sub.option("RATE", *typed,
-             "The bytes that each node reads and writes for it in a second, such as 200M; auto lifts the cap");
+  sub.option(
+      "RATE", *typed,
+      "Bytes a second that each node may read and write for repair and rebalancing, such as 200M; auto lifts the cap");
 }
 
 void add_rebalance(Program& program) {
@@ -71,7 +73,7 @@ void add_rebalance(Program& program) {
   const auto sub =
       add(program,
           {.name = "rebalance",
-           .what = "Pauses or resumes the moves that even out the nodes, and conversions",
+           .what = "Pauses or resumes rebalancing and erasure code conversion",
            .example = "chordfs rebalance pause",
            .json = kBackgroundJson},
           [verb](const Shared& shared) {
@@ -80,7 +82,7 @@ void add_rebalance(Program& program) {
               change = [verb](wire::RingSettings& settings) { settings.set_rebalance_paused(*verb == "pause"); };
             return with_client(shared, [&](RingClient& client) { return set_background(client, change, shared.json); });
           });
-  sub.option("VERB", *verb, "Repairs, drains and leaves go on during a pause")
+  sub.option("VERB", *verb, "Repair, disk drain and leave continue during a pause")
       .one_of(std::vector<std::string>{"pause", "resume"});
 }
 

@@ -58,7 +58,7 @@ Result<void> add_domain(std::vector<NodeHealth>& nodes, const Health& health, st
                          [&](const auto& node) { return node.*label == name; });
   if (name.empty() || nodes.size() > before) return {};
   return {Errc::invalid,
-          fmt::format("no node that answers has the label {}: see chordfs ring --json", printable(name))};
+          fmt::format("no running node has the zone or host {}: see chordfs ring --json", printable(name))};
 }
 
 awaitable<Result<int>> answer(RingClient& client, StopAsked asked, bool as_json) {
@@ -99,10 +99,10 @@ void add_can_stop(Program& program) {
        .what = "Tells whether every arc keeps its majority if these nodes stop",
        .example = "chordfs can-stop 6001 && systemctl restart chordfs-node",
        .json = "one object: endpoint (the first), can_stop (bool), arcs_without_majority, waited_for[], endpoints[].\n"
-               "Ends with 0 if they may, with 1 if not"},
+               "Exits with 0 if they can stop, with 1 if not"},
       [asked](const Shared& shared) { return can_stop(*asked, shared); });
   sub.option("NODE", asked->nodes,
-             "PORT, HOST:PORT, or the first digits of its identity (default: that of `chordfs setup`)")
+             "PORT, HOST:PORT, or the first digits of the node's ID (default: this machine's node)")
       .check(wrong_node);
   sub.option("--zone", asked->zone, "All nodes of this zone").value_name("LABEL");
   sub.option("--host", asked->host, "All nodes of this machine").value_name("LABEL");

@@ -38,10 +38,12 @@ Result<void> check_progress(const Health& health) {
   const auto& transfers = health.transfers;
   if (transfers.unconverted_bytes == 0) return {};
   if (transfers.is_paused)
-    return {Errc::not_permitted,
-            "the layout is set, but existing data is converted only after: chordfs rebalance resume"};
+    return {
+        Errc::not_permitted,
+        "the erasure code is set, but rebalancing is paused: to convert existing data, run chordfs rebalance resume"};
   if (transfers.lost_blocks > 0)
-    return {Errc::corrupt, "the conversion goes on, but some blocks cannot be read: chordfs verify names the files"};
+    return {Errc::corrupt,
+            "the conversion continues, but some blocks cannot be read: chordfs verify lists the affected files"};
   return {};
 }
 
@@ -54,8 +56,8 @@ awaitable<Result<RingLook>> follow_conversion(RingClient& client, Layout layout,
       continue;
     const auto& health = look->health;
     if (health.layout != layout)
-      co_return Error{Errc::stale,
-                      fmt::format("another command has set the code to {} meanwhile", health.layout.text())};
+      co_return Error{Errc::stale, fmt::format("another command has changed the erasure code to {} in the meantime",
+                                               health.layout.text())};
     if (no_wait || health.is_converted()) co_return look;
     CO_TRY_VOID(check_progress(health));
     // The status line may be too short for the cause, and a script has none.
@@ -110,8 +112,8 @@ void add_coding(Program& program) {
           });
   sub.option("CODE", asked->words,
              "K+M for K data and M parity fragments, or off for replicas (default: compare the choices)");
-  sub.flag("--no-wait", asked->no_wait, "End at once; chordfs coding shows how far the conversion is");
-  sub.flag("--force", asked->force, "Also if the loss of one host would lose data, or if space is short");
+  sub.flag("--no-wait", asked->no_wait, "Do not wait for the conversion; chordfs coding shows its progress");
+  sub.flag("--force", asked->force, "Proceed even if the loss of one host would lose data, or free space is short");
 }
 
 }  // namespace chordfs::cli

@@ -101,8 +101,8 @@ awaitable<Result<std::uint64_t>> check_forget(RingClient& client, Endpoint node,
     if (is_surveyed || client.runtime().now() >= until) break;
   }
   const auto refusal = [&](const std::string& why) {
-    return Error{Errc::not_permitted, fmt::format("{}, and {} may have their only replicas: mount it again if it can "
-                                                  "be read, or give them up with --force",
+    return Error{Errc::not_permitted, fmt::format("{}, and {} may hold their only replicas: mount it again if it is "
+                                                  "readable, or accept their loss with --force",
                                                   why, asked.path)};
   };
   CO_TRY(const auto look, co_await look_at_ring(client));
@@ -112,7 +112,7 @@ awaitable<Result<std::uint64_t>> check_forget(RingClient& client, Endpoint node,
   // A block counts as lost only when all its holders have been asked.
   if (const auto silent = std::ranges::find(look.health.nodes, false, &NodeHealth::answers);
       silent != look.health.nodes.end())
-    co_return refusal(fmt::format("{} blocks are not repaired while {} does not answer", left, silent->at.text()));
+    co_return refusal(fmt::format("{} blocks cannot be repaired while {} does not answer", left, silent->at.text()));
   if (!is_surveyed) co_return refusal(fmt::format("{} blocks are not compared with other nodes yet", left));
   co_return left;
 }
@@ -132,9 +132,10 @@ awaitable<Result<int>> run_disk(RingClient& client, DiskAsked asked, bool as_jso
     change.set_kind(asked.verb == "drain" ? wire::DiskRequest::DRAIN : wire::DiskRequest::FORGET);
   const auto reply = answered(co_await client.call(node, std::move(request), kDiskCommandTimeout));
   if (!reply) co_return Error{reply.code(), fmt::format("{}: {}", node.text(), reply.error().context)};
-  std::string_view outcome = asked.verb == "add" ? "takes blocks from now on" : "is forgotten, and may be removed";
+  std::string_view outcome =
+      asked.verb == "add" ? "was added and now stores blocks" : "is forgotten, and may be removed";
   if (unrepaired > 0)
-    outcome = "is forgotten, but its blocks are not replaced yet: keep it until chordfs status ends with 0";
+    outcome = "is forgotten, but its blocks are not rebuilt yet: keep the disk until chordfs status exits with 0";
   if (asked.verb == "drain") {
     if (!asked.no_wait) CO_TRY_VOID(co_await wait_until_drained(client, node, asked.path));
     outcome = asked.no_wait ? "is being drained: see chordfs disk ls" : "is empty: remove it with chordfs disk forget";
@@ -148,7 +149,7 @@ int disk(DiskAsked asked, Shared shared) {
   if (asked.verb == "list") asked.verb = "ls";
   if (asked.verb == "ls" && !asked.path.empty()) return wrong_usage(shared, "ls takes no DIR");
   if (asked.verb != "ls" && !asked.path.starts_with('/'))
-    return wrong_usage(shared, fmt::format("{} needs NODE, and DIR as a path from / on that node", asked.verb));
+    return wrong_usage(shared, fmt::format("{} needs NODE and DIR, an absolute path on that node", asked.verb));
   if (!asked.path.empty())
     asked.path = (std::filesystem::path(asked.path) / "").lexically_normal().parent_path().string();
   if (!asked.node.empty()) enter_by(asked.node, shared);
@@ -164,16 +165,16 @@ void add_disk(Program& program) {
            .what = "Lists the disks of nodes; adds, drains or forgets one",
            .example = "chordfs disk add 10.0.0.7:6000 /srv/disk2",
            .json = "one object: disks[path, state (active, records, draining, drained, failed), failure,\n"
-                   "total_bytes, free_bytes, blocks, block_bytes, endpoint]. ls ends with 1 if a disk has failed"},
+                   "total_bytes, free_bytes, blocks, block_bytes, endpoint]. ls exits with 1 if a disk has failed"},
           [asked](const Shared& shared) { return disk(*asked, shared); });
-  sub.option(
-         "VERB", asked->verb,
-         "ls; add an empty directory; drain: move its blocks to the node's other disks; forget a drained or failed one")
+  sub.option("VERB", asked->verb,
+             "ls: list disks; add: use an empty directory; drain: move a disk's blocks to the node's other disks; "
+             "forget: remove a drained or failed disk")
       .one_of(std::vector<std::string>{"ls", "list", "add", "drain", "forget"});
-  sub.option("NODE", asked->node, "PORT, HOST:PORT, or the first digits of its identity").check(wrong_node);
+  sub.option("NODE", asked->node, "PORT, HOST:PORT, or the first digits of the node's ID").check(wrong_node);
   sub.option("DIR", asked->path, "The directory on that node");
-  sub.flag("--no-wait", asked->no_wait, "drain: end at once");
-  sub.flag("--force", asked->force, "forget: also if the disk may have the only replicas of blocks");
+  sub.flag("--no-wait", asked->no_wait, "With drain: do not wait until the disk is empty");
+  sub.flag("--force", asked->force, "With forget: proceed even if the disk may hold the only replicas of blocks");
 }
 
 }  // namespace chordfs::cli

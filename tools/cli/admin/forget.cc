@@ -34,7 +34,7 @@ void add_forget(Program& program) {
                        [node](const Shared& shared) {
                          return with_client(shared, [&](RingClient& client) { return forget(client, *node); });
                        });
-  sub.option("NODE", *node, "PORT, HOST:PORT, or the first digits of its identity").required().check(wrong_node);
+  sub.option("NODE", *node, "PORT, HOST:PORT, or the first digits of the node's ID").required().check(wrong_node);
 }
 
 }  // namespace chordfs::cli

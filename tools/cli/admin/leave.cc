@@ -73,8 +73,9 @@ void add_leave(Program& program) {
                            return leave(client, *node, *force ? Few::accepted : Few::refused);
                          });
                        });
-  sub.option("NODE", *node, "PORT, HOST:PORT, or the first digits of its identity").required().check(wrong_node);
-  sub.flag("--force", *force, "Also if too few nodes remain for the replication factor, or too little space");
+  sub.option("NODE", *node, "PORT, HOST:PORT, or the first digits of the node's ID").required().check(wrong_node);
+  sub.flag("--force", *force,
+           "Proceed even if too few nodes remain for the replication factor, or too little free space");
 }
 
 }  // namespace chordfs::cli

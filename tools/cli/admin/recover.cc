@@ -18,18 +18,18 @@ awaitable<Result<int>> recover(RingClient& client, std::vector<std::string> type
   }
   CO_TRY(const auto recovery, co_await look_for_recovery(client, lost));
   if (!recovery.gone.empty())
-    fmt::print("of {} arcs no whole copy is left: {}\n", recovery.gone.size(), fmt::join(recovery.gone, " "));
+    fmt::print("{} arcs have no complete replica left: {}\n", recovery.gone.size(), fmt::join(recovery.gone, " "));
   if (recovery.steps.empty()) {
-    fmt::print("no other arc needs it: each has a majority of its copies\n");
+    fmt::print("no other arc needs recovery: each has a majority of its replicas\n");
     co_return recovery.gone.empty() ? kDone : kFailed;
   }
   if (!sure) {
     fmt::print(
-        "{} arcs have lost most of their copies, and would go on with the best one that is left.\n"
-        "What was acknowledged in the last moments and reached only the lost nodes is lost with them.\n"
-        "Snapshots that were taken or removed in those moments may show wrong contents.\n"
+        "{} arcs have lost their majority, and would continue from their most recent remaining replica.\n"
+        "The last acknowledged changes are lost if they reached only the lost nodes.\n"
+        "Snapshots that were taken or removed at that time may show wrong contents.\n"
         "The lost nodes' data must never come back: before such a machine joins again, delete its data directory.\n"
-        "Do it with --yes.\n",
+        "To proceed, add --yes.\n",
         recovery.steps.size());
     co_return kFailed;
   }
@@ -38,7 +38,7 @@ awaitable<Result<int>> recover(RingClient& client, std::vector<std::string> type
   });
   show_status("");
   CO_TRY_VOID(std::move(done));
-  fmt::print("{} arcs go on with one copy; more are made as far as there are nodes: see chordfs status\n",
+  fmt::print("{} arcs continue from one replica; more are being built on the available nodes: see chordfs status\n",
              recovery.steps.size());
   co_return recovery.gone.empty() ? kDone : kFailed;
 }
@@ -56,7 +56,7 @@ void add_recover(Program& program) {
                          return with_client(shared, [&](RingClient& client) { return recover(client, *nodes, *sure); });
                        });
   sub.option("NODE", *nodes, "PORT or HOST:PORT of a node that will never come back").required().check(wrong_node);
-  sub.flag("--yes", *sure, "Do it; without this it is only said what would happen");
+  sub.flag("--yes", *sure, "Recover; without this flag the command only shows what it would do");
 }
 
 }  // namespace chordfs::cli

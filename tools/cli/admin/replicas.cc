@@ -35,7 +35,7 @@ std::size_t count_done(const Health& health) {
 Result<void> check_replicas(const RingLook& look, const ReplicasAsked& asked) {
   const auto copies = static_cast<std::size_t>(asked.replicas);
   if (asked.replicas == 1 && look.health.replicas > 1 && !asked.force)
-    return Error{Errc::not_permitted, "with one copy, losing any node loses files: add --force if that is meant"};
+    return Error{Errc::not_permitted, "with one replica, losing any node loses files: add --force if you accept that"};
   if (asked.replicas <= look.health.replicas) return {};
   std::vector<wire::Status> disks;
   std::uint64_t stored = 0, trash = 0;
@@ -48,8 +48,8 @@ Result<void> check_replicas(const RingLook& look, const ReplicasAsked& asked) {
     if (!status.leaving()) disks.push_back(status);
   }
   if (disks.size() < copies)
-    return Error{Errc::not_permitted,
-                 fmt::format("{0} copies need {0} nodes, and {1} answer: add nodes first", copies, disks.size())};
+    return Error{Errc::not_permitted, fmt::format("{0} replicas need {0} nodes, and only {1} answer: add nodes first",
+                                                  copies, disks.size())};
   stored /= look.health.wanted();
   stored -= std::min(stored, trash);
   if (const auto fits = what_fits(disks, copies, [&](const auto& node) { return replicated(node) + node.disk_free(); });
@@ -88,12 +88,13 @@ awaitable<Result<int>> replicas(RingClient& client, ReplicasAsked asked, bool as
   show_status("");
   const auto& health = look.health;
   if (asked.replicas != 0 && health.replicas != asked.replicas)
-    co_return Error{Errc::stale, fmt::format("somebody has set {} copies meanwhile", health.replicas)};
+    co_return Error{Errc::stale, fmt::format("another command has set the replication factor to {} in the meantime",
+                                             health.replicas)};
   if (as_json)
     print_json({{"replicas", health.replicas}, {"arcs", health.arcs.size()}, {"arcs_done", count_done(health)}});
   else
-    fmt::print("the ring is to have {} cop{} of everything; {} of {} are done\n", health.replicas,
-               health.replicas == 1 ? "y" : "ies", count_done(health), arcs_text(health.arcs.size()));
+    fmt::print("the replication factor is {}; {} of {} have that many replicas\n", health.replicas, count_done(health),
+               arcs_text(health.arcs.size()));
   co_return kDone;
 }
 }  // namespace
@@ -110,9 +111,11 @@ void add_replicas(Program& program) {
             return with_client(shared, [&](RingClient& client) { return replicas(client, *asked, shared.json); });
           });
   static_assert(kReplicasMax == 7);
-  sub.option("COPIES", asked->replicas, "Odd, because an even number survives no more failures than one less")
+  sub.option("COPIES", asked->replicas,
+             "The replication factor: an odd number, because an even one survives no more failures than the odd one "
+             "below it")
       .one_of({1, 3, 5, 7});
-  sub.flag("--no-wait", asked->no_wait, "End at once; chordfs status shows how far the ring is");
+  sub.flag("--no-wait", asked->no_wait, "Do not wait for the new replicas; chordfs status shows the progress");
   sub.flag("--force", asked->force, "Allow a single replica");
 }
 

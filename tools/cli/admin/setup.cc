@@ -71,7 +71,7 @@ std::string adopt_options(Setup& setup) {
   const bool is_same = setup.port == port && has_same_records;
   if (is_same || setup.replace || options->value_of("listen").empty()) return {};
   return fmt::format(
-      "{} describes this machine's node already: port {}, data in {}. To give it another disk, run chordfs disk add. "
+      "{} already configures this machine's node: port {}, data in {}. To give it another disk, run chordfs disk add. "
       "To change it instead, add --replace",
       setup.file, port, printable(options->value_of("data")));
 }
@@ -111,7 +111,7 @@ void make_root_a_member(const std::string& node) {
     if (run_program({"chordfs", "join", node, "-", "--replace"}, token).code == kDone) return;
     run_as_node({"chordfs", "revoke", "--token", "-", "--via", node}, token);
   }
-  fmt::print("root has no key of the ring yet: run this command again\n");
+  fmt::print("root has no key for the ring yet: run this command again\n");
 }
 
 int run(Setup setup) {
@@ -119,18 +119,20 @@ int run(Setup setup) {
   if (!peers) return complain(peers.error().context, kWrongUsage);
   for (const auto& path : setup.data) {
     if (path.find_first_of(setup.data.size() > 1 ? "\"\\\n," : "\"\\\n") != std::string::npos || !path.starts_with('/'))
-      return complain("--data is a path from / on, without quotes and backslashes; of several, none may have a comma",
-                      kWrongUsage);
+      return complain(
+          "--data must be an absolute path without quotes or backslashes, and without commas if it is given several "
+          "times",
+          kWrongUsage);
     if (std::ranges::count(setup.data, path) > 1)
       return complain("--data: " + printable(path) + " is given twice", kWrongUsage);
   }
   if (geteuid() != 0) return complain("only root can set up a service: sudo chordfs setup …");
   if (!std::filesystem::exists(setup.file))
-    return complain(setup.file + " is not there: it comes with the Debian package of ChordFS, as the service does");
+    return complain(setup.file + " is missing: it and the service come with the Debian package of ChordFS");
   if (const auto why = adopt_options(setup); !why.empty()) return complain(why);
   if (setup.listen.empty()) setup.listen = own_address(*peers);
   if (setup.listen.empty())
-    return complain(fmt::format("say with --listen at which address other machines reach this one: {}",
+    return complain(fmt::format("use --listen to choose the address at which other machines reach this one: {}",
                                 fmt::join(own_addresses(), ", ")),
                     kWrongUsage);
   const auto listens = parse_listen_address(setup.listen, setup.port);
@@ -146,21 +148,22 @@ int run(Setup setup) {
       return joined.code;
   for (const auto& path : setup.data)
     if (run_program({"install", "-d", "-o", kUnit, "-g", kUnit, "-m", "700", path}).code != kDone)
-      return complain(printable(path) + " cannot be given to the user " + kUnit);
+      return complain(printable(path) + ": cannot change its owner to the user " + kUnit);
 
   const auto changed = write_options(setup, *peers);
   if (!changed) return complain(setup.file + " cannot be written");
   const auto node = self->text();
   const bool ran = run_program({"systemctl", "is-active", kUnit}).code == kDone;
   if (run_program({"systemctl", "enable", "--now", kUnit}).code != kDone)
-    return complain(fmt::format("the node does not serve; why, says: journalctl -u {} -n 20", kUnit));
+    return complain(fmt::format("the node did not start; for the reason see: journalctl -u {} -n 20", kUnit));
   if (ran && *changed) {
-    fmt::print("the node runs on as it was started. When `chordfs can-stop {}` says yes: systemctl restart {}\n", node,
-               kUnit);
+    fmt::print(
+        "the node still runs with its old options. Once `chordfs can-stop {}` succeeds, run: systemctl restart {}\n",
+        node, kUnit);
     return kDone;
   }
   make_root_a_member(node);
-  fmt::print("{} serves, and will after each boot. Its options: {}\n", node, setup.file);
+  fmt::print("{} is serving, and will start at each boot. Its options are in {}\n", node, setup.file);
   return kDone;
 }
 }  // namespace
@@ -173,20 +176,20 @@ void add_setup(Program& program) {
                         .example = "chordfs setup 10.0.0.7:6000 TOKEN",
                         .json = {}},
                        [setup](const Shared&) { return run(*setup); });
-  sub.option("PEER", setup->peers, "A node of the ring to join: HOST:PORT[,...]; without it a new ring begins");
-  sub.option("TOKEN", setup->token, "What `chordfs invite node` printed; -: it is read from standard input");
-  sub.option("--listen", setup->listen, "This machine's address for the others (default: the one that PEER sees)")
+  sub.option("PEER", setup->peers, "A node of the ring to join: HOST:PORT[,...]; without it a new ring is created");
+  sub.option("TOKEN", setup->token, "The token that `chordfs invite node` printed; - reads it from standard input");
+  sub.option("--listen", setup->listen,
+             "The address at which others reach this machine (default: the one that PEER sees)")
       .value_name("ADDR");
   sub.option("--advertise", setup->advertise, "Behind NAT or a port mapping: where the others reach this node")
       .value_name("HOST[:PORT]");
-  sub.option("--port", setup->port, "Where the node listens (default: 6000)").between(1, 65535);
+  sub.option("--port", setup->port, "The port that the node listens on (default: 6000)").between(1, 65535);
   sub.option("--data", setup->data,
-             "Where it keeps its part of the files; repeat it for each disk, the fastest first (default: below "
-             "/var/lib/chordfs-node)")
+             "Data directory; repeat it for each disk, the fastest first (default: below /var/lib/chordfs-node)")
       .value_name("DIR")
       .one_value_each();
-  sub.flag("--replace", setup->replace, "Give a node that is set up already another port or data directory");
-  sub.option("--config", setup->file, "The file of the node's options (default: /etc/chordfs/node.toml)")
+  sub.flag("--replace", setup->replace, "Change the port or data directory of a node that is already set up");
+  sub.option("--config", setup->file, "The node's configuration file (default: /etc/chordfs/node.toml)")
       .value_name("FILE");
 }
 

@@ -49,7 +49,8 @@ struct Obstacles {
 awaitable<Result<Obstacles>> find_obstacles(RingClient& client, const std::vector<wire::Status>& statuses) {
   Obstacles found;
   for (const auto& node : silent_nodes(statuses))
-    found.lines.insert(node + " does not answer: start it with this version, or wait until others have its copies");
+    found.lines.insert(
+        node + " does not answer: start it with this version, or wait until its replicas are rebuilt on other nodes");
   for (const auto& status : statuses) {
     const auto at = endpoint_of(status.peer());
     const auto progress = co_await ask_upgrade(client, at, wire::UpgradeRequest::LOOK);
@@ -63,7 +64,8 @@ awaitable<Result<Obstacles>> find_obstacles(RingClient& client, const std::vecto
     found.all_refuse = found.all_refuse && progress->level() >= kWantedLevel;
 
     for (const auto& program : progress->old_programs())
-      if (!program.starts_with("chordfs-node ")) found.lines.insert(printable(program) + ": start it anew");
+      if (!program.starts_with("chordfs-node "))
+        found.lines.insert(printable(program) + ": restart it with this version");
   }
   co_return found;
 }
@@ -79,7 +81,7 @@ awaitable<Result<void>> raise(RingClient& client, const std::vector<wire::Status
              co_await ask_upgrade(client, endpoint_of(status.peer()), wire::UpgradeRequest::BEGIN));
       left += progress.arcs_left();
     }
-    show_status(left == 0 ? "" : fmt::format("{} copies of arcs are left", left));
+    show_status(left == 0 ? "" : fmt::format("{} replicas of arcs are left to upgrade", left));
     if (left == 0) co_return Result<void>();
     co_await client.runtime().sleep(kUpgradePollEvery);
   }
@@ -120,8 +122,9 @@ awaitable<Result<void>> announce_rebalancing(RingClient& client, std::uint64_t b
       settings.set_rebalance_paused(true);
       return Result<void>();
     }));
-  fmt::print("about {} of blocks will move to spread them by weight; {}\n", human(bytes),
-             pauses ? "that is paused until: chordfs rebalance resume" : "chordfs status shows how far that is");
+  fmt::print(
+      "about {} of blocks will move to spread them by weight; {}\n", human(bytes),
+      pauses ? "rebalancing is paused until you run chordfs rebalance resume" : "chordfs status shows the progress");
   co_return Result<void>();
 }
 
@@ -129,24 +132,25 @@ awaitable<Result<int>> upgrade(RingClient& client, bool check) {
   CO_TRY(const auto statuses, co_await client.walk(false));
   CO_TRY(const auto found, co_await find_obstacles(client, statuses));
   if (!found.lines.empty()) {
-    fmt::print("the ring stays as it is, because not all of it runs version {} yet:\n", CHORDFS_VERSION);
+    fmt::print("the ring is not upgraded, because not all nodes and mounts run version {} yet:\n", CHORDFS_VERSION);
     for (const auto& obstacle : found.lines) fmt::print("  {}\n", obstacle);
     co_return kFailed;
   }
   if (found.arcs_left == 0 && found.all_refuse) {
-    fmt::print("nothing is to be done: the ring uses all of version {}\n", CHORDFS_VERSION);
+    fmt::print("nothing to do: the ring uses all features of version {}\n", CHORDFS_VERSION);
     co_return kDone;
   }
   CO_TRY(const auto bytes, co_await bytes_that_upgrade_moves(client, statuses));
   if (check) {
-    fmt::print("all nodes and mounts run version {}: chordfs upgrade lets the ring use all of it\n", CHORDFS_VERSION);
+    fmt::print("all nodes and mounts run version {}: run chordfs upgrade to enable all its features\n",
+               CHORDFS_VERSION);
     if (bytes > 0) fmt::print("about {} of blocks will move afterwards\n", human(bytes));
     co_return kDone;
   }
   auto raised = co_await raise(client, statuses);
   show_status("");
   CO_TRY_VOID(std::move(raised));
-  fmt::print("the ring uses all of version {}; older programs are refused from now on\n", CHORDFS_VERSION);
+  fmt::print("the ring uses all features of version {}; older programs are refused from now on\n", CHORDFS_VERSION);
   CO_TRY_VOID(co_await announce_rebalancing(client, bytes));
   co_return kDone;
 }
@@ -162,7 +166,7 @@ void add_upgrade(Program& program) {
                        [check](const Shared& shared) {
                          return with_client(shared, [&](RingClient& client) { return upgrade(client, *check); });
                        });
-  sub.flag("--check", *check, "Only say what is in the way; exit code 0: nothing is");
+  sub.flag("--check", *check, "Only list what prevents the upgrade; exit code 0 if nothing does");
 }
 
 }  // namespace chordfs::cli

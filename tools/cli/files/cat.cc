@@ -31,7 +31,7 @@ void add_cat(Program& program) {
             for (auto& path : *paths) path = path_of(path, shared);
             return with_files(shared, Opens::files, [&](FileSystem& files, Undo&) { return print_all(files, *paths); });
           });
-  sub.option("PATH", *paths, "What is printed, one after the other").required();
+  sub.option("PATH", *paths, "The files to print, in this order").required();
 }
 
 }  // namespace chordfs::cli

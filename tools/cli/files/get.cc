@@ -47,7 +47,7 @@ class PartialFile {
     }
     target_.keep();
     show_status("");
-    fmt::print(stderr, "chordfs get: {} is kept: the same command goes on with it\n", printable(target_.part()));
+    fmt::print(stderr, "chordfs get: {} is kept: run the same command again to resume\n", printable(target_.part()));
   }
   PartialFile(const PartialFile&) = delete;
   LocalTarget& target() { return target_; }
@@ -97,7 +97,7 @@ bool is_name(const std::string& name) {
 
 awaitable<Result<void>> get_entry(Download& tree, std::string path, std::string file, DirectoryEntry entry) {
   auto below = joined(path, entry.name);
-  if (!is_name(entry.name)) co_return Error{Errc::invalid, printable(below) + ": no name for a file of this machine"};
+  if (!is_name(entry.name)) co_return Error{Errc::invalid, printable(below) + ": not a valid name for a local file"};
   if (entry.attr) co_return co_await get_any(tree, below, *entry.attr, joined(file, entry.name));
   auto attr = co_await tree.files.get_attributes(entry.ino);
   if (!attr) co_return about(below, attr.error());
@@ -123,7 +123,7 @@ awaitable<Result<void>> get_any(Download& tree, std::string path, wire::Attr att
       co_return co_await get_link(tree, std::move(path), std::move(attr), std::move(file));
     default:
       show_status("");
-      fmt::print(stderr, "chordfs get: {}: left out, it is a {}\n", printable(path), type_name(attr.type()));
+      fmt::print(stderr, "chordfs get: {}: skipped, because it is a {}\n", printable(path), type_name(attr.type()));
       tree.whole = false;
       co_return Result<void>();
   }
@@ -197,11 +197,13 @@ void add_get(Program& program) {
             get->path = path_of(get->path, shared);
             return with_files(shared, Opens::files, [&](FileSystem& files, Undo&) { return get_it(files, *get); });
           });
-  sub.option("PATH", get->path, "A path of the ring").required();
-  sub.option("FILE", get->file, "Where to; a directory: into it (default: here). A file there is replaced");
+  sub.option("PATH", get->path, "A path in the ring").required();
+  sub.option(
+      "FILE", get->file,
+      "The local path, or a directory to copy into (default: the working directory). An existing file is replaced");
   add_limit(sub, get->limit);
-  const auto recursive = sub.flag("-r,--recursive", get->recursive, "A directory, with everything below it");
-  sub.flag("--resume", get->resume, "Keep FILE.part when interrupted, and go on from one that is there")
+  const auto recursive = sub.flag("-r,--recursive", get->recursive, "Copy a directory, with everything below it");
+  sub.flag("--resume", get->resume, "Keep FILE.part when interrupted, and resume from an existing one")
       .excludes(recursive);
 }
 

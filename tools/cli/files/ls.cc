@@ -124,8 +124,8 @@ void add_ls(Program& program) {
         list->json = shared.json;
         return with_files(shared, Opens::nothing, [&](FileSystem& files, Undo&) { return list_path(files, *list); });
       });
-  sub.option("PATH", list->path, "A path of the ring (default: its root)");
-  sub.flag("-l,--long", list->details, "Mode, links, owner, size and time as well");
+  sub.option("PATH", list->path, "A path in the ring (default: its root)");
+  sub.flag("-l,--long", list->details, "Also show mode, links, owner, size and time");
 }
 
 }  // namespace chordfs::cli

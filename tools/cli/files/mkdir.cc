@@ -50,7 +50,7 @@ void add_mkdir(Program& program) {
                          });
                        });
   sub.option("PATH", *paths, "The new directories").required();
-  sub.flag("-p,--parents", *parents, "Those above as well; no error if they exist");
+  sub.flag("-p,--parents", *parents, "Create missing parent directories too; no error if they exist");
 }
 
 }  // namespace chordfs::cli

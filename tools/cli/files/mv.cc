@@ -39,8 +39,8 @@ void add_mv(Program& program) {
         return with_files(shared, Opens::files,
                           [&](FileSystem& files, Undo&) { return move(files, paths->from, paths->to); });
       });
-  sub.option("FROM", paths->from, "What is moved").required();
-  sub.option("TO", paths->to, "Its new path; a directory: into it. A file there is replaced").required();
+  sub.option("FROM", paths->from, "The path to move").required();
+  sub.option("TO", paths->to, "Its new path, or a directory to move it into. An existing file is replaced").required();
 }
 
 }  // namespace chordfs::cli

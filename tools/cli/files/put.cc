@@ -110,7 +110,7 @@ awaitable<Result<EntryPlace>> target_of(FileSystem& files, const Put& put, bool 
   CO_TRY(auto there, co_await look_at(files, place));
   if (there && (directory || there->type() == wire::FILE_DIRECTORY))
     co_return Error{Errc::exists, printable(put.path) + ": " + printable(place.name) +
-                                      " exists there: remove it first, or name another"};
+                                      " already exists in it: remove it first, or choose another name"};
   co_return place;
 }
 
@@ -152,10 +152,11 @@ void add_put(Program& program) {
                          return with_files(shared, Opens::files,
                                            [&](FileSystem& files, Undo& undo) { return put_it(files, undo, *put); });
                        });
-  sub.option("FILE", put->file, "A file of this machine; - is standard input").required();
-  sub.option("PATH", put->path, "Its path in the ring; a directory: into it. A file there is replaced").required();
+  sub.option("FILE", put->file, "A local file; - is standard input").required();
+  sub.option("PATH", put->path, "Its path in the ring, or a directory to copy into. An existing file is replaced")
+      .required();
   add_limit(sub, put->limit);
-  sub.flag("-r,--recursive", put->recursive, "A directory, with everything below it");
+  sub.flag("-r,--recursive", put->recursive, "Copy a directory, with everything below it");
 }
 
 }  // namespace chordfs::cli

@@ -37,8 +37,8 @@ void add_rm(Program& program) {
         return with_files(shared, Opens::files,
                           [&](FileSystem& files, Undo&) { return remove(files, *paths, *recursive); });
       });
-  sub.option("PATH", *paths, "What is removed; a symbolic link itself, not what it names").required();
-  sub.flag("-r,--recursive", *recursive, "Directories too, with everything below them");
+  sub.option("PATH", *paths, "The paths to remove; of a symbolic link the link itself, not its target").required();
+  sub.flag("-r,--recursive", *recursive, "Remove directories too, with everything below them");
 }
 
 }  // namespace chordfs::cli

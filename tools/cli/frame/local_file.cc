@@ -113,7 +113,7 @@ Result<LocalSource> LocalSource::open(Runtime& runtime, const std::string& path)
   if (S_ISDIR(status.st_mode)) return os_error(path, EISDIR);
   if (!standard && !S_ISREG(status.st_mode))
     return Error{Errc::not_supported,
-                 printable(path) + ": not a regular file: put its contents by way of - (standard input)"};
+                 printable(path) + ": not a regular file: to copy its contents, pass them on standard input with -"};
   return LocalSource(runtime, path, std::move(file), status);
 }
 
@@ -188,7 +188,8 @@ Result<LocalTarget> LocalTarget::create(const std::string& path, const wire::Att
   int flags = O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW | (part == Part::fresh ? O_EXCL : 0);
   Descriptor file(::open(name.c_str(), flags, 0600));
   if (file.get() < 0 && errno == EEXIST)
-    return Error{Errc::exists, printable(name) + " is there from another time: --resume goes on with it; or remove it"};
+    return Error{Errc::exists,
+                 printable(name) + " is left from an earlier download: continue it with --resume, or remove it"};
   if (file.get() < 0) return os_error(name, errno);
   LocalTarget target(path, source, std::move(file));
   struct stat status{};

@@ -57,9 +57,11 @@ Error not_connected(const Error& error, const std::string& via) {
     case Errc::unreachable:
     case Errc::timed_out:
     case Errc::unavailable:
-      return {Errc::unreachable,
-              fmt::format("no node answered at {}: is chordfs-node running there? Another one: --via or $CHORDFS_VIA",
-                          via)};
+      return {
+          Errc::unreachable,
+          fmt::format(
+              "no node answered at {}: is chordfs-node running there? To ask another node, use --via or $CHORDFS_VIA",
+              via)};
     default:
       return error;
   }
@@ -107,7 +109,7 @@ class Run {
   awaitable<void> perform(const KeyWork& work) {
     auto connected = co_await client_.connect();
     if (connected && !entrance_.ring.empty() && client_.ring() != entrance_.ring)
-      connected = Error{Errc::unreachable, "another ring has these addresses now"};
+      connected = Error{Errc::unreachable, "the nodes at these addresses now belong to another ring"};
     if (!connected) {
       result_.set(not_connected(connected.error(), text_of(entrance_.nodes)));
       co_return;
@@ -158,9 +160,10 @@ awaitable<Result<void>> check_anchor(FileSystem& files, Anchor anchor) {
   const auto found = co_await resolve(files, anchor.path, LastLink::keep);
   if (found ? found->ino() == anchor.ino : found.code() != Errc::not_found && found.code() != Errc::not_directory)
     co_return found ? Result<void>() : found.error();
-  co_return Error{Errc::invalid,
-                  fmt::format("{} is not {} of the ring that answers: it was moved, or is in another ring (see --via)",
-                              printable(anchor.local), printable(anchor.path))};
+  co_return Error{
+      Errc::invalid,
+      fmt::format("{} does not match {} in the ring that answers: it was moved, or is in another ring (see --via)",
+                  printable(anchor.local), printable(anchor.path))};
 }
 
 awaitable<Result<int>> start_and_work(FileSystem& files, Undo& undo, const Shared& shared, Opens opens,

@@ -21,7 +21,8 @@ Program::Program()
                    "  chordfs ring --via 6000\n"
                    "  chordfs put report.pdf /\n"
                    "  chordfs locate /report.pdf --trace") {
-  command_line.set_footer(std::string("\nEach says more with --help: chordfs put --help\n") + kExitCodes);
+  command_line.set_footer(std::string("\nFor the options of a command: chordfs help put, or chordfs put --help\n") +
+                          kExitCodes);
   command_line.add_version_flag();
   command_line.on_unknown_subcommand([this](const std::string& word) {
     const auto meant = likeliest(word, command_line.subcommands());
@@ -54,15 +55,17 @@ Arguments add(Program& program, const Description& description, std::function<in
   const auto sub =
       program.command_line.add_subcommand(description.name, description.what, footer + kExitCodes, std::move(chosen));
   sub.option("--via", program.shared.via,
-             "Nodes to ask: PORT, HOST or HOST:PORT[,...] (default: $CHORDFS_VIA, this machine's, remembered ones)")
+             "Nodes to ask: PORT, HOST or HOST:PORT[,...] (default: $CHORDFS_VIA, this machine's node, or recently "
+             "used nodes)")
       .value_name("PEER");
-  sub.flag("--plain", program.shared.plain, "The ring has no keys, though this user has a key of another one");
+  sub.flag("--plain", program.shared.plain,
+           "Connect to a ring that has no keys, although this user has a key for another ring");
   if (!description.json.empty()) sub.flag("--json", program.shared.json, "Print JSON, for programs");
   return sub;
 }
 
 void add_limit(Arguments subcommand, std::uint64_t& limit) {
-  subcommand.option("--limit", limit, "No more than so many bytes a second: 500000, 20K, 5M")
+  subcommand.option("--limit", limit, "Limit the transfer rate, in bytes a second: 500000, 20K, 5M")
       .value_name("RATE")
       .in_bytes();
 }

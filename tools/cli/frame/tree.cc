@@ -20,24 +20,24 @@ std::string_view why(Errc code) {
     case Errc::not_directory:
       return "not a directory";
     case Errc::is_directory:
-      return "a directory";
+      return "is a directory";
     case Errc::not_empty:
       return "the directory is not empty";
     case Errc::name_too_long:
-      return "a name of more than 255 bytes";
+      return "the name is longer than 255 bytes";
     case Errc::disk_full:
       return "no space left in the ring: add nodes or remove files";
     case Errc::over_quota:
-      return "a quota is used up: see chordfs quota ls";
+      return "a quota is exceeded: see chordfs quota ls";
     case Errc::read_only:
       return "it is in a snapshot, which cannot be changed";
     case Errc::bad_handle:
-      return "it was removed meanwhile";
+      return "it was removed while the command ran";
     case Errc::session_closed:
-      return "the ring did not hear of this command for too long and gave up on it: try again";
+      return "this command's session expired, because it lost contact with the ring for too long: try again";
     case Errc::unavailable:
     case Errc::timed_out:
-      return "the nodes that hold it do not answer: see chordfs ring, and try again";
+      return "the nodes that hold it do not answer: see chordfs status, and try again";
     default:
       return {};
   }
@@ -118,7 +118,7 @@ Error about(const std::string& path, const Error& error) {
 }
 
 Error needs_recursive(const std::string& path) {
-  return {Errc::is_directory, printable(path) + ": a directory: add -r to take all of it"};
+  return {Errc::is_directory, printable(path) + ": is a directory: add -r to include everything below it"};
 }
 
 awaitable<Result<wire::Attr>> resolve(FileSystem& files, std::string path, LastLink last) {
@@ -136,7 +136,7 @@ awaitable<Result<wire::Attr>> resolve_directory(FileSystem& files, std::string p
 awaitable<Result<EntryPlace>> resolve_place(FileSystem& files, std::string path) {
   EntryPlace place{0, std::string(base_name(path))};
   if (place.name == "/" || place.name.empty() || place.name == "." || place.name == "..")
-    co_return Error{Errc::invalid, path + ": name something below a directory"};
+    co_return Error{Errc::invalid, path + ": the path must end in the name of a file or directory"};
   while (path.size() > 1 && path.ends_with('/')) path.pop_back();
   path.resize(path.size() - place.name.size());
   CO_TRY(auto dir, co_await resolve(files, path, LastLink::follow));

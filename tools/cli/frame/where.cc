@@ -114,7 +114,7 @@ Result<Where> where(const std::string& typed, Means means) {
   if (typed.empty()) return Error{Errc::invalid, "a path is empty: the ring's root is /"};
   std::error_code error;
   const auto absolute = std::filesystem::absolute(typed, error);
-  if (error) return wrong("the working directory was removed or unmounted: type the path from / on");
+  if (error) return wrong("the working directory was removed or unmounted: give an absolute path");
 
   const auto table = read_mount_table();
   const auto name = absolute.filename();
@@ -134,7 +134,7 @@ Result<Where> where(const std::string& typed, Means means) {
     return Where{.path = typed == "." ? "/" : typed.starts_with('/') ? typed : "/" + typed};
   }
   if (means == Means::link_to_change && !link_is_in_ring)
-    return wrong(fmt::format("it is a symbolic link outside of the ring: if you mean its target, type {}",
+    return wrong(fmt::format("it is a symbolic link outside the ring: if you mean its target, use {}",
                              shell_word(target.string())));
   if (mount->root.ends_with("//deleted")) return wrong("the directory that is mounted there was removed");
 
@@ -166,7 +166,7 @@ std::string note_path(const Result<Where>& found, Shared& shared) {
 std::string path_of(const std::string& typed, Shared& shared, Means means) {
   const auto found = where(typed, means);
   if (found && !found->in_mount && !typed.starts_with('/'))
-    fmt::print(stderr, "chordfs {}: {} is in no mounted ring, so it means {} of the ring\n", shared.name,
+    fmt::print(stderr, "chordfs {}: {} is not in a mounted ring, so it is taken as {} in the ring\n", shared.name,
                printable(typed), printable(found->path));
   return note_path(found, shared);
 }

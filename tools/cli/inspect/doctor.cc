@@ -34,6 +34,11 @@ Machine this_machine(const RingLook& look) {
           .unknown_hosts = std::move(unknown_hosts)};
 }
 
+std::string_view label_of(const Symptom& symptom) {
+  if (!symptom.fine) return "WARN";
+  return symptom.advice.empty() ? "OK  " : "NOTE";
+}
+
 int show(const std::vector<Symptom>& findings, bool as_json) {
   boost::json::array rows;
   bool fine = true;
@@ -42,7 +47,7 @@ int show(const std::vector<Symptom>& findings, bool as_json) {
     if (as_json)
       rows.push_back(boost::json::object{{"fine", one.fine}, {"what", utf8(one.what)}, {"advice", utf8(one.advice)}});
     else
-      fmt::print("{}  {}\n{}", one.fine ? "ok  " : "look", one.what,
+      fmt::print("{}  {}\n{}", label_of(one), one.what,
                  one.advice.empty() ? std::string() : fmt::format("      {}\n", one.advice));
   }
   if (as_json) print_json(rows);
@@ -67,7 +72,7 @@ void add_doctor(Program& program) {
       {.name = "doctor",
        .what = "Checks disks, versions, host names, clocks, limits and keys, and gives advice",
        .example = "chordfs doctor",
-       .json = "an array: fine (bool), what, advice. Ends with 1 if anything is not fine"},
+       .json = "an array: fine (bool), what, advice. Exits with 1 if anything is not fine"},
       [](const Shared& shared) {
         return with_client(shared, [&](RingClient& client) { return examine_all(client, shared.json); });
       });

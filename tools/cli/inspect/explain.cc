@@ -51,7 +51,7 @@ std::vector<Part> through_mount(Runtime& runtime, const std::string& typed) {
   std::vector<Part> parts{{.what = "stat(2) through the mount",
                            .took = fastest(runtime, [&] { lstat(path.c_str(), &found); }),
                            .usual = 5ms,
-                           .who = "this machine: top, and chordfs top"}};
+                           .who = "this machine's load: run top, and chordfs top"}};
   if (!S_ISREG(found.st_mode)) return parts;
   std::string bytes(kReadBytes, '\0');
   parts.push_back({.what = "open(2) and read(2) of 64 KiB through the mount",
@@ -63,7 +63,7 @@ std::vector<Part> through_mount(Runtime& runtime, const std::string& typed) {
                                      close(file);
                                    }),
                    .usual = 20ms,
-                   .who = "this machine: top, and chordfs top"});
+                   .who = "this machine's load: run top, and chordfs top"});
   return parts;
 }
 
@@ -81,10 +81,10 @@ void add_disks(const RingLook& look, ArcNumber arc, std::vector<Part>& parts) {
     const auto& syncs = status.work().syncs();
     if (!holds || syncs.count() == 0) continue;
     const auto name = address(status.peer());
-    parts.push_back({.what = "a change, until it is on the disk of " + name,
+    parts.push_back({.what = "mean time to sync a change on the disk of " + name,
                      .took = wire::mean(syncs.count(), syncs.microseconds()),
                      .usual = 20ms,
-                     .who = name + ": dmesg, and smartctl -a for its disk"});
+                     .who = name + ": check its disk with dmesg and smartctl -a"});
   }
 }
 
@@ -104,11 +104,11 @@ int show(const std::string& path, const std::vector<Part>& parts, const std::str
     print_json({{"path", utf8(path)}, {"parts", std::move(rows)}, {"copies", copies}});
     return kDone;
   }
-  if (copies != "all") fmt::print("copies are missing: chordfs status says more\n");
+  if (copies != "all") fmt::print("replicas are missing: see chordfs status\n");
   if (slowest)
     fmt::print("look first at {}\n", printable(slowest->who));
   else
-    fmt::print("nothing of this is unusual{}\n", copies == "all" ? "" : " otherwise");
+    fmt::print("no step is unusually slow{}\n", copies == "all" ? "" : " otherwise");
   return kDone;
 }
 
@@ -123,10 +123,10 @@ awaitable<Result<int>> explain(FileSystem& files, std::string path, std::string 
   const auto finding = co_await timed(runtime, client.locate(client.arcs().point(arc)), location);
   if (!location) co_return location.error();
   parts.push_back(
-      {.what = fmt::format("finding the nodes that hold it, {} asked; then remembered", location->hops.size()),
+      {.what = fmt::format("looking up the nodes that hold it ({} hops; cached afterwards)", location->hops.size()),
        .took = finding,
        .usual = 50ms,
-       .who = "the network: chordfs locate --trace names each node on the way"});
+       .who = "the network: chordfs locate --trace shows each hop"});
   auto fastest_record = Duration::max();
   for (int i = 0; i < kTries; ++i) {
     Result<wire::Attr> again = Error{};
@@ -134,7 +134,7 @@ awaitable<Result<int>> explain(FileSystem& files, std::string path, std::string 
     if (!again) co_return about(path, again.error());
   }
   const auto leader = address(location->owner);
-  parts.push_back({.what = "asking for its record at " + leader,
+  parts.push_back({.what = "reading its metadata from " + leader,
                    .took = fastest_record,
                    .usual = 10ms,
                    .who = leader + ", and the network to it"});
@@ -151,7 +151,7 @@ void add_explain(Program& program) {
   const auto sub =
       add(program,
           {.name = "explain",
-           .what = "Times each step on the way to a file",
+           .what = "Times each step of an access to a file",
            .example = "chordfs explain /mnt/dht/report.pdf",
            .json = "one object: path, parts[what, milliseconds, unusual (bool)], copies (all, majority, no_majority)"},
           [typed](Shared shared) {

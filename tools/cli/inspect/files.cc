@@ -140,12 +140,12 @@ std::set<ArcNumber> arcs_of(const wire::Status& status, ArcRole part) {
 
 void print_node(const wire::Status& status, const std::set<ArcNumber>& held) {
   auto led = arcs_of(status, ArcRole::led);
-  fmt::print("{} has a copy of {} arcs: {}\n  of these it leads {}: {}\n", address(status.peer()), held.size(),
+  fmt::print("{} has replicas of {} arcs: {}\n  of these it leads {}: {}\n", address(status.peer()), held.size(),
              numbers_of(held), led.size(), numbers_of(led));
   for (const auto& arc : status.arcs()) {
     if (held.contains(arc.arc())) continue;
     fmt::print("  arc {} is {}, {}\n", arc.arc(),
-               replica_role(arc) == ReplicaRole::learner ? "being filled" : printable(arc.state()),
+               replica_role(arc) == ReplicaRole::learner ? "being copied to this node" : printable(arc.state()),
                arc.has_leader() ? "led by " + address(arc.leader()) : "its leader is not known");
   }
   fmt::print("{}", stored_files_table().heading());
@@ -165,31 +165,31 @@ awaitable<Result<int>> show(RingClient& client, FileSystem& files, Asked asked) 
   Search search(files, status.peer().node(), std::move(held), asked.json);
   CO_TRY_VOID(co_await search.visit(asked.below, top.ino(), top.type()));
   if (!asked.json)
-    fmt::print("{} records, {} blocks with {} of files\n", search.records(), search.blocks(), human(search.bytes()));
+    fmt::print("{} inodes, {} blocks with {} of file data\n", search.records(), search.blocks(), human(search.bytes()));
   co_return kDone;
 }
 }  // namespace
 
 void add_files(Program& program) {
   auto asked = std::make_shared<Asked>();
-  const auto sub =
-      add(program,
-          {.name = "files",
-           .what = "Lists the files that a node stores; walks the whole tree",
-           .example = "chordfs files 6001 --below /photos",
-           .json = "one object a line: first endpoint, node, arcs[arc, state, inodes, blocks]; then for each path of\n"
-                   "which something is there: path, type, ino, record (bool), blocks_here, blocks, bytes_here"},
-          [asked](Shared shared) {
-            asked->json = shared.json;
-            asked->below = path_of(asked->below, shared);
-            enter_by(asked->node, shared);
-            return with_client(shared, [&](RingClient& client) -> awaitable<Result<int>> {
-              FileSystem files(client);
-              co_return co_await show(client, files, *asked);
-            });
-          });
-  sub.option("NODE", asked->node, "PORT, HOST:PORT, or the first digits of its identity").required().check(wrong_node);
-  sub.option("--below", asked->below, "Only of this path and what is below it").value_name("PATH");
+  const auto sub = add(
+      program,
+      {.name = "files",
+       .what = "Lists the files that a node stores; walks the whole tree",
+       .example = "chordfs files 6001 --below /photos",
+       .json = "one object a line: first endpoint, node, arcs[arc, state, inodes, blocks]; then for each path that\n"
+               "the node stores a part of: path, type, ino, record (bool), blocks_here, blocks, bytes_here"},
+      [asked](Shared shared) {
+        asked->json = shared.json;
+        asked->below = path_of(asked->below, shared);
+        enter_by(asked->node, shared);
+        return with_client(shared, [&](RingClient& client) -> awaitable<Result<int>> {
+          FileSystem files(client);
+          co_return co_await show(client, files, *asked);
+        });
+      });
+  sub.option("NODE", asked->node, "PORT, HOST:PORT, or the first digits of the node's ID").required().check(wrong_node);
+  sub.option("--below", asked->below, "List only this path and what is below it").value_name("PATH");
 }
 
 }  // namespace chordfs::cli

@@ -63,7 +63,7 @@ void print(const Tables& tables) {
   }
   const auto& counters = tables.lookups;
   fmt::print(
-      "lookups {}: {} from memory, mean path {:.2f} hops; {} by the location cache; {} did not answer, {} overtaken, "
+      "lookups {}: {} answered locally, mean path {:.2f} hops; {} from the location cache; {} timed out, {} overtaken, "
       "{} stale\n",
       counters.lookups(), counters.local(), mean_path(counters), counters.cache_hits(), counters.timeouts(),
       counters.overtaken(), counters.stale());
@@ -146,7 +146,7 @@ void add_fingers(Program& program) {
         enter_by(*node, shared);
         return with_client(shared, [&](RingClient& client) { return show(client, *node, shared.json); });
       });
-  sub.option("NODE", *node, "PORT, HOST:PORT, or the first digits of its identity").required().check(wrong_node);
+  sub.option("NODE", *node, "PORT, HOST:PORT, or the first digits of the node's ID").required().check(wrong_node);
 }
 
 }  // namespace chordfs::cli

@@ -111,7 +111,7 @@ awaitable<Result<int>> show(RingClient& client, FileSystem& files, Locate asked)
     fmt::print(
         "  block  at {}: arc {}, bucket {}, {}on {}\n", human(block.offset), block.arc, bucket_of(block.id),
         block.layout.is_coded() ? "coded " + block.layout.text() + ", " : "",
-        block.holders.empty() ? "the arc's members" : printable(fmt::format("{}", fmt::join(block.holders, " "))));
+        block.holders.empty() ? "the arc's replicas" : printable(fmt::format("{}", fmt::join(block.holders, " "))));
   co_return kDone;
 }
 }  // namespace

@@ -43,7 +43,7 @@ void add_ring(Program& program) {
             return with_client(shared, [&](RingClient& client) { return show(client, shared.json, *draw); });
           });
   sub.flag("--drawing", *draw, "Draw the circle (default: on a terminal)");
-  sub.flag("--no-drawing", [draw] { *draw = false; }, "Leave the drawing out");
+  sub.flag("--no-drawing", [draw] { *draw = false; }, "Do not draw the circle");
 }
 
 }  // namespace chordfs::cli

@@ -54,15 +54,16 @@ awaitable<Result<int>> watch_on_screen(RingClient& client) {
     auto health = co_await look_at_health(client);
     if (health) filling.left(health->bytes_left(), client.runtime().now());
     screen.show(health ? text_of(*health, filling) + "\nq: quit\n"
-                       : fmt::format("nobody answers: {}\n", health.error().text()));
+                       : fmt::format("no node answers: {}\n", health.error().text()));
     if (co_await screen.quit_within(client.runtime(), kLookEvery))
       co_return health ? exit_code_of(*health) : kNotReachable;
   }
 }
 
-/// Time that passes is no news.
+/// Time that passes is no news, nor is space that programs use.
 std::string news_of(Health health, const Filling& filling) {
   for (auto& node : health.nodes) node.silent_for.reset();
+  health.space = {};
   return text_of(health, filling);
 }
 
@@ -74,7 +75,7 @@ awaitable<Result<int>> watch_in_lines(RingClient& client, bool as_json) {
     auto health = co_await look_at_health(client);
     if (!health && first) co_return health.error();
     if (health) filling.left(health->bytes_left(), client.runtime().now());
-    const auto nobody = health ? "" : fmt::format("nobody answers: {}\n", health.error().text());
+    const auto nobody = health ? "" : fmt::format("no node answers: {}\n", health.error().text());
     auto news = health ? news_of(*health, filling) : nobody;
     if (health && as_json && news != last)
       print_json(to_json(*health, filling));
@@ -97,17 +98,16 @@ void add_status(Program& program) {
        .json = "one object: ring, replicas, durability (full, relaxed), nodes[node, endpoint, state (up, suspect, "
                "down), leaving, zone, answers (bool),\n"
                "silent_for (seconds, or null), full (bool: its disk), host, failed_disks],\n"
-               "lost[node, endpoint, silent_for, fenced (bool)] (others have their copies; see chordfs forget),\n"
+               "lost[node, endpoint, silent_for, fenced (bool)] (evicted nodes; see chordfs forget),\n"
                "arcs, copies_wanted, arcs_all, arcs_majority, arcs_no_majority,\n"
-               "arcs_choosing (a leader; they have a majority), arcs_surplus (more copies than wanted),\n"
+               "arcs_choosing (electing a leader), arcs_surplus (more replicas than wanted),\n"
                "learners, bytes_left, bytes_per_second, seconds_left, can_lose, notes[],\n"
                "hosts[name, nodes, can_lose (bool), data_survives (bool)], zones[the same],\n"
-               "coding (off, or K+M), data_survives (so many nodes; service survives can_lose), unconverted_bytes (on "
-               "disks),\n"
+               "coding (off, or K+M), data_survives (lost nodes; files stay available up to can_lose), "
+               "unconverted_bytes (on disks),\n"
                "repair_bytes, rebalance_bytes, convert_bytes (parts of bytes_left), rebalance_paused, lost_blocks;\n"
-               "with --watch a line at "
-               "first and after each change.\n"
-               "Ends with 1 also if a copy, a node or a disk is missing"},
+               "with --watch one line at the start and after each change.\n"
+               "Also exits with 1 if a replica, a node or a disk is missing"},
       [watch, wait](const Shared& shared) {
         return with_client(shared, [&](RingClient& client) {
           if (*wait) return wait_until_well(client, shared.json);
@@ -116,7 +116,7 @@ void add_status(Program& program) {
                                                             : watch_in_lines(client, shared.json);
         });
       });
-  const auto forever = sub.flag("--watch", *watch, "Look again every second, until q or Ctrl-C");
+  const auto forever = sub.flag("--watch", *watch, "Refresh every second, until q or Ctrl-C");
   sub.flag("--wait", *wait, "Wait until all replicas exist").excludes(forever);
 }
 

@@ -92,9 +92,9 @@ awaitable<Result<int>> show_on_screen(RingClient& client) {
   for (;;) {
     if (auto next = co_await sample_activity(client)) {
       looks.add(*std::move(next));
-      screen.show(looks.over() == Duration() ? "counting …\n" : top_text(looks.activity()) + "\nq: quit\n");
+      screen.show(looks.over() == Duration() ? "measuring …\n" : top_text(looks.activity()) + "\nq: quit\n");
     } else {
-      screen.show(fmt::format("nobody answers: {}\n", next.error().text()));
+      screen.show(fmt::format("no node answers: {}\n", next.error().text()));
     }
     if (co_await screen.quit_within(client.runtime(), kTopRefresh)) co_return kDone;
   }
@@ -121,7 +121,8 @@ void add_top(Program& program) {
       {.name = "top",
        .what = "Shows the load of mounts and nodes, live; on a pipe, once for ten seconds",
        .example = "chordfs top --via 6000",
-       .json = "one object: mounts[], nodes[], each: name, calls_per_second, milliseconds (each took), most_time,\n"
+       .json = "one object: mounts[], nodes[], each: name, calls_per_second, milliseconds (mean latency), most_time "
+               "(top operation),\n"
                "read_per_second, written_per_second (bytes), sync_milliseconds (of the log; null: none)"},
       [](const Shared& shared) {
         return with_client(shared, [&](RingClient& client) {

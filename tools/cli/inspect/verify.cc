@@ -81,7 +81,7 @@ void print_findings(std::vector<fsck::Finding> findings) {
       if (const auto file = file_of(finding); !file.empty()) fmt::print("  in {}\n", file);
     }
   }
-  if (single > kFindingsPrinted) fmt::print("and {} more: --json has all\n", single - kFindingsPrinted);
+  if (single > kFindingsPrinted) fmt::print("and {} more: --json lists all\n", single - kFindingsPrinted);
   for (const auto& [text, arcs] : silent) fmt::print("{} ({} arcs)\n", text, arcs);
   for (const auto line : advice) fmt::print("{}\n", line);
 }
@@ -94,10 +94,10 @@ void print(const fsck::Report& report, bool quick) {
                report.extents);
   if (count_repaired(report) + count_damaged_files(report) > 0)
     fmt::print("replicas repaired: {}; files damaged: {}\n", count_repaired(report), count_damaged_files(report));
-  fmt::print("{} arcs, {} copies of them, {} blocks with {}{}: {}\n", report.arcs, report.copies, report.blocks,
+  fmt::print("{} arcs, {} replicas, {} blocks with {}{}: {}\n", report.arcs, report.copies, report.blocks,
              human(report.block_bytes), quick ? ", not read" : ", all read",
              report.findings.empty() ? "all equal" : fmt::format("{} findings", report.findings.size()));
-  if (report.filling > 0) fmt::print("{} copies are being made and were left out\n", report.filling);
+  if (report.filling > 0) fmt::print("{} replicas are still being built and were not checked\n", report.filling);
 }
 
 awaitable<Result<int>> verify(RingClient& client, bool quick, bool as_json) {
@@ -110,7 +110,7 @@ awaitable<Result<int>> verify(RingClient& client, bool quick, bool as_json) {
     bar.reset();
     const auto* what = phase == fsck::Phase::replicas  ? "comparing arc"
                        : phase == fsck::Phase::records ? "checking the files of arc"
-                                                       : "looking for path";
+                                                       : "finding the path of damaged file";
     show_status(fmt::format("{} {} of {}", what, done + 1, total));
   };
   const auto report = co_await fsck::check_ring(
@@ -139,7 +139,7 @@ void add_verify(Program& program) {
                    "block_wrong, bad_record, bad_link, link_count, block_count, bad_map, bad_orphan,\n"
                    "directory_loop, files_unchecked), node, block, path, where (live, trash, snapshot, removed),\n"
                    "inode, detail, repaired (bool)].\n"
-                   "Ends with 1 also if something was found"},
+                   "Also exits with 1 if there is a finding"},
           [quick](const Shared& shared) {
             return with_client(shared, [&](RingClient& client) { return verify(client, *quick, shared.json); });
           });

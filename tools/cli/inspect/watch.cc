@@ -21,7 +21,7 @@ struct Watch {
 };
 
 std::string screen_of(const Result<RingView>& view, const std::vector<std::string>& news) {
-  if (!view) return fmt::format("nobody answers: {}\n", view.error().text());
+  if (!view) return fmt::format("no node answers: {}\n", view.error().text());
   auto text = fmt::format("{}    q: quit\n{}\n{}\n", headline(*view), table(*view), drawing(*view, kWatchRadius));
   for (const auto& line : news) text += line + "\n";
   return text;
@@ -86,12 +86,14 @@ void add_watch(Program& program) {
                        {.name = "watch",
                         .what = "Shows the ring live; on a pipe, one line for each change",
                         .example = "chordfs watch --via 6000",
-                        .json = "a line as of chordfs ring --json at first and after each change"},
+                        .json = "one line like that of chordfs ring --json, at the start and after each change"},
                        [count](const Shared& shared) {
                          Watch watch{.json = shared.json, .count = *count};
                          return with_client(shared, [watch](RingClient& client) { return watch_ring(client, watch); });
                        });
-  sub.option("--count", *count, "Look so many times, then end (default: until q or Ctrl-C)").value_name("N").positive();
+  sub.option("--count", *count, "Exit after this many refreshes (default: run until q or Ctrl-C)")
+      .value_name("N")
+      .positive();
 }
 
 }  // namespace chordfs::cli

@@ -94,7 +94,7 @@ Result<std::int64_t> read_moment(std::string_view typed, std::int64_t now) {
   if (text == "yesterday") return read_moment("24h", now);
   if (text.ends_with(" ago")) typed.remove_suffix(4);
   if (const auto ago = parse_duration(typed); ago && ago->count() > 0) return now - (ago->count() * kNanoseconds);
-  if (text.contains('/')) return {Errc::invalid, "day and month may stand in either order, so write 2026-12-25"};
+  if (text.contains('/')) return {Errc::invalid, "the order of day and month is ambiguous, so write 2026-12-25"};
   if (std::int64_t seconds = -1; text.starts_with('@')) {
     const auto* const end = text.data() + text.size();
     if (std::from_chars(text.data() + 1, end, seconds).ptr == end && seconds >= 0 && seconds <= kSecondsMax)
@@ -110,12 +110,12 @@ Result<std::int64_t> read_moment(std::string_view typed, std::int64_t now) {
   }
   if (text.starts_with("yesterday ") || text.starts_with("today ")) text.erase(0, text.find(' '));
   const auto time = read_clock_time(text, day);
-  if (!time) return {Errc::invalid, "type '2026-12-25 14:03', 2026-12-25T13:03Z, 14:03 or '2 hours ago'"};
+  if (!time) return {Errc::invalid, "write '2026-12-25 14:03', 2026-12-25T13:03Z, 14:03 or '2 hours ago'"};
   const auto seconds = seconds_showing(*time);
   if (seconds.size() > 1)
-    return {Errc::invalid, "clocks show it twice when summer time ends, so add the offset, as in +02:00"};
+    return {Errc::invalid, "it occurs twice when summer time ends, so add the offset, as in +02:00"};
   if (seconds.empty() || *seconds.begin() < 0 || *seconds.begin() > kSecondsMax)
-    return {Errc::invalid, "the calendar, or the clock of this time zone, does not have it"};
+    return {Errc::invalid, "that date or time does not exist in this time zone"};
   return (*seconds.begin() * kNanoseconds) + time->nanoseconds;
 }
 }  // namespace
@@ -123,7 +123,7 @@ Result<std::int64_t> read_moment(std::string_view typed, std::int64_t now) {
 Result<std::chrono::seconds> parse_span(std::string_view text) {
   TRY(const auto span, parse_duration(text));
   if (span > kSettingTimeMax)
-    return {Errc::invalid, fmt::format("'{}' is no time of up to ten years", printable(text))};
+    return {Errc::invalid, fmt::format("'{}' is not a duration of up to ten years", printable(text))};
   return span;
 }
 
@@ -137,7 +137,8 @@ std::string span_text(std::chrono::seconds span) {
 
 Result<std::int64_t> parse_moment(std::string_view text, std::int64_t now) {
   auto moment = read_moment(trimmed(text), now);
-  if (!moment) return {Errc::invalid, fmt::format("'{}' is no time: {}", printable(text), moment.error().context)};
+  if (!moment)
+    return {Errc::invalid, fmt::format("'{}' is not a valid time: {}", printable(text), moment.error().context)};
   return moment;
 }
 

@@ -8,10 +8,12 @@
 #include <utility>
 
 #include "proto/base/recent_times.h"
+#include "proto/client/space.h"
 #include "proto/overview/domains.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/wire/work.h"
 #include "tools/cli/output/text.h"
+#include "tools/cli/reports/health.h"
 
 namespace chordfs::cli {
 
@@ -19,6 +21,8 @@ namespace {
 /// A node gives half of its descriptors to connections, and a quarter to tables.
 constexpr std::uint64_t kOpenFilesMin = 4096;
 constexpr std::uint64_t kFreeOneIn = 10;
+/// Disks are never exactly alike: a smaller share of unusable capacity is not worth a note.
+constexpr std::uint64_t kStrandedOneIn = 10;
 /// Much longer than the nodes are asked one after another.
 constexpr std::chrono::nanoseconds kClockApart = 5s;
 /// The oldest Linux that is supported.
@@ -43,17 +47,39 @@ void look_at_disks(const std::vector<wire::Status>& statuses, std::vector<Sympto
     const auto time = sync_time(status);
     if (is_slow_disk(time, usual))
       found.push_back({false,
-                       fmt::format("{}: its disk takes {:.0f} ms for a sync, the others {:.1f} ms",
+                       fmt::format("{}: its disk takes {:.0f} ms for a sync, those of the other nodes {:.1f} ms",
                                    name_of_node(status), milliseconds(time), milliseconds(usual)),
-                       "on that machine: dmesg, and smartctl -a for the disk; everybody's changes may wait for it"});
+                       "it may delay all writes: check the disk with dmesg and smartctl -a on that machine"});
     if (status.disk_total() > 0 && status.disk_free() < status.disk_total() / kFreeOneIn)
       found.push_back({false,
                        fmt::format("{}: {} of {} are free on its disk", name_of_node(status), human(status.disk_free()),
                                    human(status.disk_total())),
-                       "delete files, or let another node join: chordfs invite node"});
+                       "delete files, or add a node: chordfs invite node"});
   }
   if (found.size() == before)
     found.push_back({true, "disks have free space, and none is much slower than the others", {}});
+}
+
+/// A zone or a host takes only its share of each block, so what it has beyond the others stays empty.
+void look_at_capacity(const RingLook& look, std::vector<Symptom>& found) {
+  // The size of a node that is missing is not known.
+  if (!look.health.well()) return;
+  auto nodes = look.statuses;
+  std::erase_if(nodes, [](const wire::Status& node) { return node.leaving(); });
+  const auto layout = look.health.layout;
+  const auto shards = std::min(nodes.size(), layout.is_coded() ? layout.width() : look.health.wanted());
+  std::uint64_t total = 0;
+  for (const auto& node : nodes) total += node.disk_total();
+  const auto unusable = [&] { return total - ShardSpread(nodes, shards).bytes_per_shard() * shards; };
+  const auto stranded = unusable();
+  if (stranded <= total / kStrandedOneIn) return;
+  for (auto& node : nodes) node.clear_zone();
+  const std::string_view domains = unusable() < stranded ? "zones" : "hosts or nodes";
+  found.push_back({true,
+                   fmt::format("{} of the disks' {} cannot be used, because the {} are unequal in size",
+                               human(stranded), human(total), domains),
+                   fmt::format("add disks or nodes to the smaller {}: chordfs ring shows the nodes' weights",
+                               domains == "zones" ? "zones" : "hosts")});
 }
 
 void look_at_versions(const std::vector<wire::Status>& statuses, std::vector<Symptom>& found) {
@@ -64,7 +90,8 @@ void look_at_versions(const std::vector<wire::Status>& statuses, std::vector<Sym
   std::string what;
   for (const auto& [version, names] : nodes)
     what += fmt::format("{}{}: {}", what.empty() ? "" : "; ", printable(version), names);
-  found.push_back({false, "nodes run different versions: " + what, "upgrade the older ones, then: chordfs upgrade"});
+  found.push_back(
+      {false, "nodes run different versions: " + what, "upgrade the older nodes, then run chordfs upgrade"});
 }
 
 void look_at_clocks(const std::vector<wire::Status>& statuses, std::vector<Symptom>& found) {
@@ -79,7 +106,7 @@ void look_at_clocks(const std::vector<wire::Status>& statuses, std::vector<Sympt
     const std::chrono::nanoseconds ahead(status.clock() == 0 ? 0 : status.clock() - usual);
     if (std::chrono::abs(ahead) < kClockApart) continue;
     found.push_back({false,
-                     fmt::format("{}: its clock is {} {} the others'", name_of_node(status),
+                     fmt::format("{}: its clock is {} {} those of the other nodes", name_of_node(status),
                                  human(std::chrono::duration_cast<Duration>(std::chrono::abs(ahead))),
                                  ahead.count() > 0 ? "ahead of" : "behind"),
                      "on that machine: timedatectl set-ntp true"});
@@ -97,7 +124,7 @@ void look_at_addresses(const std::vector<wire::Status>& statuses, std::vector<Sy
   if (local == 0 || local == std::ssize(statuses)) return;
   for (const auto& status : statuses)
     if (is_local(status))
-      found.push_back({false, name_of_node(status) + ": only its own machine reaches it there",
+      found.push_back({false, name_of_node(status) + ": this is a loopback address, which other machines cannot reach",
                        "start it with --listen and its machine's address"});
 }
 
@@ -109,34 +136,36 @@ void look_at_limits(const std::vector<wire::Status>& statuses, std::vector<Sympt
           {false,
            fmt::format("{}: it may open only {} files and connections", name_of_node(status), status.open_files_max()),
            "start it after ulimit -n 1048576, or with LimitNOFILE=1048576 in its unit"});
-  if (found.size() == before) found.push_back({true, "the nodes may open enough files", {}});
+  if (found.size() == before) found.push_back({true, "the nodes' limits on open files are high enough", {}});
 }
 }  // namespace
 
 Symptom examine(wire::Admission admission) {
   if (admission == wire::EVERYBODY)
-    return {false, "the ring has no keys: whoever reaches a node may read and delete everything", "chordfs secure"};
+    return {false, "the ring has no keys: anyone who reaches a node can read and delete everything", "chordfs secure"};
   if (admission == wire::PLAIN_TOO)
-    return {false, "programs without a key are still let in", "once all machines have joined: chordfs secure --close"};
-  return {true, "only those with a key are let in", {}};
+    return {false, "programs without a key are still admitted",
+            "once all machines have joined: chordfs secure --close"};
+  return {true, "only members with a key are admitted", {}};
 }
 
 std::vector<Symptom> examine(const RingLook& look) {
   std::vector<Symptom> found;
   const auto nodes = look.statuses.size();
   if (look.health.well())
-    found.push_back({true,
-                     fmt::format("{} node{} answer{}, and all copies are there", nodes, nodes == 1 ? "" : "s",
-                                 nodes == 1 ? "s" : ""),
-                     {}});
-  else
-    found.push_back({false, "a node or a copy is missing", "chordfs status says what follows from it"});
+    found.push_back(
+        {true,
+         fmt::format("{} node{} answer{}, and all replicas exist", nodes, nodes == 1 ? "" : "s", nodes == 1 ? "s" : ""),
+         {}});
+  for (auto& fault : faults_of(look.health))
+    found.push_back({false, std::move(fault), "chordfs status shows the consequences, and what to do"});
   // With fewer than three domains no placement could survive the loss of one.
   for (const auto& verdict : verdicts_on_domains(look.health)) {
     const bool fine = verdict.any_may_be_lost || verdict.domains < 3 || look.health.replicas < 3;
-    found.push_back({fine, verdict.text, fine ? "" : "copies may still be moving: chordfs status --watch"});
+    found.push_back({fine, verdict.text, fine ? "" : "replicas may still be moving: see chordfs status --watch"});
   }
   look_at_disks(look.statuses, found);
+  look_at_capacity(look, found);
   look_at_versions(look.statuses, found);
   look_at_addresses(look.statuses, found);
   look_at_limits(look.statuses, found);
@@ -150,17 +179,17 @@ std::vector<Symptom> examine(const Machine& machine) {
   std::sscanf(machine.kernel.c_str(), "%d.%d", &version.first, &version.second);
   if (version < kKernelMin)
     found.push_back({false, "this machine's Linux " + printable(machine.kernel) + " is older than 5.10",
-                     "mounts may not work here: upgrade it"});
+                     "mounts may not work here: upgrade the kernel"});
   if (!machine.has_fuse)
-    found.push_back({false, "this machine has no /dev/fuse that you may open: nothing can be mounted here",
+    found.push_back({false, "/dev/fuse is missing on this machine, or you may not open it: nothing can be mounted here",
                      "modprobe fuse; in a container: run it with --device /dev/fuse"});
   if (!machine.can_unmount && !machine.is_root)
     found.push_back({false, "fusermount3 is missing: only root can mount here", "apt install fuse3"});
   for (const auto& host : machine.unknown_hosts)
     found.push_back(
-        {false, fmt::format("this machine knows no address of the node {}, or no way to it", printable(host)),
-         fmt::format("getent hosts {}; if that says nothing, add it to DNS or /etc/hosts", printable(host))});
-  if (found.empty()) found.push_back({true, "this machine finds all nodes by their names, and can mount", {}});
+        {false, fmt::format("this machine cannot resolve the node {}, or has no route to it", printable(host)),
+         fmt::format("getent hosts {}; if that prints nothing, add the name to DNS or /etc/hosts", printable(host))});
+  if (found.empty()) found.push_back({true, "this machine resolves the names of all nodes, and can mount", {}});
   return found;
 }
 

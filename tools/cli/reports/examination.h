@@ -12,7 +12,7 @@ namespace chordfs::cli {
 struct Symptom {
   bool fine = true;
   std::string what;    ///< One line.
-  std::string advice;  ///< What to type, or where to look; empty if it is fine.
+  std::string advice;  ///< What to type, or where to look. A symptom that is fine and has advice is a note.
 };
 
 /// Of all nodes.

@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "proto/overview/domains.h"
 #include "proto/rpc/endpoint.h"
@@ -22,7 +23,78 @@ std::map<std::string, std::size_t> being_filled(const Health& health) {
   return copies;
 }
 
+std::string count_text(std::size_t count, std::string_view noun) {
+  return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
+}
+
+std::string space_line(const Health& health) {
+  if (health.space.bytes_total == 0) return {};
+  const bool all_answer = std::ranges::all_of(health.nodes, &NodeHealth::answers);
+  return fmt::format("space: {} free of {}{}\n", human(health.space.bytes_free), human(health.space.bytes_total),
+                     all_answer ? " for files" : " for files, on the nodes that answer");
+}
+
+/// Nodes report a bucket as a whole, and until they have compared it, so these lines can only say "may".
+std::string last_replica_lines(const Health& health) {
+  if (health.wanted() == 1) return {};
+  std::size_t of_blocks = 0, of_metadata = 0;
+  for (ArcNumber number = 0; number < health.arcs.size(); ++number) {
+    const auto& arc = health.arcs[number];
+    if (arc.led)
+      of_blocks += (arc.blocks ? arc.blocks->margin_without({}) : arc.margin_without({})) == 0;
+    else
+      of_metadata +=
+          std::ranges::count_if(health.parts, [&](const auto& one) { return one.second.contains(number); }) == 1;
+  }
+  std::string text;
+  if (of_blocks > 0)
+    text += fmt::format("blocks of {} may have only one replica left{}\n", arcs_text(of_blocks),
+                        health.layout.is_coded() ? ", or no fragment to spare" : "");
+  if (of_metadata > 0)
+    text +=
+        fmt::format("the metadata of {} has only one replica left on the nodes that answer\n", arcs_text(of_metadata));
+  return text;
+}
 }  // namespace
+
+std::vector<std::string> faults_of(const Health& health) {
+  std::vector<std::string> faults;
+  if (health.well()) return faults;
+  for (const auto& node : health.nodes) {
+    if (node.state == NodeHealth::State::down) faults.push_back(printable(node.at.text()) + " is down");
+    for (const auto& disk : node.failed_disks)
+      faults.push_back(fmt::format("the disk {} of {} has failed", printable(disk), printable(node.at.text())));
+  }
+  if (const auto lost = health.transfers.lost_blocks; lost > 0)
+    faults.push_back(count_text(lost, "block") + " cannot be read");
+  if (const auto arcs = health.count(ArcHealth::Copies::no_majority); arcs > 0)
+    faults.push_back(arcs_text(arcs) + " cannot be read or changed");
+  if (faults.empty()) faults.push_back(arcs_text(health.count(ArcHealth::Copies::majority)) + " not fully replicated");
+  return faults;
+}
+
+std::string verdict_line(const Health& health) {
+  if (const auto arcs = health.count(ArcHealth::Copies::no_majority); arcs > 0)
+    return fmt::format("UNAVAILABLE: the files in {} of {} cannot be read or changed", arcs,
+                       arcs_text(health.arcs.size()));
+  if (const auto lost = health.transfers.lost_blocks; lost > 0)
+    return fmt::format("DAMAGED: {} cannot be read", count_text(lost, "block"));
+  if (const auto faults = faults_of(health); !faults.empty()) {
+    // A majority that merely answers proves nothing: its replicas may be incomplete, or have no leader.
+    const bool is_available = health.full() == 0 && std::ranges::all_of(health.arcs, [](const ArcHealth& arc) {
+                                return arc.tolerance() >= 0;
+                              });
+    return fmt::format("DEGRADED: {}{}{}", faults.front(),
+                       faults.size() > 1 ? fmt::format(" (and {})", count_text(faults.size() - 1, "more fault")) : "",
+                       is_available ? "; all files remain available" : "");
+  }
+  if (health.full() > 0)
+    return fmt::format("FULL: all replicas exist, but there is no free space on {}", count_text(health.full(), "node"));
+  if (std::cmp_less(health.wanted(), health.replicas))
+    return fmt::format("HEALTHY, but with too few nodes: everything has {} instead of {}",
+                       count_text(health.wanted(), "replica"), health.replicas);
+  return "HEALTHY: all replicas exist";
+}
 
 /// Returns of how many arcs the node votes without having all blocks.
 static std::size_t arcs_lacking_blocks(const Health& health, const std::string& node) {
@@ -36,8 +108,10 @@ static std::size_t arcs_lacking_blocks(const Health& health, const std::string& 
 std::string text_of(const Health& health, const Filling& filling) {
   using State = NodeHealth::State;
   using Copies = ArcHealth::Copies;
-  auto text = fmt::format("ring {}: {} up, {} suspect, {} down\n", health.ring.brief(), health.count(State::up),
-                          health.count(State::suspect), health.count(State::down));
+  auto text = verdict_line(health) + "\n";
+  text += fmt::format("ring {} has {}: {} up, {} suspect, {} down\n", health.ring.brief(),
+                      count_text(health.nodes.size(), "node"), health.count(State::up), health.count(State::suspect),
+                      health.count(State::down));
   const auto filled = being_filled(health);
   for (const auto& node : health.nodes) {
     const auto copies = filled.find(node.node);
@@ -45,35 +119,34 @@ std::string text_of(const Health& health, const Filling& filling) {
     if (node.state == State::up && !node.leaving && !node.full && copies == filled.end() && lacking == 0) continue;
     text += fmt::format("  {:<21} {}", printable(node.at.text()), name_of(node.state));
     if (node.silent_for) text += fmt::format(", silent for {}", human(*node.silent_for));
-    if (node.state == State::suspect && !node.answers) text += ", joining or just gone: it does not answer";
+    if (node.state == State::suspect && !node.answers) text += ", does not answer (it is joining, or has just stopped)";
     if (node.leaving) text += ", leaving";
     if (node.full) text += ", disk full";
     if (lacking > 0) text += fmt::format(", may lack blocks of {}", arcs_text(lacking));
     if (!node.zone.empty()) text += fmt::format(", zone {}", printable(node.zone));
-    if (copies != filled.end())
-      text += fmt::format(", {} cop{} being made there", copies->second, copies->second == 1 ? "y" : "ies");
+    if (copies != filled.end()) text += fmt::format(", {} being built there", count_text(copies->second, "replica"));
     text += "\n";
   }
   const bool lacks_nodes = health.nodes.size() < health.layout.width();
   for (const auto& node : health.lost)
     text += fmt::format(
-        "  {0:<21} lost for {1}; {2}: chordfs forget {0}\n", printable(node.at.text()), human(node.silent_for),
-        node.fenced       ? "given up by recover, so never start it with its old data. Empty its data directory, and"
-        : lacks_nodes     ? "no other node can take its fragments. Start it again, or add a node, and"
-        : node.is_awaited ? "others are copying its blocks. Start it again, or"
-                          : "others have its copies. Start it again, or");
-  auto wanted = health.wanted();
-  text += fmt::format("{}: {} with all of {} cop{}, {} with a majority, {} without a majority\n",
-                      arcs_text(health.arcs.size()), health.count(Copies::all), wanted, wanted == 1 ? "y" : "ies",
+        "  {0:<21} lost for {1}; {2} chordfs forget {0}\n", printable(node.at.text()), human(node.silent_for),
+        node.fenced
+            ? "declared lost by recover, so never start it with its old data. Empty its data directory, then run"
+        : lacks_nodes     ? "no other node can take its fragments. Start it again, or add a node and run"
+        : node.is_awaited ? "its blocks are being rebuilt. Start it again, or run"
+                          : "other nodes have its replicas. Start it again, or run");
+  text += fmt::format("{} with {} each: {} fully replicated, {} degraded, {} unavailable\n",
+                      arcs_text(health.arcs.size()), count_text(health.wanted(), "replica"), health.count(Copies::all),
                       health.count(Copies::majority), health.count(Copies::no_majority));
+  text += last_replica_lines(health) + space_line(health);
   auto learners = health.learners();
   auto left = health.bytes_left();
   if (learners > 0 || left > 0) {
     const auto& transfers = health.transfers;
     std::vector<std::string> parts;
     if (const auto others = left - transfers.bytes_left(); learners > 0 || others > 0)
-      parts.push_back(
-          fmt::format("{} cop{} being made, {} to go", learners, learners == 1 ? "y" : "ies", human(others)));
+      parts.push_back(fmt::format("{} being built, {} to go", count_text(learners, "replica"), human(others)));
     if (transfers.repair_bytes > 0) parts.push_back(fmt::format("repair: {} to go", human(transfers.repair_bytes)));
     if (transfers.move_bytes > 0) parts.push_back(fmt::format("rebalancing: {} to go", human(transfers.move_bytes)));
     if (transfers.convert_bytes > 0)
@@ -84,12 +157,13 @@ std::string text_of(const Health& health, const Filling& filling) {
     text += "\n";
   }
   if (const auto surplus = health.with_surplus(); surplus > 0 && learners == 0 && left == 0)
-    text += fmt::format("{} with more copies than that, of which some are about to go\n", arcs_text(surplus));
+    text += fmt::format("{} with extra replicas, which will be removed\n", arcs_text(surplus));
   if (health.transfers.unconverted_bytes > 0 && health.transfers.convert_bytes == 0)
-    text += fmt::format("{} are stored in another layout, and wait to be converted\n",
+    text += fmt::format("{} are waiting to be converted to the ring's erasure code, or back to replicas\n",
                         human(health.transfers.unconverted_bytes));
-  if (health.transfers.is_paused) text += "rebalancing is paused: chordfs rebalance resume\n";
-  if (health.relaxed) text += "durability relaxed: without fsync, a power loss of all takes up to 100 ms of changes\n";
+  if (health.transfers.is_paused) text += "rebalancing is paused: to continue, run chordfs rebalance resume\n";
+  if (health.relaxed)
+    text += "durability relaxed: without fsync, a power failure on all nodes loses up to 100 ms of changes\n";
   for (const auto& verdict : verdicts_on_domains(health)) text += verdict.text + "\n";
   for (const auto& line : what_may_be_lost(health)) text += line + "\n";
   return text;
@@ -120,25 +194,35 @@ StopAdvice advice(const Health& health, const std::set<std::string>& nodes) {
 }
 
 namespace {
-/// `what`: these nodes, and `see`: where they are shown, for an error.
+/// Errors: not_found, or invalid if several match.
 template <class Node>
-Result<Node> find_among(const std::vector<Node>& nodes, const std::string& typed, std::string_view what,
-                        std::string_view see) {
+Result<Node> find_among(const std::vector<Node>& nodes, const std::string& typed) {
   const auto at = parse_endpoint(typed);
   std::vector<const Node*> found;
   for (const auto& node : nodes)
     if ((at && node.at == *at) || (may_be_identity(typed) && node.node.starts_with(typed))) found.push_back(&node);
   if (found.size() == 1) return *found.front();
-  return Error{Errc::invalid, fmt::format("{} {} are {}: see {}", found.size(), what, typed, see)};
+  if (found.empty()) return Error{Errc::not_found, {}};
+  return Error{Errc::invalid,
+               fmt::format("{} matches {} nodes: give more digits of the node's ID", printable(typed), found.size())};
 }
 }  // namespace
 
 Result<LostNode> find_lost(const Health& health, const std::string& typed) {
-  return find_among(health.lost, typed, "lost nodes", "chordfs status");
+  auto lost = find_among(health.lost, typed);
+  if (lost.code() != Errc::not_found) return lost;
+  const auto node = find_among(health.nodes, typed);
+  if (!node) return Error{Errc::invalid, printable(typed) + " is not a lost node of this ring: see chordfs status"};
+  return Error{Errc::invalid, printable(node->at.text()) +
+                                  (node->answers ? " is running, so it is not lost: to remove it, use chordfs leave"
+                                                 : " is down but not evicted yet: retry once chordfs status shows it "
+                                                   "as lost (after the nodes' --evict-after)")};
 }
 
 Result<NodeHealth> find_in(const Health& health, const std::string& typed) {
-  return find_among(health.nodes, typed, "nodes of this ring", "chordfs status, chordfs ring");
+  auto node = find_among(health.nodes, typed);
+  if (node.code() != Errc::not_found) return node;
+  return Error{Errc::invalid, printable(typed) + " is not a node of this ring: see chordfs ring"};
 }
 
 }  // namespace chordfs::cli

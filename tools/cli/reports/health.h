@@ -8,7 +8,12 @@
 
 namespace chordfs::cli {
 
-/// What a person reads: several lines.
+/// Returns one line that begins with HEALTHY, FULL, DEGRADED, DAMAGED or UNAVAILABLE. The first two are `well()`.
+std::string verdict_line(const Health& health);
+/// Returns what keeps a ring from being `well()`, one phrase each, such as "10.0.0.7:6000 is down".
+std::vector<std::string> faults_of(const Health& health);
+
+/// What a person reads: several lines, the verdict first.
 std::string text_of(const Health& health, const Filling& filling);
 
 /// May these nodes stop together?

@@ -57,23 +57,22 @@ Result<Layout> parse_layout(std::string_view typed) {
 Result<void> check_layout(const LayoutOutlook& outlook, int replicas) {
   const auto layout = outlook.layout;
   if (!outlook.has_enough_nodes())
-    return {Errc::invalid, fmt::format("the code {} needs {} nodes, and the ring has {} that answer and stay: add "
-                                       "nodes, or see chordfs coding for others",
+    return {Errc::invalid, fmt::format("the erasure code {} needs {} nodes, and only {} are up and not leaving: add "
+                                       "nodes, or see chordfs coding for other codes",
                                        layout.text(), layout.width(), outlook.nodes)};
   if (layout.parity >= replicas)
-    return {Errc::invalid,
-            fmt::format("the metadata would be less safe than the code {}: run chordfs replicas {} first",
-                        layout.text(), (layout.parity + 1U) | 1U)};
+    return {
+        Errc::invalid,
+        fmt::format("the metadata would survive fewer failures than the erasure code {}: run chordfs replicas {} first",
+                    layout.text(), (layout.parity + 1U) | 1U)};
   if (!outlook.has_enough_space())
     return {Errc::not_permitted,
             fmt::format("the ring has {} of files, and would have space for {}: add nodes or disks, or use --force",
                         human(outlook.file_bytes), human(outlook.usable_bytes))};
   if (!outlook.has_enough_hosts())
-    return {
-        Errc::not_permitted,
-        fmt::format(
-            "one host would have {} fragments of a block, and {} survives the loss of {}: add hosts, or use --force",
-            outlook.shards_per_host, layout.text(), layout.parity)};
+    return {Errc::not_permitted, fmt::format("one host would have {} fragments of a block, but {} survives the loss of "
+                                             "only {}: add hosts, or use --force",
+                                             outlook.shards_per_host, layout.text(), layout.parity)};
   return {};
 }
 
@@ -82,8 +81,9 @@ std::string conversion_text(const Health& health) {
   auto text = health.layout.is_coded() ? "erasure code " + health.layout.text() : "erasure coding is off";
   if (health.is_converted())
     return text + (health.layout.is_coded() ? ": all large blocks are coded" : ": all blocks have replicas");
-  text += transfers.convert_bytes > 0 ? fmt::format(": {} to convert", human(transfers.convert_bytes))
-                                      : fmt::format(": {} stored in other layouts", human(transfers.unconverted_bytes));
+  text += transfers.convert_bytes > 0
+              ? fmt::format(": {} to convert", human(transfers.convert_bytes))
+              : fmt::format(": {} of stored blocks are not converted yet", human(transfers.unconverted_bytes));
   if (transfers.is_paused) return text + ", paused";
   if (transfers.bytes_per_second > 0) text += fmt::format(", {}/s", human(transfers.bytes_per_second));
   if (transfers.time_left) return text + fmt::format(", {} left", human(*transfers.time_left));
@@ -101,7 +101,7 @@ std::string layouts_text(const RingLook& look) {
                {"SAVED", right},
                {"CAPACITY", right},
                {"DATA SURVIVES", right},
-               {"SERVICE GOES ON", right},
+               {"STAYS AVAILABLE", right},
                {}});
   const auto outlooks = possible_layouts(look);
   const auto replicated = outlooks.front().stored_bytes;
@@ -112,7 +112,8 @@ std::string layouts_text(const RingLook& look) {
                fmt::format("{} / {}", one.nodes_served, one.hosts_served),
                std::string(remark_on(one, look.health.layout))});
   return table.text() +
-         "The last two columns count lost nodes / hosts. A code K+M needs K+M nodes, and more than M replicas.\n";
+         "The last two columns show how many nodes / hosts can be lost. A code K+M needs K+M nodes, and more than M "
+         "replicas.\n";
 }
 
 boost::json::object coding_json(const RingLook& look) {

@@ -25,9 +25,9 @@ constexpr std::string_view kLeftOutFirst[] = {"VERSION", "POSITIONS", "BLOCKS", 
 
 void compare(const NodeRow& before, const NodeRow& after, std::vector<std::string>& lines) {
   if (before.state != after.state) lines.push_back(fmt::format("{} is {}", name(after), after.state));
-  if (before.at != after.at) lines.push_back(fmt::format("{} was at {}", name(after), before.at.text()));
+  if (before.at != after.at) lines.push_back(fmt::format("{} has moved from {}", name(after), before.at.text()));
   if (before.arcs != after.arcs)
-    lines.push_back(fmt::format("{} leads {} arcs, {} before", name(after), after.arcs, before.arcs));
+    lines.push_back(fmt::format("{} leads {} arcs (was {})", name(after), after.arcs, before.arcs));
 }
 }  // namespace
 
@@ -82,7 +82,7 @@ std::vector<std::string> changes(const RingView& before, const RingView& after) 
   for (const auto& row : after.nodes) {
     auto earlier = std::ranges::find(before.nodes, row.node, &NodeRow::node);
     if (earlier == before.nodes.end())
-      lines.push_back(fmt::format("{} joined, {} arcs", name(row), row.arcs));
+      lines.push_back(fmt::format("{} joined, and leads {} arcs", name(row), row.arcs));
     else
       compare(*earlier, row, lines);
   }
@@ -117,8 +117,8 @@ awaitable<Result<Endpoint>> find_node(RingClient& client, std::string typed) {
   // A host may have a name of hexadecimal digits, such as db01.
   if (endpoint && std::ranges::count(view.nodes, *endpoint, &NodeRow::at) > 0) co_return endpoint;
   if (found.size() == 1) co_return found.front();
-  co_return Error{Errc::invalid,
-                  fmt::format("{} nodes of this ring begin with {}: see chordfs ring", found.size(), typed)};
+  co_return Error{Errc::invalid, fmt::format("{} nodes of this ring have an ID that begins with {}: see chordfs ring",
+                                             found.size(), typed)};
 }
 
 awaitable<Result<wire::Status>> ask_status(RingClient& client, Endpoint node, wire::StatusRequest request) {

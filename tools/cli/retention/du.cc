@@ -69,8 +69,9 @@ awaitable<Result<int>> du(FileSystem& files, DuAsked asked, bool as_json) {
     print_json(object);
   } else {
     fmt::print("{}  {}\n", amount_text(sum), shown(asked.path));
-    if (!complete) fmt::print("files from before the upgrade are still being counted: there may be more\n");
-    if (count && *count != sum) fmt::print("a count finds {}: is the tree being changed?\n", amount_text(*count));
+    if (!complete) fmt::print("files from before the upgrade are still being counted: the usage may be higher\n");
+    if (count && *count != sum)
+      fmt::print("walking the tree found {} instead: is it being changed?\n", amount_text(*count));
   }
   co_return !count || *count == sum ? kDone : kFailed;
 }
@@ -91,7 +92,7 @@ void add_du(Program& program) {
                               [&](FileSystem& files, Undo&) { return du(files, *asked, shared.json); });
           });
   sub.option("PATH", asked->path, "Default: the working directory in a mount, else /");
-  sub.flag("--check", asked->check, "Also count every file, and end with 1 if that gives something else");
+  sub.flag("--check", asked->check, "Also walk the tree, and exit with 1 if the result differs");
 }
 
 }  // namespace chordfs::cli

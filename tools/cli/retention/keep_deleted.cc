@@ -44,7 +44,7 @@ void add_keep_deleted(Program& program) {
             const auto wanted = span ? std::optional(*span) : std::nullopt;
             return with_client(shared, [&](RingClient& client) { return keep_deleted(client, wanted, shared.json); });
           });
-  sub.option("TIME", *typed, "30min, 24h, 7d; 0: not at all. What is older leaves the trash at once");
+  sub.option("TIME", *typed, "30min, 24h, 7d; 0 turns the trash off. Older files are purged immediately");
 }
 
 }  // namespace chordfs::cli

@@ -124,7 +124,7 @@ awaitable<Result<int>> change_quota(FileSystem& files, QuotaAsked asked, bool as
 
 int quota(QuotaAsked asked, Shared shared) {
   if ((asked.action == "set") != (asked.bytes || asked.files))
-    return wrong_usage(shared, "set takes --size, --files or both, and nothing else takes them");
+    return wrong_usage(shared, "quota set needs --size, --files or both; ls and rm take neither");
   if (asked.action != "ls" && asked.path.empty()) return wrong_usage(shared, "name a directory");
   asked.path = asked.path.empty() ? "/" : path_of(asked.path, shared);
   return with_files(shared, asked.action == "ls" ? Opens::nothing : Opens::files, [&](FileSystem& files, Undo&) {
@@ -142,16 +142,19 @@ void add_quota(Program& program) {
            .example = "chordfs quota set /mnt/dht/projects --size 500G --files 1M",
            .json = "one object: quotas[path, bytes, bytes_max, files, files_max]; null where there is no limit"},
           [asked](const Shared& shared) { return quota(*asked, shared); });
-  sub.option("ACTION", asked->action, "set: a quota; ls: those at and below PATH; rm: the quota, not the files")
+  sub.option("ACTION", asked->action,
+             "set: set a quota; ls: list the quotas at and below PATH; rm: remove the quota, not the files")
       .required()
       .one_of({"set", "ls", "rm"});
   sub.option("PATH", asked->path, "A directory");
   constexpr auto kLimitMax = std::int64_t{1} << 62;
-  sub.option("--size", asked->bytes, "Of all files, one copy: 500G, 2T (powers of 1024); 0: no limit")
+  sub.option("--size", asked->bytes,
+             "Limit on the size of all files, without replicas: 500G, 2T (powers of 1024); 0: no limit")
       .value_name("SIZE")
       .in_bytes()
       .at_most(kLimitMax);
-  sub.option("--files", asked->files, "Files, directories and links: 5000, 200k, 1M (powers of 1000); 0: no limit")
+  sub.option("--files", asked->files,
+             "Limit on the number of files, directories and links: 5000, 200k, 1M (powers of 1000); 0: no limit")
       .value_name("COUNT")
       .in_thousands()
       .at_most(kLimitMax);

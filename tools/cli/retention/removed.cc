@@ -85,7 +85,7 @@ awaitable<Result<std::vector<Item>>> items_in(FileSystem& files, Item dir, Depth
 }
 
 Error not_in_trash(const std::string& path) {
-  return {Errc::not_found, printable(path) + ": it is not there, and not in the trash: see chordfs trash"};
+  return {Errc::not_found, printable(path) + ": it does not exist, and is not in the trash: see chordfs trash"};
 }
 }  // namespace
 

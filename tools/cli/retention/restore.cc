@@ -77,7 +77,7 @@ class Restorer {
       else
         left_[item.path] = "its name is in use: restore it with --to";
     } else if (done.code() == Errc::not_found) {
-      left_[item.path] = "it has left the trash";
+      left_[item.path] = "it is no longer in the trash";
     } else {
       co_return about(item.path, done.error());
     }
@@ -180,9 +180,10 @@ awaitable<Result<int>> restore(FileSystem& files, RestoreAsked asked, bool as_js
   for (std::size_t i = 0; i < items.size() && !first; ++i)
     if (chosen[i] && items[i].removed) first = &items[i];
   if (!first)
-    co_return Error{Errc::not_found,
-                    fmt::format("{}: nothing {} is in the trash{}: see chordfs trash", printable(asked.path),
-                                asked.recursive ? "of it" : "of this name", at ? " that was there at that time" : "")};
+    co_return Error{
+        Errc::not_found,
+        fmt::format("{}: nothing {} is in the trash{}: see chordfs trash", printable(asked.path),
+                    asked.recursive ? "at or below it" : "of this name", at ? " that existed at that time" : "")};
   if (first->is_directory && !asked.recursive) co_return needs_recursive(asked.path);
   const auto& top = items[static_cast<std::size_t>(std::ranges::find(chosen, true) - chosen.begin())];
   CO_TRY(auto place, co_await (asked.to.empty() ? old_place(files, way.from, top, asked)
@@ -201,7 +202,7 @@ void add_restore(Program& program) {
            .what = "Brings removed files back from the trash",
            .example = "chordfs restore -r /mnt/dht/reports",
            .json = "one object: path, restored (how many names), left[path, why], at (seconds since 1970),\n"
-                   "would_restore[] (paths, with --dry-run). Ends with 1 if any is left"},
+                   "would_restore[] (paths, with --dry-run). Exits with 1 if anything could not be restored"},
           [asked](Shared shared) {
             // Any day serves to check the form, before the ring is asked.
             constexpr std::int64_t kSomeDay = 1'000'000'000'000'000'000;
@@ -212,13 +213,15 @@ void add_restore(Program& program) {
             return with_files(shared, Opens::files,
                               [&](FileSystem& files, Undo&) { return restore(files, *asked, shared.json); });
           });
-  sub.option("PATH", asked->path, "Where it stood; with -r also a directory that is still there").required();
-  sub.flag("-r,--recursive", asked->recursive,
-           "A directory as it was just before the last deletion in it began, without programs' temporary files");
-  sub.flag("-n,--dry-run", asked->dry_run, "Change nothing, and list what would come back");
-  sub.option("--at", asked->at, "What was there then: '2026-12-25 14:03', 2026-12-25T13:03Z, 14:03 or '2 hours ago'")
+  sub.option("PATH", asked->path, "The path that the file had; with -r also a directory that still exists").required();
+  sub.flag(
+      "-r,--recursive", asked->recursive,
+      "Restore a directory as it was just before the last deletion in it began, without programs' temporary files");
+  sub.flag("-n,--dry-run", asked->dry_run, "Change nothing, and list what would be restored");
+  sub.option("--at", asked->at,
+             "Restore what existed at this time: '2026-12-25 14:03', 2026-12-25T13:03Z, 14:03 or '2 hours ago'")
       .value_name("TIME");
-  sub.option("--to", asked->to, "Another place for it; a directory: into it").value_name("PATH");
+  sub.option("--to", asked->to, "Restore to this path, or into this directory").value_name("PATH");
 }
 
 }  // namespace chordfs::cli

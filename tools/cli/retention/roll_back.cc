@@ -161,7 +161,7 @@ class RollBack {
           CO_TRY_VOID(co_await files_.write(to.handle, at, std::move(bytes)));
         }
         CO_TRY_VOID(copied);
-        if (*copied == 0) co_return Error{Errc::io_error, "it ends before its size"};
+        if (*copied == 0) co_return Error{Errc::io_error, "the file in the snapshot is shorter than its recorded size"};
         at += *copied;
       }
     }

@@ -149,9 +149,9 @@ class RollBackPlanner {
       left.pop_back();
       CO_TRY_VOID(check_flags(attr, path));
       if (attr.has_snapshots())
-        co_return forbidden(
-            path,
-            "would have to go, and has snapshots: remove them first (see chordfs snapshot ls), or restore with --to");
+        co_return forbidden(path,
+                            "would have to be removed, and has snapshots: remove them first (see chordfs snapshot ls), "
+                            "or restore with --to");
       freed = freed + freed_by(attr);
       if (attr.type() != wire::FILE_DIRECTORY) continue;
       CO_TRY(auto entries, co_await read_entries(files_, attr.ino()));

@@ -68,7 +68,8 @@ awaitable<Result<Ino>> directory_for_snapshots(FileSystem& files, const Snapshot
   CO_TRY(const auto dir, co_await resolve_directory(files, asked.dir));
   CO_TRY(const auto there, co_await look_at(files, {dir.ino(), std::string(kSnapshotsName)}));
   if (there && !files.is_in_snapshot(there->ino()))
-    co_return of_directory(asked, {Errc::exists, fmt::format("{} is in the way: rename it", kSnapshotsName)});
+    co_return of_directory(
+        asked, {Errc::exists, fmt::format("an entry named {} hides the snapshots: rename it", kSnapshotsName)});
   co_return dir.ino();
 }
 
@@ -89,8 +90,8 @@ awaitable<Result<int>> take_snapshot(FileSystem& files, SnapshotAsked asked) {
          co_await wait_for_settings(client, [&](const auto& now) { return !find(now) || find(now)->cut() != 0; }));
   const auto* taken = find(settings);
   if (!taken || taken->cut() == 0)
-    co_return of_directory(asked,
-                           {Errc::busy, "no snapshot was taken, because not all arcs took part: see chordfs status"});
+    co_return of_directory(
+        asked, {Errc::busy, "no snapshot was taken, because some arcs did not respond in time: see chordfs status"});
   if (asked.json)
     print_json(snapshot_json(asked.dir, *taken));
   else
@@ -263,8 +264,9 @@ int snapshot(SnapshotAsked asked, Shared shared) {
     words.pop_back();
   }
   if (action == "ls" ? words.size() > 1 : words.size() != (schedules ? 1U : 2U))
-    return wrong_usage(
-        shared, "type DIR NAME, DIR --every TIME, ls [DIR], diff DIR OLD [NEW], rm DIR NAME or restore DIR NAME");
+    return wrong_usage(shared,
+                       "the arguments must be DIR NAME, DIR --every TIME, ls [DIR], diff DIR OLD [NEW], rm DIR NAME or "
+                       "restore DIR NAME");
   if ((asked.paths || asked.null) && (action != "diff" || shared.json))
     return wrong_usage(shared, "--paths and --null go with diff, and not with --json");
   if (((schedules || asked.keep != 0) && !action.empty()) || (!asked.to.empty() && action != "restore"))
@@ -275,7 +277,7 @@ int snapshot(SnapshotAsked asked, Shared shared) {
   if (action == "restore" && asked.to.empty() && !words[0].starts_with('/'))
     if (const auto found = where(words[0], Means::target);
         found && !found->in_mount && std::filesystem::path(found->path).lexically_normal() == "/")
-      return wrong_usage(shared, words[0] + " is in no mounted ring: to roll back the whole ring, type /");
+      return wrong_usage(shared, words[0] + " is not in a mounted ring: to roll back the whole ring, give /");
   if (!words.empty()) asked.dir = path_of(words[0], shared);
   if (words.size() > 1) asked.name = words[1];
   if (!asked.to.empty()) asked.to = path_of(asked.to, shared);
@@ -307,13 +309,14 @@ void add_snapshot(Program& program) {
              "removed (-) since OLD; rm DIR NAME removes one; restore DIR NAME makes DIR as it "
              "was, and puts what is newer into the trash")
       .required();
-  sub.option("--every", asked->every, "With DIR alone: the ring takes one so often: 15min, 1h, 1d; off")
+  sub.option("--every", asked->every, "With DIR alone: take a snapshot at this interval: 15min, 1h, 1d; off")
       .value_name("TIME");
-  sub.option("--keep", asked->keep, "With --every: how many of these it keeps").between(1, 1000);
+  sub.option("--keep", asked->keep, "With --every: how many scheduled snapshots to keep").between(1, 1000);
   sub.flag("--paths", asked->paths,
            "With diff: print only the paths, and all hard links of these, for rsync --files-from");
-  sub.flag("--null", asked->null, "The same with a zero byte after each path, for rsync --from0");
-  sub.option("--to", asked->to, "With restore: into this new directory, and DIR stays as it is").value_name("PATH");
+  sub.flag("--null", asked->null, "Like --paths, with a zero byte after each path, for rsync --from0");
+  sub.option("--to", asked->to, "With restore: restore into this new directory, and leave DIR as it is")
+      .value_name("PATH");
 }
 
 }  // namespace chordfs::cli

@@ -77,7 +77,7 @@ void add_trash(Program& program) {
                        });
   sub.option("PATH", asked->path,
              "A directory, also a removed one, or a file (default: the working directory in a mount, else /)");
-  sub.flag("-r,--recursive", asked->recursive, "Also of all directories below");
+  sub.flag("-r,--recursive", asked->recursive, "Also list the files removed from all subdirectories");
 }
 
 }  // namespace chordfs::cli

@@ -67,7 +67,7 @@ bool fork_plugin_child(boost::asio::io_context& io, UnixSockets::acceptor& accep
     const auto refreshed = store.refresh_known();
     const auto problem = refreshed ? std::string() : refreshed.error().context;
     if (!problem.empty() && problem != reported)
-      fmt::print(stderr, "chordfs volume-plugin: cannot note the names of the volumes: {}\n", problem);
+      fmt::print(stderr, "chordfs volume-plugin: cannot save the names of the volumes: {}\n", problem);
     reported = problem;
   }
 }
@@ -93,7 +93,7 @@ Result<UnixSockets::acceptor> listen_for_engines(boost::asio::io_context& io, co
   const UnixSockets::endpoint address(path.string());
   boost::system::error_code nobody;
   if (UnixSockets::socket(io).connect(address, nobody); !nobody)
-    return {Errc::busy, printable(path.string()) + ": another plugin serves there already"};
+    return {Errc::busy, printable(path.string()) + ": another plugin is already listening on this socket"};
   if (std::filesystem::is_socket(path)) std::filesystem::remove(path);
   // Whoever can connect can remove all volumes, so the socket is for the plugin's user alone.
   const auto before = ::umask(S_IRWXG | S_IRWXO);
@@ -103,7 +103,8 @@ Result<UnixSockets::acceptor> listen_for_engines(boost::asio::io_context& io, co
 }
 
 int run_plugin(const PluginAsked& asked, const Shared& shared) {
-  if (!shared.via.empty() || shared.plain) return wrong_usage(shared, "the mount at DIR says which ring is used");
+  if (!shared.via.empty() || shared.plain)
+    return wrong_usage(shared, "--via and --plain do not apply: the mount at DIR determines the ring");
   const auto known = known_volumes_of(asked);
   const VolumeStore store(std::filesystem::absolute(asked.directory), known);
   boost::asio::io_context io(1);
@@ -138,11 +139,12 @@ void add_volume_plugin(Program& program) {
                         .json = ""},
                        [asked](const Shared& shared) { return run_plugin(*asked, shared); });
   sub.option("DIR", asked->directory, "A directory on a ChordFS mount (default: " + asked->directory + ")");
-  sub.option("--socket", asked->socket, "Where the engine finds the plugin (default: " + asked->socket + ")")
+  sub.option("--socket", asked->socket,
+             "The socket at which Docker or Podman finds the plugin (default: " + asked->socket + ")")
       .value_name("PATH");
   sub.option("--notes", asked->notes,
-             "Where the names of the volumes are noted, for outages of the ring (default: /var/lib/chordfs-notes for "
-             "root, else $XDG_STATE_HOME/chordfs-notes)")
+             "Directory that keeps the names of the volumes for outages of the ring (default: /var/lib/chordfs-notes "
+             "for root, else $XDG_STATE_HOME/chordfs-notes)")
       .from_environment("CHORDFS_NOTES")
       .value_name("FOLDER");
 }

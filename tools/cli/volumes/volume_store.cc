@@ -77,7 +77,7 @@ Result<void> check_volume_name(const std::string& name) {
   if (!name.empty() && name.size() <= kVolumeNameMax && is_alphanumeric(name.front()) &&
       std::ranges::all_of(name, fits))
     return {};
-  return {Errc::invalid, fmt::format("'{}' is no name for a volume: use up to {} letters, digits and _.-",
+  return {Errc::invalid, fmt::format("'{}' is not a valid volume name: use up to {} letters, digits and _.-",
                                      printable(name), kVolumeNameMax)};
 }
 
@@ -86,7 +86,7 @@ Result<std::uint32_t> parse_id(const std::string& option, std::string_view text,
   const auto [end, error] = std::from_chars(text.begin(), text.end(), number, base);
   if (error == std::errc() && end == text.end() && number <= most) return number;
   return {Errc::invalid,
-          fmt::format("{}={} is no {} number", option, printable(text), base == 8 ? "octal" : "decimal")};
+          fmt::format("{}={} is not a valid {} number", option, printable(text), base == 8 ? "octal" : "decimal")};
 }
 
 std::string first_line_of(const VolumePath& file) {
@@ -181,8 +181,8 @@ Result<VolumeOptions> parse_volume_options(const std::map<std::string, std::stri
     } else if (name == "mode") {
       TRY(options.mode, parse_id(name, value, 8, kModeMax));
     } else {
-      return {Errc::invalid,
-              fmt::format("'{}' is no option of a volume: there are size, files, uid, gid and mode", printable(name))};
+      return {Errc::invalid, fmt::format("unknown volume option '{}': the options are size, files, uid, gid and mode",
+                                         printable(name))};
     }
   }
   return options;
@@ -274,7 +274,7 @@ Result<void> VolumeStore::create(const std::string& name, const VolumeOptions& o
       if (::statvfs(path->c_str(), &space) != 0) return failure_at(*path);
       if (options.bytes == 0 || space.f_blocks == options.bytes / space.f_frsize) return {};
       return {Errc::exists,
-              fmt::format("volume {} exists with another size. To change it, type `chordfs quota set {} --size {}`",
+              fmt::format("volume {} exists with another size. To change it, run `chordfs quota set {} --size {}`",
                           name, shell_word(path->string()), options.bytes)};
     }
     // The volume gets its name last, so that no host ever finds it without its quota.
@@ -298,8 +298,8 @@ Result<void> VolumeStore::check_unused(const std::string& name) const {
       TRY(const auto count, read_use_count(use->path()));
       if (count == 0) continue;
     }
-    return {Errc::busy, fmt::format("a container on {} uses volume {}. If it has ended, type `rm {}`", printable(host),
-                                    name, shell_word(use->path().string()))};
+    return {Errc::busy, fmt::format("a container on {} uses volume {}. If that container has ended, run `rm {}`",
+                                    printable(host), name, shell_word(use->path().string()))};
   }
   if (failed && failed != std::errc::no_such_file_or_directory) return failure_at(uses_of(name), failed);
   return {};

@@ -161,7 +161,8 @@ awaitable<Result<void>> Delegations::confirm(ArcNumber arc) {
   CO_TRY_VOID(co_await journal_.flush({arc}));
   wire::Transaction check;
   *check.add_parts() = records_.check_for(arc);
-  if (check.parts(0).owned().empty()) co_return Error{Errc::overtaken, "no delegation is left"};
+  if (check.parts(0).owned().empty())
+    co_return Error{Errc::overtaken, "this mount holds no delegation in the arc any more"};
   auto answer = co_await client_.transact(std::move(check), 0);
   if (answer.code() == Errc::overtaken) release(records_.drop_arc(arc));
   if (!answer) co_return answer.error();
@@ -269,7 +270,8 @@ awaitable<Result<void>> Delegations::flush_for_unmount() {
     const auto left = journal_.dirty_changes();
     if (left == 0) break;
     if (client_.runtime().now() >= until)
-      co_return Error{Errc::unavailable, fmt::format("the last {} changes are lost, because no node took them", left)};
+      co_return Error{Errc::unavailable,
+                      fmt::format("the last {} changes are lost, because no node accepted them in time", left)};
   }
   if (journal_losses_ != losses) co_return Error{Errc::io_error, "the ring has refused some of the last changes"};
   co_return Result<void>();

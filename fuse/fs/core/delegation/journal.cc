@@ -163,7 +163,7 @@ awaitable<Result<void>> Journal::wait_until(const ArcSet& needed, std::function<
     else
       co_await progress_.wait();
     if (timeouts() > before && !done() && !client_.waits_for_majorities())
-      co_return Error{Errc::unavailable, "no node takes what was changed before"};
+      co_return Error{Errc::unavailable, "earlier changes cannot be written back: no node accepts them"};
   }
   co_return Result<void>();
 }

@@ -28,7 +28,7 @@ constexpr Duration kBatchEvery = kJournalAgeMax / 2, kIdleAfter = 2ms;
 
 Error lost_in_power_cut(ArcNumber arc) {
   return {Errc::io_error,
-          fmt::format("a power cut has taken changes of arc {} that were not synced: write them again", arc)};
+          fmt::format("unsynced changes in arc {} were lost in a power failure: write them again", arc)};
 }
 
 /// Moves the steps of a later change into the batch. Returns false if they do not fit.
