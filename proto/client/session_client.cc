@@ -52,7 +52,8 @@ void SessionClient::stamp(ArcNumber arc, std::uint64_t session, Time asked, Answ
 void SessionClient::note_term(ArcNumber arc, std::uint64_t term) {
   if (holder_ == nullptr || term == 0) return;
   auto& known = terms_.try_emplace(arc, term).first->second;
-  if (term < std::exchange(known, std::max(known, term)) + kTermsSkipped) return;
+  // The jump is smaller by the terms that the survivor has missed.
+  if (term < std::exchange(known, std::max(known, term)) + kTermsSkipped / 2) return;
   holder_->rolled_back({.arc = arc, .is_recovery = true});
 }
 

@@ -18,6 +18,12 @@ shown() { python3 -c 'import os; print(os.pread(0, 9, 0).decode().strip())' <&"$
 wait_whole a
 
 stop_node c {held}<&-
+# The third node also misses elections.
+for name in a b a b; do
+  kill_node "$name"
+  restart_node "$name" {held}<&-
+  wait_until "the arcs have leaders" 60 overwrite "$file" "later" 2>/dev/null
+done
 for _ in $(seq 20); do overwrite "$file" "later"; done
 chordfs snapshot /folder missed >/dev/null
 is "the contents before the loss" "$(shown)" "later"
