@@ -18,7 +18,8 @@ awaitable<bool> TrashWait::wait(Time since) {
   {
     auto turn = co_await asking_trash_.acquire();
     if (!trash_gives_way_ || client_.runtime().now() >= trash_gives_way_->first + kTrashLookEvery) {
-      const auto nodes = co_await client_.quick_walk();
+      // Only the leader of an arc knows of its trash, so no slow node may be left out.
+      const auto nodes = co_await client_.walk();
       trash_gives_way_ = {client_.runtime().now(),
                           nodes && std::ranges::any_of(*nodes, &wire::Status::trash_gives_way)};
     }
