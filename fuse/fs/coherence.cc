@@ -187,24 +187,19 @@ awaitable<void> Coherence::flush_recalled(std::shared_ptr<InodeState> inode, std
 
 /// Leased answers need no care here, because they have ended with the term of the arc's former leader.
 void Coherence::rolled_back(const Rollback& rollback) {
-  auto lost = rollback;
   core_.inodes.forget_closed_versions();
   for (const auto& [ino, inode] : core_.inodes.all()) {
     if (inode->read_only || core_.client.arc_of_ino(ino) != rollback.arc) continue;
     inode->forget_version();
     core_.inodes.invalidate_pages(ino);
-    if (rollback.has_unknown_changes) lost.changed.insert(ino);
   }
   if (rollback.is_recovery) return core_.delegations.release_arc(rollback.arc);
-  if (lost.changed.empty() && !lost.has_unknown_changes) {
+  if (rollback.changed.empty()) {
     REACHED("rollback of what a mount has only read");
     return;
   }
   REACHED("rollback of acknowledged changes");
-  core_.delegations.roll_back(lost);
-  if (lost.has_unknown_changes)
-    core_.dirty.note_mount_error(
-        {Errc::io_error, "changes from before the mount's restart were lost in a power failure: write them again"});
+  core_.delegations.roll_back(rollback);
 }
 
 void Coherence::closed(const std::shared_ptr<InodeState>& inode) {

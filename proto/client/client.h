@@ -61,7 +61,6 @@ struct Rollback {
   ArcNumber arc = 0;
   std::set<std::uint64_t> changed = {};  ///< Acknowledged changes of these inodes may be lost.
   std::set<std::uint64_t> written = {};  ///< These files may have lost contents.
-  bool has_unknown_changes = false;      ///< An earlier process of the session has lost changes of any inodes.
   bool is_recovery = false;              ///< It is unknown which entries are lost, if any.
 };
 
@@ -69,7 +68,8 @@ struct Rollback {
 struct UnstableWrite {
   ArcNumber arc = 0;
   std::uint64_t term = 0, index = 0;
-  std::vector<std::uint64_t> written = {};  ///< This or an earlier change of the term has written these files.
+  /// As in Rollback, for this and the earlier unstable changes of the term.
+  std::set<std::uint64_t> changed = {}, written = {};
 };
 
 /// Whoever answers from memory what was leased, and keeps what was written.

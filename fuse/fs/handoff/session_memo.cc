@@ -21,6 +21,7 @@ memo::Head head_of(const SessionFacts& facts) {
     added.set_arc(write.arc);
     added.set_term(write.term);
     added.set_index(write.index);
+    added.mutable_changed()->Add(write.changed.begin(), write.changed.end());
     added.mutable_written()->Add(write.written.begin(), write.written.end());
   }
   return head;
@@ -32,8 +33,11 @@ SessionFacts facts_of(const memo::Session& session) {
   for (const auto& peer : session.peers())
     facts.peers.push_back({peer.host(), static_cast<std::uint16_t>(peer.port())});
   for (const auto& write : session.unstable())
-    facts.unstable.push_back(
-        {write.arc(), write.term(), write.index(), {write.written().begin(), write.written().end()}});
+    facts.unstable.push_back({write.arc(),
+                              write.term(),
+                              write.index(),
+                              {write.changed().begin(), write.changed().end()},
+                              {write.written().begin(), write.written().end()}});
   return facts;
 }
 }  // namespace

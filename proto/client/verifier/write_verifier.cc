@@ -33,7 +33,6 @@ WriteVerifier::Write WriteVerifier::write_of(std::uint64_t index, const wire::Pa
 void WriteVerifier::add_lost(const Term& term, std::uint64_t end, Rollback& rollback) {
   for (const auto& write : term.writes) {
     if (write.index <= end) continue;
-    rollback.has_unknown_changes |= write.changed.empty();
     rollback.changed.insert(write.changed.begin(), write.changed.end());
     rollback.written.insert(write.written.begin(), write.written.end());
   }
@@ -86,8 +85,9 @@ std::vector<UnstableWrite> WriteVerifier::last_writes() const {
   for (const auto& [arc, terms] : arcs_)
     for (const auto& [number, term] : terms) {
       if (term.writes.empty()) continue;
-      auto& written = writes.emplace_back(UnstableWrite{arc, number, term.writes.back().index}).written;
-      for (const auto& write : term.writes) written.insert(written.end(), write.written.begin(), write.written.end());
+      Rollback all;
+      add_lost(term, 0, all);
+      writes.push_back({arc, number, term.writes.back().index, std::move(all.changed), std::move(all.written)});
     }
   return writes;
 }
@@ -95,7 +95,9 @@ std::vector<UnstableWrite> WriteVerifier::last_writes() const {
 void WriteVerifier::inherit(const std::vector<UnstableWrite>& writes) {
   for (const auto& write : writes)
     arcs_[write.arc][write.term] = {.seen = write.index,
-                                    .writes = {{.index = write.index, .changed = {}, .written = write.written}}};
+                                    .writes = {{.index = write.index,
+                                                .changed = {write.changed.begin(), write.changed.end()},
+                                                .written = {write.written.begin(), write.written.end()}}}};
 }
 
 }  // namespace chordfs

@@ -40,7 +40,7 @@ class WriteVerifier {
  private:
   struct Write {
     std::uint64_t index = 0;
-    std::vector<std::uint64_t> changed, written;  ///< `changed` is empty if an earlier process has made the change.
+    std::vector<std::uint64_t> changed, written;
   };
   struct Term {
     std::uint64_t seen = 0;    ///< No reply of this term rests on a later entry.

@@ -175,9 +175,9 @@ TEST_F(Flushes, RollbackOfWhatWasOnlyReadIsNoError) {
   EXPECT_EQ(sync_all(), Errc::ok);
 }
 
-TEST_F(Flushes, RollbackOfAnEarlierProcessFailsTheSyncOfAMountWithoutOpenFiles) {
+TEST_F(Flushes, RollbackFailsTheSyncOfAMountWithoutOpenFiles) {
   world.run(files.release(handle));
-  client.rollback = {.arc = client.arc_of_ino(file), .has_unknown_changes = true};
+  client.rollback = {.arc = client.arc_of_ino(file), .changed = {root}};
   EXPECT_EQ(sync_all(), Errc::io_error);
   EXPECT_EQ(sync_all(), Errc::ok);
 }

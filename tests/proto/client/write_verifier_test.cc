@@ -73,7 +73,6 @@ TEST_F(WriteVerifierTest, AReaderHearsOfTheRollbackAndHasLostNothing) {
   const auto rollback = verifier.take(kArc, reply_after_election(11)).rollback;
   ASSERT_TRUE(rollback);
   EXPECT_TRUE(rollback->changed.empty());
-  EXPECT_FALSE(rollback->has_unknown_changes);
 }
 
 TEST_F(WriteVerifierTest, ARestartedProcessHearsOfTheLossesOfItsPredecessor) {
@@ -82,7 +81,7 @@ TEST_F(WriteVerifierTest, ARestartedProcessHearsOfTheLossesOfItsPredecessor) {
   next.inherit(verifier.last_writes());
   const auto rollback = next.take(kArc, reply_after_election(11)).rollback;
   ASSERT_TRUE(rollback);
-  EXPECT_TRUE(rollback->has_unknown_changes);
+  EXPECT_EQ(rollback->changed, Inos{12});
   EXPECT_EQ(rollback->written, Inos{12});
 }
 

@@ -297,7 +297,6 @@ void Journal::roll_back(const Rollback& rollback) {
   if (const auto queue = queues_.find(rollback.arc); queue != queues_.end()) queue->second.lost_until = end_;
   for (const auto ino : loss.changed) fail_next_sync(ino, loss.error);
   report(loss);
-  if (rollback.has_unknown_changes) fail_next_sync_of_all(loss.error);
 }
 
 void Journal::lose_rolled_back(ArcNumber arc) {
