@@ -45,8 +45,10 @@ enum class Allocate {
   zero,       ///< The range reads as zeros, and is otherwise as with `extend`.
   zero_keep,  ///< The range reads as zeros, and is otherwise as with `keep`.
 };
-/// lseek(2): SEEK_DATA, SEEK_HOLE.
 enum class Access { read_write, read_only };
+/// Where written bytes come from: a system call, or the kernel's write-back of a shared mapping (locks/LOCKS.md).
+enum class Source { call, mapping };
+/// lseek(2): SEEK_DATA, SEEK_HOLE.
 enum class Seek { data, hole };
 enum class Rename { plain, no_replace, exchange };
 enum class SetXattr { any, create, replace };

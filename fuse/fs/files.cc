@@ -170,11 +170,15 @@ awaitable<Result<Quotas::Charge>> Files::charge(std::shared_ptr<InodeState> inod
   co_return co_await quotas_.charge_bytes(std::move(inode), offset, bytes);
 }
 
-awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call) {
-  CO_TRY(auto file, co_await usable(handle));
-  CO_TRY(const auto charged, co_await charge(file->inode, offset, bytes.size(), call));
-  auto done = co_await writes_.write(file, offset, std::move(bytes), call);
-  coherence_.cover(*file->inode);
+awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call, Source source) {
+  CO_TRY(const auto file, find(handle));
+  if (source == Source::mapping) file->inode->locks.note_mapped_write();
+  const auto ready = co_await usable(handle);
+  const auto charged = ready ? co_await charge(file->inode, offset, bytes.size(), call) : ready.error();
+  auto done = charged ? co_await writes_.write(file, offset, std::move(bytes), call, source) : charged.error();
+  // No program hears this error, and an unlock must not pass the file on as if it had these bytes.
+  if (!done && source == Source::mapping) core_.dirty.report_once(*file->inode, done.error());
+  if (charged) coherence_.cover(*file->inode);
   co_return done;
 }
 
@@ -208,10 +212,6 @@ awaitable<Result<void>> Files::allocate(Handle handle, std::uint64_t offset, std
                                         CallNumber call) {
   CO_TRY(auto file, co_await usable(handle));
   co_return co_await holes_.allocate(file->inode, offset, length, how, call);
-}
-
-void Files::note_mapped_write(Handle handle) {
-  if (const auto file = find(handle)) (*file)->inode->locks.note_mapped_write();
 }
 
 awaitable<Result<std::optional<std::uint64_t>>> Files::seek(Handle handle, std::uint64_t offset, Seek what) {

@@ -35,7 +35,7 @@ class Files {
   awaitable<Result<Opened>> create(EntryPlace place, NewObject object, Caller caller, CallNumber call);
   awaitable<Result<Opened>> open(Ino ino, CallNumber call, Access access = Access::read_write);
   awaitable<Result<Bytes>> read(Handle handle, std::uint64_t offset, std::size_t size);
-  awaitable<Result<void>> write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call);
+  awaitable<Result<void>> write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call, Source source);
   awaitable<Result<void>> append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest,
                                  CallNumber call);
   awaitable<Result<bool>> lock(Handle handle, wire::FileLock lock, std::shared_ptr<Interruption> interruption);
@@ -53,7 +53,6 @@ class Files {
   /// Commits what is unsent and closes every handle.
   /// Fails if dirty data of any of the files could not be committed.
   awaitable<Result<void>> close_all();
-  void note_mapped_write(Handle handle);
 
   /// Opens a handle as an earlier process has left it.
   void inherit(Memo memo);

@@ -186,8 +186,9 @@ awaitable<Result<Opened>> FileSystem::open(Ino ino, CallNumber call, Access acce
 awaitable<Result<Bytes>> FileSystem::read(Handle handle, std::uint64_t offset, std::size_t size) {
   return impl_->files.read(handle, offset, size);
 }
-awaitable<Result<void>> FileSystem::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call) {
-  return impl_->files.write(handle, offset, std::move(bytes), call);
+awaitable<Result<void>> FileSystem::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call,
+                                          Source source) {
+  return impl_->files.write(handle, offset, std::move(bytes), call, source);
 }
 awaitable<Result<void>> FileSystem::append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest,
                                            CallNumber call) {
@@ -195,9 +196,6 @@ awaitable<Result<void>> FileSystem::append(Handle handle, std::uint64_t expected
 }
 void FileSystem::when_pages_are_old(std::function<void(Ino)> call, std::function<awaitable<void>(Ino)> drop) {
   impl_->core.inodes.connect_kernel(std::move(call), std::move(drop));
-}
-void FileSystem::note_mapped_write(Handle handle) {
-  impl_->files.note_mapped_write(handle);
 }
 
 awaitable<Result<void>> FileSystem::flush(Handle handle) {

@@ -87,7 +87,8 @@ class FileSystem {
 
   awaitable<Result<Opened>> open(Ino ino, CallNumber call = 0, Access access = Access::read_write);
   awaitable<Result<Bytes>> read(Handle handle, std::uint64_t offset, std::size_t size);
-  awaitable<Result<void>> write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call = 0);
+  awaitable<Result<void>> write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call = 0,
+                                Source source = Source::call);
   /// Writes as with O_APPEND: to where the file ends when this is committed, also if others append meanwhile.
   /// `expected`: where the caller believes that the file ends. `rest`: how many more bytes the same write(2) of a
   /// program will append. If they come soon, other mounts see all bytes of that call together.
@@ -96,8 +97,6 @@ class FileSystem {
   /// What to call when pages of a file that the kernel has cached are old. `call` only begins to drop them; when `drop`
   /// returns, they are gone. Those of files that are open already are old.
   void when_pages_are_old(std::function<void(Ino)> call, std::function<awaitable<void>(Ino)> drop);
-  /// The kernel writes back a page that a program has changed through a shared mapping (locks/LOCKS.md).
-  void note_mapped_write(Handle handle);
   /// close(2): what was written is committed. Reports the error of any earlier write behind.
   awaitable<Result<void>> flush(Handle handle);
   /// Locks for `lock.owner`, as fcntl(2) and flock(2) do; `lock.session` is ignored. Type NONE unlocks, after what was

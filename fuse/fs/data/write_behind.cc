@@ -4,6 +4,7 @@
 #include <spdlog/spdlog.h>
 
 #include <map>
+#include <ranges>
 
 #include "proto/base/at_end.h"
 #include "proto/base/reached.h"
@@ -22,22 +23,29 @@ constexpr std::size_t kQueuedBeforePendingMax = 4 * kBlocksInFlight;
 // ---- Writing ----
 
 awaitable<Result<void>> WriteBehind::write(std::shared_ptr<OpenFile> file, std::uint64_t offset, Bytes bytes,
-                                           CallNumber call) {
+                                           CallNumber call, Source source) {
   if (offset > kFileBytesMax || bytes.size() > kFileBytesMax - offset)
     co_return Error{Errc::file_too_large, "the write ends beyond 2^63 bytes"};
   if (file->inode->attr.flags() & kFlagImmutable) co_return Error{Errc::not_permitted, "the file is immutable"};
-  CO_TRY_VOID(file->take_error());
-  if (core_.outcomes.has(call)) co_return co_await end_repeated_write(file->inode, call);
+  const bool is_mapped = source == Source::mapping;
+  if (!is_mapped) CO_TRY_VOID(file->take_error());
+  const bool is_repeated = core_.outcomes.has(call);
+  if (is_repeated && !is_mapped) co_return co_await end_repeated_write(file->inode, call);
   std::uint64_t first = 0;
-  for (std::size_t done = 0; done < bytes.size(); done += kWriteBlockBytes) {
+  for (std::size_t done = 0; done < bytes.size() && !is_repeated; done += kWriteBlockBytes) {
     CO_TRY_VOID(co_await wait_for_room(*file->inode));
+    if (done == 0 && !is_mapped) CO_TRY_VOID(co_await commit_earlier_calls(file->inode));
     CO_TRY_VOID(co_await make_uniform(file->inode, false));
     CO_TRY_VOID(file->usable());
     if (done == 0) first = file->inode->writing.last_change() + 1;
     take(file->inode, offset + done, bytes.slice(done, kWriteBlockBytes), call,
          done + kWriteBlockBytes >= bytes.size());
   }
-  co_return co_await end_write(file->inode, first, bytes.size(), call);
+  if (!is_mapped) co_return co_await end_write(file->inode, {first, offset, bytes.size()}, call);
+  // The kernel never sends a page again. So it stays dirty here, and the next flush reports it if it cannot be stored.
+  const auto committed = co_await keep_or_commit(file->inode);
+  REACHED_IF(!committed, "mapped pages stay dirty after a failed commit");
+  co_return Result<void>();
 }
 
 awaitable<Result<void>> WriteBehind::append(std::shared_ptr<OpenFile> file, std::uint64_t expected, Bytes bytes,
@@ -48,6 +56,7 @@ awaitable<Result<void>> WriteBehind::append(std::shared_ptr<OpenFile> file, std:
   // Of bytes that meet the end of a session it may not be known whether they were appended.
   if (!core_.writers.may_write_behind(*inode)) CO_TRY_VOID(co_await core_.session.confirm());
   CO_TRY_VOID(co_await wait_for_room(*inode));
+  CO_TRY_VOID(co_await commit_earlier_calls(inode));
   CO_TRY_VOID(co_await make_uniform(inode, true));
   CO_TRY_VOID(file->usable());
   if (inode->writing.unsent().bytes() == 0) inode->appending.committed();
@@ -60,7 +69,7 @@ awaitable<Result<void>> WriteBehind::append(std::shared_ptr<OpenFile> file, std:
   take(inode, end, bytes, call, true);
   if (end != expected) core_.inodes.invalidate_pages(inode->ino);
   if (rest > 0) co_return Result<void>();
-  co_return co_await end_write(inode, first, bytes.size(), call);
+  co_return co_await end_write(inode, {first, end, bytes.size()}, call);
 }
 
 bool WriteBehind::set(const std::shared_ptr<InodeState>& inode, const wire::SetAttr& attributes) {
@@ -93,21 +102,33 @@ awaitable<Result<void>> WriteBehind::keep_or_commit(std::shared_ptr<InodeState> 
   co_return Result<void>();
 }
 
-awaitable<Result<void>> WriteBehind::end_write(std::shared_ptr<InodeState> inode, std::uint64_t first,
-                                               std::size_t bytes, CallNumber call) {
-  const auto last = first + (bytes + kWriteBlockBytes - 1) / kWriteBlockBytes - 1;
+awaitable<Result<void>> WriteBehind::end_write(std::shared_ptr<InodeState> inode, Taken taken, CallNumber call) {
+  auto& writing = inode->writing;
+  const auto last = taken.first_change + (taken.bytes + kWriteBlockBytes - 1) / kWriteBlockBytes - 1;
+  const auto is_all = [&] { return writing.holds_only(taken.first_change, last); };
+  const auto is_tail = [&] {
+    return inode->appending.is_on() && writing.last_change() == last && writing.unsent().end() > taken.offset;
+  };
   auto done = co_await keep_or_commit(inode);
-  if (done || !inode->writing.holds_only(first, last)) co_return done;
+  if (done || (!is_all() && !is_tail())) co_return done;
   const auto turn = co_await inode->committing.acquire();
-  if (!inode->writing.holds_only(first, last)) co_return done;
-  REACHED("failed write is dropped");
+  if (!is_all() && !is_tail()) co_return done;
   const Memos::Together together(core_.memos);
   core_.outcomes.note(call, memo::Outcome::UNKNOWN);
-  inode->writing.clear();
-  inode->appending.committed();
-  // The commit may have been applied, so the next append must not insist on the end that is known here.
-  inode->attr.clear_alone_since();
-  inode->failures.commit_ended(inode->failures.mark(), {});
+  if (is_all() || (writing.unsent().begins_at_or_after(taken.offset) && !writing.unsent().attributes())) {
+    REACHED("failed write is dropped");
+    writing.clear();
+    inode->appending.committed();
+    // The commit may have been applied, so the next append must not insist on the end that is known here.
+    inode->attr.clear_alone_since();
+    inode->failures.commit_ended(inode->failures.mark(), {});
+  } else {
+    // The kernel reports the earlier parts of this write(2) as a short write.
+    REACHED("last part of a failed append is dropped");
+    writing.truncate(taken.offset);
+    writing.acknowledged();
+    inode->written.forget_after(inode->written.last_before(taken.offset));
+  }
   core_.dirty.recount(*inode);
   co_return done;
 }
@@ -115,14 +136,24 @@ awaitable<Result<void>> WriteBehind::end_write(std::shared_ptr<InodeState> inode
 awaitable<Result<void>> WriteBehind::end_repeated_write(std::shared_ptr<InodeState> inode, CallNumber call) {
   if (core_.outcomes.of(call).kind() == memo::Outcome::UNKNOWN)
     co_return Error{Errc::io_error, "the write failed before the mount's restart"};
-  co_return co_await keep_or_commit(std::move(inode));
+  Taken taken{.first_change = inode->writing.last_change() + 1};
+  for (const auto& memo : std::views::reverse(inode->written.all())) {
+    const auto head = memo.head();
+    if (head.call() != call) break;
+    taken = {taken.first_change - 1, head.written().offset(), taken.bytes + memo.body().size()};
+  }
+  co_return co_await (taken.bytes > 0 ? end_write(std::move(inode), taken, call) : keep_or_commit(std::move(inode)));
+}
+
+awaitable<Result<void>> WriteBehind::commit_earlier_calls(std::shared_ptr<InodeState> inode) {
+  const auto& unsent = inode->writing.unsent();
+  const bool has_leftovers = unsent.owes() || (!unsent.empty() && inode->failures.since(0) != nullptr);
+  if (core_.writers.may_write_behind(*inode) || !has_leftovers || inode->appending.expects_rest(core_.runtime().now()))
+    co_return Result<void>();
+  co_return co_await commit(std::move(inode));
 }
 
 awaitable<Result<void>> WriteBehind::make_uniform(std::shared_ptr<InodeState> inode, bool appending) {
-  // A write that is committed at once must not mix with acknowledged ones, or it could not be dropped if that fails.
-  if (!core_.writers.may_write_behind(*inode) && inode->writing.unsent().owes() &&
-      !inode->appending.expects_rest(core_.runtime().now()))
-    CO_TRY_VOID(co_await commit(inode));
   while (inode->appending.is_on() != appending) {
     if (inode->writing.unsent().empty())
       inode->appending.turn(appending);

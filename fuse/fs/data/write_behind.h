@@ -42,7 +42,9 @@ class WriteBehind {
   /// Begins the background work.
   void start();
 
-  awaitable<Result<void>> write(std::shared_ptr<OpenFile> file, std::uint64_t offset, Bytes bytes, CallNumber call);
+  /// A write from a mapping fails only if its bytes were not taken.
+  awaitable<Result<void>> write(std::shared_ptr<OpenFile> file, std::uint64_t offset, Bytes bytes, CallNumber call,
+                                Source source);
   /// The same at the end that the file has when this is committed. `expected`: where the kernel put its pages. `rest`:
   /// how many bytes of the same write(2) are still to come. Commits wait for them, for up to kRestWaitMax after each
   /// part, so that what one call appends stands together. More than CacheSizes::dirty_bytes does not stay together.
@@ -71,7 +73,14 @@ class WriteBehind {
 
  private:
   enum class Progress { made, plan_again };
+  /// What one call has written.
+  struct Taken {
+    std::uint64_t first_change = 0, offset = 0;
+    std::size_t bytes = 0;
+  };
 
+  /// A write that is committed at once must not mix with earlier ones, or it could not be dropped if that fails.
+  awaitable<Result<void>> commit_earlier_calls(std::shared_ptr<InodeState> inode);
   /// Appended and other bytes are never unsent together: commits what there is, if it is of the other kind.
   awaitable<Result<void>> make_uniform(std::shared_ptr<InodeState> inode, bool appending);
   bool full(const InodeState& inode) const;
@@ -84,10 +93,9 @@ class WriteBehind {
   void taken(const std::shared_ptr<InodeState>& inode);
   /// Leaves what was just written unsent if this mount is the file's writer, and commits it otherwise.
   awaitable<Result<void>> keep_or_commit(std::shared_ptr<InodeState> inode);
-  /// Ends a call that has just written so many bytes, in the changes from `first` on. If their commit fails, they are
-  /// dropped: a program that repeats a failed append must not find it twice.
-  awaitable<Result<void>> end_write(std::shared_ptr<InodeState> inode, std::uint64_t first, std::size_t bytes,
-                                    CallNumber call);
+  /// Ends a call. If the commit of its bytes fails, they are dropped: a program that repeats a failed append must not
+  /// find it twice.
+  awaitable<Result<void>> end_write(std::shared_ptr<InodeState> inode, Taken taken, CallNumber call);
   /// Ends a call whose bytes an earlier process has taken.
   awaitable<Result<void>> end_repeated_write(std::shared_ptr<InodeState> inode, CallNumber call);
 

@@ -23,6 +23,13 @@ void WrittenMemos::forget_up_to(std::uint64_t number) {
   }
 }
 
+void WrittenMemos::forget_after(std::uint64_t number) {
+  while (!memos_.empty() && memos_.back().number() > number) {
+    bytes_ -= memos_.back().bytes();
+    memos_.pop_back();
+  }
+}
+
 std::int64_t WrittenMemos::grown() {
   return static_cast<std::int64_t>(bytes_ - std::exchange(counted_, bytes_));
 }

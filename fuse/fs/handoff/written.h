@@ -18,6 +18,7 @@ class WrittenMemos {
   /// Of appended bytes: the number of the last memo that ends at this offset or before.
   std::uint64_t last_before(std::uint64_t end) const;
   void forget_up_to(std::uint64_t number);
+  void forget_after(std::uint64_t number);
 
   std::uint64_t bytes() const { return bytes_; }
   /// How much more memory they take than at the last call, for a sum over all files; may be less than nothing.

@@ -269,7 +269,6 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
   const bool past_pages = past_pages_.contains(info.fh);
   auto locked = past_pages || info.flags & O_DIRECT ? Invalidator::Locked()
                                                     : invalidator_.writing(ino, offset, size, info.writepage);
-  if (info.writepage) files_.note_mapped_write(info.fh);
   if (past_pages) co_await invalidator_.drop_pages_from(ino, offset);
   // A write takes set-id bits and capabilities from the file. If it goes past the kernel's pages, all that is left to
   // the mount. Otherwise the kernel does it, except for set-id bits that another mount has set, of which it does not
@@ -281,7 +280,8 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
   // O_APPEND counts as it is set now: fcntl(F_SETFL) may have changed it since the file was opened.
   const auto rest = past_pages && info.flags & O_APPEND ? rest_of_call(request, info.fh, offset, size) : 0;
   auto done = info.flags & O_APPEND ? co_await files_.append(info.fh, offset, std::move(bytes), rest, request.number())
-                                    : co_await files_.write(info.fh, offset, std::move(bytes), request.number());
+                                    : co_await files_.write(info.fh, offset, std::move(bytes), request.number(),
+                                                            info.writepage ? Source::mapping : Source::call);
   if (past_pages) co_await invalidator_.drop_pages_from(ino, offset);
   // After a write through its pages the kernel sends a request to sync by itself.
   if (done && (info.flags & O_DSYNC) && past_pages && rest == 0) done = co_await files_.sync(info.fh, ino);

@@ -121,6 +121,31 @@ TEST_F(Flushes, FailedWriteIsNotAppliedLater) {
   EXPECT_TRUE(b.load(other) == "old" + std::string(record.view()));
 }
 
+TEST_F(Flushes, FailedAppendInPartsIsAShortWrite) {
+  const auto part = pattern(300 << 10);
+  const auto log = open(other);
+  fill_ring();
+  ASSERT_TRUE(world.run(files.append(log, 3, Bytes::copy(part), part.size())));
+  for (int attempt = 0; attempt < 4; ++attempt)
+    EXPECT_EQ(world.run(files.append(log, 3 + part.size(), Bytes::copy(part), 0)).code(), Errc::disk_full);
+  ring.fault = nullptr;
+  EXPECT_EQ(fsync(log, other), Errc::ok);
+  EXPECT_TRUE(b.load(other) == "old" + part);
+}
+
+TEST_F(Flushes, MappedPagesThatFindNoSpaceKeepTheLock) {
+  const auto pages = pattern(300 << 10);
+  handle = open(other);
+  ASSERT_EQ(lock(wire::FileLock::EXCLUSIVE), Errc::ok);
+  fill_ring();
+  for (const std::size_t offset : {std::size_t{0}, pages.size()})
+    EXPECT_TRUE(world.run(files.write(handle, offset, Bytes::copy(pages), 0, Source::mapping)));
+  EXPECT_EQ(lock(wire::FileLock::NONE), Errc::disk_full);
+  ring.fault = nullptr;
+  EXPECT_EQ(lock(wire::FileLock::NONE), Errc::ok);
+  EXPECT_TRUE(b.load(other) == pages + pages);
+}
+
 TEST_F(Flushes, DirtyDataThatCannotBeStoredStopsNeitherAReaderNorItsTruncation) {
   const auto reader = world.run(files.open(file, 0, Access::read_only)).value().handle;
   ASSERT_EQ(fsync(handle, file), Errc::ok);
