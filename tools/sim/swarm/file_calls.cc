@@ -31,7 +31,7 @@ awaitable<void> Program::on_file(Call call, Open& open) {
   switch (call) {
     case Call::write: {
       const auto [offset, length] = draw_range();
-      co_return co_await write(open, offset, length);
+      co_return co_await write(open, offset, length, rng_.chance(0.2) ? Source::mapping : Source::call);
     }
     case Call::scatter:
       for (auto left = log_uniform(rng_, 2, 64); left > 0; --left) {
@@ -136,19 +136,27 @@ awaitable<void> Program::read_once(File& file) {
   std::ignore = co_await client_.release(open.handle);
 }
 
-awaitable<void> Program::write(Open& open, std::uint64_t offset, std::size_t length) {
+awaitable<void> Program::write(Open& open, std::uint64_t offset, std::size_t length, Source source) {
   auto& file = *open.file;
   const InodeLock locked(client_, file.ino);
   if (!locked) co_return;
   const auto pattern = draw_pattern(rng_);
-  begin(fmt::format("write {:x} from {} to {}: {:x}", file.ino, offset, offset + length, pattern));
+  begin(fmt::format("write {:x} from {} to {}: {:x}{}", file.ino, offset, offset + length, pattern,
+                    source == Source::mapping ? ", mapped" : ""));
   const auto change = model_.begin(client_.id(), {&file});
   file.bytes.add(offset, offset + length, pattern, change);
   file.size.add(0, offset + length, 1, change);
   const auto bytes = Bytes::take(std::string(pattern_bytes(pattern, offset, length)));
   const auto generation = client_.pages.generation(file.ino);
   const auto done = co_await client_.call(
-      [&](FileSystem& files, CallNumber call) { return files.write(open.handle, offset, bytes, call); });
+      [&](FileSystem& files, CallNumber call) { return files.write(open.handle, offset, bytes, call, source); });
+  // No program hears that the write-back of a page has failed, so the next fsync or unlock must.
+  if (source == Source::mapping && !done && done.code() != Errc::over_quota) {
+    change->at_risk = std::min(change->at_risk, model_.now());
+    model_.end(change, Errc::ok);
+    if (!client_.has_ended()) model_.check_error(call_, open.opened, done.error());
+    co_return;
+  }
   model_.end(change, done.code());
   if (ok(done, open)) fill_page_cache(open, generation, {offset, bytes, change->begun});
 }
@@ -157,16 +165,31 @@ awaitable<void> Program::append(Open& open) {
   auto& file = *open.file;
   const InodeLock locked(client_, file.ino);
   if (!locked || file.records.size() >= kLogRecordsMax) co_return;
-  const auto number = file.records.size(), length = log_uniform(rng_, kRecordBytesMin, kRecordBytesMax);
-  begin(fmt::format("append record {} of {} bytes to {:x}", number, length, file.ino));
-  const auto change = model_.begin(client_.id(), {&file});
-  file.records.push_back({length, change});
+  const auto draw_length = [this] { return log_uniform(rng_, kRecordBytesMin, kRecordBytesMax); };
+  const auto length = draw_length(), rest = rng_.chance(0.2) ? draw_length() : 0;
+  const auto first = model_.begin(client_.id(), {&file});
+  const auto code = co_await append_record(open, first, length, rest);
+  // Other faults may take the answer to an attempt that has succeeded.
+  const auto refusal = run_.config.only_refuses_writes() ? Errc::disk_full : Errc::over_quota;
+  // The kernel splits a large write(2). If the second part fails, the first is a short write.
+  if (rest > 0 && code == Errc::ok) {
+    const auto second = model_.begin(client_.id(), {&file});
+    const auto second_code = co_await append_record(open, second, rest, 0);
+    model_.end(second, second_code, {refusal});
+    if (second_code != Errc::ok) first->at_risk = std::min(first->at_risk, model_.now());
+  }
+  model_.end(first, code, {refusal});
+}
+
+awaitable<Errc> Program::append_record(Open& open, ChangePtr change, std::size_t length, std::size_t rest) {
+  const auto number = open.file->records.size();
+  begin(fmt::format("append record {} of {} bytes to {:x}, before {} more", number, length, open.file->ino, rest));
+  open.file->records.push_back({length, std::move(change)});
   const auto bytes = Bytes::take(record_bytes(number, length));
   const auto done = co_await client_.call(
-      [&](FileSystem& files, CallNumber call) { return files.append(open.handle, 0, bytes, 0, call); });
-  // Other faults may take the answer to an attempt that has succeeded.
-  model_.end(change, done.code(), {run_.config.only_refuses_writes() ? Errc::disk_full : Errc::over_quota});
+      [&](FileSystem& files, CallNumber call) { return files.append(open.handle, 0, bytes, rest, call); });
   ok(done, open);
+  co_return done.code();
 }
 
 void Program::fill_page_cache(Open& open, std::uint64_t generation, PageCache::Range range) {

@@ -95,7 +95,7 @@ class Program {
   awaitable<void> open(File& file);
   awaitable<void> close(Open& open);
   awaitable<void> read_once(File& file);
-  awaitable<void> write(Open& open, std::uint64_t offset, std::size_t length);
+  awaitable<void> write(Open& open, std::uint64_t offset, std::size_t length, Source source = Source::call);
   awaitable<void> read(Open& open);
   void read_page_cache(Open& open);
   void fill_page_cache(Open& open, std::uint64_t generation, PageCache::Range range);
@@ -108,6 +108,7 @@ class Program {
   awaitable<void> lock(Open& open);
   awaitable<void> unlock(Open& open);
   awaitable<void> append(Open& open);
+  awaitable<Errc> append_record(Open& open, ChangePtr change, std::size_t length, std::size_t rest);
   awaitable<void> set_attribute(Call call, Open& open);
   std::pair<std::uint64_t, std::uint64_t> draw_range();
 
