@@ -46,6 +46,7 @@ inline constexpr Feature kErasureCoding{7};    ///< Tables may give large blocks
 inline constexpr Feature kFinalBlockDeath{8};  ///< A block that an arc has given up is never named again.
 inline constexpr Feature kAppendOnce{8};  ///< An append that is committed again is recognized, whoever wrote since.
 inline constexpr Feature kCopyKeepsPreallocation{8};  ///< The holes of a copy leave preallocated ranges as they are.
+inline constexpr Feature kRevokedAttributes{8};  ///< Attributes from a revoked write delegation do not undo later ones.
 
 }  // namespace feature
 

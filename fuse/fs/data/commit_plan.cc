@@ -36,6 +36,7 @@ void add_attributes(wire::Commit& commit, const wire::SetAttr& set) {
   if (set.has_uid()) commit.set_uid(set.uid());
   if (set.has_gid()) commit.set_gid(set.gid());
   if (set.has_atime()) commit.set_atime(set.atime());
+  commit.set_cached_at(set.cached_at());
 }
 }  // namespace
 

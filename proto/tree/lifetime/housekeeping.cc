@@ -8,6 +8,7 @@
 #include "proto/state/defects.h"
 #include "proto/tree/data/dead_blocks.h"
 #include "proto/tree/data/extents.h"
+#include "proto/tree/data/revocation.h"
 #include "proto/tree/lifetime/file_locks.h"
 #include "proto/tree/lifetime/quotas.h"
 #include "proto/tree/lifetime/sessions.h"
@@ -73,7 +74,7 @@ void end_writings_of_session(const OwnArc& own_arc, MutableRecords& records, std
   State state(own_arc, records, 0);
   const auto inos = inodes_of_session(records, writing_session_key(session), inodes_max);
   for (auto ino : inos)
-    if (auto* inode = state.bare_inode(ino)) state.set_writer(*inode, 0);
+    if (auto* inode = state.bare_inode(ino)) revoke_delegation(state, *inode);
   std::move(state).commit(records);
 }
 

@@ -11,6 +11,7 @@
 #include "proto/tree/data/dead_blocks.h"
 #include "proto/tree/data/extents.h"
 #include "proto/tree/data/preallocation.h"
+#include "proto/tree/data/revocation.h"
 #include "proto/tree/lifetime/file_locks.h"
 #include "proto/tree/names/inode_names.h"
 #include "proto/tree/records/keys.h"
@@ -65,10 +66,10 @@ void set_mode(wire::Inode& inode, std::uint32_t mode) {
 }
 
 template <class Step>
-void set_owner_and_mode(wire::Inode& inode, const Step& step) {
-  if (step.has_mode()) set_mode(inode, step.mode());
-  if (step.has_uid()) inode.mutable_attr()->set_uid(step.uid());
-  if (step.has_gid()) inode.mutable_attr()->set_gid(step.gid());
+void set_owner_and_mode(wire::Inode& inode, const Step& step, std::uint64_t cached_at = 0) {
+  if (step.has_mode() && admit_attribute(inode, kModeSet, cached_at)) set_mode(inode, step.mode());
+  if (step.has_uid() && admit_attribute(inode, kUidSet, cached_at)) inode.mutable_attr()->set_uid(step.uid());
+  if (step.has_gid() && admit_attribute(inode, kGidSet, cached_at)) inode.mutable_attr()->set_gid(step.gid());
 }
 
 bool within_block(const wire::Extent& extent) {
@@ -170,8 +171,11 @@ void StepRunner::wrote(wire::Inode& inode, bool goes_on) {
 
 Outcome StepRunner::end_writing(const wire::EndWriting& step) {
   auto* inode = state_.bare_inode(step.ino());
-  if (inode && inode->attr().writer() == step.writer() && inode->attr().written_as() == step.written_as())
+  if (!inode || inode->attr().writer() != step.writer() || inode->attr().written_as() != step.written_as()) return {};
+  if (writer_ == step.writer())
     state_.set_writer(*inode, 0);
+  else
+    revoke_delegation(state_, *inode);
   return {};
 }
 
@@ -213,7 +217,8 @@ Outcome StepRunner::set_attr(const wire::SetAttr& step) {
   if (step.has_flags()) attr->set_flags(step.flags());
   set_owner_and_mode(inode, step);
   if (step.has_size()) truncate(inode, step.size());
-  if (step.has_atime() || step.atime_now()) attr->set_atime(step.atime_now() ? state_.now() : step.atime());
+  if ((step.has_atime() || step.atime_now()) && admit_attribute(inode, kAtimeSet))
+    attr->set_atime(step.atime_now() ? state_.now() : step.atime());
   if (step.has_mtime() || step.mtime_now()) attr->set_mtime(step.mtime_now() ? state_.now() : step.mtime());
   state_.changed(inode, state_.now());
   if (step.has_size()) wrote(inode, step.goes_on() || inode.attr().writer() != 0);
@@ -310,8 +315,8 @@ Outcome StepRunner::commit(const wire::Commit& step) {
     auto clear = kSetUser | (attr->mode() & kGroupExecutes ? kSetGroup : 0);
     attr->set_mode(attr->mode() & ~clear);
   }
-  set_owner_and_mode(inode, step);
-  if (step.has_atime()) attr->set_atime(step.atime());
+  set_owner_and_mode(inode, step, step.cached_at());
+  if (step.has_atime() && admit_attribute(inode, kAtimeSet, step.cached_at())) attr->set_atime(step.atime());
   state_.changed(inode, step.has_ctime() ? step.ctime() : state_.now());
   wrote(inode, step.goes_on() && (!step.others_wait() || inode.attr().writer() == writer_));
   return {};
@@ -448,7 +453,8 @@ Outcome StepRunner::set_acl(wire::Inode& inode, const wire::SetXattr& step) {
   if (!acl) return refusal(acl.code(), acl.error().context);
   auto changed = inode;
   const bool access = step.name() == kAccessAcl;
-  if (access) changed.mutable_attr()->set_mode((inode.attr().mode() & 07000) | acl->mode());
+  if (access && admit_attribute(changed, kModeSet))
+    changed.mutable_attr()->set_mode((inode.attr().mode() & 07000) | acl->mode());
   if (access && acl->minimal())
     chordfs::remove_xattr(changed, step.name());
   else

@@ -83,6 +83,26 @@ TEST_F(Writers, WhatWasWrittenBehindComesBeforeOthersOrNotAtAll) {
   EXPECT_EQ(code_by(one, commit(true)), Errc::ok) << "what is written now";
 }
 
+TEST_F(Writers, AttributesOfARevokedDelegationDoNotUndoLaterOnes) {
+  ASSERT_EQ(code_by(one, commit(true)), Errc::ok);
+  auto cached = commit(true, true);
+  cached.mutable_commit()->set_mode(0666);
+  cached.mutable_commit()->set_uid(7);
+  cached.mutable_commit()->set_cached_at(world.attr(10).version());
+  ASSERT_EQ(error_of(world.execute({end(world.attr(10).written_as())})), Errc::ok);
+  wire::Step chmod;
+  chmod.mutable_set_attr()->set_ino(10);
+  chmod.mutable_set_attr()->set_mode(0600);
+  ASSERT_EQ(code_by(two, chmod), Errc::ok);
+
+  ASSERT_EQ(code_by(one, cached), Errc::ok);
+  EXPECT_EQ(world.attr(10).mode(), 0600U);
+  EXPECT_EQ(world.attr(10).uid(), 7U) << "nobody else has set the owner";
+  cached.mutable_commit()->set_cached_at(world.attr(10).version());
+  ASSERT_EQ(code_by(one, cached), Errc::ok);
+  EXPECT_EQ(world.attr(10).mode(), 0666U) << "it was set under the new delegation";
+}
+
 TEST_F(Writers, AMountGoesOnInANewSessionUnlessOthersHaveWritten) {
   ASSERT_EQ(code_by(one, commit(false)), Errc::ok);
   auto late = commit(false, true);

@@ -366,6 +366,7 @@ awaitable<void> Program::set_attribute(Call call, Open& open) {
   const auto value = call == Call::chmod ? rng_.below(64) : rng_.chance(0.3) ? 0 : 1 + rng_.below(300);
   begin(fmt::format("set the {} of {:x} to {}", call == Call::chmod ? "mode" : "xattr", file.ino, value));
   const auto change = model_.begin(client_.id(), {&file});
+  change->ignores_conflicts = call == Call::chmod && !supports(run_.config.ring.level, feature::kRevokedAttributes);
   (call == Call::chmod ? file.mode : file.xattr).add(0, 1, value, change);
   const SetAttributes set{.mode = kFirstMode ^ static_cast<std::uint32_t>(value), .mtime_now = rng_.chance(0.5)};
   const auto done = co_await client_.call([&](FileSystem& files, CallNumber number) -> awaitable<Result<void>> {

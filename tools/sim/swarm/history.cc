@@ -18,8 +18,7 @@ std::vector<History::Version> unhidden(const std::vector<const History::Version*
       return later->change->mount == change.mount && later->change->begun > change.ended &&
              later->change->must_be_seen(window);
     };
-    if (change.ended >= latest || (change.outcome == Change::Outcome::failed && std::ranges::none_of(versions, hides)))
-      left.push_back(*one);
+    if (change.ended >= latest || (change.may_be_late() && std::ranges::none_of(versions, hides))) left.push_back(*one);
   }
   return left;
 }

@@ -30,7 +30,9 @@ struct Change {
   std::size_t mount = 0;
   Moment begun = 0, ended = kNever, durable = kNever, at_risk = kNever;
   Outcome outcome = Outcome::acknowledged;
+  bool ignores_conflicts = false;  ///< If a fault holds it up, it overwrites later changes of other mounts.
 
+  bool may_be_late() const { return outcome == Outcome::failed || (ignores_conflicts && at_risk != kNever); }
   bool may_be_seen(Window window) const { return outcome != Outcome::refused && begun < window.ended; }
   bool must_be_seen(Window window) const {
     return outcome == Outcome::acknowledged && ended < window.begun &&
