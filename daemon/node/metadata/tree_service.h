@@ -131,8 +131,8 @@ class TreeService {
   awaitable<void> wait_until_free(ArcNumber arc, Session session, wire::Part& part);
   /// The session that keeps all locks of the file to itself, of those that were found; 0: none does.
   static Session keeper_in(const wire::QueryAnswer& found);
-  /// Asks the keeper to give the file's locks back, and waits for a moment. False: the keeper is silent, and its
-  /// programs may have any lock.
+  /// Asks the keeper to give the file's locks back, and waits for a moment. False: the keeper is silent or overdue, and
+  /// its programs may have any lock.
   awaitable<bool> wait_until_released(std::uint64_t ino, Session keeper);
   /// Another session may have written to this file what it has not committed. Returns once it has, or after a moment;
   /// the request is then to be tried again. Errors: timed_out after `until`.

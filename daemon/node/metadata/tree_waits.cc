@@ -43,7 +43,9 @@ Session TreeService::keeper_in(const wire::QueryAnswer& found) {
 }
 
 awaitable<bool> TreeService::wait_until_released(std::uint64_t ino, Session keeper) {
-  if (leases_.keeper_is_done(ino, keeper)) co_return !leases_.is_silent(keeper);
+  const bool is_done = leases_.keeper_is_done(ino, keeper);
+  if (leases_.keeper_is_overdue(ino, keeper)) co_return false;
+  if (is_done) co_return !leases_.is_silent(keeper);
   co_await leases_.wait_for_letting_go();
   co_return true;
 }

@@ -358,6 +358,14 @@ bool Leases::keeper_is_done(std::uint64_t ino, Session keeper) {
   return writer_is_done(file);
 }
 
+bool Leases::keeper_is_overdue(std::uint64_t ino, Session keeper) {
+  const auto now = runtime_.now();
+  std::erase_if(waiting_for_locks_, [now](const auto& one) { return now > one.second.asked + kWaiterGone; });
+  auto& waiting = waiting_for_locks_.try_emplace({ino, keeper}, now, now).first->second;
+  waiting.asked = now;
+  return now >= waiting.since + kWriterFlushMax;
+}
+
 bool Leases::is_waited_for(std::uint64_t ino) const {
   const auto first = writings_.lower_bound({ino, 0});
   return first != writings_.end() && first->first.first == ino;

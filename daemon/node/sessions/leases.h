@@ -115,6 +115,9 @@ class Leases {
   bool writer_is_done(const wire::Attr& file);
   /// The same for locks that this session keeps to itself (FileLock::KEPT).
   bool keeper_is_done(std::uint64_t ino, Session keeper);
+  /// Returns true if requests have waited for these locks for kWriterFlushMax. Their holder cannot hand them over while
+  /// its dirty data finds no space.
+  bool keeper_is_overdue(std::uint64_t ino, Session keeper);
   /// Nothing was heard of the session for kWriterGrace, while a request waited for it.
   bool is_silent(Session session) const;
   /// A request waits for its writer.
@@ -187,6 +190,10 @@ class Leases {
   std::map<ArcNumber, ArcState> states_;
   /// By inode and session: one session may write a file while another keeps its locks.
   std::map<std::pair<std::uint64_t, Session>, Writing> writings_;
+  struct Waiting {
+    Time since, asked;
+  };
+  std::map<std::pair<std::uint64_t, Session>, Waiting> waiting_for_locks_;
   std::map<Session, Time> silent_;  ///< Writers that are not heard of, and since when that is known.
   std::uint64_t changes_ = 0, recalls_ = 0;
   Signal let_go_;
