@@ -23,6 +23,7 @@ constexpr std::size_t kCompactionReadsAtOnce = 8;
 /// Reading so many dead bytes between two extents is cheaper than a second request.
 TUNABLE(std::uint32_t, kGapReadMax, 64U << 10, 256);
 constexpr Duration kPaceWaitMax = 1s, kCloseWaitMax = 2s;
+constexpr Duration kRetryAfterMin = 5s, kRetryAfterMax = 5min;
 constexpr int kCommitAttemptsMax = 5;
 
 std::uint64_t end_in_file(const wire::Extent& extent) {
@@ -40,9 +41,13 @@ void Compactor::count_dead(const wire::Attr& attr, std::uint64_t bytes, std::uin
   // The count begins at random, so a file that many short-lived mounts overwrite is looked at just as often.
   if (!counts_.contains(attr.ino())) counts_.put(attr.ino(), {.dead = core_.runtime().below(step)});
   auto& count = *counts_.find(attr.ino());
-  count = {.dead = count.dead + bytes, .step = step};
-  if (count.dead >= step && !core_.tasks.stopping() && running_.insert(attr.ino()).second)
-    core_.tasks.spawn("compact a file", run(attr.ino()));
+  count.dead += bytes;
+  count.step = step;
+  if (count.dead >= step) start(attr.ino());
+}
+
+void Compactor::start(Ino ino) {
+  if (!core_.tasks.stopping() && running_.insert(ino).second) core_.tasks.spawn("compact a file", run(ino));
 }
 
 void Compactor::note_commit(const wire::Attr& attr, std::uint64_t allocated_before, const Pieces& pieces) {
@@ -87,9 +92,27 @@ awaitable<void> Compactor::run(Ino ino) {
     if (const auto done = co_await compact(ino, slack); !done) {
       REACHED("compaction fails");
       spdlog::debug("inode {:x} was not compacted: {}", ino, done.error().text());
+      if ((done.code() == Errc::disk_full || done.code() == Errc::unavailable) && !core_.tasks.stopping() &&
+          retrying_.insert(ino).second)
+        core_.tasks.spawn("compact a file later", retry(ino));
       co_return;
     }
+    if (auto* compacted = counts_.find(ino)) compacted->retry_after = {};
   }
+}
+
+/// A file whose holes were punched to free space may never be written again.
+awaitable<void> Compactor::retry(Ino ino) {
+  if (auto* failed = counts_.find(ino)) {
+    failed->retry_after = std::clamp(2 * failed->retry_after, kRetryAfterMin, kRetryAfterMax);
+    co_await core_.runtime().sleep(failed->retry_after);
+  }
+  retrying_.erase(ino);
+  auto* count = counts_.find(ino);
+  if (count == nullptr) co_return;
+  REACHED("compaction is tried again");
+  count->dead = std::max(count->dead, count->step);
+  start(ino);
 }
 
 awaitable<Result<wire::QueryAnswer>> Compactor::read_map(Ino ino, std::uint64_t from, std::uint64_t to) {

@@ -4,7 +4,8 @@
 // time that a fifth of a file has died, its map is read; if dead bytes exceed kDeadPercentMax of the live ones, the
 // live bytes of the emptiest blocks are copied into new blocks.
 //
-// Owner: WriteBehind. Thread: the Runtime's. Errors stay inside: the next dead bytes start another attempt.
+// Owner: WriteBehind. Thread: the Runtime's. Errors stay inside. After a full disk or an outage the file is tried
+// again, for as long as the mount runs.
 
 #include <map>
 #include <memory>
@@ -42,11 +43,14 @@ class Compactor {
  private:
   struct Count {
     std::uint64_t dead = 0, step = 0;
+    Duration retry_after{};  ///< This is zero unless the last attempt has failed.
   };
 
   /// `slack`: so many dead bytes may stay even in a small file.
   void count_dead(const wire::Attr& attr, std::uint64_t bytes, std::uint64_t slack);
+  void start(Ino ino);
   awaitable<void> run(Ino ino);
+  awaitable<void> retry(Ino ino);
   awaitable<Result<void>> compact(Ino ino, std::uint64_t slack);
   awaitable<Result<wire::QueryAnswer>> read_map(Ino ino, std::uint64_t from, std::uint64_t to);
   awaitable<Result<std::set<std::string>>> choose_victims(Ino ino, std::uint64_t slack);
@@ -59,7 +63,7 @@ class Compactor {
 
   Core& core_;
   Lru<Ino, Count> counts_{4096};
-  std::set<Ino> running_;
+  std::set<Ino> running_, retrying_;
   Semaphore places_{2};
   Signal ended_;
 };

@@ -37,6 +37,18 @@ TEST_F(DeadBytes, OfPunchedHolesAreCompacted) {
   expect_compacted();
 }
 
+TEST_F(DeadBytes, OfAFullRingAreCompactedOnceThereIsSpace) {
+  ring.fault = [](std::string_view call) -> Result<void> {
+    if (call == "put_block") return Error{Errc::disk_full, "injected"};
+    return {};
+  };
+  punch_each_block(Allocate::hole);
+  world.run_for(1s);
+  ASSERT_EQ(ring.blocks().size(), kBlocks);
+  ring.fault = nullptr;
+  expect_compacted();
+}
+
 TEST_F(DeadBytes, OfZeroedRangesAreCompacted) {
   punch_each_block(Allocate::zero);
   expect_compacted();
