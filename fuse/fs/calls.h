@@ -46,8 +46,12 @@ enum class Allocate {
   zero_keep,  ///< The range reads as zeros, and is otherwise as with `keep`.
 };
 enum class Access { read_write, read_only };
-/// Where written bytes come from: a system call, or the kernel's write-back of a shared mapping (locks/LOCKS.md).
-enum class Source { call, mapping };
+/// Where written bytes come from.
+enum class Source {
+  call,
+  synchronous_call,  ///< With O_DSYNC: the write is committed at once, even under a write delegation.
+  mapping,           ///< The kernel writes back a page of a shared mapping (locks/LOCKS.md).
+};
 /// lseek(2): SEEK_DATA, SEEK_HOLE.
 enum class Seek { data, hole };
 enum class Rename { plain, no_replace, exchange };

@@ -183,10 +183,10 @@ awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes 
 }
 
 awaitable<Result<void>> Files::append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest,
-                                      CallNumber call) {
+                                      CallNumber call, Source source) {
   CO_TRY(auto file, co_await usable(handle));
   CO_TRY(const auto charged, co_await charge(file->inode, std::nullopt, bytes.size(), call));
-  auto done = co_await writes_.append(file, expected, std::move(bytes), rest, call);
+  auto done = co_await writes_.append(file, expected, std::move(bytes), rest, call, source);
   coherence_.cover(*file->inode);
   co_return done;
 }

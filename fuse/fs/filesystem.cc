@@ -191,8 +191,8 @@ awaitable<Result<void>> FileSystem::write(Handle handle, std::uint64_t offset, B
   return impl_->files.write(handle, offset, std::move(bytes), call, source);
 }
 awaitable<Result<void>> FileSystem::append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest,
-                                           CallNumber call) {
-  return impl_->files.append(handle, expected, std::move(bytes), rest, call);
+                                           CallNumber call, Source source) {
+  return impl_->files.append(handle, expected, std::move(bytes), rest, call, source);
 }
 void FileSystem::when_pages_are_old(std::function<void(Ino)> call, std::function<awaitable<void>(Ino)> drop) {
   impl_->core.inodes.connect_kernel(std::move(call), std::move(drop));

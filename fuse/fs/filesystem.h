@@ -93,7 +93,7 @@ class FileSystem {
   /// `expected`: where the caller believes that the file ends. `rest`: how many more bytes the same write(2) of a
   /// program will append. If they come soon, other mounts see all bytes of that call together.
   awaitable<Result<void>> append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest = 0,
-                                 CallNumber call = 0);
+                                 CallNumber call = 0, Source source = Source::call);
   /// What to call when pages of a file that the kernel has cached are old. `call` only begins to drop them; when `drop`
   /// returns, they are gone. Those of files that are open already are old.
   void when_pages_are_old(std::function<void(Ino)> call, std::function<awaitable<void>(Ino)> drop);

@@ -30,33 +30,33 @@ awaitable<Result<void>> WriteBehind::write(std::shared_ptr<OpenFile> file, std::
   const bool is_mapped = source == Source::mapping;
   if (!is_mapped) CO_TRY_VOID(file->take_error());
   const bool is_repeated = core_.outcomes.has(call);
-  if (is_repeated && !is_mapped) co_return co_await end_repeated_write(file->inode, call);
+  if (is_repeated && !is_mapped) co_return co_await end_repeated_write(file->inode, call, source);
   std::uint64_t first = 0;
   for (std::size_t done = 0; done < bytes.size() && !is_repeated; done += kWriteBlockBytes) {
     CO_TRY_VOID(co_await wait_for_room(*file->inode));
-    if (done == 0 && !is_mapped) CO_TRY_VOID(co_await commit_earlier_calls(file->inode));
+    if (done == 0 && !is_mapped) CO_TRY_VOID(co_await commit_earlier_calls(file->inode, source));
     CO_TRY_VOID(co_await make_uniform(file->inode, false));
     CO_TRY_VOID(file->usable());
     if (done == 0) first = file->inode->writing.last_change() + 1;
     take(file->inode, offset + done, bytes.slice(done, kWriteBlockBytes), call,
          done + kWriteBlockBytes >= bytes.size());
   }
-  if (!is_mapped) co_return co_await end_write(file->inode, {first, offset, bytes.size()}, call);
+  if (!is_mapped) co_return co_await end_write(file->inode, {first, offset, bytes.size(), source}, call);
   // The kernel never sends a page again. So it stays dirty here, and the next flush reports it if it cannot be stored.
-  const auto committed = co_await keep_or_commit(file->inode);
+  const auto committed = co_await keep_or_commit(file->inode, source);
   REACHED_IF(!committed, "mapped pages stay dirty after a failed commit");
   co_return Result<void>();
 }
 
 awaitable<Result<void>> WriteBehind::append(std::shared_ptr<OpenFile> file, std::uint64_t expected, Bytes bytes,
-                                            std::uint64_t rest, CallNumber call) {
+                                            std::uint64_t rest, CallNumber call, Source source) {
   CO_TRY_VOID(file->take_error());
   auto inode = file->inode;
-  if (core_.outcomes.has(call)) co_return co_await end_repeated_write(inode, call);
+  if (core_.outcomes.has(call)) co_return co_await end_repeated_write(inode, call, source);
   // Of bytes that meet the end of a session it may not be known whether they were appended.
   if (!core_.writers.may_write_behind(*inode)) CO_TRY_VOID(co_await core_.session.confirm());
   CO_TRY_VOID(co_await wait_for_room(*inode));
-  CO_TRY_VOID(co_await commit_earlier_calls(inode));
+  CO_TRY_VOID(co_await commit_earlier_calls(inode, source));
   CO_TRY_VOID(co_await make_uniform(inode, true));
   CO_TRY_VOID(file->usable());
   if (inode->writing.unsent().bytes() == 0) inode->appending.committed();
@@ -69,7 +69,7 @@ awaitable<Result<void>> WriteBehind::append(std::shared_ptr<OpenFile> file, std:
   take(inode, end, bytes, call, true);
   if (end != expected) core_.inodes.invalidate_pages(inode->ino);
   if (rest > 0) co_return Result<void>();
-  co_return co_await end_write(inode, {first, end, bytes.size()}, call);
+  co_return co_await end_write(inode, {first, end, bytes.size(), source}, call);
 }
 
 bool WriteBehind::set(const std::shared_ptr<InodeState>& inode, const wire::SetAttr& attributes) {
@@ -97,8 +97,12 @@ awaitable<Result<void>> WriteBehind::settle(Ino ino) {
   co_return Result<void>();
 }
 
-awaitable<Result<void>> WriteBehind::keep_or_commit(std::shared_ptr<InodeState> inode) {
-  if (!core_.writers.may_write_behind(*inode)) co_return co_await commit(std::move(inode));
+bool WriteBehind::may_keep(const InodeState& inode, Source source) {
+  return source != Source::synchronous_call && core_.writers.may_write_behind(inode);
+}
+
+awaitable<Result<void>> WriteBehind::keep_or_commit(std::shared_ptr<InodeState> inode, Source source) {
+  if (!may_keep(*inode, source)) co_return co_await commit(std::move(inode));
   if (core_.client.leases()) inode->writing.acknowledged();
   co_return Result<void>();
 }
@@ -110,7 +114,7 @@ awaitable<Result<void>> WriteBehind::end_write(std::shared_ptr<InodeState> inode
   const auto is_tail = [&] {
     return inode->appending.is_on() && writing.last_change() == last && writing.unsent().end() > taken.offset;
   };
-  auto done = co_await keep_or_commit(inode);
+  auto done = co_await keep_or_commit(inode, taken.source);
   if (done || (!is_all() && !is_tail())) co_return done;
   const auto turn = co_await inode->committing.acquire();
   if (!is_all() && !is_tail()) co_return done;
@@ -134,22 +138,24 @@ awaitable<Result<void>> WriteBehind::end_write(std::shared_ptr<InodeState> inode
   co_return done;
 }
 
-awaitable<Result<void>> WriteBehind::end_repeated_write(std::shared_ptr<InodeState> inode, CallNumber call) {
+awaitable<Result<void>> WriteBehind::end_repeated_write(std::shared_ptr<InodeState> inode, CallNumber call,
+                                                        Source source) {
   if (core_.outcomes.of(call).kind() == memo::Outcome::UNKNOWN)
     co_return Error{Errc::io_error, "the write failed before the mount's restart"};
   Taken taken{.first_change = inode->writing.last_change() + 1};
   for (const auto& memo : std::views::reverse(inode->written.all())) {
     const auto head = memo.head();
     if (head.call() != call) break;
-    taken = {taken.first_change - 1, head.written().offset(), taken.bytes + memo.body().size()};
+    taken = {taken.first_change - 1, head.written().offset(), taken.bytes + memo.body().size(), source};
   }
-  co_return co_await (taken.bytes > 0 ? end_write(std::move(inode), taken, call) : keep_or_commit(std::move(inode)));
+  co_return co_await (taken.bytes > 0 ? end_write(std::move(inode), taken, call)
+                                      : keep_or_commit(std::move(inode), source));
 }
 
-awaitable<Result<void>> WriteBehind::commit_earlier_calls(std::shared_ptr<InodeState> inode) {
+awaitable<Result<void>> WriteBehind::commit_earlier_calls(std::shared_ptr<InodeState> inode, Source source) {
   const auto& unsent = inode->writing.unsent();
   const bool has_leftovers = unsent.owes() || (!unsent.empty() && inode->failures.since(0) != nullptr);
-  if (core_.writers.may_write_behind(*inode) || !has_leftovers || inode->appending.expects_rest(core_.runtime().now()))
+  if (may_keep(*inode, source) || !has_leftovers || inode->appending.expects_rest(core_.runtime().now()))
     co_return Result<void>();
   co_return co_await commit(std::move(inode));
 }

@@ -49,7 +49,7 @@ class WriteBehind {
   /// how many bytes of the same write(2) are still to come. Commits wait for them, for up to kRestWaitMax after each
   /// part, so that what one call appends stands together. More than CacheSizes::dirty_bytes does not stay together.
   awaitable<Result<void>> append(std::shared_ptr<OpenFile> file, std::uint64_t expected, Bytes bytes,
-                                 std::uint64_t rest, CallNumber call);
+                                 std::uint64_t rest, CallNumber call, Source source);
   /// Does again what the file's memos say that an earlier process took. Programs were told of all but the `waiting`
   /// calls.
   void take_again(const std::shared_ptr<InodeState>& inode, const std::set<CallNumber>& waiting);
@@ -77,10 +77,11 @@ class WriteBehind {
   struct Taken {
     std::uint64_t first_change = 0, offset = 0;
     std::size_t bytes = 0;
+    Source source = Source::call;
   };
 
   /// A write that is committed at once must not mix with earlier ones, or it could not be dropped if that fails.
-  awaitable<Result<void>> commit_earlier_calls(std::shared_ptr<InodeState> inode);
+  awaitable<Result<void>> commit_earlier_calls(std::shared_ptr<InodeState> inode, Source source);
   /// Appended and other bytes are never unsent together: commits what there is, if it is of the other kind.
   awaitable<Result<void>> make_uniform(std::shared_ptr<InodeState> inode, bool appending);
   bool full(const InodeState& inode) const;
@@ -92,12 +93,13 @@ class WriteBehind {
   /// Call when more is unsent: counts it, and sees to it that a commit follows.
   void taken(const std::shared_ptr<InodeState>& inode);
   /// Leaves what was just written unsent if this mount is the file's writer, and commits it otherwise.
-  awaitable<Result<void>> keep_or_commit(std::shared_ptr<InodeState> inode);
+  awaitable<Result<void>> keep_or_commit(std::shared_ptr<InodeState> inode, Source source);
+  bool may_keep(const InodeState& inode, Source source);
   /// Ends a call. If the commit of its bytes fails, they are dropped: a program that repeats a failed append must not
   /// find it twice.
   awaitable<Result<void>> end_write(std::shared_ptr<InodeState> inode, Taken taken, CallNumber call);
   /// Ends a call whose bytes an earlier process has taken.
-  awaitable<Result<void>> end_repeated_write(std::shared_ptr<InodeState> inode, CallNumber call);
+  awaitable<Result<void>> end_repeated_write(std::shared_ptr<InodeState> inode, CallNumber call, Source source);
 
   // Blocks (write_behind.cc).
   void store(const std::shared_ptr<InodeState>& inode, const std::shared_ptr<Upload>& upload);

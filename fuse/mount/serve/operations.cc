@@ -279,9 +279,13 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
   if (!taken) co_return request.fail(taken.error());
   // O_APPEND counts as it is set now: fcntl(F_SETFL) may have changed it since the file was opened.
   const auto rest = past_pages && info.flags & O_APPEND ? rest_of_call(request, info.fh, offset, size) : 0;
-  auto done = info.flags & O_APPEND ? co_await files_.append(info.fh, offset, std::move(bytes), rest, request.number())
-                                    : co_await files_.write(info.fh, offset, std::move(bytes), request.number(),
-                                                            info.writepage ? Source::mapping : Source::call);
+  // The sync that follows could fail as well, but not drop the bytes: a program that repeats the write would double
+  // them.
+  const bool is_synchronous = (info.flags & O_DSYNC) && (past_pages || info.flags & O_APPEND);
+  const auto source = info.writepage ? Source::mapping : is_synchronous ? Source::synchronous_call : Source::call;
+  auto done = info.flags & O_APPEND
+                  ? co_await files_.append(info.fh, offset, std::move(bytes), rest, request.number(), source)
+                  : co_await files_.write(info.fh, offset, std::move(bytes), request.number(), source);
   if (past_pages) co_await invalidator_.drop_pages_from(ino, offset);
   // After a write through its pages the kernel sends a request to sync by itself.
   if (done && (info.flags & O_DSYNC) && past_pages && rest == 0) done = co_await files_.sync(info.fh, ino);

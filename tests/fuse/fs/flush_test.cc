@@ -121,6 +121,15 @@ TEST_F(Flushes, FailedWriteIsNotAppliedLater) {
   EXPECT_TRUE(b.load(other) == "old" + std::string(record.view()));
 }
 
+TEST_F(Flushes, FailedSynchronousWriteIsNotAppliedLaterUnderADelegation) {
+  fill_ring();
+  const auto record = Bytes::copy(pattern(300 << 10));
+  EXPECT_EQ(world.run(files.append(handle, 3, record, 0, 0, Source::synchronous_call)).code(), Errc::disk_full);
+  ring.fault = nullptr;
+  EXPECT_EQ(fsync(handle, file), Errc::ok);
+  EXPECT_EQ(b.load(file), "old");
+}
+
 TEST_F(Flushes, FailedAppendInPartsIsAShortWrite) {
   const auto part = pattern(300 << 10);
   const auto log = open(other);

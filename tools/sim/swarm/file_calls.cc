@@ -186,8 +186,9 @@ awaitable<Errc> Program::append_record(Open& open, ChangePtr change, std::size_t
   begin(fmt::format("append record {} of {} bytes to {:x}, before {} more", number, length, open.file->ino, rest));
   open.file->records.push_back({length, std::move(change)});
   const auto bytes = Bytes::take(record_bytes(number, length));
+  const auto source = rng_.chance(0.2) ? Source::synchronous_call : Source::call;
   const auto done = co_await client_.call(
-      [&](FileSystem& files, CallNumber call) { return files.append(open.handle, 0, bytes, rest, call); });
+      [&](FileSystem& files, CallNumber call) { return files.append(open.handle, 0, bytes, rest, call, source); });
   ok(done, open);
   co_return done.code();
 }
