@@ -120,11 +120,13 @@ awaitable<Result<void>> WriteBehind::end_write(std::shared_ptr<InodeState> inode
   if (!is_all() && !is_tail()) co_return done;
   const Memos::Together together(core_.memos);
   core_.outcomes.note(call, memo::Outcome::UNKNOWN);
+  // The commit may have been applied, so the cached attributes no longer count.
+  inode->writer.stop_keeping();
   if (is_all() || (writing.unsent().begins_at_or_after(taken.offset) && !writing.unsent().attributes())) {
     REACHED("failed write is dropped");
     writing.clear();
     inode->appending.committed();
-    // The commit may have been applied, so the next append must not insist on the end that is known here.
+    // Nor may the next append insist on the end that is known here.
     inode->attr.clear_alone_since();
     inode->failures.commit_ended(inode->failures.mark(), {});
   } else {
