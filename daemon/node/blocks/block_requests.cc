@@ -155,13 +155,19 @@ awaitable<Result<Reply>> BlockService::forward(TablePtr table, wire::PutBlock pu
   put.set_direct(true);
   put.set_version(table->version);
   put.mutable_to()->Clear();
+  std::optional<Error> refusal;
   for (const auto holder : holders) {
     Request request{.header = {}, .payload = contents};
     *request.header.mutable_put_block() = put;
     auto reply = co_await peers_.call(*table, holder, std::move(request), kForwardTimeout);
     if (reply.code() == Errc::disk_full) co_return error_reply(reply.error());
-    if (reply.code() != Errc::unreachable) co_return reply;
+    // A holder that was cut off until a moment ago still believes that the others are down.
+    if (reply.code() == Errc::unavailable)
+      refusal = reply.error();
+    else if (reply.code() != Errc::unreachable)
+      co_return reply;
   }
+  if (refusal) co_return *refusal;
   const bool are_down = std::ranges::all_of(holders, [&](NodeIndex holder) { return peers_.is_down(*table, holder); });
   co_return Error{are_down ? Errc::unavailable : Errc::busy,
                   fmt::format("no holder of block {} answers", hex(put.block()))};
