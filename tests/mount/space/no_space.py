@@ -44,6 +44,7 @@ assert error_of(os.write, log, RECORD) == errno.ENOSPC
 
 with mmap.mmap(table, len(RECORD)) as pages:
     pages[:] = RECORD
+    assert error_of(pages.flush) == errno.ENOSPC
     other = os.open(f"{there}/table", os.O_RDWR)
     assert error_of(fcntl.flock, other, fcntl.LOCK_EX | fcntl.LOCK_NB) == errno.EWOULDBLOCK
     assert error_of(fcntl.flock, table, fcntl.LOCK_UN) == errno.ENOSPC
