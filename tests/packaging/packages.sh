@@ -56,6 +56,11 @@ for program in "${programs[@]}"; do
 done
 step "they have no planted defects"
 
+for folder in proto daemon fuse tools build; do
+  if grep -rlF "$root/$folder/" "$work"/{deb,rpm,archive}; then fail "these files contain the build path $root/$folder"; fi
+done
+step "no packaged file contains the build path"
+
 quietly lintian --allow-root --fail-on error "$deb"
 rpm -qp --requires "$rpm" | grep -v '^rpmlib(' | sed 's/()(64bit)//' | sort -u | diff - <(
   printf '%s\n' /bin/sh /usr/bin/fusermount3 'glibc >= 2.36' libcrypto.so.3 libssl.so.3 libsystemd.so.0

@@ -66,6 +66,9 @@ endif()
 if(CHORDFS_TESTS)
   target_compile_options(chordfs_options INTERFACE -Werror)
   target_compile_definitions(chordfs_options INTERFACE CHORDFS_PLANTED_DEFECTS)
+else()
+  # Packaged programs must not depend on where they were built. Test builds keep whole paths, which llvm-cov needs.
+  target_compile_options(chordfs_options INTERFACE -ffile-prefix-map=${PROJECT_SOURCE_DIR}/= -ffile-prefix-map=${PROJECT_BINARY_DIR}/=)
 endif()
 
 if(NOT CHORDFS_SANITIZE)
