@@ -17,13 +17,14 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 refuse() { echo "tests/run.sh: $* (see tests/run.sh --help)" >&2; exit 2; }
 
 quick=yes
+full=
 chosen=()
 ctest_options=()
 while [ $# -gt 0 ]; do
   case $1 in
     -h | --help) sed -n '2,/^set /s/^# \?//p' tests/run.sh; echo "Shares: ${shares[*]}"; exit 0 ;;
     --quick) ;;  # The quick tier is the default.
-    --full) quick=yes chosen=("${shares[@]}") ;;
+    --full) quick=yes full=yes chosen=("${shares[@]}") ;;
     --share | --share=*)
       if [ "$1" = --share ]; then share=${2-}; shift; else share=${1#*=}; fi
       [ "$share" != rotating ] || share=$(rotating_share)
@@ -43,6 +44,8 @@ trap 'rm -rf "$results"' EXIT
 
 run_tests() {
   phase install packaging/install-build-deps.sh test || return
+  # The quick tier alone does not wait for these builds, and skips the tests that need them.
+  [ -z "$full" ] || make_releases full
   if [ -n "$quick" ] && [ ${#ctest_options[@]} -eq 0 ]; then
     quick_tier || return
   else

@@ -15,6 +15,9 @@ export TSAN_OPTIONS=suppressions=$PWD/tests/tsan.supp
 commit_count() { git -c safe.directory='*' rev-list --count HEAD 2>/dev/null || echo 0; }
 rotating_share() { echo "${shares[$(commit_count) % ${#shares[@]}]}"; }
 
+# make_releases NAME [RELEASE...] builds those released versions that are missing, so that their tests are not skipped.
+make_releases() { phase "$1-releases" tests/released/make.sh "${@:2}" || true; }
+
 # Mount tests spend much of their time waiting, so everything else is built and run beside them at the lowest priority.
 quick_tier() {
   build build-programs build-test "" "${programs[@]}" || return
@@ -67,17 +70,20 @@ share_sizes() {
 }
 
 share_faults() {
+  make_releases faults 0e667dd 52decf3
   CHORDFS_TEST_FULL=1 check faults build-test -j $((jobs + 1)) -L '^sized$' -L "^($fault_folders)\$" -LE '^timed$'
 }
 
 share_lived_in() {
   local release
+  make_releases lived_in 0e667dd 52decf3
   for release in 52decf3 0e667dd; do
     CHORDFS_TEST_LIVED_IN=$release check "lived_in-$release" build-test -j "$jobs" -L '^lived_in$'
   done
 }
 
 share_timed() {
+  make_releases timed d29bb0b
   CHORDFS_TEST_FULL=1 CHORDFS_TEST_TIMED=1 check timed build-test -j 1 -L '^timed$'
 }
 

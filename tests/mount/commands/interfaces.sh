@@ -1,9 +1,8 @@
 #!/usr/bin/env bash
 # The subcommands, flags, mount options, JSON fields and metrics of every release still exist. The programs of each version
 # run the same commands on a ring of their own, and interfaces.py lists what they offer.
-#
-# $CHORDFS_RELEASED has a folder for each release, with its three programs.
-releases=$(realpath -m "${CHORDFS_RELEASED:-$(dirname "${BASH_SOURCE[0]}")/../../../../shared/released}")
+# shellcheck source=tests/released/folder.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../../released/folder.sh"
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
 
@@ -31,11 +30,11 @@ list_interfaces() {  # list_interfaces NAME, of the programs in $bin
 }
 
 list_interfaces new
-for release in d29bb0b 0e667dd 52decf3; do
-  released=$releases/$release
-  [ -x "$released/chordfs" ] || skip "the released programs are not here: set CHORDFS_RELEASED to their folder"
+for release in "${releases[@]}"; do
+  need_release "$release"
+  released=$released_folder/$release
   bin=$released
-  list_interfaces $release
+  list_interfaces "$release"
   is "what $release has and this version lacks" "$(comm -23 "$work/log/interfaces-$release" "$work/log/interfaces-new")" ''
   step "$release: $(cut -d ' ' -f 1 "$work/log/interfaces-$release" | uniq -c | xargs)"
 done

@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
 # Against nodes of version 0.3, chordfs verify still finds a live file's lost block, and says what it could not check.
-released=$(realpath -m "${CHORDFS_RELEASED:-$(dirname "${BASH_SOURCE[0]}")/../../../../shared/released}/52decf3")
+# shellcheck source=tests/released/folder.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../../released/folder.sh"
+released=$released_folder/52decf3
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
-[ -x "$released/chordfs-node" ] || skip "the released programs are not here: set CHORDFS_RELEASED to their folder"
+need_release 52decf3
 
 arcs=4
 bin=$released start_node a

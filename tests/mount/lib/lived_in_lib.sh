@@ -9,11 +9,13 @@
 # shellcheck shell=bash disable=SC2154,SC2034
 # shellcheck source=tests/mount/lib/fstab_lib.sh
 . "$here/lib/fstab_lib.sh"
+# shellcheck source=tests/released/folder.sh
+. "$root/tests/released/folder.sh"
 
 lived_in_release=$CHORDFS_TEST_LIVED_IN
 [ "$lived_in_release" != 1 ] || lived_in_release=52decf3
-lived_in_store=${CHORDFS_RELEASED:-$root/../shared/released}/$lived_in_release/store.tar.xz
-[ -e "$lived_in_store" ] || skip "the released store is not here: set CHORDFS_RELEASED to the folder of the releases"
+need_release "$lived_in_release"
+lived_in_store=$released_folder/$lived_in_release/store.tar.xz
 install_helpers
 
 behind() { echo "$work/behind/$1"; }

@@ -7,11 +7,13 @@
 #   upgrade.sh [RELEASE]     d29bb0b (version 0.1, the default); 0e667dd (0.2), which has keys, trash, quotas and snapshots
 #                            already; or 52decf3 (0.3), which also has placement tables and the erasure code 2+1
 #
-# $CHORDFS_RELEASED has a folder for each release, with its three programs and store.tar.xz, which no clone holds.
+# tests/released/make.sh makes the programs and the store of each release.
 release=${1:-d29bb0b}
-released=$(realpath -m "${CHORDFS_RELEASED:-$(dirname "${BASH_SOURCE[0]}")/../../../../shared/released}/$release")
+# shellcheck source=tests/released/folder.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../../released/folder.sh"
+released=$released_folder/$release
 source "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
-[ -x "$released/chordfs-node" ] || skip "the released programs are not here: set CHORDFS_RELEASED to their folder"
+need_release "$release"
 
 new=$bin
 arcs=  # The stored ring has its own number.
@@ -27,7 +29,7 @@ if ! is_first_release; then
   cp -a "$work/data/keys" "$CHORDFS_KEYS"
   own_keys() { "${@:2}"; }
 fi
-# The store has a sparse file of 8 GiB, and hashing it takes most of this test's time. The short size therefore compares
+# The store has a sparse file of several GiB, and hashing it takes most of this test's time. The short size therefore compares
 # everything but the contents of that file.
 list_tree() {
   if full_size; then python3 "$manifest" "$1"; return; fi
