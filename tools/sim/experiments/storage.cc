@@ -1,8 +1,7 @@
-// Arcs, replication and repair under a year of churn: what is moved, lost, and how evenly it lies.
+// Blocks under a year of churn: what is moved, what is lost, and how evenly blocks and arcs are spread.
 //
-// Pure decisions of production, without their messages: who follows whom (follow), who is to hold an arc (choose), the
-// next step from one view to the next (next_step). An arc is one number of bytes, a copy takes its time on the link of
-// the node that receives it, and everything else takes none.
+// The production planner makes every placement table. The rest is a model: a bucket is a number of bytes, a transfer
+// takes its time on the link of the node that receives it, and messages take none.
 
 #include <fmt/format.h>
 
@@ -11,9 +10,8 @@
 #include <map>
 #include <set>
 
-#include "daemon/arc/membership/view_step.h"
 #include "daemon/node/placement/order.h"
-#include "proto/base/check.h"
+#include "daemon/node/planner/planner.h"
 #include "tools/sim/experiments/experiment.h"
 #include "tools/sim/experiments/static_ring.h"
 #include "tools/sim/world/world.h"
@@ -25,352 +23,275 @@ constexpr Duration kDay = 24h;
 constexpr Duration kEvictAfter = 60s;       // chordfs-node --evict-after
 constexpr Duration kReplacedAfter = 1h;     // Mean, exponential.
 constexpr Duration kLifetime = 120 * kDay;  // Mean, exponential.
-constexpr double kArcBytes = 4.0 * (1 << 30);
-constexpr double kBytesASecond = 100e6;  // Of the link of a node that receives copies.
+constexpr Duration kBucketTransfer = 40s;   // A bucket has 4 GB, and a node receives 100 MB/s.
+constexpr std::uint64_t kNodeWeight = 8'000'000'000'000;
 constexpr std::array kPositions = {1, 2, 4, 8, 16, 64};
 
-struct Setting {
+struct StoreSetting {
   std::uint64_t seed;
   std::size_t nodes;
-  int positions;
-  int arc_bits;
-  int replicas;
-  Duration duration;
+  ArcNumber arcs;
+  std::size_t replicas;
 };
 
 class Store {
  public:
-  explicit Store(const Setting& setting)
-      : setting_(setting), world_({.seed = setting.seed, .trace_lines = 1}), arcs_(ArcMap(setting.arc_bits).count()) {
-    while (born_ < setting_.nodes) join();
-    for (ArcNumber a = 0; a < arcs_.size(); ++a) {
-      auto& arc = arcs_[a];
-      for (auto& one : desired(a)) arc.view.voters.push_back({one.node, one.at, {0, ++arc.generations}});
-      for (const auto& one : arc.view.voters) {
-        arc.complete.insert(one.node);
-        nodes_.at(one.node).arcs.insert(a);
-      }
-      arc.leader = arc.view.voters.front();
-    }
-    stored_ = static_cast<double>(arcs_.size()) * setting_.replicas * kArcBytes;
+  explicit Store(const StoreSetting& setting)
+      : fewest(setting.replicas),
+        setting_(setting),
+        world_({.seed = setting.seed, .trace_lines = 1}),
+        buckets_(std::size_t{setting.arcs} * kBuckets) {
+    roster_.set_replicas(static_cast<std::uint32_t>(setting.replicas));
+    while (nodes_.size() < setting.nodes) join();
+    for (ArcNumber arc = 0; arc < setting.arcs; ++arc) tables_.push_back({.arc = arc});
+    plan_tables();
+    for (auto& bucket : buckets_) bucket.copies = bucket.holders;
   }
 
-  /// Copies that each node is to hold.
+  void run(int days, Progress& progress) {
+    for (int day = 0; day < days; ++day, progress.step()) world_.run_for(kDay);
+  }
+
+  /// Returns the chance that as many nodes as there are replicas, drawn at random, are the holders of some bucket.
+  double fatal_share() const {
+    std::set<std::set<std::size_t>> fatal;
+    for (const auto& bucket : buckets_) fatal.emplace(bucket.holders.begin(), bucket.holders.end());
+    auto share = static_cast<double>(fatal.size());
+    for (std::size_t i = 0; i < std::min(setting_.replicas, setting_.nodes); ++i)
+      share *= static_cast<double>(i + 1) / static_cast<double>(roster_.nodes_size() - static_cast<int>(i));
+    return share;
+  }
+
+  /// Returns how many buckets each holder has.
   Sample balance() const {
+    std::map<std::size_t, double> held;
+    for (const auto& bucket : buckets_)
+      for (const auto node : bucket.holders) ++held[node];
     Sample sample;
-    for (const auto& [uuid, node] : nodes_)
-      if (node.alive) sample.add(static_cast<double>(node.arcs.size()));
+    for (const auto& [node, count] : held) sample.add(count);
     return sample;
   }
 
-  void run(Progress& progress) {
-    running_ = true;
-    for (auto& [uuid, node] : nodes_) live_out(uuid);
-    for (int day = 1; day * kDay <= setting_.duration; ++day, progress.step()) world_.run_for(kDay);
-    for (auto& arc : arcs_) account(arc);
-  }
-
-  std::size_t ends = 0, leaves = 0, lost = 0, blocked = 0;
-  double moved = 0, least = 0;  ///< Bytes.
-  Sample thin_for;              ///< Seconds, each time that an arc had fewer than r complete copies.
-  double thin_share() const {
-    double sum = 0;
-    for (const auto& arc : arcs_) sum += arc.thin_seconds;
-    return sum / static_cast<double>(arcs_.size()) / std::chrono::duration<double>(setting_.duration).count();
-  }
-  double stored() const { return stored_; }
+  std::size_t ends = 0, leaves = 0, lost = 0;
+  std::size_t fewest;           ///< No bucket ever had fewer replicas.
+  double moved = 0, least = 0;  ///< Replicas of buckets.
+  Sample thin_for;              ///< Seconds, for each time that a bucket had too few replicas.
 
  private:
+  using Nodes = std::vector<std::size_t>;  ///< These are indices of nodes_.
   struct Node {
-    Endpoint at;
-    bool alive = true, evicted = false, leaving = false;
-    std::set<ArcNumber> arcs;  ///< In whose views it is.
-    Time link_free{};
+    bool is_alive = true, is_receiving = false;
+    std::vector<std::size_t> to_fetch;  ///< The last bucket is the most urgent.
   };
-  struct Arc {
-    ArcView view;
-    Replica leader;
-    std::uint64_t generations = 0;
-    std::set<Uuid> complete;
-    std::optional<Uuid> copying;
+  struct BucketState {
+    Nodes holders;
+    Nodes copies;  ///< These nodes are alive and have all its blocks. Former holders are among them.
     std::optional<Time> thin_since;
-    double thin_seconds = 0;
+
+    bool is_on(std::size_t node) const { return std::ranges::count(copies, node) > 0; }
+    bool is_missing_on(std::size_t node) const { return std::ranges::count(holders, node) > 0 && !is_on(node); }
   };
 
-  // ---- Nodes. ----
+  void join() {
+    const auto node = nodes_.size();
+    nodes_.emplace_back();
+    auto& listed = *roster_.add_nodes();
+    *listed.mutable_peer() = to_peer(StaticRing::identity(setting_.seed, node), StaticRing::endpoint(node));
+    listed.set_weight(kNodeWeight);
+    node_of_[listed.peer().node()] = node;
+    world_.after(world_.rng().exponential(kLifetime), [this, node] { end(node); });
+  }
 
-  Uuid join() {
-    const Uuid uuid = StaticRing::identity(setting_.seed, born_);
-    auto& node = nodes_[uuid];
-    node.at = StaticRing::endpoint(born_++);
-    for (int p = 0; p < setting_.positions; ++p) {
-      const Position position{position_id(uuid, static_cast<std::uint32_t>(p)), uuid, static_cast<std::uint32_t>(p),
-                              node.at};
-      if (links_.empty()) {
-        links_[position.id] = position;
-        continue;
-      }
-      auto& link = before(position.id)->second;
-      links_[position.id] = link;
-      link = position;
-    }
-    return uuid;
-  }
-  void depart(const Uuid& uuid) {
-    for (int p = 0; p < setting_.positions; ++p) {
-      const Id id = position_id(uuid, static_cast<std::uint32_t>(p));
-      const auto next = links_.at(id);
-      before(id)->second = next;
-      links_.erase(id);
-    }
-  }
-  Links::iterator before(const Id& id) {
-    auto at = links_.lower_bound(id);
-    return std::prev(at == links_.begin() ? links_.end() : at);
-  }
-  /// Arcs whose first nodes may be others now that these positions have come or gone.
-  std::set<ArcNumber> near(const Uuid& uuid) {
-    std::set<ArcNumber> found;
-    const ArcMap map(setting_.arc_bits);
-    for (int p = 0; p < setting_.positions; ++p) {
-      const Id to = position_id(uuid, static_cast<std::uint32_t>(p));
-      std::set<Uuid> met;
-      auto at = before(to);
-      for (std::size_t i = 0; i < links_.size() && met.size() <= wanted(); ++i) {
-        const auto earlier = before(at->first);
-        if (earlier->second.node != uuid) met.insert(earlier->second.node);
-        at = earlier;
-      }
-      const Id from = at->first;
-      ArcNumber arc = map.arc_of(from);
-      do {
-        if (owned(from, map.point(arc), to)) found.insert(arc);
-        arc = (arc + 1) % map.count();
-      } while (arc != (map.arc_of(to) + 1) % map.count());
-    }
-    return found;
-  }
-  std::size_t wanted() const { return static_cast<std::size_t>(setting_.replicas) + kOrderSpare; }
-
-  void live_out(const Uuid& uuid) {
-    world_.after(world_.rng().exponential(kLifetime), [this, uuid] { end(uuid); });
-  }
-  void end(const Uuid& uuid) {
+  void end(std::size_t node) {
     ++ends;
-    auto& node = nodes_.at(uuid);
-    least += static_cast<double>(node.arcs.size()) * kArcBytes;
+    for (const auto& bucket : buckets_) least += bucket.is_on(node) ? 1 : 0;
     world_.after(world_.rng().exponential(kReplacedAfter), [this] {
-      const auto newcomer = join();
-      live_out(newcomer);
-      for (auto arc : near(newcomer)) look(arc);
+      join();
+      replan();
     });
     if (world_.rng().chance(0.5)) {
       ++leaves;
-      node.leaving = true;
-      for (auto arc : std::set(node.arcs)) look(arc);
-      gone_if_empty(uuid);
+      retire(node, wire::Roster::LEAVING);
       return;
     }
-    node.alive = false;
-    for (auto arc : std::set(node.arcs)) struck(arc);
-    world_.after(kEvictAfter, [this, uuid] {
-      nodes_.at(uuid).evicted = true;
-      const auto arcs = near(uuid);
-      depart(uuid);
-      for (auto arc : arcs) look(arc);
-      for (auto arc : std::set(nodes_.at(uuid).arcs)) look(arc);
+    nodes_[node].is_alive = false;
+    for (auto& bucket : buckets_) {
+      if (std::erase(bucket.copies, node) == 0) continue;
+      fewest = std::min(fewest, bucket.copies.size());
+      if (bucket.copies.empty()) ++lost;
+      if (bucket.copies.size() < setting_.replicas && !bucket.thin_since) bucket.thin_since = world_.now();
+    }
+    world_.after(kEvictAfter, [this, node] { retire(node, wire::Roster::OUT); });
+  }
+
+  /// No node comes back, so the roster drops it once the tables know its last state.
+  void retire(std::size_t node, wire::Roster::State state) {
+    auto& listed = *roster_.mutable_nodes();
+    const auto entry = std::ranges::find(listed, node, [this](const auto& one) { return node_of(one.peer()); });
+    entry->set_state(state);
+    replan();
+    listed.erase(entry);
+  }
+
+  std::size_t node_of(const wire::Peer& peer) const { return node_of_.at(peer.node()); }
+
+  void plan_tables() {
+    roster_.set_number(roster_.number() + 1);
+    for (auto& table : tables_) {
+      const auto buckets = std::span(buckets_).subspan(std::size_t{table.arc} * kBuckets, kBuckets);
+      drop_empty_formers(table, buckets);
+      table = plan(table, roster_, setting_.arcs);
+      const auto nodes = nodes_of(table);
+      for (Bucket bucket = 0; bucket < kBuckets; ++bucket) {
+        buckets[bucket].holders.clear();
+        for (const auto index : table.rows[bucket].holders()) buckets[bucket].holders.push_back(nodes[index]);
+      }
+    }
+  }
+
+  Nodes nodes_of(const PlacementTable& table) const {
+    Nodes nodes;
+    for (const auto& node : table.nodes) nodes.push_back(node_of(node.peer()));
+    return nodes;
+  }
+
+  /// This stands in for the reports of the nodes.
+  void drop_empty_formers(PlacementTable& table, std::span<const BucketState> buckets) const {
+    const auto nodes = nodes_of(table);
+    for (Bucket bucket = 0; bucket < kBuckets; ++bucket) {
+      auto& row = table.rows[bucket];
+      std::vector formers(row.formers().begin(), row.formers().end());
+      if (std::erase_if(formers, [&](NodeIndex index) { return !buckets[bucket].is_on(nodes[index]); }) > 0)
+        row = BucketRow(row.holders(), formers, {}, row.min_copies());
+    }
+  }
+
+  void replan() {
+    plan_tables();
+    for (auto& node : nodes_) node.to_fetch.clear();
+    for (std::size_t bucket = 0; bucket < buckets_.size(); ++bucket) {
+      release(buckets_[bucket]);
+      for (const auto node : buckets_[bucket].holders)
+        if (!buckets_[bucket].is_on(node)) nodes_[node].to_fetch.push_back(bucket);
+    }
+    for (std::size_t node = 0; node < nodes_.size(); ++node) {
+      std::ranges::sort(nodes_[node].to_fetch, std::greater(),
+                        [this](std::size_t bucket) { return std::pair(buckets_[bucket].copies.size(), bucket); });
+      fetch_next(node);
+    }
+  }
+
+  void fetch_next(std::size_t node) {
+    auto& [is_alive, is_receiving, to_fetch] = nodes_[node];
+    while (!to_fetch.empty() && buckets_[to_fetch.back()].is_on(node)) to_fetch.pop_back();
+    if (!is_alive || is_receiving || to_fetch.empty()) return;
+    is_receiving = true;
+    world_.after(kBucketTransfer, [this, node, bucket = to_fetch.back()] {
+      ++moved;
+      nodes_[node].is_receiving = false;
+      if (nodes_[node].is_alive && buckets_[bucket].is_missing_on(node)) store(buckets_[bucket], node);
+      fetch_next(node);
     });
   }
-  void gone_if_empty(const Uuid& uuid) {
-    auto& node = nodes_.at(uuid);
-    if (!node.leaving || !node.arcs.empty() || !node.alive) return;
-    node.alive = false;
-    node.evicted = true;
-    const auto arcs = near(uuid);
-    depart(uuid);
-    for (auto arc : arcs) look(arc);
+
+  void store(BucketState& bucket, std::size_t node) {
+    bucket.copies.push_back(node);
+    if (bucket.thin_since && bucket.copies.size() >= setting_.replicas)
+      thin_for.add(std::chrono::duration<double>(world_.now() - *std::exchange(bucket.thin_since, {})).count());
+    release(bucket);
   }
 
-  // ---- Arcs. ----
+  /// Former holders delete their blocks only when all holders have them.
+  static void release(BucketState& bucket) {
+    if (std::ranges::all_of(bucket.holders, [&](std::size_t node) { return bucket.is_on(node); }))
+      bucket.copies = bucket.holders;
+  }
 
-  bool live(const Replica& one) const { return nodes_.at(one.node).alive; }
+  const StoreSetting setting_;
+  World world_;
+  wire::Roster roster_;
+  std::vector<Node> nodes_;  ///< It keeps those that have ended.
+  std::map<std::string, std::size_t> node_of_;
+  std::vector<PlacementTable> tables_;
+  std::vector<BucketState> buckets_;
+};
 
-  Replicas desired(ArcNumber arc) const {
+/// Returns of how many arcs each node is one of the three members.
+Sample arcs_held(std::uint64_t seed, std::size_t nodes, int positions, const ArcMap& map) {
+  constexpr int kMembers = 3;
+  std::map<Id, Position> circle;
+  std::map<std::string, double> held;
+  for (std::size_t node = 0; node < nodes; ++node) {
+    const Uuid uuid = StaticRing::identity(seed, node);
+    held[uuid.bytes()] = 0;
+    for (std::uint32_t index = 0; std::cmp_less(index, positions); ++index)
+      circle[position_id(uuid, index)] = {position_id(uuid, index), uuid, index, StaticRing::endpoint(node)};
+  }
+  Links links;
+  auto previous = circle.rbegin()->first;
+  for (const auto& [id, position] : circle) links[std::exchange(previous, id)] = position;
+  for (ArcNumber arc = 0; arc < map.count(); ++arc) {
     std::vector<Candidate> candidates;
     std::set<Uuid> met;
-    for (const auto& p : follow(links_, ArcMap(setting_.arc_bits).point(arc), wanted()).positions)
-      if (met.insert(p.node).second)
-        candidates.push_back({.peer = to_peer(p.node, p.at), .leaving = nodes_.at(p.node).leaving});
-    Replicas wanted;
-    for (const auto& peer : choose(candidates, setting_.replicas)) {
-      Replica one;
-      CHECK(parse(peer, one.node, one.at));
-      wanted.push_back(std::move(one));
-    }
-    return wanted;
+    for (const auto& position : follow(links, map.point(arc), kMembers + kOrderSpare).positions)
+      if (met.insert(position.node).second) candidates.push_back({.peer = to_peer(position.node, position.at)});
+    for (const auto& peer : choose(candidates, kMembers)) ++held[peer.node()];
   }
-
-  /// One of its members has just died.
-  void struck(ArcNumber number) {
-    auto& arc = arcs_[number];
-    if (std::ranges::none_of(arc.complete, [&](const Uuid& uuid) { return nodes_.at(uuid).alive; })) {
-      ++lost;
-      begin_anew(number);
-    } else if (!majority(arc.view, [&](const Replica& one) { return live(one); })) {
-      // The last copies are there, and no majority is: somebody has to say so by hand.
-      ++blocked;
-      begin_anew(number);
-    }
-    account(arc);
-  }
-  /// With whoever has a copy, or empty.
-  void begin_anew(ArcNumber number) {
-    auto& arc = arcs_[number];
-    Replicas survivors;
-    for (const auto& one : arc.view.everybody())
-      if (live(one) && arc.complete.contains(one.node)) survivors.push_back(one);
-    if (survivors.empty()) {
-      const auto first = desired(number).front();
-      survivors.push_back({first.node, first.at, {0, ++arc.generations}});
-      arc.complete.insert(first.node);
-    }
-    survivors.resize(1);
-    adopt(number, {.voters = survivors});
-    arc.leader = survivors.front();
-  }
-
-  void adopt(ArcNumber number, ArcView view) {
-    auto& arc = arcs_[number];
-    for (auto& one : view.learners)
-      if (one.generation == Generation{}) one.generation = {0, ++arc.generations};
-    const auto old = arc.view.everybody();
-    arc.view = std::move(view);
-    for (const auto& one : arc.view.everybody()) nodes_.at(one.node).arcs.insert(number);
-    for (const auto& one : old) {
-      if (arc.view.find(one.node) != nullptr) continue;
-      nodes_.at(one.node).arcs.erase(number);
-      arc.complete.erase(one.node);
-      // Not from within this arc's own change.
-      world_.after({}, [this, uuid = one.node] { gone_if_empty(uuid); });
-    }
-  }
-
-  void look(ArcNumber number) {
-    auto& arc = arcs_[number];
-    constexpr int kStepsMax = 100;
-    for (int i = 0; i < kStepsMax; ++i) {
-      if (!live(arc.leader) || !arc.view.votes(arc.leader)) {
-        const auto voters = arc.view.all_voters();
-        auto next = std::ranges::find_if(
-            voters, [&](const Replica& one) { return live(one) && arc.complete.contains(one.node); });
-        if (next == voters.end()) break;
-        arc.leader = *next;
-      }
-      const Standing standing{.view = arc.view,
-                              .committed = majority(arc.view, [&](const Replica& one) { return live(one); }),
-                              .self = arc.leader,
-                              .desired = desired(number),
-                              .live = [&](const Replica& one) { return live(one); },
-                              .dead = [&](const Replica& one) { return nodes_.at(one.node).evicted; },
-                              .complete = [&](const Replica& one) { return arc.complete.contains(one.node); },
-                              .whole = [](const Replica&) { return true; },
-                              .leaving = [&](const Uuid& uuid) { return nodes_.at(uuid).leaving; }};
-      auto step = next_step(standing);
-      if (step.propose) {
-        adopt(number, *std::move(step.propose));
-      } else if (step.hand_over_to) {
-        arc.leader = *arc.view.find(*step.hand_over_to);
-      } else {
-        if (step.make_whole && !arc.copying) copy(number, step.make_whole->node);
-        break;
-      }
-    }
-    account(arc);
-  }
-
-  void copy(ArcNumber number, const Uuid& to) {
-    arcs_[number].copying = to;
-    auto& free = nodes_.at(to).link_free;
-    free = std::max(free, world_.now()) + Duration(static_cast<std::int64_t>(kArcBytes / kBytesASecond * 1e9));
-    world_.at(free, [this, number, to] {
-      auto& arc = arcs_[number];
-      arc.copying.reset();
-      moved += kArcBytes;
-      if (nodes_.at(to).alive && arc.view.find(to) != nullptr) arc.complete.insert(to);
-      look(number);
-    });
-  }
-
-  /// Whether it has fewer copies than it should, since when, and for how long it had.
-  void account(Arc& arc) {
-    const auto whole = std::ranges::count_if(arc.complete, [&](const Uuid& uuid) { return nodes_.at(uuid).alive; });
-    const bool thin = running_ && whole < setting_.replicas;
-    if (arc.thin_since) {
-      const double seconds = std::chrono::duration<double>(world_.now() - *arc.thin_since).count();
-      if (thin) return;
-      arc.thin_seconds += seconds;
-      thin_for.add(seconds);
-      arc.thin_since.reset();
-    } else if (thin) {
-      arc.thin_since = world_.now();
-    }
-  }
-
-  const Setting setting_;
-  World world_;
-  bool running_ = false;
-  std::size_t born_ = 0;
-  std::map<Uuid, Node> nodes_;  ///< Those that ended too.
-  Links links_;
-  std::vector<Arc> arcs_;
-  double stored_ = 0;
-};
+  Sample sample;
+  for (const auto& [node, count] : held) sample.add(count);
+  return sample;
+}
 }  // namespace
 
 void run_storage(const ExperimentOptions& options, Report& report) {
-  const std::size_t nodes = options.nodes.value_or(options.quick ? 100 : 1000);
+  // Every arc is planned again for each change of the roster, so the cost grows with arcs times nodes squared.
+  const std::size_t nodes = options.nodes.value_or(options.quick ? 30 : 100);
   const int days = options.quick ? 90 : 365;
-  const int arc_bits = options.quick ? 9 : 12;
+  const ArcNumber arcs = options.quick ? 16 : 64;
   report.say(fmt::format(
-      "{} days; lifetimes of nodes exponential, {} days on average; half of them leave in good order, half die with "
-      "their disks; an empty one takes the place of each after {} hour on average. {} arcs of 4 GiB; a node receives "
-      "{} "
-      "MB/s; the dead are replaced after {} s.",
-      days, kLifetime / kDay, kReplacedAfter / 1h, ArcMap(arc_bits).count(), kBytesASecond / 1e6, kEvictAfter / 1s));
+      "{} days. Lifetimes of nodes are exponential, {} days on average. Half of the nodes leave, half die with their "
+      "disks, and an empty one joins after {} hour on average. {} arcs have {} buckets of 4 GB each. A node receives "
+      "100 MB/s, and a dead one is evicted after {} s.",
+      days, kLifetime / kDay, kReplacedAfter / 1h, arcs, kBuckets, kEvictAfter / 1s));
   report.say(
-      "moved: bytes copied over bytes stored (all replicas). least: what ended with its node and had to be made again, "
-      "once. Consistent hashing moves about twice that: away, and to the node that takes the place. thin_share: the "
-      "share of time that an arc had fewer than all copies; thin_p99: how long at a time, in seconds.");
+      "moved: bytes copied over bytes stored (all replicas). least: what ended with its node, copied once; to move it "
+      "away and then to the new node is twice that. thin_share: the share of time that a bucket had too few replicas; "
+      "thin_p99: for how many seconds at a time. fewest: replicas that a bucket had at worst. lost: buckets.");
   report.say(
-      "lost: arcs all of whose copies were gone at once. blocked: a majority of its voters died within one repair: "
-      "data "
-      "is there, and ChordFS waits for somebody to say so (production cannot do that yet; here it goes on).");
+      "fatal: the chance of losing blocks if as many nodes as there are replicas die together. fullest: the most "
+      "buckets on a node at the end, over the mean. The rows of balance count the arcs whose metadata a node has.");
   report.say("Tolerance: nothing lost; moved not above 2.5 times the least.");
   Progress progress("storage", 2.0 * days);
-  for (const int replicas : {3, 5}) {
-    Store store({options.seed, nodes, 8, arc_bits, replicas, days * kDay});
-    store.run(progress);
+  for (const std::size_t replicas : {3U, 5U}) {
+    Store store({options.seed, nodes, arcs, replicas});
+    const double fatal = store.fatal_share(), buckets = double{kBuckets} * arcs;
+    store.run(days, progress);
+    const double stored = buckets * static_cast<double>(replicas);
+    const double thin_seconds = store.thin_for.mean() * static_cast<double>(store.thin_for.size());
+    const auto held = store.balance();
     auto& row = report.row(fmt::format("chordfs, {} replicas", replicas), nodes);
     row["ends"] = store.ends;
     row["leaves"] = store.leaves;
-    row["moved"] = rounded(store.moved / store.stored());
-    row["least"] = rounded(store.least / store.stored());
-    row["ratio"] = rounded(store.moved / store.least);
-    row["thin_share"] = rounded(store.thin_share(), 7);
+    row["moved"] = rounded(store.moved / stored);
+    row["least"] = rounded(store.least / stored);
+    row["ratio"] = rounded(store.moved / std::max(store.least, 1.0));
+    row["thin_share"] = rounded(thin_seconds / buckets / std::chrono::duration<double>(days * kDay).count(), 7);
     row["thin_p99"] = rounded(store.thin_for.percentile(99), 0);
     row["thin_max"] = rounded(store.thin_for.max(), 0);
-    row["blocked"] = store.blocked;
+    row["fewest"] = store.fewest;
     row["lost"] = store.lost;
-    report.must(store.lost == 0, fmt::format("{} arcs lost with {} replicas", store.lost, replicas));
+    row["fatal"] = rounded(fatal, 5);
+    row["fullest"] = rounded(held.max() / held.mean(), 3);
+    report.must(store.lost == 0, fmt::format("{} buckets lost with {} replicas", store.lost, replicas));
     report.must(store.moved <= 2.5 * store.least, "more is moved than should be");
   }
+  const std::size_t members = options.nodes.value_or(options.quick ? 100 : 1000);
+  const ArcMap map(options.quick ? 11 : 15);
   for (const int positions : kPositions) {
-    const int bits = options.quick ? 11 : 15;
-    const Store store({options.seed, nodes, positions, bits, 3, {}});
-    const auto held = store.balance();
-    auto& row = report.row("balance", nodes);
+    const auto held = arcs_held(options.seed, members, positions, map);
+    auto& row = report.row("balance", members);
     row["positions"] = positions;
-    row["arcs"] = ArcMap(bits).count();
+    row["arcs"] = map.count();
     row["mean"] = rounded(held.mean());
     row["p1"] = rounded(held.percentile(1) / held.mean(), 3);
     row["p99"] = rounded(held.percentile(99) / held.mean(), 3);
