@@ -9,6 +9,7 @@
 #include <set>
 #include <utility>
 
+#include "proto/base/result.h"
 #include "proto/base/task.h"
 
 namespace chordfs {

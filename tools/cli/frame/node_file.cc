@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "proto/base/process/command_line.h"
+#include "proto/rpc/endpoint.h"
 
 namespace chordfs::cli {
 

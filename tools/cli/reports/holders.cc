@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "proto/rpc/endpoint.h"
 #include "proto/wire/block_shards.h"
 
 namespace chordfs::cli {

@@ -13,6 +13,7 @@
 #include "tools/cli/frame/local_file.h"
 #include "tools/cli/frame/tree.h"
 #include "tools/cli/output/progress.h"
+#include "tools/cli/output/text.h"
 #include "tools/cli/retention/sums.h"
 
 namespace chordfs::cli {

@@ -8,6 +8,7 @@
 #include "proto/client/whole_ring.h"
 #include "proto/wire/posix/amount.h"
 #include "proto/wire/posix/inode_flags.h"
+#include "proto/wire/posix/preallocation.h"
 #include "proto/wire/settings.h"
 #include "tools/cli/output/progress.h"
 #include "tools/cli/output/text.h"
