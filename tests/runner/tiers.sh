@@ -1,7 +1,7 @@
 # tests/run.sh sources this file. It defines the quick tier and the shares of the deep tier; tests/README.md describes them.
 # shellcheck shell=bash disable=SC2154
 
-shares=(asan exhaustive sizes timed packages debian13 programs seeds lived_in faults asan_sim ring_seeds)
+shares=(asan exhaustive sizes timed packages debian13 programs seeds lived_in faults asan_sim ring_seeds includes)
 programs=(chordfs-node chordfs-mount chordfs)
 address_sanitizer=address,undefined,fuzzer-no-link
 needs_docker='^mount_docker$'
@@ -25,7 +25,7 @@ quick_tier() {
     renice -n 19 "$BASHPID" >/dev/null
     # The labels are excluded rather than selected, so that a test with a new label cannot go unnoticed.
     build_more build-tests build-test all &&
-      check unit-sim-lint build-test -LE '^(mount|exhaustive|tidy|timed|packages|debian13)$'
+      check unit-sim-lint build-test -LE '^(mount|exhaustive|tidy|includes|timed|packages|debian13)$'
   ) >"$results/beside.log" 2>&1 &
   local beside=$!
   check mount build-test/tests/mount -j $((2 * jobs)) -E "$needs_docker"
@@ -51,6 +51,10 @@ share_programs() {
 
 share_exhaustive() {
   check exhaustive build-test -L '^(exhaustive|tidy)$'
+}
+
+share_includes() {
+  check includes build-test -L '^includes$'
 }
 
 # many_seeds NAME CTEST-OPTION... runs simulations from a first seed that changes with the commit.

@@ -13,7 +13,7 @@ foreach(linter shellcheck flake8 mypy)
   set_tests_properties(lint_${linter} PROPERTIES LABELS lint SKIP_RETURN_CODE 77)
 endforeach()
 
-# The one check that needs a build, for headers that are generated. Once is enough: not under sanitizers, too.
+# These checks need a build, for headers that are generated. Once is enough: not under sanitizers, too.
 if(NOT CHORDFS_SANITIZE)
   set(tidy ${CHORDFS_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_tidy.py)
   add_test(NAME lint_tidy COMMAND nice -n 15 ${tidy} --recent ${PROJECT_BINARY_DIR})
@@ -21,6 +21,13 @@ if(NOT CHORDFS_SANITIZE)
   set_tests_properties(lint_tidy PROPERTIES LABELS lint SKIP_RETURN_CODE 77 TIMEOUT 5400 COST 120)
   add_test(NAME lint_tidy_all COMMAND ${tidy} ${PROJECT_BINARY_DIR})
   set_tests_properties(lint_tidy_all PROPERTIES LABELS tidy SKIP_RETURN_CODE 77 TIMEOUT 5400 PROCESSORS 2)
+  # A build without unity finds the missing includes by itself.
+  if(CMAKE_UNITY_BUILD)
+    add_test(NAME lint_alone COMMAND ${CHORDFS_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_alone.py ${PROJECT_BINARY_DIR})
+    set_tests_properties(lint_alone PROPERTIES LABELS includes TIMEOUT 5400 PROCESSORS 2)
+  endif()
+  add_test(NAME lint_alone_self_test COMMAND ${CHORDFS_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_alone_test.py)
+  set_tests_properties(lint_alone_self_test PROPERTIES LABELS includes)
 endif()
 
 add_test(NAME lint_history_self_test COMMAND ${CHORDFS_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/history_test.py)
