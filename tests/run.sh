@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The test command installs what it needs (as root), builds, runs tests, and ends with the line "N passed, N failed".
 #
-#   tests/run.sh                    the quick tier: unit tests, mount tests at a short size, a few seeds, the lints
+#   tests/run.sh                    the quick tier: unit tests, most mount tests at a short size, a few seeds, the lints
 #   tests/run.sh --share NAME       one share of the deep tier; "rotating" picks it by the number of commits
 #   tests/run.sh --full             the quick tier and all shares
 #   tests/run.sh CTEST-OPTION...    the tests that these options select, for example: -R mount_git

@@ -20,6 +20,10 @@ set(sized backups append append_whole beginnings big_file busy churn coherence c
   overlay posix_basics postgres power_loss quotas random_writes recover relaxed restart ring_gone snapshots snapshots_postgres
   soak split sqlite trash trash_room tree_copy two_mounts upgrade vim redundancy upgrade_0e667dd weights overwritten lock_files
   system_calls coding_convert coding_disks upgrade_52decf3)
+# The quick tier leaves out these sized tests, which take the most CPU time. The deep tier runs them at full size.
+set(deep busy churn coding_convert coding_disks every_step full_ring hostile locks lost_node many_entries many_tables memory
+  old_kernel overwritten postgres power_loss quotas redundancy snapshots snapshots_postgres soak split sqlite upgrade
+  upgrade_0e667dd weights)
 # These tests assert limits in seconds with CHORDFS_TEST_TIMED=1, and need the machine for themselves then. At full size
 # busy and old_kernel need that too: one overloads the machine, and the other is some ten times slower than the machine.
 set(timed busy counts kill_all kill_one locks many_pieces new_addresses old_kernel split system_calls upgrade web)
@@ -60,11 +64,14 @@ foreach(test ${long} ${short})
   if(labels STREQUAL mount)
     message(FATAL_ERROR "${script}.sh is in none of the folders of tests/mount")
   endif()
-  foreach(label sized timed sanitized lived_in)
+  foreach(label sized deep timed sanitized lived_in)
     if(test IN_LIST ${label})
       list(APPEND labels ${label})
     endif()
   endforeach()
+  if(test IN_LIST deep AND NOT test IN_LIST sized)
+    message(FATAL_ERROR "${test} is deep and not sized, so no tier would run it")
+  endif()
   set(cost 1000)
   if(test IN_LIST long)
     set(cost 2000)

@@ -28,7 +28,7 @@ quick_tier() {
       check unit-sim-lint build-test -LE '^(mount|exhaustive|tidy|includes|timed|packages|debian13)$'
   ) >"$results/beside.log" 2>&1 &
   local beside=$!
-  check mount build-test/tests/mount -j $((2 * jobs)) -E "$needs_docker"
+  check mount build-test/tests/mount -j $((2 * jobs)) -E "$needs_docker" -LE '^deep$'
   tail -n +1 -f --pid="$beside" "$results/beside.log"
   wait "$beside"
 }
