@@ -3,7 +3,7 @@ chordfs_library(chordfs_tree
     admin/members.cc admin/placement_records.cc admin/ring_settings.cc
     data/appends.cc data/cuts.cc data/dead_blocks.cc data/extents.cc data/preallocation.cc
     lifetime/file_locks.cc lifetime/housekeeping.cc lifetime/lock_sheets.cc lifetime/quotas.cc lifetime/sessions.cc
-    lifetime/sums.cc lifetime/trash.cc lifetime/trimming.cc
+    lifetime/released_texts.cc lifetime/sums.cc lifetime/trash.cc lifetime/trimming.cc
     names/delegation.cc names/inode_names.cc names/partitions.cc
     records/history.cc records/keys.cc records/locks.cc records/overlay.cc records/seldom.cc records/shares.cc
     records/session_headers.cc records/state.cc

@@ -8,6 +8,7 @@
 #include "proto/tree/admin/ring_settings.h"
 #include "proto/tree/data/dead_blocks.h"
 #include "proto/tree/lifetime/housekeeping.h"
+#include "proto/tree/lifetime/released_texts.h"
 #include "proto/tree/lifetime/sessions.h"
 #include "proto/tree/lifetime/sums.h"
 #include "proto/tree/lifetime/trash.h"
@@ -33,7 +34,8 @@ wire::Answer run_part(const Moment& moment, MutableRecords& records, const wire:
   if (std::ranges::any_of(given.steps(), &wire::Step::has_split_partition))
     fill_split(moment.own_arc, records, filled.emplace(given));
   const auto& part = filled ? *filled : given;
-  if (part.arc() != moment.own_arc.number) return refusal(Errc::invalid, "a part for another arc");
+  if (part.arc() != moment.own_arc.number)
+    return refusal(Errc::invalid, "malformed request: the change belongs to another arc");
   State state(moment.own_arc, records, moment.now);
   StepRunner runner(state, Locks::foreign, session);
   const bool owners = supports(state.level(), feature::kDelegations);
@@ -56,6 +58,17 @@ bool is_final(const wire::Answer& answer) {
   return error != Errc::busy && error != Errc::being_written && error != Errc::locked;
 }
 
+wire::Answer as_stored(const Records& records, const wire::Operation& operation, wire::Answer answer) {
+  if (answer.context().empty()) return answer;
+  // The refusal of another arc stands in the log entry, and every version stores it as it is.
+  const bool is_from_entry = answer.context() == operation.decide().refusal().context();
+  if (supports(level_of(records), feature::kAnswersWithoutText))
+    answer.clear_context();
+  else if (!is_from_entry)
+    answer.set_context(std::string(released_text(answer.context())));
+  return answer;
+}
+
 /// What a session asks for: done once, answered as often as it is asked.
 wire::Answer apply_once(const Moment& moment, MutableRecords& records, const wire::Operation& operation) {
   const auto* identity = operation.has_identity() ? &operation.identity() : nullptr;
@@ -66,7 +79,7 @@ wire::Answer apply_once(const Moment& moment, MutableRecords& records, const wir
     }
   auto answer = operation.has_decide() ? decide(moment, records, operation.decide())
                                        : run_part(moment, records, operation.execute(), operation.identity().session());
-  if (identity && is_final(answer)) remember(records, *identity, answer);
+  if (identity && is_final(answer)) remember(records, *identity, as_stored(records, operation, answer));
   return answer;
 }
 

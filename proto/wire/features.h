@@ -47,6 +47,7 @@ inline constexpr Feature kFinalBlockDeath{8};  ///< A block that an arc has give
 inline constexpr Feature kAppendOnce{8};  ///< An append that is committed again is recognized, whoever wrote since.
 inline constexpr Feature kCopyKeepsPreallocation{8};  ///< The holes of a copy leave preallocated ranges as they are.
 inline constexpr Feature kRevokedAttributes{8};  ///< Attributes from a revoked write delegation do not undo later ones.
+inline constexpr Feature kAnswersWithoutText{8};  ///< A remembered refusal has only its code, so texts may change.
 
 }  // namespace feature
 

@@ -218,7 +218,8 @@ std::vector<wire::FileLock> blockers(const Records& records, std::uint64_t ino, 
 Outcome set_file_lock(MutableRecords& records, std::uint32_t level, std::uint64_t session, const wire::SetLock& step) {
   auto lock = step.lock();
   lock.set_session(session);
-  if (!is_valid(lock) || lock.kind() == wire::FileLock::MAPPED) return refusal(Errc::invalid, "not a lock");
+  if (!is_valid(lock) || lock.kind() == wire::FileLock::MAPPED)
+    return refusal(Errc::invalid, "malformed request: the lock's type or range is invalid");
   if (!supports(level, feature::kMappedLocks)) lock.clear_mapped();
   const auto ino = step.ino();
   auto around = look_around(records, ino, lock);
@@ -232,7 +233,7 @@ Outcome set_file_lock(MutableRecords& records, std::uint32_t level, std::uint64_
   if (around.kept && !step.in_vain())
     return refusal(Errc::locked, "another mount holds the delegation for this file's locks");
   if (around.blocked || (yields && own.empty() && !owner_has_any(records, ino, lock)))
-    return refusal(Errc::would_block, "somebody else's lock");
+    return refusal(Errc::would_block, "another process holds a conflicting lock");
   LockRanges ranges(own);
   ranges.set(range_of(lock));
   const auto& now = ranges.all();

@@ -17,8 +17,8 @@ class [[nodiscard]] Outcome : public std::expected<void, wire::Answer> {
   Outcome(wire::Answer refusal) : std::expected<void, wire::Answer>(std::unexpect, std::move(refusal)) {}
 };
 
-/// The refusal of a step is remembered with its text, unless is_final() in tree.cc excludes it, and `chordfs verify`
-/// compares the replicas' records byte for byte. So such a text must stay as it was released.
+/// Older feature levels store the text of a step's refusal, so a change of it needs a row in
+/// lifetime/released_texts.cc.
 inline wire::Answer refusal(Errc code, std::string context) {
   wire::Answer answer;
   answer.set_error(static_cast<std::uint32_t>(code));

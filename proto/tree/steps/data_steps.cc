@@ -51,7 +51,7 @@ Outcome check_sum(const wire::Inode& inode, std::uint32_t level) {
   const bool fits = supports(level, feature::kLargeXattrs)
                         ? names + zeros <= kXattrNamesBytesMax && names + values <= kXattrsAtNewLevel
                         : names + values <= kXattrsBytesMax;
-  return fits ? Outcome() : refusal(Errc::too_big, "too many attributes for one inode");
+  return fits ? Outcome() : refusal(Errc::too_big, "the file's extended attributes would be too large together");
 }
 
 /// Also changes the inode's access control list, if there is one: it must grant what the mode grants.
@@ -84,9 +84,9 @@ bool is_loose(const wire::Extent& extent) {
 
 Outcome check_extent(const wire::Extent& extent) {
   if (!within_block(extent) && !is_loose(extent))
-    return refusal(Errc::invalid, "an extent that is neither within its block nor loose");
+    return refusal(Errc::invalid, "malformed write: its data lies outside of its block");
   if (extent.offset() > kFileBytesMax || extent.length() > kFileBytesMax - extent.offset())
-    return refusal(Errc::file_too_large, "an extent beyond 2^63 bytes");
+    return refusal(Errc::file_too_large, "the written data ends beyond 2^63 bytes");
   return {};
 }
 
@@ -114,14 +114,14 @@ Outcome StepRunner::check_present(std::uint64_t ino) {
   // A transaction that is decided, but not finished here, may be about to create the inode: then it is only locked.
   if (locks_ == Locks::foreign)
     if (auto lock = inode_lock(state_.records(), ino)) return locked_by(lock->holder);
-  return refusal(Errc::bad_handle, "the inode is gone");
+  return refusal(Errc::bad_handle, "the file or directory was deleted");
 }
 
 Outcome StepRunner::check_file(std::uint64_t ino) {
   TRY_VOID(check_present(ino));
   auto type = state_.inode(ino)->attr().type();
-  if (type == wire::FILE_DIRECTORY) return refusal(Errc::is_directory, "contents of a directory");
-  if (type != wire::FILE_REGULAR) return refusal(Errc::invalid, "contents of what is no regular file");
+  if (type == wire::FILE_DIRECTORY) return refusal(Errc::is_directory, "a directory cannot be written or truncated");
+  if (type != wire::FILE_REGULAR) return refusal(Errc::invalid, "only a regular file can be written or truncated");
   return {};
 }
 
@@ -129,7 +129,7 @@ Outcome StepRunner::check_flags(std::uint64_t ino, std::uint32_t forbidden) {
   if (locks_ == Locks::own) return {};
   const auto* inode = state_.bare_inode(ino);
   if (!inode || !(inode->attr().flags() & forbidden)) return {};
-  return refusal(Errc::not_permitted, "it is immutable, or may only be appended to");
+  return refusal(Errc::not_permitted, "the file is immutable or append-only");
 }
 
 // ---- Who writes ----
@@ -204,13 +204,14 @@ Outcome StepRunner::check_settable(const wire::SetAttr& step) {
 Outcome StepRunner::set_attr(const wire::SetAttr& step) {
   if (step.has_size()) {
     TRY_VOID(check_file(step.ino()));
-    if (step.size() > kFileBytesMax) return refusal(Errc::file_too_large, "a size over 2^63 bytes");
+    if (step.size() > kFileBytesMax) return refusal(Errc::file_too_large, "the file's size would exceed 2^63 bytes");
   }
   TRY_VOID(check_present(step.ino()));
   TRY_VOID(check_settable(step));
   // Other arcs have some of the directory's entries, and do not see its flags.
   if (state_.inode(step.ino())->partitioned() && (step.flags() & kFlagsSticking))
-    return refusal(Errc::not_supported, "a directory of thousands of entries is not made immutable");
+    return refusal(Errc::not_supported,
+                   "a directory with thousands of entries cannot be made immutable or append-only");
   TRY_VOID(check_writer(step.ino()));
   auto& inode = *state_.inode(step.ino());
   auto* attr = inode.mutable_attr();
@@ -244,12 +245,12 @@ void StepRunner::truncate(wire::Inode& inode, std::uint64_t size) {
 /// A session may name its own blocks until they are dead, and those that a map here names already. find_garbage()
 /// relies on that.
 Outcome StepRunner::check_block(std::uint64_t ino, const std::string& block) {
-  if (!writer_) return refusal(Errc::invalid, "a block in a transaction of several parts");
-  if (ino_of_block(block) != ino) return refusal(Errc::invalid, "a block of another inode");
+  if (!writer_) return refusal(Errc::invalid, "malformed request: a write cannot span several arcs");
+  if (ino_of_block(block) != ino) return refusal(Errc::invalid, "malformed write: its block belongs to another file");
   const bool is_own = session_of_block(block) == *writer_;
   if (is_own && (!is_fenced_block(state_.records(), block) || planted(Defect::dead_block_named_again))) return {};
   if (state_.records().get(block_key(block))) return {};
-  if (!is_own) return refusal(Errc::stale, "a block of another session");
+  if (!is_own) return refusal(Errc::stale, "the block was stored by another mount, or before this one reconnected");
   REACHED("commit names a dead block");
   auto answer = refusal(Errc::stale, "the block was deleted");
   answer.set_dead_block(true);
@@ -257,8 +258,10 @@ Outcome StepRunner::check_block(std::uint64_t ino, const std::string& block) {
 }
 
 Outcome StepRunner::check_data(const wire::Inode& inode, const wire::Commit& step) {
-  if (step.size_at_least() > kFileBytesMax) return refusal(Errc::file_too_large, "a size over 2^63 bytes");
-  if (step.pieces_size() > 0 && step.extents_size() > 0) return refusal(Errc::invalid, "pieces and extents at once");
+  if (step.size_at_least() > kFileBytesMax)
+    return refusal(Errc::file_too_large, "the file's size would exceed 2^63 bytes");
+  if (step.pieces_size() > 0 && step.extents_size() > 0)
+    return refusal(Errc::invalid, "malformed write: it has both inline data and blocks");
   std::set<std::string_view> checked;
   for (const auto& extent : step.extents()) {
     TRY_VOID(check_extent(extent));
@@ -266,11 +269,11 @@ Outcome StepRunner::check_data(const wire::Inode& inode, const wire::Commit& ste
     TRY_VOID(check_block(step.ino(), extent.block()));
   }
   if (step.copies() > 0 && step.copied_at() != inode.attr().version())
-    return refusal(Errc::stale, "what was copied has changed since");
+    return refusal(Errc::stale, "the file changed while its data was being compacted");
   for (const auto& piece : step.pieces())
     if (has_extents(inode) || piece.offset() > kInlineBytesMax ||
         piece.data().size() > kInlineBytesMax - piece.offset())
-      return refusal(Errc::stale, "the contents are not, or not to be, in the record");
+      return refusal(Errc::stale, "the file is too large to be stored with its metadata");
   return {};
 }
 
@@ -287,11 +290,11 @@ Outcome StepRunner::commit(const wire::Commit& step) {
   const bool wrote_last = inode.wrote() == writer_ || (supports(state_.level(), feature::kSessionRecovery) &&
                                                        step.former() != 0 && inode.wrote() == step.former());
   if (step.behind() && !planted(Defect::written_behind_others) && inode.attr().writer() != writer_ && !wrote_last)
-    return refusal(Errc::overtaken, "another session has written it since");
+    return refusal(Errc::overtaken, "another mount has written the file in the meantime");
   if (step.has_append_at()) {
     const bool knows_end = step.alone_since() != 0 && wrote_last && inode.attr().alone_since() == step.alone_since();
     auto moved = moved_to_end(step, knows_end ? step.append_at() : inode.attr().size());
-    if (!moved) return refusal(Errc::file_too_large, "appended beyond 2^63 bytes");
+    if (!moved) return refusal(Errc::file_too_large, "the appended data ends beyond 2^63 bytes");
     moved->clear_append();
     TRY_VOID(commit(*moved));
     if (has_append_id) remember_append(inode, *writer_, step.append().id());
@@ -325,9 +328,9 @@ Outcome StepRunner::commit(const wire::Commit& step) {
 Outcome StepRunner::allocate(const wire::Allocate& step) {
   TRY_VOID(check_file(step.ino()));
   if (step.length() == 0 && step.hole() && supports(state_.level(), feature::kBatchedCleanup)) return clean(step.ino());
-  if (step.length() == 0) return refusal(Errc::invalid, "a range without a byte");
+  if (step.length() == 0) return refusal(Errc::invalid, "the range to allocate is empty");
   if (step.offset() > kFileBytesMax || step.length() > kFileBytesMax - step.offset())
-    return refusal(Errc::file_too_large, "a range beyond 2^63 bytes");
+    return refusal(Errc::file_too_large, "the range to allocate ends beyond 2^63 bytes");
   TRY_VOID(check_flags(step.ino(), step.hole() ? kFlagsSticking : kFlagImmutable));
   TRY_VOID(check_writer(step.ino()));
   auto& inode = *state_.inode(step.ino());
@@ -350,7 +353,7 @@ Outcome StepRunner::allocate(const wire::Allocate& step) {
 Outcome StepRunner::clean(std::uint64_t ino) {
   auto& inode = *state_.inode(ino);
   ExtentMap map(state_, inode, inode.attr().size());
-  if (!map.has_cuts()) return refusal(Errc::not_found, "nothing is to be cleaned");
+  if (!map.has_cuts()) return refusal(Errc::not_found, "the file has no truncated data left to remove");
   map.clean(kExtentsPerPortion);
   map.settle();
   state_.touched(inode);
@@ -398,7 +401,7 @@ void StepRunner::write_extents(wire::Inode& inode, const wire::Commit& step, std
 // ---- Locks of programs ----
 
 Outcome StepRunner::set_lock(const wire::SetLock& step) {
-  if (!writer_ || *writer_ == 0) return refusal(Errc::invalid, "a lock without a session of its own");
+  if (!writer_ || *writer_ == 0) return refusal(Errc::invalid, "malformed request: only a mount can take a lock");
   TRY_VOID(check_present(step.ino()));
   return set_file_lock(state_.records(), state_.level(), *writer_, step);
 }
@@ -408,15 +411,16 @@ Outcome StepRunner::set_lock(const wire::SetLock& step) {
 Outcome check_xattrs(const wire::Inode& inode, std::uint32_t level) {
   for (const auto& one : inode.xattrs()) {
     if (one.name().empty() || one.name().size() > kXattrNameBytesMax)
-      return refusal(Errc::out_of_range, "an attribute's name");
-    if (one.value().size() > kXattrValueBytesMax) return refusal(Errc::too_big, "an attribute's value over 64 KiB");
+      return refusal(Errc::out_of_range, "the name of the extended attribute is empty or too long");
+    if (one.value().size() > kXattrValueBytesMax)
+      return refusal(Errc::too_big, "the value of the extended attribute exceeds 64 KiB");
   }
   if (std::ranges::adjacent_find(inode.xattrs(), std::greater_equal(), &wire::Xattr::name) != inode.xattrs().end())
-    return refusal(Errc::invalid, "attributes that are not in order");
+    return refusal(Errc::invalid, "malformed request: the extended attributes are not sorted by name");
   TRY_VOID(check_sum(inode, level));
   for (const auto& one : inode.xattrs())
     if (is_acl(one.name()) && !Acl::parse(one.value()))
-      return refusal(Errc::invalid, "an access control list that is none");
+      return refusal(Errc::invalid, "the new file's POSIX ACL is not valid");
   return {};
 }
 
@@ -430,15 +434,18 @@ Outcome StepRunner::set_xattr(const wire::SetXattr& step) {
   TRY_VOID(check_present(step.ino()));
   TRY_VOID(check_delegation(step.ino()));
   if (step.name().empty() || step.name().size() > kXattrNameBytesMax)
-    return refusal(Errc::out_of_range, "an attribute's name");
-  if (step.value().size() > kXattrValueBytesMax) return refusal(Errc::too_big, "an attribute's value over 64 KiB");
+    return refusal(Errc::out_of_range, "the name of the extended attribute is empty or too long");
+  if (step.value().size() > kXattrValueBytesMax)
+    return refusal(Errc::too_big, "the value of the extended attribute exceeds 64 KiB");
   TRY_VOID(check_flags(step.ino(), kFlagsSticking));
   auto& inode = *state_.inode(step.ino());
   if (is_acl(step.name())) return set_acl(inode, step);
   const auto before = find_xattr(inode.xattrs(), step.name());
   bool exists = before != inode.xattrs().end();
-  if (exists && step.mode() == wire::SetXattr::CREATE) return refusal(Errc::exists, "an attribute of this name");
-  if (!exists && step.mode() == wire::SetXattr::REPLACE) return refusal(Errc::no_attribute, "nothing to replace");
+  if (exists && step.mode() == wire::SetXattr::CREATE)
+    return refusal(Errc::exists, "the extended attribute already exists");
+  if (!exists && step.mode() == wire::SetXattr::REPLACE)
+    return refusal(Errc::no_attribute, "the extended attribute to replace does not exist");
   auto changed = inode;
   put_xattr(changed, step.name(), step.value());
   TRY_VOID(check_sum(changed, state_.level()));
@@ -473,7 +480,7 @@ Outcome StepRunner::remove_xattr(const wire::RemoveXattr& step) {
   auto& inode = *state_.inode(step.ino());
   // As on Linux, to remove an access control list that is not there is no error, unlike any other attribute.
   if (!chordfs::remove_xattr(inode, step.name()) && !is_acl(step.name()))
-    return refusal(Errc::no_attribute, "no attribute of this name");
+    return refusal(Errc::no_attribute, "the extended attribute to remove does not exist");
   note_xattrs(inode);
   state_.changed(inode, state_.now());
   return {};

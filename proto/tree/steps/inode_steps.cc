@@ -16,17 +16,20 @@ namespace {
 Outcome check_new(const wire::Inode& inode, std::uint32_t level) {
   const auto& attr = inode.attr();
   if (attr.type() == wire::FILE_NONE || !wire::FileType_IsValid(attr.type()))
-    return refusal(Errc::invalid, "a new inode without a type");
+    return refusal(Errc::invalid, "malformed request: the new inode has no file type");
   bool is_link = attr.type() == wire::FILE_SYMLINK;
-  if (inode.target().size() > kSymlinkBytesMax) return refusal(Errc::name_too_long, "a target over 4095 bytes");
-  if (is_link == inode.target().empty()) return refusal(Errc::invalid, "a target is for symbolic links, and for all");
+  if (inode.target().size() > kSymlinkBytesMax)
+    return refusal(Errc::name_too_long, "the target of the symbolic link exceeds 4095 bytes");
+  if (is_link == inode.target().empty())
+    return refusal(Errc::invalid, "malformed request: a symbolic link needs a target, and other files have none");
   bool has_data = attr.size() > 0 || !inode.inline_data().empty();
-  if (has_data && attr.type() != wire::FILE_REGULAR && !is_link) return refusal(Errc::invalid, "contents of no file");
+  if (has_data && attr.type() != wire::FILE_REGULAR && !is_link)
+    return refusal(Errc::invalid, "malformed request: only a regular file can be created with contents");
   if (inode.inline_data().size() > (is_link ? 0 : std::min(kInlineBytesMax, attr.size())))
-    return refusal(Errc::invalid, "contents beyond the size");
+    return refusal(Errc::invalid, "malformed request: the new file's contents exceed its size");
   if (attr.type() == wire::FILE_DIRECTORY ? attr.nlink() != 2 : attr.nlink() > kLinksMax)
-    return refusal(Errc::invalid, "a new inode with the links of an old one");
-  if (attr.size() > kFileBytesMax) return refusal(Errc::file_too_large, "a new file over 2^63 bytes");
+    return refusal(Errc::invalid, "malformed request: the new inode has a wrong link count");
+  if (attr.size() > kFileBytesMax) return refusal(Errc::file_too_large, "the new file's size exceeds 2^63 bytes");
   return check_xattrs(inode, level);
 }
 
@@ -45,10 +48,10 @@ Outcome StepRunner::create_inode(const wire::CreateInode& step) {
   const auto& given = step.inode();
   auto ino = given.attr().ino();
   if (ino == 0 || !state_.own_arc().is_home_of(ino))
-    return refusal(Errc::invalid, "the inode's number is of another arc");
+    return refusal(Errc::invalid, "malformed request: the inode number belongs to another arc");
   TRY_VOID(check_new(given, state_.level()));
   TRY_VOID(check_unlocked(ino));
-  if (state_.bare_inode(ino)) return refusal(Errc::exists, "an inode of this number");
+  if (state_.bare_inode(ino)) return refusal(Errc::exists, "the inode number is already in use");
 
   auto inode = given;
   auto* attr = inode.mutable_attr();
@@ -90,15 +93,16 @@ Outcome StepRunner::check_unlocked(std::uint64_t ino) {
 Outcome StepRunner::check_named(std::uint64_t ino) {
   TRY_VOID(check_unlocked(ino));
   const auto* inode = state_.bare_inode(ino);
-  if (!inode || inode->attr().nlink() == 0) return refusal(Errc::not_found, "the inode has no name left");
+  if (!inode || inode->attr().nlink() == 0)
+    return refusal(Errc::not_found, "the file was deleted, so it cannot get a new link");
   return check_delegation(ino);
 }
 
 Outcome StepRunner::revive(const wire::LinkInode& step) {
   TRY_VOID(check_unlocked(step.ino()));
   auto& inode = *state_.bare_inode(step.ino());
-  if (inode.kept_since() == 0) return refusal(Errc::not_found, "it has left the trash");
-  if (step.place().dir() == 0) return refusal(Errc::invalid, "an inode is revived with a name");
+  if (inode.kept_since() == 0) return refusal(Errc::not_found, "the file is no longer in the trash");
+  if (step.place().dir() == 0) return refusal(Errc::invalid, "malformed request: a file that is restored needs a name");
   TRY_VOID(check_delegation(step.ino()));
   stop_keeping(state_, inode);
   if (Cuts::of(state_.records(), step.ino()).empty()) state_.erase_orphan(step.ino());
@@ -126,7 +130,7 @@ Outcome StepRunner::link_inode(const wire::LinkInode& step) {
   TRY_VOID(is_first_name ? check_unlocked(step.ino()) : check_named(step.ino()));
   auto& inode = *state_.bare_inode(step.ino());
   auto* attr = inode.mutable_attr();
-  if (attr->type() == wire::FILE_DIRECTORY) return refusal(Errc::not_permitted, "a second name for a directory");
+  if (attr->type() == wire::FILE_DIRECTORY) return refusal(Errc::not_permitted, "a directory cannot have hard links");
   TRY_VOID(check_flags(step.ino(), kFlagsSticking));
   if (attr->nlink() >= kLinksMax) return refusal(Errc::too_many_links, "65000 names");
   if (is_first_name) inode.clear_linkable();
@@ -146,13 +150,13 @@ Outcome StepRunner::check_removable(const wire::UnlinkInode& step) {
   if (step.kind() == wire::UnlinkInode::MUST_NOT_BE_DIRECTORY && is_directory)
     return refusal(Errc::is_directory, "a directory");
   if (!is_directory) return {};
-  if (step.ino() == kRootIno) return refusal(Errc::not_permitted, "the root stays");
+  if (step.ino() == kRootIno) return refusal(Errc::not_permitted, "the root directory cannot be removed");
   if (supports(state_.level(), feature::kSnapshots) && state_.bare_inode(step.ino())->attr().has_snapshots())
     return refusal(Errc::not_empty, "the directory has snapshots");
   if (locks_ == Locks::foreign)
     if (auto holder = entry_lock_within(state_.records(), step.ino(), 0, kNameHashMax)) return locked_by(*holder);
   TRY_VOID(check_partitions(step));
-  if (state_.has_entries(step.ino())) return refusal(Errc::not_empty, "the directory has entries");
+  if (state_.has_entries(step.ino())) return refusal(Errc::not_empty, "the directory is not empty");
   return {};
 }
 

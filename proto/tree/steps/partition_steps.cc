@@ -30,7 +30,7 @@ Outcome StepRunner::find_place(std::uint64_t dir, std::string_view name, std::op
   if (locks_ == Locks::foreign)
     if (auto holder = partition_lock(state_.records(), dir, hash, hash)) return locked_by(*holder);
   partition = partition_of(state_.records(), dir, hash);
-  if (!partition) return refusal(Errc::elsewhere, "the name is of another partition");
+  if (!partition) return refusal(Errc::elsewhere, "the directory was split, and this name is in another arc");
   return {};
 }
 
@@ -80,7 +80,7 @@ Outcome StepRunner::partition_directory(const wire::PartitionDirectory& step) {
   TRY_VOID(check_directory(step.dir()));
   TRY_VOID(check_writer(step.dir()));
   auto& inode = *state_.inode(step.dir());
-  if (inode.partitioned()) return refusal(Errc::exists, "it is partitioned");
+  if (inode.partitioned()) return refusal(Errc::exists, "the directory is split over several arcs");
   // Arcs with other partitions do not see the directory's flags, and would change what these forbid.
   TRY_VOID(check_flags(step.dir(), kFlagsSticking));
   if (auto lock = inode_lock(state_.records(), step.dir())) return locked_by(lock->holder);
@@ -100,7 +100,7 @@ Outcome StepRunner::check_partition(std::uint64_t dir, std::uint64_t from, std::
   }
   const auto found = partition_of(state_.records(), dir, end);
   if (!found || found->end != end || found->partition.from() != from)
-    return refusal(Errc::elsewhere, "no such partition is here");
+    return refusal(Errc::elsewhere, "this arc does not have that part of the directory");
   return {};
 }
 
@@ -116,7 +116,7 @@ void StepRunner::count_links(std::uint64_t dir, PartitionRecord& partition, std:
 
 Outcome StepRunner::split_partition(const wire::SplitPartition& step) {
   if (step.at() <= step.from() || step.at() > step.end() || step.end() > kNameHashMax)
-    return refusal(Errc::invalid, "a split beyond the partition");
+    return refusal(Errc::invalid, "malformed request: the directory is to be split outside of this arc's part");
   // Entries could otherwise go to an arc whose walk is over before their inodes know these names.
   if (locks_ == Locks::foreign && supports(state_.level(), feature::kAccounting) && !state_.settings().walked())
     return refusal(Errc::busy, "the arc is still being upgraded: try again later");
@@ -135,13 +135,13 @@ Outcome StepRunner::split_partition(const wire::SplitPartition& step) {
 Outcome StepRunner::take_partition(const wire::TakePartition& step) {
   if (step.from() == 0 || step.from() > step.end() || step.end() > kNameHashMax ||
       arc_of_partition(state_.own_arc().map, step.dir(), step.from()) != state_.own_arc().number)
-    return refusal(Errc::invalid, "no partition for this arc");
+    return refusal(Errc::invalid, "malformed request: this part of the directory is not meant for this arc");
   if (locks_ == Locks::foreign) {
     if (auto holder = partition_lock(state_.records(), step.dir(), step.from(), step.end())) return locked_by(*holder);
     for (const auto& entry : step.entries())
       if (const auto hash = name_hash(entry.name());
           entry.name().empty() || entry.name().size() > kNameBytesMax || hash < step.from() || hash > step.end())
-        return refusal(Errc::invalid, "an entry beyond the partition");
+        return refusal(Errc::invalid, "malformed request: an entry does not belong to this part of the directory");
   }
   PartitionRecord partition{step.end(), {}};
   partition.partition.set_from(step.from());
@@ -159,10 +159,10 @@ Outcome StepRunner::note_partition(const wire::NotePartition& step) {
   auto& inode = *state_.inode(step.dir());
   auto known = noted_partition(state_.records(), step.dir(), step.from());
   if (step.from() == 0) return {};  // The first is here, with the inode.
-  if (!known && !step.is_new()) return refusal(Errc::not_found, "no such partition");
+  if (!known && !step.is_new()) return refusal(Errc::not_found, "the directory has no such part");
   const auto most = std::min(kPartitionsMax, kPartitionsPerArc * state_.own_arc().map.count());
   if (!known && noted_partitions(state_.records(), step.dir()).size() + 1 >= most)
-    return refusal(Errc::not_permitted, "the directory lies in as many partitions as there may be");
+    return refusal(Errc::not_permitted, "the directory cannot be split into more parts");
   if (known && known->version >= step.version()) return {};
   auto* attr = inode.mutable_attr();
   attr->set_nlink(with_more(attr->nlink(), step.links()) - static_cast<std::uint32_t>(known ? known->links : 0));
@@ -176,7 +176,7 @@ Outcome StepRunner::note_partition(const wire::NotePartition& step) {
 Outcome StepRunner::remove_partition(const wire::RemovePartition& step) {
   TRY_VOID(check_partition(step.dir(), step.from(), step.end()));
   if (partition_of(state_.records(), step.dir(), step.end())->partition.entries() > 0)
-    return refusal(Errc::not_empty, "the directory has entries");
+    return refusal(Errc::not_empty, "the directory is not empty");
   state_.records().erase(partition_key(step.dir(), step.end()));
   return {};
 }
@@ -184,7 +184,7 @@ Outcome StepRunner::remove_partition(const wire::RemovePartition& step) {
 Outcome StepRunner::check_partitions(const wire::UnlinkInode& step) {
   const bool partitioned = state_.inode(step.ino())->partitioned();
   const auto there = partitioned ? noted_partitions(state_.records(), step.ino()).size() + 1 : 0;
-  if (step.partitions() != there) return refusal(Errc::elsewhere, "the directory lies in several partitions");
+  if (step.partitions() != there) return refusal(Errc::elsewhere, "the directory is still split into several parts");
   return {};
 }
 

@@ -21,7 +21,7 @@ std::uint64_t described_ino(const wire::Step& step) {
 }
 
 wire::Answer found_instead(Errc code, const Entry& found) {
-  auto answer = refusal(code, "the name stands for something else");
+  auto answer = refusal(code, "the name now refers to another file");
   answer.set_found(found.ino);
   answer.set_found_type(found.type);
   return answer;
@@ -29,7 +29,7 @@ wire::Answer found_instead(Errc code, const Entry& found) {
 }  // namespace
 
 Outcome StepRunner::run(const Steps& steps, int steps_max) {
-  if (steps.size() > steps_max) return refusal(Errc::invalid, "too many steps");
+  if (steps.size() > steps_max) return refusal(Errc::invalid, "malformed request: it has too many changes");
   const auto now = state_.now();
   for (const auto& step : steps) {
     state_.set_now(step.at() != 0 && supports(state_.level(), feature::kDelegations) ? step.at() : now);
@@ -95,7 +95,7 @@ Outcome StepRunner::run(const wire::Step& step) {
       break;
   }
   // Word for word what programs of the first level answer: sessions' records keep the answer.
-  return refusal(Errc::bad_message, "a step of unknown kind");
+  return refusal(Errc::bad_message, "the request has an unknown kind of change");
 }
 
 Outcome StepRunner::run_newer(const wire::Step& step) {
@@ -130,7 +130,7 @@ void StepRunner::describe_places(wire::Answer& answer) {
 Outcome StepRunner::check_directory(std::uint64_t dir) {
   TRY_VOID(check_present(dir));
   const auto& attr = state_.bare_inode(dir)->attr();
-  if (attr.type() != wire::FILE_DIRECTORY) return refusal(Errc::not_directory, "an entry in what is no directory");
+  if (attr.type() != wire::FILE_DIRECTORY) return refusal(Errc::not_directory, "the parent is not a directory");
   if (attr.nlink() == 0) return refusal(Errc::not_found, "the directory was removed");
   return {};
 }
@@ -143,7 +143,7 @@ Outcome StepRunner::check_owned(const google::protobuf::RepeatedPtrField<wire::O
     const auto* inode = state_.bare_inode(one.ino());
     const bool still =
         inode && writer_ && inode->attr().writer() == *writer_ && inode->attr().written_as() == one.written_as();
-    if (!still) return refusal(Errc::overtaken, "the session's delegation has ended");
+    if (!still) return refusal(Errc::overtaken, "the mount no longer has the directory's delegation");
   }
   return {};
 }
@@ -169,20 +169,22 @@ Outcome StepRunner::request_delegation(const wire::Own& step) {
 }
 
 Outcome StepRunner::own_directory(const wire::Own& step) {
-  if (writer_.value_or(0) == 0) return refusal(Errc::invalid, "a directory for no session");
+  if (writer_.value_or(0) == 0)
+    return refusal(Errc::invalid, "malformed request: only a mount can get a directory's delegation");
   if (step.entries_max() > 0 && supports(state_.level(), feature::kAnyDelegation)) return request_delegation(step);
   TRY_VOID(check_directory(step.dir()));
   TRY_VOID(check_writer(step.dir()));
   TRY_VOID(check_no_locks_in(step.dir()));
   auto& inode = *state_.bare_inode(step.dir());
   if (inode.attr().version() != step.version() || (inode.entries() > 0 && !step.filled()) || inode.partitioned())
-    return refusal(Errc::stale, "the directory is not as the session knows it");
+    return refusal(Errc::stale, "the directory has changed since the mount read it");
   state_.set_writer(inode, *writer_);
   return {};
 }
 
 Outcome StepRunner::reserve(const wire::Reserve& step) {
-  if (writer_.value_or(0) == 0) return refusal(Errc::invalid, "an inode for no session");
+  if (writer_.value_or(0) == 0)
+    return refusal(Errc::invalid, "malformed request: only a mount can get a file's delegation");
   TRY_VOID(check_named(step.ino()));
   TRY_VOID(check_writer(step.ino()));
   auto& inode = *state_.bare_inode(step.ino());
@@ -195,8 +197,8 @@ Outcome StepRunner::reserve(const wire::Reserve& step) {
 // ---- Entries ----
 
 Outcome StepRunner::check_name(std::uint64_t dir, std::string_view name) {
-  if (name.size() > kNameBytesMax) return refusal(Errc::name_too_long, "a name over 255 bytes");
-  if (!is_name(name)) return refusal(Errc::invalid, "not a name");
+  if (name.size() > kNameBytesMax) return refusal(Errc::name_too_long, "the file name exceeds 255 bytes");
+  if (!is_name(name)) return refusal(Errc::invalid, "the file name is not valid");
   if (locks_ == Locks::own) return {};
   if (auto holder = entry_lock(state_.records(), dir, name)) return locked_by(*holder);
   return {};
@@ -208,7 +210,7 @@ Outcome StepRunner::insert_entry(const wire::InsertEntry& step) {
   TRY_VOID(check_writer(step.dir()));
   TRY_VOID(check_name(step.dir(), step.name()));
   if (step.ino() == 0 || step.type() == wire::FILE_NONE || !wire::FileType_IsValid(step.type()))
-    return refusal(Errc::invalid, "an entry for nothing");
+    return refusal(Errc::invalid, "malformed request: the directory entry has no inode");
   if (locks_ == Locks::foreign) {
     auto lock = inode_lock(state_.records(), step.dir());
     if (lock && lock->removes) return locked_by(lock->holder);
@@ -250,7 +252,8 @@ Outcome StepRunner::hold_entry(const wire::HoldEntry& step) {
 }
 
 Outcome StepRunner::take_dirmove() {
-  if (state_.own_arc().number != 0) return refusal(Errc::invalid, "dirmove is held in the root's arc");
+  if (state_.own_arc().number != 0)
+    return refusal(Errc::invalid, "malformed request: the lock for moving directories is in another arc");
   if (locks_ == Locks::own) return {};
   if (auto holder = dirmove_lock(state_.records()); holder && !planted(Defect::dirmove_shared))
     return locked_by(*holder);
@@ -260,7 +263,7 @@ Outcome StepRunner::take_dirmove() {
 // ---- Quotas and snapshots ----
 
 Outcome StepRunner::set_quota(const wire::SetQuota& step) {
-  if (step.limit().bytes() < 0 || step.limit().files() < 0) return refusal(Errc::invalid, "a limit below nothing");
+  if (step.limit().bytes() < 0 || step.limit().files() < 0) return refusal(Errc::invalid, "a quota cannot be negative");
   TRY_VOID(check_directory(step.dir()));
   TRY_VOID(check_writer(step.dir()));
   put_quota(state_, *state_.bare_inode(step.dir()), step.limit());
@@ -271,7 +274,7 @@ Outcome StepRunner::set_ceiling(const wire::SetCeiling& step) {
   const auto& holds = step.holds();
   if (writer_.value_or(0) == 0 ||
       std::min({holds.bytes(), holds.files(), step.needs().bytes(), step.needs().files()}) < 0)
-    return refusal(Errc::invalid, "a ceiling for no session, or below nothing");
+    return refusal(Errc::invalid, "malformed request: a share of a quota needs a mount, and cannot be negative");
   TRY_VOID(check_present(step.dir()));
   grant_ = grant_room(state_, *state_.bare_inode(step.dir()), *writer_, step);
   return {};

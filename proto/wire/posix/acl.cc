@@ -27,7 +27,7 @@ void append(std::string& bytes, T value) {
 }  // namespace
 
 Result<Acl> Acl::parse(std::string_view value) {
-  const Error bad{Errc::invalid, "no access control list"};
+  const Error bad{Errc::invalid, "the value is not a valid POSIX ACL"};
   if (value.size() < kHeaderBytes || (value.size() - kHeaderBytes) % kEntryBytes != 0) return bad;
   if (read<std::uint32_t>(value, 0) != kVersion) return bad;
   if ((value.size() - kHeaderBytes) / kEntryBytes > kAclEntriesMax) return bad;

@@ -35,6 +35,18 @@ class Sessions : public ::testing::Test {
   std::uint64_t session = 0;
 };
 
+TEST(RememberedRefusal, IsStoredAsReleasedVersionsStoreItUntilTheUpgrade) {
+  for (const auto level : {feature::kAnswersWithoutText.first_level - 1, feature::kAnswersWithoutText.first_level}) {
+    World world(0, level);
+    const auto who = identity(world.open_session(0), 1);
+    ASSERT_EQ(error_of(world.execute({create(10)})), Errc::ok);
+    EXPECT_EQ(world.execute(0, {create(10)}, who).context(), "the inode number is already in use");
+    const auto again = world.execute(0, {create(10)}, who);
+    EXPECT_EQ(error_of(again), Errc::exists);
+    EXPECT_EQ(again.context(), supports(level, feature::kAnswersWithoutText) ? "" : "an inode of this number");
+  }
+}
+
 TEST_F(Sessions, NumbersTellTheirArcAndOnlyGrow) {
   EXPECT_EQ(session, 1U);
   EXPECT_EQ(close(0, session).error(), 0U);
