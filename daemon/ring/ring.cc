@@ -277,7 +277,7 @@ Reply Ring::answer_neighbours(const wire::NeighboursRequest& request) const {
 Reply Ring::answer_notify(const wire::NotifyRequest& request) {
   Position candidate;
   if (!parse(request.candidate(), candidate))
-    return error_reply({Errc::bad_message, "malformed notify request: the candidate predecessor is missing"});
+    return error_reply({Errc::bad_message, "malformed request: the sender's position in the ring is missing"});
   if (request.index() >= slots_.size() || !slots_[request.index()]->state.member())
     return error_reply({Errc::busy, "cannot accept a predecessor: this position is not in the ring"});
   Slot& slot = *slots_[request.index()];

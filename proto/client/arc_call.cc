@@ -163,7 +163,7 @@ std::string ArcCall::words() const {
   std::string silent;
   for (const auto& node : doubtful_ | std::views::take(kTriesTold))
     silent.append(silent.empty() ? "" : ", ").append(node.text());
-  if (!silent.empty()) words += ", did not answer earlier: " + silent;
+  if (!silent.empty()) words += "; nodes that timed out earlier: " + silent;
   return printable(words);
 }
 

@@ -120,7 +120,7 @@ std::uint64_t SessionClient::take_seq() {
 }
 
 awaitable<Result<wire::Answer>> SessionClient::send(wire::Transaction transaction, Sending how) {
-  if (transaction.parts().empty()) co_return Error{Errc::invalid, "malformed transaction: it has no parts"};
+  if (transaction.parts().empty()) co_return Error{Errc::invalid, "internal error: a metadata change is empty"};
   const auto session = session_;
   if (verifies() && how.seq == 0) CO_TRY_VOID(co_await sync_replacements(transaction));
   auto place = co_await places_.acquire();

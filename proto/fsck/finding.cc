@@ -59,7 +59,7 @@ KindTraits traits_of(Finding::Kind kind) {
     case bad_link:
       return {"bad_link", Severity::damaged, "a directory and an inode disagree", kCopyAway};
     case link_count:
-      return {"link_count", Severity::damaged, "an inode has a wrong count", kCopyAway};
+      return {"link_count", Severity::damaged, "an inode has a wrong link count, entry count or size", kCopyAway};
     case block_count:
       return {"block_count", Severity::damaged,
               "a block has a wrong reference count, so it may be freed too early or never", kCopyAway};

@@ -131,7 +131,8 @@ class RecordScan {
               ? "the link counts of files, which can be checked only some time after `chordfs upgrade`"
               : "the link counts of files, because not all arcs answer");
     if (changing_inodes_ > 0)
-      unchecked.push_back(fmt::format("the totals of {} large inodes that kept changing", changing_inodes_));
+      unchecked.push_back(
+          fmt::format("the sizes and link counts of {} large inodes that kept changing", changing_inodes_));
     if (links_.changing() > 0) unchecked.push_back(fmt::format("{} links that kept changing", links_.changing()));
   }
 

@@ -131,7 +131,7 @@ awaitable<Result<Recovery>> look_for_recovery(RingClient& client, std::set<Endpo
               ": no answer, and these nodes may have the newest replicas: start them, or name them as lost too"};
     if (client.runtime().now() > until)
       co_return Error{Errc::invalid,
-                      fmt::format("{} arcs still hear from {}: stop these nodes before you declare them lost",
+                      fmt::format("{} arcs are still in contact with {}: stop these nodes before you declare them lost",
                                   recovery.undecided, names_of(lost))};
   }
 }

@@ -384,9 +384,9 @@ class PageCheck {
     const auto orphan = records_.get(orphan_key(ino));
     if (inode.attr().nlink() > 0) {
       if (inode.kept_since() != 0 || (orphan && orphan->empty()))
-        flaw(Flaw::ORPHAN, "it has a name, and is listed as an orphan or in the trash");
+        flaw(Flaw::ORPHAN, "a directory links to it, yet it is queued for deletion or in the trash");
     } else if (!orphan && !records_.get(trash_age_key(inode.kept_since(), inode_key(ino)))) {
-      flaw(Flaw::ORPHAN, "it has no name, and is neither an orphan nor in the trash, so its space is never freed");
+      flaw(Flaw::ORPHAN, "no directory links to it and it is not queued for deletion, so its space is never freed");
     }
   }
 

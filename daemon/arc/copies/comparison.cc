@@ -73,7 +73,7 @@ awaitable<Result<wire::BlockSums>> Copies::sums(wire::BlockSumsRequest request) 
     if (!members->view.has(asker) || members->term < request.term())
       co_return Error{
           Errc::stale,
-          fmt::format("arc {}: this replica does not know the sender's Raft configuration or term yet", request.arc())};
+          fmt::format("arc {}: this replica has not yet learned of the current leader or replica set", request.arc())};
   }
   wire::BlockSums reply;
   if (request.buckets().empty()) {

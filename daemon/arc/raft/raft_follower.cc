@@ -49,7 +49,7 @@ bool Raft::take_entries(const wire::RaftMessage& message) {
     ++index;
     if (index == log_.base() && stable() < index && entry.term() != log_.base_term()) {
       fault_ = fmt::format(
-          "arc {}: this replica fetched metadata up to log entry {}, which the other replicas lost before syncing it",
+          "arc {}: this replica is invalid: it has changes up to log entry {} that the others lost in a power cut",
           arc_, index);
       return false;
     }
@@ -62,8 +62,9 @@ bool Raft::take_entries(const wire::RaftMessage& message) {
         return false;
       }
       if (index <= commit_) {
-        fault_ = fmt::format("arc {}: log entry {} is committed here with term {}, but the leader sent it with term {}",
-                             arc_, index, *log_.term_at(index), entry.term());
+        fault_ =
+            fmt::format("arc {}: this replica's log contradicts the leader's at entry {} (Raft term {} here, {} there)",
+                        arc_, index, *log_.term_at(index), entry.term());
         return false;
       }
       REACHED("follower truncates its log");

@@ -81,7 +81,7 @@ awaitable<Result<void>> RosterKeeper::step() {
     query.mutable_get_roster();
     CO_TRY(auto answer, accepted(co_await ask(arcs_, 0, std::move(query))));
     if (!supports(answer.level(), feature::kPlacement))
-      co_return Error{Errc::not_supported, "arc 0 is not upgraded yet: run \"chordfs upgrade\""};
+      co_return Error{Errc::not_supported, "the ring is not upgraded yet: run \"chordfs upgrade\""};
     roster_ = std::move(*answer.mutable_roster());
   }
   const auto before = *roster_;

@@ -81,7 +81,7 @@ awaitable<void> RosterWatch::run() {
     tasks_.spawn("send a heartbeat", send_heartbeat(done));
     auto answer = co_await done.wait_for(runtime, timeout_.get());
     if (!answer || answer->has_value()) timeout_.observe(runtime.now() - began);
-    auto reply = std::move(answer).value_or(Error{Errc::timed_out, "arc 0 does not answer"});
+    auto reply = std::move(answer).value_or(Error{Errc::timed_out, "arc 0, which lists the nodes, does not answer"});
     if (reply && reply->header.has_heartbeat()) roster_ = std::move(*reply->header.mutable_heartbeat());
     co_await runtime.sleep(kHeartbeatPauseMin);
     const auto pause = reply && is_up_to_date() ? period_ : std::min(period_, kHeartbeatRetry);

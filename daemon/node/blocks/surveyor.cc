@@ -259,7 +259,7 @@ awaitable<Result<bool>> Surveyor::keeps_remains(ArcNumber arc, NodeIndex self, B
     if (!is_readable) continue;
     if (!std::exchange(arcs_[arc].has_told_of_remains, true))
       spdlog::warn(
-          "this node cannot leave yet: it holds the last readable parts of the damaged block {}. Save the files that "
+          "this node cannot leave yet: it holds the last readable data of the damaged block {}. Save the files that "
           "\"chordfs verify\" lists, then remove them, also from the trash and from snapshots",
           hex(block.id));
     co_return true;

@@ -106,7 +106,9 @@ awaitable<Result<void>> TableCache::wait_for_earlier_epochs(ArcNumber arc) {
   const std::pair<ArcNumber, std::uint64_t> first(arc, 0), present(arc, known(arc) ? known(arc)->epoch : 0);
   for (const auto until = runtime.now() + kAnswerWithin;
        running_.lower_bound(first) != running_.lower_bound(present);) {
-    if (runtime.now() >= until) co_return Error{Errc::busy, fmt::format("arc {}: blocks are still being written", arc)};
+    if (runtime.now() >= until)
+      co_return Error{Errc::busy,
+                      fmt::format("arc {}: blocks cannot move yet, because writes to them are in progress", arc)};
     co_await ended_.wait_for(runtime, until - runtime.now());
   }
   co_return Result<void>();

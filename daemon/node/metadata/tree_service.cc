@@ -139,7 +139,7 @@ Result<void> TreeService::check_parts(const wire::Transaction& transaction) cons
     if (!seen.insert(part.arc()).second)
       return Error{Errc::bad_message, "malformed transaction: two of its parts are for the same arc"};
   }
-  if (seen.empty()) return Error{Errc::bad_message, "malformed transaction: it has no parts"};
+  if (seen.empty()) return Error{Errc::bad_message, "malformed request: the metadata change is empty"};
   return {};
 }
 

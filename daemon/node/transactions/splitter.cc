@@ -105,7 +105,7 @@ awaitable<Result<void>> Splitter::split_once(ArcNumber arc, wire::Answer::Place 
   }
   auto transaction = plan(client_.arcs(), place, cut(place, entries_max_ / 2 + 1));
   if (transaction.parts(0).arc() != arc)
-    co_return Error{Errc::invalid, "this part of the directory belongs to another arc"};
+    co_return Error{Errc::invalid, "the directory was split, and these entries are in another arc"};
   CO_TRY_VOID(accepted(co_await change_(std::move(transaction))));
   co_return Result<void>();
 }

@@ -119,7 +119,8 @@ Result<BlockHeader> BlockHeader::decode(const BlockName& name, std::string_view 
   if (read_u32(beginning.substr(8)) != name.arc || beginning.substr(12, kBlockIdBytes) != name.id)
     return corrupt(name, fmt::format("holds block {} of arc {}", hex(beginning.substr(12, kBlockIdBytes)),
                                      read_u32(beginning.substr(8))));
-  if (read_u16(beginning.substr(6)) != name.shard.number()) return corrupt(name, "holds another fragment");
+  if (read_u16(beginning.substr(6)) != name.shard.number())
+    return corrupt(name, "holds a different fragment than expected");
   if (!name.shard.is_fragment() && read_u32(beginning.substr(40)) != kPieceBytes)
     return corrupt(name, "unknown checksum chunk size");
   header.crc = read_u32(beginning.substr(44));

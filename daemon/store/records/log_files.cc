@@ -51,7 +51,7 @@ class ReadLog final : public rocksdb::FSSequentialFileOwnerWrapper {
     const auto block = result->ToStringView();
     if (ended_ && (has_hole_ || !is_zeros(block))) {
       result->clear();
-      return rocksdb::IOStatus::Corruption("the write-ahead log has data after a gap");
+      return rocksdb::IOStatus::Corruption("the write-ahead log is damaged: records are missing in the middle");
     }
     // RocksDB itself leaves out the rest of this block.
     if (const auto end = end_of_records(block); end != std::string_view::npos) {

@@ -11,7 +11,7 @@
 namespace chordfs::fs {
 
 namespace {
-const Error kElsewise{Errc::not_supported, "the range cannot be copied within the ring, and must be read and written"};
+const Error kElsewise{Errc::not_supported, "server-side copy is not possible for this range"};
 }
 
 awaitable<Result<std::uint64_t>> Copying::copy(std::shared_ptr<InodeState> from, std::uint64_t from_offset,

@@ -308,8 +308,9 @@ awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::
   Result<bool> old = false;
   if (waits) {
     Interruptible signals(request);
-    const auto others = waits_for(files_.client().runtime(), co_await asio::this_coro::cancellation_state,
-                                  [ino] { return fmt::format("a lock of inode {} that others may hold", ino); });
+    const auto others = waits_for(files_.client().runtime(), co_await asio::this_coro::cancellation_state, [ino] {
+      return fmt::format("a file lock on inode {}, which another process may hold", ino);
+    });
     old = co_await files_.lock(handle, std::move(lock), signals.interruption());
   } else {
     old = co_await files_.lock(handle, lock, nullptr);

@@ -53,9 +53,9 @@ awaitable<Result<int>> show_members(RingClient& client, bool as_json) {
          member.revoked() == 0 ? "" : fmt::format("{} by {}", date(member.revoked()), printable(member.revoked_by()))});
   fmt::print("{}", table.text());
   for (const auto& invite : all.invites)
-    fmt::print("a token from {} admits {} more, with role {}, until {}; to withdraw it: chordfs revoke --token {}\n",
-               printable(invite.invited_by()), invite.uses(), role_name(invite.role()), date(invite.ends()),
-               id_of(invite));
+    fmt::print(
+        "a token from {} admits {} more machines, with role {}, until {}; to withdraw it: chordfs revoke --token {}\n",
+        printable(invite.invited_by()), invite.uses(), role_name(invite.role()), date(invite.ends()), id_of(invite));
   co_return kDone;
 }
 

@@ -75,7 +75,8 @@ Result<MemberKey> ring_keys(Keyring& keyring, const Uuid& ring, const std::vecto
   for (const auto& node : nodes)
     if (node.progress.admission() != wire::EVERYBODY)
       return {Errc::not_permitted,
-              fmt::format("{} has a key already: run chordfs secure as the user who first ran it", node.at.text())};
+              fmt::format("{} has a key already, from another user's chordfs secure: run the command as that user",
+                          node.at.text())};
   return make_ring_keys(ring);
 }
 

@@ -113,7 +113,7 @@ awaitable<Result<std::uint64_t>> check_forget(RingClient& client, Endpoint node,
   if (const auto silent = std::ranges::find(look.health.nodes, false, &NodeHealth::answers);
       silent != look.health.nodes.end())
     co_return refusal(fmt::format("{} blocks cannot be repaired while {} does not answer", left, silent->at.text()));
-  if (!is_surveyed) co_return refusal(fmt::format("{} blocks are not compared with other nodes yet", left));
+  if (!is_surveyed) co_return refusal(fmt::format("it is not yet known whether other nodes have its {} blocks", left));
   co_return left;
 }
 

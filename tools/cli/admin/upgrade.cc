@@ -160,7 +160,7 @@ void add_upgrade(Program& program) {
   auto check = std::make_shared<bool>(false);
   const auto sub = add(program,
                        {.name = "upgrade",
-                        .what = "Raises the ring's feature version, once all nodes and mounts are new",
+                        .what = "Raises the ring's feature version, once all nodes and mounts run the new version",
                         .example = "chordfs upgrade --via 6000",
                         .json = ""},
                        [check](const Shared& shared) {

@@ -108,7 +108,7 @@ int show(const std::string& path, const std::vector<Part>& parts, const std::str
   if (slowest)
     fmt::print("look first at {}\n", printable(slowest->who));
   else
-    fmt::print("no step is unusually slow{}\n", copies == "all" ? "" : " otherwise");
+    fmt::print("{}no step is unusually slow\n", copies == "all" ? "" : "apart from that, ");
   return kDone;
 }
 

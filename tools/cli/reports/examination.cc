@@ -57,7 +57,8 @@ void look_at_disks(const std::vector<wire::Status>& statuses, std::vector<Sympto
                        "delete files, or add a node: chordfs invite node"});
   }
   if (found.size() == before)
-    found.push_back({true, "disks have free space, and none is much slower than the others", {}});
+    found.push_back(
+        {true, "the disks of the nodes that answer have free space, and none is much slower than the others", {}});
 }
 
 /// A zone or a host takes only its share of each block, so what it has beyond the others stays empty.
@@ -86,7 +87,7 @@ void look_at_versions(const std::vector<wire::Status>& statuses, std::vector<Sym
   std::map<std::string, std::string> nodes;
   for (const auto& status : statuses)
     nodes[status.version()] += (nodes[status.version()].empty() ? "" : ", ") + name_of_node(status);
-  if (nodes.size() <= 1) return found.push_back({true, "all nodes run the same version", {}});
+  if (nodes.size() <= 1) return found.push_back({true, "all nodes that answer run the same version", {}});
   std::string what;
   for (const auto& [version, names] : nodes)
     what += fmt::format("{}{}: {}", what.empty() ? "" : "; ", printable(version), names);
@@ -111,7 +112,7 @@ void look_at_clocks(const std::vector<wire::Status>& statuses, std::vector<Sympt
                                  ahead.count() > 0 ? "ahead of" : "behind"),
                      "on that machine: timedatectl set-ntp true"});
   }
-  if (found.size() == before) found.push_back({true, "the nodes' clocks agree", {}});
+  if (found.size() == before) found.push_back({true, "the clocks of the nodes that answer agree", {}});
 }
 
 /// Others cannot reach a node that they know by an address which means themselves.
@@ -136,7 +137,7 @@ void look_at_limits(const std::vector<wire::Status>& statuses, std::vector<Sympt
           {false,
            fmt::format("{}: it may open only {} files and connections", name_of_node(status), status.open_files_max()),
            "start it after ulimit -n 1048576, or with LimitNOFILE=1048576 in its unit"});
-  if (found.size() == before) found.push_back({true, "the nodes' limits on open files are high enough", {}});
+  if (found.size() == before) found.push_back({true, "the nodes that answer may open enough files", {}});
 }
 }  // namespace
 

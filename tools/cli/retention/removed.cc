@@ -144,7 +144,7 @@ awaitable<Result<void>> add_removed(FileSystem& files, std::vector<Item>& items,
     for (std::size_t i = 0; i < dirs.size(); ++i)
       for (auto& item : found[i]) items.emplace_back(std::move(item)).parent = dirs[i];
     if (depth == Depth::one_level) break;
-    show_status(fmt::format("{} names so far", items.size()));
+    show_status(fmt::format("{} entries so far", items.size()));
   }
   show_status("");
   co_return Result<void>();

@@ -142,9 +142,10 @@ void add_volume_plugin(Program& program) {
   sub.option("--socket", asked->socket,
              "The socket at which Docker or Podman finds the plugin (default: " + asked->socket + ")")
       .value_name("PATH");
-  sub.option("--notes", asked->notes,
-             "Directory that keeps the names of the volumes for outages of the ring (default: /var/lib/chordfs-notes "
-             "for root, else $XDG_STATE_HOME/chordfs-notes)")
+  sub.option(
+         "--notes", asked->notes,
+         "Directory that caches volume names, for use while the ring is unreachable (default: /var/lib/chordfs-notes "
+         "for root, else $XDG_STATE_HOME/chordfs-notes)")
       .from_environment("CHORDFS_NOTES")
       .value_name("FOLDER");
 }
