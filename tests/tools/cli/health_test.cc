@@ -119,7 +119,8 @@ TEST_F(HealthTest, TheVerdictCallsFilesAvailableOnlyWithAMajorityOfCompleteRepli
   EXPECT_EQ(verdict_line(health()), "DEGRADED: 10.0.0.1:6003 is down");
   EXPECT_THAT(text(), HasSubstr("blocks of 1 arc may have only one replica left\n"));
   kill(2);
-  EXPECT_EQ(verdict_line(health()), "UNAVAILABLE: the files in 4 of 4 arcs cannot be read or changed");
+  EXPECT_EQ(verdict_line(health()),
+            "UNAVAILABLE: 4 of 4 arcs cannot be read or changed, so files with metadata or blocks there fail");
 }
 
 TEST_F(HealthTest, TheLastReplicaOfAnArcWithoutALeaderIsReported) {

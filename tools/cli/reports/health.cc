@@ -41,7 +41,7 @@ std::string last_replica_lines(const Health& health) {
   for (ArcNumber number = 0; number < health.arcs.size(); ++number) {
     const auto& arc = health.arcs[number];
     if (arc.led)
-      of_blocks += (arc.blocks ? arc.blocks->margin_without({}) : arc.margin_without({})) == 0;
+      of_blocks += (arc.blocks ? arc.blocks->margin_without({}) : arc.margin_without({})) <= 0;
     else
       of_metadata +=
           std::ranges::count_if(health.parts, [&](const auto& one) { return one.second.contains(number); }) == 1;
@@ -69,14 +69,18 @@ std::vector<std::string> faults_of(const Health& health) {
     faults.push_back(count_text(lost, "block") + " cannot be read");
   if (const auto arcs = health.count(ArcHealth::Copies::no_majority); arcs > 0)
     faults.push_back(arcs_text(arcs) + " cannot be read or changed");
-  if (faults.empty()) faults.push_back(arcs_text(health.count(ArcHealth::Copies::majority)) + " not fully replicated");
+  if (!faults.empty()) return faults;
+  if (const auto arcs = health.count(ArcHealth::Copies::majority) - health.choosing();
+      arcs > 0 || health.choosing() == 0)
+    faults.push_back(arcs_text(arcs) + " not fully replicated");
+  if (health.choosing() > 0) faults.push_back(arcs_text(health.choosing()) + " electing a leader");
   return faults;
 }
 
 std::string verdict_line(const Health& health) {
   if (const auto arcs = health.count(ArcHealth::Copies::no_majority); arcs > 0)
-    return fmt::format("UNAVAILABLE: the files in {} of {} cannot be read or changed", arcs,
-                       arcs_text(health.arcs.size()));
+    return fmt::format("UNAVAILABLE: {} of {} cannot be read or changed, so files with metadata or blocks there fail",
+                       arcs, arcs_text(health.arcs.size()));
   if (const auto lost = health.transfers.lost_blocks; lost > 0)
     return fmt::format("DAMAGED: {} cannot be read", count_text(lost, "block"));
   if (const auto faults = faults_of(health); !faults.empty()) {
