@@ -48,9 +48,14 @@ build_programs() {
 write_store() {
   say "writing the store of $1"
   # The folder keeps its own copy, because stored manifests can only be compared with the output of the same program.
-  [ -e "$released_folder/tree-manifest.py" ] || cp tests/released/tree_manifest.py "$released_folder/tree-manifest.py"
+  if [ ! -e "$released_folder/tree-manifest.py" ]; then
+    cp tests/released/tree_manifest.py "$released_folder/tree-manifest.py.new"
+    mv "$released_folder"/tree-manifest.py{.new,}
+  fi
+  local code=0
+  tests/released/write_store.sh "$1" || code=$?
   # Code 77 is also what a mount test returns after it has left out the files that only root can make.
-  tests/released/write_store.sh "$1" || [ $? -eq 77 ]
+  [ $code -eq 0 ] || [ $code -eq 77 ] || rm -f "$released_folder/$1/store.tar.xz"
   [ -e "$released_folder/$1/store.tar.xz" ] || die "$1 has written no store"
 }
 
