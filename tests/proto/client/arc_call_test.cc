@@ -33,7 +33,8 @@ TEST_F(ArcCallTest, WordsNameTheNodesThatHoldItUp) {
   EXPECT_EQ(call.words(), "arc 7");
   call.doubt(kFirst);
   call.take(asked(kSecond, Errc::timed_out, false), kCallBegan);
-  EXPECT_EQ(call.words(), "arc 7 after 10.0.0.2:6000 timed_out after 100 ms, did not answer earlier: 10.0.0.1:6000");
+  EXPECT_EQ(call.words(),
+            "arc 7 after 10.0.0.2:6000 timed_out after 100 ms; nodes that timed out earlier: 10.0.0.1:6000");
 }
 
 TEST_F(ArcCallTest, AsksNodesThatWereSilentLast) {

@@ -33,7 +33,7 @@ Program::Program()
 
 std::optional<int> Program::parse(std::vector<const char*> words) {
   const auto is = [&](std::size_t at, std::string_view word) { return at < words.size() && words[at] == word; };
-  if (is(1, "version")) {
+  if (is(1, "version") && words.size() == 2) {
     words[1] = "--version";
   } else if (is(1, "help")) {
     words.erase(words.begin() + 1);

@@ -163,7 +163,8 @@ std::vector<Symptom> examine(const RingLook& look) {
   // With fewer than three domains no placement could survive the loss of one.
   for (const auto& verdict : verdicts_on_domains(look.health)) {
     const bool fine = verdict.any_may_be_lost || verdict.domains < 3 || look.health.replicas < 3;
-    found.push_back({fine, verdict.text, fine ? "" : "replicas may still be moving: see chordfs status --watch"});
+    const auto* note = verdict.domains == 1 ? "add nodes on other machines: chordfs invite node" : "";
+    found.push_back({fine, verdict.text, fine ? note : "replicas may still be moving: see chordfs status --watch"});
   }
   look_at_disks(look.statuses, found);
   look_at_capacity(look, found);
