@@ -1,5 +1,6 @@
 #include "daemon/arc/messenger.h"
 
+#include "proto/rpc/endpoint.h"
 #include "proto/wire/times.h"
 
 namespace chordfs {

@@ -8,6 +8,7 @@
 #include "proto/base/at_once.h"
 #include "proto/base/reached.h"
 #include "proto/base/tunable.h"
+#include "proto/rpc/endpoint.h"
 #include "proto/wire/limits.h"
 
 namespace chordfs {

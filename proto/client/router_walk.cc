@@ -3,6 +3,7 @@
 
 #include "proto/client/router.h"
 #include "proto/client/under_way.h"
+#include "proto/rpc/endpoint.h"
 
 namespace chordfs {
 

@@ -5,6 +5,7 @@
 #include "daemon/arc/keys.h"
 #include "daemon/store/records/log_record.h"
 #include "proto/base/at_end.h"
+#include "proto/rpc/endpoint.h"
 
 namespace chordfs {
 

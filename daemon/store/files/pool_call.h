@@ -5,6 +5,7 @@
 #include <string>
 
 #include "daemon/store/files/worker_pool.h"
+#include "proto/base/result.h"
 #include "proto/base/run_queue.h"
 #include "proto/base/task.h"
 

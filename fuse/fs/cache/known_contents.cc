@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "proto/base/bytes.h"
 #include "proto/base/reached.h"
 #include "proto/tree/data/extents.h"
 #include "proto/wire/limits.h"

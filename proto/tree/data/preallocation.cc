@@ -4,6 +4,7 @@
 
 #include "proto/base/reached.h"
 #include "proto/tree/data/extents.h"
+#include "proto/wire/features.h"
 #include "proto/wire/posix/preallocation.h"
 
 namespace chordfs::tree {

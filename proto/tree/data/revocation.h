@@ -6,6 +6,7 @@
 #include <cstdint>
 
 #include "proto/tree/records/state.h"
+#include "proto/wire/features.h"
 
 namespace chordfs::tree {
 

@@ -10,6 +10,7 @@
 #include "proto/tree/lifetime/housekeeping.h"
 #include "proto/tree/records/keys.h"
 #include "proto/tree/records/locks.h"
+#include "proto/wire/features.h"
 #include "proto/wire/posix/inode_flags.h"
 
 namespace chordfs::tree {

@@ -2,6 +2,7 @@
 
 #include "proto/base/bytes.h"
 #include "proto/tree/records/keys.h"
+#include "proto/wire/features.h"
 
 namespace chordfs::tree {
 
