@@ -174,7 +174,8 @@ std::string metrics_of(const wire::Status& status, const Uuid& ring, const ArcMa
   add_blocks(page, status.blocks());
   page.counter("chordfs_elections_won_total", "How often this node became the leader of an arc.", work.elections());
   page.gauge("chordfs_nodes_lost", "Nodes that share arcs with this one and do not answer.", work.nodes_lost());
-  page.gauge("chordfs_sessions", "Mounts and commands that renew their session here.", work.sessions());
+  page.gauge("chordfs_sessions", "Mounts and running chordfs commands whose session this node keeps open.",
+             work.sessions());
   page.gauge("chordfs_leases", "Inodes that mounts may cache under a lease.", work.leases());
   add_mounts(page, work);
   return page.text();

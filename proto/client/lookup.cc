@@ -156,7 +156,8 @@ awaitable<Result<std::vector<Position>>> Lookup::run() {
   auto state = state_;
   ++state->counters().lookups;
   state->begin_with_cache();
-  Error ended{Errc::cancelled, fmt::format("lookup of key {} did not finish", state->id.brief())};
+  Error ended{Errc::cancelled,
+              fmt::format("the search for the node that has key {} did not finish", state->id.brief())};
   while (!state->found && !state->asks.stopping()) {
     bool may_ask = !state->awaited && state->asking < kLookupParallel && state->hops.size() < kLookupHopsMax &&
                    state->runtime.now() < state->config.until;

@@ -31,7 +31,7 @@ KindTraits traits_of(Finding::Kind kind) {
     case no_leader:
       return {"no_leader", Severity::unknown, "has no leader, so its replicas cannot be checked", kSeeStatus};
     case no_answer:
-      return {"no_answer", Severity::unknown, "does not answer: not compared", kSeeStatus};
+      return {"no_answer", Severity::unknown, "does not answer, so its replicas could not be checked", kSeeStatus};
     case changing:
       return {"changing", Severity::unknown, "changes too fast to be compared: run verify again under less load", ""};
     case files_unchecked:

@@ -105,7 +105,7 @@ std::optional<Finding> LinkCheck::mismatch(const wire::CheckLink& link, const En
     return about(link.dir(), fmt::format("the directory entry has a different file type than inode {}", link.ino()));
   }
   if (link.partition())
-    return about(link.dir(), fmt::format("its partition {:x} is {}", link.hash(),
+    return about(link.dir(), fmt::format("part {:x} of this split directory is {}", link.hash(),
                                          is_present(entry) ? "not listed in the directory" : "missing"));
   if (is_present(entry))
     return about(link.dir(), fmt::format("the directory entry refers to inode {}, which {}", link.ino(),

@@ -338,9 +338,11 @@ class PageCheck {
       const bool is_home = own_arc_.is_home_of(at_.ino());
       if (tally.live_records() > 0 || (is_home && tally.entries() > 0))
         return flaw(Flaw::RECORD, "it has metadata records, but no inode");
-      expect(Flaw::LINK_COUNT, "the entry count of its partitions", tally.partition_entries(), tally.entries());
+      expect(Flaw::LINK_COUNT, "the entry count of the parts of this split directory", tally.partition_entries(),
+             tally.entries());
       if (!is_home)
-        expect(Flaw::LINK_COUNT, "the link count of its partitions", tally.partition_links(), tally.subdirectories());
+        expect(Flaw::LINK_COUNT, "the link count of the parts of this split directory", tally.partition_links(),
+               tally.subdirectories());
       return;
     }
     judge_links(*inode);

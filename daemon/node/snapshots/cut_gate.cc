@@ -54,7 +54,8 @@ awaitable<Result<void>> CutGate::quiet(wire::CutRequest request) {
   if (planted(Defect::cut_without_quiet)) co_return Result<void>();
   while (!std::ranges::all_of(request.arcs(), [this](ArcNumber arc) { return transactions_.is_quiet(arc); })) {
     if (runtime_.now() >= given_up && number_ == request.number()) open();
-    if (!check_closed(request.number())) co_return Error{Errc::busy, "transactions are still in flight"};
+    if (!check_closed(request.number()))
+      co_return Error{Errc::busy, "the snapshot must wait for metadata changes in progress"};
     co_await runtime_.sleep(kQuietLookEvery);
   }
   co_return check_closed(request.number());

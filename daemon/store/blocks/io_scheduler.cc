@@ -52,7 +52,8 @@ awaitable<Result<void>> RateLimit::take(std::uint64_t bytes) {
   if (bytes_per_second_ == 0) co_return Result<void>();
   const auto now = runtime_.now();
   const auto start = std::max(free_at_, now - kBurst);
-  if (start > now + kWaitMax) co_return Error{Errc::busy, "the limit of chordfs repair-rate is reached"};
+  if (start > now + kWaitMax)
+    co_return Error{Errc::busy, "repair is at the speed limit that chordfs repair-rate has set"};
   const std::chrono::duration<double> takes(static_cast<double>(bytes) / static_cast<double>(bytes_per_second_));
   free_at_ = start + std::chrono::duration_cast<Duration>(takes);
   if (start > now) co_await runtime_.sleep(start - now);

@@ -103,9 +103,10 @@ wire::Answer invite(MutableRecords& records, std::int64_t now, const std::string
                                               kInviteUsesMax, kInviteSecondsMax / 86400));
   if (records.get(invite_key(asked.hash()))) return {};
   if (tidy_invites(records, now) >= kInvitesMax)
-    return refusal(Errc::busy, fmt::format("the ring has reached its limit of {} tokens, each of which is kept for a "
-                                           "month after it expires: use one that is still valid",
-                                           kInvitesMax));
+    return refusal(Errc::busy,
+                   fmt::format("no more tokens can be made: the ring keeps at most {}, each of which is kept for a "
+                               "month after it expires: use one that is still valid",
+                               kInvitesMax));
   wire::Invite kept;
   kept.set_hash(asked.hash());
   kept.set_role(asked.role());
