@@ -19,7 +19,7 @@ constexpr const char* kFooter = R"(
 PEER is PORT (on this machine), HOST, HOST:PORT or [IPV6]:PORT; of several with commas between them one must answer, and those
 that answer must belong to one ring.
 With -o dirsync, changes to directories are on the nodes' disks before each call returns. That is the default in a container
-without systemd, whose end kills the mount; -o nodirsync gives the faster write-back there, too.
+without systemd, because stopping it kills the mount; -o nodirsync gives the faster write-back there, too.
 It returns once the file system serves. Unmount with: fusermount3 -u MOUNTPOINT (or umount, as root).
 If the process that serves is killed or crashes, chordfs-keeper starts another: programs notice a pause and lose nothing.
 

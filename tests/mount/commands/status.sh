@@ -141,7 +141,7 @@ ends_with 1 '^you can lose no node now: [0-9]+ arcs? would be left without a maj
 fails_saying 'NODE is required' chordfs can-stop
 ends_with 1 "cannot stop: [0-9]+ arcs would be without a majority; wait for $(peer b)" can-stop "$(peer a)"
 ends_with 0 'is down already' can-stop "$(peer b)" --via "$(peer a)"
-ends_with 1 "$(peer b) does not answer: not compared" verify --quick
+ends_with 1 "$(peer b) does not answer, so its replicas could not be checked" verify --quick
 chordfs put "$work/large" /a/meanwhile
 a_says() { [ "$(grep -c "$1" "${node_log[a]}")" -eq 1 ]; }
 wait_until "the log of a says once that b is lost" 60 a_says "warning node $(peer b) has not answered for"
