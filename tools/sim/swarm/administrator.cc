@@ -17,6 +17,8 @@ namespace chordfs::swarm {
 namespace {
 constexpr std::size_t kSwarmNodesMax = 6, kSnapshotsKeptMax = 2, kLogs = 2;
 constexpr Duration kSettingsPollEvery = 50ms, kFarAwayMax = 150ms;
+/// `chordfs disk` waits longer still, because a busy node syncs before it answers.
+constexpr Duration kDrainTimeout = 10s;
 
 bool asks_each_node(Command kind) {
   return kind == Command::disk || kind == Command::forget;
@@ -250,7 +252,7 @@ awaitable<Result<void>> Administrator::drain_disk() {
     Request request;
     request.header.mutable_disk()->set_kind(wire::DiskRequest::DRAIN);
     request.header.mutable_disk()->set_path(further_disk(1));
-    CO_TRY_VOID(answered(co_await client.call(ring_.host(node).endpoint(), std::move(request), kClientCallTimeout)));
+    CO_TRY_VOID(answered(co_await client.call(ring_.host(node).endpoint(), std::move(request), kDrainTimeout)));
     co_return Result<void>();
   });
 }
