@@ -209,7 +209,8 @@ awaitable<Result<void>> Snapshots::copy(ArcPtr arc, std::shared_ptr<Raft> raft, 
       co_return Error{Errc::bad_message, "malformed metadata transfer: its pages are from different points in the log"};
   }
   if (raft != arc->raft || arc->replacing)
-    co_return Error{Errc::stale, "the replica was replaced during the metadata transfer"};
+    co_return Error{Errc::stale,
+                    "this node's replica of the arc was removed or re-created during the metadata transfer"};
   if (!raft->install(index, term, std::move(*view), view_index, stable, term_ends_from(page.term_ends())))
     co_return Error{Errc::stale, "the fetched metadata is older than this replica's"};
   hooks_.touch(arc);
@@ -217,7 +218,8 @@ awaitable<Result<void>> Snapshots::copy(ArcPtr arc, std::shared_ptr<Raft> raft, 
   // are durable, too.
   while (raft == arc->raft && !arc->replacing && !raft->installed()) co_await arc->changed.wait();
   if (raft != arc->raft || arc->replacing)
-    co_return Error{Errc::stale, "the replica was replaced during the metadata transfer"};
+    co_return Error{Errc::stale,
+                    "this node's replica of the arc was removed or re-created during the metadata transfer"};
   arc->applied = index;
   raft->set_passive(false);
   spdlog::debug("arc {}: fetched its metadata up to log entry {} from {}", number, index, hooks_.address(from).text());

@@ -125,8 +125,10 @@ awaitable<int> run(Runtime& runtime, TcpTransport& transport, Disk& disk, Node& 
                  node.self().node().empty() ? "" : hex(node.self().node()).substr(0, 8), options.self.text(),
                  node.how_started(), node.ring_id().brief(), options.data.string(), reach.empty() ? "" : "; ", reach);
     if (const auto names = without_effect(options, *node.ring()); !names.empty())
-      spdlog::warn("{} ignored: ring {} was created with another value, and the option applies only to a new ring{}",
-                   names, node.ring_id().brief(), names.contains("--replicas") ? "; see chordfs replicas" : "");
+      spdlog::warn(
+          "{} ignored: ring {} was created with another value, and the option takes effect only when a ring is "
+          "created{}",
+          names, node.ring_id().brief(), names.contains("--replicas") ? "; see chordfs replicas" : "");
     if (const auto keys = directory_of_keys(options.data); keys != Keyring::usual_directory())
       spdlog::warn(
           "the keys are stored in {0}, because the default directory is not writable: set CHORDFS_KEYS={0} for other "

@@ -152,7 +152,8 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
       .value_name("ADDR");
   arguments
       .option("--advertise", addresses.advertise,
-              "Behind NAT or a port mapping: where others reach this node. It then listens on all addresses by default")
+              "Behind NAT or a port mapping: the address at which others reach this node. With this option, the node "
+              "listens on all addresses unless --listen is given")
       .value_name("HOST[:PORT]");
   arguments
       .option("--web-name", options.web_names,
@@ -165,7 +166,7 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
               "machine only, port 10000 above PORT)")
       .value_name("WHERE");
   arguments.flag("--new-ring", options.new_ring,
-                 "Create a new ring although DIR, which is empty now, held another one before");
+                 "Create a new ring even if the data directory, which is empty now, held another ring before");
   arguments.option("--ring", options.ring, "Serve only the ring with this ID: the 8 digits that `chordfs ring` shows")
       .value_name("ID");
   arguments.flag("--new-ring-key", options.new_ring_key,
@@ -174,7 +175,8 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
                  "Join a ring that has no keys, although this user has a key for another ring");
   arguments
       .option("--notes", notes,
-              "Directory that records which ring DIR belongs to (default: /var/lib/chordfs-notes for root, else "
+              "Directory in which the node records which ring its data directory belongs to (default: "
+              "/var/lib/chordfs-notes for root, else "
               "$XDG_STATE_HOME/chordfs-notes)")
       .from_environment("CHORDFS_NOTES")
       .value_name("FOLDER");

@@ -67,8 +67,9 @@ Result<void> find_key(Guard& guard, const wire::RingInfo& info, const NodeOption
   Uuid::parse(info.ring(), ring);
   if (options.new_ring_key) {
     if (guard.keyring().find(ring))
-      return {Errc::not_permitted, fmt::format("there is a key for ring {} in {}: omit --new-ring-key", ring.brief(),
-                                               printable(guard.keyring().directory().string()))};
+      return {Errc::not_permitted, fmt::format("a key for ring {} still exists in {}: omit --new-ring-key, which is "
+                                               "only for a ring whose keys are all lost",
+                                               ring.brief(), printable(guard.keyring().directory().string()))};
     TRY(const auto key, make_ring_keys(ring));
     TRY_VOID(guard.keyring().keep(key));
   }

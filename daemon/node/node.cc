@@ -145,7 +145,9 @@ awaitable<Result<void>> Node::put_boot(std::string boot) {
 awaitable<Result<void>> Node::look_at_boot(const Belongs& identity) {
   if (!ring_->relaxed() || config_.boot.empty()) co_return Result<void>();
   if (identity.boot && *identity.boot != config_.boot && *identity.boot != kStoppedWell) {
-    how_started_ += " after its machine went down (its replicas count again once they have caught up)";
+    how_started_ +=
+        " after its machine went down (its replicas may lack recent changes, and count towards a majority again once "
+        "they have caught up)";
     CO_TRY_VOID(co_await arcs_->doubt());
   }
   CO_TRY_VOID(co_await put_boot(config_.boot));
@@ -460,9 +462,10 @@ awaitable<Result<void>> Node::check_leave() {
                                                      "erasure code {} can lose: add a host first, or use --force",
                                                      after.shards_per_host, layout.text())};
   if (block_service_->is_upgraded() && !after.has_enough_space())
-    co_return Error{Errc::not_permitted, fmt::format("the other nodes have space for {} MiB of files, and the ring has "
-                                                     "{} MiB: add a node or a disk first, or use --force",
-                                                     after.usable_bytes >> 20U, after.file_bytes >> 20U)};
+    co_return Error{Errc::not_permitted,
+                    fmt::format("the other nodes have space for {} MiB of files, but the ring holds {} MiB of files: "
+                                "add a node or a disk first, or use --force",
+                                after.usable_bytes >> 20U, after.file_bytes >> 20U)};
   co_return Result<void>();
 }
 

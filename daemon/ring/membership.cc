@@ -70,7 +70,7 @@ awaitable<Result<void>> Ring::resume(std::vector<Endpoint> via, std::function<bo
     if (runtime_.now() < deadline) continue;
     if (entered.code() != Errc::busy && entered.code() != Errc::unavailable) co_return entered;
     spdlog::error(
-        "this node has not rejoined its ring yet, and keeps trying. Check that it reaches every other node ({})",
+        "this node has not rejoined its ring yet, and keeps trying. Check that it can connect to every other node ({})",
         entered.error().text());
     deadline = runtime_.now() + config_.join_for;
   }
@@ -124,10 +124,11 @@ Result<std::vector<Endpoint>> Ring::learn_ring(const wire::RingInfo& info, const
   Endpoint self;
   if (!Uuid::parse(info.ring(), ring) || ring.empty() || info.arc_bits() > ArcMap::kBitsMax || info.positions() == 0 ||
       info.positions() > kPositionsMax || info.replicas() > kReplicasMax || !parse(info.self(), node, self))
-    return Error{Errc::bad_message, "the ring description from " + at.text() + " is malformed"};
+    return Error{Errc::bad_message,
+                 "the node at " + at.text() + " sent a malformed reply when asked for its ring's ID and settings"};
   if (!ring_.empty() && ring != ring_)
-    return Error{Errc::wrong_ring,
-                 fmt::format("{} belongs to ring {}, this node to ring {}", at.text(), ring.brief(), ring_.brief())};
+    return Error{Errc::wrong_ring, fmt::format("{} belongs to ring {}, but this node belongs to ring {}", at.text(),
+                                               ring.brief(), ring_.brief())};
   // Positions once made stay: a second join after an error is into the same ring.
   ring_ = ring;
   config_.arc_bits = static_cast<int>(info.arc_bits());

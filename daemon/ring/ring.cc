@@ -279,7 +279,9 @@ Reply Ring::answer_notify(const wire::NotifyRequest& request) {
   if (!parse(request.candidate(), candidate))
     return error_reply({Errc::bad_message, "malformed request: the sender's position in the ring is missing"});
   if (request.index() >= slots_.size() || !slots_[request.index()]->state.member())
-    return error_reply({Errc::busy, "cannot accept a predecessor: this position is not in the ring"});
+    return error_reply(
+        {Errc::busy,
+         "cannot accept a new neighbour on the circle: this node's position has not joined the ring, or has left it"});
   Slot& slot = *slots_[request.index()];
   if (request.stabilize()) {
     poke(slot);
@@ -296,7 +298,8 @@ Reply Ring::answer_find(const wire::FindRequest& request) {
   Id id;
   if (!Id::parse(request.id(), id))
     return error_reply({Errc::bad_message, "malformed lookup request: the key is missing"});
-  if (members().empty()) return error_reply({Errc::busy, "cannot look up a key: this position is not in the ring"});
+  if (members().empty())
+    return error_reply({Errc::busy, "cannot look up a key: this node has not joined the ring yet, or has left it"});
   std::vector<Endpoint> silent;
   for (const auto& peer : request.silent())
     if (silent.size() < kLookupSilentMax) silent.push_back(endpoint_of(peer));

@@ -99,7 +99,8 @@ void add_blocks(Page& page, const wire::BlockStatus& blocks) {
   page.gauge("chordfs_blocks", "Blocks that this node holds.", blocks.blocks());
   page.gauge("chordfs_blocks_missing", "Blocks that are damaged here, or are on a failed disk.", blocks.missing());
   page.gauge("chordfs_blocks_lost",
-             "Blocks without an intact replica or enough fragments. Each is counted by one node.", blocks.lost());
+             "Blocks without an intact replica or enough fragments. Only one node counts each such block.",
+             blocks.lost());
   page.gauge("chordfs_weight_bytes", "The bytes of blocks that this node's disks can hold.", blocks.weight());
   page.gauge("chordfs_repair_bytes", "Bytes that this node still has to fetch to repair blocks with too few replicas.",
              blocks.repair_bytes());
@@ -114,7 +115,8 @@ void add_blocks(Page& page, const wire::BlockStatus& blocks) {
              unconverted_bytes(blocks, layout));
   page.gauge("chordfs_coded_arcs_degraded", "Arcs in which coded blocks of this node lack fragments.",
              blocks.arcs_degraded());
-  page.gauge("chordfs_coded_arcs_at_risk", "Arcs in which coded blocks of this node survive no further loss.",
+  page.gauge("chordfs_coded_arcs_at_risk",
+             "Arcs in which erasure-coded blocks of this node would become unreadable if one more fragment were lost.",
              blocks.arcs_at_risk());
   page.counter("chordfs_decodings_total", "Reads for which this node has reconstructed data from parity.",
                blocks.decodings());

@@ -80,8 +80,9 @@ Result<wire::RingInfo> agreed(const std::vector<Introduction>& introductions, st
       continue;
     }
     if (!is_ring(*one.info, ring)) {
-      last = {Errc::wrong_ring, fmt::format("{} belongs to ring {}, not to {}: name a node of that one",
-                                            one.asked.text(), brief(*one.info), ring)};
+      last = {Errc::wrong_ring,
+              fmt::format("{} belongs to ring {}, not to {}: name a node of the ring that you asked for",
+                          one.asked.text(), brief(*one.info), ring)};
       continue;
     }
     if (!first) {

@@ -23,10 +23,12 @@ KindTraits traits_of(Finding::Kind kind) {
   using enum Finding::Kind;
   constexpr std::string_view kSeeStatus = "`chordfs status` shows which nodes are down, and the consequences.";
   constexpr std::string_view kNodesRepair =
-      "Nodes replace such blocks from intact replicas, which programs read in the meantime. If no node has an intact "
-      "one, restore the file from a backup.";
+      "Nodes replace such blocks from intact replicas, and programs read the intact replicas in the meantime. If no "
+      "node has an intact "
+      "replica, restore the file from a backup.";
   constexpr std::string_view kCopyAway =
-      "Nothing repairs inconsistent metadata: copy what can be read to a new place, and report this output as a bug.";
+      "Inconsistent metadata cannot be repaired: copy the files that can still be read to a new place, and report this "
+      "output as a bug.";
   switch (kind) {
     case no_leader:
       return {"no_leader", Severity::unknown, "has no leader, so its replicas cannot be checked", kSeeStatus};
@@ -52,8 +54,9 @@ KindTraits traits_of(Finding::Kind kind) {
               "Such a block is not repaired automatically: restore the file from a backup."};
     case records_differ:
       return {"records_differ", Severity::damaged, "has different metadata than the other replicas",
-              "Differing metadata is not repaired automatically: run `chordfs leave` on the node that has it, and let "
-              "it join again."};
+              "Differing metadata is not repaired automatically: run `chordfs leave` on the node whose metadata "
+              "differs, and let "
+              "that node join again."};
     case bad_record:
       return {"bad_record", Severity::damaged, "an inode has inconsistent metadata", kCopyAway};
     case bad_link:
@@ -66,7 +69,8 @@ KindTraits traits_of(Finding::Kind kind) {
     case bad_map:
       return {"bad_map", Severity::damaged, "a file has a wrong extent map", kCopyAway};
     case bad_orphan:
-      return {"bad_orphan", Severity::damaged, "an inode may be freed too early or never", kCopyAway};
+      return {"bad_orphan", Severity::damaged,
+              "an inode is wrongly tracked for deletion, so it may be freed too early or never", kCopyAway};
     case directory_loop:
       return {"directory_loop", Severity::damaged, "a directory is its own ancestor, so no path leads to it",
               kCopyAway};
@@ -115,7 +119,7 @@ std::string file_of(const Finding& finding) {
                                               : "a file that was removed";
   const auto name = path.empty() ? fmt::format("inode {}", ino) : printable(path, path.size() * 4);
   if (area == Place::Area::trash) return name + ", in the trash";
-  return path.empty() ? fmt::format("the file that `find MOUNT -inum {}` names", ino) : name;
+  return path.empty() ? fmt::format("a file whose path `find MOUNT -inum {}` prints", ino) : name;
 }
 
 std::string describe(const Finding& finding) {

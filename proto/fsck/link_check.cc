@@ -105,8 +105,8 @@ std::optional<Finding> LinkCheck::mismatch(const wire::CheckLink& link, const En
     return about(link.dir(), fmt::format("the directory entry has a different file type than inode {}", link.ino()));
   }
   if (link.partition())
-    return about(link.dir(), fmt::format("part {:x} of this split directory is {}", link.hash(),
-                                         is_present(entry) ? "not listed in the directory" : "missing"));
+    return about(link.dir(), fmt::format("part {:x} of this directory, which is stored in several parts, is {}",
+                                         link.hash(), is_present(entry) ? "not listed in the directory" : "missing"));
   if (is_present(entry))
     return about(link.dir(), fmt::format("the directory entry refers to inode {}, which {}", link.ino(),
                                          inode.type() == 0 ? "does not exist" : "does not list that link"));

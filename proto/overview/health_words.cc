@@ -99,8 +99,8 @@ std::vector<std::string> what_may_be_lost(const Health& health) {
     lines.push_back(fmt::format("{} can neither be read nor changed until more nodes are back", arcs_text(without)));
     if (health.long_gone()) lines.emplace_back("if those nodes are permanently lost, run chordfs recover");
   } else if (auto choosing = health.choosing(); choosing > 0) {
-    lines.push_back(fmt::format("{} {} electing a leader: calls wait until then", arcs_text(choosing),
-                                choosing == 1 ? "is" : "are"));
+    lines.push_back(fmt::format("{} {} electing a leader: file operations there wait until the election ends",
+                                arcs_text(choosing), choosing == 1 ? "is" : "are"));
   } else if (lines.empty()) {
     auto bare = std::ranges::count_if(health.arcs, [](const ArcHealth& arc) { return arc.tolerance() <= 0; });
     lines.push_back(fmt::format("you can lose no node now: {} would be left without {}",

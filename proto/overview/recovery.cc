@@ -125,10 +125,9 @@ awaitable<Result<Recovery>> look_for_recovery(RingClient& client, std::set<Endpo
     auto recovery = plan_recovery(client.arcs(), statuses, lost);
     if (recovery.undecided == 0 && recovery.silent.empty()) co_return recovery;
     if (recovery.undecided == 0)
-      co_return Error{
-          Errc::unavailable,
-          names_of(recovery.silent) +
-              ": no answer, and these nodes may have the newest replicas: start them, or name them as lost too"};
+      co_return Error{Errc::unavailable, names_of(recovery.silent) +
+                                             ": no answer, and these nodes may have the newest replicas: start them, "
+                                             "or add them to the lost nodes in this command"};
     if (client.runtime().now() > until)
       co_return Error{Errc::invalid,
                       fmt::format("{} arcs are still in contact with {}: stop these nodes before you declare them lost",

@@ -87,7 +87,7 @@ Result<Endpoint> parse_listen_address(std::string_view host, std::uint16_t port)
   const auto text = is_ipv6(host) ? fmt::format("[{}]", host) : std::string(host);
   if (!text.contains(':')) return parse_endpoint(fmt::format("{}:{}", text, port));
   TRY(auto address, parse_endpoint(text, port));
-  if (address.port != port) return bad(host, fmt::format("the node's port is {}", port));
+  if (address.port != port) return bad(host, fmt::format("the port must be the same as the node's port, {}", port));
   return address;
 }
 

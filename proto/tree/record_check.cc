@@ -363,7 +363,8 @@ class PageCheck {
     }
     if (!query_.back_references() || attr.ino() == kRootIno) return;
     if (is_directory)
-      expect(Flaw::LINK_COUNT, "the number of its names", tally.back_references(), is_linked ? 1 : 0);
+      expect(Flaw::LINK_COUNT, "the number of directory entries that refer to it", tally.back_references(),
+             is_linked ? 1 : 0);
     else
       expect(Flaw::LINK_COUNT, "its link count", attr.nlink(), tally.back_references());
   }

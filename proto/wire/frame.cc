@@ -68,11 +68,13 @@ Result<FrameSizes> parse_prefix(std::string_view prefix, FrameSizes caps) {
   CHECK(prefix.size() >= kFramePrefixBytes, "{}", prefix.size());
   const FrameSizes sizes{read_u32(prefix), read_u32(prefix.substr(4))};
   if (sizes.header > caps.header)
-    return {Errc::bad_message,
-            fmt::format("frame header of {} bytes; at most {} are allowed", sizes.header, caps.header)};
+    return {Errc::bad_message, fmt::format("frame header of {} bytes; at most {} are allowed in a network message, so "
+                                           "the received message is rejected",
+                                           sizes.header, caps.header)};
   if (sizes.payload > caps.payload)
     return {Errc::bad_message,
-            fmt::format("frame payload of {} bytes; at most {} are allowed", sizes.payload, caps.payload)};
+            fmt::format("received a message whose frame payload of {} bytes exceeds the limit of {} bytes",
+                        sizes.payload, caps.payload)};
   return sizes;
 }
 

@@ -18,8 +18,9 @@ Result<void> check_settings(const wire::RingSettings& settings) {
   const auto layout = Layout::from_number(settings.layout());
   if (!layout) return Error{Errc::invalid, "there is no such erasure code"};
   if (settings.replicas() != 0 && layout->parity >= settings.replicas())
-    return Error{Errc::invalid, fmt::format("the erasure code {} needs {} replicas of the metadata: see chordfs coding",
-                                            layout->text(), (layout->parity + 1U) | 1U)};
+    return Error{Errc::invalid,
+                 fmt::format("the erasure code {} needs {} replicas of the metadata: see chordfs coding --help",
+                             layout->text(), (layout->parity + 1U) | 1U)};
   if (settings.keep_deleted_seconds() > seconds_max)
     return Error{Errc::invalid, "removed files can be kept for at most ten years"};
   if (std::max({settings.snapshots_size(), settings.schedules_size(), settings.marked_size() / 2}) > kSnapshotsMax)

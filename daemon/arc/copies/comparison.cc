@@ -104,7 +104,10 @@ awaitable<Result<void>> Copies::compare_with(ArcNumber arc, std::uint64_t term, 
   if (auto silent = silent_.find(other.node); silent != silent_.end() &&
                                               silent->second + kSilenceTime > runtime_.now() &&
                                               hooks_.last_heard(other.node) <= silent->second)
-    co_return Error{Errc::timed_out, fmt::format("{} is skipped because it timed out recently", other.at.text())};
+    co_return Error{
+        Errc::timed_out,
+        fmt::format("blocks are not compared with node {} for now, because a recent request to that node timed out",
+                    other.at.text())};
   auto place = co_await comparisons_.acquire();
   auto request = sums_request(arc);
   *request.mutable_asker() = to_wire(self);

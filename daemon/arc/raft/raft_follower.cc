@@ -49,7 +49,8 @@ bool Raft::take_entries(const wire::RaftMessage& message) {
     ++index;
     if (index == log_.base() && stable() < index && entry.term() != log_.base_term()) {
       fault_ = fmt::format(
-          "arc {}: this replica is invalid: it has changes up to log entry {} that the others lost in a power cut",
+          "arc {}: this replica is invalid: it has changes, up to log entry {}, that the other replicas lost in a "
+          "power cut",
           arc_, index);
       return false;
     }

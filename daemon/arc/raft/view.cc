@@ -100,8 +100,10 @@ wire::Peer peer_of(const Replica& replica, const Endpoint& at) {
 
 Result<void> meant_for(const Replica& self, const wire::Replica& to) {
   if (to.peer().node() == self.node.bytes() && Generation{to.term(), to.index()} == self.generation) return {};
-  return Error{Errc::stale, fmt::format("the message is for node {}, but this is node {}", hex(to.peer().node()),
-                                        hex(self.node.bytes()))};
+  return Error{
+      Errc::stale,
+      fmt::format("the message is for a replica on node {}, but reached a different or re-created replica, on node {}",
+                  hex(to.peer().node()), hex(self.node.bytes()))};
 }
 
 wire::Replica to_wire(const Replica& replica) {

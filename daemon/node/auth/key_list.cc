@@ -67,8 +67,8 @@ awaitable<void> KeyList::save() {
   }
   if (auto kept = co_await disk_.commit(std::move(batch), Sync::yes); !kept)
     spdlog::warn(
-        "cannot save the list of revoked keys ({}): after a restart this node may accept them until it has asked the "
-        "ring",
+        "cannot save the list of revoked keys ({}): after a restart this node may accept those keys until it has "
+        "fetched the list again",
         kept.error().text());
 }
 

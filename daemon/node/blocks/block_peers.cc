@@ -26,7 +26,8 @@ awaitable<void> BlockPeers::stop() {
 
 Result<void> BlockPeers::check_addressee(std::string_view to) const {
   if (to.empty() || to == self_.node()) return {};
-  return {Errc::unreachable, "another node has that address now"};
+  return {Errc::unreachable,
+          "the request reached the wrong node: the intended node's address now belongs to another node"};
 }
 
 wire::Peer BlockPeers::address_of(const wire::Peer& listed) {

@@ -107,9 +107,9 @@ awaitable<Result<void>> Fetcher::fetch_all(const Surveyor::Work& work, bool& mad
 awaitable<Result<void>> Fetcher::check_failed_disk(BlockName name) {
   CO_TRY(const auto entry, co_await store_.find(std::move(name)));
   if (!entry || !store_.disks().has_just_failed(entry->disk, evict_after_)) co_return Result<void>();
-  co_return Error{
-      Errc::busy,
-      "it is waiting for a failed disk to return, until --evict-after has passed or you run chordfs disk forget"};
+  co_return Error{Errc::busy,
+                  "the node is waiting for its failed disk to return; it fetches that disk's blocks once --evict-after "
+                  "has passed or you run chordfs disk forget"};
 }
 
 template <class Attempt>

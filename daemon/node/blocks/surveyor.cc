@@ -193,7 +193,9 @@ awaitable<Result<Findings>> Surveyor::compare(TablePtr table, BucketComparison& 
     if (begun.code() == Errc::stale) std::ignore = co_await tables_.fetch(table->arc);
     co_return begun.error();
   }
-  if (std::ranges::count(comparison.silent(), self) > 0) co_return Error{Errc::busy, "this node's own disks are slow"};
+  if (std::ranges::count(comparison.silent(), self) > 0)
+    co_return Error{Errc::busy,
+                    "cannot compare blocks with the other holders: this node did not list its own blocks in time"};
   Findings findings;
   while (!comparison.is_done()) {
     CO_TRY(auto blocks, co_await comparison.next());

@@ -105,7 +105,9 @@ awaitable<Result<PlacementTable>> TableKeeper::first_table_of(ArcPtr arc) {
   CO_TRY(const auto answer, accepted(co_await ask(arcs_, arc->number, std::move(query))));
   if (!supports(answer.level(), feature::kPlacement) || !arc->serves() || !arc->raft->view_committed() ||
       arc->raft->view().joint())
-    co_return Error{Errc::busy, "the arc is not upgraded yet, or its replicas are changing"};
+    co_return Error{Errc::busy,
+                    "cannot assign holders to the arc's blocks yet: its feature version is too low, it is not ready, "
+                    "or its replicas are changing"};
   std::vector<wire::Peer> voters;
   for (const auto& voter : arc->raft->view().voters) voters.push_back(peer_of(voter, voter.at));
   co_return first_table(arc->number, voters);

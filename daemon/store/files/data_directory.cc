@@ -150,7 +150,8 @@ void keep_from_others(const fs::path& directory) {
   struct stat found{};
   if (::stat(directory.c_str(), &found) != 0 || (found.st_mode & 077) == 0) return;
   if (::chmod(directory.c_str(), found.st_mode & 07700) != 0)
-    spdlog::warn("other users of this machine can read all files of the ring: chmod 700 {}", directory.string());
+    spdlog::warn("other users of this machine can read the ring's data in the data directory: run chmod 700 {}",
+                 directory.string());
 }
 
 std::string boot_of_the_machine() {

@@ -404,8 +404,9 @@ Result<void> RecordEngine::checked(const rocksdb::Status& status) {
   auto error = error_of(status);
   std::lock_guard lock(mutex_);
   if (log_failed_ && error.code != Errc::io_error)
-    error = {Errc::io_error,
-             error.context + ": the log could not be written. Start this node again when there is free space"};
+    error = {
+        Errc::io_error,
+        error.context + ": the write-ahead log could not be written. Start this node again when there is free space"};
   if (error.code == Errc::io_error && !failure_) failure_ = error;
   return error;
 }

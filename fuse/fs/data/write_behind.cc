@@ -143,7 +143,7 @@ awaitable<Result<void>> WriteBehind::end_write(std::shared_ptr<InodeState> inode
 awaitable<Result<void>> WriteBehind::end_repeated_write(std::shared_ptr<InodeState> inode, CallNumber call,
                                                         Source source) {
   if (core_.outcomes.of(call).kind() == memo::Outcome::UNKNOWN)
-    co_return Error{Errc::io_error, "the write failed before the mount's restart"};
+    co_return Error{Errc::io_error, "the write failed before the mount process restarted"};
   Taken taken{.first_change = inode->writing.last_change() + 1};
   for (const auto& memo : std::views::reverse(inode->written.all())) {
     const auto head = memo.head();

@@ -257,7 +257,8 @@ awaitable<Result<wire::Attr>> Namespace::make_unnamed(Ino dir, wire::Inode inode
          co_await core_.metadata.transact(transaction_of(core_.client, ino, std::move(step)), ino, {call, ino}));
   const auto* made = attr_in(answer, ino);
   // An arc that gives no birth time could not link the file. Programs fall back to a named one at this error.
-  if (made == nullptr || made->born() == 0) co_return Error{Errc::not_supported, "O_TMPFILE needs `chordfs upgrade`"};
+  if (made == nullptr || made->born() == 0)
+    co_return Error{Errc::not_supported, "O_TMPFILE needs a newer feature version: run `chordfs upgrade`"};
   core_.attrs.note_change(answer);
   co_return *made;
 }

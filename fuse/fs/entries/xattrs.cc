@@ -19,7 +19,9 @@ Result<void> check_name(std::string_view name) {
 
 Result<void> check_change(std::string_view name) {
   TRY_VOID(check_name(name));
-  if (name.starts_with(kOwnXattrs)) return Error{Errc::not_permitted, std::string(name) + " cannot be set"};
+  if (name.starts_with(kOwnXattrs))
+    return Error{Errc::not_permitted,
+                 std::string(name) + " cannot be set or removed: this attribute name is reserved for ChordFS"};
   return {};
 }
 

@@ -213,7 +213,7 @@ std::optional<int> Keeper::after(pid_t server) {
   const bool crashed = status && !(WIFSIGNALED(*status) && WTERMSIG(*status) == SIGKILL);
   control_.crashes = !crashed ? 0 : state == Control::State::settled ? 1 : control_.crashes + 1;
   if (control_.crashes >= kCrashesMax) return give_up();
-  spdlog::warn("mount process {} has ended {}: a new one takes over {}", server,
+  spdlog::warn("mount process {} has ended {}: a new process takes over the mount at {}", server,
                status ? how_it_ended(*status) : "suddenly", options_.mount_point);
   return std::nullopt;
 }
@@ -243,7 +243,7 @@ int Keeper::give_up() {
 std::string Keeper::replace() {
   if (!reads_our_memory(program_))
     return fmt::format("{} cannot be run, or cannot take over a mount of version " CHORDFS_VERSION, program_);
-  spdlog::info("{} takes over the mount {}", program_, options_.mount_point);
+  spdlog::info("the program {} takes over the mount at {}", program_, options_.mount_point);
   bequeath(kMemoryVariable, memory_.descriptor());
   bequeath(kDeviceVariable, device_);
   execv(program_.c_str(), argv_);

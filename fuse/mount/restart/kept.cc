@@ -48,7 +48,7 @@ awaitable<void> Kept::look_after(Runtime& runtime) {
 std::string Kept::replace(CallNumber call) {
   if (control_.replacing_call == call) return control_.why_not_replaced.get();
   if (auto why = why_last(); !why.empty()) return why;
-  control_.why_not_replaced.set("the mount process was killed during the replacement");
+  control_.why_not_replaced.set("the mount process was killed while its program was being replaced");
   control_.replacing_call = call;
   control_.state = Control::State::replace;
   // The next server goes on as after a kill: so there is one way, and it is the one that is tried most.

@@ -40,12 +40,13 @@ Problem replace_program(const std::string& mount_point) {
   answer.back() = '\0';
   const std::string_view why = error == ENOTTY ? "the running version is too old to be replaced" : answer.data();
   if (why.empty() && !tells_program)
-    return failure(Exit::failed,
-                   "the mount restarted with its old version, which is still installed at the path that it was started "
-                   "from. Unmount it and mount it again");
+    return failure(
+        Exit::failed,
+        "the mount restarted with its old version, which is still installed at the path that the mount was started "
+        "from. Unmount it and mount it again");
   if (why.empty() && program.data() != running_program())
-    fmt::print("{} now runs {}, the program at the path that it was started from\n", printable(mount_point),
-               printable(program.data()));
+    fmt::print("{} now runs {}, the program installed at the path from which the mount was started\n",
+               printable(mount_point), printable(program.data()));
   if (why.empty()) return {};
   return failure(Exit::failed,
                  fmt::format("the mount keeps running its current program: {}. Unmount it and mount it again", why));

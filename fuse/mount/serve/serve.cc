@@ -65,7 +65,7 @@ awaitable<Problem> serve(Runtime& runtime, FileSystem& files, Kept& kept, Unansw
     else if (end.signal == 0 && left == Unmounted::not_mounted)
       spdlog::info("{} was unmounted", path);
     else if (end.signal == 0)
-      spdlog::warn("the FUSE connection of {} was aborted: unmounted", path);
+      spdlog::warn("the FUSE connection of {} was aborted, so the mount has ended", path);
   }
   files.client().wait_for_majorities(false);
   co_await session.stop();

@@ -16,27 +16,30 @@ namespace chordfs::mount {
 namespace {
 
 constexpr const char* kFooter = R"(
-PEER is PORT (on this machine), HOST, HOST:PORT or [IPV6]:PORT; of several with commas between them one must answer, and those
-that answer must belong to one ring.
-With -o dirsync, changes to directories are on the nodes' disks before each call returns. That is the default in a container
-without systemd, because stopping it kills the mount; -o nodirsync gives the faster write-back there, too.
-It returns once the file system serves. Unmount with: fusermount3 -u MOUNTPOINT (or umount, as root).
-If the process that serves is killed or crashes, chordfs-keeper starts another: programs notice a pause and lose nothing.
+PEER is PORT (on this machine), HOST, HOST:PORT or [IPV6]:PORT; it names a node of the ring.
+If you list several, separated by commas, at least one must answer, and all that answer must belong to the same ring.
+With -o dirsync, changes to directories are on the nodes' disks before each call returns. That is the default in a
+container without systemd, because stopping such a container kills the mount before it can write back its changes.
+Use -o nodirsync to get the faster write-back caching in such a container, too.
+The command returns once the mount is ready. Unmount with: fusermount3 -u MOUNTPOINT (or umount, as root).
+If the mount process is killed or crashes, its supervisor (chordfs-keeper) starts a new one: programs that use the mount
+notice a pause and lose nothing.
 
 Exit codes:
-  0  mounted (with -f: unmounted again)
-  1  failed in another way (with -f also: the last changes did not reach the ring)
+  0  mounted (with -f: mounted, and later unmounted)
+  1  any failure not listed below (with -f, also when the last changes did not reach the ring)
   2  wrong command line
-  3  mount point: missing, not a directory, not empty, mounted already
-  4  FUSE: /dev/fuse or fusermount3 is missing or refuses
+  3  the mount point is missing, not a directory, not empty, or already mounted
+  4  FUSE: /dev/fuse or fusermount3 is missing, or refuses the mount
   5  no peer answered
-  6  a peer is not a ChordFS node, or of another version or ring)";
+  6  a peer is not a ChordFS node, runs an incompatible version, or belongs to another ring)";
 
 constexpr const char* kHelperFooter = R"(
-SOURCE is PEER[,PEER...][:/DIRECTORY], and PEER is PORT, HOST, HOST:PORT or [IPV6]:PORT. The same in fstab(5):
+SOURCE is PEER[,PEER...][:/DIRECTORY], and PEER is PORT, HOST, HOST:PORT or [IPV6]:PORT. An example for fstab(5):
   node1:6000,node2:6000 /mnt/dht fuse.chordfs _netdev,nofail,wait=600,x-systemd.mount-timeout=0,ring=fd5045a9 0 0
 ring=ID (as `chordfs ring` shows it) keeps any other ring from being mounted there.
-wait=SECONDS: at boot the ring may come up later than this machine. systemd itself waits for 90 s unless told otherwise.)";
+wait=SECONDS sets how long to wait for the ring, which at boot may come up later than this machine.
+x-systemd.mount-timeout=0 keeps systemd from giving up on the mount after its default of 90 s.)";
 
 constexpr const char* kOptionHelp =
     "Mount options as in mount(8) and mount.fuse3(8); also hard (calls wait for unavailable nodes instead of failing, "
@@ -82,7 +85,7 @@ void describe_command(CommandLine& command_line, Given& given) {
       .value_name("SIZE");
   arguments.option("--log-file", options.log_file, "Append the log to this file (default in the background: syslog)")
       .value_name("FILE");
-  arguments.flag("--verbose", options.verbose, "Log every failed call, and debug messages");
+  arguments.flag("--verbose", options.verbose, "Log debug messages and every failed filesystem call");
 }
 
 void describe_helper(CommandLine& command_line, Given& given) {
@@ -92,7 +95,7 @@ void describe_helper(CommandLine& command_line, Given& given) {
   arguments.option("SOURCE", given.via, "Nodes of the ring to connect to").required();
   arguments.option("DIRECTORY", options.mount_point, "Where to mount").required();
   arguments.option("-o", given.mount_options, kOptionHelp).value_name("OPTION[,OPTION...]").one_value_each();
-  arguments.flag("-f", options.nothing, "Do everything but mount");
+  arguments.flag("-f", options.nothing, "Dry run: do everything except the mount itself");
   arguments.flag("-s", [&given] { given.unknown = Unknown::ignored; }, "Ignore unknown options");
   arguments.ignored_flag("-n,-v", "Ignored");
   arguments.ignored_option("-t", "Ignored: the type is always fuse.chordfs");

@@ -78,7 +78,8 @@ class ConfigReader {
       if (line.size() < 3 || line.starts_with('#') || line.starts_with(';')) continue;
       if (lower_case(without_comment(line)) == "[default]") continue;
       if (line.starts_with('['))
-        return refusal(fmt::format("{} begins a section, and this file has none: remove the line", printable(line)));
+        return refusal(
+            fmt::format("{} begins a section, but this file must not have sections: remove the line", printable(line)));
       TRY_VOID(read_option(line));
     }
     return std::move(config_);
@@ -105,7 +106,7 @@ class ConfigReader {
     // Earlier releases took the first value, unless the second one came directly after it.
     const auto twice = fmt::format("{} is already set in line {}", printable(option.name), earlier->line);
     if (follows_itself) return refusal(twice + ": remove one of the two");
-    config_.warnings.push_back(refusal(twice + ", which takes effect: remove one of the two").context);
+    config_.warnings.push_back(refusal(twice + ", and that earlier line takes effect: remove one of the two").context);
     return {};
   }
 

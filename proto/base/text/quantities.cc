@@ -111,7 +111,7 @@ Result<std::uint64_t> seconds_of_unit(std::string_view typed) {
       {" y yr year years ", kYearSeconds},
   });
   const auto unit = lower_case(typed);
-  if (typed == "M") return {Errc::invalid, "M may be minutes or months, so write min, or 30d"};
+  if (typed == "M") return {Errc::invalid, "M may be minutes or months, so write min for minutes, or 30d for a month"};
   if (unit.starts_with("mo")) return {Errc::invalid, "months differ in length, so write 30d"};
   if (unit.empty()) return {Errc::invalid, "the unit is missing, as in 30min, 24h or 7d"};
   for (const auto& [names, seconds] : kUnits)

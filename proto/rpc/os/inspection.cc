@@ -65,12 +65,12 @@ void Inspection::log_all() {
   const AtEnd as_before([level] { spdlog::set_level(level); });
   spdlog::set_level(std::min(level, spdlog::level::info));
   const auto lines = activity_report(runtime_.activities(), runtime_.now());
-  spdlog::info("SIGUSR1: calls and tasks in flight follow, in {} lines", lines.size());
+  spdlog::info("SIGUSR1: the next {} lines list the calls and background tasks that are in progress", lines.size());
   for (const auto& line : lines) spdlog::info("  {}", line);
   std::string counts;
   for (const auto& [what, count] : runtime_.counts().all())
     counts += fmt::format("{}{} {}", counts.empty() ? "" : ", ", count, what);
-  if (!counts.empty()) spdlog::info("  since the start: {}", counts);
+  if (!counts.empty()) spdlog::info("  totals since the start: {}", counts);
 }
 
 void Inspection::look_for_late_calls(Time planned) {

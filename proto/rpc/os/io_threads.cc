@@ -32,8 +32,8 @@ std::size_t threads_wanted() {
   std::size_t count = 0;
   const auto [end, error] = std::from_chars(text.begin(), text.end(), count);
   if (error == std::errc() && end == text.end() && count <= kIoThreadsMax) return count;
-  spdlog::warn("CHORDFS_IO_THREADS is \"{}\" and not a number from 0 to {}: using {}", printable(text), kIoThreadsMax,
-               usual);
+  spdlog::warn("CHORDFS_IO_THREADS is \"{}\", which is not a number from 0 to {}: using {}", printable(text),
+               kIoThreadsMax, usual);
   return usual;
 }
 }  // namespace

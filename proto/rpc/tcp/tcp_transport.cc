@@ -218,9 +218,9 @@ void TcpTransport::take(asio::ip::tcp::socket socket) {
   if (incoming_.size() >= shared_.limits.connections &&
       !make_room(
           fmt::format("{} connections are open, which is the limit, and {} is connecting", incoming_.size(), peer))) {
-    log_.complain(
-        Complaint::crowd,
-        fmt::format("refused a connection from {}: {} are open and busy, which is the limit", peer, incoming_.size()));
+    log_.complain(Complaint::crowd,
+                  fmt::format("refused a connection from {}: {} connections are open and busy, which is the limit",
+                              peer, incoming_.size()));
     return;
   }
   const auto number = next_incoming_++;
@@ -278,8 +278,9 @@ void TcpTransport::cut_the_greediest() {
     if (!greediest || greediest->loose_bytes() <= budget.share(shared_.connections)) return;
     greediest->end(
         Complaint::greedy,
-        fmt::format("closed a connection: {} uses {} of {} bytes of buffers, and the limit for all connections is {}",
-                    greediest->peer(), greediest->loose_bytes(), budget.bytes(), budget.limit()));
+        fmt::format(
+            "closed a connection: {} uses {} of the {} buffer bytes in use, and the limit for all connections is {}",
+            greediest->peer(), greediest->loose_bytes(), budget.bytes(), budget.limit()));
   }
 }
 

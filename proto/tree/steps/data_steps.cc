@@ -286,7 +286,8 @@ Outcome StepRunner::commit(const wire::Commit& step) {
   const auto earlier = has_append_id ? find_append(inode, step) : EarlierAttempt::not_applied;
   REACHED_IF(earlier == EarlierAttempt::applied, "repeated append is recognized");
   if (earlier == EarlierAttempt::applied) return commit(without_contents(step));
-  if (earlier == EarlierAttempt::forgotten) return refusal(Errc::overtaken, "the data may have been appended already");
+  if (earlier == EarlierAttempt::forgotten)
+    return refusal(Errc::overtaken, "the append is not repeated, because an earlier attempt may have succeeded");
   const bool wrote_last = inode.wrote() == writer_ || (supports(state_.level(), feature::kSessionRecovery) &&
                                                        step.former() != 0 && inode.wrote() == step.former());
   if (step.behind() && !planted(Defect::written_behind_others) && inode.attr().writer() != writer_ && !wrote_last)

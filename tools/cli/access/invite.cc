@@ -63,7 +63,7 @@ awaitable<Result<int>> invite(RingClient& client, Invitation invitation, bool as
                                           : "chordfs-mount");
   // Scripts run what standard output has, so that stays one line.
   if (invitation.whom == "node")
-    fmt::print(stderr, "Or, to run the node as a service of the package, as root on the new machine:\n{}\n", setup);
+    fmt::print(stderr, "Or, to run the node as a systemd service, run this as root on the new machine:\n{}\n", setup);
   co_return kDone;
 }
 }  // namespace
@@ -78,7 +78,7 @@ void add_invite(Program& program) {
            .json = "one object: command, setup (for a node), peer, token, role (ro, rw, admin, node), uses, seconds"},
           [invitation](const Shared& shared) {
             if (invitation->read_only && invitation->whom != "mount") {
-              fmt::print(stderr, "chordfs invite: --read-only is for mounts\n");
+              fmt::print(stderr, "chordfs invite: --read-only applies only to the role mount\n");
               return kWrongUsage;
             }
             return with_client(shared, [&](RingClient& client) { return invite(client, *invitation, shared.json); });

@@ -153,7 +153,7 @@ void add_join(Program& program) {
   sub.option("TOKEN", joining->token, "The token that `chordfs invite` printed; - reads it from standard input")
       .required();
   sub.flag("--replace", joining->replace,
-           "Replace this user's valid key, to get another role; running programs keep the old one");
+           "Replace this user's key even if it is valid, to get another role; running programs keep the old key");
 }
 
 }  // namespace chordfs::cli

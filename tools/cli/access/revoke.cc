@@ -41,7 +41,7 @@ awaitable<Result<void>> withdraw(RingClient& client, wire::Invite invite) {
   const auto done = co_await change_members(client, std::move(operation));
   // Nodes of earlier versions do not know the change, and may take it for one that needs a higher role.
   if (!done) co_return needs_upgrade(done.error());
-  fmt::print("token {} of {} is withdrawn\n", id_of(invite), printable(invite.invited_by()));
+  fmt::print("token {}, created by {}, is withdrawn\n", id_of(invite), printable(invite.invited_by()));
   co_return Result<void>();
 }
 
@@ -73,8 +73,10 @@ awaitable<Result<int>> revoke_keys(RingClient& client, RevokeAsked asked) {
   const auto own = keyring.find(client.ring());
   for (const auto& member : all.members)
     if (own && member.key() == (*own)->says.key.bytes() && std::ranges::count(chosen, member.name()) > 0)
-      co_return Error{Errc::not_permitted,
-                      fmt::format("{} is your own key: revoke it from another machine", printable(member.name()))};
+      co_return Error{
+          Errc::not_permitted,
+          fmt::format("{} is your own key, which you cannot revoke yourself: revoke it from another machine",
+                      printable(member.name()))};
 
   for (const auto& name : chosen) {
     wire::Operation operation;
@@ -83,14 +85,14 @@ awaitable<Result<int>> revoke_keys(RingClient& client, RevokeAsked asked) {
     fmt::print("{} is revoked: within seconds all nodes refuse its key\n", printable(name));
   }
   for (const auto& name : spared)
-    fmt::print("{} is still a member. If it is on the same machine, run `chordfs revoke {}`\n", printable(name),
-               shell_word(name));
+    fmt::print("{} is still a member. If it is on the machine that you meant to revoke, run `chordfs revoke {}`\n",
+               printable(name), shell_word(name));
   // A revoked member could otherwise join again with a token that it has made.
   for (const auto& invite : all.invites) {
     if (std::ranges::count(chosen, invite.invited_by()) == 0 || invite.ends() <= client.runtime().wall_now()) continue;
     if (const auto done = co_await withdraw(client, invite); !done)
-      fmt::print(stderr, "chordfs revoke: token {} of {} stays valid until {}: {}\n", id_of(invite),
-                 printable(invite.invited_by()), date(invite.ends()), done.error().context);
+      fmt::print(stderr, "chordfs revoke: could not withdraw token {}, created by {}, so it stays valid until {}: {}\n",
+                 id_of(invite), printable(invite.invited_by()), date(invite.ends()), done.error().context);
   }
   co_return kDone;
 }
@@ -113,7 +115,8 @@ void add_revoke(Program& program) {
   sub.option("NAME", asked->name, "A name from `chordfs keys`: HOST for all keys of that machine, USER@HOST for one")
       .required();
   const auto only = sub.flag("--only", asked->only, "With HOST: revoke only root's key on that machine");
-  sub.flag("--token", asked->is_token, "NAME is a token, or its ID in `chordfs keys`; - reads it from standard input")
+  sub.flag("--token", asked->is_token,
+           "Withdraw a token: NAME is the token, its ID in `chordfs keys`, or - to read it from standard input")
       .excludes(only);
 }
 

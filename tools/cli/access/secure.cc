@@ -75,7 +75,7 @@ Result<MemberKey> ring_keys(Keyring& keyring, const Uuid& ring, const std::vecto
   for (const auto& node : nodes)
     if (node.progress.admission() != wire::EVERYBODY)
       return {Errc::not_permitted,
-              fmt::format("{} has a key already, from another user's chordfs secure: run the command as that user",
+              fmt::format("{} already got a key when another user ran chordfs secure: run the command as that user",
                           node.at.text())};
   return make_ring_keys(ring);
 }
@@ -148,7 +148,9 @@ awaitable<Result<int>> close_ring(RingClient& client, bool force) {
     plain.insert(node.progress.plain_programs().begin(), node.progress.plain_programs().end());
   }
   if (!plain.empty() && !force) {
-    fmt::print("the ring stays open, because these programs have no key yet (--force disconnects them):\n");
+    fmt::print(
+        "the ring still admits programs without a key, because these programs have no key yet (--force disconnects "
+        "them):\n");
     for (const auto& program : plain) fmt::print("  {}\n", printable(program));
     co_return kFailed;
   }
@@ -173,8 +175,11 @@ void add_secure(Program& program) {
                            return given->close ? close_ring(client, given->force) : secure(client, guard);
                          });
                        });
-  const auto shut = sub.flag("--close", given->close, "The last step: from now on admit only members with a key");
-  sub.flag("--force", given->force, "Close the ring even if programs without a key are connected").needs(shut);
+  const auto shut = sub.flag("--close", given->close,
+                             "Admit only members with a key from now on; use this last, after every mount has a key");
+  sub.flag("--force", given->force,
+           "With --close: proceed even if programs without a key are connected, and disconnect them")
+      .needs(shut);
 }
 
 }  // namespace chordfs::cli

@@ -82,7 +82,7 @@ void add_rebalance(Program& program) {
               change = [verb](wire::RingSettings& settings) { settings.set_rebalance_paused(*verb == "pause"); };
             return with_client(shared, [&](RingClient& client) { return set_background(client, change, shared.json); });
           });
-  sub.option("VERB", *verb, "Repair, disk drain and leave continue during a pause")
+  sub.option("VERB", *verb, "A pause does not stop repair, `chordfs disk drain` or `chordfs leave`")
       .one_of(std::vector<std::string>{"pause", "resume"});
 }
 

@@ -38,13 +38,14 @@ std::string advice_text(const Health& health, const std::vector<NodeHealth>& nod
   std::string names;
   for (const auto& node : nodes) names += (names.empty() ? "" : ", ") + printable(node.at.text());
   if (nodes.size() == 1 && nodes[0].state == NodeHealth::State::down)
-    return names + " is down already: nothing changes";
+    return names + " is down already: stopping it changes nothing";
   if (advice.may()) return fmt::format("{} can stop: every arc keeps its majority", names);
   auto text =
       fmt::format("{} cannot stop: {} would be without {}", names, arcs_text(advice.broken), quorum_text(health));
   if (advice.waited_for.empty())
-    return text + (nodes.size() > 1 ? "; stop them one after the other"
-                                    : "; there are too few nodes: start more, or use chordfs leave");
+    return text + (nodes.size() > 1
+                       ? "; stop them one after the other"
+                       : "; there are too few nodes: add nodes, or decommission this one with chordfs leave");
   text += "; wait for";
   for (const auto& other : advice.waited_for) text += " " + printable(other.text());
   return text;

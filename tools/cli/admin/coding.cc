@@ -77,7 +77,7 @@ awaitable<Result<int>> coding(RingClient& client, CodingAsked asked, bool as_jso
   if (const auto layout = asked.layout) {
     CO_TRY(const auto settings, co_await set_layout(client, look, *layout, asked.force));
     if (!asked.no_wait && stderr_is_terminal())
-      fmt::print(stderr, "The nodes convert in the background; Ctrl-C stops only this command.\n");
+      fmt::print(stderr, "The nodes convert existing blocks in the background; Ctrl-C stops only this command.\n");
     auto last = co_await follow_conversion(client, *layout, settings, asked.no_wait);
     show_status("");
     CO_TRY(look, std::move(last));

@@ -74,7 +74,9 @@ awaitable<Result<void>> wait_until_drained(RingClient& client, Endpoint node, st
     const auto disk = std::ranges::find(disks, path, &wire::DiskStatus::path);
     if (disk == disks.end() || disk->state() == "drained") co_return Result<void>();
     if (disk->state() != "draining")
-      co_return Error{Errc::stale, fmt::format("{} is {} now: see chordfs disk ls", path, disk->state())};
+      co_return Error{
+          Errc::stale,
+          fmt::format("{} is no longer being drained; its state is now {}: see chordfs disk ls", path, disk->state())};
     if (std::ranges::none_of(disks, [](const auto& other) { return other.state() == "active" && other.free() > 0; }))
       co_return Error{Errc::disk_full, fmt::format("{} is left on {}, and the other disks are full: add a disk",
                                                    human(disk->block_bytes()), path)};
@@ -101,8 +103,8 @@ awaitable<Result<std::uint64_t>> check_forget(RingClient& client, Endpoint node,
     if (is_surveyed || client.runtime().now() >= until) break;
   }
   const auto refusal = [&](const std::string& why) {
-    return Error{Errc::not_permitted, fmt::format("{}, and {} may hold their only replicas: mount it again if it is "
-                                                  "readable, or accept their loss with --force",
+    return Error{Errc::not_permitted, fmt::format("{}, and {} may hold their only replicas: mount that disk again if "
+                                                  "it is readable, or accept the loss of the blocks with --force",
                                                   why, asked.path)};
   };
   CO_TRY(const auto look, co_await look_at_ring(client));
@@ -113,7 +115,8 @@ awaitable<Result<std::uint64_t>> check_forget(RingClient& client, Endpoint node,
   if (const auto silent = std::ranges::find(look.health.nodes, false, &NodeHealth::answers);
       silent != look.health.nodes.end())
     co_return refusal(fmt::format("{} blocks cannot be repaired while {} does not answer", left, silent->at.text()));
-  if (!is_surveyed) co_return refusal(fmt::format("it is not yet known whether other nodes have its {} blocks", left));
+  if (!is_surveyed)
+    co_return refusal(fmt::format("it is not yet known whether other nodes have the failed disk's {} blocks", left));
   co_return left;
 }
 
@@ -132,8 +135,9 @@ awaitable<Result<int>> run_disk(RingClient& client, DiskAsked asked, bool as_jso
     change.set_kind(asked.verb == "drain" ? wire::DiskRequest::DRAIN : wire::DiskRequest::FORGET);
   const auto reply = answered(co_await client.call(node, std::move(request), kDiskCommandTimeout));
   if (!reply) co_return Error{reply.code(), fmt::format("{}: {}", node.text(), reply.error().context)};
-  std::string_view outcome =
-      asked.verb == "add" ? "was added and now stores blocks" : "is forgotten, and may be removed";
+  std::string_view outcome = asked.verb == "add"
+                                 ? "was added and now stores blocks"
+                                 : "is forgotten: the node no longer uses the disk, and you may remove it";
   if (unrepaired > 0)
     outcome = "is forgotten, but its blocks are not rebuilt yet: keep the disk until chordfs status exits with 0";
   if (asked.verb == "drain") {

@@ -75,7 +75,7 @@ void add_leave(Program& program) {
                        });
   sub.option("NODE", *node, "PORT, HOST:PORT, or the first digits of the node's ID").required().check(wrong_node);
   sub.flag("--force", *force,
-           "Proceed even if too few nodes remain for the replication factor, or too little free space");
+           "Proceed even if too few nodes remain for the replication factor, or they have too little free space");
 }
 
 }  // namespace chordfs::cli

@@ -27,7 +27,7 @@ awaitable<Result<int>> recover(RingClient& client, std::vector<std::string> type
     fmt::print(
         "{} arcs have lost their majority, and would continue from their most recent remaining replica.\n"
         "The last acknowledged changes are lost if they reached only the lost nodes.\n"
-        "Snapshots that were taken or removed at that time may show wrong contents.\n"
+        "Snapshots that were taken or removed around the time of the failure may show wrong contents.\n"
         "The lost nodes' data must never come back: before such a machine joins again, delete its data directory.\n"
         "To proceed, add --yes.\n",
         recovery.steps.size());
@@ -38,8 +38,9 @@ awaitable<Result<int>> recover(RingClient& client, std::vector<std::string> type
   });
   show_status("");
   CO_TRY_VOID(std::move(done));
-  fmt::print("{} arcs continue from one replica; more are being built on the available nodes: see chordfs status\n",
-             recovery.steps.size());
+  fmt::print(
+      "{} arcs continue from one replica; more replicas are being built on the available nodes: see chordfs status\n",
+      recovery.steps.size());
   co_return recovery.gone.empty() ? kDone : kFailed;
 }
 }  // namespace
@@ -56,7 +57,7 @@ void add_recover(Program& program) {
                          return with_client(shared, [&](RingClient& client) { return recover(client, *nodes, *sure); });
                        });
   sub.option("NODE", *nodes, "PORT or HOST:PORT of a node that will never come back").required().check(wrong_node);
-  sub.flag("--yes", *sure, "Recover; without this flag the command only shows what it would do");
+  sub.flag("--yes", *sure, "Carry out the recovery; without this flag the command only shows what it would do");
 }
 
 }  // namespace chordfs::cli

@@ -54,9 +54,10 @@ Result<void> check_replicas(const RingLook& look, const ReplicasAsked& asked) {
   stored -= std::min(stored, trash);
   if (const auto fits = what_fits(disks, copies, [&](const auto& node) { return replicated(node) + node.disk_free(); });
       fits < stored)
-    return Error{Errc::disk_full,
-                 fmt::format("the ring holds {}, and has space for {} replicas of {}: add nodes or disks",
-                             human(stored), copies, human(fits))};
+    return Error{
+        Errc::disk_full,
+        fmt::format("the ring holds {} of data, but with {} replicas it has space for only {}: add nodes or disks",
+                    human(stored), copies, human(fits))};
   return {};
 }
 
@@ -80,8 +81,9 @@ awaitable<Result<int>> replicas(RingClient& client, ReplicasAsked asked, bool as
   };
   while (!is_known() || goes_on()) {
     if (is_known())
-      show_status(fmt::format("{} of {} are done, {} to go; Ctrl-C stops only this command", count_done(look.health),
-                              arcs_text(look.health.arcs.size()), human(look.health.bytes_left())));
+      show_status(fmt::format("{} of {} are done, and {} of data is left to copy; Ctrl-C stops only this command",
+                              count_done(look.health), arcs_text(look.health.arcs.size()),
+                              human(look.health.bytes_left())));
     co_await client.runtime().sleep(kCopiesLookEvery);
     CO_TRY(look, co_await look_at_ring(client));
   }
@@ -112,8 +114,7 @@ void add_replicas(Program& program) {
           });
   static_assert(kReplicasMax == 7);
   sub.option("COPIES", asked->replicas,
-             "The replication factor: an odd number, because an even one survives no more failures than the odd one "
-             "below it")
+             "The replication factor. It must be odd, because 4 replicas, for example, survive no more failures than 3")
       .one_of({1, 3, 5, 7});
   sub.flag("--no-wait", asked->no_wait, "Do not wait for the new replicas; chordfs status shows the progress");
   sub.flag("--force", asked->force, "Allow a single replica");

@@ -71,8 +71,8 @@ std::string adopt_options(Setup& setup) {
   const bool is_same = setup.port == port && has_same_records;
   if (is_same || setup.replace || options->value_of("listen").empty()) return {};
   return fmt::format(
-      "{} already configures this machine's node: port {}, data in {}. To give it another disk, run chordfs disk add. "
-      "To change it instead, add --replace",
+      "{} already configures this machine's node: port {}, data in {}. To give the node another disk, run chordfs disk "
+      "add. To change its port or data directory, add --replace",
       setup.file, port, printable(options->value_of("data")));
 }
 
@@ -111,7 +111,7 @@ void make_root_a_member(const std::string& node) {
     if (run_program({"chordfs", "join", node, "-", "--replace"}, token).code == kDone) return;
     run_as_node({"chordfs", "revoke", "--token", "-", "--via", node}, token);
   }
-  fmt::print("root has no key for the ring yet: run this command again\n");
+  fmt::print("root could not get a key for the ring, which it needs to run chordfs commands: run this command again\n");
 }
 
 int run(Setup setup) {
@@ -128,7 +128,8 @@ int run(Setup setup) {
   }
   if (geteuid() != 0) return complain("only root can set up a service: sudo chordfs setup …");
   if (!std::filesystem::exists(setup.file))
-    return complain(setup.file + " is missing: it and the service come with the Debian package of ChordFS");
+    return complain(setup.file +
+                    " is missing: install the Debian package of ChordFS, which provides it and the systemd service");
   if (const auto why = adopt_options(setup); !why.empty()) return complain(why);
   if (setup.listen.empty()) setup.listen = own_address(*peers);
   if (setup.listen.empty())
@@ -179,13 +180,16 @@ void add_setup(Program& program) {
   sub.option("PEER", setup->peers, "A node of the ring to join: HOST:PORT[,...]; without it a new ring is created");
   sub.option("TOKEN", setup->token, "The token that `chordfs invite node` printed; - reads it from standard input");
   sub.option("--listen", setup->listen,
-             "The address at which others reach this machine (default: the one that PEER sees)")
+             "The address at which others reach this machine (default: the address from which this machine connects to "
+             "PEER)")
       .value_name("ADDR");
-  sub.option("--advertise", setup->advertise, "Behind NAT or a port mapping: where the others reach this node")
+  sub.option("--advertise", setup->advertise,
+             "Behind NAT or a port mapping: the address at which other machines reach this node")
       .value_name("HOST[:PORT]");
   sub.option("--port", setup->port, "The port that the node listens on (default: 6000)").between(1, 65535);
-  sub.option("--data", setup->data,
-             "Data directory; repeat it for each disk, the fastest first (default: below /var/lib/chordfs-node)")
+  sub.option(
+         "--data", setup->data,
+         "Data directory; repeat it for each disk, the fastest first (default: a directory in /var/lib/chordfs-node)")
       .value_name("DIR")
       .one_value_each();
   sub.flag("--replace", setup->replace, "Change the port or data directory of a node that is already set up");

@@ -49,8 +49,9 @@ struct Obstacles {
 awaitable<Result<Obstacles>> find_obstacles(RingClient& client, const std::vector<wire::Status>& statuses) {
   Obstacles found;
   for (const auto& node : silent_nodes(statuses))
-    found.lines.insert(
-        node + " does not answer: start it with this version, or wait until its replicas are rebuilt on other nodes");
+    found.lines.insert(node +
+                       " does not answer: start it with the same version as this command, or wait until its replicas "
+                       "are rebuilt on other nodes");
   for (const auto& status : statuses) {
     const auto at = endpoint_of(status.peer());
     const auto progress = co_await ask_upgrade(client, at, wire::UpgradeRequest::LOOK);
@@ -65,7 +66,7 @@ awaitable<Result<Obstacles>> find_obstacles(RingClient& client, const std::vecto
 
     for (const auto& program : progress->old_programs())
       if (!program.starts_with("chordfs-node "))
-        found.lines.insert(printable(program) + ": restart it with this version");
+        found.lines.insert(printable(program) + ": restart it with the same version as this command");
   }
   co_return found;
 }
@@ -123,7 +124,7 @@ awaitable<Result<void>> announce_rebalancing(RingClient& client, std::uint64_t b
       return Result<void>();
     }));
   fmt::print(
-      "about {} of blocks will move to spread them by weight; {}\n", human(bytes),
+      "about {} of blocks will move, so that each node holds a share in proportion to its weight; {}\n", human(bytes),
       pauses ? "rebalancing is paused until you run chordfs rebalance resume" : "chordfs status shows the progress");
   co_return Result<void>();
 }
@@ -144,7 +145,7 @@ awaitable<Result<int>> upgrade(RingClient& client, bool check) {
   if (check) {
     fmt::print("all nodes and mounts run version {}: run chordfs upgrade to enable all its features\n",
                CHORDFS_VERSION);
-    if (bytes > 0) fmt::print("about {} of blocks will move afterwards\n", human(bytes));
+    if (bytes > 0) fmt::print("about {} of blocks will move between nodes after the upgrade\n", human(bytes));
     co_return kDone;
   }
   auto raised = co_await raise(client, statuses);

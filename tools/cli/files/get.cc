@@ -47,7 +47,8 @@ class PartialFile {
     }
     target_.keep();
     show_status("");
-    fmt::print(stderr, "chordfs get: {} is kept: run the same command again to resume\n", printable(target_.part()));
+    fmt::print(stderr, "chordfs get: the partial download {} is kept: run the same command again to resume\n",
+               printable(target_.part()));
   }
   PartialFile(const PartialFile&) = delete;
   LocalTarget& target() { return target_; }
@@ -144,7 +145,7 @@ class PartDirectory {
     std::error_code error;
     for (const auto& path : {path_, part_})
       if (local::symlink_status(path, error).type() != local::file_type::not_found)
-        return Error{Errc::exists, printable(path) + " exists: remove it first, or name another"};
+        return Error{Errc::exists, printable(path) + " exists: remove it first, or choose another destination"};
     begun_ = true;
     return {};
   }
@@ -202,7 +203,7 @@ void add_get(Program& program) {
       "FILE", get->file,
       "The local path, or a directory to copy into (default: the working directory). An existing file is replaced");
   add_limit(sub, get->limit);
-  const auto recursive = sub.flag("-r,--recursive", get->recursive, "Copy a directory, with everything below it");
+  const auto recursive = sub.flag("-r,--recursive", get->recursive, "Copy a directory, with everything in it");
   sub.flag("--resume", get->resume, "Keep FILE.part when interrupted, and resume from an existing one")
       .excludes(recursive);
 }

@@ -110,7 +110,7 @@ awaitable<Result<EntryPlace>> target_of(FileSystem& files, const Put& put, bool 
   CO_TRY(auto there, co_await look_at(files, place));
   if (there && (directory || there->type() == wire::FILE_DIRECTORY))
     co_return Error{Errc::exists, printable(put.path) + ": " + printable(place.name) +
-                                      " already exists in it: remove it first, or choose another name"};
+                                      " already exists at the destination: remove it first, or choose another name"};
   co_return place;
 }
 
@@ -124,7 +124,7 @@ awaitable<Result<int>> put_it(FileSystem& files, Undo& undo, Put put) {
   // It has another name until it is whole. So no program finds half a file, and what has the final name already
   // stays until then.
   EntryPlace temporary{place.dir, fmt::format(".chordfs-put.{:016x}", files.client().runtime().random())};
-  undo.add(fmt::format("remove {} beside {}", temporary.name, put.path),
+  undo.add(fmt::format("remove the temporary copy {} that was made for {}", temporary.name, put.path),
            [temporary](FileSystem& ring) { return remove_all(ring, temporary, temporary.name); });
   {
     Upload tree{files, ProgressBar(files.client().runtime(), std::string(base_name(put.file)), size_of(put.file)),
@@ -156,7 +156,7 @@ void add_put(Program& program) {
   sub.option("PATH", put->path, "Its path in the ring, or a directory to copy into. An existing file is replaced")
       .required();
   add_limit(sub, put->limit);
-  sub.flag("-r,--recursive", put->recursive, "Copy a directory, with everything below it");
+  sub.flag("-r,--recursive", put->recursive, "Copy a directory, with everything in it");
 }
 
 }  // namespace chordfs::cli

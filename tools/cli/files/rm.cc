@@ -37,8 +37,9 @@ void add_rm(Program& program) {
         return with_files(shared, Opens::files,
                           [&](FileSystem& files, Undo&) { return remove(files, *paths, *recursive); });
       });
-  sub.option("PATH", *paths, "The paths to remove; of a symbolic link the link itself, not its target").required();
-  sub.flag("-r,--recursive", *recursive, "Remove directories too, with everything below them");
+  sub.option("PATH", *paths, "The paths to remove. For a symbolic link, the link is removed, not its target")
+      .required();
+  sub.flag("-r,--recursive", *recursive, "Remove directories too, with everything in them");
 }
 
 }  // namespace chordfs::cli

@@ -112,8 +112,10 @@ Result<LocalSource> LocalSource::open(Runtime& runtime, const std::string& path)
   if (fstat(file.get(), &status) != 0) return os_error(path, errno);
   if (S_ISDIR(status.st_mode)) return os_error(path, EISDIR);
   if (!standard && !S_ISREG(status.st_mode))
-    return Error{Errc::not_supported,
-                 printable(path) + ": not a regular file: to copy its contents, pass them on standard input with -"};
+    return Error{
+        Errc::not_supported,
+        printable(path) +
+            ": not a regular file: to copy its contents, pipe them to standard input and give - as the file name"};
   return LocalSource(runtime, path, std::move(file), status);
 }
 

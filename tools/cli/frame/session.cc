@@ -160,10 +160,10 @@ awaitable<Result<void>> check_anchor(FileSystem& files, Anchor anchor) {
   const auto found = co_await resolve(files, anchor.path, LastLink::keep);
   if (found ? found->ino() == anchor.ino : found.code() != Errc::not_found && found.code() != Errc::not_directory)
     co_return found ? Result<void>() : found.error();
-  co_return Error{
-      Errc::invalid,
-      fmt::format("{} does not match {} in the ring that answers: it was moved, or is in another ring (see --via)",
-                  printable(anchor.local), printable(anchor.path))};
+  co_return Error{Errc::invalid,
+                  fmt::format("the local path {} does not match {} in the ring that this command reached: either it "
+                              "was moved, or it belongs to another ring (choose the ring with --via)",
+                              printable(anchor.local), printable(anchor.path))};
 }
 
 awaitable<Result<int>> start_and_work(FileSystem& files, Undo& undo, const Shared& shared, Opens opens,

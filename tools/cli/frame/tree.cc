@@ -118,7 +118,7 @@ Error about(const std::string& path, const Error& error) {
 }
 
 Error needs_recursive(const std::string& path) {
-  return {Errc::is_directory, printable(path) + ": is a directory: add -r to include everything below it"};
+  return {Errc::is_directory, printable(path) + ": is a directory: add -r to include everything in it"};
 }
 
 awaitable<Result<wire::Attr>> resolve(FileSystem& files, std::string path, LastLink last) {

@@ -130,13 +130,14 @@ Result<Where> where(const std::string& typed, Means means) {
       return one.type == kMountType && is_below(absolute, one.point);
     };
     if (link_is_in_ring || std::ranges::any_of(table, leads_through))
-      return wrong(fmt::format("it leads out of the mounted ring, to {}", printable(path.string())));
+      return wrong(fmt::format("the path leads out of the mounted ring, to {}", printable(path.string())));
     return Where{.path = typed == "." ? "/" : typed.starts_with('/') ? typed : "/" + typed};
   }
   if (means == Means::link_to_change && !link_is_in_ring)
     return wrong(fmt::format("it is a symbolic link outside the ring: if you mean its target, use {}",
                              shell_word(target.string())));
-  if (mount->root.ends_with("//deleted")) return wrong("the directory that is mounted there was removed");
+  if (mount->root.ends_with("//deleted"))
+    return wrong("the path is on a mount whose root directory was removed from the ring");
 
   auto in_ring = path_in_ring(path, *mount);
   if (typed.ends_with('/') && !in_ring.ends_with('/')) in_ring += '/';

@@ -84,7 +84,7 @@ void add_disks(const RingLook& look, ArcNumber arc, std::vector<Part>& parts) {
     parts.push_back({.what = "mean time to sync a change on the disk of " + name,
                      .took = wire::mean(syncs.count(), syncs.microseconds()),
                      .usual = 20ms,
-                     .who = name + ": check its disk with dmesg and smartctl -a"});
+                     .who = name + ": run dmesg and smartctl -a there to examine its disk"});
   }
 }
 
@@ -106,7 +106,7 @@ int show(const std::string& path, const std::vector<Part>& parts, const std::str
   }
   if (copies != "all") fmt::print("replicas are missing: see chordfs status\n");
   if (slowest)
-    fmt::print("look first at {}\n", printable(slowest->who));
+    fmt::print("to find the cause of the delay, check {}\n", printable(slowest->who));
   else
     fmt::print("{}no step is unusually slow\n", copies == "all" ? "" : "apart from that, ");
   return kDone;
@@ -123,10 +123,11 @@ awaitable<Result<int>> explain(FileSystem& files, std::string path, std::string 
   const auto finding = co_await timed(runtime, client.locate(client.arcs().point(arc)), location);
   if (!location) co_return location.error();
   parts.push_back(
-      {.what = fmt::format("looking up the nodes that hold it ({} hops; cached afterwards)", location->hops.size()),
+      {.what = fmt::format("looking up the nodes that hold the file's metadata ({} hops; mounts cache the result)",
+                           location->hops.size()),
        .took = finding,
        .usual = 50ms,
-       .who = "the network: chordfs locate --trace shows each hop"});
+       .who = "the network: chordfs locate --trace shows the time of each hop"});
   auto fastest_record = Duration::max();
   for (int i = 0; i < kTries; ++i) {
     Result<wire::Attr> again = Error{};
@@ -134,10 +135,10 @@ awaitable<Result<int>> explain(FileSystem& files, std::string path, std::string 
     if (!again) co_return about(path, again.error());
   }
   const auto leader = address(location->owner);
-  parts.push_back({.what = "reading its metadata from " + leader,
+  parts.push_back({.what = "reading the file's metadata from " + leader,
                    .took = fastest_record,
                    .usual = 10ms,
-                   .who = leader + ", and the network to it"});
+                   .who = leader + " and the network connection to that node"});
   CO_TRY(const auto look, co_await look_at_ring(client));
   add_disks(look, arc, parts);
   const auto copies =
@@ -161,7 +162,7 @@ void add_explain(Program& program) {
             return with_files(shared, Opens::nothing,
                               [&](FileSystem& files, Undo&) { return explain(files, path, in_mount, shared.json); });
           });
-  sub.option("PATH", *typed, "A path in a mounted ring, or from the ring's root").required();
+  sub.option("PATH", *typed, "A path in a mount, or a path that starts at the ring's root directory").required();
 }
 
 }  // namespace chordfs::cli

@@ -140,8 +140,8 @@ std::set<ArcNumber> arcs_of(const wire::Status& status, ArcRole part) {
 
 void print_node(const wire::Status& status, const std::set<ArcNumber>& held) {
   auto led = arcs_of(status, ArcRole::led);
-  fmt::print("{} has replicas of {} arcs: {}\n  of these it leads {}: {}\n", address(status.peer()), held.size(),
-             numbers_of(held), led.size(), numbers_of(led));
+  fmt::print("{} has replicas of {} arcs: {}\n  it is the leader of {} of these arcs: {}\n", address(status.peer()),
+             held.size(), numbers_of(held), led.size(), numbers_of(led));
   for (const auto& arc : status.arcs()) {
     if (held.contains(arc.arc())) continue;
     fmt::print("  arc {} is {}, {}\n", arc.arc(),
@@ -189,7 +189,7 @@ void add_files(Program& program) {
         });
       });
   sub.option("NODE", asked->node, "PORT, HOST:PORT, or the first digits of the node's ID").required().check(wrong_node);
-  sub.option("--below", asked->below, "List only this path and what is below it").value_name("PATH");
+  sub.option("--below", asked->below, "List only this file, or this directory and everything in it").value_name("PATH");
 }
 
 }  // namespace chordfs::cli

@@ -63,8 +63,10 @@ void print(const Tables& tables) {
   }
   const auto& counters = tables.lookups;
   fmt::print(
-      "lookups {}: {} answered locally, mean path {:.2f} hops; {} from the location cache; {} timed out, {} overtaken, "
-      "{} stale\n",
+      "lookups of keys: {}; this node answered {} itself, and the others took {:.2f} hops on average\n"
+      "answers from this node's cache of key locations: {}\n"
+      "requests to other nodes that got no answer: {}; that were so slow that another node was asked too: {}\n"
+      "cached key locations that were out of date: {}\n",
       counters.lookups(), counters.local(), mean_path(counters), counters.cache_hits(), counters.timeouts(),
       counters.overtaken(), counters.stale());
 }

@@ -131,7 +131,7 @@ void add_locate(Program& program) {
             return with_client_and_files(
                 shared, [&](RingClient& client, FileSystem& files) { return show(client, files, *asked); });
           });
-  sub.option("PATH", asked->path, "A path in a mounted ring, or from the ring's root").required();
+  sub.option("PATH", asked->path, "A path in a mount, or a path that starts at the ring's root directory").required();
   sub.flag("--trace", asked->trace, "Show every hop of the lookup, with its time");
 }
 

@@ -42,7 +42,7 @@ void add_ring(Program& program) {
           [draw](const Shared& shared) {
             return with_client(shared, [&](RingClient& client) { return show(client, shared.json, *draw); });
           });
-  sub.flag("--drawing", *draw, "Draw the circle (default: on a terminal)");
+  sub.flag("--drawing", *draw, "Draw the circle (the default if the output is a terminal)");
   sub.flag("--no-drawing", [draw] { *draw = false; }, "Do not draw the circle");
 }
 

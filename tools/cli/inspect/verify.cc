@@ -81,7 +81,8 @@ void print_findings(std::vector<fsck::Finding> findings) {
       if (const auto file = file_of(finding); !file.empty()) fmt::print("  in {}\n", file);
     }
   }
-  if (single > kFindingsPrinted) fmt::print("and {} more: --json lists all\n", single - kFindingsPrinted);
+  if (single > kFindingsPrinted)
+    fmt::print("and {} more findings: --json lists all of them\n", single - kFindingsPrinted);
   for (const auto& [text, arcs] : silent) fmt::print("{} ({} arcs)\n", text, arcs);
   for (const auto line : advice) fmt::print("{}\n", line);
 }

@@ -113,7 +113,7 @@ Result<std::int64_t> read_moment(std::string_view typed, std::int64_t now) {
   if (!time) return {Errc::invalid, "write '2026-12-25 14:03', 2026-12-25T13:03Z, 14:03 or '2 hours ago'"};
   const auto seconds = seconds_showing(*time);
   if (seconds.size() > 1)
-    return {Errc::invalid, "it occurs twice when summer time ends, so add the offset, as in +02:00"};
+    return {Errc::invalid, "that local time occurs twice when summer time ends, so add the UTC offset, as in +02:00"};
   if (seconds.empty() || *seconds.begin() < 0 || *seconds.begin() > kSecondsMax)
     return {Errc::invalid, "that date or time does not exist in this time zone"};
   return (*seconds.begin() * kNanoseconds) + time->nanoseconds;

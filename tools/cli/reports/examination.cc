@@ -46,14 +46,15 @@ void look_at_disks(const std::vector<wire::Status>& statuses, std::vector<Sympto
   for (const auto& status : statuses) {
     const auto time = sync_time(status);
     if (is_slow_disk(time, usual))
-      found.push_back({false,
-                       fmt::format("{}: its disk takes {:.0f} ms for a sync, those of the other nodes {:.1f} ms",
-                                   name_of_node(status), milliseconds(time), milliseconds(usual)),
-                       "it may delay all writes: check the disk with dmesg and smartctl -a on that machine"});
+      found.push_back(
+          {false,
+           fmt::format("{}: its disk takes {:.0f} ms for a sync, those of the other nodes {:.1f} ms",
+                       name_of_node(status), milliseconds(time), milliseconds(usual)),
+           "this slow disk may delay all writes: check the disk with dmesg and smartctl -a on that machine"});
     if (status.disk_total() > 0 && status.disk_free() < status.disk_total() / kFreeOneIn)
       found.push_back({false,
-                       fmt::format("{}: {} of {} are free on its disk", name_of_node(status), human(status.disk_free()),
-                                   human(status.disk_total())),
+                       fmt::format("{}: only {} of {} are free on its disk", name_of_node(status),
+                                   human(status.disk_free()), human(status.disk_total())),
                        "delete files, or add a node: chordfs invite node"});
   }
   if (found.size() == before)
@@ -126,7 +127,7 @@ void look_at_addresses(const std::vector<wire::Status>& statuses, std::vector<Sy
   for (const auto& status : statuses)
     if (is_local(status))
       found.push_back({false, name_of_node(status) + ": this is a loopback address, which other machines cannot reach",
-                       "start it with --listen and its machine's address"});
+                       "start that node with --listen and its machine's address"});
 }
 
 void look_at_limits(const std::vector<wire::Status>& statuses, std::vector<Symptom>& found) {
@@ -136,7 +137,7 @@ void look_at_limits(const std::vector<wire::Status>& statuses, std::vector<Sympt
       found.push_back(
           {false,
            fmt::format("{}: it may open only {} files and connections", name_of_node(status), status.open_files_max()),
-           "start it after ulimit -n 1048576, or with LimitNOFILE=1048576 in its unit"});
+           "start that node after ulimit -n 1048576, or with LimitNOFILE=1048576 in its unit"});
   if (found.size() == before) found.push_back({true, "the nodes that answer may open enough files", {}});
 }
 }  // namespace

@@ -49,7 +49,7 @@ std::string last_replica_lines(const Health& health) {
   std::string text;
   if (of_blocks > 0)
     text += fmt::format("blocks of {} may have only one replica left{}\n", arcs_text(of_blocks),
-                        health.layout.is_coded() ? ", or no fragment to spare" : "");
+                        health.layout.is_coded() ? ", or only just enough fragments to be read" : "");
   if (of_metadata > 0)
     text +=
         fmt::format("the metadata of {} has only one replica left on the nodes that answer\n", arcs_text(of_metadata));
@@ -133,13 +133,13 @@ std::string text_of(const Health& health, const Filling& filling) {
   }
   const bool lacks_nodes = health.nodes.size() < health.layout.width();
   for (const auto& node : health.lost)
-    text += fmt::format(
-        "  {0:<21} lost for {1}; {2} chordfs forget {0}\n", printable(node.at.text()), human(node.silent_for),
-        node.fenced
-            ? "declared lost by recover, so never start it with its old data. Empty its data directory, then run"
-        : lacks_nodes     ? "no other node can take its fragments. Start it again, or add a node and run"
-        : node.is_awaited ? "its blocks are being rebuilt. Start it again, or run"
-                          : "other nodes have its replicas. Start it again, or run");
+    text += fmt::format("  {0:<21} lost for {1}; {2} chordfs forget {0}\n", printable(node.at.text()),
+                        human(node.silent_for),
+                        node.fenced ? "this node was declared lost by chordfs recover, so never start it with its old "
+                                      "data. Empty its data directory, then run"
+                        : lacks_nodes ? "no other node can take its fragments. Start it again, or add a node and run"
+                        : node.is_awaited ? "its blocks are being rebuilt. Start it again, or run"
+                                          : "other nodes have its replicas. Start it again, or run");
   text += fmt::format("{} with {} each: {} fully replicated, {} degraded, {} unavailable\n",
                       arcs_text(health.arcs.size()), count_text(health.wanted(), "replica"), health.count(Copies::all),
                       health.count(Copies::majority), health.count(Copies::no_majority));
@@ -220,7 +220,7 @@ Result<LostNode> find_lost(const Health& health, const std::string& typed) {
   return Error{Errc::invalid, printable(node->at.text()) +
                                   (node->answers ? " is running, so it is not lost: to remove it, use chordfs leave"
                                                  : " is down but not evicted yet: retry once chordfs status shows it "
-                                                   "as lost (after the nodes' --evict-after)")};
+                                                   "as lost (after the time set by the nodes' option --evict-after)")};
 }
 
 Result<NodeHealth> find_in(const Health& health, const std::string& typed) {

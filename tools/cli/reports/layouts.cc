@@ -61,18 +61,18 @@ Result<void> check_layout(const LayoutOutlook& outlook, int replicas) {
                                        "nodes, or see chordfs coding for other codes",
                                        layout.text(), layout.width(), outlook.nodes)};
   if (layout.parity >= replicas)
-    return {
-        Errc::invalid,
-        fmt::format("the metadata would survive fewer failures than the erasure code {}: run chordfs replicas {} first",
-                    layout.text(), (layout.parity + 1U) | 1U)};
+    return {Errc::invalid, fmt::format("the metadata would survive fewer failures than blocks under the erasure code "
+                                       "{}: run chordfs replicas {} first",
+                                       layout.text(), (layout.parity + 1U) | 1U)};
   if (!outlook.has_enough_space())
     return {Errc::not_permitted,
             fmt::format("the ring has {} of files, and would have space for {}: add nodes or disks, or use --force",
                         human(outlook.file_bytes), human(outlook.usable_bytes))};
   if (!outlook.has_enough_hosts())
-    return {Errc::not_permitted, fmt::format("one host would have {} fragments of a block, but {} survives the loss of "
-                                             "only {}: add hosts, or use --force",
-                                             outlook.shards_per_host, layout.text(), layout.parity)};
+    return {Errc::not_permitted,
+            fmt::format("one host would have {} fragments of a block, but the code {} survives the loss of "
+                        "only {} of them: add hosts, or use --force",
+                        outlook.shards_per_host, layout.text(), layout.parity)};
   return {};
 }
 
@@ -112,8 +112,9 @@ std::string layouts_text(const RingLook& look) {
                fmt::format("{} / {}", one.nodes_served, one.hosts_served),
                std::string(remark_on(one, look.health.layout))});
   return table.text() +
-         "The last two columns show how many nodes / hosts can be lost. A code K+M needs K+M nodes, and more than M "
-         "replicas.\n";
+         "The last two columns show how many nodes / hosts can be lost. A code K+M needs K+M nodes,\nand a replication "
+         "factor "
+         "greater than M.\n";
 }
 
 boost::json::object coding_json(const RingLook& look) {

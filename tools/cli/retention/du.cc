@@ -71,7 +71,7 @@ awaitable<Result<int>> du(FileSystem& files, DuAsked asked, bool as_json) {
     fmt::print("{}  {}\n", amount_text(sum), shown(asked.path));
     if (!complete) fmt::print("files from before the upgrade are still being counted: the usage may be higher\n");
     if (count && *count != sum)
-      fmt::print("walking the tree found {} instead: is it being changed?\n", amount_text(*count));
+      fmt::print("walking the tree found {} instead: a program may be changing the files\n", amount_text(*count));
   }
   co_return !count || *count == sum ? kDone : kFailed;
 }
@@ -91,8 +91,11 @@ void add_du(Program& program) {
             return with_files(shared, Opens::nothing,
                               [&](FileSystem& files, Undo&) { return du(files, *asked, shared.json); });
           });
-  sub.option("PATH", asked->path, "Default: the working directory in a mount, else /");
-  sub.flag("--check", asked->check, "Also walk the tree, and exit with 1 if the result differs");
+  sub.option(
+      "PATH", asked->path,
+      "The directory to measure (default: the working directory if it is in a mount, otherwise the ring's root)");
+  sub.flag("--check", asked->check,
+           "Also walk the tree, and exit with 1 if that count differs from the recorded usage");
 }
 
 }  // namespace chordfs::cli

@@ -44,7 +44,9 @@ void add_keep_deleted(Program& program) {
             const auto wanted = span ? std::optional(*span) : std::nullopt;
             return with_client(shared, [&](RingClient& client) { return keep_deleted(client, wanted, shared.json); });
           });
-  sub.option("TIME", *typed, "30min, 24h, 7d; 0 turns the trash off. Older files are purged immediately");
+  sub.option("TIME", *typed,
+             "How long removed files stay in the trash: 30min, 24h, 7d; 0 turns the trash off. Files that have been "
+             "there longer are purged immediately");
 }
 
 }  // namespace chordfs::cli

@@ -89,8 +89,9 @@ awaitable<Result<void>> prepare_for_quota(RingClient& client) {
   }));
   for (;;) {
     CO_TRY(const auto left, co_await count_unwalked(client));
-    show_status(left == 0 ? ""
-                          : fmt::format("files from before the upgrade are being counted: {} arcs are left", left));
+    show_status(left == 0
+                    ? ""
+                    : fmt::format("files from before the upgrade are being counted: {} arcs have not finished", left));
     if (left == 0) co_return co_await settle_sums(client);
     co_await client.runtime().sleep(kWalkLookEvery);
   }
@@ -142,14 +143,16 @@ void add_quota(Program& program) {
            .example = "chordfs quota set /mnt/dht/projects --size 500G --files 1M",
            .json = "one object: quotas[path, bytes, bytes_max, files, files_max]; null where there is no limit"},
           [asked](const Shared& shared) { return quota(*asked, shared); });
-  sub.option("ACTION", asked->action,
-             "set: set a quota; ls: list the quotas at and below PATH; rm: remove the quota, not the files")
+  sub.option(
+         "ACTION", asked->action,
+         "set: set a quota; ls: list the quotas of PATH and its subdirectories; rm: remove the quota, not the files")
       .required()
       .one_of({"set", "ls", "rm"});
   sub.option("PATH", asked->path, "A directory");
   constexpr auto kLimitMax = std::int64_t{1} << 62;
-  sub.option("--size", asked->bytes,
-             "Limit on the size of all files, without replicas: 500G, 2T (powers of 1024); 0: no limit")
+  sub.option(
+         "--size", asked->bytes,
+         "Limit on the total size of the files, not counting extra replicas: 500G, 2T (powers of 1024); 0: no limit")
       .value_name("SIZE")
       .in_bytes()
       .at_most(kLimitMax);

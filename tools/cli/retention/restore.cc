@@ -75,7 +75,7 @@ class Restorer {
       if (item.is_directory && there && there->type() == wire::FILE_DIRECTORY)
         now_[i] = there->ino();
       else
-        left_[item.path] = "its name is in use: restore it with --to";
+        left_[item.path] = "its name is in use by another file or directory: restore it with --to";
     } else if (done.code() == Errc::not_found) {
       left_[item.path] = "it is no longer in the trash";
     } else {
@@ -180,10 +180,10 @@ awaitable<Result<int>> restore(FileSystem& files, RestoreAsked asked, bool as_js
   for (std::size_t i = 0; i < items.size() && !first; ++i)
     if (chosen[i] && items[i].removed) first = &items[i];
   if (!first)
-    co_return Error{
-        Errc::not_found,
-        fmt::format("{}: nothing {} is in the trash{}: see chordfs trash", printable(asked.path),
-                    asked.recursive ? "at or below it" : "of this name", at ? " that existed at that time" : "")};
+    co_return Error{Errc::not_found,
+                    fmt::format("{}: nothing {} is in the trash{}: see chordfs trash", printable(asked.path),
+                                asked.recursive ? "from this path or its subdirectories" : "of this name",
+                                at ? " that existed at that time" : "")};
   if (first->is_directory && !asked.recursive) co_return needs_recursive(asked.path);
   const auto& top = items[static_cast<std::size_t>(std::ranges::find(chosen, true) - chosen.begin())];
   CO_TRY(auto place, co_await (asked.to.empty() ? old_place(files, way.from, top, asked)
@@ -213,10 +213,12 @@ void add_restore(Program& program) {
             return with_files(shared, Opens::files,
                               [&](FileSystem& files, Undo&) { return restore(files, *asked, shared.json); });
           });
-  sub.option("PATH", asked->path, "The path that the file had; with -r also a directory that still exists").required();
-  sub.flag(
-      "-r,--recursive", asked->recursive,
-      "Restore a directory as it was just before the last deletion in it began, without programs' temporary files");
+  sub.option("PATH", asked->path,
+             "The path that the file had before it was removed; with -r, this may be a directory that still exists")
+      .required();
+  sub.flag("-r,--recursive", asked->recursive,
+           "Restore a directory to its state just before files were last deleted from it. Temporary files of programs "
+           "are left out");
   sub.flag("-n,--dry-run", asked->dry_run, "Change nothing, and list what would be restored");
   sub.option("--at", asked->at,
              "Restore what existed at this time: '2026-12-25 14:03', 2026-12-25T13:03Z, 14:03 or '2 hours ago'")

@@ -73,7 +73,8 @@ class RollBack {
     // This changes nothing, and fails if this user may not set quotas.
     const auto& top = plan_.directories.front();
     if (auto may = co_await set_quota(files_.client(), top.today.ino(), top.today.quota()); !may)
-      co_return Error{may.code(), fmt::format("quotas below {} would have to change: {}. Nothing was changed",
+      co_return Error{may.code(), fmt::format("the restore has to change quotas of {} or its subdirectories, but "
+                                              "setting a quota failed: {}. Nothing was changed",
                                               printable(top.path), may.error().context)};
 
     for (const auto& dir : plan_.directories) {

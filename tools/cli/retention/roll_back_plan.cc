@@ -23,8 +23,8 @@ Error forbidden(const std::string& path, std::string_view why) {
 
 Result<void> check_flags(const wire::Attr& attr, const std::string& path) {
   if ((attr.flags() & kFlagsSticking) == 0) return {};
-  return forbidden(path,
-                   "would have to change, and is immutable or append-only: chattr -ia it first, or restore with --to");
+  return forbidden(
+      path, "would have to change, but is immutable or append-only: run chattr -ia on it first, or restore with --to");
 }
 
 /// A file with further names may stay counted at one of these.
@@ -151,7 +151,7 @@ class RollBackPlanner {
       CO_TRY_VOID(check_flags(attr, path));
       if (attr.has_snapshots())
         co_return forbidden(path,
-                            "would have to be removed, and has snapshots: remove them first (see chordfs snapshot ls), "
+                            "would have to be removed, but has snapshots: remove them first (see chordfs snapshot ls), "
                             "or restore with --to");
       freed = freed + freed_by(attr);
       if (attr.type() != wire::FILE_DIRECTORY) continue;
@@ -202,8 +202,9 @@ class RollBackPlanner {
     if (std::cmp_less_equal(needed - all.replaced.bytes(), usage.bytes_free)) co_return Result<void>();
     co_return Error{
         Errc::disk_full,
-        fmt::format("{} have to be copied, and the ring has {} free: add nodes or remove files. Nothing was changed",
-                    human(bytes_of(all.added)), human(usage.bytes_free))};
+        fmt::format(
+            "{} have to be copied, but the ring has only {} free: add nodes or remove files. Nothing was changed",
+            human(bytes_of(all.added)), human(usage.bytes_free))};
   }
 
   FileSystem& files_;

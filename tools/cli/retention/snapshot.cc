@@ -69,7 +69,7 @@ awaitable<Result<Ino>> directory_for_snapshots(FileSystem& files, const Snapshot
   CO_TRY(const auto there, co_await look_at(files, {dir.ino(), std::string(kSnapshotsName)}));
   if (there && !files.is_in_snapshot(there->ino()))
     co_return of_directory(
-        asked, {Errc::exists, fmt::format("an entry named {} hides the snapshots: rename it", kSnapshotsName)});
+        asked, {Errc::exists, fmt::format("an entry named {} hides the snapshots: rename that entry", kSnapshotsName)});
   co_return dir.ino();
 }
 
@@ -125,7 +125,7 @@ awaitable<Result<int>> list_snapshots(FileSystem& files, SnapshotAsked asked) {
     schedules.push_back(boost::json::object{
         {"dir", utf8(paths[one.dir()])}, {"every_seconds", one.every_seconds()}, {"keep", one.keep()}});
     if (!asked.json)
-      fmt::print("{}: one every {}, the last {} are kept\n", shown(paths[one.dir()]),
+      fmt::print("{}: a snapshot is taken every {}, the last {} are kept\n", shown(paths[one.dir()]),
                  span_text(std::chrono::seconds(one.every_seconds())), one.keep());
   }
   if (asked.json) print_json({{"snapshots", std::move(snapshots)}, {"schedules", std::move(schedules)}});
@@ -245,7 +245,7 @@ awaitable<Result<int>> restore_snapshot(FileSystem& files, Undo& undo, SnapshotA
     print_json(
         {{"dir", utf8(path)}, {"copied", done.copied}, {"removed", done.removed}, {"unchanged", done.unchanged}});
   else
-    fmt::print("{} is as in the snapshot: {} copied, {} removed, {} unchanged\n", shown(path), done.copied,
+    fmt::print("{} now matches the snapshot: {} copied, {} removed, {} unchanged\n", shown(path), done.copied,
                done.removed, done.unchanged);
   co_return kDone;
 }
@@ -268,12 +268,13 @@ int snapshot(SnapshotAsked asked, Shared shared) {
                        "the arguments must be DIR NAME, DIR --every TIME, ls [DIR], diff DIR OLD [NEW], rm DIR NAME or "
                        "restore DIR NAME");
   if ((asked.paths || asked.null) && (action != "diff" || shared.json))
-    return wrong_usage(shared, "--paths and --null go with diff, and not with --json");
+    return wrong_usage(shared, "--paths and --null can be used only with diff, and not together with --json");
   if (((schedules || asked.keep != 0) && !action.empty()) || (!asked.to.empty() && action != "restore"))
-    return wrong_usage(shared, "--every and --keep go with DIR alone, and --to with restore");
+    return wrong_usage(shared,
+                       "--every and --keep need DIR as the only argument, and --to can be used only with restore");
   if (schedules && !every) return wrong_usage(shared, every.error().context);
   if ((every && every->count() > 0) != (asked.keep != 0))
-    return wrong_usage(shared, "--every TIME and --keep go together");
+    return wrong_usage(shared, "--every TIME and --keep must be given together");
   if (action == "restore" && asked.to.empty() && !words[0].starts_with('/'))
     if (const auto found = where(words[0], Means::target);
         found && !found->in_mount && std::filesystem::path(found->path).lexically_normal() == "/")
@@ -305,15 +306,17 @@ void add_snapshot(Program& program) {
                    "of restore: dir, copied, removed, unchanged"},
           [asked](const Shared& shared) { return snapshot(*asked, shared); });
   sub.option("WORDS", asked->words,
-             "DIR NAME takes one; ls [DIR] lists them; diff DIR OLD [NEW] lists what was added (+), changed (M) and "
-             "removed (-) since OLD; rm DIR NAME removes one; restore DIR NAME makes DIR as it "
-             "was, and puts what is newer into the trash")
+             "DIR NAME takes a snapshot; ls [DIR] lists snapshots; diff DIR OLD [NEW] lists what was added (+), "
+             "changed (M) and "
+             "removed (-) since OLD; rm DIR NAME removes a snapshot; restore DIR NAME returns DIR to its "
+             "state in the snapshot, and moves newer files to the trash")
       .required();
-  sub.option("--every", asked->every, "With DIR alone: take a snapshot at this interval: 15min, 1h, 1d; off")
+  sub.option("--every", asked->every,
+             "With DIR as the only argument: take a snapshot at this interval (15min, 1h, 1d); off ends the schedule")
       .value_name("TIME");
   sub.option("--keep", asked->keep, "With --every: how many scheduled snapshots to keep").between(1, 1000);
   sub.flag("--paths", asked->paths,
-           "With diff: print only the paths, and all hard links of these, for rsync --files-from");
+           "With diff: print only the paths, including all hard links to those files, for rsync --files-from");
   sub.flag("--null", asked->null, "Like --paths, with a zero byte after each path, for rsync --from0");
   sub.option("--to", asked->to, "With restore: restore into this new directory, and leave DIR as it is")
       .value_name("PATH");

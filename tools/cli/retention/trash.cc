@@ -27,8 +27,8 @@ void print_trash(const std::vector<const Item*>& lines, const TrashAsked& asked,
   const auto& path = asked.path;
   boost::json::array removed;
   if (!as_json && lines.empty())
-    fmt::print("nothing of {} is in the trash{}\n", shown(path),
-               asked.recursive ? "" : "; -r also looks in its subdirectories");
+    fmt::print("the trash has no removed files for the path {}{}\n", shown(path),
+               asked.recursive ? "" : "; use -r to search subdirectories too");
   using enum Table::Align;
   Table table({{"REMOVED"}, {"BY UID", right}, {"SIZE", right}, {"PATH"}});
   for (const auto* item : lines) {
@@ -76,7 +76,8 @@ void add_trash(Program& program) {
                          });
                        });
   sub.option("PATH", asked->path,
-             "A directory, also a removed one, or a file (default: the working directory in a mount, else /)");
+             "A file or directory, which need not exist any more (default: the working directory if it is in a mount, "
+             "otherwise the ring's root)");
   sub.flag("-r,--recursive", asked->recursive, "Also list the files removed from all subdirectories");
 }
 

@@ -316,7 +316,8 @@ Result<void> VolumeStore::remove(const std::string& name) const {
     if (const auto snapshots = *path / kSnapshotsName;
         std::filesystem::exists(snapshots, failed) && !std::filesystem::is_empty(snapshots, failed))
       return {Errc::not_empty,
-              fmt::format("volume {} has snapshots: see `chordfs snapshot ls {}`", name, shell_word(path->string()))};
+              fmt::format("volume {} has snapshots, so it cannot be removed: see `chordfs snapshot ls {}`", name,
+                          shell_word(path->string()))};
     for (const auto& tree : {*path, uses_of(name)})
       if (std::filesystem::remove_all(tree, failed); failed) return failure_at(tree, failed);
     known_.erase(name);

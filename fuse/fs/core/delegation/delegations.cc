@@ -273,7 +273,8 @@ awaitable<Result<void>> Delegations::flush_for_unmount() {
       co_return Error{Errc::unavailable,
                       fmt::format("the last {} changes are lost, because no node accepted them in time", left)};
   }
-  if (journal_losses_ != losses) co_return Error{Errc::io_error, "the ring has refused some of the last changes"};
+  if (journal_losses_ != losses)
+    co_return Error{Errc::io_error, "the ring has refused some of the last changes that this mount wrote back"};
   co_return Result<void>();
 }
 
