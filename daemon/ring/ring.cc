@@ -281,7 +281,7 @@ Reply Ring::answer_notify(const wire::NotifyRequest& request) {
   if (request.index() >= slots_.size() || !slots_[request.index()]->state.member())
     return error_reply(
         {Errc::busy,
-         "cannot accept a new neighbour on the circle: this node's position has not joined the ring, or has left it"});
+         "cannot accept another node as its neighbour now: this node is itself still joining, or is leaving"});
   Slot& slot = *slots_[request.index()];
   if (request.stabilize()) {
     poke(slot);

@@ -120,7 +120,7 @@ Result<Certificate> certify_member(const PrivateKey& ring_key, const Certificate
     return {Errc::invalid, "a certificate needs a key of 32 bytes, a name and a role"};
   const auto key = wrap(EVP_PKEY_new_raw_public_key(
       EVP_PKEY_ED25519, nullptr, reinterpret_cast<const unsigned char*>(public_key.data()), public_key.size()));
-  if (!key) return {Errc::invalid, "not a public key"};
+  if (!key) return {Errc::invalid, "cannot issue a certificate: the public key is not valid"};
   auto certificate = blank_certificate();
   auto* subject = X509_get_subject_name(certificate.get());
   name(subject, NID_organizationName, ring_id.hex());
@@ -180,7 +180,7 @@ Result<Certificate> certificate_from_der(std::string_view der) {
   const auto* bytes = reinterpret_cast<const unsigned char*>(der.data());
   auto certificate = wrap(d2i_X509(nullptr, &bytes, static_cast<long>(der.size())));
   ERR_clear_error();
-  if (!certificate) return {Errc::bad_message, "not a certificate"};
+  if (!certificate) return {Errc::bad_message, "the certificate cannot be parsed"};
   return certificate;
 }
 
@@ -195,7 +195,8 @@ Result<PrivateKey> private_key_from_der(std::string_view der) {
   const auto* bytes = reinterpret_cast<const unsigned char*>(der.data());
   auto key = wrap(d2i_AutoPrivateKey(nullptr, &bytes, static_cast<long>(der.size())));
   ERR_clear_error();
-  if (!key || EVP_PKEY_get_id(key.get()) != EVP_PKEY_ED25519) return {Errc::bad_message, "not a private key"};
+  if (!key || EVP_PKEY_get_id(key.get()) != EVP_PKEY_ED25519)
+    return {Errc::bad_message, "the private key is not a valid Ed25519 key"};
   return key;
 }
 

@@ -117,7 +117,7 @@ Result<BlockHeader> BlockHeader::decode(const BlockName& name, std::string_view 
   if (read_u32(beginning.substr(size - 4)) != crc32c(beginning.substr(0, size - 4)))
     return corrupt(name, "header damaged");
   if (read_u32(beginning.substr(8)) != name.arc || beginning.substr(12, kBlockIdBytes) != name.id)
-    return corrupt(name, fmt::format("holds block {} of arc {}", hex(beginning.substr(12, kBlockIdBytes)),
+    return corrupt(name, fmt::format("holds the wrong block, {} of arc {}", hex(beginning.substr(12, kBlockIdBytes)),
                                      read_u32(beginning.substr(8))));
   if (read_u16(beginning.substr(6)) != name.shard.number())
     return corrupt(name, "holds a different fragment than expected");

@@ -257,7 +257,9 @@ Result<void> Guard::check_node(Meeting& meeting, const Certificate& certificate,
   if (shunned_.size() >= kShunnedMax) shunned_.clear();
   shunned_[to] = runtime_.now() + kShunnedFor;
   return {Errc::unreachable,
-          fmt::format("{}: the key of {} was revoked, or is not known yet to this program", to, meeting.other.name)};
+          fmt::format(
+              "{}: cannot trust {}: its key was revoked, or it has only just joined. In that case try again shortly",
+              to, meeting.other.name)};
 }
 
 /// Whoever shows no good key may still ask, and is told why he gets nothing.

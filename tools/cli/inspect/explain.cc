@@ -149,19 +149,20 @@ awaitable<Result<int>> explain(FileSystem& files, std::string path, std::string 
 
 void add_explain(Program& program) {
   auto typed = std::make_shared<std::string>();
-  const auto sub =
-      add(program,
-          {.name = "explain",
-           .what = "Times each step of an access to a file",
-           .example = "chordfs explain /mnt/dht/report.pdf",
-           .json = "one object: path, parts[what, milliseconds, unusual (bool)], copies (all, majority, no_majority)"},
-          [typed](Shared shared) {
-            const auto found = where(*typed, Means::link);
-            const auto in_mount = found && found->in_mount ? *typed : std::string();
-            const auto path = path_of(*typed, shared, Means::link);
-            return with_files(shared, Opens::nothing,
-                              [&](FileSystem& files, Undo&) { return explain(files, path, in_mount, shared.json); });
-          });
+  const auto sub = add(program,
+                       {.name = "explain",
+                        .what = "Times each step of an access to a file",
+                        .example = "chordfs explain /mnt/dht/report.pdf",
+                        .json = "one object: path, parts[what, milliseconds, unusual (bool)] for the timed steps, "
+                                "copies (which replicas answer: all, majority or no_majority)"},
+                       [typed](Shared shared) {
+                         const auto found = where(*typed, Means::link);
+                         const auto in_mount = found && found->in_mount ? *typed : std::string();
+                         const auto path = path_of(*typed, shared, Means::link);
+                         return with_files(shared, Opens::nothing, [&](FileSystem& files, Undo&) {
+                           return explain(files, path, in_mount, shared.json);
+                         });
+                       });
   sub.option("PATH", *typed, "A path in a mount, or a path that starts at the ring's root directory").required();
 }
 

@@ -68,7 +68,8 @@ class Restorer {
     if (done) {
       now_[i] = item.ino;
       restored_.insert(item.path);
-      if (restored_.size() % kRestoredAtOnce == 0) show_status(fmt::format("{} entries so far", restored_.size()));
+      if (restored_.size() % kRestoredAtOnce == 0)
+        show_status(fmt::format("{} entries restored so far", restored_.size()));
     } else if (done.code() == Errc::exists) {
       // What was in a removed directory goes into the one that has its name now.
       CO_TRY(const auto there, co_await look_at(files_, place));
