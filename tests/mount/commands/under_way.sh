@@ -30,7 +30,7 @@ waiter=$!
 background+=("$waiter")
 tells_of_lock() {
   kill -s USR1 "${mount_pid[m]}"
-  logged mount-m "(setlk|flock) of inode [0-9]+ for process $waiter, waits for a lock"
+  logged mount-m "(setlk|flock) of inode [0-9]+ for process $waiter, waits for a file lock"
 }
 wait_until "the mount says who waits for a lock" 60 tells_of_lock
 

@@ -5,7 +5,7 @@
 
 holds_arcs() { [ "$(chordfs ring --json | field "any(n['copies'] for n in j['nodes'] if n['endpoint'] == '$(peer e)')")" = "$1" ]; }
 # Leaders log each configuration that they propose, so this misses none, however briefly it lasts.
-views() { grep -hoE 'arc [0-9]+: view \[[^]]*\]' "$work"/log/node-*.log | sort; }
+views() { grep -hoE 'arc [0-9]+: proposing Raft configuration \[[^]]*\]' "$work"/log/node-*.log | sort; }
 kept_voters() {
   views | comm -13 "$work/views" - >"$work/log/new-views"
   [ -s "$work/log/new-views" ] || fail "no change of voters was logged"

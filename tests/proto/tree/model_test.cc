@@ -264,7 +264,8 @@ class Model {
     RC_ASSERT(first.ParseFromString(last_answer_));
     again.set_pending_outbox(first.pending_outbox());
     again.set_unsettled(first.unsettled());
-    RC_ASSERT(again.SerializeAsString() == last_answer_);
+    first.clear_context();  // An arc remembers a refusal without its text.
+    RC_ASSERT(again.SerializeAsString() == first.SerializeAsString());
     RC_ASSERT(world_.records(0).map() == before);
   }
 
