@@ -48,7 +48,7 @@ wait_whole a
 step "nodes that recover has given up do not come back"
 kill_node b
 kill_node c
-recovers() { chordfs recover "$(peer b)" "$(peer c)" --yes >"$work/log/recover" 2>&1 && grep -q 'continue from one replica' "$work/log/recover"; }
+recovers() { chordfs recover "$(peer b)" "$(peer c)" --yes >"$work/log/recover" 2>&1 && grep -q 'go on from one replica' "$work/log/recover"; }
 wait_until "recover" 60 recovers
 chordfs put file /after
 names_them() { chordfs status >"$work/log/status" || true; ! grep -q 'Start it again' "$work/log/status" || fail "status advises a start"; }

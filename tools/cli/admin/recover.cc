@@ -39,7 +39,7 @@ awaitable<Result<int>> recover(RingClient& client, std::vector<std::string> type
   show_status("");
   CO_TRY_VOID(std::move(done));
   fmt::print(
-      "{} arcs continue from one replica; more replicas are being built on the available nodes: see chordfs status\n",
+      "{} arcs go on from one replica; more replicas are being built on the available nodes: see chordfs status\n",
       recovery.steps.size());
   co_return recovery.gone.empty() ? kDone : kFailed;
 }
