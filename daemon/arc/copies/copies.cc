@@ -95,6 +95,7 @@ awaitable<Result<void>> Copies::put(ArcNumber arc, std::string block, Bytes cont
   if (!members || !members->leads) co_return not_leader(arc);
   if (dropped(arc, block)) co_return Error{Errc::stale, fmt::format("block {} was deleted", hex(block))};
   auto put = std::make_shared<Put>(Put{arc, std::move(block), std::move(contents), crc, runtime_.now() + kPutTime});
+  const auto all_until = runtime_.now() + kAllMembersTime;
   for (;;) {
     // The view is read again each time: members that have joined it must have the block, too. Older answers still
     // count: those members held the block before they knew the new view, so a learner that compares its blocks with
@@ -119,8 +120,8 @@ awaitable<Result<void>> Copies::put(ArcNumber arc, std::string block, Bytes cont
         tasks_.spawn("pass a block on", send(put, member));
     }
     if (put->failed_here) co_return *put->failed_here;
-    bool late = runtime_.now() >= put->deadline;
-    if (put->acknowledged(*members, late)) {
+    const bool late = runtime_.now() >= put->deadline, majority_suffices = runtime_.now() >= all_until;
+    if (put->acknowledged(*members, majority_suffices)) {
       note_missed(*put, *members);
       put->over = true;
       co_return Result<void>();
@@ -128,7 +129,8 @@ awaitable<Result<void>> Copies::put(ArcNumber arc, std::string block, Bytes cont
     // After the deadline the put still waits for members that may yet store the block: they live, but their disks or
     // the network are slow.
     if (late && (!put->hopeful(*members) || runtime_.now() >= put->deadline + kPutTimeMax)) break;
-    co_await put->changed.wait_for(runtime_, late ? kLookAgain : put->deadline - runtime_.now());
+    co_await put->changed.wait_for(
+        runtime_, late ? kLookAgain : (majority_suffices ? put->deadline : all_until) - runtime_.now());
   }
   put->over = true;
   co_return Error{

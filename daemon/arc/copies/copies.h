@@ -61,7 +61,7 @@ class Copies {
   // ---- Blocks. ----
 
   /// At the leader, from a client. Durable, when it returns, at a majority of every set of voters, and at all other
-  /// members that are live and answered within kPutTime. It takes no longer than about that.
+  /// members that are live and answered within kAllMembersTime. It takes no longer than about kPutTime.
   /// timed_out: there was no majority in time. stale: it has been dropped. disk_full: no majority has room for it.
   awaitable<Result<void>> put(ArcNumber arc, std::string block, Bytes contents, std::uint32_t crc);
   /// From another member. stale: there is a newer leader or view than the sender knows, or it has been dropped.
@@ -196,6 +196,8 @@ class Copies {
 };
 
 inline constexpr Duration kPutTime = 1s;
+/// Shorter than the client's timeout, or a dead member would make the client take the leader for dead.
+inline constexpr Duration kAllMembersTime = 700ms;
 /// Between two attempts at settling or comparing: doubled from the first to the last.
 inline constexpr Duration kRetryFirst = 1s;
 inline constexpr Duration kRetryLast = 30s;

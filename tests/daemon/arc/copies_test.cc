@@ -132,13 +132,13 @@ TEST_F(CopiesTest, DeadMemberDelaysNoPut) {
   EXPECT_TRUE(it->wait_until_holds(2, 1));
 }
 
-TEST_F(CopiesTest, FrozenMemberDelaysAPutByItsTimeOnly) {
+TEST_F(CopiesTest, FrozenMemberDelaysAPutByLessThanTheClientsTimeout) {
   begin(3, 3);
   it->host(2).pause();
   auto before = it->world().now();
   ASSERT_TRUE(it->put(0, 1));
-  EXPECT_GE(since(before), kPutTime);
-  EXPECT_LT(since(before), kPutTime + 100ms);
+  EXPECT_GE(since(before), kAllMembersTime);
+  EXPECT_LT(since(before), kClientCallTimeout - 200ms);
   EXPECT_EQ(holders(1, 3), 2);
 }
 
