@@ -187,6 +187,7 @@ class Arcs {
   awaitable<void> roll_back(ArcPtr arc);
   awaitable<Result<void>> erase(ArcPtr arc, disk::ArcReplica replica, bool anew);
   awaitable<void> retire(ArcPtr arc);
+  void retire_late_blocks(const ArcPtr& arc);
   awaitable<Result<void>> erase_blocks(ArcNumber arc);
   awaitable<Result<void>> hash_blocks(wire::ArcHashRequest request, wire::ArcHash& hash);
   std::uint64_t bytes_left_at(const Arc& arc, const Replica& member) const;

@@ -31,6 +31,7 @@ awaitable<void> Arcs::tick() {
     if (is_full()) messenger_.greet_all();
     applier_.set_short_logs(room_.room() > Room::blocks);
     for (const auto& [number, arc] : arcs_) {
+      if (ticks % kTicksPerNews == 0) retire_late_blocks(arc);
       if (!arc->raft || arc->replacing) continue;
       arc->raft->tick();
       if (!is_quiet(*arc)) touch(arc);

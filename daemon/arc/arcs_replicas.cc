@@ -167,6 +167,12 @@ awaitable<void> Arcs::retire(ArcPtr arc) {
   }
 }
 
+/// A put that was under way when the replica was removed may end after retire() has, and erasing may have failed.
+void Arcs::retire_late_blocks(const ArcPtr& arc) {
+  if (arc->raft || arc->replacing || arc->retiring || hooks_.may_have_tables()) return;
+  if (!blocks_.usage(arc->number).is_empty()) tasks_.spawn("hand back", retire(arc));
+}
+
 awaitable<Result<void>> Arcs::erase_blocks(ArcNumber number) {
   for (const auto arc = find(number); arc && !arc->raft && !arc->replacing && !blocks_.usage(number).is_empty();) {
     CO_TRY(auto page, co_await blocks_.list(number, ~Buckets()));
