@@ -380,6 +380,11 @@ awaitable<void> Leases::wait_for_letting_go() {
   co_await let_go_.wait_for(runtime_, kLettingGoPause);
 }
 
+Time Leases::mounts_known_from(ArcNumber arc) const {
+  const auto state = states_.find(arc);
+  return state == states_.end() ? Time::min() : state->second.leads_since + kWriterGrace;
+}
+
 awaitable<void> Leases::have_all_sent(Time until, Duration silence) {
   std::set<Session> dirty;
   for (const auto& [incarnation, holder] : holders_) dirty.insert(holder->session);
@@ -404,7 +409,8 @@ awaitable<void> Leases::have_all_sent(Time until, Duration silence) {
 void Leases::began_to_lead(ArcNumber number) {
   auto arc = arcs_.find(number);
   if (!arc || !arc->raft) return;
-  states_[number] = {.changes_from = runtime_.now() + arc->raft->lease_wait() * kRaftTick,
+  states_[number] = {.leads_since = runtime_.now(),
+                     .changes_from = runtime_.now() + arc->raft->lease_wait() * kRaftTick,
                      .unknown = 0,
                      .floor = changes_,
                      .changed = {},

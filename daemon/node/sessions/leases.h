@@ -124,6 +124,8 @@ class Leases {
   bool is_waited_for(std::uint64_t ino) const;
   /// Waits until a mount has let go of something, but only for a moment.
   awaitable<void> wait_for_letting_go();
+  /// Returns when the mounts that had leases from the arc's previous leader have had time to find this one.
+  Time mounts_known_from(ArcNumber arc) const;
   /// Asks all mounts with leases here to flush. Returns when each has, or has been silent for `silence`, or at `until`.
   awaitable<void> have_all_sent(Time until, Duration silence);
 
@@ -156,6 +158,7 @@ class Leases {
     Signal news;
   };
   struct ArcState {
+    Time leads_since{};
     Time changes_from{};        ///< By then the leases of former leaders have run out.
     std::uint64_t unknown = 0;  ///< Up to this index of the log there are changes of unknown outcome.
     std::uint64_t floor = 0;    ///< Inodes missing in `changed` may have changed as late as this.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "proto/base/at_once.h"
+#include "proto/base/reached.h"
 #include "proto/client/whole_ring.h"
 #include "proto/state/defects.h"
 #include "proto/wire/times.h"
@@ -17,9 +18,20 @@ awaitable<Result<void>> CutGate::take_step(wire::CutRequest request) {
   if (request.step() == wire::CutRequest::QUIET) co_return co_await quiet(std::move(request));
   if (request.step() == wire::CutRequest::CUT) co_return co_await cut(request.number());
   if (request.step() == wire::CutRequest::RELEASE) co_return co_await release(request.number());
-  co_await leases_.have_all_sent(runtime_.now() + kFlushTimeMax,
-                                 std::max(kLeaseHold, wire::from_milliseconds(request.milliseconds())));
+  co_await flush(std::move(request));
   co_return Result<void>();
+}
+
+awaitable<void> CutGate::flush(wire::CutRequest request) {
+  const auto until = runtime_.now() + kFlushTimeMax;
+  // A new leader does not know yet which mounts have dirty data.
+  auto known_from = runtime_.now();
+  for (const auto arc : request.arcs()) known_from = std::max(known_from, leases_.mounts_known_from(arc));
+  if (known_from > runtime_.now()) {
+    REACHED("snapshot waits for the mounts of a previous leader");
+    co_await runtime_.sleep(known_from - runtime_.now());
+  }
+  co_await leases_.have_all_sent(until, std::max(kLeaseHold, wire::from_milliseconds(request.milliseconds())));
 }
 
 awaitable<void> CutGate::wait() {

@@ -38,6 +38,7 @@ class CutGate {
   awaitable<void> wait();
 
  private:
+  awaitable<void> flush(wire::CutRequest request);
   awaitable<Result<void>> quiet(wire::CutRequest request);
   awaitable<Result<void>> cut(std::uint64_t number);
   awaitable<Result<void>> release(std::uint64_t number);
