@@ -43,6 +43,7 @@ constexpr std::string_view kUsage =
   --coverage   in the end, how often each coverage point (REACHED in the code) was reached
   --json       one line of JSON a seed
   --verbose    what the nodes log, and the last lines of the trace of a run that failed
+  --messages   as --verbose, with every message between the hosts
   --help       this
 
 Example: two hundred random rings with random work and faults, then one of them again, in detail:
@@ -54,7 +55,7 @@ struct Options {
   const Scenario* scenario = nullptr;
   std::uint64_t seed = 1, seeds = 1;
   std::optional<std::size_t> nodes;
-  bool json = false, verbose = false, first = false, coverage = false;
+  bool json = false, verbose = false, messages = false, first = false, coverage = false;
   Defect defect = Defect::none;
 };
 
@@ -168,6 +169,8 @@ int run_command(int argc, char** argv) {
       options.coverage = true;
     else if (flag == "--verbose")
       options.verbose = true;
+    else if (flag == "--messages")
+      options.verbose = options.messages = true;
     else if (flag != "--seed" && flag != "--seeds" && flag != "--nodes")
       return usage_error(fmt::format("what is '{}'?", flag));
     else if (++i == argc || !parse_number(argv[i], number))
@@ -182,6 +185,7 @@ int run_command(int argc, char** argv) {
       options.nodes = number;
   }
   spdlog::set_level(options.verbose ? spdlog::level::debug : spdlog::level::off);
+  if (options.messages) spdlog::set_level(spdlog::level::trace);
   log_in_virtual_time();
   plant(options.defect);
   return run(options);

@@ -52,6 +52,16 @@ std::string_view word(Trace::What what) {
   }
   return "?";
 }
+
+std::string describe(const Trace::Entry& entry) {
+  auto out = fmt::format("{:<9}", word(entry.what));
+  if (entry.from != Trace::kNobody) out += fmt::format(" host {}", entry.from);
+  if (entry.to != Trace::kNobody) out += fmt::format(" -> host {}", entry.to);
+  if (entry.kind != 0)
+    out += fmt::format(" {} {} bytes {:08x}", request_kind_name(entry.kind), entry.detail & 0xffffffff,
+                       entry.detail >> 32);
+  return out;
+}
 }  // namespace
 
 Trace::Line& Trace::fold(const Entry& entry) {
@@ -69,6 +79,7 @@ Trace::Line& Trace::fold(const Entry& entry) {
 }
 
 void Trace::add(const Entry& entry) {
+  if (entry.kind != 0 && spdlog::should_log(spdlog::level::trace)) spdlog::trace("{}", describe(entry));
   fold(entry);
 }
 
@@ -83,15 +94,8 @@ std::string Trace::text() const {
   for (std::uint64_t i = entries_ - kept; i < entries_; ++i) {
     const auto& [entry, words] = ring_[i % ring_.size()];
     const auto nanoseconds = entry.at.time_since_epoch().count();
-    out += fmt::format("{:>5}.{:06} {:<9}", nanoseconds / 1'000'000'000, nanoseconds % 1'000'000'000 / 1000,
-                       word(entry.what));
-    if (entry.from != kNobody) out += fmt::format(" host {}", entry.from);
-    if (entry.to != kNobody) out += fmt::format(" -> host {}", entry.to);
-    if (entry.kind != 0)
-      out += fmt::format(" {} {} bytes {:08x}", request_kind_name(entry.kind), entry.detail & 0xffffffff,
-                         entry.detail >> 32);
-    if (entry.what == What::note) out += " " + words;
-    out += '\n';
+    out += fmt::format("{:>5}.{:06} {}{}\n", nanoseconds / 1'000'000'000, nanoseconds % 1'000'000'000 / 1000,
+                       describe(entry), entry.what == What::note ? " " + words : "");
   }
   return out;
 }
