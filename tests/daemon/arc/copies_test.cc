@@ -8,6 +8,7 @@
 
 #include "daemon/arc/copies/block_sums.h"
 #include "daemon/store/upkeep/scrubber.h"
+#include "proto/client/client.h"
 #include "proto/state/defects.h"
 #include "tests/daemon/arc/copies_world.h"
 
