@@ -132,10 +132,11 @@ Result<std::vector<Endpoint>> Ring::learn_ring(const wire::RingInfo& info, const
   // Positions once made stay: a second join after an error is into the same ring.
   ring_ = ring;
   config_.arc_bits = static_cast<int>(info.arc_bits());
-  if (info.replicas() > 0) config_.replicas = static_cast<int>(info.replicas());
   config_.relaxed = info.relaxed();
-  config_.level = info.level();
-  config_.admission = std::max(config_.admission, info.admission());  // Another node may not have heard yet.
+  // The other node may have missed a change. One that this node has missed, it learns from the ring's settings.
+  if (config_.replicas == 0) config_.replicas = static_cast<int>(info.replicas());
+  config_.level = std::max(config_.level, info.level());
+  config_.admission = std::max(config_.admission, info.admission());
   if (slots_.empty()) config_.positions = static_cast<int>(info.positions());
   met(node, self);
   std::vector<Endpoint> seeds{at};

@@ -35,7 +35,7 @@ struct RingConfig {
   Uuid ring;                          ///< Empty: in none yet.
   int positions = kPositionsDefault;  ///< A ring that is joined decides this, arc_bits and replicas.
   int arc_bits = ArcMap::kBitsDefault;
-  int replicas = 0;                             ///< Of every arc: what the ring was created with. 0: not known yet.
+  int replicas = 0;                             ///< Of every arc. 0: not known yet.
   bool relaxed = false;                         ///< Durability, as the ring was created.
   std::uint32_t level = 0;                      ///< Told to whoever asks about the ring.
   wire::Admission admission = wire::EVERYBODY;  ///< Likewise.

@@ -263,6 +263,20 @@ TEST_P(RingProtocol, ARestartedNodeKeepsTryingToRejoin) {
   EXPECT_TRUE(well(cluster, 60s));
 }
 
+TEST_P(RingProtocol, ARestartedNodeKeepsSettingsThatItsPeerHasMissed) {
+  Cluster cluster(seed());
+  cluster.grow(2);
+  cluster.node(0).ring().set_replicas(1);
+  cluster.node(0).ring().set_level(7);
+  cluster.crash(1);
+  cluster.resume_soon(1);
+  cluster.node(1).ring().set_replicas(3);
+  cluster.node(1).ring().set_level(8);
+  EXPECT_TRUE(well(cluster, 20s));
+  EXPECT_EQ(cluster.node(1).ring().replicas(), 3);
+  EXPECT_EQ(cluster.node(1).ring().level(), 8U);
+}
+
 TEST_P(RingProtocol, AllRestartAtOnce) {
   for (int nodes : {2, 7}) {
     Cluster cluster(seed(), 4);
