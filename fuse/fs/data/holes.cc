@@ -4,7 +4,6 @@
 
 #include <algorithm>
 
-#include "fuse/fs/data/reader.h"
 #include "proto/base/reached.h"
 #include "proto/base/tunable.h"
 
@@ -16,6 +15,7 @@ namespace {
 /// the program goes on from there.
 TUNABLE(std::uint64_t, kMapBytesFirst, 4U << 20, 4096);
 constexpr std::uint64_t kMapBytesMore = 8;
+constexpr int kMapPagesMax = 1000;
 /// Runs that are remembered of one file. At more, those before the place where the program is are forgotten.
 TUNABLE(std::size_t, kRunsMax, 50'000, 2);
 constexpr std::size_t kBytesPerRun = 64;

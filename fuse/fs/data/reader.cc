@@ -89,7 +89,8 @@ awaitable<Result<std::shared_ptr<const MapPiece>>> Reader::ask_for_piece(std::sh
   const auto first = offset / kMapPieceBytes * kMapPieceBytes;
   auto [from, to, extents_max] = is_sequential ? KnownContents::Gap{first, first + kMapPieceBytes}
                                                : inode->contents.gap_around(offset, range.to - offset);
-  for (int page = 0; page < kMapPagesMax; ++page) {
+  // A page that begins at `offset` reaches beyond it, so there are two at most.
+  for (;; from = offset) {
     wire::Query query;
     auto& read = *query.mutable_read_map();
     read.set_ino(inode->ino);
@@ -107,10 +108,7 @@ awaitable<Result<std::shared_ptr<const MapPiece>>> Reader::ask_for_piece(std::sh
     if (is_cut) piece->to = piece->extents.back().offset() + piece->extents.back().length();
     if (attr.version() == inode->attr.version()) core_.attrs.cache_map_piece(*inode, piece);
     if (offset < piece->to) co_return std::shared_ptr<const MapPiece>(std::move(piece));
-    from = is_sequential ? piece->to : offset;
   }
-  co_return Error{Errc::io_error,
-                  fmt::format("cannot read the extents of inode {:x}: other mounts keep changing it", inode->ino)};
 }
 
 void Reader::add_fetches(const MapPiece& piece, Range range, std::vector<Fetch>& fetches) {

@@ -19,7 +19,6 @@
 namespace chordfs::fs {
 
 inline constexpr int kReadAttemptsMax = 3;
-inline constexpr int kMapPagesMax = 1000;
 /// A block of this size or less is always fetched whole.
 TUNABLE(std::uint64_t, kSmallBlockBytes, 128U << 10, 1024);
 
