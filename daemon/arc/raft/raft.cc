@@ -152,7 +152,7 @@ void Raft::set_hard(std::uint64_t term, const Uuid& vote) {
 
 void Raft::reset_timer() {
   silence_ = 0;
-  timeout_ = options_.election + options_.rank_step * rank() + static_cast<int>(random_(3));
+  timeout_ = options_.election + options_.rank_step * rank(self_) + static_cast<int>(random_(3));
 }
 
 bool Raft::append(LogEntry entry) {

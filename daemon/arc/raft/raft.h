@@ -197,7 +197,7 @@ class Raft {
   void on_vote_reply(const Replica& from, const wire::RaftMessage& message, bool pre);
   void on_timeout_now(const wire::RaftMessage& message);
   void count_votes();
-  int rank() const;
+  int rank(const Replica& one) const;
   // raft_follower.cc
   void follow(const Replica& from);
   void on_append(const Replica& from, const wire::RaftMessage& message);

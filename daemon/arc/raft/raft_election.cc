@@ -33,11 +33,11 @@ bool Raft::take_over(std::uint64_t term) {
       {.term = term, .kind = EntryKind::view, .payload = to_wire(ArcView{.voters = {self_}}).SerializeAsString()});
 }
 
-/// How many voters may campaign before this one: those before it clockwise, except a leader reported dead.
-int Raft::rank() const {
+/// How many voters may campaign before `one`: those before it clockwise, except a leader reported dead.
+int Raft::rank(const Replica& one) const {
   int rank = 0;
   for (const auto& voter : view().voters) {
-    if (voter.node == self_.node) break;
+    if (voter.node == one.node) break;
     rank += !mourned_ || voter.node != mourned_->node;
   }
   return rank;
@@ -49,8 +49,8 @@ void Raft::died(const Uuid& node) {
   mourning_ = kMourningTicks;
   hurries_ = kHurriesMax;
   if (!electable()) return;
-  if (rank() == 0) return campaign(true, false);
-  silence_ = std::max(silence_, timeout_ - kHurryTicks * rank());
+  if (rank(self_) == 0) return campaign(true, false);
+  silence_ = std::max(silence_, timeout_ - kHurryTicks * rank(self_));
 }
 
 void Raft::tick_follower() {
@@ -103,6 +103,10 @@ void Raft::on_pre_vote(const Replica& from, const wire::RaftMessage& message) {
   reply.set_kind(wire::RaftMessage::PRE_VOTE_REPLY);
   const bool grant =
       message.term() > hard_.term && up_to_date(message) && !leads() && (!heard_leader() || message.transfer());
+  // Two that ask at the same moment would split the vote, so the later one clockwise gives way.
+  if (grant && role_ == Role::pre_candidate && find_replica(view().voters, from.node) != nullptr &&
+      rank(from) < rank(self_))
+    role_ = Role::follower;
   reply.set_reject(!grant);
   // A refusal tells our term. Otherwise a voter with the longer log and one with the higher term could refuse each
   // other for ever (M4).

@@ -39,6 +39,13 @@ TEST_F(RaftDeath, WhoHearsOfItLaterRefusesAndIsAskedAgainTwoTicksLater) {
   EXPECT_TRUE(group[2].leads());
 }
 
+TEST_F(RaftDeath, TwoThatTimeOutTogetherDoNotSplitTheVote) {
+  for (const int number : {2, 3})
+    while (group[number].role() != Raft::Role::pre_candidate) group[number].tick();
+  group.run();
+  EXPECT_TRUE(group[2].leads());
+}
+
 TEST_F(RaftDeath, SecondVoterTriesTwoTicksLaterIfTheFirstDoesNot) {
   group[2].died(RaftGroup::uuid(1));
   group.alone = {1, 2};
