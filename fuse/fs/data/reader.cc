@@ -89,6 +89,12 @@ awaitable<Result<std::shared_ptr<const MapPiece>>> Reader::ask_for_piece(std::sh
   const auto first = offset / kMapPieceBytes * kMapPieceBytes;
   auto [from, to, extents_max] = is_sequential ? KnownContents::Gap{first, first + kMapPieceBytes}
                                                : inode->contents.gap_around(offset, range.to - offset);
+  // A read that one piece has not satisfied needs all extents of its rest, however many.
+  if (range.is_rest) {
+    from = offset;
+    to = is_sequential ? to : std::min(to, range.to);
+    extents_max = 0;
+  }
   // A page that begins at `offset` reaches beyond it, so there are two at most.
   for (;; from = offset) {
     wire::Query query;
@@ -171,7 +177,10 @@ awaitable<Result<Bytes>> Reader::read_with_map(std::shared_ptr<InodeState> inode
   auto version = inode->attr.version();
   int restarts = 0;
   for (auto start = range.from; start < range.to;) {
-    CO_TRY(auto piece, co_await map_piece(inode, {start, range.to, range.whole_blocks}));
+    CO_TRY(auto piece,
+           co_await map_piece(
+               inode,
+               {.from = start, .to = range.to, .whole_blocks = range.whole_blocks, .is_rest = start != range.from}));
     // Pieces of two versions might show half of a write.
     if (std::exchange(version, inode->attr.version()) != inode->attr.version() && start != range.from &&
         ++restarts <= kReadAttemptsMax) {
@@ -242,7 +251,8 @@ awaitable<Result<Bytes>> Reader::fetch(Fetch what) {
 awaitable<void> Reader::read_ahead(std::shared_ptr<InodeState> inode, Range range) {
   std::vector<Fetch> fetches;
   for (auto start = range.from; start < range.to;) {
-    auto piece = co_await map_piece(inode, {start, range.to, true});
+    auto piece = co_await map_piece(
+        inode, {.from = start, .to = range.to, .whole_blocks = true, .is_rest = start != range.from});
     // An error will be met again by the read itself, which reports it.
     if (!piece || (*piece)->record) co_return;
     add_fetches(**piece, range, fetches);

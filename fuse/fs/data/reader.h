@@ -42,6 +42,7 @@ class Reader {
     /// Read in order, from a file that does not fit into the cache: its start would be gone before it is read again.
     bool once = false;
     std::uint64_t whole_bytes_max = kBlockBytesMax;  ///< Of a larger block only the wanted part is fetched.
+    bool is_rest = false;                            ///< It follows a piece of the map that the same read has used.
 
     Range with_bounds(std::uint64_t begin, std::uint64_t end) const {
       return {begin, end, whole_blocks, once, whole_bytes_max};
