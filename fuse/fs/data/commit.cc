@@ -21,10 +21,16 @@ awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, A
   const auto* error = inode->failures.since(at_first);
   if (error && error->code == Errc::unavailable) co_return *error;
   const auto begun = inode->failures.mark();
-  const Goal goal{inode->writing.seal_all(), inode->written.last(), after};
-  auto done = co_await commit_up_to(inode, goal);
-  if (done.code() == Errc::session_closed && co_await core_.session.confirm() && !inode->writing.unsent().empty())
+  inode->writing.begin_flush();
+  Result<void> done;
+  // A write that replaces dirty bytes before they are sent must be committed in their place.
+  do {
+    const Goal goal{inode->writing.seal_all(), inode->written.last(), after};
     done = co_await commit_up_to(inode, goal);
+    if (done.code() == Errc::session_closed && co_await core_.session.confirm() && !inode->writing.unsent().empty())
+      done = co_await commit_up_to(inode, goal);
+    REACHED_IF(done && inode->writing.unsent().was_overtaken(), "flush is overtaken by an overwrite");
+  } while (done && inode->writing.unsent().was_overtaken());
   inode->failures.commit_ended(begun, done);
   co_return done;
 }

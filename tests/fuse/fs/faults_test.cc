@@ -165,6 +165,35 @@ TEST_F(Faults, RestOfAHalfCommittedBlockOutlivesTheCommittedPart) {
   EXPECT_TRUE(contents.substr(last, record.size()) == record);
 }
 
+TEST_F(Faults, FsyncCoversBytesThatAreOverwrittenWhileItRuns) {
+  struct ClientThatOverwrites : ForwardingClient {
+    using ForwardingClient::ForwardingClient;
+    awaitable<Result<wire::Answer>> send(wire::Transaction transaction, Sending how) override {
+      if (const auto once = std::exchange(before_send, nullptr)) co_await once();
+      co_return co_await ForwardingClient::send(std::move(transaction), std::move(how));
+    }
+    std::function<awaitable<void>()> before_send;
+  } client(a.client());
+  FileSystem files(client);
+  const auto ino = a.make_file(root, "f").ino();
+  ASSERT_TRUE(a.run(files.start("c")));
+  const auto handle = a.run(files.open(ino))->handle;
+  constexpr std::size_t kStride = 512;
+  const auto last = fs::kExtentsPerCommit * kStride;
+  const auto record = pattern(300), later = pattern(1 << 20, 2);
+  for (std::size_t at = 0; at <= last; at += kStride) ASSERT_TRUE(a.run(files.write(handle, at, Bytes::copy(record))));
+
+  // The commit is split, and its last record is overwritten while the first part is in flight.
+  client.before_send = [&]() -> awaitable<void> {
+    EXPECT_TRUE(co_await files.write(handle, last, Bytes::copy(later)));
+  };
+  ASSERT_TRUE(a.run(files.sync(handle, ino)));
+  const auto stored = b.load(ino);
+  ASSERT_GE(stored.size(), last + record.size());
+  EXPECT_TRUE(stored.substr(last) == record || stored.substr(last) == later);
+  a.run(files.stop());
+}
+
 TEST_F(Faults, BlockThatIsDeletedBeforeItIsStoredGetsAnotherIdentifier) {
   const auto handle = a.create(root, "f");
   int puts = 0;

@@ -24,6 +24,23 @@ TEST(Unsent, LaterWriteCoversEarlier) {
   EXPECT_EQ(unsent.end(), 9);
 }
 
+TEST(Unsent, FlushIsOvertakenUntilEitherVersionIsCommitted) {
+  for (const bool commits_old : {true, false}) {
+    Unsent unsent;
+    unsent.write(0, "aaaaaaaa");
+    unsent.begin_flush();
+    const auto old = unsent.sealed(unsent.seal_all());
+    unsent.write(2, "bbb");
+    EXPECT_FALSE(unsent.was_overtaken());
+    const auto both = unsent.sealed(unsent.seal_all());
+    EXPECT_TRUE(unsent.was_overtaken());
+    unsent.write(3, "c");
+    unsent.seal_all();
+    unsent.forget(commits_old ? old : both);
+    EXPECT_FALSE(unsent.was_overtaken());
+  }
+}
+
 TEST(Unsent, WriteAcrossTwoPiecesAndTheirGap) {
   Unsent unsent;
   unsent.write(0, "aaa");

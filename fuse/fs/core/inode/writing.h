@@ -45,6 +45,7 @@ class Writing {
   void set_stream_block_bytes(std::size_t bytes) { unsent_.set_stream_block_bytes(bytes); }
   std::vector<std::shared_ptr<Upload>> seal_full() { return unsent_.seal_full(); }
   std::uint64_t seal_all() { return unsent_.seal_all(); }
+  void begin_flush() { unsent_.begin_flush(); }
   void upload_again(const std::function<bool(const Upload&)>& is_chosen) { unsent_.upload_again(is_chosen); }
   void acknowledged() { unsent_.acknowledged(); }
   void truncate(std::uint64_t size) { unsent_.truncate(size); }
