@@ -150,7 +150,8 @@ std::string Config::text() const {
 }
 
 /// Each value depends on the seed and the name alone, so a new threshold leaves the others of a seed as they were.
-Thresholds::Thresholds(std::uint64_t seed) {
+Thresholds::Thresholds(const Config& config) {
+  const auto seed = config.ring.seed;
   constexpr std::array kShares{0.0, 0.5, 0.5, 0.8, 0.8, 0.8, 0.8, 1.0, 1.0, 1.0};
   auto of_seed = Rng::derived(seed, "thresholds");
   const auto share = pick(of_seed, kShares);
@@ -158,6 +159,8 @@ Thresholds::Thresholds(std::uint64_t seed) {
   for (const auto* one = Tunable::first; one != nullptr; one = one->next) {
     auto rng = Rng::derived(seed, one->name);
     if (!rng.chance(share)) continue;
+    // With pages of a few extents a contended read takes seconds by itself, and W12 times the whole call.
+    if (config.faults == FaultMode::one_down && one->name == "kExtentsPerAnswerMax") continue;
     const auto value = log_uniform(rng, one->least, std::min(one->usual, one->least * (rng.chance(0.8) ? 4 : 64)));
     one->set(value);
     lowered[one->name] = value;

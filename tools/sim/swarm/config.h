@@ -101,7 +101,7 @@ struct Config {
 /// Lowers the thresholds (proto/base/tunable.h) as the seed has them, until it is destroyed.
 class Thresholds {
  public:
-  explicit Thresholds(std::uint64_t seed);
+  explicit Thresholds(const Config& config);
   ~Thresholds();
   Thresholds(const Thresholds&) = delete;
 

@@ -20,8 +20,7 @@ constexpr Duration kAftermath = 2s;
 
 class Swarm {
  public:
-  Swarm(const Preset& preset, std::uint64_t seed, std::optional<std::size_t> nodes)
-      : thresholds_(seed), config_(seed, preset, nodes) {
+  Swarm(const Preset& preset, std::uint64_t seed, std::optional<std::size_t> nodes) : config_(seed, preset, nodes) {
     spdlog::info("{}; thresholds:{}", config_.text(), thresholds_.text());
   }
   Swarm(const Swarm&) = delete;
@@ -239,8 +238,8 @@ class Swarm {
     co_return sums.empty() ? Result<void>() : Error{Errc::corrupt, sums.front()};
   }
 
-  Thresholds thresholds_;
   Config config_;
+  Thresholds thresholds_{config_};
   Rng& rng_ = config_.rng;
   RingWorld ring_{config_.ring};
   Model model_{ring_, config_.names_per_directory};
