@@ -105,7 +105,7 @@ std::uint64_t Unsent::seal_all() {
 
 void Unsent::begin_flush() {
   flushed_ = seal_all();
-  overtaken_.clear();
+  superseded_.clear();
 }
 
 std::vector<std::shared_ptr<Upload>> Unsent::seal_in_groups() {
@@ -159,7 +159,7 @@ void Unsent::cut_sealed(std::uint64_t from, std::uint64_t to) {
     at = sealed_.erase(at);
     const RangeSet::Range cut{std::max(piece.offset, from), std::min(piece.end(), to)};
     sealed_bytes_ -= cut.length();
-    if (piece.upload->number <= flushed_) overtaken_.add(cut);
+    if (piece.upload->number <= flushed_) superseded_.add(cut);
     if (piece.end() > to) {
       auto rest = piece;
       rest.offset = to;
@@ -183,7 +183,7 @@ std::vector<Unsent::Piece> Unsent::sealed(std::uint64_t number_max) const {
 
 void Unsent::forget(const std::vector<Piece>& pieces) {
   for (const auto& gone : pieces) {
-    overtaken_.remove({gone.offset, gone.end()});
+    superseded_.remove({gone.offset, gone.end()});
     // Later writes may have trimmed or split the piece. What is left of it has the same upload, and lies within its
     // range.
     for (auto at = at_or_before(sealed_, gone.offset); at != sealed_.end() && at->first < gone.end();) {
@@ -212,7 +212,7 @@ void Unsent::upload_again(const std::function<bool(const Upload&)>& is_chosen) {
 void Unsent::truncate(std::uint64_t size) {
   cut_dirty(size, ~std::uint64_t{0});
   cut_sealed(size, ~std::uint64_t{0});
-  overtaken_.remove({size, ~std::uint64_t{0}});
+  superseded_.remove({size, ~std::uint64_t{0}});
 }
 
 void Unsent::clear() {

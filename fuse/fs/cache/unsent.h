@@ -90,10 +90,10 @@ class Unsent {
   std::vector<std::shared_ptr<Upload>> seal_full();
   /// Seals everything: after this, all there is has a number up to the one returned.
   std::uint64_t seal_all();
-  /// Seals everything, and makes it the subject of was_overtaken().
+  /// Seals everything, and makes it the subject of was_superseded().
   void begin_flush();
   /// Returns true if later writes have replaced bytes of the flush, and neither version is committed yet.
-  bool was_overtaken() const { return !overtaken_.empty(); }
+  bool was_superseded() const { return !superseded_.empty(); }
 
   /// Sealed pieces with numbers up to `number_max`, by offset, not overlapping.
   std::vector<Piece> sealed(std::uint64_t number_max) const;
@@ -151,7 +151,7 @@ class Unsent {
   bool full_ = false;  ///< Some dirty piece is full.
   std::uint64_t last_number_ = 0;
   std::uint64_t flushed_ = 0;  ///< The last flush is about the uploads up to this number.
-  RangeSet overtaken_;
+  RangeSet superseded_;
   std::uint64_t owed_ = 0;   ///< Sealed bytes up to this number were acknowledged,
   bool dirty_owed_ = false;  ///< and some of the dirty ones.
   std::optional<wire::SetAttr> attributes_;

@@ -29,8 +29,8 @@ awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, A
     done = co_await commit_up_to(inode, goal);
     if (done.code() == Errc::session_closed && co_await core_.session.confirm() && !inode->writing.unsent().empty())
       done = co_await commit_up_to(inode, goal);
-    REACHED_IF(done && inode->writing.unsent().was_overtaken(), "flush is overtaken by an overwrite");
-  } while (done && inode->writing.unsent().was_overtaken());
+    REACHED_IF(done && inode->writing.unsent().was_superseded(), "flush is superseded by an overwrite");
+  } while (done && inode->writing.unsent().was_superseded());
   inode->failures.commit_ended(begun, done);
   co_return done;
 }

@@ -24,20 +24,20 @@ TEST(Unsent, LaterWriteCoversEarlier) {
   EXPECT_EQ(unsent.end(), 9);
 }
 
-TEST(Unsent, FlushIsOvertakenUntilEitherVersionIsCommitted) {
+TEST(Unsent, FlushIsSupersededUntilEitherVersionIsCommitted) {
   for (const bool commits_old : {true, false}) {
     Unsent unsent;
     unsent.write(0, "aaaaaaaa");
     unsent.begin_flush();
     const auto old = unsent.sealed(unsent.seal_all());
     unsent.write(2, "bbb");
-    EXPECT_FALSE(unsent.was_overtaken());
+    EXPECT_FALSE(unsent.was_superseded());
     const auto both = unsent.sealed(unsent.seal_all());
-    EXPECT_TRUE(unsent.was_overtaken());
+    EXPECT_TRUE(unsent.was_superseded());
     unsent.write(3, "c");
     unsent.seal_all();
     unsent.forget(commits_old ? old : both);
-    EXPECT_FALSE(unsent.was_overtaken());
+    EXPECT_FALSE(unsent.was_superseded());
   }
 }
 
