@@ -27,10 +27,6 @@ ChaosOptions draw_chaos(Rng& rng, bool relaxed) {
   const double share = rng.chance(0.5) ? 0.2 : 0.5;
   for (auto& [kind, rate] : chaos.per_minute)
     if (!rng.chance(relaxed && kind == power_loss ? 0.6 : share)) rate = 0;
-  // In a relaxed ring a power cut of one node and the loss of another may stop an arc for good
-  // (packaging/manual/guarantees.md).
-  if (relaxed && chaos.per_minute[power_off] + chaos.per_minute[power_loss] + chaos.per_minute[stranger] > 0)
-    chaos.per_minute[wipe] = 0;
   return chaos;
 }
 
@@ -133,6 +129,12 @@ void Config::set_faults(FaultMode mode) {
 bool Config::only_refuses_writes() const {
   return mishaps.has_only(Mishap::writes_refused) && !commands.has(Command::restart_worker) && !has_disaster &&
          std::ranges::all_of(chaos.per_minute, [](const auto& fault) { return fault.second == 0; });
+}
+
+bool Config::cuts_power() const {
+  constexpr std::array kCuts{FaultKind::power_off, FaultKind::power_loss, FaultKind::stranger};
+  return mishaps.has(Mishap::power_cut) ||
+         std::ranges::any_of(kCuts, [this](FaultKind kind) { return chaos.per_minute.at(kind) > 0; });
 }
 
 std::string Config::text() const {

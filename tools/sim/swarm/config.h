@@ -79,6 +79,7 @@ struct Config {
   void set_faults(FaultMode mode);
   /// Returns true if Mishap::writes_refused is the only fault.
   bool only_refuses_writes() const;
+  bool cuts_power() const;
   std::string text() const;
 
   Rng rng;

@@ -114,7 +114,9 @@ void Faults::destroy(RingWorld::Index node, std::function<void()> action) {
 }
 
 void Faults::wipe(RingWorld::Index node) {
-  if (!may_destroy(node) || (ring_.options().relaxed && run_.config.mishaps.has(Mishap::power_cut))) return;
+  // In a relaxed ring a power cut of one node and the loss of another may stop an arc for good
+  // (packaging/manual/guarantees.md).
+  if (!may_destroy(node) || (ring_.options().relaxed && run_.config.cuts_power())) return;
   destroy(node, [this, node] { ring_.wipe(node, ring_.serving_nodes().front()); });
 }
 
