@@ -144,6 +144,8 @@ awaitable<void> Program::write(Open& open, std::uint64_t offset, std::size_t len
   begin(fmt::format("write {:x} from {} to {}: {:x}{}", file.ino, offset, offset + length, pattern,
                     source == Source::mapping ? ", mapped" : ""));
   const auto change = model_.begin(client_.id(), {&file});
+  // A page whose write-back fails stays dirty, and is written when the fault is over.
+  change->ignores_conflicts = source == Source::mapping;
   file.bytes.add(offset, offset + length, pattern, change);
   file.size.add(0, offset + length, 1, change);
   const auto bytes = Bytes::take(std::string(pattern_bytes(pattern, offset, length)));

@@ -13,9 +13,9 @@ std::vector<History::Version> unhidden(const std::vector<const History::Version*
   std::vector<History::Version> left;
   for (const auto* one : versions) {
     const auto& change = *one->change;
-    // Only its own mount orders later changes after a call that has failed.
+    // Only its own mount orders later changes after a late one, until that is known to be durable.
     const auto hides = [&](const History::Version* later) {
-      return later->change->mount == change.mount && later->change->begun > change.ended &&
+      return later->change->begun > (later->change->mount == change.mount ? change.ended : change.durable) &&
              later->change->must_be_seen(window);
     };
     if (change.ended >= latest || (change.may_be_late() && std::ranges::none_of(versions, hides))) left.push_back(*one);
