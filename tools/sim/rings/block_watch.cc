@@ -100,8 +100,9 @@ void BlockWatch::spoil(std::size_t node) {
     for (std::size_t i = 0; i < ring_.node_count(); ++i)
       others += i != node && ring_.disk(i).has_file(file.name) && file_is_whole(i, file.name) ? 1 : 0;
     const auto table = ring_.table(BlockName::parse(file.name)->arc);
-    return others < 2 || (table && (ring_.replicas_set_min() < 3 ||
-                                    table->row_of(BlockName::parse(file.name)->id).holders().size() < 3));
+    return others < 2 || ring_.options().replicas < 3 ||
+           (table &&
+            (ring_.replicas_set_min() < 3 || table->row_of(BlockName::parse(file.name)->id).holders().size() < 3));
   });
   if (files.empty()) return;
   auto& runtime = ring_.world().runtime();
