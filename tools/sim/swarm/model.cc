@@ -162,7 +162,10 @@ void Model::adopt(File& file, std::string_view contents) {
     for (std::size_t i = 0; i < file.records.size(); ++i) {
       auto& record = file.records[i];
       record.change = durable_change();
-      if (!contents.contains(record_bytes(i, record.length))) record.change->outcome = Change::Outcome::refused;
+      const auto bytes = record_bytes(i, record.length);
+      if (!contents.contains(bytes)) record.change->outcome = Change::Outcome::refused;
+      // check_log() has judged a record that is there twice. It stays so.
+      if (contents.find(bytes) != contents.rfind(bytes)) record.change->at_risk = record.change->begun;
     }
     return;
   }
