@@ -22,5 +22,5 @@ chordfs_library(chordfs_node
     sessions/session_watch.cc
     shared/chores.cc shared/delete_blocks.cc shared/propose.cc shared/ring_clock.cc shared/settings_watch.cc shared/soft_state.cc
     snapshots/cut_gate.cc snapshots/snapshot_taker.cc snapshots/trimmer.cc
-    transactions/splitter.cc transactions/transactions.cc
+    transactions/partition_repair.cc transactions/splitter.cc transactions/transactions.cc
   DEPENDS chordfs_arc chordfs_client chordfs_order chordfs_overview chordfs_planner chordfs_ring chordfs_tree)

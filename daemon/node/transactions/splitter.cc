@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "daemon/node/shared/propose.h"
+#include "daemon/node/transactions/partition_repair.h"
 #include "proto/base/at_end.h"
 #include "proto/client/whole_ring.h"
 #include "proto/wire/posix/names.h"
@@ -108,6 +109,32 @@ awaitable<Result<void>> Splitter::split_once(ArcNumber arc, wire::Answer::Place 
     co_return Error{Errc::invalid, "the directory was split, and these entries are in another arc"};
   CO_TRY_VOID(accepted(co_await change_(std::move(transaction))));
   co_return Result<void>();
+}
+
+// ---- Repairing ----
+
+awaitable<void> Splitter::repair(std::uint64_t dir, Duration within) {
+  if (!tasks_.stopping() && repairing_.insert(dir).second) tasks_.spawn("repair a split directory", close_gaps(dir));
+  for (const auto until = runtime_.now() + within; repairing_.contains(dir) && runtime_.now() < until;)
+    co_await repaired_.wait_for(runtime_, until - runtime_.now());
+}
+
+awaitable<void> Splitter::close_gaps(std::uint64_t dir) {
+  const AtEnd end([&] {
+    repairing_.erase(dir);
+    repaired_.notify_all();
+  });
+  for (;;) {
+    auto planned = co_await plan_partition_repair(client_, dir);
+    if (!planned || !*planned) co_return;
+    const bool is_lost = (*planned)->parts().rbegin()->steps().rbegin()->has_take_partition();
+    if (!accepted(co_await change_(**std::move(planned)))) co_return;
+    if (is_lost)
+      spdlog::warn(
+          "directory {:x}: chordfs recover has lost some of its names. Run chordfs verify to learn which files have no "
+          "name now",
+          dir);
+  }
 }
 
 // ---- Telling ----

@@ -40,11 +40,15 @@ class Splitter final : public LeaderJob {
   void look_at(ArcNumber arc, bool owned, wire::Answer& answer);
   /// Tells the directories' inodes what has changed in the partitions here. Call now and then.
   void tick() override;
+  /// Closes the gaps between the directory's partitions (partition_repair.h). Its arc is led here. The work goes on if
+  /// it takes longer than `within`.
+  awaitable<void> repair(std::uint64_t dir, Duration within);
 
  private:
   using Key = std::tuple<ArcNumber, std::uint64_t, std::uint64_t>;  ///< Directory, and where the partition begins.
   awaitable<void> split(ArcNumber arc, wire::Answer::Place place);
   awaitable<Result<void>> split_once(ArcNumber arc, wire::Answer::Place place);
+  awaitable<void> close_gaps(std::uint64_t dir);
   awaitable<void> tell_of(ArcNumber arc, std::uint64_t dir);
   awaitable<Result<void>> tell_home(std::uint64_t dir, wire::Operation operation);
 
@@ -57,6 +61,8 @@ class Splitter final : public LeaderJob {
   std::map<Key, Time> not_before_;                       ///< When a split that failed may be tried again.
   std::map<ArcNumber, std::set<std::uint64_t>> untold_;  ///< Directories; 0: all.
   std::set<std::pair<ArcNumber, std::uint64_t>> telling_;
+  std::set<std::uint64_t> repairing_;  ///< Directories.
+  Signal repaired_;
   TaskGroup tasks_;
 };
 

@@ -28,9 +28,10 @@ std::vector<Partitions::Range> Partitions::all(Ino dir) {
   return ranges;
 }
 
-awaitable<Result<void>> Partitions::learn(Ino dir) {
+awaitable<Result<void>> Partitions::learn(Ino dir, bool check) {
   wire::Query query;
   query.mutable_read_partitions()->set_dir(dir);
+  query.mutable_read_partitions()->set_check(check);
   query.set_at(cut_);
   auto answer = co_await client_.query(client_.arc_of_ino(dir), std::move(query));
   const bool gone =

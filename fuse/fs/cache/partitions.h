@@ -33,8 +33,8 @@ class Partitions {
   std::vector<Range> all(Ino dir);
 
   /// Asks the arc of the inode. No error if the directory is gone or is none: the next question about its names gets
-  /// one.
-  awaitable<Result<void>> learn(Ino dir);
+  /// one. With `check` that arc first looks for a partition that `chordfs recover` has lost.
+  awaitable<Result<void>> learn(Ino dir, bool check = false);
   /// Of all directories that this transaction is about.
   awaitable<Result<void>> learn(wire::Transaction transaction);
 

@@ -163,7 +163,7 @@ awaitable<Result<wire::QueryAnswer>> MetadataStore::ask(Ino ino, wire::Query que
     }
     const auto error = looked ? static_cast<Errc>(looked->error()) : looked.code();
     if (error == Errc::elsewhere && attempt < kPlansMax) {
-      CO_TRY_VOID(co_await partitions_.learn(ino));
+      CO_TRY_VOID(co_await partitions_.learn(ino, attempt >= kPlansMax / 2));
       continue;
     }
     CO_TRY(auto answer, std::move(looked));

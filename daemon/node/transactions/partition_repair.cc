@@ -1,0 +1,81 @@
+#include "daemon/node/transactions/partition_repair.h"
+
+#include <utility>
+
+#include "proto/wire/posix/names.h"
+
+namespace chordfs {
+
+namespace {
+/// The partition of a directory that begins at the hash `from`.
+struct PartitionProbe {
+  Client& client;
+  std::uint64_t dir, from;
+
+  ArcNumber arc() const { return arc_of_partition(client.arcs(), dir, from); }
+  /// A partition that a split is about to create counts as there, because the query waits for the split.
+  awaitable<Result<bool>> has(std::uint64_t hash) const {
+    wire::Query query;
+    auto& read = *query.mutable_read_dir();
+    read.set_dir(dir);
+    read.set_after(hash == 0 ? 0 : cookie_of(hash - 1));
+    read.set_entries_max(1);
+    const auto answer = co_await client.query(arc(), std::move(query));
+    if (!answer && answer.code() != Errc::elsewhere) co_return answer.error();
+    co_return answer.has_value();
+  }
+};
+
+/// Returns the first hash after the partition, which lacks the hash `lacking`.
+awaitable<Result<std::uint64_t>> find_end(PartitionProbe partition, std::uint64_t lacking) {
+  CO_TRY(const bool exists, co_await partition.has(partition.from));
+  if (!exists) co_return partition.from;
+  auto had = partition.from;
+  while (lacking - had > 1) {
+    const auto middle = had + (lacking - had) / 2;
+    CO_TRY(const bool has, co_await partition.has(middle));
+    (has ? had : lacking) = middle;
+  }
+  // Partitions only shrink. So if it still has `had`, this is an end that it really had.
+  CO_TRY(const bool has_still, co_await partition.has(had));
+  if (!has_still) co_return Error{Errc::busy, "the directory is being split"};
+  co_return lacking;
+}
+
+wire::Transaction repair_of(const PartitionProbe& gap, std::optional<std::uint64_t> empty_to) {
+  wire::Transaction transaction;
+  auto* part = transaction.add_parts();
+  part->set_arc(gap.client.arc_of_ino(gap.dir));
+  auto& note = *part->add_steps()->mutable_note_partition();
+  note.set_dir(gap.dir);
+  note.set_from(gap.from);
+  note.set_is_new(true);
+  if (!empty_to) return transaction;
+  if (gap.arc() != part->arc()) part = transaction.add_parts();
+  part->set_arc(gap.arc());
+  auto& take = *part->add_steps()->mutable_take_partition();
+  take.set_dir(gap.dir);
+  take.set_from(gap.from);
+  take.set_end(*empty_to);
+  return transaction;
+}
+}  // namespace
+
+awaitable<Result<std::optional<wire::Transaction>>> plan_partition_repair(Client& client, std::uint64_t dir) {
+  wire::Query query;
+  query.mutable_read_partitions()->set_dir(dir);
+  CO_TRY(const auto listed, co_await client.query(client.arc_of_ino(dir), std::move(query)));
+  for (int i = 0; i < listed.partitions_size(); ++i) {
+    const PartitionProbe partition{client, dir, listed.partitions(i)};
+    const auto last = i + 1 < listed.partitions_size() ? listed.partitions(i + 1) - 1 : kNameHashMax;
+    CO_TRY(const bool is_whole, co_await partition.has(last));
+    if (is_whole) continue;
+    CO_TRY(const auto end, co_await find_end(partition, last));
+    const PartitionProbe gap{client, dir, end};
+    CO_TRY(const bool exists, co_await gap.has(end));
+    co_return repair_of(gap, exists ? std::nullopt : std::optional(last));
+  }
+  co_return std::nullopt;
+}
+
+}  // namespace chordfs

@@ -1,0 +1,111 @@
+// A split directory whose arcs `chordfs recover` has rolled back to different moments.
+#include <gtest/gtest.h>
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+#include <set>
+#include <string>
+
+#include "proto/wire/posix/names.h"
+#include "tests/sim/scenario_test.h"
+#include "tools/sim/load/visitor.h"
+#include "tools/sim/scenarios/scenarios.h"
+
+namespace chordfs {
+namespace {
+
+/// Which arc has forgotten the split, besides the one that gave the names away.
+enum class RolledBack : std::uint8_t { taker, home, both };
+
+class PartitionRepair : public testing::TestWithParam<RolledBack> {
+ protected:
+  static constexpr int kNames = 40;
+  static constexpr std::uint64_t kSplitAt = kNameHashMax / 2;
+
+  void SetUp() override {
+    spdlog::set_level(spdlog::level::off);
+    found_calmly(ring_, 3);
+    Visitor maker(ring_);
+    maker.run([this](FileSystem& files) -> awaitable<void> {
+      dir_ = (co_await files.make(kRootIno, "large", kNewDirectory, {}))->ino();
+      for (int i = 0; i < kNames; ++i) EXPECT_TRUE(co_await files.make(dir_, std::to_string(i), {}, {}));
+    });
+    maker.unmount();
+  }
+
+  /// Takes the steps of a split one by one, without those that are forgotten.
+  awaitable<void> split_in_part(Client& client) const {
+    const auto take = [&](std::uint64_t from, const wire::Step& step) -> awaitable<void> {
+      wire::Transaction transaction;
+      transaction.add_parts()->set_arc(arc_of_partition(client.arcs(), dir_, from));
+      *transaction.mutable_parts(0)->add_steps() = step;
+      EXPECT_TRUE(co_await client.transact(std::move(transaction)));
+    };
+    wire::Step step;
+    step.mutable_partition_directory()->set_dir(dir_);
+    co_await take(0, step);
+    auto& split = *step.mutable_split_partition();
+    split.set_dir(dir_);
+    split.set_end(kNameHashMax);
+    split.set_at(kSplitAt);
+    co_await take(0, step);
+    if (GetParam() == RolledBack::taker) {
+      auto& note = *step.mutable_note_partition();
+      note.set_dir(dir_);
+      note.set_from(kSplitAt);
+      note.set_is_new(true);
+      co_await take(0, step);
+    } else if (GetParam() == RolledBack::home) {
+      auto& taken = *step.mutable_take_partition();
+      taken.set_dir(dir_);
+      taken.set_from(kSplitAt);
+      taken.set_end(kNameHashMax);
+      auto& entry = *taken.add_entries();
+      entry.set_name(upper_name());
+      entry.set_ino(dir_ + 1);
+      entry.set_type(wire::FILE_REGULAR);
+      co_await take(kSplitAt, step);
+    }
+  }
+
+  static std::string upper_name() {
+    int number = 0;
+    while (name_hash(std::to_string(number)) < kSplitAt) ++number;
+    return std::to_string(number);
+  }
+
+  awaitable<std::set<std::string>> list(FileSystem& files) const {
+    std::set<std::string> names;
+    for (std::uint64_t cookie = 0;;) {
+      const auto page = co_await files.read_directory(dir_, cookie, kNames, false);
+      EXPECT_TRUE(page) << page.error().text();
+      if (!page || page->empty()) co_return names;
+      for (const auto& entry : *page)
+        if (entry.name.front() != '.') names.insert(entry.name);
+      cookie = page->back().cookie;
+    }
+  }
+
+  RingWorld ring_{{.arc_bits = 2}};
+  Ino dir_ = 0;
+};
+
+TEST_P(PartitionRepair, WhatIsLeftIsListedAndEveryNameCanBeUsed) {
+  Visitor visitor(ring_);
+  visitor.run([this](FileSystem& files) -> awaitable<void> {
+    co_await split_in_part(files.client());
+    std::set<std::string> all, left;
+    for (int i = 0; i < kNames; ++i) all.insert(std::to_string(i));
+    std::ranges::copy_if(all, std::inserter(left, left.end()), [](const std::string& name) {
+      return name_hash(name) < kSplitAt || (GetParam() == RolledBack::home && name == upper_name());
+    });
+    EXPECT_EQ(co_await list(files), left);
+    for (const auto& name : all)
+      if (!left.contains(name)) EXPECT_TRUE(co_await files.make(dir_, name, {}, {}));
+    EXPECT_EQ(co_await list(files), all);
+  });
+}
+INSTANTIATE_TEST_SUITE_P(Sim, PartitionRepair, testing::Values(RolledBack::taker, RolledBack::home, RolledBack::both));
+
+}  // namespace
+}  // namespace chordfs
