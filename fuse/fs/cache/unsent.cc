@@ -87,6 +87,8 @@ void Unsent::append_or_add(std::uint64_t offset, std::string_view bytes) {
 
 std::vector<std::shared_ptr<Upload>> Unsent::seal_full() {
   std::vector<std::shared_ptr<Upload>> uploads;
+  // The flush has to commit the replacement too, and would never end if that were replaced in turn.
+  if (was_superseded()) return uploads;
   for (auto at = full_ ? dirty_.begin() : dirty_.end(); at != dirty_.end();) {
     auto piece = at++;
     if (is_full(piece->second)) uploads.push_back(seal(piece, at));
@@ -142,13 +144,13 @@ std::shared_ptr<Upload> Unsent::seal(Dirty::iterator first, Dirty::iterator last
 // ---- Sealed bytes ----
 
 void Unsent::add_sealed(Piece piece) {
-  cut_sealed(piece.offset, piece.end());
+  cut_sealed(piece.offset, piece.end(), Cut::overwrite);
   sealed_bytes_ += piece.length;
   auto offset = piece.offset;
   sealed_.emplace(offset, std::move(piece));
 }
 
-void Unsent::cut_sealed(std::uint64_t from, std::uint64_t to) {
+void Unsent::cut_sealed(std::uint64_t from, std::uint64_t to, Cut why) {
   auto at = at_or_before(sealed_, from);
   while (at != sealed_.end() && at->first < to) {
     if (at->second.end() <= from) {
@@ -160,6 +162,8 @@ void Unsent::cut_sealed(std::uint64_t from, std::uint64_t to) {
     const RangeSet::Range cut{std::max(piece.offset, from), std::min(piece.end(), to)};
     sealed_bytes_ -= cut.length();
     if (piece.upload->number <= flushed_) superseded_.add(cut);
+    // What replaces acknowledged bytes is owed in their place.
+    if (piece.upload->number <= owed_ && why == Cut::overwrite) owed_ = last_number_;
     if (piece.end() > to) {
       auto rest = piece;
       rest.offset = to;
@@ -211,7 +215,7 @@ void Unsent::upload_again(const std::function<bool(const Upload&)>& is_chosen) {
 
 void Unsent::truncate(std::uint64_t size) {
   cut_dirty(size, ~std::uint64_t{0});
-  cut_sealed(size, ~std::uint64_t{0});
+  cut_sealed(size, ~std::uint64_t{0}, Cut::truncation);
   superseded_.remove({size, ~std::uint64_t{0}});
 }
 

@@ -138,7 +138,8 @@ class Unsent {
   void append_or_add(std::uint64_t offset, std::string_view bytes);
   std::shared_ptr<Upload> seal(Dirty::iterator first, Dirty::iterator last);
   std::vector<std::shared_ptr<Upload>> seal_in_groups();
-  void cut_sealed(std::uint64_t from, std::uint64_t to);
+  enum class Cut : std::uint8_t { overwrite, truncation };
+  void cut_sealed(std::uint64_t from, std::uint64_t to, Cut why);
   void add_sealed(Piece piece);
 
   Dirty dirty_;    ///< By offset; never empty strings, never overlapping.

@@ -41,6 +41,30 @@ TEST(Unsent, FlushIsSupersededUntilEitherVersionIsCommitted) {
   }
 }
 
+TEST(Unsent, NothingIsSealedUnaskedWhileAFlushIsSuperseded) {
+  Unsent unsent;
+  const std::string block(kWriteBlockBytes, 'a');
+  unsent.write(0, "old");
+  unsent.begin_flush();
+  unsent.write(0, block);
+  EXPECT_EQ(unsent.seal_full().size(), 1);
+  const auto replacement = unsent.sealed(unsent.seal_all());
+  unsent.write(0, block);
+  EXPECT_TRUE(unsent.seal_full().empty());
+  unsent.forget(replacement);
+  EXPECT_EQ(unsent.seal_full().size(), 1);
+}
+
+TEST(Unsent, WhatReplacesAcknowledgedBytesIsOwed) {
+  Unsent unsent;
+  unsent.write(0, "acknowledged");
+  unsent.seal_all();
+  unsent.acknowledged();
+  unsent.write(0, "not acknowledged");
+  unsent.seal_all();
+  EXPECT_TRUE(unsent.owes());
+}
+
 TEST(Unsent, WriteAcrossTwoPiecesAndTheirGap) {
   Unsent unsent;
   unsent.write(0, "aaa");
