@@ -31,6 +31,7 @@ awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, A
       done = co_await commit_up_to(inode, goal);
     REACHED_IF(done && inode->writing.unsent().was_superseded(), "flush is superseded by an overwrite");
   } while (done && inode->writing.unsent().was_superseded());
+  if (done) inode->writing.end_flush();
   inode->failures.commit_ended(begun, done);
   co_return done;
 }

@@ -117,6 +117,8 @@ awaitable<Result<void>> WriteBehind::end_write(std::shared_ptr<InodeState> inode
   auto done = co_await keep_or_commit(inode, taken.source);
   if (done || (!is_all() && !is_tail())) co_return done;
   const auto turn = co_await inode->committing.acquire();
+  // A commit that waited behind the failed one may have stored the bytes. An error would make the program repeat them.
+  if (writing.was_flushed(taken.first_change, last)) co_return Result<void>();
   if (!is_all() && !is_tail()) co_return done;
   const Memos::Together together(core_.memos);
   core_.outcomes.note(call, memo::Outcome::UNKNOWN);

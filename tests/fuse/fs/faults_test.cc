@@ -6,6 +6,16 @@
 namespace chordfs {
 
 namespace {
+struct InterruptedClient : ForwardingClient {
+  using ForwardingClient::ForwardingClient;
+  awaitable<Result<wire::Answer>> send(wire::Transaction transaction, Sending how) override {
+    if (const auto once = std::exchange(before_send, nullptr)) CO_TRY_VOID(co_await once());
+    co_return co_await ForwardingClient::send(std::move(transaction), std::move(how));
+  }
+  /// Runs before the next transaction, which fails with its error.
+  std::function<awaitable<Result<void>>()> before_send;
+};
+
 class Faults : public FileSystemTest {
  protected:
   /// From now on these calls fail with this code.
@@ -166,14 +176,7 @@ TEST_F(Faults, RestOfAHalfCommittedBlockOutlivesTheCommittedPart) {
 }
 
 TEST_F(Faults, FsyncCoversBytesThatAreOverwrittenWhileItRuns) {
-  struct ClientThatOverwrites : ForwardingClient {
-    using ForwardingClient::ForwardingClient;
-    awaitable<Result<wire::Answer>> send(wire::Transaction transaction, Sending how) override {
-      if (const auto once = std::exchange(before_send, nullptr)) co_await once();
-      co_return co_await ForwardingClient::send(std::move(transaction), std::move(how));
-    }
-    std::function<awaitable<void>()> before_send;
-  } client(a.client());
+  InterruptedClient client(a.client());
   FileSystem files(client);
   const auto ino = a.make_file(root, "f").ino();
   ASSERT_TRUE(a.run(files.start("c")));
@@ -184,13 +187,26 @@ TEST_F(Faults, FsyncCoversBytesThatAreOverwrittenWhileItRuns) {
   for (std::size_t at = 0; at <= last; at += kStride) ASSERT_TRUE(a.run(files.write(handle, at, Bytes::copy(record))));
 
   // The commit is split, and its last record is overwritten while the first part is in flight.
-  client.before_send = [&]() -> awaitable<void> {
-    EXPECT_TRUE(co_await files.write(handle, last, Bytes::copy(later)));
-  };
+  client.before_send = [&] { return files.write(handle, last, Bytes::copy(later)); };
   ASSERT_TRUE(a.run(files.sync(handle, ino)));
   const auto stored = b.load(ino);
   ASSERT_GE(stored.size(), last + record.size());
   EXPECT_TRUE(stored.substr(last) == record || stored.substr(last) == later);
+  a.run(files.stop());
+}
+
+TEST_F(Faults, AppendSucceedsIfTheCommitBehindItsFailedOneStoresIt) {
+  InterruptedClient client(a.client());
+  FileSystem files(client);
+  const auto ino = a.make_file(root, "f").ino();
+  ASSERT_TRUE(a.run(files.start("c")));
+  const auto handle = a.run(files.open(ino))->handle;
+  client.before_send = [&]() -> awaitable<Result<void>> {
+    co_await client.runtime().sleep(2 * fs::kCommitAge);
+    co_return Error{Errc::disk_full, "injected"};
+  };
+  EXPECT_TRUE(a.run(files.append(handle, 0, Bytes::copy("record"), 0, 0, Source::synchronous_call)));
+  EXPECT_EQ(b.load(ino), "record");
   a.run(files.stop());
 }
 

@@ -27,6 +27,16 @@ void Writing::set(const wire::SetAttr& attributes, Moment at) {
   unsent_.set(attributes);
 }
 
+void Writing::clear() {
+  unsent_.clear();
+  dropped_ = last_change_;
+}
+
+void Writing::begin_flush() {
+  unsent_.begin_flush();
+  flushing_ = last_change_;
+}
+
 void Writing::committed(const std::vector<Unsent::Piece>& pieces, const std::optional<wire::SetAttr>& attributes,
                         Time now) {
   unsent_.forget(pieces);

@@ -37,6 +37,9 @@ class Writing {
     return !unsent_.empty() && first_unsent_ == first && last_change_ == last;
   }
 
+  /// Returns true if a flush has committed these changes, and none of them was dropped.
+  bool was_flushed(std::uint64_t first, std::uint64_t last) const { return first > dropped_ && last <= flushed_; }
+
   /// At most kWriteBlockBytes, not empty.
   void write(std::uint64_t offset, std::string_view bytes, Moment at);
   /// Mode, owner and times, with those that are to be set to now filled in.
@@ -45,11 +48,13 @@ class Writing {
   void set_stream_block_bytes(std::size_t bytes) { unsent_.set_stream_block_bytes(bytes); }
   std::vector<std::shared_ptr<Upload>> seal_full() { return unsent_.seal_full(); }
   std::uint64_t seal_all() { return unsent_.seal_all(); }
-  void begin_flush() { unsent_.begin_flush(); }
   void upload_again(const std::function<bool(const Upload&)>& is_chosen) { unsent_.upload_again(is_chosen); }
   void acknowledged() { unsent_.acknowledged(); }
   void truncate(std::uint64_t size) { unsent_.truncate(size); }
-  void clear() { unsent_.clear(); }
+  void clear();
+  /// A flush commits all changes up to its beginning. end_flush() says that it has succeeded.
+  void begin_flush();
+  void end_flush() { flushed_ = flushing_; }
   void committed(const std::vector<Unsent::Piece>& pieces, const std::optional<wire::SetAttr>& attributes, Time now);
 
   /// Attributes from an arc, with what is unsent: what a program must see.
@@ -67,6 +72,7 @@ class Writing {
 
   Unsent unsent_;
   std::uint64_t last_change_ = 0, first_unsent_ = 0;
+  std::uint64_t flushing_ = 0, flushed_ = 0, dropped_ = 0;  ///< The last change that each has covered.
   std::shared_ptr<Upload::Blocks> unnamed_ = std::make_shared<Upload::Blocks>();
   Time since_{};
   std::int64_t written_at_ = 0;
