@@ -158,8 +158,8 @@ awaitable<Result<wire::QueryAnswer>> TreeService::query_of_leader(ArcNumber arc,
     case wire::Query::kSettle:
       co_return co_await sums_.settle(arc, query.settle(), within);
     case wire::Query::kReadPartitions:
-      if (const auto& read = query.read_partitions(); read.check() && client_.arc_of_ino(read.dir()) == arc)
-        co_await splitter_.repair(read.dir(), within / 2);
+      if (const auto& read = query.read_partitions(); read.has_missing() && client_.arc_of_ino(read.dir()) == arc)
+        co_await splitter_.repair(read.dir(), read.missing(), within / 2);
       break;
     case wire::Query::kFindLeader:
       co_return find_leader(arc);

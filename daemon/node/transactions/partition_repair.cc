@@ -1,5 +1,7 @@
 #include "daemon/node/transactions/partition_repair.h"
 
+#include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "proto/wire/posix/names.h"
@@ -61,21 +63,21 @@ wire::Transaction repair_of(const PartitionProbe& gap, std::optional<std::uint64
 }
 }  // namespace
 
-awaitable<Result<std::optional<wire::Transaction>>> plan_partition_repair(Client& client, std::uint64_t dir) {
+awaitable<Result<std::optional<wire::Transaction>>> plan_partition_repair(Client& client, std::uint64_t dir,
+                                                                          std::uint64_t hash) {
   wire::Query query;
   query.mutable_read_partitions()->set_dir(dir);
   CO_TRY(const auto listed, co_await client.query(client.arc_of_ino(dir), std::move(query)));
-  for (int i = 0; i < listed.partitions_size(); ++i) {
-    const PartitionProbe partition{client, dir, listed.partitions(i)};
-    const auto last = i + 1 < listed.partitions_size() ? listed.partitions(i + 1) - 1 : kNameHashMax;
-    CO_TRY(const bool is_whole, co_await partition.has(last));
-    if (is_whole) continue;
-    CO_TRY(const auto end, co_await find_end(partition, last));
-    const PartitionProbe gap{client, dir, end};
-    CO_TRY(const bool exists, co_await gap.has(end));
-    co_return repair_of(gap, exists ? std::nullopt : std::optional(last));
-  }
-  co_return std::nullopt;
+  const auto next = std::ranges::upper_bound(listed.partitions(), hash);
+  if (next == listed.partitions().begin() || hash > kNameHashMax) co_return std::nullopt;
+  const PartitionProbe partition{client, dir, *std::prev(next)};
+  CO_TRY(const bool is_there, co_await partition.has(hash));
+  if (is_there) co_return std::nullopt;
+  CO_TRY(const auto end, co_await find_end(partition, hash));
+  const PartitionProbe gap{client, dir, end};
+  CO_TRY(const bool exists, co_await gap.has(end));
+  const auto last = next == listed.partitions().end() ? kNameHashMax : *next - 1;
+  co_return repair_of(gap, exists ? std::nullopt : std::optional(last));
 }
 
 }  // namespace chordfs

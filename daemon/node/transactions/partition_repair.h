@@ -10,8 +10,9 @@
 
 namespace chordfs {
 
-/// Returns the transaction that closes the first such gap, with an empty partition if the names are lost. The
-/// directory's arc coordinates it. Splits that run meanwhile are never taken for a gap.
-awaitable<Result<std::optional<wire::Transaction>>> plan_partition_repair(Client& client, std::uint64_t dir);
+/// Returns the next transaction towards a partition for this name hash, which is an empty one if the names are lost, or
+/// nothing if it has one. The directory's arc coordinates it. Splits that run meanwhile are never taken for a gap.
+awaitable<Result<std::optional<wire::Transaction>>> plan_partition_repair(Client& client, std::uint64_t dir,
+                                                                          std::uint64_t hash);
 
 }  // namespace chordfs

@@ -113,19 +113,20 @@ awaitable<Result<void>> Splitter::split_once(ArcNumber arc, wire::Answer::Place 
 
 // ---- Repairing ----
 
-awaitable<void> Splitter::repair(std::uint64_t dir, Duration within) {
-  if (!tasks_.stopping() && repairing_.insert(dir).second) tasks_.spawn("repair a split directory", close_gaps(dir));
+awaitable<void> Splitter::repair(std::uint64_t dir, std::uint64_t hash, Duration within) {
+  if (!tasks_.stopping() && repairing_.insert(dir).second)
+    tasks_.spawn("repair a split directory", close_gap(dir, hash));
   for (const auto until = runtime_.now() + within; repairing_.contains(dir) && runtime_.now() < until;)
     co_await repaired_.wait_for(runtime_, until - runtime_.now());
 }
 
-awaitable<void> Splitter::close_gaps(std::uint64_t dir) {
+awaitable<void> Splitter::close_gap(std::uint64_t dir, std::uint64_t hash) {
   const AtEnd end([&] {
     repairing_.erase(dir);
     repaired_.notify_all();
   });
   for (;;) {
-    auto planned = co_await plan_partition_repair(client_, dir);
+    auto planned = co_await plan_partition_repair(client_, dir, hash);
     if (!planned || !*planned) co_return;
     const bool is_lost = (*planned)->parts().rbegin()->steps().rbegin()->has_take_partition();
     if (!accepted(co_await change_(**std::move(planned)))) co_return;

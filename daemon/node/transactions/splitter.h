@@ -40,15 +40,15 @@ class Splitter final : public LeaderJob {
   void look_at(ArcNumber arc, bool owned, wire::Answer& answer);
   /// Tells the directories' inodes what has changed in the partitions here. Call now and then.
   void tick() override;
-  /// Closes the gaps between the directory's partitions (partition_repair.h). Its arc is led here. The work goes on if
-  /// it takes longer than `within`.
-  awaitable<void> repair(std::uint64_t dir, Duration within);
+  /// Closes the gap between the directory's partitions in which the hash lies (partition_repair.h). Its arc is led
+  /// here. The work goes on if it takes longer than `within`.
+  awaitable<void> repair(std::uint64_t dir, std::uint64_t hash, Duration within);
 
  private:
   using Key = std::tuple<ArcNumber, std::uint64_t, std::uint64_t>;  ///< Directory, and where the partition begins.
   awaitable<void> split(ArcNumber arc, wire::Answer::Place place);
   awaitable<Result<void>> split_once(ArcNumber arc, wire::Answer::Place place);
-  awaitable<void> close_gaps(std::uint64_t dir);
+  awaitable<void> close_gap(std::uint64_t dir, std::uint64_t hash);
   awaitable<void> tell_of(ArcNumber arc, std::uint64_t dir);
   awaitable<Result<void>> tell_home(std::uint64_t dir, wire::Operation operation);
 

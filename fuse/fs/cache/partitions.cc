@@ -28,10 +28,10 @@ std::vector<Partitions::Range> Partitions::all(Ino dir) {
   return ranges;
 }
 
-awaitable<Result<void>> Partitions::learn(Ino dir, bool check) {
+awaitable<Result<void>> Partitions::learn(Ino dir, std::optional<std::uint64_t> missing) {
   wire::Query query;
   query.mutable_read_partitions()->set_dir(dir);
-  query.mutable_read_partitions()->set_check(check);
+  if (missing) query.mutable_read_partitions()->set_missing(*missing);
   query.set_at(cut_);
   auto answer = co_await client_.query(client_.arc_of_ino(dir), std::move(query));
   const bool gone =

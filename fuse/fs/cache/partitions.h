@@ -6,6 +6,7 @@
 //
 // Owner: Core. Thread: the Runtime's. Limits: kPartitionsKnownMax partitions of all directories together.
 
+#include <optional>
 #include <vector>
 
 #include "fuse/fs/calls.h"
@@ -33,8 +34,8 @@ class Partitions {
   std::vector<Range> all(Ino dir);
 
   /// Asks the arc of the inode. No error if the directory is gone or is none: the next question about its names gets
-  /// one. With `check` that arc first looks for a partition that `chordfs recover` has lost.
-  awaitable<Result<void>> learn(Ino dir, bool check = false);
+  /// one. That arc first looks whether `chordfs recover` has lost the partition of the name hash `missing`.
+  awaitable<Result<void>> learn(Ino dir, std::optional<std::uint64_t> missing = {});
   /// Of all directories that this transaction is about.
   awaitable<Result<void>> learn(wire::Transaction transaction);
 

@@ -163,7 +163,8 @@ awaitable<Result<wire::QueryAnswer>> MetadataStore::ask(Ino ino, wire::Query que
     }
     const auto error = looked ? static_cast<Errc>(looked->error()) : looked.code();
     if (error == Errc::elsewhere && attempt < kPlansMax) {
-      CO_TRY_VOID(co_await partitions_.learn(ino, attempt >= kPlansMax / 2));
+      const auto hash = query.has_lookup() ? name_hash(query.lookup().name()) : hash_after(query.read_dir().after());
+      CO_TRY_VOID(co_await partitions_.learn(ino, attempt < kPlansMax / 2 ? std::nullopt : std::optional(hash)));
       continue;
     }
     CO_TRY(auto answer, std::move(looked));
