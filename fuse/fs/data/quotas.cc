@@ -16,6 +16,9 @@ namespace {
 /// How often an account looks whether other mounts need room.
 constexpr Duration kAccountLookEvery = 300ms;
 constexpr Duration kAccountIdleFor = 10s;
+/// After a demand a mount takes only what each call needs, until all mounts have looked and the waiter has asked again.
+/// Otherwise busy mounts would take their grants back at once, and a large request would starve.
+constexpr Duration kYieldFor = 2 * kAccountLookEvery;
 /// Longer than names stay in the journal of another mount that has just removed files.
 constexpr Duration kAskRoomAgainAfter = 100ms;
 /// For so long after a refusal, a mount does not have the changes of other mounts settled before it refuses again.
@@ -54,6 +57,7 @@ struct Quotas::Account {
   Time used{};
   Time refused_until{};
   Time short_until{};  ///< The arc has just had no room for an upper bound.
+  Time yields_until{};
   int waiting = 0;
   Semaphore turn{1};
   Signal half_used;
@@ -319,7 +323,8 @@ awaitable<Result<wire::Grant>> Quotas::ask(Account& account, Asking asking) {
   *ceiling.mutable_holds() =
       account.unsettled + wire::amount_of(kept(account.left.bytes()), kept(account.left.files()));
   *ceiling.mutable_needs() = asking.needs;
-  ceiling.set_wants_more(std::exchange(account.used_since_grant, false) || account.waiting > 0);
+  const bool is_in_use = std::exchange(account.used_since_grant, false) || account.waiting > 0;
+  ceiling.set_wants_more(is_in_use && core_.runtime().now() >= account.yields_until);
   const auto session = core_.session.number();
   const auto answer = co_await core_.metadata.transact_step(std::move(step), account.dir);
   // A directory that is gone has no quota.
@@ -349,6 +354,8 @@ awaitable<bool> Quotas::look_after(Account& account) {
   const bool demanded = sum && *sum && seen == account.demands &&
                         ((*sum)->demands() != seen || (*sum)->inode().attr().quota() != account.limit);
   REACHED_IF(demanded, "quota grant is returned on demand");
+  if (demanded && (*sum)->inode().attr().quota() == account.limit)
+    account.yields_until = core_.runtime().now() + kYieldFor;
   if (demanded || (account.is_half_used() && account.used_since_grant))
     std::ignore = co_await ask(account, {.needs = {}, .keeps_left = !demanded});
   co_return true;

@@ -17,7 +17,7 @@ class QuotaClient final : public ForwardingClient {
   bool has_quotas() const override { return true; }
   awaitable<Result<wire::Answer>> send(wire::Transaction transaction, Sending how) override {
     for (auto& step : *transaction.mutable_parts(0)->mutable_steps()) {
-      if (step.has_set_ceiling()) step.mutable_set_ceiling()->set_wants_more(false);
+      if (step.has_set_ceiling() && !takes_grants) step.mutable_set_ceiling()->set_wants_more(false);
       if (step.has_allocate() && is_before_level_8) step.mutable_allocate()->clear_keep_preallocated();
     }
     return ForwardingClient::send(std::move(transaction), std::move(how));
@@ -30,7 +30,7 @@ class QuotaClient final : public ForwardingClient {
     co_return answer;
   }
 
-  bool is_before_level_8 = false;
+  bool is_before_level_8 = false, takes_grants = false;
 };
 
 class QuotaCharges : public testing::Test {
@@ -143,6 +143,33 @@ TEST_F(QuotaCharges, AWriteIntoAPreallocatedRangeIsNeverRefused) {
   set_limit(1000);
   ASSERT_EQ(allocate(file, 2000, 1000, Allocate::keep), Errc::ok);
   EXPECT_EQ(write(file, 2000, 1000), Errc::ok);
+}
+
+TEST_F(QuotaCharges, ALargeRequestGetsTheGrantOfABusyMount) {
+  constexpr std::uint64_t kLimit = 1'000'000;
+  const auto large = create(dir, "large");
+  const auto log = other.make_file(dir, "log").ino();
+  set_limit(kLimit);
+  QuotaClient busy_client(other.client());
+  busy_client.takes_grants = true;
+  FileSystem busy(busy_client);
+  ASSERT_TRUE(world.run(busy.start("busy")));
+  const auto handle = world.run(busy.open(log))->handle;
+  bool is_over = false, has_ended = false;
+  const auto trickle = [&]() -> awaitable<void> {
+    std::uint64_t at = 0;
+    while (!is_over) {
+      EXPECT_TRUE(co_await busy.write(handle, at++, Bytes::copy("x")));
+      co_await world.runtime().sleep(20ms);
+    }
+    has_ended = true;
+  };
+  world.spawn("trickle", trickle());
+  world.run_for(1s);
+  EXPECT_EQ(allocate(large, 0, kLimit / 10 * 8, Allocate::extend), Errc::ok);
+  is_over = true;
+  EXPECT_TRUE(world.run_until([&] { return has_ended; }, 60s));
+  world.run(busy.stop());
 }
 
 TEST_F(QuotaCharges, TheHolesOfACopyKeepPreallocatedRanges) {
