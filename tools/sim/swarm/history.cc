@@ -29,6 +29,9 @@ History::History() {
 }
 
 void History::add(std::uint64_t from, std::uint64_t to, Value value, ChangePtr change) {
+  // A rename or a copy adds every version of its source. With duplicates their number would double each time.
+  for (auto last = entries_.rbegin(); last != entries_.rend() && last->version.change == change; ++last)
+    if (last->from == from && last->to == to && last->version.value == value) return;
   if (from < to) entries_.push_back({from, to, {value, std::move(change)}});
 }
 
