@@ -147,6 +147,8 @@ class Arcs {
   void met(const Uuid& node, const Endpoint& at) { messenger_.met(node, at); }
   /// Returns the same node with the address that it has given last.
   wire::Peer latest_address(wire::Peer peer) const { return messenger_.now(std::move(peer)); }
+  /// When a Raft message last came from the node.
+  Time last_heard(const Uuid& node) const { return messenger_.last_heard(node); }
   /// The process there has died: what Transport::on_death tells.
   void died(const Endpoint& at);
   awaitable<Result<Reply>> page(wire::ArcPageRequest request) { return snapshots_.page(std::move(request)); }

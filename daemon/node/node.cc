@@ -295,7 +295,8 @@ void Node::make_block_service() {
                                   request.header.set_ring(ring_id_.bytes());
                                   transport_.post(std::move(to), std::move(request));
                                 },
-                            .latest = std::bind_front(&Arcs::latest_address, arcs_.get())};
+                            .latest = std::bind_front(&Arcs::latest_address, arcs_.get()),
+                            .last_heard = std::bind_front(&Arcs::last_heard, arcs_.get())};
   block_service_ = std::make_unique<BlockService>(
       *client_, *arcs_, *blocks_, *settings_,
       BlockService::Options{.self = self_,

@@ -7,7 +7,7 @@
 namespace chordfs {
 
 namespace {
-constexpr Duration kDownAfter = 5s, kComparisonTimeout = 3s;
+constexpr Duration kDownAfter = 5s, kComparisonTimeout = 3s, kHeardLately = 1s;
 }
 
 wire::GetBlock whole_block(ArcNumber arc, std::string block, Priority priority) {
@@ -43,7 +43,10 @@ std::optional<Duration> BlockPeers::silent_for(const PlacementTable& table, Node
 
 bool BlockPeers::is_down(const PlacementTable& table, NodeIndex node) {
   const auto silence = silent_for(table, node);
-  return silence && (*silence >= kDownAfter || table.is_out(node));
+  if (!silence || (*silence < kDownAfter && !table.is_out(node))) return false;
+  // After a partition has healed, seconds may pass before the next ping shows that.
+  Uuid id;
+  return !Uuid::parse(table.nodes[node].peer().node(), id) || hooks_.last_heard(id) + kHeardLately <= runtime_.now();
 }
 
 awaitable<Result<Reply>> BlockPeers::call(const PlacementTable& table, NodeIndex node, Request request,

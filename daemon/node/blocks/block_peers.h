@@ -26,6 +26,7 @@ class BlockPeers {
     std::function<void(Endpoint, Request)> post;
     /// Returns the same node with the address that it has given last.
     std::function<wire::Peer(wire::Peer)> latest;
+    std::function<Time(const Uuid&)> last_heard;
   };
 
   BlockPeers(Runtime& runtime, wire::Peer self, Hooks hooks)
