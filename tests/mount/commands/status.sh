@@ -46,7 +46,15 @@ shows() {
 # Asks again and again, beside the test, and keeps every answer; enough: no more.
 ask_on() {
   rm -f "$work/enough" "$work/answers"
-  while [ ! -e "$work/enough" ]; do chordfs status </dev/null >>"$work/answers" 2>&1 || true; done &
+  # The questions overlap, because one that waits for a joining node may outlast the copying.
+  (
+    while [ ! -e "$work/enough" ]; do
+      [ "$(jobs -rp | wc -l)" -lt 4 ] || wait -n || true
+      chordfs status </dev/null >>"$work/answers" 2>&1 &
+      sleep 0.2
+    done
+    wait
+  ) &
   asker=$!
   background+=("$asker")
 }
