@@ -97,11 +97,17 @@ class RingWorld::Operator final : public Program {
   }
 
  private:
+  /// A request without a ring would be answered by a node of another ring that has taken the address of a dead one.
+  void name_ring(Request& request, Index index) {
+    const auto* node = ring_.node(index);
+    request.header.set_ring(node != nullptr ? node->ring_id().bytes() : std::string(Uuid::kBytes, '?'));
+  }
+
   awaitable<void> ask_to_leave(Index index) {
     while (!ring_.gone(index)) {
       Request request;
       request.header.mutable_leave()->set_force(ring_.slots_.at(index)->force == Force::yes);
-      if (const auto* node = ring_.node(index)) request.header.set_ring(node->ring_id().bytes());
+      name_ring(request, index);
       std::ignore = co_await transport_.call(ring_.host(index).endpoint(), std::move(request), 1s);
       co_await runtime_.sleep(kLeavePoll);
     }
@@ -120,7 +126,7 @@ class RingWorld::Operator final : public Program {
       Request request;
       request.header.mutable_upgrade()->set_step(step);
       request.header.mutable_upgrade()->set_level(kLevelCurrent);
-      if (const auto* node = ring_.node(index)) request.header.set_ring(node->ring_id().bytes());
+      name_ring(request, index);
       const auto reply = answered(co_await transport_.call(ring_.host(index).endpoint(), std::move(request), 1s));
       all = all && reply && (step != wire::UpgradeRequest::BEGIN || reply->header.upgrade().arcs_left() == 0);
     }
