@@ -73,6 +73,7 @@ awaitable<Result<Reply>> Leases::renew(wire::RenewLeases request) {
   holder->told = std::max(holder->told, told);
   let_go_.notify_all();
   holder->renewed = came;
+  silent_.erase(holder->session);
 
   struct Asked {
     ArcPtr arc;
@@ -337,8 +338,10 @@ bool Leases::writer_is_done(const wire::Attr& file) {
   // Silence is noted for the session and not for each file: otherwise a dead mount would hold up requests once for
   // every file that it wrote.
   if (heard_of) silent_.erase(writer);
+  // A writer that was silent towards this node may have been talking to the arc's previous leader.
   const bool given_up = heard_of ? now >= writing.since + kWriterFlushMax
-                                 : now >= silent_.try_emplace(writer, now).first->second + kWriterGrace;
+                                 : now >= std::max(silent_.try_emplace(writer, now).first->second + kWriterGrace,
+                                                   mounts_known_from(client_.arc_of_ino(file.ino())));
   // The mount lives, but has not committed in time. It is no holder any more, so that others get at the file.
   if (heard_of && given_up)
     for (const auto& [incarnation, number] : writing.recalls)
