@@ -1,7 +1,7 @@
 """Where the nodes live: each in a network namespace of its own, all on one bridge; or, where that is not permitted, all on 127.0.0.1.
 
-The host (and so the mounts) is on the bridge as .1, node i is .11 + i. A link is cut by taking the host's end of its
-cable down: then nothing passes in either direction, and nobody is told.
+The host is on the bridge as .1, and namespace i, of a node or of a mount, is .11 + i. A link is cut by taking the host's end of
+its cable down: then nothing passes in either direction, and nobody is told.
 Names carry the number of this process; what a killed soak left behind is removed by the next one.
 """
 import os
@@ -11,6 +11,11 @@ import subprocess
 
 def ip(*arguments, check=True):
     return subprocess.run(["ip", *arguments], check=check, capture_output=True, text=True)
+
+
+def add_bridge(name):
+    ip("link", "add", name, "type", "bridge", "stp_state", "0", "forward_delay", "0")
+    ip("link", "set", name, "up")
 
 
 class Loopback:
@@ -41,9 +46,10 @@ class Namespaces:
         self.subnet = free_subnet()
         self.note = f"{nodes} network namespaces on the bridge {self.bridge}, {self.subnet}.0/24"
         try:
-            ip("link", "add", self.bridge, "type", "bridge", "stp_state", "0", "forward_delay", "0")
+            add_bridge(self.bridge)
+            # Otherwise the bridge borrows the address of a port, and changes it when that port is unplugged.
+            ip("link", "set", self.bridge, "address", "02:00:00:00:00:01")
             ip("addr", "add", f"{self.subnet}.1/24", "dev", self.bridge)
-            ip("link", "set", self.bridge, "up")
             for number in range(nodes):
                 self._add(number)
         except BaseException:
@@ -79,6 +85,9 @@ class Namespaces:
     def mend(self, number):
         ip("link", "set", self.cable(number), "up")
 
+    def plug(self, number, bridge):
+        ip("link", "set", self.cable(number), "master", bridge)
+
     def close(self):
         for space in self.made:
             ip("netns", "del", space, check=False)  # Its end of the cable goes, and with it the other.
@@ -98,7 +107,7 @@ def free_subnet():
 def remove_leftovers():
     """Of soaks that were killed: their numbers stand in the names, and no such process runs."""
     spaces = re.findall(r"^(cf(\d+)n\d+)\b", ip("netns", "list", check=False).stdout, re.M)
-    bridges = re.findall(r"\d+: (cf(\d+)b):", ip("link", check=False).stdout)
+    bridges = re.findall(r"\d+: (cf(\d+)[bs]):", ip("link", check=False).stdout)
     for name, pid in spaces:
         if not os.path.exists(f"/proc/{pid}"):
             ip("netns", "del", name, check=False)

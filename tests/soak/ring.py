@@ -16,13 +16,17 @@ MNT_FORCE, MNT_DETACH = 1, 2
 libc = ctypes.CDLL(None)
 
 
+def die_with_parent():
+    libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+
+
 def start(command, output):
     """A process that does not outlive this one, should it be killed; signals of the terminal do not reach it.
 
     Only the main thread may start some.
     """
     return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True,
-                            preexec_fn=lambda: libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL))
+                            preexec_fn=die_with_parent)
 
 
 class Failure(Exception):
@@ -112,14 +116,19 @@ class Node:
 
 
 class Mount:
-    def __init__(self, ring, name):
-        self.ring, self.name = ring, name
+    """`place` is the number of its network namespace. Without one it shares the network of this process."""
+
+    def __init__(self, ring, name, place=None):
+        self.ring, self.name, self.place = ring, name, place
+        self.frozen = []  # Process IDs.
         self.at = f"{ring.directory}/mnt/{name}"
         os.makedirs(self.at)
         self.log = f"{ring.directory}/log/mount-{name}.log"
-        options = ["-o", "dirsync"] if os.environ.get("CHORDFS_TEST_DIRSYNC") else []
+        # In a container the default is dirsync, which would leave metadata write-back untested.
+        option = "dirsync" if os.environ.get("CHORDFS_TEST_DIRSYNC") else "nodirsync"
+        command = [f"{ring.bin}/chordfs-mount", self.at, "--via", ring.via(), "-f", "-o", option]
         with open(self.log, "wb") as log:
-            self.process = start([f"{ring.bin}/chordfs-mount", self.at, "--via", ring.via(), "-f", *options], log)
+            self.process = start(command if place is None else ring.network.command(place, command), log)
 
     def wait(self):
         wait_until(f"mount {self.name} serves", lambda: self.mounted() or self.process.poll() is not None)
@@ -130,6 +139,20 @@ class Mount:
         """Asks the kernel's table only: a stat of a mount whose server is stuck would not return."""
         with open("/proc/self/mountinfo", encoding="utf-8") as f:
             return any(line.split()[4] == self.at for line in f)
+
+    def processes(self):
+        """The IDs of the supervisor and of its worker."""
+        children = subprocess.run(["pgrep", "-P", str(self.process.pid)], capture_output=True, text=True).stdout
+        return [self.process.pid, *map(int, children.split())]
+
+    def freeze(self):
+        self.frozen = self.processes()
+        for pid in self.frozen:
+            os.kill(pid, signal.SIGSTOP)
+
+    def thaw(self):
+        while self.frozen:
+            os.kill(self.frozen.pop(), signal.SIGCONT)
 
     def unmount(self):
         """Well: it must succeed, and the process end with 0."""
@@ -145,6 +168,7 @@ class Mount:
 
     def tear_down(self):
         """By force: that ends every call that waits for an answer, also one of the mount's own process."""
+        self.thaw()
         if self.mounted() and libc.umount2(os.fsencode(self.at), MNT_FORCE | MNT_DETACH) != 0:
             subprocess.run(["fusermount3", "-uz", self.at], capture_output=True)
         if self.process.poll() is None:
@@ -175,8 +199,8 @@ class Ring:
     def via(self):
         return ",".join(node.endpoint for node in self.nodes)
 
-    def mount(self, name):
-        mount = Mount(self, name)
+    def mount(self, name, place=None):
+        mount = Mount(self, name, place)
         self.mounts.append(mount)  # First: whatever comes now, it is torn down.
         mount.wait()
         return mount

@@ -13,17 +13,12 @@ Exit codes: 0 nothing was lost; 1 something was, or a process ended by itself, a
 """
 import argparse
 import os
-import random
-import shutil
-import signal
-import subprocess
 import sys
-import tempfile
 import time
 
 sys.dont_write_bytecode = True
-here = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, here)
+sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+from harness import Harness, add_options, main  # noqa: E402
 from manifest import Model  # noqa: E402
 from nemesis import WEIGHTS, Nemesis  # noqa: E402
 from network import make_network  # noqa: E402
@@ -36,54 +31,28 @@ PROGRESS_EVERY = 10
 
 def parse_options():
     parser = argparse.ArgumentParser(usage=__doc__)
+    add_options(parser)
     parser.add_argument("--minutes", type=float, default=15)
     parser.add_argument("--seconds", type=float, help="instead of --minutes")
-    parser.add_argument("--seed", type=int, default=None)
-    parser.add_argument("--bin", default=os.environ.get("CHORDFS_BIN", os.path.join(here, "../../build-test/bin")))
-    parser.add_argument("--directory", help="for data and logs; made, and removed at the end (default: below /var/tmp)")
     parser.add_argument("--writers", type=int, default=3, help="on each of the two mounts")
     parser.add_argument("--faults", default=",".join(WEIGHTS), help="of: " + ", ".join(WEIGHTS) + "; or none")
-    parser.add_argument("--node-options", default=os.environ.get("CHORDFS_NODE_OPTIONS", ""),
-                        help="more arguments of every chordfs-node, for example how soon a dead node is replaced")
     parser.add_argument("--loopback", action="store_true", help="no network namespaces")
     parser.add_argument("--namespaces", action="store_true", help="fail if network namespaces cannot be made")
     parser.add_argument("--strict", action="store_true", help="an error while at most one node is disturbed is a failure")
-    parser.add_argument("--keep", action="store_true")
-    parser.add_argument("--verbose", action="store_true", help="say every fault")
     options = parser.parse_args()
     options.duration = options.seconds if options.seconds is not None else options.minutes * 60
     options.kinds = [] if options.faults == "none" else options.faults.split(",")
     unknown = set(options.kinds) - set(WEIGHTS)
     if unknown:
         parser.error(f"no such fault: {', '.join(sorted(unknown))}")
-    if options.seed is None:
-        options.seed = random.SystemRandom().randrange(1 << 32)
-    options.bin = os.path.abspath(options.bin)
     return options
 
 
-class Soak:
+class Soak(Harness):
     def __init__(self, options):
-        self.options = options
-        self.started = time.monotonic()
-        self.problems = []
+        super().__init__(options)
         self.late = 0.0  # How long this process was kept from running: the machine's fault, not the ring's.
-        self.network = self.ring = self.writers = self.nemesis = None
-        if options.directory:
-            os.makedirs(options.directory)
-            self.directory = os.path.abspath(options.directory)
-        else:
-            self.directory = tempfile.mkdtemp(prefix="chordfs-soak.", dir="/var/tmp")  # A disk: what nodes will have.
-        # Memory of this machine, not of the ring.
-        self.outside = tempfile.mkdtemp(prefix="chordfs-soak.", dir="/dev/shm" if os.path.isdir("/dev/shm") else None)
-
-    def say(self, text, detail=False):
-        if not detail or self.options.verbose:
-            print(f"{time.monotonic() - self.started:6.1f} s  {text}", flush=True)
-
-    def problem(self, text):
-        self.problems.append(text)
-        self.say(f"FAILED: {text}")
+        self.writers = self.nemesis = None
 
     def run(self):
         options = self.options
@@ -196,66 +165,9 @@ class Soak:
               f"the machine itself was {self.late:.2f} s late at most",
               flush=True)
 
-    def clean_up(self):
-        for signum in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-            signal.signal(signum, signal.SIG_IGN)
-        for what in (self.writers and self.writers.kill, self.ring and self.ring.tear_down, self.network and self.network.close):
-            try:
-                if what:
-                    what()
-            except Exception as e:  # The others must still go.
-                print(f"cleaning up: {type(e).__name__}: {e}", file=sys.stderr)
-        if self.problems and self.options.keep:
-            print(f"kept: {self.directory} {self.outside}")
-            return
-        shutil.rmtree(self.directory, ignore_errors=True)
-        shutil.rmtree(self.outside, ignore_errors=True)
-
-    def show_logs(self):
-        for name in sorted(os.listdir(f"{self.directory}/log"))[-40:] if self.ring else []:
-            print(f"---- {name}, its last lines", file=sys.stderr, flush=True)
-            subprocess.run(["tail", "-n", "12", f"{self.directory}/log/{name}"], stdout=sys.stderr)
+    def kill_load(self):
+        if self.writers:
+            self.writers.kill()
 
 
-def enter_private_mounts(seed):
-    """Starts again in a mount namespace of its own: a copy of our mounts in somebody else's would keep them from ending."""
-    command = ["unshare", "--mount", "--propagation", "private"]
-    if "CHORDFS_SOAK_INSIDE" in os.environ:
-        return
-    if not shutil.which("unshare") or subprocess.run([*command, "true"], capture_output=True).returncode:
-        return  # Not as root: the ordinary namespace does, while nobody copies it.
-    os.environ["CHORDFS_SOAK_INSIDE"] = "yes"
-    os.execvp("unshare", [*command, sys.executable, *sys.argv, "--seed", str(seed)])
-
-
-def interrupted(signum, _):
-    raise Failure(f"interrupted by signal {signum}")
-
-
-def main():
-    options = parse_options()
-    enter_private_mounts(options.seed)
-    for program in ("chordfs-node", "chordfs-mount", "chordfs"):
-        if not os.access(f"{options.bin}/{program}", os.X_OK):
-            sys.exit(f"{options.bin}/{program} is missing: build first, or set CHORDFS_BIN")
-    for signum in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-        signal.signal(signum, interrupted)
-    soak = Soak(options)
-    try:
-        try:
-            soak.run()
-        except Failure as e:
-            soak.problem(str(e))
-        except Exception as e:  # A fault of the soak's own is no proof of anything: not 0 either.
-            soak.problem(f"{type(e).__name__}: {e}")
-            raise
-        finally:
-            soak.report()
-            if soak.problems:
-                soak.show_logs()
-    finally:
-        soak.clean_up()
-    sys.exit(1 if soak.problems else 0)
-
-
-main()
+main(Soak, parse_options())
