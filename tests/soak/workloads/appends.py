@@ -1,0 +1,58 @@
+"""All hosts append records to one log. Each synced record is there once, in one piece, and in the order of time."""
+import collections
+import os
+
+from .records import read_labels, record
+from .workload import Workload, audited
+
+RECORD_BYTES = (40, 40, 300, 5000)
+RECORDS_PER_TURN = 2
+
+
+def labels_of(turn_label):
+    return [f"{turn_label}.{index}" for index in range(RECORDS_PER_TURN)]
+
+
+class Appends(Workload):
+    name = "appends"
+    roles = ("append",)
+
+    def populate(self, worker, calls):
+        calls.write_file(f"{worker.top}/log", b"")
+
+    def work(self, worker):
+        for _ in worker.ticks(3):
+            with worker.turn("append") as calls:
+                log = calls.open(f"{worker.top}/log", os.O_WRONLY | os.O_APPEND)
+                for label in labels_of(calls.label):
+                    calls.write(log, record(label, worker.dice.choice(RECORD_BYTES)))
+                    worker.await_outage()
+                calls(os.fsync, log)
+
+    def audit(self, worker):
+        with worker.turn("audit") as calls:
+            calls.facts["labels"] = read_labels(calls, f"{worker.top}/log")
+
+    def excuses(self, kind, turn, outages):
+        # The other hosts keep writing the file, so an outage of any length may cost dirty data.
+        return kind in ("write gives EIO", "fsync gives EIO", "close gives EIO") and outages.silent(turn.host, turn)
+
+    def check(self, turns, outages):
+        if not (audit := audited(turns)):
+            return
+        written = {label: turn for turn in turns if turn.role == "append" for label in labels_of(turn.label)}
+        found = collections.Counter(audit.facts["labels"])
+        for label, turn in written.items():
+            if found[label] > 1:
+                yield "a record is there twice", turn, label
+            elif not found[label] and not turn.error:
+                yield "a synced record is lost", turn, label
+        latest_begin, last_index = 0.0, {}
+        for label in found:
+            if not (turn := written.get(label)):
+                yield "a record that nobody wrote", audit, label
+            elif not turn.error:
+                index = labels_of(turn.label).index(label)
+                if turn.end < latest_begin or index < last_index.get(turn.label, 0):
+                    yield "a record stands behind a later one", turn, label
+                latest_begin, last_index[turn.label] = max(latest_begin, turn.begin), index
