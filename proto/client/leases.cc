@@ -10,7 +10,9 @@ namespace chordfs {
 
 namespace {
 constexpr Duration kPauseAfterFailure = 200ms;
-}
+/// A renewal is sent so that its reply is expected this long before the lease ends, but not more often than this.
+constexpr Duration kRenewalMargin = 60ms;
+}  // namespace
 
 std::uint64_t LeaseKeeper::incarnation(const Endpoint& node) const {
   auto known = nodes_.find(node);
@@ -95,9 +97,10 @@ Request LeaseKeeper::request_to(const NodeState& state) const {
 
 void LeaseKeeper::hear_of_recalls(const Endpoint& node, const wire::Leases& leases) {
   auto& state = nodes_[node];
-  // What it does not name any more it has heard.
+  // What it does not name any more it has heard, unless this reply is older than the recall.
   const std::set<std::uint64_t> named(leases.numbers().begin(), leases.numbers().end());
-  std::erase_if(state.done, [&](const auto& one) { return !named.contains(one.first); });
+  std::erase_if(state.done,
+                [&](const auto& one) { return one.first <= leases.recall() && !named.contains(one.first); });
   for (int i = 0; i < std::min(leases.inos_size(), leases.numbers_size()); ++i) {
     const auto number = leases.numbers(i), ino = leases.inos(i);
     if (number <= state.told) continue;
@@ -145,19 +148,41 @@ awaitable<void> LeaseKeeper::renew(Endpoint node) {
     if (state.arcs.empty() || tasks_.stopping()) break;
     auto request = request_to(state);
     for (auto arc : state.arcs) request.header.mutable_renew_leases()->add_arcs(arc);
-    auto reply = co_await hooks_.call(node, std::move(request), kLeaseFor);
-    if (!reply || reply->header.error() != 0 || !reply->header.has_leases()) {
-      if (reply.code() == Errc::cancelled) break;
-      co_await runtime_.sleep(runtime_.jitter(kPauseAfterFailure));
-      continue;
+    // The node holds each renewal for kLeaseRound. With a long round trip the lease would end between two replies.
+    const bool overlaps = state.incarnation != 0 && state.took > (kLeaseFor - kRenewalMargin) / 2;
+    const auto next_after = std::max(kLeaseFor - kRenewalMargin - state.took, kRenewalMargin);
+    const OneShot<bool> answered;
+    if (overlaps) {
+      tasks_.spawn("renew leases once", renew_once(node, std::move(request), answered));
+    } else {
+      co_await renew_once(node, std::move(request), answered);
     }
-    const auto& leases = reply->header.leases();
-    // In this order: what is given back at once is given back to this incarnation.
-    take(nodes_[node], leases, sent);
-    if (std::exchange(nodes_[node].peers, leases.peers()) != leases.peers()) hooks_.knows_others(node);
-    hear_of_recalls(node, leases);
+    if (co_await answered.wait_for(runtime_, next_after) == false)
+      co_await runtime_.sleep(runtime_.jitter(kPauseAfterFailure));
   }
   nodes_.erase(node);
+}
+
+awaitable<void> LeaseKeeper::renew_once(Endpoint node, Request request, OneShot<bool> answered) {
+  const auto sent = runtime_.now();
+  const auto incarnation = request.header.renew_leases().incarnation();
+  const auto reply = co_await hooks_.call(node, std::move(request), kLeaseFor);
+  const bool is_good = reply && reply->header.error() == 0 && reply->header.has_leases();
+  answered.set(is_good);
+  const auto state = nodes_.find(node);
+  // Of overlapping renewals, only the first that begins a new incarnation counts.
+  if (state == nodes_.end() || state->second.incarnation != incarnation) co_return;
+  if (!is_good) {
+    state->second.took = {};
+    co_return;
+  }
+  const auto& leases = reply->header.leases();
+  // A reply that brings a recall comes early, and says nothing about the next one.
+  if (leases.inos().empty()) state->second.took = runtime_.now() - sent;
+  // In this order: what is given back at once is given back to this incarnation.
+  take(state->second, leases, sent);
+  if (std::exchange(state->second.peers, leases.peers()) != leases.peers()) hooks_.knows_others(node);
+  hear_of_recalls(node, leases);
 }
 
 }  // namespace chordfs

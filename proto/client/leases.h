@@ -1,6 +1,7 @@
 #pragma once
 // LeaseKeeper: which answers of the arcs' leaders may be given again without asking (daemon/node/sessions/leases.h says
-// why). One request at a time to each node that leads an arc that was asked lately, renewed without end while it is.
+// why). Each node that leads an arc that was asked lately gets one renewal after another. Over a slow link they
+// overlap.
 //
 // Owner: RingClient. Thread: the Runtime's. Errors: none; a lease that cannot be renewed runs out.
 
@@ -74,9 +75,11 @@ class LeaseKeeper {
     std::set<ArcNumber> arcs;
     std::uint64_t told = 0;
     std::uint64_t peers = 0;
+    Duration took{};                              ///< The last renewal took so long.
     std::map<std::uint64_t, std::uint64_t> done;  ///< Recalls that it may not have heard yet: number → inode.
   };
   awaitable<void> renew(Endpoint node);
+  awaitable<void> renew_once(Endpoint node, Request request, OneShot<bool> answered);
   awaitable<void> give_back(Endpoint node, std::uint64_t incarnation, std::uint64_t number, std::uint64_t ino,
                             bool writing);
   Request request_to(const NodeState& state) const;
