@@ -28,8 +28,8 @@ Result<void> check_name(const EntryPlace& place) {
   return {};
 }
 
-/// An error that a hint which is out of date may have brought about.
-bool blames_hint(Errc code) {
+/// Returns true if the error may be due to an outdated idea of what a name stands for.
+bool depends_on_names(Errc code) {
   switch (code) {
     case Errc::not_found:
     case Errc::exists:
@@ -46,44 +46,62 @@ bool blames_hint(Errc code) {
 }
 
 Error gave_up(const EntryPlace& place) {
-  return {Errc::busy, place.name + " cannot be looked up: other mounts keep changing it"};
+  return {Errc::io_error, place.name + " cannot be changed: its arc keeps refusing what a lookup finds"};
 }
 }  // namespace
 
-awaitable<Result<Namespace::Believed>> Namespace::believe(EntryPlace place, Trust trust) {
-  if (trust == Trust::hints)
-    if (auto hint = core_.names.find(place)) co_return Believed{*hint, true};
-  CO_TRY(auto entry, co_await attributes_.entry(std::move(place)));
-  co_return Believed{entry.found, false};
-}
+/// Decides how a removal or a rename goes on. The names are looked up one after the other, and the parts of a
+/// transaction are checked in any order. So a failure counts only if the names are unchanged afterwards, and an attempt
+/// counts only if no other mount has got ahead of it.
+class Namespace::Attempts {
+ public:
+  Trust trust() const { return rounds_ == 0 ? Trust::hints : Trust::nothing; }
 
-awaitable<void> Namespace::give_way(int attempt) {
-  REACHED_IF(attempt > 1, "change of a name backs off");
-  if (attempt > 1) co_await core_.runtime().sleep(core_.runtime().jitter(kGiveWay * (1 << attempt)));
-}
-
-awaitable<Result<Namespace::Outcome>> Namespace::carry_out(Result<wire::Transaction> plan, bool hinted, Ino gone,
-                                                           Purpose purpose) {
-  if (plan && plan->parts_size() == 0 && !hinted) co_return Outcome::done;
-  if (plan && plan->parts_size() == 0) co_return Outcome::plan_again;
-  Error error;
-  if (plan) {
-    auto answer =
-        co_await core_.metadata.transact(std::move(*plan), core_.inodes.find(gone) ? gone : 0, std::move(purpose));
-    if (answer) {
-      REACHED_IF(static_cast<Errc>(answer->error()) == Errc::stale, "change of a name is planned again");
-      if (static_cast<Errc>(answer->error()) == Errc::stale) co_return Outcome::plan_again;
-      core_.attrs.note_change(*answer);
-      co_return Outcome::done;
+  /// Call this with the inodes that the names stand for. Returns the result of the call if it is over.
+  std::optional<Result<void>> saw(const EntryPlace& place, Ino source, Ino target = 0) {
+    if (std::exchange(seen_, {source, target}) != std::pair(source, target)) {
+      verdict_.reset();
+      unexplained_ = 0;
     }
-    error = answer.error();
-  } else {
-    error = plan.error();
+    if (!verdict_ && unexplained_++ == kPlansMax) verdict_ = gave_up(place);
+    return verdict_;
   }
-  REACHED_IF(error.code == Errc::elsewhere, "change of a name meets a split directory");
-  REACHED_IF(hinted && blames_hint(error.code), "cached name was outdated");
-  if (error.code == Errc::elsewhere || (hinted && blames_hint(error.code))) co_return Outcome::plan_again;
-  co_return error;
+  /// Nothing was changed. The call ends with the verdict, if there is one and the next look confirms it.
+  awaitable<void> failed(Runtime& runtime, std::optional<Result<void>> verdict = {}) {
+    constexpr int kDoublingsMax = 6;
+    verdict_ = std::move(verdict);
+    // Without a random pause, mounts that change the same names would get in each other's way again.
+    if (++rounds_ < 2 || verdict_) co_return;
+    REACHED("change of a name backs off");
+    co_await runtime.sleep(runtime.jitter(kGiveWay * (1 << std::min(rounds_, kDoublingsMax))));
+  }
+  /// The arc has shown that a name had changed, although it may look the same again by now.
+  void was_overtaken() { unexplained_ = 0; }
+
+ private:
+  std::pair<Ino, Ino> seen_;
+  std::optional<Result<void>> verdict_;
+  int rounds_ = 0, unexplained_ = 0;
+};
+
+awaitable<Result<Found>> Namespace::believe(EntryPlace place, Trust trust) {
+  if (trust == Trust::hints)
+    if (auto hint = core_.names.find(place)) co_return *hint;
+  CO_TRY(auto entry, co_await attributes_.entry(std::move(place)));
+  co_return entry.found;
+}
+
+awaitable<Result<Namespace::Outcome>> Namespace::carry_out(Result<wire::Transaction> plan, Ino gone, Purpose purpose) {
+  if (!plan) co_return plan.error();
+  const auto answer =
+      co_await core_.metadata.transact(std::move(*plan), core_.inodes.find(gone) ? gone : 0, std::move(purpose));
+  REACHED_IF(answer.code() == Errc::elsewhere, "change of a name meets a split directory");
+  if (answer.code() == Errc::elsewhere) co_return Outcome::plan_again;
+  if (!answer) co_return answer.error();
+  REACHED_IF(static_cast<Errc>(answer->error()) == Errc::stale, "change of a name is planned again");
+  if (static_cast<Errc>(answer->error()) == Errc::stale) co_return Outcome::plan_again;
+  core_.attrs.note_change(*answer);
+  co_return Outcome::done;
 }
 
 // ---- New names ----
@@ -246,6 +264,8 @@ awaitable<Result<wire::Attr>> Namespace::make_inode(EntryPlace place, wire::Inod
 /// The file is an orphan that this session has open, so it goes when it is closed. Quotas count it from its link on.
 awaitable<Result<wire::Attr>> Namespace::make_unnamed(Ino dir, wire::Inode inode, CallNumber call) {
   if (core_.metadata.is_read_only(dir)) co_return Error{Errc::read_only, "a snapshot cannot be changed"};
+  CO_TRY(const auto parent, co_await core_.metadata.get_attr(dir));
+  if (parent.flags() & kFlagImmutable) co_return Error{Errc::not_permitted, "the directory is immutable"};
   const auto ino = core_.client.new_ino(core_.client.arc_of_ino(dir));
   inode.mutable_attr()->set_ino(ino);
   inode.mutable_attr()->set_nlink(0);
@@ -319,18 +339,18 @@ awaitable<Result<void>> Namespace::restore(Removed removed, EntryPlace place) {
 
 awaitable<Result<void>> Namespace::remove(EntryPlace place, wire::UnlinkInode::Kind kind, Caller remover,
                                           CallNumber call) {
-  auto trust = Trust::hints;
-  for (int attempt = 0; attempt < kPlansMax; ++attempt, trust = Trust::nothing) {
-    co_await give_way(attempt);
-    CO_TRY(auto there, co_await believe(place, trust));
-    auto plan = plan_unlink(core_.partitions, place, there.found, kind, remover_of(remover, there.found.ino));
-    CO_TRY(auto outcome, co_await carry_out(std::move(plan), there.hint, there.found.ino, {call}));
-    if (outcome == Outcome::plan_again) continue;
-    REACHED("name is removed");
-    core_.names.put(place, {});
-    co_return Result<void>();
+  for (Attempts attempts;;) {
+    CO_TRY(const auto there, co_await believe(place, attempts.trust()));
+    if (auto verdict = attempts.saw(place, there.ino)) co_return *std::move(verdict);
+    auto plan = plan_unlink(core_.partitions, place, there, kind, remover_of(remover, there.ino));
+    const auto outcome = co_await carry_out(std::move(plan), there.ino, {call});
+    if (outcome && *outcome == Outcome::done) break;
+    if (!outcome && !depends_on_names(outcome.code())) co_return outcome.error();
+    co_await attempts.failed(core_.runtime(), outcome ? std::nullopt : std::optional<Result<void>>(outcome.error()));
   }
-  co_return gave_up(place);
+  REACHED("name is removed");
+  core_.names.put(place, {});
+  co_return Result<void>();
 }
 
 // ---- Names that move ----
@@ -346,45 +366,53 @@ awaitable<Result<void>> Namespace::rename(RenameAsk ask, Caller remover, std::op
     CO_TRY(ask.leaves,
            co_await new_inode(ask.from.dir, {.type = wire::FILE_CHAR, .mode = 0, .rdev = 0, .target = {}}, *whiteout));
   }
-  auto trust = Trust::hints;
-  for (int attempt = 0; attempt < kPlansMax; ++attempt, trust = Trust::nothing) {
-    co_await give_way(attempt);
-    CO_TRY(auto source, co_await believe(ask.from, trust));
-    if (!planted(Defect::commit_after_rename)) CO_TRY_VOID(co_await send_contents(source.found.ino));
-    CO_TRY(auto target, co_await believe(ask.to, trust));
+  for (Attempts attempts;;) {
+    CO_TRY(auto source, co_await believe(ask.from, attempts.trust()));
+    if (!planted(Defect::commit_after_rename)) CO_TRY_VOID(co_await send_contents(source.ino));
+    CO_TRY(auto target, co_await believe(ask.to, attempts.trust()));
+    if (auto verdict = attempts.saw(ask.from, source.ino, target.ino)) co_return *std::move(verdict);
     if (ask.leaves)
       ask.leaves->mutable_attr()->set_ino(core_.client.new_ino(arc_for(ask.from, ask.leaves->attr().type())));
-    ask.remover = remover_of(remover, target.found.ino);
-    auto plan = plan_rename(core_.partitions, ask, source.found, target.found);
+    ask.remover = remover_of(remover, target.ino);
+    auto plan = plan_rename(core_.partitions, ask, source, target);
+    // Both are names of one inode, unless another mount has renamed it between the two looks.
+    if (plan && plan->parts().empty()) {
+      co_await attempts.failed(core_.runtime(), Result<void>());
+      continue;
+    }
     if (plan && ask.how == Rename::exchange) {
-      auto checked = co_await check_ancestors(ask, source.found, target.found);
+      auto checked = co_await check_ancestors(ask, source, target);
       if (!checked) plan = checked.error();
     }
     // Without a plan nothing moves, and nothing is charged.
     const auto from = plan ? ask.from.dir : ask.to.dir;
-    CO_TRY(const auto there, co_await quotas_.charge_move(source.found.ino, from, ask.to.dir));
+    CO_TRY(const auto there, co_await quotas_.charge_move(source.ino, from, ask.to.dir));
     CO_TRY(const auto back,
-           co_await quotas_.charge_move(target.found.ino, ask.how == Rename::exchange ? ask.to.dir : from, from));
-    auto outcome = co_await carry_out(std::move(plan), source.hint || target.hint, target.found.ino,
-                                      {.call = call, .write_through = ask.how == Rename::no_replace});
+           co_await quotas_.charge_move(target.ino, ask.how == Rename::exchange ? ask.to.dir : from, from));
+    auto outcome =
+        co_await carry_out(std::move(plan), target.ino, {.call = call, .write_through = ask.how == Rename::no_replace});
     // Another program has made the target since it was looked for: it is replaced like any other.
-    if (outcome.code() == Errc::exists && ask.how == Rename::plain) outcome = Outcome::plan_again;
-    if (!outcome) co_return outcome.error();
-    if (*outcome == Outcome::plan_again) continue;
-    if (source.found.ino == target.found.ino) co_return Result<void>();
-    REACHED_IF(target.found.present() && ask.how != Rename::exchange, "rename replaces its target");
+    if (outcome.code() == Errc::exists && ask.how == Rename::plain) {
+      attempts.was_overtaken();
+      outcome = Outcome::plan_again;
+    }
+    if (!outcome && !depends_on_names(outcome.code())) co_return outcome.error();
+    if (!outcome || *outcome == Outcome::plan_again) {
+      co_await attempts.failed(core_.runtime(), outcome ? std::nullopt : std::optional<Result<void>>(outcome.error()));
+      continue;
+    }
+    REACHED_IF(target.present() && ask.how != Rename::exchange, "rename replaces its target");
     const auto left = ask.leaves ? Found{ask.leaves->attr().ino(), ask.leaves->attr().type()} : Found{};
-    core_.names.put(ask.from, ask.how == Rename::exchange ? target.found : left);
-    core_.names.put(ask.to, source.found);
+    core_.names.put(ask.from, ask.how == Rename::exchange ? target : left);
+    core_.names.put(ask.to, source);
     if (ask.from.dir != ask.to.dir) {
-      quotas_.moved(source.found.ino);
-      quotas_.moved(target.found.ino);
-      co_await core_.believed.moved(source.found.ino, ask.from.dir);
-      if (ask.how == Rename::exchange) co_await core_.believed.moved(target.found.ino, ask.to.dir);
+      quotas_.moved(source.ino);
+      quotas_.moved(target.ino);
+      co_await core_.believed.moved(source.ino, ask.from.dir);
+      if (ask.how == Rename::exchange) co_await core_.believed.moved(target.ino, ask.to.dir);
     }
     co_return Result<void>();
   }
-  co_return gave_up(ask.from);
 }
 
 awaitable<Result<void>> Namespace::check_ancestors(RenameAsk ask, Found source, Found target) {

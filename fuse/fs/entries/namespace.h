@@ -1,7 +1,7 @@
 #pragma once
 // Namespace: everything that changes a directory. Each operation is one transaction. It is planned from what stands
 // under the names that it changes, at first as this mount remembers them (hints). If an arc finds something else there,
-// the names are looked up and the operation is planned anew, at most kPlansMax times.
+// the names are looked up and the operation is planned anew, for as long as other mounts keep changing them.
 // Owner: FileSystem. Thread: the Runtime's. Errors: those of POSIX, decided by what stood there at one moment.
 
 #include "fuse/fs/core/core.h"
@@ -27,14 +27,10 @@ class Namespace {
 
  private:
   enum class Trust { hints, nothing };
-  /// What stands there, and whether that is only a hint.
-  struct Believed {
-    Found found;
-    bool hint = false;
-  };
   enum class Outcome { done, plan_again };
+  class Attempts;
 
-  awaitable<Result<Believed>> believe(EntryPlace place, Trust trust);
+  awaitable<Result<Found>> believe(EntryPlace place, Trust trust);
   awaitable<Result<DirectoryTraits>> traits(Ino dir);
   /// The mode and the access control lists of a new object.
   static Result<void> hand_down(const DirectoryTraits& parent, std::uint32_t umask, wire::Inode& inode);
@@ -50,12 +46,9 @@ class Namespace {
   /// Gives a further name to an inode. `plan` is called again when the directory turns out to be partitioned.
   awaitable<Result<wire::Answer>> add_name(EntryPlace place, Found what, std::function<wire::Transaction()> plan,
                                            CallNumber call);
-  /// Waits for a random time before a further attempt. Otherwise mounts that change the same names would get in each
-  /// other's way again.
-  awaitable<void> give_way(int attempt);
-  /// Carries a plan out. `hinted`: its errors are to be believed only after a look at what really stands there.
-  /// `gone`: the inode whose name it takes away, if any; the arc is told if it is open here, and keeps it.
-  awaitable<Result<Outcome>> carry_out(Result<wire::Transaction> plan, bool hinted, Ino gone, Purpose purpose);
+  /// Carries a plan out. `gone`: the inode whose name it takes away, if any; the arc is told if it is open here, and
+  /// keeps it.
+  awaitable<Result<Outcome>> carry_out(Result<wire::Transaction> plan, Ino gone, Purpose purpose);
   awaitable<Result<void>> check_ancestors(RenameAsk ask, Found source, Found target);
   awaitable<Result<bool>> lies_below(Ino dir, Ino ancestor);
 
