@@ -78,6 +78,29 @@ std::size_t Acl::group_class() const {
   return mask < entries_.size() ? mask : find(Tag::group);
 }
 
+Acl Acl::from_mode(std::uint32_t mode) {
+  Acl acl;
+  for (const auto tag : {Tag::owner, Tag::group, Tag::others}) acl.entries_.push_back({tag, 0, ~std::uint32_t{0}});
+  acl.set_mode(mode);
+  return acl;
+}
+
+bool Acl::permits(std::uint32_t wanted, Owner owner, std::uint32_t uid,
+                  const std::function<bool(std::uint32_t gid)>& is_in_group) const {
+  const auto has = [wanted](const Entry& entry) { return (entry.permissions & wanted) == wanted; };
+  if (uid == owner.uid) return has(entries_[find(Tag::owner)]);
+  const bool is_unmasked = has(entries_[group_class()]);
+  bool is_member = false;
+  for (const auto& entry : entries_) {
+    if (entry.tag == Tag::user && entry.id == uid) return has(entry) && is_unmasked;
+    if (entry.tag != Tag::group && entry.tag != Tag::named_group) continue;
+    if (!is_in_group(entry.tag == Tag::group ? owner.gid : entry.id)) continue;
+    if (has(entry)) return is_unmasked;
+    is_member = true;
+  }
+  return !is_member && has(entries_[find(Tag::others)]);
+}
+
 std::uint32_t Acl::mode() const {
   const std::uint32_t owner = entries_[find(Tag::owner)].permissions, group = entries_[group_class()].permissions;
   return owner << 6U | group << 3U | entries_[find(Tag::others)].permissions;

@@ -29,7 +29,15 @@ class Acl {
   /// `invalid` for what is no complete list: entries in their order, owner, group and others once each, a mask if there
   /// are named users or groups.
   static Result<Acl> parse(std::string_view value);
+  static Acl from_mode(std::uint32_t mode);
   std::string value() const;
+
+  struct Owner {
+    std::uint32_t uid = 0, gid = 0;
+  };
+  /// Returns true if the user has all the `wanted` bits of rwx, by the algorithm of acl(5).
+  bool permits(std::uint32_t wanted, Owner owner, std::uint32_t uid,
+               const std::function<bool(std::uint32_t gid)>& is_in_group) const;
 
   /// Says no more than nine mode bits do.
   bool minimal() const { return entries_.size() == 3; }
