@@ -87,6 +87,8 @@ constexpr DefectName kDefects[] = {
     {Defect::dead_block_named_again, "dead_block_named_again"},
     {Defect::block_ids_repeat, "block_ids_repeat"},
     {Defect::lost_write_synced, "lost_write_synced"},
+    {Defect::revoked_holder_writes, "revoked_holder_writes"},
+    {Defect::replay_ignores_conflicts, "replay_ignores_conflicts"},
     {Defect::unlock_without_flush, "unlock_without_flush"},
     {Defect::leave_shrinks_voters, "leave_shrinks_voters"},
 };

@@ -92,6 +92,8 @@ enum class Defect : std::uint8_t {
   dead_block_named_again,
   block_ids_repeat,
   lost_write_synced,
+  revoked_holder_writes,
+  replay_ignores_conflicts,
   unlock_without_flush,
   leave_shrinks_voters,
 };

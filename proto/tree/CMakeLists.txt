@@ -4,7 +4,7 @@ chordfs_library(chordfs_tree
     data/appends.cc data/cuts.cc data/dead_blocks.cc data/extents.cc data/preallocation.cc
     lifetime/file_locks.cc lifetime/housekeeping.cc lifetime/lock_sheets.cc lifetime/quotas.cc lifetime/sessions.cc
     lifetime/released_texts.cc lifetime/sums.cc lifetime/trash.cc lifetime/trimming.cc
-    names/delegation.cc names/inode_names.cc names/partitions.cc
+    names/delegation.cc names/inode_names.cc names/partitions.cc names/replay.cc
     records/history.cc records/keys.cc records/locks.cc records/overlay.cc records/seldom.cc records/shares.cc
     records/session_headers.cc records/state.cc
     steps/data_steps.cc steps/inode_steps.cc steps/partition_steps.cc steps/steps.cc steps/transactions.cc

@@ -451,10 +451,13 @@ wire::QueryAnswer answer_from(const OwnArc& own_arc, const Records& records, con
     case wire::Query::kListSessions:
       for (auto session : list_sessions(records)) answer.add_sessions(session);
       return answer;
+    case wire::Query::kListRevocations:
+      return list_revocations(records, query.list_revocations().session());
     case wire::Query::kSessionState:
       if (!own_arc.is_home_of(query.session_state().session()))
         return query_refusal(Errc::invalid, "the session belongs to another arc");
       answer.set_session_open(is_open(records, query.session_state().session()));
+      answer.set_level(level_of(records));
       answer.set_session_key(records.get(session_owner_key(query.session_state().session())).value_or(""));
       return answer;
     case wire::Query::kArcUsage:

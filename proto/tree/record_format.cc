@@ -158,6 +158,8 @@ bool is_record(std::string_view key, std::string_view value) {
       return rest == 2 * kNumber && (value.empty() || value.size() == kNumber);
     case 'V':
       return rest == 2 * kNumber && value.empty();
+    case 'r':
+      return rest == 2 * kNumber && value.size() == kNumber;
     case 'W':
       return rest == kArc && value.size() == kNumber;
     case 'U':

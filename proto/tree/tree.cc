@@ -7,6 +7,7 @@
 #include "proto/tree/admin/placement_records.h"
 #include "proto/tree/admin/ring_settings.h"
 #include "proto/tree/data/dead_blocks.h"
+#include "proto/tree/lifetime/file_locks.h"
 #include "proto/tree/lifetime/housekeeping.h"
 #include "proto/tree/lifetime/released_texts.h"
 #include "proto/tree/lifetime/sessions.h"
@@ -39,7 +40,10 @@ wire::Answer run_part(const Moment& moment, MutableRecords& records, const wire:
   State state(moment.own_arc, records, moment.now);
   StepRunner runner(state, Locks::foreign, session);
   const bool owners = supports(state.level(), feature::kDelegations);
-  if (auto outcome = owners ? runner.check_owned(part.owned()) : Outcome(); !outcome) return outcome.error();
+  if (part.replay() && supports(state.level(), feature::kReplay))
+    runner.check_for_conflicts();
+  else if (auto outcome = owners ? runner.check_owned(part.owned()) : Outcome(); !outcome)
+    return outcome.error();
   const bool behind = owners && part.quiet();
   if (auto outcome = runner.run(part.steps(), behind ? kStepsBehindMax : kStepsPerPartMax); !outcome)
     return outcome.error();
@@ -182,6 +186,10 @@ wire::Answer apply_operation(const Moment& moment, MutableRecords& records, cons
     case wire::Operation::kFenceBlocks:
       if (!supports(level_of(records), feature::kFinalBlockDeath)) break;
       return with_state(moment, records, [&](State& state) { return fence_blocks(state, operation.fence_blocks()); });
+    case wire::Operation::kRevokeLocks:
+      if (!supports(level_of(records), feature::kCourtesy)) break;
+      revoke_file_locks(records, operation.revoke_locks());
+      return {};
     case wire::Operation::KIND_NOT_SET:
       break;
   }

@@ -97,6 +97,7 @@ Role needed(const wire::Operation& operation) {
     case wire::Operation::kPurge:
     case wire::Operation::kClearOutbox:
     case wire::Operation::kFenceBlocks:
+    case wire::Operation::kRevokeLocks:
     case wire::Operation::kRaiseLevel:
     case wire::Operation::KIND_NOT_SET:
       break;
@@ -113,6 +114,7 @@ Role needed(const wire::Query& query) {
     case wire::Query::kReadDelegated:
     case wire::Query::kReadPartitions:
     case wire::Query::kSessionState:
+    case wire::Query::kListRevocations:
     case wire::Query::kListOutbox:
     case wire::Query::kArcUsage:
     case wire::Query::kFindLocks:

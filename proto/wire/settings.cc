@@ -23,6 +23,9 @@ Result<void> check_settings(const wire::RingSettings& settings) {
                              layout->text(), (layout->parity + 1U) | 1U)};
   if (settings.keep_deleted_seconds() > seconds_max)
     return Error{Errc::invalid, "removed files can be kept for at most ten years"};
+  for (const auto seconds : {settings.lock_timeout_seconds(), settings.session_timeout_seconds()})
+    if (seconds != 0 && (seconds < static_cast<std::uint64_t>(kLockTimeout.count()) || seconds > seconds_max))
+      return Error{Errc::invalid, fmt::format("a timeout must be from {} s to ten years", kLockTimeout.count())};
   if (std::max({settings.snapshots_size(), settings.schedules_size(), settings.marked_size() / 2}) > kSnapshotsMax)
     return Error{
         Errc::invalid,
@@ -35,6 +38,15 @@ Result<void> check_settings(const wire::RingSettings& settings) {
       return Error{Errc::invalid,
                    "a snapshot schedule needs an interval of up to ten years, and must keep at least one snapshot"};
   return {};
+}
+
+std::chrono::seconds lock_timeout(const wire::RingSettings& settings) {
+  return std::max(kLockTimeout, std::chrono::seconds(settings.lock_timeout_seconds()));
+}
+
+std::chrono::seconds session_timeout(const wire::RingSettings& settings) {
+  const auto set = settings.session_timeout_seconds();
+  return std::max(lock_timeout(settings), std::chrono::seconds(set != 0 ? set : kSessionTimeoutSeconds));
 }
 
 const wire::Snapshot* find_snapshot(const wire::RingSettings& settings, std::uint64_t dir, std::string_view name) {

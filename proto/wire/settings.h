@@ -8,11 +8,17 @@
 #include <string_view>
 
 #include "proto/base/result.h"
+#include "proto/base/tunable.h"
 #include "proto/wire/settings.pb.h"
 
 namespace chordfs {
 
 inline constexpr std::chrono::seconds kKeepDeleted = std::chrono::hours(24);
+/// A mount that is silent for so long loses a lock that another one wants. This is also the least that can be set,
+/// because mounts rely on it.
+inline constexpr std::chrono::seconds kLockTimeout{12};
+/// A mount that is silent for so long loses its session, and with it all its locks and its journal.
+TUNABLE(std::uint64_t, kSessionTimeoutSeconds, 24 * 3600, 12);
 /// Of the time that names stay in the trash, and of the time between two snapshots of a schedule.
 inline constexpr std::chrono::seconds kSettingTimeMax = std::chrono::days(3660);
 /// Of the whole ring: every node keeps their list in memory, and fetches it after each change.
@@ -24,6 +30,10 @@ inline constexpr std::string_view kSnapshotsName = ".snapshots";
 
 /// The error says what is wrong, to the person who asked for it.
 Result<void> check_settings(const wire::RingSettings& settings);
+
+std::chrono::seconds lock_timeout(const wire::RingSettings& settings);
+/// This is never less than the lock timeout.
+std::chrono::seconds session_timeout(const wire::RingSettings& settings);
 
 /// Null: there is none. It may not be taken yet.
 const wire::Snapshot* find_snapshot(const wire::RingSettings& settings, std::uint64_t dir, std::string_view name);

@@ -63,6 +63,11 @@ std::uint64_t touched_inode(const wire::Step& step) {
   return step.has_accessed() ? step.accessed().ino() : changed_inode(step);
 }
 
+std::uint64_t fenced_inode(const wire::Step& step) {
+  if (step.has_set_lock()) return step.set_lock().ino();
+  return step.has_commit() || step.has_allocate() || step.set_attr().has_size() ? changed_inode(step) : 0;
+}
+
 std::uint64_t directory_of(const wire::Step& step) {
   return step.has_insert() || step.has_remove() ? changed_inode(step) : 0;
 }

@@ -11,6 +11,8 @@ namespace chordfs {
 std::uint64_t changed_inode(const wire::Step& step);
 /// Returns the same, or the inode whose access time the step sets or whose writer it ends.
 std::uint64_t touched_inode(const wire::Step& step);
+/// Returns the file whose contents or locks the step changes, or 0. A revocation of locks fences such steps.
+std::uint64_t fenced_inode(const wire::Step& step);
 /// The directory in which the step gives or takes a name; 0: it does neither.
 std::uint64_t directory_of(const wire::Step& step);
 /// True if one entry in one log is enough. It is not when a directory moves: its new ancestors may lie in any arc, and

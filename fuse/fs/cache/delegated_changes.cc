@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "fuse/fs/cache/delegated_records.h"
+#include "proto/tree/names/replay.h"
 #include "proto/tree/records/keys.h"
 #include "proto/tree/records/state.h"
 #include "proto/wire/steps.h"
@@ -12,6 +13,20 @@ namespace chordfs::fs {
 namespace {
 bool empties(const wire::Step& step) {
   return step.set_attr().has_size() && step.set_attr().size() == 0;
+}
+
+/// Gives the steps what the arc needs to detect conflicts, in case they have to be replayed.
+void note_overwritten(const Records& records, wire::Part& part) {
+  // A rename depends on a file's contents only where these take the place of another file's.
+  const bool replaces = std::ranges::any_of(part.steps(), [](const auto& step) { return step.insert().expected(); });
+  for (auto& step : *part.mutable_steps()) {
+    const auto ino = changed_inode(step);
+    wire::Inode inode;
+    if (ino == 0 || directory_of(step) != 0 || step.has_create() || (step.has_moved() && !replaces) ||
+        !tree::load_inode(records, ino, inode))
+      continue;
+    if (const auto checksum = tree::overwritten_by(step, inode)) step.set_overwrites(*checksum);
+  }
 }
 }  // namespace
 
@@ -91,6 +106,7 @@ std::optional<wire::Answer> DelegatedRecords::apply(wire::Transaction& transacti
   const auto now = client_.runtime().wall_now();
   for (auto& step : *part.mutable_steps()) step.set_at(now);
   auto& records = arcs_.at(part.arc()).records;
+  note_overwritten(records, part);
   auto answer = execute(records, part, now);
   if (answer.error() != 0) return answer;
   for (const auto dir : made_directories)

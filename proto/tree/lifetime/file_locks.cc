@@ -6,10 +6,13 @@
 #include <set>
 
 #include "proto/base/bytes.h"
+#include "proto/base/reached.h"
+#include "proto/state/defects.h"
 #include "proto/tree/lifetime/lock_sheets.h"
 #include "proto/tree/lifetime/sessions.h"
 #include "proto/tree/records/keys.h"
 #include "proto/wire/limits.h"
+#include "proto/wire/steps.h"
 
 namespace chordfs::tree {
 
@@ -232,8 +235,11 @@ Outcome set_file_lock(MutableRecords& records, std::uint32_t level, std::uint64_
   const bool yields = step.yield() && lock.type() != wire::FileLock::NONE;
   if (around.kept && !step.in_vain())
     return refusal(Errc::locked, "another mount holds the delegation for this file's locks");
-  if (around.blocked || (yields && own.empty() && !owner_has_any(records, ino, lock)))
-    return refusal(Errc::would_block, "another process holds a conflicting lock");
+  if (around.blocked || (yields && own.empty() && !owner_has_any(records, ino, lock))) {
+    auto answer = refusal(Errc::would_block, "another process holds a conflicting lock");
+    if (supports(level, feature::kCourtesy)) answer.set_blocker(around.blocker);
+    return answer;
+  }
   LockRanges ranges(own);
   ranges.set(range_of(lock));
   const auto& now = ranges.all();
@@ -271,7 +277,41 @@ Outcome set_file_lock(MutableRecords& records, std::uint32_t level, std::uint64_
   return {};
 }
 
+void revoke_file_locks(MutableRecords& records, const wire::RevokeLocks& operation) {
+  const auto session = operation.session(), ino = operation.ino();
+  if (!records.get(locking_session_key(session, ino))) return;
+  drop(records, ino, session);
+  records.erase(locking_session_key(session, ino));
+  const auto key = revocations_key(session, ino);
+  put_number(records, key, load_number(records, key) + 1);
+}
+
+Outcome check_not_revoked(const Records& records, std::uint64_t session, const wire::Step& step) {
+  const auto ino = fenced_inode(step);
+  const auto count = load_number(records, revocations_key(session, ino));
+  if (count <= step.revocations() || planted(Defect::revoked_holder_writes)) return {};
+  REACHED("step under a revoked lock is fenced");
+  auto answer = refusal(Errc::stale, "the mount's locks on the file were revoked");
+  answer.mutable_revoked()->set_ino(ino);
+  answer.mutable_revoked()->set_count(static_cast<std::uint32_t>(count));
+  return answer;
+}
+
+wire::QueryAnswer list_revocations(const Records& records, std::uint64_t session) {
+  wire::QueryAnswer answer;
+  const auto prefix = revocations_key(session);
+  const auto range = keys_with_prefix(prefix);
+  records.scan(range.from, range.to, [&](std::string_view key, std::string_view value) {
+    auto& one = *answer.add_revocations();
+    one.set_ino(read_u64(key.substr(prefix.size())));
+    one.set_count(static_cast<std::uint32_t>(read_u64(value)));
+    return true;
+  });
+  return answer;
+}
+
 void drop_file_locks_of_session(MutableRecords& records, std::uint64_t session, std::size_t& inodes_max) {
+  erase_below(records, revocations_key(session));
   for (auto ino : inodes_of_session(records, locking_session_key(session), inodes_max)) {
     drop(records, ino, session);
     records.erase(locking_session_key(session, ino));

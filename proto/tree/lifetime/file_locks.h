@@ -1,6 +1,6 @@
 #pragma once
 // Locks that programs have on files (fcntl, flock), each held by an owner of a session. They are records beside the
-// inode, so that "the new holder has it" comes after "the old one's session is fenced" in the one log that its data go
+// inode, so that "the new holder has it" comes after "the old one is fenced" in the one log that its data go
 // through as well. Nobody waits in the tree: what conflicts is answered `would_block`; `locked` while another session
 // keeps the locks of the file to itself (FileLock::KEPT), which the leader asks back. (Locks of transactions are
 // something else: locks.h.)
@@ -33,6 +33,12 @@ std::vector<wire::FileLock> blockers(const Records& records, std::uint64_t ino, 
 
 /// `level`: of the arc.
 Outcome set_file_lock(MutableRecords& records, std::uint32_t level, std::uint64_t session, const wire::SetLock& step);
+
+/// Does nothing if the session has no lock on the file.
+void revoke_file_locks(MutableRecords& records, const wire::RevokeLocks& operation);
+/// Refuses a step that the session has made before it heard of a revocation.
+Outcome check_not_revoked(const Records& records, std::uint64_t session, const wire::Step& step);
+wire::QueryAnswer list_revocations(const Records& records, std::uint64_t session);
 
 /// The session has ended: what it holds of so many inodes; `inodes_max` becomes less by their number.
 void drop_file_locks_of_session(MutableRecords& records, std::uint64_t session, std::size_t& inodes_max);

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "proto/base/bytes.h"
+#include "proto/base/reached.h"
 #include "proto/state/defects.h"
 #include "proto/tree/lifetime/sessions.h"
 #include "proto/tree/records/keys.h"
@@ -16,8 +17,9 @@ struct Holders {
   std::int64_t count = 0;
 };
 
-/// All but this session. What sessions held that have ended is given back on the way.
-Holders other_holders(State& state, std::uint64_t dir, std::uint64_t session) {
+/// All but this session. The grants of sessions that have ended or are silent end on the way.
+Holders other_holders(State& state, const wire::SetCeiling& step, std::uint64_t session) {
+  const auto dir = step.dir();
   std::vector<std::pair<std::uint64_t, wire::Amount>> all;
   state.records().scan(ceiling_key(dir, 0), keys_with_prefix(quota_key(dir)).to,
                        [&](std::string_view key, std::string_view value) {
@@ -26,7 +28,9 @@ Holders other_holders(State& state, std::uint64_t dir, std::uint64_t session) {
                        });
   Holders holders;
   for (const auto& [other, holds] : all) {
-    if (is_closed(state.own_arc(), state.records(), other)) {
+    const bool is_silent = supports(state.level(), feature::kCourtesy) && std::ranges::count(step.silent(), other) > 0;
+    REACHED_IF(is_silent, "quota grant of a silent session ends");
+    if (is_silent || is_closed(state.own_arc(), state.records(), other)) {
       state.records().erase(ceiling_key(dir, other));
     } else if (other != session && !planted(Defect::ceilings_forgotten)) {
       holders.hold = holders.hold + holds;
@@ -63,7 +67,7 @@ wire::Grant grant_room(State& state, const wire::Inode& directory, std::uint64_t
   const auto& limit = directory.attr().quota();
   if (is_zero(limit)) return grant;
   *grant.mutable_limit() = limit;
-  const auto others = other_holders(state, dir, session);
+  const auto others = other_holders(state, step, session);
   const auto free = limit - load_sum(state.records(), dir).total();
   const auto room = free - others.hold - step.holds();
   if (fits(step.needs(), room, limit)) {

@@ -77,6 +77,9 @@ std::string locking_session_key(std::uint64_t session);
 /// The session is the inode's writer.
 std::string writing_session_key(std::uint64_t session, std::uint64_t ino);
 std::string writing_session_key(std::uint64_t session);
+/// The session's locks on the inode were revoked.
+std::string revocations_key(std::uint64_t session, std::uint64_t ino);
+std::string revocations_key(std::uint64_t session);
 std::string low_water_key(std::uint32_t arc);
 std::string usage_key();
 std::string settings_key();

@@ -290,7 +290,8 @@ Outcome StepRunner::commit(const wire::Commit& step) {
     return refusal(Errc::overtaken, "the append is not repeated, because an earlier attempt may have succeeded");
   const bool wrote_last = inode.wrote() == writer_ || (supports(state_.level(), feature::kSessionRecovery) &&
                                                        step.former() != 0 && inode.wrote() == step.former());
-  if (step.behind() && !planted(Defect::written_behind_others) && inode.attr().writer() != writer_ && !wrote_last)
+  if (step.behind() && !is_replay_ && !planted(Defect::written_behind_others) && inode.attr().writer() != writer_ &&
+      !wrote_last)
     return refusal(Errc::overtaken, "another mount has written the file in the meantime");
   if (step.has_append_at()) {
     const bool knows_end = step.alone_since() != 0 && wrote_last && inode.attr().alone_since() == step.alone_since();

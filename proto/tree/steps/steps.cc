@@ -3,10 +3,13 @@
 
 #include <algorithm>
 
+#include "proto/base/reached.h"
 #include "proto/state/defects.h"
+#include "proto/tree/lifetime/file_locks.h"
 #include "proto/tree/lifetime/quotas.h"
 #include "proto/tree/lifetime/trash.h"
 #include "proto/tree/names/delegation.h"
+#include "proto/tree/names/replay.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/posix/names.h"
@@ -33,9 +36,21 @@ Outcome StepRunner::run(const Steps& steps, int steps_max) {
   const auto now = state_.now();
   for (const auto& step : steps) {
     state_.set_now(step.at() != 0 && supports(state_.level(), feature::kDelegations) ? step.at() : now);
+    TRY_VOID(check_preconditions(step));
     TRY_VOID(run(step));
   }
   return {};
+}
+
+Outcome StepRunner::check_preconditions(const wire::Step& step) {
+  if (step.has_revocations() && writer_) TRY_VOID(check_not_revoked(state_.records(), *writer_, step));
+  if (!is_replay_ || !step.has_overwrites() || planted(Defect::replay_ignores_conflicts)) return {};
+  // The other mount's changes may still be in its cache.
+  TRY_VOID(check_writer(changed_inode(step)));
+  const auto* inode = state_.bare_inode(changed_inode(step));
+  if (inode == nullptr || overwritten_by(step, *inode) == step.overwrites()) return {};
+  REACHED("replayed change conflicts");
+  return refusal(Errc::overtaken, "another mount has changed the file in the meantime");
 }
 
 Outcome StepRunner::run(const wire::Step& step) {

@@ -33,6 +33,8 @@ class StepRunner {
   Outcome run(const Steps& steps, int steps_max = kStepsPerPartMax);
   /// Whether the session still owns these directories and inodes.
   Outcome check_owned(const google::protobuf::RepeatedPtrField<wire::Owned>& owned);
+  /// The steps are replayed without their delegations, so each must find what it overwrites unchanged.
+  void check_for_conflicts() { is_replay_ = true; }
   Outcome run(const wire::Step& step);
 
   /// The attributes, as they are now, of each inode that the steps name; and in which directories entries came or went.
@@ -48,6 +50,7 @@ class StepRunner {
   Outcome reserve(const wire::Reserve& step);
   Outcome take_dirmove();
   /// The kinds of steps that the first level does not know.
+  Outcome check_preconditions(const wire::Step& step);
   Outcome run_newer(const wire::Step& step);
   Outcome hold_entry(const wire::HoldEntry& step);
   Outcome set_quota(const wire::SetQuota& step);
@@ -111,6 +114,7 @@ class StepRunner {
   State& state_;
   Locks locks_;
   Writer writer_;
+  bool is_replay_ = false;
   std::uint64_t origin_ = 0;                 ///< The step that is running comes from this mount.
   std::vector<wire::Answer::Place> places_;  ///< Where entries came or went.
   std::optional<wire::Grant> grant_;
