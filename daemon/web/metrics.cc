@@ -145,6 +145,8 @@ void add_mounts(Page& page, const wire::NodeWork& work) {
   };
   total("chordfs_mount_read_bytes_total", "Bytes that programs read on a mount.", &wire::MountWork::bytes_read);
   total("chordfs_mount_written_bytes_total", "Bytes that programs wrote on a mount.", &wire::MountWork::bytes_written);
+  total("chordfs_mount_losses_total", "Files and directories that have lost changes which a mount had acknowledged.",
+        &wire::MountWork::losses);
   total("chordfs_mount_cache_hits_total", "Blocks that a mount found in its cache.", &wire::MountWork::blocks_cached);
   total("chordfs_mount_block_fetches_total", "Blocks, whole or in part, that a mount fetched from nodes.",
         &wire::MountWork::blocks_fetched);

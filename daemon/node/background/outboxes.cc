@@ -22,8 +22,8 @@ TUNABLE(int, kPurgedAtOnce, 100, 1);
 TUNABLE(int, kPortionsAtOnce, 100, 4);
 }  // namespace
 
-Outboxes::Outboxes(Runtime& runtime, Arcs& arcs, RingClient& client, const SessionWatch& sessions,
-                   const OpenFiles& open_files, Leases& leases, Trash& trash, Propose propose)
+Outboxes::Outboxes(Runtime& runtime, Arcs& arcs, RingClient& client, SessionWatch& sessions, OpenFiles& open_files,
+                   Leases& leases, Trash& trash, Propose propose)
     : runtime_(runtime),
       arcs_(arcs),
       client_(client),
@@ -125,8 +125,15 @@ awaitable<void> Outboxes::drop_blocks(ArcNumber number, const wire::QueryAnswer&
 
 awaitable<void> Outboxes::purge_orphans(ArcNumber number, const wire::QueryAnswer& listed, int& portions) {
   wire::Operation orphans;
+  std::map<Session, bool> absent;
   for (const auto& entry : listed.outbox()) {
     if (entry.orphan() == 0 || entry.named_again()) continue;
+    // A mount that is cut off cannot repeat what it has open, and must find its temporary files when it returns.
+    for (const auto session : open_files_.overdue(number, entry.orphan(), runtime_.now())) {
+      if (!absent.contains(session)) absent[session] = co_await sessions_.was_absent(session);
+      REACHED_IF(absent[session], "orphan of an absent mount is kept");
+      if (absent[session]) open_files_.opened(number, entry.orphan(), session, runtime_.now());
+    }
     // Sessions repeat every kSessionRenewEvery what they have open. After kSessionTtl all have been heard.
     const bool certain = sessions_.listening_since(number) + kSessionTtl <= runtime_.now();
     const bool due = orphans_.is_due(number, entry.orphan(), runtime_.now());

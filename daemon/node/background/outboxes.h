@@ -21,7 +21,7 @@ namespace chordfs {
 
 class Outboxes final : public LeaderJob {
  public:
-  Outboxes(Runtime& runtime, Arcs& arcs, RingClient& client, const SessionWatch& sessions, const OpenFiles& open_files,
+  Outboxes(Runtime& runtime, Arcs& arcs, RingClient& client, SessionWatch& sessions, OpenFiles& open_files,
            Leases& leases, Trash& trash, Propose propose);
 
   void start() override;
@@ -51,8 +51,8 @@ class Outboxes final : public LeaderJob {
   Runtime& runtime_;
   Arcs& arcs_;
   RingClient& client_;
-  const SessionWatch& sessions_;
-  const OpenFiles& open_files_;
+  SessionWatch& sessions_;
+  OpenFiles& open_files_;
   Leases& leases_;
   Trash& trash_;
   const Propose propose_;

@@ -80,6 +80,10 @@ awaitable<Result<Reply>> TreeService::query(wire::ArcQuery request, Duration wit
         CO_TRY_VOID(co_await wait_for_writer(arc, std::move(*written), until));
         continue;
       }
+    // A program may act on the answer that there is no lock, so the silent holder must be fenced first.
+    if (request.query().has_find_locks() && runtime_.now() < until &&
+        co_await revoke_silent_holder(arc, request.query().find_locks().ino(), answer))
+      continue;
     const auto keeper = request.query().has_find_locks() ? keeper_in(answer) : 0;
     if (keeper != 0 && runtime_.now() < until &&
         co_await wait_until_released(request.query().find_locks().ino(), keeper))
@@ -137,6 +141,7 @@ awaitable<Result<wire::QueryAnswer>> TreeService::query_of_leader(ArcNumber arc,
       co_return co_await locks_.await_lock(arc, query.await_lock(),
                                            [this, arc, ino = query.await_lock().ino()](const wire::FileLock& lock) {
                                              sessions_.doubt(arc, lock.session());
+                                             revoker_.revoke_later_if_silent(arc, ino, lock.session());
                                              if (lock.kind() == wire::FileLock::KEPT)
                                                std::ignore = leases_.keeper_is_done(ino, lock.session());
                                            });
@@ -145,12 +150,12 @@ awaitable<Result<wire::QueryAnswer>> TreeService::query_of_leader(ArcNumber arc,
     case wire::Query::kWaitsOf:
       co_return co_await locks_.waits_of(arc, query.waits_of());
     case wire::Query::kSessionState: {
-      // Another arc may have requests that wait for this session. So if the session is silent, it is closed at once,
+      // Another arc may have requests that wait for this session. So if the session has expired, it is closed at once,
       // and not only when all sessions are looked at.
       const auto session = query.session_state().session();
       if (client_.arc_of_ino(session) == arc) sessions_.doubt(arc, session);
       CO_TRY(auto state, co_await ask(arcs_, arc, std::move(query), within, confirmed));
-      state.set_low_water_mark(sessions_.low_water_mark(session));
+      sessions_.describe(session, state);
       co_return state;
     }
     case wire::Query::kTransactionState:

@@ -46,7 +46,8 @@ TreeService::TreeService(Runtime& runtime, Arcs& arcs, RingClient& client, Setti
       locks_(runtime, arcs),
       leases_(runtime, arcs, client, open_files_),
       transactions_(runtime, arcs, client, proposer()),
-      sessions_(runtime, arcs, client, chores_, open_files_, locks_, proposer()),
+      sessions_(runtime, arcs, client, chores_, open_files_, locks_, settings, proposer()),
+      revoker_(runtime, arcs, sessions_, settings, locks_, proposer()),
       owners_(client),
       trash_(runtime, arcs, settings, clock, options.trash, proposer()),
       outboxes_(runtime, arcs, client, sessions_, open_files_, leases_, trash_, proposer()),
@@ -176,8 +177,12 @@ awaitable<Result<Reply>> TreeService::change_when_free(ArcNumber arc, wire::Tran
   const Leases::Changer changer{request.lease(), request.lease_number(), session, within,
                                 request.identity().generation()};
   const bool requests = std::ranges::any_of(wanted.parts(0).steps(), requests_delegation);
+  const auto lock = std::ranges::find_if(wanted.parts(0).steps(), &wire::Step::has_set_lock);
+  const auto locked = lock == wanted.parts(0).steps().end() ? 0 : lock->set_lock().ino();
   for (;;) {
+    if (locked != 0) CO_TRY_VOID(revoker_.renew(arc, session));
     auto transaction = wanted;
+    sessions_.end_silent_grants(session, *transaction.mutable_parts(0));
     if (is_alone(transaction)) let_others_go_first(arc, session, *transaction.mutable_parts(0));
     if (requests) drop_busy_requests(session, *transaction.mutable_parts(0));
     CO_TRY(auto answer, co_await change_when_recalled(std::move(transaction), request.identity(), changer));
@@ -186,6 +191,9 @@ awaitable<Result<Reply>> TreeService::change_when_free(ArcNumber arc, wire::Tran
       CO_TRY_VOID(co_await wait_for_writer(arc, std::move(*answer.mutable_written()), until));
     } else if (error != Errc::locked) {
       if (error == Errc::ok) locks_.applied(arc, session, wanted.parts(0));
+      // The arc remembers this refusal, so the mount has to ask again under another number.
+      if (error == Errc::would_block && co_await revoker_.revoke_if_silent(arc, locked, answer.blocker()))
+        answer = tree::refusal(Errc::stale, "the conflicting lock was revoked");
       if (requests) co_await add_pages(wanted.parts(0), changer, answer);
       co_return reply_with(std::move(answer));
     } else if (runtime_.now() >= until) {
@@ -306,13 +314,13 @@ awaitable<Result<Reply>> TreeService::operation(wire::ArcOperation request, Dura
     default:
       co_return Error{Errc::bad_message, "only nodes may send this operation"};
   }
-  bool opening = operation.has_open_session();
+  const bool opening = operation.has_open_session(), is_transient = operation.open_session().transient();
   const auto closing = operation.close_session().session();
   CO_TRY(auto answer,
          co_await (operation.has_prepare()   ? prepare(arc, std::move(operation), within)
                    : operation.has_execute() ? propose_when_recalled(arc, std::move(operation), {.within = within})
                                              : propose(arc, std::move(operation), within)));
-  if (opening && answer.session() != 0) sessions_.heard(answer.session(), runtime_.now());
+  if (opening && answer.session() != 0) sessions_.heard(answer.session(), runtime_.now(), is_transient);
   if (closing != 0) locks_.ended(arc, closing);
   if (finished) transactions_.finished(arc, *finished);
   co_return reply_with(std::move(answer));
@@ -335,13 +343,19 @@ awaitable<Result<Reply>> TreeService::assert_opens(wire::AssertOpens request, Du
     auto state = co_await ask(arcs_, arc, std::move(query), within);
     if (state && !state->session_open()) co_return Error{Errc::session_closed, "the session has expired"};
     // The mount lives, also if the arc is too slow to say whether it knows the session.
-    sessions_.heard(session, came);
+    sessions_.heard(session, came, request.transient());
     sessions_.note_low_water_mark(session, request.low_water_mark());
     if (request.has_work()) mounts_.take(session, std::move(*request.mutable_work()), came, clock_.now());
     if (!state) co_return state.error();
   }
   for (auto ino : request.inos()) open_files_.opened(arc, ino, session, runtime_.now());
-  co_return Reply{};
+  Reply reply;
+  if (!request.has_locks()) co_return reply;
+  CO_TRY_VOID(revoker_.renew(arc, session));
+  wire::Query query;
+  query.mutable_list_revocations()->set_session(session);
+  CO_TRY(*reply.header.mutable_query(), co_await ask(arcs_, arc, std::move(query), within));
+  co_return reply;
 }
 
 }  // namespace chordfs

@@ -17,6 +17,7 @@
 #include "daemon/node/background/sum_carrier.h"
 #include "daemon/node/background/trash.h"
 #include "daemon/node/sessions/leases.h"
+#include "daemon/node/sessions/lock_revoker.h"
 #include "daemon/node/sessions/lock_service.h"
 #include "daemon/node/sessions/mount_reports.h"
 #include "daemon/node/sessions/session_watch.h"
@@ -137,6 +138,8 @@ class TreeService {
   /// Another session may have written to this file what it has not committed. Returns once it has, or after a moment;
   /// the request is then to be tried again. Errors: timed_out after `until`.
   awaitable<Result<void>> wait_for_writer(ArcNumber arc, wire::Attr file, Time until);
+  /// Returns true if one of the locks that a query has found was revoked, because its holder is silent.
+  awaitable<bool> revoke_silent_holder(ArcNumber arc, std::uint64_t ino, const wire::QueryAnswer& found);
 
   Runtime& runtime_;
   Arcs& arcs_;
@@ -150,6 +153,7 @@ class TreeService {
   Leases leases_;
   Transactions transactions_;
   SessionWatch sessions_;
+  LockRevoker revoker_;
   SessionOwners owners_;
   MountReports mounts_;
   Trash trash_;
@@ -161,8 +165,8 @@ class TreeService {
   SnapshotTaker taker_;
   Trimmer trimmer_;
   /// A job may use those before it, so they are stopped in reverse order.
-  const std::array<LeaderJob*, 9> jobs_{&transactions_, &splitter_,  &outboxes_, &sessions_, &trash_,
-                                        &sums_,         &name_walk_, &taker_,    &trimmer_};
+  const std::array<LeaderJob*, 10> jobs_{&transactions_, &splitter_, &outboxes_,  &sessions_, &revoker_,
+                                         &trash_,        &sums_,     &name_walk_, &taker_,    &trimmer_};
   TaskGroup tasks_;
 };
 

@@ -50,6 +50,12 @@ awaitable<bool> TreeService::wait_until_released(std::uint64_t ino, Session keep
   co_return true;
 }
 
+awaitable<bool> TreeService::revoke_silent_holder(ArcNumber arc, std::uint64_t ino, const wire::QueryAnswer& found) {
+  for (const auto& lock : found.locks())
+    if (co_await revoker_.revoke_if_silent(arc, ino, lock.session())) co_return true;
+  co_return false;
+}
+
 awaitable<Result<void>> TreeService::wait_for_writer(ArcNumber arc, wire::Attr file, Time until) {
   if (leases_.writer_is_done(file)) {
     wire::Operation operation;

@@ -139,6 +139,10 @@ void LockService::applied(ArcNumber arc, Session session, const wire::Part& part
   }
 }
 
+void LockService::released(ArcNumber arc, std::uint64_t ino) {
+  if (const auto here = here_.find(arc); here != here_.end()) changed(*here->second, ino);
+}
+
 void LockService::ended(ArcNumber arc, Session session) {
   auto here = here_.find(arc);
   if (here == here_.end()) return;

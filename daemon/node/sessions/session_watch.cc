@@ -5,6 +5,9 @@
 #include <algorithm>
 
 #include "proto/base/at_end.h"
+#include "proto/base/reached.h"
+#include "proto/wire/features.h"
+#include "proto/wire/settings.h"
 
 namespace chordfs {
 
@@ -17,13 +20,14 @@ constexpr Duration kDoubtEvery = 1s;
 }  // namespace
 
 SessionWatch::SessionWatch(Runtime& runtime, Arcs& arcs, RingClient& client, const Chores& chores,
-                           OpenFiles& open_files, LockService& locks, Propose propose)
+                           OpenFiles& open_files, LockService& locks, const SettingsWatch& settings, Propose propose)
     : runtime_(runtime),
       arcs_(arcs),
       client_(client),
       chores_(chores),
       open_files_(open_files),
       locks_(locks),
+      settings_(settings),
       propose_(std::move(propose)),
       tasks_(runtime) {}
 
@@ -51,7 +55,7 @@ Time SessionWatch::listening_since(ArcNumber number) const {
 
 void SessionWatch::tick() {
   const auto now = runtime_.now();
-  known_.expire(now);
+  known_.expire(now, session_timeout(settings_.known()) + kSessionTtl);
   std::erase_if(marks_, [now](const auto& one) { return one.second.heard + kSessionTtl < now; });
 }
 
@@ -77,8 +81,8 @@ awaitable<Result<void>> SessionWatch::verify(ArcNumber arc, Session session) {
   if (home >= client_.arcs().count()) co_return Error{Errc::bad_message, "no such session"};
   expect(arc);
   if (is_verified(arc, session)) co_return Result<void>();
-  CO_TRY(const bool open, co_await is_open(session));
-  if (!open) co_return Error{Errc::session_closed, "the session has expired"};
+  CO_TRY(const auto state, co_await state_of(session));
+  if (!state.session_open()) co_return Error{Errc::session_closed, "the session has expired"};
   known_.verified(arc, session);
   co_return Result<void>();
 }
@@ -88,8 +92,7 @@ void SessionWatch::doubt(ArcNumber arc, Session session) {
   if (home >= client_.arcs().count()) return;
   const auto now = runtime_.now();
   if (home == arc) {
-    if (known_.is_silent(session, listening_since(arc), now) && closing_.insert(session).second)
-      tasks_.spawn("close a silent session", close_silent(arc, session));
+    if (silence(session) >= kSessionTtl) tasks_.spawn("close a silent session", close_if_expired(arc, session));
     return;
   }
   std::erase_if(doubted_, [now](const auto& one) { return one.second + kDoubtEvery <= now; });
@@ -101,12 +104,40 @@ awaitable<void> SessionWatch::fence_in_doubt(ArcNumber arc, Session session) {
   co_await fence_if_closed(arc, session);
 }
 
-awaitable<void> SessionWatch::close_silent(ArcNumber arc, Session session) {
-  const AtEnd closed([&] { closing_.erase(session); });
-  wire::Query query;
-  query.mutable_session_state()->set_session(session);
-  auto state = co_await ask(arcs_, arc, std::move(query));
-  if (state && state->session_open()) co_await close(arc, session);
+// ---- Silent sessions ----
+
+Duration SessionWatch::silence(Session session) const {
+  return known_.silence(session, listening_since(client_.arc_of_ino(session)), runtime_.now());
+}
+
+bool SessionWatch::is_expired(Session session, std::uint32_t level) const {
+  if (!supports(level, feature::kCourtesy) || known_.is_transient(session)) return silence(session) >= kSessionTtl;
+  return settings_.is_sure() && silence(session) >= session_timeout(settings_.known());
+}
+
+void SessionWatch::describe(Session session, wire::QueryAnswer& state) const {
+  state.set_low_water_mark(low_water_mark(session));
+  if (!state.session_open() || !supports(state.level(), feature::kCourtesy) || known_.is_transient(session)) return;
+  state.set_session_silent(silence(session) >= kSessionTtl);
+  state.set_session_absent(known_.was_absent(session, runtime_.now()));
+}
+
+awaitable<bool> SessionWatch::was_absent(Session session) {
+  const auto state = co_await state_of(session);
+  co_return !state || state->session_absent();
+}
+
+void SessionWatch::end_silent_grants(Session session, wire::Part& part) {
+  for (auto& step : *part.mutable_steps()) {
+    if (!step.has_set_ceiling()) continue;
+    auto& silent = silent_[part.arc()];
+    silent[session].granted = runtime_.now();
+    step.mutable_set_ceiling()->clear_silent();
+    // A mount that has just returned may have its new grant before the home's answer about its silence arrives.
+    for (const auto& [other, state] : silent)
+      if (state.asked != Time{} && state.asked > state.granted + kSessionsEvery)
+        step.mutable_set_ceiling()->add_silent(other);
+  }
 }
 
 // ---- Round by round ----
@@ -131,42 +162,53 @@ awaitable<void> SessionWatch::look_at_all(ArcNumber arc) {
   auto listed = co_await ask(arcs_, arc, std::move(query));
   if (!listed) co_return;
   if (listed->sessions().empty()) watched_.erase(arc);
-  for (auto session : listed->sessions()) {
-    if (client_.arc_of_ino(session) != arc)
+  for (auto session : listed->sessions())
+    if (client_.arc_of_ino(session) != arc || silence(session) >= kSessionTtl)
       co_await fence_if_closed(arc, session);
-    else if (known_.is_silent(session, listening_since(arc), runtime_.now()))
-      co_await close(arc, session);
-  }
+    else if (const auto silent = silent_[arc].find(session); silent != silent_[arc].end())
+      silent->second.asked = {};
 }
 
-awaitable<void> SessionWatch::close(ArcNumber arc, Session session) {
+awaitable<void> SessionWatch::close_if_expired(ArcNumber arc, Session session) {
+  if (!closing_.insert(session).second) co_return;
+  const AtEnd closed([&] { closing_.erase(session); });
+  wire::Query query;
+  query.mutable_session_state()->set_session(session);
+  const auto state = co_await ask(arcs_, arc, std::move(query));
+  if (!state || !state->session_open() || !is_expired(session, state->level())) co_return;
+  const auto silent_for = silence(session);
   wire::Operation close;
   close.mutable_close_session()->set_session(session);
   if (!co_await propose_(arc, std::move(close))) co_return;
   known_.forget(session);
   co_await fence(arc, session);
-  spdlog::info("closed session {:x}: its client has been silent for {} s", session, kSessionTtl / 1s);
+  spdlog::info("closed session {:x}: its client has been silent for {} s", session, silent_for / 1s);
 }
 
-awaitable<Result<bool>> SessionWatch::is_open(Session session) {
+awaitable<Result<wire::QueryAnswer>> SessionWatch::state_of(Session session) {
   wire::Query query;
   query.mutable_session_state()->set_session(session);
   CO_TRY(auto state, co_await client_.query(client_.arc_of_ino(session), std::move(query)));
   note_low_water_mark(session, state.low_water_mark());
-  co_return state.session_open();
+  co_return state;
 }
 
 awaitable<bool> SessionWatch::fence_if_closed(ArcNumber arc, Session session) {
-  const auto open = co_await is_open(session);
-  const bool closed = open && !*open;
-  if (closed) co_await fence(arc, session);
-  co_return closed;
+  const auto asked = runtime_.now();
+  const auto state = co_await state_of(session);
+  if (!state) co_return false;
+  REACHED_IF(state->session_silent(), "silent session stays open");
+  if (state->session_silent() || silent_[arc].contains(session))
+    silent_[arc][session].asked = state->session_silent() ? asked : Time{};
+  if (!state->session_open()) co_await fence(arc, session);
+  co_return !state->session_open();
 }
 
 awaitable<void> SessionWatch::fence(ArcNumber arc, Session session) {
   wire::Operation fence;
   fence.mutable_fence_session()->set_session(session);
   known_.drop(arc, session);
+  silent_[arc].erase(session);
   open_files_.drop(arc, session);
   std::ignore = co_await propose_(arc, std::move(fence));  // If that fails, the next round does it.
   locks_.ended(arc, session);

@@ -1,10 +1,11 @@
 #pragma once
 // SessionWatch: which sessions the arcs led here know of, and which of them have ended.
 //
-// The home of a session is the arc that its number lies in. There the mount says every few seconds that it lives, and
-// its session is closed after kSessionTtl of silence. Any other arc in which the session did something asks its home
-// now and then, and fences the session once it is closed: nothing of it can commit in that arc any more, and what it
-// held there is free.
+// The home of a session is the arc that its number lies in. There the mount says every few seconds that it lives.
+// After kSessionTtl of silence the session of a command is closed. That of a mount stays open until the ring's session
+// timeout, as with a courteous NFSv4 server: it loses only its quota grants, and the locks that others want
+// (lock_revoker.h). Any other arc in which the session did something asks its home now and then, and fences the session
+// once it is closed: nothing of it can commit in that arc any more, and what it held there is free.
 //
 // Owner: TreeService. Thread: the Runtime's. start(), and stop() before destruction. Errors stay inside, but for
 // verify(): what failed is tried again in the next round.
@@ -18,6 +19,7 @@
 #include "daemon/node/shared/chores.h"
 #include "daemon/node/shared/leader_job.h"
 #include "daemon/node/shared/propose.h"
+#include "daemon/node/shared/settings_watch.h"
 #include "daemon/node/shared/soft_state.h"
 #include "proto/client/ring_client.h"
 
@@ -27,21 +29,30 @@ class SessionWatch final : public LeaderJob {
  public:
   /// What a fenced session had is removed from `open_files` and `locks`.
   SessionWatch(Runtime& runtime, Arcs& arcs, RingClient& client, const Chores& chores, OpenFiles& open_files,
-               LockService& locks, Propose propose);
+               LockService& locks, const SettingsWatch& settings, Propose propose);
 
   void start() override;
   awaitable<void> stop() override;
 
   /// This node began to lead the arc: what was known of it before counts no more.
-  void began_to_lead(ArcNumber arc) override { known_.drop(arc); }
+  void began_to_lead(ArcNumber arc) override {
+    known_.drop(arc);
+    silent_.erase(arc);
+  }
   /// Looks whether the arc has any sessions, which are then watched.
   awaitable<void> look_for_sessions(ArcNumber arc);
   /// A session begins, ends or does something in the arc.
   void expect(ArcNumber arc) { watched_.try_emplace(arc, runtime_.now()); }
   /// The mount of a session whose home is led here lives: it said so at that time.
-  void heard(Session session, Time at) { known_.heard(session, at); }
+  void heard(Session session, Time at, bool is_transient) { known_.heard(session, at, is_transient); }
   /// How many of these mounts live.
-  std::size_t heard_lately() const { return known_.heard_lately(); }
+  std::size_t heard_lately() const { return known_.heard_lately(runtime_.now()); }
+  /// Adds what only the leader of the session's home knows to its SessionState.
+  void describe(Session session, wire::QueryAnswer& state) const;
+  /// Returns true unless the session's home has heard all its renewals lately, or has closed it.
+  awaitable<bool> was_absent(Session session);
+  /// Makes the part end the quota grants of silent sessions.
+  void end_silent_grants(Session session, wire::Part& part);
 
   /// The session is open, as far as the arc knows; its home is asked the first time. session_closed: it has ended.
   awaitable<Result<void>> verify(ArcNumber arc, Session session);
@@ -59,7 +70,6 @@ class SessionWatch final : public LeaderJob {
 
   /// Since when this node has led the arc and kept up with its messages. Earlier silence proves nothing.
   Time listening_since(ArcNumber arc) const;
-  /// Forgets sessions that have been silent for kSessionTtl: unknown ones count as silent, too. Call now and then.
   void tick() override;
 
  private:
@@ -68,13 +78,19 @@ class SessionWatch final : public LeaderJob {
     Time heard{};
   };
 
+  struct Silent {
+    Time asked{};                ///< Then the session's home was asked, and said that it is silent.
+    Time granted = Time::min();  ///< Then it asked for a quota grant here.
+  };
+
   awaitable<void> rounds();
   awaitable<void> look_at_all(ArcNumber arc);
   /// Asks the session's home.
-  awaitable<Result<bool>> is_open(Session session);
+  awaitable<Result<wire::QueryAnswer>> state_of(Session session);
+  Duration silence(Session session) const;
+  bool is_expired(Session session, std::uint32_t level) const;
   awaitable<void> fence_in_doubt(ArcNumber arc, Session session);
-  awaitable<void> close_silent(ArcNumber arc, Session session);
-  awaitable<void> close(ArcNumber arc, Session session);
+  awaitable<void> close_if_expired(ArcNumber arc, Session session);
   awaitable<void> fence(ArcNumber arc, Session session);
 
   Runtime& runtime_;
@@ -83,11 +99,13 @@ class SessionWatch final : public LeaderJob {
   const Chores& chores_;
   OpenFiles& open_files_;
   LockService& locks_;
+  const SettingsWatch& settings_;
   const Propose propose_;
   KnownSessions known_;
   std::map<ArcNumber, Time> watched_;                      ///< Arcs with sessions, and when those were last looked at.
   std::map<std::pair<ArcNumber, Session>, Time> doubted_;  ///< When each was last asked about.
   std::set<Session> closing_;
+  std::map<ArcNumber, std::map<Session, Silent>> silent_;
   std::map<Session, Mark> marks_;
   TaskGroup tasks_;
 };

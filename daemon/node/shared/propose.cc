@@ -43,6 +43,7 @@ awaitable<Result<wire::Answer>> propose(Runtime& runtime, Arcs& arcs, ArcNumber 
   const auto kind = operation.has_execute() && !locks ? EntryKind::operation : EntryKind::synced;
   std::optional<std::uint64_t> term;
   if (operation.has_decide()) term = operation.decide().number() >> kTransactionBits;
+  if (operation.has_revoke_locks()) term = operation.revoke_locks().term();
   CO_TRY(auto bytes,
          co_await arcs.propose(arc, operation.SerializeAsString(), kind, term, within, purpose_of(operation)));
   wire::Answer answer;

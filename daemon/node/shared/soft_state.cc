@@ -1,5 +1,7 @@
 #include "daemon/node/shared/soft_state.h"
 
+#include <algorithm>
+
 namespace chordfs {
 
 namespace {
@@ -15,6 +17,14 @@ bool OpenFiles::is_open(ArcNumber arc, std::uint64_t ino, Time now) const {
   for (const auto& [session, when] : sessions->second)
     if (when + kSessionTtl > now) return true;
   return false;
+}
+
+std::vector<Session> OpenFiles::overdue(ArcNumber arc, std::uint64_t ino, Time now) const {
+  std::vector<Session> late;
+  if (!is_open(arc, ino, now)) return late;
+  for (const auto& [session, when] : arcs_.at(arc).at(ino))
+    if (when + kAbsentAfter <= now) late.push_back(session);
+  return late;
 }
 
 void OpenFiles::expire(Time now) {
@@ -52,14 +62,37 @@ void Orphans::expire(Time now) {
   std::erase_if(arcs_, [](const auto& arc) { return arc.second.empty(); });
 }
 
-void KnownSessions::expire(Time now) {
-  std::erase_if(heard_, [now](const auto& one) { return one.second + kSessionTtl <= now; });
+void KnownSessions::heard(Session session, Time now, bool is_transient) {
+  auto& heard = heard_.try_emplace(session, Heard{.last = now}).first->second;
+  if (now >= heard.last + kAbsentAfter) heard.returned = now;
+  heard.last = std::max(heard.last, now);
+  heard.is_transient = is_transient;
 }
 
-bool KnownSessions::is_silent(Session session, Time led_since, Time now) const {
-  auto heard = heard_.find(session);
-  auto since = heard == heard_.end() ? led_since : std::max(led_since, heard->second);
-  return since + kSessionTtl <= now;
+bool KnownSessions::is_transient(Session session) const {
+  const auto heard = heard_.find(session);
+  return heard != heard_.end() && heard->second.is_transient;
+}
+
+std::size_t KnownSessions::heard_lately(Time now) const {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(heard_, [now](const auto& one) { return now < one.second.last + kSessionTtl; }));
+}
+
+void KnownSessions::expire(Time now, Duration silence) {
+  std::erase_if(heard_, [&](const auto& one) { return one.second.last + silence <= now; });
+}
+
+Duration KnownSessions::silence(Session session, Time led_since, Time now) const {
+  const auto heard = heard_.find(session);
+  const auto since = heard == heard_.end() ? led_since : std::max(led_since, heard->second.last);
+  return since < now ? now - since : Duration();
+}
+
+bool KnownSessions::was_absent(Session session, Time now) const {
+  const auto heard = heard_.find(session);
+  return heard == heard_.end() || now >= heard->second.last + kAbsentAfter ||
+         now < heard->second.returned + kSessionTtl;
 }
 
 }  // namespace chordfs

@@ -16,10 +16,15 @@ namespace chordfs {
 
 using Session = std::uint64_t;
 
+/// A mount that is not heard for so long has missed two renewals.
+inline constexpr Duration kAbsentAfter = 2 * kSessionRenewEvery + 1s;
+
 class OpenFiles {
  public:
   void opened(ArcNumber arc, std::uint64_t ino, Session session, Time now) { arcs_[arc][ino][session] = now; }
   bool is_open(ArcNumber arc, std::uint64_t ino, Time now) const;
+  /// Returns the sessions that have the inode open, and have missed their renewals in this arc.
+  std::vector<Session> overdue(ArcNumber arc, std::uint64_t ino, Time now) const;
   /// Forgets what was not repeated for kSessionTtl.
   void expire(Time now);
   void drop(ArcNumber arc) { arcs_.erase(arc); }
@@ -67,19 +72,30 @@ class KnownSessions {
     auto found = arcs_.find(arc);
     return found != arcs_.end() && found->second.contains(session);
   }
-  void heard(Session session, Time now) { heard_[session] = now; }
-  std::size_t heard_lately() const { return heard_.size(); }
-  /// Forgets sessions that have been silent for kSessionTtl: unknown ones count as silent, too.
-  void expire(Time now);
-  /// Silent for kSessionTtl, counted from `led_since` at the earliest.
-  bool is_silent(Session session, Time led_since, Time now) const;
+  /// A transient session is that of a command.
+  void heard(Session session, Time now, bool is_transient = false);
+  bool is_transient(Session session) const;
+  /// Returns how many sessions were heard within kSessionTtl.
+  std::size_t heard_lately(Time now) const;
+  /// Forgets sessions that have been silent for so long: unknown ones count as silent, too.
+  void expire(Time now, Duration silence);
+  /// Returns for how long the session has been silent, counted from `led_since` at the earliest.
+  Duration silence(Session session, Time led_since, Time now) const;
+  /// Returns true if the session misses its renewals, or has within kSessionTtl.
+  bool was_absent(Session session, Time now) const;
   void drop(ArcNumber arc) { arcs_.erase(arc); }
   void drop(ArcNumber arc, Session session) { arcs_[arc].erase(session); }
   void forget(Session session) { heard_.erase(session); }
 
  private:
+  struct Heard {
+    Time last{};
+    Time returned = Time::min();  ///< Its last absence ended then.
+    bool is_transient = false;
+  };
+
   std::map<ArcNumber, std::set<Session>> arcs_;
-  std::map<Session, Time> heard_;
+  std::map<Session, Heard> heard_;
 };
 
 }  // namespace chordfs
