@@ -45,13 +45,17 @@ enum class Allocate {
   zero,       ///< The range reads as zeros, and is otherwise as with `extend`.
   zero_keep,  ///< The range reads as zeros, and is otherwise as with `keep`.
 };
-enum class Access { read_write, read_only };
+enum class Access { read_write, read_only, execute };
 /// Where written bytes come from.
 enum class Source {
   call,
   synchronous_call,  ///< With O_DSYNC: the write is committed at once, even under a write delegation.
   mapping,           ///< The kernel writes back a page of a shared mapping (locks/LOCKS.md).
 };
+/// A part of a write(2) has come, and it cannot be told whether more will follow.
+inline constexpr std::uint64_t kRestUnknown = ~std::uint64_t{0};
+/// Where bytes that are read go.
+enum class Destination { page_cache, program };
 /// lseek(2): SEEK_DATA, SEEK_HOLE.
 enum class Seek { data, hole };
 enum class Rename { plain, no_replace, exchange };

@@ -2,6 +2,7 @@
 
 #include "proto/base/at_end.h"
 #include "proto/base/reached.h"
+#include "proto/base/tunable.h"
 #include "proto/client/leases.h"
 #include "proto/wire/steps.h"
 
@@ -13,6 +14,10 @@ namespace {
 constexpr Duration kLapseEvery = 100ms;
 constexpr Duration kCommitAgainAfter = 200ms;
 constexpr int kEndAttempts = 5;
+/// A file that has not changed for so long is unlikely to change during an outage.
+TUNABLE(std::int64_t, kIdleFileSeconds, 60, 0);
+/// If the arc answers but grants no lease, the file may be changing.
+constexpr int kRevalidationsMax = 3;
 /// By then the leader has stopped waiting for a writer's commit.
 constexpr Duration kRecallFlushMax = kWriterFlushMax + 2s;
 /// The arc keeps others out until it has the locks, so the lease need not wait long for them.
@@ -52,7 +57,7 @@ awaitable<Result<void>> Coherence::refresh(std::shared_ptr<InodeState> inode) {
 // ---- The kernel's pages ----
 
 void Coherence::uncover(InodeState& inode) {
-  if (inode.pages.lease() == 0) return;
+  if (inode.pages.lease() == 0) return inode.pages.keep_under(0);
   if (auto same = covered_.find(lease_of(inode)); same != covered_.end()) {
     same->second.erase(inode.ino);
     if (same->second.empty()) covered_.erase(same);
@@ -76,13 +81,47 @@ bool Coherence::cover(InodeState& inode) {
   const auto stamp = stamp_of(inode);
   if (stamp == inode.pages.lease() && stamp != 0) return true;
   const auto [arc, before] = lease_of(inode);
-  const bool gap = before != 0 && !core_.client.holds(arc, before);
+  const auto retained = inode.pages.retained();
+  const bool gap = retained != 0 ? retained != inode.attr.version() : before != 0 && !core_.client.holds(arc, before);
   uncover(inode);
   if (stamp == 0 || gap) core_.inodes.invalidate_pages(inode.ino);
   if (stamp == 0) return false;
   inode.pages.keep_under(stamp);
   covered_[lease_of(inode)].insert(inode.ino);
   return !gap;
+}
+
+bool Coherence::may_retain_pages(const InodeState& inode) {
+  constexpr std::int64_t kSecond = 1'000'000'000;
+  const bool is_idle = inode.attr.ctime() <= core_.runtime().wall_now() - kIdleFileSeconds * kSecond;
+  return inode.write_handles == 0 && inode.locks.none() && (inode.is_executed || is_idle) &&
+         inode.attr.version() != 0 && inode.pages.version() == inode.attr.version();
+}
+
+bool Coherence::lapse(InodeState& inode) {
+  if (may_retain_pages(inode)) {
+    inode.pages.retain(inode.attr.version());
+    return true;
+  }
+  core_.inodes.invalidate_pages(inode.ino);
+  inode.pages.keep_under(0);
+  return false;
+}
+
+awaitable<void> Coherence::revalidate(std::vector<std::shared_ptr<InodeState>> retained) {
+  for (const auto& inode : retained)
+    for (int answers = 0; inode->pages.retained() != 0;) {
+      const auto attr = co_await core_.metadata.get_attr(inode->ino);
+      if (inode->pages.retained() == 0) break;
+      const bool is_unchanged = attr && inode->attr.version() == inode->pages.retained();
+      if (attr.code() == Errc::unavailable ||
+          (is_unchanged && stamp_of(*inode) == 0 && ++answers < kRevalidationsMax)) {
+        co_await core_.runtime().sleep(kLapseEvery);
+        continue;
+      }
+      const bool is_kept = cover(*inode);
+      REACHED_IF(is_kept, "pages outlast the end of their lease");
+    }
 }
 
 awaitable<void> Coherence::watch() {
@@ -94,10 +133,13 @@ awaitable<void> Coherence::watch() {
         ++one;
         continue;
       }
-      for (auto ino : inos) {
-        core_.inodes.invalidate_pages(ino);
-        if (auto inode = core_.inodes.find(ino)) inode->pages.keep_under(0);
-      }
+      std::vector<std::shared_ptr<InodeState>> retained;
+      for (auto ino : inos)
+        if (auto inode = core_.inodes.find(ino); !inode)
+          core_.inodes.invalidate_pages(ino);
+        else if (lapse(*inode))
+          retained.push_back(std::move(inode));
+      if (!retained.empty()) core_.tasks.spawn("revalidate pages", revalidate(std::move(retained)));
       one = covered_.erase(one);
     }
     core_.believed.tidy();
@@ -200,6 +242,11 @@ void Coherence::rolled_back(const Rollback& rollback) {
   }
   REACHED("rollback of acknowledged changes");
   core_.delegations.roll_back(rollback);
+}
+
+bool Coherence::has_locks(Ino ino) {
+  const auto inode = core_.inodes.find(ino);
+  return inode && !inode->locks.none();
 }
 
 void Coherence::closed(const std::shared_ptr<InodeState>& inode) {

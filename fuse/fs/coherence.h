@@ -9,7 +9,8 @@
 // - When another mount asks for the file, the arc recalls the lease: what is unsent is committed, locks that were kept
 //   here are handed over, the kernel's pages go, and then the arc is told.
 // - The kernel's pages go at once if they were read without a lease, and otherwise when the lease runs out, also if no
-//   other mount asks.
+//   other mount asks. The exception are programs and idle files that are only read: their pages outlast an outage, and
+//   go only if the file turns out to have changed.
 //
 // Owner: FileSystem. Thread: the Runtime's. Errors: none of its own; what cannot be committed is tried again until the
 // arc waits no longer.
@@ -49,6 +50,8 @@ class Coherence final : public LeaseHolder {
   bool recalled(Ino ino, bool writing) override;
   awaitable<void> give_back(Ino ino, bool writing) override;
   void rolled_back(const Rollback& rollback) override;
+  bool has_locks(Ino ino) override;
+  void locks_revoked(const wire::Revocations& revoked) override { core_.session.locks_revoked(revoked); }
 
  private:
   using Lease = std::pair<ArcNumber, std::uint64_t>;  ///< An arc, and the stamp of its lease.
@@ -56,6 +59,11 @@ class Coherence final : public LeaseHolder {
   /// The stamp of the lease that covers what this mount knows of the file; 0: there is none.
   std::uint64_t stamp_of(const InodeState& inode);
   void uncover(InodeState& inode);
+  bool may_retain_pages(const InodeState& inode);
+  /// The lease of the file's pages has run out. Returns true if they are retained, and drops them otherwise.
+  bool lapse(InodeState& inode);
+  /// Covers retained pages by a new lease, or drops them.
+  awaitable<void> revalidate(std::vector<std::shared_ptr<InodeState>> retained);
   awaitable<void> watch();
   awaitable<void> flush_recalled(std::shared_ptr<InodeState> inode, std::shared_ptr<void> recall, OneShot<bool> flushed,
                                  OneShot<bool> handed_over);

@@ -54,8 +54,9 @@ void Files::add(std::shared_ptr<InodeState> inode, const memo::Handle& what, Mem
   auto file = std::make_shared<OpenFile>();
   file->handle = what.handle();
   file->memo = std::move(memo);
-  file->session = what.session();
+  file->epoch = what.epoch();
   file->is_read_only = what.read_only();
+  if (!what.read_only()) ++inode->write_handles;
   file->reported = inode->failures.mark();
   file->inode = std::move(inode);
   core_.client.opened(file->inode->ino);
@@ -68,8 +69,9 @@ Handle Files::add(std::shared_ptr<InodeState> inode, CallNumber call, Access acc
   auto& what = *head.mutable_handle();
   what.set_handle(next_handle_++);
   what.set_ino(inode->ino);
-  what.set_session(core_.session.number());
-  what.set_read_only(access == Access::read_only);
+  what.set_epoch(core_.dirty.epoch());
+  what.set_read_only(access != Access::read_write);
+  inode->is_executed |= access == Access::execute;
   add(std::move(inode), what, core_.memos.put(head));
   return what.handle();
 }
@@ -112,7 +114,7 @@ awaitable<Result<Opened>> Files::open(Ino ino, CallNumber call, Access access) {
 
 awaitable<Result<std::shared_ptr<OpenFile>>> Files::usable(Handle handle) {
   CO_TRY(auto file, find(handle));
-  if (!file->inode->locks.none()) CO_TRY_VOID(co_await core_.session.confirm_locks());
+  if (!file->inode->locks.none()) CO_TRY_VOID(co_await core_.session.confirm_locks(file->inode));
   CO_TRY_VOID(file->usable());
   if (core_.lacks_attr(*file->inode)) CO_TRY_VOID(co_await core_.metadata.get_attr(file->inode->ino));
   co_return file;
@@ -122,7 +124,10 @@ awaitable<Result<bool>> Files::lock(Handle handle, wire::FileLock lock, std::sha
   CO_TRY(auto file, co_await usable(handle));
   // Nobody can write a file of a snapshot, so no lock of it is in the way of anything.
   if (file->inode->read_only) co_return false;
-  co_return co_await locks_.set(std::move(file), std::move(lock), std::move(interruption));
+  const auto owner = owner_of(lock);
+  auto done = co_await locks_.set(file, std::move(lock), std::move(interruption));
+  if (done && !is_open(handle)) co_await locks_.abandon(std::move(file), owner);
+  co_return done;
 }
 
 awaitable<Result<std::optional<wire::FileLock>>> Files::test_lock(Handle handle, wire::FileLock lock) {
@@ -144,7 +149,7 @@ awaitable<Result<void>> Files::close(Handle handle, std::uint64_t lock_owner) {
   co_return done;
 }
 
-awaitable<Result<Bytes>> Files::read(Handle handle, std::uint64_t offset, std::size_t size) {
+awaitable<Result<Bytes>> Files::read(Handle handle, std::uint64_t offset, std::size_t size, Destination to) {
   CO_TRY(auto file, co_await usable(handle));
   if (offset == 0) read_ahead_.note_read(file->inode->attr);
   const auto& pages = file->inode->pages;
@@ -152,6 +157,7 @@ awaitable<Result<Bytes>> Files::read(Handle handle, std::uint64_t offset, std::s
     const auto before = pages.recalls();
     CO_TRY_VOID(co_await coherence_.refresh(file->inode));
     auto bytes = co_await reader_.read(file, offset, size);
+    if (to == Destination::program) co_return bytes;
     // Another mount changed the file during this read, or no lease covers what was read. The kernel would fill its
     // pages with these bytes, and nothing would drop them once they are old. So they are read again.
     if ((pages.recalls() != before || !coherence_.is_leased(*file->inode)) && attempt < kReadAttempts) continue;
@@ -226,6 +232,7 @@ awaitable<Result<std::uint64_t>> Files::copy(Handle from, std::uint64_t from_off
   CO_TRY(auto target, co_await usable(to));
   CO_TRY_VOID(target->take_error());
   CO_TRY_VOID(co_await coherence_.refresh(source->inode));
+  CO_TRY_VOID(target->usable());
   co_return co_await copying_.copy(source->inode, from_offset, target->inode, to_offset, length);
 }
 
@@ -237,6 +244,7 @@ awaitable<void> Files::release(Handle handle) {
   auto file = found->second;
   auto inode = file->inode;
   handles_.erase(found);
+  if (!file->is_read_only) --inode->write_handles;
   reader_.note_closed(handle);
   // An unlinked file that no other handle has open: its last bytes are not worth sending.
   bool needless = inode->handles == 1 && inode->attr.version() > 0 && inode->attr.nlink() == 0;
@@ -245,6 +253,8 @@ awaitable<void> Files::release(Handle handle) {
     if (!done && inode->handles == 1) {
       ++unsaved_;
       core_.dirty.note_mount_error(done.error());
+      core_.delegations.fail_next_sync(inode->ino, {Errc::io_error, done.error().context});
+      core_.report_loss(*inode, done.error());
       spdlog::error("inode {:x} was closed with data that could not be saved: {}", inode->ino, done.error().text());
     }
   }

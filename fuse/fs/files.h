@@ -34,7 +34,7 @@ class Files {
 
   awaitable<Result<Opened>> create(EntryPlace place, NewObject object, Caller caller, CallNumber call);
   awaitable<Result<Opened>> open(Ino ino, CallNumber call, Access access = Access::read_write);
-  awaitable<Result<Bytes>> read(Handle handle, std::uint64_t offset, std::size_t size);
+  awaitable<Result<Bytes>> read(Handle handle, std::uint64_t offset, std::size_t size, Destination to);
   awaitable<Result<void>> write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call, Source source);
   awaitable<Result<void>> append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest,
                                  CallNumber call, Source source);
@@ -57,10 +57,10 @@ class Files {
   /// Opens a handle as an earlier process has left it.
   void inherit(Memo memo);
   bool is_open(Handle handle) const { return handles_.contains(handle); }
-
- private:
   /// The open file; an error if something that its program wrote or locked was lost.
   awaitable<Result<std::shared_ptr<OpenFile>>> usable(Handle handle);
+
+ private:
   Result<std::shared_ptr<OpenFile>> find(Handle handle) const;
   /// Before a write. `offset`: nothing if it appends.
   awaitable<Result<Quotas::Charge>> charge(std::shared_ptr<InodeState> inode, std::optional<std::uint64_t> offset,

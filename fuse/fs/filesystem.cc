@@ -90,6 +90,9 @@ awaitable<void> FileSystem::stop() {
   co_await impl_->coherence.stop();
   if (auto flushed = co_await impl_->core.delegations.flush_for_unmount(); !flushed)
     impl_->final_flush = std::move(flushed);
+  if (const auto lost = impl_->core.dirty.take_mount_error(); !lost && impl_->final_flush)
+    impl_->final_flush = Error{Errc::io_error, "changes were lost since the last sync: " + lost.error().text()};
+  co_await impl_->core.losses.flush();
   impl_->core.tasks.stop();
   co_await impl_->core.tasks.join();
   co_await impl_->core.client.close_session();
@@ -183,8 +186,17 @@ void FileSystem::forget_snapshots_unless(std::function<bool(Ino)> is_referred_to
 awaitable<Result<Opened>> FileSystem::open(Ino ino, CallNumber call, Access access) {
   return impl_->files.open(ino, call, access);
 }
-awaitable<Result<Bytes>> FileSystem::read(Handle handle, std::uint64_t offset, std::size_t size) {
-  return impl_->files.read(handle, offset, size);
+awaitable<Result<Bytes>> FileSystem::read(Handle handle, std::uint64_t offset, std::size_t size, Destination to) {
+  return impl_->files.read(handle, offset, size, to);
+}
+awaitable<Result<void>> FileSystem::check_usable(Handle handle) {
+  CO_TRY_VOID(co_await impl_->files.usable(handle));
+  co_return Result<void>();
+}
+bool FileSystem::has_changed_while_open(const wire::Attr& attr) const {
+  const auto inode = impl_->core.inodes.find(attr.ino());
+  return inode && inode->attr.version() == attr.version() &&
+         (inode->pages.recalls() > 0 || inode->pages.version() != attr.version());
 }
 awaitable<Result<void>> FileSystem::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call,
                                           Source source) {

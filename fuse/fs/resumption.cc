@@ -47,7 +47,7 @@ void Resumption::inherit_files(const std::set<CallNumber>& waiting) {
     auto inode = core_.inodes.find(loss.ino());
     if (!inode) continue;
     inode->failures.lose_data();
-    inode->failures.lose_session(loss.session(), error_in(loss));
+    inode->failures.fence(loss.epoch(), error_in(loss));
     inode->loss = std::move(memo);
   }
 }

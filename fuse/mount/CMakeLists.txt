@@ -3,8 +3,9 @@ chordfs_library(chordfs_invalidator
   DEPENDS chordfs_base)
 
 chordfs_library(chordfs_mount
-  SOURCES kernel/attributes.cc kernel/directory.cc kernel/flags.cc kernel/kernel_inodes.cc kernel/moved_names.cc
-    kernel/owners.cc kernel/request.cc kernel/rights.cc kernel/subtree.cc kernel/whole_write.cc
+  SOURCES kernel/attributes.cc kernel/direct_reads.cc kernel/directory.cc kernel/flags.cc kernel/kernel_inodes.cc
+    kernel/moved_names.cc kernel/newer_protocol.cc kernel/owners.cc kernel/request.cc kernel/rights.cc kernel/subtree.cc
+    kernel/system_call.cc kernel/whole_write.cc
     restart/keeper.cc restart/kept.cc restart/line.cc restart/memory_file.cc restart/receive_buffer.cc
     restart/replace.cc restart/unanswered.cc
     serve/callbacks.cc serve/killed_calls.cc serve/operations.cc serve/serve.cc serve/session.cc serve/work.cc

@@ -92,7 +92,7 @@ awaitable<Unanswered> resume(FileSystem& files, Kept& kept, const Options& optio
   auto unanswered = find_unanswered(kept.memos(), kept.device(), kept.control().crashes);
   std::set<CallNumber> waiting;
   for (const auto& [call, memo] : unanswered) waiting.insert(call);
-  files.client().wait_for_majorities(options.hard && !connection_dead(kept.device()));
+  if (!connection_dead(kept.device())) files.client().set_timeout(options.timeout);
   co_await files.resume(session_name(options), std::move(waiting));
   co_return unanswered;
 }
@@ -111,12 +111,13 @@ awaitable<Problem> run_filesystem(Server server, Client& client, const Options& 
                       started.code() != Errc::not_permitted};
   // If the last server died after the unmount, this one only sends what that had left.
   const bool serves = !problem && !(kept.resumes() && connection_dead(kept.device()));
-  client.wait_for_majorities(serves && options.hard);
+  client.set_timeout(serves ? options.timeout : Duration());
   if (serves) {
     if (!(mount_flags(options.fuse) & (MS_NOATIME | MS_RDONLY))) files.keep_access_times();
     problem = co_await serve(server.runtime, files, kept, std::move(unanswered), server.signals, options,
                              [&] { begin_to_serve(server.launch, options); });
   }
+  client.set_timeout({});
   co_await files.stop();
   if (const auto flushed = files.final_flush(); !flushed && !problem)
     problem = Failure{Exit::failed, fmt::format("{}: {}", options.mount_point, flushed.error().context)};

@@ -9,4 +9,11 @@ Activity::Activity(Runtime& runtime, const asio::cancellation_state& coroutine, 
   runtime.activities().push_back(*this);
 }
 
+std::optional<Time> task_begun(Runtime& runtime, const boost::asio::cancellation_state& coroutine) {
+  const auto here = waits_for(runtime, coroutine, [] { return std::string(); });
+  for (const auto& activity : runtime.activities())
+    if (activity.kind() != Activity::Kind::wait && activity.same_coroutine(here)) return activity.begun();
+  return std::nullopt;
+}
+
 }  // namespace chordfs

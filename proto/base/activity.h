@@ -9,6 +9,7 @@
 #include <boost/asio/cancellation_state.hpp>
 #include <boost/intrusive/list.hpp>
 #include <concepts>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -60,6 +61,9 @@ class Activity : public boost::intrusive::list_base_hook<boost::intrusive::link_
 
 /// In the order in which they began.
 using Activities = boost::intrusive::list<Activity, boost::intrusive::constant_time_size<false>>;
+
+/// Returns when the task began that runs this coroutine, or nothing if no TaskGroup runs it.
+std::optional<Time> task_begun(Runtime& runtime, const boost::asio::cancellation_state& coroutine);
 
 /// An Activity whose words come from a function, which may refer to anything that outlives the Activity.
 template <std::invocable Words>

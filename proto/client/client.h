@@ -5,9 +5,9 @@
 // This is the interface; RingClient (ring_client.h) is the real one, LocalClient (tests) keeps every arc in memory.
 //
 // Owner: a mount, a tool, or a node (for its own transactions). Thread: the Runtime's.
-// Errors: those of the tree, as they are; `unavailable` when no holder of the arc answered within the deadline;
+// Errors: those of the tree, as they are; `unavailable` when no holder of the arc answered within the timeout;
 // `session_closed` when this client's session has expired; `cancelled`.
-// Limits: kClientDeadline for a call; kSessionCallsMax operations of one session at once, further ones wait.
+// Limits: kClientDeadline for an attempt; kSessionCallsMax operations of one session at once, further ones wait.
 
 #include <chrono>
 #include <deque>
@@ -31,6 +31,8 @@ inline constexpr Duration kSessionRenewEvery = 3s;
 inline constexpr Duration kSessionTtl = 12s;
 /// Renewed so lately, a session cannot have been closed; afterwards it may have been.
 inline constexpr Duration kSessionSureFor = kSessionTtl - 3s;
+/// This timeout never ends (-o hard).
+inline constexpr Duration kNoTimeout = std::chrono::years(100);
 /// How long what a session tells of its waiting for locks counts.
 inline constexpr Duration kLockWaitAge = 2s;
 
@@ -83,6 +85,10 @@ class LeaseHolder {
   virtual awaitable<void> give_back(std::uint64_t ino, bool writing) = 0;
   /// The holder must forget what it knows of the arc, and report the lost changes to their programs.
   virtual void rolled_back(const Rollback& /*rollback*/) {}
+  /// Returns true if the session may have locks on this open file, which must then be renewed.
+  virtual bool has_locks(std::uint64_t /*ino*/) { return false; }
+  /// The arc has revoked the session's locks on the file so often. The holder may know that already.
+  virtual void locks_revoked(const wire::Revocations& /*revoked*/) {}
 };
 
 /// What another process needs to go on with a client's session.
@@ -158,9 +164,14 @@ class Client {
   /// False: the block was made for a session that is over, and has to be stored anew under another identifier.
   bool may_name(std::string_view block) const;
 
-  /// `wait`: from now on calls to an arc that has no majority wait for one, instead of ending as `unavailable`.
-  void wait_for_majorities(bool wait) { waits_ = wait; }
-  bool waits_for_majorities() const { return waits_; }
+  /// From now on calls wait so long for an arc that is unavailable. With zero, the default, they make one attempt.
+  void set_timeout(Duration timeout) { timeout_ = timeout; }
+  Duration timeout() const { return timeout_; }
+  /// Returns when the calling task, which has waited for the arc `since`, is to give up. Its earlier waits in the same
+  /// outage count too, so that one call of a program does not wait for the timeout several times.
+  virtual awaitable<Time> give_up_at(ArcNumber /*arc*/, Time since) { co_return since + timeout_; }
+  /// Returns true if some arc has lately left a call without an answer, and has not answered since.
+  virtual bool has_outage() const { return false; }
 
   /// The session that was opened last, closed or not; 0: none was.
   virtual std::uint64_t last_session() const = 0;
@@ -183,6 +194,14 @@ class Client {
   virtual awaitable<Result<void>> confirm_session() = 0;
   /// Returns true if confirm_session() would succeed without a message.
   virtual bool is_session_sure() const = 0;
+  /// Counts the times that the session was renewed too late. Its quota grants may have ended then.
+  virtual std::uint64_t session_lapses() const { return 0; }
+  /// Afterwards the LeaseHolder knows of all revocations of the session's locks in the arc. That needs no message while
+  /// the locks are renewed in time.
+  virtual awaitable<Result<void>> confirm_locks(ArcNumber /*arc*/) { co_return Result<void>(); }
+  /// Call this before open_session() in a command. If that is killed, its session ends after kSessionTtl.
+  void make_transient() { is_transient_ = true; }
+  bool is_transient() const { return is_transient_; }
 
   /// Applies the transaction exactly once, or fails; after `unavailable` it may have been applied. A single part is one
   /// log entry, and several parts are a two-phase commit. The client retries on `locked` and `busy` until the deadline.
@@ -251,7 +270,8 @@ class Client {
  private:
   std::uint64_t next_block_ = 1, next_ino_ = 0;
   std::deque<std::weak_ptr<const std::uint64_t>> block_holds_;  ///< Their numbers rise.
-  bool waits_ = false;
+  Duration timeout_{};
+  bool is_transient_ = false;
 };
 
 }  // namespace chordfs

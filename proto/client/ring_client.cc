@@ -7,7 +7,7 @@ RingClient::RingClient(Runtime& runtime, Transport& transport, const std::vector
               {.prepare = [this](Request& request, const Endpoint& node) { session_.name_lease(request, node); },
                .replied = [this](const wire::Reply& reply) { blocks_.learn(reply); },
                .peers_changed = [this] { session_.facts_changed(); },
-               .waits_for_majorities = [this] { return waits_for_majorities(); }}) {}
+               .timeout = [this] { return timeout(); }}) {}
 
 awaitable<void> RingClient::stop() {
   session_.cancel();

@@ -47,6 +47,8 @@ class RingClient : public Client {
   const ArcMap& arcs() const override { return router_.arcs(); }
   bool relaxed() const override { return router_.relaxed(); }
   bool has_quotas() const override { return router_.has_quotas(); }
+  awaitable<Time> give_up_at(ArcNumber arc, Time since) override { return router_.give_up_at(arc, since); }
+  bool has_outage() const override { return router_.has_outage(); }
   awaitable<Result<Location>> locate(Id id) override { return router_.locate(id); }
   awaitable<Result<std::vector<wire::Status>>> walk(bool with_blocks) override;
   awaitable<Result<std::vector<wire::Status>>> quick_walk() override;
@@ -64,6 +66,8 @@ class RingClient : public Client {
   void expect_again(std::uint64_t seq) override { session_.expect_again(seq); }
   awaitable<Result<void>> confirm_session() override { return session_.confirm_session(); }
   bool is_session_sure() const override { return session_.is_sure(); }
+  std::uint64_t session_lapses() const override { return session_.lapses(); }
+  awaitable<Result<void>> confirm_locks(ArcNumber arc) override { return session_.confirm_locks(arc); }
   awaitable<Result<wire::Answer>> send(wire::Transaction transaction, Sending how) override {
     return session_.send(std::move(transaction), std::move(how));
   }

@@ -1,11 +1,13 @@
 #include "proto/client/router.h"
 
 #include <fmt/format.h>
+#include <spdlog/spdlog.h>
 
 #include <algorithm>
 #include <boost/asio/this_coro.hpp>
 #include <chrono>
 
+#include "proto/base/text/printable.h"
 #include "proto/client/introductions.h"
 #include "proto/client/under_way.h"
 #include "proto/rpc/endpoint.h"
@@ -209,7 +211,14 @@ std::optional<Position> Router::begin(ArcCall& call) {
 
 /// The call's time is over. True if a majority of the arc turns out to live, so that the call goes on: nodes that were
 /// silent may only be slow, and their answers may have come while this process had no processor.
-awaitable<bool> Router::goes_on(const ArcCall& call) {
+awaitable<bool> Router::goes_on(const ArcCall& call, Time begun, std::optional<Time> since) {
+  const auto timeout = hooks_.timeout();
+  if (outages_.failed(call.arc(), begun, runtime_.now()) && timeout > 0s)
+    spdlog::warn("calls wait for the ring {}: {}",
+                 timeout == kNoTimeout ? "without a timeout" : fmt::format("for up to {} s", timeout / 1s),
+                 printable(call.given_up().context));
+  auto limit = Time::max();
+  if (since && timeout > 0s) limit = co_await give_up_at(call.arc(), *since);
   const auto question = std::make_shared<LastQuestion>();
   const auto ask_all = [&] {
     for (const auto& node : call.known())
@@ -218,7 +227,7 @@ awaitable<bool> Router::goes_on(const ArcCall& call) {
   };
   const auto asked = runtime_.now();
   for (auto again = ask_all(); question->asking > 0 && runtime_.now() >= call.until();) {
-    const auto until = asked + (question->answered ? kLastAnswer : kFirstAnswer);
+    const auto until = std::min(asked + (question->answered ? kLastAnswer : kFirstAnswer), limit);
     if (runtime_.now() >= until) break;
     // The questions may have been lost in an outage that is over by now.
     if (runtime_.now() >= again) again = ask_all();
@@ -303,22 +312,29 @@ void Router::learn(ArcNumber arc, const ArcCall::Asked& asked, const std::option
 
 awaitable<Result<Reply>> Router::call_arc(ArcNumber arc, Request request, Duration deadline) {
   // Who names a time of his own looks after something himself.
-  if (!hooks_.waits_for_majorities() || deadline != kClientDeadline)
+  if (hooks_.timeout() == 0s || deadline != kClientDeadline)
     co_return co_await try_arc(arc, std::move(request), deadline);
-  for (;;) {
-    auto reply = co_await try_arc(arc, request);
-    if (reply.code() != Errc::unavailable || !hooks_.waits_for_majorities()) co_return reply;
+  for (const auto since = runtime_.now();;) {
+    auto reply = co_await try_arc(arc, request, deadline, since);
+    if (reply.code() != Errc::unavailable || runtime_.now() >= co_await give_up_at(arc, since)) co_return reply;
     co_await runtime_.sleep(runtime_.jitter(kWaitEvery));
   }
 }
 
-awaitable<Result<Reply>> Router::try_arc(ArcNumber arc, Request request, Duration deadline) {
+awaitable<Time> Router::give_up_at(ArcNumber arc, Time since) {
+  const auto task = task_begun(runtime_, co_await asio::this_coro::cancellation_state);
+  const auto outage = outages_.since(arc, runtime_.now());
+  co_return std::max(task.value_or(since), std::min(since, outage)) + hooks_.timeout();
+}
+
+awaitable<Result<Reply>> Router::try_arc(ArcNumber arc, Request request, Duration deadline, std::optional<Time> since) {
+  const auto begun = runtime_.now();
   ++runtime_.counts().of("requests to arcs");
   ArcCall call(arc, runtime_.now(), deadline);
   const auto leader =
       waits_for(runtime_, co_await asio::this_coro::cancellation_state, [&call] { return call.words(); });
   const auto guess = begin(call);
-  while (runtime_.now() < call.until() || co_await goes_on(call)) {
+  while (runtime_.now() < call.until() || co_await goes_on(call, begun, since)) {
     auto node = call.next();
     if (!node) {
       CO_TRY_VOID(co_await find_nodes(call));
@@ -329,6 +345,8 @@ awaitable<Result<Reply>> Router::try_arc(ArcNumber arc, Request request, Duratio
     learn(arc, asked, guess);
     switch (call.take(asked, runtime_.now())) {
       case ArcCall::Then::answered:
+        if (const auto outage = outages_.answered(arc, runtime_.now()); outage && hooks_.timeout() > 0s)
+          spdlog::info("the ring answers again after {} s", *outage / 1s);
         if (reply && guess && asked.node == guess->at && !call.looked_up()) count_guess();
         co_return answered(std::move(reply));
       case ArcCall::Then::same_node:

@@ -17,6 +17,7 @@
 #include "proto/client/client.h"
 #include "proto/client/locations.h"
 #include "proto/client/lookup.h"
+#include "proto/client/routing/outages.h"
 #include "proto/rpc/transport.h"
 
 namespace chordfs {
@@ -32,8 +33,8 @@ class Router {
     std::function<void(Request&, const Endpoint&)> prepare;
     std::function<void(const wire::Reply&)> replied;
     std::function<void()> peers_changed;
-    /// Returns true if calls are to wait for an arc without a majority instead of failing (-o hard).
-    std::function<bool()> waits_for_majorities;
+    /// Returns how long calls wait for an arc that is unavailable.
+    std::function<Duration()> timeout;
   };
 
   Router(Runtime& runtime, Transport& transport, const std::vector<Endpoint>& via, Hooks hooks)
@@ -73,10 +74,15 @@ class Router {
 
   /// Sends one request to one node, without a retry.
   awaitable<Result<Reply>> call(Endpoint to, Request request, Duration timeout);
-  /// Sends the request to the arc's leader. With the default deadline, a hard mount waits for ever.
+  /// Sends the request to the arc's leader. With the default deadline, attempts are repeated until the timeout.
   awaitable<Result<Reply>> call_arc(ArcNumber arc, Request request, Duration deadline = kClientDeadline);
-  /// Sends the request to the arc's leader, and gives up at the deadline also on a hard mount.
-  awaitable<Result<Reply>> try_arc(ArcNumber arc, Request request, Duration deadline = kClientDeadline);
+  /// Sends the request to the arc's leader, in one attempt. If no node answers at all, that takes longer than the
+  /// deadline, because the nodes may only be slow; but it does not go on beyond the client's timeout, counted `since`.
+  awaitable<Result<Reply>> try_arc(ArcNumber arc, Request request, Duration deadline = kClientDeadline,
+                                   std::optional<Time> since = {});
+  /// Client describes these.
+  awaitable<Time> give_up_at(ArcNumber arc, Time since);
+  bool has_outage() const { return outages_.any(runtime_.now()); }
   awaitable<Result<Location>> locate(Id id);
   /// With `patience` the walk ends when some nodes have answered, and then none for so long.
   awaitable<Result<std::vector<wire::Status>>> walk(wire::StatusRequest request, std::optional<Duration> patience = {});
@@ -90,7 +96,7 @@ class Router {
                                                       Duration hop);
   /// Chooses the first node to ask. Returns its position if that is only a guess of the location cache.
   std::optional<Position> begin(ArcCall& call);
-  awaitable<bool> goes_on(const ArcCall& call);
+  awaitable<bool> goes_on(const ArcCall& call, Time begun, std::optional<Time> since);
   awaitable<Result<void>> find_nodes(ArcCall& call);
   awaitable<Result<Reply>> ask(const ArcCall& call, Endpoint node, Request& request, ArcCall::Asked& asked);
   void learn(ArcNumber arc, const ArcCall::Asked& asked, const std::optional<Position>& guess);
@@ -106,6 +112,7 @@ class Router {
   bool quotas_ = false;
   std::map<ArcNumber, Endpoint> cache_;
   std::map<Endpoint, Time> silent_until_;
+  Outages outages_;
   Locations locations_;
   Counters counters_;
   TaskGroup asks_;  ///< Requests of lookups and walks run here, because they may outlast their caller.

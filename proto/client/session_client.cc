@@ -14,6 +14,8 @@ namespace {
 /// While a transaction waits, arcs remember what they answered to all later ones of its session: at most so many.
 constexpr std::uint64_t kLaterOnesMax = 500'000;
 
+constexpr Duration kConfirmAgainAfter = 100ms;
+
 /// The facts of a session change once for so many transactions.
 constexpr std::uint64_t kSeqsAtOnce = 256;
 
@@ -147,11 +149,9 @@ awaitable<Result<wire::Answer>> SessionClient::send(wire::Transaction transactio
   if (verifies()) verifier_.prepare(arc, request.header);
   const bool may_be_late = router_.relaxed() && is_alone(ask.transaction());
   const auto asked = runtime_.now();
-  const auto is_to_go_on = [&] {
-    return how.in_vain || (client_.waits_for_majorities() && next_seq_ - number.seq < kLaterOnesMax);
-  };
-  auto again = is_to_go_on() || verifies() ? std::optional(request) : std::nullopt;
-  auto reply = co_await router_.try_arc(arc, std::move(request));
+  const bool may_go_on = how.in_vain || client_.timeout() > 0s;
+  auto again = may_go_on || verifies() ? std::optional(request) : std::nullopt;
+  auto reply = co_await router_.try_arc(arc, std::move(request), kClientDeadline, asked);
   // Each attempt has the same number, so it happens at most once.
   while (again) {
     if (reply) {
@@ -160,15 +160,17 @@ awaitable<Result<wire::Answer>> SessionClient::send(wire::Transaction transactio
       if (how.check) CO_TRY_VOID(how.check());
       verifier_.prepare(arc, again->header);
     } else {
-      if (!is_to_go_on() || reply.code() == Errc::cancelled || reply.code() == Errc::session_closed ||
-          session_ != session)
+      if (!may_go_on || reply.code() == Errc::cancelled || reply.code() == Errc::session_closed || session_ != session)
+        break;
+      if (!how.in_vain && (reply.code() != Errc::unavailable || next_seq_ - number.seq >= kLaterOnesMax ||
+                           runtime_.now() >= co_await router_.give_up_at(arc, asked)))
         break;
       REACHED("transaction is sent again");
       if (how.in_vain) how.in_vain();
       place = {};  // Others may have to do with arcs that answer.
       place = co_await places_.acquire();
     }
-    reply = co_await router_.try_arc(arc, *again);
+    reply = co_await router_.try_arc(arc, *again, kClientDeadline, how.in_vain ? runtime_.now() : asked);
   }
   if (may_be_late && !(reply && reply->header.has_verified())) unsynced_[arc] = ++changes_;
   number.answered = reply.has_value();
@@ -188,6 +190,7 @@ awaitable<Result<void>> SessionClient::open_session(std::string name) {
   if (session_ != 0) co_return Result<void>();
   wire::Operation operation;
   operation.mutable_open_session()->set_name(std::move(name));
+  operation.mutable_open_session()->set_transient(client_.is_transient());
   const auto asked = runtime_.now();
   // If a retry opens a second session, nobody renews the first, and it expires.
   CO_TRY(auto answer, co_await operate(client_.random_arc(), std::move(operation)));
@@ -237,36 +240,61 @@ awaitable<void> SessionClient::renew(Duration first_after) {
     std::map<ArcNumber, std::vector<std::uint64_t>> by_arc;
     by_arc[client_.arc_of_ino(session_)];
     for (const auto& [ino, count] : opens_) by_arc[client_.arc_of_ino(ino)].push_back(ino);
-    for (auto& [arc, inos] : by_arc) tasks_.spawn("assert opens", assert_opens(arc, std::move(inos)));
+    for (auto& [arc, inos] : by_arc) {
+      const bool has_locks =
+          holder_ != nullptr && std::ranges::any_of(inos, std::bind_front(&LeaseHolder::has_locks, holder_));
+      tasks_.spawn("assert opens", assert_opens(arc, std::move(inos), has_locks));
+    }
   }
 }
 
 awaitable<Result<void>> SessionClient::confirm_session() {
-  Time renewed_before;
-  do {
-    renewed_before = renewed_;
-    if (session_ == 0) co_return Error{Errc::session_closed, "the session has expired"};
-    if (is_sure()) co_return Result<void>();
-    co_await assert_opens(client_.arc_of_ino(session_), {});
-    if (session_ == 0) co_return Error{Errc::session_closed, "the session has expired"};
-    if (is_sure()) co_return Result<void>();
-    // A busy node may answer so late that its answer proves nothing any more. It lives, so it is asked again.
-  } while (client_.waits_for_majorities() || renewed_ != renewed_before);
-  co_return Error{Errc::unavailable, "no node can confirm that the session is still open"};
+  return confirm(client_.arc_of_ino(session_), renewed_, false);
 }
 
-awaitable<void> SessionClient::assert_opens(ArcNumber arc, std::vector<std::uint64_t> inos) {
+awaitable<Result<void>> SessionClient::confirm_locks(ArcNumber arc) {
+  return confirm(arc, locks_renewed_.try_emplace(arc, Time::min()).first->second, true);
+}
+
+awaitable<Result<void>> SessionClient::confirm(ArcNumber arc, const Time& renewed, bool has_locks) {
+  const auto session = session_;
+  const auto since = runtime_.now();
+  for (bool may_ask = true;;) {
+    if (session_ == 0 || session_ != session) co_return Error{Errc::session_closed, "the session has expired"};
+    if (runtime_.now() < renewed + kSessionSureFor) co_return Result<void>();
+    if (!may_ask)
+      co_return Error{Errc::unavailable, "no node can confirm that the mount's session and locks are valid"};
+    const auto before = renewed, again_at = runtime_.now() + kConfirmAgainAfter;
+    co_await assert_opens(arc, {}, has_locks);
+    if (renewed == before && session_ == session)
+      co_await runtime_.sleep(std::max<Duration>(again_at - runtime_.now(), {}));
+    // A busy node may answer so late that its answer proves nothing any more. It lives, so it is asked again.
+    may_ask = renewed != before || (!is_shut_out_ && runtime_.now() < co_await router_.give_up_at(arc, since));
+  }
+}
+
+awaitable<void> SessionClient::assert_opens(ArcNumber arc, std::vector<std::uint64_t> inos, bool has_locks) {
   const auto asked = runtime_.now();
   Request request;
   auto& opens = *request.header.mutable_assert_opens();
   opens.set_arc(arc);
   auto session = session_;
   opens.set_session(session);
+  opens.set_has_locks(has_locks);
+  opens.set_transient(client_.is_transient());
   opens.mutable_inos()->Add(inos.begin(), inos.end());
   if (work_ && arc == client_.arc_of_ino(session)) *opens.mutable_work() = work_();
   if (low_water_mark_ && arc == client_.arc_of_ino(session)) opens.set_low_water_mark(low_water_mark_());
   auto reply = co_await router_.call_arc(arc, std::move(request), kSessionRenewEvery);
-  if (reply && session_ == session && arc == client_.arc_of_ino(session)) renewed_ = std::max(renewed_, asked);
+  if (reply && session_ == session && arc == client_.arc_of_ino(session)) {
+    if (!is_sure()) ++lapses_;
+    renewed_ = std::max(renewed_, asked);
+  }
+  if (reply && session_ == session && has_locks) {
+    for (const auto& revoked : reply->header.query().revocations()) holder_->locks_revoked(revoked);
+    auto& renewed = locks_renewed_.try_emplace(arc, asked).first->second;
+    renewed = std::max(renewed, asked);
+  }
   if (reply.code() == Errc::session_closed && session_ == session) session_ = 0;
   if (reply) is_shut_out_ = false;
   if (reply.code() == Errc::not_permitted && !std::exchange(is_shut_out_, true) && shut_out_) shut_out_(reply.error());

@@ -32,6 +32,8 @@ class SessionClient {
   awaitable<void> close_session();
   awaitable<Result<void>> confirm_session();
   bool is_sure() const { return session_ != 0 && runtime_.now() - renewed_ < kSessionSureFor; }
+  std::uint64_t lapses() const { return lapses_; }
+  awaitable<Result<void>> confirm_locks(ArcNumber arc);
   void tell_work(std::function<wire::MountWork()> work) { work_ = std::move(work); }
   void report_low_water_mark(std::function<std::uint64_t()> mark) { low_water_mark_ = std::move(mark); }
   void opened(std::uint64_t ino);
@@ -78,7 +80,9 @@ class SessionClient {
   /// Asks what has become of the arc's unstable entries, so that a loss is found while the leader remembers the term.
   awaitable<void> verify_arc(ArcNumber arc);
   awaitable<void> renew(Duration first_after);
-  awaitable<void> assert_opens(ArcNumber arc, std::vector<std::uint64_t> inos);
+  awaitable<void> assert_opens(ArcNumber arc, std::vector<std::uint64_t> inos, bool has_locks = false);
+  /// Renews the session or its locks in the arc, until the time of the last renewal is recent enough.
+  awaitable<Result<void>> confirm(ArcNumber arc, const Time& renewed, bool has_locks);
 
   Client& client_;
   Router& router_;
@@ -88,6 +92,8 @@ class SessionClient {
   std::uint64_t last_session_ = 0;
   bool renewing_ = false;
   Time renewed_{};  ///< The session was open at this time or later.
+  std::uint64_t lapses_ = 0;
+  std::map<ArcNumber, Time> locks_renewed_;  ///< The holder knows of all revocations in each arc before this time.
   std::function<wire::MountWork()> work_;
   std::function<std::uint64_t()> low_water_mark_;
   std::map<std::uint64_t, std::size_t> opens_;

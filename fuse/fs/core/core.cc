@@ -24,6 +24,7 @@ Core::Core(Client& ring_client, CacheSizes cache_sizes, Memos& mount_memos)
                    .believed = believed,
                    .inodes = inodes,
                    .dirty = dirty,
+                   .losses = losses,
                    .session = session,
                    .metadata = metadata}),
       metadata({.client = client,
@@ -36,6 +37,11 @@ Core::Core(Client& ring_client, CacheSizes cache_sizes, Memos& mount_memos)
                 .session = session,
                 .delegations = delegations},
                sizes.answer_bytes) {}
+
+void Core::report_loss(const InodeState& inode, const Error& why) {
+  losses.add({inode.ino}, {}, why);
+  if (inode.attr.parent() != 0) delegations.fail_next_sync(inode.attr.parent(), {Errc::io_error, why.context});
+}
 
 void Core::resume(std::string name) {
   session.resume(std::move(name));

@@ -2,6 +2,7 @@
 // Core creates and connects the parts that all operations of one FileSystem share. Each part keeps its state private.
 // Owner: FileSystem. Thread: the Runtime's. It lives as long as any operation is in flight.
 
+#include <functional>
 #include <string>
 
 #include "fuse/fs/cache/lookups.h"
@@ -20,6 +21,8 @@ class Core {
   Runtime& runtime() { return client.runtime(); }
   /// Continues with the session and the journal of a crashed process.
   void resume(std::string name);
+  /// Logs and counts that an open file has lost something, and makes the next fsync of its directory fail.
+  void report_loss(const InodeState& inode, const Error& why);
   /// Returns true if a crashed process has opened the file, or its arc was rolled back, and the attributes have not
   /// been fetched since.
   bool lacks_attr(const InodeState& inode) const {
@@ -32,7 +35,8 @@ class Core {
   Outcomes outcomes{memos};
   TaskGroup tasks;
   InodeTable inodes;
-  DirtyData dirty{memos, outcomes, inodes};
+  LossLog losses{client, tasks};
+  DirtyData dirty{memos, outcomes, inodes, std::bind_front(&Core::report_loss, this)};
   Names names;
   Partitions partitions;
 

@@ -28,9 +28,10 @@ void DirtyData::note_loss(InodeState& state, const Error& why) {
   memo::Head head;
   auto& loss = *head.mutable_loss() = loss_of(why);
   loss.set_ino(state.ino);
-  loss.set_session(state.failures.lost_session());
+  loss.set_epoch(state.failures.fenced_epoch());
   memos_.replace(state.loss, head);
   note_mount_error(why);
+  on_loss_(state, why);
 }
 
 void DirtyData::note_mount_error(const Error& why) {
@@ -51,10 +52,10 @@ void DirtyData::report_once(InodeState& state, const Error& why) {
   note_loss(state, why);
 }
 
-void DirtyData::fail_handles(InodeState& state, std::uint64_t up_to_session, std::string_view why) {
+void DirtyData::fail_handles(InodeState& state, std::string_view why) {
   const Error error{Errc::io_error, fmt::format("inode {:x}: {}", state.ino, why)};
   const Memos::Together together(memos_);
-  state.failures.lose_session(up_to_session, error);
+  state.failures.fence(epoch_++, error);
   note_loss(state, error);
   if (!state.writing.unsent().empty()) note_incomplete(state.ino);
   state.writing.clear();

@@ -63,8 +63,19 @@ bool MetadataStore::changes_snapshot(const wire::Transaction& transaction) const
   return false;
 }
 
-awaitable<Result<wire::Answer>> MetadataStore::change(const wire::Transaction& transaction, Ino opened,
-                                                      Purpose purpose) {
+awaitable<Result<wire::Answer>> MetadataStore::change(wire::Transaction& transaction, Ino opened, Purpose purpose) {
+  for (;;) {
+    CO_TRY_VOID(session_.fence(transaction, purpose.epoch));
+    auto answer = co_await change_once(transaction, opened, purpose);
+    if (answer && answer->has_revoked())
+      session_.locks_revoked(answer->revoked());
+    else if (!answer || !session_.was_overtaken_by_revocation(transaction))
+      co_return answer;
+  }
+}
+
+awaitable<Result<wire::Answer>> MetadataStore::change_once(const wire::Transaction& transaction, Ino opened,
+                                                           Purpose purpose) {
   if (changes_snapshot(transaction)) co_return Error{Errc::read_only, "a snapshot cannot be changed"};
   const AtEnd changed([&] {
     for (const auto& part : transaction.parts()) unsettled_.insert(part.arc());

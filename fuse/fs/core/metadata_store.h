@@ -82,7 +82,9 @@ class MetadataStore {
 
  private:
   /// This fails with session_closed also if the session was replaced while the change waited for its turn.
-  awaitable<Result<wire::Answer>> change(const wire::Transaction& transaction, Ino opened, Purpose purpose);
+  /// Repeats the transaction if it meets a revocation of locks that no program has relied on.
+  awaitable<Result<wire::Answer>> change(wire::Transaction& transaction, Ino opened, Purpose purpose);
+  awaitable<Result<wire::Answer>> change_once(const wire::Transaction& transaction, Ino opened, Purpose purpose);
   /// Sends the transaction to the arcs, and keeps a handoff record of it until they have answered.
   awaitable<Result<wire::Answer>> send(const wire::Transaction& transaction, Ino opened, Purpose purpose);
   bool changes_snapshot(const wire::Transaction& transaction) const;

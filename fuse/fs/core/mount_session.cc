@@ -2,7 +2,11 @@
 
 #include <spdlog/spdlog.h>
 
+#include <algorithm>
 #include <utility>
+
+#include "proto/base/reached.h"
+#include "proto/wire/steps.h"
 
 namespace chordfs::fs {
 
@@ -25,16 +29,13 @@ awaitable<Result<void>> MountSession::replace(std::uint64_t expired) {
     expired_ = expired;
     on_expiry_();
     const Memos::Together together(memos_);
-    // A lock on one file may stand for others, as that of a database for its log. What was written under it must not
-    // arrive while another mount has it.
-    const bool had_locks = inodes_.has_locks();
     for (const auto& [ino, state] : inodes_.all()) {
       state->writer.named(std::nullopt, 0);
       const bool unsent = !state->writing.unsent().empty();
-      if (state->locks.lose_session())
-        dirty_.fail_handles(*state, expired, "the session expired: its locks are lost");
-      else if (unsent && (had_locks || !client_.leases()))
-        dirty_.fail_handles(*state, expired, "the session expired: unsynced data is lost");
+      if (state->locks.lose_all(0))
+        dirty_.fail_handles(*state, "the session expired: its locks are lost");
+      else if (unsent && !client_.leases())
+        dirty_.fail_handles(*state, "the session expired: unsynced data is lost");
       else if (unsent)
         state->writer.written_in(client_.last_session());
     }
@@ -50,6 +51,47 @@ awaitable<Result<void>> MountSession::replace(std::uint64_t expired) {
 awaitable<Result<void>> MountSession::confirm_locks() {
   if (!inodes_.has_locks()) co_return Result<void>();
   co_return co_await confirm();
+}
+
+awaitable<Result<void>> MountSession::confirm_locks(std::shared_ptr<InodeState> inode) {
+  if (inode->locks.none()) co_return Result<void>();
+  CO_TRY_VOID(co_await confirm());
+  if (!inode->locks.has_program_locks() && inode->locks.kept() == nullptr) co_return Result<void>();
+  if (client_.runtime().now() < inode->locks.confirmed() + kSessionSureFor) co_return Result<void>();
+  const auto present = number_;
+  const auto sure = co_await client_.confirm_locks(client_.arc_of_ino(inode->ino));
+  co_return sure.code() == Errc::session_closed ? co_await replace(present) : sure;
+}
+
+void MountSession::locks_revoked(const wire::Revocations& revoked) {
+  const auto inode = inodes_.find(revoked.ino());
+  if (!inode || revoked.count() <= inode->locks.revocations()) return;
+  const Memos::Together together(memos_);
+  if (!inode->locks.lose_all(revoked.count())) return;
+  REACHED("returning mount has lost a lock");
+  dirty_.fail_handles(*inode, "another mount took its lock while this one was silent");
+  inode->writer.stop_keeping();
+  inode->forget_version();
+  inodes_.invalidate_pages(inode->ino);
+}
+
+Result<void> MountSession::fence(wire::Transaction& transaction, std::uint64_t epoch) const {
+  for (auto& step : *transaction.mutable_parts(0)->mutable_steps()) {
+    step.clear_revocations();
+    const auto ino = fenced_inode(step);
+    const auto inode = ino != 0 ? inodes_.find(ino) : nullptr;
+    if (!inode) continue;
+    if (epoch != 0) TRY_VOID(inode->failures.check_not_fenced(epoch));
+    if (step.has_set_lock() || inode->locks.has_program_locks()) step.set_revocations(inode->locks.revocations());
+  }
+  return {};
+}
+
+bool MountSession::was_overtaken_by_revocation(const wire::Transaction& transaction) const {
+  return std::ranges::any_of(transaction.parts(0).steps(), [this](const wire::Step& step) {
+    const auto inode = step.has_set_lock() ? inodes_.find(step.set_lock().ino()) : nullptr;
+    return inode && step.has_revocations() && step.revocations() < inode->locks.revocations();
+  });
 }
 
 awaitable<Result<void>> MountSession::confirm() {

@@ -1,10 +1,10 @@
 #pragma once
-// The MountSession keeps this mount's session with the ring open, and decides what is lost when it expires.
+// The MountSession keeps this mount's session with the ring open, and decides what is lost in an outage.
 //
-// An expired session is replaced at once, so that other work goes on. Dirty data is committed in the new session,
-// unless another mount has written the file meanwhile. Locks and delegations are lost; if there were locks, so is all
-// dirty data. Every handle of a file that has lost something fails from then on, or its program would take the data for
-// safe.
+// A mount that was silent keeps its session, and loses only the locks of files on which another mount wanted one. After
+// the ring's session timeout it loses all locks and its journal. An expired session is replaced at once, so that other
+// work goes on, and dirty data is committed in the new one unless another mount has written the file meanwhile.
+// A file that has lost a lock also loses its dirty data, and its handles fail from then on. No other file is affected.
 //
 // Owner: Core. Thread: the Runtime's.
 
@@ -30,6 +30,8 @@ class MountSession {
 
   /// Returns a number that grows with each new session of this mount.
   std::uint64_t number() const { return number_; }
+  /// Returns a number that also grows when the session was renewed too late, which may have ended its quota grants.
+  std::uint64_t tenure() const { return number_ + client_.session_lapses(); }
   bool has_expired(std::uint64_t number) const { return expired_ != 0 && number <= expired_; }
 
   /// Returns a number that tells this mount from others and survives a remount, like the client ID of NFSv4.
@@ -39,6 +41,14 @@ class MountSession {
   awaitable<Result<void>> confirm();
   /// Call this before acting under a file lock: a process that was suspended for long may have lost the lock.
   awaitable<Result<void>> confirm_locks();
+  /// Does the same, and afterwards the file's handles fail if its locks were revoked.
+  awaitable<Result<void>> confirm_locks(std::shared_ptr<InodeState> inode);
+  void locks_revoked(const wire::Revocations& revoked);
+  /// Makes the arc refuse the transaction's steps if the locks under which they are made were revoked. It fails if this
+  /// mount knows that already. `epoch` is as in Purpose.
+  Result<void> fence(wire::Transaction& transaction, std::uint64_t epoch) const;
+  /// Returns true if the transaction has set a lock that was revoked before its answer came.
+  bool was_overtaken_by_revocation(const wire::Transaction& transaction) const;
   /// Opens a new session after a call has failed in the session with the number `expired`, unless another call has.
   awaitable<Result<void>> replace(std::uint64_t expired);
 

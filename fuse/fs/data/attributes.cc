@@ -144,6 +144,7 @@ awaitable<Result<wire::Attr>> Attributes::lookup(EntryPlace place) {
   if (place.name == kSnapshotsName && !core_.metadata.is_read_only(place.dir))
     if (auto list = co_await list_of_snapshots(place); list.code() != Errc::not_found) co_return list;
   auto guessed = guess(place);
+  Ino missing = 0;
   for (int attempt = 0; attempt < kPlansMax; ++attempt) {
     CO_TRY(auto there, co_await entry(place));
     if (!there.found.present()) co_return Error{Errc::not_found, "no such entry: " + place.name};
@@ -153,6 +154,7 @@ awaitable<Result<wire::Attr>> Attributes::lookup(EntryPlace place) {
     if (attr) co_return core_.attrs.with_dirty_data(*attr);
     // Not found: the name was removed between the two questions, and is looked up again.
     if (attr.code() != Errc::not_found && attr.code() != Errc::bad_handle) co_return attr;
+    if (std::exchange(missing, there.found.ino) != there.found.ino) attempt = 0;
   }
   co_return Error{Errc::io_error, "a directory entry refers to a missing inode: " + place.name};
 }
@@ -179,6 +181,7 @@ awaitable<Result<wire::Attr>> Attributes::set(Ino ino, SetAttributes set, CallNu
   if (set.flags) step.set_flags(*set.flags);
   if (set.size && *set.size > kFileBytesMax) co_return Error{Errc::file_too_large, "the size exceeds 2^63 bytes"};
 
+  const auto epoch = core_.dirty.epoch();
   auto inode = core_.inodes.find(ino);
   if (inode && writes_.set(inode, step)) co_return inode->writing.shown(inode->attr);
   CO_TRY_VOID(co_await writes_.settle(ino));
@@ -190,19 +193,19 @@ awaitable<Result<wire::Attr>> Attributes::set(Ino ino, SetAttributes set, CallNu
                         (*set.size == 0 || core_.writers.may_write_behind(*inode));
   const bool before_writes = set.flags || (!cuts_all && (set.mtime || set.mtime_now || set.size));
   if (inode && before_writes) CO_TRY_VOID(co_await writes_.commit(inode));
-  if (inode && set.size) co_return co_await resize(inode, std::move(step), call);
+  if (inode && set.size) co_return co_await resize(inode, std::move(step), call, epoch);
   CO_TRY(auto attr, co_await send(std::move(step), {call, ino}));
   co_return core_.attrs.with_dirty_data(attr);
 }
 
-awaitable<Result<wire::Attr>> Attributes::resize(std::shared_ptr<InodeState> inode, wire::SetAttr set,
-                                                 CallNumber call) {
+awaitable<Result<wire::Attr>> Attributes::resize(std::shared_ptr<InodeState> inode, wire::SetAttr set, CallNumber call,
+                                                 std::uint64_t epoch) {
   // No commit may run meanwhile: it would make the file longer again.
   auto turn = co_await inode->committing.acquire();
   auto size = set.size();
   const auto asked = core_.writers.begin_request();
   const auto written = inode->writing.unsent().begins_at_or_after(size) ? inode->written.last() : 0;
-  auto attr = co_await send(std::move(set), {call, inode->ino, written});
+  auto attr = co_await send(std::move(set), {.call = call, .ino = inode->ino, .written = written, .epoch = epoch});
   if (!attr) co_return attr;
   core_.writers.note_writer(*inode, *attr, asked);
   inode->writing.truncate(size);
@@ -297,7 +300,16 @@ awaitable<Result<std::vector<DirectoryEntry>>> Attributes::read_directory(Ino di
 awaitable<Result<Usage>> Attributes::usage(SlowNodes slow) {
   auto turn = co_await asking_usage_.acquire();
   if (usage_at_ && core_.runtime().now() - *usage_at_ < kUsageAge && usage_with_ >= slow) co_return usage_;
-  CO_TRY(auto nodes, co_await (slow == SlowNodes::counted ? core_.client.walk() : core_.client.quick_walk()));
+  const auto walk = [&] { return slow == SlowNodes::counted ? core_.client.walk() : core_.client.quick_walk(); };
+  auto walked = co_await walk();
+  // A walk makes one attempt. A query waits until the ring is back.
+  if (!walked && core_.client.timeout() > 0s) {
+    wire::Query query;
+    query.mutable_arc_usage();
+    CO_TRY_VOID(co_await core_.client.query(0, std::move(query)));
+    walked = co_await walk();
+  }
+  CO_TRY(const auto nodes, std::move(walked));
   const auto space = space_of(nodes);
   Usage sum{.bytes_total = space.bytes_total, .bytes_free = space.bytes_free, .inodes = space.inodes};
   usage_ = sum;

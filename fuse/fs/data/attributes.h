@@ -57,7 +57,8 @@ class Attributes {
   awaitable<Result<wire::Attr>> list_of_snapshots(EntryPlace place);
   Guess guess(const EntryPlace& place);
   awaitable<void> fetch(Ino ino, OneShot<Result<wire::Attr>> attr);
-  awaitable<Result<wire::Attr>> resize(std::shared_ptr<InodeState> inode, wire::SetAttr set, CallNumber call);
+  awaitable<Result<wire::Attr>> resize(std::shared_ptr<InodeState> inode, wire::SetAttr set, CallNumber call,
+                                       std::uint64_t epoch);
   /// The attributes afterwards as the arc has them, without what is unsent.
   awaitable<Result<wire::Attr>> send(wire::SetAttr set, Purpose purpose);
 

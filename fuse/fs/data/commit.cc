@@ -19,14 +19,23 @@ awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, A
   // While this commit waited for its turn, the one before it got no answer, for as long as a call may take. Another
   // attempt would keep the program waiting for as long again.
   const auto* error = inode->failures.since(at_first);
-  if (error && error->code == Errc::unavailable) co_return *error;
-  const auto begun = inode->failures.mark();
+  const auto since = core_.runtime().now();
+  if (error && error->code == Errc::unavailable)
+    if (auto earlier = *error; !co_await keeps_waiting(inode->ino, since)) co_return earlier;
+  auto begun = inode->failures.mark();
   inode->writing.begin_flush();
   Result<void> done;
   // A write that replaces dirty bytes before they are sent must be committed in their place.
   do {
-    const Goal goal{inode->writing.seal_all(), inode->written.last(), after};
+    const Goal goal{inode->writing.seal_all(), inode->written.last(), after, core_.dirty.epoch()};
     done = co_await commit_up_to(inode, goal);
+    // An upload that began in the background has timed out before this call does.
+    while (done.code() == Errc::unavailable && co_await keeps_waiting(inode->ino, since)) {
+      if (const auto* last = inode->failures.since(begun); last && last->code == Errc::unavailable)
+        begun = inode->failures.mark();
+      co_await core_.runtime().sleep(kClientCallTimeout);
+      done = co_await commit_up_to(inode, goal);
+    }
     if (done.code() == Errc::session_closed && co_await core_.session.confirm() && !inode->writing.unsent().empty())
       done = co_await commit_up_to(inode, goal);
     REACHED_IF(done && inode->writing.unsent().was_superseded(), "flush is superseded by an overwrite");
@@ -34,6 +43,10 @@ awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, A
   if (done) inode->writing.end_flush();
   inode->failures.commit_ended(begun, done);
   co_return done;
+}
+
+awaitable<bool> WriteBehind::keeps_waiting(Ino ino, Time since) {
+  co_return core_.runtime().now() < co_await core_.client.give_up_at(core_.client.arc_of_ino(ino), since);
 }
 
 awaitable<Result<void>> WriteBehind::send_all(const std::set<Ino>* files) {
@@ -149,9 +162,9 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
   const auto allocated_before = inode->attr.allocated();
   const auto asked = core_.writers.begin_request();
   const auto present = core_.session.number(), sent_in = core_.client.last_session();
-  const auto answer =
-      co_await core_.metadata.transact_data(transaction_of(core_.client, inode->ino, std::move(step)),
-                                            {.ino = inode->ino, .written = goal.written, .pending = pending});
+  const auto answer = co_await core_.metadata.transact_data(
+      transaction_of(core_.client, inode->ino, std::move(step)),
+      {.ino = inode->ino, .written = goal.written, .pending = pending, .epoch = goal.epoch});
   const auto outcome = outcome_of(answer);
   if (outcome != CommitOutcome::done) {
     // The uploads are used again, so their state must be final.
@@ -164,8 +177,7 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
     if (outcome == CommitOutcome::stale) co_return Progress::plan_again;
     if (outcome != CommitOutcome::impossible) co_return answer.error();
     if (inode->writer.former() != 0) {
-      core_.dirty.fail_handles(*inode, core_.session.number() - 1,
-                               "another mount changed the file after this mount's session expired");
+      core_.dirty.fail_handles(*inode, "another mount changed the file after this mount's session expired");
     } else {
       core_.dirty.note_loss(*inode, answer.error());
       core_.dirty.recount(*inode);

@@ -48,7 +48,7 @@ class Copying {
   awaitable<Result<void>> copy_blocks(Ino to, std::vector<wire::Extent>& extents);
   static std::vector<Group> groups_of(std::vector<wire::Extent>& extents);
   awaitable<Result<void>> copy_group(Ino to, const Group& group);
-  awaitable<Result<void>> commit(std::shared_ptr<InodeState> inode, Contents contents);
+  awaitable<Result<void>> commit(std::shared_ptr<InodeState> inode, Contents contents, std::uint64_t epoch);
   /// Below feature::kCopyKeepsPreallocation the holes of a copy release preallocated ranges. This takes them again.
   awaitable<Result<void>> restore_preallocated(const wire::Attr& before, const wire::Attr& after,
                                                RangeSet::Range range);

@@ -25,6 +25,7 @@ awaitable<Result<void>> Holes::allocate(std::shared_ptr<InodeState> inode, std::
                                         Allocate how, CallNumber call) {
   if (offset > kFileBytesMax || length > kFileBytesMax - offset)
     co_return Error{Errc::file_too_large, "the range ends beyond 2^63 bytes"};
+  const Purpose purpose{.call = call, .epoch = core_.dirty.epoch()};
   CO_TRY_VOID(co_await writes_.commit(inode));
   Replacement change{{offset, offset + length}};
   if (how == Allocate::hole) change.filled.clear();
@@ -41,7 +42,7 @@ awaitable<Result<void>> Holes::allocate(std::shared_ptr<InodeState> inode, std::
   allocate.set_hole(how != Allocate::extend && how != Allocate::keep);
   allocate.set_preallocate(how != Allocate::hole);
   const auto before = inode->attr;
-  CO_TRY(auto answer, co_await core_.metadata.transact_step(std::move(step), inode->ino, Purpose{call}));
+  CO_TRY(auto answer, co_await core_.metadata.transact_step(std::move(step), inode->ino, purpose));
   core_.attrs.note_change(answer);
   writes_.compactor().note_cut(before, inode->attr, {offset, offset + length});
   co_return Result<void>();

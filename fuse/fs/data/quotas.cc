@@ -45,7 +45,7 @@ bool pays_for_gap(const InodeState& file, const Replacement& change) {
 
 struct Quotas::Account {
   Ino dir = 0;
-  std::uint64_t session = 0;  ///< As Core counts them: the one that holds the grant. 0: nothing was granted yet.
+  std::uint64_t tenure = 0;  ///< The grant is from this MountSession::tenure(). 0: nothing was granted yet.
   wire::Amount limit;
   wire::Amount left;       ///< Granted and not used.
   wire::Amount granted;    ///< `left` after the last grant.
@@ -233,14 +233,14 @@ void Quotas::inherit() {
 }
 
 bool Quotas::has_room(Account& account, const wire::Amount& amount) const {
-  return account.session == core_.session.number() && !core_.session.has_expired(account.session) &&
+  return account.tenure == core_.session.tenure() && !core_.session.has_expired(core_.session.number()) &&
          fits(amount, account.left, account.limit);
 }
 
 awaitable<Result<Quotas::Charge>> Quotas::charge(std::vector<Ino> dirs, wire::Amount amount, Ino file, Need need) {
   if (dirs.empty() || is_zero(amount)) co_return Charge();
   for (;;) {
-    // A grant ends with its session, of which this mount may not have heard yet.
+    // A grant ends when its mount is silent, and this one may have been.
     if (!core_.client.is_session_sure()) CO_TRY_VOID(co_await core_.session.confirm());
     Accounts accounts;
     for (const auto dir : dirs) accounts.push_back(account_of(dir));
@@ -273,7 +273,8 @@ awaitable<bool> Quotas::is_still_full(Account& account, wire::Amount amount) {
 awaitable<Result<void>> Quotas::wait_for_room(std::shared_ptr<Account> account, wire::Amount amount) {
   ++account->waiting;
   const AtEnd waited([&] { --account->waiting; });
-  const auto until = core_.runtime().now() + kQuotaWaitMax;
+  auto until = core_.runtime().now() + kQuotaWaitMax;
+  auto tenure = core_.session.tenure();
   const auto refusal = quota_used_up(account->dir);
   if (co_await is_still_full(*account, amount)) {
     REACHED("quota refuses again without settling");
@@ -285,6 +286,9 @@ awaitable<Result<void>> Quotas::wait_for_room(std::shared_ptr<Account> account, 
       if (has_room(*account, amount)) co_return Result<void>();
       CO_TRY(const auto grant, co_await ask(*account, {.needs = amount}));
       if (!grant.is_short()) co_return Result<void>();
+      // An outage of this mount is no reason to give up on the others.
+      if (std::exchange(tenure, core_.session.tenure()) != core_.session.tenure())
+        until = core_.runtime().now() + kQuotaWaitMax;
       if (grant.is_full() && was_full) account->refused_until = core_.runtime().now() + kRefusalKnownFor;
       REACHED_IF(grant.is_full() && was_full, "quota is full");
       REACHED_IF(!grant.is_full(), "quota waits for the grants of others");
@@ -300,7 +304,7 @@ awaitable<Result<void>> Quotas::settle(Account& account) {
   const auto over = account.unsettled - account.in_calls;
   auto written = std::exchange(account.written, {});
   // What is unsent from before the quota, or from an earlier process of this mount, was never charged.
-  auto done = co_await writes_.send_all(account.session == 0 ? nullptr : &written);
+  auto done = co_await writes_.send_all(account.tenure == 0 ? nullptr : &written);
   if (done && !planted(Defect::ceiling_lowered_unsettled)) done = co_await settle_sums(core_.client);
   REACHED_IF(!done, "quota cannot settle");
   if (done)
@@ -311,11 +315,11 @@ awaitable<Result<void>> Quotas::settle(Account& account) {
 }
 
 awaitable<Result<wire::Grant>> Quotas::ask(Account& account, Asking asking) {
-  const bool goes_on = asking.keeps_left && account.session == core_.session.number();
+  const bool goes_on = asking.keeps_left && account.tenure == core_.session.tenure();
   // Without a limit nothing was granted, and `left` has only counted down.
   const auto kept = [&](std::int64_t left) { return goes_on ? std::max<std::int64_t>(left, 0) : 0; };
   account.left = wire::amount_of(kept(account.left.bytes()), kept(account.left.files()));
-  const bool is_fresh = account.session == 0 && core_.dirty.bytes() == 0 && core_.memos.generation() == 0;
+  const bool is_fresh = account.tenure == 0 && core_.dirty.bytes() == 0 && core_.memos.generation() == 0;
   if (!is_fresh) CO_TRY_VOID(co_await settle(account));
   wire::Step step;
   auto& ceiling = *step.mutable_set_ceiling();
@@ -325,14 +329,14 @@ awaitable<Result<wire::Grant>> Quotas::ask(Account& account, Asking asking) {
   *ceiling.mutable_needs() = asking.needs;
   const bool is_in_use = std::exchange(account.used_since_grant, false) || account.waiting > 0;
   ceiling.set_wants_more(is_in_use && core_.runtime().now() >= account.yields_until);
-  const auto session = core_.session.number();
+  const auto tenure = core_.session.tenure();
   const auto answer = co_await core_.metadata.transact_step(std::move(step), account.dir);
   // A directory that is gone has no quota.
   if (!answer && answer.code() != Errc::bad_handle) co_return answer.error();
   const auto grant = answer ? answer->grant() : wire::Grant();
   // Where there was no limit until now, `left` is below nothing by what was used since the request.
   account.granted = account.left = account.left + grant.more();
-  account.session = session;
+  account.tenure = tenure;
   account.limit = grant.limit();
   account.demands = grant.demands();
   co_return grant;
@@ -373,7 +377,7 @@ awaitable<void> Quotas::stop() {
     auto turn = co_await account->turn.acquire();
     account->used_since_grant = false;
     // If this fails, the grant ends with the session.
-    if (account->session == core_.session.number() && !co_await ask(*account, {})) co_return;
+    if (account->tenure != 0 && !co_await ask(*account, {})) co_return;
   }
 }
 

@@ -54,11 +54,14 @@ awaitable<Result<Bytes>> Reader::read(std::shared_ptr<OpenFile> file, std::uint6
 
 awaitable<Result<Bytes>> Reader::read_committed(std::shared_ptr<InodeState> inode, Range range) {
   if (const auto* error = inode->contents.unanswered(core_.runtime().now())) co_return *error;
+  auto version = inode->attr.version();
   for (int attempt = 1;; ++attempt) {
     CO_TRY_VOID(co_await core_.delegations.flush_pending_blocks(inode->ino));
     auto bytes = co_await read_with_map(inode, range);
     if (!bytes) inode->contents.read_failed(bytes.error(), core_.runtime().now());
     if (bytes.code() != Errc::no_block && bytes.code() != Errc::corrupt) co_return bytes;
+    // While other mounts keep replacing the blocks, no attempt counts.
+    if (std::exchange(version, inode->attr.version()) < inode->attr.version()) attempt = 1;
     if (attempt == kReadAttemptsMax)
       co_return Error{Errc::io_error, fmt::format("inode {:x}: {}", inode->ino, bytes.error().text())};
     // The file may have changed since its map was read, and the block be gone rightly.

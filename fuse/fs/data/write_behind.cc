@@ -28,7 +28,7 @@ awaitable<Result<void>> WriteBehind::write(std::shared_ptr<OpenFile> file, std::
     co_return Error{Errc::file_too_large, "the write ends beyond 2^63 bytes"};
   if (file->inode->attr.flags() & kFlagImmutable) co_return Error{Errc::not_permitted, "the file is immutable"};
   const bool is_mapped = source == Source::mapping;
-  if (!is_mapped) CO_TRY_VOID(file->take_error());
+  if (!is_mapped) CO_TRY_VOID(take_error(*file));
   const bool is_repeated = core_.outcomes.has(call);
   if (is_repeated && !is_mapped) co_return co_await end_repeated_write(file->inode, call, source);
   std::uint64_t first = 0;
@@ -50,7 +50,7 @@ awaitable<Result<void>> WriteBehind::write(std::shared_ptr<OpenFile> file, std::
 
 awaitable<Result<void>> WriteBehind::append(std::shared_ptr<OpenFile> file, std::uint64_t expected, Bytes bytes,
                                             std::uint64_t rest, CallNumber call, Source source) {
-  CO_TRY_VOID(file->take_error());
+  CO_TRY_VOID(take_error(*file));
   auto inode = file->inode;
   if (core_.outcomes.has(call)) co_return co_await end_repeated_write(inode, call, source);
   // Of bytes that meet the end of a session it may not be known whether they were appended.
@@ -58,6 +58,10 @@ awaitable<Result<void>> WriteBehind::append(std::shared_ptr<OpenFile> file, std:
   CO_TRY_VOID(co_await wait_for_room(*inode));
   CO_TRY_VOID(co_await commit_earlier_calls(inode, source));
   CO_TRY_VOID(co_await make_uniform(inode, true));
+  // This part may be the last, and is then acknowledged without a commit. Only the writer is asked for such data.
+  if (rest == kRestUnknown && !inode->appending.expects_rest(core_.runtime().now()) &&
+      !core_.writers.may_write_behind(*inode))
+    co_await become_writer(inode);
   CO_TRY_VOID(file->usable());
   if (inode->writing.unsent().bytes() == 0) inode->appending.committed();
   const auto end = inode->writing.unsent().bytes() == 0 ? inode->attr.size() : inode->writing.unsent().end();
@@ -68,6 +72,7 @@ awaitable<Result<void>> WriteBehind::append(std::shared_ptr<OpenFile> file, std:
   const auto first = inode->writing.last_change() + 1;
   take(inode, end, bytes, call, true);
   if (end != expected) core_.inodes.invalidate_pages(inode->ino);
+  if (rest == kRestUnknown) inode->writing.acknowledged();
   if (rest > 0) co_return Result<void>();
   co_return co_await end_write(inode, {first, end, bytes.size(), source}, call);
 }
@@ -174,6 +179,23 @@ awaitable<Result<void>> WriteBehind::make_uniform(std::shared_ptr<InodeState> in
   co_return Result<void>();
 }
 
+Result<void> WriteBehind::take_error(OpenFile& file) {
+  // The data of a commit that has timed out is still dirty. This write waits for the ring itself if it has to.
+  const auto* error = file.inode->failures.since(file.reported);
+  if (error && error->code == Errc::unavailable && core_.client.timeout() > 0s) return {};
+  return file.take_error();
+}
+
+awaitable<void> WriteBehind::become_writer(std::shared_ptr<InodeState> inode) {
+  wire::Step step;
+  step.mutable_reserve()->set_ino(inode->ino);
+  const auto asked = core_.writers.begin_request();
+  const auto answer = co_await core_.metadata.transact_step(std::move(step), inode->ino);
+  if (!answer) co_return;
+  core_.attrs.note_change(*answer);
+  if (const auto* attr = attr_in(*answer, inode->ino)) core_.writers.note_writer(*inode, *attr, asked);
+}
+
 bool WriteBehind::full(const InodeState& inode) const {
   // Memos do not count against the rest of a write(2) that appends: that would halve what stays in one piece.
   const auto memos = inode.appending.expects_rest(core_.runtime().now()) ? 0 : core_.dirty.handoff_bytes();
@@ -183,18 +205,19 @@ bool WriteBehind::full(const InodeState& inode) const {
 awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode) {
   auto least = core_.dirty.bytes();
   auto stored = progress_;
-  auto until = core_.runtime().now() + kRoomWaitMax;
+  auto since = core_.runtime().now();
   while (full(inode)) {
-    auto now = core_.runtime().now();
+    const auto now = core_.runtime().now();
+    const auto until = since + (disks_full_ ? kRoomWaitMax : std::max(kRoomWaitMax, core_.client.timeout()));
     if (now >= until)
       co_return Error{disks_full_ ? Errc::disk_full : Errc::io_error,
                       fmt::format("{} bytes of cached writes cannot be stored in the ring", least)};
     hurry_.notify_all();
-    co_await core_.dirty.changed().wait_for(core_.runtime(), until - now);
+    co_await core_.dirty.changed().wait_for(core_.runtime(), std::min(until - now, kRoomWaitMax));
     if (core_.dirty.bytes() >= least && progress_ == stored) continue;
     least = std::min(least, core_.dirty.bytes());
     stored = progress_;
-    until = core_.runtime().now() + kRoomWaitMax;
+    since = core_.runtime().now();
   }
   co_return Result<void>();
 }

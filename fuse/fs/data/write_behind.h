@@ -6,8 +6,8 @@
 // Errors: a failure in the background is kept in the inode and reported once by each of its handles; the data stays
 // and is tried again by the next commit, unless it can never be stored (the file is gone, the session lost).
 // No arc gets an extent before its block is durable; never names a block again after an outcome was unknown.
-// Limits: CacheSizes::dirty_bytes of unsent data and its memos, then writers wait up to kRoomWaitMax; kBlocksInFlight
-// blocks on their way.
+// Limits: CacheSizes::dirty_bytes of unsent data and its memos, then writers wait up to kRoomWaitMax or the timeout;
+// kBlocksInFlight blocks on their way.
 
 #include <memory>
 
@@ -84,6 +84,10 @@ class WriteBehind {
   awaitable<Result<void>> commit_earlier_calls(std::shared_ptr<InodeState> inode, Source source);
   /// Appended and other bytes are never unsent together: commits what there is, if it is of the other kind.
   awaitable<Result<void>> make_uniform(std::shared_ptr<InodeState> inode, bool appending);
+  /// Returns the failure that a write has to report.
+  Result<void> take_error(OpenFile& file);
+  /// Tries to get the file's write delegation without a commit.
+  awaitable<void> become_writer(std::shared_ptr<InodeState> inode);
   bool full(const InodeState& inode) const;
   awaitable<Result<void>> wait_for_room(const InodeState& inode);
   /// `completes`: with these bytes the call has happened.
@@ -125,7 +129,10 @@ class WriteBehind {
     std::uint64_t sealed = 0;   ///< What was sealed up to this number is to be committed.
     std::uint64_t written = 0;  ///< That covers the file's memos up to this number.
     After after = After::goes_on;
+    std::uint64_t epoch = 0;
   };
+  /// Returns false once the caller has waited for the mount's timeout.
+  awaitable<bool> keeps_waiting(Ino ino, Time since);
   awaitable<Result<void>> commit_up_to(std::shared_ptr<InodeState> inode, Goal goal);
   /// `packs`: if the file has many loose extents, they are packed into a block.
   awaitable<Result<Progress>> commit_extents(std::shared_ptr<InodeState> inode, Pieces pieces, bool packs, Goal goal);

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <spdlog/spdlog.h>
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -18,7 +19,7 @@ constexpr Duration kGivingUpPoll = 20ms;
 // ---- Locking ----
 
 awaitable<Result<void>> FileLocks::wait_for_giving_up(Ino ino, LockOwner owner, const Interruption* interruption) {
-  const auto until = core_.runtime().now() + kClientDeadline;
+  const auto until = core_.runtime().now() + std::max(kClientDeadline, core_.client.timeout());
   while (giving_up_.contains({ino, owner})) {
     if (core_.tasks.stopping()) co_return Error{Errc::cancelled, "the mount is stopping"};
     if (interruption && interruption->requested()) co_return Error{Errc::interrupted, "interrupted by a signal"};
@@ -31,12 +32,17 @@ awaitable<Result<void>> FileLocks::wait_for_giving_up(Ino ino, LockOwner owner, 
 }
 
 awaitable<Result<wire::Answer>> FileLocks::send(std::shared_ptr<OpenFile> file, wire::SetLock step) {
-  for (int attempt = 0;; ++attempt) {
+  for (bool is_new_session = false;;) {
     wire::Step one;
     *one.mutable_set_lock() = step;
-    auto answer = co_await core_.metadata.transact_data(transaction_of(core_.client, step.ino(), std::move(one)));
+    const auto asked = core_.runtime().now();
+    auto answer = co_await core_.metadata.transact_data(transaction_of(core_.client, step.ino(), std::move(one)),
+                                                        {.epoch = file->epoch});
+    // The lock that was in the way has just been revoked.
+    if (answer && static_cast<Errc>(answer->error()) == Errc::stale) continue;
+    if (answer) file->inode->locks.confirm(asked);
     // Sent again in the new session, unless what this handle had locked or written was lost with the old one.
-    if (answer.code() != Errc::session_closed || attempt > 0) co_return answer;
+    if (answer.code() != Errc::session_closed || std::exchange(is_new_session, true)) co_return answer;
     CO_TRY_VOID(file->usable());
   }
 }
@@ -78,8 +84,9 @@ awaitable<Result<bool>> FileLocks::set(std::shared_ptr<OpenFile> file, wire::Fil
     if (!written) co_return written.error();
   }
   if (!answer) co_return answer.error();
+  CO_TRY_VOID(co_await core_.session.confirm_locks(inode));
   if (auto usable = file->usable(); !usable) {
-    // The session ended meanwhile, and the file's other locks with it. This one is given up as well: the program must
+    // The file's other locks were lost meanwhile. This one is given up as well: the program must
     // not believe that it still holds any.
     std::ignore = co_await give_up(inode, owner);
     co_return usable.error();
@@ -172,6 +179,12 @@ awaitable<void> FileLocks::closed(std::shared_ptr<OpenFile> file) {
   auto inode = file->inode;
   for (auto owner : inode->locks.closed(file.get()))
     if (!co_await give_up(inode, owner)) core_.tasks.spawn("give up a lock", give_up_later(inode, owner));
+}
+
+awaitable<void> FileLocks::abandon(std::shared_ptr<OpenFile> file, LockOwner owner) {
+  // The close has forgotten the owner, but the arc may have heard of that before it granted the lock.
+  Asking(file->inode, owner, file.get()).answered(Errc::ok);
+  co_await closed(std::move(file));
 }
 
 // ---- Asking ----

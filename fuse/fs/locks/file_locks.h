@@ -6,8 +6,7 @@
 // can be interrupted until then. The session's arc is told of each program that waits longer than a moment for a record
 // lock, so that deadlocks are found (deadlocks.h). A mount that is alone with a file keeps its locks to itself
 // (FileLock::KEPT, kept_locks.h): its programs then lock without a word to the arc, until another mount wants one, or a
-// program has to wait; then all are handed over to the arc. When the session ends, so do its locks; every handle of a
-// file that was locked fails from there on (Core).
+// program has to wait; then all are handed over to the arc. MountSession decides what follows when locks are lost.
 //
 // Owner: FileSystem. Thread: the Runtime's. Errors: would_block, deadlock, interrupted, no_locks.
 
@@ -36,6 +35,8 @@ class FileLocks {
   /// The last descriptor of an open file description is closed, and with it go its own locks: those of flock(2), and
   /// of F_OFD_SETLK, which the kernel does not tell from others. (A process has given its own up when it closed.)
   awaitable<void> closed(std::shared_ptr<OpenFile> file);
+  /// The owner was granted a lock after its program was killed and its handle closed.
+  awaitable<void> abandon(std::shared_ptr<OpenFile> file, LockOwner owner);
 
   /// Tries until the arc has heard that the owner has no locks any more.
   awaitable<void> give_up_later(std::shared_ptr<InodeState> inode, LockOwner owner);

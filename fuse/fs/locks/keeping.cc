@@ -39,8 +39,8 @@ awaitable<Result<FileLocks::Here>> FileLocks::lock_here(std::shared_ptr<OpenFile
       held && held->has_any(owner_of(lock)) &&
       (lock.type() == wire::FileLock::SHARED || lock.kind() == wire::FileLock::FLOCK))
     CO_TRY_VOID(co_await flush_before_release(inode));
-  // If the session has ended, these locks are gone, and other mounts may have them.
-  CO_TRY_VOID(co_await core_.session.confirm_locks());
+  // If this mount was silent, these locks may be gone, and other mounts may have them.
+  CO_TRY_VOID(co_await core_.session.confirm_locks(inode));
   CO_TRY_VOID(file->usable());
   {
     auto turn = co_await inode->locks.turn();
@@ -129,7 +129,7 @@ awaitable<Result<void>> FileLocks::hand_over(std::shared_ptr<InodeState> inode) 
       step.mutable_lock()->set_mapped(inode->locks.is_mapped());
     }
   if (session != core_.session.number()) co_return Result<void>();
-  auto answer = co_await core_.metadata.transact_data(std::move(transaction));
+  auto answer = co_await core_.metadata.transact_data(std::move(transaction), {.epoch = core_.dirty.epoch()});
   // With the session, or the inode, they have gone as well.
   if (!answer && answer.code() != Errc::session_closed && answer.code() != Errc::bad_handle) {
     inode->locks.hand_over_failed();

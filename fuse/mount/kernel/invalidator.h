@@ -48,6 +48,8 @@ class Invalidator {
     std::function<void(Ino ino)> forget;
     /// Does this thread of ours wait for a page?
     std::function<bool(pid_t thread)> waits;
+    /// Raises the size of a file that is in use, and waits for nothing.
+    std::function<void(Ino ino, std::uint64_t size)> extend = {};
   };
 
   explicit Invalidator(Runtime& runtime) : runtime_(runtime) {}
@@ -65,6 +67,11 @@ class Invalidator {
   /// What the kernel believes of its attributes may be old. Only while a call on it is served.
   void forget_attributes(Ino ino) {
     if (!ending_) kernel_.forget(ino);
+  }
+  /// The kernel ignores a reply with attributes if an invalidation has crossed it, and a read then ends at the old
+  /// size. It never ignores this.
+  void extend(Ino ino, std::uint64_t size) {
+    if (!ending_) kernel_.extend(ino, size);
   }
   /// drop_pages(), for who cannot wait for it: a program that writes these very pages, and waits for us.
   void drop_pages_later(Ino ino);

@@ -2,18 +2,23 @@
 // MovedNames handles a lookup that finds an inode which the kernel still caches under a name that another mount has
 // renamed. Linux assumes that it performs all renames itself, and goes wrong in two ways:
 // - vfs_rename() returns 0 without asking the filesystem when source and target are one inode. If another mount renames
-//   the file between the kernel's two lookups, both renames succeed. The answer ESTALE to the second lookup makes the
-//   kernel repeat the whole call, which then fails with ENOENT; other calls repeat their path walk and succeed.
+//   the file between the kernel's two lookups, both renames succeed. The answer ESTALE makes the kernel repeat the
+//   whole call with fresh lookups. It does so only once, so if the race recurs, the target is said to be absent: the
+//   kernel then sends the rename, which finds no source. Calls other than rename(2) just get the entry.
 // - d_splice_alias() must move the dentry of a directory, only tries the rename mutex for that, and fails with ESTALE
 //   while another program renames. An old dentry that is invalidated first need not be moved, unless it is in use.
 //
 // Owner: Session. Thread: the Runtime's. Call stop() while requests are still served.
 
+#include <sys/types.h>
+
 #include <functional>
+#include <utility>
 #include <vector>
 
 #include "fuse/fs/filesystem.h"
 #include "fuse/mount/kernel/kernel_inodes.h"
+#include "proto/base/lru.h"
 #include "proto/base/task.h"
 
 namespace chordfs::mount {
@@ -27,6 +32,7 @@ class MovedNames {
     entry,
     entry_without_name,  ///< The kernel revalidates a dentry of another inode, drops it, and looks the name up again.
     stale,
+    absent,
   };
 
   MovedNames(FileSystem& files, KernelInodes& inodes)
@@ -37,15 +43,29 @@ class MovedNames {
 
   /// Returns false for nearly all lookups, which need no check().
   bool may_have_moved(const wire::Attr& attr, Ino dir, const std::string& name) const;
-  awaitable<Answer> check(wire::Attr attr, Name place);
+  awaitable<Answer> check(wire::Attr attr, Name place, pid_t thread);
+  /// Call this for each lookup that the kernel gets an entry for.
+  void found(pid_t thread, Ino ino);
+  /// The thread's rename has got past its lookups, or has ended.
+  void passed(pid_t thread) { retries_.erase(thread); }
 
  private:
-  awaitable<std::vector<Name>> old_names(const wire::Attr& attr, const Name& place);
+  /// A thread repeats a call after ESTALE.
+  struct Retry {
+    Time since;
+    Ino found_last = 0;
+  };
+  static constexpr std::size_t kRetriesMax = 1024;
+
+  /// Decides about a lookup that may be the second one of a rename.
+  Answer guard_rename(Ino ino, pid_t thread, Time old_name_at);
+  awaitable<std::vector<std::pair<Name, Time>>> old_names(const wire::Attr& attr, const Name& place);
   awaitable<void> invalidate(Name name, OneShot<Nothing> done);
 
   FileSystem& files_;
   KernelInodes& inodes_;
   Invalidate invalidate_;
+  Lru<pid_t, Retry> retries_{kRetriesMax};
   TaskGroup tasks_;
 };
 

@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <vector>
 
+#include "fuse/mount/kernel/newer_protocol.h"
 #include "fuse/mount/kernel/owners.h"
 #include "proto/rpc/os/io_threads.h"
 #include "proto/wire/limits.h"
@@ -72,7 +73,10 @@ void Request::attributes(const Result<wire::Attr>& attr, Duration believable, Sh
   if (!attr) return fail(attr.error());
   auto stat = stat_of(*attr, as);
   // Who asks for a file's attributes has it open, and others may write it.
-  fuse_reply_attr(take(), &stat, attr->type() == wire::FILE_REGULAR ? 0 : attribute_timeout(believable));
+  const auto timeout = attr->type() == wire::FILE_REGULAR ? 0 : attribute_timeout(believable);
+  if (statx_device_ < 0) return (void)fuse_reply_attr(take(), &stat, timeout);
+  reply_statx(statx_device_, number_, stat, attr->born(), timeout);
+  fuse_reply_none(take());
 }
 
 void Request::link_target(const Result<std::string>& target) {
@@ -80,9 +84,11 @@ void Request::link_target(const Result<std::string>& target) {
   fuse_reply_readlink(take(), target->c_str());
 }
 
-void Request::created(const wire::Attr& attr, const fuse_file_info& info) {
+bool Request::created(const wire::Attr& attr, const fuse_file_info& info) {
   auto entry = entry_of(attr);
-  if (fuse_reply_create(take(), &entry, &info) == 0 && inodes_) inodes_->looked_up(entry.ino, dir_, entry_);
+  if (fuse_reply_create(take(), &entry, &info) != 0) return false;
+  if (inodes_) inodes_->looked_up(entry.ino, dir_, entry_);
+  return true;
 }
 
 void Request::data(std::string_view bytes) {

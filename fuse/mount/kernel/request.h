@@ -41,6 +41,7 @@ class Request {
         dir_(other.dir_),
         entry_(std::move(other.entry_)),
         done_(std::move(other.done_)),
+        statx_device_(other.statx_device_),
         number_(other.number_),
         answered_(std::exchange(other.answered_, nullptr)) {}
   ~Request();
@@ -67,7 +68,7 @@ class Request {
   bool by_root() const;
   Rights rights() const;
   /// How many bytes the caller writes in this one write(2), of which the request may be a part. 0: that is not known.
-  std::uint64_t bytes_of_call() const { return bytes_of_write(fuse_req_ctx(request_)->pid); }
+  std::uint64_t bytes_of_call() const { return bytes_of_write(system_call_of(process())); }
   /// The answer tells the kernel of an inode, but the kernel makes no dentry of it.
   void forget_name() { dir_ = 0; }
   bool has_name() const { return dir_ != 0; }
@@ -86,9 +87,12 @@ class Request {
   /// `believable`: as FileSystem::believable() says.
   void entry(const Result<wire::Attr>& attr, Duration believable = {}, ShownAs as = {});
   void attributes(const Result<wire::Attr>& attr, Duration believable = {}, ShownAs as = {});
+  /// attributes() is to reply as to a FUSE_STATX, which libfuse cannot, directly on this device.
+  void expect_statx(int device) { statx_device_ = device; }
   void link_target(const Result<std::string>& target);
-  void opened(const fuse_file_info& info) { fuse_reply_open(take(), &info); }
-  void created(const wire::Attr& attr, const fuse_file_info& info);
+  /// These two return false if the kernel has given the call up, and so will never release the handle.
+  bool opened(const fuse_file_info& info) { return fuse_reply_open(take(), &info) == 0; }
+  bool created(const wire::Attr& attr, const fuse_file_info& info);
   void data(std::string_view bytes);
   /// Does the same on an I/O thread, because the kernel copies the bytes during the reply.
   awaitable<void> data_from(asio::any_io_executor thread, Bytes bytes);
@@ -117,6 +121,7 @@ class Request {
   Ino dir_ = 0;
   std::string entry_;
   std::function<void()> done_;
+  int statx_device_ = -1;
   CallNumber number_ = 0;
   std::function<void(CallNumber)> answered_;
 };

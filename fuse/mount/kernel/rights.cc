@@ -72,6 +72,10 @@ Rights rights_of(pid_t thread, std::uint32_t uid) {
   return rights;
 }
 
+bool overrides_permissions(const Rights& rights) {
+  return rights.first_namespace && (rights.capabilities >> CAP_DAC_OVERRIDE & 1U) != 0;
+}
+
 bool may_change_flags(const Rights& rights, const wire::Attr& file, std::uint32_t changed) {
   const bool over_owner =
       has(rights, CAP_FOWNER) && maps(rights.uid_map, file.uid()) && maps(rights.gid_map, file.gid());

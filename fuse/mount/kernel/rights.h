@@ -32,6 +32,9 @@ Rights rights_of(pid_t thread, std::uint32_t uid);
 /// The same from the text of its /proc/PID/status: its effective capabilities, if it is still who called.
 std::uint64_t capabilities_in(std::string_view status, std::uint32_t uid);
 
+/// Returns true if no mode or access control list keeps the process from reading and writing a file.
+bool overrides_permissions(const Rights& rights);
+
 /// As inode_owner_or_capable() and vfs_ioc_setflags_prepare() of Linux: to change `changed` of the flags of a file.
 bool may_change_flags(const Rights& rights, const wire::Attr& file, std::uint32_t changed);
 

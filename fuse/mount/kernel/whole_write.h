@@ -3,11 +3,11 @@
 // the next when it has the answer to the last. No request says how much is to come; the thread that waits in the call
 // does.
 
-#include <sys/types.h>
-
 #include <cstddef>
 #include <cstdint>
-#include <string_view>
+#include <optional>
+
+#include "fuse/mount/kernel/system_call.h"
 
 namespace chordfs::mount {
 
@@ -16,9 +16,7 @@ constexpr std::size_t whole_bytes_max(std::size_t page_bytes) {
   return (std::size_t{1} << 20) - page_bytes;
 }
 
-/// How many bytes this thread writes in the write(2) or pwrite(2) that it waits in; 0: it cannot be told.
-std::uint64_t bytes_of_write(pid_t thread);
-/// The same from the text of its /proc/PID/syscall. Pure.
-std::uint64_t bytes_of_write(std::string_view syscall);
+/// Returns how many bytes a write(2) or pwrite(2) writes, or 0 if that cannot be told.
+std::uint64_t bytes_of_write(const std::optional<SystemCall>& call);
 
 }  // namespace chordfs::mount

@@ -57,7 +57,7 @@ ReceiveBuffer::Served ReceiveBuffer::serve_one(fuse_session* session, int& error
   serve(session, Text(buffer_));
   if (header_.opcode == FUSE_INIT) {
     memo::Head head;
-    head.mutable_init();
+    head.mutable_init()->set_maps_direct_files(maps_direct_files_);
     init_ = std::make_shared<fs::Memo>(memos_.put(head, buffer_->text().substr(0, header_.len)));
   }
   return fuse_session_exited(session) ? Served::over : Served::one;
@@ -67,6 +67,7 @@ void ReceiveBuffer::initialise_again(fuse_session* session) {
   // The kernel refuses the second answer to INIT, and libfuse does not mind.
   init_ = std::make_shared<fs::Memo>(std::move(memos_.inherit(memo::Head::kInit).at(0)));
   serve(session, init_);
+  maps_direct_files_ = init_->head().init().maps_direct_files();
 }
 
 void ReceiveBuffer::serve_again(fuse_session* session, Unanswered requests) {
@@ -76,23 +77,34 @@ void ReceiveBuffer::serve_again(fuse_session* session, Unanswered requests) {
 void ReceiveBuffer::serve(fuse_session* session, const Text& text) {
   text_ = text;
   header_ = header_in(*text);
-  // Both changes give the same request again when a restarted worker repeats them. libfuse 3.14 does not know
-  // FUSE_TMPFILE, which has the arguments and the reply of FUSE_CREATE.
+  // These changes give the same request again when a restarted worker repeats them. libfuse 3.14 does not know
+  // FUSE_TMPFILE, which has the arguments and the reply of FUSE_CREATE, nor FUSE_STATX.
   const auto as_sent = header_;
   header_.nodeid = subtree_.inode_of(header_.nodeid);
   if (header_.opcode == FUSE_TMPFILE) header_.opcode = FUSE_CREATE;
+  if (header_.opcode == kStatxOpcode) header_.opcode = FUSE_GETATTR;
   if (header_.nodeid != as_sent.nodeid || header_.opcode != as_sent.opcode)
     std::memcpy(text->body().data(), &header_, sizeof header_);
   fuse_interrupt_in signal{};
   if (header_.opcode == FUSE_INTERRUPT) std::memcpy(&signal, text->body().data() + sizeof header_, sizeof signal);
   interrupted_ = signal.unique;
   const fuse_buf request{.size = header_.len, .mem = text->body().data()};
-  fuse_session_process_buf(session, &request);
+  if (header_.opcode == FUSE_INIT && offers_direct_mappings(text->text().substr(0, header_.len)))
+    maps_direct_files_ = initialise_with_direct_mappings(session, request);
+  else
+    fuse_session_process_buf(session, &request);
   text_.reset();
   if (!std::exchange(to_keep_, false)) return;
   waiting_[number()] =
       text != buffer_ ? text
                       : std::make_shared<fs::Memo>(memos_.put(request_head(), text->text().substr(0, header_.len)));
+}
+
+std::vector<fuse_in_header> ReceiveBuffer::unanswered() const {
+  std::vector<fuse_in_header> headers;
+  headers.reserve(waiting_.size());
+  for (const auto& [call, text] : waiting_) headers.push_back(header_in(*text));
+  return headers;
 }
 
 void ReceiveBuffer::answered(CallNumber call) {

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "fuse/mount/kernel/libfuse.h"
+#include "fuse/mount/kernel/newer_protocol.h"
 #include "fuse/mount/kernel/subtree.h"
 #include "fuse/mount/restart/unanswered.h"
 #include "proto/base/bytes.h"
@@ -66,6 +67,11 @@ class ReceiveBuffer {
   void answers_later() { to_keep_ = true; }
   void answered(CallNumber call);
   bool all_answered() const { return waiting_.empty(); }
+  std::vector<fuse_in_header> unanswered() const;
+  /// Within a callback: the request for attributes wants the reply to a FUSE_STATX.
+  bool is_statx() const { return mount::is_statx(header_); }
+  /// Returns true if programs can map a file that was opened with FOPEN_DIRECT_IO.
+  bool maps_direct_files() const { return maps_direct_files_; }
 
  private:
   using Text = std::shared_ptr<const fs::Memo>;
@@ -77,6 +83,7 @@ class ReceiveBuffer {
   std::shared_ptr<Spares> spares_ = std::make_shared<Spares>(memos_);  ///< Shared with every Bytes of a write.
   Text buffer_, init_;
   std::unordered_map<CallNumber, Text> waiting_;
+  bool maps_direct_files_ = false;
   // Of the request that is being served, or was last:
   Text text_;
   fuse_in_header header_{};

@@ -69,14 +69,12 @@ void begin(Activity::Kind kind, Target& target, Request request,
   auto words = [ino = target.buffer.ino(), process = request.process(), named = name_among(arguments...)] {
     return words_of(ino, process, named);
   };
-  const auto process = request.process();
   target.buffer.answers_later();
   request.set_number(target.buffer.number(), [&target](CallNumber call) {
     target.buffer.answered(call);
     target.files.answered(call);
   });
   auto call = (target.operations.*member)(std::move(request), Parameters(std::forward<Arguments>(arguments))...);
-  if (target.killed.runs()) call = target.killed.watch(target.buffer.number(), process, std::move(call));
   target.calls.spawn(kind, name, std::move(words), std::move(call));
 }
 
@@ -129,15 +127,19 @@ void forget_multi(fuse_req_t request, size_t count, fuse_forget_data* forgotten)
   fuse_reply_none(request);
 }
 
-void getattr(fuse_req_t request, fuse_ino_t ino, fuse_file_info*) {
-  begin(request, "getattr", &Operations::get_attributes, ino);
+void getattr(fuse_req_t request, fuse_ino_t ino, fuse_file_info* info) {
+  auto& target = target_of(request);
+  Request call(request, "getattr");
+  if (target.buffer.is_statx()) call.expect_statx(target.device);
+  // The kernel names a handle when a read or a seek needs the size.
+  begin(target, std::move(call), &Operations::get_attributes, ino, info != nullptr);
 }
 
 void setattr(fuse_req_t request, fuse_ino_t ino, struct stat* wanted, int to_set, fuse_file_info* info) {
   auto set = changes_of(*wanted, to_set);
   // With O_TRUNC and ftruncate(2) the program has the file open, and probably writes it next.
   set.goes_on = info && set.size;
-  begin(request, "setattr", &Operations::set_attributes, ino, std::move(set));
+  begin(request, "setattr", &Operations::set_attributes, ino, set, set.goes_on ? info->fh : 0);
 }
 
 void readlink(fuse_req_t request, fuse_ino_t ino) {
@@ -215,7 +217,7 @@ void create(fuse_req_t request, fuse_ino_t dir, const char* name, mode_t mode, f
 }
 
 void open(fuse_req_t request, fuse_ino_t ino, fuse_file_info* info) {
-  begin(request, "open", &Operations::open, ino, *info);
+  begin(request, "open", &Operations::open, ino, *info, target_of(request).buffer.maps_direct_files());
 }
 
 void read(fuse_req_t request, fuse_ino_t ino, size_t size, off_t offset, fuse_file_info* info) {

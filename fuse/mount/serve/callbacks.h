@@ -6,7 +6,6 @@
 #include "fuse/mount/kernel/libfuse.h"
 #include "fuse/mount/restart/kept.h"
 #include "fuse/mount/restart/receive_buffer.h"
-#include "fuse/mount/serve/killed_calls.h"
 #include "fuse/mount/serve/operations.h"
 #include "proto/base/task.h"
 
@@ -19,10 +18,10 @@ struct Target {
   Operations& operations;
   ReceiveBuffer& buffer;
   KernelInodes& inodes;
-  KilledCalls& killed;
   FileSystem& files;
   Kept& kept;
   Subtree subtree;
+  int device = -1;
   bool initialised = false;  ///< The kernel and libfuse have agreed on the protocol.
 };
 

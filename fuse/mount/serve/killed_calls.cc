@@ -5,16 +5,17 @@
 #include <cerrno>
 #include <csignal>
 #include <fstream>
+#include <sstream>
 #include <string>
 #include <utility>
 
 #include "fuse/mount/restart/unanswered.h"
-#include "proto/base/at_end.h"
 
 namespace chordfs::mount {
 
 namespace {
-constexpr Duration kLookEvery = 200ms;
+/// A call is answered when it is seen for the second time. Most end by themselves before that.
+constexpr Duration kLookEvery = 250ms;
 
 /// The kernel gives SIGKILL to every thread of a process that a signal ends, whichever that was.
 bool is_killed(pid_t thread) {
@@ -23,32 +24,51 @@ bool is_killed(pid_t thread) {
     if (line.starts_with("SigPnd:")) return std::stoull(line.substr(7), nullptr, 16) >> (SIGKILL - 1) & 1U;
   return false;
 }
+
+/// A process that closes its files as it exits has no signal pending any more.
+bool is_exiting(pid_t thread) {
+  constexpr unsigned kExiting = 4;  // PF_EXITING
+  constexpr int kFieldsBeforeFlags = 6;
+  std::ifstream file(fmt::format("/proc/{}/stat", thread));
+  std::string line;
+  std::getline(file, line);
+  std::istringstream fields(line.substr(line.rfind(')') + 1));
+  for (int i = 0; i < kFieldsBeforeFlags; ++i) fields >> line;
+  unsigned flags = 0;
+  return fields >> flags && (flags & kExiting) != 0;
+}
 }  // namespace
+
+void KilledCalls::start(int device) {
+  device_ = device;
+  tasks_.spawn("answer the calls of killed processes", watch());
+}
 
 awaitable<void> KilledCalls::stop() {
   tasks_.stop();
   co_await tasks_.join();
-  device_ = -1;
 }
 
-awaitable<void> KilledCalls::watch(std::uint64_t number, pid_t process, awaitable<void> call) {
-  calls_[number] = process;
-  const AtEnd end([this, number] { calls_.erase(number); });
-  co_await std::move(call);
+void KilledCalls::interrupted(CallNumber call) {
+  if (device_ >= 0) interrupted_.insert(call);
 }
 
-void KilledCalls::interrupted(std::uint64_t number) {
-  if (runs() && calls_.contains(number)) tasks_.spawn("wait for a killed process", answer_if_killed(number));
-}
-
-awaitable<void> KilledCalls::answer_if_killed(std::uint64_t number) {
-  for (auto call = calls_.find(number); call != calls_.end(); call = calls_.find(number)) {
-    if (is_killed(call->second)) {
+awaitable<void> KilledCalls::watch() {
+  for (std::set<CallNumber> seen;;) {
+    co_await client_.runtime().sleep(kLookEvery);
+    const auto earlier = std::exchange(seen, {});
+    const bool has_outage = client_.has_outage();
+    if (interrupted_.empty() && !has_outage) continue;
+    for (const auto& call : requests_.unanswered()) {
+      seen.insert(call.unique);
+      if (!earlier.contains(call.unique)) continue;
+      const auto thread = static_cast<pid_t>(call.pid);
       // If the call has just been answered, the kernel refuses this.
-      answer_with_error(device_, number, EINTR);
-      co_return;
+      if ((interrupted_.contains(call.unique) && is_killed(thread)) ||
+          (has_outage && call.opcode == FUSE_FLUSH && is_exiting(thread)))
+        answer_with_error(device_, call.unique, EINTR);
     }
-    co_await runtime_.sleep(kLookEvery);
+    std::erase_if(interrupted_, [&](CallNumber call) { return !seen.contains(call); });
   }
 }
 

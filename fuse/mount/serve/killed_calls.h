@@ -1,41 +1,38 @@
 #pragma once
-// KilledCalls: lets a process end although a call of its waits for the ring (-o hard): the kernel ends no process whose
-// request is not answered. So such a call is answered with EINTR; what it began goes on, and its own answer later the
-// kernel does not take. Signals that a process survives end no call.
+// The kernel ends no process whose request is unanswered. KilledCalls lets a process end although its call waits for
+// the ring: it answers the call with EINTR. What the call began goes on, and the kernel refuses its own reply later. As
+// on NFS, a signal that the process survives ends no call.
 //
 // Owner: Session. Thread: the Runtime's.
 
-#include <sys/types.h>
+#include <set>
 
-#include <cstdint>
-#include <map>
-
+#include "fuse/mount/restart/receive_buffer.h"
 #include "proto/base/task.h"
+#include "proto/client/client.h"
 
 namespace chordfs::mount {
 
 class KilledCalls {
  public:
-  explicit KilledCalls(Runtime& runtime) : runtime_(runtime), tasks_(runtime) {}
+  KilledCalls(Client& client, const ReceiveBuffer& requests)
+      : client_(client), requests_(requests), tasks_(client.runtime()) {}
 
-  /// `device`: /dev/fuse of this mount, open until stop().
-  void start(int device) { device_ = device; }
-  /// Between the two, calls are to be watched.
-  bool runs() const { return device_ >= 0; }
+  /// `device` is /dev/fuse of this mount, and must be open until stop().
+  void start(int device);
   awaitable<void> stop();
 
-  /// Does the call; until it ends, its process may be killed. `number`: by which the kernel knows it.
-  awaitable<void> watch(std::uint64_t number, pid_t process, awaitable<void> call);
-  /// Its process has got a signal.
-  void interrupted(std::uint64_t number);
+  /// The process of this call has got a signal.
+  void interrupted(CallNumber call);
 
  private:
-  awaitable<void> answer_if_killed(std::uint64_t number);
+  awaitable<void> watch();
 
-  Runtime& runtime_;
+  Client& client_;
+  const ReceiveBuffer& requests_;
   TaskGroup tasks_;
   int device_ = -1;
-  std::map<std::uint64_t, pid_t> calls_;  ///< Under way.
+  std::set<CallNumber> interrupted_;
 };
 
 }  // namespace chordfs::mount

@@ -6,11 +6,13 @@
 
 #include <boost/asio/this_coro.hpp>
 #include <cerrno>
+#include <functional>
 
 #include "fuse/mount/kernel/attributes.h"
 #include "fuse/mount/kernel/interruptible.h"
 #include "fuse/mount/kernel/owners.h"
 #include "fuse/mount/kernel/rights.h"
+#include "fuse/mount/kernel/system_call.h"
 #include "fuse/mount/serve/work.h"
 #include "proto/rpc/os/io_threads.h"
 #include "proto/wire/posix/acl.h"
@@ -28,14 +30,18 @@ awaitable<void> Operations::lookup(Request request, Ino dir, std::string name) {
   if (looked_up_in_.insert(dir).second && looked_up_in_.size() > kLookedUpInMax) looked_up_in_ = {dir};
   if (dir == subtree_.top() && name == "..") name = ".";
   auto attr = co_await files_.lookup(dir, name);
+  const auto thread = request.process();
+  if (!attr) moved_names_.passed(thread);
   if (!attr) co_return request.fail(attr.error());
   // A directory that was moved out of the subtree must not lead to the ring's root, whose number is the top's node ID.
   if (attr->ino() == kRootIno && subtree_.top() != kRootIno) co_return request.finish(ESTALE);
   if (request.has_name() && moved_names_.may_have_moved(*attr, dir, name)) {
-    const auto answer = co_await moved_names_.check(*attr, {dir, name});
+    const auto answer = co_await moved_names_.check(*attr, {dir, name}, thread);
+    if (answer == MovedNames::Answer::absent) co_return request.finish(ENOENT);
     if (answer == MovedNames::Answer::stale) co_return request.finish(ESTALE);
     if (answer == MovedNames::Answer::entry_without_name) request.forget_name();
   }
+  if (request.has_name()) moved_names_.found(thread, attr->ino());
   request.entry(attr, files_.believable(*attr, dir, name), shown_as(attr->ino()));
 }
 
@@ -48,8 +54,9 @@ Caller Operations::caller_of(const Request& request) {
   return caller;
 }
 
-awaitable<void> Operations::get_attributes(Request request, Ino ino) {
+awaitable<void> Operations::get_attributes(Request request, Ino ino, bool needs_size) {
   auto attr = co_await files_.get_attributes(ino);
+  if (attr && needs_size && files_.has_changed_while_open(*attr)) invalidator_.extend(ino, attr->size());
   request.attributes(attr, attr ? files_.believable(*attr) : Duration(), shown_as(ino));
 }
 
@@ -73,7 +80,10 @@ awaitable<Result<void>> Operations::check_sticky(Ino dir, std::string name) {
   co_return check_owner(*attr);
 }
 
-awaitable<void> Operations::set_attributes(Request request, Ino ino, SetAttributes set) {
+awaitable<void> Operations::set_attributes(Request request, Ino ino, SetAttributes set, Handle handle) {
+  if (handle != 0)
+    if (auto usable = co_await files_.check_usable(handle); !usable) co_return request.fail(usable.error());
+  if (set.size) direct_reads_.truncated(ino);
   if (set.mode || set.uid || set.gid || set.atime || set.mtime)
     if (auto may = co_await check_owner(ino); !may) co_return request.fail(may.error());
   auto attr = co_await files_.set_attributes(ino, set, request.number());
@@ -115,6 +125,7 @@ awaitable<void> Operations::remove_directory(Request request, Ino dir, std::stri
 
 awaitable<void> Operations::rename(Request request, Ino dir, std::string name, Ino to_dir, std::string to_name,
                                    Rename how, Leaves leaves) {
+  moved_names_.passed(request.process());
   if (auto may = co_await check_sticky(dir, name); !may) co_return request.fail(may.error());
   if (auto may = co_await check_sticky(to_dir, to_name); !may) co_return request.fail(may.error());
   const auto whiteout = leaves == Leaves::whiteout ? std::optional(request.caller()) : std::nullopt;
@@ -149,44 +160,91 @@ void Operations::describe(fuse_file_info& info, const Opened& opened, CallNumber
   info.noflush = 0;
 }
 
+awaitable<void> Operations::reply_created(Request request, Opened opened, fuse_file_info info) {
+  describe(info, opened, request.number());
+  if (!request.created(opened.attr, info)) co_await release_handle(opened.handle);
+}
+
 awaitable<void> Operations::create(Request request, Ino dir, std::string name, NewObject object, fuse_file_info info) {
-  auto caller = caller_of(request);
-  auto opened = co_await files_.create(dir, std::move(name), std::move(object), caller, request.number());
-  if (opened) {
-    describe(info, *opened, request.number());
-    request.created(opened->attr, info);
-  } else if (opened.code() == Errc::exists && !(info.flags & O_EXCL)) {
-    // Another mount has made the file since the kernel looked. At ESTALE the kernel walks the path again, finds the
-    // file and checks its permissions, which it would not do if we opened it here.
-    request.finish(ESTALE);
-  } else {
-    request.fail(opened.error());
+  const auto caller = caller_of(request);
+  for (;;) {
+    auto made = co_await files_.create(dir, name, object, caller, request.number());
+    if (made) co_return co_await reply_created(std::move(request), *std::move(made), info);
+    if (made.code() != Errc::exists || (info.flags & O_EXCL)) co_return request.fail(made.error());
+    auto opened = co_await open_existing(request, dir, name, info.flags);
+    // Yet another mount has removed it.
+    if (opened.code() == Errc::not_found || opened.code() == Errc::bad_handle) continue;
+    if (!opened) co_return request.fail(opened.error());
+    // At ESTALE the kernel walks the path again, but only once.
+    if (!*opened) co_return request.finish(ESTALE);
+    co_return co_await reply_created(std::move(request), **std::move(opened), info);
   }
+}
+
+/// The kernel takes the file for new, so it neither checks the permissions nor truncates it.
+awaitable<Result<std::optional<Opened>>> Operations::open_existing(const Request& request, Ino dir, std::string name,
+                                                                   int flags) {
+  CO_TRY(const auto attr, co_await files_.lookup(dir, std::move(name)));
+  CO_TRY(const auto parent, co_await files_.get_attributes(dir));
+  const auto uid = request.caller().uid;
+  // The sysctl protected_regular may forbid this.
+  const bool is_protected = (parent.mode() & S_ISVTX) && attr.uid() != uid && attr.uid() != parent.uid();
+  if (attr.type() != wire::FILE_REGULAR || !owners().know(attr) || is_protected ||
+      attr.mode() != without_set_id(attr.mode()))
+    co_return std::optional<Opened>();
+  auto acl = Acl::from_mode(attr.mode());
+  if (attr.acl()) {
+    CO_TRY(const auto value, co_await files_.get_xattr(attr.ino(), std::string(kAccessAcl)));
+    CO_TRY(acl, Acl::parse(value));
+  }
+  const auto access = flags & O_ACCMODE;
+  const std::uint32_t wanted = (access != O_WRONLY ? R_OK : 0) | (access != O_RDONLY || (flags & O_TRUNC) ? W_OK : 0);
+  if (!acl.permits(wanted, {attr.uid(), attr.gid()}, uid, std::bind_front(&Request::in_group, &request)) &&
+      !overrides_permissions(request.rights()))
+    co_return std::optional<Opened>();
+  CO_TRY(auto opened, co_await open_file(attr.ino(), flags, request.number()));
+  if ((flags & O_TRUNC) == 0) co_return std::optional(std::move(opened));
+  direct_reads_.truncated(attr.ino());
+  auto emptied = co_await files_.set_attributes(attr.ino(), {.size = 0, .mtime_now = true, .goes_on = true});
+  if (!emptied) co_await files_.release(opened.handle);
+  CO_TRY(opened.attr, std::move(emptied));
+  opened.unchanged = false;
+  co_return std::optional(std::move(opened));
 }
 
 awaitable<void> Operations::create_unnamed(Request request, Ino dir, NewObject object, fuse_file_info info) {
   auto opened = co_await files_.create(dir, {}, std::move(object), caller_of(request), request.number());
   if (!opened) co_return request.fail(opened.error());
-  describe(info, *opened, request.number());
-  request.created(opened->attr, info);
+  co_await reply_created(std::move(request), *std::move(opened), info);
 }
 
-awaitable<void> Operations::open(Request request, Ino ino, fuse_file_info info) {
-  const auto access = (info.flags & O_ACCMODE) == O_RDONLY ? Access::read_only : Access::read_write;
-  if (access != Access::read_only && files_.is_in_snapshot(ino)) co_return request.finish(EROFS);
-  auto opened = co_await files_.open(ino, request.number(), access);
+static Access access_of(int flags) {
+  constexpr int kOpenedToExecute = 0x20;  // __FMODE_EXEC
+  if ((flags & O_ACCMODE) != O_RDONLY) return Access::read_write;
+  return flags & kOpenedToExecute ? Access::execute : Access::read_only;
+}
+
+awaitable<Result<Opened>> Operations::open_file(Ino ino, int flags, CallNumber call) {
+  CO_TRY(auto opened, co_await files_.open(ino, call, access_of(flags)));
+  if (may_open(opened.attr.flags(), flags)) co_return opened;
+  co_await files_.release(opened.handle);
+  co_return Error{Errc::not_permitted, "the file is immutable or append-only"};
+}
+
+awaitable<void> Operations::open(Request request, Ino ino, fuse_file_info info, bool may_read_directly) {
+  const auto access = access_of(info.flags);
+  if (access == Access::read_write && files_.is_in_snapshot(ino)) co_return request.finish(EROFS);
+  const auto opened = co_await open_file(ino, info.flags, request.number());
   if (!opened) co_return request.fail(opened.error());
-  if (!may_open(opened->attr.flags(), info.flags)) {
-    co_await files_.release(opened->handle);
-    co_return request.finish(EPERM);
-  }
   describe(info, *opened, request.number());
+  if (access == Access::read_only && may_read_directly && !files_.is_in_snapshot(ino))
+    info.direct_io = direct_reads_.is_needed(*opened, info.flags);
   // The kernel answers reads from the pages that it keeps without telling the mount, so the file counts as read here.
   if (opened->unchanged && !(info.flags & (O_ACCMODE | O_NOATIME))) files_.accessed(ino);
   // The kernel got the attributes when it looked the name up, and another mount may have changed them since. From here
   // on this mount hears of such changes.
   if (!files_.is_rightly_believed(ino)) invalidator_.forget_attributes(ino);
-  request.opened(info);
+  if (!request.opened(info)) co_await release_handle(opened->handle);
 }
 
 bool Operations::foreign_set_gid(const Request& request, const wire::Attr& attr) {
@@ -227,8 +285,10 @@ awaitable<Result<void>> Operations::clear_foreign_set_gid(const Request& request
 
 awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, std::uint64_t offset,
                                  std::size_t size) {
-  auto locked = info.flags & O_DIRECT ? Invalidator::Locked() : invalidator_.reading(ino, offset, size);
-  auto bytes = co_await files_.read(info.fh, offset, size);
+  // Only a direct read names its owner. A page fault goes through the page cache with any handle.
+  const auto to = info.lock_owner != 0 ? Destination::program : Destination::page_cache;
+  auto locked = to == Destination::program ? Invalidator::Locked() : invalidator_.reading(ino, offset, size);
+  auto bytes = co_await files_.read(info.fh, offset, size, to);
   for (int attempt = 1; bytes && locked.is_old(); ++attempt) {
     if (attempt == kReadAttempts) invalidator_.drop_pages_later(ino);
     if (attempt == kReadAttempts) break;
@@ -253,10 +313,13 @@ std::uint64_t Operations::rest_of_call(const Request& request, Handle handle, st
   const bool goes_on = known != rests_.end() && known->second.offset == offset &&
                        (known->second.bytes == size || (may_go_on && known->second.bytes > size));
   std::uint64_t bytes = size;
-  if (goes_on)
+  if (goes_on) {
     bytes = known->second.bytes;
-  else if (may_go_on)
-    bytes = std::max<std::uint64_t>(size, request.bytes_of_call());
+  } else if (may_go_on) {
+    const auto of_call = request.bytes_of_call();
+    if (of_call == 0) return kRestUnknown;
+    bytes = std::max<std::uint64_t>(size, of_call);
+  }
   if (bytes == size)
     rests_.erase(handle);
   else
@@ -278,7 +341,9 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
                                  : Result<void>();
   if (!taken) co_return request.fail(taken.error());
   // O_APPEND counts as it is set now: fcntl(F_SETFL) may have changed it since the file was opened.
-  const auto rest = past_pages && info.flags & O_APPEND ? rest_of_call(request, info.fh, offset, size) : 0;
+  auto rest = past_pages && info.flags & O_APPEND ? rest_of_call(request, info.fh, offset, size) : 0;
+  // Any part may be the last, which must be durable when it is acknowledged.
+  if (rest == kRestUnknown && (info.flags & O_DSYNC)) rest = 0;
   // The sync that follows could fail as well, but not drop the bytes: a program that repeats the write would double
   // them.
   const bool is_synchronous = (info.flags & O_DSYNC) && (past_pages || info.flags & O_APPEND);
@@ -314,10 +379,16 @@ awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::
     old = co_await files_.lock(handle, std::move(lock), signals.interruption());
   } else {
     old = co_await files_.lock(handle, lock, nullptr);
-    // A lock of flock(2) ends with the last close(2) of the file, but the kernel tells the mount only after close(2)
-    // has returned. So a lock that seems to be held may just have been given up: it is tried again for a moment.
-    for (auto pause = kLockAgainAfter;
-         old.code() == Errc::would_block && lock.kind() == wire::FileLock::FLOCK && pause <= kLockAgainAfterMax;
+    // A lock of flock(2) or of an open file description ends with the last close(2) of the file, but the kernel tells
+    // the mount only after close(2) has returned. So a lock that seems to be held may just have been given up: it is
+    // tried again for a moment.
+    const auto ends_at_release = [&] {
+      if (lock.kind() == wire::FileLock::FLOCK) return true;
+      const auto call = system_call_of(request.process());
+      return !call || call->sets_ofd_lock();
+    };
+    const bool may_end = old.code() == Errc::would_block && ends_at_release();
+    for (auto pause = kLockAgainAfter; may_end && old.code() == Errc::would_block && pause <= kLockAgainAfterMax;
          pause *= 2) {
       co_await files_.client().runtime().sleep(pause);
       old = co_await files_.lock(handle, lock, nullptr);
@@ -374,10 +445,14 @@ awaitable<void> Operations::copy(Request request, Handle from, std::uint64_t fro
   request.written(*copied);
 }
 
-awaitable<void> Operations::release(Request request, Handle handle) {
+awaitable<void> Operations::release_handle(Handle handle) {
   past_pages_.erase(handle);
   rests_.erase(handle);
-  co_await files_.release(handle);
+  return files_.release(handle);
+}
+
+awaitable<void> Operations::release(Request request, Handle handle) {
+  co_await release_handle(handle);
   request.finish();
 }
 

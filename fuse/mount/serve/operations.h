@@ -12,6 +12,7 @@
 #include <string>
 
 #include "fuse/fs/filesystem.h"
+#include "fuse/mount/kernel/direct_reads.h"
 #include "fuse/mount/kernel/directory.h"
 #include "fuse/mount/kernel/flags.h"
 #include "fuse/mount/kernel/invalidator.h"
@@ -42,8 +43,9 @@ class Operations {
   void inherit(const Unanswered& requests);
 
   awaitable<void> lookup(Request request, Ino dir, std::string name);
-  awaitable<void> get_attributes(Request request, Ino ino);
-  awaitable<void> set_attributes(Request request, Ino ino, SetAttributes set);
+  awaitable<void> get_attributes(Request request, Ino ino, bool needs_size);
+  /// A truncation by ftruncate(2) has a handle, and anything else 0.
+  awaitable<void> set_attributes(Request request, Ino ino, SetAttributes set, Handle handle);
   awaitable<void> read_link(Request request, Ino ino);
   awaitable<void> make(Request request, Ino dir, std::string name, NewObject object);
   awaitable<void> link(Request request, Ino ino, Ino dir, std::string name);
@@ -54,7 +56,7 @@ class Operations {
 
   awaitable<void> create(Request request, Ino dir, std::string name, NewObject object, fuse_file_info info);
   awaitable<void> create_unnamed(Request request, Ino dir, NewObject object, fuse_file_info info);
-  awaitable<void> open(Request request, Ino ino, fuse_file_info info);
+  awaitable<void> open(Request request, Ino ino, fuse_file_info info, bool may_read_directly);
   awaitable<void> read(Request request, Ino ino, fuse_file_info info, std::uint64_t offset, std::size_t size);
   awaitable<void> write(Request request, Ino ino, fuse_file_info info, std::uint64_t offset, Bytes bytes);
   awaitable<void> flush(Request request, Handle handle, std::uint64_t lock_owner);
@@ -102,6 +104,11 @@ class Operations {
   /// The mode that an access control list gives, like chmod(2), takes set-group-ID from who is not of that group. The
   /// kernel would say so in the request, but libfuse 3.14 does not hear it.
   awaitable<Result<void>> clear_foreign_set_gid(const Request& request, Ino ino);
+  /// Opens the file that another mount has created since the kernel looked. Returns nothing if only the kernel can.
+  awaitable<Result<std::optional<Opened>>> open_existing(const Request& request, Ino dir, std::string name, int flags);
+  awaitable<Result<Opened>> open_file(Ino ino, int flags, CallNumber call);
+  awaitable<void> reply_created(Request request, Opened opened, fuse_file_info info);
+  awaitable<void> release_handle(Handle handle);
   void describe(fuse_file_info& info, const Opened& opened, CallNumber call);
 
   ShownAs shown_as(Ino ino) const { return {.node = subtree_.node_of(ino), .st_ino = files_.st_ino_of(ino)}; }
@@ -113,6 +120,7 @@ class Operations {
   FileSystem& files_;
   Invalidator& invalidator_;
   MovedNames& moved_names_;
+  DirectReads direct_reads_{files_.client().runtime()};
   Lru<pid_t, pid_t> processes_{kThreadsMax};  ///< The kernel names threads, which belong to these processes.
   fs::Memos& memos_;
   const Subtree subtree_;

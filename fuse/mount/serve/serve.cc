@@ -67,7 +67,7 @@ awaitable<Problem> serve(Runtime& runtime, FileSystem& files, Kept& kept, Unansw
     else if (end.signal == 0)
       spdlog::warn("the FUSE connection of {} was aborted, so the mount has ended", path);
   }
-  files.client().wait_for_majorities(false);
+  files.client().set_timeout({});
   co_await session.stop();
 
   co_return problem;

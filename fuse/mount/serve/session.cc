@@ -69,10 +69,10 @@ Session::Session(Runtime& runtime, FileSystem& files, Kept& kept, Subtree subtre
       invalidator_(runtime),
       inodes_(files.client(), kept.memos()),
       moved_names_(files, inodes_),
-      killed_(runtime),
       operations_(files, invalidator_, moved_names_, kept.memos(), subtree),
       buffer_(kept.memos(), subtree),
-      target_{runtime, calls_, operations_, buffer_, inodes_, killed_, files, kept, subtree} {}
+      killed_(files.client(), buffer_),
+      target_{runtime, calls_, operations_, buffer_, inodes_, files, kept, subtree} {}
 
 Session::~Session() {
   CHECK(!session_, "stop() was not called");
@@ -108,7 +108,13 @@ Problem Session::mount(const std::string& path, const std::vector<std::string>& 
            },
        .forget = [session = session_, subtree = subtree_](
                      Ino ino) { fuse_lowlevel_notify_inval_inode(session, subtree.node_of(ino), -1, 0); },
-       .waits = waits_uninterruptibly});
+       .waits = waits_uninterruptibly,
+       .extend =
+           [session = session_, subtree = subtree_](Ino ino, std::uint64_t size) {
+             fuse_bufvec nothing{.count = 1};
+             fuse_lowlevel_notify_store(session, subtree.node_of(ino), static_cast<off_t>(size), &nothing,
+                                        FUSE_BUF_NO_SPLICE);
+           }});
   files_.when_pages_are_old([this](Ino ino) { invalidator_.drop_pages_later(ino); },
                             [this](Ino ino) { return invalidator_.drop_pages(ino); });
   const auto remove = [this](std::vector<KernelInodes::Removed> names) {
@@ -133,7 +139,8 @@ Problem Session::mount(const std::string& path, const std::vector<std::string>& 
   const int device = fuse_session_fd(session_);
   fcntl(device, F_SETFL, fcntl(device, F_GETFL) | O_NONBLOCK);
   requests_.emplace(runtime_.executor(), dup(device));
-  if (files_.client().waits_for_majorities()) killed_.start(device);
+  target_.device = device;
+  if (files_.client().timeout() > 0s) killed_.start(device);
   if (kept_.resumes()) {
     operations_.inherit(unanswered);
     buffer_.serve_again(session_, std::move(unanswered));

@@ -19,6 +19,7 @@
 #include "fuse/mount/kernel/libfuse.h"
 #include "fuse/mount/restart/receive_buffer.h"
 #include "fuse/mount/serve/callbacks.h"
+#include "fuse/mount/serve/killed_calls.h"
 #include "fuse/mount/serve/operations.h"
 #include "fuse/mount/serve/polling.h"
 #include "fuse/mount/startup/mount_point.h"
@@ -69,9 +70,9 @@ class Session {
   Invalidator invalidator_;
   KernelInodes inodes_;
   MovedNames moved_names_;
-  KilledCalls killed_;
   Operations operations_;
   ReceiveBuffer buffer_;
+  KilledCalls killed_;
   Polling polling_;
   Target target_;
   std::string path_;

@@ -1,6 +1,7 @@
 #include "fuse/mount/serve/work.h"
 
 #include "fuse/fs/cache/block_cache.h"
+#include "fuse/fs/core/loss_log.h"
 #include "proto/client/ring_client.h"
 #include "proto/wire/work.h"
 
@@ -15,6 +16,7 @@ wire::MountWork work_of(Counts& counts, std::string name) {
   work.set_bytes_written(counts.of(kBytesWritten));
   work.set_blocks_cached(counts.of(fs::kBlocksFound));
   work.set_blocks_fetched(counts.of(kBlocksAskedFor));
+  work.set_losses(counts.of(fs::kLosses));
   return work;
 }
 

@@ -114,7 +114,7 @@ bool add_own(std::string_view name, std::optional<std::string_view> value, Optio
   else if (name == "verbose" && !value)
     out.verbose = true;
   else if ((name == "hard" || name == "soft") && !value)
-    out.hard = name == "hard";
+    out.timeout = name == "hard" ? kNoTimeout : Duration();
   else if (name == "nodirsync" && !value)
     out.write_back = true;
   else if (name == "plain" && !value)
@@ -140,12 +140,15 @@ Result<void> add_one(std::string_view option, Unknown unknown, Options& out) {
     TRY(out.cache_bytes, parse_cache_size(std::string(*value)));
     return {};
   }
-  if (name == "wait") {
-    const auto wait = parse_duration(value.value_or(""), BareNumber::seconds);
-    if (!wait)
-      return Error{Errc::invalid,
-                   "the mount option 'wait' needs a time, as in wait=300 or wait=5min: " + wait.error().context};
-    out.wait = *wait;
+  if (name == "wait" || name == "timeout") {
+    const auto time = parse_duration(value.value_or(""), BareNumber::seconds);
+    if (!time)
+      return Error{Errc::invalid, fmt::format("the mount option '{0}' needs a time, as in {0}=300 or {0}=5min: {1}",
+                                              name, time.error().context)};
+    if (name == "wait")
+      out.wait = *time;
+    else
+      out.timeout = std::min<std::chrono::seconds>(*time, std::chrono::duration_cast<std::chrono::seconds>(kNoTimeout));
     return {};
   }
   if (name == "ring" && value) {

@@ -42,8 +42,9 @@ wait=SECONDS sets how long to wait for the ring, which at boot may come up later
 x-systemd.mount-timeout=0 keeps systemd from giving up on the mount after its default of 90 s.)";
 
 constexpr const char* kOptionHelp =
-    "Mount options as in mount(8) and mount.fuse3(8); also hard (calls wait for unavailable nodes instead of failing, "
-    "as with NFS), wait=SECONDS (for a ring that is still starting), nonempty, verbose, log-file=FILE, "
+    "Mount options as in mount(8) and mount.fuse3(8); also timeout=SECONDS (calls wait so long for unavailable nodes; "
+    "default 60), hard (they wait for ever), soft (they fail within seconds), wait=SECONDS (for a ring that is still "
+    "starting), nonempty, verbose, log-file=FILE, "
     "cache-size=SIZE, ring=ID, plain, nodirsync";
 
 /// Under a name that begins so (mount.fuse.chordfs) the program is called by mount(8), with the arguments that it gives

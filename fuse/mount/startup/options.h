@@ -14,6 +14,8 @@
 
 namespace chordfs::mount {
 
+inline constexpr Duration kTimeoutDefault = 60s;
+
 struct Options {
   std::string mount_point;
   std::vector<Endpoint> via;
@@ -22,11 +24,12 @@ struct Options {
   StartedBy caller = StartedBy::person;
   std::string source;  ///< As mount(8) gave it, which looks for it in the list of mounts; empty: it was not mount(8).
   bool foreground = false;
-  bool nothing = false;            ///< mount -f: only look at the options.
-  bool remount = false;            ///< -o remount: the flags of a mount that exists.
-  bool replace = false;            ///< --replace: the program of a mount that exists.
-  bool nonempty = false;           ///< -o nonempty: ours, libfuse 3 does not know it.
-  bool hard = false;               ///< -o hard: calls wait for nodes that are gone.
+  bool nothing = false;   ///< mount -f: only look at the options.
+  bool remount = false;   ///< -o remount: the flags of a mount that exists.
+  bool replace = false;   ///< --replace: the program of a mount that exists.
+  bool nonempty = false;  ///< -o nonempty: ours, libfuse 3 does not know it.
+  Duration timeout =
+      kTimeoutDefault;             ///< -o timeout=, soft (zero), hard (kNoTimeout): calls wait so long for the ring.
   std::optional<bool> write_back;  ///< -o nodirsync sets this. Otherwise main() decides.
   bool verbose = false;
   bool plain = false;                              ///< The ring has no keys, though this user has a key of another one.

@@ -9,14 +9,15 @@ namespace {
 
 TEST(WholeWrite, TheThreadTellsHowMuchItWrites) {
   const auto in = [](long call) { return fmt::format("{} 0x5 0x7f5d9000 0x300000 0x0 0x0 0x0 0x7ffc 0x7f5e", call); };
-  EXPECT_EQ(bytes_of_write(in(SYS_write)), 3U << 20);
-  EXPECT_EQ(bytes_of_write(in(SYS_pwrite64)), 3U << 20);
-  EXPECT_EQ(bytes_of_write(in(SYS_writev)), 0U);
+  EXPECT_EQ(bytes_of_write(parse_system_call(in(SYS_write))), 3U << 20);
+  EXPECT_EQ(bytes_of_write(parse_system_call(in(SYS_pwrite64))), 3U << 20);
+  EXPECT_EQ(bytes_of_write(parse_system_call(in(SYS_writev))), 0U);
 }
 
 TEST(WholeWrite, OrItIsNotKnown) {
-  for (auto text : {"", "running", "-1 0x7ffc 0x7f5e", "1 0x5"}) EXPECT_EQ(bytes_of_write(text), 0U) << text;
-  EXPECT_EQ(bytes_of_write(pid_t{0}), 0U);
+  for (auto text : {"", "running", "-1 0x7ffc 0x7f5e", "1 0x5"})
+    EXPECT_EQ(bytes_of_write(parse_system_call(text)), 0U) << text;
+  EXPECT_EQ(bytes_of_write(system_call_of(0)), 0U);
 }
 
 }  // namespace

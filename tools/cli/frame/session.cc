@@ -169,6 +169,7 @@ awaitable<Result<void>> check_anchor(FileSystem& files, Anchor anchor) {
 awaitable<Result<int>> start_and_work(FileSystem& files, Undo& undo, const Shared& shared, Opens opens,
                                       const FileWork& work) {
   for (const auto& anchor : shared.anchors) CO_TRY_VOID(co_await check_anchor(files, anchor));
+  files.client().make_transient();
   if (opens == Opens::files) CO_TRY_VOID(co_await files.start(session_name()));
   co_return co_await work(files, undo);
 }

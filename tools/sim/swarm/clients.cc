@@ -18,12 +18,14 @@ void Clients::start(std::size_t machine) {
   auto*& client = machines_[machine];
   if (!is_running_) return;
   if (client == nullptr || client->has_ended()) {
+    constexpr std::array<Duration, 5> kTimeouts{0s, 0s, 5s, 60s, kNoTimeout};
+    const Duration timeout_min = 0s;
     const MountOptions options{.name = fmt::format("machine {}", machine),
                                .has_delegations = rng_.chance(0.75),
                                .keeps_access_times = rng_.chance(0.3),
                                .has_keeper = machine == 0 && run_.config.commands.has(Command::restart_worker),
                                .has_page_cache = rng_.chance(0.7),
-                               .is_hard = rng_.chance(0.3),
+                               .timeout = std::max(pick(rng_, kTimeouts), timeout_min),
                                .cache_bytes = rng_.chance(0.5) ? kCacheBytesMin : kCacheBytesDefault};
     client = &all_.emplace_back(run_.ring, options);
     client->mounted = client->last_error = run_.model.now();

@@ -27,7 +27,7 @@ class Mount::Worker final : public MountProgram {
       co_await resume(mount_.options_.name, mount_.unanswered_);
     else
       co_await mount_at_last(mount_.options_.name, kMountAgainAfter);
-    client_.wait_for_majorities(mount_.options_.is_hard);
+    client_.set_timeout(mount_.options_.timeout);
     if (mount_.options_.has_page_cache)
       files_.when_pages_are_old([this](Ino ino) { mount_.pages.invalidate(ino); },
                                 [this](Ino ino) -> awaitable<void> { co_return mount_.pages.invalidate(ino); });
@@ -37,7 +37,7 @@ class Mount::Worker final : public MountProgram {
     mount_.worker_ = this;
   }
   awaitable<void> stop() override {
-    client_.wait_for_majorities(false);
+    client_.set_timeout({});
     calls_.stop();
     co_await calls_.join();
     co_await MountProgram::stop();

@@ -20,7 +20,7 @@ namespace chordfs::swarm {
 struct MountOptions {
   std::string name;
   bool has_delegations = false, keeps_access_times = false, has_keeper = false, has_page_cache = false;
-  bool is_hard = false;  ///< Calls wait for the ring instead of failing.
+  Duration timeout{};  ///< Calls wait so long for the ring.
   std::uint64_t cache_bytes = kCacheBytesDefault;
 };
 

@@ -51,10 +51,12 @@ Delegations::Delegations(const Parts& parts)
       believed_(parts.believed),
       inodes_(parts.inodes),
       dirty_(parts.dirty),
+      losses_(parts.losses),
       session_(parts.session),
       metadata_(parts.metadata),
       journal_(parts.client, parts.tasks, parts.memos,
                {.lost = [this](const Journal::Loss& loss) { handle_loss(loss); },
+                .revoked = [this](ArcNumber arc) { release_arc(arc); },
                 .no_room = [this] { suspend(); },
                 .last_call = [this] { before_batch_(); },
                 .blocks_failed = [this](Ino file) { release(records_.drop(file)); }}) {}
@@ -143,6 +145,7 @@ awaitable<std::optional<Result<wire::Answer>>> Delegations::apply_locally(const 
     ++local_in_a_row_;
     position = journal_.add(
         std::move(transaction), [&] { dirty_.settle(purpose, memo::Outcome::IN_JOURNAL); }, purpose.pending);
+    if (!leased || write_through) journal_.note_awaited(arc);
   }
   release_excess();
   if (!leased || (write_through && code == Errc::ok)) {
@@ -351,6 +354,7 @@ void Delegations::handle_loss(const Journal::Loss& loss) {
   ++journal_losses_;
   dirty_.note_mount_error(loss.error);
   spdlog::error("changes in {} directories and files were lost: {}", loss.changed.size(), loss.error.text());
+  losses_.add(loss.changed, loss.names, loss.error);
   for (const auto ino : loss.changed) {
     const auto inode = inodes_.find(ino);
     if (!inode) continue;
@@ -358,7 +362,7 @@ void Delegations::handle_loss(const Journal::Loss& loss) {
     if (loss.is_rollback)
       dirty_.report_once(*inode, loss.error);
     else
-      dirty_.fail_handles(*inode, session_.number(), loss.error.text());
+      dirty_.fail_handles(*inode, loss.error.text());
   }
 }
 

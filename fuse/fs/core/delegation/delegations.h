@@ -43,6 +43,7 @@ class Delegations {
     Believed& believed;
     InodeTable& inodes;
     DirtyData& dirty;
+    LossLog& losses;
     MountSession& session;
     MetadataStore& metadata;
   };
@@ -97,6 +98,7 @@ class Delegations {
   /// Flushes for fsync(2), and reports lost changes of this inode.
   awaitable<Result<void>> sync(Ino ino) { return journal_.sync(ino); }
   Result<void> take_loss(Ino ino) { return journal_.take_loss(ino); }
+  void fail_next_sync(Ino ino, const Error& error) { journal_.fail_next_sync(ino, error); }
   /// Reports the changes that a power cut has taken, and drops the delegations and later changes that build on them.
   void roll_back(const Rollback& rollback) { journal_.roll_back(rollback); }
   /// Returns the delegations in the arc, and drops their cached records.
@@ -229,6 +231,7 @@ class Delegations {
   Believed& believed_;
   InodeTable& inodes_;
   DirtyData& dirty_;
+  LossLog& losses_;
   MountSession& session_;
   MetadataStore& metadata_;
 

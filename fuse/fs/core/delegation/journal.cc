@@ -19,6 +19,10 @@ constexpr std::size_t kAboutMax = 20'000;
 /// A read waits for so long behind access times and returned delegations, so that its answer can be cached.
 constexpr Duration kHeldUpAfter = 1s;
 
+Error not_written_back() {
+  return {Errc::unavailable, "earlier changes cannot be written back: no node accepts them"};
+}
+
 bool would_be_missed(const wire::Transaction& change) {
   return std::ranges::any_of(change.parts(0).steps(), [](const auto& step) { return changed_inode(step) != 0; });
 }
@@ -155,15 +159,24 @@ awaitable<Result<void>> Journal::wait_until(const ArcSet& needed, std::function<
   const auto sender = waits_for(runtime, co_await asio::this_coro::cancellation_state, [&runtime] {
     return "the journal" + waits_of_task(runtime.activities(), kSenderTask, runtime.now());
   });
+  const auto since = runtime.now();
   while (!done()) {
     const auto before = timeouts();
+    auto wake = poll ? runtime.now() + *poll : Time::max();
+    // With a timeout the caller gives up at a time of its own, and otherwise with the sender's next attempt.
+    for (const auto arc : needed) {
+      const auto queue = queues_.find(arc);
+      if (client_.timeout() == 0s || queue == queues_.end() || !queue->second.stalled) continue;
+      const auto until = co_await client_.give_up_at(arc, since);
+      if (runtime.now() >= until) co_return not_written_back();
+      wake = std::min(wake, until);
+    }
     awaited_.notify_all();
-    if (poll)
-      co_await progress_.wait_for(runtime, *poll);
+    if (wake != Time::max())
+      co_await progress_.wait_for(runtime, wake - runtime.now());
     else
       co_await progress_.wait();
-    if (timeouts() > before && !done() && !client_.waits_for_majorities())
-      co_return Error{Errc::unavailable, "earlier changes cannot be written back: no node accepts them"};
+    if (timeouts() > before && !done() && client_.timeout() == 0s) co_return not_written_back();
   }
   co_return Result<void>();
 }

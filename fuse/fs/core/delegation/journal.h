@@ -7,10 +7,12 @@
 // unrelated work:
 // - An arc without a majority is *stalled*. Changes of other arcs overtake its own.
 // - A change that its arc refuses is lost with those that depend on it. The others are sent.
+// If the delegations were revoked while the mount was cut off, the changes are replayed: the arc then refuses only
+// those that conflict with another mount's.
 //
 // Owner: Core. Thread: the Runtime's.
-// Errors: unavailable, if an arc that the caller needs is stalled; its changes are still sent once it has a majority.
-// Limits: programs wait at kJournalBytesMax, and when the oldest change is older than kJournalAgeMax.
+// Errors: unavailable, if an arc that the caller needs is stalled at the timeout; its changes are still sent once it
+// has a majority. Limits: programs wait at kJournalBytesMax, and when the oldest change is older than kJournalAgeMax.
 
 #include <deque>
 #include <functional>
@@ -23,6 +25,7 @@
 #include <vector>
 
 #include "fuse/fs/core/delegation/pending_blocks.h"
+#include "fuse/fs/core/loss_log.h"
 #include "fuse/fs/handoff/memos.h"
 #include "fuse/fs/ino.h"
 #include "proto/base/lru.h"
@@ -46,11 +49,13 @@ class Journal {
     std::optional<ArcNumber> arc;  ///< This arc has refused the changes. Without one, the session has ended.
     std::set<Ino> changed;         ///< The lost changes were about these inodes.
     std::set<Ino> written;         ///< These files have lost contents.
+    std::vector<LostName> names;   ///< These entries were to be made or removed.
     bool is_rollback = false;      ///< A power cut has taken them, or changes on which they build.
   };
   struct Hooks {
     std::function<void(const Loss&)> lost;
-    std::function<void()> no_room;            ///< The nodes' disks are nearly full.
+    std::function<void(ArcNumber)> revoked = [](ArcNumber) {};  ///< A delegation in the arc has turned out to be gone.
+    std::function<void()> no_room;                              ///< The nodes' disks are nearly full.
     std::function<void()> last_call = [] {};  ///< A batch is about to leave, and takes along what is added now.
     std::function<void(Ino)> blocks_failed = [](Ino) {};  ///< The file's commit is sent without its PendingBlocks.
   };
@@ -64,6 +69,8 @@ class Journal {
   /// Adds a transaction of one part. What `with_it` does to memos is atomic with the change.
   Position add(wire::Transaction change, const std::function<void()>& with_it = {},
                std::shared_ptr<PendingBlocks> pending = nullptr);
+  /// The program of the change that was just added waits in committed(), so a refusal of it loses nothing.
+  void note_awaited(ArcNumber arc) { queues_.at(arc).changes.back().is_awaited = true; }
   /// No batch leaves before this time, which must be less than kJournalAgeMax away.
   void hold_until(Time time) { held_until_ = std::max(held_until_, time); }
 
@@ -94,6 +101,7 @@ class Journal {
   awaitable<Result<void>> sync(Ino ino);
   /// Returns the loss that sync() would report, without a flush.
   Result<void> take_loss(Ino ino);
+  void fail_next_sync(Ino ino, const Error& error);
   /// The arc has lost changes that it had acknowledged. Its changes that are still here build on them, and are lost
   /// too.
   void roll_back(const Rollback& rollback);
@@ -108,6 +116,7 @@ class Journal {
     google::protobuf::RepeatedPtrField<wire::Owned> owned;
     Position position = 0;
     std::size_t bytes = 0;
+    bool is_awaited = false;
   };
   /// This is one change, or a batch of them.
   struct Change {
@@ -119,6 +128,7 @@ class Journal {
     std::vector<Member> members;
     Memo memo;
     std::shared_ptr<PendingBlocks> pending = nullptr;
+    bool is_awaited = false;
 
     Position first() const { return members.empty() ? position : members.front().position; }
   };
@@ -155,11 +165,11 @@ class Journal {
   void batch_first(Queue& queue, Position barrier);
   awaitable<Result<wire::Answer>> send_first(Queue& queue);
   void stall(Queue& queue);
+  void replay_first(ArcNumber arc);
   void split_first(Queue& queue);
   void lose_first(ArcNumber arc, const Error& error);
   void lose_all(ArcNumber arc, const Error& error);
   void lose_rolled_back(ArcNumber arc);
-  void fail_next_sync(Ino ino, const Error& error);
   /// This is for a loss whose inodes are unknown.
   void fail_next_sync_of_all(const Error& error);
   void write_loss_memo(const Error& error);

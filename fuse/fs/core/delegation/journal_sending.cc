@@ -31,6 +31,10 @@ Error lost_in_power_cut(ArcNumber arc) {
           fmt::format("unsynced changes in arc {} were lost in a power failure: write them again", arc)};
 }
 
+Error conflict(const Error& refusal) {
+  return {Errc::overtaken, "it was changed elsewhere while this mount was cut off: " + refusal.text()};
+}
+
 /// Moves the steps of a later change into the batch. Returns false if they do not fit.
 bool merge(wire::Part& batch, wire::Part& next) {
   // Only an arc that knows delegations gets quiet parts, and only such a one takes more steps.
@@ -118,6 +122,7 @@ awaitable<void> Journal::send(ArcNumber arc) {
     queue.stalled = false;
     queue.timeouts = 0;
     if (answer) {
+      REACHED_IF(queue.changes.front().transaction.parts(0).replay(), "journal is replayed");
       queue.bytes -= queue.changes.front().bytes;
       queue.changes.pop_front();
       if (answer->no_room()) hooks_.no_room();
@@ -125,8 +130,10 @@ awaitable<void> Journal::send(ArcNumber arc) {
       lose_all(arc, answer.error());
     } else if (queue.begins_with_lost()) {
       lose_rolled_back(arc);
+    } else if (answer.code() == Errc::overtaken && !queue.changes.front().transaction.parts(0).replay()) {
+      replay_first(arc);
     } else if (queue.changes.front().members.empty()) {
-      lose_first(arc, answer.error());
+      lose_first(arc, queue.changes.front().transaction.parts(0).replay() ? conflict(answer.error()) : answer.error());
     } else {
       split_first(queue);
     }
@@ -159,13 +166,14 @@ void Journal::batch_first(Queue& queue, Position barrier) {
   // A request that may have been applied is sent again exactly as it was.
   if (first.seq != 0 || first.position <= queue.singly_until || !first.members.empty()) return;
   auto& batch = *first.transaction.mutable_parts(0);
-  std::vector<Member> members{{batch.steps_size(), batch.owned(), first.position, first.bytes}};
+  std::vector<Member> members{{batch.steps_size(), batch.owned(), first.position, first.bytes, first.is_awaited}};
   auto next = changes.begin() + 1;
   for (; next != changes.end() && next->position < barrier; ++next) {
     if (!settle_blocks(queue, *next) || first.bytes + next->bytes > kBatchBytesMax) break;
     auto& part = *next->transaction.mutable_parts(0);
     if (!merge(batch, part)) break;
-    members.push_back({part.steps_size(), std::move(*part.mutable_owned()), next->position, next->bytes});
+    members.push_back(
+        {part.steps_size(), std::move(*part.mutable_owned()), next->position, next->bytes, next->is_awaited});
     first.bytes += next->bytes;
     first.position = next->position;
   }
@@ -211,6 +219,14 @@ awaitable<Result<wire::Answer>> Journal::send_first(Queue& queue) {
 
 // ---- Refusals ----
 
+void Journal::replay_first(ArcNumber arc) {
+  auto& change = queues_.at(arc).changes.front();
+  change.transaction.mutable_parts(0)->set_replay(true);
+  change.seq = 0;
+  write_memo(change);
+  hooks_.revoked(arc);
+}
+
 void Journal::split_first(Queue& queue) {
   const Memos::Together together(memos_);
   auto batch = std::move(queue.changes.front());
@@ -223,6 +239,8 @@ void Journal::split_first(Queue& queue) {
     auto& part = *change.transaction.add_parts();
     part.set_arc(all.arc());
     part.set_quiet(all.quiet());
+    part.set_replay(all.replay());
+    change.is_awaited = member->is_awaited;
     *part.mutable_owned() = std::move(member->owned);
     for (int i = end - member->steps; i < end; ++i) *part.add_steps() = std::move(*all.mutable_steps(i));
     write_memo(change);
@@ -232,11 +250,18 @@ void Journal::split_first(Queue& queue) {
 void Journal::note_lost(const Change& change, Loss& loss) {
   lost_changes_.emplace(change.position, loss.error);
   for (const auto& member : change.members) lost_changes_.emplace(member.position, loss.error);
-  for (const auto& step : change.transaction.parts(0).steps()) {
+  // Its program has not been told of success, and the call is planned again.
+  if (change.is_awaited && change.members.empty() && loss.error.code == Errc::overtaken) return;
+  const auto& part = change.transaction.parts(0);
+  if (std::ranges::any_of(part.steps(), changed_inode))
+    for (const auto& dir : part.owned()) fail_next_sync(dir.ino(), loss.error);
+  for (const auto& step : part.steps()) {
     // No program misses an access time, or the end of a write delegation.
     const auto ino = changed_inode(step);
     if (ino == 0) continue;
     loss.changed.insert(ino);
+    if (step.has_insert()) loss.names.push_back({ino, step.insert().name(), step.insert().ino()});
+    if (step.has_remove()) loss.names.push_back({ino, step.remove().name(), step.remove().expected()});
     fail_next_sync(ino, loss.error);
     if (step.has_commit()) loss.written.insert(ino);
     if (change.position <= inherited_end_) inherited_loss_ = loss.error;

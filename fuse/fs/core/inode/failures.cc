@@ -19,9 +19,14 @@ void Failures::commit_ended(Mark begun, const Result<void>& done) {
     last_.reset();
 }
 
-void Failures::lose_session(std::uint64_t session, Error why) {
-  lost_session_ = session;
+void Failures::fence(std::uint64_t epoch, Error why) {
+  fenced_epoch_ = epoch;
   add(std::move(why));
+}
+
+Result<void> Failures::check_not_fenced(std::uint64_t epoch) const {
+  if (epoch > fenced_epoch_) return {};
+  return Error{Errc::io_error, "the file has lost its locks or unsynced data: open it again"};
 }
 
 }  // namespace chordfs::fs

@@ -24,16 +24,17 @@ class Failures {
   /// Some of what was written is gone. No later commit makes that good, so its failure stays to be reported.
   void lose_data() { data_lost_ = true; }
 
-  /// What handles of this session, and of earlier ones, had written or locked was lost with the session.
-  void lose_session(std::uint64_t session, Error why);
-  std::uint64_t lost_session() const { return lost_session_; }
-  bool lost_with_session(std::uint64_t session) const { return session <= lost_session_; }
+  /// What the handles of this epoch (DirtyData::epoch) and of earlier ones had written or locked is lost.
+  void fence(std::uint64_t epoch, Error why);
+  std::uint64_t fenced_epoch() const { return fenced_epoch_; }
+  /// Fails if a handle or a call of this epoch is fenced.
+  Result<void> check_not_fenced(std::uint64_t epoch) const;
 
  private:
   std::optional<Error> last_;
   Mark count_ = 0;
   bool data_lost_ = false;
-  std::uint64_t lost_session_ = 0;
+  std::uint64_t fenced_epoch_ = 0;
 };
 
 }  // namespace chordfs::fs

@@ -21,6 +21,7 @@ void InodeLocks::write_memo(LockOwner owner) {
   noted.set_ino(ino_);
   noted.set_kind(owner.kind);
   noted.set_number(owner.number);
+  noted.set_revocations(revocations_);
   noted.mutable_handles()->Add(held->second.through.begin(), held->second.through.end());
   if (kept_)
     for (auto& lock : kept_->of(owner)) *noted.add_kept() = std::move(lock);
@@ -33,6 +34,7 @@ void InodeLocks::inherit(Memo memo, std::set<Handle> through) {
   if (owners_.insert_or_assign(owner, Held{.through = std::move(through), .granted = true, .memo = std::move(memo)})
           .second)
     ++owners_everywhere_;
+  revocations_ = std::max(revocations_, head.lock_owner().revocations());
   if (!may_have(kKeeper)) return;
   for (const auto& lock : head.lock_owner().kept()) {
     if (!kept_) keep(0);
@@ -79,13 +81,20 @@ std::vector<LockOwner> InodeLocks::closed(const OpenFile* handle) {
   return left;
 }
 
-bool InodeLocks::lose_session() {
+bool InodeLocks::has_program_locks() const {
+  return std::ranges::any_of(owners_, [](const auto& one) { return one.second.granted && one.first != kKeeper; });
+}
+
+bool InodeLocks::lose_all(std::uint32_t revocations) {
+  const bool lost = has_program_locks();
   kept_.reset();
-  // kKeeper is the mount itself. It is removed first, because the result tells only whether programs have lost locks.
-  if (auto keeper = owners_.find(kKeeper); keeper != owners_.end() && keeper->second.asking == 0) forget(kKeeper);
-  const bool lost = std::ranges::any_of(owners_, [](const auto& one) { return one.second.granted; });
-  for (auto& [owner, held] : owners_) held.granted = false;
+  revocations_ = revocations;
+  confirmed_ = Time::min();
   owners_everywhere_ -= std::erase_if(owners_, [](const auto& one) { return one.second.asking == 0; });
+  for (auto& [owner, held] : owners_) {
+    held.granted = false;
+    write_memo(owner);
+  }
   return lost;
 }
 

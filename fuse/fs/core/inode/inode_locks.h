@@ -3,6 +3,7 @@
 // all locks of the file to this mount (kept locks: fuse/fs/locks/LOCKS.md). What is asked of the arc, FileLocks asks.
 // Owner: InodeState. Thread: the Runtime's.
 
+#include <algorithm>
 #include <cstddef>
 #include <map>
 #include <optional>
@@ -44,9 +45,15 @@ class InodeLocks {
   void forget(LockOwner owner);
   /// A handle is closed. Returns the owners that have locked through it, and through none that is still open.
   std::vector<LockOwner> closed(const OpenFile* handle);
-  /// All locks were lost with the session. An owner that still asks may get its lock in the next one. True: programs
-  /// had locks.
-  bool lose_session();
+  /// All locks are lost, by a revocation or with the session. An owner that still asks may get its lock afterwards.
+  /// `revocations` is the arc's new count. Returns true if programs had locks.
+  bool lose_all(std::uint32_t revocations);
+  /// Returns true if a program has a lock, or may have one.
+  bool has_program_locks() const;
+  std::uint32_t revocations() const { return revocations_; }
+  /// The arc has granted a lock that was asked for at this time, so no revocation is older.
+  void confirm(Time asked) { confirmed_ = std::max(confirmed_, asked); }
+  Time confirmed() const { return confirmed_; }
 
   /// Programs here write the file through a shared mapping. That holds until its last handle is closed.
   void note_mapped_write() { mapped_ = true; }
@@ -91,6 +98,8 @@ class InodeLocks {
   std::map<LockOwner, Held> owners_;  ///< Each was granted something, or asks.
   std::optional<KeptLocks> kept_;
   std::uint64_t kept_under_ = 0;
+  std::uint32_t revocations_ = 0;
+  Time confirmed_ = Time::min();
   Time keep_again_at_{};
   bool mapped_ = false;
   Semaphore turns_{1};

@@ -27,6 +27,8 @@ struct InodeState {
   const Ino ino;
   bool read_only = false;  ///< The inode is in a snapshot, so it never changes and takes no locks.
   int handles = 0;         ///< Files counts them.
+  int write_handles = 0;
+  bool is_executed = false;
 
   wire::Attr attr;  ///< The newest seen; version 0: none yet.
   bool was_rolled_back = false;

@@ -23,9 +23,19 @@ class KernelPages {
   /// The pages show bytes at a place where the file does not have them.
   void are_wrong() { version_ = 0; }
 
-  /// The stamp of the lease under which the kernel has them; 0: it should have none.
+  /// The stamp of the lease under which the kernel has them; 0: they are retained, or it should have none.
   std::uint64_t lease() const { return lease_; }
-  void keep_under(std::uint64_t lease) { lease_ = lease; }
+  void keep_under(std::uint64_t lease) {
+    lease_ = lease;
+    retained_ = 0;
+  }
+  /// Their lease has ended at this version, but the pages stay until it is known whether the file has changed.
+  void retain(std::uint64_t version) {
+    lease_ = 0;
+    retained_ = version;
+  }
+  /// Returns that version, or 0.
+  std::uint64_t retained() const { return retained_; }
 
   /// Another mount changes the file. A read that is under way fills pages with what may be old by then: its caller
   /// compares recalls() before and after.
@@ -35,6 +45,7 @@ class KernelPages {
  private:
   std::uint64_t version_;
   std::uint64_t lease_ = 0;
+  std::uint64_t retained_ = 0;
   std::uint64_t recalls_ = 0;
 };
 

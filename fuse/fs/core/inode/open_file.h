@@ -12,17 +12,14 @@ struct OpenFile {
   std::shared_ptr<InodeState> inode;
   Handle handle = 0;
   Memo memo;
-  std::uint64_t session = 0;    ///< In which it was opened.
+  std::uint64_t epoch = 0;      ///< In which it was opened (DirtyData::epoch).
   Failures::Mark reported = 0;  ///< The program has heard of the failures until then.
   Failures::Mark reported_by_unlock = 0;
   bool is_read_only = false;
   ReadAhead ahead;
 
-  /// io_error once what this handle's program may have written or locked was lost with the session.
-  Result<void> usable() const {
-    if (!inode->failures.lost_with_session(session)) return {};
-    return Error{Errc::io_error, "the session expired while this file had locks or unsynced data"};
-  }
+  /// io_error once something that this handle's program may have written or locked is lost.
+  Result<void> usable() const { return inode->failures.check_not_fenced(epoch); }
   /// The last failure, if this handle has not reported it yet.
   Result<void> take_error() {
     const auto* error = inode->failures.since(reported);

@@ -54,12 +54,12 @@ TEST(Failures, ThatLostDataStay) {
 
 TEST(Failures, ASessionTakesAlongItsHandlesAndEarlierOnes) {
   Failures failures;
-  EXPECT_FALSE(failures.lost_with_session(1));
+  EXPECT_TRUE(failures.check_not_fenced(1));
   const auto handle = failures.mark();
-  failures.lose_session(2, kUnavailable);
-  EXPECT_TRUE(failures.lost_with_session(1));
-  EXPECT_TRUE(failures.lost_with_session(2));
-  EXPECT_FALSE(failures.lost_with_session(3));
+  failures.fence(2, kUnavailable);
+  EXPECT_FALSE(failures.check_not_fenced(1));
+  EXPECT_FALSE(failures.check_not_fenced(2));
+  EXPECT_TRUE(failures.check_not_fenced(3));
   EXPECT_NE(failures.since(handle), nullptr);
 }
 }  // namespace

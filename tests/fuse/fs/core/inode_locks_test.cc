@@ -69,18 +69,18 @@ TEST_F(InodeLocksTest, ASessionTakesWhatWasGrantedAndLeavesWhoAsks) {
   locks.asks(kProgram, &first);
   locks.asked(kProgram, Answer::granted_perhaps);
   locks.asks(kOther, &first);
-  EXPECT_TRUE(locks.lose_session());
+  EXPECT_TRUE(locks.lose_all(0));
   EXPECT_FALSE(locks.may_have(kProgram));
   EXPECT_TRUE(locks.may_have(kOther));
   EXPECT_EQ(owners, 1);
-  EXPECT_FALSE(locks.lose_session()) << "the other has only asked";
+  EXPECT_FALSE(locks.lose_all(0)) << "the other has only asked";
 }
 
 TEST_F(InodeLocksTest, KeepingWithoutLocksIsNoLoss) {
   locks.asks(kKeeper, &first);
   locks.asked(kKeeper, Answer::granted_perhaps);
   locks.keep(7);
-  EXPECT_FALSE(locks.lose_session());
+  EXPECT_FALSE(locks.lose_all(0));
   EXPECT_TRUE(locks.none());
   EXPECT_EQ(locks.kept(), nullptr);
 }

@@ -1,0 +1,27 @@
+#pragma once
+// These parts of the FUSE protocol came with Linux 6.6. Neither libfuse 3.14 nor Debian 12's headers know them.
+
+#include <linux/fuse.h>
+#include <sys/stat.h>
+
+#include <cstdint>
+#include <string_view>
+
+#include "fuse/mount/kernel/libfuse.h"
+
+namespace chordfs::mount {
+
+/// Its arguments begin like those of FUSE_GETATTR.
+inline constexpr std::uint32_t kStatxOpcode = 52;
+
+/// Returns true for a FUSE_STATX, also after its opcode was changed to FUSE_GETATTR.
+bool is_statx(const fuse_in_header& header);
+/// `born` is in nanoseconds since 1970, and 0 if it is unknown. `timeout` is in seconds.
+void reply_statx(int device, std::uint64_t call, const struct stat& stat, std::int64_t born, double timeout);
+
+/// Returns true if the kernel that has sent this FUSE_INIT can map files that were opened with FOPEN_DIRECT_IO.
+bool offers_direct_mappings(std::string_view request);
+/// Has libfuse process that request, and adds to its reply that the kernel is to do so. Returns false if that failed.
+bool initialise_with_direct_mappings(fuse_session* session, const fuse_buf& request);
+
+}  // namespace chordfs::mount

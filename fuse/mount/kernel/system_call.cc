@@ -1,0 +1,47 @@
+#include "fuse/mount/kernel/system_call.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sched.h>
+#include <sys/syscall.h>
+
+#include <fstream>
+#include <sstream>
+#include <string>
+
+namespace chordfs::mount {
+
+bool SystemCall::is_rename() const {
+#ifdef SYS_rename
+  if (number == SYS_rename) return true;
+#endif
+  return number == SYS_renameat || number == SYS_renameat2;
+}
+
+bool SystemCall::sets_ofd_lock() const {
+  return number == SYS_fcntl && arguments[1] == F_OFD_SETLK;
+}
+
+std::optional<SystemCall> parse_system_call(std::string_view text) {
+  // proc_pid_syscall(5): its number, six arguments, and where it stands.
+  std::istringstream fields{std::string(text)};
+  SystemCall call;
+  fields >> call.number >> std::hex;
+  for (auto& argument : call.arguments) fields >> argument;
+  return fields ? std::optional(call) : std::nullopt;
+}
+
+std::optional<SystemCall> system_call_of(pid_t thread) {
+  // A thread that has queued its request and is about to sleep is still "running", perhaps on this very processor.
+  constexpr int kLooks = 20;
+  for (int look = 0; look < kLooks && thread > 0; ++look) {
+    std::ifstream file(fmt::format("/proc/{}/syscall", thread));
+    std::string line;
+    if (!std::getline(file, line)) break;
+    if (line != "running") return parse_system_call(line);
+    sched_yield();
+  }
+  return std::nullopt;
+}
+
+}  // namespace chordfs::mount
