@@ -92,6 +92,8 @@ awaitable<Result<void>> Administrator::prepare() {
     }
     co_return co_await files.sync_directory(run_.top);
   }));
+  if (run_.config.faults == FaultMode::cut_off)
+    CO_TRY_VOID(co_await change([](wire::RingSettings& settings) { settings.set_session_timeout_seconds(3600); }));
   co_return run_.config.layout.is_coded() ? co_await set_layout(run_.config.layout) : Result<void>();
 }
 
@@ -306,6 +308,8 @@ awaitable<Result<void>> Administrator::drop_history() {
     settings.clear_schedules();
     settings.clear_snapshots();
     settings.set_keep_deleted_seconds(0);
+    // The sessions of dead mounts keep their blocks.
+    settings.set_session_timeout_seconds(kLockTimeout.count());
   });
 }
 

@@ -19,7 +19,7 @@ void Clients::start(std::size_t machine) {
   if (!is_running_) return;
   if (client == nullptr || client->has_ended()) {
     constexpr std::array<Duration, 5> kTimeouts{0s, 0s, 5s, 60s, kNoTimeout};
-    const Duration timeout_min = 0s;
+    const Duration timeout_min = run_.config.faults == FaultMode::cut_off ? 60s : 0s;
     const MountOptions options{.name = fmt::format("machine {}", machine),
                                .has_delegations = rng_.chance(0.75),
                                .keeps_access_times = rng_.chance(0.3),

@@ -107,9 +107,24 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
   if (has_sole_mishap && rng.chance(0.4))
     for (auto& [kind, rate] : chaos.per_minute) rate = 0;
   has_disaster = nodes >= 3 && ring.replicas == 3 && rng.chance(0.15);
-  const auto mode = rng.below(20);
-  set_faults(mode < 4 ? FaultMode::none : mode < 6 ? FaultMode::one_down : mode < 7 ? FaultMode::busy : FaultMode::any);
+  mishaps[Mishap::mount_away] = 0;
+  if (rng.chance(0.1)) {
+    mishaps.favour({Mishap::mount_away});
+    calls.favour({Call::lock});
+  }
+  constexpr std::array kTolerated{FaultMode::none,     FaultMode::none,     FaultMode::none, FaultMode::none,
+                                  FaultMode::one_down, FaultMode::one_down, FaultMode::busy, FaultMode::cut_off};
+  set_faults(rng.chance(0.4) ? pick(rng, kTolerated) : FaultMode::any);
   preset.adjust(*this);
+  if (faults == FaultMode::any && mishaps.has(Mishap::mount_away)) chaos.duration += kAwayMax - 4s;
+  if (faults != FaultMode::cut_off) return;
+  // Nobody else takes anything from the mount. A snapshot would lack its dirty data, and an unmount does not wait.
+  mounts = 1;
+  ring.level = kLevelCurrent;
+  has_disaster = false;
+  chaos.duration += rng.between(0s, 30s);
+  for (const auto command : {Command::snapshot, Command::schedule, Command::remount, Command::restart_worker})
+    commands[command] = 0;
 }
 
 void Config::set_faults(FaultMode mode) {
@@ -140,6 +155,7 @@ bool Config::cuts_power() const {
 std::string Config::text() const {
   std::vector<std::string_view> kinds;
   if (faults == FaultMode::one_down) kinds.emplace_back("one node down");
+  if (faults == FaultMode::cut_off) kinds.emplace_back("the mount is cut off");
   if (faults == FaultMode::busy) kinds.emplace_back("busy machines");
   for (const auto& [kind, rate] : chaos.per_minute)
     if (faults == FaultMode::any && rate > 0) kinds.push_back(name_of(kind));

@@ -30,7 +30,7 @@ enum class Command : std::uint8_t {
 /// These come on top of the FaultKinds.
 enum class Mishap : std::uint8_t {
   mount_dies, mount_cut_off, mount_paused, ring_full, writes_refused, retries_refused, reads_refused, disk_fails,
-  node_dies, node_crashes, power_cut, blocks_dropped,
+  node_dies, node_crashes, power_cut, blocks_dropped, mount_away,
   count
 };
 // clang-format on
@@ -39,10 +39,14 @@ enum class FaultMode : std::uint8_t {
   none,
   one_down,  ///< One node at a time is dead, frozen or cut off.
   busy,      ///< Every process and every disk is slow.
+  cut_off,   ///< The only mount is cut off or frozen, for less than its timeout.
   any,       ///< Only in this mode may calls fail.
 };
 /// The manual promises that the death of a node delays no call for longer.
 inline constexpr Duration kFailoverMax = 3s;
+
+/// A mount that is away stays so for longer than the lock timeout, and up to this.
+inline constexpr Duration kAwayMax = 18s;
 
 /// How often each kind happens, relative to the others. Kinds with the weight 0 never do.
 template <class Kind>

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "proto/wire/settings.h"
+
 namespace chordfs::swarm {
 
 namespace {
@@ -151,7 +153,11 @@ void Faults::fire(Client* client, const SimHost* host) {
     const auto repairs = repairs_.size();
     // Programs write in bursts, and short refusals would miss most of them.
     const bool is_short = armed.mishap != Mishap::writes_refused && rng_.chance(0.5);
-    const auto lasts = rng_.between(200ms, is_short ? 1s : run_.config.chaos.lasts_max);
+    const auto lasts = armed.mishap == Mishap::mount_away
+                           ? rng_.between(kLockTimeout + 1s, kAwayMax)
+                           : rng_.between(200ms, is_short ? 1s : run_.config.chaos.lasts_max);
+    // Somebody must stay to take what the other has held.
+    if (armed.mishap == Mishap::mount_away && std::exchange(has_sent_away_, true)) return;
     ring_.world().note(fmt::format("mishap {} for {} ms, after: {}", std::to_underlying(armed.mishap), lasts / 1ms,
                                    armed.point != nullptr ? armed.point->name : "a call or a pause"));
     run_.model.disturb();
@@ -201,7 +207,7 @@ void Faults::strike(Mishap mishap, Duration lasts, Client* client, const SimHost
     if (administrator_.has(feature::kFinalBlockDeath)) clients_.drop_blocks(*client, blocks_.latest());
   } else if (mishap == Mishap::mount_dies) {
     clients_.power_off(*client, lasts / 4);
-  } else if (mishap == Mishap::mount_paused) {
+  } else if (mishap == Mishap::mount_paused || (mishap == Mishap::mount_away && rng_.chance(0.3))) {
     host.pause();
     repairs_.emplace_back([&host] { host.resume(); });
   } else {

@@ -58,6 +58,7 @@ class Faults {
   Administrator& administrator_;
   Rng rng_;
   Chaos chaos_;
+  bool has_sent_away_ = false;
   std::vector<std::function<void()>> repairs_;  ///< These end the mishaps, and do no harm if called twice.
   std::vector<std::pair<const CoveragePoint*, std::uint64_t>> hits_at_start_;
   std::optional<Armed> armed_;

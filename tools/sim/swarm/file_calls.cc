@@ -131,6 +131,11 @@ awaitable<void> Program::read_once(File& file) {
   if (!opened->unchanged) client_.pages.invalidate(file.ino);
   Open open{opened->handle, &file, begun, begun};
   co_await read(open);
+  // Its pages may outlast a lease meanwhile.
+  if (run_.config.faults == FaultMode::any && rng_.chance(0.1)) {
+    co_await run_.ring.world().runtime().sleep(rng_.between({}, 2s));
+    co_await read(open);
+  }
   begin(fmt::format("close {:x} after reading", file.ino));
   ok(co_await client_.call([&](FileSystem& files, CallNumber) { return files.close(open.handle, open.handle); }), open);
   std::ignore = co_await client_.release(open.handle);
@@ -160,6 +165,7 @@ awaitable<void> Program::write(Open& open, std::uint64_t offset, std::size_t len
     co_return;
   }
   model_.end(change, done.code());
+  if (source != Source::mapping) check_fenced(open, *change);
   if (ok(done, open)) fill_page_cache(open, generation, {offset, bytes, change->begun});
 }
 
@@ -181,6 +187,7 @@ awaitable<void> Program::append(Open& open) {
     if (second_code != Errc::ok) first->at_risk = std::min(first->at_risk, model_.now());
   }
   model_.end(first, code, {refusal});
+  if (rest == 0) check_fenced(open, *first);
 }
 
 awaitable<Errc> Program::append_record(Open& open, ChangePtr change, std::size_t length, std::size_t rest) {
@@ -282,6 +289,7 @@ awaitable<void> Program::allocate(Open& open) {
   const auto done = co_await client_.call(
       [&](FileSystem& files, CallNumber call) { return files.allocate(open.handle, offset, length, how, call); });
   model_.end(change, done.code());
+  check_fenced(open, *change);
   ok(done, open);
 }
 
@@ -346,7 +354,17 @@ awaitable<void> Program::lock(Open& open) {
   };
   if (std::ranges::any_of(file.locks, conflicts))
     run_.ring.violation(fmt::format("W9: mount {} gets a lock on {:x} that another holds", client_.id(), file.ino));
+  for (auto& [holder, other] : file.locks)
+    if (is_exclusive || other.is_exclusive) other.taken = std::min(other.taken, model_.now());
   file.locks[&open] = {is_exclusive, open.opened};
+}
+
+void Program::check_fenced(const Open& open, const Change& write) {
+  const auto held = open.file->locks.find(&open);
+  if (held != open.file->locks.end() && held->second.taken < write.begun &&
+      write.outcome == Change::Outcome::acknowledged)
+    run_.ring.violation(
+        fmt::format("W9: mount {} writes {:x} under a lock that another has taken", client_.id(), open.file->ino));
 }
 
 awaitable<void> Program::unlock(Open& open) {
@@ -370,6 +388,7 @@ awaitable<void> Program::set_attribute(Call call, Open& open) {
   begin(fmt::format("set the {} of {:x} to {}", call == Call::chmod ? "mode" : "xattr", file.ino, value));
   const auto change = model_.begin(client_.id(), {&file});
   change->ignores_conflicts = call == Call::chmod && !supports(run_.config.ring.level, feature::kRevokedAttributes);
+  change->is_replayed = true;
   (call == Call::chmod ? file.mode : file.xattr).add(0, 1, value, change);
   const SetAttributes set{.mode = kFirstMode ^ static_cast<std::uint32_t>(value), .mtime_now = rng_.chance(0.5)};
   const auto done = co_await client_.call([&](FileSystem& files, CallNumber number) -> awaitable<Result<void>> {

@@ -11,6 +11,7 @@ std::vector<History::Version> unhidden(const std::vector<const History::Version*
   for (const auto* one : versions)
     if (one->change->must_be_seen(window)) latest = std::max(latest, one->change->begun);
   std::vector<History::Version> left;
+  std::vector<const History::Version*> replayed;
   for (const auto* one : versions) {
     const auto& change = *one->change;
     // Only its own mount orders later changes after a late one, until that is known to be durable.
@@ -18,8 +19,14 @@ std::vector<History::Version> unhidden(const std::vector<const History::Version*
       return later->change->begun > (later->change->mount == change.mount ? change.ended : change.durable) &&
              later->change->must_be_seen(window);
     };
-    if (change.ended >= latest || (change.may_be_late() && std::ranges::none_of(versions, hides))) left.push_back(*one);
+    if (change.ended >= latest || (change.may_be_late() && std::ranges::none_of(versions, hides)))
+      left.push_back(*one);
+    else if (change.at_risk != kNever && !one->replaces.empty() && std::ranges::none_of(versions, hides))
+      replayed.push_back(one);
   }
+  for (const auto* one : replayed)
+    if (std::ranges::find_first_of(left, one->replaces, {}, &History::Version::value) != left.end())
+      left.push_back(*one);
   return left;
 }
 }  // namespace
@@ -32,7 +39,12 @@ void History::add(std::uint64_t from, std::uint64_t to, Value value, ChangePtr c
   // A rename or a copy adds every version of its source. With duplicates their number would double each time.
   for (auto last = entries_.rbegin(); last != entries_.rend() && last->version.change == change; ++last)
     if (last->from == from && last->to == to && last->version.value == value) return;
-  if (from < to) entries_.push_back({from, to, {value, std::move(change)}});
+  if (from >= to) return;
+  std::vector<Value> replaces;
+  if (change->is_replayed)
+    for (const auto runs = possible(from, to, {change->begun, change->begun}); const auto& one : runs.front().versions)
+      replaces.push_back(one.value);
+  entries_.push_back({from, to, {value, std::move(change), std::move(replaces)}});
 }
 
 void History::retract(const ChangePtr& change) {

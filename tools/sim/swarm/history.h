@@ -31,6 +31,8 @@ struct Change {
   Moment begun = 0, ended = kNever, durable = kNever, at_risk = kNever;
   Outcome outcome = Outcome::acknowledged;
   bool ignores_conflicts = false;  ///< If a fault holds it up, it overwrites later changes of other mounts.
+  /// If a fault holds it up, it may still be replayed while the position has a value that the call could have found.
+  bool is_replayed = false;
 
   bool may_be_late() const { return outcome == Outcome::failed || (ignores_conflicts && at_risk != kNever); }
   bool may_be_seen(Window window) const { return outcome != Outcome::refused && begun < window.ended; }
@@ -50,6 +52,7 @@ class History {
   struct Version {
     Value value = 0;
     ChangePtr change;
+    std::vector<Value> replaces = {};  ///< See Change::is_replayed.
   };
   /// The positions [from, to) have the same possible versions.
   struct Run {

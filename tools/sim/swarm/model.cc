@@ -76,6 +76,7 @@ bool Model::may_be_gone(const Inode& inode) {
 
 ChangePtr Model::begin(std::size_t mount, std::vector<Inode*> inodes) {
   auto change = changes_.emplace_back(std::make_shared<Change>(Change{.mount = mount, .begun = now()}));
+  change->is_replayed = is_directory(inodes.front()->ino);
   pending_.push_back({change, std::move(inodes), std::nullopt});
   if (disturbed_until_ == kNever) put_at_risk(pending_.back());
   return change;
@@ -190,7 +191,7 @@ void Model::adopt(Entry& entry, Ino ino) {
 
 void Model::violation(std::string_view what, const History::Run& run, const Reader& reader) {
   std::string versions;
-  for (const auto& [value, change] : run.versions)
+  for (const auto& [value, change, replaces] : run.versions)
     versions +=
         fmt::format("; {:x} by mount {} from {} to {}{}, at risk {}, durable {}", value, change->mount, change->begun,
                     text_of(change->ended), change->outcome == Change::Outcome::failed ? " (failed)" : "",

@@ -42,6 +42,7 @@ struct File : Inode {
   struct Lock {
     bool is_exclusive = false;
     Moment opened = 0;
+    Moment taken = kNever;  ///< Then another mount was granted a conflicting lock.
   };
   std::map<const void*, Lock> locks;  ///< By holder.
 };

@@ -37,6 +37,14 @@ void power_cut(Config& config) {
   config.calls.favour({Call::fsync});
 }
 
+void returning(Config& config) {
+  only(config, Mishap::mount_away);
+  config.mishaps.favour({Mishap::mount_cut_off});
+  config.ring.level = kLevelCurrent;
+  config.mounts = std::max<std::size_t>(config.mounts, 2);
+  config.calls.favour({Call::lock, Call::create, Call::mkdir});
+}
+
 void full(Config& config) {
   only(config, Mishap::ring_full);
   config.mishaps.favour({Mishap::writes_refused});
@@ -92,6 +100,10 @@ constexpr std::array kPresets{
     Preset{"recover", "the swarm while a majority is lost for ever, and after `chordfs recover`", 3, recover},
     Preset{"one_down", "the swarm while one node at a time is dead, frozen or cut off: no call may fail or take 3 s", 4,
            [](Config& config) { config.set_faults(FaultMode::one_down); }},
+    Preset{"cut_off", "the swarm while its only mount is cut off or frozen: no call may fail, and nothing is lost", 0,
+           [](Config& config) { config.set_faults(FaultMode::cut_off); }},
+    Preset{"returning", "the swarm while a mount is away for long, and others take its locks and directories", 0,
+           returning},
     Preset{"busy", "the swarm while every process and every disk is slow: no call may fail", 0,
            [](Config& config) { config.set_faults(FaultMode::busy); }},
     Preset{"shared_file", "the swarm on one file that several mounts write, without a fault", 0, shared_file},

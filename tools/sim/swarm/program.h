@@ -106,6 +106,7 @@ class Program {
   awaitable<void> copy(Open& from, Open& to);
   awaitable<void> fsync(Open& open);
   awaitable<void> lock(Open& open);
+  void check_fenced(const Open& open, const Change& write);
   awaitable<void> unlock(Open& open);
   awaitable<void> append(Open& open);
   awaitable<Errc> append_record(Open& open, ChangePtr change, std::size_t length, std::size_t rest);

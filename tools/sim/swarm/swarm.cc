@@ -248,7 +248,7 @@ class Swarm {
   Clients clients_{run_};
   Administrator administrator_{run_, clients_, blocks_};
   Faults faults_{run_, clients_, blocks_, administrator_};
-  ToleratedFaults tolerated_{run_};
+  ToleratedFaults tolerated_{run_, clients_};
   std::size_t steps_ = 0;
   bool is_whole_ = true, is_readable_ = true;
 };

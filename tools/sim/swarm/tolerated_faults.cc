@@ -10,11 +10,15 @@ constexpr Duration kOutageMax = 8s;
 constexpr Duration kTurnMin = 2ms, kTurnMax = 20ms, kTurnWaitMin = 100ms, kTurnWaitMax = 600ms;
 }  // namespace
 
-ToleratedFaults::ToleratedFaults(Run& run)
-    : run_(run), ring_(run.ring), rng_(Rng::derived(run.config.ring.seed, "swarm tolerated faults")) {}
+ToleratedFaults::ToleratedFaults(Run& run, Clients& clients)
+    : run_(run),
+      clients_(clients),
+      ring_(run.ring),
+      rng_(Rng::derived(run.config.ring.seed, "swarm tolerated faults")) {}
 
 void ToleratedFaults::start() {
   if (run_.config.faults == FaultMode::one_down) return plan_outage();
+  if (run_.config.faults == FaultMode::cut_off) return cut_mount_off();
   auto& world = ring_.world();
   wait_max_ = rng_.between(kTurnWaitMin, kTurnWaitMax);
   world.note(fmt::format("turns come up to {} ms late", wait_max_ / 1ms));
@@ -54,6 +58,27 @@ void ToleratedFaults::plan_outage() {
       if (repair_) std::exchange(repair_, nullptr)();
       plan_outage();
     });
+  });
+}
+
+/// It comes back by the end of the faults at the latest. Until it is cut off again, its waiting calls have time to end.
+void ToleratedFaults::cut_mount_off() {
+  if (is_over_) return;
+  auto& host = *clients_.hosts().front();
+  auto& network = ring_.world().network();
+  const auto lasts = rng_.between(500ms, run_.config.chaos.duration);
+  ring_.world().note(fmt::format("the mount is away for {} ms", lasts / 1ms));
+  ++struck_;
+  if (rng_.chance(0.3)) {
+    host.pause();
+    repair_ = [&host] { host.resume(); };
+  } else {
+    network.partition({{&host}});
+    repair_ = [&network] { network.heal_partition(); };
+  }
+  ring_.world().after(lasts, [this] {
+    if (repair_) std::exchange(repair_, nullptr)();
+    ring_.world().after(kFailoverMax + rng_.between({}, 2s), [this] { cut_mount_off(); });
   });
 }
 

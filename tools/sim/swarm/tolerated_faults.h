@@ -1,17 +1,18 @@
 #pragma once
-// ToleratedFaults strikes with what the ring promises to hide: one node at a time is down, or all machines are
-// overloaded. The Model is not told, so no call may fail and nothing may be lost.
+// ToleratedFaults strikes with what the ring promises to hide: one node at a time is down, all machines are
+// overloaded, or the only mount is cut off. The Model is not told, so no call may fail and nothing may be lost.
 // Owner: the swarm, until the world ends. Thread: the world's.
 
 #include <functional>
 
+#include "tools/sim/swarm/clients.h"
 #include "tools/sim/swarm/program.h"
 
 namespace chordfs::swarm {
 
 class ToleratedFaults {
  public:
-  explicit ToleratedFaults(Run& run);
+  ToleratedFaults(Run& run, Clients& clients);
 
   void start();
   void end();
@@ -20,9 +21,11 @@ class ToleratedFaults {
  private:
   void plan_outage();
   void take_down(RingWorld::Index node);
+  void cut_mount_off();
   void give_turn(SimHost& host);
 
   Run& run_;
+  Clients& clients_;
   RingWorld& ring_;
   Rng rng_;
   Duration wait_max_{};
