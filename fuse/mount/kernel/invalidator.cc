@@ -166,13 +166,22 @@ void Invalidator::drop_pages_later(Ino ino) {
   if (begun) begin(ino, {{}}, true);
 }
 
+awaitable<void> Invalidator::extend(Ino ino, std::uint64_t size, char last_byte) {
+  if (ending_) co_return;
+  // No lease covers the byte, so its page is dropped again.
+  const auto job = begin(ino, {{size - 1, size}}, false, last_byte);
+  while (!job->done) co_await progress_.wait();
+}
+
 // ---- Threads ----
 
-std::shared_ptr<Invalidator::Job> Invalidator::begin(Ino ino, std::vector<Range> ranges, bool later) {
+std::shared_ptr<Invalidator::Job> Invalidator::begin(Ino ino, std::vector<Range> ranges, bool later,
+                                                     std::optional<char> byte) {
   auto job = std::make_shared<Job>();
   job->ino = ino;
   job->ranges = std::move(ranges);
   job->later = later;
+  job->byte = byte;
   {
     std::lock_guard lock(mutex_);
     jobs_.push_back(job);
@@ -196,6 +205,7 @@ void Invalidator::run() {
     jobs_.pop_front();
     lock.unlock();
     job->thread = gettid();
+    if (job->byte) kernel_.store(job->ino, job->ranges.front().begin, *job->byte);
     for (const auto& range : job->ranges) kernel_.drop(job->ino, range.begin, range.end);
     asio::post(runtime_.executor(), [this, job] { finished(*job); });
     lock.lock();

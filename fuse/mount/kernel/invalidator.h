@@ -26,6 +26,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <thread>
 #include <vector>
 
@@ -48,8 +49,8 @@ class Invalidator {
     std::function<void(Ino ino)> forget;
     /// Does this thread of ours wait for a page?
     std::function<bool(pid_t thread)> waits;
-    /// Raises the size of a file that is in use, and waits for nothing.
-    std::function<void(Ino ino, std::uint64_t size)> extend = {};
+    /// Puts a byte into the file's page, and raises the file's size to include it. It waits for a locked page.
+    std::function<void(Ino ino, std::uint64_t offset, char byte)> store = {};
   };
 
   explicit Invalidator(Runtime& runtime) : runtime_(runtime) {}
@@ -69,10 +70,8 @@ class Invalidator {
     if (!ending_) kernel_.forget(ino);
   }
   /// The kernel ignores a reply with attributes if an invalidation has crossed it, and a read then ends at the old
-  /// size. It never ignores this.
-  void extend(Ino ino, std::uint64_t size) {
-    if (!ending_) kernel_.extend(ino, size);
-  }
+  /// size. It does not ignore a store of the last byte (FUSE_NOTIFY_STORE), which this makes.
+  awaitable<void> extend(Ino ino, std::uint64_t size, char last_byte);
   /// drop_pages(), for who cannot wait for it: a program that writes these very pages, and waits for us.
   void drop_pages_later(Ino ino);
   awaitable<void> stop();
@@ -122,6 +121,7 @@ class Invalidator {
     Ino ino = 0;
     std::vector<Range> ranges;
     bool later = false;
+    std::optional<char> byte;       ///< It is stored at the start of the first range, before that is dropped.
     std::atomic<pid_t> thread = 0;  ///< Once it has begun.
     bool done = false;              ///< The Runtime's thread's.
     int waits = 0;                  ///< For how many looks in a row.
@@ -137,7 +137,7 @@ class Invalidator {
   Jobs begin(Ino ino, const File& file, std::uint64_t from);
   bool is_over(const Jobs& jobs);
   awaitable<void> wait_for_written_back(Files::iterator file);
-  std::shared_ptr<Job> begin(Ino ino, std::vector<Range> ranges, bool later);
+  std::shared_ptr<Job> begin(Ino ino, std::vector<Range> ranges, bool later, std::optional<char> byte = {});
   void run();
   void finished(Job& job);
 

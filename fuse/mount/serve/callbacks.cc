@@ -131,8 +131,7 @@ void getattr(fuse_req_t request, fuse_ino_t ino, fuse_file_info* info) {
   auto& target = target_of(request);
   Request call(request, "getattr");
   if (target.buffer.is_statx()) call.expect_statx(target.device);
-  // The kernel names a handle when a read or a seek needs the size.
-  begin(target, std::move(call), &Operations::get_attributes, ino, info != nullptr);
+  begin(target, std::move(call), &Operations::get_attributes, ino, info != nullptr ? info->fh : 0);
 }
 
 void setattr(fuse_req_t request, fuse_ino_t ino, struct stat* wanted, int to_set, fuse_file_info* info) {

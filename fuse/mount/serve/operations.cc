@@ -54,9 +54,18 @@ Caller Operations::caller_of(const Request& request) {
   return caller;
 }
 
-awaitable<void> Operations::get_attributes(Request request, Ino ino, bool needs_size) {
+awaitable<void> Operations::raise_size(const wire::Attr& attr, Handle handle) {
+  const auto* raised = size_raised_at_.find(attr.ino());
+  if (attr.size() == 0 || (raised != nullptr && *raised == attr.version())) co_return;
+  const auto last = co_await files_.read(handle, attr.size() - 1, 1, Destination::program);
+  if (!last || last->empty()) co_return;
+  co_await invalidator_.extend(attr.ino(), attr.size(), last->view().front());
+  size_raised_at_.put(attr.ino(), attr.version());
+}
+
+awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle handle) {
   auto attr = co_await files_.get_attributes(ino);
-  if (attr && needs_size && files_.has_changed_while_open(*attr)) invalidator_.extend(ino, attr->size());
+  if (attr && handle != 0 && files_.has_changed_while_open(*attr)) co_await raise_size(*attr, handle);
   request.attributes(attr, attr ? files_.believable(*attr) : Duration(), shown_as(ino));
 }
 

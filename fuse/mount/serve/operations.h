@@ -43,7 +43,8 @@ class Operations {
   void inherit(const Unanswered& requests);
 
   awaitable<void> lookup(Request request, Ino dir, std::string name);
-  awaitable<void> get_attributes(Request request, Ino ino, bool needs_size);
+  /// A read or a seek that needs the file's size names its handle, and anything else 0.
+  awaitable<void> get_attributes(Request request, Ino ino, Handle handle);
   /// A truncation by ftruncate(2) has a handle, and anything else 0.
   awaitable<void> set_attributes(Request request, Ino ino, SetAttributes set, Handle handle);
   awaitable<void> read_link(Request request, Ino ino);
@@ -108,6 +109,8 @@ class Operations {
   awaitable<Result<std::optional<Opened>>> open_existing(const Request& request, Ino dir, std::string name, int flags);
   awaitable<Result<Opened>> open_file(Ino ino, int flags, CallNumber call);
   awaitable<void> reply_created(Request request, Opened opened, fuse_file_info info);
+  /// Makes sure that the kernel's size of the file is at least that of the attributes.
+  awaitable<void> raise_size(const wire::Attr& attr, Handle handle);
   awaitable<void> release_handle(Handle handle);
   void describe(fuse_file_info& info, const Opened& opened, CallNumber call);
 
@@ -120,6 +123,7 @@ class Operations {
   FileSystem& files_;
   Invalidator& invalidator_;
   MovedNames& moved_names_;
+  Lru<Ino, std::uint64_t> size_raised_at_{kThreadsMax};  ///< The kernel has got the size of these versions.
   DirectReads direct_reads_{files_.client().runtime()};
   Lru<pid_t, pid_t> processes_{kThreadsMax};  ///< The kernel names threads, which belong to these processes.
   fs::Memos& memos_;

@@ -109,10 +109,10 @@ Problem Session::mount(const std::string& path, const std::vector<std::string>& 
        .forget = [session = session_, subtree = subtree_](
                      Ino ino) { fuse_lowlevel_notify_inval_inode(session, subtree.node_of(ino), -1, 0); },
        .waits = waits_uninterruptibly,
-       .extend =
-           [session = session_, subtree = subtree_](Ino ino, std::uint64_t size) {
-             fuse_bufvec nothing{.count = 1};
-             fuse_lowlevel_notify_store(session, subtree.node_of(ino), static_cast<off_t>(size), &nothing,
+       .store =
+           [session = session_, subtree = subtree_](Ino ino, std::uint64_t offset, char byte) {
+             fuse_bufvec bytes{.count = 1, .buf = {{.size = 1, .mem = &byte}}};
+             fuse_lowlevel_notify_store(session, subtree.node_of(ino), static_cast<off_t>(offset), &bytes,
                                         FUSE_BUF_NO_SPLICE);
            }});
   files_.when_pages_are_old([this](Ino ino) { invalidator_.drop_pages_later(ino); },
