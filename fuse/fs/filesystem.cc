@@ -90,8 +90,6 @@ awaitable<void> FileSystem::stop() {
   co_await impl_->coherence.stop();
   if (auto flushed = co_await impl_->core.delegations.flush_for_unmount(); !flushed)
     impl_->final_flush = std::move(flushed);
-  if (const auto lost = impl_->core.dirty.take_mount_error(); !lost && impl_->final_flush)
-    impl_->final_flush = Error{Errc::io_error, "changes were lost since the last sync: " + lost.error().text()};
   co_await impl_->core.losses.flush();
   impl_->core.tasks.stop();
   co_await impl_->core.tasks.join();

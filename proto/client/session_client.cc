@@ -189,11 +189,16 @@ awaitable<Result<wire::Answer>> SessionClient::send(wire::Transaction transactio
 awaitable<Result<void>> SessionClient::open_session(std::string name) {
   if (session_ != 0) co_return Result<void>();
   wire::Operation operation;
+  // The arc that has a mount's earlier session ends that one soon, instead of keeping it for its return.
+  const auto home = client_.is_transient() ? client_.random_arc() : client_.arcs().arc_of(Id::hash(name));
   operation.mutable_open_session()->set_name(std::move(name));
   operation.mutable_open_session()->set_transient(client_.is_transient());
   const auto asked = runtime_.now();
   // If a retry opens a second session, nobody renews the first, and it expires.
-  CO_TRY(auto answer, co_await operate(client_.random_arc(), std::move(operation)));
+  auto opened = co_await operate(home, operation);
+  if (opened.code() == Errc::unavailable && !client_.is_transient())
+    opened = co_await operate(client_.random_arc(), std::move(operation));
+  CO_TRY(const auto answer, std::move(opened));
   if (answer.error() != 0) co_return Error{static_cast<Errc>(answer.error()), answer.context()};
   session_ = last_session_ = answer.session();
   renewed_ = asked;

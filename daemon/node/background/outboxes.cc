@@ -138,7 +138,12 @@ awaitable<void> Outboxes::purge_orphans(ArcNumber number, const wire::QueryAnswe
     const bool certain = sessions_.listening_since(number) + kSessionTtl <= runtime_.now();
     const bool due = orphans_.is_due(number, entry.orphan(), runtime_.now());
     if (!certain || !due) trash_.expect_room();
-    if (!certain || !due || open_files_.is_open(number, entry.orphan(), runtime_.now())) continue;
+    if (!certain || !due) continue;
+    // An earlier leader may have known that an absent mount has it open.
+    const bool is_inherited =
+        orphans_.first_seen(number, entry.orphan()) < sessions_.listening_since(number) + kSessionRenewEvery;
+    if (is_inherited && co_await sessions_.may_lack_opens(number)) continue;
+    if (open_files_.is_open(number, entry.orphan(), runtime_.now())) continue;
     orphans.mutable_purge()->add_inos(entry.orphan());
     if (orphans.purge().inos_size() == kPurgedAtOnce) co_await purge(number, std::exchange(orphans, {}), portions);
   }

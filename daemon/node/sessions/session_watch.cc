@@ -127,6 +127,21 @@ awaitable<bool> SessionWatch::was_absent(Session session) {
   co_return !state || state->session_absent();
 }
 
+awaitable<bool> SessionWatch::may_lack_opens(ArcNumber arc) {
+  const auto checked = absences_checked_.try_emplace(arc, Time::min()).first->second;
+  if (checked == Time::max()) co_return false;
+  if (runtime_.now() < checked + kSessionsEvery) co_return true;
+  const auto since = listening_since(arc);
+  wire::Query query;
+  query.mutable_list_sessions();
+  const auto listed = co_await ask(arcs_, arc, std::move(query));
+  bool lacks = !listed;
+  for (int i = 0; !lacks && i < listed->sessions_size(); ++i) lacks = co_await was_absent(listed->sessions(i));
+  lacks = lacks || since != listening_since(arc);
+  absences_checked_[arc] = lacks ? runtime_.now() : Time::max();
+  co_return lacks;
+}
+
 void SessionWatch::end_silent_grants(Session session, wire::Part& part) {
   for (auto& step : *part.mutable_steps()) {
     if (!step.has_set_ceiling()) continue;

@@ -2,10 +2,11 @@
 // SessionWatch: which sessions the arcs led here know of, and which of them have ended.
 //
 // The home of a session is the arc that its number lies in. There the mount says every few seconds that it lives.
-// After kSessionTtl of silence the session of a command is closed. That of a mount stays open until the ring's session
-// timeout, as with a courteous NFSv4 server: it loses only its quota grants, and the locks that others want
-// (lock_revoker.h). Any other arc in which the session did something asks its home now and then, and fences the session
-// once it is closed: nothing of it can commit in that arc any more, and what it held there is free.
+// After kSessionTtl of silence the session of a command, or of a mount that was mounted again, is closed. That of a
+// mount stays open until the ring's session timeout, as with a courteous NFSv4 server: it loses only its quota grants,
+// and the locks that others want (lock_revoker.h). Any other arc in which the session did something asks its home now
+// and then, and fences the session once it is closed: nothing of it can commit in that arc any more, and what it held
+// there is free.
 //
 // Owner: TreeService. Thread: the Runtime's. start(), and stop() before destruction. Errors stay inside, but for
 // verify(): what failed is tried again in the next round.
@@ -38,6 +39,7 @@ class SessionWatch final : public LeaderJob {
   void began_to_lead(ArcNumber arc) override {
     known_.drop(arc);
     silent_.erase(arc);
+    absences_checked_.erase(arc);
   }
   /// Looks whether the arc has any sessions, which are then watched.
   awaitable<void> look_for_sessions(ArcNumber arc);
@@ -51,6 +53,9 @@ class SessionWatch final : public LeaderJob {
   void describe(Session session, wire::QueryAnswer& state) const;
   /// Returns true unless the session's home has heard all its renewals lately, or has closed it.
   awaitable<bool> was_absent(Session session);
+  /// Returns true if a session of the arc may have been absent since this node has led it. The node then does not know
+  /// all files that are open.
+  awaitable<bool> may_lack_opens(ArcNumber arc);
   /// Makes the part end the quota grants of silent sessions.
   void end_silent_grants(Session session, wire::Part& part);
 
@@ -106,6 +111,8 @@ class SessionWatch final : public LeaderJob {
   std::map<std::pair<ArcNumber, Session>, Time> doubted_;  ///< When each was last asked about.
   std::set<Session> closing_;
   std::map<ArcNumber, std::map<Session, Silent>> silent_;
+  /// Some session of each arc was absent at this time. With Time::max() none was.
+  std::map<ArcNumber, Time> absences_checked_;
   std::map<Session, Mark> marks_;
   TaskGroup tasks_;
 };

@@ -42,6 +42,8 @@ class Orphans {
  public:
   /// True if the orphan was first seen kOrphanGrace ago or earlier.
   bool is_due(ArcNumber arc, std::uint64_t ino, Time now);
+  /// Call this after is_due().
+  Time first_seen(ArcNumber arc, std::uint64_t ino) const { return arcs_.at(arc).at(ino).first; }
   /// Behind which inode the arc's list is to be read on, if its last page ended with `last`. In a list so long that
   /// orphans would be forgotten before their next turn, this goes back to the first that had to wait.
   std::uint64_t go_on_after(ArcNumber arc, std::uint64_t last, Time now);

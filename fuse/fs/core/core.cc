@@ -40,7 +40,7 @@ Core::Core(Client& ring_client, CacheSizes cache_sizes, Memos& mount_memos)
 
 void Core::report_loss(const InodeState& inode, const Error& why) {
   losses.add({inode.ino}, {}, why);
-  if (inode.attr.parent() != 0) delegations.fail_next_sync(inode.attr.parent(), {Errc::io_error, why.context});
+  if (inode.attr.parent() != 0) delegations.fail_next_sync(inode.attr.parent(), why);
 }
 
 void Core::resume(std::string name) {

@@ -93,8 +93,9 @@ awaitable<Result<Found>> Namespace::believe(EntryPlace place, Trust trust) {
 
 awaitable<Result<Namespace::Outcome>> Namespace::carry_out(Result<wire::Transaction> plan, Ino gone, Purpose purpose) {
   if (!plan) co_return plan.error();
-  const auto answer =
-      co_await core_.metadata.transact(std::move(*plan), core_.inodes.find(gone) ? gone : 0, std::move(purpose));
+  const auto opened = core_.inodes.contains(gone) ? gone : 0;
+  assert_open(opened);
+  const auto answer = co_await core_.metadata.transact(std::move(*plan), opened, std::move(purpose));
   REACHED_IF(answer.code() == Errc::elsewhere, "change of a name meets a split directory");
   if (answer.code() == Errc::elsewhere) co_return Outcome::plan_again;
   if (!answer) co_return answer.error();
@@ -102,6 +103,17 @@ awaitable<Result<Namespace::Outcome>> Namespace::carry_out(Result<wire::Transact
   if (static_cast<Errc>(answer->error()) == Errc::stale) co_return Outcome::plan_again;
   core_.attrs.note_change(*answer);
   co_return Outcome::done;
+}
+
+void Namespace::assert_open(Ino ino) {
+  if (ino == 0 || !core_.delegations.is_enabled() || core_.tasks.stopping()) return;
+  core_.tasks.spawn("assert an open file", [](Client& client, Ino open) -> awaitable<void> {
+    wire::Query query;
+    query.mutable_get_inode()->set_ino(open);
+    query.mutable_get_inode()->set_open(true);
+    query.mutable_get_inode()->set_parent_only(true);
+    std::ignore = co_await client.look(client.arc_of_ino(open), std::move(query));
+  }(core_.client, ino));
 }
 
 // ---- New names ----
@@ -270,6 +282,7 @@ awaitable<Result<wire::Attr>> Namespace::make_unnamed(Ino dir, wire::Inode inode
   inode.mutable_attr()->set_ino(ino);
   inode.mutable_attr()->set_nlink(0);
   inode.set_linkable(true);
+  assert_open(ino);
   wire::Step step;
   step.mutable_create()->set_goes_on(core_.client.leases());
   *step.mutable_create()->mutable_inode() = std::move(inode);

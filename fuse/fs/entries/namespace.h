@@ -49,6 +49,9 @@ class Namespace {
   /// Carries a plan out. `gone`: the inode whose name it takes away, if any; the arc is told if it is open here, and
   /// keeps it.
   awaitable<Result<Outcome>> carry_out(Result<wire::Transaction> plan, Ino gone, Purpose purpose);
+  /// Tells the arc in the background that a file without a name is open. A change in the journal does not say so, and
+  /// the mount may be cut off before its next renewal.
+  void assert_open(Ino ino);
   awaitable<Result<void>> check_ancestors(RenameAsk ask, Found source, Found target);
   awaitable<Result<bool>> lies_below(Ino dir, Ino ancestor);
 

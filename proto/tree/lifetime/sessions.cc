@@ -120,6 +120,17 @@ bool has_too_many(const Records& records, std::string_view key) {
   });
   return count >= kSessionsPerKeyMax;
 }
+
+/// Returns the newest open session with this name, or 0.
+std::uint64_t find_predecessor(const Records& records, std::string_view name) {
+  std::uint64_t found = 0;
+  const auto open = keys_with_prefix("N");
+  records.scan(open.from, open.to, [&](std::string_view key, std::string_view its_name) {
+    if (key != session_counter_key() && its_name == name) found = number_in(key);
+    return true;
+  });
+  return found;
+}
 }  // namespace
 
 wire::Answer open_session(const OwnArc& own_arc, MutableRecords& records, const wire::OpenSession& operation,
@@ -138,9 +149,14 @@ wire::Answer open_session(const OwnArc& own_arc, MutableRecords& records, const 
   records.put(session_counter_key(), std::move(value));
   auto session = number;
   if (own_arc.map.bits() > 0) session |= std::uint64_t{own_arc.number} << (64 - own_arc.map.bits());
+  wire::Answer answer;
+  if (supports(level_of(records), feature::kCourtesy)) {
+    const auto earlier = find_predecessor(records, operation.name());
+    if (records.get(session_owner_key(earlier)).value_or("") == (owned ? operation.key() : ""))
+      answer.set_found(earlier);
+  }
   records.put(open_session_key(session), operation.name());
   if (owned) records.put(session_owner_key(session), operation.key());
-  wire::Answer answer;
   answer.set_session(session);
   return answer;
 }
