@@ -9,6 +9,7 @@
 #include "daemon/arc/membership/view_step.h"
 #include "proto/base/check.h"
 #include "proto/state/defects.h"
+#include "proto/wire/settings.h"
 
 namespace chordfs {
 
@@ -140,6 +141,8 @@ class RingWorld::Operator final : public Program {
 };
 
 RingWorld::RingWorld(RingWorldOptions options) : options_(std::move(options)), world_(options_.seed) {
+  // No run lasts for a day. A scenario that needs longer sessions changes the ring's settings.
+  kSessionTimeoutSeconds = kLockTimeout.count();
   stranger_.emplace(*this);
   operator_ = &world_.add_host({.program = [this](Runtime& runtime, Transport& transport) {
     return std::make_unique<Operator>(*this, runtime, transport);

@@ -2,7 +2,7 @@
 // it makes files and directories, replaces a file by new ones, and removes directories. Then its machine dies, perhaps
 // together with a node, or stands still, or is cut off. What another mount finds afterwards must be as it was after one
 // of the program's calls: none before the last that was synced or seen, and no later call without all earlier ones.
-// What it has not found, no machine that comes back may bring.
+// A machine that comes back brings all the rest.
 #include <fmt/format.h>
 
 #include <map>
@@ -131,19 +131,14 @@ class Life {
       worker_.host().pause();
     }
     away_ = true;
-    const auto before = read();
-    judge(before);
+    judge(read());
     if (worker_.host().paused()) worker_.host().resume();
     world_.network().heal();
     worker_.wait();
     worker_.unmount();
-    const auto after = read();
-    if (lost_ <= (Call(calls_ - 1).leaves_unsent() ? 1 : 0)) return judge(after);
-    // The call that was under way may have happened only now.
-    auto with_last = before;
-    Call(calls_).apply(with_last);
-    if (after != before && after != with_last) wrong("N5: a machine that came back changes what another one has seen");
-    if (before.contains("current") && after.at("current") == "") wrong("N4: an empty file has replaced a whole one");
+    judge(read());
+    if (lost_ > (Call(calls_ - 1).leaves_unsent() ? 1 : 0))
+      wrong(fmt::format("N5: a machine that came back has lost {} calls, although nobody changed their files", lost_));
   }
 
   // ---- Its program ----

@@ -103,24 +103,13 @@ class Existing {
     worker.cut_off();
     world_.run_for(rng_.between({}, 100ms));
     working_ = false;
-    const auto before = read();
-    judge(before);
+    judge(read());
     world_.network().heal();
     worker.wait();
     worker.unmount();
-    const auto after = read();
-    if (lost_ == 0) return judge(after);
-    // Only the call that was under way may still happen.
-    const auto& last = history_.back();
-    const auto& previous = history_[history_.size() - 2];
-    const auto shown = [](const Picture& picture, const std::string& path) {
-      return picture.contains(path) ? picture.at(path) : std::string();
-    };
-    for (const auto* picture : {&before, &after})
-      for (const auto& [path, description] : *picture)
-        if (shown(before, path) != shown(after, path) && shown(previous, path) == shown(last, path) &&
-            inos_[path] != subject_)
-          return wrong("N5: a machine that came back changes " + path);
+    judge(read());
+    if (lost_ > 0)
+      wrong(fmt::format("N5: a machine that came back has lost {} calls, although nobody changed their files", lost_));
   }
 
   void judge(const Picture& found) {
@@ -183,7 +172,6 @@ class Existing {
 
   awaitable<Result<void>> change(FileSystem& files) {
     const auto [name, index] = any_name();
-    subject_ = model_.nodes[index].ino;
     CO_TRY(const auto found, co_await files.lookup(dir_of(name), name.second));
     const auto& node = model_.nodes[index];
     if (!struck_ && (found.ino() != node.ino || found.mode() != node.mode ||
@@ -357,7 +345,6 @@ class Existing {
       if (entries.empty()) co_return Result<void>();
       cookie = entries.back().cookie;
       for (const auto& entry : entries) {
-        inos_[path + entry.name] = entry.ino;
         CO_TRY(const auto attr, co_await files.get_attributes(entry.ino));
         if (entry.type == wire::FILE_DIRECTORY) {
           found_[path + entry.name] = describe(attr.mode(), 0, "");
@@ -378,8 +365,6 @@ class Existing {
   Model model_;
   std::vector<Picture> history_;  ///< This has the tree after each call, including the one that is under way.
   Picture found_;
-  std::map<std::string, Ino> inos_;  ///< The other mount has found these under each path.
-  Ino subject_ = 0;                  ///< The program's last call was about this inode.
   /// Each inode has its last acknowledged mode here, and the number of the call that set it.
   std::map<Ino, std::pair<std::uint32_t, std::uint64_t>> modes_;
   std::map<Ino, std::uint32_t> owners_;

@@ -92,7 +92,7 @@ awaitable<Result<void>> Administrator::prepare() {
     }
     co_return co_await files.sync_directory(run_.top);
   }));
-  if (run_.config.faults == FaultMode::cut_off)
+  if (run_.config.faults == FaultMode::cut_off || rng_.chance(0.7))
     CO_TRY_VOID(co_await change([](wire::RingSettings& settings) { settings.set_session_timeout_seconds(3600); }));
   co_return run_.config.layout.is_coded() ? co_await set_layout(run_.config.layout) : Result<void>();
 }
