@@ -37,21 +37,34 @@ const Time kLed{1000s};
 
 TEST(KnownSessions, AreSilentOnlyWhenTheyWereListenedToForLong) {
   KnownSessions sessions;
-  EXPECT_FALSE(sessions.is_silent(kSession, kLed, kLed + kSessionTtl - 1ms));
-  EXPECT_TRUE(sessions.is_silent(kSession, kLed, kLed + kSessionTtl));
+  EXPECT_LT(sessions.silence(kSession, kLed, kLed + kSessionTtl - 1ms), kSessionTtl);
+  EXPECT_GE(sessions.silence(kSession, kLed, kLed + kSessionTtl), kSessionTtl);
   sessions.heard(kSession, kLed + 5s);
-  EXPECT_FALSE(sessions.is_silent(kSession, kLed, kLed + kSessionTtl));
-  EXPECT_TRUE(sessions.is_silent(kSession, kLed, kLed + 5s + kSessionTtl));
-  EXPECT_FALSE(sessions.is_silent(kSession, kLed + 6s, kLed + 5s + kSessionTtl)) << "this node was behind until then";
+  EXPECT_LT(sessions.silence(kSession, kLed, kLed + kSessionTtl), kSessionTtl);
+  EXPECT_GE(sessions.silence(kSession, kLed, kLed + 5s + kSessionTtl), kSessionTtl);
+  EXPECT_LT(sessions.silence(kSession, kLed + 6s, kLed + 5s + kSessionTtl), kSessionTtl)
+      << "this node was behind until then";
+}
+
+TEST(KnownSessions, StayAbsentUntilTheyHaveRenewedTheirOpenFiles) {
+  KnownSessions sessions;
+  sessions.heard(kSession, kLed);
+  EXPECT_FALSE(sessions.was_absent(kSession, kLed + kSessionRenewEvery));
+  EXPECT_TRUE(sessions.was_absent(kSession, kLed + kAbsentAfter));
+  const auto back = kLed + 1h;
+  for (auto now = back; now <= back + kSessionTtl; now += kSessionRenewEvery) {
+    sessions.heard(kSession, now);
+    EXPECT_EQ(sessions.was_absent(kSession, now), now < back + kSessionTtl);
+  }
 }
 
 TEST(KnownSessions, WhatIsForgottenWasSilentAnyway) {
   KnownSessions sessions;
   sessions.heard(kSession, kLed);
-  sessions.expire(kLed + kSessionTtl - 1ms);
-  EXPECT_FALSE(sessions.is_silent(kSession, Time{}, kLed + kSessionTtl - 1ms));
-  sessions.expire(kLed + kSessionTtl);
-  EXPECT_TRUE(sessions.is_silent(kSession, Time{}, kLed + kSessionTtl));
+  sessions.expire(kLed + kSessionTtl - 1ms, kSessionTtl);
+  EXPECT_LT(sessions.silence(kSession, Time{}, kLed + kSessionTtl - 1ms), kSessionTtl);
+  sessions.expire(kLed + kSessionTtl, kSessionTtl);
+  EXPECT_GE(sessions.silence(kSession, Time{}, kLed + kSessionTtl), kSessionTtl);
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-"""The program of paused.sh: paused.py MOUNTS SLEEPER CLOCK, the last two being the servers of the mounts of these names."""
+"""The program of paused.sh: paused.py MOUNTS SLEEPER, which is the worker of the mount of that name."""
 import errno
 import fcntl
 import os
@@ -7,13 +7,13 @@ import signal
 import sys
 import time
 
-mounts, sleeper, clock = pathlib.Path(sys.argv[1]), int(sys.argv[2]), int(sys.argv[3])
+mounts, sleeper = pathlib.Path(sys.argv[1]), int(sys.argv[2])
 here, there = mounts / "sleeper", mounts / "other"
 LARGE = os.urandom(3 << 20)
 
-# A lock tells when a session has ended. It is another mount's, because a mount that loses a lock sends nothing more.
-timer = open(mounts / "clock/timer", "wb")
-fcntl.flock(timer, fcntl.LOCK_EX)
+# The loss of this lock must not cost any other file its data.
+locked = open(here / "locked", "wb", buffering=0)
+fcntl.flock(locked, fcntl.LOCK_EX)
 
 (here / "own").mkdir()
 modes = {"own/written": "wb", "own/appended": "ab", "own/large": "wb", "own/idle": "w+b", "looked at": "wb", "changed": "wb"}
@@ -30,25 +30,25 @@ os.fsync(os.open(here / "own", os.O_RDONLY))
 
 os.kill(sleeper, signal.SIGSTOP)
 try:
-    time.sleep(4)  # Longer than from one renewal to the next: the clock's session ends after the sleeper's.
-    os.kill(clock, signal.SIGSTOP)
     assert (there / "looked at").read_bytes().startswith(b"synced ")
     was_sent = (there / "changed").read_bytes() != b"synced "
     (there / "changed").write_bytes(b"by another mount")
-    with open(there / "timer", "rb") as file:
-        fcntl.flock(file, fcntl.LOCK_EX)
-    # A new leader of the sleeper's arc counts the silence from its own start, so that session may end last.
-    while sum(log.read_text().count("has been silent for") for log in (mounts.parent / "log").glob("node-*")) < 2:
+    while not any("has been silent for" in log.read_text() for log in (mounts.parent / "log").glob("node-*")):
         time.sleep(0.2)
 finally:
     os.kill(sleeper, signal.SIGCONT)
-    os.kill(clock, signal.SIGCONT)
 
 try:
     files.pop("changed").close()
     assert was_sent, "a loss is not reported"
 except OSError as error:
     assert error.errno == errno.EIO
+for call in lambda: locked.write(b"late"), locked.close:
+    try:
+        call()
+        sys.exit("a file whose lock is lost can be used")
+    except OSError as error:
+        assert error.errno == errno.EIO
 assert os.pread(files["own/idle"].fileno(), 100, 0) == b"synced "
 for file in files.values():
     file.write(b"awake")

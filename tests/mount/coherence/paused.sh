@@ -6,8 +6,9 @@
 
 start_ring a b c
 wait_whole a
-for name in sleeper clock other; do mount_ring "$name" a b c; done
-CHORDFS_TEST=$work timeout 600 python3 "$here/coherence/paused.py" "$work/mnt" "$(server_of sleeper)" "$(server_of clock)" || fail "after the pause"
+chordfs timeouts --via "$(peer a)" --session 12s
+for name in sleeper other; do mount_ring "$name" a b c; done
+CHORDFS_TEST=$work timeout 600 python3 "$here/coherence/paused.py" "$work/mnt" "$(server_of sleeper)" || fail "after the pause"
 wait_until "the log says that the session had expired" 60 grep -q 'session has expired' "$work/log/mount-sleeper.1.log"
 step "open files go on"
 finish

@@ -34,7 +34,7 @@ signal.signal(signal.SIGALRM, lambda *_: None)
 signal.setitimer(signal.ITIMER_REAL, 0.5, 0.5)
 os.stat(sys.argv[1])
 signal.setitimer(signal.ITIMER_REAL, 0)' "$m/work/old"
-sleep 8  # Without -o hard each would have failed by now.
+sleep 8  # With -o soft each would have failed by now.
 for name in "${!waiting[@]}"; do running "${waiting[$name]}" || fail "$name did not wait: $(cat "$work/log/$name")"; done
 kill -s KILL "${waiting[victim]}"
 wait_until "a killed program ends" 30 gone "${waiting[victim]}"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# The whole ring is gone while mounted, killed or frozen: every call returns with an error, nothing hangs, unmounting
-# works, and when the ring is back, so is the work.
+# The whole ring is gone while mounted, killed or frozen: with -o soft every call returns with an error, nothing hangs,
+# unmounting works, and when the ring is back, so is the work.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
 
@@ -109,6 +109,7 @@ come_back() {
 }
 
 start_ring a b c
+mount_options=(-o soft)
 mount_ring m a b c
 head -c 9000000 /dev/urandom >"$work/contents"
 cp "$work/contents" "$(at m)/read"

@@ -130,6 +130,33 @@ TEST_F(FileLocks, YieldingRefusesOnlyWhoHasNothing) {
   EXPECT_EQ(error_of(world.execute(0, {yielding}, identity(one, ++seq))), Errc::ok);
 }
 
+TEST_F(FileLocks, ARevocationFencesWhatWasSentBeforeTheMountKnewOfIt) {
+  EXPECT_EQ(set(one, lock(kWrite, 0, 9)), Errc::ok);
+  EXPECT_EQ(world.execute(0, {step(lock(kWrite, 0, 9))}, identity(two, ++seq)).blocker(), one);
+  wire::Operation revoke;
+  revoke.mutable_revoke_locks()->set_session(one);
+  revoke.mutable_revoke_locks()->set_ino(10);
+  for (int repeated = 0; repeated < 2; ++repeated) world.apply(0, revoke);
+  EXPECT_EQ(set(two, lock(kWrite, 0, 9)), Errc::ok);
+
+  wire::Step truncation;
+  truncation.mutable_set_attr()->set_ino(10);
+  truncation.mutable_set_attr()->set_size(1);
+  truncation.set_revocations(0);
+  const auto refused = world.execute(0, {truncation}, identity(one, ++seq));
+  EXPECT_EQ(error_of(refused), Errc::stale);
+  EXPECT_EQ(refused.revoked().count(), 1U);
+  truncation.set_revocations(1);
+  EXPECT_EQ(error_of(world.execute(0, {truncation}, identity(one, ++seq))), Errc::ok);
+  EXPECT_EQ(world.strange_records(), "");
+
+  EXPECT_EQ(tree::list_revocations(world.records(0), one).revocations_size(), 1);
+  wire::Operation close;
+  close.mutable_close_session()->set_session(one);
+  world.apply(0, close);
+  EXPECT_EQ(tree::list_revocations(world.records(0), one).revocations_size(), 0);
+}
+
 TEST_F(FileLocks, TheSessionsEndDropsThemInItsOwnArc) {
   EXPECT_EQ(set(one, lock(kWrite, 0, 9)), Errc::ok);
   EXPECT_EQ(set(two, lock(kWrite, 10, 19)), Errc::ok);

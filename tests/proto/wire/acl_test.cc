@@ -32,6 +32,23 @@ bool whole(std::initializer_list<Entry> entries) {
   return Acl::parse(list(entries)).has_value();
 }
 
+TEST(Acl, TheFirstMatchingClassDecidesWithinTheMask) {
+  constexpr Acl::Owner kOwner{.uid = 1, .gid = 10};
+  const auto acl = *Acl::parse(
+      list({{owner, 4}, {user, 7, 2}, {group, 0}, {named_group, 2, 11}, {named_group, 4, 12}, {mask, 6}, {others, 6}}));
+  const auto permits = [&](std::uint32_t wanted, std::uint32_t uid, std::uint32_t first = 0, std::uint32_t last = 0) {
+    return acl.permits(wanted, kOwner, uid, [=](std::uint32_t gid) { return gid >= first && gid <= last; });
+  };
+  EXPECT_FALSE(permits(2, 1)) << "the owner does not count among the others";
+  EXPECT_TRUE(permits(6, 2));
+  EXPECT_FALSE(permits(1, 2)) << "masked";
+  EXPECT_FALSE(permits(4, 3, 10, 10)) << "nor does a member of the group";
+  EXPECT_TRUE(permits(4, 3, 10, 12));
+  EXPECT_FALSE(permits(6, 3, 11, 12)) << "one entry must have all bits";
+  EXPECT_TRUE(permits(6, 3));
+  EXPECT_FALSE(Acl::from_mode(0640).permits(2, kOwner, 3, [](std::uint32_t) { return true; }));
+}
+
 TEST(Acl, IsWrittenAsItWasRead) {
   auto value = list({{owner, 7}, {user, 6, 1000}, {group, 5}, {mask, 7}, {others, 0}});
   EXPECT_EQ(Acl::parse(value)->value(), value);

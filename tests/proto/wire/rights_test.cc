@@ -89,6 +89,7 @@ const std::map<std::string, Role> kTable = {
     {"operation/purge", Role::node},
     {"operation/clear_outbox", Role::node},
     {"operation/fence_blocks", Role::node},
+    {"operation/revoke_locks", Role::node},
     {"operation/raise_level", Role::node},
     {"operation/walked", Role::node},
     {"operation/expire", Role::node},
@@ -114,6 +115,7 @@ const std::map<std::string, Role> kTable = {
     {"query/list_outbox", Role::ro},  // A mount looks which removed files its kernel still refers to.
     {"query/list_sessions", Role::node},
     {"query/session_state", Role::ro},
+    {"query/list_revocations", Role::ro},
     {"query/arc_usage", Role::ro},
     {"query/find_garbage", Role::node},
     {"query/find_locks", Role::ro},

@@ -11,7 +11,7 @@ TEST(DirtyData, LostContentsAreRecordedForTheNextProcessUntilARenameReportsThem)
   Memos memos(memory);
   Outcomes outcomes(memos);
   InodeTable inodes(1);
-  DirtyData dirty(memos, outcomes, inodes);
+  DirtyData dirty(memos, outcomes, inodes, [](const InodeState&, const Error&) {});
   const auto recorded = [&] {
     auto copy = memory;
     Memos next(copy);

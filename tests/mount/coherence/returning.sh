@@ -1,0 +1,42 @@
+#!/usr/bin/env bash
+# A mount that was silent loses only the lock that another host has taken, and that loss is reported everywhere.
+# Calls give up at their timeout, and a killed program ends before that.
+# shellcheck source=tests/mount/lib/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
+
+web=$(free_port)
+node_options=(--web "$web")
+start_node a
+timeouts() { chordfs timeouts --via "$(peer a)" "$@"; }
+is "the timeouts" "$(timeouts --session 2h --json | field 'j["lock_seconds"], j["session_seconds"]')" "(12, 7200)"
+fails_saying "at least 12" timeouts --lock 3s
+mount_ring away a
+mount_ring other a
+mkdir "$(at away)/job"
+
+python3 -B "$(dirname "${BASH_SOURCE[0]}")/returning.py" "$(at away)" "$(at other)" "$(server_of away)" ||
+  fail "the mount that was silent"
+logged() { grep -q "$1" "$work"/log/mount-"$2"*.log; }
+wait_until "the loss is logged with its path" 30 logged "/job/taken has lost changes" away
+counted() {
+  python3 -c 'import sys, urllib.request as web; print(web.build_opener(web.ProxyHandler({})).open(sys.argv[1]).read().decode())' \
+    "http://127.0.0.1:$web/metrics" | contains '^chordfs_mount_losses_total{.*away.*} 1$'
+}
+wait_until "the loss is counted" 30 counted
+step "only the lock that was taken is lost"
+
+mount_options=(-o timeout=3)
+mount_ring brief a
+kill -s STOP "${node_pid[a]}"
+mkdir "$(at other)/never" &
+victim=$!
+background+=("$victim")
+must_fail "a call after its timeout" stat "$(at brief)/absent"
+wait_until "the log says why calls wait" 60 logged "calls wait for the ring for up to 60 s" other
+running "$victim" || fail "a call with the default timeout did not wait"
+kill -s TERM "$victim"
+wait_until "a killed program ends" 30 gone "$victim"
+kill -s CONT "${node_pid[a]}"
+wait_until "the mount works again" 60 mkdir -p "$(at brief)/later"
+step "calls wait until their timeout"
+finish
