@@ -105,3 +105,12 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B free"
           description: Delete files, add a node, or give this one a larger disk. Writers get "no space left" once it is full.
+
+      # The series moves to another node with the leader of the mount's session, so the maximum is taken first.
+      - alert: ChordfsChangesLost
+        expr: increase(max by (job, mount) (chordfs_mount_losses_total)[1h:30s]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.mount }} has lost changes that it had acknowledged"
+          description: The mount's log names the files. Most often it was cut off while another host changed or locked them.

@@ -48,3 +48,15 @@ tests:
           - {labels: '{alertname="ChordfsNoSpareFragment"}', value: 1}
           - {labels: '{alertname="ChordfsFragmentsMissing"}', value: 1}
           - {labels: '{alertname="ChordfsConversionStalled"}', value: 1}
+
+  - name: a mount loses changes, and later reports to another node
+    interval: 1m
+    input_series:
+      - {series: 'chordfs_mount_losses_total{job="storage",instance="a",mount="m"}', values: 0x10 2x80 stale}
+      - {series: 'chordfs_mount_losses_total{job="storage",instance="b",mount="m"}', values: _x92 2x30}
+    promql_expr_test:
+      - {expr: 'ALERTS', eval_time: 9m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="ChordfsChangesLost"}', value: 1}]
+      - {expr: 'ALERTS', eval_time: 100m, exp_samples: []}
