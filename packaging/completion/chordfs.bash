@@ -36,6 +36,7 @@ _chordfs_options() {  # The options of a subcommand.
     rm) echo --help --via --plain --recursive -r ;;
     trash) echo --help --via --plain --json --recursive -r ;;
     restore) echo --help --via --plain --json --recursive -r --dry-run -n --at --to ;;
+    timeouts) echo --help --via --plain --json --lock --session ;;
     keep-deleted) echo --help --via --plain --json ;;
     snapshot) echo --help --via --plain --json --every --keep --paths --null --to ;;
     du) echo --help --via --plain --json --check ;;
@@ -46,7 +47,7 @@ _chordfs_options() {  # The options of a subcommand.
     '') echo --help --version ;;
   esac
 }
-_chordfs_subcommands='ring status watch top doctor explain fingers files locate verify can-stop leave forget recover upgrade invite join setup keys revoke secure ls cat put get mkdir mv rm trash restore keep-deleted snapshot du quota replicas coding disk repair-rate rebalance volume-plugin'
+_chordfs_subcommands='ring status watch top doctor explain fingers files locate verify can-stop leave forget recover upgrade invite join setup keys revoke secure ls cat put get mkdir mv rm trash restore keep-deleted snapshot du quota replicas timeouts coding disk repair-rate rebalance volume-plugin'
 
 # What a typed word means once the shell has read it: "two\ words" is "two words". Sets `plain`. Never eval: the word may
 # hold whatever the names in the ring hold.
@@ -101,13 +102,13 @@ _chordfs() {
   for ((i = 1; i < COMP_CWORD; ++i)); do
     case ${COMP_WORDS[i]} in
       --via) via=${COMP_WORDS[++i]} ;;
-      --limit | --count | --below | --uses | --for | --at | --to | --every | --keep | --size | --files) ((++i)) ;;
+      --limit | --count | --below | --uses | --for | --at | --to | --every | --keep | --size | --files | --lock | --session) ((++i)) ;;
       -?*) ;;
       *) if [[ -z $subcommand ]]; then subcommand=${COMP_WORDS[i]}; else ((++place)); fi ;;
     esac
   done
   case $previous in
-    --via | --limit | --count | --uses | --for | --at | --every | --keep | --size | --files) return ;;
+    --via | --limit | --count | --uses | --for | --at | --every | --keep | --size | --files | --lock | --session) return ;;
     --below | --to) _chordfs_paths "$current"; return ;;
   esac
   if [[ $current == -?* ]]; then
