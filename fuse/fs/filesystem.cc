@@ -191,9 +191,9 @@ awaitable<Result<void>> FileSystem::check_usable(Handle handle) {
   CO_TRY_VOID(co_await impl_->files.usable(handle));
   co_return Result<void>();
 }
-bool FileSystem::has_changed_while_open(const wire::Attr& attr) const {
+bool FileSystem::is_followed(const wire::Attr& attr) const {
   const auto inode = impl_->core.inodes.find(attr.ino());
-  return inode && inode->attr.version() == attr.version() &&
+  return inode && inode->write_handles == 0 && inode->attr.version() == attr.version() &&
          (inode->pages.recalls() > 0 || inode->pages.version() != attr.version());
 }
 awaitable<Result<void>> FileSystem::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call,

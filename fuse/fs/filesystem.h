@@ -90,8 +90,8 @@ class FileSystem {
                                 Destination to = Destination::page_cache);
   /// Fails if the handle's file has lost locks or data.
   awaitable<Result<void>> check_usable(Handle handle);
-  /// Returns true if these are the newest attributes of an open file that has changed elsewhere since it was opened.
-  bool has_changed_while_open(const wire::Attr& attr) const;
+  /// Returns true if these are the newest attributes of a file that is open only for reading, and has changed since.
+  bool is_followed(const wire::Attr& attr) const;
   awaitable<Result<void>> write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call = 0,
                                 Source source = Source::call);
   /// Writes as with O_APPEND: to where the file ends when this is committed, also if others append meanwhile.

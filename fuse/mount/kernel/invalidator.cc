@@ -166,10 +166,9 @@ void Invalidator::drop_pages_later(Ino ino) {
   if (begun) begin(ino, {{}}, true);
 }
 
-awaitable<void> Invalidator::extend(Ino ino, std::uint64_t size, char last_byte) {
+awaitable<void> Invalidator::store(Ino ino, std::uint64_t offset, char byte) {
   if (ending_) co_return;
-  // No lease covers the byte, so its page is dropped again.
-  const auto job = begin(ino, {{size - 1, size}}, false, last_byte);
+  const auto job = begin(ino, {{offset, offset + 1}}, false, byte);
   while (!job->done) co_await progress_.wait();
 }
 
@@ -205,8 +204,8 @@ void Invalidator::run() {
     jobs_.pop_front();
     lock.unlock();
     job->thread = gettid();
-    if (job->byte) kernel_.store(job->ino, job->ranges.front().begin, *job->byte);
-    for (const auto& range : job->ranges) kernel_.drop(job->ino, range.begin, range.end);
+    for (const auto& range : job->ranges)
+      job->byte ? kernel_.store(job->ino, range.begin, *job->byte) : kernel_.drop(job->ino, range.begin, range.end);
     asio::post(runtime_.executor(), [this, job] { finished(*job); });
     lock.lock();
   }

@@ -71,7 +71,7 @@ class Invalidator {
   }
   /// The kernel ignores a reply with attributes if an invalidation has crossed it, and a read then ends at the old
   /// size. It does not ignore a store of the last byte (FUSE_NOTIFY_STORE), which this makes.
-  awaitable<void> extend(Ino ino, std::uint64_t size, char last_byte);
+  awaitable<void> store(Ino ino, std::uint64_t offset, char byte);
   /// drop_pages(), for who cannot wait for it: a program that writes these very pages, and waits for us.
   void drop_pages_later(Ino ino);
   awaitable<void> stop();
@@ -121,7 +121,7 @@ class Invalidator {
     Ino ino = 0;
     std::vector<Range> ranges;
     bool later = false;
-    std::optional<char> byte;       ///< It is stored at the start of the first range, before that is dropped.
+    std::optional<char> byte;       ///< With this, nothing is dropped: it is stored at the start of the range.
     std::atomic<pid_t> thread = 0;  ///< Once it has begun.
     bool done = false;              ///< The Runtime's thread's.
     int waits = 0;                  ///< For how many looks in a row.

@@ -74,6 +74,8 @@ class Request {
   bool has_name() const { return dir_ != 0; }
   /// Is this group of the ring one of the caller's, as the kernel tells of the process?
   bool in_group(std::uint32_t outside) const;
+  /// Returns false if in_group() can tell only of the caller's primary group.
+  bool knows_groups() const { return fuse_req_getgroups(request_, 0, nullptr) >= 0; }
 
   // Each of these sends the one reply. That it fails when the kernel has given the call up (a signal) does no harm.
   void fail(const Error& error);

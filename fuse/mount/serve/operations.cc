@@ -57,15 +57,20 @@ Caller Operations::caller_of(const Request& request) {
 awaitable<void> Operations::raise_size(const wire::Attr& attr, Handle handle) {
   const auto* raised = size_raised_at_.find(attr.ino());
   if (attr.size() == 0 || (raised != nullptr && *raised == attr.version())) co_return;
-  const auto last = co_await files_.read(handle, attr.size() - 1, 1, Destination::program);
-  if (!last || last->empty()) co_return;
-  co_await invalidator_.extend(attr.ino(), attr.size(), last->view().front());
+  // A byte that is alone in its page would make that page valid, and no lease covers it.
+  const auto offset = attr.size() - 1;
+  if (offset % static_cast<std::uint64_t>(getpagesize()) == 0) co_return;
+  const auto last = co_await files_.read(handle, offset, 1, Destination::program);
+  if (!last || last->empty() || !files_.is_followed(attr)) co_return;
+  co_await invalidator_.store(attr.ino(), offset, last->view().front());
   size_raised_at_.put(attr.ino(), attr.version());
+  // The byte may have gone into a page that was read from a newer version.
+  if (!files_.is_followed(attr)) invalidator_.drop_pages_later(attr.ino());
 }
 
 awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle handle) {
   auto attr = co_await files_.get_attributes(ino);
-  if (attr && handle != 0 && files_.has_changed_while_open(*attr)) co_await raise_size(*attr, handle);
+  if (attr && handle != 0 && files_.is_followed(*attr)) co_await raise_size(*attr, handle);
   request.attributes(attr, attr ? files_.believable(*attr) : Duration(), shown_as(ino));
 }
 
@@ -208,7 +213,13 @@ awaitable<Result<std::optional<Opened>>> Operations::open_existing(const Request
   }
   const auto access = flags & O_ACCMODE;
   const std::uint32_t wanted = (access != O_WRONLY ? R_OK : 0) | (access != O_RDONLY || (flags & O_TRUNC) ? W_OK : 0);
-  if (!acl.permits(wanted, {attr.uid(), attr.gid()}, uid, std::bind_front(&Request::in_group, &request)) &&
+  const auto permits = [&](const auto& in_group) {
+    return acl.permits(wanted, {attr.uid(), attr.gid()}, uid, in_group);
+  };
+  // A group may have fewer rights than the others.
+  const bool is_certain =
+      uid == attr.uid() || request.knows_groups() || (!attr.acl() && permits([](std::uint32_t) { return true; }));
+  if (!(is_certain && permits(std::bind_front(&Request::in_group, &request))) &&
       !overrides_permissions(request.rights()))
     co_return std::optional<Opened>();
   CO_TRY(auto opened, co_await open_file(attr.ino(), flags, request.number()));
@@ -558,7 +569,11 @@ awaitable<void> Operations::set_flags(Request request, Ino ino, FlagsFormat form
 
 awaitable<void> Operations::usage(Request request, Ino ino) {
   // Linux tells a FUSE filesystem of an unmount only afterwards, but umount(8) calls statfs(2) on the top before.
-  if (ino == subtree_.top()) std::ignore = co_await files_.flush_journal();
+  if (ino == subtree_.top()) {
+    std::ignore = co_await files_.flush_journal();
+    // With an answer it would take the mount for plain FUSE, and skip the helper that reports losses.
+    if (text_of(fmt::format("/proc/{}/comm", request.process())) == "umount\n") co_return request.finish(ENOSYS);
+  }
   auto usage = co_await files_.usage(ino);
   if (!usage) co_return request.fail(usage.error());
   request.usage(*usage);

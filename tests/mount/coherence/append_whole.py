@@ -13,26 +13,28 @@ RECORDS = sized(3, 12)
 wrong = []
 
 
-def append(path, mark, size, aligned):
+def append(path, mark, size, aligned, vectored):
     # Of mapped memory the first byte begins a page; of bytes it never does.
     memory = mmap.mmap(-1, size)
     memory[:] = mark * size
     record = memory if aligned else memory[:]
     log = os.open(path, os.O_WRONLY | os.O_APPEND)
     for _ in range(RECORDS):
-        if os.write(log, record) != size:
+        # The mount cannot see the size of a writev(2), as of any write from outside its PID namespace.
+        if (os.writev(log, [record]) if vectored else os.write(log, record)) != size:
             os._exit(1)
     os._exit(0)
 
 
-for size, aligned in ((1 << 20, False), (1 << 20, True), (3 << 20, True), ((5 << 20) + 123, False)):
-    name = f"whole-{size}-{aligned}"
+for size, aligned, vectored in ((1 << 20, False, False), (1 << 20, True, False), (3 << 20, True, False), (3 << 20, True, True),
+                                ((5 << 20) + 123, False, False), ((2 << 20) + 123, False, True)):
+    name = f"whole-{size}-{aligned}-{vectored}"
     open(f"{sys.argv[1]}/{name}", "w").close()
     writers = []
     for mount, mark in ((sys.argv[1], b"a"), (sys.argv[1], b"b"), (sys.argv[2], b"c")):
         child = os.fork()
         if child == 0:
-            append(f"{mount}/{name}", mark, size, aligned)
+            append(f"{mount}/{name}", mark, size, aligned, vectored)
         writers.append(child)
     if any(os.waitpid(child, 0)[1] for child in writers):
         wrong.append(f"{name}: a write failed")

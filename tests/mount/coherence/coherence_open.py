@@ -134,6 +134,26 @@ def play_grown(turns):
     os.close(second)
 
 
+def play_followed(turns):
+    """A reader finds the end that the other has moved either way, and finding it destroys no byte of a mapping."""
+    writer = os.open(f"{two}/followed", os.O_CREAT | os.O_RDWR)
+    reader = os.open(f"{one}/followed", os.O_RDONLY)
+    for size in (1000, 100, 4097, 1, 5000, 0, 4096) * (turns // 7 + 1):
+        os.ftruncate(writer, size)
+        if (seen := os.lseek(reader, 0, os.SEEK_END)) != size:
+            wrong.append(f"followed: ends at {seen}, and should at {size}")
+    mapper = os.open(f"{one}/followed", os.O_RDWR)
+    os.ftruncate(writer, 100)
+    with mmap.mmap(mapper, 100) as mapping:
+        mapping[99] = 7
+        os.lseek(mapper, 0, os.SEEK_END)
+        mapping.flush()
+    if os.pread(writer, 1, 99) != b"\7":
+        wrong.append("followed: a byte that was written through a mapping is lost")
+    for file in writer, reader, mapper:
+        os.close(file)
+
+
 def play_set_id():
     """The other makes a file set-id that an ordinary user has open here: what he writes, or cuts off, takes that away."""
     if os.geteuid() != 0:
@@ -158,6 +178,7 @@ play_set_id()
 play_mapped(sized(6, 20))
 play_opened(sized(15, 50))
 play_grown(sized(30, 200))
+play_followed(sized(14, 100))
 play("small", SMALL, sized(60, 400))
 play("large", LARGE, sized(30, 250))
 for line in wrong:

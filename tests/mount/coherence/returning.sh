@@ -13,6 +13,9 @@ fails_saying "at least 12" timeouts --lock 3s
 mount_ring away a
 mount_ring other a
 mkdir "$(at away)/job"
+if printf '6.6\n%s\n' "$(uname -r)" | sort -C -V; then
+  is "the birth time of a new directory" "$(stat -c %W "$(at other)/job")" "$(stat -c %Y "$(at other)/job")"
+fi
 
 python3 -B "$(dirname "${BASH_SOURCE[0]}")/returning.py" "$(at away)" "$(at other)" "$(server_of away)" ||
   fail "the mount that was silent"

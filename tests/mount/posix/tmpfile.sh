@@ -63,6 +63,20 @@ assert open(f"{other}/shared/old", "rb").read() == large
 PYTHON
 step "files are linked in their own directory and in others"
 
+python3 - "$(at one)/far" <<'PYTHON' || fail "O_TMPFILE in an immutable directory"
+import fcntl, os, struct, sys
+SET_FLAGS, IMMUTABLE = 0x40086602, 0x10
+top = os.open(sys.argv[1], os.O_RDONLY)
+if os.geteuid() == 0:
+    fcntl.ioctl(top, SET_FLAGS, struct.pack("l", IMMUTABLE))
+    try:
+        os.open(sys.argv[1], os.O_TMPFILE | os.O_RDWR)
+        sys.exit("it has made a file")
+    except PermissionError:
+        fcntl.ioctl(top, SET_FLAGS, struct.pack("l", 0))
+PYTHON
+step "an immutable directory refuses them"
+
 only_named_ones() { [ "$(inodes_in_ring a)" = $((before + 5)) ]; }
 wait_until "the files without a name are purged" 120 only_named_ones
 is "the trash" "$(chordfs trash -r / --json | field 'j["removed"]')" '[]'
