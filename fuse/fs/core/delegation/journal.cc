@@ -86,6 +86,11 @@ void Journal::write_memo(Change& change) {
   memo::Head head;
   head.mutable_change()->set_position(change.position);
   head.mutable_change()->set_seq(change.seq);
+  for (const auto& member : change.members) {
+    auto& noted = *head.mutable_change()->add_members();
+    noted.set_steps(static_cast<std::uint32_t>(member.steps));
+    noted.set_position(member.position);
+  }
   if (change.pending && !planted(Defect::commit_before_blocks))
     memos_.replace(change.memo, head, change.pending->without_blocks(change.transaction));
   else
@@ -105,6 +110,9 @@ void Journal::inherit() {
   for (auto& memo : memos) {
     const auto noted = memo.head().change();
     Change change{transaction_in(memo), memo.body().size(), client_.runtime().now(), noted.position(), noted.seq()};
+    for (const auto& member : noted.members())
+      change.members.push_back({static_cast<int>(member.steps()), change.transaction.parts(0).owned(),
+                                member.position(), change.members.empty() ? change.bytes : 0});
     change.memo = std::move(memo);
     if (change.seq != 0) client_.expect_again(change.seq);
     inherited_end_ = end_ = change.position;
