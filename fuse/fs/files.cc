@@ -3,12 +3,17 @@
 #include <fmt/format.h>
 #include <spdlog/spdlog.h>
 
+#include "proto/base/at_end.h"
+#include "proto/base/reached.h"
+
 namespace chordfs::fs {
 
 namespace {
 /// How often a read is repeated because other mounts changed the file meanwhile. While they keep changing it, perhaps
 /// one attempt in three is given a lease.
 constexpr int kReadAttempts = 40;
+/// Each of these takes one of the 64 places that the kernel has for requests in the background.
+constexpr int kReleasesWaitingMax = 32;
 
 /// What came along with an open, if it is the whole map of the file.
 void remember_contents(Core& core, InodeState& inode, wire::QueryAnswer answer) {
@@ -250,6 +255,16 @@ awaitable<void> Files::release(Handle handle) {
   bool needless = inode->handles == 1 && inode->attr.version() > 0 && inode->attr.nlink() == 0;
   if (!needless) {
     auto done = co_await writes_.commit(inode, WriteBehind::After::done);
+    // The data was acknowledged, and no program waits for a release.
+    if (done.code() == Errc::unavailable && releases_waiting_ < kReleasesWaitingMax) {
+      ++releases_waiting_;
+      const AtEnd waited([this] { --releases_waiting_; });
+      while (done.code() == Errc::unavailable && inode->handles == 1 && core_.client.timeout() > 0s) {
+        REACHED("dirty data of a closed file outlasts the timeout");
+        co_await core_.runtime().sleep(kClientCallTimeout);
+        done = co_await writes_.commit(inode, WriteBehind::After::done);
+      }
+    }
     if (!done && inode->handles == 1) {
       ++unsaved_;
       core_.dirty.note_mount_error(done.error());

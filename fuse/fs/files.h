@@ -82,6 +82,7 @@ class Files {
   Coherence& coherence_;
   Quotas& quotas_;
   std::map<Handle, std::shared_ptr<OpenFile>> handles_;
+  int releases_waiting_ = 0;
   std::uint64_t unsaved_ = 0;  ///< So many files were closed with dirty data that could not be committed.
   Handle next_handle_ = first_number(core_.memos.generation());
 };
