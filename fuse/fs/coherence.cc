@@ -1,6 +1,7 @@
 #include "fuse/fs/coherence.h"
 
 #include "proto/base/at_end.h"
+#include "proto/base/at_once.h"
 #include "proto/base/reached.h"
 #include "proto/base/tunable.h"
 #include "proto/client/leases.h"
@@ -18,6 +19,7 @@ constexpr int kEndAttempts = 5;
 TUNABLE(std::int64_t, kIdleFileSeconds, 60, 0);
 /// If the arc answers but grants no lease, the file may be changing.
 constexpr int kRevalidationsMax = 3;
+constexpr std::size_t kRevalidationsAtOnce = 16;
 /// By then the leader has stopped waiting for a writer's commit.
 constexpr Duration kRecallFlushMax = kWriterFlushMax + 2s;
 /// The arc keeps others out until it has the locks, so the lease need not wait long for them.
@@ -109,19 +111,22 @@ bool Coherence::lapse(InodeState& inode) {
 }
 
 awaitable<void> Coherence::revalidate(std::vector<std::shared_ptr<InodeState>> retained) {
-  for (const auto& inode : retained)
-    for (int answers = 0; inode->pages.retained() != 0;) {
-      const auto attr = co_await core_.metadata.get_attr(inode->ino);
-      if (inode->pages.retained() == 0) break;
-      const bool is_unchanged = attr && inode->attr.version() == inode->pages.retained();
-      if (attr.code() == Errc::unavailable ||
-          (is_unchanged && stamp_of(*inode) == 0 && ++answers < kRevalidationsMax)) {
+  const auto revalidate_one = [&](std::size_t i) -> awaitable<Result<void>> {
+    auto& inode = *retained[i];
+    for (int answers = 0; inode.pages.retained() != 0;) {
+      const auto attr = co_await core_.metadata.get_attr(inode.ino);
+      if (inode.pages.retained() == 0) break;
+      const bool is_unchanged = attr && inode.attr.version() == inode.pages.retained();
+      if (attr.code() == Errc::unavailable || (is_unchanged && stamp_of(inode) == 0 && ++answers < kRevalidationsMax)) {
         co_await core_.runtime().sleep(kLapseEvery);
         continue;
       }
-      const bool is_kept = cover(*inode);
+      const bool is_kept = cover(inode);
       REACHED_IF(is_kept, "pages outlast the end of their lease");
     }
+    co_return Result<void>();
+  };
+  std::ignore = co_await at_once(core_.runtime(), retained.size(), kRevalidationsAtOnce, revalidate_one);
 }
 
 awaitable<void> Coherence::watch() {
