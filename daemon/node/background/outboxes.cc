@@ -141,7 +141,7 @@ awaitable<void> Outboxes::purge_orphans(ArcNumber number, const wire::QueryAnswe
     if (!certain || !due) continue;
     // An earlier leader may have known that an absent mount has it open.
     const bool is_inherited =
-        orphans_.first_seen(number, entry.orphan()) < sessions_.listening_since(number) + kSessionRenewEvery;
+        orphans_.first_seen(number, entry.orphan()) < sessions_.listening_since(number) + kAbsentAfter;
     if (is_inherited && co_await sessions_.may_lack_opens(number)) continue;
     if (open_files_.is_open(number, entry.orphan(), runtime_.now())) continue;
     orphans.mutable_purge()->add_inos(entry.orphan());

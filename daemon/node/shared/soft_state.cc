@@ -7,6 +7,8 @@ namespace chordfs {
 namespace {
 /// Very many that stay are looked at in turn, which takes a while.
 constexpr Duration kOrphanForgottenAfter = 1min;
+/// The round that asks for overdue() sessions may be held up by arcs that do not answer.
+constexpr Duration kOpenForgottenAfter = 3 * kSessionTtl;
 }  // namespace
 
 bool OpenFiles::is_open(ArcNumber arc, std::uint64_t ino, Time now) const {
@@ -21,8 +23,9 @@ bool OpenFiles::is_open(ArcNumber arc, std::uint64_t ino, Time now) const {
 
 std::vector<Session> OpenFiles::overdue(ArcNumber arc, std::uint64_t ino, Time now) const {
   std::vector<Session> late;
-  if (!is_open(arc, ino, now)) return late;
-  for (const auto& [session, when] : arcs_.at(arc).at(ino))
+  const auto files = arcs_.find(arc);
+  if (files == arcs_.end() || !files->second.contains(ino)) return late;
+  for (const auto& [session, when] : files->second.at(ino))
     if (when + kAbsentAfter <= now) late.push_back(session);
   return late;
 }
@@ -30,7 +33,7 @@ std::vector<Session> OpenFiles::overdue(ArcNumber arc, std::uint64_t ino, Time n
 void OpenFiles::expire(Time now) {
   for (auto& [arc, files] : arcs_) {
     for (auto& [ino, sessions] : files)
-      std::erase_if(sessions, [now](const auto& session) { return session.second + kSessionTtl <= now; });
+      std::erase_if(sessions, [now](const auto& session) { return session.second + kOpenForgottenAfter <= now; });
     std::erase_if(files, [](const auto& file) { return file.second.empty(); });
   }
   std::erase_if(arcs_, [](const auto& arc) { return arc.second.empty(); });

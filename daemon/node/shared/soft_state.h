@@ -25,7 +25,7 @@ class OpenFiles {
   bool is_open(ArcNumber arc, std::uint64_t ino, Time now) const;
   /// Returns the sessions that have the inode open, and have missed their renewals in this arc.
   std::vector<Session> overdue(ArcNumber arc, std::uint64_t ino, Time now) const;
-  /// Forgets what was not repeated for kSessionTtl.
+  /// Forgets what was not repeated for long.
   void expire(Time now);
   void drop(ArcNumber arc) { arcs_.erase(arc); }
   void drop(ArcNumber arc, Session session);
