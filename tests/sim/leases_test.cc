@@ -82,6 +82,27 @@ TEST_P(LeasesOfTheGone, AreGivenToANewMountWithinMilliseconds) {
   });
 }
 
+TEST_P(LeasesOfTheGone, DoNotLapseOnASlowLink) {
+  for (const Duration round_trip : {70ms, 200ms}) {
+    Visitor far(ring_);
+    ring_.world().network().options().latency = [&](const SimHost& from, const SimHost& to) {
+      return &from == &far.host() || &to == &far.host() ? round_trip / 2 : Duration();
+    };
+    far.run([&](FileSystem& files) -> awaitable<void> {
+      std::set<std::uint64_t> stamps;
+      for (int i = 0; i < 200; ++i) {
+        EXPECT_TRUE(co_await files.get_attributes(kRootIno));
+        co_await files.client().runtime().sleep(50ms);
+        if (i >= 50) stamps.insert(files.client().lease_stamp(0));
+      }
+      EXPECT_EQ(stamps.size(), 1U) << round_trip / 1ms << " ms";
+      EXPECT_FALSE(stamps.contains(0));
+    });
+    far.unmount();
+    ring_.world().network().options().latency = {};
+  }
+}
+
 TEST(LargeDirectory, IsEmptiedInBatchesByAnotherMount) {
   constexpr int kNames = 3000;
   RingWorld ring({.entries_max = kNames / 4});

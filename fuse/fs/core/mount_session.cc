@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "proto/base/reached.h"
+#include "proto/state/defects.h"
 #include "proto/wire/steps.h"
 
 namespace chordfs::fs {
@@ -67,7 +68,7 @@ void MountSession::locks_revoked(const wire::Revocations& revoked) {
   const auto inode = inodes_.find(revoked.ino());
   if (!inode || revoked.count() <= inode->locks.revocations()) return;
   const Memos::Together together(memos_);
-  if (!inode->locks.lose_all(revoked.count())) return;
+  if (!inode->locks.lose_all(revoked.count()) || planted(Defect::revoked_holder_writes)) return;
   REACHED("returning mount has lost a lock");
   dirty_.fail_handles(*inode, "another mount took its lock while this one was silent");
   inode->writer.stop_keeping();

@@ -7,7 +7,6 @@
 
 #include "proto/base/bytes.h"
 #include "proto/base/reached.h"
-#include "proto/state/defects.h"
 #include "proto/tree/lifetime/lock_sheets.h"
 #include "proto/tree/lifetime/sessions.h"
 #include "proto/tree/records/keys.h"
@@ -289,7 +288,7 @@ void revoke_file_locks(MutableRecords& records, const wire::RevokeLocks& operati
 Outcome check_not_revoked(const Records& records, std::uint64_t session, const wire::Step& step) {
   const auto ino = fenced_inode(step);
   const auto count = load_number(records, revocations_key(session, ino));
-  if (count <= step.revocations() || planted(Defect::revoked_holder_writes)) return {};
+  if (count <= step.revocations()) return {};
   REACHED("step under a revoked lock is fenced");
   auto answer = refusal(Errc::stale, "the mount's locks on the file were revoked");
   answer.mutable_revoked()->set_ino(ino);

@@ -2,12 +2,14 @@
 // it makes files and directories, replaces a file by new ones, and removes directories. Then its machine dies, perhaps
 // together with a node, or stands still, or is cut off. What another mount finds afterwards must be as it was after one
 // of the program's calls: none before the last that was synced or seen, and no later call without all earlier ones.
-// A machine that comes back brings all the rest.
+// A machine that comes back brings all the rest, but undoes nothing that another mount has written meanwhile.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "tools/sim/load/visitor.h"
 #include "tools/sim/scenarios/scenarios.h"
@@ -18,6 +20,8 @@ namespace chordfs {
 namespace {
 /// What stands in the directory: contents by name; nothing for a directory.
 using Listed = std::map<std::string, std::optional<std::string>>;
+
+constexpr std::string_view kTheirs = "theirs";
 
 /// One call of the program, by its number: five make a round.
 struct Call {
@@ -131,11 +135,16 @@ class Life {
       worker_.host().pause();
     }
     away_ = true;
-    judge(read());
+    const auto before = read();
+    judge(before);
+    const std::string contested = before.contains("new") ? "new" : "current";
+    const bool has_conflict = before.contains(contested) && rng_.chance(0.6);
+    if (has_conflict) other_.run([&](FileSystem& files) { return overwrite(files, contested); });
     if (worker_.host().paused()) worker_.host().resume();
     world_.network().heal();
     worker_.wait();
     worker_.unmount();
+    if (has_conflict) return judge_conflict(before, contested, read());
     judge(read());
     if (lost_ > (Call(calls_ - 1).leaves_unsent() ? 1 : 0))
       wrong(fmt::format("N5: a machine that came back has lost {} calls, although nobody changed their files", lost_));
@@ -200,6 +209,27 @@ class Life {
       if (Call(call).kind == Call::Kind::rename && Call(call).contents() == *contents) seen_ = call + 1;
     if (seen_ == 0) co_return wrong("N4: another mount reads neither old contents nor new ones");
     if (!struck_ && seen_ + Call::kPerRound <= answered) wrong("N2: another mount reads a file that was replaced");
+  }
+
+  awaitable<void> overwrite(FileSystem& files, std::string name) {
+    const auto found = co_await files.lookup(dir_, std::move(name));
+    const auto opened = found ? co_await files.open(found->ino()) : found.error();
+    if (!opened || !co_await files.write(opened->handle, 0, Bytes::copy(kTheirs)) ||
+        !co_await files.sync(opened->handle, found->ino()))
+      co_return wrong("another mount cannot write");
+    co_await files.release(opened->handle);
+  }
+
+  void judge_conflict(const Listed& before, const std::string& contested, const Listed& after) {
+    const auto is_theirs = [](const auto& entry) { return entry.second && entry.second->starts_with(kTheirs); };
+    // The call that was under way comes after the other mount's.
+    const auto pending = Call(calls_).kind;
+    if (pending != Call::Kind::rename && pending != Call::Kind::write && std::ranges::none_of(after, is_theirs))
+      wrong("N5: a machine that came back has undone what another one wrote");
+    const bool has_lost_contents = before.at(contested) == "" && lost_ == 1 && !Call(calls_).closes_late();
+    if (pending == Call::Kind::rename && has_lost_contents && before.contains("current") &&
+        after.at("current") != before.at("current"))
+      wrong("N4: a file that has lost its contents has replaced a whole one");
   }
 
   Listed read() {

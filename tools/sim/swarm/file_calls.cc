@@ -89,6 +89,9 @@ awaitable<void> Program::on_log(Call call, Open& open) {
     case Call::fsync:
       co_return co_await fsync(open);
     case Call::lock:
+      // A program that holds a lock for long mostly writes under it.
+      if (open.lock && run_.config.mishaps.has(Mishap::mount_away) && rng_.chance(0.8))
+        co_return co_await (open.file->is_log ? append(open) : on_file(Call::write, open));
       if (open.lock) co_return co_await unlock(open);
       co_await lock(open);
       // Most programs hold a lock for one change.

@@ -42,7 +42,11 @@ void returning(Config& config) {
   config.mishaps.favour({Mishap::mount_cut_off});
   config.ring.level = kLevelCurrent;
   config.mounts = std::max<std::size_t>(config.mounts, 2);
-  config.calls.favour({Call::lock, Call::create, Call::mkdir});
+  // Only a new directory is delegated among mounts that share everything.
+  config.directories_max = 40;
+  config.names_per_directory = 3;
+  config.mishap_every = 500ms;
+  config.calls.favour({Call::lock, Call::create, Call::mkdir, Call::unlink, Call::list});
 }
 
 void full(Config& config) {
