@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A mount that was silent loses only the lock that another host has taken, and that loss is reported everywhere.
-# Calls give up at their timeout, and a killed program ends before that.
+# Calls give up at their timeout, and a killed program ends before that. A running program needs no ring.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
 
@@ -42,4 +42,21 @@ wait_until "a killed program ends" 30 gone "$victim"
 kill -s CONT "${node_pid[a]}"
 wait_until "the mount works again" 60 mkdir -p "$(at brief)/later"
 step "calls wait until their timeout"
+
+mount_options=(-o soft)
+mount_ring soft a
+cp "$BASH" "$(at other)/service"
+# shellcheck disable=SC2016
+"$(at soft)/service" -c 'until [ -e "$0/end" ]; do : >"$0/alive"; sleep 0.1; done' "$work" &
+service=$!
+background+=("$service")
+is_alive() { rm "$work/alive" 2>/dev/null; }
+for _ in {1..10}; do wait_until "the program runs" 60 is_alive; done
+kill_node a
+must_fail "a call without a ring" stat "$(at soft)/absent"
+for _ in {1..10}; do wait_until "the program runs without a ring" 60 is_alive; done
+restart_node a
+touch "$work/end"
+wait "$service" || fail "the program ended with code $?"
+step "a running program keeps its pages"
 finish

@@ -134,7 +134,14 @@ void Faults::plan_mishap() {
     for (const auto& [point, hits] : hits_at_start_)
       if (point->hits > hits) reached.push_back(point);
     armed_ = {.mishap = *mishap};
-    if (const auto trigger = rng_.below(5); trigger < 2 && !reached.empty()) {
+    // The journal is empty most of the time, and only what is in it can be replayed.
+    const auto journaled =
+        std::ranges::find(reached, std::string_view("change enters the journal"), &CoveragePoint::name);
+    const bool cuts_off = *mishap == Mishap::mount_cut_off || *mishap == Mishap::mount_away;
+    if (cuts_off && journaled != reached.end() && rng_.chance(0.5)) {
+      armed_->point = *journaled;
+      armed_->hits = armed_->point->hits;
+    } else if (const auto trigger = rng_.below(5); trigger < 2 && !reached.empty()) {
       armed_->point = pick(rng_, reached);
       armed_->hits = armed_->point->hits;
     } else if (trigger < 4) {

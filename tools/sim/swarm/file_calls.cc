@@ -135,7 +135,7 @@ awaitable<void> Program::read_once(File& file) {
   Open open{opened->handle, &file, begun, begun};
   co_await read(open);
   // Its pages may outlast a lease meanwhile.
-  if (run_.config.faults == FaultMode::any && rng_.chance(0.1)) {
+  if (run_.config.faults == FaultMode::any && rng_.chance(0.2)) {
     co_await run_.ring.world().runtime().sleep(rng_.between({}, 2s));
     co_await read(open);
   }

@@ -77,7 +77,9 @@ awaitable<void> Program::on_entry(Call call, Entry& entry) {
   if (!locked) co_return;
   if (call == Call::open) {
     const auto found = (co_await look_up(entry)).value_or(0);
-    if (found != 0 && !model_.is_directory(found)) co_await open(model_.file(found));
+    if (found == 0 || model_.is_directory(found)) co_return;
+    auto& file = model_.file(found);
+    co_await (!file.is_log && rng_.chance(0.15) ? read_once(file) : open(file));
     co_return;
   }
   const Reservation reserved(entry);

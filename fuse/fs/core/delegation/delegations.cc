@@ -9,6 +9,7 @@
 
 #include "fuse/fs/core/metadata_store.h"
 #include "fuse/fs/core/transactions.h"
+#include "proto/base/reached.h"
 #include "proto/client/whole_ring.h"
 #include "proto/state/defects.h"
 #include "proto/tree/names/delegation.h"
@@ -141,6 +142,7 @@ awaitable<std::optional<Result<wire::Answer>>> Delegations::apply_locally(const 
   const auto code = static_cast<Errc>(answer->error());
   Journal::Position position = 0;
   if (code == Errc::ok) {
+    REACHED("change enters the journal");
     answers_.changed(wanted);
     ++local_in_a_row_;
     position = journal_.add(
