@@ -146,8 +146,8 @@ awaitable<std::optional<Result<wire::Answer>>> Delegations::apply_locally(const 
     answers_.changed(wanted);
     ++local_in_a_row_;
     position = journal_.add(
-        std::move(transaction), [&] { dirty_.settle(purpose, memo::Outcome::IN_JOURNAL); }, purpose.pending);
-    if (!leased || write_through) journal_.note_awaited(arc);
+        std::move(transaction), [&] { dirty_.settle(purpose, memo::Outcome::IN_JOURNAL); }, purpose.pending,
+        !leased || write_through);
   }
   release_excess();
   if (!leased || (write_through && code == Errc::ok)) {

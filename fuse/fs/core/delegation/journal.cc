@@ -128,7 +128,7 @@ bool Journal::has_inherited() const {
 }
 
 Journal::Position Journal::add(wire::Transaction change, const std::function<void()>& with_it,
-                               std::shared_ptr<PendingBlocks> pending) {
+                               std::shared_ptr<PendingBlocks> pending, bool is_awaited) {
   if (waiting_ == 0) lost_changes_.clear();
   session_loss_.reset();
   auto& queue = queues_[change.parts(0).arc()];
@@ -137,6 +137,7 @@ Journal::Position Journal::add(wire::Transaction change, const std::function<voi
   const auto position = ++end_;
   changes.push_back({std::move(change), bytes, client_.runtime().now(), position});
   changes.back().pending = std::move(pending);
+  changes.back().is_awaited = is_awaited;
   {
     const Memos::Together together(memos_);
     write_memo(changes.back());

@@ -66,11 +66,10 @@ class Journal {
   void inherit();
   bool has_inherited() const;
 
-  /// Adds a transaction of one part. What `with_it` does to memos is atomic with the change.
+  /// Adds a transaction of one part. What `with_it` does to memos is atomic with the change. If the change
+  /// `is_awaited`, its program waits in committed(), so a refusal of it loses nothing.
   Position add(wire::Transaction change, const std::function<void()>& with_it = {},
-               std::shared_ptr<PendingBlocks> pending = nullptr);
-  /// The program of the change that was just added waits in committed(), so a refusal of it loses nothing.
-  void note_awaited(ArcNumber arc) { queues_.at(arc).changes.back().is_awaited = true; }
+               std::shared_ptr<PendingBlocks> pending = nullptr, bool is_awaited = false);
   /// No batch leaves before this time, which must be less than kJournalAgeMax away.
   void hold_until(Time time) { held_until_ = std::max(held_until_, time); }
 
