@@ -32,6 +32,17 @@ bool takes_dirmove(const wire::Part& part) {
 bool splits(const wire::Part& part) {
   return std::ranges::any_of(part.steps(), &wire::Step::has_split_partition);
 }
+
+/// Returns the new parent of each directory that moves. An exchange moves two, of which the transaction names one.
+std::map<std::uint64_t, std::uint64_t> directory_moves(const wire::Transaction& transaction) {
+  if (transaction.moved() == 0) return {};
+  std::map<std::uint64_t, std::uint64_t> moves{{transaction.moved(), transaction.new_parent()}};
+  for (const auto& part : transaction.parts())
+    for (const auto& step : part.steps())
+      if (step.moved().parent() != 0) moves.emplace(step.moved().ino(), step.moved().parent());
+  return moves;
+}
+
 }  // namespace
 
 Transactions::Transactions(Runtime& runtime, Arcs& arcs, RingClient& client, Propose propose)
@@ -124,6 +135,7 @@ awaitable<Transactions::Vote> Transactions::prepare_all(wire::TxId tx, wire::Tra
   } else {
     *decide.mutable_steps() = own.steps();
   }
+  const auto moves = directory_moves(transaction);
   std::vector<wire::Part> rest;
   // The right to move directories comes first: the ancestors are checked under it, and only then is the rest asked.
   for (int i = 1; i < transaction.parts_size(); ++i) {
@@ -134,8 +146,8 @@ awaitable<Transactions::Vote> Transactions::prepare_all(wire::TxId tx, wire::Tra
     else if (auto answer = co_await prepare(common, std::move(part)); answer.error() != 0)
       co_return refuse(std::move(answer));
   }
-  if (transaction.moved() != 0)
-    if (auto answer = co_await check_ancestors(transaction.moved(), transaction.new_parent()); answer.error() != 0)
+  for (const auto& [moved, new_parent] : moves)
+    if (auto answer = co_await check_ancestors(moved, new_parent); answer.error() != 0)
       co_return refuse(std::move(answer));
   if (planted(Defect::transaction_step_unlogged) && rest.size() > 1) rest.pop_back();
   std::vector<OneShot<wire::Answer>> answers(rest.size());
