@@ -80,7 +80,7 @@ constexpr Plant kPlants[] = {
     {Defect::ceilings_forgotten, 1, "R5", "quotas"},
     {Defect::ceiling_lowered_unsettled, 1, "R5", "quotas"},
     {Defect::answers_not_held, 6, "R6", "snapshots"},
-    {Defect::terms_not_compared, 417, "R6", "snapshots"},
+    {Defect::terms_not_compared, 4, "R6", "snapshots"},
     {Defect::cut_without_quiet, 1, "R6", "snapshots"},
     {Defect::history_keeps_no_blocks, 1, "R7", "snapshots"},
     {Defect::trim_ignores_directories, 1, "R7", "snapshots"},

@@ -145,14 +145,15 @@ class SnapshotsScenario {
                                           counted_before, fmt::join(numbers, " "), tokens));
   }
 
-  /// Now and then other nodes reach one node late, and mounts in time. So that node cuts long after the others.
+  /// Now and then other nodes reach one node late, and mounts in time. So that node cuts long after the others:
+  /// with a latency above 200 ms, after their gates have timed out.
   void choose_a_far_node() {
     auto& rng = stage_.rng();
-    if (!rng.chance(0.2)) return;
+    if (!rng.chance(0.5)) return;
+    const auto late = rng.chance(0.7) ? rng.between(220ms, 380ms) : rng.between(20ms, 220ms);
     const auto nodes = stage_.ring().members();
     const auto* far = nodes[rng.below(nodes.size())];
-    stage_.ring().world().network().options().latency = [nodes, far, late = rng.between(20ms, 380ms)](
-                                                            const SimHost& from, const SimHost& to) {
+    stage_.ring().world().network().options().latency = [nodes, far, late](const SimHost& from, const SimHost& to) {
       return &to == far && std::ranges::count(nodes, &from) > 0 ? late : Duration();
     };
   }
