@@ -91,6 +91,8 @@ TEST(KnownSeeds, Hold) {
       {"coding", 227},       // A replica stayed that arrived after its block was coded, from a node that had died.
       {"replicas", 889249},  // A former holder kept the only, damaged replica of a block that no file named.
       {"owners", 57},        // A leader compared blocks without end with a learner that only lacked its log.
+      {"returning", 147},    // An exchange of two directories moved the second one below itself.
+      {"returning", 26},     // A change was marked in the journal after the sender had taken it.
   };
   for (const auto& [name, seed] : known) {
     SCOPED_TRACE(fmt::format("chordfs-sim run {} --seed {}", name, seed));
