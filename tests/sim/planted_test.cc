@@ -106,7 +106,7 @@ constexpr Plant kPlants[] = {
     {Defect::lost_write_synced, 69, "W[1-3]:", "power_cut"},
     {Defect::unlock_without_flush, 6, "W[12]:", "locks"},
     {Defect::leave_shrinks_voters, 1, "W8:", "churn"},
-    {Defect::revoked_holder_writes, 1, "W9:", "returning"},
+    {Defect::revoked_holder_writes, 278, "W9:", "returning"},
     {Defect::replay_ignores_conflicts, 1, "N5", "beginnings"},
 };
 INSTANTIATE_TEST_SUITE_P(Sim, Planted, testing::ValuesIn(kPlants),
