@@ -7,6 +7,8 @@ import sys
 import time
 import urllib.request
 
+from settings import HANG_SECONDS
+
 BIN, PEER, MOUNT, *WEB_PORTS = sys.argv[1:]
 
 # They run in this order. A version skips those whose subcommand it lacks, and `snapshot diff` before it had that.
@@ -17,6 +19,7 @@ REPORTS = [
     "trash /data", "restore /data/small", "snapshot restore /data first", "snapshot rm /data first", "ls /data",
     "explain /data/large", "locate /data/large", f"files {PEER}", f"fingers {PEER}",
 ]
+HEALTH_REPORTS = "status", "verify", "can-stop"
 
 
 def run(program, *arguments):
@@ -44,6 +47,16 @@ def print_fields(path, value):
         print("type", path, "number" if type(value) in (int, float) else type(value).__name__)
 
 
+def run_report(words):
+    """A replica may lag just after a write, so reports on health are repeated until they find the ring healthy."""
+    deadline = time.monotonic() + HANG_SECONDS
+    while True:
+        ended = run("chordfs", *words, "--via", PEER)
+        if ended.returncode == 0 or words[0] not in HEALTH_REPORTS or time.monotonic() > deadline:
+            return ended
+        time.sleep(0.2)
+
+
 def print_reports(helps):
     os.mkdir(f"{MOUNT}/data")
     for name, size in ("small", 10), ("large", 3 << 20):
@@ -56,7 +69,7 @@ def print_reports(helps):
         if text is None or words[1:2] == ["diff"] and "diff" not in text:
             continue
         has_json = "--json" in text
-        ended = run("chordfs", *words, "--via", PEER, *["--json"] * has_json)
+        ended = run_report(words + ["--json"] * has_json)
         # The advice of `doctor` depends on the machine.
         if ended.returncode != 0 and words[0] != "doctor":
             sys.exit(f"chordfs {report} ended with {ended.returncode}: {ended.stdout}")

@@ -234,7 +234,9 @@ remount_ring() { unmount_ring "$1"; mount_ring "$@"; }
 
 chordfs() { CHORDFS_TEST=$work timeout 300 "$bin/chordfs" "$@"; }
 field() { python3 -c 'import json, sys; j = json.load(sys.stdin); print(eval(sys.argv[1]))' "$1"; }  # field "j['bytes']"
-status() { { chordfs status --json || true; } | field "$1"; }
+# The exit code of `chordfs status` is 1 whenever a replica lags, which on a busy machine may be at any time.
+status_text() { chordfs status "$@" || true; }
+status() { status_text --json | field "$1"; }
 holds() { [ "$(status "$1")" = True ]; }
 # Unlike grep -q, this reads all its input. Otherwise the writer could die of SIGPIPE, and pipefail would report that.
 contains() { grep "$@" >/dev/null; }  # COMMAND | contains [GREP-OPTION...] PATTERN

@@ -25,7 +25,7 @@ named || fail "status of a whole ring names lost nodes"
 
 kill_node d
 wait_until "others have the copies of d, and status names it" 120 lost d
-chordfs status | contains "$(peer d) .*lost for .*other nodes have its replicas.*chordfs forget $(peer d)" || fail "status: $(chordfs status)"
+status_text | contains "$(peer d) .*lost for .*other nodes have its replicas.*chordfs forget $(peer d)" || fail "status: $(chordfs status)"
 step "d is lost, and nothing else"
 
 stop_node a

@@ -16,7 +16,7 @@ start_ring a b c
 CHORDFS_VIA=$(peer a)
 export CHORDFS_VIA
 wait_whole a
-chordfs status | contains 'all nodes are on one machine' || fail "status does not say that the nodes share a machine"
+status_text | contains 'all nodes are on one machine' || fail "status does not say that the nodes share a machine"
 stop_node c
 head -c 60M /dev/zero | chordfs put - /file
 restart_node c

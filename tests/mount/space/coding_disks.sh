@@ -53,7 +53,7 @@ wait_until "all fragments are there" 300 is_calm
 is "a short block" "$(coding_of /files/131071)" "('off', 3)"
 is "a long block" "$(coding_of /files/131072)" "('4+2', 6)"
 wait_until "data survives two losses, and service one" 60 holds "(j['data_survives'], j['can_lose']) == (2, 1)"
-chordfs status
+status_text
 is "GiB in df" "$(df -BG --output=size "$(at m)" | tail -n 1 | tr -d ' ')" 8G
 
 step "a small read touches one disk"
