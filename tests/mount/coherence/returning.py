@@ -7,19 +7,13 @@ import signal
 import sys
 import time
 
+from errors import error_of
+
 away, other, worker = sys.argv[1], sys.argv[2], int(sys.argv[3])
 
 
 def opened(top, name):
     return os.open(f"{top}/job/{name}", os.O_RDWR | os.O_CREAT)
-
-
-def error_of(call, *arguments):
-    try:
-        call(*arguments)
-    except OSError as error:
-        return error.errno
-    return 0
 
 
 def sync_error(path):

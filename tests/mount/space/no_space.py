@@ -6,16 +6,10 @@ import os
 import sys
 import time
 
+from errors import error_of
+
 RECORD = b"r" * 300_000
 here, there = sys.argv[1:]
-
-
-def error_of(call, *arguments):
-    try:
-        call(*arguments)
-    except OSError as error:
-        return error.errno
-    return 0
 
 
 def contents(name):
