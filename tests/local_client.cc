@@ -9,6 +9,7 @@
 #include "proto/tree/records/state.h"
 #include "proto/wire/block_id.h"
 #include "proto/wire/limits.h"
+#include "proto/wire/steps.h"
 
 namespace chordfs {
 
@@ -139,14 +140,13 @@ wire::Answer LocalRing::prepare_all(wire::Transaction& transaction, const wire::
 }
 
 bool LocalRing::moves_below_itself(const wire::Transaction& transaction) const {
-  if (transaction.moved() == 0) return false;
-  auto at = transaction.new_parent();
-  // Straight from the records: the transaction's own locks are not to be met here.
-  while (at != kRootIno) {
-    wire::Inode inode;
-    if (at == transaction.moved() || !tree::load_inode(records_.at(arc_of(at)), at, inode)) return true;
-    at = inode.attr().parent();
-  }
+  for (const auto& [moved, new_parent] : directory_moves(transaction))
+    // Straight from the records: the transaction's own locks are not to be met here.
+    for (auto at = new_parent; at != kRootIno;) {
+      wire::Inode inode;
+      if (at == moved || !tree::load_inode(records_.at(arc_of(at)), at, inode)) return true;
+      at = inode.attr().parent();
+    }
   return false;
 }
 

@@ -76,6 +76,15 @@ bool is_alone(const wire::Transaction& transaction) {
   return transaction.parts_size() == 1 && transaction.moved() == 0;
 }
 
+std::map<std::uint64_t, std::uint64_t> directory_moves(const wire::Transaction& transaction) {
+  if (transaction.moved() == 0) return {};
+  std::map<std::uint64_t, std::uint64_t> moves{{transaction.moved(), transaction.new_parent()}};
+  for (const auto& part : transaction.parts())
+    for (const auto& step : part.steps())
+      if (step.moved().parent() != 0) moves.emplace(step.moved().ino(), step.moved().parent());
+  return moves;
+}
+
 wire::Step end_of_writing(std::uint64_t ino, std::uint64_t writer, std::uint64_t written_as) {
   wire::Step step;
   auto& end = *step.mutable_end_writing();

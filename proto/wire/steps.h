@@ -2,6 +2,7 @@
 // What a step of a transaction touches. Pure; any thread.
 
 #include <cstdint>
+#include <map>
 
 #include "proto/wire/tree.pb.h"
 
@@ -18,6 +19,8 @@ std::uint64_t directory_of(const wire::Step& step);
 /// True if one entry in one log is enough. It is not when a directory moves: its new ancestors may lie in any arc, and
 /// must be checked.
 bool is_alone(const wire::Transaction& transaction);
+/// Returns the new parent of each directory that moves. An exchange moves two, of which the transaction names one.
+std::map<std::uint64_t, std::uint64_t> directory_moves(const wire::Transaction& transaction);
 /// The session is the inode's writer, as of that registration, no longer.
 wire::Step end_of_writing(std::uint64_t ino, std::uint64_t writer, std::uint64_t written_as);
 

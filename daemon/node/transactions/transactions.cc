@@ -7,6 +7,7 @@
 #include "proto/state/defects.h"
 #include "proto/tree/records/outcome.h"
 #include "proto/wire/limits.h"
+#include "proto/wire/steps.h"
 
 namespace chordfs {
 
@@ -31,16 +32,6 @@ bool takes_dirmove(const wire::Part& part) {
 
 bool splits(const wire::Part& part) {
   return std::ranges::any_of(part.steps(), &wire::Step::has_split_partition);
-}
-
-/// Returns the new parent of each directory that moves. An exchange moves two, of which the transaction names one.
-std::map<std::uint64_t, std::uint64_t> directory_moves(const wire::Transaction& transaction) {
-  if (transaction.moved() == 0) return {};
-  std::map<std::uint64_t, std::uint64_t> moves{{transaction.moved(), transaction.new_parent()}};
-  for (const auto& part : transaction.parts())
-    for (const auto& step : part.steps())
-      if (step.moved().parent() != 0) moves.emplace(step.moved().ino(), step.moved().parent());
-  return moves;
 }
 
 }  // namespace
