@@ -175,12 +175,22 @@ TEST_F(Faults, RestOfAHalfCommittedBlockOutlivesTheCommittedPart) {
   EXPECT_TRUE(contents.substr(last, record.size()) == record);
 }
 
-TEST_F(Faults, FsyncCoversBytesThatAreOverwrittenWhileItRuns) {
-  InterruptedClient client(a.client());
-  FileSystem files(client);
-  const auto ino = a.make_file(root, "f").ino();
-  ASSERT_TRUE(a.run(files.start("c")));
-  const auto handle = a.run(files.open(ino))->handle;
+/// A third mount has a file open, and the test can step in before that mount's next transaction.
+class InterruptedCommit : public FileSystemTest {
+ protected:
+  void SetUp() override {
+    ino = a.make_file(root, "f").ino();
+    ASSERT_TRUE(a.run(files.start("c")));
+    handle = a.run(files.open(ino))->handle;
+  }
+
+  InterruptedClient client{a.client()};
+  FileSystem files{client};
+  Ino ino = 0;
+  Handle handle = 0;
+};
+
+TEST_F(InterruptedCommit, FsyncCoversBytesThatAreOverwrittenWhileItRuns) {
   constexpr std::size_t kStride = 512;
   const auto last = fs::kExtentsPerCommit * kStride;
   const auto record = pattern(300), later = pattern(1 << 20, 2);
@@ -195,12 +205,7 @@ TEST_F(Faults, FsyncCoversBytesThatAreOverwrittenWhileItRuns) {
   a.run(files.stop());
 }
 
-TEST_F(Faults, AppendSucceedsIfTheCommitBehindItsFailedOneStoresIt) {
-  InterruptedClient client(a.client());
-  FileSystem files(client);
-  const auto ino = a.make_file(root, "f").ino();
-  ASSERT_TRUE(a.run(files.start("c")));
-  const auto handle = a.run(files.open(ino))->handle;
+TEST_F(InterruptedCommit, AppendSucceedsIfTheCommitBehindItsFailedOneStoresIt) {
   client.before_send = [&]() -> awaitable<Result<void>> {
     co_await client.runtime().sleep(2 * fs::kCommitAge);
     co_return Error{Errc::disk_full, "injected"};
