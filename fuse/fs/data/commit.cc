@@ -28,20 +28,26 @@ awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, A
   // A write that replaces dirty bytes before they are sent must be committed in their place.
   do {
     const Goal goal{inode->writing.seal_all(), inode->written.last(), after, core_.dirty.epoch()};
-    done = co_await commit_up_to(inode, goal);
-    // An upload that began in the background has timed out before this call does.
-    while (done.code() == Errc::unavailable && co_await keeps_waiting(inode->ino, since)) {
-      if (const auto* last = inode->failures.since(begun); last && last->code == Errc::unavailable)
-        begun = inode->failures.mark();
-      co_await core_.runtime().sleep(kClientCallTimeout);
-      done = co_await commit_up_to(inode, goal);
-    }
-    if (done.code() == Errc::session_closed && co_await core_.session.confirm() && !inode->writing.unsent().empty())
-      done = co_await commit_up_to(inode, goal);
+    done = co_await commit_until_timeout(inode, goal, since, begun);
     REACHED_IF(done && inode->writing.unsent().was_superseded(), "flush is superseded by an overwrite");
   } while (done && inode->writing.unsent().was_superseded());
   if (done) inode->writing.end_flush();
   inode->failures.commit_ended(begun, done);
+  co_return done;
+}
+
+awaitable<Result<void>> WriteBehind::commit_until_timeout(std::shared_ptr<InodeState> inode, Goal goal, Time since,
+                                                          Failures::Mark& begun) {
+  auto done = co_await commit_up_to(inode, goal);
+  // An upload that began in the background has timed out before this call does.
+  while (done.code() == Errc::unavailable && co_await keeps_waiting(inode->ino, since)) {
+    if (const auto* last = inode->failures.since(begun); last && last->code == Errc::unavailable)
+      begun = inode->failures.mark();
+    co_await core_.runtime().sleep(kClientCallTimeout);
+    done = co_await commit_up_to(inode, goal);
+  }
+  if (done.code() == Errc::session_closed && co_await core_.session.confirm() && !inode->writing.unsent().empty())
+    done = co_await commit_up_to(inode, goal);
   co_return done;
 }
 

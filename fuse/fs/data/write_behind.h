@@ -133,6 +133,9 @@ class WriteBehind {
   };
   /// Returns false once the caller has waited for the mount's timeout.
   awaitable<bool> keeps_waiting(Ino ino, Time since);
+  /// Repeats a commit that finds the ring unavailable, and moves `begun` past the failures that it has outlasted.
+  awaitable<Result<void>> commit_until_timeout(std::shared_ptr<InodeState> inode, Goal goal, Time since,
+                                               Failures::Mark& begun);
   awaitable<Result<void>> commit_up_to(std::shared_ptr<InodeState> inode, Goal goal);
   /// `packs`: if the file has many loose extents, they are packed into a block.
   awaitable<Result<Progress>> commit_extents(std::shared_ptr<InodeState> inode, Pieces pieces, bool packs, Goal goal);
