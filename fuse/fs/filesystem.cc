@@ -191,10 +191,13 @@ awaitable<Result<void>> FileSystem::check_usable(Handle handle) {
   CO_TRY_VOID(co_await impl_->files.usable(handle));
   co_return Result<void>();
 }
-bool FileSystem::is_followed(const wire::Attr& attr) const {
-  const auto inode = impl_->core.inodes.find(attr.ino());
-  return inode && inode->write_handles == 0 && inode->attr.version() == attr.version() &&
-         (inode->pages.recalls() > 0 || inode->pages.version() != attr.version());
+std::optional<FileSystem::CleanFile> FileSystem::clean_file(Ino ino) const {
+  const auto inode = impl_->core.inodes.find(ino);
+  if (!inode) return std::nullopt;
+  const bool is_writable = inode->write_handles > 0;
+  if (is_writable && !(inode->locks.none() && inode->writing.unsent().empty())) return std::nullopt;
+  const auto version = inode->attr.version();
+  return CleanFile{version, is_writable, inode->pages.recalls() > 0 || inode->pages.version() != version};
 }
 awaitable<Result<void>> FileSystem::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call,
                                           Source source) {

@@ -6,15 +6,24 @@
 
 namespace chordfs::mount {
 
-bool DirectReads::is_needed(const Opened& opened, int flags) {
-  // With O_DIRECT alone, the kernel completes a short read through the page cache.
-  if ((flags & O_DIRECT) != 0) return true;
+bool DirectReads::is_recent(const wire::Attr& attr) const {
   const auto now = runtime_.wall_now(), window = std::chrono::nanoseconds(kChangingFor).count();
   // The writer's clock may be ahead.
-  if (opened.attr.mtime() < now - window || opened.attr.mtime() > now + window) return false;
-  if (!opened.unchanged) changing_.put(opened.attr.ino(), runtime_.now());
-  const auto* changed = changing_.find(opened.attr.ino());
+  return attr.mtime() >= now - window && attr.mtime() <= now + window;
+}
+
+void DirectReads::opened(const Opened& file) {
+  if (!file.unchanged && is_recent(file.attr)) changing_.put(file.attr.ino(), runtime_.now());
+}
+
+bool DirectReads::is_changing(Ino ino) {
+  const auto* changed = changing_.find(ino);
   return changed != nullptr && runtime_.now() < *changed + kChangingFor;
+}
+
+bool DirectReads::is_needed(const wire::Attr& attr, int flags) {
+  // With O_DIRECT alone, the kernel completes a short read through the page cache.
+  return (flags & O_DIRECT) != 0 || (is_recent(attr) && is_changing(attr.ino()));
 }
 
 }  // namespace chordfs::mount

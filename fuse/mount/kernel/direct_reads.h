@@ -25,10 +25,14 @@ class DirectReads {
 
   /// The kernel keeps the size in step with local writes, but not with a truncation that crosses a read.
   void truncated(Ino ino) { changing_.put(ino, runtime_.now()); }
+  void opened(const Opened& file);
+  bool is_changing(Ino ino);
   /// Returns true if a handle that is opened only for reading is to use direct I/O.
-  bool is_needed(const Opened& opened, int flags);
+  bool is_needed(const wire::Attr& attr, int flags);
 
  private:
+  bool is_recent(const wire::Attr& attr) const;
+
   static constexpr std::size_t kFilesMax = 4096;
 
   Runtime& runtime_;

@@ -55,22 +55,28 @@ Caller Operations::caller_of(const Request& request) {
 }
 
 awaitable<void> Operations::raise_size(const wire::Attr& attr, Handle handle) {
-  const auto* raised = size_raised_at_.find(attr.ino());
+  const auto ino = attr.ino();
+  const auto* raised = size_raised_at_.find(ino);
   if (attr.size() == 0 || (raised != nullptr && *raised == attr.version())) co_return;
   // A byte that is alone in its page would make that page valid, and no lease covers it.
   const auto offset = attr.size() - 1;
   if (offset % static_cast<std::uint64_t>(getpagesize()) == 0) co_return;
+  const auto before = files_.clean_file(ino);
+  if (!before || !(before->has_changed || direct_reads_.is_changing(ino))) co_return;
+  // A program may have changed the byte through a mapping. Dropping the page writes it back.
+  if (before->is_writable) co_await invalidator_.drop_pages_from(ino, offset);
   const auto last = co_await files_.read(handle, offset, 1, Destination::program);
-  if (!last || last->empty() || !files_.is_followed(attr)) co_return;
-  co_await invalidator_.store(attr.ino(), offset, last->view().front());
-  size_raised_at_.put(attr.ino(), attr.version());
-  // The byte may have gone into a page that was read from a newer version.
-  if (!files_.is_followed(attr)) invalidator_.drop_pages_later(attr.ino());
+  if (!last || last->empty() || !files_.clean_file(ino)) co_return;
+  co_await invalidator_.store(ino, offset, last->view().front());
+  size_raised_at_.put(ino, attr.version());
+  // The byte may have gone into a page that was read from a newer version, or written here.
+  if (const auto after = files_.clean_file(ino); !after || after->version != attr.version())
+    invalidator_.drop_pages_later(ino);
 }
 
 awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle handle) {
   auto attr = co_await files_.get_attributes(ino);
-  if (attr && handle != 0 && files_.is_followed(*attr)) co_await raise_size(*attr, handle);
+  if (attr && handle != 0) co_await raise_size(*attr, handle);
   request.attributes(attr, attr ? files_.believable(*attr) : Duration(), shown_as(ino));
 }
 
@@ -257,8 +263,9 @@ awaitable<void> Operations::open(Request request, Ino ino, fuse_file_info info, 
   const auto opened = co_await open_file(ino, info.flags, request.number());
   if (!opened) co_return request.fail(opened.error());
   describe(info, *opened, request.number());
+  direct_reads_.opened(*opened);
   if (access == Access::read_only && may_read_directly && !files_.is_in_snapshot(ino))
-    info.direct_io = direct_reads_.is_needed(*opened, info.flags);
+    info.direct_io = direct_reads_.is_needed(opened->attr, info.flags);
   // The kernel answers reads from the pages that it keeps without telling the mount, so the file counts as read here.
   if (opened->unchanged && !(info.flags & (O_ACCMODE | O_NOATIME))) files_.accessed(ino);
   // The kernel got the attributes when it looked the name up, and another mount may have changed them since. From here

@@ -109,7 +109,7 @@ class Operations {
   awaitable<Result<std::optional<Opened>>> open_existing(const Request& request, Ino dir, std::string name, int flags);
   awaitable<Result<Opened>> open_file(Ino ino, int flags, CallNumber call);
   awaitable<void> reply_created(Request request, Opened opened, fuse_file_info info);
-  /// Makes sure that the kernel's size of the file is at least that of the attributes.
+  /// Raises the kernel's size of a file that other mounts are changing to that of the attributes.
   awaitable<void> raise_size(const wire::Attr& attr, Handle handle);
   awaitable<void> release_handle(Handle handle);
   void describe(fuse_file_info& info, const Opened& opened, CallNumber call);

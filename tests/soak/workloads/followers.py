@@ -16,6 +16,19 @@ WRITES_PER_TURN, READS_PER_TURN = 12, 4
 STALE = "the header is older than a write that has returned"
 
 
+class CachedReader:
+    """A descriptor that is open for writing too reads through the page cache. It is promised only the true end."""
+
+    def __init__(self, calls, path):
+        self.calls, self.descriptor = calls, calls.open(path, os.O_RDWR)
+
+    def read(self, size, offset):
+        return self.calls(os.pread, self.descriptor, size, offset)
+
+    def __str__(self):
+        return "with O_RDWR"
+
+
 class Followers(Workload):
     name = "followers"
     roles = ("grow", "follow")
@@ -46,7 +59,8 @@ class Followers(Workload):
     def follow(self, worker):
         for _ in worker.ticks(PERIOD_SECONDS):
             with worker.turn("follow") as calls:
-                reader = ExactReader(calls, f"{worker.top}/data", direct=worker.dice.random() < 0.2)
+                path, kind = f"{worker.top}/data", worker.dice.random()
+                reader = CachedReader(calls, path) if kind < 0.3 else ExactReader(calls, path, direct=kind > 0.8)
                 for _ in range(READS_PER_TURN):
                     self.read_last(reader, calls)
                     worker.await_outage()
@@ -62,7 +76,8 @@ class Followers(Workload):
             calls.anomaly(STALE, f"{reader}: {label} after {written}")
         if int(label) > 0 and (data := reader.read(RECORD_BYTES, int(label) * RECORD_BYTES)) != record(label, RECORD_BYTES):
             kind = "a false end of file" if len(data) < RECORD_BYTES else "bytes that nobody wrote"
-            calls.anomaly(kind, f"{reader}, record {label}: {excerpt(data)}")
+            if len(data) < RECORD_BYTES or isinstance(reader, ExactReader):
+                calls.anomaly(kind, f"{reader}, record {label}: {excerpt(data)}")
 
     def audit(self, worker):
         with worker.turn("audit") as calls:
