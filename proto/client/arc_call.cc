@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <iterator>
 #include <ranges>
 #include <utility>
 
@@ -73,13 +74,13 @@ void ArcCall::found(Result<std::vector<Endpoint>> nodes, Time now) {
   }
   next_.clear();
   std::vector<Endpoint> last;
-  for (auto& node : *nodes)
-    if (silent_.contains(node) || doubtful_.contains(node))
-      last.push_back(std::move(node));
-    else
-      next_.push_back(std::move(node));
+  const auto is_silent = [this](const Endpoint& node) { return silent_.contains(node) || doubtful_.contains(node); };
+  std::ranges::partition_copy(*nodes, std::back_inserter(last), std::back_inserter(next_), is_silent);
+  // A lookup may name only the leader that has failed. Another node may know the new one, and saves a second timeout.
+  const bool are_all_silent = next_.empty();
+  if (are_all_silent) std::ranges::remove_copy_if(known_, std::back_inserter(next_), is_silent);
   // Nodes that were silent are asked only if there are no others, or too little time is left to find any.
-  if (until() - now <= kLastTry || next_.empty()) next_.insert(next_.end(), last.begin(), last.end());
+  if (until() - now <= kLastTry || are_all_silent) next_.insert(next_.end(), last.begin(), last.end());
 }
 
 ArcCall::Then ArcCall::take(const Asked& asked, Time now) {

@@ -50,6 +50,14 @@ TEST_F(ArcCallTest, AsksNodesThatWereSilentLast) {
   EXPECT_EQ(call.next(), kFirst) << "at the end all are asked";
 }
 
+TEST_F(ArcCallTest, AsksOtherKnownNodesFirstIfTheLookupNamesOnlySilentOnes) {
+  call.know(std::vector{kFirst, kSecond});
+  call.take(asked(kFirst, Errc::timed_out, false), kCallBegan);
+  found({kFirst});
+  EXPECT_EQ(call.next(), kSecond);
+  EXPECT_EQ(call.next(), kFirst) << "it may be the arc's only voter";
+}
+
 TEST_F(ArcCallTest, FollowsToTheLeaderUnlessThatWasSilentJustNow) {
   auto elsewhere = asked(kFirst, Errc::not_owner, true);
   elsewhere.leader = kSecond;
