@@ -21,6 +21,10 @@ std::optional<Duration> Suspects::silent_for(const wire::Peer& node) {
   return probe.has_failed || silence >= kPingPatience ? std::optional(silence) : std::nullopt;
 }
 
+bool Suspects::is_pinged(const wire::Peer& node) const {
+  return probes_.contains({node.node(), endpoint_of(node)});
+}
+
 Suspects::Probe& Suspects::begin_probe(const wire::Peer& node) {
   const Key key(node.node(), endpoint_of(node));
   const auto [probe, is_new] = probes_.try_emplace(key, Probe{runtime_.now(), runtime_.now()});

@@ -41,6 +41,10 @@ std::optional<Duration> BlockPeers::silent_for(const PlacementTable& table, Node
   return suspects_.empty() ? std::nullopt : suspects_.silent_for(address_of(table.nodes[node].peer()));
 }
 
+bool BlockPeers::is_pinged(const PlacementTable& table, NodeIndex node) {
+  return suspects_.is_pinged(address_of(table.nodes[node].peer()));
+}
+
 bool BlockPeers::is_down(const PlacementTable& table, NodeIndex node) {
   const auto silence = silent_for(table, node);
   if (!silence || (*silence < kDownAfter && !table.is_out(node))) return false;

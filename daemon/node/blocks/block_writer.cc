@@ -45,8 +45,10 @@ awaitable<void> BlockWriter::coordinate(std::shared_ptr<Running> running, TableP
   });
   Outcome outcome;
   std::set<NodeIndex> missed;
+  // Both attempts share one wait for stragglers.
+  const auto began = runtime_.now();
   for (const auto layout : {table->layout_for(whole.block_length), Layout()}) {
-    const auto put = std::make_shared<Put>(table, block, layout, runtime_.now());
+    const auto put = std::make_shared<Put>(table, block, layout, began);
     outcome.result = co_await store(put, whole);
     std::ranges::copy(put->full, std::back_inserter(outcome.full));
     for (const auto& [holder, state] : put->states)
@@ -102,9 +104,12 @@ std::optional<Result<void>> BlockWriter::verdict(const Put& put) {
   if (!is_quorum(
           put, [&](NodeIndex node, State state) { return state != State::full && !peers_.is_down(*put.table, node); }))
     return refusal(put.count(State::full) > 0 ? Errc::disk_full : Errc::unavailable, "are down or full");
-  if (waited >= kStragglerWait &&
-      !is_quorum(put, [](NodeIndex, State state) { return state == State::stored || state == State::waiting; }))
-    return refusal(Errc::busy, "do not answer");
+  // Replicas can stand in for fragments, so a coded put does not wait until a silent holder has become a suspect.
+  const auto may_store = [&](NodeIndex node, State state) {
+    return state == State::stored ||
+           (state == State::waiting && !(put.layout.is_coded() && peers_.is_pinged(*put.table, node)));
+  };
+  if (waited >= kStragglerWait && !is_quorum(put, may_store)) return refusal(Errc::busy, "do not answer");
   if (waited >= (put.layout.is_coded() ? kCodedPutTimeout : kPutTimeout))
     return refusal(Errc::timed_out, "are too slow");
   return std::nullopt;
