@@ -196,7 +196,10 @@ bool Administrator::has_node_to_spare() {
 
 void Administrator::leave() {
   const auto nodes = ring_.serving_nodes();
-  if (nodes.size() > 1 && has_node_to_spare()) ring_.leave(pick(rng_, nodes), RingWorld::Force::no);
+  if (nodes.size() <= 1 || !has_node_to_spare()) return;
+  // A mount cannot find the ring again if every node that it knows has left while it was cut off.
+  if (const auto node = pick(rng_, nodes); node != 0 || run_.config.faults != FaultMode::cut_off)
+    ring_.leave(node, RingWorld::Force::no);
 }
 
 awaitable<Result<void>> Administrator::set_replicas() {
