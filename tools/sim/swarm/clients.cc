@@ -18,7 +18,7 @@ void Clients::start(std::size_t machine) {
   auto*& client = machines_[machine];
   if (!is_running_) return;
   if (client == nullptr || client->has_ended()) {
-    constexpr std::array<Duration, 5> kTimeouts{0s, 0s, 5s, 60s, kNoTimeout};
+    constexpr std::array<Duration, 6> kTimeouts{0s, 0s, 1s, 5s, 60s, kNoTimeout};
     const Duration timeout_min = run_.config.faults == FaultMode::cut_off ? 60s : 0s;
     const MountOptions options{.name = fmt::format("machine {}", machine),
                                .has_delegations = rng_.chance(0.75),

@@ -108,13 +108,11 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
     for (auto& [kind, rate] : chaos.per_minute) rate = 0;
   has_disaster = nodes >= 3 && ring.replicas == 3 && rng.chance(0.15);
   mishaps[Mishap::mount_away] = 0;
-  if (rng.chance(0.1)) {
-    mishaps.favour({Mishap::mount_away});
-    calls.favour({Call::lock});
-  }
+  if (rng.chance(0.1)) favour_absence();
   constexpr std::array kTolerated{FaultMode::none,     FaultMode::none,     FaultMode::none, FaultMode::none,
                                   FaultMode::one_down, FaultMode::one_down, FaultMode::busy, FaultMode::cut_off};
   set_faults(rng.chance(0.4) ? pick(rng, kTolerated) : FaultMode::any);
+  exits_on_error = !keeps_files_open && rng.chance(0.3);
   preset.adjust(*this);
   if (faults == FaultMode::any && mishaps.has(Mishap::mount_away)) chaos.duration += kAwayMax - 4s;
   if (faults != FaultMode::cut_off) return;
@@ -139,6 +137,21 @@ void Config::set_faults(FaultMode mode) {
   ring.replicas = std::max(ring.replicas, 3);
   // A call that a new worker repeats may wait for the node twice.
   for (const auto command : {Command::replicas, Command::leave, Command::restart_worker}) commands[command] = 0;
+}
+
+void Config::favour_absence() {
+  mishaps.favour({Mishap::mount_away});
+  mounts = std::max<std::size_t>(mounts, 2);
+  if (rng.chance(0.5)) {
+    directories_max = 1;
+    names_per_directory = 1 + rng.below(2);
+    calls.favour({Call::lock, Call::write});
+  } else {
+    // Only a new directory is delegated among mounts that share everything.
+    directories_max = 40;
+    names_per_directory = 2;
+    calls.favour({Call::create, Call::mkdir, Call::unlink, Call::list, Call::chmod, Call::xattr});
+  }
 }
 
 bool Config::only_refuses_writes() const {

@@ -81,6 +81,8 @@ struct Config {
   Config(std::uint64_t seed, const Preset& preset, std::optional<std::size_t> node_count);
   /// Also adjusts the ring, so that it can keep the promise of this mode.
   void set_faults(FaultMode mode);
+  /// Makes it likely that a mount goes away with locks or a journal, and that the others then want the same files.
+  void favour_absence();
   /// Returns true if Mishap::writes_refused is the only fault.
   bool only_refuses_writes() const;
   bool cuts_power() const;
@@ -95,6 +97,7 @@ struct Config {
   Duration think{}, command_every{}, mishap_every{};
   Duration backoff_max{};         ///< After a call has failed, a program pauses for up to so long.
   bool keeps_files_open = false;  ///< As a database does: a program closes its files only when it ends.
+  bool exits_on_error = false;    ///< A program closes all its files after a call has failed.
   Weights<Call> calls;
   Weights<Command> commands;
   Weights<Mishap> mishaps;

@@ -141,6 +141,8 @@ void Faults::plan_mishap() {
     if (cuts_off && journaled != reached.end() && rng_.chance(0.5)) {
       armed_->point = *journaled;
       armed_->hits = armed_->point->hits;
+    } else if (*mishap == Mishap::mount_away && run_.config.calls.has(Call::lock) && rng_.chance(0.7)) {
+      armed_->call = Call::lock;
     } else if (const auto trigger = rng_.below(5); trigger < 2 && !reached.empty()) {
       armed_->point = pick(rng_, reached);
       armed_->hits = armed_->point->hits;

@@ -128,8 +128,9 @@ awaitable<void> Program::close(Open& open) {
 /// As `cat` does. The close of a read-only handle flushes nothing, so the model hears nothing of it.
 awaitable<void> Program::read_once(File& file) {
   const auto begun = begin(fmt::format("open {:x} to read", file.ino));
-  const auto opened = co_await client_.call(
-      [&](FileSystem& files, CallNumber call) { return files.open(file.ino, call, Access::read_only); });
+  const auto access = rng_.chance(0.5) ? Access::read_only : Access::execute;
+  const auto opened =
+      co_await client_.call([&](FileSystem& files, CallNumber call) { return files.open(file.ino, call, access); });
   if (is_gone(file, opened.code()) || !ok(opened, begun)) co_return;
   if (!opened->unchanged) client_.pages.invalidate(file.ino);
   Open open{opened->handle, &file, begun, begun};

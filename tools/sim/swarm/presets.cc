@@ -41,12 +41,8 @@ void returning(Config& config) {
   only(config, Mishap::mount_away);
   config.mishaps.favour({Mishap::mount_cut_off});
   config.ring.level = kLevelCurrent;
-  config.mounts = std::max<std::size_t>(config.mounts, 2);
-  // Only a new directory is delegated among mounts that share everything.
-  config.directories_max = 40;
-  config.names_per_directory = 3;
   config.mishap_every = 500ms;
-  config.calls.favour({Call::lock, Call::create, Call::mkdir, Call::unlink, Call::list});
+  config.favour_absence();
 }
 
 void full(Config& config) {

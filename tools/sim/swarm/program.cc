@@ -19,8 +19,11 @@ awaitable<void> Program::run() {
     if (!client_.is_mounted()) continue;
     const auto call = *run_.config.calls.draw(rng_);
     co_await make(call);
-    run_.call_ended(call, client_);
-    if (std::exchange(has_failed_, false)) co_await runtime.sleep(rng_.between({}, run_.config.backoff_max));
+    if (call != Call::lock || std::ranges::any_of(open_, [](const Open& one) { return one.lock.has_value(); }))
+      run_.call_ended(call, client_);
+    if (!std::exchange(has_failed_, false)) continue;
+    while (run_.config.exits_on_error && !open_.empty()) co_await close(open_.front());
+    co_await runtime.sleep(rng_.between({}, run_.config.backoff_max));
   }
   while (!open_.empty()) co_await close(open_.front());
   --client_.programs;

@@ -23,6 +23,7 @@ struct Run {
   Ino top = 0;    ///< Everything happens below this directory.
   Ino arena = 0;  ///< Only in this other directory do programs race for names.
   bool has_quota = false;
+  /// Call::lock is reported only if the program holds a lock afterwards.
   std::function<void(Call, Client&)> call_ended = [](Call, Client&) {};
   std::uint64_t calls_ok = 0, calls_failed = 0;
 };
