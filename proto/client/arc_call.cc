@@ -77,10 +77,11 @@ void ArcCall::found(Result<std::vector<Endpoint>> nodes, Time now) {
   const auto is_silent = [this](const Endpoint& node) { return silent_.contains(node) || doubtful_.contains(node); };
   std::ranges::partition_copy(*nodes, std::back_inserter(last), std::back_inserter(next_), is_silent);
   // A lookup may name only the leader that has failed. Another node may know the new one, and saves a second timeout.
-  const bool are_all_silent = next_.empty();
-  if (are_all_silent) std::ranges::remove_copy_if(known_, std::back_inserter(next_), is_silent);
+  const bool are_all_silent = next_.empty(), is_last_try = until() - now <= kLastTry;
+  const auto other = std::ranges::find_if_not(known_, is_silent);
+  if (are_all_silent && !is_last_try && other != known_.end()) next_.push_back(*other);
   // Nodes that were silent are asked only if there are no others, or too little time is left to find any.
-  if (until() - now <= kLastTry || are_all_silent) next_.insert(next_.end(), last.begin(), last.end());
+  if (is_last_try || are_all_silent) next_.insert(next_.end(), last.begin(), last.end());
 }
 
 ArcCall::Then ArcCall::take(const Asked& asked, Time now) {
