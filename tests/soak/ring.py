@@ -163,7 +163,10 @@ class Mount:
             code = self.process.wait(60)
         except subprocess.TimeoutExpired:
             raise Failure(f"mount {self.name} was unmounted and does not end") from None
-        if code:
+        with open(self.log, encoding="utf-8", errors="replace") as log:
+            # The checkers judge whether the faults excuse such a loss.
+            reports_loss = code == 1 and "cached changes were lost" in log.read()
+        if code and not reports_loss:
             raise Failure(f"mount {self.name} ended with code {code}")
 
     def tear_down(self):

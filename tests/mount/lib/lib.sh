@@ -213,6 +213,11 @@ unmount_ring() {
   wait_until "mount $1 ends" 60 gone "$pid"
   wait "$pid" 2>/dev/null || code=$?
   unset "mount_pid[$1]"
+  # The test's own checks judge whether its faults excuse a loss.
+  if [ $code -eq 1 ] && grep -qs 'cached changes were lost' "$work/log/mount-$1.${runs[mount-$1]:-0}.log"; then
+    step "mount $1 has reported lost changes at its end"
+    return
+  fi
   [ $code -eq 0 ] || fail "mount $1 ended with code $code"
 }
 server_of() { pgrep -n -P "${mount_pid[$1]}"; }
