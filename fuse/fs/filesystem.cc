@@ -191,13 +191,11 @@ awaitable<Result<void>> FileSystem::check_usable(Handle handle) {
   CO_TRY_VOID(co_await impl_->files.usable(handle));
   co_return Result<void>();
 }
-std::optional<FileSystem::CleanFile> FileSystem::clean_file(Ino ino) const {
+std::optional<FileSystem::ReadOnlyFile> FileSystem::read_only_file(Ino ino) const {
   const auto inode = impl_->core.inodes.find(ino);
-  if (!inode) return std::nullopt;
-  const bool is_writable = inode->write_handles > 0;
-  if (is_writable && !(inode->locks.none() && inode->writing.unsent().empty())) return std::nullopt;
+  if (!inode || inode->write_handles > 0) return std::nullopt;
   const auto version = inode->attr.version();
-  return CleanFile{version, is_writable, inode->pages.recalls() > 0 || inode->pages.version() != version};
+  return ReadOnlyFile{version, inode->attr.size(), inode->pages.recalls() > 0 || inode->pages.version() != version};
 }
 awaitable<Result<void>> FileSystem::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call,
                                           Source source) {

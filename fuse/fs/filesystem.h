@@ -90,13 +90,12 @@ class FileSystem {
                                 Destination to = Destination::page_cache);
   /// Fails if the handle's file has lost locks or data.
   awaitable<Result<void>> check_usable(Handle handle);
-  struct CleanFile {
-    std::uint64_t version = 0;  ///< The newest that this mount knows.
-    bool is_writable = false;
-    bool has_changed = false;  ///< Another mount has changed it since it was opened.
+  struct ReadOnlyFile {
+    std::uint64_t version = 0, size = 0;  ///< These are the newest that this mount knows.
+    bool has_changed = false;             ///< Another mount has changed it since it was opened.
   };
-  /// Returns nothing if the file is not open, or if local writers have dirty data or locks.
-  std::optional<CleanFile> clean_file(Ino ino) const;
+  /// Returns nothing unless the file is open on this mount, and only for reading.
+  std::optional<ReadOnlyFile> read_only_file(Ino ino) const;
   awaitable<Result<void>> write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call = 0,
                                 Source source = Source::call);
   /// Writes as with O_APPEND: to where the file ends when this is committed, also if others append meanwhile.

@@ -61,17 +61,17 @@ awaitable<void> Operations::raise_size(const wire::Attr& attr, Handle handle) {
   // A byte that is alone in its page would make that page valid, and no lease covers it.
   const auto offset = attr.size() - 1;
   if (offset % static_cast<std::uint64_t>(getpagesize()) == 0) co_return;
-  const auto before = files_.clean_file(ino);
-  if (!before || !(before->has_changed || direct_reads_.is_changing(ino))) co_return;
-  // A program may have changed the byte through a mapping. Dropping the page writes it back.
-  if (before->is_writable) co_await invalidator_.drop_pages_from(ino, offset);
+  // The store would overwrite what a local writer has just put into the page, before this mount hears of that write.
+  auto file = files_.read_only_file(ino);
+  if (!file || !(file->has_changed || direct_reads_.is_changing(ino))) co_return;
   const auto last = co_await files_.read(handle, offset, 1, Destination::program);
-  if (!last || last->empty() || !files_.clean_file(ino)) co_return;
+  file = files_.read_only_file(ino);
+  if (!last || last->empty() || !file || file->size <= offset) co_return;
   co_await invalidator_.store(ino, offset, last->view().front());
   size_raised_at_.put(ino, attr.version());
-  // The byte may have gone into a page that was read from a newer version, or written here.
-  if (const auto after = files_.clean_file(ino); !after || after->version != attr.version())
-    invalidator_.drop_pages_later(ino);
+  // The byte may have gone into a page that was read from a newer version.
+  file = files_.read_only_file(ino);
+  if (!file || file->version != attr.version()) co_await invalidator_.drop_pages_from(ino, offset);
 }
 
 awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle handle) {

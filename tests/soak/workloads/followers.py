@@ -16,19 +16,6 @@ WRITES_PER_TURN, READS_PER_TURN = 12, 4
 STALE = "the header is older than a write that has returned"
 
 
-class CachedReader:
-    """A descriptor that is open for writing too reads through the page cache. It is promised only the true end."""
-
-    def __init__(self, calls, path):
-        self.calls, self.descriptor = calls, calls.open(path, os.O_RDWR)
-
-    def read(self, size, offset):
-        return self.calls(os.pread, self.descriptor, size, offset)
-
-    def __str__(self):
-        return "with O_RDWR"
-
-
 class Followers(Workload):
     name = "followers"
     roles = ("grow", "follow")
@@ -40,6 +27,7 @@ class Followers(Workload):
 
     def populate(self, worker, calls):
         calls.write_file(f"{worker.top}/data", record(0, RECORD_BYTES))
+        calls(os.utime, f"{worker.top}/data", (0, 0))  # So the first descriptors read through the page cache.
 
     def workers(self):
         return [(host, self.grow if host == self.writer else self.follow) for host in self.hosts]
@@ -57,13 +45,22 @@ class Followers(Workload):
                     time.sleep(0.002)
 
     def follow(self, worker):
+        cached = None
         for _ in worker.ticks(PERIOD_SECONDS):
             with worker.turn("follow") as calls:
-                path, kind = f"{worker.top}/data", worker.dice.random()
-                reader = CachedReader(calls, path) if kind < 0.3 else ExactReader(calls, path, direct=kind > 0.8)
+                cached = cached or calls(os.open, f"{worker.top}/data", os.O_RDONLY)
+                self.check_end(cached, calls)
+                reader = ExactReader(calls, f"{worker.top}/data", direct=worker.dice.random() < 0.2)
                 for _ in range(READS_PER_TURN):
                     self.read_last(reader, calls)
                     worker.await_outage()
+
+    @staticmethod
+    def check_end(descriptor, calls):
+        """Through the page cache only the true end is promised."""
+        label = label_of(calls(os.pread, descriptor, RECORD_BYTES, 0))
+        if label and len(calls(os.pread, descriptor, RECORD_BYTES, int(label) * RECORD_BYTES)) < RECORD_BYTES:
+            calls.anomaly("a false end of file", f"through the page cache, record {label}")
 
     def read_last(self, reader, calls):
         written = self.count.value
@@ -76,8 +73,7 @@ class Followers(Workload):
             calls.anomaly(STALE, f"{reader}: {label} after {written}")
         if int(label) > 0 and (data := reader.read(RECORD_BYTES, int(label) * RECORD_BYTES)) != record(label, RECORD_BYTES):
             kind = "a false end of file" if len(data) < RECORD_BYTES else "bytes that nobody wrote"
-            if len(data) < RECORD_BYTES or isinstance(reader, ExactReader):
-                calls.anomaly(kind, f"{reader}, record {label}: {excerpt(data)}")
+            calls.anomaly(kind, f"{reader}, record {label}: {excerpt(data)}")
 
     def audit(self, worker):
         with worker.turn("audit") as calls:
