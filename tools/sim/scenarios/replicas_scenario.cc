@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "daemon/store/blocks/block_file.h"
 #include "tools/sim/load/workload.h"
 #include "tools/sim/scenarios/scenarios.h"
 #include "tools/sim/world/chaos.h"
@@ -195,12 +196,27 @@ class ReplicasScenario {
     if (tries > 0) ring_.world().after(100ms, [this, index, tries] { wipe(index, tries - 1); });
   }
 
+  /// Blocks must survive the first lost disk in any case. A further one may come before they are repaired.
+  bool may_lose(std::size_t index) {
+    if (!ring_.arcs().spares(index)) return false;
+    if (wiped_ == 0) return true;
+    for (const auto& file : ring_.disk(index).files()) {
+      const auto name = BlockName::parse(file.name);
+      bool is_safe = !name;
+      for (std::size_t i = 0; !is_safe && i < ring_.node_count(); ++i)
+        is_safe = i != index && !ring_.gone(i) && ring_.disk(i).has_file(file.name) && ring_.blocks().whole(i, *name);
+      if (is_safe) continue;
+      ring_.world().note(fmt::format("node {} has the last replica of {}, and keeps its disk", index, file.name));
+      return false;
+    }
+    return true;
+  }
+
   void replace_disk(std::size_t index) {
     if (ring_.gone(index) || ring_.host(index).alive()) return;
     auto doors = ring_.serving_nodes();
     std::erase(doors, index);
-    if (doors.empty() || ring_.is_any_lent() || ring_.leaving(index) || !ring_.arcs().spares(index))
-      return ring_.restart(index);
+    if (doors.empty() || ring_.is_any_lent() || ring_.leaving(index) || !may_lose(index)) return ring_.restart(index);
     ++wiped_;
     ring_.wipe(index, doors[rng_.below(doors.size())]);
   }
@@ -215,7 +231,7 @@ class ReplicasScenario {
     const auto nodes = ring_.serving_nodes();
     if (nodes.size() < kNodesMin) return;
     const auto victim = nodes[rng_.below(nodes.size())];
-    if (!ring_.arcs().spares(victim)) return;
+    if (!may_lose(victim)) return;
     if (nodes.size() > kNodesMin) {
       ring_.abandon(victim);
       healed_without_ = true;
