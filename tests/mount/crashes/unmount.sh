@@ -58,6 +58,37 @@ wait "${mount_pid[m]}" || fail "the mount ended with code $?"
 unset 'mount_pid[m]'
 is_stored term
 
+step "a mount that has lost a cached change, of which no program has heard, ends with code 1"
+mount_ring other a
+mount_options=(-o timeout=3)
+mount_ring loser a
+server=$(server_of loser)
+# On a busy machine the lease may end before the change is made. The call then fails, and the next round tries again.
+for round in $(seq 10); do
+  mkdir "$(at loser)/lost$round"
+  touch "$(at loser)/lost$round"/{1..9}
+  sync "$(at loser)/lost$round"
+  kill -s STOP "${node_pid[a]}"
+  ln -s target "$(at loser)/lost$round/name" 2>/dev/null && is_cached=yes || is_cached=''
+  kill -s STOP "$server"
+  kill_node a
+  restart_node a
+  mkdir "$(at other)/lost$round/name"
+  kill -s CONT "$server"
+  [ -z "$is_cached" ] || break
+done
+if [ -n "$is_cached" ]; then
+  wait_until "the loss is logged" 60 grep -q 'has lost changes' "$work"/log/mount-loser.1.log
+  wait_until "fusermount3 -u" 60 unmounted loser
+  wait "${mount_pid[loser]}" && code=0 || code=$?
+  unset 'mount_pid[loser]'
+  is "its exit code" "$code" 1
+  has_reported_loss loser || fail "its log does not say why"
+else
+  may_lose_changes "a call that has failed may have been cached"
+  skip_part "no change was cached while the node stood still"
+fi
+
 step "a job in a container, whose processes all end with it"
 for round in 1 2 3; do
   # shellcheck disable=SC2016

@@ -3,6 +3,7 @@
 # the mount shows what the ring has, and later writes are synced. A node that is only killed causes no error.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
+may_lose_changes "a relaxed ring loses power"
 
 new_boot() {
   cat /proc/sys/kernel/random/uuid >"$work/boot"

@@ -10,6 +10,7 @@
 #   small_disks MB NAME...      the data of these nodes lies on a tmpfs of that size
 #   mount_ring NAME VIA...      at $(at NAME), by way of these nodes. Returns when it serves
 #   unmount_ring NAME           and waits until its process has ended well; kill_mount NAME: by SIGKILL, for good
+#   may_lose_changes REASON     from now on a mount may end with code 1 because it has lost cached changes
 #   server_of NAME              the process that serves it; mount_pid[NAME] is its keeper
 #   wait_whole NAME             until `chordfs status` asked of NAME says that all copies of all arcs are there
 #   start_probe RUN MOUNT BOUND · stop_probe RUN     probe.py in the background; that no call failed or took longer
@@ -207,15 +208,17 @@ mount_ring() {
 
 # Busy for as long as a program that was just killed has not let go of its files.
 unmounted() { fusermount3 -u "$(at "$1")" 2>>"$work/log/unmount"; }
+has_reported_loss() { grep -qs 'cached changes were lost' "$work/log/mount-$1.${runs[mount-$1]:-0}.log"; }
+loss_reason=''
+may_lose_changes() { loss_reason=$*; }
 unmount_ring() {
   local pid=${mount_pid[$1]} code=0
   wait_until "fusermount3 -u $1" 60 unmounted "$1"
   wait_until "mount $1 ends" 60 gone "$pid"
   wait "$pid" 2>/dev/null || code=$?
   unset "mount_pid[$1]"
-  # The test's own checks judge whether its faults excuse a loss.
-  if [ $code -eq 1 ] && grep -qs 'cached changes were lost' "$work/log/mount-$1.${runs[mount-$1]:-0}.log"; then
-    step "mount $1 has reported lost changes at its end"
+  if [ $code -eq 1 ] && [ -n "$loss_reason" ] && has_reported_loss "$1"; then
+    step "mount $1 has reported lost changes at its end: $loss_reason"
     return
   fi
   [ $code -eq 0 ] || fail "mount $1 ended with code $code"

@@ -3,6 +3,7 @@
 # of the third, all of the tree is there, and new nodes take copies again.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
+may_lose_changes "a majority is lost"
 
 real_tree "$work/tree"
 start_ring a b c
