@@ -91,14 +91,19 @@ void BlockWatch::check_quorum(std::size_t node, const PlacementTable& table, con
                                 table.arc, node, hex(block), copies, row.min_copies()));
 }
 
+std::size_t BlockWatch::sound_elsewhere(std::size_t node, const std::string& file) const {
+  std::size_t count = 0;
+  for (std::size_t i = 0; i < ring_.node_count(); ++i)
+    count += i != node && !ring_.gone(i) && ring_.disk(i).has_file(file) && file_is_whole(i, file) ? 1 : 0;
+  return count;
+}
+
 void BlockWatch::spoil(std::size_t node) {
   auto files = ring_.disk(node).files();
   std::erase_if(files, [&](const FileInfo& file) {
     if (!BlockName::parse(file.name) || file.size == 0) return true;
     // A lost disk may come on top of it: that is what the third copy is for.
-    std::size_t others = 0;
-    for (std::size_t i = 0; i < ring_.node_count(); ++i)
-      others += i != node && ring_.disk(i).has_file(file.name) && file_is_whole(i, file.name) ? 1 : 0;
+    const auto others = sound_elsewhere(node, file.name);
     const auto table = ring_.table(BlockName::parse(file.name)->arc);
     return others < 2 || ring_.options().replicas < 3 ||
            (table &&

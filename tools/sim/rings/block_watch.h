@@ -47,6 +47,8 @@ class BlockWatch final : public NetworkWatch {
   /// The copy on this disk is what was written. Looked at only where anything was spoilt.
   bool whole(std::size_t node, const BlockName& name) const;
   bool whole(std::size_t node, ArcNumber arc, const std::string& block) const { return whole(node, {arc, block}); }
+  /// Returns how many other nodes have a sound replica of this block file.
+  std::size_t sound_elsewhere(std::size_t node, const std::string& file) const;
   static bool is_whole(const BlockName& name, const Bytes& file);
 
   std::uint64_t acknowledged() const { return acknowledgements_; }

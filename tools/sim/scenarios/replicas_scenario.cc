@@ -201,11 +201,7 @@ class ReplicasScenario {
     if (!ring_.arcs().spares(index)) return false;
     if (wiped_ == 0) return true;
     for (const auto& file : ring_.disk(index).files()) {
-      const auto name = BlockName::parse(file.name);
-      bool is_safe = !name;
-      for (std::size_t i = 0; !is_safe && i < ring_.node_count(); ++i)
-        is_safe = i != index && !ring_.gone(i) && ring_.disk(i).has_file(file.name) && ring_.blocks().whole(i, *name);
-      if (is_safe) continue;
+      if (!BlockName::parse(file.name) || ring_.blocks().sound_elsewhere(index, file.name) > 0) continue;
       ring_.world().note(fmt::format("node {} has the last replica of {}, and keeps its disk", index, file.name));
       return false;
     }
