@@ -28,6 +28,7 @@ void Clients::start(std::size_t machine) {
                                .timeout = std::max(pick(rng_, kTimeouts), timeout_min),
                                .cache_bytes = rng_.chance(0.5) ? kCacheBytesMin : kCacheBytesDefault};
     client = &all_.emplace_back(run_.ring, options);
+    client->machine = machine;
     client->mounted = client->last_error = run_.model.now();
     run_.ring.world().note(fmt::format("{} is mount {}", options.name, client->id()));
   }

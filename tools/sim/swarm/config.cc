@@ -108,12 +108,18 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
     for (auto& [kind, rate] : chaos.per_minute) rate = 0;
   has_disaster = nodes >= 3 && ring.replicas == 3 && rng.chance(0.15);
   mishaps[Mishap::mount_away] = 0;
-  if (rng.chance(0.1)) favour_absence();
+  if (rng.chance(0.15)) turn = rng.between(300ms, 3s);
+  if (rng.chance(0.1)) {
+    // Other faults mostly end the mount or its absence before anybody has taken what it held.
+    if (rng.chance(0.6)) keep_only(Mishap::mount_away);
+    favour_absence();
+  }
   constexpr std::array kTolerated{FaultMode::none,     FaultMode::none,     FaultMode::none, FaultMode::none,
                                   FaultMode::one_down, FaultMode::one_down, FaultMode::busy, FaultMode::cut_off};
   set_faults(rng.chance(0.4) ? pick(rng, kTolerated) : FaultMode::any);
   exits_on_error = !keeps_files_open && rng.chance(0.3);
   preset.adjust(*this);
+  if (turn > 0s) think /= mounts;
   if (faults == FaultMode::any && mishaps.has(Mishap::mount_away)) chaos.duration += kAwayMax - 4s;
   if (faults != FaultMode::cut_off) return;
   // Nobody else takes anything from the mount. A snapshot would lack its dirty data, and an unmount does not wait.
@@ -139,13 +145,28 @@ void Config::set_faults(FaultMode mode) {
   for (const auto command : {Command::replicas, Command::leave, Command::restart_worker}) commands[command] = 0;
 }
 
+void Config::keep_only(Mishap mishap) {
+  for (auto& [kind, rate] : chaos.per_minute) rate = 0;
+  has_disaster = false;
+  mishaps.clear();
+  mishaps.favour({mishap});
+}
+
 void Config::favour_absence() {
   mishaps.favour({Mishap::mount_away});
+  mishap_every = 500ms;
   mounts = std::max<std::size_t>(mounts, 2);
-  if (rng.chance(0.5)) {
+  if (const auto held = rng.below(4); held == 0) {
     directories_max = 1;
     names_per_directory = 1 + rng.below(2);
     calls.favour({Call::lock, Call::write});
+  } else if (held < 3) {
+    // Changes of existing files enter the journal, and the next mount changes the same files.
+    directories_max = 1;
+    names_per_directory = 2 + rng.below(3);
+    turn = rng.between(1s, 3s);
+    keeps_files_open = false;
+    calls.favour({Call::open, Call::close, Call::rename, Call::chmod, Call::xattr});
   } else {
     // Only a new directory is delegated among mounts that share everything.
     directories_max = 40;

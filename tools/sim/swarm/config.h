@@ -81,6 +81,8 @@ struct Config {
   Config(std::uint64_t seed, const Preset& preset, std::optional<std::size_t> node_count);
   /// Also adjusts the ring, so that it can keep the promise of this mode.
   void set_faults(FaultMode mode);
+  /// Leaves out every other fault.
+  void keep_only(Mishap mishap);
   /// Makes it likely that a mount goes away with locks or a journal, and that the others then want the same files.
   void favour_absence();
   /// Returns true if Mishap::writes_refused is the only fault.
@@ -95,7 +97,8 @@ struct Config {
   std::size_t mounts = 0, programs_per_mount = 0, names_per_directory = 0, directories_max = 0;
   std::uint64_t file_bytes_max = 0, scattered_bytes_max = 0;
   Duration think{}, command_every{}, mishap_every{};
-  Duration backoff_max{};         ///< After a call has failed, a program pauses for up to so long.
+  Duration turn{};         ///< Unless this is zero, one mount at a time works, for so long. It then gets delegations.
+  Duration backoff_max{};  ///< After a call has failed, a program pauses for up to so long.
   bool keeps_files_open = false;  ///< As a database does: a program closes its files only when it ends.
   bool exits_on_error = false;    ///< A program closes all its files after a call has failed.
   Weights<Call> calls;

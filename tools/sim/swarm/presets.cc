@@ -25,10 +25,7 @@ void disk(Config& config) {
 
 void only(Config& config, Mishap mishap) {
   config.set_faults(FaultMode::any);
-  for (auto& [kind, rate] : config.chaos.per_minute) rate = 0;
-  config.has_disaster = false;
-  config.mishaps.clear();
-  config.mishaps.favour({mishap});
+  config.keep_only(mishap);
 }
 
 void power_cut(Config& config) {
@@ -41,7 +38,6 @@ void returning(Config& config) {
   only(config, Mishap::mount_away);
   config.mishaps.favour({Mishap::mount_cut_off});
   config.ring.level = kLevelCurrent;
-  config.mishap_every = 500ms;
   config.favour_absence();
 }
 

@@ -9,6 +9,7 @@ namespace chordfs::swarm {
 
 namespace {
 constexpr std::size_t kOpenFilesMax = 3;
+constexpr Duration kTurnPollEvery = 50ms;
 }  // namespace
 
 awaitable<void> Program::run() {
@@ -17,6 +18,11 @@ awaitable<void> Program::run() {
     // Bursts without a pause fill the journal and the dirty buffers, and pauses let the background work overtake.
     if (!client_.is_mounted() || rng_.chance(0.4)) co_await runtime.sleep(rng_.exponential(run_.config.think * 5 / 2));
     if (!client_.is_mounted()) continue;
+    if (!has_turn()) {
+      while (!run_.config.keeps_files_open && !open_.empty()) co_await close(open_.front());
+      co_await runtime.sleep(kTurnPollEvery);
+      continue;
+    }
     const auto call = *run_.config.calls.draw(rng_);
     co_await make(call);
     if (call != Call::lock || std::ranges::any_of(open_, [](const Open& one) { return one.lock.has_value(); }))
@@ -27,6 +33,12 @@ awaitable<void> Program::run() {
   }
   while (!open_.empty()) co_await close(open_.front());
   --client_.programs;
+}
+
+bool Program::has_turn() const {
+  const auto& config = run_.config;
+  return config.turn == 0s ||
+         static_cast<std::size_t>(run_.ring.world().elapsed() / config.turn) % config.mounts == client_.machine;
 }
 
 awaitable<void> Program::make(Call call) {

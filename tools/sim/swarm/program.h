@@ -36,7 +36,7 @@ struct Client : Mount {
   /// An fsync reports a failure once, so it says nothing about the changes before the last error.
   Moment last_error = 0;
   std::map<Ino, Moment> synced;  ///< When each directory was last synced.
-  std::size_t programs = 0;
+  std::size_t machine = 0, programs = 0;
   bool is_closing = false;  ///< Its programs close their files and end.
 };
 
@@ -69,6 +69,7 @@ class Program {
     const Ino ino_;
   };
 
+  bool has_turn() const;
   awaitable<void> make(Call call);
   Reader reader(Moment begun) { return {client_.id(), model_.since(begun)}; }
   Moment begin(std::string_view what);
