@@ -100,7 +100,7 @@ void Journal::write_memo(Change& change) {
 void Journal::inherit() {
   for (auto& memo : memos_.inherit(memo::Head::kJournalLoss)) {
     inherited_loss_ = error_in(memo.head().journal_loss());
-    if (!memo.head().journal_loss().has_inode_memos()) session_loss_ = inherited_loss_;
+    if (!memo.head().journal_loss().has_inode_memos()) unattributed_loss_ = inherited_loss_;
     loss_memo_ = std::move(memo);
   }
   for (const auto& memo : memos_.inherit(memo::Head::kLostInode))
@@ -130,7 +130,7 @@ bool Journal::has_inherited() const {
 Journal::Position Journal::add(wire::Transaction change, const std::function<void()>& with_it,
                                std::shared_ptr<PendingBlocks> pending, bool is_awaited) {
   if (waiting_ == 0) lost_changes_.clear();
-  session_loss_.reset();
+  unattributed_loss_.reset();
   auto& queue = queues_[change.parts(0).arc()];
   auto& changes = queue.changes;
   const auto bytes = change.ByteSizeLong() + (pending ? pending->bytes() : 0);
@@ -243,13 +243,15 @@ awaitable<Result<void>> Journal::inherited_committed() {
 }
 
 awaitable<Result<void>> Journal::sync(Ino ino) {
+  const auto losses = total_losses_.count;
   CO_TRY_VOID(co_await flush({client_.arc_of_ino(ino)}));
-  co_return take_loss(ino);
+  CO_TRY_VOID(take_loss(ino));
+  co_return total_losses_.count == losses ? Result<void>() : total_losses_.last;
 }
 
 Result<void> Journal::take_loss(Ino ino) {
   Result<void> outcome;
-  if (session_loss_ && told_of_session_loss_.insert(ino).second) outcome = *session_loss_;
+  if (unattributed_loss_ && told_of_unattributed_loss_.insert(ino).second) outcome = *unattributed_loss_;
   if (const auto* lost = lost_inodes_.find(ino)) outcome = lost->error;
   lost_inodes_.erase(ino);
   return outcome;

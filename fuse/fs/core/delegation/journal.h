@@ -169,8 +169,6 @@ class Journal {
   void lose_first(ArcNumber arc, const Error& error);
   void lose_all(ArcNumber arc, const Error& error);
   void lose_rolled_back(ArcNumber arc);
-  /// This is for a loss whose inodes are unknown.
-  void fail_next_sync_of_all(const Error& error);
   void write_loss_memo(const Error& error);
   void note_lost(const Change& change, Loss& loss);
   void report(const Loss& loss);
@@ -198,9 +196,15 @@ class Journal {
   };
   Lru<Ino, LostInode> lost_inodes_{kLostInodesMax};  ///< The next sync of such an inode fails.
   std::optional<Error> inherited_loss_;
-  /// After the end of a session every inode's sync fails once, until the next change is added.
-  std::optional<Error> session_loss_;
-  std::unordered_set<Ino> told_of_session_loss_;
+  /// A worker of version 0.3 does not say which inodes have lost changes. Then every inode's sync fails once, until the
+  /// next change is added.
+  std::optional<Error> unattributed_loss_;
+  std::unordered_set<Ino> told_of_unattributed_loss_;
+  /// A sync that is waiting for the journal when all of it is lost fails, whatever its inode.
+  struct {
+    std::uint64_t count = 0;
+    Error last;
+  } total_losses_;
   Memo loss_memo_;
 };
 

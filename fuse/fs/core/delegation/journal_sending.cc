@@ -276,7 +276,7 @@ void Journal::report(const Loss& loss) {
 void Journal::write_loss_memo(const Error& error) {
   memo::Head head;
   *head.mutable_journal_loss() = loss_of(error);
-  head.mutable_journal_loss()->set_has_inode_memos(!session_loss_);
+  head.mutable_journal_loss()->set_has_inode_memos(!unattributed_loss_);
   loss_memo_ = memos_.put(head);
 }
 
@@ -284,12 +284,6 @@ void Journal::fail_next_sync(Ino ino, const Error& error) {
   memo::Head head;
   head.set_lost_inode(ino);
   lost_inodes_.put(ino, {error, memos_.put(head)});
-}
-
-void Journal::fail_next_sync_of_all(const Error& error) {
-  session_loss_ = error;
-  told_of_session_loss_.clear();
-  write_loss_memo(error);
 }
 
 void Journal::lose_first(ArcNumber arc, const Error& error) {
@@ -348,7 +342,7 @@ void Journal::lose_all(ArcNumber arc, const Error& error) {
   }
   std::erase_if(queues_, [](const auto& one) { return !one.second.sending; });
   report(loss);
-  if (!loss.changed.empty()) fail_next_sync_of_all(error);
+  if (!loss.changed.empty()) total_losses_ = {total_losses_.count + 1, error};
 }
 
 }  // namespace chordfs::fs

@@ -145,17 +145,21 @@ TEST_F(JournalTest, LosesOnlyWhatDependsOnARefusedChange) {
   EXPECT_TRUE(world.run(journal.sync(12)));
 }
 
-TEST_F(JournalTest, TellsEachInodeOnceThatTheSessionHasEnded) {
+TEST_F(JournalTest, ReportsTheEndOfTheSessionToWaitingSyncsAndOnceToEachInodeWithLostChanges) {
   client.refused = 10;
   client.error = Errc::session_closed;
   journal.add(change(1, 1, 10));
   journal.add(change(2, 1, 20));
+  std::optional<Errc> waiting;
+  begin(journal.sync(11), waiting);
   let_answer();
+  EXPECT_EQ(waiting, Errc::session_closed);
   EXPECT_EQ(lost, std::set<Ino>({10, 20}));
-  for (const Ino ino : {10, 11}) {
+  for (const Ino ino : {10, 20}) {
     EXPECT_EQ(world.run(journal.sync(ino)).code(), Errc::session_closed);
     EXPECT_TRUE(world.run(journal.sync(ino)));
   }
+  EXPECT_TRUE(world.run(journal.sync(12))) << "a file that is made later has lost nothing";
 }
 
 TEST_F(JournalTest, LetsOtherArcsOvertakeOneWithoutAMajority) {
