@@ -251,31 +251,36 @@ awaitable<void> Files::release(Handle handle) {
   handles_.erase(found);
   if (!file->is_read_only) --inode->write_handles;
   reader_.note_closed(handle);
+  const auto is_last = [&] { return inode->handles - inode->closing_handles == 1; };
   // An unlinked file that no other handle has open: its last bytes are not worth sending.
-  bool needless = inode->handles == 1 && inode->attr.version() > 0 && inode->attr.nlink() == 0;
+  bool needless = is_last() && inode->attr.version() > 0 && inode->attr.nlink() == 0;
   if (!needless) {
     auto done = co_await writes_.commit(inode, WriteBehind::After::done);
     // The data was acknowledged, and no program waits for a release.
     if (done.code() == Errc::unavailable && releases_waiting_ < kReleasesWaitingMax) {
       ++releases_waiting_;
       const AtEnd waited([this] { --releases_waiting_; });
-      while (done.code() == Errc::unavailable && inode->handles == 1 && core_.client.timeout() > 0s) {
+      while (done.code() == Errc::unavailable && is_last() && core_.client.timeout() > 0s) {
         REACHED("dirty data of a closed file outlasts the timeout");
         co_await core_.runtime().sleep(kClientCallTimeout);
         done = co_await writes_.commit(inode, WriteBehind::After::done);
       }
     }
-    if (!done && inode->handles == 1) {
+    if (!done && is_last()) {
       ++unsaved_;
       core_.dirty.note_mount_error(done.error());
-      core_.delegations.fail_next_sync(inode->ino, {Errc::io_error, done.error().context});
-      core_.report_loss(*inode, done.error());
+      inode->failures.lose_data();
+      core_.report_loss(*inode, {Errc::io_error, done.error().context});
       spdlog::error("inode {:x} was closed with data that could not be saved: {}", inode->ino, done.error().text());
     }
   }
   // Attributes that a program sets from here on must go to the arc at once: no later commit would take them along.
-  if (inode->handles == 1) inode->writer.stop_keeping();
-  co_await locks_.closed(file);
+  if (is_last()) inode->writer.stop_keeping();
+  {
+    ++inode->closing_handles;
+    const AtEnd closed([&] { --inode->closing_handles; });
+    co_await locks_.closed(file);
+  }
   core_.client.released(inode->ino);
   let_go(inode);
   file->memo = {};

@@ -225,11 +225,10 @@ awaitable<Result<void>> FileSystem::close(Handle handle, std::uint64_t lock_owne
 awaitable<Result<void>> FileSystem::sync(Handle handle, Ino ino) {
   auto done = co_await impl_->files.flush(handle);
   if (done) done = co_await sync_directory(ino);
-  if (!done && done.code() != Errc::io_error) co_return done;
   // A loss is recorded for each handle and for the inode. This call reports both, so that the next one can succeed.
   const auto of_handle = impl_->files.take_error(handle);
   const auto of_inode = impl_->core.delegations.take_loss(ino);
-  co_return !done ? done : !of_handle ? of_handle : of_inode;
+  co_return !of_inode ? of_inode : !of_handle ? of_handle : done;
 }
 
 awaitable<Result<void>> FileSystem::sync_all() {

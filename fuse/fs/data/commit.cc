@@ -175,6 +175,7 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
   if (outcome != CommitOutcome::done) {
     // The uploads are used again, so their state must be final.
     if (pending) co_await abandon_pending(inode, uploads_of(sent.pieces));
+    const bool is_conflict = answer.code() == Errc::overtaken && !sent.appended;
     commit_failed(*inode, std::move(sent), outcome);
     if (outcome == CommitOutcome::unknown) inode->appending.unanswered(commit);
     REACHED_IF(outcome == CommitOutcome::unknown, "outcome of a commit is unknown");
@@ -182,8 +183,8 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
     if (answer && answer->dead_block()) inode->writing.upload_again(&Upload::sent);
     if (outcome == CommitOutcome::stale) co_return Progress::plan_again;
     if (outcome != CommitOutcome::impossible) co_return answer.error();
-    if (inode->writer.former() != 0) {
-      core_.dirty.fail_handles(*inode, "another mount changed the file after this mount's session expired");
+    if (is_conflict || inode->writer.former() != 0) {
+      core_.dirty.fail_handles(*inode, "another mount changed the file while this one was silent");
     } else {
       core_.dirty.note_loss(*inode, answer.error());
       core_.dirty.recount(*inode);

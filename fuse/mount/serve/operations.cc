@@ -435,7 +435,7 @@ awaitable<void> Operations::sync(Request request, Handle handle, Ino ino) {
 awaitable<void> Operations::sync_directory(Request request, Ino ino) {
   auto done = co_await files_.sync_directory(ino);
   // The kernel does not pass syncfs(2) on to a FUSE mount, so `sync MOUNTPOINT` takes its place.
-  if (ino == subtree_.top() && (done || done.code() == Errc::io_error))
+  if (ino == subtree_.top() && done.code() != Errc::unavailable)
     if (auto all = co_await files_.sync_all(); done) done = std::move(all);
   request.finish(done);
 }

@@ -180,6 +180,28 @@ TEST_F(Flushes, SyncOfTheMountCommitsAllOpenFilesEvenIfOneFails) {
   EXPECT_TRUE(b.load(file) == contents);
 }
 
+TEST_F(Flushes, FsyncReportsALossWhoseErrorACloseHasTaken) {
+  write(handle, "lost");
+  ring.fault = [](std::string_view) -> Result<void> { return Error{Errc::file_too_large, "injected"}; };
+  EXPECT_FALSE(world.run(files.close(handle, 1)));
+  ring.fault = nullptr;
+  EXPECT_NE(fsync(handle, file), Errc::ok);
+  EXPECT_EQ(fsync(handle, file), Errc::ok);
+}
+
+TEST_F(Flushes, HandlesThatAreReleasedTogetherReportTheirLoss) {
+  const auto second = open(file);
+  ASSERT_EQ(lock(wire::FileLock::EXCLUSIVE), Errc::ok);
+  fill_ring();
+  write(handle, pattern(300 << 10));
+  for (const auto one : {handle, second}) world.spawn("release", files.release(one));
+  world.run_for(1min);
+  ring.fault = nullptr;
+  ASSERT_EQ(b.load(file), "old");
+  EXPECT_EQ(fsync(open(file), file), Errc::io_error);
+  EXPECT_NE(sync_all(), Errc::ok);
+}
+
 TEST_F(Flushes, RollbackIsReportedOnceByEachHandleOfTheFileAndByTheMount) {
   const auto second = open(file), untouched = open(other);
   write(handle, "new");

@@ -23,6 +23,7 @@ class Failures {
   void commit_ended(Mark begun, const Result<void>& done);
   /// Some of what was written is gone. No later commit makes that good, so its failure stays to be reported.
   void lose_data() { data_lost_ = true; }
+  bool has_lost_data() const { return data_lost_; }
 
   /// What the handles of this epoch (DirtyData::epoch) and of earlier ones had written or locked is lost.
   void fence(std::uint64_t epoch, Error why);

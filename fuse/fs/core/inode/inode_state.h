@@ -28,6 +28,7 @@ struct InodeState {
   bool read_only = false;  ///< The inode is in a snapshot, so it never changes and takes no locks.
   int handles = 0;         ///< Files counts them.
   int write_handles = 0;
+  int closing_handles = 0;  ///< These are being released, and no longer try to store dirty data.
   bool is_executed = false;
 
   wire::Attr attr;  ///< The newest seen; version 0: none yet.
