@@ -25,11 +25,19 @@ TUNABLE(std::uint32_t, kGapReadMax, 64U << 10, 256);
 constexpr Duration kPaceWaitMax = 1s, kCloseWaitMax = 2s;
 constexpr Duration kRetryAfterMin = 5s, kRetryAfterMax = 5min;
 constexpr int kCommitAttemptsMax = 5;
+TUNABLE(std::size_t, kFilesCountedMax, 4096, 4);
+
+bool is_transient(Errc code) {
+  return code == Errc::disk_full || code == Errc::unavailable || code == Errc::would_block ||
+         code == Errc::session_closed;
+}
 
 std::uint64_t end_in_file(const wire::Extent& extent) {
   return extent.offset() + extent.length();
 }
 }  // namespace
+
+Compactor::Compactor(Core& core) : core_(core), counts_(kFilesCountedMax) {}
 
 void Compactor::note_dead(const wire::Attr& attr, std::uint64_t bytes) {
   count_dead(attr, bytes, kCompactionStepMin);
@@ -86,15 +94,14 @@ awaitable<void> Compactor::run(Ino ino) {
   });
   for (auto* count = counts_.find(ino); count != nullptr && count->dead >= count->step; count = counts_.find(ino)) {
     count->dead = 0;
-    const auto slack = std::min(count->step, kCompactionStepMin);
+    const auto begun_with = *count;
     ended_.notify_all();
     const auto place = co_await places_.acquire();
-    if (const auto done = co_await compact(ino, slack); !done) {
+    if (const auto done = co_await compact(ino, std::min(begun_with.step, kCompactionStepMin)); !done) {
       REACHED("compaction fails");
       spdlog::debug("inode {:x} was not compacted: {}", ino, done.error().text());
-      if ((done.code() == Errc::disk_full || done.code() == Errc::unavailable) && !core_.tasks.stopping() &&
-          retrying_.insert(ino).second)
-        core_.tasks.spawn("compact a file later", retry(ino));
+      if (is_transient(done.code()) && !core_.tasks.stopping() && retrying_.insert(ino).second)
+        core_.tasks.spawn("compact a file later", retry(ino, begun_with));
       co_return;
     }
     if (auto* compacted = counts_.find(ino)) compacted->retry_after = {};
@@ -102,16 +109,16 @@ awaitable<void> Compactor::run(Ino ino) {
 }
 
 /// A file whose holes were punched to free space may never be written again.
-awaitable<void> Compactor::retry(Ino ino) {
-  if (auto* failed = counts_.find(ino)) {
-    failed->retry_after = std::clamp(2 * failed->retry_after, kRetryAfterMin, kRetryAfterMax);
-    co_await core_.runtime().sleep(failed->retry_after);
-  }
+awaitable<void> Compactor::retry(Ino ino, Count failed) {
+  const auto pause = std::clamp(2 * failed.retry_after, kRetryAfterMin, kRetryAfterMax);
+  co_await core_.runtime().sleep(pause);
   retrying_.erase(ino);
-  auto* count = counts_.find(ino);
-  if (count == nullptr) co_return;
   REACHED("compaction is tried again");
-  count->dead = std::max(count->dead, count->step);
+  // Other files may have displaced its count meanwhile.
+  if (!counts_.contains(ino)) counts_.put(ino, failed);
+  auto& count = *counts_.find(ino);
+  count.dead = std::max(count.dead, count.step);
+  count.retry_after = pause;
   start(ino);
 }
 

@@ -4,8 +4,8 @@
 // time that a fifth of a file has died, its map is read; if dead bytes exceed kDeadPercentMax of the live ones, the
 // live bytes of the emptiest blocks are copied into new blocks.
 //
-// Owner: WriteBehind. Thread: the Runtime's. Errors stay inside. After a full disk or an outage the file is tried
-// again, for as long as the mount runs.
+// Owner: WriteBehind. Thread: the Runtime's. Errors stay inside. After a full disk, an outage or another mount's writes
+// the file is tried again, for as long as the mount runs.
 
 #include <map>
 #include <memory>
@@ -23,7 +23,7 @@ class Compactor {
  public:
   static constexpr std::uint64_t kDeadPercentMax = 40;
 
-  explicit Compactor(Core& core) : core_(core) {}
+  explicit Compactor(Core& core);
 
   using Extents = std::vector<wire::Extent>;
 
@@ -50,7 +50,7 @@ class Compactor {
   void count_dead(const wire::Attr& attr, std::uint64_t bytes, std::uint64_t slack);
   void start(Ino ino);
   awaitable<void> run(Ino ino);
-  awaitable<void> retry(Ino ino);
+  awaitable<void> retry(Ino ino, Count failed);
   awaitable<Result<void>> compact(Ino ino, std::uint64_t slack);
   awaitable<Result<wire::QueryAnswer>> read_map(Ino ino, std::uint64_t from, std::uint64_t to);
   awaitable<Result<std::set<std::string>>> choose_victims(Ino ino, std::uint64_t slack);
@@ -62,7 +62,7 @@ class Compactor {
   awaitable<Result<Outcome>> commit(Ino ino, const Extents& extents, const wire::Extent& copy);
 
   Core& core_;
-  Lru<Ino, Count> counts_{4096};
+  Lru<Ino, Count> counts_;
   std::set<Ino> running_, retrying_;
   Semaphore places_{2};
   Signal ended_;
