@@ -4,6 +4,7 @@
 #include <set>
 #include <tuple>
 
+#include "proto/base/reached.h"
 #include "proto/fsck/arc_queries.h"
 #include "proto/fsck/block_probe.h"
 #include "proto/fsck/holder_check.h"
@@ -43,9 +44,14 @@ awaitable<Result<Report>> check_ring(RingClient& client, Options options) {
   CO_TRY(auto statuses, co_await client.walk(false));
   Report report{.arcs = client.arcs().count()};
   auto& findings = report.findings;
-  if (options.depth == Depth::blocks) {
-    CO_TRY(findings, co_await scrub_nodes(client, options, statuses));
-    // The scrub may have taken hours.
+  for (std::set<Endpoint> scrubbed; options.depth == Depth::blocks;) {
+    auto left = statuses;
+    std::erase_if(left, [&](const wire::Status& one) { return !scrubbed.insert(endpoint_of(one.peer())).second; });
+    if (left.empty()) break;
+    REACHED_IF(left.size() < scrubbed.size(), "verify scrubs a node that its first walk has missed");
+    CO_TRY(auto found, co_await scrub_nodes(client, options, left));
+    std::ranges::move(found, std::back_inserter(findings));
+    // The scrub may have taken hours, and a node that was down may be back.
     CO_TRY(statuses, co_await client.walk(false));
   }
   const bool can_tell_garbage = std::ranges::all_of(statuses, &wire::Status::has_blocks);
