@@ -199,6 +199,9 @@ Result<FilePage> FileDirectory::list(const std::string& cursor) const {
       ::unlink(entry->path().c_str());
   }
   if (error) return os_error(error.value(), "list " + folder.string());
+  // The index adopts what is listed, and a process that was killed may not have synced the name. A disk that has become
+  // read-only must still be listed.
+  if (!page.names.empty()) std::ignore = sync_directory(folder);
   return page;
 }
 
