@@ -109,14 +109,15 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
   has_disaster = nodes >= 3 && ring.replicas == 3 && rng.chance(0.15);
   mishaps[Mishap::mount_away] = 0;
   if (rng.chance(0.15)) turn = rng.between(300ms, 3s);
-  if (rng.chance(0.1)) {
+  const bool has_absence = rng.chance(0.08);
+  if (has_absence) {
     // Other faults mostly end the mount or its absence before anybody has taken what it held.
     if (rng.chance(0.6)) keep_only(Mishap::mount_away);
     favour_absence();
   }
   constexpr std::array kTolerated{FaultMode::none,     FaultMode::none,     FaultMode::none, FaultMode::none,
                                   FaultMode::one_down, FaultMode::one_down, FaultMode::busy, FaultMode::cut_off};
-  set_faults(rng.chance(0.4) ? pick(rng, kTolerated) : FaultMode::any);
+  set_faults(!has_absence && rng.chance(0.42) ? pick(rng, kTolerated) : FaultMode::any);
   exits_on_error = !keeps_files_open && rng.chance(0.3);
   preset.adjust(*this);
   if (turn > 0s) think /= mounts;

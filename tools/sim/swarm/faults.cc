@@ -137,8 +137,9 @@ void Faults::plan_mishap() {
     // The journal is empty most of the time, and only what is in it can be replayed.
     const auto journaled =
         std::ranges::find(reached, std::string_view("change enters the journal"), &CoveragePoint::name);
-    const bool cuts_off = *mishap == Mishap::mount_cut_off || *mishap == Mishap::mount_away;
-    if (cuts_off && journaled != reached.end() && rng_.chance(0.5)) {
+    const bool strands_journal =
+        *mishap == Mishap::mount_cut_off || *mishap == Mishap::mount_away || *mishap == Mishap::power_cut;
+    if (strands_journal && journaled != reached.end() && rng_.chance(run_.config.turn > 0s ? 0.95 : 0.4)) {
       armed_->point = *journaled;
       armed_->hits = armed_->point->hits;
     } else if (*mishap == Mishap::mount_away && run_.config.calls.has(Call::lock) && rng_.chance(0.7)) {

@@ -82,8 +82,8 @@ awaitable<void> Program::on_log(Call call, Open& open) {
       co_return co_await close(open);
     case Call::flush: {
       const auto begun = begin(fmt::format("flush {:x}", open.file->ino));
-      if (ok(co_await client_.call([&](FileSystem& files, CallNumber) { return files.flush(open.handle); }), open))
-        model_.closed(client_.id(), *open.file, begun);
+      end_flush(open, begun,
+                co_await client_.call([&](FileSystem& files, CallNumber) { return files.flush(open.handle); }));
       co_return;
     }
     case Call::fsync:
@@ -118,11 +118,19 @@ awaitable<void> Program::close(Open& open) {
   if (run_.config.calls.has(Call::fsync) && rng_.chance(0.5)) co_await fsync(open);
   const auto begun = begin(fmt::format("close {:x}", open.file->ino));
   open.file->locks.erase(&open);
-  if (ok(co_await client_.call([&](FileSystem& files, CallNumber) { return files.close(open.handle, open.handle); }),
-         open))
-    model_.closed(client_.id(), *open.file, begun);
+  end_flush(open, begun, co_await client_.call([&](FileSystem& files, CallNumber) {
+    return files.close(open.handle, open.handle);
+  }));
   std::ignore = co_await client_.release(open.handle);
   open_.remove_if([&](const Open& one) { return &one == &open; });
+}
+
+/// A child process or an exit ignores the error of a close. A later fsync must then report what was lost.
+void Program::end_flush(Open& open, Moment begun, const Result<void>& done) {
+  if (!done && model_.was_disturbed_since(open.opened) && rng_.chance(0.5))
+    open.has_ignored_error = true;
+  else if (ok(done, open))
+    model_.closed(client_.id(), *open.file, begun);
 }
 
 /// As `cat` does. The close of a read-only handle flushes nothing, so the model hears nothing of it.
@@ -331,6 +339,8 @@ awaitable<void> Program::fsync(Open& open) {
   const auto done =
       co_await client_.call([&](FileSystem& files, CallNumber) { return files.sync(open.handle, open.file->ino); });
   if (!done) open.last_error = model_.now();
+  // Another handle's fsync may have reported that loss instead.
+  if (open.has_ignored_error) open.last_error = std::max(open.last_error, client_.last_error);
   // The loss of a change in the journal is reported by the next fsync, also of a later handle.
   if (ok(done, open.file->was_at_risk ? client_.mounted : open.opened))
     model_.synced(client_.id(), open.file, {open.last_error, begun});
@@ -380,7 +390,7 @@ awaitable<void> Program::unlock(Open& open) {
       co_await client_.call([&](FileSystem& files, CallNumber) { return files.lock(open.handle, lock, nullptr); });
   if (!ok(done, open.file->was_at_risk ? client_.mounted : open.opened))
     open.last_error = model_.now();
-  else if (!run_.config.ring.relaxed)
+  else if (!run_.config.ring.relaxed && !open.has_ignored_error)
     model_.synced(client_.id(), open.file, {std::max(open.last_error, client_.last_error), begun});
 }
 

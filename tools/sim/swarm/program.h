@@ -53,6 +53,7 @@ class Program {
     Moment opened = 0, last_error = 0;
     std::uint64_t position = 0;
     std::optional<wire::FileLock> lock = {};
+    bool has_ignored_error = false;
   };
   /// Holds an inode's lock in the kernel, if that was free.
   class InodeLock {
@@ -96,6 +97,7 @@ class Program {
   awaitable<void> on_log(Call call, Open& open);
   awaitable<void> open(File& file);
   awaitable<void> close(Open& open);
+  void end_flush(Open& open, Moment begun, const Result<void>& done);
   awaitable<void> read_once(File& file);
   awaitable<void> write(Open& open, std::uint64_t offset, std::size_t length, Source source = Source::call);
   awaitable<void> read(Open& open);
