@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <iterator>
 #include <ranges>
 #include <utility>
@@ -70,11 +71,11 @@ void ArcCall::found(Result<std::vector<Endpoint>> nodes, Time now) {
   if (!nodes) {
     last_ = nodes.error();
     hop_time_ = std::min(2 * hop_time_, kHopTimeMax);
-    return;
+    return look_beyond_lookup();
   }
   next_.clear();
   std::vector<Endpoint> last;
-  const auto is_silent = [this](const Endpoint& node) { return silent_.contains(node) || doubtful_.contains(node); };
+  const auto is_silent = std::bind_front(&ArcCall::is_silent, this);
   std::ranges::partition_copy(*nodes, std::back_inserter(last), std::back_inserter(next_), is_silent);
   // A lookup may name only the leader that has failed. Another node may know the new one, and saves a second timeout.
   const bool are_all_silent = next_.empty(), is_last_try = until() - now <= kLastTry;
@@ -82,6 +83,15 @@ void ArcCall::found(Result<std::vector<Endpoint>> nodes, Time now) {
   if (are_all_silent && !is_last_try && other != known_.end()) next_.push_back(*other);
   // Nodes that were silent are asked only if there are no others, or too little time is left to find any.
   if (is_last_try || are_all_silent) next_.insert(next_.end(), last.begin(), last.end());
+  if (last.empty()) look_beyond_lookup();
+}
+
+/// A lookup may name only a node that has handed the arc over and is about to leave.
+void ArcCall::look_beyond_lookup() {
+  const auto is_clueless = [this](const Endpoint& node) { return clueless_.contains(node); };
+  if (clueless_.empty() || !std::ranges::all_of(next_, is_clueless)) return;
+  const auto other = std::ranges::find_if(known_, [&](auto& node) { return !is_clueless(node) && !is_silent(node); });
+  if (other != known_.end()) next_.push_back(*other);
 }
 
 ArcCall::Then ArcCall::take(const Asked& asked, Time now) {
@@ -96,7 +106,10 @@ ArcCall::Then ArcCall::take(const Asked& asked, Time now) {
   switch (asked.code) {
     case Errc::not_owner:
       note(asked);
-      if (asked.leader && *asked.leader != asked.node) follow(*asked.leader, now);
+      if (asked.leader && *asked.leader != asked.node)
+        follow(*asked.leader, now);
+      else
+        clueless_.insert(asked.node);
       last_ = {Errc::unavailable, fmt::format("arc {} has no leader at the moment", arc_)};
       return Then::next_node;
     case Errc::wrong_ring:

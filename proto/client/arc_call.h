@@ -90,6 +90,8 @@ class ArcCall {
   std::string tries_text() const;
   void follow(Endpoint node, Time now);
   void note(const Asked& asked);
+  bool is_silent(const Endpoint& node) const { return silent_.contains(node) || doubtful_.contains(node); }
+  void look_beyond_lookup();
   Then slow(const Asked& asked, Time now);
   Then failed(const Asked& asked, Time now);
 
@@ -100,6 +102,7 @@ class ArcCall {
   std::deque<Endpoint> next_;
   std::map<Endpoint, Time> silent_;  ///< Did not answer in this call, and when that was seen.
   std::set<Endpoint> doubtful_;      ///< Did not answer in another call, a moment ago.
+  std::set<Endpoint> clueless_;      ///< These do not lead the arc, and have named no leader.
   std::deque<Try> tries_;            ///< The last attempts that failed.
   Error last_;
   bool said_ = false;  ///< last_ is what a node said.

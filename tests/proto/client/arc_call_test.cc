@@ -58,6 +58,17 @@ TEST_F(ArcCallTest, AsksOtherKnownNodesFirstIfTheLookupNamesOnlySilentOnes) {
   EXPECT_EQ(call.next(), kFirst) << "it may be the arc's only voter";
 }
 
+TEST_F(ArcCallTest, AsksOtherKnownNodesIfThoseOfTheLookupKnowNoLeader) {
+  call.know(std::vector{kFirst, kSecond, kThird});
+  call.take(asked(kFirst, Errc::not_owner, true), kCallBegan);
+  found({kFirst});
+  EXPECT_EQ(call.next(), kFirst);
+  EXPECT_EQ(call.next(), kSecond);
+  call.take(asked(kSecond, Errc::not_owner, true), kCallBegan);
+  call.found(Error{Errc::unavailable, "no node is left to ask"}, kCallBegan);
+  EXPECT_EQ(call.next(), kThird);
+}
+
 TEST_F(ArcCallTest, FollowsToTheLeaderUnlessThatWasSilentJustNow) {
   auto elsewhere = asked(kFirst, Errc::not_owner, true);
   elsewhere.leader = kSecond;
