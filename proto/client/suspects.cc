@@ -21,8 +21,9 @@ std::optional<Duration> Suspects::silent_for(const wire::Peer& node) {
   return probe.has_failed || silence >= kPingPatience ? std::optional(silence) : std::nullopt;
 }
 
-bool Suspects::is_pinged(const wire::Peer& node) const {
-  return probes_.contains({node.node(), endpoint_of(node)});
+std::optional<Duration> Suspects::pinged_for(const wire::Peer& node) const {
+  const auto found = probes_.find({node.node(), endpoint_of(node)});
+  return found == probes_.end() ? std::nullopt : std::optional(runtime_.now() - found->second.began);
 }
 
 Suspects::Probe& Suspects::begin_probe(const wire::Peer& node) {

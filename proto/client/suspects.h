@@ -32,8 +32,8 @@ class Suspects {
   /// Returns nothing unless the node is a suspect. The pings go on for as long as somebody asks this.
   std::optional<Duration> silent_for(const wire::Peer& node);
   bool has(const wire::Peer& node) { return silent_for(node).has_value(); }
-  /// Returns true if the node has yet to answer a ping. It may not be a suspect yet.
-  bool is_pinged(const wire::Peer& node) const;
+  /// Returns for how long the node has owed the answer to a ping, if it does. It may not be a suspect yet.
+  std::optional<Duration> pinged_for(const wire::Peer& node) const;
   bool empty() const { return probes_.empty(); }
 
  private:

@@ -41,8 +41,8 @@ std::optional<Duration> BlockPeers::silent_for(const PlacementTable& table, Node
   return suspects_.empty() ? std::nullopt : suspects_.silent_for(address_of(table.nodes[node].peer()));
 }
 
-bool BlockPeers::is_pinged(const PlacementTable& table, NodeIndex node) {
-  return suspects_.is_pinged(address_of(table.nodes[node].peer()));
+std::optional<Duration> BlockPeers::pinged_for(const PlacementTable& table, NodeIndex node) {
+  return suspects_.pinged_for(address_of(table.nodes[node].peer()));
 }
 
 bool BlockPeers::is_down(const PlacementTable& table, NodeIndex node) {

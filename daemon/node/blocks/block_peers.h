@@ -40,7 +40,7 @@ class BlockPeers {
 
   std::optional<Duration> silent_for(const PlacementTable& table, NodeIndex node);
   bool is_suspect(const PlacementTable& table, NodeIndex node) { return silent_for(table, node).has_value(); }
-  bool is_pinged(const PlacementTable& table, NodeIndex node);
+  std::optional<Duration> pinged_for(const PlacementTable& table, NodeIndex node);
   /// Returns true if the node has been silent for so long that a program should get an error instead of waiting.
   bool is_down(const PlacementTable& table, NodeIndex node);
 

@@ -96,7 +96,12 @@ std::optional<Result<void>> BlockWriter::verdict(const Put& put) {
   const auto waited = runtime_.now() - put.began;
   if (planted(Defect::put_acknowledged_early) && put.count(State::stored) > 0) return Result<void>();
   if (is_quorum(put, [](NodeIndex, State state) { return state == State::stored; })) {
-    if (put.count(State::waiting) == 0 || waited >= kStragglerWait) return Result<void>();
+    // An earlier put may have waited for the same holder already.
+    const auto is_worth_waiting = [&](const auto& one) {
+      return one.second == State::waiting &&
+             peers_.pinged_for(*put.table, one.first).value_or(0s) < kStragglerWait - Suspects::kPingAfter;
+    };
+    if (waited >= kStragglerWait || std::ranges::none_of(put.states, is_worth_waiting)) return Result<void>();
     return std::nullopt;
   }
   if (!is_quorum(put, [](NodeIndex, State state) { return state != State::full; }))
@@ -107,7 +112,7 @@ std::optional<Result<void>> BlockWriter::verdict(const Put& put) {
   // Replicas can stand in for fragments, so a coded put does not wait until a silent holder has become a suspect.
   const auto may_store = [&](NodeIndex node, State state) {
     return state == State::stored ||
-           (state == State::waiting && !(put.layout.is_coded() && peers_.is_pinged(*put.table, node)));
+           (state == State::waiting && !(put.layout.is_coded() && peers_.pinged_for(*put.table, node)));
   };
   if (waited >= kStragglerWait && !is_quorum(put, may_store)) return refusal(Errc::busy, "do not answer");
   if (waited >= (put.layout.is_coded() ? kCodedPutTimeout : kPutTimeout))
