@@ -34,7 +34,11 @@ class PlaceFinder {
 
   awaitable<Result<Place>> place_of(const Finding& finding) {
     const auto ino = ino_of(finding);
-    const bool is_old = finding.use && finding.use->is_old;
+    bool is_old = finding.use && finding.use->is_old;
+    if (finding.kind == Finding::Kind::block_bad && !settings_.snapshots().empty()) {
+      CO_TRY(const bool is_live, co_await is_in_map(arcs_, finding.block, finding.use, 0));
+      is_old = !is_live;
+    }
     if (!is_old) {
       if (const auto known = places_.find(ino); known != places_.end()) co_return known->second;
       CO_TRY(auto place, co_await climb(ino));
@@ -106,8 +110,8 @@ class PlaceFinder {
     for (int i = settings_.snapshots_size(); i-- > 0;) {
       const auto& snapshot = settings_.snapshots(i);
       if (snapshot.cut() == 0) continue;
-      if (finding.use) {
-        CO_TRY(const bool has_block, co_await is_in_map(arcs_, finding.block, *finding.use, snapshot.cut()));
+      if (finding.use || finding.kind == Finding::Kind::block_bad) {
+        CO_TRY(const bool has_block, co_await is_in_map(arcs_, finding.block, finding.use, snapshot.cut()));
         if (!has_block) continue;
       }
       CO_TRY(const auto below, co_await path_in(snapshot, ino_of(finding)));

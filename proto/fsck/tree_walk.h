@@ -29,7 +29,7 @@ struct MapRange {
 /// Errors: those of the arc and of `visit`.
 awaitable<Result<void>> for_each_map_page(ArcQueries& arcs, MapRange range,
                                           std::function<awaitable<Result<void>>(const Extents&)> visit);
-/// Returns true if the block's file names it at this place: at a snapshot's cut, or now if that is 0.
-awaitable<Result<bool>> is_in_map(ArcQueries& arcs, std::string block, BlockUse use, std::uint64_t cut);
+/// Returns true if the block's file names it, at this place if one is given: at a snapshot's cut, or now if that is 0.
+awaitable<Result<bool>> is_in_map(ArcQueries& arcs, std::string block, std::optional<BlockUse> use, std::uint64_t cut);
 
 }  // namespace chordfs::fsck

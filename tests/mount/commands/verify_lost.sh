@@ -61,5 +61,16 @@ done
 is "the damaged files in the trash" "$in_trash" "$(unreadable /trashed)"
 fails_saying '^  in /top/.snapshots/monday/overwritten/\|^  in /live/' chordfs verify
 step "verify names exactly the files that cannot be read"
+
+mkdir "$m/rewritten"
+head -c 1M /dev/urandom >"$work/old"
+dd if="$work/old" of="$m/rewritten/file" bs=1M conv=fsync status=none
+chordfs snapshot /rewritten before
+echo new | dd of="$m/rewritten/file" conv=fsync status=none
+find "$work/data/$kept/blocks" -type f -size +900k -exec dd if=/dev/zero of={} bs=64 seek=100 count=1 conv=notrunc status=none \;
+must_fail "verify" chordfs verify --json
+is "the paths of a bad block that only a snapshot has" \
+  "$(field "{f['path'] for f in j['findings'] if f.get('path', '').startswith('/rewritten')}" <"$work/log/must_fail.out")" \
+  "{'/rewritten/.snapshots/before/file'}"
 no_verify "blocks are lost on purpose"
 finish
