@@ -178,9 +178,11 @@ awaitable<void> KernelInodes::look_for_orphans(ArcNumber arc) {
 
 awaitable<void> KernelInodes::let_go(std::vector<Ino> orphans) {
   std::vector<Removed> names;
-  for (auto ino : orphans)
+  for (auto ino : orphans) {
     for (auto one = by_inode_.lower_bound({ino, nullptr}); one != by_inode_.end() && one->first == ino; ++one)
       names.push_back({ino, *one->second});
+    if (inherited_arcs_.contains(client_.arc_of_ino(ino))) names.push_back({ino, {}});
+  }
   // The kernel is told again of inodes that were in use the last time, because it forgets a directory only after
   // everything below it.
   if (!names.empty()) co_await remove_(std::move(names));

@@ -44,7 +44,7 @@ class KernelInodes {
   };
   struct Removed {
     Ino ino = 0;
-    KnownName place;
+    KnownName place;  ///< Without a directory, it stands for all names of the inode that nothing uses.
     friend bool operator==(const Removed&, const Removed&) = default;
   };
   /// Tells the kernel that these names were removed, and returns when it has taken note. The kernel drops whatever it
@@ -53,7 +53,7 @@ class KernelInodes {
   using Remove = std::function<awaitable<void>(std::vector<Removed>)>;
 
   /// Asks the kernel whether it refers to an inode, of which an earlier server may have told it. The names of such a
-  /// one are not known here: as an orphan it counts as in use until the kernel forgets it by itself.
+  /// one are not known here: a kernel before Linux 6.18 keeps such an orphan in use until it forgets it by itself.
   using Knows = std::function<bool(Ino)>;
 
   KernelInodes(Client& client, fs::Memos& memos);

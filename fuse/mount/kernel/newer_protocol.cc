@@ -106,4 +106,14 @@ bool initialise_with_direct_mappings(fuse_session* session, const fuse_buf& requ
   return size > 0 && ::write(device, &reply, static_cast<std::size_t>(size)) == sizeof reply;
 }
 
+void prune_dentries(int device, std::uint64_t node) {
+  constexpr std::int32_t kNotifyPrune = 9;
+  const struct {
+    fuse_out_header header;
+    std::uint32_t count = 1, padding = 0;
+    std::uint64_t spare = 0, node = 0;
+  } message{.header = {.len = sizeof message, .error = kNotifyPrune, .unique = 0}, .node = node};
+  std::ignore = ::write(device, &message, sizeof message);
+}
+
 }  // namespace chordfs::mount

@@ -1,5 +1,6 @@
 #pragma once
-// These parts of the FUSE protocol came with Linux 6.6. Neither libfuse 3.14 nor Debian 12's headers know them.
+// These parts of the FUSE protocol came with Linux 6.6 or later. Neither libfuse 3.14 nor Debian 12's headers know
+// them.
 
 #include <linux/fuse.h>
 #include <sys/stat.h>
@@ -23,5 +24,8 @@ void reply_statx(int device, std::uint64_t call, const struct stat& stat, std::i
 bool offers_direct_mappings(std::string_view request);
 /// Has libfuse process that request, and adds to its reply that the kernel is to do so. Returns false if that failed.
 bool initialise_with_direct_mappings(fuse_session* session, const fuse_buf& request);
+
+/// Has the kernel drop the inode's dentries that nothing uses (FUSE_NOTIFY_PRUNE). Before Linux 6.18 it does nothing.
+void prune_dentries(int device, std::uint64_t node);
 
 }  // namespace chordfs::mount

@@ -13,6 +13,7 @@
 #include <cstring>
 #include <utility>
 
+#include "fuse/mount/kernel/newer_protocol.h"
 #include "proto/base/check.h"
 #include "proto/rpc/os/io_threads.h"
 
@@ -120,7 +121,10 @@ Problem Session::mount(const std::string& path, const std::vector<std::string>& 
   const auto remove = [this](std::vector<KernelInodes::Removed> names) {
     return apart(runtime_, [session = session_, subtree = subtree_, names = std::move(names)] {
       for (const auto& [ino, place] : names)
-        fuse_lowlevel_notify_delete(session, subtree.node_of(place.dir), ino, place.name.c_str(), place.name.size());
+        if (place.dir == 0)
+          prune_dentries(fuse_session_fd(session), ino);
+        else
+          fuse_lowlevel_notify_delete(session, subtree.node_of(place.dir), ino, place.name.c_str(), place.name.size());
     });
   };
   const auto knows = [this](Ino ino) {

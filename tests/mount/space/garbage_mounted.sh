@@ -36,4 +36,19 @@ for end_worker in kill_worker replace_worker; do
   wait_until "all blocks are gone" 120 has_no_blocks
   step "$end_worker: the file was whole, and no block is left of it"
 done
+
+if printf '6.18\n%s\n' "$(uname -r)" | sort -C -V; then
+  mount_ring other a
+  for name in open closed; do cp "$work/contents" "$m/$name"; done
+  exec 7<"$m/open"
+  replace_worker 7<&-
+  rm "$(at other)"/{open,closed}
+  blocks=$(blocks_of a)
+  has_fewer_blocks() { ! has_more_blocks_than $((blocks - 1)); }
+  wait_until "the closed file's blocks go" 120 has_fewer_blocks
+  cmp - "$work/contents" <&7 || fail "the open file is damaged"
+  exec 7<&-
+  wait_until "the open file's blocks go" 120 has_no_blocks
+  step "files that only an earlier worker has looked up give their space back when another mount removes them"
+fi
 finish
