@@ -188,7 +188,12 @@ awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes 
   const auto charged = ready ? co_await charge(file->inode, offset, bytes.size(), call) : ready.error();
   auto done = charged ? co_await writes_.write(file, offset, std::move(bytes), call, source) : charged.error();
   // No program hears this error, and an unlock must not pass the file on as if it had these bytes.
-  if (!done && source == Source::mapping) core_.dirty.report_once(*file->inode, done.error());
+  if (!done && source == Source::mapping) {
+    core_.dirty.report_once(*file->inode, done.error());
+    // The kernel takes the page for clean, and would go on showing what the ring does not have.
+    file->inode->pages.are_wrong();
+    core_.inodes.invalidate_pages(file->inode->ino);
+  }
   if (charged) coherence_.cover(*file->inode);
   co_return done;
 }

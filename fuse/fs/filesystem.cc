@@ -90,6 +90,10 @@ awaitable<void> FileSystem::stop() {
   co_await impl_->coherence.stop();
   if (auto flushed = co_await impl_->core.delegations.flush_for_unmount(); !flushed)
     impl_->final_flush = std::move(flushed);
+  // No program may have heard of an earlier loss.
+  if (const auto lost = impl_->core.dirty.take_mount_error(); !lost && impl_->final_flush)
+    impl_->final_flush = Error{
+        Errc::io_error, fmt::format("cached changes were lost ({}); the log names the files", lost.error().text())};
   co_await impl_->core.losses.flush();
   impl_->core.tasks.stop();
   co_await impl_->core.tasks.join();

@@ -40,10 +40,10 @@ Core::Core(Client& ring_client, CacheSizes cache_sizes, Memos& mount_memos)
 
 void Core::report_loss(const InodeState& inode, const Error& why) {
   losses.add({inode.ino}, {}, why);
+  const auto error = why.code == Errc::unavailable ? Error{Errc::io_error, why.context} : why;
   // Any close of a handle takes that handle's error, also the close in a child process that ignores it.
-  if (inode.failures.has_lost_data() || !inode.writing.unsent().empty())
-    delegations.fail_next_sync(inode.ino, why.code == Errc::unavailable ? Error{Errc::io_error, why.context} : why);
-  if (inode.attr.parent() != 0) delegations.fail_next_sync(inode.attr.parent(), {Errc::io_error, why.context});
+  if (inode.failures.has_lost_data() || !inode.writing.unsent().empty()) delegations.fail_next_sync(inode.ino, error);
+  if (inode.attr.parent() != 0) delegations.fail_next_sync(inode.attr.parent(), error);
 }
 
 void Core::resume(std::string name) {

@@ -155,6 +155,14 @@ TEST_F(Flushes, MappedPagesThatFindNoSpaceKeepTheLock) {
   EXPECT_TRUE(b.load(other) == pages + pages);
 }
 
+TEST_F(Flushes, MappedPageThatIsRefusedLeavesThePageCache) {
+  std::vector<Ino> invalidated;
+  files.when_pages_are_old([&](Ino ino) { invalidated.push_back(ino); }, [](Ino) -> awaitable<void> { co_return; });
+  EXPECT_FALSE(world.run(files.write(handle, kFileBytesMax, Bytes::copy("beyond"), 0, Source::mapping)));
+  EXPECT_EQ(invalidated, std::vector{file});
+  files.when_pages_are_old([](Ino) {}, [](Ino) -> awaitable<void> { co_return; });
+}
+
 TEST_F(Flushes, DirtyDataThatCannotBeStoredStopsNeitherAReaderNorItsTruncation) {
   const auto reader = world.run(files.open(file, 0, Access::read_only)).value().handle;
   ASSERT_EQ(fsync(handle, file), Errc::ok);
@@ -200,6 +208,16 @@ TEST_F(Flushes, HandlesThatAreReleasedTogetherReportTheirLoss) {
   ASSERT_EQ(b.load(file), "old");
   EXPECT_EQ(fsync(open(file), file), Errc::io_error);
   EXPECT_NE(sync_all(), Errc::ok);
+}
+
+TEST_F(Flushes, UnmountReportsAClosedFileThatFoundNoSpace) {
+  const auto opened = a.create(root, "new");
+  fill_ring();
+  a.write(opened, 0, pattern(2 << 20));
+  world.run(a.files().release(opened));
+  ring.fault = nullptr;
+  world.run(a.files().stop());
+  EXPECT_EQ(a.files().final_flush().code(), Errc::io_error);
 }
 
 TEST_F(Flushes, RollbackIsReportedOnceByEachHandleOfTheFileAndByTheMount) {

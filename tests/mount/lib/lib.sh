@@ -161,6 +161,7 @@ leave_node() {
 restart_node() { start_node "$@"; }
 small_disks() {  # small_disks MB NAME...: before these nodes start.
   local name
+  may_lose_changes "the disks are small"
   for name in "${@:2}"; do
     mkdir -p "$work/data/$name"
     mount -t tmpfs -o "size=${1}m" none "$work/data/$name" 2>/dev/null || skip "mounting a tmpfs is not permitted here"

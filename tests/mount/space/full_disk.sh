@@ -3,7 +3,6 @@
 # on, and with more space writing does, too.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
-may_lose_changes "a disk is full"
 
 small_disks 64 a
 

@@ -3,7 +3,6 @@
 # suffers: whatever makes room works, and nobody is taken for dead.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
-may_lose_changes "the disks are full"
 
 small_disks 96 a b c
 start_ring a b c

@@ -2,7 +2,6 @@
 # One of three disks runs full: whoever writes notices nothing, and with more room that node has everything again.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
-may_lose_changes "a disk is full"
 
 small_disks 64 b
 

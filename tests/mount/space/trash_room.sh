@@ -2,7 +2,6 @@
 # The trash counts as free, and gives way: many times the disks' size is written and removed without an error.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
-may_lose_changes "the disks are full"
 
 disk_mb=$(sized 128 256) file_mb=$(sized 20 60) rounds=$(sized 7 8)
 small_disks "$disk_mb" a b c

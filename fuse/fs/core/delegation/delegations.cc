@@ -280,10 +280,6 @@ awaitable<Result<void>> Delegations::flush_for_unmount() {
   }
   if (journal_losses_ != losses)
     co_return Error{Errc::io_error, "the ring has refused some of the last changes that this mount wrote back"};
-  // No program may have heard of an earlier loss.
-  if (const auto lost = losses > 0 ? dirty_.take_mount_error() : Result<void>(); !lost)
-    co_return Error{Errc::io_error,
-                    fmt::format("cached changes were lost ({}); the log names the files", lost.error().text())};
   co_return Result<void>();
 }
 
