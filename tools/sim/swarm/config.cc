@@ -114,6 +114,8 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
     // Other faults mostly end the mount or its absence before anybody has taken what it held.
     if (rng.chance(0.6)) keep_only(Mishap::mount_away);
     favour_absence();
+  } else if (rng.chance(ring.relaxed ? 0.3 : 0.05)) {
+    favour_journal();
   }
   constexpr std::array kTolerated{FaultMode::none,     FaultMode::none,     FaultMode::none, FaultMode::none,
                                   FaultMode::one_down, FaultMode::one_down, FaultMode::busy, FaultMode::cut_off};
@@ -157,23 +159,23 @@ void Config::favour_absence() {
   mishaps.favour({Mishap::mount_away});
   mishap_every = 500ms;
   mounts = std::max<std::size_t>(mounts, 2);
-  if (const auto held = rng.below(4); held == 0) {
-    directories_max = 1;
-    names_per_directory = 1 + rng.below(2);
-    calls.favour({Call::lock, Call::write});
-  } else if (held < 3) {
-    // Changes of existing files enter the journal, and the next mount changes the same files.
-    directories_max = 1;
-    names_per_directory = 2 + rng.below(3);
-    turn = rng.between(1s, 3s);
-    keeps_files_open = false;
-    calls.favour({Call::open, Call::close, Call::rename, Call::chmod, Call::xattr});
-  } else {
-    // Only a new directory is delegated among mounts that share everything.
-    directories_max = 40;
-    names_per_directory = 2;
-    calls.favour({Call::create, Call::mkdir, Call::unlink, Call::list, Call::chmod, Call::xattr});
-  }
+  if (rng.chance(0.6)) return favour_journal();
+  directories_max = 1;
+  names_per_directory = 1 + rng.below(2);
+  calls.favour({Call::lock, Call::write});
+}
+
+void Config::favour_journal() {
+  uses_journal = true;
+  keeps_files_open = false;
+  // Only a new directory is delegated among mounts that share everything.
+  directories_max = 40;
+  names_per_directory = 2 + rng.below(2);
+  calls.favour({Call::create, Call::mkdir, Call::open, Call::close, Call::chmod, Call::xattr});
+  if (rng.chance(0.3)) return calls.favour({Call::unlink});
+  // Files stay, so that the next mount changes the same ones.
+  turn = rng.between(500ms, 2s);
+  calls[Call::unlink] = calls[Call::rename] = 0;
 }
 
 bool Config::only_refuses_writes() const {

@@ -85,6 +85,8 @@ struct Config {
   void keep_only(Mishap mishap);
   /// Makes it likely that a mount goes away with locks or a journal, and that the others then want the same files.
   void favour_absence();
+  /// Makes it likely that changes wait in a mount's journal when a fault strikes.
+  void favour_journal();
   /// Returns true if Mishap::writes_refused is the only fault.
   bool only_refuses_writes() const;
   bool cuts_power() const;
@@ -101,6 +103,7 @@ struct Config {
   Duration backoff_max{};  ///< After a call has failed, a program pauses for up to so long.
   bool keeps_files_open = false;  ///< As a database does: a program closes its files only when it ends.
   bool exits_on_error = false;    ///< A program closes all its files after a call has failed.
+  bool uses_journal = false;
   Weights<Call> calls;
   Weights<Command> commands;
   Weights<Mishap> mishaps;

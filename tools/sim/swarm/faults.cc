@@ -29,11 +29,14 @@ Faults::Faults(Run& run, Clients& clients, BlockOracle& blocks, Administrator& a
     hits_at_start_.emplace_back(point, point->hits);
   std::ranges::sort(hits_at_start_, {}, [](const auto& one) { return one.first->name; });
   ring_.world().after_step([this] {
-    if (armed_ && armed_->point != nullptr && armed_->point->hits > armed_->hits)
+    if (armed_ && !armed_->call && armed_->point != nullptr && armed_->point->hits > armed_->hits)
       fire(nullptr, ring_.world().only_stepped());
   });
   run.call_ended = [this](Call call, Client& client) {
-    if (armed_ && armed_->call == call) fire(&client, nullptr);
+    if (!armed_ || !armed_->call) return;
+    const auto* point = armed_->point;
+    const bool has_hit = point == nullptr || std::exchange(armed_->hits, point->hits) < point->hits;
+    if (has_hit && armed_->call == call) fire(&client, nullptr);
   };
 }
 
@@ -135,13 +138,15 @@ void Faults::plan_mishap() {
       if (point->hits > hits) reached.push_back(point);
     armed_ = {.mishap = *mishap};
     // The journal is empty most of the time, and only what is in it can be replayed.
-    const auto journaled =
-        std::ranges::find(reached, std::string_view("change enters the journal"), &CoveragePoint::name);
     const bool strands_journal =
         *mishap == Mishap::mount_cut_off || *mishap == Mishap::mount_away || *mishap == Mishap::power_cut;
-    if (strands_journal && journaled != reached.end() && rng_.chance(run_.config.turn > 0s ? 0.95 : 0.4)) {
-      armed_->point = *journaled;
+    if (strands_journal && run_.config.uses_journal) {
+      const auto is_journal = [](const auto& one) { return one.first->name == "change enters the journal"; };
+      armed_->point = std::ranges::find_if(hits_at_start_, is_journal)->first;
       armed_->hits = armed_->point->hits;
+      // Only a change of an existing file can conflict with another mount's.
+      if (*mishap == Mishap::mount_away && rng_.chance(0.8))
+        armed_->call = rng_.chance(0.5) ? Call::chmod : Call::xattr;
     } else if (*mishap == Mishap::mount_away && run_.config.calls.has(Call::lock) && rng_.chance(0.7)) {
       armed_->call = Call::lock;
     } else if (const auto trigger = rng_.below(5); trigger < 2 && !reached.empty()) {

@@ -21,7 +21,8 @@ class Faults {
   std::size_t struck() const { return chaos_.struck() + mishaps_; }
 
  private:
-  /// A mishap that strikes when such a call has ended, or when the point has more hits.
+  /// A mishap that strikes when such a call has ended, or when the point has more hits. With both, the call
+  /// must have hit the point.
   struct Armed {
     Mishap mishap{};
     std::optional<Call> call = {};
