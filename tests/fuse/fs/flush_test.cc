@@ -155,14 +155,6 @@ TEST_F(Flushes, MappedPagesThatFindNoSpaceKeepTheLock) {
   EXPECT_TRUE(b.load(other) == pages + pages);
 }
 
-TEST_F(Flushes, MappedPageThatIsRefusedLeavesThePageCache) {
-  std::vector<Ino> invalidated;
-  files.when_pages_are_old([&](Ino ino) { invalidated.push_back(ino); }, [](Ino) -> awaitable<void> { co_return; });
-  EXPECT_FALSE(world.run(files.write(handle, kFileBytesMax, Bytes::copy("beyond"), 0, Source::mapping)));
-  EXPECT_EQ(invalidated, std::vector{file});
-  files.when_pages_are_old([](Ino) {}, [](Ino) -> awaitable<void> { co_return; });
-}
-
 TEST_F(Flushes, DirtyDataThatCannotBeStoredStopsNeitherAReaderNorItsTruncation) {
   const auto reader = world.run(files.open(file, 0, Access::read_only)).value().handle;
   ASSERT_EQ(fsync(handle, file), Errc::ok);

@@ -65,6 +65,18 @@ put "$m/granted/rest" 15
 rm -r "$m/granted"
 step "a mount whose worker was restarted returns its grant"
 
+mkdir "$m/mapped"
+chordfs quota set /mapped --size 1M
+truncate -s 2M "$m/mapped/file"
+fails_saying "$over" python3 -c 'import mmap, os, sys
+pages = mmap.mmap(os.open(sys.argv[1], os.O_RDWR), 0)
+pages[:] = b"x" * len(pages)
+pages.flush()' "$m/mapped/file"
+must_fail "the sync of the mount" sync "$m"
+cmp "$m/mapped/file" "$(at two)/mapped/file" || fail "the writer's mount shows pages that were refused"
+rm -r "$m/mapped"
+step "mapped pages beyond a quota are reported, and leave the page cache"
+
 kill_all_nodes
 for name in a b c; do launch_node $name; done
 for name in a b c; do node_serves $name; done
