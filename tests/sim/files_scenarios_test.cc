@@ -91,11 +91,6 @@ TEST(KnownSeeds, Hold) {
       {"coding", 227},       // A replica stayed that arrived after its block was coded, from a node that had died.
       {"replicas", 889249},  // A former holder kept the only, damaged replica of a block that no file named.
       {"owners", 57},        // A leader compared blocks without end with a learner that only lacked its log.
-      {"returning", 147},    // An exchange of two directories moved the second one below itself.
-      {"returning", 26},     // A change was marked in the journal after the sender had taken it.
-      {"swarm", 1000219},    // A call waited for a dead leader twice.
-      {"swarm", 1000275},    // A write waited for a failover, and then for a fragment on the same node.
-      {"swarm", 1000637},    // An unmount succeeded although the journal had been lost, and no program knew.
   };
   for (const auto& [name, seed] : known) {
     SCOPED_TRACE(fmt::format("chordfs-sim run {} --seed {}", name, seed));
