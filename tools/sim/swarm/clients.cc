@@ -83,7 +83,10 @@ awaitable<void> Clients::unmount_and_start(Client& client) {
   const auto done = co_await client.unmount();
   run_.ring.world().note(fmt::format("mount {} is unmounted: {}", client.id(), name_of(done.code())));
   if (done && !run_.config.ring.relaxed) model.synced(client.id(), nullptr, {client.last_error, begun});
-  if (!done && done.code() != Errc::cancelled) model.check_error("unmount", client.mounted, done.error());
+  const bool is_over_quota =
+      !done && client.has_page_over_quota && done.error().context.contains(name_of(Errc::over_quota));
+  if (!done && done.code() != Errc::cancelled && !is_over_quota)
+    model.check_error("unmount", client.mounted, done.error());
   --tasks_;
   if (const auto machine = std::ranges::find(machines_, &client); machine != machines_.end())
     start(static_cast<std::size_t>(machine - machines_.begin()));

@@ -177,6 +177,7 @@ awaitable<void> Program::write(Open& open, std::uint64_t offset, std::size_t len
     co_return;
   }
   model_.end(change, done.code());
+  client_.has_page_over_quota |= source == Source::mapping && done.code() == Errc::over_quota;
   if (source != Source::mapping) check_fenced(open, *change);
   if (ok(done, open)) fill_page_cache(open, generation, {offset, bytes, change->begun});
 }

@@ -37,7 +37,8 @@ struct Client : Mount {
   Moment last_error = 0;
   std::map<Ino, Moment> synced;  ///< When each directory was last synced.
   std::size_t machine = 0, programs = 0;
-  bool is_closing = false;  ///< Its programs close their files and end.
+  bool has_page_over_quota = false;  ///< A quota has refused a mapped page, which its unmount reports as a loss.
+  bool is_closing = false;           ///< Its programs close their files and end.
 };
 
 class Program {
