@@ -24,6 +24,8 @@ constexpr Duration kSlowMax = 20s;
 /// A node that did not answer is asked again if other nodes still name it as the leader after this time. They would
 /// have forgotten a leader that is silent to them as well.
 constexpr Duration kNamedInSpite = 300ms;
+/// A node that has timed out gets twice as long the next time. So the others get this long to elect a leader first.
+constexpr Duration kElectionWait = 1200ms;
 /// Towards the end of a call the nodes that were silent in it are asked once more.
 constexpr Duration kLastTry = 700ms;
 /// If a node's answer takes so much longer than its timeout allows, this process or its machine was stopped meanwhile.
@@ -80,7 +82,11 @@ void ArcCall::found(Result<std::vector<Endpoint>> nodes, Time now) {
   // A lookup may name only the leader that has failed. Another node may know the new one, and saves a second timeout.
   const bool are_all_silent = next_.empty(), is_last_try = until() - now <= kLastTry;
   const auto other = std::ranges::find_if_not(known_, is_silent);
-  if (are_all_silent && !is_last_try && other != known_.end()) next_.push_back(*other);
+  if (are_all_silent && !is_last_try && other != known_.end()) {
+    next_.push_back(*other);
+    std::erase_if(
+        last, [&](const Endpoint& node) { return silent_.contains(node) && now < silent_.at(node) + kElectionWait; });
+  }
   // Nodes that were silent are asked only if there are no others, or too little time is left to find any.
   if (is_last_try || are_all_silent) next_.insert(next_.end(), last.begin(), last.end());
   if (last.empty()) look_beyond_lookup();

@@ -55,6 +55,9 @@ TEST_F(ArcCallTest, AsksOtherKnownNodesFirstIfTheLookupNamesOnlySilentOnes) {
   call.take(asked(kFirst, Errc::timed_out, false), kCallBegan);
   found({kFirst});
   EXPECT_EQ(call.next(), kSecond);
+  EXPECT_EQ(call.next(), std::nullopt) << "an election may be under way";
+  found({kFirst}, kCallBegan + 1200ms);
+  EXPECT_EQ(call.next(), kSecond);
   EXPECT_EQ(call.next(), kFirst) << "it may be the arc's only voter";
 }
 
