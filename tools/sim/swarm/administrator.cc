@@ -198,8 +198,8 @@ void Administrator::leave() {
   const auto nodes = ring_.serving_nodes();
   if (nodes.size() <= 1 || !has_node_to_spare()) return;
   // A mount cannot find the ring again if every node that it knows has left while it was cut off.
-  if (const auto node = pick(rng_, nodes); node != 0 || run_.config.faults != FaultMode::cut_off)
-    ring_.leave(node, RingWorld::Force::no);
+  const bool has_long_absence = run_.config.faults == FaultMode::cut_off || run_.config.mishaps.has(Mishap::mount_away);
+  if (const auto node = pick(rng_, nodes); node != 0 || !has_long_absence) ring_.leave(node, RingWorld::Force::no);
 }
 
 awaitable<Result<void>> Administrator::set_replicas() {
