@@ -28,9 +28,9 @@ awaitable<Result<void>> WriteBehind::write(std::shared_ptr<OpenFile> file, std::
     co_return Error{Errc::file_too_large, "the write ends beyond 2^63 bytes"};
   if (file->inode->attr.flags() & kFlagImmutable) co_return Error{Errc::not_permitted, "the file is immutable"};
   const bool is_mapped = source == Source::mapping;
-  if (!is_mapped) CO_TRY_VOID(take_error(*file));
   const bool is_repeated = core_.outcomes.has(call);
   if (is_repeated && !is_mapped) co_return co_await end_repeated_write(file->inode, call, source);
+  if (!is_mapped) CO_TRY_VOID(take_error(*file));
   std::uint64_t first = 0;
   for (std::size_t done = 0; done < bytes.size() && !is_repeated; done += kWriteBlockBytes) {
     CO_TRY_VOID(co_await wait_for_room(*file->inode));
@@ -50,9 +50,9 @@ awaitable<Result<void>> WriteBehind::write(std::shared_ptr<OpenFile> file, std::
 
 awaitable<Result<void>> WriteBehind::append(std::shared_ptr<OpenFile> file, std::uint64_t expected, Bytes bytes,
                                             std::uint64_t rest, CallNumber call, Source source) {
-  CO_TRY_VOID(take_error(*file));
   auto inode = file->inode;
   if (core_.outcomes.has(call)) co_return co_await end_repeated_write(inode, call, source);
+  CO_TRY_VOID(take_error(*file));
   // Of bytes that meet the end of a session it may not be known whether they were appended.
   if (!core_.writers.may_write_behind(*inode)) CO_TRY_VOID(co_await core_.session.confirm());
   CO_TRY_VOID(co_await wait_for_room(*inode));
