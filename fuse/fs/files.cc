@@ -51,6 +51,7 @@ void Files::let_go(const std::shared_ptr<InodeState>& inode) {
   core_.dirty.recount(*inode);
   inode->loss = {};
   coherence_.closed(inode);
+  core_.attrs.note_closed(*inode);
   core_.inodes.erase(*inode);
   core_.delegations.note_closed(inode->ino);
 }
@@ -178,6 +179,10 @@ awaitable<Result<Quotas::Charge>> Files::charge(std::shared_ptr<InodeState> inod
                                                 std::uint64_t bytes, CallNumber call) {
   if (inode->read_only) co_return Error{Errc::read_only, "a snapshot cannot be changed"};
   if (!core_.client.has_quotas() || core_.outcomes.has(call)) co_return Quotas::Charge();
+  // An earlier worker has charged and taken these bytes, so a refusal would be wrong.
+  if (const auto& taken = inode->written.all();
+      call != 0 && core_.memos.generation() > 0 && !taken.empty() && taken.back().head().call() == call)
+    co_return Quotas::Charge();
   co_return co_await quotas_.charge_bytes(std::move(inode), offset, bytes);
 }
 

@@ -91,6 +91,9 @@ TEST(KnownSeeds, Hold) {
       {"coding", 227},       // A replica stayed that arrived after its block was coded, from a node that had died.
       {"replicas", 889249},  // A former holder kept the only, damaged replica of a block that no file named.
       {"owners", 57},        // A leader compared blocks without end with a learner that only lacked its log.
+      {"swarm", 2403214},    // A lookup that crossed the last close of the file showed its old mode.
+      {"swarm", 2403282},    // A write that an earlier worker had taken failed with an older error.
+      {"swarm", 2404557},    // A call waited for a dead leader again while the others elected a new one.
   };
   for (const auto& [name, seed] : known) {
     SCOPED_TRACE(fmt::format("chordfs-sim run {} --seed {}", name, seed));

@@ -43,6 +43,15 @@ wire::Attr AttributeCache::with_dirty_data(const wire::Attr& attr) {
   return shown;
 }
 
+bool AttributeCache::predates_close(const wire::QueryAnswer& answer, std::uint64_t closes) {
+  const auto is_old = [&](const wire::Attr& attr) {
+    const auto* close = closed_.find(attr.ino());
+    return close != nullptr && close->number > closes && close->version > attr.version();
+  };
+  return closes != closes_ && (is_old(answer.attr()) || is_old(answer.inode().attr()) ||
+                               std::ranges::any_of(answer.entries(), is_old, &wire::DirEntry::attr));
+}
+
 void AttributeCache::note_commit(InodeState& inode, const wire::Commit& commit, const wire::Answer& answer) {
   const auto attr = std::ranges::find(answer.attrs(), inode.ino, &wire::Attr::ino);
   const bool is_next = attr != answer.attrs().end() && attr->version() == inode.attr.version() + 1;

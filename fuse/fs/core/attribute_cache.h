@@ -16,6 +16,7 @@ namespace chordfs::fs {
 inline constexpr Duration kNoAclFor = 50ms;
 inline constexpr std::size_t kNoAclsMax = 4096;
 inline constexpr std::size_t kAccessedMax = 20'000;
+inline constexpr std::size_t kClosesKeptMax = 4096;
 
 /// New inodes inherit these from their directory.
 struct DirectoryTraits {
@@ -36,6 +37,12 @@ class AttributeCache {
   void note_change(const wire::Answer& answer);
   /// Returns the attributes as programs must see them, with the size and times of writes that are not committed yet.
   wire::Attr with_dirty_data(const wire::Attr& attr);
+
+  /// The last handle of the inode is gone, and with it what with_dirty_data() has added.
+  void note_closed(const InodeState& inode) { closed_.put(inode.ino, {++closes_, inode.attr.version()}); }
+  std::uint64_t closes() const { return closes_; }
+  /// Returns true if the answer lacks a commit of a file that was closed after closes() had this value.
+  bool predates_close(const wire::QueryAnswer& answer, std::uint64_t closes);
 
   /// Returns null if the directory is not cached or has a default ACL.
   const DirectoryTraits* directory(Ino dir) { return directories_.find(dir); }
@@ -58,6 +65,11 @@ class AttributeCache {
   Lru<Ino, DirectoryTraits> directories_;
   Lru<Ino, std::int64_t> accessed_{kAccessedMax};
   Lru<Ino, Time> no_acls_{kNoAclsMax};
+  struct Close {
+    std::uint64_t number = 0, version = 0;
+  };
+  Lru<Ino, Close> closed_{kClosesKeptMax};
+  std::uint64_t closes_ = 0;
   /// Inodes only refer to these pieces weakly, so that outdated ones go when their memory is needed.
   Lru<std::pair<Ino, std::uint64_t>, std::shared_ptr<const MapPiece>> maps_;
 };
