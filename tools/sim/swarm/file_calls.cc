@@ -11,6 +11,8 @@ namespace chordfs::swarm {
 namespace {
 constexpr std::size_t kRecordBytesMin = 12, kRecordBytesMax = 3000, kLogRecordsMax = 150;
 constexpr std::size_t kLogBytesMax = kLogRecordsMax * kRecordBytesMax * 2;
+/// Copies that are at risk may each double the possible values of a range. Beyond so many, the copy may have any.
+constexpr std::size_t kCopiedVersionsMax = 64;
 constexpr Duration kLockWaitMax = 500ms;
 constexpr const char* kXattrName = "user.swarm";
 }  // namespace
@@ -325,10 +327,14 @@ awaitable<void> Program::copy(Open& from, Open& to) {
   target.bytes.retract(change);
   target.size.retract(change);
   const auto reached = copied.value_or(length);
-  for (const auto& run : source.bytes.possible(from_offset, from_offset + reached, model_.since(begun)))
-    for (const auto& version : run.versions)
-      target.bytes.add(run.from - from_offset + to_offset, run.to - from_offset + to_offset,
-                       moved_pattern(version.value, from_offset, to_offset), change);
+  for (const auto& run : source.bytes.possible(from_offset, from_offset + reached, model_.since(begun))) {
+    const auto first = run.from - from_offset + to_offset, end = run.to - from_offset + to_offset;
+    if (run.versions.size() > kCopiedVersionsMax)
+      target.bytes.add(first, end, History::kAny, change);
+    else
+      for (const auto& version : run.versions)
+        target.bytes.add(first, end, moved_pattern(version.value, from_offset, to_offset), change);
+  }
   if (reached > 0) target.size.add(0, to_offset + reached, 1, change);
   // The error may be that of either handle.
   if (!copied && copied.code() != Errc::not_supported) from.last_error = to.last_error = model_.now();
