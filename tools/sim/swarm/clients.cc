@@ -19,13 +19,17 @@ void Clients::start(std::size_t machine) {
   if (!is_running_) return;
   if (client == nullptr || client->has_ended()) {
     constexpr std::array<Duration, 6> kTimeouts{0s, 0s, 1s, 5s, 60s, kNoTimeout};
-    const Duration timeout_min = run_.config.faults == FaultMode::cut_off ? 60s : 0s;
+    const auto fitting = [faults = run_.config.faults](Duration timeout) -> Duration {
+      // One round trip between busy machines may take longer than a second.
+      if (faults == FaultMode::busy && timeout == 1s) return 5s;
+      return faults == FaultMode::cut_off ? std::max<Duration>(timeout, 60s) : timeout;
+    };
     const MountOptions options{.name = fmt::format("machine {}", machine),
                                .has_delegations = rng_.chance(0.75),
                                .keeps_access_times = rng_.chance(0.3),
                                .has_keeper = machine == 0 && run_.config.commands.has(Command::restart_worker),
                                .has_page_cache = rng_.chance(0.7),
-                               .timeout = std::max(pick(rng_, kTimeouts), timeout_min),
+                               .timeout = fitting(pick(rng_, kTimeouts)),
                                .cache_bytes = rng_.chance(0.5) ? kCacheBytesMin : kCacheBytesDefault};
     client = &all_.emplace_back(run_.ring, options);
     client->machine = machine;
