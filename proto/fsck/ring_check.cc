@@ -11,6 +11,7 @@
 #include "proto/fsck/paths.h"
 #include "proto/fsck/record_scan.h"
 #include "proto/fsck/replica_check.h"
+#include "proto/rpc/endpoint.h"
 
 namespace chordfs::fsck {
 

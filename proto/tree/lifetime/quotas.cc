@@ -8,6 +8,7 @@
 #include "proto/state/defects.h"
 #include "proto/tree/lifetime/sessions.h"
 #include "proto/tree/records/keys.h"
+#include "proto/wire/features.h"
 
 namespace chordfs::tree {
 
