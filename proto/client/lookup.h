@@ -8,7 +8,7 @@
 // Owner: whoever looks something up, for one lookup. The questions run in the owner's TaskGroup and may end after the
 // Lookup: stop and join that group before Runtime, Transport, Locations and counters go. Thread: the Runtime's.
 // Errors: `unavailable` when nobody is left to ask or kLookupHopsMax is reached; `cancelled` when the group is stopped;
-// single hops never fail the lookup.
+// `not_permitted` when most nodes refuse the caller's key; single hops never fail the lookup.
 
 #include <cstdint>
 #include <memory>

@@ -258,7 +258,7 @@ awaitable<Result<void>> Router::find_nodes(ArcCall& call) {
     call.answers(answering);
     silent_until_.erase(answering);
   }
-  if (nodes.code() == Errc::cancelled) co_return nodes.error();
+  if (nodes.code() == Errc::cancelled || nodes.code() == Errc::not_permitted) co_return nodes.error();
   call.found(std::move(nodes), runtime_.now());
   co_return Result<void>();
 }

@@ -67,6 +67,17 @@ TEST_F(LookupTest, NobodyLeftToAskIsUnavailable) {
   EXPECT_THAT(outcomes(), ElementsAre("busy", "next"));
 }
 
+TEST_F(LookupTest, ReportsThatMostNodesRefuseTheKey) {
+  circle.answers = [](int, const Request&) { return error_reply({Errc::not_permitted, "your key was revoked"}); };
+  circle.states[2] = State::refusing;
+  const auto found = look_up(8, {0, 1, 2});
+  ASSERT_EQ(found.code(), Errc::not_permitted);
+  EXPECT_EQ(found.error().context, "your key was revoked");
+
+  circle.states[1] = State::refusing;
+  EXPECT_EQ(look_up(8, {0, 1, 2}).code(), Errc::unavailable);
+}
+
 TEST_F(LookupTest, TheSilentIsOvertakenAfterPatienceNotTimeout) {
   circle.says = {{0, {false, {5, 3}}}, {3, {false, {7}}}, {7, {true, {8}}}};
   circle.states[5] = State::silent;
