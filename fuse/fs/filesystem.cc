@@ -84,6 +84,8 @@ void FileSystem::answered(CallNumber call) {
 }
 
 awaitable<void> FileSystem::stop() {
+  // The final flush has a time limit of its own.
+  impl_->core.client.set_timeout({});
   impl_->final_flush = co_await impl_->files.close_all();
   co_await impl_->quotas.stop();
   co_await impl_->access_times.stop();

@@ -117,7 +117,6 @@ awaitable<Problem> run_filesystem(Server server, Client& client, const Options& 
     problem = co_await serve(server.runtime, files, kept, std::move(unanswered), server.signals, options,
                              [&] { begin_to_serve(server.launch, options); });
   }
-  client.set_timeout({});
   co_await files.stop();
   if (const auto flushed = files.final_flush(); !flushed && !problem)
     problem = Failure{Exit::failed, fmt::format("{}: {}", options.mount_point, flushed.error().context)};

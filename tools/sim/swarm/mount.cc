@@ -43,7 +43,6 @@ class Mount::Worker final : public MountProgram {
     co_await MountProgram::stop();
   }
   using MountProgram::unmount;
-  void end_timeout() { client_.set_timeout({}); }
 
   /// `answered` is set when the work has ended in any way, because the work refers to its caller's variables.
   void begin(const Work& work, CallNumber number, const OneShot<bool>& answered) {
@@ -100,8 +99,6 @@ awaitable<Result<void>> Mount::release(Handle handle) {
 awaitable<Result<void>> Mount::unmount() {
   is_unmounting_ = true;
   auto done = co_await call([this](FileSystem& files, CallNumber) -> awaitable<Result<void>> {
-    // As in chordfs-mount: the last flush has a time limit of its own.
-    host_.program_as<Worker>().end_timeout();
     co_await host_.program_as<Worker>().unmount();
     co_return files.final_flush();
   });
