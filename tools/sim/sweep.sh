@@ -62,12 +62,13 @@ reached_every_point() {
 trap 'sum_up; exit 130' INT TERM
 rm -rf "$out"
 mkdir -p "$out"
-# A process that crashes has printed no verdict for its last seed, so that is added.
+# A process that crashes has printed no verdict for its last seed, so that is added. The CPU limit ends one that spins.
 # shellcheck disable=SC2016
 seq "$first" $portion "$last" | xargs -P "$jobs" -I{} bash -c '
   count=$(($3 - {} + 1)); [ $count -lt $4 ] || count=$4
+  ulimit -t $(($4 * 30))
   "$0" run "$1" --seed {} --seeds $count --coverage >"$2/{}" && exit
-  grep -q " held, .* broken" "$2/{}" || echo "$1 seed $(({} + $(grep -c "^$1 seed" "$2/{}"))): BROKEN by a crash" >>"$2/{}"
+  grep -q " held, .* broken" "$2/{}" || echo "$1 seed $(({} + $(grep -c "^$1 seed" "$2/{}"))): BROKEN by a crash or the CPU limit" >>"$2/{}"
   grep -A 1 BROKEN "$2/{}" | cut -c 1-300' "$sim" "$scenario" "$out" "$last" $portion || true
 sum_up
 [ $kind != lines ] || report_lines
