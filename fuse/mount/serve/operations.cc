@@ -416,7 +416,7 @@ awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::
     };
     const bool may_end = old.code() == Errc::would_block && ends_at_release();
     for (auto pause = kLockAgainAfter; may_end && old.code() == Errc::would_block && pause <= kLockAgainAfterMax;
-         pause *= 2) {
+         pause *= 3) {
       co_await files_.client().runtime().sleep(pause);
       old = co_await files_.lock(handle, lock, nullptr);
     }
