@@ -14,7 +14,7 @@ fails_saying "at least 12" timeouts --lock 3s
 mount_ring away a
 mount_ring other a
 mkdir "$(at away)/job"
-if printf '6.6\n%s\n' "$(uname -r)" | sort -C -V; then
+if linux_is_at_least 6.6; then
   is "the birth time of a new directory" "$(stat -c %W "$(at other)/job")" "$(stat -c %Y "$(at other)/job")"
 fi
 

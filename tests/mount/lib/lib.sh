@@ -77,6 +77,7 @@ step() { printf '%4ds  %s\n' "$SECONDS" "$*"; }
 fail() { printf 'FAILED: %s\n' "$*" >&2; exit 1; }
 skip() { printf 'skipped: %s\n' "$*"; exit 77; }
 skip_part() { step "left out: $*"; echo "$*" >>"$work/log/skipped"; }
+linux_is_at_least() { printf '%s\n' "$1" "$(uname -r)" | sort -C -V; }
 root_for() { [ "$(id -u)" -eq 0 ] || { skip_part "$1 needs root"; return 1; }; }
 
 # The timeout is a safety net against a hang, not a measurement. Polling slows down in a long wait, because most

@@ -2,7 +2,7 @@
 # O_TMPFILE creates a file without a name, which linkat(2) can publish and which otherwise leaves nothing.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
-[ "$(printf '6.1\n%s\n' "$(uname -r)" | sort -V | head -n 1)" = 6.1 ] || skip "Linux offers O_TMPFILE to FUSE from 6.1 on"
+linux_is_at_least 6.1 || skip "Linux offers O_TMPFILE to FUSE from 6.1 on"
 
 node_options=(--sweep-every 1)
 start_ring a b c

@@ -37,7 +37,7 @@ for end_worker in kill_worker replace_worker; do
   step "$end_worker: the file was whole, and no block is left of it"
 done
 
-if printf '6.18\n%s\n' "$(uname -r)" | sort -C -V; then
+if linux_is_at_least 6.18; then
   mount_ring other a
   for name in open closed; do cp "$work/contents" "$m/$name"; done
   exec 7<"$m/open"
