@@ -92,8 +92,7 @@ awaitable<void> Clients::unmount_and_start(Client& client) {
   if (!done && done.code() != Errc::cancelled && !is_over_quota)
     model.check_error("unmount", client.mounted, done.error());
   --tasks_;
-  if (const auto machine = std::ranges::find(machines_, &client); machine != machines_.end())
-    start(static_cast<std::size_t>(machine - machines_.begin()));
+  if (machines_[client.machine] == &client) start(client.machine);
 }
 
 void Clients::drop_blocks(Client& client, std::deque<std::string> blocks) {
@@ -112,8 +111,7 @@ awaitable<void> Clients::drop(Client& client, std::deque<std::string> blocks) {
 void Clients::power_off(Client& client, Duration reboot) {
   run_.ring.world().note(fmt::format("mount {} dies", client.id()));
   client.power_off();
-  const auto machine = static_cast<std::size_t>(std::ranges::find(machines_, &client) - machines_.begin());
-  run_.ring.world().after(reboot, [this, machine] {
+  run_.ring.world().after(reboot, [this, machine = client.machine] {
     if (machines_[machine]->has_ended()) start(machine);
   });
 }
