@@ -104,7 +104,7 @@ void Journal::inherit() {
     loss_memo_ = std::move(memo);
   }
   for (const auto& memo : memos_.inherit(memo::Head::kLostInode))
-    fail_next_sync(memo.head().lost_inode(), {Errc::io_error, "changes were lost before the mount process restarted"});
+    fail_next_sync(memo.head().lost_inode().ino(), error_in(memo.head().lost_inode()));
   auto memos = memos_.inherit(memo::Head::kChange);
   std::ranges::sort(memos, {}, [](const Memo& memo) { return memo.head().change().position(); });
   for (auto& memo : memos) {

@@ -282,7 +282,8 @@ void Journal::write_loss_memo(const Error& error) {
 
 void Journal::fail_next_sync(Ino ino, const Error& error) {
   memo::Head head;
-  head.set_lost_inode(ino);
+  *head.mutable_lost_inode() = loss_of(error);
+  head.mutable_lost_inode()->set_ino(ino);
   lost_inodes_.put(ino, {error, memos_.put(head)});
 }
 
