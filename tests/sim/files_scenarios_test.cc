@@ -94,6 +94,8 @@ TEST(KnownSeeds, Hold) {
       {"swarm", 2403214},    // A lookup that crossed the last close of the file showed its old mode.
       {"swarm", 2403282},    // A write that an earlier worker had taken failed with an older error.
       {"swarm", 2404557},    // A call waited for a dead leader again while the others elected a new one.
+      {"swarm", 2804081},    // A lookup waited for the write delegation of a mount that had been unmounted.
+      {"swarm", 2805699},    // After a restart of the worker, fsync gave EIO for a page that a quota had refused.
   };
   for (const auto& [name, seed] : known) {
     SCOPED_TRACE(fmt::format("chordfs-sim run {} --seed {}", name, seed));

@@ -57,7 +57,8 @@ awaitable<bool> TreeService::revoke_silent_holder(ArcNumber arc, std::uint64_t i
 }
 
 awaitable<Result<void>> TreeService::wait_for_writer(ArcNumber arc, wire::Attr file, Time until) {
-  if (leases_.writer_is_done(file)) {
+  // An unmount leaves the write delegations of files that were only created, and a closed session commits nothing more.
+  if (leases_.writer_is_done(file) || (leases_.is_unheard(file.writer()) && sessions_.is_closed(file.writer()))) {
     wire::Operation operation;
     operation.mutable_execute()->set_arc(arc);
     *operation.mutable_execute()->add_steps() = end_of_writing(file.ino(), file.writer(), file.written_as());

@@ -120,6 +120,8 @@ class Leases {
   bool keeper_is_overdue(std::uint64_t ino, Session keeper);
   /// Nothing was heard of the session for kWriterGrace, while a request waited for it.
   bool is_silent(Session session) const;
+  /// Returns true if the session had no lease here when it was last waited for.
+  bool is_unheard(Session session) const { return silent_.contains(session); }
   /// A request waits for its writer.
   bool is_waited_for(std::uint64_t ino) const;
   /// Waits until a mount has let go of something, but only for a moment.

@@ -57,6 +57,7 @@ void SessionWatch::tick() {
   const auto now = runtime_.now();
   known_.expire(now, session_timeout(settings_.known()) + kSessionTtl);
   std::erase_if(marks_, [now](const auto& one) { return one.second.heard + kSessionTtl < now; });
+  std::erase_if(probes_, [now](const auto& one) { return one.second.expires <= now; });
 }
 
 void SessionWatch::note_low_water_mark(Session session, std::uint64_t number) {
@@ -102,6 +103,20 @@ void SessionWatch::doubt(ArcNumber arc, Session session) {
 
 awaitable<void> SessionWatch::fence_in_doubt(ArcNumber arc, Session session) {
   co_await fence_if_closed(arc, session);
+}
+
+bool SessionWatch::is_closed(Session session) {
+  if (client_.arc_of_ino(session) >= client_.arcs().count() || tasks_.stopping()) return false;
+  const auto [entry, is_new] = probes_.try_emplace(session, Probe{.expires = runtime_.now() + kDoubtEvery});
+  if (is_new) tasks_.spawn("ask whether a session is closed", probe(session));
+  return entry->second.is_closed;
+}
+
+awaitable<void> SessionWatch::probe(Session session) {
+  const auto state = co_await state_of(session);
+  if (!state || state->session_open()) co_return;
+  REACHED("writer of a file has closed its session");
+  probes_[session] = {.expires = runtime_.now() + kSessionTtl, .is_closed = true};
 }
 
 // ---- Silent sessions ----

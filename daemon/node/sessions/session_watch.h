@@ -65,6 +65,8 @@ class SessionWatch final : public LeaderJob {
   bool is_verified(ArcNumber arc, Session session) const;
   /// Others wait for what this session holds in the arc: looks at once whether it has ended.
   void doubt(ArcNumber arc, Session session);
+  /// Returns true if the session's home has said that it is closed. Otherwise the home is asked in the background.
+  bool is_closed(Session session);
   /// Asks the session's home. True: the session has ended, and is fenced in the arc.
   awaitable<bool> fence_if_closed(ArcNumber arc, Session session);
 
@@ -83,6 +85,11 @@ class SessionWatch final : public LeaderJob {
     Time heard{};
   };
 
+  struct Probe {
+    Time expires{};
+    bool is_closed = false;
+  };
+
   struct Silent {
     Time asked{};                ///< Then the session's home was asked, and said that it is silent.
     Time granted = Time::min();  ///< Then it asked for a quota grant here.
@@ -94,6 +101,7 @@ class SessionWatch final : public LeaderJob {
   awaitable<Result<wire::QueryAnswer>> state_of(Session session);
   Duration silence(Session session) const;
   bool is_expired(Session session, std::uint32_t level) const;
+  awaitable<void> probe(Session session);
   awaitable<void> fence_in_doubt(ArcNumber arc, Session session);
   awaitable<void> close_if_expired(ArcNumber arc, Session session);
   awaitable<void> fence(ArcNumber arc, Session session);
@@ -109,6 +117,7 @@ class SessionWatch final : public LeaderJob {
   KnownSessions known_;
   std::map<ArcNumber, Time> watched_;                      ///< Arcs with sessions, and when those were last looked at.
   std::map<std::pair<ArcNumber, Session>, Time> doubted_;  ///< When each was last asked about.
+  std::map<Session, Probe> probes_;
   std::set<Session> closing_;
   std::map<ArcNumber, std::map<Session, Silent>> silent_;
   /// Some session of each arc was absent at this time. With Time::max() none was.
