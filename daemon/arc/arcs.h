@@ -149,6 +149,8 @@ class Arcs {
   wire::Peer latest_address(wire::Peer peer) const { return messenger_.now(std::move(peer)); }
   /// When a Raft message last came from the node.
   Time last_heard(const Uuid& node) const { return messenger_.last_heard(node); }
+  /// These followers of arcs that this node leads have not answered for a second.
+  const std::set<Uuid>& unheard_followers() const { return unheard_followers_; }
   /// The process there has died: what Transport::on_death tells.
   void died(const Endpoint& at);
   awaitable<Result<Reply>> page(wire::ArcPageRequest request) { return snapshots_.page(std::move(request)); }
@@ -198,6 +200,7 @@ class Arcs {
   awaitable<std::optional<std::pair<ArcView, std::uint64_t>>> ask_view(ArcNumber arc);
   /// Members that should have said something lately, and have not.
   std::set<Uuid> silent_members() const;
+  void note_unheard_followers(const Raft& raft);
   void note_eviction(const Replica& member);
   void tell_news();
 
@@ -219,6 +222,7 @@ class Arcs {
   Seeker seeker_;
   ViewChanger changer_;
   NodeNews news_;
+  std::set<Uuid> unheard_followers_;
   std::set<Uuid> silent_before_;  ///< At the last look for news.
   ConditionNews conditions_;
   std::uint64_t elections_ = 0;  ///< In which this node became a leader.

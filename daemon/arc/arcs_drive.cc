@@ -30,13 +30,21 @@ awaitable<void> Arcs::tick() {
     // While the disk is full, replicas here cannot acknowledge anything. Empty frames show others that it lives.
     if (is_full()) messenger_.greet_all();
     applier_.set_short_logs(room_.room() > Room::blocks);
+    unheard_followers_.clear();
     for (const auto& [number, arc] : arcs_) {
       if (ticks % kTicksPerNews == 0) retire_late_blocks(arc);
       if (!arc->raft || arc->replacing) continue;
       arc->raft->tick();
+      if (arc->raft->leads()) note_unheard_followers(*arc->raft);
       if (!is_quiet(*arc)) touch(arc);
     }
   }
+}
+
+void Arcs::note_unheard_followers(const Raft& raft) {
+  const auto since = runtime_.now() - kLiveTicks * kRaftTick;
+  for (const auto& voter : raft.view().voters)
+    if (voter.node != self_ && messenger_.last_heard(voter.node) < since) unheard_followers_.insert(voter.node);
 }
 
 void Arcs::touch(const ArcPtr& arc) {

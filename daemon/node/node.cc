@@ -289,14 +289,16 @@ void Node::make_layers() {
 }
 
 void Node::make_block_service() {
-  BlockPeers::Hooks network{.call = std::bind_front(&RingClient::call, client_.get()),
-                            .post =
-                                [this](Endpoint to, Request request) {
-                                  request.header.set_ring(ring_id_.bytes());
-                                  transport_.post(std::move(to), std::move(request));
-                                },
-                            .latest = std::bind_front(&Arcs::latest_address, arcs_.get()),
-                            .last_heard = std::bind_front(&Arcs::last_heard, arcs_.get())};
+  BlockPeers::Hooks network{
+      .call = std::bind_front(&RingClient::call, client_.get()),
+      .post =
+          [this](Endpoint to, Request request) {
+            request.header.set_ring(ring_id_.bytes());
+            transport_.post(std::move(to), std::move(request));
+          },
+      .latest = std::bind_front(&Arcs::latest_address, arcs_.get()),
+      .last_heard = std::bind_front(&Arcs::last_heard, arcs_.get()),
+      .is_unheard = [this](const Uuid& node) { return arcs_->unheard_followers().contains(node); }};
   block_service_ = std::make_unique<BlockService>(
       *client_, *arcs_, *blocks_, *settings_,
       BlockService::Options{.self = self_,

@@ -197,6 +197,7 @@ awaitable<Result<Reply>> Node::dispatch_verified(ArcNumber arc, Request request,
 awaitable<Result<Reply>> Node::renew_leases(wire::RenewLeases request) {
   CO_TRY(auto reply, co_await trees_->renew_leases(std::move(request)));
   reply.header.mutable_leases()->set_peers(ring_->peer_changes());
+  for (const auto& node : arcs_->unheard_followers()) reply.header.mutable_leases()->add_unheard(node.bytes());
   co_return reply;
 }
 

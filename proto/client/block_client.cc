@@ -30,7 +30,7 @@ constexpr std::size_t kHoldersTried = 2;
 constexpr Duration kHolderTimeoutMin = Suspects::kPingAfter + Suspects::kPingPatience + 250ms;
 /// A read of this size is cheaper with a second request than through a leader that has to fetch it.
 TUNABLE(std::uint32_t, kReferredBytesMin, 256U << 10, 2048);
-constexpr Duration kFullNodeAvoidedFor = 10s;
+constexpr Duration kFullNodeAvoidedFor = 10s, kUnheardNodeAvoidedFor = 1s;
 constexpr std::size_t kTableBytesPerNode = 200;
 
 /// Returns true for an error that another node would report as well.
@@ -51,6 +51,8 @@ BlockClient::BlockClient(const Client& client, Router& router)
 
 void BlockClient::learn(const wire::Reply& reply) {
   for (const auto& node : reply.full()) full_until_[node.node()] = router_.runtime().now() + kFullNodeAvoidedFor;
+  for (const auto& node : reply.leases().unheard())
+    unheard_until_[node] = router_.runtime().now() + kUnheardNodeAvoidedFor;
   if (!reply.has_placement()) return;
   auto table = PlacementTable::parse(reply.placement());
   if (!table) return;
@@ -102,6 +104,15 @@ template <class Wanted>
 awaitable<Result<Reply>> BlockClient::call(Request& request, Wanted& wanted, Route route) {
   wanted.set_version(route.table ? route.table->version : 0);
   wanted.set_direct(true);
+  // Mounts that write one file wait for one another, so each must not find a dead node by a timeout of its own.
+  std::erase_if(unheard_until_, [now = router_.runtime().now()](const auto& one) { return one.second <= now; });
+  const auto is_heard = [&](NodeIndex node) {
+    return !unheard_until_.contains(route.table->nodes[node].peer().node());
+  };
+  if (!unheard_until_.empty()) {
+    REACHED("block request avoids a node that a leader does not hear");
+    std::ranges::rotate(route.nodes, std::ranges::find_if(route.nodes, is_heard));
+  }
   for (std::size_t i = 0, tried = 0; i < route.nodes.size() && tried < kHoldersTried; ++i) {
     const auto& holder = route.table->nodes[route.nodes[i]].peer();
     if (is_silent(holder)) continue;

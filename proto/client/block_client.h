@@ -69,6 +69,7 @@ class BlockClient {
   AdaptiveTimeout timeout_{1s, 8s};
   Lru<ArcNumber, Table> tables_{kTablesBytesMax};
   std::map<std::string, Time> full_until_;
+  std::map<std::string, Time> unheard_until_;  ///< Leaders do not hear these nodes, so they are asked last.
   bool is_erasure_coded_ = false;
 };
 

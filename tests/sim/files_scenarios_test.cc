@@ -96,6 +96,7 @@ TEST(KnownSeeds, Hold) {
       {"swarm", 2404557},    // A call waited for a dead leader again while the others elected a new one.
       {"swarm", 2804081},    // A lookup waited for the write delegation of a mount that had been unmounted.
       {"swarm", 2805699},    // After a restart of the worker, fsync gave EIO for a page that a quota had refused.
+      {"swarm", 2810141},    // Mounts that wrote one file each found a dead holder by a timeout, one after another.
   };
   for (const auto& [name, seed] : known) {
     SCOPED_TRACE(fmt::format("chordfs-sim run {} --seed {}", name, seed));

@@ -45,6 +45,11 @@ std::optional<Duration> BlockPeers::pinged_for(const PlacementTable& table, Node
   return suspects_.pinged_for(address_of(table.nodes[node].peer()));
 }
 
+bool BlockPeers::is_unheard(const PlacementTable& table, NodeIndex node) const {
+  Uuid id;
+  return Uuid::parse(table.nodes[node].peer().node(), id) && hooks_.is_unheard(id);
+}
+
 bool BlockPeers::is_down(const PlacementTable& table, NodeIndex node) {
   const auto silence = silent_for(table, node);
   if (!silence || (*silence < kDownAfter && !table.is_out(node))) return false;

@@ -27,6 +27,7 @@ class BlockPeers {
     /// Returns the same node with the address that it has given last.
     std::function<wire::Peer(wire::Peer)> latest;
     std::function<Time(const Uuid&)> last_heard;
+    std::function<bool(const Uuid&)> is_unheard;
   };
 
   BlockPeers(Runtime& runtime, wire::Peer self, Hooks hooks)
@@ -41,6 +42,8 @@ class BlockPeers {
   std::optional<Duration> silent_for(const PlacementTable& table, NodeIndex node);
   bool is_suspect(const PlacementTable& table, NodeIndex node) { return silent_for(table, node).has_value(); }
   std::optional<Duration> pinged_for(const PlacementTable& table, NodeIndex node);
+  /// Returns true if the node follows an arc that is led here, and has stopped answering its Raft messages.
+  bool is_unheard(const PlacementTable& table, NodeIndex node) const;
   /// Returns true if the node has been silent for so long that a program should get an error instead of waiting.
   bool is_down(const PlacementTable& table, NodeIndex node);
 

@@ -98,7 +98,7 @@ std::optional<Result<void>> BlockWriter::verdict(const Put& put) {
   if (is_quorum(put, [](NodeIndex, State state) { return state == State::stored; })) {
     // An earlier put may have waited for the same holder already.
     const auto is_worth_waiting = [&](const auto& one) {
-      return one.second == State::waiting &&
+      return one.second == State::waiting && !peers_.is_unheard(*put.table, one.first) &&
              peers_.pinged_for(*put.table, one.first).value_or(0s) < kStragglerWait - Suspects::kPingAfter;
     };
     if (waited >= kStragglerWait || std::ranges::none_of(put.states, is_worth_waiting)) return Result<void>();
