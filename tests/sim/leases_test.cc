@@ -51,6 +51,22 @@ TEST_P(LeasesOfTheGone, HoldUpNobody) {
   });
 }
 
+TEST_P(LeasesOfTheGone, TheirWriteDelegationsHoldUpNobody) {
+  visit([&](FileSystem& files) -> awaitable<void> {
+    // A create brings a write delegation only under a lease, and the first answer from a node comes without one.
+    for (const auto* name : {"first", "second", "empty"}) {
+      const auto file = co_await files.create(kRootIno, name, {}, {});
+      co_await ring_.world().runtime().sleep(100ms);
+      co_await files.release(file->handle);
+    }
+  });
+  visit([&](FileSystem& files) -> awaitable<void> {
+    const auto asked = ring_.world().now();
+    EXPECT_TRUE(co_await files.lookup(kRootIno, "empty"));
+    EXPECT_LT(ring_.world().now() - asked, kWriterGrace / 4);
+  });
+}
+
 // A listing brings leased attributes of more files than the program is shown.
 TEST_P(LeasesOfTheGone, AnOpenFileIsReadAnewThoughAListingHasBroughtItsAttributes) {
   Ino ino = 0;
