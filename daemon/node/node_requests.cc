@@ -41,6 +41,7 @@ std::optional<ArcNumber> led_arc(const wire::Request& request) {
     case wire::Request::kSyncArc:
       return request.sync_arc().arc();
     case wire::Request::kHeartbeat:
+    case wire::Request::kMaintenance:
       return 0;
     case wire::Request::kPlacementReport:
       return request.placement_report().arc();
@@ -151,6 +152,7 @@ awaitable<Result<Reply>> Node::dispatch(Request request, Sender sender) {
     case wire::Request::kPutBlock:
     case wire::Request::kGetBlock:
     case wire::Request::kHeartbeat:
+    case wire::Request::kMaintenance:
     case wire::Request::kPlacementReport:
     case wire::Request::kPlacementNews:
     case wire::Request::kBuckets:
@@ -303,6 +305,7 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
     case wire::Request::kFind:
     case wire::Request::kLeaveNotice:
     case wire::Request::kRingInfo:
+    case wire::Request::kMaintenance:
     case wire::Request::KIND_NOT_SET:
       break;
   }

@@ -48,8 +48,9 @@ inline constexpr Feature kAppendOnce{8};  ///< An append that is committed again
 inline constexpr Feature kCopyKeepsPreallocation{8};  ///< The holes of a copy leave preallocated ranges as they are.
 inline constexpr Feature kRevokedAttributes{8};  ///< Attributes from a revoked write delegation do not undo later ones.
 inline constexpr Feature kAnswersWithoutText{8};  ///< A remembered refusal has only its code, so texts may change.
-inline constexpr Feature kCourtesy{8};  ///< A silent session stays open, and loses only what another one needs.
-inline constexpr Feature kReplay{8};    ///< Changes from a revoked directory delegation apply unless they conflict.
+inline constexpr Feature kCourtesy{8};     ///< A silent session stays open, and loses only what another one needs.
+inline constexpr Feature kReplay{8};       ///< Changes from a revoked directory delegation apply unless they conflict.
+inline constexpr Feature kMaintenance{8};  ///< No node is evicted while the roster has it in maintenance.
 
 }  // namespace feature
 

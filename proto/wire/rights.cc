@@ -226,6 +226,7 @@ Role needed(const wire::Request& request) {
     case wire::Request::kUpgrade:
     case wire::Request::kSecure:
     case wire::Request::kForgetNode:
+    case wire::Request::kMaintenance:
       return Role::admin;
     case wire::Request::kNeighbours:
     case wire::Request::kNotify:
