@@ -1,11 +1,11 @@
 # A library of its own, so that the simulator can use it without a whole node.
 chordfs_library(chordfs_order
-  SOURCES placement/failure_domains.cc placement/order.cc
-  DEPENDS chordfs_ring)
+  SOURCES placement/arc_members.cc placement/order.cc
+  DEPENDS chordfs_cluster chordfs_ring)
 
 chordfs_library(chordfs_planner
-  SOURCES planner/assignment.cc planner/planner.cc planner/quotas.cc
-  DEPENDS chordfs_state chordfs_wire)
+  SOURCES planner/assignment.cc planner/planner.cc planner/slot_shares.cc
+  DEPENDS chordfs_cluster chordfs_state chordfs_wire)
 
 chordfs_library(chordfs_node
   SOURCES belongs.cc node.cc node_requests.cc

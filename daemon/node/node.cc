@@ -1,5 +1,6 @@
 #include "daemon/node/node.h"
 
+#include <fmt/ranges.h>
 #include <spdlog/spdlog.h>
 
 #include <set>
@@ -7,8 +8,8 @@
 #include "daemon/arc/keys.h"
 #include "daemon/store/records/log_record.h"
 #include "proto/base/at_once.h"
-#include "proto/client/space.h"
-#include "proto/overview/layouts.h"
+#include "proto/cluster/cluster_map.h"
+#include "proto/cluster/safety.h"
 #include "proto/wire/times.h"
 
 namespace chordfs {
@@ -446,10 +447,14 @@ awaitable<Result<void>> Node::check_leave() {
   // What this node remembers of the others may be seconds old, and they may have left meanwhile.
   ++asked_to_leave_;
   const AtEnd decided([this] { --asked_to_leave_; });
-  CO_TRY(const auto statuses, co_await client_->walk(false));
+  CO_TRY(const auto statuses, co_await client_->walk_with_placement());
+  auto map = ClusterMap::of(statuses);
+  const auto stored = StoredBytes::of(map, statuses);
+  const auto after = Outlook::of(map, stored);
+  if (auto* self = map.find(self_.node())) self->state = ClusterNode::State::in;
+  const auto before = Outlook::of(map, stored);
   const auto promised = static_cast<std::size_t>(ring_->replicas());
-  const auto layout = layout_in(statuses);
-  const auto after = outlook_for(layout, statuses);
+  const auto layout = map.layout;
   const auto rest = after.nodes;
   // --force cannot help here, because no node could take this one's fragments.
   if (!after.has_enough_nodes())
@@ -460,10 +465,13 @@ awaitable<Result<void>> Node::check_leave() {
     co_return Error{Errc::not_permitted,
                     fmt::format("{} node{} would remain, too few for {} replicas: add one first, or use --force", rest,
                                 rest == 1 ? "" : "s", promised)};
-  if (!after.has_enough_hosts() && after.shards_per_host > ShardSpread(statuses, layout.width()).host_limit())
+  if (layout.is_coded() && after.shards_per_host > std::max<std::size_t>(layout.parity, before.shards_per_host))
     co_return Error{Errc::not_permitted, fmt::format("one host would have {} fragments of a block, more than the "
                                                      "erasure code {} can lose: add a host first, or use --force",
                                                      after.shards_per_host, layout.text())};
+  if (exposes_data(before.safety, after.safety))
+    co_return Error{Errc::not_permitted, fmt::format("{}: add a node there first, or use --force",
+                                                     fmt::join(given_up(before.safety, after.safety), ", and "))};
   if (block_service_->is_upgraded() && !after.has_enough_space())
     co_return Error{Errc::not_permitted,
                     fmt::format("the other nodes have space for {} MiB of files, but the ring holds {} MiB of files: "

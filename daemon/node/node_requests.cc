@@ -354,7 +354,7 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   status.set_clock(runtime_.wall_now());
   *status.mutable_lost() = lost_.list().nodes();
   arcs_->add_status(status);
-  block_service_->add_status(status, request.placement());
+  block_service_->add_status(status, request);
   trees_->trash().add_status(status);
   status.set_settings(settings_->known().number());
   add_work(*status.mutable_work());

@@ -9,8 +9,8 @@
 
 #include "proto/base/latencies.h"
 #include "proto/base/text/printable.h"
+#include "proto/cluster/safety.h"
 #include "proto/overview/health.h"
-#include "proto/overview/layouts.h"
 
 namespace chordfs {
 

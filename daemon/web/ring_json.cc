@@ -6,7 +6,7 @@
 #include <set>
 
 #include "proto/base/text/utf8.h"
-#include "proto/client/space.h"
+#include "proto/cluster/cluster_map.h"
 #include "proto/overview/nodes.h"
 #include "proto/wire/work.h"
 

@@ -1,4 +1,5 @@
 // This part of the Router asks every node of the ring for its status.
+#include <algorithm>
 #include <set>
 
 #include "proto/client/router.h"
@@ -38,6 +39,10 @@ struct Router::Walk {
       meet(position.predecessor());
       for (const auto& successor : position.successors()) meet(successor);
     }
+    // The roster also names nodes that Chord has dropped. Only a newer one is worth sending again.
+    request.set_roster(std::max(request.roster(), status.roster().number()));
+    for (const auto& node : status.roster().nodes())
+      if (node.state() != wire::Roster::FORGOTTEN) meet(endpoint_of(node.peer()));
     auto id = status.peer().node();
     found.emplace(std::move(id), std::move(status));
   }

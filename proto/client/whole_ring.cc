@@ -104,17 +104,6 @@ awaitable<Result<void>> require_feature(Client& client, Feature feature) {
   co_return Result<void>();
 }
 
-int replicas_in(const std::vector<wire::Status>& statuses) {
-  std::pair<std::uint64_t, std::uint32_t> latest;
-  for (const auto& status : statuses) latest = std::max(latest, {status.settings(), status.replicas()});
-  return static_cast<int>(std::min<std::uint32_t>(latest.second, 99));
-}
-
-Layout layout_in(const std::vector<wire::Status>& statuses) {
-  const auto latest = std::ranges::max_element(statuses, {}, &wire::Status::settings);
-  return latest == statuses.end() ? Layout() : Layout::from_number(latest->blocks().layout()).value_or(Layout());
-}
-
 // ---- All arcs ----
 
 namespace {

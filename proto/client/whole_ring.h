@@ -28,11 +28,6 @@ awaitable<Result<wire::RingSettings>> read_settings(Client& client);
 awaitable<Result<wire::RingSettings>> change_settings(RingClient& client,
                                                       std::function<Result<void>(wire::RingSettings&)> change);
 
-/// How many copies the ring is to have, by the nodes that know the latest settings. 0: no node says.
-int replicas_in(const std::vector<wire::Status>& statuses);
-/// Returns the layout that large blocks are to have, by the same nodes.
-Layout layout_in(const std::vector<wire::Status>& statuses);
-
 /// Returns null if the arc has no table, so that its members keep its blocks.
 awaitable<Result<std::shared_ptr<const PlacementTable>>> fetch_table(Client& client, ArcNumber arc);
 

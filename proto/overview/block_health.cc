@@ -6,7 +6,7 @@
 
 #include "proto/base/bytes.h"
 #include "proto/client/whole_ring.h"
-#include "proto/overview/layouts.h"
+#include "proto/cluster/safety.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/state/defects.h"
 

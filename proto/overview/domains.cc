@@ -14,12 +14,12 @@ namespace {
 DomainVerdict verdict_on(const Health& health, const std::vector<Domain>& domains, std::string_view kind,
                          const std::string& which) {
   const auto& worst = *std::ranges::max_element(domains, {}, &Domain::arcs_needing);
-  const auto text = worst.arcs_needing == 0
-                        ? fmt::format("you can lose any one {} now", kind)
-                        : fmt::format("losing {} {} would leave {} without {}", kind, printable(worst.name),
-                                      arcs_text(worst.arcs_needing), quorum_text(health));
+  auto text = worst.may_be_lost ? fmt::format("you can lose any one {} now", kind) : "blocks are lost already";
+  if (worst.arcs_needing > 0)
+    text = fmt::format("losing {} {} would leave {} without {}", kind, printable(worst.name),
+                       arcs_text(worst.arcs_needing), quorum_text(health));
   return {.domains = domains.size(),
-          .any_may_be_lost = worst.arcs_needing == 0,
+          .any_may_be_lost = worst.may_be_lost,
           .text = fmt::format("{} {}{}{}: {}", domains.size(), kind, domains.size() == 1 ? "" : "s", which, text)};
 }
 
@@ -31,6 +31,7 @@ std::vector<Domain> domains_of(const Health& health, DomainKind kind) {
     if (const auto& name = kind == DomainKind::host ? node.host : node.zone; !name.empty())
       nodes[name].insert(node.node);
 
+  const bool is_intact = health.transfers.lost_blocks == 0;
   std::vector<Domain> domains;
   for (const auto& [name, members] : nodes) {
     const auto needing =
@@ -38,8 +39,11 @@ std::vector<Domain> domains_of(const Health& health, DomainKind kind) {
     domains.push_back({.name = name,
                        .nodes = members,
                        .arcs_needing = static_cast<std::size_t>(needing),
-                       .data_survives = std::ranges::all_of(
-                           health.arcs, [&](const ArcHealth& arc) { return arc.margin_without(members) >= 0; })});
+                       .data_survives = is_intact && std::ranges::all_of(health.arcs,
+                                                                         [&](const ArcHealth& arc) {
+                                                                           return arc.margin_without(members) >= 0;
+                                                                         }),
+                       .may_be_lost = is_intact && needing == 0});
   }
   return domains;
 }

@@ -16,9 +16,10 @@ struct Domain {
   std::set<std::string> nodes;   ///< These are identities, as in NodeHealth.
   std::size_t arcs_needing = 0;  ///< So many arcs would have no majority of complete replicas without these nodes.
   bool data_survives = false;
+  bool may_be_lost = false;  ///< All files would stay available.
 };
 
-/// Returns the labelled domains of the nodes that answer, by name.
+/// Returns the labelled domains, by name.
 std::vector<Domain> domains_of(const Health& health, DomainKind kind);
 
 struct DomainVerdict {

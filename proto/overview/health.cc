@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "proto/overview/domains.h"
+
 namespace chordfs {
 
 namespace {
@@ -127,6 +129,7 @@ std::uint64_t Health::bytes_left() const {
 }
 
 int Health::can_lose() const {
+  if (transfers.lost_blocks > 0) return 0;
   // Exact: of the nodes lost, all may be voters of the one arc that can spare fewest.
   int least = static_cast<int>(nodes.size());
   for (const auto& arc : arcs) least = std::min(least, arc.tolerance());
@@ -138,6 +141,26 @@ int Health::data_survives() const {
   int least = static_cast<int>(nodes.size());
   for (const auto& arc : arcs) least = std::min(least, arc.margin_without({}));
   return std::max(least, 0);
+}
+
+Safety Health::safety() const {
+  Safety now{.data = {.nodes = data_survives()}, .service = {.nodes = can_lose()}};
+  // Without labels each node is its own host, and each host its own zone.
+  const auto fill = [&](DomainKind kind, int Tolerance::* count, int Tolerance::* smaller) {
+    const auto domains = domains_of(*this, kind);
+    now.data.*count = now.data.*smaller > 0 && std::ranges::all_of(domains, &Domain::data_survives) ? 1 : 0;
+    now.service.*count = now.service.*smaller > 0 && std::ranges::all_of(domains, &Domain::may_be_lost) ? 1 : 0;
+  };
+  fill(DomainKind::host, &Tolerance::hosts, &Tolerance::nodes);
+  const bool has_zones = std::ranges::any_of(nodes, [](const NodeHealth& node) { return !node.zone.empty(); });
+  fill(DomainKind::zone, &Tolerance::zones, has_zones ? &Tolerance::nodes : &Tolerance::hosts);
+  return now;
+}
+
+std::size_t Health::arcs_at_risk() const {
+  if (replicas <= 1) return 0;
+  return static_cast<std::size_t>(
+      std::ranges::count_if(arcs, [](const ArcHealth& arc) { return arc.led && arc.margin_without({}) <= 0; }));
 }
 
 bool Health::is_converted() const {

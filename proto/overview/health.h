@@ -11,7 +11,8 @@
 #include <vector>
 
 #include "proto/client/ring_client.h"
-#include "proto/client/space.h"
+#include "proto/cluster/cluster_map.h"
+#include "proto/cluster/safety.h"
 #include "proto/overview/block_health.h"
 
 namespace chordfs {
@@ -28,8 +29,11 @@ struct NodeHealth {
   Endpoint at;
   std::string node;  ///< Its identity in hexadecimal; empty: nobody says it.
   std::string zone;
-  std::string host = {};  ///< This is the label of its machine, if it answers and has one.
+  std::string host = {};
   std::vector<std::string> failed_disks = {};
+  std::optional<Duration> maintenance_left = {}, stalled_for = {};  ///< These two are as in ClusterNode.
+  bool was_rolled_back = false;
+  std::uint64_t block_bytes = 0;
 };
 
 /// Lost for so long that others have its copies, and not forgotten (`chordfs forget`).
@@ -40,6 +44,8 @@ struct LostNode {
   Duration silent_for{};
   bool fenced = false;      ///< `chordfs recover` has given it up, so it must not be started with its data.
   bool is_awaited = false;  ///< Some of its blocks may have no other replica yet.
+  std::string host = {}, zone = {};
+  bool is_stalled = false;  ///< It runs, and its first disk hangs.
 };
 
 /// One arc, as its leader sees it.
@@ -87,6 +93,7 @@ struct Health {
   std::map<std::string, std::set<ArcNumber>> parts;  ///< What each node says that it is a member of.
 
   Transfers transfers = {};
+  ClusterMap map = {};
   Layout layout = {};
   RingSpace space = {};  ///< Of the nodes that answer.
   std::size_t leaderless_voters =
@@ -108,6 +115,10 @@ struct Health {
   int can_lose() const;
   /// Returns how many nodes may be lost now while all data survives. Service may then need `chordfs recover`.
   int data_survives() const;
+  /// Returns both numbers, and whether any one host or zone may be lost. A ring with lost blocks survives nothing.
+  Safety safety() const;
+  /// Returns how many arcs have metadata or blocks that survive no further loss, although they should.
+  std::size_t arcs_at_risk() const;
   /// Returns true if every node answers, and no block is left in another layout.
   bool is_converted() const;
   /// Returns true if all copies are there, no node that an arc counts on is down, and no disk has failed.
@@ -117,7 +128,7 @@ struct Health {
 /// Voters that must agree.
 int majority_among(std::size_t voters);
 
-Health health_of(const Uuid& ring, const ArcMap& arcs, const std::vector<wire::Status>& statuses);
+Health health_of(const Uuid& ring, const ArcMap& arcs, std::vector<wire::Status> statuses);
 /// Nodes that an arc counts on, or that others suspect, and that have not answered: worth a question of their own.
 std::vector<Endpoint> not_heard(const std::vector<wire::Status>& statuses);
 

@@ -17,6 +17,11 @@ constexpr std::size_t kNamedMax = 256;
 constexpr int kLooksMax = 5;
 constexpr Duration kLookAgainAfter = 300ms;
 
+/// A node whose first disk hangs has withdrawn from the ring, and what it says of its replicas is out of date.
+void drop_stalled(std::vector<wire::Status>& statuses) {
+  std::erase_if(statuses, [](const wire::Status& status) { return status.stalled_milliseconds() > 0; });
+}
+
 ArcHealth::Member member_of(const wire::Status::Arc::Member& said) {
   return {.node = hex(said.peer().node()),
           .learner = said.learner(),
@@ -112,29 +117,41 @@ std::map<std::string, Endpoint> named_by_the_ring(const std::vector<wire::Status
   return nodes;
 }
 
+NodeHealth node_health_of(const ClusterNode& node) {
+  return {.state = node.answers ? NodeHealth::State::up : NodeHealth::State::down,
+          .answers = node.answers,
+          .leaving = node.state == ClusterNode::State::leaving,
+          .at = node.at,
+          .node = hex(node.identity),
+          .zone = node.zone,
+          .host = node.host,
+          .maintenance_left = node.maintenance_left,
+          .stalled_for = node.stalled_for};
+}
+
 void add_nodes(Health& health, const std::vector<wire::Status>& statuses) {
   for (const auto& status : statuses) {
-    auto at = endpoint_of(status.peer());
-    bool suspect = suspected_by_others(statuses, at).contains(at.text());
-    health.nodes.push_back({.state = suspect ? NodeHealth::State::suspect : NodeHealth::State::up,
-                            .leaving = status.leaving(),
-                            .full = status.disk_total() > 0 && status.disk_free() == 0,
-                            .at = at,
-                            .node = hex(status.peer().node()),
-                            .zone = status.zone(),
-                            .host = status.host()});
+    auto& node = health.nodes.emplace_back(node_health_of(*health.map.find(status.peer().node())));
+    if (suspected_by_others(statuses, node.at).contains(node.at.text())) node.state = NodeHealth::State::suspect;
+    node.full = status.disk_total() > 0 && status.disk_free() == 0;
+    node.was_rolled_back = status.rolled_back();
+    node.block_bytes = status.blocks().bytes();
     for (const auto& disk : status.blocks().disks())
-      if (!disk.failure().empty()) health.nodes.back().failed_disks.push_back(disk.path());
+      if (!disk.failure().empty()) node.failed_disks.push_back(disk.path());
   }
-  auto down = counted_on(statuses);
-  for (const auto& [node, at] : down)
-    health.nodes.push_back(
-        {.state = NodeHealth::State::down, .answers = false, .at = at, .node = hex(node), .zone = ""});
+
+  // A node that is out is down while an arc counts on it, and lost afterwards.
+  auto counted = counted_on(statuses);
+  for (const auto& node : health.map.nodes)
+    if (!node.answers && (counted.erase(node.identity) > 0 || node.state != ClusterNode::State::out))
+      health.nodes.push_back(node_health_of(node));
+  for (const auto& [node, at] : counted) health.nodes.push_back(node_health_of({.identity = node, .at = at}));
   // Nobody says their names while their arcs have no leader.
   for (const auto& text : silent(statuses)) {
     auto at = parse_endpoint(text);
-    if (at && std::ranges::find(health.nodes, *at, &NodeHealth::at) == health.nodes.end())
-      health.nodes.push_back({.state = NodeHealth::State::down, .answers = false, .at = *at, .node = "", .zone = ""});
+    if (!at || std::ranges::find(health.nodes, *at, &NodeHealth::at) != health.nodes.end()) continue;
+    const auto known = std::ranges::find(health.map.nodes, *at, &ClusterNode::at);
+    health.nodes.push_back(node_health_of(known == health.map.nodes.end() ? ClusterNode{.at = *at} : *known));
   }
   for (const auto& [node, at] : named_by_the_ring(statuses))
     if (std::ranges::find(health.nodes, at, &NodeHealth::at) == health.nodes.end())
@@ -188,6 +205,18 @@ void add_lacking_blocks(Health& health, const std::vector<wire::Status>& statuse
   }
 }
 
+LostNode lost_node_of(const ClusterNode& node) {
+  LostNode lost{.node = hex(node.identity),
+                .at = node.at,
+                .silent_for = node.out_for,
+                .fenced = node.is_fenced,
+                .host = node.host,
+                .zone = node.zone,
+                .is_stalled = node.stalled_for.has_value()};
+  Uuid::parse(node.identity, lost.identity);
+  return lost;
+}
+
 /// A node that is out, and whose blocks an arc still waits for, has to be forgotten if it never comes back.
 void add_awaited(Health& health, const PlacementTable& table,
                  const std::map<std::string, const wire::BlockStatus::Arc*>& said) {
@@ -195,8 +224,11 @@ void add_awaited(Health& health, const PlacementTable& table,
     const auto& peer = table.nodes[index].peer();
     const auto number = static_cast<NodeIndex>(index);
     if (!table.is_out(number) || said.contains(peer.node())) continue;
-    LostNode node{.node = hex(peer.node()), .at = endpoint_of(peer), .is_awaited = true};
-    if (!Uuid::parse(peer.node(), node.identity) || (table.listing(number) & ~table.held_by(number)).none()) continue;
+    if ((table.listing(number) & ~table.held_by(number)).none()) continue;
+    const auto* mapped = health.map.find(peer.node());
+    auto node =
+        lost_node_of(mapped != nullptr ? *mapped : ClusterNode{.identity = peer.node(), .at = endpoint_of(peer)});
+    node.is_awaited = true;
     const auto known = std::ranges::find(health.lost, node.identity, &LostNode::identity);
     if (known == health.lost.end())
       health.lost.push_back(std::move(node));
@@ -232,39 +264,28 @@ void add_placement(Health& health, const std::vector<wire::Status>& statuses) {
   health.transfers = transfers_of(statuses);
 }
 
-std::vector<LostNode> lost_nodes(const std::vector<wire::Status>& statuses) {
-  std::map<Uuid, LostNode> lost;
-  for (const auto& status : statuses)
-    for (const auto& one : status.lost()) {
-      LostNode node{.node = hex(one.peer().node()),
-                    .at = endpoint_of(one.peer()),
-                    .silent_for = std::chrono::duration_cast<Duration>(
-                        std::chrono::nanoseconds(std::max<std::int64_t>(status.clock() - one.heard(), 0)))};
-      if (!Uuid::parse(one.peer().node(), node.identity)) continue;
-      auto& known = lost.try_emplace(node.identity, node).first->second;
-      known.silent_for = std::min(known.silent_for, node.silent_for);
-      known.fenced = known.fenced || one.fenced();
-    }
-  // Some nodes may not have heard yet that it is back, or that another one has taken its place.
-  for (const auto& status : statuses)
-    std::erase_if(lost, [&](const auto& one) {
-      return one.first.bytes() == status.peer().node() || one.second.at == endpoint_of(status.peer());
-    });
-  std::vector<LostNode> list;
-  for (auto& [node, one] : lost) list.push_back(std::move(one));
-  return list;
+void add_lost_nodes(Health& health) {
+  for (const auto& node : health.map.nodes) {
+    const bool is_down = std::ranges::count(health.nodes, hex(node.identity), &NodeHealth::node) > 0;
+    if (!is_down && !health.map.is_replaced(node)) health.lost.push_back(lost_node_of(node));
+  }
+  std::ranges::sort(health.lost, {}, &LostNode::node);
 }
+
 }  // namespace
 
-Health health_of(const Uuid& ring, const ArcMap& arcs, const std::vector<wire::Status>& statuses) {
+Health health_of(const Uuid& ring, const ArcMap& arcs, std::vector<wire::Status> statuses) {
   Health health{.ring = ring,
                 .replicas = 0,
                 .relaxed = false,
                 .nodes = {},
-                .lost = lost_nodes(statuses),
+                .lost = {},
                 .arcs = std::vector<ArcHealth>(arcs.count()),
-                .parts = {}};
+                .parts = {},
+                .map = ClusterMap::of(statuses)};
+  drop_stalled(statuses);
   add_nodes(health, statuses);
+  add_lost_nodes(health);
   health.replicas = replicas_in(statuses);
   health.layout = layout_in(statuses);
   health.space = space_of(statuses);
@@ -308,6 +329,7 @@ awaitable<Result<RingLook>> look_once(RingClient& client) {
     CO_TRY(statuses, co_await client.walk_with_placement());
   }
   auto health = health_of(client.ring(), client.arcs(), statuses);
+  drop_stalled(statuses);
   co_return RingLook{std::move(statuses), std::move(health)};
 }
 

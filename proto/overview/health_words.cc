@@ -101,7 +101,7 @@ std::vector<std::string> what_may_be_lost(const Health& health) {
   } else if (auto choosing = health.choosing(); choosing > 0) {
     lines.push_back(fmt::format("{} {} electing a leader: file operations there wait until the election ends",
                                 arcs_text(choosing), choosing == 1 ? "is" : "are"));
-  } else if (lines.empty()) {
+  } else if (lines.empty() && health.transfers.lost_blocks == 0) {
     auto bare = std::ranges::count_if(health.arcs, [](const ArcHealth& arc) { return arc.tolerance() <= 0; });
     lines.push_back(fmt::format("you can lose no node now: {} would be left without {}",
                                 arcs_text(static_cast<std::size_t>(bare)), quorum_text(health)));
@@ -130,7 +130,7 @@ json::array domains_json(const Health& health, DomainKind kind) {
   for (const auto& domain : domains_of(health, kind))
     rows.push_back(json::object{{"name", utf8(domain.name)},
                                 {"nodes", domain.nodes.size()},
-                                {"can_lose", domain.arcs_needing == 0},
+                                {"can_lose", domain.may_be_lost},
                                 {"data_survives", domain.data_survives}});
   return rows;
 }
@@ -148,7 +148,10 @@ json::object to_json(const Health& health, const Filling& filling) {
     lost.push_back(json::object{{"node", node.node},
                                 {"endpoint", utf8(node.at.text())},
                                 {"silent_for", seconds_or_null(node.silent_for)},
-                                {"fenced", node.fenced}});
+                                {"fenced", node.fenced},
+                                {"host", utf8(node.host)},
+                                {"zone", utf8(node.zone)},
+                                {"disk_hangs", node.is_stalled}});
   for (const auto& node : health.nodes)
     nodes.push_back(json::object{{"node", node.node},
                                  {"endpoint", utf8(node.at.text())},
@@ -159,7 +162,10 @@ json::object to_json(const Health& health, const Filling& filling) {
                                  {"silent_for", seconds_or_null(node.silent_for)},
                                  {"full", node.full},
                                  {"host", utf8(node.host)},
-                                 {"failed_disks", node.failed_disks.size()}});
+                                 {"failed_disks", node.failed_disks.size()},
+                                 {"maintenance_left", seconds_or_null(node.maintenance_left)},
+                                 {"disk_hangs", node.stalled_for.has_value()},
+                                 {"rolled_back", node.was_rolled_back}});
   for (const auto& line : what_may_be_lost(health)) notes.emplace_back(line);
   for (const auto& verdict : verdicts_on_domains(health)) notes.emplace_back(verdict.text);
   json::object object{{"ring", health.ring.hex()},

@@ -84,15 +84,27 @@ json::object to_json(const NodeRow& row) {
           {"host", utf8(row.host)},
           {"weight", row.weight},
           {"block_bytes", row.block_bytes},
-          {"disks", std::move(disks)}};
+          {"disks", std::move(disks)},
+          {"maintenance", row.is_in_maintenance}};
 }
 
 }  // namespace
 
 json::object to_json(const wire::DiskStatus& disk) {
-  return {{"path", utf8(disk.path())},        {"state", utf8(disk.state())}, {"failure", utf8(disk.failure())},
-          {"total_bytes", disk.total()},      {"free_bytes", disk.free()},   {"blocks", disk.blocks()},
-          {"block_bytes", disk.block_bytes()}};
+  return {{"path", utf8(disk.path())},
+          {"state", utf8(disk.state())},
+          {"failure", utf8(disk.failure())},
+          {"total_bytes", disk.total()},
+          {"free_bytes", disk.free()},
+          {"blocks", disk.blocks()},
+          {"block_bytes", disk.block_bytes()},
+          {"read_only", disk.read_only()},
+          {"being_adopted", disk.adoption() != wire::DiskRecord::DONE}};
+}
+
+std::string_view state_of_absent(const ClusterNode& node) {
+  if (node.state == ClusterNode::State::out) return "lost";
+  return node.maintenance_left ? "maintenance" : "down";
 }
 
 char letter_of(std::size_t number) {
@@ -108,8 +120,13 @@ double NodeRow::share() const {
 
 RingView view_of(const Uuid& ring, const ArcMap& arcs, const std::vector<wire::Status>& statuses) {
   RingView view{ring, arcs, {}, {}};
+  const auto map = ClusterMap::of(statuses);
+  for (const auto& node : map.nodes)
+    if (!node.answers && !map.is_replaced(node)) view.down.push_back(node);
   for (const auto& status : statuses) {
+    if (status.stalled_milliseconds() > 0) continue;
     view.nodes.push_back(row_of(status));
+    view.nodes.back().is_in_maintenance = map.find(status.peer().node())->maintenance_left.has_value();
     for (const auto& arc : status.arcs())
       if (replica_role(arc) == ReplicaRole::leader && arc.arc() < arcs.count()) view.led.insert(arc.arc());
   }
@@ -119,12 +136,20 @@ RingView view_of(const Uuid& ring, const ArcMap& arcs, const std::vector<wire::S
 }
 
 json::object to_json(const RingView& view) {
-  json::array nodes;
+  json::array nodes, down;
   for (const auto& row : view.nodes) nodes.push_back(to_json(row));
+  for (const auto& node : view.down)
+    down.push_back(json::object{{"node", hex(node.identity)},
+                                {"endpoint", utf8(node.at.text())},
+                                {"state", state_of_absent(node)},
+                                {"zone", utf8(node.zone)},
+                                {"host", utf8(node.host)},
+                                {"weight", node.weight}});
   return {{"ring", view.ring.hex()},
           {"arcs", view.arcs.count()},
           {"arcs_served", view.arcs_served()},
-          {"nodes", std::move(nodes)}};
+          {"nodes", std::move(nodes)},
+          {"down", std::move(down)}};
 }
 
 awaitable<Result<RingView>> look_at_nodes(RingClient& client) {

@@ -8,11 +8,15 @@
 #include <vector>
 
 #include "proto/client/ring_client.h"
+#include "proto/cluster/cluster_map.h"
 
 namespace chordfs {
 
 /// The letter of the n-th node: a to z, A to Z, 0 to 9, then '*' for all others.
 char letter_of(std::size_t number);
+
+/// Returns "down", "maintenance" or "lost".
+std::string_view state_of_absent(const ClusterNode& node);
 
 struct NodeRow {
   char letter = '?';
@@ -32,6 +36,7 @@ struct NodeRow {
   std::string zone = {}, host = {};
   std::uint64_t weight = 0, block_bytes = 0;  ///< Its disks can hold so many bytes of blocks, and hold so many.
   std::vector<wire::DiskStatus> disks = {};
+  bool is_in_maintenance = false;
 
   double fill() const { return weight == 0 ? 0 : static_cast<double>(block_bytes) / static_cast<double>(weight); }
 
@@ -42,8 +47,9 @@ struct NodeRow {
 struct RingView {
   Uuid ring;
   ArcMap arcs;
-  std::vector<NodeRow> nodes;  ///< By host and port; lettered in this order.
-  std::set<ArcNumber> led;     ///< By somebody.
+  std::vector<NodeRow> nodes;          ///< By host and port; lettered in this order.
+  std::set<ArcNumber> led;             ///< By somebody.
+  std::vector<ClusterNode> down = {};  ///< These do not answer, and are not forgotten.
 
   std::size_t arcs_served() const { return led.size(); }
 };

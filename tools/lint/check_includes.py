@@ -14,8 +14,8 @@ import sys
 
 # ---- Who may include whom. A folder may always include itself; tests may include anything. ----
 
-PROTO = ["proto/base", "proto/id", "proto/wire", "proto/keys", "proto/rpc", "proto/client", "proto/overview",
-         "proto/fsck"]
+PROTO = ["proto/base", "proto/id", "proto/wire", "proto/keys", "proto/rpc", "proto/cluster", "proto/client",
+         "proto/overview", "proto/fsck"]
 # Nodes replicate the tree's state machine, and mounts run it for their delegations.
 TREE = ["proto/state", "proto/tree"]
 DAEMON = ["daemon/ring", "daemon/store", "daemon/arc", "daemon/web", "daemon/node", "daemon/main"]
@@ -26,9 +26,10 @@ MAY_INCLUDE = {
     "proto/wire": PROTO[:2],
     "proto/keys": PROTO[:3],
     "proto/rpc": PROTO[:4],
-    "proto/client": PROTO[:5],
-    "proto/overview": PROTO[:6] + TREE[:1],
-    "proto/fsck": PROTO[:6],
+    "proto/cluster": PROTO[:5],
+    "proto/client": PROTO[:6],
+    "proto/overview": PROTO[:7] + TREE[:1],
+    "proto/fsck": PROTO[:7],
     "proto/state": PROTO[:1],
     "proto/tree": PROTO[:3] + TREE[:1],
     "daemon/ring": PROTO,

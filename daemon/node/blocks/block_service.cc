@@ -141,7 +141,9 @@ void BlockService::count_nodes_on_disk() {
   disk.scheduler().set_nodes(disk.filesystem() == 0 ? 1 : 1 + static_cast<int>(others));
 }
 
-void BlockService::add_status(wire::Status& status, bool with_placement) const {
+void BlockService::add_status(wire::Status& status, const wire::StatusRequest& request) const {
+  const bool with_placement = request.placement();
+  if (with_placement && roster_.known().number() > request.roster()) *status.mutable_roster() = roster_.known();
   auto& blocks = *status.mutable_blocks();
   store_.add_status(blocks);
   blocks.set_layout(settings_.known().layout());

@@ -57,7 +57,7 @@ class BlockService {
   void receive(const wire::PlacementNews& news);
 
   /// `status` must have its arcs.
-  void add_status(wire::Status& status, bool with_placement) const;
+  void add_status(wire::Status& status, const wire::StatusRequest& request) const;
 
   /// From now on the planners move this node's buckets to others.
   void begin_leaving();

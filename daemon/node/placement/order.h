@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-#include "daemon/node/placement/failure_domains.h"
+#include "daemon/node/placement/arc_members.h"
 #include "daemon/ring/ring.h"
 #include "proto/base/task.h"
 #include "proto/rpc/transport.h"

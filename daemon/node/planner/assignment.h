@@ -7,7 +7,7 @@
 #include <optional>
 #include <vector>
 
-#include "daemon/node/planner/quotas.h"
+#include "daemon/node/planner/slot_shares.h"
 #include "proto/wire/bucket.h"
 
 namespace chordfs {

@@ -7,8 +7,8 @@
 #include "fuse/fs/data/capacity.h"
 #include "proto/base/at_end.h"
 #include "proto/base/reached.h"
-#include "proto/client/space.h"
 #include "proto/client/whole_ring.h"
+#include "proto/cluster/cluster_map.h"
 #include "proto/wire/settings.h"
 
 namespace chordfs::fs {

@@ -24,12 +24,14 @@ struct CodingAsked {
 
 /// Returns the number of the settings that have the layout.
 awaitable<Result<std::uint64_t>> set_layout(RingClient& client, const RingLook& look, Layout layout, bool force) {
+  const auto before = outlook_with(look, look.health.map), after = outlook_with(look, layout);
   CO_TRY(const auto settings, co_await change_settings(client, [&](wire::RingSettings& wanted) -> Result<void> {
            if (wanted.layout() == layout.number()) return {};
            wanted.set_layout(layout.number());
-           const auto allowed = check_layout(outlook_for(layout, look.statuses), look.health.replicas);
+           const auto allowed = check_layout(before, after);
            return force && allowed.code() == Errc::not_permitted ? Result<void>() : allowed;
          }));
+  warn_of_change(before, after);
   co_return settings.number();
 }
 
@@ -101,7 +103,8 @@ void add_coding(Program& program) {
                    "part of it),\n"
                    "convert_bytes (of files, to go), bytes_per_second, seconds_left (or null),\n"
                    "choices[coding, overhead, stored_bytes, capacity_bytes, data_survives_nodes, data_survives_hosts,\n"
-                   "service_survives_nodes, service_survives_hosts, needs_force (bool)]"},
+                   "data_survives_zones, service_survives_nodes, service_survives_hosts, service_survives_zones, "
+                   "needs_force (bool)]"},
           [asked](const Shared& shared) {
             if (!asked->words.empty()) {
               const auto layout = parse_layout(fmt::format("{}", fmt::join(asked->words, " ")));
@@ -113,7 +116,8 @@ void add_coding(Program& program) {
   sub.option("CODE", asked->words,
              "K+M for K data and M parity fragments, or off for replicas (default: compare the choices)");
   sub.flag("--no-wait", asked->no_wait, "Do not wait for the conversion; chordfs coding shows its progress");
-  sub.flag("--force", asked->force, "Proceed even if the loss of one host would lose data, or free space is short");
+  sub.flag("--force", asked->force,
+           "Proceed even if the loss of one host or zone would lose data, or free space is short");
 }
 
 }  // namespace chordfs::cli

@@ -2,14 +2,15 @@
 
 #include <algorithm>
 
-#include "proto/client/space.h"
 #include "proto/client/whole_ring.h"
+#include "proto/cluster/cluster_map.h"
+#include "proto/cluster/safety.h"
 #include "proto/overview/health.h"
-#include "proto/overview/layouts.h"
 #include "proto/wire/limits.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/output/progress.h"
 #include "tools/cli/output/text.h"
+#include "tools/cli/reports/layouts.h"
 
 namespace chordfs::cli {
 
@@ -37,23 +38,22 @@ Result<void> check_replicas(const RingLook& look, const ReplicasAsked& asked) {
   if (asked.replicas == 1 && look.health.replicas > 1 && !asked.force)
     return Error{Errc::not_permitted, "with one replica, losing any node loses files: add --force if you accept that"};
   if (asked.replicas <= look.health.replicas) return {};
-  std::vector<wire::Status> disks;
+  auto map = look.health.map;
   std::uint64_t stored = 0, trash = 0;
-  const auto replicated = [](const wire::Status& node) {
-    return node.disk_used() - std::min(node.disk_used(), fragment_bytes(node.blocks()));
-  };
   for (const auto& status : look.statuses) {
-    stored += replicated(status);
+    const auto replicated = status.disk_used() - std::min(status.disk_used(), fragment_bytes(status.blocks()));
+    stored += replicated;
     trash += status.trash_bytes();
-    if (!status.leaving()) disks.push_back(status);
+    map.find(status.peer().node())->free += replicated;
   }
-  if (disks.size() < copies)
+  map = map.members();
+  map.replicas = copies;
+  if (map.count_answering() < copies)
     return Error{Errc::not_permitted, fmt::format("{0} replicas need {0} nodes, and only {1} answer: add nodes first",
-                                                  copies, disks.size())};
+                                                  copies, map.count_answering())};
   stored /= look.health.wanted();
   stored -= std::min(stored, trash);
-  if (const auto fits = what_fits(disks, copies, [&](const auto& node) { return replicated(node) + node.disk_free(); });
-      fits < stored)
+  if (const auto fits = map.what_fits({}, &ClusterNode::free); fits < stored)
     return Error{
         Errc::disk_full,
         fmt::format("the ring holds {} of data, but with {} replicas it has space for only {}: add nodes or disks",
@@ -71,6 +71,9 @@ awaitable<Result<int>> replicas(RingClient& client, ReplicasAsked asked, bool as
              return Result<void>();
            }));
     number = settings.number();
+    auto after = look.health.map;
+    after.replicas = static_cast<std::size_t>(asked.replicas);
+    warn_of_change(outlook_with(look, look.health.map), outlook_with(look, after));
   }
   const auto is_known = [&] {
     return std::ranges::any_of(look.statuses, [&](const auto& status) { return status.settings() >= number; });

@@ -38,7 +38,9 @@ void add_ring(Program& program) {
            .json = "one object: ring, arcs, arcs_served, nodes[node, endpoint, version, state (up, leaving),\n"
                    "positions[index, id, share], arcs (that it leads), copies, arcs_moving, blocks, inodes, "
                    "file_bytes, store_bytes, free_bytes, full, zone, host,\n"
-                   "weight (bytes of blocks that it can hold), block_bytes, disks[as in chordfs disk ls]]"},
+                   "weight (bytes of blocks that it can hold), block_bytes, disks[as in chordfs disk ls], maintenance "
+                   "(bool)],\n"
+                   "down[node, endpoint, state (down, maintenance, lost), zone, host, weight]"},
           [draw](const Shared& shared) {
             return with_client(shared, [&](RingClient& client) { return show(client, shared.json, *draw); });
           });

@@ -5,10 +5,11 @@
 #include <algorithm>
 #include <cstdio>
 #include <map>
+#include <numeric>
 #include <utility>
 
 #include "proto/base/recent_times.h"
-#include "proto/client/space.h"
+#include "proto/cluster/cluster_map.h"
 #include "proto/overview/domains.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/wire/work.h"
@@ -36,13 +37,20 @@ Duration sync_time(const wire::Status& status) {
   return wire::mean(1, status.work().recent_sync_microseconds());
 }
 
-void look_at_disks(const std::vector<wire::Status>& statuses, std::vector<Symptom>& found) {
+void look_at_disks(const RingLook& look, std::vector<Symptom>& found) {
+  const auto& statuses = look.statuses;
   std::vector<Duration> times;
   for (const auto& status : statuses)
     if (const auto time = sync_time(status); time > Duration()) times.push_back(time);
   std::ranges::sort(times);
   const auto usual = times.empty() ? Duration() : times[(times.size() - 1) / 2];
   const auto before = found.size();
+  for (const auto& node : look.health.map.nodes)
+    if (node.stalled_for)
+      found.push_back({false,
+                       fmt::format("{}: its first disk has not finished a write for {}", printable(node.at.text()),
+                                   human(*node.stalled_for)),
+                       "the node rejoins once the disk responds: check it with dmesg and smartctl -a on that machine"});
   for (const auto& status : statuses) {
     const auto time = sync_time(status);
     if (is_slow_disk(time, usual))
@@ -66,16 +74,15 @@ void look_at_disks(const std::vector<wire::Status>& statuses, std::vector<Sympto
 void look_at_capacity(const RingLook& look, std::vector<Symptom>& found) {
   // The size of a node that is missing is not known.
   if (!look.health.well()) return;
-  auto nodes = look.statuses;
-  std::erase_if(nodes, [](const wire::Status& node) { return node.leaving(); });
-  const auto layout = look.health.layout;
-  const auto shards = std::min(nodes.size(), layout.is_coded() ? layout.width() : look.health.wanted());
-  std::uint64_t total = 0;
-  for (const auto& node : nodes) total += node.disk_total();
-  const auto unusable = [&] { return total - ShardSpread(nodes, shards).bytes_per_shard() * shards; };
+  auto map = look.health.map.members();
+  const auto shards = std::min(map.nodes.size(), map.layout.is_coded() ? map.layout.width() : map.replicas);
+  std::vector<std::uint64_t> sizes(map.nodes.size());
+  std::ranges::transform(map.nodes, sizes.begin(), &ClusterNode::total);
+  const auto total = std::reduce(sizes.begin(), sizes.end());
+  const auto unusable = [&] { return total - map.domains(shards).bytes_per_shard(sizes) * shards; };
   const auto stranded = unusable();
   if (stranded <= total / kStrandedOneIn) return;
-  for (auto& node : nodes) node.clear_zone();
+  for (auto& node : map.nodes) node.zone.clear();
   const std::string_view domains = unusable() < stranded ? "zones" : "hosts or nodes";
   found.push_back({true,
                    fmt::format("{} of the disks' {} cannot be used, because the {} are unequal in size",
@@ -167,7 +174,7 @@ std::vector<Symptom> examine(const RingLook& look) {
     const auto* note = verdict.domains == 1 ? "add nodes on other machines: chordfs invite node" : "";
     found.push_back({fine, verdict.text, fine ? note : "replicas may still be moving: see chordfs status --watch"});
   }
-  look_at_disks(look.statuses, found);
+  look_at_disks(look, found);
   look_at_capacity(look, found);
   look_at_versions(look.statuses, found);
   look_at_addresses(look.statuses, found);

@@ -1,19 +1,26 @@
 #pragma once
-// These functions read a layout as people type it, judge it for a ring, and show the choices. Pure; any thread.
+// These functions read a layout as people type it, judge it for a ring, and show the choices. Thread: main's.
 
 #include <boost/json/object.hpp>
 #include <string>
 #include <string_view>
 
+#include "proto/cluster/safety.h"
 #include "proto/overview/health.h"
-#include "proto/overview/layouts.h"
 
 namespace chordfs::cli {
 
 /// Errors: invalid.
 Result<Layout> parse_layout(std::string_view typed);
 /// Errors: invalid if the ring cannot have the layout, and not_permitted if it can only with --force.
-Result<void> check_layout(const LayoutOutlook& outlook, int replicas);
+Result<void> check_layout(const Outlook& before, const Outlook& after);
+
+/// Returns what the ring would store and survive with this map in the place of its own.
+Outlook outlook_with(const RingLook& look, const ClusterMap& map);
+Outlook outlook_with(const RingLook& look, Layout layout);
+
+/// Prints on standard error what a change gives up, if anything.
+void warn_of_change(const Outlook& before, const Outlook& after);
 
 /// Returns one line: the layout, and how far the conversion has come or what it waits for.
 std::string conversion_text(const Health& health);

@@ -20,6 +20,12 @@ std::string name(const NodeRow& row) {
   return fmt::format("{} {}", row.node.substr(0, kIdentityDigits), row.at.text());
 }
 
+std::string state_text(const NodeRow& row) {
+  if (row.state != "up") return row.state;
+  if (row.is_in_maintenance) return "maintenance";
+  return row.full ? "full" : "up";
+}
+
 /// On a narrow terminal.
 constexpr std::string_view kLeftOutFirst[] = {"VERSION", "POSITIONS", "BLOCKS", "INODES", "REPLICAS", "WEIGHT", "FILL"};
 
@@ -55,12 +61,17 @@ std::string table(const RingView& view, std::size_t width_max) {
                {"ZONE"}});
   for (const auto& row : view.nodes)
     nodes.add({fmt::format("{} {}", row.letter, row.node.substr(0, kIdentityDigits)), printable(row.at.text()),
-               row.state == "up" && row.full ? "full" : row.state, std::to_string(row.positions.size()),
-               fmt::format("{:.1f}%", row.share() * 100), std::to_string(row.arcs), std::to_string(row.copies),
-               std::to_string(row.inodes), std::to_string(row.blocks), human(row.store_bytes), human(row.free_bytes),
-               human(row.weight), fmt::format("{:.0f}%", row.fill() * 100), row.version,
-               row.zone.empty() ? "-" : printable(row.zone)});
-  if (std::ranges::all_of(view.nodes, [](const NodeRow& row) { return row.zone.empty(); })) nodes.remove_column("ZONE");
+               state_text(row), std::to_string(row.positions.size()), fmt::format("{:.1f}%", row.share() * 100),
+               std::to_string(row.arcs), std::to_string(row.copies), std::to_string(row.inodes),
+               std::to_string(row.blocks), human(row.store_bytes), human(row.free_bytes), human(row.weight),
+               fmt::format("{:.0f}%", row.fill() * 100), row.version, row.zone.empty() ? "-" : printable(row.zone)});
+  for (const auto& node : view.down)
+    nodes.add({"- " + hex(node.identity).substr(0, kIdentityDigits), printable(node.at.text()),
+               std::string(state_of_absent(node)), "-", "-", "-", "-", "-", "-", "-", "-", human(node.weight), "-", "-",
+               node.zone.empty() ? "-" : printable(node.zone)});
+  const auto has_zone = [](const auto& node) { return !node.zone.empty(); };
+  if (std::ranges::none_of(view.nodes, has_zone) && std::ranges::none_of(view.down, has_zone))
+    nodes.remove_column("ZONE");
   for (const auto title : kLeftOutFirst)
     if (nodes.width() > width_max) nodes.remove_column(title);
   return nodes.text();

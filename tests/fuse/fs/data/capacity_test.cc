@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "proto/client/space.h"
+#include "proto/cluster/cluster_map.h"
 
 namespace chordfs::fs {
 namespace {
@@ -16,7 +16,9 @@ std::uint64_t fits_on(const std::vector<std::uint64_t>& disks, std::size_t copie
     if (!hosts.empty()) nodes[i].set_host(std::string(1, hosts[i]));
     if (!zones.empty()) nodes[i].set_zone(std::string(1, zones[i]));
   }
-  return what_fits(nodes, copies, &wire::Status::disk_free);
+  auto map = ClusterMap::of(nodes);
+  map.replicas = copies;
+  return map.what_fits({}, &ClusterNode::free);
 }
 
 TEST(CapacityTest, AHostOrAZoneHoldsNoMoreReplicasThanItMust) {

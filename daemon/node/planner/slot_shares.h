@@ -7,12 +7,13 @@
 #include <string>
 #include <vector>
 
+#include "proto/cluster/failure_domains.h"
 #include "proto/id/id.h"
 #include "proto/wire/placement.pb.h"
 
 namespace chordfs {
 
-/// The nodes that can take blocks are numbered from 0, and so are their hosts and zones.
+/// The nodes that can take blocks are numbered from 0.
 class EligibleNodes {
  public:
   /// Each bucket has `slots` for replicas or for fragments.
@@ -22,22 +23,19 @@ class EligibleNodes {
   const std::string& identity(std::size_t node) const { return nodes_[node].identity; }
   std::size_t quota(std::size_t node) const { return nodes_[node].quota; }
   /// Returns true if `node` can join `others` in a bucket without breaking the limit of a node, a host or a zone.
-  bool fits(std::size_t node, std::span<const std::size_t> others) const;
+  bool fits(std::size_t node, std::span<const std::size_t> others) const { return domains_.fits(node, others); }
 
  private:
   struct Node {
     std::string identity;
-    std::size_t host = 0, zone = 0;
     std::uint64_t weight = 0;
     std::size_t quota = 0;
   };
 
-  /// Returns how many replicas of a bucket fit under these limits.
-  std::size_t replicas_within(std::size_t zone_limit, std::size_t host_limit) const;
-  void hand_out(std::size_t replicas, ArcNumber arc, ArcNumber arcs);
+  void hand_out(ArcNumber arc, ArcNumber arcs);
 
   std::vector<Node> nodes_;
-  std::size_t zone_limit_ = 1, host_limit_ = 1;  ///< These are the smallest that the ring allows.
+  FailureDomains domains_;
 };
 
 }  // namespace chordfs

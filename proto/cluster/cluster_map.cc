@@ -1,0 +1,203 @@
+#include "proto/cluster/cluster_map.h"
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "proto/wire/times.h"
+
+namespace chordfs {
+
+namespace {
+
+using NodeState = ClusterNode::State;
+
+Duration time_between(std::int64_t from, std::int64_t to) {
+  return from < to ? std::chrono::nanoseconds(static_cast<std::uint64_t>(to) - static_cast<std::uint64_t>(from))
+                   : Duration();
+}
+
+/// Counts the nodes that have a directory on each filesystem of each host.
+class SharedPools {
+ public:
+  explicit SharedPools(const std::vector<wire::Status>& statuses) {
+    for (const auto& status : statuses)
+      for (const auto& disk : status.blocks().disks())
+        if (disk.pool() != 0 && !status.host().empty()) nodes_[{status.host(), disk.pool()}].insert(&status);
+  }
+
+  /// Gives the node its part of the space that it reports.
+  void apply(const wire::Status& status, ClusterNode& node) const {
+    std::uint64_t total = 0, free = 0, stored = 0;
+    bool is_shared = false;
+    for (const auto& disk : status.blocks().disks()) {
+      if (disk.state() != "active") continue;
+      const auto found = nodes_.find({status.host(), disk.pool()});
+      const auto sharers = found == nodes_.end() ? 1 : found->second.size();
+      is_shared = is_shared || sharers > 1;
+      total += disk.total() / sharers;
+      free += disk.free() / sharers;
+      stored += disk.block_bytes();
+    }
+    if (!is_shared) return;
+    node.total = std::min(node.total, total);
+    node.free = std::min(node.free, free);
+    node.weight = std::min(node.weight, stored + free);
+  }
+
+ private:
+  std::map<std::pair<std::string, std::uint64_t>, std::set<const wire::Status*>> nodes_;
+};
+
+/// Without a roster each node remembers whom it has replaced in its arcs.
+void add_lost_nodes(ClusterMap& map, const wire::Status& status) {
+  for (const auto& lost : status.lost()) {
+    const auto silence = time_between(lost.heard(), status.clock());
+    auto* node = map.find(lost.peer().node());
+    if (node == nullptr)
+      node = &map.nodes.emplace_back(ClusterNode{
+          .identity = lost.peer().node(), .at = endpoint_of(lost.peer()), .state = NodeState::out, .out_for = silence});
+    if (node->answers) continue;
+    node->out_for = std::min(node->out_for, silence);
+    node->is_fenced = node->is_fenced || lost.fenced();
+  }
+}
+
+void take_status(ClusterNode& node, const wire::Status& status) {
+  node.identity = status.peer().node();
+  node.at = endpoint_of(status.peer());
+  node.host = status.host();
+  node.zone = status.zone();
+  if (status.stalled_milliseconds() > 0) {
+    node.stalled_for = wire::from_milliseconds(status.stalled_milliseconds());
+    return;
+  }
+  node.answers = true;
+  node.state = status.leaving() ? NodeState::leaving : NodeState::in;
+  node.has_failed_disk =
+      std::ranges::any_of(status.blocks().disks(), [](const auto& disk) { return !disk.failure().empty(); });
+  node.weight = status.blocks().weight();
+  node.total = status.disk_total();
+  node.free = status.disk_free();
+}
+
+}  // namespace
+
+ClusterMap ClusterMap::of(const wire::Roster& roster, std::int64_t now) {
+  ClusterMap map{.replicas = std::max<std::size_t>(roster.replicas(), 1),
+                 .layout = Layout::from_number(roster.layout()).value_or(Layout()),
+                 .roster = roster.number()};
+  for (const auto& listed : roster.nodes()) {
+    if (listed.state() == wire::Roster::FORGOTTEN && !listed.is_reported()) continue;
+    auto& node = map.nodes.emplace_back(ClusterNode{.identity = listed.peer().node(),
+                                                    .at = endpoint_of(listed.peer()),
+                                                    .host = listed.host(),
+                                                    .zone = listed.zone(),
+                                                    .is_fenced = listed.fenced(),
+                                                    .has_failed_disk = listed.has_failed_disk(),
+                                                    .weight = listed.weight()});
+    if (listed.state() == wire::Roster::LEAVING) {
+      node.state = NodeState::leaving;
+    } else if (listed.state() != wire::Roster::IN) {
+      node.state = NodeState::out;
+      node.out_for = time_between(listed.heard() != 0 ? listed.heard() : listed.since(), now);
+    }
+    if (listed.maintenance_until() != 0) node.maintenance_left = time_between(now, listed.maintenance_until());
+  }
+  return map;
+}
+
+ClusterMap ClusterMap::of(const std::vector<wire::Status>& statuses) {
+  const auto newest = std::ranges::max_element(statuses, {}, [](const auto& one) { return one.roster().number(); });
+  auto map = newest == statuses.end() ? ClusterMap() : of(newest->roster(), newest->clock());
+  map.replicas = static_cast<std::size_t>(std::max(replicas_in(statuses), 1));
+  map.layout = layout_in(statuses);
+
+  std::map<std::string, std::size_t> listed;
+  for (const auto& node : map.nodes) listed.emplace(node.identity, listed.size());
+  const SharedPools pools(statuses);
+  for (const auto& status : statuses) {
+    const auto found = listed.find(status.peer().node());
+    auto& node = found == listed.end() ? map.nodes.emplace_back() : map.nodes[found->second];
+    take_status(node, status);
+    pools.apply(status, node);
+  }
+  if (map.roster == 0)
+    for (const auto& status : statuses) add_lost_nodes(map, status);
+  return map;
+}
+
+ClusterNode* ClusterMap::find(std::string_view identity) {
+  const auto found = std::ranges::find(nodes, identity, &ClusterNode::identity);
+  return found == nodes.end() ? nullptr : &*found;
+}
+
+const ClusterNode* ClusterMap::find(std::string_view identity) const {
+  const auto found = std::ranges::find(nodes, identity, &ClusterNode::identity);
+  return found == nodes.end() ? nullptr : &*found;
+}
+
+ClusterMap ClusterMap::members() const {
+  auto map = *this;
+  std::erase_if(map.nodes, [](const ClusterNode& node) { return node.state != NodeState::in; });
+  return map;
+}
+
+std::size_t ClusterMap::count_answering() const {
+  return static_cast<std::size_t>(std::ranges::count_if(nodes, &ClusterNode::answers));
+}
+
+bool ClusterMap::is_replaced(const ClusterNode& node) const {
+  return std::ranges::any_of(nodes, [&](const ClusterNode& other) {
+    return other.identity != node.identity && other.at == node.at && other.state != NodeState::out;
+  });
+}
+
+bool ClusterMap::lacks_capacity() const {
+  return std::ranges::any_of(nodes, [this](const ClusterNode& node) {
+    return node.state == NodeState::out ? !node.is_fenced && !is_replaced(node) : node.has_failed_disk;
+  });
+}
+
+FailureDomains ClusterMap::domains(std::size_t shards) const {
+  std::vector<FailureDomains::Labels> labels;
+  labels.reserve(nodes.size());
+  for (const auto& node : nodes) labels.push_back({node.host, node.zone});
+  return {labels, shards};
+}
+
+std::uint64_t ClusterMap::what_fits(Layout in_layout, const Bytes& bytes) const {
+  std::vector<std::uint64_t> sizes(nodes.size());
+  std::ranges::transform(nodes, sizes.begin(), bytes);
+  if (!in_layout.is_coded() || nodes.size() < in_layout.write_quorum()) return domains(replicas).bytes_per_shard(sizes);
+  return domains(in_layout.width()).bytes_per_shard(sizes) * in_layout.data;
+}
+
+int replicas_in(const std::vector<wire::Status>& statuses) {
+  std::pair<std::uint64_t, std::uint32_t> latest;
+  for (const auto& status : statuses) latest = std::max(latest, {status.settings(), status.replicas()});
+  return static_cast<int>(std::min<std::uint32_t>(latest.second, 99));
+}
+
+Layout layout_in(const std::vector<wire::Status>& statuses) {
+  const auto latest = std::ranges::max_element(statuses, {}, &wire::Status::settings);
+  return latest == statuses.end() ? Layout() : Layout::from_number(latest->blocks().layout()).value_or(Layout());
+}
+
+RingSpace space_of(const std::vector<wire::Status>& statuses) {
+  RingSpace space;
+  std::uint64_t trash = 0;
+  for (const auto& status : statuses) {
+    trash += status.trash_bytes();
+    space.inodes += status.files_total();
+  }
+  auto map = ClusterMap::of(statuses);
+  std::erase_if(map.nodes, [](const ClusterNode& node) { return !node.answers; });
+  space.bytes_total = map.what_fits(map.layout, &ClusterNode::total);
+  space.bytes_free = std::min(map.what_fits(map.layout, &ClusterNode::free) + trash, space.bytes_total);
+  return space;
+}
+
+}  // namespace chordfs
