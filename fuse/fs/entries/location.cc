@@ -3,8 +3,11 @@
 
 #include <map>
 #include <set>
+#include <utility>
+#include <vector>
 
 #include "fuse/fs/entries/xattrs.h"
+#include "proto/client/holders.h"
 #include "proto/rpc/endpoint.h"
 
 namespace chordfs::fs {
@@ -24,7 +27,7 @@ std::string text(const Location& location) {
 }
 
 struct Blocks {
-  std::map<std::string, ArcNumber> arcs;
+  std::map<std::string, wire::Extent> extents;
   bool all = true;
 };
 
@@ -40,26 +43,38 @@ awaitable<Result<Blocks>> find_blocks(Core& core, wire::Attr attr) {
     read.set_length(kMapPieceBytes);
     CO_TRY(auto answer, co_await core.metadata.ask(attr.ino(), std::move(query)));
     for (const auto& extent : answer.extents())
-      if (!extent.block().empty()) blocks.arcs.emplace(extent.block(), core.client.arc_of_block(extent.block()));
+      if (!extent.block().empty()) blocks.extents.emplace(extent.block(), extent);
   }
   co_return blocks;
 }
 
 awaitable<Result<std::string>> describe_blocks(Core& core, wire::Attr attr) {
   CO_TRY(auto blocks, co_await find_blocks(core, std::move(attr)));
-  if (blocks.arcs.empty()) co_return "blocks: none, the contents are in the inode\n";
-  std::map<ArcNumber, std::size_t> arcs;
-  for (const auto& [block, arc] : blocks.arcs) ++arcs[arc];
+  if (blocks.extents.empty()) co_return "blocks: none, the contents are in the inode\n";
+  std::map<ArcNumber, std::vector<wire::Extent>> arcs;
+  for (auto& [block, extent] : blocks.extents) arcs[core.client.arc_of_block(block)].push_back(std::move(extent));
+
   std::string text =
-      fmt::format("blocks: {}{} in {} arcs\n", blocks.all ? "" : "at least ", blocks.arcs.size(), arcs.size());
+      fmt::format("blocks: {}{} in {} arcs\n", blocks.all ? "" : "at least ", blocks.extents.size(), arcs.size());
+  Holders holders(core.client);
   std::size_t shown = 0;
-  for (auto [arc, count] : arcs) {
+  for (const auto& [arc, extents] : arcs) {
     if (shown++ == kBlockArcsShown) {
       text += fmt::format("  and {} further arcs\n", arcs.size() - kBlockArcsShown);
       break;
     }
+    // In an arc without a placement table, its Chord owner and the successors hold the blocks.
     CO_TRY(auto location, co_await core.client.locate(core.client.arcs().point(arc)));
-    text += fmt::format("  {} of them: {}\n", count, fs::text(location));
+    std::map<std::string, std::size_t> places;
+    for (const auto& extent : extents) {
+      CO_TRY(const auto found, co_await holders.of(extent));
+      if (!found.nodes.empty()) {
+        location.owner = found.nodes.front();
+        location.successors.assign(found.nodes.begin() + 1, found.nodes.end());
+      }
+      ++places[fs::text(location)];
+    }
+    for (const auto& [place, count] : places) text += fmt::format("  {} of them: {}\n", count, place);
   }
   co_return text;
 }

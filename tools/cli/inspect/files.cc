@@ -5,6 +5,7 @@
 #include <set>
 
 #include "proto/base/text/utf8.h"
+#include "proto/client/holders.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/wire/replica_role.h"
 #include "tools/cli/frame/session.h"
@@ -12,7 +13,6 @@
 #include "tools/cli/frame/where.h"
 #include "tools/cli/output/table.h"
 #include "tools/cli/output/text.h"
-#include "tools/cli/reports/holders.h"
 #include "tools/cli/reports/nodes.h"
 
 namespace chordfs::cli {

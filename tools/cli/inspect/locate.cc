@@ -5,12 +5,12 @@
 #include <boost/json/object.hpp>
 
 #include "proto/base/text/utf8.h"
+#include "proto/client/holders.h"
 #include "proto/rpc/endpoint.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/frame/tree.h"
 #include "tools/cli/frame/where.h"
 #include "tools/cli/output/text.h"
-#include "tools/cli/reports/holders.h"
 
 namespace chordfs::cli {
 

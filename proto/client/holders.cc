@@ -1,11 +1,11 @@
-#include "tools/cli/reports/holders.h"
+#include "proto/client/holders.h"
 
 #include <algorithm>
 
 #include "proto/rpc/endpoint.h"
 #include "proto/wire/block_shards.h"
 
-namespace chordfs::cli {
+namespace chordfs {
 
 awaitable<Result<Holders::Found>> Holders::of(wire::Extent extent) {
   const auto arc = client_.arc_of_block(extent.block());
@@ -43,4 +43,4 @@ awaitable<Result<Holders::Found>> Holders::ask(RingClient& client, wire::Extent 
   co_return found;
 }
 
-}  // namespace chordfs::cli
+}  // namespace chordfs

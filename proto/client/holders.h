@@ -1,6 +1,6 @@
 #pragma once
 // Holders tells which nodes hold a block, from the placement tables, each of which it fetches once.
-// Owner: a subcommand. Thread: main's. Errors: those of Client.
+// Owner: one command or call. Thread: the Runtime's. Errors: those of Client.
 
 #include <map>
 #include <memory>
@@ -9,7 +9,7 @@
 #include "proto/client/whole_ring.h"
 #include "proto/wire/placement_table.h"
 
-namespace chordfs::cli {
+namespace chordfs {
 
 class Holders {
  public:
@@ -31,4 +31,4 @@ class Holders {
   std::map<ArcNumber, std::shared_ptr<const PlacementTable>> tables_;
 };
 
-}  // namespace chordfs::cli
+}  // namespace chordfs
