@@ -269,7 +269,7 @@ Result<DiskSpace> RealDisk::measure() {
                     merging_ = false;
                   },
                   [] {}});
-  return DiskSpace{disk.total, free_for_blocks(disk), disk.database, room};
+  return DiskSpace{disk.total, free_for_blocks(disk), disk.database, room, pool_, disk.free_without_inodes};
 }
 
 }  // namespace chordfs

@@ -93,6 +93,7 @@ class RealDisk final : public Disk {
 
   asio::any_io_executor executor_;
   std::filesystem::path directory_;
+  const std::uint64_t pool_ = pool_of(directory_.string());
   DirectoryLock lock_;
   std::unique_ptr<RecordEngine> records_;
   std::unique_ptr<FileDirectory> files_;

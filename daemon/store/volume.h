@@ -5,6 +5,7 @@
 // Thread: the Runtime's. An operation starts when it is called, and goes on if its waiter is cancelled.
 // Errors: io_error, disk_full, cancelled (the volume is closing).
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -21,6 +22,15 @@ struct DiskSpace {
   std::uint64_t total = 0, free = 0;  ///< The filesystem has so many bytes, and so many are free for blocks.
   std::uint64_t used = 0;             ///< A Volume counts its records here, and the BlockStore adds the blocks.
   Room room = Room::blocks;           ///< This is the first purpose that has room.
+  std::uint64_t pool = 0;             ///< Directories with the same pool share their free space. 0: unknown.
+  /// Where inodes limit `free`, so many more bytes are free for large files.
+  std::uint64_t free_without_inodes = 0;
+
+  /// Only what the node has stored counts, because purging the trash frees nothing else.
+  bool is_nearly_full() const {
+    constexpr std::uint64_t kPlentyBytes = std::uint64_t{16} << 30;
+    return total > 0 && free <= std::min((used + free) / 10, kPlentyBytes);
+  }
 };
 
 struct FilePage {
@@ -53,6 +63,7 @@ struct VolumeProbe {
   std::optional<std::string> marker;
   bool is_empty = false;
   std::uint64_t filesystem = 0;
+  std::string owner = {};  ///< The second line of the marker. Versions before 0.4 wrote none.
 };
 
 /// This is a further disk of a node. It has its own threads, so a disk that hangs stops no other.
@@ -63,6 +74,12 @@ class ExtraVolume : public Volume {
   /// Writes the marker unless it is there, and creates the folders. Files can be used afterwards. Once the marker is
   /// gone, as after an unmount, space() fails.
   virtual awaitable<Result<void>> open(std::string marker) = 0;
+
+  /// Replaces the second line of the marker, durably.
+  virtual awaitable<Result<void>> set_owner(std::string owner) = 0;
+
+  /// Closes the files that are kept open for further reads, so that the disk can be unmounted.
+  virtual void close_files() = 0;
 };
 
 }  // namespace chordfs

@@ -52,7 +52,7 @@ FLOORS = {
     "proto/wire": (["posix"], {"limits.h", "tree.pb.h"}),
     "proto/rpc": (["os", "stream", "tcp"], {"endpoint.h", "transport.h"}),
     "proto/tree": (["records", "data", "names", "lifetime", "admin", "steps"], set()),
-    "daemon/store": (["files", "records", "blocks", "upkeep"], {"disk.h", "file_name.h", "volume.h"}),
+    "daemon/store": (["files", "records", "blocks", "upkeep"], {"disk.h", "file_name.h", "pending_requests.h", "volume.h"}),
     "daemon/arc": (["raft", "copies", "news", "membership"], {"arc.h", "messenger.h"}),
     "daemon/node": (["shared", "placement", "planner", "blocks", "auth", "sessions", "transactions", "background", "snapshots",
                      "metadata"], set()),

@@ -3,12 +3,26 @@
 #include <fmt/format.h>
 #include <spdlog/spdlog.h>
 
+#include <algorithm>
+
+#include "daemon/store/blocks/block_file.h"
 #include "proto/base/text/printable.h"
 
 namespace chordfs {
 namespace {
 
 constexpr std::string_view kNotMounted = "its marker file is missing: the disk is not mounted, or was replaced";
+
+/// No block has a file of this name.
+constexpr auto kTestFile = "00";
+constexpr Duration kTestPauseMin = 5s, kTestPauseMax = std::chrono::hours(1);
+constexpr int kReadErrorsMax = 8;
+
+template <class T>
+awaitable<Result<T>> while_pending(PendingRequests& pending, awaitable<Result<T>> request) {
+  const auto noted = pending.begin();
+  co_return co_await std::move(request);
+}
 
 template <class T>
 awaitable<void> deliver(awaitable<Result<T>> request, OneShot<Result<T>> done) {
@@ -35,23 +49,19 @@ BlockDisk::BlockDisk(Runtime& runtime, TaskGroup& tasks, wire::DiskRecord record
       extra_(std::move(volume)),
       volume_(*extra_),
       failed_(std::move(failed)),
-      failure_(Failure{std::string(kNotMounted), runtime.now(), true}) {}
-
-std::string BlockDisk::marker() const {
-  return "ChordFS disk " + hex(record_.identity());
-}
+      failure_(Failure{std::string(kNotMounted), runtime.now()}) {}
 
 template <class T>
 awaitable<Result<T>> BlockDisk::with_timeout(awaitable<Result<T>> request) {
   const OneShot<Result<T>> done;
-  tasks_.spawn("wait for a disk", deliver(std::move(request), done));
+  tasks_.spawn("wait for a disk", deliver(while_pending(pending_, std::move(request)), done));
   // The time is counted in steps, because a process that was suspended must not blame the disk.
   for (Duration waited{}; waited < kRequestTimeout; waited += 1s) {
     if (auto result = co_await done.wait_for(runtime_, 1s)) co_return std::move(*result);
     if (tasks_.stopping()) co_return Error{Errc::cancelled, "the node is stopping"};
   }
   const auto why = fmt::format("an I/O request did not finish within {} s", kRequestTimeout / 1s);
-  fail(why, false);
+  fail(why, Failure::Kind::broken);
   co_return Error{Errc::io_error, fmt::format("{}: {}", record_.path(), why)};
 }
 
@@ -64,43 +74,109 @@ awaitable<Result<T>> BlockDisk::unless_failed(Start start) {
                                    failure_ ? failure_->why : "the disk was removed with chordfs disk forget")});
 }
 
-void BlockDisk::fail(std::string why, bool may_return) {
-  if (failure_) {
-    if (!may_return) failure_ = Failure{std::move(why), failure_->since, false};
-    return;
+void BlockDisk::fail(std::string why, Failure::Kind kind) {
+  using enum Failure::Kind;
+  if (failure_ && (kind == read_only || failure_->kind == kind || failure_->kind == broken)) return;
+  const bool was_readable = !failure_ || is_read_only();
+  if (kind != absent) {
+    test_pause_ = std::clamp(2 * test_pause_, kTestPauseMin, kTestPauseMax);
+    test_at_ = runtime_.now() + test_pause_;
   }
-  spdlog::error("the disk {} has failed, and the node continues without it: {}. See chordfs disk ls",
-                printable(record_.path()), why);
-  failure_ = Failure{std::move(why), runtime_.now(), may_return};
-  failed_();
+  if (was_readable)
+    spdlog::error("the disk {} has failed, and the node {}: {}. See chordfs disk ls", printable(record_.path()),
+                  kind == read_only ? "only reads from it" : "continues without it", why);
+  failure_ = Failure{std::move(why), failure_ ? failure_->since : runtime_.now(), kind};
+  if (kind != read_only) close_files();
+  if (was_readable) failed_();
 }
 
 awaitable<Result<VolumeProbe>> BlockDisk::probe() {
   return with_timeout(extra_->probe());
 }
 
-awaitable<Result<void>> BlockDisk::open(bool is_new) {
+awaitable<Result<void>> BlockDisk::attach(Opens what, DiskOwner owner) {
   CO_TRY(const auto found, co_await probe());
-  if (found.marker != marker() && !(is_new && found.is_empty))
+  if (found.marker != marker() && !(what == Opens::empty && found.is_empty))
     co_return Error{Errc::not_found, fmt::format("{}: {}", record_.path(), kNotMounted)};
+  owner_ = DiskOwner::parse(found.owner);
+  if (what != Opens::foreign && !owner_.node.empty() && !owner.node.empty() && owner_.node != owner.node) {
+    const auto why =
+        fmt::format("node {} has adopted it: to take it back, run chordfs disk adopt", owner_.node.brief());
+    if (failure_) failure_->why = why;
+    co_return Error{Errc::not_permitted, fmt::format("{}: {}", record_.path(), why)};
+  }
   CO_TRY_VOID(co_await with_timeout(extra_->open(marker())));
+  // A read-only disk keeps its old owner line, and is still worth reading.
+  if (!owner.ring.empty() && owner != owner_ && co_await with_timeout(extra_->set_owner(owner.text()))) owner_ = owner;
   CO_TRY(space_, co_await with_timeout(extra_->space()));
   filesystem_ = found.filesystem;
+  if (record_.use() == wire::DiskRecord::ACTIVE) record_.set_size(space_.total);
+  read_errors_ = 0;
+  co_return Result<void>();
+}
+
+awaitable<Result<void>> BlockDisk::open(Opens what, DiskOwner owner) {
+  // The owner that the disk was adopted from may still stand in the marker.
+  if (what == Opens::known && !record_.adopted_from().empty()) {
+    CO_TRY(const auto found, co_await probe());
+    if (DiskOwner::parse(found.owner).node.bytes() == record_.adopted_from()) what = Opens::foreign;
+  }
+  CO_TRY_VOID(co_await attach(what, owner));
   failure_.reset();
   co_return Result<void>();
 }
 
+awaitable<Result<void>> BlockDisk::test_write() {
+  const auto put = co_await with_timeout(extra_->put_file(kTestFile, {Bytes::take(marker())}, Room::upkeep));
+  if (!put && put.code() != Errc::disk_full) co_return put;
+  co_return co_await with_timeout(extra_->erase_file(kTestFile));
+}
+
+/// A filesystem whose device has died turns read-only too, and still answers from its caches.
+awaitable<void> BlockDisk::test_read() {
+  auto page = co_await list_files(test_cursor_);
+  if (page.code() == Errc::io_error) fail(page.error().context, Failure::Kind::broken);
+  if (!page) co_return;
+  test_cursor_ = page->next;
+  if (!page->names.empty())
+    if (auto& name = page->names[runtime_.below(page->names.size())]; BlockName::parse(name))
+      std::ignore = co_await read_file(std::move(name), 0, kBlockBytesMax);
+}
+
+awaitable<bool> BlockDisk::recover(DiskOwner owner) {
+  if (failure_->kind == Failure::Kind::absent) co_return (co_await open(Opens::known, owner)).has_value();
+  if (is_read_only() && co_await space()) co_await test_read();
+  // A write or an erasure that hangs must not overtake later ones.
+  if (runtime_.now() < test_at_ || (!is_read_only() && !pending_.empty())) co_return false;
+  test_at_ = runtime_.now() + std::min<Duration>(test_pause_, 1min);
+  if (!co_await test_write()) co_return false;
+  co_return (co_await open(Opens::known, owner)).has_value();
+}
+
 awaitable<Result<void>> BlockDisk::put_file(std::string name, std::vector<Bytes> pieces, Room purpose) {
+  if (is_read_only()) co_return Error{Errc::io_error, fmt::format("{}: {}", record_.path(), failure_->why)};
+  std::uint64_t size = 0;
+  for (const auto& piece : pieces) size += piece.size();
+  const auto noted = writes_.begin();
   auto put =
       co_await unless_failed<void>([&] { return volume_.put_file(std::move(name), std::move(pieces), purpose); });
+  if (put) space_.free -= std::min(space_.free, size);
   if (put.code() == Errc::disk_full) space_.free = 0;
   // space() tells an unmounted disk from a broken one.
-  if (put.code() == Errc::io_error && extra_ && co_await space()) fail(put.error().context, false);
+  if (put.code() == Errc::io_error && extra_ && co_await space()) fail(put.error().context, Failure::Kind::read_only);
   co_return put;
 }
 
 awaitable<Result<Bytes>> BlockDisk::read_file(std::string name, std::uint64_t offset, std::size_t size) {
-  return unless_failed<Bytes>([&] { return volume_.read_file(std::move(name), offset, size); });
+  auto reading = unless_failed<Bytes>([&] { return volume_.read_file(std::move(name), offset, size); });
+  return is_read_only() ? count_errors(std::move(reading)) : std::move(reading);
+}
+
+awaitable<Result<Bytes>> BlockDisk::count_errors(awaitable<Result<Bytes>> reading) {
+  auto bytes = co_await std::move(reading);
+  read_errors_ = bytes.code() == Errc::io_error ? read_errors_ + 1 : 0;
+  if (read_errors_ >= kReadErrorsMax && is_read_only()) fail(bytes.error().context, Failure::Kind::broken);
+  co_return bytes;
 }
 
 awaitable<Result<void>> BlockDisk::erase_file(std::string name) {
@@ -118,7 +194,7 @@ awaitable<Result<Volume::Sizes>> BlockDisk::sizes_of(std::vector<std::string> na
 awaitable<Result<DiskSpace>> BlockDisk::space() {
   auto found = co_await unless_failed<DiskSpace>([&] { return volume_.space(); });
   if (found) space_ = *found;
-  if (found.code() == Errc::io_error && extra_) fail(found.error().context, true);
+  if (found.code() == Errc::io_error && extra_) fail(found.error().context, Failure::Kind::absent);
   co_return found;
 }
 

@@ -1,8 +1,8 @@
 #pragma once
-// A BlockDisk is one disk of a node: its Volume, its scheduler and its health. A further disk fails at an I/O error of
-// a write, at the loss of its marker, or when a request hangs. The first disk never does, because the node needs its
-// records.
-// Owner: Disks. Thread: the Runtime's. Errors: those of the Volume; io_error once the disk has failed.
+// A BlockDisk is one disk of a node: its Volume, its scheduler and its health. A further disk turns read-only at an I/O
+// error of a write, and unusable at the loss of its marker, or when requests hang or reads keep failing. recover()
+// takes it back once it works again. The first disk never fails, because the node needs its records. Owner: Disks.
+// Thread: the Runtime's. Errors: those of the Volume; io_error once the disk has failed.
 
 #include <functional>
 #include <memory>
@@ -10,7 +10,9 @@
 #include <string>
 
 #include "daemon/store/blocks/block_index.h"
+#include "daemon/store/blocks/disk_marker.h"
 #include "daemon/store/blocks/io_scheduler.h"
+#include "daemon/store/pending_requests.h"
 #include "daemon/store/volume.h"
 #include "proto/wire/placement.pb.h"
 
@@ -18,12 +20,14 @@ namespace chordfs {
 
 class BlockDisk final : public Volume {
  public:
-  static constexpr Duration kRequestTimeout = 30s;
+  static constexpr Duration kRequestTimeout = 30s, kStalledAfter = 1s;
 
   struct Failure {
+    enum class Kind : std::uint8_t { absent, read_only, broken };
+
     std::string why;
     Time since{};
-    bool may_return = false;  ///< The disk is only absent, so it is used again when it is mounted.
+    Kind kind = Kind::absent;
   };
 
   /// This makes the first disk.
@@ -34,11 +38,21 @@ class BlockDisk final : public Volume {
 
   DiskNumber number() const { return static_cast<DiskNumber>(record_.number()); }
   const wire::DiskRecord& record() const { return record_; }
-  void set_use(wire::DiskRecord::Use use) { record_.set_use(use); }
+  wire::DiskRecord& record() { return record_; }
   const std::optional<Failure>& failure() const { return failure_; }
-  bool is_readable() const { return !failure_ && record_.use() != wire::DiskRecord::FORGOTTEN; }
+  bool is_forgotten() const { return record_.use() == wire::DiskRecord::FORGOTTEN; }
+  bool is_read_only() const { return failure_ && failure_->kind == Failure::Kind::read_only; }
+  bool is_readable() const { return (!failure_ || is_read_only()) && !is_forgotten(); }
   bool is_active() const { return !failure_ && record_.use() == wire::DiskRecord::ACTIVE; }
   IoScheduler& scheduler() { return scheduler_; }
+
+  /// The node adds the writes of its records to those of the first disk.
+  PendingRequests& writes() { return writes_; }
+  bool is_stalled() const { return writes_.oldest() > kStalledAfter; }
+
+  /// Returns true while any request to a further disk is running, even if it has timed out.
+  bool is_busy() const { return !pending_.empty(); }
+
   /// Returns what space() has found last.
   const DiskSpace& last_space() const { return space_; }
   std::uint64_t filesystem() const { return filesystem_; }
@@ -46,10 +60,23 @@ class BlockDisk final : public Volume {
   const Tally& stored() const { return stored_; }
   void count(const Tally& change) { stored_.add(change); }
 
-  /// These three are for further disks. Only an empty directory gets a marker, and only with `is_new`.
-  std::string marker() const;
+  // ---- For further disks ----
+
+  std::string marker() const { return marker_of(record_.identity()); }
   awaitable<Result<VolumeProbe>> probe();
-  awaitable<Result<void>> open(bool is_new);
+
+  /// With `known` the disk must have its marker, and no other owner. `empty` also lets an empty directory get the
+  /// marker, and `foreign` takes the disk from its owner. A part of `owner` that is empty is not checked.
+  enum class Opens : std::uint8_t { known, empty, foreign };
+  awaitable<Result<void>> open(Opens what, DiskOwner owner);
+
+  /// Returns what the marker said when the disk was opened.
+  const DiskOwner& owner() const { return owner_; }
+
+  /// Tests a failed disk, and returns true if it works again. Each relapse makes the next test wait longer.
+  awaitable<bool> recover(DiskOwner owner);
+
+  void close_files() { extra_->close_files(); }
 
   awaitable<Result<void>> put_file(std::string name, std::vector<Bytes> pieces, Room purpose) override;
   awaitable<Result<Bytes>> read_file(std::string name, std::uint64_t offset, std::size_t size) override;
@@ -63,7 +90,11 @@ class BlockDisk final : public Volume {
   awaitable<Result<T>> with_timeout(awaitable<Result<T>> request);
   template <class T, class Start>
   awaitable<Result<T>> unless_failed(Start start);
-  void fail(std::string why, bool may_return);
+  awaitable<Result<void>> attach(Opens what, DiskOwner owner);
+  awaitable<Result<void>> test_write();
+  awaitable<void> test_read();
+  awaitable<Result<Bytes>> count_errors(awaitable<Result<Bytes>> reading);
+  void fail(std::string why, Failure::Kind kind);
 
   Runtime& runtime_;
   TaskGroup& tasks_;
@@ -72,7 +103,13 @@ class BlockDisk final : public Volume {
   Volume& volume_;
   std::function<void()> failed_;
   IoScheduler scheduler_{runtime_};
+  PendingRequests pending_{runtime_}, writes_{runtime_};
   std::optional<Failure> failure_;
+  DiskOwner owner_;
+  int read_errors_ = 0;  ///< So many reads in a row have failed.
+  Duration test_pause_{};
+  Time test_at_{};
+  std::string test_cursor_;
   DiskSpace space_;
   std::uint64_t filesystem_ = 0;
   Tally stored_;

@@ -64,6 +64,7 @@ void BlockStore::disks_changed() {
 // ---- Tallies ----
 
 awaitable<Result<void>> BlockStore::edit(std::function<void(IndexEdit&)> change, Sync sync) {
+  const auto noted = disks_.first().writes().begin();
   const auto changes = std::make_shared<Tallies>();
   auto done = co_await disk_.update([change = std::move(change), changes](const RecordView& view) {
     IndexEdit index(view);

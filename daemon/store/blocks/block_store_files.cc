@@ -87,7 +87,7 @@ awaitable<Result<void>> BlockStore::to_the_end(awaitable<Result<void>> change) {
 awaitable<Result<void>> BlockStore::put(BlockName name, Part shard, Priority priority) {
   CO_TRY_VOID(check_id(name.id));
   CO_TRY(auto header, BlockHeader::of(name, shard));
-  if (purpose_of(priority) == Room::blocks && header.length > disks_.left_below_limit())
+  if (priority == Priority::encode ? !disks_.has_space_to_convert() : header.length > disks_.left_below_limit())
     co_return Error{Errc::disk_full, "this node has reached its --capacity"};
   if (is_rate_limited(priority)) CO_TRY_VOID(co_await rate_limit_.take(header.length));
   co_return co_await to_the_end(write(std::move(name), std::move(shard.bytes), std::move(header), priority));
@@ -391,7 +391,8 @@ awaitable<Result<void>> BlockStore::enter(DiskNumber number, std::vector<BlockNa
           }
         },
         Sync::yes));
-    for (auto& file : *surplus) CO_TRY_VOID(co_await disk.erase_file(std::move(file)));
+    // A disk that is read-only keeps them.
+    for (auto& file : *surplus) std::ignore = co_await disk.erase_file(std::move(file));
   }
   for (const auto arc : arcs) changed_(arc);
   co_return Result<void>();

@@ -4,6 +4,7 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
+#include <functional>
 
 #include "daemon/store/records/log_record.h"
 #include "proto/base/at_once.h"
@@ -15,14 +16,6 @@ namespace {
 
 constexpr std::string_view kDisksKey = "z";
 constexpr Duration kWatchSpaceEvery = 250ms, kLookForDiskEvery = 2s;
-
-std::uint64_t capacity_of(const BlockDisk& disk) {
-  return disk.stored().bytes + disk.last_space().free;
-}
-
-bool is_forgotten(const BlockDisk& disk) {
-  return disk.record().use() == wire::DiskRecord::FORGOTTEN;
-}
 
 }  // namespace
 
@@ -61,9 +54,9 @@ awaitable<Result<std::vector<std::string>>> Disks::load(std::vector<std::string>
   std::set<std::string> remembered;
   for (const auto& record : known.disks()) {
     disks_[static_cast<DiskNumber>(record.number())] = make(record);
+    if (record.use() == wire::DiskRecord::FORGOTTEN) continue;
     remembered.insert(record.path());
-    if (record.use() != wire::DiskRecord::FORGOTTEN && std::ranges::count(paths, record.path()) == 0)
-      paths.push_back(record.path());
+    if (std::ranges::count(paths, record.path()) == 0) paths.push_back(record.path());
   }
   std::vector<Result<VolumeProbe>> found(paths.size());
   CO_TRY_VOID(co_await at_once(runtime_, paths.size(), kDisksMax, [&](std::size_t i) -> awaitable<Result<void>> {
@@ -74,7 +67,7 @@ awaitable<Result<std::vector<std::string>>> Disks::load(std::vector<std::string>
   bool has_moved = false;
   for (std::size_t i = 0; i < paths.size(); ++i) {
     auto* disk = found[i] ? with_marker(found[i]->marker) : nullptr;
-    if (disk == nullptr || is_forgotten(*disk)) continue;
+    if (disk == nullptr || disk->is_forgotten()) continue;
     if (disk->is_readable())
       co_return Error{Errc::invalid,
                       fmt::format("{} and {} are the same disk: give it once", disk->record().path(), paths[i])};
@@ -83,25 +76,50 @@ awaitable<Result<std::vector<std::string>>> Disks::load(std::vector<std::string>
       has_moved = true;
     }
     remembered.insert(paths[i]);
-    std::ignore = co_await disk->open(false);
+    std::ignore = co_await disk->open(BlockDisk::Opens::known, owner_);
   }
   std::vector<std::string> fresh;
   std::map<std::uint64_t, std::string> filesystems;
   for (std::size_t i = 0; i < paths.size(); ++i) {
     // A remembered path is never taken as new: the disk that belongs there may only be unmounted.
-    if (remembered.contains(paths[i])) continue;
+    if (remembered.contains(paths[i]) || is_left_out(paths[i], found[i])) continue;
     CO_TRY(const auto probe, found[i]);
-    CO_TRY_VOID(check_new(paths[i], probe));
+    const bool may_adopt = probe.marker && !owner_.node.empty() && owner_.ring.empty();
+    CO_TRY_VOID(may_adopt ? check_filesystem(paths[i], probe, nullptr) : check_new(paths[i], probe));
     if (const auto [other, is_first] = filesystems.emplace(probe.filesystem, paths[i]); !is_first)
       co_return Error{Errc::invalid,
                       fmt::format("{} is on the same filesystem as {}: give each disk once", paths[i], other->second)};
     fresh.push_back(paths[i]);
   }
-  std::erase_if(candidates_,
-                [](const auto& one) { return one.second->failure().value_or(BlockDisk::Failure()).may_return; });
-  if (has_moved) CO_TRY_VOID(co_await save());
+  std::erase_if(candidates_, [](const auto& one) { return !one.second->is_busy(); });
+  // The sizes must be known at a start without the disks. A node must also start on a disk that is full.
+  const bool has_new_sizes = std::ranges::any_of(known.disks(), [this](const auto& record) {
+    return record.size() == 0 && disks_.at(static_cast<DiskNumber>(record.number()))->record().size() != 0;
+  });
+  if (has_moved || has_new_sizes)
+    if (const auto saved = co_await save(); !saved && has_moved) co_return saved.error();
   CO_TRY_VOID(co_await first().space());
   co_return fresh;
+}
+
+/// The configuration may go on naming a disk that was forgotten, and that must not keep the node from starting.
+bool Disks::is_left_out(const std::string& path, const Result<VolumeProbe>& found) {
+  const auto* forgotten = found ? with_marker(found->marker) : nullptr;
+  const auto was_here = [&](const auto& one) { return one.second->record().path() == path; };
+  if (forgotten == nullptr && std::ranges::none_of(disks_, was_here)) return false;
+  auto usable = found ? check_new(path, *found) : found.error();
+  if (forgotten != nullptr) usable = Error{Errc::not_permitted, "it was removed with chordfs disk forget"};
+  if (!usable) left_out_.push_back(fmt::format("{} is not used: {}", path, usable.error().context));
+  return !usable;
+}
+
+Result<void> Disks::set_owner(DiskOwner owner) {
+  for (const auto* disk : all())
+    if (const auto& ring = disk->owner().ring; !ring.empty() && !owner.ring.empty() && ring != owner.ring)
+      return {Errc::not_permitted, fmt::format("{} has blocks of ring {}, and this node is in ring {}",
+                                               disk->record().path(), ring.brief(), owner.ring.brief())};
+  owner_ = owner;
+  return {};
 }
 
 BlockDisk& Disks::move_to(BlockDisk& disk, const std::string& path) {
@@ -116,9 +134,11 @@ BlockDisk& Disks::move_to(BlockDisk& disk, const std::string& path) {
 
 void Disks::start() {
   is_started_ = true;
+  for (const auto& why : left_out_)
+    spdlog::error("{}. Take it out of the node's options, or run chordfs disk add", printable(why));
   for (const auto& [number, disk] : disks_) {
     if (number != 0) tasks_.spawn("watch a disk", watch(number));
-    if (disk->failure() && !is_forgotten(*disk))
+    if (disk->failure() && !disk->is_forgotten())
       spdlog::error("the node is running without its disk {}: {}. See chordfs disk ls",
                     printable(disk->record().path()), disk->failure()->why);
   }
@@ -132,21 +152,23 @@ awaitable<void> Disks::stop() {
 awaitable<void> Disks::watch(DiskNumber number) {
   for (;;) {
     auto& disk = *disks_.at(number);
-    if (disk.is_readable()) {
+    if (disk.is_forgotten()) {
+      // A read that was running may have left its file open.
+      disk.close_files();
+    } else if (!disk.failure()) {
       std::ignore = co_await disk.space();
-    } else if (!is_forgotten(disk) && disk.failure()->may_return && co_await disk.open(false)) {
+    } else if (co_await disk.recover(owner_)) {
       spdlog::info("the disk {} is back", printable(disk.record().path()));
       changed_();
     }
-    co_await runtime_.sleep(runtime_.jitter(disk.is_readable() ? kWatchSpaceEvery : kLookForDiskEvery));
+    co_await runtime_.sleep(
+        runtime_.jitter(disk.is_readable() && !disk.failure() ? kWatchSpaceEvery : kLookForDiskEvery));
   }
 }
 
-// ---- Commands ----
-
 BlockDisk* Disks::with_path(const std::string& path) const {
   for (const auto& [number, disk] : disks_)
-    if (disk->record().path() == path && !is_forgotten(*disk)) return disk.get();
+    if (disk->record().path() == path && !disk->is_forgotten()) return disk.get();
   return nullptr;
 }
 
@@ -154,108 +176,6 @@ BlockDisk* Disks::with_marker(const std::optional<std::string>& marker) const {
   for (const auto& [number, disk] : disks_)
     if (number != 0 && disk->marker() == marker) return disk.get();
   return nullptr;
-}
-
-Result<BlockDisk*> Disks::further_disk(const std::string& path) const {
-  auto* disk = with_path(path);
-  if (disk == nullptr) return {Errc::not_found, path + " is not a disk of this node: see chordfs disk ls"};
-  if (disk->number() == 0)
-    return {Errc::not_permitted,
-            path + " holds the node's metadata: to replace it, run chordfs leave, then join again"};
-  return disk;
-}
-
-Result<void> Disks::check_filesystem(const std::string& path, const VolumeProbe& found, const BlockDisk* known) const {
-  for (const auto& [number, other] : disks_)
-    if (other.get() != known && other->is_readable() && other->filesystem() == found.filesystem)
-      return {Errc::invalid, fmt::format("{} is on the same filesystem as {}: is its disk mounted? Give each disk once",
-                                         path, other->record().path())};
-  return {};
-}
-
-Result<void> Disks::check_new(const std::string& path, const VolumeProbe& found) const {
-  if (found.marker)
-    return {Errc::not_permitted,
-            path + " is a disk of another node. If that node is permanently gone, empty the disk first"};
-  TRY_VOID(check_filesystem(path, found, nullptr));
-  if (!found.is_empty) return {Errc::not_permitted, path + " is not empty: name an empty directory on that disk"};
-  if (all().size() >= kDisksMax) return {Errc::invalid, fmt::format("a node can have at most {} disks", kDisksMax)};
-  return {};
-}
-
-awaitable<Result<void>> Disks::add(std::string path) {
-  const auto turn = co_await one_command_.acquire();
-  if (!path.starts_with('/') || path.contains('\0'))
-    co_return Error{Errc::invalid, "the path of a disk must be absolute"};
-  const auto* there = with_path(path);
-  if (there != nullptr && there->is_active()) co_return Error{Errc::exists, path + " is a disk of this node already"};
-  const auto probed = co_await candidate(path).probe();
-  if (const auto& failure = candidate(path).failure(); failure && failure->may_return) candidates_.erase(path);
-  CO_TRY(const auto found, probed);
-  auto* disk = with_marker(found.marker);
-  if (there != nullptr && there != disk)
-    co_return Error{
-        Errc::not_permitted,
-        fmt::format("the disk that belongs at {} is missing. Mount it, or remove it with chordfs disk forget", path)};
-  if (disk != nullptr && disk != there && disk->is_readable())
-    co_return Error{Errc::exists,
-                    fmt::format("{} is already in use as the disk {} of this node", path, disk->record().path())};
-  CO_TRY_VOID(disk != nullptr ? check_filesystem(path, found, disk) : check_new(path, found));
-  if (disk == nullptr) {
-    auto record = candidate(path).record();
-    candidates_.erase(path);
-    record.set_number(disks_.rbegin()->first + 1U);
-    // The record is durable before the marker, so that a crash leaves no disk that seems to be another node's.
-    record.set_use(wire::DiskRecord::FORGOTTEN);
-    disk = (disks_[static_cast<DiskNumber>(record.number())] = make(record)).get();
-    if (is_started_) tasks_.spawn("watch a disk", watch(disk->number()));
-    CO_TRY_VOID(co_await save());
-  } else if (disk->record().path() != path) {
-    disk = &move_to(*disk, path);
-  }
-  CO_TRY_VOID(co_await disk->open(true));
-  disk->set_use(wire::DiskRecord::ACTIVE);
-  CO_TRY_VOID(co_await save());
-  spdlog::info("the disk {} was added and now stores blocks", printable(path));
-  changed_();
-  co_return Result<void>();
-}
-
-awaitable<Result<void>> Disks::drain(std::string path) {
-  const auto turn = co_await one_command_.acquire();
-  CO_TRY(auto* disk, further_disk(path));
-  if (const auto& failure = disk->failure())
-    co_return Error{Errc::io_error,
-                    fmt::format("{} has failed ({}): remove it with chordfs disk forget", path, failure->why)};
-  const auto before = disk->record().use();
-  disk->set_use(wire::DiskRecord::DRAINING);
-  std::uint64_t needed = 0, free = 0;
-  for (const auto* other : all()) {
-    if (other->record().use() == wire::DiskRecord::DRAINING) needed += other->stored().bytes;
-    if (takes_blocks(*other)) free += other->last_space().free;
-  }
-  if (needed > free) {
-    disk->set_use(before);
-    co_return Error{
-        Errc::disk_full,
-        fmt::format("{} MiB would have to move, and the node's other disks have {} MiB free: add a disk first",
-                    needed >> 20U, free >> 20U)};
-  }
-  co_return co_await save();
-}
-
-awaitable<Result<void>> Disks::forget(std::string path) {
-  const auto turn = co_await one_command_.acquire();
-  CO_TRY(auto* disk, further_disk(path));
-  if (!disk->failure() && (disk->is_active() || disk->stored().blocks > 0))
-    co_return Error{Errc::not_permitted,
-                    fmt::format("{} is working and holds {} blocks: empty it with chordfs disk drain first", path,
-                                disk->stored().blocks)};
-  disk->set_use(wire::DiskRecord::FORGOTTEN);
-  CO_TRY_VOID(co_await save());
-  spdlog::info("the disk {} is forgotten: the node no longer uses it", printable(path));
-  changed_();
-  co_return Result<void>();
 }
 
 awaitable<Result<void>> Disks::save() {
@@ -282,25 +202,64 @@ bool Disks::is_readable(DiskNumber number) const {
 std::vector<BlockDisk*> Disks::all() const {
   std::vector<BlockDisk*> disks;
   for (const auto& [number, disk] : disks_)
-    if (!is_forgotten(*disk)) disks.push_back(disk.get());
+    if (!disk->is_forgotten()) disks.push_back(disk.get());
   return disks;
 }
 
+bool Disks::is_for_metadata(const BlockDisk& disk) const {
+  if (disk.number() != 0) return false;
+  // Failed disks count too, because their blocks would flood this one.
+  auto total = disk.last_space().total;
+  for (const auto& [number, other] : disks_) total += other->record().size() / sharers_of(*other);
+  return disk.last_space().total < total / 10;
+}
+
 bool Disks::takes_blocks(const BlockDisk& disk) const {
-  if (disk.number() != 0) return disk.is_active();
-  std::uint64_t total = 0;
-  for (const auto& [number, other] : disks_) total += other->is_active() ? other->last_space().total : 0;
-  return disk.last_space().total >= total / 10;
+  if (!is_for_metadata(disk)) return disk.is_active();
+  return std::ranges::none_of(disks_, [](const auto& one) { return one.first != 0 && one.second->is_active(); });
+}
+
+std::uint64_t Disks::sharers_of(const BlockDisk& disk) const {
+  const auto pool = disk.last_space().pool;
+  const auto shares = [&](const auto& one) {
+    return one.second.get() == &disk || (pool != 0 && one.second->is_active() && one.second->last_space().pool == pool);
+  };
+  return static_cast<std::uint64_t>(std::ranges::count_if(disks_, shares));
+}
+
+std::uint64_t Disks::total_of(const BlockDisk& disk) const {
+  return disk.last_space().total / sharers_of(disk) / (is_for_metadata(disk) ? 2 : 1);
+}
+
+std::uint64_t Disks::free_of(const BlockDisk& disk) const {
+  if (!takes_blocks(disk)) return 0;
+  const auto& space = disk.last_space();
+  const auto kept = is_for_metadata(disk) ? space.total / 2 : 0;
+  return (space.free - std::min(space.free, kept)) / sharers_of(disk);
+}
+
+/// The capacity must not change as blocks come and go, or the planner would move them to and fro.
+std::uint64_t Disks::capacity_of(const BlockDisk& disk) const {
+  if (!takes_blocks(disk)) return 0;
+  const auto& stored = disk.stored();
+  const auto spare = disk.last_space().free_without_inodes;
+  return free_of(disk) + std::min(stored.bytes + spare, std::max(stored.bytes, stored.blocks * kBytesPerInode));
 }
 
 std::vector<BlockDisk*> Disks::targets() const {
   auto disks = all();
-  std::erase_if(disks, [this](const BlockDisk* disk) { return !takes_blocks(*disk); });
+  std::erase_if(disks, [this](const BlockDisk* disk) {
+    return !takes_blocks(*disk) || (is_for_metadata(*disk) && free_of(*disk) == 0);
+  });
+  if (disks.size() < 2) return disks;
+  const auto is_prompt = [](const BlockDisk* disk) { return !disk->is_stalled() && disk->last_space().free > 0; };
+  if (std::ranges::any_of(disks, is_prompt)) std::erase_if(disks, std::mem_fn(&BlockDisk::is_stalled));
+
   std::ranges::sort(disks, std::greater(),
                     [](const BlockDisk* disk) { return std::pair(disk->last_space().free, disk->number()); });
   std::uint64_t free = 0;
   for (const auto* disk : disks) free += disk->last_space().free;
-  if (disks.size() < 2 || free == 0) return disks;
+  if (free == 0) return disks;
   auto drawn = disks.begin();
   for (auto left = runtime_.below(free); left >= (*drawn)->last_space().free; ++drawn)
     left -= (*drawn)->last_space().free;
@@ -310,19 +269,35 @@ std::vector<BlockDisk*> Disks::targets() const {
 
 std::uint64_t Disks::capacity() const {
   std::uint64_t capacity = 0;
-  for (const auto* disk : all()) capacity += takes_blocks(*disk) ? capacity_of(*disk) : 0;
+  for (const auto* disk : all()) capacity += capacity_of(*disk);
   return std::min(capacity, limit_);
 }
 
-std::uint64_t Disks::left_below_limit() const {
+std::uint64_t Disks::free() const {
+  std::uint64_t free = 0;
+  for (const auto* disk : all()) free += free_of(*disk);
+  return std::min(free, left_below_limit());
+}
+
+std::uint64_t Disks::stored_bytes() const {
   std::uint64_t stored = 0;
-  for (const auto& [number, disk] : disks_) stored += disk->is_readable() ? disk->stored().bytes : 0;
-  return limit_ - std::min(limit_, stored);
+  for (const auto& [number, disk] : disks_)
+    stored += disk->is_readable() && !disk->failure() ? disk->stored().bytes : 0;
+  return stored;
+}
+
+std::uint64_t Disks::left_below_limit() const {
+  return limit_ - std::min(limit_, stored_bytes());
+}
+
+bool Disks::has_space_to_convert() const {
+  const auto stored = stored_bytes();
+  return stored <= limit_ || stored - limit_ < std::max<std::uint64_t>(limit_ / 100, kBlockBytesMax);
 }
 
 bool Disks::has_just_failed(DiskNumber number, Duration time) const {
   const auto* disk = find(number);
-  if (disk == nullptr || is_forgotten(*disk)) return false;
+  if (disk == nullptr || disk->is_forgotten()) return false;
   const auto& failure = disk->failure();
   return failure && runtime_.now() < failure->since + time;
 }
@@ -332,13 +307,10 @@ awaitable<Result<DiskSpace>> Disks::space() {
   DiskSpace sum{.total = 0, .free = 0, .used = records.used, .room = Room::copies};
   for (const auto* disk : all()) {
     sum.used += disk->is_readable() ? disk->stored().bytes : 0;
-    if (!takes_blocks(*disk)) continue;
-    sum.total += disk->last_space().total;
-    sum.free += disk->last_space().free;
+    sum.total += takes_blocks(*disk) ? total_of(*disk) : 0;
   }
   sum.total = std::min(sum.total, limit_);
-  const auto left = left_below_limit();
-  sum.free = left < kBlockBytesMax ? 0 : std::min(sum.free, left);
+  sum.free = left_below_limit() < kBlockBytesMax ? 0 : free();
   // Each block needs an entry in the records.
   if (records.room > Room::copies) sum.free = 0;
   sum.room = sum.free > 0 ? Room::blocks : std::max(records.room, Room::copies);
@@ -357,8 +329,12 @@ void Disks::add_status(wire::BlockStatus& status) const {
     row.set_path(disk->record().path());
     row.set_state(std::string(state_of(*disk)));
     if (const auto& failure = disk->failure()) row.set_failure(failure->why);
-    row.set_total(disk->last_space().total);
-    row.set_free(disk->failure() ? 0 : disk->last_space().free);
+    row.set_total(disk->last_space().total / sharers_of(*disk));
+    row.set_free(disk->failure() ? 0 : disk->last_space().free / sharers_of(*disk));
+    row.set_read_only(disk->is_read_only());
+    row.set_pool(disk->last_space().pool);
+    row.set_identity(disk->record().identity());
+    row.set_adoption(disk->record().adoption());
     row.set_blocks(disk->stored().blocks);
     row.set_block_bytes(disk->stored().bytes);
   }

@@ -24,8 +24,12 @@ class Disks {
   /// `changed` is called when a disk fails, returns, is added or is forgotten.
   Disks(Runtime& runtime, Disk& first, std::function<void()> changed);
 
+  /// Markers name this owner from now on. Call it before load() with what is known, and again with the ring.
+  /// not_permitted: an open disk belongs to another ring.
+  Result<void> set_owner(DiskOwner owner);
+
   /// Opens the remembered disks, and those of `paths` that are remembered under another path. Returns the paths that
-  /// are new, once it has checked that they can be added.
+  /// are new, once it has checked that they can be added. A node that is in no ring yet also gets those of other nodes.
   awaitable<Result<std::vector<std::string>>> load(std::vector<std::string> paths);
   /// Watches the free space and the health of further disks, and looks for absent ones.
   void start();
@@ -34,7 +38,25 @@ class Disks {
   /// Also makes a known disk active again that was drained, or has failed and was repaired.
   awaitable<Result<void>> add(std::string path);
   awaitable<Result<void>> drain(std::string path);
-  awaitable<Result<void>> forget(std::string path);
+
+  /// A disk that can be read and has blocks is given up only with `force`.
+  awaitable<Result<void>> forget(std::string path, bool force = false);
+
+  struct Marked {
+    Uuid identity;
+    DiskOwner owner;
+  };
+  /// Returns nothing for a directory without a marker.
+  awaitable<Result<std::optional<Marked>>> read_marker(std::string path);
+
+  /// Takes a disk of another node with its blocks, which the Scrubber then indexes and checks. The caller must have
+  /// made sure that the disk belongs to this ring, and is not in use.
+  awaitable<Result<void>> adopt(std::string path, Marked marked);
+  awaitable<Result<void>> set_adoption(DiskNumber number, wire::DiskRecord::Adoption stage);
+  bool is_indexing() const;
+
+  /// Returns the identity of the node whose disk was adopted last, or an empty string.
+  std::string adopted_from() const;
 
   /// Returns null for a number that no disk has.
   BlockDisk* find(DiskNumber number) const;
@@ -42,17 +64,27 @@ class Disks {
   bool is_readable(DiskNumber number) const;
   std::vector<BlockDisk*> all() const;
 
-  /// The first disk takes no block files if it is under a tenth of the node's capacity.
+  /// A first disk that is under a tenth of the node's capacity is for metadata. It takes block files only while no
+  /// other disk does, and keeps half of its space free then.
   bool takes_blocks(const BlockDisk& disk) const;
-  /// Returns the disks that take blocks. The first is drawn in proportion to free space, and the emptiest follows.
+  /// Returns how many more bytes of blocks the disk can take. Directories that share their space get a part each.
+  std::uint64_t free_of(const BlockDisk& disk) const;
+  std::uint64_t capacity_of(const BlockDisk& disk) const;
+
+  /// Returns the disks that take blocks, without stalled ones if there are others. The first is drawn in proportion to
+  /// free space, and the emptiest follows.
   std::vector<BlockDisk*> targets() const;
-  /// The node stores at most so many bytes of blocks, but for repairs. Zero lifts the limit.
+  /// The node stores at most so many bytes of blocks. Zero lifts the limit.
   void set_limit(std::uint64_t bytes) { limit_ = bytes == 0 ? std::numeric_limits<std::uint64_t>::max() : bytes; }
   std::uint64_t left_below_limit() const;
+
+  /// A conversion to a code frees space, so it may pass the limit by a little.
+  bool has_space_to_convert() const;
   /// Returns true if the disk has failed less than `time` ago, and is not forgotten.
   bool has_just_failed(DiskNumber number, Duration time) const;
   /// Returns how many bytes of blocks the disks can hold.
   std::uint64_t capacity() const;
+  std::uint64_t free() const;
   /// Looks at the first disk, and adds what was last seen of the others.
   awaitable<Result<DiskSpace>> space();
   void add_status(wire::BlockStatus& status) const;
@@ -66,6 +98,15 @@ class Disks {
   BlockDisk* with_marker(const std::optional<std::string>& marker) const;
   Result<void> check_filesystem(const std::string& path, const VolumeProbe& found, const BlockDisk* known) const;
   Result<void> check_new(const std::string& path, const VolumeProbe& found) const;
+  /// Returns true if the path is that of a forgotten disk and cannot be used.
+  bool is_left_out(const std::string& path, const Result<VolumeProbe>& found);
+  awaitable<Result<VolumeProbe>> probe(std::string path);
+  BlockDisk& add_record(wire::DiskRecord record);
+  awaitable<Result<void>> activate(BlockDisk& disk, BlockDisk::Opens what);
+  bool is_for_metadata(const BlockDisk& disk) const;
+  std::uint64_t sharers_of(const BlockDisk& disk) const;
+  std::uint64_t total_of(const BlockDisk& disk) const;
+  std::uint64_t stored_bytes() const;
   BlockDisk& move_to(BlockDisk& disk, const std::string& path);
   awaitable<Result<void>> save();
   awaitable<void> watch(DiskNumber number);
@@ -80,6 +121,8 @@ class Disks {
   std::map<std::string, std::unique_ptr<BlockDisk>> candidates_;
   std::vector<std::unique_ptr<BlockDisk>> replaced_;
   Semaphore one_command_{1};
+  DiskOwner owner_;
+  std::vector<std::string> left_out_;  ///< start() logs these.
   bool is_started_ = false;
   std::uint64_t limit_ = std::numeric_limits<std::uint64_t>::max();
 };

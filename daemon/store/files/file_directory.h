@@ -31,6 +31,7 @@ class FileDirectory {
     return RecentFiles::is_part(offset, size) ? recent_.read_at_once(name, offset, size) : std::nullopt;
   }
   Result<void> erase(std::string_view name);
+  void close_files() { recent_.forget_all(); }
   /// Lists one folder, and removes from it what an earlier process left half written.
   Result<FilePage> list(const std::string& cursor) const;
   Result<std::optional<std::uint64_t>> size_of(std::string_view name) const;

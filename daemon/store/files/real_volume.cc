@@ -29,7 +29,8 @@ Result<VolumeProbe> RealVolume::look() const {
     probe.is_empty = probe.is_empty && (name == "lost+found" || name == std::string(kDiskMarker) + ".new");
   }
   if (error) return os_error(error.value(), "list " + directory_.string());
-  if (std::ifstream file(directory_ / kDiskMarker); file) std::getline(file, probe.marker.emplace());
+  if (std::ifstream file(directory_ / kDiskMarker); file)
+    std::getline(std::getline(file, probe.marker.emplace()), probe.owner);
   return probe;
 }
 
@@ -43,10 +44,24 @@ awaitable<Result<void>> RealVolume::open(std::string marker) {
     if (found.marker && found.marker != marker)
       return {Errc::not_permitted, directory_.string() + " is a different disk than the one this node used there"};
     if (!found.marker) TRY_VOID(write_durably(directory_ / kDiskMarker, marker + "\n"));
+    pool_ = pool_of(directory_.string());
     keep_from_others(directory_);
     TRY_VOID(create_directories_durably(directory_ / "blocks"));
     return files_.create_folders();
   });
+}
+
+awaitable<Result<void>> RealVolume::set_owner(std::string owner) {
+  return call_in<void>(writers_, executor_, "", [this, owner = std::move(owner)]() -> Result<void> {
+    TRY(const auto found, look());
+    if (!found.marker) return os_error(ENOENT, (directory_ / kDiskMarker).string());
+    return write_durably(directory_ / kDiskMarker, *found.marker + "\n" + owner + "\n");
+  });
+}
+
+void RealVolume::close_files() {
+  // Closing a file of a broken disk may block.
+  readers_.add({"", [this] { files_.close_files(); }, [] {}});
 }
 
 Result<FreeSpace> RealVolume::free_space() const {
@@ -100,7 +115,12 @@ awaitable<Result<Volume::Sizes>> RealVolume::sizes_of(std::vector<std::string> n
 awaitable<Result<DiskSpace>> RealVolume::space() {
   return call_in<DiskSpace>(readers_, executor_, "", [this]() -> Result<DiskSpace> {
     TRY(const auto disk, free_space());
-    return DiskSpace{.total = disk.total, .free = free_for_blocks(disk), .used = 0, .room = room_in(disk)};
+    return DiskSpace{.total = disk.total,
+                     .free = free_for_blocks(disk),
+                     .used = 0,
+                     .room = room_in(disk),
+                     .pool = pool_,
+                     .free_without_inodes = disk.free_without_inodes};
   });
 }
 

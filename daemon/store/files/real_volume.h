@@ -2,6 +2,7 @@
 // RealVolume is a further disk of a node: a directory with a marker and block files (../FORMAT.md).
 // Owner: the Disks of the node. Thread: the Runtime's. Destruction waits for the system calls that are running.
 
+#include <atomic>
 #include <filesystem>
 #include <memory>
 
@@ -17,6 +18,8 @@ class RealVolume final : public ExtraVolume {
 
   awaitable<Result<VolumeProbe>> probe() override;
   awaitable<Result<void>> open(std::string marker) override;
+  awaitable<Result<void>> set_owner(std::string owner) override;
+  void close_files() override;
   awaitable<Result<void>> put_file(std::string name, std::vector<Bytes> pieces, Room purpose) override;
   awaitable<Result<Bytes>> read_file(std::string name, std::uint64_t offset, std::size_t size) override;
   awaitable<Result<void>> erase_file(std::string name) override;
@@ -31,6 +34,7 @@ class RealVolume final : public ExtraVolume {
   const asio::any_io_executor executor_;
   const std::filesystem::path directory_;
   FileDirectory files_;
+  std::atomic<std::uint64_t> pool_ = 0;
   WorkerPool readers_{disk_threads(2)}, writers_{disk_threads(4)};
 };
 

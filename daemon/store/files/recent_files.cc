@@ -44,6 +44,12 @@ void RecentFiles::forget(const std::string& name) {
   open_.erase(name);
 }
 
+void RecentFiles::forget_all() {
+  decltype(open_) closing(open_max());
+  const std::lock_guard lock(mutex_);
+  std::swap(open_, closing);
+}
+
 std::shared_ptr<const Descriptor> RecentFiles::find(const std::string& name) {
   std::shared_ptr<const Descriptor> file;
   {

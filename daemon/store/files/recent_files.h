@@ -32,6 +32,7 @@ class RecentFiles {
   void keep(const std::string& name, Descriptor file);
   /// Call once the name is gone or stands for another file: an open file keeps its room on the disk.
   void forget(const std::string& name);
+  void forget_all();
   /// Returns null unless the file is open here and still has a name.
   std::shared_ptr<const Descriptor> find(const std::string& name);
   /// Exactly these bytes, if the file is open here and they are in the kernel's cache. Otherwise the kernel may begin

@@ -9,8 +9,12 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <filesystem>
+#include <optional>
 
 #include "daemon/store/files/os_error.h"
+#include "proto/base/process/mount_table.h"
+#include "proto/id/id.h"
 #include "proto/wire/limits.h"
 
 namespace chordfs {
@@ -75,13 +79,30 @@ Result<void> check_room(FreeSpace disk, std::uint64_t bytes, Room purpose, const
                                                     : "the metadata database")};
 }
 
+std::uint64_t pool_of(const std::string& directory) {
+  std::error_code error;
+  const auto path = std::filesystem::canonical(directory, error).string() + "/";
+  if (error) return 0;
+  std::optional<MountEntry> top;
+  for (auto& mount : read_mount_table())
+    if (path.starts_with(mount.point == "/" ? mount.point : mount.point + "/") &&
+        (!top || mount.point.size() >= top->point.size()))
+      top = std::move(mount);
+  if (!top) return 0;
+  // For all subvolumes of a btrfs the table has the device of the superblock, unlike stat(2).
+  return Id::hash(top->type == "zfs" ? top->source.substr(0, top->source.find('/')) : top->device).top();
+}
+
 Result<FreeSpace> look_at_disk(const std::string& directory) {
   struct statvfs found{};
   if (::statvfs(directory.c_str(), &found) != 0) return os_error(errno, "statvfs " + directory);
   FreeSpace disk{found.f_blocks * found.f_frsize, found.f_bavail * found.f_frsize};
-  // Each block takes an inode. Filesystems that allocate inodes as they go report none at all.
-  if (found.f_files > 0 && found.f_favail < disk.free / kMiB) disk.free = found.f_favail * kMiB;
   apply_quotas(directory, disk);
+  // Each block takes an inode. Filesystems that allocate inodes as they go report none at all.
+  if (found.f_files > 0 && found.f_favail < disk.free / kBytesPerInode) {
+    disk.free_without_inodes = disk.free - found.f_favail * kBytesPerInode;
+    disk.free -= disk.free_without_inodes;
+  }
   return disk;
 }
 

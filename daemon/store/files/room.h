@@ -20,9 +20,10 @@ enum class Room : std::uint8_t {
 };
 
 struct FreeSpace {
-  std::uint64_t total = 0, free = 0;  ///< Bytes of the file system; free for this process.
-  std::uint64_t database = 0;         ///< What the database takes of it.
-  bool has_records = true;            ///< A disk without records keeps space free only for repairs.
+  std::uint64_t total = 0, free = 0;      ///< Bytes of the file system; free for this process.
+  std::uint64_t database = 0;             ///< What the database takes of it.
+  bool has_records = true;                ///< A disk without records keeps space free only for repairs.
+  std::uint64_t free_without_inodes = 0;  ///< This is as in DiskSpace.
 };
 
 /// What stays free when something is written for this purpose. For blocks: about 0.4 % of a disk of 1 TB, a quarter of
@@ -39,6 +40,13 @@ std::uint64_t memtable_bytes_max(std::uint64_t total);
 
 /// disk_full: so many bytes for this purpose leave less free than is kept.
 Result<void> check_room(FreeSpace disk, std::uint64_t bytes, Room purpose, const std::string& where);
+
+/// Where inodes run out before the space does, each counts as so many bytes.
+inline constexpr std::uint64_t kBytesPerInode = 1U << 20;
+
+/// Returns a number for the space that the directory draws on: its filesystem, or that of a btrfs or a ZFS pool, whose
+/// subvolumes and datasets look like filesystems of their own.
+std::uint64_t pool_of(const std::string& directory);
 
 /// As much as the file system, and quotas of this user, let it have.
 Result<FreeSpace> look_at_disk(const std::string& directory);

@@ -8,14 +8,6 @@ namespace {
 
 constexpr Duration kBalanceEvery = 1s;
 
-double capacity_in(const BlockDisk& disk) {
-  return static_cast<double>(disk.stored().bytes + disk.last_space().free);
-}
-
-double fill_of(const BlockDisk* disk) {
-  return disk->last_space().free == 0 ? 1 : static_cast<double>(disk->stored().bytes) / capacity_in(*disk);
-}
-
 }  // namespace
 
 awaitable<void> DiskBalancer::stop() {
@@ -29,8 +21,14 @@ std::vector<DiskBalancer::Move> DiskBalancer::wanted_moves() const {
   if (active.size() < 2) return {};
   std::erase_if(active, [&](const BlockDisk* disk) { return !disks.takes_blocks(*disk); });
   if (active.empty()) return {};
+  const auto capacity_in = [&](const BlockDisk& disk) { return static_cast<double>(disks.capacity_of(disk)); };
+  const auto fill_of = [&](const BlockDisk* disk) {
+    const auto free = static_cast<double>(disks.free_of(*disk));
+    return free == 0 ? 1 : 1 - free / capacity_in(*disk);
+  };
   const auto [emptiest, fullest] = std::ranges::minmax(active, {}, fill_of);
   std::vector<Move> moves;
+  if (disks.free_of(*emptiest) == 0) return moves;
   for (auto* disk : disks.all())
     if (disk->is_readable() && !disks.takes_blocks(*disk) && disk->stored().blocks > 0 &&
         !(paused_ && disk->is_active()))
@@ -67,7 +65,7 @@ awaitable<Result<bool>> DiskBalancer::move_bucket(Move move, TallyKey bucket) {
   for (std::string after;;) {
     CO_TRY(const auto page, co_await blocks_.list(bucket.arc, Buckets().set(bucket.bucket), after));
     for (const auto& block : page.blocks) {
-      if (block.entry.disk != bucket.disk) continue;
+      if (block.entry.disk != bucket.disk || blocks_.disks().free_of(*move.to) == 0) continue;
       const auto moved = co_await blocks_.relocate(block.name, move.to->number(), priority);
       if (moved.code() == Errc::disk_full || moved.code() == Errc::cancelled) co_return moved.error();
       has_moved = has_moved || moved;

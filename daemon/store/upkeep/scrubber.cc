@@ -21,6 +21,7 @@ constexpr Duration kWatchDisksEvery = 1s, kExpireTombstonesEvery = std::chrono::
 void Scrubber::start() {
   tasks_.spawn("scrub blocks", scrub());
   tasks_.spawn("compare files and index", watch_disks());
+  tasks_.spawn("check adopted disks", check_adopted_disks());
 }
 
 awaitable<void> Scrubber::stop() {
@@ -100,16 +101,52 @@ awaitable<Result<wire::ScrubReply>> Scrubber::scrub_some(std::string after, Cros
   co_return reply;
 }
 
+awaitable<void> Scrubber::check_adopted_disks() {
+  auto& disks = blocks_.disks();
+  for (;; co_await runtime_.sleep(runtime_.jitter(kWatchDisksEvery))) {
+    std::set<DiskNumber> adopted;
+    for (const auto* disk : disks.all())
+      if (disk->is_readable() && disk->record().adoption() == wire::DiskRecord::CHECKING)
+        adopted.insert(disk->number());
+    if (adopted.empty() || !co_await read_blocks_on(adopted)) continue;
+    for (const auto number : adopted)
+      if (disks.is_readable(number) && disks.find(number)->record().adoption() == wire::DiskRecord::CHECKING)
+        std::ignore = co_await disks.set_adoption(number, wire::DiskRecord::DONE);
+  }
+}
+
+awaitable<Result<void>> Scrubber::read_blocks_on(std::set<DiskNumber> disks) {
+  constexpr std::size_t kBlocksPerPage = 256;
+  for (std::string after;;) {
+    CO_TRY(const auto page, co_await blocks_.list_all(after, kBlocksPerPage));
+    const auto read = [&](std::size_t i) -> awaitable<Result<void>> {
+      const auto& [name, entry, is_held] = page.blocks[i];
+      if (!disks.contains(entry.disk)) co_return Result<void>();
+      // The store itself notes a block that it cannot read.
+      while ((co_await blocks_.get(name, 0, entry.length, Priority::scrub)).code() == Errc::busy)
+        co_await runtime_.sleep(kWatchDisksEvery);
+      co_return Result<void>();
+    };
+    CO_TRY_VOID(co_await at_once(runtime_, page.blocks.size(), 2 * disks.size(), read));
+    if (!page.more) co_return Result<void>();
+    after = block_index::position_of(page.blocks.back().name);
+  }
+}
+
 // ---- Files and index ----
 
 awaitable<void> Scrubber::watch_disks() {
   std::map<DiskNumber, Time> due;
   for (auto expire_at = runtime_.now();; co_await runtime_.sleep(runtime_.jitter(kWatchDisksEvery))) {
-    std::erase_if(due, [this](const auto& one) { return !blocks_.disks().is_readable(one.first); });
+    // A read-only disk keeps the files of blocks that have moved away, and they must not be entered again.
+    const auto is_usable = [](const BlockDisk* disk) { return disk->is_readable() && !disk->failure(); };
+    std::erase_if(due, [&](const auto& one) { return !is_usable(blocks_.disks().find(one.first)); });
     for (const auto* disk : blocks_.disks().all()) {
       const auto number = disk->number();
-      if (!disk->is_readable() || (due.contains(number) && runtime_.now() < due[number])) continue;
-      const auto done = co_await reconcile(number);
+      const bool is_adopted = disk->is_readable() && disk->record().adoption() == wire::DiskRecord::INDEXING;
+      if (!is_adopted && (!is_usable(disk) || (due.contains(number) && runtime_.now() < due[number]))) continue;
+      auto done = co_await reconcile(number);
+      if (done && is_adopted) done = co_await blocks_.disks().set_adoption(number, wire::DiskRecord::CHECKING);
       if (!done)
         spdlog::debug("cannot compare the block files on disk {} with the block index: {}", number,
                       done.error().text());
@@ -131,7 +168,7 @@ awaitable<Result<void>> Scrubber::reconcile(DiskNumber number) {
       const auto some = std::span(page.names).subspan(first, std::min(BlockStore::kPageMax, page.names.size() - first));
       CO_TRY(const auto entered, co_await blocks_.adopt(number, {some.begin(), some.end()}));
       found += entered;
-      co_await runtime_.sleep(kPausePerFile * std::ssize(some));
+      if (!blocks_.disks().is_indexing()) co_await runtime_.sleep(kPausePerFile * std::ssize(some));
     }
   } while (!page.next.empty());
   if (found >= std::max(expected, disk.stored().blocks)) co_return Result<void>();

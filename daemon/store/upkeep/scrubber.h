@@ -1,11 +1,13 @@
 #pragma once
 // The Scrubber finds what has happened to block files behind the node's back. It reads every block once in kScrubTime,
 // and continues after a restart where it was. It also compares the files of a disk with the index: after a start, when
-// the disk has come back, and once in kScrubTime.
+// the disk has come back, and once in kScrubTime. The files of an adopted disk are indexed, and then read, without
+// pauses.
 //
 // Owner: the node. Thread: the Runtime's. Call stop() before destruction. Errors stay inside, but for scrub_some().
 
 #include <map>
+#include <set>
 #include <string>
 
 #include "daemon/store/blocks/block_store.h"
@@ -32,6 +34,8 @@ class Scrubber {
  private:
   awaitable<void> scrub();
   awaitable<Result<void>> scrub_page(std::string& cursor);
+  awaitable<void> check_adopted_disks();
+  awaitable<Result<void>> read_blocks_on(std::set<DiskNumber> disks);
   awaitable<void> watch_disks();
   awaitable<Result<void>> reconcile(DiskNumber number);
   awaitable<Result<void>> find_lost_files(DiskNumber number);

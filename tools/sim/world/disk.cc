@@ -41,6 +41,7 @@ struct SimDisk::Further {
   SimDisk disk;
   std::uint64_t filesystem;
   std::optional<std::string> marker;
+  std::string owner;
   VolumeState state = VolumeState::mounted;
   std::shared_ptr<Disk> handle;  ///< It lasts until the node crashes.
 };
@@ -58,8 +59,10 @@ class SimDisk::VolumeHandle final : public ExtraVolume {
     const auto found = co_await reach();
     if (found.code() == Errc::no_block) co_return VolumeProbe{.marker = {}, .is_empty = true, .filesystem = 0};
     if (!found) co_return found.error();
-    co_return VolumeProbe{
-        .marker = (*found)->marker, .is_empty = !(*found)->marker, .filesystem = (*found)->filesystem};
+    co_return VolumeProbe{.marker = (*found)->marker,
+                          .is_empty = !(*found)->marker,
+                          .filesystem = (*found)->filesystem,
+                          .owner = (*found)->owner};
   }
   awaitable<Result<void>> open(std::string marker) override {
     CO_TRY(const auto found, co_await reach());
@@ -67,8 +70,16 @@ class SimDisk::VolumeHandle final : public ExtraVolume {
     found->marker = marker_ = marker;
     co_return Result<void>();
   }
+  awaitable<Result<void>> set_owner(std::string owner) override {
+    CO_TRY_VOID(co_await writable());
+    all_->at(path_)->owner = std::move(owner);
+    co_return Result<void>();
+  }
+
+  void close_files() override {}
+
   awaitable<Result<void>> put_file(std::string name, std::vector<Bytes> pieces, Room purpose) override {
-    CO_TRY(const auto disk, co_await opened());
+    CO_TRY(const auto disk, co_await writable());
     co_return co_await disk->put_file(std::move(name), std::move(pieces), purpose);
   }
   awaitable<Result<Bytes>> read_file(std::string name, std::uint64_t offset, std::size_t size) override {
@@ -76,7 +87,7 @@ class SimDisk::VolumeHandle final : public ExtraVolume {
     co_return co_await disk->read_file(std::move(name), offset, size);
   }
   awaitable<Result<void>> erase_file(std::string name) override {
-    CO_TRY(const auto disk, co_await opened());
+    CO_TRY(const auto disk, co_await writable());
     co_return co_await disk->erase_file(std::move(name));
   }
   awaitable<Result<FilePage>> list_files(std::string cursor) override {
@@ -99,7 +110,8 @@ class SimDisk::VolumeHandle final : public ExtraVolume {
     const auto found = all_->find(path_);
     if (found == all_->end()) co_return Error{Errc::not_found, path_ + " is no directory"};
     const auto further = found->second;
-    if (further->state == VolumeState::hung) co_await OneShot<Nothing>().wait();
+    while (further->state == VolumeState::hung) co_await runtime_.sleep(200ms);
+    if (first_->handle != owner_) co_return dead();
     if (further->state == VolumeState::broken) co_return Error{Errc::io_error, path_ + " is broken"};
     if (further->state == VolumeState::unmounted) co_return Error{Errc::no_block, path_};
     co_return further;
@@ -110,6 +122,12 @@ class SimDisk::VolumeHandle final : public ExtraVolume {
     if (!found || (*found)->marker != marker_) co_return Error{Errc::io_error, path_ + " has no marker"};
     if (!(*found)->handle) (*found)->handle = (*found)->disk.open(runtime_);
     co_return (*found)->handle;
+  }
+
+  awaitable<Result<std::shared_ptr<Disk>>> writable() {
+    CO_TRY(auto disk, co_await opened());
+    if (all_->at(path_)->state == VolumeState::read_only) co_return Error{Errc::io_error, path_ + " is read-only"};
+    co_return disk;
   }
 
   const std::shared_ptr<Furthers> all_;
@@ -417,9 +435,13 @@ void SimDisk::crash(Crash kind) {
     platter_->crash(kind, {}, {});
 }
 
-void SimDisk::wipe() {
+void SimDisk::wipe_first() {
   crash(Crash::process_kill);
   platter_ = std::make_shared<Platter>(platter_->world, platter_->options);
+}
+
+void SimDisk::wipe() {
+  wipe_first();
   for (const auto& [path, further] : Furthers(*further_)) attach(path, further->disk.options().capacity_bytes);
 }
 

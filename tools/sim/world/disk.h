@@ -54,7 +54,8 @@ enum class VolumeState : std::uint8_t {
   mounted,
   unmounted,  ///< Its directory is empty.
   broken,     ///< Every request fails, and its files are lost.
-  hung,       ///< No request ends.
+  hung,       ///< No request ends until the state changes.
+  read_only,  ///< Every write fails.
 };
 
 class Platter;
@@ -73,6 +74,9 @@ class SimDisk {
   void crash(Crash kind);
   /// An empty disk, as from the shop; kills the handle.
   void wipe();
+  /// The same, but the further disks stay as they are.
+  void wipe_first();
+
   /// The same, and yet these records are still there: a disk that was not wiped as it should be.
   void wipe_all_but(const std::string& from, const std::string& to);
 
