@@ -231,6 +231,7 @@ class Arcs {
   Signal queue_;
   bool started_ = false;  ///< Before start() messages are ignored (M13).
   Time started_at_{};
+  std::optional<Time> rolled_back_at_;
   TaskGroup tasks_;
 };
 

@@ -74,6 +74,11 @@ void Arcs::flush(const ArcPtr& arc) {
     arc->broken = Error{Errc::corrupt, *raft.fault()};
     spdlog::critical("{}: this replica of the arc has stopped serving", *raft.fault());
   }
+  if (raft.take_rolled_back() && !std::exchange(rolled_back_at_, runtime_.now()))
+    news_log_.warn(
+        "this node lacks changes that it had acknowledged: its data directory was put back to an older copy, or its "
+        "disk "
+        "has lost synced writes. It is being refilled from the other nodes. Run `chordfs verify` afterwards");
   if (raft.diverged()) {
     REACHED("diverged replica is rolled back");
     tasks_.spawn("roll a replica back", roll_back(arc));

@@ -24,6 +24,7 @@ constexpr Duration kAskTimeout = 1s;
 constexpr Duration kRetirePause = 1s;
 constexpr int kSilenceTicks = 30;
 constexpr Duration kSuspectAfter = 2s;
+constexpr Duration kRollbackShownFor = std::chrono::hours(24);
 }  // namespace
 
 void Arcs::receive(const wire::RaftFrame& frame) {
@@ -314,6 +315,7 @@ void Arcs::add_status(wire::Status& status) const {
     for (const auto& member : arc->raft->view().everybody())
       if (nodes.contains(member.node)) silent[member.node] = messenger_.address_of(member);
   const auto now = runtime_.now();
+  status.set_rolled_back(rolled_back_at_ && now < *rolled_back_at_ + kRollbackShownFor);
   for (const auto& [node, at] : silent) {
     // No brackets around an IPv6 address: older tools compare this text with one that they write without.
     status.add_suspected(fmt::format("{}:{}", at.host, at.port));

@@ -16,6 +16,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "daemon/arc/raft/log.h"
@@ -158,6 +159,10 @@ class Raft {
   std::uint64_t confirmed_round() const;
   const Progress* progress(const Replica& member) const;
   bool live(const Replica& member) const;
+  /// A leader's members may lack the entries after this index, other than those that need a snapshot anyway.
+  std::uint64_t needed_after() const;
+  /// Returns true once after this replica has found that it lacks entries which it had acknowledged.
+  bool take_rolled_back() { return std::exchange(rolled_back_, false); }
   /// A majority has been heard within the last few heartbeats.
   bool heard_majority() const;
   /// What install() did is on disk.
@@ -200,6 +205,7 @@ class Raft {
   int rank(const Replica& one) const;
   // raft_follower.cc
   void follow(const Replica& from);
+  bool detect_rollback(const Replica& from, const wire::RaftMessage& message);
   void on_append(const Replica& from, const wire::RaftMessage& message);
   void on_snapshot(const Replica& from, const wire::RaftMessage& message);
   bool take_entries(const wire::RaftMessage& message);
@@ -233,6 +239,7 @@ class Raft {
   std::optional<Replica> wanted_snapshot_;
   bool passive_ = false;
   bool gone_ = false;
+  bool rolled_back_ = false;
   std::optional<std::string> fault_;
   std::optional<std::uint64_t> diverged_;
   std::uint64_t stable_ = 0;

@@ -21,8 +21,21 @@ void Raft::follow(const Replica& from) {
   hurries_ = 0;
 }
 
+/// A replica that was put back to an older copy of its disk is in doubt, as after a power cut. The higher term makes
+/// the leader step down, which would go on counting on the lost entries and never send them again.
+bool Raft::detect_rollback(const Replica& from, const wire::RaftMessage& message) {
+  if (message.matched() <= log_.last()) return false;
+  REACHED("replica finds that it was rolled back");
+  rolled_back_ = true;
+  become_follower(hard_.term + 1, std::nullopt);
+  hard_.doubt = hard_.term;
+  reject(from, message);
+  return true;
+}
+
 void Raft::on_append(const Replica& from, const wire::RaftMessage& message) {
   if (leads()) return;  // Two leaders of a term: impossible, unless a member lies.
+  if (detect_rollback(from, message)) return;
   follow(from);
   if (message.leasing()) since_leases_ = 0;
   agreed_ = std::max(agreed_, stable());
@@ -105,7 +118,7 @@ void Raft::reject(const Replica& to, const wire::RaftMessage& message) {
 }
 
 void Raft::on_snapshot(const Replica& from, const wire::RaftMessage& message) {
-  if (leads()) return;
+  if (leads() || detect_rollback(from, message)) return;
   follow(from);
   if (message.leasing()) since_leases_ = 0;  // A snapshot message confirms rounds, too.
   const auto index = message.log_index();

@@ -33,6 +33,13 @@ bool Raft::live(const Replica& member) const {
   return known != nullptr && known->silent < kLiveTicks;
 }
 
+std::uint64_t Raft::needed_after() const {
+  auto least = log_.last();
+  for (const auto& [member, progress] : progress_)
+    if (!progress.snapshot) least = std::min(least, progress.match);
+  return least;
+}
+
 bool Raft::heard_majority() const {
   return leads() && majority(view(), [this](const Replica& voter) {
            if (voter == self_) return true;
@@ -125,6 +132,7 @@ void Raft::send_append(const Replica& to, Progress& progress, bool heartbeat) {
   message.set_commit(commit_);
   message.set_round(rounds_started_);
   message.set_leasing(leasing_);
+  message.set_matched(progress.match);
   const auto previous = progress.next - 1;
   const auto previous_term = log_.term_at(previous);
   if (!previous_term) {
