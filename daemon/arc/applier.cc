@@ -20,6 +20,9 @@ constexpr std::size_t kLogBytesMax = 2U << 20;
 /// On a full disk: else the logs of all arcs together could fill what is kept for deletions.
 TUNABLE(std::size_t, kShortLogEntriesMax, 128, 16);
 constexpr std::size_t kShortLogBytesMax = 128U << 10;
+/// A leader keeps what a silent member has missed, until all logs of the node take so much memory.
+TUNABLE(std::size_t, kKeptLogBytesMax, 256U << 20, 1);
+constexpr std::size_t kEntryOverheadBytes = 96;
 /// What a follower applies nobody waits for: all of such a while goes together.
 constexpr Duration kFollowersWait = 50ms;
 
@@ -63,16 +66,24 @@ Batch apply_all(Work& work, const RecordView& view) {
   return batch;
 }
 
-/// Cuts the log in memory; the batch does it on disk.
-void cut_if_long(Arc& arc, Time now, bool short_logs, Batch& batch) {
+/// Returns up to which index the log is to be cut, or 0.
+std::uint64_t cut_point(const Arc& arc, Time now, bool short_logs, bool keeps_missed) {
   const auto& log = arc.raft->log();
   if (log.size() < (short_logs ? kShortLogEntriesMax : kLogEntriesMax) &&
       log.bytes() < (short_logs ? kShortLogBytesMax : kLogBytesMax))
-    return;
+    return 0;
   auto up_to = std::min({arc.applied, arc.raft->stable(), log.base() + log.size() / 2});
   REACHED_IF(arc.keep_log_until > now && arc.keep_log_from < up_to, "log is kept for a snapshot transfer");
   if (arc.keep_log_until > now) up_to = std::min(up_to, arc.keep_log_from);
-  if (up_to <= log.base()) return;
+  // Cutting less than half would leave a tombstone for every few entries while a member catches up.
+  const bool is_needed = keeps_missed && !short_logs && arc.raft->needed_after() < up_to;
+  REACHED_IF(is_needed, "log is kept for a member that is behind");
+  return is_needed || up_to <= log.base() ? 0 : up_to;
+}
+
+/// Cuts the log in memory; the batch does it on disk.
+void cut_log(Arc& arc, std::uint64_t up_to, bool short_logs, Batch& batch) {
+  if (up_to == 0) return;
   REACHED("log is compacted");
   REACHED_IF(short_logs, "log is compacted for a full disk");
   arc.raft->cut(up_to);
@@ -98,6 +109,21 @@ void Applier::add(ArcPtr arc) {
   urgent_ |= arc->raft->role() != Raft::Role::follower;
   if (arcs_.empty() || urgent_) added_.notify_all();
   arcs_[arc->number] = std::move(arc);
+}
+
+void Applier::trim_logs(const std::map<ArcNumber, ArcPtr>& arcs) {
+  std::size_t bytes = 0;
+  for (const auto& [number, arc] : arcs) {
+    if (!arc->leads()) continue;
+    const auto& log = arc->raft->log();
+    if (log.size() >= kLogEntriesMax || log.bytes() >= kLogBytesMax)
+      bytes += log.bytes() + log.size() * kEntryOverheadBytes;
+  }
+  keeps_missed_ = bytes < kKeptLogBytesMax;
+  for (const auto& [number, arc] : arcs)
+    if (arc->raft && !arc->applying && !arc->replacing &&
+        cut_point(*arc, runtime_.now(), short_logs_, keeps_missed_) != 0)
+      add(arc);
 }
 
 awaitable<void> Applier::loop() {
@@ -131,13 +157,14 @@ awaitable<bool> Applier::round() {
       part.entries.emplace_back(index, entry.term);
       bytes += entry.payload.size();
     }
-    if (part.entries.empty()) continue;
+    if (part.entries.empty() && cut_point(*arc, runtime_.now(), short_logs_, keeps_missed_) == 0) continue;
     arc->applying = true;
     parts.push_back(std::move(part));
   }
   REACHED_IF(entries.size() >= kRoundEntriesMax, "round of applied entries is full");
-  if (entries.empty()) co_return true;
-  for (auto& part : parts) cut_if_long(*part.arc, runtime_.now(), short_logs_, work->cuts);
+  if (parts.empty()) co_return true;
+  for (auto& part : parts)
+    cut_log(*part.arc, cut_point(*part.arc, runtime_.now(), short_logs_, keeps_missed_), short_logs_, work->cuts);
 
   auto written = co_await when_room(
       runtime_, [&] { return disk_.update([work](const RecordView& view) { return apply_all(*work, view); }); },

@@ -30,6 +30,9 @@ class Applier {
 
   /// The arc may have something to apply.
   void add(ArcPtr arc);
+  /// Call this every second. It cuts the logs that were kept for members and are needed no more, or take too much
+  /// memory.
+  void trim_logs(const std::map<ArcNumber, ArcPtr>& arcs);
   bool full() const { return full_; }
   /// True while the disk is nearly full: long logs could fill the room that deletions need.
   void set_short_logs(bool wanted) { short_logs_ = wanted; }
@@ -49,6 +52,7 @@ class Applier {
   bool urgent_ = false;  ///< This node does not merely follow one of them: clients may wait for the answers.
   bool full_ = false;
   bool short_logs_ = false;
+  bool keeps_missed_ = true;
   TaskGroup tasks_;
 };
 

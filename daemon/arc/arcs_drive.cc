@@ -9,7 +9,7 @@ namespace chordfs {
 namespace {
 /// A new leader reports members that were silent for so long: a live one has just answered it.
 constexpr Duration kSilentSince = 500ms;
-constexpr int kTicksPerNews = 20;
+constexpr int kTicksPerNews = 20, kTicksPerTrim = 10;
 
 /// True if a flush after this tick would do nothing, as for most arcs that a node only follows. A follower that hears
 /// its leader sends nothing by itself, and every other event calls touch().
@@ -30,6 +30,7 @@ awaitable<void> Arcs::tick() {
     // While the disk is full, replicas here cannot acknowledge anything. Empty frames show others that it lives.
     if (is_full()) messenger_.greet_all();
     applier_.set_short_logs(room_.room() > Room::blocks);
+    if (ticks % kTicksPerTrim == 0) applier_.trim_logs(arcs_);
     unheard_followers_.clear();
     for (const auto& [number, arc] : arcs_) {
       if (ticks % kTicksPerNews == 0) retire_late_blocks(arc);
