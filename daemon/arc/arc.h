@@ -51,12 +51,13 @@ struct Arc {
   std::pair<std::uint64_t, Uuid> seen;  ///< View and leader at the last flush.
   std::uint64_t seen_term = 0;
 
-  // Applying, replacing and fetching write the same records, so only one of them may be at work.
-  bool applying = false;   ///< An update of the disk is under way.
-  bool replacing = false;  ///< The replica is being made or removed; messages are dropped meanwhile.
-  bool fetching = false;   ///< Its records are being fetched.
-  bool retiring = false;   ///< The replica is gone; its blocks are being handed to the members.
-  bool queued = false;     ///< Waits for the next flush.
+  // Applying, replacing and the fetch of a passive replica write the same records, so only one of them may be at work.
+  bool applying = false;              ///< An update of the disk is under way.
+  bool replacing = false;             ///< The replica is being made or removed; messages are dropped meanwhile.
+  bool fetching = false;              ///< Its records are being fetched.
+  bool lacks_space_to_stage = false;  ///< The last fetch has filled the disk.
+  bool retiring = false;              ///< The replica is gone; its blocks are being handed to the members.
+  bool queued = false;                ///< Waits for the next flush.
   /// Until `keep_log_until` the log keeps what follows this index: a replica that fetches the records needs it next.
   std::uint64_t keep_log_from = 0;
   Time keep_log_until{};

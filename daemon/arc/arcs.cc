@@ -44,7 +44,8 @@ Arcs::Arcs(Runtime& runtime, Disk& disk, BlockStore& blocks, std::shared_ptr<con
                   .find = [this](ArcNumber arc) { return find(arc); },
                   .address = [this](const Replica& replica) { return messenger_.address_of(replica); },
                   .touch = [this](const ArcPtr& arc) { touch(arc); },
-                  .fatal = hooks_.fatal}),
+                  .fatal = hooks_.fatal,
+                  .has_space = [this] { return blocks_.disks().first().last_space().room <= Room::copies; }}),
       copies_(runtime, blocks,
               {.call =
                    [this](wire::Peer to, Request request, Duration timeout) {
@@ -128,6 +129,7 @@ awaitable<Result<void>> Arcs::recover(ArcMap map) {
     });
   }));
   for (auto arc : *found) CO_TRY_VOID(co_await recover_arc(arc));
+  CO_TRY(staged_, co_await snapshots_.find_staged(*found));
   // Blocks of arcs that this node has left: start() has them handed back, because the members may lack them.
   for (auto arc : blocks_.arcs()) {
     auto& place = arcs_[arc];
@@ -212,6 +214,7 @@ void Arcs::start() {
   for (const auto& [number, arc] : arcs_) {
     copies_.changed(number);
     if (!arc->raft) tasks_.spawn("hand back", retire(arc));
+    if (arc->raft && staged_.contains(number)) snapshots_.resume(arc);
   }
 }
 
@@ -404,7 +407,7 @@ awaitable<Result<std::string>> Arcs::query(ArcNumber number, std::string query, 
   };
   if (!disk_.try_read(look)) CO_TRY_VOID(co_await disk_.read(std::move(look)));
   // If the replica was removed or filled anew during the read, the answer may rest on half of the records.
-  if (raft != arc->raft || arc->replacing || arc->fetching) co_return not_owner(number);
+  if (raft != arc->raft || arc->replacing || raft->passive()) co_return not_owner(number);
   if (looked->corrupt) co_return Error{Errc::corrupt, fmt::format("a record of arc {} failed its checksum", number)};
   co_return std::move(looked->answer);
 }

@@ -227,6 +227,7 @@ class Arcs {
   ConditionNews conditions_;
   std::uint64_t elections_ = 0;  ///< In which this node became a leader.
   std::map<ArcNumber, ArcPtr> arcs_;
+  std::set<ArcNumber> staged_;  ///< At the start these arcs had staged records.
   std::vector<ArcPtr> queued_;
   Signal queue_;
   bool started_ = false;  ///< Before start() messages are ignored (M13).

@@ -74,7 +74,7 @@ awaitable<Result<void>> Arcs::erase(ArcPtr arc, disk::ArcReplica replica, bool a
   arc->changed.notify_all();  // Ends a fetch that waits for a write of this replica: that will not come.
   while (arc->applying || arc->fetching) co_await arc->changed.wait();
   Batch batch;
-  for (char kind : {'a', 'b', 'l', 'p', 'v'})
+  for (char kind : {'a', 'b', 'g', 'h', 'l', 'p', 'v'})
     batch.erase_range(keys::of_arc(kind, number), keys::end_of_arc(kind, number));
   batch.put(keys::replica(number), seal_record(keys::replica(number), replica.SerializeAsString()));
   if (anew) put_base(batch, number, RaftLog(0, 0, ArcView{}, 0), 0, true);
@@ -343,7 +343,7 @@ void Arcs::add_status(wire::Status& status) const {
       row.set_leaderless(wire::milliseconds_of(raft.leaderless() * kRaftTick));
       row.set_last(raft.log().last());
       row.set_last_term(raft.log().last_term());
-      row.set_whole(!raft.passive() && !arc->fetching && !arc->broken);
+      row.set_whole(!raft.passive() && !arc->broken);
       for (const auto& voter : raft.view().all_voters())
         *row.add_voters() = peer_of(voter, messenger_.address_of(voter));
     }

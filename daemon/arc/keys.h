@@ -30,6 +30,14 @@ inline constexpr std::size_t kPrefixBytes = 5;
 inline std::string record(ArcNumber arc, std::string_view key) {
   return of_arc('a', arc).append(key);
 }
+/// A record of a snapshot that is being fetched while the old records stay.
+inline std::string staged_record(ArcNumber arc, std::string_view key) {
+  return of_arc('g', arc).append(key);
+}
+/// wire::ArcPage without records. It is there once all staged records are.
+inline std::string staged_header(ArcNumber arc) {
+  return of_arc('h', arc);
+}
 /// One log entry.
 inline std::string log(ArcNumber arc, std::uint64_t index) {
   return of_arc('l', arc, index);

@@ -22,6 +22,39 @@ constexpr int kTriesMax = 3;
 constexpr Duration kPause = 200ms;
 TUNABLE(int, kStableWaitMilliseconds, 1000, 10);
 constexpr Duration kStablePoll = 50ms;
+
+void fill_page(wire::ArcPage& page, const RecordView& view, std::string_view from, std::string_view to) {
+  std::size_t bytes = 0;
+  page.set_last(true);
+  view.scan(from, to, [&](std::string_view key, std::string_view value) {
+    if (bytes >= kPageBytesMax) {
+      page.set_last(false);
+      return false;
+    }
+    key.remove_prefix(keys::kPrefixBytes);
+    page.add_keys(key.data(), key.size());
+    page.add_values(value.data(), value.size());
+    bytes += key.size() + value.size();
+    return true;
+  });
+}
+
+Result<void> check_replica(const Arc& arc, const std::shared_ptr<Raft>& raft) {
+  if (raft == arc.raft && !arc.replacing) return {};
+  return {Errc::stale, "this node's replica of the arc was removed or re-created during the metadata transfer"};
+}
+
+/// A replica that is not passive may have campaigned during the transfer, or have been chosen by `chordfs recover`.
+Result<void> check_header(const Arc& arc, const std::shared_ptr<Raft>& raft, const wire::ArcPage& header) {
+  TRY_VOID(check_replica(arc, raft));
+  if (!view_from(header.view()) || header.term() == 0)
+    return {Errc::bad_message, "malformed metadata transfer: the Raft configuration is missing"};
+  const bool has_gone_on = raft->role() != Raft::Role::follower || raft->view().voters == Replicas{raft->self()};
+  if (header.index() < raft->log().base() || (!raft->passive() && has_gone_on))
+    return {Errc::stale, "the fetched metadata is older than this replica's"};
+  return {};
+}
+
 }  // namespace
 
 Snapshots::Snapshots(Runtime& runtime, Disk& disk, std::shared_ptr<const StateMachine> machine, Hooks hooks)
@@ -95,23 +128,10 @@ awaitable<Result<Reply>> Snapshots::page(wire::ArcPageRequest request) {
   arc->keep_log_until = runtime_.now() + 2 * kIdleMax;
   Reply reply;
   auto page = std::make_shared<wire::ArcPage>();
-  CO_TRY_VOID(co_await disk_.read_at(one->records,
-                                     [page, number = request.arc(), from = request.from_key()](const RecordView& view) {
-                                       std::size_t bytes = 0;
-                                       page->set_last(true);
-                                       view.scan(keys::record(number, from), keys::end_of_arc('a', number),
-                                                 [&](std::string_view key, std::string_view value) {
-                                                   if (bytes >= kPageBytesMax) {
-                                                     page->set_last(false);
-                                                     return false;
-                                                   }
-                                                   key.remove_prefix(keys::kPrefixBytes);
-                                                   page->add_keys(key.data(), key.size());
-                                                   page->add_values(value.data(), value.size());
-                                                   bytes += key.size() + value.size();
-                                                   return true;
-                                                 });
-                                     }));
+  CO_TRY_VOID(co_await disk_.read_at(
+      one->records, [page, number = request.arc(), from = request.from_key()](const RecordView& view) {
+        fill_page(*page, view, keys::record(number, from), keys::end_of_arc('a', number));
+      }));
   page->set_snapshot(id);
   page->set_index(one->index);
   page->set_term(one->term);
@@ -126,14 +146,13 @@ awaitable<Result<Reply>> Snapshots::page(wire::ArcPageRequest request) {
 
 // ---- The replica that needs them ----
 
-void Snapshots::fetch(const ArcPtr& arc, const Replica& from) {
+void Snapshots::fetch(const ArcPtr& arc, const std::optional<Replica>& from) {
   if (arc->fetching) return;
   arc->fetching = true;
-  arc->raft->set_passive(true);
   tasks_.spawn("fetch records", run(arc, from));
 }
 
-awaitable<void> Snapshots::run(ArcPtr arc, Replica from) {
+awaitable<void> Snapshots::run(ArcPtr arc, std::optional<Replica> from) {
   auto place = co_await fetching_.acquire();
   auto raft = arc->raft;
   {
@@ -141,9 +160,11 @@ awaitable<void> Snapshots::run(ArcPtr arc, Replica from) {
       arc->fetching = false;
       arc->changed.notify_all();
     });
-    while (arc->applying) co_await arc->changed.wait();
-    if (raft != nullptr && raft == arc->raft && !arc->replacing) {
-      auto copied = co_await copy(arc, raft, from);
+    if (raft != nullptr && !arc->replacing) {
+      auto copied = from ? co_await copy(arc, raft, *from) : co_await resume_staged(arc, raft);
+      if (!raft->passive())
+        if (const auto erased = co_await erase_staged(arc->number); erased.code() == Errc::io_error)
+          hooks_.fatal(erased.error());
       if (!copied) {
         REACHED("snapshot transfer begins again");
         spdlog::debug("arc {}: cannot fetch its metadata: {}", arc->number, copied.error().text());
@@ -151,7 +172,7 @@ awaitable<void> Snapshots::run(ArcPtr arc, Replica from) {
       }
     }
   }
-  hooks_.touch(arc);  // If the copy failed, the replica is still passive, and the next flush begins again.
+  hooks_.touch(arc);  // If the copy failed, the next flush or the leader's next offer begins again.
 }
 
 awaitable<Result<wire::ArcPage>> Snapshots::ask(const Replica& from, wire::ArcPageRequest ask) {
@@ -171,21 +192,36 @@ awaitable<Result<wire::ArcPage>> Snapshots::ask(const Replica& from, wire::ArcPa
 }
 
 awaitable<Result<void>> Snapshots::copy(ArcPtr arc, std::shared_ptr<Raft> raft, Replica from) {
+  wire::ArcPageRequest first;
+  first.set_arc(arc->number);
+  CO_TRY(auto page, co_await ask(from, first));
+  auto header = page;
+  header.clear_keys();
+  header.clear_values();
+  CO_TRY_VOID(check_header(*arc, raft, header));
+
+  if (!raft->passive() && hooks_.has_space() && !arc->lacks_space_to_stage) {
+    REACHED("snapshot is staged");
+    CO_TRY_VOID(co_await erase_staged(arc->number));
+    const auto staged = co_await write_pages(arc, raft, from, std::move(page), Into::stage);
+    arc->lacks_space_to_stage = staged.code() == Errc::disk_full;
+    CO_TRY_VOID(staged);
+    Batch complete;
+    const auto key = keys::staged_header(arc->number);
+    complete.put(key, seal_record(key, header.SerializeAsString()));
+    CO_TRY_VOID(co_await commit_when_room(runtime_, disk_, std::move(complete), Sync::no, hooks_.fatal));
+    co_return co_await install_staged(arc, raft, std::move(header));
+  }
+  arc->lacks_space_to_stage = false;
+  CO_TRY_VOID(co_await erase_records(arc, raft));
+  CO_TRY_VOID(co_await write_pages(arc, raft, from, std::move(page), Into::place));
+  co_return co_await install(arc, raft, std::move(header));
+}
+
+awaitable<Result<void>> Snapshots::write_pages(ArcPtr arc, std::shared_ptr<Raft> raft, Replica from, wire::ArcPage page,
+                                               Into into) {
   const auto number = arc->number;
-  wire::ArcPageRequest ask_for;
-  ask_for.set_arc(number);
-  CO_TRY(auto page, co_await ask(from, ask_for));
-  const auto index = page.index(), term = page.term(), view_index = page.view_index(), stable = page.stable();
-  auto view = view_from(page.view());
-  if (!view || term == 0)
-    co_return Error{Errc::bad_message, "malformed metadata transfer: the Raft configuration is missing"};
-  if (index < raft->log().base()) co_return Error{Errc::stale, "the fetched metadata is older than this replica's"};
-  // From here until the last page is there, the records on disk are incomplete. The log's base notes that.
-  REACHED("records are erased for a snapshot");
-  Batch begin;
-  put_base(begin, number, raft->log(), raft->stable(), true);
-  begin.erase_range(keys::of_arc('a', number), keys::end_of_arc('a', number));
-  CO_TRY_VOID(co_await commit_when_room(runtime_, disk_, std::move(begin), Sync::yes, hooks_.fatal));
+  const auto index = page.index();
   for (;;) {
     if (page.keys_size() != page.values_size())
       co_return Error{Errc::bad_message, "malformed metadata transfer: the numbers of keys and values differ"};
@@ -196,34 +232,106 @@ awaitable<Result<void>> Snapshots::copy(ArcPtr arc, std::shared_ptr<Raft> raft, 
         co_return Error{Errc::corrupt, "a metadata record was corrupted in transit: " + value.error().context};
       if (!machine_->is_record(page.keys(i), *value) || page.keys(i).size() + keys::kPrefixBytes >= kKeyBytesMax)
         co_return Error{Errc::bad_message, "malformed metadata transfer: a record is of an unknown kind"};
-      batch.put(keys::record(number, page.keys(i)), page.values(i));
+      batch.put((into == Into::stage ? keys::staged_record : keys::record)(number, page.keys(i)), page.values(i));
     }
+    if (into == Into::stage && !hooks_.has_space())
+      co_return Error{Errc::disk_full, "there is no space for a second copy of the metadata"};
     CO_TRY_VOID(co_await commit_when_room(runtime_, disk_, std::move(batch), Sync::no, hooks_.fatal));
-    if (page.last()) break;
+    if (page.last()) co_return Result<void>();
+
     if (page.keys().empty()) co_return Error{Errc::bad_message, "malformed metadata transfer: a page is empty"};
+    CO_TRY_VOID(check_replica(*arc, raft));
     REACHED("snapshot has several pages");
-    ask_for.set_snapshot(page.snapshot());
-    ask_for.set_from_key(page.keys(page.keys_size() - 1) + '\0');
-    CO_TRY(page, co_await ask(from, ask_for));
+    wire::ArcPageRequest next;
+    next.set_arc(number);
+    next.set_snapshot(page.snapshot());
+    next.set_from_key(page.keys(page.keys_size() - 1) + '\0');
+    CO_TRY(page, co_await ask(from, std::move(next)));
     if (page.index() != index)
       co_return Error{Errc::bad_message, "malformed metadata transfer: its pages are from different points in the log"};
   }
-  if (raft != arc->raft || arc->replacing)
-    co_return Error{Errc::stale,
-                    "this node's replica of the arc was removed or re-created during the metadata transfer"};
-  if (!raft->install(index, term, std::move(*view), view_index, stable, term_ends_from(page.term_ends())))
+}
+
+awaitable<Result<void>> Snapshots::resume_staged(ArcPtr arc, std::shared_ptr<Raft> raft) {
+  const auto key = keys::staged_header(arc->number);
+  const auto stored = std::make_shared<std::optional<std::string>>();
+  CO_TRY_VOID(co_await disk_.read([key, stored](const RecordView& view) { *stored = view.get(key); }));
+  if (!*stored || !raft->passive()) co_return Result<void>();
+  CO_TRY(const auto text, open_record(key, **stored));
+  wire::ArcPage header;
+  if (!header.ParseFromArray(text.data(), static_cast<int>(text.size())))
+    co_return Error{Errc::corrupt, "the header of the staged metadata is damaged"};
+  REACHED("staged snapshot is installed after a restart");
+  co_return co_await install_staged(arc, raft, std::move(header));
+}
+
+awaitable<Result<void>> Snapshots::install_staged(ArcPtr arc, std::shared_ptr<Raft> raft, wire::ArcPage header) {
+  const auto number = arc->number;
+  CO_TRY_VOID(check_header(*arc, raft, header));
+  CO_TRY_VOID(co_await erase_records(arc, raft));
+  for (std::optional<std::string> from = ""; from;) {
+    const auto page = std::make_shared<wire::ArcPage>();
+    CO_TRY_VOID(co_await disk_.read([page, number, from = *from](const RecordView& view) {
+      fill_page(*page, view, keys::staged_record(number, from), keys::staged_record(number + 1, ""));
+    }));
+    Batch batch;
+    for (int i = 0; i < page->keys_size(); ++i) batch.put(keys::record(number, page->keys(i)), page->values(i));
+    CO_TRY_VOID(co_await commit_when_room(runtime_, disk_, std::move(batch), Sync::no, hooks_.fatal));
+    from = page->last() ? std::nullopt : std::optional(page->keys(page->keys_size() - 1) + '\0');
+  }
+  co_return co_await install(arc, raft, std::move(header));
+}
+
+/// From here until install(), the records on disk are incomplete. The log's base notes that.
+awaitable<Result<void>> Snapshots::erase_records(ArcPtr arc, std::shared_ptr<Raft> raft) {
+  raft->set_passive(true);
+  while (arc->applying) co_await arc->changed.wait();
+  CO_TRY_VOID(check_replica(*arc, raft));
+  REACHED("records are erased for a snapshot");
+  Batch batch;
+  put_base(batch, arc->number, raft->log(), raft->stable(), true);
+  batch.erase_range(keys::of_arc('a', arc->number), keys::end_of_arc('a', arc->number));
+  co_return co_await commit_when_room(runtime_, disk_, std::move(batch), Sync::yes, hooks_.fatal);
+}
+
+awaitable<Result<void>> Snapshots::install(ArcPtr arc, std::shared_ptr<Raft> raft, wire::ArcPage header) {
+  CO_TRY_VOID(check_replica(*arc, raft));
+  if (!raft->install(header.index(), header.term(), view_from(header.view()).value_or(ArcView()), header.view_index(),
+                     header.stable(), term_ends_from(header.term_ends())))
     co_return Error{Errc::stale, "the fetched metadata is older than this replica's"};
   hooks_.touch(arc);
   // The log's writer writes the new base when its turn comes, and syncs it. Then the pages, which were written before,
   // are durable, too.
   while (raft == arc->raft && !arc->replacing && !raft->installed()) co_await arc->changed.wait();
-  if (raft != arc->raft || arc->replacing)
-    co_return Error{Errc::stale,
-                    "this node's replica of the arc was removed or re-created during the metadata transfer"};
-  arc->applied = index;
+  CO_TRY_VOID(check_replica(*arc, raft));
+  arc->applied = header.index();
   raft->set_passive(false);
-  spdlog::debug("arc {}: fetched its metadata up to log entry {} from {}", number, index, hooks_.address(from).text());
+  hooks_.touch(arc);
+  spdlog::debug("arc {}: fetched its metadata up to log entry {}", arc->number, header.index());
   co_return Result<void>();
+}
+
+awaitable<Result<std::set<ArcNumber>>> Snapshots::find_staged(std::vector<ArcNumber> arcs) {
+  const auto found = std::make_shared<std::set<ArcNumber>>();
+  CO_TRY_VOID(co_await disk_.read([arcs = std::move(arcs), found](const RecordView& view) {
+    for (const auto arc : arcs) {
+      if (view.get(keys::staged_header(arc))) found->insert(arc);
+      view.scan(keys::staged_record(arc, ""), keys::staged_record(arc + 1, ""), [&](auto, auto) {
+        found->insert(arc);
+        return false;
+      });
+    }
+  }));
+  co_return std::move(*found);
+}
+
+awaitable<Result<void>> Snapshots::erase_staged(ArcNumber arc) {
+  CO_TRY(const auto staged, co_await find_staged(std::vector(1, arc)));
+  if (staged.empty()) co_return Result<void>();
+  Batch batch;
+  batch.erase_range(keys::staged_record(arc, ""), keys::staged_record(arc + 1, ""));
+  batch.erase(keys::staged_header(arc));
+  co_return co_await commit_when_room(runtime_, disk_, std::move(batch), Sync::no, hooks_.fatal);
 }
 
 }  // namespace chordfs
