@@ -19,6 +19,9 @@ namespace chordfs {
 /// Raft counts time in ticks of this length.
 inline constexpr Duration kRaftTick = 100ms;
 
+/// A node whose syncs take longer, and ten times as long as those of the other voters, lets these lead.
+inline constexpr Duration kSyncTooSlowToLead = 100ms;
+
 struct Arc {
   explicit Arc(ArcNumber n) : number(n) {}
 

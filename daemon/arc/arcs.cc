@@ -34,7 +34,9 @@ Arcs::Arcs(Runtime& runtime, Disk& disk, BlockStore& blocks, std::shared_ptr<con
       messenger_(options_.self, hooks_.post),
       news_log_(runtime),
       room_(runtime, blocks.disks(), news_log_),
-      writer_(runtime, disk, {.written = [this](const ArcPtr& arc) { touch(arc); }, .fatal = hooks_.fatal}),
+      stalls_(blocks.disks().first().writes()),
+      writer_(runtime, disk, blocks.disks().first().writes(),
+              {.written = [this](const ArcPtr& arc) { touch(arc); }, .fatal = hooks_.fatal}),
       applier_(runtime, disk, machine_,
                {.applied = [this](const ArcPtr& arc) { touch(arc); },
                 .answer_lost = hooks_.answer_lost,
@@ -61,7 +63,8 @@ Arcs::Arcs(Runtime& runtime, Disk& disk, BlockStore& blocks, std::shared_ptr<con
                 .desired = hooks_.desired,
                 .room_of = [this](const Uuid& node) { return room_of(node); },
                 .evicts = [this](const Replica& member) { note_eviction(member); },
-                .touch = [this](const ArcPtr& arc) { touch(arc); }}),
+                .touch = [this](const ArcPtr& arc) { touch(arc); },
+                .is_in_maintenance = hooks_.is_in_maintenance}),
       news_(options_.evict_after),
       tasks_(runtime) {
   writer_.set_relaxed(options_.raft.relaxed);

@@ -27,6 +27,7 @@
 #include "daemon/arc/news/node_news.h"
 #include "daemon/arc/room_watch.h"
 #include "daemon/arc/snapshots.h"
+#include "daemon/arc/stall_watch.h"
 #include "daemon/store/blocks/block_store.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/rpc/transport.h"
@@ -69,6 +70,10 @@ class Arcs {
     std::function<bool()> may_have_tables;
     /// The disk failed for good: the node must stop.
     std::function<void(Error)> fatal;
+    /// Such a node leads no arc that another can lead, and is not replaced while it is silent.
+    std::function<bool(const Uuid&)> is_in_maintenance = [](const Uuid&) { return false; };
+    /// The first disk has hung, or works again.
+    std::function<void(bool)> set_offline = [](bool) {};
   };
   struct Options {
     wire::Peer self;
@@ -91,6 +96,8 @@ class Arcs {
   awaitable<void> stop();
   /// This node takes nothing new and wants to be replaced everywhere.
   void leave(Leave how);
+  /// Returns for how long a write to the first disk has hung, once this node has withdrawn from the ring for it.
+  Duration offline_for() const { return is_offline_ ? stalls_.stall() : Duration(); }
   void ring_changed();
 
   ArcPtr find(ArcNumber arc) const;
@@ -203,6 +210,7 @@ class Arcs {
   void note_unheard_followers(const Raft& raft);
   void note_eviction(const Replica& member);
   void tell_news();
+  void watch_first_disk();
 
   Runtime& runtime_;
   Disk& disk_;
@@ -215,6 +223,7 @@ class Arcs {
   Messenger messenger_;
   NewsLog news_log_;
   RoomWatch room_;
+  StallWatch stalls_;
   LogWriter writer_;
   Applier applier_;
   Snapshots snapshots_;
@@ -231,6 +240,7 @@ class Arcs {
   std::vector<ArcPtr> queued_;
   Signal queue_;
   bool started_ = false;  ///< Before start() messages are ignored (M13).
+  bool is_offline_ = false;
   Time started_at_{};
   std::optional<Time> rolled_back_at_;
   TaskGroup tasks_;

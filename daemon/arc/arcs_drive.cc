@@ -25,6 +25,7 @@ bool is_quiet(const Arc& arc) {
 awaitable<void> Arcs::tick() {
   for (int ticks = 1;; ++ticks) {
     co_await runtime_.sleep(kRaftTick);
+    watch_first_disk();
     if (ticks % kTicksPerNews == 0) tell_news();
     if (messenger_.set_room(room_of(self_))) changer_.nudge();
     // While the disk is full, replicas here cannot acknowledge anything. Empty frames show others that it lives.
@@ -40,6 +41,25 @@ awaitable<void> Arcs::tick() {
       if (!is_quiet(*arc)) touch(arc);
     }
   }
+}
+
+void Arcs::watch_first_disk() {
+  stalls_.tick(is_full());
+  messenger_.set_sync_time(std::max(writer_.recent_sync(), stalls_.stall()));
+  // Where no other node could take over, reads at least go on.
+  const auto is_only_voter = [](const auto& one) {
+    return one.second->raft && one.second->raft->view().all_voters().size() == 1 && one.second->leads();
+  };
+  const bool is_offline = stalls_.is_hung() && (is_offline_ || std::ranges::none_of(arcs_, is_only_voter));
+  if (std::exchange(is_offline_, is_offline) == is_offline) return;
+  REACHED_IF(is_offline, "node withdraws for a hung disk");
+  if (is_offline)
+    news_log_.warn(
+        "a write to this node's first disk hangs, so the node withdraws from the ring until the disk responds. "
+        "Check dmesg and smartctl -a");
+  else
+    news_log_.inform("this node's first disk responds again");
+  hooks_.set_offline(is_offline);
 }
 
 void Arcs::note_unheard_followers(const Raft& raft) {
@@ -75,11 +95,11 @@ void Arcs::flush(const ArcPtr& arc) {
     arc->broken = Error{Errc::corrupt, *raft.fault()};
     spdlog::critical("{}: this replica of the arc has stopped serving", *raft.fault());
   }
+  // This is found during the start, when the log has only errors.
   if (raft.take_rolled_back() && !std::exchange(rolled_back_at_, runtime_.now()))
-    news_log_.warn(
+    spdlog::error(
         "this node lacks changes that it had acknowledged: its data directory was put back to an older copy, or its "
-        "disk "
-        "has lost synced writes. It is being refilled from the other nodes. Run `chordfs verify` afterwards");
+        "disk has lost synced writes. It is being refilled from the other nodes. Run `chordfs verify` afterwards");
   if (raft.diverged()) {
     REACHED("diverged replica is rolled back");
     tasks_.spawn("roll a replica back", roll_back(arc));

@@ -272,7 +272,6 @@ void Arcs::note_eviction(const Replica& member) {
 void Arcs::tell_news() {
   const auto now = runtime_.now();
   const auto sync_time = writer_.recent_sync();
-  messenger_.set_sync_time(sync_time);
   for (auto& line : conditions_.look(messenger_.nodes(), sync_time, now))
     news_log_.tell(line.warns, std::move(line.text));
   // Followers do not speak to one another, so during an election each finds the other silent. That is no news.
@@ -285,7 +284,7 @@ void Arcs::tell_news() {
       if (member.node != self_ && !members.contains(member.node))
         members[member.node] = {messenger_.address_of(member),
                                 std::max(started_at_, messenger_.last_heard(member.node)), silent.contains(member.node),
-                                messenger_.is_leaving(member.node)};
+                                messenger_.is_leaving(member.node) || hooks_.is_in_maintenance(member.node)};
   for (auto& line : news_.look(members, now)) news_log_.tell(line.warns, std::move(line.text));
   for (const auto& [node, lost] : news_.take_replaced()) hooks_.lost(node, lost.at, now - lost.since);
 }

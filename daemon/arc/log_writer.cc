@@ -20,6 +20,7 @@ namespace {
 TUNABLE(std::size_t, kGroupEntriesMax, 1024, 2);
 constexpr std::size_t kGroupBytesMax = 8U << 20;
 constexpr std::size_t kTermBytes = 8;
+constexpr Duration kMeasureEvery = 250ms;
 }  // namespace
 
 std::string encode_entry(ArcNumber arc, std::uint64_t index, const LogEntry& entry) {
@@ -57,8 +58,8 @@ void put_applied(Batch& batch, ArcNumber arc, std::uint64_t index) {
   batch.put(keys::applied(arc), std::move(value));
 }
 
-LogWriter::LogWriter(Runtime& runtime, Disk& disk, Hooks hooks)
-    : runtime_(runtime), disk_(disk), hooks_(std::move(hooks)), tasks_(runtime) {}
+LogWriter::LogWriter(Runtime& runtime, Disk& disk, PendingRequests& pending, Hooks hooks)
+    : runtime_(runtime), disk_(disk), pending_(pending), hooks_(std::move(hooks)), tasks_(runtime) {}
 
 void LogWriter::start() {
   tasks_.spawn("log", write_loop());
@@ -118,9 +119,25 @@ std::vector<LogWriter::Job> LogWriter::take_group(Batch& batch) {
   return group;
 }
 
+/// Without this, an idle node would count as slow for ever.
+awaitable<void> LogWriter::measure_sync() {
+  Batch batch;
+  batch.put(keys::node("sync"), "");
+  const auto begun = runtime_.now();
+  const auto noted = pending_.begin();
+  const auto written = co_await disk_.commit(std::move(batch), Sync::yes);
+  if (written) recent_syncs_.add(runtime_.now() - begun);
+  if (written.code() == Errc::io_error) hooks_.fatal(written.error());
+}
+
 awaitable<void> LogWriter::write_loop() {
   for (;;) {
-    while (queue_.empty()) co_await added_.wait();
+    while (queue_.empty()) {
+      if (recent_sync() <= kSyncTooSlowToLead)
+        co_await added_.wait();
+      else if (!co_await added_.wait_for(runtime_, kMeasureEvery))
+        co_await measure_sync();
+    }
     Batch batch;
     auto group = take_group(batch);
     if (group.empty()) continue;
@@ -131,6 +148,7 @@ awaitable<void> LogWriter::write_loop() {
     const bool late = relaxed_ && std::ranges::all_of(group, [](const Job& job) { return job.write.may_be_late(); });
     REACHED_IF(late, "log is written without a sync");
     const auto begun = runtime_.now();
+    const auto noted = pending_.begin();
     auto written = co_await commit_when_room(
         runtime_, disk_, std::move(batch), late ? Sync::no : Sync::yes, hooks_.fatal, [this](const Error& error) {
           if (!std::exchange(full_, true))

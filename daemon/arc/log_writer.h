@@ -11,6 +11,7 @@
 
 #include "daemon/arc/arc.h"
 #include "daemon/store/disk.h"
+#include "daemon/store/pending_requests.h"
 #include "proto/base/recent_times.h"
 
 namespace chordfs {
@@ -21,7 +22,7 @@ class LogWriter {
     std::function<void(const ArcPtr&)> written;
     std::function<void(Error)> fatal;
   };
-  LogWriter(Runtime& runtime, Disk& disk, Hooks hooks);
+  LogWriter(Runtime& runtime, Disk& disk, PendingRequests& pending, Hooks hooks);
   void set_relaxed(bool relaxed) { relaxed_ = relaxed; }
 
   void start();
@@ -43,10 +44,12 @@ class LogWriter {
     Raft::Write write;
   };
   awaitable<void> write_loop();
+  awaitable<void> measure_sync();
   std::vector<Job> take_group(Batch& batch);
 
   Runtime& runtime_;
   Disk& disk_;
+  PendingRequests& pending_;
   Hooks hooks_;
   std::deque<Job> queue_;
   Signal added_;

@@ -95,6 +95,12 @@ Room Messenger::room_of(const Uuid& node) const {
   return known == nodes_.end() ? Room::growth : known->second.room;
 }
 
+Duration Messenger::sync_time_of(const Uuid& node) const {
+  if (node.bytes() == self_.node()) return sync_time_;
+  const auto known = nodes_.find(node);
+  return known == nodes_.end() ? Duration() : known->second.sync_time;
+}
+
 Time Messenger::last_heard(const Uuid& node) const {
   auto known = nodes_.find(node);
   return known == nodes_.end() ? Time{} : known->second.heard;

@@ -14,7 +14,7 @@
 namespace chordfs {
 
 /// Only for a node that is forced to leave may an arc get fewer voters.
-enum class Leave : std::uint8_t { keeps_voters, forced };
+enum class Leave : std::uint8_t { no, keeps_voters, forced };
 
 class Messenger {
  public:
@@ -23,9 +23,9 @@ class Messenger {
 
   void add(Raft::Outgoing message);
   void flush();
-  /// From now on every frame says that this node is leaving.
+  /// From now on every frame says whether this node is leaving.
   void leave(Leave how) {
-    leaving_ = true;
+    leaving_ = how != Leave::no;
     keeps_voters_ = how == Leave::keeps_voters;
   }
   /// From now on every frame says what this node's disk has room for: growth, upkeep or none. False: it said so before.
@@ -50,6 +50,8 @@ class Messenger {
   bool is_forced_to_leave(const Uuid& node) const;
   /// As it said last: growth, upkeep or none.
   Room room_of(const Uuid& node) const;
+  /// As it said last, or 0.
+  Duration sync_time_of(const Uuid& node) const;
   /// The beginning of the clock if never.
   Time last_heard(const Uuid& node) const;
 

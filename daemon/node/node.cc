@@ -271,7 +271,8 @@ void Node::make_layers() {
                                  Duration silent_for) { lost_.add(node, at, silent_for); },
                   .custody = [this](ArcNumber arc) { return block_service_->custody(arc); },
                   .may_have_tables = [this] { return block_service_->is_upgraded(); },
-                  .fatal = [this](Error error) { fail(std::move(error)); }});
+                  .fatal = [this](Error error) { fail(std::move(error)); },
+                  .set_offline = [this](bool is_offline) { transport_.set_offline(is_offline); }});
   // Where they were last: perhaps not where they were when they became members.
   for (const auto& peer : ring_->known_peers())
     if (Uuid node; Uuid::parse(peer.node(), node)) arcs_->met(node, endpoint_of(peer));

@@ -98,6 +98,13 @@ void add_fingers(const Ring& ring, wire::Status& status) {
 }  // namespace
 
 awaitable<Reply> Node::handle(Request request, Sender sender) {
+  // `chordfs status` is the one thing that is answered, so that it can say what is wrong.
+  if (transport_.is_offline() && !request.header.has_status()) {
+    auto refusal = LocalTransport::offline();
+    // After any other reply a client would keep this node as the arc's leader.
+    if (led_arc(request.header)) refusal.code = Errc::not_owner;
+    co_return error_reply(refusal);
+  }
   if (keys_.is_unknown(sender))
     if (auto known = co_await keys_.look_up(sender); !known) co_return error_reply(known.error());
   if (auto refused = keys_.refusal(sender, request.header)) co_return error_reply(*refused);
@@ -342,7 +349,8 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   for (auto& view : ring_->neighbours()) *status.add_positions() = std::move(view);
   *status.mutable_lookups() = to_wire(ring_->lookups());
   if (request.fingers()) add_fingers(*ring_, status);
-  CO_TRY(auto space, co_await blocks_->disks().space());
+  status.set_stalled_milliseconds(wire::milliseconds_of(arcs_->offline_for()));
+  CO_TRY(auto space, transport_.is_offline() ? arcs_->disk_space() : co_await blocks_->disks().space());
   status.set_disk_total(space.total);
   status.set_disk_free(space.free);
   status.set_disk_used(space.used);
@@ -358,7 +366,7 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   trees_->trash().add_status(status);
   status.set_settings(settings_->known().number());
   add_work(*status.mutable_work());
-  if (request.blocks())
+  if (request.blocks() && !transport_.is_offline())
     for (auto& row : *status.mutable_arcs()) {
       if (replica_role(row) != ReplicaRole::leader) continue;
       wire::Query query;

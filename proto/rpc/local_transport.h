@@ -12,10 +12,12 @@ class LocalTransport : public Transport {
 
   awaitable<Result<Reply>> call(Endpoint to, Request request, Duration timeout) override {
     if (handler_ && to == self_) co_return co_await handler_(std::move(request), Sender{Role::node, {}, "this node"});
+    if (is_offline_) co_return offline();
     add_news(request.header);
     co_return co_await network_.call(std::move(to), std::move(request), timeout);
   }
   void post(Endpoint to, Request request) override {
+    if (is_offline_) return;
     add_news(request.header);
     network_.post(std::move(to), std::move(request));
   }
@@ -31,6 +33,13 @@ class LocalTransport : public Transport {
     return network_.programs_below(version);
   }
   std::vector<std::string> plain_programs() const override { return network_.plain_programs(); }
+
+  /// While the node is offline, nothing leaves it.
+  void set_offline(bool is_offline) { is_offline_ = is_offline; }
+  bool is_offline() const { return is_offline_; }
+  static Error offline() {
+    return {Errc::unreachable, "the node has withdrawn from the ring, because its first disk hangs"};
+  }
 
   /// Said in every request from now on: how many keys this node knows to be revoked.
   void tell_revoked(std::uint64_t count) { revoked_ = count; }
@@ -48,6 +57,7 @@ class LocalTransport : public Transport {
   Transport& network_;
   Endpoint self_;
   Handler handler_;
+  bool is_offline_ = false;
   std::uint64_t revoked_ = 0, settings_ = 0, shortages_ = 0;
 };
 

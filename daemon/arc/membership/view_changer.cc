@@ -49,8 +49,8 @@ awaitable<void> ViewChanger::rounds() {
       if (arc->leads() && !is_full(arc->raft->self().node)) had_space_at_ = runtime_.now();
       if (!arc->leads())
         hooks_.check_membership(arc);
-      else if (!arc->serves())
-        hand_over_if_full(arc);
+      else
+        hand_over_if_unfit(arc);
       // An arc that is as it should be is not looked at each time.
       if (!arc->serves() || arc->looking || (arc->looked == news_ && runtime_.now() < arc->calm_until)) continue;
       arc->looking = true;
@@ -69,13 +69,27 @@ void ViewChanger::transfer_leadership(const ArcPtr& arc, const Uuid& to) {
   hooks_.touch(arc);
 }
 
-/// A new leader serves once it has applied what was there before. Without room for that it would wait, and nothing in
-/// the arc could be deleted, which is what makes room.
-void ViewChanger::hand_over_if_full(const ArcPtr& arc) {
+/// A leader applies only what its own disk has synced, so a slow disk there delays every change of the arc.
+bool ViewChanger::is_slow(const Raft& raft, const Uuid& node) const {
+  const auto time = messenger_.sync_time_of(node);
+  return time > kSyncTooSlowToLead && std::ranges::all_of(raft.view().voters, [&](const Replica& other) {
+           return other.node == node || !raft.live(other) || time > 10 * messenger_.sync_time_of(other.node);
+         });
+}
+
+bool ViewChanger::should_not_lead(const Raft& raft, const Uuid& node) const {
+  return is_full(node) || hooks_.is_in_maintenance(node) || is_slow(raft, node);
+}
+
+/// This waits for no change of members, and for no answer of the ring. A full node that serves is left to round(). One
+/// that does not could never apply what was there before, and nothing in the arc could be deleted to make room.
+void ViewChanger::hand_over_if_unfit(const ArcPtr& arc) {
   auto& raft = *arc->raft;
-  if (!is_full(raft.self().node)) return;
+  const auto& self = raft.self().node;
+  if (!should_not_lead(raft, self) || (is_full(self) && arc->serves())) return;
   for (const auto& voter : raft.view().voters)
-    if (!(voter == raft.self()) && raft.live(voter) && !is_full(voter.node)) {
+    if (voter.node != self && raft.live(voter) && !should_not_lead(raft, voter.node)) {
+      REACHED_IF(!is_full(self), "slow node or one in maintenance hands over");
       transfer_leadership(arc, voter.node);
       return;
     }
@@ -106,7 +120,8 @@ awaitable<void> ViewChanger::round(ArcPtr arc) {
   std::set<Uuid> replaced;  // Members whose disk was wiped: another node has their address.
   auto silent = [&](const Replica& one) {
     const auto* known = raft->progress(one);
-    return !(one == raft->self()) && known != nullptr && known->silent >= evict_ticks_;
+    return !(one == raft->self()) && known != nullptr && known->silent >= evict_ticks_ &&
+           !hooks_.is_in_maintenance(one.node);
   };
   auto leaving = [&](const Uuid& node) { return messenger_.is_leaving(node); };
   Replicas alive;
@@ -152,7 +167,7 @@ awaitable<void> ViewChanger::round(ArcPtr arc) {
                     .complete = [&](const Replica& one) { return complete(arc, one); },
                     .whole = [&](const Replica& one) { return whole(arc, one); },
                     .leaving = leaving,
-                    .full = [&](const Uuid& node) { return is_full(node); },
+                    .should_not_lead = [&](const Uuid& node) { return should_not_lead(*raft, node); },
                 }));
   if (!settled) co_return;
   if (auto view = readdressed(*raft)) {

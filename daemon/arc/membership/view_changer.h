@@ -38,6 +38,7 @@ class ViewChanger {
     std::function<void(const Replica&)> evicts;
     /// The arc's replica has something to write or to send.
     std::function<void(const ArcPtr&)> touch;
+    std::function<bool(const Uuid&)> is_in_maintenance;
   };
   /// `evict_after`: for how long a member may be silent before it is replaced.
   ViewChanger(Runtime& runtime, const Messenger& messenger, Copies& copies, Duration evict_after, Hooks hooks);
@@ -60,7 +61,9 @@ class ViewChanger {
   awaitable<void> rounds();
   bool is_full(const Uuid& node) const { return hooks_.room_of(node) == Room::none; }
   void transfer_leadership(const ArcPtr& arc, const Uuid& to);
-  void hand_over_if_full(const ArcPtr& arc);
+  bool is_slow(const Raft& raft, const Uuid& node) const;
+  bool should_not_lead(const Raft& raft, const Uuid& node) const;
+  void hand_over_if_unfit(const ArcPtr& arc);
   awaitable<void> look(ArcPtr arc);
   awaitable<void> round(ArcPtr arc);
   /// The view with the addresses that its members have now, if it names others.

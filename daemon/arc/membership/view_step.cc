@@ -192,7 +192,7 @@ class Planner {
 
   ViewStep hand_over() const {
     for (const auto& one : s_.desired) {
-      if (s_.full(one.node)) continue;
+      if (s_.should_not_lead(one.node)) continue;
       if (one.node == s_.self.node) return {};
       const auto* voter = find_replica(voters_, one.node);
       if (voter != nullptr && s_.live(*voter)) return {.hand_over_to = voter->node};

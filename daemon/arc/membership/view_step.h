@@ -31,7 +31,8 @@ struct Standing {
   std::function<bool(const Replica&)> complete;  ///< Votes, or has every record and every block.
   std::function<bool(const Replica&)> whole;     ///< Has every block, as voters need not.
   std::function<bool(const Uuid&)> leaving;
-  std::function<bool(const Uuid&)> full = [](const Uuid&) { return false; };  ///< Its disk has no room.
+  /// Its disk is full or slow, or it is in maintenance.
+  std::function<bool(const Uuid&)> should_not_lead = [](const Uuid&) { return false; };
 };
 
 struct ViewStep {

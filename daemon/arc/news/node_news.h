@@ -25,7 +25,7 @@ class NodeNews {
     Endpoint at;
     Time heard{};
     bool silent = false;   ///< It should have said something lately.
-    bool leaving = false;  ///< It has said that it goes.
+    bool leaving = false;  ///< It has said that it goes, or is in maintenance.
   };
   struct Line {
     bool warns = false;

@@ -5,12 +5,17 @@
 #include <algorithm>
 
 #include "daemon/store/blocks/reed_solomon.h"
+#include "proto/base/reached.h"
 #include "proto/state/defects.h"
 
 namespace chordfs {
 
 namespace {
 constexpr Duration kReplicaTimeoutFirst = 1s, kReplicaRetry = 100ms, kPutTimeout = 20s, kCodedPutTimeout = 5s;
+
+/// A holder lags if it answers so long after the quorum, and has taken several times as long.
+constexpr Duration kLagMin = 100ms;
+constexpr int kLagFactor = 4, kLagsMax = 3;
 
 bool is_lack_of_quorum(Errc code) {
   return code == Errc::busy || code == Errc::unavailable || code == Errc::timed_out || code == Errc::disk_full;
@@ -89,16 +94,19 @@ bool BlockWriter::is_quorum(const Put& put, const std::function<bool(NodeIndex, 
   return voter != put.states.end() && counts(voter->first, voter->second);
 }
 
-std::optional<Result<void>> BlockWriter::verdict(const Put& put) {
+std::optional<Result<void>> BlockWriter::verdict(Put& put) {
   const auto refusal = [&](Errc code, std::string_view why) {
     return Result<void>(code, fmt::format("most holders of block {} {}", hex(put.block), why));
   };
   const auto waited = runtime_.now() - put.began;
   if (planted(Defect::put_acknowledged_early) && put.count(State::stored) > 0) return Result<void>();
   if (is_quorum(put, [](NodeIndex, State state) { return state == State::stored; })) {
+    put.quorum_at = put.quorum_at.value_or(runtime_.now());
     // An earlier put may have waited for the same holder already.
     const auto is_worth_waiting = [&](const auto& one) {
-      return one.second == State::waiting && !peers_.is_unheard(*put.table, one.first) &&
+      const auto lags = lags_.find(put.table->nodes[one.first].peer().node());
+      return one.second == State::waiting && (lags == lags_.end() || lags->second < kLagsMax) &&
+             !peers_.is_unheard(*put.table, one.first) &&
              peers_.pinged_for(*put.table, one.first).value_or(0s) < kStragglerWait - Suspects::kPingAfter;
     };
     if (waited >= kStragglerWait || std::ranges::none_of(put.states, is_worth_waiting)) return Result<void>();
@@ -120,12 +128,24 @@ std::optional<Result<void>> BlockWriter::verdict(const Put& put) {
   return std::nullopt;
 }
 
+void BlockWriter::note_lag(const Put& put, const std::string& node) {
+  const auto quorum_at = put.quorum_at.value_or(runtime_.now());
+  if (runtime_.now() - quorum_at <= std::max(kLagMin, kLagFactor * (quorum_at - put.began))) {
+    lags_.erase(node);
+    return;
+  }
+  auto& lags = lags_[node];
+  lags = std::min(lags + 1, kLagsMax);
+  REACHED_IF(lags == kLagsMax, "puts stop waiting for a slow holder");
+}
+
 awaitable<void> BlockWriter::send(std::shared_ptr<Put> put, ShardPlace place, BlockPart shard) {
   const auto& peer = put->table->nodes[place.node].peer();
   auto& state = put->states[place.node];
   for (auto timeout = kReplicaTimeoutFirst; !put->result; co_await runtime_.sleep(kReplicaRetry)) {
     const auto reply = co_await peers_.write(*put->table, place, put->block, shard, Priority::user, timeout);
     const auto code = reply.code();
+    if (reply || code == Errc::timed_out) note_lag(*put, peer.node());
     if (code == Errc::disk_full || (reply && !reply->header.full().empty())) put->full.push_back(peer);
     if (!put->result &&
         (code == Errc::not_owner || code == Errc::stale || code == Errc::corrupt || code == Errc::exists))

@@ -1,7 +1,7 @@
 #pragma once
 // The BlockWriter stores a client's block on all of its holders. It acknowledges the block once a quorum has synced it
-// and the other holders have answered, are silent, or have had kStragglerWait. A large block is stored in the table's
-// code, or as replicas while the quorum of that is out of reach.
+// and the other holders have answered, are silent, or have had kStragglerWait. A holder that keeps lagging is not
+// waited for. A large block is stored in the table's code, or as replicas while the quorum of that is out of reach.
 //
 // Owner: BlockService. Thread: the Runtime's. Call stop() before destruction.
 // Errors: not_owner (a holder knows a later epoch), stale (the block was deleted), disk_full (no quorum has space),
@@ -49,6 +49,7 @@ class BlockWriter {
     std::vector<wire::Peer> full = {};
     std::optional<Result<void>> result = {};
     Signal changed = {};
+    std::optional<Time> quorum_at = {};
 
     std::size_t count(State state) const;
   };
@@ -63,12 +64,14 @@ class BlockWriter {
   awaitable<void> send(std::shared_ptr<Put> put, ShardPlace place, BlockPart shard);
   /// Returns true if a quorum of the holders is among those that `counts` accepts.
   bool is_quorum(const Put& put, const std::function<bool(NodeIndex, State)>& counts) const;
-  std::optional<Result<void>> verdict(const Put& put);
+  std::optional<Result<void>> verdict(Put& put);
+  void note_lag(const Put& put, const std::string& node);
 
   Runtime& runtime_;
   BlockPeers& peers_;
   const Hooks hooks_;
   std::map<std::string, std::shared_ptr<Running>> running_;
+  std::map<std::string, int> lags_;  ///< These nodes have answered so many puts in a row long after the quorum.
   TaskGroup tasks_;
 };
 

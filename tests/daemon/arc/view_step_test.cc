@@ -181,7 +181,7 @@ TEST(ViewStep, WhoHasNoRoomLeadsNothingWhileOthersCan) {
   Walk walk{.view = RaftGroup::view_of({1, 2, 3})};
   auto standing = walk.standing(Walk::nodes({1, 2, 3}));
   std::set<Uuid> full;
-  standing.full = [&](const Uuid& one) { return full.contains(one); };
+  standing.should_not_lead = [&](const Uuid& one) { return full.contains(one); };
   EXPECT_TRUE(next_step(standing).settled());
   full = {RaftGroup::uuid(1)};
   EXPECT_EQ(next_step(standing).hand_over_to, RaftGroup::uuid(2));

@@ -1,0 +1,33 @@
+#pragma once
+// The StallWatch tells whether a write to the node's first disk hangs. It counts in Raft ticks, so that a process which
+// was suspended does not blame its disk. Owner: Arcs. Thread: the Runtime's.
+
+#include <algorithm>
+
+#include "daemon/arc/arc.h"
+#include "daemon/store/pending_requests.h"
+
+namespace chordfs {
+
+class StallWatch {
+ public:
+  /// Then the node hands its arcs to others, as if its syncs took so long.
+  static constexpr Duration kSlowAfter = 1s;
+  /// Then it withdraws from the ring, so that the others treat it as a frozen node.
+  static constexpr Duration kHungAfter = 10s;
+
+  explicit StallWatch(const PendingRequests& writes) : writes_(writes) {}
+
+  /// A write that waits for free space is no stall.
+  void tick(bool is_full) { stall_ = is_full ? Duration() : std::min(writes_.without_progress(), stall_ + kRaftTick); }
+
+  /// Returns 0 until a write has taken kSlowAfter.
+  Duration stall() const { return stall_ < kSlowAfter ? Duration() : stall_; }
+  bool is_hung() const { return stall_ >= kHungAfter; }
+
+ private:
+  const PendingRequests& writes_;
+  Duration stall_{};
+};
+
+}  // namespace chordfs
