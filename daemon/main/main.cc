@@ -203,6 +203,7 @@ int serve(const NodeOptions& options) {
           [data = options.data](std::uint32_t level) { return mark_data_directory(data, format_of_level(level)); },
       .fence = [&note](const Uuid& node) { return note.fence(node); },
       .evict_after = options.evict_after,
+      .maintenance_on_stop = options.maintenance_on_stop,
       .sweep_every = options.sweep_every};
   Node node(runtime, transport, *prepared->disk, std::move(config));
   const int code =

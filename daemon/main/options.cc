@@ -16,6 +16,7 @@
 #include "proto/base/text/words.h"
 #include "proto/client/introductions.h"
 #include "proto/rpc/endpoint.h"
+#include "proto/wire/settings.h"
 
 namespace chordfs {
 
@@ -114,6 +115,8 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
   std::string notes, durability = "full";
   int arcs = 1 << ArcMap::kBitsDefault;
   auto evict_after = std::chrono::duration_cast<std::chrono::seconds>(options.evict_after).count();
+  // Only a service manager sets this variable. It stops a node for a restart far more often than for good.
+  std::int64_t maintenance_on_stop = std::getenv("NOTIFY_SOCKET") != nullptr ? 15 * 60 : 0;
   auto sweep_every = std::chrono::duration_cast<std::chrono::seconds>(options.sweep_every).count();
   auto join_wait = std::chrono::duration_cast<std::chrono::seconds>(options.join_wait).count();
   CommandLine command_line(
@@ -208,6 +211,12 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
       .value_name("TIME")
       .in_seconds(BareNumber::seconds);
   arguments
+      .option("--maintenance-on-stop", maintenance_on_stop,
+              "How long other nodes wait after a clean stop before they rebuild this node's replicas (default: 15min "
+              "under systemd, otherwise off)")
+      .value_name("TIME")
+      .in_seconds(BareNumber::seconds);
+  arguments
       .option("--sweep-every", sweep_every,
               "The time between two garbage collections; new blocks are checked sooner (default: 10min)")
       .value_name("TIME")
@@ -253,6 +262,9 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
   if (evict_after < 1 || evict_after > kSecondsMax)
     return std::unexpected(refuse(fmt::format("--evict-after: must be from 1 to {} seconds", kSecondsMax)));
   options.evict_after = std::chrono::seconds(evict_after);
+  options.maintenance_on_stop = std::chrono::seconds(maintenance_on_stop);
+  if (maintenance_on_stop < 0 || options.maintenance_on_stop > kMaintenanceMax)
+    return std::unexpected(refuse("--maintenance-on-stop: must be at most 7 days"));
   if (sweep_every < 1 || sweep_every > kSecondsMax)
     return std::unexpected(refuse(fmt::format("--sweep-every: must be from 1 to {} seconds", kSecondsMax)));
   options.sweep_every = std::chrono::seconds(sweep_every);

@@ -39,6 +39,7 @@ struct NodeOptions {
   std::uint64_t entries_max = kEntriesMax;
   Duration join_wait = 30s;  ///< For a PEER that does not answer yet.
   Duration evict_after = 60s;
+  std::chrono::seconds maintenance_on_stop{};
   Duration sweep_every = 600s;
   bool verbose = false;
 };

@@ -14,10 +14,10 @@ chordfs_library(chordfs_node
     background/sum_carrier.cc background/trash.cc
     blocks/block_finder.cc blocks/block_peers.cc blocks/block_requests.cc blocks/block_service.cc
     blocks/block_writer.cc blocks/deleter.cc blocks/fetcher.cc blocks/findings.cc blocks/range_read.cc
-    blocks/roster_keeper.cc blocks/roster_watch.cc blocks/surveyor.cc blocks/table_cache.cc blocks/table_keeper.cc
+    blocks/surveyor.cc blocks/table_cache.cc blocks/table_keeper.cc
     blocks/transfer_rules.cc
+    cluster/eviction.cc cluster/lost_nodes.cc cluster/roster_keeper.cc cluster/roster_watch.cc
     metadata/tree_delegations.cc metadata/tree_queries.cc metadata/tree_service.cc metadata/tree_waits.cc
-    placement/lost_nodes.cc
     sessions/leases.cc sessions/lock_queue.cc sessions/lock_revoker.cc sessions/lock_service.cc
     sessions/mount_reports.cc sessions/session_watch.cc
     shared/chores.cc shared/delete_blocks.cc shared/propose.cc shared/ring_clock.cc shared/settings_watch.cc shared/soft_state.cc

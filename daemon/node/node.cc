@@ -21,6 +21,8 @@ constexpr Duration kSavePeersEvery = 1s;
 constexpr Duration kFarewell = 2s;
 /// A stopping node waits for a mount on a busy machine until that has been silent for so long.
 constexpr Duration kDrainSilence = 3s;
+/// Leases must run out before an arc changes hands.
+constexpr Duration kHandOverTime = 5s;
 constexpr std::size_t kPeersSavedMax = 256;
 constexpr std::string_view kStoppedWell = "stopped";
 
@@ -168,6 +170,7 @@ awaitable<Result<void>> Node::enter_ring(const Belongs& identity, std::function<
     CO_TRY_VOID(co_await level_.adopt(info.level()));
     // What this node holds is served whether or not the ring has formed around it yet: custody is in the logs.
     make_layers();
+    co_await block_service_->roster().load();
     CO_TRY_VOID(co_await look_at_boot(identity));
     CO_TRY_VOID(co_await arcs_->recover(map_));
     arcs_->start();
@@ -245,34 +248,38 @@ void Node::make_layers() {
   arcs_ = std::make_unique<Arcs>(
       runtime_, disk_, *blocks_, std::make_shared<const Tree>(map_, config_.level, config_.founder),
       Arcs::Options{.self = self_, .evict_after = config_.evict_after, .raft = {.relaxed = ring_->relaxed()}},
-      Arcs::Hooks{.call = [this](wire::Peer to, Request request,
-                                 Duration timeout) { return call(std::move(to), std::move(request), timeout); },
-                  .post =
-                      [this](Endpoint to, Request request) {
-                        request.header.set_ring(ring_id_.bytes());
-                        if (request.header.has_raft()) {
-                          request.header.mutable_raft()->set_clock(runtime_.wall_now());
-                          request.header.mutable_raft()->set_roster(block_service_->roster().known().number());
-                        }
-                        transport_.post(std::move(to), std::move(request));
-                      },
-                  .desired = [this](ArcNumber arc, Replicas members) { return desired(arc, std::move(members)); },
-                  .find = [this](Uuid node) -> awaitable<void> { std::ignore = co_await ring_->find_node(node); },
-                  .began_to_lead =
-                      [this](ArcNumber arc) {
-                        trees_->began_to_lead(arc);
-                        // The leader before may have logged that a key was revoked, or new settings, and told nobody.
-                        if (arc == 0) keys_.look();
-                        if (arc == 0) settings_->look();
-                      },
-                  .silent = [this](const Endpoint& node) { client_->was_silent(node); },
-                  .answer_lost = [this](ArcNumber arc) { trees_->answer_lost(arc); },
-                  .lost = [this](const Uuid& node, const Endpoint& at,
-                                 Duration silent_for) { lost_.add(node, at, silent_for); },
-                  .custody = [this](ArcNumber arc) { return block_service_->custody(arc); },
-                  .may_have_tables = [this] { return block_service_->is_upgraded(); },
-                  .fatal = [this](Error error) { fail(std::move(error)); },
-                  .set_offline = [this](bool is_offline) { transport_.set_offline(is_offline); }});
+      Arcs::Hooks{
+          .call = [this](wire::Peer to, Request request,
+                         Duration timeout) { return call(std::move(to), std::move(request), timeout); },
+          .post =
+              [this](Endpoint to, Request request) {
+                request.header.set_ring(ring_id_.bytes());
+                if (request.header.has_raft()) {
+                  request.header.mutable_raft()->set_clock(runtime_.wall_now());
+                  request.header.mutable_raft()->set_roster(block_service_->roster().known().number());
+                }
+                transport_.post(std::move(to), std::move(request));
+              },
+          .desired = [this](ArcNumber arc, Replicas members) { return desired(arc, std::move(members)); },
+          .find = [this](Uuid node) -> awaitable<void> { std::ignore = co_await ring_->find_node(node); },
+          .began_to_lead =
+              [this](ArcNumber arc) {
+                trees_->began_to_lead(arc);
+                // The leader before may have logged that a key was revoked, or new settings, and told nobody.
+                if (arc == 0) keys_.look();
+                if (arc == 0) settings_->look();
+              },
+          .silent = [this](const Endpoint& node) { client_->was_silent(node); },
+          .answer_lost = [this](ArcNumber arc) { trees_->answer_lost(arc); },
+          .lost =
+              [this](const Uuid& node, const Endpoint& at, Duration silent_for) {
+                if (!block_service_->is_upgraded()) lost_.add(node, at, silent_for);
+              },
+          .custody = [this](ArcNumber arc) { return block_service_->custody(arc); },
+          .may_have_tables = [this] { return block_service_->is_upgraded(); },
+          .fatal = [this](Error error) { fail(std::move(error)); },
+          .is_in_maintenance = [this](const Uuid& node) { return block_service_->roster().is_in_maintenance(node); },
+          .set_offline = [this](bool is_offline) { transport_.set_offline(is_offline); }});
   // Where they were last: perhaps not where they were when they became members.
   for (const auto& peer : ring_->known_peers())
     if (Uuid node; Uuid::parse(peer.node(), node)) arcs_->met(node, endpoint_of(peer));
@@ -310,6 +317,7 @@ void Node::make_block_service() {
                             .is_upgraded = supports(level_.level(), feature::kPlacement),
                             .replicas = [this] { return ring_->replicas(); },
                             .is_fenced = [this](const Uuid& node) { return lost_.is_fenced(node); },
+                            .roster_changed = [this] { roster_changed(); },
                             .network = std::move(network)});
 }
 
@@ -322,6 +330,12 @@ void Node::heard_of_roster(std::uint64_t number) {
 
 awaitable<void> Node::adopt_placement() {
   if (auto adopted = co_await level_.adopt(feature::kPlacement.first_level); !adopted) fail(adopted.error());
+}
+
+void Node::roster_changed() {
+  for (const auto& listed : block_service_->roster().known().nodes())
+    if (Uuid node; listed.fenced() && Uuid::parse(listed.peer().node(), node)) fenced_by_roster_.insert(node);
+  arcs_->ring_changed();
 }
 
 void Node::settings_changed() {
@@ -351,8 +365,28 @@ bool Node::is_alone() const {
   return true;
 }
 
+awaitable<void> Node::hand_over_for_stop() {
+  if (config_.maintenance_on_stop == 0s || !supports(level_.level(), feature::kMaintenance) || is_alone()) co_return;
+  auto& roster = block_service_->roster();
+  if (const auto begun = co_await roster.begin_maintenance(config_.maintenance_on_stop, kHandOverTime); !begun) {
+    spdlog::warn("this node stops without maintenance, and is evicted as usual: {}", begun.error().text());
+    co_return;
+  }
+  spdlog::info("in maintenance: other nodes wait for {} s before they rebuild this node's replicas",
+               config_.maintenance_on_stop.count());
+  const auto can_hand_over = [&](const ArcPtr& arc) {
+    return arc->leads() && std::ranges::any_of(arc->raft->view().voters, [&](const Replica& voter) {
+             return arc->raft->live(voter) && !roster.is_in_maintenance(voter.node);
+           });
+  };
+  for (const auto until = runtime_.now() + kHandOverTime;
+       runtime_.now() < until && std::ranges::any_of(arcs_->all(), can_hand_over);)
+    co_await runtime_.sleep(kRaftTick);
+}
+
 awaitable<void> Node::drain() {
   if (!serving_ || left_) co_return;
+  co_await hand_over_for_stop();
   std::set<Endpoint> found{config_.self};
   for (const auto& arc : arcs_->all())
     if (const auto leader = arcs_->hint(arc->number)) found.insert(endpoint_of(*leader));
@@ -482,7 +516,7 @@ awaitable<Result<void>> Node::check_leave() {
 }
 
 bool Node::turn_away_fenced(const Uuid& node, const Endpoint& at) {
-  if (!lost_.is_fenced(node)) return false;
+  if (!is_fenced(node)) return false;
   Request request;
   request.header.set_ring(ring_id_.bytes());
   request.header.mutable_forget_node()->set_node(node.bytes());
@@ -521,7 +555,7 @@ awaitable<Result<Reply>> Node::leave(bool force) {
     if (!std::exchange(leaving_, true)) {
       spdlog::info("leaving the ring: {} arcs to hand over", arcs_->all().size());
       ring_->say_leaving();
-      block_service_->begin_leaving();
+      block_service_->set_leaving(true);
       tasks_.spawn("leave", leave_when_empty());
     }
   }

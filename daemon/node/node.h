@@ -17,8 +17,8 @@
 #include "daemon/node/background/ring_level.h"
 #include "daemon/node/belongs.h"
 #include "daemon/node/blocks/block_service.h"
+#include "daemon/node/cluster/lost_nodes.h"
 #include "daemon/node/metadata/tree_service.h"
-#include "daemon/node/placement/lost_nodes.h"
 #include "daemon/node/placement/order.h"
 #include "daemon/node/shared/ring_clock.h"
 #include "daemon/ring/ring.h"
@@ -54,7 +54,8 @@ struct NodeConfig {
   std::function<Result<void>(std::uint32_t)> keep_level;
   /// Keeps a node that `chordfs recover` has given up from starting on this machine.
   std::function<Result<void>(const Uuid&)> fence = nullptr;
-  Duration evict_after = 60s;  ///< How long a node may be silent before its copies are made elsewhere.
+  Duration evict_after = 60s;                  ///< How long a node may be silent before its copies are made elsewhere.
+  std::chrono::seconds maintenance_on_stop{};  ///< drain() puts the node in maintenance for so long.
   /// Pause between two searches for blocks that no file names, and for old values that no snapshot needs.
   Duration sweep_every = 600s;
   Duration keep_deleted = kKeepDeleted;  ///< Unless the ring's settings say otherwise.
@@ -69,7 +70,8 @@ class Node {
 
   /// A restart may wait for its ring without a time limit, and ends with `cancelled` once `is_interrupted` says so.
   awaitable<Result<void>> start(std::function<bool()> is_interrupted = {});
-  /// Call before a clean stop: mounts flush what they have not sent, which may need this node's vote.
+  /// Call before a clean stop. The node begins its maintenance, and mounts flush what they have not sent, which may
+  /// need this node's vote.
   awaitable<void> drain();
   awaitable<void> stop();
 
@@ -104,6 +106,9 @@ class Node {
   void make_block_service();
   awaitable<Result<void>> add_disks(std::vector<std::string> paths);
   void settings_changed();
+  void roster_changed();
+  awaitable<void> hand_over_for_stop();
+  bool is_fenced(const Uuid& node) const { return lost_.is_fenced(node) || fenced_by_roster_.contains(node); }
   bool is_alone() const;
 
   awaitable<Reply> handle(Request request, Sender sender);
@@ -116,6 +121,7 @@ class Node {
   /// Another node has a roster, so the ring was upgraded, perhaps while this node was away.
   void heard_of_roster(std::uint64_t number);
   awaitable<void> adopt_placement();
+  void add_lost_nodes(wire::Status& status) const;
   void add_work(wire::NodeWork& work) const;
   awaitable<Result<void>> forget(wire::ForgetNode request);
   void receive(const wire::RaftFrame& frame);
@@ -152,6 +158,7 @@ class Node {
   RingLevel level_;
   KeyService keys_;
   LostNodes lost_;
+  std::set<Uuid> fenced_by_roster_;  ///< This node may have been away during `chordfs recover`.
   RingClock clock_{runtime_};
   bool serving_ = false;
   bool leaving_ = false;

@@ -249,6 +249,8 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
       co_return co_await block_service_->drop(std::move(*header.mutable_drop_block()));
     case wire::Request::kHeartbeat:
       co_return co_await block_service_->heartbeat(std::move(*header.mutable_heartbeat()));
+    case wire::Request::kMaintenance:
+      co_return co_await block_service_->set_maintenance(std::move(*header.mutable_maintenance()));
     case wire::Request::kPlacementReport:
       CO_TRY_VOID(block_service_->report(std::move(*header.mutable_placement_report())));
       co_return reply;
@@ -312,7 +314,6 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
     case wire::Request::kFind:
     case wire::Request::kLeaveNotice:
     case wire::Request::kRingInfo:
-    case wire::Request::kMaintenance:
     case wire::Request::KIND_NOT_SET:
       break;
   }
@@ -360,7 +361,7 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   status.set_host(config_.host);
   status.set_open_files_max(config_.open_files_max);
   status.set_clock(runtime_.wall_now());
-  *status.mutable_lost() = lost_.list().nodes();
+  add_lost_nodes(status);
   arcs_->add_status(status);
   block_service_->add_status(status, request);
   trees_->trash().add_status(status);
@@ -378,6 +379,19 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
       }
     }
   co_return status;
+}
+
+/// Programs before version 0.4 read this instead of the roster.
+void Node::add_lost_nodes(wire::Status& status) const {
+  const auto& roster = block_service_->roster().known();
+  if (roster.number() == 0) *status.mutable_lost() = lost_.list().nodes();
+  for (const auto& node : roster.nodes()) {
+    if (node.state() != wire::Roster::OUT && !node.is_reported()) continue;
+    auto& lost = *status.add_lost();
+    *lost.mutable_peer() = node.peer();
+    lost.set_heard(node.heard() != 0 ? node.heard() : node.since());
+    lost.set_fenced(node.fenced());
+  }
 }
 
 void Node::add_work(wire::NodeWork& work) const {

@@ -19,6 +19,8 @@ inline constexpr std::chrono::seconds kKeepDeleted = std::chrono::hours(24);
 inline constexpr std::chrono::seconds kLockTimeout{12};
 /// A mount that is silent for so long loses its session, and with it all its locks and its journal.
 TUNABLE(std::uint64_t, kSessionTimeoutSeconds, 86'400, 12);
+/// A node that is away for longer has missed deletions of which no tombstone is left.
+inline constexpr std::chrono::seconds kMaintenanceMax = std::chrono::days(7);
 /// Of the time that names stay in the trash, and of the time between two snapshots of a schedule.
 inline constexpr std::chrono::seconds kSettingTimeMax = std::chrono::days(3660);
 /// Of the whole ring: every node keeps their list in memory, and fetches it after each change.

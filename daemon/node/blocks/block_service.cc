@@ -25,14 +25,21 @@ BlockService::BlockService(RingClient& client, Arcs& arcs, BlockStore& store, co
       options_(std::move(options)),
       tables_(client, options_.is_upgraded, std::bind_front(&BlockService::table_changed, this)),
       peers_(runtime_, options_.self, options_.network),
-      roster_(client, options_.evict_after,
+      roster_(client, store.records(), options_.evict_after,
               {.self =
                    [this] {
                      count_nodes_on_disk();
                      return describe_self();
                    },
-               .is_fenced = options_.is_fenced}),
-      roster_keeper_(runtime_, arcs, settings, options_.replicas, options_.evict_after),
+               .is_fenced = options_.is_fenced,
+               .is_nearly_full = [this] { return has_said_nearly_full_ = is_nearly_full(); },
+               .changed =
+                   [this] {
+                     fetcher_.set_spares_writers(roster_.lacks_capacity());
+                     options_.roster_changed();
+                   }}),
+      roster_keeper_(runtime_, arcs, settings, options_.replicas, options_.evict_after,
+                     [this](const wire::Roster& roster) { roster_.take(roster); }),
       table_keeper_(runtime_, arcs, tables_, roster_, peers_),
       finder_(runtime_, tables_, peers_),
       deleter_(client, store, peers_),
@@ -129,7 +136,25 @@ wire::Roster::Node BlockService::describe_self() {
   self.set_filesystem(store_.records().filesystem());
   self.set_weight(std::max({weight_, disks.capacity(), std::uint64_t{1}}));
   self.set_state(state_);
+  self.set_replaces(disks.adopted_from());
+  self.set_has_failed_disk(
+      std::ranges::any_of(disks.all(), [](const BlockDisk* disk) { return disk->failure().has_value(); }));
   return self;
+}
+
+/// A node that is about to hand blocks over needs no other space.
+bool BlockService::is_nearly_full() const {
+  if (!arcs_.disk_space().is_nearly_full()) return false;
+  for (ArcNumber arc = 0; arc < tables_.arcs(); ++arc)
+    if (const auto& table = tables_.known(arc))
+      if (const auto self = peers_.self_in(*table); (store_.buckets(arc) & ~table->held_by(self)).any()) return false;
+  return true;
+}
+
+bool BlockService::is_ring_nearly_full() {
+  if (!is_nearly_full()) return false;
+  if (!has_said_nearly_full_) roster_.hurry();
+  return !roster_.has_space() && !roster_.lacks_capacity();
 }
 
 void BlockService::count_nodes_on_disk() {
@@ -164,8 +189,8 @@ void BlockService::add_status(wire::Status& status, const wire::StatusRequest& r
       row.set_lacks_blocks(true);
 }
 
-void BlockService::begin_leaving() {
-  state_ = wire::Roster::LEAVING;
+void BlockService::set_leaving(bool is_leaving) {
+  state_ = is_leaving ? wire::Roster::LEAVING : wire::Roster::IN;
   roster_.hurry();
 }
 

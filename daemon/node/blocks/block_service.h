@@ -12,8 +12,8 @@
 #include "daemon/node/blocks/block_finder.h"
 #include "daemon/node/blocks/block_writer.h"
 #include "daemon/node/blocks/fetcher.h"
-#include "daemon/node/blocks/roster_keeper.h"
 #include "daemon/node/blocks/table_keeper.h"
+#include "daemon/node/cluster/roster_keeper.h"
 #include "daemon/store/upkeep/disk_balancer.h"
 #include "daemon/store/upkeep/scrubber.h"
 
@@ -28,6 +28,7 @@ class BlockService {
     bool is_upgraded = false;  ///< The ring's level has feature::kPlacement.
     std::function<int()> replicas;
     std::function<bool(const Uuid&)> is_fenced;
+    std::function<void()> roster_changed;
     BlockPeers::Hooks network;
   };
 
@@ -53,14 +54,20 @@ class BlockService {
   awaitable<Result<Reply>> scrub(wire::ScrubRequest request);
   awaitable<Result<Reply>> change_disk(wire::DiskRequest request);
   awaitable<Result<Reply>> heartbeat(wire::Heartbeat beat) { return roster_keeper_.heartbeat(std::move(beat)); }
+  awaitable<Result<Reply>> set_maintenance(wire::MaintenanceRequest request) {
+    return roster_keeper_.set_maintenance(std::move(request));
+  }
   Result<void> report(wire::PlacementReport report) { return table_keeper_.report(std::move(report)); }
   void receive(const wire::PlacementNews& news);
 
   /// `status` must have its arcs.
   void add_status(wire::Status& status, const wire::StatusRequest& request) const;
 
-  /// From now on the planners move this node's buckets to others.
-  void begin_leaving();
+  /// Returns true if this node is nearly full, and so is much of the ring, although no node or disk is missing.
+  bool is_ring_nearly_full();
+
+  /// While the node leaves, the planners move its buckets to others.
+  void set_leaving(bool is_leaving);
   /// Returns true if no table lists this node, and it has no blocks.
   bool has_handed_over() const;
   /// Takes no more blocks, and waits a few seconds for the roster to drop this node. Call it after has_handed_over().
@@ -68,6 +75,7 @@ class BlockService {
 
  private:
   wire::Roster::Node describe_self();
+  bool is_nearly_full() const;
   void count_nodes_on_disk();
   void start_placement();
   void table_changed(ArcNumber arc, const TablePtr& before);
@@ -95,7 +103,7 @@ class BlockService {
   Options options_;
   wire::Roster::State state_ = wire::Roster::IN;
   std::uint64_t weight_ = 0;
-  bool is_started_ = false;
+  bool is_started_ = false, has_said_nearly_full_ = false;
   TableCache tables_;
   BlockPeers peers_;
   RosterWatch roster_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "proto/base/at_once.h"
+#include "proto/base/reached.h"
 #include "proto/rpc/endpoint.h"
 
 namespace chordfs {
@@ -11,6 +12,7 @@ namespace {
 constexpr int kArcsPerLane = 2;
 constexpr std::size_t kTransfersPerDisk = 2;
 constexpr Duration kFullDiskPause = 2s, kBusySourcePause = 200ms;
+constexpr std::uint64_t kWritersShareOneIn = 20;
 constexpr int kBusySourceAttempts = 10;
 constexpr Duration kRateWindow = 5min, kSampleEvery = 5s;
 /// After so long without a copy the job counts as stalled or over, and the next one is measured anew.
@@ -112,6 +114,18 @@ awaitable<Result<void>> Fetcher::check_failed_disk(BlockName name) {
                   "has passed or you run chordfs disk forget"};
 }
 
+Result<void> Fetcher::check_disks(Need need) const {
+  const auto& disks = store_.disks();
+  if (disks.is_indexing())
+    return {Errc::busy, "the node is still indexing an adopted disk, which may have these blocks"};
+  if (!spares_writers_ || need == Need::urgent || need == Need::drain) return {};
+  if (disks.free() >= disks.capacity() / kWritersShareOneIn + kBlockBytesMax) return {};
+  REACHED("repair leaves the last space to writers");
+  return {Errc::disk_full,
+          "it keeps its last free space for writers while a node or a disk is missing: bring that back, add space, or "
+          "run chordfs forget or chordfs disk forget"};
+}
+
 template <class Attempt>
 std::invoke_result_t<Attempt> Fetcher::patiently(Attempt attempt) {
   for (int made = 1;; ++made) {
@@ -123,6 +137,7 @@ std::invoke_result_t<Attempt> Fetcher::patiently(Attempt attempt) {
 
 awaitable<Result<void>> Fetcher::transfer(TablePtr table, const BlockShards& block, ShardTransfer what) {
   const bool converts = what.kind == ShardTransfer::Kind::convert;
+  if (!converts) CO_TRY_VOID(check_disks(what.need));
   if (!converts && what.need != Need::urgent && std::ranges::count(block.shards, what.by, &StoredShard::node) > 0)
     CO_TRY_VOID(co_await check_failed_disk({table->arc, block.id, what.shard}));
   if (samples_.empty() || runtime_.now() > last_fetched_ + kStalledAfter) {

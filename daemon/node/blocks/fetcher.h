@@ -23,6 +23,9 @@ class Fetcher {
   awaitable<void> stop();
 
   void set_paused(bool paused);
+
+  /// While a node or a disk is missing, the others may not have space for its blocks. Repair then leaves writers some.
+  void set_spares_writers(bool spares) { spares_writers_ = spares; }
   /// `status` must have the bytes that are left.
   void add_status(wire::BlockStatus& status) const;
 
@@ -44,6 +47,7 @@ class Fetcher {
   template <class Attempt>
   std::invoke_result_t<Attempt> patiently(Attempt attempt);
   awaitable<Result<void>> check_failed_disk(BlockName name);
+  Result<void> check_disks(Need need) const;
   void count(std::uint64_t bytes);
 
   Runtime& runtime_;
@@ -54,7 +58,7 @@ class Fetcher {
   Deleter& deleter_;
   Surveyor& surveyor_;
   const Duration evict_after_;
-  bool is_paused_ = false;
+  bool is_paused_ = false, spares_writers_ = false;
   AdaptiveTimeout timeout_{2s, 32s};  ///< This adapts to sources that pace their reads.
   std::array<Time, kNeeds> full_until_{};
   std::uint64_t bytes_fetched_ = 0;

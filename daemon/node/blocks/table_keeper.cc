@@ -2,7 +2,7 @@
 
 #include <spdlog/spdlog.h>
 
-#include "daemon/node/blocks/roster_keeper.h"
+#include "daemon/node/cluster/roster_keeper.h"
 #include "daemon/node/planner/planner.h"
 #include "daemon/node/shared/propose.h"
 #include "proto/client/whole_ring.h"

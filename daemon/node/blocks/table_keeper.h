@@ -10,7 +10,7 @@
 
 #include "daemon/arc/arcs.h"
 #include "daemon/node/blocks/block_peers.h"
-#include "daemon/node/blocks/roster_watch.h"
+#include "daemon/node/cluster/roster_watch.h"
 
 namespace chordfs {
 

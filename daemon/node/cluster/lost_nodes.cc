@@ -1,4 +1,4 @@
-#include "daemon/node/placement/lost_nodes.h"
+#include "daemon/node/cluster/lost_nodes.h"
 
 #include <spdlog/spdlog.h>
 

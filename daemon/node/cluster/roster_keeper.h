@@ -1,6 +1,6 @@
 #pragma once
 // The RosterKeeper maintains the roster while this node leads arc 0. It enters nodes from their heartbeats, and marks
-// those as out that have been silent for --evict-after. Heartbeats that change nothing cost no log entry.
+// those as out that have been silent for too long (eviction.h). Heartbeats that change nothing cost no log entry.
 //
 // Owner: BlockService. Thread: the Runtime's. Call stop() before destruction. Errors stay inside.
 // Limits: kRosterNodesMax.
@@ -26,26 +26,35 @@ constexpr std::uint64_t next_version(std::uint64_t before, std::uint64_t term) {
 
 class RosterKeeper {
  public:
-  /// `replicas` returns how many replicas the ring is to have, once the settings are known for sure.
+  /// `replicas` returns how many replicas the ring is to have, once the settings are known for sure. `changed` gets
+  /// each new roster.
   RosterKeeper(Runtime& runtime, Arcs& arcs, const SettingsWatch& settings, std::function<int()> replicas,
-               Duration evict_after);
+               Duration evict_after, std::function<void(const wire::Roster&)> changed);
   void start() { tasks_.spawn("keep the roster", run()); }
   awaitable<void> stop();
 
   /// Waits a moment for the roster to take the heartbeat in. not_owner: this node does not lead arc 0.
   awaitable<Result<Reply>> heartbeat(wire::Heartbeat beat);
 
+  /// Returns once the roster has the change. Errors: not_owner, busy, stale, not_found, invalid.
+  awaitable<Result<Reply>> set_maintenance(wire::MaintenanceRequest request);
+
  private:
   struct Heard {
     std::optional<wire::Roster::Node> report;
     Duration silence{};  ///< This is counted in steps, so that a leader that was suspended blames no other node.
     Duration period{};
+    bool is_nearly_full = false;
+    bool has_returned = false;  ///< It was away, and the roster does not say so yet.
   };
 
   awaitable<void> run();
   awaitable<Result<void>> step();
+  awaitable<Result<void>> commit(wire::Roster next);
   wire::Roster next_roster() const;
-  void update(wire::Roster::Node& node) const;
+  std::set<std::string> find_evicted(const wire::Roster& roster) const;
+  void update(wire::Roster::Node& node, bool is_evicted) const;
+  void look_at_space();
   void set_state(wire::Roster::Node& node, wire::Roster::State state) const;
   void add_new_nodes(wire::Roster& roster) const;
   void update_weights(wire::Roster& roster) const;
@@ -56,11 +65,14 @@ class RosterKeeper {
   const SettingsWatch& settings_;
   const std::function<int()> replicas_;
   const Duration evict_after_;
+  const std::function<void(const wire::Roster&)> tell_;
   std::uint64_t term_ = 0;  ///< What follows belongs to this term.
   std::optional<wire::Roster> roster_;
   std::map<std::string, Heard> heard_;
   std::map<std::string, wire::Peer> mentioned_;
-  std::set<std::string> to_forget_;
+  std::set<std::string> to_forget_, to_fence_;
+  bool has_space_ = true;
+  Semaphore one_change_{1};
   Time changed_at_{};
   Signal wake_, changed_;
   TaskGroup tasks_;

@@ -1,6 +1,6 @@
 #pragma once
-// LostNodes: nodes that were lost, and whose copies others have made since. The disk keeps them until such a node comes
-// back, another one serves at its address, or a person says that it never will (`chordfs forget`).
+// LostNodes keeps the nodes that `chordfs recover` has fenced. In a ring without a roster it also keeps those whose
+// replicas were rebuilt, until one comes back, another serves at its address, or `chordfs forget` names it.
 //
 // Owner: Node. Thread: the Runtime's. start() after load(), stop() before destruction.
 // Errors: those of the disk; a list that cannot be written is told in the log. Limits: kLostMax, the oldest go first.

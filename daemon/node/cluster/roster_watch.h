@@ -1,5 +1,6 @@
 #pragma once
 // The RosterWatch sends this node's heartbeats to the leader of arc 0, and keeps the roster that the replies bring.
+// It also stores the roster, so that `chordfs status` knows all nodes after a restart without arc 0.
 // Owner: BlockService. Thread: the Runtime's. Call stop() before destruction. Errors stay inside.
 
 #include <functional>
@@ -7,7 +8,9 @@
 #include <set>
 #include <string>
 
+#include "daemon/store/disk.h"
 #include "proto/client/ring_client.h"
+#include "proto/cluster/cluster_map.h"
 #include "proto/rpc/adaptive_timeout.h"
 
 namespace chordfs {
@@ -19,14 +22,32 @@ class RosterWatch {
     std::function<wire::Roster::Node()> self;
     /// Returns true if `chordfs recover` has given the node up.
     std::function<bool(const Uuid&)> is_fenced;
+    std::function<bool()> is_nearly_full;
+    std::function<void()> changed;
   };
 
-  RosterWatch(RingClient& client, Duration evict_after, Hooks hooks);
+  RosterWatch(RingClient& client, Disk& disk, Duration evict_after, Hooks hooks);
+
+  /// Reads the stored roster. One that cannot be read is fetched again.
+  awaitable<void> load();
   void start() { tasks_.spawn("send heartbeats", run()); }
   awaitable<void> stop();
 
-  /// Its number is 0 until arc 0 has answered.
+  /// Its number is 0 until arc 0 has answered for the first time.
   const wire::Roster& known() const { return roster_; }
+  void take(wire::Roster roster);
+
+  bool is_in_maintenance(const Uuid& node) const;
+
+  /// Returns true if a node or a disk is missing that may come back.
+  bool lacks_capacity() const { return lacks_capacity_; }
+
+  /// Returns true if the last heartbeat was told that most of the ring has free space.
+  bool has_space() const { return has_space_; }
+
+  /// Puts this node in maintenance for at least so long.
+  awaitable<Result<void>> begin_maintenance(std::chrono::seconds time, Duration deadline);
+
   /// Another node knows the roster of this number.
   void heard(std::uint64_t number);
   /// Sends the next heartbeat now, because this node has news.
@@ -42,11 +63,18 @@ class RosterWatch {
   /// Returns true if the roster has taken in everything that this node has to say.
   bool is_up_to_date();
 
+  std::string key() const;
+  awaitable<void> save();
+
   RingClient& client_;
+  Disk& disk_;
   const Duration period_;
   const Hooks hooks_;
   wire::Roster roster_;
-  std::uint64_t highest_ = 0;
+  const std::uint64_t run_;
+  std::map<Uuid, std::int64_t> maintenance_until_;
+  bool lacks_capacity_ = false, has_space_ = false;
+  std::uint64_t highest_ = 0, saved_ = 0;
   std::map<std::string, wire::Peer> mentioned_;
   std::set<std::string> to_forget_;
   bool is_hurried_ = false;

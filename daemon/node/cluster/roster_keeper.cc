@@ -1,8 +1,12 @@
-#include "daemon/node/blocks/roster_keeper.h"
+#include "daemon/node/cluster/roster_keeper.h"
+
+#include <fmt/format.h>
 
 #include <algorithm>
 
+#include "daemon/node/cluster/eviction.h"
 #include "daemon/node/shared/propose.h"
+#include "proto/base/reached.h"
 #include "proto/client/position.h"
 #include "proto/client/whole_ring.h"
 #include "proto/rpc/endpoint.h"
@@ -30,12 +34,13 @@ bool is_present(const wire::Roster::Node& node) {
 }  // namespace
 
 RosterKeeper::RosterKeeper(Runtime& runtime, Arcs& arcs, const SettingsWatch& settings, std::function<int()> replicas,
-                           Duration evict_after)
+                           Duration evict_after, std::function<void(const wire::Roster&)> changed)
     : runtime_(runtime),
       arcs_(arcs),
       settings_(settings),
       replicas_(std::move(replicas)),
       evict_after_(evict_after),
+      tell_(std::move(changed)),
       tasks_(runtime) {}
 
 awaitable<void> RosterKeeper::stop() {
@@ -48,18 +53,58 @@ awaitable<Result<Reply>> RosterKeeper::heartbeat(wire::Heartbeat beat) {
   if (!is_valid(beat.self().peer()) || !wire::Roster::State_IsValid(beat.self().state()))
     co_return Error{Errc::bad_message, "malformed heartbeat: the sender is missing"};
   const auto& sender = beat.self().peer().node();
-  heard_[sender] = {.report = beat.self(), .silence = {}, .period = wire::from_milliseconds(beat.period())};
+  auto& heard = heard_[sender];
+  heard = {.report = beat.self(),
+           .silence = {},
+           .period = wire::from_milliseconds(beat.period()),
+           .is_nearly_full = beat.is_nearly_full(),
+           .has_returned = heard.has_returned || heard.silence >= std::max(kAwayAfter, 3 * heard.period)};
   for (const auto& other : beat.others())
     if (is_valid(other)) mentioned_[other.node()] = other;
   to_forget_.insert(beat.forgotten().begin(), beat.forgotten().end());
+  to_fence_.insert(beat.fenced().begin(), beat.fenced().end());
 
   const auto* listed = roster_ ? find_in_roster(*roster_, sender) : nullptr;
-  if (listed == nullptr || listed->state() != beat.self().state() || !to_forget_.empty()) {
+  if (listed == nullptr || listed->state() != beat.self().state() || listed->run() != beat.self().run() ||
+      !to_forget_.empty()) {
     wake_.notify_all();
     co_await changed_.wait_for(runtime_, kAnswerWithin / 2);
   }
   Reply reply;
   if (roster_ && roster_->number() != beat.known()) *reply.header.mutable_heartbeat() = *roster_;
+  reply.header.set_has_space(has_space_);
+  co_return reply;
+}
+
+awaitable<Result<Reply>> RosterKeeper::set_maintenance(wire::MaintenanceRequest request) {
+  if (std::chrono::seconds(request.seconds()) > kMaintenanceMax)
+    co_return Error{Errc::invalid, "a maintenance can last for at most 7 days"};
+  const auto turn = co_await one_change_.acquire();
+  const auto arc = arcs_.find(0);
+  if (!arc || !arc->leads()) co_return arcs_.not_owner(0);
+  if (!roster_ || term_ != arc->raft->term()) co_return Error{Errc::busy, "the list of nodes is not ready yet"};
+  if (request.roster() != 0 && request.roster() != roster_->number())
+    co_return Error{Errc::stale, "the list of nodes has changed during the check: try again"};
+
+  auto next = *roster_;
+  const auto until =
+      request.seconds() == 0 ? 0 : runtime_.wall_now() + Duration(std::chrono::seconds(request.seconds())).count();
+  for (const auto& identity : request.nodes()) {
+    const auto node = std::ranges::find_if(*next.mutable_nodes(),
+                                           [&](const auto& listed) { return listed.peer().node() == identity; });
+    if (node == next.mutable_nodes()->end() || (until != 0 && !is_present(*node)))
+      co_return Error{Errc::not_found, fmt::format("node {} is evicted already, or is not in the ring", hex(identity))};
+    node->set_maintenance_until(request.keeps_longer() ? std::max(until, node->maintenance_until()) : until);
+    // A restart before this request must not end the maintenance.
+    if (const auto* report = report_of(*node)) node->set_run(report->run());
+    heard_[identity].has_returned = false;
+  }
+  if (const auto done = co_await commit(std::move(next)); !done) {
+    roster_.reset();
+    co_return done.code() == Errc::stale ? Error{Errc::busy, done.error().context} : done.error();
+  }
+  Reply reply;
+  *reply.header.mutable_heartbeat() = *roster_;
   co_return reply;
 }
 
@@ -67,6 +112,7 @@ awaitable<void> RosterKeeper::run() {
   for (auto counted_at = runtime_.now();; co_await wake_.wait_for(runtime_, kRosterStep)) {
     const auto passed = std::min(runtime_.now() - std::exchange(counted_at, runtime_.now()), 2 * kRosterStep);
     for (auto& [node, heard] : heard_) heard.silence += passed;
+    const auto turn = co_await one_change_.acquire();
     if (!co_await step()) roster_.reset();
   }
 }
@@ -84,21 +130,35 @@ awaitable<Result<void>> RosterKeeper::step() {
       co_return Error{Errc::not_supported, "the ring is not upgraded yet: run \"chordfs upgrade\""};
     roster_ = std::move(*answer.mutable_roster());
   }
-  const auto before = *roster_;
-  for (const auto& node : before.nodes()) heard_.try_emplace(node.peer().node());
-
-  wire::Operation operation;
-  auto& next = *operation.mutable_put_roster()->mutable_roster() = next_roster();
+  for (const auto& node : roster_->nodes()) heard_.try_emplace(node.peer().node());
+  auto next = next_roster();
   mentioned_.clear();
   to_forget_.clear();
-  if (next.nodes().empty() || next.SerializeAsString() == before.SerializeAsString()) co_return Result<void>();
-  next.set_number(next_version(before.number(), term));
-  operation.mutable_put_roster()->set_replaces(before.number());
-  CO_TRY_VOID(accepted(co_await propose(runtime_, arcs_, 0, operation)));
+  to_fence_.clear();
+  for (auto& [node, heard] : heard_) heard.has_returned = false;
+  look_at_space();
+  co_return co_await commit(std::move(next));
+}
+
+void RosterKeeper::look_at_space() {
+  std::set<std::string> nearly_full;
+  for (const auto& [node, heard] : heard_)
+    if (heard.is_nearly_full) nearly_full.insert(node);
+  has_space_ = nearly_full.empty() || has_space_without(ClusterMap::of(*roster_, runtime_.wall_now()), nearly_full);
+}
+
+awaitable<Result<void>> RosterKeeper::commit(wire::Roster next) {
+  if (next.nodes().empty() || next.SerializeAsString() == roster_->SerializeAsString()) co_return Result<void>();
+  wire::Operation operation;
+  operation.mutable_put_roster()->set_replaces(roster_->number());
+  next.set_number(next_version(roster_->number(), term_));
+  *operation.mutable_put_roster()->mutable_roster() = next;
+  CO_TRY_VOID(accepted(co_await propose(runtime_, arcs_, 0, std::move(operation))));
   // A node that was marked as out or forgotten comes back only with a new heartbeat.
   for (const auto& node : next.nodes())
     if (!is_present(node)) heard_[node.peer().node()].report.reset();
   roster_ = std::move(next);
+  tell_(*roster_);
   changed_at_ = runtime_.now();
   changed_.notify_all();
   co_return Result<void>();
@@ -116,12 +176,14 @@ wire::Roster RosterKeeper::next_roster() const {
   roster.set_replicas(static_cast<std::uint32_t>(replicas_()));
   roster.set_paused(settings_.known().rebalance_paused());
   roster.set_layout(settings_.known().layout());
-  for (auto& node : *roster.mutable_nodes()) update(node);
+  const auto evicted = find_evicted(roster);
+  for (auto& node : *roster.mutable_nodes()) update(node, evicted.contains(node.peer().node()));
   add_new_nodes(roster);
   update_weights(roster);
   const auto long_ago = runtime_.wall_now() - std::chrono::nanoseconds(kForgottenKeptFor).count();
-  erase_where(*roster.mutable_nodes(),
-              [&](const auto& node) { return node.state() == wire::Roster::FORGOTTEN && node.since() < long_ago; });
+  erase_where(*roster.mutable_nodes(), [&](const auto& node) {
+    return node.state() == wire::Roster::FORGOTTEN && !node.is_reported() && node.since() < long_ago;
+  });
   return roster;
 }
 
@@ -129,21 +191,49 @@ void RosterKeeper::set_state(wire::Roster::Node& node, wire::Roster::State state
   if (node.state() == state) return;
   node.set_state(state);
   node.set_since(runtime_.wall_now());
+  if (is_present(node)) {
+    node.clear_heard();
+    return;
+  }
+  node.clear_maintenance_until();
+  if (const auto heard = heard_.find(node.peer().node()); heard != heard_.end() && node.heard() == 0)
+    node.set_heard(runtime_.wall_now() - heard->second.silence.count());
 }
 
-void RosterKeeper::update(wire::Roster::Node& node) const {
-  const auto& heard = heard_.at(node.peer().node());
+std::set<std::string> RosterKeeper::find_evicted(const wire::Roster& roster) const {
+  std::map<std::string, Duration> silences;
+  for (const auto& node : roster.nodes())
+    if (const auto& heard = heard_.at(node.peer().node());
+        is_present(node) && heard.silence >= std::max(3 * heard.period, std::min(kAwayAfter, evict_after_)))
+      silences.emplace(node.peer().node(), heard.silence);
+  if (silences.empty()) return {};
+  auto evicted = nodes_to_evict(ClusterMap::of(roster, runtime_.wall_now()), silences, evict_after_);
+  // There is no reason to wait for a node whose disks another one has.
+  for (const auto& node : roster.nodes())
+    if (silences.contains(node.replaces())) evicted.insert(node.replaces());
+  return evicted;
+}
+
+void RosterKeeper::update(wire::Roster::Node& node, bool is_evicted) const {
+  const auto& identity = node.peer().node();
   const auto* report = report_of(node);
-  const bool is_silent = heard.silence >= std::max(evict_after_, 3 * heard.period);
-  if (to_forget_.contains(node.peer().node())) {
+  const bool is_back = report != nullptr && (report->run() != node.run() || heard_.at(identity).has_returned);
+  if (is_back || node.maintenance_until() <= runtime_.wall_now()) node.clear_maintenance_until();
+  if (to_forget_.contains(identity)) {
+    node.set_is_reported(to_fence_.contains(identity) && (!node.fenced() || node.is_reported()));
+    node.set_fenced(node.fenced() || to_fence_.contains(identity));
     set_state(node, wire::Roster::FORGOTTEN);
-  } else if (is_silent) {
-    if (is_present(node)) set_state(node, wire::Roster::OUT);
-  } else if (report != nullptr) {
+  } else if (is_evicted) {
+    REACHED_IF(node.maintenance_until() != 0, "node is evicted in spite of its maintenance");
+    set_state(node, wire::Roster::OUT);
+  } else if (report != nullptr && !node.fenced()) {
     *node.mutable_peer() = report->peer();
     node.set_host(report->host());
     node.set_zone(report->zone());
     node.set_filesystem(report->filesystem());
+    node.set_run(report->run());
+    node.set_replaces(report->replaces());
+    node.set_has_failed_disk(report->has_failed_disk());
     set_state(node, report->state());
   }
 }
