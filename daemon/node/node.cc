@@ -291,7 +291,8 @@ void Node::make_layers() {
                            .entries_max = config_.entries_max,
                            .trim_every = config_.sweep_every,
                            .trash = {.keep = config_.keep_deleted,
-                                     .tell = [this](std::uint64_t count) { transport_.tell_shortages(count); }}});
+                                     .tell = [this](std::uint64_t count) { transport_.tell_shortages(count); },
+                                     .is_ring_nearly_full = [this] { return block_service_->is_ring_nearly_full(); }}});
   garbage_ = std::make_unique<Garbage>(runtime_, *blocks_, *client_, config_.sweep_every, [this](ArcNumber arc) {
     return block_service_->custody(arc) == BlockCustody::table ? block_service_->tables().known(arc)->epoch : 0;
   });

@@ -88,6 +88,16 @@ bool tells_of_files(wire::Request::KindCase kind) {
   return kind == wire::Request::kTransaction || kind == wire::Request::kOperation || kind == wire::Request::kQuery;
 }
 
+/// A put succeeds without a holder that is full, so only the answer to a client tells of a refusal.
+enum class Writing : std::uint8_t { no, for_holder, for_client };
+
+Writing writing_in(const wire::Request& request) {
+  if (request.has_transaction()) return Writing::for_client;
+  if (!request.has_put_block() || priority_from_number(request.put_block().priority()) != Priority::user)
+    return Writing::no;
+  return request.put_block().passed_on() ? Writing::for_holder : Writing::for_client;
+}
+
 void add_fingers(const Ring& ring, wire::Status& status) {
   for (int index = 0; index < ring.positions(); ++index) {
     auto& table = *status.add_fingers();
@@ -125,7 +135,12 @@ awaitable<Reply> Node::handle(Request request, Sender sender) {
     const auto what = wire::words_of(kind);
     return arc < map_.count() ? fmt::format("arc {} to answer: {}", arc, what) : "this node to answer: " + what;
   });
+  const auto writing = writing_in(request.header);
   auto result = co_await dispatch(std::move(request), std::move(sender));
+  if (trees_ && writing != Writing::no) {
+    const auto code = result ? static_cast<Errc>(result->header.error()) : result.code();
+    trees_->trash().saw_writer(writing == Writing::for_client && code == Errc::disk_full);
+  }
   while (trees_ && trees_->cut_gate().holds_answers() && tells_of_files(kind) && !planted(Defect::answers_not_held))
     co_await trees_->cut_gate().wait();
   if (result && settings_ && settings_->known().quotas()) result->header.set_quotas(true);

@@ -4,13 +4,14 @@
 
 #include <algorithm>
 #include <limits>
+#include <utility>
 
 namespace chordfs {
 
 namespace {
 constexpr Duration kTrashEvery = 250ms;
-/// A disk is nearly full with less than a tenth of it free for data, and less than this.
-constexpr std::uint64_t kPlentyBytes = std::uint64_t{16} << 30;
+/// Writers pause, and the space should be there when they go on.
+constexpr Duration kWriterExpectedFor = 1min;
 /// Between two shortages while a disk is nearly full: it takes about so long until what was given up is free. Once it
 /// is full, writers wait, and each round counts.
 constexpr Duration kShortageEvery = 1s;
@@ -55,9 +56,10 @@ std::int64_t Trash::keep_after() const {
 }
 
 void Trash::look_at_own_disk() {
-  const auto& disk = arcs_.disk_space();
-  if (disk.free >= std::min(disk.total / 10, kPlentyBytes)) return;
-  if (disk.room == Room::blocks && runtime_.now() < short_at_ + kShortageEvery) return;
+  if (!std::exchange(has_refused_, false)) {
+    if (runtime_.now() >= writer_at_ + kWriterExpectedFor || !options_.is_ring_nearly_full()) return;
+    if (arcs_.disk_space().room == Room::blocks && runtime_.now() < short_at_ + kShortageEvery) return;
+  }
   options_.tell(++shortages_);
   give_way();
 }
@@ -117,7 +119,7 @@ awaitable<void> Trash::expire(ArcNumber arc) {
     if (had.oldest() >= before - grace) co_return;
     if (std::min(had.oldest(), now) > now - keep().count() && runtime_.now() >= logged_at_ + kLogGivingWayEvery) {
       logged_at_ = runtime_.now();
-      spdlog::warn("a node's disk is nearly full: files are purged from the trash early, the oldest first");
+      spdlog::warn("the ring is nearly full: files are purged from the trash early, the oldest first");
     }
     wire::Operation operation;
     operation.mutable_expire()->set_before(before);

@@ -2,9 +2,10 @@
 // Trash: says for how long removed files stay in the arcs led here (proto/tree/lifetime/trash.h), and removes them
 // then.
 //
-// The trash gives way when room is needed. A node whose disk is nearly full counts up a number that every request
-// between nodes carries: blocks lie all over the ring, so every leader has to hear of it. At each step that they hear
-// of, leaders halve the time that they keep. So the oldest files go first, and not many more than are needed.
+// The trash gives way when writers need space: when one is refused, or goes on writing while much of the ring is nearly
+// full. The node that sees this counts up a number that every request between nodes carries: blocks lie all over the
+// ring, so every leader has to hear of it. At each step that they hear of, leaders halve the time that they keep. So
+// the oldest files go first, and not many more than are needed.
 //
 // Owner: TreeService. Thread: the Runtime's. start(), and stop() before destruction. Errors stay inside: what failed is
 // tried again in the next round.
@@ -28,6 +29,7 @@ class Trash final : public LeaderJob {
   struct Options {
     Duration keep{};                          ///< Unless the ring's settings say otherwise.
     std::function<void(std::uint64_t)> tell;  ///< Passes the count of shortages on to other nodes.
+    std::function<bool()> is_ring_nearly_full;
   };
   Trash(Runtime& runtime, Arcs& arcs, const SettingsWatch& settings, RingClock& clock, Options options,
         Propose propose);
@@ -44,6 +46,11 @@ class Trash final : public LeaderJob {
   void began_to_lead(ArcNumber arc) override { look_at(arc); }
   /// Something removed is about to make room, or to come into the trash: a writer at a full disk had better wait.
   void expect_room() { freed_at_ = runtime_.now(); }
+  /// A program has written through this node, or has been refused for lack of space.
+  void saw_writer(bool was_refused) {
+    writer_at_ = runtime_.now();
+    has_refused_ = has_refused_ || was_refused;
+  }
   /// The count of shortages that another node knows.
   void heard(std::uint64_t shortages);
   /// When this node last heard of one.
@@ -68,7 +75,8 @@ class Trash final : public LeaderJob {
   std::set<ArcNumber> unknown_;
   std::optional<ArcNumber> looking_;
   std::uint64_t shortages_ = 0;
-  Time short_at_ = Time::min();
+  Time short_at_ = Time::min(), writer_at_ = Time::min();
+  bool has_refused_ = false;
   std::int64_t given_up_to_ = 0;  ///< What was removed before goes because room was needed.
   Time freed_at_ = Time::min(), logged_at_ = Time::min();
   TaskGroup tasks_;
