@@ -87,6 +87,8 @@ bool may_release(const PlacementTable& table, const BucketComparison& comparison
   const auto layout = stored.shard.layout;
   if (table.wants(block.bucket, {stored.node, stored.shard}))
     return layout != wanted && is_complete(table, block, wanted, false);
+  // A node that has just returned gets its buckets back with the next table.
+  if (table.nodes[stored.node].state() == wire::Roster::OUT) return false;
   const bool is_leaving = table.is_leaving(stored.node);
   if (is_complete(table, block, wanted, is_leaving) ||
       (!layout.is_coded() && is_complete(table, block, layout, is_leaving)))

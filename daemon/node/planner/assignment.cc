@@ -7,15 +7,15 @@
 
 namespace chordfs {
 
-Assignment::Assignment(const EligibleNodes& candidates, Rows rows, std::uint64_t seed, bool rebalances)
+Assignment::Assignment(const EligibleNodes& candidates, Rows rows, std::uint64_t seed, Moves moves)
     : candidates_(candidates), rows_(std::move(rows)), before_(rows_), load_(candidates.size()), random_(seed) {
   for (const auto& row : rows_)
     for (const auto node : row.holders) ++load_[node];
   for (Bucket bucket = 0; bucket < kBuckets; ++bucket) enforce_limits(bucket);
-  for (Bucket bucket = 0; bucket < kBuckets; ++bucket) give_back(bucket, rebalances);
+  for (Bucket bucket = 0; bucket < kBuckets; ++bucket) give_back(bucket, moves >= Moves::returns);
   for (Bucket bucket = 0; bucket < kBuckets; ++bucket) fill(bucket);
   balance(Movable::new_slots);
-  if (rebalances) balance(Movable::all);
+  if (moves == Moves::balance) balance(Movable::all);
 }
 
 std::ptrdiff_t Assignment::excess(std::size_t node) const {
@@ -78,7 +78,7 @@ void Assignment::enforce_limits(Bucket bucket) {
   }
 }
 
-void Assignment::give_back(Bucket bucket, bool rebalances) {
+void Assignment::give_back(Bucket bucket, bool may_replace) {
   const auto& row = rows_.at(bucket);
   for (const auto node : row.earlier) {
     if (excess(node) >= 0) continue;
@@ -90,7 +90,7 @@ void Assignment::give_back(Bucket bucket, bool rebalances) {
     const auto replaced = std::find_if(row.holders.rbegin(), row.holders.rend(), [&](std::size_t holder) {
       return excess(holder) > 0 && is_possible({bucket, holder, node});
     });
-    if (rebalances && replaced != row.holders.rend()) apply({bucket, *replaced, node});
+    if (may_replace && replaced != row.holders.rend()) apply({bucket, *replaced, node});
   }
 }
 

@@ -22,8 +22,11 @@ class Assignment {
   };
   using Rows = std::array<Row, kBuckets>;
 
-  /// `seed` decides among equal choices. Unless `rebalances`, a slot moves only if it breaks a limit.
-  Assignment(const EligibleNodes& candidates, Rows rows, std::uint64_t seed, bool rebalances);
+  /// A slot always moves if it breaks a limit. It may also return to a node that has its blocks, or move for balance.
+  enum class Moves : std::uint8_t { limits, returns, balance };
+
+  /// `seed` decides among equal choices.
+  Assignment(const EligibleNodes& candidates, Rows rows, std::uint64_t seed, Moves moves);
   const Nodes& holders(Bucket bucket) const { return rows_.at(bucket).holders; }
 
  private:
@@ -46,7 +49,7 @@ class Assignment {
   std::optional<std::size_t> draw_under_quota(Fits fits);
 
   void enforce_limits(Bucket bucket);
-  void give_back(Bucket bucket, bool rebalances);
+  void give_back(Bucket bucket, bool may_replace);
   void fill(Bucket bucket);
   void balance(Movable movable);
   bool move_one(Bucket bucket, Movable movable);

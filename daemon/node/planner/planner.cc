@@ -69,17 +69,26 @@ class Planner {
       index_of_.push_back(indices.at(candidates_.identity(candidate)));
       candidate_of_[index_of_.back()] = candidate;
     }
+    heir_of_.resize(table_.nodes.size());
+    std::iota(heir_of_.begin(), heir_of_.end(), 0);
+    for (const auto& node : roster.nodes()) {
+      const auto heir = indices.at(node.peer().node());
+      if (const auto lost = indices.find(node.replaces());
+          lost != indices.end() && table_.is_out(lost->second) && candidate_of_[heir] != kNoCandidate)
+        heir_of_[lost->second] = heir;
+    }
   }
 
   PlacementTable plan() && {
     // Quotas mean little while the weight of a node is unknown.
-    bool rebalances = !roster_.paused();
+    auto moves = roster_.paused() ? Moves::returns : Moves::balance;
     for (std::size_t node = 0; node < table_.nodes.size(); ++node)
-      rebalances = rebalances && !is_unweighed(static_cast<NodeIndex>(node));
-    const auto slots = plan_slots(rebalances);
+      if (is_unweighed(static_cast<NodeIndex>(node))) moves = Moves::limits;
+
+    const auto slots = plan_slots(moves);
     Assignment::Rows rows;
     for (Bucket bucket = 0; bucket < kBuckets; ++bucket) rows.at(bucket) = to_assign(table_.rows.at(bucket));
-    const Assignment assignment(candidates_, std::move(rows), seed(), rebalances);
+    const Assignment assignment(candidates_, std::move(rows), seed(), moves);
     for (Bucket bucket = 0; bucket < kBuckets; ++bucket)
       table_.rows.at(bucket) = with_holders(table_.rows.at(bucket), assignment.holders(bucket), slots.at(bucket));
     table_.roster = roster_.number();
@@ -91,11 +100,21 @@ class Planner {
   static constexpr std::uint64_t kSeedsPerArc = std::uint64_t{1} << 32;
 
   using Slots = std::vector<NodeIndex>;
+  using Moves = Assignment::Moves;
 
   std::uint64_t seed() const { return mix_bits(roster_.number()) + table_.arc * kSeedsPerArc; }
   bool is(NodeIndex node, wire::Roster::State state) const { return table_.nodes[node].state() == state; }
+  bool may_return(NodeIndex node) const { return is(node, wire::Roster::OUT) && heir_of_[node] == node; }
+
   /// Such a node has not reported to the roster yet. It keeps its slots, and gets no more.
   bool is_unweighed(NodeIndex node) const { return is(node, wire::Roster::IN) && candidate_of_[node] == kNoCandidate; }
+
+  Slots inherited(std::span<const NodeIndex> holders) const {
+    Slots nodes(holders.begin(), holders.end());
+    for (auto& node : nodes)
+      if (std::ranges::count(nodes, heir_of_[node]) == 0) node = heir_of_[node];
+    return nodes;
+  }
 
   Assignment::Row to_assign(std::span<const NodeIndex> holders, std::size_t slots) const {
     Assignment::Row assigned{.slots = slots};
@@ -107,35 +126,38 @@ class Planner {
   }
 
   Assignment::Row to_assign(const BucketRow& row) const {
-    auto assigned = to_assign(row.holders(), roster_.replicas());
+    auto assigned = to_assign(inherited(row.holders()), roster_.replicas());
     for (const auto part : {row.formers(), row.hints()})
       for (const auto node : part)
-        if (candidate_of_[node] != kNoCandidate) assigned.earlier.push_back(candidate_of_[node]);
+        if (const auto candidate = candidate_of_[heir_of_[node]]; candidate != kNoCandidate)
+          assigned.earlier.push_back(candidate);
     return assigned;
   }
 
   /// Sets the table's layout and slot hints, and returns the holders of each bucket's fragments.
-  std::array<Slots, kBuckets> plan_slots(bool rebalances) {
+  std::array<Slots, kBuckets> plan_slots(Moves moves) {
     std::array<Slots, kBuckets> slots;
     const auto wanted = Layout::from_number(roster_.layout()).value_or(table_.layout);
     if (wanted != table_.layout && wanted.width() <= candidates_.size()) {
       table_.layout = wanted;
       table_.slot_hints.clear();
     } else {
-      for (Bucket bucket = 0; bucket < kBuckets; ++bucket) slots.at(bucket) = RowDraft(table_.rows.at(bucket)).slots;
+      for (Bucket bucket = 0; bucket < kBuckets; ++bucket) slots.at(bucket) = inherited(table_.rows.at(bucket).slots());
     }
     if (!table_.layout.is_coded()) return slots;
-    for (const auto& hint : table_.slot_hints)
-      if (auto& row = slots.at(hint.bucket);
-          rebalances && candidate_of_[hint.node] != kNoCandidate && std::ranges::count(row, hint.node) == 0)
-        row[hint.slot] = hint.node;
-    std::erase_if(table_.slot_hints, [this](const SlotHint& hint) { return !is(hint.node, wire::Roster::OUT); });
+    for (const auto& hint : table_.slot_hints) {
+      auto& row = slots.at(hint.bucket);
+      const auto node = heir_of_[hint.node];
+      if (moves >= Moves::returns && candidate_of_[node] != kNoCandidate && std::ranges::count(row, node) == 0)
+        row[hint.slot] = node;
+    }
+    std::erase_if(table_.slot_hints, [this](const SlotHint& hint) { return !may_return(hint.node); });
 
     const auto width = table_.layout.width();
     const EligibleNodes candidates(roster_, width, table_.arc, arcs_);
     Assignment::Rows rows;
     for (Bucket bucket = 0; bucket < kBuckets; ++bucket) rows.at(bucket) = to_assign(slots.at(bucket), width);
-    const Assignment assignment(candidates, std::move(rows), seed(), rebalances);
+    const Assignment assignment(candidates, std::move(rows), seed(), moves);
     for (Bucket bucket = 0; bucket < kBuckets; ++bucket)
       fill_slots(bucket, slots.at(bucket), assignment.holders(bucket));
     return slots;
@@ -183,7 +205,7 @@ class Planner {
         --min_copies;
     }
     for (const auto node : before.hints())
-      if (is(node, wire::Roster::OUT)) hints.push_back(node);
+      if (may_return(node)) hints.push_back(node);
     return {holders, formers, hints, std::min(min_copies, planned.min_copies_of_new_blocks()), slots};
   }
 
@@ -193,6 +215,7 @@ class Planner {
   const EligibleNodes candidates_;
   std::vector<std::size_t> candidate_of_;
   std::vector<NodeIndex> index_of_;
+  std::vector<NodeIndex> heir_of_;  ///< This node has the blocks of each: itself, unless another has adopted its disks.
 };
 
 }  // namespace

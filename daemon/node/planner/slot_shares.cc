@@ -28,7 +28,10 @@ FailureDomains domains_of_eligible(const wire::Roster& roster, std::size_t slots
 EligibleNodes::EligibleNodes(const wire::Roster& roster, std::size_t slots, ArcNumber arc, ArcNumber arcs)
     : domains_(domains_of_eligible(roster, slots)) {
   for (const auto& node : roster.nodes())
-    if (is_eligible(node)) nodes_.push_back({.identity = node.peer().node(), .weight = node.weight()});
+    if (is_eligible(node))
+      nodes_.push_back({.identity = node.peer().node(),
+                        .origin = node.replaces().size() == Uuid::kBytes ? node.replaces() : node.peer().node(),
+                        .weight = node.weight()});
   hand_out(arc, arcs);
 }
 
@@ -39,8 +42,8 @@ void EligibleNodes::hand_out(ArcNumber arc, ArcNumber arcs) {
   std::vector<std::uint64_t> offsets;
   offsets.reserve(size());
   for (const auto& node : nodes_) {
-    const auto factor = mix_bits(read_u64(node.identity)) | 1U;
-    const auto shift = mix_bits(read_u64(std::string_view(node.identity).substr(8)));
+    const auto factor = mix_bits(read_u64(node.origin)) | 1U;
+    const auto shift = mix_bits(read_u64(std::string_view(node.origin).substr(8)));
     offsets.push_back(2 * ((factor * arc + shift) % arcs) + 1);
   }
   const auto slots_of = [&](std::size_t node) {

@@ -28,6 +28,7 @@ class EligibleNodes {
  private:
   struct Node {
     std::string identity;
+    std::string origin;  ///< A node rounds its shares as the one did whose disks it has adopted.
     std::uint64_t weight = 0;
     std::size_t quota = 0;
   };
