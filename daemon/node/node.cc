@@ -6,6 +6,7 @@
 #include <set>
 
 #include "daemon/arc/keys.h"
+#include "daemon/node/blocks/adoption.h"
 #include "daemon/store/records/log_record.h"
 #include "proto/base/at_once.h"
 #include "proto/cluster/cluster_map.h"
@@ -84,8 +85,14 @@ awaitable<Result<void>> Node::start(std::function<bool()> is_interrupted) {
   blocks_ = std::make_unique<BlockStore>(runtime_, disk_);
   blocks_->on_fatal([this](Error error) { fail(std::move(error)); });
   blocks_->disks().set_limit(config_.capacity);
-  CO_TRY(auto new_disks, co_await blocks_->open(config_.further_disks));
   CO_TRY(auto identity, co_await load_identity());
+  DiskOwner owner{.node = identity.node};
+  if (identity.ring) Uuid::parse(identity.ring->ring(), owner.ring);
+  CO_TRY_VOID(blocks_->disks().set_owner(owner));
+  CO_TRY(auto new_disks, co_await blocks_->open(config_.further_disks));
+  if (!identity.ring) {
+    CO_TRY(new_disks, co_await adopt_named_disks(std::move(new_disks), identity.node));
+  }
   self_.set_node(identity.node.bytes());
   self_.set_host(config_.self.host);
   self_.set_port(config_.self.port);
@@ -108,6 +115,30 @@ awaitable<Result<void>> Node::start(std::function<bool()> is_interrupted) {
   tasks_.spawn("save peers", save_peers());
   serving_ = true;
   co_return Result<void>();
+}
+
+/// This comes before the node joins, so that a refusal leaves no node behind, and its first heartbeat claims the
+/// buckets of the lost one.
+awaitable<Result<std::vector<std::string>>> Node::adopt_named_disks(std::vector<std::string> paths, Uuid self) {
+  auto& disks = blocks_->disks();
+  std::vector<std::string> empty;
+  for (auto& path : paths) {
+    CO_TRY(const auto marked, co_await disks.read_marker(path));
+    if (!marked) {
+      empty.push_back(std::move(path));
+      continue;
+    }
+    if (config_.join.empty())
+      co_return Error{Errc::not_permitted,
+                      path + " is a disk of another node: to take it over, name a PEER of its ring"};
+    if (!joining_client_) {
+      joining_client_ = std::make_unique<RingClient>(runtime_, transport_, config_.join);
+      CO_TRY_VOID(co_await joining_client_->connect());
+      CO_TRY_VOID(disks.set_owner({joining_client_->ring(), self}));
+    }
+    CO_TRY_VOID(co_await adopt_disk(*joining_client_, disks, std::move(path), false));
+  }
+  co_return empty;
 }
 
 awaitable<Result<void>> Node::add_disks(std::vector<std::string> paths) {
@@ -202,6 +233,7 @@ awaitable<Result<void>> Node::enter_ring(const Belongs& identity, std::function<
     CO_TRY_VOID(co_await ring_->join(config_.join));
     map_ = ArcMap(ring_->arc_bits());
   }
+  CO_TRY_VOID(blocks_->disks().set_owner({ring_->uuid(), identity.node}));
   ring_id_ = ring_->uuid();
   CO_TRY_VOID(keys_.belong(ring_id_, ring_->admission()));
   CO_TRY_VOID(co_await level_.adopt(ring_->level()));
@@ -417,6 +449,7 @@ awaitable<void> Node::stop() {
   if (block_service_) co_await block_service_->stop();
   if (settings_) co_await settings_->stop();
   if (client_) co_await client_->stop();
+  if (joining_client_) co_await joining_client_->stop();
   if (arcs_) co_await arcs_->stop();
   if (order_) co_await order_->stop();
   if (blocks_) co_await blocks_->stop();

@@ -104,6 +104,8 @@ class Node {
   void make_ring(const wire::RingInfo& info);
   void make_layers();
   void make_block_service();
+  /// Returns the paths that are no disks of other nodes.
+  awaitable<Result<std::vector<std::string>>> adopt_named_disks(std::vector<std::string> paths, Uuid self);
   awaitable<Result<void>> add_disks(std::vector<std::string> paths);
   void settings_changed();
   void roster_changed();
@@ -147,7 +149,7 @@ class Node {
   std::string how_started_;
   std::optional<std::set<std::string>> saved_peers_;
   std::unique_ptr<BlockStore> blocks_;
-  std::unique_ptr<RingClient> client_;
+  std::unique_ptr<RingClient> client_, joining_client_;
   std::unique_ptr<Ring> ring_;
   std::unique_ptr<Arcs> arcs_;
   std::unique_ptr<Order> order_;

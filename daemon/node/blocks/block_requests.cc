@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "daemon/node/blocks/adoption.h"
 #include "daemon/node/blocks/block_service.h"
 #include "daemon/node/shared/delete_blocks.h"
 #include "proto/state/defects.h"
@@ -343,7 +344,9 @@ awaitable<Result<Reply>> BlockService::change_disk(wire::DiskRequest request) {
   } else if (request.kind() == wire::DiskRequest::DRAIN) {
     CO_TRY_VOID(co_await disks.drain(request.path()));
   } else if (request.kind() == wire::DiskRequest::FORGET) {
-    CO_TRY_VOID(co_await disks.forget(request.path()));
+    CO_TRY_VOID(co_await disks.forget(request.path(), request.force()));
+  } else if (request.kind() == wire::DiskRequest::ADOPT) {
+    CO_TRY_VOID(co_await adopt_disk(client_, disks, request.path(), request.force()));
   } else {
     co_return Error{Errc::bad_message, "this node's version does not support the request"};
   }

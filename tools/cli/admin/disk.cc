@@ -1,4 +1,4 @@
-// chordfs disk lists the data directories of nodes, and adds, drains or forgets one.
+// chordfs disk lists the data directories of nodes, and adds, adopts, drains or forgets them.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -11,6 +11,7 @@
 #include "tools/cli/output/progress.h"
 #include "tools/cli/output/table.h"
 #include "tools/cli/output/text.h"
+#include "tools/cli/reports/layouts.h"
 #include "tools/cli/reports/nodes.h"
 
 namespace chordfs::cli {
@@ -23,8 +24,14 @@ constexpr Duration kSurveyWaitMax = 20s;
 
 struct DiskAsked {
   std::string verb = "ls", node, path;
+  std::vector<std::string> paths;
   bool no_wait = false, force = false;
 };
+
+std::string state_text(const wire::DiskStatus& disk) {
+  if (disk.read_only()) return "failed, read-only";
+  return printable(disk.state()) + (disk.adoption() == wire::DiskRecord::DONE ? "" : ", checking");
+}
 
 void print_disks(const std::vector<NodeRow>& nodes) {
   using enum Table::Align;
@@ -32,7 +39,7 @@ void print_disks(const std::vector<NodeRow>& nodes) {
   for (const auto& node : nodes) {
     for (const auto& disk : node.disks) {
       const auto fill = 100 * disk.block_bytes() / std::max<std::uint64_t>(disk.block_bytes() + disk.free(), 1);
-      table.add({printable(node.at.text()), printable(disk.state()), human(disk.block_bytes()), human(disk.free()),
+      table.add({printable(node.at.text()), state_text(disk), human(disk.block_bytes()), human(disk.free()),
                  disk.failure().empty() ? fmt::format("{}%", fill) : "-", std::to_string(disk.blocks()),
                  printable(disk.path())},
                 printable(disk.failure()));
@@ -72,8 +79,9 @@ awaitable<Result<void>> wait_until_drained(RingClient& client, Endpoint node, st
     CO_TRY(const auto status, co_await ask_status(client, node, {}));
     const auto& disks = status.blocks().disks();
     const auto disk = std::ranges::find(disks, path, &wire::DiskStatus::path);
-    if (disk == disks.end() || disk->state() == "drained") co_return Result<void>();
-    if (disk->state() != "draining")
+    if (disk == disks.end() || disk->state() == "drained" || (disk->read_only() && disk->blocks() == 0))
+      co_return Result<void>();
+    if (disk->state() != "draining" && !disk->read_only())
       co_return Error{
           Errc::stale,
           fmt::format("{} is no longer being drained; its state is now {}: see chordfs disk ls", path, disk->state())};
@@ -83,6 +91,72 @@ awaitable<Result<void>> wait_until_drained(RingClient& client, Endpoint node, st
     show_status(
         fmt::format("{} left on {}; Ctrl-C stops only this command", human(disk->block_bytes()), printable(path)));
   }
+}
+
+/// Returns what the node has said last.
+awaitable<Result<wire::BlockStatus>> wait_until_checked(RingClient& client, Endpoint node) {
+  const AtEnd clear([] { show_status(""); });
+  for (;; co_await client.runtime().sleep(kLookAtDrainEvery)) {
+    CO_TRY(const auto status, co_await ask_status(client, node, {}));
+    const auto& disks = status.blocks().disks();
+    const auto disk =
+        std::ranges::find_if(disks, [](const auto& one) { return one.adoption() != wire::DiskRecord::DONE; });
+    if (disk == disks.end()) co_return status.blocks();
+    if (!disk->failure().empty() && !disk->read_only())
+      co_return Error{Errc::io_error, fmt::format("{} has failed: {}", disk->path(), disk->failure())};
+    show_status(fmt::format("{} the blocks of {}, {} so far; Ctrl-C stops only this command",
+                            disk->adoption() == wire::DiskRecord::INDEXING ? "indexing" : "checking",
+                            printable(disk->path()), human(disk->block_bytes())));
+  }
+}
+
+awaitable<Result<void>> send_change(RingClient& client, Endpoint node, wire::DiskRequest::Kind kind, std::string path,
+                                    bool force) {
+  Request request;
+  auto& change = *request.header.mutable_disk();
+  change.set_kind(kind);
+  change.set_path(std::move(path));
+  change.set_force(force);
+  const auto reply = answered(co_await client.call(node, std::move(request), kDiskCommandTimeout));
+  if (!reply) co_return Error{reply.code(), fmt::format("{}: {}", node.text(), reply.error().context)};
+  co_return Result<void>();
+}
+
+awaitable<Result<int>> adopt(RingClient& client, Endpoint node, DiskAsked asked, bool as_json) {
+  CO_TRY(const auto before, co_await ask_status(client, node, {}));
+  for (const auto& path : asked.paths) {
+    // A command that has failed half-way can be repeated.
+    const auto is_adopted = [&](const auto& disk) { return disk.path() == path && disk.failure().empty(); };
+    if (std::ranges::none_of(before.blocks().disks(), is_adopted))
+      CO_TRY_VOID(co_await send_change(client, node, wire::DiskRequest::ADOPT, path, asked.force));
+    if (asked.no_wait && !as_json)
+      fmt::print("{} of {} is being adopted: see chordfs disk ls\n", printable(path), node.text());
+  }
+  if (!asked.no_wait) {
+    CO_TRY(const auto after, co_await wait_until_checked(client, node));
+    for (const auto& disk : after.disks())
+      if (!as_json && std::ranges::count(asked.paths, disk.path()) > 0)
+        fmt::print("{} of {} is adopted, and has {} sound blocks with {}\n", printable(disk.path()), node.text(),
+                   disk.blocks(), human(disk.block_bytes()));
+    if (after.missing() > before.blocks().missing())
+      fmt::print(stderr, "Note: {} blocks are damaged, and are fetched from other nodes.\n",
+                 after.missing() - before.blocks().missing());
+  }
+  co_return as_json ? co_await list_disks(client, node, true, false) : kDone;
+}
+
+/// Says what the ring gives up with the space of a disk that still counts.
+awaitable<Result<void>> warn_of_less_space(RingClient& client, Endpoint node, std::string path) {
+  CO_TRY(const auto look, co_await look_at_ring(client));
+  auto map = look.health.map;
+  for (const auto& status : look.statuses)
+    for (const auto& disk : status.blocks().disks())
+      if (endpoint_of(status.peer()) == node && disk.path() == path && disk.state() == "active") {
+        auto& weight = map.find(status.peer().node())->weight;
+        weight -= std::min(weight, disk.block_bytes() + disk.free());
+      }
+  warn_of_change(outlook_with(look, look.health.map), outlook_with(look, map));
+  co_return Result<void>();
 }
 
 /// Returns how many blocks of a failed disk the node has not fetched again. not_permitted: these may have no
@@ -98,7 +172,8 @@ awaitable<Result<std::uint64_t>> check_forget(RingClient& client, Endpoint node,
     const auto& disks = status.blocks().disks();
     const auto disk = std::ranges::find(disks, asked.path, &wire::DiskStatus::path);
     left = disk == disks.end() || disk->failure().empty() ? 0 : disk->blocks();
-    if (left == 0 || asked.force) co_return left;
+    // The node itself refuses to give up blocks that it can still read.
+    if (left == 0 || asked.force || disk->read_only()) co_return left;
     is_surveyed = std::ranges::all_of(status.blocks().arcs(), [](const auto& arc) { return arc.epoch() != 0; });
     if (is_surveyed || client.runtime().now() >= until) break;
   }
@@ -117,6 +192,10 @@ awaitable<Result<std::uint64_t>> check_forget(RingClient& client, Endpoint node,
     co_return refusal(fmt::format("{} blocks cannot be repaired while {} does not answer", left, silent->at.text()));
   if (!is_surveyed)
     co_return refusal(fmt::format("it is not yet known whether other nodes have the failed disk's {} blocks", left));
+  if (const auto now = look.health.data_survives(), planned = safety_of(look.health.map).data.nodes; now < planned)
+    fmt::print(stderr,
+               "Note: until the disk's blocks are rebuilt, the data survives the loss of {} nodes instead of {}.\n",
+               now, planned);
   co_return left;
 }
 
@@ -124,17 +203,16 @@ awaitable<Result<int>> run_disk(RingClient& client, DiskAsked asked, bool as_jso
   if (asked.node.empty()) co_return co_await list_disks(client, std::nullopt, as_json, true);
   CO_TRY(const auto node, co_await find_node(client, asked.node));
   if (asked.verb == "ls") co_return co_await list_disks(client, node, as_json, true);
+  if (asked.verb == "adopt") co_return co_await adopt(client, node, std::move(asked), as_json);
+  if (asked.verb == "drain") CO_TRY_VOID(co_await warn_of_less_space(client, node, asked.path));
   std::uint64_t unrepaired = 0;
   if (asked.verb == "forget") {
     CO_TRY(unrepaired, co_await check_forget(client, node, asked));
   }
-  Request request;
-  auto& change = *request.header.mutable_disk();
-  change.set_path(asked.path);
-  if (asked.verb != "add")
-    change.set_kind(asked.verb == "drain" ? wire::DiskRequest::DRAIN : wire::DiskRequest::FORGET);
-  const auto reply = answered(co_await client.call(node, std::move(request), kDiskCommandTimeout));
-  if (!reply) co_return Error{reply.code(), fmt::format("{}: {}", node.text(), reply.error().context)};
+  auto kind = asked.verb == "drain" ? wire::DiskRequest::DRAIN : wire::DiskRequest::FORGET;
+  if (asked.verb == "add") kind = wire::DiskRequest::ADD;
+  CO_TRY_VOID(co_await send_change(client, node, kind, asked.path, asked.force));
+
   std::string_view outcome = asked.verb == "add"
                                  ? "was added and now stores blocks"
                                  : "is forgotten: the node no longer uses the disk, and you may remove it";
@@ -151,11 +229,13 @@ awaitable<Result<int>> run_disk(RingClient& client, DiskAsked asked, bool as_jso
 
 int disk(DiskAsked asked, Shared shared) {
   if (asked.verb == "list") asked.verb = "ls";
-  if (asked.verb == "ls" && !asked.path.empty()) return wrong_usage(shared, "ls takes no DIR");
-  if (asked.verb != "ls" && !asked.path.starts_with('/'))
+  if (asked.verb == "ls" && !asked.paths.empty()) return wrong_usage(shared, "ls takes no DIR");
+  const auto is_absolute = [](const std::string& path) { return path.starts_with('/'); };
+  if (asked.verb != "ls" && (asked.paths.empty() || !std::ranges::all_of(asked.paths, is_absolute)))
     return wrong_usage(shared, fmt::format("{} needs NODE and DIR, an absolute path on that node", asked.verb));
-  if (!asked.path.empty())
-    asked.path = (std::filesystem::path(asked.path) / "").lexically_normal().parent_path().string();
+  if (asked.verb != "adopt" && asked.paths.size() > 1) return wrong_usage(shared, asked.verb + " takes one DIR");
+  for (auto& path : asked.paths)
+    asked.path = path = (std::filesystem::path(path) / "").lexically_normal().parent_path().string();
   if (!asked.node.empty()) enter_by(asked.node, shared);
   return with_client(shared, [&](RingClient& client) { return run_disk(client, asked, shared.json); });
 }
@@ -163,22 +243,25 @@ int disk(DiskAsked asked, Shared shared) {
 
 void add_disk(Program& program) {
   auto asked = std::make_shared<DiskAsked>();
-  const auto sub =
-      add(program,
-          {.name = "disk",
-           .what = "Lists the disks of nodes; adds, drains or forgets one",
-           .example = "chordfs disk add 10.0.0.7:6000 /srv/disk2",
-           .json = "one object: disks[path, state (active, records, draining, drained, failed), failure,\n"
-                   "total_bytes, free_bytes, blocks, block_bytes, endpoint]. ls exits with 1 if a disk has failed"},
-          [asked](const Shared& shared) { return disk(*asked, shared); });
+  const auto sub = add(program,
+                       {.name = "disk",
+                        .what = "Lists the disks of nodes; adds, adopts, drains or forgets one",
+                        .example = "chordfs disk add 10.0.0.7:6000 /srv/disk2",
+                        .json = "one object: disks[path, state (active, records, draining, drained, failed), failure,\n"
+                                "total_bytes, free_bytes, blocks, block_bytes, read_only, being_adopted, endpoint].\n"
+                                "ls exits with 1 if a disk has failed"},
+                       [asked](const Shared& shared) { return disk(*asked, shared); });
   sub.option("VERB", asked->verb,
-             "ls: list disks; add: use an empty directory; drain: move a disk's blocks to the node's other disks; "
+             "ls: list disks; add: use an empty directory; adopt: take over the disks of a lost node; drain: move a "
+             "disk's blocks to the node's other disks; "
              "forget: remove a drained or failed disk")
-      .one_of(std::vector<std::string>{"ls", "list", "add", "drain", "forget"});
+      .one_of(std::vector<std::string>{"ls", "list", "add", "adopt", "drain", "forget"});
   sub.option("NODE", asked->node, "PORT, HOST:PORT, or the first digits of the node's ID").check(wrong_node);
-  sub.option("DIR", asked->path, "The directory on that node");
-  sub.flag("--no-wait", asked->no_wait, "With drain: do not wait until the disk is empty");
-  sub.flag("--force", asked->force, "With forget: proceed even if the disk may hold the only replicas of blocks");
+  sub.option("DIR", asked->paths, "The directory on that node; adopt takes several");
+  sub.flag("--no-wait", asked->no_wait, "With drain and adopt: do not wait until the disk is empty, or checked");
+  sub.flag("--force", asked->force,
+           "With forget: proceed even if the disk may hold the only replicas of blocks. With adopt: accept a disk that "
+           "does not name its ring");
 }
 
 }  // namespace chordfs::cli
