@@ -8,7 +8,7 @@ chordfs_library(chordfs_planner
   DEPENDS chordfs_cluster chordfs_state chordfs_wire)
 
 chordfs_library(chordfs_node
-  SOURCES belongs.cc node.cc node_requests.cc
+  SOURCES belongs.cc decommission.cc node.cc node_requests.cc
     auth/key_list.cc auth/key_service.cc auth/session_owners.cc
     background/garbage.cc background/name_walk.cc background/outboxes.cc background/ring_level.cc
     background/sum_carrier.cc background/trash.cc

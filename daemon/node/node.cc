@@ -1,6 +1,5 @@
 #include "daemon/node/node.h"
 
-#include <fmt/ranges.h>
 #include <spdlog/spdlog.h>
 
 #include <set>
@@ -10,7 +9,6 @@
 #include "daemon/store/records/log_record.h"
 #include "proto/base/at_once.h"
 #include "proto/cluster/cluster_map.h"
-#include "proto/cluster/safety.h"
 #include "proto/wire/times.h"
 
 namespace chordfs {
@@ -18,8 +16,6 @@ namespace chordfs {
 namespace {
 /// A node that restarts finds its ring through those it has met, perhaps a moment ago.
 constexpr Duration kSavePeersEvery = 1s;
-/// The last answers to `chordfs leave` go out before the process ends.
-constexpr Duration kFarewell = 2s;
 /// A stopping node waits for a mount on a busy machine until that has been silent for so long.
 constexpr Duration kDrainSilence = 3s;
 /// Leases must run out before an arc changes hands.
@@ -112,6 +108,7 @@ awaitable<Result<void>> Node::start(std::function<bool()> is_interrupted) {
   garbage_->start();
 
   lost_.start();
+  decommission_->start();
   tasks_.spawn("save peers", save_peers());
   serving_ = true;
   co_return Result<void>();
@@ -202,6 +199,7 @@ awaitable<Result<void>> Node::enter_ring(const Belongs& identity, std::function<
     // What this node holds is served whether or not the ring has formed around it yet: custody is in the logs.
     make_layers();
     co_await block_service_->roster().load();
+    CO_TRY_VOID(co_await decommission_->load());
     CO_TRY_VOID(co_await look_at_boot(identity));
     CO_TRY_VOID(co_await arcs_->recover(map_));
     arcs_->start();
@@ -230,7 +228,7 @@ awaitable<Result<void>> Node::enter_ring(const Belongs& identity, std::function<
   } else {
     how_started_ = "joined its ring";
     make_ring(info);
-    CO_TRY_VOID(co_await ring_->join(config_.join));
+    CO_TRY_VOID(co_await ring_->join(config_.join, std::move(is_interrupted)));
     map_ = ArcMap(ring_->arc_bits());
   }
   CO_TRY_VOID(blocks_->disks().set_owner({ring_->uuid(), identity.node}));
@@ -317,6 +315,9 @@ void Node::make_layers() {
     if (Uuid node; Uuid::parse(peer.node(), node)) arcs_->met(node, endpoint_of(peer));
   settings_ = std::make_unique<SettingsWatch>(*client_, [this] { settings_changed(); });
   make_block_service();
+  decommission_ =
+      std::make_unique<Decommission>(Decommission::Parts{*client_, *blocks_, *ring_, *arcs_, *block_service_}, self_,
+                                     [this] { ended_.set(Result<void>()); });
   trees_ = std::make_unique<TreeService>(
       runtime_, *arcs_, *client_, *settings_, clock_,
       TreeService::Options{.self = self_,
@@ -391,15 +392,9 @@ std::unique_ptr<RingClient> Node::make_client() {
   return client;
 }
 
-bool Node::is_alone() const {
-  for (const auto& view : ring_->members())
-    for (const auto& successor : view.successors)
-      if (successor.node.bytes() != self_.node()) return false;
-  return true;
-}
-
 awaitable<void> Node::hand_over_for_stop() {
-  if (config_.maintenance_on_stop == 0s || !supports(level_.level(), feature::kMaintenance) || is_alone()) co_return;
+  if (config_.maintenance_on_stop == 0s || !supports(level_.level(), feature::kMaintenance) || ring_->is_alone())
+    co_return;
   auto& roster = block_service_->roster();
   if (const auto begun = co_await roster.begin_maintenance(config_.maintenance_on_stop, kHandOverTime); !begun) {
     spdlog::warn("this node stops without maintenance, and is evicted as usual: {}", begun.error().text());
@@ -418,7 +413,7 @@ awaitable<void> Node::hand_over_for_stop() {
 }
 
 awaitable<void> Node::drain() {
-  if (!serving_ || left_) co_return;
+  if (!serving_ || has_left()) co_return;
   co_await hand_over_for_stop();
   std::set<Endpoint> found{config_.self};
   for (const auto& arc : arcs_->all())
@@ -440,6 +435,7 @@ awaitable<void> Node::stop() {
   serving_ = false;
   tasks_.stop();
   co_await tasks_.join();
+  if (decommission_) co_await decommission_->stop();
   if (ring_) co_await ring_->stop();
   if (garbage_) co_await garbage_->stop();
   co_await level_.stop();
@@ -453,7 +449,7 @@ awaitable<void> Node::stop() {
   if (arcs_) co_await arcs_->stop();
   if (order_) co_await order_->stop();
   if (blocks_) co_await blocks_->stop();
-  if (boot_noted_ && !left_) std::ignore = co_await put_boot(std::string(kStoppedWell));
+  if (boot_noted_ && !has_left()) std::ignore = co_await put_boot(std::string(kStoppedWell));
 }
 
 awaitable<Result<void>> Node::ended() {
@@ -497,7 +493,7 @@ awaitable<std::optional<Arcs::Desired>> Node::desired(ArcNumber arc, Replicas me
   };
   for (auto& candidate : *found) {
     desired.listed.push_back(replica_of(candidate.peer));
-    if (candidate.peer.node() == self_.node()) candidate.leaving = leaving_;
+    if (candidate.peer.node() == self_.node()) candidate.leaving = decommission_->is_leaving();
     const auto far = distance(candidate);
     candidates.emplace(far, std::move(candidate));
   }
@@ -510,43 +506,6 @@ awaitable<std::optional<Arcs::Desired>> Node::desired(ArcNumber arc, Replicas me
   for (const auto& peer : choose(in_order, ring_->replicas())) desired.chosen.push_back(replica_of(peer));
   if (settings_->is_sure()) desired.promised = settings_->known().replicas();
   co_return desired;
-}
-
-awaitable<Result<void>> Node::check_leave() {
-  // What this node remembers of the others may be seconds old, and they may have left meanwhile.
-  ++asked_to_leave_;
-  const AtEnd decided([this] { --asked_to_leave_; });
-  CO_TRY(const auto statuses, co_await client_->walk_with_placement());
-  auto map = ClusterMap::of(statuses);
-  const auto stored = StoredBytes::of(map, statuses);
-  const auto after = Outlook::of(map, stored);
-  if (auto* self = map.find(self_.node())) self->state = ClusterNode::State::in;
-  const auto before = Outlook::of(map, stored);
-  const auto promised = static_cast<std::size_t>(ring_->replicas());
-  const auto layout = map.layout;
-  const auto rest = after.nodes;
-  // --force cannot help here, because no node could take this one's fragments.
-  if (!after.has_enough_nodes())
-    co_return Error{Errc::invalid, fmt::format("the erasure code {} needs {} nodes, and only {} would remain: add one "
-                                               "first, or change the code with chordfs coding",
-                                               layout.text(), layout.width(), rest)};
-  if (rest < promised)
-    co_return Error{Errc::not_permitted,
-                    fmt::format("{} node{} would remain, too few for {} replicas: add one first, or use --force", rest,
-                                rest == 1 ? "" : "s", promised)};
-  if (layout.is_coded() && after.shards_per_host > std::max<std::size_t>(layout.parity, before.shards_per_host))
-    co_return Error{Errc::not_permitted, fmt::format("one host would have {} fragments of a block, more than the "
-                                                     "erasure code {} can lose: add a host first, or use --force",
-                                                     after.shards_per_host, layout.text())};
-  if (exposes_data(before.safety, after.safety))
-    co_return Error{Errc::not_permitted, fmt::format("{}: add a node there first, or use --force",
-                                                     fmt::join(given_up(before.safety, after.safety), ", and "))};
-  if (block_service_->is_upgraded() && !after.has_enough_space())
-    co_return Error{Errc::not_permitted,
-                    fmt::format("the other nodes have space for {} MiB of files, but the ring holds {} MiB of files: "
-                                "add a node or a disk first, or use --force",
-                                after.usable_bytes >> 20U, after.file_bytes >> 20U)};
-  co_return Result<void>();
 }
 
 bool Node::turn_away_fenced(const Uuid& node, const Endpoint& at) {
@@ -576,50 +535,10 @@ awaitable<Result<void>> Node::forget(wire::ForgetNode request) {
   co_return Result<void>();
 }
 
-awaitable<Result<Reply>> Node::leave(bool force) {
-  Reply reply;
-  auto& progress = *reply.header.mutable_leave();
-  if (!leaving_) {
-    if (is_alone())
-      co_return Error{Errc::not_permitted,
-                      "the last node cannot leave, because no other node could take its files. Stop it instead"};
-    if (const auto allowed = co_await check_leave();
-        !allowed && !leaving_ && !(force && allowed.code() == Errc::not_permitted))
-      co_return allowed.error();
-    if (!std::exchange(leaving_, true)) {
-      spdlog::info("leaving the ring: {} arcs to hand over", arcs_->all().size());
-      ring_->say_leaving();
-      block_service_->set_leaving(true);
-      tasks_.spawn("leave", leave_when_empty());
-    }
-  }
-  // A leave that waits for a node to take its arcs can still be forced.
-  arcs_->leave(force ? Leave::forced : Leave::keeps_voters);
-  progress.set_arcs_left(static_cast<std::uint32_t>(arcs_->parts_left()));
-  progress.set_bytes_left(blocks_->usage().bytes);
-  progress.set_done(left_);
-  co_return reply;
-}
-
-awaitable<void> Node::leave_when_empty() {
-  while (arcs_->parts_left() > 0 || !block_service_->has_handed_over()) co_await runtime_.sleep(100ms);
-  co_await block_service_->say_farewell();
-  if (auto gone = co_await ring_->leave(); !gone)
-    spdlog::warn("cannot notify the neighbouring nodes that this node is leaving: {}", gone.error().text());
-  // What is left of this directory is a new node's.
-  Batch batch;
-  batch.erase_range("n", "o");
-  std::ignore = co_await disk_.commit(std::move(batch), Sync::yes);
-  left_ = true;
-  spdlog::info("left the ring; all replicas were moved to other nodes");
-  co_await runtime_.sleep(kFarewell);
-  ended_.set(Result<void>());
-}
-
 awaitable<void> Node::save_peers() {
   for (;;) {
     co_await runtime_.sleep(kSavePeersEvery);
-    if (left_) co_return;
+    if (has_left()) co_return;
     if (auto saved = co_await save_ring(); !saved)
       spdlog::warn("cannot save the addresses of the other nodes: {}", saved.error().text());
   }

@@ -18,6 +18,7 @@
 #include "daemon/node/belongs.h"
 #include "daemon/node/blocks/block_service.h"
 #include "daemon/node/cluster/lost_nodes.h"
+#include "daemon/node/decommission.h"
 #include "daemon/node/metadata/tree_service.h"
 #include "daemon/node/placement/order.h"
 #include "daemon/node/shared/ring_clock.h"
@@ -111,7 +112,7 @@ class Node {
   void roster_changed();
   awaitable<void> hand_over_for_stop();
   bool is_fenced(const Uuid& node) const { return lost_.is_fenced(node) || fenced_by_roster_.contains(node); }
-  bool is_alone() const;
+  bool has_left() const { return decommission_ && decommission_->has_left(); }
 
   awaitable<Reply> handle(Request request, Sender sender);
   awaitable<Result<Reply>> dispatch(Request request, Sender sender);
@@ -129,13 +130,8 @@ class Node {
   void receive(const wire::RaftFrame& frame);
   /// Returns true, and tells the node to stop, if `chordfs recover` has given it up.
   bool turn_away_fenced(const Uuid& node, const Endpoint& at);
-  awaitable<Result<Reply>> leave(bool force);
-  /// Refuses if too few nodes, or too little space, would remain.
-  awaitable<Result<void>> check_leave();
-
   awaitable<std::optional<Arcs::Desired>> desired(ArcNumber arc, Replicas members);
   awaitable<Result<Reply>> call(wire::Peer to, Request request, Duration timeout);
-  awaitable<void> leave_when_empty();
   awaitable<void> save_peers();
   void fail(Error error);
 
@@ -157,16 +153,13 @@ class Node {
   std::unique_ptr<BlockService> block_service_;
   std::unique_ptr<TreeService> trees_;
   std::unique_ptr<Garbage> garbage_;
+  std::unique_ptr<Decommission> decommission_;
   RingLevel level_;
   KeyService keys_;
   LostNodes lost_;
   std::set<Uuid> fenced_by_roster_;  ///< This node may have been away during `chordfs recover`.
   RingClock clock_{runtime_};
   bool serving_ = false;
-  bool leaving_ = false;
-  int asked_to_leave_ =
-      0;  ///< So many requests to leave are being decided. Other nodes must not count on this one meanwhile.
-  bool left_ = false;
   bool boot_noted_ = false;
   bool adopts_placement_ = false;
   OneShot<Result<void>> ended_;

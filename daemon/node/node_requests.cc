@@ -321,8 +321,9 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
         co_return Error{Errc::not_supported, "this needs an upgraded ring: run \"chordfs upgrade\" first"};
       co_return co_await keys_.secure(std::move(*header.mutable_secure()), std::move(sender));
     case wire::Request::kLeave:
-      if (!leaving_) keys_.note(sender, fmt::format("told {} to leave the ring", config_.self.text()));
-      co_return co_await leave(header.leave().force());
+      if (!decommission_->is_leaving() && header.leave().step() == wire::LeaveRequest::BEGIN)
+        keys_.note(sender, fmt::format("told {} to leave the ring", config_.self.text()));
+      co_return co_await decommission_->answer(header.leave());
     case wire::Request::kPing:
     case wire::Request::kNeighbours:
     case wire::Request::kNotify:
@@ -357,11 +358,11 @@ awaitable<Result<Reply>> Node::operation(wire::ArcOperation request, Sender send
 
 awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   // This node runs on only to tell `chordfs leave` that it is done.
-  if (left_) co_return Error{Errc::not_owner, "this node has left the ring"};
+  if (has_left()) co_return Error{Errc::not_owner, "this node has left the ring"};
   wire::Status status;
   *status.mutable_peer() = self_;
   status.set_version(config_.version);
-  status.set_leaving(leaving_ || asked_to_leave_ > 0);
+  status.set_leaving(decommission_->may_leave());
   for (auto& view : ring_->neighbours()) *status.add_positions() = std::move(view);
   *status.mutable_lookups() = to_wire(ring_->lookups());
   if (request.fingers()) add_fingers(*ring_, status);

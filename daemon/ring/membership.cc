@@ -35,11 +35,31 @@ const Position& next_after(const View& view, const Id& id) {
 
 }  // namespace
 
-awaitable<Result<void>> Ring::join(std::vector<Endpoint> via) {
+bool Ring::is_alone() const {
+  return std::ranges::all_of(members(), [this](const View& view) {
+    return std::ranges::all_of(view.successors, [this](const Position& successor) { return is_self(successor.node); });
+  });
+}
+
+awaitable<Result<void>> Ring::join(std::vector<Endpoint> via, std::function<bool()> is_interrupted) {
   Time deadline = runtime_.now() + config_.join_for;
   for (auto timeout = config_.call_timeout;; timeout *= 2) {
     auto seeds = co_await introduce(via, deadline, timeout);
-    if (seeds) co_return co_await enter(*std::move(seeds), deadline);
+    if (seeds) {
+      const auto entered = co_await enter(*std::move(seeds), deadline);
+      // The ring has answered, so it is only busy, unless it cannot call this node back.
+      const auto code = entered.code();
+      if (!is_interrupted || (code != Errc::busy && code != Errc::unavailable && code != Errc::timed_out))
+        co_return entered;
+      if (is_interrupted()) co_return Error{Errc::cancelled, "the node was stopped before it had joined its ring"};
+      spdlog::error(
+          "this node has not joined its ring yet, and keeps trying. Check that it and every other node can "
+          "connect to each other ({})",
+          entered.error().text());
+      deadline = runtime_.now() + config_.join_for;
+      timeout = config_.call_timeout / 2;
+      continue;
+    }
     const bool silent = seeds.code() == Errc::timed_out || seeds.code() == Errc::unreachable;
     if (!silent || timeout >= kJoinTimeoutMax) co_return std::move(seeds).error();
   }

@@ -75,8 +75,9 @@ class Ring {
   /// Enters the ring that one of these nodes belongs to, with every position; starts the maintenance. May be called
   /// again after an error. Errors: unreachable, timed_out (nobody answers there), bad_message (no ChordFS node),
   /// wrong_version, wrong_ring (config.ring is another), invalid (that is this node itself, or it has left), busy and
-  /// unavailable (the ring was in flux for all of join_for).
-  awaitable<Result<void>> join(std::vector<Endpoint> via);
+  /// unavailable (the ring was in flux for all of join_for). With `is_interrupted` it keeps trying instead, until that
+  /// returns true.
+  awaitable<Result<void>> join(std::vector<Endpoint> via, std::function<bool()> is_interrupted = {});
   /// Restart of a node that was in config.ring: joins through `via` and remembered peers. If none of them is in the
   /// ring now, perhaps because all restart at once, its own positions are a ring, and merging finds the others. Errors:
   /// wrong_ring (those in `via` belong to another), cancelled (`is_interrupted` has said so). The node
@@ -114,7 +115,9 @@ class Ring {
   const std::string& zone() const { return config_.zone; }
   const std::string& host() const { return config_.host; }
   /// From now on pings are told that this node leaves, long before leave(): nobody should give it anything.
-  void say_leaving() { leaving_ = true; }
+  void say_leaving(bool leaving = true) { leaving_ = leaving; }
+  /// Returns true if all successors of this node's positions are its own.
+  bool is_alone() const;
   bool leaving() const { return leaving_; }
   /// Every position is in the ring.
   bool joined() const;
