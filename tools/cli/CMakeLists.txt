@@ -15,7 +15,7 @@ chordfs_library(chordfs_cli_inspect
 chordfs_library(chordfs_cli_admin
   SOURCES access/invite.cc access/join.cc access/keys.cc access/members.cc access/revoke.cc access/secure.cc
     admin/background.cc admin/can_stop.cc admin/coding.cc admin/disk.cc admin/forget.cc admin/leave.cc
-    admin/recover.cc admin/replicas.cc admin/setup.cc admin/timeouts.cc admin/upgrade.cc
+    admin/maintenance.cc admin/recover.cc admin/replicas.cc admin/setup.cc admin/timeouts.cc admin/upgrade.cc
   DEPENDS chordfs_cli_frame PkgConfig::SYSTEMD)
 
 chordfs_library(chordfs_cli_retention

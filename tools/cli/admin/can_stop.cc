@@ -18,11 +18,6 @@ namespace chordfs::cli {
 namespace json = boost::json;
 
 namespace {
-struct StopAsked {
-  std::vector<std::string> nodes;
-  std::string zone, host;
-};
-
 json::object to_json(const std::vector<NodeHealth>& nodes, const StopAdvice& advice) {
   json::array waited_for, endpoints;
   for (const auto& other : advice.waited_for) waited_for.emplace_back(utf8(other.text()));
@@ -34,48 +29,10 @@ json::object to_json(const std::vector<NodeHealth>& nodes, const StopAdvice& adv
           {"endpoints", std::move(endpoints)}};
 }
 
-std::string advice_text(const Health& health, const std::vector<NodeHealth>& nodes, const StopAdvice& advice) {
-  std::string names;
-  for (const auto& node : nodes) names += (names.empty() ? "" : ", ") + printable(node.at.text());
-  if (nodes.size() == 1 && nodes[0].state == NodeHealth::State::down)
-    return names + " is down already: stopping it changes nothing";
-  if (advice.may()) return fmt::format("{} can stop: every arc keeps its majority", names);
-  auto text =
-      fmt::format("{} cannot stop: {} would be without {}", names, arcs_text(advice.broken), quorum_text(health));
-  if (advice.waited_for.empty())
-    return text + (nodes.size() > 1
-                       ? "; stop them one after the other"
-                       : "; there are too few nodes: add nodes, or decommission this one with chordfs leave");
-  text += "; wait for";
-  for (const auto& other : advice.waited_for) text += " " + printable(other.text());
-  return text;
-}
-
-Result<void> add_domain(std::vector<NodeHealth>& nodes, const Health& health, std::string NodeHealth::* label,
-                        const std::string& name) {
-  const auto before = nodes.size();
-  if (!name.empty())
-    std::ranges::copy_if(health.nodes, std::back_inserter(nodes),
-                         [&](const auto& node) { return node.*label == name; });
-  if (name.empty() || nodes.size() > before) return {};
-  return {Errc::invalid,
-          fmt::format("no running node has the zone or host {}: see chordfs ring --json", printable(name))};
-}
-
-awaitable<Result<int>> answer(RingClient& client, StopAsked asked, bool as_json) {
+awaitable<Result<int>> answer(RingClient& client, NodeChoice asked, bool as_json) {
   CO_TRY(const auto health, co_await look_at_health(client));
-  std::vector<NodeHealth> nodes;
-  for (const auto& typed : asked.nodes) {
-    CO_TRY(nodes.emplace_back(), find_in(health, typed));
-  }
-  CO_TRY_VOID(add_domain(nodes, health, &NodeHealth::zone, asked.zone));
-  CO_TRY_VOID(add_domain(nodes, health, &NodeHealth::host, asked.host));
-
-  // What does not answer counts for no majority: stopped or not, it is the same.
-  std::set<std::string> running;
-  for (const auto& node : nodes)
-    if (node.state != NodeHealth::State::down) running.insert(node.node);
-  const auto advised = advice(health, running);
+  CO_TRY(const auto nodes, find_chosen(health, asked));
+  const auto advised = advice_on(health, nodes);
   if (as_json)
     print_json(to_json(nodes, advised));
   else
@@ -83,8 +40,8 @@ awaitable<Result<int>> answer(RingClient& client, StopAsked asked, bool as_json)
   co_return advised.may() ? kDone : kFailed;
 }
 
-int can_stop(StopAsked asked, Shared shared) {
-  if (asked.nodes.empty() && asked.zone.empty() && asked.host.empty()) asked.nodes.push_back(node_of_machine());
+int can_stop(NodeChoice asked, Shared shared) {
+  if (asked.empty()) asked.nodes.push_back(node_of_machine());
   if (!asked.nodes.empty() && asked.nodes[0].empty()) return wrong_usage(shared, "NODE is required");
   if (!asked.nodes.empty()) enter_by(asked.nodes[0], shared);
   return with_client(shared, [&](RingClient& client) { return answer(client, asked, shared.json); });
@@ -93,7 +50,7 @@ int can_stop(StopAsked asked, Shared shared) {
 }  // namespace
 
 void add_can_stop(Program& program) {
-  auto asked = std::make_shared<StopAsked>();
+  auto asked = std::make_shared<NodeChoice>();
   const auto sub = add(
       program,
       {.name = "can-stop",

@@ -64,6 +64,7 @@ int wrong_usage(const Shared& shared, const std::string& what);
 void add_ring(Program& program);
 void add_status(Program& program);
 void add_can_stop(Program& program);
+void add_maintenance(Program& program);
 void add_verify(Program& program);
 void add_fingers(Program& program);
 void add_files(Program& program);

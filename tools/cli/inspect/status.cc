@@ -62,7 +62,12 @@ awaitable<Result<int>> watch_on_screen(RingClient& client) {
 
 /// Time that passes is no news, nor is space that programs use.
 std::string news_of(Health health, const Filling& filling) {
-  for (auto& node : health.nodes) node.silent_for.reset();
+  for (auto& node : health.nodes) {
+    node.silent_for.reset();
+    for (auto* time : {&node.maintenance_left, &node.stalled_for})
+      if (*time) *time = Duration();
+  }
+  for (auto& node : health.lost) node.silent_for = {};
   health.space = {};
   return text_of(health, filling);
 }
@@ -97,8 +102,10 @@ void add_status(Program& program) {
        .example = "chordfs status --via 6000",
        .json = "one object: ring, replicas, durability (full, relaxed), nodes[node, endpoint, state (up, suspect, "
                "down), leaving, zone, answers (bool),\n"
-               "silent_for (seconds, or null), full (bool: its disk), host, failed_disks],\n"
-               "lost[node, endpoint, silent_for, fenced (bool)] (evicted nodes; see chordfs forget),\n"
+               "silent_for (seconds, or null), full (bool: its disk), host, failed_disks,\n"
+               "maintenance_left (seconds, or null), disk_hangs (bool), rolled_back (bool)],\n"
+               "lost[node, endpoint, silent_for, fenced (bool), host, zone, disk_hangs] (evicted nodes; see chordfs "
+               "forget),\n"
                "arcs, copies_wanted, arcs_all, arcs_majority, arcs_no_majority,\n"
                "arcs_choosing (electing a leader), arcs_surplus (more replicas than wanted),\n"
                "learners, bytes_left, bytes_per_second, seconds_left, can_lose, notes[],\n"

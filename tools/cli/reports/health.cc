@@ -27,6 +27,15 @@ std::string count_text(std::size_t count, std::string_view noun) {
   return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
 }
 
+std::string down_text(const NodeHealth& node) {
+  if (node.stalled_for) return "the first disk of " + printable(node.at.text()) + " hangs";
+  return printable(node.at.text()) + (node.maintenance_left ? " is down for maintenance" : " is down");
+}
+
+std::string labels_text(const std::string& zone, const std::string& host) {
+  return (zone.empty() ? "" : ", zone " + printable(zone)) + (host.empty() ? "" : ", host " + printable(host));
+}
+
 std::string space_line(const Health& health) {
   if (health.space.bytes_total == 0) return {};
   const bool all_answer = std::ranges::all_of(health.nodes, &NodeHealth::answers);
@@ -61,7 +70,7 @@ std::vector<std::string> faults_of(const Health& health) {
   std::vector<std::string> faults;
   if (health.well()) return faults;
   for (const auto& node : health.nodes) {
-    if (node.state == NodeHealth::State::down) faults.push_back(printable(node.at.text()) + " is down");
+    if (node.state == NodeHealth::State::down) faults.push_back(down_text(node));
     for (const auto& disk : node.failed_disks)
       faults.push_back(fmt::format("the disk {} of {} has failed", printable(disk), printable(node.at.text())));
   }
@@ -120,26 +129,37 @@ std::string text_of(const Health& health, const Filling& filling) {
   for (const auto& node : health.nodes) {
     const auto copies = filled.find(node.node);
     const auto lacking = node.answers ? arcs_lacking_blocks(health, node.node) : 0;
-    if (node.state == State::up && !node.leaving && !node.full && copies == filled.end() && lacking == 0) continue;
+    if (node.state == State::up && !node.leaving && !node.full && copies == filled.end() && lacking == 0 &&
+        !node.maintenance_left && !node.was_rolled_back)
+      continue;
     text += fmt::format("  {:<21} {}", printable(node.at.text()), name_of(node.state));
     if (node.silent_for) text += fmt::format(", silent for {}", human(*node.silent_for));
     if (node.state == State::suspect && !node.answers) text += ", does not answer (it is joining, or has just stopped)";
+    if (node.stalled_for) text += fmt::format(", its first disk has hung for {}", human(*node.stalled_for));
+    if (node.maintenance_left) text += fmt::format(", in maintenance for another {}", human(*node.maintenance_left));
+    if (node.was_rolled_back) text += ", was rolled back to an older copy of its data: run chordfs verify";
     if (node.leaving) text += ", leaving";
+    if (const auto arcs = health.parts.find(node.node); node.leaving && arcs != health.parts.end())
+      text += fmt::format(", {} and {} to hand over", arcs_text(arcs->second.size()), human(node.block_bytes));
     if (node.full) text += ", disk full";
     if (lacking > 0) text += fmt::format(", may lack blocks of {}", arcs_text(lacking));
-    if (!node.zone.empty()) text += fmt::format(", zone {}", printable(node.zone));
+    text += labels_text(node.zone, node.answers ? "" : node.host);
+    if (const auto name = name_for_commands(health, node.node, node.at); name != printable(node.at.text()))
+      text += ", ID " + name;
     if (copies != filled.end()) text += fmt::format(", {} being built there", count_text(copies->second, "replica"));
     text += "\n";
   }
   const bool lacks_nodes = health.nodes.size() < health.layout.width();
   for (const auto& node : health.lost)
-    text += fmt::format("  {0:<21} lost for {1}; {2} chordfs forget {0}\n", printable(node.at.text()),
-                        human(node.silent_for),
+    text += fmt::format("  {:<21} lost for {}{}{}; {} chordfs forget {}\n", printable(node.at.text()),
+                        human(node.silent_for), labels_text(node.zone, node.host),
+                        node.is_stalled ? ", its first disk hangs" : "",
                         node.fenced ? "this node was declared lost by chordfs recover, so never start it with its old "
-                                      "data. Empty its data directory, then run"
+                                      "first data directory. Keep its further disks for chordfs disk adopt, and run"
                         : lacks_nodes ? "no other node can take its fragments. Start it again, or add a node and run"
                         : node.is_awaited ? "its blocks are being rebuilt. Start it again, or run"
-                                          : "other nodes have its replicas. Start it again, or run");
+                                          : "other nodes have its replicas. Start it again, or run",
+                        name_for_commands(health, node.node, node.at));
   text += fmt::format("{} with {} each: {} fully replicated, {} degraded, {} unavailable\n",
                       arcs_text(health.arcs.size()), count_text(health.wanted(), "replica"), health.count(Copies::all),
                       health.count(Copies::majority), health.count(Copies::no_majority));
@@ -197,6 +217,48 @@ StopAdvice advice(const Health& health, const std::set<std::string>& nodes) {
   return advice;
 }
 
+StopAdvice advice_on(const Health& health, const std::vector<NodeHealth>& nodes) {
+  // What does not answer counts for no majority: stopped or not, it is the same.
+  std::set<std::string> running;
+  for (const auto& node : nodes)
+    if (node.state != NodeHealth::State::down) running.insert(node.node);
+  if (running.empty()) return {};
+  std::vector<Endpoint> others;
+  for (const auto& node : health.nodes)
+    if (node.maintenance_left && node.answers && running.insert(node.node).second) others.push_back(node.at);
+  auto advised = advice(health, running);
+  if (!advised.may()) std::ranges::copy(others, std::back_inserter(advised.waited_for));
+  return advised;
+}
+
+std::string names_of(const std::vector<NodeHealth>& nodes) {
+  std::string names;
+  for (const auto& node : nodes) names += (names.empty() ? "" : ", ") + printable(node.at.text());
+  return names;
+}
+
+std::string advice_text(const Health& health, const std::vector<NodeHealth>& nodes, const StopAdvice& advice) {
+  const auto names = names_of(nodes);
+  if (nodes.size() == 1 && nodes[0].state == NodeHealth::State::down)
+    return names + " is down already: stopping it changes nothing";
+  if (advice.may()) return fmt::format("{} can stop: every arc keeps its majority", names);
+  auto text =
+      fmt::format("{} cannot stop: {} would be without {}", names, arcs_text(advice.broken), quorum_text(health));
+  if (advice.waited_for.empty())
+    return text + (nodes.size() > 1
+                       ? "; stop them one after the other"
+                       : "; there are too few nodes: add nodes, or decommission this one with chordfs leave");
+  text += "; wait for";
+  for (const auto& other : advice.waited_for) text += " " + printable(other.text());
+  return text;
+}
+
+std::string name_for_commands(const Health& health, const std::string& node, const Endpoint& at) {
+  const auto shares = [&](const auto& other) { return other.at == at && other.node != node; };
+  const bool is_ambiguous = std::ranges::any_of(health.nodes, shares) || std::ranges::any_of(health.lost, shares);
+  return is_ambiguous && !node.empty() ? node.substr(0, kIdentityDigits) : printable(at.text());
+}
+
 namespace {
 /// Errors: not_found, or invalid if several match.
 template <class Node>
@@ -207,8 +269,10 @@ Result<Node> find_among(const std::vector<Node>& nodes, const std::string& typed
     if ((at && node.at == *at) || (may_be_identity(typed) && node.node.starts_with(typed))) found.push_back(&node);
   if (found.size() == 1) return *found.front();
   if (found.empty()) return Error{Errc::not_found, {}};
-  return Error{Errc::invalid,
-               fmt::format("{} matches {} nodes: give more digits of the node's ID", printable(typed), found.size())};
+  std::string names;
+  for (const auto* node : found) names += (names.empty() ? "" : ", ") + node->node.substr(0, kIdentityDigits);
+  return Error{Errc::invalid, fmt::format("{} matches {} nodes: name one by its ID ({}), as chordfs status shows it",
+                                          printable(typed), found.size(), names)};
 }
 }  // namespace
 
@@ -217,10 +281,43 @@ Result<LostNode> find_lost(const Health& health, const std::string& typed) {
   if (lost.code() != Errc::not_found) return lost;
   const auto node = find_among(health.nodes, typed);
   if (!node) return Error{Errc::invalid, printable(typed) + " is not a lost node of this ring: see chordfs status"};
-  return Error{Errc::invalid, printable(node->at.text()) +
-                                  (node->answers ? " is running, so it is not lost: to remove it, use chordfs leave"
-                                                 : " is down but not evicted yet: retry once chordfs status shows it "
-                                                   "as lost (after the time set by the nodes' option --evict-after)")};
+  const auto is_out = [&](const ClusterNode& one) {
+    return hex(one.identity) == node->node && one.state == ClusterNode::State::out;
+  };
+  std::string_view why =
+      "is down but not evicted yet: retry once chordfs status shows it as lost (after the time set by the nodes' "
+      "option "
+      "--evict-after)";
+  if (node->answers)
+    why = "is running, so it is not lost: to remove it, use chordfs leave";
+  else if (node->maintenance_left)
+    why = "is in maintenance: end that with chordfs maintenance --end, and retry once chordfs status shows it as lost";
+  else if (std::ranges::any_of(health.map.nodes, is_out))
+    why =
+        "still has replicas that no other node has taken: add a node if there are too few, and retry once chordfs "
+        "status shows it as lost";
+  return Error{Errc::invalid, fmt::format("{} {}", printable(node->at.text()), why)};
+}
+
+Result<std::vector<NodeHealth>> find_chosen(const Health& health, const NodeChoice& choice) {
+  std::set<std::pair<Endpoint, std::string>> seen;
+  std::vector<NodeHealth> chosen;
+  const auto add = [&](const NodeHealth& node) {
+    if (seen.emplace(node.at, node.node).second) chosen.push_back(node);
+  };
+  for (const auto& typed : choice.nodes) {
+    TRY(const auto node, find_in(health, typed));
+    add(node);
+  }
+  for (const auto& [label, name] : {std::pair(&NodeHealth::zone, choice.zone), {&NodeHealth::host, choice.host}}) {
+    if (name.empty()) continue;
+    if (std::ranges::count(health.nodes, name, label) == 0)
+      return Error{Errc::invalid,
+                   fmt::format("no node has the zone or host {}: see chordfs ring --json", printable(name))};
+    for (const auto& node : health.nodes)
+      if (node.*label == name) add(node);
+  }
+  return chosen;
 }
 
 Result<NodeHealth> find_in(const Health& health, const std::string& typed) {

@@ -24,6 +24,23 @@ struct StopAdvice {
 };
 StopAdvice advice(const Health& health, const std::set<std::string>& nodes);
 
+/// These are the arguments of `can-stop` and `maintenance`.
+struct NodeChoice {
+  std::vector<std::string> nodes;
+  std::string zone, host;
+
+  bool empty() const { return nodes.empty() && zone.empty() && host.empty(); }
+};
+Result<std::vector<NodeHealth>> find_chosen(const Health& health, const NodeChoice& choice);
+
+/// Nodes in maintenance count as stopped, because they may stop at any moment.
+StopAdvice advice_on(const Health& health, const std::vector<NodeHealth>& nodes);
+std::string advice_text(const Health& health, const std::vector<NodeHealth>& nodes, const StopAdvice& advice);
+std::string names_of(const std::vector<NodeHealth>& nodes);
+
+/// Returns the node's address, or the first digits of its identity if another node has or had the same address.
+std::string name_for_commands(const Health& health, const std::string& node, const Endpoint& at);
+
 /// The one that a person means, up or down. Errors: invalid (no node of this ring).
 Result<NodeHealth> find_in(const Health& health, const std::string& typed);
 /// The same among those that were lost.

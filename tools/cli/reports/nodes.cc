@@ -14,7 +14,6 @@
 namespace chordfs::cli {
 
 namespace {
-constexpr std::size_t kIdentityDigits = 8;
 
 std::string name(const NodeRow& row) {
   return fmt::format("{} {}", row.node.substr(0, kIdentityDigits), row.at.text());

@@ -10,6 +10,9 @@
 
 namespace chordfs::cli {
 
+/// So many digits of a node's identity are shown.
+inline constexpr std::size_t kIdentityDigits = 8;
+
 /// "ring 1f2e3d4c: 3 nodes, 256 of 256 arcs served"
 std::string headline(const RingView& view);
 /// A line of titles and a line a node. Columns that matter less are left out where lines would be longer than that.
