@@ -172,10 +172,10 @@ awaitable<bool> Applier::round() {
   full_ = false;
   for (auto& part : parts) part.arc->applying = false;
   if (written && work->corrupt)
-    written =
-        Error{Errc::corrupt, fmt::format("a record of arc {} failed its checksum: this data directory is damaged. "
-                                         "Start the node with an empty one; the other replicas will refill it",
-                                         *work->corrupt)};
+    written = Error{Errc::corrupt,
+                    fmt::format("a record of arc {} failed its checksum: this data directory is damaged. "
+                                "Move it aside, and start the node with an empty one, which the other replicas refill",
+                                *work->corrupt)};
   if (!written) {
     for (auto& part : parts) part.arc->changed.notify_all();
     if (written.code() != Errc::cancelled) hooks_.fatal(written.error());

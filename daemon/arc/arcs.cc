@@ -157,10 +157,10 @@ awaitable<Result<void>> Arcs::recover_arc(ArcNumber number) {
       return true;
     });
   }));
-  const Error damaged{Errc::corrupt,
-                      fmt::format("the saved state of arc {} failed its checksum: this data directory is damaged. "
-                                  "Start the node with an empty one; the other replicas will refill it",
-                                  number)};
+  const Error damaged{
+      Errc::corrupt, fmt::format("the saved state of arc {} failed its checksum: this data directory is damaged. "
+                                 "Move it aside, and start the node with an empty one, which the other replicas refill",
+                                 number)};
   disk::ArcReplica replica;
   disk::HardState hard;
   disk::LogBase base;

@@ -530,8 +530,8 @@ awaitable<Result<void>> Node::forget(wire::ForgetNode request) {
   if (request.node() != self_.node()) co_return co_await lost_.fence(node);
   if (serving_)
     fail({Errc::not_permitted,
-          "chordfs recover declared this node lost, and the ring continued without it. Empty its data directory, and "
-          "join as a new node"});
+          "chordfs recover declared this node lost, and the ring continued without it. Start it with an empty first "
+          "data directory, and keep its further disks"});
   co_return Result<void>();
 }
 

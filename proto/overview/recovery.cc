@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <iterator>
+#include <map>
+#include <ranges>
 #include <tuple>
 
 #include "proto/rpc/endpoint.h"
@@ -32,12 +34,10 @@ bool has_live_majority(const wire::Status::Arc& row) {
 }
 
 /// Returns true if the replica follows a lost leader, or leads with the votes of lost members.
-bool relies_on(const std::set<Endpoint>& lost, const wire::Status::Arc& row) {
-  const auto is_counted = [&](const auto& member) {
-    return member.live() && lost.contains(endpoint_of(member.peer()));
-  };
-  return (row.has_leader() && lost.contains(endpoint_of(row.leader()))) ||
-         std::ranges::any_of(row.members(), is_counted) || (!row.members().empty() && !has_live_majority(row));
+bool relies_on(const std::function<bool(const wire::Peer&)>& is_lost, const wire::Status::Arc& row) {
+  const auto is_counted = [&](const auto& member) { return member.live() && is_lost(member.peer()); };
+  return (row.has_leader() && is_lost(row.leader())) || std::ranges::any_of(row.members(), is_counted) ||
+         (!row.members().empty() && !has_live_majority(row));
 }
 
 constexpr Duration kRecoverPollEvery = 200ms;
@@ -49,17 +49,18 @@ std::string names_of(const std::set<Endpoint>& nodes) {
   return text;
 }
 
-awaitable<Result<std::vector<wire::Status>>> look_at_the_rest(RingClient& client, const std::set<Endpoint>& lost) {
-  CO_TRY(auto statuses, co_await client.walk(false));
+awaitable<Result<std::vector<wire::Status>>> look_at_the_rest(RingClient& client, std::set<std::string> given_up) {
+  CO_TRY(auto statuses, co_await client.walk_with_placement());
+  std::erase_if(statuses, [](const wire::Status& status) { return status.stalled_milliseconds() > 0; });
   for (const auto& status : statuses)
-    if (auto at = endpoint_of(status.peer()); lost.contains(at))
-      co_return Error{Errc::invalid, at.text() + " still answers, so it is not lost"};
+    if (given_up.contains(status.peer().node()))
+      co_return Error{Errc::invalid, endpoint_of(status.peer()).text() + " still answers, so it is not lost"};
   co_return statuses;
 }
 
 /// Together the lost nodes are still a majority of the old voters. So those that are left must turn them away.
-awaitable<Result<void>> fence(RingClient& client, const Recovery& recovery, const std::set<Endpoint>& lost) {
-  CO_TRY(const auto statuses, co_await look_at_the_rest(client, lost));
+awaitable<Result<void>> fence(RingClient& client, const Recovery& recovery) {
+  CO_TRY(const auto statuses, co_await look_at_the_rest(client, recovery.given_up));
   for (const auto& status : statuses)
     for (const auto& node : recovery.given_up) {
       Request request;
@@ -74,16 +75,37 @@ awaitable<Result<void>> fence(RingClient& client, const Recovery& recovery, cons
 
 }  // namespace
 
+std::vector<wire::Peer> absent_nodes(const std::vector<wire::Status>& statuses) {
+  std::map<std::string, wire::Peer> nodes;
+  const auto add = [&](const wire::Peer& node) { nodes[node.node()] = node; };
+  for (const auto& status : statuses) {
+    for (const auto& node : status.roster().nodes())
+      if (node.state() != wire::Roster::FORGOTTEN) add(node.peer());
+    for (const auto& row : status.arcs()) {
+      if (row.has_leader()) add(row.leader());
+      std::ranges::for_each(row.voters(), add);
+      std::ranges::for_each(row.members(), add, &wire::Status::Arc::Member::peer);
+    }
+  }
+  for (const auto& status : statuses) nodes.erase(status.peer().node());
+  std::vector<wire::Peer> absent;
+  std::ranges::copy(nodes | std::views::values, std::back_inserter(absent));
+  return absent;
+}
+
 Recovery plan_recovery(const ArcMap& arcs, const std::vector<wire::Status>& statuses, const std::set<Endpoint>& lost) {
   std::vector<Orphaned> all(arcs.count());
   std::set<std::string> here;
+  for (const auto& status : statuses) here.insert(status.peer().node());
+  const auto is_lost = [&](const wire::Peer& node) {
+    return lost.contains(endpoint_of(node)) && !here.contains(node.node());
+  };
   for (const auto& status : statuses) {
-    here.insert(status.peer().node());
     for (const auto& row : status.arcs()) {
       if (row.arc() >= arcs.count()) continue;
       auto& arc = all[row.arc()];
       arc.led |= row.has_leader();
-      arc.relies_on_lost |= relies_on(lost, row);
+      arc.relies_on_lost |= relies_on(is_lost, row);
       arc.term = std::max(arc.term, row.term());
       if (arc.best && how_much(*arc.best) >= how_much(row)) continue;
       arc.best = &row;
@@ -121,7 +143,12 @@ Recovery plan_recovery(const ArcMap& arcs, const std::vector<wire::Status>& stat
 awaitable<Result<Recovery>> look_for_recovery(RingClient& client, std::set<Endpoint> lost) {
   // For a second after a failure, survivors still believe in their leader. Their arcs would be left out of the plan.
   for (const auto until = client.runtime().now() + kLedWithin;; co_await client.runtime().sleep(kRecoverPollEvery)) {
-    CO_TRY(const auto statuses, co_await look_at_the_rest(client, lost));
+    CO_TRY(const auto statuses, co_await look_at_the_rest(client, {}));
+    const auto absent = absent_nodes(statuses);
+    for (const auto& status : statuses)
+      if (const auto at = endpoint_of(status.peer());
+          lost.contains(at) && std::ranges::none_of(absent, [&](const auto& peer) { return endpoint_of(peer) == at; }))
+        co_return Error{Errc::invalid, at.text() + " still answers, so it is not lost"};
     auto recovery = plan_recovery(client.arcs(), statuses, lost);
     if (recovery.undecided == 0 && recovery.silent.empty()) co_return recovery;
     if (recovery.undecided == 0)
@@ -137,7 +164,7 @@ awaitable<Result<Recovery>> look_for_recovery(RingClient& client, std::set<Endpo
 
 awaitable<Result<void>> carry_out(RingClient& client, Recovery recovery, std::set<Endpoint> lost,
                                   std::function<void(std::size_t)> progress) {
-  CO_TRY_VOID(co_await fence(client, recovery, lost));
+  CO_TRY_VOID(co_await fence(client, recovery));
   for (const auto& step : recovery.steps) {
     Request request;
     *request.header.mutable_take_over() = step.order;
@@ -146,7 +173,7 @@ awaitable<Result<void>> carry_out(RingClient& client, Recovery recovery, std::se
   }
   const auto until = client.runtime().now() + kLedWithin;
   for (;;) {
-    CO_TRY(auto statuses, co_await look_at_the_rest(client, lost));
+    CO_TRY(auto statuses, co_await look_at_the_rest(client, recovery.given_up));
     const auto left = plan_recovery(client.arcs(), statuses, lost).steps.size();
     progress(left);
     if (left == 0) co_return Result<void>();

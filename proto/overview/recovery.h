@@ -27,7 +27,11 @@ struct Recovery {
   std::size_t undecided = 0;
 };
 
-/// `lost`: as a person says, and none of them answers. Arcs that have a leader, or can choose one, need nothing.
+/// Returns the nodes that others name and that do not answer. A new node may have the address of one.
+std::vector<wire::Peer> absent_nodes(const std::vector<wire::Status>& statuses);
+
+/// `lost`: the addresses of nodes that are lost, as a person says. Arcs that have a leader, or can choose one, need
+/// nothing.
 Recovery plan_recovery(const ArcMap& arcs, const std::vector<wire::Status>& statuses, const std::set<Endpoint>& lost);
 
 /// Asks the remaining nodes, and plans. It fails if a lost node answers, or if another voter does not.

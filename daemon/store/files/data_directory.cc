@@ -72,8 +72,8 @@ Result<DirectoryState> check_marker(const fs::path& directory) {
                                              "version that made it",
                                              directory.string(), *format, CHORDFS_VERSION, kFormatMin)};
   if (!has_records(directory))
-    return {Errc::corrupt, fmt::format("data directory {} is damaged: {}/records/CURRENT is missing; restore the "
-                                       "directory, or remove it to start as a new node",
+    return {Errc::corrupt, fmt::format("data directory {} is damaged: {}/records/CURRENT is missing; move the "
+                                       "directory aside, and start as a new node",
                                        directory.string(), directory.string())};
   return DirectoryState::marked;
 }

@@ -300,8 +300,7 @@ Error open_error(const std::filesystem::path& directory, const rocksdb::Status& 
   auto error = error_of(status);
   error.context = "open " + directory.string() + ": " + error.context;
   if (error.code == Errc::corrupt)
-    error.context +=
-        "; the metadata database is damaged: restore the data directory, or remove it to start as a new node";
+    error.context += "; the metadata database is damaged: move the data directory aside, and start as a new node";
   return error;
 }
 
@@ -322,8 +321,9 @@ Result<void> check_log(rocksdb::Options options, const std::filesystem::path& di
   if (!status.ok()) return open_error(directory, status);
   if (auto found = db->GetLatestSequenceNumber(); found < synced)
     return {Errc::corrupt,
-            fmt::format("the log in {} is damaged: it ends at change {}, but was synced up to change {}; restore the "
-                        "data directory, or remove {}.synced to start without the missing changes",
+            fmt::format("the log in {} is damaged: it ends at change {}, but was synced up to change {}; move the "
+                        "data directory aside, and start as a new node. Only if it has the last replicas, remove "
+                        "{}.synced to start without the missing changes",
                         directory.string(), found, synced, directory.string())};
   return {};
 }

@@ -4,11 +4,28 @@
 #include "tools/cli/frame/session.h"
 #include "tools/cli/output/text.h"
 #include "tools/cli/reports/health.h"
+#include "tools/cli/reports/layouts.h"
 #include "tools/cli/reports/nodes.h"
 
 namespace chordfs::cli {
 
 namespace {
+
+/// Until the roster has the decision, a restart of the nodes would undo it.
+awaitable<Result<void>> wait_for_roster(RingClient& client, ClusterMap map, Uuid node) {
+  wire::Query query;
+  query.mutable_get_roster();
+  for (const auto until = client.runtime().now() + kClientDeadline;
+       map.roster != 0 && map.find(node.bytes()) != nullptr;) {
+    if (client.runtime().now() >= until)
+      co_return Error{Errc::timed_out, "the ring has not recorded that yet: try again"};
+    co_await client.runtime().sleep(100ms);
+    CO_TRY(const auto answer, co_await client.query(0, query));
+    map = ClusterMap::of(answer.roster(), 0);
+  }
+  co_return Result<void>();
+}
+
 awaitable<Result<int>> forget(RingClient& client, std::string typed) {
   CO_TRY(const auto look, co_await look_at_ring(client));
   CO_TRY(const auto lost, find_lost(look.health, typed));
@@ -19,6 +36,18 @@ awaitable<Result<int>> forget(RingClient& client, std::string typed) {
     auto forgotten = answered(co_await client.call(at, std::move(request), kClientCallTimeout));
     if (!forgotten) co_return Error{forgotten.code(), fmt::format("{}: {}", at.text(), forgotten.error().context)};
   }
+  CO_TRY_VOID(co_await wait_for_roster(client, look.health.map, lost.identity));
+
+  // The comparison is with the ring that the node would make by coming back.
+  auto before = look.health.map;
+  if (auto* node = before.find(lost.identity.bytes()); node != nullptr && !before.is_replaced(*node))
+    node->state = ClusterNode::State::in;
+  const auto stored = StoredBytes::of(look.health.map, look.statuses);
+  warn_of_change(Outlook::of(before, stored), Outlook::of(look.health.map, stored));
+  if (lost.is_awaited || look.health.transfers.lost_blocks > 0)
+    fmt::print(stderr,
+               "Note: the ring no longer waits for blocks that only this node had. Keep its disks until chordfs verify "
+               "finds nothing: chordfs disk adopt can bring blocks back.\n");
   fmt::print("{} is forgotten\n", printable(lost.at.text()));
   co_return kDone;
 }

@@ -10,10 +10,26 @@
 namespace chordfs::cli {
 
 namespace {
+awaitable<Result<Endpoint>> find_absent(RingClient& client, std::string typed) {
+  const auto endpoint = parse_endpoint(typed);
+  if (!may_be_identity(typed)) co_return endpoint;
+  CO_TRY(const auto statuses, co_await client.walk_with_placement());
+  std::vector<Endpoint> found;
+  for (const auto& node : absent_nodes(statuses)) {
+    // A host may have a name of hexadecimal digits, such as db01.
+    if (endpoint && endpoint_of(node) == *endpoint) co_return endpoint;
+    if (hex(node.node()).starts_with(typed)) found.push_back(endpoint_of(node));
+  }
+  if (found.size() == 1) co_return found.front();
+  co_return Error{Errc::invalid,
+                  fmt::format("{} nodes that do not answer have an ID that begins with {}: see chordfs status",
+                              found.size(), typed)};
+}
+
 awaitable<Result<int>> recover(RingClient& client, std::vector<std::string> typed, bool sure) {
   std::set<Endpoint> lost;
   for (const auto& node : typed) {
-    CO_TRY(auto endpoint, parse_endpoint(node));
+    CO_TRY(auto endpoint, co_await find_absent(client, node));
     lost.insert(std::move(endpoint));
   }
   CO_TRY(const auto recovery, co_await look_for_recovery(client, lost));
@@ -28,7 +44,9 @@ awaitable<Result<int>> recover(RingClient& client, std::vector<std::string> type
         "{} arcs have lost their majority, and would continue from their most recent remaining replica.\n"
         "The last acknowledged changes are lost if they reached only the lost nodes.\n"
         "Snapshots that were taken or removed around the time of the failure may show wrong contents.\n"
-        "The lost nodes' data must never come back: before such a machine joins again, delete its data directory.\n"
+        "The lost nodes' metadata must never come back: such a machine joins again with an empty first data "
+        "directory.\n"
+        "Keep its further disks, which may have the last copies of blocks: see chordfs disk adopt.\n"
         "To proceed, add --yes.\n",
         recovery.steps.size());
     co_return kFailed;
@@ -56,7 +74,9 @@ void add_recover(Program& program) {
                        [nodes, sure](const Shared& shared) {
                          return with_client(shared, [&](RingClient& client) { return recover(client, *nodes, *sure); });
                        });
-  sub.option("NODE", *nodes, "PORT or HOST:PORT of a node that will never come back").required().check(wrong_node);
+  sub.option("NODE", *nodes, "PORT, HOST:PORT, or the first digits of the ID of a node that will never come back")
+      .required()
+      .check(wrong_node);
   sub.flag("--yes", *sure, "Carry out the recovery; without this flag the command only shows what it would do");
 }
 
