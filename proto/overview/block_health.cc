@@ -33,6 +33,7 @@ BlockHealth::BlockHealth(const PlacementTable& table, const std::map<std::string
     if (row == nullptr) continue;
     lacking[index] |= buckets_in(row->lacking());
     moving[index] = buckets_in(row->moving());
+    has_lost_blocks_ = has_lost_blocks_ || row->has_lost_blocks();
     for (const auto& owed : row->owed())
       if (const auto holder = table.index_of(owed.node()); holder != PlacementTable::kNobody)
         lacking[holder] |= buckets_in(owed.buckets());
@@ -76,12 +77,27 @@ BlockHealth::BlockHealth(const PlacementTable& table, const std::map<std::string
       add_margins(table, *row, is_current);
 }
 
+/// Returns true if a node has not reached several others that work. It counts as lacking the bucket, and the others
+/// know more about it.
+static bool is_cut_off(const PlacementTable& table, Bucket bucket, const wire::BlockStatus::Arc& said,
+                       const std::vector<bool>& is_current) {
+  const auto& row = table.rows.at(bucket);
+  std::size_t silent = 0;
+  for (const auto node : row.listed()) {
+    if (std::ranges::count(said.silent(), table.nodes[node].peer().node()) == 0) continue;
+    if (!is_current[node]) return false;
+    ++silent;
+  }
+  return silent >= std::max<std::size_t>(row.min_copies(), 2) && buckets_in(said.lacking())[bucket];
+}
+
 void BlockHealth::add_margins(const PlacementTable& table, const wire::BlockStatus::Arc& said,
                               const std::vector<bool>& is_current) {
   for (int margin = 0; margin < said.margins_size(); ++margin) {
     const auto buckets = buckets_in(said.margins(margin));
     for (Bucket bucket = 0; bucket < kBuckets; ++bucket) {
       if (!buckets[bucket]) continue;
+      if (is_cut_off(table, bucket, said, is_current)) continue;
       Stripe stripe{margin};
       for (const auto node : table.rows.at(bucket).listed()) {
         if (std::ranges::count(said.silent(), table.nodes[node].peer().node()) > 0) continue;
@@ -148,9 +164,9 @@ bool BlockHealth::needs(const std::set<std::string>& nodes) const {
 
 bool BlockHealth::has_all(std::size_t wanted) const {
   const auto none = among({});
-  return incomplete_.empty() && std::ranges::all_of(rows_, [&](const Row& row) {
-           return replicas_without(row, none) >= static_cast<int>(std::max(wanted, row.holders));
-         });
+  return !has_lost_blocks_ && incomplete_.empty() && std::ranges::all_of(rows_, [&](const Row& row) {
+    return replicas_without(row, none) >= static_cast<int>(std::max(wanted, row.holders));
+  });
 }
 
 bool BlockHealth::is_unreachable() const {

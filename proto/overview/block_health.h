@@ -69,7 +69,7 @@ class BlockHealth {
   std::set<Stripe> stripes_;
   Layout layout_;
   std::set<std::string> incomplete_;
-  bool is_moving_ = false;
+  bool is_moving_ = false, has_lost_blocks_ = false;
 };
 
 struct Transfers {

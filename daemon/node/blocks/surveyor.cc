@@ -167,8 +167,18 @@ awaitable<Result<bool>> Surveyor::survey(TablePtr table, State& state) {
 
   bool again = waits_for_copies(findings) || (findings.lacking.any() && comparison.silent().empty()) ||
                findings.lost > 0 || findings.is_outdated;
+  if (state.epoch != table->epoch) state.compared.clear();
+  for (std::size_t node = 0; node < table->nodes.size(); ++node)
+    if (comparison.has_answered(static_cast<NodeIndex>(node))) state.compared.insert(table->nodes[node].peer().node());
   for (const auto node : comparison.silent()) {
     const auto& identity = table->nodes[node].peer().node();
+    // Since it last answered, this node has counted every put that has missed it. Otherwise one node that is cut off
+    // would put all others in doubt.
+    if (state.compared.contains(identity)) {
+      findings.owed.erase(identity);
+      if (const auto owed = state.findings.owed.find(identity); owed != state.findings.owed.end())
+        findings.owed.insert(*owed);
+    }
     if (const auto missed = state.checking.find(identity); missed != state.checking.end())
       findings.owed[identity] |= missed->second;
     if (peers_.is_suspect(*table, node))
@@ -296,7 +306,7 @@ bool Surveyor::report(const PlacementTable& table, const Findings& findings) {
   report.set_released(bitmap_of(former & ~stored));
   report.set_settled(bitmap_of(findings.settled & awaiting_settling(table)));
   report.set_strays(bitmap_of(stored & ~listed));
-  if (report.ByteSizeLong() == 0) return former.any() && findings.owed.empty();
+  if (report.ByteSizeLong() == 0) return former.any() && findings.owed.empty() && findings.silent.empty();
   report.set_arc(table.arc);
   report.set_epoch(table.epoch);
   *report.mutable_from() = peers_.self();
@@ -366,6 +376,7 @@ void Surveyor::add_status(wire::BlockStatus& status, bool with_arcs) const {
     row.set_epoch(state.epoch);
     row.set_lacking(bitmap_of(findings.lacking));
     row.set_moving(bitmap_of(findings.moving));
+    row.set_has_lost_blocks(findings.lost > 0);
     for (const auto& buckets : findings.margins) row.add_margins(bitmap_of(buckets));
     if (!findings.margins.empty()) row.mutable_silent()->Add(findings.silent.begin(), findings.silent.end());
     auto owed = findings.owed;

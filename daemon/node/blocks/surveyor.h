@@ -56,7 +56,8 @@ class Surveyor {
     Findings findings;
     std::uint64_t epoch = 0;  ///< The findings hold for this epoch. It is 0 while they are in doubt.
     std::uint64_t doubts = 0;
-    Owed missed, checking;  ///< Puts have missed these holders since the last survey began, and before that.
+    Owed missed, checking;           ///< Puts have missed these holders since the last survey began, and before that.
+    std::set<std::string> compared;  ///< These nodes have answered a survey of this epoch.
     std::set<Need> taken;
     Time due = Time::max(), notify_at{};
     Duration pause{};
