@@ -80,11 +80,12 @@ void add_arcs(Page& page, const wire::Status& status, const Uuid& ring, const Ar
   for (const auto& arc : health.arcs)
     if (arc.led) ++led[arc.copies(health.wanted())];
   page.family(MetricType::Gauge, "chordfs_led_arcs",
-              "Arcs that this node leads, by how many of their replicas are available.");
+              "Arcs that this node leads, by how many replicas of their metadata are available.");
   for (const auto& [copies, count] : led)
     page.row(static_cast<double>(count), {{"copies", std::string(name_of(copies))}});
   page.gauge("chordfs_led_arcs_single_copy",
-             "Arcs that this node leads and that have one complete replica, although the ring should keep more.",
+             "Arcs that this node leads and that have one complete replica of their metadata, although the ring should "
+             "keep more.",
              std::ranges::count_if(health.arcs, [&](const ArcHealth& arc) {
                return arc.led && health.replicas > 1 &&
                       std::ranges::count_if(arc.members, &ArcHealth::Member::whole) <= 1;
@@ -152,6 +153,31 @@ void add_mounts(Page& page, const wire::NodeWork& work) {
         &wire::MountWork::blocks_fetched);
 }
 }  // namespace
+
+std::string metrics_of(const Health& health) {
+  Page page;
+  page.gauge("chordfs_ring_healthy", "1 if all replicas exist, as when chordfs status exits with 0.", health.well());
+  page.gauge("chordfs_ring_arcs_at_risk",
+             "Arcs with metadata or blocks that may survive no further loss, although the ring should keep more.",
+             health.arcs_at_risk());
+  const auto safety = health.safety();
+  const auto tolerance = [&](std::string name, std::string help, const Tolerance& lost) {
+    page.family(MetricType::Gauge, std::move(name), std::move(help) + " Of hosts and zones at most 1 is counted.")
+        .row(lost.nodes, {{"of", "nodes"}})
+        .row(lost.hosts, {{"of", "hosts"}})
+        .row(lost.zones, {{"of", "zones"}});
+  };
+  tolerance("chordfs_ring_data_survives", "How many may be lost now while all data survives.", safety.data);
+  tolerance("chordfs_ring_can_lose", "How many may be lost now while all files stay available.", safety.service);
+  page.family(MetricType::Gauge, "chordfs_ring_nodes", "The nodes of the ring, by their state.");
+  for (const auto state : {NodeHealth::State::up, NodeHealth::State::suspect, NodeHealth::State::down})
+    page.row(static_cast<double>(health.count(state)), {{"state", std::string(name_of(state))}});
+  page.row(static_cast<double>(health.lost.size()), {{"state", "lost"}});
+  page.gauge(
+      "chordfs_ring_nodes_in_maintenance", "Nodes for which the ring holds off repair.",
+      std::ranges::count_if(health.nodes, [](const NodeHealth& node) { return node.maintenance_left.has_value(); }));
+  return page.text();
+}
 
 std::string metrics_of(const wire::Status& status, const Uuid& ring, const ArcMap& arcs, std::uint64_t memory_bytes) {
   const auto& work = status.work();

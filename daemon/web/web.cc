@@ -1,5 +1,6 @@
 #include "daemon/web/web.h"
 
+#include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/serialize.hpp>
 
@@ -13,6 +14,9 @@
 namespace chordfs {
 
 namespace {
+
+/// Silent nodes make a look at the ring slow, and Prometheus gives up after 10 s. The next scrape gets that look.
+constexpr Duration kScrapeWaitMax = 2s, kRingMetricsAgeMax = 3min;
 WebAnswer answer_of(std::string type, Result<std::string> body) {
   if (!body) return {.status = 503, .body = body.error().text() + "\n"};
   return {.type = std::move(type), .body = *std::move(body)};
@@ -34,6 +38,8 @@ Web::Web(Runtime& runtime, std::vector<std::string> names, Sources sources)
 
 awaitable<void> Web::stop() {
   co_await server_.stop();
+  tasks_.stop();
+  co_await tasks_.join();
   co_await quotas_.stop();
   co_await sources_.client->stop();
 }
@@ -47,7 +53,24 @@ awaitable<WebAnswer> Web::answer(std::string path) {
 
 awaitable<Result<std::string>> Web::metrics() {
   CO_TRY(const auto status, co_await sources_.status());
-  co_return metrics_of(status, sources_.client->ring(), sources_.client->arcs(), sources_.memory());
+  auto text = metrics_of(status, sources_.client->ring(), sources_.client->arcs(), sources_.memory());
+
+  // If every node asked all others, the cost would grow with the square of the ring.
+  const auto leads_arc_0 = [](const auto& row) { return row.arc() == 0 && !row.members().empty(); };
+  if (std::ranges::none_of(status.arcs(), leads_arc_0)) co_return text;
+  if (!tasks_.stopping() && (ring_metrics_.empty() || runtime_.now() >= ring_metrics_at_ + kLookEvery)) {
+    if (tasks_.size() == 0) tasks_.spawn("look at the ring", look_for_metrics());
+    co_await measured_.wait_for(runtime_, kScrapeWaitMax);
+  }
+  co_return runtime_.now() < ring_metrics_at_ + kRingMetricsAgeMax ? text + ring_metrics_ : text;
+}
+
+awaitable<void> Web::look_for_metrics() {
+  if (const auto health = co_await look_at_health(*sources_.client)) {
+    ring_metrics_ = metrics_of(*health);
+    ring_metrics_at_ = runtime_.now();
+  }
+  measured_.notify_all();
 }
 
 awaitable<Result<std::string>> Web::ring() {

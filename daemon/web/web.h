@@ -38,17 +38,21 @@ class Web {
   awaitable<Result<std::string>> metrics();
   awaitable<Result<std::string>> ring();
   awaitable<Result<void>> look();
+  awaitable<void> look_for_metrics();
 
   Runtime& runtime_;
   const Sources sources_;
   const WebAnswer page_;
   std::string seen_;  ///< The ring as it was at seen_at_, in JSON.
   Time seen_at_{};
+  std::string ring_metrics_;
+  Time ring_metrics_at_{};
   bool looking_ = false;
-  Signal looked_;
+  Signal looked_, measured_;
   Filling filling_;
   QuotaList quotas_{*sources_.client};
   WebServer server_;
+  TaskGroup tasks_{runtime_};
 };
 
 }  // namespace chordfs

@@ -15,7 +15,7 @@ groups:
           description: Start the nodes again. If they are running, check that Prometheus can reach their --web address.
 
       - alert: ChordfsOneCopyLeft
-        expr: sum by (job) (chordfs_led_arcs_single_copy) > 0
+        expr: max by (job) (chordfs_ring_arcs_at_risk) > 0 or sum by (job) (chordfs_led_arcs_single_copy) > 0
         for: 5m
         labels:
           severity: critical
