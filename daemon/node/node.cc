@@ -305,7 +305,7 @@ void Node::make_layers() {
               [this](const Uuid& node, const Endpoint& at, Duration silent_for) {
                 if (!block_service_->is_upgraded()) lost_.add(node, at, silent_for);
               },
-          .custody = [this](ArcNumber arc) { return block_service_->custody(arc); },
+          .custody = [this](ArcNumber arc) { return block_service_->legacy().custody(arc); },
           .may_have_tables = [this] { return block_service_->is_upgraded(); },
           .fatal = [this](Error error) { fail(std::move(error)); },
           .is_in_maintenance = [this](const Uuid& node) { return block_service_->roster().is_in_maintenance(node); },
@@ -327,7 +327,8 @@ void Node::make_layers() {
                                      .tell = [this](std::uint64_t count) { transport_.tell_shortages(count); },
                                      .is_ring_nearly_full = [this] { return block_service_->is_ring_nearly_full(); }}});
   garbage_ = std::make_unique<Garbage>(runtime_, *blocks_, *client_, config_.sweep_every, [this](ArcNumber arc) {
-    return block_service_->custody(arc) == BlockCustody::table ? block_service_->tables().known(arc)->epoch : 0;
+    const auto& tables = block_service_->tables();
+    return arc < tables.arcs() && tables.known(arc) ? tables.known(arc)->epoch : 0;
   });
 }
 

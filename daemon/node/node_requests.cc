@@ -291,15 +291,9 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
       co_return arcs_->take_over(header.take_over());
     case wire::Request::kArcHash:
       co_return co_await arcs_->hash(header.arc_hash());
-    case wire::Request::kBlockSums: {
-      CO_TRY(*reply.header.mutable_block_sums(), co_await arcs_->copies().sums(header.block_sums()));
-      co_return reply;
-    }
-    case wire::Request::kCompareBlocks: {
-      CO_TRY(*reply.header.mutable_compare_blocks(),
-             co_await arcs_->copies().compare(std::move(*header.mutable_compare_blocks())));
-      co_return reply;
-    }
+    case wire::Request::kBlockSums:
+    case wire::Request::kCompareBlocks:
+      co_return co_await block_service_->legacy().compare(std::move(header));
     case wire::Request::kStatus: {
       CO_TRY(*reply.header.mutable_status(), co_await status(header.status()));
       co_return reply;

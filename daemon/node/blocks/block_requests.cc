@@ -85,7 +85,7 @@ awaitable<Result<Bytes>> BlockService::read_source(wire::GetBlock get) {
 
 awaitable<Result<Reply>> BlockService::put_shard(wire::PutBlock put, Bytes contents) {
   if (put.version() == 0) {
-    CO_TRY_VOID(co_await arcs_.copies().put_here(std::move(put), std::move(contents)));
+    CO_TRY_VOID(co_await legacy_.put_here(std::move(put), std::move(contents)));
     co_return Reply();
   }
   CO_TRY_VOID(peers_.check_addressee(put.to().peer().node()));
@@ -120,12 +120,9 @@ awaitable<Result<Reply>> BlockService::put_shard(wire::PutBlock put, Bytes conte
 awaitable<Result<Reply>> BlockService::put_for_client(wire::PutBlock put, Bytes contents) {
   CO_TRY(auto table, co_await tables_.at_least(put.arc(), put.version()));
   if (!table) {
-    const auto stored = co_await arcs_.put_block(put.arc(), put.block(), contents, put.crc());
-    // If the arc has got its first table meanwhile, the members may be no holders.
-    if (options_.is_upgraded) {
-      CO_TRY(table, co_await tables_.fetch(put.arc()));
-    }
-    if (!table) co_return stored ? Result<Reply>(Reply()) : stored.error();
+    const auto outcome = co_await legacy_.put(put, contents);
+    if (!outcome.table) co_return outcome.result ? Result<Reply>(Reply()) : outcome.result.error();
+    table = outcome.table;
   }
   for (int tried = 0; table && tried < kTablesTriedMax; ++tried) {
     auto reply = co_await put_with(table, put, contents);
@@ -236,10 +233,9 @@ awaitable<Result<BlockPart>> BlockService::read_anywhere(wire::GetBlock get) {
     co_return Error{Errc::no_block, fmt::format("block {} was deleted", hex(get.block()))};
   CO_TRY(auto table, co_await tables_.at_least(get.arc(), get.version()));
   if (!table) {
-    auto part = co_await arcs_.copies().get(get.arc(), get.block(), get.offset(), get.length(), Copies::Look::anywhere);
-    if (part || !options_.is_upgraded) co_return part;
-    CO_TRY(table, co_await tables_.fetch(get.arc()));
-    if (!table) co_return part;
+    auto outcome = co_await legacy_.get(get);
+    if (!outcome.table) co_return std::move(outcome.result);
+    table = outcome.table;
   }
   co_return co_await finder_.find(std::move(table), std::move(get));
 }
@@ -252,7 +248,7 @@ awaitable<Result<Reply>> BlockService::drop(wire::DropBlock drop) {
   for (const auto& block : drop.blocks()) CO_TRY_VOID(check(arc, block));
   std::vector<std::string> blocks(drop.blocks().begin(), drop.blocks().end());
   if (drop.passed_on() && drop.to().empty()) {
-    CO_TRY_VOID(co_await arcs_.copies().drop(arc, std::move(blocks), Copies::Drop::passed_on));
+    CO_TRY_VOID(co_await legacy_.drop_here(arc, std::move(blocks)));
   } else if (drop.passed_on()) {
     CO_TRY_VOID(peers_.check_addressee(drop.to()));
     CO_TRY_VOID(co_await deleter_.delete_here(
@@ -264,10 +260,8 @@ awaitable<Result<Reply>> BlockService::drop(wire::DropBlock drop) {
       CO_TRY(blocks, co_await propose_deletion(client_, std::move(blocks)));
       if (blocks.empty()) co_return Reply();
     }
-    // A new leader's cached table may not list the nodes that have the blocks now.
-    CO_TRY(auto table, co_await (options_.is_upgraded ? tables_.fetch(arc) : tables_.at_least(arc, 0)));
-    CO_TRY_VOID(co_await (table ? deleter_.delete_everywhere(std::move(table), std::move(blocks))
-                                : arcs_.drop_blocks(arc, std::move(blocks))));
+    const auto outcome = co_await legacy_.drop(arc, blocks);
+    CO_TRY_VOID(outcome.table ? co_await deleter_.delete_everywhere(outcome.table, std::move(blocks)) : outcome.result);
   }
   co_return Reply();
 }

@@ -53,7 +53,7 @@ BlockService::BlockService(RingClient& client, Arcs& arcs, BlockStore& store, co
   store_.on_change([this](ArcNumber arc) {
     if (arc >= tables_.arcs()) return;
     surveyor_.store_changed(arc);
-    if (custody(arc) == BlockCustody::members) arcs_.copies().changed(arc);
+    if (legacy_.custody(arc) == BlockCustody::members) legacy_.changed(arc);
   });
 }
 
@@ -99,18 +99,12 @@ void BlockService::settings_changed() {
   balancer_.set_paused(settings.rebalance_paused());
 }
 
-BlockCustody BlockService::custody(ArcNumber arc) const {
-  if (arc >= tables_.arcs()) return BlockCustody::unknown;
-  if (tables_.known(arc)) return BlockCustody::table;
-  return tables_.has_none(arc) ? BlockCustody::members : BlockCustody::unknown;
-}
-
 bool BlockService::is_just_deleted(ArcNumber arc, const std::string& block) const {
-  return deleter_.is_just_deleted(arc, block) || arcs_.copies().dropped(arc, block);
+  return deleter_.is_just_deleted(arc, block) || legacy_.is_just_deleted(arc, block);
 }
 
 void BlockService::table_changed(ArcNumber arc, const TablePtr& before) {
-  if (!before || !tables_.known(arc)) arcs_.copies().changed(arc);
+  if (!before || !tables_.known(arc)) legacy_.changed(arc);
   surveyor_.table_changed(arc, before);
 }
 
@@ -184,7 +178,7 @@ void BlockService::add_status(wire::Status& status, const wire::StatusRequest& r
   for (const auto& table : blocks.tables()) sent.insert(table.arc());
   // A leader vouches for the blocks of an arc by its table, or by saying that the members keep them.
   for (auto& row : *status.mutable_arcs())
-    if (with_placement && !row.members().empty() && custody(row.arc()) != BlockCustody::members &&
+    if (with_placement && !row.members().empty() && legacy_.custody(row.arc()) != BlockCustody::members &&
         !sent.contains(row.arc()))
       row.set_lacks_blocks(true);
 }

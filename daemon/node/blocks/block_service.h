@@ -1,6 +1,6 @@
 #pragma once
 // The BlockService answers a node's requests about blocks, and owns the background work on them. An arc that has a
-// placement table is served by the classes of this folder. Until then its members keep its blocks (daemon/arc/copies).
+// placement table is served by the classes of this folder. Until then its members keep its blocks (LegacyBlocks).
 //
 // Owner: Node. Thread: the Runtime's. Call start(), and stop() before destruction.
 // Errors: bad_message; not_owner; those of the classes that it calls.
@@ -12,6 +12,7 @@
 #include "daemon/node/blocks/block_finder.h"
 #include "daemon/node/blocks/block_writer.h"
 #include "daemon/node/blocks/fetcher.h"
+#include "daemon/node/blocks/legacy_blocks.h"
 #include "daemon/node/blocks/table_keeper.h"
 #include "daemon/node/cluster/roster_keeper.h"
 #include "daemon/store/upkeep/disk_balancer.h"
@@ -39,10 +40,11 @@ class BlockService {
   void upgrade();
   void settings_changed();
 
-  BlockCustody custody(ArcNumber arc) const;
+  LegacyBlocks& legacy() { return legacy_; }
   bool is_upgraded() const { return options_.is_upgraded; }
   const TableCache& tables() const { return tables_; }
   RosterWatch& roster() { return roster_; }
+  const RosterWatch& roster() const { return roster_; }
   bool is_just_deleted(ArcNumber arc, const std::string& block) const;
 
   // ---- Requests (block_requests.cc) ----
@@ -105,6 +107,7 @@ class BlockService {
   std::uint64_t weight_ = 0;
   bool is_started_ = false, has_said_nearly_full_ = false;
   TableCache tables_;
+  LegacyBlocks legacy_{arcs_, tables_, options_.is_upgraded};
   BlockPeers peers_;
   RosterWatch roster_;
   RosterKeeper roster_keeper_;
