@@ -107,9 +107,18 @@ class RingWorld::Operator final : public Program {
   awaitable<void> ask_to_leave(Index index) {
     while (!ring_.gone(index)) {
       Request request;
-      request.header.mutable_leave()->set_force(ring_.slots_.at(index)->force == Force::yes);
+      auto& slot = *ring_.slots_.at(index);
+      const bool cancels = slot.is_to_stay;
+      request.header.mutable_leave()->set_force(slot.force == Force::yes);
+      request.header.mutable_leave()->set_step(cancels ? wire::LeaveRequest::CANCEL : wire::LeaveRequest::BEGIN);
       name_ring(request, index);
-      std::ignore = co_await transport_.call(ring_.host(index).endpoint(), std::move(request), 1s);
+      const auto reply = answered(co_await transport_.call(ring_.host(index).endpoint(), std::move(request), 1s));
+      // The administrator accepts that the data no longer survives the loss of a zone.
+      if (!reply && reply.error().context.contains("loss of a zone")) slot.force = Force::yes;
+      if (cancels && reply && reply->header.leave().stays()) {
+        slot.leaving = slot.is_to_stay = false;
+        co_return;
+      }
       co_await runtime_.sleep(kLeavePoll);
     }
   }
@@ -258,14 +267,14 @@ void RingWorld::swap(Index one, Index other) {
   host(one).move_to(there);
 }
 
-void RingWorld::wipe(Index index, Index via) {
+void RingWorld::wipe(Index index, Index via, Disks disks) {
   auto& slot = *slots_.at(index);
   CHECK(index != via && !slot.gone && !slot.leaving && !slot.host->alive(), "node {} is not to be wiped", index);
   world_.note(fmt::format("the disk of node {} is replaced by an empty one", index));
   if (planted(Defect::amnesia_after_wipe))
     slot.disk->wipe_all_but(keys::node(""), "o");
   else
-    slot.disk->wipe();
+    disks == Disks::all ? slot.disk->wipe() : slot.disk->wipe_first();
   ++slot.wipes;
   restart(index, via);
 }

@@ -83,6 +83,8 @@ class RingWorld {
   /// The node hands everything over and ends for good; asked again until it has, also across its crashes.
   enum class Force : bool { no, yes };
   void leave(Index index, Force force = Force::yes);
+  /// `chordfs leave --cancel`, asked for until the node stays or has left.
+  void cancel_leave(Index index) { slots_.at(index)->is_to_stay = slots_.at(index)->leaving; }
   /// `chordfs upgrade`, asked for until it is done.
   void upgrade();
   bool upgraded() const { return upgraded_; }
@@ -100,7 +102,8 @@ class RingWorld {
   /// Both hosts are down, and each gets the other's address.
   void swap(Index one, Index other);
   /// Its host is down, and comes back at the same address with an empty disk: a new node, which joins through `via`.
-  void wipe(Index index, Index via);
+  enum class Disks : std::uint8_t { all, first };
+  void wipe(Index index, Index via, Disks disks = Disks::all);
   /// Dies for good, without having left; nobody asks for it any more.
   void abandon(Index index);
   /// Whether a node of another ring may take an address now: nobody is about to learn from a door which ring this is.
@@ -202,7 +205,7 @@ class RingWorld {
     std::size_t moves = 0;
     bool disk_forgiven = false;
     std::uint64_t power_losses = 0;
-    bool leaving = false;
+    bool leaving = false, is_to_stay = false;
     Force force = Force::yes;
     bool gone = false;
     bool lent = false;

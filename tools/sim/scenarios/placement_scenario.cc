@@ -325,11 +325,6 @@ class PlacementScenario {
       ring_.world().run_for(6s);
       if (state != VolumeState::broken) ring_.disk(node).set_state(path, VolumeState::mounted);
     });
-    // A disk that has hung is used again only after a restart.
-    if (state != VolumeState::hung) return;
-    ring_.host(node).crash();
-    ring_.world().run_for(1ms);
-    ring_.restart(node);
   }
 
   void slow_move() {

@@ -110,7 +110,7 @@ awaitable<void> Administrator::work() {
     const auto begun = run_.model.now();
     if (kind) ring_.world().note(fmt::format("the administrator runs command {}", std::to_underlying(*kind)));
     if (const auto done = kind ? co_await command(*kind) : Result<void>();
-        !done && !mounts_.back().has_ended() && !(run_.config.faults == FaultMode::one_down && asks_each_node(*kind)))
+        !done && !mounts_.back().has_ended() && !(run_.config.has_one_node_down() && asks_each_node(*kind)))
       run_.model.check_error(fmt::format("command {}", std::to_underlying(*kind)), begun, done.error());
     for (auto left = rng_.exponential(run_.config.command_every); left > 0s && is_running_; left -= 100ms)
       co_await ring_.world().runtime().sleep(100ms);

@@ -31,6 +31,7 @@ class Administrator {
   void power_off();
   bool has(Feature feature) const;
   std::string activities() { return mounts_.back().activities(); }
+  awaitable<Result<void>> with_client(std::function<awaitable<Result<void>>(RingClient&)> work);
   int replicas() const { return replicas_; }
   /// Returns true if the ring can do without one of its nodes, and still keep all that it is asked to.
   bool has_node_to_spare();
@@ -57,7 +58,6 @@ class Administrator {
 
   awaitable<void> work();
   awaitable<Result<void>> command(Command kind);
-  awaitable<Result<void>> with_client(std::function<awaitable<Result<void>>(RingClient&)> work);
   awaitable<Result<void>> change(Change change);
   void join();
   void leave();

@@ -111,6 +111,16 @@ bool BlockOracle::is_fully_redundant() {
          });
 }
 
+int BlockOracle::least_margin(const std::vector<RingWorld::Index>& without) {
+  int least = kReplicasMax;
+  for (const auto& block : needed_blocks().value_or(std::set<std::string>())) {
+    auto copies = sound_copies(block);
+    std::erase_if(copies, [&](const Copy& copy) { return std::ranges::count(without, copy.node) > 0; });
+    least = std::min(least, margin_of(copies));
+  }
+  return least;
+}
+
 std::optional<std::string> BlockOracle::find_garbage(Keeps keeps) {
   const auto needed = needed_blocks();
   if (!needed) return "an arc has no leader";

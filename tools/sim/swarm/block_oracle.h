@@ -32,6 +32,9 @@ class BlockOracle {
   const std::deque<std::string>& latest() const { return latest_; }
   /// Returns true if every needed block is as redundant as it should be.
   bool is_fully_redundant();
+  /// Returns how many further nodes every needed block survives without these; less than 0 if one does not.
+  int least_margin(const std::vector<RingWorld::Index>& without);
+
   enum class Keeps { needed, nothing };
   /// Returns a block that lies on some disk although the ring should not keep it.
   std::optional<std::string> find_garbage(Keeps keeps);

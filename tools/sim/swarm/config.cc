@@ -68,9 +68,11 @@ Layout draw_layout(Rng& rng, std::size_t nodes) {
 
 Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size_t> node_count)
     : rng(Rng::derived(seed, "swarm config")),
+      chore_rng(Rng::derived(seed, "swarm chores")),
       calls(rng, rng.chance(0.3) ? 0.15 : 0.55),
       commands(rng, 0.35),
-      mishaps(rng, 0.45) {
+      mishaps(rng, 0.45),
+      chores(chore_rng, 0.4) {
   constexpr std::array<std::size_t, 12> kNodes{1, 1, 2, 3, 3, 3, 3, 4, 4, 4, 5, 6};
   nodes = node_count.value_or(std::max(preset.nodes_min, pick(rng, kNodes)));
   ring = draw_ring(rng, seed, nodes);
@@ -121,7 +123,11 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
                                   FaultMode::one_down, FaultMode::one_down, FaultMode::busy, FaultMode::cut_off};
   set_faults(!has_absence && rng.chance(0.42) ? pick(rng, kTolerated) : FaultMode::any);
   exits_on_error = !keeps_files_open && rng.chance(0.3);
+  if (preset.draws_everything && !has_absence && nodes >= 3 && chore_rng.chance(0.15))
+    set_faults(FaultMode::maintenance);
   preset.adjust(*this);
+  if (faults != FaultMode::maintenance && (!preset.draws_everything || has_sole_mishap || chore_rng.chance(0.7)))
+    chores.clear();
   if (turn > 0s) think /= mounts;
   if (faults == FaultMode::any && mishaps.has(Mishap::mount_away)) chaos.duration += kAwayMax - 4s;
   if (faults != FaultMode::cut_off) return;
@@ -135,17 +141,22 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
 }
 
 void Config::set_faults(FaultMode mode) {
-  faults = mode == FaultMode::one_down && nodes < 3 ? FaultMode::none : mode;
-  if (faults != FaultMode::one_down && faults != FaultMode::busy) return;
+  faults = mode;
+  if (has_one_node_down() && nodes < 3) faults = FaultMode::none;
+  if (!has_one_node_down() && faults != FaultMode::busy) return;
   has_disaster = false;
   chaos.duration += 6s;
   // As in production, a node that is away for seconds is not replaced.
-  ring.evict_after = 60s;
+  if (faults != FaultMode::maintenance) ring.evict_after = 60s;
   ring.clock_rates = false;
   if (faults == FaultMode::busy) return;
   ring.replicas = std::max(ring.replicas, 3);
   // A call that a new worker repeats may wait for the node twice.
   for (const auto command : {Command::replicas, Command::leave, Command::restart_worker}) commands[command] = 0;
+  if (faults != FaultMode::maintenance) return;
+  ring.level = kLevelCurrent;
+  if (ring.further_disks == 0) ring.further_disks = chore_rng.below(3);
+  chores[Chore::reboot] += 1;
 }
 
 void Config::keep_only(Mishap mishap) {
@@ -193,6 +204,7 @@ std::string Config::text() const {
   std::vector<std::string_view> kinds;
   if (faults == FaultMode::one_down) kinds.emplace_back("one node down");
   if (faults == FaultMode::cut_off) kinds.emplace_back("the mount is cut off");
+  if (faults == FaultMode::maintenance) kinds.emplace_back("maintenance");
   if (faults == FaultMode::busy) kinds.emplace_back("busy machines");
   for (const auto& [kind, rate] : chaos.per_minute)
     if (faults == FaultMode::any && rate > 0) kinds.push_back(name_of(kind));

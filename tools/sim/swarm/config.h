@@ -33,14 +33,21 @@ enum class Mishap : std::uint8_t {
   node_dies, node_crashes, power_cut, blocks_dropped, mount_away,
   count
 };
+
+/// The Technician does these.
+enum class Chore : std::uint8_t {
+  reboot, cancel_leave, read_only_disk, hung_data_disk, hung_first_disk, slow_first_disk, replace_first_disk, roll_back,
+  count
+};
 // clang-format on
 
 enum class FaultMode : std::uint8_t {
   none,
-  one_down,  ///< One node at a time is dead, frozen or cut off.
-  busy,      ///< Every process and every disk is slow.
-  cut_off,   ///< The only mount is cut off or frozen, for less than its timeout.
-  any,       ///< Only in this mode may calls fail.
+  one_down,     ///< One node at a time is dead, frozen or cut off.
+  busy,         ///< Every process and every disk is slow.
+  cut_off,      ///< The only mount is cut off or frozen, for less than its timeout.
+  maintenance,  ///< The Technician works on one node at a time.
+  any,          ///< Only in this mode may calls fail.
 };
 /// The manual promises that the death of a node delays no call for longer.
 inline constexpr Duration kFailoverMax = 3s;
@@ -90,9 +97,11 @@ struct Config {
   /// Returns true if Mishap::writes_refused is the only fault.
   bool only_refuses_writes() const;
   bool cuts_power() const;
+  bool has_one_node_down() const { return faults == FaultMode::one_down || faults == FaultMode::maintenance; }
   std::string text() const;
 
   Rng rng;
+  Rng chore_rng;  ///< Chores are drawn apart, so that they leave the rest of a seed as it is.
   RingWorldOptions ring;
   std::size_t nodes = 0;
   Layout layout;
@@ -107,6 +116,7 @@ struct Config {
   Weights<Call> calls;
   Weights<Command> commands;
   Weights<Mishap> mishaps;
+  Weights<Chore> chores;
   ChaosOptions chaos;
   FaultMode faults = FaultMode::none;
   bool has_disaster = false;  ///< A majority is lost for ever, and `chordfs recover` follows.

@@ -122,7 +122,9 @@ void Faults::wipe(RingWorld::Index node) {
   // In a relaxed ring a power cut of one node and the loss of another may stop an arc for good
   // (packaging/manual/guarantees.md).
   if (!may_destroy(node) || (ring_.options().relaxed && run_.config.cuts_power())) return;
-  destroy(node, [this, node] { ring_.wipe(node, ring_.serving_nodes().front()); });
+  const auto disks =
+      run_.config.chores.has(Chore::replace_first_disk) ? RingWorld::Disks::first : RingWorld::Disks::all;
+  destroy(node, [=, this] { ring_.wipe(node, ring_.serving_nodes().front(), disks); });
 }
 
 // ---- Mounts and disks ----

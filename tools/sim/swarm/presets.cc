@@ -86,7 +86,7 @@ void resumed(Config& config) {
 
 constexpr std::array kPresets{
     Preset{"swarm", "everything is drawn from the seed: the ring, thresholds, calls, commands and faults", 0,
-           [](Config&) {}},
+           [](Config&) {}, true},
     Preset{"churn", "the swarm while nodes join and leave, without a fault: no call may fail", 3, churn},
     Preset{"files", "the swarm while nodes join and leave amid faults", 3, files},
     Preset{"disk", "the swarm while disks are full, fail and return EIO", 3, disk},
@@ -96,6 +96,8 @@ constexpr std::array kPresets{
     Preset{"recover", "the swarm while a majority is lost for ever, and after `chordfs recover`", 3, recover},
     Preset{"one_down", "the swarm while one node at a time is dead, frozen or cut off: no call may fail or take 3 s", 4,
            [](Config& config) { config.set_faults(FaultMode::one_down); }},
+    Preset{"maintenance", "the swarm while one node at a time is rebooted, or has a sick or new disk: no call may fail",
+           4, [](Config& config) { config.set_faults(FaultMode::maintenance); }},
     Preset{"cut_off", "the swarm while its only mount is cut off or frozen: no call may fail, and nothing is lost", 0,
            [](Config& config) { config.set_faults(FaultMode::cut_off); }},
     Preset{"returning", "the swarm while a mount is away for long, and others take its locks and directories", 0,

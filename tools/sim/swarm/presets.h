@@ -13,6 +13,7 @@ struct Preset {
   std::string_view name, what;
   std::size_t nodes_min = 0;  ///< 0: the swarm draws the size of the ring.
   void (*adjust)(Config&) = nullptr;
+  bool draws_everything = false;
 };
 
 /// The first one is the swarm itself, which fixes nothing.

@@ -9,6 +9,8 @@
 #include "tools/sim/load/books.h"
 #include "tools/sim/swarm/audit.h"
 #include "tools/sim/swarm/faults.h"
+#include "tools/sim/swarm/reports.h"
+#include "tools/sim/swarm/technician.h"
 #include "tools/sim/swarm/tolerated_faults.h"
 
 namespace chordfs::swarm {
@@ -28,14 +30,15 @@ class Swarm {
   ~Swarm() {
     blocks_.suspend();
     clients_.power_off_all();
+    technician_.stop();
     administrator_.power_off();
-    ring_.world().run_until([this] { return clients_.is_idle() && administrator_.is_idle() && steps_ == 0; },
-                            kStepWithin);
+    ring_.world().run_until([this] { return is_idle() && steps_ == 0; }, kStepWithin);
   }
 
   void play() {
     constexpr std::array kPhases{&Swarm::found,         &Swarm::work_in_calm,     &Swarm::work_amid_faults,
-                                 &Swarm::lose_majority, &Swarm::check_everything, &Swarm::clear_away};
+                                 &Swarm::lose_majority, &Swarm::check_everything, &Swarm::check_safety,
+                                 &Swarm::clear_away};
     for (const auto phase : kPhases)
       if (holds()) (this->*phase)();
   }
@@ -44,12 +47,13 @@ class Swarm {
     return {{"calls ok", run_.calls_ok},
             {"calls failed", run_.calls_failed},
             {"bytes checked", model_.bytes_checked()},
-            {"faults", faults_.struck() + tolerated_.struck()},
+            {"faults", faults_.struck() + tolerated_.struck() + technician_.chores_done()},
             {"recoveries", model_.was_recovered() ? 1 : 0}};
   }
 
  private:
   bool holds() const { return ring_.violations().empty(); }
+  bool is_idle() const { return clients_.is_idle() && administrator_.is_idle() && technician_.is_idle(); }
   void run_for(Duration duration) {
     ring_.world().run_until([this] { return !holds(); }, duration);
   }
@@ -87,8 +91,7 @@ class Swarm {
   void stop_work() {
     clients_.stop();
     administrator_.stop();
-    const auto is_idle = [this] { return !holds() || (clients_.is_idle() && administrator_.is_idle()); };
-    if (!ring_.world().run_until(is_idle, kStepWithin))
+    if (!ring_.world().run_until([this] { return !holds() || is_idle(); }, kStepWithin))
       ring_.violation("W4: a call or a command hangs" + clients_.activities() + administrator_.activities());
   }
   void come_to_rest() {
@@ -114,6 +117,12 @@ class Swarm {
 
   void work_amid_faults() {
     if (config_.faults == FaultMode::none) return stop_work();
+    if (config_.faults == FaultMode::maintenance) {
+      technician_.start();
+      run_for(config_.chaos.duration);
+      technician_.stop();
+      return stop_work();
+    }
     if (config_.faults != FaultMode::any) {
       tolerated_.start();
       run_for(config_.chaos.duration);
@@ -121,7 +130,9 @@ class Swarm {
       return stop_work();
     }
     faults_.start();
+    technician_.start();
     run_for(config_.chaos.duration);
+    technician_.stop();
     faults_.end();
     run_for(rng_.between({}, kAftermath));
     stop_work();
@@ -206,6 +217,25 @@ class Swarm {
     if (holds() && run_.calls_ok == 0) ring_.violation("no call has succeeded: the run says nothing");
   }
 
+  /// Sometimes all that the report says may be lost is then destroyed.
+  void check_safety() {
+    if (!is_whole_) return;
+    Safety safety;
+    const auto look = [&](RingClient& client) -> awaitable<Result<void>> {
+      CO_TRY(const auto seen, co_await look_at_ring(client));
+      safety = seen.health.safety();
+      co_return check_reports(ring_, blocks_, seen);
+    };
+    wait_until("W14: the reports disagree", [&] { return text_of(attempt(administrator_.with_client(look))); });
+    if (!holds() || !config_.chore_rng.chance(0.2)) return;
+    clients_.power_off_all();
+    ring_.stop_watching_arcs();
+    for (const auto node : choose_losses(ring_, config_.chore_rng, safety)) ring_.abandon(node);
+    is_whole_ = false;
+    require("reading everything after the losses", audit(model_, administrator_.fresh_mount(), run_.top));
+    require("reading the snapshots after the losses", administrator_.audit_snapshots());
+  }
+
   /// The mounts stay, because space must not wait for an unmount.
   void clear_away() {
     if (!is_whole_) return;
@@ -249,6 +279,7 @@ class Swarm {
   Administrator administrator_{run_, clients_, blocks_};
   Faults faults_{run_, clients_, blocks_, administrator_};
   ToleratedFaults tolerated_{run_, clients_};
+  Technician technician_{run_, administrator_, blocks_};
   std::size_t steps_ = 0;
   bool is_whole_ = true, is_readable_ = true;
 };

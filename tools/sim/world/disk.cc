@@ -440,6 +440,14 @@ void SimDisk::wipe_first() {
   platter_ = std::make_shared<Platter>(platter_->world, platter_->options);
 }
 
+std::function<void()> SimDisk::save_first() {
+  return [this, records = platter_->durable, files = platter_->files] {
+    wipe_first();
+    platter_->current = platter_->durable = records;
+    for (const auto& [name, contents] : files) platter_->put(name, contents);
+  };
+}
+
 void SimDisk::wipe() {
   wipe_first();
   for (const auto& [path, further] : Furthers(*further_)) attach(path, further->disk.options().capacity_bytes);

@@ -77,7 +77,9 @@ class SimDisk {
   /// The same, but the further disks stay as they are.
   void wipe_first();
 
-  /// The same, and yet these records are still there: a disk that was not wiped as it should be.
+  /// Returns a function that puts the first disk back to what is durable now. The node must be down by then.
+  std::function<void()> save_first();
+  /// As wipe(), and yet these records are still there: a disk that was not wiped as it should be.
   void wipe_all_but(const std::string& from, const std::string& to);
 
   /// Mounts an empty further disk at the path, in the place of the one that may be there.
