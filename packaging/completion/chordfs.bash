@@ -16,7 +16,8 @@ _chordfs_options() {  # The options of a subcommand.
     locate) echo --help --via --plain --json --trace ;;
     verify) echo --help --via --plain --json --quick ;;
     can-stop) echo --help --via --plain --json --zone --host ;;
-    leave) echo --help --via --plain --force ;;
+    maintenance) echo --help --via --plain --json --zone --host --for --end --force ;;
+    leave) echo --help --via --plain --force --no-wait --cancel ;;
     forget) echo --help --via --plain ;;
     recover) echo --help --via --plain --yes ;;
     upgrade) echo --help --via --plain --check ;;
@@ -47,7 +48,7 @@ _chordfs_options() {  # The options of a subcommand.
     '') echo --help --version ;;
   esac
 }
-_chordfs_subcommands='ring status watch top doctor explain fingers files locate verify can-stop leave forget recover upgrade invite join setup keys revoke secure ls cat put get mkdir mv rm trash restore keep-deleted snapshot du quota replicas timeouts coding disk repair-rate rebalance volume-plugin'
+_chordfs_subcommands='ring status watch top doctor explain fingers files locate verify can-stop maintenance leave forget recover upgrade invite join setup keys revoke secure ls cat put get mkdir mv rm trash restore keep-deleted snapshot du quota replicas timeouts coding disk repair-rate rebalance volume-plugin'
 
 # What a typed word means once the shell has read it: "two\ words" is "two words". Sets `plain`. Never eval: the word may
 # hold whatever the names in the ring hold.
@@ -127,10 +128,10 @@ _chordfs() {
     quota:0) mapfile -t COMPREPLY < <(compgen -W 'set ls rm' -- "$current") ;;
     replicas:0) mapfile -t COMPREPLY < <(compgen -W '1 3 5 7' -- "$current") ;;
     invite:0) mapfile -t COMPREPLY < <(compgen -W 'mount admin node' -- "$current") ;;
-    disk:0) mapfile -t COMPREPLY < <(compgen -W 'ls add drain forget' -- "$current") ;;
+    disk:0) mapfile -t COMPREPLY < <(compgen -W 'ls add adopt drain forget' -- "$current") ;;
     coding:0) mapfile -t COMPREPLY < <(compgen -W 'off 2+1 4+2 8+3' -- "$current") ;;
     rebalance:0) mapfile -t COMPREPLY < <(compgen -W 'pause resume' -- "$current") ;;
-    disk:1 | fingers:0 | files:0 | can-stop:* | leave:0 | forget:0) _chordfs_nodes "$current" ;;
+    disk:1 | fingers:0 | files:0 | can-stop:* | maintenance:* | leave:0 | forget:0) _chordfs_nodes "$current" ;;
   esac
 }
 complete -F _chordfs chordfs
