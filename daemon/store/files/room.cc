@@ -81,14 +81,8 @@ Result<void> check_room(FreeSpace disk, std::uint64_t bytes, Room purpose, const
 
 std::uint64_t pool_of(const std::string& directory) {
   std::error_code error;
-  const auto path = std::filesystem::canonical(directory, error).string() + "/";
-  if (error) return 0;
-  std::optional<MountEntry> top;
-  for (auto& mount : read_mount_table())
-    if (path.starts_with(mount.point == "/" ? mount.point : mount.point + "/") &&
-        (!top || mount.point.size() >= top->point.size()))
-      top = std::move(mount);
-  if (!top) return 0;
+  const auto top = mount_of(std::filesystem::canonical(directory, error));
+  if (error || !top) return 0;
   // For all subvolumes of a btrfs the table has the device of the superblock, unlike stat(2).
   return Id::hash(top->type == "zfs" ? top->source.substr(0, top->source.find('/')) : top->device).top();
 }

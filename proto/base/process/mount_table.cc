@@ -63,4 +63,13 @@ std::vector<MountEntry> read_mount_table() {
   return parse_mount_table(text.view());
 }
 
+std::optional<MountEntry> mount_of(const std::string& path) {
+  std::optional<MountEntry> top;
+  for (auto& mount : read_mount_table())
+    if ((path + "/").starts_with(mount.point == "/" ? mount.point : mount.point + "/") &&
+        (!top || mount.point.size() >= top->point.size()))
+      top = std::move(mount);
+  return top;
+}
+
 }  // namespace chordfs

@@ -1,6 +1,7 @@
 #pragma once
 // These functions read the mounts of this process from proc_pid_mountinfo(5). They never wait for a file system.
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -31,5 +32,7 @@ std::string normal_directory(std::string_view path);
 /// Of two mounts on one point, the later one is on top.
 std::vector<MountEntry> parse_mount_table(std::string_view mountinfo);
 std::vector<MountEntry> read_mount_table();
+/// Returns the mount in which this path lies. The path must be canonical.
+std::optional<MountEntry> mount_of(const std::string& path);
 
 }  // namespace chordfs

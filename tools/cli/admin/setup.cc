@@ -9,7 +9,9 @@
 #include <fstream>
 #include <iostream>
 #include <iterator>
+#include <sstream>
 
+#include "proto/base/process/mount_table.h"
 #include "proto/base/text/printable.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/rpc/stream/reach.h"
@@ -23,6 +25,7 @@ namespace chordfs::cli {
 namespace {
 
 constexpr const char* kUnit = "chordfs-node";
+constexpr const char* kDisksDropIn = "/etc/systemd/system/chordfs-node.service.d/disks.conf";
 /// What the node's user runs: with its own keys, wherever root's are.
 const std::vector<std::string> kAsNode = {"runuser", "-u", "chordfs-node", "--",
                                           "env",     "-u", "CHORDFS_KEYS", "HOME=/var/lib/chordfs-node"};
@@ -76,6 +79,46 @@ std::string adopt_options(Setup& setup) {
       setup.file, port, printable(options->value_of("data")));
 }
 
+bool replace_file(const std::string& path, const std::string& text) {
+  const auto beside = path + ".new";
+  std::ofstream out(beside, std::ios::binary);
+  out << text;
+  out.close();
+  std::error_code failed;
+  if (out) std::filesystem::rename(beside, path, failed);
+  return out && !failed;
+}
+
+/// Returns the unit of the mount that has this directory. A network disk is mounted after the node has started, so
+/// waiting for it would be a cycle.
+std::string mount_unit_of(const std::string& directory) {
+  std::error_code failed;
+  const auto mount = mount_of(std::filesystem::weakly_canonical(directory, failed));
+  if (failed || !mount || mount->point == "/") return {};
+  const auto property = [&](std::string name) {
+    const auto value =
+        run_program({"systemctl", "show", "--value", "--property", std::move(name), mount->point}).output;
+    return value.substr(0, value.find('\n'));
+  };
+  return property("After").contains("remote-fs-pre.target") ? "" : property("Id");
+}
+
+/// Without its first disk the node would begin as a new one. It can do without a further disk, which may be broken.
+bool make_unit_wait_for_disks(const Setup& setup) {
+  if (setup.file != kNodeFile) return true;
+  std::ifstream in(setup.file, std::ios::binary);
+  const auto options = parse_config(std::string(std::istreambuf_iterator<char>(in), {}));
+  std::istringstream directories(options ? std::string(options->value_of("data")) : "");
+  std::string text = "# chordfs setup rewrites this file.\n[Unit]\n";
+  std::string_view needs = "Requires";
+  for (std::string directory; std::getline(directories, directory, ','); needs = "Wants")
+    if (const auto unit = mount_unit_of(directory); !unit.empty())
+      text += fmt::format("{0}={1}\nAfter={1}\n", needs, unit);
+  std::error_code failed;
+  std::filesystem::create_directories(std::filesystem::path(kDisksDropIn).parent_path(), failed);
+  return replace_file(kDisksDropIn, text) && run_program({"systemctl", "daemon-reload"}).code == kDone;
+}
+
 /// Nothing: the file could not be written. True: it says something else than before.
 std::optional<bool> write_options(const Setup& setup, const std::vector<Endpoint>& peers) {
   std::ifstream in(setup.file, std::ios::binary);
@@ -89,14 +132,7 @@ std::optional<bool> write_options(const Setup& setup, const std::vector<Endpoint
   if (setup.data.size() > 1)
     text = with_option(std::move(text), "data", fmt::format("[\"{}\"]", fmt::join(setup.data, "\", \"")));
   if (text == before) return false;
-  const auto beside = setup.file + ".new";
-  std::ofstream out(beside, std::ios::binary);
-  out << text;
-  out.close();
-  std::error_code failed;
-  if (out) std::filesystem::rename(beside, setup.file, failed);
-  if (!out || failed) return std::nullopt;
-  return true;
+  return replace_file(setup.file, text) ? std::optional(true) : std::nullopt;
 }
 
 /// Root of this machine can use the node's key anyway. With one of his own he need not pretend to be the node's user,
@@ -153,6 +189,7 @@ int run(Setup setup) {
 
   const auto changed = write_options(setup, *peers);
   if (!changed) return complain(setup.file + " cannot be written");
+  if (!make_unit_wait_for_disks(setup)) return complain(fmt::format("{} cannot be written or loaded", kDisksDropIn));
   const auto node = self->text();
   const bool ran = run_program({"systemctl", "is-active", kUnit}).code == kDone;
   if (run_program({"systemctl", "enable", "--now", kUnit}).code != kDone)
