@@ -66,5 +66,7 @@ before_removal() {
 
 # /var/lib/chordfs-node stays, because it may hold the last copy of somebody's files.
 after_removal() {
+  [ -e /etc/chordfs/node.toml ] || rm -f /etc/systemd/system/chordfs-node.service.d/disks.conf
+  rmdir /etc/systemd/system/chordfs-node.service.d 2>/dev/null || true
   if has_systemd; then systemctl daemon-reload || true; fi
 }

@@ -103,6 +103,15 @@ must 1 chordfs status
 must 1 chordfs verify
 step "a dead disk is replaced by the manual's commands"
 
+must 2 sh -ec 'mkdir /srv/disk-1; echo "none /srv/disk-1 tmpfs nofail,size=1g 0 0" >>/etc/fstab; systemctl daemon-reload; mount /srv/disk-1'
+must 2 chordfs setup --data /var/lib/chordfs-node/data --data /srv/disk-1/data
+says 'srv-disk' 2 systemctl show -p After chordfs-node || fail "the unit does not wait for its disk"
+must 2 systemctl stop chordfs-node
+wait_until "a clean stop is a maintenance" 60 says 'in maintenance for another' 1 chordfs status
+must 2 systemctl start chordfs-node
+any_may_be_lost
+step "the unit waits for its disks, and its stop holds off repair"
+
 # shellcheck disable=SC2016
 must 3 sh -c 'strace -qf -o /dev/null -e trace=fdatasync -e inject=fdatasync:delay_enter=100ms -p "$0" >/dev/null 2>&1 &' "$(node_of 3)"
 is_named() {
