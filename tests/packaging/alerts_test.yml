@@ -24,6 +24,16 @@ tests:
         eval_time: 20m
         exp_samples: [{labels: '{alertname="ChordfsOneCopyLeft"}', value: 1}]
 
+  - name: blocks have one replica left, and the metadata has all
+    interval: 1m
+    input_series:
+      - {series: 'chordfs_led_arcs_single_copy{job="storage",instance="a"}', values: 0x25}
+      - {series: 'chordfs_ring_arcs_at_risk{job="storage",instance="a"}', values: 0x5 8x20}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="ChordfsOneCopyLeft"}', value: 1}]
+
   - name: a node lacks blocks that no leader knows of
     interval: 1m
     input_series:

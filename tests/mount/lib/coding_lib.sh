@@ -1,13 +1,16 @@
-# The tests of erasure coding source this after lib.sh.
+# The tests of erasure coding, disks and maintenance source this after lib.sh.
 # shellcheck shell=bash disable=SC2154
 
 is_calm() { holds "j['arcs_all'] == j['arcs'] and j['arcs_surplus'] == j['bytes_left'] == j['unconverted_bytes'] == 0"; }
 coding_of() { chordfs locate "$1" --json | field "j['blocks'][0]['coding'], len(j['blocks'][0]['holders'])"; }
 
-# start_host NAME [PEER] starts a node on a host of its own. $work/data/NAME.disk is its block disk, if that exists.
+# start_host NAME [PEER] starts a node on a host of its own, with $host_options. $work/data/NAME.disk* are its block disks.
+host_options=()
 start_host() {
-  local node_options=(--host "host-$1")
-  [ ! -d "$work/data/$1.disk" ] || node_options+=(--data "$work/data/$1.disk")
+  local disk node_options=(--host "host-$1" "${host_options[@]}")
+  for disk in "$work/data/$1".disk*; do
+    [ ! -d "$disk" ] || node_options+=(--data "$disk")
+  done
   start_node "$@"
 }
 
@@ -36,3 +39,12 @@ metric() {
       "$(grep -o 'http://[^ ]*/' "${node_log[$node]}" | tail -n 1)metrics"
   done | awk -v name="$1" '$1 == name { sum += $2 } END { printf "%d\n", sum }'
 }
+
+# node_field NAME FIELD prints that field of `chordfs status`, and ring_field of `chordfs ring`.
+node_field() { status "[node['$2'] for node in j['nodes'] if node['endpoint'] == '$(peer "$1")'][0]"; }
+ring_field() { chordfs ring --json | field "[node['$2'] for node in j['nodes'] + j['down'] if node['endpoint'] == '$(peer "$1")'][0]"; }
+node_is() { [ "$(node_field "$1" "$2")" = "$3" ]; }
+ring_says() { [ "$(ring_field "$1" "$2")" = "$3" ]; }
+has_failed_disks() { holds "sum(node['failed_disks'] for node in j['nodes']) == $1"; }
+put_random() { head -c "$2" /dev/urandom >"$work/$1" && chordfs put "$work/$1" "/$1" >/dev/null; }  # put_random NAME SIZE
+is_intact() { chordfs cat "/$1" | cmp -s - "$work/$1"; }

@@ -13,7 +13,6 @@ small_disks 128 "${nodes[@]}"
 small_disks 2048 "${nodes[@]/%/.disk}"
 start_hosts "${nodes[@]}"
 
-has_failed_disks() { holds "sum(node['failed_disks'] for node in j['nodes']) == $1"; }
 unmount_disks() {
   local name
   for name in "$@"; do
