@@ -78,6 +78,9 @@ class ExtraVolume : public Volume {
   /// Replaces the second line of the marker, durably.
   virtual awaitable<Result<void>> set_owner(std::string owner) = 0;
 
+  /// Returns the cursor of the next page, so that a listing can go on past one that cannot be read.
+  virtual std::string cursor_after(const std::string& cursor) const = 0;
+
   /// Closes the files that are kept open for further reads, so that the disk can be unmounted.
   virtual void close_files() = 0;
 };

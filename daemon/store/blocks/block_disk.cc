@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "daemon/store/blocks/block_file.h"
+#include "proto/base/reached.h"
 #include "proto/base/text/printable.h"
 
 namespace chordfs {
@@ -16,7 +17,7 @@ constexpr std::string_view kNotMounted = "its marker file is missing: the disk i
 /// No block has a file of this name.
 constexpr auto kTestFile = "00";
 constexpr Duration kTestPauseMin = 5s, kTestPauseMax = std::chrono::hours(1);
-constexpr int kReadErrorsMax = 8;
+constexpr std::size_t kReadErrorsMax = 8;
 
 template <class T>
 awaitable<Result<T>> while_pending(PendingRequests& pending, awaitable<Result<T>> request) {
@@ -111,7 +112,7 @@ awaitable<Result<void>> BlockDisk::attach(Opens what, DiskOwner owner) {
   CO_TRY(space_, co_await with_timeout(extra_->space()));
   filesystem_ = found.filesystem;
   if (record_.use() == wire::DiskRecord::ACTIVE) record_.set_size(space_.total);
-  read_errors_ = 0;
+  unreadable_.clear();
   co_return Result<void>();
 }
 
@@ -123,7 +124,13 @@ awaitable<Result<void>> BlockDisk::open(Opens what, DiskOwner owner) {
   }
   CO_TRY_VOID(co_await attach(what, owner));
   failure_.reset();
+  ++opens_;
   co_return Result<void>();
+}
+
+awaitable<Result<void>> BlockDisk::disown() {
+  owner_ = {};
+  return with_timeout(extra_->set_owner(""));
 }
 
 awaitable<Result<void>> BlockDisk::test_write() {
@@ -133,24 +140,40 @@ awaitable<Result<void>> BlockDisk::test_write() {
 }
 
 /// A filesystem whose device has died turns read-only too, and still answers from its caches.
-awaitable<void> BlockDisk::test_read() {
-  auto page = co_await list_files(test_cursor_);
-  if (page.code() == Errc::io_error) fail(page.error().context, Failure::Kind::broken);
-  if (!page) co_return;
-  test_cursor_ = page->next;
-  if (!page->names.empty())
-    if (auto& name = page->names[runtime_.below(page->names.size())]; BlockName::parse(name))
-      std::ignore = co_await read_file(std::move(name), 0, kBlockBytesMax);
+awaitable<Result<void>> BlockDisk::test_read() {
+  const auto cursor = std::exchange(test_cursor_, extra_->cursor_after(test_cursor_));
+  CO_TRY(auto page, co_await with_timeout(extra_->list_files(cursor)));
+  if (page.names.empty()) co_return Result<void>();
+  auto& name = page.names[runtime_.below(page.names.size())];
+  if (!BlockName::parse(name)) co_return Result<void>();
+  const auto read = co_await count_errors(name, with_timeout(extra_->read_file(name, 0, kBlockBytesMax)));
+  co_return read.code() == Errc::io_error ? read.error() : Result<void>();
 }
 
 awaitable<bool> BlockDisk::recover(DiskOwner owner) {
-  if (failure_->kind == Failure::Kind::absent) co_return (co_await open(Opens::known, owner)).has_value();
-  if (is_read_only() && co_await space()) co_await test_read();
+  using enum Failure::Kind;
+  if (failure_->kind == absent) co_return (co_await open(Opens::known, owner)).has_value();
+  if (is_read_only() && co_await space()) std::ignore = co_await test_read();
   // A write or an erasure that hangs must not overtake later ones.
   if (runtime_.now() < test_at_ || (!is_read_only() && !pending_.empty())) co_return false;
   test_at_ = runtime_.now() + std::min<Duration>(test_pause_, 1min);
-  if (!co_await test_write()) co_return false;
-  co_return (co_await open(Opens::known, owner)).has_value();
+  if (!is_read_only() && !co_await test_read()) co_return false;
+  const auto written = co_await test_write();
+  if (written) co_return (co_await open(Opens::known, owner)).has_value();
+  // A disk that has hung is often remounted read-only.
+  if (!is_read_only() && pending_.empty() && co_await attach(Opens::known, owner) && failure_) {
+    REACHED("disk that has hung is read again");
+    failure_ = Failure{written.error().context, failure_->since, read_only};
+    failed_();
+  }
+  co_return false;
+}
+
+/// space() tells an unmounted disk from a broken one.
+awaitable<Result<void>> BlockDisk::note_write(Result<void> written) {
+  if (written.code() == Errc::io_error && extra_ && co_await space())
+    fail(written.error().context, Failure::Kind::read_only);
+  co_return written;
 }
 
 awaitable<Result<void>> BlockDisk::put_file(std::string name, std::vector<Bytes> pieces, Room purpose) {
@@ -162,25 +185,25 @@ awaitable<Result<void>> BlockDisk::put_file(std::string name, std::vector<Bytes>
       co_await unless_failed<void>([&] { return volume_.put_file(std::move(name), std::move(pieces), purpose); });
   if (put) space_.free -= std::min(space_.free, size);
   if (put.code() == Errc::disk_full) space_.free = 0;
-  // space() tells an unmounted disk from a broken one.
-  if (put.code() == Errc::io_error && extra_ && co_await space()) fail(put.error().context, Failure::Kind::read_only);
-  co_return put;
+  co_return co_await note_write(std::move(put));
 }
 
 awaitable<Result<Bytes>> BlockDisk::read_file(std::string name, std::uint64_t offset, std::size_t size) {
-  auto reading = unless_failed<Bytes>([&] { return volume_.read_file(std::move(name), offset, size); });
-  return is_read_only() ? count_errors(std::move(reading)) : std::move(reading);
+  if (!extra_) return volume_.read_file(std::move(name), offset, size);
+  return count_errors(name, unless_failed<Bytes>([&] { return volume_.read_file(name, offset, size); }));
 }
 
-awaitable<Result<Bytes>> BlockDisk::count_errors(awaitable<Result<Bytes>> reading) {
+/// One bad file says nothing about the disk, however often it is read.
+awaitable<Result<Bytes>> BlockDisk::count_errors(std::string name, awaitable<Result<Bytes>> reading) {
   auto bytes = co_await std::move(reading);
-  read_errors_ = bytes.code() == Errc::io_error ? read_errors_ + 1 : 0;
-  if (read_errors_ >= kReadErrorsMax && is_read_only()) fail(bytes.error().context, Failure::Kind::broken);
+  if (bytes) unreadable_.clear();
+  if (bytes.code() == Errc::io_error && is_readable()) unreadable_.insert(std::move(name));
+  if (unreadable_.size() >= kReadErrorsMax && !bytes) fail(bytes.error().context, Failure::Kind::broken);
   co_return bytes;
 }
 
 awaitable<Result<void>> BlockDisk::erase_file(std::string name) {
-  return unless_failed<void>([&] { return volume_.erase_file(std::move(name)); });
+  co_return co_await note_write(co_await unless_failed<void>([&] { return volume_.erase_file(std::move(name)); }));
 }
 
 awaitable<Result<FilePage>> BlockDisk::list_files(std::string cursor) {

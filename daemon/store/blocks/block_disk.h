@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "daemon/store/blocks/block_index.h"
@@ -76,6 +77,11 @@ class BlockDisk final : public Volume {
   /// Tests a failed disk, and returns true if it works again. Each relapse makes the next test wait longer.
   awaitable<bool> recover(DiskOwner owner);
 
+  /// This grows whenever the disk has come back.
+  std::uint64_t opens() const { return opens_; }
+  std::string cursor_after(const std::string& cursor) const { return extra_ ? extra_->cursor_after(cursor) : ""; }
+  /// Takes the owner out of the marker, so that any node can use the disk.
+  awaitable<Result<void>> disown();
   void close_files() { extra_->close_files(); }
 
   awaitable<Result<void>> put_file(std::string name, std::vector<Bytes> pieces, Room purpose) override;
@@ -92,8 +98,9 @@ class BlockDisk final : public Volume {
   awaitable<Result<T>> unless_failed(Start start);
   awaitable<Result<void>> attach(Opens what, DiskOwner owner);
   awaitable<Result<void>> test_write();
-  awaitable<void> test_read();
-  awaitable<Result<Bytes>> count_errors(awaitable<Result<Bytes>> reading);
+  awaitable<Result<void>> test_read();
+  awaitable<Result<void>> note_write(Result<void> written);
+  awaitable<Result<Bytes>> count_errors(std::string name, awaitable<Result<Bytes>> reading);
   void fail(std::string why, Failure::Kind kind);
 
   Runtime& runtime_;
@@ -106,7 +113,8 @@ class BlockDisk final : public Volume {
   PendingRequests pending_{runtime_}, writes_{runtime_};
   std::optional<Failure> failure_;
   DiskOwner owner_;
-  int read_errors_ = 0;  ///< So many reads in a row have failed.
+  std::set<std::string> unreadable_;  ///< Reads of these files have failed since the last one that worked.
+  std::uint64_t opens_ = 0;
   Duration test_pause_{};
   Time test_at_{};
   std::string test_cursor_;

@@ -369,17 +369,17 @@ awaitable<Result<void>> BlockStore::enter(DiskNumber number, std::vector<BlockNa
       arcs.insert(name.arc);
     }
     CO_TRY(auto sizes, co_await disk.sizes_of(std::move(files)));
-    std::set<DiskNumber> readable;
+    std::set<DiskNumber> working;
     for (const auto* one : disks_.all())
-      if (one->is_readable()) readable.insert(one->number());
+      if (!one->failure()) working.insert(one->number());
     const auto surplus = std::make_shared<std::vector<std::string>>();
     CO_TRY_VOID(co_await edit(
-        [names, sizes = std::move(sizes), readable, number, surplus, entered](IndexEdit& index) {
+        [names, sizes = std::move(sizes), working, number, surplus, entered](IndexEdit& index) {
           for (std::size_t i = 0; i < names.size(); ++i) {
             const auto& size = sizes[i];
             if (!size) continue;
             const auto entry = index.find(names[i]);
-            if (entry && entry->disk != number && !entry->damaged && readable.contains(entry->disk)) {
+            if (entry && entry->disk != number && !entry->damaged && working.contains(entry->disk)) {
               surplus->push_back(names[i].file());
               continue;
             }

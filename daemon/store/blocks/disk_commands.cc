@@ -15,6 +15,8 @@ Result<BlockDisk*> Disks::further_disk(const std::string& path) const {
   if (disk->number() == 0)
     return {Errc::not_permitted,
             path + " holds the node's metadata: to replace it, run chordfs leave, then join again"};
+  if (disk->is_readable() && disk->record().adoption() == wire::DiskRecord::INDEXING)
+    return {Errc::busy, path + " is being adopted, and not all of its blocks are known yet: try again later"};
   return disk;
 }
 
@@ -84,7 +86,9 @@ awaitable<Result<void>> Disks::add(std::string path) {
   CO_TRY_VOID(disk != nullptr ? check_filesystem(path, found, disk) : check_new(path, found));
   if (disk == nullptr) {
     disk = &add_record(candidate(path).record());
-    candidates_.erase(path);
+    // An earlier probe of this path may still hang.
+    if (auto probed = std::move(candidates_.extract(path).mapped()); probed->is_busy())
+      replaced_.push_back(std::move(probed));
   } else if (disk->record().path() != path) {
     disk = &move_to(*disk, path);
   }
@@ -139,6 +143,19 @@ awaitable<Result<void>> Disks::set_adoption(DiskNumber number, wire::DiskRecord:
   disks_.at(number)->record().set_adoption(stage);
   changed_();
   return save();
+}
+
+bool Disks::is_adopting() const {
+  return std::ranges::any_of(disks_, [](const auto& one) {
+    return one.second->is_readable() && one.second->record().adoption() != wire::DiskRecord::DONE;
+  });
+}
+
+awaitable<void> Disks::disown() {
+  const auto turn = co_await one_command_.acquire();
+  owner_ = {};
+  for (auto* disk : all())
+    if (disk->number() != 0 && !disk->failure()) std::ignore = co_await disk->disown();
 }
 
 bool Disks::is_indexing() const {

@@ -54,6 +54,10 @@ class Disks {
   awaitable<Result<void>> adopt(std::string path, Marked marked);
   awaitable<Result<void>> set_adoption(DiskNumber number, wire::DiskRecord::Adoption stage);
   bool is_indexing() const;
+  /// Returns true until the blocks of all adopted disks have been read.
+  bool is_adopting() const;
+  /// The node leaves its ring. Its directories may join any ring again, under a new identity.
+  awaitable<void> disown();
 
   /// Returns the identity of the node whose disk was adopted last, or an empty string.
   std::string adopted_from() const;

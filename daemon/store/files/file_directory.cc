@@ -185,11 +185,19 @@ Result<void> FileDirectory::erase(std::string_view name) {
   return {};
 }
 
-Result<FilePage> FileDirectory::list(const std::string& cursor) const {
+static int folder_at(const std::string& cursor) {
   int number = 0;
   std::from_chars(cursor.data(), cursor.data() + cursor.size(), number, 16);
-  const auto folder = root_ / folder_name(number);
-  FilePage page{.names = {}, .next = number + 1 < kFolders ? folder_name(number + 1) : ""};
+  return number;
+}
+
+std::string FileDirectory::cursor_after(const std::string& cursor) {
+  return folder_at(cursor) + 1 < kFolders ? folder_name(folder_at(cursor) + 1) : "";
+}
+
+Result<FilePage> FileDirectory::list(const std::string& cursor) const {
+  const auto folder = root_ / folder_name(folder_at(cursor));
+  FilePage page{.names = {}, .next = cursor_after(cursor)};
   std::error_code error;
   for (std::filesystem::directory_iterator entry(folder, error), end; !error && entry != end; entry.increment(error)) {
     auto name = entry->path().filename().string();

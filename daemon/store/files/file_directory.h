@@ -34,6 +34,7 @@ class FileDirectory {
   void close_files() { recent_.forget_all(); }
   /// Lists one folder, and removes from it what an earlier process left half written.
   Result<FilePage> list(const std::string& cursor) const;
+  static std::string cursor_after(const std::string& cursor);
   Result<std::optional<std::uint64_t>> size_of(std::string_view name) const;
 
  private:

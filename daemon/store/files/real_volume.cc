@@ -44,6 +44,7 @@ awaitable<Result<void>> RealVolume::open(std::string marker) {
     if (found.marker && found.marker != marker)
       return {Errc::not_permitted, directory_.string() + " is a different disk than the one this node used there"};
     if (!found.marker) TRY_VOID(write_durably(directory_ / kDiskMarker, marker + "\n"));
+    TRY(marker_inode_, marker_inode());
     pool_ = pool_of(directory_.string());
     keep_from_others(directory_);
     TRY_VOID(create_directories_durably(directory_ / "blocks"));
@@ -55,7 +56,9 @@ awaitable<Result<void>> RealVolume::set_owner(std::string owner) {
   return call_in<void>(writers_, executor_, "", [this, owner = std::move(owner)]() -> Result<void> {
     TRY(const auto found, look());
     if (!found.marker) return os_error(ENOENT, (directory_ / kDiskMarker).string());
-    return write_durably(directory_ / kDiskMarker, *found.marker + "\n" + owner + "\n");
+    TRY_VOID(write_durably(directory_ / kDiskMarker, *found.marker + "\n" + owner + "\n"));
+    TRY(marker_inode_, marker_inode());
+    return {};
   });
 }
 
@@ -64,9 +67,22 @@ void RealVolume::close_files() {
   readers_.add({"", [this] { files_.close_files(); }, [] {}});
 }
 
-Result<FreeSpace> RealVolume::free_space() const {
-  if (::access((directory_ / kDiskMarker).c_str(), F_OK) != 0)
+Result<std::uint64_t> RealVolume::marker_inode() const {
+  struct stat status{};
+  if (::stat((directory_ / kDiskMarker).c_str(), &status) != 0)
     return os_error(errno, (directory_ / kDiskMarker).string());
+  return status.st_ino;
+}
+
+/// A node that adopts the disk replaces its marker, and this one may only have been frozen.
+Result<void> RealVolume::check_marker() const {
+  TRY(const auto inode, marker_inode());
+  if (inode == marker_inode_) return {};
+  return {Errc::io_error, (directory_ / kDiskMarker).string() + " was replaced"};
+}
+
+Result<FreeSpace> RealVolume::free_space() const {
+  TRY_VOID(check_marker());
   TRY(auto disk, look_at_disk(directory_.string()));
   disk.has_records = false;
   return disk;
@@ -93,7 +109,10 @@ awaitable<Result<Bytes>> RealVolume::read_file(std::string name, std::uint64_t o
 
 awaitable<Result<void>> RealVolume::erase_file(std::string name) {
   check_file_name(name);
-  return call_in<void>(writers_, executor_, name, [this, name] { return files_.erase(name); });
+  return call_in<void>(writers_, executor_, name, [this, name]() -> Result<void> {
+    TRY_VOID(check_marker());
+    return files_.erase(name);
+  });
 }
 
 awaitable<Result<FilePage>> RealVolume::list_files(std::string cursor) {

@@ -19,6 +19,7 @@ class RealVolume final : public ExtraVolume {
   awaitable<Result<VolumeProbe>> probe() override;
   awaitable<Result<void>> open(std::string marker) override;
   awaitable<Result<void>> set_owner(std::string owner) override;
+  std::string cursor_after(const std::string& cursor) const override { return FileDirectory::cursor_after(cursor); }
   void close_files() override;
   awaitable<Result<void>> put_file(std::string name, std::vector<Bytes> pieces, Room purpose) override;
   awaitable<Result<Bytes>> read_file(std::string name, std::uint64_t offset, std::size_t size) override;
@@ -29,12 +30,14 @@ class RealVolume final : public ExtraVolume {
 
  private:
   Result<VolumeProbe> look() const;
+  Result<std::uint64_t> marker_inode() const;
+  Result<void> check_marker() const;
   Result<FreeSpace> free_space() const;
 
   const asio::any_io_executor executor_;
   const std::filesystem::path directory_;
   FileDirectory files_;
-  std::atomic<std::uint64_t> pool_ = 0;
+  std::atomic<std::uint64_t> pool_ = 0, marker_inode_ = 0;
   WorkerPool readers_{disk_threads(2)}, writers_{disk_threads(4)};
 };
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "proto/base/at_once.h"
+#include "proto/base/text/printable.h"
 
 namespace chordfs {
 namespace {
@@ -136,43 +137,63 @@ awaitable<Result<void>> Scrubber::read_blocks_on(std::set<DiskNumber> disks) {
 // ---- Files and index ----
 
 awaitable<void> Scrubber::watch_disks() {
-  std::map<DiskNumber, Time> due;
+  struct Due {
+    Time at{};
+    std::uint64_t opens = 0;
+  };
+  std::map<DiskNumber, Due> due;
   for (auto expire_at = runtime_.now();; co_await runtime_.sleep(runtime_.jitter(kWatchDisksEvery))) {
-    // A read-only disk keeps the files of blocks that have moved away, and they must not be entered again.
-    const auto is_usable = [](const BlockDisk* disk) { return disk->is_readable() && !disk->failure(); };
-    std::erase_if(due, [&](const auto& one) { return !is_usable(blocks_.disks().find(one.first)); });
     for (const auto* disk : blocks_.disks().all()) {
       const auto number = disk->number();
+      const auto opens = disk->opens();
       const bool is_adopted = disk->is_readable() && disk->record().adoption() == wire::DiskRecord::INDEXING;
-      if (!is_adopted && (!is_usable(disk) || (due.contains(number) && runtime_.now() < due[number]))) continue;
-      auto done = co_await reconcile(number);
-      if (done && is_adopted) done = co_await blocks_.disks().set_adoption(number, wire::DiskRecord::CHECKING);
-      if (!done)
+      // A read-only disk keeps the files of blocks that have moved away, and they must not be entered again.
+      if (!is_adopted && (disk->failure() || (due[number].opens == opens && runtime_.now() < due[number].at))) continue;
+      const auto skipped = co_await reconcile(number);
+      if (!skipped)
         spdlog::debug("cannot compare the block files on disk {} with the block index: {}", number,
-                      done.error().text());
-      due[number] = runtime_.now() + (done ? kScrubTime : kReconcileRetry);
+                      skipped.error().text());
+      if (skipped && is_adopted) {
+        if (*skipped > 0)
+          spdlog::error("{} folders or files of the adopted disk {} cannot be read: check dmesg", *skipped,
+                        printable(disk->record().path()));
+        std::ignore = co_await blocks_.disks().set_adoption(number, wire::DiskRecord::CHECKING);
+      }
+      due[number] = {runtime_.now() + (skipped && *skipped == 0 ? kScrubTime : kReconcileRetry), opens};
     }
     if (runtime_.now() >= expire_at && co_await expire_tombstones())
       expire_at = runtime_.now() + kExpireTombstonesEvery;
   }
 }
 
-awaitable<Result<void>> Scrubber::reconcile(DiskNumber number) {
+awaitable<Result<std::size_t>> Scrubber::reconcile(DiskNumber number) {
   auto& disk = *blocks_.disks().find(number);
   const auto expected = disk.stored().blocks;
-  std::uint64_t found = 0;
+  std::size_t found = 0, skipped = 0;
+  // A bad folder or file must not hide the rest of a disk that works.
+  const auto skip = [&](Error error) -> awaitable<Result<void>> {
+    if (number == 0 || error.code == Errc::cancelled || error.code == Errc::disk_full) co_return error;
+    CO_TRY_VOID(co_await disk.space());
+    ++skipped;
+    co_return Result<void>();
+  };
   FilePage page;
   do {
-    CO_TRY(page, co_await disk.list_files(page.next));
-    for (std::size_t first = 0; first < page.names.size(); first += BlockStore::kPageMax) {
-      const auto some = std::span(page.names).subspan(first, std::min(BlockStore::kPageMax, page.names.size() - first));
-      CO_TRY(const auto entered, co_await blocks_.adopt(number, {some.begin(), some.end()}));
-      found += entered;
+    auto listed = co_await disk.list_files(page.next);
+    if (!listed) CO_TRY_VOID(co_await skip(listed.error()));
+    page = std::move(listed).value_or(FilePage{.names = {}, .next = disk.cursor_after(page.next)});
+    for (std::size_t first = 0, step = BlockStore::kPageMax; first < page.names.size();) {
+      const auto some = std::span(page.names).subspan(first, std::min(step, page.names.size() - first));
+      const auto entered = co_await blocks_.adopt(number, {some.begin(), some.end()});
+      if (!entered && std::exchange(step, 1) > 1) continue;
+      if (!entered) CO_TRY_VOID(co_await skip(entered.error()));
+      found += entered.value_or(0);
+      first += some.size();
       if (!blocks_.disks().is_indexing()) co_await runtime_.sleep(kPausePerFile * std::ssize(some));
     }
   } while (!page.next.empty());
-  if (found >= std::max(expected, disk.stored().blocks)) co_return Result<void>();
-  co_return co_await find_lost_files(number);
+  if (skipped == 0 && found < std::max(expected, disk.stored().blocks)) CO_TRY_VOID(co_await find_lost_files(number));
+  co_return skipped;
 }
 
 awaitable<Result<void>> Scrubber::find_lost_files(DiskNumber number) {

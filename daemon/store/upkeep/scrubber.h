@@ -37,7 +37,8 @@ class Scrubber {
   awaitable<void> check_adopted_disks();
   awaitable<Result<void>> read_blocks_on(std::set<DiskNumber> disks);
   awaitable<void> watch_disks();
-  awaitable<Result<void>> reconcile(DiskNumber number);
+  /// Returns how many folders and files could not be read.
+  awaitable<Result<std::size_t>> reconcile(DiskNumber number);
   awaitable<Result<void>> find_lost_files(DiskNumber number);
   awaitable<Result<void>> expire_tombstones();
 

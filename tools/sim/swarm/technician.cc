@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+
 #include "daemon/store/blocks/block_disk.h"
 
 namespace chordfs::swarm {
@@ -142,8 +143,12 @@ awaitable<void> Technician::sicken_data_disk(Index node, VolumeState state) {
   auto& disk = ring_.disk(node);
   if (disk.state_of(path) != VolumeState::mounted) co_return;
   disk.set_state(path, state);
-  const bool times_out = state == VolumeState::hung && rng_.chance(0.15);
+  const bool times_out = state == VolumeState::hung && rng_.chance(0.25);
   co_await pause(rng_.between(500ms, 8s) + (times_out ? BlockDisk::kRequestTimeout : 0s));
+  if (times_out && disk.state_of(path) == state && rng_.chance(0.5)) {
+    disk.set_state(path, state = VolumeState::read_only);
+    co_await pause(8s);
+  }
   if (disk.state_of(path) == state) disk.set_state(path, VolumeState::mounted);
 }
 

@@ -76,6 +76,7 @@ class SimDisk::VolumeHandle final : public ExtraVolume {
     co_return Result<void>();
   }
 
+  std::string cursor_after(const std::string&) const override { return {}; }
   void close_files() override {}
 
   awaitable<Result<void>> put_file(std::string name, std::vector<Bytes> pieces, Room purpose) override {
