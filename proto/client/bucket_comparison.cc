@@ -29,6 +29,7 @@ awaitable<Result<wire::BucketsReply>> BucketComparison::ask(NodeIndex node, bool
   wanted.set_list(list);
   wanted.set_after(sources_.at(node).after);
   CO_TRY(auto reply, co_await call_(node, std::move(request)));
+  has_unchecked_shards_ = has_unchecked_shards_ || reply.header.buckets().is_adopting();
   co_return std::move(*reply.header.mutable_buckets());
 }
 

@@ -33,6 +33,8 @@ class BucketComparison {
   bool is_lost(const BlockShards& block) const;
   /// Returns the nodes that were left out.
   const std::vector<NodeIndex>& silent() const { return silent_; }
+  /// Returns true if a node has listed shards of an adopted disk that it has not read yet.
+  bool has_unchecked_shards() const { return has_unchecked_shards_; }
   bool is_done() const;
   /// Returns the next blocks of the buckets that differ, or that have a shard in the wrong place. It may return none.
   awaitable<Result<std::vector<BlockShards>>> next();
@@ -55,6 +57,7 @@ class BucketComparison {
   const Call call_;
   std::map<NodeIndex, Source> sources_;
   std::vector<NodeIndex> silent_;
+  bool has_unchecked_shards_ = false;
 };
 
 }  // namespace chordfs

@@ -282,6 +282,7 @@ awaitable<Result<Reply>> BlockService::buckets(wire::BucketsRequest request) {
   const auto wanted = buckets_in(request.buckets());
   Reply reply;
   auto& answer = *reply.header.mutable_buckets();
+  answer.set_is_adopting(store_.disks().is_adopting());
   if (!request.list()) {
     add_sums(*table, wanted, answer);
     co_return reply;

@@ -230,6 +230,11 @@ awaitable<Result<Findings>> Surveyor::compare(TablePtr table, BucketComparison& 
       }
       add_surplus(block, may_release);
     }
+    if (comparison.has_unchecked_shards() && !surplus.empty()) {
+      REACHED("release waits for the check of an adopted disk");
+      findings.is_outdated = true;
+      continue;
+    }
     CO_TRY_VOID(co_await release(table, std::move(surplus)));
   }
   findings.finish(*table, self, comparison, store_.buckets(table->arc));
