@@ -91,7 +91,7 @@ void Decommission::apply(Leave how) {
 
 /// The caller has one_decision_.
 awaitable<Result<void>> Decommission::decide(Leave how) {
-  if (how == how_ || is_final_) co_return Result<void>();
+  if ((how == how_ && is_stored_) || is_final_) co_return Result<void>();
   const auto key = keys::node("leave");
   Batch batch;
   if (how == Leave::no)
@@ -101,6 +101,7 @@ awaitable<Result<void>> Decommission::decide(Leave how) {
   // A node whose disk is full to the last byte must be able to leave.
   const auto stored = co_await parts_.store.records().commit(std::move(batch), Sync::yes);
   if (!stored && (stored.code() != Errc::disk_full || how == Leave::no)) co_return stored;
+  is_stored_ = stored.has_value();
   if (how == Leave::no)
     spdlog::info("the leave is cancelled: this node stays in the ring");
   else if (!is_leaving())
@@ -129,7 +130,7 @@ awaitable<Result<Reply>> Decommission::answer(wire::LeaveRequest request) {
     // A leave that waits for a node to take its arcs can still be forced.
     const auto turn = co_await one_decision_.acquire();
     if (cancellations == cancellations_)
-      CO_TRY_VOID(co_await decide(request.force() ? Leave::forced : Leave::keeps_voters));
+      CO_TRY_VOID(co_await decide(request.force() ? Leave::forced : std::max(how_, Leave::keeps_voters)));
   }
   Reply reply;
   auto& progress = *reply.header.mutable_leave();
@@ -145,12 +146,15 @@ awaitable<void> Decommission::leave_when_empty() {
     while (!is_leaving()) co_await decided_.wait();
     co_await runtime_.sleep(kLookAtLeaveEvery);
     const auto turn = co_await one_decision_.acquire();
+    if (!is_stored_) std::ignore = co_await decide(how_);
     is_final_ = is_leaving() && parts_.arcs.parts_left() == 0 && parts_.blocks.has_handed_over();
   }
   co_await parts_.blocks.say_farewell();
   if (auto gone = co_await parts_.ring.leave(); !gone)
     spdlog::warn("cannot notify the neighbouring nodes that this node is leaving: {}", gone.error().text());
-  // What is left of this directory is a new node's.
+  // What is left of these directories is a new node's.
+  std::ignore = parts_.store.disks().set_owner({});
+  co_await parts_.store.disks().write_owner();
   Batch batch;
   batch.erase_range("n", "o");
   std::ignore = co_await parts_.store.records().commit(std::move(batch), Sync::yes);

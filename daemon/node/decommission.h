@@ -52,7 +52,7 @@ class Decommission {
   Leave how_ = Leave::no;
   int checks_ = 0;
   std::uint64_t cancellations_ = 0;
-  bool is_final_ = false, has_left_ = false;
+  bool is_stored_ = true, is_final_ = false, has_left_ = false;
   Semaphore one_decision_{1};
   Signal decided_;
   TaskGroup tasks_;

@@ -232,6 +232,7 @@ awaitable<Result<void>> Node::enter_ring(const Belongs& identity, std::function<
     map_ = ArcMap(ring_->arc_bits());
   }
   CO_TRY_VOID(blocks_->disks().set_owner({ring_->uuid(), identity.node}));
+  co_await blocks_->disks().write_owner();
   ring_id_ = ring_->uuid();
   CO_TRY_VOID(keys_.belong(ring_id_, ring_->admission()));
   CO_TRY_VOID(co_await level_.adopt(ring_->level()));

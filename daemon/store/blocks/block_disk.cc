@@ -107,8 +107,7 @@ awaitable<Result<void>> BlockDisk::attach(Opens what, DiskOwner owner) {
     co_return Error{Errc::not_permitted, fmt::format("{}: {}", record_.path(), why)};
   }
   CO_TRY_VOID(co_await with_timeout(extra_->open(marker())));
-  // A read-only disk keeps its old owner line, and is still worth reading.
-  if (!owner.ring.empty() && owner != owner_ && co_await with_timeout(extra_->set_owner(owner.text()))) owner_ = owner;
+  if (!owner.ring.empty()) co_await write_owner(owner);
   CO_TRY(space_, co_await with_timeout(extra_->space()));
   filesystem_ = found.filesystem;
   if (record_.use() == wire::DiskRecord::ACTIVE) record_.set_size(space_.total);
@@ -128,9 +127,10 @@ awaitable<Result<void>> BlockDisk::open(Opens what, DiskOwner owner) {
   co_return Result<void>();
 }
 
-awaitable<Result<void>> BlockDisk::disown() {
-  owner_ = {};
-  return with_timeout(extra_->set_owner(""));
+/// A read-only disk keeps its old owner line, and is still worth reading.
+awaitable<void> BlockDisk::write_owner(DiskOwner owner) {
+  if (owner != owner_ && co_await with_timeout(extra_->set_owner(owner.ring.empty() ? "" : owner.text())))
+    owner_ = owner;
 }
 
 awaitable<Result<void>> BlockDisk::test_write() {

@@ -80,8 +80,8 @@ class BlockDisk final : public Volume {
   /// This grows whenever the disk has come back.
   std::uint64_t opens() const { return opens_; }
   std::string cursor_after(const std::string& cursor) const { return extra_ ? extra_->cursor_after(cursor) : ""; }
-  /// Takes the owner out of the marker, so that any node can use the disk.
-  awaitable<Result<void>> disown();
+  /// Without an owner any node can use the disk.
+  awaitable<void> write_owner(DiskOwner owner);
   void close_files() { extra_->close_files(); }
 
   awaitable<Result<void>> put_file(std::string name, std::vector<Bytes> pieces, Room purpose) override;

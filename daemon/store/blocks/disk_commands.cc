@@ -151,11 +151,10 @@ bool Disks::is_adopting() const {
   });
 }
 
-awaitable<void> Disks::disown() {
+awaitable<void> Disks::write_owner() {
   const auto turn = co_await one_command_.acquire();
-  owner_ = {};
   for (auto* disk : all())
-    if (disk->number() != 0 && !disk->failure()) std::ignore = co_await disk->disown();
+    if (disk->number() != 0 && !disk->failure()) co_await disk->write_owner(owner_);
 }
 
 bool Disks::is_indexing() const {

@@ -56,9 +56,8 @@ class Disks {
   bool is_indexing() const;
   /// Returns true until the blocks of all adopted disks have been read.
   bool is_adopting() const;
-  /// The node leaves its ring. Its directories may join any ring again, under a new identity.
-  awaitable<void> disown();
-
+  /// Brings the markers of the open disks up to date with set_owner().
+  awaitable<void> write_owner();
   /// Returns the identity of the node whose disk was adopted last, or an empty string.
   std::string adopted_from() const;
 

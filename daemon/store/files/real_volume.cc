@@ -56,9 +56,10 @@ awaitable<Result<void>> RealVolume::set_owner(std::string owner) {
   return call_in<void>(writers_, executor_, "", [this, owner = std::move(owner)]() -> Result<void> {
     TRY(const auto found, look());
     if (!found.marker) return os_error(ENOENT, (directory_ / kDiskMarker).string());
-    TRY_VOID(write_durably(directory_ / kDiskMarker, *found.marker + "\n" + owner + "\n"));
+    marker_inode_ = 0;
+    auto written = write_durably(directory_ / kDiskMarker, *found.marker + "\n" + owner + "\n");
     TRY(marker_inode_, marker_inode());
-    return {};
+    return written;
   });
 }
 
@@ -76,8 +77,10 @@ Result<std::uint64_t> RealVolume::marker_inode() const {
 
 /// A node that adopts the disk replaces its marker, and this one may only have been frozen.
 Result<void> RealVolume::check_marker() const {
+  const auto expected = marker_inode_.load();
   TRY(const auto inode, marker_inode());
-  if (inode == marker_inode_) return {};
+  // In the other two cases this node is replacing it.
+  if (inode == expected || expected == 0 || expected != marker_inode_) return {};
   return {Errc::io_error, (directory_ / kDiskMarker).string() + " was replaced"};
 }
 

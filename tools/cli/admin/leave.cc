@@ -55,8 +55,7 @@ awaitable<Result<void>> follow(RingClient& client, Endpoint node, wire::LeavePro
     co_await client.runtime().sleep(kPollEvery);
     const auto next = co_await send_step(client, node, wire::LeaveRequest::LOOK, force);
     if (next.code() == Errc::cancelled) co_return next.error();
-    if (!next)
-      co_return Error{next.code(), next.error().context + "; it goes on leaving whenever it runs: see chordfs status"};
+    if (!next) co_return Error{next.code(), next.error().context + "; once it runs again, repeat this command"};
     progress = *next;
   }
   co_return Result<void>();
