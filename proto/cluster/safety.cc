@@ -102,12 +102,17 @@ int spare_without(const ClusterMap& map, const std::set<std::string>& nodes) {
   return least;
 }
 
-bool are_in_one_domain(const ClusterMap& map, const std::set<std::string>& nodes) {
+bool may_wait_for(ClusterMap map, const std::set<std::string>& nodes) {
+  for (auto& node : map.nodes)
+    if (node.state == ClusterNode::State::leaving) node.state = ClusterNode::State::in;
+  const auto spare = spare_without(map, nodes);
+  const auto is_as_bad_alone = [&](const std::string& node) { return spare_without(map, {node}) <= spare; };
+  if (spare > 0 || std::ranges::any_of(nodes, is_as_bad_alone)) return true;
   const auto members = map.members();
   const auto domains = members.domains(1);
   std::set<std::size_t> zones;
   for (const auto node : indices_of(members, nodes)) zones.insert(domains.zone_of(node));
-  return zones.size() <= 1;
+  return zones.size() <= 1 && safety_of(map).service.zones > 0;
 }
 
 StoredBytes StoredBytes::of(const ClusterMap& map, const std::vector<wire::Status>& statuses) {

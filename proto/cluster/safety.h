@@ -29,8 +29,9 @@ Safety safety_of(const ClusterMap& map);
 /// Returns how many further shards of any block may be lost while these members are away.
 int spare_without(const ClusterMap& map, const std::set<std::string>& nodes);
 
-/// Returns true if these members are all in one zone, or on one host that has no zone.
-bool are_in_one_domain(const ClusterMap& map, const std::set<std::string>& nodes);
+/// Returns true if repair may wait for these nodes: every block keeps a shard to spare, or they take no more than one
+/// of them does, or they are one zone that the ring can do without.
+bool may_wait_for(ClusterMap map, const std::set<std::string>& nodes);
 
 /// The blocks of a ring, each counted once, however many shards it has.
 struct StoredBytes {

@@ -20,7 +20,7 @@ std::set<std::string> nodes_to_evict(const ClusterMap& map, const std::map<std::
     const auto [is_in_maintenance, silence] = facts;
     auto with_it = held;
     with_it.insert(identity);
-    const bool is_tolerable = held.empty() || are_in_one_domain(map, with_it) || spare_without(map, with_it) > 0;
+    const bool is_tolerable = may_wait_for(map, with_it);
     if (is_in_maintenance && is_tolerable)
       held = std::move(with_it);
     else if (silence >= evict_after || (!is_in_maintenance && !is_tolerable))

@@ -15,7 +15,7 @@ inline constexpr Duration kAwayAfter = std::chrono::seconds(10);
 
 /// Returns the nodes whose replicas are to be rebuilt. `silences` has those that have missed several heartbeats.
 ///
-/// Maintenance holds that off for one zone or host, and beyond it only while every block keeps a shard to spare. A
+/// Maintenance holds that off as far as may_wait_for() allows. A
 /// failure during a maintenance that takes the last spare shard is not given `evict_after` to end.
 std::set<std::string> nodes_to_evict(const ClusterMap& map, const std::map<std::string, Duration>& silences,
                                      Duration evict_after);

@@ -48,6 +48,15 @@ awaitable<Result<std::vector<NodeHealth>>> check_and_set(RingClient& client, Mai
   if (const auto advised = advice_on(health, nodes); !asked.end && !asked.force && !advised.may())
     co_return Error{Errc::not_permitted, advice_text(health, nodes, advised) + "; or use --force"};
 
+  auto away = identities;
+  for (const auto& node : health.map.nodes)
+    if (node.maintenance_left) away.insert(node.identity);
+  if (!asked.end && !may_wait_for(health.map, away)) {
+    const std::string what =
+        "with all nodes in maintenance down, blocks would have nothing to spare, so repair would wait for only some";
+    if (!asked.force) co_return Error{Errc::not_permitted, what + ": take one at a time, or use --force"};
+    fmt::print(stderr, "Note: {}.\n", what);
+  }
   Request request;
   auto& wanted = *request.header.mutable_maintenance();
   wanted.mutable_nodes()->Add(identities.begin(), identities.end());
@@ -103,7 +112,7 @@ awaitable<Result<int>> maintain(RingClient& client, MaintenanceAsked asked, bool
   } else if (asked.end) {
     fmt::print("{}: the maintenance has ended\n", names_of(nodes));
   } else {
-    fmt::print("{} can stop{}. Repair waits for {}, or until the next start\n", names_of(nodes),
+    fmt::print("{} can stop{}. Repair waits for {}, or until it is back\n", names_of(nodes),
                led == 0 ? "" : fmt::format(", although {} could not be handed over", arcs_text(led)),
                human(Duration(asked.time)));
   }
