@@ -59,6 +59,8 @@ awaitable<Result<Reply>> RosterKeeper::heartbeat(wire::Heartbeat beat) {
            .period = wire::from_milliseconds(beat.period()),
            .is_nearly_full = beat.is_nearly_full(),
            .has_returned = heard.has_returned || heard.silence >= std::max(kAwayAfter, 3 * heard.period)};
+  const auto replaces_sender = [&](const auto& node) { return node.replaces() == sender; };
+  if (roster_ && std::ranges::any_of(roster_->nodes(), replaces_sender)) not_replaced_.insert(sender);
   for (const auto& other : beat.others())
     if (is_valid(other)) mentioned_[other.node()] = other;
   to_forget_.insert(beat.forgotten().begin(), beat.forgotten().end());
@@ -135,6 +137,7 @@ awaitable<Result<void>> RosterKeeper::step() {
   mentioned_.clear();
   to_forget_.clear();
   to_fence_.clear();
+  not_replaced_.clear();
   for (auto& [node, heard] : heard_) heard.has_returned = false;
   look_at_space();
   co_return co_await commit(std::move(next));
@@ -232,7 +235,8 @@ void RosterKeeper::update(wire::Roster::Node& node, bool is_evicted) const {
     node.set_zone(report->zone());
     node.set_filesystem(report->filesystem());
     node.set_run(report->run());
-    node.set_replaces(report->replaces());
+    if (not_replaced_.contains(node.replaces())) node.set_outlived_by(node.replaces());
+    node.set_replaces(report->replaces() == node.outlived_by() ? "" : report->replaces());
     node.set_has_failed_disk(report->has_failed_disk());
     set_state(node, report->state());
   }

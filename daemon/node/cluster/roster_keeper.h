@@ -71,6 +71,7 @@ class RosterKeeper {
   std::map<std::string, Heard> heard_;
   std::map<std::string, wire::Peer> mentioned_;
   std::set<std::string> to_forget_, to_fence_;
+  std::set<std::string> not_replaced_;  ///< These live on, although another node has adopted a disk of theirs.
   bool has_space_ = true;
   Semaphore one_change_{1};
   Time changed_at_{};
