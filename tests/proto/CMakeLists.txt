@@ -1,1 +1,1 @@
-chordfs_folders(base id wire tree keys rpc client fsck)
+chordfs_folders(base id wire tree keys rpc cluster client fsck)

@@ -148,6 +148,18 @@ TEST(PlannerOfCodes, ANodeThatReturnsGetsItsOwnSlotsBack) {
   EXPECT_TRUE(fragment_holders(ring) == before);
 }
 
+TEST(PlannerOfCodes, ANodeWithAdoptedDisksGetsTheSlotsOfTheLostOne) {
+  auto ring = coded_ring(8, 8);
+  auto expected = fragment_holders(ring);
+  const auto lost = ring.roster.nodes(3).peer().node();
+  ring.roster.mutable_nodes(3)->set_state(wire::Roster::OUT);
+  auto& heir = ring.add(1'000, "3");
+  heir.set_replaces(lost);
+  std::ranges::replace(expected, lost, heir.peer().node());
+  ring.replan();
+  EXPECT_EQ(fragment_holders(ring), expected);
+}
+
 TEST(PlannerOfCodes, WaitsForEnoughNodes) {
   auto ring = coded_ring(5, 5);
   EXPECT_EQ(ring.tables[0].layout, Layout());

@@ -36,8 +36,10 @@ for i in $(seq 400); do dd if=/dev/urandom of="$(at m)/missed/$i" bs=16000 count
 sleep 8
 is "its state in chordfs ring" "$(ring_field d state)" maintenance
 is "its host" "$(node_field d host)" host-d
+chordfs maintenance "$(peer d)" --for 4h
 fails_saying 'in maintenance' chordfs forget "$(peer d)"
-is "bytes copied" "$(metric chordfs_fetched_bytes_total a b c)" "$fetched"
+# The node has 18 MiB. A few blocks may move because the weights of the others have changed.
+[ $(($(metric chordfs_fetched_bytes_total a b c) - fetched)) -le $((6 << 20)) ] || fail "the node is being copied"
 start_host d a
 wait_until "the maintenance ends" 60 node_is d maintenance_left None
 wait_until "it has caught up" 300 is_calm
@@ -99,6 +101,8 @@ find "$work/data/c" -mindepth 1 -delete
 cp -a "$work/old/." "$work/data/c"
 start_host c a
 wait_until "status names it" 120 node_is c rolled_back True
+grep -q 'lacks changes that it had acknowledged' "${node_log[c]}"
+{ chordfs doctor || true; } | contains 'was rolled back'
 wait_until "all replicas exist" 300 is_calm
 is_intact file
 is_intact later

@@ -10,7 +10,7 @@ host_options=(--evict-after 3)
 small_disks 160 a b c d
 start_hosts a b c d
 put_random letter 100K
-put_random file 104M
+put_random file 120M
 chordfs rm /letter
 wait_until "all replicas exist" 300 is_calm
 
@@ -31,7 +31,7 @@ stop_node c
 host_options+=(--capacity 16M)
 start_host c a
 put_random large 40M || true
-is_stuck() { status_text | contains -e '--capacity' || is_calm; }
+is_stuck() { status_text | contains 'cannot copy blocks' || is_calm; }
 wait_until "repair meets the limit" 300 is_stuck
 [ "$(block_mib_of c)" -le 24 ] || fail "it stores $(block_mib_of c) MiB"
 

@@ -42,6 +42,7 @@ const std::map<std::string, Role> kTable = {
     {"take_over", Role::admin},
     {"upgrade", Role::admin},
     {"forget_node", Role::admin},
+    {"maintenance", Role::admin},
     {"enrol", Role::none},
     {"secure", Role::admin},
     {"cut", Role::node},

@@ -22,7 +22,7 @@ TEST(CommandLine, EverySubcommandHasItsHelp) {
   Program program;
   add_all(program);
   const auto all = program.command_line.subcommands();
-  EXPECT_EQ(all.size(), 41U);
+  EXPECT_EQ(all.size(), 42U);
   for (const auto& name : all) {
     auto help = program.command_line.help_of(name);
     EXPECT_THAT(help, HasSubstr("Exit codes: 0 done; 1 failed")) << name;
@@ -74,6 +74,7 @@ TEST(CommandLine, WrongOnesAreRefused) {
   EXPECT_EQ(parse({"dance"}), kWrongUsage);
   EXPECT_EQ(parse({"fingers", "ba/nana"}), kWrongUsage);
   EXPECT_EQ(parse({"can-stop", "ba/nana"}), kWrongUsage);
+  EXPECT_EQ(parse({"maintenance", "ba/nana"}), kWrongUsage);
   EXPECT_EQ(parse({"get", "/a", "--resume", "-r"}), kWrongUsage);
   EXPECT_EQ(parse({"put", "a", "/b", "--limit", "fast"}), kWrongUsage);
   EXPECT_EQ(parse({"watch", "--count", "-1"}), kWrongUsage);

@@ -55,11 +55,14 @@ std::vector<std::string> notes_on(const std::vector<std::pair<std::string, std::
   look.health.replicas = 3;
   for (const auto& [zone, size] : nodes) {
     auto& status = look.statuses.emplace_back(node("10.0.0." + std::to_string(look.statuses.size()), 1000));
+    status.mutable_peer()->set_node(status.peer().host());
+    status.set_replicas(3);
     status.set_zone(zone);
     status.set_disk_total(size << 30U);
     status.set_disk_free(size << 30U);
     look.health.nodes.emplace_back();
   }
+  look.health.map = ClusterMap::of(look.statuses);
   std::vector<std::string> notes;
   for (const auto& one : examine(look)) {
     EXPECT_TRUE(one.fine) << "a note does not change the exit code: " << one.what;

@@ -1,0 +1,57 @@
+// What `chordfs status` concludes from the surveys of six nodes under 4+2.
+#include "proto/overview/block_health.h"
+
+#include <gtest/gtest.h>
+
+#include <array>
+#include <map>
+#include <string>
+
+#include "daemon/node/planner/planner.h"
+
+namespace chordfs {
+namespace {
+
+class BlockHealthTest : public testing::Test {
+ protected:
+  BlockHealthTest() {
+    wire::Roster roster;
+    roster.set_number(1);
+    roster.set_replicas(3);
+    roster.set_layout(Layout{4, 2}.number());
+    for (std::uint64_t i = 1; i <= surveys.size(); ++i) {
+      auto& node = *roster.add_nodes();
+      node.mutable_peer()->set_node(Uuid(i, i).bytes());
+      node.set_weight(1U << 30U);
+    }
+    table = plan(first_table(0, {roster.nodes(0).peer()}), roster, 1);
+    for (auto& survey : surveys) survey.set_epoch(table.epoch);
+  }
+
+  BlockHealth health() const {
+    std::map<std::string, const wire::BlockStatus::Arc*> said;
+    for (std::size_t i = 0; i < surveys.size(); ++i) said[table.nodes[i].peer().node()] = &surveys.at(i);
+    return {table, said};
+  }
+
+  PlacementTable table;
+  std::array<wire::BlockStatus::Arc, 6> surveys;
+};
+
+TEST_F(BlockHealthTest, ANodeThatReachesFewOthersCostsOneFragment) {
+  EXPECT_EQ(health().margin_without({}), 2);
+  auto& cut_off = surveys[0];
+  cut_off.set_lacking(bitmap_of(~Buckets()));
+  cut_off.add_margins(bitmap_of(~Buckets()));
+  for (std::size_t i = 1; i < 5; ++i) cut_off.add_silent(table.nodes[i].peer().node());
+  EXPECT_EQ(health().margin_without({}), 1);
+}
+
+TEST_F(BlockHealthTest, AnArcWithALostBlockIsNotWhole) {
+  EXPECT_TRUE(health().has_all(3));
+  surveys[2].set_has_lost_blocks(true);
+  EXPECT_FALSE(health().has_all(3));
+}
+
+}  // namespace
+}  // namespace chordfs
