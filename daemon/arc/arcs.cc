@@ -64,7 +64,8 @@ Arcs::Arcs(Runtime& runtime, Disk& disk, BlockStore& blocks, std::shared_ptr<con
                 .room_of = [this](const Uuid& node) { return room_of(node); },
                 .evicts = [this](const Replica& member) { note_eviction(member); },
                 .touch = [this](const ArcPtr& arc) { touch(arc); },
-                .is_in_maintenance = hooks_.is_in_maintenance}),
+                .is_in_maintenance = hooks_.is_in_maintenance,
+                .is_out = hooks_.is_out}),
       news_(options_.evict_after),
       tasks_(runtime) {
   writer_.set_relaxed(options_.raft.relaxed);

@@ -72,6 +72,8 @@ class Arcs {
     std::function<void(Error)> fatal;
     /// Such a node leads no arc that another can lead, and is not replaced while it is silent.
     std::function<bool(const Uuid&)> is_in_maintenance = [](const Uuid&) { return false; };
+    /// The roster has evicted the node, perhaps before `evict_after` is over.
+    std::function<bool(const Uuid&)> is_out = [](const Uuid&) { return false; };
     /// The first disk has hung, or works again.
     std::function<void(bool)> set_offline = [](bool) {};
   };

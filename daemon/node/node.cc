@@ -310,6 +310,7 @@ void Node::make_layers() {
           .may_have_tables = [this] { return block_service_->is_upgraded(); },
           .fatal = [this](Error error) { fail(std::move(error)); },
           .is_in_maintenance = [this](const Uuid& node) { return block_service_->roster().is_in_maintenance(node); },
+          .is_out = [this](const Uuid& node) { return block_service_->roster().is_out(node); },
           .set_offline = [this](bool is_offline) { transport_.set_offline(is_offline); }});
   // Where they were last: perhaps not where they were when they became members.
   for (const auto& peer : ring_->known_peers())

@@ -120,8 +120,8 @@ awaitable<void> ViewChanger::round(ArcPtr arc) {
   std::set<Uuid> replaced;  // Members whose disk was wiped: another node has their address.
   auto silent = [&](const Replica& one) {
     const auto* known = raft->progress(one);
-    return !(one == raft->self()) && known != nullptr && known->silent >= evict_ticks_ &&
-           !hooks_.is_in_maintenance(one.node);
+    if (one == raft->self() || known == nullptr || raft->live(one)) return false;
+    return hooks_.is_out(one.node) || (known->silent >= evict_ticks_ && !hooks_.is_in_maintenance(one.node));
   };
   auto leaving = [&](const Uuid& node) { return messenger_.is_leaving(node); };
   Replicas alive;

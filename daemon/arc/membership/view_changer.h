@@ -38,7 +38,7 @@ class ViewChanger {
     std::function<void(const Replica&)> evicts;
     /// The arc's replica has something to write or to send.
     std::function<void(const ArcPtr&)> touch;
-    std::function<bool(const Uuid&)> is_in_maintenance;
+    std::function<bool(const Uuid&)> is_in_maintenance, is_out;
   };
   /// `evict_after`: for how long a member may be silent before it is replaced.
   ViewChanger(Runtime& runtime, const Messenger& messenger, Copies& copies, Duration evict_after, Hooks hooks);

@@ -64,6 +64,11 @@ bool RosterWatch::is_in_maintenance(const Uuid& node) const {
   return found != maintenance_until_.end() && client_.runtime().wall_now() < found->second;
 }
 
+bool RosterWatch::is_out(const Uuid& node) const {
+  const auto* listed = find_in_roster(roster_, node.bytes());
+  return listed != nullptr && listed->state() == wire::Roster::OUT;
+}
+
 awaitable<Result<void>> RosterWatch::begin_maintenance(std::chrono::seconds time, Duration deadline) {
   Request request;
   auto& wanted = *request.header.mutable_maintenance();

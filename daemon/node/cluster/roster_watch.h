@@ -38,6 +38,7 @@ class RosterWatch {
   void take(wire::Roster roster);
 
   bool is_in_maintenance(const Uuid& node) const;
+  bool is_out(const Uuid& node) const;
 
   /// Returns true if a node or a disk is missing that may come back.
   bool lacks_capacity() const { return lacks_capacity_; }
