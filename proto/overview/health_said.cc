@@ -130,9 +130,15 @@ NodeHealth node_health_of(const ClusterNode& node) {
 }
 
 void add_nodes(Health& health, const std::vector<wire::Status>& statuses) {
+  auto counted = counted_on(statuses);
   for (const auto& status : statuses) {
     auto& node = health.nodes.emplace_back(node_health_of(*health.map.find(status.peer().node())));
-    if (suspected_by_others(statuses, node.at).contains(node.at.text())) node.state = NodeHealth::State::suspect;
+    // Nodes are suspected by address, and this one may have taken that of a lost node.
+    const auto had_address = [&](const auto& one) {
+      return one.second == node.at && one.first != status.peer().node();
+    };
+    if (suspected_by_others(statuses, node.at).contains(node.at.text()) && std::ranges::none_of(counted, had_address))
+      node.state = NodeHealth::State::suspect;
     node.full = status.disk_total() > 0 && status.disk_free() == 0;
     node.was_rolled_back = status.rolled_back();
     node.block_bytes = status.blocks().bytes();
@@ -141,7 +147,6 @@ void add_nodes(Health& health, const std::vector<wire::Status>& statuses) {
   }
 
   // A node that is out is down while an arc counts on it, and lost afterwards.
-  auto counted = counted_on(statuses);
   for (const auto& node : health.map.nodes)
     if (!node.answers && (counted.erase(node.identity) > 0 || node.state != ClusterNode::State::out))
       health.nodes.push_back(node_health_of(node));
