@@ -75,6 +75,7 @@ void take_status(ClusterNode& node, const wire::Status& status) {
     return;
   }
   node.answers = true;
+  node.is_replaced = false;
   node.state = status.leaving() ? NodeState::leaving : NodeState::in;
   node.has_failed_disk =
       std::ranges::any_of(status.blocks().disks(), [](const auto& disk) { return !disk.failure().empty(); });
@@ -96,6 +97,7 @@ ClusterMap ClusterMap::of(const wire::Roster& roster, std::int64_t now) {
                                                     .host = listed.host(),
                                                     .zone = listed.zone(),
                                                     .is_fenced = listed.fenced(),
+                                                    .is_replaced = listed.is_replaced(),
                                                     .has_failed_disk = listed.has_failed_disk(),
                                                     .weight = listed.weight()});
     if (listed.state() == wire::Roster::LEAVING) {
@@ -126,6 +128,11 @@ ClusterMap ClusterMap::of(const std::vector<wire::Status>& statuses) {
   }
   if (map.roster == 0)
     for (const auto& status : statuses) add_lost_nodes(map, status);
+  // A ring without a roster, or with one that an older version keeps, does not remember this.
+  for (auto& node : map.nodes) {
+    const auto has_address = [&](const ClusterNode& other) { return other.answers && other.at == node.at; };
+    if (!node.answers && std::ranges::any_of(map.nodes, has_address)) node.is_replaced = true;
+  }
   return map;
 }
 
@@ -149,15 +156,9 @@ std::size_t ClusterMap::count_answering() const {
   return static_cast<std::size_t>(std::ranges::count_if(nodes, &ClusterNode::answers));
 }
 
-bool ClusterMap::is_replaced(const ClusterNode& node) const {
-  return std::ranges::any_of(nodes, [&](const ClusterNode& other) {
-    return other.identity != node.identity && other.at == node.at && other.state != NodeState::out;
-  });
-}
-
 bool ClusterMap::lacks_capacity() const {
-  return std::ranges::any_of(nodes, [this](const ClusterNode& node) {
-    return node.state == NodeState::out ? !node.is_fenced && !is_replaced(node) : node.has_failed_disk;
+  return std::ranges::any_of(nodes, [](const ClusterNode& node) {
+    return node.state == NodeState::out ? !node.is_fenced && !node.is_replaced : node.has_failed_disk;
   });
 }
 

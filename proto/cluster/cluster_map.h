@@ -25,7 +25,8 @@ struct ClusterNode {
   std::string host = {}, zone = {};
   State state = State::in;
   bool answers = false;
-  bool is_fenced = false;  ///< `chordfs recover` has given it up.
+  bool is_fenced = false;    ///< `chordfs recover` has given it up.
+  bool is_replaced = false;  ///< Another node has had its address, as after the replacement of its first disk.
   bool has_failed_disk = false;
   std::optional<Duration> maintenance_left = {};
   std::optional<Duration> stalled_for = {};  ///< Its first disk hangs, so it counts as not answering.
@@ -51,9 +52,6 @@ struct ClusterMap {
   /// Returns the map of the nodes that get new blocks.
   ClusterMap members() const;
   std::size_t count_answering() const;
-
-  /// Returns true if another node has taken the address of this one, as after the replacement of its first disk.
-  bool is_replaced(const ClusterNode& node) const;
 
   /// Returns true if a node or a disk is missing that may come back.
   bool lacks_capacity() const;

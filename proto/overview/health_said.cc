@@ -272,7 +272,7 @@ void add_placement(Health& health, const std::vector<wire::Status>& statuses) {
 void add_lost_nodes(Health& health) {
   for (const auto& node : health.map.nodes) {
     const bool is_down = std::ranges::count(health.nodes, hex(node.identity), &NodeHealth::node) > 0;
-    if (!is_down && !health.map.is_replaced(node)) health.lost.push_back(lost_node_of(node));
+    if (!is_down && !node.is_replaced) health.lost.push_back(lost_node_of(node));
   }
   std::ranges::sort(health.lost, {}, &LostNode::node);
 }

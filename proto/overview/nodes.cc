@@ -122,7 +122,7 @@ RingView view_of(const Uuid& ring, const ArcMap& arcs, const std::vector<wire::S
   RingView view{ring, arcs, {}, {}};
   const auto map = ClusterMap::of(statuses);
   for (const auto& node : map.nodes)
-    if (!node.answers && !map.is_replaced(node)) view.down.push_back(node);
+    if (!node.answers && !node.is_replaced) view.down.push_back(node);
   for (const auto& status : statuses) {
     if (status.stalled_milliseconds() > 0) continue;
     view.nodes.push_back(row_of(status));

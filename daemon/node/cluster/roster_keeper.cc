@@ -196,6 +196,7 @@ void RosterKeeper::set_state(wire::Roster::Node& node, wire::Roster::State state
   node.set_since(runtime_.wall_now());
   if (is_present(node)) {
     node.clear_heard();
+    node.clear_is_replaced();
     return;
   }
   node.clear_maintenance_until();
@@ -251,9 +252,11 @@ void RosterKeeper::add_new_nodes(wire::Roster& roster) const {
   for (const auto& [identity, heard] : heard_) {
     if (!heard.report || !may_add(identity)) continue;
     // A new node at the address of another has replaced that one's disk, so there is no reason to wait for it.
-    for (auto& other : *roster.mutable_nodes())
-      if (is_present(other) && endpoint_of(other.peer()) == endpoint_of(heard.report->peer()))
-        set_state(other, wire::Roster::OUT);
+    for (auto& other : *roster.mutable_nodes()) {
+      if (endpoint_of(other.peer()) != endpoint_of(heard.report->peer())) continue;
+      if (is_present(other)) set_state(other, wire::Roster::OUT);
+      other.set_is_replaced(true);
+    }
     auto& node = *roster.add_nodes() = *heard.report;
     node.set_since(runtime_.wall_now());
   }

@@ -40,7 +40,7 @@ awaitable<Result<int>> forget(RingClient& client, std::string typed) {
 
   // The comparison is with the ring that the node would make by coming back.
   auto before = look.health.map;
-  if (auto* node = before.find(lost.identity.bytes()); node != nullptr && !before.is_replaced(*node))
+  if (auto* node = before.find(lost.identity.bytes()); node != nullptr && !node->is_replaced)
     node->state = ClusterNode::State::in;
   const auto stored = StoredBytes::of(look.health.map, look.statuses);
   warn_of_change(Outlook::of(before, stored), Outlook::of(look.health.map, stored));
