@@ -26,9 +26,12 @@ void Findings::add(const PlacementTable& table, NodeIndex self, const BucketComp
   ++listed;
   const bool is_coded = block.has_fragments() && !relies_on_replicas(table, block);
   const auto margin = block.margin();
-  if (is_coded && !block.lacking(table, block.wanted_layout(table)).empty()) add_margin(block.bucket, margin);
+  const bool is_gone = margin < 0 && comparison.is_lost(block);
+  // A lost block needs no node, so it must not keep any from stopping.
+  if (is_coded && !is_gone && !block.lacking(table, block.wanted_layout(table)).empty())
+    add_margin(block.bucket, margin);
+  is_at_risk = is_at_risk || (is_coded && is_gone);
   if (margin < 0) {
-    const bool is_gone = comparison.is_lost(block);
     // A node that has lost its shard counts the block, because the others may have no reason to survey.
     if (is_gone && std::ranges::min(block.shards, {}, &StoredShard::is_sound).node == self) ++lost;
     if (!is_gone && table.rows.at(block.bucket).is_any_holder(self)) lacking.set(block.bucket);
