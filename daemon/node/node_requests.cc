@@ -376,6 +376,8 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   block_service_->add_status(status, request);
   trees_->trash().add_status(status);
   status.set_settings(settings_->known().number());
+  status.set_needs_verify(settings_->known().needs_verify());
+  status.set_verified_lost_blocks(settings_->known().lost_blocks());
   add_work(*status.mutable_work());
   if (request.blocks() && !transport_.is_offline())
     for (auto& row : *status.mutable_arcs()) {

@@ -104,6 +104,25 @@ awaitable<Result<void>> require_feature(Client& client, Feature feature) {
   co_return Result<void>();
 }
 
+awaitable<Result<void>> ask_for_verify(RingClient& client) {
+  CO_TRY_VOID(co_await require_feature(client, feature::kMaintenance));
+  CO_TRY_VOID(co_await change_settings(client, [](wire::RingSettings& settings) {
+    settings.set_needs_verify(true);
+    return Result<void>();
+  }));
+  co_return Result<void>();
+}
+
+awaitable<Result<void>> note_verify(RingClient& client, std::uint64_t lost_blocks, bool is_complete) {
+  CO_TRY_VOID(co_await change_settings(client, [&](wire::RingSettings& settings) {
+    if (!settings.needs_verify() && settings.lost_blocks() == 0) return Result<void>();
+    settings.set_lost_blocks(is_complete ? lost_blocks : std::max(lost_blocks, settings.lost_blocks()));
+    settings.set_needs_verify(settings.needs_verify() && !is_complete);
+    return Result<void>();
+  }));
+  co_return Result<void>();
+}
+
 // ---- All arcs ----
 
 namespace {

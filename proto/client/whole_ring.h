@@ -28,6 +28,11 @@ awaitable<Result<wire::RingSettings>> read_settings(Client& client);
 awaitable<Result<wire::RingSettings>> change_settings(RingClient& client,
                                                       std::function<Result<void>(wire::RingSettings&)> change);
 
+/// Call this after nodes were given up. `chordfs status` then asks for `chordfs verify`. Rings before level 8 cannot.
+awaitable<Result<void>> ask_for_verify(RingClient& client);
+/// Keeps what `chordfs verify` has found since then. `is_complete`: it has examined everything.
+awaitable<Result<void>> note_verify(RingClient& client, std::uint64_t lost_blocks, bool is_complete);
+
 /// Returns null if the arc has no table, so that its members keep its blocks.
 awaitable<Result<std::shared_ptr<const PlacementTable>>> fetch_table(Client& client, ArcNumber arc);
 

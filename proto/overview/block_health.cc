@@ -195,6 +195,10 @@ Transfers transfers_of(const std::vector<wire::Status>& statuses) {
           std::max(slowest, blocks.bytes_per_second() == 0 ? kSecondsMax
                                                            : left / static_cast<double>(blocks.bytes_per_second()));
   }
+  if (const auto latest = std::ranges::max_element(statuses, {}, &wire::Status::settings); latest != statuses.end()) {
+    transfers.needs_verify = latest->needs_verify();
+    transfers.lost_blocks = std::max(transfers.lost_blocks, latest->verified_lost_blocks());
+  }
   if (slowest > 0 && slowest < kSecondsMax)
     transfers.time_left = std::chrono::duration_cast<Duration>(std::chrono::duration<double>(slowest));
   return transfers;

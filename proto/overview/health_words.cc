@@ -111,6 +111,10 @@ std::vector<std::string> what_may_be_lost(const Health& health) {
     lines.push_back(fmt::format("{} block{} no intact replica{}: chordfs verify lists the affected files", lost,
                                 lost == 1 ? " has" : "s have",
                                 health.layout.is_coded() ? ", or too few fragments" : ""));
+  if (health.transfers.needs_verify)
+    lines.emplace_back("nodes were given up, and blocks may be lost with them: run chordfs verify");
+  if (health.transfers.needs_verify || health.transfers.lost_blocks > 0)
+    lines.emplace_back("if data disks of lost nodes still work, chordfs disk adopt brings their blocks back");
   for (const auto& node : health.nodes)
     for (const auto& disk : node.failed_disks)
       lines.push_back(
@@ -192,6 +196,7 @@ json::object to_json(const Health& health, const Filling& filling) {
                       {"rebalance_bytes", health.transfers.move_bytes},
                       {"rebalance_paused", health.transfers.is_paused},
                       {"lost_blocks", health.transfers.lost_blocks},
+                      {"needs_verify", health.transfers.needs_verify},
                       {"coding", health.layout.text()},
                       {"data_survives", health.data_survives()},
                       {"convert_bytes", health.transfers.convert_bytes},

@@ -1,5 +1,8 @@
 #include <fmt/format.h>
 
+#include <algorithm>
+
+#include "proto/client/whole_ring.h"
 #include "proto/rpc/endpoint.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/output/text.h"
@@ -44,7 +47,10 @@ awaitable<Result<int>> forget(RingClient& client, std::string typed) {
     node->state = ClusterNode::State::in;
   const auto stored = StoredBytes::of(look.health.map, look.statuses);
   warn_of_change(Outlook::of(before, stored), Outlook::of(look.health.map, stored));
-  if (lost.is_awaited || look.health.transfers.lost_blocks > 0)
+  const auto may_lack_blocks = [](const ArcHealth& arc) { return arc.margin_without({}) < 0; };
+  const bool may_lose = lost.is_awaited && std::ranges::any_of(look.health.arcs, may_lack_blocks);
+  if (may_lose) std::ignore = co_await ask_for_verify(client);
+  if (may_lose || look.health.transfers.lost_blocks > 0)
     fmt::print(stderr,
                "Note: the ring no longer waits for blocks that only this node had. Keep its disks until chordfs verify "
                "finds nothing: chordfs disk adopt can bring blocks back.\n");

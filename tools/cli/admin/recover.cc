@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "proto/client/whole_ring.h"
 #include "proto/overview/recovery.h"
 #include "proto/rpc/endpoint.h"
 #include "tools/cli/frame/session.h"
@@ -56,8 +57,10 @@ awaitable<Result<int>> recover(RingClient& client, std::vector<std::string> type
   });
   show_status("");
   CO_TRY_VOID(std::move(done));
+  if (recovery.gone.empty()) std::ignore = co_await ask_for_verify(client);
   fmt::print(
-      "{} arcs go on from one replica; more replicas are being built on the available nodes: see chordfs status\n",
+      "{} arcs go on from one replica; more replicas are being built on the available nodes: see chordfs status\n"
+      "Give the data disks of the lost nodes to others with chordfs disk adopt, and then run chordfs verify\n",
       recovery.steps.size());
   co_return recovery.gone.empty() ? kDone : kFailed;
 }

@@ -12,6 +12,7 @@
 #include <tuple>
 
 #include "proto/base/text/utf8.h"
+#include "proto/client/whole_ring.h"
 #include "proto/fsck/ring_check.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/output/progress.h"
@@ -101,6 +102,19 @@ void print(const fsck::Report& report, bool quick) {
   if (report.filling > 0) fmt::print("{} replicas are still being built and were not checked\n", report.filling);
 }
 
+/// A key that may only read cannot do this, and has its report all the same.
+awaitable<void> keep_count(RingClient& client, const fsck::Report& report, bool quick) {
+  std::set<std::string> lost;
+  bool is_complete = !quick;
+  for (const auto& finding : report.findings) {
+    // Without the leader of an arc the settings may be out of reach too.
+    if (finding.kind == fsck::Finding::Kind::no_leader) co_return;
+    if (finding.kind == fsck::Finding::Kind::block_lost) lost.insert(finding.block);
+    is_complete = is_complete && severity_of(finding.kind) != fsck::Severity::unknown;
+  }
+  std::ignore = co_await note_verify(client, lost.size(), is_complete);
+}
+
 awaitable<Result<int>> verify(RingClient& client, bool quick, bool as_json) {
   std::optional<ProgressBar> bar;
   const auto show = [&](fsck::Phase phase, std::uint64_t done, std::uint64_t total) {
@@ -123,6 +137,7 @@ awaitable<Result<int>> verify(RingClient& client, bool quick, bool as_json) {
     print_json(to_json(*report, quick));
   else
     print(*report, quick);
+  co_await keep_count(client, *report, quick);
   co_return report->findings.empty() ? kDone : kFailed;
 }
 }  // namespace

@@ -168,6 +168,12 @@ std::vector<Symptom> examine(const RingLook& look) {
          {}});
   for (auto& fault : faults_of(look.health))
     found.push_back({false, std::move(fault), "chordfs status shows the consequences, and what to do"});
+  if (look.health.transfers.needs_verify)
+    found.push_back({false, "nodes were given up, and blocks may be lost with them", "run chordfs verify"});
+  for (const auto& node : look.health.nodes)
+    if (node.was_rolled_back)
+      found.push_back({false, printable(node.at.text()) + " was rolled back to an older copy of its data",
+                       "run chordfs verify, and never restore a data directory"});
   // With fewer than three domains no placement could survive the loss of one.
   for (const auto& verdict : verdicts_on_domains(look.health)) {
     const bool fine = verdict.any_may_be_lost || verdict.domains < 3 || look.health.replicas < 3;

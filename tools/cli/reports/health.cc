@@ -103,6 +103,8 @@ std::string verdict_line(const Health& health) {
   }
   if (health.full() > 0)
     return fmt::format("FULL: all replicas exist, but there is no free space on {}", count_text(health.full(), "node"));
+  if (health.transfers.needs_verify)
+    return "HEALTHY, but not verified: all blocks that the nodes know have their replicas";
   if (std::cmp_less(health.wanted(), health.replicas))
     return fmt::format("HEALTHY, but with too few nodes: everything has {} instead of {}",
                        count_text(health.wanted(), "replica"), health.replicas);
@@ -190,6 +192,12 @@ std::string text_of(const Health& health, const Filling& filling) {
     text += "durability relaxed: without fsync, a power failure on all nodes loses up to 100 ms of changes\n";
   for (const auto& verdict : verdicts_on_domains(health)) text += verdict.text + "\n";
   for (const auto& line : what_may_be_lost(health)) text += line + "\n";
+  std::set<std::string> may_stop;
+  for (const auto& node : health.nodes)
+    if (node.maintenance_left && node.answers) may_stop.insert(node.node);
+  const auto spares_none = [&](const ArcHealth& arc) { return arc.tolerance_without(may_stop) <= 0; };
+  if (!may_stop.empty() && health.can_lose() > 0 && std::ranges::any_of(health.arcs, spares_none))
+    text += "once the nodes in maintenance have stopped, you can lose no further one\n";
   return text;
 }
 
@@ -323,6 +331,8 @@ Result<std::vector<NodeHealth>> find_chosen(const Health& health, const NodeChoi
 Result<NodeHealth> find_in(const Health& health, const std::string& typed) {
   auto node = find_among(health.nodes, typed);
   if (node.code() != Errc::not_found) return node;
+  if (find_among(health.lost, typed))
+    return Error{Errc::invalid, printable(typed) + " is evicted already: see chordfs status"};
   return Error{Errc::invalid, printable(typed) + " is not a node of this ring: see chordfs ring"};
 }
 
