@@ -13,8 +13,9 @@ Result<BlockDisk*> Disks::further_disk(const std::string& path) const {
   auto* disk = with_path(path);
   if (disk == nullptr) return {Errc::not_found, path + " is not a disk of this node: see chordfs disk ls"};
   if (disk->number() == 0)
-    return {Errc::not_permitted,
-            path + " holds the node's metadata: to replace it, run chordfs leave, then join again"};
+    return {
+        Errc::not_permitted,
+        path + " holds the node's metadata: to replace it, stop the node, and start it with an empty directory there"};
   if (disk->is_readable() && disk->record().adoption() == wire::DiskRecord::INDEXING)
     return {Errc::busy, path + " is being adopted, and not all of its blocks are known yet: try again later"};
   return disk;

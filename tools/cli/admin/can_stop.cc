@@ -43,7 +43,7 @@ awaitable<Result<int>> answer(RingClient& client, NodeChoice asked, bool as_json
 int can_stop(NodeChoice asked, Shared shared) {
   if (asked.empty()) asked.nodes.push_back(node_of_machine());
   if (!asked.nodes.empty() && asked.nodes[0].empty()) return wrong_usage(shared, "NODE is required");
-  if (!asked.nodes.empty()) enter_by(asked.nodes[0], shared);
+  if (!asked.nodes.empty()) prefer_to_enter_by(asked.nodes[0], shared);
   return with_client(shared, [&](RingClient& client) { return answer(client, asked, shared.json); });
 }
 

@@ -125,7 +125,7 @@ int maintenance(MaintenanceAsked asked, Shared shared) {
   if (!time) return wrong_usage(shared, "--for: " + time.error().context);
   if (*time < 1s || *time > kMaintenanceMax) return wrong_usage(shared, "--for: must be from 1s to 7 days");
   asked.time = *time;
-  if (!asked.choice.nodes.empty() && !asked.end) enter_by(asked.choice.nodes.front(), shared);
+  if (!asked.choice.nodes.empty()) prefer_to_enter_by(asked.choice.nodes.front(), shared);
   return with_client(shared, [&](RingClient& client) { return maintain(client, asked, shared.json); });
 }
 

@@ -117,6 +117,10 @@ void enter_by(const std::string& node, Shared& shared) {
   if (shared.via.empty() && !may_be_identity(node) && parse_endpoint(node)) shared.via = node;
 }
 
+void prefer_to_enter_by(const std::string& node, Shared& shared) {
+  if (!may_be_identity(node)) shared.likely_via = node;
+}
+
 awaitable<Result<Endpoint>> find_node(RingClient& client, std::string typed) {
   auto endpoint = parse_endpoint(typed);
   if (!may_be_identity(typed)) co_return endpoint;

@@ -27,6 +27,8 @@ std::string wrong_node(const std::string& typed);
 bool may_be_identity(const std::string& typed);
 /// Makes the command enter the ring by this node, if that is an address and no other node was named.
 void enter_by(const std::string& node, Shared& shared);
+/// Does the same for a node that may be down. The usual ways remain.
+void prefer_to_enter_by(const std::string& node, Shared& shared);
 /// Where the node listens that a person means: PORT, HOST:PORT, or the first digits of its identity as `ring` shows it.
 awaitable<Result<Endpoint>> find_node(RingClient& client, std::string typed);
 awaitable<Result<wire::Status>> ask_status(RingClient& client, Endpoint node, wire::StatusRequest request);
