@@ -118,8 +118,9 @@ Result<void> Fetcher::check_disks(Need need) const {
   const auto& disks = store_.disks();
   if (disks.is_indexing())
     return {Errc::busy, "the node is still indexing an adopted disk, which may have these blocks"};
-  if (!spares_writers_ || need == Need::urgent || need == Need::drain) return {};
-  if (disks.free() >= disks.capacity() / kWritersShareOneIn + kBlockBytesMax) return {};
+  if (!spares_writers_ || need == Need::drain) return {};
+  if (disks.free() >= disks.capacity() / kWritersShareOneIn / (need == Need::urgent ? 2 : 1) + kBlockBytesMax)
+    return {};
   REACHED("repair leaves the last space to writers");
   return {Errc::disk_full,
           "it keeps its last free space for writers while a node or a disk is missing: bring that back, add space, or "
