@@ -269,6 +269,7 @@ awaitable<Result<void>> Snapshots::install_staged(ArcPtr arc, std::shared_ptr<Ra
   const auto number = arc->number;
   CO_TRY_VOID(check_header(*arc, raft, header));
   CO_TRY_VOID(co_await erase_records(arc, raft));
+  REACHED("staged snapshot replaces the records");
   for (std::optional<std::string> from = ""; from;) {
     const auto page = std::make_shared<wire::ArcPage>();
     CO_TRY_VOID(co_await disk_.read([page, number, from = *from](const RecordView& view) {

@@ -128,7 +128,7 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
   preset.adjust(*this);
   if (faults != FaultMode::maintenance && (!preset.draws_everything || has_sole_mishap || chore_rng.chance(0.7)))
     chores.clear();
-  if (turn > 0s) think /= mounts;
+  if (turn > 0s) think /= static_cast<Duration::rep>(mounts);
   if (faults == FaultMode::any && mishaps.has(Mishap::mount_away)) chaos.duration += kAwayMax - 4s;
   if (faults != FaultMode::cut_off) return;
   // Nobody else takes anything from the mount. A snapshot would lack its dirty data, and an unmount does not wait.

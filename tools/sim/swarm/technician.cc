@@ -3,8 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "daemon/store/blocks/block_disk.h"
+#include "proto/base/reached.h"
 
 namespace chordfs::swarm {
 
@@ -20,7 +22,18 @@ Technician::Technician(Run& run, Administrator& administrator, BlockOracle& bloc
       ring_(run.ring),
       administrator_(administrator),
       blocks_(blocks),
-      rng_(Rng::derived(run.config.ring.seed, "swarm technician")) {}
+      rng_(Rng::derived(run.config.ring.seed, "swarm technician")) {
+  const auto* point = CoveragePoint::first;
+  while (point->name != "staged snapshot replaces the records") point = point->next;
+  ring_.world().after_step([this, point, hits = point->hits.load()]() mutable {
+    if (std::exchange(hits, point->hits.load()) == point->hits || !catching_up_) return;
+    ring_.world().after({}, [this, node = *std::exchange(catching_up_, std::nullopt)] {
+      if (!ring_.serving(node)) return;
+      ring_.host(node).crash();
+      ring_.world().after(10ms, [this, node] { ring_.restart(node); });
+    });
+  });
+}
 
 void Technician::start() {
   is_running_ = is_busy_ = true;
@@ -58,7 +71,7 @@ awaitable<void> Technician::carry_out(Chore chore, Index node) {
     case Chore::hung_data_disk:
       co_return co_await sicken_data_disk(node, VolumeState::hung);
     case Chore::hung_first_disk:
-      co_return co_await delay_first_disk(node, rng_.between(2s, 14s), 1s);
+      co_return co_await delay_first_disk(node, rng_.between(2s, 24s), 1s);
     case Chore::slow_first_disk:
       co_return co_await delay_first_disk(node, rng_.between(150ms, 400ms), rng_.between(1s, 6s));
     case Chore::replace_first_disk:
@@ -103,6 +116,9 @@ awaitable<void> Technician::reboot(Index node) {
   if (is_held && is_only_fault() && is_evicted(node))
     ring_.violation(fmt::format("W13: node {} is evicted during its maintenance", node));
   ring_.restart(node);
+  if (rng_.chance(0.7)) catching_up_ = node;
+  co_await pause(2s);
+  catching_up_.reset();
 }
 
 /// With --force: some blocks may be left with one replica, which must not wait for the end of the maintenance.

@@ -3,6 +3,8 @@
 // replaced disks. One node at a time is affected, so in FaultMode::maintenance no call may fail.
 // Owner: the swarm, which calls stop() and waits for is_idle() before it ends. Thread: the world's.
 
+#include <optional>
+
 #include "tools/sim/swarm/administrator.h"
 
 namespace chordfs::swarm {
@@ -40,6 +42,7 @@ class Technician {
   Administrator& administrator_;
   BlockOracle& blocks_;
   Rng rng_;
+  std::optional<Index> catching_up_;  ///< This node crashes again if it installs a snapshot.
   std::size_t chores_ = 0;
   bool is_running_ = false, is_busy_ = false;
 };
