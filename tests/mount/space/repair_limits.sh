@@ -40,4 +40,31 @@ kill_node b
 is_at_risk() { [ "$(metric chordfs_ring_arcs_at_risk a c)" -gt 0 ]; }
 wait_until "arcs are at risk" 120 is_at_risk
 start_host b a
+chordfs rm /large || true
+
+step "the weight of a disk with few inodes stays as small files fill it"
+mkdir "$work/data/e"
+mount -t tmpfs -o size=1g,nr_inodes=600 none "$work/data/e"
+start_host e a
+has_blocks() { [ "$(blocks_of e)" -ge 40 ]; }
+weight=$(ring_field e weight)
+mkdir "$work/small"
+head -c $((120 * 24))K /dev/urandom | split -b 24K - "$work/small/"
+chordfs put -r "$work/small" /small >/dev/null
+wait_until "the node has its share" 300 has_blocks
+change=$((100 * $(ring_field e weight) / weight - 100))
+[ "${change#-}" -le 3 ] || fail "the weight has changed by $change %"
+
+step "two subvolumes of one btrfs count once"
+mkdir "$work/btrfs"
+truncate -s 2G "$work/image"
+if mkfs.btrfs -q "$work/image" >/dev/null 2>&1 && mount -o loop "$work/image" "$work/btrfs" 2>/dev/null; then
+  for name in one two; do
+    btrfs -q subvolume create "$work/btrfs/$name"
+    chordfs disk add "$(peer a)" "$work/btrfs/$name"
+  done
+  [ "$(ring_field a weight)" -le $((2200 << 20)) ] || fail "the node's weight is $(ring_field a weight)"
+else
+  skip_part "btrfs cannot be mounted here"
+fi
 finish
