@@ -24,6 +24,8 @@ struct Router::Walk {
   std::map<std::string, wire::Status> found = {};
   std::deque<Endpoint> next = {};
   std::set<Endpoint> seen = {};
+  std::set<std::string> out = {},
+                        linked = {};  ///< The roster has evicted these, and other nodes have those as neighbours.
   int asking = 0;
   Error last{Errc::unreachable, "no node answered"};
   Signal progress = {};
@@ -31,18 +33,25 @@ struct Router::Walk {
   void meet(Endpoint node) {
     if (seen.size() < kWalkNodesMax && seen.insert(node).second) next.push_back(std::move(node));
   }
-  void meet(const wire::Position& position) {
-    if (!position.peer().node().empty()) meet(endpoint_of(position.peer()));
-  }
   void take(wire::Status status) {
+    const auto follow = [&](const wire::Position& link) {
+      if (link.peer().node().empty() || link.peer().node() == status.peer().node()) return;
+      linked.insert(link.peer().node());
+      meet(endpoint_of(link.peer()));
+    };
     for (const auto& position : status.positions()) {
-      meet(position.predecessor());
-      for (const auto& successor : position.successors()) meet(successor);
+      follow(position.predecessor());
+      std::ranges::for_each(position.successors(), follow);
     }
     // The roster also names nodes that Chord has dropped. Only a newer one is worth sending again.
-    request.set_roster(std::max(request.roster(), status.roster().number()));
-    for (const auto& node : status.roster().nodes())
-      if (node.state() != wire::Roster::FORGOTTEN) meet(endpoint_of(node.peer()));
+    if (status.roster().number() > request.roster()) {
+      request.set_roster(status.roster().number());
+      out.clear();
+      for (const auto& node : status.roster().nodes()) {
+        if (node.state() == wire::Roster::OUT) out.insert(node.peer().node());
+        if (node.state() != wire::Roster::FORGOTTEN) meet(endpoint_of(node.peer()));
+      }
+    }
     auto id = status.peer().node();
     found.emplace(std::move(id), std::move(status));
   }
@@ -79,7 +88,12 @@ awaitable<Result<std::vector<wire::Status>>> Router::walk(wire::StatusRequest re
   if (asks_.stopping()) co_return Error{Errc::cancelled, "cancelled while listing the ring's nodes"};
   if (walk->found.empty() || walk->last.code == Errc::cancelled) co_return walk->last;
   std::vector<wire::Status> nodes;
-  for (auto& [id, status] : walk->found) nodes.push_back(std::move(status));
+  // An evicted node that only this client reaches, perhaps a revoked one, is no part of the ring. It may say why it is
+  // not.
+  for (auto& [id, status] : walk->found)
+    if (!walk->out.contains(id) || walk->linked.contains(id) || status.stalled_milliseconds() > 0 ||
+        walk->found.size() == 1)
+      nodes.push_back(std::move(status));
   co_return nodes;
 }
 
