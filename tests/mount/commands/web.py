@@ -72,8 +72,8 @@ def figures(port, status):
     assert found["chordfs_log_sync_duration_seconds_count"][0][1] > 0
 
 
-def names(port, *files):
-    _, types = metrics(port)
+def names(ports, *files):
+    types = {name for port in ports.split(",") for name in metrics(int(port))[1]}
     wanted = {name for file in files for name in re.findall(r"\bchordfs_[a-z_]+", open(file, encoding="utf-8").read())}
     missing = {name for name in wanted if re.sub("_(bucket|sum|count)$", "", name) not in types}
     assert wanted and not missing, f"no such metrics: {missing}"
@@ -132,6 +132,6 @@ def page(port, path):
 
 if __name__ == "__main__":
     name, *rest = sys.argv[1:]
-    if name in ("odd", "slow", "figures", "names"):
+    if name in ("odd", "slow", "figures"):
         rest[0] = int(rest[0])
     globals()[name](*rest)
