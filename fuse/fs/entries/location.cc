@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "fuse/fs/entries/xattrs.h"
-#include "proto/client/holders.h"
+#include "proto/client/routing/holders.h"
 #include "proto/rpc/endpoint.h"
 
 namespace chordfs::fs {

@@ -5,7 +5,7 @@
 #include <set>
 
 #include "proto/base/text/utf8.h"
-#include "proto/client/holders.h"
+#include "proto/client/routing/holders.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/wire/replica_role.h"
 #include "tools/cli/frame/session.h"

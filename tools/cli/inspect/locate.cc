@@ -5,7 +5,7 @@
 #include <boost/json/object.hpp>
 
 #include "proto/base/text/utf8.h"
-#include "proto/client/holders.h"
+#include "proto/client/routing/holders.h"
 #include "proto/rpc/endpoint.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/frame/tree.h"

@@ -8,5 +8,5 @@ chordfs_library(chordfs_swarm_load
   DEPENDS chordfs_swarm_oracle)
 
 chordfs_library(chordfs_swarm
-  SOURCES administrator.cc faults.cc presets.cc reports.cc swarm.cc technician.cc tolerated_faults.cc
+  SOURCES administrator.cc chores/technician.cc faults.cc presets.cc reports.cc swarm.cc tolerated_faults.cc
   DEPENDS chordfs_fsck chordfs_load chordfs_overview chordfs_swarm_load)

@@ -8,9 +8,9 @@
 #include "proto/overview/health.h"
 #include "tools/sim/load/books.h"
 #include "tools/sim/swarm/audit.h"
+#include "tools/sim/swarm/chores/technician.h"
 #include "tools/sim/swarm/faults.h"
 #include "tools/sim/swarm/reports.h"
-#include "tools/sim/swarm/technician.h"
 #include "tools/sim/swarm/tolerated_faults.h"
 
 namespace chordfs::swarm {

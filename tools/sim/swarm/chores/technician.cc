@@ -1,4 +1,4 @@
-#include "tools/sim/swarm/technician.h"
+#include "tools/sim/swarm/chores/technician.h"
 
 #include <fmt/format.h>
 

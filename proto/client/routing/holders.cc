@@ -1,4 +1,4 @@
-#include "proto/client/holders.h"
+#include "proto/client/routing/holders.h"
 
 #include <algorithm>
 
