@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# While a node leaves, every arc keeps three voters. If the node is restarted meanwhile, it stays and gets arcs again.
+# While a node leaves, every arc keeps three voters. If the leave is cancelled, the node gets arcs again.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
 
@@ -32,13 +32,15 @@ kept_voters
 step "every arc has kept three voters"
 
 # On a slow machine the node may have left by now. Then it joins again as a new one.
-kill "${background[0]}" "${node_pid[e]}" 2>/dev/null || true
-wait "${background[0]}" "${node_pid[e]}" || true
+if ! chordfs leave "$(peer e)" --cancel; then
+  wait "${node_pid[e]}"
+  restart_node e a
+fi
+wait "${background[0]}" || true
 background=()
-restart_node e a
 chordfs repair-rate auto
 wait_until "the node has arcs again" 120 holds_arcs True
 wait_whole a
 kept_voters
-step "the restarted node stays"
+step "the node stays"
 finish

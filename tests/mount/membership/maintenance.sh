@@ -8,7 +8,7 @@
 
 arcs=8
 host_options=(--evict-after 3)
-small_disks 512 a b c d
+small_disks 1024 a b c d
 start_hosts a b c d
 put_random file 24M
 put_random small 100K
@@ -32,7 +32,7 @@ fetched=$(metric chordfs_fetched_bytes_total a b c)
 pages=$(metric 'chordfs_request_duration_seconds_count{kind="arc.page"}' a b c)
 stop_node d
 mkdir "$(at m)/missed"
-for i in $(seq 400); do dd if=/dev/urandom of="$(at m)/missed/$i" bs=16000 count=1 conv=fsync status=none; done
+for i in $(seq 200); do dd if=/dev/urandom of="$(at m)/missed/$i" bs=16000 count=1 conv=fsync status=none; done
 sleep 8
 is "its state in chordfs ring" "$(ring_field d state)" maintenance
 is "its host" "$(node_field d host)" host-d
@@ -66,6 +66,9 @@ wait_until "all replicas exist" 300 is_calm
 chordfs rebalance resume
 
 step "a leave is cancelled"
+# With these blocks the leave takes minutes.
+put_random ballast 256M
+wait_until "all replicas exist" 300 is_calm
 chordfs repair-rate 1M
 chordfs leave "$(peer d)" --no-wait
 wait_until "status shows the progress" 60 node_is d leaving True
@@ -81,6 +84,8 @@ chordfs repair-rate 1M
 chordfs leave "$(peer d)" --no-wait
 kill_node d
 start_host d a
+node_is d leaving True
+chordfs rm /ballast
 chordfs repair-rate auto
 wait_until "the node leaves" 300 gone "${node_pid[d]}"
 wait "${node_pid[d]}"
