@@ -457,5 +457,29 @@ TEST_F(Budgets, EmptyDirectoriesInOneParentKeepItsDelegation) {
   EXPECT_LE(waits, 3) << "only the first calls wait, for the delegation";
 }
 
+TEST_F(Budgets, OneSlowDiskDoesNotSlowEveryWrite) {
+  constexpr Duration kSlow = 400ms;
+  constexpr int kSaves = 100;
+  ring.disk(1).options().latency.sync = ring.disk(1).options().latency.put_file = kSlow;
+  int saved = 0, slow = 0;
+  const auto save_some = [&](FileSystem& files) -> awaitable<Result<void>> {
+    slow = 0;
+    for (int i = 0; i < kSaves; ++i) {
+      const auto began = ring.world().now();
+      const auto dir = dirs[static_cast<std::size_t>(i % kDirectories)];
+      CO_TRY_VOID(co_await save(files, dir, name_of(saved++, ".new"), 100'000));
+      CO_TRY_VOID(co_await files.sync_directory(dir));
+      slow += ring.world().now() - began > kSlow / 4 ? 1 : 0;
+      co_await files.client().runtime().sleep(200ms);
+    }
+    co_return Result<void>();
+  };
+  run(save_some);
+  EXPECT_GT(slow, 0) << "writes wait until the ring has noticed the disk";
+  run(save_some);
+  EXPECT_LE(slow, kSaves / 10);
+  ring.disk(1).options().latency = {};
+}
+
 }  // namespace
 }  // namespace chordfs

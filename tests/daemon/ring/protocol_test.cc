@@ -263,6 +263,18 @@ TEST_P(RingProtocol, ARestartedNodeKeepsTryingToRejoin) {
   EXPECT_TRUE(well(cluster, 60s));
 }
 
+TEST_P(RingProtocol, ANewNodeKeepsTryingToJoin) {
+  Cluster cluster(seed());
+  cluster.grow(3);
+  cluster.network.link = [](const Endpoint& from, const Endpoint& to) {
+    return from == Cluster::at(3) && to != Cluster::at(0) ? Link::silent : Link::up;
+  };
+  cluster.join_soon(3, 0);
+  cluster.world.run_for(3 * RingConfig().join_for);
+  cluster.network.link = nullptr;
+  EXPECT_TRUE(well(cluster, 60s));
+}
+
 TEST_P(RingProtocol, ARestartedNodeKeepsSettingsThatItsPeerHasMissed) {
   Cluster cluster(seed());
   cluster.grow(2);

@@ -227,7 +227,7 @@ void Cluster::join_soon(int n, int via) {
 }
 
 awaitable<void> Cluster::join_task(Ring& ring, int n, int via) {
-  auto joined = co_await ring.join({at(via)});
+  auto joined = co_await ring.join({at(via)}, [] { return false; });
   if (!joined) join_errors_[n] = joined.error().text();
 }
 

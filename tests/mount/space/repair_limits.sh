@@ -14,6 +14,15 @@ put_random file 120M
 chordfs rm /letter
 wait_until "all replicas exist" 300 is_calm
 
+step "one short disk does not purge the trash"
+head -c 160M /dev/zero >"$work/data/d/foreign" 2>/dev/null || true
+truncate -s -30M "$work/data/d/foreign"
+for name in one two; do put_random "$name" 1M; done
+sleep 3
+chordfs trash / | contains letter
+rm "$work/data/d/foreign"
+wait_until "all replicas exist" 300 is_calm
+
 step "a node is lost whose blocks do not fit on the others"
 kill_node d
 waits_for_space() { status_text | contains 'for writers'; }
