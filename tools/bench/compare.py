@@ -12,6 +12,7 @@ import time
 
 import options
 import report
+import slow_sync
 from rows import BY_NAME
 from targets import TARGETS
 from world import World
@@ -35,8 +36,10 @@ def obstacle(chosen):
         return f"{', '.join(missing)} missing: apt-get install {' '.join(_PACKAGES[program] for program in missing)}"
     if not os.path.exists("/dev/fuse"):
         return "there is no /dev/fuse here: modprobe fuse, or let this container have it"
-    if chosen.round_trip and not os.path.exists("/dev/net/tun"):
-        return "--round-trip needs /dev/net/tun: modprobe tun, or let this container have it"
+    if (chosen.round_trip or chosen.node_round_trip) and not os.path.exists("/dev/net/tun"):
+        return "a round trip needs /dev/net/tun: modprobe tun, or let this container have it"
+    if chosen.sync_delay and not shutil.which(slow_sync.COMPILER):
+        return "--sync-delay needs a C compiler: apt-get install gcc"
     if not os.path.isdir(chosen.dir):
         return f"--dir {chosen.dir}: there is no such directory"
     if chosen.json:
@@ -89,7 +92,8 @@ class Comparison:
     def _session(self, target, works, folder):
         """Returns which works are done (None: the target did not even start) and, if some are left, why."""
         done = None
-        order = {"target": target, "works": works, "scale": self._chosen.scale, "round_trip": self._chosen.round_trip / 1000}
+        order = {"target": target, "works": works, "scale": self._chosen.scale, "round_trip": self._chosen.round_trip / 1000,
+                 "node_round_trip": self._chosen.node_round_trip / 1000, "sync_delay": self._chosen.sync_delay / 1000}
         with World(folder, order) as world:
             try:
                 for message in world.messages(_PATIENCE_SECONDS):
@@ -106,14 +110,18 @@ class Comparison:
                 return done, str(error)
         return done, None if done == works else f"it ended too early: {world.last_words()}"
 
-    def _add(self, target, row, count, seconds, cpu, disturbed):
+    def _add(self, target, row, count, seconds, cpu, disturbed, least_share, wrong):
         # The kernel counts CPU time in hundredths of a second: 0 means that too little was used to be measured.
-        self.figures.append(report.Figure(target, row, BY_NAME[row].value(count, seconds), cpu / count if cpu else None, disturbed))
+        self.figures.append(report.Figure(target, row, BY_NAME[row].value(count, seconds), cpu / count if cpu else None,
+                                          disturbed, least_share, wrong))
+        if wrong and target.startswith("chordfs"):
+            self.failures.append({"target": target, "work": BY_NAME[row].work, "why": wrong})
 
 
 def machine(chosen):
     return {"started": time.strftime("%Y-%m-%d %H:%M"), "kernel": platform.release(), "cores": os.cpu_count(),
-            "rounds": chosen.rounds, "scale": chosen.scale, "round_trip_ms": chosen.round_trip}
+            "rounds": chosen.rounds, "scale": chosen.scale, "round_trip_ms": chosen.round_trip,
+            "node_round_trip_ms": chosen.node_round_trip, "sync_delay_ms": chosen.sync_delay}
 
 
 def compare(chosen, comparison, names):

@@ -1,12 +1,13 @@
 """The network between the mounts and the servers of a world, with a round trip of a chosen length.
 
 Not every kernel has netem, so the mounts get a network namespace of their own, and a thread delays each packet between two TUN
-devices. The servers reach each other without delay, as servers in one rack nearly do.
+devices. What the servers send to each other can be delayed in the same way.
 """
 
 import collections
 import fcntl
 import os
+import pathlib
 import select
 import struct
 import threading
@@ -36,7 +37,7 @@ def _forward(one: int, other: int, delay: float) -> None:
     under_way: collections.deque[tuple[float, int, bytes]] = collections.deque()
     while True:
         timeout = max(0.0, under_way[0][0] - time.monotonic()) if under_way else None
-        for device in select.select([one, other], [], [], timeout)[0]:
+        for device in select.select({one, other}, [], [], timeout)[0]:
             under_way.append((time.monotonic() + delay, other if device == one else one, os.read(device, _MTU)))
         while under_way and under_way[0][0] <= time.monotonic():
             _, device, packet = under_way.popleft()
@@ -54,3 +55,18 @@ def connect(servers_address: str, round_trip: float) -> None:
         run(*side, "ip", "address", "add", own, "peer", peer, "dev", name)
         run(*side, "ip", "link", "set", name, "mtu", str(_MTU), "up")
     threading.Thread(target=_forward, args=(near, far, round_trip / 2), daemon=True).start()
+
+
+def separate_servers(address: str, round_trip: float) -> None:
+    """Routes what is sent from `address` to itself through a device that returns it half a round trip later."""
+    loop = _tun("between")
+    run("ip", "link", "set", "between", "mtu", str(_MTU), "up")
+    for device in ("all", "between"):
+        for setting, value in (("accept_local", "1"), ("rp_filter", "0")):
+            pathlib.Path(f"/proc/sys/net/ipv4/conf/{device}/{setting}").write_text(value, encoding="ascii")
+    # The table of local addresses comes first by default. "iif lo" selects packets that programs here have sent.
+    run("ip", "rule", "add", "preference", "100", "lookup", "local")
+    run("ip", "rule", "del", "preference", "0")
+    run("ip", "rule", "add", "preference", "10", "iif", "lo", "to", address, "lookup", "10")
+    run("ip", "route", "add", address, "dev", "between", "src", address, "table", "10")
+    threading.Thread(target=_forward, args=(loop, loop, round_trip / 2), daemon=True).start()

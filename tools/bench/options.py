@@ -47,6 +47,10 @@ def parse(arguments):
                         help="times the usual sizes, counts and durations; 0.05 is a quick look (default: 1)")
     parser.add_argument("--round-trip", metavar="MS", type=_above_zero(float), default=0.0,
                         help="puts a round trip of so many milliseconds between the mounts and the servers (default: none)")
+    parser.add_argument("--node-round-trip", metavar="MS", type=_above_zero(float), default=0.0,
+                        help="the same between the servers (default: none)")
+    parser.add_argument("--sync-delay", metavar="MS", type=_above_zero(float), default=0.0,
+                        help="each fsync and fdatasync of a server takes so many milliseconds longer (default: none)")
     parser.add_argument("--json", metavar="FILE", help="write all figures to this file, too")
     parser.add_argument("--dir", metavar="DIR", default="/var/tmp",
                         help="where the scratch directory is made: the disk that is measured (default: /var/tmp)")

@@ -14,6 +14,8 @@ class Figure:
     value: float  # in the row's unit
     cpu: float | None  # seconds of all the target's processes, for one operation (file, megabyte); None: not measured
     disturbed: bool = False  # Programs outside the benchmark used more than a tenth of a core meanwhile.
+    least_share: float | None = None  # The slowest mount's operations, as a part of the fastest one's.
+    wrong: str = ""  # What the files lacked afterwards.
 
 
 def printable(text):
@@ -50,20 +52,32 @@ def _table(titles, head, cells):
 
 def markdown(figures, titles):
     """`titles`: of each target by its name, in the order of their columns."""
-    speeds, costs, marked = [], [], False
+    speeds, costs, fairness, losses, marked = [], [], [], [], False
     for row in ROWS:
         columns = [_telling([f for f in figures if (f.target, f.row) == (name, row.name)]) for name in titles]
         if not any(columns):
             continue
         marks = [" †" if any(f.disturbed for f in column) else "" for column in columns]
         marked = marked or any(marks)
-        speeds.append([f"{row.text}, {row.unit}", *(cell([f.value for f in column], mark) for column, mark in zip(columns, marks))])
+        for i, name in enumerate(titles):
+            if wrong := next((f.wrong for f in figures if (f.target, f.row) == (name, row.name) and f.wrong), ""):
+                marks[i] += " ‡"
+                losses.append(f"‡ {titles[name]}, {row.text}: {wrong}.")
+        shares = [[f.least_share for f in column if f.least_share is not None] for column in columns]
+        if any(shares):
+            fairness.append([row.text, *map(cell, shares)])
+        speeds.append([f"{row.text}, {row.unit}",
+                       *(cell([f.value for f in column], mark) for column, mark in zip(columns, marks))])
         used = [[f.cpu * 1e6 for f in column if f.cpu is not None] for column in columns]
         if any(used):
             costs.append([f"{row.text}, per {row.counted}", *map(cell, used)])
     lines = _table(titles, "speed", speeds)
     if marked:
         lines += ["", "†: other programs used more than a tenth of a core meanwhile, in every round."]
+    for loss in losses:
+        lines += ["", loss]
+    if fairness:
+        lines += ["", *_table(titles, "slowest mount / fastest mount", fairness)]
     if costs:
         lines += ["", *_table(titles, "CPU time of all its processes, µs", costs)]
     return "\n".join(lines)
@@ -77,7 +91,8 @@ def as_json(figures, failures, machine, versions):
         for name in versions:
             mine = [f for f in figures if (f.target, f.row) == (name, row.name)]
             if mine:
-                rounds = [{"value": f.value, "cpu_seconds": f.cpu, "disturbed": f.disturbed} for f in mine]
+                rounds = [{"value": f.value, "cpu_seconds": f.cpu, "disturbed": f.disturbed, "least_share": f.least_share,
+                           "wrong": f.wrong} for f in mine]
                 targets[name] = {"median": statistics.median(f.value for f in _telling(mine)), "rounds": rounds}
         if targets:
             rows.append({"row": row.name, "text": row.text, "unit": row.unit, "targets": targets})

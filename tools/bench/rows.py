@@ -23,6 +23,10 @@ class Row:
 
 
 _CHANGES = ("mkdir", "rmdir", "create", "rename", "unlink")
+_SHARING = (("append", "append", "append lines to one log"), ("ranges", "ranges", "write 64 KiB ranges of one file"),
+            ("sessions", "sessions", "lock, read and rewrite session files"), ("mail", "mail", "deliver mail"),
+            ("jobs", "jobs", "write, read and remove job files"), ("files", "small_files", "write small files in one directory"),
+            ("sqlite", "sqlite_readers", "select from one SQLite database"))
 
 # Rows of one work stand together, in the order in which it measures them.
 ROWS = (
@@ -62,5 +66,9 @@ ROWS = (
     Row("sqlite-delete", "SQLite transactions, rollback journal", "/s", "databases"),
     Row("sqlite-wal", "SQLite transactions, write-ahead log", "/s", "databases"),
     Row("seen", "another mount sees an overwrite", "ms", "overwrites"),
+    *(Row(f"shared-{name}", f"two mounts {text}", "/s", f"{work}_by_2") for name, work, text in _SHARING),
+    Row("follow-delay", "a follower sees a new line", "ms", "follow"),
+    Row("follow-busy", "a follower reads a busy log", "/s", "follow"),
+    *(Row(f"shared-{name}-by-8", f"eight mounts {text}", "/s", f"{work}_by_8") for name, work, text in _SHARING),
 )
 BY_NAME = {row.name: row for row in ROWS}

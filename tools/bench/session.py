@@ -1,6 +1,7 @@
 """What runs inside a world (world.py): starts one target, mounts it, measures, and says each figure as a line of JSON.
 
-Its only argument is the order: {"target": NAME, "works": [NAME…], "scale": NUMBER, "round_trip": SECONDS, "folder": PATH}.
+Its only argument is the order: {"target": NAME, "works": [NAME…], "scale": NUMBER, "folder": PATH}, with "round_trip",
+"node_round_trip" and "sync_delay" in seconds.
 """
 
 import json
@@ -12,6 +13,7 @@ import threading
 
 import link
 from processes import run
+from slow_sync import delayed_syncs
 from stage import Stage
 from targets import TARGETS
 from work import WORKS
@@ -28,6 +30,11 @@ def say(**message):
     print(json.dumps(message), flush=True)
 
 
+def has_link(order):
+    """The mounts need a network of their own also if only the servers' packets are delayed."""
+    return order["round_trip"] or order["node_round_trip"]
+
+
 def first_process(order):
     """Process 1 of the world: buries daemons that have ended, and ends with its standard input or with the measuring process.
 
@@ -40,8 +47,10 @@ def first_process(order):
     run("mount", "-t", "proc", "proc", "/proc")
     run("ip", "link", "set", "lo", "up")
     run("ip", "address", "add", f"{ADDRESS}/32", "dev", "lo")
-    if order["round_trip"]:
+    if has_link(order):
         link.connect(ADDRESS, order["round_trip"])
+    if order["node_round_trip"]:
+        link.separate_servers(ADDRESS, order["node_round_trip"])
     measuring = subprocess.Popen([sys.executable, "-B", __file__, json.dumps(order)], stdin=subprocess.DEVNULL)
 
     def end_with_input():
@@ -55,8 +64,9 @@ def first_process(order):
 
 
 def measure(order):
-    target = TARGETS[order["target"]](FOLDER, ADDRESS, link.ON_FAR_SIDE if order["round_trip"] else ())
-    target.start()
+    target = TARGETS[order["target"]](FOLDER, ADDRESS, link.ON_FAR_SIDE if has_link(order) else ())
+    with delayed_syncs(FOLDER, order["sync_delay"]):
+        target.start()
     stage = Stage(target, FOLDER, MACHINE, order["scale"], say)
     say(version=target.version())
     for work in order["works"]:

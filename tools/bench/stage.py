@@ -8,11 +8,15 @@ import time
 from processes import run
 from usage import Usage
 
+_MOUNTS_MAX = 8
+
 
 class Timing:
     """What the function that measures tells of a timed section."""
     count = 0  # How many operations, files or megabytes it was.
     seconds = None  # How long they took, if the section did other things as well.
+    shares = ()  # How many of the operations each mount did.
+    check = None  # This is called after the clock has stopped, and returns what is wrong with the files.
 
 
 class Stage:
@@ -20,7 +24,7 @@ class Stage:
 
     def __init__(self, target, private, machine, scale, say):
         self._target, self._machine, self._scale, self._say = target, machine, scale, say
-        self._points = [private / "mount", private / "other"]
+        self._points = [private / f"mount{i}" for i in range(_MOUNTS_MAX)]
         self.memory = private / "memory"
         self.folder = None
         self._mounted = []
@@ -56,11 +60,11 @@ class Stage:
                 break
         return done
 
-    def other_mount(self):
-        """`folder` as a second mount shows it."""
-        if self._points[1] not in self._mounted:
-            self._mount(self._points[1])
-        return self._points[1] / self.folder.name
+    def folders(self, mounts):
+        """`folder` as each of so many mounts shows it."""
+        for point in self._points[len(self._mounted):mounts]:
+            self._mount(point)
+        return [point / self.folder.name for point in self._points[:mounts]]
 
     def cold(self):
         """Empties all caches that can be emptied: by a fresh mount, the target's own way, and the kernel's."""
@@ -83,4 +87,6 @@ class Stage:
         servers, others = Usage(self._machine).since(before)
         # More than a tenth of a core, and 0.05 s on top, because the kernel counts CPU time coarsely.
         disturbed = others > passed / 10 + 0.05
-        self._say(row=row, count=timing.count, seconds=timing.seconds or passed, cpu=servers, disturbed=disturbed)
+        self._say(row=row, count=timing.count, seconds=timing.seconds or passed, cpu=servers, disturbed=disturbed,
+                  least_share=min(timing.shares) / max(*timing.shares, 1) if timing.shares else None,
+                  wrong=timing.check() if timing.check else "")

@@ -100,10 +100,18 @@ class Report(unittest.TestCase):
         row, = report.as_json(measured, [], {}, TITLES)["rows"]
         self.assertEqual([100, 5], [target["median"] for target in row["targets"].values()])
 
+    def test_lost_data_and_unequal_shares_are_shown(self):
+        figure = report.Figure("moosefs", "shared-append", 100, None, least_share=0.5, wrong="3 of 9 lines are missing or wrong")
+        lines = report.markdown([figure], {"moosefs": "MooseFS"}).splitlines()
+        self.assertIn("| two mounts append lines to one log, /s | 100 ‡ |", lines)
+        self.assertIn("‡ MooseFS, two mounts append lines to one log: 3 of 9 lines are missing or wrong.", lines)
+        self.assertIn("| two mounts append lines to one log | 0.50 |", lines)
+
     def test_json_has_every_round(self):
         measured = [*figures("seen", "chordfs", 3, 1, 2), *figures("mkdir", "chordfs", 100, cpu=0.5)]
         mkdir, seen = report.as_json(measured, [], {}, {"chordfs": "1.0", "moosefs": "3.0"})["rows"]
-        self.assertEqual({"chordfs": {"median": 100, "rounds": [{"value": 100, "cpu_seconds": 0.5, "disturbed": False}]}},
+        self.assertEqual({"chordfs": {"median": 100, "rounds": [{"value": 100, "cpu_seconds": 0.5, "disturbed": False,
+                                                                 "least_share": None, "wrong": ""}]}},
                          mkdir["targets"])
         chordfs = seen["targets"]["chordfs"]
         self.assertEqual((2, [3, 1, 2]), (chordfs["median"], [each["value"] for each in chordfs["rounds"]]))

@@ -8,8 +8,9 @@ from work.existing import existing, shared
 from work.files import files
 from work.names import names, names_by_4
 from work.overwrites import overwrites
+from work.sharing import SHARING, follow
 from work.streams import streams, streams_by_4
 from work.trees import trees
 
 WORKS = {work.__name__: work for work in (names, names_by_4, files, trees, existing, shared, directory, streams, streams_by_4,
-                                          copies, blocks, databases, overwrites)}
+                                          copies, blocks, databases, overwrites, follow)} | SHARING

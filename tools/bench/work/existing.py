@@ -62,7 +62,7 @@ def existing(stage: Stage) -> None:
 
 def shared(stage: Stage) -> None:
     stage.cold()
-    folders = (stage.folder, stage.other_mount())
+    folders = stage.folders(2)
 
     def fill(mount: int) -> int:
         return int(stage.repeat(create, [folders[mount] / f"{mount}-{i}" for i in range(stage.scaled(1000))], 5))

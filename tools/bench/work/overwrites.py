@@ -6,7 +6,7 @@ from work.files import read
 
 
 def overwrites(stage):
-    here, there = stage.folder / "file", stage.other_mount() / "file"
+    here, there = (folder / "file" for folder in stage.folders(2))
     waited = 0.0
 
     def write(text):
