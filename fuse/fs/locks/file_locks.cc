@@ -76,7 +76,7 @@ awaitable<Result<bool>> FileLocks::set(std::shared_ptr<OpenFile> file, wire::Fil
     Asking asking(inode, owner, file.get());
     // What was written before the lock is committed before it. Later it could overwrite what others have written under
     // their locks.
-    if (may_downgrade && core_.inodes.has_kernel()) co_await core_.inodes.drop_pages(inode->ino);
+    if (may_downgrade) co_await write_back_mappings(*inode);
     auto written = inode->writing.unsent().empty() ? Result<void>() : co_await writes_.commit(inode);
     step.mutable_lock()->set_mapped(inode->locks.is_mapped());
     if (written) answer = co_await lock_or_wait(file, std::move(step), std::move(interruption));
@@ -114,10 +114,9 @@ awaitable<Result<wire::Answer>> FileLocks::lock_or_wait(std::shared_ptr<OpenFile
 
 // ---- Unlocking ----
 
-awaitable<Result<void>> FileLocks::write_back(std::shared_ptr<InodeState> inode, WriteBehind::After after) {
+awaitable<void> FileLocks::write_back_mappings(const InodeState& inode) {
   // FUSE tells of no mapping and has no request to write pages back, but the kernel does that before it drops them.
-  if (core_.inodes.has_kernel()) co_await core_.inodes.drop_pages(inode->ino);
-  co_return co_await writes_.commit(std::move(inode), after);
+  if (core_.inodes.has_kernel() && inode.write_handles > 0) co_await core_.inodes.drop_pages(inode.ino);
 }
 
 awaitable<Result<void>> FileLocks::unlock(std::shared_ptr<OpenFile> file, wire::FileLock lock) {
@@ -128,7 +127,8 @@ awaitable<Result<void>> FileLocks::unlock(std::shared_ptr<OpenFile> file, wire::
   if (was_kept) co_return Result<void>();
   // The next holder must see what was written under this lock. If that cannot be committed, the lock stays: a later
   // commit would change the file while the next holder has it.
-  CO_TRY_VOID(co_await write_back(inode, WriteBehind::After::done));
+  co_await write_back_mappings(*inode);
+  CO_TRY_VOID(co_await writes_.commit(inode, WriteBehind::After::done));
   CO_TRY_VOID(file->usable());
   lock.set_mapped(inode->locks.is_mapped());
   const auto owner = owner_of(lock);

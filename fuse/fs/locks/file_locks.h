@@ -78,8 +78,8 @@ class FileLocks {
   awaitable<void> hand_over_until_done(std::shared_ptr<InodeState> inode);
 
   // Given up (file_locks.cc).
-  /// Commits what programs have written, also through mappings, before another mount can get a lock of the file.
-  awaitable<Result<void>> write_back(std::shared_ptr<InodeState> inode, WriteBehind::After after);
+  /// Makes the kernel write back dirty pages of shared mappings. Without a writable handle there can be none.
+  awaitable<void> write_back_mappings(const InodeState& inode);
   awaitable<Result<void>> unlock(std::shared_ptr<OpenFile> file, wire::FileLock lock);
   awaitable<Result<void>> give_up(std::shared_ptr<InodeState> inode, LockOwner owner);
   class GivingUp;

@@ -117,7 +117,8 @@ awaitable<Result<void>> FileLocks::hand_over(std::shared_ptr<InodeState> inode) 
   const GivingUp under_way(*this, inode->ino, kKeeper);
   const auto session = core_.session.number();
   // The next holder must see what was written under these locks.
-  CO_TRY_VOID(co_await write_back(inode, WriteBehind::After::goes_on));
+  co_await write_back_mappings(*inode);
+  CO_TRY_VOID(co_await writes_.commit(inode));
   wire::Step last;
   *last.mutable_set_lock() = whole_file(inode->ino, kKeeper);
   auto transaction = transaction_of(core_.client, inode->ino, std::move(last));
