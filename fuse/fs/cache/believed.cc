@@ -46,7 +46,17 @@ awaitable<void> Believed::wait_for(Ino ino) {
   if (left > Duration()) co_await client_.runtime().sleep(left);
 }
 
-awaitable<void> Believed::moved(Ino ino, Ino from) {
+bool Believed::follow_move(Ino ino, const EntryPlace& to) {
+  const auto end = until(ino);
+  const auto left = end - client_.runtime().now();
+  if (left <= Duration()) return true;
+  if (!answers_.will_know(to, ino, left)) return false;
+  auto& directory = told_[to.dir];
+  directory.until = std::max(directory.until, end);
+  return true;
+}
+
+awaitable<void> Believed::wait_after_move(Ino ino, Ino from) {
   files_[from].doubted_until = client_.runtime().now() + kDoubtedFor;
   co_await wait_for(ino);
 }

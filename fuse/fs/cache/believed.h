@@ -36,11 +36,11 @@ class Believed {
   /// Of an inode that was just asked about: for how long its name in `dir` and its attributes may be believed. `dir` 0:
   /// only the attributes, and only those of a directory. 0: not at all.
   Duration tell(const wire::Attr& attr, Ino dir, const std::string& name);
-  /// This mount has moved an inode out of the directory. The kernel goes on believing what it knew, now of the new
-  /// name. This mount may have no lease there, and would not hear when another one changes it. So this returns when the
-  /// kernel believes nothing of it any more. From then on the kernel has to ask for the names of files in the
-  /// directory, and those that are moved next are not waited for.
-  awaitable<void> moved(Ino ino, Ino from);
+  /// This mount has moved an inode to another directory, where the kernel's dentry keeps its timeout. Returns true if
+  /// that has expired, or if the new name is leased: then a recall of the directory waits for the timeout.
+  bool follow_move(Ino ino, const EntryPlace& to);
+  /// Waits for the timeout instead. For a while the files of `from` get none, so that further moves need not wait.
+  awaitable<void> wait_after_move(Ino ino, Ino from);
   /// Another mount is about to change it. False: wait_for() it.
   bool recalled(Ino ino);
   awaitable<void> wait_for(Ino ino);

@@ -421,11 +421,18 @@ awaitable<Result<void>> Namespace::rename(RenameAsk ask, Caller remover, std::op
     if (ask.from.dir != ask.to.dir) {
       quotas_.moved(source.ino);
       quotas_.moved(target.ino);
-      co_await core_.believed.moved(source.ino, ask.from.dir);
-      if (ask.how == Rename::exchange) co_await core_.believed.moved(target.ino, ask.to.dir);
+      co_await cover_moved_dentry(source.ino, ask.from.dir, ask.to);
+      if (ask.how == Rename::exchange) co_await cover_moved_dentry(target.ino, ask.to.dir, ask.from);
     }
     co_return Result<void>();
   }
+}
+
+awaitable<void> Namespace::cover_moved_dentry(Ino ino, Ino from, EntryPlace to) {
+  if (core_.believed.follow_move(ino, to)) co_return;
+  // A rename across arcs brings no lease, but a lookup does.
+  if (core_.metadata.is_leased(to.dir)) std::ignore = co_await attributes_.entry(to);
+  if (!core_.believed.follow_move(ino, to)) co_await core_.believed.wait_after_move(ino, from);
 }
 
 awaitable<Result<void>> Namespace::check_ancestors(RenameAsk ask, Found source, Found target) {

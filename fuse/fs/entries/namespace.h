@@ -53,6 +53,8 @@ class Namespace {
   /// the mount may be cut off before its next renewal.
   void assert_open(Ino ino);
   awaitable<Result<void>> check_ancestors(RenameAsk ask, Found source, Found target);
+  /// Returns when no other mount can change the new name while the kernel still caches it.
+  awaitable<void> cover_moved_dentry(Ino ino, Ino from, EntryPlace to);
   awaitable<Result<bool>> lies_below(Ino dir, Ino ancestor);
 
   awaitable<Result<void>> check_not_snapshots(const EntryPlace& place);
