@@ -193,6 +193,9 @@ awaitable<Result<Opened>> FileSystem::open(Ino ino, CallNumber call, Access acce
 awaitable<Result<Bytes>> FileSystem::read(Handle handle, std::uint64_t offset, std::size_t size, Destination to) {
   return impl_->files.read(handle, offset, size, to);
 }
+void FileSystem::note_direct_io(Handle handle) {
+  impl_->files.note_direct_io(handle);
+}
 awaitable<Result<void>> FileSystem::check_usable(Handle handle) {
   CO_TRY_VOID(co_await impl_->files.usable(handle));
   co_return Result<void>();

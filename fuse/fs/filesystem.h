@@ -88,6 +88,8 @@ class FileSystem {
   awaitable<Result<Opened>> open(Ino ino, CallNumber call = 0, Access access = Access::read_write);
   awaitable<Result<Bytes>> read(Handle handle, std::uint64_t offset, std::size_t size,
                                 Destination to = Destination::page_cache);
+  /// The handle's writes bypass the page cache. The caller drops the pages from each write's offset on.
+  void note_direct_io(Handle handle);
   /// Fails if the handle's file has lost locks or data.
   awaitable<Result<void>> check_usable(Handle handle);
   struct ReadOnlyFile {

@@ -71,7 +71,8 @@ awaitable<Result<void>> WriteBehind::append(std::shared_ptr<OpenFile> file, std:
   inode->appending.part_came(rest > 0 ? core_.runtime().now() + kRestWaitMax : Time{});
   const auto first = inode->writing.last_change() + 1;
   take(inode, end, bytes, call, true);
-  if (end != expected) core_.inodes.invalidate_pages(inode->ino);
+  // A direct write has put nothing into the page cache, and its caller drops the pages from `expected` on.
+  if (file->is_direct ? end < expected : end != expected) core_.inodes.invalidate_pages(inode->ino);
   if (rest == kRestUnknown) inode->writing.acknowledged();
   if (rest > 0) co_return Result<void>();
   co_return co_await end_write(inode, {first, end, bytes.size(), source}, call);

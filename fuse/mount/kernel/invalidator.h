@@ -65,6 +65,10 @@ class Invalidator {
   /// of them through memory is written back first and not over it, and after it. Reads of them that are under way are
   /// to be done again (Locked::is_old). Returns at once if the kernel has no such pages, as most logs have none.
   awaitable<void> drop_pages_from(Ino ino, std::uint64_t offset);
+  /// The file has just been created, so the kernel has no pages of it.
+  void note_new_file(Ino ino) {
+    if (!without_pages_.contains(ino) && !files_.contains(ino)) without_pages_.put(ino, 0);
+  }
   /// What the kernel believes of its attributes may be old. Only while a call on it is served.
   void forget_attributes(Ino ino) {
     if (!ending_) kernel_.forget(ino);

@@ -153,10 +153,10 @@ awaitable<void> Operations::rename(Request request, Ino dir, std::string name, I
                                         request.number(), caller_of(request)));
 }
 
-/// Files that are opened only to append are written past the kernel's pages. Through them the kernel would split a
-/// write(2) at pages that are not cached, and another mount could append something in between.
+/// Write-only handles bypass the page cache. That saves a copy, and a request for security.capability before each write.
+/// The kernel would also split an append at pages that are not cached, and another mount could append in between.
 static bool writes_past_pages(const fuse_file_info& info) {
-  return (info.flags & O_ACCMODE) == O_WRONLY && (kDirectIoForWriteOnly || (info.flags & O_APPEND));
+  return (info.flags & O_ACCMODE) == O_WRONLY;
 }
 
 void Operations::inherit(const Unanswered& requests) {
@@ -174,6 +174,7 @@ void Operations::describe(fuse_file_info& info, const Opened& opened, CallNumber
     head.set_call(call);
     head.set_past_pages(opened.handle);
     past_pages_[opened.handle] = memos_.put(head);
+    files_.note_direct_io(opened.handle);
   }
   // The kernel is to report every close(2), also of a file opened only to read, because the process's locks end with
   // it.
@@ -189,6 +190,7 @@ awaitable<void> Operations::create(Request request, Ino dir, std::string name, N
   const auto caller = caller_of(request);
   for (;;) {
     auto made = co_await files_.create(dir, name, object, caller, request.number());
+    if (made) invalidator_.note_new_file(made->attr.ino());
     if (made) co_return co_await reply_created(std::move(request), *std::move(made), info);
     if (made.code() != Errc::exists || (info.flags & O_EXCL)) co_return request.fail(made.error());
     auto opened = co_await open_existing(request, dir, name, info.flags);

@@ -24,8 +24,6 @@
 
 namespace chordfs::mount {
 
-/// Write-only opens could bypass the page cache, which doubles the speed of large writes; off until measured here.
-inline constexpr bool kDirectIoForWriteOnly = false;
 inline constexpr std::size_t kLookedUpInMax = 64;
 /// A lock that somebody holds is tried again, each time after three times as long. The sum must exceed the time that a
 /// distant mount takes to release it.

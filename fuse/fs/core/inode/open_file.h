@@ -16,6 +16,7 @@ struct OpenFile {
   Failures::Mark reported = 0;  ///< The program has heard of the failures until then.
   Failures::Mark reported_by_unlock = 0;
   bool is_read_only = false;
+  bool is_direct = false;  ///< Its writes bypass the page cache.
   ReadAhead ahead;
 
   /// io_error once something that this handle's program may have written or locked is lost.
