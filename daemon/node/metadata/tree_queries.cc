@@ -67,6 +67,14 @@ awaitable<Result<Reply>> TreeService::query(wire::ArcQuery request, Duration wit
   if (request.query().get_inode().open() && request.session() != 0)
     open_files_.opened(arc, request.query().get_inode().ino(), request.session(), runtime_.now());
   auto until = runtime_.now() + within;
+  // While the file changes, the answer would come without a lease.
+  std::optional<InodeQueue::Ticket> ticket;
+  const auto& get = request.query().get_inode();
+  const bool precedes_read = get.ino() != 0 && !get.parent_only() && !get.with_xattrs();
+  if (precedes_read && request.session() != 0 && queue_.is_in_use(get.ino())) {
+    ticket.emplace(queue_, get.ino(), request.session(), InodeQueue::Mode::read);
+    CO_TRY_VOID(co_await wait_for_turn(arc, *ticket, until));
+  }
   for (;;) {
     auto mark = leases_.mark(arc, request.lease());
     // What the leader answers without asking its majority renews no lease.
@@ -77,7 +85,7 @@ awaitable<Result<Reply>> TreeService::query(wire::ArcQuery request, Duration wit
     // Tools without a session see what is committed, and do not wait for a file's writer.
     if (request.session() != 0 && !planted(Defect::writer_not_waited_for))
       if (auto written = written_elsewhere(request, answer)) {
-        CO_TRY_VOID(co_await wait_for_writer(arc, std::move(*written), until));
+        CO_TRY_VOID(co_await queue_behind(arc, std::move(*written), request.session(), InodeQueue::Mode::read, ticket, until));
         continue;
       }
     // A program may act on the answer that there is no lock, so the silent holder must be fenced first.
@@ -90,12 +98,14 @@ awaitable<Result<Reply>> TreeService::query(wire::ArcQuery request, Duration wit
       continue;
     if (static_cast<Errc>(answer.error()) != Errc::locked) {
       if (request.lease() != 0) grant(request, mark, answer);
+      if (ticket && precedes_read) ticket->hold();
       Reply reply;
       *reply.header.mutable_query() = std::move(answer);
       co_return reply;
     }
     if (runtime_.now() >= until)
       co_return Error{Errc::busy, "the requested metadata is locked by a transaction in progress"};
+    ticket.reset();
     co_await wait_for_change(arc);
   }
 }

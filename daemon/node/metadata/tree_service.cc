@@ -29,6 +29,20 @@ bool revives(const wire::Step& step) {
   return step.link().revives();
 }
 
+/// A recall waits for the mount's journal, so its changes must never wait behind a recall.
+bool is_from_journal(const wire::Part& part) {
+  return !part.owned().empty() || part.quiet() || part.replay();
+}
+
+/// Returns the inode in whose queue the transaction waits before it is proposed, or 0.
+std::uint64_t queued_inode(const wire::Transaction& transaction) {
+  if (!is_alone(transaction) || is_from_journal(transaction.parts(0))) return 0;
+  for (const auto& step : transaction.parts(0).steps())
+    if (step.commit().may_queue() || step.has_set_attr() || step.has_allocate() || step.has_reserve())
+      return changed_inode(step);
+  return 0;
+}
+
 bool unlinks_file(const wire::Step& step) {
   return step.has_unlink() && step.unlink().kind() != wire::UnlinkInode::MUST_BE_DIRECTORY;
 }
@@ -81,6 +95,7 @@ awaitable<void> TreeService::stop() {
 
 void TreeService::do_chores() {
   leases_.expire();
+  queue_.expire();
   locks_.expire();
   open_files_.expire(runtime_.now());
   for (auto* job : jobs_) job->tick();
@@ -89,6 +104,7 @@ void TreeService::do_chores() {
 void TreeService::began_to_lead(ArcNumber arc) {
   open_files_.drop(arc);
   leases_.began_to_lead(arc);
+  queue_.forget_writers();
   locks_.drop(arc);
   for (auto* job : jobs_) job->began_to_lead(arc);
   tasks_.spawn("look around in a new arc", look_around(arc));
@@ -118,8 +134,12 @@ awaitable<Result<wire::Answer>> TreeService::propose(ArcNumber arc, wire::Operat
   const bool notes_sums = operation.has_note_sums(), puts_settings = operation.has_put_settings();
   // These change how much is in the trash, which `df` shows.
   const bool moves_orphans = operation.has_purge() || std::ranges::any_of(operation.execute().steps(), revives);
+  std::vector<wire::EndWriting> ends;
+  for (const auto& step : operation.execute().steps())
+    if (step.has_end_writing() && queue_.is_in_use(step.end_writing().ino())) ends.push_back(step.end_writing());
   operation.set_now(clock_.now());
   auto answer = co_await chordfs::propose(runtime_, arcs_, arc, std::move(operation), within);
+  if (answer && answer->error() == 0) note_writers(*answer, ends);
   if (prepares && answer.code() == Errc::timed_out) transactions_.unanswered(arc);
   // Also without an answer: the operation may have happened, and have filled the outbox.
   if (!answer || answer->pending_outbox()) outboxes_.expect(arc);
@@ -129,6 +149,13 @@ awaitable<Result<wire::Answer>> TreeService::propose(ArcNumber arc, wire::Operat
   if (moves_orphans) trash_.look_at(arc);
   if (puts_settings) settings_.look();
   co_return answer;
+}
+
+void TreeService::note_writers(const wire::Answer& answer, const std::vector<wire::EndWriting>& ends) {
+  bool has_ended = false;
+  for (const auto& attr : answer.attrs()) has_ended |= queue_.note(attr);
+  for (const auto& end : ends) has_ended |= queue_.note(end);
+  if (has_ended) leases_.wake_waiters();
 }
 
 // ---- Transactions ----
@@ -179,18 +206,32 @@ awaitable<Result<Reply>> TreeService::change_when_free(ArcNumber arc, wire::Tran
   const bool requests = std::ranges::any_of(wanted.parts(0).steps(), requests_delegation);
   const auto lock = std::ranges::find_if(wanted.parts(0).steps(), &wire::Step::has_set_lock);
   const auto locked = lock == wanted.parts(0).steps().end() ? 0 : lock->set_lock().ino();
+  const auto queued = queued_inode(wanted);
+  std::optional<InodeQueue::Ticket> ticket;
   for (;;) {
+    if (queued != 0 && !ticket) {
+      ticket.emplace(queue_, queued, session, InodeQueue::Mode::change);
+      CO_TRY_VOID(co_await wait_for_turn(arc, *ticket, until));
+    }
     if (locked != 0) CO_TRY_VOID(revoker_.renew(arc, session));
     auto transaction = wanted;
     sessions_.end_silent_grants(session, *transaction.mutable_parts(0));
-    if (is_alone(transaction)) let_others_go_first(arc, session, *transaction.mutable_parts(0));
+    if (is_alone(transaction)) let_others_go_first(arc, session, ticket && ticket->has_turn(), *transaction.mutable_parts(0));
     if (requests) drop_busy_requests(session, *transaction.mutable_parts(0));
     CO_TRY(auto answer, co_await change_when_recalled(std::move(transaction), request.identity(), changer));
     const auto error = tree::error_of(answer);
     if (error == Errc::being_written) {
-      CO_TRY_VOID(co_await wait_for_writer(arc, std::move(*answer.mutable_written()), until));
+      auto& written = *answer.mutable_written();
+      CO_TRY_VOID(co_await (is_from_journal(wanted.parts(0))
+                                ? wait_for_writer(arc, std::move(written), until)
+                                : queue_behind(arc, std::move(written), session, InodeQueue::Mode::change, ticket, until)));
     } else if (error != Errc::locked) {
       if (error == Errc::ok) locks_.applied(arc, session, wanted.parts(0));
+      if (error == Errc::ok && ticket && ticket->is_writer() && wanted.parts(0).steps(0).has_commit()) {
+        ticket->hold();
+        answer.set_contended(ticket->is_contended());
+      }
+      ticket.reset();
       // The arc remembers this refusal, so the mount has to ask again under another number.
       if (error == Errc::would_block && co_await revoker_.revoke_if_silent(arc, locked, answer.blocker()))
         answer = tree::refusal(Errc::stale, "the conflicting lock was revoked");
@@ -199,17 +240,19 @@ awaitable<Result<Reply>> TreeService::change_when_free(ArcNumber arc, wire::Tran
     } else if (runtime_.now() >= until) {
       co_return Error{Errc::busy, "the metadata is locked by another transaction in progress"};
     } else {
+      ticket.reset();
       co_await wait_until_free(arc, session, *wanted.mutable_parts(0));
     }
   }
 }
 
-void TreeService::let_others_go_first(ArcNumber arc, Session session, wire::Part& part) {
+void TreeService::let_others_go_first(ArcNumber arc, Session session, bool has_turn, wire::Part& part) {
   locks_.put_in_line(arc, session, part);
   // A mount has applied its journal already, and relies on the same result here.
   if (!part.owned().empty()) return;
   for (auto& step : *part.mutable_steps())
-    if (step.has_commit()) step.mutable_commit()->set_others_wait(leases_.is_waited_for(step.commit().ino()));
+    if (step.has_commit())
+      step.mutable_commit()->set_others_wait(!has_turn && queue_.has_waiters(step.commit().ino(), session));
 }
 
 awaitable<Result<wire::Answer>> TreeService::change_when_recalled(wire::Transaction transaction,

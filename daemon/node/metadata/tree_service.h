@@ -31,6 +31,7 @@
 #include "daemon/node/transactions/splitter.h"
 #include "daemon/node/transactions/transactions.h"
 #include "proto/client/ring_client.h"
+#include "daemon/node/sessions/inode_queue.h"
 
 namespace chordfs {
 
@@ -79,6 +80,7 @@ class TreeService {
   awaitable<void> look_around(ArcNumber arc);
   /// Commits an entry in the log of an arc led here, and starts the work that the answer says is left to do.
   awaitable<Result<wire::Answer>> propose(ArcNumber arc, wire::Operation operation, Duration within = kAnswerWithin);
+  void note_writers(const wire::Answer& answer, const std::vector<wire::EndWriting>& ends);
   /// propose(), for the parts.
   Propose proposer();
 
@@ -96,7 +98,7 @@ class TreeService {
   awaitable<Result<wire::Answer>> mark_directory(wire::Part part, Duration within);
   Result<void> check_parts(const wire::Transaction& transaction) const;
   /// Notes in the steps where other sessions wait for the same lock or file.
-  void let_others_go_first(ArcNumber arc, Session session, wire::Part& part);
+  void let_others_go_first(ArcNumber arc, Session session, bool has_turn, wire::Part& part);
 
   /// What the leader of another arc asks for: to prepare a part of its transaction, or to note what partitions have.
   awaitable<Result<wire::Answer>> propose_when_recalled(ArcNumber arc, wire::Operation operation,
@@ -138,6 +140,12 @@ class TreeService {
   /// Another session may have written to this file what it has not committed. Returns once it has, or after a moment;
   /// the request is then to be tried again. Errors: timed_out after `until`.
   awaitable<Result<void>> wait_for_writer(ArcNumber arc, wire::Attr file, Time until);
+  /// Returns when the request may go on: it has its turn and the file has no writer, or its session is the writer.
+  /// Errors: timed_out after `until`.
+  awaitable<Result<void>> wait_for_turn(ArcNumber arc, InodeQueue::Ticket& ticket, Time until);
+  /// A request has met this writer. It queues if that is of a file, and else waits as wait_for_writer() does.
+  awaitable<Result<void>> queue_behind(ArcNumber arc, wire::Attr written, Session session, InodeQueue::Mode mode,
+                                       std::optional<InodeQueue::Ticket>& ticket, Time until);
   /// Returns true if one of the locks that a query has found was revoked, because its holder is silent.
   awaitable<bool> revoke_silent_holder(ArcNumber arc, std::uint64_t ino, const wire::QueryAnswer& found);
 
@@ -151,6 +159,7 @@ class TreeService {
   LockService locks_;
   OpenFiles open_files_;
   Leases leases_;
+  InodeQueue queue_{runtime_};
   Transactions transactions_;
   SessionWatch sessions_;
   LockRevoker revoker_;

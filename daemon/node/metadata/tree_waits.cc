@@ -4,11 +4,16 @@
 #include "daemon/node/metadata/tree_service.h"
 #include "daemon/node/shared/propose.h"
 #include "proto/wire/steps.h"
+#include "proto/base/reached.h"
 
 namespace chordfs {
 
 namespace {
 constexpr Duration kLockPause = 50ms;
+
+Error timed_out_behind_writer(std::uint64_t ino) {
+  return {Errc::timed_out, fmt::format("inode {:x}: timed out waiting for the mount that writes it to flush its data", ino)};
+}
 }  // namespace
 
 awaitable<void> TreeService::wait_for_change(ArcNumber number) {
@@ -66,12 +71,46 @@ awaitable<Result<void>> TreeService::wait_for_writer(ArcNumber arc, wire::Attr f
     co_return Result<void>();
   }
   // The writer lives and has much to send, or has just died. Both end soon, so the client is told to ask again.
-  if (runtime_.now() >= until)
-    co_return Error{
-        Errc::timed_out,
-        fmt::format("inode {:x}: timed out waiting for the mount that writes it to flush its data", file.ino())};
+  if (runtime_.now() >= until) co_return timed_out_behind_writer(file.ino());
   co_await leases_.wait_for_letting_go();
   co_return Result<void>();
+}
+
+awaitable<Result<void>> TreeService::wait_for_turn(ArcNumber arc, InodeQueue::Ticket& ticket, Time until) {
+  for (;;) {
+    if (!arcs_.leads(arc)) co_return arcs_.not_owner(arc);
+    if (ticket.is_writer()) co_return Result<void>();
+    const bool has_turn = ticket.take_turn();
+    const bool is_held = runtime_.now() < ticket.held_until();
+    if (has_turn && !is_held && ticket.writer() == nullptr) co_return Result<void>();
+    Result<void> waited;
+    if (has_turn && !is_held) {
+      ticket.note_recall();
+      waited = co_await wait_for_writer(arc, *ticket.writer(), until);
+    } else if (runtime_.now() >= until) {
+      waited = timed_out_behind_writer(ticket.ino());
+    } else {
+      REACHED_IF(!has_turn, "request waits in the inode's queue");
+      REACHED_IF(has_turn && ticket.writer() != nullptr, "recall waits for the writer's hold time");
+      co_await ticket.wait_until(has_turn ? std::min(ticket.held_until(), until) : until);
+    }
+    if (waited) continue;
+    ticket.keep_place();
+    co_return waited;
+  }
+}
+
+awaitable<Result<void>> TreeService::queue_behind(ArcNumber arc, wire::Attr written, Session session,
+                                                  InodeQueue::Mode mode, std::optional<InodeQueue::Ticket>& ticket,
+                                                  Time until) {
+  if (written.type() != wire::FILE_REGULAR) {
+    ticket.reset();
+    co_return co_await wait_for_writer(arc, std::move(written), until);
+  }
+  if (runtime_.now() >= until) co_return timed_out_behind_writer(written.ino());
+  if (!ticket || ticket->ino() != written.ino()) ticket.emplace(queue_, written.ino(), session, mode);
+  queue_.note(written);
+  co_return co_await wait_for_turn(arc, *ticket, until);
 }
 
 }  // namespace chordfs

@@ -369,11 +369,6 @@ bool Leases::keeper_is_overdue(std::uint64_t ino, Session keeper) {
   return now >= waiting.since + kWriterFlushMax;
 }
 
-bool Leases::is_waited_for(std::uint64_t ino) const {
-  const auto first = writings_.lower_bound({ino, 0});
-  return first != writings_.end() && first->first.first == ino;
-}
-
 bool Leases::is_silent(Session session) const {
   const auto silent = silent_.find(session);
   return silent != silent_.end() && runtime_.now() >= silent->second + kWriterGrace;

@@ -122,10 +122,9 @@ class Leases {
   bool is_silent(Session session) const;
   /// Returns true if the session had no lease here when it was last waited for.
   bool is_unheard(Session session) const { return silent_.contains(session); }
-  /// A request waits for its writer.
-  bool is_waited_for(std::uint64_t ino) const;
   /// Waits until a mount has let go of something, but only for a moment.
   awaitable<void> wait_for_letting_go();
+  void wake_waiters() { let_go_.notify_all(); }
   /// Returns when the mounts that had leases from the arc's previous leader have had time to find this one.
   Time mounts_known_from(ArcNumber arc) const;
   /// Asks all mounts with leases here to flush. Returns when each has, or has been silent for `silence`, or at `until`.

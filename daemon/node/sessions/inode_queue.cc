@@ -1,0 +1,136 @@
+#include "daemon/node/sessions/inode_queue.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "proto/base/reached.h"
+#include "proto/client/leases.h"
+
+namespace chordfs {
+
+namespace {
+constexpr int kHoldPerHandover = 4;
+constexpr Duration kPlaceKeptFor = 1s;
+}  // namespace
+
+InodeQueue::Ticket::Ticket(InodeQueue& owner, std::uint64_t ino, Session session, Mode mode)
+    : owner_(owner), ino_(ino), queue_(owner.queues_[ino]) {
+  auto& waiters = queue_.waiters;
+  place_ = std::ranges::find_if(waiters, [&](const auto& one) { return one.absent_since && one.session == session; });
+  REACHED_IF(place_ != waiters.end(), "retry gets its place in the inode's queue");
+  if (place_ == waiters.end()) place_ = waiters.emplace(waiters.end());
+  *place_ = {.session = session, .mode = mode};
+  if (const auto last = std::exchange(queue_.last_joined, session); last != 0 && last != session)
+    queue_.contended_until = owner_.runtime_.now() + kContendedFor;
+}
+
+InodeQueue::Ticket::~Ticket() {
+  if (!place_->absent_since) queue_.waiters.erase(place_);
+  queue_.changed.notify_all();
+  if (owner_.is_idle(queue_)) owner_.queues_.erase(ino_);
+}
+
+bool InodeQueue::Ticket::take_turn() {
+  if (place_->has_turn) return true;
+  bool is_ahead = true;
+  for (const auto& other : queue_.waiters) {
+    is_ahead = is_ahead && &other != &*place_;
+    const bool conflicts = other.session != place_->session && (other.mode == Mode::change || place_->mode == Mode::change);
+    if (conflicts && !other.absent_since && (is_ahead || other.has_turn)) return false;
+  }
+  return place_->has_turn = true;
+}
+
+bool InodeQueue::Ticket::has_turn() const {
+  return place_->has_turn;
+}
+
+bool InodeQueue::Ticket::is_writer() const {
+  return queue_.file.writer() == place_->session;
+}
+
+const wire::Attr* InodeQueue::Ticket::writer() const {
+  return queue_.file.writer() != 0 ? &queue_.file : nullptr;
+}
+
+Time InodeQueue::Ticket::held_until() const {
+  const bool conflicts = queue_.holder != place_->session && (writer() != nullptr || place_->mode == Mode::change);
+  return conflicts ? queue_.held_until : Time();
+}
+
+bool InodeQueue::Ticket::is_contended() const {
+  return owner_.runtime_.now() < queue_.contended_until || owner_.has_waiters(ino_, place_->session);
+}
+
+awaitable<bool> InodeQueue::Ticket::wait_until(Time until) {
+  return queue_.changed.wait_for(owner_.runtime_, until - owner_.runtime_.now());
+}
+
+void InodeQueue::Ticket::note_recall() {
+  const auto now = owner_.runtime_.now();
+  queue_.recalled_at = queue_.recalled_at.value_or(now);
+  queue_.contended_until = now + kContendedFor;
+}
+
+void InodeQueue::Ticket::hold() {
+  if (!place_->has_turn) return;
+  const auto now = owner_.runtime_.now();
+  if (place_->mode == Mode::read) {
+    const auto is_change = [](const auto& one) { return one.mode == Mode::change; };
+    if (is_writer() || std::ranges::none_of(queue_.waiters, is_change)) return;
+    queue_.held_until = now + kReaderHold;
+  } else {
+    if (const auto recalled_at = std::exchange(queue_.recalled_at, {})) queue_.handover = now - *recalled_at;
+    if (!is_contended()) return;
+    queue_.held_until = now + std::clamp(kHoldPerHandover * queue_.handover, kWriterHoldMin, kWriterHoldMax);
+  }
+  queue_.holder = place_->session;
+}
+
+void InodeQueue::Ticket::keep_place() {
+  place_->absent_since = owner_.runtime_.now();
+}
+
+bool InodeQueue::has_waiters(std::uint64_t ino, Session other_than) const {
+  const auto queue = queues_.find(ino);
+  return queue != queues_.end() && std::ranges::any_of(queue->second.waiters, [other_than](const auto& one) {
+           return one.session != other_than && !one.absent_since;
+         });
+}
+
+bool InodeQueue::set_file(Queue& queue, const wire::Attr& file) {
+  const auto before = queue.file.writer();
+  queue.file = file;
+  if (before == file.writer()) return false;
+  if (before != 0) queue.held_until = {};
+  queue.changed.notify_all();
+  return before != 0 && queue.recalled_at;
+}
+
+bool InodeQueue::note(const wire::Attr& file) {
+  const auto queue = queues_.find(file.ino());
+  if (queue == queues_.end() || file.type() != wire::FILE_REGULAR) return false;
+  return file.version() >= queue->second.file.version() && set_file(queue->second, file);
+}
+
+bool InodeQueue::note(const wire::EndWriting& end) {
+  const auto queue = queues_.find(end.ino());
+  if (queue == queues_.end()) return false;
+  auto file = queue->second.file;
+  if (file.writer() != end.writer() || file.written_as() != end.written_as()) return false;
+  file.clear_writer();
+  return set_file(queue->second, file);
+}
+
+void InodeQueue::forget_writers() {
+  for (auto& [ino, queue] : queues_) set_file(queue, {});
+}
+
+void InodeQueue::expire() {
+  const auto before = runtime_.now() - kPlaceKeptFor;
+  for (auto& [ino, queue] : queues_)
+    std::erase_if(queue.waiters, [before](const auto& one) { return one.absent_since && *one.absent_since < before; });
+  std::erase_if(queues_, [this](const auto& one) { return is_idle(one.second); });
+}
+
+}  // namespace chordfs
