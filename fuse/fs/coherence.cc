@@ -30,6 +30,9 @@ void Coherence::start() {
   started_ = true;
   starts_.notify_all();
   core_.tasks.spawn("watch over leases", watch());
+  writes_.on_contended([this](std::shared_ptr<InodeState> inode) {
+    if (watched_.insert(inode->ino).second) core_.tasks.spawn("release an idle delegation", release_when_idle(inode));
+  });
   // If a file's end of writing is in one log entry with its creation, the arc writes the inode once.
   core_.delegations.before_each_batch([this] {
     if (!stopping_) say_what_ended();
@@ -230,6 +233,31 @@ awaitable<void> Coherence::flush_recalled(std::shared_ptr<InodeState> inode, std
   std::ignore = co_await core_.delegations.flush(inode->ino);
   flushed.set(true);
   co_await locks_.asked_back(inode);
+}
+
+awaitable<void> Coherence::release_when_idle(std::shared_ptr<InodeState> inode) {
+  auto& runtime = core_.runtime();
+  {
+    const AtEnd end([&] { watched_.erase(inode->ino); });
+    // After the hold time the leader recalls the delegation if another mount still wants it.
+    const auto until = runtime.now() + kWriterHoldMax;
+    do {
+      co_await runtime.sleep(kWriterIdleAfter);
+      if (runtime.now() >= until || !core_.writers.may_write_behind(*inode)) co_return;
+    } while (!inode->writer.is_idle(runtime.now()) || inode->appending.expects_rest(runtime.now()));
+  }
+  REACHED("idle writer releases a contended file");
+  inode->writer.note_contention();
+  if (!inode->writing.unsent().empty()) {
+    // If this fails, the data stays dirty for the recall.
+    std::ignore = co_await writes_.commit(inode, WriteBehind::After::done);
+  } else if (core_.answers.about(inode->ino)) {
+    // The lease covers the kernel's pages from here on.
+    inode->writer.stop_keeping();
+    end_writing(*inode);
+    if (!stopping_) say_what_ended();
+  }
+  if (inode->handles > 0) cover(*inode);
 }
 
 /// Leased answers need no care here, because they have ended with the term of the arc's former leader.

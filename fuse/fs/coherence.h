@@ -67,6 +67,8 @@ class Coherence final : public LeaseHolder {
   awaitable<void> watch();
   awaitable<void> flush_recalled(std::shared_ptr<InodeState> inode, std::shared_ptr<void> recall, OneShot<bool> flushed,
                                  OneShot<bool> handed_over);
+  /// Returns the write delegation of a contended file as soon as programs pause, so that its hold time is not wasted.
+  awaitable<void> release_when_idle(std::shared_ptr<InodeState> inode);
   /// This mount is no longer the file's writer. Notes that the arc has to be told.
   void end_writing(InodeState& inode);
   void say_what_ended();
@@ -79,6 +81,7 @@ class Coherence final : public LeaseHolder {
   std::map<Lease, std::set<Ino>> covered_;                      ///< Files of which the kernel may have pages.
   std::multimap<Ino, std::shared_ptr<InodeState>> asked_back_;  ///< Recalled, and to be given back.
   std::map<ArcNumber, std::vector<wire::Step>> ended_;          ///< For arcs that are not told yet.
+  std::set<Ino> watched_;  ///< release_when_idle() runs for these.
   TaskGroup saying_{core_.runtime()};                           ///< stop() waits for these; Core's tasks are cancelled.
   bool started_ = false, stopping_ = false;
   Signal starts_;

@@ -15,6 +15,19 @@ constexpr int kReadAttempts = 40;
 /// Each of these takes one of the 64 places that the kernel has for requests in the background.
 constexpr int kReleasesWaitingMax = 32;
 
+class WriteInProgress {
+ public:
+  WriteInProgress(Runtime& runtime, Writership& writer) : runtime_(runtime), writer_(writer) {
+    writer_.write_begins(runtime_.now());
+  }
+  WriteInProgress(const WriteInProgress&) = delete;
+  ~WriteInProgress() { writer_.write_ends(runtime_.now()); }
+
+ private:
+  Runtime& runtime_;
+  Writership& writer_;
+};
+
 /// What came along with an open, if it is the whole map of the file.
 void remember_contents(Core& core, InodeState& inode, wire::QueryAnswer answer) {
   if (inode.attr.type() != wire::FILE_REGULAR || !answer.end()) return;
@@ -188,6 +201,7 @@ awaitable<Result<Quotas::Charge>> Files::charge(std::shared_ptr<InodeState> inod
 
 awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call, Source source) {
   CO_TRY(const auto file, find(handle));
+  const WriteInProgress writing(core_.runtime(), file->inode->writer);
   if (source == Source::mapping) file->inode->locks.note_mapped_write();
   const auto ready = co_await usable(handle);
   const auto charged = ready ? co_await charge(file->inode, offset, bytes.size(), call) : ready.error();
@@ -206,6 +220,7 @@ awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes 
 awaitable<Result<void>> Files::append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest,
                                       CallNumber call, Source source) {
   CO_TRY(auto file, co_await usable(handle));
+  const WriteInProgress writing(core_.runtime(), file->inode->writer);
   CO_TRY(const auto charged, co_await charge(file->inode, std::nullopt, bytes.size(), call));
   auto done = co_await writes_.append(file, expected, std::move(bytes), rest, call, source);
   coherence_.cover(*file->inode);
@@ -215,6 +230,7 @@ awaitable<Result<void>> Files::append(Handle handle, std::uint64_t expected, Byt
 awaitable<Result<void>> Files::flush(Handle handle, WriteBehind::After after) {
   CO_TRY(auto file, find(handle));
   CO_TRY_VOID(file->usable());
+  const WriteInProgress writing(core_.runtime(), file->inode->writer);
   auto done = co_await writes_.commit(file->inode, after);
   // After this commit the mount may no longer be the file's writer: then another lease has to cover the kernel's pages.
   coherence_.cover(*file->inode);

@@ -17,8 +17,11 @@ class WriteDelegations {
   struct RequestStart {
     Answers::Asked clock = 0;
     Time at{};
+    std::optional<std::uint64_t> recalls = {};
   };
+  /// For a file that is not open yet, the recall of a lease counts as well.
   RequestStart begin_request();
+  RequestStart begin_request(const InodeState& inode);
   /// Learns from the answer to a change which mount is the file's writer now.
   void note_writer(InodeState& inode, const wire::Attr& attr, RequestStart asked);
   bool may_write_behind(const InodeState& inode);

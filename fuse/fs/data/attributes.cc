@@ -203,7 +203,7 @@ awaitable<Result<wire::Attr>> Attributes::resize(std::shared_ptr<InodeState> ino
   // No commit may run meanwhile: it would make the file longer again.
   auto turn = co_await inode->committing.acquire();
   auto size = set.size();
-  const auto asked = core_.writers.begin_request();
+  const auto asked = core_.writers.begin_request(*inode);
   const auto written = inode->writing.unsent().begins_at_or_after(size) ? inode->written.last() : 0;
   auto attr = co_await send(std::move(set), {.call = call, .ino = inode->ino, .written = written, .epoch = epoch});
   if (!attr) co_return attr;

@@ -10,6 +10,11 @@
 
 namespace chordfs::fs {
 
+namespace {
+/// After so many commits in a row by one session, no other one is likely to write next.
+constexpr std::uint64_t kCommitsAlone = 8;
+}  // namespace
+
 awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, After after) {
   co_await inode->appending.wait_for_rest(core_.runtime());
   co_await compactor_.keep_pace(inode->ino, after == After::done);
@@ -115,7 +120,9 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::commit_extents(std::shared
         inode->appending.is_on() ? std::min(goal.written, inode->written.last_before(pieces.back().end())) : 0;
   }
   // Loose extents are packed only while no other mount may write: otherwise the copy would be old at once.
-  const bool alone = inode->writer.since() != 0 || !core_.client.leases();
+  const auto& attr = inode->attr;
+  const bool alone = inode->writer.since() != 0 || !core_.client.leases() ||
+                     (attr.alone_since() != 0 && attr.version() >= attr.alone_since() + kCommitsAlone);
   LooseCopy copy;
   if (packs && alone && inode->attr.loose() > kLooseMax) {
     CO_TRY(copy, co_await copy_loose(inode));
@@ -166,7 +173,7 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
   wire::Step step;
   *step.mutable_commit() = commit;
   const auto allocated_before = inode->attr.allocated();
-  const auto asked = core_.writers.begin_request();
+  const auto asked = core_.writers.begin_request(*inode);
   const auto present = core_.session.number(), sent_in = core_.client.last_session();
   const auto answer = co_await core_.metadata.transact_data(
       transaction_of(core_.client, inode->ino, std::move(step)),
@@ -197,6 +204,7 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
     core_.attrs.note_change(*answer);
   const auto* attr = attr_in(*answer, inode->ino);
   if (attr) core_.writers.note_writer(*inode, *attr, asked);
+  if (answer->contended() && on_contended_) on_contended_(inode);
   const bool as_shown = commit_done(*inode, sent, attr, core_.runtime().now());
   // The bytes may lie where an earlier attempt has put them.
   if (commit.append().is_repeated()) inode->contents.are(Layout::unknown);

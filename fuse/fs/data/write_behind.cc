@@ -110,6 +110,7 @@ bool WriteBehind::may_keep(const InodeState& inode, Source source) {
 awaitable<Result<void>> WriteBehind::keep_or_commit(std::shared_ptr<InodeState> inode, Source source) {
   if (!may_keep(*inode, source)) co_return co_await commit(std::move(inode));
   if (core_.client.leases()) inode->writing.acknowledged();
+  inode->writer.note_cached_write();
   co_return Result<void>();
 }
 
@@ -190,7 +191,7 @@ Result<void> WriteBehind::take_error(OpenFile& file) {
 awaitable<void> WriteBehind::become_writer(std::shared_ptr<InodeState> inode) {
   wire::Step step;
   step.mutable_reserve()->set_ino(inode->ino);
-  const auto asked = core_.writers.begin_request();
+  const auto asked = core_.writers.begin_request(*inode);
   const auto answer = co_await core_.metadata.transact_step(std::move(step), inode->ino);
   if (!answer) co_return;
   core_.attrs.note_change(*answer);

@@ -10,6 +10,7 @@
 // kBlocksInFlight blocks on their way.
 
 #include <memory>
+#include <functional>
 
 #include "fuse/fs/core/core.h"
 #include "fuse/fs/core/inode/open_file.h"
@@ -69,6 +70,8 @@ class WriteBehind {
   /// Has the arcs delete blocks that were stored and that no commit will name. Call when no program here has the file
   /// open.
   void drop_unnamed(std::shared_ptr<Upload::Blocks> blocks);
+  /// `call` hears of each commit after which this mount has the write delegation of a file that others want.
+  void on_contended(std::function<void(std::shared_ptr<InodeState>)> call) { on_contended_ = std::move(call); }
   Compactor& compactor() { return compactor_; }
 
  private:
@@ -145,6 +148,7 @@ class WriteBehind {
 
   Core& core_;
   Compactor compactor_{core_};
+  std::function<void(std::shared_ptr<InodeState>)> on_contended_;
   Semaphore places_{kBlocksInFlight};
   std::uint64_t progress_ = 0;  ///< Counts blocks that were stored, or for which the trash is making room.
   bool disks_full_ = false;     ///< The last block was refused for that.

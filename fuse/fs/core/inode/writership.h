@@ -6,8 +6,14 @@
 #include <cstdint>
 #include <optional>
 #include <utility>
+#include <algorithm>
+
+#include "proto/base/runtime.h"
 
 namespace chordfs::fs {
+
+/// After a pause of this length a program's burst of writes is over.
+inline constexpr Duration kWriterIdleAfter = 2ms;
 
 class Writership {
  public:
@@ -30,11 +36,33 @@ class Writership {
 
   /// Another mount asks for the file. Nothing more is kept until what there is was given back.
   void recalled() {
+    note_contention();
     stop_keeping();
     ++recalls_;
+    ++recalls_ever_;
   }
+  std::uint64_t recalls_ever() const { return recalls_ever_; }
   void given_back() { --recalls_; }
   bool is_recalled() const { return recalls_ > 0; }
+
+  void write_begins(Time now) {
+    is_burst_ = !is_idle(now);
+    ++writes_;
+  }
+  void write_ends(Time now) {
+    --writes_;
+    last_write_ = now;
+  }
+  bool is_idle(Time now) const { return writes_ == 0 && now >= last_write_ + kWriterIdleAfter; }
+  /// A write was acknowledged without a commit.
+  void note_cached_write() { has_paid_ = true; }
+  /// The delegation ends because of another mount. If it has saved no commit, the next ones do not ask for it.
+  void note_contention() {
+    constexpr int kBackoffMax = 63;
+    if (lease_ == 0) return;
+    backoff_ = std::exchange(has_paid_, false) ? 0 : std::min(2 * backoff_ + 1, kBackoffMax);
+    commits_to_skip_ = backoff_;
+  }
 
   /// What is unsent was written in this session, which has expired.
   void written_in(std::uint64_t session) { former_ = former_ != 0 ? former_ : session; }
@@ -45,10 +73,11 @@ class Writership {
   void committed() {
     committed_ = true;
     former_ = 0;
+    commits_to_skip_ -= commits_to_skip_ > 0 ? 1 : 0;
   }
   /// Whether a commit asks that this mount becomes, or stays, the writer. The first commit does not: many programs
   /// write once and close, and the arc would have to ask this mount before others could read the file.
-  bool may_go_on() const { return (committed_ || since_ != 0) && recalls_ == 0; }
+  bool may_go_on() const { return since_ != 0 ? recalls_ == 0 : committed_ && (is_burst_ || commits_to_skip_ == 0); }
 
  private:
   std::uint64_t since_ = 0;
@@ -56,6 +85,11 @@ class Writership {
   std::uint64_t former_ = 0;
   int recalls_ = 0;         ///< That are being answered.
   bool committed_ = false;  ///< Since the file was opened here.
+  std::uint64_t recalls_ever_ = 0;
+  int writes_ = 0;  ///< So many are in progress.
+  Time last_write_ = Time::min();
+  bool is_burst_ = false, has_paid_ = false;
+  int backoff_ = 0, commits_to_skip_ = 0;
 };
 
 }  // namespace chordfs::fs
