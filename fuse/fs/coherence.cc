@@ -24,6 +24,8 @@ constexpr std::size_t kRevalidationsAtOnce = 16;
 constexpr Duration kRecallFlushMax = kWriterFlushMax + 2s;
 /// The arc keeps others out until it has the locks, so the lease need not wait long for them.
 constexpr Duration kRecallHandOverMax = 200ms;
+/// A read under a lease needs only immutable blocks, so a recall can wait for it without a deadlock.
+constexpr Duration kRecallReadsMax = 50ms;
 }  // namespace
 
 void Coherence::start() {
@@ -173,7 +175,7 @@ bool Coherence::recalled(Ino ino, bool writing) {
   auto inode = core_.inodes.find(ino);
   if (!inode) return disbelieved && !owned;
   inode->contents.forget_xattrs();
-  if (core_.inodes.has_kernel()) inode->pages.recalled();
+  if (core_.inodes.has_kernel()) inode->pages.recalled(core_.runtime().now() + kRecallReadsMax);
   if (writing)
     inode->writer.recalled();
   else if (!core_.inodes.has_kernel() && !owned && disbelieved)
@@ -214,6 +216,12 @@ awaitable<void> Coherence::give_back(Ino ino, bool writing) {
     REACHED_IF(!in_time, "lease is returned before its flush has ended");
   }
   if (!core_.inodes.has_kernel()) co_return;
+  auto& pages = inode->pages;
+  while (pages.has_leased_reads() && core_.runtime().now() < pages.recall_waits_until()) {
+    REACHED("recall waits for a read");
+    co_await pages.reads_ended().wait_for(core_.runtime(), pages.recall_waits_until() - core_.runtime().now());
+  }
+  pages.stop_waiting();
   // Also if the kernel has no pages of the file: it remembers an open file's size, which may be about to change.
   uncover(*inode);
   co_await core_.inodes.drop_pages(ino);

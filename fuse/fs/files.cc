@@ -9,8 +9,7 @@
 namespace chordfs::fs {
 
 namespace {
-/// How often a read is repeated because other mounts changed the file meanwhile. While they keep changing it, perhaps
-/// one attempt in three is given a lease.
+/// A read is repeated if it gets no lease, or outlasts a recall. Leaders before version 0.4 let writers pass readers.
 constexpr int kReadAttempts = 40;
 /// Each of these takes one of the 64 places that the kernel has for requests in the background.
 constexpr int kReleasesWaitingMax = 32;
@@ -171,19 +170,28 @@ awaitable<Result<void>> Files::close(Handle handle, std::uint64_t lock_owner) {
 awaitable<Result<Bytes>> Files::read(Handle handle, std::uint64_t offset, std::size_t size, Destination to) {
   CO_TRY(auto file, co_await usable(handle));
   if (offset == 0) read_ahead_.note_read(file->inode->attr);
-  const auto& pages = file->inode->pages;
-  for (int attempt = 1;; ++attempt) {
-    const auto before = pages.recalls();
+  if (to == Destination::program) {
     CO_TRY_VOID(co_await coherence_.refresh(file->inode));
+    co_return co_await reader_.read(file, offset, size);
+  }
+  auto& pages = file->inode->pages;
+  const auto at_first = pages.recalls();
+  for (int attempt = 1;; ++attempt) {
+    CO_TRY_VOID(co_await coherence_.refresh(file->inode));
+    // Nothing would drop pages that the kernel has filled without a lease.
+    const bool is_last = attempt == kReadAttempts;
+    if (!coherence_.is_leased(*file->inode) && !is_last) continue;
+    const auto before = pages.recalls();
+    pages.leased_read_begins();
+    const AtEnd end([&] { pages.leased_read_ends(); });
     auto bytes = co_await reader_.read(file, offset, size);
-    if (to == Destination::program) co_return bytes;
-    // Another mount changed the file during this read, or no lease covers what was read. The kernel would fill its
-    // pages with these bytes, and nothing would drop them once they are old. So they are read again.
-    if ((pages.recalls() != before || !coherence_.is_leased(*file->inode)) && attempt < kReadAttempts) continue;
+    const bool is_awaited = pages.recalls() == before + 1 && core_.runtime().now() < pages.recall_waits_until();
+    if (is_awaited) co_return bytes;
+    if ((pages.recalls() != before || !coherence_.is_leased(*file->inode)) && !is_last) continue;
     coherence_.cover(*file->inode);
     // A recall may have made the kernel forget the file's attributes while it waited for this answer. Then it does not
     // learn from the answer where the file ends, and has to drop these pages and ask again.
-    if (attempt > 1) core_.inodes.invalidate_pages(file->inode->ino);
+    if (attempt > 1 || pages.recalls() != at_first) core_.inodes.invalidate_pages(file->inode->ino);
     co_return bytes;
   }
 }

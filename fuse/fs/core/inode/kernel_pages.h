@@ -1,9 +1,11 @@
 #pragma once
 // KernelPages: what the kernel has cached of one file's contents, and what this mount owes for it: the pages must go
-// before another mount changes the file. Pure. Owner: InodeState. Thread: the Runtime's.
+// before another mount changes the file. Owner: InodeState. Thread: the Runtime's.
 
 #include <cstdint>
 #include <utility>
+
+#include "proto/base/task.h"
 
 namespace chordfs::fs {
 
@@ -39,14 +41,30 @@ class KernelPages {
 
   /// Another mount changes the file. A read that is under way fills pages with what may be old by then: its caller
   /// compares recalls() before and after.
-  void recalled() { ++recalls_; }
+  void recalled(Time waits_until = {}) {
+    ++recalls_;
+    recall_waits_until_ = waits_until;
+  }
   std::uint64_t recalls() const { return recalls_; }
+
+  /// The last recall drops the pages only after the leased reads have ended, or at this time.
+  Time recall_waits_until() const { return recall_waits_until_; }
+  void stop_waiting() { recall_waits_until_ = {}; }
+  void leased_read_begins() { ++leased_reads_; }
+  void leased_read_ends() {
+    if (--leased_reads_ == 0) reads_ended_.notify_all();
+  }
+  bool has_leased_reads() const { return leased_reads_ > 0; }
+  Signal& reads_ended() { return reads_ended_; }
 
  private:
   std::uint64_t version_;
   std::uint64_t lease_ = 0;
   std::uint64_t retained_ = 0;
   std::uint64_t recalls_ = 0;
+  Time recall_waits_until_{};
+  int leased_reads_ = 0;
+  Signal reads_ended_;
 };
 
 }  // namespace chordfs::fs
