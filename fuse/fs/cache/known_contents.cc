@@ -56,13 +56,18 @@ std::shared_ptr<const MapPiece> KnownContents::piece(std::uint64_t offset, std::
   return known && offset < known->to ? known : nullptr;
 }
 
+KnownContents::Gap KnownContents::gap_from(std::uint64_t offset) const {
+  const auto first = offset / kMapPieceBytes * kMapPieceBytes;
+  return {is_volatile_ ? offset : first, first + kMapPieceBytes};
+}
+
 KnownContents::Gap KnownContents::gap_around(std::uint64_t offset, std::uint64_t length) const {
   // The map of a large fragmented file does not fit into the cache, so a read asks for little more than it needs.
   constexpr std::uint64_t kPagesAround = 4;
   REACHED_IF(is_fragmented_, "map of a fragmented file is read in short pieces");
   const auto unit = is_fragmented_ ? kPagesAround * kPageBytes : kMapPieceBytes;
   const auto extents = is_fragmented_ ? kPagesAround + (length - 1) / kPageBytes : kShortPieceExtents;
-  auto from = offset / unit * unit, to = (offset / kMapPieceBytes + 1) * kMapPieceBytes;
+  auto from = is_volatile_ ? offset : offset / unit * unit, to = (offset / kMapPieceBytes + 1) * kMapPieceBytes;
   const auto after = pieces_.upper_bound(offset);
   if (after != pieces_.end() && !after->second.expired()) to = std::min(to, after->first);
   if (const auto before = after == pieces_.begin() ? nullptr : std::prev(after)->second.lock())

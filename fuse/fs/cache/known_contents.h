@@ -60,6 +60,8 @@ class KnownContents {
     std::uint64_t from = 0, to = 0;
     std::uint32_t extents_max = 0;
   };
+  /// Returns what a sequential read should ask for.
+  Gap gap_from(std::uint64_t offset) const;
   /// Returns what a random read of `length` bytes should ask for. It overlaps no known piece.
   Gap gap_around(std::uint64_t offset, std::uint64_t length) const;
   /// The piece replaces those that it overlaps.
@@ -72,6 +74,8 @@ class KnownContents {
                                                std::optional<std::uint64_t> size);
   /// The file has another version, with so many bytes allocated.
   void changed(std::uint64_t allocated);
+  /// Another mount has changed the open file, and is likely to outdate its map again.
+  void changed_elsewhere() { is_volatile_ = true; }
   /// The map is not what it was; the layout may still be.
   void forget_map();
   /// A commit was done or refused, and that tells where the contents are; `unknown`: only that they are not where they
@@ -97,7 +101,7 @@ class KnownContents {
   std::shared_ptr<const std::string> record_;  ///< Null: not known.
   Pieces pieces_;                              ///< Core keeps them, while there is room.
   std::size_t sweep_at_ = 0;                   ///< At so many pieces, those are removed that Core has let go of.
-  bool is_fragmented_ = false;
+  bool is_fragmented_ = false, is_volatile_ = false;
   Semaphore asking_{1};
   std::optional<Error> unanswered_;
   Time unanswered_at_{};

@@ -53,7 +53,10 @@ struct InodeState {
   void saw(const wire::Attr& seen, bool is_own = false) {
     if (seen.version() < attr.version()) return;
     const bool changed = seen.version() != attr.version();
-    if (seen.version() > attr.version() + (is_own ? 1 : 0)) contents.forget_xattrs();
+    if (seen.version() > attr.version() + (is_own ? 1 : 0)) {
+      contents.forget_xattrs();
+      if (attr.version() != 0) contents.changed_elsewhere();
+    }
     attr = seen;
     if (changed) contents.changed(attr.allocated());
   }
