@@ -4,6 +4,7 @@
 
 #include "proto/state/defects.h"
 #include "proto/wire/steps.h"
+#include "proto/base/reached.h"
 
 namespace chordfs {
 
@@ -58,6 +59,7 @@ awaitable<Result<Reply>> Leases::renew(wire::RenewLeases request) {
     holder = std::make_shared<Holder>();
     holder->session = request.session();
     holder->generation = request.generation();
+    holder->knows_unleased = request.knows_unleased();
     holders_[incarnation] = holder;
   }
   for (auto ino : request.open())
@@ -152,11 +154,20 @@ Leases::Holder* Leases::holder_for(Incarnation incarnation, std::size_t inodes) 
   return nullptr;
 }
 
+bool Leases::is_withheld(const Holder& holder, std::uint64_t ino) const {
+  return holder.knows_unleased && shared_.contains(ino, runtime_.now());
+}
+
 template <class Answer>
 void Leases::grant(Holder& holder, Incarnation incarnation, const std::vector<std::uint64_t>& inos, const Mark& mark,
                    Answer& answer) {
   ++holder.grants;
   for (auto ino : inos) {
+    if (is_withheld(holder, ino)) {
+      REACHED("shared directory gets no lease");
+      answer.add_unleased(ino);
+      continue;
+    }
     holder.inos[ino] = holder.grants;
     held_[ino].insert(incarnation);
   }
@@ -176,6 +187,7 @@ void Leases::grant(ArcNumber number, const Mark& mark, Incarnation incarnation, 
   auto* holder = holder_for(incarnation, inos.size());
   if (!holder) return;
   for (auto ino : inos) {
+    if (is_withheld(*holder, ino)) continue;
     auto changed = state.changed.find(ino);
     if (changed != state.changed.end() && changed->second > mark.change) return;
     if (state.changing.contains(ino) || holder->recalled.contains(ino)) return;
@@ -190,13 +202,16 @@ void Leases::grant(const Change& change, const Mark& mark, Incarnation incarnati
     return;
   std::vector<std::uint64_t> inos;
   for (const auto& attr : answer.attrs()) {
+    inos.push_back(attr.ino());
+    // A delegation needs the lease.
+    if (attr.type() == wire::FILE_DIRECTORY && attr.writer() != 0) shared_.forget(attr.ino());
+    if (is_withheld(*holder, attr.ino())) continue;
     // No other change of this inode is under way, so the answer lacks nothing that came later.
     auto changing = state.changing.find(attr.ino());
     if (changing == state.changing.end() || changing->second != 1 || !change.inos_.contains(attr.ino())) return;
     if (holder->recalled.contains(attr.ino())) return;
     // A change of a link or an extended attribute does not wait for the file's writer, which may have dirty data.
     if (attr.writer() != 0 && attr.writer() != holder->session) return;
-    inos.push_back(attr.ino());
   }
   if (!inos.empty()) grant(*holder, incarnation, inos, mark, answer);
 }
@@ -214,6 +229,8 @@ Leases::Change::Change(Leases& leases, ArcNumber arc, const google::protobuf::Re
     : leases_(leases), arc_(arc) {
   for (const auto& step : steps) {
     if (auto ino = changed_inode(step); ino != 0) inos_.insert(ino);
+    if (const auto dir = directory_of(step); dir != 0 && std::ranges::count(directories_, dir) == 0 && directories_.size() < 2)
+      directories_.push_back(dir);
     unlinks_ |= step.has_unlink() || step.has_reserve();
   }
   begin();
@@ -242,6 +259,8 @@ Leases::Change::~Change() {
 }
 
 awaitable<Result<void>> Leases::Change::recall(Changer changer) {
+  for (const auto dir : directories_)
+    if (leases_.is_leased_to_other(dir, changer.session)) leases_.shared_.note_recall(dir, leases_.runtime_.now());
   return leases_.recall(arc_, inos_, changer, unlinks_, leases_.runtime_.now() + changer.within);
 }
 
@@ -423,6 +442,7 @@ std::size_t Leases::granted() const {
 }
 
 void Leases::expire() {
+  shared_.expire(runtime_.now());
   std::erase_if(silent_, [this](const auto& one) { return runtime_.now() > one.second + 2 * kSessionTtl; });
   std::erase_if(writings_, [this](const auto& one) { return runtime_.now() > one.second.asked + kWaiterGone; });
   std::erase_if(holders_, [this](auto& one) {

@@ -34,6 +34,7 @@
 #include "daemon/node/shared/soft_state.h"
 #include "proto/base/tunable.h"
 #include "proto/client/leases.h"
+#include "daemon/node/sessions/shared_directories.h"
 
 namespace chordfs {
 
@@ -104,6 +105,7 @@ class Leases {
     Leases& leases_;
     const ArcNumber arc_;
     std::set<std::uint64_t> inos_;
+    std::vector<std::uint64_t> directories_;  ///< Their entries change. One call of a program has two at most.
     bool unlinks_ = false;
   };
 
@@ -152,6 +154,7 @@ class Leases {
     std::uint64_t generation = 0;
     Time renewed{};
     bool full = false;
+    bool knows_unleased = false;
     std::uint64_t grants = 0;
     std::uint64_t told = 0;                       ///< The last recall that it has heard of.
     std::map<std::uint64_t, std::uint64_t> inos;  ///< By inode: the number of the grant.
@@ -178,6 +181,7 @@ class Leases {
   template <class Answer>
   void grant(Holder& holder, Incarnation incarnation, const std::vector<std::uint64_t>& inos, const Mark& mark,
              Answer& answer);
+  bool is_withheld(const Holder& holder, std::uint64_t ino) const;
   std::uint64_t ask_back(Holder& holder, std::uint64_t ino, bool writing);
   bool runs(const Holder& holder) const { return runtime_.now() < holder.renewed + kLeaseHold; }
   void let_go(Incarnation incarnation, Holder& holder, std::uint64_t ino);
@@ -192,6 +196,7 @@ class Leases {
   std::map<Incarnation, std::shared_ptr<Holder>> holders_;
   std::map<std::uint64_t, std::set<Incarnation>> held_;  ///< By inode.
   std::map<ArcNumber, ArcState> states_;
+  SharedDirectories shared_;
   /// By inode and session: one session may write a file while another keeps its locks.
   std::map<std::pair<std::uint64_t, Session>, Writing> writings_;
   struct Waiting {

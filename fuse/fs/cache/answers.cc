@@ -4,6 +4,7 @@
 
 #include "proto/wire/posix/names.h"
 #include "proto/wire/steps.h"
+#include "proto/base/at_end.h"
 
 namespace chordfs::fs {
 
@@ -310,6 +311,7 @@ bool Answers::unchanged_since(const wire::Transaction& transaction, Asked asked)
 
 void Answers::keep(const wire::Transaction& transaction, const wire::Answer& answer) {
   if (answer.lease() == 0 || transaction.parts_size() != 1) return;
+  const AtEnd end([&] { forget_unleased(answer.unleased()); });
   // If several steps changed an inode, its last attributes count.
   std::map<Ino, const wire::Attr*> attrs;
   for (const auto& attr : answer.attrs()) attrs[attr.ino()] = &attr;
@@ -331,6 +333,15 @@ void Answers::keep(const wire::Transaction& transaction, const wire::Answer& ans
 void Answers::keep(const wire::Query& query, const wire::QueryAnswer& answer, Asked asked, ArcNumber arc) {
   auto subject = subject_of(query);
   if (!subject || answer.lease() == 0) return;
+  const AtEnd end([&] { forget_unleased(answer.unleased()); });
+  // The attributes of a file do not depend on the directory in which it was found.
+  if (answer.has_attr() && unchanged_since(answer.attr().ino(), asked)) {
+    keep_attr(answer.attr(), arc, answer.lease());
+    wire::DirEntry entry;
+    *entry.mutable_attr() = answer.attr();
+    if (answer.has_inline()) entry.set_contents(answer.inode().inline_data());
+    keep_contents(entry, arc, answer.lease());
+  }
   if (!unchanged_since(subject->ino, asked)) return;
   auto shared = std::make_shared<wire::QueryAnswer>(answer);
   if (query.has_lookup()) {
@@ -338,11 +349,6 @@ void Answers::keep(const wire::Query& query, const wire::QueryAnswer& answer, As
     if (answer.has_attr()) {
       if (!unchanged_since(answer.attr().ino(), asked)) return;
       strict.push_back(answer.attr().ino());
-      keep_attr(answer.attr(), arc, answer.lease());
-      wire::DirEntry entry;
-      *entry.mutable_attr() = answer.attr();
-      if (answer.has_inline()) entry.set_contents(answer.inode().inline_data());
-      keep_contents(entry, arc, answer.lease());
       shared->clear_inode();
     }
     if (answer.empty()) keep_names(subject->ino, 0, true, answer, arc);
@@ -359,6 +365,19 @@ void Answers::keep(const wire::Query& query, const wire::QueryAnswer& answer, As
   if (query.read_dir().plus())
     return listings_.put({subject->ino, query.read_dir().after(), arc, clock_, std::move(shared)});
   put({subject->ino, subject->what}, arc, std::move(shared), {subject->ino}, 0);
+}
+
+void Answers::forget_unleased(const google::protobuf::RepeatedField<std::uint64_t>& dirs) {
+  for (const auto dir : dirs) {
+    forget(dir);
+    unleased_.put(dir, client_.runtime().now());
+  }
+}
+
+bool Answers::is_unleased(Ino dir) {
+  constexpr Duration kUnleasedFor = 1s;
+  const auto* since = unleased_.find(dir);
+  return since != nullptr && client_.runtime().now() < *since + kUnleasedFor;
 }
 
 void Answers::trim() {

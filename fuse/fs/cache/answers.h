@@ -59,6 +59,8 @@ class Answers {
   /// All names of the directory up to this cookie are known.
   std::uint64_t names_known_to(Ino dir);
 
+  /// Returns true if the leader has lately withheld the lease of this directory, because several mounts change it.
+  bool is_unleased(Ino dir);
   /// Another mount is about to change it.
   void forget(Ino ino);
   /// Lives while a change by this mount is under way.
@@ -134,10 +136,12 @@ class Answers {
   void put(Key key, ArcNumber arc, std::shared_ptr<const wire::QueryAnswer> answer, const std::vector<Ino>& strict,
            Ino dir);
   void forget_name(Ino dir, const std::string& name);
+  void forget_unleased(const google::protobuf::RepeatedField<std::uint64_t>& dirs);
   void trim();
 
   /// Inodes that changed are remembered in proportion to what can be kept.
   static constexpr std::size_t kBytesPerInode = 400;
+  static constexpr std::size_t kUnleasedMax = 1024;
 
   Client& client_;
   DelegatedRecords& delegated_;
@@ -146,6 +150,7 @@ class Answers {
   Listings listings_;
   Lru<Ino, Kept> contents_;  ///< Those that came with a lookup, for the open that may follow.
   Lru<Ino, Whole> wholes_;
+  Lru<Ino, Time> unleased_{kUnleasedMax};
   std::multiset<std::pair<Ino, std::uint64_t>> inserting_;  ///< Names that this mount is just making, by their hashes.
   boost::unordered_flat_map<Ino, Times> times_;
   Times floor_;  ///< Of inodes that are not in `times_`.

@@ -20,7 +20,7 @@ Ino subject_of_query(const wire::Query& query) {
 }  // namespace
 
 bool MetadataStore::is_leased(Ino dir) const {
-  return !is_read_only(dir) && client_.lease_stamp(client_.arc_of_ino(dir)) != 0;
+  return !is_read_only(dir) && !answers_.is_unleased(dir) && client_.lease_stamp(client_.arc_of_ino(dir)) != 0;
 }
 
 Duration MetadataStore::kernel_timeout(const wire::Attr& attr, Ino dir, const std::string& name) {
