@@ -148,13 +148,7 @@ awaitable<Result<wire::QueryAnswer>> TreeService::query_of_leader(ArcNumber arc,
                                                                   Arcs::Confirmed confirmed) {
   switch (query.kind_case()) {
     case wire::Query::kAwaitLock:
-      co_return co_await locks_.await_lock(arc, query.await_lock(),
-                                           [this, arc, ino = query.await_lock().ino()](const wire::FileLock& lock) {
-                                             sessions_.doubt(arc, lock.session());
-                                             revoker_.revoke_later_if_silent(arc, ino, lock.session());
-                                             if (lock.kind() == wire::FileLock::KEPT)
-                                               std::ignore = leases_.keeper_is_done(ino, lock.session());
-                                           });
+      co_return co_await locks_.await_lock(arc, query.await_lock(), on_conflict(arc, query.await_lock().ino()));
     case wire::Query::kTellWait:
       co_return co_await locks_.tell_wait(arc, query.tell_wait());
     case wire::Query::kWaitsOf:

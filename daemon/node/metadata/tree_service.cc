@@ -206,6 +206,14 @@ awaitable<Result<Reply>> TreeService::change_when_free(ArcNumber arc, wire::Tran
   const bool requests = std::ranges::any_of(wanted.parts(0).steps(), requests_delegation);
   const auto lock = std::ranges::find_if(wanted.parts(0).steps(), &wire::Step::has_set_lock);
   const auto locked = lock == wanted.parts(0).steps().end() ? 0 : lock->set_lock().ino();
+  // Mounts number their own waits from 1 on.
+  const auto waiter = ~request.identity().seq();
+  const bool queues_for_lock = wanted.parts(0).steps_size() > 0 && wanted.parts(0).steps(0).set_lock().may_queue();
+  const AtEnd leave([&] {
+    if (queues_for_lock) locks_.leave(arc, locked, session, waiter);
+  });
+  if (queues_for_lock)
+    co_await queue_for_lock(arc, session, waiter, *wanted.mutable_parts(0)->mutable_steps(0)->mutable_set_lock());
   const auto queued = queued_inode(wanted);
   std::optional<InodeQueue::Ticket> ticket;
   for (;;) {

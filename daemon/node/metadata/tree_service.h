@@ -132,6 +132,9 @@ class TreeService {
   /// A transaction holds what this part needs, or a session the lock that it sets: waits for a moment, or until either
   /// may have let go.
   awaitable<void> wait_until_free(ArcNumber arc, Session session, wire::Part& part);
+  /// Waits in the lock's queue as `waiter`, and gives the step that number if its turn has come.
+  awaitable<void> queue_for_lock(ArcNumber arc, Session session, std::uint64_t waiter, wire::SetLock& step);
+  LockService::InTheWay on_conflict(ArcNumber arc, std::uint64_t ino);
   /// The session that keeps all locks of the file to itself, of those that were found; 0: none does.
   static Session keeper_in(const wire::QueryAnswer& found);
   /// Asks the keeper to give the file's locks back, and waits for a moment. False: the keeper is silent or overdue, and

@@ -41,6 +41,33 @@ awaitable<void> TreeService::wait_until_free(ArcNumber arc, Session session, wir
     co_await wait_for_change(arc);
 }
 
+LockService::InTheWay TreeService::on_conflict(ArcNumber arc, std::uint64_t ino) {
+  return [this, arc, ino](const wire::FileLock& lock) {
+    sessions_.doubt(arc, lock.session());
+    revoker_.revoke_later_if_silent(arc, ino, lock.session());
+    if (lock.kind() == wire::FileLock::KEPT) std::ignore = leases_.keeper_is_done(ino, lock.session());
+  };
+}
+
+awaitable<void> TreeService::queue_for_lock(ArcNumber arc, Session session, std::uint64_t waiter, wire::SetLock& step) {
+  wire::AwaitLock wanted;
+  wanted.set_ino(step.ino());
+  wanted.set_waiter(waiter);
+  *wanted.mutable_lock() = step.lock();
+  wanted.mutable_lock()->set_session(session);
+  // The tree decides, so an outdated read does no harm. Silent holders are left to the polls that follow.
+  const auto recall_delegation = [&](const wire::FileLock& lock) {
+    REACHED("lock request waits at the leader");
+    if (lock.kind() == wire::FileLock::KEPT) std::ignore = leases_.keeper_is_done(step.ino(), lock.session());
+  };
+  const auto found = co_await locks_.await_lock(arc, std::move(wanted), recall_delegation, LockService::kQueuedMax,
+                                                Arcs::Confirmed::lately);
+  if (found && found->locks().empty())
+    step.set_waiter(waiter);
+  else
+    locks_.leave(arc, step.ino(), session, waiter);
+}
+
 Session TreeService::keeper_in(const wire::QueryAnswer& found) {
   for (const auto& lock : found.locks())
     if (lock.kind() == wire::FileLock::KEPT) return lock.session();

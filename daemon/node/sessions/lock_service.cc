@@ -36,31 +36,30 @@ void LockService::changed(Here& here, std::uint64_t ino) {
   found->second->changed.notify_all();
 }
 
-awaitable<Result<wire::QueryAnswer>> LockService::look(ArcNumber arc, const wire::AwaitLock& wanted) {
+awaitable<Result<wire::QueryAnswer>> LockService::look(ArcNumber arc, const wire::AwaitLock& wanted, Arcs::Confirmed confirmed) {
   wire::Query query;
   query.mutable_find_locks()->set_ino(wanted.ino());
   *query.mutable_find_locks()->mutable_lock() = wanted.lock();
-  co_return co_await ask(arcs_, arc, std::move(query));
+  co_return co_await ask(arcs_, arc, std::move(query), kAnswerWithin, confirmed);
 }
 
 awaitable<Result<wire::QueryAnswer>> LockService::await_lock(ArcNumber arc, wire::AwaitLock wanted,
-                                                             InTheWay in_the_way) {
+                                                             InTheWay in_the_way, Duration within, Arcs::Confirmed confirmed) {
   auto& slot = here_[arc];
   if (!slot) slot = std::make_shared<Here>();
   const auto session = wanted.lock().session();
   const auto ino = wanted.ino();
   if (wanted.leave()) {
-    slot->queue.leave(ino, session, wanted.waiter());
-    changed(*slot, ino);
+    leave(arc, ino, session, wanted.waiter());
     co_return wire::QueryAnswer();
   }
   Watch watch(slot, ino);
   watch.here().queue.join(ino, {session, wanted.waiter(), wanted.lock()}, runtime_.now());
-  const auto until = runtime_.now() + kPollMax;
+  const auto until = runtime_.now() + within;
   bool told = false;
   for (;;) {
     const auto changes = watch->changes;
-    CO_TRY(auto answer, co_await look(arc, wanted));
+    CO_TRY(auto answer, co_await look(arc, wanted, confirmed));
     if (answer.error() != 0) co_return answer;
     auto wait_until = until;
     if (answer.locks().empty()) {
@@ -78,6 +77,13 @@ awaitable<Result<wire::QueryAnswer>> LockService::await_lock(ArcNumber arc, wire
     if (changes == watch->changes && wait_until > runtime_.now())
       co_await watch->changed.wait_for(runtime_, wait_until - runtime_.now());
   }
+}
+
+void LockService::leave(ArcNumber arc, std::uint64_t ino, Session session, std::uint64_t waiter) {
+  const auto here = here_.find(arc);
+  if (here == here_.end()) return;
+  here->second->queue.leave(ino, session, waiter);
+  changed(*here->second, ino);
 }
 
 awaitable<Result<wire::QueryAnswer>> LockService::tell_wait(ArcNumber arc, wire::TellWait told) {

@@ -1,8 +1,8 @@
 #pragma once
 // LockService: programs that wait for locks of files, at the leaders of the files' arcs; and, at those of their
 // sessions' arcs, what they wait for (to find deadlocks). The locks themselves are records
-// (proto/tree/lifetime/file_locks.h). A waiter asks again and again (AwaitLock): each time it is answered as soon as
-// nothing is in its way, or after kPollMax. So nothing here needs to be remembered for it, but for its turn.
+// (proto/tree/lifetime/file_locks.h). A blocking request waits here for up to kQueuedMax before it is proposed. After
+// that the mount polls (AwaitLock), so that a signal or a deadlock can end the wait.
 //
 // Owner: TreeService. Thread: the Runtime's. Errors: not_owner.
 
@@ -19,12 +19,17 @@ class LockService {
  public:
   /// Less than a client's patience, so that it hears of us and not silence.
   static constexpr Duration kPollMax = 500ms;
+  static constexpr Duration kQueuedMax = 100ms;
 
   LockService(Runtime& runtime, Arcs& arcs) : runtime_(runtime), arcs_(arcs) {}
 
   /// Hears of each lock that is in somebody's way.
   using InTheWay = std::function<void(const wire::FileLock&)>;
-  awaitable<Result<wire::QueryAnswer>> await_lock(ArcNumber arc, wire::AwaitLock wanted, InTheWay in_the_way);
+  /// Answers without locks as soon as it is this waiter's turn. It keeps its place in the queue afterwards.
+  awaitable<Result<wire::QueryAnswer>> await_lock(ArcNumber arc, wire::AwaitLock wanted, InTheWay in_the_way,
+                                                  Duration within = kPollMax,
+                                                  Arcs::Confirmed confirmed = Arcs::Confirmed::now);
+  void leave(ArcNumber arc, std::uint64_t ino, Session session, std::uint64_t waiter);
   awaitable<Result<wire::QueryAnswer>> tell_wait(ArcNumber arc, wire::TellWait told);
   awaitable<Result<wire::QueryAnswer>> waits_of(ArcNumber arc, wire::WaitsOf whose);
 
@@ -56,7 +61,7 @@ class LockService {
 
   static void changed(Here& here, std::uint64_t ino);
   /// Nothing: it is free for him. Otherwise what is in the way, and until when to wait for a change at most.
-  awaitable<Result<wire::QueryAnswer>> look(ArcNumber arc, const wire::AwaitLock& wanted);
+  awaitable<Result<wire::QueryAnswer>> look(ArcNumber arc, const wire::AwaitLock& wanted, Arcs::Confirmed confirmed);
 
   Runtime& runtime_;
   Arcs& arcs_;

@@ -68,6 +68,7 @@ awaitable<Result<bool>> FileLocks::set(std::shared_ptr<OpenFile> file, wire::Fil
   wire::SetLock step;
   step.set_ino(inode->ino);
   step.set_waits(interruption != nullptr);
+  step.set_may_queue(interruption != nullptr && !inode->locks.was_granted(owner));
   *step.mutable_lock() = std::move(lock);
   Result<wire::Answer> answer = Error{Errc::cancelled, "the mount is stopping"};
   {

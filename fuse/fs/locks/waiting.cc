@@ -32,6 +32,7 @@ awaitable<Result<wire::Answer>> FileLocks::wait_and_lock(std::shared_ptr<OpenFil
                                                          std::shared_ptr<Interruption> interruption) {
   auto wait = std::make_shared<Wait>();
   step.set_waiter(next_waiter_++);
+  step.clear_may_queue();
   wait->since = core_.runtime().now();
   wait->told.set_waiter(step.waiter());
   wait->told.set_ino(step.ino());
