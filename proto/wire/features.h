@@ -51,6 +51,7 @@ inline constexpr Feature kAnswersWithoutText{8};  ///< A remembered refusal has 
 inline constexpr Feature kCourtesy{8};     ///< A silent session stays open, and loses only what another one needs.
 inline constexpr Feature kReplay{8};       ///< Changes from a revoked directory delegation apply unless they conflict.
 inline constexpr Feature kMaintenance{8};  ///< No node is evicted while the roster has it in maintenance.
+inline constexpr Feature kSharedLockDelegation{8};  ///< Several sessions may each grant shared locks of one file.
 
 }  // namespace feature
 

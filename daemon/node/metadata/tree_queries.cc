@@ -92,9 +92,8 @@ awaitable<Result<Reply>> TreeService::query(wire::ArcQuery request, Duration wit
     if (request.query().has_find_locks() && runtime_.now() < until &&
         co_await revoke_silent_holder(arc, request.query().find_locks().ino(), answer))
       continue;
-    const auto keeper = request.query().has_find_locks() ? keeper_in(answer) : 0;
-    if (keeper != 0 && runtime_.now() < until &&
-        co_await wait_until_released(request.query().find_locks().ino(), keeper))
+    if (request.query().has_find_locks() && has_delegation(answer) && runtime_.now() < until &&
+        co_await recall_lock_delegations(request.query().find_locks().ino(), answer))
       continue;
     if (static_cast<Errc>(answer.error()) != Errc::locked) {
       if (request.lease() != 0) grant(request, mark, answer);

@@ -135,11 +135,10 @@ class TreeService {
   /// Waits in the lock's queue as `waiter`, and gives the step that number if its turn has come.
   awaitable<void> queue_for_lock(ArcNumber arc, Session session, std::uint64_t waiter, wire::SetLock& step);
   LockService::InTheWay on_conflict(ArcNumber arc, std::uint64_t ino);
-  /// The session that keeps all locks of the file to itself, of those that were found; 0: none does.
-  static Session keeper_in(const wire::QueryAnswer& found);
-  /// Asks the keeper to give the file's locks back, and waits for a moment. False: the keeper is silent or overdue, and
-  /// its programs may have any lock.
-  awaitable<bool> wait_until_released(std::uint64_t ino, Session keeper);
+  static bool has_delegation(const wire::QueryAnswer& found);
+  /// Recalls the lock delegations among the locks that were found, and waits for a moment. False: a holder is silent or
+  /// overdue, and its programs may have any lock.
+  awaitable<bool> recall_lock_delegations(std::uint64_t ino, const wire::QueryAnswer& found);
   /// Another session may have written to this file what it has not committed. Returns once it has, or after a moment;
   /// the request is then to be tried again. Errors: timed_out after `until`.
   awaitable<Result<void>> wait_for_writer(ArcNumber arc, wire::Attr file, Time until);

@@ -34,9 +34,8 @@ awaitable<void> TreeService::wait_until_free(ArcNumber arc, Session session, wir
   *find.mutable_lock() = wanted.lock();
   find.mutable_lock()->set_session(session);
   auto found = co_await ask(arcs_, arc, std::move(query));
-  const auto keeper = found ? keeper_in(*found) : 0;
-  if (keeper != 0)
-    wanted.set_in_vain(!co_await wait_until_released(wanted.ino(), keeper));
+  if (found && has_delegation(*found))
+    wanted.set_in_vain(!co_await recall_lock_delegations(wanted.ino(), *found));
   else
     co_await wait_for_change(arc);
 }
@@ -68,18 +67,23 @@ awaitable<void> TreeService::queue_for_lock(ArcNumber arc, Session session, std:
     locks_.leave(arc, step.ino(), session, waiter);
 }
 
-Session TreeService::keeper_in(const wire::QueryAnswer& found) {
-  for (const auto& lock : found.locks())
-    if (lock.kind() == wire::FileLock::KEPT) return lock.session();
-  return 0;
+bool TreeService::has_delegation(const wire::QueryAnswer& found) {
+  return std::ranges::count(found.locks(), wire::FileLock::KEPT, &wire::FileLock::kind) > 0;
 }
 
-awaitable<bool> TreeService::wait_until_released(std::uint64_t ino, Session keeper) {
-  const bool is_done = leases_.keeper_is_done(ino, keeper);
-  if (leases_.keeper_is_overdue(ino, keeper)) co_return false;
-  if (is_done) co_return !leases_.is_silent(keeper);
-  co_await leases_.wait_for_letting_go();
-  co_return true;
+awaitable<bool> TreeService::recall_lock_delegations(std::uint64_t ino, const wire::QueryAnswer& found) {
+  bool is_pending = false, is_in_vain = false;
+  for (const auto& lock : found.locks()) {
+    if (lock.kind() != wire::FileLock::KEPT) continue;
+    const bool is_done = leases_.keeper_is_done(ino, lock.session());
+    if (leases_.keeper_is_overdue(ino, lock.session()) || (is_done && leases_.is_silent(lock.session())))
+      is_in_vain = true;
+    else if (!is_done)
+      is_pending = true;
+  }
+  // Live holders go first, so that the refusal names a silent one, whose locks can then be revoked.
+  if (is_pending) co_await leases_.wait_for_letting_go();
+  co_return is_pending || !is_in_vain;
 }
 
 awaitable<bool> TreeService::revoke_silent_holder(ArcNumber arc, std::uint64_t ino, const wire::QueryAnswer& found) {

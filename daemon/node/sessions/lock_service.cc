@@ -130,7 +130,8 @@ void LockService::put_in_line(ArcNumber arc, Session session, wire::Part& part) 
     auto& set = *step.mutable_set_lock();
     auto lock = set.lock();
     lock.set_session(session);
-    if (set.waits() && set.waiter() == 0) set.set_yield(here->second->queue.is_wanted(set.ino(), lock, runtime_.now()));
+    const bool can_wait = set.waits() || lock.kind() == wire::FileLock::KEPT;
+    if (can_wait && set.waiter() == 0) set.set_yield(here->second->queue.is_wanted(set.ino(), lock, runtime_.now()));
   }
 }
 

@@ -72,8 +72,7 @@ awaitable<Result<bool>> FileLocks::set(std::shared_ptr<OpenFile> file, wire::Fil
   *step.mutable_lock() = std::move(lock);
   Result<wire::Answer> answer = Error{Errc::cancelled, "the mount is stopping"};
   {
-    // Before anything is waited for: while an owner is noted, this mount does not take over the file's locks
-    // (InodeLocks::may_be_kept).
+    // Before anything is waited for: while an owner is noted, this mount does not take over the file's locks.
     Asking asking(inode, owner, file.get());
     // What was written before the lock is committed before it. Later it could overwrite what others have written under
     // their locks.
@@ -197,8 +196,9 @@ awaitable<Result<std::optional<wire::FileLock>>> FileLocks::test(std::shared_ptr
     auto turn = co_await inode->locks.turn();
     if (const auto* kept = inode->locks.kept()) {
       auto blocker = kept->blocker(lock);
-      if (blocker || keeps(*inode)) co_return blocker;
-      unleased = true;
+      const bool knows_all = !inode->locks.keeps_only_shared() || lock.type() == wire::FileLock::SHARED;
+      unleased = !keeps(*inode);
+      if (blocker || (!unleased && knows_all)) co_return blocker;
     }
   }
   // The arc has to know the locks that were kept here before it can answer. Until then it knows only that this session

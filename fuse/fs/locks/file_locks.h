@@ -17,6 +17,7 @@
 #include "fuse/fs/data/write_behind.h"
 #include "fuse/fs/interruption.h"
 #include "fuse/fs/locks/deadlocks.h"
+#include "fuse/fs/locks/lock_history.h"
 
 namespace chordfs::fs {
 
@@ -43,7 +44,8 @@ class FileLocks {
 
   /// Another mount wants a lock. Returns when the arc has all that were kept here, or the mount stops.
   awaitable<void> asked_back(std::shared_ptr<InodeState> inode);
-  /// Kept locks without a lease: no other mount could ask them back, so the arc gets them. Call now and then.
+  /// Hands over kept locks without a lease, which no other mount could recall, and idle shared delegations. Call now
+  /// and then.
   void look_after_kept();
 
  private:
@@ -66,7 +68,7 @@ class FileLocks {
   enum class Here { locked, pages_old, ask_the_arc };
   /// Locks without asking, if that can be.
   awaitable<Result<Here>> lock_here(std::shared_ptr<OpenFile> file, const wire::FileLock& lock, bool waits);
-  awaitable<Result<Here>> keep(std::shared_ptr<OpenFile> file);
+  awaitable<Result<Here>> keep(std::shared_ptr<OpenFile> file, wire::FileLock::Type wanted);
   /// Hands the kept locks over before they are too many for one transaction.
   awaitable<Result<void>> keep_few(std::shared_ptr<InodeState> inode);
   /// Sends the file's dirty data and all earlier metadata changes. That needs no request if there are none.
@@ -90,6 +92,7 @@ class FileLocks {
   Core& core_;
   WriteBehind& writes_;
   Deadlocks deadlocks_;
+  LockHistory history_;
   std::uint64_t next_waiter_ = first_number(core_.memos.generation());
   std::set<Ino> handing_over_;                          ///< In the background.
   std::map<std::pair<Ino, LockOwner>, int> giving_up_;  ///< Under way, or tried again until a node answers.

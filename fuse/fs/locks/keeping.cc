@@ -8,9 +8,8 @@
 namespace chordfs::fs {
 
 namespace {
-/// For how long the arc keeps the file's locks after another mount has wanted one. If this mount took them over at
-/// once, they would be handed over again and again.
-constexpr Duration kKeepAgainAfter = 10s;
+/// If this host fails, its shared delegation blocks writers until the lock timeout. So it is not kept for long unused.
+constexpr Duration kSharedIdleMax = 1s;
 constexpr Duration kHandOverAgainAfter = 200ms;
 /// With more locks on one file, the arc gets them: all must fit into one part of a transaction. One call of a program
 /// may add two.
@@ -25,14 +24,14 @@ bool FileLocks::keeps(const InodeState& inode) {
 awaitable<Result<void>> FileLocks::keep_few(std::shared_ptr<InodeState> inode) {
   const auto* kept = inode->locks.kept();
   if (!kept || kept->size() < kKeptMax) co_return Result<void>();
-  inode->locks.leave_to_arc_until(core_.runtime().now() + kKeepAgainAfter);
+  history_.note_conflict(inode->ino, wire::FileLock::NONE, core_.runtime().now());
   co_return co_await hand_over(std::move(inode));
 }
 
 awaitable<Result<FileLocks::Here>> FileLocks::lock_here(std::shared_ptr<OpenFile> file, const wire::FileLock& lock,
                                                         bool waits) {
   auto inode = file->inode;
-  CO_TRY(auto kept, co_await keep(file));
+  CO_TRY(auto kept, co_await keep(file, lock.type()));
   if (kept == Here::ask_the_arc) co_return kept;
   // A downgrade, or a conversion by flock(2), releases the owner's present lock.
   if (const auto* held = inode->locks.kept();
@@ -46,8 +45,12 @@ awaitable<Result<FileLocks::Here>> FileLocks::lock_here(std::shared_ptr<OpenFile
     auto turn = co_await inode->locks.turn();
     const auto* there = inode->locks.kept();
     if (!there) co_return Here::ask_the_arc;
-    if (keeps(*inode) && there->size() < kKeptMax) {
+    if (inode->locks.keeps_only_shared() && (lock.type() != wire::FileLock::SHARED || inode->locks.is_mapped())) {
+      history_.note_upgrade(inode->ino, core_.runtime().now());
+    } else if (keeps(*inode) && there->size() < kKeptMax) {
       if (!there->blocker(lock)) {
+        REACHED_IF(inode->locks.keeps_only_shared(), "shared lock is granted under a shared delegation");
+        inode->locks.note_use(core_.runtime().now());
         inode->locks.lock_here(lock, file.get());
         co_return kept;
       }
@@ -56,20 +59,21 @@ awaitable<Result<FileLocks::Here>> FileLocks::lock_here(std::shared_ptr<OpenFile
         inode->locks.unlock_here(whole_file(inode->ino, owner_of(lock)).lock());
       if (!waits) co_return Error{Errc::would_block, "another process holds a conflicting lock"};
       // The program has to wait, and that is the arc's affair: it has a queue, and deadlocks are found there.
-      inode->locks.leave_to_arc_until(core_.runtime().now() + kKeepAgainAfter);
+      history_.note_conflict(inode->ino, wire::FileLock::NONE, core_.runtime().now());
     }
   }
   CO_TRY_VOID(co_await hand_over(inode));
   co_return Here::ask_the_arc;
 }
 
-awaitable<Result<FileLocks::Here>> FileLocks::keep(std::shared_ptr<OpenFile> file) {
+awaitable<Result<FileLocks::Here>> FileLocks::keep(std::shared_ptr<OpenFile> file, wire::FileLock::Type wanted) {
   auto inode = file->inode;
   auto turn = co_await inode->locks.turn();
   if (inode->locks.kept()) co_return Here::locked;
   const auto arc = core_.client.arc_of_ino(inode->ino);
-  const bool may =
-      core_.client.leases() && core_.client.lease_stamp(arc) != 0 && inode->locks.may_be_kept(core_.runtime().now());
+  const auto type = history_.delegation_for(inode->ino, wanted, core_.runtime().now());
+  const bool may = core_.client.leases() && core_.client.lease_stamp(arc) != 0 && inode->locks.none() &&
+                   type != wire::FileLock::NONE && !(type == wire::FileLock::SHARED && inode->locks.is_mapped());
   // If this mount is still giving up what it kept before, that would take the new lock along.
   if (!may || giving_up_.contains({inode->ino, kKeeper})) co_return Here::ask_the_arc;
   const auto session = core_.session.number();
@@ -78,15 +82,16 @@ awaitable<Result<FileLocks::Here>> FileLocks::keep(std::shared_ptr<OpenFile> fil
     Asking asking(inode, kKeeper, file.get());
     // What was written before the lock is committed before it, as in set().
     auto written = inode->writing.unsent().empty() ? Result<void>() : co_await writes_.commit(inode);
-    if (written) answer = co_await send(file, whole_file(inode->ino, kKeeper, wire::FileLock::EXCLUSIVE));
+    if (written) answer = co_await send(file, whole_file(inode->ino, kKeeper, type));
     asking.answered(written ? answer.code() : Errc::would_block);
     if (!written) co_return written.error();
   }
-  if (answer.code() == Errc::would_block) inode->locks.leave_to_arc_until(core_.runtime().now() + kKeepAgainAfter);
+  if (answer.code() == Errc::would_block) history_.note_conflict(inode->ino, type, core_.runtime().now());
   // Without an answer the arc may still have left the locks to this mount. Then it asks for them back as usual.
   const auto stamp = core_.client.lease_stamp(arc);
   if (!answer || session != core_.session.number() || !file->usable() || stamp == 0) co_return Here::ask_the_arc;
-  inode->locks.keep(stamp);
+  inode->locks.keep(stamp, type);
+  inode->locks.note_use(core_.runtime().now());
   const auto* attr = attr_in(*answer, inode->ino);
   if (!attr) co_return Here::pages_old;
   core_.attrs.update(*attr);
@@ -95,6 +100,8 @@ awaitable<Result<FileLocks::Here>> FileLocks::keep(std::shared_ptr<OpenFile> fil
 
 /// Programs take what they did under a lock for done once it is released: SQLite, that its journal is deleted.
 awaitable<Result<void>> FileLocks::flush_before_release(std::shared_ptr<InodeState> inode) {
+  // Other mounts take shared locks without a recall, which would write these pages back.
+  if (inode->locks.keeps_only_shared()) co_await write_back_mappings(*inode);
   if (!inode->writing.unsent().empty() && !planted(Defect::unlock_without_flush)) {
     REACHED("unlock commits dirty data");
     CO_TRY_VOID(co_await writes_.commit(inode));
@@ -107,6 +114,7 @@ awaitable<Result<bool>> FileLocks::unlock_here(std::shared_ptr<InodeState> inode
   // An unlock at the arc commits the dirty data itself, and follows the journal like any other transaction.
   if (inode->locks.kept()) CO_TRY_VOID(co_await flush_before_release(inode));
   auto turn = co_await inode->locks.turn();
+  inode->locks.note_use(core_.runtime().now());
   co_return inode->locks.unlock_here(lock);
 }
 
@@ -127,7 +135,8 @@ awaitable<Result<void>> FileLocks::hand_over(std::shared_ptr<InodeState> inode) 
       auto& step = *transaction.mutable_parts(0)->add_steps()->mutable_set_lock();
       step.set_ino(inode->ino);
       *step.mutable_lock() = std::move(lock);
-      step.mutable_lock()->set_mapped(inode->locks.is_mapped());
+      // Other readers would conflict with a mapped lock, and a hand-over must not be refused.
+      step.mutable_lock()->set_mapped(inode->locks.is_mapped() && !inode->locks.keeps_only_shared());
     }
   if (session != core_.session.number()) co_return Result<void>();
   auto answer = co_await core_.metadata.transact_data(std::move(transaction), {.epoch = core_.dirty.epoch()});
@@ -148,14 +157,19 @@ awaitable<void> FileLocks::hand_over_until_done(std::shared_ptr<InodeState> inod
 
 awaitable<void> FileLocks::asked_back(std::shared_ptr<InodeState> inode) {
   if (!inode->locks.may_have(kKeeper)) co_return;
-  inode->locks.leave_to_arc_until(core_.runtime().now() + kKeepAgainAfter);
+  history_.note_conflict(inode->ino, inode->locks.keeps_only_shared() ? wire::FileLock::SHARED : wire::FileLock::EXCLUSIVE,
+                         core_.runtime().now());
   co_await hand_over_until_done(std::move(inode));
 }
 
 void FileLocks::look_after_kept() {
-  for (const auto& [ino, inode] : core_.inodes.all())
-    if (inode->locks.kept() && !keeps(*inode) && handing_over_.insert(ino).second)
+  for (const auto& [ino, inode] : core_.inodes.all()) {
+    const auto& locks = inode->locks;
+    if (!locks.kept()) continue;
+    const bool is_unwanted = locks.keeps_only_shared() && (locks.is_mapped() || core_.runtime().now() >= locks.used() + kSharedIdleMax);
+    if ((is_unwanted || !keeps(*inode)) && handing_over_.insert(ino).second)
       core_.tasks.spawn("hand locks over", hand_over_until_done(inode));
+  }
 }
 
 }  // namespace chordfs::fs

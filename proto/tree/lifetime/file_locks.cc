@@ -28,6 +28,11 @@ bool is_of_session(wire::FileLock::Kind kind) {
   return kind == wire::FileLock::KEPT || kind == wire::FileLock::MAPPED;
 }
 
+bool is_shared_delegation(const wire::FileLock& lock, std::uint32_t level) {
+  return lock.kind() == wire::FileLock::KEPT && lock.type() == wire::FileLock::SHARED &&
+         supports(level, feature::kSharedLockDelegation);
+}
+
 bool same_owner(const wire::FileLock& one, const wire::FileLock& other) {
   return one.kind() == other.kind() && one.session() == other.session() && one.owner() == other.owner();
 }
@@ -134,16 +139,18 @@ struct Around {
   std::size_t all = 0;         ///< Those that were looked at.
 };
 
-Around look_around(const Records& records, std::uint64_t ino, const wire::FileLock& wanted) {
+Around look_around(const Records& records, std::uint32_t level, std::uint64_t ino, const wire::FileLock& wanted) {
   Around around;
   scan_for(records, ino, wanted, [&](const wire::FileLock& held) {
     ++around.all;
     if (same_owner(held, wanted)) around.own.push_back(range_of(held));
-    if (conflict(held, wanted)) {
+    if (conflict(held, wanted, level)) {
       around.blocked = true;
       around.blocker = held.session();
     }
-    around.kept |= around.blocked && held.kind() == wire::FileLock::KEPT;
+    // Readers are not recalled for the sake of another delegation.
+    around.kept |= around.blocked && held.kind() == wire::FileLock::KEPT &&
+                   !(wanted.kind() == wire::FileLock::KEPT && is_shared_delegation(held, level));
     return !around.blocked;
   });
   std::ranges::sort(around.own, {}, &LockRange::start);
@@ -195,8 +202,11 @@ bool is_valid(const wire::FileLock& lock) {
          lock.start() <= lock.end() && lock.end() <= kLockEndMax;
 }
 
-bool conflict(const wire::FileLock& held, const wire::FileLock& wanted) {
+bool conflict(const wire::FileLock& held, const wire::FileLock& wanted, std::uint32_t level) {
   if (wanted.type() == wire::FileLock::NONE || same_owner(held, wanted)) return false;
+  if ((is_shared_delegation(held, level) || is_shared_delegation(wanted, level)) &&
+      held.type() == wire::FileLock::SHARED && wanted.type() == wire::FileLock::SHARED && !wanted.mapped())
+    return false;
   if (is_of_session(held.kind())) return held.session() != wanted.session();
   if (wanted.kind() == wire::FileLock::KEPT || (wanted.mapped() && held.session() != wanted.session())) return true;
   return held.kind() == wanted.kind() && exclude(range_of(held), range_of(wanted));
@@ -210,8 +220,9 @@ bool is_file_lock(std::string_view key, std::string_view value) {
 
 std::vector<wire::FileLock> blockers(const Records& records, std::uint64_t ino, const wire::FileLock& wanted) {
   std::vector<wire::FileLock> found;
+  const auto level = level_of(records);
   scan_for(records, ino, wanted, [&](const wire::FileLock& held) {
-    if (conflict(held, wanted) && !is_ending(records, held.session())) found.push_back(held);
+    if (conflict(held, wanted, level) && !is_ending(records, held.session())) found.push_back(held);
     return found.size() < kBlockersToldMax;
   });
   return found;
@@ -224,11 +235,11 @@ Outcome set_file_lock(MutableRecords& records, std::uint32_t level, std::uint64_
     return refusal(Errc::invalid, "malformed request: the lock's type or range is invalid");
   if (!supports(level, feature::kMappedLocks)) lock.clear_mapped();
   const auto ino = step.ino();
-  auto around = look_around(records, ino, lock);
+  auto around = look_around(records, level, ino, lock);
   while (around.blocked && is_ending(records, around.blocker)) {
     drop(records, ino, around.blocker);
     records.erase(locking_session_key(around.blocker, ino));
-    around = look_around(records, ino, lock);
+    around = look_around(records, level, ino, lock);
   }
   const auto& own = around.own;
   const bool yields = step.yield() && lock.type() != wire::FileLock::NONE;

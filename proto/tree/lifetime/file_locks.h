@@ -18,6 +18,7 @@
 #include "proto/tree/records/outcome.h"
 #include "proto/tree/records/state.h"
 #include "proto/wire/posix/lock_ranges.h"
+#include "proto/wire/features.h"
 
 namespace chordfs::tree {
 
@@ -27,7 +28,7 @@ inline constexpr std::size_t kOlderLocksMax = 16384;
 inline constexpr std::size_t kBlockersToldMax = 16;
 
 /// On one inode: may both not be held?
-bool conflict(const wire::FileLock& held, const wire::FileLock& wanted);
+bool conflict(const wire::FileLock& held, const wire::FileLock& wanted, std::uint32_t level = kLevelCurrent);
 /// Which locks conflict with `wanted`, of any owner but its own (wanted.session, wanted.owner); kBlockersToldMax.
 std::vector<wire::FileLock> blockers(const Records& records, std::uint64_t ino, const wire::FileLock& wanted);
 

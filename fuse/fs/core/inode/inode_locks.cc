@@ -100,7 +100,8 @@ bool InodeLocks::lose_all(std::uint32_t revocations) {
 
 // ---- Kept here ----
 
-void InodeLocks::keep(std::uint64_t lease) {
+void InodeLocks::keep(std::uint64_t lease, wire::FileLock::Type type) {
+  kept_type_ = type;
   kept_.emplace();
   kept_under_ = lease;
 }

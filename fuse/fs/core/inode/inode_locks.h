@@ -68,12 +68,11 @@ class InodeLocks {
   /// The stamp of the lease under which this mount hears that another one wants a lock.
   std::uint64_t kept_under() const { return kept_under_; }
 
-  /// The mount may take over the file's locks: no program here has one that would have to move, and no other mount
-  /// wanted one lately.
-  bool may_be_kept(Time now) const { return owners_.empty() && now >= keep_again_at_; }
-  /// Until then the arc keeps the file's locks: if the mount took them over again at once, they would go to and fro.
-  void leave_to_arc_until(Time then) { keep_again_at_ = then; }
-  void keep(std::uint64_t lease);
+  /// Under a shared delegation other mounts may have shared locks, so only those can be granted here.
+  bool keeps_only_shared() const { return kept_ && kept_type_ == wire::FileLock::SHARED; }
+  void keep(std::uint64_t lease, wire::FileLock::Type type = wire::FileLock::EXCLUSIVE);
+  void note_use(Time now) { used_ = now; }
+  Time used() const { return used_; }
   /// Call only while the locks are kept here, and no other lock is in the way.
   void lock_here(const wire::FileLock& lock, const OpenFile* through);
   /// False: the arc has the file's locks, or may have them, and must be asked to unlock.
@@ -100,7 +99,8 @@ class InodeLocks {
   std::uint64_t kept_under_ = 0;
   std::uint32_t revocations_ = 0;
   Time confirmed_ = Time::min();
-  Time keep_again_at_{};
+  wire::FileLock::Type kept_type_ = wire::FileLock::EXCLUSIVE;
+  Time used_{};
   bool mapped_ = false;
   Semaphore turns_{1};
 };

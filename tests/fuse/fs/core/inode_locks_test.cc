@@ -85,15 +85,6 @@ TEST_F(InodeLocksTest, KeepingWithoutLocksIsNoLoss) {
   EXPECT_EQ(locks.kept(), nullptr);
 }
 
-TEST_F(InodeLocksTest, AreKeptWhereNobodyHasOneAndNobodyElseWantsOne) {
-  EXPECT_TRUE(locks.may_be_kept(Time{} + 1s));
-  locks.leave_to_arc_until(Time{} + 10s);
-  EXPECT_FALSE(locks.may_be_kept(Time{} + 9s));
-  EXPECT_TRUE(locks.may_be_kept(Time{} + 10s));
-  locks.asks(kProgram, &first);
-  EXPECT_FALSE(locks.may_be_kept(Time{} + 10s));
-}
-
 TEST_F(InodeLocksTest, KeptOnesGoWithTheirLastRange) {
   EXPECT_FALSE(locks.unlock_here(lock(kProgram, 0, 9, wire::FileLock::NONE))) << "the arc has them";
   locks.keep(7);

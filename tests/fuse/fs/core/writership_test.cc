@@ -41,8 +41,42 @@ TEST(Writership, IsForWhoCommitsTwice) {
   EXPECT_FALSE(writer.may_go_on()) << "most files are written once";
   writer.committed();
   EXPECT_TRUE(writer.may_go_on());
+  writer.named(5, 7);
   writer.recalled();
   EXPECT_FALSE(writer.may_go_on()) << "another mount waits for the file";
+}
+
+TEST(Writership, TheCommitAfterTheFlushAsksAgain) {
+  Writership writer;
+  writer.named(5, 7);
+  writer.note_cached_write();
+  writer.recalled();
+  writer.named(std::nullopt, 0);
+  writer.committed();
+  EXPECT_TRUE(writer.may_go_on()) << "it waits in the leader's queue";
+}
+
+TEST(Writership, AWriterThatPausesBacksOffUntilItBursts) {
+  Writership writer;
+  Time now{};
+  const auto write_after = [&](Duration pause) {
+    writer.write_begins(now += pause);
+    const bool asks = writer.may_go_on();
+    writer.committed();
+    writer.write_ends(now);
+    return asks;
+  };
+  int requests = 0;
+  for (int i = 0; i < 1000; ++i) {
+    if (!write_after(10 * kWriterIdleAfter)) continue;
+    ++requests;
+    writer.named(5, 7);
+    writer.note_contention();
+    writer.named(std::nullopt, 0);
+  }
+  EXPECT_GE(requests, 10) << "the other mount may have gone";
+  EXPECT_LE(requests, 25);
+  EXPECT_TRUE(write_after(kWriterIdleAfter / 2));
 }
 }  // namespace
 
