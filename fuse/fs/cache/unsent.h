@@ -120,6 +120,13 @@ class Unsent {
   /// The same, without counting these pieces: sealed(), or the first of them.
   bool owes_beside(const std::vector<Piece>& pieces) const;
 
+  /// Returns true if these pieces, from sealed(), have all the bytes.
+  bool has_only(const std::vector<Piece>& pieces) const {
+    std::uint64_t sum = 0;
+    for (const auto& piece : pieces) sum += piece.length;
+    return dirty_.empty() && sum == sealed_bytes_;
+  }
+
   /// What stands in [from, to), oldest first, cut to the range.
   std::vector<Patch> patches(std::uint64_t from, std::uint64_t to) const;
   bool covers(std::uint64_t from, std::uint64_t to) const;

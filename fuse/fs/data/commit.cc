@@ -15,7 +15,7 @@ namespace {
 constexpr std::uint64_t kCommitsAlone = 8;
 }  // namespace
 
-awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, After after) {
+awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, After after, std::optional<wire::SetLock>* unlock) {
   co_await inode->appending.wait_for_rest(core_.runtime());
   co_await compactor_.keep_pace(inode->ino, after == After::done);
   const auto at_first = inode->failures.mark();
@@ -32,7 +32,7 @@ awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, A
   Result<void> done;
   // A write that replaces dirty bytes before they are sent must be committed in their place.
   do {
-    const Goal goal{inode->writing.seal_all(), inode->written.last(), after, core_.dirty.epoch()};
+    const Goal goal{inode->writing.seal_all(), inode->written.last(), after, core_.dirty.epoch(), unlock};
     done = co_await commit_until_timeout(inode, goal, since, begun);
     REACHED_IF(done && inode->writing.unsent().was_superseded(), "flush is superseded by an overwrite");
   } while (done && inode->writing.unsent().was_superseded());
@@ -172,11 +172,14 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
   if (sent.appended) inode->appending.identify(commit, core_.runtime().random(), inode->attr, core_.memos);
   wire::Step step;
   *step.mutable_commit() = commit;
+  auto transaction = transaction_of(core_.client, inode->ino, std::move(step));
+  const bool unlocks = goal.unlock != nullptr && *goal.unlock && !commit.goes_on() && !pending &&
+                       inode->writing.unsent().has_only(sent.pieces) && !core_.delegations.covers_contents(inode->ino);
+  if (unlocks) *transaction.mutable_parts(0)->add_steps()->mutable_set_lock() = **goal.unlock;
   const auto allocated_before = inode->attr.allocated();
   const auto asked = core_.writers.begin_request(*inode);
   const auto present = core_.session.number(), sent_in = core_.client.last_session();
-  const auto answer = co_await core_.metadata.transact_data(
-      transaction_of(core_.client, inode->ino, std::move(step)),
+  const auto answer = co_await core_.metadata.transact_data(std::move(transaction),
       {.ino = inode->ino, .written = goal.written, .pending = pending, .epoch = goal.epoch});
   const auto outcome = outcome_of(answer);
   if (outcome != CommitOutcome::done) {
@@ -198,6 +201,8 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
     }
     co_return answer.error();
   }
+  REACHED_IF(unlocks, "commit and unlock share a log entry");
+  if (unlocks) goal.unlock->reset();
   if (sent.in_extents)
     core_.attrs.note_commit(*inode, commit, *answer);
   else

@@ -14,6 +14,14 @@ namespace chordfs::fs {
 namespace {
 constexpr Duration kGiveUpAgainAfter = 1s;
 constexpr Duration kGivingUpPoll = 20ms;
+
+bool covers_file(const wire::FileLock& lock) {
+  return lock.start() == 0 && lock.end() == kLockEndMax;
+}
+
+bool locks_file_exclusively(const wire::FileLock& lock) {
+  return lock.type() == wire::FileLock::EXCLUSIVE && lock.kind() != wire::FileLock::KEPT && covers_file(lock);
+}
 }  // namespace
 
 // ---- Locking ----
@@ -32,12 +40,26 @@ awaitable<Result<void>> FileLocks::wait_for_giving_up(Ino ino, LockOwner owner, 
 }
 
 awaitable<Result<wire::Answer>> FileLocks::send(std::shared_ptr<OpenFile> file, wire::SetLock step) {
+  auto& inode = *file->inode;
+  // The write delegation lets the commit share a log entry with the unlock. It may have to be recalled first, so a
+  // program that must not wait does not ask for it.
+  bool reserves = step.waits() && locks_file_exclusively(step.lock()) && !file->is_read_only &&
+                  history_.expects_write(inode.ino) && !inode.locks.is_mapped() && inode.attr.nlink() > 0;
   for (bool is_new_session = false;;) {
     wire::Step one;
     *one.mutable_set_lock() = step;
+    auto transaction = transaction_of(core_.client, inode.ino, std::move(one));
+    if (reserves) transaction.mutable_parts(0)->add_steps()->mutable_reserve()->set_ino(inode.ino);
+    const auto request = core_.writers.begin_request(inode);
     const auto asked = core_.runtime().now();
-    auto answer = co_await core_.metadata.transact_data(transaction_of(core_.client, step.ino(), std::move(one)),
-                                                        {.epoch = file->epoch});
+    auto answer = co_await core_.metadata.transact_data(std::move(transaction), {.epoch = file->epoch});
+    // The file has lost its last name, or the ring is too old for this step.
+    if ((answer.code() == Errc::not_found || answer.code() == Errc::bad_message) && std::exchange(reserves, false))
+      continue;
+    if (const auto* attr = reserves && answer ? attr_in(*answer, inode.ino) : nullptr) {
+      REACHED("lock brings the write delegation");
+      core_.writers.note_writer(inode, *attr, request);
+    }
     // The lock that was in the way has just been revoked.
     if (answer && static_cast<Errc>(answer->error()) == Errc::stale) continue;
     if (answer) file->inode->locks.confirm(asked);
@@ -63,6 +85,7 @@ awaitable<Result<bool>> FileLocks::set(std::shared_ptr<OpenFile> file, wire::Fil
   CO_TRY(auto here, co_await lock_here(file, lock, interruption != nullptr));
   if (here != Here::ask_the_arc) co_return here == Here::pages_old;
   const auto owner = owner_of(lock);
+  const bool is_exclusive = locks_file_exclusively(lock);
   // A shared lock may replace an exclusive one of the same owner, and then releases what was written under that.
   const bool may_downgrade = lock.type() == wire::FileLock::SHARED && inode->locks.was_granted(owner);
   wire::SetLock step;
@@ -91,6 +114,7 @@ awaitable<Result<bool>> FileLocks::set(std::shared_ptr<OpenFile> file, wire::Fil
     std::ignore = co_await give_up(inode, owner);
     co_return usable.error();
   }
+  if (is_exclusive) inode->locks.note_exclusive(inode->writing.last_change());
   const auto* attr = attr_in(*answer, inode->ino);
   if (!attr) co_return true;
   core_.attrs.update(*attr);
@@ -128,15 +152,24 @@ awaitable<Result<void>> FileLocks::unlock(std::shared_ptr<OpenFile> file, wire::
   // The next holder must see what was written under this lock. If that cannot be committed, the lock stays: a later
   // commit would change the file while the next holder has it.
   co_await write_back_mappings(*inode);
-  CO_TRY_VOID(co_await writes_.commit(inode, WriteBehind::After::done));
-  CO_TRY_VOID(file->usable());
   lock.set_mapped(inode->locks.is_mapped());
   const auto owner = owner_of(lock);
-  const bool all = lock.start() == 0 && lock.end() == kLockEndMax;
+  const bool all = covers_file(lock);
   wire::SetLock step;
   step.set_ino(inode->ino);
   *step.mutable_lock() = std::move(lock);
-  CO_TRY_VOID(co_await send(file, std::move(step)));
+  // A partial unlock can be refused, and a mapping may be dirty again.
+  std::optional<wire::SetLock> with_commit;
+  if (all && !inode->locks.is_mapped() && file->usable()) with_commit = step;
+  const bool is_offered = with_commit.has_value();
+  if (const auto locked_after = inode->locks.take_exclusive())
+    history_.note_unlock(inode->ino, inode->writing.last_change() > *locked_after);
+  CO_TRY_VOID(co_await writes_.commit(inode, WriteBehind::After::done, &with_commit));
+  if (!is_offered || with_commit) {
+    CO_TRY_VOID(file->usable());
+    step.mutable_lock()->set_mapped(inode->locks.is_mapped());
+    CO_TRY_VOID(co_await send(file, std::move(step)));
+  }
   if (all) inode->locks.forget(owner);
   co_return Result<void>();
 }

@@ -33,11 +33,19 @@ class LockHistory {
   /// A program wants an exclusive lock under the shared delegation.
   void note_upgrade(Ino ino, Time now) { of(ino).shared_at = now + kSharedBackoff; }
 
+  /// An exclusive lock is released with or without a write under it.
+  void note_unlock(Ino ino, bool has_written) { of(ino).writes = has_written; }
+  bool expects_write(Ino ino) {
+    const auto* file = files_.find(ino);
+    return file != nullptr && file->writes;
+  }
+
  private:
   static constexpr std::size_t kFilesMax = 4096;
 
   struct File {
     Time exclusive_at{}, shared_at{};
+    bool writes = false;
   };
   File& of(Ino ino) {
     if (!files_.contains(ino)) files_.put(ino, {});

@@ -9,6 +9,7 @@
 #include <optional>
 #include <set>
 #include <vector>
+#include <utility>
 
 #include "fuse/fs/cache/kept_locks.h"
 #include "fuse/fs/handoff/memos.h"
@@ -54,6 +55,10 @@ class InodeLocks {
   /// The arc has granted a lock that was asked for at this time, so no revocation is older.
   void confirm(Time asked) { confirmed_ = std::max(confirmed_, asked); }
   Time confirmed() const { return confirmed_; }
+
+  /// An exclusive lock of the whole file was granted after this change (Writing::last_change).
+  void note_exclusive(std::uint64_t change) { exclusive_after_ = change; }
+  std::optional<std::uint64_t> take_exclusive() { return std::exchange(exclusive_after_, {}); }
 
   /// Programs here write the file through a shared mapping. That holds until its last handle is closed.
   void note_mapped_write() { mapped_ = true; }
@@ -101,6 +106,7 @@ class InodeLocks {
   Time confirmed_ = Time::min();
   wire::FileLock::Type kept_type_ = wire::FileLock::EXCLUSIVE;
   Time used_{};
+  std::optional<std::uint64_t> exclusive_after_;
   bool mapped_ = false;
   Semaphore turns_{1};
 };
