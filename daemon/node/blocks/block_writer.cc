@@ -54,19 +54,19 @@ awaitable<void> BlockWriter::coordinate(std::shared_ptr<Running> running, TableP
   const auto began = runtime_.now();
   for (const auto layout : {table->layout_for(whole.block_length), Layout()}) {
     const auto put = std::make_shared<Put>(table, block, layout, began);
-    outcome.result = co_await store(put, whole);
+    outcome.result = co_await store(put, whole, *running);
     std::ranges::copy(put->full, std::back_inserter(outcome.full));
     for (const auto& [holder, state] : put->states)
       if (state != State::stored) missed.insert(holder);
-    if (!layout.is_coded() || !is_lack_of_quorum(outcome.result.code())) break;
+    if (running->outcome || !layout.is_coded() || !is_lack_of_quorum(outcome.result.code())) break;
   }
   // The survey that follows a miss also finds the replicas that have to be converted.
-  if (outcome.result)
+  if (!running->outcome) running->outcome = std::move(outcome);
+  if (running->outcome->result)
     for (const auto holder : missed) hooks_.missed(*table, holder, bucket_of(block));
-  running->outcome = std::move(outcome);
 }
 
-awaitable<Result<void>> BlockWriter::store(std::shared_ptr<Put> put, BlockPart whole) {
+awaitable<Result<void>> BlockWriter::store(std::shared_ptr<Put> put, BlockPart whole, Running& running) {
   const auto places = put->table->places(bucket_of(put->block), put->layout);
   for (const auto& place : places) put->states[place.node] = State::waiting;
   const auto answers = [&](NodeIndex node, State) { return !peers_.is_suspect(*put->table, node); };
@@ -76,9 +76,17 @@ awaitable<Result<void>> BlockWriter::store(std::shared_ptr<Put> put, BlockPart w
   }
   CO_TRY(const auto shards, encode_block(put->layout, whole));
   for (const auto& place : places) tasks_.spawn("send a shard", send(put, place, shards[place.shard.slot]));
+  std::size_t in_backlog = 0;
+  const AtEnd end([&] { backlog_bytes_ -= in_backlog; });
   for (auto& result = put->result;;) {
     if (!result) result = verdict(*put);
     if (result) co_return *result;
+    if (put->quorum_at && !running.outcome && backlog_bytes_ + whole.bytes.size() <= kBacklogBytesMax) {
+      REACHED("put is acknowledged before its last holder");
+      backlog_bytes_ += in_backlog = whole.bytes.size();
+      running.outcome = Outcome{.result = {}, .full = put->full};
+      running.ended.notify_all();
+    }
     co_await put->changed.wait_for(runtime_, std::max(put->began + kStragglerWait - runtime_.now(), kReplicaRetry));
   }
 }

@@ -1,7 +1,8 @@
 #pragma once
-// The BlockWriter stores a client's block on all of its holders. It acknowledges the block once a quorum has synced it
-// and the other holders have answered, are silent, or have had kStragglerWait. A holder that keeps lagging is not
-// waited for. A large block is stored in the table's code, or as replicas while the quorum of that is out of reach.
+// The BlockWriter stores a client's block on all of its holders. It acknowledges the block once a quorum has synced it,
+// and goes on until the other holders have answered, are silent, or have had kStragglerWait. Beyond kBacklogBytesMax of
+// such blocks the client waits for that too, except for a holder that keeps lagging. A large block is stored in the
+// table's code, or as replicas while the quorum of that is out of reach.
 //
 // Owner: BlockService. Thread: the Runtime's. Call stop() before destruction.
 // Errors: not_owner (a holder knows a later epoch), stale (the block was deleted), disk_full (no quorum has space),
@@ -19,6 +20,7 @@ namespace chordfs {
 class BlockWriter {
  public:
   static constexpr Duration kStragglerWait = 700ms;
+  static constexpr std::size_t kBacklogBytesMax = 16U << 20;
 
   struct Hooks {
     /// The holder may lack an acknowledged block of the bucket.
@@ -60,7 +62,7 @@ class BlockWriter {
   };
 
   awaitable<void> coordinate(std::shared_ptr<Running> running, TablePtr table, std::string block, BlockPart whole);
-  awaitable<Result<void>> store(std::shared_ptr<Put> put, BlockPart whole);
+  awaitable<Result<void>> store(std::shared_ptr<Put> put, BlockPart whole, Running& running);
   awaitable<void> send(std::shared_ptr<Put> put, ShardPlace place, BlockPart shard);
   /// Returns true if a quorum of the holders is among those that `counts` accepts.
   bool is_quorum(const Put& put, const std::function<bool(NodeIndex, State)>& counts) const;
@@ -72,6 +74,7 @@ class BlockWriter {
   const Hooks hooks_;
   std::map<std::string, std::shared_ptr<Running>> running_;
   std::map<std::string, int> lags_;  ///< These nodes have answered so many puts in a row long after the quorum.
+  std::size_t backlog_bytes_ = 0;  ///< These are acknowledged, and still on their way to a holder.
   TaskGroup tasks_;
 };
 
