@@ -11,20 +11,36 @@ namespace chordfs::fs {
 namespace {
 /// The simulator may lower the limit for commits further than that for extents.
 TUNABLE(std::size_t, kLooseCommitBytesMax, kBlockBytesMax, 128);
+/// An overwrite of up to this size goes into the log, which takes one sync instead of the three of a block and its own.
+constexpr std::size_t kLoggedOverwriteBytesMax = 64U << 10;
+
+void add_loose_extents(wire::Commit& commit, std::uint64_t offset, std::string_view bytes) {
+  while (!bytes.empty()) {
+    auto* last = commit.extents_size() > static_cast<int>(commit.copies()) ? &*commit.mutable_extents()->rbegin() : nullptr;
+    if (last == nullptr || !last->block().empty() || last->offset() + last->length() != offset ||
+        last->length() == kLooseExtentBytesMax) {
+      last = commit.add_extents();
+      last->set_offset(offset);
+    }
+    const auto part = bytes.substr(0, kLooseExtentBytesMax - last->length());
+    last->mutable_data()->append(part);
+    last->set_length(last->data().size());
+    offset += part.size();
+    bytes.remove_prefix(part.size());
+  }
+}
 
 void add_extent(wire::Commit& commit, const Unsent::Piece& piece) {
-  const bool loose = piece.upload->block.empty();
+  if (piece.upload->block.empty()) return add_loose_extents(commit, piece.offset, piece.bytes().view());
   if (commit.extents_size() > static_cast<int>(commit.copies())) {
     auto& last = *commit.mutable_extents(commit.extents_size() - 1);
-    bool goes_on = last.block() == piece.upload->block && last.offset() + last.length() == piece.offset &&
-                   (loose || last.block_offset() + last.length() == piece.block_offset);
-    if (goes_on && loose) last.mutable_data()->append(piece.bytes().view());
+    const bool goes_on = last.block() == piece.upload->block && last.offset() + last.length() == piece.offset &&
+                         last.block_offset() + last.length() == piece.block_offset;
     if (goes_on) return last.set_length(last.length() + piece.length);
   }
   auto& extent = *commit.add_extents();
   extent.set_offset(piece.offset);
   extent.set_length(piece.length);
-  if (loose) return extent.set_data(std::string(piece.bytes().view()));
   extent.set_block(piece.upload->block);
   extent.set_block_offset(piece.block_offset);
   extent.set_block_length(static_cast<std::uint32_t>(piece.upload->contents.size()));
@@ -67,6 +83,17 @@ bool may_be_loose(const Pieces& pieces) {
     if (!piece.upload->block.empty() || !fits_commit(cost)) return false;
   }
   return true;
+}
+
+bool is_small_overwrite(const InodeState& inode, const Pieces& pieces) {
+  std::size_t bytes = 0, cost = 0;
+  for (const auto& piece : pieces) {
+    bytes += piece.length;
+    cost += kLooseExtentCost;
+    if (!piece.upload->block.empty() || piece.end() > inode.attr.size()) return false;
+  }
+  // Loose extents of a smaller file would never be packed.
+  return inode.attr.allocated() > kLooseMax && fits_commit(cost) && bytes <= std::min(kLoggedOverwriteBytesMax, kLooseCommitBytesMax);
 }
 
 wire::Commit commit_in_record(const Pieces& pieces) {
