@@ -81,7 +81,7 @@ class Coherence final : public LeaseHolder {
   std::map<Lease, std::set<Ino>> covered_;                      ///< Files of which the kernel may have pages.
   std::multimap<Ino, std::shared_ptr<InodeState>> asked_back_;  ///< Recalled, and to be given back.
   std::map<ArcNumber, std::vector<wire::Step>> ended_;          ///< For arcs that are not told yet.
-  std::set<Ino> watched_;  ///< release_when_idle() runs for these.
+  std::set<Ino> watched_;                                       ///< release_when_idle() runs for these.
   TaskGroup saying_{core_.runtime()};                           ///< stop() waits for these; Core's tasks are cancelled.
   bool started_ = false, stopping_ = false;
   Signal starts_;

@@ -74,7 +74,7 @@ class BlockWriter {
   const Hooks hooks_;
   std::map<std::string, std::shared_ptr<Running>> running_;
   std::map<std::string, int> lags_;  ///< These nodes have answered so many puts in a row long after the quorum.
-  std::size_t backlog_bytes_ = 0;  ///< These are acknowledged, and still on their way to a holder.
+  std::size_t backlog_bytes_ = 0;    ///< These are acknowledged, and still on their way to a holder.
   TaskGroup tasks_;
 };
 

@@ -85,7 +85,8 @@ awaitable<Result<Reply>> TreeService::query(wire::ArcQuery request, Duration wit
     // Tools without a session see what is committed, and do not wait for a file's writer.
     if (request.session() != 0 && !planted(Defect::writer_not_waited_for))
       if (auto written = written_elsewhere(request, answer)) {
-        CO_TRY_VOID(co_await queue_behind(arc, std::move(*written), request.session(), InodeQueue::Mode::read, ticket, until));
+        CO_TRY_VOID(
+            co_await queue_behind(arc, std::move(*written), request.session(), InodeQueue::Mode::read, ticket, until));
         continue;
       }
     // A program may act on the answer that there is no lock, so the silent holder must be fenced first.

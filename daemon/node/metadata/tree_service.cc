@@ -224,15 +224,16 @@ awaitable<Result<Reply>> TreeService::change_when_free(ArcNumber arc, wire::Tran
     if (locked != 0) CO_TRY_VOID(revoker_.renew(arc, session));
     auto transaction = wanted;
     sessions_.end_silent_grants(session, *transaction.mutable_parts(0));
-    if (is_alone(transaction)) let_others_go_first(arc, session, ticket && ticket->has_turn(), *transaction.mutable_parts(0));
+    if (is_alone(transaction))
+      let_others_go_first(arc, session, ticket && ticket->has_turn(), *transaction.mutable_parts(0));
     if (requests) drop_busy_requests(session, *transaction.mutable_parts(0));
     CO_TRY(auto answer, co_await change_when_recalled(std::move(transaction), request.identity(), changer));
     const auto error = tree::error_of(answer);
     if (error == Errc::being_written) {
       auto& written = *answer.mutable_written();
-      CO_TRY_VOID(co_await (is_from_journal(wanted.parts(0))
-                                ? wait_for_writer(arc, std::move(written), until)
-                                : queue_behind(arc, std::move(written), session, InodeQueue::Mode::change, ticket, until)));
+      CO_TRY_VOID(co_await (is_from_journal(wanted.parts(0)) ? wait_for_writer(arc, std::move(written), until)
+                                                             : queue_behind(arc, std::move(written), session,
+                                                                            InodeQueue::Mode::change, ticket, until)));
     } else if (error != Errc::locked) {
       if (error == Errc::ok) locks_.applied(arc, session, wanted.parts(0));
       if (error == Errc::ok && ticket && ticket->is_writer() && wanted.parts(0).steps(0).has_commit()) {

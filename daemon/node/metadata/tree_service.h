@@ -16,6 +16,7 @@
 #include "daemon/node/background/outboxes.h"
 #include "daemon/node/background/sum_carrier.h"
 #include "daemon/node/background/trash.h"
+#include "daemon/node/sessions/inode_queue.h"
 #include "daemon/node/sessions/leases.h"
 #include "daemon/node/sessions/lock_revoker.h"
 #include "daemon/node/sessions/lock_service.h"
@@ -31,7 +32,6 @@
 #include "daemon/node/transactions/splitter.h"
 #include "daemon/node/transactions/transactions.h"
 #include "proto/client/ring_client.h"
-#include "daemon/node/sessions/inode_queue.h"
 
 namespace chordfs {
 

@@ -3,8 +3,8 @@
 
 #include "daemon/node/metadata/tree_service.h"
 #include "daemon/node/shared/propose.h"
-#include "proto/wire/steps.h"
 #include "proto/base/reached.h"
+#include "proto/wire/steps.h"
 
 namespace chordfs {
 
@@ -12,7 +12,8 @@ namespace {
 constexpr Duration kLockPause = 50ms;
 
 Error timed_out_behind_writer(std::uint64_t ino) {
-  return {Errc::timed_out, fmt::format("inode {:x}: timed out waiting for the mount that writes it to flush its data", ino)};
+  return {Errc::timed_out,
+          fmt::format("inode {:x}: timed out waiting for the mount that writes it to flush its data", ino)};
 }
 }  // namespace
 

@@ -35,7 +35,8 @@ bool InodeQueue::Ticket::take_turn() {
   bool is_ahead = true;
   for (const auto& other : queue_.waiters) {
     is_ahead = is_ahead && &other != &*place_;
-    const bool conflicts = other.session != place_->session && (other.mode == Mode::change || place_->mode == Mode::change);
+    const bool conflicts =
+        other.session != place_->session && (other.mode == Mode::change || place_->mode == Mode::change);
     if (conflicts && !other.absent_since && (is_ahead || other.has_turn)) return false;
   }
   return place_->has_turn = true;

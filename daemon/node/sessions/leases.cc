@@ -2,9 +2,9 @@
 
 #include <fmt/format.h>
 
+#include "proto/base/reached.h"
 #include "proto/state/defects.h"
 #include "proto/wire/steps.h"
-#include "proto/base/reached.h"
 
 namespace chordfs {
 
@@ -229,7 +229,8 @@ Leases::Change::Change(Leases& leases, ArcNumber arc, const google::protobuf::Re
     : leases_(leases), arc_(arc) {
   for (const auto& step : steps) {
     if (auto ino = changed_inode(step); ino != 0) inos_.insert(ino);
-    if (const auto dir = directory_of(step); dir != 0 && std::ranges::count(directories_, dir) == 0 && directories_.size() < 2)
+    if (const auto dir = directory_of(step);
+        dir != 0 && std::ranges::count(directories_, dir) == 0 && directories_.size() < 2)
       directories_.push_back(dir);
     unlinks_ |= step.has_unlink() || step.has_reserve();
   }

@@ -31,10 +31,10 @@
 #include <set>
 
 #include "daemon/arc/arcs.h"
+#include "daemon/node/sessions/shared_directories.h"
 #include "daemon/node/shared/soft_state.h"
 #include "proto/base/tunable.h"
 #include "proto/client/leases.h"
-#include "daemon/node/sessions/shared_directories.h"
 
 namespace chordfs {
 

@@ -36,15 +36,16 @@ void LockService::changed(Here& here, std::uint64_t ino) {
   found->second->changed.notify_all();
 }
 
-awaitable<Result<wire::QueryAnswer>> LockService::look(ArcNumber arc, const wire::AwaitLock& wanted, Arcs::Confirmed confirmed) {
+awaitable<Result<wire::QueryAnswer>> LockService::look(ArcNumber arc, const wire::AwaitLock& wanted,
+                                                       Arcs::Confirmed confirmed) {
   wire::Query query;
   query.mutable_find_locks()->set_ino(wanted.ino());
   *query.mutable_find_locks()->mutable_lock() = wanted.lock();
   co_return co_await ask(arcs_, arc, std::move(query), kAnswerWithin, confirmed);
 }
 
-awaitable<Result<wire::QueryAnswer>> LockService::await_lock(ArcNumber arc, wire::AwaitLock wanted,
-                                                             InTheWay in_the_way, Duration within, Arcs::Confirmed confirmed) {
+awaitable<Result<wire::QueryAnswer>> LockService::await_lock(ArcNumber arc, wire::AwaitLock wanted, InTheWay in_the_way,
+                                                             Duration within, Arcs::Confirmed confirmed) {
   auto& slot = here_[arc];
   if (!slot) slot = std::make_shared<Here>();
   const auto session = wanted.lock().session();

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "proto/base/at_end.h"
 #include "proto/wire/posix/names.h"
 #include "proto/wire/steps.h"
-#include "proto/base/at_end.h"
 
 namespace chordfs::fs {
 

@@ -15,7 +15,9 @@ WriteDelegations::RequestStart WriteDelegations::begin_request(const InodeState&
 void WriteDelegations::note_writer(InodeState& inode, const wire::Attr& attr, RequestStart asked) {
   const bool ours =
       attr.writer() != 0 && attr.writer() == client_.last_session() && !session_.has_expired(session_.number());
-  const bool recalled = inode.writer.is_recalled() || (asked.recalls ? *asked.recalls != inode.writer.recalls_ever() : answers_.forgotten_since(inode.ino, asked.clock));
+  const bool recalled =
+      inode.writer.is_recalled() || (asked.recalls ? *asked.recalls != inode.writer.recalls_ever()
+                                                   : answers_.forgotten_since(inode.ino, asked.clock));
   // If the answer took longer than a lease lasts, the arc may have named another writer since, without this mount
   // hearing of it.
   const bool late = client_.runtime().now() > asked.at + kLeaseFor;

@@ -41,7 +41,8 @@ awaitable<Result<Attributes::Entry>> Attributes::entry(EntryPlace place) {
   query.mutable_lookup()->set_contents(true);
   auto known = core_.metadata.cached(query);
   if (!known) known = co_await known_soon(place.dir, query);
-  if (!known && core_.client.leases() && !core_.metadata.is_read_only(place.dir) && !core_.answers.is_unleased(place.dir))
+  if (!known && core_.client.leases() && !core_.metadata.is_read_only(place.dir) &&
+      !core_.answers.is_unleased(place.dir))
     if (const auto page = core_.lookups.unknown(place.dir, core_.metadata.parent_of(place.dir)))
       co_await fetch(place.dir, *page);
   const bool was_known = known.has_value();

@@ -15,7 +15,8 @@ namespace {
 constexpr std::uint64_t kCommitsAlone = 8;
 }  // namespace
 
-awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, After after, std::optional<wire::SetLock>* unlock) {
+awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, After after,
+                                            std::optional<wire::SetLock>* unlock) {
   co_await inode->appending.wait_for_rest(core_.runtime());
   co_await compactor_.keep_pace(inode->ino, after == After::done);
   const auto at_first = inode->failures.mark();
@@ -130,7 +131,8 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::commit_extents(std::shared
   auto all = copy.pieces;
   all.insert(all.end(), pieces.begin(), pieces.end());
   std::shared_ptr<PendingBlocks> pending;
-  const bool is_logged = goal.after == After::goes_on && alone && copy.pieces.empty() && is_small_overwrite(*inode, all);
+  const bool is_logged =
+      goal.after == After::goes_on && alone && copy.pieces.empty() && is_small_overwrite(*inode, all);
   REACHED_IF(is_logged && !may_be_loose(all), "overwrite is logged as several loose extents");
   if (!is_logged && !may_be_loose(all)) {
     if (goal.after == After::done && copy.pieces.empty()) pending = store_behind(inode, uploads_of(all));
@@ -181,8 +183,8 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
   const auto allocated_before = inode->attr.allocated();
   const auto asked = core_.writers.begin_request(*inode);
   const auto present = core_.session.number(), sent_in = core_.client.last_session();
-  const auto answer = co_await core_.metadata.transact_data(std::move(transaction),
-      {.ino = inode->ino, .written = goal.written, .pending = pending, .epoch = goal.epoch});
+  const auto answer = co_await core_.metadata.transact_data(
+      std::move(transaction), {.ino = inode->ino, .written = goal.written, .pending = pending, .epoch = goal.epoch});
   const auto outcome = outcome_of(answer);
   if (outcome != CommitOutcome::done) {
     // The uploads are used again, so their state must be final.

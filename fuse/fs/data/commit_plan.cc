@@ -16,7 +16,8 @@ constexpr std::size_t kLoggedOverwriteBytesMax = 64U << 10;
 
 void add_loose_extents(wire::Commit& commit, std::uint64_t offset, std::string_view bytes) {
   while (!bytes.empty()) {
-    auto* last = commit.extents_size() > static_cast<int>(commit.copies()) ? &*commit.mutable_extents()->rbegin() : nullptr;
+    auto* last =
+        commit.extents_size() > static_cast<int>(commit.copies()) ? &*commit.mutable_extents()->rbegin() : nullptr;
     if (last == nullptr || !last->block().empty() || last->offset() + last->length() != offset ||
         last->length() == kLooseExtentBytesMax) {
       last = commit.add_extents();
@@ -93,7 +94,8 @@ bool is_small_overwrite(const InodeState& inode, const Pieces& pieces) {
     if (!piece.upload->block.empty() || piece.end() > inode.attr.size()) return false;
   }
   // Loose extents of a smaller file would never be packed.
-  return inode.attr.allocated() > kLooseMax && fits_commit(cost) && bytes <= std::min(kLoggedOverwriteBytesMax, kLooseCommitBytesMax);
+  return inode.attr.allocated() > kLooseMax && fits_commit(cost) &&
+         bytes <= std::min(kLoggedOverwriteBytesMax, kLooseCommitBytesMax);
 }
 
 wire::Commit commit_in_record(const Pieces& pieces) {

@@ -89,8 +89,8 @@ awaitable<Result<std::shared_ptr<const MapPiece>>> Reader::ask_for_piece(std::sh
                                                                          Range range) {
   const auto offset = range.from;
   const bool is_sequential = range.whole_blocks;
-  auto [from, to, extents_max] = is_sequential ? inode->contents.gap_from(offset)
-                                               : inode->contents.gap_around(offset, range.to - offset);
+  auto [from, to, extents_max] =
+      is_sequential ? inode->contents.gap_from(offset) : inode->contents.gap_around(offset, range.to - offset);
   // A read that one piece has not satisfied needs all extents of its rest, however many.
   if (range.is_rest) {
     from = offset;

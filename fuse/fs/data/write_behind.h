@@ -9,8 +9,8 @@
 // Limits: CacheSizes::dirty_bytes of unsent data and its memos, then writers wait up to kRoomWaitMax or the timeout;
 // kBlocksInFlight blocks on their way.
 
-#include <memory>
 #include <functional>
+#include <memory>
 
 #include "fuse/fs/core/core.h"
 #include "fuse/fs/core/inode/open_file.h"

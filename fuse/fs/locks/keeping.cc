@@ -157,7 +157,8 @@ awaitable<void> FileLocks::hand_over_until_done(std::shared_ptr<InodeState> inod
 
 awaitable<void> FileLocks::asked_back(std::shared_ptr<InodeState> inode) {
   if (!inode->locks.may_have(kKeeper)) co_return;
-  history_.note_conflict(inode->ino, inode->locks.keeps_only_shared() ? wire::FileLock::SHARED : wire::FileLock::EXCLUSIVE,
+  history_.note_conflict(inode->ino,
+                         inode->locks.keeps_only_shared() ? wire::FileLock::SHARED : wire::FileLock::EXCLUSIVE,
                          core_.runtime().now());
   co_await hand_over_until_done(std::move(inode));
 }
@@ -166,7 +167,8 @@ void FileLocks::look_after_kept() {
   for (const auto& [ino, inode] : core_.inodes.all()) {
     const auto& locks = inode->locks;
     if (!locks.kept()) continue;
-    const bool is_unwanted = locks.keeps_only_shared() && (locks.is_mapped() || core_.runtime().now() >= locks.used() + kSharedIdleMax);
+    const bool is_unwanted =
+        locks.keeps_only_shared() && (locks.is_mapped() || core_.runtime().now() >= locks.used() + kSharedIdleMax);
     if ((is_unwanted || !keeps(*inode)) && handing_over_.insert(ino).second)
       core_.tasks.spawn("hand locks over", hand_over_until_done(inode));
   }

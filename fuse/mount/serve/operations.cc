@@ -153,8 +153,9 @@ awaitable<void> Operations::rename(Request request, Ino dir, std::string name, I
                                         request.number(), caller_of(request)));
 }
 
-/// Write-only handles bypass the page cache. That saves a copy, and a request for security.capability before each write.
-/// The kernel would also split an append at pages that are not cached, and another mount could append in between.
+/// Write-only handles bypass the page cache. That saves a copy, and a request for security.capability before each
+/// write. The kernel would also split an append at pages that are not cached, and another mount could append in
+/// between.
 static bool writes_past_pages(const fuse_file_info& info) {
   return (info.flags & O_ACCMODE) == O_WRONLY;
 }

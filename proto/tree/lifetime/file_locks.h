@@ -17,8 +17,8 @@
 
 #include "proto/tree/records/outcome.h"
 #include "proto/tree/records/state.h"
-#include "proto/wire/posix/lock_ranges.h"
 #include "proto/wire/features.h"
+#include "proto/wire/posix/lock_ranges.h"
 
 namespace chordfs::tree {
 

@@ -8,8 +8,8 @@
 #include <map>
 #include <optional>
 #include <set>
-#include <vector>
 #include <utility>
+#include <vector>
 
 #include "fuse/fs/cache/kept_locks.h"
 #include "fuse/fs/handoff/memos.h"

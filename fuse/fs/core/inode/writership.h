@@ -3,10 +3,10 @@
 // another mount asks for the file. Pure: what the arc says, and what time it is, comes from Core and Coherence.
 // Owner: InodeState. Thread: the Runtime's.
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <utility>
-#include <algorithm>
 
 #include "proto/base/runtime.h"
 
