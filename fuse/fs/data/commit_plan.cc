@@ -127,7 +127,7 @@ SentCommit complete(wire::Commit& commit, InodeState& inode, Pieces pieces, bool
   sent.appended = wrote && inode.appending.is_on();
 
   commit.set_ino(inode.ino);
-  commit.set_may_queue(!inode.locks.is_mapped());
+  commit.set_may_queue(!inode.locks.is_mapped() && !writing.unsent().owes());
   if (wrote || sent.attributes) commit.set_ctime(writing.changed_at());
   if (sent.attributes) add_attributes(commit, *sent.attributes);
   if (wrote) commit.set_size_at_least(sent.pieces.back().end());
