@@ -249,10 +249,13 @@ awaitable<void> Coherence::release_when_idle(std::shared_ptr<InodeState> inode) 
     const AtEnd end([&] { watched_.erase(inode->ino); });
     // After the hold time the leader recalls the delegation if another mount still wants it.
     const auto until = runtime.now() + kWriterHoldMax;
-    do {
-      co_await runtime.sleep(kWriterIdleAfter);
+    // After a long turn of the event loop, the timer may come before a write that has been waiting. So it looks twice.
+    for (int idle_looks = 0; idle_looks < 2;) {
+      co_await runtime.sleep(idle_looks == 0 ? kWriterIdleAfter : kWriterIdleAfter / 4);
       if (runtime.now() >= until || !core_.writers.may_write_behind(*inode)) co_return;
-    } while (!inode->writer.is_idle(runtime.now()) || inode->appending.expects_rest(runtime.now()));
+      const bool is_idle = inode->writer.is_idle(runtime.now()) && !inode->appending.expects_rest(runtime.now());
+      idle_looks = is_idle ? idle_looks + 1 : 0;
+    }
   }
   REACHED("idle writer releases a contended file");
   inode->writer.note_contention();

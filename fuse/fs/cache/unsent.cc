@@ -95,7 +95,7 @@ std::vector<std::shared_ptr<Upload>> Unsent::seal_full() {
   }
   full_ = false;
   // Scattered small writes: one block for many of them.
-  if (dirty_bytes_ >= kBlockBytesMax || dirty_.size() >= kDirtyPiecesMax)
+  if (dirty_bytes_ >= (seals_early_ ? kWriteBlockBytes : kBlockBytesMax) || dirty_.size() >= kDirtyPiecesMax)
     std::ranges::move(seal_in_groups(), std::back_inserter(uploads));
   return uploads;
 }
@@ -127,6 +127,7 @@ std::shared_ptr<Upload> Unsent::seal(Dirty::iterator first, Dirty::iterator last
   if (dirty_owed_) owed_ = last_number_;
   std::string contents;
   bool alone = std::next(first) == last;
+  if (!alone) contents.reserve(std::min<std::uint64_t>(dirty_bytes_, kBlockBytesMax));
   std::vector<Piece> pieces;
   for (auto at = first; at != last; ++at) {
     dirty_bytes_ -= at->second.size();

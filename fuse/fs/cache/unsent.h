@@ -86,6 +86,8 @@ class Unsent {
   /// At most kWriteBlockBytes, not empty.
   void write(std::uint64_t offset, std::string_view bytes);
   void set_stream_block_bytes(std::size_t bytes) { stream_block_bytes_ = bytes; }
+  /// Scattered writes become a block at kWriteBlockBytes from now on, so that a recall finds little left to store.
+  void seal_early() { seals_early_ = true; }
   /// Seals what has become large enough for a block; returns the new uploads.
   std::vector<std::shared_ptr<Upload>> seal_full();
   /// Seals everything: after this, all there is has a number up to the one returned.
@@ -157,6 +159,7 @@ class Unsent {
   std::uint64_t stream_bytes_ = 0, stream_end_ = 0;
   std::size_t stream_block_bytes_ = kStreamBlockBytes, last_write_bytes_ = 0;
   bool full_ = false;  ///< Some dirty piece is full.
+  bool seals_early_ = false;
   std::uint64_t last_number_ = 0;
   std::uint64_t flushed_ = 0;  ///< The last flush is about the uploads up to this number.
   RangeSet superseded_;
