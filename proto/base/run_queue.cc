@@ -9,12 +9,18 @@ namespace chordfs {
 
 asio::execution_context::id RunQueue::id;
 
+namespace {
+/// Asio finds a service under a mutex, but nearly all work is added while this thread's queue runs.
+thread_local RunQueue* running_queue = nullptr;
+}  // namespace
+
 void RunQueue::install(const asio::any_io_executor& executor) {
   asio::use_service<RunQueue>(asio::query(executor, asio::execution::context));
 }
 
 RunQueue* RunQueue::find(const asio::any_io_executor& executor) {
   auto& context = asio::query(executor, asio::execution::context);
+  if (running_queue != nullptr && &running_queue->context() == &context) return running_queue;
   return asio::has_service<RunQueue>(context) ? &asio::use_service<RunQueue>(context) : nullptr;
 }
 
@@ -47,7 +53,9 @@ void RunQueue::schedule(const asio::any_io_executor& executor) {
 
 void RunQueue::run_turn(const asio::any_io_executor& executor) {
   is_running_ = true;
+  auto* const outer = std::exchange(running_queue, this);
   const AtEnd end([&] {
+    running_queue = outer;
     is_running_ = false;
     schedule(executor);
   });
