@@ -375,14 +375,10 @@ Result<void> RecordEngine::write(rocksdb::WriteBatch& all, Sync sync) {
   if (all.Count() == 0) return sync == Sync::yes ? sync_log() : Result<void>();
   // Everything is written twice: into the log, and later into a table.
   TRY_VOID(room_.check(2 * all.GetDataSize(), Room::upkeep));
-  rocksdb::WriteOptions options;
-  options.sync = sync == Sync::yes;
-  // Other threads may write meanwhile. In any case the log has at least so many changes at the end of this batch.
-  auto reached = db_->GetLatestSequenceNumber() + all.Count();
-  TRY_VOID(checked(listener_->write_when_admitted(*db_, options, all)));
-  TRY_VOID(writable());  // The write may have begun a new log file, and found that the old one cannot be synced.
-  if (sync == Sync::yes) mark_->advance(reached);
-  return {};
+  TRY_VOID(checked(listener_->write_when_admitted(*db_, rocksdb::WriteOptions(), all)));
+  // A write with its own sync would keep other threads from writing until that has ended. Both calls also find out
+  // whether the write has begun a new log file, and could not sync the old one.
+  return sync == Sync::yes ? sync_log() : writable();
 }
 
 Result<void> RecordEngine::writable() const {
