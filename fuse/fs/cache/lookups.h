@@ -51,6 +51,8 @@ class Lookups {
     found_ = {dir, ino};
     if (auto* one = known ? directories_.find(dir) : nullptr) ++one->known;
   }
+  /// Returns true if the last lookup was in this directory, so that the attributes of a listing are likely to be used.
+  bool follow_listing(Ino dir) const { return found_.dir == dir; }
   /// An arc was asked for a name that is not there. True: a page of names is worth fetching, to know which others are
   /// not.
   bool in_vain(Ino dir) {

@@ -268,7 +268,8 @@ awaitable<Result<std::vector<DirectoryEntry>>> Attributes::read_directory(Ino di
     if (!page) {
       // The kernel asks for some 25 entries with attributes at a time. The rest of the page is remembered for the next.
       if (plus && core_.metadata.is_leased(dir))
-        query.mutable_read_dir()->set_entries_max(std::max(wanted, cookie == 0 ? kEntriesFirst : kEntriesAtOnce));
+        query.mutable_read_dir()->set_entries_max(
+            std::max(wanted, core_.lookups.follow_listing(dir) ? kEntriesAtOnce : kEntriesFirst));
       page = co_await core_.metadata.ask(dir, std::move(query));
     }
     CO_TRY(answer, *std::move(page));

@@ -9,7 +9,7 @@
 
 namespace chordfs::fs {
 
-TUNABLE(std::size_t, kEntriesPerPageMax, 1000, 2);
+TUNABLE(std::size_t, kEntriesPerPageMax, kDirEntriesPerPageMax, 2);
 inline constexpr Duration kUsageAge = 1s;
 
 class Attributes {
