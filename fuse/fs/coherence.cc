@@ -233,14 +233,20 @@ awaitable<void> Coherence::flush_recalled(std::shared_ptr<InodeState> inode, std
     flushed.set(true);
     handed_over.set(true);
   });
-  // A commit that fails is tried again. In the end it succeeds, or the arc refuses it for good: after a while the arc
-  // lets another mount write, and then takes no older bytes.
+  // The commit may have to wait behind that of an unacknowledged write, which in turn waits for this recall to end.
+  if (inode->writing.unsent().owes()) core_.tasks.spawn("commit for a recall", commit_acknowledged(inode));
   while (inode->writing.unsent().owes() && !core_.tasks.stopping())
-    if (!co_await writes_.commit(inode, WriteBehind::After::done) && inode->writing.unsent().owes())
-      co_await core_.runtime().sleep(kCommitAgainAfter);
+    co_await core_.dirty.changed().wait_for(core_.runtime(), kCommitAgainAfter);
   std::ignore = co_await core_.delegations.flush(inode->ino);
   flushed.set(true);
   co_await locks_.asked_back(inode);
+}
+
+/// In the end this succeeds, or the arc refuses the data for good, because it has let another mount write.
+awaitable<void> Coherence::commit_acknowledged(std::shared_ptr<InodeState> inode) {
+  while (inode->writer.is_recalled() && inode->writing.unsent().owes() && !core_.tasks.stopping())
+    if (!co_await writes_.commit(inode, WriteBehind::After::recall) && inode->writing.unsent().owes())
+      co_await core_.runtime().sleep(kCommitAgainAfter);
 }
 
 awaitable<void> Coherence::release_when_idle(std::shared_ptr<InodeState> inode) {

@@ -67,6 +67,7 @@ class Coherence final : public LeaseHolder {
   awaitable<void> watch();
   awaitable<void> flush_recalled(std::shared_ptr<InodeState> inode, std::shared_ptr<void> recall, OneShot<bool> flushed,
                                  OneShot<bool> handed_over);
+  awaitable<void> commit_acknowledged(std::shared_ptr<InodeState> inode);
   /// Returns the write delegation of a contended file as soon as programs pause, so that its hold time is not wasted.
   awaitable<void> release_when_idle(std::shared_ptr<InodeState> inode);
   /// This mount is no longer the file's writer. Notes that the arc has to be told.

@@ -61,8 +61,8 @@ class WriteBehind {
   /// Commits the attributes that set() has kept here. Call before a change in the arc that depends on them.
   awaitable<Result<void>> settle(Ino ino);
   /// What the program is expected to do next: if it goes on writing, this mount may become, or stays, the file's
-  /// writer.
-  enum class After { goes_on, done };
+  /// writer. `recall` is like `done`, but commits nothing unless some of it was acknowledged.
+  enum class After { goes_on, done, recall };
   /// Everything written before this call is committed when it returns.
   /// If `unlock` has a step, that may share a log entry with the last dirty data. It is reset once it has done so.
   awaitable<Result<void>> commit(std::shared_ptr<InodeState> inode, After after = After::goes_on,
