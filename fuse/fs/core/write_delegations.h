@@ -18,6 +18,7 @@ class WriteDelegations {
     Answers::Asked clock = 0;
     Time at{};
     std::optional<std::uint64_t> recalls = {};
+    std::uint64_t lease = 0;
   };
   /// For a file that is not open yet, the recall of a lease counts as well.
   RequestStart begin_request();
