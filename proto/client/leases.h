@@ -24,7 +24,7 @@ inline constexpr Duration kLeaseFor = 500ms;
 /// A leader waits so long for a writer that renews its leases to commit its dirty data.
 inline constexpr Duration kWriterFlushMax = 10s;
 /// A mount that keeps writing a contended file holds its write delegation for a time between these two.
-inline constexpr Duration kWriterHoldMin = 10ms, kWriterHoldMax = 50ms;
+inline constexpr Duration kWriterHoldMin = 10ms, kWriterHoldMax = 100ms;
 /// How long a node keeps a renewal while nothing is recalled.
 inline constexpr Duration kLeaseRound = 200ms;
 /// Arcs that were not asked for so long are not renewed.

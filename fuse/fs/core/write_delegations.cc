@@ -9,7 +9,9 @@ WriteDelegations::RequestStart WriteDelegations::begin_request() {
 }
 
 WriteDelegations::RequestStart WriteDelegations::begin_request(const InodeState& inode) {
-  return {.at = client_.runtime().now(), .recalls = inode.writer.recalls_ever(), .lease = client_.lease_stamp(client_.arc_of_ino(inode.ino))};
+  return {.at = client_.runtime().now(),
+          .recalls = inode.writer.recalls_ever(),
+          .lease = client_.lease_stamp(client_.arc_of_ino(inode.ino))};
 }
 
 void WriteDelegations::note_writer(InodeState& inode, const wire::Attr& attr, RequestStart asked) {
@@ -20,7 +22,8 @@ void WriteDelegations::note_writer(InodeState& inode, const wire::Attr& attr, Re
                                                    : answers_.forgotten_since(inode.ino, asked.clock));
   // If the lease may have lapsed while the answer was on its way, the arc may have named another writer since, without
   // this mount hearing of it.
-  const bool late = client_.runtime().now() > asked.at + kLeaseFor && !client_.holds(client_.arc_of_ino(inode.ino), asked.lease);
+  const bool late =
+      client_.runtime().now() > asked.at + kLeaseFor && !client_.holds(client_.arc_of_ino(inode.ino), asked.lease);
   const bool hears = ours && !recalled && !late;
   inode.writer.named(ours ? std::optional(attr.written_as()) : std::nullopt,
                      hears ? client_.lease_stamp(client_.arc_of_ino(inode.ino)) : 0);

@@ -21,7 +21,8 @@ awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, A
   co_await compactor_.keep_pace(inode->ino, after != After::goes_on);
   const auto at_first = inode->failures.mark();
   auto turn = co_await inode->committing.acquire();
-  if (after == After::recall ? !inode->writing.unsent().owes() : inode->writing.unsent().empty()) co_return Result<void>();
+  if (after == After::recall ? !inode->writing.unsent().owes() : inode->writing.unsent().empty())
+    co_return Result<void>();
   // While this commit waited for its turn, the one before it got no answer, for as long as a call may take. Another
   // attempt would keep the program waiting for as long again.
   const auto* error = inode->failures.since(at_first);
