@@ -95,6 +95,28 @@ TEST_F(FileLocks, ASessionMayKeepThemToItself) {
   EXPECT_EQ(set(two, lock(kRead, 4, 4)), Errc::would_block);
 }
 
+TEST_F(FileLocks, SeveralSessionsMayHaveTheSharedDelegation) {
+  auto shared = lock(kRead, 0, kLockEndMax, 0);
+  shared.set_kind(wire::FileLock::KEPT);
+  auto exclusive = shared, mapped = lock(kRead, 0, 0);
+  exclusive.set_type(kWrite);
+  mapped.set_mapped(true);
+  const auto three = world.open_session(0);
+  EXPECT_EQ(set(three, lock(kWrite, 0, 0)), Errc::ok);
+  EXPECT_EQ(set(one, shared), Errc::would_block);
+  EXPECT_EQ(set(three, lock(kRead, 0, 0)), Errc::ok);
+  EXPECT_EQ(set(one, shared), Errc::ok);
+  EXPECT_EQ(set(two, shared), Errc::ok);
+  EXPECT_EQ(set(three, lock(kRead, 5, 5)), Errc::ok);
+  EXPECT_EQ(set(three, lock(kWrite, 9, 9)), Errc::locked) << "the readers have to be recalled";
+  EXPECT_EQ(set(three, mapped), Errc::locked);
+  EXPECT_EQ(set(one, lock(kWrite, 9, 9)), Errc::locked) << "its own delegation gives no right to that";
+  EXPECT_EQ(set(three, exclusive), Errc::would_block) << "a delegation recalls no readers";
+  EXPECT_TRUE(
+      tree::conflict(in_the_way(one, lock(kWrite, 9, 9)).at(0), shared, feature::kSharedLockDelegation.first_level - 1))
+      << "replicas of earlier versions ignore the type";
+}
+
 TEST_F(FileLocks, WhoIsInTheWayIsTold) {
   EXPECT_EQ(set(one, lock(kRead, 3, 7)), Errc::ok);
   auto found = in_the_way(two, lock(kWrite, 0, 3));
