@@ -9,7 +9,7 @@ chordfs_test(scenarios_test
 chordfs_test_entry(known_seeds_test PROGRAM scenarios_test LABEL sim FILTER Known*:*Determinism*)
 
 chordfs_test(budgets_test
-  SOURCES budgets_test.cc
+  SOURCES budgets_test.cc sharing_budgets_test.cc
   DEPENDS chordfs_scenarios
   LABEL sim)
 

@@ -475,7 +475,7 @@ TEST_F(Budgets, OneSlowDiskDoesNotSlowEveryWrite) {
     co_return Result<void>();
   };
   run(save_some);
-  EXPECT_GT(slow, 0) << "writes wait until the ring has noticed the disk";
+  EXPECT_LE(slow, kSaves / 10) << "a block is acknowledged at its quorum, also before the ring has noticed the disk";
   run(save_some);
   EXPECT_LE(slow, kSaves / 10);
   ring.disk(1).options().latency = {};

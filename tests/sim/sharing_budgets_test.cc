@@ -1,0 +1,265 @@
+// These tests hold the budgets of mounts that share files: requests and log entries for each operation.
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <deque>
+#include <numeric>
+
+#include "fuse/fs/cache/believed.h"
+#include "proto/wire/posix/lock_ranges.h"
+#include "tools/sim/load/visitor.h"
+#include "tools/sim/scenarios/scenarios.h"
+
+namespace chordfs {
+namespace {
+
+class SharingBudgets : public testing::Test {
+ protected:
+  struct Program {
+    FileSystem& files;
+    Handle handle = 0;
+    std::size_t mount = 0, done = 0;
+  };
+  using Operation = std::function<awaitable<Result<void>>(Program&)>;
+  struct Cost {
+    std::vector<std::size_t> done;
+    std::vector<double> requests;  ///< Of each mount, for one of its operations.
+    double entries = 0;            ///< For one operation of any mount.
+    Duration longest{};
+
+    std::size_t total() const { return std::accumulate(done.begin(), done.end(), std::size_t{0}); }
+  };
+
+  void SetUp() override {
+    found_calmly(ring, 3);
+    Visitor maker(ring);
+    run(maker, [this](FileSystem& files) -> awaitable<Result<void>> {
+      CO_TRY(const auto made, co_await files.make(kRootIno, "shared", kNewDirectory, {}));
+      dir = made.ino();
+      CO_TRY(const auto created, co_await files.make(dir, "file", {.mode = 0644}, {}));
+      file = created.ino();
+      co_return Result<void>();
+    });
+    maker.unmount();
+  }
+  void TearDown() override {
+    for (auto& mount : mounts) mount.unmount();
+    EXPECT_TRUE(report_of(ring).violations.empty());
+  }
+
+  static void begin(Visitor& visitor, std::function<awaitable<Result<void>>(FileSystem&)> work) {
+    visitor.begin([work = std::move(work)](FileSystem& files) -> awaitable<void> {
+      const auto done = co_await work(files);
+      EXPECT_TRUE(done) << done.error().text();
+    });
+  }
+  static void run(Visitor& visitor, std::function<awaitable<Result<void>>(FileSystem&)> work) {
+    begin(visitor, std::move(work));
+    visitor.wait();
+  }
+
+  /// Each mount opens the file, as a program above a page cache does.
+  void mount(std::size_t count) {
+    while (mounts.size() < count) {
+      run(mounts.emplace_back(ring), [this](FileSystem& files) -> awaitable<Result<void>> {
+        files.when_pages_are_old([](Ino) {}, [](Ino) -> awaitable<void> { co_return; });
+        CO_TRY(const auto opened, co_await files.open(file));
+        handles.push_back(opened.handle);
+        co_await files.client().runtime().sleep(kLeaseRound);
+        co_return Result<void>();
+      });
+    }
+  }
+
+  /// All mounts repeat the operation for so long, with this pause.
+  Cost cost_of(Duration time, Duration pause, const Operation& operation) {
+    Cost cost{.done = std::vector<std::size_t>(mounts.size()), .requests = std::vector<double>(mounts.size())};
+    const auto entries = ring.arcs().entries_committed();
+    const auto until = ring.world().now() + time;
+    for (std::size_t i = 0; i < mounts.size(); ++i)
+      begin(mounts[i], [&, i](FileSystem& files) -> awaitable<Result<void>> {
+        auto& runtime = files.client().runtime();
+        const auto requests = runtime.counts().of("requests to arcs");
+        Program program{files, handles[i], i};
+        for (; ring.world().now() < until; ++program.done) {
+          const auto begun = ring.world().now();
+          CO_TRY_VOID(co_await operation(program));
+          cost.longest = std::max(cost.longest, ring.world().now() - begun);
+          co_await runtime.sleep(pause);
+        }
+        cost.done[i] = program.done;
+        cost.requests[i] = per(runtime.counts().of("requests to arcs") - requests, program.done);
+        co_return co_await files.flush(program.handle);
+      });
+    for (auto& one : mounts) one.wait();
+    cost.entries = per(ring.arcs().entries_committed() - entries, cost.total());
+    return cost;
+  }
+  static double per(std::uint64_t count, std::size_t operations) {
+    return static_cast<double>(count) / static_cast<double>(operations);
+  }
+
+  static awaitable<Result<void>> append_line(Program& program) {
+    return program.files.append(program.handle, 0, Bytes::take(std::string(kLineBytes, 'x')));
+  }
+  static awaitable<Result<bool>> lock(Program& program, wire::FileLock::Type type, bool waits = true) {
+    wire::FileLock wanted;
+    wanted.set_type(type);
+    wanted.set_owner(program.handle);
+    wanted.set_end(kLockEndMax);
+    return program.files.lock(program.handle, wanted, waits ? std::make_shared<Interruption>() : nullptr);
+  }
+  std::uint64_t size() {
+    std::uint64_t found = 0;
+    run(mounts.front(), [&](FileSystem& files) -> awaitable<Result<void>> {
+      CO_TRY(const auto attr, co_await files.get_attributes(file));
+      found = attr.size();
+      co_return Result<void>();
+    });
+    return found;
+  }
+  static void expect_fair(const Cost& cost) { EXPECT_GE(2 * std::ranges::min(cost.done), std::ranges::max(cost.done)); }
+
+  static constexpr std::size_t kLineBytes = 100;
+
+  RingWorld ring{{.seed = 2, .arc_bits = 3}};
+  std::deque<Visitor> mounts;
+  std::vector<Handle> handles;
+  Ino dir = 0, file = 0;
+};
+
+TEST_F(SharingBudgets, AppendersTakeTurns) {
+  std::size_t lines = 0, by_two = 0;
+  for (const std::size_t count : {2U, 8U}) {
+    mount(count);
+    const auto cost = cost_of(2s, 30us, append_line);
+    EXPECT_LE(cost.entries, 0.01) << count << " mounts";
+    expect_fair(cost);
+    EXPECT_EQ(size(), kLineBytes * (lines += cost.total()));
+    EXPECT_GE(cost.total(), std::exchange(by_two, cost.total()) * 9 / 10);
+  }
+}
+
+TEST_F(SharingBudgets, WritersOfRangesTakeTurnsWithoutStalls) {
+  constexpr std::size_t kMounts = 8, kRangeBytes = 64U << 10;
+  mount(kMounts);
+  const auto bytes = Bytes::take(std::string(kRangeBytes, 'x'));
+  const auto cost = cost_of(3s, 1ms, [&](Program& program) {
+    return program.files.write(program.handle, (program.done * kMounts + program.mount) * kRangeBytes, bytes);
+  });
+  EXPECT_LE(cost.entries, 0.1);
+  EXPECT_LT(cost.longest, 2 * kMounts * kWriterHoldMax);
+  expect_fair(cost);
+}
+
+TEST_F(SharingBudgets, WritersThatPauseCostOneEntryEach) {
+  mount(2);
+  EXPECT_LE(cost_of(10s, 20ms, append_line).entries, 1.1);
+}
+
+TEST_F(SharingBudgets, AFollowerIsNotStarved) {
+  mount(2);
+  std::uint64_t seen = 0;
+  const auto cost = cost_of(2s, 30us, [&](Program& program) -> awaitable<Result<void>> {
+    if (program.mount == 0) co_return co_await append_line(program);
+    CO_TRY(const auto bytes, co_await program.files.read(program.handle, seen, 1U << 20));
+    seen += bytes.size();
+    co_await program.files.client().runtime().sleep(20ms);
+    co_return Result<void>();
+  });
+  EXPECT_LE(cost.requests[1], 4);
+  EXPECT_LT(cost.longest, 2 * kWriterHoldMax);
+  EXPECT_GE(seen, cost.done[0] * kLineBytes * 9 / 10);
+}
+
+TEST_F(SharingBudgets, ALockedUpdateCostsTwoEntries) {
+  mount(2);
+  const auto cost = cost_of(5s, 100us, [](Program& program) -> awaitable<Result<void>> {
+    CO_TRY_VOID(co_await lock(program, wire::FileLock::EXCLUSIVE));
+    CO_TRY(const auto count, co_await program.files.read(program.handle, 0, kLineBytes));
+    const auto next = count.empty() ? 1 : std::stoi(std::string(count.view())) + 1;
+    CO_TRY_VOID(co_await program.files.write(program.handle, 0, Bytes::take(std::to_string(next))));
+    CO_TRY_VOID(co_await lock(program, wire::FileLock::NONE));
+    co_return Result<void>();
+  });
+  EXPECT_LE(cost.entries, 2.1);
+  EXPECT_LE(std::ranges::max(cost.requests), 3.1);
+  expect_fair(cost);
+  run(mounts.front(), [&](FileSystem& files) -> awaitable<Result<void>> {
+    CO_TRY(const auto contents, co_await contents_of(files, file));
+    EXPECT_EQ(contents, std::to_string(cost.total()));
+    co_return Result<void>();
+  });
+}
+
+TEST_F(SharingBudgets, SharedLocksCostNoEntriesAndStillExcludeAWriter) {
+  mount(4);
+  int readers = 0;
+  bool is_written = false;
+  const auto read = [&](Program& program) -> awaitable<Result<void>> {
+    CO_TRY_VOID(co_await lock(program, wire::FileLock::SHARED));
+    EXPECT_FALSE(is_written);
+    ++readers;
+    co_await program.files.client().runtime().sleep(500us);
+    --readers;
+    CO_TRY_VOID(co_await lock(program, wire::FileLock::NONE));
+    co_return Result<void>();
+  };
+  EXPECT_LE(cost_of(3s, 100us, read).entries, 0.01);
+  const auto cost = cost_of(5s, 100us, [&](Program& program) -> awaitable<Result<void>> {
+    if (program.mount != 0) co_return co_await read(program);
+    CO_TRY_VOID(co_await lock(program, wire::FileLock::EXCLUSIVE));
+    EXPECT_EQ(readers, 0);
+    is_written = true;
+    co_await program.files.client().runtime().sleep(5ms);
+    is_written = false;
+    CO_TRY_VOID(co_await lock(program, wire::FileLock::NONE));
+    co_await program.files.client().runtime().sleep(1200ms);
+    co_return Result<void>();
+  });
+  EXPECT_GE(cost.done[0], 4U);
+}
+
+TEST_F(SharingBudgets, ACreateInASharedDirectoryCostsThreeRequests) {
+  mount(2);
+  const auto cost = cost_of(3s, 100us, [this](Program& program) -> awaitable<Result<void>> {
+    const auto name = fmt::format("{}-{}", program.mount, program.done);
+    CO_TRY_VOID(co_await program.files.lookup(kRootIno, "shared"));
+    EXPECT_EQ((co_await program.files.lookup(dir, name)).code(), Errc::not_found);
+    CO_TRY_VOID(co_await program.files.make(dir, name, {.mode = 0644}, {}));
+    co_return Result<void>();
+  });
+  EXPECT_LE(cost.entries, 1.05);
+  EXPECT_LE(std::ranges::max(cost.requests), 3.05);
+}
+
+TEST_F(SharingBudgets, ASyncedOverwriteOf64KiBStoresNoBlockOfItsOwn) {
+  constexpr std::size_t kBytes = 64U << 10, kPlaces = 64;
+  mount(1);
+  const auto bytes = Bytes::take(std::string(kBytes, 'x'));
+  const auto write = [&](Program& program) -> awaitable<Result<void>> {
+    CO_TRY_VOID(co_await program.files.write(program.handle, program.done % kPlaces * kBytes, bytes));
+    co_return co_await program.files.sync(program.handle, file);
+  };
+  cost_of(2s, 100us, write);
+  EXPECT_LE(cost_of(1s, 100us, write).requests[0], 1.6);
+}
+
+TEST_F(SharingBudgets, ARenameBetweenDirectoriesDoesNotWaitForTheKernel) {
+  mount(1);
+  run(mounts.front(), [this](FileSystem& files) -> awaitable<Result<void>> {
+    CO_TRY(const auto to, co_await files.make(dir, "to", kNewDirectory, {}));
+    CO_TRY_VOID(co_await files.get_attributes(to.ino()));
+    co_await files.client().runtime().sleep(kLeaseRound);
+    CO_TRY(const auto found, co_await files.lookup(dir, "file"));
+    EXPECT_EQ(files.believable(found, dir, "file"), fs::kBelievedFor);
+    const auto begun = ring.world().now();
+    CO_TRY_VOID(co_await files.rename(dir, "file", to.ino(), "file", Rename::plain));
+    EXPECT_LT(ring.world().now() - begun, fs::kBelievedMax * 2 / 3);
+    co_return Result<void>();
+  });
+}
+
+}  // namespace
+}  // namespace chordfs
