@@ -12,7 +12,7 @@ set(short addresses append append_whole bad_input basic beginnings bench big_fil
   trash_room tree_copy two_mounts under_way user_namespace vim web which_ring across_mounts comebacks fallocate paths restore
   unmount quick_start backups image machine_keys nat subdir tmpfile typed volumes overwritten bench_round_trip lock_files
   local_reads system_calls docker mirror interfaces flushes write_verifier leave_keeps_voters foreign_blocks garbage_mounted
-  forget_disk last_replica verify verify_lost verify_old recover_behind no_space returning adopt repair_limits)
+  forget_disk last_replica verify verify_lost verify_old recover_behind no_space returning adopt repair_limits sharing)
 
 # These tests do noticeably more with CHORDFS_TEST_FULL=1. For full_ring, lost_node, memory, new_addresses and ring_gone
 # that is only the default number of arcs.
@@ -38,7 +38,8 @@ set(threaded basic big_file coherence disks fio hostile keeper kill_one memory p
 # These tests also run on the lived-in ring (lib/lived_in_lib.sh). The others make rings of their own, count what is in the
 # ring, or name paths from its root.
 set(lived_in across_mounts append append_whole coherence fallocate fio git locks make overlay posix_basics postgres privileges
-  restore rsync sqlite two_mounts vim every_step kill_one many_entries snapshots_postgres split still_referred backups)
+  restore rsync sqlite two_mounts vim every_step kill_one many_entries snapshots_postgres split still_referred backups
+  sharing)
 
 # timeout(1) ends a test that takes too long, because ctest would kill the script and leave its mounts and nodes behind.
 set(seconds 1500)

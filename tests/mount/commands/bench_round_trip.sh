@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# tools/bench measures an existing tree and a shared directory with a round trip between the mounts and the nodes.
+# tools/bench measures an existing tree and a shared directory with a round trip between the mounts and the nodes, and
+# mail with delays between the nodes and in their syncs.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
 
@@ -16,4 +17,10 @@ is "each of two mounts makes at most one name a round trip" \
   "$(field "0 < j['rows'][1]['targets']['chordfs']['median'] <= 2 / 0.020" <figures)" True
 is "the processes that are left" "$(marked "$work")" ""
 step "measured: $(grep -m 1 'two mounts' table)"
+
+for delay in --node-round-trip --sync-delay; do
+  CHORDFS_BIN=$bin CHORDFS_TEST=$work "$root/tools/bench/run.sh" --only chordfs --rows shared-mail "$delay" 10 \
+    --rounds 1 --scale 0.1 --dir "$work/scratch" --json figures >table 2>log/bench || { cat log/bench >&2; fail "$delay"; }
+  is "with $delay each mail waits for a commit" "$(field "0 < j['rows'][0]['targets']['chordfs']['median'] <= 2 / 0.010" <figures)" True
+done
 finish

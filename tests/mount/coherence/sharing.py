@@ -1,0 +1,116 @@
+#!/usr/bin/env python3
+"""sharing.py MOUNT…: programs on these mounts work on the same files at once."""
+
+import contextlib
+import fcntl
+import mmap
+import multiprocessing
+import os
+import random
+import sqlite3
+import sys
+
+MOUNTS = sys.argv[1:]
+LINES, LINE_BYTES, TRANSFERS, PAGE = 3000, 50, 15, mmap.PAGESIZE
+
+
+def at_once(*functions):
+    processes = [multiprocessing.Process(target=function) for function in functions]
+    for process in processes:
+        process.start()
+    for process in processes:
+        process.join()
+    assert not any(process.exitcode for process in processes)
+
+
+def line(writer, number):
+    return b"%d %d" % (writer, number) + b"." * (LINE_BYTES - 3 - len(str(number))) + b"\n"
+
+
+def a_follower_sees_each_line_once_and_in_order():
+    def write(writer):
+        with open(f"{MOUNTS[writer]}/log", "ab", buffering=0) as log:
+            for number in range(LINES):
+                log.write(line(writer, number))
+
+    def follow(log):
+        counts, rest = [0, 0], b""
+        while counts != [LINES, LINES]:
+            rest += log.read(1 << 20)
+            whole = len(rest) - len(rest) % LINE_BYTES
+            for start in range(0, whole, LINE_BYTES):
+                writer = rest[start] - ord("0")
+                assert writer in (0, 1) and rest[start:start + LINE_BYTES] == line(writer, counts[writer]), rest[start:start + 99]
+                counts[writer] += 1
+            rest = rest[whole:]
+
+    open(f"{MOUNTS[0]}/log", "wb").close()
+    # An old file is read through the page cache, and one that has just changed past it.
+    os.utime(f"{MOUNTS[0]}/log", (0, 0))
+    with open(f"{MOUNTS[2]}/log", "rb", buffering=0) as log:
+        at_once(lambda: write(0), lambda: write(1), lambda: follow(log))
+
+
+def write_only_handles_agree_with_cached_and_mapped_pages():
+    path, size, chance = f"{MOUNTS[0]}/mixed", 16 * PAGE, random.Random(1)
+    expected = bytearray(size)
+    direct = os.open(path, os.O_CREAT | os.O_WRONLY)
+    os.write(direct, expected)
+    cached = os.open(path, os.O_RDWR)
+    with mmap.mmap(cached, size) as memory:
+        for step in range(300):
+            start = chance.randrange(size)
+            data = chance.randbytes(chance.randint(1, min(2 * PAGE, size - start)))
+            expected[start:start + len(data)] = data
+            if (way := chance.randrange(4)) == 0:
+                memory[start:start + len(data)] = data
+            else:
+                os.pwrite(cached if way == 1 else direct, data, start)
+            assert (os.pread(cached, size, 0) if step % 2 else memory[:]) == expected, step
+    os.close(cached)
+    os.close(direct)
+    with open(f"{MOUNTS[1]}/mixed", "rb") as other:
+        assert other.read() == expected
+
+
+def readers_never_see_half_a_transaction():
+    def connect(mount):
+        return contextlib.closing(sqlite3.connect(f"{MOUNTS[mount]}/bank.db", timeout=300, isolation_level=None))
+
+    def read(mount):
+        with connect(mount) as database:
+            last = 0
+            while last < TRANSFERS:
+                first, second = (value for value, in database.execute("SELECT value FROM accounts ORDER BY value DESC"))
+                assert first + second == 0 and first >= last, (first, second, last)
+                last = first
+
+    def write():
+        with connect(0) as database:
+            for _ in range(TRANSFERS):
+                database.executescript("BEGIN IMMEDIATE; UPDATE accounts SET value = value + sign; COMMIT")
+
+    with connect(0) as database:
+        database.execute("CREATE TABLE accounts(sign, value, filler)")
+        database.executemany("INSERT INTO accounts VALUES(?, 0, zeroblob(3000))", [(1,), (-1,)])
+    at_once(write, lambda: read(1), lambda: read(2))
+
+
+def locked_updates_are_not_lost():
+    def count(mount):
+        with open(f"{MOUNTS[mount]}/counter", "r+b", buffering=0) as file:
+            for _ in range(100):
+                fcntl.lockf(file, fcntl.LOCK_EX)
+                os.pwrite(file.fileno(), b"%9d" % (int(os.pread(file.fileno(), 9, 0)) + 1), 0)
+                fcntl.lockf(file, fcntl.LOCK_UN)
+
+    with open(f"{MOUNTS[0]}/counter", "w+b", buffering=0) as counter:
+        counter.write(b"0")
+        at_once(*(lambda mount=mount: count(mount) for mount in range(len(MOUNTS))))
+        assert int(os.pread(counter.fileno(), 9, 0)) == 100 * len(MOUNTS)
+
+
+for test in (a_follower_sees_each_line_once_and_in_order, write_only_handles_agree_with_cached_and_mapped_pages,
+             readers_never_see_half_a_transaction, locked_updates_are_not_lost):
+    test()
+    print(test.__name__.replace("_", " "), flush=True)
