@@ -44,11 +44,12 @@ std::uint64_t changed_inode(const wire::Step& step) {
       return step.set_quota().dir();
     case wire::Step::kMarkDirectory:
       return step.mark_directory().dir();
+    case wire::Step::kSetLock:
+      return step.set_lock().wants_delegation() ? step.set_lock().ino() : 0;
     case wire::Step::kHoldEntry:
     case wire::Step::kNameInode:
     case wire::Step::kForgetRemoval:
     case wire::Step::kSetCeiling:
-    case wire::Step::kSetLock:
     case wire::Step::kEndWriting:
     case wire::Step::kAccessed:
     case wire::Step::kDirmove:

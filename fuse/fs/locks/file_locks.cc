@@ -41,23 +41,19 @@ awaitable<Result<void>> FileLocks::wait_for_giving_up(Ino ino, LockOwner owner, 
 
 awaitable<Result<wire::Answer>> FileLocks::send(std::shared_ptr<OpenFile> file, wire::SetLock step) {
   auto& inode = *file->inode;
-  // The write delegation lets the commit share a log entry with the unlock. It may have to be recalled first, so a
-  // program that must not wait does not ask for it.
-  bool reserves = step.waits() && locks_file_exclusively(step.lock()) && !file->is_read_only &&
-                  history_.expects_write(inode.ino) && !inode.locks.is_mapped() && inode.attr.nlink() > 0;
+  // The write delegation lets the commit share a log entry with the unlock. Leases have to be recalled for it, so a
+  // program that must not wait does not ask.
+  step.set_wants_delegation(step.waits() && locks_file_exclusively(step.lock()) && !file->is_read_only &&
+                            history_.expects_write(inode.ino) && !inode.locks.is_mapped());
   for (bool is_new_session = false;;) {
     wire::Step one;
     *one.mutable_set_lock() = step;
-    auto transaction = transaction_of(core_.client, inode.ino, std::move(one));
-    if (reserves) transaction.mutable_parts(0)->add_steps()->mutable_reserve()->set_ino(inode.ino);
     const auto request = core_.writers.begin_request(inode);
     const auto asked = core_.runtime().now();
-    auto answer = co_await core_.metadata.transact_data(std::move(transaction), {.epoch = file->epoch});
-    // The file has lost its last name, or the ring is too old for this step.
-    if ((answer.code() == Errc::not_found || answer.code() == Errc::bad_message) && std::exchange(reserves, false))
-      continue;
-    if (const auto* attr = reserves && answer ? attr_in(*answer, inode.ino) : nullptr) {
+    auto answer = co_await core_.metadata.transact_data(transaction_of(core_.client, inode.ino, std::move(one)), {.epoch = file->epoch});
+    if (const auto* attr = answer && answer->delegated() ? attr_in(*answer, inode.ino) : nullptr) {
       REACHED("lock brings the write delegation");
+      core_.attrs.note_change(*attr);
       core_.writers.note_writer(inode, *attr, request);
     }
     // The lock that was in the way has just been revoked.

@@ -166,6 +166,7 @@ void StepRunner::wrote(wire::Inode& inode, bool goes_on) {
   const auto session = writer_.value_or(0);
   if (inode.wrote() != session) inode.mutable_attr()->set_alone_since(inode.attr().version());
   inode.set_wrote(session);
+  inode.clear_delegated_to();
   state_.set_writer(inode, goes_on ? session : 0);
 }
 
@@ -291,7 +292,7 @@ Outcome StepRunner::commit(const wire::Commit& step) {
   const bool wrote_last = inode.wrote() == writer_ || (supports(state_.level(), feature::kSessionRecovery) &&
                                                        step.former() != 0 && inode.wrote() == step.former());
   if (step.behind() && !is_replay_ && !planted(Defect::written_behind_others) && inode.attr().writer() != writer_ &&
-      !wrote_last)
+      !wrote_last && (inode.delegated_to() == 0 || inode.delegated_to() != writer_))
     return refusal(Errc::overtaken, "another mount has written the file in the meantime");
   if (step.has_append_at()) {
     const bool knows_end = step.alone_since() != 0 && wrote_last && inode.attr().alone_since() == step.alone_since();
@@ -405,7 +406,16 @@ void StepRunner::write_extents(wire::Inode& inode, const wire::Commit& step, std
 Outcome StepRunner::set_lock(const wire::SetLock& step) {
   if (!writer_ || *writer_ == 0) return refusal(Errc::invalid, "malformed request: only a mount can take a lock");
   TRY_VOID(check_present(step.ino()));
-  return set_file_lock(state_.records(), state_.level(), *writer_, step);
+  TRY_VOID(set_file_lock(state_.records(), state_.level(), *writer_, step));
+  if (!step.wants_delegation() || !supports(state_.level(), feature::kLockWithWriteDelegation) ||
+      !check_file(step.ino()) || !check_named(step.ino()) || !check_writer(step.ino()))
+    return {};
+  auto& inode = *state_.bare_inode(step.ino());
+  state_.changed(inode);
+  state_.set_writer(inode, *writer_);
+  inode.set_delegated_to(*writer_);
+  has_delegated_ = true;
+  return {};
 }
 
 // ---- Extended attributes ----

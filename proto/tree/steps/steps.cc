@@ -135,6 +135,7 @@ void StepRunner::describe(const Steps& steps, wire::Answer& answer) {
     if (!state_.settings().mirror() && changer(state_.records(), inode->attr())) answer.set_unsettled(true);
   }
   describe_places(answer);
+  answer.set_delegated(has_delegated_);
   if (grant_) *answer.mutable_grant() = *grant_;
 }
 
@@ -204,7 +205,7 @@ Outcome StepRunner::reserve(const wire::Reserve& step) {
   TRY_VOID(check_writer(step.ino()));
   auto& inode = *state_.bare_inode(step.ino());
   // The session may still have to say that it has written the file: that must not end what begins here.
-  if (inode.attr().writer() == *writer_) state_.changed(inode);
+  if (inode.attr().writer() == *writer_ || supports(state_.level(), feature::kLockWithWriteDelegation)) state_.changed(inode);
   state_.set_writer(inode, *writer_);
   return {};
 }

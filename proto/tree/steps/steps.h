@@ -114,7 +114,7 @@ class StepRunner {
   State& state_;
   Locks locks_;
   Writer writer_;
-  bool is_replay_ = false;
+  bool is_replay_ = false, has_delegated_ = false;
   std::uint64_t origin_ = 0;                 ///< The step that is running comes from this mount.
   std::vector<wire::Answer::Place> places_;  ///< Where entries came or went.
   std::optional<wire::Grant> grant_;

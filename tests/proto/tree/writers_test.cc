@@ -47,6 +47,31 @@ class Writers : public ::testing::Test {
   std::uint64_t one = 0, two = 0, seq = 0;
 };
 
+TEST_F(Writers, ALockBringsAFreeDelegationWhoseDataOutlastsARevocation) {
+  wire::Step lock;
+  lock.mutable_set_lock()->set_ino(10);
+  lock.mutable_set_lock()->set_wants_delegation(true);
+  lock.mutable_set_lock()->mutable_lock()->set_type(wire::FileLock::EXCLUSIVE);
+  EXPECT_EQ(code_by(two, commit(true)), Errc::ok);
+  const auto beside_writer = by(one, lock);
+  EXPECT_EQ(error_of(beside_writer), Errc::ok);
+  EXPECT_FALSE(beside_writer.delegated());
+  EXPECT_EQ(code_by(two, commit(false)), Errc::ok);
+
+  const auto first = by(one, lock);
+  ASSERT_TRUE(first.delegated());
+  EXPECT_EQ(code_by(two, end(first.attrs(0).written_as())), Errc::ok);
+  const auto second = by(one, lock).attrs(0).written_as();
+  EXPECT_EQ(code_by(one, end(first.attrs(0).written_as())), Errc::ok);
+  EXPECT_EQ(code_by(two, commit(false)), Errc::being_written) << "a late return has ended the second delegation";
+
+  EXPECT_EQ(code_by(two, end(second)), Errc::ok);
+  EXPECT_EQ(code_by(one, commit(false, true)), Errc::ok) << "nobody has written since the lock";
+  EXPECT_EQ(code_by(two, end(by(one, lock).attrs(0).written_as())), Errc::ok);
+  EXPECT_EQ(code_by(two, commit(false)), Errc::ok);
+  EXPECT_EQ(code_by(one, commit(false, true)), Errc::overtaken);
+}
+
 TEST_F(Writers, WhoGoesOnIsTheWriterUntilHeSaysOtherwise) {
   EXPECT_EQ(code_by(one, commit(true)), Errc::ok);
   EXPECT_EQ(world.attr(10).writer(), one);
