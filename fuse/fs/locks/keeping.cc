@@ -113,6 +113,8 @@ awaitable<Result<void>> FileLocks::flush_before_release(std::shared_ptr<InodeSta
 awaitable<Result<bool>> FileLocks::unlock_here(std::shared_ptr<InodeState> inode, const wire::FileLock& lock) {
   // An unlock at the arc commits the dirty data itself, and follows the journal like any other transaction.
   if (inode->locks.kept()) CO_TRY_VOID(co_await flush_before_release(inode));
+  // The arc has to hear of the mapping, to keep other mounts from locking the file.
+  if (inode->locks.keeps_only_shared() && inode->locks.is_mapped()) CO_TRY_VOID(co_await hand_over(inode));
   auto turn = co_await inode->locks.turn();
   inode->locks.note_use(core_.runtime().now());
   co_return inode->locks.unlock_here(lock);

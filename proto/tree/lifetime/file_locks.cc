@@ -203,7 +203,10 @@ bool is_valid(const wire::FileLock& lock) {
 }
 
 bool conflict(const wire::FileLock& held, const wire::FileLock& wanted, std::uint32_t level) {
-  if (wanted.type() == wire::FileLock::NONE || same_owner(held, wanted)) return false;
+  // An unlock may create a MAPPED lock, beside which no other session can grant locks.
+  if (wanted.type() == wire::FileLock::NONE)
+    return wanted.mapped() && is_shared_delegation(held, level) && held.session() != wanted.session();
+  if (same_owner(held, wanted)) return false;
   if ((is_shared_delegation(held, level) || is_shared_delegation(wanted, level)) &&
       held.type() == wire::FileLock::SHARED && wanted.type() == wire::FileLock::SHARED && !wanted.mapped())
     return false;
@@ -235,11 +238,14 @@ Outcome set_file_lock(MutableRecords& records, std::uint32_t level, std::uint64_
     return refusal(Errc::invalid, "malformed request: the lock's type or range is invalid");
   if (!supports(level, feature::kMappedLocks)) lock.clear_mapped();
   const auto ino = step.ino();
-  auto around = look_around(records, level, ino, lock);
+  // An unlock is never refused for a silent session.
+  auto wanted = lock;
+  if (step.in_vain() && lock.type() == wire::FileLock::NONE) wanted.clear_mapped();
+  auto around = look_around(records, level, ino, wanted);
   while (around.blocked && is_ending(records, around.blocker)) {
     drop(records, ino, around.blocker);
     records.erase(locking_session_key(around.blocker, ino));
-    around = look_around(records, level, ino, lock);
+    around = look_around(records, level, ino, wanted);
   }
   const auto& own = around.own;
   const bool yields = step.yield() && lock.type() != wire::FileLock::NONE;

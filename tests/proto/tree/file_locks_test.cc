@@ -110,6 +110,8 @@ TEST_F(FileLocks, SeveralSessionsMayHaveTheSharedDelegation) {
   EXPECT_EQ(set(three, lock(kRead, 5, 5)), Errc::ok);
   EXPECT_EQ(set(three, lock(kWrite, 9, 9)), Errc::locked) << "the readers have to be recalled";
   EXPECT_EQ(set(three, mapped), Errc::locked);
+  mapped.set_type(kNone);
+  EXPECT_EQ(set(three, mapped), Errc::locked) << "its other lock would become a mapped one";
   EXPECT_EQ(set(one, lock(kWrite, 9, 9)), Errc::locked) << "its own delegation gives no right to that";
   EXPECT_EQ(set(three, exclusive), Errc::would_block) << "a delegation recalls no readers";
   EXPECT_TRUE(
