@@ -38,8 +38,7 @@ bool is_from_journal(const wire::Part& part) {
 std::uint64_t queued_inode(const wire::Transaction& transaction) {
   if (!is_alone(transaction) || is_from_journal(transaction.parts(0))) return 0;
   for (const auto& step : transaction.parts(0).steps())
-    if (step.commit().may_queue() || step.has_set_attr() || step.has_allocate() || step.has_reserve())
-      return changed_inode(step);
+    if (step.commit().may_queue()) return step.commit().ino();
   return 0;
 }
 
