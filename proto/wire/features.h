@@ -51,7 +51,7 @@ inline constexpr Feature kAnswersWithoutText{8};  ///< A remembered refusal has 
 inline constexpr Feature kCourtesy{8};     ///< A silent session stays open, and loses only what another one needs.
 inline constexpr Feature kReplay{8};       ///< Changes from a revoked directory delegation apply unless they conflict.
 inline constexpr Feature kMaintenance{8};  ///< No node is evicted while the roster has it in maintenance.
-inline constexpr Feature kSharedLockDelegation{8};  ///< Several sessions may each grant shared locks of one file.
+inline constexpr Feature kSharedLockDelegation{8};     ///< Several sessions may each grant shared locks of one file.
 inline constexpr Feature kLockWithWriteDelegation{8};  ///< A lock can bring one, and each has a version of its own.
 
 }  // namespace feature

@@ -50,7 +50,8 @@ awaitable<Result<wire::Answer>> FileLocks::send(std::shared_ptr<OpenFile> file, 
     *one.mutable_set_lock() = step;
     const auto request = core_.writers.begin_request(inode);
     const auto asked = core_.runtime().now();
-    auto answer = co_await core_.metadata.transact_data(transaction_of(core_.client, inode.ino, std::move(one)), {.epoch = file->epoch});
+    auto answer = co_await core_.metadata.transact_data(transaction_of(core_.client, inode.ino, std::move(one)),
+                                                        {.epoch = file->epoch});
     if (const auto* attr = answer && answer->delegated() ? attr_in(*answer, inode.ino) : nullptr) {
       REACHED("lock brings the write delegation");
       core_.attrs.note_change(*attr);

@@ -205,7 +205,8 @@ Outcome StepRunner::reserve(const wire::Reserve& step) {
   TRY_VOID(check_writer(step.ino()));
   auto& inode = *state_.bare_inode(step.ino());
   // The session may still have to say that it has written the file: that must not end what begins here.
-  if (inode.attr().writer() == *writer_ || supports(state_.level(), feature::kLockWithWriteDelegation)) state_.changed(inode);
+  if (inode.attr().writer() == *writer_ || supports(state_.level(), feature::kLockWithWriteDelegation))
+    state_.changed(inode);
   state_.set_writer(inode, *writer_);
   return {};
 }

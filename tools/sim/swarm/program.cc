@@ -86,7 +86,9 @@ awaitable<void> Program::make(Call call) {
 Moment Program::begin(std::string_view what) {
   const auto begun = model_.now();
   call_ = what;
-  if (run_.config.faults == FaultMode::one_down || run_.config.faults == FaultMode::none) deadline_ = run_.ring.world().now() + kFailoverMax;
+  const auto& config = run_.config;
+  if (config.faults == FaultMode::one_down || (config.faults == FaultMode::none && !config.has_disaster))
+    deadline_ = run_.ring.world().now() + kFailoverMax;
   spdlog::debug("mount {}, moment {}: {}", client_.id(), begun, what);
   return begun;
 }
