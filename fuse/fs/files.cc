@@ -172,7 +172,7 @@ awaitable<Result<Bytes>> Files::read(Handle handle, std::uint64_t offset, std::s
   if (offset == 0) read_ahead_.note_read(file->inode->attr);
   if (to == Destination::program) {
     CO_TRY_VOID(co_await coherence_.refresh(file->inode));
-    co_return co_await reader_.read(file, offset, size);
+    co_return co_await reader_.read(file, offset, size, to);
   }
   auto& pages = file->inode->pages;
   const auto at_first = pages.recalls();
@@ -184,7 +184,7 @@ awaitable<Result<Bytes>> Files::read(Handle handle, std::uint64_t offset, std::s
     const auto before = pages.recalls();
     pages.leased_read_begins();
     const AtEnd end([&] { pages.leased_read_ends(); });
-    auto bytes = co_await reader_.read(file, offset, size);
+    auto bytes = co_await reader_.read(file, offset, size, to);
     const bool is_awaited = pages.recalls() == before + 1 && core_.runtime().now() < pages.recall_waits_until();
     if (is_awaited) co_return bytes;
     if ((pages.recalls() != before || !coherence_.is_leased(*file->inode)) && !is_last) continue;

@@ -7,6 +7,7 @@
 #include <numeric>
 
 #include "fuse/fs/cache/believed.h"
+#include "proto/client/block_client.h"
 #include "proto/wire/posix/lock_ranges.h"
 #include "tools/sim/load/visitor.h"
 #include "tools/sim/scenarios/scenarios.h"
@@ -244,6 +245,39 @@ TEST_F(SharingBudgets, ASyncedOverwriteOf64KiBStoresNoBlockOfItsOwn) {
   };
   cost_of(2s, 100us, write);
   EXPECT_LE(cost_of(1s, 100us, write).requests[0], 1.6);
+}
+
+TEST_F(SharingBudgets, AReaderKeepsItsCachesAcrossLocks) {
+  constexpr std::size_t kBytes = 1U << 20, kPage = 4096;
+  mount(2);
+  run(mounts.front(), [this](FileSystem& files) -> awaitable<Result<void>> {
+    std::string pages;
+    for (std::size_t page = 0; page < kBytes / kPage; ++page) pages.append(kPage, static_cast<char>(page));
+    CO_TRY_VOID(co_await files.write(handles.front(), 0, Bytes::take(std::move(pages))));
+    CO_TRY_VOID(co_await files.flush(handles.front()));
+    Program holder{files, handles.front()};
+    CO_TRY_VOID(co_await lock(holder, wire::FileLock::SHARED));
+    co_return Result<void>();
+  });
+  int drops = 0;
+  run(mounts.back(), [&](FileSystem& files) -> awaitable<Result<void>> {
+    co_await files.release(handles.back());
+    files.when_pages_are_old([](Ino) {}, [&drops](Ino) -> awaitable<void> { co_return void(++drops); });
+    CO_TRY(const auto opened, co_await files.open(file, 0, Access::read_only));
+    Program reader{files, opened.handle};
+    for (int round = 0; round < 3; ++round) {
+      CO_TRY_VOID(co_await lock(reader, wire::FileLock::SHARED));
+      for (const std::size_t page : {200U, 7U, 90U}) {
+        CO_TRY(const auto bytes, co_await files.read(opened.handle, page * kPage, kPage, Destination::program));
+        EXPECT_EQ(bytes.view(), std::string(kPage, static_cast<char>(page)));
+      }
+      CO_TRY_VOID(co_await lock(reader, wire::FileLock::NONE));
+    }
+    EXPECT_EQ(files.client().runtime().counts().of(kBlocksAskedFor), 3U);
+    files.when_pages_are_old([](Ino) {}, [](Ino) -> awaitable<void> { co_return; });
+    co_return Result<void>();
+  });
+  EXPECT_EQ(drops, 0);
 }
 
 TEST_F(SharingBudgets, ARenameBetweenDirectoriesDoesNotWaitForTheKernel) {

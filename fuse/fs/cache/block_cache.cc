@@ -7,6 +7,26 @@
 
 namespace chordfs::fs {
 
+namespace {
+constexpr std::size_t kPartBytesMax = 64U << 10, kPartCost = 256;
+
+std::string key_of_part(std::string block, std::uint64_t from, std::uint64_t length) {
+  append_u64(block, from);
+  append_u64(block, length);
+  return block;
+}
+}  // namespace
+
+std::optional<Bytes> BlockCache::find_part(const std::string& block, std::uint64_t from, std::uint64_t length) {
+  return find(key_of_part(block, from, length));
+}
+
+void BlockCache::keep_part(const std::string& block, std::uint64_t from, const Bytes& bytes) {
+  if (bytes.size() > kPartBytesMax) return;
+  // The bytes may be a slice of a larger buffer.
+  blocks_.put(key_of_part(block, from, bytes.size()), {Bytes::copy(bytes.view())}, bytes.size() + kPartCost);
+}
+
 std::optional<Bytes> BlockCache::find(const std::string& block) {
   const auto* kept = blocks_.find(block);
   if (!kept) return std::nullopt;

@@ -37,6 +37,10 @@ class BlockCache {
   /// dropped, so that those of other files stay. The delay is for pages that the kernel reads ahead and then loses.
   void passed(const std::string& block, std::size_t bytes);
 
+  /// Small parts of blocks are cached for reads that bypass the page cache. Only the same range finds one again.
+  std::optional<Bytes> find_part(const std::string& block, std::uint64_t from, std::uint64_t length);
+  void keep_part(const std::string& block, std::uint64_t from, const Bytes& bytes);
+
  private:
   struct Kept {
     Bytes bytes;

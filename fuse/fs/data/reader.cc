@@ -16,7 +16,8 @@ void lay_over(Buffer& buffer, std::uint64_t from, const std::vector<Unsent::Patc
 }
 }  // namespace
 
-awaitable<Result<Bytes>> Reader::read(std::shared_ptr<OpenFile> file, std::uint64_t offset, std::size_t size) {
+awaitable<Result<Bytes>> Reader::read(std::shared_ptr<OpenFile> file, std::uint64_t offset, std::size_t size,
+                                      Destination to) {
   auto inode = file->inode;
   // Without the write delegation a write is committed before it returns. Until then it is not shown: an append does not
   // even know its offset yet.
@@ -31,6 +32,7 @@ awaitable<Result<Bytes>> Reader::read(std::shared_ptr<OpenFile> file, std::uint6
   // For small reads, a round trip each would cost more than a block that is evicted and fetched again.
   if (size >= kLargeReadBytes) range.whole_bytes_max = core_.sizes.whole_block_bytes(streams);
   range.whole_blocks = advice.whole_blocks;
+  range.is_direct = to == Destination::program;
   range.once = advice.whole_blocks && file_size > core_.sizes.block_bytes;
   if (advice.from < advice.to)
     core_.tasks.spawn("read ahead", read_ahead(inode, range.with_bounds(advice.from, advice.to)));
@@ -133,7 +135,7 @@ void Reader::add_fetches(const MapPiece& piece, Range range, std::vector<Fetch>&
     bool worth = range.whole_blocks && at->block_length() <= range.whole_bytes_max &&
                  piece.used.at(at->block()) >= at->block_length() / 4;
     bool whole = worth || at->block_length() <= kSmallBlockBytes;
-    fetches.push_back({from, static_cast<std::uint32_t>(to - from), *at, whole, range.once});
+    fetches.push_back({from, static_cast<std::uint32_t>(to - from), *at, whole, range.once, range.is_direct});
   }
 }
 
@@ -233,6 +235,8 @@ awaitable<Result<Bytes>> Reader::fetch(Fetch what) {
     return block.slice(from, what.length);
   };
   if (const auto block = cache_.find(extent.block())) co_return part_of(*block);
+  if (what.is_direct)
+    if (auto part = cache_.find_part(extent.block(), from, what.length)) co_return *std::move(part);
   auto place = co_await fetching_.acquire();
   queued_.erase(extent.block());
   if (what.whole || cache_.expected(extent.block())) {
@@ -245,6 +249,7 @@ awaitable<Result<Bytes>> Reader::fetch(Fetch what) {
   if (part && part->size() != what.length)
     co_return Error{Errc::corrupt,
                     fmt::format("block {}: a node returned fewer bytes than requested", hex(extent.block()))};
+  if (part && what.is_direct) cache_.keep_part(extent.block(), from, *part);
   co_return part;
 }
 

@@ -30,7 +30,7 @@ class Reader {
         fetching_(core.sizes.fetches),
         fetching_ahead_(core.sizes.fetches) {}
 
-  awaitable<Result<Bytes>> read(std::shared_ptr<OpenFile> file, std::uint64_t offset, std::size_t size);
+  awaitable<Result<Bytes>> read(std::shared_ptr<OpenFile> file, std::uint64_t offset, std::size_t size, Destination to);
   /// Fetches the extent's block into the cache in the background.
   void prefetch(const wire::Extent& extent);
   void note_closed(Handle handle) { streams_.end(handle); }
@@ -43,9 +43,10 @@ class Reader {
     bool once = false;
     std::uint64_t whole_bytes_max = kBlockBytesMax;  ///< Of a larger block only the wanted part is fetched.
     bool is_rest = false;                            ///< It follows a piece of the map that the same read has used.
+    bool is_direct = false;                          ///< The page cache will not keep these bytes.
 
     Range with_bounds(std::uint64_t begin, std::uint64_t end) const {
-      return {begin, end, whole_blocks, once, whole_bytes_max};
+      return {begin, end, whole_blocks, once, whole_bytes_max, false, is_direct};
     }
   };
   /// A part of a block that is a part of the file.
@@ -55,6 +56,7 @@ class Reader {
     wire::Extent extent;
     bool whole = false;
     bool once = false;
+    bool is_direct = false;
     std::uint64_t end() const { return offset + length; }
   };
   struct Job;
