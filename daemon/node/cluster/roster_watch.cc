@@ -149,7 +149,8 @@ awaitable<void> RosterWatch::run() {
     if (reply && reply->header.has_heartbeat() &&
         (roster_.number() == known || reply->header.heartbeat().number() > roster_.number()))
       take(std::move(*reply->header.mutable_heartbeat()));
-    has_space_ = reply && reply->header.has_space();
+    // Silence says nothing about space, and must not have the trash purged.
+    if (reply) has_space_ = reply->header.has_space();
     if (std::exchange(saved_, roster_.number()) != roster_.number()) tasks_.spawn("store the roster", save());
 
     co_await runtime.sleep(kHeartbeatPauseMin);
