@@ -7,20 +7,27 @@
 
 arcs=8
 host_options=(--evict-after 3)
-small_disks 160 a b c d
+# The trash is rightly purged if two nodes are nearly full and none is missing. So d is large and takes a third off the others.
+small_disks 160 a b c
+small_disks 400 d
 start_hosts a b c d
 put_random letter 100K
-put_random file 120M
+put_random file 60M
 chordfs rm /letter
 wait_until "all replicas exist" 300 is_calm
 
 step "one short disk does not purge the trash"
-head -c 160M /dev/zero >"$work/data/d/foreign" 2>/dev/null || true
-truncate -s -30M "$work/data/d/foreign"
+weight=$(ring_field c weight)
+head -c 160M /dev/zero >"$work/data/c/foreign" 2>/dev/null || true
+truncate -s -30M "$work/data/c/foreign"
 for name in one two; do put_random "$name" 1M; done
 sleep 3
 chordfs trash / | contains letter
-rm "$work/data/d/foreign"
+rm "$work/data/c/foreign"
+has_its_weight() { [ "$(ring_field c weight)" -ge $((weight * 9 / 10)) ]; }
+wait_until "the disk counts in full again" 300 has_its_weight
+wait_until "all replicas exist" 300 is_calm
+put_random rest 60M
 wait_until "all replicas exist" 300 is_calm
 
 step "a node is lost whose blocks do not fit on the others"
@@ -33,7 +40,7 @@ is_intact letter
 
 step "a node with a small capacity keeps to it"
 chordfs keep-deleted 0
-chordfs rm /file
+chordfs rm /file /rest
 chordfs forget "$(peer d)"
 wait_until "all replicas exist" 300 is_calm
 stop_node c
