@@ -103,7 +103,7 @@ void TreeService::do_chores() {
 void TreeService::began_to_lead(ArcNumber arc) {
   open_files_.drop(arc);
   leases_.began_to_lead(arc);
-  queue_.forget_writers();
+  queue_.forget_writers([&](auto ino) { return client_.arc_of_ino(ino) == arc; });
   locks_.drop(arc);
   for (auto* job : jobs_) job->began_to_lead(arc);
   tasks_.spawn("look around in a new arc", look_around(arc));
@@ -205,14 +205,7 @@ awaitable<Result<Reply>> TreeService::change_when_free(ArcNumber arc, wire::Tran
   const bool requests = std::ranges::any_of(wanted.parts(0).steps(), requests_delegation);
   const auto lock = std::ranges::find_if(wanted.parts(0).steps(), &wire::Step::has_set_lock);
   const auto locked = lock == wanted.parts(0).steps().end() ? 0 : lock->set_lock().ino();
-  // Mounts number their own waits from 1 on.
-  const auto waiter = ~request.identity().seq();
-  const bool queues_for_lock = wanted.parts(0).steps_size() > 0 && wanted.parts(0).steps(0).set_lock().may_queue();
-  const AtEnd leave([&] {
-    if (queues_for_lock) locks_.leave(arc, locked, session, waiter);
-  });
-  if (queues_for_lock)
-    co_await queue_for_lock(arc, session, waiter, *wanted.mutable_parts(0)->mutable_steps(0)->mutable_set_lock());
+  const auto lock_ticket = co_await queue_for_lock(arc, request.identity(), *wanted.mutable_parts(0));
   const auto queued = queued_inode(wanted);
   std::optional<InodeQueue::Ticket> ticket;
   for (;;) {

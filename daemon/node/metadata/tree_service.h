@@ -132,8 +132,11 @@ class TreeService {
   /// A transaction holds what this part needs, or a session the lock that it sets: waits for a moment, or until either
   /// may have let go.
   awaitable<void> wait_until_free(ArcNumber arc, Session session, wire::Part& part);
-  /// Waits in the lock's queue as `waiter`, and gives the step that number if its turn has come.
-  awaitable<void> queue_for_lock(ArcNumber arc, Session session, std::uint64_t waiter, wire::SetLock& step);
+  /// If the part begins with a blocking lock request, this waits in the lock's queue. It returns null, or the place
+  /// whose turn has come, and gives the step its number.
+  awaitable<std::unique_ptr<LockService::Ticket>> queue_for_lock(ArcNumber arc, const wire::Identity& identity,
+                                                                 wire::Part& part);
+  void recall_if_delegated(std::uint64_t ino, const wire::FileLock& lock);
   LockService::InTheWay on_conflict(ArcNumber arc, std::uint64_t ino);
   static bool has_delegation(const wire::QueryAnswer& found);
   /// Recalls the lock delegations among the locks that were found, and waits for a moment. False: a holder is silent or

@@ -41,31 +41,41 @@ awaitable<void> TreeService::wait_until_free(ArcNumber arc, Session session, wir
     co_await wait_for_change(arc);
 }
 
+void TreeService::recall_if_delegated(std::uint64_t ino, const wire::FileLock& lock) {
+  if (lock.kind() == wire::FileLock::KEPT) std::ignore = leases_.keeper_is_done(ino, lock.session());
+}
+
 LockService::InTheWay TreeService::on_conflict(ArcNumber arc, std::uint64_t ino) {
   return [this, arc, ino](const wire::FileLock& lock) {
     sessions_.doubt(arc, lock.session());
     revoker_.revoke_later_if_silent(arc, ino, lock.session());
-    if (lock.kind() == wire::FileLock::KEPT) std::ignore = leases_.keeper_is_done(ino, lock.session());
+    recall_if_delegated(ino, lock);
   };
 }
 
-awaitable<void> TreeService::queue_for_lock(ArcNumber arc, Session session, std::uint64_t waiter, wire::SetLock& step) {
+awaitable<std::unique_ptr<LockService::Ticket>> TreeService::queue_for_lock(ArcNumber arc,
+                                                                            const wire::Identity& identity,
+                                                                            wire::Part& part) {
+  if (part.steps().empty() || !part.steps(0).set_lock().may_queue()) co_return nullptr;
+  auto& step = *part.mutable_steps(0)->mutable_set_lock();
+  // Mounts number their own waits from 1 on.
+  const auto waiter = ~identity.seq();
+  auto ticket = std::make_unique<LockService::Ticket>(locks_, arc, step.ino(), identity.session(), waiter);
   wire::AwaitLock wanted;
   wanted.set_ino(step.ino());
   wanted.set_waiter(waiter);
   *wanted.mutable_lock() = step.lock();
-  wanted.mutable_lock()->set_session(session);
+  wanted.mutable_lock()->set_session(identity.session());
   // The tree decides, so an outdated read does no harm. Silent holders are left to the polls that follow.
-  const auto recall_delegation = [&](const wire::FileLock& lock) {
+  const auto on_holder = [&](const wire::FileLock& lock) {
     REACHED("lock request waits at the leader");
-    if (lock.kind() == wire::FileLock::KEPT) std::ignore = leases_.keeper_is_done(step.ino(), lock.session());
+    recall_if_delegated(step.ino(), lock);
   };
-  const auto found = co_await locks_.await_lock(arc, std::move(wanted), recall_delegation, LockService::kQueuedMax,
-                                                Arcs::Confirmed::lately);
-  if (found && found->locks().empty())
-    step.set_waiter(waiter);
-  else
-    locks_.leave(arc, step.ino(), session, waiter);
+  const auto found =
+      co_await locks_.await_lock(arc, std::move(wanted), on_holder, LockService::kQueuedMax, Arcs::Confirmed::lately);
+  if (!found || !found->locks().empty()) co_return nullptr;
+  step.set_waiter(waiter);
+  co_return ticket;
 }
 
 bool TreeService::has_delegation(const wire::QueryAnswer& found) {

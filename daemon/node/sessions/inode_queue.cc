@@ -123,8 +123,9 @@ bool InodeQueue::note(const wire::EndWriting& end) {
   return set_file(queue->second, file);
 }
 
-void InodeQueue::forget_writers() {
-  for (auto& [ino, queue] : queues_) set_file(queue, {});
+void InodeQueue::forget_writers(const std::function<bool(std::uint64_t)>& is_affected) {
+  for (auto& [ino, queue] : queues_)
+    if (is_affected(ino)) set_file(queue, {});
 }
 
 void InodeQueue::expire() {

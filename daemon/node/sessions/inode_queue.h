@@ -10,6 +10,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <list>
 #include <map>
 #include <optional>
@@ -73,8 +74,8 @@ class InodeQueue {
   /// Learns the file's writer. Returns true if that has ended a delegation which a request waits for.
   bool note(const wire::Attr& file);
   bool note(const wire::EndWriting& end);
-  /// Call this in a new term, in which versions may have been rolled back.
-  void forget_writers();
+  /// Call this for an arc's files in a new term, in which versions may have been rolled back.
+  void forget_writers(const std::function<bool(std::uint64_t ino)>& is_affected);
   void expire();
 
  private:

@@ -21,6 +21,23 @@ class LockService {
   static constexpr Duration kPollMax = 500ms;
   static constexpr Duration kQueuedMax = 100ms;
 
+  /// A Ticket removes a waiter from the lock's queue when it is destroyed.
+  class Ticket {
+   public:
+    Ticket(LockService& owner, ArcNumber arc, std::uint64_t ino, Session session, std::uint64_t waiter)
+        : owner_(owner), arc_(arc), ino_(ino), session_(session), waiter_(waiter) {}
+    Ticket(const Ticket&) = delete;
+    Ticket& operator=(const Ticket&) = delete;
+    ~Ticket() { owner_.leave(arc_, ino_, session_, waiter_); }
+
+   private:
+    LockService& owner_;
+    ArcNumber arc_;
+    std::uint64_t ino_;
+    Session session_;
+    std::uint64_t waiter_;
+  };
+
   LockService(Runtime& runtime, Arcs& arcs) : runtime_(runtime), arcs_(arcs) {}
 
   /// Hears of each lock that is in somebody's way.
@@ -29,7 +46,6 @@ class LockService {
   awaitable<Result<wire::QueryAnswer>> await_lock(ArcNumber arc, wire::AwaitLock wanted, InTheWay in_the_way,
                                                   Duration within = kPollMax,
                                                   Arcs::Confirmed confirmed = Arcs::Confirmed::now);
-  void leave(ArcNumber arc, std::uint64_t ino, Session session, std::uint64_t waiter);
   awaitable<Result<wire::QueryAnswer>> tell_wait(ArcNumber arc, wire::TellWait told);
   awaitable<Result<wire::QueryAnswer>> waits_of(ArcNumber arc, wire::WaitsOf whose);
 
@@ -59,6 +75,7 @@ class LockService {
   };
   class Watch;
 
+  void leave(ArcNumber arc, std::uint64_t ino, Session session, std::uint64_t waiter);
   static void changed(Here& here, std::uint64_t ino);
   /// Nothing: it is free for him. Otherwise what is in the way, and until when to wait for a change at most.
   awaitable<Result<wire::QueryAnswer>> look(ArcNumber arc, const wire::AwaitLock& wanted, Arcs::Confirmed confirmed);

@@ -98,7 +98,10 @@ TEST_F(InodeQueueTest, OnlyNewsAboutTheWriterCounts) {
   EXPECT_NE(ticket.value().writer(), nullptr);
   queue.note(end_of_writing(kIno, 2, 5).end_writing());
   EXPECT_EQ(ticket.value().writer(), nullptr);
-  queue.forget_writers();
+  queue.forget_writers([](auto ino) { return ino != kIno; });
+  queue.note(file(1, 3));
+  EXPECT_FALSE(ticket.value().is_writer());
+  queue.forget_writers([](auto ino) { return ino == kIno; });
   queue.note(file(1, 3));
   EXPECT_TRUE(ticket.value().is_writer()) << "a new term may have earlier versions";
 }
