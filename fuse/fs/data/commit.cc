@@ -15,8 +15,7 @@ namespace {
 constexpr std::uint64_t kCommitsAlone = 8;
 }  // namespace
 
-awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, After after,
-                                            std::optional<wire::SetLock>* unlock) {
+awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, After after, Unlock* unlock) {
   co_await inode->appending.wait_for_rest(core_.runtime());
   co_await compactor_.keep_pace(inode->ino, after != After::goes_on);
   const auto at_first = inode->failures.mark();
@@ -178,9 +177,9 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
   wire::Step step;
   *step.mutable_commit() = commit;
   auto transaction = transaction_of(core_.client, inode->ino, std::move(step));
-  const bool unlocks = goal.unlock != nullptr && *goal.unlock && !commit.goes_on() && !pending &&
+  const bool unlocks = goal.unlock != nullptr && !goal.unlock->is_done && !commit.goes_on() && !pending &&
                        inode->writing.unsent().has_only(sent.pieces) && !core_.delegations.covers_contents(inode->ino);
-  if (unlocks) *transaction.mutable_parts(0)->add_steps()->mutable_set_lock() = **goal.unlock;
+  if (unlocks) *transaction.mutable_parts(0)->add_steps()->mutable_set_lock() = goal.unlock->step;
   const auto allocated_before = inode->attr.allocated();
   const auto asked = core_.writers.begin_request(*inode);
   const auto present = core_.session.number(), sent_in = core_.client.last_session();
@@ -207,7 +206,7 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
     co_return answer.error();
   }
   REACHED_IF(unlocks, "commit and unlock share a log entry");
-  if (unlocks) goal.unlock->reset();
+  if (unlocks) goal.unlock->is_done = true;
   if (sent.in_extents)
     core_.attrs.note_commit(*inode, commit, *answer);
   else

@@ -63,10 +63,14 @@ class WriteBehind {
   /// What the program is expected to do next: if it goes on writing, this mount may become, or stays, the file's
   /// writer. `recall` is like `done`, but commits nothing unless some of it was acknowledged.
   enum class After { goes_on, done, recall };
+  /// An unlock that may share a log entry with the last dirty data.
+  struct Unlock {
+    wire::SetLock step;
+    bool is_done = false;
+  };
   /// Everything written before this call is committed when it returns.
-  /// If `unlock` has a step, that may share a log entry with the last dirty data. It is reset once it has done so.
   awaitable<Result<void>> commit(std::shared_ptr<InodeState> inode, After after = After::goes_on,
-                                 std::optional<wire::SetLock>* unlock = nullptr);
+                                 Unlock* unlock = nullptr);
   /// The same for these files, or for all; and the arcs have the journal, too. What is lost for good does not count.
   awaitable<Result<void>> send_all(const std::set<Ino>* files = nullptr);
   /// Has the arcs delete blocks that were stored and that no commit will name. Call when no program here has the file
@@ -135,7 +139,7 @@ class WriteBehind {
     std::uint64_t written = 0;  ///< That covers the file's memos up to this number.
     After after = After::goes_on;
     std::uint64_t epoch = 0;
-    std::optional<wire::SetLock>* unlock = nullptr;
+    Unlock* unlock = nullptr;
   };
   /// Returns false once the caller has waited for the mount's timeout.
   awaitable<bool> keeps_waiting(Ino ino, Time since);

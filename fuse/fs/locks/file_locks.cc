@@ -156,13 +156,12 @@ awaitable<Result<void>> FileLocks::unlock(std::shared_ptr<OpenFile> file, wire::
   step.set_ino(inode->ino);
   *step.mutable_lock() = std::move(lock);
   // A partial unlock can be refused, and a mapping may be dirty again.
-  std::optional<wire::SetLock> with_commit;
-  if (all && !inode->locks.is_mapped() && file->usable()) with_commit = step;
-  const bool is_offered = with_commit.has_value();
+  const bool may_merge = all && !inode->locks.is_mapped() && file->usable();
+  WriteBehind::Unlock merged{step};
   if (const auto locked_after = inode->locks.take_exclusive())
     history_.note_unlock(inode->ino, inode->writing.last_change() > *locked_after);
-  CO_TRY_VOID(co_await writes_.commit(inode, WriteBehind::After::done, &with_commit));
-  if (!is_offered || with_commit) {
+  CO_TRY_VOID(co_await writes_.commit(inode, WriteBehind::After::done, may_merge ? &merged : nullptr));
+  if (!merged.is_done) {
     CO_TRY_VOID(file->usable());
     step.mutable_lock()->set_mapped(inode->locks.is_mapped());
     CO_TRY_VOID(co_await send(file, std::move(step)));
