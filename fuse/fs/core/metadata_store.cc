@@ -148,6 +148,8 @@ std::optional<Result<wire::QueryAnswer>> MetadataStore::cached(const wire::Query
   const auto kept = answers_.find(query);
   if (!kept) return std::nullopt;
   if (kept->error() != 0) return Error{static_cast<Errc>(kept->error()), kept->context()};
+  // An answer that was built for this query need not be copied. Answers creates no const objects.
+  if (kept.use_count() == 1) return std::move(*std::const_pointer_cast<wire::QueryAnswer>(kept));
   return *kept;
 }
 
