@@ -259,7 +259,9 @@ awaitable<void> Coherence::release_when_idle(std::shared_ptr<InodeState> inode) 
     for (int idle_looks = 0; idle_looks < 2;) {
       co_await runtime.sleep(idle_looks == 0 ? kWriterIdleAfter : kWriterIdleAfter / 4);
       if (runtime.now() >= until || !core_.writers.may_write_behind(*inode)) co_return;
-      const bool is_idle = inode->writer.is_idle(runtime.now()) && !inode->appending.expects_rest(runtime.now());
+      const auto pause =
+          fits_commit(inode->writing.unsent().last_write_bytes()) ? kWriterIdleAfter : kBulkWriterIdleAfter;
+      const bool is_idle = inode->writer.is_idle(runtime.now(), pause) && !inode->appending.expects_rest(runtime.now());
       idle_looks = is_idle ? idle_looks + 1 : 0;
     }
   }

@@ -95,7 +95,7 @@ std::vector<std::shared_ptr<Upload>> Unsent::seal_full() {
   }
   full_ = false;
   // Scattered small writes: one block for many of them.
-  if (dirty_bytes_ >= (seals_early_ ? kWriteBlockBytes : kBlockBytesMax) || dirty_.size() >= kDirtyPiecesMax)
+  if (dirty_bytes_ >= (seals_early_ ? stream_block_bytes_ : kBlockBytesMax) || dirty_.size() >= kDirtyPiecesMax)
     std::ranges::move(seal_in_groups(), std::back_inserter(uploads));
   return uploads;
 }

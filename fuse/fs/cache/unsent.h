@@ -86,7 +86,8 @@ class Unsent {
   /// At most kWriteBlockBytes, not empty.
   void write(std::uint64_t offset, std::string_view bytes);
   void set_stream_block_bytes(std::size_t bytes) { stream_block_bytes_ = bytes; }
-  /// Scattered writes become a block at kWriteBlockBytes from now on, so that a recall finds little left to store.
+  std::size_t last_write_bytes() const { return last_write_bytes_; }
+  /// Scattered writes form blocks of a stream's size from now on, so that a recall finds little left to store.
   void seal_early() { seals_early_ = true; }
   /// Seals what has become large enough for a block; returns the new uploads.
   std::vector<std::shared_ptr<Upload>> seal_full();

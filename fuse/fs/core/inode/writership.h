@@ -14,6 +14,8 @@ namespace chordfs::fs {
 
 /// After a pause of this length a program's burst of writes is over.
 inline constexpr Duration kWriterIdleAfter = 2ms;
+/// A handover costs far more if it has to store blocks, so a program with large writes may pause for longer.
+inline constexpr Duration kBulkWriterIdleAfter = 10ms;
 
 class Writership {
  public:
@@ -53,7 +55,7 @@ class Writership {
     --writes_;
     last_write_ = now;
   }
-  bool is_idle(Time now) const { return writes_ == 0 && now >= last_write_ + kWriterIdleAfter; }
+  bool is_idle(Time now, Duration pause = kWriterIdleAfter) const { return writes_ == 0 && now >= last_write_ + pause; }
   /// A write was acknowledged without a commit.
   void note_cached_write() { has_paid_ = true; }
   /// The delegation ends because of another mount. If it has saved no commit, the next ones do not ask for it.
