@@ -248,7 +248,8 @@ wire::QueryAnswer read_map(const Records& records, const wire::ReadMap& query) {
 /// Fills a page with entries from hash `from` on; returns the highest hash that it speaks for.
 std::uint64_t add_entries(const Records& records, const wire::ReadDir& query, std::uint64_t from, const NamesHere& here,
                           wire::QueryAnswer& answer) {
-  auto wanted = query.entries_max() == 0 ? kDirEntriesPerPageMax : std::min(query.entries_max(), kDirEntriesPerPageMax);
+  const auto limit = query.plus() ? kDirEntriesPerPageMax : kNamesPerPageMax;
+  const auto wanted = query.entries_max() == 0 ? kDirEntriesPerPageMax : std::min(query.entries_max(), limit);
   answer.set_end(true);
   // After the last name the scan ends: only records of names that are gone would follow.
   const auto all = from <= here.from ? here.entries : std::numeric_limits<std::uint64_t>::max();

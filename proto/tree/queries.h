@@ -1,7 +1,7 @@
 #pragma once
 // Queries: what a client or a leader asks of an arc's records at one moment. What an undecided transaction is about to
 // change is answered `locked`, with the holder: so a transaction is atomic to every reader. Pure; any thread.
-// Limits: kDirEntriesPerPageMax; kExtentsPerAnswerMax.
+// Limits: kDirEntriesPerPageMax; kNamesPerPageMax; kExtentsPerAnswerMax.
 
 #include <cstdint>
 
@@ -10,6 +10,8 @@
 
 namespace chordfs::tree {
 
+/// A page without attributes may hold a whole partition of a directory. With the longest names it takes 2.3 MB.
+inline constexpr std::uint32_t kNamesPerPageMax = 8192;
 /// GetInode with `open` sends the map of so much of a file along.
 TUNABLE(std::uint64_t, kOpenMapBytes, 1U << 20, 8192);
 /// An answer with more would not fit into a frame: it ends there, without `end`; ask again from there.

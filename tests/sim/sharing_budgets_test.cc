@@ -194,6 +194,21 @@ TEST_F(SharingBudgets, ALockedUpdateCostsTwoEntries) {
   });
 }
 
+TEST_F(SharingBudgets, ALockHolderSeesTheSizeThatTheLastOneLeft) {
+  mount(2);
+  std::uint64_t written = 0;
+  cost_of(2s, 100us, [&](Program& program) -> awaitable<Result<void>> {
+    CO_TRY_VOID(co_await program.files.get_attributes(file));
+    CO_TRY_VOID(co_await lock(program, wire::FileLock::EXCLUSIVE));
+    CO_TRY(const auto attr, co_await program.files.get_attributes(file));
+    EXPECT_EQ(attr.size(), written);
+    CO_TRY_VOID(co_await program.files.write(program.handle, written++, Bytes::take("x")));
+    CO_TRY_VOID(co_await lock(program, wire::FileLock::NONE));
+    co_return Result<void>();
+  });
+  EXPECT_EQ(size(), written);
+}
+
 TEST_F(SharingBudgets, SharedLocksCostNoEntriesAndStillExcludeAWriter) {
   mount(4);
   int readers = 0;
@@ -278,6 +293,37 @@ TEST_F(SharingBudgets, AReaderKeepsItsCachesAcrossLocks) {
     co_return Result<void>();
   });
   EXPECT_EQ(drops, 0);
+}
+
+TEST_F(SharingBudgets, AListingOf25000NamesTakesEightRequests) {
+  static constexpr std::size_t kNames = 25'000;
+  Visitor maker(ring);
+  run(maker, [this](FileSystem& files) -> awaitable<Result<void>> {
+    for (std::size_t i = 1; i < kNames; ++i)
+      CO_TRY_VOID(co_await files.make(dir, std::to_string(i), {.mode = 0644}, {}));
+    co_return co_await files.sync_directory(dir);
+  });
+  maker.unmount();
+  ring.world().run_for(5s);
+  mount(1);
+  run(mounts.front(), [this](FileSystem& files) -> awaitable<Result<void>> {
+    // A mount keeps a page that it fetches ahead only if it has a lease from that arc.
+    wire::Query usage;
+    usage.mutable_arc_usage();
+    for (ArcNumber arc = 0; arc < ring.map().count(); ++arc) CO_TRY_VOID(co_await files.client().look(arc, usage));
+    co_await files.client().runtime().sleep(kLeaseRound);
+    auto& counts = files.client().runtime().counts();
+    const auto before = counts.of("requests to arcs");
+    // The kernel's first call asks for attributes.
+    CO_TRY(auto page, co_await files.read_directory(dir, 0, 200, true));
+    auto names = page.size();
+    for (; !page.empty() && !page.back().last; names += page.size()) {
+      CO_TRY(page, co_await files.read_directory(dir, page.back().cookie, SIZE_MAX, false));
+    }
+    EXPECT_EQ(names, kNames);
+    EXPECT_LE(counts.of("requests to arcs") - before, 8U);
+    co_return Result<void>();
+  });
 }
 
 TEST_F(SharingBudgets, ARenameBetweenDirectoriesDoesNotWaitForTheKernel) {

@@ -365,6 +365,14 @@ void Answers::keep(const wire::Query& query, const wire::QueryAnswer& answer, As
   if (query.read_dir().plus())
     return listings_.put({subject->ino, query.read_dir().after(), arc, clock_, std::move(shared)});
   put({subject->ino, subject->what}, arc, std::move(shared), {subject->ino}, 0);
+  if (answer.entries().empty() || answer.go_on_after() <= answer.entries().rbegin()->cookie()) return;
+  // The page ends a partition, so it also answers the next query: nothing more is there.
+  auto next = query;
+  next.mutable_read_dir()->set_after(answer.entries().rbegin()->cookie());
+  auto rest = std::make_shared<wire::QueryAnswer>();
+  rest->set_go_on_after(answer.go_on_after());
+  rest->set_lease(answer.lease());
+  if (auto key = subject_of(next)) put({key->ino, std::move(key->what)}, arc, std::move(rest), {key->ino}, 0);
 }
 
 void Answers::forget_unleased(const google::protobuf::RepeatedField<std::uint64_t>& dirs) {

@@ -9,6 +9,7 @@
 #include "proto/base/reached.h"
 #include "proto/client/whole_ring.h"
 #include "proto/cluster/cluster_map.h"
+#include "proto/tree/queries.h"
 #include "proto/wire/settings.h"
 
 namespace chordfs::fs {
@@ -58,7 +59,8 @@ awaitable<Result<Attributes::Entry>> Attributes::entry(EntryPlace place) {
   } else if (answer.code() != Errc::not_found) {
     co_return answer.error();
   } else if (!was_known && core_.lookups.in_vain(place.dir) && core_.partitions.all(place.dir).empty()) {
-    core_.tasks.spawn("fetch names", fetch_names(place.dir, core_.answers.names_known_to(place.dir)));
+    core_.tasks.spawn("fetch names",
+                      fetch_names(place.dir, core_.answers.names_known_to(place.dir), kEntriesPerPageMax));
   }
   core_.lookups.found(place.dir, entry.found.ino, was_known);
   core_.names.put(place, entry.found);
@@ -76,20 +78,21 @@ awaitable<void> Attributes::fetch(Ino dir, Lookups::Page page) {
                         answer->end());
 }
 
-awaitable<void> Attributes::fetch_names(Ino dir, std::uint64_t after) {
+awaitable<void> Attributes::fetch_names(Ino dir, std::uint64_t after, std::uint32_t count) {
   if (core_.delegations.holds(dir) || !core_.metadata.is_leased(dir)) co_return;
-  auto query = page_of(dir, after, kEntriesPerPageMax, false);
+  auto query = page_of(dir, after, count, false);
   if (!core_.answers.find(query)) std::ignore = co_await fetch(std::move(query));
 }
 
 awaitable<Result<wire::QueryAnswer>> Attributes::fetch(wire::Query page) {
   const auto dir = page.read_dir().dir();
-  const auto came = std::make_shared<Signal>();
-  if (!fetching_.emplace(dir, came).second)
+  const auto pending = std::make_shared<Fetch>();
+  pending->after = page.read_dir().after();
+  if (!fetching_.emplace(dir, pending).second)
     co_return Error{Errc::busy, "another part of the directory listing is being fetched"};
   const AtEnd end([&] {
     fetching_.erase(dir);
-    came->notify_all();
+    pending->ended.notify_all();
   });
   co_return co_await core_.metadata.ask(dir, std::move(page));
 }
@@ -97,8 +100,9 @@ awaitable<Result<wire::QueryAnswer>> Attributes::fetch(wire::Query page) {
 awaitable<std::optional<Result<wire::QueryAnswer>>> Attributes::known_soon(Ino dir, const wire::Query& query) {
   const auto found = fetching_.find(dir);
   if (found == fetching_.end()) co_return std::nullopt;
-  const auto came = found->second;
-  co_await came->wait_for(core_.runtime(), kPageWaitMax);
+  const auto pending = found->second;
+  const bool is_same_page = query.has_read_dir() && query.read_dir().after() == pending->after;
+  co_await pending->ended.wait_for(core_.runtime(), is_same_page ? kClientCallTimeout : kPageWaitMax);
   co_return core_.metadata.cached(query);
 }
 
@@ -243,6 +247,8 @@ awaitable<Result<std::string>> Attributes::read_link(Ino ino) {
 // ---- Listings ----
 
 namespace {
+TUNABLE(std::size_t, kNamesPerListingPageMax, tree::kNamesPerPageMax, 2);
+
 /// Leaves the first `wanted` entries, and those that share the last one's cookie: the next page begins behind it.
 void cut(wire::QueryAnswer& answer, int wanted) {
   auto& entries = *answer.mutable_entries();
@@ -250,6 +256,7 @@ void cut(wire::QueryAnswer& answer, int wanted) {
   if (wanted >= entries.size()) return;
   entries.DeleteSubrange(wanted, entries.size() - wanted);
   answer.set_end(false);
+  answer.clear_go_on_after();
 }
 }  // namespace
 
@@ -259,9 +266,10 @@ awaitable<Result<std::vector<DirectoryEntry>>> Attributes::read_directory(Ino di
     co_await core_.delegations.before_listing(dir);
     co_await read_ahead_.before_listing(dir);
   }
+  const auto wanted = static_cast<std::uint32_t>(
+      std::clamp<std::size_t>(entries_max, 1, plus ? kEntriesPerPageMax : kNamesPerListingPageMax));
   wire::QueryAnswer answer;
   for (;;) {
-    const auto wanted = static_cast<std::uint32_t>(std::clamp<std::size_t>(entries_max, 1, kEntriesPerPageMax));
     auto query = page_of(dir, cookie, wanted, plus);
     auto page = core_.metadata.cached(query);
     if (!page) page = co_await known_soon(dir, query);
@@ -279,7 +287,8 @@ awaitable<Result<std::vector<DirectoryEntry>>> Attributes::read_directory(Ino di
     cookie = answer.go_on_after();
   }
   if (!plus && entries_max >= kEntriesPerPageMax && !answer.end() && !answer.entries().empty())
-    core_.tasks.spawn("fetch names ahead", fetch_names(dir, answer.entries().rbegin()->cookie()));
+    core_.tasks.spawn("fetch names ahead",
+                      fetch_names(dir, std::max(answer.entries().rbegin()->cookie(), answer.go_on_after()), wanted));
   std::vector<DirectoryEntry> entries;
   entries.reserve(static_cast<std::size_t>(answer.entries_size()));
   for (auto& from : *answer.mutable_entries()) {

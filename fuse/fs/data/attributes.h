@@ -41,6 +41,12 @@ class Attributes {
   awaitable<Result<Entry>> entry(EntryPlace place);
 
  private:
+  /// A page of a directory that is on its way.
+  struct Fetch {
+    std::uint64_t after = 0;
+    Signal ended;
+  };
+
   struct Guess {
     Ino ino = 0;  ///< 0: none was made.
     OneShot<Result<wire::Attr>> attr;
@@ -48,7 +54,7 @@ class Attributes {
   /// Fetches a page of the directory for the lookups that follow.
   awaitable<void> fetch(Ino dir, Lookups::Page page);
   /// The same without attributes: for a listing that will come to it, or for lookups of names that are not there.
-  awaitable<void> fetch_names(Ino dir, std::uint64_t after);
+  awaitable<void> fetch_names(Ino dir, std::uint64_t after, std::uint32_t count);
   awaitable<Result<wire::QueryAnswer>> fetch(wire::Query page);
   /// If a page of the directory is on its way, it may have the answer to this question.
   awaitable<std::optional<Result<wire::QueryAnswer>>> known_soon(Ino dir, const wire::Query& query);
@@ -66,7 +72,7 @@ class Attributes {
   WriteBehind& writes_;
   Quotas& quotas_;
   DirectoryReadAhead& read_ahead_;
-  std::map<Ino, std::shared_ptr<Signal>> fetching_;  ///< By directory: notified when its page has come.
+  std::map<Ino, std::shared_ptr<Fetch>> fetching_;  ///< By directory: notified when its page has come.
   Usage usage_;
   SlowNodes usage_with_ = SlowNodes::left_out;
   std::optional<Time> usage_at_;

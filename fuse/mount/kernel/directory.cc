@@ -18,7 +18,7 @@ DirectoryEntry dot(std::string_view name, Ino ino, std::uint64_t cookie) {
 }
 
 std::size_t entries_max(Listing listing, std::size_t bytes_max) {
-  if (listing == Listing::names) return kDirEntriesPerPageMax;
+  if (listing == Listing::names) return SIZE_MAX;
   return std::clamp<std::size_t>(bytes_max / kEntryWithAttributesBytes, 1, kDirEntriesPerPageMax);
 }
 

@@ -3,7 +3,7 @@
 //
 // Cookies: 0 before everything, 1 after ".", 2 after "..", from 16 on those of FileSystem, which stay right when
 // entries come and go, so seekdir works. Offset 0 (rewinddir) reads anew. Owner: Operations, by handle; shared with the
-// calls under way. Thread: the Runtime's. Limits: one page of at most kDirEntriesPerPageMax names is kept.
+// calls under way. Thread: the Runtime's. Limits: one page of names is kept.
 
 #include <optional>
 #include <string>
