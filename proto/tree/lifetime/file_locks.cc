@@ -177,13 +177,18 @@ wire::FileLock lock_of(const wire::FileLock& owner, const LockRange& range) {
   return lock;
 }
 
+wire::FileLock mapped_owner(std::uint64_t session) {
+  wire::FileLock owner;
+  owner.set_kind(wire::FileLock::MAPPED);
+  owner.set_session(session);
+  return owner;
+}
+
 /// Gives the session its lock of the kind MAPPED, or takes that away with its last other lock. `count` is the number of
 /// its locks on sheets, and the new number is returned.
 std::uint64_t update_mapped_lock(MutableRecords& records, std::uint64_t ino, const wire::FileLock& asked,
                                  std::uint64_t count) {
-  wire::FileLock owner;
-  owner.set_kind(wire::FileLock::MAPPED);
-  owner.set_session(asked.session());
+  const auto owner = mapped_owner(asked.session());
   const auto lock = lock_of(owner, {0, kLockEndMax, wire::FileLock::EXCLUSIVE, asked.pid()});
   const LockSheets sheets(ino, lock.kind());
   const bool held = owner_has_any(records, ino, owner);
@@ -238,9 +243,11 @@ Outcome set_file_lock(MutableRecords& records, std::uint32_t level, std::uint64_
     return refusal(Errc::invalid, "malformed request: the lock's type or range is invalid");
   if (!supports(level, feature::kMappedLocks)) lock.clear_mapped();
   const auto ino = step.ino();
-  // An unlock is never refused for a silent session.
+  // An unlock is never refused for a silent session. Nor does it wait for one whose hand-over its MAPPED lock blocks.
   auto wanted = lock;
-  if (step.in_vain() && lock.type() == wire::FileLock::NONE) wanted.clear_mapped();
+  if (lock.type() == wire::FileLock::NONE && lock.mapped() &&
+      (step.in_vain() || owner_has_any(records, ino, mapped_owner(session))))
+    wanted.clear_mapped();
   auto around = look_around(records, level, ino, wanted);
   while (around.blocked && is_ending(records, around.blocker)) {
     drop(records, ino, around.blocker);

@@ -119,6 +119,21 @@ TEST_F(FileLocks, SeveralSessionsMayHaveTheSharedDelegation) {
       << "replicas of earlier versions ignore the type";
 }
 
+TEST_F(FileLocks, AMappedLockBesideASilentReaderCanBeReleased) {
+  auto shared = lock(kRead, 0, kLockEndMax, 0);
+  shared.set_kind(wire::FileLock::KEPT);
+  EXPECT_EQ(set(one, shared), Errc::ok);
+  EXPECT_EQ(set(two, lock(kRead, 0, 1)), Errc::ok);
+  auto first = lock(kNone, 0, 0), last = lock(kNone, 1, 1);
+  first.set_mapped(true);
+  last.set_mapped(true);
+  auto in_vain = step(first);
+  in_vain.mutable_set_lock()->set_in_vain(true);
+  EXPECT_EQ(error_of(world.execute(0, {in_vain}, identity(two, ++seq))), Errc::ok);
+  EXPECT_EQ(set(two, last), Errc::ok);
+  EXPECT_EQ(set(one, lock(kRead, 0, 1)), Errc::ok);
+}
+
 TEST_F(FileLocks, WhoIsInTheWayIsTold) {
   EXPECT_EQ(set(one, lock(kRead, 3, 7)), Errc::ok);
   auto found = in_the_way(two, lock(kWrite, 0, 3));
