@@ -289,10 +289,13 @@ Outcome StepRunner::commit(const wire::Commit& step) {
   if (earlier == EarlierAttempt::applied) return commit(without_contents(step));
   if (earlier == EarlierAttempt::forgotten)
     return refusal(Errc::overtaken, "the append is not repeated, because an earlier attempt may have succeeded");
-  const bool wrote_last = inode.wrote() == writer_ || (supports(state_.level(), feature::kSessionRecovery) &&
-                                                       step.former() != 0 && inode.wrote() == step.former());
+  const auto is_sender = [&](std::uint64_t session) {
+    return session == writer_ ||
+           (supports(state_.level(), feature::kSessionRecovery) && step.former() != 0 && session == step.former());
+  };
+  const bool wrote_last = is_sender(inode.wrote());
   if (step.behind() && !is_replay_ && !planted(Defect::written_behind_others) && inode.attr().writer() != writer_ &&
-      !wrote_last && (inode.delegated_to() == 0 || inode.delegated_to() != writer_))
+      !wrote_last && (inode.delegated_to() == 0 || !is_sender(inode.delegated_to())))
     return refusal(Errc::overtaken, "another mount has written the file in the meantime");
   if (step.has_append_at()) {
     const bool knows_end = step.alone_since() != 0 && wrote_last && inode.attr().alone_since() == step.alone_since();

@@ -67,6 +67,11 @@ TEST_F(Writers, ALockBringsAFreeDelegationWhoseDataOutlastsARevocation) {
 
   EXPECT_EQ(code_by(two, end(second)), Errc::ok);
   EXPECT_EQ(code_by(one, commit(false, true)), Errc::ok) << "nobody has written since the lock";
+  EXPECT_EQ(code_by(two, commit(false)), Errc::ok);
+  EXPECT_EQ(code_by(two, end(by(one, lock).attrs(0).written_as())), Errc::ok);
+  auto resent = commit(false, true);
+  resent.mutable_commit()->set_former(one);
+  EXPECT_EQ(code_by(world.open_session(0), resent), Errc::ok) << "the holder has got a new session";
   EXPECT_EQ(code_by(two, end(by(one, lock).attrs(0).written_as())), Errc::ok);
   EXPECT_EQ(code_by(two, commit(false)), Errc::ok);
   EXPECT_EQ(code_by(one, commit(false, true)), Errc::overtaken);
