@@ -27,6 +27,11 @@ awaitable<void> RosterWatch::stop() {
 }
 
 /// A data directory that has left its ring may join another.
+void RosterWatch::start() {
+  has_space_ = true;
+  tasks_.spawn("send heartbeats", run());
+}
+
 std::string RosterWatch::key() const {
   return keys::node("roster " + client_.ring().hex());
 }

@@ -30,7 +30,7 @@ class RosterWatch {
 
   /// Reads the stored roster. One that cannot be read is fetched again.
   awaitable<void> load();
-  void start() { tasks_.spawn("send heartbeats", run()); }
+  void start();
   awaitable<void> stop();
 
   /// Its number is 0 until arc 0 has answered for the first time.
@@ -43,7 +43,7 @@ class RosterWatch {
   /// Returns true if a node or a disk is missing that may come back.
   bool lacks_capacity() const { return lacks_capacity_; }
 
-  /// Returns true if the last heartbeat was told that most of the ring has free space.
+  /// After start(), this returns true unless the last answer to a heartbeat said that much of the ring is nearly full.
   bool has_space() const { return has_space_; }
 
   /// Puts this node in maintenance for at least so long.
