@@ -248,7 +248,10 @@ wire::QueryAnswer read_map(const Records& records, const wire::ReadMap& query) {
 /// Fills a page with entries from hash `from` on; returns the highest hash that it speaks for.
 std::uint64_t add_entries(const Records& records, const wire::ReadDir& query, std::uint64_t from, const NamesHere& here,
                           wire::QueryAnswer& answer) {
-  const auto limit = query.plus() ? kDirEntriesPerPageMax : kNamesPerPageMax;
+  // A locked entry holds up its whole page, so a busy partition is listed in smaller ones.
+  const bool is_large = query.entries_max() > kDirEntriesPerPageMax && !query.plus() &&
+                        !entry_lock_within(records, query.dir(), from, here.end);
+  const auto limit = is_large ? kNamesPerPageMax : kDirEntriesPerPageMax;
   const auto wanted = query.entries_max() == 0 ? kDirEntriesPerPageMax : std::min(query.entries_max(), limit);
   answer.set_end(true);
   // After the last name the scan ends: only records of names that are gone would follow.

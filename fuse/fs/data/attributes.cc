@@ -87,7 +87,7 @@ awaitable<void> Attributes::fetch_names(Ino dir, std::uint64_t after, std::uint3
 awaitable<Result<wire::QueryAnswer>> Attributes::fetch(wire::Query page) {
   const auto dir = page.read_dir().dir();
   const auto pending = std::make_shared<Fetch>();
-  pending->after = page.read_dir().after();
+  pending->page = page.read_dir();
   if (!fetching_.emplace(dir, pending).second)
     co_return Error{Errc::busy, "another part of the directory listing is being fetched"};
   const AtEnd end([&] {
@@ -101,7 +101,9 @@ awaitable<std::optional<Result<wire::QueryAnswer>>> Attributes::known_soon(Ino d
   const auto found = fetching_.find(dir);
   if (found == fetching_.end()) co_return std::nullopt;
   const auto pending = found->second;
-  const bool is_same_page = query.has_read_dir() && query.read_dir().after() == pending->after;
+  const auto &wanted = query.read_dir(), &coming = pending->page;
+  const bool is_same_page = query.has_read_dir() && wanted.after() == coming.after() &&
+                            (coming.plus() || (!wanted.plus() && wanted.entries_max() == coming.entries_max()));
   co_await pending->ended.wait_for(core_.runtime(), is_same_page ? kClientCallTimeout : kPageWaitMax);
   co_return core_.metadata.cached(query);
 }
@@ -248,6 +250,8 @@ awaitable<Result<std::string>> Attributes::read_link(Ino ino) {
 
 namespace {
 TUNABLE(std::size_t, kNamesPerListingPageMax, tree::kNamesPerPageMax, 2);
+/// The cache must hold a few pages of the longest names.
+constexpr std::size_t kCacheBytesPerListedName = 1024;
 
 /// Leaves the first `wanted` entries, and those that share the last one's cookie: the next page begins behind it.
 void cut(wire::QueryAnswer& answer, int wanted) {
@@ -266,8 +270,10 @@ awaitable<Result<std::vector<DirectoryEntry>>> Attributes::read_directory(Ino di
     co_await core_.delegations.before_listing(dir);
     co_await read_ahead_.before_listing(dir);
   }
-  const auto wanted = static_cast<std::uint32_t>(
-      std::clamp<std::size_t>(entries_max, 1, plus ? kEntriesPerPageMax : kNamesPerListingPageMax));
+  const auto names_max = std::min(kNamesPerListingPageMax,
+                                  std::max(kEntriesPerPageMax, core_.sizes.answer_bytes / kCacheBytesPerListedName));
+  const auto wanted =
+      static_cast<std::uint32_t>(std::clamp<std::size_t>(entries_max, 1, plus ? kEntriesPerPageMax : names_max));
   wire::QueryAnswer answer;
   for (;;) {
     auto query = page_of(dir, cookie, wanted, plus);

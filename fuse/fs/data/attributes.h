@@ -43,7 +43,7 @@ class Attributes {
  private:
   /// A page of a directory that is on its way.
   struct Fetch {
-    std::uint64_t after = 0;
+    wire::ReadDir page;
     Signal ended;
   };
 

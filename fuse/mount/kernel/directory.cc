@@ -62,7 +62,12 @@ awaitable<Result<std::string>> Directory::read(Listing listing, std::uint64_t co
     cookie = kCookieParent;
   }
   if (cookie == kCookieParent) cookie = 0;  // FileSystem's own start.
-  if (end_after_ == cookie) co_return std::move(out).take();
+  if (end_after_ == cookie) {
+    // A handle may stay open for long, and a page takes up to 3 MB.
+    page_ = std::vector<DirectoryEntry>();
+    page_valid_ = false;
+    co_return std::move(out).take();
+  }
 
   auto at = listing == Listing::names ? position_after(cookie) : std::nullopt;
   if (!at) {

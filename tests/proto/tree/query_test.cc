@@ -116,6 +116,17 @@ TEST_F(Queries, APageIsLockedOnlyByEntriesWithinIt) {
   EXPECT_EQ(error_of(world.read_dir(kRootIno, last.cookie(), 0)), Errc::ok);
 }
 
+TEST_F(Queries, ALockedEntryDoesNotHoldUpAWholePartition) {
+  constexpr int kNames = kDirEntriesPerPageMax + 10;
+  make(kNames);
+  wire::Query query;
+  query.mutable_read_dir()->set_dir(kRootIno);
+  query.mutable_read_dir()->set_entries_max(kNames);
+  const auto last = world.query(0, query).entries().at(kNames - 1);
+  world.prepare(0, world.number(1), {remove(kRootIno, last.name(), last.ino())});
+  EXPECT_EQ(world.query(0, query).entries_size(), kDirEntriesPerPageMax);
+}
+
 TEST_F(Queries, ARemovedDirectoryIsEmpty) {
   auto dir = wire::FILE_DIRECTORY;
   world.execute({create(5, dir), insert(kRootIno, "d", 5, dir)});
