@@ -3,7 +3,8 @@ chordfs_library(chordfs_invalidator
   DEPENDS chordfs_base)
 
 chordfs_library(chordfs_mount
-  SOURCES kernel/attributes.cc kernel/direct_reads.cc kernel/directory.cc kernel/flags.cc kernel/kernel_inodes.cc
+  SOURCES kernel/attributes.cc kernel/direct_reads.cc kernel/direct_writes.cc kernel/directory.cc kernel/flags.cc
+    kernel/kernel_inodes.cc
     kernel/moved_names.cc kernel/newer_protocol.cc kernel/owners.cc kernel/request.cc kernel/rights.cc kernel/subtree.cc
     kernel/system_call.cc kernel/whole_write.cc
     restart/keeper.cc restart/kept.cc restart/line.cc restart/memory_file.cc restart/receive_buffer.cc

@@ -23,6 +23,9 @@ constexpr int kLooks = 2;
 /// How long a drop waits for pages that are being written back. An arc's leader waits longer than this for a mount to
 /// give back a lease (kLeaseHold).
 constexpr Duration kWrittenBackWithin = 400ms;
+constexpr Duration kSettleLookEvery = 200us, kSettleMax = 100ms;
+/// Each may block a thread for as long as a read of the file takes.
+constexpr std::size_t kBackgroundDropsPerFile = 2;
 
 std::uint64_t page_bytes() {
   static const auto bytes = static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
@@ -161,9 +164,25 @@ awaitable<void> Invalidator::wait_for_written_back(Files::iterator file) {
 
 void Invalidator::drop_pages_later(Ino ino) {
   if (ending_) return;
-  auto [running, begun] = later_.try_emplace(ino, false);
-  running->second = !begun;
-  if (begun) begin(ino, {{}}, true);
+  auto& drops = later_[ino];
+  drops.once_more = !drops.jobs.empty();
+  if (!drops.once_more) drops.jobs.push_back(begin(ino, {{}}, true));
+}
+
+/// The kernel invalidates the attributes before it waits for any page (fuse_reverse_inval_inode).
+awaitable<void> Invalidator::settle(Ino ino) {
+  const auto is_waiting = [this](const auto& job) { return job->thread != 0 && kernel_.waits(job->thread); };
+  const auto until = runtime_.now() + kSettleMax;
+  for (auto found = later_.find(ino); found != later_.end() && !ending_ && runtime_.now() < until;
+       found = later_.find(ino)) {
+    auto& drops = found->second;
+    // The first drop may be waiting for a page of this very call.
+    if (drops.jobs.size() < kBackgroundDropsPerFile && std::exchange(drops.once_more, false))
+      drops.jobs.push_back(begin(ino, {{}}, true));
+    else if (std::ranges::all_of(drops.jobs, is_waiting))
+      co_return;
+    co_await progress_.wait_for(runtime_, kSettleLookEvery);
+  }
 }
 
 awaitable<void> Invalidator::store(Ino ino, std::uint64_t offset, char byte) {
@@ -219,11 +238,10 @@ void Invalidator::finished(Job& job) {
   job.done = true;
   progress_.notify_all();
   if (!job.later) return;
-  auto running = later_.find(job.ino);
-  if (std::exchange(running->second, false) && !ending_)
-    begin(job.ino, {{}}, true);
-  else
-    later_.erase(running);
+  auto& drops = later_.at(job.ino);
+  std::erase_if(drops.jobs, [&](const auto& one) { return one.get() == &job; });
+  if (std::exchange(drops.once_more, false) && !ending_) drops.jobs.push_back(begin(job.ino, {{}}, true));
+  if (drops.jobs.empty()) later_.erase(job.ino);
 }
 
 awaitable<void> Invalidator::stop() {

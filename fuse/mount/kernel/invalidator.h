@@ -78,6 +78,9 @@ class Invalidator {
   awaitable<void> store(Ino ino, std::uint64_t offset, char byte);
   /// drop_pages(), for who cannot wait for it: a program that writes these very pages, and waits for us.
   void drop_pages_later(Ino ino);
+  /// Each drop makes the kernel ignore the replies with attributes that it is waiting for, so a read would end at the
+  /// old size. This returns once the drops of drop_pages_later() cannot do that to the program's next call any more.
+  awaitable<void> settle(Ino ino);
   awaitable<void> stop();
 
  private:
@@ -131,6 +134,11 @@ class Invalidator {
     int waits = 0;                  ///< For how many looks in a row.
   };
   using Jobs = std::vector<std::shared_ptr<Job>>;
+  /// The drops of a file that nobody waits for.
+  struct Background {
+    Jobs jobs;
+    bool once_more = false;
+  };
 
   Locked lock(Ino ino, Range range);
   void let_go(Files::iterator file);
@@ -151,8 +159,8 @@ class Invalidator {
   Lru<Ino, std::uint64_t> without_pages_{kFilesWithoutPagesMax};  ///< From this byte on the kernel has none.
   Signal progress_;
   std::vector<std::thread> threads_;
-  std::map<Ino, bool> later_;  ///< Being dropped for nobody; true: once more.
-  std::size_t ended_ = 0;      ///< Threads.
+  std::map<Ino, Background> later_;
+  std::size_t ended_ = 0;  ///< Threads.
   std::mutex mutex_;
   std::condition_variable something_;
   std::deque<std::shared_ptr<Job>> jobs_;  ///< Guarded by mutex_, as are:

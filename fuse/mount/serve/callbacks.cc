@@ -228,8 +228,8 @@ void write_buf(fuse_req_t request, fuse_ino_t ino, fuse_bufvec* bytes, off_t off
         target_of(request).buffer.written(*bytes));
 }
 
-void flush(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
-  begin(request, "flush", &Operations::flush, info->fh, info->lock_owner);
+void flush(fuse_req_t request, fuse_ino_t ino, fuse_file_info* info) {
+  begin(request, "flush", &Operations::flush, ino, info->fh, info->lock_owner);
 }
 
 void getlk(fuse_req_t request, fuse_ino_t, fuse_file_info* info, struct flock* lock) {

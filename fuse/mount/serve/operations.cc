@@ -14,6 +14,7 @@
 #include "fuse/mount/kernel/rights.h"
 #include "fuse/mount/kernel/system_call.h"
 #include "fuse/mount/serve/work.h"
+#include "proto/base/at_end.h"
 #include "proto/rpc/os/io_threads.h"
 #include "proto/wire/posix/acl.h"
 #include "proto/wire/posix/inode_flags.h"
@@ -274,6 +275,7 @@ awaitable<void> Operations::open(Request request, Ino ino, fuse_file_info info, 
   // The kernel got the attributes when it looked the name up, and another mount may have changed them since. From here
   // on this mount hears of such changes.
   if (!files_.is_rightly_believed(ino)) invalidator_.forget_attributes(ino);
+  co_await invalidator_.settle(ino);
   if (!request.opened(info)) co_await release_handle(opened->handle);
 }
 
@@ -362,6 +364,12 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
   const bool past_pages = past_pages_.contains(info.fh);
   auto locked = past_pages || info.flags & O_DIRECT ? Invalidator::Locked()
                                                     : invalidator_.writing(ino, offset, size, info.writepage);
+  if (info.writepage) bytes = direct_writes_.applied_to(ino, {offset, std::move(bytes)});
+  std::optional<DirectWrites::Id> direct;
+  if (past_pages && !(info.flags & O_APPEND)) direct = direct_writes_.begin(ino, {offset, bytes});
+  const AtEnd end([&] {
+    if (direct) direct_writes_.end(*direct);
+  });
   if (past_pages) co_await invalidator_.drop_pages_from(ino, offset);
   // A write takes set-id bits and capabilities from the file. If it goes past the kernel's pages, all that is left to
   // the mount. Otherwise the kernel does it, except for set-id bits that another mount has set, of which it does not
@@ -385,12 +393,19 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
   // After a write through its pages the kernel sends a request to sync by itself.
   if (done && (info.flags & O_DSYNC) && past_pages && rest == 0) done = co_await files_.sync(info.fh, ino);
   if (!done) co_return request.fail(done.error());
+  if (!info.writepage) co_await invalidator_.settle(ino);
   files_.client().runtime().counts().of(kBytesWritten) += size;
   request.written(size);
 }
 
-awaitable<void> Operations::flush(Request request, Handle handle, std::uint64_t lock_owner) {
-  request.finish(co_await files_.close(handle, lock_owner));
+awaitable<void> Operations::finish(Request request, Ino ino, Result<void> done) {
+  co_await invalidator_.settle(ino);
+  request.finish(done);
+}
+
+awaitable<void> Operations::flush(Request request, Ino ino, Handle handle, std::uint64_t lock_owner) {
+  auto done = co_await files_.close(handle, lock_owner);
+  co_await finish(std::move(request), ino, std::move(done));
 }
 
 awaitable<void> Operations::test_lock(Request request, Handle handle, wire::FileLock lock) {
@@ -428,11 +443,12 @@ awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::
   // keeps.
   if (old && *old) co_await invalidator_.drop_pages(ino);
   if (!old) co_return request.fail(old.error());
-  request.finish();
+  co_await finish(std::move(request), ino, {});
 }
 
 awaitable<void> Operations::sync(Request request, Handle handle, Ino ino) {
-  request.finish(co_await files_.sync(handle, ino));
+  auto done = co_await files_.sync(handle, ino);
+  co_await finish(std::move(request), ino, std::move(done));
 }
 
 awaitable<void> Operations::sync_directory(Request request, Ino ino) {
@@ -452,7 +468,8 @@ awaitable<void> Operations::allocate(Request request, Ino ino, Handle handle, st
                                      std::uint64_t length, Allocate how) {
   auto taken = co_await take_privileges(request, ino);
   if (!taken) co_return request.fail(taken.error());
-  request.finish(co_await files_.allocate(handle, offset, length, how, request.number()));
+  auto done = co_await files_.allocate(handle, offset, length, how, request.number());
+  co_await finish(std::move(request), ino, std::move(done));
 }
 
 awaitable<void> Operations::seek(Request request, Ino ino, Handle handle, std::uint64_t offset, Seek what) {
@@ -472,6 +489,7 @@ awaitable<void> Operations::copy(Request request, Handle from, std::uint64_t fro
   auto copied = co_await files_.copy(from, from_offset, to, to_offset, length);
   // If the error is not_supported, the kernel copies by reading and writing, and still asks the mount the next time.
   if (!copied) co_return request.fail(copied.error());
+  co_await invalidator_.settle(to_ino);
   request.written(*copied);
 }
 

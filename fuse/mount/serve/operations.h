@@ -13,6 +13,7 @@
 
 #include "fuse/fs/filesystem.h"
 #include "fuse/mount/kernel/direct_reads.h"
+#include "fuse/mount/kernel/direct_writes.h"
 #include "fuse/mount/kernel/directory.h"
 #include "fuse/mount/kernel/flags.h"
 #include "fuse/mount/kernel/invalidator.h"
@@ -59,7 +60,7 @@ class Operations {
   awaitable<void> open(Request request, Ino ino, fuse_file_info info, bool may_read_directly);
   awaitable<void> read(Request request, Ino ino, fuse_file_info info, std::uint64_t offset, std::size_t size);
   awaitable<void> write(Request request, Ino ino, fuse_file_info info, std::uint64_t offset, Bytes bytes);
-  awaitable<void> flush(Request request, Handle handle, std::uint64_t lock_owner);
+  awaitable<void> flush(Request request, Ino ino, Handle handle, std::uint64_t lock_owner);
   awaitable<void> test_lock(Request request, Handle handle, wire::FileLock lock);
   awaitable<void> lock(Request request, Ino ino, Handle handle, wire::FileLock lock, bool waits);
   awaitable<void> sync(Request request, Handle handle, Ino ino);
@@ -88,6 +89,8 @@ class Operations {
   awaitable<void> usage(Request request, Ino ino);
 
  private:
+  /// Replies to a call that may have had the file's pages dropped in the background.
+  awaitable<void> finish(Request request, Ino ino, Result<void> done);
   /// In a user namespace: that an owner who does not exist there keeps what only an owner may do (owners.h).
   awaitable<Result<void>> check_owner(Ino ino);
   static Result<void> check_owner(const wire::Attr& attr);
@@ -124,6 +127,7 @@ class Operations {
   MovedNames& moved_names_;
   Lru<Ino, std::uint64_t> size_raised_at_{kThreadsMax};  ///< The kernel has got the size of these versions.
   DirectReads direct_reads_{files_.client().runtime()};
+  DirectWrites direct_writes_;
   Lru<pid_t, pid_t> processes_{kThreadsMax};  ///< The kernel names threads, which belong to these processes.
   fs::Memos& memos_;
   const Subtree subtree_;
