@@ -73,6 +73,60 @@ def write_only_handles_agree_with_cached_and_mapped_pages():
         assert other.read() == expected
 
 
+def a_busy_mapping_does_not_undo_write_only_handles():
+    path, count, is_done = f"{MOUNTS[0]}/mapped", PAGE // 2, multiprocessing.Event()
+
+    def write():
+        try:
+            direct = os.open(path, os.O_WRONLY)
+            for offset in range(count):
+                os.pwrite(direct, b"x", offset)
+            os.fsync(direct)
+        finally:
+            is_done.set()
+
+    def store(memory):
+        while not is_done.wait(0.0002):
+            memory[-1] = 1
+
+    with open(path, "w+b", buffering=0) as file:
+        file.write(bytes(PAGE))
+        with mmap.mmap(file.fileno(), PAGE) as memory:
+            at_once(write, lambda: store(memory))
+            memory.flush()
+    with open(f"{MOUNTS[1]}/mapped", "rb") as other:
+        assert other.read(count) == b"x" * count
+
+
+def each_read_sees_the_calls_before_it(seed=1, steps=300):
+    """Two mounts use descriptors of all kinds, one call at a time."""
+    chance, expected = random.Random(seed), bytearray()
+    modes = (os.O_RDONLY, os.O_RDWR, os.O_WRONLY, os.O_RDWR | os.O_APPEND, os.O_WRONLY | os.O_APPEND)
+    files = [{mode: os.open(f"{mount}/model{seed}", mode | os.O_CREAT) for mode in modes} for mount in MOUNTS[:2]]
+    history = []
+    for _ in range(steps):
+        mount, mode, call = chance.randrange(2), chance.choice(modes[1:]), chance.randrange(10)
+        file, data = files[mount][mode], chance.randbytes(chance.choice((100, 9000, 70000)))
+        history.append((mount, mode, call, len(data)))
+        if call < 4:
+            start = len(expected) if mode & os.O_APPEND else chance.randint(0, len(expected))
+            assert (os.write(file, data) if mode & os.O_APPEND else os.pwrite(file, data, start)) == len(data)
+            expected[start:start + len(data)] = data
+        elif call == 4:
+            os.fsync(file)
+        elif call == 5:
+            os.close(os.dup(file))
+        elif call == 6 and len(expected) > 300_000:
+            del expected[chance.randrange(10000):]
+            os.ftruncate(file, len(expected))
+        if call >= 7 or chance.randrange(2):
+            found = os.pread(files[mount][chance.choice(modes[:2])], len(expected) + 1, 0)
+            assert found == expected, (len(found), len(expected), history[-4:])
+    for of_mount in files:
+        for file in of_mount.values():
+            os.close(file)
+
+
 def readers_never_see_half_a_transaction():
     def connect(mount):
         return contextlib.closing(sqlite3.connect(f"{MOUNTS[mount]}/bank.db", timeout=300, isolation_level=None))
@@ -111,6 +165,7 @@ def locked_updates_are_not_lost():
 
 
 for test in (a_follower_sees_each_line_once_and_in_order, write_only_handles_agree_with_cached_and_mapped_pages,
+             a_busy_mapping_does_not_undo_write_only_handles, each_read_sees_the_calls_before_it,
              readers_never_see_half_a_transaction, locked_updates_are_not_lost):
     test()
     print(test.__name__.replace("_", " "), flush=True)
