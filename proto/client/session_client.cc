@@ -69,13 +69,32 @@ void SessionClient::name_lease(Request& request, const Endpoint& node) const {
   request.header.mutable_transaction()->set_lease_number(0);  // It counts the grants of another incarnation.
 }
 
+namespace {
+awaitable<void> check_node(Router& router, Endpoint node) {
+  Request ping;
+  ping.header.mutable_ping();
+  if ((co_await router.call(node, std::move(ping), kClientCallTimeout)).code() == Errc::timed_out)
+    router.was_silent(node);
+}
+
+/// An idle mount learns from its renewals that a leader is down, which spares its next call a timeout.
+awaitable<Result<Reply>> renew_leases(Router& router, TaskGroup& tasks, Endpoint node, Request request,
+                                      Duration timeout) {
+  auto reply = co_await router.call(node, std::move(request), timeout);
+  if (reply.code() == Errc::timed_out && !router.is_silent(node) && !tasks.stopping())
+    tasks.spawn("check a node", check_node(router, std::move(node)));
+  co_return reply;
+}
+}  // namespace
+
 void SessionClient::lease(LeaseHolder& holder) {
   holder_ = &holder;
   leases_.emplace(runtime_, tasks_,
                   LeaseKeeper::Hooks{.call =
                                          [this](Endpoint node, Request request, Duration timeout) {
                                            request.header.mutable_renew_leases()->set_generation(generation_);
-                                           return router_.call(std::move(node), std::move(request), timeout);
+                                           return renew_leases(router_, tasks_, std::move(node), std::move(request),
+                                                               timeout);
                                          },
                                      .is_open = [this](std::uint64_t ino) { return opens_.contains(ino); },
                                      .knows_others =

@@ -67,6 +67,19 @@ TEST_P(LeasesOfTheGone, TheirWriteDelegationsHoldUpNobody) {
   });
 }
 
+TEST_P(LeasesOfTheGone, AnIdleMountDoesNotWaitForALeaderThatHasGoneMeanwhile) {
+  Visitor idle(ring_);
+  idle.run([](FileSystem& files) -> awaitable<void> { EXPECT_TRUE(co_await files.get_attributes(kRootIno)); });
+  for (RingWorld::Index node = 0; node < ring_.node_count(); ++node)
+    if (ring_.node(node)->arcs()->leads(0)) ring_.host(node).power_off();
+  ring_.world().run_for(3s);
+  idle.run([&](FileSystem& files) -> awaitable<void> {
+    const auto asked = ring_.world().now();
+    EXPECT_EQ((co_await files.lookup(kRootIno, "absent")).code(), Errc::not_found);
+    EXPECT_LT(ring_.world().now() - asked, kClientCallTimeout);
+  });
+}
+
 // A listing brings leased attributes of more files than the program is shown.
 TEST_P(LeasesOfTheGone, AnOpenFileIsReadAnewThoughAListingHasBroughtItsAttributes) {
   Ino ino = 0;
