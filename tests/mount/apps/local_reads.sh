@@ -6,6 +6,7 @@
 . "$here/lib/hosts_lib.sh"
 
 mib=48
+arcs=2  # So that the first file has blocks in every arc.
 make_host 1
 node_host[near]=10.9.1.1
 start_node near
