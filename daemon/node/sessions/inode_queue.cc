@@ -10,6 +10,8 @@ namespace chordfs {
 
 namespace {
 constexpr int kHoldPerHandover = 4;
+/// Among more writers each begins its turn with cold caches, so turns are four times as long.
+constexpr std::size_t kCrowd = 4;
 constexpr Duration kPlaceKeptFor = 1s;
 }  // namespace
 
@@ -83,7 +85,8 @@ void InodeQueue::Ticket::hold() {
   } else {
     if (const auto recalled_at = std::exchange(queue_.recalled_at, {})) queue_.handover = now - *recalled_at;
     if (!is_contended()) return;
-    queue_.held_until = now + std::clamp(kHoldPerHandover * queue_.handover, kWriterHoldMin, kWriterHoldMax);
+    const auto turn = std::max(kHoldPerHandover * queue_.handover, kWriterHoldMin);
+    queue_.held_until = now + std::min(queue_.waiters.size() > kCrowd ? 4 * turn : turn, kWriterHoldMax);
   }
   queue_.holder = place_->session;
 }
