@@ -31,7 +31,7 @@ constexpr Duration kHolderTimeoutMin = Suspects::kPingAfter + Suspects::kPingPat
 /// A read of this size is cheaper with a second request than through a leader that has to fetch it.
 TUNABLE(std::uint32_t, kReferredBytesMin, 256U << 10, 2048);
 constexpr Duration kFullNodeAvoidedFor = 10s, kUnheardNodeAvoidedFor = 1s;
-constexpr std::size_t kTableBytesPerNode = 200;
+constexpr std::size_t kTableBytesPerNode = sizeof(std::shared_ptr<void>);
 
 /// Returns true for an error that another node would report as well.
 bool is_verdict(Errc code) {
@@ -57,6 +57,7 @@ void BlockClient::learn(const wire::Reply& reply) {
   auto table = PlacementTable::parse(reply.placement());
   if (!table) return;
   is_erasure_coded_ = table->layout.is_coded();
+  table_nodes_.share(table->nodes);
   const auto arc = table->arc;
   const auto bytes = sizeof(PlacementTable) + table->nodes.size() * kTableBytesPerNode +
                      2 * sizeof(NodeIndex) * kBuckets * table->layout.width();

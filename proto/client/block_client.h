@@ -68,6 +68,7 @@ class BlockClient {
   /// A holder that answers pings gets so long. Then the request goes through the arc's leader.
   AdaptiveTimeout timeout_{1s, 8s};
   Lru<ArcNumber, Table> tables_{kTablesBytesMax};
+  TableNodePool table_nodes_;
   std::map<std::string, Time> full_until_;
   std::map<std::string, Time> unheard_until_;  ///< Leaders do not hear these nodes, so they are asked last.
   bool is_erasure_coded_ = false;

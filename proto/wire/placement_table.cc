@@ -84,7 +84,7 @@ Result<PlacementTable> PlacementTable::parse(const wire::Placement& from) {
   std::set<std::string_view> identities;
   for (const auto& node : from.nodes()) {
     if (node.peer().node().size() != Uuid::kBytes || !identities.insert(node.peer().node()).second) return malformed();
-    table.nodes.push_back(node);
+    table.nodes.add(node.peer(), node.state());
   }
   std::span<const std::uint32_t> rest(from.rows().data(), static_cast<std::size_t>(from.rows_size()));
   for (auto& row : table.rows) {
@@ -107,7 +107,7 @@ wire::Placement PlacementTable::to_wire() const {
   to.set_version(version);
   to.set_epoch(epoch);
   to.set_roster(roster);
-  to.mutable_nodes()->Add(nodes.begin(), nodes.end());
+  for (const auto& node : nodes) *to.add_nodes() = node;
   for (const auto& row : rows) {
     for (const auto count : {row.min_copies(), row.holders().size(), row.formers().size(), row.hints().size()})
       to.add_rows(static_cast<std::uint32_t>(count));
@@ -135,7 +135,8 @@ bool PlacementTable::wants(Bucket bucket, ShardPlace place) const {
 }
 
 NodeIndex PlacementTable::index_of(std::string_view identity) const {
-  const auto found = std::ranges::find_if(nodes, [&](const auto& node) { return node.peer().node() == identity; });
+  const auto found =
+      std::find_if(nodes.begin(), nodes.end(), [&](const auto& node) { return node.peer().node() == identity; });
   return found == nodes.end() ? kNobody : static_cast<NodeIndex>(found - nodes.begin());
 }
 

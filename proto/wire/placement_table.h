@@ -16,6 +16,7 @@
 #include "proto/wire/layout.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/placement.pb.h"
+#include "proto/wire/table_nodes.h"
 
 namespace chordfs {
 
@@ -102,7 +103,7 @@ struct PlacementTable {
 
   std::uint32_t arc = 0;
   std::uint64_t version = 0, epoch = 0, roster = 0;
-  std::vector<wire::Placement::Node> nodes = {};
+  TableNodes nodes = {};
   std::array<BucketRow, kBuckets> rows = {};
   Layout layout = {};  ///< Large blocks are to have it.
   std::vector<SlotHint> slot_hints = {};

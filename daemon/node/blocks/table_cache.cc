@@ -67,6 +67,7 @@ awaitable<Result<void>> TableCache::fetch_once(ArcNumber arc) {
   TablePtr table;
   if (answer.placement().version() != 0) {
     CO_TRY(auto parsed, PlacementTable::parse(answer.placement()));
+    nodes_.share(parsed.nodes);
     table = std::make_shared<const PlacementTable>(std::move(parsed));
   }
   entry.has_none = !table;

@@ -72,6 +72,7 @@ class TableCache {
   AdaptiveTimeout timeout_{3s, 60s};
   Signal ended_;
   Semaphore places_;
+  TableNodePool nodes_;
   TaskGroup tasks_;
 };
 

@@ -137,7 +137,7 @@ awaitable<Result<void>> TableKeeper::update(ArcPtr arc, Led& led) {
     return one.SerializeAsString() == other.SerializeAsString();
   };
   if (!before || next.layout != before->layout || next.rows != before->rows ||
-      !std::ranges::equal(next.nodes, before->nodes, same_node)) {
+      !std::equal(next.nodes.begin(), next.nodes.end(), before->nodes.begin(), before->nodes.end(), same_node)) {
     wire::Operation operation;
     operation.mutable_put_placement()->set_replaces(next.version);
     next.version = next_version(next.version, term);

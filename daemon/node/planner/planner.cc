@@ -32,10 +32,10 @@ PlacementTable compacted(PlacementTable table) {
     for (const auto part : {row.listed(), row.hints()})
       for (const auto node : part) renumbered[node] = node;
   for (const auto& hint : table.slot_hints) renumbered[hint.node] = hint.node;
-  auto all = std::exchange(table.nodes, {});
+  const auto all = std::exchange(table.nodes, {});
   for (auto& index : renumbered) {
     if (index == PlacementTable::kNobody) continue;
-    table.nodes.push_back(std::move(all[index]));
+    table.nodes.add(all[index].peer(), all[index].state());
     index = static_cast<NodeIndex>(table.nodes.size() - 1);
   }
   if (table.nodes.size() == all.size()) return table;
@@ -60,9 +60,7 @@ class Planner {
     for (const auto& node : table_.nodes) indices.emplace(node.peer().node(), indices.size());
     for (const auto& node : roster.nodes()) {
       const auto index = indices.try_emplace(node.peer().node(), indices.size()).first->second;
-      if (index == table_.nodes.size()) table_.nodes.emplace_back();
-      *table_.nodes[index].mutable_peer() = node.peer();
-      table_.nodes[index].set_state(node.state());
+      table_.nodes.put(index, node.peer(), node.state());
     }
     candidate_of_.resize(table_.nodes.size(), kNoCandidate);
     for (std::size_t candidate = 0; candidate < candidates_.size(); ++candidate) {
@@ -222,7 +220,7 @@ class Planner {
 
 PlacementTable first_table(ArcNumber arc, const std::vector<wire::Peer>& voters) {
   PlacementTable table{.arc = arc};
-  for (const auto& voter : voters) *table.nodes.emplace_back().mutable_peer() = voter;
+  for (const auto& voter : voters) table.nodes.add(voter);
   std::vector<NodeIndex> all(voters.size());
   std::iota(all.begin(), all.end(), 0);
   table.rows.fill(BucketRow(all, {}, {}, write_quorum(all.size())));
@@ -244,7 +242,7 @@ PlacementTable with_report(PlacementTable table, const wire::PlacementReport& re
   auto from = table.index_of(report.from().node());
   if (from == PlacementTable::kNobody) {
     from = static_cast<NodeIndex>(table.nodes.size());
-    *table.nodes.emplace_back().mutable_peer() = report.from();
+    table.nodes.add(report.from());
   }
   const auto released = buckets_in(report.released()), settled = buckets_in(report.settled()),
              strays = buckets_in(report.strays());

@@ -44,15 +44,16 @@ inline constexpr std::size_t kBlocksQueuedMax = 256;
 
 inline CacheSizes::CacheSizes(std::uint64_t all) {
   all = std::max(all, kCacheBytesMin);
-  const auto share = [all](std::uint64_t of_32) { return all / 32 * of_32; };
-  dirty_bytes = share(16);
-  block_bytes = share(10);
-  answer_bytes = share(2);
-  delegated_bytes = share(5);
-  map_bytes = share(1);
-  names = share(1) / kNameCost;
+  // The shares add up to 64.
+  const auto share = [all](std::uint64_t of_64) { return all / 64 * of_64; };
+  dirty_bytes = share(26);
+  block_bytes = share(20);
+  answer_bytes = share(4);
+  delegated_bytes = share(8);
+  map_bytes = share(2);
+  names = share(2) / kNameCost;
   versions = share(1) / kVersionCost;
-  directories = share(1) / 2 / kDirectoryCost;
+  directories = share(1) / kDirectoryCost;
   commit_bytes = dirty_bytes / 2;
   blocks_queued = std::clamp<std::size_t>(dirty_bytes >> 20, 8, kBlocksQueuedMax);
   // So many blocks of 4 MiB for reads, and as many for reading ahead, may be in memory beside those that are kept.
