@@ -20,9 +20,10 @@ constexpr std::size_t kLogBytesMax = 2U << 20;
 /// On a full disk: else the logs of all arcs together could fill what is kept for deletions.
 TUNABLE(std::size_t, kShortLogEntriesMax, 128, 16);
 constexpr std::size_t kShortLogBytesMax = 128U << 10;
-/// A leader keeps what a silent member has missed, until all logs of the node take so much memory.
-TUNABLE(std::size_t, kKeptLogBytesMax, 256U << 20, 1);
-constexpr std::size_t kEntryOverheadBytes = 96;
+/// A leader keeps what a silent member has missed, until all long logs of the node take so much of the disk.
+TUNABLE(std::size_t, kKeptLogBytesMax, 1U << 30, 1);
+/// An entry takes so much memory after its payload was evicted.
+constexpr std::size_t kEvictedEntryBytes = 64;
 /// What a follower applies nobody waits for: all of such a while goes together.
 constexpr Duration kFollowersWait = 50ms;
 
@@ -66,19 +67,13 @@ Batch apply_all(Work& work, const RecordView& view) {
   return batch;
 }
 
-/// Returns up to which index the log is to be cut, or 0.
-std::uint64_t cut_point(const Arc& arc, Time now, bool short_logs, bool keeps_missed) {
-  const auto& log = arc.raft->log();
-  if (log.size() < (short_logs ? kShortLogEntriesMax : kLogEntriesMax) &&
-      log.bytes() < (short_logs ? kShortLogBytesMax : kLogBytesMax))
-    return 0;
-  auto up_to = std::min({arc.applied, arc.raft->stable(), log.base() + log.size() / 2});
-  REACHED_IF(arc.keep_log_until > now && arc.keep_log_from < up_to, "log is kept for a snapshot transfer");
-  if (arc.keep_log_until > now) up_to = std::min(up_to, arc.keep_log_from);
-  // Cutting less than half would leave a tombstone for every few entries while a member catches up.
-  const bool is_needed = keeps_missed && !short_logs && arc.raft->needed_after() < up_to;
-  REACHED_IF(is_needed, "log is kept for a member that is behind");
-  return is_needed || up_to <= log.base() ? 0 : up_to;
+bool is_long(const RaftLog& log) {
+  return log.size() >= kLogEntriesMax || log.bytes() >= kLogBytesMax;
+}
+
+void evict_applied(Arc& arc) {
+  if (arc.raft && !arc.raft->passive() && !arc.replacing && arc.hashing == 0)
+    arc.raft->evict(std::min(arc.applied, arc.raft->log().last()));
 }
 
 /// Cuts the log in memory; the batch does it on disk.
@@ -92,8 +87,14 @@ void cut_log(Arc& arc, std::uint64_t up_to, bool short_logs, Batch& batch) {
 }
 }  // namespace
 
-Applier::Applier(Runtime& runtime, Disk& disk, std::shared_ptr<const StateMachine> machine, Hooks hooks)
-    : runtime_(runtime), disk_(disk), machine_(std::move(machine)), hooks_(std::move(hooks)), tasks_(runtime) {}
+Applier::Applier(Runtime& runtime, Disk& disk, std::shared_ptr<const StateMachine> machine, std::size_t log_memory,
+                 Hooks hooks)
+    : runtime_(runtime),
+      disk_(disk),
+      machine_(std::move(machine)),
+      log_memory_(log_memory),
+      hooks_(std::move(hooks)),
+      tasks_(runtime) {}
 
 void Applier::start() {
   tasks_.spawn("apply", loop());
@@ -111,19 +112,38 @@ void Applier::add(ArcPtr arc) {
   arcs_[arc->number] = std::move(arc);
 }
 
-void Applier::trim_logs(const std::map<ArcNumber, ArcPtr>& arcs) {
-  std::size_t bytes = 0;
-  for (const auto& [number, arc] : arcs) {
-    if (!arc->leads()) continue;
-    const auto& log = arc->raft->log();
-    if (log.size() >= kLogEntriesMax || log.bytes() >= kLogBytesMax)
-      bytes += log.bytes() + log.size() * kEntryOverheadBytes;
+std::uint64_t Applier::cut_point(const Arc& arc) const {
+  const auto& log = arc.raft->log();
+  const bool is_too_long = short_logs_ ? log.size() >= kShortLogEntriesMax || log.bytes() >= kShortLogBytesMax
+                                       : is_long(log) || (lacks_memory_ && log.size() >= kShortLogEntriesMax);
+  if (!is_too_long) return 0;
+  auto up_to = std::min({arc.applied, arc.raft->stable(), log.base() + log.size() / 2});
+  if (keeps_for_copies_ && arc.keep_log_until > runtime_.now()) {
+    REACHED_IF(arc.keep_log_from < up_to, "log is kept for a snapshot transfer");
+    up_to = std::min(up_to, arc.keep_log_from);
   }
-  keeps_missed_ = bytes < kKeptLogBytesMax;
+  // Cutting less than half would leave a tombstone for every few entries while a member catches up.
+  const bool is_needed = keeps_missed_ && !short_logs_ && arc.raft->needed_after() < up_to;
+  REACHED_IF(is_needed, "log is kept for a member that is behind");
+  return is_needed || up_to <= log.base() ? 0 : up_to;
+}
+
+void Applier::trim_logs(const std::map<ArcNumber, ArcPtr>& arcs) {
+  std::size_t memory = 0, kept_bytes = 0;
+  for (const auto& [number, arc] : arcs) {
+    if (!arc->raft) continue;
+    evict_applied(*arc);
+    const auto& log = arc->raft->log();
+    memory += log.size() * kEvictedEntryBytes;
+    if (arc->leads() && is_long(log)) kept_bytes += log.bytes();
+  }
+  // What is cheapest to do without goes first: a member that has missed too much gets a snapshot, and one whose
+  // snapshot is outrun by the log must begin again.
+  lacks_memory_ = memory >= log_memory_ / 4;
+  keeps_missed_ = memory < log_memory_ / 4 * 3 && kept_bytes < kKeptLogBytesMax;
+  keeps_for_copies_ = memory < log_memory_;
   for (const auto& [number, arc] : arcs)
-    if (arc->raft && !arc->applying && !arc->replacing &&
-        cut_point(*arc, runtime_.now(), short_logs_, keeps_missed_) != 0)
-      add(arc);
+    if (arc->raft && !arc->applying && !arc->replacing && cut_point(*arc) != 0) add(arc);
 }
 
 awaitable<void> Applier::loop() {
@@ -151,20 +171,19 @@ awaitable<bool> Applier::round() {
     if (!arc->raft || arc->replacing || arc->raft->passive() || arc->broken) continue;
     const auto& log = arc->raft->log();
     Part part{arc, arc->raft, {}};
-    for (auto index = arc->applied + 1; index <= arc->raft->committed_here() && index > log.base(); ++index) {
+    for (auto index = arc->applied + 1; index <= arc->raft->committed_here() && index > log.evicted(); ++index) {
       const auto& entry = log.at(index);
       entries.push_back({arc->number, index, entry.kind, entry.payload});
       part.entries.emplace_back(index, entry.term);
       bytes += entry.payload.size();
     }
-    if (part.entries.empty() && cut_point(*arc, runtime_.now(), short_logs_, keeps_missed_) == 0) continue;
+    if (part.entries.empty() && cut_point(*arc) == 0) continue;
     arc->applying = true;
     parts.push_back(std::move(part));
   }
   REACHED_IF(entries.size() >= kRoundEntriesMax, "round of applied entries is full");
   if (parts.empty()) co_return true;
-  for (auto& part : parts)
-    cut_log(*part.arc, cut_point(*part.arc, runtime_.now(), short_logs_, keeps_missed_), short_logs_, work->cuts);
+  for (auto& part : parts) cut_log(*part.arc, cut_point(*part.arc), short_logs_, work->cuts);
 
   auto written = co_await when_room(
       runtime_, [&] { return disk_.update([work](const RecordView& view) { return apply_all(*work, view); }); },
@@ -200,6 +219,7 @@ awaitable<bool> Applier::round() {
         waiting.done.set(Error{
             Errc::not_owner, fmt::format("the leader of arc {} changed before the request was committed", arc.number)});
     }
+    evict_applied(arc);
     arc.changed.notify_all();
     hooks_.applied(part.arc);
     if (answer_lost) hooks_.answer_lost(arc.number);

@@ -23,7 +23,9 @@ class Applier {
     std::function<void(ArcNumber)> answer_lost;
     std::function<void(Error)> fatal;
   };
-  Applier(Runtime& runtime, Disk& disk, std::shared_ptr<const StateMachine> machine, Hooks hooks);
+  /// The logs of all arcs together may take `log_memory` bytes of memory.
+  Applier(Runtime& runtime, Disk& disk, std::shared_ptr<const StateMachine> machine, std::size_t log_memory,
+          Hooks hooks);
 
   void start();
   awaitable<void> stop();
@@ -31,7 +33,7 @@ class Applier {
   /// The arc may have something to apply.
   void add(ArcPtr arc);
   /// Call this every second. It cuts the logs that were kept for members and are needed no more, or take too much
-  /// memory.
+  /// memory or disk space.
   void trim_logs(const std::map<ArcNumber, ArcPtr>& arcs);
   bool full() const { return full_; }
   /// True while the disk is nearly full: long logs could fill the room that deletions need.
@@ -40,11 +42,14 @@ class Applier {
  private:
   awaitable<void> loop();
   awaitable<bool> round();
+  /// Returns up to which index the log is to be cut, or 0.
+  std::uint64_t cut_point(const Arc& arc) const;
 
   Runtime& runtime_;
   Disk& disk_;
   /// Shared with the disk's thread, which may still use it when this object is gone.
   std::shared_ptr<const StateMachine> machine_;
+  const std::size_t log_memory_;
   Hooks hooks_;
   /// Sorted by number: addresses differ in each run, and a simulation must repeat itself.
   std::map<ArcNumber, ArcPtr> arcs_;
@@ -52,7 +57,9 @@ class Applier {
   bool urgent_ = false;  ///< This node does not merely follow one of them: clients may wait for the answers.
   bool full_ = false;
   bool short_logs_ = false;
-  bool keeps_missed_ = true;
+  bool lacks_memory_ = false;
+  bool keeps_missed_ = true;      ///< Logs keep what silent members have missed,
+  bool keeps_for_copies_ = true;  ///< and what follows a snapshot that is being fetched.
   TaskGroup tasks_;
 };
 

@@ -60,11 +60,19 @@ struct Arc {
   bool fetching = false;              ///< Its records are being fetched.
   bool lacks_space_to_stage = false;  ///< The last fetch has filled the disk.
   bool retiring = false;              ///< The replica is gone; its blocks are being handed to the members.
+  bool reading_log = false;           ///< Evicted entries are being read for a member.
+  int hashing = 0;                    ///< So many hashes collect its entries, which must not be evicted meanwhile.
   bool queued = false;                ///< Waits for the next flush.
   /// Until `keep_log_until` the log keeps what follows this index: a replica that fetches the records needs it next.
   std::uint64_t keep_log_from = 0;
   Time keep_log_until{};
   Time asked_if_member{};
+
+  // Quiescence (quiescence.h) owns these.
+  bool is_quiesced = false;  ///< The replica gets no ticks.
+  /// At a leader, these members were offered to quiesce, and say whether they have. At a follower, its leader has
+  /// offered.
+  std::map<Uuid, bool> idle_peers;
 
   /// Set when the log contradicts the leader's (Raft::fault): this replica serves no more, and the error says why.
   std::optional<Error> broken;

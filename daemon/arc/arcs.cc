@@ -5,6 +5,7 @@
 #include "daemon/arc/arc.pb.h"
 #include "daemon/arc/arc_records.h"
 #include "daemon/arc/keys.h"
+#include "daemon/arc/log_reader.h"
 #include "daemon/store/records/log_record.h"
 #include "proto/base/reached.h"
 #include "proto/state/defects.h"
@@ -31,13 +32,13 @@ Arcs::Arcs(Runtime& runtime, Disk& disk, BlockStore& blocks, std::shared_ptr<con
       machine_(std::move(machine)),
       options_(std::move(options)),
       hooks_(std::move(hooks)),
-      messenger_(options_.self, hooks_.post),
+      messenger_(options_.self, hooks_.post, static_cast<std::uint64_t>(runtime.wall_now())),
       news_log_(runtime),
       room_(runtime, blocks.disks(), news_log_),
       stalls_(blocks.disks().first().writes()),
       writer_(runtime, disk, blocks.disks().first().writes(),
               {.written = [this](const ArcPtr& arc) { touch(arc); }, .fatal = hooks_.fatal}),
-      applier_(runtime, disk, machine_,
+      applier_(runtime, disk, machine_, options_.log_memory,
                {.applied = [this](const ArcPtr& arc) { touch(arc); },
                 .answer_lost = hooks_.answer_lost,
                 .fatal = hooks_.fatal}),
@@ -145,7 +146,6 @@ awaitable<Result<void>> Arcs::recover(ArcMap map) {
 awaitable<Result<void>> Arcs::recover_arc(ArcNumber number) {
   struct Found {
     std::optional<std::string> replica, hard, base, applied;
-    std::vector<std::pair<std::uint64_t, std::string>> entries;
   };
   auto found = std::make_shared<Found>();
   CO_TRY_VOID(co_await disk_.read([found, number](const RecordView& view) {
@@ -153,15 +153,8 @@ awaitable<Result<void>> Arcs::recover_arc(ArcNumber number) {
     found->hard = view.get(keys::hard_state(number));
     found->base = view.get(keys::log_base(number));
     found->applied = view.get(keys::applied(number));
-    view.scan(keys::log(number, 0), keys::end_of_arc('l', number), [&](std::string_view key, std::string_view value) {
-      found->entries.emplace_back(read_u64(key.substr(keys::kPrefixBytes)), std::string(value));
-      return true;
-    });
   }));
-  const Error damaged{
-      Errc::corrupt, fmt::format("the saved state of arc {} failed its checksum: this data directory is damaged. "
-                                 "Move it aside, and start the node with an empty one, which the other replicas refill",
-                                 number)};
+  const auto damaged = damaged_state(number);
   disk::ArcReplica replica;
   disk::HardState hard;
   disk::LogBase base;
@@ -175,19 +168,15 @@ awaitable<Result<void>> Arcs::recover_arc(ArcNumber number) {
   if (found->hard && !parse_sealed(keys::hard_state(number), *found->hard, hard)) co_return damaged;
   auto view = view_from(base.view());
   if (!view && base.index() != 0) co_return damaged;
-  RaftLog log(base.index(), base.term(), view.value_or(ArcView{}), base.view_index(), term_ends_from(base.term_ends()));
-  for (auto& [index, stored] : found->entries) {
-    if (index <= log.base()) continue;
-    auto entry = decode_entry(number, index, stored);
-    if (!entry || index != log.last() + 1 || !log.append(std::move(*entry))) co_return damaged;
-  }
   Raft::HardState hard_state{.term = hard.term(), .vote = {}, .doubt = hard.doubt()};
   if (!hard.vote().empty()) Uuid::parse(hard.vote(), hard_state.vote);
   REACHED_IF(base.installing(), "node restarts during a snapshot transfer");
   std::uint64_t applied = base.index();
   if (!base.installing() && found->applied && found->applied->size() == 8)
     applied = std::max(applied, read_u64(*found->applied));
-  if (applied > log.last()) co_return damaged;
+  RaftLog empty(base.index(), base.term(), view.value_or(ArcView{}), base.view_index(),
+                term_ends_from(base.term_ends()));
+  CO_TRY(auto log, co_await load_log(disk_, number, std::move(empty), applied));
   make_replica(arc, {.arc = number,
                      .self = {.node = self_, .at = endpoint_of(options_.self), .generation = arc->highest},
                      .hard = hard_state,

@@ -25,10 +25,12 @@
 #include "daemon/arc/news/condition_news.h"
 #include "daemon/arc/news/news_log.h"
 #include "daemon/arc/news/node_news.h"
+#include "daemon/arc/quiescence.h"
 #include "daemon/arc/room_watch.h"
 #include "daemon/arc/snapshots.h"
 #include "daemon/arc/stall_watch.h"
 #include "daemon/store/blocks/block_store.h"
+#include "daemon/store/memory_budget.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/rpc/transport.h"
 #include "proto/state/state_machine.h"
@@ -81,6 +83,7 @@ class Arcs {
     wire::Peer self;
     Duration evict_after = 60s;
     RaftOptions raft;  ///< Among them `relaxed`, the ring's durability.
+    std::size_t log_memory = MemoryBudget().logs();
   };
 
   Arcs(Runtime& runtime, Disk& disk, BlockStore& blocks, std::shared_ptr<const StateMachine> machine, Options options,
@@ -134,6 +137,8 @@ class Arcs {
                                        Confirmed confirmed = Confirmed::now);
   /// What the arc's Raft has to send leaves now, and not with the next heartbeats.
   void hurry(const ArcPtr& arc) { touch(arc); }
+  /// The arc's Raft needs heartbeats, also if it was quiesced.
+  void wake(const ArcPtr& arc) { quiescence_.wake(*arc); }
   /// Blocks; put and drop at the leader only.
   Copies& copies() { return copies_; }
   const Copies& copies() const { return copies_; }
@@ -167,7 +172,7 @@ class Arcs {
   Result<Reply> take_over(const wire::TakeOver& request);
   /// For `chordfs verify`.
   awaitable<Result<Reply>> hash(wire::ArcHashRequest request);
-  void add_status(wire::Status& status) const;
+  void add_status(wire::Status& status, ArcRange range = {}) const;
   /// What graphs show of it.
   void add_work(wire::NodeWork& work) const;
 
@@ -190,6 +195,7 @@ class Arcs {
   awaitable<void> drive();
   void touch(const ArcPtr& arc);
   void flush(const ArcPtr& arc);
+  awaitable<void> supply_entries(ArcPtr arc, std::uint64_t first);
   void look_at_role(const ArcPtr& arc);
   void fail_waiting(Arc& arc, const Error& error);
 
@@ -238,9 +244,11 @@ class Arcs {
   ConditionNews conditions_;
   std::uint64_t elections_ = 0;  ///< In which this node became a leader.
   std::map<ArcNumber, ArcPtr> arcs_;
+  Quiescence quiescence_{arcs_, messenger_, [this](const ArcPtr& arc) { touch(arc); }};
   std::set<ArcNumber> staged_;  ///< At the start these arcs had staged records.
   std::vector<ArcPtr> queued_;
   Signal queue_;
+  bool greets_ = false;   ///< The messenger has frames to flush, even if no arc is queued.
   bool started_ = false;  ///< Before start() messages are ignored (M13).
   bool is_offline_ = false;
   Time started_at_{};

@@ -2,6 +2,8 @@
 #include <spdlog/spdlog.h>
 
 #include "daemon/arc/arcs.h"
+#include "daemon/arc/log_reader.h"
+#include "proto/base/at_end.h"
 #include "proto/base/reached.h"
 
 namespace chordfs {
@@ -33,7 +35,10 @@ awaitable<void> Arcs::tick() {
     applier_.set_short_logs(room_.room() > Room::blocks);
     if (ticks % kTicksPerTrim == 0) applier_.trim_logs(arcs_);
     unheard_followers_.clear();
+    greets_ = quiescence_.tick();
+    if (greets_) queue_.notify_all();
     for (const auto& [number, arc] : arcs_) {
+      if (arc->is_quiesced) continue;
       if (ticks % kTicksPerNews == 0) retire_late_blocks(arc);
       if (!arc->raft || arc->replacing) continue;
       arc->raft->tick();
@@ -77,7 +82,8 @@ void Arcs::touch(const ArcPtr& arc) {
 /// Flushes arcs after all events that came together, so that these share one write, and one frame for each node.
 awaitable<void> Arcs::drive() {
   for (;;) {
-    while (queued_.empty()) co_await queue_.wait();
+    while (queued_.empty() && !greets_) co_await queue_.wait();
+    greets_ = false;
     for (const auto& arc : std::exchange(queued_, {})) {
       arc->queued = false;
       if (arc->raft && !arc->replacing) flush(arc);
@@ -89,7 +95,11 @@ awaitable<void> Arcs::drive() {
 void Arcs::flush(const ArcPtr& arc) {
   auto& raft = *arc->raft;
   if (auto write = raft.take_write()) writer_.add(arc, std::move(*write));
-  for (auto& message : raft.take_messages()) messenger_.add(std::move(message));
+  auto messages = raft.take_messages();
+  quiescence_.update(*arc, messages);
+  for (auto& message : messages) messenger_.add(std::move(message));
+  if (const auto first = raft.take_wanted_entries(); first != 0 && !std::exchange(arc->reading_log, true))
+    tasks_.spawn("read the log for a member", supply_entries(arc, first));
   look_at_role(arc);
   if (raft.fault() && !arc->broken) {
     arc->broken = Error{Errc::corrupt, *raft.fault()};
@@ -126,6 +136,19 @@ void Arcs::flush(const ArcPtr& arc) {
     arc->seen = seen;
     if (raft.leader()) copies_.changed(arc->number);
   }
+}
+
+awaitable<void> Arcs::supply_entries(ArcPtr arc, std::uint64_t first) {
+  const AtEnd read([&] { arc->reading_log = false; });
+  const auto raft = arc->raft;
+  if (!raft) co_return;
+  const LogRange range{arc->number, first, std::min(raft->log().evicted(), first + kAppendEntriesMax - 1)};
+  auto entries = co_await read_log(disk_, range, kAppendBytesMax);
+  if (!entries && entries.code() != Errc::cancelled) hooks_.fatal(entries.error());
+  if (!entries || entries->empty()) co_return;
+  REACHED("evicted entries are sent to a member");
+  raft->supply(first, *std::move(entries));
+  touch(arc);
 }
 
 void Arcs::look_at_role(const ArcPtr& arc) {

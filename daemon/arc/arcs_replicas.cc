@@ -33,7 +33,7 @@ void Arcs::receive(const wire::RaftFrame& frame) {
   Uuid from;
   // A frame for another node, which listened at this address before, is ignored.
   if (!Uuid::parse(frame.from().node(), from) || from == self_ || frame.to() != options_.self.node()) return;
-  messenger_.heard(from, frame, runtime_.now());
+  quiescence_.heard(from, frame, messenger_.heard(from, frame, runtime_.now()));
   for (const auto& message : frame.messages())
     if (message.arc() < map_.count()) step(from, message);
 }
@@ -54,6 +54,7 @@ void Arcs::step(const Uuid& from, const wire::RaftMessage& message) {
   if (arc && arc->replacing) return;
   const Generation to{message.to_term(), message.to_index()};
   if (arc && arc->raft && arc->raft->self().generation == to) {
+    quiescence_.heard(*arc, from, message);
     arc->raft->step(from, message);
     touch(arc);
     return;
@@ -64,6 +65,7 @@ void Arcs::step(const Uuid& from, const wire::RaftMessage& message) {
   if (!leader || to.index == 0 || (arc && to <= arc->highest && !planted(Defect::generation_reused))) return;
   if (!arc) arc = arcs_[message.arc()] = std::make_shared<Arc>(message.arc());
   arc->replacing = true;
+  quiescence_.wake(*arc);
   tasks_.spawn("adopt", adopt(arc, to, message, from));
 }
 
@@ -105,6 +107,7 @@ awaitable<void> Arcs::adopt(ArcPtr arc, Generation generation, wire::RaftMessage
 
 awaitable<void> Arcs::remove(ArcPtr arc) {
   if (std::exchange(arc->replacing, true)) co_return;
+  quiescence_.wake(*arc);
   fail_waiting(*arc, not_owner(arc->number));
   disk::ArcReplica gone;
   gone.set_term(arc->highest.term);
@@ -252,13 +255,15 @@ std::set<Uuid> Arcs::silent_members() const {
   // A leader and its members hear one another several times a second, but members hardly hear other members. So a
   // follower suspects only its leader, or everybody if it has none.
   std::set<Uuid> silent;
-  for (const auto& arc : all())
+  for (const auto& [number, arc] : arcs_) {
+    if (!arc->raft || arc->is_quiesced) continue;
     for (const auto& member : arc->raft->view().everybody()) {
       const bool in_touch = arc->raft->leads() ? arc->raft->live(member)
                                                : arc->raft->leader() && arc->raft->leader()->node != member.node;
       if (member.node == self_ || messenger_.last_heard(member.node) + kSuspectAfter >= runtime_.now()) continue;
       if (!in_touch) silent.insert(member.node);
     }
+  }
   return silent;
 }
 
@@ -307,10 +312,10 @@ std::uint64_t Arcs::bytes_left_at(const Arc& arc, const Replica& member) const {
   return has_not_begun && hooks_.custody(arc.number) == BlockCustody::members ? blocks_.usage(arc.number).bytes : said;
 }
 
-void Arcs::add_status(wire::Status& status) const {
+void Arcs::add_status(wire::Status& status, ArcRange range) const {
   std::map<Uuid, Endpoint> silent;
   const auto nodes = silent_members();
-  for (const auto& arc : all())
+  for (const auto& arc : nodes.empty() ? std::vector<ArcPtr>() : all())
     for (const auto& member : arc->raft->view().everybody())
       if (nodes.contains(member.node)) silent[member.node] = messenger_.address_of(member);
   const auto now = runtime_.now();
@@ -320,7 +325,9 @@ void Arcs::add_status(wire::Status& status) const {
     status.add_suspected(fmt::format("{}:{}", at.host, at.port));
     status.add_suspected_for(wire::milliseconds_of(now - std::max(started_at_, messenger_.last_heard(node))));
   }
-  for (const auto& arc : all()) {
+  for (auto next = arcs_.lower_bound(range.from); next != arcs_.end() && next->first < range.to; ++next) {
+    const auto& arc = next->second;
+    if (!arc->raft) continue;
     const auto& raft = *arc->raft;
     auto& row = *status.add_arcs();
     row.set_arc(arc->number);
@@ -411,13 +418,15 @@ awaitable<Result<void>> collect_entries(Runtime& runtime, ArcPtr arc, Replay& re
   const auto first = raft->log().last();
   auto next = arc->applied + 1;
   std::size_t bytes = 0;
+  ++arc->hashing;
+  const AtEnd collected([&] { --arc->hashing; });
   // Entries are copied as they commit, because the log may be cut behind them.
   const auto collect_for = [&](Duration time, std::uint64_t enough) -> awaitable<Result<void>> {
     for (const auto until = runtime.now() + time;; co_await arc->changed.wait_for(runtime, until - runtime.now())) {
       if (raft != arc->raft || raft->passive() || arc->replacing)
         co_return Error{Errc::busy, "this replica is still fetching the arc's metadata"};
       const auto& log = raft->log();
-      for (; next > log.base() && next <= raft->committed_here() && bytes < kReplayedBytesMax; ++next) {
+      for (; next > log.evicted() && next <= raft->committed_here() && bytes < kReplayedBytesMax; ++next) {
         const auto& entry = log.at(next);
         replay.entries[next] = is_operation(entry.kind) ? std::optional(entry.payload) : std::nullopt;
         bytes += entry.payload.size();

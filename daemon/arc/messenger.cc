@@ -29,6 +29,8 @@ void Messenger::send(const Uuid& to, Waiting& waiting) {
   waiting.frame.set_full(room_ == Room::none);
   waiting.frame.set_no_growth(room_ > Room::growth);
   waiting.frame.set_sync_milliseconds(wire::milliseconds_of(sync_time_));
+  if (sequences_.size() >= kNodesMax && !sequences_.contains(to)) sequences_.clear();
+  waiting.frame.set_sequence(sequences_.try_emplace(to, first_sequence_).first->second++);
   Request request;
   *request.header.mutable_raft() = std::exchange(waiting.frame, {});
   waiting.bytes = 0;
@@ -44,7 +46,17 @@ void Messenger::greet_all() {
   flush();
 }
 
-void Messenger::heard(const Uuid& node, const wire::RaftFrame& frame, Time now) {
+void Messenger::greet(const Uuid& node) {
+  auto& waiting = waiting_[node];
+  if (const auto known = nodes_.find(node); known != nodes_.end()) waiting.at = known->second.at;
+}
+
+void Messenger::tell_woken(const Uuid& node, ArcNumber arc) {
+  greet(node);
+  waiting_[node].frame.add_woken(arc);
+}
+
+bool Messenger::heard(const Uuid& node, const wire::RaftFrame& frame, Time now) {
   if (nodes_.size() >= kNodesMax && !nodes_.contains(node)) nodes_.clear();
   met(node, endpoint_of(frame.from()));
   auto& known = nodes_[node];
@@ -53,6 +65,7 @@ void Messenger::heard(const Uuid& node, const wire::RaftFrame& frame, Time now) 
   known.room = frame.full() ? Room::none : frame.no_growth() ? Room::upkeep : Room::growth;
   known.sync_time = wire::from_milliseconds(frame.sync_milliseconds());
   known.heard = now;
+  return std::exchange(known.sequence, frame.sequence()) + 1 == frame.sequence() || frame.sequence() == 0;
 }
 
 void Messenger::met(const Uuid& node, const Endpoint& at) {

@@ -19,7 +19,9 @@ enum class Leave : std::uint8_t { no, keeps_voters, forced };
 class Messenger {
  public:
   using Post = std::function<void(Endpoint, Request)>;
-  Messenger(wire::Peer self, Post post) : self_(std::move(self)), post_(std::move(post)) {}
+  /// Frames are numbered from `first_sequence` on, which must differ from one start of the node to the next.
+  Messenger(wire::Peer self, Post post, std::uint64_t first_sequence = 1)
+      : self_(std::move(self)), post_(std::move(post)), first_sequence_(first_sequence) {}
 
   void add(Raft::Outgoing message);
   void flush();
@@ -35,7 +37,11 @@ class Messenger {
 
   /// Sends a frame to every known node, an empty one if there is nothing to say: it shows that this node lives.
   void greet_all();
-  void heard(const Uuid& node, const wire::RaftFrame& frame, Time now);
+  /// The next flush sends such a frame to this node.
+  void greet(const Uuid& node);
+  void tell_woken(const Uuid& node, ArcNumber arc);
+  /// Returns true if no frame of the node was lost since the last one.
+  bool heard(const Uuid& node, const wire::RaftFrame& frame, Time now);
   /// The node listens there: it has told the ring so.
   void met(const Uuid& node, const Endpoint& at);
   /// Where the node is, as far as it has said so; else where it was when it became a member.
@@ -61,6 +67,7 @@ class Messenger {
     Room room = Room::growth;
     Duration sync_time{};
     Time heard{};
+    std::uint64_t sequence = 0;
   };
   /// What each has said of itself last.
   const std::map<Uuid, Node>& nodes() const { return nodes_; }
@@ -75,6 +82,8 @@ class Messenger {
 
   wire::Peer self_;
   Post post_;
+  std::uint64_t first_sequence_;
+  std::map<Uuid, std::uint64_t> sequences_;  ///< Of the next frame to each node.
   bool leaving_ = false, keeps_voters_ = false;
   Room room_ = Room::growth;
   Duration sync_time_{};

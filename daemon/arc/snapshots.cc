@@ -2,7 +2,10 @@
 
 #include <spdlog/spdlog.h>
 
+#include <limits>
+
 #include "daemon/arc/keys.h"
+#include "daemon/arc/log_reader.h"
 #include "daemon/arc/log_writer.h"
 #include "daemon/store/commit_when_room.h"
 #include "daemon/store/records/log_record.h"
@@ -304,6 +307,15 @@ awaitable<Result<void>> Snapshots::install(ArcPtr arc, std::shared_ptr<Raft> raf
   // The log's writer writes the new base when its turn comes, and syncs it. Then the pages, which were written before,
   // are durable, too.
   while (raft == arc->raft && !arc->replacing && !raft->installed()) co_await arc->changed.wait();
+  // The replica may have applied entries after the snapshot while it was fetched, and must apply them again.
+  if (const LogRange again{arc->number, header.index() + 1, raft->log().evicted()}; again.first <= again.last) {
+    auto entries = co_await read_log(disk_, again, std::numeric_limits<std::size_t>::max());
+    if (!entries && entries.code() != Errc::cancelled) hooks_.fatal(entries.error());
+    CO_TRY_VOID(entries);
+    if (entries->size() != again.last - header.index() || raft->log().evicted() != again.last)
+      co_return Error{Errc::stale, "the log has changed during the metadata transfer"};
+    raft->restore(*std::move(entries));
+  }
   CO_TRY_VOID(check_replica(*arc, raft));
   arc->applied = header.index();
   raft->set_passive(false);

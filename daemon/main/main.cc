@@ -171,7 +171,8 @@ int serve(const NodeOptions& options) {
   asio::io_context io(1);
   AsioRuntime runtime(io);
   const Inspection inspection(runtime);
-  const auto limits = raised_limits();  // Raises the limit on open files, before the disk takes its share of them.
+  auto limits = raised_limits();  // Raises the limit on open files, before the disk takes its share of them.
+  limits.bytes_all = options.memory.connections();
   Keyring keyring(directory_of_keys(options.data));
   Guard guard(runtime, keyring);
   TcpTransport transport(runtime, "chordfs-node " CHORDFS_VERSION, &guard, limits);
@@ -194,6 +195,7 @@ int serve(const NodeOptions& options) {
       .host = options.host,
       .further_disks = options.further_disks,
       .capacity = options.capacity,
+      .memory = options.memory,
       .open_files_max = static_cast<std::uint64_t>(sysconf(_SC_OPEN_MAX)),
       .entries_max = options.entries_max,
       .new_ring = prepared->new_ring,

@@ -149,6 +149,11 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
       .value_name("SIZE")
       .in_bytes();
   arguments
+      .option("--memory", options.memory.total,
+              "Memory budget for caches, logs and requests, at least 256M. An idle node needs far less (default: 2G)")
+      .value_name("SIZE")
+      .in_bytes();
+  arguments
       .option(
           "--listen", addresses.listen,
           "Address to listen on, at which others reach this node (default: 127.0.0.1, which no other machine reaches)")
@@ -254,6 +259,7 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
     return std::unexpected(
         refuse(fmt::format("--replicas {}: must be an odd number, because {} replicas survive no more failures than {}",
                            options.replicas, options.replicas, options.replicas - 1)));
+  if (options.memory.total < MemoryBudget::kMin) return std::unexpected(refuse("--memory: must be at least 256M"));
   if (!is_label(options.zone))
     return std::unexpected(refuse(fmt::format("--zone: must be up to {} bytes of printable UTF-8", kZoneBytesMax)));
   if (!is_label(options.host))

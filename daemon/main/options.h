@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "daemon/node/transactions/splitter.h"
+#include "daemon/store/memory_budget.h"
 #include "proto/base/result.h"
 #include "proto/base/runtime.h"
 #include "proto/id/id.h"
@@ -24,6 +25,7 @@ struct NodeOptions {
   std::filesystem::path data;
   std::vector<std::string> further_disks;  ///< These are the other data directories, as absolute paths.
   std::uint64_t capacity = 0;
+  MemoryBudget memory;
   std::filesystem::path notes;  ///< Where it is noted what was served from which data directory.
   std::string ring;             ///< --ring, as parse_ring gives it; empty: any.
   bool new_ring = false;

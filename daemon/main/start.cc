@@ -106,7 +106,7 @@ awaitable<Result<Prepared>> prepare(Runtime& runtime, Transport& transport, Guar
   guard.speak_plain(options.plain);
   Prepared prepared;
   Belongs belongs;
-  CO_TRY(const auto disk_options, disk_options_from_environment());
+  CO_TRY(const auto disk_options, disk_options_from_environment(options.memory));
   CO_TRY(auto state, look_at_data_directory(options.data));
   if (state != DirectoryState::fresh) {
     CO_TRY(prepared.disk, RealDisk::open(runtime, options.data, disk_options));

@@ -273,12 +273,18 @@ void Node::make_ring(const wire::RingInfo& info) {
 }
 
 void Node::make_layers() {
+  if (const auto needed = MemoryBudget::needed_for(map_.count()); needed > config_.memory.total)
+    spdlog::error("this node will exceed its memory budget: a ring with {} arcs needs --memory {}M", map_.count(),
+                  (needed >> 20U) + 1);
   client_ = make_client();
   keys_.start_lookups(*client_, [this] { return ring_->known_peers(); });
   order_ = std::make_unique<Order>(runtime_, transport_, *ring_);
   arcs_ = std::make_unique<Arcs>(
       runtime_, disk_, *blocks_, std::make_shared<const Tree>(map_, config_.level, config_.founder),
-      Arcs::Options{.self = self_, .evict_after = config_.evict_after, .raft = {.relaxed = ring_->relaxed()}},
+      Arcs::Options{.self = self_,
+                    .evict_after = config_.evict_after,
+                    .raft = {.relaxed = ring_->relaxed()},
+                    .log_memory = config_.memory.logs()},
       Arcs::Hooks{
           .call = [this](wire::Peer to, Request request,
                          Duration timeout) { return call(std::move(to), std::move(request), timeout); },

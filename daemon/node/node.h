@@ -43,9 +43,10 @@ struct NodeConfig {
   std::string host = {};  ///< Within a zone, copies go to different hosts. Without a label the node is its own.
   std::vector<std::string> further_disks = {};  ///< These are the data directories after the first.
   std::uint64_t capacity = 0;                   ///< The node stores at most so many bytes of blocks, unless this is 0.
-  std::uint64_t open_files_max = 0;             ///< Of the process, for `chordfs doctor`.
-  std::uint64_t entries_max = kEntriesMax;      ///< Of a directory in one arc; one that has more is split.
-  std::uint32_t level = kLevelCurrent;          ///< With which a new ring begins.
+  MemoryBudget memory = {};
+  std::uint64_t open_files_max = 0;         ///< Of the process, for `chordfs doctor`.
+  std::uint64_t entries_max = kEntriesMax;  ///< Of a directory in one arc; one that has more is split.
+  std::uint32_t level = kLevelCurrent;      ///< With which a new ring begins.
   /// The identity of a ring that is founded; empty: drawn.
   Uuid new_ring = {};
   Founder founder = {};  ///< Of a ring that is founded.

@@ -34,9 +34,11 @@ Result<void> make_directory(const std::filesystem::path& path) {
 
 }  // namespace
 
-Result<RealDiskOptions> disk_options_from_environment() {
+Result<RealDiskOptions> disk_options_from_environment(MemoryBudget memory) {
   constexpr std::size_t kTableBytesMin = 4096, kTablesOfMemtable = 16;
-  RealDiskOptions options;
+  RealDiskOptions options{.block_cache_bytes = memory.block_cache()};
+  // The reserve of free space is reckoned for memtables of the default size.
+  options.memtable_bytes = std::min(options.memtable_bytes, memory.memtable());
   const char* text = std::getenv("CHORDFS_TABLE_BYTES");
   if (!text) return options;
   const std::string_view wanted(text);

@@ -17,22 +17,24 @@
 #include "daemon/store/files/file_directory.h"
 #include "daemon/store/files/work_queue.h"
 #include "daemon/store/files/worker_pool.h"
+#include "daemon/store/memory_budget.h"
 #include "daemon/store/records/record_engine.h"
 #include "proto/base/task.h"
 
 namespace chordfs {
 
 struct RealDiskOptions {
-  std::size_t block_cache_bytes = 256U << 20;
-  std::size_t memtable_bytes = 64U << 20;
+  std::size_t block_cache_bytes = MemoryBudget().block_cache();
+  std::size_t memtable_bytes = MemoryBudget().memtable();
   std::size_t table_bytes = 64U << 20;  ///< Records are merged into table files of this size.
   int read_threads = disk_threads(2);
   int file_threads = disk_threads(4);
 };
 
-/// The usual ones; but CHORDFS_TABLE_BYTES in the environment sets the size of tables, and memtables to 16 times that:
-/// a test of a minute has as many tables as a node has after years. Errors: invalid (no number from 4096 to 64 MiB).
-Result<RealDiskOptions> disk_options_from_environment();
+/// Those that suit the budget; but CHORDFS_TABLE_BYTES in the environment sets the size of tables, and memtables to 16
+/// times that: a test of a minute has as many tables as a node has after years. Errors: invalid (no number from 4096 to
+/// 64 MiB).
+Result<RealDiskOptions> disk_options_from_environment(MemoryBudget memory = {});
 
 class RealDisk final : public Disk {
  public:

@@ -48,6 +48,12 @@ bool owned(const Id& from, const Id& key, const Id& to);
 
 using ArcNumber = std::uint32_t;
 
+/// The arcs [from, to).
+struct ArcRange {
+  ArcNumber from = 0, to = ~ArcNumber{0};
+  bool contains(ArcNumber arc) const { return arc >= from && arc < to; }
+};
+
 /// How the circle is cut: 2^bits equal arcs, fixed when the ring is created.
 class ArcMap {
  public:

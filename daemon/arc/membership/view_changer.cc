@@ -15,7 +15,7 @@ namespace {
 constexpr Duration kRoundEvery = 300ms;
 TUNABLE(int, kViewOverdueMilliseconds, 3000, 10);
 /// How long an arc that is as it should be is left alone, unless something changes.
-constexpr Duration kCalm = 2s;
+constexpr Duration kCalm = 2s, kCalmPerArc = 8ms;
 constexpr std::size_t kLooksAtOnce = 16;
 /// A learner that lacks no more entries than this has them soon: what it needs is under way.
 constexpr std::uint64_t kNearly = 5;
@@ -45,7 +45,10 @@ awaitable<void> ViewChanger::stop() {
 awaitable<void> ViewChanger::rounds() {
   for (;;) {
     co_await wake_.wait_for(runtime_, runtime_.jitter(kRoundEvery));
-    for (const auto& arc : hooks_.arcs()) {
+    const auto arcs = hooks_.arcs();
+    calm_ = std::max<Duration>(kCalm, std::ssize(arcs) * kCalmPerArc);
+    for (const auto& arc : arcs) {
+      if (arc->is_quiesced && !arc->leads()) continue;
       if (arc->leads() && !is_full(arc->raft->self().node)) had_space_at_ = runtime_.now();
       if (!arc->leads())
         hooks_.check_membership(arc);
@@ -175,7 +178,7 @@ awaitable<void> ViewChanger::round(ArcPtr arc) {
     co_return;
   }
   arc->looked = news;
-  auto calm = runtime_.jitter(kCalm);
+  auto calm = runtime_.jitter(calm_);
   // The arc is looked at again at the latest when a silent member is due to be replaced.
   for (const auto& member : raft->view().everybody())
     if (const auto* known = raft->progress(member); known != nullptr && known->silent < evict_ticks_)

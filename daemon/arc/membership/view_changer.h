@@ -80,6 +80,7 @@ class ViewChanger {
   Time had_space_at_ = Time::min();  ///< This node's disk was last seen to have space for the log then.
   Semaphore looks_;
   Signal wake_;
+  Duration calm_{};
   TaskGroup tasks_;
 };
 

@@ -42,7 +42,7 @@ std::uint64_t RaftLog::end_of_term(std::uint64_t term) const {
     const auto end = std::ranges::find(term_ends_, term, &LogPosition::term);
     return end == term_ends_.end() ? 0 : end->index;
   }
-  const auto later = std::ranges::upper_bound(entries_, term, {}, &LogEntry::term);
+  const auto later = std::ranges::upper_bound(entries_, term, {}, [](const Slot& slot) { return slot.entry.term; });
   const auto index = base_ + static_cast<std::uint64_t>(later - entries_.begin());
   return matches(index, term) ? index : 0;
 }
@@ -66,30 +66,45 @@ bool RaftLog::append(LogEntry entry) {
     if (!view) return false;
     views_.push_back({last() + 1, std::move(*view)});
   }
-  bytes_ += entry.payload.size() + kEntryOverhead;
-  entries_.push_back(std::move(entry));
+  const auto bytes = entry.payload.size() + kEntryOverhead;
+  bytes_ += bytes;
+  entries_.push_back({std::move(entry), bytes});
   return true;
 }
 
 void RaftLog::truncate(std::uint64_t index) {
   CHECK(index > base_, "entries that are in the records cannot be taken back");
   while (last() >= index) {
-    bytes_ -= entries_.back().payload.size() + kEntryOverhead;
+    bytes_ -= entries_.back().bytes;
     entries_.pop_back();
   }
+  evicted_ = std::min(evicted_, last());
   while (views_.size() > 1 && views_.back().index >= index) views_.pop_back();
 }
 
 void RaftLog::cut(std::uint64_t index) {
   CHECK(index <= last());
   while (base_ < index) {
-    if (entries_.front().term != base_term_) add_term_end(term_ends_, {.term = base_term_, .index = base_});
-    base_term_ = entries_.front().term;
-    bytes_ -= entries_.front().payload.size() + kEntryOverhead;
+    if (entries_.front().entry.term != base_term_) add_term_end(term_ends_, {.term = base_term_, .index = base_});
+    base_term_ = entries_.front().entry.term;
+    bytes_ -= entries_.front().bytes;
     entries_.pop_front();
     ++base_;
   }
   while (views_.size() > 1 && views_[1].index <= index) views_.erase(views_.begin());
+}
+
+void RaftLog::evict(std::uint64_t index) {
+  CHECK(index <= last());
+  for (evicted_ = evicted(); evicted_ < index; ++evicted_) std::string().swap(entries_[evicted_ - base_].entry.payload);
+}
+
+void RaftLog::restore(std::vector<LogEntry> entries) {
+  for (; !entries.empty() && evicted_ > base_; entries.pop_back()) {
+    auto& entry = entries_[--evicted_ - base_].entry;
+    CHECK(entry.term == entries.back().term, "the log on disk differs from the one in memory");
+    entry.payload = std::move(entries.back().payload);
+  }
 }
 
 const RaftLog::Made& RaftLog::made_at(std::uint64_t index) const {

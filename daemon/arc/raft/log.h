@@ -1,7 +1,9 @@
 #pragma once
-// RaftLog: the entries of one arc that are not yet only in its records, in memory, and the view in force at each of
-// them. What is on disk is the owner's affair (LogWriter). Pure; thread: the Runtime's.
+// RaftLog: the entries of one arc that are not yet only in its records, and the view in force at each of them. The
+// payloads of applied entries may be evicted from memory. What is on disk is the owner's affair (LogWriter).
+// Pure; thread: the Runtime's.
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <optional>
@@ -51,7 +53,7 @@ class RaftLog {
   std::uint64_t base() const { return base_; }
   std::uint64_t base_term() const { return base_term_; }
   std::uint64_t last() const { return base_ + entries_.size(); }
-  std::uint64_t last_term() const { return entries_.empty() ? base_term_ : entries_.back().term; }
+  std::uint64_t last_term() const { return entries_.empty() ? base_term_ : entries_.back().entry.term; }
   /// Nothing if the entry is cut away or does not exist yet.
   std::optional<std::uint64_t> term_at(std::uint64_t index) const;
   bool matches(std::uint64_t index, std::uint64_t term) const { return term_at(index) == term; }
@@ -59,8 +61,10 @@ class RaftLog {
   std::uint64_t end_of_term(std::uint64_t term) const;
   /// Returns the ends of the latest terms before this one.
   TermEnds term_ends_before(std::uint64_t term) const;
-  /// base() < index ≤ last().
-  const LogEntry& at(std::uint64_t index) const { return entries_[index - base_ - 1]; }
+  /// base() < index ≤ last(). Up to evicted(), the payload is empty.
+  const LogEntry& at(std::uint64_t index) const { return entries_[index - base_ - 1].entry; }
+  std::uint64_t evicted() const { return std::max(evicted_, base_); }
+  /// Includes evicted payloads.
   std::size_t bytes() const { return bytes_; }
   std::size_t size() const { return entries_.size(); }
 
@@ -70,6 +74,10 @@ class RaftLog {
   void truncate(std::uint64_t index);
   /// Forgets the entries up to `index`, which are in the records.
   void cut(std::uint64_t index);
+  /// Frees the payloads up to `index`, which are on disk.
+  void evict(std::uint64_t index);
+  /// Takes back the payloads of the last evicted entries.
+  void restore(std::vector<LogEntry> entries);
 
   /// In force: that of the last entry of kind view, committed or not.
   const ArcView& view() const { return views_.back().view; }
@@ -85,11 +93,16 @@ class RaftLog {
     std::uint64_t index;
     ArcView view;
   };
+  struct Slot {
+    LogEntry entry;
+    std::size_t bytes;
+  };
   const Made& made_at(std::uint64_t index) const;
 
   std::uint64_t base_, base_term_;
   TermEnds term_ends_;  ///< These terms are before that of the base.
-  std::deque<LogEntry> entries_;
+  std::deque<Slot> entries_;
+  std::uint64_t evicted_ = 0;
   std::size_t bytes_ = 0;
   std::vector<Made> views_;  ///< By index; the first is in force at the base.
 };

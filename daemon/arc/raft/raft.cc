@@ -176,6 +176,21 @@ void Raft::send(const Replica& to, wire::RaftMessage message) {
     outgoing_.push_back({to, std::move(message)});
 }
 
+bool Raft::is_idle() const {
+  const auto last = log_.last();
+  if (since_leases_ < kLeasesForgotten || stable() != last || durable_ != last || wants_to_write() || !held_.empty() ||
+      passive_ || gone_ || fault_ || diverged_ || mourned_ || in_doubt() || view().joint())
+    return false;
+  if (!leads()) return role_ == Role::follower && heard_leader();
+  const auto has_caught_up = [&](const Replica& member) {
+    const auto* known = progress(member);
+    return member == self_ || (known != nullptr && known->match == last && !known->probing &&
+                               known->round >= rounds_wanted_ && known->silent <= 2 * options_.heartbeat);
+  };
+  return !transfer_ && transfer_rest_ == 0 && lease_pause_ == 0 && std::ranges::all_of(view().voters, has_caught_up) &&
+         std::ranges::all_of(view().learners, has_caught_up);
+}
+
 bool Raft::wants_to_write() const {
   return hard_dirty_ || base_dirty_ || truncate_ || written_ < log_.last();
 }
@@ -223,6 +238,7 @@ void Raft::persisted(std::uint64_t write) {
 
 std::vector<Raft::Outgoing> Raft::take_messages() {
   if (leads()) broadcast(false);
+  supplied_ = {};
   return std::exchange(outgoing_, {});
 }
 

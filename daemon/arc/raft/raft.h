@@ -21,6 +21,7 @@
 
 #include "daemon/arc/raft/log.h"
 #include "daemon/arc/raft/view.h"
+#include "proto/base/tunable.h"
 
 namespace chordfs {
 
@@ -38,6 +39,8 @@ struct RaftOptions {
 inline constexpr int kLeaseTicks = 9;
 /// By then the voters, too, have not heard it for so long: it is said for kLeaseTicks after the last lease.
 inline constexpr int kLeasesForgotten = 2 * kLeaseTicks + 2;
+inline constexpr std::size_t kAppendBytesMax = 1U << 20;
+TUNABLE(std::size_t, kAppendEntriesMax, 512, 2);
 /// Raft::live(): heard less than so many ticks ago.
 inline constexpr int kLiveTicks = 10;
 
@@ -124,6 +127,11 @@ class Raft {
   void set_passive(bool passive) { passive_ = passive; }
   /// Forgets log entries that are applied and durable.
   void cut(std::uint64_t index) { log_.cut(index); }
+  /// RaftLog describes these two. A leader asks for evicted entries that a member lacks: take_wanted_entries().
+  void evict(std::uint64_t index) { log_.evict(index); }
+  void restore(std::vector<LogEntry> entries) { log_.restore(std::move(entries)); }
+  /// Lends evicted entries, from index `first` on, to the next take_messages().
+  void supply(std::uint64_t first, std::vector<LogEntry> entries) { supplied_ = {first, std::move(entries)}; }
 
   // ---- Results. ----
 
@@ -165,12 +173,16 @@ class Raft {
   bool take_rolled_back() { return std::exchange(rolled_back_, false); }
   /// A majority has been heard within the last few heartbeats.
   bool heard_majority() const;
+  /// Returns true if ticks would cause nothing but heartbeats, for as long as all members live.
+  bool is_idle() const;
   /// What install() did is on disk.
   bool installed() const { return !base_dirty_ && base_write_ <= persisted_; }
   bool passive() const { return passive_; }
   bool gone() const { return gone_; }
   /// The leader whose records this replica must fetch; cleared by being asked.
   std::optional<Replica> take_wanted_snapshot();
+  /// Returns the index from which on a member waits for evicted entries, or 0.
+  std::uint64_t take_wanted_entries() { return std::exchange(wanted_entries_, 0); }
   bool heard_leader() const { return leader_.has_value() && silence_ < options_.election; }
   /// Ticks since a leader was heard.
   int leaderless() const { return leads() ? 0 : leaderless_; }
@@ -216,6 +228,8 @@ class Raft {
   void on_append_reply(const Replica& from, const wire::RaftMessage& message);
   void broadcast(bool heartbeat);
   void send_append(const Replica& to, Progress& progress, bool heartbeat);
+  /// Returns null for an entry that is evicted and was not supplied.
+  const LogEntry* entry_to_send(std::uint64_t index) const;
   void advance_commit();
   bool may_contact(const Replica& member) const;
   Progress& progress_of(const Replica& member);
@@ -261,6 +275,8 @@ class Raft {
   std::set<Key> doubtful_;    ///< Voters that said so, whether they voted for us or not.
   // As leader.
   std::map<Key, Progress> progress_;
+  std::uint64_t wanted_entries_ = 0;
+  std::pair<std::uint64_t, std::vector<LogEntry>> supplied_;
   std::uint64_t first_of_term_ = 0;
   std::uint64_t rounds_wanted_ = 0, rounds_started_ = 0;
   bool leasing_ = false;

@@ -3,14 +3,11 @@
 
 #include "daemon/arc/raft/raft.h"
 #include "proto/base/reached.h"
-#include "proto/base/tunable.h"
 #include "proto/state/defects.h"
 
 namespace chordfs {
 
 namespace {
-constexpr std::size_t kAppendBytesMax = 1U << 20;
-TUNABLE(std::size_t, kAppendEntriesMax, 512, 2);
 constexpr std::size_t kInFlightMax = 4U << 20;
 /// The longest pause between two offers of leadership, in election timeouts.
 constexpr int kOfferPauseMax = 5;
@@ -157,13 +154,18 @@ void Raft::send_append(const Replica& to, Progress& progress, bool heartbeat) {
   if (!paused && !progress.probing)
     while (progress.next <= upto && bytes < kAppendBytesMax &&
            static_cast<std::size_t>(message.entries_size()) < kAppendEntriesMax) {
-      const auto& entry = log_.at(progress.next++);
+      const auto* entry = entry_to_send(progress.next);
+      if (entry == nullptr) break;
+      ++progress.next;
       auto& sent = *message.add_entries();
-      sent.set_term(entry.term);
-      sent.set_kind(static_cast<std::uint32_t>(entry.kind));
-      sent.set_payload(entry.payload);
-      bytes += entry.payload.size();
+      sent.set_term(entry->term);
+      sent.set_kind(static_cast<std::uint32_t>(entry->kind));
+      sent.set_payload(entry->payload);
+      bytes += entry->payload.size();
     }
+  // Of two members the nearer one goes first, because the quorum may need it.
+  if (!paused && !progress.probing && progress.next <= log_.evicted())
+    wanted_entries_ = std::max(wanted_entries_, progress.next);
   REACHED_IF(static_cast<std::size_t>(message.entries_size()) >= kAppendEntriesMax, "append message is full");
   if (message.entries_size() == 0 && !heartbeat && (paused || !progress.probing)) return;
   if (message.entries_size() > 0) {
@@ -172,6 +174,13 @@ void Raft::send_append(const Replica& to, Progress& progress, bool heartbeat) {
   }
   if (progress.probing) progress.waiting = true;
   send(to, std::move(message));
+}
+
+const LogEntry* Raft::entry_to_send(std::uint64_t index) const {
+  if (index > log_.evicted()) return &log_.at(index);
+  const auto& [first, entries] = supplied_;
+  if (index < first || index - first >= entries.size()) return nullptr;
+  return log_.matches(index, entries[index - first].term) ? &entries[index - first] : nullptr;
 }
 
 void Raft::on_append_reply(const Replica& from, const wire::RaftMessage& message) {

@@ -86,6 +86,7 @@ awaitable<Result<Reply>> Leases::renew(wire::RenewLeases request) {
   for (auto number : request.arcs()) {
     auto arc = arcs_.find(number);
     if (!arc || !arc->serves() || !arc->raft->lease()) continue;
+    arcs_.wake(arc);
     // There is no hurry: the round goes out with the next heartbeats, and costs no frames of its own.
     asked.push_back({arc, arc->raft, arc->raft->term(), arc->raft->request_round()});
   }
@@ -141,7 +142,9 @@ Leases::Mark Leases::mark(ArcNumber arc, Incarnation incarnation) {
   auto found = arcs_.find(arc);
   const bool unknown = state != states_.end() && found && found->applied < state->second.unknown;
   const auto term = unknown ? 0 : term_of(arc);
-  return {term, changes_, runtime_.now(), term != 0 && incarnation != 0 && found->raft->lease()};
+  const bool is_leasing = term != 0 && incarnation != 0 && found->raft->lease();
+  if (is_leasing) arcs_.wake(found);
+  return {term, changes_, runtime_.now(), is_leasing};
 }
 
 Leases::Holder* Leases::holder_for(Incarnation incarnation, std::size_t inodes) {

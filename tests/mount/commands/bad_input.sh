@@ -54,6 +54,7 @@ node_refuses 2 "--evict-after 0" '--evict-after: must be from 1' "$no_data" "$po
 node_refuses 2 "--evict-after -5" "--evict-after: '-5' .* negative" "$no_data" "$port" --evict-after -5
 node_refuses 2 "--evict-after 999999999999" '--evict-after: .*too long' "$no_data" "$port" --evict-after 999999999999
 node_refuses 2 "--sweep-every 0" '--sweep-every: must be from 1' "$no_data" "$port" --sweep-every 0
+node_refuses 2 "--memory 100M" '--memory: must be at least 256M' "$no_data" "$port" --memory 100M
 node_refuses 2 "--evict-after soon" 'evict-after' "$no_data" "$port" --evict-after soon
 for other in 0 65536 a:bc; do mount_refuses 2 "mount by $other" 'PORT or HOST:PORT' "$work/mnt" "$other"; done
 [ ! -e "$no_data" ] || fail "a wrong command line made a data directory"

@@ -268,7 +268,12 @@ void ArcWatch::look_at_entries(Index node, const Arc& arc, Seen& seen) {
     told.committed = std::max(told.committed, log.base());
   }
   for (auto index = std::max(seen.checked, log.base()) + 1; index <= upto; ++index) {
-    const auto& entry = log.at(index);
+    auto entry = log.at(index);
+    if (index <= log.evicted()) {
+      auto stored =
+          decode_entry(arc.number, index, ring_.disk(node).visible()->get(keys::log(arc.number, index)).value_or(""));
+      if (stored) entry = *std::move(stored);
+    }
     const Chosen mine{entry.term, hash_of(entry)};
     if (const auto* chosen = told.at(index)) {
       if (chosen->term != mine.term || chosen->hash != mine.hash) {
