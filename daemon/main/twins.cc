@@ -83,7 +83,7 @@ awaitable<std::optional<Endpoint>> Twins::look(Uuid ring, std::vector<Endpoint> 
 awaitable<std::size_t> Twins::others_at(Uuid ring, Endpoint twin) {
   Request request;
   request.header.set_ring(ring.bytes());
-  request.header.mutable_status();
+  request.header.mutable_status()->set_from_arc(0);
   auto called = co_await transport_.call(std::move(twin), std::move(request), kStatusFor);
   auto reply = answered(std::move(called));
   std::set<std::string> others;

@@ -125,6 +125,8 @@ class Node {
   /// Another node has a roster, so the ring was upgraded, perhaps while this node was away.
   void heard_of_roster(std::uint64_t number);
   awaitable<void> adopt_placement();
+  /// Adds the page of the lists by arc that the request asks for.
+  void add_arcs(wire::Status& status, const wire::StatusRequest& request) const;
   void add_lost_nodes(wire::Status& status) const;
   void add_work(wire::NodeWork& work) const;
   awaitable<Result<void>> forget(wire::ForgetNode request);

@@ -6,6 +6,8 @@
 
 #include "daemon/node/node.h"
 #include "daemon/node/shared/propose.h"
+#include "proto/base/reached.h"
+#include "proto/base/tunable.h"
 #include "proto/state/defects.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/replica_role.h"
@@ -16,6 +18,8 @@
 namespace chordfs {
 
 namespace {
+TUNABLE(ArcNumber, kArcsPerStatusMax, 1024, 1);
+
 /// How long this node may take: as long as the sender waits, less the way there and back.
 Duration answer_within(const wire::Request& request) {
   constexpr Duration kMost = 20s;
@@ -372,8 +376,7 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   status.set_open_files_max(config_.open_files_max);
   status.set_clock(runtime_.wall_now());
   add_lost_nodes(status);
-  arcs_->add_status(status);
-  block_service_->add_status(status, request);
+  add_arcs(status, request);
   trees_->trash().add_status(status);
   status.set_settings(settings_->known().number());
   status.set_needs_verify(settings_->known().needs_verify());
@@ -391,6 +394,22 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
       }
     }
   co_return status;
+}
+
+void Node::add_arcs(wire::Status& status, const wire::StatusRequest& request) const {
+  for (auto count = request.has_from_arc() ? kArcsPerStatusMax : map_.count();; count /= 2) {
+    const auto from = std::min(request.from_arc(), map_.count());
+    const ArcRange range{from, from + count};
+    wire::Status page;
+    arcs_->add_status(page, range);
+    block_service_->add_status(page, request, range);
+    if (request.has_from_arc() && count > 1 && page.ByteSizeLong() > kFrameHeaderBytesMax / 4 * 3) continue;
+    REACHED_IF(range.to < map_.count(), "status has several pages");
+    if (range.to < map_.count()) page.set_next_arc(range.to);
+    page.MergeFrom(status);
+    status = std::move(page);
+    return;
+  }
 }
 
 /// Programs before version 0.4 read this instead of the roster.

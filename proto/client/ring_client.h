@@ -31,6 +31,9 @@ class RingClient : public Client {
   awaitable<Result<Reply>> call_arc(ArcNumber arc, Request request, Duration deadline = kClientDeadline) {
     return router_.call_arc(arc, std::move(request), deadline);
   }
+  awaitable<Result<wire::Status>> status_of(Endpoint node, wire::StatusRequest request, Duration timeout) {
+    return router_.status_of(std::move(node), std::move(request), timeout);
+  }
 
   /// Returns 0 while no session is open.
   std::uint64_t session() const { return session_.session(); }

@@ -84,6 +84,8 @@ class Router {
   awaitable<Time> give_up_at(ArcNumber arc, Time since);
   bool has_outage() const { return outages_.any(runtime_.now()); }
   awaitable<Result<Location>> locate(Id id);
+  /// Returns one node's status with all its pages. The timeout is for each of them.
+  awaitable<Result<wire::Status>> status_of(Endpoint node, wire::StatusRequest request, Duration timeout);
   /// With `patience` the walk ends when some nodes have answered, and then none for so long.
   awaitable<Result<std::vector<wire::Status>>> walk(wire::StatusRequest request, std::optional<Duration> patience = {});
 

@@ -1,5 +1,6 @@
 // This part of the Router asks every node of the ring for its status.
 #include <algorithm>
+#include <limits>
 #include <set>
 
 #include "proto/client/router.h"
@@ -57,15 +58,38 @@ struct Router::Walk {
   }
 };
 
+awaitable<Result<wire::Status>> Router::status_of(Endpoint node, wire::StatusRequest request, Duration timeout) {
+  wire::Status status;
+  for (request.set_from_arc(0);;) {
+    Request message;
+    *message.header.mutable_status() = request;
+    CO_TRY(auto reply, answered(co_await call(node, std::move(message), timeout)));
+    auto& page = *reply.header.mutable_status();
+    const auto next = page.next_arc();
+    if (request.from_arc() == 0) {
+      status = std::move(page);
+    } else {
+      if (page.peer().node() != status.peer().node())
+        co_return Error{Errc::unreachable, "another node has its address"};
+      status.mutable_arcs()->MergeFrom(page.arcs());
+      status.mutable_blocks()->mutable_arcs()->MergeFrom(page.blocks().arcs());
+      status.mutable_blocks()->mutable_tables()->MergeFrom(page.blocks().tables());
+      status.set_files_total(status.files_total() + page.files_total());
+    }
+    if (next <= request.from_arc()) co_return status;
+    request.set_from_arc(next);
+    request.set_roster(std::numeric_limits<std::uint64_t>::max());
+    request.clear_fingers();
+  }
+}
+
 awaitable<void> Router::visit(std::shared_ptr<Walk> walk, Endpoint node) {
   UnderWay asking(walk->asking, walk->progress);
-  Request request;
-  *request.header.mutable_status() = walk->request;
-  auto reply = answered(co_await call(std::move(node), std::move(request), kVisitTime));
-  if (reply)
-    walk->take(std::move(*reply->header.mutable_status()));
+  auto status = co_await status_of(std::move(node), walk->request, kVisitTime);
+  if (status)
+    walk->take(*std::move(status));
   else
-    walk->last = reply.error();
+    walk->last = status.error();
 }
 
 awaitable<Result<std::vector<wire::Status>>> Router::walk(wire::StatusRequest request,

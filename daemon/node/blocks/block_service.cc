@@ -160,19 +160,19 @@ void BlockService::count_nodes_on_disk() {
   disk.scheduler().set_nodes(disk.filesystem() == 0 ? 1 : 1 + static_cast<int>(others));
 }
 
-void BlockService::add_status(wire::Status& status, const wire::StatusRequest& request) const {
+void BlockService::add_status(wire::Status& status, const wire::StatusRequest& request, ArcRange range) const {
   const bool with_placement = request.placement();
   if (with_placement && roster_.known().number() > request.roster()) *status.mutable_roster() = roster_.known();
   auto& blocks = *status.mutable_blocks();
   store_.add_status(blocks);
   blocks.set_layout(settings_.known().layout());
   blocks.set_decodings(finder_.decodings());
-  surveyor_.add_status(blocks, with_placement);
+  surveyor_.add_status(blocks, with_placement ? range : ArcRange{0, 0});
   fetcher_.add_status(blocks);
   if (const auto* listed = find_in_roster(roster_.known(), options_.self.node());
       listed != nullptr && listed->state() == state_ && listed->weight() != 0)
     blocks.set_roster(roster_.known().number());
-  if (with_placement) table_keeper_.add_status(blocks);
+  if (with_placement) table_keeper_.add_status(blocks, range);
 
   std::set<ArcNumber> sent;
   for (const auto& table : blocks.tables()) sent.insert(table.arc());

@@ -63,7 +63,7 @@ class BlockService {
   void receive(const wire::PlacementNews& news);
 
   /// `status` must have its arcs.
-  void add_status(wire::Status& status, const wire::StatusRequest& request) const;
+  void add_status(wire::Status& status, const wire::StatusRequest& request, ArcRange range) const;
 
   /// Returns true if this node is nearly full, and so is much of the ring, although no node or disk is missing.
   bool is_ring_nearly_full();

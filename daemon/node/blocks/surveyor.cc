@@ -362,7 +362,7 @@ void Surveyor::end_work(const Work& work, bool made_progress) {
     if (!peers_.is_suspect(*table, node)) peers_.post(table->nodes[node].peer(), news);
 }
 
-void Surveyor::add_status(wire::BlockStatus& status, bool with_arcs) const {
+void Surveyor::add_status(wire::BlockStatus& status, ArcRange listed) const {
   for (const auto& [arc, state] : arcs_) {
     const auto& table = tables_.known(arc);
     if (!table) continue;
@@ -375,7 +375,7 @@ void Surveyor::add_status(wire::BlockStatus& status, bool with_arcs) const {
     status.set_lost(status.lost() + findings.lost);
     if (state.epoch != table->epoch || state.has_more_to_do) status.set_arcs_moving(status.arcs_moving() + 1);
     if (state.epoch != table->epoch || findings.lacking.any()) status.set_arcs_lacking(status.arcs_lacking() + 1);
-    if (!with_arcs) continue;
+    if (!listed.contains(arc)) continue;
     auto& row = *status.add_arcs();
     row.set_arc(arc);
     row.set_epoch(state.epoch);

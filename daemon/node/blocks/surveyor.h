@@ -48,7 +48,7 @@ class Surveyor {
   void fetched(ArcNumber arc, Need need, std::uint64_t bytes);
   void end_work(const Work& work, bool made_progress);
 
-  void add_status(wire::BlockStatus& status, bool with_arcs) const;
+  void add_status(wire::BlockStatus& status, ArcRange listed) const;
 
  private:
   using Owed = std::map<std::string, Buckets>;

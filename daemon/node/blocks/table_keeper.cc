@@ -5,6 +5,7 @@
 #include "daemon/node/cluster/roster_keeper.h"
 #include "daemon/node/planner/planner.h"
 #include "daemon/node/shared/propose.h"
+#include "proto/base/tunable.h"
 #include "proto/client/whole_ring.h"
 
 namespace chordfs {
@@ -37,8 +38,9 @@ Result<void> TableKeeper::report(wire::PlacementReport report) {
   return {};
 }
 
-void TableKeeper::add_status(wire::BlockStatus& status) const {
+void TableKeeper::add_status(wire::BlockStatus& status, ArcRange range) const {
   for (const auto& [arc, led] : led_) {
+    if (!range.contains(arc)) continue;
     const auto& table = tables_.known(arc);
     if (!table || !arcs_.leads(arc) || led.term != arcs_.find(arc)->raft->term()) continue;
     *status.add_tables() = table->to_wire();

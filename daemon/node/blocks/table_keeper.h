@@ -23,7 +23,7 @@ class TableKeeper {
   /// The report is taken in soon, or never. The sender sees that from the table. Errors: not_owner.
   Result<void> report(wire::PlacementReport report);
   /// Adds the tables of the arcs that this node leads, each with the number of the roster that it was checked against.
-  void add_status(wire::BlockStatus& status) const;
+  void add_status(wire::BlockStatus& status, ArcRange range) const;
 
  private:
   struct Led {

@@ -168,6 +168,8 @@ std::vector<Symptom> examine(const RingLook& look) {
          {}});
   for (auto& fault : faults_of(look.health))
     found.push_back({false, std::move(fault), "chordfs status shows the consequences, and what to do"});
+  if (look.health.schedule_overdue > 0s)
+    found.push_back({false, "a scheduled snapshot is overdue", "chordfs snapshot ls names its directory"});
   if (look.health.transfers.needs_verify)
     found.push_back({false, "nodes were given up, and blocks may be lost with them", "run chordfs verify"});
   for (const auto& node : look.health.nodes)

@@ -136,11 +136,9 @@ awaitable<Result<Endpoint>> find_node(RingClient& client, std::string typed) {
 }
 
 awaitable<Result<wire::Status>> ask_status(RingClient& client, Endpoint node, wire::StatusRequest request) {
-  Request message;
-  *message.header.mutable_status() = request;
-  auto reply = answered(co_await client.call(node, std::move(message), kClientCallTimeout));
-  if (!reply) co_return Error{reply.code(), fmt::format("{}: {}", node.text(), reply.error().context)};
-  co_return std::move(*reply->header.mutable_status());
+  auto status = co_await client.status_of(node, std::move(request), kClientCallTimeout);
+  if (!status) co_return Error{status.code(), fmt::format("{}: {}", node.text(), status.error().context)};
+  co_return status;
 }
 
 }  // namespace chordfs::cli
