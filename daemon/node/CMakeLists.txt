@@ -1,6 +1,6 @@
 # A library of its own, so that the simulator can use it without a whole node.
 chordfs_library(chordfs_order
-  SOURCES placement/arc_members.cc placement/order.cc
+  SOURCES placement/arc_members.cc placement/identity_search.cc placement/order.cc
   DEPENDS chordfs_cluster chordfs_ring)
 
 chordfs_library(chordfs_planner
@@ -16,7 +16,7 @@ chordfs_library(chordfs_node
     blocks/block_writer.cc blocks/deleter.cc blocks/fetcher.cc blocks/findings.cc blocks/legacy_blocks.cc blocks/range_read.cc
     blocks/surveyor.cc blocks/table_cache.cc blocks/table_keeper.cc
     blocks/transfer_rules.cc
-    cluster/eviction.cc cluster/lost_nodes.cc cluster/roster_keeper.cc cluster/roster_watch.cc
+    cluster/eviction.cc cluster/identities.cc cluster/lost_nodes.cc cluster/roster_keeper.cc cluster/roster_watch.cc
     metadata/tree_delegations.cc metadata/tree_queries.cc metadata/tree_service.cc metadata/tree_waits.cc
     sessions/inode_queue.cc sessions/leases.cc sessions/lock_queue.cc sessions/lock_revoker.cc sessions/lock_service.cc
     sessions/mount_reports.cc sessions/session_watch.cc

@@ -42,11 +42,26 @@ Node::Node(Runtime& runtime, Transport& transport, Disk& disk, NodeConfig config
 
 Node::~Node() = default;
 
-awaitable<Result<Belongs>> Node::load_identity() {
+RingClient& Node::joining_client() {
+  if (!joining_client_) joining_client_ = std::make_unique<RingClient>(runtime_, transport_, config_.join);
+  return *joining_client_;
+}
+
+awaitable<Result<Uuid>> Node::new_identity(std::function<bool()> is_interrupted) {
+  if (config_.join.empty()) co_return new_uuid(runtime_);
+  wire::IdentityRequest request;
+  *request.mutable_at() = to_peer(Uuid(), config_.self);
+  request.set_zone(config_.zone);
+  request.set_host(config_.host);
+  auto chosen = co_await ask_for_identity(joining_client(), std::move(request), std::move(is_interrupted));
+  co_return chosen.code() == Errc::unreachable ? no_node_answers(config_.join.back(), chosen.error()) : chosen;
+}
+
+awaitable<Result<Belongs>> Node::load_identity(std::function<bool()> is_interrupted) {
   CO_TRY(auto belongs, co_await read_belongs(disk_));
   if (!belongs.node.empty()) co_return belongs;
   // Made once, with the directory: an empty disk is a new node, so nothing can vote with amnesia.
-  belongs.node = new_uuid(runtime_);
+  CO_TRY(belongs.node, co_await new_identity(std::move(is_interrupted)));
   Batch batch;
   batch.put(keys::node("identity"), seal_record(keys::node("identity"), belongs.node.bytes()));
   CO_TRY_VOID(co_await disk_.commit(std::move(batch), Sync::yes));
@@ -81,7 +96,7 @@ awaitable<Result<void>> Node::start(std::function<bool()> is_interrupted) {
   blocks_ = std::make_unique<BlockStore>(runtime_, disk_);
   blocks_->on_fatal([this](Error error) { fail(std::move(error)); });
   blocks_->disks().set_limit(config_.capacity);
-  CO_TRY(auto identity, co_await load_identity());
+  CO_TRY(auto identity, co_await load_identity(is_interrupted));
   DiskOwner owner{.node = identity.node};
   if (identity.ring) Uuid::parse(identity.ring->ring(), owner.ring);
   CO_TRY_VOID(blocks_->disks().set_owner(owner));
@@ -128,11 +143,8 @@ awaitable<Result<std::vector<std::string>>> Node::adopt_named_disks(std::vector<
     if (config_.join.empty())
       co_return Error{Errc::not_permitted,
                       path + " is a disk of another node: to take it over, name a PEER of its ring"};
-    if (!joining_client_) {
-      joining_client_ = std::make_unique<RingClient>(runtime_, transport_, config_.join);
-      CO_TRY_VOID(co_await joining_client_->connect());
-      CO_TRY_VOID(disks.set_owner({joining_client_->ring(), self}));
-    }
+    if (joining_client().ring().empty()) CO_TRY_VOID(co_await joining_client_->connect());
+    CO_TRY_VOID(disks.set_owner({joining_client_->ring(), self}));
     CO_TRY_VOID(co_await adopt_disk(*joining_client_, disks, std::move(path), false));
   }
   co_return empty;

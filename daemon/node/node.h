@@ -17,6 +17,7 @@
 #include "daemon/node/background/ring_level.h"
 #include "daemon/node/belongs.h"
 #include "daemon/node/blocks/block_service.h"
+#include "daemon/node/cluster/identities.h"
 #include "daemon/node/cluster/lost_nodes.h"
 #include "daemon/node/decommission.h"
 #include "daemon/node/metadata/tree_service.h"
@@ -95,7 +96,9 @@ class Node {
   std::string how_started() const { return how_started_; }
 
  private:
-  awaitable<Result<Belongs>> load_identity();
+  awaitable<Result<Belongs>> load_identity(std::function<bool()> is_interrupted);
+  awaitable<Result<Uuid>> new_identity(std::function<bool()> is_interrupted);
+  RingClient& joining_client();
   /// What a restart needs to find its ring again; written only when it has changed.
   awaitable<Result<void>> save_ring();
   awaitable<Result<void>> enter_ring(const Belongs& identity, std::function<bool()> is_interrupted);
@@ -162,6 +165,7 @@ class Node {
   LostNodes lost_;
   std::set<Uuid> fenced_by_roster_;  ///< This node may have been away during `chordfs recover`.
   RingClock clock_{runtime_};
+  Identities identities_{runtime_};
   bool serving_ = false;
   bool boot_noted_ = false;
   bool adopts_placement_ = false;

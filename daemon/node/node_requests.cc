@@ -46,6 +46,8 @@ std::optional<ArcNumber> led_arc(const wire::Request& request) {
       return request.sync_arc().arc();
     case wire::Request::kHeartbeat:
     case wire::Request::kMaintenance:
+    case wire::Request::kSpace:
+    case wire::Request::kIdentity:
       return 0;
     case wire::Request::kPlacementReport:
       return request.placement_report().arc();
@@ -184,6 +186,9 @@ awaitable<Result<Reply>> Node::dispatch(Request request, Sender sender) {
     case wire::Request::kBuckets:
     case wire::Request::kScrub:
     case wire::Request::kDisk:
+    case wire::Request::kLeaderNews:
+    case wire::Request::kSpace:
+    case wire::Request::kIdentity:
     case wire::Request::kDropBlock:
     case wire::Request::kRaft:
     case wire::Request::kArcPage:
@@ -268,6 +273,13 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
       co_return co_await block_service_->drop(std::move(*header.mutable_drop_block()));
     case wire::Request::kHeartbeat:
       co_return co_await block_service_->heartbeat(std::move(*header.mutable_heartbeat()));
+    case wire::Request::kIdentity:
+      if (!arcs_->leads(0)) co_return arcs_->not_owner(0);
+      if (!block_service_->is_upgraded()) co_return Error{Errc::not_supported, "the ring has no list of its nodes"};
+      co_return co_await identities_.choose(std::move(*header.mutable_identity()), block_service_->roster().known(),
+                                            {map_, ring_->positions(), ring_->replicas()});
+    case wire::Request::kSpace:
+      co_return block_service_->space();
     case wire::Request::kMaintenance:
       co_return co_await block_service_->set_maintenance(std::move(*header.mutable_maintenance()));
     case wire::Request::kPlacementReport:

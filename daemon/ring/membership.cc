@@ -35,6 +35,11 @@ const Position& next_after(const View& view, const Id& id) {
 
 }  // namespace
 
+Error no_node_answers(const Endpoint& at, const Error& cause) {
+  return {cause.code, fmt::format("no node answers at {}: check the address, and that the node is running ({})",
+                                  at.text(), cause.context)};
+}
+
 bool Ring::is_alone() const {
   return std::ranges::all_of(members(), [this](const View& view) {
     return std::ranges::all_of(view.successors, [this](const Position& successor) { return is_self(successor.node); });
@@ -131,9 +136,7 @@ awaitable<Result<std::vector<Endpoint>>> Ring::ask_ring_info(Endpoint at, Durati
   auto reply = answered(std::move(called));
   if (reply && reply->header.has_ring_info()) co_return learn_ring(reply->header.ring_info(), at);
   Error error = reply ? Error{Errc::bad_message, ""} : reply.error();
-  if (error.code == Errc::unreachable || error.code == Errc::timed_out)
-    error.context = fmt::format("no node answers at {}: check the address, and that the node is running ({})",
-                                at.text(), error.context);
+  if (error.code == Errc::unreachable || error.code == Errc::timed_out) error = no_node_answers(at, error);
   if (error.code == Errc::bad_message)
     error.context = fmt::format("the program at {} is not a ChordFS node ({})", at.text(), error.context);
   co_return error;

@@ -65,6 +65,8 @@ struct Found {
   const Position& owner() const { return positions.front(); }
 };
 
+Error no_node_answers(const Endpoint& at, const Error& cause);
+
 class Ring {
  public:
   Ring(Runtime& runtime, Transport& transport, RingConfig config);

@@ -228,6 +228,8 @@ Role needed(const wire::Request& request) {
     case wire::Request::kForgetNode:
     case wire::Request::kMaintenance:
       return Role::admin;
+    case wire::Request::kLeaderNews:
+    case wire::Request::kIdentity:
     case wire::Request::kNeighbours:
     case wire::Request::kNotify:
     case wire::Request::kLeaveNotice:

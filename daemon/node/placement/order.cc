@@ -31,6 +31,11 @@ void link(Links& links, const Id& from, const Position& to) {
 
 }  // namespace
 
+std::size_t order_length(int replicas, bool has_zones, std::size_t leaving) {
+  const auto without_zones = static_cast<std::size_t>(std::max(replicas, 3)) + kOrderSpare + leaving;
+  return has_zones ? kOrderNodes : std::min(without_zones, kOrderNodes);
+}
+
 Links links_of(const std::vector<View>& views) {
   Links links;
   for (const View& view : views) {
@@ -156,15 +161,14 @@ awaitable<Result<std::vector<Position>>> Order::nodes_of(ArcNumber arc) {
   co_return nodes;
 }
 
-/// Only where zones are named is it worth to look far.
 std::size_t Order::wanted() const {
-  auto matters = static_cast<std::size_t>(std::max(ring_.replicas(), 3)) + kOrderSpare;
+  std::size_t leaving = 0;
   bool zones = !ring_.zone().empty();
   for (const auto& [node, about] : about_) {
     zones |= !about.zone.empty();
-    matters += about.leaving;
+    leaving += about.leaving;
   }
-  return zones ? kOrderNodes : std::min(matters, kOrderNodes);
+  return order_length(ring_.replicas(), zones, leaving);
 }
 
 /// Lookups of the identifier after the last one known, each of which brings its owner's list.

@@ -38,6 +38,9 @@ inline constexpr Duration kPingTimeout = 500ms;
 inline constexpr Duration kCensusPerNode = 500ms;
 inline constexpr int kCensusLookupsMax = 4096;
 
+/// Returns among how many nodes clockwise an arc's replicas are chosen. Only with zones is it worth looking far.
+std::size_t order_length(int replicas, bool has_zones, std::size_t leaving = 0);
+
 /// What a node's own positions know of who follows whom: an identifier, and the position after it. Where their views
 /// differ, the nearest one counts. Pure.
 using Links = std::map<Id, Position>;

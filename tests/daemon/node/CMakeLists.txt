@@ -1,5 +1,5 @@
 chordfs_test(order_test
-  SOURCES ../ring/world.cc order_test.cc
+  SOURCES ../ring/world.cc identity_search_test.cc order_test.cc
   DEPENDS chordfs_order chordfs_ring
   LABEL unit)
 
