@@ -340,12 +340,16 @@ void Node::make_layers() {
                                      [this] { ended_.set(Result<void>()); });
   trees_ = std::make_unique<TreeService>(
       runtime_, *arcs_, *client_, *settings_, clock_,
-      TreeService::Options{.self = self_,
-                           .entries_max = config_.entries_max,
-                           .trim_every = config_.sweep_every,
-                           .trash = {.keep = config_.keep_deleted,
-                                     .tell = [this](std::uint64_t count) { transport_.tell_shortages(count); },
-                                     .is_ring_nearly_full = [this] { return block_service_->is_ring_nearly_full(); }}});
+      TreeService::Options{
+          .self = self_,
+          .entries_max = config_.entries_max,
+          .trim_every = config_.sweep_every,
+          .trash = {.keep = config_.keep_deleted,
+                    .tell = [this](std::uint64_t count) { transport_.tell_shortages(count); },
+                    .is_ring_nearly_full = [this] { return block_service_->is_ring_nearly_full(); }},
+          .news = {.is_on = [this] { return supports(level_.level(), feature::kLeaderNews); },
+                   .post_to_others = std::bind_front(&Node::post_to_others, this),
+                   .announce_period = [this] { return announce_period(block_service_->roster().known()); }}});
   garbage_ = std::make_unique<Garbage>(runtime_, *blocks_, *client_, config_.sweep_every, [this](ArcNumber arc) {
     const auto& tables = block_service_->tables();
     return arc < tables.arcs() && tables.known(arc) ? tables.known(arc)->epoch : 0;
@@ -373,7 +377,17 @@ void Node::make_block_service() {
                             .replicas = [this] { return ring_->replicas(); },
                             .is_fenced = [this](const Uuid& node) { return lost_.is_fenced(node); },
                             .roster_changed = [this] { roster_changed(); },
+                            .trash_bytes = [this] { return trees_->trash().bytes(); },
                             .network = std::move(network)});
+}
+
+void Node::post_to_others(const Request& request) {
+  for (const auto& node : block_service_->roster().known().nodes()) {
+    if (node.state() > wire::Roster::LEAVING || node.peer().node() == self_.node()) continue;
+    auto copy = request;
+    copy.header.set_ring(ring_id_.bytes());
+    transport_.post(endpoint_of(node.peer()), std::move(copy));
+  }
 }
 
 void Node::heard_of_roster(std::uint64_t number) {

@@ -138,6 +138,7 @@ class Node {
   bool turn_away_fenced(const Uuid& node, const Endpoint& at);
   awaitable<std::optional<Arcs::Desired>> desired(ArcNumber arc, Replicas members);
   awaitable<Result<Reply>> call(wire::Peer to, Request request, Duration timeout);
+  void post_to_others(const Request& request);
   awaitable<void> save_peers();
   void fail(Error error);
 

@@ -83,6 +83,7 @@ std::optional<ArcNumber> led_arc(const wire::Request& request) {
     case wire::Request::kSecure:
     case wire::Request::kForgetNode:
     case wire::Request::kCut:
+    case wire::Request::kLeaderNews:
     case wire::Request::kVouch:
     case wire::Request::KIND_NOT_SET:
       break;
@@ -287,6 +288,10 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
       co_return reply;
     case wire::Request::kPlacementNews:
       block_service_->receive(header.placement_news());
+      trees_->news().heard_of(header.placement_news().arcs());
+      co_return reply;
+    case wire::Request::kLeaderNews:
+      trees_->news().receive(header.leader_news());
       co_return reply;
     case wire::Request::kBuckets:
       co_return co_await block_service_->buckets(std::move(*header.mutable_buckets()));
@@ -393,6 +398,9 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   status.set_settings(settings_->known().number());
   status.set_needs_verify(settings_->known().needs_verify());
   status.set_verified_lost_blocks(settings_->known().lost_blocks());
+  status.set_snapshots(settings_->snapshots().count());
+  status.set_schedule_overdue_seconds(
+      static_cast<std::uint64_t>(overdue_by(settings_->snapshots(), clock_.now()).count()));
   add_work(*status.mutable_work());
   if (request.blocks() && !transport_.is_offline())
     for (auto& row : *status.mutable_arcs()) {

@@ -4,20 +4,17 @@
 #include <functional>
 #include <vector>
 
-#include "proto/base/at_once.h"
 #include "proto/base/text/utf8.h"
 #include "proto/client/whole_ring.h"
 
 namespace chordfs {
 namespace {
 
-constexpr std::size_t kQuotasReadAtOnce = 16;
-
-double share_used(const wire::QueryAnswer& quota) {
+double share_used(const wire::QuotaUsage& quota) {
   const auto share = [](std::int64_t used, std::int64_t most) {
     return most > 0 ? static_cast<double>(used) / static_cast<double>(most) : 0;
   };
-  const auto& limit = quota.inode().attr().quota();
+  const auto& limit = quota.directory().quota();
   return std::max(share(quota.sum().bytes(), limit.bytes()), share(quota.sum().files(), limit.files()));
 }
 
@@ -46,21 +43,13 @@ awaitable<void> QuotaList::refresh() {
 awaitable<Result<boost::json::object>> QuotaList::read() {
   CO_TRY(const auto settings, co_await read_settings(client_));
   if (!settings.quotas()) co_return known_;
-  CO_TRY(const auto dirs, co_await directories_with_quotas(client_));
-  std::vector<wire::QueryAnswer> quotas;
-  CO_TRY_VOID(co_await at_once(client_.runtime(), std::min(dirs.size(), kQuotasRead), kQuotasReadAtOnce,
-                               [&](std::size_t i) -> awaitable<Result<void>> {
-                                 // A directory keeps its quota in the trash.
-                                 auto quota = co_await read_sum(client_, dirs[i]);
-                                 if (quota && quota->inode().attr().nlink() > 0) quotas.push_back(*std::move(quota));
-                                 co_return Result<void>();
-                               }));
-  const auto count = dirs.size() > kQuotasRead ? dirs.size() : quotas.size();
+  CO_TRY(auto quotas, co_await list_quotas(client_));
+  const auto count = quotas.size();
   std::ranges::sort(quotas, std::greater(), share_used);
   quotas.resize(std::min(quotas.size(), kQuotasShown));
   boost::json::array rows;
   for (const auto& quota : quotas) {
-    const auto& attr = quota.inode().attr();
+    const auto& attr = quota.directory();
     const auto path = co_await known_path(client_, attr.ino());
     rows.push_back(boost::json::object{{"path", utf8(path.value_or("?"))},
                                        {"bytes", quota.sum().bytes()},

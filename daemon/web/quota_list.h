@@ -24,7 +24,7 @@ class QuotaList {
   awaitable<boost::json::object> get();
 
  private:
-  static constexpr std::size_t kQuotasRead = 1000, kQuotasShown = 20;
+  static constexpr std::size_t kQuotasShown = 20;
   static constexpr Duration kFreshFor = 30s, kWaitMax = 500ms;
 
   awaitable<void> refresh();

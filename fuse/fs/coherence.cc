@@ -167,6 +167,10 @@ awaitable<void> Coherence::watch() {
 
 bool Coherence::recalled(Ino ino, bool writing) {
   if (ino == kAllUnsent) return false;
+  if (ino == kQuotaGrants) {
+    quotas_.recalled();
+    return true;
+  }
   core_.answers.forget(ino);
   const bool disbelieved = core_.believed.recalled(ino);
   // The mount may have dropped the delegation a moment ago, with changes still in the journal.

@@ -20,6 +20,7 @@
 #include <map>
 #include <set>
 
+#include "fuse/fs/data/quotas.h"
 #include "fuse/fs/data/write_behind.h"
 #include "fuse/fs/locks/file_locks.h"
 
@@ -27,7 +28,8 @@ namespace chordfs::fs {
 
 class Coherence final : public LeaseHolder {
  public:
-  Coherence(Core& core, WriteBehind& writes, FileLocks& locks) : core_(core), writes_(writes), locks_(locks) {
+  Coherence(Core& core, WriteBehind& writes, FileLocks& locks, Quotas& quotas)
+      : core_(core), writes_(writes), locks_(locks), quotas_(quotas) {
     core_.client.lease(*this);
   }
 
@@ -78,6 +80,7 @@ class Coherence final : public LeaseHolder {
   Core& core_;
   WriteBehind& writes_;
   FileLocks& locks_;
+  Quotas& quotas_;
 
   std::map<Lease, std::set<Ino>> covered_;                      ///< Files of which the kernel may have pages.
   std::multimap<Ino, std::shared_ptr<InodeState>> asked_back_;  ///< Recalled, and to be given back.

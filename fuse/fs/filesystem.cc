@@ -36,7 +36,7 @@ class FileSystem::Impl {
   fs::WriteBehind writes{core};
   fs::Quotas quotas{core, writes};
   fs::FileLocks locks{core, writes};
-  fs::Coherence coherence{core, writes, locks};
+  fs::Coherence coherence{core, writes, locks, quotas};
   fs::Reader reader{core};
   fs::DirectoryReadAhead read_ahead{core, reader};
   fs::Attributes attributes{core, writes, quotas, read_ahead};

@@ -55,4 +55,9 @@ bool Client::may_name(std::string_view block) const {
   return session_of_block(block) == last_session();
 }
 
+awaitable<Result<RingSpace>> Client::recent_space() {
+  CO_TRY(const auto nodes, co_await walk());
+  co_return space_of(nodes);
+}
+
 }  // namespace chordfs

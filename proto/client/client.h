@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "proto/base/task.h"
+#include "proto/cluster/cluster_map.h"
 #include "proto/id/id.h"
 #include "proto/rpc/transport.h"
 
@@ -256,12 +257,16 @@ class Client {
   virtual void opened(std::uint64_t ino) = 0;
   virtual void released(std::uint64_t ino) = 0;
 
+  /// `call` gets the ring's new orphans after each renewal of the session, if the ring announces them.
+  using OrphanWatch = std::function<void(const wire::LeaderNews&)>;
+  virtual void watch_orphans(const OrphanWatch& /*call*/) {}
+
   /// Chord lookup of an identifier without the cache, every hop recorded.
   virtual awaitable<Result<Location>> locate(Id id) = 0;
   /// Every node of the ring, found by walking the successors all the way round, with what each says of itself.
   virtual awaitable<Result<std::vector<wire::Status>>> walk(bool with_blocks = false) = 0;
-  /// This is for a call of a program. It leaves out a node that answers much later than the others.
-  virtual awaitable<Result<std::vector<wire::Status>>> quick_walk() { return walk(); }
+  /// This is for a call of a program. It may be a few seconds old, and leave out a node that is slow.
+  virtual awaitable<Result<RingSpace>> recent_space();
 
  protected:
   /// A resumed process calls this, so that its blocks get other identifiers than those of its predecessors.

@@ -18,6 +18,8 @@ namespace chordfs {
 
 /// Recalled instead of an inode: a snapshot is about to be taken, and the mount is to send all that is unsent.
 inline constexpr std::uint64_t kAllUnsent = 0;
+/// Recalled instead of an inode: a quota has changed, or another mount needs some of what this one was granted.
+inline constexpr std::uint64_t kQuotaGrants = ~std::uint64_t{0};
 
 /// From when its renewal is sent.
 inline constexpr Duration kLeaseFor = 500ms;

@@ -1,5 +1,7 @@
 #include "proto/client/ring_client.h"
 
+#include "proto/rpc/endpoint.h"
+
 namespace chordfs {
 
 RingClient::RingClient(Runtime& runtime, Transport& transport, const std::vector<Endpoint>& via)
@@ -24,10 +26,20 @@ awaitable<Result<std::vector<wire::Status>>> RingClient::walk(bool with_blocks) 
   return router_.walk(std::move(request));
 }
 
-awaitable<Result<std::vector<wire::Status>>> RingClient::quick_walk() {
+awaitable<Result<RingSpace>> RingClient::recent_space() {
   // The same call may also wait for a new leader, and a node's failure must delay it by less than 3 s in all.
-  constexpr Duration kStragglerWaitMax = 1s;
-  return router_.walk({}, kStragglerWaitMax);
+  constexpr Duration kLeaderWaitMax = 500ms, kStragglerWaitMax = 1s;
+  if (const auto leader = space_from_ ? space_from_ : router_.leader_of(0); leader && !router_.is_silent(*leader)) {
+    Request request;
+    request.header.mutable_space();
+    const auto reply = answered(co_await router_.call(*leader, std::move(request), kLeaderWaitMax));
+    if (reply) co_return RingSpace{reply->header.ring_space().total(), reply->header.ring_space().free()};
+  }
+  CO_TRY(const auto nodes, co_await router_.walk({}, kStragglerWaitMax));
+  for (const auto& node : nodes)
+    if (!node.arcs().empty() && node.arcs(0).arc() == 0 && node.arcs(0).has_leader())
+      space_from_ = endpoint_of(node.arcs(0).leader());
+  co_return space_of(nodes);
 }
 
 awaitable<Result<std::vector<wire::Status>>> RingClient::walk_with_placement(bool with_blocks) {

@@ -54,7 +54,7 @@ class RingClient : public Client {
   bool has_outage() const override { return router_.has_outage(); }
   awaitable<Result<Location>> locate(Id id) override { return router_.locate(id); }
   awaitable<Result<std::vector<wire::Status>>> walk(bool with_blocks) override;
-  awaitable<Result<std::vector<wire::Status>>> quick_walk() override;
+  awaitable<Result<RingSpace>> recent_space() override;
   /// Does what walk() does, and also asks for the placement tables and for what each node lacks.
   awaitable<Result<std::vector<wire::Status>>> walk_with_placement(bool with_blocks = false);
 
@@ -88,6 +88,8 @@ class RingClient : public Client {
   void opened(std::uint64_t ino) override { session_.opened(ino); }
   void released(std::uint64_t ino) override { session_.released(ino); }
 
+  void watch_orphans(const OrphanWatch& call) override { session_.watch_orphans(call); }
+
   int placement_cost(std::string_view block) override { return blocks_.placement_cost(block); }
   bool is_erasure_coded() const override { return blocks_.is_erasure_coded(); }
   awaitable<Result<void>> put_block(std::string block, Bytes contents, KnownCrc crc = {}) override {
@@ -109,6 +111,7 @@ class RingClient : public Client {
   Router router_;
   SessionClient session_{*this, router_};
   BlockClient blocks_{*this, router_};
+  std::optional<Endpoint> space_from_;  ///< This node led arc 0 at the last walk.
 };
 
 }  // namespace chordfs

@@ -27,10 +27,11 @@ awaitable<Result<wire::QueryAnswer>> SessionClient::look(ArcNumber arc, wire::Qu
   auto& ask = *request.header.mutable_query();
   ask.set_arc(arc);
   ask.set_session(session);
-  ask.set_leased(lease_stamp(arc) != 0);
   // A mount asks for outboxes and sums again and again, even when no program uses it. That must not keep its leases
   // alive. What a snapshot says needs no lease.
-  const bool leases = !query.has_list_outbox() && !query.has_get_sum() && !query.has_settle() && query.at() == 0;
+  const bool leases = !query.has_list_outbox() && (!query.has_get_sum() || query.get_sum().watch()) &&
+                      !query.has_settle() && query.at() == 0;
+  ask.set_leased(leases && lease_stamp(arc) != 0);
   *ask.mutable_query() = std::move(query);
   const auto asked = runtime_.now();
   CO_TRY(auto reply,
@@ -320,6 +321,7 @@ awaitable<void> SessionClient::assert_opens(ArcNumber arc, std::vector<std::uint
     renewed = std::max(renewed, asked);
   }
   if (reply.code() == Errc::session_closed && session_ == session) session_ = 0;
+  if (reply && reply->header.has_orphans() && orphan_watch_) orphan_watch_(reply->header.orphans());
   if (reply) is_shut_out_ = false;
   if (reply.code() == Errc::not_permitted && !std::exchange(is_shut_out_, true) && shut_out_) shut_out_(reply.error());
 }

@@ -38,6 +38,7 @@ class SessionClient {
   void report_low_water_mark(std::function<std::uint64_t()> mark) { low_water_mark_ = std::move(mark); }
   void opened(std::uint64_t ino);
   void released(std::uint64_t ino);
+  void watch_orphans(Client::OrphanWatch call) { orphan_watch_ = std::move(call); }
 
   void keep_facts(std::function<void(const SessionFacts&)> keep) { keep_facts_ = std::move(keep); }
   void when_shut_out(std::function<void(const Error&)> call) { shut_out_ = std::move(call); }
@@ -97,6 +98,7 @@ class SessionClient {
   std::function<wire::MountWork()> work_;
   std::function<std::uint64_t()> low_water_mark_;
   std::map<std::uint64_t, std::size_t> opens_;
+  Client::OrphanWatch orphan_watch_;
 
   std::function<void(const SessionFacts&)> keep_facts_;
   std::function<void(const Error&)> shut_out_;

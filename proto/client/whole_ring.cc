@@ -8,6 +8,7 @@
 #include "proto/wire/block_id.h"
 #include "proto/wire/posix/names.h"
 #include "proto/wire/settings.h"
+#include "proto/wire/steps.h"
 
 namespace chordfs {
 
@@ -206,19 +207,27 @@ awaitable<Result<void>> settle_sums(Client& client, std::vector<ArcNumber> arcs)
                              });
 }
 
-awaitable<Result<std::vector<std::uint64_t>>> directories_with_quotas(Client& client) {
-  wire::Query query;
-  query.mutable_list_quotas();
-  CO_TRY(auto pages, co_await ask_all_arcs(client, query));
-  std::vector<std::uint64_t> dirs;
-  for (ArcNumber arc = 0; arc < pages.size(); ++arc)
-    for (auto& page = pages[arc]; !page.quotas().empty();) {
-      dirs.insert(dirs.end(), page.quotas().begin(), page.quotas().end());
-      if (page.end()) break;
-      query.mutable_list_quotas()->set_after(dirs.back());
-      CO_TRY(page, co_await client.query(arc, query));
+awaitable<Result<std::vector<wire::QuotaUsage>>> list_quotas(Client& client) {
+  std::vector<wire::QuotaUsage> quotas;
+  const auto list = [&](std::size_t arc) -> awaitable<Result<void>> {
+    wire::Query query;
+    for (query.mutable_list_quotas();;) {
+      CO_TRY(auto page, co_await client.query(static_cast<ArcNumber>(arc), query));
+      std::ranges::move(*page.mutable_quota_usage(), std::back_inserter(quotas));
+      for (int i = page.quota_usage_size(); i < page.quotas_size(); ++i) {
+        const auto sum = co_await read_sum(client, page.quotas(i));
+        if (sum.code() == Errc::not_found || sum.code() == Errc::bad_handle) continue;
+        CO_TRY_VOID(sum);
+        *quotas.emplace_back().mutable_directory() = sum->inode().attr();
+        *quotas.back().mutable_sum() = sum->sum();
+      }
+      if (page.end() || page.quotas().empty()) co_return Result<void>();
+      query.mutable_list_quotas()->set_after(*page.quotas().rbegin());
     }
-  co_return dirs;
+  };
+  CO_TRY_VOID(co_await at_once(client.runtime(), client.arcs().count(), kArcsAskedAtOnce, list));
+  std::erase_if(quotas, [](const auto& quota) { return quota.directory().nlink() == 0; });
+  co_return quotas;
 }
 
 awaitable<std::optional<std::string>> known_path(Client& client, std::uint64_t ino) {
@@ -236,9 +245,10 @@ awaitable<std::optional<std::string>> known_path(Client& client, std::uint64_t i
   co_return path.empty() ? "/" : path;
 }
 
-awaitable<Result<wire::QueryAnswer>> read_sum(Client& client, std::uint64_t dir) {
+awaitable<Result<wire::QueryAnswer>> read_sum(Client& client, std::uint64_t dir, Watch watch) {
   wire::Query query;
   query.mutable_get_sum()->set_dir(dir);
+  query.mutable_get_sum()->set_watch(watch == Watch::yes);
   auto answer = co_await client.query(client.arc_of_ino(dir), std::move(query));
   if (!answer) co_return needs_upgrade(answer.error());
   co_return answer;
@@ -275,9 +285,7 @@ awaitable<Result<std::optional<wire::Inode>>> restorable(Client& client, std::ui
   auto inode = co_await read_inode(client, ino);
   if (inode.code() == Errc::bad_handle) co_return std::optional<wire::Inode>();
   if (!inode) co_return inode.error();
-  const auto& attr = inode->attr();
-  const bool can = attr.nlink() == 0 ? inode->kept_since() != 0 : attr.type() != wire::FILE_DIRECTORY;
-  co_return can ? std::optional(*std::move(inode)) : std::nullopt;
+  co_return state_in_trash(*inode).is_restorable() ? std::optional(*std::move(inode)) : std::nullopt;
 }
 
 }  // namespace chordfs

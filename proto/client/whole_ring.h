@@ -51,8 +51,8 @@ awaitable<Result<std::vector<wire::QueryAnswer>>> ask_all_leaders(Client& client
 awaitable<Result<void>> settle_sums(Client& client);
 /// Does the same for what these arcs had acknowledged.
 awaitable<Result<void>> settle_sums(Client& client, std::vector<ArcNumber> arcs);
-/// Returns the directories that have a quota, also those in the trash.
-awaitable<Result<std::vector<std::uint64_t>>> directories_with_quotas(Client& client);
+/// Returns the directories that have a quota, without those in the trash.
+awaitable<Result<std::vector<wire::QuotaUsage>>> list_quotas(Client& client);
 struct DirectoryPlace {
   std::uint64_t dir = 0, hash = 0;
   std::uint64_t cut = 0;  ///< That of a snapshot, or 0.
@@ -62,8 +62,9 @@ awaitable<Result<wire::QueryAnswer>> read_dir_page(Client& client, DirectoryPlac
 /// Returns the path of an inode without a search. Nothing: it has no name, or an inode on the way does not know its
 /// own.
 awaitable<std::optional<std::string>> known_path(Client& client, std::uint64_t ino);
+enum class Watch : bool { no, yes };  ///< As in wire::GetSum.
 /// `sum`, `inode` and `demands` of a directory, as they are without settling.
-awaitable<Result<wire::QueryAnswer>> read_sum(Client& client, std::uint64_t dir);
+awaitable<Result<wire::QueryAnswer>> read_sum(Client& client, std::uint64_t dir, Watch watch = Watch::no);
 
 /// A name in the trash, and the arc that keeps it.
 struct Removed {

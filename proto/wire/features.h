@@ -53,6 +53,10 @@ inline constexpr Feature kReplay{8};       ///< Changes from a revoked directory
 inline constexpr Feature kMaintenance{8};  ///< No node is evicted while the roster has it in maintenance.
 inline constexpr Feature kSharedLockDelegation{8};     ///< Several sessions may each grant shared locks of one file.
 inline constexpr Feature kLockWithWriteDelegation{8};  ///< A lock can bring one, and each has a version of its own.
+inline constexpr Feature kLeaderNews{8};  ///< Leaders announce orphans and ended sessions, so nobody polls for them.
+inline constexpr Feature kSessionWatermark{8};  ///< One record for each home arc replaces the fences of its sessions.
+inline constexpr Feature kSnapshotCatalog{8};   ///< Each snapshot has a record of its own, outside the ring's settings.
+inline constexpr Feature kVersionIndex{8};      ///< Old values are indexed by the snapshots that need them.
 
 }  // namespace feature
 

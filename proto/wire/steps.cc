@@ -95,4 +95,13 @@ wire::Step end_of_writing(std::uint64_t ino, std::uint64_t writer, std::uint64_t
   return step;
 }
 
+wire::Removal::State state_in_trash(const wire::Inode& inode) {
+  const auto& attr = inode.attr();
+  wire::Removal::State state;
+  state.set_is_restorable(attr.nlink() == 0 ? inode.kept_since() != 0 : attr.type() != wire::FILE_DIRECTORY);
+  state.set_size(attr.size());
+  state.set_born(attr.born());
+  return state;
+}
+
 }  // namespace chordfs

@@ -24,4 +24,7 @@ std::map<std::uint64_t, std::uint64_t> directory_moves(const wire::Transaction& 
 /// The session is the inode's writer, as of that registration, no longer.
 wire::Step end_of_writing(std::uint64_t ino, std::uint64_t writer, std::uint64_t written_as);
 
+/// A directory that has a name again cannot be restored.
+wire::Removal::State state_in_trash(const wire::Inode& inode);
+
 }  // namespace chordfs

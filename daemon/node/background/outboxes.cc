@@ -23,7 +23,7 @@ TUNABLE(int, kPortionsAtOnce, 100, 4);
 }  // namespace
 
 Outboxes::Outboxes(Runtime& runtime, Arcs& arcs, RingClient& client, SessionWatch& sessions, OpenFiles& open_files,
-                   Leases& leases, Trash& trash, Propose propose)
+                   Leases& leases, Trash& trash, LeaderNews& news, Propose propose)
     : runtime_(runtime),
       arcs_(arcs),
       client_(client),
@@ -31,6 +31,7 @@ Outboxes::Outboxes(Runtime& runtime, Arcs& arcs, RingClient& client, SessionWatc
       open_files_(open_files),
       leases_(leases),
       trash_(trash),
+      news_(news),
       propose_(std::move(propose)),
       tasks_(runtime) {}
 
@@ -52,18 +53,21 @@ awaitable<void> Outboxes::look_for_entries(ArcNumber arc) {
 
 /// Not among the Chores: this waits for other arcs, and one without a majority would hold up all other chores.
 awaitable<void> Outboxes::rounds() {
-  for (;;) {
-    co_await runtime_.sleep(runtime_.jitter(kOutboxesEvery));
+  for (bool has_more = false;;) {
+    co_await runtime_.sleep(runtime_.jitter(std::exchange(has_more, false) ? kOutboxesEvery / 10 : kOutboxesEvery));
     for (const auto& [arc, orphan] : std::map(filled_)) {
       if (!arcs_.leads(arc)) filled_.erase(arc);
       int portions = kPortionsAtOnce;
-      for (int page = 0; page < kPagesAtOnce && portions > 0 && arcs_.leads(arc); ++page)
-        if (!co_await go_through(arc, portions)) break;
+      for (int page = 0; page < kPagesAtOnce && portions > 0 && arcs_.leads(arc); ++page) {
+        const auto left = co_await go_through(arc, portions);
+        has_more = has_more || (left.blocks && page == kPagesAtOnce - 1);
+        if (!left.blocks && !left.orphans) break;
+      }
     }
   }
 }
 
-awaitable<bool> Outboxes::go_through(ArcNumber number, int& portions) {
+awaitable<Outboxes::Left> Outboxes::go_through(ArcNumber number, int& portions) {
   wire::Query query;
   query.mutable_list_outbox()->set_entries_max(kOutboxEntriesAtOnce);
   // Orphans that a session has open stay in the list. So a round begins behind the last orphan that the round before
@@ -71,20 +75,20 @@ awaitable<bool> Outboxes::go_through(ArcNumber number, int& portions) {
   const auto after = orphans_.go_on_after(number, filled_[number], runtime_.now());
   query.mutable_list_outbox()->set_orphans_after(after);
   auto listed = co_await ask(arcs_, number, std::move(query));
-  if (!listed) co_return false;
+  if (!listed) co_return Left();
   const bool none = listed->outbox().empty();
   filled_[number] = none ? 0 : listed->outbox().rbegin()->orphan();
   if (none && after == 0) filled_.erase(number);
   // Blocks come first, while the list is fresh: before feature::kFinalBlockDeath a writer may name one of them again.
-  co_await drop_blocks(number, *listed);
+  const auto cleared = co_await drop_blocks(number, *listed);
   co_await purge_orphans(number, *listed, portions);
   for (const auto& entry : listed->outbox())
     if (entry.orphan() != 0 && entry.named_again()) co_await clean(number, entry.orphan(), portions);
-  co_return std::ranges::count_if(listed->outbox(), [](const auto& entry) { return entry.orphan() != 0; }) >=
-      kOutboxEntriesAtOnce;
+  const auto orphans = std::ranges::count_if(listed->outbox(), [](const auto& entry) { return entry.orphan() != 0; });
+  co_return Left{.blocks = cleared >= kOutboxEntriesAtOnce, .orphans = orphans >= kOutboxEntriesAtOnce};
 }
 
-awaitable<void> Outboxes::drop_blocks(ArcNumber number, const wire::QueryAnswer& listed) {
+awaitable<std::size_t> Outboxes::drop_blocks(ArcNumber number, const wire::QueryAnswer& listed) {
   std::map<ArcNumber, std::pair<std::vector<std::string>, std::vector<std::uint64_t>>> drops;
   std::set<Session> writers;
   wire::Operation cleared;
@@ -100,9 +104,10 @@ awaitable<void> Outboxes::drop_blocks(ArcNumber number, const wire::QueryAnswer&
     drop.first.push_back(entry.block());
     drop.second.push_back(entry.seq());
   }
+  for (const auto session : writers) sessions_.expect(number, session);
   // The change that no longer names a block must be synced before the block is deleted. If a loss of power took that
   // change back, the file would name a block that is gone.
-  if (!drops.empty() && !co_await arcs_.sync(number)) co_return;
+  if (!drops.empty() && !co_await arcs_.sync(number)) co_return 0;
   if (!drops.empty()) trash_.expect_room();
   auto next = drops.begin();
   std::ignore = co_await at_once(runtime_, drops.size(), kDropsAtOnce, [&](std::size_t) -> awaitable<Result<void>> {
@@ -113,14 +118,15 @@ awaitable<void> Outboxes::drop_blocks(ArcNumber number, const wire::QueryAnswer&
     if (deleted) cleared.mutable_clear_outbox()->mutable_seqs()->Add(drop.second.begin(), drop.second.end());
     co_return Result<void>();
   });
-  if (!cleared.has_clear_outbox()) co_return;
+  if (!cleared.has_clear_outbox()) co_return 0;
   for (const auto session : writers) {
     if (sessions_.low_water_mark(session) == 0) continue;
     auto& mark = *cleared.mutable_clear_outbox()->add_marks();
     mark.set_session(session);
     mark.set_number(sessions_.low_water_mark(session));
   }
-  std::ignore = co_await propose_(number, std::move(cleared));
+  const auto count = static_cast<std::size_t>(cleared.clear_outbox().seqs_size());
+  co_return (co_await propose_(number, std::move(cleared))) ? count : 0;
 }
 
 awaitable<void> Outboxes::purge_orphans(ArcNumber number, const wire::QueryAnswer& listed, int& portions) {
@@ -136,7 +142,10 @@ awaitable<void> Outboxes::purge_orphans(ArcNumber number, const wire::QueryAnswe
     }
     // Sessions repeat every kSessionRenewEvery what they have open. After kSessionTtl all have been heard.
     const bool certain = sessions_.listening_since(number) + kSessionTtl <= runtime_.now();
-    const bool due = orphans_.is_due(number, entry.orphan(), runtime_.now());
+    const auto now = runtime_.now();
+    const bool due = orphans_.is_due(number, entry.orphan(), now) &&
+                     orphans_.first_seen(number, entry.orphan()) + news_.orphan_grace() <= now;
+    if (orphans_.first_seen(number, entry.orphan()) == now) news_.announce_orphan(entry.orphan());
     if (!certain || !due) trash_.expect_room();
     if (!certain || !due) continue;
     // An earlier leader may have known that an absent mount has it open.

@@ -22,7 +22,7 @@ namespace chordfs {
 class Outboxes final : public LeaderJob {
  public:
   Outboxes(Runtime& runtime, Arcs& arcs, RingClient& client, SessionWatch& sessions, OpenFiles& open_files,
-           Leases& leases, Trash& trash, Propose propose);
+           Leases& leases, Trash& trash, LeaderNews& news, Propose propose);
 
   void start() override;
   awaitable<void> stop() override;
@@ -38,9 +38,14 @@ class Outboxes final : public LeaderJob {
 
  private:
   awaitable<void> rounds();
-  /// A page of the list, from where the last one ended. True: it was full of orphans.
-  awaitable<bool> go_through(ArcNumber arc, int& portions);
-  awaitable<void> drop_blocks(ArcNumber arc, const wire::QueryAnswer& listed);
+  /// The page was full of these.
+  struct Left {
+    bool blocks = false, orphans = false;
+  };
+  /// A page of the list, from where the last one ended.
+  awaitable<Left> go_through(ArcNumber arc, int& portions);
+  /// Returns how many have left the outbox.
+  awaitable<std::size_t> drop_blocks(ArcNumber arc, const wire::QueryAnswer& listed);
   awaitable<void> purge_orphans(ArcNumber arc, const wire::QueryAnswer& listed, int& portions);
   /// Files of many extents go in portions, so that other requests to the arc do not wait for long. `portions`: how many
   /// are left for this round.
@@ -55,6 +60,7 @@ class Outboxes final : public LeaderJob {
   OpenFiles& open_files_;
   Leases& leases_;
   Trash& trash_;
+  LeaderNews& news_;
   const Propose propose_;
   Orphans orphans_;
   std::map<ArcNumber, std::uint64_t> filled_;  ///< Arcs with a list, and the last orphan in it that was looked at.

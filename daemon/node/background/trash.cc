@@ -85,13 +85,17 @@ void Trash::filled(ArcNumber arc) {
   if (!filled_.contains(arc) || looking_ == arc) look_at(arc);
 }
 
+std::uint64_t Trash::bytes() const {
+  std::uint64_t sum = 0;
+  for (const auto& [arc, usage] : filled_)
+    if (arcs_.leads(arc)) sum += usage.bytes();
+  return sum;
+}
+
 void Trash::add_status(wire::Status& status) const {
   bool any = runtime_.now() < freed_at_ + kFreedWithin;
-  for (const auto& [arc, usage] : filled_) {
-    if (!arcs_.leads(arc)) continue;
-    status.set_trash_bytes(status.trash_bytes() + usage.bytes());
-    any = any || usage.inodes() > 0;
-  }
+  for (const auto& [arc, usage] : filled_) any = any || (usage.inodes() > 0 && arcs_.leads(arc));
+  status.set_trash_bytes(bytes());
   status.set_trash_gives_way(any);
 }
 

@@ -56,6 +56,8 @@ class Trash final : public LeaderJob {
   /// When this node last heard of one.
   Time short_at() const { return short_at_; }
   void add_status(wire::Status& status) const;
+  /// Of the arcs that this node leads.
+  std::uint64_t bytes() const;
 
  private:
   awaitable<void> rounds();

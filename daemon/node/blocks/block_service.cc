@@ -33,6 +33,7 @@ BlockService::BlockService(RingClient& client, Arcs& arcs, BlockStore& store, co
                    },
                .is_fenced = options_.is_fenced,
                .is_nearly_full = [this] { return has_said_nearly_full_ = is_nearly_full(); },
+               .space = [this] { return describe_space(); },
                .changed =
                    [this] {
                      fetcher_.set_spares_writers(roster_.lacks_capacity());
@@ -134,6 +135,17 @@ wire::Roster::Node BlockService::describe_self() {
   self.set_has_failed_disk(
       std::ranges::any_of(disks.all(), [](const BlockDisk* disk) { return disk->failure().has_value(); }));
   return self;
+}
+
+wire::NodeSpace BlockService::describe_space() const {
+  wire::NodeSpace space;
+  space.set_total(arcs_.disk_space().total);
+  space.set_free(arcs_.disk_space().free);
+  space.set_trash_bytes(options_.trash_bytes());
+  wire::BlockStatus blocks;
+  store_.add_status(blocks);
+  *space.mutable_disks() = std::move(*blocks.mutable_disks());
+  return space;
 }
 
 /// A node that is about to hand blocks over needs no other space.

@@ -30,6 +30,7 @@ class BlockService {
     std::function<int()> replicas;
     std::function<bool(const Uuid&)> is_fenced;
     std::function<void()> roster_changed;
+    std::function<std::uint64_t()> trash_bytes;
     BlockPeers::Hooks network;
   };
 
@@ -59,6 +60,7 @@ class BlockService {
   awaitable<Result<Reply>> set_maintenance(wire::MaintenanceRequest request) {
     return roster_keeper_.set_maintenance(std::move(request));
   }
+  Result<Reply> space() const { return roster_keeper_.space(); }
   Result<void> report(wire::PlacementReport report) { return table_keeper_.report(std::move(report)); }
   void receive(const wire::PlacementNews& news);
 
@@ -77,6 +79,7 @@ class BlockService {
 
  private:
   wire::Roster::Node describe_self();
+  wire::NodeSpace describe_space() const;
   bool is_nearly_full() const;
   void count_nodes_on_disk();
   void start_placement();

@@ -15,7 +15,14 @@ constexpr Duration kKeepTablesEvery = 200ms, kTableRetry = 500ms;
 /// Announcements are repeated for nodes that have missed one. A larger ring repeats them less often.
 constexpr Duration kAnnounceEvery = 1s, kAnnouncePausePerNode = 30ms;
 constexpr std::size_t kTablesKeptAtOnce = 64;
+/// Every node fetches each version of a table, and reports on it. So beyond this size a ring batches the changes.
+TUNABLE(int, kNodesWithoutBatching, 12, 2);
+constexpr Duration kBatchingPerNode = 25ms;
 }  // namespace
+
+Duration announce_period(const wire::Roster& roster) {
+  return kAnnounceEvery + roster.nodes_size() * kAnnouncePausePerNode;
+}
 
 TableKeeper::TableKeeper(Runtime& runtime, Arcs& arcs, TableCache& tables, RosterWatch& roster, BlockPeers& peers)
     : runtime_(runtime),
@@ -51,8 +58,7 @@ void TableKeeper::add_status(wire::BlockStatus& status, ArcRange range) const {
 awaitable<void> TableKeeper::run() {
   for (auto announce_at = runtime_.now();; co_await runtime_.sleep(runtime_.jitter(kKeepTablesEvery))) {
     const bool announces_all = runtime_.now() >= announce_at;
-    if (announces_all)
-      announce_at = runtime_.now() + kAnnounceEvery + roster_.known().nodes_size() * kAnnouncePausePerNode;
+    if (announces_all) announce_at = runtime_.now() + announce_period(roster_.known());
     auto to_announce = std::exchange(changed_, {});
     if (announces_all) to_announce.clear();
     for (const auto& [number, arc] : arcs_.parts()) {
@@ -148,6 +154,7 @@ awaitable<Result<void>> TableKeeper::update(ArcPtr arc, Led& led) {
     CO_TRY_VOID(accepted(co_await propose(runtime_, arcs_, arc->number, std::move(operation))));
     CO_TRY_VOID(co_await tables_.fetch(arc->number));
     changed_.push_back(arc->number);
+    led.not_before = runtime_.now() + (std::max(roster.nodes_size() - kNodesWithoutBatching, 0) * kBatchingPerNode);
   }
   led.roster = roster_number;
   co_return Result<void>();

@@ -14,6 +14,9 @@
 
 namespace chordfs {
 
+/// Each leader announces its arcs to all nodes so often.
+Duration announce_period(const wire::Roster& roster);
+
 class TableKeeper {
  public:
   TableKeeper(Runtime& runtime, Arcs& arcs, TableCache& tables, RosterWatch& roster, BlockPeers& peers);

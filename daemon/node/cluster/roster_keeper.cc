@@ -18,6 +18,8 @@ namespace chordfs {
 
 namespace {
 constexpr Duration kRosterStep = 250ms, kReweighAfter = 5s;
+/// The node has missed two heartbeats.
+constexpr Duration kSpaceOutdatedAfter = 7s;
 /// By then every arc has removed the node from its table.
 constexpr Duration kForgottenKeptFor = std::chrono::hours(7 * 24);
 constexpr std::uint64_t kWeightTolerancePercent = 3, kWeightToleranceMin = 1U << 20;
@@ -59,6 +61,7 @@ awaitable<Result<Reply>> RosterKeeper::heartbeat(wire::Heartbeat beat) {
            .period = wire::from_milliseconds(beat.period()),
            .is_nearly_full = beat.is_nearly_full(),
            .has_returned = heard.has_returned || heard.silence >= std::max(kAwayAfter, 3 * heard.period)};
+  if (beat.space().total() > 0) heard.space = beat.space();
   const auto replaces_sender = [&](const auto& node) { return node.replaces() == sender; };
   if (roster_ && std::ranges::any_of(roster_->nodes(), replaces_sender)) not_replaced_.insert(sender);
   for (const auto& other : beat.others())
@@ -108,6 +111,35 @@ awaitable<Result<Reply>> RosterKeeper::set_maintenance(wire::MaintenanceRequest 
   Reply reply;
   *reply.header.mutable_heartbeat() = *roster_;
   co_return reply;
+}
+
+Result<Reply> RosterKeeper::space() const {
+  if (!arcs_.leads(0)) return arcs_.not_owner(0);
+  const Error unknown{Errc::not_supported, "some nodes have not reported their free space yet"};
+  if (!roster_ || term_ != arcs_.find(0)->raft->term()) return unknown;
+  std::vector<wire::Status> nodes;
+  for (const auto& node : roster_->nodes()) {
+    const auto heard = heard_.find(node.peer().node());
+    if (!is_present(node) || heard == heard_.end() || heard->second.silence >= kSpaceOutdatedAfter) continue;
+    const auto& space = heard->second.space;
+    if (!space) return unknown;
+    auto& status = nodes.emplace_back();
+    *status.mutable_peer() = node.peer();
+    status.set_host(node.host());
+    status.set_zone(node.zone());
+    status.set_replicas(roster_->replicas());
+    status.set_disk_total(space->total());
+    status.set_disk_free(space->free());
+    status.set_trash_bytes(space->trash_bytes());
+    status.mutable_blocks()->set_layout(roster_->layout());
+    *status.mutable_blocks()->mutable_disks() = space->disks();
+  }
+  if (nodes.empty()) return unknown;
+  const auto sum = space_of(nodes);
+  Reply reply;
+  reply.header.mutable_ring_space()->set_total(sum.bytes_total);
+  reply.header.mutable_ring_space()->set_free(sum.bytes_free);
+  return reply;
 }
 
 awaitable<void> RosterKeeper::run() {

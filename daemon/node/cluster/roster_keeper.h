@@ -39,6 +39,9 @@ class RosterKeeper {
   /// Returns once the roster has the change. Errors: not_owner, busy, stale, not_found, invalid.
   awaitable<Result<Reply>> set_maintenance(wire::MaintenanceRequest request);
 
+  /// Returns the usable space of the nodes that send heartbeats. Errors: not_owner, not_supported.
+  Result<Reply> space() const;
+
  private:
   struct Heard {
     std::optional<wire::Roster::Node> report;
@@ -46,6 +49,7 @@ class RosterKeeper {
     Duration period{};
     bool is_nearly_full = false;
     bool has_returned = false;  ///< It was away, and the roster does not say so yet.
+    std::optional<wire::NodeSpace> space = {};
   };
 
   awaitable<void> run();

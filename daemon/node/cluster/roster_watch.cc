@@ -11,7 +11,10 @@ namespace chordfs {
 
 namespace {
 constexpr Duration kHeartbeatPeriodMax = 3s, kHeartbeatPauseMin = 100ms, kHeartbeatRetry = 400ms;
-}
+/// `df` shows what heartbeats say, so a node whose free space changes sends them more often, unless the ring is large.
+constexpr Duration kSpaceLookEvery = 400ms, kSpaceLookPerNode = 10ms;
+constexpr std::uint64_t kSpaceToleranceMin = 1U << 20, kSpaceToleranceShare = 100'000;
+}  // namespace
 
 RosterWatch::RosterWatch(RingClient& client, Disk& disk, Duration evict_after, Hooks hooks)
     : client_(client),
@@ -132,9 +135,20 @@ bool RosterWatch::is_up_to_date() {
   return listed != nullptr && listed->state() == beat.self().state() && beat.forgotten().empty();
 }
 
+bool RosterWatch::has_space_changed() const {
+  const auto space = hooks_.space();
+  const auto differs = [&](std::uint64_t one, std::uint64_t other) {
+    return std::max(one, other) - std::min(one, other) >
+           std::max(kSpaceToleranceMin, space.total() / kSpaceToleranceShare);
+  };
+  return differs(space.total(), told_space_.total()) || differs(space.free(), told_space_.free()) ||
+         differs(space.trash_bytes(), told_space_.trash_bytes());
+}
+
 awaitable<void> RosterWatch::send_heartbeat(OneShot<Result<Reply>> done) {
   Request request;
   *request.header.mutable_heartbeat() = next_heartbeat();
+  *request.header.mutable_heartbeat()->mutable_space() = told_space_ = hooks_.space();
   done.set(co_await client_.call_arc(0, std::move(request)));
 }
 
@@ -161,7 +175,12 @@ awaitable<void> RosterWatch::run() {
     co_await runtime.sleep(kHeartbeatPauseMin);
     const auto pause =
         reply && is_up_to_date() && !hooks_.is_nearly_full() ? period_ : std::min(period_, kHeartbeatRetry);
-    if (!is_hurried_) co_await wake_.wait_for(runtime, runtime.jitter(pause - kHeartbeatPauseMin));
+    const auto look_every = std::max<Duration>(kSpaceLookEvery, roster_.nodes_size() * kSpaceLookPerNode);
+    for (const auto until = runtime.now() + runtime.jitter(pause - kHeartbeatPauseMin);
+         !is_hurried_ && runtime.now() < until;) {
+      co_await wake_.wait_for(runtime, std::min(look_every, until - runtime.now()));
+      if (has_space_changed()) break;
+    }
   }
 }
 

@@ -23,6 +23,7 @@ class RosterWatch {
     /// Returns true if `chordfs recover` has given the node up.
     std::function<bool(const Uuid&)> is_fenced;
     std::function<bool()> is_nearly_full;
+    std::function<wire::NodeSpace()> space;
     std::function<void()> changed;
   };
 
@@ -64,6 +65,8 @@ class RosterWatch {
   /// Returns true if the roster has taken in everything that this node has to say.
   bool is_up_to_date();
 
+  bool has_space_changed() const;
+
   std::string key() const;
   awaitable<void> save();
 
@@ -78,6 +81,7 @@ class RosterWatch {
   std::uint64_t highest_ = 0, saved_ = 0;
   std::map<std::string, wire::Peer> mentioned_;
   std::set<std::string> to_forget_;
+  wire::NodeSpace told_space_;
   bool is_hurried_ = false;
   Signal wake_;
   AdaptiveTimeout timeout_{3s, 60s};

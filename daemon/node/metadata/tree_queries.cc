@@ -66,6 +66,7 @@ awaitable<Result<Reply>> TreeService::query(wire::ArcQuery request, Duration wit
   // Registered before it is read: a purge that comes between sees that the inode is open.
   if (request.query().get_inode().open() && request.session() != 0)
     open_files_.opened(arc, request.query().get_inode().ino(), request.session(), runtime_.now());
+  if (request.query().get_sum().watch()) leases_.watch_quota(request.lease(), request.query().get_sum().dir());
   auto until = runtime_.now() + within;
   // While the file changes, the answer would come without a lease.
   std::optional<InodeQueue::Ticket> ticket;
@@ -136,7 +137,7 @@ void TreeService::grant(const wire::ArcQuery& asked, const Leases::Mark& mark, w
     inos.push_back(query.get_inode().ino());
   else if (query.has_read_dir() && error == Errc::ok)
     inos.push_back(query.read_dir().dir());
-  else
+  else if (!query.get_sum().watch())
     return;
   if (answer.has_attr()) inos.push_back(answer.attr().ino());
   for (const auto& entry : answer.entries())

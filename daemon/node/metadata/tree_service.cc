@@ -59,11 +59,12 @@ TreeService::TreeService(Runtime& runtime, Arcs& arcs, RingClient& client, Setti
       locks_(runtime, arcs),
       leases_(runtime, arcs, client, open_files_),
       transactions_(runtime, arcs, client, proposer()),
-      sessions_(runtime, arcs, client, chores_, open_files_, locks_, settings, proposer()),
+      news_(client, arcs, options.news),
+      sessions_(runtime, arcs, client, chores_, open_files_, locks_, settings, news_, proposer()),
       revoker_(runtime, arcs, sessions_, settings, locks_, proposer()),
       owners_(client),
       trash_(runtime, arcs, settings, clock, options.trash, proposer()),
-      outboxes_(runtime, arcs, client, sessions_, open_files_, leases_, trash_, proposer()),
+      outboxes_(runtime, arcs, client, sessions_, open_files_, leases_, trash_, news_, proposer()),
       splitter_(runtime, arcs, client, options.entries_max, changer()),
       sums_(runtime, arcs, client, proposer()),
       name_walk_(runtime, arcs, client, proposer(), changer()),
@@ -134,11 +135,18 @@ awaitable<Result<wire::Answer>> TreeService::propose(ArcNumber arc, wire::Operat
   // These change how much is in the trash, which `df` shows.
   const bool moves_orphans = operation.has_purge() || std::ranges::any_of(operation.execute().steps(), revives);
   std::vector<wire::EndWriting> ends;
-  for (const auto& step : operation.execute().steps())
+  std::vector<std::uint64_t> limited, asked_for_room;
+  for (const auto& step : operation.execute().steps()) {
     if (step.has_end_writing() && queue_.is_in_use(step.end_writing().ino())) ends.push_back(step.end_writing());
+    if (step.has_set_quota()) limited.push_back(step.set_quota().dir());
+    if (step.has_set_ceiling()) asked_for_room.push_back(step.set_ceiling().dir());
+  }
   operation.set_now(clock_.now());
   auto answer = co_await chordfs::propose(runtime_, arcs_, arc, std::move(operation), within);
   if (answer && answer->error() == 0) note_writers(*answer, ends);
+  for (const auto dir : limited) leases_.recall_grants(dir);
+  if (answer && answer->grant().is_short())
+    for (const auto dir : asked_for_room) leases_.recall_grants(dir);
   if (prepares && answer.code() == Errc::timed_out) transactions_.unanswered(arc);
   // Also without an answer: the operation may have happened, and have filled the outbox.
   if (!answer || answer->pending_outbox()) outboxes_.expect(arc);
@@ -147,6 +155,7 @@ awaitable<Result<wire::Answer>> TreeService::propose(ArcNumber arc, wire::Operat
   if (answer && answer->filled_trash()) trash_.filled(arc);
   if (moves_orphans) trash_.look_at(arc);
   if (puts_settings) settings_.look();
+  if (closed != 0) news_.announce_session(closed);
   co_return answer;
 }
 
@@ -398,6 +407,8 @@ awaitable<Result<Reply>> TreeService::assert_opens(wire::AssertOpens request, Du
   }
   for (auto ino : request.inos()) open_files_.opened(arc, ino, session, runtime_.now());
   Reply reply;
+  if (client_.arc_of_ino(session) == arc && !request.transient() && news_.is_on())
+    *reply.header.mutable_orphans() = news_.orphans();
   if (!request.has_locks()) co_return reply;
   CO_TRY_VOID(revoker_.renew(arc, session));
   wire::Query query;

@@ -42,6 +42,7 @@ class TreeService {
     std::uint64_t entries_max = kEntriesMax;  ///< A directory with more of them in one arc is split.
     Duration trim_every{};
     Trash::Options trash;
+    LeaderNews::Hooks news;
   };
   TreeService(Runtime& runtime, Arcs& arcs, RingClient& client, SettingsWatch& settings, RingClock& clock,
               const Options& options);
@@ -63,6 +64,7 @@ class TreeService {
   /// Its steps, and whether answers have to wait for it.
   CutGate& cut_gate() { return gate_; }
   Trash& trash() { return trash_; }
+  LeaderNews& news() { return news_; }
   void settings_changed();
 
   /// What graphs show of the mounts whose sessions have their arcs here.
@@ -166,6 +168,7 @@ class TreeService {
   Leases leases_;
   InodeQueue queue_{runtime_};
   Transactions transactions_;
+  LeaderNews news_;
   SessionWatch sessions_;
   LockRevoker revoker_;
   SessionOwners owners_;
@@ -179,8 +182,8 @@ class TreeService {
   SnapshotTaker taker_;
   Trimmer trimmer_;
   /// A job may use those before it, so they are stopped in reverse order.
-  const std::array<LeaderJob*, 10> jobs_{&transactions_, &splitter_, &outboxes_,  &sessions_, &revoker_,
-                                         &trash_,        &sums_,     &name_walk_, &taker_,    &trimmer_};
+  const std::array<LeaderJob*, 11> jobs_{&news_,  &transactions_, &splitter_,  &outboxes_, &sessions_, &revoker_,
+                                         &trash_, &sums_,         &name_walk_, &taker_,    &trimmer_};
   TaskGroup tasks_;
 };
 

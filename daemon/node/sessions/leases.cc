@@ -335,6 +335,24 @@ std::uint64_t Leases::ask_back(Holder& holder, std::uint64_t ino, bool writing) 
   return recalls_;
 }
 
+// ---- Quota grants ----
+
+void Leases::watch_quota(Incarnation incarnation, std::uint64_t dir) {
+  const auto found = holders_.find(incarnation);
+  if (found == holders_.end()) return;
+  auto& holder = *found->second;
+  holder.quotas.insert(dir);
+  holder.full = holder.full || holder.quotas.size() > kLeasesMax;
+}
+
+void Leases::recall_grants(std::uint64_t dir) {
+  for (const auto& [incarnation, holder] : holders_) {
+    if (holder->quotas.erase(dir) == 0) continue;
+    REACHED("quota grant is recalled");
+    ask_back(*holder, kQuotaGrants, false);
+  }
+}
+
 // ---- Writers ----
 
 bool Leases::writer_is_done(const wire::Attr& file) {

@@ -132,6 +132,11 @@ class Leases {
   /// Asks all mounts with leases here to flush. Returns when each has, or has been silent for `silence`, or at `until`.
   awaitable<void> have_all_sent(Time until, Duration silence);
 
+  /// The next recall_grants() of the directory goes to this mount.
+  void watch_quota(Incarnation incarnation, std::uint64_t dir);
+  /// Tells the mounts that watch the directory's quota to look at it. Nobody waits for them.
+  void recall_grants(std::uint64_t dir);
+
   /// The term in which this node leads the arc. 0: it does not.
   std::uint64_t term_of(ArcNumber arc) const;
 
@@ -159,6 +164,7 @@ class Leases {
     std::uint64_t told = 0;                       ///< The last recall that it has heard of.
     std::map<std::uint64_t, std::uint64_t> inos;  ///< By inode: the number of the grant.
     std::map<std::uint64_t, Recall> recalled;     ///< By inode, until the mount has let go.
+    std::set<std::uint64_t> quotas;
     Signal news;
   };
   struct ArcState {

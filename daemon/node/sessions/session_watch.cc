@@ -6,6 +6,7 @@
 
 #include "proto/base/at_end.h"
 #include "proto/base/reached.h"
+#include "proto/base/tunable.h"
 #include "proto/wire/features.h"
 #include "proto/wire/settings.h"
 
@@ -15,12 +16,17 @@ namespace {
 constexpr Duration kWatchEvery = 500ms;
 /// How often all sessions of one arc are looked at.
 constexpr Duration kSessionsEvery = 5s;
+/// An arc or a session counts as at work for so long after a change.
+constexpr Duration kAtWorkFor = 15s;
+/// In case that news was lost, idle ones are looked at so often.
+TUNABLE(int, kIdleSessionSeconds, 600, 5);
 /// How often a session's home is asked about it while others wait for what the session holds.
 constexpr Duration kDoubtEvery = 1s;
 }  // namespace
 
 SessionWatch::SessionWatch(Runtime& runtime, Arcs& arcs, RingClient& client, const Chores& chores,
-                           OpenFiles& open_files, LockService& locks, const SettingsWatch& settings, Propose propose)
+                           OpenFiles& open_files, LockService& locks, const SettingsWatch& settings, LeaderNews& news,
+                           Propose propose)
     : runtime_(runtime),
       arcs_(arcs),
       client_(client),
@@ -28,6 +34,7 @@ SessionWatch::SessionWatch(Runtime& runtime, Arcs& arcs, RingClient& client, con
       open_files_(open_files),
       locks_(locks),
       settings_(settings),
+      news_(news),
       propose_(std::move(propose)),
       tasks_(runtime) {}
 
@@ -44,7 +51,15 @@ awaitable<void> SessionWatch::look_for_sessions(ArcNumber arc) {
   wire::Query query;
   query.mutable_list_sessions();
   auto listed = co_await ask(arcs_, arc, std::move(query));
-  if (listed && listed->sessions_size() > 0) watched_[arc] = runtime_.now();
+  if (!listed || listed->sessions_size() > 0) expect(arc);
+}
+
+void SessionWatch::expect(ArcNumber arc, Session session) {
+  const auto now = runtime_.now();
+  const auto [watched, is_new] = watched_.try_emplace(arc);
+  if (is_new) watched->second.looked = now;
+  watched->second.changes_until = now + kAtWorkFor;
+  if (session != 0) heard_[session].works_until = now + kAtWorkFor;
 }
 
 Time SessionWatch::listening_since(ArcNumber number) const {
@@ -57,6 +72,10 @@ void SessionWatch::tick() {
   const auto now = runtime_.now();
   known_.expire(now, session_timeout(settings_.known()) + kSessionTtl);
   std::erase_if(marks_, [now](const auto& one) { return one.second.heard + kSessionTtl < now; });
+  for (auto& [session, heard] : heard_) heard.has_news = heard.has_news || news_.concerns(session, heard.asked);
+  std::erase_if(heard_, [now](const auto& one) {
+    return one.second.asked < now - 1s * kIdleSessionSeconds && one.second.works_until < now;
+  });
   std::erase_if(probes_, [now](const auto& one) { return one.second.expires <= now; });
 }
 
@@ -80,7 +99,7 @@ bool SessionWatch::is_verified(ArcNumber arc, Session session) const {
 awaitable<Result<void>> SessionWatch::verify(ArcNumber arc, Session session) {
   const auto home = client_.arc_of_ino(session);
   if (home >= client_.arcs().count()) co_return Error{Errc::bad_message, "no such session"};
-  expect(arc);
+  expect(arc, session);
   if (is_verified(arc, session)) co_return Result<void>();
   CO_TRY(const auto state, co_await state_of(session));
   if (!state.session_open()) co_return Error{Errc::session_closed, "the session has expired"};
@@ -175,28 +194,64 @@ void SessionWatch::end_silent_grants(Session session, wire::Part& part) {
 awaitable<void> SessionWatch::rounds() {
   for (;;) {
     co_await runtime_.sleep(runtime_.jitter(kWatchEvery));
-    for (const auto& [arc, when] : std::map(watched_)) {
-      if (!arcs_.leads(arc)) {
-        watched_.erase(arc);
-      } else if (when + kSessionsEvery <= runtime_.now()) {
-        watched_[arc] = runtime_.now();
-        co_await look_at_all(arc);
-      }
+    std::erase_if(watched_, [this](const auto& one) { return !arcs_.leads(one.first); });
+    std::vector<ArcNumber> due;
+    for (auto& [arc, watched] : watched_) {
+      if (runtime_.now() < watched.looked + kSessionsEvery) continue;
+      watched.looked = runtime_.now();
+      due.push_back(arc);
+    }
+    for (const auto arc : due) co_await look_at_all(arc);
+  }
+}
+
+bool SessionWatch::is_known(ArcNumber arc, Session session) {
+  const auto found = heard_.find(session);
+  if (found == heard_.end() || !found->second.is_open || found->second.has_news) return false;
+  const auto& heard = found->second;
+  // A silent mount may have returned, and got a quota grant from the arc's former leader.
+  if (heard.is_silent && heard.asked < listening_since(arc)) return false;
+  const bool is_idle = news_.is_on() && heard.works_until < heard.asked;
+  return heard.asked > runtime_.now() - (is_idle ? 1s * kIdleSessionSeconds : kSessionsEvery - 2 * kWatchEvery);
+}
+
+awaitable<void> SessionWatch::look_at_all(ArcNumber arc) {
+  auto watched = watched_.find(arc);
+  if (watched == watched_.end()) co_return;
+  if (const auto now = runtime_.now();
+      watched->second.listed < std::max(watched->second.changes_until, now - 1s * kIdleSessionSeconds)) {
+    wire::Query query;
+    query.mutable_list_sessions();
+    const auto listed = co_await ask(arcs_, arc, std::move(query));
+    watched = watched_.find(arc);
+    if (!listed || watched == watched_.end()) co_return;
+    watched->second.listed = now;
+    watched->second.sessions.assign(listed->sessions().begin(), listed->sessions().end());
+    if (listed->sessions().empty() && watched->second.changes_until < now) {
+      watched_.erase(watched);
+      co_return;
+    }
+  }
+  // A home that does not answer would hold up the round once for each of its sessions.
+  std::set<ArcNumber> unavailable;
+  for (const auto session : std::vector(watched->second.sessions)) {
+    const auto home = client_.arc_of_ino(session);
+    if (home == arc && silence(session) < kSessionTtl) {
+      if (const auto silent = silent_[arc].find(session); silent != silent_[arc].end()) silent->second.asked = {};
+    } else if (home != arc && is_known(arc, session)) {
+      note_silence(arc, session);
+    } else if (!unavailable.contains(home)) {
+      if (home == arc && silence(session) < kSessionTtl + 2 * kSessionsEvery) news_.announce_session(session);
+      const auto asked = runtime_.now();
+      if (!co_await fence_if_closed(arc, session) && heard_[session].asked < asked) unavailable.insert(home);
     }
   }
 }
 
-awaitable<void> SessionWatch::look_at_all(ArcNumber arc) {
-  wire::Query query;
-  query.mutable_list_sessions();
-  auto listed = co_await ask(arcs_, arc, std::move(query));
-  if (!listed) co_return;
-  if (listed->sessions().empty()) watched_.erase(arc);
-  for (auto session : listed->sessions())
-    if (client_.arc_of_ino(session) != arc || silence(session) >= kSessionTtl)
-      co_await fence_if_closed(arc, session);
-    else if (const auto silent = silent_[arc].find(session); silent != silent_[arc].end())
-      silent->second.asked = {};
+void SessionWatch::note_silence(ArcNumber arc, Session session) {
+  const auto& heard = heard_[session];
+  if (heard.is_silent || silent_[arc].contains(session))
+    silent_[arc][session].asked = heard.is_silent ? heard.asked : Time{};
 }
 
 awaitable<void> SessionWatch::close_if_expired(ArcNumber arc, Session session) {
@@ -218,30 +273,33 @@ awaitable<void> SessionWatch::close_if_expired(ArcNumber arc, Session session) {
 awaitable<Result<wire::QueryAnswer>> SessionWatch::state_of(Session session) {
   wire::Query query;
   query.mutable_session_state()->set_session(session);
+  const auto asked = runtime_.now();
   CO_TRY(auto state, co_await client_.query(client_.arc_of_ino(session), std::move(query)));
+  if (auto& heard = heard_[session]; heard.asked <= asked)
+    heard = {asked, heard.works_until, state.session_open(), state.session_silent(), news_.concerns(session, asked)};
   note_low_water_mark(session, state.low_water_mark());
   co_return state;
 }
 
 awaitable<bool> SessionWatch::fence_if_closed(ArcNumber arc, Session session) {
-  const auto asked = runtime_.now();
   const auto state = co_await state_of(session);
   if (!state) co_return false;
   REACHED_IF(state->session_silent(), "silent session stays open");
-  if (state->session_silent() || silent_[arc].contains(session))
-    silent_[arc][session].asked = state->session_silent() ? asked : Time{};
-  if (!state->session_open()) co_await fence(arc, session);
+  note_silence(arc, session);
+  if (!state->session_open()) co_await fence(arc, session, state->closed_sessions());
   co_return !state->session_open();
 }
 
-awaitable<void> SessionWatch::fence(ArcNumber arc, Session session) {
+awaitable<void> SessionWatch::fence(ArcNumber arc, Session session, wire::ClosedSessions closed) {
   wire::Operation fence;
+  if (closed.below() != 0) *fence.mutable_fence_session()->mutable_closed() = std::move(closed);
   fence.mutable_fence_session()->set_session(session);
   known_.drop(arc, session);
   silent_[arc].erase(session);
   open_files_.drop(arc, session);
   std::ignore = co_await propose_(arc, std::move(fence));  // If that fails, the next round does it.
   locks_.ended(arc, session);
+  expect(arc);
 }
 
 }  // namespace chordfs

@@ -4,9 +4,10 @@
 // The home of a session is the arc that its number lies in. There the mount says every few seconds that it lives.
 // After kSessionTtl of silence the session of a command, or of a mount that was mounted again, is closed. That of a
 // mount stays open until the ring's session timeout, as with a courteous NFSv4 server: it loses only its quota grants,
-// and the locks that others want (lock_revoker.h). Any other arc in which the session did something asks its home now
-// and then, and fences the session once it is closed: nothing of it can commit in that arc any more, and what it held
-// there is free.
+// and the locks that others want (lock_revoker.h). Any other arc in which the session did something fences it once it
+// is closed: nothing of it can commit in that arc any more, and what it held there is free. The leader asks the home
+// every few seconds about a session that is at work. About an idle one it asks when there is news (leader_news.h), and
+// every ten minutes.
 //
 // Owner: TreeService. Thread: the Runtime's. start(), and stop() before destruction. Errors stay inside, but for
 // verify(): what failed is tried again in the next round.
@@ -14,8 +15,10 @@
 #include <map>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "daemon/arc/arcs.h"
+#include "daemon/node/sessions/leader_news.h"
 #include "daemon/node/sessions/lock_service.h"
 #include "daemon/node/shared/chores.h"
 #include "daemon/node/shared/leader_job.h"
@@ -30,7 +33,7 @@ class SessionWatch final : public LeaderJob {
  public:
   /// What a fenced session had is removed from `open_files` and `locks`.
   SessionWatch(Runtime& runtime, Arcs& arcs, RingClient& client, const Chores& chores, OpenFiles& open_files,
-               LockService& locks, const SettingsWatch& settings, Propose propose);
+               LockService& locks, const SettingsWatch& settings, LeaderNews& news, Propose propose);
 
   void start() override;
   awaitable<void> stop() override;
@@ -40,11 +43,12 @@ class SessionWatch final : public LeaderJob {
     known_.drop(arc);
     silent_.erase(arc);
     absences_checked_.erase(arc);
+    watched_.erase(arc);
   }
   /// Looks whether the arc has any sessions, which are then watched.
   awaitable<void> look_for_sessions(ArcNumber arc);
   /// A session begins, ends or does something in the arc.
-  void expect(ArcNumber arc) { watched_.try_emplace(arc, runtime_.now()); }
+  void expect(ArcNumber arc, Session session = 0);
   /// The mount of a session whose home is led here lives: it said so at that time.
   void heard(Session session, Time at, bool is_transient) { known_.heard(session, at, is_transient); }
   /// How many of these mounts live.
@@ -95,7 +99,24 @@ class SessionWatch final : public LeaderJob {
     Time granted = Time::min();  ///< Then it asked for a quota grant here.
   };
 
+  struct Watched {
+    Time looked{}, listed = Time::min();
+    Time changes_until{};  ///< The list may change until then.
+    std::vector<Session> sessions;
+  };
+
+  /// What a session's home has said last, for all arcs that this node leads.
+  struct Heard {
+    Time asked = Time::min();
+    Time works_until{};
+    bool is_open = true, is_silent = false;
+    bool has_news = false;
+  };
+
   awaitable<void> rounds();
+  /// Returns true if the last answer of the session's home still holds for the arc.
+  bool is_known(ArcNumber arc, Session session);
+  void note_silence(ArcNumber arc, Session session);
   awaitable<void> look_at_all(ArcNumber arc);
   /// Asks the session's home.
   awaitable<Result<wire::QueryAnswer>> state_of(Session session);
@@ -104,7 +125,7 @@ class SessionWatch final : public LeaderJob {
   awaitable<void> probe(Session session);
   awaitable<void> fence_in_doubt(ArcNumber arc, Session session);
   awaitable<void> close_if_expired(ArcNumber arc, Session session);
-  awaitable<void> fence(ArcNumber arc, Session session);
+  awaitable<void> fence(ArcNumber arc, Session session, wire::ClosedSessions closed = {});
 
   Runtime& runtime_;
   Arcs& arcs_;
@@ -113,9 +134,11 @@ class SessionWatch final : public LeaderJob {
   OpenFiles& open_files_;
   LockService& locks_;
   const SettingsWatch& settings_;
+  LeaderNews& news_;
   const Propose propose_;
   KnownSessions known_;
-  std::map<ArcNumber, Time> watched_;                      ///< Arcs with sessions, and when those were last looked at.
+  std::map<ArcNumber, Watched> watched_;  ///< Arcs with sessions.
+  std::map<Session, Heard> heard_;
   std::map<std::pair<ArcNumber, Session>, Time> doubted_;  ///< When each was last asked about.
   std::map<Session, Probe> probes_;
   std::set<Session> closing_;

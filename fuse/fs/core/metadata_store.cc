@@ -127,6 +127,7 @@ awaitable<Result<wire::Answer>> MetadataStore::send(const wire::Transaction& tra
 }
 
 awaitable<Result<void>> MetadataStore::settle_own_changes() {
+  const auto turn = co_await settling_.acquire();
   if (unsettled_.empty()) co_return Result<void>();
   auto arcs = std::exchange(unsettled_, {});
   auto done = co_await delegations_.flush();

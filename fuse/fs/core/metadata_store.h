@@ -101,6 +101,7 @@ class MetadataStore {
   Delegations& delegations_;
   Snapshots snapshots_;
   std::set<ArcNumber> unsettled_;  ///< This mount has changed these arcs since settle_own_changes().
+  Semaphore settling_{1};
 };
 
 }  // namespace chordfs::fs

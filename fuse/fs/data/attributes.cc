@@ -317,7 +317,11 @@ awaitable<Result<std::vector<DirectoryEntry>>> Attributes::read_directory(Ino di
 awaitable<Result<Usage>> Attributes::usage(SlowNodes slow) {
   auto turn = co_await asking_usage_.acquire();
   if (usage_at_ && core_.runtime().now() - *usage_at_ < kUsageAge && usage_with_ >= slow) co_return usage_;
-  const auto walk = [&] { return slow == SlowNodes::counted ? core_.client.walk() : core_.client.quick_walk(); };
+  const auto walk = [&]() -> awaitable<Result<RingSpace>> {
+    if (slow == SlowNodes::left_out) co_return co_await core_.client.recent_space();
+    CO_TRY(const auto nodes, co_await core_.client.walk());
+    co_return space_of(nodes);
+  };
   auto walked = co_await walk();
   // A walk makes one attempt. A query waits until the ring is back.
   if (!walked && core_.client.timeout() > 0s) {
@@ -326,8 +330,7 @@ awaitable<Result<Usage>> Attributes::usage(SlowNodes slow) {
     CO_TRY_VOID(co_await core_.client.query(0, std::move(query)));
     walked = co_await walk();
   }
-  CO_TRY(const auto nodes, std::move(walked));
-  const auto space = space_of(nodes);
+  CO_TRY(const auto space, std::move(walked));
   Usage sum{.bytes_total = space.bytes_total, .bytes_free = space.bytes_free, .inodes = space.inodes};
   usage_ = sum;
   usage_with_ = slow;

@@ -13,7 +13,8 @@
 namespace chordfs::fs {
 
 namespace {
-/// How often an account looks whether other mounts need room.
+/// How often an account looks whether other mounts need room. That takes a message only after a recall, or without a
+/// lease.
 constexpr Duration kAccountLookEvery = 300ms;
 constexpr Duration kAccountIdleFor = 10s;
 /// After a demand a mount takes only what each call needs, until all mounts have looked and the waiter has asked again.
@@ -53,6 +54,8 @@ struct Quotas::Account {
   wire::Amount in_calls;   ///< Of that, by calls that have not ended.
   std::set<Ino> written;   ///< Files that may have some of it unsent.
   std::uint64_t demands = 0;
+  /// While the lease with this stamp holds and Quotas::recalls_ has this value, nobody has made a demand.
+  std::uint64_t stamp = 0, recalls = 0;
   bool used_since_grant = false;
   Time used{};
   Time refused_until{};
@@ -280,11 +283,11 @@ awaitable<Result<void>> Quotas::wait_for_room(std::shared_ptr<Account> account, 
     REACHED("quota refuses again without settling");
     co_return refusal;
   }
-  for (bool was_full = false;;) {
+  for (bool was_full = false, was_short = false;; was_short = true) {
     {
       auto turn = co_await account->turn.acquire();
       if (has_room(*account, amount)) co_return Result<void>();
-      CO_TRY(const auto grant, co_await ask(*account, {.needs = amount}));
+      CO_TRY(const auto grant, co_await ask(*account, {.needs = amount, .settles_ring = was_short}));
       if (!grant.is_short()) co_return Result<void>();
       // An outage of this mount is no reason to give up on the others.
       if (std::exchange(tenure, core_.session.tenure()) != core_.session.tenure())
@@ -300,12 +303,15 @@ awaitable<Result<void>> Quotas::wait_for_room(std::shared_ptr<Account> account, 
 }
 
 /// Afterwards the directory's sum has what calls had added that were over before.
-awaitable<Result<void>> Quotas::settle(Account& account) {
+awaitable<Result<void>> Quotas::settle(Account& account, bool whole_ring) {
   const auto over = account.unsettled - account.in_calls;
   auto written = std::exchange(account.written, {});
   // What is unsent from before the quota, or from an earlier process of this mount, was never charged.
   auto done = co_await writes_.send_all(account.tenure == 0 ? nullptr : &written);
-  if (done && !planted(Defect::ceiling_lowered_unsettled)) done = co_await settle_sums(core_.client);
+  // It is not known which arcs an earlier process has changed.
+  whole_ring = whole_ring || (account.tenure == 0 && core_.memos.generation() > 0);
+  if (done && !planted(Defect::ceiling_lowered_unsettled))
+    done = co_await (whole_ring ? settle_sums(core_.client) : core_.metadata.settle_own_changes());
   REACHED_IF(!done, "quota cannot settle");
   if (done)
     account.unsettled = account.unsettled - over;
@@ -320,7 +326,7 @@ awaitable<Result<wire::Grant>> Quotas::ask(Account& account, Asking asking) {
   const auto kept = [&](std::int64_t left) { return goes_on ? std::max<std::int64_t>(left, 0) : 0; };
   account.left = wire::amount_of(kept(account.left.bytes()), kept(account.left.files()));
   const bool is_fresh = account.tenure == 0 && core_.dirty.bytes() == 0 && core_.memos.generation() == 0;
-  if (!is_fresh) CO_TRY_VOID(co_await settle(account));
+  if (!is_fresh) CO_TRY_VOID(co_await settle(account, asking.settles_ring));
   wire::Step step;
   auto& ceiling = *step.mutable_set_ceiling();
   ceiling.set_dir(account.dir);
@@ -347,8 +353,11 @@ awaitable<bool> Quotas::look_after(Account& account) {
     return account.waiting == 0 && is_zero(account.in_calls) && core_.runtime().now() >= account.used + kAccountIdleFor;
   };
   const auto seen = account.demands;
-  const auto sum =
-      account.is_half_used() || is_idle() ? std::nullopt : std::optional(co_await read_sum(core_.client, account.dir));
+  const auto recalls = recalls_;
+  std::optional<Result<wire::QueryAnswer>> sum;
+  if (!account.is_half_used() && !is_idle() &&
+      (account.recalls != recalls || !core_.client.holds(core_.client.arc_of_ino(account.dir), account.stamp)))
+    sum = co_await read_sum(core_.client, account.dir, Watch::yes);
   auto turn = co_await account.turn.acquire();
   if (is_idle()) {
     REACHED("idle quota grant is returned");
@@ -357,6 +366,10 @@ awaitable<bool> Quotas::look_after(Account& account) {
   }
   const bool demanded = sum && *sum && seen == account.demands &&
                         ((*sum)->demands() != seen || (*sum)->inode().attr().quota() != account.limit);
+  if (sum) {
+    account.stamp = *sum && seen == account.demands && !demanded ? (*sum)->lease() : 0;
+    account.recalls = recalls;
+  }
   REACHED_IF(demanded, "quota grant is returned on demand");
   if (demanded && (*sum)->inode().attr().quota() == account.limit)
     account.yields_until = core_.runtime().now() + kYieldFor;

@@ -77,6 +77,8 @@ class Quotas {
   awaitable<Result<Charge>> charge_copy(std::shared_ptr<InodeState> file, RangeSet::Range range, RangeSet data);
   /// The inode, and all below it, will lie in `to`. `from`: where it lies; 0: it may count nowhere yet.
   awaitable<Result<Charge>> charge_move(Ino ino, Ino from, Ino to);
+  /// A leader wants the accounts to look at their quotas.
+  void recalled() { ++recalls_; }
   /// This mount has moved the directory.
   void moved(Ino dir) { ways_.erase(dir); }
   /// The directory itself and those above it, as far as they have quotas.
@@ -91,7 +93,8 @@ class Quotas {
   /// What to ask the arc for.
   struct Asking {
     wire::Amount needs;
-    bool keeps_left = false;  ///< Programs go on with what is left meanwhile.
+    bool keeps_left = false;    ///< Programs go on with what is left meanwhile.
+    bool settles_ring = false;  ///< What other mounts have removed counts too.
   };
 
   enum class Need { upper_bound, exact };
@@ -106,7 +109,7 @@ class Quotas {
   awaitable<Result<void>> try_for_room(std::shared_ptr<Account> account, wire::Amount amount);
   /// The caller has the account's turn.
   awaitable<Result<wire::Grant>> ask(Account& account, Asking asking);
-  awaitable<Result<void>> settle(Account& account);
+  awaitable<Result<void>> settle(Account& account, bool whole_ring);
   awaitable<void> watch(std::shared_ptr<Account> account);
   /// False: the account is closed.
   awaitable<bool> look_after(Account& account);
@@ -115,6 +118,7 @@ class Quotas {
   WriteBehind& writes_;
   Lru<Ino, Way> ways_{core_.sizes.directories};
   std::map<Ino, std::shared_ptr<Account>> accounts_;
+  std::uint64_t recalls_ = 0;
 };
 
 }  // namespace chordfs::fs

@@ -18,7 +18,8 @@ namespace chordfs::mount {
 
 namespace {
 constexpr std::uint32_t kOrphansPerPage = 500;
-}
+constexpr Duration kNewsOverdueAfter = kSessionRenewEvery + 1s;
+}  // namespace
 
 KernelInodes::KernelInodes(Client& client, fs::Memos& memos)
     : client_(client),
@@ -36,10 +37,14 @@ KernelInodes::KernelInodes(Client& client, fs::Memos& memos)
 void KernelInodes::start(Remove remove, Knows knows) {
   remove_ = std::move(remove);
   knows_ = std::move(knows);
+  news_at_ = client_.runtime().now();
+  if (!inherited_arcs_.empty()) polls_until_ = news_at_ + kLookForOrphansEvery + 1s;
+  client_.watch_orphans([this](const wire::LeaderNews& news) { hear_of(news); });
   tasks_.spawn("look for orphans", look_for_orphans());
 }
 
 awaitable<void> KernelInodes::stop() {
+  client_.watch_orphans(nullptr);
   tasks_.stop();
   co_await tasks_.join();
 }
@@ -137,30 +142,44 @@ void KernelInodes::exchanged(const KnownName& one, const KnownName& other) {
 
 // ---- What has lost its last name ----
 
+void KernelInodes::hear_of(const wire::LeaderNews& news) {
+  const auto now = client_.runtime().now();
+  if (now > std::exchange(news_at_, now) + kNewsOverdueAfter) polls_until_ = now + kLookForOrphansEvery + 1s;
+  for (const auto ino : news.orphans())
+    if (const auto arc = client_.arc_of_ino(ino); refers_to(ino) || inherited_arcs_.contains(arc)) poll(arc);
+  for (const auto arc : news.orphan_arcs())
+    if (arc < in_arc_.size()) poll(arc);
+}
+
+void KernelInodes::poll(ArcNumber arc) {
+  if ((in_arc_[arc] > 0 || inherited_arcs_.contains(arc)) && looking_.insert(arc).second)
+    tasks_.spawn("look for orphans of an arc", look_for_orphans(arc));
+}
+
 awaitable<void> KernelInodes::look_for_orphans() {
-  for (;;) {
-    std::vector<ArcNumber> arcs;
-    for (ArcNumber arc = 0; arc < in_arc_.size(); ++arc)
-      if (in_arc_[arc] > 0 || inherited_arcs_.contains(arc)) arcs.push_back(arc);
-    // One arc after the other, so that a node that leads many is not asked about all of them at once.
-    const auto pause = kLookForOrphansEvery / std::max<std::size_t>(arcs.size(), 1);
-    if (arcs.empty()) co_await client_.runtime().sleep(pause);
-    for (auto arc : arcs) {
-      co_await client_.runtime().sleep(pause);
-      if (looking_.insert(arc).second) tasks_.spawn("look for orphans of an arc", look_for_orphans(arc));
-    }
+  auto& runtime = client_.runtime();
+  // Arcs take turns, so that a node that leads many is not asked about all of them at once.
+  for (std::size_t step = 0;; step = (step + 1) % kSteps) {
+    co_await runtime.sleep(kLookForOrphansEvery / kSteps);
+    if (runtime.now() > news_at_ + kNewsOverdueAfter || runtime.now() < polls_until_)
+      for (auto arc = step; arc < in_arc_.size(); arc += kSteps) poll(static_cast<ArcNumber>(arc));
+    for (const auto arc : std::exchange(to_ask_again_.at(step), {})) poll(arc);
   }
 }
 
 awaitable<void> KernelInodes::look_for_orphans(ArcNumber arc) {
   const AtEnd looked([this, arc] { looking_.erase(arc); });
+  const auto ask_again = [&] { to_ask_again_.at(arc % kSteps).insert(arc); };
   std::vector<Ino> orphans;
   for (std::uint64_t after = 0;;) {
     wire::Query query;
     query.mutable_list_outbox()->set_entries_max(kOrphansPerPage);
     query.mutable_list_outbox()->set_orphans_after(after);
     auto listed = co_await client_.query(arc, std::move(query));
-    if (!listed) break;
+    if (!listed) {
+      ask_again();
+      break;
+    }
     const auto last = after;
     for (const auto& entry : listed->outbox()) {
       after = std::max(after, entry.orphan());
@@ -173,7 +192,9 @@ awaitable<void> KernelInodes::look_for_orphans(ArcNumber arc) {
     }
     if (after == last) break;
   }
-  if (!orphans.empty()) co_await let_go(std::move(orphans));
+  if (orphans.empty()) co_return;
+  ask_again();
+  co_await let_go(std::move(orphans));
 }
 
 awaitable<void> KernelInodes::let_go(std::vector<Ino> orphans) {

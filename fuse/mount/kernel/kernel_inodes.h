@@ -3,14 +3,15 @@
 // reference; FORGET takes them back), and under which names it knows them.
 //
 // An inode that has lost its last name stays in its arc for kOrphanGrace (daemon/node/shared/soft_state.h). Within this
-// time each mount asks the arc for such inodes, and looks which of them its own kernel refers to. If another mount
-// removed the name, the kernel may refer to the inode only because the name is still in its cache: so it is told that
-// the name is gone. Inodes that it refers to even after that are in use (a working directory, a bind mount, an open
-// directory). The mount tells the arc that they are open, until the kernel has forgotten them: otherwise the arc would
-// purge them. All this takes one question for each arc every few seconds, however many inodes the kernel remembers.
+// time each mount hears of such inodes (daemon/node/sessions/leader_news.h), and looks which of them its own kernel
+// refers to. If another mount removed the name, the kernel may refer to the inode only because the name is still in its
+// cache: so it is told that the name is gone. Inodes that it refers to even after that are in use (a working directory,
+// a bind mount, an open directory). The mount tells the arc that they are open, until the kernel has forgotten them:
+// otherwise the arc would purge them. A mount that gets no news asks each arc every few seconds instead.
 //
 // Owner: Session. Thread: the Runtime's. Memory: in proportion to what the kernel remembers, about a seventh of that.
 
+#include <array>
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <boost/unordered/unordered_map.hpp>
 #include <functional>
@@ -28,7 +29,7 @@
 
 namespace chordfs::mount {
 
-/// How often each arc is asked for orphans: at least twice within kOrphanGrace.
+/// Without news, each arc is asked for orphans so often: at least twice within kOrphanGrace.
 inline constexpr Duration kLookForOrphansEvery = 4s;
 /// After the kernel was told that names are gone, it has so long to forget their inodes. Those that it still refers to
 /// count as in use.
@@ -84,6 +85,9 @@ class KernelInodes {
  private:
   awaitable<void> look_for_orphans();
   awaitable<void> look_for_orphans(ArcNumber arc);
+  void hear_of(const wire::LeaderNews& news);
+  /// Asks the arc in the background, if the kernel may refer to any of its inodes.
+  void poll(ArcNumber arc);
   awaitable<void> let_go(std::vector<Ino> orphans);
   void put(Ino ino, KnownName place);
 
@@ -104,6 +108,11 @@ class KernelInodes {
   std::vector<std::size_t> in_arc_;                      ///< How many inodes of each arc the kernel refers to.
   std::set<Ino> held_;                                   ///< Inodes without a name that are in use here.
   std::set<ArcNumber> looking_;
+  static constexpr std::size_t kSteps = 16;
+  /// These arcs did not answer, or had orphans that the kernel referred to.
+  std::array<std::set<ArcNumber>, kSteps> to_ask_again_;
+  Time news_at_{};
+  Time polls_until_{};  ///< News may have been missed, so all arcs are asked until then.
   Signal forgot_;
   TaskGroup tasks_;
 };

@@ -22,7 +22,7 @@ bool needs_fences(State& state, std::uint64_t session) {
 void fence_block(State& state, std::string_view block) {
   const auto session = session_of_block(block);
   if (!needs_fences(state, session) || is_fenced_block(state.records(), block)) return;
-  watch_session(state.records(), session);
+  watch_session(state.own_arc(), state.records(), session);
   state.records().put(dead_block_key(block), {});
 }
 
@@ -45,7 +45,7 @@ void raise_mark(State& state, const wire::LowWaterMark& mark, std::size_t& erase
   // A block of another inode with the last of these numbers has its record until the session ends.
   for (const auto& key : keys) records.erase(key);
   REACHED_IF(!keys.empty(), "low-water mark replaces records of dead blocks");
-  watch_session(records, session);
+  watch_session(state.own_arc(), records, session);
   put_number(records, block_mark_key(session), reached);
 }
 }  // namespace

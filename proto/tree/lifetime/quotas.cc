@@ -100,6 +100,11 @@ wire::QueryAnswer list_quotas(const Records& records, const wire::ListQuotas& qu
     if (const auto dir = number_in(key); dir != query.after() && key == quota_key(dir)) answer.add_quotas(dir);
     return answer.quotas_size() < kQuotasPerPage;
   });
+  for (const auto dir : answer.quotas()) {
+    auto& usage = *answer.add_quota_usage();
+    if (wire::Inode inode; load_inode(records, dir, inode)) *usage.mutable_directory() = inode.attr();
+    *usage.mutable_sum() = load_sum(records, dir).total();
+  }
   answer.set_end(answer.quotas_size() < kQuotasPerPage);
   return answer;
 }

@@ -8,6 +8,7 @@
 
 #include "proto/base/bytes.h"
 #include "proto/base/check.h"
+#include "proto/base/reached.h"
 #include "proto/state/defects.h"
 #include "proto/tree/data/dead_blocks.h"
 #include "proto/tree/lifetime/file_locks.h"
@@ -54,8 +55,9 @@ bool drop_held(const OwnArc& own_arc, MutableRecords& records, std::uint64_t ses
 }
 
 /// The session's first unacknowledged seq after what the identity says of it.
-std::uint64_t acknowledge(MutableRecords& records, const wire::Identity& identity) {
+std::uint64_t acknowledge(const OwnArc& own_arc, MutableRecords& records, const wire::Identity& identity) {
   auto header = records.get(session_key(identity.session()));
+  if (!header && is_closed(own_arc, records, identity.session())) return kFenced;
   auto before = header ? read_u64(*header) : 0;
   if (header && before >= identity.first_unacked()) return before;
   auto session = identity.session();
@@ -78,7 +80,7 @@ std::optional<wire::Answer> recall(const OwnArc& own_arc, MutableRecords& record
     return refusal(Errc::invalid, "malformed request: its session or sequence number is invalid");
   if (own_arc.is_home_of(identity.session()) && !is_open(records, identity.session()))
     return refusal(Errc::session_closed, "the session is closed");
-  auto first_unacked = acknowledge(records, identity);
+  auto first_unacked = acknowledge(own_arc, records, identity);
   if (is_end(records, first_unacked)) return refusal(Errc::session_closed, "the session has expired");
   if (identity.seq() < first_unacked)
     return refusal(Errc::invalid, "the request is a late duplicate of one that was already answered");
@@ -105,7 +107,7 @@ bool is_over(const OwnArc& own_arc, const Records& records, const wire::Identity
   if (session == 0) return false;
   if (own_arc.is_home_of(session) && !is_open(records, session)) return true;
   const auto header = records.get(session_key(session));
-  if (header && identity.seq() < read_u64(*header)) return true;
+  if (header ? identity.seq() < read_u64(*header) : is_closed(own_arc, records, session)) return true;
   return records.get(answer_key(session, identity.seq())).has_value();
 }
 
@@ -121,6 +123,32 @@ bool has_too_many(const Records& records, std::string_view key) {
   return count >= kSessionsPerKeyMax;
 }
 
+/// Adds to what is known of the sessions of one home, and erases the fences that this makes redundant.
+void raise_watermark(const OwnArc& own_arc, MutableRecords& records, std::uint64_t session,
+                     const wire::ClosedSessions& told) {
+  const auto home = own_arc.arc_of(session);
+  if (told.below() == 0 || own_arc.arc_of(told.below()) != home) return;
+  const auto known = load_closed_sessions(own_arc, records, session);
+  std::set<std::uint64_t> open(known.open().begin(), known.open().end());
+  open.insert(told.open().begin(), told.open().end());
+  wire::ClosedSessions both;
+  both.set_below(std::max(known.below(), told.below()));
+  for (const auto one : open)
+    if (!is_among(known, one) && !is_among(told, one)) both.add_open(one);
+  records.put(closed_sessions_key(home), serialize(both));
+
+  std::vector<std::string> fences;
+  records.scan(session_key(own_arc.map.point(home).top()), session_key(both.below()),
+               [&](std::string_view key, std::string_view value) {
+                 const auto other = number_in(key);
+                 if (key == session_key(other) && read_u64(value) == kFenced && is_among(both, other))
+                   fences.emplace_back(key);
+                 return fences.size() < kInodesPerPortion;
+               });
+  REACHED_IF(!fences.empty(), "watermark replaces a fence");
+  for (const auto& key : fences) records.erase(key);
+}
+
 /// Returns the newest open session with this name, or 0.
 std::uint64_t find_predecessor(const Records& records, std::string_view name) {
   std::uint64_t found = 0;
@@ -132,6 +160,20 @@ std::uint64_t find_predecessor(const Records& records, std::string_view name) {
   return found;
 }
 }  // namespace
+
+wire::ClosedSessions closed_sessions(const OwnArc& own_arc, const Records& records) {
+  wire::ClosedSessions closed;
+  closed.set_below(own_arc.map.point(own_arc.number).top() + load_number(records, session_counter_key()) + 1);
+  records.scan(open_session_key(0), keys_with_prefix("N").to, [&](std::string_view key, std::string_view) {
+    const bool is_full = closed.open_size() == kOpenBelowWatermarkMax;
+    if (is_full)
+      closed.set_below(number_in(key));
+    else
+      closed.add_open(number_in(key));
+    return !is_full;
+  });
+  return closed;
+}
 
 wire::Answer open_session(const OwnArc& own_arc, MutableRecords& records, const wire::OpenSession& operation,
                           std::int64_t now) {
@@ -180,6 +222,8 @@ wire::Answer fence_session(const OwnArc& own_arc, MutableRecords& records, const
     put_header(records, session, kEnding);
   else if (!home)
     put_header(records, session, kFenced);
+  if (!home && supports(level_of(records), feature::kSessionWatermark))
+    raise_watermark(own_arc, records, session, operation.closed());
   return {};
 }
 
@@ -196,7 +240,9 @@ std::vector<std::uint64_t> list_sessions(const Records& records) {
   for (bool found = true; found;) {
     found = false;
     records.scan(from, headers.to, [&](std::string_view key, std::string_view value) {
-      if (read_u64(value) != kFenced) sessions.insert(number_in(key));
+      // A fenced session has no answers.
+      if (read_u64(value) == kFenced) return true;
+      sessions.insert(number_in(key));
       from = keys_with_prefix(session_key(number_in(key))).to;
       found = true;
       return false;

@@ -6,7 +6,7 @@
 // again is answered from there; one that comes again after that is refused and changes nothing.
 // A session's own arc knows whether it is open; numbers only grow, also across `chordfs recover`, so a closed one stays
 // closed. Other arcs keep a mark of a few bytes for a session that was fenced: an operation that was under way
-// meanwhile can never take effect.
+// meanwhile can never take effect. One watermark for each home arc replaces these marks.
 //
 // What an ended session held (locks, files that it wrote) goes in portions: one log entry holds up its whole arc. The
 // rest hinders no other session, and stays for the next FenceSession; until then list_sessions() names the session.
@@ -30,6 +30,9 @@ inline constexpr std::size_t kSessionsPerKeyMax = 256;
 /// Of so many inodes an ended session's locks and writings go in one log entry.
 TUNABLE(std::size_t, kInodesPerPortion, 2000, 1);
 
+/// A watermark lists so many open sessions at most.
+TUNABLE(int, kOpenBelowWatermarkMax, 256, 0);
+
 /// The answer to give without doing anything: the one that was given before, or a refusal. Nothing: go on. Forgets what
 /// the session has acknowledged.
 std::optional<wire::Answer> recall(const OwnArc& own_arc, MutableRecords& records, const wire::Identity& identity);
@@ -42,6 +45,9 @@ wire::Answer open_session(const OwnArc& own_arc, MutableRecords& records, const 
                           std::int64_t now);
 wire::Answer close_session(const OwnArc& own_arc, MutableRecords& records, const wire::CloseSession& operation);
 wire::Answer fence_session(const OwnArc& own_arc, MutableRecords& records, const wire::FenceSession& operation);
+
+/// Returns the watermark of this arc's own sessions.
+wire::ClosedSessions closed_sessions(const OwnArc& own_arc, const Records& records);
 
 /// In order: sessions of this arc that are open, and those of any arc that did something here and are not fenced, or
 /// are ending.

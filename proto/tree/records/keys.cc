@@ -87,6 +87,11 @@ std::string session_key(std::uint64_t session) {
 std::string answer_key(std::uint64_t session, std::uint64_t seq) {
   return key_of("S", session, seq);
 }
+std::string closed_sessions_key(std::uint32_t home) {
+  std::string key = "w";
+  append_u32(key, home);
+  return key;
+}
 std::string open_session_key(std::uint64_t session) {
   return key_of("N", session);
 }

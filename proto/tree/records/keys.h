@@ -46,6 +46,7 @@ std::string session_key(std::uint64_t session);
 std::string answer_key(std::uint64_t session, std::uint64_t seq);
 std::string open_session_key(std::uint64_t session);
 std::string session_counter_key();
+std::string closed_sessions_key(std::uint32_t home);
 std::string coordinated_key(std::uint64_t number);
 std::string prepared_key(std::uint32_t arc, std::uint64_t number);
 std::string entry_lock_key(std::uint64_t dir, std::string_view name);

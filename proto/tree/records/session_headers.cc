@@ -1,6 +1,9 @@
 #include "proto/tree/records/session_headers.h"
 
+#include <algorithm>
+
 #include "proto/base/bytes.h"
+#include "proto/base/check.h"
 #include "proto/tree/records/keys.h"
 #include "proto/wire/features.h"
 
@@ -12,8 +15,9 @@ void put_header(MutableRecords& records, std::uint64_t session, std::uint64_t fi
   records.put(session_key(session), std::move(value));
 }
 
-void watch_session(MutableRecords& records, std::uint64_t session) {
-  if (!records.get(session_key(session))) put_header(records, session, 0);
+void watch_session(const OwnArc& own_arc, MutableRecords& records, std::uint64_t session) {
+  if (!records.get(session_key(session)) && !is_among(load_closed_sessions(own_arc, records, session), session))
+    put_header(records, session, 0);
 }
 
 bool is_end(const Records& records, std::uint64_t header) {
@@ -32,7 +36,19 @@ bool is_ending(const Records& records, std::uint64_t session) {
 bool is_closed(const OwnArc& own_arc, const Records& records, std::uint64_t session) {
   if (own_arc.is_home_of(session)) return !is_open(records, session);
   auto header = records.get(session_key(session));
-  return header && is_end(records, read_u64(*header));
+  return header ? is_end(records, read_u64(*header))
+                : is_among(load_closed_sessions(own_arc, records, session), session);
+}
+
+wire::ClosedSessions load_closed_sessions(const OwnArc& own_arc, const Records& records, std::uint64_t session) {
+  wire::ClosedSessions closed;
+  if (const auto value = records.get(closed_sessions_key(own_arc.arc_of(session))))
+    CHECK(closed.ParseFromString(*value), "the closed sessions of an arc do not parse");
+  return closed;
+}
+
+bool is_among(const wire::ClosedSessions& closed, std::uint64_t session) {
+  return session < closed.below() && std::ranges::count(closed.open(), session) == 0;
 }
 
 }  // namespace chordfs::tree

@@ -233,7 +233,7 @@ TEST_F(Faults, BlockThatIsDeletedBeforeItIsStoredGetsAnotherIdentifier) {
 TEST_F(Faults, FallocateCountsTheFreeSpaceOfSlowNodes) {
   struct ClientOfSlowNode : ForwardingClient {
     using ForwardingClient::ForwardingClient;
-    awaitable<Result<std::vector<wire::Status>>> quick_walk() override { co_return std::vector<wire::Status>(1); }
+    awaitable<Result<RingSpace>> recent_space() override { co_return RingSpace(); }
   } client(a.client());
   FileSystem files(client);
   const auto ino = a.make_file(root, "f").ino();

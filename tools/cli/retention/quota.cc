@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
+#include <map>
+#include <set>
 
 #include "fuse/fs/data/quotas.h"
 #include "proto/base/at_once.h"
@@ -61,19 +63,38 @@ void print_quotas(const std::vector<QuotaLine>& lines, bool as_json) {
   if (as_json) print_json({{"quotas", std::move(quotas)}});
 }
 
-awaitable<Result<int>> list_quotas(FileSystem& files, std::string below, bool as_json) {
+/// `known` remembers the answers for the directories on the way.
+awaitable<Result<bool>> is_below(Client& client, Ino dir, std::map<Ino, bool>& known) {
+  std::set<Ino> way;
+  for (; dir != 0 && !known.contains(dir) && way.insert(dir).second;) {
+    const auto above = co_await read_sum(client, dir);
+    if (!above && !removed_meanwhile(above.code())) co_return above.error();
+    dir = above ? above->inode().attr().parent() : 0;
+  }
+  const bool is_inside = known.contains(dir) && known.at(dir);
+  for (const auto one : way) known[one] = is_inside;
+  co_return is_inside;
+}
+
+awaitable<Result<int>> show_quotas(FileSystem& files, std::string below, bool as_json) {
+  auto& client = files.client();
   CO_TRY(const auto top, co_await resolve_directory(files, below));
-  const auto prefix = joined((co_await known_path(files.client(), top.ino())).value_or(below), "");
-  CO_TRY_VOID(co_await settle_sums(files.client()));
-  CO_TRY(const auto dirs, co_await directories_with_quotas(files.client()));
+  CO_TRY_VOID(co_await settle_sums(client));
+  CO_TRY(const auto quotas, co_await list_quotas(client));
+  std::map<Ino, bool> known{{top.ino(), true}};
+  std::vector<const wire::QuotaUsage*> wanted;
+  for (const auto& quota : quotas) {
+    const auto& dir = quota.directory();
+    const bool is_plain = top.ino() == kRootIno || dir.ino() == top.ino();
+    CO_TRY(const bool is_inside, co_await is_below(client, is_plain ? top.ino() : dir.parent(), known));
+    if (is_inside) wanted.push_back(&quota);
+  }
   std::vector<QuotaLine> lines;
-  CO_TRY_VOID(co_await at_once(files.client().runtime(), dirs.size(), kQuotasAskedAtOnce,
+  CO_TRY_VOID(co_await at_once(client.runtime(), wanted.size(), kQuotasAskedAtOnce,
                                [&](std::size_t i) -> awaitable<Result<void>> {
-                                 auto line = co_await read_quota(files, dirs[i]);
-                                 // A directory keeps its quota in the trash.
-                                 if (removed_meanwhile(line.code())) co_return Result<void>();
-                                 if (!line) co_return line.error();
-                                 if (joined(line->path, "").starts_with(prefix)) lines.push_back(*std::move(line));
+                                 const auto& dir = wanted[i]->directory();
+                                 if (auto path = co_await known_path(client, dir.ino()))
+                                   lines.push_back({*std::move(path), dir.quota(), wanted[i]->sum()});
                                  co_return Result<void>();
                                }));
   std::ranges::sort(lines, {}, &QuotaLine::path);
@@ -129,7 +150,7 @@ int quota(QuotaAsked asked, Shared shared) {
   if (asked.action != "ls" && asked.path.empty()) return wrong_usage(shared, "name a directory");
   asked.path = asked.path.empty() ? "/" : path_of(asked.path, shared);
   return with_files(shared, asked.action == "ls" ? Opens::nothing : Opens::files, [&](FileSystem& files, Undo&) {
-    return asked.action == "ls" ? list_quotas(files, asked.path, shared.json) : change_quota(files, asked, shared.json);
+    return asked.action == "ls" ? show_quotas(files, asked.path, shared.json) : change_quota(files, asked, shared.json);
   });
 }
 }  // namespace
