@@ -18,9 +18,10 @@ chordfs_library(chordfs_node
     blocks/transfer_rules.cc
     cluster/eviction.cc cluster/identities.cc cluster/lost_nodes.cc cluster/roster_keeper.cc cluster/roster_watch.cc
     metadata/tree_delegations.cc metadata/tree_queries.cc metadata/tree_service.cc metadata/tree_waits.cc
-    sessions/inode_queue.cc sessions/leases.cc sessions/lock_queue.cc sessions/lock_revoker.cc sessions/lock_service.cc
-    sessions/mount_reports.cc sessions/session_watch.cc
+    sessions/inode_queue.cc sessions/leader_news.cc sessions/leases.cc sessions/lock_queue.cc sessions/lock_revoker.cc
+    sessions/lock_service.cc sessions/mount_reports.cc sessions/session_watch.cc
     shared/chores.cc shared/delete_blocks.cc shared/propose.cc shared/ring_clock.cc shared/settings_watch.cc shared/soft_state.cc
-    snapshots/cut_gate.cc snapshots/snapshot_taker.cc snapshots/trimmer.cc
+    snapshots/cut_gate.cc snapshots/live_cuts.cc snapshots/pin_finder.cc snapshots/snapshot_taker.cc snapshots/trimmer.cc
     transactions/partition_repair.cc transactions/splitter.cc transactions/transactions.cc
-  DEPENDS chordfs_arc chordfs_client chordfs_order chordfs_overview chordfs_planner chordfs_ring chordfs_tree)
+  DEPENDS chordfs_arc chordfs_client chordfs_order chordfs_overview chordfs_planner chordfs_ring chordfs_snapshots
+    chordfs_tree)

@@ -207,6 +207,9 @@ std::string metrics_of(const wire::Status& status, const Uuid& ring, const ArcMa
   page.gauge("chordfs_sessions", "Mounts and running chordfs commands whose session this node keeps open.",
              work.sessions());
   page.gauge("chordfs_leases", "Inodes that mounts may cache under a lease.", work.leases());
+  page.gauge("chordfs_snapshots", "Snapshots of the whole ring, as this node knows them.", status.snapshots());
+  page.gauge("chordfs_snapshot_overdue_seconds", "How late the latest snapshot schedule is, or 0 if none is overdue.",
+             status.schedule_overdue_seconds());
   add_mounts(page, work);
   return page.text();
 }

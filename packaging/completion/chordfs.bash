@@ -39,7 +39,7 @@ _chordfs_options() {  # The options of a subcommand.
     restore) echo --help --via --plain --json --recursive -r --dry-run -n --at --to ;;
     timeouts) echo --help --via --plain --json --lock --session ;;
     keep-deleted) echo --help --via --plain --json ;;
-    snapshot) echo --help --via --plain --json --every --keep --paths --null --to ;;
+    snapshot) echo --help --via --plain --json --every --keep --paths --null --renames --to ;;
     du) echo --help --via --plain --json --check ;;
     quota) echo --help --via --plain --json --size --files ;;
     replicas | coding) echo --help --via --plain --json --no-wait --force ;;

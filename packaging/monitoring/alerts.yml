@@ -97,6 +97,16 @@ groups:
           summary: "{{ $value }} blocks have no intact replica, or too few fragments"
           description: Bring failed disks back. `chordfs verify` lists the affected files; if the blocks stay lost, restore these from a backup.
 
+      # A node that is cut off has old news, so all must agree.
+      - alert: ChordfsSnapshotOverdue
+        expr: min by (job) (chordfs_snapshot_overdue_seconds) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A scheduled snapshot is overdue by {{ $value | humanizeDuration }}"
+          description: A snapshot needs a majority in every arc. See `chordfs status` and `chordfs snapshot ls`.
+
       - alert: ChordfsDiskNearlyFull
         expr: chordfs_disk_free_bytes < 0.1 * chordfs_disk_size_bytes
         for: 10m

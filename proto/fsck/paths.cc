@@ -4,11 +4,13 @@
 
 #include <algorithm>
 #include <map>
+#include <ranges>
 #include <set>
 
 #include "proto/base/at_once.h"
 #include "proto/client/whole_ring.h"
 #include "proto/fsck/tree_walk.h"
+#include "proto/snapshots/catalog.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/posix/names.h"
 #include "proto/wire/settings.h"
@@ -24,18 +26,16 @@ class PlaceFinder {
   explicit PlaceFinder(ArcQueries& arcs) : arcs_(arcs), client_(arcs.client()) {}
 
   awaitable<Result<void>> read_snapshots() {
-    wire::Query query;
-    query.mutable_get_settings();
-    const auto answer = co_await arcs_.ask(0, std::move(query));
-    if (ends_check(answer.code())) co_return answer.error();
-    if (answer) settings_ = answer->settings();
+    auto listed = co_await list_snapshots(client_);
+    if (ends_check(listed.code())) co_return listed.error();
+    if (listed) snapshots_ = *std::move(listed);
     co_return Result<void>();
   }
 
   awaitable<Result<Place>> place_of(const Finding& finding) {
     const auto ino = ino_of(finding);
     bool is_old = finding.use && finding.use->is_old;
-    if (finding.kind == Finding::Kind::block_bad && !settings_.snapshots().empty()) {
+    if (finding.kind == Finding::Kind::block_bad && !snapshots_.empty()) {
       CO_TRY(const bool is_live, co_await is_in_map(arcs_, finding.block, finding.use, 0));
       is_old = !is_live;
     }
@@ -107,9 +107,7 @@ class PlaceFinder {
 
   /// Finds the newest snapshot that has the file, and if the finding says where, the block in it.
   awaitable<Result<Place>> search_snapshots(const Finding& finding) {
-    for (int i = settings_.snapshots_size(); i-- > 0;) {
-      const auto& snapshot = settings_.snapshots(i);
-      if (snapshot.cut() == 0) continue;
+    for (const auto& snapshot : snapshots_ | std::views::reverse) {
       if (finding.use || finding.kind == Finding::Kind::block_bad) {
         CO_TRY(const bool has_block, co_await is_in_map(arcs_, finding.block, finding.use, snapshot.cut()));
         if (!has_block) continue;
@@ -139,7 +137,7 @@ class PlaceFinder {
 
   ArcQueries& arcs_;
   Client& client_;
-  wire::RingSettings settings_;
+  std::vector<wire::Snapshot> snapshots_;
   std::map<std::uint64_t, Place> places_;
   std::map<std::uint64_t, std::map<std::uint64_t, std::string>> removed_;  ///< By directory, then by inode.
   std::set<std::uint64_t> unnamed_;

@@ -95,7 +95,8 @@ struct Health {
   Transfers transfers = {};
   ClusterMap map = {};
   Layout layout = {};
-  RingSpace space = {};  ///< Of the nodes that answer.
+  RingSpace space = {};                        ///< Of the nodes that answer.
+  std::chrono::seconds schedule_overdue = {};  ///< A snapshot schedule is so late.
   std::size_t leaderless_voters =
       0;  ///< An arc without a leader has so many voters, of which not all may be listed yet.
 

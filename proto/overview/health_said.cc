@@ -294,6 +294,9 @@ Health health_of(const Uuid& ring, const ArcMap& arcs, std::vector<wire::Status>
   health.replicas = replicas_in(statuses);
   health.layout = layout_in(statuses);
   health.space = space_of(statuses);
+  if (const auto latest = std::ranges::max_element(statuses, {}, &wire::Status::settings); latest != statuses.end())
+    health.schedule_overdue =
+        std::chrono::seconds(std::min<std::uint64_t>(latest->schedule_overdue_seconds(), INT32_MAX));
   for (const auto& status : statuses) {
     health.relaxed = health.relaxed || status.relaxed();
     auto& parts = health.parts[hex(status.peer().node())];
@@ -352,8 +355,12 @@ bool is_between_leaders(const Health& health) {
   if (health.count(NodeHealth::State::down) == 0 && health.transfers.repair_bytes == 0 &&
       std::ranges::any_of(health.arcs, is_unsure))
     return true;
-  return health.count(NodeHealth::State::down) == 0 &&
-         (health.choosing() > 0 || health.count(ArcHealth::Copies::no_majority) > 0);
+  if (health.count(NodeHealth::State::down) == 0 && health.choosing() > 0) return true;
+  // A node that missed this look's timeout, but that its peers still hear, is only busy.
+  const auto is_missed_by_peers = [](const NodeHealth& node) {
+    return node.state == NodeHealth::State::down && (node.silent_for || node.stalled_for);
+  };
+  return health.count(ArcHealth::Copies::no_majority) > 0 && std::ranges::none_of(health.nodes, is_missed_by_peers);
 }
 }  // namespace
 

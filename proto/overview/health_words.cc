@@ -111,6 +111,9 @@ std::vector<std::string> what_may_be_lost(const Health& health) {
     lines.push_back(fmt::format("{} block{} no intact replica{}: chordfs verify lists the affected files", lost,
                                 lost == 1 ? " has" : "s have",
                                 health.layout.is_coded() ? ", or too few fragments" : ""));
+  if (health.schedule_overdue > 0s)
+    lines.push_back(fmt::format("a scheduled snapshot is overdue by {} min: see chordfs snapshot ls",
+                                health.schedule_overdue / 1min));
   if (health.transfers.needs_verify)
     lines.emplace_back("nodes were given up, and blocks may be lost with them: run chordfs verify");
   if (health.transfers.needs_verify || health.transfers.lost_blocks > 0)
@@ -197,6 +200,7 @@ json::object to_json(const Health& health, const Filling& filling) {
                       {"rebalance_paused", health.transfers.is_paused},
                       {"lost_blocks", health.transfers.lost_blocks},
                       {"needs_verify", health.transfers.needs_verify},
+                      {"schedule_overdue_seconds", health.schedule_overdue.count()},
                       {"coding", health.layout.text()},
                       {"data_survives", health.data_survives()},
                       {"convert_bytes", health.transfers.convert_bytes},

@@ -7,8 +7,10 @@
 #include "proto/tree/admin/members.h"
 #include "proto/tree/admin/placement_records.h"
 #include "proto/tree/admin/ring_settings.h"
+#include "proto/tree/admin/snapshot_catalog.h"
 #include "proto/tree/data/cuts.h"
 #include "proto/tree/data/extents.h"
+#include "proto/tree/lifetime/changes.h"
 #include "proto/tree/lifetime/file_locks.h"
 #include "proto/tree/lifetime/housekeeping.h"
 #include "proto/tree/lifetime/quotas.h"
@@ -206,6 +208,8 @@ wire::QueryAnswer get_inode(const OwnArc& own_arc, const Records& records, const
   auto* inode = answer.mutable_inode();
   if (!load_inode(records, query.ino(), *inode)) return query_missing(records, query.ino());
   if (auto lock = inode_lock(records, query.ino())) return query_locked(lock->holder);
+  if (query.with_names())
+    for (auto& name : names_of(records, inode->attr())) *answer.add_names() = std::move(name);
   if (query.parent_only()) return answer;
   if (auto holder = changer(records, inode->attr())) return query_locked(*holder);
   if (auto directory = delegation_over(own_arc, records, inode->attr()))
@@ -404,6 +408,9 @@ wire::QueryAnswer arc_usage(const Records& records) {
   const auto history = load_history(records);
   answer.set_keeps_history(history.kept);
   answer.set_old_values(history.old_values);
+  answer.set_last_cut(history.last_cut);
+  answer.set_is_indexed(load_settings(records).is_indexed());
+  answer.set_has_pins(history.last_cut != 0 && has_any(records, "p"));
   return answer;
 }
 
@@ -425,7 +432,10 @@ wire::QueryAnswer answer_newer(const OwnArc& own_arc, const Records& records, co
   if (query.has_list_quotas()) return list_quotas(records, query.list_quotas());
   if (query.has_list_history()) return list_history(records, query.list_history());
   wire::QueryAnswer answer;
-  if (query.has_get_settings()) *answer.mutable_settings() = get_settings(records, query.get_settings());
+  if (query.has_get_settings()) {
+    *answer.mutable_settings() = get_settings(records, query.get_settings());
+    answer.set_level(level_of(records));
+  }
   if (query.has_list_news()) {
     answer.set_has_news(has_sum_news(records));
     list_transactions(records, answer);
@@ -462,6 +472,8 @@ wire::QueryAnswer answer_from(const OwnArc& own_arc, const Records& records, con
         return query_refusal(Errc::invalid, "the session belongs to another arc");
       answer.set_session_open(is_open(records, query.session_state().session()));
       answer.set_level(level_of(records));
+      if (!answer.session_open() && supports(answer.level(), feature::kSessionWatermark))
+        *answer.mutable_closed_sessions() = closed_sessions(own_arc, records);
       answer.set_session_key(records.get(session_owner_key(query.session_state().session())).value_or(""));
       return answer;
     case wire::Query::kArcUsage:
@@ -510,6 +522,16 @@ wire::QueryAnswer answer_from(const OwnArc& own_arc, const Records& records, con
     case wire::Query::kListHistory:
       if (supports(level_of(records), feature::kAccounting)) return answer_newer(own_arc, records, query);
       break;
+    case wire::Query::kSnapshots:
+      if (!supports(level_of(records), feature::kSnapshotCatalog)) break;
+      *answer.mutable_snapshots() = query_catalog(records, query.snapshots());
+      return answer;
+    case wire::Query::kListParents:
+      return list_parents(records, query.list_parents().dir());
+    case wire::Query::kListChanges:
+      return list_changes(records, query.list_changes());
+    case wire::Query::kListTrashDirectories:
+      return list_trash_directories(records, query.list_trash_directories().after());
     case wire::Query::kCheckRecords:
       return check_records(own_arc, records, query.check_records());
     case wire::Query::KIND_NOT_SET:

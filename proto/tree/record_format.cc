@@ -1,6 +1,7 @@
 #include "proto/tree/record_format.h"
 
 #include "proto/base/bytes.h"
+#include "proto/tree/admin/catalog_records.h"
 #include "proto/tree/data/cuts.h"
 #include "proto/tree/lifetime/file_locks.h"
 #include "proto/tree/lifetime/lock_sheets.h"
@@ -104,11 +105,9 @@ bool is_sum(std::size_t rest, std::string_view value) {
 }
 
 bool is_old_value(std::string_view stored_key, std::string_view stored) {
-  if (stored_key.size() < 2 * kLetter + 1 + kNumber) return false;
-  const auto [key, cut] = old_value_in(stored_key);
-  if (!has_history(key) || stored_key != old_value_key(key, cut)) return false;
-  if (const auto value = old_value_of(stored)) return is_record(key, *value);
-  return stored.size() == 1 && (key == usage_key() || key.size() >= kLetter + kNumber);
+  if (!is_old_value_key(stored_key)) return false;
+  const auto value = old_value_of(stored);
+  return value ? is_record(old_value_in(stored_key).key, *value) : stored.size() == 1;
 }
 }  // namespace
 
@@ -162,6 +161,10 @@ bool is_record(std::string_view key, std::string_view value) {
       return rest == 2 * kNumber && value.size() == kNumber;
     case 'W':
       return rest == kArc && value.size() == kNumber;
+    case 'v':
+      return is_catalog_record(key, value);
+    case 'w':
+      return rest == kArc && is<wire::ClosedSessions>(value);
     case 'U':
       return rest == 0 && value.size() == 5 * kNumber;
     case 'C':
@@ -190,6 +193,8 @@ bool is_record(std::string_view key, std::string_view value) {
       return rest == 0 && value.size() == kHistoryBytes;
     case 'h':
       return is_old_value(key, value);
+    case 'p':
+      return is_pin_key(key) && value.empty();
     case 'b':
       return rest == kBlockIdBytes && value.size() == kNumber;
     default:

@@ -6,6 +6,7 @@
 #include "proto/tree/admin/members.h"
 #include "proto/tree/admin/placement_records.h"
 #include "proto/tree/admin/ring_settings.h"
+#include "proto/tree/admin/snapshot_catalog.h"
 #include "proto/tree/data/dead_blocks.h"
 #include "proto/tree/lifetime/file_locks.h"
 #include "proto/tree/lifetime/housekeeping.h"
@@ -99,7 +100,10 @@ wire::Answer with_state(const Moment& moment, MutableRecords& records, Work work
 /// (daemon/node/background/ring_level.h).
 wire::Answer raise_level(MutableRecords& records, std::uint32_t level) {
   if (!is_known_level(level)) return refusal(Errc::invalid, "the feature version is from a newer release");
-  if (level > level_of(records)) put_level(records, level);
+  const auto before = level_of(records);
+  if (level > before) put_level(records, level);
+  if (supports(level, feature::kSnapshotCatalog) && !supports(before, feature::kSnapshotCatalog))
+    move_snapshots_to_catalog(records);
   return {};
 }
 
@@ -190,6 +194,9 @@ wire::Answer apply_operation(const Moment& moment, MutableRecords& records, cons
       if (!supports(level_of(records), feature::kCourtesy)) break;
       revoke_file_locks(records, operation.revoke_locks());
       return {};
+    case wire::Operation::kChangeSnapshots:
+      if (!supports(level_of(records), feature::kSnapshotCatalog) || moment.own_arc.number != 0) break;
+      return change_catalog(records, operation.change_snapshots(), moment.now);
     case wire::Operation::KIND_NOT_SET:
       break;
   }

@@ -78,6 +78,10 @@ Role needed(const wire::Operation& operation) {
       return Role::ro;
     case wire::Operation::kKeys:
       return needed(operation.keys());
+    case wire::Operation::kChangeSnapshots: {
+      const auto& change = operation.change_snapshots();
+      return change.has_begin() || change.has_finish() || change.has_unmarked() ? Role::node : Role::admin;
+    }
     case wire::Operation::kPutSettings:
       return Role::admin;
     case wire::Operation::kWalked:
@@ -127,6 +131,9 @@ Role needed(const wire::Query& query) {
     case wire::Query::kListQuotas:
     case wire::Query::kSettle:
     case wire::Query::kGetPlacement:
+    case wire::Query::kSnapshots:
+    case wire::Query::kListChanges:
+    case wire::Query::kListTrashDirectories:
     case wire::Query::kGetRoster:
     case wire::Query::kCheckRecords:
       return Role::ro;
@@ -145,6 +152,7 @@ Role needed(const wire::Query& query) {
     case wire::Query::kListUnnamed:
     case wire::Query::kListNews:
     case wire::Query::kFindLeader:
+    case wire::Query::kListParents:
     case wire::Query::kListHistory:
     case wire::Query::KIND_NOT_SET:
       break;
@@ -192,6 +200,7 @@ Role needed(const wire::Request& request) {
   switch (request.kind_case()) {
     case wire::Request::kEnrol:
       return Role::none;
+    case wire::Request::kSpace:
     case wire::Request::kPing:
     case wire::Request::kFind:
     case wire::Request::kStatus:

@@ -2,8 +2,7 @@
 
 #include <fmt/format.h>
 
-#include <map>
-#include <set>
+#include <utility>
 
 #include "proto/wire/layout.h"
 #include "proto/wire/limits.h"
@@ -26,18 +25,26 @@ Result<void> check_settings(const wire::RingSettings& settings) {
   for (const auto seconds : {settings.lock_timeout_seconds(), settings.session_timeout_seconds()})
     if (seconds != 0 && (seconds < static_cast<std::uint64_t>(kLockTimeout.count()) || seconds > seconds_max))
       return Error{Errc::invalid, fmt::format("a timeout must be from {} s to ten years", kLockTimeout.count())};
-  if (std::max({settings.snapshots_size(), settings.schedules_size(), settings.marked_size() / 2}) > kSnapshotsMax)
+  if (std::max({settings.snapshots_size(), settings.schedules_size(), settings.marked_size() / 2}) >
+      kListedSnapshotsMax)
     return Error{
         Errc::invalid,
-        fmt::format("a ring can have at most {} snapshots: remove some with chordfs snapshot rm", kSnapshotsMax)};
-  for (const auto& snapshot : settings.snapshots())
-    if (!is_name(snapshot.name()))
-      return Error{Errc::invalid, "a snapshot name must have 1 to 255 bytes, contain no /, and not be . or .."};
-  for (const auto& schedule : settings.schedules())
-    if (schedule.every_seconds() == 0 || schedule.every_seconds() > seconds_max || schedule.keep() == 0)
-      return Error{Errc::invalid,
-                   "a snapshot schedule needs an interval of up to ten years, and must keep at least one snapshot"};
+        fmt::format("a ring can have at most {} snapshots: remove some with chordfs snapshot rm", kListedSnapshotsMax)};
+  for (const auto& snapshot : settings.snapshots()) TRY_VOID(check_snapshot(snapshot));
+  for (const auto& schedule : settings.schedules()) TRY_VOID(check_schedule(schedule));
   return {};
+}
+
+Result<void> check_snapshot(const wire::Snapshot& snapshot) {
+  if (is_name(snapshot.name())) return {};
+  return Error{Errc::invalid, "a snapshot name must have 1 to 255 bytes, contain no /, and not be . or .."};
+}
+
+Result<void> check_schedule(const wire::Schedule& schedule) {
+  const auto seconds = schedule.every_seconds();
+  if (seconds > 0 && std::cmp_less_equal(seconds, kSettingTimeMax.count()) && schedule.keep() > 0) return {};
+  return Error{Errc::invalid,
+               "a snapshot schedule needs an interval of up to ten years, and must keep at least one snapshot"};
 }
 
 std::chrono::seconds lock_timeout(const wire::RingSettings& settings) {
@@ -49,39 +56,18 @@ std::chrono::seconds session_timeout(const wire::RingSettings& settings) {
   return std::max(lock_timeout(settings), std::chrono::seconds(set != 0 ? set : kSessionTimeoutSeconds));
 }
 
-const wire::Snapshot* find_snapshot(const wire::RingSettings& settings, std::uint64_t dir, std::string_view name) {
-  for (const auto& snapshot : settings.snapshots())
-    if (snapshot.dir() == dir && snapshot.name() == name) return &snapshot;
-  return nullptr;
+bool lists_snapshots(const wire::RingSettings& settings) {
+  return !settings.snapshots().empty() || !settings.schedules().empty() || !settings.marked().empty();
 }
 
-bool has_cut(const wire::RingSettings& settings, std::uint64_t cut) {
-  return std::ranges::count(settings.snapshots(), cut, &wire::Snapshot::cut) > 0;
+bool has_due_schedule(const wire::SnapshotTotals& totals, std::int64_t now) {
+  return totals.schedules() > 0 && (now >= totals.next_due() || now <= totals.due_before());
 }
 
-Result<void> want_snapshot(wire::RingSettings& settings, const wire::Snapshot& snapshot) {
-  if (const auto* there = find_snapshot(settings, snapshot.dir(), snapshot.name())) {
-    if (there->id() == snapshot.id()) return {};
-    return Error{Errc::exists, "the directory already has a snapshot of this name: choose another, or remove that one"};
-  }
-  *settings.add_snapshots() = snapshot;
-  if (std::ranges::count(settings.marked(), snapshot.dir()) == 0) settings.add_marked(snapshot.dir());
-  return {};
-}
-
-void drop_surplus(wire::RingSettings& settings, const std::function<std::uint32_t(const wire::Schedule&)>& keeps) {
-  std::map<std::uint64_t, std::uint32_t> places;
-  for (const auto& schedule : settings.schedules()) places[schedule.dir()] = keeps(schedule);
-  std::set<std::uint64_t> surplus;
-  for (auto one = settings.snapshots().rbegin(); one != settings.snapshots().rend(); ++one) {
-    const auto left = places.find(one->dir());
-    if (!one->scheduled() || one->cut() == 0 || left == places.end()) continue;
-    if (left->second == 0)
-      surplus.insert(one->id());
-    else
-      --left->second;
-  }
-  erase_where(*settings.mutable_snapshots(), [&](const auto& one) { return surplus.contains(one.id()); });
+std::chrono::seconds overdue_by(const wire::SnapshotTotals& totals, std::int64_t now) {
+  if (totals.owed_since() <= 0 || now < totals.owed_since()) return {};
+  const auto late = std::chrono::floor<std::chrono::seconds>(std::chrono::nanoseconds(now - totals.owed_since()));
+  return late > kSnapshotOverdueAfter ? late : std::chrono::seconds();
 }
 
 }  // namespace chordfs

@@ -1,10 +1,9 @@
 #pragma once
-// What the ring's settings (wire::RingSettings) may be, and how snapshots come and go in them. Pure; any thread.
+// What the ring's settings (wire::RingSettings) may be. Pure; any thread.
 
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <functional>
 #include <string_view>
 
 #include "proto/base/result.h"
@@ -23,10 +22,17 @@ TUNABLE(std::uint64_t, kSessionTimeoutSeconds, 86'400, 12);
 inline constexpr std::chrono::seconds kMaintenanceMax = std::chrono::days(7);
 /// Of the time that names stay in the trash, and of the time between two snapshots of a schedule.
 inline constexpr std::chrono::seconds kSettingTimeMax = std::chrono::days(3660);
-/// Of the whole ring: every node keeps their list in memory, and fetches it after each change.
-inline constexpr int kSnapshotsMax = 4096;
+/// These are for the whole ring.
+TUNABLE(std::uint64_t, kSnapshotsMax, 200'000, 64);
+inline constexpr std::uint64_t kSchedulesMax = 10'000;
+/// Before feature::kSnapshotCatalog every node fetches the whole list after each change.
+inline constexpr int kListedSnapshotsMax = 4096;
+/// Stands for every directory that has snapshots.
+inline constexpr std::uint64_t kAnyDirectory = ~std::uint64_t{0};
 /// A snapshot that was asked for is given up after so long.
 inline constexpr std::chrono::seconds kSnapshotWithin{60};
+/// A schedule is overdue once its snapshot is so late.
+inline constexpr std::chrono::seconds kSnapshotOverdueAfter = 2 * kSnapshotWithin;
 /// The name under which a directory shows its snapshots.
 inline constexpr std::string_view kSnapshotsName = ".snapshots";
 
@@ -37,14 +43,13 @@ std::chrono::seconds lock_timeout(const wire::RingSettings& settings);
 /// This is never less than the lock timeout.
 std::chrono::seconds session_timeout(const wire::RingSettings& settings);
 
-/// Null: there is none. It may not be taken yet.
-const wire::Snapshot* find_snapshot(const wire::RingSettings& settings, std::uint64_t dir, std::string_view name);
-bool has_cut(const wire::RingSettings& settings, std::uint64_t cut);
-/// Asks arc 0's leader to take it. Nothing happens if one with this `id` is there. Errors: exists.
-Result<void> want_snapshot(wire::RingSettings& settings, const wire::Snapshot& snapshot);
-/// Removes the oldest snapshots that a schedule has taken and does not keep.
-void drop_surplus(wire::RingSettings& settings,
-                  const std::function<std::uint32_t(const wire::Schedule&)>& keeps = &wire::Schedule::keep);
+Result<void> check_snapshot(const wire::Snapshot& snapshot);
+Result<void> check_schedule(const wire::Schedule& schedule);
+/// Returns true if the settings have snapshots in themselves, as before feature::kSnapshotCatalog.
+bool lists_snapshots(const wire::RingSettings& settings);
+bool has_due_schedule(const wire::SnapshotTotals& totals, std::int64_t now);
+/// Returns by how much the latest schedule is late, if it is overdue, and else zero.
+std::chrono::seconds overdue_by(const wire::SnapshotTotals& totals, std::int64_t now);
 
 /// Removes the elements of a repeated field for which `goes` holds.
 template <class Field, class Goes>

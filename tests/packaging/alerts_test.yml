@@ -70,3 +70,14 @@ tests:
         eval_time: 15m
         exp_samples: [{labels: '{alertname="ChordfsChangesLost"}', value: 1}]
       - {expr: 'ALERTS', eval_time: 100m, exp_samples: []}
+
+  - name: a snapshot schedule stops
+    interval: 1m
+    input_series:
+      - {series: 'chordfs_snapshot_overdue_seconds{job="storage",instance="a"}', values: 121+60x30}
+      - {series: 'chordfs_snapshot_overdue_seconds{job="storage",instance="b"}', values: 0x10 121+60x20}
+    promql_expr_test:
+      - {expr: 'ALERTS', eval_time: 9m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="ChordfsSnapshotOverdue"}', value: 1}]

@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 #include <spdlog/spdlog.h>
 
-#include "proto/client/whole_ring.h"
+#include "proto/snapshots/catalog.h"
 #include "proto/wire/settings.h"
 #include "tests/sim/scenario_test.h"
 #include "tools/sim/load/visitor.h"
@@ -13,15 +13,7 @@ namespace {
 
 awaitable<Result<std::string>> read_in_new_snapshot(FileSystem& files, Ino dir, std::string name) {
   auto& client = dynamic_cast<RingClient&>(files.client());
-  wire::Snapshot wanted;
-  wanted.set_id(1);
-  wanted.set_dir(dir);
-  wanted.set_name("snapshot");
-  CO_TRY_VOID(co_await change_settings(client, [&](auto& settings) { return want_snapshot(settings, wanted); }));
-  for (bool is_taken = false; !is_taken; co_await client.runtime().sleep(50ms)) {
-    CO_TRY(const auto settings, co_await read_settings(client));
-    is_taken = settings.snapshots(0).cut() != 0;
-  }
+  CO_TRY(const auto wanted, co_await take_snapshot(client, dir, "snapshot"));
   CO_TRY(const auto list, co_await files.lookup(dir, std::string(kSnapshotsName)));
   CO_TRY(const auto top, co_await files.lookup(list.ino(), wanted.name()));
   CO_TRY(const auto file, co_await files.lookup(top.ino(), std::move(name)));

@@ -21,7 +21,7 @@ chordfs_library(chordfs_cli_admin
 chordfs_library(chordfs_cli_retention
   SOURCES retention/du.cc retention/keep_deleted.cc retention/quota.cc retention/removed.cc retention/restore.cc
     retention/restore_choice.cc retention/roll_back.cc retention/roll_back_plan.cc retention/snapshot.cc
-    retention/sums.cc retention/trash.cc retention/tree_diff.cc
+    retention/sums.cc retention/trash.cc
     volumes/volume_plugin.cc volumes/volume_protocol.cc volumes/volume_store.cc
   DEPENDS chordfs_cli_frame PkgConfig::SYSTEMD)
 

@@ -17,7 +17,7 @@ import sys
 PROTO = ["proto/base", "proto/id", "proto/wire", "proto/keys", "proto/rpc", "proto/cluster", "proto/client",
          "proto/overview", "proto/fsck"]
 # Nodes replicate the tree's state machine, and mounts run it for their delegations.
-TREE = ["proto/state", "proto/tree"]
+TREE = ["proto/state", "proto/tree", "proto/snapshots"]
 DAEMON = ["daemon/ring", "daemon/store", "daemon/arc", "daemon/web", "daemon/node", "daemon/main"]
 FUSE = ["fuse/fs", "fuse/mount"]
 MAY_INCLUDE = {
@@ -29,9 +29,10 @@ MAY_INCLUDE = {
     "proto/cluster": PROTO[:5],
     "proto/client": PROTO[:6],
     "proto/overview": PROTO[:7] + TREE[:1],
-    "proto/fsck": PROTO[:7],
+    "proto/fsck": PROTO[:7] + TREE[2:],
     "proto/state": PROTO[:1],
     "proto/tree": PROTO[:3] + TREE[:1],
+    "proto/snapshots": PROTO[:7] + TREE[:2],
     "daemon/ring": PROTO,
     "daemon/store": PROTO + TREE[:1],
     "daemon/arc": PROTO + TREE[:1] + DAEMON[:2],

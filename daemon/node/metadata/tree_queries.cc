@@ -173,6 +173,13 @@ awaitable<Result<wire::QueryAnswer>> TreeService::query_of_leader(ArcNumber arc,
       break;
     case wire::Query::kFindLeader:
       co_return find_leader(arc);
+    case wire::Query::kListChanges:
+    case wire::Query::kListTrashDirectories:
+      // These indexes have only what mounts have written back.
+      if (query.list_changes().to() == 0 && query.list_changes().after().empty() &&
+          query.list_trash_directories().after() == 0)
+        co_await leases_.have_all_sent(runtime_.now() + within / 2, kLeaseHold);
+      break;
     default:
       break;
   }
@@ -187,14 +194,10 @@ wire::QueryAnswer TreeService::find_leader(ArcNumber asked) const {
   return answer;
 }
 
-/// The old values of a snapshot that was removed may be gone, and the records would then tell something else. A node
-/// hears of the removal before it applies a Trim, so it is enough to look at the settings after the read.
 awaitable<Result<wire::QueryAnswer>> TreeService::query_snapshot(ArcNumber arc, wire::Query query, Duration within) {
-  const auto cut = query.at();
+  const std::uint64_t cut = query.at(), dir = query.at_dir() != 0 ? query.at_dir() : kAnyDirectory;
   CO_TRY(auto answer, co_await ask(arcs_, arc, std::move(query), within));
-  if (cut > settings_.known().decided_cut()) settings_.look();
-  CO_TRY_VOID(co_await settings_.wait_until_sure(within));
-  if (!has_cut(settings_.known(), cut)) co_return Error{Errc::bad_handle, "the snapshot was removed"};
+  CO_TRY_VOID(co_await live_cuts_.check(dir, cut, within));
   co_return answer;
 }
 

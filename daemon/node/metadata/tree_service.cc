@@ -126,12 +126,13 @@ void TreeService::answer_lost(ArcNumber arc) {
 
 void TreeService::settings_changed() {
   taker_.settings_changed();
-  trimmer_.settings_changed();
 }
 
 awaitable<Result<wire::Answer>> TreeService::propose(ArcNumber arc, wire::Operation operation, Duration within) {
   const bool prepares = operation.has_prepare(), may_stay = may_stay_whole(operation.execute());
-  const bool notes_sums = operation.has_note_sums(), puts_settings = operation.has_put_settings();
+  const bool notes_sums = operation.has_note_sums(),
+             puts_settings = operation.has_put_settings() || operation.has_change_snapshots();
+  const auto closed = operation.close_session().session();
   // These change how much is in the trash, which `df` shows.
   const bool moves_orphans = operation.has_purge() || std::ranges::any_of(operation.execute().steps(), revives);
   std::vector<wire::EndWriting> ends;
@@ -358,6 +359,7 @@ awaitable<Result<Reply>> TreeService::operation(wire::ArcOperation request, Dura
       break;
     case wire::Operation::kKeys:
     case wire::Operation::kPutSettings:
+    case wire::Operation::kChangeSnapshots:
     case wire::Operation::kNoteSums:
       break;
     case wire::Operation::kOpenSession:

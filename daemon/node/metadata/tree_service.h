@@ -27,6 +27,7 @@
 #include "daemon/node/shared/settings_watch.h"
 #include "daemon/node/shared/soft_state.h"
 #include "daemon/node/snapshots/cut_gate.h"
+#include "daemon/node/snapshots/live_cuts.h"
 #include "daemon/node/snapshots/snapshot_taker.h"
 #include "daemon/node/snapshots/trimmer.h"
 #include "daemon/node/transactions/splitter.h"
@@ -179,6 +180,7 @@ class TreeService {
   SumCarrier sums_;
   NameWalk name_walk_;
   CutGate gate_;
+  LiveCuts live_cuts_{client_, settings_};
   SnapshotTaker taker_;
   Trimmer trimmer_;
   /// A job may use those before it, so they are stopped in reverse order.

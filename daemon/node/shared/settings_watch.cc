@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "proto/client/whole_ring.h"
+#include "proto/snapshots/catalog.h"
 
 namespace chordfs {
 
@@ -48,6 +49,7 @@ awaitable<void> SettingsWatch::learn() {
       continue;
     }
     if (settings) settings_ = *std::move(settings);
+    snapshots_ = snapshot_totals(settings_);
     highest_ = std::max(highest_, settings_.number());
     answered_ = doubt;
     changed_();

@@ -22,6 +22,7 @@ class SettingsWatch {
   awaitable<void> stop();
 
   const wire::RingSettings& known() const { return settings_; }
+  const wire::SnapshotTotals& snapshots() const { return snapshots_; }
   /// Arc 0 has answered since this node started, and no node has spoken of later settings. Whatever takes something
   /// away for good (copies, files in the trash) waits for that.
   bool is_sure() const { return answered_ == asked_; }
@@ -38,6 +39,7 @@ class SettingsWatch {
   Client& client_;
   const std::function<void()> changed_;
   wire::RingSettings settings_;
+  wire::SnapshotTotals snapshots_;
   std::uint64_t highest_ = 0;               ///< That was heard of. After `chordfs recover` arc 0 may have a lower one.
   std::uint64_t asked_ = 1, answered_ = 0;  ///< Count the doubts, and those that an answer has ended.
   Signal news_;

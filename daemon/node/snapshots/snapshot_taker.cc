@@ -1,6 +1,6 @@
 #include "daemon/node/snapshots/snapshot_taker.h"
 
-#include <fmt/chrono.h>
+#include <fmt/format.h>
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
@@ -10,6 +10,7 @@
 #include "proto/base/at_once.h"
 #include "proto/client/whole_ring.h"
 #include "proto/rpc/endpoint.h"
+#include "proto/snapshots/catalog.h"
 #include "proto/wire/settings.h"
 #include "proto/wire/times.h"
 
@@ -23,31 +24,7 @@ constexpr int kDoublingsMax = 5;
 constexpr int kCutStepBitsMax = 16;
 /// Between two attempts programs get on with their work.
 constexpr Duration kCutAgainAfter = 100ms;
-
-bool waits(const wire::Snapshot& snapshot) {
-  return snapshot.cut() == 0;
-}
-
-bool has_snapshots(const wire::RingSettings& settings, std::uint64_t dir) {
-  return std::ranges::count(settings.snapshots(), dir, &wire::Snapshot::dir) > 0;
-}
-
-/// Also if the time lies that far ahead: a clock was wrong then.
-bool is_apart(std::int64_t time, std::int64_t now, Duration span) {
-  return time <= now - span.count() || time >= now + span.count();
-}
-
-bool is_due(const wire::Schedule& schedule, std::int64_t now) {
-  return is_apart(schedule.last(), now, std::chrono::seconds(schedule.every_seconds()));
-}
-
-wire::MarkDirectory mark_of(const wire::RingSettings& settings, std::uint64_t dir) {
-  wire::MarkDirectory step;
-  step.set_dir(dir);
-  step.set_has_snapshots(has_snapshots(settings, dir));
-  step.set_as_of(settings.number());
-  return step;
-}
+constexpr std::size_t kMarkedAtOnce = 16;
 }  // namespace
 
 awaitable<void> SnapshotTaker::stop() {
@@ -56,117 +33,100 @@ awaitable<void> SnapshotTaker::stop() {
 }
 
 bool SnapshotTaker::has_work() const {
-  const auto& settings = settings_.known();
-  if (!arcs_.leads(0)) return false;
-  std::set<std::uint64_t> dirs;
-  for (const auto& snapshot : settings.snapshots()) dirs.insert(snapshot.dir());
-  return settings.decided_cut() != settings.last_cut() || std::ranges::any_of(settings.snapshots(), waits) ||
-         std::ranges::any_of(settings.schedules(), [this](const auto& one) { return is_due(one, clock_.now()); }) ||
-         std::ranges::any_of(settings.marked(), [&](auto dir) { return !dirs.contains(dir); });
+  const auto& totals = settings_.snapshots();
+  return arcs_.leads(0) && (settings_.known().decided_cut() != settings_.known().last_cut() || totals.pending() > 0 ||
+                            totals.to_unmark() > 0 || has_due_schedule(totals, clock_.now()));
 }
 
 awaitable<void> SnapshotTaker::rounds() {
   for (;;) {
     if (!settings_.is_sure() || !has_work()) {
-      co_await news_.wait_for(runtime_, kSchedulesEvery);
+      const auto until_due = Duration(settings_.snapshots().next_due() - clock_.now());
+      co_await news_.wait_for(runtime_, until_due > 0s ? std::min(until_due, kSchedulesEvery) : kSchedulesEvery);
       continue;
     }
     const auto number = settings_.known().number();
     const auto done = co_await work();
     failures_ = done ? 0 : failures_ + 1;
-    if (!done) last_failure_ = done.error().text();
-    if (!done) spdlog::debug("cannot take a snapshot yet: {}", last_failure_);
+    if (!done) spdlog::debug("cannot take a snapshot yet: {}", done.error().text());
+    if (failures_ == 1) failing_since_ = runtime_.now();
+    if (!done && runtime_.now() >= failing_since_ + kSnapshotWithin / 2) {
+      spdlog::warn("snapshots cannot be taken: {}", done.error().text());
+      failing_since_ = runtime_.now() + kSnapshotWithin / 2;
+    }
     if (!done || (settings_.is_sure() && settings_.known().number() == number))
       co_await runtime_.sleep(runtime_.jitter(kCutAgainAfter * std::clamp(failures_, 1, 10)));
   }
 }
 
-void SnapshotTaker::look_at_clock(wire::RingSettings& settings) {
-  const auto now = clock_.now();
-  // No earlier attempt can succeed any more: this node has ended it, or has taken over from the one that made it.
-  settings.set_decided_cut(settings.last_cut());
-  for (auto& snapshot : *settings.mutable_snapshots())
-    if (snapshot.at() == 0) snapshot.set_at(now);
-  erase_where(*settings.mutable_snapshots(), [&](const auto& one) {
-    const bool overdue = waits(one) && is_apart(one.at(), now, kSnapshotWithin);
-    if (overdue) spdlog::warn("the snapshot {} failed: {}", one.name(), last_failure_);
-    return overdue;
-  });
-  for (auto& schedule : *settings.mutable_schedules()) {
-    if (!is_due(schedule, now)) continue;
-    schedule.set_last(now);
-    wire::Snapshot snapshot;
-    snapshot.set_id(runtime_.random() | 1);
-    snapshot.set_dir(schedule.dir());
-    snapshot.set_name(fmt::format("{:%Y-%m-%dT%H.%M.%SZ}", fmt::gmtime(static_cast<std::time_t>(now / 1'000'000'000))));
-    snapshot.set_at(now);
-    snapshot.set_scheduled(true);
-    if (settings.snapshots_size() >= kSnapshotsMax || !want_snapshot(settings, snapshot))
-      spdlog::warn("cannot take the snapshot {}: the name is in use, or the ring has reached its limit of {} snapshots",
-                   snapshot.name(), kSnapshotsMax);
-  }
-  // After `chordfs recover` other arcs may have made many cuts that arc 0 has lost, and refuse their numbers.
-  const auto step = std::uint64_t{1} << std::min(2 * failures_, kCutStepBitsMax);
-  if (std::ranges::any_of(settings.snapshots(), waits)) settings.set_last_cut(settings.last_cut() + step);
-}
-
 awaitable<Result<void>> SnapshotTaker::work() {
-  CO_TRY(auto settings, co_await change_settings(client_, [this](wire::RingSettings& wanted) {
-           look_at_clock(wanted);
-           return Result<void>();
-         }));
-  CO_TRY_VOID(co_await unmark(settings));
+  wire::ChangeSnapshots change;
+  // After `chordfs recover` other arcs may have made many cuts that arc 0 has lost, and refuse their numbers.
+  change.mutable_begin()->set_cut_step(std::uint64_t{1} << std::min(2 * failures_, kCutStepBitsMax));
+  change.mutable_begin()->set_first_id(runtime_.random());
+  CO_TRY(const auto settings, co_await change_snapshots(client_, std::move(change), clock_.now()));
+  wire::SnapshotQuery query;
+  query.mutable_work();
+  CO_TRY(const auto work, co_await query_snapshots(client_, std::move(query)));
+  CO_TRY_VOID(co_await unmark(work));
   if (settings.decided_cut() == settings.last_cut()) co_return Result<void>();
-  co_return co_await take(std::move(settings));
+  co_return co_await take(settings.last_cut(), work);
 }
 
-awaitable<Result<void>> SnapshotTaker::take(wire::RingSettings settings) {
-  std::set<std::uint64_t> ids, gone;
-  for (const auto& snapshot : settings.snapshots()) {
-    if (!waits(snapshot)) continue;
-    ids.insert(snapshot.id());
-    CO_TRY(const bool there, co_await mark(mark_of(settings, snapshot.dir())));
-    if (!there) gone.insert(snapshot.dir());
+awaitable<Result<void>> SnapshotTaker::take(std::uint64_t number, const wire::SnapshotAnswer& work) {
+  wire::ChangeSnapshots change;
+  auto& finish = *change.mutable_finish();
+  std::vector<std::uint64_t> dirs;
+  for (const auto& snapshot : work.snapshots()) {
+    finish.add_ids(snapshot.id());
+    if (dirs.empty() || dirs.back() != snapshot.dir()) dirs.push_back(snapshot.dir());
   }
-  const auto number = settings.last_cut();
+  const std::set<std::uint64_t> marked(work.marked().begin(), work.marked().end());
+  CO_TRY_VOID(co_await at_once(runtime_, dirs.size(), kMarkedAtOnce, [&](std::size_t i) -> awaitable<Result<void>> {
+    // `chordfs recover` may have taken a mark back.
+    if (marked.contains(dirs[i]) && co_await is_marked(dirs[i])) co_return Result<void>();
+    CO_TRY(const bool is_there, co_await mark(dirs[i], true, work.settings()));
+    if (!is_there) finish.add_gone(dirs[i]);
+    co_return Result<void>();
+  }));
   CO_TRY(const auto at, co_await cut(number));
-  CO_TRY_VOID(co_await change_settings(client_, [&](wire::RingSettings& wanted) {
-    // Old values of a cut that counts as decided may have been trimmed.
-    if (wanted.last_cut() != number || wanted.decided_cut() >= number) return Result<void>();
-    wanted.set_decided_cut(number);
-    erase_where(*wanted.mutable_schedules(), [&](const auto& one) { return gone.contains(one.dir()); });
-    erase_where(*wanted.mutable_snapshots(), [&](const auto& one) { return waits(one) && gone.contains(one.dir()); });
-    for (auto& snapshot : *wanted.mutable_snapshots()) {
-      if (!waits(snapshot) || !ids.contains(snapshot.id())) continue;
-      snapshot.set_cut(number);
-      snapshot.set_at(at);
-    }
-    drop_surplus(wanted, [this](const wire::Schedule& schedule) {
-      // A clock that jumps makes snapshots due too early, and these must not push out the older ones.
-      return clock_.can_measure(std::chrono::seconds(schedule.every_seconds())) ? schedule.keep() : 2 * schedule.keep();
-    });
-    return Result<void>();
-  }));
+  finish.set_cut(number);
+  finish.set_at(at);
+  std::set<std::uint64_t> intervals;
+  for (const auto& schedule : work.schedules()) intervals.insert(schedule.every_seconds());
+  for (const auto seconds : intervals)
+    if (!clock_.can_measure(std::chrono::seconds(seconds))) finish.add_unmeasured_seconds(seconds);
+  CO_TRY_VOID(co_await change_snapshots(client_, std::move(change), clock_.now()));
   co_return Result<void>();
 }
 
-awaitable<Result<void>> SnapshotTaker::unmark(wire::RingSettings settings) {
-  std::set<std::uint64_t> done;
-  for (const auto dir : settings.marked())
-    if (!has_snapshots(settings, dir) && co_await mark(mark_of(settings, dir))) done.insert(dir);
-  if (done.empty()) co_return Result<void>();
-  CO_TRY_VOID(co_await change_settings(client_, [&](wire::RingSettings& wanted) {
-    erase_where(*wanted.mutable_marked(), [&](auto dir) { return done.contains(dir) && !has_snapshots(wanted, dir); });
-    return Result<void>();
+awaitable<Result<void>> SnapshotTaker::unmark(const wire::SnapshotAnswer& work) {
+  wire::ChangeSnapshots change;
+  const std::vector<std::uint64_t> dirs(work.to_unmark().begin(), work.to_unmark().end());
+  CO_TRY_VOID(co_await at_once(runtime_, dirs.size(), kMarkedAtOnce, [&](std::size_t i) -> awaitable<Result<void>> {
+    if (co_await mark(dirs[i], false, work.settings())) change.mutable_unmarked()->add_dirs(dirs[i]);
+    co_return Result<void>();
   }));
+  if (change.has_unmarked()) CO_TRY_VOID(co_await change_snapshots(client_, std::move(change), clock_.now()));
   co_return Result<void>();
 }
 
-awaitable<Result<bool>> SnapshotTaker::mark(wire::MarkDirectory step) {
-  const auto arc = client_.arc_of_ino(step.dir());
+awaitable<bool> SnapshotTaker::is_marked(std::uint64_t dir) {
+  wire::Query query;
+  query.mutable_get_inode()->set_ino(dir);
+  query.mutable_get_inode()->set_parent_only(true);
+  const auto answer = co_await client_.query(client_.arc_of_ino(dir), std::move(query));
+  co_return answer && answer->inode().attr().has_snapshots();
+}
+
+awaitable<Result<bool>> SnapshotTaker::mark(std::uint64_t dir, bool has_snapshots, std::uint64_t as_of) {
+  const auto arc = client_.arc_of_ino(dir);
   wire::Operation operation;
   operation.mutable_execute()->set_arc(arc);
-  *operation.mutable_execute()->add_steps()->mutable_mark_directory() = std::move(step);
+  auto& step = *operation.mutable_execute()->add_steps()->mutable_mark_directory();
+  step.set_dir(dir);
+  step.set_has_snapshots(has_snapshots);
+  step.set_as_of(as_of);
   const auto answer = accepted(co_await client_.operate(arc, std::move(operation)));
   const auto code = answer.code();
   if (code == Errc::not_found || code == Errc::bad_handle || code == Errc::not_directory) co_return false;

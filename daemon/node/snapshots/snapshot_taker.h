@@ -1,12 +1,11 @@
 #pragma once
-// SnapshotTaker: the leader of arc 0 takes the snapshots that the ring's settings ask for, and asks for those of
-// schedules. All that it has to do stands in the settings, so the next leader goes on with it. Each attempt is one cut
+// SnapshotTaker: the leader of arc 0 takes the snapshots that the catalog asks for, and asks for those of
+// schedules. All that it has to do stands in the catalog, so the next leader goes on with it. Each attempt is one cut
 // (cut_gate.h) with a number of its own, and serves all snapshots that wait.
 //
 // Owner: TreeService. Thread: the Runtime's. start(), and stop() before destruction.
 // Errors: a snapshot that was not taken within kSnapshotWithin is given up, with the reason in the log.
 
-#include <string>
 #include <vector>
 
 #include "daemon/arc/arcs.h"
@@ -32,12 +31,11 @@ class SnapshotTaker final : public LeaderJob {
   awaitable<void> rounds();
   bool has_work() const;
   awaitable<Result<void>> work();
-  /// Asks for the snapshots that are due, and gives up those that have waited for too long.
-  void look_at_clock(wire::RingSettings& settings);
-  awaitable<Result<void>> take(wire::RingSettings settings);
-  awaitable<Result<void>> unmark(wire::RingSettings settings);
-  /// False: the directory is gone.
-  awaitable<Result<bool>> mark(wire::MarkDirectory step);
+  awaitable<Result<void>> take(std::uint64_t number, const wire::SnapshotAnswer& work);
+  awaitable<Result<void>> unmark(const wire::SnapshotAnswer& work);
+  /// Returns false if the directory is gone. `as_of` is the number of the settings that ask for it.
+  awaitable<Result<bool>> mark(std::uint64_t dir, bool has_snapshots, std::uint64_t as_of);
+  awaitable<bool> is_marked(std::uint64_t dir);
   /// Returns the time of the cut.
   awaitable<Result<std::int64_t>> cut(std::uint64_t number);
   awaitable<Result<void>> tell_all(const Leaders& leaders, wire::CutRequest::Step step, std::uint64_t number);
@@ -48,7 +46,7 @@ class SnapshotTaker final : public LeaderJob {
   const SettingsWatch& settings_;
   RingClock& clock_;
   int failures_ = 0;  ///< In a row. With each, programs may be kept waiting for longer.
-  std::string last_failure_;
+  Time failing_since_{};
   Signal news_;
   TaskGroup tasks_;
 };

@@ -3,7 +3,8 @@
 // arc keeps the old value of everything that changes after a cut, because it does not know what lies below the
 // snapshots' directories. The trimmer finds that out later, by the parents that directories had at the cut.
 //
-// It goes through all old values every few minutes, and sooner when a snapshot was removed or disks are nearly full.
+// It examines new old values after each snapshot, every few minutes, and sooner when disks are nearly full. When a
+// snapshot is removed, it examines those that this one has pinned. An arc without the index is read whole each time.
 // Owner: TreeService. Thread: the Runtime's. start(), and stop() before destruction. Errors: what failed is done again.
 
 #include <map>
@@ -20,12 +21,11 @@ namespace chordfs {
 
 class Trimmer final : public LeaderJob {
  public:
-  Trimmer(Runtime& runtime, Arcs& arcs, RingClient& client, const SettingsWatch& settings, const Trash& trash,
-          Duration every, Propose propose);
+  Trimmer(Runtime& runtime, Arcs& arcs, RingClient& client, SettingsWatch& settings, const Trash& trash, Duration every,
+          Propose propose);
 
   void start() override { tasks_.spawn("trim what no snapshot needs", rounds()); }
   awaitable<void> stop() override;
-  void settings_changed();
   void began_to_lead(ArcNumber arc) override;
 
  private:
@@ -34,19 +34,22 @@ class Trimmer final : public LeaderJob {
 
   awaitable<void> rounds();
   bool is_due() const;
+  bool is_sweep_due() const;
 
   Runtime& runtime_;
   Arcs& arcs_;
   RingClient& client_;
-  const SettingsWatch& settings_;
+  SettingsWatch& settings_;
   const Trash& trash_;
   const Duration every_;
   const Propose propose_;
-  std::set<std::uint64_t> ids_;  ///< Of the snapshots in the settings that were seen last.
+  std::uint64_t decided_ = 0, removals_ = 0, taken_ = 0;  ///< As at the last round.
+  std::set<ArcNumber> checked_;  ///< No snapshot that was removed up to `removals_` has pins in these arcs.
+  Time checked_since_{};
   bool soon_ = false;
   Time last_{};
-  /// By arc: the number of the settings and of its old values after the last walk. With the same there is nothing to
-  /// do.
+  /// By arc without the index: the number of the settings and of its old values after the last walk. With the same
+  /// there is nothing to do.
   std::map<ArcNumber, std::pair<std::uint64_t, std::uint64_t>> trimmed_;
   TaskGroup tasks_;
 };

@@ -5,6 +5,7 @@
 
 #include "proto/base/bytes.h"
 #include "proto/client/whole_ring.h"
+#include "proto/snapshots/catalog.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/posix/names.h"
 #include "proto/wire/settings.h"
@@ -171,10 +172,12 @@ awaitable<Result<wire::QueryAnswer>> Snapshots::ask_arc(What about, wire::Query 
   if (!partitions_.contains(about.cut)) partitions_.put(about.cut, std::make_shared<Partitions>(client_, about.cut));
   const auto partitions = *partitions_.find(about.cut);
   const auto hash = query.has_lookup() ? name_hash(query.lookup().name()) : hash_after(query.read_dir().after());
-  auto answer = co_await client_.look(partitions->arc_of(about.ino, hash), query);
+  auto sent = query;
+  sent.set_at_dir(about.top);
+  auto answer = co_await client_.look(partitions->arc_of(about.ino, hash), sent);
   if (answer && static_cast<Errc>(answer->error()) == Errc::elsewhere) {
     CO_TRY_VOID(co_await partitions->learn(about.ino));
-    answer = co_await client_.look(partitions->arc_of(about.ino, hash), query);
+    answer = co_await client_.look(partitions->arc_of(about.ino, hash), sent);
   }
   if (!answer) co_return answer;
   if (answer->error() == 0 || static_cast<Errc>(answer->error()) == Errc::not_found) remember(about, query, *answer);
@@ -190,22 +193,27 @@ awaitable<Result<wire::QueryAnswer>> Snapshots::ask_list(What list, wire::Query 
   }
   if (!query.has_lookup() && !query.has_read_dir())
     co_return Error{Errc::is_directory, "the list of snapshots is a directory"};
-  wire::Query ask;
-  ask.mutable_get_settings()->set_snapshots_of(list.ino);
-  ask.mutable_get_settings()->set_name(query.lookup().name());
-  CO_TRY(const auto listed, co_await client_.query(0, std::move(ask)));
-  for (const auto& snapshot : listed.settings().snapshots()) {
-    const auto cookie = cookie_of(name_hash(snapshot.name()));
-    if (snapshot.cut() == 0 || cookie <= query.read_dir().after()) continue;
-    auto& entry = query.has_lookup() ? *answer.mutable_entry() : *answer.add_entries();
-    entry.set_name(snapshot.name());
-    entry.set_ino(hand_out({list.ino, snapshot.id(), snapshot.cut(), list.ino, name_hash(snapshot.name())}));
-    entry.set_type(wire::FILE_DIRECTORY);
-    entry.set_cookie(cookie);
-  }
+  wire::SnapshotQuery ask;
+  auto& wanted = *ask.mutable_list();
+  wanted.set_dir(list.ino);
+  wanted.set_name(query.lookup().name());
+  wanted.set_entries_max(query.read_dir().entries_max());
+  wanted.set_from_hash(hash_after(query.read_dir().after()));
+  do {
+    CO_TRY(const auto page, co_await query_snapshots(client_, ask));
+    for (const auto& snapshot : page.snapshots()) {
+      if (snapshot.cut() == 0) continue;
+      const auto hash = name_hash(snapshot.name());
+      auto& entry = query.has_lookup() ? *answer.mutable_entry() : *answer.add_entries();
+      entry.set_name(snapshot.name());
+      entry.set_ino(hand_out({list.ino, snapshot.id(), snapshot.cut(), list.ino, hash}));
+      entry.set_type(wire::FILE_DIRECTORY);
+      entry.set_cookie(cookie_of(hash));
+    }
+    wanted.set_from(page.next());
+  } while (answer.entries().empty() && !wanted.from().empty());
   if (query.has_lookup() && !answer.has_entry()) co_return Error{Errc::not_found, "no such snapshot"};
-  std::ranges::sort(*answer.mutable_entries(), {}, &wire::DirEntry::cookie);
-  answer.set_end(true);
+  answer.set_end(wanted.from().empty());
   co_return answer;
 }
 

@@ -24,7 +24,9 @@ wire::RingSettings get_settings(const Records& records, const wire::GetSettings&
 wire::Answer put_ring_settings(State& state, const wire::PutSettings& operation) {
   if (state.own_arc().number != 0) return refusal(Errc::invalid, "the ring's settings must be stored in arc 0");
   const auto before = get_settings(state.records(), {});
-  if (operation.settings().number() != before.number())
+  if (operation.settings().number() != before.number() ||
+      (supports(state.level(), feature::kSnapshotCatalog) && lists_snapshots(operation.settings()) &&
+       !lists_snapshots(before)))
     return refusal(Errc::stale, "the ring's settings were changed concurrently");
   if (const auto good = check_settings(operation.settings()); !good) return refusal(good.code(), good.error().context);
   wire::Answer answer;

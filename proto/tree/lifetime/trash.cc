@@ -12,6 +12,7 @@
 #include "proto/tree/records/locks.h"
 #include "proto/wire/features.h"
 #include "proto/wire/posix/inode_flags.h"
+#include "proto/wire/steps.h"
 
 namespace chordfs::tree {
 
@@ -178,6 +179,28 @@ wire::TrashUsage trash_usage(const Records& records) {
   return usage;
 }
 
+wire::QueryAnswer list_trash_directories(const Records& records, std::uint64_t after) {
+  wire::QueryAnswer answer;
+  while (!answer.end() && answer.directories_size() < kRemovalsPerPage) {
+    answer.set_end(true);
+    records.scan(keys_with_prefix(removals_key(after)).to, keys_with_prefix("k").to,
+                 [&](std::string_view key, std::string_view) {
+                   answer.add_directories(after = number_in(key));
+                   answer.set_end(false);
+                   return false;
+                 });
+  }
+  return answer;
+}
+
+static void add_states(const Records& records, wire::QueryAnswer& answer) {
+  for (auto& removal : *answer.mutable_removals()) {
+    wire::Inode inode;
+    if (!load_inode(records, removal.ino(), inode) || inode_lock(records, removal.ino())) continue;
+    *removal.mutable_state() = state_in_trash(inode);
+  }
+}
+
 wire::QueryAnswer list_removals(const Records& records, const wire::ListRemovals& query) {
   wire::QueryAnswer answer;
   answer.set_end(true);
@@ -197,10 +220,12 @@ wire::QueryAnswer list_removals(const Records& records, const wire::ListRemovals
   if (!query.name().empty()) {
     const auto key = removals_key(query.dir(), query.name());
     if (const auto value = records.get(key)) add(key, *value);
+    add_states(records, answer);
     return answer;
   }
   const auto range = keys_with_prefix(removals_key(query.dir()));
   if (const auto from = std::max(range.from, query.after() + '\0'); from < range.to) records.scan(from, range.to, add);
+  add_states(records, answer);
   return answer;
 }
 

@@ -32,6 +32,7 @@ void stop_keeping(State& state, wire::Inode& inode);
 wire::Answer expire(State& state, const wire::Expire& operation);
 
 wire::TrashUsage trash_usage(const Records& records);
+wire::QueryAnswer list_trash_directories(const Records& records, std::uint64_t after);
 wire::QueryAnswer list_removals(const Records& records, const wire::ListRemovals& query);
 
 }  // namespace chordfs::tree

@@ -65,6 +65,22 @@ void move_name(State& state, wire::Inode& inode, const wire::NamePlace& from, co
   add_name(state, inode, to);
 }
 
+std::vector<wire::NamePlace> names_of(const Records& records, const wire::Attr& attr, std::size_t names_max) {
+  std::vector<wire::NamePlace> names;
+  const auto add = [&](std::uint64_t dir, std::uint64_t hash) {
+    names.emplace_back().set_dir(dir);
+    names.back().set_hash(hash);
+    return names.size() < names_max;
+  };
+  if (attr.nlink() == 0 || !attr.has_name_hash()) return names;
+  if (!add(attr.parent(), attr.name_hash()) || attr.nlink() == 1 || attr.type() == wire::FILE_DIRECTORY) return names;
+  const auto range = keys_with_prefix(further_names_key(attr.ino()));
+  records.scan(range.from, range.to, [&](std::string_view key, std::string_view) {
+    return add(read_u64(key.substr(9)), read_u64(key.substr(17)));
+  });
+  return names;
+}
+
 std::uint64_t covering_directory(const OwnArc& own_arc, const wire::Attr& attr) {
   if (attr.type() == wire::FILE_DIRECTORY) return attr.ino();
   return own_arc.is_home_of(attr.parent()) ? attr.parent() : 0;

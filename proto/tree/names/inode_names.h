@@ -18,6 +18,9 @@ void add_name(State& state, wire::Inode& inode, const wire::NamePlace& place);
 void remove_name(State& state, wire::Inode& inode, const wire::NamePlace& place);
 void move_name(State& state, wire::Inode& inode, const wire::NamePlace& from, const wire::NamePlace& to);
 
+/// Returns up to `names_max` of them. They are complete if there are as many as the inode has links.
+std::vector<wire::NamePlace> names_of(const Records& records, const wire::Attr& attr, std::size_t names_max = SIZE_MAX);
+
 /// Returns the directory whose delegation would cover the inode, or 0. A directory is covered by its own. A mount
 /// caches a file under delegations only while it holds those of all its names, so the first name is enough to look at.
 std::uint64_t covering_directory(const OwnArc& own_arc, const wire::Attr& attr);

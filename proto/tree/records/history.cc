@@ -10,13 +10,14 @@
 #include "proto/tree/records/keys.h"
 #include "proto/tree/records/outcome.h"
 #include "proto/tree/records/state.h"
+#include "proto/wire/features.h"
 #include "proto/wire/limits.h"
 
 namespace chordfs::tree {
 
 namespace {
 /// All that the queries of a snapshot read.
-constexpr std::string_view kLettersWithHistory = "IcDPYMEOU";
+constexpr std::string_view kLettersWithHistory = "IcDPYMEOUa";
 /// An old value begins with one of these.
 constexpr char kThereWas = '+', kThereWasNone = '-';
 /// Most scans want one record or a few, so the first portion of old values is small.
@@ -41,6 +42,12 @@ void put_history(MutableRecords& records, const History& history) {
 wire::Answer make_cut(MutableRecords& records, const wire::Cut& operation) {
   auto history = load_history(records);
   if (operation.number() <= history.last_cut) return refusal(Errc::stale, "a newer snapshot has superseded this one");
+  if (auto settings = load_settings(records);
+      supports(level_of(records), feature::kVersionIndex) && settings.indexed_from() == 0) {
+    settings.set_indexed_from(operation.number());
+    settings.set_is_indexed(settings.is_indexed() || history.old_values == 0);
+    put_settings(records, settings);
+  }
   history.last_cut = operation.number();
   history.kept = true;
   put_history(records, history);
@@ -49,6 +56,17 @@ wire::Answer make_cut(MutableRecords& records, const wire::Cut& operation) {
 
 bool has_history(std::string_view key) {
   return !key.empty() && kLettersWithHistory.contains(key.front());
+}
+
+bool is_old_value_key(std::string_view stored_key) {
+  if (stored_key.size() < old_value_key(usage_key(), 0).size()) return false;
+  const auto [key, cut] = old_value_in(stored_key);
+  return has_history(key) && stored_key == old_value_key(key, cut) &&
+         (key == usage_key() || key.size() >= (key.starts_with('D') ? entry_key_from(0, 0) : inode_key(0)).size());
+}
+
+bool is_pin_key(std::string_view key) {
+  return key.starts_with('p') && key.size() > pin_key(0, 0).size() && is_old_value_key(pin_in(key).old_key);
 }
 
 std::optional<std::string_view> old_value_of(std::string_view stored) {
@@ -81,8 +99,11 @@ void KeepingHistory::erase(std::string_view key) {
 void KeepingHistory::keep_old(std::string_view key) {
   if (key == history_key()) history_.reset();
   if (!has_history(key)) return;
-  if (!history_) history_ = load_history(below_);
-  if (!history_->kept) return;
+  if (!history_) {
+    history_ = load_history(below_);
+    has_index_ = history_->kept && supports(level_of(below_), feature::kVersionIndex);
+  }
+  if (!history_->kept || (key.starts_with('a') && !has_index_)) return;
   const auto old_key = old_value_key(key, history_->last_cut);
   if (below_.get(old_key)) return;
   const auto value = below_.get(key);
@@ -90,6 +111,7 @@ void KeepingHistory::keep_old(std::string_view key) {
   if (const auto block = block_in_old_value(key, stored); !block.empty())
     put_number(below_, old_block_key(block), load_number(below_, old_block_key(block)) + 1);
   below_.put(old_key, std::move(stored));
+  if (has_index_) below_.put(pin_key(kUnexamined, history_->last_cut, old_key), {});
   ++history_->old_values;
   put_history(below_, *history_);
 }

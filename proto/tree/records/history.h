@@ -31,6 +31,9 @@ wire::Answer make_cut(MutableRecords& records, const wire::Cut& operation);
 
 /// Whether snapshots have records with such a key.
 bool has_history(std::string_view key);
+/// Returns true if old_value_key() or pin_key() may have made it.
+bool is_old_value_key(std::string_view key);
+bool is_pin_key(std::string_view key);
 /// What the record was; nothing: there was none. `stored`: the value of an old_value_key().
 std::optional<std::string_view> old_value_of(std::string_view stored);
 /// The block that this old value names; empty: none.
@@ -55,6 +58,7 @@ class KeepingHistory final : public MutableRecords {
   void keep_old(std::string_view key);
 
   MutableRecords& below_;
+  bool has_index_ = false;
   std::optional<History> history_;  ///< Once a record of the filesystem was changed.
 };
 

@@ -288,6 +288,9 @@ std::string old_value_key(std::string_view key, std::uint64_t cut) {
   append_u64(old, cut);
   return old;
 }
+std::string pin_key(std::uint64_t dir, std::uint64_t cut, std::string_view old_key) {
+  return key_of("p", dir, ~cut).append(old_key);
+}
 std::string old_block_key(std::string_view block) {
   return std::string("b").append(block);
 }
@@ -303,6 +306,9 @@ std::uint64_t partition_in(std::string_view key) {
 }
 std::uint64_t extent_end_in(std::string_view key) {
   return read_u64(key.substr(9));
+}
+Pin pin_in(std::string_view key) {
+  return {number_in(key), ~read_u64(key.substr(9)), key.substr(17)};
 }
 OldValueKey old_value_in(std::string_view key) {
   return {key.substr(1, key.size() - 10), read_u64(key.substr(key.size() - 8))};

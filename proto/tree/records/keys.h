@@ -120,6 +120,10 @@ std::string ceiling_key(std::uint64_t dir, std::uint64_t session);
 std::string history_key();
 std::string old_value_key(std::string_view key, std::uint64_t cut);
 std::string old_block_key(std::string_view block);
+/// The snapshot of `dir` with this cut needs the old value (trimming.h). Later cuts come first.
+std::string pin_key(std::uint64_t dir, std::uint64_t cut, std::string_view old_key = {});
+/// Stands for the directory of a pin while it is unknown whether any snapshot needs the old value.
+inline constexpr std::uint64_t kUnexamined = 0;
 
 // ---- And back. Each takes a key that the function above of the same kind has made. ----
 
@@ -137,5 +141,10 @@ struct OldValueKey {
   std::uint64_t cut;
 };
 OldValueKey old_value_in(std::string_view key);
+struct Pin {
+  std::uint64_t dir, cut;
+  std::string_view old_key;
+};
+Pin pin_in(std::string_view key);
 
 }  // namespace chordfs::tree

@@ -46,7 +46,7 @@ for size in 0500G=536870912000 1.5T=1649267441664; do
   is "--size ${size%=*}" "$(chordfs quota set /d --size "${size%=*}" --json | field 'j["quotas"][0]["bytes_max"]')" "${size#*=}"
 done
 is "keep-deleted" "$(chordfs keep-deleted '7 days' --json | field 'j["seconds"]')" 604800
-is "--every daily --keep 010" "$(chordfs snapshot /d --every daily --keep 010 --json | field 'list(j["schedules"][0].values())')" "['/d', 86400, 10]"
+is "--every daily --keep 010" "$(chordfs snapshot /d --every daily --keep 010 --json | field 'list(j["schedules"][0].values())')" "['/d', 86400, 10, False]"
 token=$(chordfs invite mount --for 1w --json | field 'j["token"]')
 printf '%s \r\n' "$token" | CHORDFS_KEYS=$work/other-keys chordfs join localhost - >/dev/null
 point="$work/mnt/it's here"

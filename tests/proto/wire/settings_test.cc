@@ -5,13 +5,12 @@
 namespace chordfs {
 namespace {
 
-wire::Snapshot wish(std::uint64_t id, std::uint64_t dir, const std::string& name, bool scheduled = false) {
+wire::Snapshot wish(std::uint64_t id, std::uint64_t dir, const std::string& name) {
   wire::Snapshot snapshot;
   snapshot.set_id(id);
   snapshot.set_dir(dir);
   snapshot.set_name(name);
   snapshot.set_cut(id);
-  snapshot.set_scheduled(scheduled);
   return snapshot;
 }
 
@@ -29,27 +28,6 @@ TEST(Settings, NameSnapshotsAsFilesAreNamed) {
     *settings.add_snapshots() = wish(1, 1, name);
     EXPECT_EQ(check_settings(settings).code(), Errc::invalid) << name;
   }
-}
-
-TEST(Settings, TakeAWishOnceAndANameOncePerDirectory) {
-  wire::RingSettings settings;
-  EXPECT_TRUE(want_snapshot(settings, wish(1, 10, "a")));
-  EXPECT_TRUE(want_snapshot(settings, wish(1, 10, "a")));
-  EXPECT_EQ(want_snapshot(settings, wish(2, 10, "a")).code(), Errc::exists);
-  EXPECT_TRUE(want_snapshot(settings, wish(3, 11, "a")));
-  EXPECT_EQ(settings.snapshots_size(), 2);
-}
-
-TEST(Settings, DropOnlyTheOldestOfASchedule) {
-  wire::RingSettings settings;
-  settings.add_schedules()->set_dir(10);
-  settings.mutable_schedules(0)->set_keep(1);
-  for (const auto& one : {wish(1, 10, "by hand"), wish(2, 10, "old", true), wish(3, 11, "of no schedule", true),
-                          wish(4, 10, "new", true)})
-    *settings.add_snapshots() = one;
-  drop_surplus(settings);
-  EXPECT_EQ(settings.snapshots_size(), 3);
-  EXPECT_EQ(find_snapshot(settings, 10, "old"), nullptr);
 }
 
 }  // namespace

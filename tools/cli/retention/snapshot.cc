@@ -6,7 +6,10 @@
 #include <filesystem>
 #include <map>
 
+#include "proto/base/at_once.h"
 #include "proto/base/text/utf8.h"
+#include "proto/snapshots/catalog.h"
+#include "proto/snapshots/tree_diff.h"
 #include "proto/wire/settings.h"
 #include "tools/cli/frame/local_file.h"
 #include "tools/cli/frame/session.h"
@@ -15,18 +18,17 @@
 #include "tools/cli/output/text.h"
 #include "tools/cli/output/times.h"
 #include "tools/cli/retention/roll_back.h"
-#include "tools/cli/retention/tree_diff.h"
 
 namespace chordfs::cli {
 
 namespace {
-constexpr Duration kSettingsLookEvery = 25ms;
+constexpr std::size_t kPathsAskedAtOnce = 16;
 
 struct SnapshotAsked {
   std::vector<std::string> words;  ///< As typed; then DIR and NAME are taken from them.
   std::string dir, name, newer, every, to;
   std::uint32_t keep = 0;
-  bool json = false, paths = false, null = false;
+  bool json = false, paths = false, null = false, renames = false;
 };
 
 RingClient& ring_of(FileSystem& files) {
@@ -53,16 +55,6 @@ boost::json::object snapshot_json(const std::string& dir, const wire::Snapshot& 
           {"scheduled", snapshot.scheduled()}};
 }
 
-/// Until arc 0's leader has done what the settings ask of it, or has given up.
-awaitable<Result<wire::RingSettings>> wait_for_settings(Client& client,
-                                                        std::function<bool(const wire::RingSettings&)> is_done) {
-  for (const auto until = client.runtime().now() + 2 * kSnapshotWithin;;) {
-    CO_TRY(auto settings, co_await read_settings(client));
-    if (is_done(settings) || client.runtime().now() >= until) co_return settings;
-    co_await client.runtime().sleep(kSettingsLookEvery);
-  }
-}
-
 /// A directory whose snapshots can be reached.
 awaitable<Result<Ino>> directory_for_snapshots(FileSystem& files, const SnapshotAsked& asked) {
   CO_TRY(const auto dir, co_await resolve_directory(files, asked.dir));
@@ -73,25 +65,10 @@ awaitable<Result<Ino>> directory_for_snapshots(FileSystem& files, const Snapshot
   co_return dir.ino();
 }
 
-awaitable<Result<int>> take_snapshot(FileSystem& files, SnapshotAsked asked) {
-  auto& client = ring_of(files);
+awaitable<Result<int>> take_one(FileSystem& files, SnapshotAsked asked) {
   CO_TRY(const auto dir, co_await directory_for_snapshots(files, asked));
-  wire::Snapshot wanted;
-  wanted.set_id(client.runtime().random() | 1);
-  wanted.set_dir(dir);
-  wanted.set_name(asked.name);
-  const auto put = co_await change_settings(client, [&](auto& settings) { return want_snapshot(settings, wanted); });
-  if (!put) co_return of_directory(asked, put.error());
-  const auto find = [&](const wire::RingSettings& settings) {
-    const auto* found = find_snapshot(settings, dir, asked.name);
-    return found && found->id() == wanted.id() ? found : nullptr;
-  };
-  CO_TRY(const auto settings,
-         co_await wait_for_settings(client, [&](const auto& now) { return !find(now) || find(now)->cut() != 0; }));
-  const auto* taken = find(settings);
-  if (!taken || taken->cut() == 0)
-    co_return of_directory(
-        asked, {Errc::busy, "no snapshot was taken, because some arcs did not respond in time: see chordfs status"});
+  const auto taken = co_await take_snapshot(ring_of(files), dir, asked.name);
+  if (!taken) co_return of_directory(asked, taken.error());
   if (asked.json)
     print_json(snapshot_json(asked.dir, *taken));
   else
@@ -99,34 +76,43 @@ awaitable<Result<int>> take_snapshot(FileSystem& files, SnapshotAsked asked) {
   co_return kDone;
 }
 
-awaitable<Result<int>> list_snapshots(FileSystem& files, SnapshotAsked asked) {
+awaitable<Result<int>> show_snapshots(FileSystem& files, SnapshotAsked asked) {
   Ino only = 0;
   if (!asked.dir.empty()) {
     CO_TRY(const auto dir, co_await resolve_directory(files, asked.dir));
     only = dir.ino();
   }
-  CO_TRY(auto settings, co_await read_settings(files.client()));
-  const auto is_other = [&](const auto& one) { return only != 0 && one.dir() != only; };
-  erase_where(*settings.mutable_snapshots(), [&](const auto& one) { return one.cut() == 0 || is_other(one); });
-  erase_where(*settings.mutable_schedules(), is_other);
+  auto& client = files.client();
+  CO_TRY(const auto taken, co_await list_snapshots(client, only));
+  CO_TRY(const auto scheduled, co_await list_schedules(client, only));
   std::map<Ino, std::string> paths;
-  for (const auto& one : settings.snapshots()) paths[one.dir()];
-  for (const auto& one : settings.schedules()) paths[one.dir()];
-  for (auto& [dir, path] : paths)
-    path = (co_await known_path(files.client(), dir)).value_or(fmt::format("inode {:x}", dir));
+  for (const auto& one : taken) paths[one.dir()];
+  for (const auto& one : scheduled) paths[one.dir()];
+  auto next = paths.begin();
+  CO_TRY_VOID(
+      co_await at_once(client.runtime(), paths.size(), kPathsAskedAtOnce, [&](std::size_t) -> awaitable<Result<void>> {
+        auto& [dir, path] = *next++;
+        path = (co_await known_path(client, dir)).value_or(fmt::format("inode {:x}", dir));
+        co_return Result<void>();
+      }));
   boost::json::array snapshots, schedules;
   if (!asked.json && paths.empty()) fmt::print("there is no snapshot\n");
-  for (const auto& one : settings.snapshots()) {
-    snapshots.push_back(snapshot_json(paths[one.dir()], one));
-    if (!asked.json)
+  for (const auto& one : taken) {
+    if (asked.json)
+      snapshots.push_back(snapshot_json(paths[one.dir()], one));
+    else
       fmt::print("{}  {}\n", moment_text(one.at()), shown(path_in_snapshot(paths[one.dir()], one.name())));
   }
-  for (const auto& one : settings.schedules()) {
-    schedules.push_back(boost::json::object{
-        {"dir", utf8(paths[one.dir()])}, {"every_seconds", one.every_seconds()}, {"keep", one.keep()}});
+  const auto now = client.runtime().wall_now();
+  for (const auto& one : scheduled) {
+    const bool is_overdue = one.owed_since() != 0 && Duration(now - one.owed_since()) > kSnapshotOverdueAfter;
+    schedules.push_back(boost::json::object{{"dir", utf8(paths[one.dir()])},
+                                            {"every_seconds", one.every_seconds()},
+                                            {"keep", one.keep()},
+                                            {"overdue", is_overdue}});
     if (!asked.json)
-      fmt::print("{}: a snapshot is taken every {}, the last {} are kept\n", shown(paths[one.dir()]),
-                 span_text(std::chrono::seconds(one.every_seconds())), one.keep());
+      fmt::print("{}: a snapshot is taken every {}, the last {} are kept{}\n", shown(paths[one.dir()]),
+                 span_text(std::chrono::seconds(one.every_seconds())), one.keep(), is_overdue ? " (overdue)" : "");
   }
   if (asked.json) print_json({{"snapshots", std::move(snapshots)}, {"schedules", std::move(schedules)}});
   co_return kDone;
@@ -134,36 +120,21 @@ awaitable<Result<int>> list_snapshots(FileSystem& files, SnapshotAsked asked) {
 
 awaitable<Result<int>> schedule_snapshots(FileSystem& files, SnapshotAsked asked) {
   CO_TRY(const auto dir, co_await directory_for_snapshots(files, asked));
-  const auto every = static_cast<std::uint64_t>(parse_span(asked.every)->count());
-  const auto put = co_await change_settings(ring_of(files), [&](wire::RingSettings& settings) {
-    auto& all = *settings.mutable_schedules();
-    const auto found = std::ranges::find(all, dir, &wire::Schedule::dir);
-    auto& schedule = found == all.end() ? *all.Add() : *found;
-    schedule.set_dir(dir);
-    schedule.set_every_seconds(every);
-    schedule.set_keep(asked.keep);
-    erase_where(all, [](const auto& one) { return one.every_seconds() == 0; });
-    drop_surplus(settings);
-    return Result<void>();
-  });
+  wire::Schedule schedule;
+  schedule.set_dir(dir);
+  schedule.set_every_seconds(static_cast<std::uint64_t>(parse_span(asked.every)->count()));
+  schedule.set_keep(asked.keep);
+  const auto put = co_await set_schedule(ring_of(files), std::move(schedule));
   if (!put) co_return of_directory(asked, put.error());
-  co_return co_await list_snapshots(files, std::move(asked));
+  co_return co_await show_snapshots(files, std::move(asked));
 }
 
-awaitable<Result<int>> remove_snapshot(FileSystem& files, SnapshotAsked asked) {
+awaitable<Result<int>> remove_one(FileSystem& files, SnapshotAsked asked) {
   CO_TRY(const auto dir, co_await resolve_directory(files, asked.dir));
-  CO_TRY(const auto before, co_await read_settings(files.client()));
-  const auto* snapshot = find_snapshot(before, dir.ino(), asked.name);
+  CO_TRY(const auto snapshot, co_await find_snapshot(files.client(), dir.ino(), asked.name));
   if (!snapshot) co_return no_snapshot(asked);
-  CO_TRY_VOID(co_await change_settings(ring_of(files), [&](wire::RingSettings& settings) {
-    erase_where(*settings.mutable_snapshots(), [&](const auto& one) { return one.id() == snapshot->id(); });
-    return Result<void>();
-  }));
-  // After its last snapshot the directory can be removed at once.
-  CO_TRY_VOID(co_await wait_for_settings(files.client(), [&](const wire::RingSettings& settings) {
-    return std::ranges::count(settings.marked(), dir.ino()) == 0 ||
-           std::ranges::count(settings.snapshots(), dir.ino(), &wire::Snapshot::dir) > 0;
-  }));
+  CO_TRY_VOID(co_await remove_snapshot(ring_of(files), *snapshot));
+  CO_TRY_VOID(co_await wait_until_unmarked(files.client(), dir.ino()));
   if (asked.json)
     print_json(snapshot_json(asked.dir, *snapshot));
   else
@@ -181,18 +152,22 @@ awaitable<Result<wire::Attr>> resolve_snapshot(FileSystem& files, Ino dir, Snaps
 }
 
 void print_diff_json(const SnapshotAsked& asked, const std::vector<Difference>& differences) {
-  std::array<boost::json::array, 3> lists;
+  std::array<boost::json::array, 4> lists;
   for (const auto& one : differences) {
     boost::json::object row{{"path", utf8(one.path)}, {"type", type_name(one.type)}};
     if (!is_utf8(one.path)) row["path_hex"] = hex(one.path);
+    if (!one.from.empty()) row["from"] = utf8(one.from);
+    if (!is_utf8(one.from)) row["from_hex"] = hex(one.from);
     lists.at(std::to_underlying(one.kind)).push_back(std::move(row));
   }
-  print_json({{"dir", utf8(asked.dir)},
-              {"old", utf8(asked.name)},
-              {"new", asked.newer.empty() ? boost::json::value() : boost::json::value(utf8(asked.newer))},
-              {"added", std::move(lists[0])},
-              {"changed", std::move(lists[1])},
-              {"removed", std::move(lists[2])}});
+  boost::json::object all{{"dir", utf8(asked.dir)},
+                          {"old", utf8(asked.name)},
+                          {"new", asked.newer.empty() ? boost::json::value() : boost::json::value(utf8(asked.newer))},
+                          {"added", std::move(lists[0])},
+                          {"changed", std::move(lists[1])},
+                          {"removed", std::move(lists[2])}};
+  if (asked.renames) all["renamed"] = std::move(lists[3]);
+  print_json(all);
 }
 
 Result<void> print_diff(const SnapshotAsked& asked, const std::vector<Difference>& differences) {
@@ -202,7 +177,10 @@ Result<void> print_diff(const SnapshotAsked& asked, const std::vector<Difference
   // rsync takes a line that begins with # or ; for a comment, so each path begins with "./". With that prefix rsync
   // also updates the top directory, whereas "./" alone makes it copy all files in there.
   for (const auto& one : differences)
-    if (!asked.paths && !asked.null)
+    if (one.kind == Difference::Kind::renamed)
+      fmt::print("R {0}{2} -> {1}{2}\n", printable(one.from), printable(one.path),
+                 one.type == wire::FILE_DIRECTORY ? "/" : "");
+    else if (!asked.paths && !asked.null)
       fmt::print("{} {}{}\n", std::string_view("+M-")[std::to_underlying(one.kind)], printable(one.path),
                  one.type == wire::FILE_DIRECTORY ? "/" : "");
     else if (one.path != "." || differences.size() == 1)
@@ -210,16 +188,22 @@ Result<void> print_diff(const SnapshotAsked& asked, const std::vector<Difference
   return {};
 }
 
+awaitable<Result<std::uint64_t>> cut_of(Client& client, Ino dir, SnapshotAsked asked) {
+  CO_TRY(const auto snapshot, co_await find_snapshot(client, dir, asked.name));
+  if (!snapshot || snapshot->cut() == 0) co_return no_snapshot(asked);
+  co_return snapshot->cut();
+}
+
 awaitable<Result<int>> diff_snapshots(FileSystem& files, SnapshotAsked asked) {
-  CO_TRY(auto newer, co_await resolve_directory(files, asked.dir));
-  CO_TRY(auto older, co_await resolve_snapshot(files, newer.ino(), asked));
+  CO_TRY(const auto dir, co_await resolve_directory(files, asked.dir));
+  DiffOptions options{.dir = dir.ino(), .links = asked.paths || asked.null, .renames = asked.renames};
+  CO_TRY(options.older, co_await cut_of(files.client(), dir.ino(), asked));
   if (!asked.newer.empty()) {
     auto other = asked;
     other.name = asked.newer;
-    CO_TRY(newer, co_await resolve_snapshot(files, newer.ino(), std::move(other)));
+    CO_TRY(options.newer, co_await cut_of(files.client(), dir.ino(), std::move(other)));
   }
-  const auto links = asked.paths || asked.null ? HardLinks::complete : HardLinks::changed_only;
-  const auto differences = co_await diff_trees(files, std::move(older), std::move(newer), links);
+  const auto differences = co_await diff_trees(files.client(), options);
   if (!differences) co_return about(asked.dir, differences.error());
   if (asked.json)
     print_diff_json(asked, *differences);
@@ -269,6 +253,8 @@ int snapshot(SnapshotAsked asked, Shared shared) {
                        "restore DIR NAME");
   if ((asked.paths || asked.null) && (action != "diff" || shared.json))
     return wrong_usage(shared, "--paths and --null can be used only with diff, and not together with --json");
+  if (asked.renames && (action != "diff" || asked.paths || asked.null))
+    return wrong_usage(shared, "--renames can be used only with diff, and not together with --paths or --null");
   if (((schedules || asked.keep != 0) && !action.empty()) || (!asked.to.empty() && action != "restore"))
     return wrong_usage(shared,
                        "--every and --keep need DIR as the only argument, and --to can be used only with restore");
@@ -284,11 +270,11 @@ int snapshot(SnapshotAsked asked, Shared shared) {
   if (!asked.to.empty()) asked.to = path_of(asked.to, shared);
   asked.json = shared.json;
   return with_files(shared, action == "restore" ? Opens::files : Opens::nothing, [&](FileSystem& files, Undo& undo) {
-    if (action == "ls") return list_snapshots(files, asked);
+    if (action == "ls") return show_snapshots(files, asked);
     if (action == "diff") return diff_snapshots(files, asked);
-    if (action == "rm") return remove_snapshot(files, asked);
+    if (action == "rm") return remove_one(files, asked);
     if (action == "restore") return restore_snapshot(files, undo, asked);
-    return schedules ? schedule_snapshots(files, asked) : take_snapshot(files, asked);
+    return schedules ? schedule_snapshots(files, asked) : take_one(files, asked);
   });
 }
 }  // namespace
@@ -301,8 +287,9 @@ void add_snapshot(Program& program) {
            .what = "Takes, lists, compares, restores or removes snapshots, shown at DIR/.snapshots/NAME",
            .example = "chordfs snapshot /mnt/dht/db before-upgrade",
            .json = "one object: dir, name, taken (seconds since 1970), scheduled (bool);\n"
-                   "of ls and --every: snapshots[the same], schedules[dir, every_seconds, keep];\n"
-                   "of diff: dir, old, new, added[path, type, path_hex if not UTF-8], changed[], removed[];\n"
+                   "of ls and --every: snapshots[the same], schedules[dir, every_seconds, keep, overdue (bool)];\n"
+                   "of diff: dir, old, new, added[path, type, path_hex if not UTF-8], changed[], removed[],\n"
+                   "and with --renames renamed[the same, from, from_hex if not UTF-8];\n"
                    "of restore: dir, copied, removed, unchanged"},
           [asked](const Shared& shared) { return snapshot(*asked, shared); });
   sub.option("WORDS", asked->words,
@@ -317,6 +304,7 @@ void add_snapshot(Program& program) {
   sub.option("--keep", asked->keep, "With --every: how many scheduled snapshots to keep").between(1, 1000);
   sub.flag("--paths", asked->paths,
            "With diff: print only the paths, including all hard links to those files, for rsync --files-from");
+  sub.flag("--renames", asked->renames, "With diff: show a renamed file or directory as one line, R OLD -> NEW");
   sub.flag("--null", asked->null, "Like --paths, with a zero byte after each path, for rsync --from0");
   sub.option("--to", asked->to, "With restore: restore into this new directory, and leave DIR as it is")
       .value_name("PATH");

@@ -6,6 +6,8 @@
 #include <map>
 
 #include "proto/client/whole_ring.h"
+#include "proto/snapshots/catalog.h"
+#include "proto/snapshots/tree_diff.h"
 #include "proto/wire/posix/amount.h"
 #include "proto/wire/posix/names.h"
 #include "proto/wire/posix/preallocation.h"
@@ -89,6 +91,41 @@ awaitable<Result<void>> remove_below(FileSystem& files, Ino dir) {
   }
 }
 
+awaitable<Result<std::string>> check_diff(Client& client, std::uint64_t dir, std::uint64_t choice) {
+  CO_TRY(const auto snapshots, co_await list_snapshots(client, dir));
+  if (snapshots.size() < 2) co_return std::string();
+  const auto choose = [&](std::size_t count) { return std::exchange(choice, choice / count) % count; };
+  const auto first = choose(snapshots.size()), second = (first + 1 + choose(snapshots.size() - 1)) % snapshots.size();
+  const auto mode = choose(3);
+  DiffOptions options{dir, snapshots[first].cut(), snapshots[second].cut(), mode == 1, mode == 2};
+  const auto indexed = co_await diff_trees(client, options);
+  options.walks = true;
+  const auto walked = co_await diff_trees(client, options);
+  // A schedule may have removed one of them meanwhile.
+  if (indexed.code() == Errc::bad_handle || walked.code() == Errc::bad_handle) co_return std::string();
+  CO_TRY_VOID(indexed);
+  CO_TRY_VOID(walked);
+  const auto [one, other] = std::ranges::mismatch(*indexed, *walked);
+  if (one == indexed->end() && other == walked->end()) co_return std::string();
+  co_return fmt::format("R9: the diff of cuts {} and {} in mode {} has '{}' where a walk has '{}'", options.older,
+                        options.newer, mode, one == indexed->end() ? "" : one->path,
+                        other == walked->end() ? "" : other->path);
+}
+
+awaitable<Result<void>> remove_all_snapshots(RingClient& client) {
+  CO_TRY(auto schedules, co_await list_schedules(client));
+  for (auto& schedule : schedules) {
+    schedule.clear_every_seconds();
+    CO_TRY_VOID(co_await set_schedule(client, schedule));
+  }
+  for (wire::SnapshotQuery query;;) {
+    query.mutable_list();
+    CO_TRY(const auto page, co_await query_snapshots(client, query));
+    if (page.snapshots().empty()) co_return Result<void>();
+    for (const auto& snapshot : page.snapshots()) CO_TRY_VOID(co_await remove_snapshot(client, snapshot));
+  }
+}
+
 awaitable<Result<void>> empty_trash(RingClient& client) {
   CO_TRY_VOID(co_await change_settings(client, [](wire::RingSettings& settings) {
     settings.set_keep_deleted_seconds(0);
@@ -102,6 +139,7 @@ std::string still_kept(const wire::QueryAnswer& usage) {
   if (usage.trash().has_oldest() || usage.trash().inodes() > 0 || usage.trash().bytes() > 0)
     kept += fmt::format(" R2: names or {} inodes in the trash", usage.trash().inodes());
   if (usage.keeps_history() || usage.old_values() > 0) kept += fmt::format(" R8: {} old values", usage.old_values());
+  if (usage.has_pins()) kept += " R8: pins of old values";
   return kept;
 }
 

@@ -21,6 +21,10 @@ struct Expected {
 /// I15, R2, R8: returns what the arcs have besides the tree, such as transactions and orphans. Empty: nothing.
 awaitable<Result<std::string>> left_over(Client& client, const FoundTree& found, Expected expected = {});
 awaitable<Result<void>> remove_below(FileSystem& files, Ino dir);
+/// Compares two snapshots of the directory by the index and by a walk, as `choice` says. Returns what differs (R9).
+awaitable<Result<std::string>> check_diff(Client& client, std::uint64_t dir, std::uint64_t choice);
+/// Also ends all schedules, and removes the snapshots that are not taken yet.
+awaitable<Result<void>> remove_all_snapshots(RingClient& client);
 /// As `chordfs keep-deleted 0` does.
 awaitable<Result<void>> empty_trash(RingClient& client);
 

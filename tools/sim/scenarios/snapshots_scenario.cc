@@ -11,7 +11,9 @@
 #include <map>
 #include <vector>
 
+#include "proto/snapshots/catalog.h"
 #include "proto/wire/settings.h"
+#include "tools/sim/load/books.h"
 #include "tools/sim/scenarios/stage.h"
 
 namespace chordfs {
@@ -160,30 +162,26 @@ class SnapshotsScenario {
 
   /// Until arc 0's leader has taken it. An error: it may be taken all the same.
   awaitable<Result<void>> take(FileSystem& files, std::string name) {
-    wire::Snapshot wanted;
-    wanted.set_id(stage_.rng().next() | 1);
-    wanted.set_dir(top_);
-    wanted.set_name(name);
     taking_ = true;
     choose_a_far_node();
     const AtEnd taken([this] {
       taking_ = false;
       stage_.ring().world().network().options().latency = nullptr;
     });
-    CO_TRY_VOID(co_await change_settings(ring_client_of(files), [&](auto& all) { return want_snapshot(all, wanted); }));
-    for (;; co_await files.client().runtime().sleep(20ms)) {
-      CO_TRY(const auto settings, co_await read_settings(files.client()));
-      const auto* snapshot = find_snapshot(settings, top_, name);
-      if (!snapshot) co_return Error{Errc::busy, "it was given up"};
-      if (snapshot->cut() != 0) co_return Result<void>();
-    }
+    CO_TRY_VOID(co_await take_snapshot(ring_client_of(files), top_, std::move(name)));
+    co_return Result<void>();
   }
 
+  /// Also removes those that are not taken yet.
   awaitable<Result<void>> remove_but_kept(FileSystem& files) {
-    CO_TRY_VOID(co_await change_settings(ring_client_of(files), [this](wire::RingSettings& settings) {
-      erase_where(*settings.mutable_snapshots(), [this](const auto& one) { return !kept_.contains(one.name()); });
-      return Result<void>();
-    }));
+    wire::SnapshotQuery query;
+    query.mutable_list();
+    do {
+      CO_TRY(const auto page, co_await query_snapshots(files.client(), query));
+      for (const auto& snapshot : page.snapshots())
+        if (!kept_.contains(snapshot.name())) CO_TRY_VOID(co_await remove_snapshot(ring_client_of(files), snapshot));
+      query.mutable_list()->set_from(page.next());
+    } while (!query.list().from().empty());
     co_return Result<void>();
   }
 
@@ -199,6 +197,8 @@ class SnapshotsScenario {
       if (!picture) continue;
       judge(*picture, counted_before);
       kept_[name] = *picture;
+      if (const auto wrong = co_await check_diff(files.client(), top_, rng.next()); wrong && !wrong->empty())
+        stage_.ring().violation(*wrong);
       if (kept_.size() <= kKeptMax) continue;
       kept_.erase(std::next(kept_.begin(), static_cast<std::ptrdiff_t>(rng.below(kept_.size()))));
       std::ignore = co_await remove_but_kept(files);
@@ -214,7 +214,8 @@ class SnapshotsScenario {
     CO_TRY_VOID(co_await remove_but_kept(files));
     for (;; co_await files.client().runtime().sleep(100ms)) {
       CO_TRY(const auto settings, co_await read_settings(files.client()));
-      if (settings.marked().empty()) co_return Result<void>();
+      if (const auto totals = snapshot_totals(settings); totals.count() + totals.to_unmark() == 0)
+        co_return Result<void>();
     }
   }
 

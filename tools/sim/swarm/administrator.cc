@@ -9,12 +9,20 @@
 #include "proto/fsck/ring_check.h"
 #include "proto/overview/health.h"
 #include "proto/overview/recovery.h"
+#include "proto/snapshots/catalog.h"
 #include "proto/wire/posix/amount.h"
+#include "tools/sim/load/books.h"
 #include "tools/sim/swarm/audit.h"
 
 namespace chordfs::swarm {
 
 namespace {
+awaitable<Result<void>> set_schedule_if_it_fits(RingClient& client, wire::Schedule schedule) {
+  const bool may_be_refused = schedule.keep() > kSnapshotsMax / 2;
+  const auto done = co_await set_schedule(client, std::move(schedule));
+  co_return may_be_refused&& done.code() == Errc::invalid ? Result<void>() : done;
+}
+
 constexpr std::size_t kSwarmNodesMax = 6, kSnapshotsKeptMax = 2, kLogs = 2;
 constexpr Duration kSettingsPollEvery = 50ms, kFarAwayMax = 150ms;
 /// `chordfs disk` waits longer still, because a busy node syncs before it answers.
@@ -141,12 +149,14 @@ awaitable<Result<void>> Administrator::command(Command kind) {
       if (choice == 0 && !snapshots_.empty()) co_return co_await audit_snapshot(pick(rng_, snapshots_));
       co_return co_await (snapshots_.size() < kSnapshotsKeptMax ? take_snapshot() : remove_snapshot());
     case Command::schedule:
-      co_return co_await change([&](wire::RingSettings& settings) {
-        settings.clear_schedules();
-        auto& schedule = *settings.add_schedules();
+      if (!has(feature::kSnapshots)) break;
+      co_return co_await with_client([&](RingClient& client) {
+        wire::Schedule schedule;
         schedule.set_dir(run_.top);
         schedule.set_every_seconds(2 + choice);
-        schedule.set_keep(1 + choice % 2);
+        schedule.set_keep(
+            static_cast<std::uint32_t>(choice == 2 && kSnapshotsMax < 1000 ? kSnapshotsMax + 1 : 1 + (choice % 2)));
+        return set_schedule_if_it_fits(client, std::move(schedule));
       });
     case Command::keep_deleted:
       co_return co_await change([&](auto& settings) { settings.set_keep_deleted_seconds(choice * choice * 10); });
@@ -265,20 +275,11 @@ awaitable<Result<void>> Administrator::drain_disk() {
 // ---- Snapshots ----
 
 awaitable<Result<void>> Administrator::take_snapshot() {
-  wire::Snapshot wanted;
-  wanted.set_id(rng_.next() | 1U);
-  wanted.set_dir(run_.top);
-  wanted.set_name(fmt::format("s{}", ++snapshots_taken_));
+  const auto name = fmt::format("s{}", ++snapshots_taken_);
   const auto begun = run_.model.now();
   co_return co_await with_client([&](RingClient& client) -> awaitable<Result<void>> {
-    CO_TRY_VOID(co_await change_settings(client, [&](auto& settings) { return want_snapshot(settings, wanted); }));
-    for (;; co_await client.runtime().sleep(kSettingsPollEvery)) {
-      CO_TRY(const auto settings, co_await read_settings(client));
-      const auto* snapshot = find_snapshot(settings, run_.top, wanted.name());
-      if (snapshot == nullptr) co_return Error{Errc::busy, "the snapshot was given up"};
-      if (snapshot->cut() != 0) break;
-    }
-    snapshots_.push_back({wanted.name(), run_.model.since(begun)});
+    CO_TRY_VOID(co_await chordfs::take_snapshot(client, run_.top, name));
+    snapshots_.push_back({name, run_.model.since(begun)});
     co_return Result<void>();
   });
 }
@@ -286,8 +287,10 @@ awaitable<Result<void>> Administrator::take_snapshot() {
 awaitable<Result<void>> Administrator::remove_snapshot() {
   const auto name = pick(rng_, snapshots_).name;
   snapshots_.remove_if([&](const Snapshot& one) { return one.name == name; });
-  return change([name](wire::RingSettings& settings) {
-    erase_where(*settings.mutable_snapshots(), [&](const wire::Snapshot& one) { return one.name() == name; });
+  co_return co_await with_client([&](RingClient& client) -> awaitable<Result<void>> {
+    CO_TRY(const auto snapshot, co_await find_snapshot(client, run_.top, name));
+    if (snapshot) CO_TRY_VOID(co_await chordfs::remove_snapshot(client, *snapshot));
+    co_return Result<void>();
   });
 }
 
@@ -297,7 +300,12 @@ awaitable<Result<void>> Administrator::audit_snapshot(Snapshot snapshot) {
     CO_TRY(const auto list, co_await files.lookup(run_.top, std::string(kSnapshotsName)));
     co_return co_await files.lookup(list.ino(), snapshot.name);
   }));
-  co_return co_await audit(run_.model, mount, top.ino(), snapshot.taken);
+  CO_TRY_VOID(co_await audit(run_.model, mount, top.ino(), snapshot.taken));
+  co_return co_await with_client([&](RingClient& client) -> awaitable<Result<void>> {
+    CO_TRY(const auto wrong, co_await check_diff(client, run_.top, rng_.next()));
+    if (!wrong.empty()) ring_.violation(wrong);
+    co_return Result<void>();
+  });
 }
 
 awaitable<Result<void>> Administrator::audit_snapshots() {
@@ -307,9 +315,8 @@ awaitable<Result<void>> Administrator::audit_snapshots() {
 
 awaitable<Result<void>> Administrator::drop_history() {
   snapshots_.clear();
-  return change([](wire::RingSettings& settings) {
-    settings.clear_schedules();
-    settings.clear_snapshots();
+  if (has(feature::kSnapshots)) CO_TRY_VOID(co_await with_client(remove_all_snapshots));
+  co_return co_await change([](wire::RingSettings& settings) {
     settings.set_keep_deleted_seconds(0);
     // The sessions of dead mounts keep their blocks.
     settings.set_session_timeout_seconds(kLockTimeout.count());

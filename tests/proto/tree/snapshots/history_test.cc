@@ -25,13 +25,15 @@ class HistoryRecords : public NamedWorld {
   /// Removes all old values that snapshots of the root with these cuts do not need.
   void trim(const std::vector<std::uint64_t>& cuts) {
     wire::Query query;
-    query.mutable_list_history()->mutable_cuts()->Add(cuts.begin(), cuts.end());
     query.mutable_list_history()->set_decided(kLastCut);
     wire::Operation operation;
     operation.mutable_trim()->set_unneeded_to(cuts.empty() ? kLastCut : 0);
     const auto listed = world_.query(0, query);
+    const auto has_cut = [&](const wire::Stay& stay) {
+      return std::ranges::any_of(cuts, [&](auto cut) { return cut > stay.after() && cut <= stay.up_to(); });
+    };
     for (const auto& old : listed.old())
-      if (old.within().empty()) operation.mutable_trim()->add_keys(old.key());
+      if (std::ranges::none_of(old.stays(), has_cut)) operation.mutable_trim()->add_keys(old.key());
     world_.apply(0, operation);
   }
   bool is_named(std::uint64_t ino, std::uint64_t number) const {

@@ -1,0 +1,3 @@
+chordfs_library(chordfs_snapshots
+  SOURCES catalog.cc tree_diff.cc tree_view.cc
+  DEPENDS chordfs_client chordfs_tree)

@@ -1,0 +1,188 @@
+#include "proto/snapshots/tree_view.h"
+
+#include <algorithm>
+
+#include "proto/base/at_once.h"
+#include "proto/wire/limits.h"
+#include "proto/wire/posix/names.h"
+
+namespace chordfs {
+
+namespace {
+constexpr std::size_t kInodesReadAtOnce = 8;
+constexpr int kPartitionAttempts = 5;
+/// A question costs about as much as so many entries of a listing.
+constexpr std::uint64_t kEntriesPerQuestion = 50;
+
+bool is_removed(Errc code) {
+  return code == Errc::bad_handle || code == Errc::not_found;
+}
+}  // namespace
+
+std::string path_below(const std::string& dir, const std::string& name) {
+  return dir.empty() ? name : dir + "/" + name;
+}
+
+awaitable<Result<wire::Attr>> TreeView::top() {
+  wire::Query query;
+  query.set_at(cut_);
+  query.set_at_dir(top_);
+  query.mutable_get_inode()->set_ino(top_);
+  CO_TRY(const auto answer, co_await client_.query(client_.arc_of_ino(top_), std::move(query)));
+  co_return answer.inode().attr();
+}
+
+awaitable<Result<std::optional<wire::QueryAnswer>>> TreeView::inode(std::uint64_t ino, bool with_names) {
+  wire::Query query;
+  query.set_at(cut_);
+  query.set_at_dir(top_);
+  query.mutable_get_inode()->set_ino(ino);
+  query.mutable_get_inode()->set_with_names(with_names);
+  auto answer = co_await client_.query(client_.arc_of_ino(ino), std::move(query));
+  if (is_removed(answer.code())) co_return std::optional<wire::QueryAnswer>();
+  if (!answer) co_return answer.error();
+  co_return std::optional(*std::move(answer));
+}
+
+awaitable<Result<wire::QueryAnswer>> TreeView::page(std::uint64_t dir, std::uint64_t after, std::uint32_t entries_max) {
+  wire::Query query;
+  query.set_at(cut_);
+  query.set_at_dir(top_);
+  for (int attempt = 1;; ++attempt) {
+    std::uint64_t partition = 0;
+    if (const auto known = partitions_.find(dir); known != partitions_.end())
+      for (const auto from : known->second)
+        if (from <= hash_after(after)) partition = std::max(partition, from);
+    auto& read = *query.mutable_read_dir();
+    read.set_dir(dir);
+    read.set_after(after);
+    read.set_entries_max(entries_max);
+    read.set_plus(true);
+    auto answer = co_await client_.query(arc_of_partition(client_.arcs(), dir, partition), query);
+    if (answer.code() == Errc::elsewhere && attempt < kPartitionAttempts) {
+      query.mutable_read_partitions()->set_dir(dir);
+      answer = co_await client_.query(client_.arc_of_ino(dir), query);
+      if (answer) partitions_[dir].assign(answer->partitions().begin(), answer->partitions().end());
+      if (answer) continue;
+    }
+    // Programs may remove a live directory while it is read.
+    if (cut_ != 0 || !is_removed(answer.code())) co_return answer;
+    wire::QueryAnswer empty;
+    empty.set_end(true);
+    co_return empty;
+  }
+}
+
+awaitable<Result<void>> TreeView::add(wire::QueryAnswer page, const std::set<std::uint64_t>* only, Entries& entries) {
+  std::vector<const wire::DirEntry*> elsewhere;
+  for (auto& entry : *page.mutable_entries()) {
+    if (only != nullptr && !only->contains(entry.cookie() - kCookieFirst)) continue;
+    if (entry.has_attr())
+      entries[entry.name()] = std::move(*entry.mutable_attr());
+    else
+      elsewhere.push_back(&entry);
+  }
+  co_return co_await at_once(client_.runtime(), elsewhere.size(), kInodesReadAtOnce,
+                             [&](std::size_t i) -> awaitable<Result<void>> {
+                               CO_TRY(const auto found, co_await inode(elsewhere[i]->ino()));
+                               if (!found && cut_ != 0)
+                                 co_return Error{Errc::bad_handle, "the snapshot was removed, or lacks an inode"};
+                               if (found) entries[elsewhere[i]->name()] = found->inode().attr();
+                               co_return Result<void>();
+                             });
+}
+
+awaitable<Result<TreeView::Entries>> TreeView::list(std::uint64_t dir, const std::set<std::uint64_t>* only) {
+  Entries entries;
+  for (std::uint64_t after = 0;;) {
+    CO_TRY(auto listed, co_await page(dir, after, 0));
+    const auto next = std::max<std::uint64_t>(listed.go_on_after(),
+                                              listed.entries().empty() ? 0 : listed.entries().rbegin()->cookie());
+    const bool is_last = listed.end() || next <= std::exchange(after, next);
+    CO_TRY_VOID(co_await add(std::move(listed), only, entries));
+    if (is_last) co_return entries;
+  }
+}
+
+awaitable<Result<TreeView::Entries>> TreeView::list(std::uint64_t dir) {
+  return list(dir, nullptr);
+}
+
+awaitable<Result<TreeView::Entries>> TreeView::find(std::uint64_t dir, const std::set<std::uint64_t>& hashes) {
+  if (hashes.size() > 2) {
+    CO_TRY(const auto directory, co_await inode(dir));
+    // A directory that was split has at least so many entries, and perhaps far more.
+    constexpr std::uint64_t kEntriesOfSplit = 100'000;
+    const auto count = !directory                         ? 0
+                       : directory->inode().partitioned() ? kEntriesOfSplit
+                                                          : directory->inode().entries();
+    if (hashes.size() * kEntriesPerQuestion > count) co_return co_await list(dir, &hashes);
+  }
+  Entries entries;
+  auto next = hashes.begin();
+  CO_TRY_VOID(co_await at_once(client_.runtime(), hashes.size(), kInodesReadAtOnce,
+                               [&](std::size_t) -> awaitable<Result<void>> {
+                                 const std::set one{*next++};
+                                 CO_TRY(auto listed, co_await page(dir, cookie_of(*one.begin()) - 1, 1));
+                                 co_return co_await add(std::move(listed), &one, entries);
+                               }));
+  co_return entries;
+}
+
+awaitable<Result<std::string>> TreeView::name_in(wire::NamePlace place, std::uint64_t ino) {
+  CO_TRY(const auto listed, co_await page(place.dir(), cookie_of(place.hash()) - 1, 1));
+  for (const auto& entry : listed.entries())
+    if (entry.ino() == ino && entry.cookie() == cookie_of(place.hash())) co_return entry.name();
+  co_return std::string();
+}
+
+awaitable<Result<std::optional<std::string>>> TreeView::path_of(std::uint64_t dir) {
+  std::vector<wire::Attr> way;
+  for (std::set<std::uint64_t> seen; !paths_.contains(dir);) {
+    std::optional<wire::QueryAnswer> found;
+    if (dir != kRootIno && seen.insert(dir).second) {
+      CO_TRY(found, co_await inode(dir));
+    }
+    const bool is_linked = found && found->inode().attr().nlink() > 0;
+    if (!is_linked || !found->inode().attr().has_name_hash()) {
+      lacks_names_ = lacks_names_ || is_linked;
+      paths_.try_emplace(dir);
+      break;
+    }
+    way.push_back(found->inode().attr());
+    dir = way.back().parent();
+  }
+  auto path = paths_.at(dir);
+  for (; !way.empty(); way.pop_back()) {
+    if (path) {
+      wire::NamePlace place;
+      place.set_dir(way.back().parent());
+      place.set_hash(way.back().name_hash());
+      CO_TRY(const auto name, co_await name_in(std::move(place), way.back().ino()));
+      path = name.empty() ? std::nullopt : std::optional(path_below(*path, name));
+    }
+    paths_.try_emplace(way.back().ino(), path);
+  }
+  co_return path;
+}
+
+awaitable<Result<std::vector<TreeView::Name>>> TreeView::names_of(std::uint64_t ino) {
+  std::vector<Name> names;
+  CO_TRY(auto found, co_await inode(ino, true));
+  if (!found) co_return names;
+  // Versions before 0.4 tell only the first name.
+  if (const auto& attr = found->inode().attr(); found->names().empty() && attr.has_name_hash()) {
+    auto& first = *found->add_names();
+    first.set_dir(attr.parent());
+    first.set_hash(attr.name_hash());
+  }
+  for (const auto& place : found->names()) {
+    CO_TRY(const auto dir, co_await path_of(place.dir()));
+    if (!dir) continue;
+    CO_TRY(const auto name, co_await name_in(place, ino));
+    if (!name.empty()) names.push_back({place.dir(), name, path_below(*dir, name)});
+  }
+  co_return names;
+}
+
+}  // namespace chordfs

@@ -1,0 +1,63 @@
+#pragma once
+// A TreeView reads one directory's tree in a snapshot, or as it is now, by inode numbers.
+//
+// Outside the snapshot's directory old values are trimmed, and records read as today's. A directory that moved in later
+// can so seem to have been inside. Each parent pointer is therefore confirmed by the parent's entry, from the top down.
+// Thread: the Runtime's. Errors: those of Client. Memory: in proportion to the directories whose path was asked for.
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "proto/client/client.h"
+
+namespace chordfs {
+
+class TreeView {
+ public:
+  using Entries = std::map<std::string, wire::Attr>;
+  struct Name {
+    std::uint64_t dir = 0;
+    std::string name, path;
+  };
+
+  /// `cut` 0 stands for now.
+  TreeView(Client& client, std::uint64_t top, std::uint64_t cut) : client_(client), top_(top), cut_(cut) {}
+
+  std::uint64_t cut() const { return cut_; }
+  /// Fails with bad_handle once the snapshot is removed. What was read before a success is right.
+  awaitable<Result<wire::Attr>> top();
+  awaitable<Result<Entries>> list(std::uint64_t dir);
+  /// Returns the entries whose names have these hashes.
+  awaitable<Result<Entries>> find(std::uint64_t dir, const std::set<std::uint64_t>& hashes);
+  /// The top has the empty path. Returns nothing for a directory outside of it.
+  awaitable<Result<std::optional<std::string>>> path_of(std::uint64_t dir);
+  /// Has the answers of path_of(), and those for the directories above.
+  const std::map<std::uint64_t, std::optional<std::string>>& paths() const { return paths_; }
+  /// Returns the inode's names below the top.
+  awaitable<Result<std::vector<Name>>> names_of(std::uint64_t ino);
+  /// Returns true if a directory did not know its name, so that paths may have been missed.
+  bool lacks_names() const { return lacks_names_; }
+
+ private:
+  /// Returns nothing if there is no such inode.
+  awaitable<Result<std::optional<wire::QueryAnswer>>> inode(std::uint64_t ino, bool with_names = false);
+  awaitable<Result<wire::QueryAnswer>> page(std::uint64_t dir, std::uint64_t after, std::uint32_t entries_max);
+  /// Without `only`, all entries are wanted.
+  awaitable<Result<void>> add(wire::QueryAnswer page, const std::set<std::uint64_t>* only, Entries& entries);
+  awaitable<Result<Entries>> list(std::uint64_t dir, const std::set<std::uint64_t>* only);
+  /// Returns the inode's name with this hash in the directory, or the empty string.
+  awaitable<Result<std::string>> name_in(wire::NamePlace place, std::uint64_t ino);
+
+  Client& client_;
+  const std::uint64_t top_, cut_;
+  std::map<std::uint64_t, std::optional<std::string>> paths_{{top_, ""}};
+  std::map<std::uint64_t, std::vector<std::uint64_t>> partitions_;
+  bool lacks_names_ = false;
+};
+
+std::string path_below(const std::string& dir, const std::string& name);
+
+}  // namespace chordfs

@@ -1,0 +1,171 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "proto/tree/admin/ring_settings.h"
+#include "proto/tree/admin/snapshot_catalog.h"
+#include "proto/tree/records/keys.h"
+#include "proto/wire/settings.h"
+
+namespace chordfs::tree {
+namespace {
+
+class Catalog : public testing::Test {
+ protected:
+  static constexpr std::int64_t kSecond = 1'000'000'000, kHour = 3600 * kSecond;
+
+  wire::RingSettings settings() const { return get_settings(records, {}); }
+  Errc edit(std::uint64_t dir, wire::ChangeSnapshots change) {
+    wire::SnapshotQuery query;
+    query.mutable_directory()->set_dir(dir);
+    change.set_edits(query_catalog(records, query).edits());
+    return apply(change);
+  }
+  Errc apply(const wire::ChangeSnapshots& change) {
+    return static_cast<Errc>(change_catalog(records, change, now).error());
+  }
+  static wire::ChangeSnapshots addition(std::uint64_t id, std::uint64_t dir, const std::string& name) {
+    wire::ChangeSnapshots change;
+    change.mutable_add()->set_id(id);
+    change.mutable_add()->set_dir(dir);
+    change.mutable_add()->set_name(name);
+    return change;
+  }
+  Errc add(std::uint64_t id, std::uint64_t dir, const std::string& name) { return edit(dir, addition(id, dir, name)); }
+  Errc schedule_hourly(std::uint64_t dir, std::uint32_t keep) {
+    wire::ChangeSnapshots change;
+    change.mutable_schedule()->set_dir(dir);
+    change.mutable_schedule()->set_every_seconds(3600);
+    change.mutable_schedule()->set_keep(keep);
+    return edit(dir, change);
+  }
+  /// Does what the leader of arc 0 does around a cut.
+  void take() {
+    wire::ChangeSnapshots change;
+    change.mutable_begin()->set_cut_step(1);
+    change.mutable_begin()->set_first_id(static_cast<std::uint64_t>(now));
+    ASSERT_EQ(apply(change), Errc::ok);
+    wire::SnapshotQuery query;
+    query.mutable_work();
+    const auto work = query_catalog(records, query);
+    for (const auto& snapshot : work.snapshots()) change.mutable_finish()->add_ids(snapshot.id());
+    change.mutable_finish()->set_cut(settings().last_cut());
+    change.mutable_finish()->set_at(now);
+    ASSERT_EQ(apply(change), Errc::ok);
+  }
+  std::vector<wire::Snapshot> list(std::uint64_t dir) const {
+    std::vector<wire::Snapshot> all;
+    wire::SnapshotQuery query;
+    query.mutable_list()->set_dir(dir);
+    do {
+      const auto page = query_catalog(records, query);
+      all.insert(all.end(), page.snapshots().begin(), page.snapshots().end());
+      query.mutable_list()->set_from(page.next());
+    } while (!query.list().from().empty());
+    std::ranges::sort(all, {}, &wire::Snapshot::cut);
+    return all;
+  }
+
+  MemoryRecords records;
+  std::int64_t now = 500'000 * kHour;
+};
+
+TEST_F(Catalog, TakesARequestOnceAndANameOncePerDirectory) {
+  EXPECT_EQ(add(1, 10, "a"), Errc::ok);
+  EXPECT_EQ(add(1, 10, "a"), Errc::ok);
+  EXPECT_EQ(add(2, 10, "a"), Errc::exists);
+  EXPECT_EQ(add(3, 11, "a"), Errc::ok);
+  EXPECT_EQ(settings().totals().count(), 2);
+}
+
+TEST_F(Catalog, IgnoresALateDuplicateOfARemovedSnapshot) {
+  EXPECT_EQ(add(1, 10, "a"), Errc::ok);
+  take();
+  wire::ChangeSnapshots removal;
+  *removal.mutable_remove() = list(10).at(0);
+  EXPECT_EQ(edit(10, removal), Errc::ok);
+  EXPECT_EQ(apply(addition(1, 10, "a")), Errc::stale);
+  EXPECT_THAT(list(10), testing::IsEmpty());
+}
+
+TEST_F(Catalog, DropsOnlyTheOldestOfASchedule) {
+  EXPECT_EQ(add(1, 10, "by hand"), Errc::ok);
+  take();
+  EXPECT_EQ(schedule_hourly(10, 1), Errc::ok);
+  for (int hour = 0; hour < 3; ++hour, now += kHour) take();
+  const auto kept = list(10);
+  ASSERT_EQ(kept.size(), 2);
+  EXPECT_EQ(kept[0].name(), "by hand");
+  EXPECT_EQ(kept[1].at(), now - kHour);
+}
+
+TEST_F(Catalog, GivesSchedulesOfOneIntervalOneCut) {
+  for (std::uint64_t dir = 10; dir < 20; ++dir, now += 60 * kSecond) {
+    EXPECT_EQ(schedule_hourly(dir, 1), Errc::ok);
+    take();
+  }
+  EXPECT_EQ(settings().totals().next_due(), (now / kHour + 1) * kHour);
+  now = settings().totals().next_due();
+  take();
+  const auto all = list(0);
+  ASSERT_EQ(all.size(), 10);
+  EXPECT_EQ(all.front().cut(), all.back().cut());
+}
+
+TEST_F(Catalog, RefusesAScheduleThatCannotBeKept) {
+  std::uint64_t dir = 10;
+  while (dir < 1000 && schedule_hourly(dir, 1000) == Errc::ok) ++dir;
+  EXPECT_EQ(dir - 10, kSnapshotsMax / 1000);
+  EXPECT_EQ(add(1, 5, "a"), Errc::invalid);
+  take();
+  EXPECT_EQ(list(0).size(), dir - 10);
+}
+
+TEST_F(Catalog, ReportsAScheduleThatIsOverdue) {
+  EXPECT_EQ(schedule_hourly(10, 1), Errc::ok);
+  take();
+  EXPECT_EQ(overdue_by(settings().totals(), now + kHour).count(), 0);
+  EXPECT_EQ(overdue_by(settings().totals(), now + 2 * kHour).count(), 3600);
+  now += 2 * kHour;
+  take();
+  EXPECT_EQ(overdue_by(settings().totals(), now).count(), 0);
+}
+
+TEST_F(Catalog, HoldsAHundredThousandSnapshotsOutsideTheSettings) {
+  for (std::uint64_t dir = 10; dir < 1010; ++dir) ASSERT_EQ(schedule_hourly(dir, 100), Errc::ok);
+  for (int hour = 0; hour <= 100; ++hour, now += kHour) take();
+  EXPECT_EQ(settings().totals().count(), 100'000);
+  EXPECT_EQ(list(0).size(), 100'000);
+  EXPECT_EQ(list(500).size(), 100);
+  EXPECT_LT(settings().ByteSizeLong(), 200);
+}
+
+TEST_F(Catalog, TakesOverTheListsOfOlderSettings) {
+  wire::RingSettings listed;
+  listed.set_last_cut(2);
+  listed.set_decided_cut(2);
+  for (const std::uint64_t cut : {1, 2}) {
+    auto& snapshot = *listed.add_snapshots() = addition(cut, 10, std::to_string(cut)).add();
+    snapshot.set_cut(cut);
+    snapshot.set_scheduled(true);
+  }
+  auto& schedule = *listed.add_schedules();
+  schedule.set_dir(10);
+  schedule.set_every_seconds(3600);
+  schedule.set_keep(2);
+  schedule.set_last(now - kHour);
+  listed.add_marked(10);
+  records.put(ring_settings_key(), listed.SerializeAsString());
+  EXPECT_EQ(list(10).size(), 2);
+
+  move_snapshots_to_catalog(records);
+  EXPECT_FALSE(lists_snapshots(settings()));
+  EXPECT_EQ(list(10).size(), 2);
+  EXPECT_EQ(settings().totals().to_unmark(), 0);
+  take();
+  const auto kept = list(10);
+  ASSERT_EQ(kept.size(), 2);
+  EXPECT_EQ(kept[0].name(), "2");
+}
+
+}  // namespace
+}  // namespace chordfs::tree
