@@ -10,19 +10,18 @@ namespace {
 
 constexpr std::int64_t kOneSecond = 1'000'000'000;
 
-Item removed_at(std::size_t parent, const std::string& name, std::int64_t second, std::uint32_t uid = 0) {
+ItemFacts removed_at(std::size_t parent, const std::string& name, std::int64_t second, std::uint32_t uid = 0) {
   Item item;
-  item.parent = parent;
   item.name = name;
   auto& what = item.removed.emplace().what;
   what.set_at(second * kOneSecond);
   what.set_uid(uid);
-  return item;
+  return ItemFacts::of(item, parent);
 }
 
-std::vector<Item> removed_tree() {
-  return {removed_at(Item::kTop, "top", 1000), removed_at(0, "last", 999), removed_at(0, "first", 950),
-          removed_at(0, "long ago", 500),      removed_at(0, "last", 600), removed_at(0, "by another", 998, 5)};
+std::deque<ItemFacts> removed_tree() {
+  return {removed_at(ItemFacts::kTop, "top", 1000), removed_at(0, "last", 999), removed_at(0, "first", 950),
+          removed_at(0, "long ago", 500),           removed_at(0, "last", 600), removed_at(0, "by another", 998, 5)};
 }
 
 TEST(Choose, TakesTheLastRunOfOneUser) {
@@ -34,34 +33,32 @@ TEST(Choose, TakesWhatWasThereAtATime) {
 }
 
 /// The item was made at the second `born`, and `process` has removed it.
-Item with_origin(Item item, std::int64_t born, std::uint64_t process, bool by_creator = false) {
+ItemFacts with_origin(ItemFacts item, std::int64_t born, std::uint64_t process, bool by_creator = false) {
   item.born = born * kOneSecond;
-  if (item.removed) {
-    item.removed->what.set_process(process);
-    item.removed->what.set_by_creator(by_creator);
-  }
+  item.process = process;
+  item.by_creator = by_creator;
   return item;
 }
 
 TEST(Choose, TakesOnlyWhatTheProcessHasRemovedThatRemovedTheTree) {
-  const std::vector items{with_origin(removed_at(Item::kTop, "app", 1000), 1, 7),
-                          with_origin(removed_at(0, "db", 999), 2, 7), with_origin(removed_at(0, "lock", 998), 3, 6)};
+  const std::deque items{with_origin(removed_at(ItemFacts::kTop, "app", 1000), 1, 7),
+                         with_origin(removed_at(0, "db", 999), 2, 7), with_origin(removed_at(0, "lock", 998), 3, 6)};
   EXPECT_EQ(choose(items, std::nullopt).chosen, std::vector({true, true, false}));
   EXPECT_EQ(choose(items, std::nullopt).moment, 999 * kOneSecond);
 }
 
 TEST(Choose, LeavesTemporaryFilesUnlessTheyAreNamed) {
-  const std::vector items{Item{.name = "app"}, with_origin(removed_at(0, "notes", 900), 1, 5),
-                          with_origin(removed_at(0, "journal", 910), 908, 6, true)};
+  const std::deque items{ItemFacts(), with_origin(removed_at(0, "notes", 900), 1, 5),
+                         with_origin(removed_at(0, "journal", 910), 908, 6, true)};
   EXPECT_EQ(choose(items, std::nullopt).chosen, std::vector({true, true, false}));
   EXPECT_EQ(choose(items, 909 * kOneSecond).chosen, std::vector({false, false, false}));
-  EXPECT_EQ(choose({with_origin(removed_at(Item::kTop, "journal", 910), 908, 6, true)}, std::nullopt).chosen,
+  EXPECT_EQ(choose({with_origin(removed_at(ItemFacts::kTop, "journal", 910), 908, 6, true)}, std::nullopt).chosen,
             std::vector({true}));
 }
 
 TEST(Choose, TakesNothingThatWasGoneBeforeTheRestWasMade) {
-  const std::vector items{Item{.name = "app"}, with_origin(removed_at(0, "old", 900), 1, 5),
-                          with_origin(removed_at(0, "new", 910), 905, 6)};
+  const std::deque items{ItemFacts(), with_origin(removed_at(0, "old", 900), 1, 5),
+                         with_origin(removed_at(0, "new", 910), 905, 6)};
   EXPECT_EQ(choose(items, std::nullopt).chosen, std::vector({true, false, true}));
   EXPECT_EQ(choose(items, 899 * kOneSecond).chosen, std::vector({true, true, false}));
 }

@@ -9,15 +9,18 @@
 #include <set>
 
 #include "proto/base/at_once.h"
+#include "proto/snapshots/tree_view.h"
 #include "proto/wire/posix/names.h"
+#include "proto/wire/steps.h"
 #include "tools/cli/frame/tree.h"
-#include "tools/cli/output/progress.h"
 #include "tools/cli/output/text.h"
 
 namespace chordfs::cli {
 
 namespace {
 constexpr std::size_t kDirectoriesAtOnce = 16, kInodesAskedAtOnce = 8;
+/// With more removed names than this, the directory is listed to find those in use.
+constexpr std::size_t kNamesLookedUpMax = 16;
 /// Of the removed directories that once had one path, only so many of the latest are searched.
 constexpr std::size_t kFormerDirectoriesMax = 64;
 
@@ -40,11 +43,16 @@ awaitable<Result<std::vector<Item>>> removed_from(Client& client, Ino dir, std::
   for (auto& removed : *listed) items.push_back(item_of(std::move(removed), path));
   CO_TRY_VOID(co_await at_once(client.runtime(), items.size(), kInodesAskedAtOnce,
                                [&](std::size_t i) -> awaitable<Result<void>> {
-                                 CO_TRY(const auto inode, co_await restorable(client, items[i].ino));
-                                 if (inode) {
-                                   items[i].size = inode->attr().size();
-                                   items[i].born = inode->attr().born();
+                                 auto& what = items[i].removed->what;
+                                 if (!what.has_state()) {
+                                   CO_TRY(const auto inode, co_await restorable(client, items[i].ino));
+                                   if (inode) *what.mutable_state() = state_in_trash(*inode);
                                  }
+                                 if (what.state().is_restorable()) {
+                                   items[i].size = what.state().size();
+                                   items[i].born = what.state().born();
+                                 }
+                                 what.clear_state();
                                  co_return Result<void>();
                                }));
   std::erase_if(items, [](const Item& item) { return item.is_directory && !item.size; });
@@ -66,22 +74,10 @@ awaitable<Result<std::vector<Item>>> removals_of(Client& client, std::vector<Ite
   co_return all;
 }
 
-void note_today(std::vector<Item>& items, const std::string& name, Ino ino, wire::FileType type, std::string path) {
-  const bool is_directory = type == wire::FILE_DIRECTORY;
-  const auto [first, end] = std::ranges::equal_range(items, name, {}, &Item::name);
-  for (auto item = first; item != end; ++item) item->name_in_use = !(is_directory && item->is_directory);
-  if (is_directory) items.insert(end, {.name = name, .path = std::move(path), .ino = ino, .is_directory = true});
-}
-
-awaitable<Result<std::vector<Item>>> items_in(FileSystem& files, Item dir, Depth depth) {
-  CO_TRY(auto items, co_await removed_from(files.client(), dir.ino, dir.path, {}));
-  if (dir.removed || depth == Depth::one_level) co_return items;
-  const auto listed = co_await for_each_entry(files, dir.ino, [&](DirectoryEntry entry) -> awaitable<Result<void>> {
-    note_today(items, entry.name, entry.ino, entry.type, joined(dir.path, entry.name));
-    co_return Result<void>();
-  });
-  if (!listed && listed.code() != Errc::bad_handle) co_return about(dir.path, listed.error());
-  co_return items;
+/// An entry of today has this name. The items are in the order of their names.
+void note_name(std::vector<Item>& items, const std::string& name, wire::FileType type) {
+  for (auto& item : std::ranges::equal_range(items, name, {}, &Item::name))
+    item.name_in_use = type != wire::FILE_DIRECTORY || !item.is_directory;
 }
 
 Error not_in_trash(const std::string& path) {
@@ -124,30 +120,92 @@ awaitable<Result<Way>> find_way(FileSystem& files, std::string path) {
     CO_TRY(today, co_await look_at(files, {way.from, last}));
   }
   if (today && files.is_in_snapshot(today->ino())) co_return about(path, {Errc::read_only, ""});
-  if (today) note_today(way.ends, last, today->ino(), today->type(), path);
+  if (today) note_name(way.ends, last, today->type());
+  if (today && today->type() == wire::FILE_DIRECTORY)
+    way.ends.push_back({.name = last, .path = path, .ino = today->ino(), .is_directory = true});
   if (way.ends.empty() && !today) co_return not_in_trash(path);
   co_return way;
 }
 
-awaitable<Result<void>> add_removed(FileSystem& files, std::vector<Item>& items, Depth depth) {
-  std::set<Ino> seen;
-  for (std::size_t done = 0; done < items.size();) {
-    std::vector<std::size_t> dirs;
-    for (; done < items.size(); ++done)
-      if (items[done].is_directory && seen.insert(items[done].ino).second) dirs.push_back(done);
-    std::vector<std::vector<Item>> found(dirs.size());
-    CO_TRY_VOID(co_await at_once(files.client().runtime(), dirs.size(), kDirectoriesAtOnce,
-                                 [&](std::size_t i) -> awaitable<Result<void>> {
-                                   CO_TRY(found[i], co_await items_in(files, items[dirs[i]], depth));
-                                   co_return Result<void>();
-                                 }));
-    for (std::size_t i = 0; i < dirs.size(); ++i)
-      for (auto& item : found[i]) items.emplace_back(std::move(item)).parent = dirs[i];
-    if (depth == Depth::one_level) break;
-    show_status(fmt::format("{} entries so far", items.size()));
+awaitable<Result<bool>> TrashReader::list_directories(std::size_t most, std::set<Ino>& dirs) {
+  auto& client = files_.client();
+  const auto listed = co_await at_once(
+      client.runtime(), client.arcs().count(), kDirectoriesAtOnce, [&](std::size_t arc) -> awaitable<Result<void>> {
+        wire::Query query;
+        for (query.mutable_list_trash_directories(); dirs.size() <= most;) {
+          CO_TRY(const auto page, co_await client.query(static_cast<ArcNumber>(arc), query));
+          dirs.insert(page.directories().begin(), page.directories().end());
+          if (page.end() || page.directories().empty()) break;
+          query.mutable_list_trash_directories()->set_after(*page.directories().rbegin());
+        }
+        co_return Result<void>();
+      });
+  // Older versions do not know the question, and a walk may not need an arc that is unavailable.
+  if (listed.code() == Errc::cancelled) co_return listed.error();
+  co_return dirs.size() <= most&& listed;
+}
+
+awaitable<Result<void>> TrashReader::prepare(const std::vector<Item>& tops) {
+  const auto top = std::ranges::find_if(tops, [](const Item& item) { return !item.removed; });
+  if (top == tops.end() || depth_ == Depth::one_level) co_return Result<void>();
+  auto& client = files_.client();
+  const auto sum = co_await read_sum(client, top->ino);
+  const auto inodes = sum ? static_cast<std::size_t>(std::max<std::int64_t>(sum->sum().files(), 0)) : 0;
+  if (inodes <= client.arcs().count()) co_return Result<void>();
+  std::set<Ino> dirs;
+  CO_TRY(const bool is_complete, co_await list_directories(inodes, dirs));
+  if (!is_complete) co_return Result<void>();
+
+  TreeView view(client, top->ino, 0);
+  auto next = dirs.begin();
+  const auto found =
+      co_await at_once(client.runtime(), dirs.size(), kDirectoriesAtOnce, [&](std::size_t) -> awaitable<Result<void>> {
+        CO_TRY_VOID(co_await view.path_of(*next++));
+        co_return Result<void>();
+      });
+  if (found.code() == Errc::cancelled) co_return found;
+  // The directory that failed may lie outside this tree.
+  if (!found || view.lacks_names()) co_return Result<void>();
+  std::map<std::string_view, Ino> by_path;
+  for (const auto& [dir, path] : view.paths())
+    if (path) by_path[*path] = dir;
+  subdirectories_.emplace();
+  for (const auto& [path, dir] : by_path) {
+    const auto slash = path.rfind('/');
+    const auto parent = by_path.find(slash == std::string_view::npos ? "" : path.substr(0, slash));
+    if (!path.empty() && parent != by_path.end())
+      subdirectories_->emplace(parent->second, std::pair(std::string(path.substr(slash + 1)), dir));
   }
-  show_status("");
   co_return Result<void>();
+}
+
+awaitable<Result<std::vector<Item>>> TrashReader::items_in(Item dir) {
+  CO_TRY(auto items, co_await removed_from(files_.client(), dir.ino, dir.path, {}));
+  if (dir.removed || depth_ == Depth::one_level) co_return items;
+  std::vector<Item> today;
+  const auto add_directory = [&](const std::string& name, Ino ino) {
+    today.push_back({.name = name, .path = joined(dir.path, name), .ino = ino, .is_directory = true});
+  };
+  if (subdirectories_)
+    for (auto [one, end] = subdirectories_->equal_range(dir.ino); one != end; ++one)
+      add_directory(one->second.first, one->second.second);
+
+  if (!subdirectories_ || (names_ == Names::checked && items.size() > kNamesLookedUpMax)) {
+    const auto listed = co_await for_each_entry(files_, dir.ino, [&](DirectoryEntry entry) -> awaitable<Result<void>> {
+      note_name(items, entry.name, entry.type);
+      if (!subdirectories_ && entry.type == wire::FILE_DIRECTORY) add_directory(entry.name, entry.ino);
+      co_return Result<void>();
+    });
+    if (!listed && listed.code() != Errc::bad_handle) co_return about(dir.path, listed.error());
+  } else if (names_ == Names::checked) {
+    for (const auto& item : items) {
+      const auto there = co_await look_at(files_, {dir.ino, item.name});
+      if (!there && there.code() != Errc::bad_handle) co_return about(item.path, there.error());
+      if (there && *there) note_name(items, item.name, (*there)->type());
+    }
+  }
+  std::ranges::move(today, std::back_inserter(items));
+  co_return items;
 }
 
 }  // namespace chordfs::cli

@@ -1,9 +1,13 @@
 #pragma once
 // These functions find what was removed at and below a path, for `trash` and `restore`. Paths may lead through
-// directories that are in the trash themselves. Thread: the Runtime's. Memory: in proportion to what is found.
+// directories that are in the trash themselves. Thread: the Runtime's. Memory: in proportion to the removals of a few
+// directories, and to the number of directories that have any.
 
+#include <map>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "fuse/fs/filesystem.h"
@@ -13,8 +17,6 @@ namespace chordfs::cli {
 
 /// A name in the trash, or a directory of today in which others may have stood.
 struct Item {
-  static constexpr std::size_t kTop = ~std::size_t{0};
-  std::size_t parent = kTop;  ///< Its place in the list, which is an earlier one.
   std::string name, path;
   Ino ino = 0;
   bool is_directory = false;
@@ -34,8 +36,28 @@ struct Way {
 /// The way also leads through removed directories whose names have been given to others since.
 awaitable<Result<Way>> find_way(FileSystem& files, std::string path);
 
-enum class Depth { one_level, all };
-/// Adds what was removed from the directories among `items`. Depth::all: also from the directories below them.
-awaitable<Result<void>> add_removed(FileSystem& files, std::vector<Item>& items, Depth depth);
+/// A TrashReader reads the trash one directory at a time.
+class TrashReader {
+ public:
+  enum class Depth : std::uint8_t { one_level, all };
+  /// Whether Item::name_in_use is wanted, which costs further requests.
+  enum class Names : std::uint8_t { unchecked, checked };
+  TrashReader(FileSystem& files, Depth depth, Names names) : files_(files), depth_(depth), names_(names) {}
+
+  /// In a large tree of today, this finds the directories with removals, so that the others are not read.
+  awaitable<Result<void>> prepare(const std::vector<Item>& tops);
+  /// Returns what was removed from the directory. With Depth::all, subdirectories of today are among the items.
+  awaitable<Result<std::vector<Item>>> items_in(Item dir);
+
+ private:
+  /// Returns false if there are more than `most`, or if the arcs cannot tell.
+  awaitable<Result<bool>> list_directories(std::size_t most, std::set<Ino>& dirs);
+
+  FileSystem& files_;
+  const Depth depth_;
+  const Names names_;
+  /// By parent: the directories that have removals in or below them. Without this, all are read.
+  std::optional<std::multimap<Ino, std::pair<std::string, Ino>>> subdirectories_;
+};
 
 }  // namespace chordfs::cli

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
+#include <deque>
+#include <iterator>
 #include <map>
 #include <set>
 
@@ -20,7 +22,7 @@
 namespace chordfs::cli {
 
 namespace {
-constexpr std::size_t kRestoredAtOnce = 32;
+constexpr std::size_t kRestoredAtOnce = 32, kRestoredDirectoriesAtOnce = 16;
 /// By then the partitions of a large directory have told its inode of their changes, which moves its mtime.
 constexpr Duration kPartitionsToldWithin = 1500ms;
 
@@ -29,104 +31,176 @@ struct RestoreAsked {
   bool recursive = false, dry_run = false;
 };
 
-/// Brings chosen items back, each directory before what was in it.
+/// Takes up to kRestoredDirectoriesAtOnce from the end. Going depth first keeps few directories waiting.
+template <class Directory>
+std::vector<Directory> take_last(std::vector<Directory>& waiting) {
+  const auto first = waiting.end() - static_cast<std::ptrdiff_t>(std::min(waiting.size(), kRestoredDirectoriesAtOnce));
+  std::vector<Directory> taken(std::make_move_iterator(first), std::make_move_iterator(waiting.end()));
+  waiting.erase(first, waiting.end());
+  return taken;
+}
+
+/// An inode and the time of its removal, or 0 for a directory of today.
+using ItemKey = std::pair<Ino, std::int64_t>;
+
+struct Chosen {
+  std::vector<ItemKey> keys;  ///< These are sorted.
+  std::uint64_t removed = 0;  ///< So many of them are in the trash.
+  std::int64_t moment = 0;
+  std::optional<bool> first_is_directory;  ///< Of the first removed item, if there is any.
+
+  bool has(const Item& item) const {
+    return std::ranges::binary_search(keys, ItemKey(item.ino, item.removed ? item.removed->what.at() : 0));
+  }
+};
+
+/// Reads the trash for the first time, to choose from it. Without a `reader` only the tops count.
+awaitable<Result<Chosen>> read_and_choose(Runtime& runtime, TrashReader* reader, const std::vector<Item>& tops,
+                                          std::optional<std::int64_t> at) {
+  std::deque<ItemFacts> facts;
+  std::vector<std::pair<Item, std::size_t>> waiting;
+  std::set<Ino> seen;
+  const auto add = [&](const std::vector<Item>& items, std::size_t parent) {
+    for (const auto& item : items) {
+      if (reader != nullptr && item.is_directory && seen.insert(item.ino).second)
+        waiting.emplace_back(item, facts.size());
+      facts.push_back(ItemFacts::of(item, parent));
+    }
+  };
+  for (add(tops, ItemFacts::kTop); !waiting.empty(); show_status(fmt::format("{} entries so far", facts.size()))) {
+    const auto dirs = take_last(waiting);
+    CO_TRY_VOID(co_await at_once(runtime, dirs.size(), dirs.size(), [&](std::size_t i) -> awaitable<Result<void>> {
+      CO_TRY(const auto items, co_await reader->items_in(dirs[i].first));
+      add(items, dirs[i].second);
+      co_return Result<void>();
+    }));
+  }
+  show_status("");
+  const auto choice = choose(facts, at);
+  Chosen chosen{.keys = {}, .removed = 0, .moment = choice.moment, .first_is_directory = {}};
+  for (std::size_t i = 0; i < facts.size(); ++i) {
+    if (!choice.chosen[i]) continue;
+    chosen.keys.emplace_back(facts[i].ino, facts[i].at);
+    chosen.removed += facts[i].is_removed ? 1 : 0;
+    if (facts[i].is_removed && !chosen.first_is_directory) chosen.first_is_directory = bool{facts[i].is_directory};
+  }
+  std::ranges::sort(chosen.keys);
+  co_return chosen;
+}
+
+/// Reads the trash again, and brings the chosen items back, each directory before what was in it.
 class Restorer {
  public:
-  Restorer(FileSystem& files, std::vector<Item> items, std::vector<bool> chosen)
-      : files_(files), items_(std::move(items)), chosen_(std::move(chosen)), now_(items_.size()) {}
+  /// With `dry_run` nothing is changed.
+  Restorer(FileSystem& files, TrashReader* reader, const Chosen& chosen, bool dry_run)
+      : files_(files), reader_(reader), chosen_(chosen), dry_run_(dry_run) {}
 
-  /// `top`: where the path itself goes.
-  /// With `dry_run` nothing is changed, and its directory may be 0: one that would have to come back first.
-  awaitable<Result<void>> run(EntryPlace top, bool dry_run) {
-    top_ = std::move(top);
-    dry_run_ = dry_run;
-    // Items stand in the order of their depth. One level ends where the first item of a directory in it stands.
-    for (std::size_t from = 0, to = 0; from < items_.size(); from = to) {
-      while (to < items_.size() && (items_[to].parent == Item::kTop || items_[to].parent < from)) ++to;
-      CO_TRY_VOID(co_await at_once(files_.client().runtime(), to - from, kRestoredAtOnce,
-                                   [&](std::size_t i) { return restore(from + i); }));
+  /// `place`: where the path itself goes. In a dry run its directory may be 0: one that would have to come back first.
+  awaitable<Result<void>> run(const std::vector<Item>& tops, EntryPlace place) {
+    for (const auto& top : tops)
+      if (chosen_.has(top)) CO_TRY_VOID(co_await restore(top, place, place.dir == 0));
+    while (!waiting_.empty()) {
+      const auto dirs = take_last(waiting_);
+      CO_TRY_VOID(co_await at_once(files_.client().runtime(), dirs.size(), dirs.size(),
+                                   [&](std::size_t i) { return fill(dirs[i]); }));
     }
     show_status("");
-    if (dry_run_) co_return Result<void>();
-    co_return co_await set_times();
+    if (left_.empty() && met_ < chosen_.removed)
+      left_[tops.front().path] =
+          fmt::format("{} of its names have expired or were moved while this command ran", chosen_.removed - met_);
+    co_return Result<void>();
   }
 
-  const std::set<std::string>& restored() const { return restored_; }
+  std::uint64_t count() const { return count_; }
+  const std::set<std::string>& would_restore() const { return would_restore_; }
   /// What stays in the trash or has left it, by path, and why.
   const std::map<std::string, std::string>& left() const { return left_; }
 
  private:
-  awaitable<Result<void>> restore(std::size_t i) {
-    const auto& item = items_[i];
-    if (!chosen_[i] || (item.parent != Item::kTop && now_[item.parent] == 0)) co_return Result<void>();
-    if (!item.removed) {
-      now_[i] = item.ino;
-      co_return Result<void>();
-    }
-    const auto place = item.parent == Item::kTop ? top_ : EntryPlace{now_[item.parent], item.name};
-    const auto done = co_await (dry_run_ ? try_out(item, place) : files_.restore(*item.removed, place.dir, place.name));
-    if (done) {
-      now_[i] = item.ino;
-      restored_.insert(item.path);
-      if (restored_.size() % kRestoredAtOnce == 0)
-        show_status(fmt::format("{} entries restored so far", restored_.size()));
-    } else if (done.code() == Errc::exists) {
+  struct Directory {
+    Item item;
+    Ino now = 0;  ///< This stands for it by now.
+
+    bool has_come_back() const { return item.removed && now == item.ino; }
+  };
+
+  /// Returns true if the item has come back.
+  awaitable<Result<bool>> restore(const Item& item, EntryPlace place, bool is_in_removed) {
+    Ino now = item.ino;
+    Result<void> done;
+    met_ += item.removed ? 1 : 0;
+    if (item.removed && dry_run_)
+      done = co_await try_out(item, place, is_in_removed);
+    else if (item.removed)
+      done = co_await files_.restore(*item.removed, place.dir, place.name);
+    if (done.code() == Errc::exists) {
       // What was in a removed directory goes into the one that has its name now.
       CO_TRY(const auto there, co_await look_at(files_, place));
-      if (item.is_directory && there && there->type() == wire::FILE_DIRECTORY)
-        now_[i] = there->ino();
-      else
-        left_[item.path] = "its name is in use by another file or directory: restore it with --to";
+      now = item.is_directory && there && there->type() == wire::FILE_DIRECTORY ? there->ino() : 0;
+      if (now == 0) left_[item.path] = "its name is in use by another file or directory: restore it with --to";
     } else if (done.code() == Errc::not_found) {
+      now = 0;
       left_[item.path] = "it is no longer in the trash";
-    } else {
+    } else if (!done) {
       co_return about(item.path, done.error());
+    } else if (item.removed) {
+      if (dry_run_) would_restore_.insert(item.path);
+      if (++count_ % kRestoredAtOnce == 0) show_status(fmt::format("{} entries restored so far", count_));
     }
-    co_return Result<void>();
+    if (reader_ != nullptr && item.is_directory && now != 0 && seen_.insert(item.ino).second)
+      waiting_.push_back({item, now});
+    co_return item.removed&& now != 0;
   }
 
   /// Returns what FileSystem::restore() would.
-  awaitable<Result<void>> try_out(const Item& item, EntryPlace place) {
+  awaitable<Result<void>> try_out(const Item& item, EntryPlace place, bool is_in_removed) {
     if (!item.size) co_return Error{Errc::not_found, ""};
-    const bool is_in_removed = item.parent == Item::kTop
-                                   ? place.dir == 0
-                                   : items_[item.parent].removed && place.dir == items_[item.parent].ino;
     if (is_in_removed) co_return Result<void>();
     CO_TRY(const auto there, co_await look_at(files_, std::move(place)));
     co_return there ? Error{Errc::exists, ""} : Result<void>();
   }
 
-  /// A directory that has come back gets the time that it had before the first of these names went.
-  awaitable<Result<void>> set_times() {
-    std::map<Ino, const wire::Removal*> first;
-    for (std::size_t i = 0; i < items_.size(); ++i) {
-      const auto& item = items_[i];
-      if (now_[i] == 0 || !item.removed || item.parent == Item::kTop || !item.removed->what.has_dir_mtime()) continue;
-      if (const auto& dir = items_[item.parent]; dir.removed && now_[item.parent] == dir.ino)
-        if (auto& known = first[dir.ino]; !known || item.removed->what.at() < known->at()) known = &item.removed->what;
-    }
-    const std::vector<std::pair<Ino, const wire::Removal*>> dirs(first.begin(), first.end());
-    auto& client = files_.client();
-    co_return co_await at_once(
-        client.runtime(), dirs.size(), kRestoredAtOnce, [&](std::size_t i) -> awaitable<Result<void>> {
-          wire::Query query;
-          query.mutable_read_partitions()->set_dir(dirs[i].first);
-          CO_TRY(const auto answer, co_await client.query(client.arc_of_ino(dirs[i].first), std::move(query)));
-          if (!answer.partitions().empty()) co_await client.runtime().sleep(kPartitionsToldWithin);
-          SetAttributes set;
-          set.mtime = dirs[i].second->dir_mtime();
-          CO_TRY_VOID(co_await files_.set_attributes(dirs[i].first, set));
+  awaitable<Result<void>> fill(const Directory& dir) {
+    CO_TRY(auto items, co_await reader_->items_in(dir.item));
+    std::erase_if(items, [this](const Item& item) { return !chosen_.has(item); });
+    const wire::Removal* first = nullptr;
+    CO_TRY_VOID(co_await at_once(
+        files_.client().runtime(), items.size(), kRestoredAtOnce, [&](std::size_t i) -> awaitable<Result<void>> {
+          const auto place = co_await places_.acquire();
+          const auto& item = items[i];
+          CO_TRY(const bool is_back, co_await restore(item, {dir.now, item.name}, dir.has_come_back()));
+          if (is_back && item.removed->what.has_dir_mtime() &&
+              (first == nullptr || item.removed->what.at() < first->at()))
+            first = &item.removed->what;
           co_return Result<void>();
-        });
+        }));
+    if (first != nullptr && dir.has_come_back() && !dry_run_)
+      CO_TRY_VOID(co_await set_time(dir.now, first->dir_mtime()));
+    co_return Result<void>();
+  }
+
+  /// A directory that has come back gets the time that it had before the first of these names went.
+  awaitable<Result<void>> set_time(Ino dir, std::int64_t mtime) {
+    auto& client = files_.client();
+    wire::Query query;
+    query.mutable_read_partitions()->set_dir(dir);
+    CO_TRY(const auto answer, co_await client.query(client.arc_of_ino(dir), std::move(query)));
+    if (!answer.partitions().empty()) co_await client.runtime().sleep(kPartitionsToldWithin);
+    SetAttributes set;
+    set.mtime = mtime;
+    CO_TRY_VOID(co_await files_.set_attributes(dir, set));
+    co_return Result<void>();
   }
 
   FileSystem& files_;
-  const std::vector<Item> items_;
-  const std::vector<bool> chosen_;
-  std::vector<Ino> now_;  ///< What stands for each item by now; 0: nothing.
-  EntryPlace top_;
-  bool dry_run_ = false;
-  std::set<std::string> restored_;
+  TrashReader* reader_;
+  const Chosen& chosen_;
+  const bool dry_run_;
+  std::vector<Directory> waiting_;
+  std::set<Ino> seen_;
+  Semaphore places_{kRestoredAtOnce};
+  std::uint64_t count_ = 0, met_ = 0;
+  std::set<std::string> would_restore_;
   std::map<std::string, std::string> left_;
 };
 
@@ -148,12 +222,12 @@ int report(const Restorer& restorer, const RestoreAsked& asked, std::int64_t mom
     if (!as_json) fmt::print(stderr, "chordfs restore: {}: {}\n", printable(which), why);
   }
   if (asked.dry_run)
-    for (const auto& path : restorer.restored()) {
+    for (const auto& path : restorer.would_restore()) {
       names.emplace_back(utf8(path));
       if (!as_json) fmt::print("{}\n", shown(path));
     }
 
-  const auto count = restorer.restored().size();
+  const auto count = restorer.count();
   if (as_json)
     print_json({{"path", utf8(asked.path)},
                 {"restored", asked.dry_run ? 0 : count},
@@ -175,23 +249,22 @@ awaitable<Result<int>> restore(FileSystem& files, RestoreAsked asked, bool as_js
   auto items = std::move(way.ends);
   // What was removed from a directory of today has no other place to go to.
   if (!asked.to.empty() || !asked.recursive) std::erase_if(items, [](const Item& item) { return !item.removed; });
-  if (asked.recursive) CO_TRY_VOID(co_await add_removed(files, items, Depth::all));
-  auto [chosen, moment] = choose(items, at);
-  const Item* first = nullptr;
-  for (std::size_t i = 0; i < items.size() && !first; ++i)
-    if (chosen[i] && items[i].removed) first = &items[i];
-  if (!first)
+  TrashReader trash(files, TrashReader::Depth::all, TrashReader::Names::checked);
+  auto* reader = asked.recursive ? &trash : nullptr;
+  if (reader != nullptr) CO_TRY_VOID(co_await reader->prepare(items));
+  CO_TRY(const auto chosen, co_await read_and_choose(files.client().runtime(), reader, items, at));
+  if (!chosen.first_is_directory)
     co_return Error{Errc::not_found,
                     fmt::format("{}: nothing {} is in the trash{}: see chordfs trash", printable(asked.path),
                                 asked.recursive ? "from this path or its subdirectories" : "of this name",
                                 at ? " that existed at that time" : "")};
-  if (first->is_directory && !asked.recursive) co_return needs_recursive(asked.path);
-  const auto& top = items[static_cast<std::size_t>(std::ranges::find(chosen, true) - chosen.begin())];
+  if (*chosen.first_is_directory && !asked.recursive) co_return needs_recursive(asked.path);
+  const auto& top = *std::ranges::find_if(items, [&](const Item& item) { return chosen.has(item); });
   CO_TRY(auto place, co_await (asked.to.empty() ? old_place(files, way.from, top, asked)
-                                                : resolve_target(files, asked.to, first->name)));
-  Restorer restorer(files, std::move(items), std::move(chosen));
-  CO_TRY_VOID(co_await restorer.run(std::move(place), asked.dry_run));
-  co_return report(restorer, asked, moment, as_json);
+                                                : resolve_target(files, asked.to, top.name)));
+  Restorer restorer(files, reader, chosen, asked.dry_run);
+  CO_TRY_VOID(co_await restorer.run(items, std::move(place)));
+  co_return report(restorer, asked, chosen.moment, as_json);
 }
 }  // namespace
 

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <map>
-#include <string_view>
+#include <set>
 #include <utility>
+
+#include "proto/wire/posix/names.h"
 
 namespace chordfs::cli {
 namespace {
@@ -11,81 +13,93 @@ namespace {
 /// The leaders of two arcs may stamp their times this far apart.
 constexpr Duration kClocksApart = 1s;
 
-/// An item of the trash, by its place in the list.
-struct Gone {
-  std::size_t index = 0;
-  const Item* item = nullptr;
-  const wire::Removal* what = nullptr;
-};
+using Items = std::deque<ItemFacts>;
+/// Places in the list of items.
+using Places = std::vector<std::size_t>;
 
 /// Returns what was removed, the latest first, without temporary files.
-std::vector<Gone> lasting_removals(const std::vector<Item>& items) {
-  std::vector<Gone> all;
+Places lasting_removals(const Items& items) {
+  Places all;
   for (std::size_t i = 0; i < items.size(); ++i)
-    if (const auto& removed = items[i].removed) all.push_back({.index = i, .item = &items[i], .what = &removed->what});
-  std::ranges::sort(all, std::greater(), [](const Gone& gone) { return gone.what->at(); });
+    if (items[i].is_removed) all.push_back(i);
+  std::ranges::sort(all, std::greater(), [&](std::size_t i) { return items[i].at; });
 
   std::map<std::uint64_t, std::int64_t> next_removal;
-  std::vector<Gone> lasting;
-  for (const auto& gone : all) {
-    const auto& what = *gone.what;
-    const auto next = std::exchange(next_removal[what.process()], what.at());
-    const auto lifetime = what.at() - gone.item->born;
-    bool is_temporary = gone.item->parent != Item::kTop && what.by_creator() && lifetime < kTemporaryFor.count();
+  Places lasting;
+  for (const auto i : all) {
+    const auto& item = items[i];
+    const auto next = std::exchange(next_removal[item.process], item.at);
+    const auto lifetime = item.at - item.born;
+    bool is_temporary = item.parent != ItemFacts::kTop && item.by_creator && lifetime < kTemporaryFor.count();
     // A process that removes a tree of its own making goes on at once with the next name.
-    if (is_temporary)
-      if (const auto& dir = items[gone.item->parent].removed; dir && dir->what.process() == what.process())
-        is_temporary = lifetime < next - what.at();
-    if (!is_temporary) lasting.push_back(gone);
+    if (is_temporary && items[item.parent].is_removed && items[item.parent].process == item.process)
+      is_temporary = lifetime < next - item.at;
+    if (!is_temporary) lasting.push_back(i);
   }
   return lasting;
 }
 
 /// Returns the removals that belong to the last deletion, the latest first.
-std::vector<Gone> last_deletion(const std::vector<Gone>& all) {
+Places last_deletion(const Items& items, const Places& all) {
   // A file that an editor has saved over is not what is missed.
-  const auto last = std::ranges::find_if(
-      all, [](const Gone& gone) { return !gone.item->name_in_use || gone.item->parent == Item::kTop; });
-  if (last == all.end()) return {};
-  const auto process = last->what->process();
+  const auto place = std::ranges::find_if(
+      all, [&](std::size_t i) { return !items[i].name_in_use || items[i].parent == ItemFacts::kTop; });
+  if (place == all.end()) return {};
+  const auto& last = items[*place];
   const bool by_process =
-      process != 0 && last->item->parent == Item::kTop && std::ranges::any_of(all, [&](const Gone& gone) {
-        return gone.item->parent == last->index && gone.what->process() == process;
+      last.process != 0 && last.parent == ItemFacts::kTop && std::ranges::any_of(all, [&](std::size_t i) {
+        return items[i].parent == *place && items[i].process == last.process;
       });
 
-  std::vector<Gone> run{*last};
-  Gone youngest = *last;
-  for (auto gone = last + 1; gone != all.end() && gone->what->at() > run.back().what->at() - kRunGap.count(); ++gone) {
-    if (by_process ? gone->what->process() != process : gone->what->uid() != last->what->uid()) continue;
+  Places run{*place};
+  const auto* youngest = &last;
+  for (auto i = place + 1; i != all.end() && items[*i].at > items[run.back()].at - kRunGap.count(); ++i) {
+    const auto& item = items[*i];
+    if (by_process ? item.process != last.process : item.uid != last.uid) continue;
     // A removal that came before one of the later ones was made is of another moment.
-    const auto slack = gone->item->removed->arc == youngest.item->removed->arc ? 0 : kClocksApart.count();
-    if (!by_process && gone->what->at() + slack < youngest.item->born) break;
-    run.push_back(*gone);
-    if (gone->item->born > youngest.item->born) youngest = *gone;
+    const auto slack = item.arc == youngest->arc ? 0 : kClocksApart.count();
+    if (!by_process && item.at + slack < youngest->born) break;
+    run.push_back(*i);
+    if (item.born > youngest->born) youngest = &item;
   }
   return run;
 }
 
 }  // namespace
 
-RestoreChoice choose(const std::vector<Item>& items, std::optional<std::int64_t> at) {
+ItemFacts ItemFacts::of(const Item& item, std::size_t parent) {
+  const auto& what = item.removed ? item.removed->what : wire::Removal::default_instance();
+  return {.parent = parent,
+          .ino = item.ino,
+          .name = name_hash(item.name),
+          .process = what.process(),
+          .at = what.at(),
+          .born = item.born,
+          .uid = what.uid(),
+          .arc = static_cast<std::uint16_t>(item.removed ? item.removed->arc : 0),
+          .is_removed = item.removed.has_value(),
+          .is_directory = item.is_directory,
+          .name_in_use = item.name_in_use,
+          .by_creator = what.by_creator()};
+}
+
+RestoreChoice choose(const std::deque<ItemFacts>& items, std::optional<std::int64_t> at) {
   auto candidates = lasting_removals(items);
   if (at) {
-    std::erase_if(candidates, [&](const Gone& gone) { return gone.what->at() < *at || gone.item->born > *at; });
+    std::erase_if(candidates, [&](std::size_t i) { return items[i].at < *at || items[i].born > *at; });
     std::ranges::reverse(candidates);
   } else {
-    candidates = last_deletion(candidates);
+    candidates = last_deletion(items, candidates);
   }
 
   RestoreChoice choice{.chosen = std::vector<bool>(items.size()),
-                       .moment = at.value_or(candidates.empty() ? 0 : candidates.back().what->at())};
-  std::map<std::pair<std::size_t, std::string_view>, std::size_t> by_name;
-  for (const auto& gone : candidates) by_name.try_emplace({gone.item->parent, gone.item->name}, gone.index);
-  for (const auto& [name, index] : by_name) choice.chosen[index] = true;
+                       .moment = at.value_or(candidates.empty() ? 0 : items[candidates.back()].at)};
+  std::set<std::pair<std::size_t, decltype(ItemFacts::name)>> names;
+  for (const auto i : candidates) choice.chosen[i] = names.emplace(items[i].parent, items[i].name).second;
 
   // What comes back needs its directory. Items stand after theirs, so one pass from the end reaches all of them.
   for (std::size_t i = items.size(); i-- > 0;)
-    if (choice.chosen[i] && items[i].parent != Item::kTop) choice.chosen[items[i].parent] = true;
+    if (choice.chosen[i] && items[i].parent != ItemFacts::kTop) choice.chosen[items[i].parent] = true;
   return choice;
 }
 
