@@ -13,6 +13,14 @@ chordfs_test(budgets_test
   DEPENDS chordfs_scenarios
   LABEL sim)
 
+chordfs_test(growth_test
+  SOURCES growth_test.cc large_ring_test.cc
+  DEPENDS chordfs_mount chordfs_scenarios
+  LABEL sim
+  FILTER -LargeRing*)
+# The two tests with a hundred nodes take too long for a share: growth_test --gtest_filter='LargeRing*' runs them.
+chordfs_test_entry(large_ring_test PROGRAM growth_test LABEL exhaustive FILTER LargeRing.NodesThatJoin*)
+
 # Sanitizers see the same code in ring_protocol_test and chord_world_test.
 chordfs_test(membership_test
   SOURCES chord_scenarios_test.cc ring_scenarios_test.cc

@@ -127,6 +127,7 @@ void SimNetwork::count(const Letter& letter) {
     add(counters_.request_kinds.at(letter.caller.kind));
   } else if (letter.type == Type::reply) {
     add(counters_.replies);
+    add(counters_.reply_kinds.at(letter.caller.kind));
   }
 }
 

@@ -57,7 +57,7 @@ struct NetworkCounters {
     std::uint64_t messages = 0, bytes = 0;
   };
   Count requests, replies;
-  std::array<Count, kKindsMax> request_kinds{};  ///< By field number of wire::Request's kind.
+  std::array<Count, kKindsMax> request_kinds{}, reply_kinds{};  ///< By field number of wire::Request's kind.
   std::uint64_t lost = 0, duplicated = 0, echoed = 0, refused = 0, reset = 0, delivered = 0;
 };
 
