@@ -33,12 +33,18 @@ bool is_same(const wire::Attr& older, const wire::Attr& newer) {
   return older.ino() == newer.ino() && older.ctime() == newer.ctime() && has_same_contents(older, newer);
 }
 
-/// A rename moves the ctime too.
-bool is_same_but_for_name(const wire::Attr& older, const wire::Attr& newer) {
-  const auto rest = [](const wire::Attr& attr) {
+bool has_same_rights(const wire::Attr& older, const wire::Attr& newer) {
+  const auto rights = [](const wire::Attr& attr) {
     return std::tuple(attr.mode(), attr.uid(), attr.gid(), attr.flags());
   };
-  return has_same_contents(older, newer) && rest(older) == rest(newer);
+  return rights(older) == rights(newer);
+}
+
+template <class Messages>
+bool are_equal(const Messages& older, const Messages& newer) {
+  return std::equal(older.begin(), older.end(), newer.begin(), newer.end(), [](const auto& one, const auto& other) {
+    return one.SerializeAsString() == other.SerializeAsString();
+  });
 }
 
 awaitable<Result<ChangedNames>> list_changed_names(Client& client, DiffOptions options) {
@@ -48,6 +54,7 @@ awaitable<Result<ChangedNames>> list_changed_names(Client& client, DiffOptions o
   wanted.set_dir(options.dir);
   wanted.set_from(is_reversed ? options.newer : options.older);
   wanted.set_to(is_reversed ? options.older : options.newer);
+  if (options.newer == 0) first.set_flush(client.runtime().random() | 1U);
   ChangedNames changed;
   const auto list = [&](std::size_t arc) -> awaitable<Result<void>> {
     for (auto query = first;;) {
@@ -194,6 +201,29 @@ class TreeDiff {
     co_return lost;
   }
 
+  /// A rename moves the ctime too, so everything else is compared. Equal extents mean equal bytes.
+  awaitable<Result<bool>> is_only_renamed(const wire::Attr& older, const wire::Attr& newer) {
+    if (!has_same_contents(older, newer) || !has_same_rights(older, newer)) co_return false;
+    wire::Query query;
+    query.mutable_get_inode()->set_ino(newer.ino());
+    query.mutable_get_inode()->set_with_xattrs(true);
+    for (;;) {
+      CO_TRY(const auto then, co_await older_.ask_about(newer.ino(), query));
+      CO_TRY(const auto now, co_await newer_.ask_about(newer.ino(), query));
+      if (!then || !now || !are_equal(then->inode().xattrs(), now->inode().xattrs()) ||
+          then->inode().inline_data() != now->inode().inline_data() || !are_equal(then->extents(), now->extents()) ||
+          then->end() != now->end())
+        co_return false;
+      if (newer.type() != wire::FILE_REGULAR || (query.has_read_map() && (now->end() || now->extents().empty())))
+        co_return true;
+      auto& next = *query.mutable_read_map();
+      next.set_ino(newer.ino());
+      next.set_length(newer.size());
+      if (!now->extents().empty())
+        next.set_offset(now->extents().rbegin()->offset() + now->extents().rbegin()->length());
+    }
+  }
+
   /// Directories go first. Files wait until all new names are known, so that hard links pair up in the order of paths.
   awaitable<Result<void>> find_renames() {
     std::map<std::uint64_t, std::vector<Move>> by_inode;
@@ -217,7 +247,8 @@ class TreeDiff {
         const auto& [name, older] = lost[i];
         renamed_.emplace(name.dir, name.name);
         found_.push_back({Kind::renamed, path, attr.type(), name.path});
-        if (!is_same_but_for_name(older, attr)) found_.push_back({Kind::changed, path, attr.type()});
+        CO_TRY(const bool is_unchanged, co_await is_only_renamed(older, attr));
+        if (!is_unchanged) found_.push_back({Kind::changed, path, attr.type()});
         descend(path, older, attr);
       }
       co_return Result<void>();

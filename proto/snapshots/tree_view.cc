@@ -34,10 +34,14 @@ awaitable<Result<wire::Attr>> TreeView::top() {
 
 awaitable<Result<std::optional<wire::QueryAnswer>>> TreeView::inode(std::uint64_t ino, bool with_names) {
   wire::Query query;
-  query.set_at(cut_);
-  query.set_at_dir(top_);
   query.mutable_get_inode()->set_ino(ino);
   query.mutable_get_inode()->set_with_names(with_names);
+  return ask_about(ino, std::move(query));
+}
+
+awaitable<Result<std::optional<wire::QueryAnswer>>> TreeView::ask_about(std::uint64_t ino, wire::Query query) {
+  query.set_at(cut_);
+  query.set_at_dir(top_);
   auto answer = co_await client_.query(client_.arc_of_ino(ino), std::move(query));
   if (is_removed(answer.code())) co_return std::optional<wire::QueryAnswer>();
   if (!answer) co_return answer.error();

@@ -38,11 +38,12 @@ class TreeView {
   const std::map<std::uint64_t, std::optional<std::string>>& paths() const { return paths_; }
   /// Returns the inode's names below the top.
   awaitable<Result<std::vector<Name>>> names_of(std::uint64_t ino);
+  /// Returns nothing if there is no such inode.
+  awaitable<Result<std::optional<wire::QueryAnswer>>> ask_about(std::uint64_t ino, wire::Query query);
   /// Returns true if a directory did not know its name, so that paths may have been missed.
   bool lacks_names() const { return lacks_names_; }
 
  private:
-  /// Returns nothing if there is no such inode.
   awaitable<Result<std::optional<wire::QueryAnswer>>> inode(std::uint64_t ino, bool with_names = false);
   awaitable<Result<wire::QueryAnswer>> page(std::uint64_t dir, std::uint64_t after, std::uint32_t entries_max);
   /// Without `only`, all entries are wanted.

@@ -147,6 +147,10 @@ void TreeService::grant(const wire::ArcQuery& asked, const Leases::Mark& mark, w
 
 awaitable<Result<wire::QueryAnswer>> TreeService::query_of_leader(ArcNumber arc, wire::Query query, Duration within,
                                                                   Arcs::Confirmed confirmed) {
+  if (query.flush() != 0) {
+    if (!arcs_.leads(arc)) co_return arcs_.not_owner(arc);
+    CO_TRY_VOID(co_await flushes_.wait(query.flush(), arc, within / 2));
+  }
   switch (query.kind_case()) {
     case wire::Query::kAwaitLock:
       co_return co_await locks_.await_lock(arc, query.await_lock(), on_conflict(arc, query.await_lock().ino()));
@@ -173,13 +177,6 @@ awaitable<Result<wire::QueryAnswer>> TreeService::query_of_leader(ArcNumber arc,
       break;
     case wire::Query::kFindLeader:
       co_return find_leader(arc);
-    case wire::Query::kListChanges:
-    case wire::Query::kListTrashDirectories:
-      // These indexes have only what mounts have written back.
-      if (query.list_changes().to() == 0 && query.list_changes().after().empty() &&
-          query.list_trash_directories().after() == 0)
-        co_await leases_.have_all_sent(runtime_.now() + within / 2, kLeaseHold);
-      break;
     default:
       break;
   }

@@ -22,6 +22,7 @@
 #include "daemon/node/sessions/lock_service.h"
 #include "daemon/node/sessions/mount_reports.h"
 #include "daemon/node/sessions/session_watch.h"
+#include "daemon/node/sessions/shared_flushes.h"
 #include "daemon/node/shared/chores.h"
 #include "daemon/node/shared/ring_clock.h"
 #include "daemon/node/shared/settings_watch.h"
@@ -187,6 +188,7 @@ class TreeService {
   const std::array<LeaderJob*, 11> jobs_{&news_,  &transactions_, &splitter_,  &outboxes_, &sessions_, &revoker_,
                                          &trash_, &sums_,         &name_walk_, &taker_,    &trimmer_};
   TaskGroup tasks_;
+  SharedFlushes flushes_{runtime_, leases_, tasks_};
 };
 
 }  // namespace chordfs

@@ -424,7 +424,7 @@ Time Leases::mounts_known_from(ArcNumber arc) const {
   return state == states_.end() ? Time::min() : state->second.leads_since + kWriterGrace;
 }
 
-awaitable<void> Leases::have_all_sent(Time until, Duration silence) {
+awaitable<bool> Leases::have_all_sent(Time until, Duration silence) {
   std::set<Session> dirty;
   for (const auto& [incarnation, holder] : holders_) dirty.insert(holder->session);
 
@@ -441,7 +441,7 @@ awaitable<void> Leases::have_all_sent(Time until, Duration silence) {
         dirty.erase(holder->session);
     }
     std::erase_if(dirty, [&](Session session) { return !heard.contains(session); });
-    if (dirty.empty() || runtime_.now() >= until) co_return;
+    if (dirty.empty() || runtime_.now() >= until) co_return dirty.empty();
   }
 }
 

@@ -129,8 +129,9 @@ class Leases {
   void wake_waiters() { let_go_.notify_all(); }
   /// Returns when the mounts that had leases from the arc's previous leader have had time to find this one.
   Time mounts_known_from(ArcNumber arc) const;
-  /// Asks all mounts with leases here to flush. Returns when each has, or has been silent for `silence`, or at `until`.
-  awaitable<void> have_all_sent(Time until, Duration silence);
+  /// Asks all mounts with leases here to flush. Returns true when each has, or has been silent for `silence`, and
+  /// false at `until`.
+  awaitable<bool> have_all_sent(Time until, Duration silence);
 
   /// The next recall_grants() of the directory goes to this mount.
   void watch_quota(Incarnation incarnation, std::uint64_t dir);

@@ -129,9 +129,11 @@ awaitable<Result<Way>> find_way(FileSystem& files, std::string path) {
 
 awaitable<Result<bool>> TrashReader::list_directories(std::size_t most, std::set<Ino>& dirs) {
   auto& client = files_.client();
+  const auto flush = client.runtime().random() | 1U;
   const auto listed = co_await at_once(
       client.runtime(), client.arcs().count(), kDirectoriesAtOnce, [&](std::size_t arc) -> awaitable<Result<void>> {
         wire::Query query;
+        query.set_flush(flush);
         for (query.mutable_list_trash_directories(); dirs.size() <= most;) {
           CO_TRY(const auto page, co_await client.query(static_cast<ArcNumber>(arc), query));
           dirs.insert(page.directories().begin(), page.directories().end());
