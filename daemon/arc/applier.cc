@@ -134,7 +134,8 @@ void Applier::trim_logs(const std::map<ArcNumber, ArcPtr>& arcs) {
     if (!arc->raft) continue;
     evict_applied(*arc);
     const auto& log = arc->raft->log();
-    memory += log.size() * kEvictedEntryBytes;
+    // A short log is never cut, so it counts among the fixed cost of its arc (MemoryBudget::needed_for).
+    memory += (log.size() - std::min(log.size(), kShortLogEntriesMax)) * kEvictedEntryBytes;
     if (arc->leads() && is_long(log)) kept_bytes += log.bytes();
   }
   // What is cheapest to do without goes first: a member that has missed too much gets a snapshot, and one whose
@@ -142,6 +143,7 @@ void Applier::trim_logs(const std::map<ArcNumber, ArcPtr>& arcs) {
   lacks_memory_ = memory >= log_memory_ / 4;
   keeps_missed_ = memory < log_memory_ / 4 * 3 && kept_bytes < kKeptLogBytesMax;
   keeps_for_copies_ = memory < log_memory_;
+  REACHED_IF(lacks_memory_, "logs are cut for lack of memory");
   for (const auto& [number, arc] : arcs)
     if (arc->raft && !arc->applying && !arc->replacing && cut_point(*arc) != 0) add(arc);
 }

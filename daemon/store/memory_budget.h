@@ -16,8 +16,8 @@ struct MemoryBudget {
   std::size_t connections() const { return total / 4; }
   std::size_t logs() const { return total / 32; }
 
-  /// Returns the least budget for a ring with so many arcs. A node keeps the placement table of each.
-  static constexpr std::size_t needed_for(std::size_t arcs) { return kMin / 2 + arcs * (std::size_t{24} << 10); }
+  /// Returns the least budget for a ring with so many arcs. A node keeps the placement table and a short log of each.
+  static constexpr std::size_t needed_for(std::size_t arcs) { return kMin / 2 + arcs * (std::size_t{32} << 10); }
 
   std::size_t total = kDefault;
 };

@@ -45,10 +45,12 @@ RingWorldOptions draw_ring(Rng& rng, std::uint64_t seed, std::size_t nodes) {
   ring.further_disks = supports(ring.level, feature::kPlacement) && rng.chance(0.25) ? 1 + rng.below(2) : 0;
   ring.zones = rng.chance(0.25) ? 2 + rng.below(3) : 0;
   // Unequal capacities give the nodes unequal weights.
-  if (rng.chance(0.4))
-    ring.configure = [seed](std::size_t node, NodeConfig& config) {
-      config.capacity = (1 + Rng::derived(seed, "capacity", node).below(4)) << 30;
-    };
+  ring.configure = [seed, are_unequal = rng.chance(0.4)](std::size_t node, NodeConfig& config) {
+    if (are_unequal) config.capacity = (1 + Rng::derived(seed, "capacity", node).below(4)) << 30;
+    // These budgets leave the logs 64 to 2,048 entries.
+    if (auto own = Rng::derived(seed, "memory", node); own.chance(0.2))
+      config.memory.total = log_uniform(own, 128U << 10, 4U << 20);
+  };
   return ring;
 }
 }  // namespace
