@@ -9,6 +9,7 @@
 #include "daemon/store/records/log_record.h"
 #include "proto/base/reached.h"
 #include "proto/state/defects.h"
+#include "proto/wire/limits.h"
 
 namespace chordfs {
 
@@ -329,6 +330,11 @@ bool Arcs::has_room(ArcNumber number) const {
 
 awaitable<Result<std::string>> Arcs::propose(ArcNumber number, std::string operation, EntryKind kind,
                                              std::optional<std::uint64_t> term, Duration within, Room purpose) {
+  // An entry that no frame can carry would block the log behind it for ever.
+  constexpr std::size_t kEntryBytesMax = kFrameHeaderBytesMax / 16 * 15;
+  if (operation.size() > kEntryBytesMax)
+    co_return Error{Errc::too_big,
+                    fmt::format("arc {}: a change of {} bytes is too large for its log", number, operation.size())};
   auto until = runtime_.now() + within;
   CO_TRY(auto arc, co_await begin(number, until));
   // The store takes more room while it merges tables, and less afterwards. An operation that makes room waits for that

@@ -155,7 +155,7 @@ void Raft::send_append(const Replica& to, Progress& progress, bool heartbeat) {
     while (progress.next <= upto && bytes < kAppendBytesMax &&
            static_cast<std::size_t>(message.entries_size()) < kAppendEntriesMax) {
       const auto* entry = entry_to_send(progress.next);
-      if (entry == nullptr) break;
+      if (entry == nullptr || (bytes > 0 && entry->payload.size() > kAppendBytesMax)) break;
       ++progress.next;
       auto& sent = *message.add_entries();
       sent.set_term(entry->term);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "daemon/arc/arcs.h"
+#include "proto/base/reached.h"
 #include "proto/snapshots/catalog.h"
 #include "proto/state/defects.h"
 #include "proto/tree/records/keys.h"
@@ -13,6 +14,8 @@ namespace chordfs {
 
 namespace {
 TUNABLE(int, kCutsAskedAtOnce, 2000, 1);
+/// An old value gets a pin for each directory above it that has snapshots, so a page may not fit into one log entry.
+TUNABLE(std::size_t, kPinBytesPerEntry, 512U << 10, 256);
 }  // namespace
 
 /// Versions before 0.4 tell a directory's parent only for one cut at a time.
@@ -98,7 +101,7 @@ awaitable<Result<std::map<PinFinder::Snapshot, std::uint64_t>>> PinFinder::last_
   co_return cuts;
 }
 
-awaitable<Result<wire::Trim>> PinFinder::examine(const wire::QueryAnswer& page) {
+awaitable<Result<std::vector<wire::Trim>>> PinFinder::examine(const wire::QueryAnswer& page) {
   std::map<Range, std::set<Range>> above;
   std::set<Snapshot> wanted;
   for (const auto& old : page.old())
@@ -110,8 +113,15 @@ awaitable<Result<wire::Trim>> PinFinder::examine(const wire::QueryAnswer& page) 
     }
   CO_TRY(const auto cuts, co_await last_cuts(wanted));
 
-  wire::Trim trim;
+  std::vector<wire::Trim> trims(1);
+  std::size_t bytes = 0;
   for (const auto& old : page.old()) {
+    if (bytes >= kPinBytesPerEntry) {
+      REACHED("pins of a page take several entries");
+      trims.emplace_back();
+      bytes = 0;
+    }
+    auto& trim = trims.back();
     std::map<std::uint64_t, std::uint64_t> pins;
     for (const auto& stay : old.stays())
       for (const auto& [dir, after, up_to] : above.at({stay.dir(), stay.after(), stay.up_to()}))
@@ -120,9 +130,9 @@ awaitable<Result<wire::Trim>> PinFinder::examine(const wire::QueryAnswer& page) 
           pins[dir] = std::max(pins[dir], cut);
     if (pins.empty()) trim.add_keys(old.key());
     if (!old.pin().empty()) trim.add_unpin(old.pin());
-    for (const auto& [dir, cut] : pins) trim.add_pin(tree::pin_key(dir, cut, old.key()));
+    for (const auto& [dir, cut] : pins) bytes += (*trim.add_pin() = tree::pin_key(dir, cut, old.key())).size();
   }
-  co_return trim;
+  co_return trims;
 }
 
 awaitable<Result<std::vector<PinFinder::Snapshot>>> PinFinder::removed_among(std::set<Snapshot> snapshots) {

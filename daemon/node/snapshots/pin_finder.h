@@ -25,8 +25,8 @@ class PinFinder {
 
   PinFinder(Client& client, SettingsWatch& settings) : client_(client), settings_(settings) {}
 
-  /// Returns the change that drops the page's unneeded values, and pins the others.
-  awaitable<Result<wire::Trim>> examine(const wire::QueryAnswer& page);
+  /// Returns the changes that drop the page's unneeded values, and pin the others.
+  awaitable<Result<std::vector<wire::Trim>>> examine(const wire::QueryAnswer& page);
   /// Returns those that no longer exist.
   awaitable<Result<std::vector<Snapshot>>> removed_among(std::set<Snapshot> snapshots);
 

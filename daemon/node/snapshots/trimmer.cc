@@ -102,10 +102,12 @@ class Trimmer::Round {
       for (const auto& old : page.old())
         for (const auto& stay : old.stays())
           if (stay.up_to() > decided_) co_return Error{Errc::busy, "a snapshot was taken during this round"};
-      CO_TRY(auto trim, co_await finder_.examine(page));
-      if (!with_pins) trim.clear_pin();
-      dropped += static_cast<std::uint64_t>(trim.keys_size());
-      if (trim.ByteSizeLong() > 0) CO_TRY_VOID(co_await log(arc, std::move(trim)));
+      CO_TRY(auto trims, co_await finder_.examine(page));
+      for (auto& trim : trims) {
+        if (!with_pins) trim.clear_pin();
+        dropped += static_cast<std::uint64_t>(trim.keys_size());
+        if (trim.ByteSizeLong() > 0) CO_TRY_VOID(co_await log(arc, std::move(trim)));
+      }
       if (page.end() || page.error() != 0) co_return dropped;
       query.mutable_list_history()->set_after(page.go_on_from());
     }
