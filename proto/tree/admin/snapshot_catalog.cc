@@ -224,7 +224,10 @@ class Editor {
     for (const auto& schedule : catalog_.schedules()) {
       next = std::min(next, next_due(schedule));
       before = std::max(before, schedule.last() - period_of(schedule));
-      if (const auto since = schedule.owed_since() != 0 ? schedule.owed_since() : next_due(schedule); since > 0)
+      // A leader of version 0.3 waits a whole interval, and does not align it.
+      const bool may_be_unaligned = storage_ == Storage::settings && schedule.last() > 0;
+      const auto expected = may_be_unaligned ? schedule.last() + period_of(schedule) : next_due(schedule);
+      if (const auto since = schedule.owed_since() != 0 ? schedule.owed_since() : expected; since > 0)
         owed = std::min(owed, since);
     }
     totals_.set_next_due(next == kNever ? 0 : next);

@@ -130,6 +130,18 @@ TEST_F(Catalog, ReportsAScheduleThatIsOverdue) {
   EXPECT_EQ(overdue_by(settings().totals(), now).count(), 0);
 }
 
+TEST_F(Catalog, GivesAnOlderLeaderAWholeInterval) {
+  wire::RingSettings listed;
+  auto& schedule = *listed.add_schedules();
+  schedule.set_dir(10);
+  schedule.set_every_seconds(3600);
+  schedule.set_keep(1);
+  schedule.set_last(now + (kHour / 2));
+  const auto totals = ListedCatalog(listed).totals();
+  EXPECT_EQ(overdue_by(totals, schedule.last() + kHour).count(), 0);
+  EXPECT_EQ(overdue_by(totals, schedule.last() + 2 * kHour).count(), 3600);
+}
+
 TEST_F(Catalog, HoldsAHundredThousandSnapshotsOutsideTheSettings) {
   for (std::uint64_t dir = 10; dir < 1010; ++dir) ASSERT_EQ(schedule_hourly(dir, 100), Errc::ok);
   for (int hour = 0; hour <= 100; ++hour, now += kHour) take();
