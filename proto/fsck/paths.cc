@@ -107,32 +107,40 @@ class PlaceFinder {
 
   /// Finds the newest snapshot that has the file, and if the finding says where, the block in it.
   awaitable<Result<Place>> search_snapshots(const Finding& finding) {
+    std::uint64_t cut = 0;
+    std::map<std::uint64_t, std::string> paths;
     for (const auto& snapshot : snapshots_ | std::views::reverse) {
-      if (finding.use || finding.kind == Finding::Kind::block_bad) {
-        CO_TRY(const bool has_block, co_await is_in_map(arcs_, finding.block, finding.use, snapshot.cut()));
-        if (!has_block) continue;
+      // Thousands of snapshots may share a cut.
+      if (std::exchange(cut, snapshot.cut()) != snapshot.cut()) {
+        CO_TRY(paths, co_await paths_at(finding, cut));
       }
-      CO_TRY(const auto below, co_await path_in(snapshot, ino_of(finding)));
-      if (!below) continue;
+      const auto below = paths.find(snapshot.dir());
+      if (below == paths.end()) continue;
       CO_TRY(const auto top, co_await climb(snapshot.dir()));
       if (top.area != Area::live) co_return Place{Area::snapshot};
-      co_return Place{Area::snapshot, fmt::format("{}/{}/{}{}", top.path, kSnapshotsName, snapshot.name(), *below)};
+      co_return Place{Area::snapshot,
+                      fmt::format("{}/{}/{}{}", top.path, kSnapshotsName, snapshot.name(), below->second)};
     }
     co_return Place{Area::removed};
   }
 
-  /// Returns nothing if the inode did not lie below the snapshot's directory.
-  awaitable<Result<std::optional<std::string>>> path_in(const wire::Snapshot& snapshot, std::uint64_t ino) {
+  /// Returns the file's path from each directory above it, or nothing if it did not have the finding's block then.
+  awaitable<Result<std::map<std::uint64_t, std::string>>> paths_at(const Finding& finding, std::uint64_t cut) {
+    std::map<std::uint64_t, std::string> paths;
+    if (finding.use || finding.kind == Finding::Kind::block_bad) {
+      CO_TRY(const bool has_block, co_await is_in_map(arcs_, finding.block, finding.use, cut));
+      if (!has_block) co_return paths;
+    }
     std::string path;
-    for (std::set<std::uint64_t> seen; ino != snapshot.dir();) {
-      CO_TRY(const auto inode, co_await inode_at(ino, snapshot.cut()));
-      if (!inode || !inode->attr().has_name_hash() || !seen.insert(ino).second) co_return std::optional<std::string>();
-      CO_TRY(const auto name, co_await name_at(inode->attr(), snapshot.cut()));
-      if (name.empty()) co_return std::optional<std::string>();
+    for (auto ino = ino_of(finding); paths.emplace(ino, path).second && ino != kRootIno;) {
+      CO_TRY(const auto inode, co_await inode_at(ino, cut));
+      if (!inode || !inode->attr().has_name_hash()) break;
+      CO_TRY(const auto name, co_await name_at(inode->attr(), cut));
+      if (name.empty()) break;
       path.insert(0, "/" + name);
       ino = inode->attr().parent();
     }
-    co_return std::optional(std::move(path));
+    co_return paths;
   }
 
   ArcQueries& arcs_;
