@@ -366,7 +366,11 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
                                                     : invalidator_.writing(ino, offset, size, info.writepage);
   if (info.writepage) bytes = direct_writes_.applied_to(ino, {offset, std::move(bytes)});
   std::optional<DirectWrites::Id> direct;
-  if (past_pages && !(info.flags & O_APPEND)) direct = direct_writes_.begin(ino, {offset, bytes});
+  if (past_pages && !(info.flags & O_APPEND)) {
+    // Pages that are dirty already must not get the bytes of a write that may fail.
+    co_await invalidator_.drop_pages_from(ino, offset);
+    direct = direct_writes_.begin(ino, {offset, bytes});
+  }
   const AtEnd end([&] {
     if (direct) direct_writes_.end(*direct);
   });

@@ -27,6 +27,24 @@ rm -r "$m"/shared/*
 put "$(at three)/shared/more" $((limit * 95 / 100))
 step "20 programs on 3 mounts; after rm there is room at once"
 
+mkdir "$m/mapped"
+chordfs quota set "$m/mapped" --size 64K
+python3 - "$m/mapped/file" <<'PYTHON'
+import errno, mmap, os, sys
+with open(sys.argv[1], "w+b", buffering=0) as file:
+    file.write(bytes(4096))
+    writer = os.open(sys.argv[1], os.O_WRONLY)
+    with mmap.mmap(file.fileno(), 4096) as mapping:
+        mapping[:6] = b"mapped"
+        try:
+            sys.exit(f"{os.write(writer, b'x' * 120000)} bytes were written over the quota")
+        except OSError as error:
+            assert error.errno == errno.EDQUOT, error
+        assert mapping[:6] == b"mapped", mapping[:6]
+PYTHON
+rm -r "$m/mapped"
+step "a refused write leaves a dirty mapping as it was"
+
 dd if=/dev/zero of="$(at three)/shared/more" bs=1M count=$((limit / 2)) conv=notrunc,fsync status=none
 truncate -s 1M "$(at three)/shared/more"
 is "bytes and files after writing over and cutting" "$(used /shared)" "1048576 1"
