@@ -102,12 +102,25 @@ awaitable<Result<int>> show_quotas(FileSystem& files, std::string below, bool as
   co_return kDone;
 }
 
+/// No other arc has anything to add to the usage of such a directory, so a new volume costs the same in any ring.
+awaitable<Result<bool>> is_unused(Client& client, Ino dir) {
+  CO_TRY(const auto usage, co_await read_sum(client, dir));
+  wire::Query query;
+  query.mutable_get_inode()->set_ino(dir);
+  CO_TRY(const auto found, co_await client.query(client.arc_of_ino(dir), std::move(query)));
+  co_return is_zero(usage.sum()) && found.inode().entries() == 0 && !found.inode().partitioned();
+}
+
 /// Mounts look for quotas from now on, and the sums that their grants rest on are whole.
-awaitable<Result<void>> prepare_for_quota(RingClient& client) {
-  CO_TRY_VOID(co_await change_settings(client, [](wire::RingSettings& settings) {
+awaitable<Result<void>> prepare_for_quota(RingClient& client, Ino dir) {
+  bool is_first = false;
+  CO_TRY_VOID(co_await change_settings(client, [&](wire::RingSettings& settings) {
+    is_first = is_first || !settings.quotas();
     settings.set_quotas(true);
     return Result<void>();
   }));
+  CO_TRY(const bool is_empty, co_await is_unused(client, dir));
+  if (is_empty && !is_first) co_return Result<void>();
   for (;;) {
     CO_TRY(const auto left, co_await count_unwalked(client));
     show_status(left == 0
@@ -125,7 +138,7 @@ awaitable<Result<int>> change_quota(FileSystem& files, QuotaAsked asked, bool as
   if (asked.action == "set") {
     limit.set_bytes(asked.bytes.value_or(dir.quota().bytes()));
     limit.set_files(asked.files.value_or(dir.quota().files()));
-    CO_TRY_VOID(co_await prepare_for_quota(client));
+    CO_TRY_VOID(co_await prepare_for_quota(client, dir.ino()));
   } else if (!dir.has_quota()) {
     co_return Error{Errc::not_found, printable(asked.path) + ": it has no quota: see chordfs quota ls"};
   }
@@ -134,7 +147,8 @@ awaitable<Result<int>> change_quota(FileSystem& files, QuotaAsked asked, bool as
   std::vector<QuotaLine> lines;
   if (limits) {
     co_await client.runtime().sleep(kInForceAfter);
-    CO_TRY_VOID(co_await settle_sums(client));
+    CO_TRY(const bool is_empty, co_await is_unused(client, dir.ino()));
+    if (!is_empty) CO_TRY_VOID(co_await settle_sums(client));
     CO_TRY(lines.emplace_back(), co_await read_quota(files, dir.ino()));
   }
   if (limits || as_json)
