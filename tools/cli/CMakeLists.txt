@@ -2,7 +2,7 @@
 chordfs_library(chordfs_cli_frame
   SOURCES frame/known_nodes.cc frame/local_file.cc frame/node_file.cc frame/session.cc frame/subcommand.cc
     frame/subprocess.cc frame/suggestion.cc frame/transfer.cc frame/tree.cc frame/where.cc
-    output/circle.cc output/progress.cc output/screen.cc output/table.cc output/text.cc output/times.cc
+    output/circle.cc output/progress.cc output/screen.cc output/streams.cc output/table.cc output/text.cc output/times.cc
     reports/activity.cc reports/examination.cc reports/health.cc reports/layouts.cc reports/nodes.cc
   DEPENDS chordfs_fs chordfs_overview chordfs_client chordfs_command_line Boost::json)
 

@@ -68,5 +68,26 @@ mv "$data/0" "$data/zero"
 mv "$data/nine" "$data/stays"
 is "the renames" "$(chordfs snapshot diff "$data" new --renames | grep -v '^M')" $'- stays\nR nine -> stays\nR 0/ -> zero/'
 fails_saying 'only with diff' chordfs snapshot diff "$data" new --renames --paths
+mkdir "$data/moves"
+for name in block plain; do seq 100000 >"$data/moves/$name"; done
+for name in inline xattr; do echo 1 >"$data/moves/$name"; done
+chordfs snapshot "$data/moves" before >/dev/null
+setfattr -n user.note -v new "$data/moves/xattr"
+for name in block inline; do
+  printf x | dd of="$data/moves/$name" conv=notrunc status=none
+  touch -r "$data/moves/.snapshots/before/$name" "$data/moves/$name"
+done
+for name in block inline plain xattr; do mv "$data/moves/$name" "$data/moves/$name.2"; done
+is "renamed files that have changed under their old mtime" "$(chordfs snapshot diff "$data/moves" before --renames | grep '^M')" \
+  $'M ./\nM block.2\nM inline.2\nM xattr.2'
 step "snapshot diff lists the changes"
+
+(cd "$data/moves" && seq -f %0250g 400 | xargs touch)
+to_full_disk() { chordfs "$@" >/dev/full; }
+fails_saying 'cannot write to standard output: No space' to_full_disk snapshot diff "$data/moves" before
+fails_saying 'cannot write to standard output: No space' to_full_disk status --watch --via "$(via "${!node_pid[@]}")"
+code=0
+chordfs snapshot diff "$data/moves" before 2>&1 | head -c 1 >/dev/null || code=$?
+is "the exit code after the reader has gone" $code 1
+step "output that cannot be written fails the command"
 finish

@@ -5,6 +5,7 @@
 
 #include "tools/cli/frame/session.h"
 #include "tools/cli/output/screen.h"
+#include "tools/cli/output/streams.h"
 #include "tools/cli/output/text.h"
 #include "tools/cli/reports/health.h"
 
@@ -86,7 +87,7 @@ awaitable<Result<int>> watch_in_lines(RingClient& client, bool as_json) {
       print_json(to_json(*health, filling));
     else if (!as_json && news != last)
       fmt::print("{}  {}", date(client.runtime().wall_now()), health ? text_of(*health, filling) : nobody);
-    std::fflush(stdout);
+    if (flush_output() != 0) co_return kFailed;
     last = std::move(news);
     co_await client.runtime().sleep(kLookEvery);
   }

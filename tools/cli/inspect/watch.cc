@@ -6,6 +6,7 @@
 
 #include "tools/cli/frame/session.h"
 #include "tools/cli/output/screen.h"
+#include "tools/cli/output/streams.h"
 #include "tools/cli/output/text.h"
 #include "tools/cli/reports/nodes.h"
 
@@ -56,7 +57,6 @@ void report(const RingView* before, const RingView& view, bool as_json, std::int
     fmt::print("{}  {}\n", date(now), headline(view));
   else
     for (const auto& line : changes(*before, view)) fmt::print("{}  {}\n", date(now), line);
-  std::fflush(stdout);
 }
 
 awaitable<Result<int>> watch_ring_in_lines(RingClient& client, Watch watch) {
@@ -65,6 +65,7 @@ awaitable<Result<int>> watch_ring_in_lines(RingClient& client, Watch watch) {
     auto view = co_await look_at_nodes(client);
     if (view) {
       report(before ? &*before : nullptr, *view, watch.json, client.runtime().wall_now());
+      if (flush_output() != 0) co_return kFailed;
       before = std::move(*view);
     } else if (!before || looks == watch.count) {
       co_return view.error();
