@@ -44,6 +44,24 @@ TEST(Growth, AnIdleMountSendsLessThanARequestASecond) {
     EXPECT_LE(idle_cost(3, 6, mounts).requests, (mounts + 1) * GrowthBed::kIdleSeconds);
 }
 
+TEST(Growth, AJoinCostsEachArcFewEntries) {
+  const auto entries_with = [](std::size_t nodes) {
+    GrowthBed bed(nodes, {.arc_bits = 3, .evict_after = 60s, .sweep_every = 600s});
+    bed.wait(30s);
+    // Nodes at different distances report one after the other.
+    bed.ring().world().network().options().latency = [](const SimHost& from, const SimHost&) {
+      return from.index() * 5ms;
+    };
+    return bed
+        .cost_of([&] {
+          bed.ring().add_node({0});
+          bed.wait(90s);
+        })
+        .entries;
+  };
+  EXPECT_LE(entries_with(30), entries_with(3));
+}
+
 TEST(Growth, DfIsOneRequest) {
   const auto cost_with = [](std::size_t nodes) {
     GrowthBed bed(nodes, {});
@@ -119,6 +137,52 @@ TEST(Growth, TakingASnapshotAndTrimmingDoNotFollowTheSnapshots) {
   expect_no_growth(small.second, large.second);
 }
 
+TEST(Growth, TheLogsOfIdleArcsLeaveRoomForWhatANodeMisses) {
+  // The logs of 64 arcs with 80 cuts each exceed this budget's 4,096 entries.
+  GrowthBed bed(3, {.arc_bits = 6, .evict_after = 600s, .configure = [](std::size_t, NodeConfig& config) {
+                      config.memory.total = 8U << 20;
+                    }});
+  const auto dir = bed.make_volumes(1).front();
+  bed.run([&](FileSystem& files) { return take_snapshots(files, dir, 80); });
+  const auto& pages = bed.ring().world().network().counters().request_kinds.at(wire::Request::kArcPage);
+  const auto before = pages.messages;
+  bed.ring().host(2).power_off();
+  bed.run([&](FileSystem& files) -> awaitable<Result<void>> {
+    for (std::uint32_t mode = 0; mode < 300; ++mode) {
+      CO_TRY_VOID(co_await files.set_attributes(dir, {.mode = mode}));
+      CO_TRY_VOID(co_await files.sync_directory(dir));
+    }
+    co_return Result<void>();
+  });
+  bed.ring().restart(2);
+  EXPECT_EQ(bed.ring().settle(60s), "");
+  EXPECT_EQ(pages.messages, before);
+}
+
+TEST(Growth, OldValuesBelowManySnapshotsArePinnedInSeveralEntries) {
+  GrowthBed bed(3, {.arc_bits = 0, .sweep_every = 600s});
+  bed.run([&](FileSystem& files) -> awaitable<Result<void>> {
+    std::vector<Ino> dirs{kRootIno};
+    while (dirs.size() < 30) {
+      CO_TRY(const auto dir, co_await files.make(dirs.back(), "below", kNewDirectory, {}));
+      dirs.push_back(dir.ino());
+    }
+    const auto name = [](int i) { return fmt::format("{:0255}", i); };
+    for (int i = 0; i < 1000; ++i) CO_TRY_VOID(co_await make_file(files, dirs.back(), name(i), 1, 'x'));
+    CO_TRY_VOID(co_await files.sync_directory(dirs.back()));
+    for (const auto dir : dirs) CO_TRY_VOID(co_await take_snapshots(files, dir, 1));
+    for (int i = 0; i < 1000; ++i) CO_TRY_VOID(co_await files.unlink(dirs.back(), name(i)));
+    CO_TRY(const auto last, co_await take_snapshot(ring_client_of(files), kRootIno, "last"));
+    co_await files.client().runtime().sleep(10s);
+    wire::Query query;
+    query.mutable_list_history()->set_source(wire::ListHistory::UNEXAMINED);
+    query.mutable_list_history()->set_decided(last.cut() - 1);
+    CO_TRY(const auto left, co_await files.client().query(0, std::move(query)));
+    EXPECT_EQ(left.old_size(), 0);
+    co_return Result<void>();
+  });
+}
+
 TEST(Growth, SchedulesThatAreDueTogetherShareOneCut) {
   GrowthBed bed(3, {});
   const auto dirs = bed.make_volumes(100);
@@ -182,8 +246,8 @@ TEST(Growth, RemovingASnapshotAndADiffDoNotFollowTheFiles) {
   expect_no_growth(small.second, large.second);
 }
 
-TEST(Growth, ADiffAgainstTodaySeesWhatAnotherMountHasNotWrittenBack) {
-  GrowthBed bed(3, {.arc_bits = 3});
+void expect_diff_to_see_dirty_changes(Duration block_write) {
+  GrowthBed bed(3, {.arc_bits = 3, .disk = {.latency = {.put_file = block_write}}});
   const auto dir = bed.make_volumes(1).front();
   DiffOptions diff{.dir = dir};
   bed.run([&](FileSystem& files) -> awaitable<Result<void>> {
@@ -202,10 +266,17 @@ TEST(Growth, ADiffAgainstTodaySeesWhatAnotherMountHasNotWrittenBack) {
   });
   bed.run([&](FileSystem& files) -> awaitable<Result<void>> {
     CO_TRY(const auto below, co_await files.lookup(dir, "below"));
+    // The journal is written back in order, so the removals wait for this file's block.
+    CO_TRY_VOID(co_await make_file(files, below.ino(), "large", 100'000, 'x'));
     for (int i = 0; i < 20; ++i) CO_TRY_VOID(co_await files.unlink(below.ino(), std::to_string(i)));
     has_written = true;
     co_return Result<void>();
   });
+}
+
+TEST(Growth, ADiffAgainstTodaySeesWhatAnotherMountHasNotWrittenBack) {
+  expect_diff_to_see_dirty_changes(2ms);
+  expect_diff_to_see_dirty_changes(1s);
 }
 
 TEST(Growth, EndedSessionsLeaveNothing) {

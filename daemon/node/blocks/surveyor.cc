@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <ranges>
 
+#include "daemon/node/blocks/table_keeper.h"
 #include "daemon/node/planner/planner.h"
 #include "proto/base/reached.h"
 #include "proto/client/whole_ring.h"
@@ -71,7 +72,7 @@ void Surveyor::table_changed(ArcNumber arc, const TablePtr& before) {
   const bool is_news = !before || before->epoch != table->epoch ||
                        (listed & ~before->listing(peers_.self_in(*before))).any() ||
                        (listed & awaiting_settling(*table) & ~awaiting_settling(*before)).any();
-  if (!is_news) return;
+  if (!is_news && arcs_[arc].release_delay == 0s) return;
   arcs_[arc].pause = {};
   survey_soon(arc);
 }
@@ -136,6 +137,7 @@ awaitable<void> Surveyor::survey_and_reschedule(ArcNumber arc) {
   state.is_running = true;
   const auto place = co_await places_.acquire();
   state.due = Time::max();
+  state.release_delay = {};
   const auto table = tables_.known(arc);
   const auto again = table ? co_await survey(table, state) : Result<bool>(false);
   if (!again) spdlog::debug("arc {}: cannot compare its blocks with the other holders: {}", arc, again.error().text());
@@ -153,7 +155,7 @@ awaitable<void> Surveyor::survey_and_reschedule(ArcNumber arc) {
         kPausePerWaitingArc * std::ranges::count_if(arcs_ | std::views::values, waits_for_copies, &State::findings);
   state.pause =
       std::max(std::clamp(2 * state.pause, kSurveyRetryFirst, kSurveyRetryMax), std::min(by_size, kSurveyEvery));
-  schedule(arc, runtime_.jitter(state.pause));
+  schedule(arc, runtime_.jitter(state.pause) + state.release_delay);
 }
 
 // ---- One survey ----
@@ -194,7 +196,9 @@ awaitable<Result<bool>> Surveyor::survey(TablePtr table, State& state) {
   // At a new epoch the other nodes survey the arc by themselves.
   if (is_repeated) notify(*table, state);
   found_work_.notify_all();
-  co_return report(*table, state.findings) || again;
+  const bool awaits_table = report(*table, state.findings);
+  if (awaits_table && !again && table == tables_.known(table->arc)) state.release_delay = release_delay(*table);
+  co_return awaits_table || again;
 }
 
 awaitable<Result<Findings>> Surveyor::compare(TablePtr table, BucketComparison& comparison) {

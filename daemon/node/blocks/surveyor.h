@@ -61,6 +61,7 @@ class Surveyor {
     std::set<Need> taken;
     Time due = Time::max(), notify_at{};
     Duration pause{};
+    Duration release_delay{};  ///< Only the next table is missing, so the next survey waits for it this long.
     bool is_running = false, has_more_to_do = false, has_told_of_remains = false;
   };
 

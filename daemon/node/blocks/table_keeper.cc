@@ -5,6 +5,7 @@
 #include "daemon/node/cluster/roster_keeper.h"
 #include "daemon/node/planner/planner.h"
 #include "daemon/node/shared/propose.h"
+#include "proto/base/reached.h"
 #include "proto/base/tunable.h"
 #include "proto/client/whole_ring.h"
 
@@ -17,8 +18,22 @@ constexpr Duration kAnnounceEvery = 1s, kAnnouncePausePerNode = 30ms;
 constexpr std::size_t kTablesKeptAtOnce = 64;
 /// Every node fetches each version of a table, and reports on it. So beyond this size a ring batches the changes.
 TUNABLE(int, kNodesWithoutBatching, 12, 2);
-constexpr Duration kBatchingPerNode = 25ms;
+constexpr Duration kBatchingPerNode = 25ms, kReleaseDelayPerNode = 1s, kReleaseDelayMax = 30s;
+
+bool awaits_reports(const PlacementTable& table, const std::map<std::string, wire::PlacementReport>& reports) {
+  const auto is_awaited = [&](NodeIndex node) {
+    const auto report = reports.find(table.nodes[node].peer().node());
+    return !table.is_out(node) && (report == reports.end() || report->second.epoch() != table.epoch);
+  };
+  return std::ranges::any_of(table.rows,
+                             [&](const BucketRow& row) { return std::ranges::any_of(row.formers(), is_awaited); });
+}
 }  // namespace
+
+Duration release_delay(const PlacementTable& table) {
+  const auto further_nodes = std::max(static_cast<int>(table.nodes.size()) - kNodesWithoutBatching, 0);
+  return std::min(further_nodes * kReleaseDelayPerNode, kReleaseDelayMax);
+}
 
 Duration announce_period(const wire::Roster& roster) {
   return kAnnounceEvery + roster.nodes_size() * kAnnouncePausePerNode;
@@ -40,8 +55,14 @@ awaitable<void> TableKeeper::stop() {
 
 Result<void> TableKeeper::report(wire::PlacementReport report) {
   if (!arcs_.leads(report.arc())) return arcs_.not_owner(report.arc());
-  auto& place = led_[report.arc()].reports[report.from().node()];
+  auto& led = led_[report.arc()];
+  const auto& table = tables_.known(report.arc());
+  const bool only_releases = report.settled().empty() && report.strays().empty();
+  auto& place = led.reports[report.from().node()];
   place = std::move(report);
+  const auto delay = table && only_releases && awaits_reports(*table, led.reports) ? release_delay(*table) : 0s;
+  REACHED_IF(delay > 0s, "release waits for other former holders");
+  led.reports_due = std::min(led.reports_due, runtime_.now() + delay);
   return {};
 }
 
@@ -66,7 +87,7 @@ awaitable<void> TableKeeper::run() {
       if (announces_all) to_announce.push_back(number);
       auto& led = led_[number];
       const bool is_due =
-          led.term != arc->raft->term() || led.roster != roster_.known().number() || !led.reports.empty();
+          led.term != arc->raft->term() || led.roster != roster_.known().number() || runtime_.now() >= led.reports_due;
       if (is_due && runtime_.now() >= led.not_before && !std::exchange(led.is_running, true))
         tasks_.spawn("plan an arc", keep(arc));
     }
@@ -131,6 +152,7 @@ awaitable<Result<void>> TableKeeper::update(ArcPtr arc, Led& led) {
   }
   const auto before = tables_.known(arc->number);
   CO_TRY(auto next, before ? Result<PlacementTable>(*before) : co_await first_table_of(arc));
+  led.reports_due = Time::max();
   for (const auto& [from, report] : std::exchange(led.reports, {})) next = with_report(std::move(next), report);
 
   const auto& roster = roster_.known();

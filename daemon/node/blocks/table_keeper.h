@@ -16,6 +16,8 @@ namespace chordfs {
 
 /// Each leader announces its arcs to all nodes so often.
 Duration announce_period(const wire::Roster& roster);
+/// A former holder that is empty stays in the table for up to so long, so that all of them go with one version.
+Duration release_delay(const PlacementTable& table);
 
 class TableKeeper {
  public:
@@ -33,6 +35,7 @@ class TableKeeper {
     std::uint64_t term = 0;    ///< The table was fetched in this term.
     std::uint64_t roster = 0;  ///< The table is as this roster wants it.
     std::map<std::string, wire::PlacementReport> reports;
+    Time reports_due = Time::max();
     bool is_running = false;
     Time not_before{};
   };
