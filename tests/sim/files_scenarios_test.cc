@@ -97,6 +97,7 @@ TEST(KnownSeeds, Hold) {
       {"swarm", 2804081},    // A lookup waited for the write delegation of a mount that had been unmounted.
       {"swarm", 2805699},    // After a restart of the worker, fsync gave EIO for a page that a quota had refused.
       {"swarm", 2810141},    // Mounts that wrote one file each found a dead holder by a timeout, one after another.
+      {"swarm", 3100079},    // A power cut undid an unlink, which the next fsync of that file rightly reports.
   };
   for (const auto& [name, seed] : known) {
     SCOPED_TRACE(fmt::format("chordfs-sim run {} --seed {}", name, seed));

@@ -349,7 +349,10 @@ awaitable<void> Program::fsync(Open& open) {
   // Another handle's fsync may have reported that loss instead.
   if (open.has_ignored_error) open.last_error = std::max(open.last_error, client_.last_error);
   // The loss of a change in the journal is reported by the next fsync, also of a later handle.
-  if (ok(done, open.file->was_at_risk ? client_.mounted : open.opened))
+  const bool was_at_risk =
+      open.file->was_at_risk ||
+      std::ranges::any_of(open.file->name_changes, [](const auto& change) { return change->at_risk != kNever; });
+  if (ok(done, was_at_risk ? client_.mounted : open.opened))
     model_.synced(client_.id(), open.file, {open.last_error, begun});
 }
 

@@ -21,8 +21,9 @@ struct Inode {
   Ino ino = 0;
   ChangePtr creation;  ///< Null if it is known to have been durable.
   bool may_be_removed = false;
-  bool was_at_risk = false;  ///< A mount may still have to report the loss of a change.
-  bool is_damaged = false;   ///< `chordfs recover` has left it unreadable.
+  bool was_at_risk = false;                  ///< A mount may still have to report the loss of a change.
+  std::vector<ChangePtr> name_changes = {};  ///< These have changed its link count or ctime, and may be lost too.
+  bool is_damaged = false;                   ///< `chordfs recover` has left it unreadable.
 };
 
 inline constexpr std::uint32_t kFirstMode = 0644;

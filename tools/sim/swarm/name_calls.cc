@@ -152,6 +152,7 @@ awaitable<void> Program::unlink(Entry& entry, Ino ino) {
   begin("unlink " + text_of(entry));
   inode(ino).may_be_removed = true;
   const auto change = model_.begin(client_.id(), {&directory});
+  inode(ino).name_changes.push_back(change);
   entry.ino.add(0, 1, 0, change);
   const auto done = co_await client_.call(
       [&](FileSystem& files, CallNumber call) { return files.unlink(directory.ino, entry.name, call); });
@@ -193,6 +194,8 @@ awaitable<void> Program::rename(Entry& from, Ino ino, Entry& to) {
   const auto begun =
       begin(fmt::format("rename {} to {}, mode {}", text_of(from), text_of(to), std::to_underlying(how)));
   const auto change = model_.begin(client_.id(), {from.directory, to.directory});
+  for (const auto named : {ino, *target})
+    if (named != 0) inode(named).name_changes.push_back(change);
   for (auto* entry : {&from, &to}) entry->ino.add(0, 1, History::kAny, change);
   const auto done = co_await client_.call([&](FileSystem& files, CallNumber call) {
     return files.rename(from.directory->ino, from.name, to.directory->ino, to.name, how, std::nullopt, call);
@@ -217,6 +220,7 @@ awaitable<void> Program::link(Entry& entry, File& file) {
   if (!locked) co_return;
   begin(fmt::format("link {:x} as {}", file.ino, text_of(entry)));
   const auto change = model_.begin(client_.id(), {entry.directory});
+  file.name_changes.push_back(change);
   entry.ino.add(0, 1, file.ino, change);
   const auto done = co_await client_.call(
       [&](FileSystem& files, CallNumber call) { return files.link(file.ino, entry.directory->ino, entry.name, call); });
