@@ -7,6 +7,7 @@
 #include <boost/asio/this_coro.hpp>
 #include <chrono>
 
+#include "proto/base/reached.h"
 #include "proto/base/text/printable.h"
 #include "proto/client/introductions.h"
 #include "proto/client/under_way.h"
@@ -34,6 +35,9 @@ constexpr Duration kRefusedWithin = 500ms;
 
 /// How often nodes are asked whether an arc's majority lives, and how long each may take to answer.
 constexpr Duration kAskAroundEvery = 400ms, kAskAroundTime = 5s;
+/// All calls share this budget for those questions. Without it they multiply the load of a ring that is slow, until
+/// they alone keep it overloaded.
+constexpr Duration kTimePerProbe = 50ms, kProbeBurst = 64 * kTimePerProbe;
 
 /// Before a call is given up, nodes are asked once more whether the arc's majority lives. They get kFirstAnswer,
 /// because all of them may be slow; once one has answered, the others get only kLastAnswer.
@@ -59,14 +63,6 @@ awaitable<bool> ask_for_majority(Router& router, ArcNumber arc, Endpoint node, D
     patience->answers(node);
   }
   co_return reply.has_value();
-}
-
-/// Asks a node again and again, until the call ends, whether a majority of the arc lives.
-awaitable<void> watch_majority(Router& router, ArcNumber arc, Endpoint node, std::weak_ptr<Patience> call) {
-  while (!call.expired()) {
-    std::ignore = co_await ask_for_majority(router, arc, node, kAskAroundTime, call);
-    co_await router.runtime().sleep(router.runtime().jitter(kAskAroundEvery));
-  }
 }
 
 struct LastQuestion {
@@ -236,6 +232,18 @@ awaitable<bool> Router::goes_on(const ArcCall& call, Time begun, std::optional<T
   co_return runtime_.now() < call.until();
 }
 
+/// Asks a node again and again, until the call ends, whether a majority of the arc lives.
+awaitable<void> Router::watch_majority(ArcNumber arc, Endpoint node, std::weak_ptr<Patience> call) {
+  for (; !call.expired(); co_await runtime_.sleep(runtime_.jitter(kAskAroundEvery))) {
+    if (probes_paid_at_ >= runtime_.now() + kProbeBurst) {
+      REACHED("probes of waiting calls exceed their budget");
+      continue;
+    }
+    probes_paid_at_ = std::max(probes_paid_at_, runtime_.now()) + kTimePerProbe;
+    std::ignore = co_await ask_for_majority(*this, arc, node, kAskAroundTime, call);
+  }
+}
+
 /// Asks the ring which nodes hold the arc.
 awaitable<Result<void>> Router::find_nodes(ArcCall& call) {
   const auto until = call.until();
@@ -253,7 +261,7 @@ awaitable<Result<void>> Router::find_nodes(ArcCall& call) {
   }
   if (call.begins_to_watch())
     for (const auto& one : call.known())
-      asks_.spawn("watch a majority", watch_majority(*this, call.arc(), one, call.patience()));
+      asks_.spawn("watch a majority", watch_majority(call.arc(), one, call.patience()));
   for (const auto& answering : call.patience()->take_answering()) {
     call.answers(answering);
     silent_until_.erase(answering);

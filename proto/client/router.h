@@ -99,6 +99,7 @@ class Router {
   /// Chooses the first node to ask. Returns its position if that is only a guess of the location cache.
   std::optional<Position> begin(ArcCall& call);
   awaitable<bool> goes_on(const ArcCall& call, Time begun, std::optional<Time> since);
+  awaitable<void> watch_majority(ArcNumber arc, Endpoint node, std::weak_ptr<Patience> call);
   awaitable<Result<void>> find_nodes(ArcCall& call);
   awaitable<Result<Reply>> ask(const ArcCall& call, Endpoint node, Request& request, ArcCall::Asked& asked);
   void learn(ArcNumber arc, const ArcCall::Asked& asked, const std::optional<Position>& guess);
@@ -114,6 +115,7 @@ class Router {
   bool quotas_ = false;
   std::map<ArcNumber, Endpoint> cache_;
   std::map<Endpoint, Time> silent_until_;
+  Time probes_paid_at_ = Time::min();  ///< The token bucket of watch_majority() is full again then.
   Outages outages_;
   Locations locations_;
   Counters counters_;

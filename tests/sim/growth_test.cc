@@ -62,6 +62,28 @@ TEST(Growth, AJoinCostsEachArcFewEntries) {
   EXPECT_LE(entries_with(30), entries_with(3));
 }
 
+TEST(Growth, ProbesDoNotFollowTheCallsThatWait) {
+  const auto probes_with = [](std::size_t calls) {
+    GrowthBed bed(5, {.arc_bits = 0, .evict_after = 600s});
+    const auto& probes = bed.ring().world().network().counters().request_kinds.at(wire::Request::kArcView);
+    const auto before = probes.messages;
+    for (const auto node : bed.ring().holders(0)) {
+      bed.ring().host(node).pause();
+      bed.ring().world().after(3s, [&bed, node] { bed.ring().host(node).resume(); });
+    }
+    for (std::size_t i = 0; i < calls; ++i)
+      GrowthBed::begin(bed.mounts().front(), [](FileSystem& files) -> awaitable<Result<void>> {
+        CO_TRY_VOID(co_await read_settings(files.client()));
+        co_return Result<void>();
+      });
+    bed.mounts().front().wait();
+    return probes.messages - before;
+  };
+  const auto few = probes_with(20);
+  EXPECT_GT(few, 0);
+  EXPECT_LE(probes_with(200), few * 2);
+}
+
 TEST(Growth, DfIsOneRequest) {
   const auto cost_with = [](std::size_t nodes) {
     GrowthBed bed(nodes, {});

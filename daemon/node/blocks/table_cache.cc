@@ -8,13 +8,16 @@ namespace chordfs {
 
 namespace {
 constexpr std::size_t kTablesFetchedAtOnce = 128;
-}
+/// A join changes all tables for all nodes. No request waits for these fetches, so they must not fill the queues.
+constexpr std::size_t kRefreshesAtOnce = 8;
+}  // namespace
 
 TableCache::TableCache(Client& client, bool may_have_tables, Changed changed)
     : client_(client),
       changed_(std::move(changed)),
       entries_(client.arcs().count()),
       places_(kTablesFetchedAtOnce),
+      refreshes_(kRefreshesAtOnce),
       tasks_(client.runtime()) {
   for (auto& entry : entries_) entry.has_none = !may_have_tables;
 }
@@ -29,7 +32,15 @@ void TableCache::heard(ArcNumber arc, std::uint64_t version) {
   const bool is_news = std::exchange(entry.announced, version) != version;
   // A lower version is fetched as well, because `chordfs recover` may have taken a change back.
   const bool is_known = entry.table ? entry.table->version == version : entry.has_none && version == 0;
-  if (!is_known && (is_news || entry.asked == entry.answered)) demand(arc);
+  if (!is_known && (is_news || entry.asked == entry.answered) && !std::exchange(entry.is_queued, true))
+    tasks_.spawn("refresh a placement table", refresh(arc));
+}
+
+awaitable<void> TableCache::refresh(ArcNumber arc) {
+  const auto turn = co_await refreshes_.acquire();
+  auto& entry = entries_[arc];
+  entry.is_queued = false;
+  if (!entry.table || entry.table->version != entry.announced) std::ignore = co_await fetch(arc);
 }
 
 void TableCache::demand(ArcNumber arc) {

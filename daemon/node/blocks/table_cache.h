@@ -53,12 +53,14 @@ class TableCache {
   struct Entry {
     TablePtr table;
     bool has_none = false;
+    bool is_queued = false;  ///< A refresh waits for its turn.
     std::uint64_t announced = 0;
     std::uint64_t asked = 0, answered = 0;  ///< These count the demands, and those that a fetch has met.
     std::optional<Error> error;
     Signal fetched;
   };
 
+  awaitable<void> refresh(ArcNumber arc);
   void demand(ArcNumber arc);
   awaitable<void> keep_fetching(ArcNumber arc);
   awaitable<Result<void>> fetch_once(ArcNumber arc);
@@ -71,7 +73,7 @@ class TableCache {
   /// A query may wait long for nodes that were silent. Later demands would wait behind it, so it is given up.
   AdaptiveTimeout timeout_{3s, 60s};
   Signal ended_;
-  Semaphore places_;
+  Semaphore places_, refreshes_;
   TableNodePool nodes_;
   TaskGroup tasks_;
 };
