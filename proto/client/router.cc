@@ -43,6 +43,11 @@ constexpr Duration kTimePerProbe = 50ms, kProbeBurst = 64 * kTimePerProbe;
 /// because all of them may be slow; once one has answered, the others get only kLastAnswer.
 constexpr Duration kLastAnswer = 2s, kFirstAnswer = 15s;
 
+/// While a ring is down or starting, a lookup tries every node that the client knows. In a large ring the call then
+/// backs off in proportion, or a thousand mounts would send the first nodes hundreds of thousands of requests a second.
+constexpr std::ptrdiff_t kHopsWithoutBackoff = 8;
+constexpr Duration kBackoffPerHop = 50ms;
+
 /// How often an arc without a majority is asked again by those who wait for one.
 constexpr Duration kWaitEvery = 500ms;
 
@@ -156,6 +161,9 @@ awaitable<Result<Location>> Router::search(Id id, Locations* known, std::optiona
   if (dead) search.avoid(*dead);
   for (const auto& door : via_) search.candidates().offer(door);
   auto found = co_await search.run();
+  if (const auto excess = std::ssize(search.hops()) - kHopsWithoutBackoff;
+      found.code() == Errc::unavailable && excess > 0 && until != Time::max() && runtime_.now() < until)
+    co_await runtime_.sleep(std::min<Duration>(runtime_.jitter(excess * kBackoffPerHop), until - runtime_.now()));
   if (!found) co_return found.error();
   Location location;
   location.arc = arcs_.arc_of(id);

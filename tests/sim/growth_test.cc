@@ -69,7 +69,7 @@ TEST(Growth, ProbesDoNotFollowTheCallsThatWait) {
     const auto before = probes.messages;
     for (const auto node : bed.ring().holders(0)) {
       bed.ring().host(node).pause();
-      bed.ring().world().after(3s, [&bed, node] { bed.ring().host(node).resume(); });
+      bed.ring().world().after(2s, [&bed, node] { bed.ring().host(node).resume(); });
     }
     for (std::size_t i = 0; i < calls; ++i)
       GrowthBed::begin(bed.mounts().front(), [](FileSystem& files) -> awaitable<Result<void>> {
@@ -82,6 +82,17 @@ TEST(Growth, ProbesDoNotFollowTheCallsThatWait) {
   const auto few = probes_with(20);
   EXPECT_GT(few, 0);
   EXPECT_LE(probes_with(200), few * 2);
+}
+
+TEST(Growth, LookupsDuringAnOutageDoNotFollowTheNodes) {
+  const auto hops_with = [](std::size_t nodes) {
+    GrowthBed bed(nodes, {});
+    bed.add_idle_mounts(3, bed.make_volumes(1));
+    bed.wait(5s);
+    for (auto* node : bed.ring().members()) node->crash();
+    return bed.cost_of([&] { bed.wait(10s); }).all_messages;
+  };
+  EXPECT_LE(hops_with(30), hops_with(3) * 2);
 }
 
 TEST(Growth, DfIsOneRequest) {

@@ -11,6 +11,7 @@ void write_on_all_mounts(GrowthBed& bed, const std::vector<Ino>& dirs, const std
   std::size_t number = 0;
   for (auto& mount : bed.mounts())
     GrowthBed::begin(mount, [&, i = number++](FileSystem& files) -> awaitable<Result<void>> {
+      files.client().set_timeout(60s);
       CO_TRY_VOID(co_await make_file(files, dirs[i % dirs.size()], round + std::to_string(i), 100, 'x'));
       co_return co_await files.sync_directory(dirs[i % dirs.size()]);
     });
@@ -83,7 +84,7 @@ TEST(LargeRing, IdlesAndRecoversWithAThousandMounts) {
   const auto dirs = bed.make_volumes(500);
   bed.add_idle_mounts(kMounts - 1, dirs);
   const auto idle = bed.cost_of_idling();
-  std::cout << "in " << GrowthBed::kIdleSeconds << " idle seconds: " << idle << "\n";
+  std::cout << std::unitbuf << "in " << GrowthBed::kIdleSeconds << " idle seconds: " << idle << "\n";
   EXPECT_LE(idle.requests, kMounts * GrowthBed::kIdleSeconds);
   bed.wake_idle_mounts();
   write_on_all_mounts(bed, dirs, "before");
