@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "daemon/node/snapshots/cut_gate.h"
-
 namespace chordfs {
 
 awaitable<Result<void>> SharedFlushes::wait(std::uint64_t id, ArcNumber arc, Duration within) {
@@ -25,7 +23,7 @@ awaitable<Result<void>> SharedFlushes::wait(std::uint64_t id, ArcNumber arc, Dur
 
 awaitable<void> SharedFlushes::run(std::shared_ptr<Flush> flush) {
   if (flush->begins > runtime_.now()) co_await runtime_.sleep(flush->begins - runtime_.now());
-  flush->is_complete = co_await leases_.have_all_sent(runtime_.now() + kFlushTimeMax, kLeaseHold);
+  flush->is_complete = co_await leases_.have_all_sent(runtime_.now() + kWriterFlushMax, kLeaseHold);
   flush->ended.notify_all();
 }
 
