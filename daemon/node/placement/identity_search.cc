@@ -12,12 +12,12 @@ namespace {
 /// A ring with more arcs is judged by a sample of them.
 constexpr int kSampledBitsMax = 11;
 /// Replicas fill disks, which matters more than the work of leaders.
-constexpr double kWeightOfLeaders = 0.02;
+constexpr double kWeightOfLeaders = 0.005;
 
 /// Grows faster above the mean than below, because the fullest node limits the ring.
 double cost_of(int count, double mean) {
   const auto excess = (count - mean) / mean;
-  return excess * excess * (excess > 0 ? 1 + (8 * excess) : 1);
+  return excess * excess * (excess > 0 ? 1 + (32 * excess) : 1);
 }
 
 Uuid identity_of(const Candidate& member) {
