@@ -2,6 +2,8 @@
 #include <gtest/gtest.h>
 #include <spdlog/spdlog.h>
 
+#include <algorithm>
+
 #include "tools/sim/load/visitor.h"
 #include "tools/sim/rings/ring_world.h"
 
@@ -43,9 +45,11 @@ TEST(TrashSpace, OneFullNodePurgesNothingWhileArc0DoesNotAnswer) {
   const auto before = trash_bytes(visitor);
   ASSERT_GT(before, 0U);
 
-  std::vector<RingWorld::Index> members, others;
+  const auto members = ring.holders(0);
+  std::vector<RingWorld::Index> others;
   for (RingWorld::Index node = 0; node < ring.node_count(); ++node)
-    (ring.node(node)->arcs()->find(0) ? members : others).push_back(node);
+    if (std::ranges::count(members, node) == 0) others.push_back(node);
+  ASSERT_FALSE(others.empty());
   // Only a node that has seen a writer purges for its sake.
   visitor.run([&](FileSystem& files) -> awaitable<void> {
     for (ArcNumber arc = 0; arc < ring.map().count(); ++arc) {
