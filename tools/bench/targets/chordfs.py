@@ -8,6 +8,8 @@ from processes import run, start, succeeds, wait_until
 from targets.target import Target
 
 _BIN = pathlib.Path(os.environ.get("CHORDFS_BIN") or pathlib.Path(__file__).resolve().parents[3] / "build/bin").absolute()
+_BASELINE = pathlib.Path(os.environ.get("CHORDFS_BASELINE", "/usr/bin")).absolute()
+_PROGRAMS = ("chordfs-node", "chordfs-mount", "chordfs")
 
 # After a node has joined, some of what others lead becomes its own. So many seconds later that is over.
 _LEADERS_MOVE = 5
@@ -15,7 +17,7 @@ _LEADERS_MOVE = 5
 
 class ChordFS(Target):
     title = "ChordFS"
-    programs = tuple(str(_BIN / program) for program in ("chordfs-node", "chordfs-mount", "chordfs"))
+    programs = tuple(str(_BIN / program) for program in _PROGRAMS)
     remedy = "build it: cmake -S . -B build -G Ninja && ninja -C build chordfs-node chordfs-mount chordfs (or set CHORDFS_BIN)"
     node_options = ()
     nodes = 3
@@ -55,6 +57,13 @@ class ChordFS(Target):
 
     def version(self):
         return run(self.programs[2], "--version")
+
+
+class Baseline(ChordFS):
+    """Another build, such as the last release, shows what a change has cost."""
+    title = "ChordFS, baseline"
+    programs = tuple(str(_BASELINE / program) for program in _PROGRAMS)
+    remedy = "set CHORDFS_BASELINE to the directory of its programs"
 
 
 class SixNodes(ChordFS):
