@@ -2,10 +2,11 @@
 # Installs the Debian 12 or Debian 13 packages that ChordFS needs. It needs root only if a package is missing, and does
 # nothing otherwise, so every other script may call it first.
 #
-#   packaging/install-build-deps.sh [--list] [build|package|test|docker]
+#   packaging/install-build-deps.sh [--list] [build|package|csi|test|docker]
 #
 #   build     what compiling and running the three programs needs
 #   package   that, and what making the .deb, the .rpm and the archive needs
+#   csi       that, and gRPC for the CSI driver
 #   test      that, and what the tests and lints need (the default)
 #   docker    that, and Docker for tests/mount/containers/docker.sh, which is not in the quick tier
 #   --list    prints the package names and installs nothing
@@ -16,8 +17,8 @@ say() { echo "install-build-deps: $*" >&2; }
 list=
 [ "${1-}" != --list ] || { list=yes; shift; }
 purpose=${1-test}
-if [ $# -gt 1 ] || [[ ! $purpose =~ ^(build|package|test|docker)$ ]]; then
-  echo "usage: $0 [--list] [build|package|test|docker]" >&2
+if [ $# -gt 1 ] || [[ ! $purpose =~ ^(build|package|csi|test|docker)$ ]]; then
+  echo "usage: $0 [--list] [build|package|csi|test|docker]" >&2
   exit 2
 fi
 
@@ -41,6 +42,7 @@ packages=(
   libgflags-dev libsnappy-dev zlib1g-dev libbz2-dev liblz4-dev libzstd-dev
 )
 [ "$purpose" = build ] || packages+=(help2man dpkg-dev file rpm xz-utils)
+[[ $purpose = @(build|package) ]] || packages+=(libgrpc++-dev protobuf-compiler-grpc)
 [[ $purpose != @(test|docker) ]] || packages+=(
   # The test builds use the sanitizers' runtime and a compiler cache.
   libclang-rt-19-dev llvm-19 ccache git ca-certificates time
@@ -52,6 +54,8 @@ packages=(
   googletest make postgresql restic rsync vim-tiny
   # tests/mount/containers runs the volume plugin and the image, and maps ports.
   podman runc socat
+  # tests/kubernetes calls the CSI driver, and runs pods.
+  python3-grpcio python3-protobuf busybox
   # tests/mount/posix/old_kernel.sh runs Debian's kernel as a program.
   user-mode-linux
   # tests/mount/commands/machines.sh boots containers with systemd, and slows down a disk with strace.
