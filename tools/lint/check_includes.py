@@ -59,6 +59,7 @@ FLOORS = {
                      "snapshots", "metadata"], set()),
     "fuse/mount": (["startup", "kernel", "restart", "serve"], set()),
     "tools/cli": (["output", "frame", "files", "reports", "inspect", "access", "admin", "retention", "volumes"], set()),
+    "tools/csi": (["protocol", "mounter", "node", "controller"], set()),
     "fuse/fs": (["handoff", "cache", "core", "data", "locks", "entries"], {"calls.h", "ino.h", "interruption.h"}),
     "tools/sim": (["world", "rings", "load", "swarm", "scenarios", "explorer", "experiments"], set()),
 }
@@ -66,10 +67,11 @@ FLOORS = {
 # ---- Doors: (rule, where it is open, what is forbidden elsewhere, what to do instead). ----
 
 REAL_DISK = r"daemon/store/(real_disk\.|files/(?!os_error)|records/(real_scan|record_engine|log_files|memtables|sync_mark)\.)"
-PROGRAMS = (r"proto/base/process/(state_directory|mount_table)|proto/keys/keyring|fuse/mount/|tools/cli/|tools/sim/main"
+PROGRAMS = (r"proto/base/process/(state_directory|mount_table)|proto/keys/keyring|fuse/mount/|tools/(cli|csi)/|tools/sim/main"
             r"|daemon/main/(main|options|identity)")
 DOORS = [
-    ("socket", r"proto/rpc/|daemon/web/web_|fuse/mount/restart/line\.cc|tools/cli/volumes/volume_plugin\.cc|tests/",
+    ("socket", r"proto/rpc/|daemon/web/web_|fuse/mount/restart/(line|fd_passing)\.cc|tools/cli/volumes/volume_plugin\.cc"
+     r"|tools/csi/mounter/|tests/",
      r'#include\s*[<"](boost/asio/(ip/|local/|generic/|steady_timer|system_timer|deadline_timer|basic_waitable_timer)'
      r'|boost/asio\.hpp|boost/beast|sys/(socket|un)\.h|netinet/|arpa/inet\.h|netdb\.h)',
      "sockets and timers live in proto/rpc: use Transport and Runtime"),
@@ -84,7 +86,7 @@ DOORS = [
     ("entropy", r"proto/(rpc|keys)/", r"\b(random_device|arc4random)\b"
      r"|(?<![\w.>])(s?rand|random_r|rand_r|drand48|getrandom|getentropy|RAND_(priv_)?bytes)\s*\(|/dev/u?random",
      "chance comes from Runtime: random(), below(n)"),
-    ("thread", rf"fuse/mount/|{REAL_DISK}|proto/rpc/os/io_threads\.cc|tests/",
+    ("thread", rf"fuse/mount/|tools/csi/|{REAL_DISK}|proto/rpc/os/io_threads\.cc|tests/",
      r'#include\s*[<"](thread|mutex|shared_mutex|condition_variable|future|semaphore|latch|barrier|stop_token|pthread\.h'
      r"|boost/asio/thread_pool\.hpp|boost/thread)"
      r"|\bstd::(jthread|thread|async|mutex|shared_mutex|recursive_mutex|condition_variable)\b|\bpthread_\w+\s*\("

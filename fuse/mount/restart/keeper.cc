@@ -17,7 +17,9 @@
 #include <cstring>
 #include <filesystem>
 
+#include "fuse/mount/restart/fd_passing.h"
 #include "fuse/mount/restart/replace.h"
+#include "fuse/mount/restart/takeover.h"
 #include "proto/base/text/words.h"
 
 namespace chordfs::mount {
@@ -25,9 +27,6 @@ namespace chordfs::mount {
 namespace {
 /// Not that of the program: `pkill -9 chordfs-mount` is to be a pause.
 constexpr const char* kProcessName = "chordfs-keeper";
-/// In the environment of a replacement: the numbers of the descriptors that it inherits.
-constexpr const char* kMemoryVariable = "CHORDFS_KEEPER_MEMORY";
-constexpr const char* kDeviceVariable = "CHORDFS_KEEPER_DEVICE";
 constexpr const char* kQuestion = "--reads-memory-format";
 /// Not 0, with which many a program ends that does not know the question.
 constexpr int kYes = 42;
@@ -49,12 +48,28 @@ void pass_on(int signal) {
   errno = before;
 }
 
+std::atomic<bool> hands_over = false;
+/// This dead server has a thread that waits in the kernel. The present server must live until it has released that.
+std::atomic<pid_t> stuck_server = 0;
+
+void kill_for_handover(int /*signal*/) {
+  const int before = errno;
+  if (stuck_server == 0 || waitpid(stuck_server, nullptr, WNOHANG) != 0) {
+    hands_over = true;
+    kill(present_server, SIGKILL);
+  }
+  errno = before;
+}
+
 /// `server` 0: there is none, and signals wait.
 void pass_signals_to(pid_t server) {
   sigset_t signals;
   sigemptyset(&signals);
   for (const int signal : kPassedOn) sigaddset(&signals, signal);
+  const bool has_parent = std::getenv(kParentVariable) != nullptr;
+  if (has_parent) sigaddset(&signals, kHandOverSignal);
   sigprocmask(SIG_BLOCK, &signals, nullptr);
+  if (has_parent) std::signal(kHandOverSignal, kill_for_handover);
   present_server = server;
   for (const int signal : kPassedOn) std::signal(signal, server == 0 ? SIG_DFL : pass_on);
   if (server == 0) return;
@@ -71,6 +86,23 @@ void make_robust(pthread_mutex_t& mutex) {
   pthread_mutexattr_setrobust(&attributes, PTHREAD_MUTEX_ROBUST);
   pthread_mutex_init(&mutex, &attributes);
   pthread_mutexattr_destroy(&attributes);
+}
+
+void wait_until_unlocked(pthread_mutex_t& mutex) {
+  if (pthread_mutex_lock(&mutex) == EOWNERDEAD) pthread_mutex_consistent(&mutex);
+  pthread_mutex_unlock(&mutex);
+}
+
+/// A record lock outlasts exec(2) and is not inherited by servers, so it stands for exactly one keeper.
+void wait_for_earlier_keeper(const MemoryFile& memory) {
+  struct flock lock{.l_type = F_WRLCK};
+  TEMP_FAILURE_RETRY(fcntl(memory.descriptor(), F_SETLKW, &lock));
+}
+
+bool has_children() {
+  pid_t reaped = 0;
+  while ((reaped = waitpid(-1, nullptr, WNOHANG)) > 0) continue;
+  return reaped == 0;
 }
 
 /// As waitpid(2) gives it. Nothing: one of its threads still waits in the kernel; a later call clears it away.
@@ -98,11 +130,6 @@ bool reads_our_memory(const std::string& program) {
   }
   int status = 0;
   return child > 0 && waitpid(child, &status, 0) == child && WIFEXITED(status) && WEXITSTATUS(status) == kYes;
-}
-
-void bequeath(const char* variable, int descriptor) {
-  fcntl(descriptor, F_SETFD, 0);
-  setenv(variable, std::to_string(descriptor).c_str(), 1);
 }
 
 int inherit(const char* variable) {
@@ -139,7 +166,11 @@ Keeper::Keeper(Options& options, Launch& launch, char** argv)
       memory_(is_replacement() ? MemoryFile(inherit(kMemoryVariable)) : MemoryFile::create(options.cache_bytes)),
       control_(memory_.control()),
       device_(inherit(kDeviceVariable)) {
+  wait_for_earlier_keeper(memory_);
   if (device_ >= 0) {
+    // The server of a killed keeper may still run.
+    wait_until_unlocked(control_.alive);
+    control_.crashes = 0;
     options_.mount_point = control_.mount_point.get();
     options_.log_file = control_.log_file.get();
     control_.why_not_replaced.set("");
@@ -156,6 +187,8 @@ Keeper::Keeper(Options& options, Launch& launch, char** argv)
 }
 
 int Keeper::run(const Serve& serve) {
+  // The last server had begun to end, and has dropped its memos.
+  if (control_.state == Control::State::ended) return exit_code(Exit::failed, options_.caller);
   const pid_t keeper = getpid();
   pass_signals_to(0);
   for (;;) {
@@ -190,13 +223,15 @@ void Keeper::watch(pid_t server, Line& line) {
   pass_signals_to(server);
   if (const int device = line.receive(); device >= 0) {
     const int before = std::exchange(device_, device);
-    if (before >= 0)
+    if (before >= 0) {
       close(before);
-    else
+    } else {
       launch_.serving();
+      if (const char* parent = std::getenv(kParentVariable))
+        send_packet(std::atoi(parent), {.text = "serving", .descriptors = {memory_.descriptor(), device_}});
+    }
   }
-  if (pthread_mutex_lock(&control_.alive) == EOWNERDEAD) pthread_mutex_consistent(&control_.alive);
-  pthread_mutex_unlock(&control_.alive);
+  wait_until_unlocked(control_.alive);
   pass_signals_to(0);
 }
 
@@ -204,6 +239,9 @@ std::optional<int> Keeper::after(pid_t server) {
   const auto state = control_.state.load();
   if (state == Control::State::ended || device_ < 0) return end(server);
   const auto status = status_of_dead(server);
+  stuck_server = status ? 0 : server;
+  // A stuck server would keep its container from ending, and so the next keeper from starting.
+  if (hands_over.exchange(false) && !has_children()) return kHandedOver;
   continue_log(options_);
   if (state == Control::State::replace) {
     control_.crashes = 0;
