@@ -18,6 +18,7 @@ _chordfs_options() {  # The options of a subcommand.
     can-stop) echo --help --via --plain --json --zone --host ;;
     maintenance) echo --help --via --plain --json --zone --host --for --end --force ;;
     leave) echo --help --via --plain --force --no-wait --cancel ;;
+    csi) echo --help --via --plain ;;
     forget) echo --help --via --plain ;;
     recover) echo --help --via --plain --yes ;;
     upgrade) echo --help --via --plain --check ;;
@@ -48,7 +49,7 @@ _chordfs_options() {  # The options of a subcommand.
     '') echo --help --version ;;
   esac
 }
-_chordfs_subcommands='ring status watch top doctor explain fingers files locate verify can-stop maintenance leave forget recover upgrade invite join setup keys revoke secure ls cat put get mkdir mv rm trash restore keep-deleted snapshot du quota replicas timeouts coding disk repair-rate rebalance volume-plugin'
+_chordfs_subcommands='ring status watch top doctor explain fingers files locate verify can-stop maintenance leave forget recover upgrade invite join setup keys revoke secure ls cat put get mkdir mv rm trash restore keep-deleted snapshot du quota replicas timeouts coding disk repair-rate rebalance volume-plugin csi'
 
 # What a typed word means once the shell has read it: "two\ words" is "two words". Sets `plain`. Never eval: the word may
 # hold whatever the names in the ring hold.
@@ -120,11 +121,12 @@ _chordfs() {
     :* | help:0) mapfile -t COMPREPLY < <(compgen -W "$_chordfs_subcommands" -- "$current") ;;
     put:0 | get:1 | volume-plugin:0) _chordfs_local "$current" ;;
     put:1 | get:0 | ls:0 | locate:0 | explain:0 | mv:[01] | cat:* | rm:* | mkdir:*) _chordfs_paths "$current" ;;
-    trash:0 | restore:0 | du:0 | quota:1 | snapshot:1) _chordfs_paths "$current" ;;
+    trash:0 | restore:0 | du:0 | quota:1 | csi:1 | snapshot:1) _chordfs_paths "$current" ;;
     snapshot:0)
       mapfile -t COMPREPLY < <(compgen -W 'ls diff rm restore' -- "$current")
       _chordfs_paths "$current"
       ;;
+    csi:0) mapfile -t COMPREPLY < <(compgen -W secrets -- "$current") ;;
     quota:0) mapfile -t COMPREPLY < <(compgen -W 'set ls rm' -- "$current") ;;
     replicas:0) mapfile -t COMPREPLY < <(compgen -W '1 3 5 7' -- "$current") ;;
     invite:0) mapfile -t COMPREPLY < <(compgen -W 'mount admin node' -- "$current") ;;

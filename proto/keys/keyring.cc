@@ -14,6 +14,7 @@
 #include "proto/base/check.h"
 #include "proto/base/process/state_directory.h"
 #include "proto/base/text/printable.h"
+#include "proto/keys/key_file.h"
 
 namespace chordfs {
 
@@ -25,18 +26,6 @@ using Memory = std::unique_ptr<BIO, decltype(&BIO_free)>;
 Error failed(std::string_view what, const std::filesystem::path& path) {
   const auto code = errno == ENOSPC || errno == EDQUOT ? Errc::disk_full : Errc::io_error;
   return {code, fmt::format("{} {}: {}", what, printable(path.string()), std::strerror(errno))};
-}
-
-std::string to_text(const MemberKey& key) {
-  const Memory memory(BIO_new(BIO_s_mem()), BIO_free);
-  CHECK(PEM_write_bio_PrivateKey(memory.get(), key.own.get(), nullptr, nullptr, 0, nullptr, nullptr) == 1);
-  CHECK(PEM_write_bio_X509(memory.get(), key.certificate.get()) == 1);
-  CHECK(PEM_write_bio_X509(memory.get(), key.ring.get()) == 1);
-  if (key.ring_key)
-    CHECK(PEM_write_bio_PrivateKey(memory.get(), key.ring_key.get(), nullptr, nullptr, 0, nullptr, nullptr) == 1);
-  char* text = nullptr;
-  const auto size = BIO_get_mem_data(memory.get(), &text);
-  return {text, static_cast<std::size_t>(size)};
 }
 
 Result<MemberKey> from_text(const std::string& text) {
@@ -73,6 +62,18 @@ Result<std::string> read_file(const std::filesystem::path& path, struct stat& as
   return text;
 }
 }  // namespace
+
+std::string to_pem(const MemberKey& key) {
+  const Memory memory(BIO_new(BIO_s_mem()), BIO_free);
+  CHECK(PEM_write_bio_PrivateKey(memory.get(), key.own.get(), nullptr, nullptr, 0, nullptr, nullptr) == 1);
+  CHECK(PEM_write_bio_X509(memory.get(), key.certificate.get()) == 1);
+  CHECK(PEM_write_bio_X509(memory.get(), key.ring.get()) == 1);
+  if (key.ring_key)
+    CHECK(PEM_write_bio_PrivateKey(memory.get(), key.ring_key.get(), nullptr, nullptr, 0, nullptr, nullptr) == 1);
+  char* text = nullptr;
+  const auto size = BIO_get_mem_data(memory.get(), &text);
+  return {text, static_cast<std::size_t>(size)};
+}
 
 Result<MemberKey> MemberKey::of(PrivateKey own, Certificate certificate, Certificate ring, PrivateKey ring_key) {
   if (!own || !certificate || !ring) return {Errc::corrupt, "the key file is incomplete"};
@@ -149,7 +150,7 @@ Result<void> Keyring::write(const MemberKey& key, Existing existing) {
   const int file = ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, S_IRUSR | S_IWUSR);
   if (file < 0) return failed("cannot write the key", temporary);
   const AtEnd gone([&] { ::unlink(temporary.c_str()); });
-  const auto text = to_text(key);
+  const auto text = to_pem(key);
   const bool written =
       ::write(file, text.data(), text.size()) == static_cast<ssize_t>(text.size()) && ::fsync(file) == 0;
   const auto why = errno;

@@ -13,7 +13,8 @@ chordfs_library(chordfs_cli_inspect
   DEPENDS chordfs_cli_frame chordfs_fsck)
 
 chordfs_library(chordfs_cli_admin
-  SOURCES access/invite.cc access/join.cc access/keys.cc access/members.cc access/revoke.cc access/secure.cc
+  SOURCES access/csi_secrets.cc access/enrolment.cc
+    access/invite.cc access/join.cc access/keys.cc access/members.cc access/revoke.cc access/secure.cc
     admin/background.cc admin/can_stop.cc admin/coding.cc admin/disk.cc admin/forget.cc admin/leave.cc
     admin/maintenance.cc admin/recover.cc admin/replicas.cc admin/setup.cc admin/timeouts.cc admin/upgrade.cc
   DEPENDS chordfs_cli_frame PkgConfig::SYSTEMD)
@@ -22,7 +23,7 @@ chordfs_library(chordfs_cli_retention
   SOURCES retention/du.cc retention/keep_deleted.cc retention/quota.cc retention/removed.cc retention/restore.cc
     retention/restore_choice.cc retention/roll_back.cc retention/roll_back_plan.cc retention/snapshot.cc
     retention/sums.cc retention/trash.cc
-    volumes/volume_plugin.cc volumes/volume_protocol.cc volumes/volume_store.cc
+    volumes/child_call.cc volumes/volume_layout.cc volumes/volume_plugin.cc volumes/volume_protocol.cc volumes/volume_store.cc
   DEPENDS chordfs_cli_frame PkgConfig::SYSTEMD)
 
 # All subcommands. A library, so that tests link it.

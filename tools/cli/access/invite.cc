@@ -7,6 +7,7 @@
 #include "proto/keys/membership.h"
 #include "proto/keys/token.h"
 #include "proto/tree/admin/members.h"
+#include "tools/cli/access/enrolment.h"
 #include "tools/cli/access/members.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/output/text.h"
@@ -29,17 +30,8 @@ struct Invitation {
 };
 
 awaitable<Result<int>> invite(RingClient& client, Invitation invitation, bool as_json) {
-  Keyring keyring(Keyring::usual_directory());
-  CO_TRY(const auto key, keyring.find(client.ring()));
-  const auto token = Token::make(key->ring);
   const auto seconds = invitation.seconds;
-  wire::Operation operation;
-  auto& asked = *operation.mutable_keys()->mutable_invite();
-  asked.set_hash(sha256(token.secret()));
-  asked.set_role(static_cast<std::uint32_t>(invitation.role()));
-  asked.set_uses(invitation.uses);
-  asked.set_seconds(seconds);
-  CO_TRY_VOID(co_await change_members(client, std::move(operation)));
+  CO_TRY(const auto token, co_await issue_token(client, invitation.role(), invitation.uses, seconds));
   CO_TRY(const auto peer, co_await way_in(client));
   const auto command = fmt::format("chordfs join {} {}", shell_word(peer.text()), token.text());
   const auto setup = fmt::format("chordfs setup {} {}", shell_word(peer.text()), token.text());

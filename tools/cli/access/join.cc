@@ -11,6 +11,7 @@
 #include "proto/rpc/endpoint.h"
 #include "proto/rpc/os/asio_runtime.h"
 #include "proto/rpc/tcp/tcp_transport.h"
+#include "tools/cli/access/enrolment.h"
 #include "tools/cli/frame/known_nodes.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/output/text.h"
@@ -43,34 +44,6 @@ awaitable<bool> is_refused(Transport& transport, std::vector<Endpoint> peers) {
       co_return true;
   }
   co_return false;
-}
-
-awaitable<Result<MemberKey>> enrol(Transport& transport, std::vector<Endpoint> peers, Token token) {
-  const auto own = make_private_key();
-  Error last{Errc::unreachable, "no node address was given"};
-  for (const auto& peer : peers) {
-    Request request;
-    auto& enrolment = *request.header.mutable_enrol();
-    enrolment.set_secret(token.secret());
-    enrolment.set_public_key(public_part(own));
-    enrolment.set_name(member_name());
-    auto reply = answered(co_await transport.call(peer, std::move(request), kAnswerTime));
-    if (!reply) {
-      last = std::move(reply).error();
-      if (last.code == Errc::not_permitted) break;
-      continue;
-    }
-    const auto& enrolled = reply->header.enrol();
-    CO_TRY(auto certificate, certificate_from_der(enrolled.certificate()));
-    CO_TRY(auto ring, certificate_from_der(enrolled.ring_certificate()));
-    if (!token.is_of(ring)) co_return Error{Errc::bad_message, peer.text() + " returned a certificate of another ring"};
-    PrivateKey ring_key;
-    if (!enrolled.ring_key().empty()) {
-      CO_TRY(ring_key, private_key_from_der(enrolled.ring_key()));
-    }
-    co_return MemberKey::of(own, std::move(certificate), std::move(ring), std::move(ring_key));
-  }
-  co_return last;
 }
 
 /// Returns the peers and the further nodes that these name.
@@ -109,11 +82,7 @@ awaitable<Result<int>> join(Runtime& runtime, Keyring& keyring, std::vector<Endp
       co_return kDone;
     }
   }
-  Guard guard(runtime, keyring);
-  guard.trust(token);
-  TcpTransport transport(runtime, "chordfs " CHORDFS_VERSION, &guard);
-  const auto key = co_await enrol(transport, peers, std::move(token));
-  co_await transport.stop();
+  const auto key = co_await enrol(runtime, keyring, peers, std::move(token), member_name());
   if (!key) co_return key.error();
   CO_TRY_VOID(keyring.keep(*key));
   remember_nodes(keyring, key->says.ring, co_await nodes_behind(runtime, keyring, std::move(peers)));

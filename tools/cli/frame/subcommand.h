@@ -103,6 +103,7 @@ void add_du(Program& program);
 void add_quota(Program& program);
 void add_replicas(Program& program);
 void add_volume_plugin(Program& program);
+void add_csi(Program& program);
 void add_all(Program& program);
 
 }  // namespace chordfs::cli

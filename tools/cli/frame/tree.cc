@@ -4,6 +4,7 @@
 
 #include <deque>
 
+#include "proto/wire/settings.h"
 #include "tools/cli/frame/local_file.h"
 #include "tools/cli/output/text.h"
 
@@ -99,17 +100,6 @@ class Walk {
   std::vector<wire::Attr> above_;  ///< The root first.
   int followed_ = 0;
 };
-
-awaitable<Result<void>> remove_entries(FileSystem& files, Ino dir, std::string path) {
-  // Each page is read from the start, because the entries listed before have been removed.
-  for (;;) {
-    auto entries = co_await files.read_directory(dir, 0, kEntriesPerAsk, false);
-    if (!entries) co_return about(path, entries.error());
-    if (entries->empty()) co_return Result<void>();
-    for (const auto& entry : *entries)
-      CO_TRY_VOID(co_await remove_all(files, {dir, entry.name}, joined(path, entry.name)));
-  }
-}
 }  // namespace
 
 Error about(const std::string& path, const Error& error) {
@@ -163,6 +153,15 @@ awaitable<Result<std::optional<wire::Attr>>> look_at(FileSystem& files, EntryPla
   co_return about(place.name, attr.error());
 }
 
+awaitable<Result<void>> check_snapshots_visible(FileSystem& files, Ino dir) {
+  if (files.is_in_snapshot(dir)) co_return Error{Errc::read_only, "it is in a snapshot, and can have none of its own"};
+  CO_TRY(const auto there, co_await look_at(files, {dir, std::string(kSnapshotsName)}));
+  if (there && !files.is_in_snapshot(there->ino()))
+    co_return Error{Errc::not_permitted,
+                    fmt::format("an entry named {} hides the snapshots: rename that entry", kSnapshotsName)};
+  co_return Result<void>();
+}
+
 awaitable<Result<void>> for_each_entry(FileSystem& files, Ino dir, EachEntry each) {
   for (std::uint64_t cookie = 0;;) {
     CO_TRY(auto entries, co_await files.read_directory(dir, cookie, kEntriesPerAsk, true));
@@ -195,6 +194,36 @@ awaitable<Result<void>> for_each_map_page(Client& client, Ino ino, ByteRange ran
     range.from = answer.extents().rbegin()->offset() + answer.extents().rbegin()->length();
   }
   co_return Result<void>();
+}
+
+awaitable<Result<void>> make_directory(FileSystem& files, std::string path) {
+  CO_TRY(auto place, co_await resolve_place(files, path));
+  NewObject object{.type = wire::FILE_DIRECTORY, .mode = 0777 & ~umask_now(), .rdev = 0, .target = {}};
+  auto made = co_await files.make(place.dir, place.name, object, caller());
+  if (!made) co_return about(path, made.error());
+  co_return Result<void>();
+}
+
+awaitable<Result<void>> make_with_parents(FileSystem& files, std::string path) {
+  for (auto end = path.find('/', 1); end != std::string::npos; end = path.find('/', end + 1)) {
+    auto made = co_await make_directory(files, path.substr(0, end));
+    if (!made && made.code() != Errc::exists) co_return made;
+  }
+  auto made = co_await make_directory(files, path);
+  if (made || made.code() != Errc::exists) co_return made;
+  CO_TRY(auto there, co_await resolve(files, path, LastLink::follow));
+  co_return there.type() == wire::FILE_DIRECTORY ? Result<void>() : made;
+}
+
+awaitable<Result<void>> remove_entries(FileSystem& files, Ino dir, std::string path) {
+  // Each page is read from the start, because the entries listed before have been removed.
+  for (;;) {
+    auto entries = co_await files.read_directory(dir, 0, kEntriesPerAsk, false);
+    if (!entries) co_return about(path, entries.error());
+    if (entries->empty()) co_return Result<void>();
+    for (const auto& entry : *entries)
+      CO_TRY_VOID(co_await remove_all(files, {dir, entry.name}, joined(path, entry.name)));
+  }
 }
 
 awaitable<Result<void>> remove_all(FileSystem& files, EntryPlace place, std::string path) {

@@ -38,6 +38,8 @@ awaitable<Result<EntryPlace>> resolve_place(FileSystem& files, std::string path)
 awaitable<Result<EntryPlace>> resolve_target(FileSystem& files, std::string path, std::string name);
 /// What stands there; nothing if nothing does.
 awaitable<Result<std::optional<wire::Attr>>> look_at(FileSystem& files, EntryPlace place);
+/// Fails if a snapshot of this directory could not be reached at DIR/.snapshots.
+awaitable<Result<void>> check_snapshots_visible(FileSystem& files, Ino dir);
 
 /// Every entry of a directory, a page at a time.
 using EachEntry = std::function<awaitable<Result<void>>(DirectoryEntry)>;
@@ -57,8 +59,13 @@ inline bool removed_meanwhile(Errc code) {
   return code == Errc::not_found || code == Errc::bad_handle;
 }
 
+/// These are mkdir and mkdir -p.
+awaitable<Result<void>> make_directory(FileSystem& files, std::string path);
+awaitable<Result<void>> make_with_parents(FileSystem& files, std::string path);
 /// Removes what stands there and, if it is a directory, everything below it.
 awaitable<Result<void>> remove_all(FileSystem& files, EntryPlace place, std::string path);
+/// Does that for each entry of a directory.
+awaitable<Result<void>> remove_entries(FileSystem& files, Ino dir, std::string path);
 
 /// Returns the names between the slashes of a path.
 std::deque<std::string> split_path(const std::string& path);

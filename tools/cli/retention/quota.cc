@@ -6,13 +6,12 @@
 #include <map>
 #include <set>
 
-#include "fuse/fs/data/quotas.h"
 #include "proto/base/at_once.h"
 #include "proto/base/text/utf8.h"
+#include "proto/wire/posix/amount.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/frame/tree.h"
 #include "tools/cli/frame/where.h"
-#include "tools/cli/output/progress.h"
 #include "tools/cli/output/table.h"
 #include "tools/cli/output/text.h"
 #include "tools/cli/retention/sums.h"
@@ -20,9 +19,6 @@
 namespace chordfs::cli {
 
 namespace {
-constexpr Duration kWalkLookEvery = 500ms;
-/// After so long every mount that is at work has heard of a new limit.
-constexpr Duration kInForceAfter = fs::kWayKnownFor + 300ms;
 constexpr std::size_t kQuotasAskedAtOnce = 16;
 
 struct QuotaAsked {
@@ -102,35 +98,6 @@ awaitable<Result<int>> show_quotas(FileSystem& files, std::string below, bool as
   co_return kDone;
 }
 
-/// No other arc has anything to add to the usage of such a directory, so a new volume costs the same in any ring.
-awaitable<Result<bool>> is_unused(Client& client, Ino dir) {
-  CO_TRY(const auto usage, co_await read_sum(client, dir));
-  wire::Query query;
-  query.mutable_get_inode()->set_ino(dir);
-  CO_TRY(const auto found, co_await client.query(client.arc_of_ino(dir), std::move(query)));
-  co_return is_zero(usage.sum()) && found.inode().entries() == 0 && !found.inode().partitioned();
-}
-
-/// Mounts look for quotas from now on, and the sums that their grants rest on are whole.
-awaitable<Result<void>> prepare_for_quota(RingClient& client, Ino dir) {
-  bool is_first = false;
-  CO_TRY_VOID(co_await change_settings(client, [&](wire::RingSettings& settings) {
-    is_first = is_first || !settings.quotas();
-    settings.set_quotas(true);
-    return Result<void>();
-  }));
-  CO_TRY(const bool is_empty, co_await is_unused(client, dir));
-  if (is_empty && !is_first) co_return Result<void>();
-  for (;;) {
-    CO_TRY(const auto left, co_await count_unwalked(client));
-    show_status(left == 0
-                    ? ""
-                    : fmt::format("files from before the upgrade are being counted: {} arcs have not finished", left));
-    if (left == 0) co_return co_await settle_sums(client);
-    co_await client.runtime().sleep(kWalkLookEvery);
-  }
-}
-
 awaitable<Result<int>> change_quota(FileSystem& files, QuotaAsked asked, bool as_json) {
   auto& client = dynamic_cast<RingClient&>(files.client());
   CO_TRY(const auto dir, co_await resolve_directory(files, asked.path));
@@ -138,15 +105,13 @@ awaitable<Result<int>> change_quota(FileSystem& files, QuotaAsked asked, bool as
   if (asked.action == "set") {
     limit.set_bytes(asked.bytes.value_or(dir.quota().bytes()));
     limit.set_files(asked.files.value_or(dir.quota().files()));
-    CO_TRY_VOID(co_await prepare_for_quota(client, dir.ino()));
   } else if (!dir.has_quota()) {
     co_return Error{Errc::not_found, printable(asked.path) + ": it has no quota: see chordfs quota ls"};
   }
   const bool limits = !is_zero(limit);
-  if (auto done = co_await set_quota(client, dir.ino(), limit); !done) co_return about(asked.path, done.error());
+  if (auto done = co_await enforce_quota(client, dir.ino(), limit); !done) co_return about(asked.path, done.error());
   std::vector<QuotaLine> lines;
   if (limits) {
-    co_await client.runtime().sleep(kInForceAfter);
     CO_TRY(const bool is_empty, co_await is_unused(client, dir.ino()));
     if (!is_empty) CO_TRY_VOID(co_await settle_sums(client));
     CO_TRY(lines.emplace_back(), co_await read_quota(files, dir.ino()));
@@ -184,18 +149,17 @@ void add_quota(Program& program) {
       .required()
       .one_of({"set", "ls", "rm"});
   sub.option("PATH", asked->path, "A directory");
-  constexpr auto kLimitMax = std::int64_t{1} << 62;
   sub.option(
          "--size", asked->bytes,
          "Limit on the total size of the files, not counting extra replicas: 500G, 2T (powers of 1024); 0: no limit")
       .value_name("SIZE")
       .in_bytes()
-      .at_most(kLimitMax);
+      .at_most(kQuotaMax);
   sub.option("--files", asked->files,
              "Limit on the number of files, directories and links: 5000, 200k, 1M (powers of 1000); 0: no limit")
       .value_name("COUNT")
       .in_thousands()
-      .at_most(kLimitMax);
+      .at_most(kQuotaMax);
 }
 
 }  // namespace chordfs::cli

@@ -23,10 +23,10 @@ constexpr std::size_t kCopiedAtOnce = 16;
 
 class RollBack {
  public:
-  RollBack(FileSystem& files, Undo& undo, RollBackPlan plan) : files_(files), undo_(undo), plan_(std::move(plan)) {}
+  RollBack(FileSystem& files, Undo& undo, RollBackPlan plan, const RollBackTarget& target)
+      : files_(files), undo_(undo), plan_(std::move(plan)), target_(target) {}
 
-  /// `top`: where the first directory is made, if it does not exist.
-  awaitable<Result<RolledBack>> run(EntryPlace top) {
+  awaitable<Result<RolledBack>> run() {
     undo_.add("remove unfinished copies (.chordfs-restore-*)",
               [unfinished = unfinished_](FileSystem& files) { return remove_unfinished(files, unfinished); });
     CO_TRY_VOID(co_await lift_quotas());
@@ -34,8 +34,8 @@ class RollBack {
     for (auto& dir : plan_.directories) {
       if (dir.today.ino() == 0) {
         const bool is_top = &dir == &plan_.directories.front();
-        auto made =
-            co_await make(dir.then, is_top ? top : EntryPlace{plan_.directories[dir.parent].today.ino(), dir.name});
+        auto made = co_await make(
+            dir.then, is_top ? target_.place : EntryPlace{plan_.directories[dir.parent].today.ino(), dir.name});
         if (!made) co_return about(dir.path, made.error());
         dir.today = *std::move(made);
       }
@@ -67,6 +67,10 @@ class RollBack {
     co_return Result<void>();
   }
 
+  awaitable<Result<void>> check_exclusive() const {
+    co_return target_.check_exclusive ? co_await target_.check_exclusive() : Result<void>();
+  }
+
   /// A quota of today that is to change must not stop the copying.
   awaitable<Result<void>> lift_quotas() {
     if (std::ranges::none_of(plan_.directories, &Directory::changes_quota)) co_return Result<void>();
@@ -87,6 +91,7 @@ class RollBack {
   }
 
   awaitable<Result<void>> remove_from(const Directory& dir) {
+    CO_TRY_VOID(co_await check_exclusive());
     auto names = dir.removals;
     counts_.removed += names.size();
     for (const auto& file : dir.copies)
@@ -118,6 +123,7 @@ class RollBack {
     const auto twin = plan_.links.find(then.ino());
     CO_TRY(const auto made,
            co_await (twin != plan_.links.end() ? files_.link(twin->second, dir, beside) : copy(then, {dir, beside})));
+    CO_TRY_VOID(co_await check_exclusive());
     CO_TRY_VOID(co_await files_.rename(dir, beside, dir, file.name, Rename::plain, {}, 0, caller()));
     unfinished_->erase({dir, beside});
     if (then.flags() != made.flags()) flags_[made.ino()] = then.flags();
@@ -127,6 +133,7 @@ class RollBack {
 
   /// Only for its owner, until it has its own mode.
   awaitable<Result<wire::Attr>> make(wire::Attr then, EntryPlace place) {
+    CO_TRY_VOID(co_await check_exclusive());
     NewObject object{.type = then.type(), .mode = then.mode() & 0700, .rdev = then.rdev(), .target = {}};
     if (then.type() == wire::FILE_SYMLINK) {
       object.mode = then.mode();
@@ -176,6 +183,7 @@ class RollBack {
 
   /// All but the contents.
   awaitable<Result<void>> adorn(wire::Attr then, Ino ino) {
+    CO_TRY_VOID(co_await check_exclusive());
     CO_TRY(const auto wanted, co_await read_xattrs(files_, then.ino()));
     CO_TRY(const auto there, co_await read_xattrs(files_, ino));
     for (const auto& [name, value] : there)
@@ -202,6 +210,7 @@ class RollBack {
   FileSystem& files_;
   Undo& undo_;
   RollBackPlan plan_;
+  const RollBackTarget& target_;
   Unfinished unfinished_ = std::make_shared<std::set<fs::EntryPlace>>();
   std::map<Ino, std::uint32_t> flags_;  ///< Of files, set once they have all their names: an immutable one gets none.
   RolledBack counts_;
@@ -210,8 +219,8 @@ class RollBack {
 
 awaitable<Result<RolledBack>> roll_back(FileSystem& files, Undo& undo, wire::Attr then, RollBackTarget target) {
   CO_TRY(auto plan, co_await plan_roll_back(files, std::move(then), target));
-  RollBack all(files, undo, std::move(plan));
-  co_return co_await all.run(std::move(target.place));
+  RollBack all(files, undo, std::move(plan), target);
+  co_return co_await all.run();
 }
 
 }  // namespace chordfs::cli

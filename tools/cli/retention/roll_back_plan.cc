@@ -39,6 +39,7 @@ class RollBackPlanner {
 
   awaitable<Result<RollBackPlan>> run(wire::Attr then, RollBackTarget target) {
     in_place_ = target.directory.ino() != 0;
+    resumes_ = target.resumes;
     const auto above = in_place_ ? target.directory.ino() : target.place.dir;
     add({.name = target.place.name,
          .path = target.path,
@@ -116,9 +117,9 @@ class RollBackPlanner {
 
   bool is_unchanged(const wire::Attr& then, const wire::Attr& today) const {
     if (today.ino() == files_.origin_of(then.ino()) && today.version() == then.version()) return true;
-    // An earlier run may have made this copy. It cannot be replaced, so it is compared as rsync would.
-    return (today.flags() & kFlagsSticking) != 0 && today.flags() == then.flags() && today.size() == then.size() &&
-           has_same_attributes(then, today);
+    // An earlier run may have made this copy. If nobody can have changed it since, it is compared as rsync would.
+    return (resumes_ || (today.flags() & kFlagsSticking) != 0) && today.flags() == then.flags() &&
+           today.size() == then.size() && has_same_attributes(then, today);
   }
 
   Result<void> compare_file(Directory& dir, Balance& balance, RollBackPlan::File file, const wire::Attr& today) {
@@ -211,7 +212,7 @@ class RollBackPlanner {
   RollBackPlan plan_;
   std::vector<Balance> balances_;  ///< These go with the plan's directories.
   std::map<Ino, Ino> twins_;       ///< These files of the snapshot have several names. 0: the first one is copied.
-  bool in_place_ = false, settled_ = false;
+  bool in_place_ = false, resumes_ = false, settled_ = false;
 };
 
 }  // namespace

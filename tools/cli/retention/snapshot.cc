@@ -58,10 +58,8 @@ boost::json::object snapshot_json(const std::string& dir, const wire::Snapshot& 
 /// A directory whose snapshots can be reached.
 awaitable<Result<Ino>> directory_for_snapshots(FileSystem& files, const SnapshotAsked& asked) {
   CO_TRY(const auto dir, co_await resolve_directory(files, asked.dir));
-  CO_TRY(const auto there, co_await look_at(files, {dir.ino(), std::string(kSnapshotsName)}));
-  if (there && !files.is_in_snapshot(there->ino()))
-    co_return of_directory(
-        asked, {Errc::exists, fmt::format("an entry named {} hides the snapshots: rename that entry", kSnapshotsName)});
+  if (const auto visible = co_await check_snapshots_visible(files, dir.ino()); !visible)
+    co_return of_directory(asked, visible.error());
   co_return dir.ino();
 }
 

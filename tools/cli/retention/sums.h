@@ -1,11 +1,13 @@
 #pragma once
-// What `du` and `quota` share. Thread: the Runtime's.
+// The usage and the quotas of directories. Thread: the Runtime's.
 
 #include <string>
 
-#include "proto/client/client.h"
+#include "proto/client/ring_client.h"
 
 namespace chordfs::cli {
+
+inline constexpr auto kQuotaMax = std::int64_t{1} << 62;
 
 /// "1.5 GiB in 1200 files"
 std::string amount_text(const wire::Amount& amount);
@@ -13,5 +15,9 @@ std::string amount_text(const wire::Amount& amount);
 awaitable<Result<std::size_t>> count_unwalked(Client& client);
 /// Needs a session. A limit of zero removes the quota.
 awaitable<Result<void>> set_quota(Client& client, std::uint64_t dir, wire::Amount limit);
+/// Does the same also for a ring's first quota, and returns when all mounts enforce it.
+awaitable<Result<void>> enforce_quota(RingClient& client, std::uint64_t dir, wire::Amount limit);
+/// No other arc has anything to add to the usage of such a directory, so a new volume costs the same in any ring.
+awaitable<Result<bool>> is_unused(Client& client, std::uint64_t dir);
 
 }  // namespace chordfs::cli

@@ -2,11 +2,8 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <poll.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -14,19 +11,17 @@
 #include <charconv>
 #include <chrono>
 #include <climits>
-#include <csignal>
 #include <fstream>
-#include <functional>
 #include <system_error>
 
 #include "proto/base/at_end.h"
-#include "proto/base/text/quantities.h"
 #include "proto/base/text/words.h"
 #include "proto/wire/posix/names.h"
 #include "proto/wire/settings.h"
 #include "tools/cli/frame/subprocess.h"
 #include "tools/cli/frame/where.h"
 #include "tools/cli/output/text.h"
+#include "tools/cli/volumes/child_call.h"
 
 namespace chordfs::cli {
 namespace {
@@ -38,55 +33,8 @@ constexpr std::chrono::milliseconds kKnownVolumeTimeout{3'000}, kUnknownVolumeTi
 
 enum class Presence : std::uint8_t { unknown, present, absent };
 
-/// Runs `look_up` in a child process, because a system call on a mount has no timeout.
-Presence presence_within(std::chrono::milliseconds timeout, const std::function<Presence()>& look_up) {
-  // Children that timed out earlier are reaped here.
-  while (::waitpid(-1, nullptr, WNOHANG) > 0) continue;
-  std::array<int, 2> pipe{};
-  if (::pipe2(pipe.data(), O_CLOEXEC) != 0) return Presence::unknown;
-  const AtEnd closed([&] { ::close(pipe[0]); });
-  const pid_t child = ::fork();
-  if (child == 0) {
-    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-    // A child that hangs must not keep the engine's connection open.
-    ::dup2(pipe[1], STDOUT_FILENO);
-    ::close_range(STDERR_FILENO + 1, UINT_MAX, 0);
-    const auto found = look_up();
-    ::_exit(::write(STDOUT_FILENO, &found, 1) == 1 ? 0 : 1);
-  }
-  ::close(pipe[1]);
-  auto found = Presence::unknown;
-  if (child < 0) return found;
-  pollfd answer{.fd = pipe[0], .events = POLLIN, .revents = 0};
-  if (::poll(&answer, 1, static_cast<int>(timeout.count())) == 1 && ::read(pipe[0], &found, 1) == 1)
-    ::waitpid(child, nullptr, 0);
-  else
-    ::kill(child, SIGKILL);
-  return found;
-}
-
 Error failure_at(const VolumePath& path, std::error_code code = {errno, std::generic_category()}) {
   return {Errc::io_error, fmt::format("{}: {}", printable(path.string()), code.message())};
-}
-
-/// Docker has the same rule. It keeps names from leaving the directory, and away from the store's own dot-files.
-Result<void> check_volume_name(const std::string& name) {
-  const auto is_alphanumeric = [](char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0; };
-  const auto fits = [&](char c) { return is_alphanumeric(c) || c == '_' || c == '.' || c == '-'; };
-  constexpr std::size_t kVolumeNameMax = 200;
-  if (!name.empty() && name.size() <= kVolumeNameMax && is_alphanumeric(name.front()) &&
-      std::ranges::all_of(name, fits))
-    return {};
-  return {Errc::invalid, fmt::format("'{}' is not a valid volume name: use up to {} letters, digits and _.-",
-                                     printable(name), kVolumeNameMax)};
-}
-
-Result<std::uint32_t> parse_id(const std::string& option, std::string_view text, int base, std::uint32_t most) {
-  std::uint32_t number = 0;
-  const auto [end, error] = std::from_chars(text.begin(), text.end(), number, base);
-  if (error == std::errc() && end == text.end() && number <= most) return number;
-  return {Errc::invalid,
-          fmt::format("{}={} is not a valid {} number", option, printable(text), base == 8 ? "octal" : "decimal")};
 }
 
 std::string first_line_of(const VolumePath& file) {
@@ -149,13 +97,13 @@ Result<void> write_use_count(const VolumePath& use, std::uint64_t count) {
 template <class Work>
 auto with_volume_locked(const VolumePath& directory, const std::string& name, const Work& work) -> decltype(work()) {
   TRY_VOID(check_volume_name(name));
-  const auto path = directory / ".lock";
+  const auto path = directory / kVolumeLockFile;
   const int file = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, S_IRUSR | S_IWUSR);
   if (file < 0) return failure_at(path);
   const AtEnd closed([file] { ::close(file); });
   struct flock lock{};
   lock.l_type = F_WRLCK;
-  lock.l_start = static_cast<off_t>(name_hash(name) >> 1U);
+  lock.l_start = static_cast<off_t>(lock_offset(name));
   lock.l_len = 1;
   if (::fcntl(file, F_SETLKW, &lock) != 0) return failure_at(path);
   auto result = work();
@@ -165,28 +113,6 @@ auto with_volume_locked(const VolumePath& directory, const std::string& name, co
 }
 
 }  // namespace
-
-Result<VolumeOptions> parse_volume_options(const std::map<std::string, std::string>& typed) {
-  constexpr std::uint32_t kIdMax = 0xfffffffe, kModeMax = 07777;
-  VolumeOptions options;
-  for (const auto& [name, value] : typed) {
-    if (name == "size") {
-      TRY(options.bytes, parse_size(value));
-    } else if (name == "files") {
-      TRY(options.files, parse_count(value));
-    } else if (name == "uid") {
-      TRY(options.uid, parse_id(name, value, 10, kIdMax));
-    } else if (name == "gid") {
-      TRY(options.gid, parse_id(name, value, 10, kIdMax));
-    } else if (name == "mode") {
-      TRY(options.mode, parse_id(name, value, 8, kModeMax));
-    } else {
-      return {Errc::invalid, fmt::format("unknown volume option '{}': the options are size, files, uid, gid and mode",
-                                         printable(name))};
-    }
-  }
-  return options;
-}
 
 Result<void> VolumeStore::check_mounted() const {
   if (!is_in_mount(directory_.string()))
@@ -209,7 +135,7 @@ Result<VolumePath> VolumeStore::path_of(const std::string& name) const {
 
 Result<VolumePath> VolumeStore::find(const std::string& name) const {
   TRY_VOID(check_volume_name(name));
-  const auto presence = presence_within(known_.contains(name) ? kKnownVolumeTimeout : kUnknownVolumeTimeout, [&] {
+  const auto presence = call_in_child(known_.contains(name) ? kKnownVolumeTimeout : kUnknownVolumeTimeout, [&] {
     const auto mounted = check_mounted();
     const auto path = mounted ? path_of(name) : mounted.error();
     return path ? Presence::present : path.code() == Errc::not_found ? Presence::absent : Presence::unknown;
@@ -254,10 +180,10 @@ Result<std::vector<std::string>> VolumeStore::list() const {
 }
 
 Result<void> VolumeStore::prepare(const VolumePath& path, const VolumeOptions& options) const {
-  constexpr std::uint32_t kUsualMode = 0755, kKeep = -1;
+  constexpr std::uint32_t kKeep = -1;
   if (::mkdir(path.c_str(), S_IRWXU) != 0 ||
       ::chown(path.c_str(), options.uid.value_or(kKeep), options.gid.value_or(kKeep)) != 0 ||
-      ::chmod(path.c_str(), options.mode.value_or(kUsualMode)) != 0)
+      ::chmod(path.c_str(), options.mode.value_or(kVolumeModeDefault)) != 0)
     return failure_at(path);
   if (options.bytes == 0 && options.files == 0) return {};
   const auto ended = run_program({"/proc/self/exe", "quota", "set", path.string(), "--size",
@@ -277,8 +203,7 @@ Result<void> VolumeStore::create(const std::string& name, const VolumeOptions& o
               fmt::format("volume {} exists with another size. To change it, run `chordfs quota set {} --size {}`",
                           name, shell_word(path->string()), options.bytes)};
     }
-    // The volume gets its name last, so that no host ever finds it without its quota.
-    const auto unfinished = directory_ / (".new-" + name);
+    const auto unfinished = directory_ / unfinished_name(name);
     ::rmdir(unfinished.c_str());
     const AtEnd removed([&] { ::rmdir(unfinished.c_str()); });
     TRY_VOID(prepare(unfinished, options));

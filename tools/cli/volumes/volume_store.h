@@ -6,26 +6,16 @@
 // Thread: one; every call but find() blocks for as long as the mount does.
 // Errors: one line for the user of the container engine.
 
-#include <cstdint>
 #include <filesystem>
-#include <map>
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "proto/base/result.h"
 #include "tools/cli/volumes/known_volumes.h"
+#include "tools/cli/volumes/volume_layout.h"
 
 namespace chordfs::cli {
-
-struct VolumeOptions {
-  std::uint64_t bytes = 0, files = 0;  ///< Zero is no limit.
-  std::optional<std::uint32_t> uid, gid, mode;
-};
-
-/// Reads size, files, uid, gid and mode.
-Result<VolumeOptions> parse_volume_options(const std::map<std::string, std::string>& typed);
 
 class VolumeStore {
  public:

@@ -1,0 +1,67 @@
+// chordfs csi secrets prepares a ring for the CSI driver.
+
+#include <fmt/format.h>
+
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+
+#include "proto/keys/key_file.h"
+#include "tools/cli/access/enrolment.h"
+#include "tools/cli/frame/session.h"
+#include "tools/cli/frame/tree.h"
+#include "tools/cli/frame/where.h"
+#include "tools/cli/output/text.h"
+
+namespace chordfs::cli {
+
+namespace {
+constexpr std::uint32_t kOwnTokenSeconds = 300;
+
+awaitable<Result<boost::json::object>> issue_secret(RingClient& client, std::string component, Role role) {
+  Keyring keyring(Keyring::usual_directory());
+  CO_TRY(auto token, co_await issue_token(client, role, 1, kOwnTokenSeconds));
+  CO_TRY(const auto key,
+         co_await enrol(client.runtime(), keyring, client.peers(), std::move(token), "csi-" + component));
+  fmt::print(stderr, "issued the key {} with role {}\n", printable(key.says.name), name_of(role));
+  co_return boost::json::object{
+      {"apiVersion", "v1"},
+      {"kind", "Secret"},
+      {"metadata", boost::json::object{{"name", "chordfs-" + component}}},
+      {"stringData", boost::json::object{{keyring.file_of(client.ring()).filename().string(), to_pem(key)}}}};
+}
+
+awaitable<Result<int>> print_secrets(FileSystem& files, std::string directory) {
+  auto& client = dynamic_cast<RingClient&>(files.client());
+  if (Keyring(Keyring::usual_directory()).find(client.ring()).code() == Errc::not_found)
+    co_return Error{Errc::invalid, "the CSI driver needs a ring with keys: see chordfs secure"};
+  CO_TRY_VOID(co_await make_with_parents(files, std::move(directory)));
+  CO_TRY(auto controller, co_await issue_secret(client, "controller", Role::admin));
+  CO_TRY(auto node, co_await issue_secret(client, "node", Role::rw));
+  print_json(
+      {{"apiVersion", "v1"}, {"kind", "List"}, {"items", boost::json::array{std::move(controller), std::move(node)}}});
+  co_return kDone;
+}
+}  // namespace
+
+void add_csi(Program& program) {
+  struct Asked {
+    std::string action, directory;
+  };
+  auto asked = std::make_shared<Asked>();
+  const auto sub = add(program,
+                       {.name = "csi",
+                        .what = "Issues the keys of the Kubernetes driver, and prints them as Secrets",
+                        .example = "chordfs csi secrets /k8s | kubectl apply -f -",
+                        .json = ""},
+                       [asked](Shared shared) {
+                         const auto directory = path_of(asked->directory, shared);
+                         return with_files(shared, Opens::files,
+                                           [&](FileSystem& files, Undo&) { return print_secrets(files, directory); });
+                       });
+  sub.option("ACTION", asked->action, "secrets: issue an admin key for the controller, and an rw key for the workers")
+      .required()
+      .one_of(std::vector<std::string>{"secrets"});
+  sub.option("DIR", asked->directory, "The directory of the ring that will hold the volumes; it is created").required();
+}
+
+}  // namespace chordfs::cli
