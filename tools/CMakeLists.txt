@@ -1,4 +1,5 @@
 add_subdirectory(cli)
+add_subdirectory(csi)
 if(CHORDFS_TESTS)
   chordfs_folders(sim lint)
 endif()

@@ -1,0 +1,132 @@
+#include "tools/csi/controller/ring_worker.h"
+
+#include <fmt/format.h>
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+#include <boost/asio/executor_work_guard.hpp>
+
+#include "proto/keys/membership.h"
+#include "proto/rpc/endpoint.h"
+#include "proto/rpc/stream/guard.h"
+#include "proto/rpc/tcp/tcp_transport.h"
+#include "tools/csi/controller/volumes.h"
+#include "tools/csi/protocol/server.h"
+
+namespace chordfs::csi {
+
+namespace {
+constexpr std::size_t kCallsAtOnce = 16, kCopiesAdmitted = 128, kCopiesAtOnce = 4;
+constexpr std::uint64_t kCallCacheBytes = std::uint64_t{32} << 20;
+/// The chart gives the sidecars a minute for each call.
+constexpr auto kAnswerWithin = 25s;
+/// This outlasts a failover.
+constexpr Duration kOutageTimeout = 10s;
+/// The sidecars wait up to five minutes between attempts.
+constexpr Duration kErrorKeptFor = 10min;
+constexpr Duration kPurgePauseMin = 1s, kPurgePauseMax = 5min;
+
+awaitable<Result<std::string>> work_in(VolumeDirectory directory, RingWorker::Work work) {
+  CO_TRY_VOID(co_await directory.files().start(member_name() + ":chordfs-csi"));
+  CO_TRY_VOID(co_await directory.open());
+  CO_TRY(auto response, co_await work(directory));
+  // A ring with relaxed durability could still lose the change.
+  CO_TRY_VOID(co_await directory.files().sync_all());
+  co_return response;
+}
+}  // namespace
+
+RingWorker::RingWorker(std::vector<Endpoint> via, std::string directory)
+    : via_(std::move(via)),
+      directory_(std::move(directory)),
+      calls_(kCallsAtOnce),
+      copies_(kCopiesAdmitted),
+      copy_slots_(kCopiesAtOnce),
+      thread_([this] {
+        const auto keep_running = asio::make_work_guard(io_);
+        asio::post(io_, [this] { tasks_.spawn("purge deleted volumes", keep_purging()); });
+        io_.run();
+      }) {}
+
+Result<std::string> RingWorker::run(const std::string& key, Queue queue, Work work) {
+  std::unique_lock lock(mutex_);
+  auto& known = outcomes_[key];
+  if (!known) {
+    known = std::make_shared<Outcome>();
+    asio::post(io_, [this, key, queue, work = std::move(work), outcome = known] {
+      tasks_.spawn("CSI call", finish(key, queue, work, outcome));
+    });
+  }
+  const auto outcome = known;
+  if (!finished_.wait_for(lock, kAnswerWithin, [&] { return outcome->has_value(); }))
+    return {Errc::busy, queue == Queue::copies ? "the volume is still being copied from its source"
+                                               : "the call is still waiting for the ring: see chordfs status"};
+  forget(key, outcome);
+  return **outcome;
+}
+
+void RingWorker::forget(const std::string& key, const std::shared_ptr<Outcome>& outcome) {
+  if (const auto at = outcomes_.find(key); at != outcomes_.end() && at->second == outcome) outcomes_.erase(at);
+}
+
+awaitable<void> RingWorker::finish(std::string key, Queue queue, Work work, std::shared_ptr<Outcome> outcome) {
+  auto turn = co_await (queue == Queue::copies ? copies_ : calls_).acquire();
+  const auto result = co_await in_session(std::move(work));
+  turn = {};
+  is_purge_due_ = true;
+  purge_wanted_.notify_all();
+  {
+    const std::lock_guard lock(mutex_);
+    *outcome = result;
+    // A success is not kept, because the volume may be deleted before the next attempt.
+    if (result) forget(key, outcome);
+  }
+  finished_.notify_all();
+  if (result) co_return;
+  co_await runtime_.sleep(kErrorKeptFor);
+  const std::lock_guard lock(mutex_);
+  forget(key, outcome);
+}
+
+awaitable<Result<std::string>> RingWorker::in_session(Work work) {
+  // An earlier attempt may have left something, so the caller must not give up on these errors.
+  if (const auto key = driver_key(); !key) co_return Error{Errc::unavailable, key.error().context};
+  Keyring keyring(Keyring::usual_directory());
+  Guard guard(runtime_, keyring);
+  TcpTransport transport(runtime_, "chordfs-csi " CHORDFS_VERSION, &guard);
+  RingClient client(runtime_, transport, via_);
+  client.make_transient();
+  Result<std::string> result;
+  if (const auto connected = co_await client.connect()) {
+    client.set_timeout(kOutageTimeout);
+    FileSystem files(client, kCallCacheBytes);
+    result = co_await work_in({client, files, directory_, copy_slots_}, std::move(work));
+    client.set_timeout({});
+    co_await files.stop();
+  } else {
+    result = Error{Errc::unavailable,
+                   fmt::format("cannot connect to the ring at {}: {}. See chordfs status, and the chart's value `via`",
+                               text_of(via_), connected.error().context)};
+  }
+  co_await client.stop();
+  co_await transport.stop();
+  co_return result;
+}
+
+awaitable<void> RingWorker::keep_purging() {
+  for (auto pause = kPurgePauseMin;;) {
+    while (!std::exchange(is_purge_due_, false)) co_await purge_wanted_.wait();
+    const auto purged = co_await in_session([](VolumeDirectory& directory) -> awaitable<Result<std::string>> {
+      CO_TRY_VOID(co_await discard_abandoned_volumes(directory));
+      CO_TRY_VOID(co_await purge_deleted_volumes(directory));
+      co_return std::string();
+    });
+    co_await runtime_.sleep(kPurgePauseMin);
+    pause = purged ? kPurgePauseMin : std::min(2 * pause, kPurgePauseMax);
+    if (purged) continue;
+    spdlog::warn("cannot purge the deleted volumes yet: {}", purged.error().context);
+    if (!std::exchange(is_purge_due_, true)) co_await purge_wanted_.wait_for(runtime_, pause);
+  }
+}
+
+}  // namespace chordfs::csi

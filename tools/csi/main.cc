@@ -1,0 +1,105 @@
+// chordfs-csi is the CSI driver, in one of its three roles (README.md).
+
+#include <spdlog/sinks/stdout_sinks.h>
+#include <spdlog/spdlog.h>
+
+#include <csignal>
+#include <cstdlib>
+#include <exception>
+
+#include "proto/base/process/command_line.h"
+#include "proto/base/process/log_format.h"
+#include "proto/base/process/mount_table.h"
+#include "proto/base/process/private_process.h"
+#include "proto/rpc/endpoint.h"
+#include "tools/csi/controller/controller_service.h"
+#include "tools/csi/mounter/mounter.h"
+#include "tools/csi/node/node_service.h"
+
+namespace chordfs::csi {
+namespace {
+
+struct Settings {
+  std::string role, volumes, state;
+  NodeOptions node;
+};
+
+void describe_roles(CommandLine& command_line, Settings& settings) {
+  const auto add_role = [&](const std::string& name, const std::string& what) {
+    return command_line.add_subcommand(name, what, "The ring's key is read from $CHORDFS_KEYS.",
+                                       [&settings, name] { settings.role = name; });
+  };
+  const auto controller = add_role("controller", "Creates, expands, copies and deletes volumes and snapshots");
+  const auto node = add_role("node", "Binds volumes into the pods of this machine");
+  const auto mounter = add_role("mounter", "Runs the mounts of this machine");
+  for (const auto role : {controller, node}) {
+    role.option("--socket", settings.node.socket, "Serve CSI at this Unix socket").required().value_name("PATH");
+    role.option("--via", settings.node.via, "Nodes of the ring")
+        .required()
+        .value_name("PEER[,PEER...]")
+        .check([](const std::string& via) {
+          const auto parsed = parse_endpoints(via);
+          return parsed ? std::string() : parsed.error().context;
+        });
+  }
+  for (const auto role : {node, mounter})
+    role.option("--state", settings.state, "A host directory with shared propagation, the same for node and mounter")
+        .required()
+        .value_name("PATH");
+  controller.option("--directory", settings.volumes, "The directory of the ring that holds the volumes")
+      .required()
+      .value_name("PATH");
+  node.option("--node-id", settings.node.node_id, "The name of this machine in the cluster")
+      .required()
+      .value_name("NAME");
+  node.option("--registration-socket", settings.node.registration_socket,
+              "Register with the kubelet at this socket in its plugins_registry")
+      .value_name("PATH");
+}
+
+/// Threads inherit the mask, so this comes before any is started.
+void block_termination() {
+  sigset_t signals;
+  sigemptyset(&signals);
+  for (const int signal : {SIGTERM, SIGINT}) sigaddset(&signals, signal);
+  sigprocmask(SIG_BLOCK, &signals, nullptr);
+}
+
+Result<void> run_role(const Settings& settings) {
+  if (settings.role == "controller") {
+    // Nodes copy the blocks of a clone themselves, and each call would start threads of its own.
+    ::setenv("CHORDFS_IO_THREADS", "0", 0);
+    block_termination();
+    return run_controller(settings.node.socket, *parse_endpoints(settings.node.via),
+                          normal_directory(settings.volumes));
+  }
+  TRY(static const auto directory, StateDirectory::open(settings.state, settings.role));
+  block_termination();
+  return settings.role == "node" ? run_node(settings.node, directory) : run_mounter(directory);
+}
+
+int run_driver(int argc, char** argv) {
+  Settings settings;
+  CommandLine command_line("chordfs-csi", "Serves ChordFS volumes by the Container Storage Interface.");
+  command_line.add_version_flag();
+  describe_roles(command_line, settings);
+  if (const auto code = command_line.parse(argc, argv)) return *code;
+  spdlog::set_default_logger(spdlog::stderr_logger_mt(settings.role));
+  set_log_pattern("[%Y-%m-%d %H:%M:%S.%e] [%n] [%l] %*");
+  keep_private(077);
+  std::ignore = std::signal(SIGPIPE, SIG_IGN);
+  const auto ended = run_role(settings);
+  if (!ended) spdlog::error("{}", ended.error().context);
+  // Every call can be repeated after a crash, so none is waited for.
+  std::_Exit(ended ? 0 : 1);
+}
+
+}  // namespace
+}  // namespace chordfs::csi
+
+int main(int argc, char** argv) try {
+  return chordfs::csi::run_driver(argc, argv);
+} catch (const std::exception& error) {
+  spdlog::error("{}", error.what());
+  std::_Exit(1);
+}
