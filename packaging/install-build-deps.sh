@@ -2,13 +2,14 @@
 # Installs the Debian 12 or Debian 13 packages that ChordFS needs. It needs root only if a package is missing, and does
 # nothing otherwise, so every other script may call it first.
 #
-#   packaging/install-build-deps.sh [--list] [build|package|csi|test|docker]
+#   packaging/install-build-deps.sh [--list] [build|package|csi|test|docker|gateways]
 #
 #   build     what compiling and running the three programs needs
 #   package   that, and what making the .deb, the .rpm and the archive needs
 #   csi       that, and gRPC for the CSI driver
 #   test      that, and what the tests and lints need (the default)
 #   docker    that, and Docker for tests/mount/containers/docker.sh, which is not in the quick tier
+#   gateways  what `test` installs, and NFS and SMB servers and clients for tests/gateways
 #   --list    prints the package names and installs nothing
 set -euo pipefail
 
@@ -17,8 +18,8 @@ say() { echo "install-build-deps: $*" >&2; }
 list=
 [ "${1-}" != --list ] || { list=yes; shift; }
 purpose=${1-test}
-if [ $# -gt 1 ] || [[ ! $purpose =~ ^(build|package|csi|test|docker)$ ]]; then
-  echo "usage: $0 [--list] [build|package|csi|test|docker]" >&2
+if [ $# -gt 1 ] || [[ ! $purpose =~ ^(build|package|csi|test|docker|gateways)$ ]]; then
+  echo "usage: $0 [--list] [build|package|csi|test|docker|gateways]" >&2
   exit 2
 fi
 
@@ -43,7 +44,7 @@ packages=(
 )
 [ "$purpose" = build ] || packages+=(help2man dpkg-dev file rpm xz-utils)
 [[ $purpose = @(build|package) ]] || packages+=(libgrpc++-dev protobuf-compiler-grpc)
-[[ $purpose != @(test|docker) ]] || packages+=(
+[[ $purpose != @(test|docker|gateways) ]] || packages+=(
   # The test builds use the sanitizers' runtime and a compiler cache.
   libclang-rt-19-dev llvm-19 ccache git ca-certificates time
   # The lints use these.
@@ -56,8 +57,6 @@ packages=(
   podman runc socat
   # tests/kubernetes calls the CSI driver, and runs pods.
   python3-grpcio python3-protobuf busybox
-  # tests/mount/posix/old_kernel.sh runs Debian's kernel as a program.
-  user-mode-linux
   # tests/mount/commands/machines.sh boots containers with systemd, and slows down a disk with strace.
   systemd-container strace
   # tests/mount/crashes/power_loss.sh makes filesystems that lose power.
@@ -69,6 +68,13 @@ packages=(
   # tests/packaging installs into minimal Debian systems, and shows that CMake refuses GCC.
   debootstrap debian-archive-keyring g++
 )
+# tests/mount/posix/old_kernel.sh runs Debian's kernel as a program, which does not exist for arm64.
+[[ $purpose != @(test|docker|gateways) || $(dpkg --print-architecture) != amd64 ]] || packages+=(user-mode-linux)
+[ "$purpose" != gateways ] || packages+=(
+  smbclient libnfs-dev kmod
+  # The servers need these libraries. The names of the -dev packages are the same in both releases.
+  libntirpc-dev liburcu-dev libnfsidmap1 libdbus-1-3 libwrap0
+)
 # dockerd needs the library.
 [ "$purpose" != docker ] || packages+=(libdevmapper1.02.1 "${compose[@]}")
 [ -z "$list" ] || { printf '%s\n' "${packages[@]}"; exit 0; }
@@ -79,16 +85,23 @@ for package in "${packages[@]}"; do
 done
 # tests/packaging/alerts.sh needs promtool. Its package would start a Prometheus server, so only that program is unpacked.
 promtool=
-[[ $purpose != @(test|docker) ]] || command -v promtool >/dev/null || promtool=promtool
+[[ $purpose != @(test|docker|gateways) ]] || command -v promtool >/dev/null || promtool=promtool
 # Docker's packages would start an engine, which changes the firewall, and would replace a Docker from elsewhere. So they too
 # are only unpacked, into a directory that is not in PATH.
 docker_home=/usr/local/lib/chordfs-tests/docker
 [ "$purpose" = docker ] && [ ! -e "$docker_home" ] || docker_packages=()
-[ $((${#missing[@]} + ${#docker_packages[@]})) -gt 0 ] || [ -n "$promtool" ] || exit 0
+# The gateways' packages would enable services that listen on every address, so they are only unpacked too. smbd runs only with
+# the libraries of its own version, so it is unpacked again when those have changed.
+gateways_home=/usr/local/lib/chordfs-tests/gateways
+gateway_packages=(nfs-ganesha nfs-ganesha-vfs rpcbind samba samba-common-bin samba-vfs-modules)
+samba_version() { dpkg-query -W -f='${Version}' samba-libs 2>/dev/null; }
+[ "$purpose" = gateways ] && [ ! -e "$gateways_home/samba-$(samba_version)" ] || gateway_packages=()
+[ $((${#missing[@]} + ${#docker_packages[@]} + ${#gateway_packages[@]})) -gt 0 ] || [ -n "$promtool" ] || exit 0
 
 if [ "$(id -u)" -ne 0 ]; then
   say "these packages are missing; run this script as root, or install them: ${missing[*]} $promtool"
   [ ${#docker_packages[@]} -eq 0 ] || say "the programs of ${docker_packages[*]} are missing in $docker_home"
+  [ ${#gateway_packages[@]} -eq 0 ] || say "the programs of ${gateway_packages[*]} are missing in $gateways_home"
   exit 1
 fi
 
@@ -117,19 +130,25 @@ if [ -n "$promtool" ]; then
   fi
   rm -r "$download"
 fi
-if [ ${#docker_packages[@]} -gt 0 ]; then
-  say "unpacking ${docker_packages[*]} into $docker_home"
+# Extracts the packages into $download/files.
+unpack() {
   download=$(mktemp -d)
   # apt downloads as this user. Nobody else may write here, because root runs these programs.
   chown _apt "$download"
-  (cd "$download" && apt-get download -qq "${docker_packages[@]}")
+  (cd "$download" && apt-get download -qq "$@")
   for package in "$download"/*.deb; do dpkg-deb --extract "$package" "$download/files"; done
+}
+if [ ${#docker_packages[@]} -gt 0 ]; then
+  say "unpacking ${docker_packages[*]} into $docker_home"
+  unpack "${docker_packages[@]}"
   # The engine writes to /etc/docker, so the test mounts a tmpfs there.
   mkdir -p "$docker_home.new" /etc/docker
   find "$download"/files/usr/{bin,sbin} -type f -exec cp -t "$docker_home.new" {} +
   mv -T "$docker_home.new" "$docker_home"
   rm -r "$download"
 fi
+# This brings installed libraries to the version that is downloaded below.
+[ ${#gateway_packages[@]} -eq 0 ] || missing+=(samba-libs)
 # Debian's runc conflicts with Docker's own containerd.io, which apt must not remove unasked.
 LC_ALL=C apt-get install -y -q --no-remove --no-install-recommends "${missing[@]}" | while IFS= read -r line; do
   case $line in
@@ -138,3 +157,14 @@ LC_ALL=C apt-get install -y -q --no-remove --no-install-recommends "${missing[@]
     'Setting up '*) ((++set_up % 25)) || say "$set_up packages are set up" ;;
   esac
 done
+if [ ${#gateway_packages[@]} -gt 0 ]; then
+  say "unpacking ${gateway_packages[*]} into $gateways_home"
+  unpack "${gateway_packages[@]}"
+  rm -rf "$gateways_home"
+  mkdir -p "$gateways_home"
+  mv "$download/files/usr" "$gateways_home"
+  # Debian 12's packages have some files outside /usr.
+  for directory in "$download"/files/{lib,sbin}; do [ ! -d "$directory" ] || cp -a "$directory" "$gateways_home/usr"; done
+  touch "$gateways_home/samba-$(samba_version)"
+  rm -r "$download"
+fi
