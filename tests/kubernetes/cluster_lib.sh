@@ -31,12 +31,12 @@ end_cluster() {
   fi >&2
 }
 
+find_worker() { worker=$(pgrep -f "^bash -c .* $cluster/init\$" | head -n 1); }
 make_worker() {
   make_host 1
   mkdir -p "$cluster/cni"
   chown -R $host_root:$host_root "$cluster"
   on_host 1 unshare --pid --fork --mount --mount-proc bash -c 'while sleep 1000; do :; done' "$cluster/init" 2>/dev/null &
-  find_worker() { worker=$(pgrep -f "^bash -c .* $cluster/init\$" | head -n 1); }
   wait_until "the worker has its namespaces" 60 find_worker
   at_end=end_cluster
   for place in /run /var/lib /var/log; do on_worker mount -t tmpfs none $place; done

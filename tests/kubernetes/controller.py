@@ -101,7 +101,8 @@ def a_volume_has_its_size_and_owner_and_grows():
         with refused("ALREADY_EXISTS", "/k8s/sized"):
             create("sized", size, parameters=other)
     for size in (8 * MIB, 8 * MIB, 4 * MIB):
-        assert first("ControllerExpandVolume", volume_id=volume, capacity_range={"required_bytes": size}).capacity_bytes == 8 * MIB
+        expanded = first("ControllerExpandVolume", volume_id=volume, capacity_range={"required_bytes": size})
+        assert expanded.capacity_bytes == 8 * MIB
     (VOLUMES / "sized/file").write_bytes(b"x" * 3 * MIB)
     assert create("sized", 2 * MIB, parameters=parameters) == volume and size_of("sized") == 8 * MIB
     assert first("ValidateVolumeCapabilities", volume_id=volume, volume_capabilities=[capability()]).HasField("confirmed")
@@ -161,7 +162,8 @@ def a_snapshot_outlives_its_volume():
     with refused("ALREADY_EXISTS", "did not take"):
         snapshot("manual", other)
     page = first("ListSnapshots", max_entries=2)
-    assert sorted([entry.snapshot.snapshot_id for entry in page.entries] + listed(starting_token=page.next_token)) == [three, one, two]
+    rest = listed(starting_token=page.next_token)
+    assert sorted([entry.snapshot.snapshot_id for entry in page.entries] + rest) == [three, one, two]
     assert listed(source_volume_id=other) == listed(snapshot_id=three) == [three] and not listed(snapshot_id="none")
     first("DeleteVolume", volume_id=volume)
     wait_until("the volume is emptied", lambda: not list(VOLUMES.glob(".deleted/*/*")))

@@ -96,7 +96,8 @@ def volumes_share_one_mount():
     for target, volume in (("ro", "/data"), ("rw", "/data/below")):
         with refused("ALREADY_EXISTS", target):
             publish(target, volume)
-    wait_until("bytes alone are reported", lambda: [(one.total, one.used // MIB) for one in statistics("rw").usage] == [(64 * MIB, 1)])
+    wait_until("bytes alone are reported",
+               lambda: [(one.total, one.used // MIB) for one in statistics("rw").usage] == [(64 * MIB, 1)])
     chordfs("quota", "set", "/data", "--files", "100")
     wait_until("files are reported", lambda: [one.total for one in statistics("rw").usage] == [64 * MIB, 100])
     assert os.statvfs(publish("below", "/data/below", "noexec")).f_flag & os.ST_NOEXEC
@@ -142,7 +143,8 @@ def upgrade_to_a_failing_version():
 
 
 def restarts_disturb_no_writer():
-    writer = subprocess.Popen([sys.executable, "-c", WRITER, HOST / "rw"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+    writer = subprocess.Popen([sys.executable, "-c", WRITER, HOST / "rw"],
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
     for change in (issue_keys, lambda: restart(node, signal.SIGTERM), lambda: restart(mounter, signal.SIGTERM),
                    lambda: restart(node, signal.SIGKILL), lambda: restart(mounter, signal.SIGKILL),
                    lambda: os.kill(*children(mounter.process.pid), signal.SIGKILL),
@@ -174,7 +176,8 @@ def requests_served():
     total = 0
     for address in os.environ["METRICS"].split():
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{address}/metrics") as page:
-            total += sum(map(float, re.findall(r'^chordfs_request_duration_seconds_count.kind="query".* (.+)$', page.read().decode(), re.M)))
+            counts = re.findall(rb'^chordfs_request_duration_seconds_count.kind="query".* (.+)$', page.read(), re.M)
+        total += sum(map(float, counts))
     return total
 
 
