@@ -222,6 +222,22 @@ def calls_are_raced_and_killed():
     delete_all(*(volume for life in lives for volume in life.result()))
 
 
+def a_rescued_volume_is_purged_no_further():
+    volume, other = pool.map(create, ("mistake", "other"))
+    fill("mistake", 400)
+    # The snapshot keeps the directory, however fast the purge is.
+    taken, names = snapshot("pin", volume), len(os.listdir(VOLUMES / "mistake"))
+    first("DeleteVolume", volume_id=volume)
+    deleted, = VOLUMES.glob(".deleted/*")
+    wait_until("the purge has begun", lambda: len(os.listdir(deleted)) < names)
+    deleted.rename(TOP / "saved")
+    (TOP / "saved/new").touch()
+    first("DeleteSnapshot", snapshot_id=taken)
+    # This purge begins after the first has ended.
+    delete_all(other)
+    assert (TOP / "saved/new").exists()
+
+
 def a_frozen_controller_is_fenced():
     volume = create("large")
     fill("large", sized(400, 4000))
@@ -245,7 +261,7 @@ def an_outage_is_named():
 
 
 run_steps(a_missing_key_or_directory_is_named, a_volume_has_its_size_and_owner_and_grows, bad_input_changes_nothing,
-          a_snapshot_outlives_its_volume, an_interrupted_copy_resumes, a_frozen_controller_is_fenced, calls_are_raced_and_killed,
-          an_outage_is_named)
+          a_snapshot_outlives_its_volume, an_interrupted_copy_resumes, a_rescued_volume_is_purged_no_further,
+          a_frozen_controller_is_fenced, calls_are_raced_and_killed, an_outage_is_named)
 first.stop()
 second.stop()

@@ -215,22 +215,23 @@ awaitable<Result<void>> make_with_parents(FileSystem& files, std::string path) {
   co_return there.type() == wire::FILE_DIRECTORY ? Result<void>() : made;
 }
 
-awaitable<Result<void>> remove_entries(FileSystem& files, Ino dir, std::string path) {
+awaitable<Result<void>> remove_entries(FileSystem& files, Ino dir, std::string path, Precondition check) {
   // Each page is read from the start, because the entries listed before have been removed.
   for (;;) {
     auto entries = co_await files.read_directory(dir, 0, kEntriesPerAsk, false);
     if (!entries) co_return about(path, entries.error());
     if (entries->empty()) co_return Result<void>();
     for (const auto& entry : *entries)
-      CO_TRY_VOID(co_await remove_all(files, {dir, entry.name}, joined(path, entry.name)));
+      CO_TRY_VOID(co_await remove_all(files, {dir, entry.name}, joined(path, entry.name), check));
   }
 }
 
-awaitable<Result<void>> remove_all(FileSystem& files, EntryPlace place, std::string path) {
+awaitable<Result<void>> remove_all(FileSystem& files, EntryPlace place, std::string path, Precondition check) {
   CO_TRY(auto there, co_await look_at(files, place));
   if (!there) co_return Result<void>();
   bool directory = there->type() == wire::FILE_DIRECTORY;
-  if (directory) CO_TRY_VOID(co_await remove_entries(files, there->ino(), path));
+  if (directory) CO_TRY_VOID(co_await remove_entries(files, there->ino(), path, check));
+  if (check) CO_TRY_VOID(co_await check());
   auto removed = directory ? co_await files.remove_directory(place.dir, place.name, 0, caller())
                            : co_await files.unlink(place.dir, place.name, 0, caller());
   // Another program may have removed it meanwhile (not_found), which is just as good.

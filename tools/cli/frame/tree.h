@@ -62,10 +62,12 @@ inline bool removed_meanwhile(Errc code) {
 /// These are mkdir and mkdir -p.
 awaitable<Result<void>> make_directory(FileSystem& files, std::string path);
 awaitable<Result<void>> make_with_parents(FileSystem& files, std::string path);
+/// Long work that is given one of these asks it before each change, and ends with its error.
+using Precondition = std::function<awaitable<Result<void>>()>;
 /// Removes what stands there and, if it is a directory, everything below it.
-awaitable<Result<void>> remove_all(FileSystem& files, EntryPlace place, std::string path);
+awaitable<Result<void>> remove_all(FileSystem& files, EntryPlace place, std::string path, Precondition check = {});
 /// Does that for each entry of a directory.
-awaitable<Result<void>> remove_entries(FileSystem& files, Ino dir, std::string path);
+awaitable<Result<void>> remove_entries(FileSystem& files, Ino dir, std::string path, Precondition check);
 
 /// Returns the names between the slashes of a path.
 std::deque<std::string> split_path(const std::string& path);

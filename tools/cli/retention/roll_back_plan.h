@@ -3,7 +3,6 @@
 // if the changes could not be finished. Thread: the Runtime's. Memory: in proportion to the directories and the
 // changes.
 
-#include <functional>
 #include <map>
 #include <string>
 #include <vector>
@@ -18,9 +17,8 @@ struct RollBackTarget {
   std::string path;
   wire::Attr directory = {};
   EntryPlace place = {};
-  bool resumes = false;  ///< The directory holds nothing but an interrupted copy of the same snapshot.
-  /// If given, this is asked before each step, and fails once others may be using the directory.
-  std::function<awaitable<Result<void>>()> check_exclusive = {};
+  bool resumes = false;               ///< The directory holds nothing but an interrupted copy of the same snapshot.
+  Precondition check_exclusive = {};  ///< It fails once others may be using the directory.
 };
 
 struct RollBackPlan {

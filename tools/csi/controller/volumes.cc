@@ -226,7 +226,13 @@ class VolumeCreation {
 awaitable<Result<void>> purge(VolumeDirectory& directory, Ino deleted, DirectoryEntry volume) {
   auto& files = directory.files();
   const auto path = cli::joined(cli::joined(directory.path(), kDeletedVolumes), volume.name);
-  CO_TRY_VOID(co_await cli::remove_entries(files, volume.ino, path));
+  // An administrator rescues a volume by moving it away. The lookup is leased, and costs no request.
+  const auto is_still_deleted = [&]() -> awaitable<Result<void>> {
+    CO_TRY(const auto there, co_await cli::look_at(files, {deleted, volume.name}));
+    if (there && there->ino() == volume.ino) co_return Result<void>();
+    co_return Error{Errc::stale, path + " was moved away, and is left alone"};
+  };
+  CO_TRY_VOID(co_await cli::remove_entries(files, volume.ino, path, is_still_deleted));
   CO_TRY_VOID(co_await wait_until_unmarked(directory.client(), volume.ino));
   CO_TRY(const auto emptied, co_await files.get_attributes(volume.ino));
   if (emptied.has_snapshots()) co_return Result<void>();
