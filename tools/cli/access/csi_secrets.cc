@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
@@ -19,9 +20,11 @@ constexpr std::uint32_t kOwnTokenSeconds = 300;
 
 awaitable<Result<boost::json::object>> issue_secret(RingClient& client, std::string component, Role role) {
   Keyring keyring(Keyring::usual_directory());
+  // After a rotation the time shows which keys are the old ones.
+  auto name = fmt::format("csi-{}.{}", component, date(client.runtime().wall_now()));
+  std::ranges::replace(name, ' ', 'T');
   CO_TRY(auto token, co_await issue_token(client, role, 1, kOwnTokenSeconds));
-  CO_TRY(const auto key,
-         co_await enrol(client.runtime(), keyring, client.peers(), std::move(token), "csi-" + component));
+  CO_TRY(const auto key, co_await enrol(client.runtime(), keyring, client.peers(), std::move(token), std::move(name)));
   fmt::print(stderr, "issued the key {} with role {}\n", printable(key.says.name), name_of(role));
   co_return boost::json::object{
       {"apiVersion", "v1"},

@@ -48,6 +48,9 @@ Result<Value> on_mount(const std::string& what, const Call& call) {
     case ENOENT:
     case ESTALE:
       return {Errc::not_found, what + " does not exist in the ring"};
+    case EPERM:
+      return {Errc::not_permitted,
+              what + ": access is refused. If the mount's key was revoked, renew the Secrets and delete the pod"};
     case ELOOP:
       return {Errc::invalid, what + " leads through a symbolic link: name the directory itself"};
     default:
