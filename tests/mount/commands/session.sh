@@ -40,6 +40,8 @@ node() {
   nodes=$((nodes + 1))
   wait_until "the ring has $nodes nodes" 60 ring_has first $nodes
   wait_until "$nodes nodes know all" 120 all_know_all $nodes
+  # On a busy machine a node that is still being filled answers too late, and is shown as down.
+  [ $nodes -lt 3 ] || wait_whole first
 }
 
 local_terms() {  # The session's ports and its mount point, as those of this run.
