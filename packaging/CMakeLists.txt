@@ -12,10 +12,20 @@ if(CHORDFS_TESTS OR CHORDFS_SANITIZE)
   string(APPEND version "~testbuild")
 endif()
 
+# Debian 12's ISA-L for arm64 has text relocations. The loader makes its code writable to apply them, so the node would not
+# start under systemd's MemoryDenyWriteExecute.
+execute_process(COMMAND ${CMAKE_READELF} --dynamic ${ISAL_LINK_LIBRARIES} OUTPUT_VARIABLE isal_tags)
+set(deny_write_execute yes)
+if(isal_tags MATCHES "TEXTREL")
+  set(deny_write_execute no)
+endif()
+
 set(CHORDFS_CONTACT "packages@chordfs.invalid" CACHE STRING "Mail address of who makes the package")
 set(CHORDFS_MOUNT_HELPER_DIR "" CACHE PATH "Where mount.fuse.chordfs goes; empty: into sbin below the prefix")
 install(CODE "set(HELPER_DIR \"${CHORDFS_MOUNT_HELPER_DIR}\")
   set(BUILT \"${PROJECT_BINARY_DIR}/bin\")
+  set(EMULATOR \"${CMAKE_CROSSCOMPILING_EMULATOR}\")
+  set(DENY_WRITE_EXECUTE ${deny_write_execute})
   set(VERSION ${version})
   set(CONTACT ${CHORDFS_CONTACT})")
 install(SCRIPT install.cmake)
@@ -27,7 +37,9 @@ if(NOT CHORDFS_SYSTEM_LIBRARIES)
   set_target_properties(${programs} PROPERTIES INSTALL_RPATH "$ORIGIN/../lib/chordfs" BUILD_WITH_INSTALL_RPATH ON)
   set_property(TARGET ${programs} APPEND PROPERTY LINK_OPTIONS LINKER:--enable-new-dtags)
   get_property(archives GLOBAL PROPERTY CHORDFS_ARCHIVES)
-  install(CODE "set(ARCHIVES \"${archives}\")")
+  install(CODE "set(ARCHIVES \"${archives}\")
+    set(SYSROOT \"${CMAKE_SYSROOT}\")
+    set(MULTIARCH ${CMAKE_LIBRARY_ARCHITECTURE})")
   install(SCRIPT bundle.cmake)
 endif()
 
@@ -45,7 +57,7 @@ scriptlet(rpm/post [[if [ "$1" -gt 1 ]; then after_install upgrade; else after_i
 scriptlet(rpm/preun [[if [ "$1" -eq 0 ]; then before_removal; fi]])
 scriptlet(rpm/postun after_removal)
 
-# Programs need a glibc at least as new as the one that they were linked with.
+# Programs need a glibc at least as new as the one that they were linked with. A sysroot is of the same Debian release.
 execute_process(COMMAND getconf GNU_LIBC_VERSION OUTPUT_VARIABLE glibc ERROR_QUIET)
 string(REGEX MATCH "[0-9]+\\.[0-9]+" glibc "${glibc}")
 

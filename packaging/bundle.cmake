@@ -3,9 +3,27 @@
 set(prefix "$ENV{DESTDIR}${CMAKE_INSTALL_PREFIX}")
 
 # libgcc_s counts as a part of glibc, which loads it to unwind threads. A bundled copy would shadow the system's.
-file(GET_RUNTIME_DEPENDENCIES RESOLVED_DEPENDENCIES_VAR bundled
-  EXECUTABLES ${BUILT}/chordfs-node ${BUILT}/chordfs-mount ${BUILT}/chordfs
-  PRE_EXCLUDE_REGEXES "^ld-linux" "^lib(c|m|dl|rt|pthread|gcc_s|ssl|crypto|systemd)\\.so")
+set(from_system "^(ld-linux|lib(c|m|dl|rt|pthread|gcc_s|ssl|crypto|systemd)\\.so)")
+set(programs ${BUILT}/chordfs-node ${BUILT}/chordfs-mount ${BUILT}/chordfs)
+set(dpkg_query dpkg-query)
+if(SYSROOT)
+  list(APPEND dpkg_query --admindir=${SYSROOT}/dpkg)
+  # GET_RUNTIME_DEPENDENCIES would prefer the libraries that this machine's ldconfig knows.
+  set(bundled)
+  set(needed ${programs})
+  while(needed)
+    execute_process(COMMAND objdump --private-headers ${needed} OUTPUT_VARIABLE headers COMMAND_ERROR_IS_FATAL ANY)
+    string(REGEX MATCHALL "NEEDED +[^\n]+" needed "${headers}")
+    list(TRANSFORM needed REPLACE "NEEDED +" "")
+    list(FILTER needed EXCLUDE REGEX "${from_system}")
+    list(TRANSFORM needed PREPEND ${SYSROOT}/usr/lib/${MULTIARCH}/)
+    list(REMOVE_DUPLICATES needed)
+    list(REMOVE_ITEM needed ${bundled})
+    list(APPEND bundled ${needed})
+  endwhile()
+else()
+  file(GET_RUNTIME_DEPENDENCIES RESOLVED_DEPENDENCIES_VAR bundled EXECUTABLES ${programs} PRE_EXCLUDE_REGEXES "${from_system}")
+endif()
 foreach(library IN LISTS bundled)
   get_filename_component(name ${library} NAME)
   file(REAL_PATH ${library} file)
@@ -16,7 +34,7 @@ endforeach()
 # dpkg may know a file under /lib or under /usr/lib, so the patterns name only its last directory. Two libraries are headers.
 set(patterns ${bundled} ${ARCHIVES} /usr/include/CLI/CLI.hpp /usr/include/toml++/toml.h)
 list(TRANSFORM patterns REPLACE "^.*(/[^/]+/[^/]+)$" "*\\1")
-execute_process(COMMAND dpkg-query --search ${patterns} OUTPUT_VARIABLE owners RESULT_VARIABLE failed)
+execute_process(COMMAND ${dpkg_query} --search ${patterns} OUTPUT_VARIABLE owners RESULT_VARIABLE failed)
 if(failed AND DEFINED ENV{CHORDFS_PACKAGE})
   message(FATAL_ERROR " A library does not come from a Debian package, so its licence cannot be shipped")
 elseif(failed)
@@ -24,7 +42,7 @@ elseif(failed)
   return()
 endif()
 string(REGEX REPLACE ": [^\n]*\n" ";" owners "${owners}")
-execute_process(COMMAND dpkg-query --show "--showformat=\${source:Package} \${source:Version} \${Package}\n" ${owners}
+execute_process(COMMAND ${dpkg_query} --show "--showformat=\${source:Package} \${source:Version} \${Package}\n" ${owners}
   OUTPUT_VARIABLE packages OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
 string(REPLACE "\n" ";" packages "${packages}")
 
@@ -34,7 +52,7 @@ set(sources)
 foreach(package IN LISTS packages)
   string(REPLACE " " ";" fields "${package}")
   list(POP_FRONT fields source source_version binary)
-  file(COPY_FILE /usr/share/doc/${binary}/copyright ${licences}/${source}.txt)
+  file(COPY_FILE ${SYSROOT}/usr/share/doc/${binary}/copyright ${licences}/${source}.txt)
   list(APPEND sources "  ${source}=${source_version}")
 endforeach()
 # Debian's copyright files refer to these texts, which other systems do not have.

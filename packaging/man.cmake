@@ -8,6 +8,7 @@ set(pages "$ENV{DESTDIR}${CMAKE_INSTALL_PREFIX}/share/man/man1")
 file(MAKE_DIRECTORY ${pages})
 
 function(page name command title)
+  string(JOIN " " command ${EMULATOR} ${command})
   execute_process(COMMAND ${HELP2MAN} --no-info --name=${title} --version-string=${VERSION} --output=${pages}/${name}.1 ${command}
     COMMAND_ERROR_IS_FATAL ANY)
   # apropos(1) wants the page's own name, which of a subcommand has a dash.
@@ -22,7 +23,7 @@ endfunction()
 page(chordfs-node ${BUILT}/chordfs-node "one node of a ChordFS ring")
 page(chordfs-mount ${BUILT}/chordfs-mount "shows a ChordFS ring as a directory")
 page(chordfs ${BUILT}/chordfs "administers a ChordFS ring, and reads and writes its files")
-execute_process(COMMAND ${BUILT}/chordfs --help OUTPUT_VARIABLE help COMMAND_ERROR_IS_FATAL ANY)
+execute_process(COMMAND ${EMULATOR} ${BUILT}/chordfs --help OUTPUT_VARIABLE help COMMAND_ERROR_IS_FATAL ANY)
 string(REGEX REPLACE ".*\nOptions:\n" "" help "${help}")
 string(REGEX MATCHALL "\n  [a-z][a-z-]+ +[^\n]+" lines "${help}")
 foreach(line IN LISTS lines)

@@ -51,6 +51,8 @@ apt-get -c "$apt/apt.conf" -qq install --download-only --no-install-recommends "
 rm -rf "$sysroot"
 mkdir -p "$sysroot"/{usr/lib,dpkg/info}
 ln -s usr/lib "$sysroot/lib"
+# Clang names the C++ headers as lib/../include, which Ninja shortens without following the link. It would always rebuild.
+ln -s usr/include "$sysroot/include"
 for package in "$apt"/archives/*.deb; do
   # The files get the present time, so that Ninja rebuilds what older libraries went into. qemu-user would show the excluded
   # folders in place of the machine's. dpkg-query reads the folder dpkg to tell whose licence a library has.

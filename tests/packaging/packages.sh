@@ -25,6 +25,8 @@ for folder in bin lib/chordfs share/doc/chordfs/licenses; do
   diff -r "$work/archive/$folder" "$work/deb/usr/$folder" || fail "the archive and the .deb differ in $folder"
   diff -r "$work/archive/$folder" "$work/rpm/usr/$folder" || fail "the archive and the .rpm differ in $folder"
 done
+[ "$(uname -m)" != x86_64 ] || grep -qx MemoryDenyWriteExecute=yes "$work/deb/usr/lib/systemd/system/chordfs-node.service" ||
+  fail "the node's unit allows writable code"
 
 needed() { readelf -d "$1" | sed -n 's/.*(NEEDED).*\[\(.*\)\]/\1/p'; }
 from_system='^(ld-linux.*|lib(c|m|gcc_s|ssl|crypto|systemd)\.so\.[0-9]+)$'

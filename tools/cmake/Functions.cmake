@@ -47,7 +47,7 @@ endfunction()
 
 function(chordfs_test_entry name)
   cmake_parse_arguments(arg "" "PROGRAM;SHARDS;FILTER" "LABEL" ${ARGN})
-  set(command $<TARGET_FILE:${arg_PROGRAM}>)
+  set(command ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:${arg_PROGRAM}>)
   if(arg_FILTER)
     list(APPEND command --gtest_filter=${arg_FILTER})
   endif()

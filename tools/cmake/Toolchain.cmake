@@ -32,7 +32,7 @@ set(CMAKE_OPTIMIZE_DEPENDENCIES ON)
 
 # Clang needs a tenth less time with jemalloc and huge pages, and the programs need that library anyway.
 set(CMAKE_CXX_COMPILER_LAUNCHER env)
-find_library(CHORDFS_COMPILER_MALLOC libjemalloc.so.2)
+find_library(CHORDFS_COMPILER_MALLOC libjemalloc.so.2 HINTS /usr/lib/${CMAKE_HOST_SYSTEM_PROCESSOR}-linux-gnu NO_CMAKE_FIND_ROOT_PATH)
 if(CHORDFS_COMPILER_MALLOC)
   list(APPEND CMAKE_CXX_COMPILER_LAUNCHER LD_PRELOAD=${CHORDFS_COMPILER_MALLOC} MALLOC_CONF=thp:always)
 endif()
