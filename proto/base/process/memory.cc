@@ -1,6 +1,7 @@
 #include "proto/base/process/memory.h"
 
 #include <fmt/format.h>
+#include <sys/auxv.h>
 #include <sys/resource.h>
 
 // What jemalloc reads of a program that is linked with it, before main().
@@ -8,8 +9,8 @@
 // Blocks come and go by the megabyte. Memory for them is to be kept for the next ones and to lie in huge pages: else
 // the kernel maps and clears each page anew, which took longer than everything else that a mount does to read a file.
 extern "C" {
-extern const char* const malloc_conf;
-const char* const malloc_conf = "thp:always,oversize_threshold:0";
+extern const char* malloc_conf;
+const char* malloc_conf = "thp:always,oversize_threshold:0";
 // Absent under sanitizers.
 __attribute__((weak)) int mallctl(const char* name, void* old, size_t* old_size, void* value, size_t size);
 }
@@ -17,6 +18,13 @@ __attribute__((weak)) int mallctl(const char* name, void* old, size_t* old_size,
 namespace chordfs {
 
 namespace {
+/// With pages of 16 or 64 KiB, as arm64 may have, a huge page takes 32 or 512 MiB and would exceed any memory budget.
+void avoid_oversized_huge_pages() {
+  if (getauxval(AT_PAGESZ) > 4096) malloc_conf = "thp:never,oversize_threshold:0";
+}
+// A constructor would come too late: those of shared libraries run first, and allocate.
+[[gnu::used, gnu::section(".preinit_array")]] constexpr auto kBeforeFirstAllocation = &avoid_oversized_huge_pages;
+
 constexpr Duration kLookEvery = 10s;
 /// Of a look's time, the part in which an idle program runs at most.
 constexpr int kIdleOneIn = 50;
