@@ -1,7 +1,8 @@
 # tests/run.sh sources this file. It defines the quick tier and the shares of the deep tier; tests/README.md describes them.
 # shellcheck shell=bash disable=SC2154
 
-shares=(asan exhaustive sizes timed packages debian13 programs seeds lived_in faults asan_sim ring_seeds includes)
+shares=(asan exhaustive sizes timed packages debian13 programs seeds lived_in faults asan_sim ring_seeds includes
+  kubernetes gateways arm64 arm64_unit arm64_files)
 programs=(chordfs-node chordfs-mount chordfs)
 address_sanitizer=address,undefined,fuzzer-no-link
 needs_docker='^mount_docker$'
@@ -25,7 +26,7 @@ quick_tier() {
     renice -n 19 "$BASHPID" >/dev/null
     # The labels are excluded rather than selected, so that a test with a new label cannot go unnoticed.
     build_more build-tests build-test all &&
-      check unit-sim-lint build-test -LE '^(mount|exhaustive|tidy|includes|timed|packages|debian13)$'
+      check unit-sim-lint build-test -LE '^(mount|exhaustive|tidy|includes|timed|packages|debian13|kubernetes|gateways|arm64)$'
   ) >"$results/beside.log" 2>&1 &
   local beside=$!
   check mount build-test/tests/mount -j $((2 * jobs)) -E "$needs_docker" -LE '^deep$'
@@ -98,4 +99,33 @@ share_packages() {
 
 share_debian13() {
   check debian13 build-test -L '^debian13$'
+}
+
+share_kubernetes() {
+  phase install-kubernetes tests/kubernetes/install.sh && check kubernetes build-test -j 1 -L '^kubernetes$'
+}
+
+share_gateways() {
+  phase install-gateways packaging/install-build-deps.sh gateways && check gateways build-test -L '^gateways$'
+}
+
+share_arm64() {
+  make_releases arm64
+  check arm64 build-test -j 1 -L '^arm64$'
+}
+
+build_for_arm64() {  # build_for_arm64 NAME TARGET...
+  phase "$1-sysroot" packaging/arm64/sysroot.sh || return
+  CMAKE_TOOLCHAIN_FILE=$PWD/packaging/arm64/toolchain.cmake build "$1-build" build-arm64-test "" "${@:2}"
+}
+
+# Emulated code is some fifteen times slower, so the longest unit tests have a share of their own.
+file_tests='^(tree|tree_model|fs)_test$'
+
+share_arm64_unit() {
+  build_for_arm64 arm64-unit tests_unit && check arm64-unit build-arm64-test -L '^unit$' -E "$file_tests"
+}
+
+share_arm64_files() {
+  build_for_arm64 arm64-files {tree,tree_model,fs}_test && check arm64-files build-arm64-test -R "$file_tests"
 }

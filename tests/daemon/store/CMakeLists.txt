@@ -3,6 +3,10 @@ chordfs_test(store_test
     io_scheduler_test.cc real_disk_test.cc record_engine_test.cc reed_solomon_test.cc room_test.cc scan_test.cc sim_disk_test.cc sync_mark_test.cc
   DEPENDS chordfs_block_store chordfs_sim_disk
   LABEL unit tsan)
+# crash_test.cc starts its own program, which the kernel cannot do after a cross build.
+if(CMAKE_CROSSCOMPILING_EMULATOR)
+  target_compile_definitions(store_test PRIVATE CHORDFS_EMULATOR="${CMAKE_CROSSCOMPILING_EMULATOR}")
+endif()
 
 # These are no tests. Build one by its name; its first lines say what it measures.
 foreach(bench store_bench index_bench)

@@ -5,6 +5,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <filesystem>
 #include <random>
 
 #include "daemon/store/blocks/block_store.h"
@@ -95,7 +96,12 @@ std::vector<Report> run_and_kill(const std::filesystem::path& directory, int rec
     ::close(ends[0]);
     ::close(ends[1]);
     auto records = std::to_string(records_from), blocks = std::to_string(blocks_from);
+#ifdef CHORDFS_EMULATOR
+    ::execl(CHORDFS_EMULATOR, CHORDFS_EMULATOR, std::filesystem::read_symlink("/proc/self/exe").c_str(), "--victim",
+            directory.c_str(), records.c_str(), blocks.c_str(), nullptr);
+#else
     ::execl("/proc/self/exe", "store_test", "--victim", directory.c_str(), records.c_str(), blocks.c_str(), nullptr);
+#endif
     ::_exit(127);
   }
   ::close(ends[1]);

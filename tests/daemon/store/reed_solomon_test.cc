@@ -44,6 +44,21 @@ TEST(ReedSolomon, AnyKFragmentsOfEveryCodeGiveTheData) {
     for (std::uint8_t m = 1; m <= kParityFragmentsMax; ++m) expect_any_loss_is_survived({k, m});
 }
 
+// ISA-L's vector code differs by processor and number of outputs, and treats short inputs and tails apart.
+TEST(ReedSolomon, RangesOfEveryLengthAreReconstructed) {
+  const Layout layout{4, 4};
+  const auto fragments = *encode_block(layout, counting_block(layout.data * kFragmentBytesMin));
+  for (std::size_t lost = 1; lost <= layout.data; ++lost)
+    for (std::size_t length = 1; length <= 300; ++length) {
+      const auto range_of = [&](std::size_t slot) { return fragments[slot].bytes.slice(length, length); };
+      std::map<std::size_t, Bytes> known;
+      for (auto slot = lost; slot < layout.width(); ++slot) known[slot] = range_of(slot);
+      reconstruct_data(layout, known, 0, lost - 1);
+      for (std::size_t slot = 0; slot < lost; ++slot)
+        ASSERT_TRUE(known[slot] == range_of(slot)) << lost << " lost, " << length << " bytes";
+    }
+}
+
 TEST(ReedSolomon, FragmentsArePaddedWithZerosToWholePages) {
   const auto block = counting_block(12 * kFragmentBytesMin + 1);
   const auto fragments = *encode_block({12, 1}, block);

@@ -71,6 +71,20 @@ TEST(Crc32c, KnownVectors) {
   EXPECT_EQ(crc32c(""), 0U);
 }
 
+// ISA-L has code of its own for each processor, and in it for long, short and unaligned inputs.
+TEST(Crc32c, MatchesTheBitwiseDefinitionAtEveryLengthAndAlignment) {
+  std::string text(4200, '\0');
+  for (std::size_t i = 0; i < text.size(); ++i) text[i] = static_cast<char>(i * i >> 3);
+  for (std::size_t first = 0; first < 16; ++first) {
+    std::uint32_t crc = ~0U;
+    for (std::size_t end = first; end < text.size(); ++end) {
+      ASSERT_EQ(crc32c(std::string_view(text).substr(first, end - first)), ~crc) << first << " to " << end;
+      crc ^= static_cast<unsigned char>(text[end]);
+      for (int bit = 0; bit < 8; ++bit) crc = crc >> 1 ^ (crc & 1) * 0x82f63b78U;
+    }
+  }
+}
+
 TEST(Crc32c, SeedContinues) {
   EXPECT_EQ(crc32c("6789", crc32c("12345")), crc32c("123456789"));
 }
