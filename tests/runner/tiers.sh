@@ -120,12 +120,12 @@ build_for_arm64() {  # build_for_arm64 NAME TARGET...
 }
 
 # Emulated code is some fifteen times slower, so the longest unit tests have a share of their own.
-file_tests='^(tree|tree_model|fs)_test$'
+file_tests='^(tree|tree_model|fs|store)_test$'
 
 share_arm64_unit() {
   build_for_arm64 arm64-unit tests_unit && check arm64-unit build-arm64-test -L '^unit$' -E "$file_tests"
 }
 
 share_arm64_files() {
-  build_for_arm64 arm64-files {tree,tree_model,fs}_test && check arm64-files build-arm64-test -R "$file_tests"
+  build_for_arm64 arm64-files {tree,tree_model,fs,store}_test && check arm64-files build-arm64-test -R "$file_tests"
 }
