@@ -78,10 +78,12 @@ grep -oP '(?<=\s)/\S+(?= \()' "$stage/loaded" | grep -vF "$files/" | sort -u >"$
 while read -r library; do
   install -D "$sysroot$library" "$files$library"
   real=/$(realpath --relative-to="$sysroot/" "$sysroot$library")
-  package=$(dpkg-query --search "*${real#/usr}" | head -n 1)
+  echo "*${real#/usr}"
+done <"$stage/libraries" | xargs -d '\n' dpkg-query --search | sed '/^diversion /d; s/: .*//' | sort -u >"$stage/packages"
+while read -r package; do
   cp "$sysroot/usr/share/doc/${package%%:*}/copyright" "$licences/${package%%:*}.txt"
-  dpkg-query --show --showformat='${source:Package}=${source:Version}\n' "${package%%: *}"
-done <"$stage/libraries" | sort -u >"$licences/SOURCES-OF-IMAGE"
+  dpkg-query --show --showformat='${source:Package}=${source:Version}\n' "$package"
+done <"$stage/packages" | sort -u >"$licences/SOURCES-OF-IMAGE"
 # Debian's copyright files refer to these texts.
 for text in /usr/share/common-licenses/*; do
   if grep -rqF "$text" "$licences"; then cp "$text" "$licences/${text##*/}.txt"; fi

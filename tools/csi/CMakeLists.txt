@@ -23,9 +23,9 @@ foreach(name protocol/csi protocol/registration)
   list(APPEND generated ${to}.cc ${to}.h)
 endforeach()
 chordfs_protoc(protocol/state generated)
-# These calls are rare, and optimizing their stubs would take longer than compiling the driver.
 add_library(chordfs_csi_messages STATIC ${generated})
-target_compile_options(chordfs_csi_messages PRIVATE -O0 -w)
+# A test build does not wait for the stubs to be optimized.
+target_compile_options(chordfs_csi_messages PRIVATE $<$<BOOL:${CHORDFS_TESTS}>:-O0> -w)
 target_link_libraries(chordfs_csi_messages PUBLIC chordfs_options protobuf::libprotobuf
   ${CHORDFS_GRPC} ${CHORDFS_GPR} ${CHORDFS_ABSL_SYNCHRONIZATION})
 
