@@ -26,12 +26,14 @@ quick_tier() {
     renice -n 19 "$BASHPID" >/dev/null
     # The labels are excluded rather than selected, so that a test with a new label cannot go unnoticed.
     build_more build-tests build-test all &&
-      check unit-sim-lint build-test -LE '^(mount|exhaustive|tidy|includes|timed|packages|debian13|kubernetes|gateways|arm64)$'
+      check unit-sim-lint build-test -LE '^(mount|csi|exhaustive|tidy|includes|timed|packages|debian13|kubernetes|gateways|arm64)$'
   ) >"$results/beside.log" 2>&1 &
   local beside=$!
   check mount build-test/tests/mount -j $((2 * jobs)) -E "$needs_docker" -LE '^deep$'
   tail -n +1 -f --pid="$beside" "$results/beside.log"
-  wait "$beside"
+  wait "$beside" || return
+  # These tests have real rings, which would starve at the lowest priority.
+  check csi build-test -L '^csi$'
 }
 
 share_asan() {
