@@ -14,7 +14,7 @@ chordfs_test(budgets_test
   LABEL sim)
 
 chordfs_test(growth_test
-  SOURCES growth_test.cc large_ring_test.cc
+  SOURCES growth_test.cc large_ring_test.cc outage_test.cc
   DEPENDS chordfs_mount chordfs_scenarios
   LABEL sim
   FILTER -LargeRing*)

@@ -19,13 +19,13 @@ awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, A
   co_await inode->appending.wait_for_rest(core_.runtime());
   co_await compactor_.keep_pace(inode->ino, after != After::goes_on);
   const auto at_first = inode->failures.mark();
+  const auto since = core_.runtime().now();
   auto turn = co_await inode->committing.acquire();
   if (after == After::recall ? !inode->writing.unsent().owes() : inode->writing.unsent().empty())
     co_return Result<void>();
   // While this commit waited for its turn, the one before it got no answer, for as long as a call may take. Another
   // attempt would keep the program waiting for as long again.
   const auto* error = inode->failures.since(at_first);
-  const auto since = core_.runtime().now();
   if (error && error->code == Errc::unavailable)
     if (auto earlier = *error; !co_await keeps_waiting(inode->ino, since)) co_return earlier;
   auto begun = inode->failures.mark();
@@ -33,8 +33,8 @@ awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, A
   Result<void> done;
   // A write that replaces dirty bytes before they are sent must be committed in their place.
   do {
-    const Goal goal{inode->writing.seal_all(), inode->written.last(), after, core_.dirty.epoch(), unlock};
-    done = co_await commit_until_timeout(inode, goal, since, begun);
+    const Goal goal{inode->writing.seal_all(), inode->written.last(), after, core_.dirty.epoch(), unlock, since};
+    done = co_await commit_until_timeout(inode, goal, begun);
     REACHED_IF(done && inode->writing.unsent().was_superseded(), "flush is superseded by an overwrite");
   } while (done && inode->writing.unsent().was_superseded());
   if (done) inode->writing.end_flush();
@@ -42,11 +42,11 @@ awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, A
   co_return done;
 }
 
-awaitable<Result<void>> WriteBehind::commit_until_timeout(std::shared_ptr<InodeState> inode, Goal goal, Time since,
+awaitable<Result<void>> WriteBehind::commit_until_timeout(std::shared_ptr<InodeState> inode, Goal goal,
                                                           Failures::Mark& begun) {
   auto done = co_await commit_up_to(inode, goal);
   // An upload that began in the background has timed out before this call does.
-  while (done.code() == Errc::unavailable && co_await keeps_waiting(inode->ino, since)) {
+  while (done.code() == Errc::unavailable && co_await keeps_waiting(inode->ino, goal.since)) {
     if (const auto* last = inode->failures.since(begun); last && last->code == Errc::unavailable)
       begun = inode->failures.mark();
     co_await core_.runtime().sleep(kClientCallTimeout);
@@ -136,7 +136,7 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::commit_extents(std::shared
   REACHED_IF(is_logged && !may_be_loose(all), "overwrite is logged as several loose extents");
   if (!is_logged && !may_be_loose(all)) {
     if (goal.after == After::done && copy.pieces.empty()) pending = store_behind(inode, uploads_of(all));
-    if (!pending) CO_TRY_VOID(co_await stored(inode, uploads_of(all)));
+    if (!pending) CO_TRY_VOID(co_await stored(inode, uploads_of(all), goal.since));
   }
   auto commit = commit_in_extents(copy, pieces);
   // The copy's block must not count as unnamed, or closing the file would delete it. Only a stale commit is certain not

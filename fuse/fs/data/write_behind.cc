@@ -16,6 +16,8 @@ namespace chordfs::fs {
 namespace {
 constexpr Duration kLookEvery = 100ms;
 constexpr Duration kClosesWaitFor = 30s;
+/// A put that has timed out gets so long to succeed under another identifier.
+constexpr Duration kLastPutWithin = 4 * kClientDeadline;
 /// Behind a longer queue a block might not be stored within kPendingWaitMax.
 constexpr std::size_t kQueuedBeforePendingMax = 4 * kBlocksInFlight;
 }  // namespace
@@ -206,7 +208,6 @@ bool WriteBehind::full(const InodeState& inode) const {
 
 awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode) {
   auto least = core_.dirty.bytes();
-  auto stored = progress_;
   auto since = core_.runtime().now();
   while (full(inode)) {
     const auto now = core_.runtime().now();
@@ -216,9 +217,8 @@ awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode) {
                       fmt::format("{} bytes of cached writes cannot be stored in the ring", least)};
     hurry_.notify_all();
     co_await core_.dirty.changed().wait_for(core_.runtime(), std::min(until - now, kRoomWaitMax));
-    if (core_.dirty.bytes() >= least && progress_ == stored) continue;
+    if (core_.dirty.bytes() >= least && progress_at_ <= since) continue;
     least = std::min(least, core_.dirty.bytes());
-    stored = progress_;
     since = core_.runtime().now();
   }
   co_return Result<void>();
@@ -336,14 +336,14 @@ awaitable<void> WriteBehind::store_block(std::shared_ptr<InodeState> inode, std:
   auto done = co_await put(inode->ino, *upload);
   for (const auto since = core_.runtime().now(); done.code() == Errc::disk_full && co_await core_.trash.wait(since);) {
     REACHED("put waits for the trash");
-    ++progress_;
+    progress_at_ = core_.runtime().now();
     core_.dirty.changed().notify_all();
     done = co_await put(inode->ino, *upload);
   }
   disks_full_ = done.code() == Errc::disk_full;
   if (done) {
     upload->state = Upload::State::stored;
-    ++progress_;
+    progress_at_ = core_.runtime().now();
     co_return;
   }
   // Stale: the arc has deleted the block before any commit named it, as it does when the session has ended.
@@ -388,10 +388,17 @@ awaitable<void> WriteBehind::watch_pending(std::shared_ptr<InodeState> inode,
 }
 
 awaitable<Result<void>> WriteBehind::stored(std::shared_ptr<InodeState> inode,
-                                            std::vector<std::shared_ptr<Upload>> uploads) {
+                                            std::vector<std::shared_ptr<Upload>> uploads, Time since) {
+  auto& runtime = core_.runtime();
   for (const auto& upload : uploads) store(inode, upload);
   for (const auto& upload : uploads) {
-    while (upload->state == Upload::State::storing) co_await inode->stored.wait();
+    // Each upload ahead in the queue, and each identifier that one tries, may take a whole timeout of its own.
+    while (upload->state == Upload::State::storing) {
+      const auto until = std::max(since, progress_at_) + core_.client.timeout() + kLastPutWithin;
+      if (runtime.now() >= until && core_.client.has_outage())
+        co_return Error{Errc::unavailable, "no node has accepted a block within the timeout"};
+      co_await inode->stored.wait_for(runtime, std::clamp<Duration>(until - runtime.now(), kLookEvery, kLastPutWithin));
+    }
     if (upload->state == Upload::State::kept)
       co_return upload->error.value_or(Error{Errc::cancelled, "the mount is stopping"});
   }

@@ -118,7 +118,9 @@ class WriteBehind {
   void store(const std::shared_ptr<InodeState>& inode, const std::shared_ptr<Upload>& upload);
   awaitable<Result<void>> put(Ino ino, Upload& upload);
   awaitable<void> store_block(std::shared_ptr<InodeState> inode, std::shared_ptr<Upload> upload);
-  awaitable<Result<void>> stored(std::shared_ptr<InodeState> inode, std::vector<std::shared_ptr<Upload>> uploads);
+  /// Gives up once no block at all was stored for the mount's timeout, counted from `since` at the earliest.
+  awaitable<Result<void>> stored(std::shared_ptr<InodeState> inode, std::vector<std::shared_ptr<Upload>> uploads,
+                                 Time since);
   /// Begins to store the blocks, and returns null if the caller has to wait for them.
   std::shared_ptr<PendingBlocks> store_behind(const std::shared_ptr<InodeState>& inode,
                                               const std::vector<std::shared_ptr<Upload>>& uploads);
@@ -140,12 +142,12 @@ class WriteBehind {
     After after = After::goes_on;
     std::uint64_t epoch = 0;
     Unlock* unlock = nullptr;
+    Time since{};  ///< The caller has waited since then.
   };
   /// Returns false once the caller has waited for the mount's timeout.
   awaitable<bool> keeps_waiting(Ino ino, Time since);
   /// Repeats a commit that finds the ring unavailable, and moves `begun` past the failures that it has outlasted.
-  awaitable<Result<void>> commit_until_timeout(std::shared_ptr<InodeState> inode, Goal goal, Time since,
-                                               Failures::Mark& begun);
+  awaitable<Result<void>> commit_until_timeout(std::shared_ptr<InodeState> inode, Goal goal, Failures::Mark& begun);
   awaitable<Result<void>> commit_up_to(std::shared_ptr<InodeState> inode, Goal goal);
   /// `packs`: if the file has many loose extents, they are packed into a block.
   awaitable<Result<Progress>> commit_extents(std::shared_ptr<InodeState> inode, Pieces pieces, bool packs, Goal goal);
@@ -157,12 +159,12 @@ class WriteBehind {
   Compactor compactor_{core_};
   std::function<void(std::shared_ptr<InodeState>)> on_contended_;
   Semaphore places_{kBlocksInFlight};
-  std::uint64_t progress_ = 0;  ///< Counts blocks that were stored, or for which the trash is making room.
-  bool disks_full_ = false;     ///< The last block was refused for that.
-  Time closes_wait_until_{};    ///< Pending blocks have failed lately.
-  std::size_t under_way_ = 0;   ///< Blocks on their way or waiting for a place.
-  Signal unsent_;               ///< There is something to watch over.
-  Signal hurry_;                ///< A writer waits for room.
+  Time progress_at_ = Time::min();  ///< A block was stored then, or the trash was making room for one.
+  bool disks_full_ = false;         ///< The last block was refused for that.
+  Time closes_wait_until_{};        ///< Pending blocks have failed lately.
+  std::size_t under_way_ = 0;       ///< Blocks on their way or waiting for a place.
+  Signal unsent_;                   ///< There is something to watch over.
+  Signal hurry_;                    ///< A writer waits for room.
 };
 
 }  // namespace chordfs::fs
