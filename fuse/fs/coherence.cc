@@ -309,6 +309,8 @@ void Coherence::closed(const std::shared_ptr<InodeState>& inode) {
   uncover(*inode);
   inode->writer.stop_keeping();
   end_writing(*inode);
+  // Other mounts wait for the file, and the leader would not recall it before the hold time is over.
+  if (watched_.contains(inode->ino) && !stopping_) say_what_ended();
 }
 
 /// The arc is told later, with many files at once. Until then it asks this mount when another one wants the file, and

@@ -154,6 +154,23 @@ TEST_F(SharingBudgets, WritersOfRangesTakeTurnsWithoutStalls) {
   expect_fair(cost);
 }
 
+TEST_F(SharingBudgets, AWriterThatClosesEndsItsTurn) {
+  mount(8);
+  const auto until = ring.world().now() + 1s;
+  for (std::size_t i = 0; i < mounts.size(); ++i)
+    begin(mounts[i], [&, i](FileSystem& files) -> awaitable<Result<void>> {
+      for (Program program{files, handles[i]}; ring.world().now() < until;) {
+        CO_TRY_VOID(co_await append_line(program));
+        co_await files.client().runtime().sleep(30us);
+      }
+      CO_TRY_VOID(co_await files.close(handles[i], 0));
+      co_await files.release(handles[i]);
+      co_return Result<void>();
+    });
+  for (auto& one : mounts) one.wait();
+  EXPECT_LT((ring.world().now() - until) / 1ms, kWriterHoldMax / 1ms);
+}
+
 TEST_F(SharingBudgets, WritersThatPauseCostOneEntryEach) {
   mount(2);
   EXPECT_LE(cost_of(10s, 20ms, append_line).entries, 1.1);
