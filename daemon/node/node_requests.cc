@@ -10,6 +10,7 @@
 #include "proto/base/tunable.h"
 #include "proto/state/defects.h"
 #include "proto/wire/limits.h"
+#include "proto/wire/mirrors.h"
 #include "proto/wire/replica_role.h"
 #include "proto/wire/request_words.h"
 #include "proto/wire/times.h"
@@ -151,6 +152,7 @@ awaitable<Reply> Node::handle(Request request, Sender sender) {
   while (trees_ && trees_->cut_gate().holds_answers() && tells_of_files(kind) && !planted(Defect::answers_not_held))
     co_await trees_->cut_gate().wait();
   if (result && settings_ && settings_->known().quotas()) result->header.set_quotas(true);
+  if (result && settings_ && !settings_->known().mirrors().empty()) result->header.set_mirrors(true);
   runtime_.counts().answers(wire::name_of(kind)).add(runtime_.now() - answer.begun());
   if (result && !result->header.has_arc_view()) co_return std::move(*result);
   auto reply = result ? std::move(*result) : error_reply(result.error());
@@ -356,6 +358,8 @@ awaitable<Result<Reply>> Node::operation(wire::ArcOperation request, Sender send
   // Whoever is no node cannot say that somebody else did it.
   if (wanted.has_keys() && (sender.role != Role::node || wanted.keys().by().empty()))
     wanted.mutable_keys()->set_by(sender.name);
+  if (wanted.change_snapshots().has_holder() && sender.role < Role::admin)
+    wanted.mutable_change_snapshots()->mutable_holder()->set_key(sender.key.bytes());
   if (wanted.has_open_session()) {
     if (!sender.key.empty()) wanted.mutable_open_session()->set_key(sender.key.bytes());
     // For people. Mounts of earlier versions may send a longer one, and must go on working.
@@ -401,6 +405,7 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   status.set_snapshots(settings_->snapshots().count());
   status.set_schedule_overdue_seconds(
       static_cast<std::uint64_t>(overdue_by(settings_->snapshots(), clock_.now()).count()));
+  *status.mutable_mirror_lag() = worst_lag(settings_->known(), clock_.now());
   add_work(*status.mutable_work());
   if (request.blocks() && !transport_.is_offline())
     for (auto& row : *status.mutable_arcs()) {

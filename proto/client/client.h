@@ -229,6 +229,8 @@ class Client {
   virtual std::uint64_t lease_stamp(ArcNumber arc) = 0;
   /// Returns false until a node has reported that some directory has a quota.
   virtual bool has_quotas() const = 0;
+  /// Returns false until a node has reported that some directory may be read-only.
+  virtual bool has_mirrors() const { return false; }
 
   /// The block is durable on a quorum of its holders when it returns. `block`: from new_block(). A caller that has the
   /// CRC-32C of the contents saves a pass over them.

@@ -50,6 +50,7 @@ class RingClient : public Client {
   const ArcMap& arcs() const override { return router_.arcs(); }
   bool relaxed() const override { return router_.relaxed(); }
   bool has_quotas() const override { return router_.has_quotas(); }
+  bool has_mirrors() const override { return router_.has_mirrors(); }
   awaitable<Time> give_up_at(ArcNumber arc, Time since) override { return router_.give_up_at(arc, since); }
   bool has_outage() const override { return router_.has_outage(); }
   awaitable<Result<Location>> locate(Id id) override { return router_.locate(id); }

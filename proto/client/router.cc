@@ -142,6 +142,7 @@ awaitable<Result<Reply>> Router::call(Endpoint to, Request request, Duration tim
   ++counters_.calls;
   auto reply = co_await transport_.call(std::move(to), std::move(request), timeout);
   quotas_ = quotas_ || (reply && reply->header.quotas());
+  mirrors_ = mirrors_ || (reply && reply->header.mirrors());
   if (reply) hooks_.replied(reply->header);
   co_return reply;
 }

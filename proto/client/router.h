@@ -58,6 +58,7 @@ class Router {
   const ArcMap& arcs() const { return arcs_; }
   bool relaxed() const { return relaxed_; }
   bool has_quotas() const { return quotas_; }
+  bool has_mirrors() const { return mirrors_; }
   const Counters& counters() const { return counters_; }
   std::vector<Endpoint> peers() const { return {via_.begin(), via_.end()}; }
   /// Returns the node that answered for the arc last, if that is cached.
@@ -112,7 +113,7 @@ class Router {
   Uuid ring_;
   ArcMap arcs_;
   bool relaxed_ = false;
-  bool quotas_ = false;
+  bool quotas_ = false, mirrors_ = false;
   std::map<ArcNumber, Endpoint> cache_;
   std::map<Endpoint, Time> silent_until_;
   Time probes_paid_at_ = Time::min();  ///< The token bucket of watch_majority() is full again then.

@@ -118,13 +118,15 @@ awaitable<Result<std::optional<wire::Snapshot>>> find_snapshot(Client& client, s
   co_return answer.snapshots().empty() ? std::nullopt : std::optional(answer.snapshots(0));
 }
 
-awaitable<Result<wire::Snapshot>> take_snapshot(RingClient& client, std::uint64_t dir, std::string name) {
+awaitable<Result<wire::Snapshot>> take_snapshot(RingClient& client, std::uint64_t dir, std::string name,
+                                                SnapshotHolder holder) {
   auto& runtime = client.runtime();
   const auto id = runtime.random() | 1U;
   wire::ChangeSnapshots change;
   change.mutable_add()->set_id(id);
   change.mutable_add()->set_dir(dir);
   change.mutable_add()->set_name(name);
+  if (holder) *change.mutable_holder() = *std::move(holder);
   CO_TRY_VOID(co_await change_snapshots(client, std::move(change)));
   for (const auto until = runtime.now() + 2 * kSnapshotWithin; runtime.now() < until;) {
     CO_TRY(auto found, co_await find_snapshot(client, dir, name));
@@ -135,9 +137,10 @@ awaitable<Result<wire::Snapshot>> take_snapshot(RingClient& client, std::uint64_
   co_return Error{Errc::busy, "no snapshot was taken, because some arcs did not respond in time: see chordfs status"};
 }
 
-awaitable<Result<void>> remove_snapshot(RingClient& client, wire::Snapshot snapshot) {
+awaitable<Result<void>> remove_snapshot(RingClient& client, wire::Snapshot snapshot, SnapshotHolder holder) {
   wire::ChangeSnapshots change;
   *change.mutable_remove() = std::move(snapshot);
+  if (holder) *change.mutable_holder() = *std::move(holder);
   CO_TRY_VOID(co_await change_snapshots(client, std::move(change)));
   co_return Result<void>();
 }

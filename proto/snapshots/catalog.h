@@ -23,9 +23,11 @@ awaitable<Result<std::vector<wire::Schedule>>> list_schedules(Client& client, st
 /// It may not be taken yet.
 awaitable<Result<std::optional<wire::Snapshot>>> find_snapshot(Client& client, std::uint64_t dir, std::string name);
 
+using SnapshotHolder = std::optional<wire::ChangeSnapshots::Holder>;
 /// Returns once it is taken. busy: it was given up.
-awaitable<Result<wire::Snapshot>> take_snapshot(RingClient& client, std::uint64_t dir, std::string name);
-awaitable<Result<void>> remove_snapshot(RingClient& client, wire::Snapshot snapshot);
+awaitable<Result<wire::Snapshot>> take_snapshot(RingClient& client, std::uint64_t dir, std::string name,
+                                                SnapshotHolder holder = {});
+awaitable<Result<void>> remove_snapshot(RingClient& client, wire::Snapshot snapshot, SnapshotHolder holder = {});
 /// Returns once the directory has a snapshot, or can be removed.
 awaitable<Result<void>> wait_until_unmarked(Client& client, std::uint64_t dir);
 /// An interval of 0 ends the directory's schedule.

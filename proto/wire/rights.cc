@@ -80,6 +80,8 @@ Role needed(const wire::Operation& operation) {
       return needed(operation.keys());
     case wire::Operation::kChangeSnapshots: {
       const auto& change = operation.change_snapshots();
+      // The catalog checks whether it is a mirror key.
+      if (change.has_holder() && (change.has_add() || change.has_remove())) return Role::ro;
       return change.has_begin() || change.has_finish() || change.has_unmarked() ? Role::node : Role::admin;
     }
     case wire::Operation::kPutSettings:
@@ -139,12 +141,12 @@ Role needed(const wire::Query& query) {
       return Role::ro;
     case wire::Query::kFindGarbage:
       return query.find_garbage().only_named() && !query.find_garbage().proposed() ? Role::ro : Role::node;
+    case wire::Query::kListSessions:
     case wire::Query::kListMembers:
     case wire::Query::kListKeyEvents:
       return Role::admin;
     case wire::Query::kListTransactions:
     case wire::Query::kTransactionState:
-    case wire::Query::kListSessions:
     case wire::Query::kFindPartitions:
     case wire::Query::kFillSplit:
     case wire::Query::kListRevoked:

@@ -6,6 +6,7 @@
 
 #include "proto/wire/layout.h"
 #include "proto/wire/limits.h"
+#include "proto/wire/mirrors.h"
 #include "proto/wire/posix/names.h"
 
 namespace chordfs {
@@ -30,6 +31,9 @@ Result<void> check_settings(const wire::RingSettings& settings) {
     return Error{
         Errc::invalid,
         fmt::format("a ring can have at most {} snapshots: remove some with chordfs snapshot rm", kListedSnapshotsMax)};
+  if (settings.mirrors_size() > kMirrorsMax)
+    return Error{Errc::invalid,
+                 fmt::format("a ring can have at most {} mirrors: mirror a directory further up", kMirrorsMax)};
   for (const auto& snapshot : settings.snapshots()) TRY_VOID(check_snapshot(snapshot));
   for (const auto& schedule : settings.schedules()) TRY_VOID(check_schedule(schedule));
   return {};

@@ -196,6 +196,7 @@ awaitable<Result<Reply>> KeyService::enrol(wire::EnrolRequest request) {
   Reply reply;
   reply.header.mutable_enrol()->set_certificate(to_der(certificate));
   reply.header.mutable_enrol()->set_ring_certificate(to_der(key->ring));
+  reply.header.mutable_enrol()->set_mirror_of(answer.member().mirror_of());
   if (role == Role::node) reply.header.mutable_enrol()->set_ring_key(to_der(key->ring_key));
   spdlog::info("{} joined ring {} with role {}", printable(answer.member().name()), ring_.brief(), name_of(role));
   co_return reply;

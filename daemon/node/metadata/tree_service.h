@@ -59,7 +59,9 @@ class TreeService {
   awaitable<Result<Reply>> assert_opens(wire::AssertOpens request, Duration within);
   /// Whether the sender may speak for the sessions that the request names.
   awaitable<Result<void>> check_owner(const Sender& sender, const wire::Request& request) {
-    return owners_.check(sender, sessions_of(request));
+    // An administrator may evict any session.
+    const bool evicts = sender.role >= Role::admin && request.operation().operation().has_close_session();
+    return owners_.check(sender, evicts ? std::vector<std::uint64_t>() : sessions_of(request));
   }
   awaitable<Result<Reply>> renew_leases(wire::RenewLeases request) { return leases_.renew(std::move(request)); }
 

@@ -113,6 +113,7 @@ wire::Answer invite(MutableRecords& records, std::int64_t now, const std::string
   kept.set_uses(asked.uses());
   kept.set_ends(now + asked.seconds() * kSecond);
   kept.set_invited_by(by);
+  if (supports(level_of(records), feature::kMirrors)) kept.set_mirror_of(asked.mirror_of());
   records.put(invite_key(asked.hash()), serialize(kept));
   note_event(records, now, by,
              fmt::format("made a token for {} of role {}, good for {} min", asked.uses(), name_of(role),
@@ -144,6 +145,7 @@ wire::Answer enrol(MutableRecords& records, std::int64_t now, const wire::Enrolm
   member.set_name(asked.name());
   member.set_role(invite->role());
   member.set_invited_by(invite->invited_by());
+  member.set_mirror_of(invite->mirror_of());
   auto answer =
       add(records, now, std::move(member),
           fmt::format("joined with role {}, invited by {}", name_of(role_of(invite->role())), invite->invited_by()));

@@ -10,9 +10,11 @@
 
 #include "proto/base/reached.h"
 #include "proto/tree/admin/catalog_records.h"
+#include "proto/tree/admin/holds.h"
 #include "proto/tree/admin/ring_settings.h"
 #include "proto/tree/records/keys.h"
 #include "proto/tree/records/outcome.h"
+#include "proto/wire/mirrors.h"
 #include "proto/wire/settings.h"
 
 namespace chordfs::tree {
@@ -50,10 +52,12 @@ class Editor {
     const auto dir = change.add().dir() | change.remove().dir() | change.schedule().dir();
     if (dir == 0 || dir == kAnyDirectory) return {Errc::invalid, "malformed request: it names no directory"};
     if (change.edits() != catalog_.edits(dir)) return {Errc::stale, "the snapshots were changed concurrently"};
+    const auto* hold = find_hold(settings_, change.remove().id());
+    const bool is_only_released = change.has_holder() && (hold == nullptr || hold->owner() == 0);
+    if (change.has_holder()) TRY_VOID(change_hold(records_, change, now_, settings_));
     if (change.has_add()) TRY_VOID(add(change.add()));
     if (change.has_schedule()) TRY_VOID(set_schedule(change.schedule()));
-    if (const auto found = catalog_.find(dir, change.remove().name()); found && found->id() == change.remove().id())
-      catalog_.erase(*found);
+    if (change.has_remove() && !is_only_released) TRY_VOID(remove(change.remove()));
     catalog_.count_edit(dir);
     return {};
   }
@@ -119,6 +123,20 @@ class Editor {
     return {};
   }
 
+  Result<void> remove(const wire::Snapshot& asked) {
+    const auto found = catalog_.find(asked.dir(), asked.name());
+    if (!found || found->id() != asked.id()) return {};
+    if (is_held(settings_, *found))
+      return {Errc::not_permitted, "a mirror needs this snapshot for its next round: see chordfs mirror status"};
+    catalog_.erase(*found);
+    return {};
+  }
+
+  /// A pending snapshot that is given up takes its hold along.
+  void drop_hold(const wire::Snapshot& snapshot) {
+    erase_where(*settings_.mutable_holds(), [&](const auto& hold) { return hold.snapshot().id() == snapshot.id(); });
+  }
+
   void put_schedule(const wire::Schedule& schedule) {
     catalog_.put_schedule(schedule);
     has_changed_schedules_ = true;
@@ -153,7 +171,10 @@ class Editor {
       if (!is_new && snapshot.at() > now_ - kWithin && snapshot.at() < now_ + kWithin) continue;
       catalog_.erase(snapshot);
       snapshot.set_at(now_);
-      if (is_new) catalog_.insert(snapshot);
+      if (is_new)
+        catalog_.insert(snapshot);
+      else
+        drop_hold(snapshot);
       // A schedule tries again at once.
       if (auto schedule = catalog_.schedule(snapshot.dir()); schedule && !is_new && snapshot.scheduled()) {
         schedule->clear_last();
@@ -206,7 +227,10 @@ class Editor {
       catalog_.erase(snapshot);
       snapshot.set_cut(step.cut());
       snapshot.set_at(step.at());
-      if (!is_gone) catalog_.insert(snapshot);
+      if (!is_gone)
+        catalog_.insert(snapshot);
+      else
+        drop_hold(snapshot);
       auto schedule = catalog_.schedule(snapshot.dir());
       if (!schedule || (!is_gone && !snapshot.scheduled())) continue;
       schedule->clear_owed_since();
@@ -278,7 +302,11 @@ wire::SnapshotAnswer query_catalog(const Records& records, const wire::SnapshotQ
   wire::SnapshotAnswer answer;
   answer.set_settings(settings.number());
   answer.set_removals(settings.totals().removals());
-  if (query.has_list()) catalog.list(query.list(), answer);
+  const auto* mirror = query.list().name() == kLatestName ? find_mirror(settings, query.list().dir()) : nullptr;
+  if (mirror != nullptr && has_commit(*mirror))
+    *answer.add_snapshots() = mirror->base();
+  else if (query.has_list())
+    catalog.list(query.list(), answer);
   if (query.has_schedules())
     for (auto& schedule : catalog.schedules(query.schedules().dir())) *answer.add_schedules() = std::move(schedule);
   if (const auto dir = query.directory().dir(); dir != 0) {

@@ -71,6 +71,7 @@ Outcome StepRunner::create_inode(const wire::CreateInode& step) {
   if (attr->type() == wire::FILE_SYMLINK) attr->set_size(inode.target().size());
   if (attr->nlink() == 0) state_.add_orphan(ino);
   if (supports(state_.level(), feature::kAccounting)) clear_books(inode);
+  if (supports(state_.level(), feature::kMirrors)) attr->clear_read_only();
   if (state_.keeps_books()) inode.set_born_after(state_.last_cut());
   if (supports(state_.level(), feature::kRemovalOrigin)) attr->set_born(state_.next_moment());
   if (supports(state_.level(), feature::kUnnamedFiles)) inode.set_linkable(given.linkable() && attr->nlink() == 0);

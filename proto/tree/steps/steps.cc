@@ -283,7 +283,13 @@ Outcome StepRunner::set_quota(const wire::SetQuota& step) {
   if (step.limit().bytes() < 0 || step.limit().files() < 0) return refusal(Errc::invalid, "a quota cannot be negative");
   TRY_VOID(check_directory(step.dir()));
   TRY_VOID(check_writer(step.dir()));
-  put_quota(state_, *state_.bare_inode(step.dir()), step.limit());
+  auto& directory = *state_.bare_inode(step.dir());
+  if (step.has_read_only() && supports(state_.level(), feature::kMirrors)) {
+    directory.mutable_attr()->set_read_only(step.read_only());
+    state_.changed(directory);
+  } else {
+    put_quota(state_, directory, step.limit());
+  }
   return {};
 }
 

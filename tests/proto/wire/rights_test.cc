@@ -118,7 +118,7 @@ const std::map<std::string, Role> kTable = {
     {"query/list_transactions", Role::node},
     {"query/transaction_state", Role::node},
     {"query/list_outbox", Role::ro},  // A mount looks which removed files its kernel still refers to.
-    {"query/list_sessions", Role::node},
+    {"query/list_sessions", Role::admin},
     {"query/session_state", Role::ro},
     {"query/list_revocations", Role::ro},
     {"query/arc_usage", Role::ro},

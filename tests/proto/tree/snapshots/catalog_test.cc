@@ -4,6 +4,8 @@
 #include "proto/tree/admin/ring_settings.h"
 #include "proto/tree/admin/snapshot_catalog.h"
 #include "proto/tree/records/keys.h"
+#include "proto/tree/records/state.h"
+#include "proto/wire/mirrors.h"
 #include "proto/wire/settings.h"
 
 namespace chordfs::tree {
@@ -85,6 +87,59 @@ TEST_F(Catalog, IgnoresALateDuplicateOfARemovedSnapshot) {
   EXPECT_EQ(edit(10, removal), Errc::ok);
   EXPECT_EQ(apply(addition(1, 10, "a")), Errc::stale);
   EXPECT_THAT(list(10), testing::IsEmpty());
+}
+
+class Holds : public Catalog {
+ protected:
+  void SetUp() override {
+    wire::Member member;
+    member.set_mirror_of(10);
+    records.put(member_key(key), serialize(member));
+  }
+  wire::ChangeSnapshots by_mirror(wire::ChangeSnapshots change, const std::string& secret = "secret") const {
+    change.mutable_holder()->set_key(key);
+    change.mutable_holder()->set_secret(secret);
+    change.mutable_holder()->set_late_after_seconds(600);
+    return change;
+  }
+  wire::ChangeSnapshots removal_of_first() const {
+    wire::ChangeSnapshots change;
+    *change.mutable_remove() = list(10).at(0);
+    return change;
+  }
+  const std::string key = std::string(16, 'k');
+};
+
+TEST_F(Holds, KeepASnapshotUntilItsOwnerReleasesIt) {
+  EXPECT_EQ(edit(10, by_mirror(addition(1, 10, "a"))), Errc::ok);
+  take();
+  EXPECT_EQ(worst_lag(settings(), now + 600 * kSecond).hold_late_seconds(), 0);
+  EXPECT_EQ(worst_lag(settings(), now + kHour).hold_late_seconds(), 3000);
+  EXPECT_EQ(edit(10, removal_of_first()), Errc::not_permitted);
+  EXPECT_EQ(edit(10, by_mirror(removal_of_first(), "other")), Errc::not_permitted);
+  EXPECT_EQ(edit(10, by_mirror(removal_of_first())), Errc::ok);
+  EXPECT_THAT(list(10), testing::IsEmpty());
+  EXPECT_EQ(settings().holds_size(), 0);
+}
+
+TEST_F(Holds, GiveAMirrorKeyNoPowerOverOtherSnapshots) {
+  EXPECT_EQ(add(1, 10, "a"), Errc::ok);
+  take();
+  EXPECT_EQ(edit(11, by_mirror(addition(2, 11, "b"))), Errc::not_permitted);
+  EXPECT_EQ(edit(10, by_mirror(addition(1, 10, "a"))), Errc::exists);
+  EXPECT_EQ(edit(10, by_mirror(removal_of_first())), Errc::ok);
+  EXPECT_EQ(list(10).size(), 1);
+  for (int i = 0; i <= kHoldsPerDirectoryMax; ++i)
+    EXPECT_EQ(edit(10, by_mirror(addition(100 + i, 10, std::to_string(i)))),
+              i < kHoldsPerDirectoryMax ? Errc::ok : Errc::invalid);
+}
+
+TEST_F(Holds, EndWithASnapshotThatIsGivenUp) {
+  EXPECT_EQ(edit(10, by_mirror(addition(1, 10, "a"))), Errc::ok);
+  wire::ChangeSnapshots attempt;
+  attempt.mutable_begin()->set_cut_step(1);
+  for (int hour = 0; hour < 2; ++hour, now += kHour) EXPECT_EQ(apply(attempt), Errc::ok);
+  EXPECT_EQ(settings().holds_size(), 0);
 }
 
 TEST_F(Catalog, DropsOnlyTheOldestOfASchedule) {
