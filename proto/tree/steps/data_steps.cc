@@ -222,6 +222,8 @@ Outcome StepRunner::set_attr(const wire::SetAttr& step) {
   if ((step.has_atime() || step.atime_now()) && admit_attribute(inode, kAtimeSet))
     attr->set_atime(step.atime_now() ? state_.now() : step.atime());
   if (step.has_mtime() || step.mtime_now()) attr->set_mtime(step.mtime_now() ? state_.now() : step.mtime());
+  if (step.has_mtime() && inode.partitioned() && supports(state_.level(), feature::kSetMtimeStays))
+    inode.set_mtime_set_at(std::max({state_.now(), attr->ctime(), inode.mtime_set_at()}));
   state_.changed(inode, state_.now());
   if (step.has_size()) wrote(inode, step.goes_on() || inode.attr().writer() != 0);
   return {};

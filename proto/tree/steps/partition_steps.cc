@@ -166,7 +166,8 @@ Outcome StepRunner::note_partition(const wire::NotePartition& step) {
   if (known && known->version >= step.version()) return {};
   auto* attr = inode.mutable_attr();
   attr->set_nlink(with_more(attr->nlink(), step.links()) - static_cast<std::uint32_t>(known ? known->links : 0));
-  attr->set_mtime(std::max(attr->mtime(), step.changed()));
+  if (step.changed() > inode.mtime_set_at() || !supports(state_.level(), feature::kSetMtimeStays))
+    attr->set_mtime(std::max(attr->mtime(), step.changed()));
   attr->set_ctime(std::max(attr->ctime(), step.changed()));
   state_.changed(inode);
   put_noted_partition(state_.records(), step.dir(), {step.from(), step.links(), step.version()});

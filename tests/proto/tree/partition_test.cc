@@ -255,6 +255,27 @@ TEST_F(Partitions, TheInodeHearsOfLinksAndTimes) {
   EXPECT_EQ(world.broken(), "");
 }
 
+TEST_F(Partitions, ALateNoteLeavesATimeThatWasSet) {
+  ASSERT_EQ(error_of(partition()), Errc::ok);
+  for (auto [from, at] :
+       {std::pair<std::uint64_t, std::uint64_t>{0, kHalf}, {0, kHalf / 2}, {kHalf, kHalf + kHalf / 2}})
+    ASSERT_EQ(error_of(split(from, at)), Errc::ok);
+  std::string remote = "x";
+  while (arc_of_name(remote) == 1) remote += 'x';
+  world.now = 5000;
+  ASSERT_EQ(error_of(add(remote)), Errc::ok);
+  wire::Step utimes;
+  utimes.mutable_set_attr()->set_ino(dir);
+  utimes.mutable_set_attr()->set_mtime(42);
+  ASSERT_EQ(error_of(world.execute(1, {utimes})), Errc::ok);
+  tell();
+  EXPECT_EQ(world.attr(dir).mtime(), 42);
+  world.now = 6000;
+  ASSERT_EQ(error_of(drop(remote)), Errc::ok);
+  tell();
+  EXPECT_EQ(world.attr(dir).mtime(), 6000);
+}
+
 TEST_F(Partitions, AnEmptyOneIsRemovedFromAllArcsAtOnce) {
   name_it();
   ASSERT_EQ(error_of(partition()), Errc::ok);
