@@ -196,14 +196,21 @@ awaitable<Result<Bytes>> Files::read(Handle handle, std::uint64_t offset, std::s
   }
 }
 
+/// The walk begins at the directory, because a question about the file would recall another mount's write delegation.
+awaitable<Result<void>> Files::check_writable(const InodeState& inode) {
+  return core_.ancestors.check_writable(inode.attr.nlink() > 0 ? inode.attr.parent() : 0);
+}
+
 awaitable<Result<Quotas::Charge>> Files::charge(std::shared_ptr<InodeState> inode, std::optional<std::uint64_t> offset,
                                                 std::uint64_t bytes, CallNumber call) {
   if (inode->read_only) co_return Error{Errc::read_only, "a snapshot cannot be changed"};
-  if (!core_.client.has_quotas() || core_.outcomes.has(call)) co_return Quotas::Charge();
+  if ((!core_.client.has_quotas() && !core_.ancestors.may_be_read_only()) || core_.outcomes.has(call))
+    co_return Quotas::Charge();
   // An earlier worker has charged and taken these bytes, so a refusal would be wrong.
   if (const auto& taken = inode->written.all();
       call != 0 && core_.memos.generation() > 0 && !taken.empty() && taken.back().head().call() == call)
     co_return Quotas::Charge();
+  CO_TRY_VOID(co_await check_writable(*inode));
   co_return co_await quotas_.charge_bytes(std::move(inode), offset, bytes);
 }
 
@@ -256,6 +263,7 @@ Result<void> Files::take_error(Handle handle) {
 awaitable<Result<void>> Files::allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how,
                                         CallNumber call) {
   CO_TRY(auto file, co_await usable(handle));
+  CO_TRY_VOID(co_await check_writable(*file->inode));
   co_return co_await holes_.allocate(file->inode, offset, length, how, call);
 }
 
@@ -269,6 +277,7 @@ awaitable<Result<std::uint64_t>> Files::copy(Handle from, std::uint64_t from_off
                                              std::uint64_t length) {
   CO_TRY(auto source, co_await usable(from));
   CO_TRY(auto target, co_await usable(to));
+  CO_TRY_VOID(co_await check_writable(*target->inode));
   CO_TRY_VOID(target->take_error());
   CO_TRY_VOID(co_await coherence_.refresh(source->inode));
   CO_TRY_VOID(target->usable());

@@ -62,6 +62,7 @@ class Files {
   awaitable<Result<std::shared_ptr<OpenFile>>> usable(Handle handle);
 
  private:
+  awaitable<Result<void>> check_writable(const InodeState& inode);
   Result<std::shared_ptr<OpenFile>> find(Handle handle) const;
   /// Before a write. `offset`: nothing if it appends.
   awaitable<Result<Quotas::Charge>> charge(std::shared_ptr<InodeState> inode, std::optional<std::uint64_t> offset,

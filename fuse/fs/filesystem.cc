@@ -1,5 +1,7 @@
 #include "fuse/fs/filesystem.h"
 
+#include <array>
+
 #include "fuse/fs/data/attributes.h"
 #include "fuse/fs/data/copying.h"
 #include "fuse/fs/data/directory_read_ahead.h"
@@ -30,6 +32,17 @@ class FileSystem::Impl {
     }
   }
 
+  /// Runs the change unless one of the inodes is in a mirror. A ring without mirrors pays for no further coroutine.
+  template <class T>
+  awaitable<Result<T>> if_writable(std::array<Ino, 2> inodes, awaitable<Result<T>> change) {
+    return core.ancestors.may_be_read_only() ? check_and_run(inodes, std::move(change)) : std::move(change);
+  }
+  template <class T>
+  awaitable<Result<T>> check_and_run(std::array<Ino, 2> inodes, awaitable<Result<T>> change) {
+    for (const auto ino : inodes) CO_TRY_VOID(co_await core.ancestors.check_writable(ino));
+    co_return co_await std::move(change);
+  }
+
   Result<void> final_flush;
   fs::Memos no_memos;
   fs::Core core;
@@ -39,7 +52,7 @@ class FileSystem::Impl {
   fs::Coherence coherence{core, writes, locks, quotas};
   fs::Reader reader{core};
   fs::DirectoryReadAhead read_ahead{core, reader};
-  fs::Attributes attributes{core, writes, quotas, read_ahead};
+  fs::Attributes attributes{core, writes, read_ahead};
   fs::Namespace names{core, writes, attributes, quotas};
   fs::Holes holes{core, writes, attributes, quotas};
   fs::Copying copying{core, writes, quotas};
@@ -59,6 +72,12 @@ Client& FileSystem::client() {
 
 void FileSystem::own_directories() {
   impl_->core.delegations.enable();
+}
+
+void FileSystem::work_for_mirror() {
+  impl_->core.ancestors.ignore_limits();
+  impl_->core.session.make_final();
+  impl_->names.bypass_trash();
 }
 
 awaitable<Result<void>> FileSystem::start(std::string name) {
@@ -114,32 +133,37 @@ awaitable<Result<wire::Attr>> FileSystem::lookup(Ino dir, std::string name) {
 awaitable<Result<wire::Attr>> FileSystem::make(Ino dir, std::string name, NewObject object, Caller caller,
                                                CallNumber call) {
   if (impl_->has_happened(call)) return impl_->resumption.answer_with_attr(call);
-  return impl_->names.make({dir, std::move(name)}, std::move(object), caller, fs::Namespace::Make::closed, call);
+  return impl_->if_writable(
+      {dir}, impl_->names.make({dir, std::move(name)}, std::move(object), caller, fs::Namespace::Make::closed, call));
 }
 awaitable<Result<Opened>> FileSystem::create(Ino dir, std::string name, NewObject object, Caller caller,
                                              CallNumber call) {
   if (impl_->has_happened(call)) return impl_->resumption.answer_with_handle(call);
-  return impl_->files.create({dir, std::move(name)}, std::move(object), caller, call);
+  return impl_->if_writable({dir}, impl_->files.create({dir, std::move(name)}, std::move(object), caller, call));
 }
 awaitable<Result<wire::Attr>> FileSystem::link(Ino ino, Ino dir, std::string name, CallNumber call) {
   if (impl_->has_happened(call)) return impl_->resumption.answer_with_attr(call);
-  return impl_->names.link(ino, {dir, std::move(name)}, call);
+  return impl_->if_writable({ino, dir}, impl_->names.link(ino, {dir, std::move(name)}, call));
 }
 awaitable<Result<void>> FileSystem::unlink(Ino dir, std::string name, CallNumber call, Caller remover) {
   if (impl_->has_happened(call)) return impl_->resumption.answer(call);
-  return impl_->names.remove({dir, std::move(name)}, wire::UnlinkInode::MUST_NOT_BE_DIRECTORY, remover, call);
+  return impl_->if_writable(
+      {dir}, impl_->names.remove({dir, std::move(name)}, wire::UnlinkInode::MUST_NOT_BE_DIRECTORY, remover, call));
 }
 awaitable<Result<void>> FileSystem::remove_directory(Ino dir, std::string name, CallNumber call, Caller remover) {
   if (impl_->has_happened(call)) return impl_->resumption.answer(call);
-  return impl_->names.remove({dir, std::move(name)}, wire::UnlinkInode::MUST_BE_DIRECTORY, remover, call);
+  return impl_->if_writable(
+      {dir}, impl_->names.remove({dir, std::move(name)}, wire::UnlinkInode::MUST_BE_DIRECTORY, remover, call));
 }
 awaitable<Result<void>> FileSystem::restore(Removed removed, Ino dir, std::string name) {
-  return impl_->names.restore(std::move(removed), {dir, std::move(name)});
+  return impl_->if_writable({dir}, impl_->names.restore(std::move(removed), {dir, std::move(name)}));
 }
 awaitable<Result<void>> FileSystem::rename(Ino dir, std::string name, Ino to_dir, std::string to_name, Rename how,
                                            std::optional<Caller> whiteout, CallNumber call, Caller remover) {
   if (impl_->has_happened(call)) return impl_->resumption.answer(call);
-  return impl_->names.rename({{dir, std::move(name)}, {to_dir, std::move(to_name)}, how}, remover, whiteout, call);
+  return impl_->if_writable(
+      {dir, to_dir},
+      impl_->names.rename({{dir, std::move(name)}, {to_dir, std::move(to_name)}, how}, remover, whiteout, call));
 }
 
 // ---- Attributes ----
@@ -156,7 +180,7 @@ bool FileSystem::is_rightly_believed(Ino ino) const {
 awaitable<Result<wire::Attr>> FileSystem::set_attributes(Ino ino, SetAttributes set, CallNumber call) {
   if (impl_->has_happened(call)) return impl_->resumption.answer_with_attr(call);
   if (set.atime || set.atime_now) impl_->access_times.forget(ino);
-  return impl_->attributes.set(ino, set, call);
+  return impl_->if_writable({ino}, impl_->attributes.set(ino, set, call));
 }
 awaitable<Result<std::string>> FileSystem::read_link(Ino ino) {
   return impl_->attributes.read_link(ino);
@@ -167,6 +191,19 @@ awaitable<Result<std::vector<DirectoryEntry>>> FileSystem::read_directory(Ino di
 }
 awaitable<Result<Usage>> FileSystem::usage(Ino ino) {
   return impl_->attributes.usage(ino);
+}
+
+awaitable<Result<void>> FileSystem::set_limit(wire::SetQuota limit) {
+  const auto dir = limit.dir();
+  wire::Step step;
+  *step.mutable_set_quota() = std::move(limit);
+  CO_TRY(const auto answer, co_await impl_->core.metadata.transact_step(std::move(step), dir));
+  impl_->core.attrs.note_change(answer);
+  co_return Result<void>();
+}
+awaitable<Result<void>> FileSystem::check_writable(Ino ino) {
+  if (is_in_snapshot(ino)) co_return Error{Errc::read_only, "a snapshot cannot be changed"};
+  co_return co_await impl_->core.ancestors.check_writable(ino);
 }
 
 // ---- Snapshots ----
@@ -294,12 +331,12 @@ awaitable<Result<void>> FileSystem::set_xattr(Ino ino, std::string name, std::st
                                               CallNumber call) {
   if (impl_->has_happened(call)) co_return co_await impl_->resumption.answer(call);
   CO_TRY_VOID(co_await impl_->writes.settle(ino));
-  co_return co_await impl_->xattrs.set(ino, std::move(name), std::move(value), how, call);
+  co_return co_await impl_->if_writable({ino}, impl_->xattrs.set(ino, std::move(name), std::move(value), how, call));
 }
 awaitable<Result<void>> FileSystem::remove_xattr(Ino ino, std::string name, CallNumber call) {
   if (impl_->has_happened(call)) co_return co_await impl_->resumption.answer(call);
   CO_TRY_VOID(co_await impl_->writes.settle(ino));
-  co_return co_await impl_->xattrs.remove(ino, std::move(name), call);
+  co_return co_await impl_->if_writable({ino}, impl_->xattrs.remove(ino, std::move(name), call));
 }
 
 }  // namespace chordfs

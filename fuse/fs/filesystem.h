@@ -42,6 +42,9 @@ class FileSystem {
   /// Call before start(): programs are told of what they do in directories that this mount has made, and nobody else
   /// has seen, before the ring hears of it (fuse/fs/cache/delegated_records.h, fs/core/journal.h).
   void own_directories();
+  /// This is for the worker of a mirror. It ignores quotas and read-only directories, bypasses the trash, and changes
+  /// nothing once its session has expired.
+  void work_for_mirror();
   /// Opens the session. Call once, first.
   awaitable<Result<void>> start(std::string name);
   /// Instead of start(), with the memos of a process that has died: its handles, locks and all that it had not sent are
@@ -154,6 +157,11 @@ class FileSystem {
 
   /// Of the ring, or of the quotas that this inode lies below.
   awaitable<Result<Usage>> usage(Ino ino = kRootIno);
+
+  /// Sets a directory's quota, or makes it read-only.
+  awaitable<Result<void>> set_limit(wire::SetQuota limit);
+  /// Fails with read_only in a snapshot or a mirror.
+  awaitable<Result<void>> check_writable(Ino ino);
 
   /// It is DIR/.snapshots or lies below that, and cannot be changed (fuse/fs/cache/snapshots.h).
   bool is_in_snapshot(Ino ino) const;

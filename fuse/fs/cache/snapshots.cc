@@ -203,10 +203,13 @@ awaitable<Result<wire::QueryAnswer>> Snapshots::ask_list(What list, wire::Query 
     CO_TRY(const auto page, co_await query_snapshots(client_, ask));
     for (const auto& snapshot : page.snapshots()) {
       if (snapshot.cut() == 0) continue;
-      const auto hash = name_hash(snapshot.name());
+      // A mirror's `latest` needs inode numbers of its own, because the kernel allows a directory only one name.
+      const bool is_alias = query.has_lookup() && snapshot.name() != wanted.name();
+      const auto& name = is_alias ? wanted.name() : snapshot.name();
+      const auto hash = name_hash(name);
       auto& entry = query.has_lookup() ? *answer.mutable_entry() : *answer.add_entries();
-      entry.set_name(snapshot.name());
-      entry.set_ino(hand_out({list.ino, snapshot.id(), snapshot.cut(), list.ino, hash}));
+      entry.set_name(name);
+      entry.set_ino(hand_out({list.ino, snapshot.id() ^ (is_alias ? hash : 0), snapshot.cut(), list.ino, hash}));
       entry.set_type(wire::FILE_DIRECTORY);
       entry.set_cookie(cookie_of(hash));
     }

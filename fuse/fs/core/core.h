@@ -7,6 +7,7 @@
 
 #include "fuse/fs/cache/lookups.h"
 #include "fuse/fs/cache/names.h"
+#include "fuse/fs/core/ancestors.h"
 #include "fuse/fs/core/metadata_store.h"
 #include "fuse/fs/core/trash_wait.h"
 #include "fuse/fs/core/write_delegations.h"
@@ -52,6 +53,7 @@ class Core {
   WriteDelegations writers{client, answers, session};
   Delegations delegations;
   MetadataStore metadata;
+  Ancestors ancestors{client, metadata, sizes.directories};
   TrashWait trash{client};
 };
 

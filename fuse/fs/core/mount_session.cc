@@ -41,6 +41,7 @@ awaitable<Result<void>> MountSession::replace(std::uint64_t expired) {
         state->writer.written_in(client_.last_session());
     }
   }
+  if (is_final_) co_return Error{Errc::session_closed, "the session has expired"};
   auto turn = co_await replacing_.acquire();
   if (number_ != expired) co_return Result<void>();
   spdlog::warn("the session has expired; opening a new one");
@@ -50,7 +51,7 @@ awaitable<Result<void>> MountSession::replace(std::uint64_t expired) {
 }
 
 awaitable<Result<void>> MountSession::confirm_locks() {
-  if (!inodes_.has_locks()) co_return Result<void>();
+  if (!inodes_.has_locks() && !is_final_) co_return Result<void>();
   co_return co_await confirm();
 }
 

@@ -27,6 +27,8 @@ class MountSession {
   awaitable<Result<void>> open(std::string name);
   /// Continues the session of a crashed process instead of opening one.
   void resume(std::string name);
+  /// From now on the session is not replaced, so its expiry fences this process.
+  void make_final() { is_final_ = true; }
 
   /// Returns a number that grows with each new session of this mount.
   std::uint64_t number() const { return number_; }
@@ -63,6 +65,7 @@ class MountSession {
   std::uint64_t origin_ = 0;
   std::uint64_t number_ = 0;
   std::uint64_t expired_ = 0;  ///< This is the last session whose losses have been handled.
+  bool is_final_ = false;
   Semaphore replacing_{1};
 };
 

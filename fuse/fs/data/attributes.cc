@@ -353,7 +353,8 @@ awaitable<Result<Usage>> Attributes::usage(Ino ino) {
   if (!core_.client.has_quotas()) co_return usage;
   const auto attr = co_await core_.metadata.get_attr(ino);
   if (!attr) co_return usage;
-  CO_TRY(const auto dirs, co_await quotas_.above(attr->type() == wire::FILE_DIRECTORY ? ino : attr->parent()));
+  CO_TRY(const auto dirs,
+         co_await core_.ancestors.with_quota(attr->type() == wire::FILE_DIRECTORY ? ino : attr->parent()));
   if (dirs.empty()) co_return usage;
   // Leaders add the changes of other mounts to the sums every few seconds. While an arc has no majority the sums stay
   // as they are, and `df` shows these.

@@ -3,7 +3,6 @@
 
 #include "fuse/fs/core/core.h"
 #include "fuse/fs/data/directory_read_ahead.h"
-#include "fuse/fs/data/quotas.h"
 #include "fuse/fs/data/write_behind.h"
 #include "proto/base/tunable.h"
 
@@ -14,8 +13,8 @@ inline constexpr Duration kUsageAge = 1s;
 
 class Attributes {
  public:
-  Attributes(Core& core, WriteBehind& writes, Quotas& quotas, DirectoryReadAhead& read_ahead)
-      : core_(core), writes_(writes), quotas_(quotas), read_ahead_(read_ahead) {}
+  Attributes(Core& core, WriteBehind& writes, DirectoryReadAhead& read_ahead)
+      : core_(core), writes_(writes), read_ahead_(read_ahead) {}
 
   /// "." is the inode itself, also if it is a file, and ".." a directory's parent: the kernel asks like this for the
   /// inode that a file handle of NFS names. bad_handle: the inode was removed.
@@ -70,7 +69,6 @@ class Attributes {
 
   Core& core_;
   WriteBehind& writes_;
-  Quotas& quotas_;
   DirectoryReadAhead& read_ahead_;
   std::map<Ino, std::shared_ptr<Fetch>> fetching_;  ///< By directory: notified when its page has come.
   Usage usage_;

@@ -133,30 +133,9 @@ awaitable<Result<std::uint64_t>> Quotas::added_by(std::shared_ptr<InodeState> fi
   co_return after - std::min(after, before);
 }
 
-awaitable<Result<std::vector<Ino>>> Quotas::above(Ino dir) {
-  std::vector<Ino> dirs;
-  if (!core_.client.has_quotas() || core_.metadata.is_read_only(dir)) co_return dirs;
-  for (int level = 0; dir != 0; ++level) {
-    if (level == kLevelsMax)
-      co_return Error{Errc::io_error, "the chain of parent directories is too long or has a loop"};
-    const auto* known = ways_.find(dir);
-    Way way = known ? *known : Way{};
-    if (const auto now = core_.runtime().now(); !known || now >= way.asked + kWayKnownFor) {
-      const auto attr = co_await core_.metadata.get_attr(dir);
-      if (!attr && attr.code() != Errc::bad_handle) co_return attr.error();
-      const bool is_there = attr && attr->nlink() > 0;
-      way = {is_there && dir != kRootIno ? attr->parent() : 0, is_there && attr->has_quota(), now};
-      ways_.put(dir, way);
-    }
-    if (way.has_quota) dirs.push_back(dir);
-    dir = way.parent;
-  }
-  co_return dirs;
-}
-
 awaitable<Result<Quotas::Charge>> Quotas::charge_name(Ino dir) {
   if (!core_.client.has_quotas()) co_return Charge();
-  CO_TRY(auto dirs, co_await above(dir));
+  CO_TRY(auto dirs, co_await core_.ancestors.with_quota(dir));
   co_return co_await charge(std::move(dirs), wire::amount_of(0, 1), 0);
 }
 
@@ -178,7 +157,7 @@ awaitable<Result<Quotas::Charge>> Quotas::charge_change(std::shared_ptr<InodeSta
   if (!core_.client.has_quotas() || file->attr.nlink() == 0 || change.filled.empty()) co_return Charge();
   // A file that was opened before an upgrade has learnt its directory since, which is no change of its version.
   if (file->attr.parent() == 0) CO_TRY_VOID(co_await core_.metadata.get_attr(file->ino));
-  CO_TRY(auto dirs, co_await above(file->attr.parent()));
+  CO_TRY(auto dirs, co_await core_.ancestors.with_quota(file->attr.parent()));
   if (dirs.empty()) co_return Charge();
   // Another mount may have truncated the file or punched a hole, so that what seems to count already does not.
   const bool is_current = core_.writers.may_write_behind(*file);
@@ -198,8 +177,8 @@ awaitable<Result<Quotas::Charge>> Quotas::charge_change(std::shared_ptr<InodeSta
 
 awaitable<Result<Quotas::Charge>> Quotas::charge_move(Ino ino, Ino from, Ino to) {
   if (!core_.client.has_quotas() || from == to) co_return Charge();
-  CO_TRY(auto dirs, co_await above(to));
-  CO_TRY(const auto before, co_await above(from));
+  CO_TRY(auto dirs, co_await core_.ancestors.with_quota(to));
+  CO_TRY(const auto before, co_await core_.ancestors.with_quota(from));
   std::erase_if(dirs, [&](Ino dir) { return std::ranges::count(before, dir) > 0; });
   if (dirs.empty()) co_return Charge();
   const auto attr = co_await core_.metadata.get_attr(ino);

@@ -10,7 +10,6 @@
 //
 // Owner: FileSystem. Thread: the Runtime's.
 // Errors: over_quota, once the directory is full or other mounts have not given room back within kQuotaWaitMax.
-// Limits: a directory that another mount moves, or that gets a quota, is charged as before for up to kWayKnownFor.
 
 #include <map>
 #include <memory>
@@ -24,7 +23,6 @@
 
 namespace chordfs::fs {
 
-inline constexpr Duration kWayKnownFor = 1s;
 /// Longer than it takes until what a dead mount held is free.
 inline constexpr Duration kQuotaWaitMax = 25s;
 
@@ -79,17 +77,8 @@ class Quotas {
   awaitable<Result<Charge>> charge_move(Ino ino, Ino from, Ino to);
   /// A leader wants the accounts to look at their quotas.
   void recalled() { ++recalls_; }
-  /// This mount has moved the directory.
-  void moved(Ino dir) { ways_.erase(dir); }
-  /// The directory itself and those above it, as far as they have quotas.
-  awaitable<Result<std::vector<Ino>>> above(Ino dir);
 
  private:
-  struct Way {
-    Ino parent = 0;  ///< 0: the way ends here.
-    bool has_quota = false;
-    Time asked{};
-  };
   /// What to ask the arc for.
   struct Asking {
     wire::Amount needs;
@@ -116,7 +105,6 @@ class Quotas {
 
   Core& core_;
   WriteBehind& writes_;
-  Lru<Ino, Way> ways_{core_.sizes.directories};
   std::map<Ino, std::shared_ptr<Account>> accounts_;
   std::uint64_t recalls_ = 0;
 };

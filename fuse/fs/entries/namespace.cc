@@ -45,6 +45,15 @@ bool depends_on_names(Errc code) {
   }
 }
 
+void bypass_trash_in(wire::Transaction& transaction) {
+  for (auto& part : *transaction.mutable_parts())
+    for (auto& step : *part.mutable_steps()) {
+      if (step.has_insert()) step.mutable_insert()->clear_kept();
+      if (step.has_remove()) step.mutable_remove()->clear_kept();
+      if (step.has_unlink()) step.mutable_unlink()->clear_kept();
+    }
+}
+
 Error gave_up(const EntryPlace& place) {
   return {Errc::io_error, place.name + " cannot be changed: its arc keeps refusing what a lookup finds"};
 }
@@ -93,6 +102,7 @@ awaitable<Result<Found>> Namespace::believe(EntryPlace place, Trust trust) {
 
 awaitable<Result<Namespace::Outcome>> Namespace::carry_out(Result<wire::Transaction> plan, Ino gone, Purpose purpose) {
   if (!plan) co_return plan.error();
+  if (!uses_trash_) bypass_trash_in(*plan);
   const auto opened = core_.inodes.contains(gone) ? gone : 0;
   assert_open(opened);
   const auto answer = co_await core_.metadata.transact(std::move(*plan), opened, std::move(purpose));
@@ -344,7 +354,7 @@ awaitable<Result<void>> Namespace::restore(Removed removed, EntryPlace place) {
   CO_TRY_VOID(attr);
   CO_TRY(const auto charge, co_await quotas_.charge_move(what.ino, attr->nlink() > 0 ? attr->parent() : 0, place.dir));
   CO_TRY_VOID(co_await add_name(place, what, [&] { return plan_restore(core_.partitions, place, removed); }, 0));
-  quotas_.moved(what.ino);
+  core_.ancestors.moved(what.ino);
   co_return Result<void>();
 }
 
@@ -419,8 +429,8 @@ awaitable<Result<void>> Namespace::rename(RenameAsk ask, Caller remover, std::op
     core_.names.put(ask.from, ask.how == Rename::exchange ? target : left);
     core_.names.put(ask.to, source);
     if (ask.from.dir != ask.to.dir) {
-      quotas_.moved(source.ino);
-      quotas_.moved(target.ino);
+      core_.ancestors.moved(source.ino);
+      core_.ancestors.moved(target.ino);
       co_await cover_moved_dentry(source.ino, ask.from.dir, ask.to);
       if (ask.how == Rename::exchange) co_await cover_moved_dentry(target.ino, ask.to.dir, ask.from);
     }

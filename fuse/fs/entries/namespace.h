@@ -6,6 +6,7 @@
 
 #include "fuse/fs/core/core.h"
 #include "fuse/fs/data/attributes.h"
+#include "fuse/fs/data/quotas.h"
 #include "fuse/fs/data/write_behind.h"
 #include "fuse/fs/entries/plan.h"
 
@@ -24,6 +25,7 @@ class Namespace {
   awaitable<Result<void>> remove(EntryPlace place, wire::UnlinkInode::Kind kind, Caller remover, CallNumber call);
   /// `whiteout`: see FileSystem.
   awaitable<Result<void>> rename(RenameAsk ask, Caller remover, std::optional<Caller> whiteout, CallNumber call);
+  void bypass_trash() { uses_trash_ = false; }
 
  private:
   enum class Trust { hints, nothing };
@@ -70,6 +72,7 @@ class Namespace {
   WriteBehind& writes_;
   Attributes& attributes_;
   Quotas& quotas_;
+  bool uses_trash_ = true;
 };
 
 }  // namespace chordfs::fs

@@ -263,7 +263,8 @@ awaitable<Result<Opened>> Operations::open_file(Ino ino, int flags, CallNumber c
 
 awaitable<void> Operations::open(Request request, Ino ino, fuse_file_info info, bool may_read_directly) {
   const auto access = access_of(info.flags);
-  if (access == Access::read_write && files_.is_in_snapshot(ino)) co_return request.finish(EROFS);
+  if (access == Access::read_write)
+    if (const auto may = co_await files_.check_writable(ino); !may) co_return request.fail(may.error());
   const auto opened = co_await open_file(ino, info.flags, request.number());
   if (!opened) co_return request.fail(opened.error());
   describe(info, *opened, request.number());

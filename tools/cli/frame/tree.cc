@@ -31,7 +31,7 @@ std::string_view why(Errc code) {
     case Errc::over_quota:
       return "a quota is exceeded: see chordfs quota ls";
     case Errc::read_only:
-      return "it is in a snapshot, which cannot be changed";
+      return "it is in a snapshot or a mirror, which cannot be changed";
     case Errc::bad_handle:
       return "it was removed while the command ran";
     case Errc::session_closed:

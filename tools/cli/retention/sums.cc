@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
+#include "fuse/fs/core/ancestors.h"
 #include "fuse/fs/core/core.h"
-#include "fuse/fs/data/quotas.h"
 #include "proto/client/whole_ring.h"
 #include "proto/wire/posix/amount.h"
 #include "tools/cli/output/progress.h"
@@ -16,7 +16,7 @@ namespace chordfs::cli {
 namespace {
 constexpr Duration kWalkLookEvery = 500ms;
 /// After so long every mount that is at work has heard of a new limit.
-constexpr Duration kInForceAfter = fs::kWayKnownFor + 300ms;
+constexpr Duration kInForceAfter = fs::kAncestorsKnownFor + 300ms;
 
 /// Mounts look for quotas from now on, and the sums that their grants rest on are whole.
 awaitable<Result<void>> prepare_for_quota(RingClient& client, Ino dir) {

@@ -1,0 +1,45 @@
+#pragma once
+// Ancestors walks from a directory up to the root, to find the quotas and read-only directories above it.
+// Owner: Core. Thread: the Runtime's.
+// Limits: if another mount moves a directory, or gives it a limit, that goes unnoticed for up to kAncestorsKnownFor.
+
+#include <vector>
+
+#include "fuse/fs/core/metadata_store.h"
+#include "proto/base/lru.h"
+
+namespace chordfs::fs {
+
+inline constexpr Duration kAncestorsKnownFor = 1s;
+
+class Ancestors {
+ public:
+  Ancestors(Client& client, MetadataStore& metadata, std::size_t directories_max)
+      : client_(client), metadata_(metadata), known_(directories_max) {}
+
+  /// From now on neither quotas nor read-only directories apply.
+  void ignore_limits() { has_limits_ = false; }
+  bool may_be_read_only() const { return has_limits_ && client_.has_mirrors(); }
+  /// This mount has moved the inode.
+  void moved(Ino ino) { known_.erase(ino); }
+
+  /// Returns the directory itself and those above it, as far as they have quotas.
+  awaitable<Result<std::vector<Ino>>> with_quota(Ino dir);
+  /// Fails with read_only in a mirror. A file with several names counts where its first one is.
+  awaitable<Result<void>> check_writable(Ino ino);
+
+ private:
+  struct Known {
+    Ino parent = 0;  ///< 0: the chain ends here.
+    bool has_quota = false, is_read_only = false;
+    Time asked{};
+  };
+  awaitable<Result<std::vector<Ino>>> select(Ino ino, bool Known::* wanted);
+
+  Client& client_;
+  MetadataStore& metadata_;
+  Lru<Ino, Known> known_;
+  bool has_limits_ = true;
+};
+
+}  // namespace chordfs::fs
