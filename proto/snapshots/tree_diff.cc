@@ -14,15 +14,9 @@
 namespace chordfs {
 namespace {
 
-constexpr std::size_t kComparedAtOnce = 16;
+constexpr std::size_t kComparedAtOnce = 16, kArcsAskedAtOnce = 64;
 
 using Kind = Difference::Kind;
-/// The hashes of names, by directory.
-using ChangedNames = std::map<std::uint64_t, std::set<std::uint64_t>>;
-
-bool is_directory(const wire::Attr& attr) {
-  return attr.type() == wire::FILE_DIRECTORY;
-}
 
 bool has_same_contents(const wire::Attr& older, const wire::Attr& newer) {
   return older.mtime() == newer.mtime() && (is_directory(older) || older.size() == newer.size());
@@ -45,27 +39,6 @@ bool are_equal(const Messages& older, const Messages& newer) {
   return std::equal(older.begin(), older.end(), newer.begin(), newer.end(), [](const auto& one, const auto& other) {
     return one.SerializeAsString() == other.SerializeAsString();
   });
-}
-
-awaitable<Result<ChangedNames>> list_changed_names(Client& client, DiffOptions options) {
-  wire::Query first;
-  auto& wanted = *first.mutable_list_changes();
-  const bool is_reversed = options.newer != 0 && options.newer < options.older;
-  wanted.set_dir(options.dir);
-  wanted.set_from(is_reversed ? options.newer : options.older);
-  wanted.set_to(is_reversed ? options.older : options.newer);
-  if (options.newer == 0) first.set_flush(client.runtime().random() | 1U);
-  ChangedNames changed;
-  const auto list = [&](std::size_t arc) -> awaitable<Result<void>> {
-    for (auto query = first;;) {
-      CO_TRY(const auto page, co_await client.query(static_cast<ArcNumber>(arc), query));
-      for (const auto& name : page.names()) changed[name.dir()].insert(name.hash());
-      if (page.end()) co_return Result<void>();
-      query.mutable_list_changes()->set_after(page.go_on_from());
-    }
-  };
-  CO_TRY_VOID(co_await at_once(client.runtime(), client.arcs().count(), kComparedAtOnce, list));
-  co_return changed;
 }
 
 class TreeDiff {
@@ -297,6 +270,29 @@ class TreeDiff {
 };
 
 }  // namespace
+
+awaitable<Result<ChangedNames>> list_changed_names(Client& client, DiffOptions options, std::size_t names_max) {
+  wire::Query first;
+  auto& wanted = *first.mutable_list_changes();
+  const bool is_reversed = options.newer != 0 && options.newer < options.older;
+  wanted.set_dir(options.dir);
+  wanted.set_from(is_reversed ? options.newer : options.older);
+  wanted.set_to(is_reversed ? options.older : options.newer);
+  if (options.newer == 0) first.set_flush(client.runtime().random() | 1U);
+  ChangedNames changed;
+  std::size_t count = 0;
+  const auto list = [&](std::size_t arc) -> awaitable<Result<void>> {
+    for (auto query = first;;) {
+      CO_TRY(const auto page, co_await client.query(static_cast<ArcNumber>(arc), query));
+      for (const auto& name : page.names()) count += changed[name.dir()].insert(name.hash()).second ? 1 : 0;
+      if (count > names_max) co_return Error{Errc::not_supported, "too many names have changed"};
+      if (page.end()) co_return Result<void>();
+      query.mutable_list_changes()->set_after(page.go_on_from());
+    }
+  };
+  CO_TRY_VOID(co_await at_once(client.runtime(), client.arcs().count(), kArcsAskedAtOnce, list));
+  co_return changed;
+}
 
 awaitable<Result<std::vector<Difference>>> diff_trees(Client& client, DiffOptions options) {
   if (!options.walks) {

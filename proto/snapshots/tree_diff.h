@@ -6,6 +6,8 @@
 // walked.
 
 #include <cstdint>
+#include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -35,6 +37,13 @@ struct DiffOptions {
   bool renames = false;
   bool walks = false;  ///< The index is not used.
 };
+
+/// The hashes of names, by directory.
+using ChangedNames = std::map<std::uint64_t, std::set<std::uint64_t>>;
+/// Returns the names that may differ, also some outside the directory. not_supported: only a walk can tell, or there
+/// are more than `names_max`.
+awaitable<Result<ChangedNames>> list_changed_names(Client& client, DiffOptions options,
+                                                   std::size_t names_max = SIZE_MAX);
 
 /// Returns the differences in the order of their paths. Everything below an added directory is listed, and nothing
 /// below a removed one.

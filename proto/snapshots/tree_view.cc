@@ -96,16 +96,25 @@ awaitable<Result<void>> TreeView::add(wire::QueryAnswer page, const std::set<std
                              });
 }
 
+awaitable<Result<TreeView::Page>> TreeView::list_after(std::uint64_t dir, std::uint64_t cookie,
+                                                       std::uint32_t entries_max, const std::set<std::uint64_t>* only) {
+  CO_TRY(auto listed, co_await page(dir, cookie, entries_max));
+  const auto next =
+      std::max<std::uint64_t>(listed.go_on_after(), listed.entries().empty() ? 0 : listed.entries().rbegin()->cookie());
+  Page found;
+  if (!listed.end() && next > cookie) found.next = next;
+  CO_TRY_VOID(co_await add(std::move(listed), only, found.entries));
+  co_return found;
+}
+
 awaitable<Result<TreeView::Entries>> TreeView::list(std::uint64_t dir, const std::set<std::uint64_t>* only) {
   Entries entries;
-  for (std::uint64_t after = 0;;) {
-    CO_TRY(auto listed, co_await page(dir, after, 0));
-    const auto next = std::max<std::uint64_t>(listed.go_on_after(),
-                                              listed.entries().empty() ? 0 : listed.entries().rbegin()->cookie());
-    const bool is_last = listed.end() || next <= std::exchange(after, next);
-    CO_TRY_VOID(co_await add(std::move(listed), only, entries));
-    if (is_last) co_return entries;
+  for (std::optional<std::uint64_t> after = 0; after;) {
+    CO_TRY(auto listed, co_await list_after(dir, *after, 0, only));
+    entries.merge(listed.entries);
+    after = listed.next;
   }
+  co_return entries;
 }
 
 awaitable<Result<TreeView::Entries>> TreeView::list(std::uint64_t dir) {
@@ -170,7 +179,7 @@ awaitable<Result<std::optional<std::string>>> TreeView::path_of(std::uint64_t di
   co_return path;
 }
 
-awaitable<Result<std::vector<TreeView::Name>>> TreeView::names_of(std::uint64_t ino) {
+awaitable<Result<std::vector<TreeView::Name>>> TreeView::names_of(std::uint64_t ino, std::size_t most) {
   std::vector<Name> names;
   CO_TRY(auto found, co_await inode(ino, true));
   if (!found) co_return names;
@@ -185,6 +194,7 @@ awaitable<Result<std::vector<TreeView::Name>>> TreeView::names_of(std::uint64_t 
     if (!dir) continue;
     CO_TRY(const auto name, co_await name_in(place, ino));
     if (!name.empty()) names.push_back({place.dir(), name, path_below(*dir, name)});
+    if (names.size() == most) break;
   }
   co_return names;
 }

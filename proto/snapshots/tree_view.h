@@ -30,14 +30,24 @@ class TreeView {
   /// Fails with bad_handle once the snapshot is removed. What was read before a success is right.
   awaitable<Result<wire::Attr>> top();
   awaitable<Result<Entries>> list(std::uint64_t dir);
+  struct Page {
+    Entries entries;
+    std::optional<std::uint64_t> next;  ///< It has all entries up to this cookie, or without one, to the end.
+  };
+  awaitable<Result<Page>> list_after(std::uint64_t dir, std::uint64_t cookie, std::uint32_t entries_max,
+                                     const std::set<std::uint64_t>* only = nullptr);
   /// Returns the entries whose names have these hashes.
   awaitable<Result<Entries>> find(std::uint64_t dir, const std::set<std::uint64_t>& hashes);
   /// The top has the empty path. Returns nothing for a directory outside of it.
   awaitable<Result<std::optional<std::string>>> path_of(std::uint64_t dir);
   /// Has the answers of path_of(), and those for the directories above.
   const std::map<std::uint64_t, std::optional<std::string>>& paths() const { return paths_; }
+  /// Forgets these if there are more than so many.
+  void trim_paths(std::size_t most) {
+    if (paths_.size() > most) paths_ = {{top_, ""}};
+  }
   /// Returns the inode's names below the top.
-  awaitable<Result<std::vector<Name>>> names_of(std::uint64_t ino);
+  awaitable<Result<std::vector<Name>>> names_of(std::uint64_t ino, std::size_t most = SIZE_MAX);
   /// Returns nothing if there is no such inode.
   awaitable<Result<std::optional<wire::QueryAnswer>>> ask_about(std::uint64_t ino, wire::Query query);
   /// Returns true if a directory did not know its name, so that paths may have been missed.
@@ -58,6 +68,15 @@ class TreeView {
   std::map<std::uint64_t, std::vector<std::uint64_t>> partitions_;
   bool lacks_names_ = false;
 };
+
+inline bool is_directory(const wire::Attr& attr) {
+  return attr.type() == wire::FILE_DIRECTORY;
+}
+
+/// Compares mode, owner and modification time.
+inline bool has_same_attributes(const wire::Attr& a, const wire::Attr& b) {
+  return a.mode() == b.mode() && a.uid() == b.uid() && a.gid() == b.gid() && a.mtime() == b.mtime();
+}
 
 std::string path_below(const std::string& dir, const std::string& name);
 

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "proto/base/at_once.h"
+#include "proto/snapshots/tree_view.h"
 #include "proto/wire/posix/amount.h"
 #include "tools/cli/frame/local_file.h"
 #include "tools/cli/frame/tree.h"

@@ -6,6 +6,7 @@
 
 #include "proto/base/text/printable.h"
 #include "proto/client/whole_ring.h"
+#include "proto/snapshots/tree_view.h"
 #include "proto/wire/posix/amount.h"
 #include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/posix/preallocation.h"
@@ -229,10 +230,6 @@ awaitable<Result<Xattrs>> read_xattrs(FileSystem& files, Ino ino) {
     CO_TRY(all[name], co_await files.get_xattr(ino, name));
   }
   co_return all;
-}
-
-bool has_same_attributes(const wire::Attr& a, const wire::Attr& b) {
-  return a.mode() == b.mode() && a.uid() == b.uid() && a.gid() == b.gid() && a.mtime() == b.mtime();
 }
 
 }  // namespace chordfs::cli

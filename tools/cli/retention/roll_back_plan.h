@@ -49,7 +49,5 @@ awaitable<Result<RollBackPlan>> plan_roll_back(FileSystem& files, wire::Attr the
 
 using Xattrs = std::map<std::string, std::string>;
 awaitable<Result<Xattrs>> read_xattrs(FileSystem& files, Ino ino);
-/// Compares mode, owner and modification time.
-bool has_same_attributes(const wire::Attr& a, const wire::Attr& b);
 
 }  // namespace chordfs::cli
