@@ -463,7 +463,11 @@ wire::QueryAnswer answer_from(const OwnArc& own_arc, const Records& records, con
       list_outbox(records, query.list_outbox(), answer);
       return answer;
     case wire::Query::kListSessions:
-      for (auto session : list_sessions(records)) answer.add_sessions(session);
+      for (auto session : list_sessions(records)) {
+        answer.add_sessions(session);
+        // The others are fenced, and listed only until all that they held is cleaned up.
+        if (!is_closed(own_arc, records, session)) answer.mutable_closed_sessions()->add_open(session);
+      }
       return answer;
     case wire::Query::kListRevocations:
       return list_revocations(records, query.list_revocations().session());

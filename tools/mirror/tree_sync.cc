@@ -1,0 +1,376 @@
+#include "tools/mirror/tree_sync.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "proto/base/at_once.h"
+#include "proto/base/lru.h"
+#include "proto/snapshots/tree_diff.h"
+#include "proto/wire/posix/amount.h"
+#include "proto/wire/posix/inode_flags.h"
+#include "proto/wire/posix/names.h"
+#include "tools/mirror/file_sync.h"
+#include "tools/mirror/tree_walk.h"
+
+namespace chordfs::mirror {
+
+namespace {
+/// Past these, the whole tree or directory is compared, which needs no memory.
+TUNABLE(std::size_t, kMirrorChangesMax, 500'000, 4);
+TUNABLE(std::size_t, kMirrorChangesPerDirectoryMax, 2000, 1);
+constexpr std::size_t kPathsAtOnce = 128, kRememberedMax = 50'000;
+
+std::pair<std::string, std::string> split_last(const std::string& path) {
+  const auto slash = path.rfind('/');
+  if (slash == std::string::npos) return {"", path};
+  return {path.substr(0, slash), path.substr(slash + 1)};
+}
+
+awaitable<Result<wire::Attr>> entry_of(TreeView& view, fs::EntryPlace place) {
+  CO_TRY(auto found, co_await view.find(place.dir, {name_hash(place.name)}));
+  co_return std::move(found[place.name]);
+}
+
+class TreeSync {
+ public:
+  TreeSync(SyncTask task, Transfer& transfer) : task_(std::move(task)), transfer_(transfer) {}
+
+  awaitable<Result<Synced>> run() {
+    Inode top;
+    CO_TRY(top.newer, co_await newer_.top());
+    CO_TRY(top.older, co_await older_.top());
+    CO_TRY(top.copy, co_await files_.get_attributes(task_.copy.dir()));
+    if (is_incremental_) CO_TRY_VOID(co_await find_changes());
+    if ((top.copy.flags() & kFlagsSticking) != 0) CO_TRY_VOID(co_await set_flags(files_, top.copy.ino(), 0));
+    CO_TRY_VOID(co_await staging_.open());
+    CO_TRY_VOID(co_await sync_entries("", top));
+    CO_TRY_VOID(co_await staging_.close());
+    CO_TRY_VOID(co_await sync_attributes(top));
+    if ((top.copy.flags() | top.newer.flags()) != 0)
+      CO_TRY_VOID(co_await set_flags(files_, top.copy.ino(), top.newer.flags()));
+    CO_TRY_VOID(co_await files_.sync_all());
+    // What was read counts only if the snapshots are still there.
+    for (auto* view : {&older_, &newer_, &copy_}) CO_TRY_VOID(co_await view->top());
+    co_return std::move(synced_);
+  }
+
+ private:
+  using Pair = TreeWalk::Pair;
+  using Place = fs::EntryPlace;
+  /// This is one inode of the newer snapshot. `older` is empty if it is new.
+  struct Inode {
+    wire::Attr older, newer, copy;
+    std::string old_path;
+    bool is_fresh = false;  ///< The copy was made just now.
+  };
+
+  // ---- What to look at ----
+
+  awaitable<Result<void>> find_changes() {
+    auto changed = co_await list_changed_names(
+        task_.source, {.dir = task_.newer.dir(), .older = older_.cut(), .newer = newer_.cut()}, kMirrorChangesMax);
+    if (changed.code() == Errc::not_supported) co_return Result<void>();
+    CO_TRY_VOID(changed);
+    auto& wanted = synced_.names.emplace();
+    auto next = changed->begin();
+    CO_TRY_VOID(co_await at_once(runtime_, changed->size(), kPathsAtOnce, [&](std::size_t) -> awaitable<Result<void>> {
+      auto& [dir, hashes] = *next++;
+      CO_TRY(auto path, co_await newer_.path_of(dir));
+      if (path) wanted[*path].merge(hashes);
+      while (path && !path->empty()) {
+        auto [parent, name] = split_last(*path);
+        wanted[parent].insert(name_hash(name));
+        path = std::move(parent);
+      }
+      co_return transfer_.check();
+    }));
+    if (newer_.lacks_names()) synced_.names.reset();
+    co_return Result<void>();
+  }
+
+  awaitable<Result<void>> sync_entries(std::string path, const Inode& dir) {
+    const std::set<std::uint64_t>* only = nullptr;
+    if (synced_.names && dir.older.ino() != 0) {
+      const auto found = synced_.names->find(path);
+      if (found == synced_.names->end()) co_return Result<void>();
+      if (found->second.size() <= kMirrorChangesPerDirectoryMax) only = &found->second;
+    }
+    co_return co_await walk_.for_each_name({"", std::move(path), dir.older, dir.newer}, only,
+                                           [&](const Pair& pair) { return sync_name(dir, pair); });
+  }
+
+  // ---- Names ----
+
+  awaitable<Result<void>> sync_name(const Inode& dir, const Pair& pair) {
+    const Place place{dir.copy.ino(), pair.name};
+    Inode inode{.newer = pair.right};
+    const bool stays = is_incremental_ && pair.left.ino() == pair.right.ino();
+    if (stays) inode.older = pair.left;
+    if (stays && is_unchanged(inode)) co_return Result<void>();
+    transfer_.count_inode();
+    if (!stays && pair.left.ino() != 0) CO_TRY_VOID(co_await vacate(place, pair.left));
+    if (pair.right.ino() == 0) co_return Result<void>();
+
+    // The names of one file take turns.
+    while (!busy_.insert(pair.right.ino()).second) co_await not_busy_.wait();
+    const AtEnd done([&] {
+      busy_.erase(pair.right.ino());
+      not_busy_.notify_all();
+    });
+    if (!stays) CO_TRY_VOID(co_await find_older(inode));
+    // Whatever has the name now is right: it stays, or an interrupted run has put it there.
+    if (!dir.is_fresh) {
+      CO_TRY(inode.copy, co_await look_up(files_, place));
+    }
+    if (inode.copy.ino() == 0 && stays) co_return lost_copy();
+    if (inode.copy.ino() == 0)
+      CO_TRY_VOID(co_await (inode.older.ino() != 0 ? move_here(inode, place) : make_here(inode, place)));
+    if (inode.copy.type() != inode.newer.type()) co_return lost_copy();
+    co_return co_await sync_inode(pair.path, inode);
+  }
+
+  static Error lost_copy() {
+    return {Errc::corrupt, "its copy was changed by something else: run chordfs mirror sync --full"};
+  }
+
+  /// Takes the name away from the inode that had it before the round, unless that has happened.
+  awaitable<Result<void>> vacate(const Place& place, const wire::Attr& older) {
+    CO_TRY(const auto before, co_await entry_of(copy_, place));
+    bool is_needed = is_directory(older);
+    if (!is_needed && is_incremental_) {
+      CO_TRY(const auto names, co_await names_in(newer_, older.ino()));
+      is_needed = !names.empty();
+    }
+    Semaphore::Hold turn;
+    if (is_directory(older) || older.nlink() > 1) turn = co_await moving_.acquire();
+    CO_TRY(const auto now, co_await look_up(files_, place));
+    if (now.ino() != before.ino() || now.ino() == 0) co_return Result<void>();
+    CO_TRY_VOID(co_await staging_.unlock(now));
+    if (is_needed) {
+      CO_TRY(const auto staged, co_await staging_.place_for(Staging::Kind::moved, now.ino()));
+      CO_TRY(const auto twin, co_await look_up(files_, staged));
+      if (twin.ino() == 0)
+        co_return co_await files_.rename(place.dir, place.name, staged.dir, staged.name, Rename::plain);
+    }
+    co_return co_await files_.unlink(place.dir, place.name);
+  }
+
+  static awaitable<Result<std::vector<TreeView::Name>>> names_in(TreeView& view, Ino ino) {
+    view.trim_paths(kRememberedMax);
+    return view.names_of(ino, 1);
+  }
+
+  awaitable<Result<void>> find_older(Inode& inode) {
+    if (!is_incremental_) co_return Result<void>();
+    CO_TRY(const auto names, co_await names_in(older_, inode.newer.ino()));
+    if (names.empty()) co_return Result<void>();
+    inode.old_path = names.front().path;
+    CO_TRY(inode.older, co_await entry_of(older_, {names.front().dir, names.front().name}));
+    co_return Result<void>();
+  }
+
+  /// Returns the local inode that had this path before the round.
+  awaitable<Result<Ino>> copy_at(std::string path) {
+    if (path.empty()) co_return task_.copy.dir();
+    if (const auto* known = copies_.find(path)) co_return *known;
+    const auto [above, name] = split_last(path);
+    CO_TRY(const auto dir, co_await copy_at(above));
+    CO_TRY(const auto found, co_await entry_of(copy_, {dir, name}));
+    if (found.ino() == 0) co_return lost_copy();
+    if (is_directory(found)) copies_.put(path, found.ino());
+    co_return found.ino();
+  }
+
+  /// All directories above `place` are where they belong, so no move makes a loop.
+  awaitable<Result<void>> move_here(Inode& inode, const Place& place) {
+    CO_TRY(const auto ino, co_await copy_at(inode.old_path));
+    CO_TRY(inode.copy, co_await files_.get_attributes(ino));
+    CO_TRY_VOID(co_await staging_.unlock(inode.copy));
+    if (!is_directory(inode.copy)) {
+      CO_TRY(inode.copy, co_await files_.link(ino, place.dir, place.name));
+      co_return Result<void>();
+    }
+    const auto [above, name] = split_last(inode.old_path);
+    Place from{0, name};
+    CO_TRY(from.dir, co_await copy_at(above));
+    const auto turn = co_await moving_.acquire();
+    CO_TRY(const auto there, co_await look_up(files_, from));
+    if (there.ino() == ino) {
+      CO_TRY(const auto parent, co_await files_.get_attributes(from.dir));
+      CO_TRY_VOID(co_await staging_.unlock(parent));
+    } else {
+      CO_TRY(from, co_await staging_.place_for(Staging::Kind::moved, ino));
+    }
+    co_return co_await files_.rename(from.dir, from.name, place.dir, place.name, Rename::plain);
+  }
+
+  awaitable<Result<void>> make_here(Inode& inode, const Place& place) {
+    if (is_directory(inode.newer) || inode.newer.nlink() <= 1) co_return co_await make(inode, place);
+    CO_TRY(const auto staged, co_await staging_.place_for(Staging::Kind::linked, inode.newer.ino()));
+    CO_TRY(inode.copy, co_await look_up(files_, staged));
+    if (inode.copy.ino() == 0) CO_TRY_VOID(co_await make(inode, staged));
+    // The last name of a file that has as many as it can have takes the place of the staged one.
+    if (inode.copy.nlink() == kLinksMax)
+      co_return co_await files_.rename(staged.dir, staged.name, place.dir, place.name, Rename::plain);
+    CO_TRY_VOID(co_await files_.link(inode.copy.ino(), place.dir, place.name));
+    co_return Result<void>();
+  }
+
+  /// Only its owner can use it until it is complete.
+  awaitable<Result<void>> make(Inode& inode, const Place& place) {
+    const auto& like = inode.newer;
+    NewObject object{.type = like.type(), .mode = like.mode() & 0700, .rdev = like.rdev()};
+    if (like.type() == wire::FILE_SYMLINK) {
+      CO_TRY(auto details, co_await read_details(newer_, like, transfer_));
+      object.target = std::move(details.target);
+    }
+    CO_TRY(inode.copy,
+           co_await files_.make(place.dir, place.name, std::move(object), {.uid = like.uid(), .gid = like.gid()}));
+    inode.is_fresh = true;
+    co_return Result<void>();
+  }
+
+  // ---- Inodes ----
+
+  static bool is_unchanged(const Inode& inode) {
+    return !is_directory(inode.newer) && inode.older.version() == inode.newer.version() &&
+           inode.older.ctime() == inode.newer.ctime();
+  }
+
+  /// The modification time is set last. It shows that a file is done, unless the file had that time before.
+  bool is_done(const Inode& inode) const {
+    const auto mtime = inode.newer.mtime();
+    return done_.contains(inode.newer.ino()) ||
+           (!inode.is_fresh && inode.copy.mtime() == mtime && inode.copy.size() == inode.newer.size() &&
+            (inode.older.ino() == 0 || inode.older.mtime() != mtime));
+  }
+
+  awaitable<Result<void>> sync_inode(const std::string& path, const Inode& inode) {
+    if (is_unchanged(inode)) co_return Result<void>();
+    const auto& [older, newer, copy, old_path, is_fresh] = inode;
+    CO_TRY_VOID(co_await staging_.unlock(copy));
+    if (is_directory(newer)) CO_TRY_VOID(co_await sync_entries(path, inode));
+    if (is_directory(newer) || !is_done(inode)) {
+      if (newer.type() == wire::FILE_REGULAR && (newer.size() > 0 || copy.size() > 0)) {
+        FileSync file({task_.source, files_, transfer_, staging_}, {older_, older, transfer_},
+                      {newer_, newer, transfer_}, newer.size());
+        CO_TRY_VOID(co_await file.run(copy.ino()));
+      }
+      CO_TRY_VOID(co_await sync_attributes(inode));
+      if (!is_directory(newer) && newer.nlink() > 1) done_.put(newer.ino(), true);
+    }
+    if (((older.flags() | newer.flags()) & kFlagsSticking) != 0)
+      co_return co_await staging_.set_flags_last(copy.ino(), newer.flags());
+    co_return copy.flags() != newer.flags() ? co_await set_flags(files_, copy.ino(), newer.flags()) : Result<void>();
+  }
+
+  awaitable<Result<void>> sync_xattrs(const Inode& inode) {
+    const auto ino = inode.copy.ino();
+    CO_TRY(auto wanted, co_await read_details(newer_, inode.newer, transfer_));
+    CO_TRY(const auto names, co_await files_.list_xattrs(ino));
+    for (const auto& name : names) {
+      CO_TRY(const auto value, co_await files_.get_xattr(ino, name));
+      if (const auto same = wanted.xattrs.find(name); same != wanted.xattrs.end() && same->second == value)
+        wanted.xattrs.erase(same);
+      else
+        CO_TRY_VOID(co_await files_.remove_xattr(ino, name));
+    }
+    for (const auto& [name, value] : wanted.xattrs)
+      CO_TRY_VOID(co_await files_.set_xattr(ino, name, value, SetXattr::any));
+    co_return Result<void>();
+  }
+
+  awaitable<Result<void>> sync_attributes(const Inode& inode) {
+    const auto& wanted = inode.newer;
+    const auto ino = inode.copy.ino();
+    if (!wanted.no_xattrs() || !inode.copy.no_xattrs()) CO_TRY_VOID(co_await sync_xattrs(inode));
+    if (wanted.quota() != inode.copy.quota()) {
+      wire::SetQuota quota;
+      quota.set_dir(ino);
+      *quota.mutable_limit() = wanted.quota();
+      CO_TRY_VOID(co_await files_.set_limit(std::move(quota)));
+    }
+    // A power cut must not take the contents and leave the time.
+    if (files_.client().relaxed()) CO_TRY_VOID(co_await files_.sync_directory(ino));
+    CO_TRY(const auto now, co_await files_.get_attributes(ino));
+    const bool is_split = is_directory(wanted) && co_await may_be_split(ino);
+    if (is_split) synced_.split_times[ino] = wanted.mtime();
+    if (!is_split && has_same_attributes(now, wanted)) co_return Result<void>();
+    CO_TRY_VOID(co_await files_.set_attributes(ino, {.mode = wanted.mode(),
+                                                     .uid = wanted.uid(),
+                                                     .gid = wanted.gid(),
+                                                     .atime = wanted.atime(),
+                                                     .mtime = wanted.mtime()}));
+    co_return Result<void>();
+  }
+
+  awaitable<bool> may_be_split(Ino dir) {
+    wire::Query query;
+    query.mutable_read_partitions()->set_dir(dir);
+    const auto answer = co_await files_.client().query(files_.client().arc_of_ino(dir), std::move(query));
+    // The arc does not know a directory that is still in the journal.
+    co_return answer ? !answer->partitions().empty()
+                     : answer.code() != Errc::bad_handle && answer.code() != Errc::not_found;
+  }
+
+  const SyncTask task_;
+  Transfer& transfer_;
+  FileSystem& files_ = task_.files;
+  Runtime& runtime_ = files_.client().runtime();
+  const bool is_incremental_ = task_.older.id() != 0;
+  TreeView copy_{files_.client(), task_.copy.dir(), task_.copy.cut()};
+  /// In a full copy, it tells which names are in the way.
+  TreeView older_ = is_incremental_ ? TreeView(task_.source, task_.older.dir(), task_.older.cut()) : copy_;
+  TreeView newer_{task_.source, task_.newer.dir(), task_.newer.cut()};
+  TreeWalk walk_{runtime_, older_, newer_, transfer_};
+  Staging staging_{files_, transfer_, {task_.copy.dir(), fmt::format(".chordfs-mirror-{:016x}", task_.copy.id())}};
+  Lru<std::string, Ino> copies_{kRememberedMax};
+  Lru<Ino, bool> done_{kRememberedMax};
+  Semaphore moving_{1};
+  std::set<Ino> busy_;
+  Signal not_busy_;
+  Synced synced_;
+};
+}  // namespace
+
+awaitable<Result<Synced>> sync_tree(SyncTask task, Transfer& transfer) {
+  TreeSync sync(std::move(task), transfer);
+  co_return co_await sync.run();
+}
+
+awaitable<Result<std::string>> find_foreign_change(Client& client, wire::Snapshot before, wire::Snapshot after,
+                                                   const Synced& synced) {
+  std::string found;
+  if (!synced.names) co_return found;
+  auto changed = co_await list_changed_names(client, {.dir = after.dir(), .older = before.cut(), .newer = after.cut()},
+                                             kMirrorChangesMax);
+  if (changed.code() == Errc::not_supported) co_return found;
+  CO_TRY_VOID(changed);
+  TreeView older(client, before.dir(), before.cut()), newer(client, after.dir(), after.cut());
+  auto next = changed->begin();
+  CO_TRY_VOID(
+      co_await at_once(client.runtime(), changed->size(), kPathsAtOnce, [&](std::size_t) -> awaitable<Result<void>> {
+        auto& [dir, hashes] = *next++;
+        CO_TRY(const auto path, co_await newer.path_of(dir));
+        if (!path) co_return Result<void>();
+        if (const auto own = synced.names->find(*path); own != synced.names->end())
+          for (const auto hash : own->second) hashes.erase(hash);
+        if (hashes.empty()) co_return Result<void>();
+        CO_TRY(const auto old_path, co_await older.path_of(dir));
+        if (!old_path) co_return Result<void>();
+        CO_TRY(auto then, co_await older.find(dir, hashes));
+        CO_TRY(auto now, co_await newer.find(dir, hashes));
+        for (const auto& [name, attr] : then) now.try_emplace(name);
+        // The sync itself may move a ctime, by removing another name of the file.
+        for (const auto& [name, attr] : now)
+          if (attr.ino() != then[name].ino() || !has_same_attributes(attr, then[name])) found = path_below(*path, name);
+        co_return Result<void>();
+      }));
+  co_return found;
+}
+
+}  // namespace chordfs::mirror

@@ -1,0 +1,36 @@
+#pragma once
+// sync_tree() changes a copy of one snapshot into a copy of another (README.md, "A round"). After an interruption it is
+// called again with the same arguments, and goes on. Thread: the Runtime's. Errors: they name the path.
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "fuse/fs/filesystem.h"
+#include "tools/mirror/transfer.h"
+
+namespace chordfs::mirror {
+
+struct SyncTask {
+  Client& source;
+  /// These are of one directory of `source`, in either order. If `older` is empty, everything is copied.
+  wire::Snapshot older, newer;
+  FileSystem& files;
+  wire::Snapshot copy;  ///< This snapshot of the directory to change equals `older`.
+};
+
+struct Synced {
+  /// The modification times that split directories have got. A late note from a node with a fast clock may undo one.
+  std::map<Ino, std::int64_t> split_times;
+  /// The hashes of the names that have changed or lead to a change, by the path of their directory. Nothing: all.
+  std::optional<std::map<std::string, std::set<std::uint64_t>>> names;
+};
+awaitable<Result<Synced>> sync_tree(SyncTask task, Transfer& transfer);
+
+/// Returns a path that differs between the two snapshots although the sync has not touched it, or nothing.
+awaitable<Result<std::string>> find_foreign_change(Client& client, wire::Snapshot before, wire::Snapshot after,
+                                                   const Synced& synced);
+
+}  // namespace chordfs::mirror

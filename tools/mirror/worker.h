@@ -1,0 +1,70 @@
+#pragma once
+// A Worker is the one process that changes a secondary at a time, and runs its rounds (README.md).
+// Owner: a command, or one round of the service. Thread: the Runtime's. After an error its Site must not be used again.
+
+#include <functional>
+#include <string>
+
+#include "tools/mirror/record.h"
+#include "tools/mirror/tree_sync.h"
+
+namespace chordfs::mirror {
+
+struct WorkerOptions {
+  Duration patience{};  ///< It waits so long for another worker, and then fails with would_block.
+  bool ignores_pause = false;
+  /// This is called every second, also while another worker is at work.
+  std::function<void(const wire::Mirror&)> on_progress = [](const wire::Mirror&) {};
+};
+
+class Worker {
+ public:
+  Worker(Site& site, Ino dir, WorkerOptions options) : site_(site), dir_(dir), options_(std::move(options)) {}
+
+  /// Runs the work as the mirror's only worker, and records its error. interrupted: the mirror is paused.
+  awaitable<Result<void>> run(std::function<awaitable<Result<void>>()> work);
+
+  /// Finishes an interrupted round, and then commits a snapshot that is newer than this call.
+  awaitable<Result<void>> sync(RingClient& source);
+  /// Returns the directory to the last commit. Changes that no round has made are kept in a snapshot.
+  awaitable<Result<void>> roll_back();
+  /// An interrupted round is rolled back instead of finished.
+  awaitable<Result<void>> abandon_round();
+  /// The next round copies everything.
+  awaitable<Result<void>> forget_source_snapshot();
+
+  const wire::Mirror& record() const { return record_; }
+  /// Returns the name of the snapshot that roll_back() has kept, if any.
+  const std::string& diverged() const { return diverged_; }
+
+ private:
+  awaitable<Result<void>> acquire();
+  awaitable<Result<bool>> is_fenced(std::uint64_t session);
+  awaitable<Result<void>> report_progress(const bool& is_over, Signal& over);
+  Result<void> check_own(const wire::Mirror& mirror) const;
+  awaitable<Result<void>> update(std::function<void(wire::Mirror&)> change);
+
+  awaitable<Result<wire::Mirror::Point>> take_source_snapshot(RingClient& source);
+  awaitable<Result<void>> finish_round(RingClient& source);
+  awaitable<Result<void>> release_source_snapshots(RingClient& source);
+  awaitable<Result<wire::Snapshot>> take_local_snapshot(std::string_view kind, std::int64_t at);
+  /// Changes the directory into the task's newer snapshot, which equals this point.
+  awaitable<Result<void>> sync_and_commit(SyncTask task, wire::Mirror::Point point);
+  awaitable<Result<wire::Snapshot>> take_exact_snapshot(const Synced& synced, std::int64_t at);
+  /// Removes the mirror's snapshots that were never committed, except for this one.
+  awaitable<Result<void>> remove_uncommitted(std::uint64_t except);
+  awaitable<Result<void>> prune_history();
+  awaitable<Result<wire::Mirror::Verifier>> live_verifier();
+
+  Site& site_;
+  RingClient& client_ = site_.client;
+  Runtime& runtime_ = client_.runtime();
+  const Ino dir_;
+  const WorkerOptions options_;
+  const std::uint64_t session_ = client_.last_session();
+  Transfer transfer_{runtime_, 0};
+  wire::Mirror record_;
+  std::string diverged_;
+};
+
+}  // namespace chordfs::mirror
