@@ -11,6 +11,12 @@ TEST_P(Swarm, KeepsEveryRule) {
 }
 INSTANTIATE_TEST_SUITE_P(Sim, Swarm, each_of({.quick = 100, .deep = 600}), seed_name);
 
+class SwarmMirrors : public ScenarioTest {};
+TEST_P(SwarmMirrors, EqualTheirSources) {
+  run("mirror", {.seed = GetParam(), .nodes = {}});
+}
+INSTANTIATE_TEST_SUITE_P(Sim, SwarmMirrors, each_of({.quick = 10, .deep = 60}), seed_name);
+
 class SwarmPresets : public ScenarioTest {};
 TEST_P(SwarmPresets, KeepEveryRule) {
   for (const auto& preset : swarm::presets().subspan(1)) run(preset.name, {.seed = GetParam(), .nodes = {}});

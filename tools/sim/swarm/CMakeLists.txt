@@ -7,6 +7,10 @@ chordfs_library(chordfs_swarm_load
   SOURCES audit.cc clients.cc file_calls.cc name_calls.cc program.cc
   DEPENDS chordfs_swarm_oracle)
 
+chordfs_library(chordfs_swarm_mirrors
+  SOURCES mirrors/mirrors.cc mirrors/random_tree.cc
+  DEPENDS chordfs_load chordfs_mirror chordfs_swarm_load)
+
 chordfs_library(chordfs_swarm
   SOURCES administrator.cc chores/technician.cc faults.cc presets.cc reports.cc swarm.cc tolerated_faults.cc
-  DEPENDS chordfs_fsck chordfs_load chordfs_overview chordfs_swarm_load)
+  DEPENDS chordfs_fsck chordfs_load chordfs_overview chordfs_swarm_mirrors)

@@ -112,7 +112,7 @@ struct Config {
   Duration backoff_max{};  ///< After a call has failed, a program pauses for up to so long.
   bool keeps_files_open = false;  ///< As a database does: a program closes its files only when it ends.
   bool exits_on_error = false;    ///< A program closes all its files after a call has failed.
-  bool uses_journal = false;
+  bool uses_journal = false, has_mirrors = false;
   Weights<Call> calls;
   Weights<Command> commands;
   Weights<Mishap> mishaps;

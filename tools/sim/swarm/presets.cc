@@ -84,6 +84,12 @@ void resumed(Config& config) {
   config.commands.favour({Command::restart_worker});
 }
 
+void mirrored(Config& config) {
+  config.ring.level = kLevelCurrent;
+  config.has_disaster = false;
+  config.has_mirrors = true;
+}
+
 constexpr std::array kPresets{
     Preset{"swarm", "everything is drawn from the seed: the ring, thresholds, calls, commands and faults", 0,
            [](Config&) {}, true},
@@ -107,6 +113,7 @@ constexpr std::array kPresets{
     Preset{"shared_file", "the swarm on one file that several mounts write, without a fault", 0, shared_file},
     Preset{"mixed", "the swarm with hard links, trash, snapshots and quotas, amid faults", 3, mixed},
     Preset{"resumed", "the swarm while a mount's worker dies again and again: each call happens once", 0, resumed},
+    Preset{"mirror", "the swarm while mirrors follow it, are killed, and fail over and back", 0, mirrored},
 };
 }  // namespace
 

@@ -10,6 +10,7 @@
 #include "tools/sim/swarm/audit.h"
 #include "tools/sim/swarm/chores/technician.h"
 #include "tools/sim/swarm/faults.h"
+#include "tools/sim/swarm/mirrors/mirrors.h"
 #include "tools/sim/swarm/reports.h"
 #include "tools/sim/swarm/tolerated_faults.h"
 
@@ -32,6 +33,7 @@ class Swarm {
     clients_.power_off_all();
     technician_.stop();
     administrator_.power_off();
+    mirrors_.power_off();
     ring_.world().run_until([this] { return is_idle() && steps_ == 0; }, kStepWithin);
   }
 
@@ -48,12 +50,15 @@ class Swarm {
             {"calls failed", run_.calls_failed},
             {"bytes checked", model_.bytes_checked()},
             {"faults", faults_.struck() + tolerated_.struck() + technician_.chores_done()},
+            {"mirror commits", mirrors_.commits_checked()},
             {"recoveries", model_.was_recovered() ? 1 : 0}};
   }
 
  private:
   bool holds() const { return ring_.violations().empty(); }
-  bool is_idle() const { return clients_.is_idle() && administrator_.is_idle() && technician_.is_idle(); }
+  bool is_idle() const {
+    return clients_.is_idle() && administrator_.is_idle() && technician_.is_idle() && mirrors_.is_idle();
+  }
   void run_for(Duration duration) {
     ring_.world().run_until([this] { return !holds(); }, duration);
   }
@@ -87,10 +92,12 @@ class Swarm {
   void start_work() {
     clients_.start();
     administrator_.start();
+    mirrors_.start();
   }
   void stop_work() {
     clients_.stop();
     administrator_.stop();
+    mirrors_.stop();
     if (!ring_.world().run_until([this] { return !holds() || is_idle(); }, kStepWithin))
       ring_.violation("W4: a call or a command hangs" + clients_.activities() + administrator_.activities());
   }
@@ -108,6 +115,7 @@ class Swarm {
     for (std::size_t i = 1; i < config_.nodes; ++i) ring_.add_node({0});
     wait_until("the ring does not form", [this] { return ring_.unsettled(); });
     require("preparing", administrator_.prepare());
+    if (config_.has_mirrors) require("adding mirrors", mirrors_.prepare());
   }
 
   void work_in_calm() {
@@ -207,6 +215,7 @@ class Swarm {
   void check_everything() {
     if (is_whole_) come_to_rest();
     if (!is_readable_) return;
+    if (config_.has_mirrors) require("the last round of the mirrors", mirrors_.finish());
     require("reading everything", audit(model_, administrator_.fresh_mount(), run_.top));
     require("reading the snapshots", administrator_.audit_snapshots());
     // The first run may find replicas with a flipped bit, which the nodes then replace.
@@ -245,6 +254,9 @@ class Swarm {
     if (removes_all)
       require("removing everything",
               mount.call([this](FileSystem& files, CallNumber) { return remove_below(files, run_.top); }));
+    if (removes_all && config_.has_mirrors)
+      require("removing the copies",
+              mount.call([this](FileSystem& files, CallNumber) { return mirrors_.remove_files(files); }));
     // Older feature levels keep the blocks of an open session.
     if (!supports(config_.ring.level, feature::kFinalBlockDeath)) clients_.power_off_all();
     wait_until("W11: space is not back", [&] {
@@ -280,6 +292,7 @@ class Swarm {
   Faults faults_{run_, clients_, blocks_, administrator_};
   ToleratedFaults tolerated_{run_, clients_};
   Technician technician_{run_, administrator_, blocks_};
+  Mirrors mirrors_{run_};
   std::size_t steps_ = 0;
   bool is_whole_ = true, is_readable_ = true;
 };

@@ -1,0 +1,210 @@
+#include "tools/sim/swarm/mirrors/mirrors.h"
+
+#include <fmt/format.h>
+
+#include "proto/base/at_once.h"
+#include "proto/snapshots/catalog.h"
+#include "proto/wire/mirrors.h"
+#include "proto/wire/settings.h"
+#include "tools/mirror/roles.h"
+#include "tools/mirror/verify.h"
+#include "tools/sim/load/books.h"
+#include "tools/sim/load/visitor.h"
+#include "tools/sim/swarm/audit.h"
+#include "tools/sim/swarm/mirrors/random_tree.h"
+
+namespace chordfs::swarm {
+
+namespace {
+constexpr Duration kWorkerPatience = 40s, kWorkerTimeout = 15s;
+
+awaitable<Result<Ino>> snapshot_top(FileSystem& files, Ino dir, std::string name) {
+  CO_TRY(const auto list, co_await files.lookup(dir, std::string(kSnapshotsName)));
+  CO_TRY(const auto top, co_await files.lookup(list.ino(), std::move(name)));
+  co_return top.ino();
+}
+}  // namespace
+
+Mirrors::Mirrors(Run& run) : run_(run), rng_(Rng::derived(run.config.ring.seed, "swarm mirrors")) {}
+
+awaitable<Result<void>> Mirrors::prepare() {
+  pairs_[0].primary = run_.top;
+  auto& mount = mounts_.emplace_back(
+      run_.ring,
+      MountOptions{.name = "user of mirrors", .has_delegations = rng_.chance(0.5), .timeout = kWorkerTimeout});
+  CO_TRY_VOID(co_await mount.call([this](FileSystem& files, CallNumber) -> awaitable<Result<void>> {
+    CO_TRY(const auto home, co_await files.make(kRootIno, "mirrors", kNewDirectory, {}));
+    home_ = home.ino();
+    for (int number = 0; auto* dir : {&pairs_[0].secondary, &pairs_[1].primary, &pairs_[1].secondary, &outside_}) {
+      CO_TRY(const auto made, co_await files.make(home_, std::to_string(++number), kNewDirectory, {}));
+      *dir = made.ino();
+    }
+    CO_TRY_VOID(co_await change_randomly(files, rng_, {pairs_[1].primary, outside_}, 60));
+    co_return co_await files.flush_journal();
+  }));
+  for (auto& pair : pairs_) CO_TRY_VOID(co_await in_worker([&](mirror::Site& site) { return set_up(site, pair); }));
+  co_return Result<void>();
+}
+
+void Mirrors::start() {
+  is_running_ = !mounts_.empty();
+  if (is_running_ && !std::exchange(is_busy_, true)) run_.ring.world().spawn("mirrors", work());
+}
+
+void Mirrors::power_off() {
+  stop();
+  for (auto& mount : mounts_) mount.power_off();
+}
+
+awaitable<void> Mirrors::work() {
+  while (is_running_) {
+    const auto begun = run_.model.now();
+    const auto done = co_await step();
+    if (!done && !mounts_.front().has_ended()) run_.model.check_error("a mirror", begun, done.error());
+    co_await run_.ring.world().runtime().sleep(rng_.between(10ms, 200ms));
+  }
+  is_busy_ = false;
+}
+
+awaitable<Result<void>> Mirrors::step() {
+  const bool is_random = rng_.chance(0.7);
+  auto& pair = pairs_[is_random ? 1 : 0];
+  if (is_random)
+    CO_TRY_VOID(co_await mounts_.front().call([&](FileSystem& files, CallNumber) {
+      return change_randomly(files, rng_, {pair.primary, outside_}, log_uniform(rng_, 4, 60));
+    }));
+  CO_TRY_VOID(co_await in_worker([&](mirror::Site& site) { return sync(site, pair); }, rng_.chance(0.4)));
+  CO_TRY_VOID(co_await check_commit(pair));
+  if (!is_random || !rng_.chance(0.12)) co_return Result<void>();
+  co_return co_await in_worker([&](mirror::Site& site) { return fail_over(site, pair, rng_.chance(0.7)); },
+                               rng_.chance(0.2));
+}
+
+awaitable<Result<void>> Mirrors::in_worker(SiteWork work, bool is_killed) {
+  if (mounts_.front().has_ended()) co_return Error{Errc::cancelled, "the run is over"};
+  auto& runtime = run_.ring.world().runtime();
+  auto& mount = mounts_.emplace_back(run_.ring, MountOptions{.name = fmt::format("mirror {}", mounts_.size()),
+                                                             .has_delegations = true,
+                                                             .timeout = kWorkerTimeout});
+  const auto begun = runtime.now();
+  std::uint64_t session = 0;
+  auto done = co_await at_once(runtime, is_killed ? 2 : 1, 2, [&](std::size_t task) -> awaitable<Result<void>> {
+    if (task == 1) {
+      co_await runtime.sleep(rng_.between({}, std::min<Duration>(round_took_, 2s)));
+      mount.power_off();
+      co_return Result<void>();
+    }
+    auto result = co_await mount.call([&](FileSystem& files, CallNumber) -> awaitable<Result<void>> {
+      mirror::Site site{dynamic_cast<RingClient&>(files.client()), files, mount.options().name};
+      session = site.client.last_session();
+      site.client.make_transient();
+      files.work_for_mirror();
+      co_return co_await work(site);
+    });
+    co_return is_killed&& mount.has_ended() ? Result<void>() : result;
+  });
+  if (!is_killed) {
+    round_took_ = std::min(2 * round_took_, runtime.now() - begun);
+    std::ignore = co_await mount.unmount();
+    mount.power_off();
+  } else if (session != 0 && rng_.chance(0.95)) {
+    // Waiting for each session to expire would leave time for few rounds. Its last messages arrive first.
+    co_await runtime.sleep(run_.ring.world().network().options().spike_max);
+    std::ignore = co_await mounts_.front().call([session](FileSystem& files, CallNumber) {
+      return mirror::evict_session(dynamic_cast<RingClient&>(files.client()), session);
+    });
+  }
+  co_return done;
+}
+
+awaitable<Result<void>> Mirrors::set_up(mirror::Site& site, Pair& pair) {
+  const auto record = co_await mirror::read_mirror(site.client, pair.secondary);
+  if (record.code() != Errc::not_found) CO_TRY_VOID(record);
+  if (!record && std::exchange(pair.may_be_promoted, false)) {
+    std::swap(pair.primary, pair.secondary);
+    pair.is_reversed = true;
+  }
+  CO_TRY(const auto settings, co_await read_settings(site.client));
+  if (find_mirror(settings, pair.primary) != nullptr) CO_TRY_VOID(co_await mirror::make_writable(site, pair.primary));
+  if (record) co_return co_await mirror::set_paused(site.client, pair.secondary, false);
+  if (pair.is_reversed && find_mirror(settings, pair.secondary) == nullptr)
+    CO_TRY_VOID(co_await mirror::demote(site, pair.secondary, "/former"));
+  wire::Mirror wanted;
+  wanted.set_dir(pair.secondary);
+  wanted.mutable_source()->set_dir(pair.primary);
+  wanted.set_every_seconds(3600);
+  wanted.set_keep(2);
+  CO_TRY_VOID(co_await mirror::add(site, site.client, wanted));
+  co_return Result<void>();
+}
+
+awaitable<Result<void>> Mirrors::sync(mirror::Site& site, Pair& pair) {
+  CO_TRY_VOID(co_await set_up(site, pair));
+  mirror::Worker worker(site, pair.secondary, {.patience = kWorkerPatience});
+  CO_TRY_VOID(co_await worker.run([&]() -> awaitable<Result<void>> {
+    if (rng_.chance(0.03)) CO_TRY_VOID(co_await worker.forget_source_snapshot());
+    co_return co_await worker.sync(site.client);
+  }));
+  if (!worker.diverged().empty() && !pair.is_reversed) run_.ring.violation("W15: a mirror diverges by itself");
+  co_return Result<void>();
+}
+
+awaitable<Result<void>> Mirrors::fail_over(mirror::Site& site, Pair& pair, bool is_forced) {
+  CO_TRY_VOID(co_await set_up(site, pair));
+  CO_TRY(const auto record, co_await mirror::read_mirror(site.client, pair.secondary));
+  // Without a common snapshot there is no failback.
+  if (!record.committed().has_snapshot()) co_return Result<void>();
+  if (!is_forced) CO_TRY_VOID(co_await mirror::demote(site, pair.primary, "/former"));
+  pair.may_be_promoted = true;
+  mirror::Worker worker(site, pair.secondary, {.patience = kWorkerPatience, .ignores_pause = true});
+  CO_TRY_VOID(co_await mirror::promote(site, worker, pair.secondary, is_forced ? nullptr : &site.client));
+  CO_TRY(const auto committed,
+         co_await snapshot_top(site.files, pair.primary, worker.record().committed().snapshot().name()));
+  CO_TRY(const auto wrong, co_await compare_trees(site.files, is_forced ? committed : pair.primary, pair.secondary));
+  if (!wrong.empty()) run_.ring.violation("W15: after a promotion " + wrong);
+  co_return Result<void>();
+}
+
+awaitable<Result<void>> Mirrors::check_commit(Pair& pair) {
+  co_return co_await mounts_.front().call([&](FileSystem& files, CallNumber) -> awaitable<Result<void>> {
+    auto& client = dynamic_cast<RingClient&>(files.client());
+    const auto record = co_await mirror::read_mirror(client, pair.secondary);
+    if (!record || !record->committed().has_snapshot() || record->base().id() == pair.checked) co_return Result<void>();
+    CO_TRY(const auto original, co_await snapshot_top(files, pair.primary, record->committed().snapshot().name()));
+    CO_TRY(const auto copy, co_await snapshot_top(files, pair.secondary, record->base().name()));
+    CO_TRY(const auto wrong, co_await compare_trees(files, original, copy));
+    if (!wrong.empty()) run_.ring.violation("W15: in a committed snapshot " + wrong);
+    pair.checked = record->base().id();
+    ++commits_checked_;
+    co_return Result<void>();
+  });
+}
+
+awaitable<Result<void>> Mirrors::finish() {
+  for (auto& pair : pairs_) {
+    CO_TRY_VOID(co_await in_worker([&](mirror::Site& site) { return sync(site, pair); }));
+    CO_TRY_VOID(co_await check_commit(pair));
+    CO_TRY_VOID(co_await in_worker([&](mirror::Site& site) -> awaitable<Result<void>> {
+      mirror::Transfer transfer(site.client.runtime(), 0);
+      // check_commit() has judged the flags, which a split directory may lack.
+      CO_TRY_VOID(co_await mirror::verify(
+          site.client, site.client, pair.secondary, transfer, [this](const auto& path, auto what) {
+            if (what != "flags") run_.ring.violation(fmt::format("W15: verify reports {}: {}", what, path));
+          }));
+      mirror::Worker worker(site, pair.secondary, {.patience = kWorkerPatience, .ignores_pause = true});
+      CO_TRY_VOID(co_await mirror::remove(site, worker, pair.secondary, true));
+      co_return co_await mirror::release_holds(site.client, worker.record());
+    }));
+  }
+  std::ignore = co_await mounts_.front().unmount();
+  co_return Result<void>();
+}
+
+awaitable<Result<void>> Mirrors::remove_files(FileSystem& files) const {
+  CO_TRY_VOID(co_await clear_flags(files, home_));
+  for (const auto dir : {pairs_[0].secondary, pairs_[1].primary, pairs_[1].secondary, outside_})
+    CO_TRY_VOID(co_await remove_below(files, dir));
+  co_return Result<void>();
+}
+
+}  // namespace chordfs::swarm
