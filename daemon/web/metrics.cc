@@ -210,6 +210,12 @@ std::string metrics_of(const wire::Status& status, const Uuid& ring, const ArcMa
   page.gauge("chordfs_snapshots", "Snapshots of the whole ring, as this node knows them.", status.snapshots());
   page.gauge("chordfs_snapshot_overdue_seconds", "How late the latest snapshot schedule is, or 0 if none is overdue.",
              status.schedule_overdue_seconds());
+  const auto& lag = status.mirror_lag();
+  page.gauge("chordfs_mirror_lag_seconds", "Age of the last committed snapshot of the mirror that lags most.",
+             lag.seconds());
+  page.gauge("chordfs_mirror_late_seconds", "By how much a mirror exceeds its allowed lag, or 0.", lag.late_seconds());
+  page.gauge("chordfs_mirror_hold_late_seconds", "How late a secondary is that holds snapshots of this ring, or 0.",
+             lag.hold_late_seconds());
   add_mounts(page, work);
   return page.text();
 }

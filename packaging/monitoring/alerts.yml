@@ -107,6 +107,24 @@ groups:
           summary: "A scheduled snapshot is overdue by {{ $value | humanizeDuration }}"
           description: A snapshot needs a majority in every arc. See `chordfs status` and `chordfs snapshot ls`.
 
+      - alert: ChordfsMirrorLate
+        expr: min by (job) (chordfs_mirror_late_seconds) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A mirror is late by {{ $value | humanizeDuration }}"
+          description: A disaster at the primary would lose more than planned. See `chordfs mirror status`.
+
+      - alert: ChordfsMirrorPinsSpace
+        expr: min by (job) (chordfs_mirror_hold_late_seconds) > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "A secondary of this ring is late by {{ $value | humanizeDuration }}"
+          description: Its snapshots keep deleted data here. See `chordfs mirror status` at both sites.
+
       - alert: ChordfsDiskNearlyFull
         expr: chordfs_disk_free_bytes < 0.1 * chordfs_disk_size_bytes
         for: 10m

@@ -97,9 +97,11 @@ struct Health {
   Layout layout = {};
   RingSpace space = {};                        ///< Of the nodes that answer.
   std::chrono::seconds schedule_overdue = {};  ///< A snapshot schedule is so late.
+  wire::MirrorLag mirror_lag = {};
   std::size_t leaderless_voters =
       0;  ///< An arc without a leader has so many voters, of which not all may be listed yet.
 
+  bool has_late_mirror() const { return mirror_lag.late_seconds() > 0 || mirror_lag.hold_late_seconds() > 0; }
   std::size_t count(NodeHealth::State state) const;
   std::size_t full() const;  ///< Nodes whose disk is full.
   std::size_t count(ArcHealth::Copies copies) const;

@@ -294,9 +294,11 @@ Health health_of(const Uuid& ring, const ArcMap& arcs, std::vector<wire::Status>
   health.replicas = replicas_in(statuses);
   health.layout = layout_in(statuses);
   health.space = space_of(statuses);
-  if (const auto latest = std::ranges::max_element(statuses, {}, &wire::Status::settings); latest != statuses.end())
+  if (const auto latest = std::ranges::max_element(statuses, {}, &wire::Status::settings); latest != statuses.end()) {
     health.schedule_overdue =
         std::chrono::seconds(std::min<std::uint64_t>(latest->schedule_overdue_seconds(), INT32_MAX));
+    health.mirror_lag = latest->mirror_lag();
+  }
   for (const auto& status : statuses) {
     health.relaxed = health.relaxed || status.relaxed();
     auto& parts = health.parts[hex(status.peer().node())];

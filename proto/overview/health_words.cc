@@ -114,6 +114,12 @@ std::vector<std::string> what_may_be_lost(const Health& health) {
   if (health.schedule_overdue > 0s)
     lines.push_back(fmt::format("a scheduled snapshot is overdue by {} min: see chordfs snapshot ls",
                                 health.schedule_overdue / 1min));
+  if (const auto& lag = health.mirror_lag; lag.has_seconds())
+    lines.push_back(fmt::format("{} {} min behind the primary: see chordfs mirror status",
+                                lag.late_seconds() > 0 ? "a mirror is late, and up to" : "mirrors are at most",
+                                (lag.seconds() / 60) + 1));
+  if (health.mirror_lag.hold_late_seconds() > 0)
+    lines.emplace_back("a mirror of this ring is late, and its snapshots pin space here: see chordfs mirror status");
   if (health.transfers.needs_verify)
     lines.emplace_back("nodes were given up, and blocks may be lost with them: run chordfs verify");
   if (health.transfers.needs_verify || health.transfers.lost_blocks > 0)
@@ -201,6 +207,8 @@ json::object to_json(const Health& health, const Filling& filling) {
                       {"lost_blocks", health.transfers.lost_blocks},
                       {"needs_verify", health.transfers.needs_verify},
                       {"schedule_overdue_seconds", health.schedule_overdue.count()},
+                      {"mirror_lag_seconds", health.mirror_lag.seconds()},
+                      {"mirror_late", health.has_late_mirror()},
                       {"coding", health.layout.text()},
                       {"data_survives", health.data_survives()},
                       {"convert_bytes", health.transfers.convert_bytes},

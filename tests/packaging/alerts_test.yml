@@ -81,3 +81,16 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 20m
         exp_samples: [{labels: '{alertname="ChordfsSnapshotOverdue"}', value: 1}]
+
+  - name: a mirror stops
+    interval: 1m
+    input_series:
+      - {series: 'chordfs_mirror_late_seconds{job="secondary",instance="b"}', values: 0x10 60+60x70}
+      - {series: 'chordfs_mirror_hold_late_seconds{job="primary",instance="a"}', values: 0x10 60+60x70}
+    promql_expr_test:
+      - {expr: 'ALERTS', eval_time: 9m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 75m
+        exp_samples:
+          - {labels: '{alertname="ChordfsMirrorLate"}', value: 1}
+          - {labels: '{alertname="ChordfsMirrorPinsSpace"}', value: 1}

@@ -114,7 +114,7 @@ void add_status(Program& program) {
                "coding (off, or K+M), data_survives (lost nodes; files stay available up to can_lose), "
                "unconverted_bytes (on disks),\n"
                "repair_bytes, rebalance_bytes, convert_bytes (parts of bytes_left), rebalance_paused, "
-               "lost_blocks,\nneeds_verify (bool), schedule_overdue_seconds;\n"
+               "lost_blocks,\nneeds_verify (bool), schedule_overdue_seconds, mirror_lag_seconds, mirror_late (bool);\n"
                "with --watch one line at the start and after each change.\n"
                "Also exits with 1 if a replica, a node or a disk is missing"},
       [watch, wait](const Shared& shared) {

@@ -170,6 +170,7 @@ std::vector<Symptom> examine(const RingLook& look) {
     found.push_back({false, std::move(fault), "chordfs status shows the consequences, and what to do"});
   if (look.health.schedule_overdue > 0s)
     found.push_back({false, "a scheduled snapshot is overdue", "chordfs snapshot ls names its directory"});
+  if (look.health.has_late_mirror()) found.push_back({false, "a mirror is late", "chordfs mirror status says why"});
   if (look.health.transfers.needs_verify)
     found.push_back({false, "nodes were given up, and blocks may be lost with them", "run chordfs verify"});
   for (const auto& node : look.health.nodes)

@@ -103,6 +103,7 @@ std::string verdict_line(const Health& health) {
   }
   if (health.full() > 0)
     return fmt::format("FULL: all replicas exist, but there is no free space on {}", count_text(health.full(), "node"));
+  if (health.has_late_mirror()) return "HEALTHY, but a mirror is late: all replicas exist";
   if (health.schedule_overdue > 0s) return "HEALTHY, but a scheduled snapshot is overdue: all replicas exist";
   if (health.transfers.needs_verify)
     return "HEALTHY, but not verified: all blocks that the nodes know have their replicas";
