@@ -45,8 +45,8 @@ after_install() {
   has_systemd || return 0
   systemctl daemon-reload
 
-  # The plugin holds nothing that running containers need.
-  systemctl try-restart chordfs-volume-plugin || true
+  # The plugin holds nothing that running containers need, and a mirror resumes its round.
+  systemctl try-restart chordfs-volume-plugin chordfs-mirror || true
 
 # A running node is restarted only if the ring can do without it for a moment.
   if [ -n "$1" ] && systemctl --quiet is-active chordfs-node; then
@@ -60,7 +60,7 @@ after_install() {
 }
 
 before_removal() {
-  if has_systemd; then systemctl --quiet disable --now chordfs-node chordfs-volume-plugin || true; fi
+  if has_systemd; then systemctl --quiet disable --now chordfs-mirror chordfs-node chordfs-volume-plugin || true; fi
   if [ -f /etc/updatedb.conf ]; then sed -i --follow-symlinks '/^[[:space:]]*PRUNEFS/s/fuse\.chordfs \{0,1\}//' /etc/updatedb.conf; fi
 }
 

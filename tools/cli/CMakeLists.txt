@@ -17,7 +17,7 @@ chordfs_library(chordfs_cli_admin
     access/invite.cc access/join.cc access/keys.cc access/members.cc access/revoke.cc access/secure.cc
     admin/background.cc admin/can_stop.cc admin/coding.cc admin/disk.cc admin/forget.cc admin/leave.cc
     admin/maintenance.cc admin/recover.cc admin/replicas.cc admin/setup.cc admin/timeouts.cc admin/upgrade.cc
-  DEPENDS chordfs_cli_frame PkgConfig::SYSTEMD)
+  DEPENDS chordfs_cli_frame chordfs_mirror PkgConfig::SYSTEMD)
 
 chordfs_library(chordfs_cli_retention
   SOURCES retention/du.cc retention/keep_deleted.cc retention/quota.cc retention/removed.cc retention/restore.cc
@@ -26,10 +26,14 @@ chordfs_library(chordfs_cli_retention
     volumes/child_call.cc volumes/volume_layout.cc volumes/volume_plugin.cc volumes/volume_protocol.cc volumes/volume_store.cc
   DEPENDS chordfs_cli_frame PkgConfig::SYSTEMD)
 
+chordfs_library(chordfs_cli_mirror
+  SOURCES mirror/actions.cc mirror/mirror.cc mirror/report.cc mirror/service.cc mirror/sites.cc
+  DEPENDS chordfs_cli_admin)
+
 # All subcommands. A library, so that tests link it.
 chordfs_library(chordfs_cli
   SOURCES subcommands.cc
-  DEPENDS chordfs_cli_admin chordfs_cli_inspect chordfs_cli_retention)
+  DEPENDS chordfs_cli_admin chordfs_cli_inspect chordfs_cli_mirror chordfs_cli_retention)
 
 chordfs_program(chordfs
   SOURCES main.cc

@@ -16,7 +16,7 @@ void add_all(Program& program) {
   group("Capacity commands", {add_coding, add_disk, add_repair_rate, add_rebalance});
   group("Access commands", {add_invite, add_join, add_keys, add_revoke, add_secure});
   group("Snapshot, trash and quota commands",
-        {add_snapshot, add_trash, add_restore, add_keep_deleted, add_quota, add_du});
+        {add_snapshot, add_mirror, add_trash, add_restore, add_keep_deleted, add_quota, add_du});
   group("File commands", {add_ls, add_cat, add_put, add_get, add_mkdir, add_mv, add_rm});
   group("Diagnostic commands", {add_explain, add_locate, add_files, add_fingers});
 }

@@ -24,7 +24,9 @@ awaitable<Result<boost::json::object>> issue_secret(RingClient& client, std::str
   auto name = fmt::format("csi-{}.{}", component, date(client.runtime().wall_now()));
   std::ranges::replace(name, ' ', 'T');
   CO_TRY(auto token, co_await issue_token(client, role, 1, kOwnTokenSeconds));
-  CO_TRY(const auto key, co_await enrol(client.runtime(), keyring, client.peers(), std::move(token), std::move(name)));
+  CO_TRY(const auto enrolled,
+         co_await enrol(client.runtime(), keyring, client.peers(), std::move(token), std::move(name)));
+  const auto& key = enrolled.key;
   fmt::print(stderr, "issued the key {} with role {}\n", printable(key.says.name), name_of(role));
   co_return boost::json::object{
       {"apiVersion", "v1"},

@@ -9,8 +9,8 @@ namespace chordfs::cli {
 namespace {
 constexpr Duration kEnrolTimeout = 10s;
 
-awaitable<Result<MemberKey>> ask_for_key(Transport& transport, std::vector<Endpoint> peers, Token token,
-                                         std::string name) {
+awaitable<Result<Enrolled>> ask_for_key(Transport& transport, std::vector<Endpoint> peers, Token token,
+                                        std::string name) {
   const auto own = make_private_key();
   Error last{Errc::unreachable, "no node address was given"};
   for (const auto& peer : peers) {
@@ -33,13 +33,15 @@ awaitable<Result<MemberKey>> ask_for_key(Transport& transport, std::vector<Endpo
     if (!enrolled.ring_key().empty()) {
       CO_TRY(ring_key, private_key_from_der(enrolled.ring_key()));
     }
-    co_return MemberKey::of(own, std::move(certificate), std::move(ring), std::move(ring_key));
+    CO_TRY(auto key, MemberKey::of(own, std::move(certificate), std::move(ring), std::move(ring_key)));
+    co_return Enrolled{std::move(key), enrolled.mirror_of()};
   }
   co_return last;
 }
 }  // namespace
 
-awaitable<Result<Token>> issue_token(RingClient& client, Role role, std::uint32_t uses, std::uint32_t seconds) {
+awaitable<Result<Token>> issue_token(RingClient& client, Role role, std::uint32_t uses, std::uint32_t seconds,
+                                     std::uint64_t mirror_of) {
   Keyring keyring(Keyring::usual_directory());
   CO_TRY(const auto key, keyring.find(client.ring()));
   auto token = Token::make(key->ring);
@@ -49,12 +51,13 @@ awaitable<Result<Token>> issue_token(RingClient& client, Role role, std::uint32_
   asked.set_role(static_cast<std::uint32_t>(role));
   asked.set_uses(uses);
   asked.set_seconds(seconds);
+  asked.set_mirror_of(mirror_of);
   CO_TRY_VOID(co_await change_members(client, std::move(operation)));
   co_return token;
 }
 
-awaitable<Result<MemberKey>> enrol(Runtime& runtime, Keyring& keyring, std::vector<Endpoint> peers, Token token,
-                                   std::string name) {
+awaitable<Result<Enrolled>> enrol(Runtime& runtime, Keyring& keyring, std::vector<Endpoint> peers, Token token,
+                                  std::string name) {
   Guard guard(runtime, keyring);
   guard.trust(token);
   TcpTransport transport(runtime, "chordfs " CHORDFS_VERSION, &guard);

@@ -12,6 +12,7 @@
 #include "proto/rpc/os/asio_runtime.h"
 #include "proto/rpc/tcp/tcp_transport.h"
 #include "tools/cli/access/enrolment.h"
+#include "tools/cli/frame/connection.h"
 #include "tools/cli/frame/known_nodes.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/output/text.h"
@@ -47,14 +48,11 @@ awaitable<bool> is_refused(Transport& transport, std::vector<Endpoint> peers) {
 }
 
 /// Returns the peers and the further nodes that these name.
-awaitable<std::vector<Endpoint>> nodes_behind(Runtime& runtime, Keyring& keyring, std::vector<Endpoint> peers) {
-  Guard guard(runtime, keyring);
-  TcpTransport transport(runtime, "chordfs " CHORDFS_VERSION, &guard);
-  RingClient client(runtime, transport, peers);
-  std::ignore = co_await client.connect();
-  peers = client.peers();
-  co_await client.stop();
-  co_await transport.stop();
+awaitable<std::vector<Endpoint>> nodes_behind(Runtime& runtime, std::vector<Endpoint> peers) {
+  Connection ring(runtime, peers);
+  std::ignore = co_await ring.client.connect();
+  peers = ring.client.peers();
+  co_await ring.stop();
   co_return peers;
 }
 
@@ -82,11 +80,10 @@ awaitable<Result<int>> join(Runtime& runtime, Keyring& keyring, std::vector<Endp
       co_return kDone;
     }
   }
-  const auto key = co_await enrol(runtime, keyring, peers, std::move(token), member_name());
-  if (!key) co_return key.error();
-  CO_TRY_VOID(keyring.keep(*key));
-  remember_nodes(keyring, key->says.ring, co_await nodes_behind(runtime, keyring, std::move(peers)));
-  say(*key, true, as_json);
+  CO_TRY(const auto enrolled, co_await enrol(runtime, keyring, peers, std::move(token), member_name()));
+  CO_TRY_VOID(keyring.keep(enrolled.key));
+  remember_nodes(keyring, enrolled.key.says.ring, co_await nodes_behind(runtime, std::move(peers)));
+  say(enrolled.key, true, as_json);
   co_return kDone;
 }
 

@@ -12,7 +12,7 @@
 #include "proto/base/text/printable.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/rpc/os/asio_runtime.h"
-#include "proto/rpc/tcp/tcp_transport.h"
+#include "tools/cli/frame/connection.h"
 #include "tools/cli/frame/known_nodes.h"
 #include "tools/cli/frame/node_file.h"
 #include "tools/cli/frame/tree.h"
@@ -77,12 +77,9 @@ class Run {
   Run(AsioRuntime& runtime, const Shared& shared, const Entrance& entrance)
       : entrance_(entrance),
         signals_(runtime.executor(), SIGINT, SIGTERM, SIGHUP),
-        keyring_(Keyring::usual_directory()),
-        guard_(runtime, keyring_),
-        transport_(runtime, "chordfs " CHORDFS_VERSION, &guard_),
-        client_(runtime, transport_, entrance.nodes),
+        ring_(runtime, entrance.nodes),
         tasks_(runtime) {
-    guard_.speak_plain(shared.plain);
+    ring_.guard.speak_plain(shared.plain);
   }
 
   awaitable<Result<int>> all(const KeyWork& work, const Afterwards& afterwards) {
@@ -93,8 +90,7 @@ class Run {
     co_await tasks_.join();
     signals_.clear();  // From here on a second signal ends the process.
     if (afterwards) co_await afterwards(result && *result == kDone);
-    co_await client_.stop();
-    co_await transport_.stop();
+    co_await ring_.stop();
     co_return result;
   }
 
@@ -115,18 +111,16 @@ class Run {
       co_return;
     }
     has_connected_ = true;
-    auto result = co_await work(client_, guard_);
-    remember_nodes(keyring_, client_.ring(), client_.peers());
+    auto result = co_await work(client_, ring_.guard);
+    remember_nodes(ring_.keyring, client_.ring(), client_.peers());
     result_.set(std::move(result));
   }
 
   const Entrance& entrance_;
   bool has_connected_ = false;
   asio::signal_set signals_;
-  Keyring keyring_;
-  Guard guard_;
-  TcpTransport transport_;
-  RingClient client_;
+  Connection ring_;
+  RingClient& client_ = ring_.client;
   OneShot<Result<int>> result_;
   TaskGroup tasks_;
 };
@@ -146,14 +140,9 @@ int run(const Shared& shared, const KeyWork& work, const Afterwards& afterwards)
     if (all.has_connected() || result.code() != Errc::unreachable) break;
   }
   if (result) return *result;
+  if (shared.is_service && result.code() == Errc::cancelled) return kDone;
   complain(shared.name, line_of(result.error()));
   return code_of(result.error());
-}
-
-std::string session_name() {
-  char host[256] = "";
-  gethostname(host, sizeof host - 1);
-  return fmt::format("{}:chordfs[{}]", host, getpid());
 }
 
 awaitable<Result<void>> check_anchor(FileSystem& files, Anchor anchor) {
@@ -178,6 +167,12 @@ bool worth_another_try(Errc code) {
   return code == Errc::unavailable || code == Errc::unreachable || code == Errc::timed_out || code == Errc::busy;
 }
 }  // namespace
+
+std::string session_name() {
+  char host[256] = "";
+  gethostname(host, sizeof host - 1);
+  return fmt::format("{}:chordfs[{}]", host, getpid());
+}
 
 int code_of(const Error& error) {
   switch (error.code) {

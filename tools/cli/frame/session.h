@@ -49,6 +49,8 @@ int with_files(const Shared& shared, Opens opens, FileWork work);
 using TreeWork = std::function<awaitable<Result<int>>(RingClient&, FileSystem&)>;
 int with_client_and_files(const Shared& shared, TreeWork work);
 
+/// Returns the host and the process, for people.
+std::string session_name();
 /// The exit code for an error.
 int code_of(const Error& error);
 

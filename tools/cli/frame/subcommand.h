@@ -33,6 +33,7 @@ struct Shared {
   bool plain = false;                ///< The ring has no keys, though this user has a key of another one.
   std::vector<Anchor> anchors = {};  ///< path_of() sets these two.
   std::optional<Error> wrong_path = {};
+  bool is_service = false;  ///< A signal is its usual end.
 };
 
 /// The command line while it is put together and parsed.
@@ -99,6 +100,7 @@ void add_trash(Program& program);
 void add_restore(Program& program);
 void add_keep_deleted(Program& program);
 void add_snapshot(Program& program);
+void add_mirror(Program& program);
 void add_du(Program& program);
 void add_quota(Program& program);
 void add_replicas(Program& program);

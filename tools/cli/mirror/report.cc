@@ -1,0 +1,127 @@
+// `chordfs mirror status` shows the ring's secondaries, its demoted directories, and the snapshots held for other
+// rings.
+#include <fmt/format.h>
+
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+
+#include "proto/base/text/utf8.h"
+#include "proto/wire/mirrors.h"
+#include "tools/cli/mirror/sites.h"
+#include "tools/cli/output/text.h"
+#include "tools/cli/output/times.h"
+
+namespace chordfs::cli {
+
+namespace {
+struct MirrorReport {
+  std::int64_t now = 0;
+  boost::json::array mirrors = {}, holds = {};
+  std::string text = {};
+  bool is_well = true;
+};
+
+std::string_view state_of(const wire::Mirror& mirror, bool is_working) {
+  if (mirror.paused()) return "paused";
+  if (is_working) return "syncing";
+  return !mirror.error().empty() ? "failed" : mirror.dirty() ? "interrupted" : "idle";
+}
+
+void add_secondary(MirrorReport& report, const std::string& path, const wire::Mirror& mirror, bool is_working) {
+  const auto lag = lag_of(mirror, report.now);
+  const bool is_late = lag > lag_allowed(mirror), has_copy = has_commit(mirror);
+  const auto or_null = [](bool has, boost::json::value value) { return has ? std::move(value) : boost::json::value(); };
+  report.is_well = report.is_well && has_copy && !is_late && mirror.error().empty();
+  report.mirrors.push_back(
+      boost::json::object{{"dir", utf8(path)},
+                          {"state", state_of(mirror, is_working)},
+                          {"from", utf8(mirror.source().via())},
+                          {"source", utf8(mirror.source().path())},
+                          {"every_seconds", mirror.every_seconds()},
+                          {"keep", mirror.keep()},
+                          {"rate", mirror.rate()},
+                          {"snapshot", or_null(has_copy, boost::json::value(utf8(mirror.base().name())))},
+                          {"recovery_point", or_null(has_copy, seconds_of(mirror.committed().at()))},
+                          {"lag_seconds", lag.count()},
+                          {"late", is_late},
+                          {"worker", or_null(is_working, boost::json::value(utf8(mirror.worker_name())))},
+                          {"names", mirror.progress().inodes()},
+                          {"bytes", mirror.progress().bytes()},
+                          {"error", or_null(!mirror.error().empty(), boost::json::value(utf8(mirror.error())))}});
+  auto& text = report.text;
+  text += fmt::format("{}: {}{}, mirrors {} of {} every {}\n", printable(path), is_late ? "LATE, " : "",
+                      state_of(mirror, is_working), printable(mirror.source().path()), printable(mirror.source().via()),
+                      span_text(std::chrono::seconds(mirror.every_seconds())));
+  text += has_copy ? fmt::format("  recovery point: {} ({} ago)\n", moment_text(mirror.committed().at()),
+                                 human(Duration(lag)))
+                   : "  the first copy is not complete\n";
+  if (is_working)
+    text += fmt::format("  this round: {} so far, on {}\n", progress_text(mirror.progress()),
+                        printable(mirror.worker_name()));
+  else if (mirror.has_progress() && mirror.error().empty())
+    text += fmt::format("  last round: {}\n", progress_text(mirror.progress()));
+  if (!mirror.error().empty())
+    text += fmt::format("  last error: {}\n", printable(mirror.error()));
+  else if ((is_late || !has_copy) && !is_working && !mirror.paused())
+    text += "  no worker is running: start the service chordfs-mirror, or run chordfs mirror sync\n";
+}
+
+void add_read_only(MirrorReport& report, const std::string& path, const wire::Mirror& mirror) {
+  const bool is_demoted = mirror.state() == wire::Mirror::DEMOTED;
+  const std::string_view state = is_demoted                                 ? "demoted"
+                                 : mirror.state() == wire::Mirror::DEMOTING ? "demoting"
+                                                                            : "promoting";
+  report.is_well = report.is_well && is_demoted;
+  report.mirrors.push_back(boost::json::object{{"dir", utf8(path)}, {"state", state}});
+  report.text += fmt::format("{}: {}, {}\n", printable(path), state,
+                             is_demoted ? "read-only" : "unfinished: repeat the command if it was interrupted");
+}
+
+void add_hold(MirrorReport& report, const std::string& path, const wire::Hold& hold, std::chrono::seconds late) {
+  const bool is_late = late.count() > 0;
+  report.is_well = report.is_well && !is_late;
+  report.holds.push_back(boost::json::object{{"dir", utf8(path)},
+                                             {"snapshot", utf8(hold.snapshot().name())},
+                                             {"failback", hold.owner() == 0},
+                                             {"late", is_late}});
+  report.text += fmt::format("{}: primary, holds {} for {}\n", printable(path), printable(hold.snapshot().name()),
+                             hold.owner() == 0 ? "the failback of its former primary" : "a secondary");
+  if (is_late)
+    report.text += fmt::format(
+        "  that is LATE by {}, and the snapshot pins space. If it is gone for good, see chordfs mirror release\n",
+        human(Duration(late)));
+}
+}  // namespace
+
+std::string progress_text(const wire::Mirror::Progress& progress) {
+  return fmt::format("{} name{}, {} read", progress.inodes(), progress.inodes() == 1 ? "" : "s",
+                     human(progress.bytes()));
+}
+
+awaitable<Result<int>> show_mirrors(RingClient& client, Ino dir, bool as_json) {
+  CO_TRY(const auto settings, co_await read_settings(client));
+  MirrorReport report{.now = client.runtime().wall_now()};
+  for (const auto& mirror : settings.mirrors()) {
+    if (dir != 0 && dir != mirror.dir()) continue;
+    const auto path = (co_await known_path(client, mirror.dir())).value_or(mirror.path());
+    CO_TRY(const bool is_working, co_await mirror::is_session_alive(client, mirror.worker()));
+    if (mirror.state() == wire::Mirror::SECONDARY)
+      add_secondary(report, path, mirror, is_working);
+    else
+      add_read_only(report, path, mirror);
+  }
+  for (const auto& hold : settings.holds()) {
+    const auto held = hold.snapshot().dir();
+    if (dir != 0 && dir != held) continue;
+    const auto path = (co_await known_path(client, held)).value_or(fmt::format("inode {:x}", held));
+    add_hold(report, path, hold, late_by(settings, hold, report.now));
+  }
+  if (dir != 0 && report.text.empty()) co_return Error{Errc::not_found, "it is neither a mirror nor mirrored"};
+  if (as_json)
+    print_json({{"mirrors", std::move(report.mirrors)}, {"holds", std::move(report.holds)}});
+  else
+    fmt::print("{}", report.text.empty() ? "there is no mirror\n" : report.text);
+  co_return report.is_well ? kDone : kFailed;
+}
+
+}  // namespace chordfs::cli

@@ -1,0 +1,98 @@
+// `chordfs mirror run` starts a round for each mirror that is due, and whose key this machine has.
+#include <spdlog/sinks/stdout_sinks.h>
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "tools/cli/mirror/sites.h"
+#include "tools/cli/output/text.h"
+#include "tools/mirror/worker.h"
+
+namespace chordfs::cli {
+
+namespace {
+constexpr Duration kDueLookEvery = 1s, kRetryFirst = 2s, kRetryMax = 1min;
+
+/// Intervals are aligned to the clock, so that mirrors which are due together share one cut at the primary.
+bool is_due(const wire::Mirror& mirror, std::int64_t now) {
+  if (mirror.state() != wire::Mirror::SECONDARY || mirror.paused()) return false;
+  const auto every = Duration(std::chrono::seconds(std::max<std::uint64_t>(mirror.every_seconds(), 1))).count();
+  const bool is_unfinished = mirror.dirty() || !mirror.error().empty() || mirror.committed().at() < mirror.added();
+  return is_unfinished || now / every != mirror.committed().at() / every;
+}
+
+class MirrorService {
+ public:
+  MirrorService(RingClient& client, Shared shared) : client_(client), shared_(std::move(shared)) {}
+
+  awaitable<Result<void>> run() {
+    for (bool was_reachable = true;; co_await runtime_.sleep(kDueLookEvery)) {
+      const auto settings = co_await read_settings(client_);
+      if (std::exchange(was_reachable, settings.has_value()) && !settings)
+        spdlog::warn("cannot read the mirrors of this ring: {}", settings.error().context);
+      if (!settings) continue;
+      for (const auto& mirror : settings->mirrors()) {
+        auto& state = states_[mirror.dir()];
+        if (runtime_.now() < state.not_before || !is_due(mirror, runtime_.wall_now())) continue;
+        state.not_before = Time::max();
+        rounds_.spawn("round of a mirror", round(mirror, state));
+      }
+    }
+  }
+  awaitable<void> stop() {
+    rounds_.stop();
+    co_await rounds_.join();
+  }
+
+ private:
+  struct State {
+    Time not_before = Time::min();
+    Duration backoff{};
+    std::string last_error;
+  };
+
+  awaitable<Result<void>> sync(const wire::Mirror& mirror) {
+    // Another machine may have the key, so this error does not go into the mirror's record.
+    CO_TRY_VOID(check_mirror_key(mirror));
+    CO_TRY(const bool is_taken, co_await mirror::is_session_alive(client_, mirror.worker()));
+    if (is_taken) co_return Result<void>();
+    co_return co_await with_site(client_, shared_, [&](mirror::Site& site) -> awaitable<Result<void>> {
+      mirror::Worker worker(site, mirror.dir(), {});
+      CO_TRY_VOID(co_await worker.run(
+          [&] { return with_primary(runtime_, mirror, std::bind_front(&mirror::Worker::sync, &worker)); }));
+      spdlog::info("{}: committed {}: {}", printable(mirror.path()), worker.record().base().name(),
+                   progress_text(worker.record().progress()));
+      co_return Result<void>();
+    });
+  }
+
+  awaitable<void> round(wire::Mirror mirror, State& state) {
+    const auto done = co_await sync(mirror);
+    const bool has_failed = !done && done.code() != Errc::would_block && done.code() != Errc::interrupted;
+    const auto error = has_failed ? printable(done.error().context) : "";
+    if (std::exchange(state.last_error, error) != error && has_failed)
+      spdlog::warn("{}: {}", printable(mirror.path()), error);
+    state.backoff = has_failed ? std::clamp(2 * state.backoff, kRetryFirst, kRetryMax) : Duration();
+    state.not_before = runtime_.now() + state.backoff;
+  }
+
+  RingClient& client_;
+  Runtime& runtime_ = client_.runtime();
+  const Shared shared_;
+  std::map<Ino, State> states_;
+  TaskGroup rounds_{runtime_};
+};
+}  // namespace
+
+awaitable<Result<int>> serve_mirrors(RingClient& client, Shared shared) {
+  spdlog::set_default_logger(spdlog::stderr_logger_st("chordfs mirror"));
+  spdlog::set_level(spdlog::level::info);
+  spdlog::info("serving the mirrors of ring {}", client.ring().brief());
+  MirrorService service(client, std::move(shared));
+  CO_TRY_VOID(co_await with_cleanup(client.runtime(), service.run(), service.stop()));
+  co_return kDone;
+}
+
+}  // namespace chordfs::cli
