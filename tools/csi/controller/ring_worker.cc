@@ -8,8 +8,7 @@
 
 #include "proto/keys/membership.h"
 #include "proto/rpc/endpoint.h"
-#include "proto/rpc/stream/guard.h"
-#include "proto/rpc/tcp/tcp_transport.h"
+#include "tools/cli/frame/connection.h"
 #include "tools/csi/controller/volumes.h"
 #include "tools/csi/protocol/server.h"
 
@@ -91,10 +90,8 @@ awaitable<void> RingWorker::finish(std::string key, Queue queue, Work work, std:
 awaitable<Result<std::string>> RingWorker::in_session(Work work) {
   // An earlier attempt may have left something, so the caller must not give up on these errors.
   if (const auto key = driver_key(); !key) co_return Error{Errc::unavailable, key.error().context};
-  Keyring keyring(Keyring::usual_directory());
-  Guard guard(runtime_, keyring);
-  TcpTransport transport(runtime_, "chordfs-csi " CHORDFS_VERSION, &guard);
-  RingClient client(runtime_, transport, via_);
+  cli::Connection ring(runtime_, via_);
+  auto& client = ring.client;
   client.make_transient();
   Result<std::string> result;
   if (const auto connected = co_await client.connect()) {
@@ -108,8 +105,7 @@ awaitable<Result<std::string>> RingWorker::in_session(Work work) {
                    fmt::format("cannot connect to the ring at {}: {}. See chordfs status, and the chart's value `via`",
                                text_of(via_), connected.error().context)};
   }
-  co_await client.stop();
-  co_await transport.stop();
+  co_await ring.stop();
   co_return result;
 }
 

@@ -236,7 +236,7 @@ awaitable<Result<void>> purge(VolumeDirectory& directory, Ino deleted, Directory
   CO_TRY_VOID(co_await wait_until_unmarked(directory.client(), volume.ino));
   CO_TRY(const auto emptied, co_await files.get_attributes(volume.ino));
   if (emptied.has_snapshots()) co_return Result<void>();
-  co_return co_await cli::remove_all(files, {deleted, volume.name}, path);
+  co_return co_await cli::remove_all(files, {deleted, volume.name}, path, is_still_deleted);
 }
 }  // namespace
 
