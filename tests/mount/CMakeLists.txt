@@ -5,14 +5,15 @@
 set(long machines upgrade posix_basics ring_gone recover still_referred service split postgres snapshots_postgres snapshots
   status full_ring sqlite coherence kill_one quotas hostile garbage every_step churn locks lost_node redundancy guards power_loss
   upgrade_0e667dd upgrade_52decf3 disks weights coding_convert coding_disks coding_small torture
-  maintenance reboots sick_disks)
+  maintenance reboots sick_disks mirror_rounds mirror_drill)
 set(short addresses append append_whole bad_input basic beginnings bench big_file busy cli cloned_node completion copies counts
   errors fio full_disk git hard keeper keys kill_all make many_entries many_pieces many_tables memory new_addresses old_kernel
   one_full options overlay paused private privileges random_writes relaxed relay restart rsync session soak trash
   trash_room tree_copy two_mounts under_way user_namespace vim web which_ring across_mounts comebacks fallocate paths restore
   unmount quick_start backups image machine_keys nat subdir tmpfile typed volumes overwritten bench_round_trip lock_files
   local_reads system_calls docker mirror interfaces flushes write_verifier leave_keeps_voters foreign_blocks garbage_mounted
-  forget_disk last_replica verify verify_lost verify_old recover_behind no_space returning adopt repair_limits sharing)
+  forget_disk last_replica verify verify_lost verify_old recover_behind no_space returning adopt repair_limits sharing
+  mirror_refusals)
 
 # These tests do noticeably more with CHORDFS_TEST_FULL=1. For full_ring, lost_node, memory, new_addresses and ring_gone
 # that is only the default number of arcs.
@@ -20,11 +21,11 @@ set(sized backups append append_whole beginnings big_file busy churn coherence c
   keeper kill_all kill_one locks lost_node make many_entries many_pieces many_tables memory new_addresses old_kernel one_full
   overlay posix_basics postgres power_loss quotas random_writes recover relaxed restart ring_gone snapshots snapshots_postgres
   soak split sqlite trash trash_room tree_copy two_mounts upgrade vim redundancy upgrade_0e667dd weights overwritten lock_files
-  system_calls coding_convert coding_disks upgrade_52decf3 torture reboots)
+  system_calls coding_convert coding_disks upgrade_52decf3 torture reboots mirror_rounds mirror_drill)
 # The quick tier leaves out these sized tests, which take the most CPU time. The deep tier runs them at full size.
 set(deep busy churn coding_convert coding_disks every_step full_ring hostile locks lost_node many_entries many_tables memory
   old_kernel overwritten postgres power_loss quotas redundancy snapshots snapshots_postgres soak split sqlite upgrade
-  upgrade_0e667dd weights reboots)
+  upgrade_0e667dd weights reboots mirror_drill)
 # These tests assert limits in seconds with CHORDFS_TEST_TIMED=1, and need the machine for themselves then. At full size
 # busy and old_kernel need that too: one overloads the machine, and the other is some ten times slower than the machine.
 set(timed busy counts kill_all kill_one locks many_pieces new_addresses old_kernel split system_calls upgrade web)
@@ -44,7 +45,7 @@ set(lived_in across_mounts append append_whole coherence fallocate fio git locks
 # timeout(1) ends a test that takes too long, because ctest would kill the script and leave its mounts and nodes behind.
 set(seconds 1500)
 math(EXPR seconds_at_most "${seconds} + 120")
-set(folders posix coherence apps crashes membership space security commands containers)
+set(folders posix coherence apps crashes membership space security commands containers mirrors)
 foreach(test ${long} ${short})
   set(script ${test})
   set(arguments)

@@ -135,6 +135,15 @@ lost=$(on 1 chordfs keys --json | field 'j["members"][5]["name"].split("@")[-1]'
 must 1 chordfs revoke "$lost"
 is "the keys of a machine" "$(grep -c 'is revoked: within' "$work/log/out")" 2
 
+at_primary=(env CHORDFS_KEYS=/root/primary-keys CHORDFS_VIA=127.0.0.1:6100)
+must 4 systemd-run --unit primary --service-type notify "${at_primary[@]}" \
+  chordfs-node 6100 --listen 127.0.0.1 --arcs 4 --data /root/primary
+must 4 "${at_primary[@]}" sh -ec 'chordfs mkdir /remote; chordfs put /etc/passwd /remote'
+must 4 sh -c "$(on 4 "${at_primary[@]}" chordfs invite mirror /remote 2>/dev/null)"
+wait_until "the service has made the first copy" 120 says '^root:' 1 cat /mnt/remote/.snapshots/latest/passwd
+must 4 systemctl stop primary
+step "two commands start a mirror and its service"
+
 must 4 dpkg --purge chordfs
 must_fail "a node after the package was purged" on 4 pgrep -x chordfs-node
 must 4 test ! -e /etc/chordfs -a -d /var/lib/chordfs-node/data

@@ -1,0 +1,112 @@
+#!/usr/bin/env bash
+# Bad input to a mirror gets a clear error, and loses nothing at either site.
+# shellcheck source=tests/mount/lib/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
+# shellcheck source=tests/mount/lib/sites_lib.sh
+. "$here/lib/sites_lib.sh"
+
+small_disks 300 b1
+start_sites 2 1
+mkdir -p "$a/data/below" "$a/other" "$a/gone" "$b/used"
+echo first >"$a/data/file"
+echo mine >"$b/used/file"
+try_add() { chordfs mirror add "$1" --from "$via_a" "$2"; }
+is_kept() { is "the mirrored file" "$(cat "$b/copies/data/.snapshots/latest/file")" "$1"; }
+
+token=$(token_for /data)
+fails_saying 'not empty' try_add /used "$token"
+fails_saying 'not a directory' try_add /used/file "$token"
+fails_saying 'same ring' site_a try_add /data/below "$token"
+fails_saying 'not for a mirror' try_add /new "$(site_a chordfs invite mount --json | field "j['token']")"
+fails_saying 'usage is' chordfs mirror sync /used --force
+fails_saying 'not a mirror' chordfs mirror promote /used --force
+fails_saying 'no other ring' chordfs mirror demote /used
+echo still >>"$b/used/file"
+try_add /copies/data "$token"
+fails_saying 'first copy' chordfs mirror promote /copies/data --force
+chordfs mirror sync /copies/data
+token=$(token_for /other)
+for nested in /copies /copies/data/below /copies/data/new; do fails_saying nested try_add $nested "$token"; done
+fails_saying 'mirrors /data' try_add /copies/data "$token"
+fails_saying nested chordfs invite mirror /copies
+step "wrong targets are refused"
+
+add_mirror /gone
+rmdir "$a/gone"
+fails_saying 'was removed' chordfs mirror sync /gone
+chordfs mirror rm /gone
+mv "$a/data" "$a/renamed"
+mkdir "$a/data"
+chordfs mirror sync /copies/data
+is_kept first
+step "a mirror follows its directory, and not the name"
+
+held=$(site_a chordfs mirror status --json | field "j['holds'][0]['snapshot']")
+fails_saying 'mirror needs' site_a chordfs snapshot rm /renamed "$held"
+fails_saying 'mirror needs' chordfs snapshot rm /copies/data latest
+as_mirror() { CHORDFS_KEYS=$work/keys/mirrors/$(printf %016x "$(stat -c %i "$a/renamed")") CHORDFS_VIA=$via_a chordfs "$@"; }
+fails_saying 'role' as_mirror rm /renamed/file
+fails_saying 'role' as_mirror snapshot /renamed mine
+fails_saying 'another mirror' as_mirror mirror release /renamed "$held"
+site_a chordfs mirror release /renamed "$held"
+echo second >"$a/renamed/file"
+chordfs mirror sync /copies/data
+is_kept second
+step "held snapshots stay until they are released"
+
+for name in $(site_a chordfs keys --json | field "' '.join(m['name'] for m in j['members'] if m['name'].startswith('mirror.'))"); do
+  site_a chordfs revoke "$name" >/dev/null
+done
+echo third >"$a/renamed/file"
+fails_saying revoked chordfs mirror sync /copies/data
+fails_saying 'last error.*revoked' chordfs mirror status
+is_kept second
+try_add /copies/data "$(token_for /renamed)"
+chordfs mirror pause /copies/data
+fails_saying paused chordfs mirror sync /copies/data
+chordfs mirror resume /copies/data
+chordfs mirror sync /copies/data
+is_kept third
+step "a revoked key is replaced"
+
+head -c 60M /dev/urandom >"$a/renamed/large"
+fallocate -l $(($(df -B1 --output=avail "$work/data/b1" | tail -1) - (50 << 20))) "$work/data/b1/ballast"
+fails_saying 'disk_full\|space' chordfs mirror sync /copies/data
+cat "$work/log/must_fail.out"
+is_kept third
+rm "$work/data/b1/ballast"
+wait_until "the round goes on" 120 chordfs mirror sync /copies/data
+same_tree "$a/renamed" "$b/copies/data"
+step "a full secondary keeps its last commit"
+
+mkdir "$b/former"
+echo shared >"$b/outside"
+ln "$b/outside" "$b/former/linked"
+site_a eval "$(chordfs invite mirror /former 2>/dev/null)"
+site_a chordfs mirror sync /former
+site_a chordfs mirror promote /former --force
+chordfs mirror demote /former
+add_mirror /former --rate 10K
+head -c 10M /dev/urandom >"$a/former/slow"
+chordfs mirror sync /former >"$work/log/slow" 2>&1 &
+round=$!
+wait_until "the round is under way" 60 test -e "$b/former/slow"
+echo stray >"$b/outside"
+chordfs mirror set /former --rate 0
+must_fail "a round with a foreign write" wait $round
+grep 'linked was changed here' "$work/log/slow"
+chordfs mirror sync /former
+diff -r "$a/former" "$b/former"
+is "the foreign write" "$(cat "$b"/former/.snapshots/diverged-*/linked)" stray
+step "a foreign write during a round is kept, and not committed"
+
+block=$(find "$work/data/b1/blocks" -type f -size +1000k)
+for file in $block; do dd if=/dev/urandom of="$file" bs=4k seek=10 count=1 conv=notrunc status=none; done
+stop_node b1
+restart_node b1
+fails_saying 'unreadable: large' chordfs mirror verify /copies/data
+chordfs mirror sync /copies/data --full
+chordfs mirror verify /copies/data
+step "verify finds a damaged copy, and a full round replaces it"
+no_verify "old snapshots have damaged blocks"
+finish
