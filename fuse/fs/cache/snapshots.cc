@@ -32,6 +32,29 @@ wire::Query attr_query(Ino ino, std::uint64_t cut) {
   query.mutable_get_inode()->set_ino(ino);
   return query;
 }
+
+/// Describes a symbolic link to the directory's snapshot whose name has this hash.
+awaitable<Result<wire::QueryAnswer>> link_to_snapshot(Client& client, Ino dir, std::uint64_t hash, Ino link) {
+  wire::SnapshotQuery query;
+  query.mutable_list()->set_dir(dir);
+  query.mutable_list()->set_from_hash(hash);
+  query.mutable_list()->set_entries_max(1);
+  CO_TRY(const auto page, co_await query_snapshots(client, std::move(query)));
+  if (page.snapshots().empty() || name_hash(page.snapshots(0).name()) != hash)
+    co_return Error{Errc::bad_handle, "the snapshot was removed"};
+  const auto& snapshot = page.snapshots(0);
+  wire::QueryAnswer answer;
+  answer.mutable_inode()->set_target(snapshot.name());
+  auto& attr = *answer.mutable_inode()->mutable_attr();
+  attr.set_ino(link);
+  attr.set_type(wire::FILE_SYMLINK);
+  attr.set_mode(0777);
+  attr.set_nlink(1);
+  attr.set_size(snapshot.name().size());
+  attr.set_mtime(snapshot.at());
+  attr.set_ctime(snapshot.at());
+  co_return answer;
+}
 }  // namespace
 
 Snapshots::Snapshots(Client& client, Memos& memos, std::size_t answer_bytes)
@@ -57,7 +80,7 @@ Ino Snapshots::st_ino_of(Ino ino) const {
   if (!has(ino)) return ino;
   const auto& what = numbers_.at(ino).what;
   // The list of snapshots has no name, and neither has what a worker of an earlier version has handed out.
-  if (what.name_hash == 0) return ino;
+  if (what.name_hash == 0 || what.cut == 0) return ino;
   std::string all;
   for (const auto part : {what.top, what.name_hash, what.ino}) append_u64(all, part);
   return std::max(name_hash(all), kRootIno + 1);
@@ -164,7 +187,9 @@ awaitable<Result<wire::QueryAnswer>> Snapshots::ask(Ino ino, wire::Query query) 
   if (auto answer = known(ino, query)) co_return *std::move(answer);
   const auto about = numbers_.at(ino).what;
   if (about.snapshot == 0) co_return co_await ask_list(about, std::move(query));
-  co_return co_await ask_arc(about, std::move(query));
+  if (about.cut != 0) co_return co_await ask_arc(about, std::move(query));
+  if (!query.has_get_inode()) co_return Error{Errc::not_directory, "it is a symbolic link"};
+  co_return co_await link_to_snapshot(client_, about.ino, about.name_hash, ino);
 }
 
 awaitable<Result<wire::QueryAnswer>> Snapshots::ask_arc(What about, wire::Query query) {
@@ -203,14 +228,14 @@ awaitable<Result<wire::QueryAnswer>> Snapshots::ask_list(What list, wire::Query 
     CO_TRY(const auto page, co_await query_snapshots(client_, ask));
     for (const auto& snapshot : page.snapshots()) {
       if (snapshot.cut() == 0) continue;
-      // A mirror's `latest` needs inode numbers of its own, because the kernel allows a directory only one name.
-      const bool is_alias = query.has_lookup() && snapshot.name() != wanted.name();
-      const auto& name = is_alias ? wanted.name() : snapshot.name();
-      const auto hash = name_hash(name);
+      const auto hash = name_hash(snapshot.name());
       auto& entry = query.has_lookup() ? *answer.mutable_entry() : *answer.add_entries();
-      entry.set_name(name);
-      entry.set_ino(hand_out({list.ino, snapshot.id() ^ (is_alias ? hash : 0), snapshot.cut(), list.ino, hash}));
-      entry.set_type(wire::FILE_DIRECTORY);
+      // A mirror's `latest` is a symbolic link. Its number has no cut, and the hash of its target.
+      const bool is_link = query.has_lookup() && snapshot.name() != wanted.name();
+      entry.set_name(is_link ? wanted.name() : snapshot.name());
+      entry.set_ino(hand_out(is_link ? What{list.ino, ~snapshot.id(), 0, list.ino, hash}
+                                     : What{list.ino, snapshot.id(), snapshot.cut(), list.ino, hash}));
+      entry.set_type(is_link ? wire::FILE_SYMLINK : wire::FILE_DIRECTORY);
       entry.set_cookie(cookie_of(hash));
     }
     wanted.set_from(page.next());

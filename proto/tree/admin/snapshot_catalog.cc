@@ -110,6 +110,8 @@ class Editor {
 
   Result<void> add(const wire::Snapshot& asked) {
     TRY_VOID(check_snapshot(asked));
+    if (asked.name() == kLatestName && find_mirror(settings_, asked.dir()) != nullptr)
+      return {Errc::exists, "in a mirror, this name stands for the last commit: choose another"};
     if (const auto there = catalog_.find(asked.dir(), asked.name())) {
       if (there->id() == asked.id()) return {};
       return {Errc::exists, "the directory already has a snapshot of this name: choose another, or remove that one"};

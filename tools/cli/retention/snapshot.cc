@@ -142,7 +142,7 @@ awaitable<Result<int>> remove_one(FileSystem& files, SnapshotAsked asked) {
 
 /// Returns the top of the snapshot `asked.name` of the directory.
 awaitable<Result<wire::Attr>> resolve_snapshot(FileSystem& files, Ino dir, SnapshotAsked asked) {
-  const auto top = co_await resolve(files, path_in_snapshot(asked.dir, asked.name), LastLink::keep);
+  const auto top = co_await resolve(files, path_in_snapshot(asked.dir, asked.name), LastLink::follow);
   if (top.code() == Errc::not_found ||
       (top && (files.origin_of(top->ino()) != dir || !files.is_in_snapshot(top->ino()))))
     co_return no_snapshot(asked);
