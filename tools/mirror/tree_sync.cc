@@ -365,9 +365,10 @@ awaitable<Result<std::string>> find_foreign_change(Client& client, wire::Snapsho
         CO_TRY(auto then, co_await older.find(dir, hashes));
         CO_TRY(auto now, co_await newer.find(dir, hashes));
         for (const auto& [name, attr] : then) now.try_emplace(name);
-        // The sync itself may move a ctime, by removing another name of the file.
-        for (const auto& [name, attr] : now)
-          if (attr.ino() != then[name].ino() || !has_same_attributes(attr, then[name])) found = path_below(*path, name);
+        for (const auto& [name, attr] : now) {
+          CO_TRY(const bool differs, co_await was_modified(client.runtime(), older, then[name], newer, attr));
+          if (differs) found = path_below(*path, name);
+        }
         co_return Result<void>();
       }));
   co_return found;

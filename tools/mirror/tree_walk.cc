@@ -34,6 +34,17 @@ awaitable<Result<Details>> read_details(TreeView& view, const wire::Attr& attr, 
   co_return details;
 }
 
+awaitable<Result<bool>> was_modified(Runtime& runtime, TreeView& then, const wire::Attr& older, TreeView& now,
+                                     const wire::Attr& newer) {
+  if (older.ino() != newer.ino() || !has_same_attributes(older, newer) || older.flags() != newer.flags() ||
+      (!is_directory(older) && older.size() != newer.size()))
+    co_return true;
+  Transfer unlimited(runtime, 0);
+  CO_TRY(const auto of_older, co_await read_details(then, older, unlimited));
+  CO_TRY(const auto of_newer, co_await read_details(now, newer, unlimited));
+  co_return of_older.xattrs != of_newer.xattrs;
+}
+
 awaitable<Result<void>> TreeWalk::for_each_name(const Pair& dir, const std::set<std::uint64_t>* only, Visit visit) {
   for (std::uint64_t after = 0; after != UINT64_MAX;) {
     TreeView::Page left, right;

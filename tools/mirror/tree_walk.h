@@ -21,6 +21,10 @@ struct Details {
   std::map<std::string, std::string> xattrs;
 };
 awaitable<Result<Details>> read_details(TreeView& view, const wire::Attr& attr, Transfer& transfer);
+/// Compares one inode at two cuts of the local ring. Its ctime does not count, because a change of its names moves
+/// that.
+awaitable<Result<bool>> was_modified(Runtime& runtime, TreeView& then, const wire::Attr& older, TreeView& now,
+                                     const wire::Attr& newer);
 
 class TreeWalk {
  public:

@@ -25,6 +25,17 @@ constexpr int kCommitAttempts = 5;
 Error paused() {
   return {Errc::interrupted, "the mirror is paused: see chordfs mirror resume"};
 }
+
+awaitable<Result<bool>> has_changed_since(Client& client, wire::Snapshot snapshot) {
+  CO_TRY(const auto changes,
+         co_await diff_trees(client, {.dir = snapshot.dir(), .older = snapshot.cut(), .renames = true}));
+  if (changes.size() != 1 || changes.front().path != ".") co_return !changes.empty();
+  // A rename of the directory itself moves its ctime.
+  TreeView then(client, snapshot.dir(), snapshot.cut()), now(client, snapshot.dir(), 0);
+  CO_TRY(const auto older, co_await then.top());
+  CO_TRY(const auto newer, co_await now.top());
+  co_return co_await was_modified(client.runtime(), then, older, now, newer);
+}
 }  // namespace
 
 // ---- One worker at a time ----
@@ -184,9 +195,8 @@ awaitable<Result<void>> Worker::roll_back() {
   CO_TRY_VOID(co_await prune_history());
   const bool has_diverged = !record_.dirty();
   if (has_diverged) {
-    CO_TRY(const auto changes,
-           co_await diff_trees(client_, {.dir = dir_, .older = record_.base().cut(), .renames = true}));
-    if (changes.empty()) co_return Result<void>();
+    CO_TRY(const bool has_changed, co_await has_changed_since(client_, record_.base()));
+    if (!has_changed) co_return Result<void>();
   }
   CO_TRY_VOID(co_await remove_uncommitted(0));
   CO_TRY(const auto present, co_await take_local_snapshot(has_diverged ? kDiverged : kUnfinished, runtime_.wall_now()));

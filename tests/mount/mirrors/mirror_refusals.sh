@@ -37,8 +37,11 @@ fails_saying 'was removed' chordfs mirror sync /gone
 chordfs mirror rm /gone
 mv "$a/data" "$a/renamed"
 mkdir "$a/data"
+mv "$b/copies/data" "$b/moved"
+mv "$b/moved" "$b/copies/data"
 chordfs mirror sync /copies/data
 is_kept first
+is "diverged snapshots" "$(find "$b/copies/data/.snapshots" -maxdepth 1 -name 'diverged-*')" ''
 step "a mirror follows its directory, and not the name"
 
 held=$(site_a chordfs mirror status --json | field "j['holds'][0]['snapshot']")
@@ -50,8 +53,14 @@ fails_saying 'role' as_mirror snapshot /renamed mine
 fails_saying 'another mirror' as_mirror mirror release /renamed "$held"
 site_a chordfs mirror release /renamed "$held"
 echo second >"$a/renamed/file"
+cd -P "$b/copies/data/.snapshots/latest"
 chordfs mirror sync /copies/data
 is_kept second
+is "the file in the snapshot that a reader has entered" "$(cd below && cat "$(/bin/pwd)/../file")" first
+cd "$work"
+fails_saying 'last commit' chordfs snapshot /copies/data latest
+chordfs snapshot restore /copies/data latest --to /restored
+is "the restored file" "$(cat "$b/restored/file")" second
 step "held snapshots stay until they are released"
 
 for name in $(site_a chordfs keys --json | field "' '.join(m['name'] for m in j['members'] if m['name'].startswith('mirror.'))"); do
@@ -86,18 +95,23 @@ site_a eval "$(chordfs invite mirror /former 2>/dev/null)"
 site_a chordfs mirror sync /former
 site_a chordfs mirror promote /former --force
 chordfs mirror demote /former
-add_mirror /former --rate 10K
-head -c 10M /dev/urandom >"$a/former/slow"
-chordfs mirror sync /former >"$work/log/slow" 2>&1 &
-round=$!
-wait_until "the round is under way" 60 test -e "$b/former/slow"
-echo stray >"$b/outside"
-chordfs mirror set /former --rate 0
-must_fail "a round with a foreign write" wait $round
-grep 'linked was changed here' "$work/log/slow"
-chordfs mirror sync /former
+add_mirror /former
+during_a_round() {
+  chordfs mirror set /former --rate 10K
+  head -c 2M /dev/urandom >"$a/former/$1"
+  chordfs mirror sync /former >"$work/log/slow" 2>&1 &
+  wait_until "the round is under way" 60 test -e "$b/former/$1"
+  "$@"
+  chordfs mirror set /former --rate 0
+  must_fail "a round with a foreign change" wait $!
+  grep 'linked was changed here' "$work/log/slow"
+  chordfs mirror sync /former
+}
+during_a_round tee "$b/outside" <<<stray
 diff -r "$a/former" "$b/former"
 is "the foreign write" "$(cat "$b"/former/.snapshots/diverged-*/linked)" stray
+during_a_round setfattr -n user.stray "$b/outside"
+chordfs mirror verify /former
 step "a foreign write during a round is kept, and not committed"
 
 block=$(find "$work/data/b1/blocks" -type f -size +1000k)

@@ -7,8 +7,8 @@
 
 mib=$((1 << 20)) large_mib=$(sized 96 1024)
 is_exact() {
-  same_tree "$a/data" "$b/data/.snapshots/latest"
-  same_adornments "$a/data" "$b/data/.snapshots/latest"
+  same_tree "$a/data" "$b/data/.snapshots/latest/"
+  same_adornments "$a/data" "$b/data/.snapshots/latest/"
 }
 sql() { python3 -c 'import sqlite3, sys
 with sqlite3.connect(sys.argv[1]) as database:
@@ -31,7 +31,7 @@ touch -r "$a/large/moved/image" "$work/time"
 dd if=/dev/urandom of="$a/large/moved/image" bs=4k seek=5000 count=1 conv=notrunc status=none
 touch -r "$work/time" "$a/large/moved/image"
 is_below "bytes for a write of 4 KiB" "$(sync_cost /large)" $mib
-same_tree "$a/large" "$b/large/.snapshots/latest"
+same_tree "$a/large" "$b/large/.snapshots/latest/"
 chordfs mirror rm /large
 is "snapshots that are left at the primary" "$(site_a chordfs snapshot ls)" "there is no snapshot"
 
@@ -42,7 +42,7 @@ chattr +i "$a/data/dir/file" "$a/data/plain"
 site_a chordfs quota set /data/default --size 1M >/dev/null
 eval "$(site_a chordfs invite mirror "$a/data" 2>/dev/null) --every 1s --keep 2"
 start_service
-wait_until "the service has made the first copy" 600 test -d "$b/data/.snapshots/latest"
+wait_until "the service has made the first copy" 600 test -d "$b/data/.snapshots/latest/"
 echo new >"$a/data/new"
 wait_until "the service follows" 600 test -s "$b/data/.snapshots/latest/new"
 chordfs mirror verify /data

@@ -35,11 +35,12 @@ awaitable<Result<void>> Mirrors::prepare() {
   CO_TRY_VOID(co_await mount.call([this](FileSystem& files, CallNumber) -> awaitable<Result<void>> {
     CO_TRY(const auto home, co_await files.make(kRootIno, "mirrors", kNewDirectory, {}));
     home_ = home.ino();
-    for (int number = 0; auto* dir : {&pairs_[0].secondary, &pairs_[1].primary, &pairs_[1].secondary, &outside_}) {
+    for (int number = 0; auto* dir : {&pairs_[0].secondary, &pairs_[1].primary, &pairs_[1].secondary,
+                                      &pairs_[1].beside_primary, &pairs_[1].beside_secondary}) {
       CO_TRY(const auto made, co_await files.make(home_, std::to_string(++number), kNewDirectory, {}));
       *dir = made.ino();
     }
-    CO_TRY_VOID(co_await change_randomly(files, rng_, {pairs_[1].primary, outside_}, 60));
+    CO_TRY_VOID(co_await change_randomly(files, rng_, {pairs_[1].primary, pairs_[1].beside_primary}, 60));
     co_return co_await files.flush_journal();
   }));
   for (auto& pair : pairs_) CO_TRY_VOID(co_await in_worker([&](mirror::Site& site) { return set_up(site, pair); }));
@@ -71,8 +72,12 @@ awaitable<Result<void>> Mirrors::step() {
   auto& pair = pairs_[is_random ? 1 : 0];
   if (is_random)
     CO_TRY_VOID(co_await mounts_.front().call([&](FileSystem& files, CallNumber) {
-      return change_randomly(files, rng_, {pair.primary, outside_}, log_uniform(rng_, 4, 60));
+      return change_randomly(files, rng_, {pair.primary, pair.beside_primary}, log_uniform(rng_, 4, 60));
     }));
+  // Mirrors follow their directories, so exchanging the names of these changes nothing.
+  if (rng_.chance(0.2))
+    std::ignore = co_await mounts_.front().call(
+        [this](FileSystem& files, CallNumber) { return files.rename(home_, "1", home_, "3", Rename::exchange); });
   CO_TRY_VOID(co_await in_worker([&](mirror::Site& site) { return sync(site, pair); }, rng_.chance(0.4)));
   CO_TRY_VOID(co_await check_commit(pair));
   if (!is_random || !rng_.chance(0.12)) co_return Result<void>();
@@ -122,6 +127,7 @@ awaitable<Result<void>> Mirrors::set_up(mirror::Site& site, Pair& pair) {
   if (record.code() != Errc::not_found) CO_TRY_VOID(record);
   if (!record && std::exchange(pair.may_be_promoted, false)) {
     std::swap(pair.primary, pair.secondary);
+    std::swap(pair.beside_primary, pair.beside_secondary);
     pair.is_reversed = true;
   }
   CO_TRY(const auto settings, co_await read_settings(site.client));
@@ -202,7 +208,8 @@ awaitable<Result<void>> Mirrors::finish() {
 
 awaitable<Result<void>> Mirrors::remove_files(FileSystem& files) const {
   CO_TRY_VOID(co_await clear_flags(files, home_));
-  for (const auto dir : {pairs_[0].secondary, pairs_[1].primary, pairs_[1].secondary, outside_})
+  for (const auto dir : {pairs_[0].secondary, pairs_[1].primary, pairs_[1].secondary, pairs_[1].beside_primary,
+                         pairs_[1].beside_secondary})
     CO_TRY_VOID(co_await remove_below(files, dir));
   co_return Result<void>();
 }

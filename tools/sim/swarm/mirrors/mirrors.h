@@ -30,6 +30,8 @@ class Mirrors {
  private:
   struct Pair {
     Ino primary = 0, secondary = 0;
+    /// Files move and are linked between a side and its own neighbour, because two rings share no inode.
+    Ino beside_primary = 0, beside_secondary = 0;
     bool may_be_promoted = false, is_reversed = false;
     std::uint64_t checked = 0;  ///< This is the ID of the last commit that was compared.
   };
@@ -49,7 +51,7 @@ class Mirrors {
   Rng rng_;
   std::deque<Mount> mounts_;  ///< The first one is an ordinary mount, and the others are workers.
   std::array<Pair, 2> pairs_;
-  Ino home_ = 0, outside_ = 0;
+  Ino home_ = 0;
   Duration round_took_ = 200ms;
   std::uint64_t commits_checked_ = 0;
   bool is_running_ = false, is_busy_ = false;
