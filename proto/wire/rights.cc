@@ -142,12 +142,12 @@ Role needed(const wire::Query& query) {
     case wire::Query::kFindGarbage:
       return query.find_garbage().only_named() && !query.find_garbage().proposed() ? Role::ro : Role::node;
     case wire::Query::kListSessions:
+    case wire::Query::kFindPartitions:
     case wire::Query::kListMembers:
     case wire::Query::kListKeyEvents:
       return Role::admin;
     case wire::Query::kListTransactions:
     case wire::Query::kTransactionState:
-    case wire::Query::kFindPartitions:
     case wire::Query::kFillSplit:
     case wire::Query::kListRevoked:
     case wire::Query::kFindKey:

@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "fuse/fs/core/transactions.h"
 #include "proto/base/at_once.h"
 #include "proto/base/lru.h"
 #include "proto/snapshots/tree_diff.h"
@@ -33,6 +34,29 @@ std::pair<std::string, std::string> split_last(const std::string& path) {
 awaitable<Result<wire::Attr>> entry_of(TreeView& view, fs::EntryPlace place) {
   CO_TRY(auto found, co_await view.find(place.dir, {name_hash(place.name)}));
   co_return std::move(found[place.name]);
+}
+
+/// A partition reports its last change later, and by its own clock. Setting the directory's mtime as of the latest of
+/// these times keeps all such notes from moving it again. Returns false if there can be none.
+awaitable<Result<bool>> outdate_partition_notes(Client& client, Ino dir) {
+  wire::Query query;
+  query.mutable_read_partitions()->set_dir(dir);
+  const auto listed = co_await client.query(client.arc_of_ino(dir), query);
+  // The arc does not know a directory that is still in the journal.
+  if (listed.code() == Errc::bad_handle || listed.code() == Errc::not_found) co_return false;
+  CO_TRY_VOID(listed);
+  wire::Step step;
+  query.mutable_find_partitions()->set_dir(dir);
+  for (const auto from : listed->partitions()) {
+    CO_TRY(const auto found, co_await client.query(arc_of_partition(client.arcs(), dir, from), query));
+    for (const auto& note : found.notes()) step.set_at(std::max(step.at(), note.changed()));
+  }
+  if (step.at() == 0) co_return false;
+  step.mutable_set_attr()->set_ino(dir);
+  step.mutable_set_attr()->set_mtime(step.at());
+  CO_TRY_VOID(co_await client.confirm_session());
+  CO_TRY_VOID(co_await client.transact(fs::transaction_of(client, dir, std::move(step))));
+  co_return true;
 }
 
 class TreeSync {
@@ -297,8 +321,10 @@ class TreeSync {
     // A power cut must not take the contents and leave the time.
     if (files_.client().relaxed()) CO_TRY_VOID(co_await files_.sync_directory(ino));
     CO_TRY(const auto now, co_await files_.get_attributes(ino));
-    const bool is_split = is_directory(wanted) && co_await may_be_split(ino);
-    if (is_split) synced_.split_times[ino] = wanted.mtime();
+    bool is_split = false;
+    if (is_directory(wanted)) {
+      CO_TRY(is_split, co_await outdate_partition_notes(files_.client(), ino));
+    }
     if (!is_split && has_same_attributes(now, wanted)) co_return Result<void>();
     CO_TRY_VOID(co_await files_.set_attributes(ino, {.mode = wanted.mode(),
                                                      .uid = wanted.uid(),
@@ -306,15 +332,6 @@ class TreeSync {
                                                      .atime = wanted.atime(),
                                                      .mtime = wanted.mtime()}));
     co_return Result<void>();
-  }
-
-  awaitable<bool> may_be_split(Ino dir) {
-    wire::Query query;
-    query.mutable_read_partitions()->set_dir(dir);
-    const auto answer = co_await files_.client().query(files_.client().arc_of_ino(dir), std::move(query));
-    // The arc does not know a directory that is still in the journal.
-    co_return answer ? !answer->partitions().empty()
-                     : answer.code() != Errc::bad_handle && answer.code() != Errc::not_found;
   }
 
   const SyncTask task_;

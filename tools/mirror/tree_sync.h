@@ -22,8 +22,6 @@ struct SyncTask {
 };
 
 struct Synced {
-  /// The modification times that split directories have got. A late note from a node with a fast clock may undo one.
-  std::map<Ino, std::int64_t> split_times;
   /// The hashes of the names that have changed or lead to a change, by the path of their directory. Nothing: all.
   std::optional<std::map<std::string, std::set<std::uint64_t>>> names;
 };

@@ -20,7 +20,6 @@ namespace {
 constexpr Duration kPollEvery = 1s;
 /// Each report is a change of the settings, which all nodes fetch.
 constexpr int kPollsPerReport = 5;
-constexpr int kCommitAttempts = 5;
 
 Error paused() {
   return {Errc::interrupted, "the mirror is paused: see chordfs mirror resume"};
@@ -223,7 +222,7 @@ awaitable<Result<wire::Snapshot>> Worker::take_local_snapshot(std::string_view k
 
 awaitable<Result<void>> Worker::sync_and_commit(SyncTask task, wire::Mirror::Point point) {
   CO_TRY(const auto synced, co_await sync_tree(task, transfer_));
-  CO_TRY(const auto taken, co_await take_exact_snapshot(synced, point.at()));
+  CO_TRY(const auto taken, co_await take_local_snapshot(kMirrored, point.at()));
   CO_TRY(const auto foreign, co_await find_foreign_change(client_, task.copy, taken, synced));
   CO_TRY_VOID(co_await remove_uncommitted(foreign.empty() ? taken.id() : 0));
   CO_TRY_VOID(co_await update([&](wire::Mirror& mirror) {
@@ -236,24 +235,6 @@ awaitable<Result<void>> Worker::sync_and_commit(SyncTask task, wire::Mirror::Poi
   if (foreign.empty()) co_return co_await prune_history();
   co_return Error{Errc::overtaken,
                   printable(foreign) + " was changed here during the round. The next attempt keeps that in a snapshot"};
-}
-
-awaitable<Result<wire::Snapshot>> Worker::take_exact_snapshot(const Synced& synced, std::int64_t at) {
-  for (int attempt = 0; attempt < kCommitAttempts; ++attempt) {
-    CO_TRY(const auto taken, co_await take_local_snapshot(kMirrored, at));
-    TreeView view(client_, dir_, taken.cut());
-    bool is_exact = true;
-    for (const auto& [dir, mtime] : synced.split_times) {
-      wire::Query query;
-      query.mutable_get_inode()->set_ino(dir);
-      CO_TRY(const auto found, co_await ask_existing(view, dir, std::move(query)));
-      if (found.inode().attr().mtime() == mtime) continue;
-      is_exact = false;
-      CO_TRY_VOID(co_await site_.files.set_attributes(dir, {.mtime = mtime}));
-    }
-    if (is_exact) co_return taken;
-  }
-  co_return Error{Errc::busy, "the times of large directories keep changing: check the clocks of the nodes"};
 }
 
 awaitable<Result<void>> Worker::remove_uncommitted(std::uint64_t except) {

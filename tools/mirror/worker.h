@@ -50,7 +50,6 @@ class Worker {
   awaitable<Result<wire::Snapshot>> take_local_snapshot(std::string_view kind, std::int64_t at);
   /// Changes the directory into the task's newer snapshot, which equals this point.
   awaitable<Result<void>> sync_and_commit(SyncTask task, wire::Mirror::Point point);
-  awaitable<Result<wire::Snapshot>> take_exact_snapshot(const Synced& synced, std::int64_t at);
   /// Removes the mirror's snapshots that were never committed, except for this one.
   awaitable<Result<void>> remove_uncommitted(std::uint64_t except);
   awaitable<Result<void>> prune_history();

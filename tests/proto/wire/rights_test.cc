@@ -128,7 +128,7 @@ const std::map<std::string, Role> kTable = {
     {"query/tell_wait", Role::ro},
     {"query/waits_of", Role::ro},
     {"query/read_partitions", Role::ro},
-    {"query/find_partitions", Role::node},
+    {"query/find_partitions", Role::admin},
     {"query/fill_split", Role::node},
     {"query/list_members", Role::admin},
     {"query/list_key_events", Role::admin},
