@@ -157,16 +157,16 @@ Leases::Holder* Leases::holder_for(Incarnation incarnation, std::size_t inodes) 
   return nullptr;
 }
 
-bool Leases::is_withheld(const Holder& holder, std::uint64_t ino) const {
-  return holder.knows_unleased && shared_.contains(ino, runtime_.now());
+bool Leases::is_withheld(const Holder& holder, std::uint64_t ino, Time now) const {
+  return holder.knows_unleased && shared_.contains(ino, now);
 }
 
 template <class Answer>
 void Leases::grant(Holder& holder, Incarnation incarnation, const std::vector<std::uint64_t>& inos, const Mark& mark,
-                   Answer& answer) {
+                   Time now, Answer& answer) {
   ++holder.grants;
   for (auto ino : inos) {
-    if (is_withheld(holder, ino)) {
+    if (is_withheld(holder, ino, now)) {
       REACHED("shared directory gets no lease");
       answer.add_unleased(ino);
       continue;
@@ -189,13 +189,14 @@ void Leases::grant(ArcNumber number, const Mark& mark, Incarnation incarnation, 
   if (mark.term == 0 || mark.term != term_of(number) || mark.change < state.floor) return;
   auto* holder = holder_for(incarnation, inos.size());
   if (!holder) return;
+  const auto now = runtime_.now();
   for (auto ino : inos) {
-    if (is_withheld(*holder, ino)) continue;
+    if (is_withheld(*holder, ino, now)) continue;
     auto changed = state.changed.find(ino);
     if (changed != state.changed.end() && changed->second > mark.change) return;
     if (state.changing.contains(ino) || holder->recalled.contains(ino)) return;
   }
-  grant(*holder, incarnation, inos, mark, answer);
+  grant(*holder, incarnation, inos, mark, now, answer);
 }
 
 void Leases::grant(const Change& change, const Mark& mark, Incarnation incarnation, wire::Answer& answer) {
@@ -203,12 +204,13 @@ void Leases::grant(const Change& change, const Mark& mark, Incarnation incarnati
   auto* holder = holder_for(incarnation, change.inos_.size());
   if (!holder || answer.unsettled() || answer.error() != 0 || mark.term == 0 || mark.term != term_of(change.arc_))
     return;
+  const auto now = runtime_.now();
   std::vector<std::uint64_t> inos;
   for (const auto& attr : answer.attrs()) {
     inos.push_back(attr.ino());
     // A delegation needs the lease.
     if (attr.type() == wire::FILE_DIRECTORY && attr.writer() != 0) shared_.forget(attr.ino());
-    if (is_withheld(*holder, attr.ino())) continue;
+    if (is_withheld(*holder, attr.ino(), now)) continue;
     // No other change of this inode is under way, so the answer lacks nothing that came later.
     auto changing = state.changing.find(attr.ino());
     if (changing == state.changing.end() || changing->second != 1 || !change.inos_.contains(attr.ino())) return;
@@ -216,7 +218,7 @@ void Leases::grant(const Change& change, const Mark& mark, Incarnation incarnati
     // A change of a link or an extended attribute does not wait for the file's writer, which may have dirty data.
     if (attr.writer() != 0 && attr.writer() != holder->session) return;
   }
-  if (!inos.empty()) grant(*holder, incarnation, inos, mark, answer);
+  if (!inos.empty()) grant(*holder, incarnation, inos, mark, now, answer);
 }
 
 // ---- Changing ----

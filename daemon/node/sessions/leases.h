@@ -187,8 +187,9 @@ class Leases {
   Holder* holder_for(Incarnation incarnation, std::size_t inodes);
   template <class Answer>
   void grant(Holder& holder, Incarnation incarnation, const std::vector<std::uint64_t>& inos, const Mark& mark,
-             Answer& answer);
-  bool is_withheld(const Holder& holder, std::uint64_t ino) const;
+             Time now, Answer& answer);
+  /// A grant reads the clock once: a directory whose checks it has skipped as withheld must not be leased after all.
+  bool is_withheld(const Holder& holder, std::uint64_t ino, Time now) const;
   std::uint64_t ask_back(Holder& holder, std::uint64_t ino, bool writing);
   bool runs(const Holder& holder) const { return runtime_.now() < holder.renewed + kLeaseHold; }
   void let_go(Incarnation incarnation, Holder& holder, std::uint64_t ino);
