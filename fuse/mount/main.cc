@@ -298,6 +298,10 @@ int main(int argc, char** argv) {
 }  // namespace
 }  // namespace chordfs::mount
 
+bool chordfs::shares_one_arena() {
+  return true;
+}
+
 int main(int argc, char** argv) {
   chordfs::Inspection::hold_signal();
   return chordfs::mount::main(argc, argv);

@@ -17,13 +17,20 @@ __attribute__((weak)) int mallctl(const char* name, void* old, size_t* old_size,
 
 namespace chordfs {
 
+[[gnu::weak]] bool shares_one_arena() {
+  return false;
+}
+
 namespace {
-/// With pages of 16 or 64 KiB, as arm64 may have, a huge page takes 32 or 512 MiB and would exceed any memory budget.
-void avoid_oversized_huge_pages() {
-  if (getauxval(AT_PAGESZ) > 4096) malloc_conf = "thp:never,oversize_threshold:0";
+void configure_malloc() {
+  // With pages of 16 or 64 KiB, as arm64 may have, a huge page takes 32 or 512 MiB and would exceed any memory budget.
+  if (getauxval(AT_PAGESZ) > 4096)
+    malloc_conf = "thp:never,oversize_threshold:0";
+  else if (shares_one_arena())
+    malloc_conf = "thp:always,oversize_threshold:0,narenas:1";
 }
 // A constructor would come too late: those of shared libraries run first, and allocate.
-[[gnu::used, gnu::section(".preinit_array")]] constexpr auto kBeforeFirstAllocation = &avoid_oversized_huge_pages;
+[[gnu::used, gnu::section(".preinit_array")]] constexpr auto kBeforeFirstAllocation = &configure_malloc;
 
 constexpr Duration kLookEvery = 10s;
 /// Of a look's time, the part in which an idle program runs at most.

@@ -8,6 +8,10 @@
 
 namespace chordfs {
 
+/// Each thread that allocates gets an arena of jemalloc, which takes several huge pages. A program whose other threads
+/// allocate little defines this function to return true. It is called before any constructor has run.
+bool shares_one_arena();
+
 /// For who reads and writes streams: as long as the program is busy it keeps the memory that it has freed, because the
 /// kernel would have to clear each page anew for the next block. It gives the memory back once it has had little to do
 /// for a while. Never returns.
