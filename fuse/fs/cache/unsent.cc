@@ -145,13 +145,13 @@ std::shared_ptr<Upload> Unsent::seal(Dirty::iterator first, Dirty::iterator last
 // ---- Sealed bytes ----
 
 void Unsent::add_sealed(Piece piece) {
-  cut_sealed(piece.offset, piece.end(), Cut::overwrite);
+  cut_sealed(piece.offset, piece.end());
   sealed_bytes_ += piece.length;
   auto offset = piece.offset;
   sealed_.emplace(offset, std::move(piece));
 }
 
-void Unsent::cut_sealed(std::uint64_t from, std::uint64_t to, Cut why) {
+void Unsent::cut_sealed(std::uint64_t from, std::uint64_t to) {
   auto at = at_or_before(sealed_, from);
   while (at != sealed_.end() && at->first < to) {
     if (at->second.end() <= from) {
@@ -163,8 +163,7 @@ void Unsent::cut_sealed(std::uint64_t from, std::uint64_t to, Cut why) {
     const RangeSet::Range cut{std::max(piece.offset, from), std::min(piece.end(), to)};
     sealed_bytes_ -= cut.length();
     if (piece.upload->number <= flushed_) superseded_.add(cut);
-    // What replaces acknowledged bytes is owed in their place.
-    if (piece.upload->number <= owed_ && why == Cut::overwrite) owed_ = last_number_;
+    if (piece.upload->number <= owed_) replaced_[piece.upload->number].add(cut);
     if (piece.end() > to) {
       auto rest = piece;
       rest.offset = to;
@@ -189,6 +188,7 @@ std::vector<Unsent::Piece> Unsent::sealed(std::uint64_t number_max) const {
 void Unsent::forget(const std::vector<Piece>& pieces) {
   for (const auto& gone : pieces) {
     superseded_.remove({gone.offset, gone.end()});
+    settle_replaced({gone.offset, gone.end()}, gone.upload->number);
     // Later writes may have trimmed or split the piece. What is left of it has the same upload, and lies within its
     // range.
     for (auto at = at_or_before(sealed_, gone.offset); at != sealed_.end() && at->first < gone.end();) {
@@ -216,7 +216,8 @@ void Unsent::upload_again(const std::function<bool(const Upload&)>& is_chosen) {
 
 void Unsent::truncate(std::uint64_t size) {
   cut_dirty(size, ~std::uint64_t{0});
-  cut_sealed(size, ~std::uint64_t{0}, Cut::truncation);
+  cut_sealed(size, ~std::uint64_t{0});
+  settle_replaced({size, ~std::uint64_t{0}}, last_number_);
   superseded_.remove({size, ~std::uint64_t{0}});
 }
 
@@ -249,11 +250,25 @@ void Unsent::forget(const wire::SetAttr& committed) {
 void Unsent::acknowledged() {
   owed_ = last_number_;
   dirty_owed_ = !dirty_.empty();
+  replaced_.clear();
+}
+
+bool Unsent::is_owed(const Piece& piece) const {
+  const RangeSet::Range range{piece.offset, piece.end()};
+  const auto overlaps = [&](const auto& one) { return one.second.without(range) != std::vector{range}; };
+  return piece.upload->number <= owed_ || std::ranges::any_of(replaced_, overlaps);
+}
+
+void Unsent::settle_replaced(RangeSet::Range range, std::uint64_t number_max) {
+  for (auto one = replaced_.begin(); one != replaced_.end() && one->first <= number_max;) {
+    one->second.remove(range);
+    one = one->second.empty() ? replaced_.erase(one) : std::next(one);
+  }
 }
 
 bool Unsent::owes() const {
   return attributes_ || (dirty_owed_ && !dirty_.empty()) ||
-         std::ranges::any_of(sealed_, [this](const auto& one) { return one.second.upload->number <= owed_; });
+         std::ranges::any_of(sealed_, [this](const auto& one) { return is_owed(one.second); });
 }
 
 bool Unsent::owes_beside(const std::vector<Piece>& pieces) const {
@@ -262,7 +277,7 @@ bool Unsent::owes_beside(const std::vector<Piece>& pieces) const {
   for (const auto& piece : pieces) number = std::max(number, piece.upload->number);
   return std::ranges::any_of(sealed_, [&](const auto& one) {
     const auto sealed = one.second.upload->number;
-    return sealed <= owed_ && (sealed > number || (!pieces.empty() && one.first >= pieces.back().end()));
+    return is_owed(one.second) && (sealed > number || (!pieces.empty() && one.first >= pieces.back().end()));
   });
 }
 

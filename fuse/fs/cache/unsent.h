@@ -148,9 +148,11 @@ class Unsent {
   void append_or_add(std::uint64_t offset, std::string_view bytes);
   std::shared_ptr<Upload> seal(Dirty::iterator first, Dirty::iterator last);
   std::vector<std::shared_ptr<Upload>> seal_in_groups();
-  enum class Cut : std::uint8_t { overwrite, truncation };
-  void cut_sealed(std::uint64_t from, std::uint64_t to, Cut why);
+  void cut_sealed(std::uint64_t from, std::uint64_t to);
   void add_sealed(Piece piece);
+  bool is_owed(const Piece& piece) const;
+  /// Nothing is owed any more for this range in place of uploads up to this number.
+  void settle_replaced(RangeSet::Range range, std::uint64_t number_max);
 
   Dirty dirty_;    ///< By offset; never empty strings, never overlapping.
   Sealed sealed_;  ///< By offset; never overlapping.
@@ -166,6 +168,9 @@ class Unsent {
   RangeSet superseded_;
   std::uint64_t owed_ = 0;   ///< Sealed bytes up to this number were acknowledged,
   bool dirty_owed_ = false;  ///< and some of the dirty ones.
+  /// Acknowledged bytes that later writes have replaced, by the number of their upload. The replacement is owed in
+  /// their place, but only until either is committed.
+  std::map<std::uint64_t, RangeSet> replaced_;
   std::optional<wire::SetAttr> attributes_;
 };
 

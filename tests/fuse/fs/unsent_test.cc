@@ -65,6 +65,23 @@ TEST(Unsent, WhatReplacesAcknowledgedBytesIsOwed) {
   EXPECT_TRUE(unsent.owes());
 }
 
+TEST(Unsent, AReplacementIsOwedOnlyUntilTheAcknowledgedBytesAreCommitted) {
+  Unsent unsent;
+  const auto write = [&](std::string_view bytes) {
+    unsent.write(0, bytes);
+    return unsent.sealed(unsent.seal_all());
+  };
+  const auto older = write("older");
+  const auto acknowledged = write("acked");
+  unsent.acknowledged();
+  write("newer");
+  unsent.forget(older);
+  EXPECT_TRUE(unsent.owes());
+  unsent.forget(acknowledged);
+  EXPECT_FALSE(unsent.owes());
+  EXPECT_EQ(unsent.bytes(), 5U);
+}
+
 TEST(Unsent, WriteAcrossTwoPiecesAndTheirGap) {
   Unsent unsent;
   unsent.write(0, "aaa");
