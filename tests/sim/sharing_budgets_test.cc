@@ -154,6 +154,25 @@ TEST_F(SharingBudgets, WritersOfRangesTakeTurnsWithoutStalls) {
   expect_fair(cost);
 }
 
+TEST_F(SharingBudgets, AReaderDoesNotWaitForEveryWriter) {
+  mount(12);
+  std::size_t last_writer = 0, turns = 0, most_turns = 0;
+  cost_of(3s, 100us, [&](Program& program) -> awaitable<Result<void>> {
+    if (program.mount != 0) {
+      CO_TRY_VOID(co_await append_line(program));
+      // The first writes of each mount are committed one by one.
+      if (program.done > 2 && std::exchange(last_writer, program.mount) != program.mount) ++turns;
+      co_return Result<void>();
+    }
+    const auto before = turns;
+    CO_TRY_VOID(co_await program.files.get_attributes(file));
+    most_turns = std::max(most_turns, turns - before);
+    co_return Result<void>();
+  });
+  EXPECT_GT(turns, 2 * mounts.size());
+  EXPECT_LE(most_turns, 2U);
+}
+
 TEST_F(SharingBudgets, AWriterThatClosesEndsItsTurn) {
   mount(8);
   const auto until = ring.world().now() + 1s;

@@ -42,6 +42,11 @@ std::uint64_t queued_inode(const wire::Transaction& transaction) {
   return 0;
 }
 
+InodeQueue::Mode queue_mode(const wire::Part& part) {
+  const auto goes_on = [](const wire::Step& step) { return step.commit().goes_on(); };
+  return std::ranges::any_of(part.steps(), goes_on) ? InodeQueue::Mode::delegation : InodeQueue::Mode::change;
+}
+
 bool unlinks_file(const wire::Step& step) {
   return step.has_unlink() && step.unlink().kind() != wire::UnlinkInode::MUST_BE_DIRECTORY;
 }
@@ -217,10 +222,11 @@ awaitable<Result<Reply>> TreeService::change_when_free(ArcNumber arc, wire::Tran
   const auto locked = lock == wanted.parts(0).steps().end() ? 0 : lock->set_lock().ino();
   const auto lock_ticket = co_await queue_for_lock(arc, request.identity(), *wanted.mutable_parts(0));
   const auto queued = queued_inode(wanted);
+  const auto mode = queue_mode(wanted.parts(0));
   std::optional<InodeQueue::Ticket> ticket;
   for (;;) {
     if (queued != 0 && !ticket) {
-      ticket.emplace(queue_, queued, session, InodeQueue::Mode::change);
+      ticket.emplace(queue_, queued, session, mode);
       CO_TRY_VOID(co_await wait_for_turn(arc, *ticket, until));
     }
     if (locked != 0) CO_TRY_VOID(revoker_.renew(arc, session));
@@ -233,9 +239,9 @@ awaitable<Result<Reply>> TreeService::change_when_free(ArcNumber arc, wire::Tran
     const auto error = tree::error_of(answer);
     if (error == Errc::being_written) {
       auto& written = *answer.mutable_written();
-      CO_TRY_VOID(co_await (is_from_journal(wanted.parts(0)) ? wait_for_writer(arc, std::move(written), until)
-                                                             : queue_behind(arc, std::move(written), session,
-                                                                            InodeQueue::Mode::change, ticket, until)));
+      CO_TRY_VOID(co_await (is_from_journal(wanted.parts(0))
+                                ? wait_for_writer(arc, std::move(written), until)
+                                : queue_behind(arc, std::move(written), session, mode, ticket, until)));
     } else if (error != Errc::locked) {
       if (error == Errc::ok) locks_.applied(arc, session, wanted.parts(0));
       if (error == Errc::ok && ticket && ticket->is_writer() && wanted.parts(0).steps(0).has_commit()) {

@@ -122,19 +122,20 @@ awaitable<Result<void>> TreeService::wait_for_turn(ArcNumber arc, InodeQueue::Ti
   for (;;) {
     if (!arcs_.leads(arc)) co_return arcs_.not_owner(arc);
     if (ticket.is_writer()) co_return Result<void>();
-    const bool has_turn = ticket.take_turn();
+    // A request that timed out during the hold time would lose its turn to the next one, so none takes it yet.
     const bool is_held = runtime_.now() < ticket.held_until();
-    if (has_turn && !is_held && ticket.writer() == nullptr) co_return Result<void>();
+    const bool has_turn = !is_held && ticket.take_turn();
+    if (has_turn && ticket.writer() == nullptr) co_return Result<void>();
     Result<void> waited;
-    if (has_turn && !is_held) {
+    if (has_turn) {
       ticket.note_recall();
       waited = co_await wait_for_writer(arc, *ticket.writer(), until);
     } else if (runtime_.now() >= until) {
       waited = timed_out_behind_writer(ticket.ino());
     } else {
-      REACHED_IF(!has_turn, "request waits in the inode's queue");
-      REACHED_IF(has_turn && ticket.writer() != nullptr, "recall waits for the writer's hold time");
-      co_await ticket.wait_until(has_turn ? std::min(ticket.held_until(), until) : until);
+      REACHED_IF(!is_held, "request waits in the inode's queue");
+      REACHED_IF(is_held && ticket.writer() != nullptr, "recall waits for the writer's hold time");
+      co_await ticket.wait_until(is_held ? std::min(ticket.held_until(), until) : until);
     }
     if (waited) continue;
     ticket.keep_place();

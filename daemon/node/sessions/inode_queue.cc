@@ -10,9 +10,18 @@ namespace chordfs {
 
 namespace {
 constexpr int kHoldPerHandover = 4;
-/// Among more writers each begins its turn with cold caches, so turns are four times as long.
+/// Among more waiters turns are four times as long. They exceed kWriterHoldMax only after a costly handover, and if a
+/// round over all waiters fits into kCrowdRound.
 constexpr std::size_t kCrowd = 4;
+constexpr Duration kCrowdRound = 2400ms;
 constexpr Duration kPlaceKeptFor = 1s;
+
+Duration hold_time(Duration handover, std::size_t waiters) {
+  const auto turn = std::max(kHoldPerHandover * handover, kWriterHoldMin);
+  if (waiters <= kCrowd) return std::min(turn, kWriterHoldMax);
+  const auto share_of_round = kCrowdRound / static_cast<int>(waiters);
+  return std::max(std::min(4 * turn, kWriterHoldMax), std::min({2 * turn, share_of_round, kCrowdHoldMax}));
+}
 }  // namespace
 
 InodeQueue::Ticket::Ticket(InodeQueue& owner, std::uint64_t ino, Session session, Mode mode)
@@ -20,13 +29,15 @@ InodeQueue::Ticket::Ticket(InodeQueue& owner, std::uint64_t ino, Session session
   auto& waiters = queue_.waiters;
   place_ = std::ranges::find_if(waiters, [&](const auto& one) { return one.absent_since && one.session == session; });
   REACHED_IF(place_ != waiters.end(), "retry gets its place in the inode's queue");
-  if (place_ == waiters.end()) place_ = waiters.emplace(waiters.end());
+  if (place_ == waiters.end()) place_ = waiters.emplace(place_for(queue_, mode));
   *place_ = {.session = session, .mode = mode};
   if (const auto last = std::exchange(queue_.last_joined, session); last != 0 && last != session)
     queue_.contended_until = owner_.runtime_.now() + kContendedFor;
 }
 
 InodeQueue::Ticket::~Ticket() {
+  // Brief changes that follow are no part of the handover.
+  if (place_->mode == Mode::change && place_->has_turn && writer() == nullptr) end_handover();
   if (!place_->absent_since) queue_.waiters.erase(place_);
   queue_.changed.notify_all();
   if (owner_.is_idle(queue_)) owner_.queues_.erase(ino_);
@@ -37,8 +48,7 @@ bool InodeQueue::Ticket::take_turn() {
   bool is_ahead = true;
   for (const auto& other : queue_.waiters) {
     is_ahead = is_ahead && &other != &*place_;
-    const bool conflicts =
-        other.session != place_->session && (other.mode == Mode::change || place_->mode == Mode::change);
+    const bool conflicts = other.session != place_->session && (other.mode != Mode::read || place_->mode != Mode::read);
     if (conflicts && !other.absent_since && (is_ahead || other.has_turn)) return false;
   }
   return place_->has_turn = true;
@@ -57,7 +67,7 @@ const wire::Attr* InodeQueue::Ticket::writer() const {
 }
 
 Time InodeQueue::Ticket::held_until() const {
-  const bool conflicts = queue_.holder != place_->session && (writer() != nullptr || place_->mode == Mode::change);
+  const bool conflicts = queue_.holder != place_->session && (writer() != nullptr || place_->mode != Mode::read);
   return conflicts ? queue_.held_until : Time();
 }
 
@@ -75,18 +85,21 @@ void InodeQueue::Ticket::note_recall() {
   queue_.contended_until = now + kContendedFor;
 }
 
+void InodeQueue::Ticket::end_handover() {
+  if (const auto since = std::exchange(queue_.recalled_at, {})) queue_.handover = owner_.runtime_.now() - *since;
+}
+
 void InodeQueue::Ticket::hold() {
   if (!place_->has_turn) return;
   const auto now = owner_.runtime_.now();
   if (place_->mode == Mode::read) {
-    const auto is_change = [](const auto& one) { return one.mode == Mode::change; };
+    const auto is_change = [](const auto& one) { return one.mode != Mode::read; };
     if (is_writer() || std::ranges::none_of(queue_.waiters, is_change)) return;
     queue_.held_until = now + kReaderHold;
   } else {
-    if (const auto recalled_at = std::exchange(queue_.recalled_at, {})) queue_.handover = now - *recalled_at;
+    end_handover();
     if (!is_contended()) return;
-    const auto turn = std::max(kHoldPerHandover * queue_.handover, kWriterHoldMin);
-    queue_.held_until = now + std::min(queue_.waiters.size() > kCrowd ? 4 * turn : turn, kWriterHoldMax);
+    queue_.held_until = now + hold_time(queue_.handover, queue_.waiters.size());
   }
   queue_.holder = place_->session;
 }
@@ -100,6 +113,16 @@ bool InodeQueue::has_waiters(std::uint64_t ino, Session other_than) const {
   return queue != queues_.end() && std::ranges::any_of(queue->second.waiters, [other_than](const auto& one) {
            return one.session != other_than && !one.absent_since;
          });
+}
+
+std::list<InodeQueue::Waiter>::iterator InodeQueue::place_for(Queue& queue, Mode mode) {
+  const auto end = queue.waiters.end();
+  const auto is_long = [](const Waiter& one) { return one.mode == Mode::delegation && !one.absent_since; };
+  const auto first = std::find_if(queue.waiters.begin(), end, is_long);
+  if (mode == Mode::delegation || first == end) return end;
+  const auto second = std::find_if(std::next(first), end, is_long);
+  REACHED_IF(second != end, "brief request passes a waiting writer");
+  return second;
 }
 
 bool InodeQueue::set_file(Queue& queue, const wire::Attr& file) {

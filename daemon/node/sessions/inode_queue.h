@@ -1,9 +1,10 @@
 #pragma once
-// The InodeQueue lets sessions take turns at a file, in order of arrival. Readers share a turn, and a change excludes
-// other sessions. The holder of the write delegation never queues, because the others wait for its flush.
+// The InodeQueue lets sessions take turns at a file. Readers share a turn, and a change excludes other sessions. The
+// holder of the write delegation never queues, because the others wait for its flush.
 //
 // A session that acquires the delegation of a contended file keeps it for a minimum hold time, so that one handover
-// pays for many writes.
+// pays for many writes. Such requests are served in order of arrival. Any other request is brief, and passes all of
+// them but the first, as in a phase-fair lock: it waits for about two hold times, however many sessions write.
 //
 // This is soft state that only orders requests: the tree itself refuses a change while another session is the writer.
 // Owner: TreeService. Thread: the Runtime's. It outlives its tickets.
@@ -32,7 +33,7 @@ class InodeQueue {
   struct Queue;
 
  public:
-  enum class Mode : std::uint8_t { read, change };
+  enum class Mode : std::uint8_t { read, change, delegation };
 
   /// A Ticket is one request's place in the queue.
   class Ticket {
@@ -61,6 +62,8 @@ class InodeQueue {
     void keep_place();
 
    private:
+    void end_handover();
+
     InodeQueue& owner_;
     const std::uint64_t ino_;
     Queue& queue_;
@@ -96,6 +99,7 @@ class InodeQueue {
   };
 
   bool is_idle(const Queue& queue) const { return queue.waiters.empty() && runtime_.now() >= queue.contended_until; }
+  static std::list<Waiter>::iterator place_for(Queue& queue, Mode mode);
   static bool set_file(Queue& queue, const wire::Attr& file);
 
   Runtime& runtime_;

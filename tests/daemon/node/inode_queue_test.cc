@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <deque>
 #include <optional>
 
 #include "daemon/node/sessions/shared_directories.h"
@@ -88,6 +89,36 @@ TEST_F(InodeQueueTest, TheHoldTimeFollowsTheHandoverWithinLimits) {
     EXPECT_EQ(next.value().held_until() - world.runtime().now(), hold);
     EXPECT_EQ(head.value().held_until(), Time());
   }
+}
+
+TEST_F(InodeQueueTest, ACrowdGetsLongerTurnsUntilItsRoundWouldTakeTooLong) {
+  for (const auto& [writers, hold] :
+       {std::pair<Session, Duration>{4, kWriterHoldMax}, {8, kCrowdHoldMax}, {12, 200ms}, {100, kWriterHoldMax}}) {
+    std::deque<InodeQueue::Ticket> tickets;
+    for (Session session = 1; session <= writers; ++session)
+      tickets.emplace_back(queue, kIno, session, Mode::delegation);
+    ASSERT_TRUE(tickets.front().take_turn());
+    tickets.front().note_recall();
+    world.run_for(1s);
+    tickets.front().hold();
+    EXPECT_EQ(tickets.back().held_until() - world.runtime().now(), hold) << writers << " writers";
+  }
+}
+
+TEST_F(InodeQueueTest, BriefRequestsPassAllWaitingWritersButTheFirst) {
+  auto first = join(1, Mode::delegation), second = join(2, Mode::delegation), third = join(3, Mode::delegation);
+  auto read = join(4, Mode::read), change = join(5, Mode::change);
+  const auto serve = [](Ticket& next, Ticket& behind) {
+    EXPECT_FALSE(behind.value().take_turn());
+    EXPECT_TRUE(next.value().take_turn());
+    next.reset();
+  };
+  serve(first, read);
+  auto late = join(6, Mode::read);
+  serve(read, change);
+  serve(change, second);
+  serve(second, late);
+  serve(late, third);
 }
 
 TEST_F(InodeQueueTest, OnlyNewsAboutTheWriterCounts) {
