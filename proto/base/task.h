@@ -178,6 +178,7 @@ class Semaphore {
     Semaphore* semaphore_ = nullptr;
   };
   awaitable<Hold> acquire();
+  bool is_free() const { return free_ > 0; }
 
  private:
   void release();

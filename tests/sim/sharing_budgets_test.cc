@@ -7,6 +7,7 @@
 #include <numeric>
 
 #include "fuse/fs/cache/believed.h"
+#include "proto/base/at_once.h"
 #include "proto/client/block_client.h"
 #include "proto/wire/posix/lock_ranges.h"
 #include "tools/sim/load/visitor.h"
@@ -243,6 +244,37 @@ TEST_F(SharingBudgets, ALockHolderSeesTheSizeThatTheLastOneLeft) {
     co_return Result<void>();
   });
   EXPECT_EQ(size(), written);
+}
+
+TEST_F(SharingBudgets, AWriteUnderALockIsSeenBesideAnUnlockedWriterOfTheSameMount) {
+  mount(3);
+  int written = 0;
+  const auto write_unlocked = [](Program program, Duration after) -> awaitable<Result<void>> {
+    co_await program.files.client().runtime().sleep(after);
+    co_return co_await program.files.write(program.handle, kLineBytes, Bytes::take("x"));
+  };
+  const auto write_locked = [&](Program& program) -> awaitable<Result<void>> {
+    CO_TRY_VOID(co_await lock(program, wire::FileLock::EXCLUSIVE));
+    CO_TRY_VOID(co_await program.files.write(program.handle, 0, Bytes::take(fmt::format("{:9}", written + 1))));
+    ++written;
+    co_await program.files.client().runtime().sleep(10ms);
+    CO_TRY_VOID(co_await lock(program, wire::FileLock::NONE));
+    co_return Result<void>();
+  };
+  cost_of(20s, 3ms, [&](Program& program) -> awaitable<Result<void>> {
+    auto& runtime = program.files.client().runtime();
+    if (program.mount != 0) {
+      co_await runtime.sleep(runtime.jitter(30ms));
+      co_return co_await at_once(runtime, 2, 2, [&](std::size_t task) {
+        return task == 0 ? write_locked(program) : write_unlocked(program, Duration(runtime.below(2'000'000)));
+      });
+    }
+    const auto acknowledged = written;
+    CO_TRY(const auto seen, co_await program.files.read(program.handle, 0, 9));
+    if (acknowledged > 0) EXPECT_GE(std::atoi(std::string(seen.view()).c_str()), acknowledged);
+    co_return Result<void>();
+  });
+  EXPECT_GT(written, 100);
 }
 
 TEST_F(SharingBudgets, SharedLocksCostNoEntriesAndStillExcludeAWriter) {

@@ -24,7 +24,9 @@ void WriteDelegations::note_writer(InodeState& inode, const wire::Attr& attr, Re
   // this mount hearing of it.
   const bool late =
       client_.runtime().now() > asked.at + kLeaseFor && !client_.holds(client_.arc_of_ino(inode.ino), asked.lease);
-  const bool hears = ours && !recalled && !late;
+  // A repeated request gets its first answer, although a later change may have ended the delegation.
+  const bool is_outdated = attr.version() < inode.attr.version();
+  const bool hears = ours && !recalled && !late && !is_outdated;
   inode.writer.named(ours ? std::optional(attr.written_as()) : std::nullopt,
                      hears ? client_.lease_stamp(client_.arc_of_ino(inode.ino)) : 0);
 }

@@ -23,7 +23,8 @@ class WriteDelegations {
   /// For a file that is not open yet, the recall of a lease counts as well.
   RequestStart begin_request();
   RequestStart begin_request(const InodeState& inode);
-  /// Learns from the answer to a change which mount is the file's writer now.
+  /// Learns from the answer to a change which mount is the file's writer now. No other change of the file's contents
+  /// may be in flight.
   void note_writer(InodeState& inode, const wire::Attr& attr, RequestStart asked);
   bool may_write_behind(const InodeState& inode);
 

@@ -193,6 +193,8 @@ Result<void> WriteBehind::take_error(OpenFile& file) {
 awaitable<void> WriteBehind::become_writer(std::shared_ptr<InodeState> inode) {
   wire::Step step;
   step.mutable_reserve()->set_ino(inode->ino);
+  // A commit beside this request could end the delegation after its answer has come.
+  const auto turn = co_await inode->committing.acquire();
   const auto asked = core_.writers.begin_request(*inode);
   const auto answer = co_await core_.metadata.transact_step(std::move(step), inode->ino);
   if (!answer) co_return;

@@ -55,7 +55,9 @@ awaitable<Result<wire::Answer>> FileLocks::send(std::shared_ptr<OpenFile> file, 
     if (const auto* attr = answer && answer->delegated() ? attr_in(*answer, inode.ino) : nullptr) {
       REACHED("lock brings the write delegation");
       core_.attrs.note_change(*attr);
-      core_.writers.note_writer(inode, *attr, request);
+      // A commit in flight may end the delegation. Its own answer says who the writer is.
+      REACHED_IF(!inode.committing.is_free(), "lock's write delegation meets a commit");
+      if (inode.committing.is_free()) core_.writers.note_writer(inode, *attr, request);
     }
     // The lock that was in the way has just been revoked.
     if (answer && static_cast<Errc>(answer->error()) == Errc::stale) continue;
