@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "proto/base/at_once.h"
 #include "proto/wire/posix/lock_ranges.h"
 #include "tools/sim/swarm/program.h"
 
@@ -95,6 +96,7 @@ awaitable<void> Program::on_log(Call call, Open& open) {
       if (open.lock && run_.config.mishaps.has(Mishap::mount_away) && rng_.chance(0.8))
         co_return co_await (open.file->is_log ? append(open) : on_file(Call::write, open));
       if (open.lock) co_return co_await unlock(open);
+      if (!open.file->is_log && rng_.chance(0.3)) co_return co_await lock_beside_write_back(open);
       co_await lock(open);
       // Most programs hold a lock for one change.
       if (!open.lock || rng_.chance(0.3)) co_return;
@@ -156,9 +158,12 @@ awaitable<void> Program::read_once(File& file) {
 }
 
 awaitable<void> Program::write(Open& open, std::uint64_t offset, std::size_t length, Source source) {
+  const InodeLock locked(client_, open.file->ino);
+  if (locked) co_await write_unserialized(open, offset, length, source);
+}
+
+awaitable<void> Program::write_unserialized(Open& open, std::uint64_t offset, std::size_t length, Source source) {
   auto& file = *open.file;
-  const InodeLock locked(client_, file.ino);
-  if (!locked) co_return;
   const auto pattern = draw_pattern(rng_);
   begin(fmt::format("write {:x} from {} to {}: {:x}{}", file.ino, offset, offset + length, pattern,
                     source == Source::mapping ? ", mapped" : ""));
@@ -381,6 +386,31 @@ awaitable<void> Program::lock(Open& open) {
   for (auto& [holder, other] : file.locks)
     if (is_exclusive || other.is_exclusive) other.taken = std::min(other.taken, model_.now());
   file.locks[&open] = {is_exclusive, open.opened};
+}
+
+/// The kernel writes mapped pages back without the inode's lock, so their commit can meet a lock request and a write.
+awaitable<void> Program::lock_beside_write_back(Open& open) {
+  auto& runtime = run_.ring.world().runtime();
+  const auto [offset, length] = draw_range();
+  const InodeLock locked(client_, open.file->ino);
+  if (!locked || length < 2) co_return;
+  const auto half = std::min<std::uint64_t>(length / 2, run_.config.scattered_bytes_max);
+  const auto race = [&](std::size_t task) -> awaitable<Result<void>> {
+    if (task == 0) {
+      co_await lock(open);
+      if (open.lock) co_await write_unserialized(open, offset, half, Source::call);
+    } else {
+      co_await runtime.sleep(rng_.between({}, 2ms));
+      co_await write_unserialized(open, offset + half, half, Source::mapping);
+    }
+    co_return Result<void>();
+  };
+  // A lock asks for the write delegation only after one that was written under.
+  for (auto left = log_uniform(rng_, 1, 8); left > 0 && !has_failed_; --left) {
+    std::ignore = co_await at_once(runtime, 2, 2, race);
+    co_await runtime.sleep(rng_.between({}, 10ms));
+    if (open.lock) co_await unlock(open);
+  }
 }
 
 void Program::check_fenced(const Open& open, const Change& write) {

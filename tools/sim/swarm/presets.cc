@@ -68,6 +68,19 @@ void shared_file(Config& config) {
   config.calls.favour({Call::write, Call::read, Call::stat, Call::chmod});
 }
 
+void locked_file(Config& config) {
+  config.set_faults(FaultMode::none);
+  config.ring.level = kLevelCurrent;
+  config.mounts = 3 + config.rng.below(4);
+  config.turn = {};
+  config.directories_max = config.names_per_directory = 1;
+  config.calls.clear();
+  config.calls.favour({Call::lock, Call::read, Call::stream});
+  config.calls[Call::lock] *= 2;
+  config.calls[Call::read] *= 4;
+  config.calls[Call::stream] = 1;
+}
+
 void mixed(Config& config) {
   config.set_faults(FaultMode::any);
   config.ring.level = kLevelCurrent;
@@ -111,6 +124,7 @@ constexpr std::array kPresets{
     Preset{"busy", "the swarm while every process and every disk is slow: no call may fail", 0,
            [](Config& config) { config.set_faults(FaultMode::busy); }},
     Preset{"shared_file", "the swarm on one file that several mounts write, without a fault", 0, shared_file},
+    Preset{"locked_file", "the swarm on one file that many mounts lock and write, without a fault", 0, locked_file},
     Preset{"mixed", "the swarm with hard links, trash, snapshots and quotas, amid faults", 3, mixed},
     Preset{"resumed", "the swarm while a mount's worker dies again and again: each call happens once", 0, resumed},
     Preset{"mirror", "the swarm while mirrors follow it, are killed, and fail over and back", 0, mirrored},

@@ -101,6 +101,8 @@ class Program {
   void end_flush(Open& open, Moment begun, const Result<void>& done);
   awaitable<void> read_once(File& file);
   awaitable<void> write(Open& open, std::uint64_t offset, std::size_t length, Source source = Source::call);
+  /// The caller holds the inode's lock.
+  awaitable<void> write_unserialized(Open& open, std::uint64_t offset, std::size_t length, Source source);
   awaitable<void> read(Open& open);
   void read_page_cache(Open& open);
   void fill_page_cache(Open& open, std::uint64_t generation, PageCache::Range range);
@@ -111,6 +113,7 @@ class Program {
   awaitable<void> copy(Open& from, Open& to);
   awaitable<void> fsync(Open& open);
   awaitable<void> lock(Open& open);
+  awaitable<void> lock_beside_write_back(Open& open);
   void check_fenced(const Open& open, const Change& write);
   awaitable<void> unlock(Open& open);
   awaitable<void> append(Open& open);
