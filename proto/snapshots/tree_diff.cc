@@ -125,7 +125,10 @@ class TreeDiff {
     }
   }
 
+  bool has_enough() const { return found_.size() >= options_.enough; }
+
   awaitable<Result<void>> walk(Directories dirs) {
+    if (has_enough()) co_return Result<void>();
     TreeView::Entries older;
     if (dirs.older != 0) {
       CO_TRY(older, co_await older_.list(dirs.older));
@@ -140,6 +143,7 @@ class TreeDiff {
     auto next = changed.begin();
     co_return co_await for_all(changed.size(), [&](std::size_t) -> awaitable<Result<void>> {
       const auto& [dir, hashes] = *next++;
+      if (has_enough()) co_return Result<void>();
       CO_TRY(const auto before, co_await older_.path_of(dir));
       if (!before) co_return Result<void>();
       CO_TRY(const auto after, co_await newer_.path_of(dir));
@@ -271,7 +275,7 @@ class TreeDiff {
 
 }  // namespace
 
-awaitable<Result<ChangedNames>> list_changed_names(Client& client, DiffOptions options, std::size_t names_max) {
+awaitable<Result<ChangedNames>> list_changed_names(Client& client, DiffOptions options) {
   wire::Query first;
   auto& wanted = *first.mutable_list_changes();
   const bool is_reversed = options.newer != 0 && options.newer < options.older;
@@ -285,7 +289,7 @@ awaitable<Result<ChangedNames>> list_changed_names(Client& client, DiffOptions o
     for (auto query = first;;) {
       CO_TRY(const auto page, co_await client.query(static_cast<ArcNumber>(arc), query));
       for (const auto& name : page.names()) count += changed[name.dir()].insert(name.hash()).second ? 1 : 0;
-      if (count > names_max) co_return Error{Errc::not_supported, "too many names have changed"};
+      if (count > options.names_max) co_return Error{Errc::not_supported, "too many names have changed"};
       if (page.end()) co_return Result<void>();
       query.mutable_list_changes()->set_after(page.go_on_from());
     }

@@ -36,14 +36,17 @@ struct DiffOptions {
   /// renamed directory is listed only if it differs, under its new path.
   bool renames = false;
   bool walks = false;  ///< The index is not used.
+  /// If more names than this have changed in the ring, the tree is walked.
+  std::size_t names_max = SIZE_MAX;
+  /// The comparison may end once it has found so many differences. This does not go with `renames` or `links`.
+  std::size_t enough = SIZE_MAX;
 };
 
 /// The hashes of names, by directory.
 using ChangedNames = std::map<std::uint64_t, std::set<std::uint64_t>>;
 /// Returns the names that may differ, also some outside the directory. not_supported: only a walk can tell, or there
 /// are more than `names_max`.
-awaitable<Result<ChangedNames>> list_changed_names(Client& client, DiffOptions options,
-                                                   std::size_t names_max = SIZE_MAX);
+awaitable<Result<ChangedNames>> list_changed_names(Client& client, DiffOptions options);
 
 /// Returns the differences in the order of their paths. Everything below an added directory is listed, and nothing
 /// below a removed one.

@@ -63,7 +63,7 @@ class TreeSync {
  public:
   TreeSync(SyncTask task, Transfer& transfer) : task_(std::move(task)), transfer_(transfer) {}
 
-  awaitable<Result<Synced>> run() {
+  awaitable<Result<SyncedNames>> run() {
     Inode top;
     CO_TRY(top.newer, co_await newer_.top());
     CO_TRY(top.older, co_await older_.top());
@@ -96,10 +96,11 @@ class TreeSync {
 
   awaitable<Result<void>> find_changes() {
     auto changed = co_await list_changed_names(
-        task_.source, {.dir = task_.newer.dir(), .older = older_.cut(), .newer = newer_.cut()}, kMirrorChangesMax);
+        task_.source,
+        {.dir = task_.newer.dir(), .older = older_.cut(), .newer = newer_.cut(), .names_max = kMirrorChangesMax});
     if (changed.code() == Errc::not_supported) co_return Result<void>();
     CO_TRY_VOID(changed);
-    auto& wanted = synced_.names.emplace();
+    auto& wanted = synced_.emplace();
     auto next = changed->begin();
     CO_TRY_VOID(co_await at_once(runtime_, changed->size(), kPathsAtOnce, [&](std::size_t) -> awaitable<Result<void>> {
       auto& [dir, hashes] = *next++;
@@ -112,15 +113,15 @@ class TreeSync {
       }
       co_return transfer_.check();
     }));
-    if (newer_.lacks_names()) synced_.names.reset();
+    if (newer_.lacks_names()) synced_.reset();
     co_return Result<void>();
   }
 
   awaitable<Result<void>> sync_entries(std::string path, const Inode& dir) {
     const std::set<std::uint64_t>* only = nullptr;
-    if (synced_.names && dir.older.ino() != 0) {
-      const auto found = synced_.names->find(path);
-      if (found == synced_.names->end()) co_return Result<void>();
+    if (synced_ && dir.older.ino() != 0) {
+      const auto found = synced_->find(path);
+      if (found == synced_->end()) co_return Result<void>();
       if (found->second.size() <= kMirrorChangesPerDirectoryMax) only = &found->second;
     }
     co_return co_await walk_.for_each_name({"", std::move(path), dir.older, dir.newer}, only,
@@ -350,21 +351,21 @@ class TreeSync {
   Semaphore moving_{1};
   std::set<Ino> busy_;
   Signal not_busy_;
-  Synced synced_;
+  SyncedNames synced_;
 };
 }  // namespace
 
-awaitable<Result<Synced>> sync_tree(SyncTask task, Transfer& transfer) {
+awaitable<Result<SyncedNames>> sync_tree(SyncTask task, Transfer& transfer) {
   TreeSync sync(std::move(task), transfer);
   co_return co_await sync.run();
 }
 
 awaitable<Result<std::string>> find_foreign_change(Client& client, wire::Snapshot before, wire::Snapshot after,
-                                                   const Synced& synced) {
+                                                   const SyncedNames& synced) {
   std::string found;
-  if (!synced.names) co_return found;
-  auto changed = co_await list_changed_names(client, {.dir = after.dir(), .older = before.cut(), .newer = after.cut()},
-                                             kMirrorChangesMax);
+  if (!synced) co_return found;
+  auto changed = co_await list_changed_names(
+      client, {.dir = after.dir(), .older = before.cut(), .newer = after.cut(), .names_max = kMirrorChangesMax});
   if (changed.code() == Errc::not_supported) co_return found;
   CO_TRY_VOID(changed);
   TreeView older(client, before.dir(), before.cut()), newer(client, after.dir(), after.cut());
@@ -374,7 +375,7 @@ awaitable<Result<std::string>> find_foreign_change(Client& client, wire::Snapsho
         auto& [dir, hashes] = *next++;
         CO_TRY(const auto path, co_await newer.path_of(dir));
         if (!path) co_return Result<void>();
-        if (const auto own = synced.names->find(*path); own != synced.names->end())
+        if (const auto own = synced->find(*path); own != synced->end())
           for (const auto hash : own->second) hashes.erase(hash);
         if (hashes.empty()) co_return Result<void>();
         CO_TRY(const auto old_path, co_await older.path_of(dir));
@@ -389,6 +390,18 @@ awaitable<Result<std::string>> find_foreign_change(Client& client, wire::Snapsho
         co_return Result<void>();
       }));
   co_return found;
+}
+
+awaitable<Result<bool>> has_changed_since(Client& client, wire::Snapshot snapshot) {
+  CO_TRY(const auto changes,
+         co_await diff_trees(
+             client, {.dir = snapshot.dir(), .older = snapshot.cut(), .names_max = kMirrorChangesMax, .enough = 2}));
+  if (changes.size() != 1 || changes.front().path != ".") co_return !changes.empty();
+  // A rename of the directory itself moves its ctime.
+  TreeView then(client, snapshot.dir(), snapshot.cut()), now(client, snapshot.dir(), 0);
+  CO_TRY(const auto older, co_await then.top());
+  CO_TRY(const auto newer, co_await now.top());
+  co_return co_await was_modified(client.runtime(), then, older, now, newer);
 }
 
 }  // namespace chordfs::mirror

@@ -21,14 +21,14 @@ struct SyncTask {
   wire::Snapshot copy;  ///< This snapshot of the directory to change equals `older`.
 };
 
-struct Synced {
-  /// The hashes of the names that have changed or lead to a change, by the path of their directory. Nothing: all.
-  std::optional<std::map<std::string, std::set<std::uint64_t>>> names;
-};
-awaitable<Result<Synced>> sync_tree(SyncTask task, Transfer& transfer);
+/// The hashes of the names that have changed or lead to a change, by the path of their directory. Nothing: all.
+using SyncedNames = std::optional<std::map<std::string, std::set<std::uint64_t>>>;
+awaitable<Result<SyncedNames>> sync_tree(SyncTask task, Transfer& transfer);
 
 /// Returns a path that differs between the two snapshots although the sync has not touched it, or nothing.
 awaitable<Result<std::string>> find_foreign_change(Client& client, wire::Snapshot before, wire::Snapshot after,
-                                                   const Synced& synced);
+                                                   const SyncedNames& synced);
+/// Returns true if the directory differs from its snapshot by more than its own name.
+awaitable<Result<bool>> has_changed_since(Client& client, wire::Snapshot snapshot);
 
 }  // namespace chordfs::mirror

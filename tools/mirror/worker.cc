@@ -10,9 +10,7 @@
 #include "proto/base/at_once.h"
 #include "proto/base/text/printable.h"
 #include "proto/snapshots/catalog.h"
-#include "proto/snapshots/tree_diff.h"
 #include "proto/wire/mirrors.h"
-#include "tools/mirror/tree_walk.h"
 
 namespace chordfs::mirror {
 
@@ -23,17 +21,6 @@ constexpr int kPollsPerReport = 5;
 
 Error paused() {
   return {Errc::interrupted, "the mirror is paused: see chordfs mirror resume"};
-}
-
-awaitable<Result<bool>> has_changed_since(Client& client, wire::Snapshot snapshot) {
-  CO_TRY(const auto changes,
-         co_await diff_trees(client, {.dir = snapshot.dir(), .older = snapshot.cut(), .renames = true}));
-  if (changes.size() != 1 || changes.front().path != ".") co_return !changes.empty();
-  // A rename of the directory itself moves its ctime.
-  TreeView then(client, snapshot.dir(), snapshot.cut()), now(client, snapshot.dir(), 0);
-  CO_TRY(const auto older, co_await then.top());
-  CO_TRY(const auto newer, co_await now.top());
-  co_return co_await was_modified(client.runtime(), then, older, now, newer);
 }
 }  // namespace
 
@@ -89,6 +76,10 @@ awaitable<Result<void>> Worker::update(std::function<void(wire::Mirror&)> change
   co_return Result<void>();
 }
 
+awaitable<Result<void>> Worker::refresh() {
+  return update([](wire::Mirror&) {});
+}
+
 awaitable<Result<void>> Worker::report_progress(const bool& is_over, Signal& over) {
   for (int poll = 1; !is_over && !co_await over.wait_for(runtime_, kPollEvery); ++poll) {
     auto now = co_await change_mirror(client_, dir_, [&](wire::Mirror& mirror) {
@@ -138,8 +129,9 @@ awaitable<Result<void>> Worker::sync(RingClient& source) {
     CO_TRY_VOID(co_await forget_source_snapshot());
   }
   // A shorter history may be what makes room for the round.
-  if (record_.has_next()) CO_TRY_VOID(co_await prune_history());
-  CO_TRY_VOID(co_await (*has_next && record_.has_next() ? finish_round(source) : roll_back()));
+  const bool resumes = *has_next && record_.has_next();
+  if (resumes) CO_TRY_VOID(co_await prune_history());
+  CO_TRY_VOID(co_await (resumes ? finish_round(source) : roll_back()));
   const auto next = co_await take_source_snapshot(source);
   if (!next) co_return at_primary(record_, next.error());
   CO_TRY_VOID(co_await update([&](wire::Mirror& mirror) {
@@ -239,8 +231,9 @@ awaitable<Result<void>> Worker::sync_and_commit(SyncTask task, wire::Mirror::Poi
 
 awaitable<Result<void>> Worker::remove_uncommitted(std::uint64_t except) {
   CO_TRY(const auto all, co_await list_snapshots(client_, dir_));
-  // The list must be older than any snapshot of a later worker.
-  CO_TRY_VOID(co_await update([](wire::Mirror&) {}));
+  // The list must be older than any snapshot of a later worker. Cuts are decided in order, so it has each snapshot of
+  // an earlier worker that is not newer than `except`. The next commit removes the others.
+  CO_TRY_VOID(co_await refresh());
   for (const auto& one : all) {
     if (!is_mirrored_name(one.name()) || one.cut() <= record_.base().cut() || one.id() == except) continue;
     // Another secondary of a former primary may still hold it.
@@ -250,7 +243,7 @@ awaitable<Result<void>> Worker::remove_uncommitted(std::uint64_t except) {
 }
 
 awaitable<Result<wire::Mirror::Verifier>> Worker::live_verifier() {
-  CO_TRY_VOID(co_await update([](wire::Mirror&) {}));
+  CO_TRY_VOID(co_await refresh());
   CO_TRY(const bool is_alive, co_await is_session_alive(client_, record_.verifier().session()));
   co_return is_alive ? record_.verifier() : wire::Mirror::Verifier();
 }
@@ -270,6 +263,7 @@ awaitable<Result<void>> Worker::prune_history() {
 
 awaitable<Result<void>> Worker::release_source_snapshots(RingClient& source) {
   CO_TRY(const auto settings, co_await read_settings(source));
+  // The holds must be older than any of a later worker, which this checks.
   CO_TRY(const auto verifier, co_await live_verifier());
   for (const auto& hold : settings.holds()) {
     const auto id = hold.snapshot().id();

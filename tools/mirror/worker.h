@@ -43,6 +43,8 @@ class Worker {
   awaitable<Result<void>> report_progress(const bool& is_over, Signal& over);
   Result<void> check_own(const wire::Mirror& mirror) const;
   awaitable<Result<void>> update(std::function<void(wire::Mirror&)> change);
+  /// Reads the record again, and fails if another worker has taken over.
+  awaitable<Result<void>> refresh();
 
   awaitable<Result<wire::Mirror::Point>> take_source_snapshot(RingClient& source);
   awaitable<Result<void>> finish_round(RingClient& source);
