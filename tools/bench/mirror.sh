@@ -9,14 +9,15 @@
 
 files=${1:-100000}
 timed() {
-  local bytes
+  local bytes requests
   bytes=$(link_bytes)
   python3 -c 'import resource, subprocess, sys, time
 begun = time.monotonic()
-subprocess.run(sys.argv[2:], check=True, stdout=subprocess.DEVNULL)
+subprocess.run(sys.argv[3:], check=True, stdout=open(sys.argv[1], "wb"))
 memory = resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss >> 10
-print(f"{sys.argv[1]}: {time.monotonic() - begun:.1f} s, {memory} MiB of memory", end="")' "$@"
-  echo ", $((($(link_bytes) - bytes) >> 10)) KiB on the link"
+print(f"{sys.argv[2]}: {time.monotonic() - begun:.1f} s, {memory} MiB of memory", end="")' "$work/log/sync" "$@"
+  requests=$(last_requests)
+  echo ", $((($(link_bytes) - bytes) >> 10)) KiB on the link${requests:+, $requests requests}"
 }
 change() {  # change DIR FILES COUNT appends to files that are spread over a wide_tree's second half.
   local number

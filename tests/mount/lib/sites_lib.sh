@@ -58,6 +58,7 @@ sync_cost() {  # Runs a round, and prints the bytes that have crossed the link.
   chordfs mirror sync "$1" >"$work/log/sync"
   echo $(($(link_bytes) - before))
 }
+last_requests() { sed -n 's/.*, in \([0-9]*\) requests$/\1/p' "$work/log/sync"; }  # Those of the last sync_cost.
 is_below() { [ "$2" -lt "$3" ] || fail "$1: $2, not below $3"; step "$1: $2"; }
 link_has_passed() { [ "$(link_bytes)" -gt "$1" ]; }
 

@@ -31,6 +31,7 @@ touch -r "$a/large/moved/image" "$work/time"
 dd if=/dev/urandom of="$a/large/moved/image" bs=4k seek=5000 count=1 conv=notrunc status=none
 touch -r "$work/time" "$a/large/moved/image"
 is_below "bytes for a write of 4 KiB" "$(sync_cost /large)" $mib
+requests_alone=$(last_requests)
 same_tree "$a/large" "$b/large/.snapshots/latest/"
 chordfs mirror rm /large
 is "snapshots that are left at the primary" "$(site_a chordfs snapshot ls)" "there is no snapshot"
@@ -49,6 +50,9 @@ chordfs mirror verify /data
 stop_service
 chordfs mirror set /data --every 1h
 chordfs mirror sync /data
+echo more >>"$a/data/wide/crowded/1"
+sync_cost /data >/dev/null
+is_below "requests for one change among many files" "$(last_requests)" $((2 * requests_alone))
 is_exact
 lsattr "$b/data/dir/below/linked" | contains '^-*i' || fail "the immutable flag is missing"
 is "the length of the history" "$(find "$b/data/.snapshots" -mindepth 1 -maxdepth 1 | wc -l)" 2

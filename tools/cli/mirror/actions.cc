@@ -153,17 +153,20 @@ awaitable<Result<void>> mirror_sync(mirror::Site& site, const MirrorAsked& asked
   CO_TRY(const auto record, co_await mirror::read_mirror(site.client, asked.dir));
   CO_TRY_VOID(check_mirror_key(record));
   mirror::Worker worker(site, asked.dir, in_foreground(kNoTimeout, false));
+  std::uint64_t requests = 0;
   const auto done = co_await worker.run([&] {
     return with_primary(site.client.runtime(), record, [&](RingClient& source) -> awaitable<Result<void>> {
       if (asked.restart) CO_TRY_VOID(co_await worker.abandon_round());
       if (asked.full) CO_TRY_VOID(co_await worker.forget_source_snapshot());
-      co_return co_await worker.sync(source);
+      const auto synced = co_await worker.sync(source);
+      requests = source.counters().calls;
+      co_return synced;
     });
   });
   print_diverged(asked, worker);
   CO_TRY_VOID(done);
-  fmt::print("{} has the primary's state of {}: {}\n", printable(asked.path),
-             moment_text(worker.record().committed().at()), progress_text(worker.record().progress()));
+  fmt::print("{} has the primary's state of {}: {}, in {} requests\n", printable(asked.path),
+             moment_text(worker.record().committed().at()), progress_text(worker.record().progress()), requests);
   co_return Result<void>();
 }
 
