@@ -77,7 +77,11 @@ awaitable<void> Operations::raise_size(const wire::Attr& attr, Handle handle) {
 
 awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle handle) {
   auto attr = co_await files_.get_attributes(ino);
-  if (attr && handle != 0) co_await raise_size(*attr, handle);
+  if (attr && handle != 0) {
+    // A read at the end of the file asks for nothing else, and a fenced handle must not get a false end.
+    if (auto usable = co_await files_.check_usable(handle); !usable) co_return request.fail(usable.error());
+    co_await raise_size(*attr, handle);
+  }
   request.attributes(attr, attr ? files_.believable(*attr) : Duration(), shown_as(ino));
 }
 

@@ -1,5 +1,6 @@
 """returning.py AWAY OTHER PID freezes the mount AWAY, whose worker is PID, until OTHER has taken one of its locks."""
 
+import concurrent.futures
 import errno
 import fcntl
 import os
@@ -25,6 +26,9 @@ def sync_error(path):
 
 
 files = {name: opened(away, name) for name in ("taken", "kept", "unlocked", "temporary")}
+empty, empty_rival = opened(away, "empty"), opened(other, "empty")
+fcntl.flock(empty, fcntl.LOCK_EX)
+assert os.pread(empty, 10, 0) == b""
 os.unlink(f"{away}/job/temporary")
 for name in "taken", "kept":
     fcntl.flock(files[name], fcntl.LOCK_EX)
@@ -41,11 +45,15 @@ try:
         time.sleep(0.5)
     os.pwrite(rivals["taken"], b"the new holder", 0)
     os.fsync(rivals["taken"])
+    fcntl.flock(empty_rival, fcntl.LOCK_EX)
+    os.pwrite(empty_rival, b"the new holder", 0)
+    reading = concurrent.futures.ThreadPoolExecutor().submit(error_of, os.pread, empty, 10, 0)
     # By now an unlinked file that nobody has open would be purged.
     time.sleep(4)
 finally:
     os.kill(worker, signal.SIGCONT)
 
+assert reading.result() == errno.EIO, "a read by the former holder, at the end that it knows"
 for call, *arguments in (os.write, b"late"), (os.ftruncate, 0), (os.fsync,):
     assert error_of(call, files["taken"], *arguments) == errno.EIO, f"{call.__name__} by the former holder"
 for name in "kept", "unlocked", "temporary":

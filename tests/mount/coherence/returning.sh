@@ -18,16 +18,16 @@ if linux_is_at_least 6.6; then
   is "the birth time of a new directory" "$(stat -c %W "$(at other)/job")" "$(stat -c %Y "$(at other)/job")"
 fi
 
-python3 -B "$(dirname "${BASH_SOURCE[0]}")/returning.py" "$(at away)" "$(at other)" "$(server_of away)" ||
+python3 -B "$here/coherence/returning.py" "$(at away)" "$(at other)" "$(server_of away)" ||
   fail "the mount that was silent"
 logged() { grep -q "$1" "$work"/log/mount-"$2"*.log; }
 wait_until "the loss is logged with its path" 30 logged "/job/taken has lost changes" away
 counted() {
   python3 -c 'import sys, urllib.request as web; print(web.build_opener(web.ProxyHandler({})).open(sys.argv[1]).read().decode())' \
-    "http://127.0.0.1:$web/metrics" | contains '^chordfs_mount_losses_total{.*away.*} 1$'
+    "http://127.0.0.1:$web/metrics" | contains '^chordfs_mount_losses_total{.*away.*} 2$'
 }
 wait_until "the loss is counted" 30 counted
-step "only the lock that was taken is lost"
+step "only the locks that were taken are lost"
 
 mount_options=(-o timeout=3)
 mount_ring brief a
