@@ -213,6 +213,7 @@ void Invalidator::run() {
   sigset_t all;
   sigfillset(&all);
   pthread_sigmask(SIG_SETMASK, &all, nullptr);
+  kernel_.begin_thread();
   std::unique_lock lock(mutex_);
   for (;;) {
     ++idle_;

@@ -51,6 +51,8 @@ class Invalidator {
     std::function<bool(pid_t thread)> waits;
     /// Puts a byte into the file's page, and raises the file's size to include it. It waits for a locked page.
     std::function<void(Ino ino, std::uint64_t offset, char byte)> store = {};
+    /// Each thread calls this first.
+    std::function<void()> begin_thread = [] {};
   };
 
   explicit Invalidator(Runtime& runtime) : runtime_(runtime) {}

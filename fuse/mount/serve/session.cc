@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "fuse/mount/kernel/newer_protocol.h"
+#include "fuse/mount/restart/private_device.h"
 #include "proto/base/check.h"
 #include "proto/rpc/os/io_threads.h"
 
@@ -115,11 +116,13 @@ Problem Session::mount(const std::string& path, const std::vector<std::string>& 
              fuse_bufvec bytes{.count = 1, .buf = {{.size = 1, .mem = &byte}}};
              fuse_lowlevel_notify_store(session, subtree.node_of(ino), static_cast<off_t>(offset), &bytes,
                                         FUSE_BUF_NO_SPLICE);
-           }});
+           },
+       .begin_thread = [session = session_] { use_private_device(fuse_session_fd(session)); }});
   files_.when_pages_are_old([this](Ino ino) { invalidator_.drop_pages_later(ino); },
                             [this](Ino ino) { return invalidator_.drop_pages(ino); });
   const auto remove = [this](std::vector<KernelInodes::Removed> names) {
     return apart(runtime_, [session = session_, subtree = subtree_, names = std::move(names)] {
+      use_private_device(fuse_session_fd(session));
       for (const auto& [ino, place] : names)
         if (place.dir == 0)
           prune_dentries(fuse_session_fd(session), ino);
@@ -133,6 +136,7 @@ Problem Session::mount(const std::string& path, const std::vector<std::string>& 
   inodes_.start(remove, knows);
   moved_names_.start([this](MovedNames::Name name) {
     return apart(runtime_, [session = session_, subtree = subtree_, place = std::move(name)] {
+      use_private_device(fuse_session_fd(session));
       fuse_lowlevel_notify_inval_entry(session, subtree.node_of(place.dir), place.name.c_str(), place.name.size());
     });
   });

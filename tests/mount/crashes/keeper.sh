@@ -111,6 +111,36 @@ wait_until "the server ends" 60 gone "$server"
 [ "$(cat "$(at other)/still")" = alone ] || fail "what was written without a keeper"
 step "a mount goes on without its keeper"
 
+# The write of a part of a page keeps it locked while it waits for its turn, and a drop of pages waits for that.
+overwrite() {
+  exec python3 -c 'import os, random, sys
+file = os.open(sys.argv[1], os.O_RDWR | os.O_CREAT)
+for number in range(10_000_000):
+    os.pwrite(file, b"x" * 5000, random.randrange(100) * 5000)
+    if number % 10 == 0:
+        os.pread(file, 5000, random.randrange(100) * 5000)
+    if number == 100:
+        print("busy", flush=True)' "$1/contended" 2>/dev/null
+}
+if [ -z "${CHORDFS_TEST_BRIEF-}" ]; then
+  overwrite "$(at other)" >/dev/null &
+  rival=$!
+  background+=("$rival")
+  for _ in $(seq "$(sized 4 12)"); do
+    mount_ring killed b
+    rm -f "$work/busy"
+    overwrite "$(at killed)" >"$work/busy" &
+    writer=$!
+    wait_until "the program writes" 60 test -s "$work/busy"
+    kill_mount_processes killed
+    wait_until "the program of a killed mount fails" 60 gone "$writer"
+    wait_until "fusermount3 -u killed" 60 unmounted killed
+  done
+  kill "$rival"
+  wait "$rival" || true
+  step "a mount whose processes are all killed fails its programs' calls"
+fi
+
 crash() { pkill -SEGV -P "${mount_pid[other]}" || true; gone "${mount_pid[other]}"; }
 wait_until "the keeper gives up" 120 crash
 if wait "${mount_pid[other]}"; then fail "a keeper that gave up ends with 0"; fi

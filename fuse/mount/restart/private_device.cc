@@ -1,0 +1,44 @@
+#include "fuse/mount/restart/private_device.h"
+
+#include <fcntl.h>
+#include <linux/fuse.h>
+#include <sched.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include <cstdint>
+#include <filesystem>
+#include <string>
+#include <system_error>
+#include <vector>
+
+namespace chordfs::mount {
+
+namespace {
+constexpr const char* kOwnDescriptors = "/proc/thread-self/fd";
+
+/// Returns all descriptors but those of epoll and eventfd, by which Asio wakes its loop.
+std::vector<int> unneeded_descriptors() {
+  namespace files = std::filesystem;
+  std::vector<int> found;
+  std::error_code error;
+  for (files::directory_iterator one(kOwnDescriptors, error), end; one != end; one.increment(error))
+    if (!files::read_symlink(one->path(), error).native().starts_with("anon_inode:[event"))
+      found.push_back(std::stoi(one->path().filename().native()));
+  return found;
+}
+}  // namespace
+
+void use_private_device(int device) {
+  if (access(kOwnDescriptors, R_OK) != 0 || unshare(CLONE_FILES) != 0) return;
+  // Copies of sockets would keep connections open.
+  for (const int descriptor : unneeded_descriptors())
+    if (descriptor != device) close(descriptor);
+  const int clone = open("/dev/fuse", O_RDWR | O_CLOEXEC);
+  if (clone < 0) return;
+  auto original = static_cast<std::uint32_t>(device);
+  if (ioctl(clone, FUSE_DEV_IOC_CLONE, &original) == 0) dup3(clone, device, O_CLOEXEC);
+  close(clone);
+}
+
+}  // namespace chordfs::mount
