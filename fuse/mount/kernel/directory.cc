@@ -85,10 +85,11 @@ awaitable<Result<void>> Directory::read_page(Listing listing, std::uint64_t cook
                                              bool looked_up) {
   // One call of a program may read beyond the first page, which has attributes, before it looks anything up.
   const bool plus = listing == Listing::attributes || looked_up || !page_valid_;
-  // Attributes cost several times as much as names, so only a few are fetched on a guess.
-  const bool is_guess = plus && listing == Listing::names && !looked_up;
-  CO_TRY(page_, co_await files_.read_directory(ino_, cookie,
-                                               is_guess ? fs::kEntriesFirst : entries_max(listing, bytes_max), plus));
+  // Attributes cost several times as much as names, so only a few are fetched on a guess. The kernel guesses too, for
+  // the first page, and newer ones have room for thousands of entries there.
+  const bool is_guess = plus && !looked_up && (listing == Listing::names || cookie == 0);
+  const auto entries = std::min<std::size_t>(entries_max(listing, bytes_max), is_guess ? fs::kEntriesFirst : SIZE_MAX);
+  CO_TRY(page_, co_await files_.read_directory(ino_, cookie, entries, plus));
   page_after_ = cookie;
   if (page_.empty() || page_.back().last) end_after_ = page_.empty() ? cookie : page_.back().cookie;
   // Attributes serve only the call that they were fetched for: the kernel takes them as newer than any write that

@@ -7,6 +7,7 @@
 #include <cstring>
 #include <set>
 
+#include "fuse/fs/cache/lookups.h"
 #include "tests/local_client.h"
 #include "tools/sim/world/world.h"
 
@@ -107,6 +108,12 @@ TEST_F(DirectoryTest, EveryNameOnceHoweverSmallThePages) {
       EXPECT_EQ(names.size(), expected.size());
       EXPECT_EQ(std::set<std::string>(names.begin(), names.end()), expected);
     }
+}
+
+TEST_F(DirectoryTest, TheFirstPageHasFewAttributesHoweverLargeTheBuffer) {
+  for (std::size_t i = 0; i < 2 * fs::kEntriesFirst; ++i) make(kRootIno, "file" + std::to_string(i));
+  Directory directory(files, kRootIno);
+  EXPECT_EQ(read(directory, kCookieParent, Listing::attributes, 1U << 20).size(), fs::kEntriesFirst);
 }
 
 TEST_F(DirectoryTest, NamesComeFromOnePageInMemory) {
