@@ -19,6 +19,7 @@ from work.files import create, read
 _SECONDS = 3
 _LINE_BYTES = 100
 _RANGE_BYTES = 64 << 10
+_WARM_UP_RANGES = 1600
 _SESSIONS = 8
 _MAIL_BYTES = 4000
 _JOBS_AHEAD = 16
@@ -75,7 +76,18 @@ def append(stage: Stage, mounts: int) -> None:
     _measure(stage, "shared-append", mounts, work, check)
 
 
+def _warm_up(stage: Stage, mounts: int) -> None:
+    """Each mount first fills its write buffers once. Otherwise rows with more mounts would time more first page faults."""
+    contents = bytes(_RANGE_BYTES)
+    for folder in stage.folders(mounts):
+        with open(folder / "warm", "xb", buffering=0) as file:
+            for number in range(min(stage.scaled(_WARM_UP_RANGES), _WARM_UP_RANGES)):
+                os.pwrite(file.fileno(), contents, 2 * number * _RANGE_BYTES)
+        (folder / "warm").unlink()
+
+
 def ranges(stage: Stage, mounts: int) -> None:
+    _warm_up(stage, mounts)
     create(stage.folder / "file")
 
     def work(mount: int, folder: pathlib.Path) -> int:
