@@ -135,7 +135,10 @@ class TreeSync {
     Inode inode{.newer = pair.right};
     const bool stays = is_incremental_ && pair.left.ino() == pair.right.ino();
     if (stays) inode.older = pair.left;
-    if (stays && is_unchanged(inode)) co_return Result<void>();
+    if (stays && is_unchanged(inode)) {
+      forget_name(pair.path);
+      co_return Result<void>();
+    }
     transfer_.count_inode();
     if (!stays && pair.left.ino() != 0) CO_TRY_VOID(co_await vacate(place, pair.left));
     if (pair.right.ino() == 0) co_return Result<void>();
@@ -156,6 +159,13 @@ class TreeSync {
       CO_TRY_VOID(co_await (inode.older.ino() != 0 ? move_here(inode, place) : make_here(inode, place)));
     if (inode.copy.type() != inode.newer.type()) co_return lost_copy();
     co_return co_await sync_inode(pair.path, inode);
+  }
+
+  /// The index also lists files that were only read. A foreign change of these must not pass for the round's own.
+  void forget_name(const std::string& path) {
+    if (!synced_) return;
+    const auto [dir, name] = split_last(path);
+    if (const auto names = synced_->find(dir); names != synced_->end()) names->second.erase(name_hash(name));
   }
 
   static Error lost_copy() {

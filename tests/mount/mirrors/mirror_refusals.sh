@@ -110,6 +110,8 @@ during_a_round() {
 during_a_round tee "$b/outside" <<<stray
 diff -r "$a/former" "$b/former"
 is "the foreign write" "$(cat "$b"/former/.snapshots/diverged-*/linked)" stray
+# The access time that diff has set reaches the primary within a second. It must not hide the next change.
+sleep 2
 during_a_round setfattr -n user.stray "$b/outside"
 chordfs mirror verify /former
 step "a foreign write during a round is kept, and not committed"
