@@ -103,6 +103,7 @@ step "of nodes of two rings those of the named one count"
 mount_ring lonely other
 echo theirs >"$(at lonely)/theirs"
 stop_node other
+sleep 1  # The mount answers from its cache until its lease has run out.
 rm -r "$work/data/other"
 node_options=(--new-ring)
 restart_node other
