@@ -298,7 +298,7 @@ class TreeSync {
       CO_TRY_VOID(co_await sync_attributes(inode));
       if (!is_directory(newer) && newer.nlink() > 1) done_.put(newer.ino(), true);
     }
-    if (((older.flags() | newer.flags()) & kFlagsSticking) != 0)
+    if (((older.flags() | newer.flags() | copy.flags()) & kFlagsSticking) != 0)
       co_return co_await staging_.set_flags_last(copy.ino(), newer.flags());
     co_return copy.flags() != newer.flags() ? co_await set_flags(files_, copy.ino(), newer.flags()) : Result<void>();
   }
