@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "fuse/fs/locks/lock_notes.h"
+#include "proto/base/reached.h"
 
 namespace chordfs::fs {
 
