@@ -42,8 +42,8 @@ mount -i --mkdir -t nfs -o vers=3,nolock,proto=tcp,addr=10.9.1.2 10.9.1.2:/share
 exec python3 $root/tests/gateways/client.py 10.0.0.9 7000
 GUEST
 chmod +x guest/{init,modprobe}
-start_group guest linux.uml mem=512M root=/dev/root rootfstype=hostfs rootflags=/ ro init="$work/guest/init" quiet \
-  vec0:transport=tap,ifname=guest,gro=1 con=null con0=null,fd:1 uml_dir="$work/guest/"
+start_group guest "$root/tests/mount/lib/uml.sh" "$work/guest" mem=512M init="$work/guest/init" \
+  vec0:transport=tap,ifname=guest,gro=1 con0=null,fd:1
 wait_for_server guest grep -q serving "$log"
 for client in nfs1 nfs2 smb1 smb2 v3; do client_host=10.0.0.9 connect $client /mnt/$client; done
 

@@ -53,9 +53,8 @@ set -- --inside "$programs" "$module" "${CHORDFS_TEST_FULL-}" "${CHORDFS_TEST_TI
 printf '#!/bin/bash\nexec %s\n' "$(printf '%q ' "$here/posix/old_kernel.sh" "$@")" >"$work/init"
 chmod +x "$work/init"
 # A kernel that cannot run here says so at once, and nothing of ours.
-timeout -k 10 "$seconds" linux.uml mem=2500M ${CHORDFS_OLD_KERNEL_DISK:+"ubda=$CHORDFS_OLD_KERNEL_DISK"} \
-  root=/dev/root rootfstype=hostfs rootflags=/ ro init="$work/init" quiet \
-  con=null con0=fd:0,fd:1 umid=chordfs uml_dir="$work/" </dev/null 2>&1 | tr -d '\r' | tee "$work/said" | grep -av '^epollctl' || true
+timeout -k 10 "$seconds" "$here/lib/uml.sh" "$work" mem=2500M ${CHORDFS_OLD_KERNEL_DISK:+"ubda=$CHORDFS_OLD_KERNEL_DISK"} \
+  init="$work/init" con0=fd:0,fd:1 umid=chordfs </dev/null 2>&1 | tr -d '\r' | tee "$work/said" | grep -av '^epollctl' || true
 code=$(sed -n 's/^old kernel: ended with \([0-9]*\)$/\1/p' "$work/said")
 if [ -z "$code" ]; then
   grep -qa '[0-9]s  \|^FAILED' "$work/said" || skip "user-mode-linux does not run here"
