@@ -9,6 +9,7 @@
 #include "daemon/node/auth/key_service.h"
 #include "daemon/store/files/data_directory.h"
 #include "proto/base/text/printable.h"
+#include "proto/id/random_uuid.h"
 #include "proto/keys/membership.h"
 #include "proto/rpc/endpoint.h"
 
@@ -78,8 +79,7 @@ Result<void> find_key(Guard& guard, const wire::RingInfo& info, const NodeOption
 
 /// Before the node listens: whoever joins a moment later as the same user finds the key.
 Result<Uuid> found_ring(Runtime& runtime, Guard& guard) {
-  const auto high = runtime.random();
-  const Uuid ring(high, runtime.random());
+  const auto ring = random_uuid(runtime);
   TRY(const auto key, make_ring_keys(ring));
   TRY_VOID(guard.keyring().keep(key));
   TRY_VOID(use_key(guard, ring, wire::KEYS_ONLY));

@@ -9,6 +9,7 @@
 #include "daemon/store/records/log_record.h"
 #include "proto/base/at_once.h"
 #include "proto/cluster/cluster_map.h"
+#include "proto/id/random_uuid.h"
 #include "proto/wire/times.h"
 
 namespace chordfs {
@@ -22,11 +23,6 @@ constexpr Duration kDrainSilence = 3s;
 constexpr Duration kHandOverTime = 5s;
 constexpr std::size_t kPeersSavedMax = 256;
 constexpr std::string_view kStoppedWell = "stopped";
-
-Uuid new_uuid(Runtime& runtime) {
-  auto high = runtime.random();
-  return {high, runtime.random()};
-}
 }  // namespace
 
 Node::Node(Runtime& runtime, Transport& transport, Disk& disk, NodeConfig config)
@@ -48,7 +44,7 @@ RingClient& Node::joining_client() {
 }
 
 awaitable<Result<Uuid>> Node::new_identity(std::function<bool()> is_interrupted) {
-  if (config_.join.empty()) co_return new_uuid(runtime_);
+  if (config_.join.empty()) co_return random_uuid(runtime_);
   wire::IdentityRequest request;
   *request.mutable_at() = to_peer(Uuid(), config_.self);
   request.set_zone(config_.zone);
@@ -227,7 +223,7 @@ awaitable<Result<void>> Node::enter_ring(const Belongs& identity, std::function<
   if (config_.join.empty()) {
     how_started_ = "a new ring";
     map_ = ArcMap(config_.arc_bits);
-    info.set_ring((config_.new_ring.empty() ? new_uuid(runtime_) : config_.new_ring).bytes());
+    info.set_ring((config_.new_ring.empty() ? random_uuid(runtime_) : config_.new_ring).bytes());
     info.set_arc_bits(static_cast<std::uint32_t>(config_.arc_bits));
     info.set_positions(static_cast<std::uint32_t>(config_.positions));
     info.set_replicas(static_cast<std::uint32_t>(config_.replicas));

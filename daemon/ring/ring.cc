@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "proto/base/check.h"
+#include "proto/id/random_uuid.h"
 #include "proto/rpc/endpoint.h"
 
 namespace chordfs {
@@ -58,10 +59,7 @@ void Ring::make_slots() {
 
 void Ring::create() {
   CHECK(members().empty(), "already in a ring");
-  if (ring_.empty()) {
-    std::uint64_t high = runtime_.random();
-    ring_ = Uuid(high, runtime_.random());
-  }
+  if (ring_.empty()) ring_ = random_uuid(runtime_);
   make_slots();
   std::vector<Position> positions;
   for (auto& slot : slots_) positions.push_back(slot->state.self());

@@ -8,6 +8,7 @@
 
 #include "fuse/fs/core/ancestors.h"
 #include "proto/base/text/printable.h"
+#include "proto/id/random_uuid.h"
 #include "proto/snapshots/catalog.h"
 #include "proto/snapshots/tree_view.h"
 #include "proto/wire/mirrors.h"
@@ -167,7 +168,7 @@ awaitable<Result<wire::Mirror>> add(Site& site, RingClient& source, wire::Mirror
     }
   }
   wanted.set_state(wire::Mirror::SECONDARY);
-  wanted.set_secret(Uuid(runtime.random(), runtime.random()).bytes());
+  wanted.set_secret(random_uuid(runtime).bytes());
   wanted.set_added(runtime.wall_now());
   CO_TRY_VOID(co_await edit_settings(client, [&](wire::RingSettings& settings) -> Result<void> {
     auto* mirror = mutable_mirror(settings, dir);

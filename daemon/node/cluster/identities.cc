@@ -7,6 +7,7 @@
 #include "daemon/arc/arcs.h"
 #include "proto/base/at_end.h"
 #include "proto/base/reached.h"
+#include "proto/id/random_uuid.h"
 #include "proto/rpc/endpoint.h"
 
 namespace chordfs {
@@ -74,11 +75,11 @@ awaitable<Result<Uuid>> ask_for_identity(RingClient& client, wire::IdentityReque
     if (Uuid identity; reply && Uuid::parse(reply->header.identity().node(), identity)) co_return identity;
     if (reply.code() == Errc::cancelled || reply.code() == Errc::unreachable) co_return reply.error();
     // Older versions do not know the request, and other errors are those that joining will report.
-    if (reply.code() != Errc::busy && reply.code() != Errc::unavailable) co_return new_uuid(runtime);
+    if (reply.code() != Errc::busy && reply.code() != Errc::unavailable) co_return random_uuid(runtime);
     if (runtime.now() < until) continue;
     spdlog::warn("this node takes random positions, so it may hold more or fewer arcs than others ({})",
                  reply.error().text());
-    co_return new_uuid(runtime);
+    co_return random_uuid(runtime);
   }
 }
 

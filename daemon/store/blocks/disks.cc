@@ -10,6 +10,7 @@
 #include "proto/base/at_once.h"
 #include "proto/base/text/printable.h"
 #include "proto/id/id.h"
+#include "proto/id/random_uuid.h"
 
 namespace chordfs {
 namespace {
@@ -33,8 +34,7 @@ BlockDisk& Disks::candidate(const std::string& path) {
   auto& disk = candidates_[path];
   if (disk) return *disk;
   wire::DiskRecord record;
-  const auto high = runtime_.random();
-  record.set_identity(Uuid(high, runtime_.random()).bytes());
+  record.set_identity(random_uuid(runtime_).bytes());
   record.set_path(path);
   disk = make(std::move(record));
   return *disk;
