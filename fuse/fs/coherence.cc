@@ -258,7 +258,7 @@ awaitable<void> Coherence::release_when_idle(std::shared_ptr<InodeState> inode) 
   {
     const AtEnd end([&] { watched_.erase(inode->ino); });
     // After the hold time the leader recalls the delegation if another mount still wants it.
-    const auto until = runtime.now() + kCrowdHoldMax;
+    const auto until = runtime.now() + kExtendedHoldMax;
     // After a long turn of the event loop, the timer may come before a write that has been waiting. So it looks twice.
     for (int idle_looks = 0; idle_looks < 2;) {
       co_await runtime.sleep(idle_looks == 0 ? kWriterIdleAfter : kWriterIdleAfter / 4);

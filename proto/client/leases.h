@@ -27,8 +27,8 @@ inline constexpr Duration kLeaseFor = 500ms;
 inline constexpr Duration kWriterFlushMax = 10s;
 /// A mount that keeps writing a contended file holds its write delegation for a time between these two.
 inline constexpr Duration kWriterHoldMin = 10ms, kWriterHoldMax = 100ms;
-/// Among many writers each begins its turn with cold caches, so turns may be longer.
-inline constexpr Duration kCrowdHoldMax = 300ms;
+/// While only such writers wait, it may hold it for up to so long.
+inline constexpr Duration kExtendedHoldMax = 300ms;
 /// How long a node keeps a renewal while nothing is recalled.
 inline constexpr Duration kLeaseRound = 200ms;
 /// Arcs that were not asked for so long are not renewed.

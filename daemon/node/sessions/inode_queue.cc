@@ -9,18 +9,20 @@
 namespace chordfs {
 
 namespace {
-constexpr int kHoldPerHandover = 4;
-/// Among more waiters turns are four times as long. They exceed kWriterHoldMax only after a costly handover, and if a
-/// round over all waiters fits into kCrowdRound.
 constexpr std::size_t kCrowd = 4;
 constexpr Duration kCrowdRound = 2400ms;
 constexpr Duration kPlaceKeptFor = 1s;
 
-Duration hold_time(Duration handover, std::size_t waiters) {
-  const auto turn = std::max(kHoldPerHandover * handover, kWriterHoldMin);
-  if (waiters <= kCrowd) return std::min(turn, kWriterHoldMax);
-  const auto share_of_round = kCrowdRound / static_cast<int>(waiters);
-  return std::max(std::min(4 * turn, kWriterHoldMax), std::min({2 * turn, share_of_round, kCrowdHoldMax}));
+Duration hold_time(Duration handover) {
+  return std::clamp(4 * handover, kWriterHoldMin, kWriterHoldMax);
+}
+
+/// Among many writers each begins its turn with cold caches, so turns are longer, as far as kCrowdRound allows.
+Duration extended_hold_time(Duration handover, std::size_t waiters) {
+  const auto wanted = waiters <= kCrowd
+                          ? std::min(12 * handover, 2 * kWriterHoldMax)
+                          : std::min({24 * handover, kExtendedHoldMax, kCrowdRound / static_cast<int>(waiters)});
+  return std::max(wanted, hold_time(handover));
 }
 }  // namespace
 
@@ -33,6 +35,8 @@ InodeQueue::Ticket::Ticket(InodeQueue& owner, std::uint64_t ino, Session session
   *place_ = {.session = session, .mode = mode};
   if (const auto last = std::exchange(queue_.last_joined, session); last != 0 && last != session)
     queue_.contended_until = owner_.runtime_.now() + kContendedFor;
+  // A brief request shortens the hold time that others are waiting out.
+  if (mode != Mode::delegation && session != queue_.holder) queue_.changed.notify_all();
 }
 
 InodeQueue::Ticket::~Ticket() {
@@ -68,7 +72,11 @@ const wire::Attr* InodeQueue::Ticket::writer() const {
 
 Time InodeQueue::Ticket::held_until() const {
   const bool conflicts = queue_.holder != place_->session && (writer() != nullptr || place_->mode != Mode::read);
-  return conflicts ? queue_.held_until : Time();
+  if (!conflicts) return {};
+  const auto is_brief = [this](const Waiter& one) {
+    return one.mode != Mode::delegation && one.session != queue_.holder;
+  };
+  return std::ranges::any_of(queue_.waiters, is_brief) ? queue_.held_until : queue_.extended_until;
 }
 
 bool InodeQueue::Ticket::is_contended() const {
@@ -95,11 +103,12 @@ void InodeQueue::Ticket::hold() {
   if (place_->mode == Mode::read) {
     const auto is_change = [](const auto& one) { return one.mode != Mode::read; };
     if (is_writer() || std::ranges::none_of(queue_.waiters, is_change)) return;
-    queue_.held_until = now + kReaderHold;
+    queue_.held_until = queue_.extended_until = now + kReaderHold;
   } else {
     end_handover();
     if (!is_contended()) return;
-    queue_.held_until = now + hold_time(queue_.handover, queue_.waiters.size());
+    queue_.held_until = now + hold_time(queue_.handover);
+    queue_.extended_until = now + extended_hold_time(queue_.handover, queue_.waiters.size());
   }
   queue_.holder = place_->session;
 }
@@ -129,7 +138,7 @@ bool InodeQueue::set_file(Queue& queue, const wire::Attr& file) {
   const auto before = queue.file.writer();
   queue.file = file;
   if (before == file.writer()) return false;
-  if (before != 0) queue.held_until = {};
+  if (before != 0) queue.held_until = queue.extended_until = {};
   queue.changed.notify_all();
   return before != 0 && queue.recalled_at;
 }

@@ -4,7 +4,8 @@
 //
 // A session that acquires the delegation of a contended file keeps it for a minimum hold time, so that one handover
 // pays for many writes. Such requests are served in order of arrival. Any other request is brief, and passes all of
-// them but the first, as in a phase-fair lock: it waits for about two hold times, however many sessions write.
+// them but the first, as in a phase-fair lock: it waits for about two hold times, however many sessions write. While no
+// brief request waits, the hold time is extended, because all waiters then want throughput rather than latency.
 //
 // This is soft state that only orders requests: the tree itself refuses a change while another session is the writer.
 // Owner: TreeService. Thread: the Runtime's. It outlives its tickets.
@@ -92,7 +93,7 @@ class InodeQueue {
     std::list<Waiter> waiters;
     wire::Attr file;
     Session last_joined = 0, holder = 0;
-    Time contended_until{}, held_until{};
+    Time contended_until{}, held_until{}, extended_until{};
     std::optional<Time> recalled_at;
     Duration handover{};
     Signal changed;

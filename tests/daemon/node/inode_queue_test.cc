@@ -92,8 +92,10 @@ TEST_F(InodeQueueTest, TheHoldTimeFollowsTheHandoverWithinLimits) {
 }
 
 TEST_F(InodeQueueTest, ACrowdGetsLongerTurnsUntilItsRoundWouldTakeTooLong) {
-  for (const auto& [writers, hold] :
-       {std::pair<Session, Duration>{4, kWriterHoldMax}, {8, kCrowdHoldMax}, {12, 200ms}, {100, kWriterHoldMax}}) {
+  for (const auto& [writers, hold] : {std::pair<Session, Duration>{4, 2 * kWriterHoldMax},
+                                      {8, kExtendedHoldMax},
+                                      {12, 200ms},
+                                      {100, kWriterHoldMax}}) {
     std::deque<InodeQueue::Ticket> tickets;
     for (Session session = 1; session <= writers; ++session)
       tickets.emplace_back(queue, kIno, session, Mode::delegation);
@@ -103,6 +105,19 @@ TEST_F(InodeQueueTest, ACrowdGetsLongerTurnsUntilItsRoundWouldTakeTooLong) {
     tickets.front().hold();
     EXPECT_EQ(tickets.back().held_until() - world.runtime().now(), hold) << writers << " writers";
   }
+}
+
+TEST_F(InodeQueueTest, TheHoldTimeIsExtendedOnlyWhileNoBriefRequestWaits) {
+  auto head = join(1, Mode::delegation), next = join(2, Mode::delegation);
+  ASSERT_TRUE(head.value().take_turn());
+  head.value().note_recall();
+  world.run_for(5ms);
+  head.value().hold();
+  const auto left = [&] { return next.value().held_until() - world.runtime().now(); };
+  const auto own = join(1, Mode::read);
+  EXPECT_EQ(left(), 60ms);
+  const auto foreign = join(3, Mode::read);
+  EXPECT_EQ(left(), 20ms);
 }
 
 TEST_F(InodeQueueTest, BriefRequestsPassAllWaitingWritersButTheFirst) {
