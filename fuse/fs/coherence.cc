@@ -166,7 +166,7 @@ awaitable<void> Coherence::watch() {
 // ---- What is recalled ----
 
 bool Coherence::recalled(Ino ino, bool writing) {
-  if (ino == kAllUnsent) return false;
+  if (ino == kAllUnsent || ino == kPendingReleases) return false;
   if (ino == kQuotaGrants) {
     quotas_.recalled();
     return true;
@@ -197,6 +197,7 @@ awaitable<void> Coherence::give_back(Ino ino, bool writing) {
     std::ignore = co_await writes_.send_all();
     co_return;
   }
+  if (ino == kPendingReleases) co_return co_await locks_.releases().drain();
   // What was lost meanwhile nobody has to wait for.
   std::ignore = co_await core_.delegations.flush(ino);
   co_await core_.believed.wait_for(ino);

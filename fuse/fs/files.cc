@@ -13,6 +13,8 @@ namespace {
 constexpr int kReadAttempts = 40;
 /// Each of these takes one of the 64 places that the kernel has for requests in the background.
 constexpr int kReleasesWaitingMax = 32;
+/// Holders and leaders before version 0.4 do not confirm releases, so a lock is retried for a moment instead.
+constexpr Duration kLockAgainAfter = 1ms, kLockAgainAfterMax = 81ms;
 
 class WriteInProgress {
  public:
@@ -146,6 +148,19 @@ awaitable<Result<bool>> Files::lock(Handle handle, wire::FileLock lock, std::sha
   auto done = co_await locks_.set(file, std::move(lock), std::move(interruption));
   if (done && !is_open(handle)) co_await locks_.abandon(std::move(file), owner);
   co_return done;
+}
+
+awaitable<Result<bool>> Files::lock_after_releases(Handle handle, wire::FileLock wanted) {
+  using Conflict = FileLocks::Conflict;
+  CO_TRY(auto file, co_await usable(handle));
+  CO_TRY(const auto conflict, co_await locks_.test_after_releases(std::move(file), wanted));
+  if (conflict == Conflict::held) co_return Error{Errc::would_block, "another process holds a conflicting lock"};
+  for (auto pause = kLockAgainAfter;; pause *= 3) {
+    auto done = co_await lock(handle, wanted, nullptr);
+    if (done.code() != Errc::would_block || conflict == Conflict::free || pause > kLockAgainAfterMax) co_return done;
+    REACHED("lock is retried for a holder that cannot be asked");
+    co_await core_.runtime().sleep(pause);
+  }
 }
 
 awaitable<Result<std::optional<wire::FileLock>>> Files::test_lock(Handle handle, wire::FileLock lock) {
@@ -292,6 +307,8 @@ awaitable<void> Files::release(Handle handle) {
   auto file = found->second;
   auto inode = file->inode;
   handles_.erase(found);
+  std::optional<PendingReleases::Release> pending;
+  if (!inode->locks.none()) pending.emplace(locks_.releases(), inode->ino);
   if (!file->is_read_only) --inode->write_handles;
   reader_.note_closed(handle);
   const auto is_last = [&] { return inode->handles - inode->closing_handles == 1; };

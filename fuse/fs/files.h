@@ -39,7 +39,9 @@ class Files {
   awaitable<Result<void>> append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest,
                                  CallNumber call, Source source);
   awaitable<Result<bool>> lock(Handle handle, wire::FileLock lock, std::shared_ptr<Interruption> interruption);
+  awaitable<Result<bool>> lock_after_releases(Handle handle, wire::FileLock wanted);
   awaitable<Result<std::optional<wire::FileLock>>> test_lock(Handle handle, wire::FileLock lock);
+  bool try_write(Handle handle, std::uint64_t offset, const Bytes& bytes, Placing placing, CallNumber call);
   awaitable<Result<void>> flush(Handle handle, WriteBehind::After after = WriteBehind::After::goes_on);
   /// Returns the failure that the handle has not reported yet.
   Result<void> take_error(Handle handle);

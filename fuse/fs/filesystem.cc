@@ -262,6 +262,12 @@ awaitable<Result<bool>> FileSystem::lock(Handle handle, wire::FileLock lock,
                                          std::shared_ptr<Interruption> interruption) {
   return impl_->files.lock(handle, std::move(lock), std::move(interruption));
 }
+awaitable<Result<bool>> FileSystem::lock_after_releases(Handle handle, wire::FileLock lock) {
+  return impl_->files.lock_after_releases(handle, std::move(lock));
+}
+void FileSystem::before_confirming_releases(std::function<awaitable<void>()> read_queued) {
+  impl_->locks.releases().connect_kernel(std::move(read_queued));
+}
 awaitable<Result<std::optional<wire::FileLock>>> FileSystem::test_lock(Handle handle, wire::FileLock lock) {
   return impl_->files.test_lock(handle, std::move(lock));
 }

@@ -117,6 +117,11 @@ class FileSystem {
   /// written has been committed. With an `interruption` the call waits for the lock until that ends the wait. True:
   /// pages of the file that the kernel has cached may be old. Errors: would_block, deadlock, interrupted, no_locks.
   awaitable<Result<bool>> lock(Handle handle, wire::FileLock lock, std::shared_ptr<Interruption> interruption);
+  /// Call after lock() without an interruption gave would_block. Tries again once the holders have released the locks
+  /// of files that their programs have closed.
+  awaitable<Result<bool>> lock_after_releases(Handle handle, wire::FileLock lock);
+  /// `read_queued` returns once the kernel's queued requests have been read, which may include such releases.
+  void before_confirming_releases(std::function<awaitable<void>()> read_queued);
   /// A lock that is in the way of this one, if there is any.
   awaitable<Result<std::optional<wire::FileLock>>> test_lock(Handle handle, wire::FileLock lock);
   /// flush(); then the process loses all its record locks on the file, as POSIX has it.

@@ -89,6 +89,7 @@ Request LeaseKeeper::request_to(const NodeState& state) const {
   renewal.set_incarnation(state.incarnation);
   renewal.set_told(state.told);
   renewal.set_knows_unleased(true);
+  renewal.set_knows_releases(true);
   for (const auto& [number, ino] : state.done) {
     renewal.add_done(number);
     if (hooks_.is_open(ino)) renewal.add_open(ino);

@@ -20,6 +20,8 @@ namespace chordfs {
 inline constexpr std::uint64_t kAllUnsent = 0;
 /// Recalled instead of an inode: a quota has changed, or another mount needs some of what this one was granted.
 inline constexpr std::uint64_t kQuotaGrants = ~std::uint64_t{0};
+/// Recalled instead of an inode: the mount is to release the locks of all files that its programs have closed.
+inline constexpr std::uint64_t kPendingReleases = kQuotaGrants - 1;
 
 /// From when its renewal is sent.
 inline constexpr Duration kLeaseFor = 500ms;

@@ -305,6 +305,40 @@ TEST_F(SharingBudgets, SharedLocksCostNoEntriesAndStillExcludeAWriter) {
   EXPECT_GE(cost.done[0], 4U);
 }
 
+TEST_F(SharingBudgets, ALockIsNotRefusedBecauseOfAClosedFile) {
+  mount(2);
+  const auto try_lock = [this](std::size_t mount) {
+    auto code = Errc::ok;
+    run(mounts[mount], [&](FileSystem& files) -> awaitable<Result<void>> {
+      wire::FileLock wanted;
+      wanted.set_kind(wire::FileLock::FLOCK);
+      wanted.set_type(wire::FileLock::EXCLUSIVE);
+      wanted.set_owner(handles[mount]);
+      wanted.set_end(kLockEndMax);
+      code = (co_await files.lock(handles[mount], wanted, nullptr)).code();
+      if (code == Errc::would_block) code = (co_await files.lock_after_releases(handles[mount], wanted)).code();
+      co_return Result<void>();
+    });
+    return code;
+  };
+  ASSERT_EQ(try_lock(0), Errc::ok);
+  ASSERT_EQ(try_lock(1), Errc::would_block);
+  ring.world().run_for(2 * kLeaseIdle);
+  const auto entries = ring.arcs().entries_committed();
+  EXPECT_EQ(try_lock(1), Errc::would_block);
+  EXPECT_LE(ring.arcs().entries_committed() - entries, 2U);
+
+  // The holder's program has closed the file, and its mount is slow to read the kernel's request.
+  run(mounts[0], [this](FileSystem& files) -> awaitable<Result<void>> {
+    files.before_confirming_releases([this, &files]() -> awaitable<void> {
+      co_await files.client().runtime().sleep(300ms);
+      co_await files.release(handles[0]);
+    });
+    co_return Result<void>();
+  });
+  EXPECT_EQ(try_lock(1), Errc::ok);
+}
+
 TEST_F(SharingBudgets, ACreateInASharedDirectoryCostsThreeRequests) {
   mount(2);
   const auto cost = cost_of(3s, 100us, [this](Program& program) -> awaitable<Result<void>> {

@@ -68,6 +68,7 @@ awaitable<Result<Reply>> TreeService::query(wire::ArcQuery request, Duration wit
     open_files_.opened(arc, request.query().get_inode().ino(), request.session(), runtime_.now());
   if (request.query().get_sum().watch()) leases_.watch_quota(request.lease(), request.query().get_sum().dir());
   auto until = runtime_.now() + within;
+  const bool releases_done = request.query().find_locks().awaits_releases() && co_await await_releases(request, until);
   // While the file changes, the answer would come without a lease.
   std::optional<InodeQueue::Ticket> ticket;
   const auto& get = request.query().get_inode();
@@ -100,6 +101,7 @@ awaitable<Result<Reply>> TreeService::query(wire::ArcQuery request, Duration wit
     if (static_cast<Errc>(answer.error()) != Errc::locked) {
       if (request.lease() != 0) grant(request, mark, answer);
       if (ticket && precedes_read) ticket->hold();
+      answer.set_releases_done(releases_done);
       Reply reply;
       *reply.header.mutable_query() = std::move(answer);
       co_return reply;

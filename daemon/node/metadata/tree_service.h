@@ -148,6 +148,8 @@ class TreeService {
   /// Recalls the lock delegations among the locks that were found, and waits for a moment. False: a holder is silent or
   /// overdue, and its programs may have any lock.
   awaitable<bool> recall_lock_delegations(std::uint64_t ino, const wire::QueryAnswer& found);
+  /// Returns true if all other holders of conflicting locks have released those of the files that they have closed.
+  awaitable<bool> await_releases(const wire::ArcQuery& request, Time until);
   /// Another session may have written to this file what it has not committed. Returns once it has, or after a moment;
   /// the request is then to be tried again. Errors: timed_out after `until`.
   awaitable<Result<void>> wait_for_writer(ArcNumber arc, wire::Attr file, Time until);

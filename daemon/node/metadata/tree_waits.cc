@@ -97,6 +97,16 @@ awaitable<bool> TreeService::recall_lock_delegations(std::uint64_t ino, const wi
   co_return is_pending || !is_in_vain;
 }
 
+awaitable<bool> TreeService::await_releases(const wire::ArcQuery& request, Time until) {
+  const auto found = co_await ask(arcs_, request.arc(), request.query(), kAnswerWithin, Arcs::Confirmed::lately);
+  if (!found || found->error() != 0) co_return false;
+  std::set<Session> holders;
+  for (const auto& lock : found->locks()) holders.insert(lock.session());
+  holders.erase(request.session());
+  REACHED_IF(!holders.empty(), "holder of a lock is asked for its releases");
+  co_return co_await leases_.await_releases(std::move(holders), until);
+}
+
 awaitable<bool> TreeService::revoke_silent_holder(ArcNumber arc, std::uint64_t ino, const wire::QueryAnswer& found) {
   for (const auto& lock : found.locks())
     if (co_await revoker_.revoke_if_silent(arc, ino, lock.session())) co_return true;

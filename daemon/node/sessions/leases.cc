@@ -60,6 +60,7 @@ awaitable<Result<Reply>> Leases::renew(wire::RenewLeases request) {
     holder->session = request.session();
     holder->generation = request.generation();
     holder->knows_unleased = request.knows_unleased();
+    holder->knows_releases = request.knows_releases();
     holders_[incarnation] = holder;
   }
   for (auto ino : request.open())
@@ -67,6 +68,7 @@ awaitable<Result<Reply>> Leases::renew(wire::RenewLeases request) {
   std::erase_if(holder->recalled, [&](const auto& one) {
     if (!done.contains(one.second.number)) return false;
     let_go(incarnation, *holder, one.first);
+    if (one.first == kPendingReleases) holder->released = one.second.number;
     if (auto writing = writings_.find({one.first, holder->session}); writing != writings_.end())
       if (auto asked = writing->second.recalls.find(incarnation); asked != writing->second.recalls.end())
         writing->second.done |= asked->second == one.second.number;
@@ -444,6 +446,25 @@ awaitable<bool> Leases::have_all_sent(Time until, Duration silence) {
     }
     std::erase_if(dirty, [&](Session session) { return !heard.contains(session); });
     if (dirty.empty() || runtime_.now() >= until) co_return dirty.empty();
+  }
+}
+
+awaitable<bool> Leases::await_releases(std::set<Session> sessions, Time until) {
+  bool is_complete = true;
+  for (const auto before = recalls_;; co_await wait_for_letting_go()) {
+    std::set<Session> asked;
+    for (const auto& [incarnation, holder] : holders_) {
+      if (!sessions.contains(holder->session) || !holder->knows_releases || !runs(*holder)) continue;
+      if (holder->released > before) {
+        sessions.erase(holder->session);
+        continue;
+      }
+      asked.insert(holder->session);
+      // An earlier recall is left to finish, or frequent callers would never see an answer.
+      if (!holder->recalled.contains(kPendingReleases)) ask_back(*holder, kPendingReleases, false);
+    }
+    is_complete &= std::erase_if(sessions, [&](Session session) { return !asked.contains(session); }) == 0;
+    if (sessions.empty() || runtime_.now() >= until) co_return is_complete&& sessions.empty();
   }
 }
 

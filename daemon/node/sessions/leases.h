@@ -132,6 +132,9 @@ class Leases {
   /// Asks all mounts with leases here to flush. Returns true when each has, or has been silent for `silence`, and
   /// false at `until`.
   awaitable<bool> have_all_sent(Time until, Duration silence);
+  /// Has these sessions release the locks of files that were closed before this call. Returns false if one of them
+  /// cannot be asked, or has not answered by `until`.
+  awaitable<bool> await_releases(std::set<Session> sessions, Time until);
 
   /// The next recall_grants() of the directory goes to this mount.
   void watch_quota(Incarnation incarnation, std::uint64_t dir);
@@ -160,7 +163,8 @@ class Leases {
     std::uint64_t generation = 0;
     Time renewed{};
     bool full = false;
-    bool knows_unleased = false;
+    bool knows_unleased = false, knows_releases = false;
+    std::uint64_t released = 0;  ///< The last recall of kPendingReleases that it has answered.
     std::uint64_t grants = 0;
     std::uint64_t told = 0;                       ///< The last recall that it has heard of.
     std::map<std::uint64_t, std::uint64_t> inos;  ///< By inode: the number of the grant.

@@ -221,31 +221,52 @@ awaitable<void> FileLocks::abandon(std::shared_ptr<OpenFile> file, LockOwner own
 
 // ---- Asking ----
 
-awaitable<Result<std::optional<wire::FileLock>>> FileLocks::test(std::shared_ptr<OpenFile> file, wire::FileLock lock) {
+awaitable<Result<wire::QueryAnswer>> FileLocks::find_conflicts(std::shared_ptr<OpenFile> file, wire::FindLocks find) {
   const auto inode = file->inode;
+  auto& lock = *find.mutable_lock();
   bool unleased = false;
   {
     auto turn = co_await inode->locks.turn();
     if (const auto* kept = inode->locks.kept()) {
-      auto blocker = kept->blocker(lock);
+      wire::QueryAnswer local;
+      local.set_releases_done(true);
+      if (auto blocker = kept->blocker(lock)) *local.add_locks() = *std::move(blocker);
       const bool knows_all = !inode->locks.keeps_only_shared() || lock.type() == wire::FileLock::SHARED;
       unleased = !keeps(*inode);
-      if (blocker || (!unleased && knows_all)) co_return blocker;
+      if (!local.locks().empty() || (!unleased && knows_all)) co_return local;
     }
   }
   // The arc has to know the locks that were kept here before it can answer. Until then it knows only that this session
   // keeps them, and a session's own keeping is never in its way.
   if (unleased) CO_TRY_VOID(co_await hand_over(inode));
+  find.set_ino(inode->ino);
   lock.set_session(core_.client.last_session());
   lock.set_mapped(inode->locks.is_mapped());
   wire::Query query;
-  query.mutable_find_locks()->set_ino(file->inode->ino);
-  *query.mutable_find_locks()->mutable_lock() = std::move(lock);
-  CO_TRY(auto answer, co_await core_.metadata.ask(file->inode->ino, std::move(query)));
+  *query.mutable_find_locks() = std::move(find);
+  co_return co_await core_.metadata.ask(inode->ino, std::move(query));
+}
+
+awaitable<Result<std::optional<wire::FileLock>>> FileLocks::test(std::shared_ptr<OpenFile> file, wire::FileLock lock) {
+  wire::FindLocks find;
+  *find.mutable_lock() = std::move(lock);
+  CO_TRY(const auto answer, co_await find_conflicts(std::move(file), std::move(find)));
   std::optional<wire::FileLock> found;
   for (const auto& held : answer.locks())
     if (!found || held.start() < found->start()) found = held;
   co_return found;
+}
+
+awaitable<Result<FileLocks::Conflict>> FileLocks::test_after_releases(std::shared_ptr<OpenFile> file,
+                                                                      wire::FileLock lock) {
+  // The kernel queues requests in order, so the releases of this mount have begun.
+  const bool is_released_here = co_await releases_.wait_for(file->inode->ino, core_.runtime().now() + kClientDeadline);
+  wire::FindLocks find;
+  *find.mutable_lock() = std::move(lock);
+  find.set_awaits_releases(true);
+  CO_TRY(const auto answer, co_await find_conflicts(std::move(file), std::move(find)));
+  if (answer.locks().empty()) co_return Conflict::free;
+  co_return is_released_here&& answer.releases_done() ? Conflict::held : Conflict::unknown;
 }
 
 }  // namespace chordfs::fs

@@ -18,12 +18,14 @@
 #include "fuse/fs/interruption.h"
 #include "fuse/fs/locks/deadlocks.h"
 #include "fuse/fs/locks/lock_history.h"
+#include "fuse/fs/locks/pending_releases.h"
 
 namespace chordfs::fs {
 
 class FileLocks {
  public:
-  FileLocks(Core& core, WriteBehind& writes) : core_(core), writes_(writes), deadlocks_(core) {}
+  FileLocks(Core& core, WriteBehind& writes)
+      : core_(core), writes_(writes), deadlocks_(core), releases_(core.runtime()) {}
 
   /// `lock` without session. Waits if there is an `interruption`. True: pages that the kernel has of the file may be
   /// old.
@@ -31,6 +33,11 @@ class FileLocks {
                               std::shared_ptr<Interruption> interruption);
   /// A lock that is in the way of this one, if there is any.
   awaitable<Result<std::optional<wire::FileLock>>> test(std::shared_ptr<OpenFile> file, wire::FileLock lock);
+  /// `free`: no lock conflicts. `held`: one of a file that is still open does. `unknown`: its holder has not answered.
+  enum class Conflict : std::uint8_t { free, held, unknown };
+  /// Like test(), after the holders have released the locks of files that they have closed.
+  awaitable<Result<Conflict>> test_after_releases(std::shared_ptr<OpenFile> file, wire::FileLock lock);
+  PendingReleases& releases() { return releases_; }
   /// A process has closed one of its descriptors: POSIX takes all its record locks on the file.
   awaitable<void> closed_by(std::shared_ptr<InodeState> inode, std::uint64_t owner);
   /// The last descriptor of an open file description is closed, and with it go its own locks: those of flock(2), and
@@ -44,8 +51,8 @@ class FileLocks {
 
   /// Another mount wants a lock. Returns when the arc has all that were kept here, or the mount stops.
   awaitable<void> asked_back(std::shared_ptr<InodeState> inode);
-  /// Hands over kept locks without a lease, which no other mount could recall, and idle shared delegations. Call now
-  /// and then.
+  /// Hands over kept locks without a lease, which no other mount could recall, and idle shared delegations. Keeps the
+  /// leases in use by which leaders ask for releases. Call now and then.
   void look_after_kept();
 
  private:
@@ -55,6 +62,7 @@ class FileLocks {
   awaitable<Result<wire::Answer>> send(std::shared_ptr<OpenFile> file, wire::SetLock step);
   awaitable<Result<wire::Answer>> lock_or_wait(std::shared_ptr<OpenFile> file, wire::SetLock step,
                                                std::shared_ptr<Interruption> interruption);
+  awaitable<Result<wire::QueryAnswer>> find_conflicts(std::shared_ptr<OpenFile> file, wire::FindLocks find);
 
   // Waiting (waiting.cc).
   awaitable<Result<wire::Answer>> wait_and_lock(std::shared_ptr<OpenFile> file, wire::SetLock step,
@@ -92,6 +100,7 @@ class FileLocks {
   Core& core_;
   WriteBehind& writes_;
   Deadlocks deadlocks_;
+  PendingReleases releases_;
   LockHistory history_;
   std::uint64_t next_waiter_ = first_number(core_.memos.generation());
   std::set<Ino> handing_over_;                          ///< In the background.

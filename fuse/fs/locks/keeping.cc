@@ -168,6 +168,7 @@ awaitable<void> FileLocks::asked_back(std::shared_ptr<InodeState> inode) {
 void FileLocks::look_after_kept() {
   for (const auto& [ino, inode] : core_.inodes.all()) {
     const auto& locks = inode->locks;
+    if (!locks.none()) core_.client.lease_stamp(core_.client.arc_of_ino(ino));
     if (!locks.kept()) continue;
     const bool is_unwanted =
         locks.keeps_only_shared() && (locks.is_mapped() || core_.runtime().now() >= locks.used() + kSharedIdleMax);

@@ -441,12 +441,7 @@ awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::
       const auto call = system_call_of(request.process());
       return !call || call->sets_ofd_lock();
     };
-    const bool may_end = old.code() == Errc::would_block && ends_at_release();
-    for (auto pause = kLockAgainAfter; may_end && old.code() == Errc::would_block && pause <= kLockAgainAfterMax;
-         pause *= 3) {
-      co_await files_.client().runtime().sleep(pause);
-      old = co_await files_.lock(handle, lock, nullptr);
-    }
+    if (old.code() == Errc::would_block && ends_at_release()) old = co_await files_.lock_after_releases(handle, lock);
   }
   // With the lock, the program must see what others wrote before they unlocked, and not older pages that the kernel
   // keeps.

@@ -26,9 +26,6 @@
 namespace chordfs::mount {
 
 inline constexpr std::size_t kLookedUpInMax = 64;
-/// A lock that somebody holds is tried again, each time after three times as long. The sum must exceed the time that a
-/// distant mount takes to release it.
-inline constexpr Duration kLockAgainAfter = 1ms, kLockAgainAfterMax = 81ms;
 
 /// What rename(2) leaves in the old place.
 enum class Leaves { nothing, whiteout };

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <poll.h>
 #include <signal.h>
 #include <spdlog/spdlog.h>
 #include <unistd.h>
@@ -148,6 +149,7 @@ Problem Session::mount(const std::string& path, const std::vector<std::string>& 
   fcntl(device, F_SETFL, fcntl(device, F_GETFL) | O_NONBLOCK);
   requests_.emplace(runtime_.executor(), dup(device));
   target_.device = device;
+  files_.before_confirming_releases([this] { return wait_for_queued_requests(); });
   if (files_.client().timeout() > 0s) killed_.start(device);
   if (kept_.resumes()) {
     operations_.inherit(unanswered);
@@ -181,6 +183,16 @@ awaitable<void> Session::read_requests() {
   }
   if (error != 0) spdlog::error("reading /dev/fuse: {}", std::strerror(error));
   ended_.set(error);
+}
+
+awaitable<void> Session::wait_for_queued_requests() {
+  // A busy mount's queue may never be empty, but it is served in order.
+  constexpr int kLooksMax = 50;
+  for (int look = 0; look < kLooksMax && requests_; ++look) {
+    pollfd device{.fd = requests_->native_handle(), .events = POLLIN, .revents = 0};
+    if (poll(&device, 1, 0) <= 0 || !(device.revents & POLLIN)) break;
+    co_await runtime_.sleep(1ms);
+  }
 }
 
 awaitable<Problem> Session::ready() {
@@ -217,6 +229,7 @@ awaitable<Unmounted> Session::unmount() {
 awaitable<void> Session::stop() {
   if (!session_) co_return;
   files_.when_pages_are_old([](Ino) {}, {});
+  files_.before_confirming_releases({});
   co_await moved_names_.stop();
   co_await inodes_.stop();
   co_await invalidator_.stop();

@@ -371,8 +371,11 @@ awaitable<void> Program::lock(Open& open) {
   begin(fmt::format("lock {:x}", file.ino));
   const auto interruption = rng_.chance(0.5) ? std::make_shared<Interruption>() : nullptr;
   if (interruption) run_.ring.world().after(kLockWaitMax, [interruption] { interruption->request(); });
-  const auto done =
-      co_await client_.call([&](FileSystem& files, CallNumber) { return files.lock(open.handle, lock, interruption); });
+  const auto done = co_await client_.call([&](FileSystem& files, CallNumber) -> awaitable<Result<bool>> {
+    auto first = co_await files.lock(open.handle, lock, interruption);
+    if (first.code() != Errc::would_block || lock.kind() != wire::FileLock::FLOCK) co_return first;
+    co_return co_await files.lock_after_releases(open.handle, lock);
+  });
   if (done && *done) client_.pages.invalidate(file.ino);
   if (interruption) deadline_ += deadline_ == Time::max() ? 0s : kLockWaitMax;
   if (!ok(done, open, {Errc::would_block, Errc::interrupted, Errc::deadlock})) co_return;
