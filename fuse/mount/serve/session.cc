@@ -171,9 +171,13 @@ ReceiveBuffer::Served Session::serve_next(bool polls, int& error) {
 awaitable<void> Session::read_requests() {
   int error = 0;
   for (auto served = ReceiveBuffer::Served::none; served != ReceiveBuffer::Served::over;) {
-    co_await requests_->async_wait(asio::posix::descriptor_base::wait_read, asio::use_awaitable);
+    // In the middle of a burst other tasks get their turn, but the thread does not go to sleep.
+    if (served == ReceiveBuffer::Served::one)
+      co_await asio::post(runtime_.executor(), asio::use_awaitable);
+    else
+      co_await requests_->async_wait(asio::posix::descriptor_base::wait_read, asio::use_awaitable);
     for (int turn = 0; turn < kRequestsPerTurn; ++turn) {
-      served = serve_next(turn > 0 && buffer_.all_answered(), error);
+      served = serve_next(served == ReceiveBuffer::Served::one && buffer_.all_answered(), error);
       if (served != ReceiveBuffer::Served::one) break;
       if (buffer_.interrupted() != 0) killed_.interrupted(buffer_.interrupted());
       if (buffer_.was_call()) ++runtime_.counts().of("requests of the kernel");
