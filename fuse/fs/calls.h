@@ -52,6 +52,8 @@ enum class Source {
   synchronous_call,  ///< With O_DSYNC: the write is committed at once, even under a write delegation.
   mapping,           ///< The kernel writes back a page of a shared mapping (locks/LOCKS.md).
 };
+/// Where written bytes go: to their offset, or to the end of the file, as with O_APPEND.
+enum class Placing : std::uint8_t { at_offset, at_end };
 /// A part of a write(2) has come, and it cannot be told whether more will follow.
 inline constexpr std::uint64_t kRestUnknown = ~std::uint64_t{0};
 /// Where bytes that are read go.

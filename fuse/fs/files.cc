@@ -216,11 +216,14 @@ awaitable<Result<void>> Files::check_writable(const InodeState& inode) {
   return core_.ancestors.check_writable(inode.attr.nlink() > 0 ? inode.attr.parent() : 0);
 }
 
+bool Files::has_write_limits() const {
+  return core_.client.has_quotas() || core_.ancestors.may_be_read_only();
+}
+
 awaitable<Result<Quotas::Charge>> Files::charge(std::shared_ptr<InodeState> inode, std::optional<std::uint64_t> offset,
                                                 std::uint64_t bytes, CallNumber call) {
   if (inode->read_only) co_return Error{Errc::read_only, "a snapshot cannot be changed"};
-  if ((!core_.client.has_quotas() && !core_.ancestors.may_be_read_only()) || core_.outcomes.has(call))
-    co_return Quotas::Charge();
+  if (!has_write_limits() || core_.outcomes.has(call)) co_return Quotas::Charge();
   // An earlier worker has charged and taken these bytes, so a refusal would be wrong.
   if (const auto& taken = inode->written.all();
       call != 0 && core_.memos.generation() > 0 && !taken.empty() && taken.back().head().call() == call)
@@ -255,6 +258,18 @@ awaitable<Result<void>> Files::append(Handle handle, std::uint64_t expected, Byt
   auto done = co_await writes_.append(file, expected, std::move(bytes), rest, call, source);
   coherence_.cover(*file->inode);
   co_return done;
+}
+
+bool Files::try_write(Handle handle, std::uint64_t offset, const Bytes& bytes, Placing placing, CallNumber call) {
+  const auto found = handles_.find(handle);
+  if (found == handles_.end() || has_write_limits()) return false;
+  const auto& file = *found->second;
+  auto& inode = *file.inode;
+  if (!file.usable() || inode.read_only || !inode.locks.none() || core_.lacks_attr(inode)) return false;
+  if (!writes_.try_write(file, offset, bytes, placing, call)) return false;
+  const WriteInProgress writing(core_.runtime(), inode.writer);
+  coherence_.cover(inode);
+  return true;
 }
 
 awaitable<Result<void>> Files::flush(Handle handle, WriteBehind::After after) {

@@ -64,6 +64,8 @@ class Files {
   awaitable<Result<std::shared_ptr<OpenFile>>> usable(Handle handle);
 
  private:
+  /// Returns true if a quota or a read-only directory might refuse a write.
+  bool has_write_limits() const;
   awaitable<Result<void>> check_writable(const InodeState& inode);
   Result<std::shared_ptr<OpenFile>> find(Handle handle) const;
   /// Before a write. `offset`: nothing if it appends.

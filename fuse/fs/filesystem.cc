@@ -251,6 +251,15 @@ awaitable<Result<void>> FileSystem::append(Handle handle, std::uint64_t expected
                                            CallNumber call, Source source) {
   return impl_->files.append(handle, expected, std::move(bytes), rest, call, source);
 }
+bool FileSystem::try_write(Handle handle, std::uint64_t offset, const Bytes& bytes, Placing placing, CallNumber call) {
+  return impl_->files.try_write(handle, offset, bytes, placing, call);
+}
+std::optional<std::uint32_t> FileSystem::cached_mode_without(Ino ino, const std::string& xattr) {
+  const auto inode = impl_->core.inodes.find(ino);
+  // The lease that vouches for the attribute covers the mode as well.
+  if (!inode || inode->writing.unsent().attributes() || !impl_->xattrs.is_known_absent(ino, xattr)) return std::nullopt;
+  return inode->attr.mode();
+}
 void FileSystem::when_pages_are_old(std::function<void(Ino)> call, std::function<awaitable<void>(Ino)> drop) {
   impl_->core.inodes.connect_kernel(std::move(call), std::move(drop));
 }

@@ -108,6 +108,12 @@ class FileSystem {
   /// program will append. If they come soon, other mounts see all bytes of that call together.
   awaitable<Result<void>> append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest = 0,
                                  CallNumber call = 0, Source source = Source::call);
+  /// Does write(), or append() of a whole call, if that needs no waiting and cannot fail, like RWF_NOWAIT. Otherwise it
+  /// does nothing and returns false.
+  bool try_write(Handle handle, std::uint64_t offset, const Bytes& bytes, Placing placing, CallNumber call = 0);
+  /// Returns the mode of an open file if the mount knows it without asking, and knows that the file lacks this extended
+  /// attribute.
+  std::optional<std::uint32_t> cached_mode_without(Ino ino, const std::string& xattr);
   /// What to call when pages of a file that the kernel has cached are old. `call` only begins to drop them; when `drop`
   /// returns, they are gone. Those of files that are open already are old.
   void when_pages_are_old(std::function<void(Ino)> call, std::function<awaitable<void>(Ino)> drop);

@@ -20,14 +20,18 @@ constexpr Duration kClosesWaitFor = 30s;
 constexpr Duration kLastPutWithin = 4 * kClientDeadline;
 /// Behind a longer queue a block might not be stored within kPendingWaitMax.
 constexpr std::size_t kQueuedBeforePendingMax = 4 * kBlocksInFlight;
+
+Result<void> check_end(std::uint64_t offset, const Bytes& bytes) {
+  if (offset <= kFileBytesMax && bytes.size() <= kFileBytesMax - offset) return {};
+  return Error{Errc::file_too_large, "the write ends beyond 2^63 bytes"};
+}
 }  // namespace
 
 // ---- Writing ----
 
 awaitable<Result<void>> WriteBehind::write(std::shared_ptr<OpenFile> file, std::uint64_t offset, Bytes bytes,
                                            CallNumber call, Source source) {
-  if (offset > kFileBytesMax || bytes.size() > kFileBytesMax - offset)
-    co_return Error{Errc::file_too_large, "the write ends beyond 2^63 bytes"};
+  CO_TRY_VOID(check_end(offset, bytes));
   if (file->inode->attr.flags() & kFlagImmutable) co_return Error{Errc::not_permitted, "the file is immutable"};
   const bool is_mapped = source == Source::mapping;
   const bool is_repeated = core_.outcomes.has(call);
@@ -65,19 +69,42 @@ awaitable<Result<void>> WriteBehind::append(std::shared_ptr<OpenFile> file, std:
       !core_.writers.may_write_behind(*inode))
     co_await become_writer(inode);
   CO_TRY_VOID(file->usable());
-  if (inode->writing.unsent().bytes() == 0) inode->appending.committed();
-  const auto end = inode->writing.unsent().bytes() == 0 ? inode->attr.size() : inode->writing.unsent().end();
-  if (end > kFileBytesMax || bytes.size() > kFileBytesMax - end)
-    co_return Error{Errc::file_too_large, "the write ends beyond 2^63 bytes"};
-  // All at once: what one call appends is not torn apart.
-  inode->appending.part_came(rest > 0 ? core_.runtime().now() + kRestWaitMax : Time{});
   const auto first = inode->writing.last_change() + 1;
-  take(inode, end, bytes, call, true);
-  // A direct write has put nothing into the page cache, and its caller drops the pages from `expected` on.
-  if (file->is_direct ? end < expected : end != expected) core_.inodes.invalidate_pages(inode->ino);
+  CO_TRY(const auto end, take_append(*file, expected, bytes, rest, call));
   if (rest == kRestUnknown) inode->writing.acknowledged();
   if (rest > 0) co_return Result<void>();
   co_return co_await end_write(inode, {first, end, bytes.size(), source}, call);
+}
+
+Result<std::uint64_t> WriteBehind::take_append(const OpenFile& file, std::uint64_t expected, const Bytes& bytes,
+                                               std::uint64_t rest, CallNumber call) {
+  const auto& inode = file.inode;
+  if (inode->writing.unsent().bytes() == 0) inode->appending.committed();
+  const auto end = inode->writing.unsent().bytes() == 0 ? inode->attr.size() : inode->writing.unsent().end();
+  TRY_VOID(check_end(end, bytes));
+  // All at once: what one call appends is not torn apart.
+  inode->appending.part_came(rest > 0 ? core_.runtime().now() + kRestWaitMax : Time{});
+  take(inode, end, bytes, call, true);
+  // A direct write has put nothing into the page cache, and its caller drops the pages from `expected` on.
+  if (file.is_direct ? end < expected : end != expected) core_.inodes.invalidate_pages(inode->ino);
+  return end;
+}
+
+bool WriteBehind::try_write(const OpenFile& file, std::uint64_t offset, const Bytes& bytes, Placing placing,
+                            CallNumber call) {
+  auto& inode = *file.inode;
+  const bool appends = placing == Placing::at_end;
+  const bool is_plain = !core_.outcomes.has(call) && !(inode.attr.flags() & kFlagImmutable) &&
+                        inode.failures.since(file.reported) == nullptr && !bytes.empty() &&
+                        bytes.size() <= kWriteBlockBytes && check_end(offset, bytes);
+  if (!is_plain || !may_keep(inode, Source::call) || full(inode) || inode.appending.is_on() != appends) return false;
+  if (!appends)
+    take(file.inode, offset, bytes, call, true);
+  else if (!take_append(file, offset, bytes, 0, call))
+    return false;
+  REACHED("write is cached without a task");
+  keep(inode);
+  return true;
 }
 
 bool WriteBehind::set(const std::shared_ptr<InodeState>& inode, const wire::SetAttr& attributes) {
@@ -111,9 +138,13 @@ bool WriteBehind::may_keep(const InodeState& inode, Source source) {
 
 awaitable<Result<void>> WriteBehind::keep_or_commit(std::shared_ptr<InodeState> inode, Source source) {
   if (!may_keep(*inode, source)) co_return co_await commit(std::move(inode));
-  if (core_.client.leases()) inode->writing.acknowledged();
-  inode->writer.note_cached_write();
+  keep(*inode);
   co_return Result<void>();
+}
+
+void WriteBehind::keep(InodeState& inode) {
+  if (core_.client.leases()) inode.writing.acknowledged();
+  inode.writer.note_cached_write();
 }
 
 awaitable<Result<void>> WriteBehind::end_write(std::shared_ptr<InodeState> inode, Taken taken, CallNumber call) {

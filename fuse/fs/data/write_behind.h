@@ -51,6 +51,8 @@ class WriteBehind {
   /// part, so that what one call appends stands together. More than CacheSizes::dirty_bytes does not stay together.
   awaitable<Result<void>> append(std::shared_ptr<OpenFile> file, std::uint64_t expected, Bytes bytes,
                                  std::uint64_t rest, CallNumber call, Source source);
+  /// Does write() or append() if that needs no waiting and cannot fail. Otherwise it does nothing and returns false.
+  bool try_write(const OpenFile& file, std::uint64_t offset, const Bytes& bytes, Placing placing, CallNumber call);
   /// Does again what the file's memos say that an earlier process took. Programs were told of all but the `waiting`
   /// calls.
   void take_again(const std::shared_ptr<InodeState>& inode, const std::set<CallNumber>& waiting);
@@ -107,6 +109,10 @@ class WriteBehind {
   void taken(const std::shared_ptr<InodeState>& inode);
   /// Leaves what was just written unsent if this mount is the file's writer, and commits it otherwise.
   awaitable<Result<void>> keep_or_commit(std::shared_ptr<InodeState> inode, Source source);
+  /// Returns the offset at which the bytes seem to lie.
+  Result<std::uint64_t> take_append(const OpenFile& file, std::uint64_t expected, const Bytes& bytes,
+                                    std::uint64_t rest, CallNumber call);
+  void keep(InodeState& inode);
   bool may_keep(const InodeState& inode, Source source);
   /// Ends a call. If the commit of its bytes fails, they are dropped: a program that repeats a failed append must not
   /// find it twice.

@@ -45,14 +45,8 @@ awaitable<Result<std::string>> Xattrs::get(Ino ino, std::string name) {
   const bool no_labels = name == kLabel && !labels_seen_;
   Error absent{no_labels ? Errc::not_supported : Errc::no_attribute, name};
   if (name == kAccessAcl && core_.attrs.has_no_acl(ino)) co_return absent;
-  if (has_none(ino)) co_return absent;
+  if (is_known_absent(ino, name)) co_return absent;
   auto inode = core_.inodes.find(ino);
-  // The kernel asks for security.capability before every write. So the mount remembers which attributes an open file
-  // lacks, as long as it hears of changes.
-  const auto known = core_.answers.about(ino);
-  if (inode && known) inode->saw(known->inode().attr());
-  const bool hears = inode && (known || core_.writers.may_write_behind(*inode));
-  if (hears && inode->contents.lacks_xattr(name)) co_return absent;
   CO_TRY(auto answer, co_await core_.metadata.get_inode(ino, GetInode::with_xattrs));
   const auto& xattrs = answer.inode().xattrs();
   labels_seen_ = labels_seen_ || find_xattr(xattrs, kLabel) != xattrs.end();
@@ -61,6 +55,16 @@ awaitable<Result<std::string>> Xattrs::get(Ino ino, std::string name) {
   if (inode && is_recalled_on_change && answer.inode().attr().version() == inode->attr.version())
     inode->contents.note_absent_xattr(name);
   co_return absent;
+}
+
+bool Xattrs::is_known_absent(Ino ino, const std::string& name) {
+  const auto inode = core_.inodes.find(ino);
+  const auto known = core_.answers.about(ino);
+  if (inode && known) inode->saw(known->inode().attr());
+  if (known && known->inode().attr().no_xattrs()) return true;
+  // The kernel asks for security.capability before every write. So the mount remembers which attributes an open file
+  // lacks, as long as it hears of changes.
+  return inode && (known || core_.writers.may_write_behind(*inode)) && inode->contents.lacks_xattr(name);
 }
 
 bool Xattrs::has_none(Ino ino) {

@@ -20,6 +20,8 @@ class Xattrs {
   awaitable<Result<std::vector<std::string>>> list(Ino ino);
   awaitable<Result<void>> set(Ino ino, std::string name, std::string value, SetXattr how, CallNumber call);
   awaitable<Result<void>> remove(Ino ino, std::string name, CallNumber call);
+  /// Returns true if the inode lacks this attribute, as far as the mount knows without asking.
+  bool is_known_absent(Ino ino, const std::string& name);
 
  private:
   /// The inode has no extended attributes at all, as this mount knows without asking. False: perhaps some.

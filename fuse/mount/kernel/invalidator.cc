@@ -120,9 +120,14 @@ bool Invalidator::is_over(const Jobs& jobs) {
   });
 }
 
+bool Invalidator::has_no_pages_from(Ino ino, std::uint64_t offset) {
+  const auto* none = without_pages_.find(ino);
+  return none != nullptr && *none <= page_of(offset);
+}
+
 awaitable<void> Invalidator::drop_pages_from(Ino ino, std::uint64_t offset) {
+  if (has_no_pages_from(ino, offset)) co_return;
   const auto from = page_of(offset);
-  if (auto* none = without_pages_.find(ino); none && *none <= from) co_return;
   auto left = from;
   if (auto file = files_.find(ino); file != files_.end())
     for (auto& range : file->second.locked) {

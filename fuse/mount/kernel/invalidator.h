@@ -67,6 +67,10 @@ class Invalidator {
   /// of them through memory is written back first and not over it, and after it. Reads of them that are under way are
   /// to be done again (Locked::is_old). Returns at once if the kernel has no such pages, as most logs have none.
   awaitable<void> drop_pages_from(Ino ino, std::uint64_t offset);
+  /// Returns true if neither drop_pages_from() nor settle() would have anything to do.
+  bool is_settled_from(Ino ino, std::uint64_t offset) {
+    return has_no_pages_from(ino, offset) && !later_.contains(ino);
+  }
   /// The file has just been created, so the kernel has no pages of it.
   void note_new_file(Ino ino) {
     if (!without_pages_.contains(ino) && !files_.contains(ino)) without_pages_.put(ino, 0);
@@ -146,6 +150,7 @@ class Invalidator {
   void let_go(Files::iterator file);
   /// The kernel gets pages of the file, up to this byte.
   void fills(Ino ino, std::uint64_t end);
+  bool has_no_pages_from(Ino ino, std::uint64_t offset);
   awaitable<void> drop(Ino ino, std::uint64_t from);
   /// One for all pages from `from` on that are not locked, and one for each that perhaps is.
   Jobs begin(Ino ino, const File& file, std::uint64_t from);

@@ -224,8 +224,13 @@ void read(fuse_req_t request, fuse_ino_t ino, size_t size, off_t offset, fuse_fi
 }
 
 void write_buf(fuse_req_t request, fuse_ino_t ino, fuse_bufvec* bytes, off_t offset, fuse_file_info* info) {
-  begin(request, "write", &Operations::write, ino, *info, static_cast<std::uint64_t>(offset),
-        target_of(request).buffer.written(*bytes));
+  auto& target = target_of(request);
+  Request write(request, "write");
+  write.count_time(target.runtime);
+  auto data = target.buffer.written(*bytes);
+  const auto at = static_cast<std::uint64_t>(offset);
+  if (!target.operations.try_write(write, ino, *info, at, data, target.buffer.number()))
+    begin(target, std::move(write), &Operations::write, ino, *info, at, std::move(data));
 }
 
 void flush(fuse_req_t request, fuse_ino_t ino, fuse_file_info* info) {

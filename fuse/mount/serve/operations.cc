@@ -364,6 +364,23 @@ std::uint64_t Operations::rest_of_call(const Request& request, Handle handle, st
   return bytes - size;
 }
 
+bool Operations::try_write(Request& request, Ino ino, const fuse_file_info& info, std::uint64_t offset,
+                           const Bytes& bytes, CallNumber call) {
+  const bool is_whole_call =
+      bytes.size() <= whole_bytes_max(static_cast<std::size_t>(getpagesize())) && !rests_.contains(info.fh);
+  if (!is_whole_call || !past_pages_.contains(info.fh) || info.writepage || (info.flags & O_DSYNC) ||
+      !invalidator_.is_settled_from(ino, offset))
+    return false;
+  const auto mode = files_.cached_mode_without(ino, kCapability);
+  if (!mode || (*mode & (S_ISUID | S_ISGID)) ||
+      !files_.try_write(info.fh, offset, bytes, info.flags & O_APPEND ? Placing::at_end : Placing::at_offset, call))
+    return false;
+  request.written(bytes.size());
+  files_.answered(call);
+  files_.client().runtime().counts().of(kBytesWritten) += bytes.size();
+  return true;
+}
+
 awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info, std::uint64_t offset, Bytes bytes) {
   auto size = bytes.size();
   const bool past_pages = past_pages_.contains(info.fh);
@@ -434,8 +451,7 @@ awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::
   } else {
     old = co_await files_.lock(handle, lock, nullptr);
     // A lock of flock(2) or of an open file description ends with the last close(2) of the file, but the kernel tells
-    // the mount only after close(2) has returned. So a lock that seems to be held may just have been given up: it is
-    // tried again for a moment.
+    // the mount only after close(2) has returned.
     const auto ends_at_release = [&] {
       if (lock.kind() == wire::FileLock::FLOCK) return true;
       const auto call = system_call_of(request.process());

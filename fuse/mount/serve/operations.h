@@ -56,6 +56,10 @@ class Operations {
   awaitable<void> create_unnamed(Request request, Ino dir, NewObject object, fuse_file_info info);
   awaitable<void> open(Request request, Ino ino, fuse_file_info info, bool may_read_directly);
   awaitable<void> read(Request request, Ino ino, fuse_file_info info, std::uint64_t offset, std::size_t size);
+  /// Does a small write of a write-only handle at once, if it only has to be cached. Returns false otherwise. A reply
+  /// within microseconds reaches the program before its processor has gone to sleep.
+  bool try_write(Request& request, Ino ino, const fuse_file_info& info, std::uint64_t offset, const Bytes& bytes,
+                 CallNumber call);
   awaitable<void> write(Request request, Ino ino, fuse_file_info info, std::uint64_t offset, Bytes bytes);
   awaitable<void> flush(Request request, Ino ino, Handle handle, std::uint64_t lock_owner);
   awaitable<void> test_lock(Request request, Handle handle, wire::FileLock lock);

@@ -174,8 +174,11 @@ awaitable<void> Program::write_unserialized(Open& open, std::uint64_t offset, st
   file.size.add(0, offset + length, 1, change);
   const auto bytes = Bytes::take(std::string(pattern_bytes(pattern, offset, length)));
   const auto generation = client_.pages.generation(file.ino);
-  const auto done = co_await client_.call(
-      [&](FileSystem& files, CallNumber call) { return files.write(open.handle, offset, bytes, call, source); });
+  const bool tries = source == Source::call && rng_.chance(0.5);
+  const auto done = co_await client_.call([&](FileSystem& files, CallNumber call) -> awaitable<Result<void>> {
+    if (tries && files.try_write(open.handle, offset, bytes, Placing::at_offset, call)) co_return Result<void>();
+    co_return co_await files.write(open.handle, offset, bytes, call, source);
+  });
   // No program hears that the write-back of a page has failed, so the next fsync or unlock must.
   if (source == Source::mapping && !done && done.code() != Errc::over_quota) {
     change->at_risk = std::min(change->at_risk, model_.now());
@@ -216,8 +219,11 @@ awaitable<Errc> Program::append_record(Open& open, ChangePtr change, std::size_t
   open.file->records.push_back({length, std::move(change)});
   const auto bytes = Bytes::take(record_bytes(number, length));
   const auto source = rng_.chance(0.2) ? Source::synchronous_call : Source::call;
-  const auto done = co_await client_.call(
-      [&](FileSystem& files, CallNumber call) { return files.append(open.handle, 0, bytes, rest, call, source); });
+  const bool tries = source == Source::call && rest == 0 && rng_.chance(0.5);
+  const auto done = co_await client_.call([&](FileSystem& files, CallNumber call) -> awaitable<Result<void>> {
+    if (tries && files.try_write(open.handle, 0, bytes, Placing::at_end, call)) co_return Result<void>();
+    co_return co_await files.append(open.handle, 0, bytes, rest, call, source);
+  });
   ok(done, open);
   co_return done.code();
 }
