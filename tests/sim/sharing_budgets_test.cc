@@ -328,6 +328,15 @@ TEST_F(SharingBudgets, ALockIsNotRefusedBecauseOfAClosedFile) {
   EXPECT_EQ(try_lock(1), Errc::would_block);
   EXPECT_LE(ring.arcs().entries_committed() - entries, 2U);
 
+  ArcNumber arc = 0;
+  run(mounts[1], [&](FileSystem& files) -> awaitable<Result<void>> {
+    arc = files.client().arc_of_ino(file);
+    co_return Result<void>();
+  });
+  for (RingWorld::Index node = 0; node < ring.node_count(); ++node)
+    if (ring.node(node)->arcs()->leads(arc)) ring.host(node).power_off();
+  ring.world().run_for(10s);
+
   // The holder's program has closed the file, and its mount is slow to read the kernel's request.
   run(mounts[0], [this](FileSystem& files) -> awaitable<Result<void>> {
     files.before_confirming_releases([this, &files]() -> awaitable<void> {

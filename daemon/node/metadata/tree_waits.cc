@@ -4,6 +4,7 @@
 #include "daemon/node/metadata/tree_service.h"
 #include "daemon/node/shared/propose.h"
 #include "proto/base/reached.h"
+#include "proto/tree/lifetime/file_locks.h"
 #include "proto/wire/steps.h"
 
 namespace chordfs {
@@ -104,7 +105,8 @@ awaitable<bool> TreeService::await_releases(const wire::ArcQuery& request, Time 
   for (const auto& lock : found->locks()) holders.insert(lock.session());
   holders.erase(request.session());
   REACHED_IF(!holders.empty(), "holder of a lock is asked for its releases");
-  co_return co_await leases_.await_releases(std::move(holders), until);
+  const bool knows_all = static_cast<std::size_t>(found->locks_size()) < tree::kBlockersToldMax;
+  co_return co_await leases_.await_releases(std::move(holders), until) && knows_all;
 }
 
 awaitable<bool> TreeService::revoke_silent_holder(ArcNumber arc, std::uint64_t ino, const wire::QueryAnswer& found) {

@@ -259,14 +259,13 @@ awaitable<Result<std::optional<wire::FileLock>>> FileLocks::test(std::shared_ptr
 
 awaitable<Result<FileLocks::Conflict>> FileLocks::test_after_releases(std::shared_ptr<OpenFile> file,
                                                                       wire::FileLock lock) {
-  // The kernel queues requests in order, so the releases of this mount have begun.
-  const bool is_released_here = co_await releases_.wait_for(file->inode->ino, core_.runtime().now() + kClientDeadline);
+  co_await releases_.drain(file->inode->ino);
   wire::FindLocks find;
   *find.mutable_lock() = std::move(lock);
   find.set_awaits_releases(true);
   CO_TRY(const auto answer, co_await find_conflicts(std::move(file), std::move(find)));
   if (answer.locks().empty()) co_return Conflict::free;
-  co_return is_released_here&& answer.releases_done() ? Conflict::held : Conflict::unknown;
+  co_return answer.releases_done() ? Conflict::held : Conflict::unknown;
 }
 
 }  // namespace chordfs::fs

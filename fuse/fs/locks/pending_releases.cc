@@ -4,18 +4,15 @@
 
 namespace chordfs::fs {
 
-awaitable<void> PendingReleases::drain() {
+awaitable<void> PendingReleases::drain(std::optional<Ino> ino) {
   if (const auto read_queued = read_queued_) co_await read_queued();
-  for (const auto last = begun_; !pending_.empty() && pending_.begin()->first <= last;) co_await ended_.wait();
-}
-
-awaitable<bool> PendingReleases::wait_for(Ino ino, Time until) {
-  const auto is_awaited = [ino, last = begun_](const auto& one) { return one.second == ino && one.first <= last; };
-  while (std::ranges::any_of(pending_, is_awaited)) {
-    if (runtime_.now() >= until) co_return false;
-    co_await ended_.wait_for(runtime_, until - runtime_.now());
+  for (const auto last = begun_;;) {
+    const auto now = runtime_.now();
+    const auto awaited = std::ranges::find_if(
+        pending_, [&](const auto& one) { return (!ino || one.second.ino == *ino) && now < one.second.awaited_until; });
+    if (awaited == pending_.end() || awaited->first > last) co_return;
+    co_await ended_.wait_for(runtime_, awaited->second.awaited_until - now);
   }
-  co_return true;
 }
 
 }  // namespace chordfs::fs

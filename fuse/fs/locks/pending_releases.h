@@ -6,7 +6,8 @@
 
 #include <cstdint>
 #include <functional>
-#include <set>
+#include <map>
+#include <optional>
 #include <utility>
 
 #include "fuse/fs/ino.h"
@@ -14,24 +15,27 @@
 
 namespace chordfs::fs {
 
+/// A release that takes longer is held up by an outage or a full ring, and must not delay locks of other files.
+inline constexpr Duration kReleaseWaitMax = 1s;
+
 class PendingReleases {
  public:
   /// A Release marks the release of a handle whose file has locks, for as long as it lives.
   class Release {
    public:
-    Release(PendingReleases& owner, Ino ino) : owner_(owner), key_(++owner.begun_, ino) {
-      owner_.pending_.insert(key_);
+    Release(PendingReleases& owner, Ino ino) : owner_(owner), number_(++owner.begun_) {
+      owner_.pending_[number_] = {.ino = ino, .awaited_until = owner_.runtime_.now() + kReleaseWaitMax};
     }
     Release(const Release&) = delete;
     Release& operator=(const Release&) = delete;
     ~Release() {
-      owner_.pending_.erase(key_);
+      owner_.pending_.erase(number_);
       owner_.ended_.notify_all();
     }
 
    private:
     PendingReleases& owner_;
-    std::pair<std::uint64_t, Ino> key_;
+    std::uint64_t number_;
   };
 
   explicit PendingReleases(Runtime& runtime) : runtime_(runtime) {}
@@ -39,15 +43,18 @@ class PendingReleases {
   /// `read_queued` returns once the requests that the kernel has queued so far have been read.
   void connect_kernel(std::function<awaitable<void>()> read_queued) { read_queued_ = std::move(read_queued); }
 
-  /// Waits for the releases of all files that programs have closed.
-  awaitable<void> drain();
-  /// Waits for those releases of the file that have begun. Returns false if they outlast `until`.
-  awaitable<bool> wait_for(Ino ino, Time until);
+  /// Waits for the releases of the handles that programs have closed, of this file or of all.
+  awaitable<void> drain(std::optional<Ino> ino = std::nullopt);
 
  private:
+  struct Pending {
+    Ino ino = 0;
+    Time awaited_until{};
+  };
+
   Runtime& runtime_;
   std::function<awaitable<void>()> read_queued_;
-  std::set<std::pair<std::uint64_t, Ino>> pending_;  ///< In the order in which they began.
+  std::map<std::uint64_t, Pending> pending_;
   std::uint64_t begun_ = 0;
   Signal ended_;
 };

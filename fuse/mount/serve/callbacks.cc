@@ -22,9 +22,7 @@ namespace chordfs::mount {
 
 namespace {
 
-/// How many requests for read-ahead and asynchronous direct I/O the kernel keeps under way at once, and from how many
-/// on it reads ahead less.
-constexpr unsigned kBackgroundMax = 64;
+/// From so many background requests on, the kernel reads ahead less.
 constexpr unsigned kCongestionThreshold = 48;
 
 /// What is not named here stays off. In particular: the write-back cache (incoherent between mounts), splice (gains
@@ -229,8 +227,11 @@ void write_buf(fuse_req_t request, fuse_ino_t ino, fuse_bufvec* bytes, off_t off
   write.count_time(target.runtime);
   auto data = target.buffer.written(*bytes);
   const auto at = static_cast<std::uint64_t>(offset);
-  if (!target.operations.try_write(write, ino, *info, at, data, target.buffer.number()))
+  const auto tried = target.operations.try_write(write, ino, *info, at, data, target.buffer.number());
+  if (tried == Operations::Tried::refused)
     begin(target, std::move(write), &Operations::write, ino, *info, at, std::move(data));
+  else if (tried == Operations::Tried::unanswered)
+    begin(target, std::move(write), &Operations::finish_write, ino, data.size());
 }
 
 void flush(fuse_req_t request, fuse_ino_t ino, fuse_file_info* info) {

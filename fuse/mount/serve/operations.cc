@@ -364,21 +364,22 @@ std::uint64_t Operations::rest_of_call(const Request& request, Handle handle, st
   return bytes - size;
 }
 
-bool Operations::try_write(Request& request, Ino ino, const fuse_file_info& info, std::uint64_t offset,
-                           const Bytes& bytes, CallNumber call) {
+Operations::Tried Operations::try_write(Request& request, Ino ino, const fuse_file_info& info, std::uint64_t offset,
+                                        const Bytes& bytes, CallNumber call) {
   const bool is_whole_call =
       bytes.size() <= whole_bytes_max(static_cast<std::size_t>(getpagesize())) && !rests_.contains(info.fh);
   if (!is_whole_call || !past_pages_.contains(info.fh) || info.writepage || (info.flags & O_DSYNC) ||
       !invalidator_.is_settled_from(ino, offset))
-    return false;
+    return Tried::refused;
   const auto mode = files_.cached_mode_without(ino, kCapability);
   if (!mode || (*mode & (S_ISUID | S_ISGID)) ||
       !files_.try_write(info.fh, offset, bytes, info.flags & O_APPEND ? Placing::at_end : Placing::at_offset, call))
-    return false;
-  request.written(bytes.size());
+    return Tried::refused;
+  // The write may have found the kernel's pages outdated.
+  if (!invalidator_.is_settled_from(ino, offset)) return Tried::unanswered;
+  reply_written(request, bytes.size());
   files_.answered(call);
-  files_.client().runtime().counts().of(kBytesWritten) += bytes.size();
-  return true;
+  return Tried::answered;
 }
 
 awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info, std::uint64_t offset, Bytes bytes) {
@@ -420,8 +421,17 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
   if (done && (info.flags & O_DSYNC) && past_pages && rest == 0) done = co_await files_.sync(info.fh, ino);
   if (!done) co_return request.fail(done.error());
   if (!info.writepage) co_await invalidator_.settle(ino);
-  files_.client().runtime().counts().of(kBytesWritten) += size;
+  reply_written(request, size);
+}
+
+awaitable<void> Operations::finish_write(Request request, Ino ino, std::size_t size) {
+  co_await invalidator_.settle(ino);
+  reply_written(request, size);
+}
+
+void Operations::reply_written(Request& request, std::size_t size) {
   request.written(size);
+  files_.client().runtime().counts().of(kBytesWritten) += size;
 }
 
 awaitable<void> Operations::finish(Request request, Ino ino, Result<void> done) {

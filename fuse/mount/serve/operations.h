@@ -56,11 +56,14 @@ class Operations {
   awaitable<void> create_unnamed(Request request, Ino dir, NewObject object, fuse_file_info info);
   awaitable<void> open(Request request, Ino ino, fuse_file_info info, bool may_read_directly);
   awaitable<void> read(Request request, Ino ino, fuse_file_info info, std::uint64_t offset, std::size_t size);
-  /// Does a small write of a write-only handle at once, if it only has to be cached. Returns false otherwise. A reply
+  /// After `refused` call write(), and after `unanswered` finish_write().
+  enum class Tried : std::uint8_t { refused, unanswered, answered };
+  /// Does a small write of a write-only handle at once, if it only has to be cached. A reply
   /// within microseconds reaches the program before its processor has gone to sleep.
-  bool try_write(Request& request, Ino ino, const fuse_file_info& info, std::uint64_t offset, const Bytes& bytes,
-                 CallNumber call);
+  Tried try_write(Request& request, Ino ino, const fuse_file_info& info, std::uint64_t offset, const Bytes& bytes,
+                  CallNumber call);
   awaitable<void> write(Request request, Ino ino, fuse_file_info info, std::uint64_t offset, Bytes bytes);
+  awaitable<void> finish_write(Request request, Ino ino, std::size_t size);
   awaitable<void> flush(Request request, Ino ino, Handle handle, std::uint64_t lock_owner);
   awaitable<void> test_lock(Request request, Handle handle, wire::FileLock lock);
   awaitable<void> lock(Request request, Ino ino, Handle handle, wire::FileLock lock, bool waits);
@@ -90,6 +93,7 @@ class Operations {
   awaitable<void> usage(Request request, Ino ino);
 
  private:
+  void reply_written(Request& request, std::size_t size);
   /// Replies to a call that may have had the file's pages dropped in the background.
   awaitable<void> finish(Request request, Ino ino, Result<void> done);
   /// In a user namespace: that an owner who does not exist there keeps what only an owner may do (owners.h).

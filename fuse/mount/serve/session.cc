@@ -7,6 +7,7 @@
 #include <spdlog/spdlog.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <boost/asio/post.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <cstdarg>
@@ -190,11 +191,17 @@ awaitable<void> Session::read_requests() {
 }
 
 awaitable<void> Session::wait_for_queued_requests() {
-  // A busy mount's queue may never be empty, but it is served in order.
-  constexpr int kLooksMax = 50;
+  // A busy mount's queues may never be empty, but they are served in order.
+  constexpr int kLooksMax = 120;
+  const auto may_be_background = [](const fuse_in_header& header) {
+    return header.opcode == FUSE_READ || header.opcode == FUSE_WRITE || header.opcode == FUSE_RELEASE ||
+           header.opcode == FUSE_RELEASEDIR;
+  };
   for (int look = 0; look < kLooksMax && requests_; ++look) {
     pollfd device{.fd = requests_->native_handle(), .events = POLLIN, .revents = 0};
-    if (poll(&device, 1, 0) <= 0 || !(device.revents & POLLIN)) break;
+    const bool is_readable = poll(&device, 1, 0) > 0 && (device.revents & POLLIN);
+    // Beyond its limit the kernel holds background requests back, and poll(2) does not show them.
+    if (!is_readable && std::ranges::count_if(buffer_.unanswered(), may_be_background) < kBackgroundMax) break;
     co_await runtime_.sleep(1ms);
   }
 }
