@@ -21,7 +21,7 @@ Duration hold_time(Duration handover) {
 Duration extended_hold_time(Duration handover, std::size_t waiters) {
   const auto wanted = waiters <= kCrowd
                           ? std::min(12 * handover, 2 * kWriterHoldMax)
-                          : std::min({24 * handover, kExtendedHoldMax, kCrowdRound / static_cast<int>(waiters)});
+                          : std::min({16 * handover, kExtendedHoldMax, kCrowdRound / static_cast<int>(waiters)});
   return std::max(wanted, hold_time(handover));
 }
 }  // namespace
