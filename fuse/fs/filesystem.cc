@@ -237,11 +237,14 @@ awaitable<Result<void>> FileSystem::check_usable(Handle handle) {
   CO_TRY_VOID(co_await impl_->files.usable(handle));
   co_return Result<void>();
 }
-std::optional<FileSystem::ReadOnlyFile> FileSystem::read_only_file(Ino ino) const {
+std::optional<FileSystem::OpenState> FileSystem::open_state(Ino ino) const {
   const auto inode = impl_->core.inodes.find(ino);
-  if (!inode || inode->write_handles > 0) return std::nullopt;
+  if (!inode) return std::nullopt;
   const auto version = inode->attr.version();
-  return ReadOnlyFile{version, inode->attr.size(), inode->pages.recalls() > 0 || inode->pages.version() != version};
+  return OpenState{.version = version,
+                   .size = inode->writing.unsent().owes() ? inode->shown_size() : inode->attr.size(),
+                   .has_changed = inode->pages.recalls() > 0 || inode->pages.version() != version,
+                   .has_locks = !inode->locks.none()};
 }
 awaitable<Result<void>> FileSystem::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call,
                                           Source source) {

@@ -95,12 +95,14 @@ class FileSystem {
   void note_direct_io(Handle handle);
   /// Fails if the handle's file has lost locks or data.
   awaitable<Result<void>> check_usable(Handle handle);
-  struct ReadOnlyFile {
-    std::uint64_t version = 0, size = 0;  ///< These are the newest that this mount knows.
-    bool has_changed = false;             ///< Another mount has changed it since it was opened.
+  struct OpenState {
+    std::uint64_t version = 0;
+    std::uint64_t size = 0;    ///< Dirty data counts once it is acknowledged.
+    bool has_changed = false;  ///< Another mount may have changed it since it was opened.
+    bool has_locks = false;
   };
-  /// Returns nothing unless the file is open on this mount, and only for reading.
-  std::optional<ReadOnlyFile> read_only_file(Ino ino) const;
+  /// Returns nothing unless the file is open on this mount.
+  std::optional<OpenState> open_state(Ino ino) const;
   awaitable<Result<void>> write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call = 0,
                                 Source source = Source::call);
   /// Writes as with O_APPEND: to where the file ends when this is committed, also if others append meanwhile.

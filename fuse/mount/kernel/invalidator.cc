@@ -75,6 +75,7 @@ Invalidator::Locked Invalidator::lock(Ino ino, Range range) {
 }
 
 void Invalidator::fills(Ino ino, std::uint64_t end) {
+  if (const auto file = files_.find(ino); file != files_.end()) ++file->second.fills;
   if (auto* from = without_pages_.find(ino)) *from = std::max(*from, page_of(end + page_bytes() - 1));
 }
 
@@ -139,6 +140,10 @@ awaitable<void> Invalidator::drop_pages_from(Ino ino, std::uint64_t offset) {
   co_await drop(ino, from);
 }
 
+awaitable<void> Invalidator::drop_pages_if_any(Ino ino) {
+  if (!has_no_pages_from(ino, 0) || files_.contains(ino)) co_await drop(ino, 0);
+}
+
 awaitable<void> Invalidator::drop(Ino ino, std::uint64_t from) {
   const auto file = files_.try_emplace(ino).first;
   ++file->second.drops;
@@ -149,11 +154,16 @@ awaitable<void> Invalidator::drop(Ino ino, std::uint64_t from) {
   for (;;) {
     if (ending_) co_return;
     const auto arrivals = file->second.arrivals;
+    const auto fills = file->second.fills;
+    const bool drops_all = from == 0 && file->second.locked.empty();
     const auto jobs = begin(ino, file->second, from);
     // The last job covers the pages that no request had locked. If a request came since, it may have locked some of
     // them, and the job waits for it: then the drop begins again and leaves those pages out.
     do {
-      if (is_over(jobs)) co_return co_await wait_for_written_back(file);
+      if (is_over(jobs)) {
+        if (drops_all && file->second.fills == fills) without_pages_.put(ino, 0);
+        co_return co_await wait_for_written_back(file);
+      }
       co_await progress_.wait_for(runtime_, kLookEvery);
     } while (file->second.arrivals == arrivals || jobs.back()->done);
   }
@@ -190,21 +200,21 @@ awaitable<void> Invalidator::settle(Ino ino) {
   }
 }
 
-awaitable<void> Invalidator::store(Ino ino, std::uint64_t offset, char byte) {
+awaitable<void> Invalidator::raise_size(Ino ino, std::uint64_t size) {
   if (ending_) co_return;
-  const auto job = begin(ino, {{offset, offset + 1}}, false, byte);
+  const auto job = begin(ino, {}, false, size);
   while (!job->done) co_await progress_.wait();
 }
 
 // ---- Threads ----
 
 std::shared_ptr<Invalidator::Job> Invalidator::begin(Ino ino, std::vector<Range> ranges, bool later,
-                                                     std::optional<char> byte) {
+                                                     std::uint64_t size) {
   auto job = std::make_shared<Job>();
   job->ino = ino;
   job->ranges = std::move(ranges);
   job->later = later;
-  job->byte = byte;
+  job->size = size;
   {
     std::lock_guard lock(mutex_);
     jobs_.push_back(job);
@@ -229,8 +239,8 @@ void Invalidator::run() {
     jobs_.pop_front();
     lock.unlock();
     job->thread = gettid();
-    for (const auto& range : job->ranges)
-      job->byte ? kernel_.store(job->ino, range.begin, *job->byte) : kernel_.drop(job->ino, range.begin, range.end);
+    if (job->size != 0) kernel_.raise_size(job->ino, job->size);
+    for (const auto& range : job->ranges) kernel_.drop(job->ino, range.begin, range.end);
     asio::post(runtime_.executor(), [this, job] { finished(*job); });
     lock.lock();
   }

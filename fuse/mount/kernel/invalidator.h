@@ -26,7 +26,6 @@
 #include <map>
 #include <memory>
 #include <mutex>
-#include <optional>
 #include <thread>
 #include <vector>
 
@@ -49,8 +48,8 @@ class Invalidator {
     std::function<void(Ino ino)> forget;
     /// Does this thread of ours wait for a page?
     std::function<bool(pid_t thread)> waits;
-    /// Puts a byte into the file's page, and raises the file's size to include it. It waits for a locked page.
-    std::function<void(Ino ino, std::uint64_t offset, char byte)> store = {};
+    /// Raises the file's size to at least this. It waits for the last page if that is locked.
+    std::function<void(Ino ino, std::uint64_t size)> raise_size = {};
     /// Each thread calls this first.
     std::function<void()> begin_thread = [] {};
   };
@@ -63,6 +62,8 @@ class Invalidator {
   /// Returns when no program can read a page of it any more that was there when this was called. (Nothing happens once
   /// it is stopped, or was not started.)
   awaitable<void> drop_pages(Ino ino) { return drop(ino, 0); }
+  /// Does the same, unless the kernel has no pages of the file. Then no reply with attributes is invalidated either.
+  awaitable<void> drop_pages_if_any(Ino ino);
   /// The same for the pages from this byte on, for a write past them: called before it, so that what programs changed
   /// of them through memory is written back first and not over it, and after it. Reads of them that are under way are
   /// to be done again (Locked::is_old). Returns at once if the kernel has no such pages, as most logs have none.
@@ -80,8 +81,8 @@ class Invalidator {
     if (!ending_) kernel_.forget(ino);
   }
   /// The kernel ignores a reply with attributes if an invalidation has crossed it, and a read then ends at the old
-  /// size. It does not ignore a store of the last byte (FUSE_NOTIFY_STORE), which this makes.
-  awaitable<void> store(Ino ino, std::uint64_t offset, char byte);
+  /// size. It does not ignore this.
+  awaitable<void> raise_size(Ino ino, std::uint64_t size);
   /// drop_pages(), for who cannot wait for it: a program that writes these very pages, and waits for us.
   void drop_pages_later(Ino ino);
   /// Each drop makes the kernel ignore the replies with attributes that it is waiting for, so a read would end at the
@@ -100,6 +101,7 @@ class Invalidator {
   struct File {
     std::list<Range> locked;
     std::uint64_t arrivals = 0;  ///< Of requests that lock pages.
+    std::uint64_t fills = 0;     ///< Of requests that give the kernel pages.
     int drops = 0;               ///< Under way.
   };
   using Files = std::map<Ino, File>;
@@ -134,7 +136,7 @@ class Invalidator {
     Ino ino = 0;
     std::vector<Range> ranges;
     bool later = false;
-    std::optional<char> byte;       ///< With this, nothing is dropped: it is stored at the start of the range.
+    std::uint64_t size = 0;         ///< If this is not 0, the file's size is raised to it.
     std::atomic<pid_t> thread = 0;  ///< Once it has begun.
     bool done = false;              ///< The Runtime's thread's.
     int waits = 0;                  ///< For how many looks in a row.
@@ -156,7 +158,7 @@ class Invalidator {
   Jobs begin(Ino ino, const File& file, std::uint64_t from);
   bool is_over(const Jobs& jobs);
   awaitable<void> wait_for_written_back(Files::iterator file);
-  std::shared_ptr<Job> begin(Ino ino, std::vector<Range> ranges, bool later, std::optional<char> byte = {});
+  std::shared_ptr<Job> begin(Ino ino, std::vector<Range> ranges, bool later, std::uint64_t size = 0);
   void run();
   void finished(Job& job);
 

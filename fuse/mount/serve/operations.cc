@@ -55,24 +55,12 @@ Caller Operations::caller_of(const Request& request) {
   return caller;
 }
 
-awaitable<void> Operations::raise_size(const wire::Attr& attr, Handle handle) {
-  const auto ino = attr.ino();
-  const auto* raised = size_raised_at_.find(ino);
-  if (attr.size() == 0 || (raised != nullptr && *raised == attr.version())) co_return;
-  // A byte that is alone in its page would make that page valid, and no lease covers it.
-  const auto offset = attr.size() - 1;
-  if (offset % static_cast<std::uint64_t>(getpagesize()) == 0) co_return;
-  // The store would overwrite what a local writer has just put into the page, before this mount hears of that write.
-  auto file = files_.read_only_file(ino);
-  if (!file || !(file->has_changed || direct_reads_.is_changing(ino))) co_return;
-  const auto last = co_await files_.read(handle, offset, 1, Destination::program);
-  file = files_.read_only_file(ino);
-  if (!last || last->empty() || !file || file->size <= offset) co_return;
-  co_await invalidator_.store(ino, offset, last->view().front());
-  size_raised_at_.put(ino, attr.version());
-  // The byte may have gone into a page that was read from a newer version.
-  file = files_.read_only_file(ino);
-  if (!file || file->version != attr.version()) co_await invalidator_.drop_pages_from(ino, offset);
+awaitable<void> Operations::raise_size(Ino ino) {
+  const auto file = files_.open_state(ino);
+  if (!file || file->size == 0 || !(file->has_changed || direct_reads_.is_changing(ino))) co_return;
+  if (const auto* raised = size_raised_at_.find(ino); raised != nullptr && *raised == file->version) co_return;
+  co_await invalidator_.raise_size(ino, file->size);
+  size_raised_at_.put(ino, file->version);
 }
 
 awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle handle) {
@@ -80,7 +68,7 @@ awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle hand
   if (attr && handle != 0) {
     // A read at the end of the file asks for nothing else, and a fenced handle must not get a false end.
     if (auto usable = co_await files_.check_usable(handle); !usable) co_return request.fail(usable.error());
-    co_await raise_size(*attr, handle);
+    co_await raise_size(ino);
   }
   request.attributes(attr, attr ? files_.believable(*attr) : Duration(), shown_as(ino));
 }
@@ -471,7 +459,10 @@ awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::
   }
   // With the lock, the program must see what others wrote before they unlocked, and not older pages that the kernel
   // keeps.
-  if (old && *old) co_await invalidator_.drop_pages(ino);
+  if (old && *old) {
+    co_await invalidator_.drop_pages(ino);
+    co_await raise_size(ino);
+  }
   if (!old) co_return request.fail(old.error());
   co_await finish(std::move(request), ino, {});
 }

@@ -116,8 +116,8 @@ class Operations {
   awaitable<Result<std::optional<Opened>>> open_existing(const Request& request, Ino dir, std::string name, int flags);
   awaitable<Result<Opened>> open_file(Ino ino, int flags, CallNumber call);
   awaitable<void> reply_created(Request request, Opened opened, fuse_file_info info);
-  /// Raises the kernel's size of a file that other mounts are changing to that of the attributes.
-  awaitable<void> raise_size(const wire::Attr& attr, Handle handle);
+  /// Raises the kernel's size of a file that other mounts are changing to the one that this mount knows.
+  awaitable<void> raise_size(Ino ino);
   awaitable<void> release_handle(Handle handle);
   void describe(fuse_file_info& info, const Opened& opened, CallNumber call);
 

@@ -5,9 +5,12 @@
 #include <poll.h>
 #include <signal.h>
 #include <spdlog/spdlog.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <boost/asio/post.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <cstdarg>
@@ -46,6 +49,21 @@ std::string one_line(std::string text) {
     if (c == '\n') c = ' ';
   // fusermount3 has printed its reason itself.
   return text.empty() ? "fusermount3 refused" : text;
+}
+
+/// FUSE has no notification for a size, but fuse_notify_store() raises it before it copies any data. An empty store
+/// raises nothing, and a real last byte could overwrite what a local program is just writing. So this stores a byte
+/// from the null address, which fails with EFAULT after the size is raised. tests/mount/coherence/sharing.py relies on
+/// it.
+void raise_kernel_size(int device, std::uint64_t node, std::uint64_t size) {
+  struct {
+    fuse_out_header header;
+    fuse_notify_store_out store;
+  } head{.header = {.len = sizeof head + 1, .error = FUSE_NOTIFY_STORE},
+         .store = {.nodeid = node, .offset = size - 1, .size = 1}};
+  const std::array<iovec, 2> parts{{{&head, sizeof head}, {nullptr, 1}}};
+  // Sanitizers would check the buffers of writev().
+  syscall(SYS_writev, device, parts.data(), parts.size());
 }
 
 /// fuse_session_new() with our options; it consumes them.
@@ -113,15 +131,17 @@ Problem Session::mount(const std::string& path, const std::vector<std::string>& 
        .forget = [session = session_, subtree = subtree_](
                      Ino ino) { fuse_lowlevel_notify_inval_inode(session, subtree.node_of(ino), -1, 0); },
        .waits = waits_uninterruptibly,
-       .store =
-           [session = session_, subtree = subtree_](Ino ino, std::uint64_t offset, char byte) {
-             fuse_bufvec bytes{.count = 1, .buf = {{.size = 1, .mem = &byte}}};
-             fuse_lowlevel_notify_store(session, subtree.node_of(ino), static_cast<off_t>(offset), &bytes,
-                                        FUSE_BUF_NO_SPLICE);
+       .raise_size =
+           [session = session_, subtree = subtree_](Ino ino, std::uint64_t size) {
+             raise_kernel_size(fuse_session_fd(session), subtree.node_of(ino), size);
            },
        .begin_thread = [session = session_] { use_private_device(fuse_session_fd(session)); }});
-  files_.when_pages_are_old([this](Ino ino) { invalidator_.drop_pages_later(ino); },
-                            [this](Ino ino) { return invalidator_.drop_pages(ino); });
+  // Mounts that wait for a lock cause recalls, which must not keep its holder's kernel from learning a smaller size.
+  const auto drop = [this](Ino ino) {
+    const auto file = files_.open_state(ino);
+    return file && file->has_locks ? invalidator_.drop_pages_if_any(ino) : invalidator_.drop_pages(ino);
+  };
+  files_.when_pages_are_old([this](Ino ino) { invalidator_.drop_pages_later(ino); }, drop);
   const auto remove = [this](std::vector<KernelInodes::Removed> names) {
     return apart(runtime_, [session = session_, subtree = subtree_, names = std::move(names)] {
       use_private_device(fuse_session_fd(session));

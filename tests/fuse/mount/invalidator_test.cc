@@ -120,6 +120,24 @@ TEST_F(InvalidatorTest, AllPagesOfOneFileGo) {
   EXPECT_EQ(pages.of(kOther), Left({0, 1}));
 }
 
+TEST_F(InvalidatorTest, ADropIsSkippedOnlyIfNoPageWasFilledSinceTheLastOne) {
+  const auto is_skipped = [this] {
+    const int before = drops;
+    run(invalidator.drop_pages_if_any(kFile));
+    return drops == before;
+  };
+  EXPECT_FALSE(is_skipped());
+  EXPECT_TRUE(is_skipped());
+  {
+    const auto read = invalidator.reading(kFile, 0, kPage);
+    EXPECT_FALSE(is_skipped());
+  }
+  EXPECT_FALSE(is_skipped());
+  EXPECT_TRUE(is_skipped());
+  std::ignore = invalidator.writing(kFile, 0, kPage, false);
+  EXPECT_FALSE(is_skipped());
+}
+
 TEST_F(InvalidatorTest, ThoseOfAReadUnderWayAreNotWaitedFor) {
   pages.fill(kFile, 0, 20);
   pages.set_locked(kFile, 4, 4, true);

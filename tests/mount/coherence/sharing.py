@@ -12,8 +12,7 @@ import sys
 
 MOUNTS = sys.argv[1:]
 LINES, LINE_BYTES, TRANSFERS, PAGE = 3000, 50, 15, mmap.PAGESIZE
-# The kernel keeps an older end if a recall happens to cross its request for the size (see the manual). That is rare.
-SHORT_READS_MAX = 2
+SIZE_ROUNDS = 100
 
 
 def at_once(*functions):
@@ -105,7 +104,7 @@ def each_read_sees_the_calls_before_it(seed=1, steps=300):
     chance, expected = random.Random(seed), bytearray()
     modes = (os.O_RDONLY, os.O_RDWR, os.O_WRONLY, os.O_RDWR | os.O_APPEND, os.O_WRONLY | os.O_APPEND)
     files = [{mode: os.open(f"{mount}/model{seed}", mode | os.O_CREAT) for mode in modes} for mount in MOUNTS[:2]]
-    history, short_reads = [], 0
+    history = []
     for _ in range(steps):
         mount, mode, call = chance.randrange(2), chance.choice(modes[1:]), chance.randrange(10)
         file, data = files[mount][mode], chance.randbytes(chance.choice((100, 9000, 70000)))
@@ -124,26 +123,20 @@ def each_read_sees_the_calls_before_it(seed=1, steps=300):
         if call >= 7 or chance.randrange(2):
             reader = files[mount][chance.choice(modes[:2])]
             found = os.pread(reader, len(expected) + 1, 0)
-            if len(found) < len(expected):
-                short_reads += 1
-                found += os.pread(reader, len(expected), len(found))
             assert found == expected, (len(found), len(expected), history[-4:])
-    assert short_reads <= SHORT_READS_MAX, short_reads
     for of_mount in files:
         for file in of_mount.values():
             os.close(file)
 
 
 def a_call_does_not_hide_the_end_from_the_next_read():
-    short_reads = 0
     for number, call in enumerate((os.fsync, lambda file: os.write(file, bytes(70000))) * 5):
         with open(f"{MOUNTS[0]}/end{number}", "ab", 0) as other, open(f"{MOUNTS[1]}/end{number}", "a+b", 0) as own:
             size = 0
             for _ in range(6):
                 size += other.write(bytes(9000))
                 size += call(own.fileno()) or 0
-                short_reads += len(os.pread(own.fileno(), size, 0)) < size
-    assert short_reads <= SHORT_READS_MAX, short_reads
+                assert len(os.pread(own.fileno(), size, 0)) == size
 
 
 def readers_never_see_half_a_transaction():
@@ -183,8 +176,37 @@ def locked_updates_are_not_lost():
         assert int(os.pread(counter.fileno(), 9, 0)) == 100 * len(MOUNTS)
 
 
+def a_lock_holder_reads_up_to_the_end_that_the_last_one_left():
+    """Each holder adds or removes one byte, while the other mounts open the file and ask for the lock."""
+    barrier, first = multiprocessing.Barrier(len(MOUNTS), timeout=120), b"x" * 10
+
+    def change(mount):
+        try:
+            for number in range(SIZE_ROUNDS):
+                barrier.wait()
+                with open(f"{MOUNTS[mount]}/size{number}", "r+b", buffering=0) as file:
+                    fcntl.flock(file, fcntl.LOCK_EX)
+                    found = file.read(PAGE)
+                    assert found == b"x" * os.fstat(file.fileno()).st_size, (number, found)
+                    if number % 2:
+                        file.truncate(len(found) - 1)
+                    else:
+                        file.write(b"x")
+        except AssertionError:
+            barrier.abort()
+            raise
+
+    for number in range(SIZE_ROUNDS):
+        with open(f"{MOUNTS[0]}/size{number}", "wb") as file:
+            file.write(first)
+    at_once(*(lambda mount=mount: change(mount) for mount in range(len(MOUNTS))))
+    for number in range(SIZE_ROUNDS):
+        assert os.stat(f"{MOUNTS[1]}/size{number}").st_size == len(first) + (-1) ** number * len(MOUNTS), number
+
+
 for test in (a_follower_sees_each_line_once_and_in_order, write_only_handles_agree_with_cached_and_mapped_pages,
              a_busy_mapping_does_not_undo_write_only_handles, each_read_sees_the_calls_before_it,
-             a_call_does_not_hide_the_end_from_the_next_read, readers_never_see_half_a_transaction, locked_updates_are_not_lost):
+             a_call_does_not_hide_the_end_from_the_next_read, readers_never_see_half_a_transaction, locked_updates_are_not_lost,
+             a_lock_holder_reads_up_to_the_end_that_the_last_one_left):
     test()
     print(test.__name__.replace("_", " "), flush=True)

@@ -1,4 +1,4 @@
-"""All hosts increment counters under locks of each kind, and one through a shared mapping.
+"""All hosts increment counters under locks of each kind, one through a shared mapping, and one whose file grows.
 
 Each holder reads what the last one wrote. A fenced holder's write may be lost, but must never land after the next holder's.
 """
@@ -12,9 +12,9 @@ from . import locks
 from .records import excerpt, label_of, record
 from .workload import Workload, audited
 
-VALUE_BYTES = 64
+VALUE_BYTES, GROWN_BYTES = 64, 4096
 FIRST_VALUE = "0"  # Later values are COUNT:TURN, so that each names its writer.
-LOCK_OF = {kind: kind for kind in locks.KINDS} | {"mmap": "flock"}
+LOCK_OF = {kind: kind for kind in locks.KINDS} | {"mmap": "flock", "growing": "flock"}
 
 
 class PlainAccess:
@@ -22,7 +22,7 @@ class PlainAccess:
         self.calls, self.descriptor = calls, descriptor
 
     def read(self):
-        return self.calls(os.pread, self.descriptor, VALUE_BYTES, 0)
+        return self.calls(os.pread, self.descriptor, GROWN_BYTES, 0)
 
     def write(self, data):
         self.calls.write(self.descriptor, data, 0)
@@ -73,7 +73,7 @@ class Counters(Workload):
 
     def work(self, counter, worker):
         ending = "close"
-        for _ in worker.ticks(3, counter):
+        for _ in worker.ticks(1 if counter == "growing" else 3, counter):
             # Every other turn syncs, so that a loss is reported while the checker can still tie it to its outage.
             ending = worker.dice.choice(("unlock", "close")) if ending == "sync" else "sync"
             with worker.turn(counter) as calls:
@@ -91,7 +91,7 @@ class Counters(Workload):
                 calls.anomaly("a counter is garbled", excerpt(data))
             new = f"{int((old or FIRST_VALUE).partition(':')[0]) + 1}:{calls.label}"
             calls.facts.update(old=old, new=new)
-            access.write(record(new, VALUE_BYTES))
+            access.write(record(new, min(len(data) + 1, GROWN_BYTES) if old and counter == "growing" else VALUE_BYTES))
             worker.await_outage()
             calls.facts["held"] = time.monotonic()
             if ending == "sync":
