@@ -38,7 +38,7 @@ fi
 
 if [ $# -eq 0 ]; then
   set -- append
-  [ "${CHORDFS_TEST_FULL-}" != 1 ] || set -- append privileges posix_basics keeper
+  [ "${CHORDFS_TEST_FULL-}" != 1 ] || set -- append privileges posix_basics keeper sharing
 fi
 [ "$(id -u)" -eq 0 ] || skip "only root can mount in it"
 command -v linux.uml >/dev/null || skip "the package user-mode-linux is not installed"
