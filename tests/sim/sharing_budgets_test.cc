@@ -135,7 +135,7 @@ TEST_F(SharingBudgets, AppendersTakeTurns) {
   std::size_t lines = 0, by_two = 0;
   for (const std::size_t count : {2U, 8U}) {
     mount(count);
-    const auto cost = cost_of(2s, 30us, append_line);
+    const auto cost = cost_of(6s, 30us, append_line);
     EXPECT_LE(cost.entries, 0.01) << count << " mounts";
     expect_fair(cost);
     EXPECT_EQ(size(), kLineBytes * (lines += cost.total()));
@@ -147,7 +147,7 @@ TEST_F(SharingBudgets, WritersOfRangesTakeTurnsWithoutStalls) {
   constexpr std::size_t kMounts = 8, kRangeBytes = 64U << 10;
   mount(kMounts);
   const auto bytes = Bytes::take(std::string(kRangeBytes, 'x'));
-  const auto cost = cost_of(3s, 1ms, [&](Program& program) {
+  const auto cost = cost_of(6s, 1ms, [&](Program& program) {
     return program.files.write(program.handle, (program.done * kMounts + program.mount) * kRangeBytes, bytes);
   });
   EXPECT_LE(cost.entries, 0.1);
