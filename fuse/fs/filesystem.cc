@@ -240,11 +240,15 @@ awaitable<Result<void>> FileSystem::check_usable(Handle handle) {
 std::optional<FileSystem::OpenState> FileSystem::open_state(Ino ino) const {
   const auto inode = impl_->core.inodes.find(ino);
   if (!inode) return std::nullopt;
+  auto& client = impl_->core.client;
+  const auto lease = inode->pages.lease();
   const auto version = inode->attr.version();
-  return OpenState{.version = version,
-                   .size = inode->writing.unsent().owes() ? inode->shown_size() : inode->attr.size(),
-                   .has_changed = inode->pages.recalls() > 0 || inode->pages.version() != version,
-                   .has_locks = !inode->locks.none()};
+  return OpenState{
+      .version = version,
+      .size = inode->writing.unsent().owes() ? inode->shown_size() : inode->attr.size(),
+      .has_changed = inode->pages.recalls() > 0 || inode->pages.version() != version,
+      .has_locks = !inode->locks.none(),
+      .has_lapsed_pages = inode->pages.retained() != 0 || (lease != 0 && !client.holds(client.arc_of_ino(ino), lease))};
 }
 awaitable<Result<void>> FileSystem::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call,
                                           Source source) {

@@ -100,6 +100,7 @@ class FileSystem {
     std::uint64_t size = 0;    ///< Dirty data counts once it is acknowledged.
     bool has_changed = false;  ///< Another mount may have changed it since it was opened.
     bool has_locks = false;
+    bool has_lapsed_pages = false;  ///< The kernel may have pages whose lease has run out.
   };
   /// Returns nothing unless the file is open on this mount.
   std::optional<OpenState> open_state(Ino ino) const;

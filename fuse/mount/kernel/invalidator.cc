@@ -114,11 +114,14 @@ Invalidator::Jobs Invalidator::begin(Ino ino, const File& file, std::uint64_t fr
 bool Invalidator::is_over(const Jobs& jobs) {
   return std::ranges::all_of(jobs, [&](const auto& job) {
     if (job->done) return true;
-    if (job == jobs.back()) return false;
-    const pid_t thread = job->thread;
-    job->waits = thread != 0 && kernel_.waits(thread) ? job->waits + 1 : 0;
-    return job->waits >= kLooks;
+    return job != jobs.back() && is_blocked(*job);
   });
+}
+
+bool Invalidator::is_blocked(Job& job) {
+  const pid_t thread = job.thread;
+  job.waits = thread != 0 && kernel_.waits(thread) ? job.waits + 1 : 0;
+  return job.waits >= kLooks;
 }
 
 bool Invalidator::has_no_pages_from(Ino ino, std::uint64_t offset) {
@@ -202,8 +205,22 @@ awaitable<void> Invalidator::settle(Ino ino) {
 
 awaitable<void> Invalidator::raise_size(Ino ino, std::uint64_t size) {
   if (ending_) co_return;
-  const auto job = begin(ino, {}, false, size);
-  while (!job->done) co_await progress_.wait();
+  // Each job may block a thread for as long as the last page is locked.
+  const auto [first, last] = raises_.equal_range(ino);
+  if (std::none_of(first, last, [size](const auto& one) { return one.second->size == size; }))
+    raises_.emplace(ino, begin(ino, {}, false, size));
+  co_await wait_for_raise(ino);
+}
+
+/// The kernel raises the size before it waits for the page.
+awaitable<void> Invalidator::wait_for_raise(Ino ino) {
+  Jobs jobs;
+  for (auto [raise, last] = raises_.equal_range(ino); raise != last; ++raise) jobs.push_back(raise->second);
+  for (const auto& job : jobs)
+    while (!job->done) {
+      co_await progress_.wait_for(runtime_, kLookEvery);
+      if (!job->done && is_blocked(*job)) break;
+    }
 }
 
 // ---- Threads ----
@@ -253,6 +270,7 @@ void Invalidator::run() {
 void Invalidator::finished(Job& job) {
   job.done = true;
   progress_.notify_all();
+  if (job.size != 0) std::erase_if(raises_, [&](const auto& one) { return one.second.get() == &job; });
   if (!job.later) return;
   auto& drops = later_.at(job.ino);
   std::erase_if(drops.jobs, [&](const auto& one) { return one.get() == &job; });

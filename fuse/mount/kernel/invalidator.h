@@ -83,6 +83,9 @@ class Invalidator {
   /// The kernel ignores a reply with attributes if an invalidation has crossed it, and a read then ends at the old
   /// size. It does not ignore this.
   awaitable<void> raise_size(Ino ino, std::uint64_t size);
+  /// Call this before the reply to a truncation, which a raise in flight would undo.
+  awaitable<void> wait_for_raise(Ino ino);
+  bool has_background_drop(Ino ino) const { return later_.contains(ino); }
   /// drop_pages(), for who cannot wait for it: a program that writes these very pages, and waits for us.
   void drop_pages_later(Ino ino);
   /// Each drop makes the kernel ignore the replies with attributes that it is waiting for, so a read would end at the
@@ -157,6 +160,8 @@ class Invalidator {
   /// One for all pages from `from` on that are not locked, and one for each that perhaps is.
   Jobs begin(Ino ino, const File& file, std::uint64_t from);
   bool is_over(const Jobs& jobs);
+  /// Looks at the job's thread once more. Returns true if it waits for a page that a request keeps locked.
+  bool is_blocked(Job& job);
   awaitable<void> wait_for_written_back(Files::iterator file);
   std::shared_ptr<Job> begin(Ino ino, std::vector<Range> ranges, bool later, std::uint64_t size = 0);
   void run();
@@ -169,6 +174,7 @@ class Invalidator {
   Signal progress_;
   std::vector<std::thread> threads_;
   std::map<Ino, Background> later_;
+  std::multimap<Ino, std::shared_ptr<Job>> raises_;
   std::size_t ended_ = 0;  ///< Threads.
   std::mutex mutex_;
   std::condition_variable something_;

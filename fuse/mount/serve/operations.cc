@@ -55,10 +55,15 @@ Caller Operations::caller_of(const Request& request) {
   return caller;
 }
 
-awaitable<void> Operations::raise_size(Ino ino) {
-  const auto file = files_.open_state(ino);
-  if (!file || file->size == 0 || !(file->has_changed || direct_reads_.is_changing(ino))) co_return;
+awaitable<void> Operations::raise_size(Ino ino, bool were_pages_dropped) {
+  auto file = files_.open_state(ino);
+  if (!file || !(were_pages_dropped || file->has_changed || direct_reads_.is_changing(ino))) co_return;
   if (const auto* raised = size_raised_at_.find(ino); raised != nullptr && *raised == file->version) co_return;
+  // An outdated last page would show its padding as contents. A size that comes in a reply drops that page instead.
+  if (file->has_lapsed_pages && !were_pages_dropped) co_return;
+  if (invalidator_.has_background_drop(ino)) co_await invalidator_.drop_pages_if_any(ino);
+  file = files_.open_state(ino);
+  if (!file || file->size == 0) co_return;
   co_await invalidator_.raise_size(ino, file->size);
   size_raised_at_.put(ino, file->version);
 }
@@ -68,7 +73,7 @@ awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle hand
   if (attr && handle != 0) {
     // A read at the end of the file asks for nothing else, and a fenced handle must not get a false end.
     if (auto usable = co_await files_.check_usable(handle); !usable) co_return request.fail(usable.error());
-    co_await raise_size(ino);
+    co_await raise_size(ino, false);
   }
   request.attributes(attr, attr ? files_.believable(*attr) : Duration(), shown_as(ino));
 }
@@ -108,6 +113,7 @@ awaitable<void> Operations::set_attributes(Request request, Ino ino, SetAttribut
     if (drops_set_gid(set, *attr) && foreign_set_gid(request, *attr)) kept &= ~static_cast<std::uint32_t>(S_ISGID);
     if (kept != attr->mode()) attr = co_await set_mode(ino, kept);
   }
+  if (set.size) co_await invalidator_.wait_for_raise(ino);
   request.attributes(attr);
 }
 
@@ -228,6 +234,7 @@ awaitable<Result<std::optional<Opened>>> Operations::open_existing(const Request
   if ((flags & O_TRUNC) == 0) co_return std::optional(std::move(opened));
   direct_reads_.truncated(attr.ino());
   auto emptied = co_await files_.set_attributes(attr.ino(), {.size = 0, .mtime_now = true, .goes_on = true});
+  co_await invalidator_.wait_for_raise(attr.ino());
   if (!emptied) co_await files_.release(opened.handle);
   CO_TRY(opened.attr, std::move(emptied));
   opened.unchanged = false;
@@ -439,6 +446,7 @@ awaitable<void> Operations::test_lock(Request request, Handle handle, wire::File
 }
 
 awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::FileLock lock, bool waits) {
+  const bool is_unlock = lock.type() == wire::FileLock::NONE;
   Result<bool> old = false;
   if (waits) {
     Interruptible signals(request);
@@ -459,11 +467,9 @@ awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::
   }
   // With the lock, the program must see what others wrote before they unlocked, and not older pages that the kernel
   // keeps.
-  if (old && *old) {
-    co_await invalidator_.drop_pages(ino);
-    co_await raise_size(ino);
-  }
+  if (old && *old) co_await invalidator_.drop_pages(ino);
   if (!old) co_return request.fail(old.error());
+  if (!is_unlock) co_await raise_size(ino, *old);
   co_await finish(std::move(request), ino, {});
 }
 

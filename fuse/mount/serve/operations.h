@@ -117,7 +117,7 @@ class Operations {
   awaitable<Result<Opened>> open_file(Ino ino, int flags, CallNumber call);
   awaitable<void> reply_created(Request request, Opened opened, fuse_file_info info);
   /// Raises the kernel's size of a file that other mounts are changing to the one that this mount knows.
-  awaitable<void> raise_size(Ino ino);
+  awaitable<void> raise_size(Ino ino, bool were_pages_dropped);
   awaitable<void> release_handle(Handle handle);
   void describe(fuse_file_info& info, const Opened& opened, CallNumber call);
 

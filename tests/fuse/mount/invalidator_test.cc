@@ -84,7 +84,13 @@ struct InvalidatorTest : testing::Test {
       if (drops == 0 && after_first_drop) after_first_drop();
       ++drops;
     };
-    return {.drop = drop_and_count, .waits = [this](pid_t thread) { return pages.waits(thread); }};
+    auto raise_size = [this](Ino ino, std::uint64_t size) {
+      ++raises;
+      pages.drop(ino, size - kPage, size);
+    };
+    return {.drop = drop_and_count,
+            .waits = [this](pid_t thread) { return pages.waits(thread); },
+            .raise_size = raise_size};
   }
 
   void run(awaitable<void> task) { run_to_end(io, std::move(task)); }
@@ -107,7 +113,7 @@ struct InvalidatorTest : testing::Test {
   asio::io_context io;
   PacedRuntime runtime{io};
   Pages pages;
-  std::atomic<int> drops = 0;
+  std::atomic<int> drops = 0, raises = 0;
   std::function<void()> after_first_drop;  ///< The invalidator's thread calls this.
   Invalidator invalidator{runtime};
 };
@@ -136,6 +142,13 @@ TEST_F(InvalidatorTest, ADropIsSkippedOnlyIfNoPageWasFilledSinceTheLastOne) {
   EXPECT_TRUE(is_skipped());
   std::ignore = invalidator.writing(kFile, 0, kPage, false);
   EXPECT_FALSE(is_skipped());
+}
+
+TEST_F(InvalidatorTest, RaisesOfTheSizeShareAThreadAndDoNotWaitForALockedPage) {
+  pages.set_locked(kFile, 0, 1, true);
+  for (std::size_t caller = 0; caller <= kInvalidatorThreads; ++caller) run(invalidator.raise_size(kFile, kPage));
+  EXPECT_EQ(raises, 1);
+  drop(kOther);
 }
 
 TEST_F(InvalidatorTest, ThoseOfAReadUnderWayAreNotWaitedFor) {
