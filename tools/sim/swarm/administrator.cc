@@ -154,8 +154,9 @@ awaitable<Result<void>> Administrator::command(Command kind) {
         wire::Schedule schedule;
         schedule.set_dir(run_.top);
         schedule.set_every_seconds(2 + choice);
-        schedule.set_keep(
-            static_cast<std::uint32_t>(choice == 2 && kSnapshotsMax < 1000 ? kSnapshotsMax + 1 : 1 + (choice % 2)));
+        // An older ring has a limit that the simulator does not lower, and would accept this schedule.
+        const bool is_too_large = choice == 2 && kSnapshotsMax < 1000 && has(feature::kSnapshotCatalog);
+        schedule.set_keep(static_cast<std::uint32_t>(is_too_large ? kSnapshotsMax + 1 : 1 + (choice % 2)));
         return set_schedule_if_it_fits(client, std::move(schedule));
       });
     case Command::keep_deleted:
