@@ -7,6 +7,7 @@
 #include "proto/base/text/printable.h"
 #include "proto/base/text/utf8.h"
 #include "proto/client/position.h"
+#include "proto/overview/health.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/wire/replica_role.h"
 
@@ -120,9 +121,13 @@ double NodeRow::share() const {
 
 RingView view_of(const Uuid& ring, const ArcMap& arcs, const std::vector<wire::Status>& statuses) {
   RingView view{ring, arcs, {}, {}};
-  const auto map = ClusterMap::of(statuses);
-  for (const auto& node : map.nodes)
-    if (!node.answers && !node.is_replaced) view.down.push_back(node);
+  const auto health = health_of(ring, arcs, statuses);
+  const auto& map = health.map;
+  for (const auto& node : map.nodes) {
+    // A replaced node counts as lost for as long as an arc waits for its blocks.
+    const bool is_lost = std::ranges::count(health.lost, hex(node.identity), &LostNode::node) > 0;
+    if (!node.answers && (!node.is_replaced || is_lost)) view.down.push_back(node);
+  }
   for (const auto& status : statuses) {
     if (status.stalled_milliseconds() > 0) continue;
     view.nodes.push_back(row_of(status));
