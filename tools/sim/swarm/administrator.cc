@@ -273,6 +273,12 @@ awaitable<Result<void>> Administrator::drain_disk() {
   });
 }
 
+awaitable<Result<void>> Administrator::forget_after_replacements() {
+  std::uint64_t replacements = 0;
+  for (RingWorld::Index node = 0; node < ring_.node_count(); ++node) replacements += ring_.wipes(node);
+  co_return replacements < 2 ? Result<void>() : co_await with_client(forget_lost_nodes);
+}
+
 // ---- Snapshots ----
 
 awaitable<Result<void>> Administrator::take_snapshot() {

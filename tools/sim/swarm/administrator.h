@@ -40,6 +40,9 @@ class Administrator {
   awaitable<Result<void>> prepare();
   /// Ends what would keep the ring from coming to rest: a pause of rebalancing, and a limit on repairs.
   awaitable<Result<void>> resume_rebalancing();
+  /// A second replacement may come before the first has settled. The ring then cannot know that it has all blocks, and
+  /// `chordfs status` asks for this.
+  awaitable<Result<void>> forget_after_replacements();
   awaitable<Result<void>> take_snapshot();
   awaitable<Result<void>> audit_snapshots();
   enum class Ring { in_use, at_rest };

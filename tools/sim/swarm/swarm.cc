@@ -229,6 +229,7 @@ class Swarm {
   /// Sometimes all that the report says may be lost is then destroyed.
   void check_safety() {
     if (!is_whole_) return;
+    wait_until("W14: forget fails", [this] { return text_of(attempt(administrator_.forget_after_replacements())); });
     Safety safety;
     const auto look = [&](RingClient& client) -> awaitable<Result<void>> {
       CO_TRY(const auto seen, co_await look_at_ring(client));
