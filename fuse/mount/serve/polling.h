@@ -11,6 +11,20 @@
 namespace chordfs::mount {
 
 inline constexpr Duration kPollFor = 60us;
+/// Each look takes the lock of the kernel's queue, which the program needs for its next request.
+inline constexpr Duration kPollEvery = 1500ns;
+
+/// Leaves the core's resources to its other hardware thread for a moment.
+inline void relax_processor() {
+  constexpr int kHints = 8;
+  for (int hint = 0; hint < kHints; ++hint) {
+#if defined(__x86_64__)
+    __builtin_ia32_pause();
+#elif defined(__aarch64__)
+    __builtin_arm_yield();
+#endif
+  }
+}
 
 class Polling {
  public:

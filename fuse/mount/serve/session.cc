@@ -184,13 +184,17 @@ ReceiveBuffer::Served Session::serve_next(bool polls, int& error) {
   auto served = buffer_.serve_one(session_, error);
   if (served != ReceiveBuffer::Served::none || !polls || !polling_.is_worth_it()) return served;
   const auto until = runtime_.now() + kPollFor;
-  while (served == ReceiveBuffer::Served::none && runtime_.now() < until) served = buffer_.serve_one(session_, error);
+  while (served == ReceiveBuffer::Served::none && runtime_.now() < until) {
+    for (const auto next = runtime_.now() + kPollEvery; runtime_.now() < next;) relax_processor();
+    served = buffer_.serve_one(session_, error);
+  }
   polling_.looked(served != ReceiveBuffer::Served::none);
   return served;
 }
 
 awaitable<void> Session::read_requests() {
   int error = 0;
+  auto& requests = runtime_.counts().of("requests of the kernel");
   for (auto served = ReceiveBuffer::Served::none; served != ReceiveBuffer::Served::over;) {
     // In the middle of a burst other tasks get their turn, but the thread does not go to sleep.
     if (served == ReceiveBuffer::Served::one)
@@ -201,7 +205,7 @@ awaitable<void> Session::read_requests() {
       served = serve_next(served == ReceiveBuffer::Served::one && buffer_.all_answered(), error);
       if (served != ReceiveBuffer::Served::one) break;
       if (buffer_.interrupted() != 0) killed_.interrupted(buffer_.interrupted());
-      if (buffer_.was_call()) ++runtime_.counts().of("requests of the kernel");
+      if (buffer_.was_call()) ++requests;
     }
     // The reply to INIT is out now, so that what ready() changes in the kernel stays.
     if (target_.initialised) initialised_.set({});
