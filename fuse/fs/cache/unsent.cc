@@ -10,6 +10,7 @@ namespace chordfs::fs {
 namespace {
 /// From here on a growing piece gets room for a whole block at once, so that it is not copied again and again.
 constexpr std::size_t kGrowsLargeBytes = 64U << 10;
+constexpr std::size_t kSmallWriteBytes = 1024;
 
 /// The last element that starts at or before `offset`, or the first one of all.
 template <class Map>
@@ -84,6 +85,12 @@ void Unsent::append_or_add(std::uint64_t offset, std::string_view bytes) {
 }
 
 // ---- Sealing ----
+
+std::size_t Unsent::block_bytes() const {
+  // Small writes would not fill a whole block within a turn at a contended file.
+  if (seals_early_ && last_write_bytes_ < kSmallWriteBytes) return stream_block_bytes_ / 8;
+  return stream_bytes_ > kLongStreamBytes ? stream_block_bytes_ : kWriteBlockBytes;
+}
 
 std::vector<std::shared_ptr<Upload>> Unsent::seal_full() {
   std::vector<std::shared_ptr<Upload>> uploads;

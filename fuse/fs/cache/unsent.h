@@ -87,7 +87,7 @@ class Unsent {
   void write(std::uint64_t offset, std::string_view bytes);
   void set_stream_block_bytes(std::size_t bytes) { stream_block_bytes_ = bytes; }
   std::size_t last_write_bytes() const { return last_write_bytes_; }
-  /// Scattered writes form blocks of a stream's size from now on, so that a recall finds little left to store.
+  /// Scattered and small writes form smaller blocks from now on, so that a recall finds little left to store.
   void seal_early() { seals_early_ = true; }
   /// Seals what has become large enough for a block; returns the new uploads.
   std::vector<std::shared_ptr<Upload>> seal_full();
@@ -138,7 +138,7 @@ class Unsent {
   using Dirty = std::map<std::uint64_t, std::string>;
   using Sealed = std::map<std::uint64_t, Piece>;
 
-  std::size_t block_bytes() const { return stream_bytes_ > kLongStreamBytes ? stream_block_bytes_ : kWriteBlockBytes; }
+  std::size_t block_bytes() const;
   /// A write is never split, so a piece is also full if another write like the last would not fit into its block.
   bool is_full(const std::string& piece) const {
     return piece.size() >= block_bytes() || piece.size() + last_write_bytes_ > kBlockBytesMax;

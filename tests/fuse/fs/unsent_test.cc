@@ -24,6 +24,17 @@ TEST(Unsent, LaterWriteCoversEarlier) {
   EXPECT_EQ(unsent.end(), 9);
 }
 
+TEST(Unsent, LinesOfAContendedFileAreSealedEarly) {
+  for (const bool is_contended : {false, true}) {
+    Unsent unsent;
+    if (is_contended) unsent.seal_early();
+    std::size_t blocks = 0;
+    for (const std::string line(128, 'x'); unsent.end() < kWriteBlockBytes; blocks += unsent.seal_full().size())
+      unsent.write(unsent.end(), line);
+    EXPECT_EQ(blocks, is_contended ? 4 : 1);
+  }
+}
+
 TEST(Unsent, FlushIsSupersededUntilEitherVersionIsCommitted) {
   for (const bool commits_old : {true, false}) {
     Unsent unsent;
