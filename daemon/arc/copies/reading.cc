@@ -31,6 +31,9 @@ awaitable<Result<BlockStore::Part>> Copies::get(ArcNumber arc, std::string block
   if (!members) co_return Error{Errc::not_owner, fmt::format("this node has no replica of arc {}", arc)};
   if (dropped(arc, block)) co_return Error{Errc::no_block, fmt::format("block {} was deleted", hex(block))};
   auto found = co_await fetch_anywhere(arc, block, *members);
+  // A former replica hears of no later members, so it cannot tell that a block is gone.
+  if (found.code() == Errc::no_block && std::ranges::count(members->view.everybody(), members->self) == 0)
+    co_return Error{Errc::not_owner, fmt::format("this node no longer has a replica of arc {}", arc)};
   if (found.code() == Errc::no_block) co_return own;
   CO_TRY(auto whole, std::move(found));
   if (check_room_for_copies()) start_mending(arc, block, whole);
