@@ -254,6 +254,7 @@ awaitable<Result<void>> Administrator::set_quota() {
     CO_TRY_VOID(co_await client.transact(fs::transaction_of(client, directory.ino, step), 0));
     co_return Result<void>();
   });
+  if (done.code() == Errc::not_found && directory.may_be_removed) co_return Result<void>();
   // The directory may still be in the journal of the mount that has made it.
   co_return done.code() == Errc::bad_handle&& directory.ino != run_.top ? Result<void>() : done;
 }
