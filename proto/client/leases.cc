@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "proto/base/reached.h"
 #include "proto/client/client.h"
 
 namespace chordfs {
@@ -32,12 +33,12 @@ std::uint64_t LeaseKeeper::answered(ArcNumber arc, const Endpoint& node, std::ui
   held.used = now;
   if (held.node != node) {
     if (auto old = nodes_.find(held.node); old != nodes_.end()) old->second.arcs.erase(arc);
-    held = {.node = node, .term = 0, .stamp = 0, .until = {}, .used = now, .lease = 0, .number = 0};
+    held = {.node = node, .used = now};
   }
   auto [place, fresh] = nodes_.try_emplace(node);
   auto& state = place->second;
   state.session = session;
-  state.arcs.insert(arc);
+  if (state.arcs.insert(arc).second) held.find_leader_at = now + kLeaseFor;
   if (fresh && !tasks_.stopping()) tasks_.spawn("renew leases", renew(node));
   if (grant.lease == 0) return 0;
   held.number = grant.lease == held.lease ? std::max(held.number, grant.number) : grant.number;
@@ -53,6 +54,7 @@ void LeaseKeeper::renewed(Held& held, std::uint64_t term, Time sent) {
   if (!goes_on) held.stamp = ++stamps_;
   held.term = term;
   held.until = goes_on ? std::max(held.until, sent + kLeaseFor) : sent + kLeaseFor;
+  held.find_leader_at = held.until;
 }
 
 bool LeaseKeeper::holds(ArcNumber arc, std::uint64_t stamp, Duration ahead) {
@@ -67,7 +69,9 @@ bool LeaseKeeper::holds(ArcNumber arc, std::uint64_t stamp, Duration ahead) {
 
 std::uint64_t LeaseKeeper::stamp(ArcNumber arc) {
   auto found = held_.find(arc);
-  return found != held_.end() && holds(arc, found->second.stamp) ? found->second.stamp : 0;
+  if (found == held_.end()) return 0;
+  found->second.used = runtime_.now();
+  return holds(arc, found->second.stamp) ? found->second.stamp : 0;
 }
 
 void LeaseKeeper::take(NodeState& state, const wire::Leases& leases, Time sent) {
@@ -149,7 +153,13 @@ awaitable<void> LeaseKeeper::renew(Endpoint node) {
     });
     if (state.arcs.empty() || tasks_.stopping()) break;
     auto request = request_to(state);
-    for (auto arc : state.arcs) request.header.mutable_renew_leases()->add_arcs(arc);
+    for (auto arc : state.arcs) {
+      request.header.mutable_renew_leases()->add_arcs(arc);
+      if (auto& held = held_[arc]; sent >= held.find_leader_at) {
+        held.find_leader_at = Time::max();
+        tasks_.spawn("find an arc's leader", find_leader(arc));
+      }
+    }
     // The node holds each renewal for kLeaseRound. With a long round trip the lease would end between two replies.
     const bool overlaps = state.incarnation != 0 && state.took > (kLeaseFor - kRenewalMargin) / 2;
     const auto next_after = std::max(kLeaseFor - kRenewalMargin - state.took, kRenewalMargin);
@@ -163,6 +173,13 @@ awaitable<void> LeaseKeeper::renew(Endpoint node) {
       co_await runtime_.sleep(runtime_.jitter(kPauseAfterFailure));
   }
   nodes_.erase(node);
+}
+
+awaitable<void> LeaseKeeper::find_leader(ArcNumber arc) {
+  REACHED("mount looks for the leader after its lease ran out");
+  if (co_await hooks_.find_leader(arc)) co_return;
+  if (const auto found = held_.find(arc); found != held_.end())
+    found->second.find_leader_at = runtime_.now() + kLeaseFor;
 }
 
 awaitable<void> LeaseKeeper::renew_once(Endpoint node, Request request, OneShot<bool> answered) {

@@ -1,7 +1,7 @@
 #pragma once
 // LeaseKeeper: which answers of the arcs' leaders may be given again without asking (daemon/node/sessions/leases.h says
 // why). Each node that leads an arc that was asked lately gets one renewal after another. Over a slow link they
-// overlap.
+// overlap. When a lease runs out, the arc's new leader is looked up, so that it can recall an idle mount's delegations.
 //
 // Owner: RingClient. Thread: the Runtime's. Errors: none; a lease that cannot be renewed runs out.
 
@@ -44,7 +44,9 @@ class LeaseKeeper {
     std::function<awaitable<Result<Reply>>(Endpoint, Request, Duration)> call;
     std::function<bool(std::uint64_t ino)> is_open;
     std::function<void(const Endpoint&)> knows_others;  ///< The node has heard of new addresses.
-    LeaseHolder* holder = nullptr;                      ///< Outlives this.
+    /// Sends a query to the arc's leader, whose reply goes to answered(). Returns false if there was none.
+    std::function<awaitable<bool>(ArcNumber)> find_leader;
+    LeaseHolder* holder = nullptr;  ///< Outlives this.
   };
   LeaseKeeper(Runtime& runtime, TaskGroup& tasks, Hooks hooks)
       : runtime_(runtime), tasks_(tasks), hooks_(std::move(hooks)) {}
@@ -63,7 +65,7 @@ class LeaseKeeper {
   std::pair<std::uint64_t, std::uint64_t> granted(ArcNumber arc) const;
   /// What was granted with this stamp holds now, and for so long from now on unless it is recalled.
   bool holds(ArcNumber arc, std::uint64_t stamp, Duration ahead = {});
-  /// Of what is granted now; 0: nothing holds.
+  /// Of what is granted now; 0: nothing holds. The arc counts as in use either way.
   std::uint64_t stamp(ArcNumber arc);
   /// Nothing is used any more. Nodes are told, because whoever changes something next would wait until it has run out.
   awaitable<void> end();
@@ -76,6 +78,8 @@ class LeaseKeeper {
     Time until{};
     Time used{};
     std::uint64_t lease = 0, number = 0;
+    /// A leader that was found is not looked up again before a renewal: that would keep the arc in use for ever.
+    Time find_leader_at{};
   };
   struct NodeState {
     std::uint64_t session = 0;
@@ -87,6 +91,7 @@ class LeaseKeeper {
     std::map<std::uint64_t, std::uint64_t> done;  ///< Recalls that it may not have heard yet: number → inode.
   };
   awaitable<void> renew(Endpoint node);
+  awaitable<void> find_leader(ArcNumber arc);
   awaitable<void> renew_once(Endpoint node, Request request, OneShot<bool> answered);
   awaitable<void> give_back(Endpoint node, std::uint64_t incarnation, std::uint64_t number, std::uint64_t ino,
                             bool writing);

@@ -86,23 +86,32 @@ awaitable<Result<Reply>> renew_leases(Router& router, TaskGroup& tasks, Endpoint
     tasks.spawn("check a node", check_node(router, std::move(node)));
   co_return reply;
 }
+
+/// Every version answers this query. It names the arc's last inode number, which is as good as never in use.
+awaitable<bool> find_leader(SessionClient& session, ArcMap arcs, ArcNumber arc) {
+  wire::Query query;
+  query.mutable_get_inode()->set_ino(arcs.point(arc).top() | (~std::uint64_t{0} >> arcs.bits()));
+  query.mutable_get_inode()->set_parent_only(true);
+  co_return (co_await session.look(arc, std::move(query))).has_value();
+}
 }  // namespace
 
 void SessionClient::lease(LeaseHolder& holder) {
   holder_ = &holder;
-  leases_.emplace(runtime_, tasks_,
-                  LeaseKeeper::Hooks{.call =
-                                         [this](Endpoint node, Request request, Duration timeout) {
-                                           request.header.mutable_renew_leases()->set_generation(generation_);
-                                           return renew_leases(router_, tasks_, std::move(node), std::move(request),
-                                                               timeout);
-                                         },
-                                     .is_open = [this](std::uint64_t ino) { return opens_.contains(ino); },
-                                     .knows_others =
-                                         [this](const Endpoint& node) {
-                                           if (!tasks_.stopping()) tasks_.spawn("meet nodes", router_.meet_nodes(node));
-                                         },
-                                     .holder = &holder});
+  leases_.emplace(
+      runtime_, tasks_,
+      LeaseKeeper::Hooks{.call =
+                             [this](Endpoint node, Request request, Duration timeout) {
+                               request.header.mutable_renew_leases()->set_generation(generation_);
+                               return renew_leases(router_, tasks_, std::move(node), std::move(request), timeout);
+                             },
+                         .is_open = [this](std::uint64_t ino) { return opens_.contains(ino); },
+                         .knows_others =
+                             [this](const Endpoint& node) {
+                               if (!tasks_.stopping()) tasks_.spawn("meet nodes", router_.meet_nodes(node));
+                             },
+                         .find_leader = [this](ArcNumber arc) { return find_leader(*this, client_.arcs(), arc); },
+                         .holder = &holder});
 }
 
 awaitable<Result<wire::Answer>> SessionClient::operate(ArcNumber arc, wire::Operation operation) {

@@ -80,6 +80,26 @@ TEST_P(LeasesOfTheGone, AnIdleMountDoesNotWaitForALeaderThatHasGoneMeanwhile) {
   });
 }
 
+TEST_P(LeasesOfTheGone, AnIdleMountFollowsItsArcToTheNewLeader) {
+  Visitor idle(ring_);
+  idle.run([](FileSystem& files) -> awaitable<void> { EXPECT_TRUE(co_await files.get_attributes(kRootIno)); });
+  ring_.world().run_for(1s);
+  for (RingWorld::Index node = 0; node < ring_.node_count(); ++node)
+    if (ring_.node(node)->arcs()->leads(0)) ring_.host(node).power_off();
+  const auto has_lease = [&] {
+    bool has = false;
+    idle.run([&](FileSystem& files) -> awaitable<void> {
+      has = files.client().lease_stamp(0) != 0;
+      co_return;
+    });
+    return has;
+  };
+  ring_.world().run_for(3s);
+  EXPECT_TRUE(has_lease());
+  ring_.world().run_for(kLeaseIdle + 2s);
+  EXPECT_FALSE(has_lease());
+}
+
 // A listing brings leased attributes of more files than the program is shown.
 TEST_P(LeasesOfTheGone, AnOpenFileIsReadAnewThoughAListingHasBroughtItsAttributes) {
   Ino ino = 0;

@@ -86,8 +86,6 @@ class FileLocks {
   bool keeps(const InodeState& inode);
   awaitable<Result<void>> hand_over(std::shared_ptr<InodeState> inode);
   awaitable<void> hand_over_until_done(std::shared_ptr<InodeState> inode);
-  void keep_lease(Ino ino);
-  awaitable<void> find_leader(Ino ino);
 
   // Given up (file_locks.cc).
   /// Makes the kernel write back dirty pages of shared mappings. Without a writable handle there can be none.
@@ -104,7 +102,6 @@ class FileLocks {
   Deadlocks deadlocks_;
   PendingReleases releases_;
   LockHistory history_;
-  std::set<ArcNumber> finding_leader_;
   std::uint64_t next_waiter_ = first_number(core_.memos.generation());
   std::set<Ino> handing_over_;                          ///< In the background.
   std::map<std::pair<Ino, LockOwner>, int> giving_up_;  ///< Under way, or tried again until a node answers.

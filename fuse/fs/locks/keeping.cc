@@ -2,7 +2,6 @@
 #include <utility>
 
 #include "fuse/fs/locks/lock_notes.h"
-#include "proto/base/at_end.h"
 #include "proto/base/reached.h"
 #include "proto/state/defects.h"
 
@@ -12,7 +11,6 @@ namespace {
 /// If this host fails, its shared delegation blocks writers until the lock timeout. So it is not kept for long unused.
 constexpr Duration kSharedIdleMax = 1s;
 constexpr Duration kHandOverAgainAfter = 200ms;
-constexpr Duration kFindLeaderAfter = 1s;
 /// With more locks on one file, the arc gets them: all must fit into one part of a transaction. One call of a program
 /// may add two.
 constexpr std::size_t kKeptMax = 100;
@@ -167,29 +165,11 @@ awaitable<void> FileLocks::asked_back(std::shared_ptr<InodeState> inode) {
   co_await hand_over_until_done(std::move(inode));
 }
 
-void FileLocks::keep_lease(Ino ino) {
-  const auto arc = core_.client.arc_of_ino(ino);
-  if (core_.client.leases() && core_.client.lease_stamp(arc) == 0 && finding_leader_.insert(arc).second)
-    core_.tasks.spawn("find the leader of a locked file", find_leader(ino));
-}
-
-/// Any answer of a new leader makes the client renew its lease there.
-awaitable<void> FileLocks::find_leader(Ino ino) {
-  const auto arc = core_.client.arc_of_ino(ino);
-  const AtEnd end([&] { finding_leader_.erase(arc); });
-  co_await core_.runtime().sleep(kFindLeaderAfter);
-  if (core_.client.lease_stamp(arc) != 0) co_return;
-  REACHED("holder of a lock looks for the new leader");
-  wire::Query query;
-  query.mutable_get_inode()->set_ino(ino);
-  query.mutable_get_inode()->set_parent_only(true);
-  std::ignore = co_await core_.client.look(arc, std::move(query));
-}
-
 void FileLocks::look_after_kept() {
   for (const auto& [ino, inode] : core_.inodes.all()) {
     const auto& locks = inode->locks;
-    if (!locks.none()) keep_lease(ino);
+    // This keeps the lease in use, by which the leader asks for pending releases.
+    if (!locks.none()) core_.client.lease_stamp(core_.client.arc_of_ino(ino));
     if (!locks.kept()) continue;
     const bool is_unwanted =
         locks.keeps_only_shared() && (locks.is_mapped() || core_.runtime().now() >= locks.used() + kSharedIdleMax);
