@@ -32,15 +32,28 @@ bool asks_each_node(Command kind) {
   return kind == Command::disk || kind == Command::forget;
 }
 
+awaitable<Result<void>> forget(RingClient& client, const RingLook& look, const LostNode& lost) {
+  for (const auto& status : look.statuses) {
+    Request request;
+    request.header.mutable_forget_node()->set_node(lost.identity.bytes());
+    CO_TRY_VOID(answered(co_await client.call(endpoint_of(status.peer()), std::move(request), kClientCallTimeout)));
+  }
+  co_return Result<void>();
+}
+
 /// A node may be forgotten that is only down for a while. It must be able to come back all the same.
 awaitable<Result<void>> forget_lost_nodes(RingClient& client) {
   CO_TRY(const auto look, co_await look_at_ring(client));
-  for (const auto& lost : look.health.lost)
-    for (const auto& status : look.statuses) {
-      Request request;
-      request.header.mutable_forget_node()->set_node(lost.identity.bytes());
-      CO_TRY_VOID(answered(co_await client.call(endpoint_of(status.peer()), std::move(request), kClientCallTimeout)));
-    }
+  for (const auto& lost : look.health.lost) CO_TRY_VOID(co_await forget(client, look, lost));
+  co_return Result<void>();
+}
+
+awaitable<Result<void>> forget_replaced_and_awaited_nodes(RingClient& client) {
+  CO_TRY(const auto look, co_await look_at_ring(client));
+  for (const auto& lost : look.health.lost) {
+    const auto* node = look.health.map.find(lost.identity.bytes());
+    if (lost.is_awaited && (node == nullptr || node->is_replaced)) CO_TRY_VOID(co_await forget(client, look, lost));
+  }
   co_return Result<void>();
 }
 }  // namespace
@@ -277,7 +290,7 @@ awaitable<Result<void>> Administrator::drain_disk() {
 awaitable<Result<void>> Administrator::forget_after_replacements() {
   std::uint64_t replacements = 0;
   for (RingWorld::Index node = 0; node < ring_.node_count(); ++node) replacements += ring_.wipes(node);
-  co_return replacements < 2 ? Result<void>() : co_await with_client(forget_lost_nodes);
+  co_return replacements < 2 ? Result<void>() : co_await with_client(forget_replaced_and_awaited_nodes);
 }
 
 // ---- Snapshots ----
