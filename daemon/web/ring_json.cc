@@ -32,7 +32,7 @@ json::array store_json(const RingLook& look) {
     requests[hex(status.peer().node())].add(wire::sum_of(status.work().requests()));
     disks[hex(status.peer().node())] = status.disk_total();
   }
-  const auto view = view_of(look.health.ring, ArcMap(), look.statuses);
+  const auto view = view_of(look, ArcMap());
   json::array rows;
   for (const auto& node : view.nodes)
     rows.push_back(json::object{{"node", node.node},

@@ -120,8 +120,12 @@ double NodeRow::share() const {
 }
 
 RingView view_of(const Uuid& ring, const ArcMap& arcs, const std::vector<wire::Status>& statuses) {
-  RingView view{ring, arcs, {}, {}};
-  const auto health = health_of(ring, arcs, statuses);
+  return view_of({statuses, health_of(ring, arcs, statuses)}, arcs);
+}
+
+RingView view_of(const RingLook& look, const ArcMap& arcs) {
+  const auto& [statuses, health] = look;
+  RingView view{health.ring, arcs, {}, {}};
   const auto& map = health.map;
   for (const auto& node : map.nodes) {
     // A replaced node counts as lost for as long as an arc waits for its blocks.

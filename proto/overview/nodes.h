@@ -55,6 +55,8 @@ struct RingView {
 };
 
 RingView view_of(const Uuid& ring, const ArcMap& arcs, const std::vector<wire::Status>& statuses);
+struct RingLook;
+RingView view_of(const RingLook& look, const ArcMap& arcs);
 boost::json::object to_json(const RingView& view);
 boost::json::object to_json(const wire::DiskStatus& disk);
 /// Asks every node.

@@ -32,7 +32,7 @@ Result<void> check_reports(RingWorld& ring, BlockOracle& blocks, const RingLook&
   const auto& health = look.health;
   const auto now = health.safety(), planned = safety_of(health.map);
   check_promises(ring, blocks, now.data);
-  const auto view = view_of(health.ring, ring.map(), look.statuses);
+  const auto view = view_of(look, ring.map());
   const auto serving = ring.serving_nodes().size();
   if (view.nodes.size() != serving || health.count(NodeHealth::State::up) != serving ||
       health.map.members().nodes.size() != serving ||
