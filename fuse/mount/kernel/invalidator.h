@@ -70,7 +70,7 @@ class Invalidator {
   awaitable<void> drop_pages_from(Ino ino, std::uint64_t offset);
   /// Returns true if neither drop_pages_from() nor settle() would have anything to do.
   bool is_settled_from(Ino ino, std::uint64_t offset) {
-    return has_no_pages_from(ino, offset) && !later_.contains(ino);
+    return has_no_pages_from(ino, offset) && !has_background_drop(ino);
   }
   /// The file has just been created, so the kernel has no pages of it.
   void note_new_file(Ino ino) {
