@@ -10,7 +10,7 @@
 namespace chordfs {
 
 namespace {
-constexpr Duration kPauseAfterFailure = 200ms;
+constexpr Duration kPauseAfterFailure = 200ms, kFindLeaderAgainAfter = 1s;
 /// A renewal is sent so that its reply is expected this long before the lease ends, but not more often than this.
 constexpr Duration kRenewalMargin = 60ms;
 }  // namespace
@@ -26,20 +26,26 @@ std::pair<std::uint64_t, std::uint64_t> LeaseKeeper::granted(ArcNumber arc) cons
                               : std::pair(found->second.lease, found->second.number);
 }
 
+LeaseKeeper::NodeState& LeaseKeeper::renew_at(ArcNumber arc, const Endpoint& node, std::uint64_t session) {
+  auto& held = held_[arc];
+  if (held.node != node) {
+    if (auto old = nodes_.find(held.node); old != nodes_.end()) old->second.arcs.erase(arc);
+    held = {.node = node, .used = held.used};
+  }
+  auto [place, fresh] = nodes_.try_emplace(node);
+  auto& state = place->second;
+  state.session = session;
+  if (state.arcs.insert(arc).second) held.find_leader_at = runtime_.now() + kLeaseFor;
+  if (fresh && !tasks_.stopping()) tasks_.spawn("renew leases", renew(node));
+  return state;
+}
+
 std::uint64_t LeaseKeeper::answered(ArcNumber arc, const Endpoint& node, std::uint64_t session, Grant grant) {
   if (session == 0) return 0;
   auto& held = held_[arc];
   const auto now = runtime_.now();
   held.used = now;
-  if (held.node != node) {
-    if (auto old = nodes_.find(held.node); old != nodes_.end()) old->second.arcs.erase(arc);
-    held = {.node = node, .used = now};
-  }
-  auto [place, fresh] = nodes_.try_emplace(node);
-  auto& state = place->second;
-  state.session = session;
-  if (state.arcs.insert(arc).second) held.find_leader_at = now + kLeaseFor;
-  if (fresh && !tasks_.stopping()) tasks_.spawn("renew leases", renew(node));
+  const auto& state = renew_at(arc, node, session);
   if (grant.lease == 0) return 0;
   held.number = grant.lease == held.lease ? std::max(held.number, grant.number) : grant.number;
   held.lease = grant.lease;
@@ -144,12 +150,13 @@ awaitable<void> LeaseKeeper::end() {
 }
 
 awaitable<void> LeaseKeeper::renew(Endpoint node) {
-  for (;;) {
+  for (auto sent = runtime_.now();;) {
     auto& state = nodes_[node];
-    const auto sent = runtime_.now();
+    // A process that was stopped gets one round to show which arcs it uses.
+    const auto last_sent = std::exchange(sent, runtime_.now());
     std::erase_if(state.arcs, [&](ArcNumber arc) {
       const auto& held = held_[arc];
-      return held.used + kLeaseIdle < sent || held.node != node;
+      return held.used + kLeaseIdle < last_sent || held.node != node;
     });
     if (state.arcs.empty() || tasks_.stopping()) break;
     auto request = request_to(state);
@@ -157,7 +164,7 @@ awaitable<void> LeaseKeeper::renew(Endpoint node) {
       request.header.mutable_renew_leases()->add_arcs(arc);
       if (auto& held = held_[arc]; sent >= held.find_leader_at) {
         held.find_leader_at = Time::max();
-        tasks_.spawn("find an arc's leader", find_leader(arc));
+        tasks_.spawn("find an arc's leader", find_leader(arc, node));
       }
     }
     // The node holds each renewal for kLeaseRound. With a long round trip the lease would end between two replies.
@@ -175,11 +182,21 @@ awaitable<void> LeaseKeeper::renew(Endpoint node) {
   nodes_.erase(node);
 }
 
-awaitable<void> LeaseKeeper::find_leader(ArcNumber arc) {
-  REACHED("mount looks for the leader after its lease ran out");
-  if (co_await hooks_.find_leader(arc)) co_return;
-  if (const auto found = held_.find(arc); found != held_.end())
-    found->second.find_leader_at = runtime_.now() + kLeaseFor;
+/// A lookup is no use of the arc, so the lookups end when it has been idle for kLeaseIdle.
+awaitable<void> LeaseKeeper::find_leader(ArcNumber arc, Endpoint former) {
+  const auto is_needed = [&] {
+    const auto held = held_.find(arc);
+    const auto state = nodes_.find(former);
+    return held != held_.end() && held->second.find_leader_at == Time::max() && state != nodes_.end() &&
+           state->second.arcs.contains(arc) && !tasks_.stopping();
+  };
+  const auto turn = co_await lookups_.acquire();
+  if (!is_needed()) co_return;
+  const auto leader = co_await hooks_.find_leader(arc);
+  if (!is_needed()) co_return;
+  REACHED_IF(leader && *leader != former, "idle mount follows its arc to the new leader");
+  held_[arc].find_leader_at = runtime_.now() + runtime_.jitter(kFindLeaderAgainAfter);
+  if (leader) renew_at(arc, *leader, nodes_[former].session);
 }
 
 awaitable<void> LeaseKeeper::renew_once(Endpoint node, Request request, OneShot<bool> answered) {

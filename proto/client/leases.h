@@ -7,6 +7,7 @@
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <vector>
 
@@ -44,8 +45,7 @@ class LeaseKeeper {
     std::function<awaitable<Result<Reply>>(Endpoint, Request, Duration)> call;
     std::function<bool(std::uint64_t ino)> is_open;
     std::function<void(const Endpoint&)> knows_others;  ///< The node has heard of new addresses.
-    /// Sends a query to the arc's leader, whose reply goes to answered(). Returns false if there was none.
-    std::function<awaitable<bool>(ArcNumber)> find_leader;
+    std::function<awaitable<std::optional<Endpoint>>(ArcNumber)> find_leader;
     LeaseHolder* holder = nullptr;  ///< Outlives this.
   };
   LeaseKeeper(Runtime& runtime, TaskGroup& tasks, Hooks hooks)
@@ -78,8 +78,7 @@ class LeaseKeeper {
     Time until{};
     Time used{};
     std::uint64_t lease = 0, number = 0;
-    /// A leader that was found is not looked up again before a renewal: that would keep the arc in use for ever.
-    Time find_leader_at{};
+    Time find_leader_at{};  ///< Time::max() while a lookup is queued or in flight.
   };
   struct NodeState {
     std::uint64_t session = 0;
@@ -90,8 +89,10 @@ class LeaseKeeper {
     Duration took{};                              ///< The last renewal took so long.
     std::map<std::uint64_t, std::uint64_t> done;  ///< Recalls that it may not have heard yet: number → inode.
   };
+  /// Has the arc's lease renewed at this node from now on.
+  NodeState& renew_at(ArcNumber arc, const Endpoint& node, std::uint64_t session);
   awaitable<void> renew(Endpoint node);
-  awaitable<void> find_leader(ArcNumber arc);
+  awaitable<void> find_leader(ArcNumber arc, Endpoint former);
   awaitable<void> renew_once(Endpoint node, Request request, OneShot<bool> answered);
   awaitable<void> give_back(Endpoint node, std::uint64_t incarnation, std::uint64_t number, std::uint64_t ino,
                             bool writing);
@@ -106,6 +107,8 @@ class LeaseKeeper {
   std::map<ArcNumber, Held> held_;
   std::map<Endpoint, NodeState> nodes_;  ///< Those to which renew() runs.
   std::uint64_t stamps_ = 0;
+  /// After an outage of the whole ring, all leases of all mounts have run out.
+  Semaphore lookups_{4};
 };
 
 }  // namespace chordfs

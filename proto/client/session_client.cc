@@ -16,6 +16,9 @@ constexpr std::uint64_t kLaterOnesMax = 500'000;
 
 constexpr Duration kConfirmAgainAfter = 100ms;
 
+/// This is enough for an election. With a deadline of its own, the call does not wait for the mount's timeout.
+constexpr Duration kFindLeaderWithin = 3s;
+
 /// The facts of a session change once for so many transactions.
 constexpr std::uint64_t kSeqsAtOnce = 256;
 
@@ -88,30 +91,33 @@ awaitable<Result<Reply>> renew_leases(Router& router, TaskGroup& tasks, Endpoint
 }
 
 /// Every version answers this query. It names the arc's last inode number, which is as good as never in use.
-awaitable<bool> find_leader(SessionClient& session, ArcMap arcs, ArcNumber arc) {
-  wire::Query query;
-  query.mutable_get_inode()->set_ino(arcs.point(arc).top() | (~std::uint64_t{0} >> arcs.bits()));
-  query.mutable_get_inode()->set_parent_only(true);
-  co_return (co_await session.look(arc, std::move(query))).has_value();
+awaitable<std::optional<Endpoint>> find_leader(Router& router, ArcNumber arc) {
+  Request request;
+  request.header.mutable_query()->set_arc(arc);
+  auto& get = *request.header.mutable_query()->mutable_query()->mutable_get_inode();
+  get.set_ino(router.arcs().point(arc).top() | (~std::uint64_t{0} >> router.arcs().bits()));
+  get.set_parent_only(true);
+  const auto reply = co_await router.call_arc(arc, std::move(request), kFindLeaderWithin);
+  co_return reply ? router.leader_of(arc) : std::nullopt;
 }
 }  // namespace
 
 void SessionClient::lease(LeaseHolder& holder) {
   holder_ = &holder;
-  leases_.emplace(
-      runtime_, tasks_,
-      LeaseKeeper::Hooks{.call =
-                             [this](Endpoint node, Request request, Duration timeout) {
-                               request.header.mutable_renew_leases()->set_generation(generation_);
-                               return renew_leases(router_, tasks_, std::move(node), std::move(request), timeout);
-                             },
-                         .is_open = [this](std::uint64_t ino) { return opens_.contains(ino); },
-                         .knows_others =
-                             [this](const Endpoint& node) {
-                               if (!tasks_.stopping()) tasks_.spawn("meet nodes", router_.meet_nodes(node));
-                             },
-                         .find_leader = [this](ArcNumber arc) { return find_leader(*this, client_.arcs(), arc); },
-                         .holder = &holder});
+  leases_.emplace(runtime_, tasks_,
+                  LeaseKeeper::Hooks{.call =
+                                         [this](Endpoint node, Request request, Duration timeout) {
+                                           request.header.mutable_renew_leases()->set_generation(generation_);
+                                           return renew_leases(router_, tasks_, std::move(node), std::move(request),
+                                                               timeout);
+                                         },
+                                     .is_open = [this](std::uint64_t ino) { return opens_.contains(ino); },
+                                     .knows_others =
+                                         [this](const Endpoint& node) {
+                                           if (!tasks_.stopping()) tasks_.spawn("meet nodes", router_.meet_nodes(node));
+                                         },
+                                     .find_leader = [this](ArcNumber arc) { return find_leader(router_, arc); },
+                                     .holder = &holder});
 }
 
 awaitable<Result<wire::Answer>> SessionClient::operate(ArcNumber arc, wire::Operation operation) {

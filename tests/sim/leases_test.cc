@@ -94,10 +94,30 @@ TEST_P(LeasesOfTheGone, AnIdleMountFollowsItsArcToTheNewLeader) {
     });
     return has;
   };
-  ring_.world().run_for(3s);
-  EXPECT_TRUE(has_lease());
+  ring_.world().run_for(1s);
+  bool has_followed = false;
+  for (auto left = Duration(kWriterGrace); left > 0s && !has_followed; left -= 100ms) {
+    ring_.world().run_for(100ms);
+    has_followed = has_lease();
+  }
+  EXPECT_TRUE(has_followed);
   ring_.world().run_for(kLeaseIdle + 2s);
   EXPECT_FALSE(has_lease());
+}
+
+TEST_P(LeasesOfTheGone, AnIdleMountThatIsCutOffStopsLookingForLeaders) {
+  Visitor idle(ring_);
+  idle.run([](FileSystem& files) -> awaitable<void> { EXPECT_TRUE(co_await files.get_attributes(kRootIno)); });
+  ring_.world().run_for(1s);
+  auto& network = ring_.world().network();
+  network.partition({{&idle.host()}});
+  ring_.world().run_for(kLeaseIdle + 5s);
+  network.heal_partition();
+  ring_.world().run_for(5s);
+  idle.run([](FileSystem& files) -> awaitable<void> {
+    EXPECT_EQ(files.client().lease_stamp(0), 0U);
+    co_return;
+  });
 }
 
 // A listing brings leased attributes of more files than the program is shown.
