@@ -25,7 +25,7 @@ constexpr int kLooks = 2;
 constexpr Duration kWrittenBackWithin = 400ms;
 constexpr Duration kSettleLookEvery = 200us, kSettleMax = 100ms;
 /// Each may block a thread for as long as a read of the file takes.
-constexpr std::size_t kBackgroundDropsPerFile = 2;
+constexpr std::size_t kBackgroundDropsPerFile = 2, kRaisesPerFile = 8;
 
 std::uint64_t page_bytes() {
   static const auto bytes = static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
@@ -210,6 +210,10 @@ awaitable<void> Invalidator::raise_size(Ino ino, std::uint64_t size) {
   if (std::none_of(first, last, [size](const auto& one) { return one.second->size == size; }))
     raises_.emplace(ino, begin(ino, {}, false, size));
   co_await wait_for_raise(ino);
+}
+
+awaitable<void> Invalidator::throttle_raises(Ino ino) {
+  while (raises_.count(ino) >= kRaisesPerFile && !ending_) co_await progress_.wait_for(runtime_, kLookEvery);
 }
 
 /// The kernel raises the size before it waits for the page.

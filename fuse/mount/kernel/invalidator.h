@@ -83,6 +83,8 @@ class Invalidator {
   /// The kernel ignores a reply with attributes if an invalidation has crossed it, and a read then ends at the old
   /// size. It does not ignore this.
   awaitable<void> raise_size(Ino ino, std::uint64_t size);
+  /// Returns when the file has so few raises in flight that another may begin. Each may block a thread.
+  awaitable<void> throttle_raises(Ino ino);
   /// Call this before the reply to a truncation, which a raise in flight would undo.
   awaitable<void> wait_for_raise(Ino ino);
   bool has_background_drop(Ino ino) const { return later_.contains(ino); }

@@ -56,6 +56,7 @@ Caller Operations::caller_of(const Request& request) {
 }
 
 awaitable<void> Operations::raise_size(Ino ino, bool were_pages_dropped) {
+  co_await invalidator_.throttle_raises(ino);
   auto file = files_.open_state(ino);
   if (!file || !(were_pages_dropped || file->has_changed || direct_reads_.is_changing(ino))) co_return;
   if (const auto* raised = size_raised_at_.find(ino); raised != nullptr && *raised == file->version) co_return;

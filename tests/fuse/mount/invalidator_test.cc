@@ -151,6 +151,26 @@ TEST_F(InvalidatorTest, RaisesOfTheSizeShareAThreadAndDoNotWaitForALockedPage) {
   drop(kOther);
 }
 
+TEST_F(InvalidatorTest, RaisesOfAGrowingFileLeaveThreadsForOtherFiles) {
+  pages.set_locked(kFile, 0, 1, true);
+  run([](InvalidatorTest& test) -> awaitable<void> {
+    const auto grow = [&test]() -> awaitable<void> {
+      for (std::uint64_t size = kPage; size <= kPage + kInvalidatorThreads; ++size) {
+        co_await test.invalidator.throttle_raises(kFile);
+        co_await test.invalidator.raise_size(kFile, size);
+      }
+    };
+    bool has_grown = false;
+    asio::co_spawn(test.io, grow, [&has_grown](const std::exception_ptr&) { has_grown = true; });
+    while (test.raises < 8) co_await test.runtime.sleep(1ms);
+    co_await test.invalidator.drop_pages(kOther);
+    co_await test.runtime.sleep(1s);
+    EXPECT_EQ(test.raises, 8);
+    test.pages.set_locked(kFile, 0, 1, false);
+    while (!has_grown) co_await test.runtime.sleep(1ms);
+  }(*this));
+}
+
 TEST_F(InvalidatorTest, ThoseOfAReadUnderWayAreNotWaitedFor) {
   pages.fill(kFile, 0, 20);
   pages.set_locked(kFile, 4, 4, true);
