@@ -11,6 +11,7 @@ namespace {
 /// From here on a growing piece gets room for a whole block at once, so that it is not copied again and again.
 constexpr std::size_t kGrowsLargeBytes = 64U << 10;
 constexpr std::size_t kSmallWriteBytes = 1024;
+constexpr int kContendedForCommits = 32;
 
 /// The last element that starts at or before `offset`, or the first one of all.
 template <class Map>
@@ -86,9 +87,13 @@ void Unsent::append_or_add(std::uint64_t offset, std::string_view bytes) {
 
 // ---- Sealing ----
 
+void Unsent::note_contention(bool is_contended) {
+  seals_early_for_ = is_contended ? kContendedForCommits : std::max(seals_early_for_ - 1, 0);
+}
+
 std::size_t Unsent::block_bytes() const {
   // Small writes would not fill a whole block within a turn at a contended file.
-  if (seals_early_ && last_write_bytes_ < kSmallWriteBytes) return stream_block_bytes_ / 8;
+  if (seals_early_for_ > 0 && last_write_bytes_ < kSmallWriteBytes) return stream_block_bytes_ / 8;
   return stream_bytes_ > kLongStreamBytes ? stream_block_bytes_ : kWriteBlockBytes;
 }
 
@@ -102,7 +107,7 @@ std::vector<std::shared_ptr<Upload>> Unsent::seal_full() {
   }
   full_ = false;
   // Scattered small writes: one block for many of them.
-  if (dirty_bytes_ >= (seals_early_ ? stream_block_bytes_ : kBlockBytesMax) || dirty_.size() >= kDirtyPiecesMax)
+  if (dirty_bytes_ >= (seals_early_for_ > 0 ? stream_block_bytes_ : kBlockBytesMax) || dirty_.size() >= kDirtyPiecesMax)
     std::ranges::move(seal_in_groups(), std::back_inserter(uploads));
   return uploads;
 }

@@ -87,8 +87,9 @@ class Unsent {
   void write(std::uint64_t offset, std::string_view bytes);
   void set_stream_block_bytes(std::size_t bytes) { stream_block_bytes_ = bytes; }
   std::size_t last_write_bytes() const { return last_write_bytes_; }
-  /// Scattered and small writes form smaller blocks from now on, so that a recall finds little left to store.
-  void seal_early() { seals_early_ = true; }
+  /// After a contended commit, scattered and small writes form smaller blocks for a while, so that a recall finds
+  /// little left to store.
+  void note_contention(bool is_contended);
   /// Seals what has become large enough for a block; returns the new uploads.
   std::vector<std::shared_ptr<Upload>> seal_full();
   /// Seals everything: after this, all there is has a number up to the one returned.
@@ -161,8 +162,8 @@ class Unsent {
   /// The last writes have followed one another for so many bytes, up to this offset.
   std::uint64_t stream_bytes_ = 0, stream_end_ = 0;
   std::size_t stream_block_bytes_ = kStreamBlockBytes, last_write_bytes_ = 0;
-  bool full_ = false;  ///< Some dirty piece is full.
-  bool seals_early_ = false;
+  bool full_ = false;        ///< Some dirty piece is full.
+  int seals_early_for_ = 0;  ///< This is a number of commits.
   std::uint64_t last_number_ = 0;
   std::uint64_t flushed_ = 0;  ///< The last flush is about the uploads up to this number.
   RangeSet superseded_;

@@ -213,7 +213,7 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
     core_.attrs.note_change(*answer);
   const auto* attr = attr_in(*answer, inode->ino);
   if (attr) core_.writers.note_writer(*inode, *attr, asked);
-  if (answer->contended()) inode->writing.seal_early();
+  inode->writing.note_contention(answer->contended());
   if (answer->contended() && on_contended_) on_contended_(inode);
   const bool as_shown = commit_done(*inode, sent, attr, core_.runtime().now());
   // The bytes may lie where an earlier attempt has put them.

@@ -27,7 +27,8 @@ TEST(Unsent, LaterWriteCoversEarlier) {
 TEST(Unsent, LinesOfAContendedFileAreSealedEarly) {
   for (const bool is_contended : {false, true}) {
     Unsent unsent;
-    if (is_contended) unsent.seal_early();
+    unsent.note_contention(true);
+    for (int commit = 0; commit < (is_contended ? 3 : 100); ++commit) unsent.note_contention(false);
     std::size_t blocks = 0;
     for (const std::string line(128, 'x'); unsent.end() < kWriteBlockBytes; blocks += unsent.seal_full().size())
       unsent.write(unsent.end(), line);

@@ -47,7 +47,7 @@ class Writing {
   /// As those of Unsent.
   void set_stream_block_bytes(std::size_t bytes) { unsent_.set_stream_block_bytes(bytes); }
   std::vector<std::shared_ptr<Upload>> seal_full() { return unsent_.seal_full(); }
-  void seal_early() { unsent_.seal_early(); }
+  void note_contention(bool is_contended) { unsent_.note_contention(is_contended); }
   std::uint64_t seal_all() { return unsent_.seal_all(); }
   void upload_again(const std::function<bool(const Upload&)>& is_chosen) { unsent_.upload_again(is_chosen); }
   void acknowledged() { unsent_.acknowledged(); }
