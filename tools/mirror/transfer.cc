@@ -46,16 +46,27 @@ awaitable<Result<void>> Transfer::charge(std::uint64_t bytes) {
 
 awaitable<Result<Bytes>> Transfer::read(Client& source, const wire::Extent& extent) {
   if (extent.block().empty()) co_return Bytes::take(std::string(extent.data()));
-  const auto length = static_cast<std::uint32_t>(extent.length());
+  std::string whole;
+  while (whole.size() < extent.length()) {
+    CO_TRY(auto part, co_await read_part(source, extent, whole.size()));
+    if (part.size() == extent.length()) co_return part;
+    whole += part.view();
+  }
+  co_return Bytes::take(std::move(whole));
+}
+
+awaitable<Result<Bytes>> Transfer::read_part(Client& source, const wire::Extent& extent, std::uint64_t offset) {
+  const auto length = static_cast<std::uint32_t>(std::min(extent.length() - offset, in_flight_.limit));
+  const auto from = static_cast<std::uint32_t>(extent.block_offset() + offset);
   const auto place = co_await in_flight_.take(length);
   CO_TRY_VOID(co_await charge(length));
   const auto begun = runtime_.now();
-  CO_TRY(auto bytes, co_await source.get_block(extent.block(), extent.block_offset(), length, fs::block_facts(extent)));
+  CO_TRY(auto bytes, co_await source.get_block(extent.block(), from, length, fs::block_facts(extent)));
   if (bytes.size() != length) co_return Error{Errc::corrupt, "a node returned fewer bytes than requested"};
   const auto took = runtime_.now() - begun;
   fastest_read_ = std::min(fastest_read_, took);
   if (took > fastest_read_ + kQueueingMax)
-    in_flight_.limit = std::max(in_flight_.limit - (length / 2), kMirrorReadBytes);
+    in_flight_.limit = std::max(in_flight_.limit, kMirrorWindowMin + (length / 2)) - (length / 2);
   else if (2 * in_flight_.used >= in_flight_.limit && (rate_ == 0 || in_flight_.limit < rate_))
     in_flight_.limit += length;
   co_return bytes;

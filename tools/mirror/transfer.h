@@ -14,6 +14,8 @@
 namespace chordfs::mirror {
 
 TUNABLE(std::uint64_t, kMirrorReadBytes, 256U << 10, 4096);
+/// The window starts so small that a narrow link does not make the first reads time out.
+TUNABLE(std::uint64_t, kMirrorWindowMin, 16U << 10, 1024);
 /// A large file gets a checkpoint after each segment.
 TUNABLE(std::uint64_t, kMirrorSegmentBytes, 16U << 20, 8192);
 
@@ -48,13 +50,16 @@ class Transfer {
     Signal returned = {};
   };
 
+  /// Reads from this offset of the extent on, and no more than the window allows.
+  awaitable<Result<Bytes>> read_part(Client& source, const wire::Extent& extent, std::uint64_t offset);
+
   Runtime& runtime_;
   std::uint64_t rate_;
   Result<void> state_;
   wire::Mirror::Progress progress_;
   Time paid_until_{};
   Signal changed_;
-  Window buffered_{3 * kMirrorSegmentBytes}, in_flight_{kMirrorReadBytes};
+  Window buffered_{3 * kMirrorSegmentBytes}, in_flight_{kMirrorWindowMin};
   Duration fastest_read_ = Duration::max();
 };
 

@@ -4,6 +4,7 @@
 #   start_sites ROUND-TRIP-MS NODES   the rings, mounted at $a and $b
 #   site_a COMMAND... · site_b COMMAND...   runs it at that site; site B is also the default
 #   link_bytes                        what has crossed the link, in both directions
+#   narrow_link RATE                  limits what site A sends, for example to 1mbit; it fails if the kernel cannot
 
 isolated || skip "network namespaces need root"
 [ -c /dev/net/tun ] || skip "the delayed link needs /dev/net/tun"
@@ -60,6 +61,11 @@ sync_cost() {  # Runs a round, and prints the bytes that have crossed the link.
 }
 last_requests() { sed -n 's/.*, in \([0-9]*\) requests$/\1/p' "$work/log/sync"; }  # Those of the last sync_cost.
 is_below() { [ "$2" -lt "$3" ] || fail "$1: $2, not below $3"; step "$1: $2"; }
+narrow_link() {
+  ip link set to-mounts mtu 1500
+  ip -n mounts link set to-servers mtu 1500
+  tc -n mounts qdisc add dev to-servers root tbf rate "$1" burst 4k latency 200ms
+}
 link_has_passed() { [ "$(link_bytes)" -gt "$1" ]; }
 
 start_service() {  # It sets $service.
