@@ -25,6 +25,13 @@ change() {  # change DIR FILES COUNT appends to files that are spread over a wid
     echo more >>"$a/$1/$((number / 1000))/$((number / 100))/$number"
   done
 }
+overwrite() {  # overwrite FILE SEED PAGES
+  python3 -c 'import os, random, sys
+file = os.open(sys.argv[1], os.O_RDWR)
+for page in random.Random(sys.argv[2]).sample(range(os.fstat(file).st_size >> 12), int(sys.argv[3])):
+    os.pwrite(file, os.urandom(4096), page << 12)
+os.fsync(file)' "$@"
+}
 
 arcs=
 start_sites "${2:-50}" "${3:-3}"
@@ -46,5 +53,22 @@ change "$files" "$files" 100
 timed "rsync from a mount across the link" rsync -aHAXS --delete "$(at remote)/$files/" "$b/$files/"
 change "$files" "$files" 100
 timed "rsync between a mount at each site, without the link" rsync -aHAXS --delete "$a/$files/" "$b/$files/"
+
+# Once 40 % of a file's stored bytes are overwritten, compaction moves bytes that have not changed.
+mkdir "$a/image"
+head -c 64M /dev/urandom >"$a/image/file"
+add_mirror /image --every 1d
+chordfs mirror sync /image >/dev/null
+for round in $(seq 8); do
+  overwrite "$a/image/file" "$round" 2048
+  sleep 5
+  timed "8 MiB of random 4 KiB writes into 64 MiB, round $round" "$bin/chordfs" mirror sync /image
+done
+
+wide_tree "$a/narrow" 300
+head -c 4M /dev/urandom >"$a/narrow/file"
+add_mirror /narrow --every 1d
+narrow_link 1mbit
+timed "first copy of 300 files and 4 MiB at 1 Mbit/s" "$bin/chordfs" mirror sync /narrow
 no_verify "this is a benchmark"
 finish
