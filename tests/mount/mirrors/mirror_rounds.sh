@@ -59,7 +59,7 @@ is "the length of the history" "$(find "$b/data/.snapshots" -mindepth 1 -maxdept
 chordfs mirror status
 status_text | contains 'behind the primary' || fail "status does not show the lag"
 for change in "touch $b/data/other" "rm $b/data/new" "chmod 0 $b/data/new" "tee $b/data/new" "mv $b/data/new $b" \
-  "ln $b/data/new $b/link" "mkdir $b/data/wide/0/more" "setfattr -n user.a $b/data"; do
+  "ln $b/data/new $b/link" "mkdir $b/data/wide/crowded/more" "setfattr -n user.a $b/data"; do
   # shellcheck disable=SC2086
   fails_saying 'Read-only file system' $change </dev/null
 done
