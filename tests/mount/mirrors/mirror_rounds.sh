@@ -7,8 +7,10 @@
 
 mib=$((1 << 20)) large_mib=$(sized 96 1024)
 is_exact() {
-  same_tree "$a/data" "$b/data/.snapshots/latest/"
-  same_adornments "$a/data" "$b/data/.snapshots/latest/"
+  local latest
+  latest=$(realpath "$b/data/.snapshots/latest")
+  same_tree "$a/data" "$latest"
+  same_adornments "$a/data" "$latest"
 }
 sql() { python3 -c 'import sqlite3, sys
 with sqlite3.connect(sys.argv[1]) as database:

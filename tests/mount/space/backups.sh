@@ -64,9 +64,10 @@ chordfs snapshot "$data" new >/dev/null
 is "the JSON" "$(chordfs snapshot diff "$data" old new --json | field '[len(j[kind]) for kind in ("added", "changed", "removed")]')" '[5, 6, 2]'
 fails_saying 'use --null' chordfs snapshot diff "$data" old new --paths
 fails_saying 'no snapshot none' chordfs snapshot diff "$data" old none
-mv "$data/0" "$data/zero"
+folder=$(((files - 1) / 1000))
+mv "$data/$folder" "$data/zero"
 mv "$data/nine" "$data/stays"
-is "the renames" "$(chordfs snapshot diff "$data" new --renames | grep -v '^M')" $'- stays\nR nine -> stays\nR 0/ -> zero/'
+is "the renames" "$(chordfs snapshot diff "$data" new --renames | grep -v '^M')" $'- stays\nR nine -> stays\nR '"$folder/ -> zero/"
 fails_saying 'only with diff' chordfs snapshot diff "$data" new --renames --paths
 mkdir "$data/moves"
 for name in block plain; do seq 100000 >"$data/moves/$name"; done
