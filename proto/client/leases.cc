@@ -196,7 +196,8 @@ awaitable<void> LeaseKeeper::find_leader(ArcNumber arc, Endpoint former) {
   if (!is_needed()) co_return;
   REACHED_IF(leader && *leader != former, "idle mount follows its arc to the new leader");
   held_[arc].find_leader_at = runtime_.now() + runtime_.jitter(kFindLeaderAgainAfter);
-  if (leader) renew_at(arc, *leader, nodes_[former].session);
+  // The former leader's session may have been replaced since.
+  if (leader) renew_at(arc, *leader, nodes_[nodes_.contains(*leader) ? *leader : former].session);
 }
 
 awaitable<void> LeaseKeeper::renew_once(Endpoint node, Request request, OneShot<bool> answered) {
