@@ -27,6 +27,7 @@ Role needed(const wire::Step& step) {
     case wire::Step::kAllocate:
     case wire::Step::kEndWriting:
     case wire::Step::kRemovePartition:
+    case wire::Step::kFlagPartition:
     case wire::Step::kAccessed:
     case wire::Step::kOwn:
     case wire::Step::kReserve:

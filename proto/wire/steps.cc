@@ -36,6 +36,8 @@ std::uint64_t changed_inode(const wire::Step& step) {
       return step.note_partition().dir();
     case wire::Step::kRemovePartition:
       return step.remove_partition().dir();
+    case wire::Step::kFlagPartition:
+      return step.flag_partition().dir();
     case wire::Step::kOwn:
       return step.own().dir();
     case wire::Step::kReserve:

@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/posix/names.h"
 
 namespace chordfs {
@@ -44,7 +45,7 @@ awaitable<Result<std::uint64_t>> find_end(PartitionProbe partition, std::uint64_
   co_return lacking;
 }
 
-wire::Transaction repair_of(const PartitionProbe& gap, std::optional<std::uint64_t> empty_to) {
+wire::Transaction repair_of(const PartitionProbe& gap, std::optional<std::uint64_t> empty_to, std::uint32_t flags) {
   wire::Transaction transaction;
   auto* part = transaction.add_parts();
   part->set_arc(gap.client.arc_of_ino(gap.dir));
@@ -59,6 +60,7 @@ wire::Transaction repair_of(const PartitionProbe& gap, std::optional<std::uint64
   take.set_dir(gap.dir);
   take.set_from(gap.from);
   take.set_end(*empty_to);
+  take.set_flags(flags & kFlagsSticking);
   return transaction;
 }
 }  // namespace
@@ -67,7 +69,7 @@ awaitable<Result<std::optional<wire::Transaction>>> plan_partition_repair(Client
                                                                           std::uint64_t hash) {
   wire::Query query;
   query.mutable_read_partitions()->set_dir(dir);
-  CO_TRY(const auto listed, co_await client.query(client.arc_of_ino(dir), std::move(query)));
+  CO_TRY(const auto listed, co_await client.query(client.arc_of_ino(dir), query));
   const auto next = std::ranges::upper_bound(listed.partitions(), hash);
   if (next == listed.partitions().begin() || hash > kNameHashMax) co_return std::nullopt;
   const PartitionProbe partition{client, dir, *std::prev(next)};
@@ -77,7 +79,10 @@ awaitable<Result<std::optional<wire::Transaction>>> plan_partition_repair(Client
   const PartitionProbe gap{client, dir, end};
   CO_TRY(const bool exists, co_await gap.has(end));
   const auto last = next == listed.partitions().end() ? kNameHashMax : *next - 1;
-  co_return repair_of(gap, exists ? std::nullopt : std::optional(last));
+  // The flags cannot change while a partition is missing.
+  query.mutable_get_inode()->set_ino(dir);
+  CO_TRY(const auto found, co_await client.query(client.arc_of_ino(dir), std::move(query)));
+  co_return repair_of(gap, exists ? std::nullopt : std::optional(last), found.inode().attr().flags());
 }
 
 }  // namespace chordfs

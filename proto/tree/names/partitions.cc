@@ -119,7 +119,10 @@ std::optional<Leaving> leaving(const Records& records, const Steps& steps) {
 void fill(const OwnArc& own_arc, const Leaving& leaving, Steps& steps) {
   const auto dir = leaving.split.dir();
   for (auto& step : steps) {
-    if (step.has_take_partition()) *step.mutable_take_partition()->mutable_entries() = leaving.entries;
+    if (step.has_take_partition()) {
+      *step.mutable_take_partition()->mutable_entries() = leaving.entries;
+      step.mutable_take_partition()->set_flags(leaving.stays.flags());
+    }
     if (!step.has_note_partition()) continue;
     auto& note = *step.mutable_note_partition();
     const bool is_new = note.from() == leaving.split.at();

@@ -58,6 +58,8 @@ std::uint64_t locked_ino(const wire::Step& step) {
       return step.name_inode().ino();
     case wire::Step::kNotePartition:
       return step.note_partition().dir();
+    case wire::Step::kSetAttr:
+      return step.set_attr().partitions() > 0 ? step.set_attr().ino() : 0;
     default:
       return 0;
   }
@@ -76,6 +78,8 @@ std::optional<LockedPartition> locked_partition(const wire::Step& step) {
       return of(step.take_partition());
     case wire::Step::kRemovePartition:
       return of(step.remove_partition());
+    case wire::Step::kFlagPartition:
+      return of(step.flag_partition());
     default:
       return std::nullopt;
   }

@@ -4,9 +4,10 @@
 //
 // InsertEntry, RemoveEntry, HoldEntry: the entry (directory, name).
 // CreateInode, LinkInode, UnlinkInode, MovedInode, NameInode: the inode.
-// SplitPartition, TakePartition, RemovePartition: the whole partition, names that are not there included.
-// NotePartition: the inode of the directory. TakeDirmove: the one right to move directories. SetAttr, Commit and
-// attributes lock nothing and meet no lock. A lock has one holder. Pure functions over records; any thread.
+// SplitPartition, TakePartition, RemovePartition, FlagPartition: the whole partition, names that are not there
+// included. NotePartition, and a SetAttr that goes with FlagPartition: the inode of the directory. TakeDirmove: the one
+// right to move directories. Other SetAttr, Commit and attributes lock nothing and meet no lock. A lock has one holder.
+// Pure functions over records; any thread.
 
 #include <optional>
 #include <string_view>

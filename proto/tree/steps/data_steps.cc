@@ -125,11 +125,23 @@ Outcome StepRunner::check_file(std::uint64_t ino) {
   return {};
 }
 
+namespace {
+Outcome forbidden_by_flags() {
+  return refusal(Errc::not_permitted, "the file is immutable or append-only");
+}
+}  // namespace
+
 Outcome StepRunner::check_flags(std::uint64_t ino, std::uint32_t forbidden) {
   if (locks_ == Locks::own) return {};
   const auto* inode = state_.bare_inode(ino);
-  if (!inode || !(inode->attr().flags() & forbidden)) return {};
-  return refusal(Errc::not_permitted, "the file is immutable or append-only");
+  return inode && (inode->attr().flags() & forbidden) ? forbidden_by_flags() : Outcome();
+}
+
+Outcome StepRunner::check_entry_flags(std::uint64_t dir, const std::optional<PartitionRecord>& partition,
+                                      std::uint32_t forbidden) {
+  if (locks_ == Locks::foreign && partition && (partition->partition.flags() & forbidden) != 0)
+    return forbidden_by_flags();
+  return check_flags(dir, forbidden);
 }
 
 // ---- Who writes ----
@@ -209,10 +221,7 @@ Outcome StepRunner::set_attr(const wire::SetAttr& step) {
   }
   TRY_VOID(check_present(step.ino()));
   TRY_VOID(check_settable(step));
-  // Other arcs have some of the directory's entries, and do not see its flags.
-  if (state_.inode(step.ino())->partitioned() && (step.flags() & kFlagsSticking))
-    return refusal(Errc::not_supported,
-                   "a directory with thousands of entries cannot be made immutable or append-only");
+  if (step.has_flags()) TRY_VOID(check_partition_flags(step));
   TRY_VOID(check_writer(step.ino()));
   auto& inode = *state_.inode(step.ino());
   auto* attr = inode.mutable_attr();

@@ -156,7 +156,7 @@ Outcome StepRunner::check_removable(const wire::UnlinkInode& step) {
     return refusal(Errc::not_empty, "the directory has snapshots");
   if (locks_ == Locks::foreign)
     if (auto holder = entry_lock_within(state_.records(), step.ino(), 0, kNameHashMax)) return locked_by(*holder);
-  TRY_VOID(check_partitions(step));
+  TRY_VOID(check_partitions(step.ino(), step.partitions()));
   if (state_.has_entries(step.ino())) return refusal(Errc::not_empty, "the directory is not empty");
   return {};
 }

@@ -81,7 +81,7 @@ Outcome StepRunner::partition_directory(const wire::PartitionDirectory& step) {
   TRY_VOID(check_writer(step.dir()));
   auto& inode = *state_.inode(step.dir());
   if (inode.partitioned()) return refusal(Errc::exists, "the directory is split over several arcs");
-  // Arcs with other partitions do not see the directory's flags, and would change what these forbid.
+  // Mounts of version 0.3 could not clear these flags again.
   TRY_VOID(check_flags(step.dir(), kFlagsSticking));
   if (auto lock = inode_lock(state_.records(), step.dir())) return locked_by(lock->holder);
   PartitionRecord all{kNameHashMax, {}};
@@ -145,6 +145,8 @@ Outcome StepRunner::take_partition(const wire::TakePartition& step) {
   }
   PartitionRecord partition{step.end(), {}};
   partition.partition.set_from(step.from());
+  // Another arc has set these, so all nodes know them, even if this arc is not upgraded yet.
+  partition.partition.set_flags(step.flags());
   partition.partition.set_entries(static_cast<std::uint64_t>(step.entries_size()));
   for (const auto& entry : step.entries()) state_.put_entry(step.dir(), entry.name(), {entry.ino(), entry.type()});
   count_links(step.dir(), partition, directories_in(step.entries()));
@@ -182,10 +184,30 @@ Outcome StepRunner::remove_partition(const wire::RemovePartition& step) {
   return {};
 }
 
-Outcome StepRunner::check_partitions(const wire::UnlinkInode& step) {
-  const bool partitioned = state_.inode(step.ino())->partitioned();
-  const auto there = partitioned ? noted_partitions(state_.records(), step.ino()).size() + 1 : 0;
-  if (step.partitions() != there) return refusal(Errc::elsewhere, "the directory is still split into several parts");
+Outcome StepRunner::flag_partition(const wire::FlagPartition& step) {
+  TRY_VOID(check_partition(step.dir(), step.from(), step.end()));
+  auto partition = *partition_of(state_.records(), step.dir(), step.end());
+  partition.partition.set_flags(step.flags() & kFlagsSticking);
+  put_partition(state_.records(), step.dir(), partition);
+  return {};
+}
+
+Outcome StepRunner::check_partition_flags(const wire::SetAttr& step) {
+  if (step.has_partitions() && supports(state_.level(), feature::kPartitionFlags)) {
+    if (locks_ == Locks::own) return {};
+    if (auto lock = inode_lock(state_.records(), step.ino()); lock && step.partitions() > 0)
+      return locked_by(lock->holder);
+    return check_partitions(step.ino(), step.partitions());
+  }
+  const auto& inode = *state_.inode(step.ino());
+  if (!inode.partitioned() || ((step.flags() ^ inode.attr().flags()) & kFlagsSticking) == 0) return {};
+  return refusal(Errc::not_supported, "a directory with thousands of entries cannot be made immutable or append-only");
+}
+
+Outcome StepRunner::check_partitions(std::uint64_t ino, std::uint32_t covered) {
+  const bool partitioned = state_.inode(ino)->partitioned();
+  const auto there = partitioned ? noted_partitions(state_.records(), ino).size() + 1 : 0;
+  if (covered != there) return refusal(Errc::elsewhere, "the directory is still split into several parts");
   return {};
 }
 

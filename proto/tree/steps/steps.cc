@@ -96,6 +96,9 @@ Outcome StepRunner::run(const wire::Step& step) {
       return note_partition(step.note_partition());
     case wire::Step::kRemovePartition:
       return remove_partition(step.remove_partition());
+    case wire::Step::kFlagPartition:
+      if (supports(state_.level(), feature::kPartitionFlags)) return flag_partition(step.flag_partition());
+      break;
     case wire::Step::kOwn:
     case wire::Step::kReserve:
     case wire::Step::kHoldEntry:
@@ -236,7 +239,7 @@ Outcome StepRunner::insert_entry(const wire::InsertEntry& step) {
   state_.entry(step.dir(), step.name(), found);
   if (found.ino != step.expected()) return found_instead(step.expected() == 0 ? Errc::exists : Errc::stale, found);
   // To replace an entry is also to remove the old one, which a directory that may only be appended to forbids.
-  TRY_VOID(check_flags(step.dir(), step.expected() == 0 ? kFlagImmutable : kFlagsSticking));
+  TRY_VOID(check_entry_flags(step.dir(), partition, step.expected() == 0 ? kFlagImmutable : kFlagsSticking));
   if (step.has_kept() && found.ino != 0) keep_name(state_, step.dir(), step.name(), found, step.kept());
   state_.put_entry(step.dir(), step.name(), {step.ino(), step.type()});
   directory_changed(step.dir(), std::move(partition), found.type, step.type());
@@ -251,7 +254,7 @@ Outcome StepRunner::remove_entry(const wire::RemoveEntry& step) {
   Entry found;
   if (!state_.entry(step.dir(), step.name(), found)) return refusal(Errc::not_found, "no such entry");
   if (found.ino != step.expected()) return found_instead(Errc::stale, found);
-  TRY_VOID(check_flags(step.dir(), kFlagsSticking));
+  TRY_VOID(check_entry_flags(step.dir(), partition, kFlagsSticking));
   if (step.has_kept()) keep_name(state_, step.dir(), step.name(), found, step.kept());
   state_.erase_entry(step.dir(), step.name());
   directory_changed(step.dir(), std::move(partition), found.type, wire::FILE_NONE);

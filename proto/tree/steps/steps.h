@@ -69,9 +69,14 @@ class StepRunner {
   Outcome take_partition(const wire::TakePartition& step);
   Outcome note_partition(const wire::NotePartition& step);
   Outcome remove_partition(const wire::RemovePartition& step);
+  Outcome flag_partition(const wire::FlagPartition& step);
+  /// Arcs with other partitions do not see the inode's flags, so the transaction must set theirs too.
+  Outcome check_partition_flags(const wire::SetAttr& step);
+  Outcome check_entry_flags(std::uint64_t dir, const std::optional<PartitionRecord>& partition,
+                            std::uint32_t forbidden);
   Outcome check_partition(std::uint64_t dir, std::uint64_t from, std::uint64_t end);
-  /// Whoever unlinks a directory has thought of all of them.
-  Outcome check_partitions(const wire::UnlinkInode& step);
+  /// The transaction has a step for each of the inode's partitions.
+  Outcome check_partitions(std::uint64_t ino, std::uint32_t covered);
   void count_links(std::uint64_t dir, PartitionRecord& partition, std::int64_t links);
 
   Outcome create_inode(const wire::CreateInode& step);

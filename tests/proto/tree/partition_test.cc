@@ -5,6 +5,7 @@
 #include <random>
 
 #include "proto/tree/names/partitions.h"
+#include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/posix/names.h"
 #include "tests/proto/tree/world.h"
 
@@ -153,6 +154,24 @@ class Partitions : public ::testing::Test {
     last_step.mutable_unlink()->set_partitions(static_cast<std::uint32_t>(froms().size()));
     join(parts, 1, last_step);
   }
+  /// This covers the first `count` partitions.
+  wire::Answer set_flags(std::uint32_t flags, std::size_t count) {
+    std::vector<wire::Part> parts;
+    for (std::size_t i = 0; i < count; ++i) {
+      wire::Step step;
+      step.mutable_flag_partition()->set_dir(dir);
+      step.mutable_flag_partition()->set_from(froms()[i]);
+      step.mutable_flag_partition()->set_end(end_of(froms()[i]));
+      step.mutable_flag_partition()->set_flags(flags);
+      join(parts, arc_of_partition(froms()[i]), step);
+    }
+    wire::Step last_step;
+    last_step.mutable_set_attr()->set_ino(dir);
+    last_step.mutable_set_attr()->set_flags(flags);
+    last_step.mutable_set_attr()->set_partitions(static_cast<std::uint32_t>(count));
+    join(parts, 1, last_step);
+    return transact(std::move(parts));
+  }
   /// The directory has no entry itself: as many names as the invariants want.
   void name_it() {
     ASSERT_EQ(error_of(world.execute(0, {insert(kRootIno, "dir", dir, wire::FILE_DIRECTORY)})), Errc::ok);
@@ -191,6 +210,34 @@ TEST_F(Partitions, ASplitMovesTheUpperHalfAndLosesNothing) {
   name_it();
   EXPECT_EQ(world.broken(), "");
   EXPECT_EQ(world.strange_records(), "");
+}
+
+TEST_F(Partitions, EachEnforcesTheFlagsOfItsDirectory) {
+  constexpr int kNames = 30;
+  ASSERT_EQ(error_of(partition()), Errc::ok);
+  ASSERT_EQ(error_of(split(0, kHalf)), Errc::ok);
+  EXPECT_EQ(error_of(set_flags(kFlagImmutable, 0)), Errc::elsewhere);
+  EXPECT_EQ(error_of(set_flags(kFlagImmutable, 1)), Errc::elsewhere);
+  ASSERT_EQ(error_of(set_flags(kFlagImmutable, 2)), Errc::ok);
+  EXPECT_EQ(world.attr(dir).flags(), kFlagImmutable);
+  for (int i = 0; i < kNames; ++i) EXPECT_EQ(error_of(add(std::to_string(i))), Errc::not_permitted);
+
+  ASSERT_EQ(error_of(set_flags(kFlagAppend, 2)), Errc::ok);
+  for (int i = 0; i < kNames; ++i) EXPECT_EQ(error_of(add(std::to_string(i))), Errc::ok);
+  ASSERT_EQ(error_of(split(kHalf, kHalf + kHalf / 2)), Errc::ok);
+  const auto added = inos;
+  for (int i = 0; i < kNames; ++i) EXPECT_EQ(error_of(drop(std::to_string(i))), Errc::not_permitted);
+  inos = added;
+
+  // A mount of version 0.3 would leave the flags of the partitions.
+  wire::Step plain;
+  plain.mutable_set_attr()->set_ino(dir);
+  plain.mutable_set_attr()->set_flags(0);
+  EXPECT_EQ(error_of(world.execute(1, {plain})), Errc::not_supported);
+  ASSERT_EQ(error_of(set_flags(0, 3)), Errc::ok);
+  for (int i = 0; i < kNames; ++i) EXPECT_EQ(error_of(drop(std::to_string(i))), Errc::ok);
+  name_it();
+  EXPECT_EQ(world.broken(), "");
 }
 
 TEST_F(Partitions, WhoeverAsksTheWrongArcIsToldSo) {

@@ -70,6 +70,7 @@ const std::map<std::string, Role> kTable = {
     {"transaction/take_partition", Role::node},
     {"transaction/note_partition", Role::node},
     {"transaction/remove_partition", Role::rw},
+    {"transaction/flag_partition", Role::rw},
     {"transaction/accessed", Role::rw},
     {"transaction/own", Role::rw},
     {"transaction/reserve", Role::rw},
