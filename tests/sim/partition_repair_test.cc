@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 
+#include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/posix/names.h"
 #include "tests/sim/scenario_test.h"
 #include "tools/sim/load/visitor.h"
@@ -103,6 +104,17 @@ TEST_P(PartitionRepair, WhatIsLeftIsListedAndEveryNameCanBeUsed) {
     for (const auto& name : all)
       if (!left.contains(name)) EXPECT_TRUE(co_await files.make(dir_, name, {}, {}));
     EXPECT_EQ(co_await list(files), all);
+  });
+}
+
+TEST_P(PartitionRepair, TheDirectoryCanBeMadeImmutableAfterwards) {
+  Visitor visitor(ring_);
+  visitor.run([this](FileSystem& files) -> awaitable<void> {
+    co_await split_in_part(files.client());
+    co_await list(files);
+    EXPECT_TRUE(co_await files.set_attributes(dir_, {.flags = kFlagImmutable}));
+    for (int i = kNames; i < 2 * kNames; ++i)
+      EXPECT_EQ((co_await files.make(dir_, std::to_string(i), {}, {})).code(), Errc::not_permitted);
   });
 }
 INSTANTIATE_TEST_SUITE_P(Sim, PartitionRepair, testing::Values(RolledBack::taker, RolledBack::home, RolledBack::both));

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "fuse/fs/data/capacity.h"
+#include "fuse/fs/entries/plan.h"
 #include "proto/base/at_end.h"
 #include "proto/base/reached.h"
 #include "proto/client/whole_ring.h"
@@ -221,6 +222,7 @@ awaitable<Result<wire::Attr>> Attributes::resize(std::shared_ptr<InodeState> ino
 }
 
 awaitable<Result<wire::Attr>> Attributes::send(wire::SetAttr set, Purpose purpose) {
+  constexpr Duration kSplitPause = 20ms;
   auto ino = set.ino();
   const auto size = set.size();
   // Only a truncation that keeps some bytes can leave a block partly dead.
@@ -230,9 +232,22 @@ awaitable<Result<wire::Attr>> Attributes::send(wire::SetAttr set, Purpose purpos
   } else if (size > 0) {
     CO_TRY(before, co_await core_.metadata.get_attr(ino));
   }
+  if (set.has_flags()) set.set_partitions(0);
   wire::Step step;
-  *step.mutable_set_attr() = std::move(set);
-  CO_TRY(auto answer, co_await core_.metadata.transact_step(std::move(step), ino, purpose));
+  *step.mutable_set_attr() = set;
+  auto sent = co_await core_.metadata.transact_step(std::move(step), ino, purpose);
+  // Only a ring that knows FlagPartition asks for it.
+  for (int attempt = 0; sent.code() == Errc::elsewhere && attempt < kPlansMax; ++attempt) {
+    REACHED("flags are set on a split directory");
+    if (attempt > 0) co_await core_.runtime().sleep(attempt * kSplitPause);
+    CO_TRY_VOID(co_await core_.partitions.learn(ino));
+    Plan plan(core_.partitions);
+    plan.set_flags(set);
+    sent = co_await core_.metadata.transact(plan.take(), 0, purpose);
+  }
+  if (sent.code() == Errc::elsewhere)
+    co_return Error{Errc::busy, "the directory is being split or repaired: list it, and try again"};
+  CO_TRY(auto answer, std::move(sent));
   core_.attrs.note_change(answer);
   const auto* attr = attr_in(answer, ino);
   if (!attr) co_return co_await core_.metadata.get_attr(ino);

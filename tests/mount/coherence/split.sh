@@ -28,12 +28,20 @@ touch "$one/large/one-more"
 newer() { [ "$(stat -c %Y "$1")" -gt "$2" ]; }
 wait_until "its time changes" 10 newer "$two/large" "$before"
 must_fail "one that is not empty" rmdir "$two/large"
-must_fail "chattr +i" chattr +i "$one/large"
+chattr +i "$one/large"
+for i in $(seq 20); do fails_saying 'not permitted' touch "$two/large/refused-$i"; done
+chattr -i +a "$two/large"
+for i in $(seq 20); do
+  touch "$one/large/kept-$i"
+  fails_saying 'not permitted' rm "$one/large/kept-$i"
+done
+chattr -a "$one/large"
+rm "$two/large"/kept-*
 mv "$two/large" "$two/moved"
 [ -e "$one/moved/one-more" ] || fail "an entry is gone after the directory moved"
 mkdir "$one/empty"
 must_fail "a rename over one that is not empty" mv -T "$one/empty" "$one/moved"
-step "links, times, rename"
+step "links, times, flags, rename"
 
 late=$(sized 100 300)
 kill_node d
