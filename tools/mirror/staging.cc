@@ -1,7 +1,6 @@
 #include "tools/mirror/staging.h"
 
 #include <fmt/format.h>
-#include <spdlog/spdlog.h>
 
 #include <cstdlib>
 
@@ -21,15 +20,7 @@ awaitable<Result<wire::Attr>> look_up(FileSystem& files, fs::EntryPlace place) {
 }
 
 awaitable<Result<void>> set_flags(FileSystem& files, Ino ino, std::uint32_t flags) {
-  SetAttributes set;
-  set.flags = flags;
-  auto done = co_await files.set_attributes(ino, set);
-  if (done.code() == Errc::not_supported) {
-    spdlog::warn("the copy with inode {:x} lacks a flag: {}", ino, done.error().context);
-    set.flags = flags & ~kFlagsSticking;
-    done = co_await files.set_attributes(ino, set);
-  }
-  CO_TRY_VOID(done);
+  CO_TRY_VOID(co_await files.set_attributes(ino, {.flags = flags}));
   co_return Result<void>();
 }
 

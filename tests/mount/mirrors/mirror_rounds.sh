@@ -42,6 +42,7 @@ adorned_tree "$a/data"
 wide_tree "$a/data/wide" "$(sized 100 10000)"
 sql "$a/data/db" 'create table rows(text)' 'insert into rows values (randomblob(3000000))'
 chattr +i "$a/data/dir/file" "$a/data/plain"
+chattr +a "$a/data/wide/crowded"
 site_a chordfs quota set /data/default --size 1M >/dev/null
 eval "$(site_a chordfs invite mirror "$a/data" 2>/dev/null) --every 1s --keep 2"
 start_service
@@ -82,7 +83,10 @@ chordfs mirror promote /data --force
 kill -s CONT "$service"
 wait_until "the old worker gives up" 600 grep -q 'warning. /data' "$work/log/mirror.${runs[mirror]}.log"
 stop_service
-same_tree "$work/committed" "$b/data"
+# Reading the live files would change their access times, which the failback would then have to list.
+chordfs snapshot "$b/data" promoted >/dev/null
+same_tree "$work/committed" "$b/data/.snapshots/promoted"
+chordfs snapshot rm "$b/data" promoted >/dev/null
 is "the database" "$(sql "$b/data/db" 'pragma integrity_check' 'select count(*) from rows')" 'ok 1'
 fails_saying 'quota' dd if=/dev/zero of="$b/data/default/large" bs=1M count=3
 rm "$b/data/default/large"

@@ -192,11 +192,10 @@ awaitable<Result<void>> Mirrors::finish() {
     CO_TRY_VOID(co_await check_commit(pair));
     CO_TRY_VOID(co_await in_worker([&](mirror::Site& site) -> awaitable<Result<void>> {
       mirror::Transfer transfer(site.client.runtime(), 0);
-      // check_commit() has judged the flags, which a split directory may lack.
-      CO_TRY_VOID(co_await mirror::verify(
-          site.client, site.client, pair.secondary, transfer, [this](const auto& path, auto what) {
-            if (what != "flags") run_.ring.violation(fmt::format("W15: verify reports {}: {}", what, path));
-          }));
+      CO_TRY_VOID(co_await mirror::verify(site.client, site.client, pair.secondary, transfer,
+                                          [this](const auto& path, auto what) {
+                                            run_.ring.violation(fmt::format("W15: verify reports {}: {}", what, path));
+                                          }));
       mirror::Worker worker(site, pair.secondary, {.patience = kWorkerPatience, .ignores_pause = true});
       CO_TRY_VOID(co_await mirror::remove(site, worker, pair.secondary, true));
       co_return co_await mirror::release_holds(site.client, worker.record());

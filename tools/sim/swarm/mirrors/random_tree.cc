@@ -181,13 +181,6 @@ awaitable<Result<std::string>> compare_trees(FileSystem& files, Ino original, In
     if (first_names.try_emplace(entry.attr.ino(), path).first->second !=
         first_names.try_emplace(attr.ino(), path).first->second)
       co_return path + " has other hard links";
-    // The manual states that a split directory cannot be immutable or append-only.
-    if (is_directory(attr) && attr.flags() != entry.attr.flags()) {
-      wire::Query query;
-      query.mutable_read_partitions()->set_dir(files.origin_of(attr.ino()));
-      CO_TRY(const auto split, co_await files.client().query(files.client().arc_of_ino(attr.ino()), query));
-      if (!split.partitions().empty()) entry.attr.set_flags(entry.attr.flags() & ~kFlagsSticking);
-    }
     CO_TRY(const auto expected, co_await describe_inode(files, entry.attr));
     CO_TRY(const auto actual, co_await describe_inode(files, attr));
     if (expected != actual) co_return fmt::format("{}/ has {} instead of {}", path, actual, expected);
