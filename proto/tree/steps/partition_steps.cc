@@ -205,7 +205,8 @@ Outcome StepRunner::check_partition_flags(const wire::SetAttr& step) {
 }
 
 Outcome StepRunner::check_partitions(std::uint64_t ino, std::uint32_t covered) {
-  const bool partitioned = state_.inode(ino)->partitioned();
+  // A removed directory's partitions have gone with its name.
+  const bool partitioned = state_.inode(ino)->partitioned() && state_.inode(ino)->attr().nlink() > 0;
   const auto there = partitioned ? noted_partitions(state_.records(), ino).size() + 1 : 0;
   if (covered != there) return refusal(Errc::elsewhere, "the directory is still split into several parts");
   return {};

@@ -359,7 +359,16 @@ TEST_F(Partitions, AnEmptyOneIsRemovedFromAllArcsAtOnce) {
       });
 }
 
-TEST_F(Partitions, FlagsAndSplitsExcludeEachOther) {
+TEST_F(Partitions, ARemovedOneTakesFlagsWithoutPartitions) {
+  ASSERT_EQ(error_of(partition()), Errc::ok);
+  ASSERT_EQ(error_of(split(0, kHalf)), Errc::ok);
+  std::vector<wire::Part> parts;
+  remove_all(parts);
+  ASSERT_EQ(error_of(transact(std::move(parts))), Errc::ok);
+  EXPECT_EQ(error_of(set_flags(kFlagAppend, 0)), Errc::ok);
+}
+
+TEST_F(Partitions, AFlaggedOneIsNotSplitAndOldMountsCannotFlagASplitOne) {
   auto set_flags = [this](std::uint32_t flags) {
     wire::Step step;
     step.mutable_set_attr()->set_ino(dir);
