@@ -5,7 +5,6 @@
 #include <algorithm>
 
 #include "fuse/fs/data/capacity.h"
-#include "fuse/fs/entries/plan.h"
 #include "proto/base/at_end.h"
 #include "proto/base/reached.h"
 #include "proto/client/whole_ring.h"
@@ -221,8 +220,32 @@ awaitable<Result<wire::Attr>> Attributes::resize(std::shared_ptr<InodeState> ino
   co_return inode->writing.shown(*attr);
 }
 
+namespace {
+constexpr Duration kSplitPause = 20ms;
+
+/// The inode's arc comes first, and so coordinates the transaction.
+wire::Transaction with_partition_flags(Partitions& partitions, wire::SetAttr set) {
+  wire::Transaction transaction;
+  auto& parts = *transaction.mutable_parts();
+  parts.Add()->set_arc(partitions.client().arc_of_ino(set.ino()));
+  const auto all = partitions.all(set.ino());
+  for (const auto& partition : all) {
+    const auto found = std::ranges::find(parts, partition.arc, &wire::Part::arc);
+    auto& part = found != parts.end() ? *found : *parts.Add();
+    part.set_arc(partition.arc);
+    auto& flag = *part.add_steps()->mutable_flag_partition();
+    flag.set_dir(set.ino());
+    flag.set_from(partition.from);
+    flag.set_end(partition.end);
+    flag.set_flags(set.flags());
+  }
+  set.set_partitions(static_cast<std::uint32_t>(all.size()));
+  *parts[0].add_steps()->mutable_set_attr() = std::move(set);
+  return transaction;
+}
+}  // namespace
+
 awaitable<Result<wire::Attr>> Attributes::send(wire::SetAttr set, Purpose purpose) {
-  constexpr Duration kSplitPause = 20ms;
   auto ino = set.ino();
   const auto size = set.size();
   // Only a truncation that keeps some bytes can leave a block partly dead.
@@ -241,9 +264,7 @@ awaitable<Result<wire::Attr>> Attributes::send(wire::SetAttr set, Purpose purpos
     REACHED("flags are set on a split directory");
     if (attempt > 0) co_await core_.runtime().sleep(attempt * kSplitPause);
     CO_TRY_VOID(co_await core_.partitions.learn(ino));
-    Plan plan(core_.partitions);
-    plan.set_flags(set);
-    sent = co_await core_.metadata.transact(plan.take(), 0, purpose);
+    sent = co_await core_.metadata.transact(with_partition_flags(core_.partitions, set), 0, purpose);
   }
   if (sent.code() == Errc::elsewhere)
     co_return Error{Errc::busy, "the directory is being split or repaired: list it, and try again"};

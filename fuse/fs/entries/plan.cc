@@ -88,20 +88,6 @@ void Plan::unlink(const EntryPlace& place, Ino ino, wire::UnlinkInode::Kind kind
   *unlink.mutable_place() = name_place(place);
 }
 
-void Plan::set_flags(wire::SetAttr set) {
-  const auto partitions = partitions_.all(set.ino());
-  for (const auto& partition : partitions) {
-    auto& flag = *step(partition.arc).mutable_flag_partition();
-    flag.set_dir(set.ino());
-    flag.set_from(partition.from);
-    flag.set_end(partition.end);
-    flag.set_flags(set.flags());
-  }
-  set.set_partitions(static_cast<std::uint32_t>(partitions.size()));
-  auto& last = step_at(set.ino());
-  *last.mutable_set_attr() = std::move(set);
-}
-
 void Plan::moved(Found what, const EntryPlace& from, const EntryPlace& to) {
   auto& moved = *step_at(what.ino).mutable_moved();
   moved.set_ino(what.ino);

@@ -27,7 +27,6 @@ class Plan {
   void revive(const EntryPlace& place, const Removed& removed);
   void unlink(const EntryPlace& place, Ino ino, wire::UnlinkInode::Kind kind);
   void moved(Found what, const EntryPlace& from, const EntryPlace& to);
-  void set_flags(wire::SetAttr set);
   /// A directory moves to another parent.
   void move_directory(Ino ino, Ino new_parent);
   wire::Transaction take() { return std::move(transaction_); }
