@@ -5,6 +5,7 @@
 #include "proto/base/check.h"
 #include "proto/tree/records/keys.h"
 #include "proto/tree/records/outcome.h"
+#include "proto/wire/features.h"
 #include "proto/wire/settings.h"
 
 namespace chordfs::tree {
