@@ -61,7 +61,7 @@ bool Xattrs::is_known_absent(Ino ino, const std::string& name) {
   const auto inode = core_.inodes.find(ino);
   const auto known = core_.answers.about(ino);
   if (inode && known) inode->saw(known->inode().attr());
-  if (has_none(ino)) return true;
+  if (known && known->inode().attr().no_xattrs()) return true;
   // The kernel asks for security.capability before every write. So the mount remembers which attributes an open file
   // lacks, as long as it hears of changes.
   return inode && (known || core_.writers.may_write_behind(*inode)) && inode->contents.lacks_xattr(name);
