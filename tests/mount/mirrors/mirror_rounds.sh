@@ -116,7 +116,7 @@ is "holds at the secondary" "$(chordfs mirror status --json | field "j['holds']"
 is "holds at the primary" "$(site_a chordfs mirror status --json | field "len(j['holds'])")" 1
 step "failed back, with the diverged changes kept"
 
-if [ "$(sized no yes)" = yes ]; then
+if full_size; then
   head -c 2M /dev/urandom >"$a/data/far"
   if narrow_link 1mbit; then
     is_below "bytes for 2 MiB on a narrow link" "$(sync_cost /data)" $((4 * mib))
