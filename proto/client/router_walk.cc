@@ -101,9 +101,10 @@ awaitable<Result<std::vector<wire::Status>>> Router::walk(wire::StatusRequest re
       auto node = std::move(walk->next.front());
       walk->next.pop_front();
       asks_.spawn("walk", visit(walk, std::move(node)));
-    } else if (walk->asking == 0) {
-      break;
-    } else if (!patience || walk->found.empty() || !walk->next.empty()) {
+      continue;
+    }
+    if (walk->asking == 0) break;
+    if (!patience || walk->found.empty() || !walk->next.empty()) {
       co_await walk->progress.wait();
     } else if (!co_await walk->progress.wait_for(runtime_, *patience)) {
       break;
