@@ -88,6 +88,14 @@ std::map<std::uint64_t, std::uint64_t> directory_moves(const wire::Transaction& 
   return moves;
 }
 
+wire::Step& step_in(wire::Transaction& transaction, ArcNumber arc) {
+  for (auto& part : *transaction.mutable_parts())
+    if (part.arc() == arc) return *part.add_steps();
+  auto& part = *transaction.add_parts();
+  part.set_arc(arc);
+  return *part.add_steps();
+}
+
 wire::Step end_of_writing(std::uint64_t ino, std::uint64_t writer, std::uint64_t written_as) {
   wire::Step step;
   auto& end = *step.mutable_end_writing();

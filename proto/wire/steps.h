@@ -1,9 +1,10 @@
 #pragma once
-// What a step of a transaction touches. Pure; any thread.
+// Builds the steps of a transaction, and tells what they touch. Pure; any thread.
 
 #include <cstdint>
 #include <map>
 
+#include "proto/id/id.h"
 #include "proto/wire/tree.pb.h"
 
 namespace chordfs {
@@ -21,6 +22,8 @@ std::uint64_t directory_of(const wire::Step& step);
 bool is_alone(const wire::Transaction& transaction);
 /// Returns the new parent of each directory that moves. An exchange moves two, of which the transaction names one.
 std::map<std::uint64_t, std::uint64_t> directory_moves(const wire::Transaction& transaction);
+/// Adds a step to this arc's part, which is added if the transaction has none. The first part's arc coordinates.
+wire::Step& step_in(wire::Transaction& transaction, ArcNumber arc);
 /// The session is the inode's writer, as of that registration, no longer.
 wire::Step end_of_writing(std::uint64_t ino, std::uint64_t writer, std::uint64_t written_as);
 

@@ -6,6 +6,7 @@
 
 #include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/posix/names.h"
+#include "proto/wire/steps.h"
 
 namespace chordfs {
 
@@ -47,16 +48,12 @@ awaitable<Result<std::uint64_t>> find_end(PartitionProbe partition, std::uint64_
 
 wire::Transaction repair_of(const PartitionProbe& gap, std::optional<std::uint64_t> empty_to, std::uint32_t flags) {
   wire::Transaction transaction;
-  auto* part = transaction.add_parts();
-  part->set_arc(gap.client.arc_of_ino(gap.dir));
-  auto& note = *part->add_steps()->mutable_note_partition();
+  auto& note = *step_in(transaction, gap.client.arc_of_ino(gap.dir)).mutable_note_partition();
   note.set_dir(gap.dir);
   note.set_from(gap.from);
   note.set_is_new(true);
   if (!empty_to) return transaction;
-  if (gap.arc() != part->arc()) part = transaction.add_parts();
-  part->set_arc(gap.arc());
-  auto& take = *part->add_steps()->mutable_take_partition();
+  auto& take = *step_in(transaction, gap.arc()).mutable_take_partition();
   take.set_dir(gap.dir);
   take.set_from(gap.from);
   take.set_end(*empty_to);

@@ -9,21 +9,13 @@
 #include "proto/base/at_end.h"
 #include "proto/client/whole_ring.h"
 #include "proto/wire/posix/names.h"
+#include "proto/wire/steps.h"
 
 namespace chordfs {
 
 namespace {
 constexpr Duration kRetry = 1s, kRefusedFor = 60s;
 constexpr std::size_t kNotesAtOnce = 100;
-
-/// Adds a step to this arc's part of the transaction.
-wire::Step& step_in(wire::Transaction& transaction, ArcNumber arc) {
-  for (auto& part : *transaction.mutable_parts())
-    if (part.arc() == arc) return *part.add_steps();
-  auto& part = *transaction.add_parts();
-  part.set_arc(arc);
-  return *part.add_steps();
-}
 
 /// The hash from which on names go to another arc: the upper half of them, or fewer if that were too many for one
 /// message. Hashes are spread evenly, so half of the range has about half of the names.

@@ -11,6 +11,7 @@
 #include "proto/cluster/cluster_map.h"
 #include "proto/tree/queries.h"
 #include "proto/wire/settings.h"
+#include "proto/wire/steps.h"
 
 namespace chordfs::fs {
 
@@ -226,21 +227,18 @@ constexpr Duration kSplitPause = 20ms;
 /// The inode's arc comes first, and so coordinates the transaction.
 wire::Transaction with_partition_flags(Partitions& partitions, wire::SetAttr set) {
   wire::Transaction transaction;
-  auto& parts = *transaction.mutable_parts();
-  parts.Add()->set_arc(partitions.client().arc_of_ino(set.ino()));
+  const auto home = partitions.client().arc_of_ino(set.ino());
+  transaction.add_parts()->set_arc(home);
   const auto all = partitions.all(set.ino());
   for (const auto& partition : all) {
-    const auto found = std::ranges::find(parts, partition.arc, &wire::Part::arc);
-    auto& part = found != parts.end() ? *found : *parts.Add();
-    part.set_arc(partition.arc);
-    auto& flag = *part.add_steps()->mutable_flag_partition();
+    auto& flag = *step_in(transaction, partition.arc).mutable_flag_partition();
     flag.set_dir(set.ino());
     flag.set_from(partition.from);
     flag.set_end(partition.end);
     flag.set_flags(set.flags());
   }
   set.set_partitions(static_cast<std::uint32_t>(all.size()));
-  *parts[0].add_steps()->mutable_set_attr() = std::move(set);
+  *step_in(transaction, home).mutable_set_attr() = std::move(set);
   return transaction;
 }
 }  // namespace

@@ -4,6 +4,7 @@
 
 #include "fuse/fs/cache/partitions.h"
 #include "proto/wire/posix/names.h"
+#include "proto/wire/steps.h"
 
 namespace chordfs::fs {
 
@@ -18,11 +19,7 @@ wire::NamePlace name_place(const EntryPlace& place) {
 }  // namespace
 
 wire::Step& Plan::step(ArcNumber arc) {
-  for (auto& part : *transaction_.mutable_parts())
-    if (part.arc() == arc) return *part.add_steps();
-  auto& part = *transaction_.add_parts();
-  part.set_arc(arc);
-  return *part.add_steps();
+  return step_in(transaction_, arc);
 }
 
 wire::Step& Plan::step_at(Ino ino) {

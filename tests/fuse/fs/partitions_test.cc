@@ -1,5 +1,6 @@
 // Two mounts of a directory that is split behind their backs.
 #include "proto/wire/posix/names.h"
+#include "proto/wire/steps.h"
 #include "tests/fuse/fs/mounts.h"
 
 namespace chordfs {
@@ -15,13 +16,6 @@ class SplitDirectory : public FileSystemTest {
   }
   ArcNumber home() { return a.client().arc_of_ino(dir); }
   ArcNumber arc_of_partition(std::uint64_t from) { return chordfs::arc_of_partition(ring.arcs(), dir, from); }
-  static wire::Step& step_in(wire::Transaction& transaction, ArcNumber arc) {
-    for (auto& part : *transaction.mutable_parts())
-      if (part.arc() == arc) return *part.add_steps();
-    auto& part = *transaction.add_parts();
-    part.set_arc(arc);
-    return *part.add_steps();
-  }
   void commit(wire::Transaction transaction) {
     auto done = a.run(a.client().transact(std::move(transaction), 0));
     ASSERT_TRUE(done) << done.error().text();
