@@ -87,7 +87,9 @@ class SnapshotsScenario {
   awaitable<void> move_token(FileSystem& files) {
     for (std::size_t at = 0; !stage_.is_over(); at = (at + 1) % kPlaces) {
       std::ignore = co_await files.rename(dirs_[at], "token", dirs_[(at + 1) % kPlaces], "token", Rename::plain);
-      co_await files.client().runtime().sleep(taking_ ? 1ms : 50ms);
+      do {
+        co_await files.client().runtime().sleep(taking_ ? 1ms : 50ms);
+      } while (is_token_paused_);
     }
   }
 
@@ -147,14 +149,19 @@ class SnapshotsScenario {
                                           counted_before, fmt::join(numbers, " "), tokens));
   }
 
-  /// Now and then other nodes reach one node late, and mounts in time. So that node cuts long after the others:
-  /// with a latency above 200 ms, after their gates have timed out.
+  /// Mostly, other nodes reach one node late, so it cuts long after them: with a latency above 200 ms, after their
+  /// gates have timed out. Mounts and one follower reach it in time, so programs go on counting there until it cuts.
   void choose_a_far_node() {
     auto& rng = stage_.rng();
-    if (!rng.chance(0.5)) return;
-    const auto late = rng.chance(0.7) ? rng.between(220ms, 380ms) : rng.between(20ms, 220ms);
-    const auto nodes = stage_.ring().members();
+    if (!rng.chance(0.8)) return;
+    // A slow move of the token would fail the first attempt, and later ones have longer timeouts.
+    is_token_paused_ = rng.chance(0.5);
+    const auto late = is_token_paused_ ? rng.between(220ms, 380ms) : rng.between(20ms, 220ms);
+    auto nodes = stage_.ring().members();
     const auto* far = nodes[rng.below(nodes.size())];
+    std::erase(nodes, far);
+    if (!nodes.empty() && rng.chance(0.8))
+      nodes.erase(nodes.begin() + static_cast<std::ptrdiff_t>(rng.below(nodes.size())));
     stage_.ring().world().network().options().latency = [nodes, far, late](const SimHost& from, const SimHost& to) {
       return &to == far && std::ranges::count(nodes, &from) > 0 ? late : Duration();
     };
@@ -165,7 +172,7 @@ class SnapshotsScenario {
     taking_ = true;
     choose_a_far_node();
     const AtEnd taken([this] {
-      taking_ = false;
+      taking_ = is_token_paused_ = false;
       stage_.ring().world().network().options().latency = nullptr;
     });
     CO_TRY_VOID(co_await take_snapshot(ring_client_of(files), top_, std::move(name)));
@@ -224,6 +231,7 @@ class SnapshotsScenario {
   std::array<Ino, kPlaces> dirs_{}, counters_{};
   std::int64_t counted_ = 0;  ///< The last number that was answered.
   bool taking_ = false;       ///< Programs are fastest while it matters.
+  bool is_token_paused_ = false;
   std::map<std::string, Picture> kept_;
   std::uint64_t judged_ = 0;
 };
