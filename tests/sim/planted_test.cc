@@ -16,7 +16,8 @@ struct Plant {
   const char* judges;  ///< Which violations may show it first: a regular expression.
   std::string_view scenario = "replicas";
 };
-constexpr std::uint64_t kSeedsMax = 60;
+/// Far more than the rarest defect needs, so that a change of all histories costs time but does not fail the test.
+constexpr std::uint64_t kSeedsMax = 1000;
 
 class Planted : public testing::TestWithParam<Plant> {
  protected:
@@ -79,8 +80,8 @@ constexpr Plant kPlants[] = {
     {Defect::moved_tree_counted_twice, 1, "R4", "quotas"},
     {Defect::ceilings_forgotten, 1, "R5", "quotas"},
     {Defect::ceiling_lowered_unsettled, 1, "R5", "quotas"},
-    {Defect::answers_not_held, 182, "R6", "snapshots"},
-    {Defect::terms_not_compared, 194, "R6", "snapshots"},
+    {Defect::answers_not_held, 20, "R6", "snapshots"},
+    {Defect::terms_not_compared, 5, "R6", "snapshots"},
     {Defect::cut_without_quiet, 1, "R6", "snapshots"},
     {Defect::history_keeps_no_blocks, 1, "R7", "snapshots"},
     {Defect::trim_ignores_directories, 1, "R7", "snapshots"},
@@ -93,7 +94,7 @@ constexpr Plant kPlants[] = {
     {Defect::epoch_ignored, 1, "P1", "placement"},
     {Defect::retire_erases_blocks, 1, "P2", "placement"},
     {Defect::put_acknowledged_early, 1, "P1", "placement"},
-    {Defect::miss_against_flow, 245, "P3", "placement"},
+    {Defect::miss_against_flow, 55, "P3", "placement"},
     {Defect::miss_not_confirmed, 1, "P3", "placement"},
     {Defect::drop_without_tombstone, 1, "P8", "placement"},
     {Defect::moving_counted_twice, 1, "P10", "placement"},
