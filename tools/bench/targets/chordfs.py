@@ -9,6 +9,7 @@ from targets.target import Target
 
 _BIN = pathlib.Path(os.environ.get("CHORDFS_BIN") or pathlib.Path(__file__).resolve().parents[3] / "build/bin").absolute()
 _BASELINE = pathlib.Path(os.environ.get("CHORDFS_BASELINE", "/usr/bin")).absolute()
+_RELEASED = pathlib.Path(os.environ.get("CHORDFS_RELEASED", "."))
 _PROGRAMS = ("chordfs-node", "chordfs-mount", "chordfs")
 
 # After a node has joined, some of what others lead becomes its own. So many seconds later that is over.
@@ -23,7 +24,7 @@ class ChordFS(Target):
     nodes = 3
 
     def start(self):
-        node, _, command = self.programs
+        node, _, command = self.programs[:3]
         # Else the ring would be noted on the machine, and its key be there for ever.
         notes = self.folder / "notes"
         os.environ["CHORDFS_KEYS"] = str(self.folder / "keys")
@@ -64,6 +65,24 @@ class Baseline(ChordFS):
     title = "ChordFS, baseline"
     programs = tuple(str(_BASELINE / program) for program in _PROGRAMS)
     remedy = "set CHORDFS_BASELINE to the directory of its programs"
+
+
+class Plain(ChordFS):
+    """Only a ring that version 0.1 created runs without TLS, so that version's node creates the first store."""
+    title = "ChordFS, no TLS"
+    programs = (*ChordFS.programs, str(_RELEASED / "d29bb0b/chordfs-node"))
+    remedy = f"{ChordFS.remedy}; run tests/released/make.sh d29bb0b"
+
+    def start(self) -> None:
+        log = self.folder / "creator.log"
+        creator = start(log, self.programs[3], "6000", "--listen", self.address, "--data", self.folder / "data6000")
+        wait_until("version 0.1 serves", lambda: self._serves(creator, log))
+        creator.terminate()
+        creator.wait()
+        super().start()
+
+    def configure(self, command: str, via: str) -> None:
+        wait_until("the ring is upgraded", lambda: succeeds(command, "upgrade", "--via", via))
 
 
 class SixNodes(ChordFS):
