@@ -276,11 +276,17 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
       co_return co_await block_service_->drop(std::move(*header.mutable_drop_block()));
     case wire::Request::kHeartbeat:
       co_return co_await block_service_->heartbeat(std::move(*header.mutable_heartbeat()));
-    case wire::Request::kIdentity:
+    case wire::Request::kIdentity: {
       if (!arcs_->leads(0)) co_return arcs_->not_owner(0);
-      if (!block_service_->is_upgraded()) co_return Error{Errc::not_supported, "the ring has no list of its nodes"};
-      co_return co_await identities_.choose(std::move(*header.mutable_identity()), block_service_->roster().known(),
+      auto roster = block_service_->roster().known();
+      // Only arc 0 knows whether a roster will come: an upgrade that has prepared the nodes may wait for this very
+      // join.
+      if (roster.nodes().empty()) {
+        CO_TRY(roster, co_await block_service_->read_roster());
+      }
+      co_return co_await identities_.choose(std::move(*header.mutable_identity()), std::move(roster),
                                             {map_, ring_->positions(), ring_->replicas()});
+    }
     case wire::Request::kSpace:
       co_return block_service_->space();
     case wire::Request::kMaintenance:

@@ -60,6 +60,7 @@ class BlockService {
   awaitable<Result<Reply>> set_maintenance(wire::MaintenanceRequest request) {
     return roster_keeper_.set_maintenance(std::move(request));
   }
+  awaitable<Result<wire::Roster>> read_roster() { return roster_keeper_.read(); }
   Result<Reply> space() const { return roster_keeper_.space(); }
   Result<void> report(wire::PlacementReport report) { return table_keeper_.report(std::move(report)); }
   void receive(const wire::PlacementNews& news);

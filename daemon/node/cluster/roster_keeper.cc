@@ -151,18 +151,22 @@ awaitable<void> RosterKeeper::run() {
   }
 }
 
+awaitable<Result<wire::Roster>> RosterKeeper::read() {
+  wire::Query query;
+  query.mutable_get_roster();
+  CO_TRY(auto answer, accepted(co_await ask(arcs_, 0, std::move(query))));
+  if (!supports(answer.level(), feature::kPlacement))
+    co_return Error{Errc::not_supported, "the ring is not upgraded yet: run \"chordfs upgrade\""};
+  co_return std::move(*answer.mutable_roster());
+}
+
 awaitable<Result<void>> RosterKeeper::step() {
   const auto arc = arcs_.find(0);
   if (!arc || !arc->leads()) heard_.clear();
   if (!arc || !arc->serves() || !settings_.is_sure()) co_return arcs_.not_owner(0);
   const auto term = arc->raft->term();
   if (std::exchange(term_, term) != term || !roster_) {
-    wire::Query query;
-    query.mutable_get_roster();
-    CO_TRY(auto answer, accepted(co_await ask(arcs_, 0, std::move(query))));
-    if (!supports(answer.level(), feature::kPlacement))
-      co_return Error{Errc::not_supported, "the ring is not upgraded yet: run \"chordfs upgrade\""};
-    roster_ = std::move(*answer.mutable_roster());
+    CO_TRY(roster_, co_await read());
   }
   for (const auto& node : roster_->nodes()) heard_.try_emplace(node.peer().node());
   auto next = next_roster();

@@ -39,6 +39,9 @@ class RosterKeeper {
   /// Returns once the roster has the change. Errors: not_owner, busy, stale, not_found, invalid.
   awaitable<Result<Reply>> set_maintenance(wire::MaintenanceRequest request);
 
+  /// Reads the committed roster. Errors: those of a query; not_supported until arc 0 is upgraded.
+  awaitable<Result<wire::Roster>> read();
+
   /// Returns the usable space of the nodes that send heartbeats. Errors: not_owner, not_supported.
   Result<Reply> space() const;
 
