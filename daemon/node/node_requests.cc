@@ -382,6 +382,8 @@ awaitable<Result<Reply>> Node::operation(wire::ArcOperation request, Sender send
 }
 
 awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
+  // Otherwise a holder would count as complete while an acknowledged block is still on its way there.
+  if (request.placement()) co_await block_service_->wait_for_stragglers();
   // This node runs on only to tell `chordfs leave` that it is done.
   if (has_left()) co_return Error{Errc::not_owner, "this node has left the ring"};
   wire::Status status;

@@ -65,6 +65,7 @@ class BlockService {
   Result<void> report(wire::PlacementReport report) { return table_keeper_.report(std::move(report)); }
   void receive(const wire::PlacementNews& news);
 
+  awaitable<void> wait_for_stragglers() { return writer_.wait_for_stragglers(); }
   /// `status` must have its arcs.
   void add_status(wire::Status& status, const wire::StatusRequest& request, ArcRange range) const;
 

@@ -38,15 +38,25 @@ awaitable<BlockWriter::Outcome> BlockWriter::put(TablePtr table, std::string blo
   if (is_new)
     tasks_.spawn("store a block",
                  coordinate(running, std::move(table), std::move(block), BlockPart::whole(std::move(contents), crc)));
-  while (!running->outcome && !tasks_.stopping()) co_await running->ended.wait();
+  while (!running->outcome && !tasks_.stopping()) co_await running->changed.wait();
   co_return running->outcome.value_or(Outcome{Error{Errc::cancelled, "the node is stopping"}});
+}
+
+awaitable<void> BlockWriter::wait_for_stragglers() {
+  std::vector<std::shared_ptr<Running>> acknowledged;
+  for (const auto& [block, running] : running_)
+    if (running->outcome) acknowledged.push_back(running);
+  REACHED_IF(!acknowledged.empty(), "status waits for the last holder of a put");
+  for (const auto& running : acknowledged)
+    while (!running->has_ended && !tasks_.stopping()) co_await running->changed.wait();
 }
 
 awaitable<void> BlockWriter::coordinate(std::shared_ptr<Running> running, TablePtr table, std::string block,
                                         BlockPart whole) {
   const AtEnd end([&] {
     running_.erase(block);
-    running->ended.notify_all();
+    running->has_ended = true;
+    running->changed.notify_all();
   });
   Outcome outcome;
   std::set<NodeIndex> missed;
@@ -85,7 +95,7 @@ awaitable<Result<void>> BlockWriter::store(std::shared_ptr<Put> put, BlockPart w
       REACHED("put is acknowledged before its last holder");
       backlog_bytes_ += in_backlog = whole.bytes.size();
       running.outcome = Outcome{.result = {}, .full = put->full};
-      running.ended.notify_all();
+      running.changed.notify_all();
     }
     co_await put->changed.wait_for(runtime_, std::max(put->began + kStragglerWait - runtime_.now(), kReplicaRetry));
   }

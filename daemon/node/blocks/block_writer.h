@@ -39,6 +39,9 @@ class BlockWriter {
 
   /// This node must be a holder in the block's bucket. A request that repeats a running one shares its work.
   awaitable<Outcome> put(TablePtr table, std::string block, Bytes contents, std::uint32_t crc);
+  /// Waits until each put that is acknowledged already has reached all its holders, or has reported those that missed
+  /// it. That takes little more than kStragglerWait.
+  awaitable<void> wait_for_stragglers();
 
  private:
   enum class State : std::uint8_t { waiting, failing, full, stored };
@@ -58,7 +61,8 @@ class BlockWriter {
 
   struct Running {
     std::optional<Outcome> outcome;
-    Signal ended;
+    bool has_ended = false;
+    Signal changed;
   };
 
   awaitable<void> coordinate(std::shared_ptr<Running> running, TablePtr table, std::string block, BlockPart whole);
