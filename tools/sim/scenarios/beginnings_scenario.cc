@@ -135,11 +135,18 @@ class Life {
       worker_.host().pause();
     }
     away_ = true;
+    judge(read());
+    // A request that the machine had sent already may take effect after that listing.
+    world_.run_for(200ms);
     const auto before = read();
     judge(before);
     const std::string contested = before.contains("new") ? "new" : "current";
     const bool has_conflict = before.contains(contested) && rng_.chance(0.6);
-    if (has_conflict) other_.run([&](FileSystem& files) { return overwrite(files, contested); });
+    if (has_conflict)
+      other_.run([&](FileSystem& files) -> awaitable<void> {
+        if (const auto done = co_await overwrite(files, contested); !done)
+          wrong("another mount cannot write: " + done.error().text());
+      });
     if (worker_.host().paused()) worker_.host().resume();
     world_.network().heal();
     worker_.wait();
@@ -211,13 +218,13 @@ class Life {
     if (!struck_ && seen_ + Call::kPerRound <= answered) wrong("N2: another mount reads a file that was replaced");
   }
 
-  awaitable<void> overwrite(FileSystem& files, std::string name) {
-    const auto found = co_await files.lookup(dir_, std::move(name));
-    const auto opened = found ? co_await files.open(found->ino()) : found.error();
-    if (!opened || !co_await files.write(opened->handle, 0, Bytes::copy(kTheirs)) ||
-        !co_await files.sync(opened->handle, found->ino()))
-      co_return wrong("another mount cannot write");
-    co_await files.release(opened->handle);
+  awaitable<Result<void>> overwrite(FileSystem& files, std::string name) const {
+    CO_TRY(const auto found, co_await files.lookup(dir_, std::move(name)));
+    CO_TRY(const auto opened, co_await files.open(found.ino()));
+    CO_TRY_VOID(co_await files.write(opened.handle, 0, Bytes::copy(kTheirs)));
+    CO_TRY_VOID(co_await files.sync(opened.handle, found.ino()));
+    co_await files.release(opened.handle);
+    co_return Result<void>();
   }
 
   void judge_conflict(const Listed& before, const std::string& contested, const Listed& after) {
