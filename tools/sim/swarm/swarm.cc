@@ -103,6 +103,7 @@ class Swarm {
   }
   void come_to_rest() {
     require("resuming the rebalancing", administrator_.resume_rebalancing());
+    wait_until("W10: a disk stays failed", [this] { return technician_.disk_not_recovered(); });
     wait_until("W10: the ring does not come to rest", [this] { return ring_.unsettled(); });
   }
 

@@ -168,6 +168,15 @@ awaitable<void> Technician::sicken_data_disk(Index node, VolumeState state) {
   if (disk.state_of(path) == state) disk.set_state(path, VolumeState::mounted);
 }
 
+std::string Technician::disk_not_recovered() const {
+  for (const auto node : ring_.serving_nodes())
+    for (const auto* disk : ring_.node(node)->blocks()->disks().all())
+      if (disk->failure() && disk->failure()->kind == BlockDisk::Failure::Kind::broken && !disk->is_forgotten() &&
+          ring_.disk(node).state_of(disk->record().path()) == VolumeState::mounted)
+        return fmt::format("node {} does not use {} again", node, disk->record().path());
+  return {};
+}
+
 awaitable<void> Technician::delay_first_disk(Index node, Duration latency, Duration lasts) {
   ring_.disk(node).options().latency.sync = ring_.disk(node).options().latency.put_file = latency;
   co_await pause(lasts);

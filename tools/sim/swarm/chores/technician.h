@@ -17,6 +17,8 @@ class Technician {
   void stop() { is_running_ = false; }
   bool is_idle() const { return !is_busy_; }
   std::size_t chores_done() const { return chores_; }
+  /// Names a disk that works again after a timeout, but that its node does not use yet. Empty if there is none.
+  std::string disk_not_recovered() const;
 
  private:
   using Index = RingWorld::Index;
