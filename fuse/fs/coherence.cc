@@ -227,6 +227,11 @@ awaitable<void> Coherence::give_back(Ino ino, bool writing) {
     co_await pages.reads_ended().wait_for(core_.runtime(), pages.recall_waits_until() - core_.runtime().now());
   }
   pages.stop_waiting();
+  const auto lease = pages.lease();
+  if (lease != 0) pages.set_recalled_lease(lease);
+  const AtEnd returned([&] {
+    if (lease != 0) pages.set_recalled_lease(0);
+  });
   // Also if the kernel has no pages of the file: it remembers an open file's size, which may be about to change.
   uncover(*inode);
   co_await core_.inodes.drop_pages(ino);

@@ -53,4 +53,9 @@ kill -s CONT "$(server_of two)"
 [ "$(cat "$two/frozen")" = after ] || fail "a mount that was frozen reads what it had cached"
 [ "$(cat "$two/beside")" = more ] || fail "a mount that was frozen misses a new file"
 step "one frozen mount: the other went on, and the frozen one read the truth when it woke"
+
+mkdir "$one/limited"
+chordfs quota set "$one/limited" --size 1G >/dev/null
+python3 -B "$here/coherence/coherence_open.py" "$one/limited" "$two/limited" || fail "the mounts do not agree below a quota"
+step "one file open through both, below a quota: the same"
 finish

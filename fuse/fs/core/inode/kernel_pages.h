@@ -46,6 +46,9 @@ class KernelPages {
     recall_waits_until_ = waits_until;
   }
   std::uint64_t recalls() const { return recalls_; }
+  /// While a recall drops the pages: the stamp of the lease that it will return. Otherwise 0.
+  std::uint64_t recalled_lease() const { return recalled_lease_; }
+  void set_recalled_lease(std::uint64_t lease) { recalled_lease_ = lease; }
 
   /// The last recall drops the pages only after the leased reads have ended, or at this time.
   Time recall_waits_until() const { return recall_waits_until_; }
@@ -60,6 +63,7 @@ class KernelPages {
  private:
   std::uint64_t version_;
   std::uint64_t lease_ = 0;
+  std::uint64_t recalled_lease_ = 0;
   std::uint64_t retained_ = 0;
   std::uint64_t recalls_ = 0;
   Time recall_waits_until_{};
