@@ -184,6 +184,7 @@ bool Coherence::recalled(Ino ino, bool writing) {
     inode->writer.recalled();
   else if (!core_.inodes.has_kernel() && !owned && disbelieved)
     return true;
+  inode->pages.recall_begins();
   asked_back_.emplace(ino, std::move(inode));
   return false;
 }
@@ -205,6 +206,7 @@ awaitable<void> Coherence::give_back(Ino ino, bool writing) {
   if (found == asked_back_.end()) co_return;
   auto inode = std::move(found->second);
   asked_back_.erase(found);
+  const AtEnd answered([&] { inode->pages.recall_ends(); });
   // The recall lasts until both this coroutine and the flush have ended.
   const std::shared_ptr<void> recall(nullptr, [inode, writing](void*) {
     if (writing) inode->writer.given_back();
@@ -227,11 +229,6 @@ awaitable<void> Coherence::give_back(Ino ino, bool writing) {
     co_await pages.reads_ended().wait_for(core_.runtime(), pages.recall_waits_until() - core_.runtime().now());
   }
   pages.stop_waiting();
-  const auto lease = pages.lease();
-  if (lease != 0) pages.set_recalled_lease(lease);
-  const AtEnd returned([&] {
-    if (lease != 0) pages.set_recalled_lease(0);
-  });
   // Also if the kernel has no pages of the file: it remembers an open file's size, which may be about to change.
   uncover(*inode);
   co_await core_.inodes.drop_pages(ino);

@@ -161,8 +161,9 @@ awaitable<Result<Quotas::Charge>> Quotas::charge_change(std::shared_ptr<InodeSta
   if (dirs.empty()) co_return Charge();
   // Another mount may have truncated the file or punched a hole, so that what seems to count already does not.
   // It cannot while it waits for a recall, in which the kernel writes mapped pages back: a query would wait behind it.
-  const bool is_current = core_.writers.may_write_behind(*file) ||
-                          core_.client.holds(core_.client.arc_of_ino(file->ino), file->pages.recalled_lease());
+  const bool is_current =
+      core_.writers.may_write_behind(*file) ||
+      (file->locks.is_mapped() && core_.client.holds(core_.client.arc_of_ino(file->ino), file->pages.recalled_lease()));
   if (!is_current && added_at_most(*file, change) < filled_bytes(change))
     CO_TRY_VOID(co_await core_.metadata.get_attr(file->ino));
   const auto bound = added_at_most(*file, change);

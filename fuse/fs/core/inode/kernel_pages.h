@@ -46,9 +46,15 @@ class KernelPages {
     recall_waits_until_ = waits_until;
   }
   std::uint64_t recalls() const { return recalls_; }
-  /// While a recall drops the pages: the stamp of the lease that it will return. Otherwise 0.
+
+  /// While recalls are not answered yet, this is the stamp of the lease that they will return. Otherwise it is 0.
   std::uint64_t recalled_lease() const { return recalled_lease_; }
-  void set_recalled_lease(std::uint64_t lease) { recalled_lease_ = lease; }
+  void recall_begins() {
+    if (open_recalls_++ == 0) recalled_lease_ = lease_;
+  }
+  void recall_ends() {
+    if (--open_recalls_ == 0) recalled_lease_ = 0;
+  }
 
   /// The last recall drops the pages only after the leased reads have ended, or at this time.
   Time recall_waits_until() const { return recall_waits_until_; }
@@ -67,6 +73,7 @@ class KernelPages {
   std::uint64_t retained_ = 0;
   std::uint64_t recalls_ = 0;
   Time recall_waits_until_{};
+  int open_recalls_ = 0;
   int leased_reads_ = 0;
   Signal reads_ended_;
 };
