@@ -136,7 +136,9 @@ awaitable<Result<Endpoint>> find_node(RingClient& client, std::string typed) {
 }
 
 awaitable<Result<wire::Status>> ask_status(RingClient& client, Endpoint node, wire::StatusRequest request) {
-  auto status = co_await client.status_of(node, std::move(request), kClientCallTimeout);
+  // Before it reports on placement, a node waits up to a second for its last puts.
+  const auto timeout = kClientCallTimeout + (request.placement() ? 1s : 0s);
+  auto status = co_await client.status_of(node, std::move(request), timeout);
   if (!status) co_return Error{status.code(), fmt::format("{}: {}", node.text(), status.error().context)};
   co_return status;
 }
