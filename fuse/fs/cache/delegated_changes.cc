@@ -1,8 +1,12 @@
 // This part of DelegatedRecords applies transactions.
 #include <algorithm>
+#include <limits>
 #include <utility>
 
 #include "fuse/fs/cache/delegated_records.h"
+#include "proto/base/reached.h"
+#include "proto/tree/data/cuts.h"
+#include "proto/tree/data/extents.h"
 #include "proto/tree/names/replay.h"
 #include "proto/tree/records/keys.h"
 #include "proto/tree/records/state.h"
@@ -13,6 +17,20 @@ namespace chordfs::fs {
 namespace {
 bool empties(const wire::Step& step) {
   return step.set_attr().has_size() && step.set_attr().size() == 0;
+}
+
+/// Returns true if the step removes more extents than fit into one log entry. The leader removes the rest later without
+/// a recall, so the records here would go on counting them.
+bool leaves_extents(const MemoryRecords& records, const wire::Step& step) {
+  const bool truncates = step.set_attr().has_size();
+  if (!truncates && !step.allocate().hole()) return false;
+  const auto from = truncates ? step.set_attr().size() : step.allocate().offset();
+  const auto to = truncates ? std::numeric_limits<std::uint64_t>::max() : from + step.allocate().length();
+  std::size_t extents = 0;
+  tree::scan_extents(records, touched_inode(step), from, to,
+                     [&](const wire::Extent&) { return ++extents < tree::kExtentsPerPortion; });
+  REACHED_IF(extents >= tree::kExtentsPerPortion, "long truncation bypasses the journal");
+  return extents >= tree::kExtentsPerPortion;
 }
 
 /// Gives the steps what the arc needs to detect conflicts, in case they have to be replayed.
@@ -93,7 +111,7 @@ std::optional<wire::Answer> DelegatedRecords::apply(wire::Transaction& transacti
     if (step.create().inode().attr().type() == wire::FILE_DIRECTORY) made_directories.push_back(made.back());
   }
   for (const auto& step : part.steps())
-    if (!can_apply(step, made)) return std::nullopt;
+    if (!can_apply(step, made) || leaves_extents(arcs_.at(part.arc()).records, step)) return std::nullopt;
   for (const auto& step : part.steps())
     if (const auto dir = directory_over(touched_inode(step));
         dir != 0 && std::ranges::count(part.owned(), dir, &wire::Owned::ino) == 0)

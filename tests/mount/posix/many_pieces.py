@@ -8,6 +8,7 @@ import time
 from settings import TIMED, sized
 
 FEW, MANY = sized((100, 800), (400, 3200))
+CUT = 3200  # One log entry removes 2,000 pieces.
 BLOCK = 4096
 
 
@@ -77,16 +78,16 @@ def emptied(mount, _):
 def cut(mount, _):
     """What is cut off reads as zeros at once, and what it held is free after a while: also of a file without a name."""
     for name in f"{mount}/named", f"{mount}/unnamed":
-        fd = make(name, MANY, 32, BLOCK)
+        fd = make(name, CUT, 32, BLOCK)
         if name.endswith("/unnamed"):
             os.unlink(name)
         os.ftruncate(fd, BLOCK)
-        os.ftruncate(fd, MANY * BLOCK)
-        os.pwrite(fd, b"new", MANY // 2 * BLOCK + 5)
+        os.ftruncate(fd, CUT * BLOCK)
+        os.pwrite(fd, b"new", CUT // 2 * BLOCK + 5)
         os.fsync(fd)
-        expected = bytearray(MANY * BLOCK)
+        expected = bytearray(CUT * BLOCK)
         expected[:32] = b"x" * 32
-        expected[MANY // 2 * BLOCK + 5:MANY // 2 * BLOCK + 8] = b"new"
+        expected[CUT // 2 * BLOCK + 5:CUT // 2 * BLOCK + 8] = b"new"
         assert os.pread(fd, len(expected), 0) == expected
         while os.fstat(fd).st_blocks > 1:
             time.sleep(0.1)
