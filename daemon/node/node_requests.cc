@@ -6,6 +6,7 @@
 
 #include "daemon/node/node.h"
 #include "daemon/node/shared/propose.h"
+#include "proto/base/at_once.h"
 #include "proto/base/reached.h"
 #include "proto/base/tunable.h"
 #include "proto/state/defects.h"
@@ -112,6 +113,23 @@ void add_fingers(const Ring& ring, wire::Status& status) {
     table.set_index(static_cast<std::uint32_t>(index));
     for (const auto& finger : ring.fingers(table.index())) *table.add_fingers() = to_wire(finger);
   }
+}
+
+/// Each count takes a round trip to the arc's followers. One after the other, they would outlast the client's timeout.
+awaitable<Result<void>> add_file_counts(Runtime& runtime, Arcs& arcs, wire::Status& status) {
+  const auto rows = static_cast<std::size_t>(status.arcs_size());
+  co_return co_await at_once(runtime, rows, kArcsPerStatusMax, [&](std::size_t i) -> awaitable<Result<void>> {
+    auto& row = *status.mutable_arcs(static_cast<int>(i));
+    if (replica_role(row) != ReplicaRole::leader) co_return Result<void>();
+    wire::Query query;
+    query.mutable_arc_usage();
+    if (const auto counted = co_await ask(arcs, row.arc(), std::move(query))) {
+      row.set_inodes(counted->inodes());
+      row.set_bytes(counted->bytes());
+      status.set_files_total(status.files_total() + counted->inodes());
+    }
+    co_return Result<void>();
+  });
 }
 }  // namespace
 
@@ -415,17 +433,7 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
       static_cast<std::uint64_t>(overdue_by(settings_->snapshots(), clock_.now()).count()));
   *status.mutable_mirror_lag() = worst_lag(settings_->known(), clock_.now());
   add_work(*status.mutable_work());
-  if (request.blocks() && !transport_.is_offline())
-    for (auto& row : *status.mutable_arcs()) {
-      if (replica_role(row) != ReplicaRole::leader) continue;
-      wire::Query query;
-      query.mutable_arc_usage();
-      if (auto counted = co_await ask(*arcs_, row.arc(), std::move(query))) {
-        row.set_inodes(counted->inodes());
-        row.set_bytes(counted->bytes());
-        status.set_files_total(status.files_total() + counted->inodes());
-      }
-    }
+  if (request.blocks() && !transport_.is_offline()) CO_TRY_VOID(co_await add_file_counts(runtime_, *arcs_, status));
   co_return status;
 }
 

@@ -95,6 +95,25 @@ TEST(Growth, LookupsDuringAnOutageDoNotFollowTheNodes) {
   EXPECT_LE(hops_with(30), hops_with(3) * 2);
 }
 
+TEST(Growth, CountingTheFilesOfANodeDoesNotFollowItsArcs) {
+  const auto time_with = [](int arc_bits) {
+    GrowthBed bed(3, {.arc_bits = arc_bits});
+    const auto dirs = bed.make_volumes(20);
+    bed.ring().world().network().options().latency = [](const SimHost&, const SimHost&) { return 20ms; };
+    Duration time{};
+    bed.run([&](FileSystem& files) -> awaitable<Result<void>> {
+      const auto began = files.client().runtime().now();
+      CO_TRY(const auto nodes, co_await ring_client_of(files).walk(true));
+      time = files.client().runtime().now() - began;
+      EXPECT_EQ(nodes.size(), 3);
+      EXPECT_EQ(space_of(nodes).inodes, dirs.size() + 1);
+      co_return Result<void>();
+    });
+    return time;
+  };
+  EXPECT_LE(time_with(8), time_with(4) * 2);
+}
+
 TEST(Growth, DfIsOneRequest) {
   const auto cost_with = [](std::size_t nodes) {
     GrowthBed bed(nodes, {});
