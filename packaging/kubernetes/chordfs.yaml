@@ -72,7 +72,7 @@ spec:
       tolerations: [{"operator":"Exists"}]
       containers:
         - name: node
-          image: "localhost/chordfs-csi:0.4.0"
+          image: "localhost/chordfs-csi:0.5.0"
           imagePullPolicy: IfNotPresent
           command: [chordfs-csi, node, --via, "RING_NODES", --node-id, $(NODE_NAME)]
           args:
@@ -116,7 +116,7 @@ spec:
       hostPID: true
       containers:
         - name: mounter
-          image: "localhost/chordfs-csi:0.4.0"
+          image: "localhost/chordfs-csi:0.5.0"
           imagePullPolicy: IfNotPresent
           command: [chordfs-csi, mounter, --state, "/var/lib/kubelet/plugins/csi.chordfs"]
           securityContext: {privileged: true}
@@ -147,7 +147,7 @@ spec:
       tolerations: []
       containers:
         - name: controller
-          image: "localhost/chordfs-csi:0.4.0"
+          image: "localhost/chordfs-csi:0.5.0"
           imagePullPolicy: IfNotPresent
           command: [chordfs-csi, controller, --socket, /csi/csi.sock]
           args: [--via, "RING_NODES", --directory, "/k8s"]

@@ -12,7 +12,7 @@ namespace chordfs {
 inline constexpr std::uint32_t kLevelFirst = 5;
 /// New rings begin with this level. Code must ask supports() instead of comparing with it, because it grows with
 /// releases.
-inline constexpr std::uint32_t kLevelCurrent = 8;
+inline constexpr std::uint32_t kLevelCurrent = 9;
 
 struct Feature {
   std::uint32_t first_level = 0;
@@ -42,7 +42,7 @@ inline constexpr Feature kAnyDelegation{7};    ///< Directories with entries are
 inline constexpr Feature kPlacement{7};        ///< Tables place blocks by weight, and nodes keep a block index.
 inline constexpr Feature kErasureCoding{7};    ///< Tables may give large blocks an erasure code.
 
-// Version 0.4 has level 8.
+// Version 0.4 released level 8.
 inline constexpr Feature kFinalBlockDeath{8};  ///< A block that an arc has given up is never named again.
 inline constexpr Feature kAppendOnce{8};  ///< An append that is committed again is recognized, whoever wrote since.
 inline constexpr Feature kCopyKeepsPreallocation{8};  ///< The holes of a copy leave preallocated ranges as they are.
