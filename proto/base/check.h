@@ -8,7 +8,14 @@
 
 namespace chordfs {
 [[noreturn]] void check_failed(const char* file, int line, const char* condition, const std::string& what);
-}
+
+/// Builds with tests also assert the invariants that take more than constant time.
+#ifdef CHORDFS_PLANTED_DEFECTS
+inline constexpr bool kExpensiveChecks = true;
+#else
+inline constexpr bool kExpensiveChecks = false;
+#endif
+}  // namespace chordfs
 
 #define CHECK(condition, ...)                                                               \
   do {                                                                                      \

@@ -61,6 +61,11 @@ inline constexpr Feature kSetMtimeStays{8};  ///< A late note from a partition d
 inline constexpr Feature kPartitionFlags{8};  ///< A split directory can be immutable or append-only.
 inline constexpr Feature kMirrors{8};  ///< Snapshots can be held, directories made read-only, and keys tied to one.
 
+// Version 0.5 has level 9.
+inline constexpr Feature kChangeCounters{9};  ///< Counters decide a replay's conflicts, and it may span several arcs.
+inline constexpr Feature kCrossChecks{9};     ///< A majority confirms from its own records what a deletion rests on.
+inline constexpr Feature kQuarantine{9};      ///< Nodes keep the files of garbage while they have space.
+
 }  // namespace feature
 
 constexpr bool supports(std::uint32_t level, Feature feature) {
