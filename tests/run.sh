@@ -2,7 +2,7 @@
 # The test command installs what it needs (as root), builds, runs tests, and ends with the line "N passed, N failed".
 #
 #   tests/run.sh                    the quick tier: unit tests, most mount tests at a short size, a few seeds, the lints
-#   tests/run.sh --share NAME       one share of the deep tier; "rotating" picks it by the number of commits
+#   tests/run.sh --share NAME       one share of the deep tier
 #   tests/run.sh --full             the quick tier and all shares
 #   tests/run.sh CTEST-OPTION...    the tests that these options select, for example: -R mount_git
 #
@@ -27,8 +27,7 @@ while [ $# -gt 0 ]; do
     --full) quick=yes full=yes chosen=("${shares[@]}") ;;
     --share | --share=*)
       if [ "$1" = --share ]; then share=${2-}; shift; else share=${1#*=}; fi
-      [ "$share" != rotating ] || share=$(rotating_share)
-      declare -F "share_$share" >/dev/null || refuse "there is no share '$share': choose rotating or one of ${shares[*]}"
+      declare -F "share_$share" >/dev/null || refuse "there is no share '$share': choose one of ${shares[*]}"
       [ ${#chosen[@]} -gt 0 ] || quick=
       [[ " ${chosen[*]} " == *" $share "* ]] || chosen+=("$share")
       ;;

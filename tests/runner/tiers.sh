@@ -1,7 +1,7 @@
 # tests/run.sh sources this file. It defines the quick tier and the shares of the deep tier; tests/README.md describes them.
 # shellcheck shell=bash disable=SC2154
 
-shares=(asan exhaustive sizes timed packages debian13 programs seeds lived_in faults asan_sim ring_seeds includes
+shares=(swarm asan exhaustive sizes timed packages debian13 programs seeds lived_in faults asan_sim ring_seeds includes
   kubernetes gateways arm64 arm64_unit arm64_files)
 programs=(chordfs-node chordfs-mount chordfs)
 address_sanitizer=address,undefined,fuzzer-no-link
@@ -11,10 +11,6 @@ needs_docker='^mount_docker$'
 export ASAN_OPTIONS=detect_stack_use_after_return=1:detect_leaks=1:malloc_context_size=8:allocator_release_to_os_interval_ms=-1
 export UBSAN_OPTIONS=print_stacktrace=1
 export TSAN_OPTIONS=suppressions=$PWD/tests/tsan.supp
-
-# Sources without git's history count as commit 0.
-commit_count() { git -c safe.directory='*' rev-list --count HEAD 2>/dev/null || echo 0; }
-rotating_share() { echo "${shares[$(commit_count) % ${#shares[@]}]}"; }
 
 # make_releases NAME [RELEASE...] builds those released versions that are missing, so that their tests are not skipped.
 make_releases() { phase "$1-releases" tests/released/make.sh "${@:2}" || true; }
@@ -60,14 +56,15 @@ share_includes() {
   check includes build-test -L '^includes$'
 }
 
-# many_seeds NAME CTEST-OPTION... runs simulations from a first seed that changes with the commit.
+# many_seeds NAME CTEST-OPTION... runs simulations from a random first seed.
 many_seeds() {
-  local first=${CHORDFS_SIM_FIRST_SEED:-$((1000 * $(commit_count) + 1))}
+  local first=${CHORDFS_SIM_FIRST_SEED:-$((1000 * SRANDOM + 1))}
   echo "The first seed is $first."
   CHORDFS_TEST_FULL=1 CHORDFS_SIM_FIRST_SEED=$first check "$1" build-test -L '^sim$' "${@:2}"
 }
-share_seeds() { many_seeds seeds -R '^scenarios_test'; }
-share_ring_seeds() { many_seeds ring_seeds -E '^scenarios_test'; }
+share_swarm() { CHORDFS_SIM_SEEDS=300 many_seeds swarm -R '^swarm_test'; }
+share_seeds() { many_seeds seeds -R '^(scenarios|swarm)_test'; }
+share_ring_seeds() { many_seeds ring_seeds -E '^(scenarios|swarm)_test'; }
 
 # The full-size tests are too long for one share, so those in these folders have their own.
 fault_folders='coherence|crashes|membership'

@@ -3,8 +3,9 @@ chordfs_test(scenarios_test
     partition_repair_test.cc snapshot_failover_test.cc swarm_test.cc trash_space_test.cc
   DEPENDS chordfs_scenarios
   LABEL sim asan
-  FILTER -Known*:*Determinism*
-  SHARDS 6)
+  FILTER -Known*:*Determinism*:Sim/Swarm.*
+  SHARDS 4)
+chordfs_test_entry(swarm_test PROGRAM scenarios_test LABEL sim asan FILTER Sim/Swarm.* SHARDS 4)
 # Sanitizers would see nothing in these runs that the seeds above do not show them.
 chordfs_test_entry(known_seeds_test PROGRAM scenarios_test LABEL sim FILTER Known*:*Determinism*)
 
