@@ -25,7 +25,7 @@ function(arm64_ring_test name script)
     ENVIRONMENT CHORDFS_BIN=${CMAKE_BINARY_DIR}/bin)
 endfunction()
 arm64_ring_test(arm64_ring ring.sh)
-foreach(release d29bb0b 0e667dd 52decf3)
+foreach(release d29bb0b 0e667dd 52decf3 1938fd8)
   arm64_ring_test(arm64_released_${release} released.sh ${release})
 endforeach()
 

@@ -2,7 +2,7 @@
 # folder for each (make.sh describes them).
 # shellcheck shell=bash disable=SC2034
 
-releases=(d29bb0b 0e667dd 52decf3)
+releases=(d29bb0b 0e667dd 52decf3 1938fd8)
 checkout=$(realpath "$(dirname "${BASH_SOURCE[0]}")/../..")
 # Several checkouts may share this folder, so no script writes to it.
 shared_released_folder=$(realpath -m "$checkout/../shared/released")

@@ -2,7 +2,7 @@
 # Builds released versions from git's history and has each write a store, for the upgrade and lived-in tests.
 # It makes only what is missing.
 #
-#   tests/released/make.sh [RELEASE...]     d29bb0b (version 0.1), 0e667dd (0.2), 52decf3 (0.3); by default all
+#   tests/released/make.sh [RELEASE...]     d29bb0b (version 0.1), 0e667dd (0.2), 52decf3 (0.3), 1938fd8 (0.4); by default all
 #
 # The folder is $CHORDFS_RELEASED, else ../shared/released if that exists, else build-test/released. It holds:
 #

@@ -41,7 +41,7 @@ start_ring node0 node1 node2
 wait_whole node0
 export CHORDFS_VIA
 CHORDFS_VIA=$(peer node0)
-[ "$release" != 52decf3 ] || chordfs coding 2+1 --force
+[[ $release == d29bb0b || $release == 0e667dd ]] || chordfs coding 2+1 --force
 mount_ring writer node0
 top=$(at writer)
 

@@ -74,14 +74,14 @@ share_sizes() {
 }
 
 share_faults() {
-  make_releases faults 0e667dd 52decf3
+  make_releases faults 0e667dd 52decf3 1938fd8
   CHORDFS_TEST_FULL=1 check faults build-test -j $((jobs + 1)) -L '^sized$' -L "^($fault_folders)\$" -LE '^timed$'
 }
 
 share_lived_in() {
   local release
-  make_releases lived_in 0e667dd 52decf3
-  for release in 52decf3 0e667dd; do
+  make_releases lived_in 0e667dd 52decf3 1938fd8
+  for release in 1938fd8 52decf3 0e667dd; do
     CHORDFS_TEST_LIVED_IN=$release check "lived_in-$release" build-test -j "$jobs" -L '^lived_in$'
   done
 }

@@ -1,6 +1,6 @@
 # With CHORDFS_TEST_LIVED_IN=1 lib.sh sources this file, which replaces the new, plain ring of a test by one with a past:
 #
-# - Three nodes have the store of a release, upgraded: of 52decf3, or of 0e667dd if the variable says so in place of 1.
+# - Three nodes have the store of a release, upgraded: of 1938fd8, or of the one that the variable names in place of 1.
 #   Two more have joined. Their disks differ, in three zones.
 # - The erasure code 3+2 has just been set, so the old data is being converted.
 # - Each mount is made by mount(8), and the test reaches it by a bind mount of /lived/in, which an earlier mount has made.
@@ -13,7 +13,7 @@
 . "$root/tests/released/folder.sh"
 
 lived_in_release=$CHORDFS_TEST_LIVED_IN
-[ "$lived_in_release" != 1 ] || lived_in_release=52decf3
+[ "$lived_in_release" != 1 ] || lived_in_release=1938fd8
 need_release "$lived_in_release"
 lived_in_store=$released_folder/$lived_in_release/store.tar.xz
 install_helpers

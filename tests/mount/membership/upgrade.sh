@@ -5,7 +5,7 @@
 # keys, with programs at work all the while: each node, the mounts and the commands stand for a machine with keys of its own.
 #
 #   upgrade.sh [RELEASE]     d29bb0b (version 0.1, the default); 0e667dd (0.2), which has keys, trash, quotas and snapshots
-#                            already; or 52decf3 (0.3), which also has placement tables and the erasure code 2+1
+#                            already; 52decf3 (0.3) or 1938fd8 (0.4), which also have placement tables and the erasure code 2+1
 #
 # tests/released/make.sh makes the programs and the store of each release.
 release=${1:-d29bb0b}
