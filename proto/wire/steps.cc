@@ -1,5 +1,7 @@
 #include "proto/wire/steps.h"
 
+#include "proto/wire/limits.h"
+
 namespace chordfs {
 
 std::uint64_t changed_inode(const wire::Step& step) {
@@ -103,6 +105,23 @@ wire::Step end_of_writing(std::uint64_t ino, std::uint64_t writer, std::uint64_t
   end.set_writer(writer);
   end.set_written_as(written_as);
   return step;
+}
+
+void add_loose_extents(wire::Commit& commit, std::uint64_t offset, std::string_view bytes) {
+  while (!bytes.empty()) {
+    auto* last =
+        commit.extents_size() > static_cast<int>(commit.copies()) ? &*commit.mutable_extents()->rbegin() : nullptr;
+    if (last == nullptr || !last->block().empty() || last->offset() + last->length() != offset ||
+        last->length() == kLooseExtentBytesMax) {
+      last = commit.add_extents();
+      last->set_offset(offset);
+    }
+    const auto part = bytes.substr(0, kLooseExtentBytesMax - last->length());
+    last->mutable_data()->append(part);
+    last->set_length(last->data().size());
+    offset += part.size();
+    bytes.remove_prefix(part.size());
+  }
 }
 
 wire::Removal::State state_in_trash(const wire::Inode& inode) {

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <map>
+#include <string_view>
 
 #include "proto/id/id.h"
 #include "proto/wire/tree.pb.h"
@@ -26,6 +27,8 @@ std::map<std::uint64_t, std::uint64_t> directory_moves(const wire::Transaction& 
 wire::Step& step_in(wire::Transaction& transaction, ArcNumber arc);
 /// The session is the inode's writer, as of that registration, no longer.
 wire::Step end_of_writing(std::uint64_t ino, std::uint64_t writer, std::uint64_t written_as);
+/// Adds these bytes to the commit itself, in as few loose extents as possible.
+void add_loose_extents(wire::Commit& commit, std::uint64_t offset, std::string_view bytes);
 
 /// A directory that has a name again cannot be restored.
 wire::Removal::State state_in_trash(const wire::Inode& inode);

@@ -34,7 +34,7 @@ bool leaves_extents(const MemoryRecords& records, const wire::Step& step) {
 }
 
 /// Gives the steps what the arc needs to detect conflicts, in case they have to be replayed.
-void note_overwritten(const Records& records, wire::Part& part) {
+void note_overwritten(const Records& records, wire::Part& part, std::uint64_t session) {
   // A rename depends on a file's contents only where these take the place of another file's.
   const bool replaces = std::ranges::any_of(part.steps(), [](const auto& step) { return step.insert().expected(); });
   for (auto& step : *part.mutable_steps()) {
@@ -43,7 +43,7 @@ void note_overwritten(const Records& records, wire::Part& part) {
     if (ino == 0 || directory_of(step) != 0 || step.has_create() || (step.has_moved() && !replaces) ||
         !tree::load_inode(records, ino, inode))
       continue;
-    if (const auto checksum = tree::overwritten_by(step, inode)) step.set_overwrites(*checksum);
+    tree::prepare_for_replay(step, inode, session);
   }
 }
 }  // namespace
@@ -124,7 +124,7 @@ std::optional<wire::Answer> DelegatedRecords::apply(wire::Transaction& transacti
   const auto now = client_.runtime().wall_now();
   for (auto& step : *part.mutable_steps()) step.set_at(now);
   auto& records = arcs_.at(part.arc()).records;
-  note_overwritten(records, part);
+  note_overwritten(records, part, client_.last_session());
   auto answer = execute(records, part, now);
   if (answer.error() != 0) return answer;
   for (const auto dir : made_directories)

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "proto/base/tunable.h"
+#include "proto/wire/steps.h"
 
 namespace chordfs::fs {
 
@@ -13,23 +14,6 @@ namespace {
 TUNABLE(std::size_t, kLooseCommitBytesMax, kBlockBytesMax, 128);
 /// An overwrite of up to this size goes into the log, which takes one sync instead of the three of a block and its own.
 constexpr std::size_t kLoggedOverwriteBytesMax = 64U << 10;
-
-void add_loose_extents(wire::Commit& commit, std::uint64_t offset, std::string_view bytes) {
-  while (!bytes.empty()) {
-    auto* last =
-        commit.extents_size() > static_cast<int>(commit.copies()) ? &*commit.mutable_extents()->rbegin() : nullptr;
-    if (last == nullptr || !last->block().empty() || last->offset() + last->length() != offset ||
-        last->length() == kLooseExtentBytesMax) {
-      last = commit.add_extents();
-      last->set_offset(offset);
-    }
-    const auto part = bytes.substr(0, kLooseExtentBytesMax - last->length());
-    last->mutable_data()->append(part);
-    last->set_length(last->data().size());
-    offset += part.size();
-    bytes.remove_prefix(part.size());
-  }
-}
 
 void add_extent(wire::Commit& commit, const Unsent::Piece& piece) {
   if (piece.upload->block.empty()) return add_loose_extents(commit, piece.offset, piece.bytes().view());

@@ -79,6 +79,10 @@ Outcome StepRunner::create_inode(const wire::CreateInode& step) {
     attr->clear_preallocated();
     attr->clear_unwritten();
   }
+  if (supports(state_.level(), feature::kChangeCounters)) {
+    inode.clear_counted_from();
+    inode.clear_counters();
+  }
   state_.create_inode(std::move(inode));
   if (given.attr().nlink() > 0) add_name(state_, *state_.bare_inode(ino), step.place());
   if (given.attr().type() == wire::FILE_REGULAR) wrote(*state_.bare_inode(ino), step.goes_on());

@@ -36,24 +36,49 @@ Outcome StepRunner::run(const Steps& steps, int steps_max) {
   const auto now = state_.now();
   for (const auto& step : steps) {
     state_.set_now(step.at() != 0 && supports(state_.level(), feature::kDelegations) ? step.at() : now);
-    TRY_VOID(check_preconditions(step));
-    TRY_VOID(run(step));
+    if (step.has_revocations() && writer_) TRY_VOID(check_not_revoked(state_.records(), *writer_, step));
+    TRY_VOID(is_replay_ && !planted(Defect::replay_ignores_conflicts) ? replay(step) : run(step));
   }
   return {};
 }
 
-Outcome StepRunner::check_preconditions(const wire::Step& step) {
-  if (step.has_revocations() && writer_) TRY_VOID(check_not_revoked(state_.records(), *writer_, step));
-  if (!is_replay_ || !step.has_overwrites() || planted(Defect::replay_ignores_conflicts)) return {};
+Outcome StepRunner::replay(const wire::Step& step) {
+  const bool is_counted = step.base_version() != 0 && supports(state_.level(), feature::kChangeCounters);
+  if (!is_counted && !step.has_overwrites()) return run(step);
+  const auto ino = changed_inode(step);
   // The other mount's changes may still be in its cache.
-  TRY_VOID(check_writer(changed_inode(step)));
-  const auto* inode = state_.bare_inode(changed_inode(step));
-  if (inode == nullptr || overwritten_by(step, *inode) == step.overwrites()) return {};
-  REACHED("replayed change conflicts");
-  return refusal(Errc::overtaken, "another mount has changed the file in the meantime");
+  TRY_VOID(check_writer(ino));
+  auto* inode = state_.bare_inode(ino);
+  if (inode == nullptr) return run(step);
+  const auto changed = changed_by_others(*inode, writer_.value_or(0), step.base_version());
+  if (is_counted ? has_conflict(step, *inode, changed) : finds_other_values(step, *inode)) {
+    REACHED("replayed change conflicts");
+    return refusal(Errc::overtaken, "another mount has changed the file in the meantime");
+  }
+  if (!is_counted) return run(step);
+  auto rebased = step;
+  if (step.has_commit()) rebase(*rebased.mutable_commit(), *state_.inode(ino), changed);
+  TRY_VOID(run(rebased));
+  // The mount may have more dirty data from before the other's write, so it must not count as the last writer.
+  if (changed[field::kContents] && inode->wrote() == writer_) {
+    inode->clear_wrote();
+    state_.set_writer(*inode, 0);
+  }
+  return {};
 }
 
 Outcome StepRunner::run(const wire::Step& step) {
+  const bool is_counted = (step.has_commit() || step.has_set_attr() || step.has_allocate() || step.has_set_xattr()) &&
+                          supports(state_.level(), feature::kChangeCounters);
+  auto* inode = is_counted ? state_.bare_inode(changed_inode(step)) : nullptr;
+  if (inode == nullptr) return dispatch(step);
+  const auto fields = fields_set_by(step, inode->attr());
+  TRY_VOID(dispatch(step));
+  if (fields.any()) count_change(*inode, writer_.value_or(0), fields);
+  return {};
+}
+
+Outcome StepRunner::dispatch(const wire::Step& step) {
   origin_ = step.origin();
   switch (step.kind_case()) {
     case wire::Step::kInsert:

@@ -49,8 +49,9 @@ class StepRunner {
   Outcome check_no_locks_in(std::uint64_t dir);
   Outcome reserve(const wire::Reserve& step);
   Outcome take_dirmove();
+  Outcome replay(const wire::Step& step);
+  Outcome dispatch(const wire::Step& step);
   /// The kinds of steps that the first level does not know.
-  Outcome check_preconditions(const wire::Step& step);
   Outcome run_newer(const wire::Step& step);
   Outcome hold_entry(const wire::HoldEntry& step);
   Outcome set_quota(const wire::SetQuota& step);

@@ -59,7 +59,8 @@ class Dependencies {
  public:
   void add(const wire::Part& part) {
     for (const auto& step : part.steps())
-      if (const auto subject = entry_or_inode(step); subject.dir != 0) touched_.insert(subject);
+      if (const auto subject = entry_or_inode(step); subject.dir != 0 && !sets_attribute(step))
+        touched_.insert(subject);
   }
   bool include(const wire::Part& part) const {
     return std::ranges::any_of(part.steps(),
@@ -67,6 +68,10 @@ class Dependencies {
   }
 
  private:
+  /// Another mount's newer value takes the place of a lost one, and nothing builds on it.
+  static bool sets_attribute(const wire::Step& step) {
+    return step.has_set_xattr() || step.has_remove_xattr() || (step.has_set_attr() && !step.set_attr().has_size());
+  }
   /// An inode stands for itself with an empty name.
   static EntryPlace entry_or_inode(const wire::Step& step) {
     return {changed_inode(step), step.has_insert() ? step.insert().name() : step.remove().name()};

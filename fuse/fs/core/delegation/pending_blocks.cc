@@ -2,20 +2,9 @@
 
 #include <utility>
 
-#include "proto/wire/limits.h"
+#include "proto/wire/steps.h"
 
 namespace chordfs::fs {
-
-namespace {
-void add_loose(wire::Commit& commit, std::uint64_t offset, std::string_view bytes) {
-  for (std::size_t done = 0; done < bytes.size(); done += kLooseExtentBytesMax) {
-    auto& extent = *commit.add_extents();
-    extent.set_offset(offset + done);
-    extent.set_data(std::string(bytes.substr(done, kLooseExtentBytesMax)));
-    extent.set_length(extent.data().size());
-  }
-}
-}  // namespace
 
 std::size_t PendingBlocks::bytes() const {
   std::size_t sum = 0;
@@ -40,7 +29,7 @@ wire::Transaction PendingBlocks::without_blocks(wire::Transaction transaction) c
     if (found == contents_.end())
       *commit.add_extents() = std::move(extent);
     else
-      add_loose(commit, extent.offset(), found->second.view().substr(extent.block_offset(), extent.length()));
+      add_loose_extents(commit, extent.offset(), found->second.view().substr(extent.block_offset(), extent.length()));
   }
   return transaction;
 }
