@@ -329,7 +329,8 @@ bool Arcs::has_room(ArcNumber number) const {
 }
 
 awaitable<Result<std::string>> Arcs::propose(ArcNumber number, std::string operation, EntryKind kind,
-                                             std::optional<std::uint64_t> term, Duration within, Room purpose) {
+                                             std::optional<std::uint64_t> term, Duration within, Room purpose,
+                                             Time expires) {
   // An entry that no frame can carry would block the log behind it for ever.
   constexpr std::size_t kEntryBytesMax = kFrameHeaderBytesMax / 16 * 15;
   if (operation.size() > kEntryBytesMax)
@@ -349,6 +350,7 @@ awaitable<Result<std::string>> Arcs::propose(ArcNumber number, std::string opera
   }
   if (term && arc->raft->term() != *term) co_return not_owner(number);
   CO_TRY_VOID(check_room(*arc, purpose));
+  if (runtime_.now() >= expires) co_return Error{Errc::busy, fmt::format("arc {}: the request has expired", number)};
   auto index = arc->raft->propose(std::move(operation), kind);
   if (!index) co_return not_owner(number);
   auto done = arc->waiting.emplace(*index, Arc::Waiter{.term = arc->raft->term(), .done = {}}).first->second.done;

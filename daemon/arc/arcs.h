@@ -118,9 +118,10 @@ class Arcs {
 
   /// Commits one operation and returns the state machine's answer to it. `term`: only while this node leads in it.
   /// `purpose`: growth, if it makes the records larger; disk_full where most members have no room for that.
+  /// `expires`: from then on it is refused (busy) unless it is in the log already.
   awaitable<Result<std::string>> propose(ArcNumber arc, std::string operation, EntryKind kind = EntryKind::synced,
                                          std::optional<std::uint64_t> term = {}, Duration within = kAnswerWithin,
-                                         Room purpose = Room::upkeep);
+                                         Room purpose = Room::upkeep, Time expires = Time::max());
   /// Everything that was acknowledged in the arc before the call is synced on a majority when it returns.
   awaitable<Result<void>> sync(ArcNumber arc);
   /// Compares what a client has seen of a relaxed arc with its log. Call it before the client's request is carried out.

@@ -97,6 +97,11 @@ bool tells_of_files(wire::Request::KindCase kind) {
   return kind == wire::Request::kTransaction || kind == wire::Request::kOperation || kind == wire::Request::kQuery;
 }
 
+/// A client makes one of these requests before its first transaction, and while it uses the node.
+bool shows_clock(wire::Request::KindCase kind) {
+  return tells_of_files(kind) || kind == wire::Request::kRenewLeases || kind == wire::Request::kRingInfo;
+}
+
 /// A put succeeds without a holder that is full, so only the answer to a client tells of a refusal.
 enum class Writing : std::uint8_t { no, for_holder, for_client };
 
@@ -172,8 +177,9 @@ awaitable<Reply> Node::handle(Request request, Sender sender) {
   if (result && settings_ && settings_->known().quotas()) result->header.set_quotas(true);
   if (result && settings_ && !settings_->known().mirrors().empty()) result->header.set_mirrors(true);
   runtime_.counts().answers(wire::name_of(kind)).add(runtime_.now() - answer.begun());
-  if (result && !result->header.has_arc_view()) co_return std::move(*result);
   auto reply = result ? std::move(*result) : error_reply(result.error());
+  if (trees_ && shows_clock(kind)) trees_->deadlines().show_clock(reply.header);
+  if (result && !reply.header.has_arc_view()) co_return reply;
   if (arcs_)
     if (auto heard = arcs_->majority_heard(arc)) reply.header.set_majority_heard(wire::milliseconds_of(*heard));
   if (result.code() == Errc::not_owner && arcs_)

@@ -103,6 +103,14 @@ struct SessionFacts {
   std::vector<UnstableWrite> unstable = {};
 };
 
+/// Lets the caller of a transaction withdraw it while it is being retried.
+struct Attempts {
+  /// Runs before each attempt, and may change it. An error ends the call.
+  std::function<Result<void>(wire::Transaction&)> before_each = {};
+  /// The client sets this: a leader may log one of the attempts so far until then.
+  Time live_until = Time::min();
+};
+
 /// How a transaction is sent.
 struct Sending {
   std::uint64_t opened = 0;  ///< See Client::transact().
@@ -116,6 +124,9 @@ struct Sending {
   /// In a relaxed ring an error from this function keeps the transaction from being sent. It is asked again after a
   /// Rollback, which may have taken what the transaction builds on.
   std::function<Result<void>()> check = {};
+  Attempts* attempts = nullptr;
+  /// Programs were told of success already, and the arc checks for conflicts. So the request does not expire.
+  bool is_write_back = false;
 };
 
 /// Where a process begins to count things whose numbers must differ from those of the processes before it.
@@ -204,10 +215,10 @@ class Client {
   void make_transient() { is_transient_ = true; }
   bool is_transient() const { return is_transient_; }
 
-  /// Applies the transaction exactly once, or fails; after `unavailable` it may have been applied. A single part is one
-  /// log entry, and several parts are a two-phase commit. The client retries on `locked` and `busy` until the deadline.
-  /// An error of the tree is returned as an Error, except `stale`: that stays in the Answer, which tells what was
-  /// found.
+  /// Applies the transaction exactly once, or fails; after `unavailable` it is in a log, or never will be. A single
+  /// part is one log entry, and several parts are a two-phase commit. The client retries on `locked` and `busy` until
+  /// the deadline. An error of the tree is returned as an Error, except `stale`: that stays in the Answer, which tells
+  /// what was found.
   virtual awaitable<Result<wire::Answer>> send(wire::Transaction transaction, Sending how) = 0;
   /// Calls send() with the default options. `opened` is an inode that the transaction creates open.
   awaitable<Result<wire::Answer>> transact(wire::Transaction transaction, std::uint64_t opened = 0) {

@@ -140,7 +140,8 @@ bool Router::is_silent(const Endpoint& node) const {
 awaitable<Result<Reply>> Router::call(Endpoint to, Request request, Duration timeout) {
   request.header.set_ring(ring_.bytes());
   ++counters_.calls;
-  auto reply = co_await transport_.call(std::move(to), std::move(request), timeout);
+  auto reply = co_await transport_.call(to, std::move(request), timeout);
+  if (reply) expiry_.note_reply(to, reply->header, runtime_.now());
   quotas_ = quotas_ || (reply && reply->header.quotas());
   mirrors_ = mirrors_ || (reply && reply->header.mirrors());
   if (reply) hooks_.replied(reply->header);
@@ -280,17 +281,27 @@ awaitable<Result<void>> Router::find_nodes(ArcCall& call) {
   co_return Result<void>();
 }
 
-awaitable<Result<Reply>> Router::ask(const ArcCall& call, Endpoint node, Request& request, ArcCall::Asked& asked) {
+awaitable<Result<Reply>> Router::ask(const ArcCall& call, Endpoint node, Request& request, ArcCall::Asked& asked,
+                                     Attempts* attempts) {
   const auto began = runtime_.now();
   asked.timeout = call.patience()->for_node(node, began, kPerMegabyte * static_cast<int>(request.payload.size() >> 20));
   if (asked.timeout > kClientCallTimeout || request.header.has_patience())
     request.header.set_patience(wire::milliseconds_of(std::max(asked.timeout, kClientCallTimeout)));
   hooks_.prepare(request, node);
+  const auto live_before = attempts != nullptr ? attempts->live_until : Time::min();
+  if (attempts != nullptr) {
+    expiry_.stamp(*request.header.mutable_transaction(), node, began + asked.timeout);
+    attempts->live_until = std::max(live_before, began + asked.timeout);
+  }
   auto reply = co_await this->call(node, request, asked.timeout);
   asked.took = runtime_.now() - began;
   asked.node = std::move(node);
   asked.replied = reply.has_value();
   asked.code = reply ? static_cast<Errc>(reply->header.error()) : reply.code();
+  // A node that refuses this attempt may still extend the deadline of an earlier one that it works on.
+  if (attempts != nullptr && asked.code != Errc::timed_out &&
+      (!reply || asked.code == Errc::not_owner || live_before == Time::min()))
+    attempts->live_until = live_before;
   if (reply) {
     asked.context = reply->header.context();
     if (reply->header.has_hint()) asked.leader = endpoint_of(reply->header.hint());
@@ -344,7 +355,8 @@ awaitable<Time> Router::give_up_at(ArcNumber arc, Time since) {
   co_return std::max(task.value_or(since), std::min(since, outage)) + hooks_.timeout();
 }
 
-awaitable<Result<Reply>> Router::try_arc(ArcNumber arc, Request request, Duration deadline, std::optional<Time> since) {
+awaitable<Result<Reply>> Router::try_arc(ArcNumber arc, Request request, Duration deadline, std::optional<Time> since,
+                                         Attempts* attempts) {
   const auto begun = runtime_.now();
   ++runtime_.counts().of("requests to arcs");
   ArcCall call(arc, runtime_.now(), deadline);
@@ -357,8 +369,10 @@ awaitable<Result<Reply>> Router::try_arc(ArcNumber arc, Request request, Duratio
       CO_TRY_VOID(co_await find_nodes(call));
       continue;
     }
+    if (attempts != nullptr && attempts->before_each)
+      CO_TRY_VOID(attempts->before_each(*request.header.mutable_transaction()->mutable_transaction()));
     ArcCall::Asked asked;
-    auto reply = co_await ask(call, *std::move(node), request, asked);
+    auto reply = co_await ask(call, *std::move(node), request, asked, attempts);
     learn(arc, asked, guess);
     switch (call.take(asked, runtime_.now())) {
       case ArcCall::Then::answered:

@@ -18,6 +18,7 @@
 #include "proto/client/locations.h"
 #include "proto/client/lookup.h"
 #include "proto/client/routing/outages.h"
+#include "proto/client/routing/request_expiry.h"
 #include "proto/rpc/transport.h"
 
 namespace chordfs {
@@ -79,8 +80,9 @@ class Router {
   awaitable<Result<Reply>> call_arc(ArcNumber arc, Request request, Duration deadline = kClientDeadline);
   /// Sends the request to the arc's leader, in one attempt. If no node answers at all, that takes longer than the
   /// deadline, because the nodes may only be slow; but it does not go on beyond the client's timeout, counted `since`.
+  /// With `attempts` the request is a transaction that expires.
   awaitable<Result<Reply>> try_arc(ArcNumber arc, Request request, Duration deadline = kClientDeadline,
-                                   std::optional<Time> since = {});
+                                   std::optional<Time> since = {}, Attempts* attempts = nullptr);
   /// Client describes these.
   awaitable<Time> give_up_at(ArcNumber arc, Time since);
   bool has_outage() const { return outages_.any(runtime_.now()); }
@@ -102,7 +104,8 @@ class Router {
   awaitable<bool> goes_on(const ArcCall& call, Time begun, std::optional<Time> since);
   awaitable<void> watch_majority(ArcNumber arc, Endpoint node, std::weak_ptr<Patience> call);
   awaitable<Result<void>> find_nodes(ArcCall& call);
-  awaitable<Result<Reply>> ask(const ArcCall& call, Endpoint node, Request& request, ArcCall::Asked& asked);
+  awaitable<Result<Reply>> ask(const ArcCall& call, Endpoint node, Request& request, ArcCall::Asked& asked,
+                               Attempts* attempts);
   void learn(ArcNumber arc, const ArcCall::Asked& asked, const std::optional<Position>& guess);
   awaitable<void> visit(std::shared_ptr<Walk> walk, Endpoint node);
 
@@ -118,6 +121,7 @@ class Router {
   std::map<Endpoint, Time> silent_until_;
   Time probes_paid_at_ = Time::min();  ///< The token bucket of watch_majority() is full again then.
   Outages outages_;
+  RequestExpiry expiry_;
   Locations locations_;
   Counters counters_;
   TaskGroup asks_;  ///< Requests of lookups and walks run here, because they may outlast their caller.

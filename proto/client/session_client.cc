@@ -186,7 +186,9 @@ awaitable<Result<wire::Answer>> SessionClient::send(wire::Transaction transactio
   const auto asked = runtime_.now();
   const bool may_go_on = how.in_vain || client_.timeout() > 0s;
   auto again = may_go_on || verifies() ? std::optional(request) : std::nullopt;
-  auto reply = co_await router_.try_arc(arc, std::move(request), kClientDeadline, asked);
+  Attempts own_attempts;
+  auto* attempts = how.is_write_back ? nullptr : how.attempts != nullptr ? how.attempts : &own_attempts;
+  auto reply = co_await router_.try_arc(arc, std::move(request), kClientDeadline, asked, attempts);
   // Each attempt has the same number, so it happens at most once.
   while (again) {
     if (reply) {
@@ -205,8 +207,11 @@ awaitable<Result<wire::Answer>> SessionClient::send(wire::Transaction transactio
       place = {};  // Others may have to do with arcs that answer.
       place = co_await places_.acquire();
     }
-    reply = co_await router_.try_arc(arc, *again, kClientDeadline, how.in_vain ? runtime_.now() : asked);
+    reply = co_await router_.try_arc(arc, *again, kClientDeadline, how.in_vain ? runtime_.now() : asked, attempts);
   }
+  // The caller must not hear of a failure while the transaction can still be logged.
+  if (!reply && reply.code() != Errc::cancelled && attempts != nullptr && runtime_.now() < attempts->live_until)
+    co_await runtime_.sleep(attempts->live_until - runtime_.now());
   if (may_be_late && !(reply && reply->header.has_verified())) unsynced_[arc] = ++changes_;
   number.answered = reply.has_value();
   if (!reply) {

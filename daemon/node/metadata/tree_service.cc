@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "daemon/node/shared/propose.h"
+#include "proto/base/reached.h"
 #include "proto/tree/records/outcome.h"
 #include "proto/wire/steps.h"
 
@@ -148,7 +149,8 @@ awaitable<Result<wire::Answer>> TreeService::propose(ArcNumber arc, wire::Operat
     if (step.has_set_ceiling()) asked_for_room.push_back(step.set_ceiling().dir());
   }
   operation.set_now(clock_.now());
-  auto answer = co_await chordfs::propose(runtime_, arcs_, arc, std::move(operation), within);
+  const auto expires = deadlines_.of(operation.identity());
+  auto answer = co_await chordfs::propose(runtime_, arcs_, arc, std::move(operation), within, expires);
   if (answer && answer->error() == 0) note_writers(*answer, ends);
   for (const auto dir : limited) leases_.recall_grants(dir);
   if (answer && answer->grant().is_short())
@@ -209,6 +211,12 @@ awaitable<void> TreeService::change_and_tell(ArcNumber arc, wire::TransactionReq
 awaitable<Result<Reply>> TreeService::change_when_free(ArcNumber arc, wire::TransactionRequest request,
                                                        Duration within) {
   const auto session = request.identity().session();
+  const Deadlines::Attempt attempt(deadlines_, request);
+  // Arcs::propose() decides. This spares other mounts a recall.
+  if (runtime_.now() >= deadlines_.of(request.identity())) {
+    REACHED("request has expired on its way");
+    co_return Error{Errc::busy, "the request has expired on its way"};
+  }
   CO_TRY_VOID(co_await sessions_.verify(arc, session));
   const auto until = runtime_.now() + within;
   // Before the change: a purge that comes between sees that the session has the inode open.

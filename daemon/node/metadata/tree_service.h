@@ -31,6 +31,7 @@
 #include "daemon/node/snapshots/live_cuts.h"
 #include "daemon/node/snapshots/snapshot_taker.h"
 #include "daemon/node/snapshots/trimmer.h"
+#include "daemon/node/transactions/deadlines.h"
 #include "daemon/node/transactions/splitter.h"
 #include "daemon/node/transactions/transactions.h"
 #include "proto/client/ring_client.h"
@@ -67,6 +68,7 @@ class TreeService {
 
   /// Its steps, and whether answers have to wait for it.
   CutGate& cut_gate() { return gate_; }
+  const Deadlines& deadlines() const { return deadlines_; }
   Trash& trash() { return trash_; }
   LeaderNews& news() { return news_; }
   void settings_changed();
@@ -173,6 +175,7 @@ class TreeService {
   OpenFiles open_files_;
   Leases leases_;
   InodeQueue queue_{runtime_};
+  Deadlines deadlines_{runtime_};
   Transactions transactions_;
   LeaderNews news_;
   SessionWatch sessions_;

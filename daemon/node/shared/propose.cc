@@ -35,7 +35,7 @@ bool is_chore(const wire::Operation& operation) {
 }  // namespace
 
 awaitable<Result<wire::Answer>> propose(Runtime& runtime, Arcs& arcs, ArcNumber arc, wire::Operation operation,
-                                        Duration within) {
+                                        Duration within, Time expires) {
   if (operation.now() == 0) operation.set_now(runtime.wall_now());
   if (is_chore(operation)) ++runtime.counts().of("entries for chores");
   // What others rest upon (steps of transactions, sessions, what may be deleted, locks) is never late.
@@ -45,7 +45,7 @@ awaitable<Result<wire::Answer>> propose(Runtime& runtime, Arcs& arcs, ArcNumber 
   if (operation.has_decide()) term = operation.decide().number() >> kTransactionBits;
   if (operation.has_revoke_locks()) term = operation.revoke_locks().term();
   CO_TRY(auto bytes,
-         co_await arcs.propose(arc, operation.SerializeAsString(), kind, term, within, purpose_of(operation)));
+         co_await arcs.propose(arc, operation.SerializeAsString(), kind, term, within, purpose_of(operation), expires));
   wire::Answer answer;
   CHECK(answer.ParseFromString(bytes), "the tree's answer does not parse");
   co_return answer;

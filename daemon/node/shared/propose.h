@@ -14,7 +14,7 @@ using Propose = std::function<awaitable<Result<wire::Answer>>(ArcNumber, wire::O
 
 /// Stamps the time if the operation has none, commits, parses the answer.
 awaitable<Result<wire::Answer>> propose(Runtime& runtime, Arcs& arcs, ArcNumber arc, wire::Operation operation,
-                                        Duration within = kAnswerWithin);
+                                        Duration within = kAnswerWithin, Time expires = Time::max());
 awaitable<Result<wire::QueryAnswer>> ask(Arcs& arcs, ArcNumber arc, wire::Query query, Duration within = kAnswerWithin,
                                          Arcs::Confirmed confirmed = Arcs::Confirmed::now);
 
