@@ -5,6 +5,7 @@
 
 #include "proto/base/at_end.h"
 #include "proto/base/reached.h"
+#include "proto/state/defects.h"
 
 namespace chordfs::fs {
 
@@ -89,7 +90,7 @@ Handle Files::add(std::shared_ptr<InodeState> inode, CallNumber call, Access acc
   auto& what = *head.mutable_handle();
   what.set_handle(next_handle_++);
   what.set_ino(inode->ino);
-  what.set_epoch(core_.dirty.epoch());
+  what.set_epoch(core_.errors.epoch());
   what.set_read_only(access != Access::read_write);
   inode->is_executed |= access == Access::execute;
   add(std::move(inode), what, core_.memos.put(head));
@@ -240,12 +241,7 @@ awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes 
   const auto charged = ready ? co_await charge(file->inode, offset, bytes.size(), call) : ready.error();
   auto done = charged ? co_await writes_.write(file, offset, std::move(bytes), call, source) : charged.error();
   // No program hears this error, and an unlock must not pass the file on as if it had these bytes.
-  if (!done && source == Source::mapping) {
-    core_.dirty.report_once(*file->inode, done.error());
-    // The kernel takes the page for clean, and would go on showing what the ring does not have.
-    file->inode->pages.are_wrong();
-    core_.inodes.invalidate_pages(file->inode->ino);
-  }
+  if (!done && source == Source::mapping) core_.errors.record(*file->inode, done.error());
   if (charged) coherence_.cover(*file->inode);
   co_return done;
 }
@@ -285,9 +281,18 @@ awaitable<Result<void>> Files::flush(Handle handle, WriteBehind::After after) {
   co_return done;
 }
 
-Result<void> Files::take_error(Handle handle) {
-  TRY(const auto file, find(handle));
-  return file->take_error();
+awaitable<Result<void>> Files::sync(Ino ino, std::optional<Handle> handle) {
+  std::shared_ptr<OpenFile> file;
+  Result<void> done;
+  if (handle) {
+    CO_TRY(file, find(*handle));
+    done = co_await flush(*handle);
+  }
+  const auto cursor = core_.errors.cursor();
+  if (done && !planted(Defect::fsync_without_names)) done = co_await core_.delegations.flush(ino);
+  if (done) done = co_await core_.client.sync(core_.client.arc_of_ino(ino));
+  CO_TRY_VOID(core_.errors.check(ino, file.get(), cursor));
+  co_return done;
 }
 
 awaitable<Result<void>> Files::allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how,
@@ -343,9 +348,7 @@ awaitable<void> Files::release(Handle handle) {
     }
     if (!done && is_last()) {
       ++unsaved_;
-      core_.dirty.note_mount_error(done.error());
-      inode->failures.lose_data();
-      core_.report_loss(*inode, {Errc::io_error, done.error().context});
+      core_.errors.record(*inode, {Errc::io_error, done.error().context});
       spdlog::error("inode {:x} was closed with data that could not be saved: {}", inode->ino, done.error().text());
     }
   }

@@ -14,7 +14,6 @@
 #include "fuse/fs/files.h"
 #include "fuse/fs/locks/file_locks.h"
 #include "fuse/fs/resumption.h"
-#include "proto/state/defects.h"
 
 namespace chordfs {
 
@@ -112,10 +111,10 @@ awaitable<void> FileSystem::stop() {
   if (auto flushed = co_await impl_->core.delegations.flush_for_unmount(); !flushed)
     impl_->final_flush = std::move(flushed);
   // No program may have heard of an earlier loss.
-  if (const auto lost = impl_->core.dirty.take_mount_error(); !lost && impl_->final_flush)
+  if (const auto lost = impl_->core.errors.check_mount(); !lost && impl_->final_flush)
     impl_->final_flush = Error{
         Errc::io_error, fmt::format("cached changes were lost ({}); the log names the files", lost.error().text())};
-  co_await impl_->core.losses.flush();
+  co_await impl_->core.errors.flush_log();
   impl_->core.tasks.stop();
   co_await impl_->core.tasks.join();
   co_await impl_->core.client.close_session();
@@ -291,12 +290,7 @@ awaitable<Result<void>> FileSystem::close(Handle handle, std::uint64_t lock_owne
   return impl_->files.close(handle, lock_owner);
 }
 awaitable<Result<void>> FileSystem::sync(Handle handle, Ino ino) {
-  auto done = co_await impl_->files.flush(handle);
-  if (done) done = co_await sync_directory(ino);
-  // A loss is recorded for each handle and for the inode. This call reports both, so that the next one can succeed.
-  const auto of_handle = impl_->files.take_error(handle);
-  const auto of_inode = impl_->core.delegations.take_loss(ino);
-  co_return !of_inode ? of_inode : !of_handle ? of_handle : done;
+  return impl_->files.sync(ino, handle);
 }
 
 awaitable<Result<void>> FileSystem::sync_all() {
@@ -304,7 +298,7 @@ awaitable<Result<void>> FileSystem::sync_all() {
   if (auto flushed = co_await impl_->core.delegations.flush_all(); done) done = std::move(flushed);
   if (auto synced = co_await client().sync_changes(); done) done = std::move(synced);
   CO_TRY_VOID(std::move(done));
-  co_return impl_->core.dirty.take_mount_error();
+  co_return impl_->core.errors.check_mount();
 }
 
 awaitable<Result<void>> FileSystem::flush_journal() {
@@ -312,9 +306,7 @@ awaitable<Result<void>> FileSystem::flush_journal() {
 }
 
 awaitable<Result<void>> FileSystem::sync_directory(Ino ino) {
-  if (!planted(Defect::fsync_without_names)) CO_TRY_VOID(co_await impl_->core.delegations.sync(ino));
-  CO_TRY_VOID(co_await client().sync(client().arc_of_ino(ino)));
-  co_return impl_->core.delegations.take_loss(ino);
+  return impl_->files.sync(ino, std::nullopt);
 }
 awaitable<Result<void>> FileSystem::allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how,
                                              CallNumber call) {

@@ -38,18 +38,6 @@ void Resumption::inherit_files(const std::set<CallNumber>& waiting) {
     if (auto inode = core_.inodes.find(memo.head().written().ino())) inode->written.add(std::move(memo));
   for (auto& memo : core_.memos.inherit(memo::Head::kAppend))
     if (auto inode = core_.inodes.find(memo.head().append().ino())) inode->appending.inherit(std::move(memo));
-  for (const auto& memo : core_.memos.inherit(memo::Head::kMountLoss))
-    core_.dirty.note_mount_error(error_in(memo.head().mount_loss()));
-  for (const auto& memo : core_.memos.inherit(memo::Head::kIncomplete))
-    core_.dirty.note_incomplete(memo.head().incomplete());
-  for (auto& memo : core_.memos.inherit(memo::Head::kLoss)) {
-    const auto loss = memo.head().loss();
-    auto inode = core_.inodes.find(loss.ino());
-    if (!inode) continue;
-    inode->failures.lose_data();
-    inode->failures.fence(loss.epoch(), error_in(loss));
-    inode->loss = std::move(memo);
-  }
 }
 
 void Resumption::inherit_locks() {
@@ -75,7 +63,7 @@ awaitable<void> Resumption::send_again(Memo memo) {
   Result<wire::Answer> answer = Error{Errc::session_closed, "the request was sent in a session that has since ended"};
   // Under its old number, an arc that has done it answers from memory.
   const auto seq = planted(Defect::sent_under_new_number) ? 0 : sent.seq();
-  const auto check = [&] { return core_.dirty.check_after_rollback(transaction); };
+  const auto check = [&] { return core_.errors.check_after_rollback(transaction); };
   if (sent.session() == core_.client.last_session())
     answer = co_await core_.client.send(transaction, {.opened = sent.opened(), .seq = seq, .check = std::ref(check)});
   const Memos::Together together(core_.memos);

@@ -14,7 +14,7 @@ Core::Core(Client& ring_client, CacheSizes cache_sizes, Memos& mount_memos)
       partitions(client),
       delegated_records_(client, sizes.delegated_bytes, [this](Ino ino) { return inodes.contains(ino); }),
       answers(client, delegated_records_, sizes.answer_bytes),
-      session(client, memos, inodes, dirty, [this] { delegations.forget_all(); }),
+      session(client, memos, inodes, errors, [this] { delegations.forget_all(); }),
       delegations({.client = client,
                    .tasks = tasks,
                    .memos = memos,
@@ -24,7 +24,7 @@ Core::Core(Client& ring_client, CacheSizes cache_sizes, Memos& mount_memos)
                    .believed = believed,
                    .inodes = inodes,
                    .dirty = dirty,
-                   .losses = losses,
+                   .errors = errors,
                    .session = session,
                    .metadata = metadata}),
       metadata({.client = client,
@@ -33,21 +33,15 @@ Core::Core(Client& ring_client, CacheSizes cache_sizes, Memos& mount_memos)
                 .answers = answers,
                 .believed = believed,
                 .dirty = dirty,
+                .errors = errors,
                 .attrs = attrs,
                 .session = session,
                 .delegations = delegations},
                sizes.answer_bytes) {}
 
-void Core::report_loss(const InodeState& inode, const Error& why) {
-  losses.add({inode.ino}, {}, why);
-  const auto error = why.code == Errc::unavailable ? Error{Errc::io_error, why.context} : why;
-  // Any close of a handle takes that handle's error, also the close in a child process that ignores it.
-  if (inode.failures.has_lost_data() || !inode.writing.unsent().empty()) delegations.fail_next_sync(inode.ino, error);
-  if (inode.attr.parent() != 0) delegations.fail_next_sync(inode.attr.parent(), error);
-}
-
 void Core::resume(std::string name) {
   session.resume(std::move(name));
+  errors.inherit();
   delegations.resume();
 }
 

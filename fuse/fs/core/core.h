@@ -22,8 +22,6 @@ class Core {
   Runtime& runtime() { return client.runtime(); }
   /// Continues with the session and the journal of a crashed process.
   void resume(std::string name);
-  /// Logs and counts that an open file has lost something, and makes the next fsync of its directory fail.
-  void report_loss(const InodeState& inode, const Error& why);
   /// Returns true if a crashed process has opened the file, or its arc was rolled back, and the attributes have not
   /// been fetched since.
   bool lacks_attr(const InodeState& inode) const {
@@ -36,8 +34,8 @@ class Core {
   Outcomes outcomes{memos};
   TaskGroup tasks;
   InodeTable inodes;
-  LossLog losses{client, tasks};
-  DirtyData dirty{memos, outcomes, inodes, std::bind_front(&Core::report_loss, this)};
+  DirtyData dirty{memos, outcomes, inodes};
+  WritebackErrors errors{client, tasks, memos, inodes, dirty};
   Names names;
   Partitions partitions;
 

@@ -18,8 +18,24 @@ std::shared_ptr<InodeState> InodeTable::insert(Ino ino, bool read_only) {
 
 void InodeTable::erase(const InodeState& inode) {
   const auto ino = inode.ino;
-  if (inode.pages.version() > 0) closed_versions_.put(ino, inode.pages.version());
+  if (inode.pages.version() > 0)
+    closed_versions_.put(ino, inode.pages.version());
+  else
+    closed_versions_.erase(ino);
   inodes_.erase(ino);
+}
+
+void InodeTable::discard_pages(Ino ino) {
+  closed_versions_.erase(ino);
+  const auto inode = find(ino);
+  if (!inode) return;
+  inode->pages.are_wrong();
+  invalidate_(ino);
+}
+
+void InodeTable::forget_version(Ino ino) {
+  if (const auto inode = find(ino)) inode->forget_version();
+  discard_pages(ino);
 }
 
 void InodeTable::connect_kernel(std::function<void(Ino)> invalidate, std::function<awaitable<void>(Ino)> drop) {

@@ -37,6 +37,10 @@ class InodeTable {
   void invalidate_pages(Ino ino) const { invalidate_(ino); }
   /// Returns when the kernel has written back and dropped the file's pages. It needs has_kernel().
   awaitable<void> drop_pages(Ino ino) const { return drop_(ino); }
+  /// The kernel's pages of this open or closed file may show bytes that the ring will never have.
+  void discard_pages(Ino ino);
+  /// Does the same, and forgets the inode's version, which the arc may give to other contents.
+  void forget_version(Ino ino);
   /// A change by this mount went through the kernel, so pages that were current stay current.
   void note_own_change(const wire::Attr& attr);
   /// The kernel will drop its pages of each closed file at the next open.

@@ -90,7 +90,7 @@ awaitable<Result<wire::Answer>> MetadataStore::change_once(const wire::Transacti
     if (auto local = co_await delegations_.apply(transaction, purpose, at_arcs)) co_return *std::move(local);
   if (purpose.pending) co_await purpose.pending->wait();
   if (session_.has_expired(present)) co_return Error{Errc::session_closed, "the session has expired"};
-  CO_TRY_VOID(dirty_.check_after_rollback(transaction));
+  CO_TRY_VOID(errors_.check_after_rollback(transaction));
   const auto asked = answers_.asking();
   // Unlike a block, a transaction that met a full disk is not sent again: an earlier try may have been carried out.
   std::optional<wire::Transaction> loose;
@@ -117,7 +117,7 @@ awaitable<Result<wire::Answer>> MetadataStore::send(const wire::Transaction& tra
     sent.set_written(purpose.written);
     memo = memos_.put(head, transaction);
   };
-  const auto check = [&] { return dirty_.check_after_rollback(transaction); };
+  const auto check = [&] { return errors_.check_after_rollback(transaction); };
   auto answer =
       co_await client_.send(transaction, {.opened = opened, .numbered = std::ref(numbered), .check = std::ref(check)});
   const Memos::Together together(memos_);

@@ -32,6 +32,7 @@ class MetadataStore {
     Answers& answers;
     Believed& believed;
     DirtyData& dirty;
+    WritebackErrors& errors;
     AttributeCache& attrs;
     MountSession& session;
     Delegations& delegations;
@@ -43,6 +44,7 @@ class MetadataStore {
         answers_(parts.answers),
         believed_(parts.believed),
         dirty_(parts.dirty),
+        errors_(parts.errors),
         attrs_(parts.attrs),
         session_(parts.session),
         delegations_(parts.delegations),
@@ -96,6 +98,7 @@ class MetadataStore {
   Answers& answers_;
   Believed& believed_;
   DirtyData& dirty_;
+  WritebackErrors& errors_;
   AttributeCache& attrs_;
   MountSession& session_;
   Delegations& delegations_;

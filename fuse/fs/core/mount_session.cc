@@ -34,9 +34,9 @@ awaitable<Result<void>> MountSession::replace(std::uint64_t expired) {
       state->writer.named(std::nullopt, 0);
       const bool unsent = !state->writing.unsent().empty();
       if (state->locks.lose_all(0))
-        dirty_.fail_handles(*state, "the session expired: its locks are lost");
+        errors_.fence(*state, "the session expired: its locks are lost");
       else if (unsent && !client_.leases())
-        dirty_.fail_handles(*state, "the session expired: unsynced data is lost");
+        errors_.fence(*state, "the session expired: unsynced data is lost");
       else if (unsent)
         state->writer.written_in(client_.last_session());
     }
@@ -71,10 +71,9 @@ void MountSession::locks_revoked(const wire::Revocations& revoked) {
   const Memos::Together together(memos_);
   if (!inode->locks.lose_all(revoked.count()) || planted(Defect::revoked_holder_writes)) return;
   REACHED("returning mount has lost a lock");
-  dirty_.fail_handles(*inode, "another mount took its lock while this one was silent");
+  errors_.fence(*inode, "another mount took its lock while this one was silent");
   inode->writer.stop_keeping();
   inode->forget_version();
-  inodes_.invalidate_pages(inode->ino);
 }
 
 Result<void> MountSession::fence(wire::Transaction& transaction, std::uint64_t epoch) const {

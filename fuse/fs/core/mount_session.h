@@ -12,7 +12,7 @@
 #include <string>
 #include <utility>
 
-#include "fuse/fs/core/dirty_data.h"
+#include "fuse/fs/core/writeback_errors.h"
 #include "fuse/fs/handoff/session_memo.h"
 #include "proto/client/client.h"
 
@@ -21,8 +21,9 @@ namespace chordfs::fs {
 class MountSession {
  public:
   /// `on_expiry` is called once for each expired session, before its replacement is opened.
-  MountSession(Client& client, Memos& memos, InodeTable& inodes, DirtyData& dirty, std::function<void()> on_expiry)
-      : client_(client), memos_(memos), inodes_(inodes), dirty_(dirty), on_expiry_(std::move(on_expiry)) {}
+  MountSession(Client& client, Memos& memos, InodeTable& inodes, WritebackErrors& errors,
+               std::function<void()> on_expiry)
+      : client_(client), memos_(memos), inodes_(inodes), errors_(errors), on_expiry_(std::move(on_expiry)) {}
 
   awaitable<Result<void>> open(std::string name);
   /// Continues the session of a crashed process instead of opening one.
@@ -58,7 +59,7 @@ class MountSession {
   Client& client_;
   Memos& memos_;
   InodeTable& inodes_;
-  DirtyData& dirty_;
+  WritebackErrors& errors_;
   const std::function<void()> on_expiry_;
   SessionMemo session_memo_{memos_, client_};
   std::string name_;

@@ -33,7 +33,7 @@ awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, A
   Result<void> done;
   // A write that replaces dirty bytes before they are sent must be committed in their place.
   do {
-    const Goal goal{inode->writing.seal_all(), inode->written.last(), after, core_.dirty.epoch(), unlock, since};
+    const Goal goal{inode->writing.seal_all(), inode->written.last(), after, core_.errors.epoch(), unlock, since};
     done = co_await commit_until_timeout(inode, goal, begun);
     REACHED_IF(done && inode->writing.unsent().was_superseded(), "flush is superseded by an overwrite");
   } while (done && inode->writing.unsent().was_superseded());
@@ -198,9 +198,9 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
     if (outcome == CommitOutcome::stale) co_return Progress::plan_again;
     if (outcome != CommitOutcome::impossible) co_return answer.error();
     if (is_conflict || inode->writer.former() != 0) {
-      core_.dirty.fail_handles(*inode, "another mount changed the file while this one was silent");
+      core_.errors.fence(*inode, "another mount changed the file while this one was silent");
     } else {
-      core_.dirty.note_loss(*inode, answer.error());
+      core_.errors.record(*inode, answer.error());
       core_.dirty.recount(*inode);
     }
     co_return answer.error();

@@ -17,7 +17,7 @@ const Error kElsewise{Errc::not_supported, "server-side copy is not possible for
 awaitable<Result<std::uint64_t>> Copying::copy(std::shared_ptr<InodeState> from, std::uint64_t from_offset,
                                                std::shared_ptr<InodeState> to, std::uint64_t to_offset,
                                                std::uint64_t length) {
-  const auto epoch = core_.dirty.epoch();
+  const auto epoch = core_.errors.epoch();
   CO_TRY_VOID(co_await writes_.commit(from));
   CO_TRY(auto contents, co_await contents_of(*from, from_offset, std::min(length, kCopyBytesMax)));
   const auto copied = contents.end - contents.begin;

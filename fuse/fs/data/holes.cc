@@ -25,7 +25,7 @@ awaitable<Result<void>> Holes::allocate(std::shared_ptr<InodeState> inode, std::
                                         Allocate how, CallNumber call) {
   if (offset > kFileBytesMax || length > kFileBytesMax - offset)
     co_return Error{Errc::file_too_large, "the range ends beyond 2^63 bytes"};
-  const Purpose purpose{.call = call, .epoch = core_.dirty.epoch()};
+  const Purpose purpose{.call = call, .epoch = core_.errors.epoch()};
   CO_TRY_VOID(co_await writes_.commit(inode));
   Replacement change{{offset, offset + length}};
   if (how == Allocate::hole) change.filled.clear();

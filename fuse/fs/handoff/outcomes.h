@@ -22,7 +22,7 @@ struct Purpose {
   std::uint64_t written = 0;   ///< The file's WrittenMemos up to this number are not needed any more.
   bool write_through = false;  ///< The call may take a lock between hosts, so it is not acknowledged from the journal.
   std::shared_ptr<PendingBlocks> pending = nullptr;  ///< The transaction is a commit that names these blocks.
-  /// If this is not 0, the transaction fails once its file's handles of this epoch do (DirtyData::epoch).
+  /// If this is not 0, the transaction fails once its file's handles of this epoch do (WritebackErrors::epoch).
   std::uint64_t epoch = 0;
 };
 

@@ -141,7 +141,7 @@ awaitable<Result<void>> FileLocks::hand_over(std::shared_ptr<InodeState> inode) 
       step.mutable_lock()->set_mapped(inode->locks.is_mapped() && !inode->locks.keeps_only_shared());
     }
   if (session != core_.session.number()) co_return Result<void>();
-  auto answer = co_await core_.metadata.transact_data(std::move(transaction), {.epoch = core_.dirty.epoch()});
+  auto answer = co_await core_.metadata.transact_data(std::move(transaction), {.epoch = core_.errors.epoch()});
   // With the session, or the inode, they have gone as well.
   if (!answer && answer.code() != Errc::session_closed && answer.code() != Errc::bad_handle) {
     inode->locks.hand_over_failed();

@@ -1,7 +1,6 @@
 #include "fuse/fs/core/delegation/delegations.h"
 
 #include <fmt/format.h>
-#include <spdlog/spdlog.h>
 
 #include <algorithm>
 #include <iterator>
@@ -52,11 +51,11 @@ Delegations::Delegations(const Parts& parts)
       believed_(parts.believed),
       inodes_(parts.inodes),
       dirty_(parts.dirty),
-      losses_(parts.losses),
+      errors_(parts.errors),
       session_(parts.session),
       metadata_(parts.metadata),
       journal_(parts.client, parts.tasks, parts.memos,
-               {.lost = [this](const Journal::Loss& loss) { handle_loss(loss); },
+               {.lost = [this](const JournalLoss& loss) { handle_loss(loss); },
                 .revoked = [this](ArcNumber arc) { release_arc(arc); },
                 .no_room = [this] { suspend(); },
                 .last_call = [this] { before_batch_(); },
@@ -77,6 +76,11 @@ awaitable<void> Delegations::return_idle() {
 void Delegations::resume() {
   has_forgotten_ = true;
   journal_.inherit();
+}
+
+awaitable<Result<void>> Delegations::inherited_committed() {
+  CO_TRY_VOID(co_await journal_.flush_inherited());
+  co_return errors_.check_inherited();
 }
 
 Delegations::ArcChange::~ArcChange() {
@@ -132,7 +136,7 @@ awaitable<std::optional<Result<wire::Answer>>> Delegations::apply_locally(const 
   if (auto room = co_await journal_.wait_for_room(arc); !room) co_return room.error();
   // An arc may not have heard yet that the session is over. The journal would be lost with it.
   if (!client_.is_session_sure()) co_return std::nullopt;
-  CO_TRY_VOID(dirty_.check_after_rollback(wanted));
+  CO_TRY_VOID(errors_.check_after_rollback(wanted));
   auto transaction = wanted;
   auto answer = records_.apply(transaction);
   if (!answer) co_return std::nullopt;
@@ -145,9 +149,11 @@ awaitable<std::optional<Result<wire::Answer>>> Delegations::apply_locally(const 
     REACHED("change enters the journal");
     answers_.changed(wanted);
     ++local_in_a_row_;
-    position = journal_.add(
-        std::move(transaction), [&] { dirty_.settle(purpose, memo::Outcome::IN_JOURNAL); }, purpose.pending,
-        !leased || write_through);
+    const auto settle = [&] {
+      errors_.note_new_change();
+      dirty_.settle(purpose, memo::Outcome::IN_JOURNAL);
+    };
+    position = journal_.add(std::move(transaction), settle, purpose.pending, !leased || write_through);
   }
   release_excess();
   if (!leased || (write_through && code == Errc::ok)) {
@@ -266,7 +272,6 @@ void Delegations::suspend() {
 }
 
 awaitable<Result<void>> Delegations::flush_for_unmount() {
-  const auto losses = journal_losses_;
   const auto until = client_.runtime().now() + kFinalFlushMax;
   // A grant that is still on its way is returned with the others.
   while (is_acquiring_ahead_ && co_await changed_.wait_for(client_.runtime(), kGrantWaitMax)) continue;
@@ -278,8 +283,6 @@ awaitable<Result<void>> Delegations::flush_for_unmount() {
       co_return Error{Errc::unavailable,
                       fmt::format("the last {} changes are lost, because no node accepted them in time", left)};
   }
-  if (journal_losses_ != losses)
-    co_return Error{Errc::io_error, "the ring has refused some of the last changes that this mount wrote back"};
   co_return Result<void>();
 }
 
@@ -341,8 +344,7 @@ awaitable<void> Delegations::end_forgotten(const wire::Transaction& transaction)
     }
 }
 
-void Delegations::handle_loss(const Journal::Loss& loss) {
-  for (const auto ino : loss.written) dirty_.note_incomplete(ino);
+void Delegations::handle_loss(const JournalLoss& loss) {
   // The cached records contain the lost changes, so they must go.
   if (loss.arc) {
     release_arc(*loss.arc);
@@ -352,20 +354,8 @@ void Delegations::handle_loss(const Journal::Loss& loss) {
   }
   // The arc may have lost the return of a delegation.
   if (loss.is_rollback) has_forgotten_ = true;
-  if (loss.changed.empty()) return;
-  ++journal_losses_;
-  dirty_.note_mount_error(loss.error);
-  spdlog::error("changes in {} directories and files were lost: {}", loss.changed.size(), loss.error.text());
-  losses_.add(loss.changed, loss.names, loss.error);
-  for (const auto ino : loss.changed) {
-    const auto inode = inodes_.find(ino);
-    if (!inode) continue;
-    inode->forget_version();
-    if (loss.is_rollback)
-      dirty_.report_once(*inode, loss.error);
-    else
-      dirty_.fail_handles(*inode, loss.error.text());
-  }
+  for (const auto ino : loss.changed) answers_.forget(ino);
+  errors_.record(loss);
 }
 
 }  // namespace chordfs::fs

@@ -43,7 +43,7 @@ class Delegations {
     Believed& believed;
     InodeTable& inodes;
     DirtyData& dirty;
-    LossLog& losses;
+    WritebackErrors& errors;
     MountSession& session;
     MetadataStore& metadata;
   };
@@ -95,10 +95,6 @@ class Delegations {
   /// Call this before reading the file's blocks. Afterwards the nodes have all that its map names.
   awaitable<Result<void>> flush_pending_blocks(Ino file);
   std::uint64_t lowest_block_in_journal() const { return journal_.lowest_block(); }
-  /// Flushes for fsync(2), and reports lost changes of this inode.
-  awaitable<Result<void>> sync(Ino ino) { return journal_.sync(ino); }
-  Result<void> take_loss(Ino ino) { return journal_.take_loss(ino); }
-  void fail_next_sync(Ino ino, const Error& error) { journal_.fail_next_sync(ino, error); }
   /// Reports the changes that a power cut has taken, and drops the delegations and later changes that build on them.
   void roll_back(const Rollback& rollback) { journal_.roll_back(rollback); }
   /// Returns the delegations in the arc, and drops their cached records.
@@ -106,8 +102,8 @@ class Delegations {
   /// Flushes, and also waits for arcs without a majority.
   awaitable<Result<void>> flush_all() { return journal_.flush(journal_.dirty_arcs()); }
   /// Waits until the arcs have the changes of the crashed process, and fails if any was lost.
-  awaitable<Result<void>> inherited_committed() { return journal_.inherited_committed(); }
-  /// Returns all delegations and flushes the journal, before the session ends. An error says what is lost.
+  awaitable<Result<void>> inherited_committed();
+  /// Returns all delegations and flushes the journal, before the session ends. An error says what is left.
   awaitable<Result<void>> flush_for_unmount();
 
   // ---- For the MetadataStore ----
@@ -221,7 +217,7 @@ class Delegations {
   /// A transaction over several arcs cannot change a delegated directory, not even for the holder. So this ends the
   /// delegations that the arcs still record for this session and that this process has dropped.
   awaitable<void> end_forgotten(const wire::Transaction& transaction);
-  void handle_loss(const Journal::Loss& loss);
+  void handle_loss(const JournalLoss& loss);
 
   Client& client_;
   Outcomes& outcomes_;
@@ -231,7 +227,7 @@ class Delegations {
   Believed& believed_;
   InodeTable& inodes_;
   DirtyData& dirty_;
-  LossLog& losses_;
+  WritebackErrors& errors_;
   MountSession& session_;
   MetadataStore& metadata_;
 
@@ -252,7 +248,6 @@ class Delegations {
   std::set<ArcNumber> revalidating_later_;
   std::function<void()> before_batch_ = [] {};
   Journal journal_;
-  std::uint64_t journal_losses_ = 0;
 };
 
 }  // namespace chordfs::fs

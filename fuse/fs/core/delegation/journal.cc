@@ -98,13 +98,6 @@ void Journal::write_memo(Change& change) {
 }
 
 void Journal::inherit() {
-  for (auto& memo : memos_.inherit(memo::Head::kJournalLoss)) {
-    inherited_loss_ = error_in(memo.head().journal_loss());
-    if (!memo.head().journal_loss().has_inode_memos()) unattributed_loss_ = inherited_loss_;
-    loss_memo_ = std::move(memo);
-  }
-  for (const auto& memo : memos_.inherit(memo::Head::kLostInode))
-    fail_next_sync(memo.head().lost_inode().ino(), error_in(memo.head().lost_inode()));
   auto memos = memos_.inherit(memo::Head::kChange);
   std::ranges::sort(memos, {}, [](const Memo& memo) { return memo.head().change().position(); });
   for (auto& memo : memos) {
@@ -130,7 +123,6 @@ bool Journal::has_inherited() const {
 Journal::Position Journal::add(wire::Transaction change, const std::function<void()>& with_it,
                                std::shared_ptr<PendingBlocks> pending, bool is_awaited) {
   if (waiting_ == 0) lost_changes_.clear();
-  unattributed_loss_.reset();
   auto& queue = queues_[change.parts(0).arc()];
   auto& changes = queue.changes;
   const auto bytes = change.ByteSizeLong() + (pending ? pending->bytes() : 0);
@@ -141,7 +133,6 @@ Journal::Position Journal::add(wire::Transaction change, const std::function<voi
   {
     const Memos::Together together(memos_);
     write_memo(changes.back());
-    loss_memo_ = {};
     if (with_it) with_it();
   }
   if (planted(Defect::names_swapped) && changes.size() > 2)
@@ -236,25 +227,8 @@ awaitable<Result<void>> Journal::committed(ArcNumber arc, Position position) {
   co_return Result<void>();
 }
 
-awaitable<Result<void>> Journal::inherited_committed() {
-  CO_TRY_VOID(co_await wait_until(dirty_arcs(), [this] { return !has_inherited(); }));
-  if (inherited_loss_) co_return *inherited_loss_;
-  co_return Result<void>();
-}
-
-awaitable<Result<void>> Journal::sync(Ino ino) {
-  const auto losses = total_losses_.count;
-  CO_TRY_VOID(co_await flush({client_.arc_of_ino(ino)}));
-  CO_TRY_VOID(take_loss(ino));
-  co_return total_losses_.count == losses ? Result<void>() : total_losses_.last;
-}
-
-Result<void> Journal::take_loss(Ino ino) {
-  Result<void> outcome;
-  if (unattributed_loss_ && told_of_unattributed_loss_.insert(ino).second) outcome = *unattributed_loss_;
-  if (const auto* lost = lost_inodes_.find(ino)) outcome = lost->error;
-  lost_inodes_.erase(ino);
-  return outcome;
+awaitable<Result<void>> Journal::flush_inherited() {
+  co_return co_await wait_until(dirty_arcs(), [this] { return !has_inherited(); });
 }
 
 }  // namespace chordfs::fs

@@ -21,14 +21,12 @@
 #include <optional>
 #include <set>
 #include <unordered_map>
-#include <unordered_set>
 #include <vector>
 
 #include "fuse/fs/core/delegation/pending_blocks.h"
-#include "fuse/fs/core/loss_log.h"
+#include "fuse/fs/core/writeback_errors.h"
 #include "fuse/fs/handoff/memos.h"
 #include "fuse/fs/ino.h"
-#include "proto/base/lru.h"
 #include "proto/base/task.h"
 #include "proto/base/tunable.h"
 #include "proto/client/client.h"
@@ -44,16 +42,8 @@ class Journal {
   using Position = std::uint64_t;
   using ArcSet = std::set<ArcNumber>;
 
-  struct Loss {
-    Error error;
-    std::optional<ArcNumber> arc;  ///< This arc has refused the changes. Without one, the session has ended.
-    std::set<Ino> changed;         ///< The lost changes were about these inodes.
-    std::set<Ino> written;         ///< These files have lost contents.
-    std::vector<LostName> names;   ///< These entries were to be made or removed.
-    bool is_rollback = false;      ///< A power cut has taken them, or changes on which they build.
-  };
   struct Hooks {
-    std::function<void(const Loss&)> lost;
+    std::function<void(const JournalLoss&)> lost;
     std::function<void(ArcNumber)> revoked = [](ArcNumber) {};  ///< A delegation in the arc has turned out to be gone.
     std::function<void()> no_room;                              ///< The nodes' disks are nearly full.
     std::function<void()> last_call = [] {};  ///< A batch is about to leave, and takes along what is added now.
@@ -94,13 +84,8 @@ class Journal {
   bool is_held_up(ArcNumber arc) const;
   /// Waits for the change that was just added, and returns the error with which it was lost.
   awaitable<Result<void>> committed(ArcNumber arc, Position position);
-  /// Does the same for all changes of the earlier process.
-  awaitable<Result<void>> inherited_committed();
-  /// Flushes for fsync(2). A loss is reported once for each inode, so that a program can go on after it.
-  awaitable<Result<void>> sync(Ino ino);
-  /// Returns the loss that sync() would report, without a flush.
-  Result<void> take_loss(Ino ino);
-  void fail_next_sync(Ino ino, const Error& error);
+  /// Returns when all changes of the earlier process are sent or lost.
+  awaitable<Result<void>> flush_inherited();
   /// The arc has lost changes that it had acknowledged. Its changes that are still here build on them, and are lost
   /// too.
   void roll_back(const Rollback& rollback);
@@ -169,11 +154,7 @@ class Journal {
   void lose_first(ArcNumber arc, const Error& error);
   void lose_all(ArcNumber arc, const Error& error);
   void lose_rolled_back(ArcNumber arc);
-  void write_loss_memo(const Error& error);
-  void note_lost(const Change& change, Loss& loss);
-  void report(const Loss& loss);
-
-  static constexpr std::size_t kLostInodesMax = 100'000;
+  void note_lost(const Change& change, JournalLoss& loss);
 
   Client& client_;
   TaskGroup& tasks_;
@@ -190,22 +171,6 @@ class Journal {
   Time last_batch_at_ = Time::min();
 
   std::map<Position, Error> lost_changes_;  ///< These stay while a caller of committed() may ask for them.
-  struct LostInode {
-    Error error;
-    Memo memo;
-  };
-  Lru<Ino, LostInode> lost_inodes_{kLostInodesMax};  ///< The next sync of such an inode fails.
-  std::optional<Error> inherited_loss_;
-  /// A worker of version 0.3 does not say which inodes have lost changes. Then every inode's sync fails once, until the
-  /// next change is added.
-  std::optional<Error> unattributed_loss_;
-  std::unordered_set<Ino> told_of_unattributed_loss_;
-  /// A sync that is waiting for the journal when all of it is lost fails, whatever its inode.
-  struct {
-    std::uint64_t count = 0;
-    Error last;
-  } total_losses_;
-  Memo loss_memo_;
 };
 
 }  // namespace chordfs::fs

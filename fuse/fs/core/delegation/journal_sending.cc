@@ -7,7 +7,6 @@
 
 #include "fuse/fs/calls.h"
 #include "fuse/fs/core/delegation/journal.h"
-#include "fuse/fs/handoff/contents.h"
 #include "proto/base/at_end.h"
 #include "proto/base/reached.h"
 #include "proto/base/tunable.h"
@@ -52,6 +51,11 @@ bool merge(wire::Part& batch, wire::Part& next) {
   return true;
 }
 
+/// If such a step is lost, another mount's newer value takes its place, and no later change depends on it.
+bool sets_attribute(const wire::Step& step) {
+  return step.has_set_xattr() || step.has_remove_xattr() || (step.has_set_attr() && !step.set_attr().has_size());
+}
+
 /// Collects the entries and inodes that lost changes have touched. A later change of one of them must not happen
 /// either: a file that has lost its contents would otherwise be renamed over the good one. If a directory is missing
 /// altogether, the arc itself refuses what happens in it.
@@ -68,10 +72,6 @@ class Dependencies {
   }
 
  private:
-  /// Another mount's newer value takes the place of a lost one, and nothing builds on it.
-  static bool sets_attribute(const wire::Step& step) {
-    return step.has_set_xattr() || step.has_remove_xattr() || (step.has_set_attr() && !step.set_attr().has_size());
-  }
   /// An inode stands for itself with an empty name.
   static EntryPlace entry_or_inode(const wire::Step& step) {
     return {changed_inode(step), step.has_insert() ? step.insert().name() : step.remove().name()};
@@ -252,14 +252,14 @@ void Journal::split_first(Queue& queue) {
   }
 }
 
-void Journal::note_lost(const Change& change, Loss& loss) {
+void Journal::note_lost(const Change& change, JournalLoss& loss) {
   lost_changes_.emplace(change.position, loss.error);
   for (const auto& member : change.members) lost_changes_.emplace(member.position, loss.error);
   // Its program has not been told of success, and the call is planned again.
   if (change.is_awaited && change.members.empty() && loss.error.code == Errc::overtaken) return;
   const auto& part = change.transaction.parts(0);
   if (std::ranges::any_of(part.steps(), changed_inode))
-    for (const auto& dir : part.owned()) fail_next_sync(dir.ino(), loss.error);
+    for (const auto& dir : part.owned()) loss.directories.insert(dir.ino());
   for (const auto& step : part.steps()) {
     // No program misses an access time, or the end of a write delegation.
     const auto ino = changed_inode(step);
@@ -267,35 +267,16 @@ void Journal::note_lost(const Change& change, Loss& loss) {
     loss.changed.insert(ino);
     if (step.has_insert()) loss.names.push_back({ino, step.insert().name(), step.insert().ino()});
     if (step.has_remove()) loss.names.push_back({ino, step.remove().name(), step.remove().expected()});
-    fail_next_sync(ino, loss.error);
     if (step.has_commit()) loss.written.insert(ino);
-    if (change.position <= inherited_end_) inherited_loss_ = loss.error;
+    if (change.position <= inherited_end_) loss.is_inherited = true;
   }
-}
-
-void Journal::report(const Loss& loss) {
-  hooks_.lost(loss);
-  if (!loss.changed.empty()) write_loss_memo(loss.error);
-}
-
-void Journal::write_loss_memo(const Error& error) {
-  memo::Head head;
-  *head.mutable_journal_loss() = loss_of(error);
-  head.mutable_journal_loss()->set_has_inode_memos(!unattributed_loss_);
-  loss_memo_ = memos_.put(head);
-}
-
-void Journal::fail_next_sync(Ino ino, const Error& error) {
-  memo::Head head;
-  *head.mutable_lost_inode() = loss_of(error);
-  head.mutable_lost_inode()->set_ino(ino);
-  lost_inodes_.put(ino, {error, memos_.put(head)});
 }
 
 void Journal::lose_first(ArcNumber arc, const Error& error) {
   const Memos::Together together(memos_);
   auto& queue = queues_.at(arc);
-  Loss loss{.error = error, .arc = arc};
+  JournalLoss loss{.error = error, .arc = arc};
+  loss.is_attribute = std::ranges::all_of(queue.changes.front().transaction.parts(0).steps(), sets_attribute);
   Dependencies dependencies;
   std::deque<Change> kept;
   for (bool first = true; auto& change : queue.changes) {
@@ -309,36 +290,35 @@ void Journal::lose_first(ArcNumber arc, const Error& error) {
     }
   }
   queue.changes = std::move(kept);
-  report(loss);
+  hooks_.lost(loss);
 }
 
 void Journal::roll_back(const Rollback& rollback) {
   const Memos::Together together(memos_);
-  const Loss loss{.error = lost_in_power_cut(rollback.arc),
-                  .arc = rollback.arc,
-                  .changed = rollback.changed,
-                  .written = rollback.written,
-                  .is_rollback = true};
+  const JournalLoss loss{.error = lost_in_power_cut(rollback.arc),
+                         .arc = rollback.arc,
+                         .changed = rollback.changed,
+                         .written = rollback.written,
+                         .is_rollback = true};
   if (const auto queue = queues_.find(rollback.arc); queue != queues_.end()) queue->second.lost_until = end_;
-  for (const auto ino : loss.changed) fail_next_sync(ino, loss.error);
-  report(loss);
+  hooks_.lost(loss);
 }
 
 void Journal::lose_rolled_back(ArcNumber arc) {
   REACHED("journal drops changes after a rollback");
   const Memos::Together together(memos_);
   auto& queue = queues_.at(arc);
-  Loss loss{.error = lost_in_power_cut(arc), .arc = arc, .is_rollback = true};
+  JournalLoss loss{.error = lost_in_power_cut(arc), .arc = arc, .is_rollback = true};
   for (; queue.begins_with_lost(); queue.changes.pop_front()) {
     note_lost(queue.changes.front(), loss);
     queue.bytes -= queue.changes.front().bytes;
   }
-  report(loss);
+  hooks_.lost(loss);
 }
 
 void Journal::lose_all(ArcNumber arc, const Error& error) {
   const Memos::Together together(memos_);
-  Loss loss{.error = error};
+  JournalLoss loss{.error = error};
   for (auto& [number, queue] : queues_) {
     // A request that is in flight to another arc gets the same error by itself.
     if (number != arc && queue.sending) continue;
@@ -347,8 +327,7 @@ void Journal::lose_all(ArcNumber arc, const Error& error) {
     queue.bytes = 0;
   }
   std::erase_if(queues_, [](const auto& one) { return !one.second.sending; });
-  report(loss);
-  if (!loss.changed.empty()) total_losses_ = {total_losses_.count + 1, error};
+  hooks_.lost(loss);
 }
 
 }  // namespace chordfs::fs

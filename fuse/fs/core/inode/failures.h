@@ -25,7 +25,7 @@ class Failures {
   void lose_data() { data_lost_ = true; }
   bool has_lost_data() const { return data_lost_; }
 
-  /// What the handles of this epoch (DirtyData::epoch) and of earlier ones had written or locked is lost.
+  /// What the handles of this epoch (WritebackErrors::epoch) and of earlier ones had written or locked is lost.
   void fence(std::uint64_t epoch, Error why);
   std::uint64_t fenced_epoch() const { return fenced_epoch_; }
   /// Fails if a handle or a call of this epoch is fenced.

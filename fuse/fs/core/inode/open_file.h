@@ -12,7 +12,7 @@ struct OpenFile {
   std::shared_ptr<InodeState> inode;
   Handle handle = 0;
   Memo memo;
-  std::uint64_t epoch = 0;      ///< In which it was opened (DirtyData::epoch).
+  std::uint64_t epoch = 0;      ///< In which it was opened (WritebackErrors::epoch).
   Failures::Mark reported = 0;  ///< The program has heard of the failures until then.
   Failures::Mark reported_by_unlock = 0;
   bool is_read_only = false;

@@ -14,7 +14,11 @@ wire::Transaction change(ArcNumber arc, int steps, std::uint64_t first) {
   wire::Transaction transaction;
   auto& part = *transaction.add_parts();
   part.set_arc(arc);
-  for (int i = 0; i < steps; ++i) part.add_steps()->mutable_set_attr()->set_ino(first + static_cast<std::uint64_t>(i));
+  for (int i = 0; i < steps; ++i) {
+    auto& truncation = *part.add_steps()->mutable_set_attr();
+    truncation.set_ino(first + static_cast<std::uint64_t>(i));
+    truncation.set_size(0);
+  }
   return transaction;
 }
 
@@ -75,7 +79,7 @@ class JournalTest : public testing::Test {
   Journal journal{client,
                   tasks,
                   memos,
-                  {.lost = [this](const Journal::Loss& loss) { lost.insert(loss.changed.begin(), loss.changed.end()); },
+                  {.lost = [this](const JournalLoss& loss) { lost.insert(loss.changed.begin(), loss.changed.end()); },
                    .no_room = [] {},
                    .last_call = [this] { last_call(); }}};
 };
@@ -140,26 +144,15 @@ TEST_F(JournalTest, LosesOnlyWhatDependsOnARefusedChange) {
   let_answer(10);
   EXPECT_EQ(client.applied, std::vector<Ino>({10, 11, 12, 13, 30}));
   EXPECT_EQ(lost, std::set<Ino>{20});
-  EXPECT_EQ(world.run(journal.sync(20)).code(), Errc::overtaken);
-  EXPECT_TRUE(world.run(journal.sync(20))) << "a program that goes on is not held up for ever";
-  EXPECT_TRUE(world.run(journal.sync(12)));
 }
 
-TEST_F(JournalTest, ReportsTheEndOfTheSessionToWaitingSyncsAndOnceToEachInodeWithLostChanges) {
+TEST_F(JournalTest, LosesTheChangesOfAllArcsWithTheSession) {
   client.refused = 10;
   client.error = Errc::session_closed;
   journal.add(change(1, 1, 10));
   journal.add(change(2, 1, 20));
-  std::optional<Errc> waiting;
-  begin(journal.sync(11), waiting);
   let_answer();
-  EXPECT_EQ(waiting, Errc::session_closed);
   EXPECT_EQ(lost, std::set<Ino>({10, 20}));
-  for (const Ino ino : {10, 20}) {
-    EXPECT_EQ(world.run(journal.sync(ino)).code(), Errc::session_closed);
-    EXPECT_TRUE(world.run(journal.sync(ino)));
-  }
-  EXPECT_TRUE(world.run(journal.sync(12))) << "a file that is made later has lost nothing";
 }
 
 TEST_F(JournalTest, LetsOtherArcsOvertakeOneWithoutAMajority) {

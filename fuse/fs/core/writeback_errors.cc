@@ -1,0 +1,157 @@
+#include "fuse/fs/core/writeback_errors.h"
+
+#include <fmt/format.h>
+#include <spdlog/spdlog.h>
+
+#include <utility>
+
+#include "fuse/fs/handoff/contents.h"
+#include "proto/state/defects.h"
+
+namespace chordfs::fs {
+
+void WritebackErrors::inherit() {
+  for (const auto& memo : memos_.inherit(memo::Head::kMountLoss)) set_for_mount(error_in(memo.head().mount_loss()));
+  for (const auto& memo : memos_.inherit(memo::Head::kIncomplete)) set_incomplete(memo.head().incomplete());
+  for (const auto& memo : memos_.inherit(memo::Head::kLostInode))
+    set_for_inode(memo.head().lost_inode().ino(), error_in(memo.head().lost_inode()));
+  for (auto& memo : memos_.inherit(memo::Head::kJournalLoss)) {
+    inherited_ = error_in(memo.head().journal_loss());
+    if (!memo.head().journal_loss().has_inode_memos()) unattributed_.emplace();
+    journal_memo_ = std::move(memo);
+  }
+  for (auto& memo : memos_.inherit(memo::Head::kLoss)) {
+    const auto loss = memo.head().loss();
+    const auto inode = inodes_.find(loss.ino());
+    if (!inode) continue;
+    inode->failures.lose_data();
+    inode->failures.fence(loss.epoch(), error_in(loss));
+    inode->loss = std::move(memo);
+  }
+}
+
+// ---- Recording ----
+
+void WritebackErrors::record(InodeState& inode, const Error& why) {
+  inode.failures.add(why);
+  inode.failures.lose_data();
+  publish(inode, why);
+}
+
+void WritebackErrors::fence(InodeState& inode, std::string_view why) {
+  const Error error{Errc::io_error, fmt::format("inode {:x}: {}", inode.ino, why)};
+  const Memos::Together together(memos_);
+  inode.failures.fence(epoch_++, error);
+  publish(inode, error);
+  if (!inode.writing.unsent().empty()) set_incomplete(inode.ino);
+  inode.writing.clear();
+  dirty_.recount(inode);
+}
+
+void WritebackErrors::record(const JournalLoss& loss) {
+  if (loss.changed.empty()) return;
+  const Memos::Together together(memos_);
+  spdlog::error("changes in {} directories and files were lost: {}", loss.changed.size(), loss.error.text());
+  log_.add(loss.changed, loss.names, loss.error);
+  set_for_mount(loss.error);
+  for (const auto ino : loss.written) set_incomplete(ino);
+  for (const auto ino : loss.directories) set_for_inode(ino, loss.error);
+  for (const auto ino : loss.changed) {
+    set_for_inode(ino, loss.error);
+    inodes_.forget_version(ino);
+    const auto inode = inodes_.find(ino);
+    if (inode && loss.is_rollback)
+      record(*inode, loss.error);
+    else if (inode && !loss.is_attribute)
+      fence(*inode, loss.error.text());
+  }
+  if (loss.is_inherited) inherited_ = loss.error;
+  if (!loss.arc) {
+    ++journals_lost_;
+    last_journal_lost_ = loss.error;
+  }
+  memo::Head head;
+  *head.mutable_journal_loss() = loss_of(loss.error);
+  head.mutable_journal_loss()->set_has_inode_memos(!unattributed_);
+  journal_memo_ = memos_.put(head);
+}
+
+void WritebackErrors::note_new_change() {
+  unattributed_.reset();
+  journal_memo_ = {};
+}
+
+void WritebackErrors::publish(InodeState& inode, const Error& why) {
+  memo::Head head;
+  auto& loss = *head.mutable_loss() = loss_of(why);
+  loss.set_ino(inode.ino);
+  loss.set_epoch(inode.failures.fenced_epoch());
+  memos_.replace(inode.loss, head);
+  set_for_mount(why);
+  log_.add({inode.ino}, {}, why);
+  const auto error = why.code == Errc::unavailable ? Error{Errc::io_error, why.context} : why;
+  // Any close of a handle takes that handle's error, also the close in a child process that ignores it.
+  if (inode.failures.has_lost_data() || !inode.writing.unsent().empty()) set_for_inode(inode.ino, error);
+  if (inode.attr.parent() != 0) set_for_inode(inode.attr.parent(), error);
+  inodes_.discard_pages(inode.ino);
+}
+
+void WritebackErrors::set_for_inode(Ino ino, const Error& why) {
+  memo::Head head;
+  *head.mutable_lost_inode() = loss_of(why);
+  head.mutable_lost_inode()->set_ino(ino);
+  of_inodes_.put(ino, {why, memos_.put(head)});
+}
+
+void WritebackErrors::set_for_mount(const Error& why) {
+  memo::Head head;
+  *head.mutable_mount_loss() = loss_of(why);
+  of_mount_ = Unreported{why, memos_.put(head)};
+}
+
+void WritebackErrors::set_incomplete(Ino ino) {
+  memo::Head head;
+  head.set_incomplete(ino);
+  incomplete_.put(ino, memos_.put(head));
+}
+
+// ---- Reporting ----
+
+Result<void> WritebackErrors::check(Ino ino, OpenFile* file, Cursor since) {
+  // One loss is recorded for several observers. This call consumes all of its own, so that the next one can succeed.
+  auto outcome = file != nullptr ? file->take_error() : Result<void>();
+  if (since != cursor()) outcome = last_journal_lost_;
+  if (unattributed_ && unattributed_->insert(ino).second) outcome = inherited_;
+  if (const auto* lost = of_inodes_.find(ino)) outcome = lost->error;
+  of_inodes_.erase(ino);
+  return outcome;
+}
+
+Result<void> WritebackErrors::check_mount() {
+  const auto lost = std::exchange(of_mount_, std::nullopt);
+  return lost ? lost->error : Result<void>();
+}
+
+Result<void> WritebackErrors::check_after_rollback(const wire::Transaction& transaction) {
+  for (const auto& step : transaction.parts(0).steps())
+    if (const auto inode = step.has_commit() ? inodes_.find(step.commit().ino()) : nullptr;
+        inode && inode->appending.is_placed_by_forgotten_end(step.commit()))
+      return Error{Errc::stale, "the file's size changed during the append"};
+  return check_replacing(transaction);
+}
+
+Result<void> WritebackErrors::check_replacing(const wire::Transaction& transaction) {
+  if (planted(Defect::lost_contents_forgotten)) return {};
+  for (const auto& part : transaction.parts())
+    for (const auto& step : part.steps()) {
+      const auto ino = step.insert().ino();
+      if (step.insert().expected() == 0 || !incomplete_.contains(ino)) continue;
+      incomplete_.erase(ino);
+      return Error{
+          Errc::io_error,
+          fmt::format("inode {:x} has lost unsaved data: write it again before you rename it over another file", ino)};
+    }
+  return {};
+}
+
+}  // namespace chordfs::fs

@@ -1,0 +1,96 @@
+#include "fuse/fs/core/writeback_errors.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/local_client.h"
+#include "tools/sim/world/world.h"
+
+namespace chordfs::fs {
+namespace {
+
+class WritebackErrorsTest : public testing::Test {
+ protected:
+  static constexpr Ino kFile = 7, kParent = 8, kOther = 9;
+
+  void SetUp() override { tasks.stop(); }
+  static JournalLoss lost_write() {
+    return {.error = {Errc::overtaken, "conflict"},
+            .arc = 0,
+            .changed = {kFile},
+            .directories = {kParent},
+            .written = {kFile}};
+  }
+  Errc sync(Ino ino, OpenFile* file = nullptr) { return errors.check(ino, file, errors.cursor()).code(); }
+
+  World world{1};
+  LocalRing ring;
+  LocalClient client{world.runtime(), ring};
+  TaskGroup tasks{world.runtime()};
+  std::vector<char> memory = std::vector<char>(3 * kSlabBytes);
+  Memos memos{memory};
+  Outcomes outcomes{memos};
+  InodeTable inodes{1};
+  DirtyData dirty{memos, outcomes, inodes};
+  WritebackErrors errors{client, tasks, memos, inodes, dirty};
+};
+
+TEST_F(WritebackErrorsTest, TheFileItsDirectoryAndTheMountEachReportALossOnce) {
+  errors.record(lost_write());
+  for (const auto ino : {kFile, kParent}) {
+    EXPECT_EQ(sync(ino), Errc::overtaken);
+    EXPECT_EQ(sync(ino), Errc::ok);
+  }
+  EXPECT_EQ(sync(kOther), Errc::ok);
+  EXPECT_FALSE(errors.check_mount());
+  EXPECT_TRUE(errors.check_mount());
+}
+
+TEST_F(WritebackErrorsTest, EachHandleReportsALossOnce) {
+  const auto inode = inodes.insert(kFile, false);
+  OpenFile first{.inode = inode}, second{.inode = inode};
+  errors.record(*inode, {Errc::disk_full, "full"});
+  for (auto* file : {&first, &second}) {
+    EXPECT_EQ(sync(kFile, file), Errc::disk_full);
+    EXPECT_EQ(sync(kFile, file), Errc::ok);
+  }
+}
+
+TEST_F(WritebackErrorsTest, TheEndOfTheSessionFailsOnlyTheSyncsThatWereWaiting) {
+  const auto waiting = errors.cursor();
+  errors.record({.error = {Errc::session_closed, "expired"}, .changed = {kFile}});
+  EXPECT_EQ(errors.check(kOther, nullptr, waiting).code(), Errc::session_closed);
+  EXPECT_EQ(sync(kOther), Errc::ok);
+}
+
+TEST_F(WritebackErrorsTest, PagesOfLostDataAreNotKeptAtTheNextOpen) {
+  for (const bool is_open : {false, true}) {
+    auto inode = inodes.insert(kFile, false);
+    inode->pages.seen_at(5);
+    inodes.erase(*inode);
+    if (is_open) inode = inodes.insert(kFile, false);
+    errors.record(lost_write());
+    if (is_open) inodes.erase(*inode);
+    EXPECT_FALSE(inodes.insert(kFile, false)->pages.seen_at(5)) << is_open;
+  }
+}
+
+TEST_F(WritebackErrorsTest, LostContentsAreRecordedForTheNextProcessUntilARenameReportsThem) {
+  const auto recorded = [&] {
+    auto copy = memory;
+    Memos next(copy);
+    return next.inherit(memo::Head::kIncomplete).size();
+  };
+  wire::Transaction rename;
+  auto& insert = *rename.add_parts()->add_steps()->mutable_insert();
+  insert.set_ino(kFile);
+  insert.set_expected(kOther);
+
+  errors.record(lost_write());
+  EXPECT_EQ(recorded(), 1U);
+  EXPECT_EQ(errors.check_replacing(rename).code(), Errc::io_error);
+  EXPECT_EQ(recorded(), 0U);
+  EXPECT_TRUE(errors.check_replacing(rename));
+}
+
+}  // namespace
+}  // namespace chordfs::fs
