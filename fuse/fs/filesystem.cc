@@ -97,6 +97,14 @@ awaitable<void> FileSystem::resume(std::string name, std::set<CallNumber> waitin
   impl_->quotas.inherit();
 }
 
+awaitable<void> FileSystem::serve(CallNumber call, awaitable<void> task) {
+  return impl_->core.abandoned.serve(call, std::move(task));
+}
+
+Time FileSystem::abandon(CallNumber call) {
+  return impl_->core.abandoned.abandon(call);
+}
+
 void FileSystem::answered(CallNumber call) {
   impl_->core.outcomes.forget(call);
 }

@@ -50,6 +50,10 @@ class FileSystem {
   /// Instead of start(), with the memos of a process that has died: its handles, locks and all that it had not sent are
   /// here then. The calls that are `waiting` for an answer are to be made again, with their numbers: each happens once.
   awaitable<void> resume(std::string name, std::set<CallNumber> waiting);
+  /// Runs the task of a call, so that it can be abandoned.
+  awaitable<void> serve(CallNumber call, awaitable<void> task);
+  /// The program no longer waits for this call. Returns the time by which it has either happened or never will.
+  Time abandon(CallNumber call);
   /// The program has the answer to this call, so it will not be made again.
   void answered(CallNumber call);
   /// Commits what is unsent, closes every handle and the session, joins background work. Operations that are still

@@ -109,6 +109,10 @@ struct Attempts {
   std::function<Result<void>(wire::Transaction&)> before_each = {};
   /// The client sets this: a leader may log one of the attempts so far until then.
   Time live_until = Time::min();
+
+  Result<void> prepare(wire::Request& request) const {
+    return before_each ? before_each(*request.mutable_transaction()->mutable_transaction()) : Result<void>();
+  }
 };
 
 /// How a transaction is sent.

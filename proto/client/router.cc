@@ -369,8 +369,7 @@ awaitable<Result<Reply>> Router::try_arc(ArcNumber arc, Request request, Duratio
       CO_TRY_VOID(co_await find_nodes(call));
       continue;
     }
-    if (attempts != nullptr && attempts->before_each)
-      CO_TRY_VOID(attempts->before_each(*request.header.mutable_transaction()->mutable_transaction()));
+    if (attempts != nullptr) CO_TRY_VOID(attempts->prepare(request.header));
     ArcCall::Asked asked;
     auto reply = co_await ask(call, *std::move(node), request, asked, attempts);
     learn(arc, asked, guess);

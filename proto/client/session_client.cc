@@ -202,6 +202,7 @@ awaitable<Result<wire::Answer>> SessionClient::send(wire::Transaction transactio
       if (!how.in_vain && (reply.code() != Errc::unavailable || next_seq_ - number.seq >= kLaterOnesMax ||
                            runtime_.now() >= co_await router_.give_up_at(arc, asked)))
         break;
+      if (attempts != nullptr && !attempts->prepare(again->header)) break;
       REACHED("transaction is sent again");
       if (how.in_vain) how.in_vain();
       place = {};  // Others may have to do with arcs that answer.

@@ -32,6 +32,7 @@ class Core {
   const CacheSizes sizes;
   Memos& memos;
   Outcomes outcomes{memos};
+  AbandonedCalls abandoned;
   TaskGroup tasks;
   InodeTable inodes;
   DirtyData dirty{memos, outcomes, inodes};

@@ -1,6 +1,7 @@
 #include "fuse/fs/core/metadata_store.h"
 
 #include <algorithm>
+#include <boost/asio/this_coro.hpp>
 #include <utility>
 
 #include "proto/base/at_end.h"
@@ -15,6 +16,10 @@ namespace {
 /// The inode or directory that it asks about.
 Ino subject_of_query(const wire::Query& query) {
   return query.lookup().dir() | query.read_dir().dir() | query.get_inode().ino() | query.read_map().ino();
+}
+
+bool changes_files(const wire::Transaction& transaction) {
+  return std::ranges::any_of(transaction.parts(0).steps(), changed_inode);
 }
 
 }  // namespace
@@ -64,7 +69,10 @@ bool MetadataStore::changes_snapshot(const wire::Transaction& transaction) const
 }
 
 awaitable<Result<wire::Answer>> MetadataStore::change(wire::Transaction& transaction, Ino opened, Purpose purpose) {
+  if (!purpose.is_write_back && !purpose.is_withdrawn && changes_files(transaction))
+    purpose.is_withdrawn = abandoned_.test_for(co_await asio::this_coro::cancellation_state);
   for (;;) {
+    if (purpose.was_withdrawn()) co_return withdrawn();
     CO_TRY_VOID(session_.fence(transaction, purpose.epoch));
     auto answer = co_await change_once(transaction, opened, purpose);
     if (answer && answer->has_revoked())
@@ -107,6 +115,7 @@ awaitable<Result<wire::Answer>> MetadataStore::change_once(const wire::Transacti
 awaitable<Result<wire::Answer>> MetadataStore::send(const wire::Transaction& transaction, Ino opened, Purpose purpose) {
   Memo memo;
   const auto numbered = [&](std::uint64_t seq) {
+    if (purpose.was_withdrawn()) return;
     memo::Head head;
     head.set_call(purpose.call);
     auto& sent = *head.mutable_sent();
@@ -118,8 +127,18 @@ awaitable<Result<wire::Answer>> MetadataStore::send(const wire::Transaction& tra
     memo = memos_.put(head, transaction);
   };
   const auto check = [&] { return errors_.check_after_rollback(transaction); };
-  auto answer =
-      co_await client_.send(transaction, {.opened = opened, .numbered = std::ref(numbered), .check = std::ref(check)});
+  Attempts attempts{[&](const wire::Transaction&) { return purpose.was_withdrawn() ? withdrawn() : Result<void>(); }};
+  const AbandonedCalls::Waiting waiting(abandoned_, [&] {
+    if (!purpose.was_withdrawn()) return Time::min();
+    // The next worker must not send it either.
+    memo = {};
+    return attempts.live_until;
+  });
+  auto answer = co_await client_.send(transaction, {.opened = opened,
+                                                    .numbered = std::ref(numbered),
+                                                    .check = std::ref(check),
+                                                    .attempts = &attempts,
+                                                    .is_write_back = purpose.is_write_back});
   const Memos::Together together(memos_);
   memo = {};
   if (answer && answer->error() == 0) dirty_.settle(purpose, memo::Outcome::DONE);

@@ -11,6 +11,7 @@
 
 #include "fuse/fs/cache/partitions.h"
 #include "fuse/fs/cache/snapshots.h"
+#include "fuse/fs/core/abandoned_calls.h"
 #include "fuse/fs/core/attribute_cache.h"
 #include "fuse/fs/core/delegation/delegations.h"
 #include "fuse/fs/core/transactions.h"
@@ -33,6 +34,7 @@ class MetadataStore {
     Believed& believed;
     DirtyData& dirty;
     WritebackErrors& errors;
+    AbandonedCalls& abandoned;
     AttributeCache& attrs;
     MountSession& session;
     Delegations& delegations;
@@ -45,6 +47,7 @@ class MetadataStore {
         believed_(parts.believed),
         dirty_(parts.dirty),
         errors_(parts.errors),
+        abandoned_(parts.abandoned),
         attrs_(parts.attrs),
         session_(parts.session),
         delegations_(parts.delegations),
@@ -99,6 +102,7 @@ class MetadataStore {
   Believed& believed_;
   DirtyData& dirty_;
   WritebackErrors& errors_;
+  AbandonedCalls& abandoned_;
   AttributeCache& attrs_;
   MountSession& session_;
   Delegations& delegations_;

@@ -94,6 +94,8 @@ awaitable<Result<void>> WriteBehind::commit_up_to(std::shared_ptr<InodeState> in
     auto pieces = unsent.sealed(goal.sealed);
     if (pieces.empty() && !(std::exchange(attributes, false) && unsent.attributes())) co_return Result<void>();
     auto part = goal;
+    part.withdrawals = inode->waiting_writes.withdrawals;
+    part.dropped = inode->writing.last_dropped();
     if (const auto to = inode->appending.unanswered_end(); to && !pieces.empty() && pieces.front().end() <= *to) {
       std::erase_if(pieces, [&](const auto& piece) { return piece.end() > *to; });
       part.written = std::min(goal.written, inode->written.last_before(*to));
@@ -172,6 +174,11 @@ awaitable<Result<LooseCopy>> WriteBehind::copy_loose(std::shared_ptr<InodeState>
 awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<InodeState> inode, wire::Commit commit,
                                                            Pieces pieces, Goal goal,
                                                            std::shared_ptr<PendingBlocks> pending) {
+  const auto is_withdrawn = [&] { return inode->waiting_writes.withdrawals != goal.withdrawals; };
+  if (is_withdrawn()) co_return Progress::plan_again;
+  Purpose purpose{.ino = inode->ino, .written = goal.written, .pending = pending, .epoch = goal.epoch};
+  purpose.is_write_back = inode->waiting_writes.all.empty();
+  if (!purpose.is_write_back) purpose.is_withdrawn = is_withdrawn;
   auto sent = complete(commit, *inode, std::move(pieces), goal.after == After::goes_on && core_.client.leases());
   if (sent.appended) inode->appending.identify(commit, core_.runtime().random(), inode->attr, core_.memos);
   wire::Step step;
@@ -183,19 +190,22 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
   const auto allocated_before = inode->attr.allocated();
   const auto asked = core_.writers.begin_request(*inode);
   const auto present = core_.session.number(), sent_in = core_.client.last_session();
-  const auto answer = co_await core_.metadata.transact_data(
-      std::move(transaction), {.ino = inode->ino, .written = goal.written, .pending = pending, .epoch = goal.epoch});
+  const auto answer = co_await core_.metadata.transact_data(std::move(transaction), std::move(purpose));
   const auto outcome = outcome_of(answer);
   if (outcome != CommitOutcome::done) {
     // The uploads are used again, so their state must be final.
     if (pending) co_await abandon_pending(inode, uploads_of(sent.pieces));
+    if (is_withdrawn()) distrust_attributes(*inode);
+    // What is dirty now was written after the bytes of this commit were dropped.
+    if (is_withdrawn() && inode->writing.last_dropped() != goal.dropped) co_return Progress::plan_again;
     const bool is_conflict = answer.code() == Errc::overtaken && !sent.appended;
     commit_failed(*inode, std::move(sent), outcome);
     if (outcome == CommitOutcome::unknown) inode->appending.unanswered(commit);
     REACHED_IF(outcome == CommitOutcome::unknown, "outcome of a commit is unknown");
     REACHED_IF(outcome == CommitOutcome::stale, "commit is planned again");
     if (answer && answer->dead_block()) inode->writing.upload_again(&Upload::sent);
-    if (outcome == CommitOutcome::stale) co_return Progress::plan_again;
+    if (outcome == CommitOutcome::stale || (outcome == CommitOutcome::unknown && is_withdrawn()))
+      co_return Progress::plan_again;
     if (outcome != CommitOutcome::impossible) co_return answer.error();
     if (is_conflict || inode->writer.former() != 0) {
       core_.errors.fence(*inode, "another mount changed the file while this one was silent");

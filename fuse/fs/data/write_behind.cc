@@ -38,14 +38,14 @@ awaitable<Result<void>> WriteBehind::write(std::shared_ptr<OpenFile> file, std::
   if (is_repeated && !is_mapped) co_return co_await end_repeated_write(file->inode, call, source);
   if (!is_mapped) CO_TRY_VOID(take_error(*file));
   std::uint64_t first = 0;
-  for (std::size_t done = 0; done < bytes.size() && !is_repeated; done += kWriteBlockBytes) {
+  if (!is_repeated && !bytes.empty()) {
     CO_TRY_VOID(co_await wait_for_room(*file->inode));
-    if (done == 0 && !is_mapped) CO_TRY_VOID(co_await commit_earlier_calls(file->inode, source));
+    if (!is_mapped) CO_TRY_VOID(co_await commit_earlier_calls(file->inode, source));
     CO_TRY_VOID(co_await make_uniform(file->inode, false));
     CO_TRY_VOID(file->usable());
-    if (done == 0) first = file->inode->writing.last_change() + 1;
-    take(file->inode, offset + done, bytes.slice(done, kWriteBlockBytes), call,
-         done + kWriteBlockBytes >= bytes.size());
+    if (core_.abandoned.contains(call)) co_return withdrawn();
+    first = file->inode->writing.last_change() + 1;
+    take(file->inode, offset, bytes, call);
   }
   if (!is_mapped) co_return co_await end_write(file->inode, {first, offset, bytes.size(), source}, call);
   // The kernel never sends a page again. So it stays dirty here, and the next flush reports it if it cannot be stored.
@@ -69,6 +69,7 @@ awaitable<Result<void>> WriteBehind::append(std::shared_ptr<OpenFile> file, std:
       !core_.writers.may_write_behind(*inode))
     co_await become_writer(inode);
   CO_TRY_VOID(file->usable());
+  if (core_.abandoned.contains(call)) co_return withdrawn();
   const auto first = inode->writing.last_change() + 1;
   CO_TRY(const auto end, take_append(*file, expected, bytes, rest, call));
   if (rest == kRestUnknown) inode->writing.acknowledged();
@@ -84,7 +85,7 @@ Result<std::uint64_t> WriteBehind::take_append(const OpenFile& file, std::uint64
   TRY_VOID(check_end(end, bytes));
   // All at once: what one call appends is not torn apart.
   inode->appending.part_came(rest > 0 ? core_.runtime().now() + kRestWaitMax : Time{});
-  take(inode, end, bytes, call, true);
+  take(inode, end, bytes, call);
   // A direct write has put nothing into the page cache, and its caller drops the pages from `expected` on.
   if (file.is_direct ? end < expected : end != expected) core_.inodes.invalidate_pages(inode->ino);
   return end;
@@ -99,7 +100,7 @@ bool WriteBehind::try_write(const OpenFile& file, std::uint64_t offset, const By
                         bytes.size() <= kWriteBlockBytes && check_end(offset, bytes);
   if (!is_plain || !may_keep(inode, Source::call) || full(inode) || inode.appending.is_on() != appends) return false;
   if (!appends)
-    take(file.inode, offset, bytes, call, true);
+    take(file.inode, offset, bytes, call);
   else if (!take_append(file, offset, bytes, 0, call))
     return false;
   REACHED("write is cached without a task");
@@ -147,53 +148,17 @@ void WriteBehind::keep(InodeState& inode) {
   inode.writer.note_cached_write();
 }
 
-awaitable<Result<void>> WriteBehind::end_write(std::shared_ptr<InodeState> inode, Taken taken, CallNumber call) {
-  auto& writing = inode->writing;
-  const auto last = taken.first_change + (taken.bytes + kWriteBlockBytes - 1) / kWriteBlockBytes - 1;
-  const auto is_all = [&] { return writing.holds_only(taken.first_change, last); };
-  const auto is_tail = [&] {
-    return inode->appending.is_on() && writing.last_change() == last && writing.unsent().end() > taken.offset;
-  };
-  auto done = co_await keep_or_commit(inode, taken.source);
-  if (done || (!is_all() && !is_tail())) co_return done;
-  const auto turn = co_await inode->committing.acquire();
-  // A commit that waited behind the failed one may have stored the bytes. An error would make the program repeat them.
-  if (writing.was_flushed(taken.first_change, last)) co_return Result<void>();
-  if (!is_all() && !is_tail()) co_return done;
-  const Memos::Together together(core_.memos);
-  core_.outcomes.note(call, memo::Outcome::UNKNOWN);
-  // The commit may have been applied, so the cached attributes no longer count.
-  inode->writer.stop_keeping();
-  if (is_all() || (writing.unsent().begins_at_or_after(taken.offset) && !writing.unsent().attributes())) {
-    REACHED("failed write is dropped");
-    writing.clear();
-    inode->appending.committed();
-    // Nor may the next append insist on the end that is known here.
-    inode->attr.clear_alone_since();
-    inode->failures.commit_ended(inode->failures.mark(), {});
-  } else {
-    // The kernel reports the earlier parts of this write(2) as a short write.
-    REACHED("last part of a failed append is dropped");
-    writing.truncate(taken.offset);
-    writing.acknowledged();
-    inode->written.forget_after(inode->written.last_before(taken.offset));
-  }
-  core_.dirty.recount(*inode);
-  co_return done;
-}
-
 awaitable<Result<void>> WriteBehind::end_repeated_write(std::shared_ptr<InodeState> inode, CallNumber call,
                                                         Source source) {
   if (core_.outcomes.of(call).kind() == memo::Outcome::UNKNOWN)
     co_return Error{Errc::io_error, "the write failed before the mount process restarted"};
-  Taken taken{.first_change = inode->writing.last_change() + 1};
+  Taken taken{.first_change = inode->writing.last_change() + 1, .source = source};
   for (const auto& memo : std::views::reverse(inode->written.all())) {
     const auto head = memo.head();
     if (head.call() != call) break;
     taken = {taken.first_change - 1, head.written().offset(), taken.bytes + memo.body().size(), source};
   }
-  co_return co_await (taken.bytes > 0 ? end_write(std::move(inode), taken, call)
-                                      : keep_or_commit(std::move(inode), source));
+  co_return co_await end_write(std::move(inode), taken, call);
 }
 
 awaitable<Result<void>> WriteBehind::commit_earlier_calls(std::shared_ptr<InodeState> inode, Source source) {
@@ -268,7 +233,7 @@ memo::Head WriteBehind::head_of(const InodeState& inode, std::int64_t at) const 
 }
 
 void WriteBehind::take(const std::shared_ptr<InodeState>& inode, std::uint64_t offset, const Bytes& bytes,
-                       CallNumber call, bool completes) {
+                       CallNumber call) {
   const Writing::Moment moment{core_.runtime().now(), core_.runtime().wall_now()};
   auto head = head_of(*inode, moment.wall);
   head.set_call(call);
@@ -283,7 +248,7 @@ void WriteBehind::take(const std::shared_ptr<InodeState>& inode, std::uint64_t o
       inode->writing.write(offset + done, part, moment);
       std::ranges::move(inode->writing.seal_full(), std::back_inserter(full_blocks));
     }
-    if (completes) core_.outcomes.note(call);
+    core_.outcomes.note(call);
   }
   for (const auto& upload : full_blocks) store(inode, upload);
   taken(inode);

@@ -101,9 +101,7 @@ class WriteBehind {
   awaitable<void> become_writer(std::shared_ptr<InodeState> inode);
   bool full(const InodeState& inode) const;
   awaitable<Result<void>> wait_for_room(const InodeState& inode);
-  /// `completes`: with these bytes the call has happened.
-  void take(const std::shared_ptr<InodeState>& inode, std::uint64_t offset, const Bytes& bytes, CallNumber call,
-            bool completes);
+  void take(const std::shared_ptr<InodeState>& inode, std::uint64_t offset, const Bytes& bytes, CallNumber call);
   memo::Head head_of(const InodeState& inode, std::int64_t at) const;
   /// Call when more is unsent: counts it, and sees to it that a commit follows.
   void taken(const std::shared_ptr<InodeState>& inode);
@@ -114,11 +112,18 @@ class WriteBehind {
                                     std::uint64_t rest, CallNumber call);
   void keep(InodeState& inode);
   bool may_keep(const InodeState& inode, Source source);
-  /// Ends a call. If the commit of its bytes fails, they are dropped: a program that repeats a failed append must not
-  /// find it twice.
-  awaitable<Result<void>> end_write(std::shared_ptr<InodeState> inode, Taken taken, CallNumber call);
   /// Ends a call whose bytes an earlier process has taken.
   awaitable<Result<void>> end_repeated_write(std::shared_ptr<InodeState> inode, CallNumber call, Source source);
+
+  // Writes that wait (write_through.cc).
+  /// Ends a call. If the commit of its bytes fails, they are dropped: they must not overwrite what others write later,
+  /// and a program that repeats a failed append must not find it twice.
+  awaitable<Result<void>> end_write(std::shared_ptr<InodeState> inode, Taken taken, CallNumber call);
+  awaitable<Result<void>> write_through(std::shared_ptr<InodeState> inode, WaitingWrites::Write taken);
+  /// Makes the write fail unless it is committed. A commit may be in flight.
+  void withdraw(InodeState& inode, WaitingWrites::Write& write, const Error& why);
+  /// A withdrawn write may have been applied.
+  static void distrust_attributes(InodeState& inode);
 
   // Blocks (write_behind.cc).
   void store(const std::shared_ptr<InodeState>& inode, const std::shared_ptr<Upload>& upload);
@@ -148,7 +153,8 @@ class WriteBehind {
     After after = After::goes_on;
     std::uint64_t epoch = 0;
     Unlock* unlock = nullptr;
-    Time since{};  ///< The caller has waited since then.
+    Time since{};                                ///< The caller has waited since then.
+    std::uint64_t withdrawals = 0, dropped = 0;  ///< The inode had these counts when the commit was planned.
   };
   /// Returns false once the caller has waited for the mount's timeout.
   awaitable<bool> keeps_waiting(Ino ino, Time since);

@@ -4,6 +4,7 @@
 // Owner: Core. Thread: the Runtime's.
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <set>
 #include <unordered_map>
@@ -24,6 +25,11 @@ struct Purpose {
   std::shared_ptr<PendingBlocks> pending = nullptr;  ///< The transaction is a commit that names these blocks.
   /// If this is not 0, the transaction fails once its file's handles of this epoch do (WritebackErrors::epoch).
   std::uint64_t epoch = 0;
+  bool is_write_back = false;  ///< It commits cached data, for which no write(2) waits.
+  /// If this is set, the transaction is a waiting program's own change. It is not sent once this returns true.
+  std::function<bool()> is_withdrawn = {};
+
+  bool was_withdrawn() const { return is_withdrawn && is_withdrawn(); }
 };
 
 class Outcomes {

@@ -4,6 +4,7 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
+#include <boost/asio/this_coro.hpp>
 #include <utility>
 #include <vector>
 
@@ -46,13 +47,16 @@ awaitable<Result<wire::Answer>> FileLocks::send(std::shared_ptr<OpenFile> file, 
   // program that must not wait does not ask.
   step.set_wants_delegation(step.waits() && locks_file_exclusively(step.lock()) && !file->is_read_only &&
                             history_.expects_write(inode.ino) && !inode.locks.is_mapped());
+  Purpose purpose{.epoch = file->epoch};
+  if (step.lock().type() != wire::FileLock::NONE)
+    purpose.is_withdrawn = core_.abandoned.test_for(co_await asio::this_coro::cancellation_state);
   for (bool is_new_session = false;;) {
     wire::Step one;
     *one.mutable_set_lock() = step;
     const auto request = core_.writers.begin_request(inode);
     const auto asked = core_.runtime().now();
-    auto answer = co_await core_.metadata.transact_data(transaction_of(core_.client, inode.ino, std::move(one)),
-                                                        {.epoch = file->epoch});
+    auto answer =
+        co_await core_.metadata.transact_data(transaction_of(core_.client, inode.ino, std::move(one)), purpose);
     if (const auto* attr = answer && answer->delegated() ? attr_in(*answer, inode.ino) : nullptr) {
       REACHED("lock brings the write delegation");
       core_.attrs.note_change(*attr);
@@ -82,6 +86,7 @@ awaitable<Result<bool>> FileLocks::set(std::shared_ptr<OpenFile> file, wire::Fil
     co_return false;
   }
   CO_TRY_VOID(co_await wait_for_giving_up(inode->ino, owner_of(lock), interruption.get()));
+  if (core_.abandoned.test_for(co_await asio::this_coro::cancellation_state)()) co_return withdrawn();
   CO_TRY(auto here, co_await lock_here(file, lock, interruption != nullptr));
   if (here != Here::ask_the_arc) co_return here == Here::pages_old;
   const auto owner = owner_of(lock);

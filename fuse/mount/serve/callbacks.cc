@@ -73,7 +73,7 @@ void begin(Activity::Kind kind, Target& target, Request request,
     target.files.answered(call);
   });
   auto call = (target.operations.*member)(std::move(request), Parameters(std::forward<Arguments>(arguments))...);
-  target.calls.spawn(kind, name, std::move(words), std::move(call));
+  target.calls.spawn(kind, name, std::move(words), target.files.serve(target.buffer.number(), std::move(call)));
 }
 
 template <class... Parameters, class... Arguments>

@@ -54,20 +54,25 @@ void KilledCalls::interrupted(CallNumber call) {
 }
 
 awaitable<void> KilledCalls::watch() {
+  auto& runtime = files_.client().runtime();
   for (std::set<CallNumber> seen;;) {
-    co_await client_.runtime().sleep(kLookEvery);
+    co_await runtime.sleep(kLookEvery);
     const auto earlier = std::exchange(seen, {});
-    const bool has_outage = client_.has_outage();
+    const bool has_outage = files_.client().has_outage();
     if (interrupted_.empty() && !has_outage) continue;
     for (const auto& call : requests_.unanswered()) {
       seen.insert(call.unique);
       if (!earlier.contains(call.unique)) continue;
       const auto thread = static_cast<pid_t>(call.pid);
+      if (interrupted_.contains(call.unique) && !abandoned_.contains(call.unique) && is_killed(thread))
+        abandoned_[call.unique] = files_.abandon(call.unique);
+      const auto abandoned = abandoned_.find(call.unique);
       // If the call has just been answered, the kernel refuses this.
-      if ((interrupted_.contains(call.unique) && is_killed(thread)) ||
+      if ((abandoned != abandoned_.end() && runtime.now() >= abandoned->second) ||
           (has_outage && call.opcode == FUSE_FLUSH && is_exiting(thread)))
         answer_with_error(device_, call.unique, EINTR);
     }
+    std::erase_if(abandoned_, [&](const auto& call) { return !seen.contains(call.first); });
     std::erase_if(interrupted_, [&](CallNumber call) { return !seen.contains(call); });
   }
 }

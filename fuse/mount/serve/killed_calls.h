@@ -1,22 +1,23 @@
 #pragma once
 // The kernel ends no process whose request is unanswered. KilledCalls lets a process end although its call waits for
-// the ring: it answers the call with EINTR. What the call began goes on, and the kernel refuses its own reply later. As
-// on NFS, a signal that the process survives ends no call.
+// the ring: it abandons the call, and answers it with EINTR once its requests have expired. The kernel refuses the
+// call's own reply later. As on NFS, a signal that the process survives ends no call.
 //
 // Owner: Session. Thread: the Runtime's.
 
+#include <map>
 #include <set>
 
+#include "fuse/fs/filesystem.h"
 #include "fuse/mount/restart/receive_buffer.h"
 #include "proto/base/task.h"
-#include "proto/client/client.h"
 
 namespace chordfs::mount {
 
 class KilledCalls {
  public:
-  KilledCalls(Client& client, const ReceiveBuffer& requests)
-      : client_(client), requests_(requests), tasks_(client.runtime()) {}
+  KilledCalls(FileSystem& files, const ReceiveBuffer& requests)
+      : files_(files), requests_(requests), tasks_(files.client().runtime()) {}
 
   /// `device` is /dev/fuse of this mount, and must be open until stop().
   void start(int device);
@@ -28,11 +29,12 @@ class KilledCalls {
  private:
   awaitable<void> watch();
 
-  Client& client_;
+  FileSystem& files_;
   const ReceiveBuffer& requests_;
   TaskGroup tasks_;
   int device_ = -1;
   std::set<CallNumber> interrupted_;
+  std::map<CallNumber, Time> abandoned_;  ///< Each is answered at its time.
 };
 
 }  // namespace chordfs::mount

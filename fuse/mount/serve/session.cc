@@ -93,7 +93,7 @@ Session::Session(Runtime& runtime, FileSystem& files, Kept& kept, Subtree subtre
       moved_names_(files, inodes_),
       operations_(files, invalidator_, moved_names_, kept.memos(), subtree),
       buffer_(kept.memos(), subtree),
-      killed_(files.client(), buffer_),
+      killed_(files, buffer_),
       target_{runtime, calls_, operations_, buffer_, inodes_, files, kept, subtree} {}
 
 Session::~Session() {

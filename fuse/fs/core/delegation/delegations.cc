@@ -44,6 +44,7 @@ bool may_take_lock(const wire::Step& step) {
 
 Delegations::Delegations(const Parts& parts)
     : client_(parts.client),
+      memos_(parts.memos),
       outcomes_(parts.outcomes),
       tasks_(parts.tasks),
       records_(parts.records),
@@ -52,6 +53,7 @@ Delegations::Delegations(const Parts& parts)
       inodes_(parts.inodes),
       dirty_(parts.dirty),
       errors_(parts.errors),
+      abandoned_(parts.abandoned),
       session_(parts.session),
       metadata_(parts.metadata),
       journal_(parts.client, parts.tasks, parts.memos,
@@ -136,6 +138,7 @@ awaitable<std::optional<Result<wire::Answer>>> Delegations::apply_locally(const 
   if (auto room = co_await journal_.wait_for_room(arc); !room) co_return room.error();
   // An arc may not have heard yet that the session is over. The journal would be lost with it.
   if (!client_.is_session_sure()) co_return std::nullopt;
+  if (purpose.was_withdrawn()) co_return withdrawn();
   CO_TRY_VOID(errors_.check_after_rollback(wanted));
   auto transaction = wanted;
   auto answer = records_.apply(transaction);
@@ -159,13 +162,35 @@ awaitable<std::optional<Result<wire::Answer>>> Delegations::apply_locally(const 
   if (!leased || (write_through && code == Errc::ok)) {
     // Without a lease this mount would not hear a recall, so the arc itself must confirm the delegation. If that is
     // gone, the change is sent like one in any other directory.
-    const auto sure = code == Errc::ok ? co_await journal_.committed(arc, position) : co_await confirm(arc);
+    const auto sure = code == Errc::ok ? co_await committed(wanted.parts(0), position, purpose) : co_await confirm(arc);
     if (sure.code() == Errc::overtaken || sure.code() == Errc::session_closed) outcomes_.forget(purpose.call);
     if (sure.code() == Errc::overtaken) co_return std::nullopt;
     if (!sure) co_return sure.error();
   }
   if (code != Errc::ok && code != Errc::stale) co_return Error{code, answer->context()};
   co_return *std::move(answer);
+}
+
+awaitable<Result<void>> Delegations::committed(const wire::Part& change, Journal::Position position,
+                                               const Purpose& purpose) {
+  std::optional<Time> live_until;
+  const auto withdraw = [&] {
+    if (live_until) return *live_until;
+    REACHED("change is withdrawn from the journal");
+    const Memos::Together together(memos_);
+    live_until = journal_.withdraw(change.arc(), position);
+    outcomes_.note(purpose.call, memo::Outcome::UNKNOWN);
+    // The cached records contain the change.
+    release_arc(change.arc());
+    for (const auto& step : change.steps()) inodes_.forget_version(changed_inode(step));
+    return *live_until;
+  };
+  const AbandonedCalls::Waiting waiting(abandoned_, [&] { return purpose.was_withdrawn() ? withdraw() : Time::min(); });
+  const auto done = co_await journal_.committed(change.arc(), position);
+  if (done.code() != Errc::unavailable || !purpose.is_withdrawn) co_return live_until ? withdrawn() : done;
+  auto& runtime = client_.runtime();
+  if (const auto until = withdraw(); runtime.now() < until) co_await runtime.sleep(until - runtime.now());
+  co_return done;
 }
 
 awaitable<Result<void>> Delegations::confirm(ArcNumber arc) {

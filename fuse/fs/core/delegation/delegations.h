@@ -19,6 +19,7 @@
 #include "fuse/fs/cache/answers.h"
 #include "fuse/fs/cache/believed.h"
 #include "fuse/fs/cache/delegated_records.h"
+#include "fuse/fs/core/abandoned_calls.h"
 #include "fuse/fs/core/delegation/journal.h"
 #include "fuse/fs/core/delegation/policy.h"
 #include "fuse/fs/core/mount_session.h"
@@ -44,6 +45,7 @@ class Delegations {
     InodeTable& inodes;
     DirtyData& dirty;
     WritebackErrors& errors;
+    AbandonedCalls& abandoned;
     MountSession& session;
     MetadataStore& metadata;
   };
@@ -194,6 +196,8 @@ class Delegations {
 
   bool is_acquiring(const wire::Transaction& transaction) const;
   awaitable<std::optional<Result<wire::Answer>>> apply_locally(const wire::Transaction& wanted, Purpose purpose);
+  /// Waits until the arc has the change, and withdraws it if its program stops waiting first.
+  awaitable<Result<void>> committed(const wire::Part& change, Journal::Position position, const Purpose& purpose);
   /// Asks the arc whether this mount still holds its delegations there. If not, they are dropped, with the error
   /// `overtaken`.
   awaitable<Result<void>> confirm(ArcNumber arc);
@@ -220,6 +224,7 @@ class Delegations {
   void handle_loss(const JournalLoss& loss);
 
   Client& client_;
+  Memos& memos_;
   Outcomes& outcomes_;
   TaskGroup& tasks_;
   DelegatedRecords& records_;
@@ -228,6 +233,7 @@ class Delegations {
   InodeTable& inodes_;
   DirtyData& dirty_;
   WritebackErrors& errors_;
+  AbandonedCalls& abandoned_;
   MountSession& session_;
   MetadataStore& metadata_;
 

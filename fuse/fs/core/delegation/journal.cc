@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "fuse/fs/core/transactions.h"
 #include "fuse/fs/handoff/contents.h"
 #include "proto/base/activity_report.h"
 #include "proto/base/at_end.h"
@@ -141,6 +142,25 @@ Journal::Position Journal::add(wire::Transaction change, const std::function<voi
   note(changes.back().transaction.parts(0));
   if (!queue.sending) dispatch();
   return position;
+}
+
+/// The change keeps its place and its number, with steps that do nothing. If an earlier attempt of its batch was
+/// applied, the arc answers the next one from memory.
+Time Journal::withdraw(ArcNumber arc, Position position) {
+  if (sent(arc) >= position || lost_changes_.contains(position)) return Time::min();
+  auto& queue = queues_.at(arc);
+  auto& change = *std::ranges::lower_bound(queue.changes, position, {}, &Change::position);
+  auto& steps = *change.transaction.mutable_parts(0)->mutable_steps();
+  int from = 0, count = steps.size();
+  for (const auto& member : change.members) {
+    if (member.position < position) from += member.steps;
+    if (member.position == position) count = member.steps;
+  }
+  for (int i = from; i < from + count; ++i) steps[i] = no_change(touched_inode(steps[i]));
+  change.pending = nullptr;
+  change.has_withdrawn_steps = true;
+  write_memo(change);
+  return change.seq != 0 ? queue.attempts.live_until : Time::min();
 }
 
 // ---- Waiting ----

@@ -60,6 +60,8 @@ class Journal {
   /// `is_awaited`, its program waits in committed(), so a refusal of it loses nothing.
   Position add(wire::Transaction change, const std::function<void()>& with_it = {},
                std::shared_ptr<PendingBlocks> pending = nullptr, bool is_awaited = false);
+  /// Takes an awaited change back, unless its arc has it already. Returns until when a request with it is live.
+  Time withdraw(ArcNumber arc, Position position);
   /// No batch leaves before this time, which must be less than kJournalAgeMax away.
   void hold_until(Time time) { held_until_ = std::max(held_until_, time); }
 
@@ -112,7 +114,8 @@ class Journal {
     std::vector<Member> members;
     Memo memo;
     std::shared_ptr<PendingBlocks> pending = nullptr;
-    bool is_awaited = false;
+    bool is_awaited = false;  ///< In a batch, this holds for any member.
+    bool has_withdrawn_steps = false;
 
     Position first() const { return members.empty() ? position : members.front().position; }
   };
@@ -122,6 +125,7 @@ class Journal {
     std::size_t bytes = 0;
     bool sending = false;
     bool stalled = false;
+    Attempts attempts;           ///< Those of the first change.
     std::uint64_t timeouts = 0;  ///< The first change has found no majority so often.
     Position singly_until = 0;   ///< Changes up to here were in a refused batch, and are sent one by one.
     Position lost_until = 0;     ///< Changes up to here build on a rollback, and must not be sent.

@@ -181,6 +181,7 @@ void Journal::batch_first(Queue& queue, Position barrier) {
         {part.steps_size(), std::move(*part.mutable_owned()), next->position, next->bytes, next->is_awaited});
     first.bytes += next->bytes;
     first.position = next->position;
+    first.is_awaited |= next->is_awaited;
   }
   if (members.size() == 1) return;
   first.members = std::move(members);
@@ -206,9 +207,17 @@ awaitable<Result<wire::Answer>> Journal::send_first(Queue& queue) {
     return lost_in_power_cut(queue.changes.front().transaction.parts(0).arc());
   };
   auto& runtime = client_.runtime();
+  queue.attempts = {[&queue](wire::Transaction& attempt) {
+    if (const auto& change = queue.changes.front(); change.has_withdrawn_steps) attempt = change.transaction;
+    return Result<void>();
+  }};
   for (std::optional<Time> refused_since;;) {
-    Sending how{
-        .in_vain = [&] { stall(queue); }, .numbered = numbered, .seq = queue.changes.front().seq, .check = check};
+    Sending how{.in_vain = [&] { stall(queue); },
+                .numbered = numbered,
+                .seq = queue.changes.front().seq,
+                .check = check,
+                .attempts = &queue.attempts,
+                .is_write_back = !queue.changes.front().is_awaited};
     auto answer = co_await client_.send(queue.changes.front().transaction, std::move(how));
     if (answer && answer->error() != 0) co_return accepted(std::move(answer));
     if (answer.code() != Errc::disk_full && answer.code() != Errc::busy) co_return answer;

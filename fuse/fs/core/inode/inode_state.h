@@ -13,6 +13,7 @@
 #include "fuse/fs/core/inode/failures.h"
 #include "fuse/fs/core/inode/inode_locks.h"
 #include "fuse/fs/core/inode/kernel_pages.h"
+#include "fuse/fs/core/inode/waiting_writes.h"
 #include "fuse/fs/core/inode/writership.h"
 #include "fuse/fs/core/inode/writing.h"
 #include "fuse/fs/handoff/written.h"
@@ -37,6 +38,7 @@ struct InodeState {
   KernelPages pages;
 
   Writing writing;
+  WaitingWrites waiting_writes;
   WrittenMemos written;
   Appending appending;
   Writership writer;

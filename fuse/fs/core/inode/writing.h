@@ -3,6 +3,7 @@
 // bytes (Unsent), and the times that go with them. What programs see of the file's attributes takes both into account.
 // Pure: no I/O, no clock. Owner: InodeState. Thread: the Runtime's.
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -32,10 +33,10 @@ class Writing {
 
   /// The calls of write() and set() are numbered from 1 on.
   std::uint64_t last_change() const { return last_change_; }
-  /// Returns true if something is unsent, and no other changes than these have a part in it.
-  bool holds_only(std::uint64_t first, std::uint64_t last) const {
-    return !unsent_.empty() && first_unsent_ == first && last_change_ == last;
-  }
+  /// No earlier change has a part in what is unsent.
+  std::uint64_t first_unsent() const { return std::max(first_unsent_, flushed_ + 1); }
+  /// Returns the last change that clear() has dropped.
+  std::uint64_t last_dropped() const { return dropped_; }
 
   /// Returns true if a flush has committed these changes, and none of them was dropped.
   bool was_flushed(std::uint64_t first, std::uint64_t last) const { return first > dropped_ && last <= flushed_; }

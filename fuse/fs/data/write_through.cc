@@ -1,0 +1,76 @@
+// This part of WriteBehind lets a write wait for its commit, and withdraws it if that fails or its program is killed.
+#include "fuse/fs/data/write_behind.h"
+#include "proto/base/at_end.h"
+#include "proto/base/reached.h"
+
+namespace chordfs::fs {
+
+awaitable<Result<void>> WriteBehind::end_write(std::shared_ptr<InodeState> inode, Taken taken, CallNumber call) {
+  if (taken.bytes == 0 || may_keep(*inode, taken.source)) return keep_or_commit(std::move(inode), taken.source);
+  const auto last = taken.first_change + (taken.bytes - 1) / kWriteBlockBytes;
+  return write_through(std::move(inode), {call, taken.first_change, last, taken.offset});
+}
+
+awaitable<Result<void>> WriteBehind::write_through(std::shared_ptr<InodeState> inode, WaitingWrites::Write taken) {
+  auto& all = inode->waiting_writes.all;
+  const auto write = all.insert(all.end(), std::move(taken));
+  const AtEnd end([&] { all.erase(write); });
+  const AbandonedCalls::Waiting waiting(core_.abandoned, [&] {
+    if (core_.abandoned.contains(write->call)) withdraw(*inode, *write, withdrawn());
+    return Time::min();
+  });
+  if (const auto done = co_await commit(inode); !done && !write->failure) {
+    const auto turn = co_await inode->committing.acquire();
+    withdraw(*inode, *write, done.error());
+  }
+  co_return write->failure ? *write->failure : Result<void>();
+}
+
+void WriteBehind::withdraw(InodeState& inode, WaitingWrites::Write& write, const Error& why) {
+  auto& writing = inode.writing;
+  const auto& unsent = writing.unsent();
+  // A commit that waited behind the failed one may have stored the bytes. An error would make the program repeat them.
+  if (write.failure || writing.was_flushed(write.first_change, write.last_change)) return;
+  const auto first = writing.first_unsent();
+  const bool is_tail =
+      inode.appending.is_on() && writing.last_change() == write.last_change && unsent.end() > write.offset;
+  const bool is_all = inode.waiting_writes.changes_from(first) == writing.last_change() - first + 1 ||
+                      (is_tail && unsent.begins_at_or_after(write.offset) && !unsent.attributes());
+  const Memos::Together together(core_.memos);
+  const auto fail = [&](WaitingWrites::Write& one) {
+    one.failure = why;
+    core_.outcomes.note(one.call, memo::Outcome::UNKNOWN);
+  };
+  fail(write);
+  if (unsent.empty() || write.last_change < first) return;
+  ++inode.waiting_writes.withdrawals;
+  if (is_all) {
+    REACHED("failed write is dropped");
+    for (auto& other : inode.waiting_writes.all)
+      if (other.first_change >= first && !other.failure) fail(other);
+    writing.clear();
+    inode.appending.committed();
+    inode.failures.commit_ended(inode.failures.mark(), {});
+  } else if (is_tail) {
+    // The kernel reports the earlier parts of this write(2) as a short write.
+    REACHED("last part of a failed append is dropped");
+    writing.truncate(write.offset);
+    writing.acknowledged();
+    inode.written.forget_after(inode.written.last_before(write.offset));
+  } else {
+    // The bytes have mixed with others that must stay. As acknowledged data they cannot overwrite another mount's.
+    writing.acknowledged();
+  }
+  distrust_attributes(inode);
+  core_.dirty.recount(inode);
+  // A read may have cached the bytes meanwhile.
+  core_.inodes.discard_pages(inode.ino);
+}
+
+void WriteBehind::distrust_attributes(InodeState& inode) {
+  inode.writer.stop_keeping();
+  // The next append must not insist on the end that is known here.
+  inode.attr.clear_alone_since();
+}
+
+}  // namespace chordfs::fs
