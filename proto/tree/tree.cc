@@ -82,7 +82,7 @@ wire::Answer apply_once(const Moment& moment, MutableRecords& records, const wir
       answer->set_unsettled(true);
       return *std::move(answer);
     }
-  auto answer = operation.has_decide() ? decide(moment, records, operation.decide())
+  auto answer = operation.has_decide() ? decide(moment, records, operation.decide(), operation.identity().session())
                                        : run_part(moment, records, operation.execute(), operation.identity().session());
   if (identity && is_final(answer)) remember(records, *identity, as_stored(records, operation, answer));
   return answer;

@@ -125,6 +125,7 @@ awaitable<Transactions::Vote> Transactions::prepare_all(wire::TxId tx, wire::Tra
     }
   } else {
     *decide.mutable_steps() = own.steps();
+    decide.set_replay(own.replay());
   }
   const auto moves = directory_moves(transaction);
   std::vector<wire::Part> rest;

@@ -136,7 +136,8 @@ wire::Answer finish(const Moment& moment, MutableRecords& records, const wire::F
 
 namespace {
 /// The coordinator's own part, which need not be prepared: it is checked and applied at once.
-wire::Answer apply_own(const Moment& moment, MutableRecords& records, const wire::Decide& decide) {
+wire::Answer apply_own(const Moment& moment, MutableRecords& records, const wire::Decide& decide,
+                       std::uint64_t session) {
   wire::Answer answer;
   if (decide.prepared()) {
     const auto key = prepared_key(moment.own_arc.number, decide.number());
@@ -148,7 +149,9 @@ wire::Answer apply_own(const Moment& moment, MutableRecords& records, const wire
     return answer;
   }
   State state(moment.own_arc, records, moment.now);
-  StepRunner runner(state, Locks::foreign);
+  const bool is_replay = decide.replay() && supports(state.level(), feature::kChangeCounters);
+  StepRunner runner(state, Locks::foreign, is_replay ? Writer(session) : std::nullopt);
+  if (is_replay) runner.check_for_conflicts();
   if (auto outcome = runner.run(decide.steps()); !outcome) return outcome.error();
   runner.describe(decide.steps(), answer);
   std::move(state).commit(records);
@@ -156,11 +159,11 @@ wire::Answer apply_own(const Moment& moment, MutableRecords& records, const wire
 }
 }  // namespace
 
-wire::Answer decide(const Moment& moment, MutableRecords& records, const wire::Decide& decide) {
+wire::Answer decide(const Moment& moment, MutableRecords& records, const wire::Decide& decide, std::uint64_t session) {
   if (decide.has_refusal()) return decide.refusal();
   const auto key = coordinated_key(decide.number());
   if (records.get(key)) return refusal(Errc::invalid, "decided before");
-  auto answer = apply_own(moment, records, decide);
+  auto answer = apply_own(moment, records, decide, session);
   if (answer.error() != 0) return answer;
   wire::QueryAnswer::Coordinated record;
   record.set_number(decide.number());

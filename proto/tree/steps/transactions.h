@@ -31,7 +31,7 @@ wire::Answer finish(const Moment& moment, MutableRecords& records, const wire::F
 
 /// If this commits the transaction, the answer has a `tx` and no error, and the other arcs are to finish their parts.
 /// Otherwise nothing has changed.
-wire::Answer decide(const Moment& moment, MutableRecords& records, const wire::Decide& decide);
+wire::Answer decide(const Moment& moment, MutableRecords& records, const wire::Decide& decide, std::uint64_t session);
 /// Forgets transactions of which all parts are finished.
 wire::Answer forget(const Moment& moment, MutableRecords& records, const wire::Forget& forget);
 

@@ -23,6 +23,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "fuse/fs/cache/partitions.h"
 #include "fuse/fs/core/delegation/pending_blocks.h"
 #include "fuse/fs/core/writeback_errors.h"
 #include "fuse/fs/handoff/memos.h"
@@ -116,6 +117,7 @@ class Journal {
     std::shared_ptr<PendingBlocks> pending = nullptr;
     bool is_awaited = false;  ///< In a batch, this holds for any member.
     bool has_withdrawn_steps = false;
+    int splits_followed = 0;
 
     Position first() const { return members.empty() ? position : members.front().position; }
   };
@@ -152,6 +154,8 @@ class Journal {
   bool settle_blocks(Queue& queue, Change& change);
   void batch_first(Queue& queue, Position barrier);
   awaitable<Result<wire::Answer>> send_first(Queue& queue);
+  /// The first change has a name that a split has moved to another arc. Returns false if it cannot be replayed there.
+  awaitable<bool> follow_split(Queue& queue);
   void stall(Queue& queue);
   void replay_first(ArcNumber arc);
   void split_first(Queue& queue);
@@ -164,6 +168,7 @@ class Journal {
   TaskGroup& tasks_;
   Memos& memos_;
   const Hooks hooks_;
+  Partitions partitions_{client_};  ///< Of the directories that were split before a replay.
   std::map<ArcNumber, Queue> queues_;
   Position end_ = 0, inherited_end_ = 0;
   std::unordered_map<Ino, Position> about_;  ///< Each inode has the position of its last change here.

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <utility>
 
 #include "fuse/fs/calls.h"
 #include "fuse/fs/core/delegation/journal.h"
@@ -12,6 +13,7 @@
 #include "proto/base/tunable.h"
 #include "proto/client/whole_ring.h"
 #include "proto/state/defects.h"
+#include "proto/wire/features.h"
 #include "proto/wire/steps.h"
 
 namespace chordfs::fs {
@@ -20,6 +22,8 @@ namespace {
 /// One log entry holds up its arc for as long as it takes to apply it.
 TUNABLE(std::size_t, kBatchBytesMax, 1U << 20, 1024);
 constexpr Duration kResendAfter = 100ms;
+/// A directory may be split again while a change follows it.
+constexpr int kSplitsFollowedMax = 16;
 /// A change goes out immediately unless a batch has left within kBatchEvery. Otherwise it waits for that time to pass,
 /// or for programs to pause for kIdleAfter: a log entry for every round trip would double the CPU time of `tar -x`.
 /// The other half of kJournalAgeMax is left for the commit.
@@ -51,6 +55,21 @@ bool merge(wire::Part& batch, wire::Part& next) {
   return true;
 }
 
+/// An inode stands for itself with an empty name.
+EntryPlace entry_or_inode(const wire::Step& step) {
+  return {changed_inode(step), step.has_insert() ? step.insert().name() : step.remove().name()};
+}
+
+/// Moves the steps on entries to the arcs that have these now. The inodes' arc stays first, and decides the conflicts.
+wire::Transaction across_partitions(wire::Transaction change, Partitions& partitions) {
+  const auto home = change.parts(0).arc();
+  for (auto& step : std::exchange(*change.mutable_parts(0)->mutable_steps(), {})) {
+    const auto arc = directory_of(step) != 0 ? partitions.arc_of(entry_or_inode(step)) : home;
+    step_in(change, arc) = std::move(step);
+  }
+  return change;
+}
+
 /// If such a step is lost, another mount's newer value takes its place, and no later change depends on it.
 bool sets_attribute(const wire::Step& step) {
   return step.has_set_xattr() || step.has_remove_xattr() || (step.has_set_attr() && !step.set_attr().has_size());
@@ -72,11 +91,6 @@ class Dependencies {
   }
 
  private:
-  /// An inode stands for itself with an empty name.
-  static EntryPlace entry_or_inode(const wire::Step& step) {
-    return {changed_inode(step), step.has_insert() ? step.insert().name() : step.remove().name()};
-  }
-
   std::set<EntryPlace> touched_;
 };
 
@@ -218,7 +232,14 @@ awaitable<Result<wire::Answer>> Journal::send_first(Queue& queue) {
                 .check = check,
                 .attempts = &queue.attempts,
                 .is_write_back = !queue.changes.front().is_awaited};
-    auto answer = co_await client_.send(queue.changes.front().transaction, std::move(how));
+    const auto& first = queue.changes.front();
+    auto answer = co_await client_.send(
+        first.splits_followed > 0 ? across_partitions(first.transaction, partitions_) : first.transaction,
+        std::move(how));
+    if (answer.code() == Errc::elsewhere && first.members.empty() && co_await follow_split(queue)) {
+      numbered(0);
+      continue;
+    }
     if (answer && answer->error() != 0) co_return accepted(std::move(answer));
     if (answer.code() != Errc::disk_full && answer.code() != Errc::busy) co_return answer;
     // The arc has applied nothing of it, and may take it later.
@@ -232,6 +253,23 @@ awaitable<Result<wire::Answer>> Journal::send_first(Queue& queue) {
 }
 
 // ---- Refusals ----
+
+awaitable<bool> Journal::follow_split(Queue& queue) {
+  auto& change = queue.changes.front();
+  if (++change.splits_followed > kSplitsFollowedMax) co_return false;
+  REACHED("replay follows a split directory");
+  auto& runtime = client_.runtime();
+  const auto timer = runtime.schedule(runtime.now() + kClientDeadline, [&] { stall(queue); });
+  const AtEnd cancel([&] { runtime.cancel(timer); });
+  if (change.splits_followed > 1) co_await runtime.sleep(kResendAfter);
+  wire::Query query;
+  query.mutable_arc_usage();
+  for (;; stall(queue)) {
+    const auto arc = co_await client_.query(change.transaction.parts(0).arc(), query);
+    const auto learnt = arc ? co_await partitions_.learn(change.transaction) : arc.error();
+    if (learnt.code() != Errc::unavailable) co_return learnt&& supports(arc->level(), feature::kChangeCounters);
+  }
+}
 
 void Journal::replay_first(ArcNumber arc) {
   auto& change = queues_.at(arc).changes.front();
