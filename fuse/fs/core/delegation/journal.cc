@@ -139,7 +139,9 @@ Journal::Position Journal::add(wire::Transaction change, const std::function<voi
   if (planted(Defect::names_swapped) && changes.size() > 2)
     std::swap(changes.back().transaction, std::prev(changes.end(), 2)->transaction);
   queue.bytes += bytes;
-  note(changes.back().transaction.parts(0));
+  const auto& part = changes.back().transaction.parts(0);
+  note(part);
+  if (!queue.stalled) backlog_.add(part.arc(), position, part.steps_size());
   if (!queue.sending) dispatch();
   return position;
 }
@@ -214,7 +216,7 @@ bool Journal::is_full(ArcNumber arc) const {
     if (client_.runtime().now() - queue.changes.front().since >= kJournalAgeMax) return true;
     bytes += queue.bytes;
   }
-  return bytes >= kJournalBytesMax;
+  return backlog_.is_full(arc, bytes);
 }
 
 awaitable<Result<void>> Journal::wait_for_room(ArcNumber arc) {

@@ -12,7 +12,7 @@
 //
 // Owner: Core. Thread: the Runtime's.
 // Errors: unavailable, if an arc that the caller needs is stalled at the timeout; its changes are still sent once it
-// has a majority. Limits: programs wait at kJournalBytesMax, and when the oldest change is older than kJournalAgeMax.
+// has a majority. Limits: programs wait while the Backlog is full, or the oldest change is older than kJournalAgeMax.
 
 #include <deque>
 #include <functional>
@@ -24,18 +24,15 @@
 #include <vector>
 
 #include "fuse/fs/cache/partitions.h"
+#include "fuse/fs/core/delegation/backlog.h"
 #include "fuse/fs/core/delegation/pending_blocks.h"
 #include "fuse/fs/core/writeback_errors.h"
 #include "fuse/fs/handoff/memos.h"
 #include "fuse/fs/ino.h"
 #include "proto/base/task.h"
-#include "proto/base/tunable.h"
 #include "proto/client/client.h"
 
 namespace chordfs::fs {
-
-TUNABLE(std::size_t, kJournalBytesMax, 8U << 20, 8192);
-inline constexpr Duration kJournalAgeMax = 50ms;
 
 class Journal {
  public:
@@ -170,6 +167,7 @@ class Journal {
   const Hooks hooks_;
   Partitions partitions_{client_};  ///< Of the directories that were split before a replay.
   std::map<ArcNumber, Queue> queues_;
+  Backlog backlog_;  ///< It leaves out stalled arcs.
   Position end_ = 0, inherited_end_ = 0;
   std::unordered_map<Ino, Position> about_;  ///< Each inode has the position of its last change here.
   Position about_from_ = 0;                  ///< Inodes that are missing there have this one.

@@ -131,17 +131,24 @@ awaitable<void> Journal::send(ArcNumber arc) {
   auto& runtime = client_.runtime();
   const AtEnd ended([this] { progress_.notify_all(); });
   while (!queue.changes.empty() && queue.changes.front().first() < barrier_for(arc)) {
+    const auto begun = runtime.now();
     if (const auto pending = queue.changes.front().pending; pending && !planted(Defect::commit_before_blocks))
       co_await pending->wait();
     co_await let_batch_fill(arc);
     if (waiting_ == 0) hooks_.last_call();
     while (runtime.now() < held_until_) co_await runtime.sleep(held_until_ - runtime.now());
+    const auto bytes_with_blocks = queue.bytes;
     if (!queue.begins_with_lost()) batch_first(queue, barrier_for(arc));
+    const auto bytes = queue.changes.front().bytes + bytes_with_blocks - queue.bytes;
+    const auto sent_at = runtime.now();
+    backlog_.note_sending(queue.changes.front().position);
     const auto answer = co_await send_first(queue);
     queue.stalled = false;
     queue.timeouts = 0;
     if (answer) {
       REACHED_IF(queue.changes.front().transaction.parts(0).replay(), "journal is replayed");
+      backlog_.measure_commit(runtime.now() - sent_at);
+      backlog_.measure_transfer(bytes, runtime.now() - begun);
       queue.bytes -= queue.changes.front().bytes;
       queue.changes.pop_front();
       if (answer->no_room()) hooks_.no_room();
@@ -156,6 +163,7 @@ awaitable<void> Journal::send(ArcNumber arc) {
     } else {
       split_first(queue);
     }
+    backlog_.remove(arc, sent(arc));
     progress_.notify_all();
   }
   queue.sending = false;
@@ -207,6 +215,7 @@ void Journal::batch_first(Queue& queue, Position barrier) {
 void Journal::stall(Queue& queue) {
   queue.stalled = true;
   ++queue.timeouts;
+  backlog_.remove(queue.changes.front().transaction.parts(0).arc(), end_);
   progress_.notify_all();
   dispatch();
 }
@@ -372,6 +381,7 @@ void Journal::lose_all(ArcNumber arc, const Error& error) {
     for (const auto& change : queue.changes) note_lost(change, loss);
     queue.changes.clear();
     queue.bytes = 0;
+    backlog_.remove(number, end_);
   }
   std::erase_if(queues_, [](const auto& one) { return !one.second.sending; });
   hooks_.lost(loss);
