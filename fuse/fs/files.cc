@@ -361,6 +361,7 @@ awaitable<void> Files::release(Handle handle) {
   }
   core_.client.released(inode->ino);
   let_go(inode);
+  inode->check_invariants();
   file->memo = {};
 }
 

@@ -28,6 +28,27 @@ std::uint64_t Unsent::end() const {
   return end;
 }
 
+void Unsent::check_invariants() const {
+  CHECK(dirty_.empty() == (dirty_bytes_ == 0) && sealed_.empty() == (sealed_bytes_ == 0),
+        "{} dirty and {} sealed bytes", dirty_bytes_, sealed_bytes_);
+  CHECK(owed_ <= last_number_ && flushed_ <= last_number_, "upload {} is the last", last_number_);
+  if (!kExpensiveChecks) return;
+  std::uint64_t end = 0, sum = 0;
+  const auto count = [&](std::uint64_t offset, std::uint64_t length) {
+    CHECK(offset >= end && length > 0, "{} bytes at {} follow a piece that ends at {}", length, offset, end);
+    end = offset + length;
+    sum += length;
+  };
+  for (const auto& [offset, piece] : dirty_) count(offset, piece.size());
+  end = 0;
+  for (const auto& [offset, piece] : sealed_) {
+    CHECK(offset == piece.offset && piece.block_offset + piece.length <= piece.upload->contents.size(), "at {}",
+          offset);
+    count(offset, piece.length);
+  }
+  CHECK(sum == bytes(), "{} bytes are counted as {}", sum, bytes());
+}
+
 // ---- Dirty bytes ----
 
 void Unsent::write(std::uint64_t offset, std::string_view bytes) {

@@ -135,6 +135,8 @@ class Unsent {
   std::vector<Patch> patches(std::uint64_t from, std::uint64_t to) const;
   bool covers(std::uint64_t from, std::uint64_t to) const;
 
+  void check_invariants() const;
+
  private:
   using Dirty = std::map<std::uint64_t, std::string>;
   using Sealed = std::map<std::uint64_t, Piece>;

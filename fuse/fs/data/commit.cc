@@ -29,6 +29,7 @@ awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, A
   if (error && error->code == Errc::unavailable)
     if (auto earlier = *error; !co_await keeps_waiting(inode->ino, since)) co_return earlier;
   auto begun = inode->failures.mark();
+  inode->check_invariants();
   inode->writing.begin_flush();
   Result<void> done;
   // A write that replaces dirty bytes before they are sent must be committed in their place.

@@ -83,6 +83,24 @@ std::size_t Journal::dirty_changes() const {
   return count;
 }
 
+void Journal::check_invariants(ArcNumber arc) const {
+  const auto& queue = queues_.at(arc);
+  const auto& changes = queue.changes;
+  CHECK(changes.empty() ? queue.bytes == 0 : changes.front().bytes <= queue.bytes && changes.back().position <= end_,
+        "arc {}: {} changes with {} bytes", arc, changes.size(), queue.bytes);
+  if (!kExpensiveChecks) return;
+  std::size_t bytes = 0;
+  Position last = 0;
+  for (const auto& change : changes) {
+    CHECK(change.first() > last, "change {} follows {}", change.first(), last);
+    CHECK(last == 0 || (change.seq == 0 && change.members.empty()), "change {} was sent out of turn", change.position);
+    CHECK(is_alone(change.transaction) && change.transaction.parts(0).arc() == arc, "change {}", change.position);
+    last = change.position;
+    bytes += change.bytes;
+  }
+  CHECK(bytes == queue.bytes, "arc {}: {} bytes are counted as {}", arc, bytes, queue.bytes);
+}
+
 void Journal::write_memo(Change& change) {
   memo::Head head;
   head.mutable_change()->set_position(change.position);

@@ -140,6 +140,7 @@ class Journal {
   bool is_full(ArcNumber arc) const;
   void write_memo(Change& change);
   void note(const wire::Part& change);
+  void check_invariants(ArcNumber arc) const;
 
   // These are in journal_sending.cc.
   /// Returns the position of the oldest change that this arc's changes must not overtake.

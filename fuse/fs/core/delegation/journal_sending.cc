@@ -164,6 +164,7 @@ awaitable<void> Journal::send(ArcNumber arc) {
       split_first(queue);
     }
     backlog_.remove(arc, sent(arc));
+    check_invariants(arc);
     progress_.notify_all();
   }
   queue.sending = false;

@@ -73,6 +73,15 @@ struct InodeState {
     pages.recalled();
   }
   std::uint64_t shown_size() const { return std::max(attr.size(), writing.unsent().end()); }
+
+  /// These hold before each commit, and after each close.
+  void check_invariants() const {
+    CHECK(write_handles >= 0 && closing_handles >= 0 && write_handles + closing_handles <= handles,
+          "inode {:x}: {} handles, {} for writing, {} closing", ino, handles, write_handles, closing_handles);
+    CHECK(attr.ino() == 0 || attr.ino() == ino, "inode {:x} has the attributes of {:x}", ino, attr.ino());
+    CHECK(!read_only || writing.unsent().empty(), "inode {:x} of a snapshot has dirty data", ino);
+    writing.unsent().check_invariants();
+  }
 };
 
 }  // namespace chordfs::fs
