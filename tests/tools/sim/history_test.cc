@@ -48,9 +48,17 @@ TEST(SwarmHistory, AFaultWidensAndAnFsyncNarrows) {
   EXPECT_THAT(values(history, 0, {11, 12}), ElementsAre(7));
 }
 
-TEST(SwarmHistory, AFailedChangeMayComeLateUntilItsOwnMountOverwritesIt) {
+TEST(SwarmHistory, AFailedChangeDoesNotOverwriteALaterOne) {
   History history;
   history.add(0, 1, 7, change({.mount = 1, .begun = 1, .ended = 2, .outcome = Change::Outcome::failed}));
+  EXPECT_THAT(values(history, 0, {3, 4}), ElementsAre(0, 7));
+  history.add(0, 1, 8, change({.mount = 2, .begun = 5, .ended = 6}));
+  EXPECT_THAT(values(history, 0, {7, 8}), ElementsAre(8));
+}
+
+TEST(SwarmHistory, TheCallOfADeadMachineMayComeLateUntilItsOwnMountOverwritesIt) {
+  History history;
+  history.add(0, 1, 7, change({.mount = 1, .begun = 1, .ended = 2, .outcome = Change::Outcome::orphaned}));
   history.add(0, 1, 8, change({.mount = 2, .begun = 3, .ended = 4}));
   EXPECT_THAT(values(history, 0, {5, 6}), ElementsAre(7, 8));
   history.add(0, 1, 9, change({.mount = 1, .begun = 7, .ended = 8}));

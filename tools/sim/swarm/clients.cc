@@ -33,6 +33,11 @@ void Clients::start(std::size_t machine) {
                                .cache_bytes = rng_.chance(0.5) ? kCacheBytesMin : kCacheBytesDefault};
     client = &all_.emplace_back(run_.ring, options);
     client->machine = machine;
+    if (rng_.chance(0.3))
+      client->abandons_after = [this]() -> std::optional<Duration> {
+        if (!run_.model.was_disturbed_since(run_.model.now()) || !rng_.chance(0.2)) return std::nullopt;
+        return Duration(1ms) * log_uniform(rng_, 1, 3000);
+      };
     client->mounted = client->last_error = run_.model.now();
     run_.ring.world().note(fmt::format("{} is mount {}", options.name, client->id()));
   }

@@ -3,7 +3,8 @@
 // the bytes of a file, for its size, and for one directory entry. Pure.
 //
 // A change hides an earlier one from the moment when it is acknowledged. If a fault puts it at risk, it hides nothing
-// until it is known to be durable. A call that has failed may take effect at any later time.
+// until it is known to be durable. A call that has failed has taken effect by then or never will, unless its machine
+// has died.
 
 #include <cstddef>
 #include <cstdint>
@@ -25,7 +26,7 @@ struct Window {
 
 /// One call that changes something.
 struct Change {
-  enum class Outcome { acknowledged, failed, refused };
+  enum class Outcome { acknowledged, failed, refused, orphaned };
 
   std::size_t mount = 0;
   Moment begun = 0, ended = kNever, durable = kNever, at_risk = kNever;
@@ -34,7 +35,7 @@ struct Change {
   /// If a fault holds it up, it may still be replayed while the position has a value that the call could have found.
   bool is_replayed = false;
 
-  bool may_be_late() const { return outcome == Outcome::failed || (ignores_conflicts && at_risk != kNever); }
+  bool may_be_late() const { return outcome == Outcome::orphaned || (ignores_conflicts && at_risk != kNever); }
   bool may_be_seen(Window window) const { return outcome != Outcome::refused && begun < window.ended; }
   bool must_be_seen(Window window) const {
     return outcome == Outcome::acknowledged && ended < window.begun &&

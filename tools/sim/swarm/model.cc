@@ -94,6 +94,7 @@ void Model::end(const ChangePtr& change, Errc code, std::initializer_list<Errc> 
   if (code == Errc::ok) return;
   const bool is_refused = code == Errc::over_quota || std::ranges::count(refusals, code) > 0;
   change->outcome = is_refused ? Change::Outcome::refused : Change::Outcome::failed;
+  if (code == Errc::cancelled) change->outcome = Change::Outcome::orphaned;
   std::erase_if(pending_, [&](const Pending& one) { return one.change == change; });
 }
 
@@ -144,7 +145,7 @@ void Model::forget_durability() {
     change->durable = kNever;
     change->at_risk = 0;
     // Its mount is gone, so it cannot take effect any later.
-    if (change->outcome == Change::Outcome::failed) change->outcome = Change::Outcome::acknowledged;
+    if (change->outcome != Change::Outcome::refused) change->outcome = Change::Outcome::acknowledged;
   }
   for (auto& [ino, file] : files_) file.is_damaged = true;
   for (auto& [ino, directory] : directories_) directory.is_damaged = true;
@@ -194,7 +195,7 @@ void Model::violation(std::string_view what, const History::Run& run, const Read
   for (const auto& [value, change, replaces] : run.versions)
     versions +=
         fmt::format("; {:x} by mount {} from {} to {}{}, at risk {}, durable {}", value, change->mount, change->begun,
-                    text_of(change->ended), change->outcome == Change::Outcome::failed ? " (failed)" : "",
+                    text_of(change->ended), change->outcome != Change::Outcome::acknowledged ? " (failed)" : "",
                     text_of(change->at_risk), text_of(change->durable));
   ring_.violation(fmt::format("{}, for {} from moment {} to {}. Possible at {} to {}{}", what,
                               reader.mount ? fmt::format("mount {}", *reader.mount) : "a snapshot", reader.window.begun,

@@ -52,7 +52,13 @@ class Mount::Worker final : public MountProgram {
 
  private:
   awaitable<void> serve(const Work& work, CallNumber number, OneShot<bool> answered, std::shared_ptr<void> /*at_end*/) {
-    co_await work(files_, number);
+    std::optional<Runtime::TimerId> kill;
+    if (const auto after = mount_.abandons_after())
+      kill = runtime_.schedule(runtime_.now() + *after, [this, number] { files_.abandon(number); });
+    const AtEnd end([&] {
+      if (kill) runtime_.cancel(*kill);
+    });
+    co_await files_.serve(number, work(files_, number));
     if (mount_.worker_ != this) co_return;
     mount_.unanswered_.erase(number);
     answered.set(true);

@@ -6,6 +6,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -56,6 +57,8 @@ class Mount {
   /// Kills the worker after so many further changes of its handoff records. The next worker goes on from these.
   void restart_worker(std::uint64_t after_changes);
 
+  /// Is asked for each call. If it returns a time, the call is abandoned after that, as when its program is killed.
+  std::function<std::optional<Duration>()> abandons_after = [] { return std::nullopt; };
   /// The kernel lets one call at a time change an inode.
   std::set<Ino> changing;
   PageCache pages;
