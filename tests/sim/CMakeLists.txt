@@ -14,6 +14,11 @@ chordfs_test(budgets_test
   DEPENDS chordfs_scenarios
   LABEL sim)
 
+chordfs_test(returning_test
+  SOURCES returning/ended_calls_test.cc returning/journal_backlog_test.cc returning/replay_test.cc
+  DEPENDS chordfs_scenarios
+  LABEL sim asan)
+
 chordfs_test(growth_test
   SOURCES growth_test.cc large_ring_test.cc outage_test.cc
   DEPENDS chordfs_mount chordfs_scenarios
