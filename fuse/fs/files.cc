@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 #include <spdlog/spdlog.h>
 
+#include <boost/asio/this_coro.hpp>
+
 #include "proto/base/at_end.h"
 #include "proto/base/reached.h"
 #include "proto/state/defects.h"
@@ -291,6 +293,8 @@ awaitable<Result<void>> Files::sync(Ino ino, std::optional<Handle> handle) {
   const auto cursor = core_.errors.cursor();
   if (done && !planted(Defect::fsync_without_names)) done = co_await core_.delegations.flush(ino);
   if (done) done = co_await core_.client.sync(core_.client.arc_of_ino(ino));
+  // Nobody would hear the report.
+  CO_TRY_VOID(core_.abandoned.check(co_await asio::this_coro::cancellation_state));
   CO_TRY_VOID(core_.errors.check(ino, file.get(), cursor));
   co_return done;
 }

@@ -1,6 +1,7 @@
 #include "fuse/fs/filesystem.h"
 
 #include <array>
+#include <boost/asio/this_coro.hpp>
 
 #include "fuse/fs/data/attributes.h"
 #include "fuse/fs/data/copying.h"
@@ -306,6 +307,7 @@ awaitable<Result<void>> FileSystem::sync_all() {
   if (auto flushed = co_await impl_->core.delegations.flush_all(); done) done = std::move(flushed);
   if (auto synced = co_await client().sync_changes(); done) done = std::move(synced);
   CO_TRY_VOID(std::move(done));
+  CO_TRY_VOID(impl_->core.abandoned.check(co_await asio::this_coro::cancellation_state));
   co_return impl_->core.errors.check_mount();
 }
 

@@ -33,6 +33,11 @@ class AbandonedCalls {
   /// Returns a function that tells whether the call that runs this coroutine is abandoned.
   std::function<bool()> test_for(const asio::cancellation_state& coroutine) const;
 
+  /// Fails in the task of an abandoned call.
+  Result<void> check(const asio::cancellation_state& coroutine) const {
+    return test_for(coroutine)() ? withdrawn() : Result<void>();
+  }
+
   /// A change that waits for the ring. After each abandon(), `withdraw` takes it back if no program waits for it any
   /// more, and returns until when its requests are live. It may be called again.
   class Waiting : public Hook {

@@ -86,7 +86,7 @@ awaitable<Result<bool>> FileLocks::set(std::shared_ptr<OpenFile> file, wire::Fil
     co_return false;
   }
   CO_TRY_VOID(co_await wait_for_giving_up(inode->ino, owner_of(lock), interruption.get()));
-  if (core_.abandoned.test_for(co_await asio::this_coro::cancellation_state)()) co_return withdrawn();
+  CO_TRY_VOID(core_.abandoned.check(co_await asio::this_coro::cancellation_state));
   CO_TRY(auto here, co_await lock_here(file, lock, interruption != nullptr));
   if (here != Here::ask_the_arc) co_return here == Here::pages_old;
   const auto owner = owner_of(lock);

@@ -93,6 +93,23 @@ TEST_F(Replay, TheKernelDoesNotKeepThePagesOfALostWrite) {
   });
 }
 
+TEST_F(Replay, AKilledSyncLeavesTheReportOfALossToTheNext) {
+  write(far, "222");
+  const auto sync_both = [&](FileSystem& files) -> awaitable<void> {
+    files.client().set_timeout(kNoTimeout);
+    std::ignore = co_await files.sync_directory(dir);
+    std::ignore = co_await files.sync_all();
+  };
+  far.begin([&](FileSystem& files) { return files.serve(1, sync_both(files)); });
+  write(near, "333");
+  far.begin([](FileSystem& files) -> awaitable<void> {
+    files.abandon(1);
+    co_return;
+  });
+  EXPECT_FALSE(replays_all());
+  EXPECT_EQ(outcome(far, [&](FileSystem& files) { return files.sync_directory(dir); }), Errc::overtaken);
+}
+
 TEST_F(Replay, FollowsADirectoryThatWasSplit) {
   create(far, "far", 20);
   run(far, [&](FileSystem& files) -> awaitable<Result<void>> {
