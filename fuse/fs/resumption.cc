@@ -81,7 +81,7 @@ awaitable<Result<void>> Resumption::answer(CallNumber call) {
   const auto kind = core_.outcomes.of(call).kind();
   if (kind == memo::Outcome::UNKNOWN)
     co_return Error{Errc::io_error, "no node can confirm whether the call took effect"};
-  if (kind == memo::Outcome::IN_JOURNAL) co_return co_await core_.delegations.inherited_committed();
+  if (kind == memo::Outcome::IN_JOURNAL) co_return co_await core_.delegations.inherited_committed(call);
   co_return Result<void>();
 }
 

@@ -130,7 +130,9 @@ awaitable<Result<wire::Answer>> MetadataStore::send(const wire::Transaction& tra
   Attempts attempts{[&](const wire::Transaction&) { return purpose.was_withdrawn() ? withdrawn() : Result<void>(); }};
   const AbandonedCalls::Waiting waiting(abandoned_, [&] {
     if (!purpose.was_withdrawn()) return Time::min();
-    // The next worker must not send it either.
+    // The next worker must not send it either, nor make the call anew.
+    const Memos::Together together(memos_);
+    dirty_.settle({.call = purpose.call}, memo::Outcome::UNKNOWN);
     memo = {};
     return attempts.live_until;
   });

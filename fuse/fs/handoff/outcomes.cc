@@ -16,4 +16,12 @@ void Outcomes::note(CallNumber call, memo::Outcome::Kind kind, Ino ino) {
   memos_.replace(calls_[call], head);
 }
 
+void Outcomes::note_awaited(CallNumber call, std::uint32_t arc, std::uint64_t position) {
+  if (!has(call)) return;
+  auto head = calls_[call].head();
+  head.mutable_outcome()->set_arc(arc);
+  head.mutable_outcome()->set_awaited(position);
+  memos_.replace(calls_[call], head);
+}
+
 }  // namespace chordfs::fs

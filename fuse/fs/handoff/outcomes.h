@@ -40,6 +40,8 @@ class Outcomes {
   void inherit(const std::set<CallNumber>& waiting);
 
   void note(CallNumber call, memo::Outcome::Kind kind = memo::Outcome::DONE, Ino ino = 0);
+  /// The call is IN_JOURNAL, and waits for the arc.
+  void note_awaited(CallNumber call, std::uint32_t arc, std::uint64_t position);
   bool has(CallNumber call) const { return calls_.contains(call); }
   memo::Outcome of(CallNumber call) const { return calls_.at(call).head().outcome(); }
   void forget(CallNumber call) { calls_.erase(call); }

@@ -80,7 +80,14 @@ void Delegations::resume() {
   journal_.inherit();
 }
 
-awaitable<Result<void>> Delegations::inherited_committed() {
+awaitable<Result<void>> Delegations::inherited_committed(CallNumber call) {
+  if (const auto outcome = outcomes_.has(call) ? outcomes_.of(call) : memo::Outcome();
+      outcome.awaited() != 0 && journal_.is_inherited(outcome.awaited())) {
+    wire::Part change;
+    change.set_arc(outcome.arc());
+    CO_TRY_VOID(co_await committed(change, outcome.awaited(),
+                                   {.call = call, .is_withdrawn = [&] { return abandoned_.contains(call); }}));
+  }
   CO_TRY_VOID(co_await journal_.flush_inherited());
   co_return errors_.check_inherited();
 }
@@ -140,10 +147,12 @@ awaitable<std::optional<Result<wire::Answer>>> Delegations::apply_locally(const 
   if (!client_.is_session_sure()) co_return std::nullopt;
   if (purpose.was_withdrawn()) co_return withdrawn();
   CO_TRY_VOID(errors_.check_after_rollback(wanted));
+  const bool leased = records_.is_arc_leased(arc);
+  // The journal would end the memos of dirty data, which is still dirty if the change is withdrawn.
+  if (!leased && purpose.is_withdrawn && purpose.written != 0) co_return std::nullopt;
   auto transaction = wanted;
   auto answer = records_.apply(transaction);
   if (!answer) co_return std::nullopt;
-  const bool leased = records_.is_arc_leased(arc);
   const bool write_through = (purpose.write_through || std::ranges::any_of(wanted.parts(0).steps(), may_take_lock)) &&
                              !planted(Defect::shared_name_behind);
   const auto code = static_cast<Errc>(answer->error());
@@ -152,11 +161,13 @@ awaitable<std::optional<Result<wire::Answer>>> Delegations::apply_locally(const 
     REACHED("change enters the journal");
     answers_.changed(wanted);
     ++local_in_a_row_;
+    const bool is_awaited = !leased || write_through;
     const auto settle = [&] {
       errors_.note_new_change();
       dirty_.settle(purpose, memo::Outcome::IN_JOURNAL);
+      if (is_awaited) outcomes_.note_awaited(purpose.call, arc, journal_.end());
     };
-    position = journal_.add(std::move(transaction), settle, purpose.pending, !leased || write_through);
+    position = journal_.add(std::move(transaction), settle, purpose.pending, is_awaited);
   }
   release_excess();
   if (!leased || (write_through && code == Errc::ok)) {

@@ -103,8 +103,9 @@ class Delegations {
   void release_arc(ArcNumber arc) { release(records_.drop_arc(arc)); }
   /// Flushes, and also waits for arcs without a majority.
   awaitable<Result<void>> flush_all() { return journal_.flush(journal_.dirty_arcs()); }
-  /// Waits until the arcs have the changes of the crashed process, and fails if any was lost.
-  awaitable<Result<void>> inherited_committed();
+  /// Waits until the arcs have the changes of the crashed process, and fails if any was lost. If that
+  /// process had made `call` wait for its change, the change is withdrawn when the call ends without it.
+  awaitable<Result<void>> inherited_committed(CallNumber call = 0);
   /// Returns all delegations and flushes the journal, before the session ends. An error says what is left.
   awaitable<Result<void>> flush_for_unmount();
 

@@ -132,6 +132,8 @@ void Journal::inherit() {
     queue.bytes += change.bytes;
     note(queue.changes.emplace_back(std::move(change)).transaction.parts(0));
   }
+  // Outcomes of calls name positions, so these must not repeat.
+  end_ = std::max(end_, first_number(memos_.generation()));
   dispatch();
 }
 
@@ -167,11 +169,13 @@ Journal::Position Journal::add(wire::Transaction change, const std::function<voi
 /// The change keeps its place and its number, with steps that do nothing. If an earlier attempt of its batch was
 /// applied, the arc answers the next one from memory.
 Time Journal::withdraw(ArcNumber arc, Position position) {
-  if (sent(arc) >= position || lost_changes_.contains(position)) return Time::min();
+  if (sent(arc) >= position) return Time::min();
   auto& queue = queues_.at(arc);
-  auto& change = *std::ranges::lower_bound(queue.changes, position, {}, &Change::position);
+  const auto found = std::ranges::lower_bound(queue.changes, position, {}, &Change::position);
+  if (found == queue.changes.end() || found->first() > position) return Time::min();
+  auto& change = *found;
   auto& steps = *change.transaction.mutable_parts(0)->mutable_steps();
-  int from = 0, count = steps.size();
+  int from = 0, count = change.members.empty() ? steps.size() : 0;
   for (const auto& member : change.members) {
     if (member.position < position) from += member.steps;
     if (member.position == position) count = member.steps;

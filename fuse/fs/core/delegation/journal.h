@@ -53,6 +53,8 @@ class Journal {
   /// Takes over the journal of an earlier process, and begins to send it.
   void inherit();
   bool has_inherited() const;
+  bool is_inherited(Position position) const { return position <= inherited_end_; }
+  Position end() const { return end_; }
 
   /// Adds a transaction of one part. What `with_it` does to memos is atomic with the change. If the change
   /// `is_awaited`, its program waits in committed(), so a refusal of it loses nothing.

@@ -236,13 +236,13 @@ awaitable<Result<wire::Answer>> Journal::send_first(Queue& queue) {
     return Result<void>();
   }};
   for (std::optional<Time> refused_since;;) {
+    const auto& first = queue.changes.front();
     Sending how{.in_vain = [&] { stall(queue); },
                 .numbered = numbered,
-                .seq = queue.changes.front().seq,
+                .seq = first.seq,
                 .check = check,
                 .attempts = &queue.attempts,
-                .is_write_back = !queue.changes.front().is_awaited};
-    const auto& first = queue.changes.front();
+                .is_write_back = !first.is_awaited && !is_inherited(first.first())};
     auto answer = co_await client_.send(
         first.splits_followed > 0 ? across_partitions(first.transaction, partitions_) : first.transaction,
         std::move(how));
@@ -325,7 +325,7 @@ void Journal::note_lost(const Change& change, JournalLoss& loss) {
     if (step.has_insert()) loss.names.push_back({ino, step.insert().name(), step.insert().ino()});
     if (step.has_remove()) loss.names.push_back({ino, step.remove().name(), step.remove().expected()});
     if (step.has_commit()) loss.written.insert(ino);
-    if (change.position <= inherited_end_) loss.is_inherited = true;
+    if (is_inherited(change.position)) loss.is_inherited = true;
   }
 }
 
