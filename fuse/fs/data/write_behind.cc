@@ -40,7 +40,7 @@ awaitable<Result<void>> WriteBehind::write(std::shared_ptr<OpenFile> file, std::
   std::uint64_t first = 0;
   if (!is_repeated && !bytes.empty()) {
     CO_TRY_VOID(co_await wait_for_room(*file->inode));
-    if (!is_mapped) CO_TRY_VOID(co_await commit_earlier_calls(file->inode, source));
+    CO_TRY_VOID(co_await commit_earlier_calls(file->inode, source));
     CO_TRY_VOID(co_await make_uniform(file->inode, false));
     CO_TRY_VOID(file->usable());
     if (core_.abandoned.contains(call)) co_return withdrawn();
@@ -159,14 +159,6 @@ awaitable<Result<void>> WriteBehind::end_repeated_write(std::shared_ptr<InodeSta
     taken = {taken.first_change - 1, head.written().offset(), taken.bytes + memo.body().size(), source};
   }
   co_return co_await end_write(std::move(inode), taken, call);
-}
-
-awaitable<Result<void>> WriteBehind::commit_earlier_calls(std::shared_ptr<InodeState> inode, Source source) {
-  const auto& unsent = inode->writing.unsent();
-  const bool has_leftovers = unsent.owes() || (!unsent.empty() && inode->failures.since(0) != nullptr);
-  if (may_keep(*inode, source) || !has_leftovers || inode->appending.expects_rest(core_.runtime().now()))
-    co_return Result<void>();
-  co_return co_await commit(std::move(inode));
 }
 
 awaitable<Result<void>> WriteBehind::make_uniform(std::shared_ptr<InodeState> inode, bool appending) {

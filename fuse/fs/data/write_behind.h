@@ -91,8 +91,6 @@ class WriteBehind {
     Source source = Source::call;
   };
 
-  /// A write that is committed at once must not mix with earlier ones, or it could not be dropped if that fails.
-  awaitable<Result<void>> commit_earlier_calls(std::shared_ptr<InodeState> inode, Source source);
   /// Appended and other bytes are never unsent together: commits what there is, if it is of the other kind.
   awaitable<Result<void>> make_uniform(std::shared_ptr<InodeState> inode, bool appending);
   /// Returns the failure that a write has to report.
@@ -116,6 +114,8 @@ class WriteBehind {
   awaitable<Result<void>> end_repeated_write(std::shared_ptr<InodeState> inode, CallNumber call, Source source);
 
   // Writes that wait (write_through.cc).
+  /// A write that is committed at once must not mix with cached data, or it could not be dropped if that fails.
+  awaitable<Result<void>> commit_earlier_calls(std::shared_ptr<InodeState> inode, Source source);
   /// Ends a call. If the commit of its bytes fails, they are dropped: they must not overwrite what others write later,
   /// and a program that repeats a failed append must not find it twice.
   awaitable<Result<void>> end_write(std::shared_ptr<InodeState> inode, Taken taken, CallNumber call);

@@ -5,6 +5,31 @@
 
 namespace chordfs::fs {
 
+namespace {
+/// So many of the changes in the dirty data belong to waiting writes, and so many do not.
+struct DirtyChanges {
+  explicit DirtyChanges(const InodeState& inode) {
+    const auto& writing = inode.writing;
+    if (writing.unsent().empty()) return;
+    waiting = inode.waiting_writes.changes_from(writing.first_unsent());
+    others = writing.last_change() + 1 - writing.first_unsent() - waiting;
+  }
+  std::uint64_t waiting = 0, others = 0;
+};
+}  // namespace
+
+awaitable<Result<void>> WriteBehind::commit_earlier_calls(std::shared_ptr<InodeState> inode, Source source) {
+  if (source == Source::mapping) {
+    // The page must not fail with those writes.
+    while (!may_keep(*inode, source) && DirtyChanges(*inode).waiting > 0) co_await core_.dirty.changed().wait();
+    co_return Result<void>();
+  }
+  while (!may_keep(*inode, source) && DirtyChanges(*inode).others > 0 &&
+         !inode->appending.expects_rest(core_.runtime().now()))
+    CO_TRY_VOID(co_await commit(inode));
+  co_return Result<void>();
+}
+
 awaitable<Result<void>> WriteBehind::end_write(std::shared_ptr<InodeState> inode, Taken taken, CallNumber call) {
   if (taken.bytes == 0 || may_keep(*inode, taken.source)) return keep_or_commit(std::move(inode), taken.source);
   const auto last = taken.first_change + (taken.bytes - 1) / kWriteBlockBytes;
@@ -34,8 +59,8 @@ void WriteBehind::withdraw(InodeState& inode, WaitingWrites::Write& write, const
   const auto first = writing.first_unsent();
   const bool is_tail =
       inode.appending.is_on() && writing.last_change() == write.last_change && unsent.end() > write.offset;
-  const bool is_all = inode.waiting_writes.changes_from(first) == writing.last_change() - first + 1 ||
-                      (is_tail && unsent.begins_at_or_after(write.offset) && !unsent.attributes());
+  const bool is_all =
+      DirtyChanges(inode).others == 0 || (is_tail && unsent.begins_at_or_after(write.offset) && !unsent.attributes());
   const Memos::Together together(core_.memos);
   const auto fail = [&](WaitingWrites::Write& one) {
     one.failure = why;
@@ -58,7 +83,7 @@ void WriteBehind::withdraw(InodeState& inode, WaitingWrites::Write& write, const
     writing.acknowledged();
     inode.written.forget_after(inode.written.last_before(write.offset));
   } else {
-    // The bytes have mixed with others that must stay. As acknowledged data they cannot overwrite another mount's.
+    // A later write was cached under a delegation, and these bytes with it. They cannot overwrite another mount's.
     writing.acknowledged();
   }
   distrust_attributes(inode);

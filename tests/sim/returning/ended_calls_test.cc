@@ -99,6 +99,26 @@ TEST_P(EndedCalls, DoNotActLater) {
   }
 }
 
+TEST_F(EndedCalls, AKilledWriteIsDroppedWithoutTheMappedPageBesideIt) {
+  write(near, "111");
+  run(far, [&](FileSystem& files) -> awaitable<Result<void>> {
+    files.client().set_timeout(kNoTimeout);
+    CO_TRY(const auto opened, co_await files.open(file));
+    handle = opened.handle;
+    co_return Result<void>();
+  });
+  far.cut_off();
+  far.begin([&](FileSystem& files) { return files.serve(kCall, failing(files, Job::write)); });
+  far.begin([&](FileSystem& files) -> awaitable<void> {
+    EXPECT_TRUE(co_await files.write(handle, 2, Bytes::copy("M"), kCall + 1, Source::mapping));
+  });
+  far.begin([&](FileSystem& files) { return kill(files); });
+  wait(5s);
+  reconnect();
+  EXPECT_EQ(sync(far), Errc::ok);
+  EXPECT_EQ(read(near), "11M");
+}
+
 INSTANTIATE_TEST_SUITE_P(Sim, EndedCalls,
                          testing::Combine(testing::Values(Job::write, Job::two_writes, Job::append, Job::truncate,
                                                           Job::punch, Job::rename, Job::unlink,
