@@ -176,10 +176,15 @@ Outcome StepRunner::check_writer(std::uint64_t ino) {
 /// To be called after changed(), because it notes the version.
 void StepRunner::wrote(wire::Inode& inode, bool goes_on) {
   const auto session = writer_.value_or(0);
+  state_.set_writer(inode, goes_on ? session : 0);
+  // A compaction or a preallocation is no conflict for the dirty data of the last writer.
+  if (keeps_contents_) {
+    if (goes_on && inode.wrote() != session) inode.set_delegated_to(session);
+    return;
+  }
   if (inode.wrote() != session) inode.mutable_attr()->set_alone_since(inode.attr().version());
   inode.set_wrote(session);
   inode.clear_delegated_to();
-  state_.set_writer(inode, goes_on ? session : 0);
 }
 
 Outcome StepRunner::end_writing(const wire::EndWriting& step) {

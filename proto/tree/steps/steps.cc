@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "proto/base/at_end.h"
 #include "proto/base/reached.h"
 #include "proto/state/defects.h"
 #include "proto/tree/lifetime/file_locks.h"
@@ -73,6 +74,8 @@ Outcome StepRunner::run(const wire::Step& step) {
   auto* inode = is_counted ? state_.bare_inode(changed_inode(step)) : nullptr;
   if (inode == nullptr) return dispatch(step);
   const auto fields = fields_set_by(step, inode->attr());
+  keeps_contents_ = !fields[field::kContents];
+  const AtEnd reset([this] { keeps_contents_ = false; });
   TRY_VOID(dispatch(step));
   if (fields.any()) count_change(*inode, writer_.value_or(0), fields);
   return {};

@@ -121,7 +121,8 @@ class StepRunner {
   Locks locks_;
   Writer writer_;
   bool is_replay_ = false, has_delegated_ = false;
-  std::uint64_t origin_ = 0;                 ///< The step that is running comes from this mount.
+  bool keeps_contents_ = false;  ///< The running step changes no byte of its file (feature::kChangeCounters).
+  std::uint64_t origin_ = 0;     ///< The step that is running comes from this mount.
   std::vector<wire::Answer::Place> places_;  ///< Where entries came or went.
   std::optional<wire::Grant> grant_;
 };

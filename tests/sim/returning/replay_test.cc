@@ -67,6 +67,22 @@ TEST_F(Replay, AttributesOfAnotherHostAreNoConflictForAWrite) {
   EXPECT_EQ(stat().mode(), 0600U);
 }
 
+TEST_F(Replay, APreallocationIsNoConflictForDirtyData) {
+  reconnect();
+  run(far, [&](FileSystem& files) -> awaitable<Result<void>> {
+    CO_TRY(const auto opened, co_await files.open(file));
+    for (int i = 0; i < 5; ++i) CO_TRY_VOID(co_await files.write(opened.handle, 0, Bytes::copy(std::to_string(i))));
+    far.cut_off();
+    co_return co_await files.write(opened.handle, 0, Bytes::copy("222"));
+  });
+  run(near, [&](FileSystem& files) -> awaitable<Result<void>> {
+    CO_TRY(const auto opened, co_await files.open(file));
+    co_return co_await files.allocate(opened.handle, 0, 8192, Allocate::keep);
+  });
+  EXPECT_TRUE(replays_all());
+  EXPECT_EQ(read(near), "222");
+}
+
 TEST_F(Replay, AnAppendFollowsContentsThatHaveOutgrownTheInode) {
   run(far, [&](FileSystem& files) -> awaitable<Result<void>> {
     CO_TRY(const auto opened, co_await files.open(file));
