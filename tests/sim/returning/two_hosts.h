@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "proto/wire/settings.h"
 #include "tools/sim/scenarios/stage.h"
 
 namespace chordfs {
@@ -86,6 +87,7 @@ class TwoHosts {
 
  private:
   static RingWorld& founded(RingWorld& ring) {
+    kSessionTimeoutSeconds = kSessionTimeoutSecondsTunable.usual;
     found_calmly(ring, 3);
     return ring;
   }
