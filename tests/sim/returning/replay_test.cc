@@ -69,6 +69,7 @@ TEST_F(Replay, AttributesOfAnotherHostAreNoConflictForAWrite) {
 
 TEST_F(Replay, APreallocationIsNoConflictForDirtyData) {
   reconnect();
+  create(near, "makes the directory shared", 1);
   run(far, [&](FileSystem& files) -> awaitable<Result<void>> {
     CO_TRY(const auto opened, co_await files.open(file));
     for (int i = 0; i < 5; ++i) CO_TRY_VOID(co_await files.write(opened.handle, 0, Bytes::copy(std::to_string(i))));
