@@ -5,7 +5,7 @@
 set(long machines upgrade posix_basics ring_gone recover still_referred service split postgres snapshots_postgres snapshots
   status full_ring sqlite coherence kill_one quotas hostile garbage every_step churn locks lost_node redundancy guards power_loss
   upgrade_0e667dd upgrade_52decf3 upgrade_1938fd8 disks weights coding_convert coding_disks coding_small torture
-  maintenance reboots sick_disks mirror_rounds mirror_drill)
+  maintenance reboots sick_disks mirror_rounds mirror_drill damage)
 set(short addresses append append_whole bad_input basic beginnings bench big_file busy cli cloned_node killed_calls completion copies counts
   errors fio full_disk git hard keeper keys kill_all make many_entries many_pieces many_tables memory new_addresses old_kernel
   one_full options overlay paused private privileges random_writes relaxed relay restart rsync session soak trash
@@ -21,7 +21,7 @@ set(sized backups append append_whole beginnings big_file busy churn coherence c
   keeper kill_all kill_one locks lost_node make many_entries many_pieces many_tables memory new_addresses old_kernel one_full
   overlay posix_basics postgres power_loss quotas random_writes recover relaxed restart ring_gone snapshots snapshots_postgres
   soak split sqlite trash trash_room tree_copy two_mounts upgrade vim redundancy upgrade_0e667dd weights overwritten lock_files
-  system_calls coding_convert coding_disks upgrade_52decf3 upgrade_1938fd8 torture reboots mirror_rounds mirror_drill)
+  system_calls coding_convert coding_disks upgrade_52decf3 upgrade_1938fd8 torture reboots mirror_rounds mirror_drill damage)
 # The quick tier leaves out these sized tests, which take the most CPU time. The deep tier runs them at full size.
 set(deep busy churn coding_convert coding_disks every_step full_ring hostile locks lost_node many_entries many_tables memory
   old_kernel overwritten postgres power_loss quotas redundancy snapshots snapshots_postgres soak split sqlite upgrade
