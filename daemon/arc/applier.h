@@ -32,6 +32,11 @@ class Applier {
 
   /// The arc may have something to apply.
   void add(ArcPtr arc);
+  /// The next round begins without delay, also if this node only follows.
+  void hurry() {
+    urgent_ = true;
+    added_.notify_all();
+  }
   /// Call this every second. It cuts the logs that were kept for members and are needed no more, or take too much
   /// memory or disk space.
   void trim_logs(const std::map<ArcNumber, ArcPtr>& arcs);

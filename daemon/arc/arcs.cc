@@ -395,6 +395,12 @@ awaitable<Result<std::string>> Arcs::query(ArcNumber number, std::string query, 
     arc->sure_term = term;
     arc->sure_at = asked;
   }
+  co_return co_await read_records(std::move(arc), std::move(query));
+}
+
+awaitable<Result<std::string>> Arcs::read_records(ArcPtr arc, std::string query) {
+  const auto number = arc->number;
+  const auto raft = arc->raft;
   struct Looked {
     std::string answer;
     bool corrupt = false;

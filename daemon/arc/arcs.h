@@ -70,6 +70,8 @@ class Arcs {
     std::function<BlockCustody(ArcNumber)> custody;
     /// Returns true if arcs may have placement tables, which then decide when this node's blocks go.
     std::function<bool()> may_have_tables;
+    /// Returns true if all nodes have feature::kCrossChecks.
+    std::function<bool()> can_cross_check = [] { return false; };
     /// The disk failed for good: the node must stop.
     std::function<void(Error)> fatal;
     /// Such a node leads no arc that another can lead, and is not replaced while it is silent.
@@ -136,6 +138,12 @@ class Arcs {
   /// Linearizable: sees everything that was acknowledged before the call.
   awaitable<Result<std::string>> query(ArcNumber arc, std::string query, Duration within = kAnswerWithin,
                                        Confirmed confirmed = Confirmed::now);
+  /// Call this after query(). Returns true if a majority, with this node, confirms the answer from its own records, and
+  /// false if it fails because a replica contradicts. The followers may have applied later entries.
+  using Confirms = std::function<bool(const wire::QueryAnswer&)>;
+  awaitable<Result<bool>> cross_check(ArcNumber arc, wire::Query question, Confirms confirms, Duration within);
+  bool can_cross_check() const { return hooks_.can_cross_check(); }
+  awaitable<Result<Reply>> query_as_follower(wire::ArcQuery request, Duration within);
   /// What the arc's Raft has to send leaves now, and not with the next heartbeats.
   void hurry(const ArcPtr& arc) { touch(arc); }
   /// The arc's Raft needs heartbeats, also if it was quiesced.
@@ -190,6 +198,13 @@ class Arcs {
   /// disk_full: no majority of the members has room for this. busy: a majority has, but this node has not, and another
   /// one is to lead.
   Result<void> check_room(const Arc& arc, Room purpose) const;
+
+  /// Answers from this node's replica as it is.
+  awaitable<Result<std::string>> read_records(ArcPtr arc, std::string query);
+
+  // arcs_cross_check.cc
+  struct Poll;
+  awaitable<void> ask_voter(std::shared_ptr<Poll> poll, Replica voter, Request request, Duration within);
 
   // arcs_drive.cc
   awaitable<void> tick();

@@ -322,6 +322,7 @@ void Node::make_layers() {
               },
           .custody = [this](ArcNumber arc) { return block_service_->legacy().custody(arc); },
           .may_have_tables = [this] { return block_service_->is_upgraded(); },
+          .can_cross_check = [this] { return supports(level_.level(), feature::kCrossChecks); },
           .fatal = [this](Error error) { fail(std::move(error)); },
           .is_in_maintenance = [this](const Uuid& node) { return block_service_->roster().is_in_maintenance(node); },
           .is_out = [this](const Uuid& node) { return block_service_->roster().is_out(node); },

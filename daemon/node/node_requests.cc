@@ -167,12 +167,14 @@ awaitable<Reply> Node::handle(Request request, Sender sender) {
     return arc < map_.count() ? fmt::format("arc {} to answer: {}", arc, what) : "this node to answer: " + what;
   });
   const auto writing = writing_in(request.header);
+  // A cut holds back what clients may see, and its own steps may wait for a cross-check.
+  const bool waits_for_cut = tells_of_files(kind) && !request.header.query().has_replica();
   auto result = co_await dispatch(std::move(request), std::move(sender));
   if (trees_ && writing != Writing::no) {
     const auto code = result ? static_cast<Errc>(result->header.error()) : result.code();
     trees_->trash().saw_writer(writing == Writing::for_client && code == Errc::disk_full);
   }
-  while (trees_ && trees_->cut_gate().holds_answers() && tells_of_files(kind) && !planted(Defect::answers_not_held))
+  while (trees_ && trees_->cut_gate().holds_answers() && waits_for_cut && !planted(Defect::answers_not_held))
     co_await trees_->cut_gate().wait();
   if (result && settings_ && settings_->known().quotas()) result->header.set_quotas(true);
   if (result && settings_ && !settings_->known().mirrors().empty()) result->header.set_mirrors(true);
@@ -284,6 +286,8 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
     case wire::Request::kOperation:
       co_return co_await operation(std::move(*header.mutable_operation()), std::move(sender), answer_within(header));
     case wire::Request::kQuery:
+      if (header.query().has_replica())
+        co_return co_await arcs_->query_as_follower(std::move(*header.mutable_query()), answer_within(header));
       co_return co_await trees_->query(std::move(*header.mutable_query()), answer_within(header));
     case wire::Request::kAssertOpens:
       co_return co_await trees_->assert_opens(std::move(*header.mutable_assert_opens()), answer_within(header));

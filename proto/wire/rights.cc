@@ -221,7 +221,7 @@ Role needed(const wire::Request& request) {
     case wire::Request::kOperation:
       return needed(request.operation().operation());
     case wire::Request::kQuery:
-      return needed(request.query().query());
+      return request.query().has_replica() ? Role::node : needed(request.query().query());
     case wire::Request::kPutBlock:
       return request.put_block().passed_on() ? Role::node : Role::rw;
     case wire::Request::kDropBlock:

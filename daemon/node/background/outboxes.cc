@@ -48,7 +48,7 @@ awaitable<void> Outboxes::look_for_entries(ArcNumber arc) {
   wire::Query query;
   query.mutable_list_outbox()->set_entries_max(1);
   auto listed = co_await ask(arcs_, arc, std::move(query));
-  if (listed && listed->outbox_size() > 0) expect(arc);
+  if (!listed || listed->outbox_size() > 0) expect(arc);
 }
 
 /// Not among the Chores: this waits for other arcs, and one without a majority would hold up all other chores.

@@ -1,8 +1,11 @@
 #include "daemon/node/shared/propose.h"
 
+#include <spdlog/spdlog.h>
+
 #include <algorithm>
 
 #include "proto/base/check.h"
+#include "proto/tree/lifetime/claims.h"
 #include "proto/tree/records/outcome.h"
 #include "proto/wire/limits.h"
 
@@ -11,6 +14,7 @@ namespace chordfs {
 namespace {
 /// For how long a part waits for what somebody else holds.
 constexpr Duration kLockPatience = 100ms;
+constexpr int kCrossChecksMax = 3;
 
 /// New inodes and names, attributes, what was written. A rename takes a name and gives one back.
 bool grows(const wire::Step& step) {
@@ -53,10 +57,24 @@ awaitable<Result<wire::Answer>> propose(Runtime& runtime, Arcs& arcs, ArcNumber 
 
 awaitable<Result<wire::QueryAnswer>> ask(Arcs& arcs, ArcNumber arc, wire::Query query, Duration within,
                                          Arcs::Confirmed confirmed) {
-  CO_TRY(auto bytes, co_await arcs.query(arc, query.SerializeAsString(), within, confirmed));
-  wire::QueryAnswer answer;
-  CHECK(answer.ParseFromString(bytes), "the tree's answer does not parse");
-  co_return answer;
+  std::optional<std::string> contradicted;
+  for (int attempt = 0; attempt < kCrossChecksMax; ++attempt) {
+    CO_TRY(auto bytes, co_await arcs.query(arc, query.SerializeAsString(), within, confirmed));
+    // If the followers had only been ahead, the answer would have changed.
+    if (bytes == contradicted) {
+      spdlog::error("arc {}: its replicas have different metadata, so deletions wait: run chordfs verify", arc);
+      break;
+    }
+    wire::QueryAnswer answer;
+    CHECK(answer.ParseFromString(bytes), "the tree's answer does not parse");
+    auto claim = tree::claim_of(query, answer);
+    if (!claim || !arcs.can_cross_check()) co_return answer;
+    CO_TRY(const bool is_confirmed,
+           co_await arcs.cross_check(arc, std::move(claim->question), std::move(claim->is_confirmed_by), within));
+    if (is_confirmed) co_return answer;
+    contradicted = std::move(bytes);
+  }
+  co_return Error{Errc::busy, fmt::format("arc {}: its replicas do not confirm the leader's answer", arc)};
 }
 
 awaitable<Result<wire::Answer>> while_locked(Runtime& runtime, Arcs& arcs, ArcNumber number,

@@ -15,6 +15,8 @@ using Propose = std::function<awaitable<Result<wire::Answer>>(ArcNumber, wire::O
 /// Stamps the time if the operation has none, commits, parses the answer.
 awaitable<Result<wire::Answer>> propose(Runtime& runtime, Arcs& arcs, ArcNumber arc, wire::Operation operation,
                                         Duration within = kAnswerWithin, Time expires = Time::max());
+/// An answer on which something is destroyed needs a majority's own records (proto/tree/lifetime/claims.h), and is
+/// `busy` without them.
 awaitable<Result<wire::QueryAnswer>> ask(Arcs& arcs, ArcNumber arc, wire::Query query, Duration within = kAnswerWithin,
                                          Arcs::Confirmed confirmed = Arcs::Confirmed::now);
 

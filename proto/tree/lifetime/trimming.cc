@@ -159,6 +159,17 @@ wire::QueryAnswer list_pinning(const Records& records, const wire::ListHistory& 
   return answer;
 }
 
+wire::QueryAnswer list_stays(const Records& records, const wire::ListHistory& query) {
+  wire::QueryAnswer answer;
+  Whereabouts whereabouts(records);
+  for (const auto& key : query.keys()) {
+    auto& old = *answer.add_old();
+    old.set_key(key);
+    if (key.starts_with('h') && records.get(key)) *old.mutable_stays() = whereabouts.of(key);
+  }
+  return answer;
+}
+
 void change_pins(MutableRecords& records, const wire::Trim& operation) {
   for (const auto& key : operation.unpin())
     if (is_pin_key(key)) records.erase(key);
@@ -183,6 +194,7 @@ void release_block(State& state, std::string_view block) {
 
 wire::QueryAnswer list_history(const Records& records, const wire::ListHistory& query) {
   if (query.source() == wire::ListHistory::SNAPSHOTS) return list_pinning(records, query);
+  if (query.source() == wire::ListHistory::LISTED) return list_stays(records, query);
   wire::QueryAnswer answer;
   const auto keys = next_keys(records, query);
   const bool are_pins = query.source() != wire::ListHistory::ALL;
