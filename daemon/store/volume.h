@@ -3,7 +3,7 @@
 // in parts. A name is [0-9a-f]{2,64}. Puts and erasures of one name happen in the order of the calls.
 //
 // Thread: the Runtime's. An operation starts when it is called, and goes on if its waiter is cancelled.
-// Errors: io_error, disk_full, cancelled (the volume is closing).
+// Errors: io_error, disk_full, busy (the process lacks descriptors or memory), cancelled (the volume is closing).
 
 #include <algorithm>
 #include <cstdint>

@@ -186,6 +186,7 @@ Transfers transfers_of(const std::vector<wire::Status>& statuses) {
     transfers.unconverted_bytes += unconverted_bytes(blocks, layout);
     transfers.bytes_per_second += blocks.bytes_per_second();
     transfers.lost_blocks += blocks.lost();
+    for (const auto& disk : blocks.disks()) transfers.damaged_shards += disk.damaged();
     transfers.is_paused = transfers.is_paused || blocks.paused();
     if (!blocks.stalled().empty()) transfers.stalls.push_back({endpoint_of(status.peer()).text(), blocks.stalled()});
     const auto left = static_cast<double>(blocks.repair_bytes() +

@@ -99,6 +99,9 @@ json::object to_json(const wire::DiskStatus& disk) {
           {"free_bytes", disk.free()},
           {"blocks", disk.blocks()},
           {"block_bytes", disk.block_bytes()},
+          {"damaged_blocks", disk.damaged()},
+          {"quarantined_blocks", disk.quarantined_blocks()},
+          {"quarantined_bytes", disk.quarantined_bytes()},
           {"read_only", disk.read_only()},
           {"being_adopted", disk.adoption() != wire::DiskRecord::DONE}};
 }

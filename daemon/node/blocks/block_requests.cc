@@ -14,7 +14,9 @@ namespace {
 constexpr int kTablesTriedMax = 3;
 constexpr Duration kForwardTimeout = 5s;
 
-bool is_absent(Errc code) {
+/// Background reads are refused as busy to slow them down, so they do not turn to other nodes then.
+bool needs_other_node(Errc code, Priority priority) {
+  if (code == Errc::busy || code == Errc::disk_full) return priority == Priority::user;
   return code == Errc::no_block || code == Errc::corrupt || code == Errc::io_error;
 }
 
@@ -191,12 +193,12 @@ awaitable<Result<Reply>> BlockService::get(wire::GetBlock get) {
     part = co_await rebuild({get.arc(), get.block(), shard}, get.version(), priority);
   } else {
     part = co_await read_locally(get);
-    if (is_absent(part.code()) && get.may_refer() && tables_.known(get.arc())) {
+    if (needs_other_node(part.code(), priority) && get.may_refer() && tables_.known(get.arc())) {
       Reply referral;
       referral.header.mutable_block()->set_referred(true);
       co_return with_table(std::move(referral), get.arc(), get.version(), get.direct());
     }
-    if (is_absent(part.code())) part = co_await read_anywhere(get);
+    if (needs_other_node(part.code(), priority)) part = co_await read_anywhere(get);
   }
   // Programs see only an I/O error, so the log says which file on which disk has failed.
   if (part.code() == Errc::corrupt || (part.code() == Errc::io_error && !get.here()))

@@ -266,6 +266,8 @@ awaitable<std::vector<BlockShards>> Surveyor::take_unfinished(TablePtr table, co
       is_any_lost = true;
       blocks.push_back(std::move(block));
     } else {
+      const auto is_own_and_bad = [self = peers_.self_in(*table)](const StoredShard& one) { return one.node == self && !one.is_sound; };
+      if (std::ranges::any_of(block.shards, is_own_and_bad)) findings.lacking.set(block.bucket);
       findings.add_unclear(block.bucket);
       findings.is_outdated = true;
     }
@@ -276,7 +278,7 @@ awaitable<std::vector<BlockShards>> Surveyor::take_unfinished(TablePtr table, co
 awaitable<Result<bool>> Surveyor::keeps_remains(ArcNumber arc, NodeIndex self, BlockShards block) {
   for (const auto& stored : block.shards) {
     if (stored.node != self || stored.is_sound) continue;
-    CO_TRY(const bool is_readable, co_await store_.has_readable_header({arc, block.id, stored.shard}));
+    CO_TRY(const bool is_readable, co_await store_.may_be_partly_readable({arc, block.id, stored.shard}));
     if (!is_readable) continue;
     if (!std::exchange(arcs_[arc].has_told_of_remains, true))
       spdlog::warn(

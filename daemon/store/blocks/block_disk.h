@@ -58,8 +58,14 @@ class BlockDisk final : public Volume {
   const DiskSpace& last_space() const { return space_; }
   std::uint64_t filesystem() const { return filesystem_; }
   /// These count the entries of the index that name this disk.
-  const Tally& stored() const { return stored_; }
-  void count(const Tally& change) { stored_.add(change); }
+  struct Contents {
+    Tally sound, damaged, quarantined;
+  };
+  Contents& contents() { return contents_; }
+  const Contents& contents() const { return contents_; }
+  const Tally& stored() const { return contents_.sound; }
+  /// A file that is known to be bad says nothing about the disk.
+  void ignore_read_error(const std::string& file) { unreadable_.erase(file); }
 
   // ---- For further disks ----
 
@@ -120,7 +126,7 @@ class BlockDisk final : public Volume {
   std::string test_cursor_;
   DiskSpace space_;
   std::uint64_t filesystem_ = 0;
-  Tally stored_;
+  Contents contents_;
 };
 
 }  // namespace chordfs

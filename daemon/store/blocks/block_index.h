@@ -23,7 +23,7 @@ using DiskNumber = std::uint16_t;
 struct BlockEntry {
   std::uint32_t length = 0;
   DiskNumber disk = 0;
-  bool damaged = false;  ///< The file is gone, or has failed its checksum.
+  bool damaged = false;  ///< The file was gone, corrupt or unreadable when it was last checked.
 
   friend bool operator==(const BlockEntry&, const BlockEntry&) = default;
 };

@@ -85,7 +85,7 @@ void BlockStore::count(const Tallies& changes) {
     const auto tally = tallies_.try_emplace(tallies_.end(), key);
     tally->second.add(change);
     if (tally->second == Tally()) tallies_.erase(tally);
-    if (auto* disk = disks_.find(key.disk); disk != nullptr && !key.damaged) disk->count(change);
+    if (auto* disk = disks_.find(key.disk); disk != nullptr) (key.damaged ? disk->contents().damaged : disk->contents().sound).add(change);
   }
 }
 

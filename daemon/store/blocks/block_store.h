@@ -67,7 +67,7 @@ class BlockStore {
   /// may use the space that is kept for repairs. corrupt: the bytes do not match their checksum. exists: another block
   /// has this identifier.
   awaitable<Result<void>> put(BlockName name, Part shard, Priority priority);
-  /// no_block: it is not here. After corrupt it counts as damaged.
+  /// no_block: it is not here. After corrupt it counts as damaged, until all of it is read without an error.
   awaitable<Result<Part>> get(BlockName name, std::uint32_t offset, std::uint32_t length, Priority priority);
   /// A caller that has called find() saves the second lookup with this.
   awaitable<Result<Part>> get(BlockName name, std::optional<BlockEntry> entry, std::uint32_t offset,
@@ -92,7 +92,7 @@ class BlockStore {
   /// Enters the files of a disk that the index lacks, and erases those that it has on another disk. Returns how many of
   /// the files have an entry afterwards.
   awaitable<Result<std::size_t>> adopt(DiskNumber number, std::vector<std::string> files);
-  /// Reads the block, and marks it as damaged if that fails.
+  /// Reads the block, and sets or clears its mark of damage.
   awaitable<void> check(BlockName name);
 
   awaitable<Result<std::optional<BlockEntry>>> find(BlockName name);
@@ -100,8 +100,8 @@ class BlockStore {
   std::vector<BlockName> possible_shards(ArcNumber arc, const std::string& id) const;
   /// Returns those of them that have an entry.
   awaitable<Result<std::vector<Listed>>> inventory(ArcNumber arc, std::string id);
-  /// Returns true if the shard's header can be read, so that its sound pieces can, even if it is damaged.
-  awaitable<Result<bool>> has_readable_header(BlockName name);
+  /// Returns false if the shard's header is gone or corrupt. An I/O error may pass.
+  awaitable<Result<bool>> may_be_partly_readable(BlockName name);
   awaitable<Result<bool>> holds(ArcNumber arc, std::string id);
   /// Lists some buckets from the position `after` (position_in_arc) on. A block that is being changed counts as
   /// missing, so whatever is listed as held is durable. A page has all shards of its last block.
@@ -161,7 +161,8 @@ class BlockStore {
   void forget_stale_entry(const BlockName& name);
   awaitable<void> erase_stale_entries();
   awaitable<Result<void>> move(BlockName name, DiskNumber to, Priority priority);
-  awaitable<Result<void>> mark_if_damaged(BlockName name);
+  awaitable<Result<void>> update_mark(BlockName name);
+  awaitable<Result<bool>> is_on_other_disk(BlockName name, DiskNumber number);
   awaitable<Result<void>> enter(DiskNumber number, std::vector<BlockName> names, std::shared_ptr<std::size_t> entered);
   awaitable<Result<Part>> read(BlockName name, BlockEntry entry, std::uint32_t offset, std::uint32_t length,
                                Priority priority);

@@ -14,6 +14,7 @@ namespace chordfs {
 namespace {
 
 constexpr std::size_t kErasuresAtOnce = 64;
+constexpr int kChecksPerReadMax = 2;
 constexpr Duration kEraseStaleEntriesEvery = 500ms;
 
 Result<void> check_id(std::string_view id) {
@@ -279,7 +280,10 @@ awaitable<Result<BlockStore::Part>> BlockStore::read(BlockName name, BlockEntry 
   if (is_rate_limited(priority) && disk->is_readable())
     CO_TRY_VOID(co_await rate_limit_.take(std::min(length, entry.length)));
   CO_TRY(const auto turn, co_await disk->scheduler().turn(priority));
-  co_return co_await reader_.read(*disk, std::move(name), entry.length, offset, length);
+  const auto bad_file = entry.damaged ? name.file() : "";
+  auto part = co_await reader_.read(*disk, std::move(name), entry.length, offset, length);
+  if (entry.damaged) disk->ignore_read_error(bad_file);
+  co_return part;
 }
 
 awaitable<Result<BlockStore::Part>> BlockStore::get(BlockName name, std::uint32_t offset, std::uint32_t length,
@@ -291,42 +295,52 @@ awaitable<Result<BlockStore::Part>> BlockStore::get(BlockName name, std::uint32_
 
 awaitable<Result<BlockStore::Part>> BlockStore::get(BlockName name, std::optional<BlockEntry> entry,
                                                     std::uint32_t offset, std::uint32_t length, Priority priority) {
-  while (entry) {
+  for (int checks = 0; entry;) {
     auto part = co_await read(name, *entry, offset, length, priority);
     if (part) traffic_.read += part->bytes.size();
+    if (entry->damaged && part && part->bytes.size() == entry->length) co_await check(name);
     if (!is_unreadable(part.code())) co_return part;
     // The block may have moved to another disk meanwhile.
     CO_TRY(const auto now, co_await find(name));
     if (std::exchange(entry, now) != now) continue;
-    if (now && is_held(now->disk, now->damaged)) co_await check(name);
-    co_return part;
+    if (!is_held(now->disk, now->damaged) || ++checks > kChecksPerReadMax) co_return part;
+    co_await check(name);
+    // The read is repeated if its error has passed.
+    CO_TRY(entry, co_await find(name));
+    if (entry && !is_held(entry->disk, entry->damaged)) co_return part;
   }
   co_return Error{Errc::no_block, fmt::format("this node does not have block {} of arc {}", hex(name.id), name.arc)};
 }
 
-awaitable<Result<bool>> BlockStore::has_readable_header(BlockName name) {
+awaitable<Result<bool>> BlockStore::may_be_partly_readable(BlockName name) {
   CO_TRY(const auto entry, co_await find(name));
   if (!entry || !disks_.is_readable(entry->disk)) co_return false;
   const auto header = co_await reader_.read(*disks_.find(entry->disk), std::move(name), entry->length, 0, 0);
-  co_return header || is_unreadable(header.code()) ? Result<bool>(header.has_value()) : header.error();
+  co_return header.code() != Errc::no_block && header.code() != Errc::corrupt;
 }
 
 awaitable<void> BlockStore::check(BlockName name) {
-  std::ignore = co_await to_the_end(mark_if_damaged(std::move(name)));
+  std::ignore = co_await to_the_end(update_mark(std::move(name)));
 }
 
-awaitable<Result<void>> BlockStore::mark_if_damaged(BlockName name) {
+awaitable<Result<void>> BlockStore::update_mark(BlockName name) {
   {
     const auto locked = co_await lock({name});
     CO_TRY(auto entry, co_await find(name));
-    if (!entry || !is_held(entry->disk, entry->damaged)) co_return Result<void>();
+    if (!entry || !disks_.is_readable(entry->disk)) co_return Result<void>();
     auto& disk = *disks_.find(entry->disk);
+    reader_.forget(name);
     const auto whole = co_await reader_.read(disk, name, entry->length, 0, entry->length);
-    // The blocks of an unmounted disk are not damaged: they come back with it.
-    if (!is_unreadable(whole.code()) || !co_await disk.space()) co_return Result<void>();
-    spdlog::error("block {} of arc {} is damaged or missing, and will be fetched from another node: {}", hex(name.id),
-                  name.arc, whole.error().text());
-    entry->damaged = true;
+    if (entry->damaged) {
+      if (!whole) co_return Result<void>();
+      spdlog::info("block {} of arc {} can be read again, and no longer counts as damaged", hex(name.id), name.arc);
+    } else {
+      // The blocks of an unmounted disk are not damaged: they come back with it.
+      if (!is_unreadable(whole.code()) || !co_await disk.space()) co_return Result<void>();
+      spdlog::error("block {} of arc {} is damaged or missing, and will be fetched from another node: {}", hex(name.id),
+                    name.arc, whole.error().text());
+    }
+    entry->damaged = !whole;
     CO_TRY_VOID(co_await edit(
         [name, entry](IndexEdit& index) {
           index.set(name, entry);
@@ -357,6 +371,16 @@ awaitable<Result<std::size_t>> BlockStore::adopt(DiskNumber number, std::vector<
   co_return *entered;
 }
 
+/// The index alone is no proof: it may have lost the record of a move.
+awaitable<Result<bool>> BlockStore::is_on_other_disk(BlockName name, DiskNumber number) {
+  CO_TRY(const auto entry, co_await find(name));
+  if (!entry || entry->disk == number || entry->damaged || !disks_.is_readable(entry->disk)) co_return false;
+  auto& other = *disks_.find(entry->disk);
+  if (other.failure()) co_return false;
+  CO_TRY(const auto sizes, co_await other.sizes_of(std::vector(1, name.file())));
+  co_return sizes.front() && block_length_of_file(*sizes.front()) == entry->length;
+}
+
 awaitable<Result<void>> BlockStore::enter(DiskNumber number, std::vector<BlockName> names,
                                           std::shared_ptr<std::size_t> entered) {
   auto& disk = *disks_.find(number);
@@ -369,17 +393,18 @@ awaitable<Result<void>> BlockStore::enter(DiskNumber number, std::vector<BlockNa
       arcs.insert(name.arc);
     }
     CO_TRY(auto sizes, co_await disk.sizes_of(std::move(files)));
-    std::set<DiskNumber> working;
-    for (const auto* one : disks_.all())
-      if (!one->failure()) working.insert(one->number());
+    std::vector<bool> is_duplicate(names.size());
+    for (std::size_t i = 0; i < names.size() && disks_.all().size() > 1; ++i) {
+      CO_TRY(is_duplicate[i], co_await is_on_other_disk(names[i], number));
+    }
     const auto surplus = std::make_shared<std::vector<std::string>>();
     CO_TRY_VOID(co_await edit(
-        [names, sizes = std::move(sizes), working, number, surplus, entered](IndexEdit& index) {
+        [names, sizes = std::move(sizes), is_duplicate, number, surplus, entered](IndexEdit& index) {
           for (std::size_t i = 0; i < names.size(); ++i) {
             const auto& size = sizes[i];
             if (!size) continue;
             const auto entry = index.find(names[i]);
-            if (entry && entry->disk != number && !entry->damaged && working.contains(entry->disk)) {
+            if (is_duplicate[i]) {
               surplus->push_back(names[i].file());
               continue;
             }

@@ -126,7 +126,7 @@ BlockDisk& Disks::move_to(BlockDisk& disk, const std::string& path) {
   auto record = disk.record();
   record.set_path(path);
   auto moved = make(std::move(record));
-  moved->count(disk.stored());
+  moved->contents() = disk.contents();
   auto& place = disks_.at(disk.number());
   replaced_.push_back(std::exchange(place, std::move(moved)));
   return *place;
@@ -319,7 +319,7 @@ awaitable<Result<DiskSpace>> Disks::space() {
 
 std::string_view Disks::state_of(const BlockDisk& disk) const {
   if (disk.failure()) return "failed";
-  if (!disk.is_active()) return disk.stored().blocks > 0 ? "draining" : "drained";
+  if (!disk.is_active()) return disk.stored().blocks + disk.contents().damaged.blocks > 0 ? "draining" : "drained";
   return takes_blocks(disk) ? "active" : "records";
 }
 
@@ -337,6 +337,7 @@ void Disks::add_status(wire::BlockStatus& status) const {
     row.set_adoption(disk->record().adoption());
     row.set_blocks(disk->stored().blocks);
     row.set_block_bytes(disk->stored().bytes);
+    row.set_damaged(disk->contents().damaged.blocks);
   }
 }
 

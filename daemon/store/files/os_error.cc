@@ -9,6 +9,7 @@ namespace chordfs {
 
 Error os_error(int number, std::string_view what) {
   auto code = number == ENOSPC || number == EDQUOT ? Errc::disk_full : Errc::io_error;
+  if (number == EMFILE || number == ENFILE || number == ENOMEM || number == ENOBUFS) code = Errc::busy;
   return {code, std::string(what) + ": " + std::generic_category().message(number)};
 }
 

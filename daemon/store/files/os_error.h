@@ -1,5 +1,6 @@
 #pragma once
-// What the operating system refused, as an Error: ENOSPC and EDQUOT are disk_full, all else io_error. Pure.
+// What the operating system refused, as an Error: ENOSPC and EDQUOT are disk_full. A lack of descriptors or
+// memory says nothing about the disk, and is busy. All else is io_error. Pure.
 
 #include <string>
 #include <string_view>

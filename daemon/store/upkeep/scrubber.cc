@@ -23,6 +23,7 @@ void Scrubber::start() {
   tasks_.spawn("scrub blocks", scrub());
   tasks_.spawn("compare files and index", watch_disks());
   tasks_.spawn("check adopted disks", check_adopted_disks());
+  tasks_.spawn("read damaged blocks again", recheck_marks());
 }
 
 awaitable<void> Scrubber::stop() {
@@ -100,6 +101,43 @@ awaitable<Result<wire::ScrubReply>> Scrubber::scrub_some(std::string after, Cros
   }
   reply.set_after(std::move(after));
   co_return reply;
+}
+
+awaitable<void> Scrubber::recheck_marks() {
+  std::uint64_t marked_before = 0, draining_before = 0;
+  Duration pause{};
+  for (Time last{};; co_await runtime_.sleep(kWatchDisksEvery)) {
+    std::uint64_t marked = 0, draining = 0;
+    for (const auto* disk : blocks_.disks().all()) {
+      const auto count = disk->is_readable() ? disk->contents().damaged.blocks : 0;
+      marked += count;
+      draining += disk->is_active() ? 0 : count;
+    }
+    if (std::exchange(marked_before, marked) < marked) pause = {};
+    if (std::exchange(draining_before, draining) < draining) pause = {};
+    if (marked == 0 || runtime_.now() < last + pause) continue;
+    std::ignore = co_await read_marked_blocks();
+    last = runtime_.now();
+    pause = std::clamp(2 * pause, kWatchDisksEvery, kScrubPauseMax);
+  }
+}
+
+awaitable<Result<void>> Scrubber::read_marked_blocks() {
+  std::map<ArcNumber, Buckets> marked;
+  for (const auto& [key, tally] : blocks_.tallies())
+    if (key.damaged && blocks_.disks().is_readable(key.disk)) marked[key.arc].set(key.bucket);
+  for (const auto& [arc, buckets] : marked) {
+    for (std::string after;;) {
+      CO_TRY(const auto page, co_await blocks_.list(arc, buckets, after));
+      // The store itself clears the mark of a block that it can read.
+      for (const auto& block : page.blocks)
+        if (block.entry.damaged) std::ignore = co_await blocks_.get(block.name, 0, block.entry.length, Priority::scrub);
+      co_await runtime_.sleep(kPausePerFile * std::ssize(page.blocks));
+      if (!page.more) break;
+      after = position_in_arc(page.blocks.back().name.id);
+    }
+  }
+  co_return Result<void>();
 }
 
 awaitable<void> Scrubber::check_adopted_disks() {

@@ -2,7 +2,7 @@
 // The Scrubber finds what has happened to block files behind the node's back. It reads every block once in kScrubTime,
 // and continues after a restart where it was. It also compares the files of a disk with the index: after a start, when
 // the disk has come back, and once in kScrubTime. The files of an adopted disk are indexed, and then read, without
-// pauses.
+// pauses. Blocks that are marked as damaged are read again at growing intervals, because an I/O error may pass.
 //
 // Owner: the node. Thread: the Runtime's. Call stop() before destruction. Errors stay inside, but for scrub_some().
 
@@ -34,6 +34,8 @@ class Scrubber {
  private:
   awaitable<void> scrub();
   awaitable<Result<void>> scrub_page(std::string& cursor);
+  awaitable<void> recheck_marks();
+  awaitable<Result<void>> read_marked_blocks();
   awaitable<void> check_adopted_disks();
   awaitable<Result<void>> read_blocks_on(std::set<DiskNumber> disks);
   awaitable<void> watch_disks();

@@ -33,6 +33,10 @@ std::string state_text(const wire::DiskStatus& disk) {
   return printable(disk.state()) + (disk.adoption() == wire::DiskRecord::DONE ? "" : ", checking");
 }
 
+std::string remark_on(const wire::DiskStatus& disk) {
+  return disk.failure().empty() && disk.damaged() > 0 ? count_text(disk.damaged(), "damaged block") : printable(disk.failure());
+}
+
 void print_disks(const std::vector<NodeRow>& nodes) {
   using enum Table::Align;
   Table table({{"NODE"}, {"STATE"}, {"STORED", right}, {"FREE", right}, {"FILL", right}, {"BLOCKS", right}, {"PATH"}});
@@ -42,7 +46,7 @@ void print_disks(const std::vector<NodeRow>& nodes) {
       table.add({printable(node.at.text()), state_text(disk), human(disk.block_bytes()), human(disk.free()),
                  disk.failure().empty() ? fmt::format("{}%", fill) : "-", std::to_string(disk.blocks()),
                  printable(disk.path())},
-                printable(disk.failure()));
+remark_on(disk));
     }
   }
   fmt::print("{}", table.text());
@@ -75,11 +79,12 @@ awaitable<Result<int>> list_disks(RingClient& client, std::optional<Endpoint> no
 
 awaitable<Result<void>> wait_until_drained(RingClient& client, Endpoint node, std::string path) {
   const AtEnd clear([] { show_status(""); });
-  for (;; co_await client.runtime().sleep(kLookAtDrainEvery)) {
+  std::uint64_t damaged = 0;
+  for (auto progress_at = client.runtime().now();; co_await client.runtime().sleep(kLookAtDrainEvery)) {
     CO_TRY(const auto status, co_await ask_status(client, node, {}));
     const auto& disks = status.blocks().disks();
     const auto disk = std::ranges::find(disks, path, &wire::DiskStatus::path);
-    if (disk == disks.end() || disk->state() == "drained" || (disk->read_only() && disk->blocks() == 0))
+    if (disk == disks.end() || disk->state() == "drained" || (disk->read_only() && disk->blocks() + disk->damaged() == 0))
       co_return Result<void>();
     if (disk->state() != "draining" && !disk->read_only())
       co_return Error{
@@ -88,6 +93,11 @@ awaitable<Result<void>> wait_until_drained(RingClient& client, Endpoint node, st
     if (std::ranges::none_of(disks, [](const auto& other) { return other.state() == "active" && other.free() > 0; }))
       co_return Error{Errc::disk_full, fmt::format("{} is left on {}, and the other disks are full: add a disk",
                                                    human(disk->block_bytes()), path)};
+    if (std::exchange(damaged, disk->damaged()) != disk->damaged() || disk->blocks() > 0 || status.blocks().repair_bytes() > 0)
+      progress_at = client.runtime().now();
+    if (client.runtime().now() >= progress_at + kSurveyWaitMax)
+      co_return Error{Errc::corrupt, fmt::format("{} still holds {}, which no other node has replaced: see chordfs verify. "
+        "To give them up, run chordfs disk forget --force", path, count_text(damaged, "damaged block"))};
     show_status(
         fmt::format("{} left on {}; Ctrl-C stops only this command", human(disk->block_bytes()), printable(path)));
   }
@@ -171,7 +181,7 @@ awaitable<Result<std::uint64_t>> check_forget(RingClient& client, Endpoint node,
     CO_TRY(const auto status, co_await ask_status(client, node, request));
     const auto& disks = status.blocks().disks();
     const auto disk = std::ranges::find(disks, asked.path, &wire::DiskStatus::path);
-    left = disk == disks.end() || disk->failure().empty() ? 0 : disk->blocks();
+    left = disk == disks.end() || disk->failure().empty() ? 0 : disk->blocks() + disk->damaged();
     // The node itself refuses to give up blocks that it can still read.
     if (left == 0 || asked.force || disk->read_only()) co_return left;
     is_surveyed = std::ranges::all_of(status.blocks().arcs(), [](const auto& arc) { return arc.epoch() != 0; });
@@ -248,7 +258,8 @@ void add_disk(Program& program) {
                         .what = "Lists the disks of nodes; adds, adopts, drains or forgets one",
                         .example = "chordfs disk add 10.0.0.7:6000 /srv/disk2",
                         .json = "one object: disks[path, state (active, records, draining, drained, failed), failure,\n"
-                                "total_bytes, free_bytes, blocks, block_bytes, read_only, being_adopted, endpoint].\n"
+                                "total_bytes, free_bytes, blocks, block_bytes, read_only, being_adopted, damaged_blocks,\n"
+"quarantined_blocks, quarantined_bytes (part of free_bytes), endpoint].\n"
                                 "ls exits with 1 if a disk has failed"},
                        [asked](const Shared& shared) { return disk(*asked, shared); });
   sub.option("VERB", asked->verb,
