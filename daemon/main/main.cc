@@ -206,7 +206,8 @@ int serve(const NodeOptions& options) {
       .fence = [&note](const Uuid& node) { return note.fence(node); },
       .evict_after = options.evict_after,
       .maintenance_on_stop = options.maintenance_on_stop,
-      .sweep_every = options.sweep_every};
+      .sweep_every = options.sweep_every,
+      .quarantine = options.quarantine};
   Node node(runtime, transport, *prepared->disk, std::move(config));
   const int code =
       run_to_end(io, run(runtime, transport, *prepared->disk, node, options, note, std::move(prepared->served_at)));

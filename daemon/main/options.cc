@@ -118,6 +118,7 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
   // Only a service manager sets this variable. It stops a node for a restart far more often than for good.
   std::int64_t maintenance_on_stop = std::getenv("NOTIFY_SOCKET") != nullptr ? 15 * 60 : 0;
   auto sweep_every = std::chrono::duration_cast<std::chrono::seconds>(options.sweep_every).count();
+  auto quarantine = std::chrono::duration_cast<std::chrono::seconds>(options.quarantine).count();
   auto join_wait = std::chrono::duration_cast<std::chrono::seconds>(options.join_wait).count();
   CommandLine command_line(
       "chordfs-node",
@@ -227,6 +228,12 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
       .value_name("TIME")
       .in_seconds(BareNumber::seconds);
   arguments
+      .option("--quarantine", quarantine,
+              "How long collected garbage can be restored; it counts as free space (default: 7d)")
+      .from_environment("CHORDFS_QUARANTINE")
+      .value_name("TIME")
+      .in_seconds(BareNumber::seconds);
+  arguments
       .option("--split-at", options.entries_max,
               "Entries above which a directory is split across several arcs (default: 8192)")
       .between(std::uint64_t{2}, std::uint64_t{kEntriesMax})
@@ -274,6 +281,9 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
   if (sweep_every < 1 || sweep_every > kSecondsMax)
     return std::unexpected(refuse(fmt::format("--sweep-every: must be from 1 to {} seconds", kSecondsMax)));
   options.sweep_every = std::chrono::seconds(sweep_every);
+  if (quarantine < 0 || quarantine > kSecondsMax)
+    return std::unexpected(refuse(fmt::format("--quarantine: must be from 0 to {} seconds", kSecondsMax)));
+  options.quarantine = std::chrono::seconds(quarantine);
   if (join_wait < 0 || join_wait > kSecondsMax)
     return std::unexpected(refuse(fmt::format("--join-wait: must be from 0 to {} seconds", kSecondsMax)));
   options.join_wait = std::chrono::seconds(join_wait);

@@ -43,6 +43,7 @@ struct NodeOptions {
   Duration evict_after = 60s;
   std::chrono::seconds maintenance_on_stop{};
   Duration sweep_every = 600s;
+  Duration quarantine = std::chrono::days(7);
   bool verbose = false;
 };
 

@@ -161,6 +161,7 @@ awaitable<Result<void>> Node::keep_level(std::uint32_t level) {
     CO_TRY_VOID(co_await blocks_->trust_index());
     if (block_service_) block_service_->upgrade();
   }
+  if (supports(level, feature::kQuarantine)) blocks_->set_quarantine_time(config_.quarantine);
   ring_->set_level(level);
   // While a ring is founded or joined its record is still to be written, last of all.
   if (!serving_) co_return Result<void>();

@@ -61,6 +61,7 @@ struct NodeConfig {
   std::chrono::seconds maintenance_on_stop{};  ///< drain() puts the node in maintenance for so long.
   /// Pause between two searches for blocks that no file names, and for old values that no snapshot needs.
   Duration sweep_every = 600s;
+  Duration quarantine{};                 ///< The files of such blocks stay for so long, if there is space.
   Duration keep_deleted = kKeepDeleted;  ///< Unless the ring's settings say otherwise.
   std::string version = CHORDFS_VERSION;
   RingConfig ring;  ///< Periods, timeouts, on_change; identity and addresses are filled in.

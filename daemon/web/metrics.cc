@@ -133,6 +133,8 @@ void add_blocks(Page& page, const wire::BlockStatus& blocks) {
   for_each_disk("chordfs_data_disk_free_bytes", "Free space for blocks on the disk, in bytes.",
                 &wire::DiskStatus::free);
   for_each_disk("chordfs_data_disk_block_bytes", "The bytes of blocks on the disk.", &wire::DiskStatus::block_bytes);
+  for_each_disk("chordfs_data_disk_quarantined_bytes", "The bytes of quarantined garbage, which count as free.",
+                &wire::DiskStatus::quarantined_bytes);
 }
 
 void add_mounts(Page& page, const wire::NodeWork& work) {

@@ -114,6 +114,27 @@ awaitable<Result<void>> drop_unnamed(RingClient& client, std::set<Finding>& find
   co_return Result<void>();
 }
 
+awaitable<Result<std::uint64_t>> review_quarantines(RingClient& client, const std::vector<wire::Status>& statuses) {
+  std::uint64_t restored = 0;
+  const auto review = [&](std::size_t i) -> awaitable<Result<void>> {
+    Request request;
+    request.header.mutable_scrub()->set_quarantine(true);
+    for (bool more = std::ranges::any_of(statuses[i].blocks().disks(), &wire::DiskStatus::quarantined_blocks); more;) {
+      const auto reply = answered(co_await client.call(endpoint_of(statuses[i].peer()), request, kScrubStepTimeout));
+      if (ends_check(reply.code())) co_return reply.error();
+      // The scrub reports a node that does not answer.
+      if (!reply) break;
+      REACHED("verify reviews a quarantine");
+      restored += reply->header.scrub().restored();
+      request.header.mutable_scrub()->set_after(reply->header.scrub().after());
+      more = !request.header.scrub().after().empty();
+    }
+    co_return Result<void>();
+  };
+  CO_TRY_VOID(co_await at_once(client.runtime(), statuses.size(), statuses.size(), review));
+  co_return restored;
+}
+
 awaitable<Result<std::vector<Finding>>> scrub_nodes(RingClient& client, const Options& options,
                                                     const std::vector<wire::Status>& statuses) {
   std::uint64_t total = 0, done = 0;

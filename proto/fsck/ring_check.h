@@ -1,6 +1,7 @@
 #pragma once
 // check_ring() is the fsck behind `chordfs verify`. It runs on a ring in use: whatever looks wrong is confirmed before
-// it is reported. It changes nothing, except that nodes replace the bad replicas that their scrub finds.
+// it is reported. It changes nothing, except that nodes replace the bad replicas that their scrub finds, and
+// restore the quarantined ones that a file names.
 //
 // Thread: the Runtime's. The client must be connected, and needs no session.
 // Errors: cancelled, not_permitted, and that of a ring of which no node answers. What else fails becomes a finding.
@@ -33,6 +34,7 @@ struct Report {
   std::size_t arcs = 0, copies = 0, filling = 0;  ///< Copies that are being filled are not compared.
   std::uint64_t blocks = 0, block_bytes = 0;      ///< These count every replica.
   std::uint64_t inodes = 0, entries = 0, extents = 0;
+  std::uint64_t restored = 0;  ///< So many replicas were taken out of quarantines.
   std::vector<Finding> findings = {};
   /// These sentences say what was left out although the ring is healthy, as with nodes of an older version.
   std::vector<std::string> unchecked = {};

@@ -81,7 +81,7 @@ struct Transfers {
   std::uint64_t unconverted_bytes = 0;  ///< Shards of so many bytes are in another layout than the ring's.
   std::uint64_t lost_blocks = 0;
   std::uint64_t damaged_shards = 0;  ///< So many replicas and fragments are marked as damaged.
-  bool needs_verify = false;  ///< More may be lost with nodes that were given up.
+  bool needs_verify = false;         ///< More may be lost with nodes that were given up.
   /// The slowest node needs so long. It is unknown until every node with work has made progress.
   std::optional<Duration> time_left;
   bool is_paused = false;

@@ -112,7 +112,8 @@ std::vector<std::string> what_may_be_lost(const Health& health) {
                                 lost == 1 ? " has" : "s have",
                                 health.layout.is_coded() ? ", or too few fragments" : ""));
   if (const auto damaged = health.transfers.damaged_shards; damaged > 0)
-    lines.push_back(fmt::format("{} block file{} marked as damaged: see chordfs disk ls", damaged, damaged == 1 ? " is" : "s are"));
+    lines.push_back(
+        fmt::format("{} block file{} marked as damaged: see chordfs disk ls", damaged, damaged == 1 ? " is" : "s are"));
   if (health.schedule_overdue > 0s)
     lines.push_back(fmt::format("a scheduled snapshot is overdue by {} min: see chordfs snapshot ls",
                                 health.schedule_overdue / 1min));

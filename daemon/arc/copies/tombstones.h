@@ -22,6 +22,7 @@ class Tombstones {
  public:
   void add(ArcNumber arc, const std::string& block, Time now);
   bool has(ArcNumber arc, const std::string& block, Time now) const;
+  void erase(ArcNumber arc, const std::string& block) { dropped_.erase({arc, block}); }
 
  private:
   using Block = std::pair<ArcNumber, std::string>;

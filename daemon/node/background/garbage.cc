@@ -133,9 +133,9 @@ awaitable<Result<void>> Garbage::ask(ArcNumber arc, std::vector<std::string> blo
   for (auto& [holder, garbage] : drops) {
     const auto count = garbage.size();
     REACHED("garbage collection deletes blocks");
-    CO_TRY_VOID(co_await delete_dead_blocks(client_, holder, garbage));
+    CO_TRY_VOID(co_await delete_dead_blocks(client_, holder, garbage, Disposal::quarantine));
     // The arc's leader does not tell a node that it does not list.
-    CO_TRY_VOID(co_await blocks_.erase(holder, std::move(garbage)));
+    CO_TRY_VOID(co_await blocks_.erase(holder, std::move(garbage), BlockStore::Tombstone::no, Disposal::quarantine));
     spdlog::info("arc {}: deleting {} blocks that no file refers to", holder, count);
   }
   co_return Result<void>();

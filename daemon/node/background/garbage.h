@@ -1,7 +1,7 @@
 #pragma once
 // Garbage: blocks that no file names and none ever will: those that a writer uploaded and never committed, and replicas
 // of deleted blocks on a node that missed the deletion. A node asks the arcs of their inodes about its blocks
-// (proto/tree/lifetime/housekeeping.h says what may go), and has garbage deleted on all holders.
+// (proto/tree/lifetime/housekeeping.h says what may go), and has garbage quarantined on all holders.
 //
 // It asks often about the blocks that it has not yet heard to be named. It asks about all blocks of an arc once more
 // after its own start, and after the arc's holders have changed: the nodes with the tombstone of a block may be gone.

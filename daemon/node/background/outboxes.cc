@@ -112,7 +112,7 @@ awaitable<std::size_t> Outboxes::drop_blocks(ArcNumber number, const wire::Query
   auto next = drops.begin();
   std::ignore = co_await at_once(runtime_, drops.size(), kDropsAtOnce, [&](std::size_t) -> awaitable<Result<void>> {
     auto& [holder, drop] = *next++;
-    const auto deleted = co_await delete_dead_blocks(client_, holder, std::move(drop.first));
+    const auto deleted = co_await delete_dead_blocks(client_, holder, std::move(drop.first), Disposal::erase);
     REACHED_IF(deleted.has_value(), "outbox deletes blocks");
     REACHED_IF(!deleted, "outbox fails to delete blocks");
     if (deleted) cleared.mutable_clear_outbox()->mutable_seqs()->Add(drop.second.begin(), drop.second.end());

@@ -179,6 +179,7 @@ awaitable<Result<Reply>> BlockService::get(wire::GetBlock get) {
   CO_TRY_VOID(check(get.arc(), get.block()));
   CO_TRY_VOID(peers_.check_addressee(get.to()));
   if (get.inventory()) {
+    CO_TRY_VOID(co_await deleter_.look_in_quarantine(get.arc(), get.block()));
     CO_TRY(auto shards, co_await store_.inventory(get.arc(), get.block()));
     Reply reply;
     for (auto& stored : shards) describe(std::move(stored), *reply.header.mutable_block()->add_inventory());
@@ -231,8 +232,8 @@ awaitable<Result<BlockPart>> BlockService::rebuild(BlockName fragment, std::uint
 }
 
 awaitable<Result<BlockPart>> BlockService::read_anywhere(wire::GetBlock get) {
-  if (co_await deleter_.is_deleted(get.arc(), get.block()))
-    co_return Error{Errc::no_block, fmt::format("block {} was deleted", hex(get.block()))};
+  CO_TRY(const bool is_deleted, co_await deleter_.is_deleted(get.arc(), get.block()));
+  if (is_deleted) co_return Error{Errc::no_block, fmt::format("block {} was deleted", hex(get.block()))};
   CO_TRY(auto table, co_await tables_.at_least(get.arc(), get.version()));
   if (!table) {
     auto outcome = co_await legacy_.get(get);
@@ -249,12 +250,13 @@ awaitable<Result<Reply>> BlockService::drop(wire::DropBlock drop) {
   if (drop.blocks().empty()) co_return Reply();
   for (const auto& block : drop.blocks()) CO_TRY_VOID(check(arc, block));
   std::vector<std::string> blocks(drop.blocks().begin(), drop.blocks().end());
+  const auto disposal = drop.quarantine() ? Disposal::quarantine : Disposal::erase;
   if (drop.passed_on() && drop.to().empty()) {
     CO_TRY_VOID(co_await legacy_.drop_here(arc, std::move(blocks)));
   } else if (drop.passed_on()) {
     CO_TRY_VOID(peers_.check_addressee(drop.to()));
     CO_TRY_VOID(co_await deleter_.delete_here(
-        arc, std::move(blocks), drop.remember() ? BlockStore::Tombstone::yes : BlockStore::Tombstone::no));
+        arc, std::move(blocks), drop.remember() ? BlockStore::Tombstone::yes : BlockStore::Tombstone::no, disposal));
     if (drop.remember()) surveyor_.deletion_missed(arc);
   } else {
     if (!arcs_.leads(arc)) co_return arcs_.not_owner(arc);
@@ -263,7 +265,8 @@ awaitable<Result<Reply>> BlockService::drop(wire::DropBlock drop) {
       if (blocks.empty()) co_return Reply();
     }
     const auto outcome = co_await legacy_.drop(arc, blocks);
-    CO_TRY_VOID(outcome.table ? co_await deleter_.delete_everywhere(outcome.table, std::move(blocks)) : outcome.result);
+    CO_TRY_VOID(outcome.table ? co_await deleter_.delete_everywhere(outcome.table, std::move(blocks), disposal)
+                              : outcome.result);
   }
   co_return Reply();
 }
@@ -328,7 +331,9 @@ awaitable<Result<void>> BlockService::check_parity(BlockName fragment, BlockPart
 awaitable<Result<Reply>> BlockService::scrub(wire::ScrubRequest request) {
   Reply reply;
   CO_TRY(*reply.header.mutable_scrub(),
-         co_await scrubber_.scrub_some(request.after(), std::bind_front(&BlockService::check_parity, this)));
+         co_await (request.quarantine()
+                       ? deleter_.review_quarantine(request.after())
+                       : scrubber_.scrub_some(request.after(), std::bind_front(&BlockService::check_parity, this))));
   co_return reply;
 }
 

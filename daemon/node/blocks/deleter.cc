@@ -16,7 +16,7 @@ constexpr Duration kDeleteTimeout = 3s;
 constexpr std::size_t kNodesToldAtOnce = 32;
 }  // namespace
 
-awaitable<std::set<NodeIndex>> Deleter::tell(TablePtr table, Orders orders, bool remember) {
+awaitable<std::set<NodeIndex>> Deleter::tell(TablePtr table, Orders orders, bool remember, Disposal disposal) {
   std::vector<NodeIndex> nodes;
   nodes.reserve(orders.size());
   for (const auto& [node, blocks] : orders) nodes.push_back(node);
@@ -28,6 +28,7 @@ awaitable<std::set<NodeIndex>> Deleter::tell(TablePtr table, Orders orders, bool
         drop.set_arc(table->arc);
         drop.set_passed_on(true);
         drop.set_remember(remember);
+        drop.set_quarantine(disposal == Disposal::quarantine);
         drop.set_to(table->nodes[nodes[i]].peer().node());
         drop.mutable_blocks()->Add(orders[nodes[i]].begin(), orders[nodes[i]].end());
         if (!co_await peers_.call(*table, nodes[i], std::move(request), kDeleteTimeout)) failed.insert(nodes[i]);
@@ -36,18 +37,27 @@ awaitable<std::set<NodeIndex>> Deleter::tell(TablePtr table, Orders orders, bool
   co_return failed;
 }
 
-awaitable<Result<void>> Deleter::delete_everywhere(TablePtr table, std::vector<std::string> blocks) {
+void Deleter::note_deleted(ArcNumber arc, const std::string& block, Disposal disposal) {
+  recent_.add(arc, block, runtime_.now());
+  if (disposal == Disposal::quarantine) collected_.add(arc, block, runtime_.now());
+}
+
+Disposal Deleter::disposal_of(ArcNumber arc, const std::string& block) const {
+  return collected_.has(arc, block, runtime_.now()) ? Disposal::quarantine : Disposal::erase;
+}
+
+awaitable<Result<void>> Deleter::delete_everywhere(TablePtr table, std::vector<std::string> blocks, Disposal disposal) {
   Orders orders;
   bool remember = false;
   for (const auto& block : blocks) {
-    recent_.add(table->arc, block, runtime_.now());
+    note_deleted(table->arc, block, disposal);
     const auto& row = table->row_of(block);
     for (const auto node : row.listed()) orders[node].push_back(block);
     remember = remember || !row.hints().empty();
   }
   for (const auto& [node, some] : orders) remember = remember || peers_.is_suspect(*table, node);
-  auto failed = co_await tell(table, orders, remember);
-  if (!failed.empty() && !remember) failed = co_await tell(table, std::move(orders), true);
+  auto failed = co_await tell(table, orders, remember, disposal);
+  if (!failed.empty() && !remember) failed = co_await tell(table, std::move(orders), true, disposal);
   // A former holder's tombstone is not enough: holders that agree with each other never list the bucket.
   for (const auto& block : blocks)
     for (const auto holders : {table->row_of(block).holders(), table->row_of(block).slots()})
@@ -57,10 +67,10 @@ awaitable<Result<void>> Deleter::delete_everywhere(TablePtr table, std::vector<s
 }
 
 awaitable<Result<void>> Deleter::delete_here(ArcNumber arc, std::vector<std::string> blocks,
-                                             BlockStore::Tombstone tombstone) {
-  for (const auto& block : blocks) recent_.add(arc, block, runtime_.now());
+                                             BlockStore::Tombstone tombstone, Disposal disposal) {
+  for (const auto& block : blocks) note_deleted(arc, block, disposal);
   if (planted(Defect::drop_without_tombstone)) tombstone = BlockStore::Tombstone::no;
-  return store_.erase(arc, std::move(blocks), tombstone);
+  return store_.erase(arc, std::move(blocks), tombstone, disposal);
 }
 
 awaitable<Result<bool>> Deleter::sift(TablePtr table, std::vector<BlockShards>& blocks) {
@@ -75,30 +85,66 @@ awaitable<Result<bool>> Deleter::sift(TablePtr table, std::vector<BlockShards>& 
   if (deleted.empty()) co_return true;
   // `chordfs recover` may have taken back the change that deleted a block. A node that was away then has its last
   // replica.
-  const auto named = co_await named_among(client_, {deleted.begin(), deleted.end()});
-  if (named && !named->empty()) {
-    REACHED("file names a block that has a tombstone");
-    CO_TRY_VOID(co_await store_.annotate([arc = table->arc, ids = *named](IndexEdit& index) {
-      for (const auto& id : ids) index.set_tombstone({arc, id}, std::nullopt);
-    }));
-  }
-  Orders orders;
+  const auto named = co_await restore_named({deleted.begin(), deleted.end()});
+  REACHED_IF(named && !named->empty(), "file names a block that has a tombstone");
+  std::map<Disposal, Orders> orders;
   std::erase_if(blocks, [&](const BlockShards& block) {
     if (!deleted.contains(block.id) || (named && named->contains(block.id))) return false;
     if (named)
-      for (const auto& stored : block.shards) orders[stored.node].push_back(block.id);
+      for (const auto& stored : block.shards)
+        orders[disposal_of(table->arc, block.id)][stored.node].push_back(block.id);
     return true;
   });
   REACHED_IF(!orders.empty(), "tombstone deletes a replica");
-  if (!orders.empty() && !(co_await tell(table, std::move(orders), false)).empty())
-    co_return Error{Errc::busy, "a node has not yet removed its replicas of deleted blocks"};
+  for (auto& [disposal, some] : orders)
+    if (!(co_await tell(table, std::move(some), false, disposal)).empty())
+      co_return Error{Errc::busy, "a node has not yet removed its replicas of deleted blocks"};
   co_return named.has_value();
 }
 
-awaitable<bool> Deleter::is_deleted(ArcNumber arc, std::string block) {
-  if (is_just_deleted(arc, block)) co_return true;
-  const auto remembered = co_await store_.with_tombstones(arc, std::vector(1, block));
-  co_return remembered && !remembered->empty();
+awaitable<Result<std::set<std::string>>> Deleter::restore_named(std::vector<std::string> blocks) {
+  CO_TRY(auto named, co_await named_among(client_, std::move(blocks)));
+  std::map<ArcNumber, std::vector<std::string>> by_arc;
+  for (const auto& block : named) {
+    const auto arc = client_.arc_of_block(block);
+    recent_.erase(arc, block);
+    collected_.erase(arc, block);
+    by_arc[arc].push_back(block);
+  }
+  for (auto& [arc, some] : by_arc) CO_TRY_VOID(co_await store_.restore(arc, std::move(some)));
+  co_return named;
+}
+
+awaitable<Result<bool>> Deleter::is_deleted(ArcNumber arc, std::string block) {
+  if (!is_just_deleted(arc, block)) {
+    const auto remembered = co_await store_.with_tombstones(arc, std::vector(1, block));
+    if (!remembered || remembered->empty()) co_return false;
+  } else if (disposal_of(arc, block) == Disposal::erase) {
+    co_return true;
+  }
+  // Another node may have it in its quarantine.
+  const auto named = co_await restore_named(std::vector(1, block));
+  if (!named) co_return Error{Errc::busy, named.error().context};
+  co_return named->empty();
+}
+
+awaitable<Result<void>> Deleter::look_in_quarantine(ArcNumber arc, std::string block) {
+  CO_TRY(const auto shards, co_await store_.quarantined_shards(arc, std::vector(1, block)));
+  if (shards.empty()) co_return Result<void>();
+  const auto named = co_await restore_named(std::vector(1, block));
+  co_return named ? Result<void>() : Error{Errc::busy, named.error().context};
+}
+
+awaitable<Result<wire::ScrubReply>> Deleter::review_quarantine(std::string after) {
+  CO_TRY(const auto page, co_await store_.list_quarantine(std::move(after)));
+  wire::ScrubReply reply;
+  if (page.empty()) co_return reply;
+  reply.set_after(block_index::position_of(page.back().name));
+  std::vector<std::string> blocks;
+  for (const auto& block : page) blocks.push_back(block.name.id);
+  // `chordfs verify` itself reports an arc that does not answer, and the blocks that stay missing.
+  if (const auto named = co_await restore_named(std::move(blocks))) reply.set_restored(named->size());
+  co_return reply;
 }
 
 awaitable<Result<void>> Deleter::store_unless_deleted(BlockName name, BlockPart shard, Priority priority) {
@@ -106,7 +152,8 @@ awaitable<Result<void>> Deleter::store_unless_deleted(BlockName name, BlockPart 
     CO_TRY_VOID(co_await store_.put(name, std::move(shard), priority));
     if (!is_just_deleted(name.arc, name.id)) co_return Result<void>();
     REACHED("block is deleted while it is stored");
-    CO_TRY_VOID(co_await store_.erase(name.arc, std::vector(1, name.id)));
+    CO_TRY_VOID(co_await store_.erase(name.arc, std::vector(1, name.id), BlockStore::Tombstone::no,
+                                      disposal_of(name.arc, name.id)));
   }
   co_return Error{Errc::stale, fmt::format("block {} was deleted", hex(name.id))};
 }

@@ -266,7 +266,9 @@ awaitable<std::vector<BlockShards>> Surveyor::take_unfinished(TablePtr table, co
       is_any_lost = true;
       blocks.push_back(std::move(block));
     } else {
-      const auto is_own_and_bad = [self = peers_.self_in(*table)](const StoredShard& one) { return one.node == self && !one.is_sound; };
+      const auto is_own_and_bad = [self = peers_.self_in(*table)](const StoredShard& one) {
+        return one.node == self && !one.is_sound;
+      };
       if (std::ranges::any_of(block.shards, is_own_and_bad)) findings.lacking.set(block.bucket);
       findings.add_unclear(block.bucket);
       findings.is_outdated = true;

@@ -7,11 +7,13 @@
 
 namespace chordfs {
 
-awaitable<Result<void>> delete_dead_blocks(RingClient& client, ArcNumber arc, std::vector<std::string> blocks) {
+awaitable<Result<void>> delete_dead_blocks(RingClient& client, ArcNumber arc, std::vector<std::string> blocks,
+                                           Disposal disposal) {
   Request request;
   auto& drop = *request.header.mutable_drop_block();
   drop.set_arc(arc);
   drop.set_decided(true);
+  drop.set_quarantine(disposal == Disposal::quarantine);
   for (auto& block : blocks) drop.add_blocks(std::move(block));
   CO_TRY_VOID(co_await client.call_arc(arc, std::move(request)));
   co_return Result<void>();

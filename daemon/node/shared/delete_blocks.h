@@ -4,12 +4,14 @@
 #include <string>
 #include <vector>
 
+#include "daemon/store/blocks/block_store.h"
 #include "proto/client/ring_client.h"
 
 namespace chordfs {
 
 /// Has the leader of `arc` delete blocks on all their holders. The arcs of their inodes must have decided that durably.
-awaitable<Result<void>> delete_dead_blocks(RingClient& client, ArcNumber arc, std::vector<std::string> blocks);
+awaitable<Result<void>> delete_dead_blocks(RingClient& client, ArcNumber arc, std::vector<std::string> blocks,
+                                           Disposal disposal);
 /// Proposes to the arcs of their inodes that the blocks be deleted, and returns those that may be.
 awaitable<Result<std::vector<std::string>>> propose_deletion(Client& client, std::vector<std::string> blocks);
 

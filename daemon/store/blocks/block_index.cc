@@ -8,7 +8,8 @@
 namespace chordfs {
 namespace {
 
-constexpr char kEntryLetter = 'i', kTallyLetter = 't', kUnconfirmedLetter = 'u', kTombstoneLetter = 'd';
+constexpr char kEntryLetter = 'i', kTallyLetter = 't', kUnconfirmedLetter = 'u', kTombstoneLetter = 'd',
+               kQuarantineLetter = 'q';
 constexpr std::string_view kTrustedKey = "x";
 constexpr std::size_t kBucketKeyBytes = 1 + 4 + 1, kPlaceBytes = 2 + 1;
 
@@ -42,10 +43,34 @@ std::string tally_key(const TallyKey& key) {
   return out;
 }
 
+std::string encode_entry(const BlockEntry& entry) {
+  std::string value;
+  append_u32(value, entry.length);
+  append_place(value, entry.disk, entry.damaged);
+  return value;
+}
+
+std::optional<BlockEntry> decode_entry(std::string_view value) {
+  if (value.size() != 4 + kPlaceBytes) return std::nullopt;
+  return BlockEntry{.length = read_u32(value), .disk = read_u16(value.substr(4)), .damaged = value.back() != 0};
+}
+
+std::optional<Quarantined> parse_quarantined(BlockName block, std::string_view key, std::string_view stored) {
+  const auto value = open_record(key, stored);
+  const auto entry = value && value->size() > 8 ? decode_entry(value->substr(8)) : std::nullopt;
+  if (!entry) return std::nullopt;
+  return Quarantined{std::move(block), *entry, static_cast<std::int64_t>(read_u64(*value))};
+}
+
+std::optional<Quarantined> find_quarantined(const RecordView& view, const BlockName& block) {
+  const auto key = index_key(kQuarantineLetter, block);
+  const auto stored = view.get(key);
+  return stored ? parse_quarantined(block, key, *stored) : std::nullopt;
+}
+
 std::optional<BlockEntry> parse_entry(std::string_view key, std::string_view stored) {
   const auto value = open_record(key, stored);
-  if (!value || value->size() != 4 + kPlaceBytes) return std::nullopt;
-  return BlockEntry{.length = read_u32(*value), .disk = read_u16(value->substr(4)), .damaged = value->back() != 0};
+  return value ? decode_entry(*value) : std::nullopt;
 }
 
 std::optional<Tally> parse_tally(std::string_view key, std::string_view stored) {
@@ -116,10 +141,28 @@ void IndexEdit::set(const BlockName& block, const std::optional<BlockEntry>& ent
     return;
   }
   count_entry(changes_, block, *entry, 1);
-  std::string value;
-  append_u32(value, entry->length);
-  append_place(value, entry->disk, entry->damaged);
-  batch_.put(key, seal_record(key, std::move(value)));
+  batch_.put(key, seal_record(key, encode_entry(*entry)));
+}
+
+void IndexEdit::quarantine(const Quarantined& block) {
+  set(block.name, std::nullopt);
+  count_entry(quarantine_changes_, block.name, block.entry, 1);
+  const auto key = index_key(kQuarantineLetter, block.name);
+  std::string since;
+  append_u64(since, static_cast<std::uint64_t>(block.since));
+  batch_.put(key, seal_record(key, since + encode_entry(block.entry)));
+}
+
+std::optional<BlockEntry> IndexEdit::end_quarantine(const BlockName& block) {
+  const auto found = find_quarantined(view_, block);
+  if (!found) return std::nullopt;
+  count_entry(quarantine_changes_, block, found->entry, -1);
+  batch_.erase(index_key(kQuarantineLetter, block));
+  return found->entry;
+}
+
+std::optional<DiskNumber> IndexEdit::quarantine_disk(const BlockName& block) const {
+  return block_index::quarantine_disk(view_, block);
 }
 
 void IndexEdit::set_unconfirmed(const BlockName& block, bool unconfirmed) {
@@ -183,6 +226,11 @@ std::optional<BlockEntry> find(const RecordView& view, const BlockName& block) {
   return stored ? parse_entry(key, *stored) : std::nullopt;
 }
 
+std::optional<DiskNumber> quarantine_disk(const RecordView& view, const BlockName& block) {
+  const auto found = find_quarantined(view, block);
+  return found ? std::optional(found->entry.disk) : std::nullopt;
+}
+
 bool has_tombstone(const RecordView& view, const BlockName& block) {
   return view.get(index_key(kTombstoneLetter, block)).has_value();
 }
@@ -208,6 +256,23 @@ void scan_tombstones(const RecordView& view, std::string_view after,
   });
 }
 
+void scan_quarantine(const RecordView& view, std::string_view after, const std::function<bool(Quarantined)>& visit) {
+  scan_letter(view, kQuarantineLetter, after, {}, [&](BlockName block, std::string_view key, std::string_view value) {
+    auto found = parse_quarantined(std::move(block), key, value);
+    return !found || visit(*std::move(found));
+  });
+}
+
+std::vector<BlockName> quarantined_shards(const RecordView& view, std::uint32_t arc, const std::string& id) {
+  std::vector<BlockName> names;
+  const auto first = index_key(kQuarantineLetter, {arc, id});
+  view.scan(first, first + '\xff', [&](std::string_view key, std::string_view) {
+    if (const auto shard = shard_in(key, first.size())) names.push_back({arc, id, *shard});
+    return true;
+  });
+  return names;
+}
+
 std::optional<Tallies> load_tallies(const RecordView& view) {
   Tallies tallies;
   bool is_sound = is_trusted(view);
@@ -228,7 +293,7 @@ std::optional<Tallies> load_tallies(const RecordView& view) {
 }
 
 void clear(Batch& batch) {
-  for (const char letter : {kEntryLetter, kTallyLetter, kUnconfirmedLetter})
+  for (const char letter : {kEntryLetter, kTallyLetter, kUnconfirmedLetter, kQuarantineLetter})
     batch.erase_range(std::string(1, letter), end_of_letter(letter));
   batch.erase(std::string(kTrustedKey));
 }

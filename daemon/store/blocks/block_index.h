@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "daemon/store/blocks/block_file.h"
 #include "daemon/store/disk.h"
@@ -26,6 +27,13 @@ struct BlockEntry {
   bool damaged = false;  ///< The file was gone, corrupt or unreadable when it was last checked.
 
   friend bool operator==(const BlockEntry&, const BlockEntry&) = default;
+};
+
+/// A quarantined shard has its file, and no entry.
+struct Quarantined {
+  BlockName name;
+  BlockEntry entry;
+  std::int64_t since = 0;
 };
 
 struct TallyKey {
@@ -69,7 +77,13 @@ class IndexEdit {
   /// The garbage collection asks about a block until it has heard that a file names it.
   void set_unconfirmed(const BlockName& block, bool unconfirmed);
   void set_tombstone(const BlockName& block, std::optional<std::int64_t> at);
+  /// Replaces the block's entry.
+  void quarantine(const Quarantined& block);
+  /// Takes the block out of the quarantine, and returns the entry that it had. Call it once for each block.
+  std::optional<BlockEntry> end_quarantine(const BlockName& block);
+  std::optional<DiskNumber> quarantine_disk(const BlockName& block) const;
 
+  const Tallies& quarantine_changes() const { return quarantine_changes_; }
   /// Returns by how much the tallies change.
   const Tallies& changes() const { return changes_; }
   Batch take();
@@ -77,7 +91,7 @@ class IndexEdit {
  private:
   const RecordView& view_;
   std::map<std::string, std::optional<BlockEntry>> edited_;
-  Tallies changes_;
+  Tallies changes_, quarantine_changes_;
   Batch batch_;
 };
 
@@ -91,14 +105,18 @@ std::string start_of(std::uint32_t arc, Bucket bucket);
 /// An entry that fails its checksum counts as absent, here and in scan().
 std::optional<BlockEntry> find(const RecordView& view, const BlockName& block);
 bool has_tombstone(const RecordView& view, const BlockName& block);
+/// Returns nothing unless the block is quarantined.
+std::optional<DiskNumber> quarantine_disk(const RecordView& view, const BlockName& block);
 
-/// These three visit the blocks after the position `after` until `visit` returns false. An empty `to` means no end. The
+/// These four visit the blocks after the position `after` until `visit` returns false. An empty `to` means no end. The
 /// position of a replica stands for all shards of its block.
 void scan(const RecordView& view, std::string_view after, std::string_view to,
           const std::function<bool(BlockName, BlockEntry)>& visit);
 void scan_unconfirmed(const RecordView& view, std::string_view after, const std::function<bool(BlockName)>& visit);
 void scan_tombstones(const RecordView& view, std::string_view after,
                      const std::function<bool(BlockName, std::int64_t at)>& visit);
+void scan_quarantine(const RecordView& view, std::string_view after, const std::function<bool(Quarantined)>& visit);
+std::vector<BlockName> quarantined_shards(const RecordView& view, std::uint32_t arc, const std::string& id);
 
 /// Returns nothing if the index has to be rebuilt from the files: an earlier version may have changed them, or a tally
 /// has failed its checksum.

@@ -22,6 +22,7 @@ awaitable<Result<std::vector<std::string>>> BlockStore::open(std::vector<std::st
     count(*tallies);
   else
     CO_TRY_VOID(co_await rebuild());
+  CO_TRY_VOID(co_await load_quarantine());
   co_return fresh;
 }
 
@@ -65,16 +66,17 @@ void BlockStore::disks_changed() {
 
 awaitable<Result<void>> BlockStore::edit(std::function<void(IndexEdit&)> change, Sync sync) {
   const auto noted = disks_.first().writes().begin();
-  const auto changes = std::make_shared<Tallies>();
+  const auto changes = std::make_shared<std::pair<Tallies, Tallies>>();
   auto done = co_await disk_.update([change = std::move(change), changes](const RecordView& view) {
     IndexEdit index(view);
     change(index);
-    *changes = index.changes();
+    *changes = {index.changes(), index.quarantine_changes()};
     return index.take();
   });
   if (done) {
     if (sync == Sync::yes) done = co_await disk_.commit({}, Sync::yes);
-    count(*changes);
+    count(changes->first);
+    count_quarantined(changes->second);
   }
   if (done.code() == Errc::io_error && fatal_) fatal_(done.error());
   co_return done;
@@ -85,7 +87,8 @@ void BlockStore::count(const Tallies& changes) {
     const auto tally = tallies_.try_emplace(tallies_.end(), key);
     tally->second.add(change);
     if (tally->second == Tally()) tallies_.erase(tally);
-    if (auto* disk = disks_.find(key.disk); disk != nullptr) (key.damaged ? disk->contents().damaged : disk->contents().sound).add(change);
+    if (auto* disk = disks_.find(key.disk); disk != nullptr)
+      (key.damaged ? disk->contents().damaged : disk->contents().sound).add(change);
   }
 }
 

@@ -6,6 +6,9 @@
 // is held unless it is damaged or on a failed disk; then it is missing, and repair fetches it again. What can still be
 // verified of a damaged block can still be read.
 //
+// Garbage goes into the quarantine: its files stay where they are, count as free space, and are purged when their time
+// is over or their disk runs short. Only restore() makes them readable again.
+//
 // Owner: the node, which also owns the Disk. Thread: the Runtime's. Call stop() before destruction.
 // Errors: those of Disk and BlockReader; bad_message for an identifier or a size that no block has; busy for background
 // work that has to wait for too long.
@@ -16,6 +19,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "daemon/store/blocks/block_reader.h"
@@ -23,6 +27,9 @@
 #include "proto/id/id.h"
 
 namespace chordfs {
+
+/// What becomes of the file of a deleted block.
+enum class Disposal : std::uint8_t { erase, quarantine };
 
 class BlockStore {
  public:
@@ -83,9 +90,10 @@ class BlockStore {
   }
   /// The entries of all their shards are durably gone when this returns. Absent blocks are no error.
   enum class Tombstone : std::uint8_t { no, yes };
-  awaitable<Result<void>> erase(ArcNumber arc, std::vector<std::string> ids, Tombstone tombstone = Tombstone::no);
+  awaitable<Result<void>> erase(ArcNumber arc, std::vector<std::string> ids, Tombstone tombstone = Tombstone::no,
+                                Disposal disposal = Disposal::erase);
   awaitable<Result<void>> erase_shards(std::vector<BlockName> names) {
-    return to_the_end(remove(std::move(names), Tombstone::no));
+    return to_the_end(remove(std::move(names), Tombstone::no, Disposal::erase));
   }
   /// Moves a block to another disk: copy, sync, change the entry, erase.
   awaitable<Result<void>> relocate(BlockName name, DiskNumber to, Priority priority);
@@ -112,6 +120,14 @@ class BlockStore {
   awaitable<Result<std::vector<std::string>>> with_tombstones(ArcNumber arc, std::vector<std::string> ids);
   /// Changes marks and tombstones without a sync. `change` runs on another thread.
   awaitable<Result<void>> annotate(std::function<void(IndexEdit&)> change) { return edit(std::move(change), Sync::no); }
+
+  /// Files stay in the quarantine for so long. Before this call there is none.
+  void set_quarantine_time(Duration time);
+  /// Lists from the position `after` (block_index::position_of) on. The page after the last is empty.
+  awaitable<Result<std::vector<Quarantined>>> list_quarantine(std::string after);
+  awaitable<Result<std::vector<BlockName>>> quarantined_shards(ArcNumber arc, std::vector<std::string> ids);
+  /// Removes the blocks' tombstones, and takes their shards out of the quarantine.
+  awaitable<Result<void>> restore(ArcNumber arc, std::vector<std::string> ids);
 
   Usage usage(ArcNumber arc, Bucket bucket) const { return usage_of({arc, bucket}, {arc, bucket + 1}); }
   Usage usage(ArcNumber arc) const { return usage_of({arc}, {arc + 1}); }
@@ -154,7 +170,9 @@ class BlockStore {
   awaitable<Result<void>> write(BlockName name, Bytes contents, BlockHeader header, Priority priority);
   awaitable<Result<void>> write_to(BlockDisk& disk, BlockName name, Bytes contents, BlockHeader header,
                                    Priority priority);
-  awaitable<Result<void>> remove(std::vector<BlockName> names, Tombstone tombstone);
+  awaitable<Result<void>> remove(std::vector<BlockName> names, Tombstone tombstone, Disposal disposal);
+  /// Returns the blocks whose files are gone.
+  awaitable<Result<std::vector<Listed>>> erase_files(std::vector<Listed> blocks);
   /// The block's file is erased, but the disk is too full to erase its entry. The caller has the lock.
   void add_stale_entry(const Listed& block);
   /// Call this with the lock, after the block's entry was erased or replaced.
@@ -166,6 +184,16 @@ class BlockStore {
   awaitable<Result<void>> enter(DiskNumber number, std::vector<BlockName> names, std::shared_ptr<std::size_t> entered);
   awaitable<Result<Part>> read(BlockName name, BlockEntry entry, std::uint32_t offset, std::uint32_t length,
                                Priority priority);
+
+  // block_store_quarantine.cc
+  awaitable<Result<void>> load_quarantine();
+  void count_quarantined(const Tallies& changes);
+  awaitable<void> watch_quarantine();
+  awaitable<Result<void>> purge_expired();
+  /// Purges until no disk is short of space.
+  awaitable<Result<void>> give_way();
+  awaitable<Result<void>> purge(std::vector<BlockName> names);
+  awaitable<Result<void>> readmit(std::vector<BlockName> names);
 
   Runtime& runtime_;
   Disk& disk_;
@@ -179,11 +207,38 @@ class BlockStore {
   /// These entries of the index have no file, and tallies_ does not count them. The keys are positions.
   std::map<std::string, Listed> stale_entries_;
   bool is_erasing_stale_entries_ = false;
+  std::optional<Duration> quarantine_time_;
+  std::uint64_t quarantined_ = 0;  ///< While there are no such shards, puts and erasures do not look for them.
+  std::uint64_t purges_ = 0;
+  std::string give_way_after_;  ///< A scan from the start would step over all that was purged before.
+  Semaphore giving_way_{1};
+  Signal quarantine_filled_;
   Signal unlocked_;
   Traffic traffic_;
   std::function<void(ArcNumber)> changed_ = [](ArcNumber) {};
   std::function<void(Error)> fatal_;
   TaskGroup tasks_;
+};
+
+/// One change at a time works on a block.
+class BlockStore::Lock {
+ public:
+  Lock(BlockStore& store, std::vector<std::string> positions) : store_(store), positions_(std::move(positions)) {
+    store_.locked_.insert(positions_.begin(), positions_.end());
+    for (const auto& position : positions_) store_.recent_entries_.erase(position);
+  }
+  Lock(Lock&& other) noexcept : store_(other.store_), positions_(std::exchange(other.positions_, {})) {}
+  Lock(const Lock&) = delete;
+  Lock& operator=(const Lock&) = delete;
+  Lock& operator=(Lock&&) = delete;
+  ~Lock() {
+    for (const auto& position : positions_) store_.locked_.erase(position);
+    if (!positions_.empty()) store_.unlocked_.notify_all();
+  }
+
+ private:
+  BlockStore& store_;
+  std::vector<std::string> positions_;
 };
 
 }  // namespace chordfs

@@ -46,27 +46,6 @@ awaitable<void> run_change(awaitable<Result<void>> change, OneShot<Result<void>>
 
 }  // namespace
 
-/// One change at a time works on a block.
-class BlockStore::Lock {
- public:
-  Lock(BlockStore& store, std::vector<std::string> positions) : store_(store), positions_(std::move(positions)) {
-    store_.locked_.insert(positions_.begin(), positions_.end());
-    for (const auto& position : positions_) store_.recent_entries_.erase(position);
-  }
-  Lock(Lock&& other) noexcept : store_(other.store_), positions_(std::exchange(other.positions_, {})) {}
-  Lock(const Lock&) = delete;
-  Lock& operator=(const Lock&) = delete;
-  Lock& operator=(Lock&&) = delete;
-  ~Lock() {
-    for (const auto& position : positions_) store_.locked_.erase(position);
-    if (!positions_.empty()) store_.unlocked_.notify_all();
-  }
-
- private:
-  BlockStore& store_;
-  std::vector<std::string> positions_;
-};
-
 awaitable<BlockStore::Lock> BlockStore::lock(std::vector<BlockName> names) {
   std::vector<std::string> positions;
   positions.reserve(names.size());
@@ -91,6 +70,13 @@ awaitable<Result<void>> BlockStore::put(BlockName name, Part shard, Priority pri
   if (priority == Priority::encode ? !disks_.has_space_to_convert() : header.length > disks_.left_below_limit())
     co_return Error{Errc::disk_full, "this node has reached its --capacity"};
   if (is_rate_limited(priority)) CO_TRY_VOID(co_await rate_limit_.take(header.length));
+  while (quarantined_ > 0) {
+    const auto purges = purges_;
+    const auto written = co_await to_the_end(write(name, shard.bytes, header, priority));
+    if (written.code() != Errc::disk_full) co_return written;
+    std::ignore = co_await to_the_end(give_way());
+    if (purges == purges_) co_return written;
+  }
   co_return co_await to_the_end(write(std::move(name), std::move(shard.bytes), std::move(header), priority));
 }
 
@@ -148,10 +134,11 @@ awaitable<Result<void>> BlockStore::write_to(BlockDisk& disk, BlockName name, By
     co_return Error{Errc::disk_full, disks_.first().record().path() + " has no free space for the block index"};
   const BlockEntry entry{.length = static_cast<std::uint32_t>(contents.size()), .disk = disk.number()};
   const auto before = std::make_shared<std::optional<BlockEntry>>();
-  const auto enter = [name, entry, before](IndexEdit& index) {
+  const auto enter = [name, entry, before, has_quarantine = quarantined_ > 0](IndexEdit& index) {
     *before = index.find(name);
     index.set(name, entry);
     if (!*before) index.set_unconfirmed(name, true);
+    if (!*before && has_quarantine) *before = index.end_quarantine(name);
   };
   {
     CO_TRY(const auto turn, co_await disk.scheduler().turn(priority));
@@ -189,17 +176,37 @@ awaitable<Result<void>> BlockStore::move(BlockName name, DiskNumber to, Priority
 
 // ---- Erasing ----
 
-awaitable<Result<void>> BlockStore::erase(ArcNumber arc, std::vector<std::string> ids, Tombstone tombstone) {
+awaitable<Result<void>> BlockStore::erase(ArcNumber arc, std::vector<std::string> ids, Tombstone tombstone,
+                                          Disposal disposal) {
   std::vector<BlockName> names;
   for (const auto& id : ids) {
     CO_TRY_VOID(check_id(id));
     std::ranges::move(possible_shards(arc, id), std::back_inserter(names));
   }
   if (names.empty()) co_return Result<void>();
-  co_return co_await to_the_end(remove(std::move(names), tombstone));
+  if (quarantine_time_.value_or(0s) == 0s) disposal = Disposal::erase;
+  CO_TRY_VOID(co_await to_the_end(remove(std::move(names), tombstone, disposal)));
+  if (disposal == Disposal::quarantine) co_return Result<void>();
+  // Garbage collection may have found the blocks of a removed file before its outbox.
+  CO_TRY(auto kept, co_await quarantined_shards(arc, std::move(ids)));
+  if (kept.empty()) co_return Result<void>();
+  co_return co_await to_the_end(purge(std::move(kept)));
 }
 
-awaitable<Result<void>> BlockStore::remove(std::vector<BlockName> names, Tombstone tombstone) {
+awaitable<Result<std::vector<BlockStore::Listed>>> BlockStore::erase_files(std::vector<Listed> blocks) {
+  std::vector<Listed> erased;
+  CO_TRY_VOID(co_await at_once(runtime_, blocks.size(), kErasuresAtOnce, [&](std::size_t i) -> awaitable<Result<void>> {
+    const auto& block = blocks[i];
+    reader_.forget(block.name);
+    // A file that stays is adopted after the next start, and is then collected as garbage.
+    if (disks_.is_readable(block.entry.disk) && co_await disks_.find(block.entry.disk)->erase_file(block.name.file()))
+      erased.push_back(block);
+    co_return Result<void>();
+  }));
+  co_return erased;
+}
+
+awaitable<Result<void>> BlockStore::remove(std::vector<BlockName> names, Tombstone tombstone, Disposal disposal) {
   const auto locked = co_await lock(names);
   const auto files = std::make_shared<std::vector<Listed>>();
   const auto dropped_at = tombstone == Tombstone::yes ? std::optional(runtime_.wall_now()) : std::nullopt;
@@ -211,20 +218,19 @@ awaitable<Result<void>> BlockStore::remove(std::vector<BlockName> names, Tombsto
       if (dropped_at && !name.shard.is_fragment()) index.set_tombstone(name, dropped_at);
     }
   };
-  const auto removed = co_await edit(change, Sync::yes);
+  const auto removed = co_await edit(
+      [change, files, disposal, now = runtime_.wall_now()](IndexEdit& index) {
+        change(index);
+        if (disposal == Disposal::quarantine)
+          for (const auto& block : *files) index.quarantine({block.name, block.entry, now});
+      },
+      Sync::yes);
   // On a disk that is full to the last byte the files must go first, to make space for the change of the index.
   if (removed.code() != Errc::disk_full) CO_TRY_VOID(removed);
   if (removed)
     for (const auto& name : names) forget_stale_entry(name);
-  std::vector<Listed> erased;
-  CO_TRY_VOID(co_await at_once(runtime_, files->size(), kErasuresAtOnce, [&](std::size_t i) -> awaitable<Result<void>> {
-    const auto& block = (*files)[i];
-    reader_.forget(block.name);
-    // A file that stays is adopted after the next start, and is then collected as garbage.
-    if (disks_.is_readable(block.entry.disk) && co_await disks_.find(block.entry.disk)->erase_file(block.name.file()))
-      erased.push_back(block);
-    co_return Result<void>();
-  }));
+  if (removed && disposal == Disposal::quarantine) co_return removed;
+  CO_TRY(const auto erased, co_await erase_files(*files));
   if (removed) co_return removed;
   REACHED("full disk erases files before their entries");
   if (const auto again = co_await edit(change, Sync::no); !again) {
@@ -316,7 +322,7 @@ awaitable<Result<bool>> BlockStore::may_be_partly_readable(BlockName name) {
   CO_TRY(const auto entry, co_await find(name));
   if (!entry || !disks_.is_readable(entry->disk)) co_return false;
   const auto header = co_await reader_.read(*disks_.find(entry->disk), std::move(name), entry->length, 0, 0);
-  co_return header.code() != Errc::no_block && header.code() != Errc::corrupt;
+  co_return header.code() != Errc::no_block&& header.code() != Errc::corrupt;
 }
 
 awaitable<void> BlockStore::check(BlockName name) {
@@ -359,14 +365,14 @@ awaitable<Result<std::size_t>> BlockStore::adopt(DiskNumber number, std::vector<
   for (const auto& file : files)
     if (auto name = BlockName::parse(file)) names->push_back(*std::move(name));
   if (names->empty()) co_return std::size_t{0};
-  const auto count = names->size();
-  CO_TRY_VOID(co_await disk_.read([names, number](const RecordView& view) {
+  const auto entered = std::make_shared<std::size_t>();
+  CO_TRY_VOID(co_await disk_.read([names, number, entered](const RecordView& view) {
     std::erase_if(*names, [&](const BlockName& name) {
       const auto entry = block_index::find(view, name);
-      return entry && entry->disk == number;
+      if (entry && entry->disk == number) ++*entered;
+      return entry ? entry->disk == number : block_index::quarantine_disk(view, name) == number;
     });
   }));
-  const auto entered = std::make_shared<std::size_t>(count - names->size());
   if (!names->empty()) CO_TRY_VOID(co_await to_the_end(enter(number, std::move(*names), entered)));
   co_return *entered;
 }
@@ -402,9 +408,10 @@ awaitable<Result<void>> BlockStore::enter(DiskNumber number, std::vector<BlockNa
         [names, sizes = std::move(sizes), is_duplicate, number, surplus, entered](IndexEdit& index) {
           for (std::size_t i = 0; i < names.size(); ++i) {
             const auto& size = sizes[i];
-            if (!size) continue;
+            const auto quarantined_on = index.quarantine_disk(names[i]);
+            if (!size || quarantined_on == number) continue;
             const auto entry = index.find(names[i]);
-            if (is_duplicate[i]) {
+            if (is_duplicate[i] || quarantined_on) {
               surplus->push_back(names[i].file());
               continue;
             }

@@ -182,7 +182,8 @@ awaitable<Result<void>> Disks::drain(std::string path) {
   disk->record().clear_size();
   std::uint64_t needed = 0, free = 0;
   for (const auto* other : all()) {
-    if (other->record().use() == wire::DiskRecord::DRAINING) needed += other->stored().bytes + other->contents().damaged.bytes;
+    if (other->record().use() == wire::DiskRecord::DRAINING)
+      needed += other->stored().bytes + other->contents().damaged.bytes;
     free += free_of(*other);
   }
   if (needed > free) {
@@ -208,9 +209,11 @@ awaitable<Result<void>> Disks::forget(std::string path, bool force) {
                                 "drain first, or use --force",
                                 path, disk->stored().blocks)};
   if (const auto damaged = disk->contents().damaged.blocks; damaged > 0 && disk->is_readable() && !force)
-    co_return Error{Errc::not_permitted,
-                    fmt::format("{} holds {} damaged blocks that are not repaired yet, and parts of them may be readable "
-                                "only there: see chordfs verify, or use --force", path, damaged)};
+    co_return Error{
+        Errc::not_permitted,
+        fmt::format("{} holds {} damaged blocks that are not repaired yet, and parts of them may be readable "
+                    "only there: see chordfs verify, or use --force",
+                    path, damaged)};
   disk->record().set_use(wire::DiskRecord::FORGOTTEN);
   disk->close_files();
   CO_TRY_VOID(co_await save());

@@ -17,6 +17,7 @@ namespace {
 
 constexpr std::string_view kDisksKey = "z";
 constexpr Duration kWatchSpaceEvery = 250ms, kLookForDiskEvery = 2s;
+constexpr std::uint64_t kQuarantineMarginMax = std::uint64_t{1} << 30;
 
 }  // namespace
 
@@ -231,11 +232,25 @@ std::uint64_t Disks::total_of(const BlockDisk& disk) const {
   return disk.last_space().total / sharers_of(disk) / (is_for_metadata(disk) ? 2 : 1);
 }
 
-std::uint64_t Disks::free_of(const BlockDisk& disk) const {
-  if (!takes_blocks(disk)) return 0;
+std::uint64_t Disks::unused_of(const BlockDisk& disk) const {
   const auto& space = disk.last_space();
   const auto kept = is_for_metadata(disk) ? space.total / 2 : 0;
-  return (space.free - std::min(space.free, kept)) / sharers_of(disk);
+  return space.free - std::min(space.free, kept);
+}
+
+std::uint64_t Disks::free_of(const BlockDisk& disk) const {
+  return takes_blocks(disk) ? unused_of(disk) / sharers_of(disk) + disk.contents().quarantined.bytes : 0;
+}
+
+std::uint64_t Disks::wanted_from_quarantine(const BlockDisk& disk) const {
+  const auto own = disk.contents().quarantined.bytes;
+  if (own == 0 || disk.failure()) return 0;
+  if (!disk.is_active()) return own;
+  std::uint64_t of_all = 0;
+  for (const auto* one : all()) of_all += one->failure() ? 0 : one->contents().quarantined.bytes;
+  // Records, and other nodes on the same filesystem, cannot ask for space. So it is freed ahead of them.
+  const auto margin = std::min(disk.last_space().total / 16, kQuarantineMarginMax);
+  return std::max(margin - std::min(margin, unused_of(disk)), of_all - std::min(of_all, left_below_limit()));
 }
 
 /// The capacity must not change as blocks come and go, or the planner would move them to and fro.
@@ -330,7 +345,10 @@ void Disks::add_status(wire::BlockStatus& status) const {
     row.set_state(std::string(state_of(*disk)));
     if (const auto& failure = disk->failure()) row.set_failure(failure->why);
     row.set_total(disk->last_space().total / sharers_of(*disk));
-    row.set_free(disk->failure() ? 0 : disk->last_space().free / sharers_of(*disk));
+    const auto& quarantined = disk->contents().quarantined;
+    row.set_free(disk->failure() ? 0 : disk->last_space().free / sharers_of(*disk) + quarantined.bytes);
+    row.set_quarantined_blocks(quarantined.blocks);
+    row.set_quarantined_bytes(quarantined.bytes);
     row.set_read_only(disk->is_read_only());
     row.set_pool(disk->last_space().pool);
     row.set_identity(disk->record().identity());

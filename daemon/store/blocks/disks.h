@@ -73,6 +73,8 @@ class Disks {
   /// Returns how many more bytes of blocks the disk can take. Directories that share their space get a part each.
   std::uint64_t free_of(const BlockDisk& disk) const;
   std::uint64_t capacity_of(const BlockDisk& disk) const;
+  /// Quarantined files count as free space. Returns how many bytes of them must go now for that to stay true.
+  std::uint64_t wanted_from_quarantine(const BlockDisk& disk) const;
 
   /// Returns the disks that take blocks, without stalled ones if there are others. The first is drawn in proportion to
   /// free space, and the emptiest follows.
@@ -109,6 +111,7 @@ class Disks {
   bool is_for_metadata(const BlockDisk& disk) const;
   std::uint64_t sharers_of(const BlockDisk& disk) const;
   std::uint64_t total_of(const BlockDisk& disk) const;
+  std::uint64_t unused_of(const BlockDisk& disk) const;
   std::uint64_t stored_bytes() const;
   BlockDisk& move_to(BlockDisk& disk, const std::string& path);
   awaitable<Result<void>> save();

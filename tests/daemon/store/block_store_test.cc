@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "daemon/store/blocks/reed_solomon.h"
+#include "daemon/store/upkeep/scrubber.h"
 #include "proto/base/task.h"
 #include "tests/daemon/store/counting_block.h"
 #include "tests/daemon/store/test_runtime.h"
@@ -17,7 +18,9 @@ class BlockStoreTest : public testing::Test {
   static constexpr ArcNumber kArc = 3;
 
   void SetUp() override { reopen(); }
+  void TearDown() override { runtime.run(blocks->stop()); }
   void reopen() {
+    if (blocks) runtime.run(blocks->stop());
     blocks.reset();
     disk.reset();
     disk = platter.open(runtime);
@@ -389,6 +392,114 @@ TEST_F(BlockStoreTest, TornFilesAreNeverHandedOut) {
       if (part) EXPECT_EQ(part->bytes.view(), contents) << "seed " << seed;
     }
   }
+}
+
+TEST_F(BlockStoreTest, APassingErrorMarksNothing) {
+  ASSERT_TRUE(put(1, pattern(1000)));
+  platter.fail_next(DiskOperation::read_file, Errc::io_error);
+  EXPECT_TRUE(get(1));
+  platter.fail_next(DiskOperation::read_file, Errc::busy);
+  EXPECT_EQ(get(1).code(), Errc::busy);
+  EXPECT_EQ(missing(), 0U);
+}
+
+class FurtherDiskTest : public BlockStoreTest {
+ protected:
+  void SetUp() override {
+    platter.attach("/further", platter.options().capacity_bytes);
+    reopen();
+    ASSERT_TRUE(put(1, pattern(100'000)));
+    ASSERT_TRUE(runtime.run(blocks->disks().add("/further")));
+    ASSERT_TRUE(runtime.run(blocks->relocate({kArc, id(1)}, 1, Priority::user)));
+  }
+};
+
+TEST_F(FurtherDiskTest, AMarkedBlockHoldsUpTheDrainUntilItIsReadAgain) {
+  const auto sound = platter.file(file(1));
+  ASSERT_TRUE(platter.flip_file(file(1), 5000));
+  EXPECT_FALSE(get(1));
+  ASSERT_TRUE(runtime.run(blocks->disks().drain("/further")));
+  wire::BlockStatus status;
+  blocks->add_status(status);
+  EXPECT_EQ(status.disks(1).state(), "draining");
+  EXPECT_EQ(status.disks(1).damaged(), 1U);
+  EXPECT_EQ(runtime.run(blocks->disks().forget("/further")).code(), Errc::not_permitted);
+
+  Scrubber scrubber(runtime, *blocks);
+  scrubber.start();
+  runtime.advance(10s);
+  EXPECT_EQ(missing(), 1U);
+  platter.set_file(file(1), sound);
+  runtime.advance(20s);
+  EXPECT_EQ(held(), 1U);
+  runtime.run(scrubber.stop());
+}
+
+TEST_F(FurtherDiskTest, AFileSurvivesAnIndexThatHasLostItsMove) {
+  ASSERT_TRUE(runtime.run(blocks->annotate([](IndexEdit& index) { index.set({kArc, id(1)}, BlockEntry{100'000}); })));
+  ASSERT_TRUE(runtime.run(blocks->adopt(1, {file(1)})));
+  EXPECT_TRUE(get(1));
+}
+
+class QuarantineTest : public BlockStoreTest {
+ protected:
+  void SetUp() override {
+    platter.options().capacity_bytes = 32U << 20;
+    reopen();
+    ASSERT_TRUE(runtime.run(blocks->trust_index()));
+    blocks->set_quarantine_time(1min);
+    free_at_first = free();
+    for (int number = 1; number <= 10; ++number) {
+      ASSERT_TRUE(put(number, mebibyte));
+      ASSERT_TRUE(runtime.run(blocks->erase(kArc, {id(number)}, BlockStore::Tombstone::no, Disposal::quarantine)));
+    }
+  }
+  double free() { return static_cast<double>(runtime.run(blocks->disks().space())->free); }
+  std::uint64_t quarantined() { return blocks->disks().first().contents().quarantined.blocks; }
+
+  const std::string mebibyte = std::string(1U << 20, 'x');
+  double free_at_first = 0;
+};
+
+TEST_F(QuarantineTest, OutlastsARestartAndExpires) {
+  reopen();
+  blocks->set_quarantine_time(1min);
+  ASSERT_TRUE(runtime.run(blocks->adopt(0, {file(1)})));
+  runtime.advance(50s);
+  EXPECT_EQ(quarantined(), 10U);
+  EXPECT_EQ(get(1).code(), Errc::no_block);
+  ASSERT_TRUE(runtime.run(blocks->restore(kArc, {id(1)})));
+  ASSERT_TRUE(put(2, mebibyte));
+  ASSERT_TRUE(erase({id(3)}));
+  EXPECT_FALSE(platter.has_file(file(3)));
+  EXPECT_EQ(quarantined(), 7U);
+  runtime.advance(20s);
+  EXPECT_EQ(quarantined(), 0U);
+  EXPECT_EQ(platter.files().size(), 2U);
+  EXPECT_TRUE(get(1) && get(2));
+}
+
+TEST_F(QuarantineTest, IsFreeSpaceThatWritersGet) {
+  EXPECT_NEAR(free(), free_at_first, 20'000);
+  for (int number = 1; number < free_at_first / (1U << 20); ++number)
+    ASSERT_TRUE(put(100 + number, mebibyte)) << number;
+}
+
+TEST_F(QuarantineTest, StaysAtAPassingLackOfSpace) {
+  platter.fail_next(DiskOperation::put_file, Errc::disk_full);
+  EXPECT_FALSE(put(100, mebibyte));
+  runtime.advance(1s);
+  EXPECT_EQ(quarantined(), 10U);
+}
+
+TEST_F(QuarantineTest, GivesWayToTheLimitAndToOtherPrograms) {
+  blocks->disks().set_limit(6U << 20);
+  runtime.advance(1s);
+  EXPECT_EQ(platter.files().size(), 6U);
+  platter.fill(Room::none, 0);
+  free();
+  runtime.advance(1s);
+  EXPECT_TRUE(platter.files().empty());
 }
 
 }  // namespace chordfs

@@ -52,6 +52,8 @@ mkdir "$work/data" "$work/log" "$work/mnt"
 cd "$work"
 export PYTHONPATH=$here/lib
 export PYTHONDONTWRITEBYTECODE=1 LC_ALL=C CHORDFS_NOTES=$work/notes CHORDFS_KEYS=$work/keys CHORDFS_JOIN_WAIT=0
+# Tests wait until the files of garbage are gone.
+export CHORDFS_QUARANTINE=1
 # A version manager's shim for python3 takes ten times as long to start as the interpreter, so PATH bypasses it.
 PATH=$(python3 -c 'import os, sys; print(os.path.dirname(sys.executable))'):$PATH
 

@@ -34,7 +34,8 @@ std::string state_text(const wire::DiskStatus& disk) {
 }
 
 std::string remark_on(const wire::DiskStatus& disk) {
-  return disk.failure().empty() && disk.damaged() > 0 ? count_text(disk.damaged(), "damaged block") : printable(disk.failure());
+  return disk.failure().empty() && disk.damaged() > 0 ? count_text(disk.damaged(), "damaged block")
+                                                      : printable(disk.failure());
 }
 
 void print_disks(const std::vector<NodeRow>& nodes) {
@@ -46,7 +47,7 @@ void print_disks(const std::vector<NodeRow>& nodes) {
       table.add({printable(node.at.text()), state_text(disk), human(disk.block_bytes()), human(disk.free()),
                  disk.failure().empty() ? fmt::format("{}%", fill) : "-", std::to_string(disk.blocks()),
                  printable(disk.path())},
-remark_on(disk));
+                remark_on(disk));
     }
   }
   fmt::print("{}", table.text());
@@ -84,7 +85,8 @@ awaitable<Result<void>> wait_until_drained(RingClient& client, Endpoint node, st
     CO_TRY(const auto status, co_await ask_status(client, node, {}));
     const auto& disks = status.blocks().disks();
     const auto disk = std::ranges::find(disks, path, &wire::DiskStatus::path);
-    if (disk == disks.end() || disk->state() == "drained" || (disk->read_only() && disk->blocks() + disk->damaged() == 0))
+    if (disk == disks.end() || disk->state() == "drained" ||
+        (disk->read_only() && disk->blocks() + disk->damaged() == 0))
       co_return Result<void>();
     if (disk->state() != "draining" && !disk->read_only())
       co_return Error{
@@ -93,11 +95,14 @@ awaitable<Result<void>> wait_until_drained(RingClient& client, Endpoint node, st
     if (std::ranges::none_of(disks, [](const auto& other) { return other.state() == "active" && other.free() > 0; }))
       co_return Error{Errc::disk_full, fmt::format("{} is left on {}, and the other disks are full: add a disk",
                                                    human(disk->block_bytes()), path)};
-    if (std::exchange(damaged, disk->damaged()) != disk->damaged() || disk->blocks() > 0 || status.blocks().repair_bytes() > 0)
+    if (std::exchange(damaged, disk->damaged()) != disk->damaged() || disk->blocks() > 0 ||
+        status.blocks().repair_bytes() > 0)
       progress_at = client.runtime().now();
     if (client.runtime().now() >= progress_at + kSurveyWaitMax)
-      co_return Error{Errc::corrupt, fmt::format("{} still holds {}, which no other node has replaced: see chordfs verify. "
-        "To give them up, run chordfs disk forget --force", path, count_text(damaged, "damaged block"))};
+      co_return Error{Errc::corrupt,
+                      fmt::format("{} still holds {}, which no other node has replaced: see chordfs verify. "
+                                  "To give them up, run chordfs disk forget --force",
+                                  path, count_text(damaged, "damaged block"))};
     show_status(
         fmt::format("{} left on {}; Ctrl-C stops only this command", human(disk->block_bytes()), printable(path)));
   }
@@ -253,15 +258,16 @@ int disk(DiskAsked asked, Shared shared) {
 
 void add_disk(Program& program) {
   auto asked = std::make_shared<DiskAsked>();
-  const auto sub = add(program,
-                       {.name = "disk",
-                        .what = "Lists the disks of nodes; adds, adopts, drains or forgets one",
-                        .example = "chordfs disk add 10.0.0.7:6000 /srv/disk2",
-                        .json = "one object: disks[path, state (active, records, draining, drained, failed), failure,\n"
-                                "total_bytes, free_bytes, blocks, block_bytes, read_only, being_adopted, damaged_blocks,\n"
-"quarantined_blocks, quarantined_bytes (part of free_bytes), endpoint].\n"
-                                "ls exits with 1 if a disk has failed"},
-                       [asked](const Shared& shared) { return disk(*asked, shared); });
+  const auto sub =
+      add(program,
+          {.name = "disk",
+           .what = "Lists the disks of nodes; adds, adopts, drains or forgets one",
+           .example = "chordfs disk add 10.0.0.7:6000 /srv/disk2",
+           .json = "one object: disks[path, state (active, records, draining, drained, failed), failure,\n"
+                   "total_bytes, free_bytes, blocks, block_bytes, read_only, being_adopted, damaged_blocks,\n"
+                   "quarantined_blocks, quarantined_bytes (part of free_bytes), endpoint].\n"
+                   "ls exits with 1 if a disk has failed"},
+          [asked](const Shared& shared) { return disk(*asked, shared); });
   sub.option("VERB", asked->verb,
              "ls: list disks; add: use an empty directory; adopt: take over the disks of a lost node; drain: move a "
              "disk's blocks to the node's other disks; "

@@ -59,6 +59,7 @@ json::object to_json(const fsck::Report& report, bool quick) {
           {"extents", report.extents},
           {"equal", report.findings.empty()},
           {"repaired", count_repaired(report)},
+          {"restored", report.restored},
           {"damaged_files", count_damaged_files(report)},
           {"unchecked", json::array(report.unchecked.begin(), report.unchecked.end())},
           {"findings", std::move(findings)}};
@@ -91,6 +92,7 @@ void print_findings(std::vector<fsck::Finding> findings) {
 void print(const fsck::Report& report, bool quick) {
   print_findings(report.findings);
   for (const auto& what : report.unchecked) fmt::print("not checked: {}\n", what);
+  if (report.restored > 0) fmt::print("{} restored from the quarantine\n", count_text(report.restored, "replica"));
   if (report.inodes > 0)
     fmt::print("{} inodes, {} directory entries and {} extents checked\n", report.inodes, report.entries,
                report.extents);
@@ -150,7 +152,8 @@ void add_verify(Program& program) {
            .what = "Checks the filesystem: all replicas, metadata and blocks",
            .example = "chordfs verify --via 6000",
            .json = "one object: arcs, copies, being_filled, blocks, block_bytes, blocks_read (bool), inodes, entries,\n"
-                   "extents, equal (bool), repaired, damaged_files, unchecked[], findings[arc, kind (no_leader,\n"
+                   "extents, equal (bool), repaired, restored, damaged_files, unchecked[],\n"
+                   "findings[arc, kind (no_leader,\n"
                    "no_answer, changing, records_differ, block_missing, block_differs, block_bad, block_lost,\n"
                    "block_wrong, bad_record, bad_link, link_count, block_count, bad_map, bad_orphan,\n"
                    "directory_loop, files_unchecked), node, block, path, where (live, trash, snapshot, removed),\n"

@@ -69,6 +69,7 @@ class RingWorld::NodeProgram final : public Program {
                       .level = ring.options_.level,
                       .evict_after = ring.options_.evict_after,
                       .sweep_every = ring.options_.sweep_every,
+                      .quarantine = ring.options_.quarantine,
                       .keep_deleted = ring.options_.keep_deleted};
     for (std::size_t i = 0; i < ring.options_.further_disks; ++i) config.further_disks.push_back(further_disk(i));
     if (ring.options_.zones > 0) config.zone = fmt::format("zone{}", index % ring.options_.zones);

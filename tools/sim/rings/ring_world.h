@@ -46,6 +46,7 @@ struct RingWorldOptions {
   std::uint32_t level = kLevelCurrent;  ///< kLevelFirst: as a ring that older versions made.
   Duration evict_after = 3s;
   Duration sweep_every = 5s;
+  Duration quarantine = 0s;  ///< A quarantine would hide wrong deletions from checkers that look only at files.
   /// A little longer than an orphan waits for its purge, so that the trash is passed through in every scenario.
   Duration keep_deleted = 14s;
   SimDiskOptions disk = {};

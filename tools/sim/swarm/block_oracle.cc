@@ -8,6 +8,7 @@
 #include "daemon/arc/arc_records.h"
 #include "daemon/arc/keys.h"
 #include "daemon/arc/membership/view_step.h"
+#include "daemon/store/blocks/block_index.h"
 #include "proto/tree/records/history.h"
 #include "proto/tree/records/keys.h"
 #include "proto/wire/block_id.h"
@@ -100,7 +101,9 @@ std::vector<BlockOracle::Copy> BlockOracle::sound_copies(const std::string& bloc
   if (known == blocks_.end()) return copies;
   for (const auto& [file, name] : known->second.files)
     for (RingWorld::Index i = 0; i < ring_.node_count(); ++i)
-      if (!ring_.gone(i) && ring_.disk(i).has_file(file) && ring_.blocks().whole(i, name)) copies.push_back({i, name});
+      if (!ring_.gone(i) && ring_.disk(i).has_file(file) && ring_.blocks().whole(i, name) &&
+          !block_index::quarantine_disk(*ring_.disk(i).visible(), name))
+        copies.push_back({i, name});
   return copies;
 }
 

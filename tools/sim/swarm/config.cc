@@ -40,6 +40,7 @@ RingWorldOptions draw_ring(Rng& rng, std::uint64_t seed, std::size_t nodes) {
   if (rng.chance(0.2)) ring.level = kLevelFirst + static_cast<std::uint32_t>(rng.below(kLevelCurrent - kLevelFirst));
   ring.evict_after = rng.chance(0.7) ? 3s : 8s;
   ring.sweep_every = rng.between(1s, 5s);
+  ring.quarantine = ring.sweep_every < 3s ? 5 * ring.sweep_every : 0s;
   ring.keep_deleted = rng.chance(0.5) ? 14s : 0s;
   ring.clock_rates = rng.chance(0.3);
   ring.further_disks = supports(ring.level, feature::kPlacement) && rng.chance(0.25) ? 1 + rng.below(2) : 0;

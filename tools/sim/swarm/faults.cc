@@ -89,6 +89,9 @@ void Faults::harm_disk(RingWorld::Index node, const Fault& fault) {
     ring_.disk(node).fill(Room::none, 0);
   } else if (fault.kind == FaultKind::slow_disk) {
     disk.latency.sync = disk.latency.put_file = rng_.between(5ms, 200ms);
+    // As from a moment without file descriptors.
+    for (const auto operation : {DiskOperation::read_file, DiskOperation::put_file})
+      ring_.disk(node).fail_next(operation, Errc::busy);
   } else if (!run_.config.has_disaster && !run_.config.commands.has(Command::replicas)) {
     ring_.blocks().spoil(node);
   }

@@ -521,6 +521,11 @@ bool SimDisk::flip_record(const std::string& key) {
   return platter_->current.flip(key, chance);
 }
 
+void SimDisk::set_records(Batch batch) {
+  platter_->apply(std::move(batch));
+  platter_->sync();
+}
+
 bool SimDisk::flip_any_record() {
   auto records = platter_->current.share();
   if (records->empty()) return false;

@@ -101,6 +101,8 @@ class SimDisk {
   /// Inverts a bit of the byte at `offset`.
   bool flip_file(const std::string& name, std::uint64_t offset);
   bool flip_any_file();
+  /// Changes records behind the node's back, and leaves no trace.
+  void set_records(Batch batch);
   /// Replaces a file's contents, without time or sync; for tests that damage one.
   void set_file(const std::string& name, Bytes contents);
 
