@@ -29,7 +29,7 @@ awaitable<void> Arcs::ask_voter(std::shared_ptr<Poll> poll, Replica voter, Reque
   request.header.mutable_query()->mutable_replica()->set_to(voter.node.bytes());
   const auto reply =
       answered(co_await hooks_.call(peer_of(voter, messenger_.address_of(voter)), std::move(request), within));
-  if (!reply || !reply->header.has_query() || reply->header.query().error() != 0) co_return;
+  if (!reply || !reply->header.has_query()) co_return;
   if (poll->confirms(reply->header.query()))
     poll->confirmed.insert(voter.node);
   else

@@ -13,7 +13,7 @@ set(short addresses append append_whole bad_input basic beginnings bench big_fil
   unmount quick_start backups image machine_keys nat subdir tmpfile typed volumes overwritten bench_round_trip lock_files
   local_reads system_calls docker mirror interfaces flushes write_verifier leave_keeps_voters foreign_blocks garbage_mounted
   forget_disk last_replica verify verify_lost verify_old recover_behind no_space returning adopt repair_limits sharing
-  mirror_refusals)
+  mirror_refusals drain_damaged)
 
 # These tests do noticeably more with CHORDFS_TEST_FULL=1. For full_ring, lost_node, memory, new_addresses and ring_gone
 # that is only the default number of arcs.
@@ -21,7 +21,8 @@ set(sized backups append append_whole beginnings big_file busy churn coherence c
   keeper kill_all kill_one locks lost_node make many_entries many_pieces many_tables memory new_addresses old_kernel one_full
   overlay posix_basics postgres power_loss quotas random_writes recover relaxed restart ring_gone snapshots snapshots_postgres
   soak split sqlite trash trash_room tree_copy two_mounts upgrade vim redundancy upgrade_0e667dd weights overwritten lock_files
-  system_calls coding_convert coding_disks upgrade_52decf3 upgrade_1938fd8 torture reboots mirror_rounds mirror_drill damage)
+  system_calls coding_convert coding_disks upgrade_52decf3 upgrade_1938fd8 torture reboots mirror_rounds mirror_drill damage
+  drain_damaged)
 # The quick tier leaves out these sized tests, which take the most CPU time. The deep tier runs them at full size.
 set(deep busy churn coding_convert coding_disks every_step full_ring hostile locks lost_node many_entries many_tables memory
   old_kernel overwritten postgres power_loss quotas redundancy snapshots snapshots_postgres soak split sqlite upgrade

@@ -52,6 +52,12 @@ class RecordGap : public testing::Test {
     const auto nodes = ring.serving_nodes();
     return *std::ranges::find_if(nodes, [this](auto node) { return ring.node(node)->arcs()->leads(0); });
   }
+  awaitable<Result<wire::QueryAnswer>> ask_leader_once(FileSystem& files, wire::Query query) {
+    Request request;
+    *request.header.mutable_query()->mutable_query() = std::move(query);
+    CO_TRY(const auto reply, answered(co_await client_of(files).call(ring.endpoints().at(leader()), request, 1s)));
+    co_return reply.header.query();
+  }
   /// Returns what brings the records back.
   Batch lose(RingWorld::Index node, const std::string& prefix) {
     Batch loss, undo;
@@ -165,7 +171,7 @@ TEST_F(RecordGap, NothingIsTrimmedForALostInode) {
 }
 
 TEST_F(RecordGap, NothingIsTrimmedForALostCatalog) {
-  expect_snapshot_survives_loss_of({"CATALOG"});
+  expect_snapshot_survives_loss_of({"vC"});
 }
 
 TEST_F(RecordGap, ALeaderAloneCallsNoSessionClosedAndNoTransactionUnknown) {
@@ -176,16 +182,16 @@ TEST_F(RecordGap, ALeaderAloneCallsNoSessionClosedAndNoTransactionUnknown) {
       batch.put(key, seal_record(key, ""));
     if (node != leader()) ring.disk(node).set_records(std::move(batch));
   }
-  run([](FileSystem& files) -> awaitable<Result<void>> {
+  run([this](FileSystem& files) -> awaitable<Result<void>> {
     wire::Query query;
     // The answer about session 8 would list all open ones below it.
     for (const auto session : {7, 8}) {
       query.mutable_session_state()->set_session(session);
-      const auto state = co_await files.client().query(0, query);
+      const auto state = co_await ask_leader_once(files, query);
       EXPECT_TRUE(!state || state->session_open() || std::ranges::count(state->closed_sessions().open(), 7U) > 0);
     }
     query.mutable_transaction_state()->mutable_tx()->set_number(7);
-    const auto state = co_await files.client().query(0, query);
+    const auto state = co_await ask_leader_once(files, query);
     EXPECT_TRUE(!state || state->tx_state() == wire::QueryAnswer::COMMITTED);
     co_return Result<void>();
   });

@@ -69,8 +69,10 @@ awaitable<Result<wire::QueryAnswer>> ask(Arcs& arcs, ArcNumber arc, wire::Query 
     CHECK(answer.ParseFromString(bytes), "the tree's answer does not parse");
     auto claim = tree::claim_of(query, answer);
     if (!claim || !arcs.can_cross_check()) co_return answer;
-    CO_TRY(const bool is_confirmed,
-           co_await arcs.cross_check(arc, std::move(claim->question), std::move(claim->is_confirmed_by), within));
+    const auto confirms = [check = std::move(claim->is_confirmed_by), error = answer.error()](const auto& other) {
+      return other.error() == error && check(other);
+    };
+    CO_TRY(const bool is_confirmed, co_await arcs.cross_check(arc, std::move(claim->question), confirms, within));
     if (is_confirmed) co_return answer;
     contradicted = std::move(bytes);
   }

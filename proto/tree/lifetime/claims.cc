@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "proto/base/result.h"
 #include "proto/tree/records/session_headers.h"
 
 namespace chordfs::tree {
@@ -81,6 +82,9 @@ std::optional<Claim> claim_no_snapshots(const wire::Query& query, const wire::Qu
 }  // namespace
 
 std::optional<Claim> claim_of(const wire::Query& query, const wire::QueryAnswer& answer) {
+  // The repair of a split directory probes like this, and replaces a missing partition with an empty one.
+  if (query.read_dir().entries_max() == 1 && static_cast<Errc>(answer.error()) == Errc::elsewhere)
+    return Claim{query, [](const wire::QueryAnswer&) { return true; }};
   if (answer.error() != 0) return std::nullopt;
   switch (query.kind_case()) {
     case wire::Query::kFindGarbage:

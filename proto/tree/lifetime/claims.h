@@ -13,6 +13,7 @@ namespace chordfs::tree {
 struct Claim {
   /// The other replicas answer this, at the same index of the log or at a later one.
   wire::Query question;
+  /// Their answer must also have the same error code.
   std::function<bool(const wire::QueryAnswer&)> is_confirmed_by;
 };
 

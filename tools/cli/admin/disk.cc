@@ -1,4 +1,5 @@
 // chordfs disk lists the data directories of nodes, and adds, adopts, drains or forgets them.
+
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -34,7 +35,7 @@ std::string state_text(const wire::DiskStatus& disk) {
 }
 
 std::string remark_on(const wire::DiskStatus& disk) {
-  return disk.failure().empty() && disk.damaged() > 0 ? count_text(disk.damaged(), "damaged block")
+  return disk.failure().empty() && disk.damaged() > 0 ? fmt::format("damaged blocks: {}", disk.damaged())
                                                       : printable(disk.failure());
 }
 
@@ -99,10 +100,11 @@ awaitable<Result<void>> wait_until_drained(RingClient& client, Endpoint node, st
         status.blocks().repair_bytes() > 0)
       progress_at = client.runtime().now();
     if (client.runtime().now() >= progress_at + kSurveyWaitMax)
-      co_return Error{Errc::corrupt,
-                      fmt::format("{} still holds {}, which no other node has replaced: see chordfs verify. "
-                                  "To give them up, run chordfs disk forget --force",
-                                  path, count_text(damaged, "damaged block"))};
+      co_return Error{
+          Errc::corrupt,
+          fmt::format("{} still holds {} damaged blocks that no other node has replaced: see chordfs verify. "
+                      "To give them up, run chordfs disk forget --force",
+                      path, damaged)};
     show_status(
         fmt::format("{} left on {}; Ctrl-C stops only this command", human(disk->block_bytes()), printable(path)));
   }

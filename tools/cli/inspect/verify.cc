@@ -92,7 +92,7 @@ void print_findings(std::vector<fsck::Finding> findings) {
 void print(const fsck::Report& report, bool quick) {
   print_findings(report.findings);
   for (const auto& what : report.unchecked) fmt::print("not checked: {}\n", what);
-  if (report.restored > 0) fmt::print("{} restored from the quarantine\n", count_text(report.restored, "replica"));
+  if (report.restored > 0) fmt::print("replicas restored from the quarantine: {}\n", report.restored);
   if (report.inodes > 0)
     fmt::print("{} inodes, {} directory entries and {} extents checked\n", report.inodes, report.entries,
                report.extents);
