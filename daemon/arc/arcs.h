@@ -142,6 +142,8 @@ class Arcs {
   /// false if it fails because a replica contradicts. The followers may have applied later entries.
   using Confirms = std::function<bool(const wire::QueryAnswer&)>;
   awaitable<Result<bool>> cross_check(ArcNumber arc, wire::Query question, Confirms confirms, Duration within);
+  /// A follower contradicts an answer that later entries have not changed.
+  void report_divergence(ArcNumber arc);
   bool can_cross_check() const { return hooks_.can_cross_check(); }
   awaitable<Result<Reply>> query_as_follower(wire::ArcQuery request, Duration within);
   /// What the arc's Raft has to send leaves now, and not with the next heartbeats.
@@ -267,6 +269,7 @@ class Arcs {
   bool greets_ = false;   ///< The messenger has frames to flush, even if no arc is queued.
   bool started_ = false;  ///< Before start() messages are ignored (M13).
   bool is_offline_ = false;
+  std::map<ArcNumber, Time> divergence_quiet_until_;
   Time started_at_{};
   std::optional<Time> rolled_back_at_;
   TaskGroup tasks_;

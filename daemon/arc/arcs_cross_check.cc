@@ -70,6 +70,15 @@ awaitable<Result<bool>> Arcs::cross_check(ArcNumber number, wire::Query question
   co_return true;
 }
 
+void Arcs::report_divergence(ArcNumber number) {
+  constexpr Duration kReportEvery = 1min;
+  auto& quiet_until = divergence_quiet_until_.try_emplace(number, runtime_.now()).first->second;
+  if (runtime_.now() < quiet_until) return;
+  quiet_until = runtime_.now() + kReportEvery;
+  news_log_.warn(
+      fmt::format("arc {}: its replicas have different metadata, so deletions wait: run chordfs verify", number));
+}
+
 awaitable<Result<Reply>> Arcs::query_as_follower(wire::ArcQuery request, Duration within) {
   const auto arc = find(request.arc());
   const auto& wanted = request.replica();

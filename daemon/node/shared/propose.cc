@@ -1,7 +1,5 @@
 #include "daemon/node/shared/propose.h"
 
-#include <spdlog/spdlog.h>
-
 #include <algorithm>
 
 #include "proto/base/check.h"
@@ -62,7 +60,7 @@ awaitable<Result<wire::QueryAnswer>> ask(Arcs& arcs, ArcNumber arc, wire::Query 
     CO_TRY(auto bytes, co_await arcs.query(arc, query.SerializeAsString(), within, confirmed));
     // If the followers had only been ahead, the answer would have changed.
     if (bytes == contradicted) {
-      spdlog::error("arc {}: its replicas have different metadata, so deletions wait: run chordfs verify", arc);
+      arcs.report_divergence(arc);
       break;
     }
     wire::QueryAnswer answer;

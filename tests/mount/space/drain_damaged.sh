@@ -7,6 +7,7 @@
 small_disks 300 a
 small_disks 8000 old new
 old=$work/data/old
+arcs=8
 node_options=(--replicas 1)
 start_ring a
 node=$(peer a)
@@ -14,14 +15,14 @@ export CHORDFS_VIA=$node
 chordfs disk add "$node" "$old"
 mount_ring m a
 head -c 500K /dev/urandom >contents
-chordfs put contents /file
+dd if=contents of="$(at m)/file" bs=1M conv=fsync status=none
 is "blocks on the disk" "$(blocks_of old)" 1
 block=$(find "$old/blocks" -type f)
 
 # The mount is connected already, which a new command could not be.
 limit=$(prlimit -p "${node_pid[a]}" --nofile -o SOFT --noheadings)
 prlimit -p "${node_pid[a]}" --nofile=3:
-cmp contents "$(at m)/file" &
+dd if="$(at m)/file" bs=1M iflag=direct status=none | cmp - contents &
 background=($!)
 sleep 1
 prlimit -p "${node_pid[a]}" --nofile=$((limit)):
