@@ -33,6 +33,8 @@ class RecordView {
   /// Calls `visit(key, value)` for keys in [from, to) in order until it returns false. An empty `to` means no end.
   virtual void scan(std::string_view from, std::string_view to,
                     const std::function<bool(std::string_view, std::string_view)>& visit) const = 0;
+  /// Returns true once a read has failed. A record that seems absent may then exist.
+  virtual bool has_failed() const { return false; }
 };
 
 /// Changes that happen together or not at all, in this order.
@@ -85,6 +87,8 @@ class Disk : public Volume {
   virtual std::shared_ptr<const RecordView> snapshot() = 0;
   virtual awaitable<Result<void>> read_at(std::shared_ptr<const RecordView> view,
                                           std::move_only_function<void(const RecordView&)> look) = 0;
+  /// Returns the first corruption that any operation or a compaction has met in the database. It does not go away.
+  virtual std::optional<Error> damage() const = 0;
 
   // ---- Further disks. ----
 

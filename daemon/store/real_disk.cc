@@ -54,6 +54,8 @@ Result<RealDiskOptions> disk_options_from_environment(MemoryBudget memory) {
 
 Result<std::unique_ptr<RealDisk>> RealDisk::open(Runtime& runtime, std::filesystem::path directory, Options options) {
   TRY(auto state, look_at_data_directory(directory));
+  if (state == DirectoryState::without_records)
+    return {Errc::corrupt, fmt::format("{}/records/CURRENT is missing", directory.string())};
   TRY_VOID(make_directory(directory));
   keep_from_others(directory);
   TRY(auto lock, DirectoryLock::take(directory));
@@ -61,7 +63,8 @@ Result<std::unique_ptr<RealDisk>> RealDisk::open(Runtime& runtime, std::filesyst
   TRY_VOID(make_directory(directory / "blocks"));
   TRY(auto records, RecordEngine::open(directory / "records", {.block_cache_bytes = options.block_cache_bytes,
                                                                .memtable_bytes = options.memtable_bytes,
-                                                               .table_bytes = options.table_bytes}));
+                                                               .table_bytes = options.table_bytes,
+                                                               .retry_for = options.retry_for}));
   auto files = std::make_unique<FileDirectory>(directory / "blocks");
   TRY_VOID(files->create_folders());
   if (state != DirectoryState::marked) TRY_VOID(mark_data_directory(directory));

@@ -26,7 +26,8 @@ namespace chordfs {
 struct RealDiskOptions {
   std::size_t block_cache_bytes = MemoryBudget().block_cache();
   std::size_t memtable_bytes = MemoryBudget().memtable();
-  std::size_t table_bytes = 64U << 20;  ///< Records are merged into table files of this size.
+  std::size_t table_bytes = 64U << 20;        ///< Records are merged into table files of this size.
+  std::chrono::milliseconds retry_for = 10s;  ///< An error of the database's files is transient until it lasts so long.
   int read_threads = disk_threads(2);
   int file_threads = disk_threads(4);
 };
@@ -56,6 +57,7 @@ class RealDisk final : public Disk {
   std::shared_ptr<const RecordView> snapshot() override { return records_->snapshot(); }
   awaitable<Result<void>> read_at(std::shared_ptr<const RecordView> view,
                                   std::move_only_function<void(const RecordView&)> look) override;
+  std::optional<Error> damage() const override { return records_->damage(); }
   awaitable<Result<void>> put_file(std::string name, std::vector<Bytes> pieces, Room purpose = Room::blocks) override;
   awaitable<Result<Bytes>> read_file(std::string name, std::uint64_t offset, std::size_t size) override;
   awaitable<Result<void>> erase_file(std::string name) override;

@@ -67,7 +67,8 @@ FLOORS = {
 
 # ---- Doors: (rule, where it is open, what is forbidden elsewhere, what to do instead). ----
 
-REAL_DISK = r"daemon/store/(real_disk\.|files/(?!os_error)|records/(real_scan|record_engine|log_files|memtables|sync_mark)\.)"
+REAL_DISK = (r"daemon/store/(real_disk\.|files/(?!os_error)|records/"
+             r"(gap_check|real_scan|record_engine|retrying_files|log_files|memtables|sync_mark)\.)")
 PROGRAMS = (r"proto/base/process/(state_directory|mount_table)|proto/keys/keyring|fuse/mount/|tools/(cli|csi)/|tools/sim/main"
             r"|daemon/main/(main|options|identity)")
 DOORS = [
@@ -84,6 +85,8 @@ DOORS = [
     ("clock", r"proto/rpc/|daemon/store/files/room_cache\.|tests/", r"\b(steady_clock|system_clock|high_resolution_clock|file_clock|utc_clock)\b"
      r"|\b(clock_gettime|gettimeofday|timerfd_create)\s*\(|(?<![\w.>])(::|std::)?time\s*\(\s*(nullptr|NULL|0|&)",
      "time comes from Runtime: now(), wall_now(), sleep()"),
+    ("word", r"daemon/store/records/retrying_files\.cc", r"\bsleep_(for|until)\s*\(|(?<![\w.>])(::)?(usleep|nanosleep)\s*\(",
+     "wait for a condition, or Runtime::sleep()"),
     ("entropy", r"proto/(rpc|keys)/", r"\b(random_device|arc4random)\b"
      r"|(?<![\w.>])(s?rand|random_r|rand_r|drand48|getrandom|getentropy|RAND_(priv_)?bytes)\s*\(|/dev/u?random",
      "chance comes from Runtime: random(), below(n)"),
@@ -107,7 +110,6 @@ WORDS = [
     (r"\b(uniform_int|uniform_real|normal|bernoulli|exponential|poisson|geometric|discrete)_distribution\b|\bstd::shuffle\b",
      "code", "not the same in every library: Runtime::below(n)"),
     (r"\busing\s+namespace\s+std\s*;", "code", "write std::"),
-    (r"\bsleep_(for|until)\s*\(|(?<![\w.>])(::)?(usleep|nanosleep)\s*\(", "code", "wait for a condition, or Runtime::sleep()"),
     (r"#include\s*<format>|\bstd::format\b", "code", "does not compile with libstdc++ 12: fmt::format"),
     (r"\b(TODO|FIXME|XXX)\b", "text", "finish it, or write an issue"),
     (r"\t", "text", "spaces"),

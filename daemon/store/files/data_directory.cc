@@ -14,6 +14,7 @@
 #include <optional>
 #include <sstream>
 
+#include "daemon/store/files/damaged_records.h"
 #include "daemon/store/files/os_error.h"
 
 namespace chordfs {
@@ -26,8 +27,8 @@ constexpr std::string_view kMarker = "format";
 constexpr std::string_view kTemporary = "format.new";
 constexpr std::string_view kFirstWords = "ChordFS data directory, format ";
 /// What a start that was cut short, or a version without markers, may have left; lost+found is a file system's own.
-constexpr std::array<std::string_view, 7> kOwnNames = {kKeysFolder, "lock",       "records", "records.synced",
-                                                       "blocks",    "lost+found", kTemporary};
+constexpr std::array<std::string_view, 8> kOwnNames = {kKeysFolder, "lock",       "records",  "records.synced",
+                                                       "blocks",    "lost+found", kTemporary, DamagedRecords::kFolder};
 
 std::string marker_text(int format) {
   return fmt::format("{}{}\n", kFirstWords, format);
@@ -53,10 +54,8 @@ Result<DirectoryState> check_marker(const fs::path& directory) {
   auto path = directory / kMarker;
   std::ifstream file(path);
   std::stringstream text;
-  if (!file || !(text << file.rdbuf()))
-    return {Errc::corrupt, fmt::format("{} is damaged: it cannot be read or is "
-                                       "empty",
-                                       path.string())};
+  if (!file) return os_error(errno, "open " + path.string());
+  text << file.rdbuf();
   auto format = format_in(text.str());
   if (!format)
     return {Errc::corrupt, fmt::format("{} is damaged, or {} is not a ChordFS data directory: name another with "
@@ -71,11 +70,10 @@ Result<DirectoryState> check_marker(const fs::path& directory) {
                                              "chordfs-node ({}) reads formats from {} on: copy the files out with the "
                                              "version that made it",
                                              directory.string(), *format, CHORDFS_VERSION, kFormatMin)};
-  if (!has_records(directory))
-    return {Errc::corrupt, fmt::format("data directory {} is damaged: {}/records/CURRENT is missing; move the "
-                                       "directory aside, and start as a new node",
-                                       directory.string(), directory.string())};
-  return DirectoryState::marked;
+  std::error_code error;
+  const bool has_current = fs::exists(directory / "records" / "CURRENT", error);
+  if (error) return os_error(error.value(), "look into " + (directory / "records").string());
+  return has_current || DamagedRecords(directory).reason() ? DirectoryState::marked : DirectoryState::without_records;
 }
 
 }  // namespace

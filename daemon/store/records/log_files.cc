@@ -6,10 +6,14 @@
 
 #include <algorithm>
 #include <atomic>
+#include <bit>
+#include <boost/endian/conversion.hpp>
+#include <charconv>
 #include <string>
 #include <string_view>
 #include <utility>
 
+#include "proto/base/bytes.h"
 #include "proto/base/check.h"
 
 namespace chordfs {
@@ -33,6 +37,20 @@ std::size_t end_of_records(std::string_view block) {
     at += kLogHeaderBytes + byte(at + kLengthAt) + (byte(at + kLengthAt + 1) << 8U);
   }
   return std::string_view::npos;
+}
+
+/// Returns where the block's first damaged record begins, or its last record ends.
+std::size_t end_of_sound_records(std::string_view block) {
+  constexpr std::uint32_t kMaskDelta = 0xa282ead8;  // RocksDB stores its checksums rotated, and with this added.
+  std::size_t at = 0;
+  while (at + kLogHeaderBytes <= block.size()) {
+    const auto* header = reinterpret_cast<const unsigned char*>(block.data() + at);
+    const std::size_t length = boost::endian::load_little_u16(header + kLengthAt);
+    const auto masked = std::rotr(crc32c(block.substr(at + kTypeAt, 1 + length)), 15) + kMaskDelta;
+    if (at + kLogHeaderBytes + length > block.size() || masked != boost::endian::load_little_u32(header)) break;
+    at += kLogHeaderBytes + length;
+  }
+  return at;
 }
 
 bool is_zeros(std::string_view bytes) {
@@ -100,10 +118,26 @@ class WrittenLog final : public rocksdb::FSWritableFileOwnerWrapper {
   std::uint64_t counted_from_ = 0;
 };
 
+class WrittenManifest final : public rocksdb::FSWritableFileOwnerWrapper {
+ public:
+  WrittenManifest(std::unique_ptr<rocksdb::FSWritableFile> file, std::uint64_t number, SyncMark& mark)
+      : FSWritableFileOwnerWrapper(std::move(file)), number_(static_cast<std::uint32_t>(number)), mark_(mark) {}
+
+  rocksdb::IOStatus Sync(const rocksdb::IOOptions& options, rocksdb::IODebugContext* debug) override {
+    auto status = FSWritableFileOwnerWrapper::Sync(options, debug);
+    if (status.ok()) mark_.set_manifest({number_, static_cast<std::uint32_t>(GetFileSize(options, debug))});
+    return status;
+  }
+
+ private:
+  std::uint32_t number_;
+  SyncMark& mark_;
+};
+
 class LogFiles final : public rocksdb::FileSystemWrapper {
  public:
-  LogFiles(const std::shared_ptr<rocksdb::FileSystem>& below, std::size_t zeros_ahead)
-      : FileSystemWrapper(below), zeros_ahead_(zeros_ahead) {}
+  LogFiles(const std::shared_ptr<rocksdb::FileSystem>& below, std::size_t zeros_ahead, std::shared_ptr<SyncMark> mark)
+      : FileSystemWrapper(below), zeros_ahead_(zeros_ahead), mark_(std::move(mark)) {}
   const char* Name() const override { return "chordfs.LogFiles"; }
 
   rocksdb::IOStatus NewSequentialFile(const std::string& name, const rocksdb::FileOptions& options,
@@ -118,6 +152,8 @@ class LogFiles final : public rocksdb::FileSystemWrapper {
                                     std::unique_ptr<rocksdb::FSWritableFile>* file,
                                     rocksdb::IODebugContext* debug) override {
     auto status = FileSystemWrapper::NewWritableFile(name, options, file, debug);
+    if (const auto number = manifest_number(name); status.ok() && number && mark_)
+      *file = std::make_unique<WrittenManifest>(std::move(*file), *number, *mark_);
     std::unique_ptr<rocksdb::FSRandomRWFile> same;
     if (status.ok() && is_log(name) && zeros_ahead_ > 0 && NewRandomRWFile(name, options, &same, debug).ok())
       *file = std::make_unique<WrittenLog>(std::move(*file), std::move(same), zeros_ahead_);
@@ -128,12 +164,37 @@ class LogFiles final : public rocksdb::FileSystemWrapper {
   static bool is_log(const std::string& name) { return name.ends_with(".log"); }
 
   std::size_t zeros_ahead_;
+  std::shared_ptr<SyncMark> mark_;
 };
 
 }  // namespace
 
-std::unique_ptr<rocksdb::Env> with_log_files(rocksdb::Env& below, std::size_t zeros_ahead) {
-  return rocksdb::NewCompositeEnv(std::make_shared<LogFiles>(below.GetFileSystem(), zeros_ahead));
+std::unique_ptr<rocksdb::Env> with_log_files(rocksdb::Env& below, std::size_t zeros_ahead,
+                                             std::shared_ptr<SyncMark> mark) {
+  return rocksdb::NewCompositeEnv(std::make_shared<LogFiles>(below.GetFileSystem(), zeros_ahead, std::move(mark)));
+}
+
+std::optional<std::uint64_t> manifest_number(std::string_view path) {
+  constexpr std::string_view kPrefix = "/MANIFEST-";
+  const auto at = path.rfind(kPrefix);
+  if (at == std::string_view::npos) return std::nullopt;
+  std::uint64_t number = 0;
+  const auto [end, error] = std::from_chars(path.begin() + at + kPrefix.size(), path.end(), number);
+  return error == std::errc() && end == path.end() ? std::optional(number) : std::nullopt;
+}
+
+rocksdb::Status count_sound_bytes(rocksdb::Env& env, const std::string& path, std::uint64_t& bytes) {
+  std::unique_ptr<rocksdb::SequentialFile> file;
+  auto status = env.NewSequentialFile(path, &file, {});
+  std::string scratch(kLogBlockBytes, '\0');
+  for (std::uint64_t offset = 0; status.ok(); offset += kLogBlockBytes) {
+    rocksdb::Slice block;
+    status = file->Read(kLogBlockBytes, &block, scratch.data());
+    const auto end = end_of_sound_records(block.ToStringView());
+    bytes = offset + end;
+    if (end + kLogHeaderBytes <= kLogBlockBytes) break;
+  }
+  return status;
 }
 
 std::size_t useful_zeros(const std::filesystem::path& directory, std::size_t memtable_bytes) {

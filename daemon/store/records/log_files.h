@@ -10,13 +10,26 @@
 #include <rocksdb/env.h>
 
 #include <cstddef>
+#include <cstdint>
 #include <filesystem>
 #include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "daemon/store/records/sync_mark.h"
 
 namespace chordfs {
 
-/// `below`, but for log files. `zeros_ahead`: so many are written at a time; 0: none.
-std::unique_ptr<rocksdb::Env> with_log_files(rocksdb::Env& below, std::size_t zeros_ahead);
+/// `below`, but for log files. `zeros_ahead`: so many are written at a time; 0: none. `mark` notes each sync of a
+/// MANIFEST.
+std::unique_ptr<rocksdb::Env> with_log_files(rocksdb::Env& below, std::size_t zeros_ahead,
+                                             std::shared_ptr<SyncMark> mark = nullptr);
+
+/// Returns nothing unless this is the path of a MANIFEST.
+std::optional<std::uint64_t> manifest_number(std::string_view path);
+/// Finds where the records of a log or MANIFEST stop matching their checksums.
+rocksdb::Status count_sound_bytes(rocksdb::Env& env, const std::string& path, std::uint64_t& bytes);
 
 /// How many zeros at a time are of use in this directory. 0 if its file system has no disk, or writes every page to a
 /// new place (btrfs, ZFS).

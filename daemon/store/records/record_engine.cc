@@ -19,9 +19,11 @@
 #include <mutex>
 
 #include "daemon/store/files/room.h"
+#include "daemon/store/records/gap_check.h"
 #include "daemon/store/records/log_files.h"
 #include "daemon/store/records/memtables.h"
 #include "daemon/store/records/real_scan.h"
+#include "daemon/store/records/retrying_files.h"
 #include "proto/base/check.h"
 #include "proto/base/text/printable.h"
 
@@ -54,11 +56,18 @@ std::string_view view(rocksdb::Slice slice) {
   return {slice.data(), slice.size()};
 }
 
+/// RocksDB also calls it corruption if it cannot look at a file that exists.
+bool is_damage(const rocksdb::Status& status) {
+  if (!status.IsCorruption()) return false;
+  const auto text = status.ToString();
+  return !text.contains("IO error") || text.contains("No such file");
+}
+
 Error error_of(const rocksdb::Status& status) {
   auto code = Errc::io_error;
   if (status.IsNoSpace())
     code = Errc::disk_full;
-  else if (status.IsCorruption())
+  else if (is_damage(status))
     code = Errc::corrupt;
   return {code, "records: " + status.ToString()};
 }
@@ -136,7 +145,7 @@ rocksdb::ColumnFamilyOptions files_options(const rocksdb::Options& records) {
 }
 
 /// The records at one moment, for one reader. RecordView's functions cannot report a failure, so the first one is
-/// noted, and result() tells it.
+/// noted, and status() tells it.
 class View final : public RecordView {
  public:
   View(rocksdb::DB& db, SharedRanges& empty, EmptyRanges::Moment moment, const rocksdb::Snapshot* snapshot,
@@ -162,10 +171,8 @@ class View final : public RecordView {
     note(RealScan(db_, options_, empty_, moment_).run(from, to.empty() ? kEnd : to, visit));
   }
 
-  Result<void> result() const {
-    if (failure_.ok()) return {};
-    return error_of(failure_);
-  }
+  bool has_failed() const override { return !failure_.ok() && !failure_.IsIncomplete(); }
+  const rocksdb::Status& status() const { return failure_; }
 
  private:
   void note(const rocksdb::Status& status) const {
@@ -241,9 +248,12 @@ class RecordEngine::SealListener final : public rocksdb::EventListener {
     if (auto* engine = engine_.load()) static_cast<void>(engine->sync_log());
   }
   void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* status) override {
+    if (auto* engine = engine_.load()) static_cast<void>(engine->noted(*status));
     // A full disk that stops the merging of tables once would stop it for good: RocksDB 7.8 then waits for more room
-    // than merging takes, and only merging makes room. Left alone it tries again each second.
-    if (reason == rocksdb::BackgroundErrorReason::kCompaction && status->IsNoSpace()) *status = rocksdb::Status::OK();
+    // than merging takes, and only merging makes room. Left alone it tries again each second. Nor does a
+    // damaged table end all writing: this node may have the last replicas.
+    if (reason == rocksdb::BackgroundErrorReason::kCompaction && (status->IsNoSpace() || status->IsCorruption()))
+      *status = rocksdb::Status::OK();
     if (auto* engine = engine_.load(); engine && reason == rocksdb::BackgroundErrorReason::kWriteCallback)
       engine->log_failed_ = true;
   }
@@ -276,7 +286,7 @@ class RecordEngine::SealListener final : public rocksdb::EventListener {
 };
 
 RecordEngine::RecordEngine(std::shared_ptr<rocksdb::DB> db, rocksdb::ColumnFamilyHandle* files,
-                           std::shared_ptr<SealListener> listener, std::unique_ptr<SyncMark> mark)
+                           std::shared_ptr<SealListener> listener, std::shared_ptr<SyncMark> mark)
     : db_(std::move(db)),
       files_(files),
       empty_(std::make_shared<SharedRanges>()),
@@ -298,34 +308,9 @@ namespace {
 
 Error open_error(const std::filesystem::path& directory, const rocksdb::Status& status) {
   auto error = error_of(status);
-  error.context = "open " + directory.string() + ": " + error.context;
-  if (error.code == Errc::corrupt)
-    error.context += "; the metadata database is damaged: move the data directory aside, and start as a new node";
+  if (status.IsPathNotFound()) error.code = Errc::corrupt;
+  if (error.code != Errc::corrupt) error.context = "open " + directory.string() + ": " + error.context;
   return error;
-}
-
-/// Keeps RocksDB from writing its own LOG file while the database is only looked at.
-class Silent final : public rocksdb::Logger {
- public:
-  using rocksdb::Logger::Logv;
-  void Logv(const char*, va_list) override {}
-};
-
-/// Opens the database without changing anything. A real start would throw away what stands behind the damage.
-Result<void> check_log(rocksdb::Options options, const std::filesystem::path& directory, std::uint64_t synced) {
-  if (synced == 0) return {};
-  options.info_log = std::make_shared<Silent>();
-  rocksdb::DB* raw = nullptr;
-  auto status = rocksdb::DB::OpenForReadOnly(options, directory.string(), &raw);
-  std::unique_ptr<rocksdb::DB> db(raw);
-  if (!status.ok()) return open_error(directory, status);
-  if (auto found = db->GetLatestSequenceNumber(); found < synced)
-    return {Errc::corrupt,
-            fmt::format("the log in {} is damaged: it ends at change {}, but was synced up to change {}; move the "
-                        "data directory aside, and start as a new node. Only if it has the last replicas, remove "
-                        "{}.synced to start without the missing changes",
-                        directory.string(), found, synced, directory.string())};
-  return {};
 }
 
 }  // namespace
@@ -336,13 +321,15 @@ Result<std::unique_ptr<RecordEngine>> RecordEngine::open(const std::filesystem::
     limits.memtable_bytes = std::min<std::uint64_t>(limits.memtable_bytes, fitting);
     limits.table_bytes = std::min<std::uint64_t>(limits.table_bytes, std::max<std::uint64_t>(fitting, 1U << 20));
   }
+  const auto mark_path = directory.string() + ".synced";
+  TRY(const auto synced, SyncMark::look(mark_path));
+  TRY(std::shared_ptr<SyncMark> mark, SyncMark::open(mark_path));
   const std::shared_ptr<rocksdb::Env> env =
-      with_log_files(limits.env ? *limits.env : *rocksdb::Env::Default(),
-                     limits.zeros_ahead.value_or(useful_zeros(directory, limits.memtable_bytes)));
+      with_log_files(*with_retries(limits.env ? *limits.env : *rocksdb::Env::Default(), limits.retry_for),
+                     limits.zeros_ahead.value_or(useful_zeros(directory, limits.memtable_bytes)), mark);
   limits.env = env.get();
-  auto mark_path = directory.string() + ".synced";
-  TRY(auto synced, SyncMark::look(mark_path));
-  TRY_VOID(check_log(options_for(limits), directory, synced));
+  if (const auto status = check_for_gaps(options_for(limits), directory.string(), synced); !status.ok())
+    return open_error(directory, status);
   auto listener = std::make_shared<SealListener>();
   auto options = options_for(limits);
   options.listeners.push_back(listener);
@@ -356,7 +343,6 @@ Result<std::unique_ptr<RecordEngine>> RecordEngine::open(const std::filesystem::
     for (auto* handle : handles) open->DestroyColumnFamilyHandle(handle);
     delete open;
   });
-  TRY(auto mark, SyncMark::open(mark_path));
   return std::unique_ptr<RecordEngine>(
       new RecordEngine(std::move(db), handles.back(), std::move(listener), std::move(mark)));
 }
@@ -395,9 +381,21 @@ Result<void> RecordEngine::sync_log() {
   return {};
 }
 
+Error RecordEngine::noted(const rocksdb::Status& status) const {
+  auto error = error_of(status);
+  std::lock_guard lock(mutex_);
+  if (error.code == Errc::corrupt && !damage_) damage_ = error;
+  return error;
+}
+
+std::optional<Error> RecordEngine::damage() const {
+  std::lock_guard lock(mutex_);
+  return damage_;
+}
+
 Result<void> RecordEngine::checked(const rocksdb::Status& status) {
   if (status.ok()) return {};
-  auto error = error_of(status);
+  auto error = noted(status);
   std::lock_guard lock(mutex_);
   if (log_failed_ && error.code != Errc::io_error)
     error = {
@@ -415,7 +413,7 @@ bool RecordEngine::look_in_memory(const std::function<void(const RecordView&)>& 
   Snapshot now(db_, empty_);
   auto view = now.view(rocksdb::kBlockCacheTier);
   look(view);
-  return view.result().has_value();  // False also after a failure: look() will meet it again.
+  return view.status().ok();  // False also after a failure: look() will meet it again.
 }
 
 std::shared_ptr<const RecordView> RecordEngine::snapshot() const {
@@ -427,7 +425,8 @@ Result<void> RecordEngine::look_at(const RecordView& snapshot, Look& look) const
   CHECK(own, "a view of another disk");
   auto view = own->view();
   look(view);
-  return view.result();
+  if (!view.status().ok()) return noted(view.status());
+  return {};
 }
 
 std::uint64_t RecordEngine::bytes() const {
@@ -471,7 +470,7 @@ Result<Bytes> RecordEngine::read_file(std::string_view name, std::uint64_t offse
   rocksdb::PinnableSlice contents;
   const auto status = db_->Get({}, files_, contents_key(name), &contents);
   if (status.IsNotFound()) return {Errc::no_block, std::string(name)};
-  if (!status.ok()) return error_of(status);
+  if (!status.ok()) return noted(status);
   const auto all = view(contents);
   return Bytes::copy(all.substr(std::min<std::uint64_t>(offset, all.size()), size));
 }
@@ -480,7 +479,7 @@ Result<bool> RecordEngine::erase_file(std::string_view name) {
   rocksdb::PinnableSlice found;
   const auto status = db_->Get({}, files_, size_key(name), &found);
   if (status.IsNotFound()) return false;
-  if (!status.ok()) return error_of(status);
+  if (!status.ok()) return noted(status);
   rocksdb::WriteBatch batch;
   batch.Delete(files_, size_key(name));
   batch.Delete(files_, contents_key(name));
@@ -494,14 +493,14 @@ Result<std::vector<std::string>> RecordEngine::list_files(std::string_view after
   std::unique_ptr<rocksdb::Iterator> at(db_->NewIterator({}, files_));
   for (at->Seek(size_key(after) + '\0'); at->Valid() && names.size() < limit; at->Next())
     names.emplace_back(view(at->key()).substr(1));
-  if (!at->status().ok()) return error_of(at->status());
+  if (!at->status().ok()) return noted(at->status());
   return names;
 }
 
 Result<std::optional<std::uint64_t>> RecordEngine::size_of_file(std::string_view name) const {
   rocksdb::PinnableSlice found;
   const auto status = db_->Get({}, files_, size_key(name), &found);
-  if (!status.ok() && !status.IsNotFound()) return error_of(status);
+  if (!status.ok() && !status.IsNotFound()) return noted(status);
   return found.size() == sizeof(std::uint64_t) ? std::optional(read_u64(view(found))) : std::nullopt;
 }
 

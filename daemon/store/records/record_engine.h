@@ -6,9 +6,10 @@
 // Errors: io_error, disk_full, corrupt, with RocksDB's own words. After an io_error of a write or a sync every later
 // write fails as well: what a failed fsync left on the disk is unknown, and a second fsync would report success all the
 // same (fsyncgate).
-// A log that ends before what was synced (`directory`.synced says how far that is) is corrupt, and nothing is touched.
+// A database that lacks something which was synced (gap_check.h) is corrupt, and nothing is touched.
 
 #include <atomic>
+#include <chrono>
 #include <filesystem>
 #include <functional>
 #include <memory>
@@ -40,6 +41,7 @@ class RecordEngine {
     std::size_t table_bytes = 0;
     rocksdb::Env* env = nullptr;                  ///< For tests that watch what is written; else the machine's.
     std::optional<std::size_t> zeros_ahead = {};  ///< For tests; else what suits the disk (log_files.h).
+    std::chrono::milliseconds retry_for = {};     ///< See retrying_files.h.
   };
   using Look = std::move_only_function<void(const RecordView&)>;
 
@@ -56,6 +58,8 @@ class RecordEngine {
   std::shared_ptr<const RecordView> snapshot() const;
   /// Runs `look` on a view that snapshot() gave.
   Result<void> look_at(const RecordView& snapshot, Look& look) const;
+  /// As Disk::damage().
+  std::optional<Error> damage() const;
 
   // ---- Room: what is deleted leaves the disk when tables are merged, and RocksDB merges for what is added. ----
 
@@ -84,27 +88,30 @@ class RecordEngine {
  private:
   class SealListener;
   RecordEngine(std::shared_ptr<rocksdb::DB> db, rocksdb::ColumnFamilyHandle* files,
-               std::shared_ptr<SealListener> listener, std::unique_ptr<SyncMark> mark);
+               std::shared_ptr<SealListener> listener, std::shared_ptr<SyncMark> mark);
 
   Result<void> write(rocksdb::WriteBatch& all, Sync sync);
   /// The failure that ended all writing, if there was one.
   Result<void> writable() const;
   Result<void> sync_log();
+  /// Translates a failure, and remembers corruption.
+  Error noted(const rocksdb::Status& status) const;
   Result<void> checked(const rocksdb::Status& status);
 
   std::shared_ptr<rocksdb::DB> db_;  ///< Closes the handle of files_ before itself.
   rocksdb::ColumnFamilyHandle* files_;
   std::shared_ptr<SharedRanges> empty_;  ///< Where no record is. Snapshots share it.
   std::shared_ptr<SealListener> listener_;
-  std::unique_ptr<SyncMark> mark_;
+  std::shared_ptr<SyncMark> mark_;
   RoomCache room_;
   std::atomic<std::uint64_t> deletions_ = 0;  ///< Since the last merge() began.
   std::atomic<bool> stop_merging_ = false;
   /// A write to the log has failed. RocksDB must not touch that file again: built with assertions, as Debian's is, it
   /// ends the process then.
   std::atomic<bool> log_failed_ = false;
-  mutable std::mutex mutex_;      ///< Over failure_.
+  mutable std::mutex mutex_;      ///< Over the two below.
   std::optional<Error> failure_;  ///< The io_error that ended all writing.
+  mutable std::optional<Error> damage_;
 };
 
 }  // namespace chordfs

@@ -25,6 +25,7 @@ namespace {
 constexpr std::size_t kFileBytes = 4096;
 // Two slots in turn, in sectors of their own: a torn write of one leaves the other.
 constexpr std::size_t kSlots[] = {0, 2048};
+constexpr std::size_t kManifestSlot = 1024;
 constexpr std::size_t kSlotBytes = 16;
 constexpr std::uint32_t kMagic = 0x4368536d;  // "ChSm"
 
@@ -42,15 +43,14 @@ std::optional<std::uint64_t> decode(std::string_view slot) {
   return std::uint64_t{read_u32(slot.substr(4))} << 32 | read_u32(slot.substr(8));
 }
 
-Result<std::uint64_t> decode_page(std::string_view page, const std::string& path) {
+Result<Synced> decode_page(std::string_view page, const std::string& path) {
   std::optional<std::uint64_t> newest;
   if (page.size() == kFileBytes)
     for (auto at : kSlots)
       if (auto sequence = decode(page.substr(at, kSlotBytes))) newest = std::max(newest.value_or(0), *sequence);
-  if (newest) return *newest;
-  return {Errc::corrupt, fmt::format("{} is damaged, so the write-ahead log beside it cannot be checked for "
-                                     "completeness; to start anyway, remove this file",
-                                     path)};
+  if (!newest) return {Errc::corrupt, fmt::format("{} is damaged, so gaps cannot be ruled out", path)};
+  const auto manifest = decode(page.substr(kManifestSlot, kSlotBytes)).value_or(0);
+  return Synced{*newest, {static_cast<std::uint32_t>(manifest >> 32), static_cast<std::uint32_t>(manifest)}};
 }
 
 std::string first_page() {
@@ -69,9 +69,9 @@ bool writes_in_place(int file) {
 
 }  // namespace
 
-Result<std::uint64_t> SyncMark::look(const std::filesystem::path& path) {
+Result<Synced> SyncMark::look(const std::filesystem::path& path) {
   Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  if (!file.valid() && errno == ENOENT) return std::uint64_t{0};
+  if (!file.valid() && errno == ENOENT) return Synced();
   if (!file.valid()) return os_error(errno, "open " + path.string());
   std::string page(kFileBytes + 1, '\0');
   auto got = ::pread(file.number(), page.data(), page.size(), 0);
@@ -83,16 +83,16 @@ Result<std::uint64_t> SyncMark::look(const std::filesystem::path& path) {
 Result<std::unique_ptr<SyncMark>> SyncMark::open(const std::filesystem::path& path) {
   std::error_code ignored;
   if (!std::filesystem::exists(path, ignored)) TRY_VOID(write_durably(path, first_page()));
-  TRY(auto sequence, look(path));
+  TRY(const auto synced, look(path));
   Descriptor file(::open(path.c_str(), O_RDWR | O_CLOEXEC));
   if (!file.valid()) return os_error(errno, "open " + path.string());
   std::string first(kSlotBytes, '\0');
   if (::pread(file.number(), first.data(), first.size(), kSlots[0]) < 0)
     return os_error(errno, "read " + path.string());
   std::unique_ptr<SyncMark> self(new SyncMark(std::move(file)));
-  self->sequence_ = sequence;
+  self->sequence_ = synced.sequence;
   // The slot that does not hold the newest.
-  self->second_ = decode(first) == sequence;
+  self->second_ = decode(first) == synced.sequence;
   if (!writes_in_place(self->file_.number())) return self;
   void* page = ::mmap(nullptr, kFileBytes, PROT_READ | PROT_WRITE, MAP_SHARED, self->file_.number(), 0);
   if (page == MAP_FAILED) return os_error(errno, "map " + path.string());
@@ -108,13 +108,21 @@ void SyncMark::advance(std::uint64_t sequence) {
   std::lock_guard lock(mutex_);
   if (sequence <= sequence_) return;
   sequence_ = sequence;
-  const auto at = kSlots[second_ ? 1 : 0];
-  const auto slot = encode(sequence);
+  write_slot(kSlots[second_ ? 1 : 0], sequence);
+  second_ = !second_;
+}
+
+void SyncMark::set_manifest(ManifestEnd end) {
+  std::lock_guard lock(mutex_);
+  write_slot(kManifestSlot, std::uint64_t{end.number} << 32 | end.bytes);
+}
+
+void SyncMark::write_slot(std::size_t at, std::uint64_t value) {
+  const auto slot = encode(value);
   if (page_ != nullptr)
     std::memcpy(page_ + at, slot.data(), kSlotBytes);
   else
     std::ignore = ::pwrite(file_.number(), slot.data(), kSlotBytes, static_cast<off_t>(at));
-  second_ = !second_;
 }
 
 }  // namespace chordfs

@@ -18,21 +18,34 @@
 
 namespace chordfs {
 
+struct ManifestEnd {
+  std::uint32_t number = 0;  ///< The file's number, modulo 2^32.
+  std::uint32_t bytes = 0;   ///< RocksDB begins another MANIFEST at 1 GiB.
+};
+
+struct Synced {
+  std::uint64_t sequence = 0;
+  ManifestEnd manifest = {};
+};
+
 class SyncMark {
  public:
   /// Creates the file if it is missing: then the mark is 0.
   static Result<std::unique_ptr<SyncMark>> open(const std::filesystem::path& path);
   /// The mark of a file as it stands, 0 if there is none. Changes nothing.
-  static Result<std::uint64_t> look(const std::filesystem::path& path);
+  static Result<Synced> look(const std::filesystem::path& path);
   ~SyncMark();
   SyncMark(const SyncMark&) = delete;
   SyncMark& operator=(const SyncMark&) = delete;
 
   /// Everything up to `sequence` is synced. Never goes back.
   void advance(std::uint64_t sequence);
+  /// The MANIFEST is synced up to here.
+  void set_manifest(ManifestEnd end);
 
  private:
   explicit SyncMark(Descriptor file) : file_(std::move(file)) {}
+  void write_slot(std::size_t at, std::uint64_t value);
 
   Descriptor file_;
   char* page_ = nullptr;  ///< Mapped; or nothing.

@@ -71,7 +71,7 @@ TEST_F(DataDirectoryTest, EarlierFormatIsRefused) {
 TEST_F(DataDirectoryTest, MarkerWithoutItsRecordsIsDamage) {
   fs::create_directories(node);
   ASSERT_TRUE(mark_data_directory(node));
-  EXPECT_EQ(refusal().code, Errc::corrupt) << "it would come back as a new node";
+  EXPECT_EQ(look_at_data_directory(node), DirectoryState::without_records) << "it would come back as a new node";
 }
 
 TEST_F(DataDirectoryTest, EveryFlippedBitOfTheMarkerIsSeen) {

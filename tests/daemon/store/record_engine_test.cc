@@ -234,6 +234,10 @@ TEST(RecordEngine, DeletionsMakeRoomAlsoWhereTablesCouldNotBeMerged) {
   for (const auto& key : keys) write_when_room({.changes = {{key, std::nullopt}}});
   // What is deleted leaves the tables when they are merged, and they are merged because more is written.
   while ((*engine)->bytes() > kRoom / 4) write_when_room(put("x", value));
+  while (!(*engine)->write({}, Sync::yes)) runtime.run(runtime.sleep(10ms));
+  engine->reset();
+  EXPECT_TRUE(RecordEngine::open(directory.path() / "records", {.memtable_bytes = 64U << 10, .table_bytes = 64U << 10}))
+      << "refused writes leave no gap";
 }
 
 TEST(RecordEngine, WhatIsDeletedLeavesTheDiskWithoutFurtherWrites) {

@@ -34,14 +34,14 @@ class SyncMarkTest : public testing::Test {
 };
 
 TEST_F(SyncMarkTest, AbsentIsZeroAndStaysAbsent) {
-  EXPECT_EQ(SyncMark::look(path), 0U);
+  EXPECT_EQ(SyncMark::look(path).value().sequence, 0U);
   EXPECT_FALSE(std::filesystem::exists(path));
 }
 
 TEST_F(SyncMarkTest, KeepsTheHighest) {
   constexpr std::uint64_t kBig = 0x123456789abcdef;
   for (std::uint64_t sequence : {std::uint64_t{1}, std::uint64_t{2}, kBig, std::uint64_t{5}}) advance_to(sequence);
-  EXPECT_EQ(SyncMark::look(path), kBig);
+  EXPECT_EQ(SyncMark::look(path).value().sequence, kBig);
 }
 
 TEST_F(SyncMarkTest, TornSlotLeavesTheOneBefore) {
@@ -53,10 +53,10 @@ TEST_F(SyncMarkTest, TornSlotLeavesTheOneBefore) {
     flip(path, slot + 9);
     auto left = SyncMark::look(path);
     ASSERT_TRUE(left);
-    EXPECT_TRUE(*left == 10 || *left == 11) << *left;
+    EXPECT_TRUE(left->sequence == 10 || left->sequence == 11) << left->sequence;
     advance_to(12);  // Into the broken slot, never over the good one.
     flip(path, slot == 0 ? 2048 + 9 : 9);
-    EXPECT_EQ(SyncMark::look(path), 12U);
+    EXPECT_EQ(SyncMark::look(path).value().sequence, 12U);
     flip(path, slot == 0 ? 2048 + 9 : 9);
     std::filesystem::remove(path);
     mark = *SyncMark::open(path);
@@ -84,9 +84,9 @@ TEST_F(SyncMarkTest, IsKeptWhereFilesMayNotBeWrittenInPlace) {
   advance_to(7);
   advance_to(8);
   advance_to(9);
-  EXPECT_EQ(SyncMark::look(path), 9U);
+  EXPECT_EQ(SyncMark::look(path).value().sequence, 9U);
   flip(path, 2048 + 10);
-  EXPECT_EQ(SyncMark::look(path), 8U) << "written in turn";
+  EXPECT_EQ(SyncMark::look(path).value().sequence, 8U) << "written in turn";
   ::umount2(directory.path().c_str(), MNT_DETACH);
 }
 

@@ -176,9 +176,9 @@ class SimDisk::Handle final : public Disk {
     auto when = std::max(after(platter_->options.latency.update), last_update_);
     last_update_ = when;
     return start<void>(when, [this, plan = std::move(plan)]() mutable -> Result<void> {
-      auto batch = plan(MapView(platter_->current.share()));
       std::vector<Batch> batches;
-      batches.push_back(std::move(batch));
+      TRY_VOID(
+          look_at(MapView(platter_->current.share()), [&](const RecordView& view) { batches.push_back(plan(view)); }));
       return write(DiskOperation::update, std::move(batches));
     });
   }
@@ -186,13 +186,12 @@ class SimDisk::Handle final : public Disk {
   awaitable<Result<void>> read(std::move_only_function<void(const RecordView&)> look) override {
     return start<void>(after(platter_->options.latency.read), [this, look = std::move(look)]() mutable -> Result<void> {
       if (auto error = platter_->fault(DiskOperation::read)) return *error;
-      look(MapView(platter_->current.share()));
-      return {};
+      return look_at(MapView(platter_->current.share()), look);
     });
   }
 
   bool try_read(const std::function<void(const RecordView&)>& look) override {
-    if (!alive()) return false;
+    if (!alive() || platter_->rot) return false;
     const MapView whole(platter_->current.share());
     const PartialView cached(whole, [this] { return platter_->world.random(); });
     look(cached);
@@ -206,8 +205,7 @@ class SimDisk::Handle final : public Disk {
     return start<void>(after(platter_->options.latency.read),
                        [this, view = std::move(view), look = std::move(look)]() mutable -> Result<void> {
                          if (auto error = platter_->fault(DiskOperation::read)) return *error;
-                         look(*view);
-                         return {};
+                         return look_at(*view, look);
                        });
   }
 
@@ -276,6 +274,7 @@ class SimDisk::Handle final : public Disk {
     });
   }
 
+  std::optional<Error> damage() const override { return damage_; }
   std::string path() const override { return "/data"; }
   std::uint64_t filesystem() const override { return 0; }
   std::unique_ptr<ExtraVolume> extra_volume(std::string path) override {
@@ -302,6 +301,18 @@ class SimDisk::Handle final : public Disk {
   };
 
   bool alive() const { return platter_->handle == this; }
+
+  template <class Look>
+  Result<void> look_at(const RecordView& view, Look&& look) {
+    if (!platter_->rot) {
+      look(view);
+      return {};
+    }
+    const RottenView rotten(view, *platter_->rot);
+    look(rotten);
+    if (!rotten.has_failed()) return {};
+    return damage_.emplace(Errc::corrupt, "a table of the simulated database is damaged");
+  }
 
   template <class T>
   awaitable<Result<T>> refused(OneShot<Result<T>> done) {
@@ -412,7 +423,7 @@ class SimDisk::Handle final : public Disk {
   std::uint64_t next_operation_ = 0;
   Time last_update_{};
   std::map<std::string, Time> last_change_;  ///< Of files: when the change called last takes effect.
-  std::optional<Error> failure_;
+  std::optional<Error> failure_, damage_;
 };
 
 // ---- SimDisk ----
@@ -439,6 +450,22 @@ void SimDisk::crash(Crash kind) {
 void SimDisk::wipe_first() {
   crash(Crash::process_kill);
   platter_ = std::make_shared<Platter>(platter_->world, platter_->options);
+}
+
+void SimDisk::wipe_records() {
+  crash(Crash::process_kill);
+  const auto files = platter_->files;
+  wipe_first();
+  for (const auto& [name, contents] : files)
+    if (contents.size() > Disk::kSmallFileBytesMax) platter_->put(name, contents);
+}
+
+void SimDisk::rot(RecordRot damage) {
+  platter_->rot = std::move(damage);
+}
+
+bool SimDisk::has_rot() const {
+  return platter_->rot.has_value();
 }
 
 std::function<void()> SimDisk::save_first() {

@@ -12,6 +12,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -58,6 +59,13 @@ enum class VolumeState : std::uint8_t {
   read_only,  ///< Every write fails.
 };
 
+/// What the node reads in place of one record. The checkers still see what was written.
+struct RecordRot {
+  std::string key;
+  /// It lasts until the record is written or erased. Nothing: the database's own checksum fails there, for ever.
+  std::optional<std::string> value = {};
+};
+
 class Platter;
 
 class SimDisk {
@@ -76,6 +84,8 @@ class SimDisk {
   void wipe();
   /// The same, but the further disks stay as they are.
   void wipe_first();
+  /// Empties the database, with the small files that RealDisk keeps in it.
+  void wipe_records();
 
   /// Returns a function that puts the first disk back to what is durable now. The node must be down by then.
   std::function<void()> save_first();
@@ -98,6 +108,8 @@ class SimDisk {
   /// Inverts one bit of a record's value, synced or not; false: there is no such record, or it is empty.
   bool flip_record(const std::string& key);
   bool flip_any_record();
+  void rot(RecordRot damage);
+  bool has_rot() const;
   /// Inverts a bit of the byte at `offset`.
   bool flip_file(const std::string& name, std::uint64_t offset);
   bool flip_any_file();

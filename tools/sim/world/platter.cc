@@ -37,6 +37,20 @@ void PartialView::scan(std::string_view from, std::string_view to,
   whole_.scan(from, to, [&](std::string_view key, std::string_view value) { return has() && visit(key, value); });
 }
 
+std::optional<std::string> RottenView::get(std::string_view key) const {
+  if (key != rot_.key) return sound_.get(key);
+  has_failed_ = !rot_.value;
+  return rot_.value;
+}
+
+void RottenView::scan(std::string_view from, std::string_view to,
+                      const std::function<bool(std::string_view, std::string_view)>& visit) const {
+  if (rot_.key < from || (!to.empty() && rot_.key >= to)) return sound_.scan(from, to, visit);
+  bool more = true;
+  sound_.scan(from, rot_.key, [&](std::string_view key, std::string_view value) { return more = visit(key, value); });
+  if (more && get(rot_.key) && visit(rot_.key, *rot_.value)) sound_.scan(rot_.key + '\0', to, visit);
+}
+
 RecordMap& CopiedRecords::own() {
   if (records_.use_count() > 1) records_ = std::make_shared<RecordMap>(*records_);
   return *records_;
@@ -103,6 +117,13 @@ FreeSpace Platter::space() const {
 }
 
 void Platter::apply(Batch batch) {
+  const auto covers = [this](const Batch::Range& range) {
+    return range.from <= rot->key && (range.to.empty() || rot->key < range.to);
+  };
+  if (rot && rot->value &&
+      (std::ranges::any_of(batch.erased, covers) ||
+       std::ranges::count(batch.changes, rot->key, &Batch::Change::key) > 0))
+    rot.reset();
   current.apply(batch);
   unsynced_.push_back(std::move(batch));
 }

@@ -55,6 +55,20 @@ class PartialView final : public RecordView {
   mutable bool complete_ = true;
 };
 
+class RottenView final : public RecordView {
+ public:
+  RottenView(const RecordView& sound, const RecordRot& rot) : sound_(sound), rot_(rot) {}
+  std::optional<std::string> get(std::string_view key) const override;
+  void scan(std::string_view from, std::string_view to,
+            const std::function<bool(std::string_view, std::string_view)>& visit) const override;
+  bool has_failed() const override { return has_failed_; }
+
+ private:
+  const RecordView& sound_;
+  const RecordRot& rot_;
+  mutable bool has_failed_ = false;
+};
+
 /// Records that are copied on write: views share the map, the next change copies it if any view is left.
 class CopiedRecords {
  public:
@@ -102,6 +116,7 @@ class Platter {
   SimDiskOptions options;
   std::array<std::optional<Errc>, kDiskOperations> next_fault;
   CopiedRecords current, durable;
+  std::optional<RecordRot> rot;
   std::map<std::string, Bytes> files;
   std::uint64_t foreign_bytes = 0;  ///< Other programs take so much of the disk.
   const Disk* handle = nullptr;     ///< Who may use this; any other is dead.
