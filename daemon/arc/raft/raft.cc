@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "proto/base/check.h"
 #include "proto/state/defects.h"
 
 namespace chordfs {
@@ -144,7 +145,33 @@ void Raft::become_follower(std::uint64_t term, std::optional<Replica> leader) {
   leader_ = std::move(leader);
 }
 
+void Raft::fail(std::string why) {
+  fault_ = fmt::format("arc {}: {}", arc_, why);
+  become_follower(hard_.term, std::nullopt);
+}
+
+void Raft::set_damaged(bool damaged) {
+  damaged_ = damaged;
+  if (!damaged) wanted_snapshot_.reset();
+}
+
+void Raft::check_invariants() const {
+  const auto last = log_.last();
+  CHECK(log_.base() <= commit_ && commit_ <= last, "arc {}: {} is committed of {} to {}", arc_, commit_, log_.base(),
+        last);
+  CHECK(durable_ <= last && written_ <= last, "arc {}: {} is durable and {} written of {}", arc_, durable_, written_,
+        last);
+  CHECK(persisted_ + writing_.size() == writes_, "arc {}: {} of {} writes have ended", arc_, persisted_, writes_);
+  if (!leads()) return;
+  CHECK(leader_ == self_ && hard_.vote == self_.node && !gone_ && !fault_, "arc {}, term {}", arc_, hard_.term);
+  CHECK(log_.last_term() == hard_.term, "arc {}: the log ends in term {}, not {}", arc_, log_.last_term(), hard_.term);
+  for (const auto& [member, known] : progress_)
+    CHECK(known.match < known.next && known.match <= last && known.round <= rounds_started_,
+          "arc {}: a member has {} of {}, and gets {} next", arc_, known.match, last, known.next);
+}
+
 void Raft::set_hard(std::uint64_t term, const Uuid& vote) {
+  CHECK(term != hard_.term || hard_.vote.empty(), "arc {}: a second vote in term {}", arc_, term);
   if (term > hard_.term) mourned_.reset();
   hard_ = {term, vote, hard_.doubt};
   hard_dirty_ = true;
@@ -163,6 +190,7 @@ bool Raft::append(LogEntry entry) {
 void Raft::send(const Replica& to, wire::RaftMessage message) {
   message.set_arc(arc_);
   message.set_doubtful(in_doubt());
+  message.set_damaged(damaged_);
   if (message.term() == 0) message.set_term(hard_.term);
   message.set_from_term(self_.generation.term);
   message.set_from_index(self_.generation.index);
@@ -179,7 +207,7 @@ void Raft::send(const Replica& to, wire::RaftMessage message) {
 bool Raft::is_idle() const {
   const auto last = log_.last();
   if (since_leases_ < kLeasesForgotten || stable() != last || durable_ != last || wants_to_write() || !held_.empty() ||
-      passive_ || gone_ || fault_ || diverged_ || mourned_ || in_doubt() || view().joint())
+      passive_ || damaged_ || gone_ || fault_ || diverged_ || mourned_ || in_doubt() || view().joint())
     return false;
   if (!leads()) return role_ == Role::follower && heard_leader();
   const auto has_caught_up = [&](const Replica& member) {
@@ -197,6 +225,7 @@ bool Raft::wants_to_write() const {
 
 std::optional<Raft::Write> Raft::take_write() {
   if (!wants_to_write()) return std::nullopt;
+  check_invariants();
   Write write{.id = ++writes_, .new_base = std::exchange(base_dirty_, false), .truncate = truncate_};
   truncate_.reset();
   const bool hard = std::exchange(hard_dirty_, false);
@@ -237,6 +266,8 @@ void Raft::persisted(std::uint64_t write) {
 }
 
 std::vector<Raft::Outgoing> Raft::take_messages() {
+  check_invariants();
+  step_down_if_damaged();
   if (leads()) broadcast(false);
   supplied_ = {};
   return std::exchange(outgoing_, {});

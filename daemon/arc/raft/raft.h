@@ -85,6 +85,7 @@ class Raft {
     bool probing = true;   ///< Where its log leaves ours is not known: one message at a time.
     bool waiting = false;  ///< Probing: the one message is under way.
     bool snapshot = false;
+    bool damaged = false;
     std::uint64_t round = 0;
     int silent = 0;  ///< Ticks since it was heard.
     std::size_t in_flight = 0;
@@ -125,6 +126,9 @@ class Raft {
   int lease_wait() const { return lease_wait_; }
   /// A passive replica does not campaign: its records are not whole.
   void set_passive(bool passive) { passive_ = passive; }
+  /// The records are damaged, and the log is sound. Such a replica votes and acknowledges as ever, asks for a snapshot,
+  /// and leads only while no other can.
+  void set_damaged(bool damaged);
   /// Forgets log entries that are applied and durable.
   void cut(std::uint64_t index) { log_.cut(index); }
   /// RaftLog describes these two. A leader asks for evicted entries that a member lacks: take_wanted_entries().
@@ -178,6 +182,9 @@ class Raft {
   /// What install() did is on disk.
   bool installed() const { return !base_dirty_ && base_write_ <= persisted_; }
   bool passive() const { return passive_; }
+  bool damaged() const { return damaged_; }
+  /// Returns true if this leader is damaged, and will step down once a sound voter has its whole log.
+  bool is_abdicating() const;
   bool gone() const { return gone_; }
   /// The leader whose records this replica must fetch; cleared by being asked.
   std::optional<Replica> take_wanted_snapshot();
@@ -191,6 +198,8 @@ class Raft {
   /// grows (writes, epochs, silence beyond every timeout) counts as far as anything is compared with it. For whoever
   /// explores all that can happen; a replica can be copied, too.
   std::string fingerprint() const;
+  /// Ends the process if this replica contradicts itself. It runs before anything is written or sent.
+  void check_invariants() const;
 
  private:
   using Key = std::pair<Uuid, Generation>;
@@ -203,6 +212,7 @@ class Raft {
   bool append(LogEntry entry);
   void reset_timer();
   void commit_up_to(std::uint64_t index);
+  void fail(std::string why);
   // raft_election.cc
   bool electable() const;
   void campaign(bool pre, bool transfer);
@@ -217,6 +227,7 @@ class Raft {
   int rank(const Replica& one) const;
   // raft_follower.cc
   void follow(const Replica& from);
+  bool detect_second_leader(const Replica& from);
   bool detect_rollback(const Replica& from, const wire::RaftMessage& message);
   void on_append(const Replica& from, const wire::RaftMessage& message);
   void on_snapshot(const Replica& from, const wire::RaftMessage& message);
@@ -235,6 +246,9 @@ class Raft {
   Progress& progress_of(const Replica& member);
   void tell_gone(const Replica& to);
   void step_down_if_removed();
+  void step_down_if_damaged();
+  bool may_succeed(const Replica& voter) const;
+  void send_timeout_now(const Replica& to);
 
   const ArcNumber arc_;
   const Replica self_;
@@ -252,6 +266,7 @@ class Raft {
   std::optional<Replica> leader_;
   std::optional<Replica> wanted_snapshot_;
   bool passive_ = false;
+  bool damaged_ = false;
   bool gone_ = false;
   bool rolled_back_ = false;
   std::optional<std::string> fault_;

@@ -13,12 +13,14 @@ namespace {
 constexpr int kHurryTicks = 2;
 constexpr int kHurriesMax = 3;
 constexpr int kMourningTicks = 2 * kHurryTicks;
+/// A damaged replica campaigns only after so long without a leader: it may be the only one with the whole log.
+constexpr int kDamagedWaitTicks = 20;
 }  // namespace
 
 /// A voter may be elected. So may a replica that only an uncommitted view leaves out: it may be the only one with every
 /// committed entry (M7).
 bool Raft::electable() const {
-  if (passive_ || gone_ || fault_) return false;
+  if (passive_ || gone_ || fault_ || (damaged_ && leaderless_ < kDamagedWaitTicks)) return false;
   if (view().votes(self_)) return true;
   if (planted(Defect::removed_may_not_campaign)) return false;
   return !view_committed() && log_.view_before() != nullptr && log_.view_before()->votes(self_);

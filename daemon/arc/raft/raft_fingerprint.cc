@@ -49,14 +49,15 @@ std::string Raft::fingerprint() const {
     const auto& entry = log_.at(index);
     all(entry.term, static_cast<int>(entry.kind), entry.payload);
   }
-  all(commit_, durable_, leader_, wanted_snapshot_, passive_, gone_, fault_.has_value(), diverged_, stable_);
+  all(commit_, durable_, leader_, wanted_snapshot_, passive_, damaged_, gone_, fault_.has_value(), diverged_, stable_);
   all(std::min(silence_, std::max(timeout_, options_.election)), timeout_, since_leases_, leasing_, lease_wait_);
   all(std::min(leaderless_, 2 * options_.election), since_knock_, mourned_, mourning_, hurries_);
 
   if (leads()) {
     all(progress_.size());
     for (const auto& [member, known] : progress_) {
-      all(member.first, member.second, known.match, known.next, known.probing, known.waiting, known.snapshot);
+      all(member.first, member.second, known.match, known.next, known.probing, known.waiting, known.snapshot,
+          known.damaged);
       all(known.round, std::min(known.silent, std::max(kLiveTicks, options_.election + 1)), known.in_flight,
           known.sent.size());
       for (const auto& [last, bytes] : known.sent) all(last, bytes);

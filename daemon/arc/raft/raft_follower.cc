@@ -33,10 +33,18 @@ bool Raft::detect_rollback(const Replica& from, const wire::RaftMessage& message
   return true;
 }
 
+/// Some voter has forgotten its vote. Entries with the same term and index may then differ, so this log proves nothing.
+bool Raft::detect_second_leader(const Replica& from) {
+  if (!leader_ || *leader_ == from) return false;
+  fail(fmt::format("the nodes {} and {} both lead in Raft term {}", leader_->node.brief(), from.node.brief(),
+                   hard_.term));
+  return true;
+}
+
 void Raft::on_append(const Replica& from, const wire::RaftMessage& message) {
-  if (leads()) return;  // Two leaders of a term: impossible, unless a member lies.
-  if (detect_rollback(from, message)) return;
+  if (detect_second_leader(from) || detect_rollback(from, message)) return;
   follow(from);
+  if (damaged_ && !message.damaged()) wanted_snapshot_ = from;
   if (message.leasing()) since_leases_ = 0;
   agreed_ = std::max(agreed_, stable());
   if (message.log_index() >= log_.base() && !log_.matches(message.log_index(), message.log_term()))
@@ -61,10 +69,9 @@ bool Raft::take_entries(const wire::RaftMessage& message) {
   for (const auto& entry : message.entries()) {
     ++index;
     if (index == log_.base() && stable() < index && entry.term() != log_.base_term()) {
-      fault_ = fmt::format(
-          "arc {}: this replica is invalid: it has changes, up to log entry {}, that the other replicas lost in a "
-          "power cut",
-          arc_, index);
+      fail(fmt::format(
+          "this replica is invalid: it has changes, up to log entry {}, that the other replicas lost in a power cut",
+          index));
       return false;
     }
     if (index <= log_.base() || log_.matches(index, entry.term())) continue;
@@ -76,9 +83,8 @@ bool Raft::take_entries(const wire::RaftMessage& message) {
         return false;
       }
       if (index <= commit_) {
-        fault_ =
-            fmt::format("arc {}: this replica's log contradicts the leader's at entry {} (Raft term {} here, {} there)",
-                        arc_, index, *log_.term_at(index), entry.term());
+        fail(fmt::format("this replica's log contradicts the leader's at entry {} (Raft term {} here, {} there)", index,
+                         *log_.term_at(index), entry.term()));
         return false;
       }
       REACHED("follower truncates its log");
@@ -118,7 +124,7 @@ void Raft::reject(const Replica& to, const wire::RaftMessage& message) {
 }
 
 void Raft::on_snapshot(const Replica& from, const wire::RaftMessage& message) {
-  if (leads() || detect_rollback(from, message)) return;
+  if (detect_second_leader(from) || detect_rollback(from, message)) return;
   follow(from);
   if (message.leasing()) since_leases_ = 0;  // A snapshot message confirms rounds, too.
   const auto index = message.log_index();

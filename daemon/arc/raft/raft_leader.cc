@@ -11,6 +11,8 @@ namespace {
 constexpr std::size_t kInFlightMax = 4U << 20;
 /// The longest pause between two offers of leadership, in election timeouts.
 constexpr int kOfferPauseMax = 5;
+/// A damaged leader waits so long for a sound voter that is silent, and then serves what it can.
+constexpr int kSuccessorSilenceTicks = 100;
 }  // namespace
 
 Raft::Progress& Raft::progress_of(const Replica& member) {
@@ -187,6 +189,7 @@ void Raft::on_append_reply(const Replica& from, const wire::RaftMessage& message
   if (!leads() || !view().has(from)) return;
   auto& progress = progress_of(from);
   progress.silent = 0;
+  progress.damaged = message.damaged();
   progress.round = std::max(progress.round, std::min(message.round(), rounds_started_));
   if (message.log_index() > log_.last()) return;
   if (message.reject()) {
@@ -266,10 +269,35 @@ bool Raft::transfer(const Uuid& to) {
     transfer_ticks_ = 0;
   }
   if (*transfer_ != to || known->match != log_.last()) return false;
+  send_timeout_now(*member);
+  return true;
+}
+
+void Raft::send_timeout_now(const Replica& to) {
   wire::RaftMessage now;
   now.set_kind(wire::RaftMessage::TIMEOUT_NOW);
-  send(*member, std::move(now));
-  return true;
+  send(to, std::move(now));
+}
+
+bool Raft::may_succeed(const Replica& voter) const {
+  const auto* known = progress(voter);
+  return known != nullptr && !known->damaged && !known->snapshot && known->silent < kSuccessorSilenceTicks;
+}
+
+bool Raft::is_abdicating() const {
+  return damaged_ && leads() &&
+         std::ranges::any_of(view().voters, [this](const Replica& one) { return may_succeed(one); });
+}
+
+/// Unlike transfer(), this does not wait for leases to run out: the next leader does.
+void Raft::step_down_if_damaged() {
+  if (!is_abdicating()) return;
+  for (const auto& voter : view().voters) {
+    if (!may_succeed(voter) || !live(voter) || progress(voter)->match != log_.last()) continue;
+    REACHED("damaged leader steps down");
+    send_timeout_now(voter);
+    return become_follower(hard_.term, std::nullopt);
+  }
 }
 
 void Raft::tell_gone(const Replica& to) {
@@ -288,11 +316,7 @@ void Raft::step_down_if_removed() {
     if (known != nullptr && (best == nullptr || known->match > progress(*best)->match)) best = &voter;
   }
   broadcast(true);
-  if (best != nullptr) {
-    wire::RaftMessage now;
-    now.set_kind(wire::RaftMessage::TIMEOUT_NOW);
-    send(*best, std::move(now));
-  }
+  if (best != nullptr) send_timeout_now(*best);
   become_follower(hard_.term, std::nullopt);
 }
 

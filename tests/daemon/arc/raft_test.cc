@@ -399,6 +399,45 @@ TEST(Raft, AnotherEntryThanTheCommittedOneIsAFault) {
   EXPECT_TRUE(group[2].fault());
 }
 
+TEST(Raft, SecondLeaderOfATermIsAFault) {
+  for (const auto kind : {RaftMessage::APPEND, RaftMessage::SNAPSHOT}) {
+    RaftGroup group({1, 2, 3});
+    ASSERT_TRUE(group.elect(1));
+    for (const int witness : {1, 2}) {
+      group[witness].step(group.uuid(3), message(kind, group[1].term(), 1, 1));
+      EXPECT_TRUE(group[witness].fault());
+      EXPECT_FALSE(group[witness].leader());
+    }
+  }
+}
+
+TEST(Raft, DamagedLeaderStepsDownAndAsksForASnapshot) {
+  RaftGroup group({1, 2, 3});
+  ASSERT_TRUE(group.elect(1));
+  group[2].set_damaged(true);
+  group.tick(1, 3);
+  group[1].set_damaged(true);
+  group.run();
+  EXPECT_TRUE(group[3].ready());
+  EXPECT_EQ(group[1].take_wanted_snapshot(), group.replica(3));
+}
+
+TEST(Raft, DamagedReplicaLeadsIfAllAreDamaged) {
+  RaftGroup group({1, 2, 3});
+  for (const int one : {1, 2, 3}) group[one].set_damaged(true);
+  group.tick_all(40);
+  EXPECT_TRUE(group[1].ready());
+  EXPECT_FALSE(group[1].is_abdicating());
+  EXPECT_FALSE(group[2].take_wanted_snapshot());
+}
+
+TEST(Raft, BrokenInvariantEndsTheProcess) {
+  RaftGroup group({1, 2, 3});
+  ASSERT_TRUE(group.elect(1));
+  group[1].cut(group[1].propose("not committed").value());
+  EXPECT_DEATH(group[1].take_messages(), "");
+}
+
 TEST(Raft, NonsenseIsDropped) {
   for (std::uint64_t seed = 1; seed <= 300; ++seed) {
     Rng rng(seed);
