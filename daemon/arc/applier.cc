@@ -40,25 +40,25 @@ struct Work {
   Batch cuts;
   // What came of it.
   std::vector<std::string> answers;  ///< One for each entry.
-  std::optional<ArcNumber> corrupt;
+  std::optional<ArcNumber> unreadable;
 };
 
 /// Runs on the disk's thread; once more when the disk was full.
 Batch apply_all(Work& work, const RecordView& view) {
   work.answers.clear();
+  work.unreadable.reset();
   Overlay overlay(view);
-  std::map<ArcNumber, ArcRecords> records;
   std::map<ArcNumber, std::uint64_t> last;
   for (const auto& entry : work.entries) {
-    auto& arc = records.try_emplace(entry.arc, entry.arc, overlay).first->second;
-    const bool operation = is_operation(entry.kind) && !arc.corrupt();
-    work.answers.push_back(operation ? work.machine->apply(entry.arc, arc, entry.index, entry.operation)
-                                     : std::string());
+    ArcRecords records(entry.arc, overlay);
+    auto& answer = work.answers.emplace_back();
+    const auto apply = [&] { answer = work.machine->apply(entry.arc, records, entry.index, entry.operation); };
+    if (is_operation(entry.kind) && !ArcRecords::guard(apply)) {
+      work.unreadable = entry.arc;
+      return {};
+    }
     last[entry.arc] = entry.index;
   }
-  for (const auto& [number, arc] : records)
-    if (arc.corrupt()) work.corrupt = number;
-  if (work.corrupt) return {};  // Nothing that may rest on a broken record is kept.
   auto batch = overlay.take();
   for (const auto& [number, index] : last) put_applied(batch, number, index);
   const auto& cuts = work.cuts;
@@ -187,16 +187,21 @@ awaitable<bool> Applier::round() {
   if (parts.empty()) co_return true;
   for (auto& part : parts) cut_log(*part.arc, cut_point(*part.arc), short_logs_, work->cuts);
 
-  auto written = co_await when_room(
-      runtime_, [&] { return disk_.update([work](const RecordView& view) { return apply_all(*work, view); }); },
-      [this](const Error&) { full_ = true; });
+  Result<void> written;
+  for (;;) {
+    written = co_await when_room(
+        runtime_, [&] { return disk_.update([work](const RecordView& view) { return apply_all(*work, view); }); },
+        [this](const Error&) { full_ = true; });
+    if (!work->unreadable || (!written && written.code() != Errc::corrupt)) break;
+    // Nothing was written. The other arcs go on without this one.
+    REACHED("entry needs a damaged record");
+    auto& part = *std::ranges::find(parts, *work->unreadable, [](const Part& one) { return one.arc->number; });
+    part.entries.clear();
+    std::erase_if(entries, [&](const ToApply& entry) { return entry.arc == part.arc->number; });
+    hooks_.broken(part.arc, written ? ArcRecords::checksum_error() : written.error());
+  }
   full_ = false;
   for (auto& part : parts) part.arc->applying = false;
-  if (written && work->corrupt)
-    written = Error{Errc::corrupt,
-                    fmt::format("a record of arc {} failed its checksum: this data directory is damaged. "
-                                "Move it aside, and start the node with an empty one, which the other replicas refill",
-                                *work->corrupt)};
   if (!written) {
     for (auto& part : parts) part.arc->changed.notify_all();
     if (written.code() != Errc::cancelled) hooks_.fatal(written.error());

@@ -3,8 +3,8 @@
 // answers the proposals that wait for them; cuts logs that have grown long. The changes of the records are one batch
 // that is not synced. It stands behind the synced entries in the same write-ahead log: a crash keeps a prefix, and the
 // rest is applied again. Owner: Arcs. Thread: the Runtime's; state machines run on the disk's. Errors: a write to a
-// full disk is tried again until there is room, and full() is true meanwhile. Any other error of the disk, and a
-// corrupt record, is fatal.
+// full disk is tried again until there is room, and full() is true meanwhile. A damaged record stops only its
+// arc. Any other error of the disk is fatal.
 
 #include <functional>
 #include <map>
@@ -21,6 +21,7 @@ class Applier {
     std::function<void(const ArcPtr&)> applied;
     /// At the leader: an operation was applied whose proposer had given up waiting for the answer.
     std::function<void(ArcNumber)> answer_lost;
+    std::function<void(const ArcPtr&, Error)> broken;
     std::function<void(Error)> fatal;
   };
   /// The logs of all arcs together may take `log_memory` bytes of memory.

@@ -74,7 +74,8 @@ struct Arc {
   /// offered.
   std::map<Uuid, bool> idle_peers;
 
-  /// Set when the log contradicts the leader's (Raft::fault): this replica serves no more, and the error says why.
+  /// This replica neither serves nor applies until it is refilled: its log or its records are wrong, or an entry needs
+  /// a damaged record.
   std::optional<Error> broken;
   Signal changed;
 

@@ -45,12 +45,10 @@ Batch Overlay::take() {
 
 std::optional<std::string> ArcRecords::get(std::string_view key) const {
   auto stored = overlay_.get(keys::record(arc_, key));
+  if (!stored && overlay_.has_failed()) throw Unreadable();
   if (!stored) return std::nullopt;
   auto value = open_record(key, *stored);
-  if (!value) {
-    corrupt_ = true;
-    return std::nullopt;
-  }
+  if (!value) throw Unreadable();
   stored->resize(value->size());
   return stored;
 }
@@ -61,9 +59,10 @@ void ArcRecords::scan(std::string_view from, std::string_view to,
   overlay_.scan(keys::record(arc_, from), end, [&](std::string_view key, std::string_view stored) {
     key.remove_prefix(keys::kPrefixBytes);
     auto value = open_record(key, stored);
-    if (!value) corrupt_ = true;
-    return value && visit(key, *value);
+    if (!value) throw Unreadable();
+    return visit(key, *value);
   });
+  if (overlay_.has_failed()) throw Unreadable();
 }
 
 void ArcRecords::put(std::string_view key, std::string value) {

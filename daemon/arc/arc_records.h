@@ -3,6 +3,7 @@
 // and over what is on disk the changes that the same plan has made before. Thread: the one that runs the disk's plan;
 // no state is shared.
 
+#include <exception>
 #include <map>
 
 #include "daemon/store/disk.h"
@@ -22,6 +23,7 @@ class Overlay {
   void put(std::string key, std::string value) { changes_.insert_or_assign(std::move(key), std::move(value)); }
   void erase(std::string key) { changes_.insert_or_assign(std::move(key), std::nullopt); }
   Batch take();
+  bool has_failed() const { return base_.has_failed(); }
 
  private:
   const RecordView& base_;
@@ -38,13 +40,23 @@ class ArcRecords : public MutableRecords {
   void put(std::string_view key, std::string value) override;
   void erase(std::string_view key) override;
 
-  /// Set once a record failed its checksum: whatever was computed from these records must be thrown away.
-  bool corrupt() const { return corrupt_; }
+  /// Runs `work`, which must enclose every read. It is unwound at the first record that cannot be read, because the
+  /// state machine would take that one for absent. Then this returns false, and the overlay must be thrown away.
+  static bool guard(const auto& work) {
+    try {
+      work();
+      return true;
+    } catch (const Unreadable&) {
+      return false;
+    }
+  }
+  static Error checksum_error() { return {Errc::corrupt, "a record failed its checksum"}; }
 
  private:
+  struct Unreadable : std::exception {};
+
   ArcNumber arc_;
   Overlay& overlay_;
-  mutable bool corrupt_ = false;
 };
 
 }  // namespace chordfs

@@ -42,12 +42,14 @@ Arcs::Arcs(Runtime& runtime, Disk& disk, BlockStore& blocks, std::shared_ptr<con
       applier_(runtime, disk, machine_, options_.log_memory,
                {.applied = [this](const ArcPtr& arc) { touch(arc); },
                 .answer_lost = hooks_.answer_lost,
+                .broken = std::bind_front(&Arcs::mark_broken, this),
                 .fatal = hooks_.fatal}),
       snapshots_(runtime, disk, machine_,
                  {.call = hooks_.call,
                   .find = [this](ArcNumber arc) { return find(arc); },
                   .address = [this](const Replica& replica) { return messenger_.address_of(replica); },
                   .touch = [this](const ArcPtr& arc) { touch(arc); },
+                  .damaged = std::bind_front(&Arcs::mark_damaged, this),
                   .fatal = hooks_.fatal,
                   .has_space = [this] { return blocks_.disks().first().last_space().room <= Room::copies; }}),
       copies_(runtime, blocks,
@@ -68,6 +70,15 @@ Arcs::Arcs(Runtime& runtime, Disk& disk, BlockStore& blocks, std::shared_ptr<con
                 .touch = [this](const ArcPtr& arc) { touch(arc); },
                 .is_in_maintenance = hooks_.is_in_maintenance,
                 .is_out = hooks_.is_out}),
+      checker_(runtime, {.call =
+                             [this](const Replica& to, Request request, Duration timeout) {
+                               return hooks_.call(
+                                   to.node == self_ ? options_.self : peer_of(to, messenger_.address_of(to)),
+                                   std::move(request), timeout);
+                             },
+                         .find = [this](ArcNumber arc) { return find(arc); },
+                         .outvoted = std::bind_front(&Arcs::mark_broken, this),
+                         .undecided = std::bind_front(&Arcs::report_damage, this)}),
       news_(options_.evict_after),
       tasks_(runtime) {
   writer_.set_relaxed(options_.raft.relaxed);
@@ -190,6 +201,7 @@ awaitable<Result<void>> Arcs::recover_arc(ArcNumber number) {
 
 void Arcs::make_replica(const ArcPtr& arc, Raft::Start start) {
   arc->applied = start.applied;
+  arc->broken.reset();
   arc->raft = std::make_shared<Raft>(
       std::move(start), [this](std::uint64_t below) { return runtime_.below(below); }, options_.raft);
 }
@@ -205,6 +217,7 @@ void Arcs::start() {
   tasks_.spawn("drive", drive());
   changer_.start();
   seeker_.start();
+  checker_.start(map_.count(), options_.compare_every);
   for (const auto& [number, arc] : arcs_) {
     copies_.changed(number);
     if (!arc->raft) tasks_.spawn("hand back", retire(arc));
@@ -215,6 +228,7 @@ void Arcs::start() {
 awaitable<void> Arcs::stop() {
   tasks_.stop();
   co_await tasks_.join();
+  co_await checker_.stop();
   co_await seeker_.stop();
   co_await changer_.stop();
   co_await copies_.stop();
@@ -274,7 +288,7 @@ std::optional<wire::Peer> Arcs::hint(ArcNumber number) const {
 
 std::optional<Duration> Arcs::majority_heard(ArcNumber number) const {
   auto arc = find(number);
-  if (!arc || !arc->raft || arc->broken) return std::nullopt;
+  if (!arc || !arc->raft || arc->raft->fault()) return std::nullopt;
   const auto& raft = *arc->raft;
   const auto now = runtime_.now();
   Time heard{};
@@ -295,8 +309,10 @@ awaitable<Result<ArcPtr>> Arcs::begin(ArcNumber number, Time until) {
   for (;;) {
     auto arc = find(number);
     if (!arc || !arc->leads()) co_return not_owner(number);
-    if (arc->broken) co_return *arc->broken;
-    if (arc->serves() && !arc->raft->transferring()) co_return arc;
+    if (!arc->raft->is_abdicating()) {
+      if (arc->broken) co_return *arc->broken;
+      if (arc->serves() && !arc->raft->transferring()) co_return arc;
+    }
     if (runtime_.now() >= until) co_return Error{Errc::busy, fmt::format("arc {} is not ready", number)};
     co_await arc->changed.wait_for(runtime_, until - runtime_.now());
   }
@@ -409,13 +425,13 @@ awaitable<Result<std::string>> Arcs::read_records(ArcPtr arc, std::string query)
   auto look = [machine = machine_, number, query = std::move(query), looked](const RecordView& view) {
     Overlay none(view);
     ArcRecords records(number, none);
-    looked->answer = machine->query(number, records, query);
-    looked->corrupt = records.corrupt();
+    looked->corrupt = !ArcRecords::guard([&] { looked->answer = machine->query(number, records, query); });
   };
-  if (!disk_.try_read(look)) CO_TRY_VOID(co_await disk_.read(std::move(look)));
+  Result<void> read;
+  if (!disk_.try_read(look)) read = co_await disk_.read(std::move(look));
   // If the replica was removed or filled anew during the read, the answer may rest on half of the records.
-  if (raft != arc->raft || arc->replacing || raft->passive()) co_return not_owner(number);
-  if (looked->corrupt) co_return Error{Errc::corrupt, fmt::format("a record of arc {} failed its checksum", number)};
+  if (raft != arc->raft || arc->replacing || raft->passive() || arc->broken) co_return not_owner(number);
+  if (!read || looked->corrupt) co_return read_failed(arc, read ? ArcRecords::checksum_error() : read.error());
   co_return std::move(looked->answer);
 }
 

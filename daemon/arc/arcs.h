@@ -17,6 +17,7 @@
 #include "daemon/arc/applier.h"
 #include "daemon/arc/arc.h"
 #include "daemon/arc/arc.pb.h"
+#include "daemon/arc/consistency_checker.h"
 #include "daemon/arc/copies/copies.h"
 #include "daemon/arc/log_writer.h"
 #include "daemon/arc/membership/seeker.h"
@@ -86,6 +87,7 @@ class Arcs {
     Duration evict_after = 60s;
     RaftOptions raft;  ///< Among them `relaxed`, the ring's durability.
     std::size_t log_memory = MemoryBudget().logs();
+    Duration compare_every = kCompareReplicasEvery;
   };
 
   Arcs(Runtime& runtime, Disk& disk, BlockStore& blocks, std::shared_ptr<const StateMachine> machine, Options options,
@@ -187,6 +189,12 @@ class Arcs {
   /// What graphs show of it.
   void add_work(wire::NodeWork& work) const;
 
+  /// Logs what was found, and keeps it for add_damage().
+  void report_damage(std::string what);
+  void add_damage(wire::MetadataDamage& damage) const;
+  /// Returns why a replica's log cannot be trusted. No snapshot repairs that.
+  const std::optional<Error>& log_fault() const { return log_fault_; }
+
  private:
   void make_replica(const ArcPtr& arc, Raft::Start start);
   awaitable<Result<void>> recover_arc(ArcNumber arc);
@@ -207,6 +215,14 @@ class Arcs {
   // arcs_cross_check.cc
   struct Poll;
   awaitable<void> ask_voter(std::shared_ptr<Poll> poll, Replica voter, Request request, Duration within);
+
+  // arcs_damage.cc
+  /// The replica is to be refilled. Records that pass their checksums are still right.
+  void mark_damaged(const ArcPtr& arc, const Error& why);
+  /// The same, but the replica is of no use until then.
+  void mark_broken(const ArcPtr& arc, const Error& why);
+  /// Returns the error for a client, which tries again unless no replica could do better.
+  Error read_failed(const ArcPtr& arc, Error error);
 
   // arcs_drive.cc
   awaitable<void> tick();
@@ -256,6 +272,7 @@ class Arcs {
   Copies copies_;
   Seeker seeker_;
   ViewChanger changer_;
+  ConsistencyChecker checker_;
   NodeNews news_;
   std::set<Uuid> unheard_followers_;
   std::set<Uuid> silent_before_;  ///< At the last look for news.
@@ -272,6 +289,10 @@ class Arcs {
   std::map<ArcNumber, Time> divergence_quiet_until_;
   Time started_at_{};
   std::optional<Time> rolled_back_at_;
+  std::optional<Error> log_fault_;
+  std::string latest_damage_;
+  Time latest_damage_at_{};
+  std::uint64_t damages_found_ = 0;
   TaskGroup tasks_;
 };
 

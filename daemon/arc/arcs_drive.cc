@@ -101,10 +101,7 @@ void Arcs::flush(const ArcPtr& arc) {
   if (const auto first = raft.take_wanted_entries(); first != 0 && !std::exchange(arc->reading_log, true))
     tasks_.spawn("read the log for a member", supply_entries(arc, first));
   look_at_role(arc);
-  if (raft.fault() && !arc->broken) {
-    arc->broken = Error{Errc::corrupt, *raft.fault()};
-    spdlog::critical("{}: this replica of the arc has stopped serving", *raft.fault());
-  }
+  if (raft.fault()) log_fault_ = arc->broken = Error{Errc::corrupt, *raft.fault()};
   // This is found during the start, when the log has only errors.
   if (raft.take_rolled_back() && !std::exchange(rolled_back_at_, runtime_.now()))
     spdlog::error(

@@ -451,6 +451,10 @@ awaitable<Result<Reply>> Arcs::hash(wire::ArcHashRequest request) {
   if (!arc || !arc->raft) co_return not_owner(request.arc());
   if (arc->raft->passive() || arc->replacing)
     co_return Error{Errc::busy, "this replica is still fetching the arc's metadata"};
+  if (request.compare()) {
+    checker_.check(arc);
+    co_return Reply();
+  }
   auto raft = arc->raft;
   Reply reply;
   auto& hash = *reply.header.mutable_arc_hash();
@@ -460,9 +464,10 @@ awaitable<Result<Reply>> Arcs::hash(wire::ArcHashRequest request) {
   struct Found {
     std::uint64_t applied = 0;
     std::string digest;
+    bool is_sound = true;
   };
   auto found = std::make_shared<Found>();
-  CO_TRY_VOID(co_await disk_.read_at(replay->view, [found, replay](const RecordView& view) {
+  auto read = co_await disk_.read_at(replay->view, [found, replay](const RecordView& view) {
     const auto number = replay->arc;
     if (auto applied = view.get(keys::applied(number)); applied && applied->size() == 8)
       found->applied = read_u64(*applied);
@@ -470,7 +475,9 @@ awaitable<Result<Reply>> Arcs::hash(wire::ArcHashRequest request) {
     ArcRecords records(number, overlay);
     for (const auto& [index, operation] : replay->entries) {
       if (index != found->applied + 1) continue;
-      if (operation) replay->machine->apply(number, records, index, *operation);
+      if (operation)
+        found->is_sound = ArcRecords::guard([&] { replay->machine->apply(number, records, index, *operation); });
+      if (!found->is_sound) return;
       found->applied = index;
     }
     Sha256 sum;
@@ -478,10 +485,14 @@ awaitable<Result<Reply>> Arcs::hash(wire::ArcHashRequest request) {
                  [&](std::string_view key, std::string_view value) {
                    sum.add(key);
                    sum.add(value);
-                   return true;
+                   found->is_sound = open_record(key.substr(keys::kPrefixBytes), value).has_value();
+                   return found->is_sound;
                  });
     found->digest = sum.result();
-  }));
+  });
+  if (read && !found->is_sound) read = ArcRecords::checksum_error();
+  if (read.code() == Errc::corrupt && raft == arc->raft) mark_damaged(arc, read.error());
+  CO_TRY_VOID(read);
   hash.set_applied(found->applied);
   hash.set_records(std::move(found->digest));
   if (!request.only_records()) CO_TRY_VOID(co_await hash_blocks(request, hash));

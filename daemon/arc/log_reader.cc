@@ -8,10 +8,7 @@
 namespace chordfs {
 
 Error damaged_state(ArcNumber arc) {
-  return {Errc::corrupt,
-          fmt::format("the saved state of arc {} failed its checksum: this data directory is damaged. "
-                      "Move it aside, and start the node with an empty one, which the other replicas refill",
-                      arc)};
+  return {Errc::corrupt, fmt::format("the Raft state of arc {} is damaged", arc)};
 }
 
 awaitable<Result<std::vector<LogEntry>>> read_log(Disk& disk, LogRange range, std::size_t bytes_max) {

@@ -4,6 +4,7 @@
 
 #include <limits>
 
+#include "daemon/arc/arc_records.h"
 #include "daemon/arc/keys.h"
 #include "daemon/arc/log_reader.h"
 #include "daemon/arc/log_writer.h"
@@ -131,10 +132,18 @@ awaitable<Result<Reply>> Snapshots::page(wire::ArcPageRequest request) {
   arc->keep_log_until = runtime_.now() + 2 * kIdleMax;
   Reply reply;
   auto page = std::make_shared<wire::ArcPage>();
-  CO_TRY_VOID(co_await disk_.read_at(
+  const auto raft = arc->raft;
+  auto read = co_await disk_.read_at(
       one->records, [page, number = request.arc(), from = request.from_key()](const RecordView& view) {
         fill_page(*page, view, keys::record(number, from), keys::end_of_arc('a', number));
-      }));
+      });
+  for (int i = 0; read && i < page->keys_size(); ++i)
+    if (!open_record(page->keys(i), page->values(i))) read = ArcRecords::checksum_error();
+  if (read.code() == Errc::corrupt) {
+    open_.erase(id);
+    if (raft == arc->raft) hooks_.damaged(arc, read.error());
+  }
+  CO_TRY_VOID(read);
   page->set_snapshot(id);
   page->set_index(one->index);
   page->set_term(one->term);
@@ -319,6 +328,12 @@ awaitable<Result<void>> Snapshots::install(ArcPtr arc, std::shared_ptr<Raft> raf
   CO_TRY_VOID(check_replica(*arc, raft));
   arc->applied = header.index();
   raft->set_passive(false);
+  if (raft->damaged()) {
+    REACHED("damaged replica is refilled");
+    spdlog::info("the damaged replica of arc {} has been refilled", arc->number);
+    raft->set_damaged(false);
+    arc->broken.reset();
+  }
   hooks_.touch(arc);
   spdlog::debug("arc {}: fetched its metadata up to log entry {}", arc->number, header.index());
   co_return Result<void>();

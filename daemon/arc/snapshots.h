@@ -29,6 +29,7 @@ class Snapshots {
     std::function<ArcPtr(ArcNumber)> find;
     std::function<Endpoint(const Replica&)> address;
     std::function<void(const ArcPtr&)> touch;
+    std::function<void(const ArcPtr&, Error)> damaged;
     std::function<void(Error)> fatal;
     /// Returns true if the disk has space for a second copy of an arc's records.
     std::function<bool()> has_space;

@@ -1,5 +1,5 @@
 chordfs_library(chordfs_startup
-  SOURCES entrance.cc identity_note.cc note_keeper.cc start.cc twins.cc
+  SOURCES entrance.cc identity_note.cc note_keeper.cc start.cc store_replacement.cc twins.cc
   DEPENDS chordfs_node)
 
 chordfs_program(chordfs-node

@@ -153,6 +153,7 @@ Result<std::optional<Noted>> IdentityNote::read() const {
     std::istringstream words(peer->second);
     if (Endpoint at; words >> at.host >> at.port) noted.served.peers.push_back(std::move(at));
   }
+  for (auto [disk, end] = lines.equal_range("further"); disk != end; ++disk) noted.served.disks.push_back(disk->second);
   struct stat facts{};
   if (::stat(file_.c_str(), &facts) == 0) noted.at = fmt::format("{:%F %H:%M}", fmt::localtime(facts.st_mtime));
   return std::optional(std::move(noted));
@@ -169,6 +170,8 @@ Result<void> IdentityNote::write(const Served& served) const {
   std::size_t peers = 0;
   for (const auto& peer : served.peers)
     if (is_plain(peer) && ++peers <= kNotedPeersMax) text += fmt::format("peer {} {}\n", peer.host, peer.port);
+  for (const auto& disk : served.disks)
+    if (!disk.contains('\n')) text += fmt::format("further {}\n", disk);
   return write_durably(file_, text);
 }
 

@@ -26,7 +26,8 @@ inline constexpr std::size_t kNotedPeersMax = 16;
 struct Served {
   Uuid ring;
   std::vector<Endpoint> peers = {};
-  bool left = false;  ///< The node has left that ring for good.
+  bool left = false;                    ///< The node has left that ring for good.
+  std::vector<std::string> disks = {};  ///< The further disks in use.
   friend bool operator==(const Served&, const Served&) = default;
 };
 

@@ -6,8 +6,13 @@
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/signal_set.hpp>
+#include <cerrno>
+#include <csignal>
 #include <cstdio>
+#include <cstdlib>
+#include <filesystem>
 #include <map>
+#include <optional>
 #include <string>
 
 #include "daemon/main/entrance.h"
@@ -15,9 +20,12 @@
 #include "daemon/main/note_keeper.h"
 #include "daemon/main/options.h"
 #include "daemon/main/start.h"
+#include "daemon/main/store_replacement.h"
 #include "daemon/main/twins.h"
 #include "daemon/node/node.h"
+#include "daemon/store/files/damaged_records.h"
 #include "daemon/store/files/data_directory.h"
+#include "daemon/store/files/os_error.h"
 #include "daemon/web/web.h"
 #include "proto/base/process/log_format.h"
 #include "proto/base/process/memory.h"
@@ -32,10 +40,22 @@
 namespace chordfs {
 namespace {
 
+/// This variable tells the program that it has restarted itself.
+constexpr const char* kRestarted = "CHORDFS_NODE_RESTARTED";
+
+/// What decides whether the program goes on after its node has ended.
+struct Outcome {
+  std::optional<Error> damage;   ///< The metadata database is damaged.
+  std::optional<Served> served;  ///< This is set if the node has served.
+  bool has_io_error = false;
+  bool is_told_to_stop = false;
+};
+
 /// `ended` is set here or by wait_for_node(): the program stops at a signal, or when the node ends.
-awaitable<void> wait_for_signal(asio::signal_set& signals, OneShot<Result<void>> ended) {
+awaitable<void> wait_for_signal(asio::signal_set& signals, OneShot<Result<void>> ended, Outcome& outcome) {
   co_await signals.async_wait(asio::use_awaitable);
   spdlog::info("stopping");
+  outcome.is_told_to_stop = true;
   ended.set(Result<void>());
 }
 
@@ -45,6 +65,11 @@ awaitable<void> wait_for_node(Node& node, OneShot<Result<void>> ended) {
 
 constexpr int kFailed = 1;
 constexpr int kNotReachable = 3;
+
+/// A signal that nobody waits for must not get lost in a restart.
+void exit_at_signals() {
+  for (const int signal : {SIGTERM, SIGINT}) std::signal(signal, [](int) { ::_exit(kFailed); });
+}
 
 int exit_code_of(const Error& error) {
   switch (error.code) {
@@ -96,13 +121,14 @@ std::unique_ptr<Web> show_on_web(Runtime& runtime, Node& node, const NodeOptions
   return web;
 }
 
-awaitable<int> run(Runtime& runtime, TcpTransport& transport, Disk& disk, Node& node, const NodeOptions& options,
-                   const IdentityNote& note, std::vector<Endpoint> served_at) {
+awaitable<int> run(Runtime& runtime, TcpTransport& transport, Prepared& prepared, Node& node,
+                   const NodeOptions& options, const IdentityNote& note, Outcome& outcome) {
+  auto& disk = *prepared.disk;
   asio::signal_set signals(runtime.executor(), SIGTERM, SIGINT);
   survive_signals({SIGTERM, SIGINT});
   OneShot<Result<void>> ended;
   TaskGroup waiting(runtime);
-  waiting.spawn("wait for signals", wait_for_signal(signals, ended));
+  waiting.spawn("wait for signals", wait_for_signal(signals, ended, outcome));
   auto started = transport.listen(options.listen.host, options.listen.port);
   if (started) started = co_await node.start([&ended] { return ended.ready(); });
   Result<void> result = started;
@@ -114,7 +140,7 @@ awaitable<int> run(Runtime& runtime, TcpTransport& transport, Disk& disk, Node& 
     notes.write();
     Uuid identity;
     Uuid::parse(node.self().node(), identity);
-    twins.emplace(runtime, transport, identity, options.self, std::move(served_at));
+    twins.emplace(runtime, transport, identity, options.self, std::move(prepared.served_at));
     if (auto kept = co_await remember_addresses(disk, twins->addresses()); !kept)
       spdlog::warn("{}", kept.error().text());
     web = show_on_web(runtime, node, options);
@@ -146,8 +172,11 @@ awaitable<int> run(Runtime& runtime, TcpTransport& transport, Disk& disk, Node& 
     result = co_await ended.wait();
     if (result) co_await node.drain();
     notes.write();
+    outcome.served = notes.noted();
+    outcome.has_io_error = result.code() == Errc::io_error;
     if (notes.noted().left) std::ignore = co_await remember_left(disk, notes.noted().ring, notes.noted().peers);
   }
+  if (result.code() == Errc::corrupt || outcome.has_io_error) exit_at_signals();
   if (web) co_await web->stop();
   co_await transport.stop();
   co_await node.stop();
@@ -155,6 +184,11 @@ awaitable<int> run(Runtime& runtime, TcpTransport& transport, Disk& disk, Node& 
   co_await waiting.join();
   if (twins) co_await twins->stop();
   if (started.code() == Errc::cancelled && ended.ready()) co_return 0;
+  // A new node may also find the marker of a further disk corrupt.
+  if (result.code() == Errc::corrupt && (started || prepared.comes_back || disk.damage())) {
+    outcome.damage = result.error();
+    co_return kFailed;
+  }
   if (!started) {
     complain(started.error());
     co_return exit_code_of(started.error());
@@ -167,7 +201,7 @@ awaitable<int> run(Runtime& runtime, TcpTransport& transport, Disk& disk, Node& 
   co_return 0;
 }
 
-int serve(const NodeOptions& options) {
+int serve(NodeOptions options, Outcome& outcome) {
   asio::io_context io(1);
   AsioRuntime runtime(io);
   const Inspection inspection(runtime);
@@ -182,6 +216,11 @@ int serve(const NodeOptions& options) {
     run_to_end(io, transport.stop());
     complain(prepared.error());
     return prepared.code() == Errc::unreachable ? kNotReachable : kFailed;
+  }
+  if (prepared->damage) {
+    run_to_end(io, transport.stop());
+    outcome.damage = prepared->damage;
+    return kFailed;
   }
   NodeConfig config{
       .self = options.self,
@@ -208,12 +247,54 @@ int serve(const NodeOptions& options) {
       .maintenance_on_stop = options.maintenance_on_stop,
       .sweep_every = options.sweep_every,
       .quarantine = options.quarantine};
+  const DamagedRecords aside(options.data);
+  if (const auto reason = aside.reason()) config.replaced_store = {*reason, [&aside] { aside.remove(); }};
   Node node(runtime, transport, *prepared->disk, std::move(config));
-  const int code =
-      run_to_end(io, run(runtime, transport, *prepared->disk, node, options, note, std::move(prepared->served_at)));
+  const int code = run_to_end(io, run(runtime, transport, *prepared, node, options, note, outcome));
   // The port was taken, say: that ring never was.
   if (!prepared->new_ring.empty() && node.ring_id().empty()) keyring.remove(prepared->new_ring);
   return code;
+}
+
+Result<void> heal(const NodeOptions& options, Outcome outcome) {
+  asio::io_context io(1);
+  AsioRuntime runtime(io);
+  Keyring keyring(directory_of_keys(options.data));
+  Guard guard(runtime, keyring);
+  guard.speak_plain(options.plain);
+  TcpTransport transport(runtime, "chordfs-node " CHORDFS_VERSION, &guard, raised_limits());
+  if (const auto noted = IdentityNote(options.notes, options.data).read(); !outcome.served && noted && *noted)
+    outcome.served = (*noted)->served;
+  auto replaced = run_to_end(io, replace_store(runtime, transport, options, outcome.served, *outcome.damage));
+  run_to_end(io, transport.stop());
+  return replaced;
+}
+
+/// The program is executed again, because RocksDB cannot close a database whose log has failed. If the disk still
+/// fails, so does that start.
+int serve_or_restart(NodeOptions options, char** argv) {
+  std::error_code without_proc;
+  const auto program = std::filesystem::read_symlink("/proc/self/exe", without_proc);
+  if (std::getenv(kRestarted) != nullptr) options.new_ring = options.new_ring_key = false;
+  Outcome outcome;
+  const int code = serve(options, outcome);
+  if (outcome.is_told_to_stop || (!outcome.damage && !outcome.has_io_error)) return code;
+
+  exit_at_signals();
+  if (!outcome.damage) {
+    spdlog::error("restarting after a disk error. Check dmesg and smartctl -a");
+    ::sleep(1);
+  } else if (const auto healed = heal(options, outcome)) {
+    spdlog::error("the metadata database is damaged ({}). Restarting with an empty one, which the other nodes refill",
+                  printable(outcome.damage->context));
+  } else {
+    complain(healed.error());
+    if (!outcome.served) return kFailed;
+  }
+  ::setenv(kRestarted, "1", 1);
+  ::execv(program.c_str(), argv);
+  complain(os_error(errno, "restart " + program.string()));
+  return kFailed;
 }
 
 }  // namespace
@@ -231,7 +312,7 @@ int main(int argc, char** argv) try {
   // Until the node serves, complain() says what went wrong. The log would only say it a second time.
   spdlog::set_level(options->verbose ? spdlog::level::debug : spdlog::level::err);
   spdlog::flush_on(spdlog::level::info);
-  return serve(*options);
+  return serve_or_restart(*options, argv);
 } catch (const std::exception& error) {
   std::fprintf(stderr, "chordfs-node: %s\n", error.what());
   return chordfs::kFailed;

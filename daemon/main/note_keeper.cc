@@ -10,13 +10,22 @@ namespace chordfs {
 
 namespace {
 constexpr Duration kNoteEvery = 10s;
+/// Without a noted peer a node cannot replace a damaged database.
+constexpr Duration kNoteFirstPeerEvery = 1s;
 /// The notes written longest ago are the first to be deleted.
 constexpr Duration kWriteAgainAfter = 24h;
+
+std::vector<std::string> further_disks_of(const Node& node) {
+  std::vector<std::string> paths;
+  for (const auto* disk : node.blocks()->disks().all())
+    if (disk->number() != 0 && disk->is_active()) paths.push_back(disk->record().path());
+  return paths;
+}
 }  // namespace
 
 void NoteKeeper::write() {
   const auto& ring = *node_.ring();
-  noted_ = {.ring = node_.ring_id(), .left = ring.members().empty()};
+  noted_ = {.ring = node_.ring_id(), .left = ring.members().empty(), .disks = further_disks_of(node_)};
   for (const auto& peer : ring.known_peers())
     if (noted_.peers.size() < kNotedPeersMax) noted_.peers.push_back(endpoint_of(peer));
   written_at_ = runtime_.now();
@@ -28,6 +37,7 @@ void NoteKeeper::write() {
 }
 
 bool NoteKeeper::out_of_date() const {
+  if (noted_.disks != further_disks_of(node_)) return true;
   const auto known = node_.ring()->known_peers();
   return !known.empty() && std::ranges::none_of(known, [this](const auto& peer) {
     return std::ranges::find(noted_.peers, endpoint_of(peer)) != noted_.peers.end();
@@ -36,7 +46,7 @@ bool NoteKeeper::out_of_date() const {
 
 awaitable<void> NoteKeeper::keep() {
   for (;;) {
-    co_await runtime_.sleep(runtime_.jitter(kNoteEvery));
+    co_await runtime_.sleep(runtime_.jitter(noted_.peers.empty() ? kNoteFirstPeerEvery : kNoteEvery));
     if (out_of_date() || runtime_.now() - written_at_ > kWriteAgainAfter) write();
   }
 }

@@ -1,6 +1,6 @@
 #pragma once
 // NoteKeeper: keeps the note about a running node's data directory. Written when the node serves and when it ends; in
-// between only if all that it names are gone, since writing holds up the node.
+// between only if all that it names are gone or its disks change, since writing holds up the node.
 // Owner: main. Thread: the Runtime's. A note that cannot be written is told once, in the log.
 
 #include "daemon/main/identity_note.h"

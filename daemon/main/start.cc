@@ -5,6 +5,7 @@
 #include <cstdio>
 
 #include "daemon/main/entrance.h"
+#include "daemon/main/store_replacement.h"
 #include "daemon/main/twins.h"
 #include "daemon/node/auth/key_service.h"
 #include "daemon/store/files/data_directory.h"
@@ -101,7 +102,7 @@ awaitable<Result<void>> show_key(Runtime& runtime, Transport& transport, Guard& 
 
 }  // namespace
 
-awaitable<Result<Prepared>> prepare(Runtime& runtime, Transport& transport, Guard& guard, const NodeOptions& options,
+awaitable<Result<Prepared>> prepare(Runtime& runtime, Transport& transport, Guard& guard, NodeOptions& options,
                                     const IdentityNote& note) {
   guard.speak_plain(options.plain);
   Prepared prepared;
@@ -109,8 +110,14 @@ awaitable<Result<Prepared>> prepare(Runtime& runtime, Transport& transport, Guar
   CO_TRY(const auto disk_options, disk_options_from_environment(options.memory));
   CO_TRY(auto state, look_at_data_directory(options.data));
   if (state != DirectoryState::fresh) {
-    CO_TRY(prepared.disk, RealDisk::open(runtime, options.data, disk_options));
-    CO_TRY(belongs, co_await read_belongs(*prepared.disk));
+    auto disk = RealDisk::open(runtime, options.data, disk_options);
+    auto read = disk ? co_await read_belongs(**disk) : disk.error();
+    if (read.code() == Errc::corrupt) {
+      prepared.damage = read.error();
+      co_return prepared;
+    }
+    CO_TRY(belongs, std::move(read));
+    prepared.disk = *std::move(disk);
   }
   if (belongs.ring) {
     CO_TRY_VOID(note.check_not_fenced(belongs.node));
@@ -118,9 +125,11 @@ awaitable<Result<Prepared>> prepare(Runtime& runtime, Transport& transport, Guar
     CO_TRY_VOID(find_key(guard, *belongs.ring, options));
     CO_TRY_VOID(co_await is_the_only_one(runtime, transport, options, belongs));
     prepared.join = options.peers;
+    prepared.comes_back = true;
     prepared.served_at = std::move(belongs.served_at);
     co_return prepared;
   }
+  if (!belongs.left) inherit_from_replaced_store(options);
   std::optional<Endpoint> peer;
   if (!options.peers.empty()) peer = co_await wait_for_peer(runtime, transport, options);
   std::optional<Noted> before;

@@ -5,6 +5,7 @@
 // runs elsewhere.
 
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "daemon/main/identity_note.h"
@@ -19,8 +20,11 @@ struct Prepared {
   std::vector<Endpoint> join;       ///< For NodeConfig.
   std::vector<Endpoint> served_at;  ///< For Twins.
   Uuid new_ring;                    ///< Its identity, if the node is to found one: its keys are there.
+  bool comes_back = false;          ///< The node belongs to a ring already.
+  std::optional<Error> damage;      ///< The metadata database cannot be read. Nothing else is set then.
 };
-awaitable<Result<Prepared>> prepare(Runtime& runtime, Transport& transport, Guard& guard, const NodeOptions& options,
+/// Completes `options` if the node succeeds one whose database was damaged.
+awaitable<Result<Prepared>> prepare(Runtime& runtime, Transport& transport, Guard& guard, NodeOptions& options,
                                     const IdentityNote& note);
 
 }  // namespace chordfs

@@ -17,6 +17,7 @@ chordfs_library(chordfs_node
     blocks/surveyor.cc blocks/table_cache.cc blocks/table_keeper.cc
     blocks/transfer_rules.cc
     cluster/eviction.cc cluster/identities.cc cluster/lost_nodes.cc cluster/roster_keeper.cc cluster/roster_watch.cc
+    cluster/store_watch.cc
     metadata/tree_delegations.cc metadata/tree_queries.cc metadata/tree_service.cc metadata/tree_waits.cc
     sessions/inode_queue.cc sessions/leader_news.cc sessions/leases.cc sessions/lock_queue.cc sessions/lock_revoker.cc
     sessions/lock_service.cc sessions/mount_reports.cc sessions/session_watch.cc sessions/shared_flushes.cc

@@ -120,6 +120,7 @@ awaitable<Result<void>> Node::start(std::function<bool()> is_interrupted) {
 
   lost_.start();
   decommission_->start();
+  store_watch_->start(config_.replaced_store);
   tasks_.spawn("save peers", save_peers());
   serving_ = true;
   co_return Result<void>();
@@ -293,7 +294,8 @@ void Node::make_layers() {
       Arcs::Options{.self = self_,
                     .evict_after = config_.evict_after,
                     .raft = {.relaxed = ring_->relaxed()},
-                    .log_memory = config_.memory.logs()},
+                    .log_memory = config_.memory.logs(),
+                    .compare_every = config_.compare_every},
       Arcs::Hooks{
           .call = [this](wire::Peer to, Request request,
                          Duration timeout) { return call(std::move(to), std::move(request), timeout); },
@@ -332,6 +334,7 @@ void Node::make_layers() {
   for (const auto& peer : ring_->known_peers())
     if (Uuid node; Uuid::parse(peer.node(), node)) arcs_->met(node, endpoint_of(peer));
   settings_ = std::make_unique<SettingsWatch>(*client_, [this] { settings_changed(); });
+  store_watch_ = std::make_unique<StoreWatch>(*client_, disk_, *arcs_, std::bind_front(&Node::fail, this));
   make_block_service();
   decommission_ =
       std::make_unique<Decommission>(Decommission::Parts{*client_, *blocks_, *ring_, *arcs_, *block_service_}, self_,
@@ -468,6 +471,7 @@ awaitable<void> Node::stop() {
   serving_ = false;
   tasks_.stop();
   co_await tasks_.join();
+  if (store_watch_) co_await store_watch_->stop();
   if (decommission_) co_await decommission_->stop();
   if (ring_) co_await ring_->stop();
   if (garbage_) co_await garbage_->stop();

@@ -19,6 +19,7 @@
 #include "daemon/node/blocks/block_service.h"
 #include "daemon/node/cluster/identities.h"
 #include "daemon/node/cluster/lost_nodes.h"
+#include "daemon/node/cluster/store_watch.h"
 #include "daemon/node/decommission.h"
 #include "daemon/node/metadata/tree_service.h"
 #include "daemon/node/placement/order.h"
@@ -63,6 +64,8 @@ struct NodeConfig {
   Duration sweep_every = 600s;
   Duration quarantine{};                 ///< The files of such blocks stay for so long, if there is space.
   Duration keep_deleted = kKeepDeleted;  ///< Unless the ring's settings say otherwise.
+  Duration compare_every = kCompareReplicasEvery;
+  std::optional<ReplacedStore> replaced_store = {};
   std::string version = CHORDFS_VERSION;
   RingConfig ring;  ///< Periods, timeouts, on_change; identity and addresses are filled in.
 };
@@ -79,7 +82,8 @@ class Node {
   awaitable<void> drain();
   awaitable<void> stop();
 
-  /// Returns when the node is to end by itself: nothing if it has left the ring, or what broke.
+  /// Returns when the node is to end by itself: nothing if it has left the ring, or what broke. After
+  /// `corrupt` its database is to be replaced (cluster/store_watch.h).
   awaitable<Result<void>> ended();
 
   /// What this node says of itself to whoever asks. After start().
@@ -162,6 +166,7 @@ class Node {
   std::unique_ptr<TreeService> trees_;
   std::unique_ptr<Garbage> garbage_;
   std::unique_ptr<Decommission> decommission_;
+  std::unique_ptr<StoreWatch> store_watch_;
   RingLevel level_;
   KeyService keys_;
   LostNodes lost_;

@@ -432,6 +432,8 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   status.set_host(config_.host);
   status.set_open_files_max(config_.open_files_max);
   status.set_clock(runtime_.wall_now());
+  status.mutable_metadata_damage()->set_store(store_watch_->damage().has_value());
+  arcs_->add_damage(*status.mutable_metadata_damage());
   add_lost_nodes(status);
   add_arcs(status, request);
   trees_->trash().add_status(status);

@@ -137,6 +137,14 @@ void add_blocks(Page& page, const wire::BlockStatus& blocks) {
                 &wire::DiskStatus::quarantined_bytes);
 }
 
+void add_damage(Page& page, const wire::MetadataDamage& damage) {
+  page.gauge("chordfs_metadata_damaged", "1 while this node has damaged metadata that is not refilled yet.",
+             damage.store() || damage.replicas() > 0);
+  page.gauge("chordfs_metadata_damage_recent", "1 from when this node finds damaged metadata until a day later.",
+             !damage.latest().empty());
+  page.counter("chordfs_metadata_damage_total", "Times that this node has found damaged metadata.", damage.found());
+}
+
 void add_mounts(Page& page, const wire::NodeWork& work) {
   page.family(MetricType::Summary, "chordfs_mount_call_duration_seconds",
               "System calls on a mount, by kind. Each mount reports through one node.");
@@ -203,6 +211,7 @@ std::string metrics_of(const wire::Status& status, const Uuid& ring, const ArcMa
   page.gauge("chordfs_disk_size_bytes", "The size of the disk.", status.disk_total());
 
   add_arcs(page, status, ring, arcs);
+  add_damage(page, status.metadata_damage());
   add_blocks(page, status.blocks());
   page.counter("chordfs_elections_won_total", "How often this node became the leader of an arc.", work.elections());
   page.gauge("chordfs_nodes_lost", "Nodes that share arcs with this one and do not answer.", work.nodes_lost());

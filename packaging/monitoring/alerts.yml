@@ -79,6 +79,23 @@ groups:
           summary: The conversion of blocks to or from an erasure code has stalled
           description: "`chordfs coding` shows what the conversion is waiting for."
 
+      - alert: ChordfsMetadataDamaged
+        expr: chordfs_metadata_damaged > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: Damaged metadata on {{ $labels.instance }} is not refilled
+          description: Start the nodes that are down. `chordfs doctor` says what is damaged.
+
+      - alert: ChordfsMetadataWasDamaged
+        expr: chordfs_metadata_damage_recent > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Metadata on {{ $labels.instance }} was found damaged
+          description: Check the machine's disk and memory, and run `chordfs verify`.
+
       - alert: ChordfsDiskFailed
         expr: chordfs_data_disk_failed > 0
         for: 1m

@@ -39,10 +39,13 @@ int ArcHealth::tolerance() const {
   return tolerance_without({});
 }
 
-int ArcHealth::tolerance_without(const std::set<std::string>& nodes) const {
+int ArcHealth::spare_voters_without(const std::set<std::string>& nodes) const {
   if (!led) return -1;
-  const auto of_records =
-      beyond_both(members, [&](const Member& member) { return member.whole() && !nodes.contains(member.node); });
+  return beyond_both(members, [&](const Member& member) { return member.whole() && !nodes.contains(member.node); });
+}
+
+int ArcHealth::tolerance_without(const std::set<std::string>& nodes) const {
+  const auto of_records = spare_voters_without(nodes);
   return blocks ? std::min(of_records, blocks->tolerance_without(nodes)) : of_records;
 }
 
@@ -69,7 +72,8 @@ ArcHealth::Copies ArcHealth::copies(std::size_t wanted) const {
 
 bool Health::well() const {
   bool all_up = std::ranges::none_of(nodes, [](const NodeHealth& node) {
-    return (node.state == NodeHealth::State::down && !node.node.empty()) || !node.failed_disks.empty();
+    return (node.state == NodeHealth::State::down && !node.node.empty()) || !node.failed_disks.empty() ||
+           node.has_damaged_metadata();
   });
   return all_up && transfers.lost_blocks == 0 && count(ArcHealth::Copies::all) == arcs.size();
 }

@@ -34,6 +34,9 @@ struct NodeHealth {
   std::optional<Duration> maintenance_left = {}, stalled_for = {};  ///< These two are as in ClusterNode.
   bool was_rolled_back = false;
   std::uint64_t block_bytes = 0;
+  wire::MetadataDamage metadata_damage = {};
+
+  bool has_damaged_metadata() const { return metadata_damage.store() || metadata_damage.replicas() > 0; }
 };
 
 /// Lost for so long that others have its copies, and not forgotten (`chordfs forget`).
@@ -77,6 +80,8 @@ struct ArcHealth {
   int tolerance() const;
   /// The same, without these.
   int tolerance_without(const std::set<std::string>& nodes) const;
+  /// The same for the metadata alone.
+  int spare_voters_without(const std::set<std::string>& nodes) const;
   /// Returns how many further nodes may be lost, besides these, while its records and blocks still exist.
   int margin_without(const std::set<std::string>& nodes) const;
   bool votes(const std::string& node) const;
@@ -124,7 +129,7 @@ struct Health {
   std::size_t arcs_at_risk() const;
   /// Returns true if every node answers, and no block is left in another layout.
   bool is_converted() const;
-  /// Returns true if all copies are there, no node that an arc counts on is down, and no disk has failed.
+  /// Returns true if all copies are there, no node that an arc counts on is down, and no disk or database has failed.
   bool well() const;
 };
 

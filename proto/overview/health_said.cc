@@ -141,6 +141,7 @@ void add_nodes(Health& health, const std::vector<wire::Status>& statuses) {
       node.state = NodeHealth::State::suspect;
     node.full = status.disk_total() > 0 && status.disk_free() == 0;
     node.was_rolled_back = status.rolled_back();
+    node.metadata_damage = status.metadata_damage();
     node.block_bytes = status.blocks().bytes();
     for (const auto& disk : status.blocks().disks())
       if (!disk.failure().empty()) node.failed_disks.push_back(disk.path());

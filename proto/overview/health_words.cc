@@ -181,7 +181,8 @@ json::object to_json(const Health& health, const Filling& filling) {
                                  {"failed_disks", node.failed_disks.size()},
                                  {"maintenance_left", seconds_or_null(node.maintenance_left)},
                                  {"disk_hangs", node.stalled_for.has_value()},
-                                 {"rolled_back", node.was_rolled_back}});
+                                 {"rolled_back", node.was_rolled_back},
+                                 {"metadata_damaged", node.has_damaged_metadata()}});
   for (const auto& line : what_may_be_lost(health)) notes.emplace_back(line);
   for (const auto& verdict : verdicts_on_domains(health)) notes.emplace_back(verdict.text);
   json::object object{{"ring", health.ring.hex()},

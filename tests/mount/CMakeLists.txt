@@ -4,7 +4,7 @@
 # The long tests start first, so that none of them runs alone at the end.
 set(long machines upgrade posix_basics ring_gone recover still_referred service split postgres snapshots_postgres snapshots
   status full_ring sqlite coherence kill_one quotas hostile garbage every_step churn locks lost_node redundancy guards power_loss
-  upgrade_0e667dd upgrade_52decf3 upgrade_1938fd8 disks weights coding_convert coding_disks coding_small torture
+  damaged_metadata upgrade_0e667dd upgrade_52decf3 upgrade_1938fd8 disks weights coding_convert coding_disks coding_small torture
   maintenance reboots sick_disks mirror_rounds mirror_drill damage)
 set(short addresses append append_whole bad_input basic beginnings bench big_file busy cli cloned_node killed_calls completion copies counts
   errors fio full_disk git hard keeper keys kill_all make many_entries many_pieces many_tables memory new_addresses old_kernel
@@ -18,7 +18,7 @@ set(short addresses append append_whole bad_input basic beginnings bench big_fil
 # These tests do noticeably more with CHORDFS_TEST_FULL=1. For full_ring, lost_node, memory, new_addresses and ring_gone
 # that is only the default number of arcs.
 set(sized backups append append_whole beginnings big_file busy churn coherence copies counts every_step fio full_ring garbage git hostile
-  keeper kill_all kill_one locks lost_node make many_entries many_pieces many_tables memory new_addresses old_kernel one_full
+  damaged_metadata keeper kill_all kill_one locks lost_node make many_entries many_pieces many_tables memory new_addresses old_kernel one_full
   overlay posix_basics postgres power_loss quotas random_writes recover relaxed restart ring_gone snapshots snapshots_postgres
   soak split sqlite trash trash_room tree_copy two_mounts upgrade vim redundancy upgrade_0e667dd weights overwritten lock_files
   system_calls coding_convert coding_disks upgrade_52decf3 upgrade_1938fd8 torture reboots mirror_rounds mirror_drill damage

@@ -94,3 +94,17 @@ tests:
         exp_samples:
           - {labels: '{alertname="ChordfsMirrorLate"}', value: 1}
           - {labels: '{alertname="ChordfsMirrorPinsSpace"}', value: 1}
+
+  - name: damaged metadata is refilled late
+    interval: 1m
+    input_series:
+      - {series: 'chordfs_metadata_damaged{job="storage",instance="a"}', values: 0x10 1x10 0x10}
+      - {series: 'chordfs_metadata_damage_recent{job="storage",instance="a"}', values: 0x10 1x21}
+    promql_expr_test:
+      - {expr: 'ALERTS', eval_time: 9m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing",severity="critical"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="ChordfsMetadataDamaged"}', value: 1}]
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="ChordfsMetadataWasDamaged"}', value: 1}]

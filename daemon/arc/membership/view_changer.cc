@@ -81,6 +81,9 @@ bool ViewChanger::is_slow(const Raft& raft, const Uuid& node) const {
 }
 
 bool ViewChanger::should_not_lead(const Raft& raft, const Uuid& node) const {
+  const auto* member = raft.view().find(node);
+  if (const auto* known = member != nullptr ? raft.progress(*member) : nullptr; known != nullptr && known->damaged)
+    return true;
   return is_full(node) || hooks_.is_in_maintenance(node) || is_slow(raft, node);
 }
 
@@ -106,9 +109,10 @@ awaitable<void> ViewChanger::look(ArcPtr arc) {
 
 bool ViewChanger::complete(const ArcPtr& arc, const Replica& member) const {
   const auto& raft = *arc->raft;
-  if (member == raft.self()) return !raft.passive();
+  if (member == raft.self()) return !raft.passive() && !raft.damaged();
   const auto* known = raft.progress(member);
-  if (known == nullptr || known->snapshot || known->probing || known->match + kNearly < raft.commit()) return false;
+  if (known == nullptr || known->damaged || known->snapshot || known->probing || known->match + kNearly < raft.commit())
+    return false;
   return raft.view().votes(member) || whole(arc, member);
 }
 

@@ -46,7 +46,8 @@ awaitable<Result<RingLevel::Found>> RingLevel::look(std::uint32_t level) const {
   CO_TRY_VOID(co_await disk_.read([arcs = std::move(arcs), found, level](const RecordView& view) {
     Overlay overlay(view);
     for (const auto arc : arcs) {
-      if (tree::level_of(ArcRecords(arc, overlay)) < level)
+      std::uint32_t reached = 0;
+      if (!ArcRecords::guard([&] { reached = tree::level_of(ArcRecords(arc, overlay)); }) || reached < level)
         found->below.push_back(arc);
       else
         ++found->raised;

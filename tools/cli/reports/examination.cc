@@ -177,6 +177,13 @@ std::vector<Symptom> examine(const RingLook& look) {
     if (node.was_rolled_back)
       found.push_back({false, printable(node.at.text()) + " was rolled back to an older copy of its data",
                        "run chordfs verify, and never restore a data directory"});
+  for (const auto& node : look.health.nodes)
+    if (const auto& what = node.metadata_damage.latest(); !what.empty())
+      found.push_back(
+          {false, printable(node.at.text() + ": " + what),
+           node.has_damaged_metadata()
+               ? "start all nodes, so that it can be refilled. If no other has a replica, copy the files out"
+               : "check that machine's disk and memory, and run chordfs verify"});
   // With fewer than three domains no placement could survive the loss of one.
   for (const auto& verdict : verdicts_on_domains(look.health)) {
     const bool fine = verdict.any_may_be_lost || verdict.domains < 3 || look.health.replicas < 3;

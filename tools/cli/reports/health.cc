@@ -71,6 +71,7 @@ std::vector<std::string> faults_of(const Health& health) {
   if (health.well()) return faults;
   for (const auto& node : health.nodes) {
     if (node.state == NodeHealth::State::down) faults.push_back(down_text(node));
+    if (node.has_damaged_metadata()) faults.push_back(printable(node.at.text()) + " has damaged metadata");
     for (const auto& disk : node.failed_disks)
       faults.push_back(fmt::format("the disk {} of {} has failed", printable(disk), printable(node.at.text())));
   }
@@ -134,7 +135,7 @@ std::string text_of(const Health& health, const Filling& filling) {
     const auto copies = filled.find(node.node);
     const auto lacking = node.answers ? arcs_lacking_blocks(health, node.node) : 0;
     if (node.state == State::up && !node.leaving && !node.full && copies == filled.end() && lacking == 0 &&
-        !node.maintenance_left && !node.was_rolled_back)
+        !node.maintenance_left && !node.was_rolled_back && !node.has_damaged_metadata())
       continue;
     text += fmt::format("  {:<21} {}", printable(node.at.text()), name_of(node.state));
     if (node.silent_for) text += fmt::format(", silent for {}", human(*node.silent_for));
@@ -142,6 +143,7 @@ std::string text_of(const Health& health, const Filling& filling) {
     if (node.stalled_for) text += fmt::format(", its first disk has hung for {}", human(*node.stalled_for));
     if (node.maintenance_left) text += fmt::format(", in maintenance for another {}", human(*node.maintenance_left));
     if (node.was_rolled_back) text += ", was rolled back to an older copy of its data: run chordfs verify";
+    if (node.has_damaged_metadata()) text += ", has damaged metadata: see chordfs doctor";
     if (node.leaving) text += ", leaving";
     if (const auto arcs = health.parts.find(node.node); node.leaving && arcs != health.parts.end())
       text += fmt::format(", {} and {} to hand over", arcs_text(arcs->second.size()), human(node.block_bytes));

@@ -7,6 +7,7 @@
 
 #include "daemon/arc/keys.h"
 #include "daemon/arc/membership/view_step.h"
+#include "daemon/store/records/log_record.h"
 #include "proto/base/check.h"
 #include "proto/state/defects.h"
 #include "proto/wire/settings.h"
@@ -39,10 +40,13 @@ class RingWorld::NodeProgram final : public Program {
         index_(index),
         disk_(ring.disk(index).open(runtime)),
         node_(runtime, transport, *disk_, config(ring, index)) {
+    if (std::exchange(ring_.slots_[index]->has_damaged_store, false))
+      asker_.emplace(runtime, transport, ring.endpoints());
     ring_.slots_[index]->program = this;
   }
 
   awaitable<void> run() override {
+    if (asker_ && co_await await_spare(*asker_)) co_return ring_.replace_store(index_);
     auto result = co_await node_.start();
     started_ = result.has_value();
     if (started_) ring_.world_.note(fmt::format("node {} serves: {}", index_, node_.how_started()));
@@ -50,7 +54,10 @@ class RingWorld::NodeProgram final : public Program {
     if (started_) result = co_await node_.ended();
     ring_.ended(index_, std::move(result), started_);
   }
-  awaitable<void> stop() override { co_await node_.stop(); }
+  awaitable<void> stop() override {
+    if (asker_) co_await asker_->stop();
+    co_await node_.stop();
+  }
 
   const Node& node() const { return node_; }
   bool started() const { return started_; }
@@ -70,7 +77,8 @@ class RingWorld::NodeProgram final : public Program {
                       .evict_after = ring.options_.evict_after,
                       .sweep_every = ring.options_.sweep_every,
                       .quarantine = ring.options_.quarantine,
-                      .keep_deleted = ring.options_.keep_deleted};
+                      .keep_deleted = ring.options_.keep_deleted,
+                      .compare_every = ring.options_.compare_every};
     for (std::size_t i = 0; i < ring.options_.further_disks; ++i) config.further_disks.push_back(further_disk(i));
     if (ring.options_.zones > 0) config.zone = fmt::format("zone{}", index % ring.options_.zones);
     if (ring.options_.configure) ring.options_.configure(index, config);
@@ -82,6 +90,7 @@ class RingWorld::NodeProgram final : public Program {
   const Index index_;
   std::unique_ptr<Disk> disk_;
   Node node_;
+  std::optional<RingClient> asker_;
   bool started_ = false;
 };
 
@@ -274,10 +283,31 @@ void RingWorld::wipe(Index index, Index via, Disks disks) {
   world_.note(fmt::format("the disk of node {} is replaced by an empty one", index));
   if (planted(Defect::amnesia_after_wipe))
     slot.disk->wipe_all_but(keys::node(""), "o");
+  else if (disks == Disks::records)
+    slot.disk->wipe_records();
   else
     disks == Disks::all ? slot.disk->wipe() : slot.disk->wipe_first();
   ++slot.wipes;
   restart(index, via);
+}
+
+void RingWorld::replace_store(Index index) {
+  world_.after({}, [this, index] {
+    if (host(index).alive()) host(index).crash();
+    wipe(index, serving_nodes().front(), Disks::records);
+  });
+}
+
+void RingWorld::rot(Index index, const std::string& key, Rot kind) {
+  world_.note(fmt::format("record {} of node {} rots in way {}", hex(key), index, std::to_underlying(kind)));
+  RecordRot damage{.key = key};
+  if (kind == Rot::flipped_bit) {
+    damage.value = disk(index).visible()->get(key).value();
+    damage.value->front() ^= 1;
+  } else if (kind == Rot::extra_record) {
+    damage = {key.substr(0, keys::kPrefixBytes) + "\xff", seal_record("\xff", "extra")};
+  }
+  disk(index).rot(std::move(damage));
 }
 
 bool RingWorld::may_lend() const {
@@ -321,7 +351,8 @@ void RingWorld::ended(Index index, Result<void> how, bool had_started) {
   world_.note(fmt::format("node {} ends: {}", index, how ? "it has left" : how.error().text()));
   bool left = had_started && how.has_value();
   if (left && !slot.leaving) violation(fmt::format("node {} left without being asked", index));
-  if (!how && had_started) {
+  slot.has_damaged_store = how.code() == Errc::corrupt && slot.disk->has_rot();
+  if (!how && had_started && !slot.has_damaged_store) {
     ++disk_ends_;
     // A full disk is no reason to stop: a node that has started waits for room.
     if (how.code() == Errc::disk_full || !slot.disk_forgiven)
@@ -557,7 +588,8 @@ std::string RingWorld::unsettled_arc(ArcNumber number) const {
     const auto& raft = *arc->raft;
     replicas[i] = &raft;
     if (arc->broken) return fmt::format("arc {}: node {}: {}", number, i, arc->broken->text());
-    if (raft.passive() || arc->replacing) return fmt::format("arc {}: the replica of node {} is not whole", number, i);
+    if (raft.passive() || raft.damaged() || arc->replacing)
+      return fmt::format("arc {}: the replica of node {} is not whole", number, i);
     if (raft.view().joint() || !raft.view_committed())
       return fmt::format("arc {}: node {} has the view {}", number, i, raft.view().text());
     if (raft.view().voters.size() != odd_floor(order.size()) || raft.view().everybody().size() != order.size())

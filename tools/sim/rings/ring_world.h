@@ -47,6 +47,7 @@ struct RingWorldOptions {
   Duration evict_after = 3s;
   Duration sweep_every = 5s;
   Duration quarantine = 0s;  ///< A quarantine would hide wrong deletions from checkers that look only at files.
+  Duration compare_every = kCompareReplicasEvery;
   /// A little longer than an orphan waits for its purge, so that the trash is passed through in every scenario.
   Duration keep_deleted = 14s;
   SimDiskOptions disk = {};
@@ -103,7 +104,7 @@ class RingWorld {
   /// Both hosts are down, and each gets the other's address.
   void swap(Index one, Index other);
   /// Its host is down, and comes back at the same address with an empty disk: a new node, which joins through `via`.
-  enum class Disks : std::uint8_t { all, first };
+  enum class Disks : std::uint8_t { all, first, records };
   void wipe(Index index, Index via, Disks disks = Disks::all);
   /// Dies for good, without having left; nobody asks for it any more.
   void abandon(Index index);
@@ -117,6 +118,13 @@ class RingWorld {
   SimDisk& disk(Index index) { return *slots_.at(index)->disk; }
   /// How often this disk was replaced by an empty one.
   std::uint64_t wipes(Index index) const { return slots_.at(index)->wipes; }
+  enum class Rot : std::uint8_t {
+    flipped_bit,    ///< The record fails its own checksum.
+    damaged_table,  ///< The database cannot read it.
+    extra_record,   ///< Its arc has a further record with a sound checksum. Only a digest shows that.
+  };
+  /// Damages what the node reads under this key of its disk.
+  void rot(Index index, const std::string& key, Rot kind);
   /// From now on this node may stop because its disk fails.
   void forgive_disk(Index index) { slots_.at(index)->disk_forgiven = true; }
 
@@ -205,6 +213,7 @@ class RingWorld {
     std::uint64_t wipes = 0;
     std::size_t moves = 0;
     bool disk_forgiven = false;
+    bool has_damaged_store = false;  ///< The node has ended for that, and its next start tries to replace the store.
     std::uint64_t power_losses = 0;
     bool leaving = false, is_to_stay = false;
     Force force = Force::yes;
@@ -215,6 +224,7 @@ class RingWorld {
 
   Index make_slot(std::vector<Endpoint> via);
   void ended(Index index, Result<void> how, bool had_started);
+  void replace_store(Index index);
   bool has_left(const Slot& slot) const;
   void check_step();
   void check_ring();

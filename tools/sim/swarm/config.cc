@@ -131,6 +131,7 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
   preset.adjust(*this);
   if (faults != FaultMode::maintenance && (!preset.draws_everything || has_sole_mishap || chore_rng.chance(0.7)))
     chores.clear();
+  if (chores.has(Chore::rot_metadata)) ring.compare_every = chore_rng.between(2s, 8s);
   if (turn > 0s) think /= static_cast<Duration::rep>(mounts);
   if (faults == FaultMode::any && mishaps.has(Mishap::mount_away)) chaos.duration += kAwayMax - 4s;
   if (faults != FaultMode::cut_off) return;
@@ -160,6 +161,7 @@ void Config::set_faults(FaultMode mode) {
   ring.level = kLevelCurrent;
   if (ring.further_disks == 0) ring.further_disks = chore_rng.below(3);
   chores[Chore::reboot] += 1;
+  chores[Chore::rot_metadata] += 1;
 }
 
 void Config::keep_only(Mishap mishap) {

@@ -37,7 +37,7 @@ enum class Mishap : std::uint8_t {
 /// The Technician does these.
 enum class Chore : std::uint8_t {
   reboot, cancel_leave, read_only_disk, hung_data_disk, hung_first_disk, slow_first_disk, replace_first_disk, roll_back,
-  count
+  rot_metadata, count
 };
 // clang-format on
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/arc/keys.h"
 #include "daemon/store/blocks/block_disk.h"
 #include "proto/base/reached.h"
 
@@ -15,6 +16,7 @@ namespace {
 constexpr std::chrono::seconds kLongMaintenance = 2min;
 /// What a node has acknowledged has reached the others after so long.
 constexpr Duration kAcknowledgedWithin = 500ms;
+constexpr Duration kHealedWithin = 40s;
 }  // namespace
 
 Technician::Technician(Run& run, Administrator& administrator, BlockOracle& blocks)
@@ -78,6 +80,8 @@ awaitable<void> Technician::carry_out(Chore chore, Index node) {
       co_return co_await replace_first_disk(node);
     case Chore::roll_back:
       co_return co_await roll_back(node);
+    case Chore::rot_metadata:
+      co_return co_await rot_metadata(node);
     case Chore::count:
       break;
   }
@@ -208,6 +212,28 @@ awaitable<void> Technician::roll_back(Index node) {
     put_back();
   }
   ring_.restart(node);
+}
+
+/// Nobody has to do anything about it.
+awaitable<void> Technician::rot_metadata(Index node) {
+  using Rot = RingWorld::Rot;
+  if (!is_only_fault()) co_return;
+  const auto arcs = ring_.node(node)->arcs()->all();
+  if (arcs.empty()) co_return;
+  const auto arc = rng_.chance(0.5) ? arcs.front() : pick(rng_, arcs);
+  std::vector<std::string> records;
+  ring_.disk(node).visible()->scan(keys::record(arc->number, ""), keys::end_of_arc('a', arc->number),
+                                   [&](std::string_view key, std::string_view) {
+                                     records.emplace_back(key);
+                                     return true;
+                                   });
+  if (records.empty()) co_return;
+  const auto mild = rng_.chance(0.6) ? Rot::flipped_bit : Rot::extra_record;
+  ring_.rot(node, pick(rng_, records), rng_.chance(0.3) && may_destroy() ? Rot::damaged_table : mild);
+  const auto is_healed = [&] { return !ring_.disk(node).has_rot() || !arc->raft || ring_.gone(node); };
+  for (const auto until = ring_.world().now() + kHealedWithin; !is_healed(); co_await pause(100ms))
+    if (ring_.world().now() >= until)
+      co_return ring_.violation(fmt::format("W13: the damaged metadata of node {} is not refilled", node));
 }
 
 }  // namespace chordfs::swarm

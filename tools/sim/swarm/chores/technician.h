@@ -35,6 +35,7 @@ class Technician {
   awaitable<void> delay_first_disk(Index node, Duration latency, Duration lasts);
   awaitable<void> replace_first_disk(Index node);
   awaitable<void> roll_back(Index node);
+  awaitable<void> rot_metadata(Index node);
   bool is_only_fault() const { return run_.config.faults == FaultMode::maintenance; }
   bool may_destroy() { return is_only_fault() && !ring_.options().relaxed && blocks_.is_fully_redundant(); }
   bool is_evicted(Index node) const;
