@@ -83,7 +83,10 @@ TEST_F(DataDirectoryTest, EveryFlippedBitOfTheMarkerIsSeen) {
     auto flipped = text.str();
     flipped[bit / 8] = static_cast<char>(flipped[bit / 8] ^ 1 << bit % 8);
     write(node / "format", flipped);
-    EXPECT_FALSE(look_at_data_directory(node)) << flipped;
+    // Another supported format does no harm: a start writes the one of the ring's level.
+    const int format = flipped[bit / 8] - '0';
+    const bool is_supported = bit / 8 == flipped.size() - 2 && format >= kFormatMin && format <= kFormat;
+    EXPECT_EQ(look_at_data_directory(node).has_value(), is_supported) << flipped;
   }
   for (std::size_t size = 0; size < text.str().size(); ++size) {
     write(node / "format", text.str().substr(0, size));
