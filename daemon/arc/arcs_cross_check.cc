@@ -75,6 +75,7 @@ void Arcs::report_divergence(ArcNumber number) {
   auto& quiet_until = divergence_quiet_until_.try_emplace(number, runtime_.now()).first->second;
   if (runtime_.now() < quiet_until) return;
   quiet_until = runtime_.now() + kReportEvery;
+  if (const auto arc = find(number)) checker_.check(arc);
   news_log_.warn(
       fmt::format("arc {}: its replicas have different metadata, so deletions wait: run chordfs verify", number));
 }
