@@ -349,8 +349,10 @@ awaitable<Result<void>> Administrator::drop_history() {
 awaitable<Result<void>> Administrator::verify(Ring ring) {
   const auto depth = ring == Ring::at_rest || rng_.chance(0.5) ? fsck::Depth::blocks : fsck::Depth::metadata;
   co_return co_await with_client([&](RingClient& client) -> awaitable<Result<void>> {
+    const auto begun = run_.model.now();
     CO_TRY(const auto report, co_await fsck::check_ring(client, {.depth = depth}));
     for (const auto& finding : report.findings) {
+      if (finding.kind == fsck::Finding::Kind::records_differ && run_.rotten_until[finding.arc] > begun) continue;
       const auto severity = fsck::severity_of(finding.kind);
       if (severity == fsck::Severity::damaged)
         ring_.violation("W10: verify finds: " + fsck::describe(finding));

@@ -26,6 +26,8 @@ struct Run {
   /// Call::lock is reported only if the program holds a lock afterwards.
   std::function<void(Call, Client&)> call_ended = [](Call, Client&) {};
   std::uint64_t calls_ok = 0, calls_failed = 0;
+  /// Until then a replica of each arc had injected damage, which `verify` rightly reports.
+  std::map<ArcNumber, Moment> rotten_until = {};
 };
 
 /// A mount, and what the kernel has reported of it.

@@ -230,10 +230,12 @@ awaitable<void> Technician::rot_metadata(Index node) {
   if (records.empty()) co_return;
   const auto mild = rng_.chance(0.6) ? Rot::flipped_bit : Rot::extra_record;
   ring_.rot(node, pick(rng_, records), rng_.chance(0.3) && may_destroy() ? Rot::damaged_table : mild);
+  run_.rotten_until[arc->number] = kNever;
   const auto is_healed = [&] { return !ring_.disk(node).has_rot() || !arc->raft || ring_.gone(node); };
   for (const auto until = ring_.world().now() + kHealedWithin; !is_healed(); co_await pause(100ms))
     if (ring_.world().now() >= until)
       co_return ring_.violation(fmt::format("W13: the damaged metadata of node {} is not refilled", node));
+  run_.rotten_until[arc->number] = run_.model.now();
 }
 
 }  // namespace chordfs::swarm
