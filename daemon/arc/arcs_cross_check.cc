@@ -2,16 +2,52 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <set>
 #include <utility>
 
+#include "daemon/arc/arc_records.h"
 #include "daemon/arc/arcs.h"
+#include "daemon/arc/keys.h"
 #include "proto/base/at_end.h"
 #include "proto/base/reached.h"
 #include "proto/wire/times.h"
 
 namespace chordfs {
+
+namespace {
+Result<Reply> reply_of(const Result<std::string>& answer) {
+  if (!answer) return answer.error();
+  Reply reply;
+  CHECK(reply.header.mutable_query()->ParseFromString(*answer), "the tree's answer does not parse");
+  return reply;
+}
+
+/// Applies the entries up to the request's index in memory, and answers from the result.
+awaitable<Result<std::string>> read_after_replay(Disk& disk, std::shared_ptr<const StateMachine> machine, ArcPtr arc,
+                                                 wire::ArcQuery request) {
+  std::map<std::uint64_t, std::string> operations;
+  for (auto index = arc->applied + 1; index <= request.replica().index(); ++index)
+    if (const auto& entry = arc->raft->log().at(index); is_operation(entry.kind)) operations[index] = entry.payload;
+  const auto answer = std::make_shared<Result<std::string>>();
+  auto look = [answer, machine, request, operations = std::move(operations)](const RecordView& view) {
+    const auto number = request.arc();
+    const auto stored = view.get(keys::applied(number));
+    const auto applied = stored && stored->size() == sizeof(std::uint64_t) ? read_u64(*stored) : 0;
+    Overlay overlay(view);
+    ArcRecords records(number, overlay);
+    const bool is_sound = ArcRecords::guard([&] {
+      for (const auto& [index, operation] : operations)
+        if (index > applied) machine->apply(number, records, index, operation);
+      *answer = machine->query(number, records, request.query().SerializeAsString());
+    });
+    if (!is_sound) *answer = ArcRecords::checksum_error();
+  };
+  CO_TRY_VOID(co_await disk.read_at(disk.snapshot(), std::move(look)));
+  co_return std::move(*answer);
+}
+}  // namespace
 
 struct Arcs::Poll {
   Confirms confirms;
@@ -87,13 +123,15 @@ awaitable<Result<Reply>> Arcs::query_as_follower(wire::ArcQuery request, Duratio
     if (!arc || !arc->raft || arc->replacing || arc->broken || arc->raft->passive() || arc->raft->diverged() ||
         wanted.to() != options_.self.node() || runtime_.now() >= until)
       co_return Error{Errc::busy, fmt::format("this node has no current replica of arc {}", request.arc())};
-    if (arc->raft->term() >= wanted.term() && arc->applied >= wanted.index()) break;
+    if (arc->raft->term() < wanted.term()) continue;
+    if (arc->applied >= wanted.index()) break;
+    // A full disk cannot apply entries, and the deletion that waits for this answer may be what frees it.
+    const auto& log = arc->raft->log();
+    if (applier_.full() && arc->raft->committed_here() >= wanted.index() && arc->applied >= log.evicted())
+      co_return reply_of(co_await read_after_replay(disk_, machine_, arc, std::move(request)));
     applier_.hurry();
   }
-  CO_TRY(const auto answer, co_await read_records(arc, request.query().SerializeAsString()));
-  Reply reply;
-  CHECK(reply.header.mutable_query()->ParseFromString(answer), "the tree's answer does not parse");
-  co_return reply;
+  co_return reply_of(co_await read_records(arc, request.query().SerializeAsString()));
 }
 
 }  // namespace chordfs

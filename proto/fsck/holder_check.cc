@@ -114,25 +114,29 @@ awaitable<Result<void>> drop_unnamed(RingClient& client, std::set<Finding>& find
   co_return Result<void>();
 }
 
-awaitable<Result<std::uint64_t>> review_quarantines(RingClient& client, const std::vector<wire::Status>& statuses) {
-  std::uint64_t restored = 0;
+awaitable<Result<void>> review_quarantines(RingClient& client, const std::vector<wire::Status>& statuses,
+                                           Report& report) {
   const auto review = [&](std::size_t i) -> awaitable<Result<void>> {
     Request request;
     request.header.mutable_scrub()->set_quarantine(true);
+    bool has_skipped = false;
     for (bool more = std::ranges::any_of(statuses[i].blocks().disks(), &wire::DiskStatus::quarantined_blocks); more;) {
       const auto reply = answered(co_await client.call(endpoint_of(statuses[i].peer()), request, kScrubStepTimeout));
       if (ends_check(reply.code())) co_return reply.error();
-      // The scrub reports a node that does not answer.
+      has_skipped = has_skipped || !reply || reply->header.scrub().blocks() > 0;
       if (!reply) break;
       REACHED("verify reviews a quarantine");
-      restored += reply->header.scrub().restored();
+      report.restored += reply->header.scrub().restored();
       request.header.mutable_scrub()->set_after(reply->header.scrub().after());
       more = !request.header.scrub().after().empty();
     }
+    if (has_skipped)
+      report.unchecked.push_back("part of the quarantine of " + endpoint_of(statuses[i].peer()).text() +
+                                 ": run chordfs verify again when all nodes and arcs answer");
     co_return Result<void>();
   };
   CO_TRY_VOID(co_await at_once(client.runtime(), statuses.size(), statuses.size(), review));
-  co_return restored;
+  co_return Result<void>();
 }
 
 awaitable<Result<std::vector<Finding>>> scrub_nodes(RingClient& client, const Options& options,

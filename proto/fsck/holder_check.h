@@ -10,8 +10,9 @@
 
 namespace chordfs::fsck {
 
-/// Has the nodes restore the quarantined blocks that a file names. Returns the sum of their counts.
-awaitable<Result<std::uint64_t>> review_quarantines(RingClient& client, const std::vector<wire::Status>& statuses);
+/// Has the nodes restore the quarantined blocks that a file names.
+awaitable<Result<void>> review_quarantines(RingClient& client, const std::vector<wire::Status>& statuses,
+                                           Report& report);
 
 /// Has all nodes of version 0.3 or later read all their blocks, at the same time.
 awaitable<Result<std::vector<Finding>>> scrub_nodes(RingClient& client, const Options& options,

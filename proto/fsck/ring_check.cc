@@ -50,8 +50,7 @@ awaitable<Result<Report>> check_ring(RingClient& client, Options options) {
     std::erase_if(left, [&](const wire::Status& one) { return !scrubbed.insert(endpoint_of(one.peer())).second; });
     if (left.empty()) break;
     REACHED_IF(left.size() < scrubbed.size(), "verify scrubs a node that its first walk has missed");
-    CO_TRY(const auto restored, co_await review_quarantines(client, left));
-    report.restored += restored;
+    CO_TRY_VOID(co_await review_quarantines(client, left, report));
     CO_TRY(auto found, co_await scrub_nodes(client, options, left));
     std::ranges::move(found, std::back_inserter(findings));
     // The scrub may have taken hours, and a node that was down may be back.

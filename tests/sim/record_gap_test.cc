@@ -8,6 +8,7 @@
 
 #include "daemon/arc/keys.h"
 #include "daemon/store/records/log_record.h"
+#include "proto/client/whole_ring.h"
 #include "proto/fsck/ring_check.h"
 #include "proto/snapshots/catalog.h"
 #include "proto/tree/records/keys.h"
@@ -193,6 +194,41 @@ TEST_F(RecordGap, ALeaderAloneCallsNoSessionClosedAndNoTransactionUnknown) {
     query.mutable_transaction_state()->mutable_tx()->set_number(7);
     const auto state = co_await ask_leader_once(files, query);
     EXPECT_TRUE(!state || state->tx_state() == wire::QueryAnswer::COMMITTED);
+    co_return Result<void>();
+  });
+}
+
+TEST_F(RecordGap, FollowersThatAreTooFullToApplyStillConfirm) {
+  const auto first = leader();
+  ring.world().after_step([this, first] {
+    for (const auto step : {1, 2}) ring.disk((first + step) % 3).fail_next(DiskOperation::update, Errc::disk_full);
+  });
+  run([this](FileSystem& files) -> awaitable<Result<void>> {
+    wire::Query query;
+    query.mutable_session_state()->set_session(7);
+    co_await files.client().runtime().sleep(200ms);
+    CO_TRY_VOID(co_await ask_leader_once(files, query));
+    co_return Result<void>();
+  });
+}
+
+TEST_F(RecordGap, LostSettingsCanBeReadButDoNotShortenTheTrash) {
+  run([this](FileSystem& files) -> awaitable<Result<void>> {
+    CO_TRY_VOID(co_await change_settings(client_of(files), [](wire::RingSettings& settings) {
+      settings.set_keep_deleted_seconds(3600);
+      return Result<void>();
+    }));
+    co_return co_await files.unlink(dir, "file");
+  });
+  const auto damaged = leader();
+  ring.host(damaged).crash();
+  ring.world().run_for(1ms);
+  lose(damaged, tree::ring_settings_key());
+  ring.restart(damaged);
+  ring.world().run_for(45s);
+  EXPECT_EQ(replicas(), 3);
+  run([](FileSystem& files) -> awaitable<Result<void>> {
+    CO_TRY_VOID(co_await read_settings(files.client()));
     co_return Result<void>();
   });
 }

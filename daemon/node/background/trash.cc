@@ -50,9 +50,9 @@ std::int64_t Trash::keep_after() const {
   const bool gave_up_all =
       runtime_.now() < short_at_ + 2 * kShortageEvery && now - given_up_to_ < (2 * kKeptAtLeast).count();
   // Then also those go that were removed while a clock was far ahead.
-  if (gave_up_all || (settings_.is_sure() && keep() == Duration::zero()))
+  if (gave_up_all || (settings_.is_confirmed() && keep() == Duration::zero()))
     return std::numeric_limits<std::int64_t>::max();
-  return std::max(std::min(given_up_to_, now), settings_.is_sure() ? clock_.at_least_ago(keep()) : 0);
+  return std::max(std::min(given_up_to_, now), settings_.is_confirmed() ? clock_.at_least_ago(keep()) : 0);
 }
 
 void Trash::look_at_own_disk() {

@@ -8,6 +8,7 @@
 #include "proto/base/reached.h"
 #include "proto/client/whole_ring.h"
 #include "proto/state/defects.h"
+#include "proto/wire/block_id.h"
 
 namespace chordfs {
 
@@ -87,6 +88,8 @@ awaitable<Result<bool>> Deleter::sift(TablePtr table, std::vector<BlockShards>& 
   // replica.
   const auto named = co_await restore_named({deleted.begin(), deleted.end()});
   REACHED_IF(named && !named->empty(), "file names a block that has a tombstone");
+  CO_TRY(const auto kept, co_await store_.quarantined_shards(table->arc, {deleted.begin(), deleted.end()}));
+  for (const auto& shard : kept) collected_.add(shard.arc, shard.id, runtime_.now());
   std::map<Disposal, Orders> orders;
   std::erase_if(blocks, [&](const BlockShards& block) {
     if (!deleted.contains(block.id) || (named && named->contains(block.id))) return false;
@@ -140,10 +143,18 @@ awaitable<Result<wire::ScrubReply>> Deleter::review_quarantine(std::string after
   wire::ScrubReply reply;
   if (page.empty()) co_return reply;
   reply.set_after(block_index::position_of(page.back().name));
-  std::vector<std::string> blocks;
-  for (const auto& block : page) blocks.push_back(block.name.id);
-  // `chordfs verify` itself reports an arc that does not answer, and the blocks that stay missing.
-  if (const auto named = co_await restore_named(std::move(blocks))) reply.set_restored(named->size());
+  std::map<ArcNumber, std::vector<std::string>> by_inode_arc;
+  for (const auto& block : page) by_inode_arc[client_.arc_of_ino(ino_of_block(block.name.id))].push_back(block.name.id);
+  auto next = by_inode_arc.begin();
+  const auto review = [&](std::size_t) -> awaitable<Result<void>> {
+    const auto& blocks = (next++)->second;
+    if (const auto named = co_await restore_named(blocks))
+      reply.set_restored(reply.restored() + named->size());
+    else
+      reply.set_blocks(reply.blocks() + blocks.size());
+    co_return Result<void>();
+  };
+  CO_TRY_VOID(co_await at_once(runtime_, by_inode_arc.size(), kNodesToldAtOnce, review));
   co_return reply;
 }
 

@@ -35,7 +35,8 @@ class Deleter {
   /// A read calls these two. Both restore a block that a file names.
   awaitable<Result<bool>> is_deleted(ArcNumber arc, std::string block);
   awaitable<Result<void>> look_in_quarantine(ArcNumber arc, std::string block);
-  /// Does the same for a page of the quarantine. `chordfs verify` calls it until the end.
+  /// Does the same for a page of the quarantine. `chordfs verify` calls it until the end. The reply's `blocks`
+  /// counts those that were skipped after an error.
   awaitable<Result<wire::ScrubReply>> review_quarantine(std::string after);
   /// Stores a shard, unless the block is deleted before that is done. Errors: stale if it is.
   awaitable<Result<void>> store_unless_deleted(BlockName name, BlockPart shard, Priority priority);
@@ -54,7 +55,7 @@ class Deleter {
   Client& client_;
   BlockStore& store_;
   BlockPeers& peers_;
-  Tombstones recent_, collected_;  ///< The second has those of the first that garbage collection has found.
+  Tombstones recent_, collected_;  ///< The second has those that garbage collection has found.
 };
 
 }  // namespace chordfs

@@ -57,4 +57,21 @@ awaitable<void> SettingsWatch::learn() {
   }
 }
 
+awaitable<void> SettingsWatch::confirm() {
+  wire::Query query;
+  query.mutable_snapshots()->mutable_find_cuts();
+  for (;;) {
+    while (!is_sure() || is_confirmed()) co_await news_.wait();
+    const auto number = settings_.number();
+    const auto answer = co_await client_.query(0, query);
+    // A ring that does not know the question has no cross-checks either.
+    if (answer ? answer->snapshots().settings() == number : answer.code() == Errc::bad_message) {
+      confirmed_ = number;
+      continue;
+    }
+    if (answer && answer->snapshots().settings() != settings_.number()) look();
+    co_await client_.runtime().sleep(client_.runtime().jitter(kSettingsAgainAfter));
+  }
+}
+
 }  // namespace chordfs

@@ -6,6 +6,7 @@
 // Owner: Node. Thread: the Runtime's. start(), and stop() before destruction. Errors: what fails is asked again.
 
 #include <functional>
+#include <optional>
 
 #include "proto/base/task.h"
 #include "proto/client/client.h"
@@ -18,14 +19,19 @@ class SettingsWatch {
   SettingsWatch(Client& client, std::function<void()> changed)
       : client_(client), changed_(std::move(changed)), tasks_(client.runtime()) {}
 
-  void start() { tasks_.spawn("learn the ring's settings", learn()); }
+  void start() {
+    tasks_.spawn("learn the ring's settings", learn());
+    tasks_.spawn("confirm the ring's settings", confirm());
+  }
   awaitable<void> stop();
 
   const wire::RingSettings& known() const { return settings_; }
   const wire::SnapshotTotals& snapshots() const { return snapshots_; }
   /// Arc 0 has answered since this node started, and no node has spoken of later settings. Whatever takes something
-  /// away for good (copies, files in the trash) waits for that.
+  /// away for good (copies, locks) waits for that.
   bool is_sure() const { return answered_ == asked_; }
+  /// A majority of arc 0 also has them in its own records. The trash and trimming wait for that.
+  bool is_confirmed() const { return is_sure() && confirmed_ == settings_.number(); }
   /// Another node knows these.
   void heard(std::uint64_t number);
   /// They may have changed.
@@ -35,6 +41,7 @@ class SettingsWatch {
 
  private:
   awaitable<void> learn();
+  awaitable<void> confirm();
 
   Client& client_;
   const std::function<void()> changed_;
@@ -42,6 +49,7 @@ class SettingsWatch {
   wire::SnapshotTotals snapshots_;
   std::uint64_t highest_ = 0;               ///< That was heard of. After `chordfs recover` arc 0 may have a lower one.
   std::uint64_t asked_ = 1, answered_ = 0;  ///< Count the doubts, and those that an answer has ended.
+  std::optional<std::uint64_t> confirmed_;
   Signal news_;
   TaskGroup tasks_;
 };

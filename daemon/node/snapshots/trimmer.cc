@@ -196,7 +196,7 @@ bool Trimmer::is_sweep_due() const {
 
 bool Trimmer::is_due() const {
   const auto& settings = settings_.known();
-  if (!settings_.is_sure() || settings.last_cut() == 0) return false;
+  if (!settings_.is_confirmed() || settings.last_cut() == 0) return false;
   const auto& totals = settings_.snapshots();
   if (is_sweep_due() || totals.removals() != removals_) return true;
   // Without the catalog a round reads everything, and there is no journal.
@@ -210,7 +210,7 @@ awaitable<void> Trimmer::rounds() {
     co_await runtime_.sleep(kTrimLookEvery);
     if (!is_due()) {
       taken_ = std::max(taken_, count_taken(settings_.snapshots()));
-      if (!settings_.known().has_totals() && settings_.is_sure()) decided_ = settings_.known().decided_cut();
+      if (!settings_.known().has_totals() && settings_.is_confirmed()) decided_ = settings_.known().decided_cut();
       continue;
     }
     const bool is_sweep = is_sweep_due();

@@ -380,11 +380,16 @@ awaitable<Result<std::size_t>> BlockStore::adopt(DiskNumber number, std::vector<
 /// The index alone is no proof: it may have lost the record of a move.
 awaitable<Result<bool>> BlockStore::is_on_other_disk(BlockName name, DiskNumber number) {
   CO_TRY(const auto entry, co_await find(name));
-  if (!entry || entry->disk == number || entry->damaged || !disks_.is_readable(entry->disk)) co_return false;
-  auto& other = *disks_.find(entry->disk);
+  const auto where = std::make_shared<std::optional<DiskNumber>>();
+  if (entry && !entry->damaged) *where = entry->disk;
+  if (!entry && quarantined_ > 0)
+    CO_TRY_VOID(co_await disk_.read(
+        [where, name](const RecordView& view) { *where = block_index::quarantine_disk(view, name); }));
+  if (!*where || *where == number || !disks_.is_readable(**where)) co_return false;
+  auto& other = *disks_.find(**where);
   if (other.failure()) co_return false;
   CO_TRY(const auto sizes, co_await other.sizes_of(std::vector(1, name.file())));
-  co_return sizes.front() && block_length_of_file(*sizes.front()) == entry->length;
+  co_return sizes.front() && (!entry || block_length_of_file(*sizes.front()) == entry->length);
 }
 
 awaitable<Result<void>> BlockStore::enter(DiskNumber number, std::vector<BlockName> names,
@@ -411,12 +416,13 @@ awaitable<Result<void>> BlockStore::enter(DiskNumber number, std::vector<BlockNa
             const auto quarantined_on = index.quarantine_disk(names[i]);
             if (!size || quarantined_on == number) continue;
             const auto entry = index.find(names[i]);
-            if (is_duplicate[i] || quarantined_on) {
+            if (is_duplicate[i]) {
               surplus->push_back(names[i].file());
               continue;
             }
             ++*entered;
             if (entry && entry->disk == number) continue;
+            if (quarantined_on) index.end_quarantine(names[i]);
             const auto length = block_length_of_file(*size);
             index.set(names[i], BlockEntry{.length = length.value_or(0), .disk = number, .damaged = !length});
             index.set_unconfirmed(names[i], true);

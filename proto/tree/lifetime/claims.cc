@@ -71,6 +71,9 @@ std::optional<Claim> claim_stays(const wire::QueryAnswer& answer) {
 }
 
 std::optional<Claim> claim_no_snapshots(const wire::Query& query, const wire::QueryAnswer& answer) {
+  // Without cuts it asks only for the number of the settings, on which the trash and trimming rest.
+  if (query.snapshots().has_find_cuts() && query.snapshots().find_cuts().up_to().empty())
+    return claim_part(query, answer, [](const auto& one) { return one.snapshots().settings(); });
   const auto& cuts = answer.snapshots().cuts();
   if (std::ranges::equal(query.snapshots().find_cuts().up_to(), cuts, {}, &wire::DirectoryCut::cut))
     return std::nullopt;
@@ -102,7 +105,6 @@ std::optional<Claim> claim_of(const wire::Query& query, const wire::QueryAnswer&
       if (answer.tx_state() != wire::QueryAnswer::UNKNOWN) return std::nullopt;
       [[fallthrough]];
     case wire::Query::kListParents:
-    case wire::Query::kGetSettings:  // These say how long the trash keeps files, and whether there are snapshots.
       return claim_part(query, answer, [](const auto& one) { return one.SerializeAsString(); });
     default:
       return std::nullopt;

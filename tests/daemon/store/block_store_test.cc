@@ -441,6 +441,12 @@ TEST_F(FurtherDiskTest, AFileSurvivesAnIndexThatHasLostItsMove) {
   EXPECT_TRUE(get(1));
 }
 
+TEST_F(FurtherDiskTest, AFileSurvivesAQuarantineRecordForAnotherDisk) {
+  ASSERT_TRUE(runtime.run(blocks->annotate([](IndexEdit& index) { index.quarantine({{kArc, id(1)}, {100'000}}); })));
+  ASSERT_TRUE(runtime.run(blocks->adopt(1, {file(1)})));
+  EXPECT_TRUE(get(1));
+}
+
 class QuarantineTest : public BlockStoreTest {
  protected:
   void SetUp() override {

@@ -455,6 +455,7 @@ show_logs() {
 clean_up() {
   local code=$? pids point
   trap - EXIT INT TERM HUP
+  trap '' PIPE  # The reader of the output may be gone.
   set +e
   if [ $code -eq 0 ] && [ -z "${finished-}" ]; then
     echo "FAILED: $test_name does not end with finish" >&2
