@@ -30,7 +30,7 @@ enum class Command : std::uint8_t {
 /// These come on top of the FaultKinds.
 enum class Mishap : std::uint8_t {
   mount_dies, mount_cut_off, mount_paused, ring_full, writes_refused, retries_refused, reads_refused, disk_fails,
-  node_dies, node_crashes, power_cut, blocks_dropped, mount_away,
+  node_dies, node_crashes, power_cut, blocks_dropped, mount_away, slow_uplink, mount_cut_from_node,
   count
 };
 

@@ -173,7 +173,7 @@ void Faults::fire(Client* client, const SimHost* host) {
     const auto repairs = repairs_.size();
     // Programs write in bursts, and short refusals would miss most of them.
     const bool is_short = armed.mishap != Mishap::writes_refused && rng_.chance(0.5);
-    const auto lasts = armed.mishap == Mishap::mount_away
+    const auto lasts = armed.mishap == Mishap::mount_away || (armed.mishap == Mishap::mount_cut_from_node && !is_short)
                            ? rng_.between(kLockTimeout + 1s, kAwayMax)
                            : rng_.between(200ms, is_short ? 1s : run_.config.chaos.lasts_max);
     // Somebody must stay to take what the other has held.
@@ -227,6 +227,14 @@ void Faults::strike(Mishap mishap, Duration lasts, Client* client, const SimHost
     if (administrator_.has(feature::kFinalBlockDeath)) clients_.drop_blocks(*client, blocks_.latest());
   } else if (mishap == Mishap::mount_dies) {
     clients_.power_off(*client, lasts / 4);
+  } else if (mishap == Mishap::slow_uplink) {
+    ring_.world().network().limit_uplink(host, log_uniform(rng_, run_.config.file_bytes_max / 2, 1U << 20));
+    repairs_.emplace_back([this, &host] { ring_.world().network().limit_uplink(host, 0); });
+  } else if (mishap == Mishap::mount_cut_from_node) {
+    const auto nodes = ring_.members();
+    const auto* node = pick(rng_, nodes);
+    ring_.world().network().cut_both(host, *node);
+    repairs_.emplace_back([this, &host, node] { ring_.world().network().mend_both(host, *node); });
   } else if (mishap == Mishap::mount_paused || (mishap == Mishap::mount_away && rng_.chance(0.3))) {
     host.pause();
     repairs_.emplace_back([&host] { host.resume(); });

@@ -10,6 +10,7 @@ namespace chordfs {
 
 namespace {
 constexpr Duration kLoopbackDelay = 20us;
+constexpr std::size_t kSmallMessageBytes = 1500;
 
 /// Maps in a fixed order: protobuf's own depends on addresses, and sizes and hashes would differ from run to run.
 template <class Header>
@@ -101,8 +102,22 @@ void SimNetwork::post(LetterSlot slot, Duration later) {
     lose(slot);
     return;
   }
-  const Duration late = loopback ? kLoopbackDelay : later + delay(*letter.from, *letter.to);
+  const Duration late = loopback ? kLoopbackDelay : later + queue_on_uplink(letter) + delay(*letter.from, *letter.to);
   world_.events_.add(world_.now() + late, {.host = letter.to}, [this, slot] { arrive(slot); });
+}
+
+void SimNetwork::limit_uplink(const SimHost& host, std::uint64_t bytes_per_second) {
+  uplinks_[host.index()].bytes_per_second = bytes_per_second;
+  if (bytes_per_second == 0) uplinks_.erase(host.index());
+}
+
+Duration SimNetwork::queue_on_uplink(const Letter& letter) {
+  const auto found = uplinks_.find(letter.from->index());
+  const auto bytes = letter.header.size() + letter.payload.size();
+  if (found == uplinks_.end() || bytes <= kSmallMessageBytes) return {};
+  auto& [rate, busy_until] = found->second;
+  busy_until = std::max(busy_until, world_.now()) + Duration(Duration(1s) * bytes / rate);
+  return busy_until - world_.now();
 }
 
 Duration SimNetwork::delay(const SimHost& from, const SimHost& to) {

@@ -154,6 +154,9 @@ class SimNetwork {
   void heal_partition();
   /// Ends all cuts and the partition.
   void heal();
+  /// The host's large messages leave one after the other at this rate; 0 ends the limit. Small ones overtake them, as
+  /// on a connection of their own.
+  void limit_uplink(const SimHost& host, std::uint64_t bytes_per_second);
   bool connected(const SimHost& from, const SimHost& to) const;
 
  private:
@@ -193,6 +196,7 @@ class SimNetwork {
   void record(Trace::What what, const Letter& letter);
   void count(const Letter& letter);
   Duration delay(const SimHost& from, const SimHost& to);
+  Duration queue_on_uplink(const Letter& letter);
   std::uint32_t group_of(const SimHost& host) const;
   void set_cut(const SimHost& from, const SimHost& to, bool is_cut);
 
@@ -204,6 +208,11 @@ class SimNetwork {
   std::map<Endpoint, SimHost*> hosts_;
   std::set<std::pair<std::uint32_t, std::uint32_t>> cuts_;
   std::vector<std::uint32_t> groups_;  ///< By host index; 0 and beyond the end: the group of the rest.
+  struct Uplink {
+    std::uint64_t bytes_per_second = 0;
+    Time busy_until{};
+  };
+  std::map<std::uint32_t, Uplink> uplinks_;  ///< By host index.
   std::vector<Letter> letters_;
   std::vector<LetterSlot> free_;
 };
