@@ -20,7 +20,8 @@ chordfs_library(chordfs_node
     cluster/store_watch.cc
     metadata/tree_delegations.cc metadata/tree_queries.cc metadata/tree_service.cc metadata/tree_waits.cc
     sessions/inode_queue.cc sessions/leader_news.cc sessions/leases.cc sessions/lock_queue.cc sessions/lock_revoker.cc
-    sessions/lock_service.cc sessions/mount_reports.cc sessions/session_watch.cc sessions/shared_flushes.cc
+    sessions/lock_service.cc sessions/mount_reports.cc sessions/recalls.cc sessions/session_table.cc
+    sessions/session_watch.cc sessions/shared_flushes.cc
     shared/chores.cc shared/delete_blocks.cc shared/propose.cc shared/ring_clock.cc shared/settings_watch.cc shared/soft_state.cc
     snapshots/cut_gate.cc snapshots/live_cuts.cc snapshots/pin_finder.cc snapshots/snapshot_taker.cc snapshots/trimmer.cc
     transactions/partition_repair.cc transactions/splitter.cc transactions/transactions.cc

@@ -43,7 +43,8 @@ std::optional<ArcNumber> led_arc(const wire::Request& request) {
     case wire::Request::kQuery:
       return request.query().arc();
     case wire::Request::kAssertOpens:
-      return request.assert_opens().arc();
+      // Any node relays, and must check who owns the session.
+      return request.assert_opens().relay() ? std::nullopt : std::optional(request.assert_opens().arc());
     case wire::Request::kSyncArc:
       return request.sync_arc().arc();
     case wire::Request::kHeartbeat:

@@ -20,8 +20,6 @@ TUNABLE(std::int64_t, kIdleFileSeconds, 60, 0);
 /// If the arc answers but grants no lease, the file may be changing.
 constexpr int kRevalidationsMax = 3;
 constexpr std::size_t kRevalidationsAtOnce = 16;
-/// By then the leader has stopped waiting for a writer's commit.
-constexpr Duration kRecallFlushMax = kWriterFlushMax + 2s;
 /// The arc keeps others out until it has the locks, so the lease need not wait long for them.
 constexpr Duration kRecallHandOverMax = 200ms;
 /// A read under a lease needs only immutable blocks, so a recall can wait for it without a deadlock.
@@ -152,6 +150,7 @@ awaitable<void> Coherence::watch() {
       if (!retained.empty()) core_.tasks.spawn("revalidate pages", revalidate(std::move(retained)));
       one = covered_.erase(one);
     }
+    update_flushing();
     core_.believed.tidy();
     locks_.look_after_kept();
     for (const auto& [ino, inode] : core_.inodes.all())
@@ -165,12 +164,39 @@ awaitable<void> Coherence::watch() {
 
 // ---- What is recalled ----
 
-bool Coherence::recalled(Ino ino, bool writing) {
-  if (ino == kAllUnsent || ino == kPendingReleases) return false;
-  if (ino == kQuotaGrants) {
+bool Coherence::journal_makes_progress(Time now) {
+  // Only the oldest change counts: later ones overtake a stalled arc without end.
+  const auto& journal = core_.delegations.journal();
+  auto sent = ~Journal::Position{0};
+  for (const auto arc : journal.dirty_arcs()) sent = std::min(sent, journal.sent(arc));
+  if (std::exchange(journal_sent_, sent) != sent) journal_advanced_ = now;
+  return now < journal_advanced_ + kProgressReportedFor;
+}
+
+void Coherence::update_flushing() {
+  const auto now = core_.runtime().now();
+  flushing_.clear();
+  if (!writing_back_.empty() && journal_makes_progress(now))
+    flushing_.insert(writing_back_.begin(), writing_back_.end());
+  if (core_.dirty.bytes() == 0) return;
+  for (const auto& [ino, inode] : core_.inodes.all()) {
+    if (inode->writing.unsent().empty() || !writes_.makes_progress(*inode, now)) continue;
+    if (writing_back_.contains({RecallKind::all_dirty})) flushing_.insert({RecallKind::all_dirty});
+    // On a full link the replies to renewals may come too late, and then the mount hears of no recall.
+    const bool has_lapsed = inode->writing.unsent().owes() && !core_.writers.may_write_behind(*inode);
+    if (has_lapsed) flushing_.insert({RecallKind::all_dirty});
+    if (has_lapsed || inode->writer.is_recalled()) flushing_.insert({RecallKind::writes, ino});
+  }
+}
+
+bool Coherence::recalled(Recall recall) {
+  if (recall.kind == RecallKind::all_dirty || recall.kind == RecallKind::releases) return false;
+  if (recall.kind == RecallKind::quota_grants) {
     quotas_.recalled();
     return true;
   }
+  const auto ino = recall.ino;
+  const bool writing = recall.flushes();
   core_.answers.forget(ino);
   const bool disbelieved = core_.believed.recalled(ino);
   // The mount may have dropped the delegation a moment ago, with changes still in the journal.
@@ -189,18 +215,33 @@ bool Coherence::recalled(Ino ino, bool writing) {
   return false;
 }
 
+awaitable<void> Coherence::give_back(Recall recall) {
+  while (!started_) co_await starts_.wait();
+  if (recall.kind == RecallKind::releases) co_return co_await locks_.releases().drain();
+  co_await write_back(recall);
+  if (recall.kind != RecallKind::all_dirty) co_await give_back_inode(recall.ino, recall.flushes());
+}
+
+awaitable<void> Coherence::write_back(Recall recall) {
+  const auto entry = writing_back_.insert(recall);
+  const AtEnd end([&] { writing_back_.erase(entry); });
+  // Nobody has to wait for what was lost. A snapshot lacks what cannot be sent now, as after a loss of power.
+  std::ignore =
+      co_await (recall.kind == RecallKind::all_dirty ? writes_.send_all() : core_.delegations.flush(recall.ino));
+}
+
+awaitable<bool> Coherence::await_flush(Ino ino, OneShot<bool> flushed) {
+  auto& runtime = core_.runtime();
+  for (auto progressed = runtime.now(); runtime.now() < progressed + kFlushAbandonedAfter;) {
+    if (co_await flushed.wait_for(runtime, kLapseEvery)) co_return true;
+    if (flushing_.contains({RecallKind::writes, ino})) progressed = runtime.now();
+  }
+  co_return false;
+}
+
 /// Waits only for what programs were told is written. A write that is not acknowledged yet may itself wait for the
 /// mount that asks for the file: waiting for it here would deadlock.
-awaitable<void> Coherence::give_back(Ino ino, bool writing) {
-  while (!started_) co_await starts_.wait();
-  if (ino == kAllUnsent) {
-    // What cannot be sent now is missing in the snapshot, as it would be after a loss of power.
-    std::ignore = co_await writes_.send_all();
-    co_return;
-  }
-  if (ino == kPendingReleases) co_return co_await locks_.releases().drain();
-  // What was lost meanwhile nobody has to wait for.
-  std::ignore = co_await core_.delegations.flush(ino);
+awaitable<void> Coherence::give_back_inode(Ino ino, bool writing) {
   co_await core_.believed.wait_for(ino);
   auto found = asked_back_.find(ino);
   if (found == asked_back_.end()) co_return;
@@ -218,8 +259,8 @@ awaitable<void> Coherence::give_back(Ino ino, bool writing) {
     const OneShot<bool> handed_over;
     core_.tasks.spawn("flush for a recall", flush_recalled(inode, recall, flushed, handed_over));
     // Handing the locks over commits unacknowledged writes too, which may wait for the mount that asks.
-    const bool in_time = co_await flushed.wait_for(core_.runtime(), kRecallFlushMax) &&
-                         co_await handed_over.wait_for(core_.runtime(), kRecallHandOverMax);
+    const bool in_time =
+        co_await await_flush(ino, flushed) && co_await handed_over.wait_for(core_.runtime(), kRecallHandOverMax);
     REACHED_IF(!in_time, "lease is returned before its flush has ended");
   }
   if (!core_.inodes.has_kernel()) co_return;
@@ -244,7 +285,7 @@ awaitable<void> Coherence::flush_recalled(std::shared_ptr<InodeState> inode, std
   if (inode->writing.unsent().owes()) core_.tasks.spawn("commit for a recall", commit_acknowledged(inode));
   while (inode->writing.unsent().owes() && !core_.tasks.stopping())
     co_await core_.dirty.changed().wait_for(core_.runtime(), kCommitAgainAfter);
-  std::ignore = co_await core_.delegations.flush(inode->ino);
+  co_await write_back({RecallKind::writes, inode->ino});
   flushed.set(true);
   co_await locks_.asked_back(inode);
 }

@@ -7,7 +7,8 @@
 // - A write may stay here while this mount is the file's writer and its lease holds (may_write_behind). Else it is
 //   committed before it is acknowledged; a mount that does that twice becomes the writer.
 // - When another mount asks for the file, the arc recalls the lease: what is unsent is committed, locks that were kept
-//   here are handed over, the kernel's pages go, and then the arc is told.
+//   here are handed over, the kernel's pages go, and then the arc is told. The arc waits while renewals report
+//   progress.
 // - The kernel's pages go at once if they were read without a lease, and otherwise when the lease runs out, also if no
 //   other mount asks. The exception are programs and idle files that are only read: their pages outlast an outage, and
 //   go only if the file turns out to have changed.
@@ -49,8 +50,9 @@ class Coherence final : public LeaseHolder {
   /// No program here has the file open any more.
   void closed(const std::shared_ptr<InodeState>& inode);
 
-  bool recalled(Ino ino, bool writing) override;
-  awaitable<void> give_back(Ino ino, bool writing) override;
+  bool recalled(Recall recall) override;
+  awaitable<void> give_back(Recall recall) override;
+  std::set<Recall> flushing() const override { return flushing_; }
   void rolled_back(const Rollback& rollback) override;
   bool has_locks(Ino ino) override;
   void locks_revoked(const wire::Revocations& revoked) override { core_.session.locks_revoked(revoked); }
@@ -67,6 +69,13 @@ class Coherence final : public LeaseHolder {
   /// Covers retained pages by a new lease, or drops them.
   awaitable<void> revalidate(std::vector<std::shared_ptr<InodeState>> retained);
   awaitable<void> watch();
+  void update_flushing();
+  bool journal_makes_progress(Time now);
+  awaitable<void> give_back_inode(Ino ino, bool writing);
+  /// Waits for the journal, and for RecallKind::all_dirty also for all files.
+  awaitable<void> write_back(Recall recall);
+  /// Returns false if the file's flush has stalled for so long that the leader waits no longer.
+  awaitable<bool> await_flush(Ino ino, OneShot<bool> flushed);
   awaitable<void> flush_recalled(std::shared_ptr<InodeState> inode, std::shared_ptr<void> recall, OneShot<bool> flushed,
                                  OneShot<bool> handed_over);
   awaitable<void> commit_acknowledged(std::shared_ptr<InodeState> inode);
@@ -87,6 +96,10 @@ class Coherence final : public LeaseHolder {
   std::map<ArcNumber, std::vector<wire::Step>> ended_;          ///< For arcs that are not told yet.
   std::set<Ino> watched_;                                       ///< release_when_idle() runs for these.
   TaskGroup saying_{core_.runtime()};                           ///< stop() waits for these; Core's tasks are cancelled.
+  std::multiset<Recall> writing_back_;                          ///< write_back() runs for these.
+  std::set<Recall> flushing_;
+  Journal::Position journal_sent_ = 0;
+  Time journal_advanced_ = Time::min();
   bool started_ = false, stopping_ = false;
   Signal starts_;
 };

@@ -18,6 +18,8 @@
 #include <vector>
 
 #include "proto/base/task.h"
+#include "proto/client/recall.h"
+#include "proto/client/session/safety_timeouts.h"
 #include "proto/cluster/cluster_map.h"
 #include "proto/id/id.h"
 #include "proto/rpc/transport.h"
@@ -28,10 +30,6 @@ namespace chordfs {
 inline constexpr Duration kClientDeadline = 2500ms;
 inline constexpr Duration kClientCallTimeout = 1s;
 inline constexpr std::size_t kSessionCallsMax = 64;
-inline constexpr Duration kSessionRenewEvery = 3s;
-inline constexpr Duration kSessionTtl = 12s;
-/// Renewed so lately, a session cannot have been closed; afterwards it may have been.
-inline constexpr Duration kSessionSureFor = kSessionTtl - 3s;
 /// This timeout never ends (-o hard).
 inline constexpr Duration kNoTimeout = std::chrono::years(100);
 /// How long what a session tells of its waiting for locks counts.
@@ -79,11 +77,12 @@ struct UnstableWrite {
 class LeaseHolder {
  public:
   virtual ~LeaseHolder() = default;
-  /// What is known of this inode is to be forgotten before it returns; `writing`: others wait for what was written and
-  /// not committed, too. True: that was all; else see give_back().
-  virtual bool recalled(std::uint64_t ino, bool writing) = 0;
+  /// What is known of the inode is to be forgotten before this returns. True: that was all; else see give_back().
+  virtual bool recalled(Recall recall) = 0;
   /// Returns when the rest of it is done.
-  virtual awaitable<void> give_back(std::uint64_t ino, bool writing) = 0;
+  virtual awaitable<void> give_back(Recall recall) = 0;
+  /// Returns the recalls, heard or to be expected, whose flush makes progress. Leaders go on waiting for these.
+  virtual std::set<Recall> flushing() const { return {}; }
   /// The holder must forget what it knows of the arc, and report the lost changes to their programs.
   virtual void rolled_back(const Rollback& /*rollback*/) {}
   /// Returns true if the session may have locks on this open file, which must then be renewed.

@@ -104,6 +104,7 @@ Request LeaseKeeper::request_to(const NodeState& state) const {
     renewal.add_done(number);
     if (hooks_.is_open(ino)) renewal.add_open(ino);
   }
+  for (const auto recall : hooks_.holder->flushing()) renewal.add_flushing(recall.subject());
   return request;
 }
 
@@ -114,24 +115,23 @@ void LeaseKeeper::hear_of_recalls(const Endpoint& node, const wire::Leases& leas
   std::erase_if(state.done,
                 [&](const auto& one) { return one.first <= leases.recall() && !named.contains(one.first); });
   for (int i = 0; i < std::min(leases.inos_size(), leases.numbers_size()); ++i) {
-    const auto number = leases.numbers(i), ino = leases.inos(i);
+    const auto number = leases.numbers(i);
     if (number <= state.told) continue;
-    const bool writing = i < leases.writing_size() && leases.writing(i);
-    if (hooks_.holder->recalled(ino, writing))
-      state.done.emplace(number, ino);
+    const auto recall = Recall::parse(leases.inos(i), i < leases.writing_size() && leases.writing(i));
+    if (hooks_.holder->recalled(recall))
+      state.done.emplace(number, recall.ino);
     else if (!tasks_.stopping())
-      tasks_.spawn("give a lease back", give_back(node, leases.incarnation(), number, ino, writing));
+      tasks_.spawn("give a lease back", give_back(node, leases.incarnation(), number, recall));
   }
   state.told = std::max(state.told, leases.recall());
 }
 
 /// Said at once, beside the renewal that is under way, for somebody waits; and again with those that follow.
-awaitable<void> LeaseKeeper::give_back(Endpoint node, std::uint64_t incarnation, std::uint64_t number,
-                                       std::uint64_t ino, bool writing) {
-  co_await hooks_.holder->give_back(ino, writing);
+awaitable<void> LeaseKeeper::give_back(Endpoint node, std::uint64_t incarnation, std::uint64_t number, Recall recall) {
+  co_await hooks_.holder->give_back(recall);
   auto state = nodes_.find(node);
   if (state == nodes_.end() || state->second.incarnation != incarnation) co_return;
-  state->second.done.emplace(number, ino);
+  state->second.done.emplace(number, recall.ino);
   std::ignore = co_await hooks_.call(node, request_to(state->second), kLeaseFor);
 }
 
@@ -150,16 +150,18 @@ awaitable<void> LeaseKeeper::end() {
 }
 
 awaitable<void> LeaseKeeper::renew(Endpoint node) {
-  for (auto sent = runtime_.now();;) {
+  for (auto sent = runtime_.now(), flushed_at = Time::min();;) {
     auto& state = nodes_[node];
     // A process that was stopped gets one round to show which arcs it uses.
     const auto last_sent = std::exchange(sent, runtime_.now());
     std::erase_if(state.arcs, [&](ArcNumber arc) {
       const auto& held = held_[arc];
-      return held.used + kLeaseIdle < last_sent || held.node != node;
+      return std::max(held.used, flushed_at) + kLeaseIdle < last_sent || held.node != node;
     });
     if (state.arcs.empty() || tasks_.stopping()) break;
     auto request = request_to(state);
+    // A long flush uses no lease, but the leader would take the mount for dead without its renewals.
+    if (!request.header.renew_leases().flushing().empty()) flushed_at = sent;
     for (auto arc : state.arcs) {
       request.header.mutable_renew_leases()->add_arcs(arc);
       if (auto& held = held_[arc]; sent >= held.find_leader_at) {

@@ -12,28 +12,17 @@
 #include <vector>
 
 #include "proto/base/task.h"
+#include "proto/client/recall.h"
+#include "proto/client/session/safety_timeouts.h"
 #include "proto/id/id.h"
 #include "proto/rpc/transport.h"
 
 namespace chordfs {
 
-/// Recalled instead of an inode: a snapshot is about to be taken, and the mount is to send all that is unsent.
-inline constexpr std::uint64_t kAllUnsent = 0;
-/// Recalled instead of an inode: a quota has changed, or another mount needs some of what this one was granted.
-inline constexpr std::uint64_t kQuotaGrants = ~std::uint64_t{0};
-/// Recalled instead of an inode: the mount is to release the locks of all files that its programs have closed.
-inline constexpr std::uint64_t kPendingReleases = kQuotaGrants - 1;
-
-/// From when its renewal is sent.
-inline constexpr Duration kLeaseFor = 500ms;
-/// A leader waits so long for a writer that renews its leases to commit its dirty data.
-inline constexpr Duration kWriterFlushMax = 10s;
 /// A mount that keeps writing a contended file holds its write delegation for a time between these two.
 inline constexpr Duration kWriterHoldMin = 10ms, kWriterHoldMax = 100ms;
 /// While only such writers wait, it may hold it for up to so long.
 inline constexpr Duration kExtendedHoldMax = 300ms;
-/// How long a node keeps a renewal while nothing is recalled.
-inline constexpr Duration kLeaseRound = 200ms;
 /// Arcs that were not asked for so long are not renewed.
 inline constexpr Duration kLeaseIdle = 20s;
 
@@ -94,8 +83,7 @@ class LeaseKeeper {
   awaitable<void> renew(Endpoint node);
   awaitable<void> find_leader(ArcNumber arc, Endpoint former);
   awaitable<void> renew_once(Endpoint node, Request request, OneShot<bool> answered);
-  awaitable<void> give_back(Endpoint node, std::uint64_t incarnation, std::uint64_t number, std::uint64_t ino,
-                            bool writing);
+  awaitable<void> give_back(Endpoint node, std::uint64_t incarnation, std::uint64_t number, Recall recall);
   Request request_to(const NodeState& state) const;
   void hear_of_recalls(const Endpoint& node, const wire::Leases& leases);
   void take(NodeState& state, const wire::Leases& leases, Time sent);

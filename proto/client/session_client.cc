@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "proto/base/reached.h"
+#include "proto/client/session/relay.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/steps.h"
 
@@ -269,8 +270,9 @@ void SessionClient::resume(const SessionFacts& facts, std::uint64_t generation) 
 
 awaitable<void> SessionClient::close_session() {
   auto session = std::exchange(session_, 0);
-  if (session == 0) co_return;
+  // Also if the session has expired: renewals call the LeaseHolder, which may be destroyed next.
   if (leases_) co_await leases_->end();
+  if (session == 0) co_return;
   wire::Operation operation;
   operation.mutable_close_session()->set_session(session);
   std::ignore = co_await operate(client_.arc_of_ino(session), std::move(operation));  // Otherwise it expires by itself.
@@ -331,7 +333,12 @@ awaitable<void> SessionClient::assert_opens(ArcNumber arc, std::vector<std::uint
   opens.mutable_inos()->Add(inos.begin(), inos.end());
   if (work_ && arc == client_.arc_of_ino(session)) *opens.mutable_work() = work_();
   if (low_water_mark_ && arc == client_.arc_of_ino(session)) opens.set_low_water_mark(low_water_mark_());
-  auto reply = co_await router_.call_arc(arc, std::move(request), kSessionRenewEvery);
+  if (arc == client_.arc_of_ino(session)) {
+    std::set<ArcNumber> open_arcs;
+    for (const auto& [ino, count] : opens_) open_arcs.insert(client_.arc_of_ino(ino));
+    opens.mutable_open_arcs()->Add(open_arcs.begin(), open_arcs.end());
+  }
+  auto reply = co_await send_renewal(router_, tasks_, std::move(request));
   if (reply && session_ == session && arc == client_.arc_of_ino(session)) {
     if (!is_sure()) ++lapses_;
     renewed_ = std::max(renewed_, asked);

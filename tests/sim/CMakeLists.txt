@@ -10,6 +10,11 @@ chordfs_test_entry(swarm_test PROGRAM scenarios_test LABEL sim asan FILTER Sim/S
 # Sanitizers would see nothing in these runs that the seeds above do not show them.
 chordfs_test_entry(known_seeds_test PROGRAM scenarios_test LABEL sim FILTER Known*:*Determinism*)
 
+chordfs_test(bad_links_test
+  SOURCES slow_uplink_test.cc unheard_mount_test.cc
+  DEPENDS chordfs_scenarios
+  LABEL sim)
+
 chordfs_test(budgets_test
   SOURCES budgets_test.cc sharing_budgets_test.cc
   DEPENDS chordfs_scenarios

@@ -31,8 +31,8 @@ class Mount final : public Program, LeaseHolder {
   }
 
  private:
-  bool recalled(std::uint64_t, bool) override { return true; }
-  awaitable<void> give_back(std::uint64_t, bool) override { co_return; }
+  bool recalled(Recall) override { return true; }
+  awaitable<void> give_back(Recall) override { co_return; }
   void note(const Result<void>& done) {
     if (!done) errors_.push_back(done.error().text());
   }

@@ -22,13 +22,12 @@ TUNABLE(int, kPurgedAtOnce, 100, 1);
 TUNABLE(int, kPortionsAtOnce, 100, 4);
 }  // namespace
 
-Outboxes::Outboxes(Runtime& runtime, Arcs& arcs, RingClient& client, SessionWatch& sessions, OpenFiles& open_files,
-                   Leases& leases, Trash& trash, LeaderNews& news, Propose propose)
+Outboxes::Outboxes(Runtime& runtime, Arcs& arcs, RingClient& client, SessionWatch& sessions, Leases& leases,
+                   Trash& trash, LeaderNews& news, Propose propose)
     : runtime_(runtime),
       arcs_(arcs),
       client_(client),
       sessions_(sessions),
-      open_files_(open_files),
       leases_(leases),
       trash_(trash),
       news_(news),
@@ -44,11 +43,18 @@ awaitable<void> Outboxes::stop() {
   co_await tasks_.join();
 }
 
+void Outboxes::began_to_lead(ArcNumber arc) {
+  orphans_.drop(arc);
+  inherited_.erase(arc);
+  if (filled_.contains(arc)) filled_[arc] = 0;
+}
+
 awaitable<void> Outboxes::look_for_entries(ArcNumber arc) {
   wire::Query query;
   query.mutable_list_outbox()->set_entries_max(1);
   auto listed = co_await ask(arcs_, arc, std::move(query));
   if (!listed || listed->outbox_size() > 0) expect(arc);
+  if (listed && listed->outbox().empty()) note_inherited(arc, *listed);
 }
 
 /// Not among the Chores: this waits for other arcs, and one without a majority would hold up all other chores.
@@ -76,6 +82,7 @@ awaitable<Outboxes::Left> Outboxes::go_through(ArcNumber number, int& portions) 
   query.mutable_list_outbox()->set_orphans_after(after);
   auto listed = co_await ask(arcs_, number, std::move(query));
   if (!listed) co_return Left();
+  note_inherited(number, *listed);
   const bool none = listed->outbox().empty();
   filled_[number] = none ? 0 : listed->outbox().rbegin()->orphan();
   if (none && after == 0) filled_.erase(number);
@@ -129,17 +136,30 @@ awaitable<std::size_t> Outboxes::drop_blocks(ArcNumber number, const wire::Query
   co_return (co_await propose_(number, std::move(cleared))) ? count : 0;
 }
 
+void Outboxes::note_inherited(ArcNumber arc, const wire::QueryAnswer& listed) {
+  auto& inherited = inherited_[arc];
+  if (inherited.is_complete) return;
+  std::uint32_t count = 0;
+  for (const auto& entry : listed.outbox()) {
+    if (entry.orphan() == 0) continue;
+    ++count;
+    if (!entry.named_again()) inherited.inos.insert(entry.orphan());
+  }
+  inherited.is_complete = count < kOutboxEntriesAtOnce;
+}
+
+awaitable<bool> Outboxes::may_have_unknown_opens(ArcNumber arc, std::uint64_t ino) {
+  const bool is_early = orphans_.first_seen(arc, ino) < sessions_.listening_since(arc) + kAbsentAfter;
+  if (!is_early && !inherited_[arc].inos.contains(ino)) co_return false;
+  if (co_await sessions_.may_lack_opens(arc)) co_return true;
+  inherited_[arc] = {.inos = {}, .is_complete = true};
+  co_return false;
+}
+
 awaitable<void> Outboxes::purge_orphans(ArcNumber number, const wire::QueryAnswer& listed, int& portions) {
   wire::Operation orphans;
-  std::map<Session, bool> absent;
   for (const auto& entry : listed.outbox()) {
     if (entry.orphan() == 0 || entry.named_again()) continue;
-    // A mount that is cut off cannot repeat what it has open, and must find its temporary files when it returns.
-    for (const auto session : open_files_.overdue(number, entry.orphan(), runtime_.now())) {
-      if (!absent.contains(session)) absent[session] = co_await sessions_.was_absent(session);
-      REACHED_IF(absent[session], "orphan of an absent mount is kept");
-      if (absent[session]) open_files_.opened(number, entry.orphan(), session, runtime_.now());
-    }
     // Sessions repeat every kSessionRenewEvery what they have open. After kSessionTtl all have been heard.
     const bool certain = sessions_.listening_since(number) + kSessionTtl <= runtime_.now();
     const auto now = runtime_.now();
@@ -148,11 +168,8 @@ awaitable<void> Outboxes::purge_orphans(ArcNumber number, const wire::QueryAnswe
     if (orphans_.first_seen(number, entry.orphan()) == now) news_.announce_orphan(entry.orphan());
     if (!certain || !due) trash_.expect_room();
     if (!certain || !due) continue;
-    // An earlier leader may have known that an absent mount has it open.
-    const bool is_inherited =
-        orphans_.first_seen(number, entry.orphan()) < sessions_.listening_since(number) + kAbsentAfter;
-    if (is_inherited && co_await sessions_.may_lack_opens(number)) continue;
-    if (open_files_.is_open(number, entry.orphan(), runtime_.now())) continue;
+    if (co_await may_have_unknown_opens(number, entry.orphan())) continue;
+    if (sessions_.may_be_open(number, entry.orphan())) continue;
     orphans.mutable_purge()->add_inos(entry.orphan());
     if (orphans.purge().inos_size() == kPurgedAtOnce) co_await purge(number, std::exchange(orphans, {}), portions);
   }
@@ -162,7 +179,7 @@ awaitable<void> Outboxes::purge_orphans(ArcNumber number, const wire::QueryAnswe
 awaitable<void> Outboxes::purge(ArcNumber arc, wire::Operation operation, int& portions) {
   operation.mutable_purge()->set_keep_after(trash_.keep_after());
   // A session may open one of the orphans between two portions.
-  const auto is_open = [&](auto ino) { return open_files_.is_open(arc, ino, runtime_.now()); };
+  const auto is_open = [&](auto ino) { return sessions_.may_be_open(arc, ino); };
   for (;;) {
     const auto answer = co_await propose_(arc, operation);
     if (!answer || answer->found() == 0 || portions <= 0) co_return;

@@ -7,6 +7,7 @@
 // tried again in the next round.
 
 #include <map>
+#include <set>
 
 #include "daemon/arc/arcs.h"
 #include "daemon/node/background/trash.h"
@@ -21,14 +22,14 @@ namespace chordfs {
 
 class Outboxes final : public LeaderJob {
  public:
-  Outboxes(Runtime& runtime, Arcs& arcs, RingClient& client, SessionWatch& sessions, OpenFiles& open_files,
-           Leases& leases, Trash& trash, LeaderNews& news, Propose propose);
+  Outboxes(Runtime& runtime, Arcs& arcs, RingClient& client, SessionWatch& sessions, Leases& leases, Trash& trash,
+           LeaderNews& news, Propose propose);
 
   void start() override;
   awaitable<void> stop() override;
 
   /// This node began to lead the arc: what was known of it before counts no more.
-  void began_to_lead(ArcNumber arc) override { orphans_.drop(arc); }
+  void began_to_lead(ArcNumber arc) override;
   /// Looks whether the arc's outbox holds anything.
   awaitable<void> look_for_entries(ArcNumber arc);
   /// The arc's outbox holds something, or may.
@@ -46,6 +47,9 @@ class Outboxes final : public LeaderJob {
   awaitable<Left> go_through(ArcNumber arc, int& portions);
   /// Returns how many have left the outbox.
   awaitable<std::size_t> drop_blocks(ArcNumber arc, const wire::QueryAnswer& listed);
+  void note_inherited(ArcNumber arc, const wire::QueryAnswer& listed);
+  /// Returns true if only an earlier leader may have known that a mount has the orphan open.
+  awaitable<bool> may_have_unknown_opens(ArcNumber arc, std::uint64_t ino);
   awaitable<void> purge_orphans(ArcNumber arc, const wire::QueryAnswer& listed, int& portions);
   /// Files of many extents go in portions, so that other requests to the arc do not wait for long. `portions`: how many
   /// are left for this round.
@@ -57,12 +61,17 @@ class Outboxes final : public LeaderJob {
   Arcs& arcs_;
   RingClient& client_;
   SessionWatch& sessions_;
-  OpenFiles& open_files_;
   Leases& leases_;
   Trash& trash_;
   LeaderNews& news_;
   const Propose propose_;
   Orphans orphans_;
+  /// The orphans that this node found when it began to lead an arc.
+  struct Inherited {
+    std::set<std::uint64_t> inos;
+    bool is_complete = false;
+  };
+  std::map<ArcNumber, Inherited> inherited_;
   std::map<ArcNumber, std::uint64_t> filled_;  ///< Arcs with a list, and the last orphan in it that was looked at.
   TaskGroup tasks_;
 };

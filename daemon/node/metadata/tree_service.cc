@@ -63,21 +63,20 @@ TreeService::TreeService(Runtime& runtime, Arcs& arcs, RingClient& client, Setti
       self_(options.self),
       chores_(runtime, [this] { do_chores(); }),
       locks_(runtime, arcs),
-      leases_(runtime, arcs, client, open_files_),
+      leases_(runtime, arcs, client, session_table_, open_files_),
       transactions_(runtime, arcs, client, proposer()),
       news_(client, arcs, options.news),
-      sessions_(runtime, arcs, client, chores_, open_files_, locks_, settings, news_, proposer()),
-      revoker_(runtime, arcs, sessions_, settings, locks_, proposer()),
+      sessions_(runtime, arcs, client, chores_, session_table_, open_files_, locks_, settings, news_, proposer()),
+      revoker_(runtime, arcs, sessions_, session_table_, settings, locks_, proposer()),
       owners_(client),
       trash_(runtime, arcs, settings, clock, options.trash, proposer()),
-      outboxes_(runtime, arcs, client, sessions_, open_files_, leases_, trash_, news_, proposer()),
+      outboxes_(runtime, arcs, client, sessions_, leases_, trash_, news_, proposer()),
       splitter_(runtime, arcs, client, options.entries_max, changer()),
       sums_(runtime, arcs, client, proposer()),
       name_walk_(runtime, arcs, client, proposer(), changer()),
-      gate_(runtime, arcs, leases_, transactions_, proposer()),
+      gate_(runtime, arcs, leases_, flushes_, transactions_, proposer()),
       taker_(runtime, arcs, client, settings, clock),
-      trimmer_(runtime, arcs, client, settings, trash_, options.trim_every, proposer()),
-      tasks_(runtime) {}
+      trimmer_(runtime, arcs, client, settings, trash_, options.trim_every, proposer()) {}
 
 Propose TreeService::proposer() {
   return [this](ArcNumber arc, wire::Operation operation) { return propose(arc, std::move(operation)); };
@@ -103,7 +102,6 @@ void TreeService::do_chores() {
   leases_.expire();
   queue_.expire();
   locks_.expire();
-  open_files_.expire(runtime_.now());
   for (auto* job : jobs_) job->tick();
 }
 
@@ -252,6 +250,7 @@ awaitable<Result<Reply>> TreeService::change_when_free(ArcNumber arc, wire::Tran
                                 : queue_behind(arc, std::move(written), session, mode, ticket, until)));
     } else if (error != Errc::locked) {
       if (error == Errc::ok) locks_.applied(arc, session, wanted.parts(0));
+      if (error == Errc::ok && locked != 0) leases_.note_locks_changed(session, locked);
       if (error == Errc::ok && ticket && ticket->is_writer() && wanted.parts(0).steps(0).has_commit()) {
         ticket->hold();
         answer.set_contended(ticket->is_contended());
@@ -400,13 +399,24 @@ awaitable<Result<Reply>> TreeService::operation(wire::ArcOperation request, Dura
 }
 
 void TreeService::add_work(wire::NodeWork& work) const {
-  work.set_sessions(sessions_.heard_lately());
+  work.set_sessions(session_table_.renewed_lately(runtime_.now()));
   work.set_leases(leases_.granted());
   mounts_.add_to(work, runtime_.now());
 }
 
+awaitable<Result<Reply>> TreeService::relay(wire::AssertOpens renewal) {
+  const auto arc = renewal.arc();
+  renewal.clear_relay();
+  Request request;
+  *request.header.mutable_assert_opens() = std::move(renewal);
+  co_return co_await client_.call_arc(arc, std::move(request), kAnswerWithin);
+}
+
 awaitable<Result<Reply>> TreeService::assert_opens(wire::AssertOpens request, Duration within) {
   auto arc = request.arc();
+  const auto is_arc = [this](ArcNumber number) { return number < client_.arcs().count(); };
+  if (!std::ranges::all_of(request.open_arcs(), is_arc)) co_return Error{Errc::bad_message, "no such arc"};
+  if (request.relay() && is_arc(arc) && !arcs_.leads(arc)) co_return co_await relay(std::move(request));
   if (!arcs_.leads(arc)) co_return arcs_.not_owner(arc);
   auto session = request.session();
   if (client_.arc_of_ino(session) == arc) {
@@ -416,12 +426,15 @@ awaitable<Result<Reply>> TreeService::assert_opens(wire::AssertOpens request, Du
     auto state = co_await ask(arcs_, arc, std::move(query), within);
     if (state && !state->session_open()) co_return Error{Errc::session_closed, "the session has expired"};
     // The mount lives, also if the arc is too slow to say whether it knows the session.
-    sessions_.heard(session, came, request.transient());
+    sessions_.heard(session, came, request.transient(),
+                    {request.open_arcs().data(), static_cast<std::size_t>(request.open_arcs_size())});
     sessions_.note_low_water_mark(session, request.low_water_mark());
     if (request.has_work()) mounts_.take(session, std::move(*request.mutable_work()), came, clock_.now());
     if (!state) co_return state.error();
   }
   for (auto ino : request.inos()) open_files_.opened(arc, ino, session, runtime_.now());
+  // A request that only confirms the session or its locks names no files.
+  if (!request.inos().empty()) session_table_.update(session).arcs[arc].note_list_of_opens(runtime_.now());
   Reply reply;
   if (client_.arc_of_ino(session) == arc && !request.transient() && news_.is_on())
     *reply.header.mutable_orphans() = news_.orphans();

@@ -21,6 +21,7 @@
 #include "daemon/node/sessions/lock_revoker.h"
 #include "daemon/node/sessions/lock_service.h"
 #include "daemon/node/sessions/mount_reports.h"
+#include "daemon/node/sessions/session_table.h"
 #include "daemon/node/sessions/session_watch.h"
 #include "daemon/node/sessions/shared_flushes.h"
 #include "daemon/node/shared/chores.h"
@@ -84,6 +85,8 @@ class TreeService {
 
  private:
   void do_chores();
+  /// Passes a renewal on to the arc's leader, which its client does not reach.
+  awaitable<Result<Reply>> relay(wire::AssertOpens renewal);
   /// Looks what former leaders of the arc left to do.
   awaitable<void> look_around(ArcNumber arc);
   /// Commits an entry in the log of an arc led here, and starts the work that the answer says is left to do.
@@ -172,8 +175,11 @@ class TreeService {
   const wire::Peer self_;
   Chores chores_;
   LockService locks_;
+  SessionTable session_table_;
   OpenFiles open_files_;
   Leases leases_;
+  TaskGroup tasks_{runtime_};
+  SharedFlushes flushes_{runtime_, leases_, tasks_};
   InodeQueue queue_{runtime_};
   Deadlines deadlines_{runtime_};
   Transactions transactions_;
@@ -194,8 +200,6 @@ class TreeService {
   /// A job may use those before it, so they are stopped in reverse order.
   const std::array<LeaderJob*, 11> jobs_{&news_,  &transactions_, &splitter_,  &outboxes_, &sessions_, &revoker_,
                                          &trash_, &sums_,         &name_walk_, &taker_,    &trimmer_};
-  TaskGroup tasks_;
-  SharedFlushes flushes_{runtime_, leases_, tasks_};
 };
 
 }  // namespace chordfs

@@ -43,7 +43,7 @@ awaitable<void> TreeService::wait_until_free(ArcNumber arc, Session session, wir
 }
 
 void TreeService::recall_if_delegated(std::uint64_t ino, const wire::FileLock& lock) {
-  if (lock.kind() == wire::FileLock::KEPT) std::ignore = leases_.keeper_is_done(ino, lock.session());
+  if (lock.kind() == wire::FileLock::KEPT) leases_.recall(lock.session(), {RecallKind::locks, ino});
 }
 
 LockService::InTheWay TreeService::on_conflict(ArcNumber arc, std::uint64_t ino) {
@@ -87,11 +87,9 @@ awaitable<bool> TreeService::recall_lock_delegations(std::uint64_t ino, const wi
   bool is_pending = false, is_in_vain = false;
   for (const auto& lock : found.locks()) {
     if (lock.kind() != wire::FileLock::KEPT) continue;
-    const bool is_done = leases_.keeper_is_done(ino, lock.session());
-    if (leases_.keeper_is_overdue(ino, lock.session()) || (is_done && leases_.is_silent(lock.session())))
-      is_in_vain = true;
-    else if (!is_done)
-      is_pending = true;
+    const auto outcome = leases_.recall(lock.session(), {RecallKind::locks, ino});
+    is_pending |= outcome == Recalled::pending;
+    is_in_vain |= outcome == Recalled::silent || outcome == Recalled::overdue;
   }
   // Live holders go first, so that the refusal names a silent one, whose locks can then be revoked.
   if (is_pending) co_await leases_.wait_for_letting_go();
@@ -106,7 +104,9 @@ awaitable<bool> TreeService::await_releases(const wire::ArcQuery& request, Time 
   holders.erase(request.session());
   REACHED_IF(!holders.empty(), "holder of a lock is asked for its releases");
   const bool knows_all = static_cast<std::size_t>(found->locks_size()) < tree::kBlockersToldMax;
-  co_return co_await leases_.await_releases(std::move(holders), until) && knows_all;
+  const auto outcome =
+      co_await leases_.recall_from_all(std::move(holders), RecallKind::releases, {.silence = 0s}, until);
+  co_return outcome == Recalled::returned&& knows_all;
 }
 
 awaitable<bool> TreeService::revoke_silent_holder(ArcNumber arc, std::uint64_t ino, const wire::QueryAnswer& found) {
@@ -116,8 +116,10 @@ awaitable<bool> TreeService::revoke_silent_holder(ArcNumber arc, std::uint64_t i
 }
 
 awaitable<Result<void>> TreeService::wait_for_writer(ArcNumber arc, wire::Attr file, Time until) {
+  const auto outcome = leases_.recall(file.writer(), {RecallKind::writes, file.ino()}, file.written_as());
+  const bool is_unheard = session_table_.of(file.writer()).lease_missed != SessionEntry::kNever;
   // An unmount leaves the write delegations of files that were only created, and a closed session commits nothing more.
-  if (leases_.writer_is_done(file) || (leases_.is_unheard(file.writer()) && sessions_.is_closed(file.writer()))) {
+  if (outcome != Recalled::pending || (is_unheard && sessions_.is_closed(file.writer()))) {
     wire::Operation operation;
     operation.mutable_execute()->set_arc(arc);
     *operation.mutable_execute()->add_steps() = end_of_writing(file.ino(), file.writer(), file.written_as());

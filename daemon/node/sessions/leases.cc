@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "proto/base/check.h"
 #include "proto/base/reached.h"
 #include "proto/state/defects.h"
 #include "proto/wire/steps.h"
@@ -10,9 +11,7 @@ namespace chordfs {
 
 namespace {
 constexpr std::size_t kChangedMax = 4096;
-constexpr Duration kLettingGoPause = 50ms, kFirstLook = 10ms;
-/// A request that waited for a writer and has not asked again for so long has given up.
-constexpr Duration kWaiterGone = 1s;
+constexpr Duration kFirstLook = 10ms;
 }  // namespace
 
 std::uint64_t Leases::term_of(ArcNumber number) const {
@@ -33,6 +32,7 @@ void Leases::let_go(Incarnation incarnation, Holder& holder, std::uint64_t ino) 
 void Leases::end(Incarnation incarnation) {
   auto& holder = *holders_.at(incarnation);
   while (!holder.inos.empty()) let_go(incarnation, holder, holder.inos.begin()->first);
+  by_session_.erase({holder.session, incarnation});
   holders_.erase(incarnation);
   let_go_.notify_all();
 }
@@ -62,22 +62,20 @@ awaitable<Result<Reply>> Leases::renew(wire::RenewLeases request) {
     holder->knows_unleased = request.knows_unleased();
     holder->knows_releases = request.knows_releases();
     holders_[incarnation] = holder;
+    by_session_.emplace(holder->session, incarnation);
   }
   for (auto ino : request.open())
     if (holder->recalled.contains(ino)) opens_.opened(client_.arc_of_ino(ino), ino, holder->session, came);
   std::erase_if(holder->recalled, [&](const auto& one) {
     if (!done.contains(one.second.number)) return false;
     let_go(incarnation, *holder, one.first);
-    if (one.first == kPendingReleases) holder->released = one.second.number;
-    if (auto writing = writings_.find({one.first, holder->session}); writing != writings_.end())
-      if (auto asked = writing->second.recalls.find(incarnation); asked != writing->second.recalls.end())
-        writing->second.done |= asked->second == one.second.number;
+    note_returned(holder->session, one.second);
     return true;
   });
   holder->told = std::max(holder->told, told);
   let_go_.notify_all();
   holder->renewed = came;
-  silent_.erase(holder->session);
+  note_progress(request, came);
 
   struct Asked {
     ArcPtr arc;
@@ -120,11 +118,11 @@ awaitable<Result<Reply>> Leases::renew(wire::RenewLeases request) {
     held.set_arc(one.arc->number);
     held.set_term(one.term);
   }
-  for (const auto& [ino, recall] : holder->recalled) {
-    leases.add_inos(ino);
-    leases.add_numbers(recall.number);
-    leases.add_writing(recall.writing);
-    leases.set_recall(std::max(leases.recall(), recall.number));
+  for (const auto& [subject, sent] : holder->recalled) {
+    leases.add_inos(subject);
+    leases.add_numbers(sent.number);
+    leases.add_writing(sent.recall.flushes());
+    leases.set_recall(std::max(leases.recall(), sent.number));
   }
   co_return reply;
 }
@@ -173,6 +171,7 @@ void Leases::grant(Holder& holder, Incarnation incarnation, const std::vector<st
       answer.add_unleased(ino);
       continue;
     }
+    CHECK(!holder.recalled.contains(ino), "inode {:x} is leased during its recall", ino);
     holder.inos[ino] = holder.grants;
     held_[ino].insert(incarnation);
   }
@@ -260,8 +259,9 @@ void Leases::Change::begin() {
 Leases::Change::~Change() {
   auto& state = leases_.states_[arc_];
   for (auto ino : inos_) {
-    if (auto one = state.changing.find(ino); one != state.changing.end() && --one->second == 0)
-      state.changing.erase(one);
+    const auto one = state.changing.find(ino);
+    CHECK(one != state.changing.end(), "the change of inode {:x} was not counted", ino);
+    if (--one->second == 0) state.changing.erase(one);
     leases_.note_change(state, ino);
   }
 }
@@ -269,15 +269,15 @@ Leases::Change::~Change() {
 awaitable<Result<void>> Leases::Change::recall(Changer changer) {
   for (const auto dir : directories_)
     if (leases_.is_leased_to_other(dir, changer.session)) leases_.shared_.note_recall(dir, leases_.runtime_.now());
-  return leases_.recall(arc_, inos_, changer, unlinks_, leases_.runtime_.now() + changer.within);
+  return leases_.recall_leases(arc_, inos_, changer, unlinks_, leases_.runtime_.now() + changer.within);
 }
 
 void Leases::Change::unknown() {
   if (auto arc = leases_.arcs_.find(arc_); arc && arc->raft) leases_.states_[arc_].unknown = arc->raft->log().last();
 }
 
-awaitable<Result<void>> Leases::recall(ArcNumber arc, std::set<std::uint64_t> inos, Changer changer, bool unlinks,
-                                       Time until) {
+awaitable<Result<void>> Leases::recall_leases(ArcNumber arc, std::set<std::uint64_t> inos, Changer changer,
+                                              bool unlinks, Time until) {
   for (;;) {
     // A new leader does not know which leases the last one granted, nor, until began_to_lead() is called, how long they
     // hold. It waits here until they have run out.
@@ -323,7 +323,7 @@ awaitable<Result<void>> Leases::recall(ArcNumber arc, std::set<std::uint64_t> in
           continue;
         held = true;
         wake = std::min(wake, holder.renewed + kLeaseHold);
-        if (asked == holder.recalled.end()) ask_back(holder, ino, false);
+        if (asked == holder.recalled.end()) ask_back(holder, {RecallKind::lease, ino});
       }
     }
     if (!held) co_return Result<void>();
@@ -331,12 +331,6 @@ awaitable<Result<void>> Leases::recall(ArcNumber arc, std::set<std::uint64_t> in
       co_return Error{Errc::busy, fmt::format("arc {}: waiting for mounts to return their leases", arc)};
     co_await let_go_.wait_for(runtime_, std::max<Duration>(wake - runtime_.now(), 1ms));
   }
-}
-
-std::uint64_t Leases::ask_back(Holder& holder, std::uint64_t ino, bool writing) {
-  holder.recalled[ino] = {++recalls_, writing};
-  holder.news.notify_all();
-  return recalls_;
 }
 
 // ---- Quota grants ----
@@ -353,119 +347,15 @@ void Leases::recall_grants(std::uint64_t dir) {
   for (const auto& [incarnation, holder] : holders_) {
     if (holder->quotas.erase(dir) == 0) continue;
     REACHED("quota grant is recalled");
-    ask_back(*holder, kQuotaGrants, false);
+    ask_back(*holder, {RecallKind::quota_grants});
   }
 }
 
-// ---- Writers ----
-
-bool Leases::writer_is_done(const wire::Attr& file) {
-  const auto now = runtime_.now();
-  const auto writer = file.writer();
-  const auto [entry, is_new] = writings_.try_emplace({file.ino(), writer});
-  auto& writing = entry->second;
-  if (is_new || writing.written_as != file.written_as() || now > writing.asked + kWaiterGone)
-    writing = {.written_as = file.written_as(), .since = now, .asked = now, .recalls = {}};
-  writing.asked = now;
-  bool heard_of = false;
-  for (auto& [incarnation, holder] : holders_) {
-    if (holder->session != writer || !runs(*holder)) continue;
-    heard_of = true;
-    // The recall gets a new number, even if the inode is being recalled already: the mount may have let go of it then,
-    // and become its writer later.
-    if (writing.recalls.contains(incarnation)) continue;
-    writing.recalls[incarnation] = ask_back(*holder, file.ino(), true);
-    // The mount's kernel has cached what was written. So the mount counts as a holder, and the next change of the file
-    // waits until it has dropped that.
-    holder->inos.try_emplace(file.ino(), 0);
-    held_[file.ino()].insert(incarnation);
-  }
-  // Silence is noted for the session and not for each file: otherwise a dead mount would hold up requests once for
-  // every file that it wrote.
-  if (heard_of) silent_.erase(writer);
-  // A writer that was silent towards this node may have been talking to the arc's previous leader.
-  const bool given_up = heard_of ? now >= writing.since + kWriterFlushMax
-                                 : now >= std::max(silent_.try_emplace(writer, now).first->second + kWriterGrace,
-                                                   mounts_known_from(client_.arc_of_ino(file.ino())));
-  // The mount lives, but has not committed in time. It is no holder any more, so that others get at the file.
-  if (heard_of && given_up)
-    for (const auto& [incarnation, number] : writing.recalls)
-      if (auto one = holders_.find(incarnation); one != holders_.end()) let_go(incarnation, *one->second, file.ino());
-  const bool done = writing.done || given_up;
-  if (done) writings_.erase(entry);
-  return done;
-}
-
-bool Leases::keeper_is_done(std::uint64_t ino, Session keeper) {
-  wire::Attr file;
-  file.set_ino(ino);
-  file.set_writer(keeper);
-  // One recall is enough for both: a mount that is asked for its writes also gives back the locks that it keeps.
-  if (auto writing = writings_.find({ino, keeper}); writing != writings_.end())
-    file.set_written_as(writing->second.written_as);
-  return writer_is_done(file);
-}
-
-bool Leases::keeper_is_overdue(std::uint64_t ino, Session keeper) {
-  const auto now = runtime_.now();
-  std::erase_if(waiting_for_locks_, [now](const auto& one) { return now > one.second.asked + kWaiterGone; });
-  auto& waiting = waiting_for_locks_.try_emplace({ino, keeper}, now, now).first->second;
-  waiting.asked = now;
-  return now >= waiting.since + kWriterFlushMax;
-}
-
-bool Leases::is_silent(Session session) const {
-  const auto silent = silent_.find(session);
-  return silent != silent_.end() && runtime_.now() >= silent->second + kWriterGrace;
-}
-
-awaitable<void> Leases::wait_for_letting_go() {
-  co_await let_go_.wait_for(runtime_, kLettingGoPause);
-}
+// ---- Leadership and expiry ----
 
 Time Leases::mounts_known_from(ArcNumber arc) const {
   const auto state = states_.find(arc);
   return state == states_.end() ? Time::min() : state->second.leads_since + kWriterGrace;
-}
-
-awaitable<bool> Leases::have_all_sent(Time until, Duration silence) {
-  std::set<Session> dirty;
-  for (const auto& [incarnation, holder] : holders_) dirty.insert(holder->session);
-
-  // A busy mount may let its lease run out, and come back under another incarnation. It is asked again then.
-  for (std::set<Incarnation> asked;; co_await wait_for_letting_go()) {
-    std::set<Session> heard;
-    for (const auto& [incarnation, holder] : holders_) {
-      if (!dirty.contains(holder->session) || runtime_.now() >= holder->renewed + silence) continue;
-      heard.insert(holder->session);
-      if (!runs(*holder)) continue;
-      if (asked.insert(incarnation).second)
-        ask_back(*holder, kAllUnsent, true);
-      else if (!holder->recalled.contains(kAllUnsent))
-        dirty.erase(holder->session);
-    }
-    std::erase_if(dirty, [&](Session session) { return !heard.contains(session); });
-    if (dirty.empty() || runtime_.now() >= until) co_return dirty.empty();
-  }
-}
-
-awaitable<bool> Leases::await_releases(std::set<Session> sessions, Time until) {
-  bool is_complete = true;
-  for (const auto before = recalls_;; co_await wait_for_letting_go()) {
-    std::set<Session> asked;
-    for (const auto& [incarnation, holder] : holders_) {
-      if (!sessions.contains(holder->session) || !holder->knows_releases || !runs(*holder)) continue;
-      if (holder->released > before) {
-        sessions.erase(holder->session);
-        continue;
-      }
-      asked.insert(holder->session);
-      // An earlier recall is left to finish, or frequent callers would never see an answer.
-      if (!holder->recalled.contains(kPendingReleases)) ask_back(*holder, kPendingReleases, false);
-    }
-    is_complete &= std::erase_if(sessions, [&](Session session) { return !asked.contains(session); }) == 0;
-    if (sessions.empty() || runtime_.now() >= until) co_return is_complete&& sessions.empty();
-  }
 }
 
 void Leases::began_to_lead(ArcNumber number) {
@@ -488,15 +378,44 @@ std::size_t Leases::granted() const {
 
 void Leases::expire() {
   shared_.expire(runtime_.now());
-  std::erase_if(silent_, [this](const auto& one) { return runtime_.now() > one.second + 2 * kSessionTtl; });
-  std::erase_if(writings_, [this](const auto& one) { return runtime_.now() > one.second.asked + kWaiterGone; });
+  expire_waits();
   std::erase_if(holders_, [this](auto& one) {
-    if (runs(*one.second)) return false;
+    if (runs(*one.second) || is_flushing(one.second->session)) return false;
     // Until kSessionTtl after its last renewal the mount may still say which files it has opened under its leases.
     if (!one.second->inos.empty() && runtime_.now() < one.second->renewed + kSessionTtl) return false;
     while (!one.second->inos.empty()) let_go(one.first, *one.second, one.second->inos.begin()->first);
+    by_session_.erase({one.second->session, one.first});
     return true;
   });
+  check_invariants();
+}
+
+void Leases::check_invariants() const {
+  CHECK(by_session_.size() == holders_.size(), "{} of {} holders are indexed", by_session_.size(), holders_.size());
+  std::size_t leases = 0;
+  for (const auto& [incarnation, holder] : holders_) {
+    CHECK(by_session_.contains({holder->session, incarnation}), "session {:x}", holder->session);
+    leases += holder->inos.size();
+  }
+  CHECK(held_.size() <= leases && held_.empty() == (leases == 0), "{} leases on {} inodes", leases, held_.size());
+  for (const auto& [key, wait] : waits_)
+    CHECK(wait.after + (wait.is_returned ? 1 : 0) <= recalls_, "recall {} of {}", wait.after, recalls_);
+  if (!kExpensiveChecks) return;
+
+  for (const auto& [ino, incarnations] : held_) {
+    CHECK(!incarnations.empty(), "inode {:x}", ino);
+    leases -= incarnations.size();
+    for (const auto incarnation : incarnations)
+      CHECK(holders_.contains(incarnation) && holders_.at(incarnation)->inos.contains(ino), "inode {:x}", ino);
+  }
+  CHECK(leases == 0, "no change would recall {} leases", leases);
+  for (const auto& [incarnation, holder] : holders_)
+    for (const auto& [subject, sent] : holder->recalled)
+      CHECK(subject == sent.recall.subject() && sent.number <= recalls_, "recall {} of {:x}", sent.number, subject);
+  for (const auto& [arc, state] : states_) {
+    CHECK(state.floor <= changes_ && state.changed.size() <= kChangedMax, "arc {}", arc);
+    for (const auto& [ino, count] : state.changing) CHECK(count > 0, "inode {:x}", ino);
+  }
 }
 
 }  // namespace chordfs

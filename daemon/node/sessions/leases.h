@@ -19,8 +19,8 @@
 // Writing is the other half. A session that goes on writing a file is its writer: that stands in the file's record
 // (wire::Attr::writer), so that no leader forgets it. It may keep what it writes to itself while its lease on the arc
 // holds. Before another session is told of the file, or changes it, the writer is asked to commit what it has (a recall
-// like any other). A writer that is silent for kWriterGrace is waited for no longer. It may still commit later, unless
-// another session has written the file meanwhile (Errc::overtaken).
+// like any other). It is waited for while its flush makes progress (RecallDeadline). One that is silent or overdue may
+// still commit later, unless another session has written the file meanwhile (Errc::overtaken).
 //
 // Owner: TreeService. Thread: the Runtime's.
 // Errors: busy when holders have not let go in time, and their leases have not run out.
@@ -28,31 +28,44 @@
 // Limits: kLeasesMax inodes of an incarnation; when there are more the mount begins another.
 
 #include <map>
+#include <ranges>
 #include <set>
 
 #include "daemon/arc/arcs.h"
+#include "daemon/node/sessions/session_table.h"
 #include "daemon/node/sessions/shared_directories.h"
 #include "daemon/node/shared/soft_state.h"
 #include "proto/base/tunable.h"
 #include "proto/client/leases.h"
+#include "proto/client/recall.h"
+#include "proto/client/session/safety_timeouts.h"
 
 namespace chordfs {
 
-/// Longer than kLeaseFor by as much as clocks may differ (one runs at 0.8, one at 1.25); no longer than kLeaseTicks − 1
-/// ticks.
-inline constexpr Duration kLeaseHold = 800ms;
-static_assert(kLeaseHold <= (kLeaseTicks - 1) * kRaftTick && kLeaseFor < kLeaseHold);
+static_assert(kLeaseHold <= (kLeaseTicks - 1) * kRaftTick, "a new leader outwaits the leases of the last one");
 TUNABLE(std::size_t, kLeasesMax, 200'000, 16);
-/// How long a silent writer is waited for, which may have to find a new leader.
-inline constexpr Duration kWriterGrace = 2s;
+
+/// What has become of a recall. Of several, the last in this order counts.
+enum class Recalled : std::uint8_t {
+  returned,
+  silent,   ///< The holder has no lease, and cannot be asked.
+  overdue,  ///< It lives, but its flush makes no progress.
+  pending,
+};
+
+/// When a recall stops waiting. There is no limit while the holder's flush makes progress.
+struct RecallDeadline {
+  Duration silence = kWriterGrace;  ///< For a holder without a lease.
+  Duration stall = kFlushStallMax;  ///< Since the recall, or the last progress.
+};
 
 class Leases {
  public:
   /// Names the leases that one mount has from this node, until all of them have run out. 0: none.
   using Incarnation = std::uint64_t;
 
-  Leases(Runtime& runtime, Arcs& arcs, const Client& client, OpenFiles& open_files)
-      : runtime_(runtime), arcs_(arcs), client_(client), opens_(open_files) {}
+  Leases(Runtime& runtime, Arcs& arcs, const Client& client, SessionTable& sessions, OpenFiles& open_files)
+      : runtime_(runtime), arcs_(arcs), client_(client), sessions_(sessions), opens_(open_files) {}
 
   awaitable<Result<Reply>> renew(wire::RenewLeases request);
 
@@ -112,29 +125,20 @@ class Leases {
   /// Returns true if a session other than this one has a running lease on the inode.
   bool is_leased_to_other(std::uint64_t ino, Session session) const;
 
-  /// Asks the file's writer to commit what it has, and to keep no more writes to itself. True: it has done so, or its
-  /// time is over, and it can be ended as the writer. False: wait and call this again.
-  bool writer_is_done(const wire::Attr& file);
-  /// The same for locks that this session keeps to itself (FileLock::KEPT).
-  bool keeper_is_done(std::uint64_t ino, Session keeper);
-  /// Returns true if requests have waited for these locks for kWriterFlushMax. Their holder cannot hand them over while
-  /// its dirty data finds no space.
-  bool keeper_is_overdue(std::uint64_t ino, Session keeper);
-  /// Nothing was heard of the session for kWriterGrace, while a request waited for it.
-  bool is_silent(Session session) const;
-  /// Returns true if the session had no lease here when it was last waited for.
-  bool is_unheard(Session session) const { return silent_.contains(session); }
+  /// Asks the session for something back, unless that is under way. After `pending`, wait_for_letting_go() and call
+  /// this again; the wait outlasts the request that began it. `epoch` tells one delegation of an inode from the next.
+  Recalled recall(Session session, Recall what, std::uint64_t epoch = 0, RecallDeadline deadline = {});
+  /// Recalls a kind without an inode from all these sessions, and waits until none is pending, or `until`.
+  awaitable<Recalled> recall_from_all(std::set<Session> sessions, RecallKind kind, RecallDeadline deadline, Time until);
+  /// The arc has taken a change of the session's locks on the file, so their recall is not stuck.
+  void note_locks_changed(Session session, std::uint64_t ino);
+  /// Returns the sessions that have a lease here, or had one within `silence`.
+  std::set<Session> holders(Duration silence) const;
   /// Waits until a mount has let go of something, but only for a moment.
   awaitable<void> wait_for_letting_go();
   void wake_waiters() { let_go_.notify_all(); }
   /// Returns when the mounts that had leases from the arc's previous leader have had time to find this one.
   Time mounts_known_from(ArcNumber arc) const;
-  /// Asks all mounts with leases here to flush. Returns true when each has, or has been silent for `silence`, and
-  /// false at `until`.
-  awaitable<bool> have_all_sent(Time until, Duration silence);
-  /// Has these sessions release the locks of files that were closed before this call. Returns false if one of them
-  /// cannot be asked, or has not answered by `until`.
-  awaitable<bool> await_releases(std::set<Session> sessions, Time until);
 
   /// The next recall_grants() of the directory goes to this mount.
   void watch_quota(Incarnation incarnation, std::uint64_t dir);
@@ -149,14 +153,16 @@ class Leases {
   std::size_t granted() const;
   /// Ends leases that nobody renewed.
   void expire();
+  /// Checks what takes time for each mount, and in a build with tests also what takes time for each lease.
+  void check_invariants() const;
 
  private:
-  awaitable<Result<void>> recall(ArcNumber arc, std::set<std::uint64_t> inos, Changer changer, bool unlinks,
-                                 Time until);
+  awaitable<Result<void>> recall_leases(ArcNumber arc, std::set<std::uint64_t> inos, Changer changer, bool unlinks,
+                                        Time until);
 
-  struct Recall {
+  struct Sent {
     std::uint64_t number = 0;
-    bool writing = false;  ///< The mount must also commit what it has written.
+    Recall recall;
   };
   struct Holder {
     Session session = 0;
@@ -164,11 +170,10 @@ class Leases {
     Time renewed{};
     bool full = false;
     bool knows_unleased = false, knows_releases = false;
-    std::uint64_t released = 0;  ///< The last recall of kPendingReleases that it has answered.
     std::uint64_t grants = 0;
     std::uint64_t told = 0;                       ///< The last recall that it has heard of.
     std::map<std::uint64_t, std::uint64_t> inos;  ///< By inode: the number of the grant.
-    std::map<std::uint64_t, Recall> recalled;     ///< By inode, until the mount has let go.
+    std::map<std::uint64_t, Sent> recalled;       ///< By Recall::subject(), until the mount has let go.
     std::set<std::uint64_t> quotas;
     Signal news;
   };
@@ -180,13 +185,24 @@ class Leases {
     std::map<std::uint64_t, std::uint64_t> changed;
     std::map<std::uint64_t, int> changing;
   };
-  /// Of a session that is waited for, because it writes a file or keeps its locks.
-  struct Writing {
-    std::uint64_t written_as = 0;
-    Time since{}, asked{};
-    std::map<Incarnation, std::uint64_t> recalls;  ///< The number of each holder's recall.
-    bool done = false;
+  struct WaitKey {
+    Session session = 0;
+    std::uint64_t subject = 0;
+    RecallKind kind = {};
+    std::uint64_t epoch = 0;
+    friend auto operator<=>(const WaitKey&, const WaitKey&) = default;
   };
+  struct Wait {
+    /// Only the answer to a recall with a higher number counts: the mount may have got the delegation after an earlier
+    /// one.
+    std::uint64_t after = 0;
+    Time sent{};
+    Time progressed{};  ///< The wait began then, or the holder reported progress.
+    Time polled{};
+    bool is_returned = false;
+  };
+  using Waits = std::map<WaitKey, Wait>;
+
   /// Null: nothing can be granted to it.
   Holder* holder_for(Incarnation incarnation, std::size_t inodes);
   template <class Answer>
@@ -194,7 +210,18 @@ class Leases {
              Time now, Answer& answer);
   /// A grant reads the clock once: a directory whose checks it has skipped as withheld must not be leased after all.
   bool is_withheld(const Holder& holder, std::uint64_t ino, Time now) const;
-  std::uint64_t ask_back(Holder& holder, std::uint64_t ino, bool writing);
+  void ask_back(Holder& holder, Recall recall);
+  /// Sends the recall to each incarnation of the session that lacks it. Returns false if none can be asked.
+  bool deliver(Session session, Recall recall, const Wait& wait);
+  bool is_silent(Session session, Recall recall, Duration grace);
+  std::vector<Incarnation> incarnations_of(Session session) const;
+  bool is_flushing(Session session) const;
+  /// Ends the leases whose recall a live mount has not answered, so that others get at the inode.
+  void revoke(Session session, std::uint64_t ino);
+  void note_returned(Session session, const Sent& sent);
+  void note_progress(const wire::RenewLeases& renewal, Time came);
+  void expire_waits();
+  std::ranges::subrange<Waits::iterator> waits_for(Session session, std::uint64_t subject);
   bool runs(const Holder& holder) const { return runtime_.now() < holder.renewed + kLeaseHold; }
   void let_go(Incarnation incarnation, Holder& holder, std::uint64_t ino);
   /// The mount has said that it uses none of them.
@@ -204,19 +231,15 @@ class Leases {
   Runtime& runtime_;
   Arcs& arcs_;
   const Client& client_;
+  SessionTable& sessions_;
   OpenFiles& opens_;
   std::map<Incarnation, std::shared_ptr<Holder>> holders_;
+  std::set<std::pair<Session, Incarnation>> by_session_;
   std::map<std::uint64_t, std::set<Incarnation>> held_;  ///< By inode.
   std::map<ArcNumber, ArcState> states_;
   SharedDirectories shared_;
-  /// By inode and session: one session may write a file while another keeps its locks.
-  std::map<std::pair<std::uint64_t, Session>, Writing> writings_;
-  struct Waiting {
-    Time since, asked;
-  };
-  std::map<std::pair<std::uint64_t, Session>, Waiting> waiting_for_locks_;
-  std::map<Session, Time> silent_;  ///< Writers that are not heard of, and since when that is known.
-  std::uint64_t changes_ = 0, recalls_ = 0;
+  Waits waits_;
+  std::uint64_t changes_ = 0, recalls_ = 0, epochs_ = 0;
   Signal let_go_;
 };
 

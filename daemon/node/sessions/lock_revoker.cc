@@ -10,28 +10,19 @@
 
 namespace chordfs {
 
-static_assert(kSessionTtl <= kLockTimeout);
-
 awaitable<void> LockRevoker::stop() {
   tasks_.stop();
   co_await tasks_.join();
 }
 
-void LockRevoker::tick() {
-  const auto before = runtime_.now() - session_timeout(settings_.known());
-  std::erase_if(renewed_, [before](const auto& one) { return one.second < before; });
-}
-
 Result<void> LockRevoker::renew(ArcNumber arc, Session session) {
-  renewed_[{arc, session}] = runtime_.now();
+  table_.update(session).arcs[arc].locks_renewed = runtime_.now();
   if (revoking_.contains({arc, session})) return Error{Errc::busy, "locks of this mount are being revoked"};
   return {};
 }
 
 bool LockRevoker::is_silent(ArcNumber arc, Session session) const {
-  auto since = sessions_.listening_since(arc);
-  if (const auto renewed = renewed_.find({arc, session}); renewed != renewed_.end())
-    since = std::max(since, renewed->second);
+  const auto since = std::max(sessions_.listening_since(arc), table_.of(session).in(arc).locks_renewed);
   return session != 0 && settings_.is_sure() && since <= runtime_.now() - lock_timeout(settings_.known());
 }
 

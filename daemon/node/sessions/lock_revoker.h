@@ -4,34 +4,34 @@
 // A mount renews its locks with the leader of each arc in which it has some, and learns from the reply which were
 // revoked. It then relies on the others for kSessionSureFor, which is less than any lock timeout. Two rules make that
 // safe: a leader counts silence only from the start of its own term, and it confirms nothing to a session while a
-// revocation of its locks may still be in the log.
+// revocation of its locks may still be in the log. A mount that does not reach the leader renews through another node.
 //
 // Owner: TreeService. Thread: the Runtime's. Errors: busy from renew(); a revocation that fails is left to the next
 // conflict.
 
 #include <cstdint>
-#include <map>
 #include <set>
 #include <utility>
 
+#include "daemon/node/sessions/session_table.h"
 #include "daemon/node/sessions/session_watch.h"
 
 namespace chordfs {
 
 class LockRevoker final : public LeaderJob {
  public:
-  LockRevoker(Runtime& runtime, Arcs& arcs, const SessionWatch& sessions, const SettingsWatch& settings,
-              LockService& locks, Propose propose)
+  LockRevoker(Runtime& runtime, Arcs& arcs, const SessionWatch& sessions, SessionTable& table,
+              const SettingsWatch& settings, LockService& locks, Propose propose)
       : runtime_(runtime),
         arcs_(arcs),
         sessions_(sessions),
+        table_(table),
         settings_(settings),
         locks_(locks),
         propose_(std::move(propose)),
         tasks_(runtime) {}
 
   awaitable<void> stop() override;
-  void tick() override;
 
   /// Call this before the session is granted a lock in the arc, or is told which of its locks were revoked.
   Result<void> renew(ArcNumber arc, Session session);
@@ -49,10 +49,10 @@ class LockRevoker final : public LeaderJob {
   Runtime& runtime_;
   Arcs& arcs_;
   const SessionWatch& sessions_;
+  SessionTable& table_;
   const SettingsWatch& settings_;
   LockService& locks_;
   const Propose propose_;
-  std::map<Holder, Time> renewed_;
   std::multiset<Holder> revoking_;
   TaskGroup tasks_;
 };

@@ -22,15 +22,18 @@ constexpr Duration kAtWorkFor = 15s;
 TUNABLE(int, kIdleSessionSeconds, 600, 5);
 /// How often a session's home is asked about it while others wait for what the session holds.
 constexpr Duration kDoubtEvery = 1s;
+/// Unless a file is an orphan, only memory depends on whether it is still open. So its session's home is asked late.
+constexpr Duration kOpenDoubtedAfter = 3 * kSessionTtl;
 }  // namespace
 
-SessionWatch::SessionWatch(Runtime& runtime, Arcs& arcs, RingClient& client, const Chores& chores,
+SessionWatch::SessionWatch(Runtime& runtime, Arcs& arcs, RingClient& client, const Chores& chores, SessionTable& table,
                            OpenFiles& open_files, LockService& locks, const SettingsWatch& settings, LeaderNews& news,
                            Propose propose)
     : runtime_(runtime),
       arcs_(arcs),
       client_(client),
       chores_(chores),
+      table_(table),
       open_files_(open_files),
       locks_(locks),
       settings_(settings),
@@ -59,7 +62,7 @@ void SessionWatch::expect(ArcNumber arc, Session session) {
   const auto [watched, is_new] = watched_.try_emplace(arc);
   if (is_new) watched->second.looked = now;
   watched->second.changes_until = now + kAtWorkFor;
-  if (session != 0) heard_[session].works_until = now + kAtWorkFor;
+  if (session != 0) table_.update(session).works_until = now + kAtWorkFor;
 }
 
 Time SessionWatch::listening_since(ArcNumber number) const {
@@ -70,30 +73,36 @@ Time SessionWatch::listening_since(ArcNumber number) const {
 
 void SessionWatch::tick() {
   const auto now = runtime_.now();
-  known_.expire(now, session_timeout(settings_.known()) + kSessionTtl);
-  std::erase_if(marks_, [now](const auto& one) { return one.second.heard + kSessionTtl < now; });
-  for (auto& [session, heard] : heard_) heard.has_news = heard.has_news || news_.concerns(session, heard.asked);
-  std::erase_if(heard_, [now](const auto& one) {
-    return one.second.asked < now - 1s * kIdleSessionSeconds && one.second.works_until < now;
+  table_.expire(now, {.renewed = session_timeout(settings_.known()) + kSessionTtl,
+                      .other = 1s * kIdleSessionSeconds + kAtWorkFor});
+  table_.for_each([this](Session session, SessionEntry& entry) {
+    entry.report.has_news = entry.report.has_news || news_.concerns(session, entry.report.asked);
   });
-  std::erase_if(probes_, [now](const auto& one) { return one.second.expires <= now; });
+  forget_closed_files();
+}
+
+void SessionWatch::heard(Session session, Time at, bool is_transient, std::span<const ArcNumber> open_arcs) {
+  auto& renewals = table_.update(session).renewals;
+  renewals.note(at, open_arcs);
+  renewals.is_transient = is_transient;
 }
 
 void SessionWatch::note_low_water_mark(Session session, std::uint64_t number) {
   if (number == 0) return;
-  auto& mark = marks_[session];
-  mark = {std::max(mark.number, number), runtime_.now()};
+  auto& entry = table_.update(session);
+  entry.low_water_mark = std::max(low_water_mark(session), number);
+  entry.mark_heard = runtime_.now();
 }
 
 std::uint64_t SessionWatch::low_water_mark(Session session) const {
-  const auto found = marks_.find(session);
-  return found == marks_.end() ? 0 : found->second.number;
+  const auto& entry = table_.of(session);
+  return runtime_.now() <= entry.mark_heard + kSessionTtl ? entry.low_water_mark : 0;
 }
 
 // ---- For requests ----
 
 bool SessionWatch::is_verified(ArcNumber arc, Session session) const {
-  return client_.arc_of_ino(session) == arc || known_.is_verified(arc, session);
+  return client_.arc_of_ino(session) == arc || table_.of(session).in(arc).is_verified;
 }
 
 awaitable<Result<void>> SessionWatch::verify(ArcNumber arc, Session session) {
@@ -103,7 +112,7 @@ awaitable<Result<void>> SessionWatch::verify(ArcNumber arc, Session session) {
   if (is_verified(arc, session)) co_return Result<void>();
   CO_TRY(const auto state, co_await state_of(session));
   if (!state.session_open()) co_return Error{Errc::session_closed, "the session has expired"};
-  known_.verified(arc, session);
+  table_.update(session).arcs[arc].is_verified = true;
   co_return Result<void>();
 }
 
@@ -115,9 +124,10 @@ void SessionWatch::doubt(ArcNumber arc, Session session) {
     if (silence(session) >= kSessionTtl) tasks_.spawn("close a silent session", close_if_expired(arc, session));
     return;
   }
-  std::erase_if(doubted_, [now](const auto& one) { return one.second + kDoubtEvery <= now; });
-  if (doubted_.try_emplace({arc, session}, now).second)
-    tasks_.spawn("fence a session in doubt", fence_in_doubt(arc, session));
+  auto& doubted = table_.update(session).arcs[arc].doubted;
+  if (now < doubted + kDoubtEvery) return;
+  doubted = now;
+  tasks_.spawn("fence a session in doubt", fence_in_doubt(arc, session));
 }
 
 awaitable<void> SessionWatch::fence_in_doubt(ArcNumber arc, Session session) {
@@ -125,40 +135,76 @@ awaitable<void> SessionWatch::fence_in_doubt(ArcNumber arc, Session session) {
 }
 
 bool SessionWatch::is_closed(Session session) {
-  if (client_.arc_of_ino(session) >= client_.arcs().count() || tasks_.stopping()) return false;
-  const auto [entry, is_new] = probes_.try_emplace(session, Probe{.expires = runtime_.now() + kDoubtEvery});
-  if (is_new) tasks_.spawn("ask whether a session is closed", probe(session));
-  return entry->second.is_closed;
+  const auto& report = table_.of(session).report;
+  const bool has_ended = !report.is_open && runtime_.now() < report.asked + kSessionTtl;
+  REACHED_IF(has_ended, "writer of a file has closed its session");
+  if (!has_ended) probe_later(session, kDoubtEvery);
+  return has_ended;
+}
+
+void SessionWatch::probe_later(Session session, Duration pause) {
+  auto& probed = table_.update(session).probed;
+  if (probed > runtime_.now() - pause) return;
+  probed = Time::max();
+  tasks_.spawn("ask about a session", probe(session));
 }
 
 awaitable<void> SessionWatch::probe(Session session) {
-  const auto state = co_await state_of(session);
-  if (!state || state->session_open()) co_return;
-  REACHED("writer of a file has closed its session");
-  probes_[session] = {.expires = runtime_.now() + kSessionTtl, .is_closed = true};
+  const auto asked = runtime_.now();
+  std::ignore = co_await state_of(session);
+  table_.update(session).probed = asked;
 }
 
 // ---- Silent sessions ----
 
 Duration SessionWatch::silence(Session session) const {
-  return known_.silence(session, listening_since(client_.arc_of_ino(session)), runtime_.now());
+  return table_.of(session).renewals.silence(listening_since(client_.arc_of_ino(session)), runtime_.now());
 }
 
 bool SessionWatch::is_expired(Session session, std::uint32_t level) const {
-  if (!supports(level, feature::kCourtesy) || known_.is_transient(session)) return silence(session) >= kSessionTtl;
+  if (!supports(level, feature::kCourtesy) || table_.of(session).renewals.is_transient)
+    return silence(session) >= kSessionTtl;
   return settings_.is_sure() && silence(session) >= session_timeout(settings_.known());
 }
 
 void SessionWatch::describe(Session session, wire::QueryAnswer& state) const {
   state.set_low_water_mark(low_water_mark(session));
-  if (!state.session_open() || !supports(state.level(), feature::kCourtesy) || known_.is_transient(session)) return;
+  const auto& renewals = table_.of(session).renewals;
+  for (const auto& [arc, named] : renewals.open_arcs) state.add_open_arcs(arc);
+  if (!state.session_open() || !supports(state.level(), feature::kCourtesy) || renewals.is_transient) return;
   state.set_session_silent(silence(session) >= kSessionTtl);
-  state.set_session_absent(known_.was_absent(session, runtime_.now()));
+  state.set_session_absent(renewals.was_absent(runtime_.now()));
 }
 
-awaitable<bool> SessionWatch::was_absent(Session session) {
+bool SessionWatch::may_be_open(ArcNumber arc, std::uint64_t ino) {
+  return open_files_.is_open(arc, ino, [this, arc, now = runtime_.now()](ArcNumber, Session session, Time named) {
+    if (now < named + kSessionTtl) return false;
+    if (table_.of(session).has_closed(arc, named, now)) return true;
+    const bool was_asked = table_.of(session).report.asked >= named + kSessionTtl;
+    REACHED_IF(was_asked, "orphan of an absent mount is kept");
+    probe_later(session, was_asked ? kSessionsEvery : kWatchEvery);
+    return false;
+  });
+}
+
+void SessionWatch::forget_closed_files() {
+  std::set<Session> doubtful;
+  open_files_.forget_closed([&, now = runtime_.now()](ArcNumber arc, Session session, Time named) {
+    if (now < named + kSessionTtl) return false;
+    if (table_.of(session).has_closed(arc, named, now)) return true;
+    if (now < named + kOpenDoubtedAfter) return false;
+    if (!arcs_.leads(arc)) return true;
+    doubtful.insert(session);
+    return false;
+  });
+  for (const auto session : doubtful)
+    probe_later(session, table_.of(session).report.is_silent ? 1s * kIdleSessionSeconds : kSessionTtl);
+}
+
+awaitable<bool> SessionWatch::knows_opens(ArcNumber arc, Session session) {
+  if (table_.of(session).in(arc).opens_listed_before >= listening_since(arc)) co_return true;
   const auto state = co_await state_of(session);
-  co_return !state || state->session_absent();
+  co_return state.has_value() && table_.of(session).report.denies_opens(arc);
 }
 
 awaitable<bool> SessionWatch::may_lack_opens(ArcNumber arc) {
@@ -170,7 +216,7 @@ awaitable<bool> SessionWatch::may_lack_opens(ArcNumber arc) {
   query.mutable_list_sessions();
   const auto listed = co_await ask(arcs_, arc, std::move(query));
   bool lacks = !listed;
-  for (int i = 0; !lacks && i < listed->sessions_size(); ++i) lacks = co_await was_absent(listed->sessions(i));
+  for (int i = 0; !lacks && i < listed->sessions_size(); ++i) lacks = !co_await knows_opens(arc, listed->sessions(i));
   lacks = lacks || since != listening_since(arc);
   absences_checked_[arc] = lacks ? runtime_.now() : Time::max();
   co_return lacks;
@@ -179,13 +225,13 @@ awaitable<bool> SessionWatch::may_lack_opens(ArcNumber arc) {
 void SessionWatch::end_silent_grants(Session session, wire::Part& part) {
   for (auto& step : *part.mutable_steps()) {
     if (!step.has_set_ceiling()) continue;
-    auto& silent = silent_[part.arc()];
-    silent[session].granted = runtime_.now();
+    table_.update(session).arcs[part.arc()].granted = runtime_.now();
     step.mutable_set_ceiling()->clear_silent();
     // A mount that has just returned may have its new grant before the home's answer about its silence arrives.
-    for (const auto& [other, state] : silent)
-      if (state.asked != Time{} && state.asked > state.granted + kSessionsEvery)
+    table_.for_each([&](Session other, const SessionEntry& entry) {
+      if (const auto here = entry.in(part.arc()); here.found_silent > here.granted + kSessionsEvery)
         step.mutable_set_ceiling()->add_silent(other);
+    });
   }
 }
 
@@ -206,12 +252,12 @@ awaitable<void> SessionWatch::rounds() {
 }
 
 bool SessionWatch::is_known(ArcNumber arc, Session session) {
-  const auto found = heard_.find(session);
-  if (found == heard_.end() || !found->second.is_open || found->second.has_news) return false;
-  const auto& heard = found->second;
+  const auto& entry = table_.of(session);
+  const auto& heard = entry.report;
+  if (!heard.is_open || heard.has_news) return false;
   // A silent mount may have returned, and got a quota grant from the arc's former leader.
   if (heard.is_silent && heard.asked < listening_since(arc)) return false;
-  const bool is_idle = news_.is_on() && heard.works_until < heard.asked;
+  const bool is_idle = news_.is_on() && entry.works_until < heard.asked;
   return heard.asked > runtime_.now() - (is_idle ? 1s * kIdleSessionSeconds : kSessionsEvery - 2 * kWatchEvery);
 }
 
@@ -237,21 +283,20 @@ awaitable<void> SessionWatch::look_at_all(ArcNumber arc) {
   for (const auto session : std::vector(watched->second.sessions)) {
     const auto home = client_.arc_of_ino(session);
     if (home == arc && silence(session) < kSessionTtl) {
-      if (const auto silent = silent_[arc].find(session); silent != silent_[arc].end()) silent->second.asked = {};
+      table_.update(session).arcs[arc].found_silent = SessionEntry::kNever;
     } else if (home != arc && is_known(arc, session)) {
       note_silence(arc, session);
     } else if (!unavailable.contains(home)) {
       if (home == arc && silence(session) < kSessionTtl + 2 * kSessionsEvery) news_.announce_session(session);
       const auto asked = runtime_.now();
-      if (!co_await fence_if_closed(arc, session) && heard_[session].asked < asked) unavailable.insert(home);
+      if (!co_await fence_if_closed(arc, session) && table_.of(session).report.asked < asked) unavailable.insert(home);
     }
   }
 }
 
 void SessionWatch::note_silence(ArcNumber arc, Session session) {
-  const auto& heard = heard_[session];
-  if (heard.is_silent || silent_[arc].contains(session))
-    silent_[arc][session].asked = heard.is_silent ? heard.asked : Time{};
+  auto& entry = table_.update(session);
+  entry.arcs[arc].found_silent = entry.report.is_silent ? entry.report.asked : SessionEntry::kNever;
 }
 
 awaitable<void> SessionWatch::close_if_expired(ArcNumber arc, Session session) {
@@ -265,7 +310,7 @@ awaitable<void> SessionWatch::close_if_expired(ArcNumber arc, Session session) {
   wire::Operation close;
   close.mutable_close_session()->set_session(session);
   if (!co_await propose_(arc, std::move(close))) co_return;
-  known_.forget(session);
+  table_.update(session).renewals = {};
   co_await fence(arc, session);
   spdlog::info("closed session {:x}: its client has been silent for {} s", session, silent_for / 1s);
 }
@@ -275,8 +320,13 @@ awaitable<Result<wire::QueryAnswer>> SessionWatch::state_of(Session session) {
   query.mutable_session_state()->set_session(session);
   const auto asked = runtime_.now();
   CO_TRY(auto state, co_await client_.query(client_.arc_of_ino(session), std::move(query)));
-  if (auto& heard = heard_[session]; heard.asked <= asked)
-    heard = {asked, heard.works_until, state.session_open(), state.session_silent(), news_.concerns(session, asked)};
+  if (auto& report = table_.update(session).report; report.asked <= asked)
+    report = {.asked = asked,
+              .is_open = state.session_open(),
+              .is_silent = state.session_silent(),
+              .is_absent = state.session_absent(),
+              .open_arcs = {state.open_arcs().begin(), state.open_arcs().end()},
+              .has_news = news_.concerns(session, asked)};
   note_low_water_mark(session, state.low_water_mark());
   co_return state;
 }
@@ -294,8 +344,7 @@ awaitable<void> SessionWatch::fence(ArcNumber arc, Session session, wire::Closed
   wire::Operation fence;
   if (closed.below() != 0) *fence.mutable_fence_session()->mutable_closed() = std::move(closed);
   fence.mutable_fence_session()->set_session(session);
-  known_.drop(arc, session);
-  silent_[arc].erase(session);
+  table_.update(session).arcs.erase(arc);
   open_files_.drop(arc, session);
   std::ignore = co_await propose_(arc, std::move(fence));  // If that fails, the next round does it.
   locks_.ended(arc, session);

@@ -14,12 +14,13 @@
 
 #include <map>
 #include <set>
-#include <utility>
+#include <span>
 #include <vector>
 
 #include "daemon/arc/arcs.h"
 #include "daemon/node/sessions/leader_news.h"
 #include "daemon/node/sessions/lock_service.h"
+#include "daemon/node/sessions/session_table.h"
 #include "daemon/node/shared/chores.h"
 #include "daemon/node/shared/leader_job.h"
 #include "daemon/node/shared/propose.h"
@@ -32,16 +33,16 @@ namespace chordfs {
 class SessionWatch final : public LeaderJob {
  public:
   /// What a fenced session had is removed from `open_files` and `locks`.
-  SessionWatch(Runtime& runtime, Arcs& arcs, RingClient& client, const Chores& chores, OpenFiles& open_files,
-               LockService& locks, const SettingsWatch& settings, LeaderNews& news, Propose propose);
+  SessionWatch(Runtime& runtime, Arcs& arcs, RingClient& client, const Chores& chores, SessionTable& table,
+               OpenFiles& open_files, LockService& locks, const SettingsWatch& settings, LeaderNews& news,
+               Propose propose);
 
   void start() override;
   awaitable<void> stop() override;
 
   /// This node began to lead the arc: what was known of it before counts no more.
   void began_to_lead(ArcNumber arc) override {
-    known_.drop(arc);
-    silent_.erase(arc);
+    table_.drop(arc);
     absences_checked_.erase(arc);
     watched_.erase(arc);
   }
@@ -50,15 +51,13 @@ class SessionWatch final : public LeaderJob {
   /// A session begins, ends or does something in the arc.
   void expect(ArcNumber arc, Session session = 0);
   /// The mount of a session whose home is led here lives: it said so at that time.
-  void heard(Session session, Time at, bool is_transient) { known_.heard(session, at, is_transient); }
-  /// How many of these mounts live.
-  std::size_t heard_lately() const { return known_.heard_lately(runtime_.now()); }
+  void heard(Session session, Time at, bool is_transient, std::span<const ArcNumber> open_arcs = {});
   /// Adds what only the leader of the session's home knows to its SessionState.
   void describe(Session session, wire::QueryAnswer& state) const;
-  /// Returns true unless the session's home has heard all its renewals lately, or has closed it.
-  awaitable<bool> was_absent(Session session);
-  /// Returns true if a session of the arc may have been absent since this node has led it. The node then does not know
-  /// all files that are open.
+  /// Returns true unless every session that had the inode open is known to have closed it. Their homes are asked in
+  /// the background.
+  bool may_be_open(ArcNumber arc, std::uint64_t ino);
+  /// Returns true if a session of the arc may have open files that it has named only to an earlier leader.
   awaitable<bool> may_lack_opens(ArcNumber arc);
   /// Makes the part end the quota grants of silent sessions.
   void end_silent_grants(Session session, wire::Part& part);
@@ -84,33 +83,10 @@ class SessionWatch final : public LeaderJob {
   void tick() override;
 
  private:
-  struct Mark {
-    std::uint64_t number = 0;
-    Time heard{};
-  };
-
-  struct Probe {
-    Time expires{};
-    bool is_closed = false;
-  };
-
-  struct Silent {
-    Time asked{};                ///< Then the session's home was asked, and said that it is silent.
-    Time granted = Time::min();  ///< Then it asked for a quota grant here.
-  };
-
   struct Watched {
     Time looked{}, listed = Time::min();
     Time changes_until{};  ///< The list may change until then.
     std::vector<Session> sessions;
-  };
-
-  /// What a session's home has said last, for all arcs that this node leads.
-  struct Heard {
-    Time asked = Time::min();
-    Time works_until{};
-    bool is_open = true, is_silent = false;
-    bool has_news = false;
   };
 
   awaitable<void> rounds();
@@ -122,6 +98,10 @@ class SessionWatch final : public LeaderJob {
   awaitable<Result<wire::QueryAnswer>> state_of(Session session);
   Duration silence(Session session) const;
   bool is_expired(Session session, std::uint32_t level) const;
+  /// Asks the session's home in the background, unless that was done within `pause`.
+  void probe_later(Session session, Duration pause);
+  void forget_closed_files();
+  awaitable<bool> knows_opens(ArcNumber arc, Session session);
   awaitable<void> probe(Session session);
   awaitable<void> fence_in_doubt(ArcNumber arc, Session session);
   awaitable<void> close_if_expired(ArcNumber arc, Session session);
@@ -131,21 +111,16 @@ class SessionWatch final : public LeaderJob {
   Arcs& arcs_;
   RingClient& client_;
   const Chores& chores_;
+  SessionTable& table_;
   OpenFiles& open_files_;
   LockService& locks_;
   const SettingsWatch& settings_;
   LeaderNews& news_;
   const Propose propose_;
-  KnownSessions known_;
   std::map<ArcNumber, Watched> watched_;  ///< Arcs with sessions.
-  std::map<Session, Heard> heard_;
-  std::map<std::pair<ArcNumber, Session>, Time> doubted_;  ///< When each was last asked about.
-  std::map<Session, Probe> probes_;
   std::set<Session> closing_;
-  std::map<ArcNumber, std::map<Session, Silent>> silent_;
   /// Some session of each arc was absent at this time. With Time::max() none was.
   std::map<ArcNumber, Time> absences_checked_;
-  std::map<Session, Mark> marks_;
   TaskGroup tasks_;
 };
 

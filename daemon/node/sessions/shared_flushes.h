@@ -1,8 +1,8 @@
 #pragma once
-// SharedFlushes has the mounts write back before a query reads an index of changes (wire::Query::flush). A command asks
-// every arc, and may repeat a query, so all its queries to one node share one flush.
+// SharedFlushes has the mounts write back: before a snapshot, before a node stops, and before a query reads an index of
+// changes (wire::Query::flush). A flush may outlast a request, so all requests with one identifier share it.
 //
-// Owner: TreeService. Thread: the Runtime's. Errors: busy (ask again); not_supported (a mount has taken too long).
+// Owner: TreeService. Thread: the Runtime's. Errors: busy (ask again). Limits: a flush ends after kSnapshotWithin.
 
 #include <memory>
 #include <optional>
@@ -17,17 +17,19 @@ class SharedFlushes {
   SharedFlushes(Runtime& runtime, Leases& leases, TaskGroup& tasks)
       : runtime_(runtime), leases_(leases), tasks_(tasks) {}
 
-  awaitable<Result<void>> wait(std::uint64_t id, ArcNumber arc, Duration within);
+  /// The flush begins at `known_from` or later (Leases::mounts_known_from).
+  awaitable<Result<Recalled>> wait(std::uint64_t id, Time known_from, RecallDeadline deadline, Duration within);
+  void forget(std::uint64_t id) { flushes_.erase(id); }
 
  private:
   static constexpr std::size_t kRememberedMax = 1024;
   struct Flush {
     Time begins{};
-    std::optional<bool> is_complete;
+    std::optional<Recalled> outcome;
     Signal ended;
   };
 
-  awaitable<void> run(std::shared_ptr<Flush> flush);
+  awaitable<void> run(std::shared_ptr<Flush> flush, RecallDeadline deadline);
 
   Runtime& runtime_;
   Leases& leases_;

@@ -12,26 +12,32 @@ namespace chordfs {
 
 namespace {
 constexpr Duration kQuietLookEvery = 1ms;
-}
+/// A taker before version 0.5 begins anew after `busy`, so a stuck mount must be given up within one request.
+constexpr Duration kSnapshotStallMax = kFlushTimeMax - 1s;
+}  // namespace
 
 awaitable<Result<void>> CutGate::take_step(wire::CutRequest request) {
   if (request.step() == wire::CutRequest::QUIET) co_return co_await quiet(std::move(request));
   if (request.step() == wire::CutRequest::CUT) co_return co_await cut(request.number());
   if (request.step() == wire::CutRequest::RELEASE) co_return co_await release(request.number());
-  co_await flush(std::move(request));
-  co_return Result<void>();
+  co_return co_await flush(std::move(request));
 }
 
-awaitable<void> CutGate::flush(wire::CutRequest request) {
-  const auto until = runtime_.now() + kFlushTimeMax;
+awaitable<Result<void>> CutGate::flush(wire::CutRequest request) {
   // A new leader does not know yet which mounts have dirty data.
-  auto known_from = runtime_.now();
+  auto known_from = Time::min();
   for (const auto arc : request.arcs()) known_from = std::max(known_from, leases_.mounts_known_from(arc));
-  if (known_from > runtime_.now()) {
-    REACHED("snapshot waits for the mounts of a previous leader");
-    co_await runtime_.sleep(known_from - runtime_.now());
-  }
-  co_await leases_.have_all_sent(until, std::max(kLeaseHold, wire::from_milliseconds(request.milliseconds())));
+  REACHED_IF(known_from > runtime_.now(), "snapshot waits for the mounts of a previous leader");
+  const RecallDeadline deadline{
+      .silence = std::max(kLeaseHold, wire::from_milliseconds(request.milliseconds())) - kLeaseHold,
+      .stall = kSnapshotStallMax};
+  // A node that stops sends no number.
+  const auto id = request.number() != 0 ? request.number() : runtime_.random();
+  CO_TRY(const auto outcome, co_await flushes_.wait(id, known_from, deadline, kFlushTimeMax));
+  // Numbers may repeat after `chordfs recover`.
+  flushes_.forget(id);
+  if (outcome == Recalled::pending) co_return Error{Errc::timed_out, "a mount is still writing back its changes"};
+  co_return Result<void>();
 }
 
 awaitable<void> CutGate::wait() {

@@ -2,7 +2,7 @@
 // CutGate: a leader's part in making one cut through the logs of all arcs, for snapshots. The taker
 // (snapshot_taker.h) has all leaders take each step before any takes the next:
 //
-// FLUSH    Mounts are asked to send what they have. Programs do not wait.
+// FLUSH    Mounts are asked to send what they have. Programs do not wait. The taker repeats this step after `busy`.
 // QUIET    No transaction over several arcs begins, and those that have begun are finished. So none straddles the cut.
 // CUT      Each arc logs the cut. From just before, no answer leaves the node. So no program hears of anything after
 //          the cut before all arcs have it, and nothing before the cut can rest on something after it.
@@ -17,18 +17,26 @@
 
 #include "daemon/arc/arcs.h"
 #include "daemon/node/sessions/leases.h"
+#include "daemon/node/sessions/shared_flushes.h"
 #include "daemon/node/shared/propose.h"
 #include "daemon/node/transactions/transactions.h"
 
 namespace chordfs {
 
+/// A FLUSH is answered within this time.
 inline constexpr Duration kFlushTimeMax = 5s;
 inline constexpr Duration kGateClosedMax = 2s;
 
 class CutGate {
  public:
-  CutGate(Runtime& runtime, Arcs& arcs, Leases& leases, Transactions& transactions, Propose propose)
-      : runtime_(runtime), arcs_(arcs), leases_(leases), transactions_(transactions), propose_(std::move(propose)) {}
+  CutGate(Runtime& runtime, Arcs& arcs, Leases& leases, SharedFlushes& flushes, Transactions& transactions,
+          Propose propose)
+      : runtime_(runtime),
+        arcs_(arcs),
+        leases_(leases),
+        flushes_(flushes),
+        transactions_(transactions),
+        propose_(std::move(propose)) {}
 
   awaitable<Result<void>> take_step(wire::CutRequest request);
 
@@ -38,7 +46,7 @@ class CutGate {
   awaitable<void> wait();
 
  private:
-  awaitable<void> flush(wire::CutRequest request);
+  awaitable<Result<void>> flush(wire::CutRequest request);
   awaitable<Result<void>> quiet(wire::CutRequest request);
   awaitable<Result<void>> cut(std::uint64_t number);
   awaitable<Result<void>> release(std::uint64_t number);
@@ -48,6 +56,7 @@ class CutGate {
   Runtime& runtime_;
   Arcs& arcs_;
   Leases& leases_;
+  SharedFlushes& flushes_;
   Transactions& transactions_;
   const Propose propose_;
   std::uint64_t number_ = 0;  ///< Of the last attempt.

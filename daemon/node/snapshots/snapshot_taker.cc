@@ -174,7 +174,10 @@ awaitable<Result<void>> SnapshotTaker::tell_all(const Leaders& leaders, wire::Cu
         *cut.mutable_arcs() = leaders[i].led();
         cut.set_milliseconds(wire::milliseconds_of(patience));
         const auto at = endpoint_of(leaders[i].leader());
-        const auto reply = answered(co_await client_.call(at, std::move(request), timeout));
+        auto reply = answered(co_await client_.call(at, request, timeout));
+        auto repeats = step == wire::CutRequest::FLUSH ? kSnapshotWithin / kFlushTimeMax : 0;
+        while (reply.code() == Errc::busy && repeats-- > 0)
+          reply = answered(co_await client_.call(at, request, timeout));
         if (!reply && all) all = Error{reply.code(), fmt::format("{}: {}", at.text(), reply.error().context)};
         co_return Result<void>();
       });

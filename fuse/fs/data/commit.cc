@@ -194,6 +194,7 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
   const auto answer = co_await core_.metadata.transact_data(std::move(transaction), std::move(purpose));
   const auto outcome = outcome_of(answer);
   if (outcome != CommitOutcome::done) {
+    inode->progress.note_refusal();
     // The uploads are used again, so their state must be final.
     if (pending) co_await abandon_pending(inode, uploads_of(sent.pieces));
     if (is_withdrawn()) distrust_attributes(*inode);
@@ -216,6 +217,7 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
     }
     co_return answer.error();
   }
+  inode->progress.note_committed(core_.runtime().now());
   REACHED_IF(unlocks, "commit and unlock share a log entry");
   if (unlocks) goal.unlock->is_done = true;
   if (sent.in_extents)

@@ -191,9 +191,16 @@ awaitable<void> WriteBehind::become_writer(std::shared_ptr<InodeState> inode) {
 }
 
 bool WriteBehind::full(const InodeState& inode) const {
-  // Memos do not count against the rest of a write(2) that appends: that would halve what stays in one piece.
-  const auto memos = inode.appending.expects_rest(core_.runtime().now()) ? 0 : core_.dirty.handoff_bytes();
-  return core_.dirty.bytes() + memos >= core_.sizes.dirty_bytes || under_way_ >= core_.sizes.blocks_queued;
+  const auto now = core_.runtime().now();
+  return needs_commit(inode, now) || (window_.is_full() && !inode.appending.expects_rest(now));
+}
+
+bool WriteBehind::needs_commit(const InodeState& inode, Time now) const {
+  const auto bytes = core_.dirty.bytes();
+  if (bytes >= core_.sizes.dirty_bytes || under_way_ >= core_.sizes.blocks_queued) return true;
+  // Neither memos nor the upload rate count against the rest of a write(2) that appends: a wait would tear it apart.
+  if (inode.appending.expects_rest(now)) return false;
+  return bytes + core_.dirty.handoff_bytes() >= core_.sizes.dirty_bytes || !window_.allows_dirty(bytes, now);
 }
 
 awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode) {
@@ -202,10 +209,13 @@ awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode) {
   while (full(inode)) {
     const auto now = core_.runtime().now();
     const auto until = since + (disks_full_ ? kRoomWaitMax : std::max(kRoomWaitMax, core_.client.timeout()));
+    if (now >= until && !disks_full_ && !needs_commit(inode, now))
+      co_return Error{Errc::unavailable, "no node has accepted a block within the timeout"};
     if (now >= until)
       co_return Error{disks_full_ ? Errc::disk_full : Errc::io_error,
                       fmt::format("{} bytes of cached writes cannot be stored in the ring", least)};
-    hurry_.notify_all();
+    // The queue of blocks empties without a commit, which would cut the blocks of other writers short.
+    if (needs_commit(inode, now)) hurry_.notify_all();
     co_await core_.dirty.changed().wait_for(core_.runtime(), std::min(until - now, kRoomWaitMax));
     if (core_.dirty.bytes() >= least && progress_at_ <= since) continue;
     least = std::min(least, core_.dirty.bytes());
@@ -310,9 +320,13 @@ awaitable<Result<void>> WriteBehind::put(Ino ino, Upload& upload) {
 }
 
 awaitable<void> WriteBehind::store_block(std::shared_ptr<InodeState> inode, std::shared_ptr<Upload> upload) {
+  const auto ticket = window_.begin(upload->contents.size(), core_.runtime().now());
+  inode->progress.upload_begins(ticket.queued);
   // Commits that wait for the upload must hear of its end, also if this task is cancelled.
   const AtEnd end([&] {
     --under_way_;
+    window_.end(ticket);
+    inode->progress.upload_ends();
     core_.dirty.changed().notify_all();
     if (upload->state == Upload::State::storing) {
       upload->state = Upload::State::kept;
@@ -334,8 +348,11 @@ awaitable<void> WriteBehind::store_block(std::shared_ptr<InodeState> inode, std:
   if (done) {
     upload->state = Upload::State::stored;
     progress_at_ = core_.runtime().now();
+    window_.note_stored(ticket, progress_at_);
+    inode->progress.note_stored(progress_at_);
     co_return;
   }
+  if (done.code() != Errc::unavailable) inode->progress.note_refusal();
   // Stale: the arc has deleted the block before any commit named it, as it does when the session has ended.
   upload->error = done.code() == Errc::stale ? Error{Errc::session_closed, done.error().context} : done.error();
   if (done.code() != Errc::stale && !upload->is_pending) inode->failures.add(*upload->error);

@@ -7,7 +7,7 @@
 // and is tried again by the next commit, unless it can never be stored (the file is gone, the session lost).
 // No arc gets an extent before its block is durable; never names a block again after an outcome was unknown.
 // Limits: CacheSizes::dirty_bytes of unsent data and its memos, then writers wait up to kRoomWaitMax or the timeout;
-// kBlocksInFlight blocks on their way.
+// less on a slow link (UploadWindow); kBlocksInFlight blocks on their way.
 
 #include <functional>
 #include <memory>
@@ -16,12 +16,14 @@
 #include "fuse/fs/core/inode/open_file.h"
 #include "fuse/fs/data/commit_plan.h"
 #include "fuse/fs/data/compactor.h"
+#include "fuse/fs/data/upload_window.h"
 #include "proto/base/tunable.h"
 
 namespace chordfs::fs {
 
 inline constexpr Duration kCommitAge = 1s;
 inline constexpr Duration kRoomWaitMax = 10s;
+static_assert(kSlowLinkRememberedFor <= kRoomWaitMax, "an outdated upload rate fails no write");
 /// How long a commit waits for the next part of what one write(2) appends; the kernel sends it as soon as it has the
 /// answer to the last one. An arc's leader must wait longer than this for a mount that gives a lease back.
 inline constexpr Duration kRestWaitMax = 200ms;
@@ -80,6 +82,9 @@ class WriteBehind {
   void drop_unnamed(std::shared_ptr<Upload::Blocks> blocks);
   /// `call` hears of each commit after which this mount has the write delegation of a file that others want.
   void on_contended(std::function<void(std::shared_ptr<InodeState>)> call) { on_contended_ = std::move(call); }
+  bool makes_progress(const InodeState& inode, Time now) const {
+    return inode.progress.is_advancing(progress_at_, now);
+  }
   Compactor& compactor() { return compactor_; }
 
  private:
@@ -98,6 +103,7 @@ class WriteBehind {
   /// Tries to get the file's write delegation without a commit.
   awaitable<void> become_writer(std::shared_ptr<InodeState> inode);
   bool full(const InodeState& inode) const;
+  bool needs_commit(const InodeState& inode, Time now) const;
   awaitable<Result<void>> wait_for_room(const InodeState& inode);
   void take(const std::shared_ptr<InodeState>& inode, std::uint64_t offset, const Bytes& bytes, CallNumber call);
   memo::Head head_of(const InodeState& inode, std::int64_t at) const;
@@ -171,6 +177,7 @@ class WriteBehind {
   Compactor compactor_{core_};
   std::function<void(std::shared_ptr<InodeState>)> on_contended_;
   Semaphore places_{kBlocksInFlight};
+  UploadWindow window_;
   Time progress_at_ = Time::min();  ///< A block was stored then, or the trash was making room for one.
   bool disks_full_ = false;         ///< The last block was refused for that.
   Time closes_wait_until_{};        ///< Pending blocks have failed lately.

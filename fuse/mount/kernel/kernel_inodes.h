@@ -2,12 +2,13 @@
 // KernelInodes: which inodes the kernel refers to, as it counts them itself (each answer that names an inode is one
 // reference; FORGET takes them back), and under which names it knows them.
 //
-// An inode that has lost its last name stays in its arc for kOrphanGrace (daemon/node/shared/soft_state.h). Within this
-// time each mount hears of such inodes (daemon/node/sessions/leader_news.h), and looks which of them its own kernel
-// refers to. If another mount removed the name, the kernel may refer to the inode only because the name is still in its
-// cache: so it is told that the name is gone. Inodes that it refers to even after that are in use (a working directory,
-// a bind mount, an open directory). The mount tells the arc that they are open, until the kernel has forgotten them:
-// otherwise the arc would purge them. A mount that gets no news asks each arc every few seconds instead.
+// An inode that has lost its last name stays in its arc for kOrphanGrace (proto/client/session/safety_timeouts.h).
+// Within this time each mount hears of such inodes (daemon/node/sessions/leader_news.h), and looks which of them its
+// own kernel refers to. If another mount removed the name, the kernel may refer to the inode only because the name is
+// still in its cache: so it is told that the name is gone. Inodes that it refers to even after that are in use (a
+// working directory, a bind mount, an open directory). The mount tells the arc that they are open, until the kernel has
+// forgotten them: otherwise the arc would purge them. A mount that gets no news asks each arc every few seconds
+// instead.
 //
 // Owner: Session. Thread: the Runtime's. Memory: in proportion to what the kernel remembers, about a seventh of that.
 

@@ -14,7 +14,8 @@ chordfs_test(entrance_test
   LABEL unit)
 
 chordfs_test(soft_state_test
-  SOURCES inode_queue_test.cc mount_reports_test.cc range_read_test.cc ring_clock_test.cc soft_state_test.cc
+  SOURCES inode_queue_test.cc mount_reports_test.cc range_read_test.cc ring_clock_test.cc session_table_test.cc
+    soft_state_test.cc
   DEPENDS chordfs_node chordfs_sim
   LABEL unit)
 

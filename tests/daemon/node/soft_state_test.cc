@@ -30,42 +30,4 @@ TEST(Orphans, AllGoThoughTheirListTakesMinutesToRead) {
   EXPECT_EQ(left.size(), 0U);
 }
 
-namespace {
-
-constexpr Session kSession = 7;
-const Time kLed{1000s};
-
-TEST(KnownSessions, AreSilentOnlyWhenTheyWereListenedToForLong) {
-  KnownSessions sessions;
-  EXPECT_LT(sessions.silence(kSession, kLed, kLed + kSessionTtl - 1ms), kSessionTtl);
-  EXPECT_GE(sessions.silence(kSession, kLed, kLed + kSessionTtl), kSessionTtl);
-  sessions.heard(kSession, kLed + 5s);
-  EXPECT_LT(sessions.silence(kSession, kLed, kLed + kSessionTtl), kSessionTtl);
-  EXPECT_GE(sessions.silence(kSession, kLed, kLed + 5s + kSessionTtl), kSessionTtl);
-  EXPECT_LT(sessions.silence(kSession, kLed + 6s, kLed + 5s + kSessionTtl), kSessionTtl)
-      << "this node was behind until then";
-}
-
-TEST(KnownSessions, StayAbsentUntilTheyHaveRenewedTheirOpenFiles) {
-  KnownSessions sessions;
-  sessions.heard(kSession, kLed);
-  EXPECT_FALSE(sessions.was_absent(kSession, kLed + kSessionRenewEvery));
-  EXPECT_TRUE(sessions.was_absent(kSession, kLed + kAbsentAfter));
-  const auto back = kLed + 1h;
-  for (auto now = back; now <= back + kSessionTtl; now += kSessionRenewEvery) {
-    sessions.heard(kSession, now);
-    EXPECT_EQ(sessions.was_absent(kSession, now), now < back + kSessionTtl);
-  }
-}
-
-TEST(KnownSessions, WhatIsForgottenWasSilentAnyway) {
-  KnownSessions sessions;
-  sessions.heard(kSession, kLed);
-  sessions.expire(kLed + kSessionTtl - 1ms, kSessionTtl);
-  EXPECT_LT(sessions.silence(kSession, Time{}, kLed + kSessionTtl - 1ms), kSessionTtl);
-  sessions.expire(kLed + kSessionTtl, kSessionTtl);
-  EXPECT_GE(sessions.silence(kSession, Time{}, kLed + kSessionTtl), kSessionTtl);
-}
-
-}  // namespace
 }  // namespace chordfs

@@ -11,6 +11,7 @@
 #include "fuse/fs/core/inode/appending.h"
 #include "fuse/fs/core/inode/background_commit.h"
 #include "fuse/fs/core/inode/failures.h"
+#include "fuse/fs/core/inode/flush_progress.h"
 #include "fuse/fs/core/inode/inode_locks.h"
 #include "fuse/fs/core/inode/kernel_pages.h"
 #include "fuse/fs/core/inode/waiting_writes.h"
@@ -44,6 +45,7 @@ struct InodeState {
   Writership writer;
   Semaphore committing{1};  ///< Changes of contents and size, one after the other.
   BackgroundCommit background_commit;
+  FlushProgress progress;
   Signal stored;  ///< An upload has ended.
 
   InodeLocks locks;

@@ -1,0 +1,162 @@
+// Recalls from a mount whose flush takes longer than kFlushStallMax.
+#include <gtest/gtest.h>
+
+#include <string>
+
+#include "fuse/fs/cache/unsent.h"
+#include "fuse/fs/data/upload_window.h"
+#include "proto/snapshots/catalog.h"
+#include "tests/sim/scenario_test.h"
+#include "tests/sim/two_mounts.h"
+
+namespace chordfs {
+namespace {
+
+/// Blocks and the link are scaled down together.
+class SlowUplink : public TwoMounts {
+ protected:
+  static constexpr std::size_t kBlock = 32U << 10, kSize = 100 * kBlock, kRate = 6 * kBlock;
+
+  void SetUp() override {
+    TwoMounts::SetUp();
+    fs::kWriteBlockBytes = kBlock;
+  }
+  void open_file() {
+    far_->run([&](FileSystem& files) -> awaitable<void> {
+      const auto file = co_await files.create(kRootIno, "file", {}, {});
+      ino_ = file->attr.ino();
+      far_handle_ = file->handle;
+    });
+    near_->run([&](FileSystem& files) -> awaitable<void> { near_handle_ = (co_await files.open(ino_))->handle; });
+  }
+  /// Returns with as much dirty data as the mount takes.
+  void write_behind() {
+    far_->run([&](FileSystem& files) -> awaitable<void> {
+      for (int i = 0; i < 5; ++i) {
+        EXPECT_TRUE(co_await files.write(far_handle_, 0, Bytes::copy("x")));
+        co_await files.client().runtime().sleep(200ms);
+      }
+      network().limit_uplink(far_->host(), kRate);
+      EXPECT_TRUE(co_await files.write(far_handle_, 0, Bytes::take(std::string(kSize, 'x'))));
+    });
+    written_ = ring_.world().now();
+  }
+  std::uint64_t size_seen_nearby() {
+    std::uint64_t size = 0;
+    near_->run([&](FileSystem& files) -> awaitable<void> {
+      const auto attr = co_await files.get_attributes(ino_);
+      EXPECT_TRUE(attr);
+      if (attr) size = attr->size();
+    });
+    return size;
+  }
+  Duration waited() { return ring_.world().now() - written_; }
+
+  Ino ino_ = 0;
+  Handle far_handle_ = 0, near_handle_ = 0;
+  Time written_{};
+};
+
+TEST_P(SlowUplink, AnotherWriterWaitsForTheFlush) {
+  open_file();
+  write_behind();
+  EXPECT_EQ(size_seen_nearby(), kSize);
+  EXPECT_GT(waited(), kFlushAbandonedAfter);
+  near_->run(
+      [&](FileSystem& files) -> awaitable<void> { EXPECT_TRUE(co_await write_and_close(files, near_handle_, "y")); });
+  far_->run([&](FileSystem& files) -> awaitable<void> {
+    EXPECT_TRUE(co_await files.sync(far_handle_, ino_));
+    EXPECT_TRUE((co_await contents_of(files, ino_)).value_or("") == "y" + std::string(kSize - 1, 'x'));
+  });
+}
+
+TEST_P(SlowUplink, AMountWhoseRepliesComeTooLateIsWaitedFor) {
+  open_file();
+  write_behind();
+  network().options().latency = [&](const SimHost&, const SimHost& to) {
+    return &to == &far_->host() ? kLeaseFor : Duration();
+  };
+  EXPECT_EQ(size_seen_nearby(), kSize);
+  network().options().latency = {};
+}
+
+TEST_P(SlowUplink, AFreeRangeIsLockedAfterTheHandOver) {
+  open_file();
+  far_->run([&](FileSystem& files) -> awaitable<void> { EXPECT_TRUE(co_await try_lock(files, far_handle_, 0)); });
+  write_behind();
+  near_->run([&](FileSystem& files) -> awaitable<void> {
+    EXPECT_TRUE(co_await try_lock(files, near_handle_, 9));
+    EXPECT_FALSE(co_await try_lock(files, near_handle_, 0));
+  });
+  EXPECT_GT(waited(), kFlushAbandonedAfter);
+}
+
+TEST_P(SlowUplink, ASnapshotHasTheDirtyData) {
+  open_file();
+  write_behind();
+  near_->run([&](FileSystem& files) -> awaitable<void> {
+    EXPECT_TRUE(co_await take_snapshot(dynamic_cast<RingClient&>(files.client()), kRootIno, "snapshot"));
+    wire::Attr found;
+    found.set_ino(kRootIno);
+    for (const auto& name : {std::string(kSnapshotsName), std::string("snapshot"), std::string("file")})
+      found = (co_await files.lookup(found.ino(), name)).value_or(wire::Attr());
+    EXPECT_EQ(found.size(), kSize);
+  });
+}
+
+TEST_P(SlowUplink, AListingWaitsForTheJournal) {
+  constexpr std::size_t kFiles = 60;
+  for (const auto* tunable = Tunable::first; tunable != nullptr; tunable = tunable->next)
+    if (tunable->name == "kBatchBytesMax") tunable->set(4096);
+  Ino dir = 0;
+  far_->run([&](FileSystem& files) -> awaitable<void> {
+    dir = (co_await files.make(kRootIno, "directory", kNewDirectory, {}))->ino();
+    for (const auto* name : {"a", "b", "c"}) {
+      EXPECT_TRUE(co_await files.make(dir, name, {}, {}));
+      co_await files.client().runtime().sleep(100ms);
+    }
+    network().limit_uplink(far_->host(), 12'000);
+    for (std::size_t i = 3; i < kFiles; ++i) {
+      const auto file = co_await files.create(dir, std::to_string(i), {}, {});
+      EXPECT_TRUE(co_await write_and_close(files, file->handle, std::string(3000, 'x')));
+    }
+  });
+  near_->run([&](FileSystem& files) -> awaitable<void> {
+    const auto entries = co_await files.read_directory(dir, 0, 2 * kFiles, false);
+    EXPECT_EQ(entries ? entries->size() : 0, kFiles);
+  });
+}
+
+TEST_P(SlowUplink, DirtyDataIsBoundedByTheRate) {
+  fs::kUploadWindowMin = 2 * kBlock;
+  far_->unmount();
+  far_.emplace(ring_);
+  open_file();
+  write_behind();
+  EXPECT_EQ(size_seen_nearby(), kSize);
+  EXPECT_LT(waited(), 2 * fs::kUploadQueueTime);
+}
+
+TEST_P(SlowUplink, AFlushThatFindsNoSpaceIsGivenUp) {
+  open_file();
+  write_behind();
+  network().options().refuse = [](const SimHost&, const Request& request) -> Result<void> {
+    if (request.header.has_put_block()) return Error{Errc::disk_full, "the disks are full"};
+    return {};
+  };
+  EXPECT_LT(size_seen_nearby(), kSize);
+  EXPECT_LT(waited(), 2 * kFlushStallMax);
+}
+
+TEST_P(SlowUplink, AMountThatDiesInItsFlushIsGivenUp) {
+  open_file();
+  write_behind();
+  ring_.world().after(3s, [&] { far_->host().power_off(); });
+  EXPECT_LT(size_seen_nearby(), kSize);
+  EXPECT_LT(waited(), 3s + 2 * kWriterGrace);
+}
+
+INSTANTIATE_TEST_SUITE_P(Sim, SlowUplink, each_of({.quick = 1, .deep = 10}), seed_name);
+
+}  // namespace
+}  // namespace chordfs
