@@ -164,24 +164,33 @@ awaitable<void> Coherence::watch() {
 
 // ---- What is recalled ----
 
-bool Coherence::journal_makes_progress(Time now) {
-  // Only the oldest change counts: later ones overtake a stalled arc without end.
+bool Coherence::makes_progress(WriteBack& flush, Time now) {
   const auto& journal = core_.delegations.journal();
-  auto sent = ~Journal::Position{0};
-  for (const auto arc : journal.dirty_arcs()) sent = std::min(sent, journal.sent(arc));
-  if (std::exchange(journal_sent_, sent) != sent) journal_advanced_ = now;
-  return now < journal_advanced_ + kProgressReportedFor;
+  const auto advances = [&](const auto& file) {
+    const auto inode = core_.inodes.find(file.first);
+    return inode && !inode->writing.unsent().empty() && inode->writing.first_unsent() <= file.second &&
+           writes_.makes_progress(*inode, now);
+  };
+  if (std::ranges::any_of(flush.files, advances)) {
+    // Their commits may go through the journal.
+    flush.journal_end = journal.end();
+    return true;
+  }
+  Journal::Position left = 0;
+  for (const auto arc : journal.dirty_arcs())
+    left += flush.journal_end - std::min(flush.journal_end, journal.sent(arc));
+  if (std::exchange(flush.journal_left, left) != left) flush.advanced = now;
+  return now < flush.advanced + kProgressReportedFor;
 }
 
 void Coherence::update_flushing() {
   const auto now = core_.runtime().now();
   flushing_.clear();
-  if (!writing_back_.empty() && journal_makes_progress(now))
-    flushing_.insert(writing_back_.begin(), writing_back_.end());
+  for (auto& flush : writing_back_)
+    if (makes_progress(flush, now)) flushing_.insert(flush.recall);
   if (core_.dirty.bytes() == 0) return;
   for (const auto& [ino, inode] : core_.inodes.all()) {
     if (inode->writing.unsent().empty() || !writes_.makes_progress(*inode, now)) continue;
-    if (writing_back_.contains({RecallKind::all_dirty})) flushing_.insert({RecallKind::all_dirty});
     // On a full link the replies to renewals may come too late, and then the mount hears of no recall.
     const bool has_lapsed = inode->writing.unsent().owes() && !core_.writers.may_write_behind(*inode);
     if (has_lapsed) flushing_.insert({RecallKind::all_dirty});
@@ -223,7 +232,10 @@ awaitable<void> Coherence::give_back(Recall recall) {
 }
 
 awaitable<void> Coherence::write_back(Recall recall) {
-  const auto entry = writing_back_.insert(recall);
+  const auto entry = writing_back_.insert(writing_back_.end(), {recall, core_.delegations.journal().end()});
+  if (recall.kind == RecallKind::all_dirty)
+    for (const auto& [ino, inode] : core_.inodes.all())
+      if (!inode->writing.unsent().empty()) entry->files[ino] = inode->writing.last_change();
   const AtEnd end([&] { writing_back_.erase(entry); });
   // Nobody has to wait for what was lost. A snapshot lacks what cannot be sent now, as after a loss of power.
   std::ignore =

@@ -18,6 +18,7 @@
 // With a client that knows no leases (in tests) none of this happens. A program then sees what had been closed
 // elsewhere when it opened the file (close-to-open).
 
+#include <list>
 #include <map>
 #include <set>
 
@@ -70,7 +71,14 @@ class Coherence final : public LeaseHolder {
   awaitable<void> revalidate(std::vector<std::shared_ptr<InodeState>> retained);
   awaitable<void> watch();
   void update_flushing();
-  bool journal_makes_progress(Time now);
+  /// What one recall waits for. Later changes are no progress, or a busy mount could hide a flush that is stuck.
+  struct WriteBack {
+    Recall recall;
+    Journal::Position journal_end = 0, journal_left = 0;
+    std::map<Ino, std::uint64_t> files = {};  ///< Each has its last change before the recall.
+    Time advanced = Time::min();
+  };
+  bool makes_progress(WriteBack& flush, Time now);
   awaitable<void> give_back_inode(Ino ino, bool writing);
   /// Waits for the journal, and for RecallKind::all_dirty also for all files.
   awaitable<void> write_back(Recall recall);
@@ -96,10 +104,8 @@ class Coherence final : public LeaseHolder {
   std::map<ArcNumber, std::vector<wire::Step>> ended_;          ///< For arcs that are not told yet.
   std::set<Ino> watched_;                                       ///< release_when_idle() runs for these.
   TaskGroup saying_{core_.runtime()};                           ///< stop() waits for these; Core's tasks are cancelled.
-  std::multiset<Recall> writing_back_;                          ///< write_back() runs for these.
+  std::list<WriteBack> writing_back_;
   std::set<Recall> flushing_;
-  Journal::Position journal_sent_ = 0;
-  Time journal_advanced_ = Time::min();
   bool started_ = false, stopping_ = false;
   Signal starts_;
 };

@@ -37,7 +37,8 @@ class SlowUplink : public TwoMounts {
         co_await files.client().runtime().sleep(200ms);
       }
       network().limit_uplink(far_->host(), kRate);
-      EXPECT_TRUE(co_await files.write(far_handle_, 0, Bytes::take(std::string(kSize, 'x'))));
+      for (std::size_t at = 0; at < kSize; at += kBlock)
+        EXPECT_TRUE(co_await files.write(far_handle_, at, Bytes::take(std::string(kBlock, 'x'))));
     });
     written_ = ring_.world().now();
   }
@@ -146,6 +147,16 @@ TEST_P(SlowUplink, AFlushThatFindsNoSpaceIsGivenUp) {
   };
   EXPECT_LT(size_seen_nearby(), kSize);
   EXPECT_LT(waited(), 2 * kFlushStallMax);
+}
+
+TEST_P(SlowUplink, AFlushIsWaitedForAgainAfterAShortLackOfSpace) {
+  open_file();
+  network().options().refuse = [left = 8](const SimHost&, const Request& request) mutable -> Result<void> {
+    if (request.header.has_put_block() && left-- > 0) return Error{Errc::disk_full, "the disks are full"};
+    return {};
+  };
+  write_behind();
+  EXPECT_EQ(size_seen_nearby(), kSize);
 }
 
 TEST_P(SlowUplink, AMountThatDiesInItsFlushIsGivenUp) {

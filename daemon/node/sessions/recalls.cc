@@ -107,7 +107,8 @@ bool Leases::is_flushing(Session session) const {
 
 bool Leases::is_silent(Session session, Recall recall, Duration grace) {
   // A flush that fills the link delays the renewals.
-  if (grace == 0s) return !recall.flushes() || !is_flushing(session);
+  const bool is_delayed = recall.flushes() && is_flushing(session);
+  if (grace == 0s) return !is_delayed;
   // Silence is noted for the session and not for each file: otherwise a dead mount would hold up requests once for
   // every file that it wrote.
   const auto now = runtime_.now();
@@ -115,7 +116,7 @@ bool Leases::is_silent(Session session, Recall recall, Duration grace) {
   if (now > missed + kSilenceCountsFor) missed = now;
   // The holder may have been talking to the arc's previous leader.
   if (recall.is_of_delegation() && now < mounts_known_from(client_.arc_of_ino(recall.ino))) return false;
-  return now >= missed + grace;
+  return now >= missed + grace && !is_delayed;
 }
 
 void Leases::revoke(Session session, std::uint64_t ino) {

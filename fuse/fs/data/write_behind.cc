@@ -347,6 +347,7 @@ awaitable<void> WriteBehind::store_block(std::shared_ptr<InodeState> inode, std:
   disks_full_ = done.code() == Errc::disk_full;
   if (done) {
     upload->state = Upload::State::stored;
+    if (!upload->sent) inode->progress.note_new_bytes();
     progress_at_ = core_.runtime().now();
     window_.note_stored(ticket, progress_at_);
     inode->progress.note_stored(progress_at_);

@@ -19,6 +19,8 @@ class FlushProgress {
   }
   void upload_ends() { --uploads_; }
   void note_stored(Time now) { advanced_ = now; }
+  /// Bytes were stored that no commit has tried to name yet, so earlier refusals are over.
+  void note_new_bytes() { refusals_ = 0; }
   void note_committed(Time now) {
     advanced_ = now;
     waits_since_ = uploads_ > 0 ? now : Time::max();
