@@ -117,6 +117,8 @@ std::uint64_t Applier::cut_point(const Arc& arc) const {
   const bool is_too_long = short_logs_ ? log.size() >= kShortLogEntriesMax || log.bytes() >= kShortLogBytesMax
                                        : is_long(log) || (lacks_memory_ && log.size() >= kShortLogEntriesMax);
   if (!is_too_long) return 0;
+  // A damaged replica goes on applying while it stages a snapshot, which is useless once the log begins after it.
+  if (keeps_for_copies_ && arc.fetching) return 0;
   auto up_to = std::min({arc.applied, arc.raft->stable(), log.base() + log.size() / 2});
   if (keeps_for_copies_ && arc.keep_log_until > runtime_.now()) {
     REACHED_IF(arc.keep_log_from < up_to, "log is kept for a snapshot transfer");

@@ -6,6 +6,7 @@
 #include "daemon/arc/arc_records.h"
 #include "daemon/arc/keys.h"
 #include "daemon/arc/log_reader.h"
+#include "daemon/store/commit_when_room.h"
 #include "daemon/store/records/log_record.h"
 #include "proto/base/reached.h"
 #include "proto/state/defects.h"
@@ -22,6 +23,18 @@ template <class M>
 bool parse_sealed(const std::string& key, const std::string& stored, M& message) {
   auto text = open_record(key, stored);
   return text && message.ParseFromArray(text->data(), static_cast<int>(text->size()));
+}
+
+awaitable<void> store_outvoted(Runtime& runtime, Disk& disk, ArcPtr arc, std::function<void(Error)> fatal) {
+  const auto store = [&]() -> awaitable<Result<void>> {
+    // The mark must not follow the batch that erases the records.
+    if (!arc->broken || !arc->raft || arc->replacing || arc->raft->passive()) co_return Result<void>();
+    Batch batch;
+    batch.put(keys::outvoted(arc->number), "1");
+    co_return co_await disk.commit(std::move(batch), Sync::yes);
+  };
+  const auto stored = co_await when_room(runtime, store);
+  if (!stored && stored.code() != Errc::cancelled) fatal(stored.error());
 }
 }  // namespace
 
@@ -77,7 +90,12 @@ Arcs::Arcs(Runtime& runtime, Disk& disk, BlockStore& blocks, std::shared_ptr<con
                                    std::move(request), timeout);
                              },
                          .find = [this](ArcNumber arc) { return find(arc); },
-                         .outvoted = std::bind_front(&Arcs::mark_broken, this),
+                         .outvoted =
+                             [this](const ArcPtr& arc, const Error& why) {
+                               mark_broken(arc, why);
+                               tasks_.spawn("store that a replica is outvoted",
+                                            store_outvoted(runtime_, disk_, arc, hooks_.fatal));
+                             },
                          .undecided = std::bind_front(&Arcs::report_damage, this)}),
       news_(options_.evict_after),
       tasks_(runtime) {
@@ -157,13 +175,14 @@ awaitable<Result<void>> Arcs::recover(ArcMap map) {
 
 awaitable<Result<void>> Arcs::recover_arc(ArcNumber number) {
   struct Found {
-    std::optional<std::string> replica, hard, base, applied;
+    std::optional<std::string> replica, hard, base, applied, outvoted;
   };
   auto found = std::make_shared<Found>();
   CO_TRY_VOID(co_await disk_.read([found, number](const RecordView& view) {
     found->replica = view.get(keys::replica(number));
     found->hard = view.get(keys::hard_state(number));
     found->base = view.get(keys::log_base(number));
+    found->outvoted = view.get(keys::outvoted(number));
     found->applied = view.get(keys::applied(number));
   }));
   const auto damaged = damaged_state(number);
@@ -196,6 +215,9 @@ awaitable<Result<void>> Arcs::recover_arc(ArcNumber number) {
                      .applied = applied,
                      .stable = base.stable(),
                      .passive = base.installing()});
+  // After `chordfs recover` there may be no better replica.
+  if (found->outvoted && arc->raft->view().voters != Replicas{arc->raft->self()})
+    mark_broken(arc, {Errc::corrupt, "its records differed from those of a majority before this node's restart"});
   co_return Result<void>();
 }
 

@@ -2,6 +2,7 @@
 #include <spdlog/spdlog.h>
 
 #include "daemon/arc/arcs.h"
+#include "daemon/arc/keys.h"
 #include "daemon/arc/log_reader.h"
 #include "proto/base/at_end.h"
 #include "proto/base/reached.h"
@@ -141,6 +142,23 @@ awaitable<void> Arcs::supply_entries(ArcPtr arc, std::uint64_t first) {
   if (!raft) co_return;
   const LogRange range{arc->number, first, std::min(raft->log().evicted(), first + kAppendEntriesMax - 1)};
   auto entries = co_await read_log(disk_, range, kAppendBytesMax);
+  if (entries.code() == Errc::corrupt) {
+    // These entries are applied, so a snapshot can take their place. The Applier may be writing an older base.
+    while (arc->applying) co_await arc->changed.wait_for(runtime_, kRaftTick);
+    const auto up_to = std::min({range.last, arc->applied, raft->stable()});
+    if (raft != arc->raft || arc->replacing || raft->passive() || up_to <= raft->log().base()) co_return;
+    report_damage(
+        fmt::format("old log entries of arc {} were found damaged: {}", arc->number, entries.error().context));
+    raft->cut(up_to);
+    Batch batch;
+    batch.erase_range(keys::log(arc->number, 0), keys::log(arc->number, up_to + 1));
+    put_base(batch, arc->number, raft->log(), raft->stable(), false);
+    // On a full disk the next cut erases them.
+    const auto cut = co_await disk_.commit(std::move(batch), Sync::no);
+    if (cut.code() == Errc::io_error) hooks_.fatal(cut.error());
+    touch(arc);
+    co_return;
+  }
   if (!entries && entries.code() != Errc::cancelled) hooks_.fatal(entries.error());
   if (!entries || entries->empty()) co_return;
   REACHED("evicted entries are sent to a member");

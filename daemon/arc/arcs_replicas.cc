@@ -7,6 +7,7 @@
 #include "daemon/arc/arc_records.h"
 #include "daemon/arc/arcs.h"
 #include "daemon/arc/keys.h"
+#include "daemon/arc/snapshot_source.h"
 #include "daemon/store/commit_when_room.h"
 #include "daemon/store/records/log_record.h"
 #include "proto/base/at_end.h"
@@ -76,7 +77,7 @@ awaitable<Result<void>> Arcs::erase(ArcPtr arc, disk::ArcReplica replica, bool a
   arc->changed.notify_all();  // Ends a fetch that waits for a write of this replica: that will not come.
   while (arc->applying || arc->fetching) co_await arc->changed.wait();
   Batch batch;
-  for (char kind : {'a', 'b', 'g', 'h', 'l', 'p', 'v'})
+  for (char kind : {'a', 'b', 'g', 'h', 'l', 'o', 'p', 'v'})
     batch.erase_range(keys::of_arc(kind, number), keys::end_of_arc(kind, number));
   batch.put(keys::replica(number), seal_record(keys::replica(number), replica.SerializeAsString()));
   if (anew) put_base(batch, number, RaftLog(0, 0, ArcView{}, 0), 0, true);
@@ -451,6 +452,16 @@ awaitable<Result<Reply>> Arcs::hash(wire::ArcHashRequest request) {
   if (!arc || !arc->raft) co_return not_owner(request.arc());
   if (arc->raft->passive() || arc->replacing)
     co_return Error{Errc::busy, "this replica is still fetching the arc's metadata"};
+  if (request.compare() && request.at_common_index()) {
+    const auto call = [this](const Replica& to, Request ask, Duration timeout) {
+      return to.node == self_ ? hash(ask.header.arc_hash())
+                              : hooks_.call(peer_of(to, messenger_.address_of(to)), std::move(ask), timeout);
+    };
+    const auto verified = co_await verify_source(runtime_, call, arc);
+    if (verified.code() == Errc::corrupt) checker_.check(arc);
+    CO_TRY_VOID(verified);
+    co_return Reply();
+  }
   if (request.compare()) {
     checker_.check(arc);
     co_return Reply();

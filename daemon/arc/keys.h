@@ -58,6 +58,10 @@ inline std::string log_base(ArcNumber arc) {
 inline std::string applied(ArcNumber arc) {
   return of_arc('p', arc);
 }
+/// It is there from when a majority has contradicted the records until they are erased.
+inline std::string outvoted(ArcNumber arc) {
+  return of_arc('o', arc);
+}
 /// Facts of the node itself: "identity", "ring", "peers".
 inline std::string node(std::string_view name) {
   return std::string("n").append(name);

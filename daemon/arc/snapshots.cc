@@ -8,6 +8,7 @@
 #include "daemon/arc/keys.h"
 #include "daemon/arc/log_reader.h"
 #include "daemon/arc/log_writer.h"
+#include "daemon/arc/snapshot_source.h"
 #include "daemon/store/commit_when_room.h"
 #include "daemon/store/records/log_record.h"
 #include "proto/base/at_end.h"
@@ -24,6 +25,8 @@ constexpr std::size_t kFetchesMax = 8;
 constexpr Duration kPageTimeout = 2s;
 constexpr int kTriesMax = 3;
 constexpr Duration kPause = 200ms;
+/// Each attempt makes the members read all records of the arc.
+constexpr Duration kDamagedSourcePause = 30s;
 TUNABLE(int, kStableWaitMilliseconds, 1000, 10);
 constexpr Duration kStablePoll = 50ms;
 
@@ -46,6 +49,10 @@ void fill_page(wire::ArcPage& page, const RecordView& view, std::string_view fro
 Result<void> check_replica(const Arc& arc, const std::shared_ptr<Raft>& raft) {
   if (raft == arc.raft && !arc.replacing) return {};
   return {Errc::stale, "this node's replica of the arc was removed or re-created during the metadata transfer"};
+}
+
+bool follows(const Arc& arc, const std::shared_ptr<Raft>& raft, const Replica& leader) {
+  return check_replica(arc, raft) && raft->leader() == leader;
 }
 
 /// A replica that is not passive may have campaigned during the transfer, or have been chosen by `chordfs recover`.
@@ -165,7 +172,7 @@ void Snapshots::fetch(const ArcPtr& arc, const std::optional<Replica>& from) {
 }
 
 awaitable<void> Snapshots::run(ArcPtr arc, std::optional<Replica> from) {
-  auto place = co_await fetching_.acquire();
+  auto place = std::make_optional(co_await fetching_.acquire());
   auto raft = arc->raft;
   {
     const AtEnd fetched([&] {
@@ -182,6 +189,10 @@ awaitable<void> Snapshots::run(ArcPtr arc, std::optional<Replica> from) {
         spdlog::debug("arc {}: cannot fetch its metadata: {}", arc->number, copied.error().text());
         co_await runtime_.sleep(runtime_.jitter(kPause));
       }
+      place.reset();
+      const auto until = runtime_.now() + kDamagedSourcePause;
+      while (copied.code() == Errc::corrupt && from && follows(*arc, raft, *from) && runtime_.now() < until)
+        co_await runtime_.sleep(kPause);
     }
   }
   hooks_.touch(arc);  // If the copy failed, the next flush or the leader's next offer begins again.
@@ -204,6 +215,12 @@ awaitable<Result<wire::ArcPage>> Snapshots::ask(const Replica& from, wire::ArcPa
 }
 
 awaitable<Result<void>> Snapshots::copy(ArcPtr arc, std::shared_ptr<Raft> raft, Replica from) {
+  const auto call = [this](const Replica& to, Request request, Duration timeout) {
+    return hooks_.call(peer_of(to, hooks_.address(to)), std::move(request), timeout);
+  };
+  const auto is_wanted = [&] { return follows(*arc, raft, from); };
+  CO_TRY_VOID(co_await ask_to_verify_source(call, arc->number, from, is_wanted));
+
   wire::ArcPageRequest first;
   first.set_arc(arc->number);
   CO_TRY(auto page, co_await ask(from, first));
@@ -304,6 +321,7 @@ awaitable<Result<void>> Snapshots::erase_records(ArcPtr arc, std::shared_ptr<Raf
   Batch batch;
   put_base(batch, arc->number, raft->log(), raft->stable(), true);
   batch.erase_range(keys::of_arc('a', arc->number), keys::end_of_arc('a', arc->number));
+  batch.erase(keys::outvoted(arc->number));
   co_return co_await commit_when_room(runtime_, disk_, std::move(batch), Sync::yes, hooks_.fatal);
 }
 

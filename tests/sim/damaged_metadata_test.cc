@@ -128,6 +128,43 @@ TEST_F(DamagedMetadata, OneReplicaDoesNotOutvoteAnother) {
   EXPECT_TRUE(damage_at(0).latest().contains("no majority"));
 }
 
+TEST_F(DamagedMetadata, ContradictedLeaderIsNotCopied) {
+  start(2);
+  rot(holders_[1], Rot::extra_record);
+  ring_->add_node({0});
+  ring_->world().run_for(10s);
+  EXPECT_FALSE(ring_->disk(2).visible()->get(keys::record(0, tree::inode_key(ino_))));
+  EXPECT_TRUE(damage_at(holders_[0]).latest().contains("no majority"));
+  expect_read();
+}
+
+TEST_F(DamagedMetadata, OutvotedReplicaRemembersItAfterARestart) {
+  start(3, 8s);
+  const auto node = holders_[1];
+  const auto is_marked = [&] { return ring_->disk(node).durable()->get(keys::outvoted(0)).has_value(); };
+  rot(node, Rot::extra_record);
+  ASSERT_TRUE(ring_->world().run_until(is_marked, 30s));
+  ring_->host(node).power_off();
+  ring_->restart(node);
+  expect_healed(node, 0);
+  EXPECT_TRUE(damage_at(node).latest().contains("restart"));
+  EXPECT_FALSE(is_marked());
+}
+
+TEST_F(DamagedMetadata, SnapshotReplacesADamagedOldLogEntry) {
+  start(3);
+  ring_->host(holders_[1]).power_off();
+  contents_[0] = 'y';
+  visit([&](FileSystem& files) -> awaitable<void> {
+    EXPECT_TRUE(co_await write_and_close(files, (co_await files.open(ino_)).value().handle, contents_));
+  });
+  ring_->world().run_for(5s);
+  const auto applied = read_u64(ring_->disk(holders_[0]).visible()->get(keys::applied(0)).value());
+  ring_->rot(holders_[0], keys::log(0, applied), Rot::flipped_bit);
+  ring_->restart(holders_[1]);
+  expect_healed(holders_[0], 0);
+}
+
 TEST_F(DamagedMetadata, SenderOfASnapshotFindsIt) {
   start(1);
   rot(0, Rot::flipped_bit);

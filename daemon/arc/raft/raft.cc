@@ -190,7 +190,7 @@ bool Raft::append(LogEntry entry) {
 void Raft::send(const Replica& to, wire::RaftMessage message) {
   message.set_arc(arc_);
   message.set_doubtful(in_doubt());
-  message.set_damaged(damaged_);
+  message.set_damaged(damaged_ || passive_);
   if (message.term() == 0) message.set_term(hard_.term);
   message.set_from_term(self_.generation.term);
   message.set_from_index(self_.generation.index);

@@ -422,6 +422,16 @@ TEST(Raft, DamagedLeaderStepsDownAndAsksForASnapshot) {
   EXPECT_EQ(group[1].take_wanted_snapshot(), group.replica(3));
 }
 
+TEST(Raft, DamagedLeaderDoesNotStepDownForAPassiveReplica) {
+  RaftGroup group({1, 2, 3});
+  ASSERT_TRUE(group.elect(1));
+  for (const int one : {2, 3}) group[one].set_passive(true);
+  group.tick(1, 3);
+  group[1].set_damaged(true);
+  group.run();
+  EXPECT_TRUE(group[1].ready());
+}
+
 TEST(Raft, DamagedReplicaLeadsIfAllAreDamaged) {
   RaftGroup group({1, 2, 3});
   for (const int one : {1, 2, 3}) group[one].set_damaged(true);
