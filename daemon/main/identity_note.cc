@@ -154,6 +154,8 @@ Result<std::optional<Noted>> IdentityNote::read() const {
     if (Endpoint at; words >> at.host >> at.port) noted.served.peers.push_back(std::move(at));
   }
   for (auto [disk, end] = lines.equal_range("further"); disk != end; ++disk) noted.served.disks.push_back(disk->second);
+  for (auto [disk, end] = lines.equal_range("lost"); disk != end; ++disk)
+    noted.served.lost_disks.push_back(disk->second);
   struct stat facts{};
   if (::stat(file_.c_str(), &facts) == 0) noted.at = fmt::format("{:%F %H:%M}", fmt::localtime(facts.st_mtime));
   return std::optional(std::move(noted));
@@ -172,6 +174,8 @@ Result<void> IdentityNote::write(const Served& served) const {
     if (is_plain(peer) && ++peers <= kNotedPeersMax) text += fmt::format("peer {} {}\n", peer.host, peer.port);
   for (const auto& disk : served.disks)
     if (!disk.contains('\n')) text += fmt::format("further {}\n", disk);
+  for (const auto& disk : served.lost_disks)
+    if (!disk.contains('\n')) text += fmt::format("lost {}\n", disk);
   return write_durably(file_, text);
 }
 

@@ -26,8 +26,9 @@ inline constexpr std::size_t kNotedPeersMax = 16;
 struct Served {
   Uuid ring;
   std::vector<Endpoint> peers = {};
-  bool left = false;                    ///< The node has left that ring for good.
-  std::vector<std::string> disks = {};  ///< The further disks in use.
+  bool left = false;                         ///< The node has left that ring for good.
+  std::vector<std::string> disks = {};       ///< The further disks in use.
+  std::vector<std::string> lost_disks = {};  ///< Those that have failed or were forgotten.
   friend bool operator==(const Served&, const Served&) = default;
 };
 

@@ -18,14 +18,25 @@ constexpr Duration kWriteAgainAfter = 24h;
 std::vector<std::string> further_disks_of(const Node& node) {
   std::vector<std::string> paths;
   for (const auto* disk : node.blocks()->disks().all())
-    if (disk->number() != 0 && disk->is_active()) paths.push_back(disk->record().path());
+    if (disk->number() != 0 && !disk->failure() && !disk->is_forgotten()) paths.push_back(disk->record().path());
+  return paths;
+}
+
+std::vector<std::string> lost_disks_of(const Node& node) {
+  const auto in_use = further_disks_of(node);
+  std::vector<std::string> paths;
+  for (DiskNumber number = 1; const auto* disk = node.blocks()->disks().find(number); ++number)
+    if (std::ranges::count(in_use, disk->record().path()) == 0) paths.push_back(disk->record().path());
   return paths;
 }
 }  // namespace
 
 void NoteKeeper::write() {
   const auto& ring = *node_.ring();
-  noted_ = {.ring = node_.ring_id(), .left = ring.members().empty(), .disks = further_disks_of(node_)};
+  noted_ = {.ring = node_.ring_id(),
+            .left = ring.members().empty(),
+            .disks = further_disks_of(node_),
+            .lost_disks = lost_disks_of(node_)};
   for (const auto& peer : ring.known_peers())
     if (noted_.peers.size() < kNotedPeersMax) noted_.peers.push_back(endpoint_of(peer));
   written_at_ = runtime_.now();

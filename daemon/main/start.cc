@@ -8,6 +8,7 @@
 #include "daemon/main/store_replacement.h"
 #include "daemon/main/twins.h"
 #include "daemon/node/auth/key_service.h"
+#include "daemon/store/blocks/forgotten_disks.h"
 #include "daemon/store/files/data_directory.h"
 #include "proto/base/text/printable.h"
 #include "proto/id/random_uuid.h"
@@ -129,7 +130,7 @@ awaitable<Result<Prepared>> prepare(Runtime& runtime, Transport& transport, Guar
     prepared.served_at = std::move(belongs.served_at);
     co_return prepared;
   }
-  if (!belongs.left) inherit_from_replaced_store(options);
+  const auto lost_disks = belongs.left ? std::vector<std::string>() : inherit_from_replaced_store(options);
   std::optional<Endpoint> peer;
   if (!options.peers.empty()) peer = co_await wait_for_peer(runtime, transport, options);
   std::optional<Noted> before;
@@ -142,6 +143,7 @@ awaitable<Result<Prepared>> prepare(Runtime& runtime, Transport& transport, Guar
   if (!prepared.disk) {
     CO_TRY(prepared.disk, RealDisk::open(runtime, options.data, disk_options));
   }
+  if (!lost_disks.empty()) CO_TRY_VOID(co_await begin_with_forgotten_disks(runtime, *prepared.disk, lost_disks));
   if (prepared.join.empty()) {
     CO_TRY(prepared.new_ring, found_ring(runtime, guard));
   } else {

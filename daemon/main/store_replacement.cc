@@ -60,15 +60,21 @@ awaitable<Result<void>> replace_store(Runtime& runtime, Transport& transport, co
           options.data.string(), damage.context, replaced.error().context)};
 }
 
-void inherit_from_replaced_store(NodeOptions& options) {
+std::vector<std::string> inherit_from_replaced_store(NodeOptions& options) {
   const auto noted = IdentityNote(DamagedRecords(options.data).path(), options.data).read();
-  if (!noted || !*noted) return;
+  if (!noted || !*noted) return {};
   const auto& served = (*noted)->served;
   options.new_ring = false;
   options.ring = served.ring.hex();
-  options.peers = served.peers;
+  for (const auto& peer : served.peers)
+    if (std::ranges::count(options.peers, peer) == 0) options.peers.push_back(peer);
   for (const auto& disk : served.disks)
     if (std::ranges::count(options.further_disks, disk) == 0) options.further_disks.push_back(disk);
+  auto lost = options.further_disks;
+  std::erase_if(lost, [&](const std::string& path) {
+    return std::ranges::count(served.lost_disks, path) == 0 && has_usable_marker(path);
+  });
+  return lost;
 }
 
 }  // namespace chordfs

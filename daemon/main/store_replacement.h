@@ -3,6 +3,8 @@
 // Thread: the Runtime's; blocks on the disk.
 
 #include <optional>
+#include <string>
+#include <vector>
 
 #include "daemon/main/identity_note.h"
 #include "daemon/main/options.h"
@@ -15,7 +17,8 @@ namespace chordfs {
 awaitable<Result<void>> replace_store(Runtime& runtime, Transport& transport, const NodeOptions& options,
                                       std::optional<Served> served, Error damage);
 
-/// After replace_store(), this makes the new node join the same ring with the same disks.
-void inherit_from_replaced_store(NodeOptions& options);
+/// After replace_store(), this makes the new node join the same ring with the same disks. Returns the paths
+/// of those that it cannot take over.
+std::vector<std::string> inherit_from_replaced_store(NodeOptions& options);
 
 }  // namespace chordfs

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <functional>
 
+#include "daemon/store/blocks/forgotten_disks.h"
 #include "daemon/store/records/log_record.h"
 #include "proto/base/at_once.h"
 #include "proto/base/text/printable.h"
@@ -42,6 +43,22 @@ BlockDisk& Disks::candidate(const std::string& path) {
 }
 
 // ---- Starting ----
+
+awaitable<Result<void>> begin_with_forgotten_disks(Runtime& runtime, Disk& records, std::vector<std::string> paths) {
+  wire::DiskRecords list;
+  for (auto& path : paths) {
+    auto& record = *list.add_disks();
+    record.set_number(static_cast<DiskNumber>(list.disks_size()));
+    record.set_identity(random_uuid(runtime).bytes());
+    record.set_path(std::move(path));
+    record.set_use(wire::DiskRecord::FORGOTTEN);
+  }
+  return records.update([sealed = seal_record(kDisksKey, list.SerializeAsString())](const RecordView& view) {
+    Batch batch;
+    if (!view.get(kDisksKey)) batch.put(std::string(kDisksKey), sealed);
+    return batch;
+  });
+}
 
 awaitable<Result<std::vector<std::string>>> Disks::load(std::vector<std::string> paths) {
   auto stored = std::make_shared<std::optional<std::string>>();

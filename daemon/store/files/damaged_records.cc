@@ -58,4 +58,9 @@ void DamagedRecords::remove() const {
     spdlog::warn("cannot delete {}, which is no longer needed: {}", path().string(), error.message());
 }
 
+bool has_usable_marker(const std::filesystem::path& disk) {
+  std::string marker;
+  return std::getline(std::fstream(disk / kDiskMarker), marker) && !marker.empty();
+}
+
 }  // namespace chordfs

@@ -30,4 +30,7 @@ class DamagedRecords {
   std::filesystem::path data_;
 };
 
+/// Returns true if the marker of this further disk can be read and written, as a new database needs to take it over.
+bool has_usable_marker(const std::filesystem::path& disk);
+
 }  // namespace chordfs

@@ -8,10 +8,11 @@
 arcs=4
 d=$work/data
 host_options=(--evict-after 3600)
-small_disks 512 a b c extra
+small_disks 512 a b c extra a.disk2
 start_hosts a b c
 CHORDFS_VIA=$(via a b c)
 chordfs disk add "$(peer a)" "$d/extra"
+chordfs disk forget "$(peer a)" "$d/a.disk2" --force
 put_random large 12M
 put_random small 4000
 wait_until "all replicas exist" 300 is_calm
@@ -32,6 +33,7 @@ truncate -s -20 "$d/a/records/$(cat "$d/a/records/CURRENT")"
 start_host a
 is_healed a
 chordfs disk ls | contains "$d/extra"
+if chordfs disk ls | grep -F "$d/a.disk2"; then fail "a forgotten disk is in use again"; fi
 is "bytes copied" "$(metric chordfs_fetched_bytes_total a)" 0
 
 step "a damaged table is kept while another node is down"
