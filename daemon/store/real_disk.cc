@@ -1,6 +1,7 @@
 #include "daemon/store/real_disk.h"
 
 #include <fmt/format.h>
+#include <spdlog/spdlog.h>
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -59,6 +60,13 @@ Result<std::unique_ptr<RealDisk>> RealDisk::open(Runtime& runtime, std::filesyst
   TRY_VOID(make_directory(directory));
   keep_from_others(directory);
   TRY(auto lock, DirectoryLock::take(directory));
+  if (std::error_code ignored; std::filesystem::remove(directory / "skip-gap-check", ignored)) {
+    spdlog::error("skip-gap-check was found, so the metadata database is opened even if it has lost changes");
+    std::filesystem::remove(directory / "records.synced", ignored);
+  } else if (state == DirectoryState::without_sync_mark) {
+    return {Errc::corrupt,
+            fmt::format("{}/records.synced is missing, so gaps cannot be ruled out", directory.string())};
+  }
   TRY_VOID(make_directory(directory / "records"));
   TRY_VOID(make_directory(directory / "blocks"));
   TRY(auto records, RecordEngine::open(directory / "records", {.block_cache_bytes = options.block_cache_bytes,
@@ -67,7 +75,7 @@ Result<std::unique_ptr<RealDisk>> RealDisk::open(Runtime& runtime, std::filesyst
                                                                .retry_for = options.retry_for}));
   auto files = std::make_unique<FileDirectory>(directory / "blocks");
   TRY_VOID(files->create_folders());
-  if (state != DirectoryState::marked) TRY_VOID(mark_data_directory(directory));
+  if (state == DirectoryState::fresh || state == DirectoryState::unmarked) TRY_VOID(mark_data_directory(directory));
   return std::unique_ptr<RealDisk>(
       new RealDisk(runtime, std::move(directory), options, std::move(lock), std::move(records), std::move(files)));
 }

@@ -26,6 +26,7 @@ namespace fs = std::filesystem;
 constexpr std::string_view kMarker = "format";
 constexpr std::string_view kTemporary = "format.new";
 constexpr std::string_view kFirstWords = "ChordFS data directory, format ";
+constexpr int kFirstFormatRequiringSyncMark = 7;
 /// What a start that was cut short, or a version without markers, may have left; lost+found is a file system's own.
 constexpr std::array<std::string_view, 8> kOwnNames = {kKeysFolder, "lock",       "records",  "records.synced",
                                                        "blocks",    "lost+found", kTemporary, DamagedRecords::kFolder};
@@ -73,6 +74,9 @@ Result<DirectoryState> check_marker(const fs::path& directory) {
   std::error_code error;
   const bool has_current = fs::exists(directory / "records" / "CURRENT", error);
   if (error) return os_error(error.value(), "look into " + (directory / "records").string());
+  if (has_current && *format >= kFirstFormatRequiringSyncMark && !fs::exists(directory / "records.synced", error) &&
+      !error)
+    return DirectoryState::without_sync_mark;
   return has_current || DamagedRecords(directory).reason() ? DirectoryState::marked : DirectoryState::without_records;
 }
 

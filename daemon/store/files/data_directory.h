@@ -18,7 +18,8 @@ enum class DirectoryState {
   fresh,     ///< Nothing of value is in it: a first start, or one that was cut short.
   unmarked,  ///< Holds records, but no marker: made by a version without markers, or cut short before it was marked.
   marked,
-  without_records,  ///< It is marked, but its database is gone. That is damage.
+  without_sync_mark,  ///< It lacks `records.synced`, which its format requires. That is damage.
+  without_records,    ///< It is marked, but its database is gone. That is damage.
 };
 
 /// Looks without changing anything; the directory may be absent.

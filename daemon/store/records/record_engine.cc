@@ -7,7 +7,6 @@
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/table.h>
-#include <rocksdb/version.h>
 #include <spdlog/spdlog.h>
 #include <sys/resource.h>
 
@@ -249,6 +248,8 @@ class RecordEngine::SealListener final : public rocksdb::EventListener {
   }
   void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* status) override {
     if (auto* engine = engine_.load()) static_cast<void>(engine->noted(*status));
+    if (engine_ != nullptr && reason == rocksdb::BackgroundErrorReason::kCompaction && is_damage(*status))
+      must_stop_compactions_ = true;
     // A full disk that stops the merging of tables once would stop it for good: RocksDB 7.8 then waits for more room
     // than merging takes, and only merging makes room. Left alone it tries again each second. Nor does a
     // damaged table end all writing: this node may have the last replicas.
@@ -262,14 +263,15 @@ class RecordEngine::SealListener final : public rocksdb::EventListener {
   }
   void OnStallConditionsChanged(const rocksdb::WriteStallInfo&) override { stall_changed_.notify_all(); }
 
-  /// Writes the batch, and waits while RocksDB holds writers back. In RocksDB 9 a writer that waits inside the database
-  /// blocks the recovery from a full disk, which in turn keeps the writer waiting, so there the writer waits here.
+  /// Writes the batch, and waits while RocksDB holds writers back. A writer that waited inside the database
+  /// would block what ends its wait: stop_compactions(), and in RocksDB 9 the recovery from a full disk.
   rocksdb::Status write_when_admitted(rocksdb::DB& db, rocksdb::WriteOptions options, rocksdb::WriteBatch& batch) {
     constexpr std::chrono::milliseconds kShortestPause(1);
-    options.no_slowdown = ROCKSDB_MAJOR > 7;
+    options.no_slowdown = true;
     for (auto pause = kShortestPause;;) {
+      if (must_stop_compactions_.exchange(false)) stop_compactions(db);
       auto status = db.Write(options, &batch);
-      if (!options.no_slowdown || !status.IsIncomplete()) return status;
+      if (!status.IsIncomplete()) return status;
       // While writes are only throttled, each refused attempt counts against their rate, so the pauses have to grow.
       std::uint64_t stopped = 0;
       db.GetIntProperty(rocksdb::DB::Properties::kIsWriteStopped, &stopped);
@@ -280,7 +282,14 @@ class RecordEngine::SealListener final : public rocksdb::EventListener {
   }
 
  private:
+  /// Level 0 never drains past a damaged table. Without automatic compactions RocksDB does not wait for that.
+  void stop_compactions(rocksdb::DB& db) {
+    for (auto* family : {db.DefaultColumnFamily(), engine_.load()->files_})
+      db.SetOptions(family, {{"disable_auto_compactions", "true"}}).PermitUncheckedError();
+  }
+
   std::atomic<RecordEngine*> engine_ = nullptr;
+  std::atomic<bool> must_stop_compactions_ = false;
   std::mutex stall_mutex_;
   std::condition_variable stall_changed_;
 };

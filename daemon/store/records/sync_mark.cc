@@ -8,7 +8,10 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
+#include <csetjmp>
+#include <csignal>
 #include <cstring>
 #include <optional>
 #include <string>
@@ -48,15 +51,18 @@ Result<Synced> decode_page(std::string_view page, const std::string& path) {
   if (page.size() == kFileBytes)
     for (auto at : kSlots)
       if (auto sequence = decode(page.substr(at, kSlotBytes))) newest = std::max(newest.value_or(0), *sequence);
-  if (!newest) return {Errc::corrupt, fmt::format("{} is damaged, so gaps cannot be ruled out", path)};
-  const auto manifest = decode(page.substr(kManifestSlot, kSlotBytes)).value_or(0);
+  // The MANIFEST's slot is blank in the file of a version before 0.5.
+  const auto slot = newest ? page.substr(kManifestSlot, kSlotBytes) : std::string_view();
+  if (!newest || (!decode(slot) && slot.find_first_not_of('\0') != std::string_view::npos))
+    return {Errc::corrupt, fmt::format("{} is damaged, so gaps cannot be ruled out", path)};
+  const auto manifest = decode(slot).value_or(0);
   return Synced{*newest, {static_cast<std::uint32_t>(manifest >> 32), static_cast<std::uint32_t>(manifest)}};
 }
 
-std::string first_page() {
-  std::string page = encode(0);
+std::string page_with(std::uint64_t sequence) {
+  std::string page = encode(sequence);
   page.resize(kFileBytes, '\0');
-  page.replace(kSlots[1], kSlotBytes, encode(0));
+  page.replace(kSlots[1], kSlotBytes, encode(sequence));
   return page;
 }
 
@@ -65,6 +71,43 @@ bool writes_in_place(int file) {
   struct statfs system{};
   if (::fstatfs(file, &system) != 0) return false;
   return system.f_type == EXT4_SUPER_MAGIC || system.f_type == XFS_SUPER_MAGIC || system.f_type == TMPFS_MAGIC;
+}
+
+thread_local sigjmp_buf* volatile after_bus_error = nullptr;
+struct sigaction former_bus_action;
+
+void on_bus_error(int signal) {
+  if (after_bus_error != nullptr) siglongjmp(*after_bus_error, 1);
+  ::sigaction(signal, &former_bus_action, nullptr);
+  std::ignore = std::raise(signal);
+}
+
+bool catch_bus_errors() {
+  struct sigaction action{};
+  action.sa_handler = on_bus_error;
+  action.sa_flags = SA_NODEFER;  // So no signal mask has to be saved, which would take a system call.
+  return ::sigaction(SIGBUS, &action, &former_bus_action) == 0;
+}
+
+/// Returns false if the page is gone: its file was truncated, or cannot be read.
+bool copy_to_mapping(char* to, const char* slot) {
+  sigjmp_buf back;
+  if (sigsetjmp(back, 0) != 0) {
+    after_bus_error = nullptr;
+    return false;
+  }
+  after_bus_error = &back;
+  std::atomic_signal_fence(std::memory_order_seq_cst);
+  std::memcpy(to, slot, kSlotBytes);
+  std::atomic_signal_fence(std::memory_order_seq_cst);
+  after_bus_error = nullptr;
+  return true;
+}
+
+/// The next start would take a truncated file for damage.
+void restore_if_truncated(int file, std::uint64_t sequence) {
+  if (::lseek(file, 0, SEEK_END) < static_cast<off_t>(kFileBytes))
+    std::ignore = ::pwrite(file, page_with(sequence).data(), kFileBytes, 0);
 }
 
 }  // namespace
@@ -82,7 +125,7 @@ Result<Synced> SyncMark::look(const std::filesystem::path& path) {
 
 Result<std::unique_ptr<SyncMark>> SyncMark::open(const std::filesystem::path& path) {
   std::error_code ignored;
-  if (!std::filesystem::exists(path, ignored)) TRY_VOID(write_durably(path, first_page()));
+  if (!std::filesystem::exists(path, ignored)) TRY_VOID(write_durably(path, page_with(0)));
   TRY(const auto synced, look(path));
   Descriptor file(::open(path.c_str(), O_RDWR | O_CLOEXEC));
   if (!file.valid()) return os_error(errno, "open " + path.string());
@@ -93,7 +136,8 @@ Result<std::unique_ptr<SyncMark>> SyncMark::open(const std::filesystem::path& pa
   self->sequence_ = synced.sequence;
   // The slot that does not hold the newest.
   self->second_ = decode(first) == synced.sequence;
-  if (!writes_in_place(self->file_.number())) return self;
+  static const bool catches_bus_errors = catch_bus_errors();
+  if (!catches_bus_errors || !writes_in_place(self->file_.number())) return self;
   void* page = ::mmap(nullptr, kFileBytes, PROT_READ | PROT_WRITE, MAP_SHARED, self->file_.number(), 0);
   if (page == MAP_FAILED) return os_error(errno, "map " + path.string());
   self->page_ = static_cast<char*>(page);
@@ -101,6 +145,7 @@ Result<std::unique_ptr<SyncMark>> SyncMark::open(const std::filesystem::path& pa
 }
 
 SyncMark::~SyncMark() {
+  restore_if_truncated(file_.number(), sequence_);
   if (page_ != nullptr) ::munmap(page_, kFileBytes);
 }
 
@@ -114,15 +159,17 @@ void SyncMark::advance(std::uint64_t sequence) {
 
 void SyncMark::set_manifest(ManifestEnd end) {
   std::lock_guard lock(mutex_);
+  restore_if_truncated(file_.number(), sequence_);
   write_slot(kManifestSlot, std::uint64_t{end.number} << 32 | end.bytes);
 }
 
 void SyncMark::write_slot(std::size_t at, std::uint64_t value) {
   const auto slot = encode(value);
-  if (page_ != nullptr)
-    std::memcpy(page_ + at, slot.data(), kSlotBytes);
-  else
-    std::ignore = ::pwrite(file_.number(), slot.data(), kSlotBytes, static_cast<off_t>(at));
+  if (page_ != nullptr) {
+    if (copy_to_mapping(page_ + at, slot.data())) return;
+    restore_if_truncated(file_.number(), sequence_);
+  }
+  std::ignore = ::pwrite(file_.number(), slot.data(), kSlotBytes, static_cast<off_t>(at));
 }
 
 }  // namespace chordfs

@@ -6,6 +6,7 @@
 // after a power loss it may lag behind what was synced, but it never runs ahead. It survives a killed process whole.
 // A file system that writes every page to a new place (btrfs, ZFS) needs room for that, and a full one would end the
 // process with SIGBUS. There the mark is written by a system call, which may fail: then it lags behind.
+// open() installs a handler for SIGBUS, so that a file which is truncated meanwhile is only written again.
 // Owner: RecordEngine. Thread: any number at once. Errors: io_error, disk_full, corrupt. Format: ../FORMAT.md.
 
 #include <cstdint>

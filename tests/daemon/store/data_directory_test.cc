@@ -49,6 +49,14 @@ TEST_F(DataDirectoryTest, RecordsWithoutMarkerAreAdopted) {
   EXPECT_EQ(look_at_data_directory(node), DirectoryState::marked);
 }
 
+TEST_F(DataDirectoryTest, FormatSevenRequiresTheSyncMark) {
+  write(node / "records" / "CURRENT", "MANIFEST-000001\n");
+  ASSERT_TRUE(mark_data_directory(node, 6));
+  EXPECT_EQ(look_at_data_directory(node), DirectoryState::marked);
+  ASSERT_TRUE(mark_data_directory(node, 7));
+  EXPECT_EQ(look_at_data_directory(node), DirectoryState::without_sync_mark);
+}
+
 TEST_F(DataDirectoryTest, SomethingElseIsRefusedByName) {
   write(node / "cat.jpg", "meow");
   auto error = refusal();

@@ -195,10 +195,18 @@ TEST_F(RecordDamage, CompactionReportsItAndWritingGoesOn) {
   add(0, false);
   for (const auto& entry : fs::directory_iterator(sound_ / "records"))
     if (entry.path().extension() == ".sst") std::fstream(entry.path()) << "damage";
-  const auto engine = open(sound_).value();
+  auto engine = open(sound_).value();
   engine->merge();
   EXPECT_TRUE(engine->damage());
   EXPECT_TRUE(engine->put_file("name", {}));
+  // RocksDB would stop writers at 36 tables in level 0. The second start finds more than that.
+  const auto batch = put("1", std::string(70'000, 'v'));
+  const Batch* all[] = {&batch};
+  for (int start = 0; start < 2; ++start) {
+    engine.reset();
+    engine = open(sound_).value();
+    for (int i = 0; i < 150; ++i) ASSERT_TRUE(engine->write(all, Sync::no));
+  }
 }
 
 TEST_F(RecordDamage, TransientErrorsAreNotSeen) {

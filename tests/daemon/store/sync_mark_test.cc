@@ -78,6 +78,23 @@ TEST_F(SyncMarkTest, DamagedOrCutIsCorrupt) {
   EXPECT_EQ(SyncMark::open(path).code(), Errc::corrupt);
 }
 
+TEST_F(SyncMarkTest, DamagedManifestSlotIsCorrupt) {
+  SyncMark::open(path).value()->set_manifest({5, 100});
+  flip(path, 1024 + 9);
+  EXPECT_EQ(SyncMark::look(path).code(), Errc::corrupt);
+}
+
+TEST_F(SyncMarkTest, SurvivesTruncationWhileOpen) {
+  std::uint64_t sequence = 0;
+  for (const unsigned size : {0, 100, 0}) {
+    auto mark = SyncMark::open(path).value();
+    std::filesystem::resize_file(path, size);
+    mark->advance(++sequence);
+    mark.reset();
+    EXPECT_EQ(SyncMark::look(path).value().sequence, sequence);
+  }
+}
+
 /// btrfs, ZFS, …: a page that is mapped could not be written once the disk is full, and the process would end.
 TEST_F(SyncMarkTest, IsKeptWhereFilesMayNotBeWrittenInPlace) {
   if (::mount("none", directory.path().c_str(), "ramfs", 0, nullptr) != 0) GTEST_SKIP() << "may not mount";
