@@ -180,6 +180,8 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
   Purpose purpose{.ino = inode->ino, .written = goal.written, .pending = pending, .epoch = goal.epoch};
   purpose.is_write_back = inode->waiting_writes.all.empty();
   if (!purpose.is_write_back) purpose.is_withdrawn = is_withdrawn;
+  // From the journal it would be replayed after the sync of its call has failed.
+  purpose.write_through = std::ranges::any_of(inode->waiting_writes.all, &WaitingWrites::Write::is_synchronous);
   auto sent = complete(commit, *inode, std::move(pieces), goal.after == After::goes_on && core_.client.leases());
   if (sent.appended) inode->appending.identify(commit, core_.runtime().random(), inode->attr, core_.memos);
   wire::Step step;

@@ -21,7 +21,7 @@ struct Purpose {
   CallNumber call = 0;         ///< This call has happened.
   Ino ino = 0;                 ///< What it has made, or written.
   std::uint64_t written = 0;   ///< The file's WrittenMemos up to this number are not needed any more.
-  bool write_through = false;  ///< The call may take a lock between hosts, so it is not acknowledged from the journal.
+  bool write_through = false;  ///< The call may take a lock, or has O_DSYNC. The journal does not acknowledge it.
   std::shared_ptr<PendingBlocks> pending = nullptr;  ///< The transaction is a commit that names these blocks.
   /// If this is not 0, the transaction fails once its file's handles of this epoch do (WritebackErrors::epoch).
   std::uint64_t epoch = 0;

@@ -7,7 +7,7 @@
 namespace chordfs {
 namespace {
 
-enum class Job { write, two_writes, append, truncate, punch, rename, unlink, journaled_lock_file };
+enum class Job { write, two_writes, append, truncate, punch, rename, unlink, journaled_lock_file, dsync_append };
 enum class End { killed, timed_out };
 /// A delayed request arrives after the outage, as from a socket's buffer.
 enum class Link { cut, delayed };
@@ -27,6 +27,9 @@ class EndedCalls : public testing::TestWithParam<std::tuple<Job, End, Link>>, pu
                                    [&](std::size_t i) { return files.write(handle, i, dead, kCall + i); });
       case Job::append:
         co_return co_await files.append(handle, 3, dead, 0, kCall);
+      case Job::dsync_append:
+        CO_TRY_VOID(co_await files.append(handle, 3, dead, 0, kCall, Source::synchronous_call));
+        co_return co_await files.sync(handle, file);
       case Job::truncate:
         // As in open(O_TRUNC), the step does not name its call.
         CO_TRY_VOID(co_await files.set_attributes(file, {.size = 0}));
@@ -63,7 +66,7 @@ class EndedCalls : public testing::TestWithParam<std::tuple<Job, End, Link>>, pu
 
 TEST_P(EndedCalls, DoNotActLater) {
   const auto [job, end, link] = GetParam();
-  if (job != Job::journaled_lock_file)
+  if (job != Job::journaled_lock_file && job != Job::dsync_append)
     run(near, [&](FileSystem& files) -> awaitable<Result<void>> {
       CO_TRY_VOID(co_await make_file(files, dir, "makes the directory shared", 1, 'x'));
       co_return Result<void>();
@@ -122,7 +125,7 @@ TEST_F(EndedCalls, AKilledWriteIsDroppedWithoutTheMappedPageBesideIt) {
 INSTANTIATE_TEST_SUITE_P(Sim, EndedCalls,
                          testing::Combine(testing::Values(Job::write, Job::two_writes, Job::append, Job::truncate,
                                                           Job::punch, Job::rename, Job::unlink,
-                                                          Job::journaled_lock_file),
+                                                          Job::journaled_lock_file, Job::dsync_append),
                                           testing::Values(End::killed, End::timed_out),
                                           testing::Values(Link::cut, Link::delayed)));
 

@@ -149,7 +149,7 @@ awaitable<std::optional<Result<wire::Answer>>> Delegations::apply_locally(const 
   CO_TRY_VOID(errors_.check_after_rollback(wanted));
   const bool leased = records_.is_arc_leased(arc);
   // The journal would end the memos of dirty data, which is still dirty if the change is withdrawn.
-  if (!leased && purpose.is_withdrawn && purpose.written != 0) co_return std::nullopt;
+  if ((!leased || purpose.write_through) && purpose.is_withdrawn && purpose.written != 0) co_return std::nullopt;
   auto transaction = wanted;
   auto answer = records_.apply(transaction);
   if (!answer) co_return std::nullopt;

@@ -16,6 +16,7 @@ struct WaitingWrites {
     CallNumber call = 0;
     std::uint64_t first_change = 0, last_change = 0;  ///< As Writing numbers them.
     std::uint64_t offset = 0;
+    bool is_synchronous = false;
     std::optional<Error> failure = {};  ///< Set when the write is withdrawn.
   };
 
