@@ -58,6 +58,8 @@ class Link {
   awaitable<Result<void>> write_loop();
   /// Whether any of a frame that ends at `place` can have reached the peer whole.
   bool may_have_sent(std::uint64_t place) const { return place <= handed_over_; }
+  /// The kernel has taken everything before this place.
+  std::uint64_t written() const { return written_; }
   std::size_t queued_bytes() const { return static_cast<std::size_t>(queued_ - written_); }
 
   /// Told whenever queued bytes were written, and when the link is closed.

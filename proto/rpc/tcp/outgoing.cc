@@ -1,6 +1,9 @@
 #include "proto/rpc/tcp/outgoing.h"
 
 #include <fmt/format.h>
+#include <linux/sockios.h>
+#include <netinet/tcp.h>
+#include <sys/ioctl.h>
 
 #include <boost/asio/this_coro.hpp>
 
@@ -12,6 +15,9 @@ namespace chordfs {
 
 namespace {
 constexpr Duration kLookAgainAfter = 100ms, kAskAgainAfter = 500ms, kBulkTimeMax = 20s;
+constexpr Duration kAcknowledgedWithin = 1s;
+/// A saturated link drops packets, also of pings, and TCP pauses until it retransmits.
+constexpr Duration kUploadPauseMax = 3s;
 
 long long milliseconds(Duration duration) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
@@ -71,6 +77,7 @@ awaitable<Result<void>> Outgoing::open(TaskGroup& tasks, Greeting greeting) {
   if (!socket)
     co_return Error{socket.code(), fmt::format("cannot connect to {}: {}", to_.text(), socket.error().context)};
   is_local_ = ends_on_this_machine(*socket);
+  descriptor_ = socket->native_handle();
   auto stream = tcp_stream(*std::move(socket));
   if (guard_) stream = guard_->outgoing(std::move(stream), peer());
   link_.emplace(std::move(stream), to_.text());
@@ -109,6 +116,7 @@ std::string Outgoing::peer() const {
 awaitable<Result<Reply>> Outgoing::exchange(Request request, Duration timeout, StillThere still_there) {
   const auto call = next_call_++;
   last_used_ = runtime_.now();
+  const bool has_payload = !request.payload.empty();
   CO_TRY(const auto frame_end, link_->send(call, request.header, std::move(request.payload)));
   OneShot<Result<Reply>> answer;
   pending_.emplace_hint(pending_.end(), call, Pending{answer, frame_end});
@@ -118,11 +126,30 @@ awaitable<Result<Reply>> Outgoing::exchange(Request request, Duration timeout, S
   auto reply = co_await answer.wait_for(runtime_, timeout);
   // The time is over. The call still goes on while answers come in over a slow network, or `still_there` finds the node
   // at work.
-  const auto patience_ends = runtime_.now() + kBulkTimeMax;
-  while (!reply && still_there && runtime_.now() < patience_ends && (answers_come() || co_await still_there()))
+  auto patience_ends = runtime_.now() + kBulkTimeMax, uploads_until = Time::min();
+  while (!reply && still_there && runtime_.now() < patience_ends) {
+    // A retry would queue behind this request, and time out in its turn.
+    if (has_payload && is_uploading(frame_end)) {
+      patience_ends = runtime_.now() + kBulkTimeMax;
+      uploads_until = runtime_.now() + kUploadPauseMax;
+    }
+    if (runtime_.now() >= uploads_until && !answers_come() && !co_await still_there()) break;
     reply = co_await answer.wait_for(runtime_, kAskAgainAfter);
+  }
   if (reply) co_return std::move(*reply);
   co_return Error{Errc::timed_out, fmt::format("{} did not answer within {} ms", to_.text(), milliseconds(timeout))};
+}
+
+bool Outgoing::is_uploading(std::uint64_t place) const {
+  tcp_info info{};
+  socklen_t size = sizeof info;
+  int unacknowledged = 0;
+  if (link_->closed() || getsockopt(descriptor_, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 ||
+      ioctl(descriptor_, SIOCOUTQ, &unacknowledged) != 0)
+    return false;
+  // A peer that has stopped reading answers window probes, but then no segment is in flight.
+  return place + static_cast<std::uint64_t>(unacknowledged) > link_->written() && info.tcpi_unacked > 0 &&
+         info.tcpi_retransmits == 0 && info.tcpi_last_ack_recv * 1ms < kAcknowledgedWithin;
 }
 
 void Outgoing::post(Request request) {

@@ -54,8 +54,8 @@ class Outgoing {
   Time last_used() const { return last_used_; }
 
   /// One call; is_open(). The caller holds a shared_ptr to this for as long.
-  /// `still_there`: asked once the time is over. The call goes on waiting as long as it returns true, or other answers
-  /// come.
+  /// `still_there`: asked once the time is over. The call goes on waiting as long as it returns true, other answers
+  /// come, or its request is being uploaded.
   using StillThere = std::function<awaitable<bool>()>;
   awaitable<Result<Reply>> exchange(Request request, Duration timeout, StillThere still_there = nullptr);
 
@@ -91,6 +91,8 @@ class Outgoing {
   Error ending_of(const Pending& pending) const;
   /// A frame has begun to come, and more of it has just come.
   bool answers_come() const { return link_->midway() && last_filled_ + kMovesWithin > runtime_.now(); }
+  /// The frame that ends at `place` has not arrived whole, and the peer's TCP keeps acknowledging bytes.
+  bool is_uploading(std::uint64_t place) const;
 
   Runtime& runtime_;
   ConnectionLog& log_;
@@ -107,6 +109,7 @@ class Outgoing {
   asio::ip::tcp::resolver resolver_;
   Connector connector_;
   std::optional<Link> link_;  ///< Once there is a connection.
+  int descriptor_ = -1;       ///< This is the link's socket, until the link is closed.
   std::uint64_t next_call_ = 1;
   std::map<std::uint64_t, Pending> pending_;
 };
