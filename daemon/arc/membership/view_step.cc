@@ -154,7 +154,11 @@ class Planner {
   ViewStep replace(const Replicas& ins, const Replicas& outs) const {
     auto in = std::ranges::find_if(ins, [&](const Replica& one) { return s_.live(one) && complete(one); });
     if (in == ins.end()) return make_whole(ins);
-    const auto& out = outs.front();
+    // The ring lists a node's former identity for a while. Two votes must not depend on one machine meanwhile.
+    const auto former = std::ranges::find(voters_, in->at, &Replica::at);
+    const auto& out = former != voters_.end() ? *former : outs.front();
+    // It was heard a moment ago, or has moved and gets its new address first.
+    if (out != outs.front() && s_.live(out)) return {};
     // If this leader is the one to go, it first hands over to a live voter that stays.
     if (out == s_.self)
       for (const auto& voter : voters_)
