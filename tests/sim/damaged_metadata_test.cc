@@ -3,6 +3,7 @@
 #include <spdlog/spdlog.h>
 
 #include "daemon/arc/keys.h"
+#include "proto/overview/health.h"
 #include "proto/tree/records/keys.h"
 #include "tools/sim/load/visitor.h"
 #include "tools/sim/rings/ring_world.h"
@@ -71,6 +72,31 @@ TEST_F(DamagedMetadata, ReadFailsOver) {
   rot(holders_[0], Rot::flipped_bit);
   expect_read();
   expect_healed(holders_[0], 0);
+}
+
+TEST_F(DamagedMetadata, ANodeThatIsReplacedTwiceNeedsNoOperator) {
+  for (const Duration pause : {700ms, 1100ms, 1300ms, 20'000ms}) {
+    start(3);
+    const auto replace_database = [&] {
+      ring_->host(2).power_off();
+      ring_->wipe(2, 0, RingWorld::Disks::records);
+    };
+    // Until the holders have compared their blocks, the placement tables list the former identity.
+    ring_->world().network().options().refuse = [](const SimHost&, const Request& request) {
+      return request.header.has_buckets() ? Error{Errc::busy, "not yet"} : Result<void>();
+    };
+    replace_database();
+    ring_->world().run_for(pause);
+    replace_database();
+    ring_->world().network().options().refuse = {};
+    ring_->world().run_for(60s);
+    visit([&](FileSystem& files) -> awaitable<void> {
+      const auto health = co_await look_at_health(dynamic_cast<RingClient&>(files.client()));
+      EXPECT_TRUE(health && health->well()) << pause;
+    });
+    expect_read();
+    TearDown();
+  }
 }
 
 TEST_F(DamagedMetadata, TransientReadErrorIsRetried) {

@@ -1,6 +1,9 @@
 #include "daemon/node/blocks/findings.h"
 
 #include <algorithm>
+#include <set>
+
+#include "proto/rpc/endpoint.h"
 
 namespace chordfs {
 
@@ -8,7 +11,17 @@ namespace {
 /// Returns true if every acknowledged block of the bucket is on a node that has answered.
 bool has_seen_all(const PlacementTable& table, const BucketRow& row, const BucketComparison& comparison) {
   const auto is_silent = [&](NodeIndex node) { return !comparison.has_answered(node); };
-  const auto silent = static_cast<std::size_t>(std::ranges::count_if(row.listed(), is_silent));
+  const auto address_of = [&](NodeIndex node) { return endpoint_of(table.nodes[node].peer()); };
+  // The former identities of a holder ran one after the other, so no block was acknowledged by two of them.
+  std::set<NodeIndex> machines;
+  for (const auto node : row.listed()) {
+    if (!is_silent(node)) continue;
+    auto machine = node;
+    for (const auto holder : row.all_holders())
+      if (table.is_out(node) && !is_silent(holder) && address_of(holder) == address_of(node)) machine = holder;
+    machines.insert(machine);
+  }
+  const auto silent = machines.size();
   if (silent < row.min_copies()) return true;
   // In a ring of two the voter has every block, and the node that the arc has replaced was the other one.
   return row.holders().size() == 2 && silent == 1 &&
