@@ -12,7 +12,8 @@ small_disks 512 a b c extra a.disk2
 start_hosts a b c
 CHORDFS_VIA=$(via a b c)
 chordfs disk add "$(peer a)" "$d/extra"
-chordfs disk forget "$(peer a)" "$d/a.disk2" --force
+chordfs disk drain "$(peer a)" "$d/a.disk2"
+chordfs disk forget "$(peer a)" "$d/a.disk2"
 put_random large 12M
 put_random small 4000
 wait_until "all replicas exist" 300 is_calm
@@ -37,22 +38,25 @@ if chordfs disk ls | grep -F "$d/a.disk2"; then fail "a forgotten disk is in use
 is "bytes copied" "$(metric chordfs_fetched_bytes_total a)" 0
 
 step "a damaged table is kept while another node is down"
-for name in 1 2 3 4 5 6 7 8 9 10 11; do put_random "$name" 4000; done
+for name in {1..48}; do put_random "$name" 4000; done
 wait_until "all replicas exist" 300 is_calm
 stop_node b
 start_host b
 wait_until "all replicas exist" 300 is_calm
 stop_node c
-python3 - "$work/6" "$d"/b/records/*.sst <<'PYTHON'
+# The node has a few blocks of its tables in the cache, so many are damaged.
+python3 - "$work" "$d"/b/records/*.sst <<'PYTHON'
 import re, sys
-needle = re.escape(open(sys.argv[1], "rb").read()[2000:2016])
+needle = b"|".join(re.escape(open(f"{sys.argv[1]}/{name}", "rb").read()[2000:2016]) for name in range(1, 49))
+found = None
 for path in sys.argv[2:]:
     with open(path, "r+b") as table:
         for found in re.finditer(needle, table.read()):
             table.seek(found.start())
             table.write(b"damage")
+assert found, "no table has the record"
 PYTHON
-is_reported() { verifies a || status_text | contains "$(peer b) .*damaged metadata"; }
+is_reported() { ! verifies a && status_text | contains "$(peer b) .*damaged metadata"; }
 wait_until "status reports it" 120 is_reported
 is "the metric" "$(metric chordfs_metadata_damaged b)" 1
 is_intact 6
