@@ -309,8 +309,8 @@ RecordEngine::~RecordEngine() {
   listener_->watch(nullptr);  // The database may outlive this.
   if (!log_failed_) return;
   // To close it would write to the log once more: it stays open until the process ends.
-  static auto* const open = new std::vector<std::shared_ptr<rocksdb::DB>>;
-  open->push_back(db_);
+  static auto* const open = new (std::nothrow) std::vector<std::shared_ptr<rocksdb::DB>>;
+  if (open != nullptr) open->push_back(db_);
 }
 
 namespace {
