@@ -1,6 +1,7 @@
 # tests/run.sh sources this file. It defines the quick tier and the shares of the deep tier; tests/README.md describes them.
 # shellcheck shell=bash disable=SC2154
 
+# shellcheck disable=SC2034  # tests/run.sh reads it.
 shares=(swarm asan exhaustive sizes timed packages debian13 programs seeds lived_in faults asan_sim ring_seeds includes
   kubernetes gateways arm64 arm64_unit arm64_files)
 programs=(chordfs-node chordfs-mount chordfs)
