@@ -4,7 +4,7 @@
 #include <rocksdb/perf_context.h>
 #include <rocksdb/perf_level.h>
 
-#include <memory>
+#include "daemon/store/records/checked_iterator.h"
 
 namespace chordfs {
 
@@ -60,17 +60,17 @@ bool RealScan::run_part(std::string_view from, std::string_view to, const Visit&
   const rocksdb::Slice bound(to);
   options_.iterate_upper_bound = &bound;
   StepCounter counter;
-  std::unique_ptr<rocksdb::Iterator> at(db_.NewIterator(options_));
-  for (at->Seek(from); at->Valid(); at->Next()) {
-    const auto key = at->key().ToStringView();
-    gap_.stepped += counter.steps();
+  CheckedIterator at(db_, options_, from);
+  for (; at.valid(); at.next()) {
+    const auto key = at.key().ToStringView();
+    gap_.stepped += counter.steps() + at.take_skipped();
     end_gap(key);
     gap_.from.assign(key).push_back('\0');
-    if (!visit(key, at->value().ToStringView())) return false;
+    if (!visit(key, at.value().ToStringView())) return false;
     counter.restart();  // `visit` may have read other records.
   }
-  gap_.stepped += counter.steps();
-  status_ = at->status();
+  gap_.stepped += counter.steps() + at.take_skipped();
+  status_ = at.status();
   return status_.ok();
 }
 

@@ -499,7 +499,10 @@ Result<bool> RecordEngine::erase_file(std::string_view name) {
 
 Result<std::vector<std::string>> RecordEngine::list_files(std::string_view after, std::size_t limit) const {
   std::vector<std::string> names;
-  std::unique_ptr<rocksdb::Iterator> at(db_->NewIterator({}, files_));
+  // This column family has no range tombstones, and their handling can hide errors (checked_iterator.h).
+  rocksdb::ReadOptions options;
+  options.ignore_range_deletions = true;
+  std::unique_ptr<rocksdb::Iterator> at(db_->NewIterator(options, files_));
   for (at->Seek(size_key(after) + '\0'); at->Valid() && names.size() < limit; at->Next())
     names.emplace_back(view(at->key()).substr(1));
   if (!at->status().ok()) return noted(at->status());

@@ -78,11 +78,13 @@ class FlakyFiles final : public rocksdb::FileSystemWrapper {
 
 class RecordDamage : public testing::Test {
  protected:
+  std::size_t table_bytes_ = 1U << 20;
+
   Result<std::unique_ptr<RecordEngine>> open(const fs::path& node) {
     fs::create_directories(node / "records");
     return RecordEngine::open(node / "records", {.block_cache_bytes = 1U << 20,
                                                  .memtable_bytes = 64U << 10,
-                                                 .table_bytes = 1U << 20,
+                                                 .table_bytes = table_bytes_,
                                                  .env = env_.get(),
                                                  .zeros_ahead = 0,
                                                  .retry_for = 20ms});
@@ -149,7 +151,7 @@ class RecordDamage : public testing::Test {
   const fs::path sound_ = directory_.path() / "sound";
   const std::shared_ptr<FlakyFiles> flaky_ = std::make_shared<FlakyFiles>();
   const std::unique_ptr<rocksdb::Env> env_ = rocksdb::NewCompositeEnv(flaky_);
-  const std::string value_ = std::string(4000, 'v');
+  std::string value_ = std::string(4000, 'v');
   int records_ = 0, files_ = 0;
 };
 
@@ -230,6 +232,43 @@ TEST_F(RecordDamage, OfLastingErrorsOnlyAnUnreadableSectorIsDamage) {
   flaky_->error = EIO;
   EXPECT_EQ(read_all(*engine).code(), Errc::corrupt);
   EXPECT_TRUE(engine->damage());
+}
+
+/// Each test has a database whose records lie in many tables of one level.
+class ScanOverTables : public RecordDamage {
+ protected:
+  void SetUp() override {
+    table_bytes_ = 1;
+    value_.resize(4000, 'x');
+    for (int i = 0; i < 3; ++i) add(40, false);
+    open(sound_).value()->merge();
+  }
+  static int count(const RecordView& view, int limit) {
+    int found = 0;
+    view.scan("", "", [&](std::string_view, std::string_view) { return ++found < limit; });
+    return found;
+  }
+};
+
+TEST_F(ScanOverTables, DoesNotEndAtOneThatIsNotCached) {
+  const auto engine = open(sound_).value();
+  for (int cached = 1; cached <= records_; ++cached) {
+    RecordEngine::Look load = [&](const RecordView& view) { count(view, cached); };
+    ASSERT_TRUE(engine->look(load));
+    int found = 0;
+    const bool is_whole = engine->look_in_memory([&](const RecordView& view) { found = count(view, records_); });
+    ASSERT_EQ(is_whole, found == records_) << found;
+  }
+}
+
+TEST_F(ScanOverTables, ReportsOneThatIsDamaged) {
+  const auto engine = open(sound_).value();
+  fs::path last;
+  for (const auto& file : fs::directory_iterator(sound_ / "records"))
+    if (file.path().extension() == ".sst") last = std::max(last, file.path());
+  std::fstream(last, std::ios::in | std::ios::out) << "damage";
+  RecordEngine::Look all = [&](const RecordView& view) { count(view, records_); };
+  EXPECT_EQ(engine->look(all).code(), Errc::corrupt);
 }
 
 }  // namespace
