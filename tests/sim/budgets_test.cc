@@ -450,8 +450,11 @@ TEST_F(Budgets, EmptyDirectoriesInOneParentKeepItsDelegation) {
   constexpr int kNewDirectories = 6000;
   waits = 0;
   run([&](FileSystem& files) -> awaitable<Result<void>> {
-    for (int i = 0; i < kNewDirectories; ++i)
+    for (int i = 0; i < kNewDirectories; ++i) {
       CO_TRY_VOID(co_await counted(files.make(dirs[0], name_of(i, ".d"), kNewDirectory, {})));
+      // A program that takes no time at all would outrun the arc, and wait for the journal's rate limit.
+      co_await files.client().runtime().sleep(20us);
+    }
     co_return Result<void>();
   });
   EXPECT_LE(waits, 3) << "only the first calls wait, for the delegation";

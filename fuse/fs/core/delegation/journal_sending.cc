@@ -117,8 +117,15 @@ void Journal::dispatch() {
 
 awaitable<void> Journal::let_batch_fill(ArcNumber arc) {
   auto& runtime = client_.runtime();
+  const auto is_batch_full = [&] {
+    int steps = 0;
+    return std::ranges::any_of(queues_.at(arc).changes, [&](const Change& change) {
+      steps += change.transaction.parts(0).steps_size();
+      return steps >= kStepsBehindMax;
+    });
+  };
   // A change of another arc ends the batch, so waiting would add nothing to it.
-  while (waiting_ == 0 && barrier_for(arc) > end_) {
+  while (waiting_ == 0 && barrier_for(arc) > end_ && !is_batch_full()) {
     const auto until = std::min(last_batch_at_ + kBatchEvery, queues_.at(arc).changes.back().since + kIdleAfter);
     if (runtime.now() >= until) break;
     co_await awaited_.wait_for(runtime, until - runtime.now());
