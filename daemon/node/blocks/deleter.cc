@@ -128,7 +128,8 @@ awaitable<Result<bool>> Deleter::is_deleted(ArcNumber arc, std::string block) {
   // Another node may have it in its quarantine.
   const auto named = co_await restore_named(std::vector(1, block));
   if (!named) co_return Error{Errc::busy, named.error().context};
-  co_return named->empty();
+  const bool is_unnamed = named->empty();
+  co_return is_unnamed;
 }
 
 awaitable<Result<void>> Deleter::look_in_quarantine(ArcNumber arc, std::string block) {
