@@ -8,6 +8,7 @@
 
 #include "proto/base/at_once.h"
 #include "proto/base/reached.h"
+#include "proto/client/whole_ring.h"
 #include "proto/snapshots/tree_view.h"
 #include "proto/wire/posix/names.h"
 
@@ -299,6 +300,11 @@ awaitable<Result<ChangedNames>> list_changed_names(Client& client, DiffOptions o
 }
 
 awaitable<Result<std::vector<Difference>>> diff_trees(Client& client, DiffOptions options) {
+  if (!options.walks) {
+    // `chordfs recover` may undo half of a rename. The index then misses the names that an inode does not know of.
+    const auto settings = co_await read_settings(client);
+    options.walks = settings && settings->needs_verify();
+  }
   if (!options.walks) {
     TreeDiff indexed(client, options);
     auto differences = co_await indexed.run();

@@ -369,7 +369,9 @@ awaitable<Result<void>> Administrator::recover(std::set<Endpoint> lost) {
   co_return co_await with_client([&](RingClient& client) -> awaitable<Result<void>> {
     CO_TRY(const auto recovery, co_await look_for_recovery(client, lost));
     if (!recovery.gone.empty()) co_return Error{Errc::corrupt, "of some arcs no whole replica is left"};
-    co_return co_await carry_out(client, recovery, lost, [](std::size_t) {});
+    CO_TRY_VOID(co_await carry_out(client, recovery, lost, [](std::size_t) {}));
+    std::ignore = co_await ask_for_verify(client);
+    co_return Result<void>();
   });
 }
 
