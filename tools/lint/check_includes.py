@@ -68,7 +68,7 @@ FLOORS = {
 # ---- Doors: (rule, where it is open, what is forbidden elsewhere, what to do instead). ----
 
 REAL_DISK = (r"daemon/store/(real_disk\.|files/(?!os_error)|records/"
-             r"(gap_check|real_scan|record_engine|retrying_files|log_files|memtables|sync_mark)\.)")
+             r"(checked_iterator|gap_check|real_scan|record_engine|retrying_files|log_files|memtables|sync_mark)\.)")
 PROGRAMS = (r"proto/base/process/(state_directory|mount_table)|proto/keys/keyring|fuse/mount/|tools/(cli|csi)/|tools/sim/main"
             r"|daemon/main/(main|options|identity)")
 DOORS = [
