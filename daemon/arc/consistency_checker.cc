@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "daemon/arc/snapshot_source.h"
 #include "proto/base/at_end.h"
 #include "proto/base/at_once.h"
 #include "proto/base/reached.h"
@@ -42,10 +43,7 @@ void ConsistencyChecker::check(const ArcPtr& arc) {
 }
 
 awaitable<std::vector<ConsistencyChecker::Digest>> ConsistencyChecker::collect(ArcNumber arc, Replicas members) {
-  Request request;
-  request.header.mutable_arc_hash()->set_arc(arc);
-  request.header.mutable_arc_hash()->set_only_records(true);
-  request.header.mutable_arc_hash()->set_at_common_index(true);
+  const auto request = digest_request(arc);
   std::vector<Digest> digests;
   const auto ask = [&](std::size_t i) -> awaitable<Result<void>> {
     if (const auto reply = answered(co_await hooks_.call(members[i], request, kDigestTimeout)))

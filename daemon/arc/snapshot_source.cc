@@ -18,14 +18,6 @@ constexpr int kVerifyTimeoutFactor = 4;
 /// The replicas of a busy arc do not always choose the same index.
 constexpr int kVerifyAttemptsMax = 3;
 
-Request digest_request(ArcNumber arc) {
-  Request request;
-  request.header.mutable_arc_hash()->set_arc(arc);
-  request.header.mutable_arc_hash()->set_only_records(true);
-  request.header.mutable_arc_hash()->set_at_common_index(true);
-  return request;
-}
-
 awaitable<Result<Reply>> call_while(CallReplica call, Replica to, Request request, std::function<bool()> is_wanted) {
   for (auto timeout = kVerifyTimeoutMin;; timeout *= kVerifyTimeoutFactor) {
     auto reply = answered(co_await call(to, request, timeout));
@@ -39,6 +31,14 @@ bool can_confirm(const Raft& raft, const Replica& member) {
 }
 
 }  // namespace
+
+Request digest_request(ArcNumber arc) {
+  Request request;
+  request.header.mutable_arc_hash()->set_arc(arc);
+  request.header.mutable_arc_hash()->set_only_records(true);
+  request.header.mutable_arc_hash()->set_at_common_index(true);
+  return request;
+}
 
 awaitable<Result<void>> ask_to_verify_source(CallReplica call, ArcNumber arc, Replica leader,
                                              std::function<bool()> is_wanted) {

@@ -11,6 +11,9 @@ namespace chordfs {
 
 using CallReplica = std::function<awaitable<Result<Reply>>(Replica, Request, Duration)>;
 
+/// Asks a replica for the digest of its records, at a log index that the others are likely to choose too.
+Request digest_request(ArcNumber arc);
+
 /// Has the leader run verify_source(), and waits while `is_wanted`. A version before 0.5 only reads its records.
 awaitable<Result<void>> ask_to_verify_source(CallReplica call, ArcNumber arc, Replica leader,
                                              std::function<bool()> is_wanted);
