@@ -1,6 +1,6 @@
 # The swarm scenario: its oracle, and what happens to the ring.
 chordfs_library(chordfs_swarm_oracle
-  SOURCES block_oracle.cc config.cc history.cc model.cc mount.cc
+  SOURCES block_oracle.cc config.cc mount.cc oracle/history.cc oracle/model.cc
   DEPENDS chordfs_fs chordfs_ring_world)
 
 chordfs_library(chordfs_swarm_load

@@ -4,8 +4,8 @@
 #include <optional>
 #include <vector>
 
-#include "tools/sim/swarm/model.h"
 #include "tools/sim/swarm/mount.h"
+#include "tools/sim/swarm/oracle/model.h"
 
 namespace chordfs::swarm {
 

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/sim/swarm/model.h"
+#include "tools/sim/swarm/oracle/model.h"
 
 namespace chordfs::swarm {
 

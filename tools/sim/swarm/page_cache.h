@@ -9,7 +9,7 @@
 
 #include "fuse/fs/ino.h"
 #include "proto/base/bytes.h"
-#include "tools/sim/swarm/history.h"
+#include "tools/sim/swarm/oracle/history.h"
 
 namespace chordfs::swarm {
 

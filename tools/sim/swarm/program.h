@@ -8,8 +8,8 @@
 #include <string>
 
 #include "tools/sim/swarm/config.h"
-#include "tools/sim/swarm/model.h"
 #include "tools/sim/swarm/mount.h"
+#include "tools/sim/swarm/oracle/model.h"
 
 namespace chordfs::swarm {
 

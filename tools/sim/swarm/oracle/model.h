@@ -12,7 +12,7 @@
 
 #include "fuse/fs/ino.h"
 #include "tools/sim/rings/ring_world.h"
-#include "tools/sim/swarm/history.h"
+#include "tools/sim/swarm/oracle/history.h"
 
 namespace chordfs::swarm {
 

@@ -1,4 +1,4 @@
-#include "tools/sim/swarm/history.h"
+#include "tools/sim/swarm/oracle/history.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "tools/sim/swarm/model.h"
+#include "tools/sim/swarm/oracle/model.h"
 
 #include <fmt/format.h>
 #include <spdlog/spdlog.h>
