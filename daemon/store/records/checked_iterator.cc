@@ -47,14 +47,13 @@ rocksdb::Status CheckedIterator::check() {
   };
   const bool in_memory = options_.read_tier == rocksdb::kBlockCacheTier;
   const auto disagreement = [&] { return in_memory ? rocksdb::Status::Incomplete() : skipped_table(); };
-  if (is_behind()) {
+  for (; is_behind(); witness_->Next()) {
+    if (++skipped_ > options_.max_skippable_internal_keys && in_memory) return rocksdb::Status::Incomplete();
     // The record must lie under a range tombstone, unless an error has hit only one of the two iterators.
     std::string value;
     if (auto found = db_.Get(options_, witness_->key(), &value); !found.IsNotFound())
       return found.ok() ? disagreement() : found;
   }
-  for (; is_behind(); witness_->Next())
-    if (++skipped_ > options_.max_skippable_internal_keys && in_memory) return rocksdb::Status::Incomplete();
   if (witness_->Valid()) return witness_->key() == records_->key() ? rocksdb::Status::OK() : disagreement();
   return witness_->status().ok() && records_->Valid() ? disagreement() : witness_->status();
 }
