@@ -330,14 +330,12 @@ Result<std::unique_ptr<RecordEngine>> RecordEngine::open(const std::filesystem::
     limits.memtable_bytes = std::min<std::uint64_t>(limits.memtable_bytes, fitting);
     limits.table_bytes = std::min<std::uint64_t>(limits.table_bytes, std::max<std::uint64_t>(fitting, 1U << 20));
   }
-  const auto mark_path = directory.string() + ".synced";
-  TRY(const auto synced, SyncMark::look(mark_path));
-  TRY(std::shared_ptr<SyncMark> mark, SyncMark::open(mark_path));
+  TRY(std::shared_ptr<SyncMark> mark, SyncMark::open(directory.string() + ".synced"));
   const std::shared_ptr<rocksdb::Env> env =
       with_log_files(*with_retries(limits.env ? *limits.env : *rocksdb::Env::Default(), limits.retry_for),
                      limits.zeros_ahead.value_or(useful_zeros(directory, limits.memtable_bytes)), mark);
   limits.env = env.get();
-  if (const auto status = check_for_gaps(options_for(limits), directory.string(), synced); !status.ok())
+  if (const auto status = check_for_gaps(options_for(limits), directory.string(), mark->at_open()); !status.ok())
     return open_error(directory, status);
   auto listener = std::make_shared<SealListener>();
   auto options = options_for(limits);

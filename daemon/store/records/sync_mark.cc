@@ -133,6 +133,7 @@ Result<std::unique_ptr<SyncMark>> SyncMark::open(const std::filesystem::path& pa
   if (::pread(file.number(), first.data(), first.size(), kSlots[0]) < 0)
     return os_error(errno, "read " + path.string());
   std::unique_ptr<SyncMark> self(new SyncMark(std::move(file)));
+  self->at_open_ = synced;
   self->sequence_ = synced.sequence;
   // The slot that does not hold the newest.
   self->second_ = decode(first) == synced.sequence;

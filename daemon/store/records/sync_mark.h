@@ -39,6 +39,7 @@ class SyncMark {
   SyncMark(const SyncMark&) = delete;
   SyncMark& operator=(const SyncMark&) = delete;
 
+  const Synced& at_open() const { return at_open_; }
   /// Everything up to `sequence` is synced. Never goes back.
   void advance(std::uint64_t sequence);
   /// The MANIFEST is synced up to here.
@@ -49,6 +50,7 @@ class SyncMark {
   void write_slot(std::size_t at, std::uint64_t value);
 
   Descriptor file_;
+  Synced at_open_;
   char* page_ = nullptr;  ///< Mapped; or nothing.
   std::mutex mutex_;      ///< Over all below and the page.
   std::uint64_t sequence_ = 0;
