@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "fuse/fs/cache/no_change.h"
 #include "proto/tree/records/keys.h"
 #include "proto/tree/records/state.h"
 #include "proto/wire/limits.h"
@@ -173,8 +174,7 @@ wire::Part DelegatedRecords::check_for(ArcNumber arc) const {
   part.set_arc(arc);
   for (const auto& [dir, directory] : directories_)
     if (client_.arc_of_ino(dir) == arc) *part.add_owned() = delegation_of(dir);
-  // An access at the time 0 changes nothing.
-  if (!part.owned().empty()) part.add_steps()->mutable_accessed()->set_ino(part.owned(0).ino());
+  if (!part.owned().empty()) *part.add_steps() = no_change(part.owned(0).ino());
   return part;
 }
 

@@ -31,10 +31,4 @@ std::vector<wire::Transaction> transactions_of(std::map<ArcNumber, std::vector<w
   return transactions;
 }
 
-wire::Step no_change(Ino ino) {
-  wire::Step step;
-  step.mutable_accessed()->set_ino(ino);
-  return step;
-}
-
 }  // namespace chordfs::fs

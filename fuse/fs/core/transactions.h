@@ -15,7 +15,5 @@ const wire::Attr* attr_in(const wire::Answer& answer, Ino ino);
 wire::Transaction transaction_of(const Client& client, Ino ino, wire::Step step);
 /// Returns one transaction for each arc, or several for an arc with more than kStepsPerPartMax steps.
 std::vector<wire::Transaction> transactions_of(std::map<ArcNumber, std::vector<wire::Step>> steps);
-/// Returns a step that does nothing and is never refused: an access at the time 0.
-wire::Step no_change(Ino ino);
 
 }  // namespace chordfs::fs

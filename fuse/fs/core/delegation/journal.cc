@@ -11,6 +11,7 @@
 #include "proto/state/defects.h"
 #include "proto/wire/block_id.h"
 #include "proto/wire/steps.h"
+#include "fuse/fs/cache/no_change.h"
 
 namespace chordfs::fs {
 namespace {
