@@ -75,16 +75,6 @@ void evict_applied(Arc& arc) {
   if (arc.raft && !arc.raft->passive() && !arc.replacing && arc.hashing == 0)
     arc.raft->evict(std::min(arc.applied, arc.raft->log().last()));
 }
-
-/// Cuts the log in memory; the batch does it on disk.
-void cut_log(Arc& arc, std::uint64_t up_to, bool short_logs, Batch& batch) {
-  if (up_to == 0) return;
-  REACHED("log is compacted");
-  REACHED_IF(short_logs, "log is compacted for a full disk");
-  arc.raft->cut(up_to);
-  batch.erase_range(keys::log(arc.number, 0), keys::log(arc.number, up_to + 1));
-  put_base(batch, arc.number, arc.raft->log(), arc.raft->stable(), false);
-}
 }  // namespace
 
 Applier::Applier(Runtime& runtime, Disk& disk, std::shared_ptr<const StateMachine> machine, std::size_t log_memory,
@@ -187,7 +177,12 @@ awaitable<bool> Applier::round() {
   }
   REACHED_IF(entries.size() >= kRoundEntriesMax, "round of applied entries is full");
   if (parts.empty()) co_return true;
-  for (auto& part : parts) cut_log(*part.arc, cut_point(*part.arc), short_logs_, work->cuts);
+  for (auto& part : parts)
+    if (const auto up_to = cut_point(*part.arc); up_to != 0) {
+      REACHED("log is compacted");
+      REACHED_IF(short_logs_, "log is compacted for a full disk");
+      compact_log(work->cuts, *part.arc, up_to);
+    }
 
   Result<void> written;
   for (;;) {

@@ -58,9 +58,8 @@ Arcs::Arcs(Runtime& runtime, Disk& disk, BlockStore& blocks, std::shared_ptr<con
                 .broken = std::bind_front(&Arcs::mark_broken, this),
                 .fatal = hooks_.fatal}),
       snapshots_(runtime, disk, machine_,
-                 {.call = hooks_.call,
+                 {.call = std::bind_front(&Arcs::call_replica, this),
                   .find = [this](ArcNumber arc) { return find(arc); },
-                  .address = [this](const Replica& replica) { return messenger_.address_of(replica); },
                   .touch = [this](const ArcPtr& arc) { touch(arc); },
                   .damaged = std::bind_front(&Arcs::mark_damaged, this),
                   .fatal = hooks_.fatal,
@@ -83,12 +82,7 @@ Arcs::Arcs(Runtime& runtime, Disk& disk, BlockStore& blocks, std::shared_ptr<con
                 .touch = [this](const ArcPtr& arc) { touch(arc); },
                 .is_in_maintenance = hooks_.is_in_maintenance,
                 .is_out = hooks_.is_out}),
-      checker_(runtime, {.call =
-                             [this](const Replica& to, Request request, Duration timeout) {
-                               return hooks_.call(
-                                   to.node == self_ ? options_.self : peer_of(to, messenger_.address_of(to)),
-                                   std::move(request), timeout);
-                             },
+      checker_(runtime, {.call = std::bind_front(&Arcs::call_replica, this),
                          .find = [this](ArcNumber arc) { return find(arc); },
                          .outvoted =
                              [this](const ArcPtr& arc, const Error& why) {
@@ -299,6 +293,11 @@ std::size_t Arcs::parts_left() const {
 
 Error Arcs::not_owner(ArcNumber arc) const {
   return {Errc::not_owner, fmt::format("this node does not lead arc {}", arc)};
+}
+
+awaitable<Result<Reply>> Arcs::call_replica(const Replica& to, Request request, Duration timeout) {
+  return hooks_.call(to.node == self_ ? options_.self : peer_of(to, messenger_.address_of(to)), std::move(request),
+                     timeout);
 }
 
 std::optional<wire::Peer> Arcs::hint(ArcNumber number) const {

@@ -147,6 +147,8 @@ class Arcs {
   /// A follower contradicts an answer that later entries have not changed.
   void report_divergence(ArcNumber arc);
   bool can_cross_check() const { return hooks_.can_cross_check(); }
+  /// Answers from this node's replica as it is, without asking any other.
+  awaitable<Result<Reply>> query_locally(ArcNumber arc, wire::Query query);
   awaitable<Result<Reply>> query_as_follower(wire::ArcQuery request, Duration within);
   /// What the arc's Raft has to send leaves now, and not with the next heartbeats.
   void hurry(const ArcPtr& arc) { touch(arc); }
@@ -209,6 +211,7 @@ class Arcs {
   /// one is to lead.
   Result<void> check_room(const Arc& arc, Room purpose) const;
 
+  awaitable<Result<Reply>> call_replica(const Replica& to, Request request, Duration timeout);
   /// Answers from this node's replica as it is.
   awaitable<Result<std::string>> read_records(ArcPtr arc, std::string query);
 

@@ -2,14 +2,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <map>
 #include <memory>
 #include <set>
 #include <utility>
 
 #include "daemon/arc/arc_records.h"
 #include "daemon/arc/arcs.h"
-#include "daemon/arc/keys.h"
+#include "daemon/arc/replay.h"
 #include "proto/base/at_end.h"
 #include "proto/base/reached.h"
 #include "proto/wire/times.h"
@@ -27,24 +26,22 @@ Result<Reply> reply_of(const Result<std::string>& answer) {
 /// Applies the entries up to the request's index in memory, and answers from the result.
 awaitable<Result<std::string>> read_after_replay(Disk& disk, std::shared_ptr<const StateMachine> machine, ArcPtr arc,
                                                  wire::ArcQuery request) {
-  std::map<std::uint64_t, std::string> operations;
+  const auto replay = std::make_shared<Replay>(std::move(machine), arc->number, disk.snapshot());
   for (auto index = arc->applied + 1; index <= request.replica().index(); ++index)
-    if (const auto& entry = arc->raft->log().at(index); is_operation(entry.kind)) operations[index] = entry.payload;
+    replay->add(index, arc->raft->log().at(index));
   const auto answer = std::make_shared<Result<std::string>>();
-  auto look = [answer, machine, request, operations = std::move(operations)](const RecordView& view) {
-    const auto number = request.arc();
-    const auto stored = view.get(keys::applied(number));
-    const auto applied = stored && stored->size() == sizeof(std::uint64_t) ? read_u64(*stored) : 0;
+  auto look = [answer, replay, request](const RecordView& view) {
     Overlay overlay(view);
-    ArcRecords records(number, overlay);
+    ArcRecords records(replay->arc, overlay);
     const bool is_sound = ArcRecords::guard([&] {
-      for (const auto& [index, operation] : operations)
-        if (index > applied) machine->apply(number, records, index, operation);
-      *answer = machine->query(number, records, request.query().SerializeAsString());
+      if (replay->apply(view, records) < request.replica().index())
+        *answer = Error{Errc::busy, "this replica lacks entries"};
+      else
+        *answer = replay->machine->query(replay->arc, records, request.query().SerializeAsString());
     });
     if (!is_sound) *answer = ArcRecords::checksum_error();
   };
-  CO_TRY_VOID(co_await disk.read_at(disk.snapshot(), std::move(look)));
+  CO_TRY_VOID(co_await disk.read_at(replay->view, std::move(look)));
   co_return std::move(*answer);
 }
 }  // namespace
@@ -63,8 +60,7 @@ awaitable<void> Arcs::ask_voter(std::shared_ptr<Poll> poll, Replica voter, Reque
     poll->changed.notify_all();
   });
   request.header.mutable_query()->mutable_replica()->set_to(voter.node.bytes());
-  const auto reply =
-      answered(co_await hooks_.call(peer_of(voter, messenger_.address_of(voter)), std::move(request), within));
+  const auto reply = answered(co_await call_replica(voter, std::move(request), within));
   if (!reply || !reply->header.has_query()) co_return;
   if (poll->confirms(reply->header.query()))
     poll->confirmed.insert(voter.node);
@@ -114,6 +110,12 @@ void Arcs::report_divergence(ArcNumber number) {
   if (const auto arc = find(number)) checker_.check(arc);
   news_log_.warn(
       fmt::format("arc {}: its replicas have different metadata, so deletions wait: run chordfs verify", number));
+}
+
+awaitable<Result<Reply>> Arcs::query_locally(ArcNumber number, wire::Query query) {
+  const auto arc = find(number);
+  if (!arc || !arc->raft || arc->replacing || arc->raft->passive()) co_return not_owner(number);
+  co_return reply_of(co_await read_records(arc, query.SerializeAsString()));
 }
 
 awaitable<Result<Reply>> Arcs::query_as_follower(wire::ArcQuery request, Duration within) {

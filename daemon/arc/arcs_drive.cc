@@ -149,10 +149,8 @@ awaitable<void> Arcs::supply_entries(ArcPtr arc, std::uint64_t first) {
     if (raft != arc->raft || arc->replacing || raft->passive() || up_to <= raft->log().base()) co_return;
     report_damage(
         fmt::format("old log entries of arc {} were found damaged: {}", arc->number, entries.error().context));
-    raft->cut(up_to);
     Batch batch;
-    batch.erase_range(keys::log(arc->number, 0), keys::log(arc->number, up_to + 1));
-    put_base(batch, arc->number, raft->log(), raft->stable(), false);
+    compact_log(batch, *arc, up_to);
     // On a full disk the next cut erases them.
     const auto cut = co_await disk_.commit(std::move(batch), Sync::no);
     if (cut.code() == Errc::io_error) hooks_.fatal(cut.error());

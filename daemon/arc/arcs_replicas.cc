@@ -7,6 +7,7 @@
 #include "daemon/arc/arc_records.h"
 #include "daemon/arc/arcs.h"
 #include "daemon/arc/keys.h"
+#include "daemon/arc/replay.h"
 #include "daemon/arc/snapshot_source.h"
 #include "daemon/store/commit_when_room.h"
 #include "daemon/store/records/log_record.h"
@@ -402,15 +403,6 @@ class Sha256 {
 constexpr Duration kWatchIdleLog = 30ms, kWatchBusyLog = 400ms, kAwaitCommitForHash = 1s;
 constexpr std::size_t kReplayedBytesMax = 32U << 20;
 
-/// A snapshot of the disk, and committed entries that are applied to it in memory. So the records can be hashed as of
-/// any later index without holding up the Applier.
-struct Replay {
-  std::shared_ptr<const StateMachine> machine;
-  ArcNumber arc = 0;
-  std::shared_ptr<const RecordView> view;
-  std::map<std::uint64_t, std::optional<std::string>> entries = {};  ///< Some entries have no operation.
-};
-
 /// Hashes compare only at the same index, and the replicas of a busy arc never stand at one. So each notes over which
 /// indices the end of its log moves for a while, and takes the one with the most trailing zero bits. Replicas that were
 /// asked together see nearly the same range, and mostly choose alike (as in MinHash, Broder 1997).
@@ -429,7 +421,7 @@ awaitable<Result<void>> collect_entries(Runtime& runtime, ArcPtr arc, Replay& re
       const auto& log = raft->log();
       for (; next > log.evicted() && next <= raft->committed_here() && bytes < kReplayedBytesMax; ++next) {
         const auto& entry = log.at(next);
-        replay.entries[next] = is_operation(entry.kind) ? std::optional(entry.payload) : std::nullopt;
+        replay.add(next, entry);
         bytes += entry.payload.size();
       }
       if (next > enough || bytes >= kReplayedBytesMax || runtime.now() >= until) co_return Result<void>();
@@ -454,8 +446,7 @@ awaitable<Result<Reply>> Arcs::hash(wire::ArcHashRequest request) {
     co_return Error{Errc::busy, "this replica is still fetching the arc's metadata"};
   if (request.compare() && request.at_common_index()) {
     const auto call = [this](const Replica& to, Request ask, Duration timeout) {
-      return to.node == self_ ? hash(ask.header.arc_hash())
-                              : hooks_.call(peer_of(to, messenger_.address_of(to)), std::move(ask), timeout);
+      return to.node == self_ ? hash(ask.header.arc_hash()) : call_replica(to, std::move(ask), timeout);
     };
     const auto verified = co_await verify_source(runtime_, call, arc);
     if (verified.code() == Errc::corrupt) checker_.check(arc);
@@ -480,17 +471,10 @@ awaitable<Result<Reply>> Arcs::hash(wire::ArcHashRequest request) {
   auto found = std::make_shared<Found>();
   auto read = co_await disk_.read_at(replay->view, [found, replay](const RecordView& view) {
     const auto number = replay->arc;
-    if (auto applied = view.get(keys::applied(number)); applied && applied->size() == 8)
-      found->applied = read_u64(*applied);
     Overlay overlay(view);
     ArcRecords records(number, overlay);
-    for (const auto& [index, operation] : replay->entries) {
-      if (index != found->applied + 1) continue;
-      if (operation)
-        found->is_sound = ArcRecords::guard([&] { replay->machine->apply(number, records, index, *operation); });
-      if (!found->is_sound) return;
-      found->applied = index;
-    }
+    found->is_sound = ArcRecords::guard([&] { found->applied = replay->apply(view, records); });
+    if (!found->is_sound) return;
     Sha256 sum;
     overlay.scan(keys::of_arc('a', number), keys::end_of_arc('a', number),
                  [&](std::string_view key, std::string_view value) {

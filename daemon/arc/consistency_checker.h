@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "daemon/arc/arc.h"
+#include "daemon/arc/snapshot_source.h"
 #include "proto/rpc/transport.h"
 
 namespace chordfs {
@@ -20,7 +21,7 @@ inline constexpr Duration kCompareReplicasEvery = std::chrono::hours(24);
 class ConsistencyChecker {
  public:
   struct Hooks {
-    std::function<awaitable<Result<Reply>>(Replica, Request, Duration)> call;
+    CallReplica call;
     std::function<ArcPtr(ArcNumber)> find;
     /// This node's replica differs from a majority.
     std::function<void(const ArcPtr&, Error)> outvoted;

@@ -52,6 +52,12 @@ void put_base(Batch& batch, ArcNumber arc, const RaftLog& log, std::uint64_t sta
   batch.put(keys::log_base(arc), seal_record(keys::log_base(arc), base.SerializeAsString()));
 }
 
+void compact_log(Batch& batch, Arc& arc, std::uint64_t up_to) {
+  arc.raft->cut(up_to);
+  batch.erase_range(keys::log(arc.number, 0), keys::log(arc.number, up_to + 1));
+  put_base(batch, arc.number, arc.raft->log(), arc.raft->stable(), false);
+}
+
 void put_applied(Batch& batch, ArcNumber arc, std::uint64_t index) {
   std::string value;
   append_u64(value, index);

@@ -65,6 +65,8 @@ std::string encode_entry(ArcNumber arc, std::uint64_t index, const LogEntry& ent
 Result<LogEntry> decode_entry(ArcNumber arc, std::uint64_t index, std::string_view stored);
 /// Puts where the log of the replica begins now. `stable`: Raft::stable().
 void put_base(Batch& batch, ArcNumber arc, const RaftLog& log, std::uint64_t stable, bool installing);
+/// Cuts the log in memory; the batch does it on disk.
+void compact_log(Batch& batch, Arc& arc, std::uint64_t up_to);
 void put_applied(Batch& batch, ArcNumber arc, std::uint64_t index);
 
 }  // namespace chordfs

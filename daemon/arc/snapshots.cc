@@ -199,12 +199,11 @@ awaitable<void> Snapshots::run(ArcPtr arc, std::optional<Replica> from) {
 }
 
 awaitable<Result<wire::ArcPage>> Snapshots::ask(const Replica& from, wire::ArcPageRequest ask) {
-  const auto peer = peer_of(from, hooks_.address(from));
   Error last;
   for (int i = 0; i < kTriesMax; ++i) {
     Request request;
     *request.header.mutable_arc_page() = ask;
-    auto reply = answered(co_await hooks_.call(peer, std::move(request), kPageTimeout));
+    auto reply = answered(co_await hooks_.call(from, std::move(request), kPageTimeout));
     if (reply) co_return std::move(*reply->header.mutable_arc_page());
     last = reply.error();
     if (last.code != Errc::timed_out && last.code != Errc::unreachable) break;
@@ -215,11 +214,8 @@ awaitable<Result<wire::ArcPage>> Snapshots::ask(const Replica& from, wire::ArcPa
 }
 
 awaitable<Result<void>> Snapshots::copy(ArcPtr arc, std::shared_ptr<Raft> raft, Replica from) {
-  const auto call = [this](const Replica& to, Request request, Duration timeout) {
-    return hooks_.call(peer_of(to, hooks_.address(to)), std::move(request), timeout);
-  };
   const auto is_wanted = [&] { return follows(*arc, raft, from); };
-  CO_TRY_VOID(co_await ask_to_verify_source(call, arc->number, from, is_wanted));
+  CO_TRY_VOID(co_await ask_to_verify_source(hooks_.call, arc->number, from, is_wanted));
 
   wire::ArcPageRequest first;
   first.set_arc(arc->number);

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "daemon/arc/arc.h"
+#include "daemon/arc/snapshot_source.h"
 #include "daemon/store/disk.h"
 #include "proto/rpc/transport.h"
 #include "proto/state/state_machine.h"
@@ -25,9 +26,8 @@ namespace chordfs {
 class Snapshots {
  public:
   struct Hooks {
-    std::function<awaitable<Result<Reply>>(wire::Peer, Request, Duration)> call;
+    CallReplica call;
     std::function<ArcPtr(ArcNumber)> find;
-    std::function<Endpoint(const Replica&)> address;
     std::function<void(const ArcPtr&)> touch;
     std::function<void(const ArcPtr&, Error)> damaged;
     std::function<void(Error)> fatal;
