@@ -121,7 +121,7 @@ void add_fingers(const Ring& ring, wire::Status& status) {
   }
 }
 
-/// Each count takes a round trip to the arc's followers. One after the other, they would outlast the client's timeout.
+/// The counts are as of the entries that this node has applied, so they need no answer from a slow follower.
 awaitable<Result<void>> add_file_counts(Runtime& runtime, Arcs& arcs, wire::Status& status) {
   const auto rows = static_cast<std::size_t>(status.arcs_size());
   co_return co_await at_once(runtime, rows, kArcsPerStatusMax, [&](std::size_t i) -> awaitable<Result<void>> {
@@ -129,11 +129,11 @@ awaitable<Result<void>> add_file_counts(Runtime& runtime, Arcs& arcs, wire::Stat
     if (replica_role(row) != ReplicaRole::leader) co_return Result<void>();
     wire::Query query;
     query.mutable_arc_usage();
-    if (const auto counted = co_await ask(arcs, row.arc(), std::move(query))) {
-      row.set_inodes(counted->inodes());
-      row.set_bytes(counted->bytes());
-      status.set_files_total(status.files_total() + counted->inodes());
-    }
+    CO_TRY(const auto reply, co_await arcs.query_locally(row.arc(), std::move(query)));
+    const auto& counted = reply.header.query();
+    row.set_inodes(counted.inodes());
+    row.set_bytes(counted.bytes());
+    status.set_files_total(status.files_total() + counted.inodes());
     co_return Result<void>();
   });
 }
