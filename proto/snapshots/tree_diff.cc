@@ -277,6 +277,9 @@ class TreeDiff {
 }  // namespace
 
 awaitable<Result<ChangedNames>> list_changed_names(Client& client, DiffOptions options) {
+  // `chordfs recover` may undo half of a rename. The index then misses the names that an inode does not know of.
+  CO_TRY(const auto settings, co_await read_settings(client));
+  if (settings.needs_verify()) co_return Error{Errc::not_supported, "the ring has to be verified first"};
   wire::Query first;
   auto& wanted = *first.mutable_list_changes();
   const bool is_reversed = options.newer != 0 && options.newer < options.older;
@@ -300,11 +303,6 @@ awaitable<Result<ChangedNames>> list_changed_names(Client& client, DiffOptions o
 }
 
 awaitable<Result<std::vector<Difference>>> diff_trees(Client& client, DiffOptions options) {
-  if (!options.walks) {
-    // `chordfs recover` may undo half of a rename. The index then misses the names that an inode does not know of.
-    const auto settings = co_await read_settings(client);
-    options.walks = settings && settings->needs_verify();
-  }
   if (!options.walks) {
     TreeDiff indexed(client, options);
     auto differences = co_await indexed.run();

@@ -11,7 +11,7 @@ chordfs_test_entry(swarm_test PROGRAM scenarios_test LABEL sim asan FILTER Sim/S
 chordfs_test_entry(known_seeds_test PROGRAM scenarios_test LABEL sim FILTER Known*:*Determinism*)
 
 chordfs_test(bad_links_test
-  SOURCES slow_uplink_test.cc unheard_mount_test.cc
+  SOURCES partial_answers_test.cc slow_uplink_test.cc unheard_mount_test.cc
   DEPENDS chordfs_scenarios
   LABEL sim)
 

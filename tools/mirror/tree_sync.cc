@@ -363,6 +363,24 @@ class TreeSync {
   Signal not_busy_;
   SyncedNames synced_;
 };
+/// Does the work of list_changed_names() without the index, for the directories that both views have at one path.
+awaitable<Result<ChangedNames>> walk_for_changes(TreeView& older, TreeView& newer, std::uint64_t top) {
+  ChangedNames changed;
+  for (std::vector dirs{top}; !dirs.empty();) {
+    const auto dir = dirs.back();
+    dirs.pop_back();
+    CO_TRY(auto then, co_await older.list(dir));
+    CO_TRY(auto now, co_await newer.list(dir));
+    for (const auto& [name, attr] : then) now.try_emplace(name);
+    for (const auto& [name, attr] : now) {
+      const auto& before = then[name];
+      if (before.SerializeAsString() != attr.SerializeAsString()) changed[dir].insert(name_hash(name));
+      if (before.ino() == attr.ino() && attr.type() == wire::FILE_DIRECTORY) dirs.push_back(attr.ino());
+    }
+  }
+  co_return changed;
+}
+
 }  // namespace
 
 awaitable<Result<SyncedNames>> sync_tree(SyncTask task, Transfer& transfer) {
@@ -376,9 +394,9 @@ awaitable<Result<std::string>> find_foreign_change(Client& client, wire::Snapsho
   if (!synced) co_return found;
   auto changed = co_await list_changed_names(
       client, {.dir = after.dir(), .older = before.cut(), .newer = after.cut(), .names_max = kMirrorChangesMax});
-  if (changed.code() == Errc::not_supported) co_return found;
-  CO_TRY_VOID(changed);
   TreeView older(client, before.dir(), before.cut()), newer(client, after.dir(), after.cut());
+  if (changed.code() == Errc::not_supported) changed = co_await walk_for_changes(older, newer, after.dir());
+  CO_TRY_VOID(changed);
   auto next = changed->begin();
   CO_TRY_VOID(
       co_await at_once(client.runtime(), changed->size(), kPathsAtOnce, [&](std::size_t) -> awaitable<Result<void>> {
