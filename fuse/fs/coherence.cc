@@ -180,6 +180,7 @@ bool Coherence::makes_progress(WriteBack& flush, Time now) {
   for (const auto arc : journal.dirty_arcs())
     left += flush.journal_end - std::min(flush.journal_end, journal.sent(arc));
   if (std::exchange(flush.journal_left, left) != left) flush.advanced = now;
+  if (left > 0) flush.advanced = std::max(flush.advanced, writes_.pending_moved_at());
   return now < flush.advanced + kProgressReportedFor;
 }
 
@@ -188,10 +189,14 @@ void Coherence::update_flushing() {
   flushing_.clear();
   for (auto& flush : writing_back_)
     if (makes_progress(flush, now)) flushing_.insert(flush.recall);
+  // On a full link the replies to renewals may come too late, and then the mount hears of no recall.
+  if (now < writes_.pending_moved_at() + kProgressReportedFor) {
+    flushing_.insert({RecallKind::all_dirty});
+    for (const auto dir : core_.delegations.journal().dirty_directories()) flushing_.insert({RecallKind::writes, dir});
+  }
   if (core_.dirty.bytes() == 0) return;
   for (const auto& [ino, inode] : core_.inodes.all()) {
     if (inode->writing.unsent().empty() || !writes_.makes_progress(*inode, now)) continue;
-    // On a full link the replies to renewals may come too late, and then the mount hears of no recall.
     const bool has_lapsed = inode->writing.unsent().owes() && !core_.writers.may_write_behind(*inode);
     if (has_lapsed) flushing_.insert({RecallKind::all_dirty});
     if (has_lapsed || inode->writer.is_recalled()) flushing_.insert({RecallKind::writes, ino});

@@ -30,14 +30,14 @@ class SlowUplink : public TwoMounts {
     near_->run([&](FileSystem& files) -> awaitable<void> { near_handle_ = (co_await files.open(ino_))->handle; });
   }
   /// Returns with as much dirty data as the mount takes.
-  void write_behind() {
+  void write_behind(std::size_t rate = kRate, std::size_t size = kSize) {
     far_->run([&](FileSystem& files) -> awaitable<void> {
       for (int i = 0; i < 5; ++i) {
         EXPECT_TRUE(co_await files.write(far_handle_, 0, Bytes::copy("x")));
         co_await files.client().runtime().sleep(200ms);
       }
-      network().limit_uplink(far_->host(), kRate);
-      for (std::size_t at = 0; at < kSize; at += kBlock)
+      network().limit_uplink(far_->host(), rate);
+      for (std::size_t at = 0; at < size; at += kBlock)
         EXPECT_TRUE(co_await files.write(far_handle_, at, Bytes::take(std::string(kBlock, 'x'))));
     });
     written_ = ring_.world().now();
@@ -69,6 +69,28 @@ TEST_P(SlowUplink, AnotherWriterWaitsForTheFlush) {
     EXPECT_TRUE(co_await files.sync(far_handle_, ino_));
     EXPECT_TRUE((co_await contents_of(files, ino_)).value_or("") == "y" + std::string(kSize - 1, 'x'));
   });
+}
+
+TEST_P(SlowUplink, ABlockMayTakeAMinute) {
+  constexpr std::size_t kLarge = 1U << 20;
+  fs::kWriteBlockBytes = kLarge;
+  open_file();
+  near_->run([](FileSystem& files) -> awaitable<void> { co_return files.client().set_timeout(10min); });
+  write_behind(kLarge / 65, kLarge);
+  EXPECT_EQ(size_seen_nearby(), kLarge);
+}
+
+TEST_P(SlowUplink, UploadsThatAreRepeatedInVainAreGivenUp) {
+  open_file();
+  near_->run([](FileSystem& files) -> awaitable<void> { co_return files.client().set_timeout(10min); });
+  network().options().serves_refused = true;
+  network().options().refuse = [](const SimHost&, const Request& request) -> Result<void> {
+    if (request.header.has_put_block()) return Error{Errc::unavailable, "too few holders answer"};
+    return {};
+  };
+  write_behind(kBlock / 2, 8 * kBlock);
+  EXPECT_LT(size_seen_nearby(), kBlock);
+  network().options().refuse = {};
 }
 
 TEST_P(SlowUplink, AMountWhoseRepliesComeTooLateIsWaitedFor) {
@@ -126,6 +148,28 @@ TEST_P(SlowUplink, AListingWaitsForTheJournal) {
     const auto entries = co_await files.read_directory(dir, 0, 2 * kFiles, false);
     EXPECT_EQ(entries ? entries->size() : 0, kFiles);
   });
+}
+
+TEST_P(SlowUplink, AReaderWaitsForTheBlocksOfAClosedFile) {
+  constexpr std::size_t kFile = 900'000;
+  fs::kWriteBlockBytes = 1U << 20;
+  far_->run([&](FileSystem& files) -> awaitable<void> {
+    const auto dir = (co_await files.make(kRootIno, "directory", kNewDirectory, {}))->ino();
+    for (const auto* name : {"a", "b", "c"}) {
+      EXPECT_TRUE(co_await files.make(dir, name, {}, {}));
+      co_await files.client().runtime().sleep(100ms);
+    }
+    const auto file = co_await files.create(dir, "file", {}, {});
+    ino_ = file->attr.ino();
+    co_await files.client().runtime().sleep(100ms);
+    network().limit_uplink(far_->host(), 32'000);
+    EXPECT_TRUE(co_await write_and_close(files, file->handle, std::string(kFile, 'x')));
+  });
+  network().options().latency = [&](const SimHost&, const SimHost& to) {
+    return &to == &far_->host() ? kLeaseFor : Duration();
+  };
+  EXPECT_EQ(size_seen_nearby(), kFile);
+  network().options().latency = {};
 }
 
 TEST_P(SlowUplink, DirtyDataIsBoundedByTheRate) {

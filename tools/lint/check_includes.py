@@ -51,7 +51,7 @@ LIBRARIES |= {"chordfs_startup": "daemon/main", "chordfs_sim": "tools"}
 FLOORS = {
     "proto/base": (["text", "process"], {"result.h", "runtime.h", "task.h"}),
     "proto/wire": (["posix"], {"limits.h", "tree.pb.h"}),
-    "proto/rpc": (["os", "stream", "tcp"], {"endpoint.h", "transport.h"}),
+    "proto/rpc": (["os", "stream", "tcp"], {"endpoint.h", "slow_uploads.h", "transport.h"}),
     "proto/tree": (["records", "data", "names", "lifetime", "admin", "steps"], set()),
     "daemon/store": (["files", "records", "blocks", "upkeep"], {"disk.h", "file_name.h", "pending_requests.h", "volume.h"}),
     "daemon/arc": (["raft", "copies", "news", "membership"], {"arc.h", "messenger.h"}),

@@ -17,6 +17,8 @@ inline constexpr Duration kUploadQueueTime = 2s;
 TUNABLE(std::uint64_t, kUploadWindowMin, 2U << 20, 16384);
 /// Dirty data that cannot be stored gives no samples, and must not keep writers out for good.
 inline constexpr Duration kSlowLinkRememberedFor = 10s;
+/// In bytes a second. This is a quarter of 256 kbit/s, because a full link makes the mount send some blocks again.
+inline constexpr std::uint64_t kUploadRateMin = 8000;
 
 class UploadWindow {
  public:
@@ -43,6 +45,8 @@ class UploadWindow {
     if (is_late) slow_until_ = now + kSlowLinkRememberedFor;
   }
 
+  /// Even the slowest link carries the queued blocks within this time.
+  Duration drain_time_max() const { return std::chrono::seconds(queued_ / kUploadRateMin); }
   bool is_full() const { return queued_ >= window_; }
   /// Dirty data also includes what is no block yet, and what is stored and waits for its commit.
   bool allows_dirty(std::uint64_t bytes, Time now) const { return now >= slow_until_ || bytes < 4 * window_; }

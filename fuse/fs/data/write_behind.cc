@@ -8,6 +8,7 @@
 
 #include "proto/base/at_end.h"
 #include "proto/base/reached.h"
+#include "proto/rpc/slow_uploads.h"
 #include "proto/state/defects.h"
 #include "proto/wire/posix/inode_flags.h"
 
@@ -298,6 +299,7 @@ void WriteBehind::store(const std::shared_ptr<InodeState>& inode, const std::sha
   if (core_.tasks.stopping()) return;
   upload->state = Upload::State::storing;
   upload->error.reset();
+  note_slow_uploads();
   ++under_way_;
   core_.tasks.spawn("store a block", store_block(inode, upload));
 }
@@ -349,6 +351,7 @@ awaitable<void> WriteBehind::store_block(std::shared_ptr<InodeState> inode, std:
     upload->state = Upload::State::stored;
     if (!upload->sent) inode->progress.note_new_bytes();
     progress_at_ = core_.runtime().now();
+    slow_since_ = Time::max();
     window_.note_stored(ticket, progress_at_);
     inode->progress.note_stored(progress_at_);
     co_return;
@@ -385,10 +388,17 @@ awaitable<void> WriteBehind::watch_pending(std::shared_ptr<InodeState> inode,
                                            std::shared_ptr<PendingBlocks> pending) {
   const AtEnd end([&] { pending->end(false); });
   auto& runtime = core_.runtime();
-  const auto until = runtime.now() + kPendingWaitMax;
+  const auto begun = runtime.now();
+  auto until = begun + kPendingWaitMax;
   const auto is_in = [](Upload::State state) { return [state](const auto& upload) { return upload->state == state; }; };
-  while (std::ranges::any_of(uploads, is_in(Upload::State::storing)) && runtime.now() < until)
-    co_await inode->stored.wait_for(runtime, until - runtime.now());
+  while (std::ranges::any_of(uploads, is_in(Upload::State::storing)) && runtime.now() < until) {
+    co_await inode->stored.wait_for(runtime, std::min(until - runtime.now(), kPendingWaitMax));
+    note_slow_uploads();
+    if (moving_at_ <= begun) continue;
+    // In the commit the same bytes would be no faster, and would hold up the renewals of the leases.
+    until = moving_at_ + std::min(kProgressReportedFor + (moving_at_ - begun), kUploadStallMax);
+    pending_moved_at_ = runtime.now();
+  }
   if (std::ranges::all_of(uploads, is_in(Upload::State::stored)))
     pending->end(true);
   else
@@ -452,12 +462,24 @@ void WriteBehind::start() {
 awaitable<void> WriteBehind::run() {
   for (;;) {
     if (core_.dirty.bytes() == 0) {
+      slow_since_ = Time::max();
       co_await unsent_.wait();
       continue;
     }
     bool hurry = co_await hurry_.wait_for(core_.runtime(), kLookEvery);
+    note_slow_uploads();
     commit_due(hurry);
   }
+}
+
+/// Blocks that share a slow link all end late, so their bytes count as progress while the nodes acknowledge them.
+void WriteBehind::note_slow_uploads() {
+  const auto waits = core_.runtime().counts().of(kSlowUploadWaits);
+  if (std::exchange(slow_upload_waits_, waits) == waits || under_way_ == 0) return;
+  const auto now = core_.runtime().now();
+  slow_since_ = std::min(slow_since_, now);
+  // Blocks that arrive but cannot be stored are sent again without end.
+  if (now < slow_since_ + window_.drain_time_max()) progress_at_ = moving_at_ = now;
 }
 
 void WriteBehind::commit_due(bool hurry) {

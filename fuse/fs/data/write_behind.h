@@ -30,7 +30,7 @@ inline constexpr Duration kRestWaitMax = 200ms;
 inline constexpr std::size_t kBlocksInFlight = 8;
 /// Under a delegation a close does not wait for blocks of up to this size together.
 TUNABLE(std::size_t, kPendingBytesMax, 1U << 20, 8192);
-/// Later changes wait in the journal for such blocks, but no longer than this.
+/// Later changes wait in the journal for such blocks, but no longer than this unless the link is slow.
 inline constexpr Duration kPendingWaitMax = 500ms;
 /// One log entry holds up its whole arc: 10 µs for an extent.
 TUNABLE(std::size_t, kExtentsPerCommit, 1000, 2);
@@ -85,6 +85,8 @@ class WriteBehind {
   bool makes_progress(const InodeState& inode, Time now) const {
     return inode.progress.is_advancing(progress_at_, now);
   }
+  /// The journal last waited for blocks on a slow link then.
+  Time pending_moved_at() const { return pending_moved_at_; }
   Compactor& compactor() { return compactor_; }
 
  private:
@@ -148,6 +150,7 @@ class WriteBehind {
 
   // In the background (write_behind.cc).
   awaitable<void> run();
+  void note_slow_uploads();
   void commit_due(bool hurry);
   void commit_later(const std::shared_ptr<InodeState>& inode);
   awaitable<void> commit_in_background(std::shared_ptr<InodeState> inode);
@@ -178,7 +181,10 @@ class WriteBehind {
   std::function<void(std::shared_ptr<InodeState>)> on_contended_;
   Semaphore places_{kBlocksInFlight};
   UploadWindow window_;
-  Time progress_at_ = Time::min();  ///< A block was stored then, or the trash was making room for one.
+  std::uint64_t slow_upload_waits_ = 0;
+  Time slow_since_ = Time::max();  ///< Uploads have been slow since then, and no block was stored.
+  Time moving_at_ = Time::min(), pending_moved_at_ = Time::min();
+  Time progress_at_ = Time::min();  ///< A block was stored or moving then, or the trash was making room for one.
   bool disks_full_ = false;         ///< The last block was refused for that.
   Time closes_wait_until_{};        ///< Pending blocks have failed lately.
   std::size_t under_way_ = 0;       ///< Blocks on their way or waiting for a place.

@@ -9,6 +9,7 @@
 
 #include "proto/base/at_end.h"
 #include "proto/base/text/printable.h"
+#include "proto/rpc/slow_uploads.h"
 #include "proto/wire/request_words.h"
 
 namespace chordfs {
@@ -123,16 +124,24 @@ awaitable<Result<Reply>> Outgoing::exchange(Request request, Duration timeout, S
   const AtEnd forget([&] { pending_.erase(call); });
   const auto node = waits_for(runtime_, co_await asio::this_coro::cancellation_state,
                               [&] { return fmt::format("node {} to answer: {}", peer(), words_of(request.header)); });
-  auto reply = co_await answer.wait_for(runtime_, timeout);
-  // The time is over. The call still goes on while answers come in over a slow network, or `still_there` finds the node
-  // at work.
-  auto patience_ends = runtime_.now() + kBulkTimeMax, uploads_until = Time::min();
+  const bool is_upload = has_payload && still_there;
+  const auto deadline = runtime_.now() + timeout;
+  auto reply = co_await answer.wait_for(runtime_, is_upload ? std::min(timeout, kUploadSlowAfter) : timeout);
+  auto patience_ends = std::max(deadline, runtime_.now()) + kBulkTimeMax, uploads_until = Time::min();
   while (!reply && still_there && runtime_.now() < patience_ends) {
+    const auto now = runtime_.now();
     // A retry would queue behind this request, and time out in its turn.
-    if (has_payload && is_uploading(frame_end)) {
-      patience_ends = runtime_.now() + kBulkTimeMax;
-      uploads_until = runtime_.now() + kUploadPauseMax;
+    if (is_upload && is_uploading(frame_end)) {
+      ++runtime_.counts().of(kSlowUploadWaits);
+      patience_ends = std::max(deadline, now) + kBulkTimeMax;
+      if (now >= deadline) uploads_until = now + kUploadPauseMax;
     }
+    if (now < deadline) {
+      reply = co_await answer.wait_for(runtime_, std::min(deadline - now, kLookAgainAfter));
+      continue;
+    }
+    // The time is over. The call still goes on while answers come in over a slow network, or `still_there` finds the
+    // node at work.
     if (runtime_.now() >= uploads_until && !answers_come() && !co_await still_there()) break;
     reply = co_await answer.wait_for(runtime_, kAskAgainAfter);
   }

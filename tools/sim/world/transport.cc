@@ -1,7 +1,10 @@
+#include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "proto/base/at_end.h"
 #include "proto/base/check.h"
+#include "proto/rpc/slow_uploads.h"
 #include "proto/wire/limits.h"
 #include "tools/sim/world/network.h"
 #include "tools/sim/world/world.h"
@@ -39,9 +42,20 @@ awaitable<Result<Reply>> SimTransport::call(Endpoint to, Request request, Durati
   });
   if (auto* watch = world_.network().watch_) watch->called(host_, to, request);
   world_.network().send_request(host_, to, {&host_, incarnation_, call, kind}, request);
+  const auto& uplinks = world_.network().uplinks_;
+  const auto uplink = uplinks.find(host_.index());
+  const auto uploaded = request.payload.empty() || uplink == uplinks.end() ? Time::min() : uplink->second.busy_until;
   request = {};
 
-  auto waited = co_await answer.wait_for(runtime_, timeout);
+  // As over TCP, the call goes on while its payload is being delivered.
+  const auto deadline = world_.now() + timeout;
+  std::optional<Result<Reply>> waited;
+  while (!waited && world_.now() + kUploadSlowAfter < uploaded) {
+    waited = co_await answer.wait_for(runtime_, kUploadSlowAfter);
+    ++runtime_.counts().of(kSlowUploadWaits);
+    timeout = std::max(deadline, uploaded + 1s) - world_.now();
+  }
+  if (!waited) waited = co_await answer.wait_for(runtime_, timeout);
   Result<Reply> result =
       waited ? std::move(*waited) : Error{Errc::timed_out, request_kind_name(kind) + " to " + to.text()};
   if (result.code() == Errc::unreachable) result = Error{Errc::unreachable, to.text() + ": connection refused"};

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "fuse/fs/cache/no_change.h"
 #include "fuse/fs/core/transactions.h"
 #include "fuse/fs/handoff/contents.h"
 #include "proto/base/activity_report.h"
@@ -11,7 +12,6 @@
 #include "proto/state/defects.h"
 #include "proto/wire/block_id.h"
 #include "proto/wire/steps.h"
-#include "fuse/fs/cache/no_change.h"
 
 namespace chordfs::fs {
 namespace {
@@ -224,6 +224,14 @@ awaitable<Result<void>> Journal::wait_until(const ArcSet& needed, std::function<
     if (timeouts() > before && !done() && client_.timeout() == 0s) co_return not_written_back();
   }
   co_return Result<void>();
+}
+
+std::set<Ino> Journal::dirty_directories() const {
+  std::set<Ino> dirs;
+  for (const auto& [arc, queue] : queues_)
+    for (const auto& change : queue.changes)
+      for (const auto& dir : change.transaction.parts(0).owned()) dirs.insert(dir.ino());
+  return dirs;
 }
 
 bool Journal::is_flushed(const ArcSet& needed, Position position) const {

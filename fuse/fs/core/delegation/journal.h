@@ -77,6 +77,8 @@ class Journal {
   /// Returns how many changes are left that a program would miss.
   std::size_t dirty_changes() const;
   ArcSet dirty_arcs() const;
+  /// Returns the directories under whose delegations the queued changes were made.
+  std::set<Ino> dirty_directories() const;
 
   /// Returns when all earlier changes are sent or lost, except for those of stalled arcs that are not `needed`.
   awaitable<Result<void>> flush(ArcSet needed);
