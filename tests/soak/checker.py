@@ -16,6 +16,9 @@ class Outage:
     begin: float
     end: float = math.inf
 
+    def fences(self):
+        return self.end - self.begin >= FENCING_SECONDS
+
 
 class Outages:
     """Tells whether an outage can have touched a turn."""
@@ -32,7 +35,7 @@ class Outages:
 
     def fenced(self, turn):
         """The hosts that were silent for long enough to lose a lock to another host."""
-        return {outage.host for outage in self._touching(turn) if outage.end - outage.begin >= FENCING_SECONDS}
+        return {outage.host for outage in self._touching(turn) if outage.fences()}
 
 
 @dataclasses.dataclass

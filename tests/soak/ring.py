@@ -1,7 +1,9 @@
 """The nodes and mounts of a soak: started, disturbed and ended by their numbers; nothing else is touched."""
 import ctypes
+import fnmatch
 import os
 import random
+import re
 import shutil
 import signal
 import socket
@@ -121,6 +123,7 @@ class Mount:
     def __init__(self, ring, name, place=None):
         self.ring, self.name, self.place = ring, name, place
         self.frozen = []  # Process IDs.
+        self.may_lose = set()  # Globs of the paths for which its log may report lost changes.
         self.at = f"{ring.directory}/mnt/{name}"
         os.makedirs(self.at)
         self.log = f"{ring.directory}/log/mount-{name}.log"
@@ -155,7 +158,7 @@ class Mount:
             os.kill(self.frozen.pop(), signal.SIGCONT)
 
     def unmount(self):
-        """Well: it must succeed, and the process end with 0."""
+        """Well: it must succeed, and the process end with 0, or with 1 for a loss that `may_lose` names."""
         def unmounted():
             return subprocess.run(["fusermount3", "-u", self.at], capture_output=True).returncode == 0
         wait_until(f"fusermount3 -u {self.name}", unmounted, 60)
@@ -164,8 +167,11 @@ class Mount:
         except subprocess.TimeoutExpired:
             raise Failure(f"mount {self.name} was unmounted and does not end") from None
         with open(self.log, encoding="utf-8", errors="replace") as log:
-            # The checkers judge whether the faults excuse such a loss.
-            reports_loss = code == 1 and "cached changes were lost" in log.read()
+            text = log.read()
+        lost = set(re.findall(r"(?m)^(?:.*\[error\] )?(.*) has lost changes: ", text))
+        if unnamed := sorted(path for path in lost if not any(fnmatch.fnmatchcase(path, glob) for glob in self.may_lose)):
+            raise Failure(f"mount {self.name} has lost changes that no fault excuses: {', '.join(unnamed)}")
+        reports_loss = code == 1 and lost and "cached changes were lost" in text
         if code and not reports_loss:
             raise Failure(f"mount {self.name} ended with code {code}")
 

@@ -74,6 +74,9 @@ class Torture(Harness):
         for mount, before in zip(mounts, processes):
             if mount.processes() != before:
                 self.problem(f"the worker process of mount {mount.name} has crashed")
+        for outage in self.nemesis.outages:
+            for workload in self.workloads:
+                mounts[outage.host].may_lose.update(workload.losses(outage))
         self.ring.stop()
 
     def start_ring(self):

@@ -13,7 +13,7 @@ here = os.path.dirname(os.path.abspath(__file__))
 
 class Writer:
     def __init__(self, name, mount, other, outside, seed):
-        self.name = name
+        self.name, self.mount = name, mount
         self.manifest = f"{outside}/{name}.manifest"
         self.reads = f"{outside}/{name}.reads"
         self.errors = f"{outside}/{name}.errors"
@@ -61,6 +61,10 @@ class Writers:
         what = "read" if done == "read" else writer.begun["op"]
         self.acked += done == "acked"
         self.failed += done == "failed"
+        if done == "failed":
+            paths = (writer.begun[key] for key in ("path", "temp", "to") if key in writer.begun)
+            # While the ring does not answer, the log has only the file's number.
+            writer.mount.may_lose |= {"inode *", *(f"/{writer.name}/{path}" for path in paths)}
         self.failed_reads += done == "read" and error is not None
         self.longest = max(self.longest, (took, what))
         if calm:

@@ -3,7 +3,6 @@
 # race, a hard link from the trash. And a delegation costs nothing to calls that do not need it.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
-may_lose_changes "mounts are frozen"
 
 start_ring a
 mount_ring one a

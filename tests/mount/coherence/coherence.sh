@@ -4,7 +4,6 @@
 # goes on it sees what happened meanwhile; a warm stat asks nobody.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
-may_lose_changes "mounts are frozen"
 
 start_ring a b c
 mount_ring one a

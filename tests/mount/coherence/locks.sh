@@ -3,7 +3,7 @@
 # a mount that is killed or stopped; a counter, a database and appends that both sides change at once.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
-may_lose_changes "mounts are frozen"
+may_lose two /file  # Its lock is revoked.
 
 start_ring a b c
 mount_ring one a

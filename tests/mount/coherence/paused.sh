@@ -3,7 +3,7 @@
 # what they had not sent, unless another mount has written them meanwhile.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
-may_lose_changes "a mount is frozen"
+may_lose sleeper /changed /locked
 
 start_ring a b c
 wait_whole a

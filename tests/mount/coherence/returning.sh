@@ -3,7 +3,7 @@
 # Calls give up at their timeout, and a killed program ends before that. A running program needs no ring.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
-may_lose_changes "a mount is frozen"
+may_lose away /job/taken /job/empty
 
 web=$(free_port)
 node_options=(--web "$web")

@@ -4,7 +4,6 @@
 # simulator's affair (raft_sim_test).
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
-may_lose_changes "a relaxed ring loses power"
 
 real_tree "$work/tree"
 # Nodes that are told which boot of the machine this is.

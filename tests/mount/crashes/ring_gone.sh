@@ -3,7 +3,6 @@
 # unmounting works, and when the ring is back, so is the work.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
-may_lose_changes "the ring is gone for a while"
 
 # The file is open, and has bytes in it that were never sent, before the ring goes. Each call must fail; a close or an fsync
 # tells of what was written behind the program's back. To a frozen ring a call takes 18 s, and some programs' calls are two:

@@ -62,6 +62,7 @@ step "a mount that has lost a cached change, of which no program has heard, ends
 mount_ring other a
 mount_options=(-o timeout=3)
 mount_ring loser a
+may_lose loser '/lost*/name'
 server=$(server_of loser)
 # On a busy machine the lease may end before the change is made. The call then fails, and the next round tries again.
 for round in $(seq 10); do
@@ -85,7 +86,6 @@ if [ -n "$is_cached" ]; then
   is "its exit code" "$code" 1
   has_reported_loss loser || fail "its log does not say why"
 else
-  may_lose_changes "a call that has failed may have been cached"
   skip_part "no change was cached while the node stood still"
 fi
 

@@ -41,11 +41,14 @@ def main(outage, work, name, node, chordfs):
         os.pwrite(files[one], b"newer", 0)
         os.close(os.dup(files[one]))
     os.symlink("first", f"{here}/name")
+    link = os.lstat(f"{here}/name").st_ino
     assert os.pread(reader, 9, 0) == b"newer"
     os.kill(int(node), signal.SIGKILL)
     if outage == "power":
         fcntl.ioctl(disk, FS_IOC_SHUTDOWN, WITHOUT_FLUSH)
     os.close(disk)
+    with open(f"{work}/link", "w") as file:
+        file.write(f"{link:x}")
     os.mknod(f"{work}/down")
     while not os.path.exists(f"{work}/back"):
         time.sleep(0.05)

@@ -3,7 +3,6 @@
 # the mount shows what the ring has, and later writes are synced. A node that is only killed causes no error.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
-may_lose_changes "a relaxed ring loses power"
 
 new_boot() {
   cat /proc/sys/kernel/random/uuid >"$work/boot"
@@ -19,6 +18,7 @@ outage() {
   [ -e "$work/down" ] || fail "the program ended before the outage"
   wait "${node_pid[a]}" 2>/dev/null || true
   if [ "$1" = power ]; then
+    may_lose m "/$2"{,/first,/second,/name} "inode $(<"$work/link")"
     wait_until "the disk is unmounted" 60 umount "$work/data"
     new_boot
   fi

@@ -10,7 +10,7 @@
 #   small_disks MB NAME...      the data of these nodes lies on a tmpfs of that size
 #   mount_ring NAME VIA...      at $(at NAME), by way of these nodes. Returns when it serves
 #   unmount_ring NAME           and waits until its process has ended well; kill_mount NAME: by SIGKILL, for good
-#   may_lose_changes REASON     from now on a mount may end with code 1 because it has lost cached changes
+#   may_lose MOUNT PATH...      the mount may log lost changes of these paths (globs). Any other loss fails the test
 #   server_of NAME              the process that serves it; mount_pid[NAME] is its keeper
 #   wait_whole NAME             until `chordfs status` asked of NAME says that all copies of all arcs are there
 #   start_probe RUN MOUNT BOUND · stop_probe RUN     probe.py in the background; that no call failed or took longer
@@ -164,7 +164,6 @@ leave_node() {
 restart_node() { start_node "$@"; }
 small_disks() {  # small_disks MB NAME...: before these nodes start.
   local name
-  may_lose_changes "the disks are small"
   for name in "${@:2}"; do
     mkdir -p "$work/data/$name"
     mount -t tmpfs -o "size=${1}m" none "$work/data/$name" 2>/dev/null || skip "mounting a tmpfs is not permitted here"
@@ -212,19 +211,46 @@ mount_ring() {
 
 # Busy for as long as a program that was just killed has not let go of its files.
 unmounted() { fusermount3 -u "$(at "$1")" 2>>"$work/log/unmount"; }
-has_reported_loss() { grep -qs 'cached changes were lost' "$work/log/mount-$1.${runs[mount-$1]:-0}.log"; }
-loss_reason=''
-may_lose_changes() { loss_reason=$*; }
+has_reported_loss() {
+  local log=$work/log/mount-$1.${runs[mount-$1]:-0}.log
+  grep -qs 'cached changes were lost' "$log" && [ -n "$(lost_paths "$log")" ]
+}
+# Paths begin at the ring's root. The log has "inode HEX" for a file without a name, or while the ring does not answer.
+may_lose() { printf '%s\n' "${@:2}" >>"$work/log/may-lose-$1"; }
+may_lose_file() {  # may_lose_file MOUNT PATH: also under its number.
+  may_lose "$1" "$2"
+  [ ! -e "$(at "$1")$2" ] || may_lose "$1" "$(printf 'inode %x' "$(stat -c %i "$(at "$1")$2")")"
+}
+lost_paths() { sed -nE 's/^(.*\[error\] )?(.*) has lost changes: .*/\2/p' "$1" | sort -u; }
+is_named_loss() {  # is_named_loss MOUNT PATH
+  local pattern
+  [ -e "$work/log/may-lose-$1" ] || return 1
+  while IFS= read -r pattern; do
+    # shellcheck disable=SC2053
+    [[ ${2#"${tests_top-}"} != $pattern ]] || return 0
+  done <"$work/log/may-lose-$1"
+  return 1
+}
+check_losses() {
+  local log name path unnamed=''
+  for log in "$work"/log/mount-*.log; do
+    [ -e "$log" ] || continue
+    name=${log#"$work"/log/mount-}
+    name=${name%.*.log}
+    while IFS= read -r path; do
+      if is_named_loss "$name" "$path"; then step "mount $name has lost changes of $path"; else unnamed+=" $name:$path"; fi
+    done < <(lost_paths "$log")
+  done
+  [ -z "$unnamed" ] || fail "changes were lost that may_lose does not name:$unnamed"
+}
 unmount_ring() {
   local pid=${mount_pid[$1]} code=0
   wait_until "fusermount3 -u $1" 60 unmounted "$1"
   wait_until "mount $1 ends" 60 gone "$pid"
   wait "$pid" 2>/dev/null || code=$?
   unset "mount_pid[$1]"
-  if [ $code -eq 1 ] && [ -n "$loss_reason" ] && has_reported_loss "$1"; then
-    step "mount $1 has reported lost changes at its end: $loss_reason"
-    return
-  fi
+  # check_losses judges the paths.
+  if [ $code -eq 1 ] && has_reported_loss "$1"; then return; fi
   [ $code -eq 0 ] || fail "mount $1 ended with code $code"
 }
 server_of() { pgrep -n -P "${mount_pid[$1]}"; }
@@ -433,6 +459,7 @@ finish() {
   for name in "${!mount_pid[@]}"; do unmount_ring "$name"; done
   # A mount in the background closes its session after umount(8) has returned, and needs the nodes for that.
   wait_until "all mounts end" 60 mounts_have_ended
+  check_losses
   [ -n "${verify_skipped-}" ] || verify_ring
   for name in "${!node_pid[@]}"; do stop_node "$name"; done
   [ -z "$(marked "$work")" ] || fail "processes are left: $(marked "$work")"

@@ -59,6 +59,7 @@ start_ring() {
   background+=("$onlooker")
 }
 
+tests_top=/lived/in  # The paths of may_lose begin here.
 mount_ring() {
   local name=$1 list
   shift
@@ -68,7 +69,7 @@ mount_ring() {
   fstab_mount "$(behind "$name")" "$(via "$@")" "$list"
   mount_pid["$name"]=$(keeper_at "$(behind "$name")")
   mkdir -p "$(at "$name")"
-  mount --bind "$(behind "$name")/lived/in" "$(at "$name")"
+  mount --bind "$(behind "$name")$tests_top" "$(at "$name")"
 }
 
 unmounted() {

@@ -3,7 +3,6 @@
 # of the third, all of the tree is there, and new nodes take copies again.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
-may_lose_changes "a majority is lost"
 
 real_tree "$work/tree"
 start_ring a b c
@@ -11,6 +10,7 @@ mount_ring m c
 cp -a "$work/tree" "$(at m)/tree"
 # A write that ends with an error may happen all the same, and change its directory: so it has one of its own.
 mkdir "$(at m)/beside"
+may_lose m /beside/new  # It may be cached just before the lease ends.
 sync "$(at m)/tree"
 wait_whole a
 via=$(peer c)

@@ -3,7 +3,6 @@
 # later versions of the file, and a new snapshot is taken, although the node has missed earlier ones.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
-may_lose_changes "a majority is lost"
 
 arcs=2
 start_ring a b c

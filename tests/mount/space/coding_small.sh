@@ -16,6 +16,7 @@ written=0
 fill() {
   while write "$1-$written" 2>"$work/log/full"; do written=$((written + 4)); done
   grep -q 'No space' "$work/log/full" || fail "$(cat "$work/log/full")"
+  may_lose_file m "/$1-$written"
   rm -f "$(at m)/$1-$written"
 }
 # The blocks of a write that has failed may stay until the next garbage collection.

@@ -9,6 +9,7 @@ small_disks 64 a
 start_node a
 mount_ring m a
 m=$(at m)
+may_lose m /large /again
 head -c 8000000 /dev/urandom >"$work/kept"
 cp "$work/kept" "$m/kept"
 sync "$m/kept"

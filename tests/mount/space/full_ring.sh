@@ -9,6 +9,7 @@ start_ring a b c
 wait_whole a
 mount_ring m a b c
 m=$(at m)
+may_lose m /again '/[1-4]/*'
 
 says_full() {
   chordfs status --via "$(peer a)" >"$work/log/full" 2>&1 || true
@@ -24,6 +25,7 @@ fill() {  # With files that are synced one by one, until the first that finds no
   for file in "$m/large"/{1..50}; do
     dd if="$work/kept" of="$file" bs=4M count=1 conv=fsync status=none 2>"$work/log/dd" || break
   done
+  may_lose_file m "${file#"$m"}"
   grep -q 'No space left on device' "$work/log/dd" || fail "a full ring is told as: $(cat "$work/log/dd")"
 }
 stays_full() {  # What was written over goes a moment later, and makes room for another file.

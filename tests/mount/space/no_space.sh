@@ -3,7 +3,6 @@
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
 
-may_lose_changes "the ring is full"
 arcs=2
 node_options=(--replicas 1 --capacity 16M)
 start_ring a

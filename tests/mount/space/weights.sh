@@ -44,6 +44,7 @@ step "what df promises fits"
 promised=$(available) written=0
 while write_mib "$written" 8 2>"$work/log/full"; do written=$((written + 8)); done
 grep -q 'No space' "$work/log/full" || fail "$(cat "$work/log/full")"
+may_lose_file m "/$written"
 step "df promised $promised MiB, and $written MiB were written"
 [ $((10 * written)) -ge $((9 * promised)) ] || fail "that is less than 90 %"
 # The last files may lack a replica: a write succeeds while two of its three holders have space.

@@ -33,6 +33,9 @@ class Appends(Workload):
         with worker.turn("audit") as calls:
             calls.facts["labels"] = read_labels(calls, f"{worker.top}/log")
 
+    def losses(self, outage):
+        return [f"/{self.name}/log"]
+
     def excuses(self, kind, turn, outages):
         # The other hosts keep writing the file, so an outage of any length may cost dirty data.
         return kind in ("write gives EIO", "fsync gives EIO", "close gives EIO") and outages.silent(turn.host, turn)

@@ -106,6 +106,9 @@ class Counters(Workload):
             for counter in self.roles:
                 calls.facts[counter] = label_of(calls.read_file(f"{worker.top}/{counter}"))
 
+    def losses(self, outage):
+        return [f"/{self.name}/{counter}" for counter in self.roles if outage.fences()]
+
     def excuses(self, kind, turn, outages):
         # The other hosts keep asking for the lock, so a long outage fences its holder. A new descriptor must work.
         return kind.endswith((" EIO", "mapping gives EFAULT")) and turn.call != "open" and turn.host in outages.fenced(turn)

@@ -36,6 +36,10 @@ class LockFile(Workload):
         time.sleep(KERNEL_CACHE_SECONDS)
         return calls(os.fstat, descriptor).st_nlink > 0
 
+    def losses(self, outage):
+        # The next holder may have removed the name.
+        return [f"/{self.name}/job.lock", "inode *"] if outage.fences() else []
+
     def excuses(self, kind, turn, outages):
         if kind == "unlink gives ENOENT":
             return bool(outages.fenced(turn))  # A fenced holder still removes the name, which may be another holder's by then.

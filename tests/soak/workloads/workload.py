@@ -28,6 +28,10 @@ class Workload:
     def audit(self, worker):
         """Runs on a fresh mount after all workers have ended."""
 
+    def losses(self, outage):
+        """Globs of the paths whose changes this outage may cost its host."""
+        return []
+
     def excuses(self, kind, turn, outages):
         """Whether the guarantees allow this turn an anomaly, or an error of the kind "CALL gives ERRNO"."""
         return False
