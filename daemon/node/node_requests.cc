@@ -311,6 +311,7 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
       // Only arc 0 knows whether a roster will come: an upgrade that has prepared the nodes may wait for this very
       // join.
       if (roster.nodes().empty()) {
+        REACHED("join finds no roster");
         CO_TRY(roster, co_await block_service_->read_roster());
       }
       co_return co_await identities_.choose(std::move(*header.mutable_identity()), std::move(roster),

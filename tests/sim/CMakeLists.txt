@@ -4,11 +4,15 @@ chordfs_test(scenarios_test
     snapshot_failover_test.cc swarm_test.cc trash_space_test.cc
   DEPENDS chordfs_scenarios
   LABEL sim asan
-  FILTER -Known*:*Determinism*:Sim/Swarm.*
+  FILTER -*Determinism*:Sim/Swarm.*
   SHARDS 4)
 chordfs_test_entry(swarm_test PROGRAM scenarios_test LABEL sim asan FILTER Sim/Swarm.* SHARDS 4)
 # Sanitizers would see nothing in these runs that the seeds above do not show them.
-chordfs_test_entry(known_seeds_test PROGRAM scenarios_test LABEL sim FILTER Known*:*Determinism*)
+chordfs_test_entry(determinism_test PROGRAM scenarios_test LABEL sim FILTER *Determinism*)
+chordfs_test(known_faults_test
+  SOURCES known_faults_test.cc
+  DEPENDS chordfs_scenarios
+  LABEL sim)
 
 chordfs_test(bad_links_test
   SOURCES partial_answers_test.cc slow_uplink_test.cc unheard_mount_test.cc

@@ -1,6 +1,9 @@
 // Rings that are nothing but rings: the checklist of Zave's protocol after every step, within her theorem and in
 // storms. That the judge finds what is planted: tests/tools/sim/chord_world_test.cc.
+#include <gmock/gmock.h>
+
 #include "tests/sim/scenario_test.h"
+#include "tools/sim/rings/chord_world.h"
 
 namespace chordfs {
 namespace {
@@ -37,20 +40,22 @@ TEST_F(ChordScenario, OneSeedIsOneHistory) {
   EXPECT_NE(run("chord", {.seed = 11, .nodes = 12}).trace_hash, run("chord", {.seed = 12, .nodes = 12}).trace_hash);
 }
 
-/// Seeds that found something once.
-TEST_F(ChordScenario, KnownSeedsHold) {
-  for (std::uint64_t seed :
-       {49,   // Looking for one that somebody else found silent looked like an operation.
-        58,   // What a node had sent before it died still was to be read, and counts (a fault of the judge).
-        79,   // One that was leaving, and counted as gone, still had its list.
-        121,  // A leaver's old list skipped one that had joined behind it (164, 278, 367 too).
-        136,  // A leaver's list named one that nobody had heard in that operation (394 too).
-        164, 278, 367, 394,
-        215,  // Of two, one leaves: until the other hears of it, it lists nobody alive.
-        503,  // A position looks at another one of its own node without a message (a fault of the judge; 669 too).
-        669,
-        2918})  // Ideal when the storm ended, while a lost call was about to make one suspected (a fault of the judge).
-    run("chord", {.seed = seed, .nodes = {}});
+/// A leaver's list may skip a node that has just joined behind it, or name one that its reader has not heard.
+TEST_P(ChordScenario, LeavesOverlapJoins) {
+  for (const int positions : {1, 3}) {
+    ChordWorld ring({.seed = GetParam(), .positions = positions, .successor_nodes = 2});
+    ring.found();
+    while (ring.node_count() < 6) ring.add_node();
+    ASSERT_EQ(ring.settle(60s), "");
+    for (ChordWorld::Index leaver = 0; leaver < 12; ++leaver) {
+      ring.add_node();
+      ring.world().run_for(500us * (1 << leaver));
+      ASSERT_TRUE(ring.world().run_until([&] { return ring.may_leave(leaver); }, 60s));
+      ring.leave(leaver);
+      ASSERT_EQ(ring.settle(60s), "");
+    }
+    EXPECT_THAT(ring.violations(), testing::IsEmpty());
+  }
 }
 
 }  // namespace

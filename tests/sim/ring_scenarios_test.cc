@@ -1,5 +1,8 @@
 // Membership: any number of nodes, and Zave's invariant after every step.
+#include <gmock/gmock.h>
+
 #include "tests/sim/scenario_test.h"
+#include "tools/sim/rings/ring_world.h"
 
 namespace chordfs {
 namespace {
@@ -19,23 +22,24 @@ TEST_P(RingOfSize, BecomesOneOrderedRingAgain) {
 }
 INSTANTIATE_TEST_SUITE_P(Sim, RingOfSize, testing::Values(1, 2, 3, 4, 5, 6, 7, 8, 100));
 
-/// Seeds that found something once: what it was stands beside them.
-struct Known {
-  std::uint64_t seed;
-  std::size_t nodes;
-};
+TEST_P(RingScenario, NodesThatLeaveTogetherDoNotHandTheirArcsToOneAnother) {
+  RingWorld ring({.seed = GetParam()});
+  found_calmly(ring, 5);
+  for (const RingWorld::Index node : {0, 2, 3}) ring.leave(node);
+  EXPECT_EQ(ring.settle(180s), "");
+  EXPECT_EQ(ring.members().size(), 2U);
+  EXPECT_THAT(ring.violations(), testing::IsEmpty());
+}
 
-TEST(KnownRingSeeds, Hold) {
-  spdlog::set_level(spdlog::level::off);
-  const Known known[] = {
-      {8, 5},   // Three that left at once handed their arcs to one another, for ever.
-      {11, 3},  // The first node had not yet noted whom it had met, and came back as a ring of its own.
-  };
-  for (const auto& [seed, nodes] : known) {
-    SCOPED_TRACE(fmt::format("chordfs-sim run ring --seed {} --nodes {}", seed, nodes));
-    auto report = run_ring({.seed = seed, .nodes = nodes});
-    EXPECT_TRUE(report.ok()) << (report.ok() ? "" : report.violations.front());
-  }
+TEST_P(RingScenario, AFounderThatCrashesRightAfterAJoinDoesNotStayAlone) {
+  RingWorld ring({.seed = GetParam()});
+  const auto founder = ring.found(), joiner = ring.add_node({founder});
+  ASSERT_TRUE(ring.world().run_until([&] { return ring.serving(joiner); }, 60s));
+  ring.host(founder).power_off();
+  ring.world().run_for(10s);
+  ring.restart(founder);
+  EXPECT_EQ(ring.settle(180s), "");
+  EXPECT_THAT(ring.violations(), testing::IsEmpty());
 }
 
 }  // namespace

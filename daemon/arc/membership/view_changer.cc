@@ -219,6 +219,7 @@ bool ViewChanger::take(const ArcPtr& arc, ViewStep step) {
     const auto* known = raft.progress(*step.make_whole);
     const bool near = *step.make_whole == raft.self() ||
                       (known != nullptr && !known->snapshot && known->match + kNearly >= raft.commit());
+    REACHED_IF(near && !arc->completing && whole(arc, *step.make_whole), "learner lacks only its log");
     // A member that has all blocks only waits for its log. Comparing again would wake this loop without end.
     if (!near || arc->completing || whole(arc, *step.make_whole)) return false;
     arc->completing = true;

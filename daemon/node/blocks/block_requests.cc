@@ -6,6 +6,7 @@
 #include "daemon/node/blocks/adoption.h"
 #include "daemon/node/blocks/block_service.h"
 #include "daemon/node/shared/delete_blocks.h"
+#include "proto/base/reached.h"
 #include "proto/state/defects.h"
 
 namespace chordfs {
@@ -109,6 +110,7 @@ awaitable<Result<Reply>> BlockService::put_shard(wire::PutBlock put, Bytes conte
     // The shard may be surplus by now, and a sender that has died asks for no survey. A block near the code's minimum
     // length passes through replicas, because its fragments do not tell that length exactly.
     const auto& newest = tables_.known(put.arc());
+    REACHED_IF(newest && newest->layout_for(block_length) != shard.layout, "conversion brings an unwanted shard");
     if (newest && (newest->epoch > put.version() || newest->layout_for(block_length) != shard.layout))
       surveyor_.survey_soon(put.arc());
   }

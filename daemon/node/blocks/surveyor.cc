@@ -72,6 +72,8 @@ void Surveyor::table_changed(ArcNumber arc, const TablePtr& before) {
   const bool is_news = !before || before->epoch != table->epoch ||
                        (listed & ~before->listing(peers_.self_in(*before))).any() ||
                        (listed & awaiting_settling(*table) & ~awaiting_settling(*before)).any();
+  REACHED_IF(is_news && before && before->epoch == table->epoch && listed == before->listing(peers_.self_in(*before)),
+             "bucket needs settling under the same epoch");
   if (!is_news && arcs_[arc].release_delay == 0s) return;
   arcs_[arc].pause = {};
   survey_soon(arc);
@@ -197,6 +199,7 @@ awaitable<Result<bool>> Surveyor::survey(TablePtr table, State& state) {
   if (is_repeated) notify(*table, state);
   found_work_.notify_all();
   const bool awaits_table = report(*table, state.findings);
+  REACHED_IF(awaits_table && is_repeated, "placement report is repeated");
   if (awaits_table && !again && table == tables_.known(table->arc)) state.release_delay = release_delay(*table);
   co_return awaits_table || again;
 }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "proto/base/at_end.h"
+#include "proto/base/reached.h"
 #include "proto/client/whole_ring.h"
 #include "proto/wire/posix/names.h"
 #include "proto/wire/steps.h"
@@ -191,7 +192,10 @@ awaitable<Result<wire::QueryAnswer>> MetadataStore::ask(Ino ino, wire::Query que
     const bool is_held_up = delegations_.journal().is_held_up(arc);
     const auto closes = attrs_.closes();
     auto looked = co_await client_.look(arc, query);
-    if (looked && attempt < kPlansMax && attrs_.predates_close(*looked, closes)) continue;
+    if (looked && attempt < kPlansMax && attrs_.predates_close(*looked, closes)) {
+      REACHED("answer crosses the last close");
+      continue;
+    }
     // What is asked of one directory may tell of another: of what a name stands for.
     if (looked && delegations_.is_enabled() && !all_sent && delegations_.tells_of_change_since(*looked, sent)) {
       CO_TRY_VOID(co_await delegations_.flush_for_read(arc));

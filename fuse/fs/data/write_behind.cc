@@ -151,6 +151,7 @@ void WriteBehind::keep(InodeState& inode) {
 
 awaitable<Result<void>> WriteBehind::end_repeated_write(std::shared_ptr<InodeState> inode, CallNumber call,
                                                         Source source) {
+  REACHED("write was taken by an earlier worker");
   if (core_.outcomes.of(call).kind() == memo::Outcome::UNKNOWN)
     co_return Error{Errc::io_error, "the write failed before the mount process restarted"};
   Taken taken{.first_change = inode->writing.last_change() + 1, .source = source};

@@ -45,6 +45,15 @@ TEST_F(WritebackErrorsTest, TheFileItsDirectoryAndTheMountEachReportALossOnce) {
   EXPECT_TRUE(errors.check_mount());
 }
 
+TEST_F(WritebackErrorsTest, TheNextProcessReportsTheCauseOfALoss) {
+  errors.record({.error = {Errc::disk_full, "full"}, .arc = 0, .changed = {kFile}});
+  auto copy = memory;
+  Memos inherited(copy);
+  WritebackErrors next(client, tasks, inherited, inodes, dirty);
+  next.inherit();
+  EXPECT_EQ(next.check(kFile, nullptr, next.cursor()).code(), Errc::disk_full);
+}
+
 TEST_F(WritebackErrorsTest, EachHandleReportsALossOnce) {
   const auto inode = inodes.insert(kFile, false);
   OpenFile first{.inode = inode}, second{.inode = inode};
