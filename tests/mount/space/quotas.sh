@@ -86,6 +86,7 @@ step "a mount whose worker was restarted returns its grant"
 mkdir "$m/mapped"
 chordfs quota set /mapped --size 1M
 truncate -s 2M "$m/mapped/file"
+may_lose one /mapped/file
 fails_saying "$over" python3 -c 'import mmap, os, sys
 pages = mmap.mmap(os.open(sys.argv[1], os.O_RDWR), 0)
 pages[:] = b"x" * len(pages)
