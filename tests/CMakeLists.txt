@@ -7,7 +7,7 @@ endif()
 chordfs_precompile_more(chordfs_unit_test_headers HEADERS <gmock/gmock.h> DEPENDS GTest::gmock
   OPTIONS ${chordfs_unit_test_options})
 
-chordfs_folders(fuzz proto daemon fuse tools sim mount kubernetes gateways packaging runner)
+chordfs_folders(fuzz proto daemon fuse tools sim mount kubernetes gateways packaging runner mutants)
 
 # A ring in memory, for the tests of whatever stands on a Client.
 chordfs_library(chordfs_local_client
