@@ -413,8 +413,7 @@ awaitable<Result<std::string>> Arcs::query(ArcNumber number, std::string query, 
   const auto term = raft->term();
   const auto index = raft->commit();
   const auto asked = runtime_.now();
-  const auto sure_for = planted(Defect::sure_for_long) ? 10s : kSureFor;
-  const bool by_itself = confirmed == Confirmed::lately && arc->sure_term == term && asked < arc->sure_at + sure_for;
+  const bool by_itself = confirmed == Confirmed::lately && arc->sure_term == term && asked < arc->sure_at + kSureFor;
   const bool leasing = confirmed == Confirmed::lately && !by_itself && raft->lease();
   const auto round = by_itself ? 0 : raft->request_round();
   if (!by_itself) touch(arc);

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 #include <spdlog/spdlog.h>
 
+#include <algorithm>
 #include <map>
 #include <utility>
 
@@ -30,6 +31,25 @@ class LeasesOfTheGone : public testing::TestWithParam<std::uint64_t> {
 
   RingWorld ring_{{.seed = GetParam()}};
 };
+
+// A leader that is cut off may not notice that before another one has let the leases run out.
+TEST_P(LeasesOfTheGone, ALeaderRestsOnItsMajoritysWordOnlyBriefly) {
+  const auto nodes = ring_.serving_nodes();
+  const auto leader = *std::ranges::find_if(nodes, [this](auto node) { return ring_.node(node)->arcs()->leads(0); });
+  auto& arcs = const_cast<Arcs&>(*ring_.node(leader)->arcs());
+  wire::Query query;
+  query.mutable_get_inode()->set_ino(kRootIno);
+  const auto answers = [&] {
+    return ring_.world().run(arcs.query(0, query.SerializeAsString(), 10ms, Arcs::Confirmed::lately)).has_value();
+  };
+  ASSERT_TRUE(answers());
+  for (const auto node : nodes)
+    if (node != leader) ring_.world().network().cut_both(ring_.host(leader), ring_.host(node));
+  EXPECT_TRUE(answers());
+  ring_.world().run_for(kSureFor);
+  ASSERT_TRUE(arcs.leads(0));
+  EXPECT_FALSE(answers());
+}
 
 // The first mount has told the nodes that it is gone. Nobody waits for its leases to run out.
 TEST_P(LeasesOfTheGone, HoldUpNobody) {

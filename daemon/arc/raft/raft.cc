@@ -246,10 +246,7 @@ void Raft::persisted(std::uint64_t write) {
     persisted_ = done.id;
     // If entries were taken back during this write, others may stand at their indices. The write does not make those
     // durable (M11).
-    if (done.epoch == epoch_)
-      durable_ = std::max(durable_, done.last);
-    else if (planted(Defect::fsync_matched_by_index))
-      durable_ = std::max(durable_, std::min(done.last, log_.last()));
+    if (done.epoch == epoch_) durable_ = std::max(durable_, done.last);
   }
   while (!held_.empty() && held_.front().first <= persisted_) {
     outgoing_.push_back(std::move(held_.front().second));

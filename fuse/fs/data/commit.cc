@@ -83,9 +83,7 @@ awaitable<Result<void>> WriteBehind::commit_up_to(std::shared_ptr<InodeState> in
   // If a split commit fails half-way, the rest of a block is left. Before the next attempt, compaction or an overwrite
   // may replace the part that is committed, and the arc then deletes the block. Only an arc with
   // feature::kFinalBlockDeath would refuse it afterwards.
-  const AtEnd end([&] {
-    if (!planted(Defect::dead_block_named_again)) inode->writing.upload_again(&Upload::named);
-  });
+  const AtEnd end([&] { inode->writing.upload_again(&Upload::named); });
   // Loose extents are packed at most once: programs that write meanwhile may make more of them, and this commit must
   // end.
   bool packs = true;

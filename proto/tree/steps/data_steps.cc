@@ -265,7 +265,7 @@ Outcome StepRunner::check_block(std::uint64_t ino, const std::string& block) {
   if (!writer_) return refusal(Errc::invalid, "malformed request: a write cannot span several arcs");
   if (ino_of_block(block) != ino) return refusal(Errc::invalid, "malformed write: its block belongs to another file");
   const bool is_own = session_of_block(block) == *writer_;
-  if (is_own && (!is_fenced_block(state_.records(), block) || planted(Defect::dead_block_named_again))) return {};
+  if (is_own && !is_fenced_block(state_.records(), block)) return {};
   if (state_.records().get(block_key(block))) return {};
   if (!is_own) return refusal(Errc::stale, "the block was stored by another mount, or before this one reconnected");
   REACHED("commit names a dead block");

@@ -303,8 +303,7 @@ Outcome StepRunner::take_dirmove() {
   if (state_.own_arc().number != 0)
     return refusal(Errc::invalid, "malformed request: the lock for moving directories is in another arc");
   if (locks_ == Locks::own) return {};
-  if (auto holder = dirmove_lock(state_.records()); holder && !planted(Defect::dirmove_shared))
-    return locked_by(*holder);
+  if (auto holder = dirmove_lock(state_.records())) return locked_by(*holder);
   return {};
 }
 
