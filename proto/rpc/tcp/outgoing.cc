@@ -125,13 +125,13 @@ awaitable<Result<Reply>> Outgoing::exchange(Request request, Duration timeout, S
   const auto node = waits_for(runtime_, co_await asio::this_coro::cancellation_state,
                               [&] { return fmt::format("node {} to answer: {}", peer(), words_of(request.header)); });
   const bool is_upload = has_payload && still_there;
-  const auto deadline = runtime_.now() + timeout;
+  const auto begun = runtime_.now(), deadline = begun + timeout;
   auto reply = co_await answer.wait_for(runtime_, is_upload ? std::min(timeout, kUploadSlowAfter) : timeout);
   auto patience_ends = std::max(deadline, runtime_.now()) + kBulkTimeMax, uploads_until = Time::min();
   while (!reply && still_there && runtime_.now() < patience_ends) {
     const auto now = runtime_.now();
     // A retry would queue behind this request, and time out in its turn.
-    if (is_upload && is_uploading(frame_end)) {
+    if (is_upload && is_uploading(frame_end, now - begun)) {
       ++runtime_.counts().of(kSlowUploadWaits);
       patience_ends = std::max(deadline, now) + kBulkTimeMax;
       if (now >= deadline) uploads_until = now + kUploadPauseMax;
@@ -149,16 +149,20 @@ awaitable<Result<Reply>> Outgoing::exchange(Request request, Duration timeout, S
   co_return Error{Errc::timed_out, fmt::format("{} did not answer within {} ms", to_.text(), milliseconds(timeout))};
 }
 
-bool Outgoing::is_uploading(std::uint64_t place) const {
+bool Outgoing::is_uploading(std::uint64_t place, Duration age) const {
   tcp_info info{};
   socklen_t size = sizeof info;
   int unacknowledged = 0;
   if (link_->closed() || getsockopt(descriptor_, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 ||
       ioctl(descriptor_, SIOCOUTQ, &unacknowledged) != 0)
     return false;
+  const auto silence = info.tcpi_last_ack_recv * 1ms;
+  // A traffic shaper passes a burst and drops what follows, so TCP retransmits. A dead peer has not acknowledged even
+  // the burst.
+  const bool is_heard = info.tcpi_retransmits == 0 || silence < age;
   // A peer that has stopped reading answers window probes, but then no segment is in flight.
-  return place + static_cast<std::uint64_t>(unacknowledged) > link_->written() && info.tcpi_unacked > 0 &&
-         info.tcpi_retransmits == 0 && info.tcpi_last_ack_recv * 1ms < kAcknowledgedWithin;
+  return place + static_cast<std::uint64_t>(unacknowledged) > link_->written() && info.tcpi_unacked > 0 && is_heard &&
+         silence < kAcknowledgedWithin;
 }
 
 void Outgoing::post(Request request) {

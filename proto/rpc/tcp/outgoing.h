@@ -91,8 +91,8 @@ class Outgoing {
   Error ending_of(const Pending& pending) const;
   /// A frame has begun to come, and more of it has just come.
   bool answers_come() const { return link_->midway() && last_filled_ + kMovesWithin > runtime_.now(); }
-  /// The frame that ends at `place` has not arrived whole, and the peer's TCP keeps acknowledging bytes.
-  bool is_uploading(std::uint64_t place) const;
+  /// The frame that ends at `place` has not arrived whole after `age`, and the peer's TCP keeps acknowledging bytes.
+  bool is_uploading(std::uint64_t place, Duration age) const;
 
   Runtime& runtime_;
   ConnectionLog& log_;
