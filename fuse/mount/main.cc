@@ -63,7 +63,8 @@ Failure not_connected(const Error& error, const std::vector<Endpoint>& via) {
       return {Exit::unreachable, fmt::format("no node answered at {}: is chordfs-node running there?", joined(via)),
               true};
     default:
-      return {Exit::failed, error.text()};
+      // A node is busy while it starts.
+      return {Exit::failed, error.text(), error.code == Errc::busy};
   }
 }
 
