@@ -254,19 +254,25 @@ unmount_ring() {
   [ $code -eq 0 ] || fail "mount $1 ended with code $code"
 }
 server_of() { pgrep -n -P "${mount_pid[$1]}"; }
+# A killed worker can deadlock in the kernel until its connection is aborted (fuse/mount/restart/KEEPER.md).
+gone_or_aborted() {  # gone_or_aborted PID MOUNT ABORT-AT
+  gone "$1" && return
+  [ "$SECONDS" -lt "$3" ] || umount -c -f "$(at "$2")" 2>/dev/null || true
+  return 1
+}
 # As if its machine died: the keeper first, which would start another server.
 kill_mount_processes() {
   local server
   server=$(server_of "$1")
   kill -s KILL "${mount_pid[$1]}" "$server"
   wait "${mount_pid[$1]}" 2>/dev/null || true
-  wait_until "mount $1 is gone" 60 gone "$server"
+  wait_until "mount $1 is gone" 60 gone_or_aborted "$server" "$1" $((SECONDS + 10))
   unset "mount_pid[$1]"
 }
 # Programs that have files open there must end by themselves.
 kill_mount() {
   kill_mount_processes "$1"
-  wait_until "fusermount3 -u $1" 60 unmounted "$1"
+  not_mounted "$(at "$1")" || wait_until "fusermount3 -u $1" 60 unmounted "$1"
 }
 remount_ring() { unmount_ring "$1"; mount_ring "$@"; }
 
