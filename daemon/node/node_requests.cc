@@ -129,7 +129,10 @@ awaitable<Result<void>> add_file_counts(Runtime& runtime, Arcs& arcs, wire::Stat
     if (replica_role(row) != ReplicaRole::leader) co_return Result<void>();
     wire::Query query;
     query.mutable_arc_usage();
-    CO_TRY(const auto reply, co_await arcs.query_locally(row.arc(), std::move(query)));
+    auto answer = co_await arcs.query_locally(row.arc(), std::move(query));
+    // A replica that is damaged or just removed must not hide the status, which reports the damage.
+    if (answer.code() == Errc::corrupt || answer.code() == Errc::not_owner) co_return Result<void>();
+    CO_TRY(const auto reply, std::move(answer));
     const auto& counted = reply.header.query();
     row.set_inodes(counted.inodes());
     row.set_bytes(counted.bytes());
