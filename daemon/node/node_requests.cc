@@ -121,7 +121,8 @@ void add_fingers(const Ring& ring, wire::Status& status) {
   }
 }
 
-/// The counts are as of the entries that this node has applied, so they need no answer from a slow follower.
+/// Each count takes a round trip to the arc's followers. One after the other, they would outlast the client's timeout.
+/// If the followers are slow, the count is as of the entries that this node has applied.
 awaitable<Result<void>> add_file_counts(Runtime& runtime, Arcs& arcs, wire::Status& status) {
   const auto rows = static_cast<std::size_t>(status.arcs_size());
   co_return co_await at_once(runtime, rows, kArcsPerStatusMax, [&](std::size_t i) -> awaitable<Result<void>> {
@@ -129,14 +130,17 @@ awaitable<Result<void>> add_file_counts(Runtime& runtime, Arcs& arcs, wire::Stat
     if (replica_role(row) != ReplicaRole::leader) co_return Result<void>();
     wire::Query query;
     query.mutable_arc_usage();
-    auto answer = co_await arcs.query_locally(row.arc(), std::move(query));
-    // A replica that is damaged or just removed must not hide the status, which reports the damage.
-    if (answer.code() == Errc::corrupt || answer.code() == Errc::not_owner) co_return Result<void>();
-    CO_TRY(const auto reply, std::move(answer));
-    const auto& counted = reply.header.query();
-    row.set_inodes(counted.inodes());
-    row.set_bytes(counted.bytes());
-    status.set_files_total(status.files_total() + counted.inodes());
+    auto counted = co_await ask(arcs, row.arc(), query);
+    if (!counted) {
+      auto local = co_await arcs.query_locally(row.arc(), std::move(query));
+      // A replica that is damaged or just removed must not hide the status, which reports the damage.
+      if (local.code() == Errc::corrupt || local.code() == Errc::not_owner) co_return Result<void>();
+      CO_TRY(const auto reply, std::move(local));
+      counted = reply.header.query();
+    }
+    row.set_inodes(counted->inodes());
+    row.set_bytes(counted->bytes());
+    status.set_files_total(status.files_total() + counted->inodes());
     co_return Result<void>();
   });
 }
