@@ -46,7 +46,7 @@ constexpr Plant kPlants[] = {
     {Defect::requests_not_remembered, 1, "answered with|linearizable"},
     {Defect::amnesia_after_wipe, 2, "I7|I3|I5"},
     {Defect::quorum_shrunk_on_suspicion, 2, "I8"},
-    {Defect::block_deleted_while_named, 15, "I19|I20|no_block"},
+    {Defect::block_deleted_while_named, 1, "W5:", "swarm"},
     {Defect::block_acknowledged_early, 3, "I23", "copies"},
     {Defect::learner_promoted_early, 3, "I19", "copies"},
     {Defect::late_prepare_accepted, 2, "I15|nlink|left over"},
