@@ -24,20 +24,29 @@ CheckedIterator::CheckedIterator(rocksdb::DB& db, const rocksdb::ReadOptions& op
   }
   if (has_witness_failed()) return;
   records_->Seek(from);
-  status_ = check();
+  settle();
 }
 
 void CheckedIterator::next() {
+  is_valid_ = false;
   // The witness goes first, and pins in the cache what the other needs.
   if (witness_) witness_->Next();
   if (has_witness_failed()) return;
   records_->Next();
-  status_ = check();
+  settle();
 }
 
 bool CheckedIterator::has_witness_failed() {
   if (witness_ && !witness_->Valid()) status_ = witness_->status();
   return !status_.ok();
+}
+
+void CheckedIterator::settle() {
+  is_valid_ = records_->Valid();
+  if (is_valid_) key_ = records_->key();
+  if (is_valid_ && witness_ && witness_->Valid() && witness_->key() == key_) return;
+  status_ = check();
+  is_valid_ = is_valid_ && status_.ok();
 }
 
 rocksdb::Status CheckedIterator::check() {

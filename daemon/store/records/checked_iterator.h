@@ -20,15 +20,16 @@ class CheckedIterator {
   CheckedIterator(rocksdb::DB& db, const rocksdb::ReadOptions& options, const rocksdb::Slice& from);
 
   void next();
-  bool valid() const { return status_.ok() && records_->Valid(); }
+  bool valid() const { return is_valid_; }
   const rocksdb::Status& status() const { return status_; }
-  rocksdb::Slice key() const { return records_->key(); }
+  rocksdb::Slice key() const { return key_; }
   rocksdb::Slice value() const { return (witness_ ? witness_ : records_)->value(); }
   /// Returns how many records under range tombstones were stepped over since the last call.
   std::uint64_t take_skipped() { return std::exchange(skipped_, 0); }
 
  private:
   bool has_witness_failed();
+  void settle();
   /// Brings the witness to the current record.
   rocksdb::Status check();
 
@@ -37,6 +38,8 @@ class CheckedIterator {
   std::unique_ptr<rocksdb::Iterator> records_, witness_;
   std::uint64_t skipped_ = 0;
   rocksdb::Status status_;
+  rocksdb::Slice key_;
+  bool is_valid_ = false;
 };
 
 }  // namespace chordfs

@@ -64,7 +64,7 @@ bool RealScan::run_part(std::string_view from, std::string_view to, const Visit&
   for (; at.valid(); at.next()) {
     const auto key = at.key().ToStringView();
     gap_.stepped += counter.steps() + at.take_skipped();
-    end_gap(key);
+    if (gap_.stepped > 0 || gap_.ranges > 0) end_gap(key);
     gap_.from.assign(key).push_back('\0');
     if (!visit(key, at.value().ToStringView())) return false;
     counter.restart();  // `visit` may have read other records.
