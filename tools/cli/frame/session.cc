@@ -62,6 +62,8 @@ Error not_connected(const Error& error, const std::string& via) {
           fmt::format(
               "no node answered at {}: is chordfs-node running there? To ask another node, use --via or $CHORDFS_VIA",
               via)};
+    case Errc::busy:  // The node is starting.
+      return {Errc::unreachable, error.context};
     default:
       return error;
   }
