@@ -287,6 +287,7 @@ namespace {
 TUNABLE(std::size_t, kNamesPerListingPageMax, tree::kNamesPerPageMax, 2);
 /// The cache must hold a few pages of the longest names.
 constexpr std::size_t kCacheBytesPerListedName = 1024;
+constexpr Duration kSendTakes = 50us, kWalkAgainAfter = 100ms;
 
 /// Leaves the first `wanted` entries, and those that share the last one's cookie: the next page begins behind it.
 void cut(wire::QueryAnswer& answer, int wanted) {
@@ -327,9 +328,12 @@ awaitable<Result<std::vector<DirectoryEntry>>> Attributes::read_directory(Ino di
     REACHED("listing skips an empty partition");
     cookie = answer.go_on_after();
   }
-  if (!plus && entries_max >= kEntriesPerPageMax && !answer.end() && !answer.entries().empty())
+  if (!plus && entries_max >= kEntriesPerPageMax && !answer.end() && !answer.entries().empty()) {
     core_.tasks.spawn("fetch names ahead",
                       fetch_names(dir, std::max(answer.entries().rbegin()->cookie(), answer.go_on_after()), wanted));
+    // Lets that request leave, so that the node works while this page is converted.
+    co_await core_.runtime().sleep(kSendTakes);
+  }
   std::vector<DirectoryEntry> entries;
   entries.reserve(static_cast<std::size_t>(answer.entries_size()));
   for (auto& from : *answer.mutable_entries()) {
