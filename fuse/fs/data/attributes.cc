@@ -361,9 +361,13 @@ awaitable<Result<Usage>> Attributes::usage(SlowNodes slow) {
     CO_TRY(const auto nodes, co_await core_.client.walk());
     co_return space_of(nodes);
   };
+  const auto began = core_.runtime().now();
   auto walked = co_await walk();
   // A walk makes one attempt. A query waits until the ring is back.
-  if (!walked && core_.client.timeout() > 0s) {
+  while (!walked && walked.code() != Errc::cancelled) {
+    if (core_.runtime().now() - began >= core_.client.timeout())
+      co_return Error{Errc::unavailable, walked.error().context};
+    co_await core_.runtime().sleep(kWalkAgainAfter);
     wire::Query query;
     query.mutable_arc_usage();
     CO_TRY_VOID(co_await core_.client.query(0, std::move(query)));
