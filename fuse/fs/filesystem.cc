@@ -133,6 +133,10 @@ Result<void> FileSystem::final_flush() const {
   return impl_->final_flush;
 }
 
+void FileSystem::observe_losses(std::function<void(const std::set<Ino>&, const Error&)> observer) {
+  impl_->core.errors.observe(std::move(observer));
+}
+
 // ---- Names ----
 
 awaitable<Result<wire::Attr>> FileSystem::lookup(Ino dir, std::string name) {

@@ -62,6 +62,8 @@ class FileSystem {
   awaitable<void> stop();
   /// After stop(), this says whether everything that programs were told of has reached the ring.
   Result<void> final_flush() const;
+  /// The observer hears of every loss that the mount logs, with the inodes whose changes were lost.
+  void observe_losses(std::function<void(const std::set<Ino>&, const Error&)> observer);
 
   awaitable<Result<wire::Attr>> lookup(Ino dir, std::string name);
   awaitable<Result<wire::Attr>> get_attributes(Ino ino);

@@ -52,7 +52,7 @@ void WritebackErrors::record(const JournalLoss& loss) {
   if (loss.changed.empty()) return;
   const Memos::Together together(memos_);
   spdlog::error("changes in {} directories and files were lost: {}", loss.changed.size(), loss.error.text());
-  log_.add(loss.changed, loss.names, loss.error);
+  log(loss.changed, loss.names, loss.error);
   set_for_mount(loss.error);
   for (const auto ino : loss.written) set_incomplete(ino);
   for (const auto ino : loss.directories) set_for_inode(ino, loss.error);
@@ -81,6 +81,11 @@ void WritebackErrors::note_new_change() {
   journal_memo_ = {};
 }
 
+void WritebackErrors::log(const std::set<Ino>& changed, const std::vector<LostName>& names, const Error& why) {
+  log_.add(changed, names, why);
+  if (observer_) observer_(changed, why);
+}
+
 void WritebackErrors::publish(InodeState& inode, const Error& why) {
   memo::Head head;
   auto& loss = *head.mutable_loss() = loss_of(why);
@@ -88,7 +93,7 @@ void WritebackErrors::publish(InodeState& inode, const Error& why) {
   loss.set_epoch(inode.failures.fenced_epoch());
   memos_.replace(inode.loss, head);
   set_for_mount(why);
-  log_.add({inode.ino}, {}, why);
+  log({inode.ino}, {}, why);
   const auto error = why.code == Errc::unavailable ? Error{Errc::io_error, why.context} : why;
   // Any close of a handle takes that handle's error, also the close in a child process that ignores it.
   if (inode.failures.has_lost_data() || !inode.writing.unsent().empty()) set_for_inode(inode.ino, error);

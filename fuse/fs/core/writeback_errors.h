@@ -7,10 +7,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <set>
 #include <string_view>
 #include <unordered_set>
+#include <utility>
 #include <vector>
 
 #include "fuse/fs/core/dirty_data.h"
@@ -34,6 +36,8 @@ struct JournalLoss {
 
 class WritebackErrors {
  public:
+  using LossObserver = std::function<void(const std::set<Ino>&, const Error&)>;
+
   WritebackErrors(Client& client, TaskGroup& tasks, Memos& memos, InodeTable& inodes, DirtyData& dirty)
       : memos_(memos), inodes_(inodes), dirty_(dirty), log_(client, tasks) {}
 
@@ -41,6 +45,8 @@ class WritebackErrors {
   void inherit();
   /// Returns when all losses are in the log.
   awaitable<void> flush_log() { return log_.flush(); }
+
+  void observe(LossObserver observer) { observer_ = std::move(observer); }
 
   // ---- Recording ----
 
@@ -79,6 +85,7 @@ class WritebackErrors {
     Memo memo;
   };
 
+  void log(const std::set<Ino>& changed, const std::vector<LostName>& names, const Error& why);
   void publish(InodeState& inode, const Error& why);
   void set_for_inode(Ino ino, const Error& why);
   void set_for_mount(const Error& why);
@@ -88,6 +95,7 @@ class WritebackErrors {
   InodeTable& inodes_;
   DirtyData& dirty_;
   LossLog log_;
+  LossObserver observer_;
   std::uint64_t epoch_ = first_number(memos_.generation());
   std::optional<Unreported> of_mount_;
   Lru<Ino, Unreported> of_inodes_{kInodesMax};
