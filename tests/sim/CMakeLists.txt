@@ -29,6 +29,12 @@ chordfs_test(returning_test
   DEPENDS chordfs_scenarios
   LABEL sim asan)
 
+chordfs_test(promises_test
+  SOURCES promises/conflicts_test.cc promises/durability_test.cc promises/failover_test.cc promises/idle_files_test.cc
+    promises/outages_test.cc promises/sessions_test.cc promises/times_test.cc promises/write_back_test.cc
+  DEPENDS chordfs_scenarios
+  LABEL sim)
+
 chordfs_test(growth_test
   SOURCES growth_test.cc large_ring_test.cc outage_test.cc
   DEPENDS chordfs_mount chordfs_scenarios

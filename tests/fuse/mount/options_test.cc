@@ -36,6 +36,14 @@ TEST(MountOptions, MountPointAndPeers) {
   EXPECT_FALSE(options.foreground);
 }
 
+TEST(MountOptions, TheTimeoutIs60SUnlessAnOptionSetsIt) {
+  const auto timeout_with = [](const char* option) { return parsed({"/mnt", "--via", "6001", "-o", option}).timeout; };
+  EXPECT_EQ(timeout_with("rw"), 60s);
+  EXPECT_EQ(timeout_with("timeout=7"), 7s);
+  EXPECT_EQ(timeout_with("soft"), 0s);
+  EXPECT_GT(timeout_with("hard"), 365 * 24h);
+}
+
 TEST(MountOptions, MountPointMayComeLast) {
   EXPECT_EQ(parsed({"-o", "ro", "--via", "6001", "/mnt"}).mount_point, "/mnt");
 }

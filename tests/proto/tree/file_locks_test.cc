@@ -251,11 +251,11 @@ TEST_F(FileLocks, AreAsManyAsASessionMayHave) {
     }
     return Errc::ok;
   };
-  ASSERT_EQ(many(0, tree::kSessionLocksMax), Errc::ok);
-  EXPECT_EQ(many(tree::kSessionLocksMax, tree::kSessionLocksMax + 1), Errc::no_locks);
+  ASSERT_EQ(many(0, 65'536), Errc::ok);
+  EXPECT_EQ(many(65'536, 65'537), Errc::no_locks);
   EXPECT_EQ(set(two, lock(kWrite, 1, 1)), Errc::ok) << "another session";
   EXPECT_EQ(set(one, lock(kNone, 0, 0)), Errc::ok);
-  EXPECT_EQ(many(tree::kSessionLocksMax, tree::kSessionLocksMax + 1), Errc::ok);
+  EXPECT_EQ(many(65'536, 65'537), Errc::ok);
   EXPECT_EQ(set(one, lock(kNone, 0, kLockEndMax)), Errc::ok);
   EXPECT_EQ(held(), 1U);
   EXPECT_EQ(world.strange_records(), "");

@@ -74,8 +74,9 @@ TEST_F(InodeSteps, LinkRefusesDirectoriesOrphansAndTheAbsent) {
 
 TEST_F(InodeSteps, LinksHaveALimit) {
   auto step = create(10);
-  step.mutable_create()->mutable_inode()->mutable_attr()->set_nlink(kLinksMax);
+  step.mutable_create()->mutable_inode()->mutable_attr()->set_nlink(64'999);
   ASSERT_EQ(world.refused({step}), Errc::ok);
+  EXPECT_EQ(world.refused({link(10)}), Errc::ok);
   EXPECT_EQ(world.refused({link(10)}), Errc::too_many_links);
 }
 
@@ -136,8 +137,8 @@ TEST_F(InodeSteps, SizeIsForRegularFiles) {
   make("f", 12);
   EXPECT_EQ(world.refused({resize(10, 1)}), Errc::is_directory);
   EXPECT_EQ(world.refused({resize(11, 1)}), Errc::invalid);
-  EXPECT_EQ(world.refused({resize(12, kFileBytesMax + 1)}), Errc::file_too_large);
-  EXPECT_EQ(world.refused({resize(12, kFileBytesMax)}), Errc::ok);
+  EXPECT_EQ(world.refused({resize(12, 1ULL << 63)}), Errc::file_too_large);
+  EXPECT_EQ(world.refused({resize(12, (1ULL << 63) - 1)}), Errc::ok);
   EXPECT_EQ(world.refused({resize(99, 1)}), Errc::bad_handle);
 }
 

@@ -88,6 +88,7 @@ class TwoHosts {
  private:
   static RingWorld& founded(RingWorld& ring) {
     kSessionTimeoutSeconds = kSessionTimeoutSecondsTunable.usual;
+    if (ring.options().relaxed) ring.stop_watching_arcs();
     found_calmly(ring, 3);
     return ring;
   }

@@ -45,6 +45,17 @@ TEST_F(WritebackErrorsTest, TheFileItsDirectoryAndTheMountEachReportALossOnce) {
   EXPECT_TRUE(errors.check_mount());
 }
 
+TEST_F(WritebackErrorsTest, TheLast100000LossesAreRemembered) {
+  Memos none;
+  WritebackErrors many(client, tasks, none, inodes, dirty);
+  JournalLoss loss{.error = {Errc::overtaken, "conflict"}, .arc = 0};
+  for (Ino ino = 1; ino <= 100'001; ++ino) loss.changed.insert(ino);
+  many.record(loss);
+  EXPECT_TRUE(many.check(1, nullptr, many.cursor()));
+  EXPECT_FALSE(many.check(2, nullptr, many.cursor()));
+  EXPECT_FALSE(many.check_mount());
+}
+
 TEST_F(WritebackErrorsTest, TheNextProcessReportsTheCauseOfALoss) {
   errors.record({.error = {Errc::disk_full, "full"}, .arc = 0, .changed = {kFile}});
   auto copy = memory;

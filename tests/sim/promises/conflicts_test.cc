@@ -1,0 +1,157 @@
+// Each kind of cached change meets each kind of change by another host, and each loss is reported.
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "tests/sim/promises/bed.h"
+
+namespace chordfs {
+namespace {
+
+/// `far` sets a field to 2, and `near` sets one to 3.
+struct FileField {
+  std::string name;
+  std::function<void(Bed&, Visitor&, unsigned)> set;
+  std::function<bool(Bed&, unsigned)> has;
+};
+
+FileField xattr_field(const std::string& name) {
+  return {name,
+          [name](Bed& bed, Visitor& host, unsigned value) {
+            Bed::run(host, [&](FileSystem& files) {
+              return files.set_xattr(bed.file, name, std::to_string(value), SetXattr::any);
+            });
+          },
+          [name](Bed& bed, unsigned value) {
+            const auto found = Bed::call(bed.near, [&](FileSystem& files) { return files.get_xattr(bed.file, name); });
+            return found.value_or("") == std::to_string(value);
+          }};
+}
+
+std::vector<FileField> file_fields() {
+  return {{"contents", [](Bed& bed, Visitor& host, unsigned value) { bed.write(host, std::to_string(111 * value)); },
+           [](Bed& bed, unsigned value) { return bed.read(bed.near) == std::to_string(111 * value); }},
+          {"mtime", [](Bed& bed, Visitor& host, unsigned value) { bed.set(host, {.mtime = value}); },
+           [](Bed& bed, unsigned value) { return bed.stat().mtime() == value; }},
+          {"mode", [](Bed& bed, Visitor& host, unsigned value) { bed.set(host, {.mode = value}); },
+           [](Bed& bed, unsigned value) { return bed.stat().mode() == value; }},
+          {"owner", [](Bed& bed, Visitor& host, unsigned value) { bed.set(host, {.uid = value}); },
+           [](Bed& bed, unsigned value) { return bed.stat().uid() == value; }},
+          {"group", [](Bed& bed, Visitor& host, unsigned value) { bed.set(host, {.gid = value}); },
+           [](Bed& bed, unsigned value) { return bed.stat().gid() == value; }},
+          {"flags", [](Bed& bed, Visitor& host, unsigned value) { bed.set(host, {.flags = value * kFlagNoDump}); },
+           [](Bed& bed, unsigned value) { return bed.stat().flags() == value * kFlagNoDump; }},
+          xattr_field("user.one"),
+          xattr_field("user.other")};
+}
+
+/// Returns true if `far` reports a loss.
+bool returns_with_loss(Bed& bed) {
+  EXPECT_EQ(Bed::sync(bed.near), Errc::ok);
+  bed.network().heal();
+  return Bed::sync(bed.far) != Errc::ok;
+}
+
+TEST(Conflicts, AreBetweenChangesOfTheSameField) {
+  for (const auto& cached : file_fields())
+    for (const auto& other : file_fields()) {
+      SCOPED_TRACE(cached.name + " against " + other.name);
+      Bed bed;
+      bed.far.cut_off();
+      cached.set(bed, bed.far, 2);
+      other.set(bed, bed.near, 3);
+      // A write also sets the mtime.
+      const bool conflicts = cached.name == other.name || (cached.name == "mtime" && other.name == "contents");
+      EXPECT_EQ(returns_with_loss(bed), conflicts);
+      EXPECT_EQ(cached.has(bed, 2), !conflicts);
+      EXPECT_EQ(other.has(bed, 3), cached.name != "contents" || other.name != "mtime");
+    }
+}
+
+// As in `cp -p`, the attributes are set on the open file, and travel with its data.
+TEST(Conflicts, AttributesThatComeWithDataLeaveThoseOfAnotherHost) {
+  for (const auto& field : file_fields())
+    for (const bool is_journaled : {false, true}) {
+      if (field.name != "mode" && field.name != "owner" && field.name != "group") continue;
+      SCOPED_TRACE(field.name);
+      Bed bed;
+      if (!is_journaled) bed.set_dirsync();
+      const auto handle = is_journaled ? Bed::open(bed.far, bed.file) : bed.open_for_caching(bed.file);
+      bed.far.cut_off();
+      for (int i = 0; i < 3; ++i) ASSERT_EQ(Bed::pwrite(bed.far, handle, "222"), Errc::ok);
+      field.set(bed, bed.far, 2);
+      if (is_journaled) Bed::run(bed.far, [&](FileSystem& files) { return write_and_close(files, handle, "222"); });
+      field.set(bed, bed.near, 3);
+      bed.reconnect();
+      EXPECT_TRUE(field.has(bed, 3));
+      EXPECT_EQ(bed.read(bed.near), "222");
+    }
+}
+
+TEST(Conflicts, ARemovalYieldsOnlyToNewContentsAndANewMtime) {
+  for (const auto& other : file_fields()) {
+    SCOPED_TRACE(other.name);
+    Bed bed;
+    bed.far.cut_off();
+    bed.unlink(bed.far);
+    other.set(bed, bed.near, 3);
+    const bool conflicts = other.name == "contents" || other.name == "mtime";
+    EXPECT_EQ(returns_with_loss(bed), conflicts);
+    for (auto* host : {&bed.far, &bed.near}) EXPECT_EQ(Bed::lookup(*host, bed.dir, "file").has_value(), conflicts);
+  }
+}
+
+using Losses = BedTest;
+
+TEST_F(Losses, AnEditorsBackupKeepsTheChangeOfAnotherHost) {
+  far.cut_off();
+  ASSERT_EQ(rename(far, "file", "file~"), Errc::ok);
+  ASSERT_EQ(rename(far, "new", "file"), Errc::ok);
+  unlink(far, "file~");
+  write(near, "333");
+  EXPECT_TRUE(returns_with_loss(*this));
+  EXPECT_EQ(read(near), "222");
+  EXPECT_EQ(read(near, "file~"), "333");
+}
+
+TEST_F(Losses, ATakenNameCostsNoOther) {
+  far.cut_off();
+  for (const auto* name : {"before", "taken", "after"}) make(far, dir, name);
+  const auto theirs = make(near, dir, "taken");
+  EXPECT_TRUE(returns_with_loss(*this));
+  EXPECT_EQ(lookup(far, dir, "taken").value().ino(), theirs);
+  for (const auto* name : {"before", "after"}) EXPECT_TRUE(lookup(near, dir, name));
+}
+
+TEST_F(Losses, LostContentsFailEachSyncAndARenameOnceAndOldDescriptorsForGood) {
+  const auto old = open(far, file);
+  far.cut_off();
+  write(far, "222");
+  write(near, "333");
+  reconnect();
+  const auto fresh = open(far, file);
+  EXPECT_EQ(pread(far, fresh), "333");
+  for (const bool works : {false, true}) {
+    EXPECT_EQ(fsync(far, fresh, file) == Errc::ok, works);
+    EXPECT_EQ(outcome(far, [&](FileSystem& files) { return files.sync_directory(dir); }) == Errc::ok, works);
+    EXPECT_EQ(sync(far) == Errc::ok, works);
+    EXPECT_EQ(rename(far, "file", "new"), works ? Errc::ok : Errc::io_error);
+    EXPECT_EQ(pread(far, old), "io_error");
+    EXPECT_EQ(pwrite(far, old, "444"), Errc::io_error);
+  }
+}
+
+TEST_F(Losses, ALostAttributeLeavesDescriptorsUsable) {
+  far.cut_off();
+  set(far, {.mode = 0666});
+  const auto handle = open(far, file);
+  set(near, {.mode = 0600});
+  EXPECT_TRUE(returns_with_loss(*this));
+  EXPECT_EQ(pread(far, handle), "111");
+  EXPECT_EQ(lookup(far, dir, "file").value().mode(), 0600U);
+  EXPECT_NE(fsync(far, handle, file), Errc::ok);
+  EXPECT_EQ(fsync(far, handle, file), Errc::ok);
+}
+
+}  // namespace
+}  // namespace chordfs

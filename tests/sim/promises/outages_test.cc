@@ -1,0 +1,137 @@
+// How long calls wait in an outage, and what a mount that was cut off keeps.
+#include <algorithm>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "proto/snapshots/catalog.h"
+#include "tests/sim/promises/bed.h"
+
+namespace chordfs {
+namespace {
+
+template <class T>
+awaitable<Result<void>> without_value(awaitable<Result<T>> call) {
+  CO_TRY_VOID(co_await std::move(call));
+  co_return Result<void>();
+}
+
+/// Cuts `far` off for so long, and expects that each kind of call ends within 5 s after the outage or the timeout.
+void expect_calls_wait(Duration outage, Duration timeout) {
+  Ino dir = 0, file = 0;
+  Handle handle = 0;
+  const std::map<std::string, Stage::Work> calls{
+      {"statfs", [&](FileSystem& files) { return without_value(files.usage()); }},
+      {"lookup", [&](FileSystem& files) { return without_value(files.lookup(dir, "new")); }},
+      {"readdir", [&](FileSystem& files) { return without_value(files.read_directory(dir, 0, 10, true)); }},
+      {"mkdir", [&](FileSystem& files) { return without_value(files.make(dir, "made", kNewDirectory, {})); }},
+      {"read", [&](FileSystem& files) { return without_value(files.read(handle, 0, 3)); }},
+      {"write", [&](FileSystem& files) { return files.write(handle, 0, Bytes::copy("222")); }},
+      {"chmod", [&](FileSystem& files) { return without_value(files.set_attributes(file, {.mode = 0600})); }},
+      {"fallocate", [&](FileSystem& files) { return files.allocate(handle, 0, 8192, Allocate::extend); }},
+      {"lock", [&](FileSystem& files) { return without_value(files.lock(handle, Bed::byte_lock(0), nullptr)); }}};
+  for (const auto& [name, work] : calls) {
+    SCOPED_TRACE(name);
+    Bed bed;
+    dir = bed.dir;
+    file = bed.file;
+    handle = Bed::open(bed.far, file);
+    Bed::files_of(bed.far).client().set_timeout(timeout);
+    bed.far.cut_off();
+    bed.wait(1s);
+    bed.heal_after(outage);
+    const auto took =
+        bed.time_of([&] { EXPECT_EQ(Bed::outcome(bed.far, work), outage < timeout ? Errc::ok : Errc::unavailable); });
+    EXPECT_GE(took, std::min(outage, timeout));
+    EXPECT_LT(took, std::min(outage, timeout) + 5s);
+  }
+}
+
+TEST(WaitingCalls, SucceedAfterAnOutageWithinTheTimeout) {
+  expect_calls_wait(5s, 60s);
+  expect_calls_wait(55s, 60s);
+}
+TEST(WaitingCalls, FailAtTheTimeout) {
+  expect_calls_wait(100s, 60s);
+}
+TEST(WaitingCalls, OutlastItOnAHardMount) {
+  expect_calls_wait(100s, kNoTimeout);
+}
+
+class CutOffFor : public testing::TestWithParam<int>, public Bed {};
+
+TEST_P(CutOffFor, AMountLosesOnlyWhatAnotherHostHasTaken) {
+  set_dirsync();
+  std::map<std::string, Ino> inos;
+  std::map<std::string, Handle> handles;
+  for (const auto* name : {"dirty", "overwritten", "log", "locked", "unlinked"})
+    handles[name] = open_for_caching(inos[name] = make(far, dir, name));
+  ASSERT_EQ(lock(far, handles["locked"]), Errc::ok);
+  unlink(far, "unlinked");
+  const auto delegated = make(far, kRootIno, "delegated", kNewDirectory);
+  far.cut_off();
+  make(far, delegated, "cached");
+  for (const auto* name : {"dirty", "overwritten"}) ASSERT_EQ(pwrite(far, handles[name], "222"), Errc::ok);
+  run(far, [&](FileSystem& files) { return files.append(handles["log"], 3, Bytes::copy("tail")); });
+
+  EXPECT_LT(time_of([&] { EXPECT_EQ(read(near, "dirty"), "111"); }), 3s);
+  EXPECT_LT(time_of([&] { EXPECT_FALSE(lookup(near, delegated, "cached")); }), 3s);
+  for (const auto* name : {"overwritten", "log"})
+    run(near, [&](FileSystem& files) { return rewrite(files, inos[name], "3333"); });
+  wait(GetParam() * 1s - 3s);
+  reconnect();
+
+  for (const auto& [name, handle] : handles)
+    EXPECT_EQ(fsync(far, handle, inos[name]) == Errc::ok, name != "overwritten") << name;
+  EXPECT_EQ(read(near, "dirty"), "222");
+  EXPECT_EQ(read(near, "overwritten"), "3333");
+  EXPECT_EQ(read(near, "log"), "3333tail");
+  EXPECT_TRUE(lookup(near, delegated, "cached"));
+  EXPECT_EQ(lock(near, open(near, inos["locked"])), Errc::would_block);
+  EXPECT_EQ(pread(far, handles["unlinked"]), "111");
+}
+
+INSTANTIATE_TEST_SUITE_P(Seconds, CutOffFor, testing::Values(5, 60, 3600), testing::PrintToStringParamName());
+
+using CutOff = BedTest;
+
+TEST_F(CutOff, OfTheFilesThatAreClosedMeanwhile32OutlastTheTimeout) {
+  set_dirsync();
+  std::vector<Handle> handles;
+  for (int i = 0; i < 34; ++i) handles.push_back(open_for_caching(make(far, dir, std::to_string(i))));
+  far.cut_off();
+  for (const auto handle : handles) ASSERT_EQ(pwrite(far, handle, "222"), Errc::ok);
+  for (const auto handle : handles) far.begin([handle](FileSystem& files) { return files.release(handle); });
+  wait(150s);
+  reconnect();
+  int saved = 0;
+  for (int i = 0; i < 34; ++i) saved += read(near, std::to_string(i)) == "222" ? 1 : 0;
+  EXPECT_EQ(saved, 32);
+  EXPECT_NE(sync(far), Errc::ok);
+}
+
+TEST(StalledFlush, HoldsUpOtherMountsFor10SAndSnapshotsFor4S) {
+  for (const auto limit : {10s, 4s}) {
+    Bed bed;
+    bed.set_dirsync();
+    ASSERT_EQ(Bed::pwrite(bed.far, bed.open_for_caching(bed.file), "222"), Errc::ok);
+    bed.network().options().refuse = [far = &bed.far.host()](const SimHost& from,
+                                                             const Request& request) -> Result<void> {
+      if (&from == far && request.header.has_transaction()) return Error{Errc::timed_out, "the request is lost"};
+      return {};
+    };
+    const auto took = bed.time_of([&] {
+      if (limit == 10s)
+        EXPECT_EQ(bed.read(bed.near), "111");
+      else
+        EXPECT_TRUE(
+            Bed::call(bed.near, [](FileSystem& files) { return take_snapshot(ring_client_of(files), kRootIno, "s"); }));
+    });
+    EXPECT_GE(took, limit);
+    EXPECT_LT(took, limit + 2s + 100ms);
+  }
+}
+
+}  // namespace
+}  // namespace chordfs

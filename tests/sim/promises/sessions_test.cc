@@ -1,0 +1,113 @@
+// When a silent mount loses its locks and its session.
+#include "tests/sim/promises/bed.h"
+
+namespace chordfs {
+namespace {
+
+/// The silence begins with the last renewal, up to so long before the cut.
+constexpr Duration kSinceRenewal = 3s;
+
+bool getlk_finds_lock(Bed& bed, Handle handle) {
+  return Bed::call(bed.near, [&](FileSystem& files) { return files.test_lock(handle, Bed::byte_lock(0)); })
+      .value()
+      .has_value();
+}
+
+TEST(LockTimeout, Is12SOrAsSetForSetlkAndGetlk) {
+  for (const auto timeout : {12s, 40s})
+    for (const bool only_tests : {false, true}) {
+      SCOPED_TRACE(testing::Message() << "F_GETLK: " << only_tests << ", seconds: " << timeout.count());
+      Bed bed;
+      if (timeout != 12s) bed.configure([&](auto& settings) { settings.set_lock_timeout_seconds(timeout.count()); });
+      const auto rival = Bed::open(bed.near, bed.file);
+      const auto is_held = [&] {
+        return only_tests ? getlk_finds_lock(bed, rival) : Bed::lock(bed.near, rival) != Errc::ok;
+      };
+      ASSERT_EQ(Bed::lock(bed.far, Bed::open(bed.far, bed.file)), Errc::ok);
+      bed.wait(timeout + 1s);
+      ASSERT_TRUE(is_held());
+      bed.far.cut_off();
+      bed.wait(timeout - kSinceRenewal - 100ms);
+      EXPECT_TRUE(is_held());
+      bed.wait(kSinceRenewal + 200ms);
+      EXPECT_FALSE(is_held());
+    }
+}
+
+using SilentMount = BedTest;
+
+TEST_F(SilentMount, LosesAllLocksAndDirtyDataOfOneFileAndNothingOfAnother) {
+  const auto other = make(far, dir, "other");
+  const auto rival = open(near, file);
+  const auto fenced = open(far, file), kept = open(far, other);
+  for (const auto handle : {fenced, kept})
+    for (const auto byte : {0U, 5U}) ASSERT_EQ(lock(far, handle, byte_lock(byte)), Errc::ok);
+  ASSERT_EQ(lock(near, rival), Errc::would_block);
+  wait(2s);
+  for (const auto ino : {file, other}) open_for_caching(ino);
+  far.cut_off();
+  for (const auto handle : {fenced, kept}) ASSERT_EQ(pwrite(far, handle, "222"), Errc::ok);
+  wait(13s);
+  ASSERT_EQ(lock(near, rival), Errc::ok);
+  reconnect();
+  EXPECT_EQ(lock(near, rival, byte_lock(5)), Errc::ok);
+  EXPECT_EQ(pread(far, fenced), "io_error");
+  EXPECT_EQ(read(far), "111");
+  EXPECT_EQ(fsync(far, kept, other), Errc::ok);
+  EXPECT_EQ(read(near, "other"), "222");
+  EXPECT_EQ(lock(near, open(near, other)), Errc::would_block);
+}
+
+TEST_F(SilentMount, KeepsALockWithWhichNoRequestConflicts) {
+  const auto held = open(far, file), rival = open(near, file);
+  ASSERT_EQ(lock(far, held), Errc::ok);
+  ASSERT_EQ(lock(near, rival, byte_lock(5)), Errc::ok);
+  far.cut_off();
+  wait(20s);
+  EXPECT_EQ(lock(near, rival, byte_lock(7)), Errc::ok);
+  reconnect();
+  EXPECT_EQ(lock(near, rival), Errc::would_block);
+  EXPECT_EQ(pread(far, held), "111");
+}
+
+TEST_F(SilentMount, FreesItsUnlinkedFilesWhenItsHostMountsAgain) {
+  const auto exists_later = [&] {
+    wait(1min);
+    return call(near, [&](FileSystem& files) { return files.get_attributes(file); }).has_value();
+  };
+  Visitor first(ring, 1.0, "host:/mnt");
+  open(first, file);
+  unlink(first);
+  wait(4s);
+  first.die();
+  const Visitor beside(ring, 1.0, "host:/other");
+  EXPECT_TRUE(exists_later());
+  const Visitor again(ring, 1.0, "host:/mnt");
+  EXPECT_FALSE(exists_later());
+}
+
+TEST(SessionTimeout, Is24HOrAsSetAndEndsLocksCachedChangesAndUnlinkedFiles) {
+  for (const auto outage : {90s, 120s}) {
+    SCOPED_TRACE(outage.count());
+    Bed bed;
+    EXPECT_EQ(session_timeout({}), 24h);
+    bed.configure([](auto& settings) { settings.set_session_timeout_seconds(100); });
+    ASSERT_EQ(Bed::lock(bed.far, Bed::open(bed.far, bed.file)), Errc::ok);
+    const auto unlinked = bed.open_for_caching(Bed::make(bed.far, bed.dir, "unlinked"));
+    bed.unlink(bed.far, "unlinked");
+    const auto delegated = Bed::make(bed.far, kRootIno, "delegated", kNewDirectory);
+    ASSERT_EQ(Bed::sync(bed.far), Errc::ok);
+    bed.far.cut_off();
+    Bed::make(bed.far, delegated, "cached");
+    bed.wait(outage);
+    bed.reconnect();
+    const bool lives = outage < 100s;
+    EXPECT_EQ(Bed::sync(bed.far) == Errc::ok, lives);
+    EXPECT_EQ(Bed::lookup(bed.near, delegated, "cached").has_value(), lives);
+    EXPECT_EQ(getlk_finds_lock(bed, Bed::open(bed.near, bed.file)), lives);
+    EXPECT_EQ(Bed::pread(bed.far, unlinked) == "111", lives);
+  }
+}
+
+}  // namespace
+}  // namespace chordfs
