@@ -24,11 +24,12 @@ bool skips_flush(std::string_view argument) {
 void flush_mount(const char* path) {
   // A mount that is dead, or that only another user may enter, is unmounted all the same.
   const int directory = ::open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (directory < 0) return;
-  if (::fsync(directory) != 0)
+  if (directory < 0 && errno != EIO) return;
+  // In an outage the open fails already, because the kernel needs the attributes to check the permissions.
+  if (directory < 0 || ::fsync(directory) != 0)
     fmt::print(stderr, "umount.fuse.chordfs: {}: the last changes may not be in the ring ({}): see the mount's log\n",
                printable(path), std::generic_category().message(errno));
-  ::close(directory);
+  if (directory >= 0) ::close(directory);
 }
 
 }  // namespace

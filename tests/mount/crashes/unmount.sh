@@ -89,6 +89,23 @@ else
   skip_part "no change was cached while the node stood still"
 fi
 
+step "umount(8) warns if the flush fails, or if an outage keeps it from opening the mount point"
+warns() {
+  "$@" 2>"$work/log/umount"
+  grep -q 'the last changes may not be in the ring' "$work/log/umount" || fail "$1 gave no warning"
+}
+# procfs refuses every fsync.
+mount -t proc none "$point"
+warns /sbin/umount.fuse.chordfs "$point"
+fstab_mount "$point" "$(peer a)" nodirsync,soft
+keeper=$(keeper_at "$point")
+kill_node a
+is_cut_off() { ! stat "$point" >/dev/null 2>&1; }
+wait_until "the mount's lease ends" 60 is_cut_off
+warns umount "$point"
+restart_node a
+wait_until "the mount ends" 120 gone "$keeper"
+
 step "a job in a container, whose processes all end with it"
 for round in 1 2 3; do
   # shellcheck disable=SC2016
