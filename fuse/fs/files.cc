@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <spdlog/spdlog.h>
 
+#include <algorithm>
 #include <boost/asio/this_coro.hpp>
 
 #include "proto/base/at_end.h"
@@ -16,6 +17,7 @@ namespace {
 constexpr int kReadAttempts = 40;
 /// Each of these takes one of the 64 places that the kernel has for requests in the background.
 constexpr int kReleasesWaitingMax = 32;
+constexpr Duration kFinalFlushPause = 100ms;
 /// Holders and leaders before version 0.4 do not confirm releases, so a lock is retried for a moment instead.
 constexpr Duration kLockAgainAfter = 1ms, kLockAgainAfterMax = 81ms;
 
@@ -31,6 +33,10 @@ class WriteInProgress {
   Runtime& runtime_;
   Writership& writer_;
 };
+
+bool is_unlinked(const InodeState& inode) {
+  return inode.attr.version() > 0 && inode.attr.nlink() == 0;
+}
 
 /// What came along with an open, if it is the whole map of the file.
 void remember_contents(Core& core, InodeState& inode, wire::QueryAnswer answer) {
@@ -337,14 +343,16 @@ awaitable<void> Files::release(Handle handle) {
   reader_.note_closed(handle);
   const auto is_last = [&] { return inode->handles - inode->closing_handles == 1; };
   // An unlinked file that no other handle has open: its last bytes are not worth sending.
-  bool needless = is_last() && inode->attr.version() > 0 && inode->attr.nlink() == 0;
+  bool needless = is_last() && is_unlinked(*inode);
   if (!needless) {
+    // An unmount clears the timeout, but must find the data for its final flush.
+    const bool may_wait = core_.client.timeout() > 0s;
     auto done = co_await writes_.commit(inode, WriteBehind::After::done);
     // The data was acknowledged, and no program waits for a release.
     if (done.code() == Errc::unavailable && releases_waiting_ < kReleasesWaitingMax) {
       ++releases_waiting_;
       const AtEnd waited([this] { --releases_waiting_; });
-      while (done.code() == Errc::unavailable && is_last() && core_.client.timeout() > 0s) {
+      while (done.code() == Errc::unavailable && is_last() && may_wait && !has_final_flush_ended_) {
         REACHED("dirty data of a closed file outlasts the timeout");
         co_await core_.runtime().sleep(kClientCallTimeout);
         done = co_await writes_.commit(inode, WriteBehind::After::done);
@@ -369,8 +377,24 @@ awaitable<void> Files::release(Handle handle) {
   file->memo = {};
 }
 
-awaitable<Result<void>> Files::close_all() {
+awaitable<Result<void>> Files::close_all(Time until) {
   const auto before = unsaved_;
+  const auto is_dirty = [](const auto& entry) {
+    return !entry.second->writing.unsent().empty() && !is_unlinked(*entry.second);
+  };
+  Result<void> sent;
+  while (std::ranges::any_of(core_.inodes.all(), is_dirty)) {
+    sent = co_await writes_.send_all();
+    if (sent.code() != Errc::unavailable || core_.runtime().now() >= until) break;
+    co_await core_.runtime().sleep(kFinalFlushPause);
+  }
+  has_final_flush_ended_ = true;
+  // Otherwise each release would wait for the ring again, and one that was cancelled would report nothing.
+  for (const auto& entry : core_.inodes.all()) {
+    if (sent || !is_dirty(entry)) continue;
+    ++unsaved_;
+    core_.errors.fence(*entry.second, sent.error().text());
+  }
   while (!handles_.empty()) co_await release(handles_.begin()->first);
   if (unsaved_ == before) co_return Result<void>();
   co_return Error{Errc::io_error,

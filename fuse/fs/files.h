@@ -52,9 +52,9 @@ class Files {
   awaitable<Result<std::uint64_t>> copy(Handle from, std::uint64_t from_offset, Handle to, std::uint64_t to_offset,
                                         std::uint64_t length);
   awaitable<void> release(Handle handle);
-  /// Commits what is unsent and closes every handle.
+  /// Commits what is unsent and closes every handle. In an outage it tries until that time.
   /// Fails if dirty data of any of the files could not be committed.
-  awaitable<Result<void>> close_all();
+  awaitable<Result<void>> close_all(Time until);
 
   /// Opens a handle as an earlier process has left it.
   void inherit(Memo memo);
@@ -89,6 +89,7 @@ class Files {
   Quotas& quotas_;
   std::map<Handle, std::shared_ptr<OpenFile>> handles_;
   int releases_waiting_ = 0;
+  bool has_final_flush_ended_ = false;
   std::uint64_t unsaved_ = 0;  ///< So many files were closed with dirty data that could not be committed.
   Handle next_handle_ = first_number(core_.memos.generation());
 };

@@ -111,13 +111,15 @@ void FileSystem::answered(CallNumber call) {
 }
 
 awaitable<void> FileSystem::stop() {
-  // The final flush has a time limit of its own.
+  // The final flush has a time limit of its own, for nodes that are being restarted. systemd allows 90 s.
+  constexpr Duration kFinalFlushMax = 30s;
+  const auto until = impl_->core.runtime().now() + kFinalFlushMax;
   impl_->core.client.set_timeout({});
-  impl_->final_flush = co_await impl_->files.close_all();
+  impl_->final_flush = co_await impl_->files.close_all(until);
   co_await impl_->quotas.stop();
   co_await impl_->access_times.stop();
   co_await impl_->coherence.stop();
-  if (auto flushed = co_await impl_->core.delegations.flush_for_unmount(); !flushed)
+  if (auto flushed = co_await impl_->core.delegations.flush_for_unmount(until); !flushed)
     impl_->final_flush = std::move(flushed);
   // No program may have heard of an earlier loss.
   if (const auto lost = impl_->core.errors.check_mount(); !lost && impl_->final_flush)

@@ -27,8 +27,6 @@ constexpr Duration kNothingFor = 30s;
 constexpr Duration kActiveFor = 1s;
 constexpr Duration kIdleCheckEvery = 1s;
 
-/// After an unmount the journal waits so long for nodes that are being restarted. systemd allows 90 s.
-constexpr Duration kFinalFlushMax = 30s;
 /// An arc that takes longer for a speculative grant does not delay the unmount further.
 constexpr Duration kGrantWaitMax = 1s;
 
@@ -307,8 +305,7 @@ void Delegations::suspend() {
   release(records_.drop_all());
 }
 
-awaitable<Result<void>> Delegations::flush_for_unmount() {
-  const auto until = client_.runtime().now() + kFinalFlushMax;
+awaitable<Result<void>> Delegations::flush_for_unmount(Time until) {
   // A grant that is still on its way is returned with the others.
   while (is_acquiring_ahead_ && co_await changed_.wait_for(client_.runtime(), kGrantWaitMax)) continue;
   release(records_.drop_all());

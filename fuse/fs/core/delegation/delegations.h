@@ -107,7 +107,7 @@ class Delegations {
   /// process had made `call` wait for its change, the change is withdrawn when the call ends without it.
   awaitable<Result<void>> inherited_committed(CallNumber call = 0);
   /// Returns all delegations and flushes the journal, before the session ends. An error says what is left.
-  awaitable<Result<void>> flush_for_unmount();
+  awaitable<Result<void>> flush_for_unmount(Time until);
 
   // ---- For the MetadataStore ----
 
