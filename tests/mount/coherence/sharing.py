@@ -8,6 +8,7 @@ import multiprocessing
 import os
 import random
 import sqlite3
+import struct
 import sys
 
 MOUNTS = sys.argv[1:]
@@ -176,6 +177,28 @@ def locked_updates_are_not_lost():
         assert int(os.pread(counter.fileno(), 9, 0)) == 100 * len(MOUNTS)
 
 
+def each_kind_of_lock_excludes_and_passes_a_mapping_on():
+    def lock_description(file, how):
+        kind = fcntl.F_UNLCK if how == fcntl.LOCK_UN else fcntl.F_WRLCK
+        command = fcntl.F_OFD_SETLK if how & fcntl.LOCK_NB else fcntl.F_OFD_SETLKW
+        fcntl.fcntl(file, command, struct.pack("hhqqi", kind, 0, 0, 0, 0))
+
+    for lock in fcntl.lockf, fcntl.flock, lock_description:
+        with contextlib.ExitStack() as stack:
+            files = [stack.enter_context(open(f"{mount}/{lock.__name__}", "w+b")) for mount in MOUNTS[:2]]
+            files[0].truncate(PAGE)
+            mappings = [stack.enter_context(mmap.mmap(file.fileno(), PAGE)) for file in files]
+            for turn in range(6):
+                holder = turn % 2
+                lock(files[holder], fcntl.LOCK_EX)
+                with contextlib.suppress(BlockingIOError):
+                    lock(files[1 - holder], fcntl.LOCK_EX | fcntl.LOCK_NB)
+                    raise AssertionError(f"{lock.__name__} has two holders")
+                assert mappings[holder][0] == turn, (lock.__name__, turn)
+                mappings[holder][0] += 1
+                lock(files[holder], fcntl.LOCK_UN)
+
+
 def a_lock_holder_reads_up_to_the_end_that_the_last_one_left():
     """Each holder adds or removes one byte, while the other mounts open the file and ask for the lock."""
     barrier, first = multiprocessing.Barrier(len(MOUNTS), timeout=120), b"x" * 10
@@ -207,6 +230,6 @@ def a_lock_holder_reads_up_to_the_end_that_the_last_one_left():
 for test in (a_follower_sees_each_line_once_and_in_order, write_only_handles_agree_with_cached_and_mapped_pages,
              a_busy_mapping_does_not_undo_write_only_handles, each_read_sees_the_calls_before_it,
              a_call_does_not_hide_the_end_from_the_next_read, readers_never_see_half_a_transaction, locked_updates_are_not_lost,
-             a_lock_holder_reads_up_to_the_end_that_the_last_one_left):
+             each_kind_of_lock_excludes_and_passes_a_mapping_on, a_lock_holder_reads_up_to_the_end_that_the_last_one_left):
     test()
     print(test.__name__.replace("_", " "), flush=True)
