@@ -15,7 +15,7 @@ namespace chordfs::fs {
 
 namespace {
 constexpr std::uint32_t kSetGroup = 02000;
-constexpr std::uint64_t kLeavesOneIn = 8;
+TUNABLE(std::uint64_t, kLeavesOneIn, 8, 1);
 constexpr std::uint32_t kTogetherMax = 1024;
 TUNABLE(std::size_t, kTreeInodesMax, 4096, 4);
 /// A directory in another arc costs several round trips. So many new files, or directories, pay for one.
