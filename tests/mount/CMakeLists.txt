@@ -24,9 +24,9 @@ set(sized backups append append_whole beginnings big_file busy churn coherence c
   system_calls coding_convert coding_disks upgrade_52decf3 upgrade_1938fd8 torture reboots mirror_rounds mirror_drill damage
   drain_damaged)
 # The quick tier leaves out these sized tests, which take the most CPU time. The deep tier runs them at full size.
-set(deep busy churn coding_convert coding_disks every_step full_ring hostile locks lost_node many_entries many_tables memory
-  old_kernel overwritten postgres power_loss quotas redundancy snapshots snapshots_postgres soak split sqlite upgrade
-  upgrade_0e667dd weights reboots mirror_drill)
+set(deep busy churn coding_convert coding_disks every_step full_ring hostile lost_node many_entries many_tables memory
+  old_kernel overwritten postgres power_loss redundancy snapshots_postgres soak split sqlite upgrade upgrade_0e667dd weights
+  reboots mirror_drill)
 # These tests assert limits in seconds with CHORDFS_TEST_TIMED=1, and need the machine for themselves then. At full size
 # busy and old_kernel need that too: one overloads the machine, and the other is some ten times slower than the machine.
 set(timed busy counts kill_all kill_one locks many_pieces new_addresses old_kernel split system_calls upgrade web)
