@@ -7,6 +7,7 @@
 #include <boost/asio/this_coro.hpp>
 
 #include "proto/base/at_end.h"
+#include "proto/base/at_once.h"
 #include "proto/base/reached.h"
 #include "proto/state/defects.h"
 
@@ -18,6 +19,7 @@ constexpr int kReadAttempts = 40;
 /// Each of these takes one of the 64 places that the kernel has for requests in the background.
 constexpr int kReleasesWaitingMax = 32;
 constexpr Duration kFinalFlushPause = 100ms;
+constexpr std::size_t kFinalFlushesAtOnce = 8;
 /// Holders and leaders before version 0.4 do not confirm releases, so a lock is retried for a moment instead.
 constexpr Duration kLockAgainAfter = 1ms, kLockAgainAfterMax = 81ms;
 
@@ -377,24 +379,42 @@ awaitable<void> Files::release(Handle handle) {
   file->memo = {};
 }
 
+awaitable<Result<void>> Files::flush_finally(std::shared_ptr<InodeState> inode, Time until) {
+  // A file whose turn comes late may first get the old error of an upload in the background.
+  until = std::max(until, core_.runtime().now() + kClientDeadline);
+  auto done = co_await writes_.commit(inode, WriteBehind::After::done);
+  while (done.code() == Errc::unavailable) {
+    if (core_.runtime().now() >= until) co_return done;
+    co_await core_.runtime().sleep(kFinalFlushPause);
+    done = co_await writes_.commit(inode, WriteBehind::After::done);
+  }
+  if (!done) give_up(*inode, done.error());
+  co_return Result<void>();
+}
+
+/// Otherwise each release would wait for the ring again, and one that was cancelled would report nothing.
+void Files::give_up(InodeState& inode, const Error& why) {
+  if (inode.writing.unsent().empty()) return;
+  ++unsaved_;
+  core_.errors.fence(inode, why.text());
+}
+
 awaitable<Result<void>> Files::close_all(Time until) {
   const auto before = unsaved_;
-  const auto is_dirty = [](const auto& entry) {
-    return !entry.second->writing.unsent().empty() && !is_unlinked(*entry.second);
+  std::map<ArcNumber, std::vector<std::shared_ptr<InodeState>>> dirty;
+  for (const auto& [ino, inode] : core_.inodes.all())
+    if (!inode->writing.unsent().empty() && !is_unlinked(*inode)) dirty[core_.client.arc_of_ino(ino)].push_back(inode);
+  // An arc that stays down holds up no other, and is waited for only once.
+  const auto flush_arc = [&](std::size_t arc) -> awaitable<Result<void>> {
+    const auto& inodes = std::next(dirty.begin(), static_cast<std::ptrdiff_t>(arc))->second;
+    const auto done = co_await at_once(core_.runtime(), inodes.size(), 1 + kFinalFlushesAtOnce / dirty.size(),
+                                       [&](std::size_t i) { return flush_finally(inodes[i], until); });
+    for (const auto& inode : inodes)
+      if (!done) give_up(*inode, done.error());
+    co_return Result<void>();
   };
-  Result<void> sent;
-  while (std::ranges::any_of(core_.inodes.all(), is_dirty)) {
-    sent = co_await writes_.send_all();
-    if (sent.code() != Errc::unavailable || core_.runtime().now() >= until) break;
-    co_await core_.runtime().sleep(kFinalFlushPause);
-  }
+  std::ignore = co_await at_once(core_.runtime(), dirty.size(), dirty.size() + 1, flush_arc);
   has_final_flush_ended_ = true;
-  // Otherwise each release would wait for the ring again, and one that was cancelled would report nothing.
-  for (const auto& entry : core_.inodes.all()) {
-    if (sent || !is_dirty(entry)) continue;
-    ++unsaved_;
-    core_.errors.fence(*entry.second, sent.error().text());
-  }
   while (!handles_.empty()) co_await release(handles_.begin()->first);
   if (unsaved_ == before) co_return Result<void>();
   co_return Error{Errc::io_error,

@@ -76,6 +76,9 @@ class Files {
   void let_go(const std::shared_ptr<InodeState>& inode);
   Handle add(std::shared_ptr<InodeState> inode, CallNumber call, Access access = Access::read_write);
   void add(std::shared_ptr<InodeState> inode, const memo::Handle& what, Memo memo);
+  /// Fails only if the ring is still unavailable at that time.
+  awaitable<Result<void>> flush_finally(std::shared_ptr<InodeState> inode, Time until);
+  void give_up(InodeState& inode, const Error& why);
 
   Core& core_;
   Namespace& names_;

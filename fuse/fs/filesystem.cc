@@ -32,6 +32,19 @@ class FileSystem::Impl {
     }
   }
 
+  /// In an outage each queued request would wait for seconds in its turn. Without a session they fail at once.
+  awaitable<void> end_stalled_unmount(Time until) {
+    constexpr Duration kStallMax = 5s;
+    const auto left = [this] { return std::pair(core.dirty.bytes(), core.delegations.journal().dirty_changes()); };
+    co_await core.runtime().sleep(until - core.runtime().now());
+    for (auto before = left();; before = left()) {
+      co_await core.runtime().sleep(kStallMax);
+      if (left() == before && core.client.has_outage()) break;
+    }
+    core.session.make_final();
+    co_await core.client.close_session();
+  }
+
   /// Runs the change unless one of the inodes is in a mirror. A ring without mirrors pays for no further coroutine.
   template <class T>
   awaitable<Result<T>> if_writable(std::array<Ino, 2> inodes, awaitable<Result<T>> change) {
@@ -115,6 +128,7 @@ awaitable<void> FileSystem::stop() {
   constexpr Duration kFinalFlushMax = 30s;
   const auto until = impl_->core.runtime().now() + kFinalFlushMax;
   impl_->core.client.set_timeout({});
+  impl_->core.tasks.spawn("end a stalled unmount", impl_->end_stalled_unmount(until));
   impl_->final_flush = co_await impl_->files.close_all(until);
   co_await impl_->quotas.stop();
   co_await impl_->access_times.stop();
