@@ -1,6 +1,7 @@
 // A machine that dies loses only the changes of its last moments, also if commits are slow.
 #include <vector>
 
+#include "fuse/fs/core/delegation/backlog.h"
 #include "tests/sim/returning/two_hosts.h"
 
 namespace chordfs {
@@ -27,6 +28,15 @@ TEST(JournalBacklog, StaysShortWhileAProgramAlternatesBetweenSlowArcs) {
       CO_TRY_VOID(co_await files.lookup(dirs[i % dirs.size()], std::to_string(i)));
     co_return Result<void>();
   });
+}
+
+TEST(JournalBacklog, CountsBatchesThatAreFullByTheirBytes) {
+  fs::Backlog backlog;
+  for (std::uint64_t position = 1; position <= 3; ++position) {
+    EXPECT_FALSE(backlog.is_full(0, 0));
+    backlog.add(0, position, {.steps = 1, .bytes = fs::kBatchBytesMax});
+  }
+  EXPECT_TRUE(backlog.is_full(0, 0));
 }
 
 }  // namespace

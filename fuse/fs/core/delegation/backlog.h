@@ -17,10 +17,17 @@
 namespace chordfs::fs {
 
 TUNABLE(std::size_t, kJournalBytesMax, 8U << 20, 8192);
+/// One log entry holds up its arc for as long as it takes to apply it.
+TUNABLE(std::size_t, kBatchBytesMax, 1U << 20, 1024);
 inline constexpr Duration kJournalAgeMax = 50ms;
 
 class Backlog {
  public:
+  struct Size {
+    int steps = 0;
+    std::size_t bytes = 0;
+  };
+
   /// Returns true if a change for this arc would wait too long, behind so many bytes.
   bool is_full(ArcNumber arc, std::size_t bytes) const {
     // One batch is in flight while the next fills.
@@ -29,10 +36,11 @@ class Backlog {
            bytes >= std::min(bytes_max_, kJournalBytesMax);
   }
 
-  void add(ArcNumber arc, std::uint64_t position, int steps) {
-    if (!fits_last(arc)) batches_.push_back({arc});
+  void add(ArcNumber arc, std::uint64_t position, Size size) {
+    if (!fits_last(arc) || batches_.back().size.bytes + size.bytes > kBatchBytesMax) batches_.push_back({arc});
     batches_.back().last = position;
-    batches_.back().steps += steps;
+    batches_.back().size.steps += size.steps;
+    batches_.back().size.bytes += size.bytes;
   }
   /// The changes up to this position are in flight.
   void note_sending(std::uint64_t position) { sending_ = std::max(sending_, position); }
@@ -59,12 +67,12 @@ class Backlog {
   struct Batch {
     ArcNumber arc = 0;
     std::uint64_t last = 0;
-    int steps = 0;
+    Size size = {};
   };
 
   bool fits_last(ArcNumber arc) const {
     return !batches_.empty() && batches_.back().arc == arc && batches_.back().last > sending_ &&
-           batches_.back().steps < kStepsBehindMax;
+           batches_.back().size.steps < kStepsBehindMax;
   }
 
   std::deque<Batch> batches_;

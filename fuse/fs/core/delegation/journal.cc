@@ -147,7 +147,8 @@ Journal::Position Journal::add(wire::Transaction change, const std::function<voi
   if (waiting_ == 0) lost_changes_.clear();
   auto& queue = queues_[change.parts(0).arc()];
   auto& changes = queue.changes;
-  const auto bytes = change.ByteSizeLong() + (pending ? pending->bytes() : 0);
+  const auto entry_bytes = change.ByteSizeLong();
+  const auto bytes = entry_bytes + (pending ? pending->bytes() : 0);
   const auto position = ++end_;
   changes.push_back({std::move(change), bytes, client_.runtime().now(), position});
   changes.back().pending = std::move(pending);
@@ -162,7 +163,7 @@ Journal::Position Journal::add(wire::Transaction change, const std::function<voi
   queue.bytes += bytes;
   const auto& part = changes.back().transaction.parts(0);
   note(part);
-  if (!queue.stalled) backlog_.add(part.arc(), position, part.steps_size());
+  if (!queue.stalled) backlog_.add(part.arc(), position, {part.steps_size(), entry_bytes});
   if (!queue.sending) dispatch();
   return position;
 }

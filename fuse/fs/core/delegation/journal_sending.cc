@@ -19,8 +19,6 @@
 namespace chordfs::fs {
 namespace {
 
-/// One log entry holds up its arc for as long as it takes to apply it.
-TUNABLE(std::size_t, kBatchBytesMax, 1U << 20, 1024);
 constexpr Duration kResendAfter = 100ms;
 /// A directory may be split again while a change follows it.
 constexpr int kSplitsFollowedMax = 16;
