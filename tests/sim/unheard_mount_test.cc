@@ -80,6 +80,26 @@ class UnheardMount : public TwoMounts {
   Handle handle_ = 0;
 };
 
+TEST_P(UnheardMount, KeepsItsDirtyDataWhileANewLeaderChecksItsKey) {
+  std::uint64_t session = 0;
+  far_->host().set_sender({.role = Role::rw, .key = Uuid(1, 1), .name = "far"});
+  far_->run([&](FileSystem& files) -> awaitable<void> {
+    session = files.client().last_session();
+    for (std::uint64_t i = 0; i < 5; ++i) EXPECT_TRUE(co_await files.write(handle_, 10 * i, Bytes::copy("ten bytes.")));
+  });
+  const auto until = ring_.world().now() + 7s;
+  network().options().refuse = [&](const SimHost&, const Request& request) -> Result<void> {
+    if (request.header.query().query().session_state().session() != session || ring_.world().now() >= until) return {};
+    return Error{Errc::busy, "the session's home is slow"};
+  };
+  for (auto* node : ring_.members()) node->crash();
+  for (auto* node : ring_.members()) ring_.restart(ring_.index_of(*node));
+  near_->run([&](FileSystem& files) -> awaitable<void> {
+    EXPECT_EQ((co_await files.get_attributes(ino_)).value().size(), 50U);
+  });
+  network().options().refuse = nullptr;
+}
+
 TEST_P(UnheardMount, KeepsItsOrphanAtAnUnreachableNode) {
   unlink_on(*far_);
   network().cut_both(far_->host(), leader_of(arc_));

@@ -10,6 +10,7 @@ awaitable<Result<void>> SessionOwners::check(Sender sender, std::vector<std::uin
     if (known == owners_.end()) {
       const auto home = client_.arc_of_ino(session);
       if (home >= client_.arcs().count()) co_return Error{Errc::bad_message, "no such session"};
+      on_wait_(session);
       wire::Query query;
       query.mutable_session_state()->set_session(session);
       const auto state = co_await client_.query(home, std::move(query));

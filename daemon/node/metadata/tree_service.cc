@@ -68,7 +68,7 @@ TreeService::TreeService(Runtime& runtime, Arcs& arcs, RingClient& client, Setti
       news_(client, arcs, options.news),
       sessions_(runtime, arcs, client, chores_, session_table_, open_files_, locks_, settings, news_, proposer()),
       revoker_(runtime, arcs, sessions_, session_table_, settings, locks_, proposer()),
-      owners_(client),
+      owners_(client, [this](Session session) { session_table_.update(session).held_up = runtime_.now(); }),
       trash_(runtime, arcs, settings, clock, options.trash, proposer()),
       outboxes_(runtime, arcs, client, sessions_, leases_, trash_, news_, proposer()),
       splitter_(runtime, arcs, client, options.entries_max, changer()),

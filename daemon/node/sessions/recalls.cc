@@ -26,7 +26,10 @@ Recalled Leases::recall(Session session, Recall what, std::uint64_t epoch, Recal
   if (wait.is_returned) {
     outcome = Recalled::returned;
   } else if (!deliver(session, what, wait)) {
-    if (is_silent(session, what, deadline.silence)) outcome = Recalled::silent;
+    // It is not silent if this node keeps its renewals waiting.
+    const bool is_held_up =
+        what.flushes() && !is_stalled && now < sessions_.of(session).held_up + kLeaseHold + kWriterGrace;
+    if (is_silent(session, what, deadline.silence) && !is_held_up) outcome = Recalled::silent;
   } else if (is_stalled && now >= wait.sent + deadline.stall) {
     if (what.is_of_delegation()) revoke(session, what.ino);
     outcome = Recalled::overdue;

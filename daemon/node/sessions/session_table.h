@@ -61,6 +61,7 @@ struct SessionEntry {
   Time works_until{};
   Time lease_missed = kNever;  ///< A recall found it without a lease, and it has not renewed one since.
   Time flushing = kNever;      ///< It reported progress of some flush.
+  Time held_up = kNever;       ///< One of its requests began to wait here for the check of its key.
   std::uint64_t low_water_mark = 0;
   Time mark_heard = kNever;
 
