@@ -8,6 +8,7 @@
 #include "proto/base/reached.h"
 #include "proto/state/defects.h"
 #include "proto/tree/data/appends.h"
+#include "proto/tree/data/change_counters.h"
 #include "proto/tree/data/dead_blocks.h"
 #include "proto/tree/data/extents.h"
 #include "proto/tree/data/preallocation.h"
@@ -310,9 +311,20 @@ Outcome StepRunner::commit(const wire::Commit& step) {
            (supports(state_.level(), feature::kSessionRecovery) && step.former() != 0 && session == step.former());
   };
   const bool wrote_last = is_sender(inode.wrote());
-  if (step.behind() && !is_replay_ && !planted(Defect::written_behind_others) && inode.attr().writer() != writer_ &&
-      !wrote_last && (inode.delegated_to() == 0 || !is_sender(inode.delegated_to())))
-    return refusal(Errc::overtaken, "another mount has written the file in the meantime");
+  const bool is_write_back = step.behind() && !is_replay_ && !planted(Defect::written_behind_others);
+  const bool is_overtaken = is_write_back && inode.attr().writer() != writer_ && !wrote_last &&
+                            (inode.delegated_to() == 0 || !is_sender(inode.delegated_to()));
+  if (is_write_back && keeps_contents_ && step.cached_at() != 0 &&
+      (is_overtaken || changed_by_others(inode, writer_.value_or(0), step.cached_at())[field::kMtime])) {
+    // Attributes alone are no conflict, but the other mount's mtime is newer. Further dirty data is one, so the sender
+    // does not become the writer again.
+    auto attributes = step;
+    attributes.clear_behind();
+    attributes.set_mtime(inode.attr().mtime());
+    attributes.set_goes_on(step.goes_on() && !is_overtaken);
+    return commit(attributes);
+  }
+  if (is_overtaken) return refusal(Errc::overtaken, "another mount has written the file in the meantime");
   if (step.has_append_at()) {
     const bool knows_end = step.alone_since() != 0 && wrote_last && inode.attr().alone_since() == step.alone_since();
     auto moved = moved_to_end(step, knows_end ? step.append_at() : inode.attr().size());
