@@ -31,6 +31,13 @@ wire::Query page_of(Ino dir, std::uint64_t after, std::uint32_t entries, bool pl
   read.set_plus(plus);
   return query;
 }
+
+/// Dirty data whose delegation was revoked may lose against another mount's changes, and must not hide these.
+bool has_revoked_changes(Core& core, const wire::Attr& attr) {
+  const auto inode = core.dirty.bytes() > 0 ? core.inodes.find(attr.ino()) : nullptr;
+  return inode && attr.writer() != core.client.last_session() && inode->writing.unsent().owes() &&
+         !core.writers.may_write_behind(*inode);
+}
 }  // namespace
 
 // ---- Names ----
@@ -156,9 +163,11 @@ awaitable<Result<wire::Attr>> Attributes::lookup(EntryPlace place) {
   for (int attempt = 0; attempt < kPlansMax; ++attempt) {
     CO_TRY(auto there, co_await entry(place));
     if (!there.found.present()) co_return Error{Errc::not_found, "no such entry: " + place.name};
+    if (there.attr && has_revoked_changes(core_, *there.attr)) co_return co_await get(there.found.ino);
     if (there.attr) co_return core_.attrs.with_dirty_data(*there.attr);
     bool right = attempt == 0 && guessed.ino == there.found.ino;
     auto attr = right ? co_await guessed.attr.wait() : co_await core_.metadata.get_attr(there.found.ino);
+    if (attr && has_revoked_changes(core_, *attr)) co_return co_await get(there.found.ino);
     if (attr) co_return core_.attrs.with_dirty_data(*attr);
     // Not found: the name was removed between the two questions, and is looked up again.
     if (attr.code() != Errc::not_found && attr.code() != Errc::bad_handle) co_return attr;
@@ -171,6 +180,10 @@ awaitable<Result<wire::Attr>> Attributes::lookup(EntryPlace place) {
 
 awaitable<Result<wire::Attr>> Attributes::get(Ino ino) {
   CO_TRY(auto attr, co_await core_.metadata.get_attr(ino));
+  if (has_revoked_changes(core_, attr)) {
+    std::ignore = co_await writes_.commit(core_.inodes.find(ino), WriteBehind::After::recall);
+    CO_TRY(attr, co_await core_.metadata.get_attr(ino));
+  }
   co_return core_.attrs.with_dirty_data(attr);
 }
 
@@ -342,7 +355,7 @@ awaitable<Result<std::vector<DirectoryEntry>>> Attributes::read_directory(Ino di
     entry.type = from.type();
     entry.cookie = from.cookie();
     // Without attributes the kernel looks the name up, and gets the snapshots if there are any.
-    if (from.has_attr() && from.name() != kSnapshotsName) {
+    if (from.has_attr() && from.name() != kSnapshotsName && !has_revoked_changes(core_, from.attr())) {
       core_.attrs.update(from.attr());
       entry.attr = core_.attrs.with_dirty_data(from.attr());
     }

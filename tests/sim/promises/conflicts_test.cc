@@ -1,5 +1,6 @@
 // Each kind of cached change meets each kind of change by another host, and each loss is reported.
 #include <functional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -86,6 +87,35 @@ TEST(Conflicts, AttributesThatComeWithDataLeaveThoseOfAnotherHost) {
       EXPECT_TRUE(field.has(bed, 3));
       EXPECT_EQ(bed.read(bed.near), "222");
     }
+}
+
+TEST(Conflicts, AttributesOfAnOpenFileNeitherUndoNorYieldToAnotherField) {
+  const auto fields = file_fields();
+  for (const auto& cached : std::span(fields).subspan(1, 4))
+    for (const auto& other : std::span(fields).first(2)) {
+      SCOPED_TRACE(cached.name + " against " + other.name);
+      Bed bed;
+      bed.set_dirsync();
+      const auto handle = bed.open_for_caching(bed.file);
+      bed.far.cut_off();
+      cached.set(bed, bed.far, 2);
+      other.set(bed, bed.near, 3);
+      EXPECT_FALSE(returns_with_loss(bed));
+      EXPECT_EQ(cached.has(bed, 2), cached.name != "mtime");
+      EXPECT_TRUE(other.has(bed, 3));
+      EXPECT_EQ(Bed::pread(bed.far, handle), bed.read(bed.near));
+    }
+}
+
+TEST(Conflicts, DirtyDataThatWillLoseDoesNotHideTheWinnersSize) {
+  Bed bed;
+  bed.set_dirsync();
+  const auto handle = bed.open_for_caching(bed.file);
+  bed.far.cut_off();
+  ASSERT_EQ(Bed::pwrite(bed.far, handle, "222222"), Errc::ok);
+  bed.write(bed.near, "3");
+  bed.network().heal();
+  EXPECT_EQ(Bed::lookup(bed.far, bed.dir, "file").value().size(), 1U);
 }
 
 TEST(Conflicts, ARemovalYieldsOnlyToNewContentsAndANewMtime) {
