@@ -124,7 +124,16 @@ awaitable<Result<Opened>> Files::create(EntryPlace place, NewObject object, Call
   co_return Opened{add(std::move(inode), call), attr, false};
 }
 
+/// Only a session keeps open files and gets leases, so a mount that never writes must replace an expired one too.
+awaitable<void> Files::confirm_session() {
+  const AtEnd end([this] { is_confirming_session_ = false; });
+  std::ignore = co_await core_.session.confirm();
+  co_await core_.runtime().sleep(kSessionRenewEvery);
+}
+
 awaitable<Result<Opened>> Files::open(Ino ino, CallNumber call, Access access) {
+  if (core_.client.leases() && !core_.client.is_session_sure() && !std::exchange(is_confirming_session_, true))
+    core_.tasks.spawn("confirm the session", confirm_session());
   core_.lookups.opened(ino);
   if (core_.delegations.lacks_inline_data(ino)) co_await core_.delegations.before_open(ino);
   co_await read_ahead_.before_open(ino);

@@ -76,6 +76,7 @@ class Files {
   void let_go(const std::shared_ptr<InodeState>& inode);
   Handle add(std::shared_ptr<InodeState> inode, CallNumber call, Access access = Access::read_write);
   void add(std::shared_ptr<InodeState> inode, const memo::Handle& what, Memo memo);
+  awaitable<void> confirm_session();
   /// Fails only if the ring is still unavailable at that time.
   awaitable<Result<void>> flush_finally(std::shared_ptr<InodeState> inode, Time until);
   void give_up(InodeState& inode, const Error& why);
@@ -92,7 +93,7 @@ class Files {
   Quotas& quotas_;
   std::map<Handle, std::shared_ptr<OpenFile>> handles_;
   int releases_waiting_ = 0;
-  bool has_final_flush_ended_ = false;
+  bool has_final_flush_ended_ = false, is_confirming_session_ = false;
   std::uint64_t unsaved_ = 0;  ///< So many files were closed with dirty data that could not be committed.
   Handle next_handle_ = first_number(core_.memos.generation());
 };

@@ -30,7 +30,8 @@ awaitable<Result<wire::QueryAnswer>> SessionClient::look(ArcNumber arc, wire::Qu
   Request request;
   auto& ask = *request.header.mutable_query();
   ask.set_arc(arc);
-  ask.set_session(session);
+  // A query without a session recalls no delegation, so a mount names its expired one. That cannot hold a file open.
+  ask.set_session(holder_ != nullptr && !query.get_inode().open() ? last_session_ : session);
   // A mount asks for outboxes and sums again and again, even when no program uses it. That must not keep its leases
   // alive. What a snapshot says needs no lease.
   const bool leases = !query.has_list_outbox() && (!query.has_get_sum() || query.get_sum().watch()) &&

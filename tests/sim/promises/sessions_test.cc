@@ -86,6 +86,22 @@ TEST_F(SilentMount, FreesItsUnlinkedFilesWhenItsHostMountsAgain) {
   EXPECT_FALSE(exists_later());
 }
 
+TEST(SessionTimeout, AMountThatOnlyReadsAfterwardsSeesDirtyDataAndKeepsItsOpenFiles) {
+  Bed bed;
+  bed.configure([](auto& settings) { settings.set_session_timeout_seconds(100); });
+  bed.near.cut_off();
+  bed.wait(120s);
+  bed.reconnect();
+  const auto written = bed.open_for_caching(bed.file);
+  ASSERT_EQ(Bed::pwrite(bed.far, written, "22222"), Errc::ok);
+  EXPECT_EQ(bed.stat().size(), 5U);
+  const auto handle = Bed::open(bed.near, bed.file, Access::read_only);
+  bed.far.run([&](FileSystem& files) { return files.release(written); });
+  bed.unlink(bed.far);
+  bed.wait(60s);
+  EXPECT_EQ(Bed::pread(bed.near, handle), "22222");
+}
+
 TEST(SessionTimeout, Is24HOrAsSetAndEndsLocksCachedChangesAndUnlinkedFiles) {
   for (const auto outage : {90s, 120s}) {
     SCOPED_TRACE(outage.count());
