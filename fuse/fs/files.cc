@@ -334,7 +334,7 @@ awaitable<Result<std::uint64_t>> Files::copy(Handle from, std::uint64_t from_off
   CO_TRY(auto source, co_await usable(from));
   CO_TRY(auto target, co_await usable(to));
   CO_TRY_VOID(co_await check_writable(*target->inode));
-  CO_TRY_VOID(target->take_error());
+  CO_TRY_VOID(writes_.take_error(*target));
   CO_TRY_VOID(co_await coherence_.refresh(source->inode));
   CO_TRY_VOID(target->usable());
   co_return co_await copying_.copy(source->inode, from_offset, target->inode, to_offset, length);

@@ -77,6 +77,8 @@ class WriteBehind {
                                  Unlock* unlock = nullptr);
   /// The same for these files, or for all; and the arcs have the journal, too. What is lost for good does not count.
   awaitable<Result<void>> send_all(const std::set<Ino>* files = nullptr);
+  /// Returns the failure that a write has to report.
+  Result<void> take_error(OpenFile& file);
   /// Has the arcs delete blocks that were stored and that no commit will name. Call when no program here has the file
   /// open.
   void drop_unnamed(std::shared_ptr<Upload::Blocks> blocks);
@@ -100,8 +102,6 @@ class WriteBehind {
 
   /// Appended and other bytes are never unsent together: commits what there is, if it is of the other kind.
   awaitable<Result<void>> make_uniform(std::shared_ptr<InodeState> inode, bool appending);
-  /// Returns the failure that a write has to report.
-  Result<void> take_error(OpenFile& file);
   /// Tries to get the file's write delegation without a commit.
   awaitable<void> become_writer(std::shared_ptr<InodeState> inode);
   bool full(const InodeState& inode) const;

@@ -26,7 +26,12 @@ struct OpenFile {
     const auto* error = inode->failures.since(reported);
     if (!error) return {};
     reported = inode->failures.mark();
+    if (is_harmless(*error)) return {};
     return *error;
+  }
+  /// The upload of a write may time out after the write has failed and was dropped.
+  bool is_harmless(const Error& error) const {
+    return error.code == Errc::unavailable && !inode->failures.has_lost_data() && inode->writing.unsent().empty();
   }
 };
 
