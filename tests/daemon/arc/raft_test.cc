@@ -304,6 +304,19 @@ TEST(Raft, LeaderThatNobodyFollowsStepsDown) {
   EXPECT_EQ(group[1].propose("x"), std::nullopt);
 }
 
+TEST(Raft, VoterComparesTheLastTermBeforeTheLength) {
+  RaftGroup group({1, 2, 3});
+  group.add(2, RaftLog(5, 5, group.view_of({1, 2, 3}), 1), {1, 1}, {.term = 5, .vote = {}});
+  auto request = message(RaftMessage::VOTE, 9, 0, 0);
+  request.set_transfer(true);
+  for (const auto& [last_term, length] : {std::pair(4U, 99U), {5U, 4U}, {6U, 3U}}) {
+    request.set_log_term(last_term);
+    request.set_log_index(length);
+    group[2].step(group.uuid(3), request);
+    EXPECT_EQ(group[2].vote() == group.uuid(3), last_term == 6);
+  }
+}
+
 TEST(Raft, VoterThatHearsItsLeaderDoesNotVote) {
   RaftGroup group({1, 2, 3});
   ASSERT_TRUE(group.elect(1));

@@ -167,6 +167,21 @@ TEST_F(Locks, ACircleOfTwoMountsIsADeadlock) {
   b.close(other_b);
 }
 
+TEST_F(Locks, ACircleOfThreeOwnersIsADeadlock) {
+  EXPECT_EQ(set(a, in_a, lock(kWrite, 1, 1, 1)), Errc::ok);
+  EXPECT_EQ(set(b, in_b, lock(kWrite, 2, 2, 2)), Errc::ok);
+  EXPECT_EQ(set(a, in_a, lock(kWrite, 3, 3, 3)), Errc::ok);
+  auto first = begin(a, in_a, lock(kWrite, 2, 2, 1));
+  auto second = begin(b, in_b, lock(kWrite, 3, 3, 2));
+  world.run_for(1s);
+  auto third = begin(a, in_a, lock(kWrite, 1, 1, 3));
+  EXPECT_TRUE(ends(third, 3s) && *third->ended == Errc::deadlock);
+  EXPECT_EQ(set(a, in_a, lock(kNone, 0, 9, 3)), Errc::ok);
+  EXPECT_TRUE(ends(second) && *second->ended == Errc::ok);
+  EXPECT_EQ(set(b, in_b, lock(kNone, 0, 9, 2)), Errc::ok);
+  EXPECT_TRUE(ends(first) && *first->ended == Errc::ok);
+}
+
 TEST_F(Locks, TwoThatConvertAFlockDoNotWaitForEver) {
   auto shared = lock(kRead), exclusive = lock(kWrite);
   shared.set_kind(wire::FileLock::FLOCK);

@@ -118,6 +118,35 @@ TEST(Conflicts, DirtyDataThatWillLoseDoesNotHideTheWinnersSize) {
   EXPECT_EQ(Bed::lookup(bed.far, bed.dir, "file").value().size(), 1U);
 }
 
+TEST(Conflicts, DirtyDataYieldsToEachKindOfChangeOfTheContents) {
+  for (const std::string kind : {"write", "truncate", "hole"}) {
+    SCOPED_TRACE(kind);
+    Bed bed;
+    bed.set_dirsync();
+    const auto rival = Bed::open(bed.near, bed.file), handle = bed.open_for_caching(bed.file);
+    bed.far.cut_off();
+    ASSERT_EQ(Bed::pwrite(bed.far, handle, "222"), Errc::ok);
+    if (kind == "write") EXPECT_EQ(Bed::pwrite(bed.near, rival, "3"), Errc::ok);
+    if (kind == "truncate") bed.set(bed.near, {.size = 1});
+    if (kind == "hole")
+      Bed::run(bed.near, [&](FileSystem& files) { return files.allocate(rival, 0, 1, Allocate::hole); });
+    EXPECT_TRUE(returns_with_loss(bed));
+    EXPECT_FALSE(bed.read(bed.near).contains('2'));
+  }
+}
+
+TEST(Conflicts, TheRemovalOfAnExtendedAttributeYieldsToANewValue) {
+  Bed bed;
+  const auto field = xattr_field("user.one");
+  field.set(bed, bed.far, 2);
+  ASSERT_EQ(Bed::sync(bed.far), Errc::ok);
+  bed.far.cut_off();
+  Bed::run(bed.far, [&](FileSystem& files) { return files.remove_xattr(bed.file, field.name); });
+  field.set(bed, bed.near, 3);
+  EXPECT_TRUE(returns_with_loss(bed));
+  EXPECT_TRUE(field.has(bed, 3));
+}
+
 TEST(Conflicts, ARemovalYieldsOnlyToNewContentsAndANewMtime) {
   for (const auto& other : file_fields()) {
     SCOPED_TRACE(other.name);

@@ -47,7 +47,10 @@ TEST(Durability, EachFlushCoversEarlierChangesInOtherArcs) {
 
 TEST(Durability, ARelaxedRingSyncsAllArcsBeforeFsyncReturns) {
   for (const auto how : {Flush::fsync, Flush::fsync_directory, Flush::sync_mount})
-    for (const auto seed : {1U, 2U}) expect_flushes_everything(how, {.seed = seed, .arc_bits = 2, .relaxed = true});
+    // A node syncs all its arcs together, so with one replica each arc needs a sync of its own.
+    for (const auto replicas : {3, 1})
+      for (const auto seed : {1U, 2U, 3U})
+        expect_flushes_everything(how, {.seed = seed, .arc_bits = 2, .replicas = replicas, .relaxed = true});
 }
 
 // A power cut keeps a random part of what was not synced, so one seed would prove little.
