@@ -51,7 +51,8 @@ def flags_of(build):
 def private_names(text):
     """What a source defines for itself alone: two sources that share one cannot be compiled as one."""
     inside = re.findall(r"^namespace \{$(.*?)^\}  // namespace$", text, flags=re.M | re.S)
-    lines = (line for part in inside for line in part.split("\n") if re.match(r"[a-zA-Z]| +k\w+ = ", line))
+    # An indented line defines a constant only if it continues a list. Otherwise it assigns to a threshold.
+    lines = (line for part in inside for line in re.findall(r"^[a-zA-Z].*|(?<=,\n) +k\w+ = .*", part, flags=re.M))
     names = {name for line in lines for name in re.findall(PRIVATE_NAME, line) if not name.isupper()}
     return names | set(re.findall(r"^int (main)\(", text, flags=re.M))
 

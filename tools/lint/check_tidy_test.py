@@ -93,6 +93,10 @@ class Tidy(ScratchRepository):
         self.assertEqual([["a.cc", "b.cc", "d.h"], ["c.cc"]], check_tidy.groups(["a.cc", "b.cc", "c.cc", "d.h"]))
         self.assertRegex(check_tidy.unit_of(["a.cc", "b.cc"]), '#define kMost kMost1.*\n#include "b.cc"')
 
+    def test_assignment_defines_no_constant(self):
+        text = "namespace {\nconstexpr int kOne = 1,\n    kTwo = 2;\nvoid set() {\n  kOther = 3;\n}\n}  // namespace\n"
+        self.assertEqual({"kOne", "kTwo", "set"}, check_tidy.private_names(text))
+
     def test_history_is_missing(self):
         for recent in (False, True):
             self.expect(77, "^skipped: .*history", recent=recent)
