@@ -95,9 +95,12 @@ awaitable<Result<Reply>> TreeService::query(wire::ArcQuery request, Duration wit
     if (request.query().has_find_locks() && runtime_.now() < until &&
         co_await revoke_silent_holder(arc, request.query().find_locks().ino(), answer))
       continue;
-    if (request.query().has_find_locks() && has_delegation(answer) && runtime_.now() < until &&
-        co_await recall_lock_delegations(request.query().find_locks().ino(), answer))
+    if (request.query().has_find_locks() && has_delegation(answer) &&
+        co_await recall_lock_delegations(request.query().find_locks().ino(), answer)) {
+      // The delegation is no lock of any program, so the client has to ask again.
+      if (runtime_.now() >= until) co_return Error{Errc::timed_out, "another mount is still handing over its locks"};
       continue;
+    }
     if (static_cast<Errc>(answer.error()) != Errc::locked) {
       if (request.lease() != 0) grant(request, mark, answer);
       if (ticket && precedes_read) ticket->hold();
