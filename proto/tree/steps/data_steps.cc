@@ -314,17 +314,26 @@ Outcome StepRunner::commit(const wire::Commit& step) {
   const bool is_write_back = step.behind() && !is_replay_ && !planted(Defect::written_behind_others);
   const bool is_overtaken = is_write_back && inode.attr().writer() != writer_ && !wrote_last &&
                             (inode.delegated_to() == 0 || !is_sender(inode.delegated_to()));
-  if (is_write_back && keeps_contents_ && step.cached_at() != 0 &&
-      (is_overtaken || changed_by_others(inode, writer_.value_or(0), step.cached_at())[field::kMtime])) {
-    // Attributes alone are no conflict, but the other mount's mtime is newer. Further dirty data is one, so the sender
-    // does not become the writer again.
-    auto attributes = step;
-    attributes.clear_behind();
-    attributes.set_mtime(inode.attr().mtime());
-    attributes.set_goes_on(step.goes_on() && !is_overtaken);
-    return commit(attributes);
+  const bool has_attributes =
+      step.cached_at() != 0 && !is_replay_ && supports(state_.level(), feature::kChangeCounters);
+  // Attributes alone are no conflict.
+  if (is_overtaken && !(has_attributes && keeps_contents_))
+    return refusal(Errc::overtaken, "another mount has written the file in the meantime");
+  const auto sender = step.former() != 0 ? step.former() : writer_.value_or(0);
+  const auto newer = has_attributes ? changed_by_others(inode, sender, step.cached_at()) : Fields();
+  if (is_overtaken || newer.any()) {
+    auto rest = step;
+    rest.clear_behind();
+    if (rest.has_atime() && !admit_attribute(inode, kAtimeSet, step.cached_at())) rest.clear_atime();
+    rest.clear_cached_at();
+    if (newer[field::kMode]) rest.clear_mode();
+    if (newer[field::kUid]) rest.clear_uid();
+    if (newer[field::kGid]) rest.clear_gid();
+    if (keeps_contents_ && (is_overtaken || newer[field::kMtime])) rest.set_mtime(inode.attr().mtime());
+    // Further dirty data is a conflict, so the sender does not become the writer again.
+    rest.set_goes_on(step.goes_on() && !is_overtaken);
+    return commit(rest);
   }
-  if (is_overtaken) return refusal(Errc::overtaken, "another mount has written the file in the meantime");
   if (step.has_append_at()) {
     const bool knows_end = step.alone_since() != 0 && wrote_last && inode.attr().alone_since() == step.alone_since();
     auto moved = moved_to_end(step, knows_end ? step.append_at() : inode.attr().size());

@@ -147,6 +147,22 @@ TEST(Conflicts, TheRemovalOfAnExtendedAttributeYieldsToANewValue) {
   EXPECT_TRUE(field.has(bed, 3));
 }
 
+TEST(Conflicts, ACachedModeYieldsAfterASecondRevocation) {
+  Bed bed;
+  bed.set_dirsync();
+  bed.open_for_caching(bed.file);
+  bed.far.cut_off();
+  bed.set(bed.far, {.mode = 2});
+  bed.set(bed.near, {.mode = 3});
+  Visitor third(bed.ring);
+  const auto handle = Bed::open(third, bed.file);
+  for (int i = 0; i < 3; ++i) ASSERT_EQ(Bed::pwrite(third, handle, "333"), Errc::ok);
+  third.die();
+  ASSERT_EQ(bed.stat().mode(), 3U);
+  bed.reconnect();
+  EXPECT_EQ(bed.stat().mode(), 3U);
+}
+
 TEST(Conflicts, ARemovalYieldsOnlyToNewContentsAndANewMtime) {
   for (const auto& other : file_fields()) {
     SCOPED_TRACE(other.name);
