@@ -4,6 +4,7 @@
 #include <spdlog/spdlog.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <boost/asio/use_awaitable.hpp>
 #include <cstring>
 
@@ -59,6 +60,8 @@ awaitable<Problem> serve(Runtime& runtime, FileSystem& files, Kept& kept, Unansw
     spdlog::info("serving {}", path);
     auto end = co_await first_end(runtime, session, kept, signals);
     if (end.signal != 0) spdlog::info("{}: unmounting {}", strsignal(end.signal), path);
+    // The write-back of a busy mount makes calls, which must leave the final flush its time.
+    files.client().set_timeout(std::min<Duration>(files.client().timeout(), 15s));
     auto left = co_await session.unmount();
     if (end.device_error != 0)
       problem = Failure{Exit::fuse, fmt::format("reading /dev/fuse: {}", std::strerror(end.device_error))};
