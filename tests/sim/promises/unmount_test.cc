@@ -1,4 +1,5 @@
 // What an unmount during an outage saves.
+#include <set>
 #include <string>
 #include <vector>
 
@@ -12,16 +13,19 @@ TEST(Unmount, Waits30SForTheRing) {
     for (const auto outage : {28s, 110s}) {
       SCOPED_TRACE(testing::Message() << state << ", seconds: " << outage.count());
       Bed bed;
-      const auto& mount = Bed::files_of(bed.far);
+      auto& mount = Bed::files_of(bed.far);
       if (state != "in the journal") bed.set_dirsync();
       const auto handle = bed.open_for_caching(bed.file);
       bed.far.cut_off();
       ASSERT_EQ(Bed::pwrite(bed.far, handle, "222"), Errc::ok);
       if (state != "open") bed.far.begin([handle](FileSystem& files) { return files.release(handle); });
       bed.wait(1s);
+      std::set<Ino> logged;
+      mount.observe_losses([&](std::set<Ino> inodes, const Error&) { logged.merge(inodes); });
       bed.heal_after(outage);
       EXPECT_LT(bed.time_of([&] { bed.far.unmount(); }), 90s) << "systemd allows no more";
       EXPECT_EQ(mount.final_flush().has_value(), outage < 30s);
+      EXPECT_EQ(logged.contains(bed.file), outage > 30s);
       EXPECT_EQ(bed.read(bed.near), outage < 30s ? "222" : "111");
     }
 }

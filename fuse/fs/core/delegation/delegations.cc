@@ -312,9 +312,11 @@ awaitable<Result<void>> Delegations::flush_for_unmount(Time until) {
   while (!co_await journal_.flush(journal_.dirty_arcs())) {
     const auto left = journal_.dirty_changes();
     if (left == 0) break;
-    if (client_.runtime().now() >= until)
-      co_return Error{Errc::unavailable,
-                      fmt::format("the last {} changes are lost, because no node accepted them in time", left)};
+    if (client_.runtime().now() < until) continue;
+    const Error lost{Errc::unavailable,
+                     fmt::format("the last {} changes are lost, because no node accepted them in time", left)};
+    journal_.give_up(lost);
+    co_return lost;
   }
   co_return Result<void>();
 }

@@ -93,6 +93,8 @@ class Journal {
   /// The arc has lost changes that it had acknowledged. Its changes that are still here build on them, and are lost
   /// too.
   void roll_back(const Rollback& rollback);
+  /// Reports all that is left as lost, because the mount is about to end.
+  void give_up(const Error& error);
   awaitable<Result<void>> wait_for_room(ArcNumber arc);
 
  private:

@@ -378,6 +378,13 @@ void Journal::lose_rolled_back(ArcNumber arc) {
   hooks_.lost(loss);
 }
 
+void Journal::give_up(const Error& error) {
+  JournalLoss loss{.error = error};
+  for (const auto& [number, queue] : queues_)
+    for (const auto& change : queue.changes) note_lost(change, loss);
+  hooks_.lost(loss);
+}
+
 void Journal::lose_all(ArcNumber arc, const Error& error) {
   const Memos::Together together(memos_);
   JournalLoss loss{.error = error};
