@@ -106,6 +106,18 @@ warns umount "$point"
 restart_node a
 wait_until "the mount ends" 120 gone "$keeper"
 
+step "SIGTERM ends a busy hard mount although the ring stays away"
+wait_until "the node serves" 60 chordfs ls / --via "$(peer a)"
+fstab_mount "$point" "$(peer a)" hard
+keeper=$(keeper_at "$point")
+exec {busy}<"$point"
+kill_node a
+sleep 1  # The lease ends, so that calls need the ring.
+kill "$keeper"
+wait_until "the mount ends" 300 gone "$keeper"
+exec {busy}<&-
+restart_node a
+
 step "a job in a container, whose processes all end with it"
 for round in 1 2 3; do
   # shellcheck disable=SC2016
