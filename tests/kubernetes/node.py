@@ -122,6 +122,19 @@ def stop_both(early, late):
     late.start()
 
 
+def kill_mounter_beside_a_stuck_server():
+    """A traced server that has died stays until its tracer ends, like one with a thread in the kernel."""
+    keeper, = children(mounter.process.pid)
+    seize = "import ctypes, sys; print(ctypes.CDLL(None).ptrace(0x4206, int(sys.argv[1]), None, None), flush=True); input()"
+    server = max(children(keeper))
+    with subprocess.Popen([sys.executable, "-c", seize, str(server)], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as tracer:
+        assert int(tracer.stdout.readline()) == 0
+        restart(mounter, signal.SIGKILL)
+        wait_until("the keeper starts another server", lambda: set(children(keeper)) - {server})
+        tracer.communicate(b"\n")
+    wait_until("the keeper hands over", lambda: not children(keeper))
+
+
 def upgrade():
     node.programs = pathlib.Path("upgraded").absolute()
     node.programs.mkdir()
@@ -145,7 +158,8 @@ def upgrade_to_a_failing_version():
 def restarts_disturb_no_writer():
     writer = subprocess.Popen([sys.executable, "-c", WRITER, HOST / "rw"],
                               stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
-    for change in (issue_keys, lambda: restart(node, signal.SIGTERM), lambda: restart(mounter, signal.SIGTERM),
+    for change in (issue_keys, kill_mounter_beside_a_stuck_server,
+                   lambda: restart(node, signal.SIGTERM), lambda: restart(mounter, signal.SIGTERM),
                    lambda: restart(node, signal.SIGKILL), lambda: restart(mounter, signal.SIGKILL),
                    lambda: os.kill(*children(mounter.process.pid), signal.SIGKILL),
                    lambda: stop_both(node, mounter), lambda: stop_both(mounter, node), upgrade, upgrade_to_a_failing_version):

@@ -15,7 +15,9 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <ctime>
 #include <filesystem>
+#include <optional>
 
 #include "fuse/mount/restart/fd_passing.h"
 #include "fuse/mount/restart/replace.h"
@@ -52,8 +54,18 @@ std::atomic<bool> hands_over = false;
 /// This dead server has a thread that waits in the kernel. The present server must live until it has released that.
 std::atomic<pid_t> stuck_server = 0;
 
+/// A parent that has died sends its signal only once, and a stuck server puts the hand-over off.
+std::optional<timer_t> handover_timer;
+
+void make_handover_timer() {
+  sigevent event{.sigev_signo = kHandOverSignal, .sigev_notify = SIGEV_SIGNAL};
+  if (timer_t made{}; timer_create(CLOCK_MONOTONIC, &event, &made) == 0) handover_timer = made;
+}
+
 void kill_for_handover(int /*signal*/) {
   const int before = errno;
+  constexpr itimerspec kAgain{.it_value = {.tv_sec = 1}};
+  if (handover_timer) timer_settime(*handover_timer, 0, &kAgain, nullptr);
   if (stuck_server == 0 || waitpid(stuck_server, nullptr, WNOHANG) != 0) {
     hands_over = true;
     kill(present_server, SIGKILL);
@@ -69,6 +81,7 @@ void pass_signals_to(pid_t server) {
   const bool has_parent = std::getenv(kParentVariable) != nullptr;
   if (has_parent) sigaddset(&signals, kHandOverSignal);
   sigprocmask(SIG_BLOCK, &signals, nullptr);
+  if (has_parent && !handover_timer) make_handover_timer();
   if (has_parent) std::signal(kHandOverSignal, kill_for_handover);
   present_server = server;
   for (const int signal : kPassedOn) std::signal(signal, server == 0 ? SIG_DFL : pass_on);

@@ -14,7 +14,8 @@ inline constexpr const char* kMemoryVariable = "CHORDFS_KEEPER_MEMORY";
 inline constexpr const char* kDeviceVariable = "CHORDFS_KEEPER_DEVICE";
 /// This names a socket to the parent. Once a new mount serves, the keeper sends its memory file and device there.
 inline constexpr const char* kParentVariable = "CHORDFS_KEEPER_PARENT";
-/// Such a keeper then exits with kHandedOver and leaves the mount in place. Repeat the signal until it does.
+/// Such a keeper then exits with kHandedOver and leaves the mount in place. Before version 0.5 the signal may
+/// have to be repeated.
 inline constexpr int kHandOverSignal = SIGUSR2;
 inline constexpr int kHandedOver = 75;
 
