@@ -75,11 +75,15 @@ bool has_conflict(const wire::Step& step, const wire::Inode& inode, Fields chang
   return (changed & guarded_fields(step, inode.attr())).any() || (is_uncounted && finds_other_values(step, inode));
 }
 
-void rebase(wire::Commit& commit, const wire::Inode& inode, Fields changed) {
-  const auto& attr = inode.attr();
+void yield_owner_and_mode(wire::Commit& commit, Fields changed) {
   if (changed[field::kMode]) commit.clear_mode();
   if (changed[field::kUid]) commit.clear_uid();
   if (changed[field::kGid]) commit.clear_gid();
+}
+
+void rebase(wire::Commit& commit, const wire::Inode& inode, Fields changed) {
+  const auto& attr = inode.attr();
+  yield_owner_and_mode(commit, changed);
   if (changed[field::kContents] || (changed[field::kMtime] && commit.size_at_least() == 0))
     commit.set_mtime(attr.mtime());
   // The mount has only predicted these versions.

@@ -20,6 +20,8 @@ void prepare_for_replay(wire::Step& step, const wire::Inode& inode, std::uint64_
 bool finds_other_values(const wire::Step& step, const wire::Inode& inode);
 /// Decides a step with a base version. Other sessions have `changed` these fields since.
 bool has_conflict(const wire::Step& step, const wire::Inode& inode, Fields changed);
+/// Removes the mode, owner and group from the commit where other sessions have `changed` them.
+void yield_owner_and_mode(wire::Commit& commit, Fields changed);
 /// Adapts a commit without a conflict to the present inode: newer attributes stay, and the data fits the file's layout.
 void rebase(wire::Commit& commit, const wire::Inode& inode, Fields changed);
 

@@ -15,6 +15,7 @@
 #include "proto/tree/data/revocation.h"
 #include "proto/tree/lifetime/file_locks.h"
 #include "proto/tree/names/inode_names.h"
+#include "proto/tree/names/replay.h"
 #include "proto/tree/records/keys.h"
 #include "proto/tree/steps/steps.h"
 #include "proto/wire/block_id.h"
@@ -326,9 +327,7 @@ Outcome StepRunner::commit(const wire::Commit& step) {
     rest.clear_behind();
     if (rest.has_atime() && !admit_attribute(inode, kAtimeSet, step.cached_at())) rest.clear_atime();
     rest.clear_cached_at();
-    if (newer[field::kMode]) rest.clear_mode();
-    if (newer[field::kUid]) rest.clear_uid();
-    if (newer[field::kGid]) rest.clear_gid();
+    yield_owner_and_mode(rest, newer);
     if (keeps_contents_ && (is_overtaken || newer[field::kMtime])) rest.set_mtime(inode.attr().mtime());
     // Further dirty data is a conflict, so the sender does not become the writer again.
     rest.set_goes_on(step.goes_on() && !is_overtaken);
