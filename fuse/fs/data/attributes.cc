@@ -137,14 +137,14 @@ awaitable<void> Attributes::fetch(Ino ino, OneShot<Result<wire::Attr>> attr) {
 /// For file handles of NFS, which name an inode by its number alone: its attributes or (`parent`) those of the
 /// directory that it stands in.
 awaitable<Result<wire::Attr>> Attributes::by_number(Ino ino, bool parent) {
-  CO_TRY(auto attr, co_await core_.metadata.get_attr(ino));
+  CO_TRY(auto attr, co_await get(ino));
   if (parent && attr.type() != wire::FILE_DIRECTORY)
     co_return Error{Errc::not_directory, fmt::format("inode {:x} is not a directory", ino)};
   if (parent && attr.nlink() > 0) {
-    CO_TRY(attr, co_await core_.metadata.get_attr(attr.parent()));
+    CO_TRY(attr, co_await get(attr.parent()));
   }
   if (attr.nlink() == 0) co_return Error{Errc::bad_handle, fmt::format("inode {:x} was removed", ino)};
-  co_return core_.attrs.with_dirty_data(attr);
+  co_return attr;
 }
 
 awaitable<Result<wire::Attr>> Attributes::list_of_snapshots(EntryPlace place) {
@@ -163,10 +163,12 @@ awaitable<Result<wire::Attr>> Attributes::lookup(EntryPlace place) {
   for (int attempt = 0; attempt < kPlansMax; ++attempt) {
     CO_TRY(auto there, co_await entry(place));
     if (!there.found.present()) co_return Error{Errc::not_found, "no such entry: " + place.name};
-    if (there.attr && has_revoked_changes(core_, *there.attr)) co_return co_await get(there.found.ino);
-    if (there.attr) co_return core_.attrs.with_dirty_data(*there.attr);
-    bool right = attempt == 0 && guessed.ino == there.found.ino;
-    auto attr = right ? co_await guessed.attr.wait() : co_await core_.metadata.get_attr(there.found.ino);
+    const bool is_guessed = attempt == 0 && guessed.ino == there.found.ino;
+    Result<wire::Attr> attr = wire::Attr();
+    if (there.attr)
+      attr = *std::move(there.attr);
+    else
+      attr = is_guessed ? co_await guessed.attr.wait() : co_await core_.metadata.get_attr(there.found.ino);
     if (attr && has_revoked_changes(core_, *attr)) co_return co_await get(there.found.ino);
     if (attr) co_return core_.attrs.with_dirty_data(*attr);
     // Not found: the name was removed between the two questions, and is looked up again.
@@ -367,19 +369,23 @@ awaitable<Result<std::vector<DirectoryEntry>>> Attributes::read_directory(Ino di
 }
 
 awaitable<Result<Usage>> Attributes::usage(SlowNodes slow) {
+  const auto began = core_.runtime().now();
   auto turn = co_await asking_usage_.acquire();
   if (usage_at_ && core_.runtime().now() - *usage_at_ < kUsageAge && usage_with_ >= slow) co_return usage_;
+  const auto until = began + core_.client.timeout();
+  // The call that this one has queued behind has waited for both.
+  if (walk_failed_at_ > began && core_.runtime().now() >= until)
+    co_return Error{Errc::unavailable, "no node has reported its free space within the timeout"};
   const auto walk = [&]() -> awaitable<Result<RingSpace>> {
     if (slow == SlowNodes::left_out) co_return co_await core_.client.recent_space();
     CO_TRY(const auto nodes, co_await core_.client.walk());
     co_return space_of(nodes);
   };
-  const auto began = core_.runtime().now();
   auto walked = co_await walk();
   // A walk makes one attempt. A query waits until the ring is back.
   while (!walked && walked.code() != Errc::cancelled) {
-    if (core_.runtime().now() - began >= core_.client.timeout())
-      co_return Error{Errc::unavailable, walked.error().context};
+    walk_failed_at_ = core_.runtime().now();
+    if (walk_failed_at_ >= until) co_return Error{Errc::unavailable, walked.error().context};
     co_await core_.runtime().sleep(kWalkAgainAfter);
     wire::Query query;
     query.mutable_arc_usage();

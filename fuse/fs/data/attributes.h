@@ -74,6 +74,7 @@ class Attributes {
   Usage usage_;
   SlowNodes usage_with_ = SlowNodes::left_out;
   std::optional<Time> usage_at_;
+  Time walk_failed_at_ = Time::min();
   Semaphore asking_usage_{1};
 };
 

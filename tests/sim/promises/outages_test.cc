@@ -59,6 +59,15 @@ TEST(WaitingCalls, OutlastItOnAHardMount) {
   expect_calls_wait(100s, kNoTimeout);
 }
 
+TEST(WaitingCalls, QueuedStatfsCallsShareOneTimeout) {
+  Bed bed;
+  bed.far.cut_off();
+  bed.wait(1s);
+  const auto statfs = [](FileSystem& files) -> awaitable<void> { EXPECT_FALSE(co_await files.usage()); };
+  for (int i = 0; i < 10; ++i) bed.far.begin(statfs);
+  EXPECT_LT(bed.time_of([&] { bed.far.run(statfs); }), 65s);
+}
+
 class CutOffFor : public testing::TestWithParam<int>, public Bed {};
 
 TEST_P(CutOffFor, AMountLosesOnlyWhatAnotherHostHasTaken) {
@@ -109,6 +118,16 @@ TEST_F(CutOff, OfTheFilesThatAreClosedMeanwhile32OutlastTheTimeout) {
   for (int i = 0; i < 34; ++i) saved += read(near, std::to_string(i)) == "222" ? 1 : 0;
   EXPECT_EQ(saved, 32);
   EXPECT_NE(sync(far), Errc::ok);
+}
+
+TEST_F(CutOff, ALookupByNumberDoesNotShowDirtyDataThatHasLost) {
+  set_dirsync();
+  const auto handle = open_for_caching(file);
+  far.cut_off();
+  ASSERT_EQ(pwrite(far, handle, "22222222"), Errc::ok);
+  run(near, [&](FileSystem& files) { return rewrite(files, file, "3333"); });
+  network().heal();
+  EXPECT_EQ(lookup(far, file, ".").value().size(), 4U);
 }
 
 TEST(StalledFlush, HoldsUpOtherMountsFor10SAndSnapshotsFor4S) {

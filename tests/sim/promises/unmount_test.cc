@@ -20,12 +20,12 @@ TEST(Unmount, Waits30SForTheRing) {
       ASSERT_EQ(Bed::pwrite(bed.far, handle, "222"), Errc::ok);
       if (state != "open") bed.far.begin([handle](FileSystem& files) { return files.release(handle); });
       bed.wait(1s);
-      std::set<Ino> logged;
+      std::multiset<Ino> logged;
       mount.observe_losses([&](std::set<Ino> inodes, const Error&) { logged.merge(inodes); });
       bed.heal_after(outage);
       EXPECT_LT(bed.time_of([&] { bed.far.unmount(); }), 90s) << "systemd allows no more";
       EXPECT_EQ(mount.final_flush().has_value(), outage < 30s);
-      EXPECT_EQ(logged.contains(bed.file), outage > 30s);
+      EXPECT_EQ(logged.count(bed.file), outage > 30s ? 1U : 0U);
       EXPECT_EQ(bed.read(bed.near), outage < 30s ? "222" : "111");
     }
 }
