@@ -51,6 +51,7 @@ class SlowUplink : public TwoMounts {
     });
     return size;
   }
+  void read_closed_file(Duration lookup_takes);
   Duration waited() { return ring_.world().now() - written_; }
 
   Ino ino_ = 0;
@@ -150,7 +151,7 @@ TEST_P(SlowUplink, AListingWaitsForTheJournal) {
   });
 }
 
-TEST_P(SlowUplink, AReaderWaitsForTheBlocksOfAClosedFile) {
+void SlowUplink::read_closed_file(Duration lookup_takes) {
   constexpr std::size_t kFile = 900'000;
   fs::kWriteBlockBytes = 1U << 20;
   far_->run([&](FileSystem& files) -> awaitable<void> {
@@ -163,6 +164,12 @@ TEST_P(SlowUplink, AReaderWaitsForTheBlocksOfAClosedFile) {
     ino_ = file->attr.ino();
     co_await files.client().runtime().sleep(100ms);
     network().limit_uplink(far_->host(), 32'000);
+    network().options().refuse = [this, until = ring_.world().now() + lookup_takes](
+                                     const SimHost&, const Request& request) -> Result<void> {
+      if (request.header.has_put_block() && ring_.world().now() < until)
+        return Error{Errc::busy, "the holders are not found yet"};
+      return {};
+    };
     EXPECT_TRUE(co_await write_and_close(files, file->handle, std::string(kFile, 'x')));
   });
   network().options().latency = [&](const SimHost&, const SimHost& to) {
@@ -170,6 +177,14 @@ TEST_P(SlowUplink, AReaderWaitsForTheBlocksOfAClosedFile) {
   };
   EXPECT_EQ(size_seen_nearby(), kFile);
   network().options().latency = {};
+}
+
+TEST_P(SlowUplink, AReaderWaitsForTheBlocksOfAClosedFile) {
+  read_closed_file(0s);
+}
+
+TEST_P(SlowUplink, AReaderWaitsForTheBlocksWhileTheirHoldersAreLookedUp) {
+  read_closed_file(kLeaseFor);
 }
 
 TEST_P(SlowUplink, DirtyDataIsBoundedByTheRate) {

@@ -22,6 +22,16 @@ constexpr Duration kLastPutWithin = 4 * kClientDeadline;
 /// Behind a longer queue a block might not be stored within kPendingWaitMax.
 constexpr std::size_t kQueuedBeforePendingMax = 4 * kBlocksInFlight;
 
+/// A put may need so many round trips to find its holders before its first byte leaves.
+constexpr int kLookupRoundTrips = 4;
+
+awaitable<void> make_round_trips(Client& client, ArcNumber arc, OneShot<bool> done) {
+  wire::Query query;
+  query.mutable_arc_usage();
+  for (int left = kLookupRoundTrips; left > 0 && co_await client.query(arc, query);) --left;
+  done.set(true);
+}
+
 Result<void> check_end(std::uint64_t offset, const Bytes& bytes) {
   if (offset <= kFileBytesMax && bytes.size() <= kFileBytesMax - offset) return {};
   return Error{Errc::file_too_large, "the write ends beyond 2^63 bytes"};
@@ -392,8 +402,16 @@ awaitable<void> WriteBehind::watch_pending(std::shared_ptr<InodeState> inode,
   const auto begun = runtime.now();
   auto until = begun + kPendingWaitMax;
   const auto is_in = [](Upload::State state) { return [state](const auto& upload) { return upload->state == state; }; };
-  while (std::ranges::any_of(uploads, is_in(Upload::State::storing)) && runtime.now() < until) {
-    co_await inode->stored.wait_for(runtime, std::min(until - runtime.now(), kPendingWaitMax));
+  for (bool has_probed = false; std::ranges::any_of(uploads, is_in(Upload::State::storing));) {
+    if (runtime.now() < until) {
+      co_await inode->stored.wait_for(runtime, std::min(until - runtime.now(), kPendingWaitMax));
+    } else {
+      if (std::exchange(has_probed, true) || core_.tasks.stopping()) break;
+      // This takes no time if only a holder hangs, and as long as a lookup if the link is slow.
+      const OneShot<bool> probed;
+      core_.tasks.spawn("probe the link", make_round_trips(core_.client, core_.client.arc_of_ino(inode->ino), probed));
+      co_await probed.wait_for(runtime, kClientDeadline);
+    }
     note_slow_uploads();
     if (moving_at_ <= begun) continue;
     // In the commit the same bytes would be no faster, and would hold up the renewals of the leases.
