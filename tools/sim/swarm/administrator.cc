@@ -27,6 +27,8 @@ constexpr std::size_t kSwarmNodesMax = 6, kSnapshotsKeptMax = 2, kLogs = 2;
 constexpr Duration kSettingsPollEvery = 50ms, kFarAwayMax = 150ms;
 /// `chordfs disk` waits longer still, because a busy node syncs before it answers.
 constexpr Duration kDrainTimeout = 10s;
+/// A snapshot waits so long for a slow mount.
+constexpr Duration kSnapshotTimeout = 60s;
 
 bool asks_each_node(Command kind) {
   return kind == Command::disk || kind == Command::forget;
@@ -73,7 +75,9 @@ Administrator::Administrator(Run& run, Clients& clients, BlockOracle& blocks)
 
 Mount& Administrator::fresh_mount() {
   if (!mounts_.empty()) mounts_.back().power_off();
-  return mounts_.emplace_back(ring_, MountOptions{.name = "administrator"});
+  return mounts_.emplace_back(
+      ring_,
+      MountOptions{.name = "administrator", .timeout = run_.config.faults == FaultMode::slow_uplink ? kNoTimeout : 0s});
 }
 
 void Administrator::power_off() {
@@ -113,7 +117,7 @@ awaitable<Result<void>> Administrator::prepare() {
     }
     co_return co_await files.sync_directory(run_.top);
   }));
-  if (run_.config.faults == FaultMode::cut_off || rng_.chance(0.7))
+  if (run_.config.has_long_sessions)
     CO_TRY_VOID(co_await change([](wire::RingSettings& settings) { settings.set_session_timeout_seconds(3600); }));
   co_return run_.config.layout.is_coded() ? co_await set_layout(run_.config.layout) : Result<void>();
 }
@@ -132,7 +136,7 @@ awaitable<void> Administrator::work() {
     if (kind) ring_.world().note(fmt::format("the administrator runs command {}", std::to_underlying(*kind)));
     if (const auto done = kind ? co_await command(*kind) : Result<void>();
         !done && !mounts_.back().has_ended() && !(run_.config.has_one_node_down() && asks_each_node(*kind)))
-      run_.model.check_error(fmt::format("command {}", std::to_underlying(*kind)), begun, done.error());
+      run_.model.check_command_error(fmt::format("command {}", std::to_underlying(*kind)), begun, done.error());
     for (auto left = rng_.exponential(run_.config.command_every); left > 0s && is_running_; left -= 100ms)
       co_await ring_.world().runtime().sleep(100ms);
   }
@@ -222,7 +226,7 @@ void Administrator::leave() {
   const auto nodes = ring_.serving_nodes();
   if (nodes.size() <= 1 || !has_node_to_spare()) return;
   // A mount cannot find the ring again if every node that it knows has left while it was cut off.
-  const bool has_long_absence = run_.config.faults == FaultMode::cut_off || run_.config.mishaps.has(Mishap::mount_away);
+  const bool has_long_absence = run_.config.faults == FaultMode::cut_off || run_.config.has_long_outages();
   if (const auto node = pick(rng_, nodes); node != 0 || !has_long_absence) ring_.leave(node, RingWorld::Force::no);
 }
 
@@ -267,7 +271,7 @@ awaitable<Result<void>> Administrator::set_quota() {
     CO_TRY_VOID(co_await client.transact(fs::transaction_of(client, directory.ino, step), 0));
     co_return Result<void>();
   });
-  if (done.code() == Errc::not_found && directory.may_be_removed) co_return Result<void>();
+  if (done.code() == Errc::not_found && !directory.removers.empty()) co_return Result<void>();
   // The directory may still be in the journal of the mount that has made it.
   co_return done.code() == Errc::bad_handle&& directory.ino != run_.top ? Result<void>() : done;
 }
@@ -299,7 +303,11 @@ awaitable<Result<void>> Administrator::take_snapshot() {
   const auto name = fmt::format("s{}", ++snapshots_taken_);
   const auto begun = run_.model.now();
   co_return co_await with_client([&](RingClient& client) -> awaitable<Result<void>> {
-    CO_TRY_VOID(co_await chordfs::take_snapshot(client, run_.top, name));
+    const auto taken = co_await chordfs::take_snapshot(client, run_.top, name);
+    const auto waited = ring_.world().now() - run_.model.incidents().time_of(begun);
+    if (!taken)
+      co_return run_.config.faults == FaultMode::slow_uplink&& waited >= kSnapshotTimeout ? Result<void>()
+                                                                                          : taken.error();
     snapshots_.push_back({name, run_.model.since(begun)});
     co_return Result<void>();
   });

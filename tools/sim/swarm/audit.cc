@@ -61,7 +61,7 @@ awaitable<Result<void>> audit(Model& model, Mount& mount, Ino dir, std::optional
     const bool is_directory = entry.type == wire::FILE_DIRECTORY;
     // After `chordfs recover` link counts may be wrong, so that an unlink removes a file with another name.
     const auto& inode = is_directory ? static_cast<Inode&>(model.directory(ino)) : model.file(ino);
-    if (model.was_recovered() && (inode.is_damaged || inode.may_be_removed)) continue;
+    if (model.was_recovered() && (inode.is_damaged || !inode.removers.empty())) continue;
     if (is_directory) {
       CO_TRY_VOID(co_await audit(model, mount, entry.ino, taken));
     } else {

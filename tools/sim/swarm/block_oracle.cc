@@ -166,7 +166,7 @@ void BlockOracle::erased(RingWorld::Index node, const std::string& file, const B
   if (after >= margin_of(copies)) return;
   if (after < 0)
     ring_.violation(fmt::format("W5: node {} erases {}, without which a needed block cannot be read", node, file));
-  else if (after < promised_margin() && !model_.was_disturbed_since(0))
+  else if (after < promised_margin() && !model_.incidents().have_struck_nodes())
     ring_.violation(fmt::format("W7: node {} erases {}, and then only {} nodes may be lost", node, file, after));
 }
 

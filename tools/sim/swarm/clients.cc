@@ -7,7 +7,9 @@
 namespace chordfs::swarm {
 
 Clients::Clients(Run& run)
-    : run_(run), rng_(Rng::derived(run.config.ring.seed, "swarm clients")), machines_(run.config.mounts) {}
+    : run_(run), rng_(Rng::derived(run.config.ring.seed, "swarm clients")), machines_(run.config.mounts) {
+  run.file_changed = std::bind_front(&Clients::probe_caches, this);
+}
 
 void Clients::start() {
   is_running_ = true;
@@ -22,6 +24,7 @@ void Clients::start(std::size_t machine) {
     const auto fitting = [faults = run_.config.faults](Duration timeout) -> Duration {
       // One round trip between busy machines may take longer than a second.
       if (faults == FaultMode::busy && timeout == 1s) return 5s;
+      if (faults == FaultMode::slow_uplink) return kNoTimeout;
       return faults == FaultMode::cut_off ? std::max<Duration>(timeout, 60s) : timeout;
     };
     const MountOptions options{.name = fmt::format("machine {}", machine),
@@ -29,17 +32,15 @@ void Clients::start(std::size_t machine) {
                                .keeps_access_times = rng_.chance(0.3),
                                .has_keeper = machine == 0 && run_.config.commands.has(Command::restart_worker),
                                .has_page_cache = rng_.chance(0.7),
+                               .has_long_session = run_.config.has_long_sessions,
+                               .has_key = run_.config.has_intruders,
                                .timeout = fitting(pick(rng_, kTimeouts)),
                                .cache_bytes = rng_.chance(0.5) ? kCacheBytesMin : kCacheBytesDefault};
-    client = &all_.emplace_back(run_.ring, options);
+    client = &all_.emplace_back(run_, options);
     client->machine = machine;
-    if (rng_.chance(0.3))
-      client->abandons_after = [this]() -> std::optional<Duration> {
-        if (!run_.model.was_disturbed_since(run_.model.now()) || !rng_.chance(0.2)) return std::nullopt;
-        return Duration(1ms) * log_uniform(rng_, 1, 3000);
-      };
-    client->mounted = client->last_error = run_.model.now();
-    run_.ring.world().note(fmt::format("{} is mount {}", options.name, client->id()));
+    client->kills_programs = run_.config.faults == FaultMode::any && rng_.chance(0.4);
+    run_.ring.world().note(fmt::format("{} is mount {}, timeout {} s, delegations {}", options.name, client->id(),
+                                       options.timeout / 1s, options.has_delegations));
   }
   client->is_closing = false;
   for (; client->programs < run_.config.programs_per_mount; ++client->programs)
@@ -87,17 +88,38 @@ void Clients::remount(Client& client) {
 
 awaitable<void> Clients::unmount_and_start(Client& client) {
   auto& model = run_.model;
-  while (client.programs > 0) co_await run_.ring.world().runtime().sleep(10ms);
+  while (client.programs > 0 || client.is_probed) co_await run_.ring.world().runtime().sleep(10ms);
   const auto begun = model.now();
   const auto done = co_await client.unmount();
   run_.ring.world().note(fmt::format("mount {} is unmounted: {}", client.id(), name_of(done.code())));
-  if (done && !run_.config.ring.relaxed) model.synced(client.id(), nullptr, {client.last_error, begun});
-  const bool is_over_quota =
-      !done && client.has_page_over_quota && done.error().context.contains(name_of(Errc::over_quota));
-  if (!done && done.code() != Errc::cancelled && !is_over_quota)
-    model.check_error("unmount", client.mounted, done.error());
+  if (done.code() != Errc::cancelled) {
+    if (!done) client.failures.check_error({"unmount", begun, {0}, 0}, done.error());
+    model.changes().closed(client.id(), 0, begun);
+    if (!run_.config.ring.relaxed) client.failures.check_sync(0, begun, done.code());
+    model.changes().mount_ended(client.id());
+  }
   --tasks_;
   if (machines_[client.machine] == &client) start(client.machine);
+}
+
+/// No lease may outlast the acknowledgement of a change. Programs would seldom look at this moment, and those of a
+/// mount that is cut off are mostly blocked.
+void Clients::probe_caches(File& file) {
+  for (auto* client : machines_) {
+    if (client == nullptr || !client->is_mounted() || client->write_handles[file.ino] == 0) continue;
+    client->check_page_cache(run_, file);
+    if (!rng_.chance(run_.config.probe_chance) || std::exchange(client->is_probed, true)) continue;
+    ++tasks_;
+    run_.ring.world().spawn("probe", probe_attributes(*client, file));
+  }
+}
+
+awaitable<void> Clients::probe_attributes(Client& client, File& file) {
+  const auto begun = run_.model.now();
+  const auto attr = co_await client.call([&](FileSystem& files, CallNumber) { return files.get_attributes(file.ino); });
+  if (attr) run_.model.check_attributes(file, *attr, {client.id(), run_.model.since(begun)});
+  client.is_probed = false;
+  --tasks_;
 }
 
 void Clients::drop_blocks(Client& client, std::deque<std::string> blocks) {
@@ -115,7 +137,7 @@ awaitable<void> Clients::drop(Client& client, std::deque<std::string> blocks) {
 
 void Clients::power_off(Client& client, Duration reboot) {
   run_.ring.world().note(fmt::format("mount {} dies", client.id()));
-  client.power_off();
+  end(client);
   run_.ring.world().after(reboot, [this, machine = client.machine] {
     if (machines_[machine]->has_ended()) start(machine);
   });
@@ -123,7 +145,13 @@ void Clients::power_off(Client& client, Duration reboot) {
 
 void Clients::power_off_all() {
   stop();
-  for (auto& client : all_) client.power_off();
+  for (auto& client : all_) end(client);
+}
+
+void Clients::end(Client& client) {
+  if (!client.has_ended()) run_.model.begin_incident(Cause::death, client.id(), {});
+  run_.model.changes().mount_ended(client.id());
+  client.power_off();
 }
 
 }  // namespace chordfs::swarm

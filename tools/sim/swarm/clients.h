@@ -34,6 +34,9 @@ class Clients {
 
  private:
   void start(std::size_t machine);
+  void end(Client& client);
+  void probe_caches(File& file);
+  awaitable<void> probe_attributes(Client& client, File& file);
   awaitable<void> unmount_and_start(Client& client);
   awaitable<void> drop(Client& client, std::deque<std::string> blocks);
 

@@ -87,12 +87,16 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
   directories_max = log_uniform(rng, 1, 6);
   file_bytes_max = log_uniform(rng, 8U << 10, 128U << 10);
   scattered_bytes_max = log_uniform(rng, 256, file_bytes_max / 4);
+  job_bytes = log_uniform(rng, 100, file_bytes_max);
+  probe_chance = rng.chance(0.3) ? 0.3 : 0;
+  contends_for_stranded = rng.chance(0.5);
   think = Duration(1s) * (mounts * programs_per_mount) / kCallsPerSecond;
   command_every = rng.between(500ms, 3s);
   mishap_every = Duration(1ms) * log_uniform(rng, 300, 3000);
   // Some seeds have a single kind of mishap, so that the work goes on around it.
-  constexpr std::array kSole{Mishap::mount_dies,     Mishap::mount_cut_off,  Mishap::ring_full,
-                             Mishap::writes_refused, Mishap::writes_refused, Mishap::node_crashes};
+  constexpr std::array kSole{Mishap::mount_dies,         Mishap::mount_cut_off,  Mishap::ring_full,
+                             Mishap::writes_refused,     Mishap::writes_refused, Mishap::node_crashes,
+                             Mishap::mount_cut_from_node};
   const bool has_sole_mishap = rng.chance(0.4);
   if (has_sole_mishap) {
     mishaps.clear();
@@ -122,8 +126,9 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
   } else if (rng.chance(ring.relaxed ? 0.3 : 0.05)) {
     favour_journal();
   }
-  constexpr std::array kTolerated{FaultMode::none,     FaultMode::none,     FaultMode::none, FaultMode::none,
-                                  FaultMode::one_down, FaultMode::one_down, FaultMode::busy, FaultMode::cut_off};
+  constexpr std::array kTolerated{FaultMode::none, FaultMode::none,     FaultMode::none,
+                                  FaultMode::none, FaultMode::one_down, FaultMode::one_down,
+                                  FaultMode::busy, FaultMode::cut_off,  FaultMode::slow_uplink};
   set_faults(!has_absence && rng.chance(0.42) ? pick(rng, kTolerated) : FaultMode::any);
   exits_on_error = !keeps_files_open && rng.chance(0.3);
   if (preset.draws_everything && !has_absence && nodes >= 3 && chore_rng.chance(0.15))
@@ -133,7 +138,8 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
     chores.clear();
   if (chores.has(Chore::rot_metadata)) ring.compare_every = chore_rng.between(2s, 8s);
   if (turn > 0s) think /= static_cast<Duration::rep>(mounts);
-  if (faults == FaultMode::any && mishaps.has(Mishap::mount_away)) chaos.duration += kAwayMax - 4s;
+  if (faults == FaultMode::any && has_long_outages()) chaos.duration += kAwayMax - 4s;
+  has_long_sessions = faults == FaultMode::cut_off || (supports(ring.level, feature::kCourtesy) && rng.chance(0.8));
   if (faults != FaultMode::cut_off) return;
   // Nobody else takes anything from the mount. A snapshot would lack its dirty data, and an unmount does not wait.
   mounts = 1;
@@ -146,6 +152,12 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
 
 void Config::set_faults(FaultMode mode) {
   faults = mode;
+  if (faults == FaultMode::slow_uplink) {
+    ring.level = kLevelCurrent;
+    has_disaster = false;
+    mounts = std::max<std::size_t>(mounts, 2);
+    chaos.duration += 12s;
+  }
   if (has_one_node_down() && nodes < 3) faults = FaultMode::none;
   if (!has_one_node_down() && faults != FaultMode::busy) return;
   has_disaster = false;
@@ -186,8 +198,9 @@ void Config::favour_journal() {
   keeps_files_open = false;
   // Only a new directory is delegated among mounts that share everything.
   directories_max = 40;
-  names_per_directory = 2 + rng.below(2);
-  calls.favour({Call::create, Call::mkdir, Call::open, Call::close, Call::chmod, Call::xattr});
+  names_per_directory = ring.entries_max < kEntriesMax ? ring.entries_max + 2 : 2 + rng.below(2);
+  calls.favour(
+      {Call::create, Call::mkdir, Call::open, Call::close, Call::chmod, Call::xattr, Call::rewrite, Call::rewrite});
   if (rng.chance(0.3)) return calls.favour({Call::unlink});
   // Files stay, so that the next mount changes the same ones.
   turn = rng.between(500ms, 2s);
@@ -201,7 +214,7 @@ bool Config::only_refuses_writes() const {
 
 bool Config::cuts_power() const {
   constexpr std::array kCuts{FaultKind::power_off, FaultKind::power_loss, FaultKind::stranger};
-  return mishaps.has(Mishap::power_cut) ||
+  return mishaps.has(Mishap::power_cut) || mishaps.has(Mishap::node_powers_off) ||
          std::ranges::any_of(kCuts, [this](FaultKind kind) { return chaos.per_minute.at(kind) > 0; });
 }
 
@@ -210,6 +223,7 @@ std::string Config::text() const {
   if (faults == FaultMode::one_down) kinds.emplace_back("one node down");
   if (faults == FaultMode::cut_off) kinds.emplace_back("the mount is cut off");
   if (faults == FaultMode::maintenance) kinds.emplace_back("maintenance");
+  if (faults == FaultMode::slow_uplink) kinds.emplace_back("a slow uplink");
   if (faults == FaultMode::busy) kinds.emplace_back("busy machines");
   for (const auto& [kind, rate] : chaos.per_minute)
     if (faults == FaultMode::any && rate > 0) kinds.push_back(name_of(kind));

@@ -20,7 +20,7 @@ namespace chordfs::swarm {
 enum class Call : std::uint8_t {
   open, close, write, scatter, stream, read, stat, seek, truncate, allocate, copy, flush, fsync, lock, append, read_log,
   create, create_unnamed, unlink, rename, link, mkdir, list, restore, xattr, chmod, statfs, sync_directory, sync_mount,
-  race, count
+  race, rewrite, replace, count
 };
 enum class Command : std::uint8_t {
   join, leave, replicas, coding, upgrade, snapshot, schedule, keep_deleted, quota, rebalance, disk, status, verify,
@@ -30,8 +30,8 @@ enum class Command : std::uint8_t {
 /// These come on top of the FaultKinds.
 enum class Mishap : std::uint8_t {
   mount_dies, mount_cut_off, mount_paused, ring_full, writes_refused, retries_refused, reads_refused, disk_fails,
-  node_dies, node_crashes, power_cut, blocks_dropped, mount_away, slow_uplink, mount_cut_from_node,
-  count
+  node_dies, node_crashes, power_cut, blocks_dropped, mount_away, slow_uplink, mount_cut_from_node, node_paused,
+  node_powers_off, count
 };
 
 /// The Technician does these.
@@ -47,6 +47,7 @@ enum class FaultMode : std::uint8_t {
   busy,         ///< Every process and every disk is slow.
   cut_off,      ///< The only mount is cut off or frozen, for less than its timeout.
   maintenance,  ///< The Technician works on one node at a time.
+  slow_uplink,  ///< One mount needs many seconds to store the blocks of a file.
   any,          ///< Only in this mode may calls fail.
 };
 /// The manual promises that the death of a node delays no call for longer.
@@ -97,6 +98,9 @@ struct Config {
   /// Returns true if Mishap::writes_refused is the only fault.
   bool only_refuses_writes() const;
   bool cuts_power() const;
+  bool has_long_outages() const {
+    return mishaps.has(Mishap::mount_away) || mishaps.has_only(Mishap::mount_cut_from_node);
+  }
   bool has_one_node_down() const { return faults == FaultMode::one_down || faults == FaultMode::maintenance; }
   std::string text() const;
 
@@ -106,13 +110,16 @@ struct Config {
   std::size_t nodes = 0;
   Layout layout;
   std::size_t mounts = 0, programs_per_mount = 0, names_per_directory = 0, directories_max = 0;
-  std::uint64_t file_bytes_max = 0, scattered_bytes_max = 0;
+  std::uint64_t file_bytes_max = 0, scattered_bytes_max = 0, job_bytes = 0;
+  double probe_chance = 0;  ///< After a change, each mount that has the file open is asked for its attributes so often.
   Duration think{}, command_every{}, mishap_every{};
   Duration turn{};         ///< Unless this is zero, one mount at a time works, for so long. It then gets delegations.
   Duration backoff_max{};  ///< After a call has failed, a program pauses for up to so long.
-  bool keeps_files_open = false;  ///< As a database does: a program closes its files only when it ends.
-  bool exits_on_error = false;    ///< A program closes all its files after a call has failed.
-  bool uses_journal = false, has_mirrors = false;
+  bool keeps_files_open = false;       ///< As a database does: a program closes its files only when it ends.
+  bool exits_on_error = false;         ///< A program closes all its files after a call has failed.
+  bool contends_for_stranded = false;  ///< All programs turn to the directory of a mount that was cut off.
+  bool uses_journal = false, has_mirrors = false, has_intruders = false, has_long_sessions = false;
+  bool times_healing = false;  ///< Only faults of nodes and the network strike, so I29 and I30 apply.
   Weights<Call> calls;
   Weights<Command> commands;
   Weights<Mishap> mishaps;

@@ -59,13 +59,16 @@ ChaosRules Faults::rules() {
   rules.bystanders = [this] { return clients_.hosts(); };
   rules.may = [this](const Fault& fault, SimHost*) {
     if (fault.kind == FaultKind::stranger && !ring_.may_lend()) return false;
-    run_.model.disturb();
+    note_incident(fault);
     return true;
   };
   rules.restart = [this](SimHost& host) { ring_.restart(ring_.index_of(host)); };
   rules.harm_disk = [this](SimHost& host, const Fault& fault) { harm_disk(ring_.index_of(host), fault); };
   rules.mend_disk = [this](SimHost& host) { mend_disk(ring_.index_of(host)); };
-  rules.lend = [this](SimHost& host, const Fault&) { ring_.lend(ring_.index_of(host), {}); };
+  rules.lend = [this](SimHost& host, const Fault&) {
+    // Sometimes it was told, by mistake, to join this ring.
+    ring_.lend(ring_.index_of(host), rng_.chance(0.5) ? ring_.serving_nodes() : std::vector<RingWorld::Index>());
+  };
   rules.take_back = [this](SimHost& host) {
     if (ring_.lent(ring_.index_of(host))) host.power_off();
   };
@@ -77,6 +80,18 @@ ChaosRules Faults::rules() {
     return nullptr;
   };
   return rules;
+}
+
+void Faults::note_incident(const Fault& fault) {
+  using enum FaultKind;
+  const auto kind = fault.kind;
+  if (kind == disk_error || kind == bit_flip) run_.model.begin_incident(Cause::disk_error, kAnyMount, fault.lasts);
+  if (kind == clock_jump || kind == bit_flip || kind == wipe) return;
+  auto cause = kind == disk_full ? Cause::no_space : Cause::unreachable;
+  if (ring_.options().relaxed && (kind == power_off || kind == power_loss || kind == stranger))
+    cause = Cause::power_cut;
+  // Machines take up to as long again to boot.
+  run_.model.begin_incident(cause, kAnyMount, kind == power_loss ? 2 * fault.lasts : fault.lasts);
 }
 
 void Faults::harm_disk(RingWorld::Index node, const Fault& fault) {
@@ -113,6 +128,7 @@ bool Faults::may_destroy(RingWorld::Index node) {
 /// What the node has acknowledged may still be on its way. Only afterwards is it known what rests on its disk.
 void Faults::destroy(RingWorld::Index node, std::function<void()> action) {
   has_destroyed_ = true;
+  run_.model.begin_incident(Cause::unreachable, kAnyMount, kUntilCalm);
   ring_.host(node).crash();
   ring_.world().after(kInFlightMax, [this, node, action = std::move(action)] {
     const bool is_spare = !is_over_ && !ring_.host(node).alive() && !ring_.comes_or_goes() && !ring_.is_any_lent() &&
@@ -149,10 +165,10 @@ void Faults::plan_mishap() {
       const auto is_journal = [](const auto& one) { return one.first->name == "change enters the journal"; };
       armed_->point = std::ranges::find_if(hits_at_start_, is_journal)->first;
       armed_->hits = armed_->point->hits;
-      // Only a change of an existing file can conflict with another mount's.
-      if (*mishap == Mishap::mount_away && rng_.chance(0.8))
-        armed_->call = rng_.chance(0.5) ? Call::chmod : Call::xattr;
-    } else if (*mishap == Mishap::mount_away && run_.config.calls.has(Call::lock) && rng_.chance(0.7)) {
+      // These are the changes that other mounts are likely to meet.
+      constexpr std::array kCalls{Call::chmod, Call::xattr, Call::rewrite, Call::rewrite, Call::create};
+      if (*mishap != Mishap::power_cut && rng_.chance(0.8)) armed_->call = pick(rng_, kCalls);
+    } else if (is_long(*mishap) && run_.config.calls.has(Call::lock) && rng_.chance(0.7)) {
       armed_->call = Call::lock;
     } else if (const auto trigger = rng_.below(5); trigger < 2 && !reached.empty()) {
       armed_->point = pick(rng_, reached);
@@ -166,6 +182,11 @@ void Faults::plan_mishap() {
   });
 }
 
+bool Faults::is_long(Mishap mishap) const {
+  return mishap == Mishap::mount_away ||
+         (mishap == Mishap::mount_cut_from_node && run_.config.mishaps.has_only(mishap));
+}
+
 void Faults::fire(Client* client, const SimHost* host) {
   const auto armed = *std::exchange(armed_, std::nullopt);
   ring_.world().after({}, [this, armed, client, host] {
@@ -173,14 +194,13 @@ void Faults::fire(Client* client, const SimHost* host) {
     const auto repairs = repairs_.size();
     // Programs write in bursts, and short refusals would miss most of them.
     const bool is_short = armed.mishap != Mishap::writes_refused && rng_.chance(0.5);
-    const auto lasts = armed.mishap == Mishap::mount_away || (armed.mishap == Mishap::mount_cut_from_node && !is_short)
+    const auto lasts = is_long(armed.mishap) || (armed.mishap == Mishap::mount_cut_from_node && !is_short)
                            ? rng_.between(kLockTimeout + 1s, kAwayMax)
                            : rng_.between(200ms, is_short ? 1s : run_.config.chaos.lasts_max);
     // Somebody must stay to take what the other has held.
-    if (armed.mishap == Mishap::mount_away && std::exchange(has_sent_away_, true)) return;
+    if (is_long(armed.mishap) && std::exchange(has_sent_away_, true)) return;
     ring_.world().note(fmt::format("mishap {} for {} ms, after: {}", std::to_underlying(armed.mishap), lasts / 1ms,
                                    armed.point != nullptr ? armed.point->name : "a call or a pause"));
-    run_.model.disturb();
     ++mishaps_;
     strike(armed.mishap, lasts, client != nullptr ? client : clients_.on(host), host);
     if (repairs_.size() > repairs)
@@ -190,10 +210,13 @@ void Faults::fire(Client* client, const SimHost* host) {
   });
 }
 
-void Faults::stop_nodes(Mishap mishap, const SimHost* host) {
+void Faults::stop_nodes(Mishap mishap, Duration lasts, const SimHost* host) {
+  const bool cuts_power = mishap == Mishap::power_cut || mishap == Mishap::node_powers_off;
+  run_.model.begin_incident(cuts_power && ring_.options().relaxed ? Cause::power_cut : Cause::unreachable, kAnyMount,
+                            mishap == Mishap::power_cut ? run_.config.chaos.lasts_max : lasts);
   auto nodes = ring_.members();
   std::erase_if(nodes, [this](SimHost* node) { return !node->alive() || ring_.lent(ring_.index_of(*node)); });
-  if (mishap == Mishap::node_crashes && !nodes.empty()) {
+  if (mishap != Mishap::power_cut && !nodes.empty()) {
     const auto found = std::ranges::find(nodes, host);
     nodes = {found != nodes.end() ? *found : pick(rng_, nodes)};
   }
@@ -204,38 +227,51 @@ void Faults::stop_nodes(Mishap mishap, const SimHost* host) {
     spared->pause();
     ring_.world().after(rng_.between(1s, run_.config.chaos.lasts_max), [spared] { spared->resume(); });
   }
-  for (auto* node : nodes) mishap == Mishap::power_cut ? node->power_off() : node->crash();
+  for (auto* node : nodes) {
+    if (mishap == Mishap::node_paused)
+      node->pause();
+    else
+      cuts_power ? node->power_off() : node->crash();
+  }
   repairs_.emplace_back([this, nodes] {
-    for (auto* node : nodes) ring_.restart(ring_.index_of(*node));
+    for (auto* node : nodes) node->paused() ? node->resume() : ring_.restart(ring_.index_of(*node));
   });
 }
 
 /// `client` and `cause` are the mount and the host that have triggered it, if any.
 void Faults::strike(Mishap mishap, Duration lasts, Client* client, const SimHost* cause) {
-  if (mishap == Mishap::node_crashes || mishap == Mishap::power_cut) return stop_nodes(mishap, cause);
+  if (mishap == Mishap::node_crashes || mishap == Mishap::power_cut || mishap == Mishap::node_paused ||
+      mishap == Mishap::node_powers_off)
+    return stop_nodes(mishap, lasts, cause);
   if (mishap == Mishap::ring_full) return fill_disks(lasts);
-  if (mishap == Mishap::writes_refused) return refuse(refused_writes_);
-  if (mishap == Mishap::retries_refused) return refuse({.puts = 0.3, .commits = 0.2, .are_served = true});
-  if (mishap == Mishap::reads_refused) return refuse({.reads = 0.7});
+  if (mishap == Mishap::writes_refused) return refuse(refused_writes_, lasts);
+  if (mishap == Mishap::retries_refused) return refuse({.puts = 0.3, .commits = 0.2, .are_served = true}, lasts);
+  if (mishap == Mishap::reads_refused) return refuse({.reads = 0.7}, lasts);
   if (mishap == Mishap::disk_fails) return fail_disk();
   if (mishap == Mishap::node_dies) return lose_node();
   if (client == nullptr) client = clients_.any();
   if (client == nullptr || !client->is_mounted() || client->is_closing || !client->host().alive()) return;
-  auto& host = client->host();
-  if (mishap == Mishap::blocks_dropped) {
-    // As a mount of version 0.2 may. Named blocks must stay, and the others must never be named.
-    if (administrator_.has(feature::kFinalBlockDeath)) clients_.drop_blocks(*client, blocks_.latest());
-  } else if (mishap == Mishap::mount_dies) {
-    clients_.power_off(*client, lasts / 4);
-  } else if (mishap == Mishap::slow_uplink) {
+  if (mishap == Mishap::mount_dies) return clients_.power_off(*client, lasts / 4);
+  if (mishap != Mishap::blocks_dropped) return cut_off(*client, mishap, lasts);
+  // As a mount of version 0.2 may. Named blocks must stay, and the others must never be named.
+  run_.model.begin_incident(Cause::blocks_dropped, client->id(), kUntilCalm);
+  if (administrator_.has(feature::kFinalBlockDeath)) clients_.drop_blocks(*client, blocks_.latest());
+}
+
+void Faults::cut_off(Client& client, Mishap mishap, Duration lasts) {
+  auto& host = client.host();
+  auto cause = Cause::unreachable;
+  if (mishap == Mishap::slow_uplink) {
     ring_.world().network().limit_uplink(host, log_uniform(rng_, run_.config.file_bytes_max / 2, 1U << 20));
     repairs_.emplace_back([this, &host] { ring_.world().network().limit_uplink(host, 0); });
   } else if (mishap == Mishap::mount_cut_from_node) {
     const auto nodes = ring_.members();
     const auto* node = pick(rng_, nodes);
+    if (run_.config.nodes > 1 && !run_.config.commands.has(Command::leave)) cause = Cause::one_link;
     ring_.world().network().cut_both(host, *node);
     repairs_.emplace_back([this, &host, node] { ring_.world().network().mend_both(host, *node); });
   } else if (mishap == Mishap::mount_paused || (mishap == Mishap::mount_away && rng_.chance(0.3))) {
+    cause = Cause::stopped;
     host.pause();
     repairs_.emplace_back([&host] { host.resume(); });
   } else {
@@ -244,11 +280,15 @@ void Faults::strike(Mishap mishap, Duration lasts, Client* client, const SimHost
       for (auto* node : ring_.members()) ring_.world().network().mend_both(host, *node);
     });
   }
+  ring_.world().note(fmt::format("it strikes mount {}", client.id()));
+  run_.model.begin_incident(cause, client.id(), lasts);
+  run_.stranded = {client.last_entry, client.id()};
 }
 
 /// Most often the disks still take metadata. Other users of the disks keep a little space free, so that only small
 /// blocks fit.
 void Faults::fill_disks(Duration lasts) {
+  run_.model.begin_incident(Cause::no_space, kAnyMount, lasts);
   constexpr std::array kPurposes{Room::blocks, Room::blocks, Room::blocks, Room::growth};
   const auto purpose = pick(rng_, kPurposes);
   const auto free_bytes = rng_.chance(0.3) ? 0 : log_uniform(rng_, 256, run_.config.file_bytes_max);
@@ -266,7 +306,8 @@ void Faults::fill_disks(Duration lasts) {
 
 /// Some requests of clients fail at once, as at nodes that are full or cut off for a moment. So work of many steps
 /// fails half-way, and no timeout has to pass.
-void Faults::refuse(Refusals refusals) {
+void Faults::refuse(Refusals refusals, Duration lasts) {
+  run_.model.begin_incident(refusals.reads > 0 ? Cause::unreachable : Cause::no_space, kAnyMount, lasts);
   ring_.world().network().options().serves_refused = refusals.are_served;
   auto& hook = ring_.world().network().options().refuse;
   hook = [refusals, this](const SimHost& from, const Request& request) -> Result<void> {
@@ -296,6 +337,7 @@ void Faults::fail_disk() {
   const auto node = static_cast<RingWorld::Index>(rng_.below(ring_.node_count()));
   if (ring_.options().further_disks < 2 || !may_destroy(node) || run_.config.commands.has(Command::disk)) return;
   has_destroyed_ = true;
+  run_.model.begin_incident(Cause::unreachable, kAnyMount, kUntilCalm);
   const auto path = further_disk(rng_.below(2));
   const auto state = rng_.chance(0.5) ? VolumeState::broken : VolumeState::unmounted;
   ring_.disk(node).set_state(path, state);

@@ -38,17 +38,21 @@ class Faults {
   };
 
   ChaosRules rules();
+  void note_incident(const Fault& fault);
   void harm_disk(RingWorld::Index node, const Fault& fault);
   void mend_disk(RingWorld::Index node);
   bool may_destroy(RingWorld::Index node);
   void destroy(RingWorld::Index node, std::function<void()> action);
   void wipe(RingWorld::Index node);
   void plan_mishap();
+  /// Such a mishap strikes once, for longer than the lock timeout.
+  bool is_long(Mishap mishap) const;
   void fire(Client* client, const SimHost* host);
   void strike(Mishap mishap, Duration lasts, Client* client, const SimHost* cause);
-  void stop_nodes(Mishap mishap, const SimHost* host);
+  void stop_nodes(Mishap mishap, Duration lasts, const SimHost* host);
+  void cut_off(Client& client, Mishap mishap, Duration lasts);
   void fill_disks(Duration lasts);
-  void refuse(Refusals refusals);
+  void refuse(Refusals refusals, Duration lasts);
   void lose_node();
   void fail_disk();
 

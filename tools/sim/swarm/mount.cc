@@ -20,6 +20,9 @@ class Mount::Worker final : public MountProgram {
         mount_(mount),
         calls_(runtime) {
     if (mount.options_.has_delegations) files_.own_directories();
+    files_.observe_losses([&mount](const std::set<Ino>& inodes, const Error& why) {
+      if (mount.host_.alive()) mount.reports_loss(inodes, why);
+    });
   }
 
   awaitable<void> run() override {
@@ -30,7 +33,10 @@ class Mount::Worker final : public MountProgram {
     client_.set_timeout(mount_.options_.timeout);
     if (mount_.options_.has_page_cache)
       files_.when_pages_are_old([this](Ino ino) { mount_.pages.invalidate(ino); },
-                                [this](Ino ino) -> awaitable<void> { co_return mount_.pages.invalidate(ino); });
+                                [this](Ino ino) -> awaitable<void> {
+                                  co_await mount_.pages.flush(ino, runtime_, kPageHeldUpAfter);
+                                  mount_.pages.drop_clean(ino);
+                                });
     if (mount_.options_.keeps_access_times) files_.keep_access_times();
     if (!mount_.host_.alive()) co_return;
     mount_.is_mounted_ = true;
@@ -45,18 +51,21 @@ class Mount::Worker final : public MountProgram {
   using MountProgram::unmount;
 
   /// `answered` is set when the work has ended in any way, because the work refers to its caller's variables.
-  void begin(const Work& work, CallNumber number, const OneShot<bool>& answered) {
+  void begin(const Work& work, const std::optional<Kill>& kill, CallNumber number, const OneShot<bool>& answered) {
     std::shared_ptr<void> at_end(nullptr, [answered](void*) { answered.set(false); });
-    calls_.spawn("call", serve(work, number, answered, std::move(at_end)));
+    calls_.spawn("call", serve(work, kill, number, answered, std::move(at_end)));
   }
 
  private:
-  awaitable<void> serve(const Work& work, CallNumber number, OneShot<bool> answered, std::shared_ptr<void> /*at_end*/) {
-    std::optional<Runtime::TimerId> kill;
-    if (const auto after = mount_.abandons_after())
-      kill = runtime_.schedule(runtime_.now() + *after, [this, number] { files_.abandon(number); });
+  awaitable<void> serve(const Work& work, std::optional<Kill> kill, CallNumber number, OneShot<bool> answered,
+                        std::shared_ptr<void> /*at_end*/) {
+    std::optional<Runtime::TimerId> timer;
+    if (kill)
+      timer = runtime_.schedule(runtime_.now() + kill->after, [&] {
+        timer = runtime_.schedule(std::max(runtime_.now(), files_.abandon(number)), kill->program_ends);
+      });
     const AtEnd end([&] {
-      if (kill) runtime_.cancel(*kill);
+      if (timer) runtime_.cancel(*timer);
     });
     co_await files_.serve(number, work(files_, number));
     if (mount_.worker_ != this) co_return;
@@ -70,17 +79,19 @@ class Mount::Worker final : public MountProgram {
 };
 
 Mount::Mount(RingWorld& ring, MountOptions options)
-    : ring_(ring),
+    : pages(ring.world()),
+      ring_(ring),
       options_(std::move(options)),
       memory_(options_.has_keeper ? kHandoffBytes : 0),
       memos_(options_.has_keeper ? std::make_unique<fs::Memos>(memory_) : nullptr),
       host_(ring.world().add_host({.program = [this](Runtime& runtime, Transport& transport) {
         return std::make_unique<Worker>(*this, runtime, transport);
       }})) {
+  if (options_.has_key) host_.set_sender({.role = Role::rw, .key = Uuid(1, id()), .name = fmt::format("host{}", id())});
   host_.start();
 }
 
-awaitable<bool> Mount::run(Work work) {
+awaitable<bool> Mount::run(Work work, std::optional<Kill> kill) {
   const auto number = ++last_call_;
   while (!has_ended_) {
     if (worker_ == nullptr || host_.paused()) {
@@ -89,7 +100,7 @@ awaitable<bool> Mount::run(Work work) {
     }
     unanswered_.insert(number);
     const OneShot<bool> answered;
-    worker_->begin(work, number, answered);
+    worker_->begin(work, kill, number, answered);
     if (co_await answered.wait()) co_return true;
   }
   co_return false;

@@ -21,8 +21,16 @@ namespace chordfs::swarm {
 struct MountOptions {
   std::string name;
   bool has_delegations = false, keeps_access_times = false, has_keeper = false, has_page_cache = false;
-  Duration timeout{};  ///< Calls wait so long for the ring.
+  bool has_long_session = false;  ///< The session timeout of the ring is above every outage.
+  bool has_key = false;           ///< It is a member with a key of its own, and not trusted as a node is.
+  Duration timeout{};             ///< Calls wait so long for the ring.
   std::uint64_t cache_bytes = kCacheBytesDefault;
+};
+
+/// The program is killed if its call takes so long.
+struct Kill {
+  Duration after{};
+  std::function<void()> program_ends;  ///< The mount may still be working on the call then.
 };
 
 class Mount {
@@ -35,14 +43,16 @@ class Mount {
   SimHost& host() { return host_; }
   const MountOptions& options() const { return options_; }
   bool is_mounted() const { return is_mounted_ && !has_ended_; }
+  bool is_unmounting() const { return is_unmounting_; }
   bool has_ended() const { return has_ended_; }
 
   /// `call` takes the FileSystem and a CallNumber, and returns an awaitable of a Result.
   template <class Call>
-  auto call(Call call) -> std::invoke_result_t<Call, FileSystem&, CallNumber> {
+  auto call(Call call, std::optional<Kill> kill = {}) -> std::invoke_result_t<Call, FileSystem&, CallNumber> {
     typename std::invoke_result_t<Call, FileSystem&, CallNumber>::value_type result = Error{Errc::cancelled, {}};
     if (!co_await run(
-            [&](FileSystem& files, CallNumber number) -> awaitable<void> { result = co_await call(files, number); }))
+            [&](FileSystem& files, CallNumber number) -> awaitable<void> { result = co_await call(files, number); },
+            std::move(kill)))
       co_return Error{Errc::cancelled, "the machine has died"};
     co_return result;
   }
@@ -57,8 +67,7 @@ class Mount {
   /// Kills the worker after so many further changes of its handoff records. The next worker goes on from these.
   void restart_worker(std::uint64_t after_changes);
 
-  /// Is asked for each call. If it returns a time, the call is abandoned after that, as when its program is killed.
-  std::function<std::optional<Duration>()> abandons_after = [] { return std::nullopt; };
+  std::function<void(const std::set<Ino>&, const Error&)> reports_loss = [](const auto&, const auto&) {};
   /// The kernel lets one call at a time change an inode.
   std::set<Ino> changing;
   PageCache pages;
@@ -67,7 +76,7 @@ class Mount {
   class Worker;
   using Work = std::function<awaitable<void>(FileSystem&, CallNumber)>;
 
-  awaitable<bool> run(Work work);
+  awaitable<bool> run(Work work, std::optional<Kill> kill);
   void kill_worker();
 
   RingWorld& ring_;

@@ -12,24 +12,46 @@ constexpr std::size_t kOpenFilesMax = 3;
 constexpr Duration kTurnPollEvery = 50ms;
 }  // namespace
 
+Client::Client(Run& run, MountOptions options)
+    : Mount(run.ring, std::move(options)), failures(run.ring, run.model, *this) {
+  reports_loss = std::bind_front(&Failures::check_loss, &failures);
+}
+
+void Client::check_page_cache(Run& run, File& file) {
+  const auto range = pages.find(file.ino);
+  // A busy machine stops the mount's process all the time.
+  if (!range || !options().has_page_cache || has_ended() || run.config.faults == FaultMode::busy) return;
+  auto& incidents = run.model.incidents();
+  const auto now = run.ring.world().now();
+  if (incidents.excuse(incidents.find(Cause::stopped, id(), now), clause::kStoppedMount, id(), file.ino) ||
+      (write_handles[file.ino] == 0 &&
+       incidents.excuse(incidents.outage(id(), now), clause::kIdleFile, id(), file.ino)))
+    return;
+  const auto begun = run.model.now();
+  spdlog::debug("mount {}, moment {}: read {:x} from the page cache", id(), begun, file.ino);
+  run.model.check_read(file, range->offset, range->bytes.size(), range->bytes.view(), {id(), run.model.since(begun)});
+}
+
 awaitable<void> Program::run() {
-  auto& runtime = run_.ring.world().runtime();
   while (!client_.has_ended() && !client_.is_closing) {
     // Bursts without a pause fill the journal and the dirty buffers, and pauses let the background work overtake.
-    if (!client_.is_mounted() || rng_.chance(0.4)) co_await runtime.sleep(rng_.exponential(run_.config.think * 5 / 2));
+    if (!client_.is_mounted() || rng_.chance(0.4)) co_await sleep(rng_.exponential(run_.config.think * 5 / 2));
     if (!client_.is_mounted()) continue;
+    if (auto& job = run_.stranded;
+        job.entry != nullptr && job.mount != client_.id() && !std::exchange(job.is_redone, true))
+      co_await redo(*job.entry);
     if (!has_turn()) {
       while (!run_.config.keeps_files_open && !open_.empty()) co_await close(open_.front());
-      co_await runtime.sleep(kTurnPollEvery);
+      co_await sleep(kTurnPollEvery);
       continue;
     }
     const auto call = *run_.config.calls.draw(rng_);
     co_await make(call);
-    if (call != Call::lock || std::ranges::any_of(open_, [](const Open& one) { return one.lock.has_value(); }))
+    if (call != Call::lock || std::ranges::any_of(open_, [](const Open& one) { return one.lock != nullptr; }))
       run_.call_ended(call, client_);
     if (!std::exchange(has_failed_, false)) continue;
     while (run_.config.exits_on_error && !open_.empty()) co_await close(open_.front());
-    co_await runtime.sleep(rng_.between({}, run_.config.backoff_max));
+    co_await sleep(rng_.between({}, run_.config.backoff_max));
   }
   while (!open_.empty()) co_await close(open_.front());
   --client_.programs;
@@ -62,20 +84,21 @@ awaitable<void> Program::make(Call call) {
     case link:
     case mkdir:
     case restore:
+    case rewrite:
+    case replace:
       co_return co_await on_entry(call, any_entry());
     case list:
       co_return co_await this->list(*any_entry().directory);
     case sync_directory:
-      co_return co_await this->sync_directory(*any_entry().directory);
+      co_return co_await this->sync_directory(any_entry().directory->ino);
     case sync_mount:
-      co_return co_await this->sync_mount();
+      co_return co_await this->sync_directory(0);
     case race:
       co_return co_await this->race();
-    case statfs: {
-      const auto begun = begin("statfs");
-      ok(co_await client_.call([this](FileSystem& files, CallNumber) { return files.usage(run_.top); }), begun);
+    case statfs:
+      begin("statfs");
+      ok(co_await invoke([this](FileSystem& files, CallNumber) { return files.usage(run_.top); }));
       co_return;
-    }
     default:
       if (open_.empty()) co_return co_await on_entry(rng_.chance(0.5) ? open : create, any_entry());
       auto& chosen = rng_.chance(0.5) ? open_.back() : pick(rng_, open_);
@@ -83,20 +106,44 @@ awaitable<void> Program::make(Call call) {
   }
 }
 
-Moment Program::begin(std::string_view what) {
-  const auto begun = model_.now();
-  call_ = what;
+Moment Program::begin(std::string what, const Open* open) {
+  call_ = {std::move(what), model_.now()};
+  if (open != nullptr) {
+    call_.inodes = {open->file->ino};
+    call_.reports_since = open->opened;
+  }
+  change_ = nullptr;
+  killed_at_ = Time::max();
   const auto& config = run_.config;
   if (config.faults == FaultMode::one_down || (config.faults == FaultMode::none && !config.has_disaster))
     deadline_ = run_.ring.world().now() + kFailoverMax;
-  spdlog::debug("mount {}, moment {}: {}", client_.id(), begun, what);
-  return begun;
+  spdlog::debug("mount {}, moment {}: {}", client_.id(), call_.begun, call_.what);
+  return call_.begun;
 }
 
-bool Program::succeeded(const Error* error, Moment begun, std::initializer_list<Errc> reasons) {
+ChangePtr Program::begin_change(Footprint footprint) {
+  if (footprint.cached == Cached::in_journal && !client_.options().has_delegations) footprint.cached = Cached::no;
+  return change_ = model_.changes().begin(client_.id(), std::move(footprint));
+}
+
+std::optional<Kill> Program::draw_kill() {
+  const auto now = run_.ring.world().now();
+  if (!client_.kills_programs || !rng_.chance(model_.incidents().outage(client_.id(), now) != nullptr ? 0.6 : 0.1))
+    return std::nullopt;
+  const auto after = Duration(1ms) * static_cast<int>(log_uniform(rng_, 1, 3000));
+  killed_at_ = now + after;
+  return Kill{after, [this] {
+                // The next worker would repeat the call, because the simulated kernel goes on waiting for it.
+                if (!change_ || client_.options().has_keeper) return;
+                model_.changes().end(change_, Errc::interrupted);
+                release_entries();
+              }};
+}
+
+bool Program::succeeded(const Error* error, std::initializer_list<Errc> reasons) {
   if (const auto now = run_.ring.world().now(); now > deadline_)
     run_.ring.violation(
-        fmt::format("W12: mount {}: {} takes {} ms", client_.id(), call_, (now - deadline_ + kFailoverMax) / 1ms));
+        fmt::format("W12: mount {}: {} takes {} ms", client_.id(), call_.what, (now - deadline_ + kFailoverMax) / 1ms));
   if (error == nullptr || std::ranges::count(reasons, error->code) > 0 ||
       (error->code == Errc::over_quota && run_.has_quota)) {
     ++run_.calls_ok;
@@ -104,9 +151,16 @@ bool Program::succeeded(const Error* error, Moment begun, std::initializer_list<
   }
   ++run_.calls_failed;
   has_failed_ = true;
-  client_.last_error = model_.now();
-  if (!client_.has_ended()) model_.check_error(fmt::format("mount {}: {}", client_.id(), call_), begun, *error);
+  call_.is_killed = run_.ring.world().now() >= killed_at_;
+  if (!client_.has_ended()) client_.failures.check_error(call_, *error);
   return false;
+}
+
+/// An fsync also reports the losses of earlier handles.
+void Program::end_sync(Ino ino, const Result<void>& done) {
+  call_.reports_since = std::min(call_.reports_since, client_.failures.last_sync(ino));
+  ok(done);
+  client_.failures.check_sync(ino, call_.begun, done.code());
 }
 
 }  // namespace chordfs::swarm

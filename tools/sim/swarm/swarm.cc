@@ -38,20 +38,22 @@ class Swarm {
   }
 
   void play() {
-    constexpr std::array kPhases{&Swarm::found,         &Swarm::work_in_calm,     &Swarm::work_amid_faults,
-                                 &Swarm::lose_majority, &Swarm::check_everything, &Swarm::check_safety,
-                                 &Swarm::clear_away};
+    constexpr std::array kPhases{&Swarm::found,        &Swarm::work_in_calm,  &Swarm::work_amid_faults,
+                                 &Swarm::check_flag,   &Swarm::lose_majority, &Swarm::check_everything,
+                                 &Swarm::check_safety, &Swarm::clear_away};
     for (const auto phase : kPhases)
       if (holds()) (this->*phase)();
   }
   RingWorld& ring() { return ring_; }
-  Counts counts() const {
-    return {{"calls ok", run_.calls_ok},
-            {"calls failed", run_.calls_failed},
-            {"bytes checked", model_.bytes_checked()},
-            {"faults", faults_.struck() + tolerated_.struck() + technician_.chores_done()},
-            {"mirror commits", mirrors_.commits_checked()},
-            {"recoveries", model_.was_recovered() ? 1 : 0}};
+  Counts counts() {
+    Counts counts{{"calls ok", run_.calls_ok},
+                  {"calls failed", run_.calls_failed},
+                  {"bytes checked", model_.bytes_checked()},
+                  {"faults", faults_.struck() + tolerated_.struck() + technician_.chores_done()},
+                  {"mirror commits", mirrors_.commits_checked()},
+                  {"recoveries", model_.was_recovered() ? 1 : 0}};
+    for (const auto& [clause, count] : model_.incidents().excuses()) counts[fmt::format("excuses: {}", clause)] = count;
+    return counts;
   }
 
  private:
@@ -151,11 +153,17 @@ class Swarm {
     come_to_rest();
     // Until the last echo has arrived, a node may still hear that another one is full.
     run_for(config_.chaos.per_minute.at(FaultKind::echo) > 0 ? config_.chaos.echo_max : kAftermath);
-    model_.calm();
+    model_.incidents().calm();
+    model_.changes().update();
     if (!holds() || config_.has_disaster) return;
     start_work();
     run_for(rng_.between(500ms, 3s));
     stop_work();
+  }
+
+  void check_flag() {
+    if (const auto verdict = check_linearizable(run_.flag); verdict.outcome == Verdict::Outcome::violated)
+      ring_.violation("W17: the flag is not linearizable: " + verdict.explanation);
   }
 
   static std::string text_of(const Result<void>& done) { return done ? "" : done.error().text(); }
@@ -176,7 +184,8 @@ class Swarm {
     auto nodes = ring_.serving_nodes();
     if (!holds() || administrator_.replicas() != 3 || nodes.size() < 3) return;
     std::ranges::rotate(nodes, nodes.begin() + static_cast<std::ptrdiff_t>(rng_.below(nodes.size())));
-    model_.disturb();
+    run_.stranded = {};
+    model_.begin_incident(Cause::unreachable, kAnyMount, kUntilCalm);
     if (rng_.chance(0.7)) ring_.host(nodes[2]).crash();
     work_in_short_sessions();
     clients_.power_off_all();

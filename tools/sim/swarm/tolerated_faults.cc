@@ -19,6 +19,7 @@ ToleratedFaults::ToleratedFaults(Run& run, Clients& clients)
 void ToleratedFaults::start() {
   if (run_.config.faults == FaultMode::one_down) return plan_outage();
   if (run_.config.faults == FaultMode::cut_off) return cut_mount_off();
+  if (run_.config.faults == FaultMode::slow_uplink) return slow_uplink_down();
   auto& world = ring_.world();
   wait_max_ = rng_.between(kTurnWaitMin, kTurnWaitMax);
   world.note(fmt::format("turns come up to {} ms late", wait_max_ / 1ms));
@@ -80,6 +81,15 @@ void ToleratedFaults::cut_mount_off() {
     if (repair_) std::exchange(repair_, nullptr)();
     ring_.world().after(kFailoverMax + rng_.between({}, 2s), [this] { cut_mount_off(); });
   });
+}
+
+/// Blocks have connections of their own, so they hold up no other request.
+void ToleratedFaults::slow_uplink_down() {
+  const auto* host = clients_.hosts().front();
+  auto& network = ring_.world().network();
+  ++struck_;
+  network.limit_uplink(*host, run_.config.file_bytes_max / log_uniform(rng_, 6, 32), SimNetwork::Limited::blocks);
+  repair_ = [&network, host] { network.limit_uplink(*host, 0); };
 }
 
 void ToleratedFaults::take_down(RingWorld::Index node) {

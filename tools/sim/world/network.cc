@@ -106,7 +106,8 @@ void SimNetwork::post(LetterSlot slot, Duration later) {
   world_.events_.add(world_.now() + late, {.host = letter.to}, [this, slot] { arrive(slot); });
 }
 
-void SimNetwork::limit_uplink(const SimHost& host, std::uint64_t bytes_per_second) {
+void SimNetwork::limit_uplink(const SimHost& host, std::uint64_t bytes_per_second, Limited limited) {
+  uplinks_[host.index()].limited = limited;
   uplinks_[host.index()].bytes_per_second = bytes_per_second;
   if (bytes_per_second == 0) uplinks_.erase(host.index());
 }
@@ -115,7 +116,8 @@ Duration SimNetwork::queue_on_uplink(const Letter& letter) {
   const auto found = uplinks_.find(letter.from->index());
   const auto bytes = letter.header.size() + letter.payload.size();
   if (found == uplinks_.end() || bytes <= kSmallMessageBytes) return {};
-  auto& [rate, busy_until] = found->second;
+  auto& [rate, limited, busy_until] = found->second;
+  if (limited == Limited::blocks && letter.payload.empty()) return {};
   busy_until = std::max(busy_until, world_.now()) + Duration(Duration(1s) * bytes / rate);
   return busy_until - world_.now();
 }

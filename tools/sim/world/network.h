@@ -154,9 +154,10 @@ class SimNetwork {
   void heal_partition();
   /// Ends all cuts and the partition.
   void heal();
+  enum class Limited : bool { large_messages, blocks };
   /// The host's large messages leave one after the other at this rate; 0 ends the limit. Small ones overtake them, as
   /// on a connection of their own.
-  void limit_uplink(const SimHost& host, std::uint64_t bytes_per_second);
+  void limit_uplink(const SimHost& host, std::uint64_t bytes_per_second, Limited limited = Limited::large_messages);
   bool connected(const SimHost& from, const SimHost& to) const;
 
  private:
@@ -210,6 +211,7 @@ class SimNetwork {
   std::vector<std::uint32_t> groups_;  ///< By host index; 0 and beyond the end: the group of the rest.
   struct Uplink {
     std::uint64_t bytes_per_second = 0;
+    Limited limited{};
     Time busy_until{};
   };
   std::map<std::uint32_t, Uplink> uplinks_;  ///< By host index.

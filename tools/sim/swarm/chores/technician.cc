@@ -54,7 +54,7 @@ awaitable<void> Technician::work() {
     if (!is_running_ || !chore || nodes.empty() || (is_only_fault() && !ring_.unsettled().empty())) continue;
     const auto node = pick(rng_, nodes);
     ring_.world().note(fmt::format("the technician begins chore {} on node {}", std::to_underlying(*chore), node));
-    if (!is_only_fault()) run_.model.disturb();
+    if (!is_only_fault()) run_.model.begin_incident(Cause::unreachable, kAnyMount, kUntilCalm);
     ++chores_;
     co_await carry_out(*chore, node);
     ring_.world().note("the technician is done");

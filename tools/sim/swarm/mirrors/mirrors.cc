@@ -61,7 +61,7 @@ awaitable<void> Mirrors::work() {
   while (is_running_) {
     const auto begun = run_.model.now();
     const auto done = co_await step();
-    if (!done && !mounts_.front().has_ended()) run_.model.check_error("a mirror", begun, done.error());
+    if (!done && !mounts_.front().has_ended()) run_.model.check_command_error("a mirror", begun, done.error());
     co_await run_.ring.world().runtime().sleep(rng_.between(10ms, 200ms));
   }
   is_busy_ = false;

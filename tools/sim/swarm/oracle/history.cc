@@ -6,22 +6,28 @@ namespace chordfs::swarm {
 
 namespace {
 /// Of the versions of one position, returns those that no other hides.
-std::vector<History::Version> unhidden(const std::vector<const History::Version*>& versions, Window window) {
+std::vector<History::Version> unhidden(const std::vector<const History::Version*>& versions, const Reader& reader) {
   Moment latest = 0;
   for (const auto* one : versions)
-    if (one->change->must_be_seen(window)) latest = std::max(latest, one->change->begun);
+    if (one->change->must_be_seen(reader)) latest = std::max(latest, one->change->begun);
   std::vector<History::Version> left;
   std::vector<const History::Version*> replayed;
   for (const auto* one : versions) {
     const auto& change = *one->change;
-    // Only its own mount orders later changes after a late one, until that is known to be durable.
-    const auto hides = [&](const History::Version* later) {
+    // Only its own mount orders later changes after a delayed one, until that is known to be durable.
+    const auto follows = [&](const History::Version* later) {
       return later->change->begun > (later->change->mount == change.mount ? change.ended : change.durable) &&
-             later->change->must_be_seen(window);
+             later->change->must_be_seen(reader);
     };
-    if (change.ended >= latest || (change.may_be_late() && std::ranges::none_of(versions, hides)))
+    const auto prevails = [&](const History::Version* later) {
+      return later->change->begun > change.ended && later->change->must_be_seen(reader) &&
+             (!later->change->yields || later->change->delayed == kNever);
+    };
+    const bool is_latest = change.ended >= latest;
+    if (!is_latest && (change.delayed == kNever || std::ranges::any_of(versions, follows))) continue;
+    if (is_latest || change.ignores_conflicts || std::ranges::none_of(versions, prevails))
       left.push_back(*one);
-    else if (change.at_risk != kNever && !one->replaces.empty() && std::ranges::none_of(versions, hides))
+    else if (!one->replaces.empty())
       replayed.push_back(one);
   }
   for (const auto* one : replayed)
@@ -42,7 +48,8 @@ void History::add(std::uint64_t from, std::uint64_t to, Value value, ChangePtr c
   if (from >= to) return;
   std::vector<Value> replaces;
   if (change->is_replayed)
-    for (const auto runs = possible(from, to, {change->begun, change->begun}); const auto& one : runs.front().versions)
+    for (const auto runs = possible(from, to, {change->mount, {change->begun, change->begun}});
+         const auto& one : runs.front().versions)
       replaces.push_back(one.value);
   entries_.push_back({from, to, {value, std::move(change), std::move(replaces)}});
 }
@@ -51,12 +58,12 @@ void History::retract(const ChangePtr& change) {
   std::erase_if(entries_, [&](const Entry& entry) { return entry.version.change == change; });
 }
 
-std::vector<History::Run> History::possible(std::uint64_t from, std::uint64_t to, Window window) const {
+std::vector<History::Run> History::possible(std::uint64_t from, std::uint64_t to, const Reader& reader) const {
   if (from >= to) return {};
   std::vector<const Entry*> overlapping;
   std::vector<std::uint64_t> bounds{from, to};
   for (const auto& entry : entries_) {
-    if (entry.to <= from || entry.from >= to || !entry.version.change->may_be_seen(window)) continue;
+    if (entry.to <= from || entry.from >= to || !entry.version.change->may_be_seen(reader.window)) continue;
     overlapping.push_back(&entry);
     if (entry.from > from) bounds.push_back(entry.from);
     if (entry.to < to) bounds.push_back(entry.to);
@@ -71,7 +78,7 @@ std::vector<History::Run> History::possible(std::uint64_t from, std::uint64_t to
     here.clear();
     for (const auto* entry : overlapping)
       if (entry->from <= bounds[i] && bounds[i] < entry->to) here.push_back(&entry->version);
-    auto versions = unhidden(here, window);
+    auto versions = unhidden(here, reader);
     if (!runs.empty() && std::ranges::equal(runs.back().versions, versions, is_same))
       runs.back().to = bounds[i + 1];
     else
@@ -80,8 +87,8 @@ std::vector<History::Run> History::possible(std::uint64_t from, std::uint64_t to
   return runs;
 }
 
-bool History::may_have(std::uint64_t position, Value value, Window window) const {
-  return std::ranges::any_of(possible(position, position + 1, window).front().versions,
+bool History::may_have(std::uint64_t position, Value value, const Reader& reader) const {
+  return std::ranges::any_of(possible(position, position + 1, reader).front().versions,
                              [&](const Version& one) { return one.value == value || one.value == kAny; });
 }
 

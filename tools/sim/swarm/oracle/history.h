@@ -2,14 +2,14 @@
 // History: all changes of a range of positions, and from them the values that a reader may find there. It serves for
 // the bytes of a file, for its size, and for one directory entry. Pure.
 //
-// A change hides an earlier one from the moment when it is acknowledged. If a fault puts it at risk, it hides nothing
-// until it is known to be durable. A call that has failed has taken effect by then or never will, unless its machine
-// has died.
+// A change hides an earlier one from the moment when it is acknowledged. A call that has failed has taken effect by its
+// end, or never will.
 
 #include <cstddef>
 #include <cstdint>
 #include <limits>
 #include <memory>
+#include <optional>
 #include <vector>
 
 namespace chordfs::swarm {
@@ -24,22 +24,31 @@ struct Window {
   Moment begun = 0, ended = 0;
 };
 
+/// A mount that looks now, or a snapshot that was taken within the window.
+struct Reader {
+  std::optional<std::size_t> mount;
+  Window window;
+};
+
 /// One call that changes something.
 struct Change {
-  enum class Outcome { acknowledged, failed, refused, orphaned };
+  enum class Outcome { acknowledged, failed, refused };
 
   std::size_t mount = 0;
-  Moment begun = 0, ended = kNever, durable = kNever, at_risk = kNever;
+  Moment begun = 0, ended = kNever, durable = kNever;
+  Moment delayed = kNever, caught_up = kNever;  ///< In between, other mounts need not see it.
+  Moment lost = kNever;                         ///< Its mount has died then, or has reported a loss of its file.
   Outcome outcome = Outcome::acknowledged;
-  bool ignores_conflicts = false;  ///< If a fault holds it up, it overwrites later changes of other mounts.
-  /// If a fault holds it up, it may still be replayed while the position has a value that the call could have found.
-  bool is_replayed = false;
+  // These say what happens if it is delayed.
+  bool ignores_conflicts = false;  ///< It overwrites later changes of other mounts.
+  bool is_replayed = false;        ///< It applies whenever the position has a value that the call could have found.
+  bool yields = false;             ///< It gives way silently to a delayed change that reaches the ring first.
 
-  bool may_be_late() const { return outcome == Outcome::orphaned || (ignores_conflicts && at_risk != kNever); }
   bool may_be_seen(Window window) const { return outcome != Outcome::refused && begun < window.ended; }
-  bool must_be_seen(Window window) const {
-    return outcome == Outcome::acknowledged && ended < window.begun &&
-           (durable < window.begun || at_risk > window.ended);
+  bool must_be_seen(const Reader& reader) const {
+    const auto [from, to] = reader.window;
+    if (outcome != Outcome::acknowledged || ended >= from) return false;
+    return durable < from || (lost > to && (reader.mount == mount || delayed > to || caught_up < from));
   }
 };
 using ChangePtr = std::shared_ptr<Change>;
@@ -68,8 +77,8 @@ class History {
   /// Removes all that this change has added.
   void retract(const ChangePtr& change);
 
-  std::vector<Run> possible(std::uint64_t from, std::uint64_t to, Window window) const;
-  bool may_have(std::uint64_t position, Value value, Window window) const;
+  std::vector<Run> possible(std::uint64_t from, std::uint64_t to, const Reader& reader) const;
+  bool may_have(std::uint64_t position, Value value, const Reader& reader) const;
 
  private:
   struct Entry {
