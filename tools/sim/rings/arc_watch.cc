@@ -124,9 +124,10 @@ void ArcWatch::look_at(Index node, Arc& arc, Seen& seen) {
   }
   const auto& raft = *arc.raft;
   if (seen.raft != &raft) look_at_new(node, arc, seen);
-  if (raft.leads()) look_at_matches(node, raft, seen);
+  const bool is_strict = !ring_.options().relaxed;
+  if (raft.leads() && is_strict) look_at_matches(node, raft, seen);
   const auto& log = raft.log();
-  const bool changed = seen.term != raft.term() || seen.commit != raft.commit() || seen.last != log.last() ||
+  const bool changed = seen.term != raft.term() || seen.commit != raft.stable() || seen.last != log.last() ||
                        seen.last_term != log.last_term() || seen.durable != raft.durable() ||
                        seen.applied != arc.applied || seen.view_index != raft.view_index() ||
                        seen.vote != raft.vote() || seen.leads != raft.leads();
@@ -139,17 +140,17 @@ void ArcWatch::look_at(Index node, Arc& arc, Seen& seen) {
       log.term_at(raft.view_index()) == raft.term() && !deposed(raft))
     ring_.blocks().joint_begins(arc.number, raft.view());
   look_at_entries(node, arc, seen);
-  if (raft.durable() > seen.durable && raft.durable() <= log.last() && raft.durable() >= log.base()) {
+  if (is_strict && raft.durable() > seen.durable && raft.durable() <= log.last() && raft.durable() >= log.base()) {
     const auto found = durable_term(node, arc.number, raft.durable());
     if (!found || (*found != 0 && *found != log.term_at(raft.durable())))
       ring_.violation(fmt::format("I5: arc {}: node {} takes entry {} of term {} for durable, and its disk {}",
                                   arc.number, node, raft.durable(), log.term_at(raft.durable()).value_or(0),
                                   found ? fmt::format("holds one of term {}", *found) : "does not hold it"));
   }
-  if (arc.applied != seen.applied && arc.applied % kHashEvery == 0) look_at_records(node, arc.number);
+  if (arc.applied != seen.applied && arc.applied % kHashEvery == 0) look_at_records(node, raft);
   seen.term = raft.term();
   seen.vote = raft.vote();
-  seen.commit = raft.commit();
+  seen.commit = raft.stable();
   seen.last = log.last();
   seen.last_term = log.last_term();
   seen.durable = raft.durable();
@@ -254,8 +255,9 @@ void ArcWatch::look_at_entries(Index node, const Arc& arc, Seen& seen) {
   const auto& raft = *arc.raft;
   const auto& log = raft.log();
   auto& told = history(arc.number);
-  const auto upto = std::min(std::max(raft.commit(), arc.applied), log.last());
-  if (upto <= seen.checked) return;
+  const auto upto =
+      std::min(ring_.options().relaxed ? raft.stable() : std::max(raft.commit(), arc.applied), log.last());
+  if (upto <= seen.checked || upto < log.base()) return;
   if (log.base() > seen.checked) {
     const auto* chosen = told.at(log.base());
     if (chosen != nullptr && log.base_term() != chosen->term)
@@ -322,7 +324,8 @@ void ArcWatch::look_at_view(ArcNumber arc, ArcHistory& told, const ArcView& next
   if (!wrong.empty()) ring_.violation(fmt::format("arc {}: {}", arc, wrong));
 }
 
-void ArcWatch::look_at_records(Index node, ArcNumber arc) {
+void ArcWatch::look_at_records(Index node, const Raft& raft) {
+  const auto arc = raft.arc();
   const auto disk = ring_.disk(node).visible();
   disk::LogBase base;
   const auto applied = disk->get(keys::applied(arc));
@@ -333,7 +336,10 @@ void ArcWatch::look_at_records(Index node, ArcNumber arc) {
     return true;
   });
   const auto index = read_u64(*applied);
-  auto [other, first] = history(arc).records.try_emplace(index, sum);
+  // After a power cut another entry may get the index of one that was applied.
+  const auto term = ring_.options().relaxed ? raft.log().term_at(index) : 0;
+  if (!term) return;
+  auto [other, first] = history(arc).records.try_emplace({index, *term}, sum);
   if (first) return;
   ++records_compared_;
   if (other->second != sum)
@@ -344,7 +350,7 @@ void ArcWatch::compare_records() {
   for (Index i = 0; i < ring_.node_count(); ++i)
     if (const auto* node = ring_.node(i))
       for (const auto& [number, arc] : node->arcs()->parts())
-        if (arc->raft && !arc->replacing && !arc->raft->passive()) look_at_records(i, number);
+        if (arc->raft && !arc->replacing && !arc->raft->passive()) look_at_records(i, *arc->raft);
 }
 
 /// It leads, and will commit what that node has acknowledged once others have it, too: its own disk is full (replicas

@@ -12,6 +12,7 @@
 //   I9  who leads had, when it began, a majority of durable votes.
 //   I10 a replica stands only where a committed entry put it.
 // What is not whole yet (a snapshot being fetched, a wiped disk) is no witness, for or against.
+// With relaxed durability an entry counts as committed once it is stable, and I5 is not checked.
 //
 // Owner: RingWorld. Thread: the world's. Errors: to RingWorld::violation. Cost: a few comparisons for each replica of
 // the node that ran in the step, and a read of a simulated disk for what changed; records are hashed every kHashEvery
@@ -91,7 +92,7 @@ class ArcWatch {
     std::map<Key, Store> stores;
     std::map<Store, std::pair<Generation, bool>> highest;  ///< And whether it is gone.
     std::map<std::pair<Store, Generation>, Hard> hard;
-    std::map<std::uint64_t, std::size_t> records;  ///< Hashes, by applied index.
+    std::map<std::pair<std::uint64_t, std::uint64_t>, std::size_t> records;  ///< Hashes, by applied index and term.
     const Chosen* at(std::uint64_t index) const {
       return index < chosen.size() && chosen[index].term != 0 ? &chosen[index] : nullptr;
     }
@@ -107,7 +108,7 @@ class ArcWatch {
   void look_at_hard_state(Index node, const Raft& raft, Seen& seen);
   void committed_first(const Raft& raft, const Seen& seen, std::uint64_t index, const LogEntry& entry);
   void look_at_view(ArcNumber arc, ArcHistory& history, const ArcView& next);
-  void look_at_records(Index node, ArcNumber arc);
+  void look_at_records(Index node, const Raft& raft);
   void look_again(ArcNumber arc);
 
   Store store(Index node) const;
