@@ -13,8 +13,8 @@ INSTANTIATE_TEST_SUITE_P(Sim, ReplicatedArcs, each_of({.quick = 4, .deep = 300})
 
 TEST(ReplicasDeterminism, OneSeedIsOneHistory) {
   spdlog::set_level(spdlog::level::off);
-  auto first = run_replicas({.seed = 2, .nodes = {}});
-  auto second = run_replicas({.seed = 2, .nodes = {}});
+  auto first = find_scenario("replicas")->run({.seed = 2, .nodes = {}});
+  auto second = find_scenario("replicas")->run({.seed = 2, .nodes = {}});
   EXPECT_EQ(first.trace_hash, second.trace_hash);
   EXPECT_EQ(first.numbers, second.numbers);
 }

@@ -68,7 +68,7 @@ BAD = [
     ("word", "proto/base/CMakeLists.txt", "file(GLOB sources *.cc)"),
     ("include", "fuse/fs/core/core.h", '#include "fuse/fs/data/reader.h"'),
     ("include", "fuse/fs/core/core.h", '#include "fuse/fs/filesystem.h"'),
-    ("include", "tools/sim/world/a.cc", '#include "tools/sim/load/oracle.h"'),
+    ("include", "tools/sim/world/a.cc", '#include "tools/sim/load/found_tree.h"'),
     ("include", "fuse/fs/unheard/a.cc", '#include "fuse/fs/core/core.h"'),
     ("name", "proto/util/strings.cc", ""),
     ("name", "daemon/ring/helpers.cc", ""),

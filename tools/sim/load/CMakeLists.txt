@@ -3,8 +3,7 @@ chordfs_library(chordfs_linearizable
   SOURCES linearizable.cc
   DEPENDS chordfs_sim)
 
-# Whole mounts at work in a ring, and what they should find there.
+# Clients and checks that several scenarios share.
 chordfs_library(chordfs_load
-  SOURCES books.cc intruder.cc lock_worker.cc oracle.cc sign_worker.cc
-    vanisher.cc worker.cc workload.cc
-  DEPENDS chordfs_fs chordfs_linearizable chordfs_ring_world)
+  SOURCES books.cc found_tree.cc intruder.cc
+  DEPENDS chordfs_fs chordfs_ring_world)

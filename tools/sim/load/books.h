@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "proto/client/ring_client.h"
-#include "tools/sim/load/oracle.h"
+#include "tools/sim/load/found_tree.h"
 
 namespace chordfs {
 

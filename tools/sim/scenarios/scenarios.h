@@ -44,21 +44,10 @@ const Scenario* find_scenario(std::string_view name);
 ScenarioReport run_ring(const ScenarioOptions& options);
 /// Rings of 1 to 1,000 nodes that are nothing but rings, within Zave's theorem or in any storm (chord_scenario.cc).
 ScenarioReport run_chord(const ScenarioOptions& options);
-/// Clients that hold directory delegations work amid faults: a mount that lives loses nothing.
-ScenarioReport run_owners(const ScenarioOptions& options);
+// Each of these is described in its own file.
 ScenarioReport run_beginnings(const ScenarioOptions& options);
 ScenarioReport run_existing(const ScenarioOptions& options);
 ScenarioReport run_neighbours(const ScenarioOptions& options);
-
-/// Members at work while others send what their keys do not allow, and one key is revoked: no file changes.
-ScenarioReport run_keys(const ScenarioOptions& options);
-
-/// Clients at work on a few busy arcs amid all faults (tests/sim/README.md).
-ScenarioReport run_replicas(const ScenarioOptions& options);
-
-/// Clients at work amid faults while the number of copies goes up and down.
-ScenarioReport run_copies(const ScenarioOptions& options);
-// Each of these is described in its own file.
 ScenarioReport run_trash(const ScenarioOptions& options);
 ScenarioReport run_quotas(const ScenarioOptions& options);
 ScenarioReport run_snapshots(const ScenarioOptions& options);

@@ -5,7 +5,7 @@
 
 #include <vector>
 
-#include "tools/sim/load/oracle.h"
+#include "tools/sim/load/found_tree.h"
 #include "tools/sim/scenarios/stage.h"
 
 namespace chordfs {

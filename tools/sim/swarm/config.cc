@@ -18,12 +18,8 @@ constexpr std::uint64_t kCallsPerSecond = 40;
 ChaosOptions draw_chaos(Rng& rng, bool relaxed) {
   using enum FaultKind;
   ChaosOptions chaos{.duration = rng.between(4s, 12s), .lasts_max = rng.chance(0.15) ? 14s : 4s};
-  chaos.per_minute = {{crash, 16},    {power_off, 10}, {power_loss, relaxed ? 16 : 6},
-                      {pause, 10},    {partition, 8},  {one_way, 6},
-                      {cut, 6},       {weather, 8},    {clock_jump, 4},
-                      {slow_disk, 8}, {wipe, 6},       {isolate, 8},
-                      {echo, 4},      {disk_error, 4}, {disk_full, 4},
-                      {bit_flip, 20}, {stranger, 3}};
+  chaos.per_minute = all_faults();
+  if (relaxed) chaos.per_minute[power_loss] = 16;
   const double share = rng.chance(0.5) ? 0.2 : 0.5;
   for (auto& [kind, rate] : chaos.per_minute)
     if (!rng.chance(relaxed && kind == power_loss ? 0.6 : share)) rate = 0;
@@ -55,6 +51,13 @@ RingWorldOptions draw_ring(Rng& rng, std::uint64_t seed, std::size_t nodes) {
   return ring;
 }
 }  // namespace
+
+std::map<FaultKind, double> all_faults() {
+  using enum FaultKind;
+  return {{crash, 16}, {power_off, 10}, {power_loss, 6}, {pause, 10},    {partition, 8}, {one_way, 6},
+          {cut, 6},    {weather, 8},    {clock_jump, 4}, {slow_disk, 8}, {wipe, 6},      {isolate, 8},
+          {echo, 4},   {disk_error, 4}, {disk_full, 4},  {bit_flip, 20}, {stranger, 3}};
+}
 
 std::uint64_t log_uniform(Rng& rng, std::uint64_t low, std::uint64_t high) {
   if (high <= low) return low;

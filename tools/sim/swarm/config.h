@@ -119,7 +119,7 @@ struct Config {
   bool exits_on_error = false;         ///< A program closes all its files after a call has failed.
   bool contends_for_stranded = false;  ///< All programs turn to the directory of a mount that was cut off.
   bool uses_journal = false, has_mirrors = false, has_intruders = false, has_long_sessions = false;
-  bool times_healing = false;  ///< Only faults of nodes and the network strike, so I29 and I30 apply.
+  bool times_healing = false;  ///< No command slows the repair, so I29 and I30 apply.
   Weights<Call> calls;
   Weights<Command> commands;
   Weights<Mishap> mishaps;
@@ -141,6 +141,9 @@ class Thresholds {
  private:
   std::string text_;
 };
+
+/// Returns how often each fault of nodes and the network strikes in a minute, if a seed has it.
+std::map<FaultKind, double> all_faults();
 
 /// Returns a number from `low` to `high`; each power of two in between is about equally likely.
 std::uint64_t log_uniform(Rng& rng, std::uint64_t low, std::uint64_t high);

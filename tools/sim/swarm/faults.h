@@ -18,6 +18,7 @@ class Faults {
   void start();
   /// Ends every fault, and lets none follow.
   void end();
+  bool has_destroyed() const { return has_destroyed_; }
   std::size_t struck() const { return chaos_.struck() + mishaps_; }
 
  private:

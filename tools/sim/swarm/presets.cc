@@ -103,6 +103,60 @@ void mirrored(Config& config) {
   config.has_mirrors = true;
 }
 
+/// Faults of nodes and the network strike three mounts that share a few arcs for 30 s, at this share of their rates.
+void long_storm(Config& config, double share) {
+  config.set_faults(FaultMode::any);
+  config.has_disaster = config.ring.relaxed = false;
+  config.ring.replicas = 3;
+  config.ring.arc_bits = 2 + static_cast<int>(config.rng.below(2));
+  config.ring.evict_after = 3s;
+  config.ring.clock_rates = true;
+  config.layout = {};
+  config.mounts = 3;
+  config.think = 150ms;
+  config.directories_max = 6;
+  config.chaos = {
+      .duration = 30s, .per_minute = all_faults(), .lasts_max = 5s, .loss_max = 0.3, .duplication_max = 0.5};
+  for (auto& [kind, rate] : config.chaos.per_minute) rate *= share;
+  config.mishaps.clear();
+  config.commands.clear();
+  config.commands.favour({Command::join, Command::leave});
+  config.command_every = 6s;
+  config.calls.favour({Call::create, Call::mkdir, Call::rename, Call::link, Call::unlink, Call::lock, Call::race});
+}
+
+void replicas(Config& config) {
+  long_storm(config, 0.6);
+  config.commands.favour({Command::upgrade});
+  config.mishaps.favour({Mishap::mount_dies, Mishap::mount_paused, Mishap::node_dies});
+  config.mishap_every = 5s;
+  config.times_healing = true;
+}
+
+void owners(Config& config) {
+  long_storm(config, 0.25);
+  config.favour_journal();
+}
+
+void copies(Config& config) {
+  long_storm(config, 0.25);
+  // Until a ring is upgraded, the members of each arc keep its blocks.
+  config.ring.level = config.ring.seed % 3 == 0 ? feature::kAccounting.first_level : kLevelCurrent;
+  config.ring.further_disks = 0;
+  config.chaos.per_minute[FaultKind::partition] = 12;
+  config.commands[Command::replicas] = 48;
+  config.command_every = 2s;
+}
+
+void keys(Config& config) {
+  long_storm(config, 0);
+  for (const auto kind : {FaultKind::partition, FaultKind::cut, FaultKind::crash, FaultKind::pause})
+    config.chaos.per_minute[kind] = 6;
+  config.ring.level = kLevelCurrent;
+  config.commands.clear();
+  config.has_intruders = true;
+}
+
 constexpr std::array kPresets{
     Preset{"swarm", "everything is drawn from the seed: the ring, thresholds, calls, commands and faults", 0,
            [](Config&) {}, true},
@@ -130,6 +184,11 @@ constexpr std::array kPresets{
     Preset{"mixed", "the swarm with hard links, trash, snapshots and quotas, amid faults", 3, mixed},
     Preset{"resumed", "the swarm while a mount's worker dies again and again: each call happens once", 0, resumed},
     Preset{"mirror", "the swarm while mirrors follow it, are killed, and fail over and back", 0, mirrored},
+    Preset{"replicas", "the swarm amid all faults of nodes and the network; then the ring must heal in time", 3,
+           replicas},
+    Preset{"owners", "the swarm in delegated directories, while only nodes and the network fail", 3, owners},
+    Preset{"copies", "the swarm amid faults while the number of replicas goes up and down", 5, copies},
+    Preset{"keys", "the swarm while others send what their keys do not allow, and one key is revoked", 3, keys},
 };
 }  // namespace
 

@@ -8,6 +8,7 @@
 #include "proto/overview/health.h"
 #include "tools/sim/load/books.h"
 #include "tools/sim/swarm/audit.h"
+#include "tools/sim/swarm/chores/intrusion.h"
 #include "tools/sim/swarm/chores/technician.h"
 #include "tools/sim/swarm/faults.h"
 #include "tools/sim/swarm/mirrors/mirrors.h"
@@ -20,6 +21,9 @@ namespace {
 constexpr Duration kStepWithin = 120s, kRestWithin = 90s, kConditionLookEvery = 500ms;
 /// After the last fault, calls that began during it may still wait for a timeout.
 constexpr Duration kAftermath = 2s;
+/// I29 and I30 of daemon/arc/DESIGN.md. A store that is gone for ever is evicted first.
+constexpr Duration kHealWithin = 10s, kEvictedWithin = 5s;
+constexpr std::uint64_t kMessagesPerSecondMax = 3000;
 
 class Swarm {
  public:
@@ -53,6 +57,10 @@ class Swarm {
                   {"mirror commits", mirrors_.commits_checked()},
                   {"recoveries", model_.was_recovered() ? 1 : 0}};
     for (const auto& [clause, count] : model_.incidents().excuses()) counts[fmt::format("excuses: {}", clause)] = count;
+    for (const auto& intruder : intrusion_.intruders()) {
+      counts["requests refused"] += intruder.refused();
+      counts["requests answered"] += intruder.answered();
+    }
     return counts;
   }
 
@@ -74,14 +82,19 @@ class Swarm {
     }
   }
 
-  Result<void> attempt(awaitable<Result<void>> step) {
-    const auto result = std::make_shared<std::optional<Result<void>>>();
+  using Outcome = std::shared_ptr<std::optional<Result<void>>>;
+  Outcome begin(awaitable<Result<void>> step) {
+    auto result = std::make_shared<Outcome::element_type>();
     ++steps_;
     ring_.world().spawn("step", keep(std::move(step), result));
+    return result;
+  }
+  Result<void> attempt(awaitable<Result<void>> step) { return finish(begin(std::move(step))); }
+  Result<void> finish(const Outcome& result) {
     ring_.world().run_until([&] { return result->has_value(); }, kStepWithin);
     return result->value_or(Error{Errc::timed_out, "it hangs"});
   }
-  awaitable<void> keep(awaitable<Result<void>> step, std::shared_ptr<std::optional<Result<void>>> result) {
+  awaitable<void> keep(awaitable<Result<void>> step, Outcome result) {
     *result = co_await std::move(step);
     --steps_;
   }
@@ -112,8 +125,6 @@ class Swarm {
   // ---- The phases ----
 
   void found() {
-    // The checks of Raft assume that nothing committed is ever lost.
-    if (config_.ring.relaxed) ring_.stop_watching_arcs();
     ring_.found();
     for (std::size_t i = 1; i < config_.nodes; ++i) ring_.add_node({0});
     wait_until("the ring does not form", [this] { return ring_.unsettled(); });
@@ -140,13 +151,16 @@ class Swarm {
       tolerated_.end();
       return stop_work();
     }
+    const auto intrusion = config_.has_intruders ? begin(intrusion_.run(config_.chaos.duration)) : nullptr;
     faults_.start();
     technician_.start();
     run_for(config_.chaos.duration);
     technician_.stop();
     faults_.end();
+    if (config_.times_healing) time_healing();
     run_for(rng_.between({}, kAftermath));
     stop_work();
+    if (intrusion && !finish(intrusion)) ring_.violation("I32: the key cannot be revoked");
     // The first command after a fault may still meet a node that is starting.
     wait_until("W10: the ring does not serve",
                [this] { return text_of(attempt(administrator_.resume_rebalancing())); });
@@ -159,6 +173,22 @@ class Swarm {
     start_work();
     run_for(rng_.between(500ms, 3s));
     stop_work();
+  }
+
+  /// The programs go on meanwhile.
+  void time_healing() {
+    administrator_.stop();
+    wait_until("I29: a node cannot join or leave", [this] { return ring_.comes_or_goes() ? ring_.unsettled() : ""; });
+    if (!holds()) return;
+    if (const auto wrong = ring_.settle(kHealWithin + (faults_.has_destroyed() ? kEvictedWithin : 0s)); !wrong.empty())
+      ring_.violation("I29: the ring does not heal: " + wrong);
+    std::uint64_t sent = 0;
+    const auto nodes = ring_.members();
+    for (const auto* node : nodes) sent -= node->traffic().sent;
+    run_for(1s);
+    for (const auto* node : nodes) sent += node->traffic().sent;
+    if (sent / nodes.size() > kMessagesPerSecondMax)
+      ring_.violation(fmt::format("I30: a node of a calm ring sends {} messages in a second", sent / nodes.size()));
   }
 
   void check_flag() {
@@ -232,7 +262,7 @@ class Swarm {
     if (is_whole_)
       wait_until("W10: verify fails",
                  [this] { return text_of(attempt(administrator_.verify(Administrator::Ring::at_rest))); });
-    if (is_whole_ && !config_.ring.relaxed) ring_.arcs().compare_records();
+    if (is_whole_) ring_.arcs().compare_records();
     if (holds() && run_.calls_ok == 0) ring_.violation("no call has succeeded: the run says nothing");
   }
 
@@ -304,6 +334,7 @@ class Swarm {
   ToleratedFaults tolerated_{run_, clients_};
   Technician technician_{run_, administrator_, blocks_};
   Mirrors mirrors_{run_};
+  Intrusion intrusion_{ring_, administrator_};
   std::size_t steps_ = 0;
   bool is_whole_ = true, is_readable_ = true;
 };
