@@ -121,6 +121,7 @@ Time FileSystem::abandon(CallNumber call) {
 
 void FileSystem::answered(CallNumber call) {
   impl_->core.outcomes.forget(call);
+  impl_->core.errors.answered(call);
 }
 
 awaitable<void> FileSystem::stop() {
@@ -327,8 +328,9 @@ awaitable<Result<void>> FileSystem::sync_all() {
   if (auto flushed = co_await impl_->core.delegations.flush_all(); done) done = std::move(flushed);
   if (auto synced = co_await client().sync_changes(); done) done = std::move(synced);
   CO_TRY_VOID(std::move(done));
-  CO_TRY_VOID(impl_->core.abandoned.check(co_await asio::this_coro::cancellation_state));
-  co_return impl_->core.errors.check_mount();
+  const auto task = co_await asio::this_coro::cancellation_state;
+  CO_TRY_VOID(impl_->core.abandoned.check(task));
+  co_return impl_->core.errors.check_mount(impl_->core.abandoned.running(task));
 }
 
 awaitable<Result<void>> FileSystem::flush_journal() {

@@ -33,6 +33,7 @@ void WritebackErrors::inherit() {
 // ---- Recording ----
 
 void WritebackErrors::record(InodeState& inode, const Error& why) {
+  const Memos::Together together(memos_);
   inode.failures.add(why);
   inode.failures.lose_data();
   publish(inode, why);
@@ -122,19 +123,24 @@ void WritebackErrors::set_incomplete(Ino ino) {
 
 // ---- Reporting ----
 
-Result<void> WritebackErrors::check(Ino ino, OpenFile* file, Cursor since) {
+Error WritebackErrors::report(Unreported& loss, CallNumber call) {
+  if (call != 0) being_reported_.emplace(call, std::move(loss.memo));
+  return loss.error;
+}
+
+Result<void> WritebackErrors::check(Ino ino, OpenFile* file, Cursor since, CallNumber call) {
   // One loss is recorded for several observers. This call consumes all of its own, so that the next one can succeed.
   auto outcome = file != nullptr ? file->take_error() : Result<void>();
   if (since != cursor()) outcome = last_journal_lost_;
   if (unattributed_ && unattributed_->insert(ino).second) outcome = inherited_;
-  if (const auto* lost = of_inodes_.find(ino)) outcome = lost->error;
+  if (auto* lost = of_inodes_.find(ino)) outcome = report(*lost, call);
   of_inodes_.erase(ino);
   return outcome;
 }
 
-Result<void> WritebackErrors::check_mount() {
-  const auto lost = std::exchange(of_mount_, std::nullopt);
-  return lost ? lost->error : Result<void>();
+Result<void> WritebackErrors::check_mount(CallNumber call) {
+  auto lost = std::exchange(of_mount_, std::nullopt);
+  return lost ? report(*lost, call) : Result<void>();
 }
 
 Result<void> WritebackErrors::check_after_rollback(const wire::Transaction& transaction) {

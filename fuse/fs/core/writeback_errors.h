@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <set>
 #include <string_view>
@@ -67,8 +68,10 @@ class WritebackErrors {
   Cursor cursor() const { return Cursor{journals_lost_}; }
   /// For fsync(2), through a handle unless the inode is a directory. It also fails if the whole journal was lost since
   /// the cursor.
-  Result<void> check(Ino ino, OpenFile* file, Cursor since);
-  Result<void> check_mount();
+  Result<void> check(Ino ino, OpenFile* file, Cursor since, CallNumber call = 0);
+  Result<void> check_mount(CallNumber call = 0);
+  /// Until then the next worker would get the call again, and has to report the same losses.
+  void answered(CallNumber call) { being_reported_.erase(call); }
   /// A program that has closed a file never learns that its contents were lost, and may go on to rename it over the
   /// good one. This check makes the first such rename fail.
   Result<void> check_replacing(const wire::Transaction& transaction);
@@ -90,6 +93,7 @@ class WritebackErrors {
   void set_for_inode(Ino ino, const Error& why);
   void set_for_mount(const Error& why);
   void set_incomplete(Ino ino);
+  Error report(Unreported& loss, CallNumber call);
 
   Memos& memos_;
   InodeTable& inodes_;
@@ -99,6 +103,7 @@ class WritebackErrors {
   std::uint64_t epoch_ = first_number(memos_.generation());
   std::optional<Unreported> of_mount_;
   Lru<Ino, Unreported> of_inodes_{kInodesMax};
+  std::multimap<CallNumber, Memo> being_reported_;
   Lru<Ino, Memo> incomplete_{kInodesMax};  ///< These files have lost contents.
 
   std::uint64_t journals_lost_ = 0;

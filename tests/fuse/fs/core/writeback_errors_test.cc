@@ -65,6 +65,22 @@ TEST_F(WritebackErrorsTest, TheNextProcessReportsTheCauseOfALoss) {
   EXPECT_EQ(next.check(kFile, nullptr, next.cursor()).code(), Errc::disk_full);
 }
 
+TEST_F(WritebackErrorsTest, TheNextProcessRepeatsAReportThatWasNotAnswered) {
+  constexpr CallNumber kCall = 5;
+  errors.record(lost_write());
+  EXPECT_FALSE(errors.check(kFile, nullptr, errors.cursor(), kCall));
+  EXPECT_FALSE(errors.check_mount(kCall));
+  for (const bool is_answered : {false, true}) {
+    if (is_answered) errors.answered(kCall);
+    auto copy = memory;
+    Memos inherited(copy);
+    WritebackErrors next(client, tasks, inherited, inodes, dirty);
+    next.inherit();
+    EXPECT_EQ(next.check(kFile, nullptr, next.cursor()).has_value(), is_answered);
+    EXPECT_EQ(next.check_mount().has_value(), is_answered);
+  }
+}
+
 TEST_F(WritebackErrorsTest, EachHandleReportsALossOnce) {
   const auto inode = inodes.insert(kFile, false);
   OpenFile first{.inode = inode}, second{.inode = inode};
