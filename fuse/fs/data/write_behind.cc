@@ -25,11 +25,12 @@ constexpr std::size_t kQueuedBeforePendingMax = 4 * kBlocksInFlight;
 /// A put may need so many round trips to find its holders before its first byte leaves.
 constexpr int kLookupRoundTrips = 4;
 
-awaitable<void> make_round_trips(Client& client, ArcNumber arc, OneShot<bool> done) {
+awaitable<void> probe_link(Client& client, std::shared_ptr<InodeState> inode, std::shared_ptr<Time> ends_by) {
   wire::Query query;
   query.mutable_arc_usage();
-  for (int left = kLookupRoundTrips; left > 0 && co_await client.query(arc, query);) --left;
-  done.set(true);
+  for (int left = kLookupRoundTrips; left > 0 && co_await client.query(client.arc_of_ino(inode->ino), query);) --left;
+  *ends_by = client.runtime().now();
+  inode->stored.notify_all();
 }
 
 Result<void> check_end(std::uint64_t offset, const Bytes& bytes) {
@@ -402,16 +403,15 @@ awaitable<void> WriteBehind::watch_pending(std::shared_ptr<InodeState> inode,
   const auto begun = runtime.now();
   auto until = begun + kPendingWaitMax;
   const auto is_in = [](Upload::State state) { return [state](const auto& upload) { return upload->state == state; }; };
-  for (bool has_probed = false; std::ranges::any_of(uploads, is_in(Upload::State::storing));) {
-    if (runtime.now() < until) {
-      co_await inode->stored.wait_for(runtime, std::min(until - runtime.now(), kPendingWaitMax));
-    } else {
-      if (std::exchange(has_probed, true) || core_.tasks.stopping()) break;
-      // This takes no time if only a holder hangs, and as long as a lookup if the link is slow.
-      const OneShot<bool> probed;
-      core_.tasks.spawn("probe the link", make_round_trips(core_.client, core_.client.arc_of_ino(inode->ino), probed));
-      co_await probed.wait_for(runtime, kClientDeadline);
+  for (std::shared_ptr<Time> probe_ends_by; std::ranges::any_of(uploads, is_in(Upload::State::storing));) {
+    if (runtime.now() >= until && !probe_ends_by && !core_.tasks.stopping()) {
+      // The probe takes no time if only a holder hangs, and as long as a lookup if the link is slow.
+      probe_ends_by = std::make_shared<Time>(runtime.now() + kClientDeadline);
+      core_.tasks.spawn("probe the link", probe_link(core_.client, inode, probe_ends_by));
     }
+    const auto left = (probe_ends_by ? std::max(until, *probe_ends_by) : until) - runtime.now();
+    if (left <= 0s) break;
+    co_await inode->stored.wait_for(runtime, std::min(left, kPendingWaitMax));
     note_slow_uploads();
     if (moving_at_ <= begun) continue;
     // In the commit the same bytes would be no faster, and would hold up the renewals of the leases.
