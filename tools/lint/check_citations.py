@@ -6,7 +6,7 @@
 A page is looked for from the folder of the file that names it, and from the top. Left alone are addresses (https://…) and
 paths that a program puts together ("$root/…").
 A Markdown link must lead to a file or a heading that exists, and a link of the manual must stay inside the manual, which is
-installed alone. The manual must also name every metric and alert.
+installed alone. The manual must also name every metric and alert, and have the words that the swarm's oracle quotes.
 Prints `file:line: citation: what to do`, one line each; check_citations_test.py tries the rule.
 """
 
@@ -24,6 +24,7 @@ PAGE = re.compile(r"[\w./-]*\w\.md\b(?![\w/-]|\.\w)")
 
 LINK = re.compile(r"\]\((?![a-z]+:)([^)#\s]*)(?:#([^)\s]*))?\)")
 MANUAL = "packaging/manual/"
+CLAUSES = "tools/sim/swarm/oracle/clauses.h"
 # For each source of public names: how the source spells them, and the page that must list them.
 LISTED = {
     "daemon/web/metrics.cc": (r'"(chordfs_\w+)"', "packaging/manual/monitor.md"),
@@ -58,6 +59,14 @@ def check_listed(path, text, pages):
                 yield number, "manual", f"{name}: describe it in {page}"
 
 
+def check_clauses(text, pages):
+    """The quotations of the oracle that the manual lacks."""
+    manual = " ".join(" ".join(page.split()) for path, page in pages.items() if path.startswith(MANUAL))
+    for clause in re.finditer(r'Clause \w+\{\s*"[^"]*",([^}]*)', text):
+        if (words := "".join(re.findall(r'"([^"]*)"', clause[1]))) not in manual:
+            yield text.count("\n", 0, clause.start()) + 1, "manual", f'"{words}": quote the manual as it is now'
+
+
 def check_file(path, text, paths):
     """What is wrong with one file: (line, rule, what to do). `paths`: all files of the tree."""
     folder = posixpath.dirname(path)
@@ -80,6 +89,8 @@ def main(root):
             findings += check_links(path, texts, known)
         if path in LISTED:
             findings += check_listed(path, text, texts)
+        if path == CLAUSES:
+            findings += check_clauses(text, texts)
         for line, rule, why in findings:
             print(f"{path}:{line}: {rule}: {why}")
             wrong += 1

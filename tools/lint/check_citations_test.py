@@ -65,7 +65,12 @@ class Citations(unittest.TestCase):
         found = check_citations.check_listed("daemon/web/metrics.cc", source, pages)
         self.assertEqual([(2, "manual")], [one[:2] for one in found])
 
-def test_planted_in_a_tree(self):
+    def test_clause_must_be_in_the_manual(self):
+        pages = {"packaging/manual/guarantees.md": "A call fails\nafter 60 s."}
+        source = 'Clause kA{"a", "fails " "after 60 s"};\nClause kB{"b", "after 30 s"};'
+        self.assertEqual([(2, "manual")], [one[:2] for one in check_citations.check_clauses(source, pages)])
+
+    def test_planted_in_a_tree(self):
         with tempfile.TemporaryDirectory() as root:
             page, source = pathlib.Path(root, "DESIGN.md"), pathlib.Path(root, "a.cc")
             source.write_text("// Why: DESIGN.md\n", encoding="utf-8")
