@@ -19,5 +19,17 @@ TEST(ReplicasDeterminism, OneSeedIsOneHistory) {
   EXPECT_EQ(first.numbers, second.numbers);
 }
 
+/// A checker that is shown nothing finds nothing.
+TEST(ReplicasReach, EveryCheckerIsShownSomething) {
+  spdlog::set_level(spdlog::level::off);
+  std::map<std::string, std::uint64_t> sums;
+  for (std::uint64_t seed = 1; seed <= 3; ++seed)
+    for (const auto& [what, count] : find_scenario("replicas")->run({.seed = seed, .nodes = {}}).numbers)
+      sums[what] += count;
+  for (const auto* what : {"transactions decided", "blocks acknowledged", "records compared", "bytes checked"})
+    EXPECT_GT(sums[what], 0U) << what;
+  EXPECT_GT(sums["calls ok"], sums["calls failed"]);
+}
+
 }  // namespace
 }  // namespace chordfs

@@ -67,9 +67,10 @@ awaitable<Result<std::string>> left_over(Client& client, const FoundTree& found,
     if (chores.outbox_size() > 0)
       left += fmt::format(" arc {}: {} orphans or blocks to delete", arc, chores.outbox_size());
     // Those of other arcs' sessions are fenced when somebody looks again; those opened here must be closed.
-    auto silent =
-        std::ranges::count_if(open.sessions(), [&](auto session) { return client.arc_of_ino(session) == arc; });
-    if (silent > 0 && expected.no_sessions) left += fmt::format(" arc {}: {} open sessions", arc, silent);
+    auto silent = std::ranges::count_if(open.sessions(), [&](auto session) {
+      return client.arc_of_ino(session) == arc && session != client.last_session();
+    });
+    if (silent > 0 && expected.no_other_sessions) left += fmt::format(" arc {}: {} open sessions", arc, silent);
     if (const auto kept = still_kept(inodes); !kept.empty()) left += fmt::format(" arc {}:{}", arc, kept);
     if (!inodes.walked() && expected.names_known)
       left += fmt::format(" arc {}: its inodes do not know their names", arc);

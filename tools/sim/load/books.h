@@ -15,7 +15,7 @@ awaitable<Result<std::vector<std::string>>> wrong_sums(Client& client, const Fou
 /// R2, R8: what an arc still has in its trash or for snapshots, by its answer to ArcUsage. Empty: nothing.
 std::string still_kept(const wire::QueryAnswer& usage);
 struct Expected {
-  bool no_sessions = true;
+  bool no_other_sessions = true;
   bool names_known = true;  ///< Inodes know their names, which takes feature::kAccounting.
 };
 /// I15, R2, R8: returns what the arcs have besides the tree, such as transactions and orphans. Empty: nothing.

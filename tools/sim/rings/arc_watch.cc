@@ -263,7 +263,8 @@ void ArcWatch::look_at_entries(Index node, const Arc& arc, Seen& seen) {
     if (chosen != nullptr && log.base_term() != chosen->term)
       ring_.violation(fmt::format("I2: arc {}: node {} begins after entry {} of term {}, and term {} was committed",
                                   arc.number, node, log.base(), log.base_term(), chosen->term));
-    if (chosen == nullptr && log.base() > 1)
+    // Entries may become stable and leave the log in one step.
+    if (chosen == nullptr && log.base() > 1 && !ring_.options().relaxed)
       ring_.violation(fmt::format("I2: arc {}: node {} has a snapshot as of {}, which was never committed", arc.number,
                                   node, log.base()));
     if (!told.view) told.view = log.view_at(log.base());
@@ -288,7 +289,7 @@ void ArcWatch::look_at_entries(Index node, const Arc& arc, Seen& seen) {
     }
     if (told.chosen.size() <= index) told.chosen.resize(index + 1);
     told.chosen[index] = mine;
-    committed_first(raft, seen, index, entry);
+    if (index > told.committed || !ring_.options().relaxed) committed_first(raft, seen, index, entry);
   }
   seen.checked = upto;
 }

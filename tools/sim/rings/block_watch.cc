@@ -146,12 +146,6 @@ bool BlockWatch::was_spoilt(ArcNumber arc, const std::string& block) const {
   return std::ranges::count(spoilt_, BlockName{arc, block}.file(), &Spoilt::file) > 0;
 }
 
-std::uint64_t BlockWatch::bad_copies() const {
-  return static_cast<std::uint64_t>(std::ranges::count_if(spoilt_, [&](const Spoilt& one) {
-    return ring_.disk(one.node).has_file(one.file) && !file_is_whole(one.node, one.file);
-  }));
-}
-
 bool BlockWatch::dropped_at(std::size_t node, ArcNumber arc, const std::string& block) const {
   const auto* program = ring_.node(node);
   return program != nullptr && program->block_service()->is_just_deleted(arc, block);

@@ -41,9 +41,6 @@ class BlockWatch final : public NetworkWatch {
 
   /// Inverts a bit of some block on this node's disk.
   void spoil(std::size_t node);
-  std::uint64_t spoilt() const { return spoilt_.size(); }
-  /// Copies that have been spoilt and are bad still. Whoever reads one finds out.
-  std::uint64_t bad_copies() const;
   /// The copy on this disk is what was written. Looked at only where anything was spoilt.
   bool whole(std::size_t node, const BlockName& name) const;
   bool whole(std::size_t node, ArcNumber arc, const std::string& block) const { return whole(node, {arc, block}); }

@@ -353,7 +353,6 @@ void RingWorld::ended(Index index, Result<void> how, bool had_started) {
   if (left && !slot.leaving) violation(fmt::format("node {} left without being asked", index));
   slot.has_damaged_store = how.code() == Errc::corrupt && slot.disk->has_rot();
   if (!how && had_started && !slot.has_damaged_store) {
-    ++disk_ends_;
     // A full disk is no reason to stop: a node that has started waits for room.
     if (how.code() == Errc::disk_full || !slot.disk_forgiven)
       violation(fmt::format("node {} stopped by itself: {}", index, how.error().text()));

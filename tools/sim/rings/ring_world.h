@@ -114,7 +114,6 @@ class RingWorld {
   void lend(Index index, std::vector<Index> via);
   bool lent(Index index) const { return slots_.at(index)->lent; }
   bool is_any_lent() const;
-  const Stranger& stranger() const { return *stranger_; }
   SimDisk& disk(Index index) { return *slots_.at(index)->disk; }
   /// How often this disk was replaced by an empty one.
   std::uint64_t wipes(Index index) const { return slots_.at(index)->wipes; }
@@ -196,8 +195,6 @@ class RingWorld {
   /// And of blocks; and of operations on several arcs.
   BlockWatch& blocks() { return blocks_; }
   TransactionWatch& transactions() { return transactions_; }
-  /// Nodes that ended because their disk failed.
-  std::size_t disk_ends() const { return disk_ends_; }
 
   /// "12.345678 s"
   std::string time_text() const;
@@ -248,7 +245,6 @@ class RingWorld {
   std::vector<std::string> violations_;
   std::string trace_of_violation_;
   std::uint64_t ring_checks_ = 0;
-  std::size_t disk_ends_ = 0;
   std::size_t connecting_ = 0;
   bool upgraded_ = false;
   bool watches_arcs_ = true;

@@ -158,7 +158,7 @@ awaitable<Result<void>> Administrator::command(Command kind) {
       if (!has(feature::kErasureCoding) || ring_.comes_or_goes() || replicas_ == 1) break;
       co_return co_await set_layout(draw_layout(rng_, ring_.members().size()));
     case Command::upgrade:
-      if (!supports(ring_.options().level, feature::kFinalBlockDeath) && !std::exchange(is_upgrading_, true))
+      if (!supports(ring_.options().level, feature::kChangeCounters) && !std::exchange(is_upgrading_, true))
         ring_.upgrade();
       break;
     case Command::snapshot:

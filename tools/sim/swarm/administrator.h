@@ -29,6 +29,7 @@ class Administrator {
   /// Returns a mount that has seen nothing yet, and that no fault strikes.
   Mount& fresh_mount();
   void power_off();
+  bool is_upgrading() const { return is_upgrading_ && !ring_.upgraded(); }
   bool has(Feature feature) const;
   std::string activities() { return mounts_.back().activities(); }
   awaitable<Result<void>> with_client(std::function<awaitable<Result<void>>(RingClient&)> work);

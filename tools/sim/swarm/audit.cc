@@ -16,10 +16,19 @@ awaitable<Result<Ino>> origin_of(Mount& mount, Ino ino) {
   });
 }
 
+/// No lock may outlast its program or its machine.
+awaitable<Result<bool>> wait_for_lock(Mount& mount, Handle handle, Ino ino) {
+  return mount.call([=](FileSystem& files, CallNumber) {
+    return files.lock(handle, whole_file_lock(ino, handle), std::make_shared<Interruption>());
+  });
+}
+
 awaitable<Result<Bytes>> audit_file(Model& model, Mount& mount, Ino ino, std::optional<Window> taken) {
   CO_TRY(const auto origin, co_await origin_of(mount, ino));
   const auto begun = model.now();
   CO_TRY(const auto opened, co_await mount.call([&](FileSystem& files, CallNumber) { return files.open(ino); }));
+  if (!taken && !model.was_recovered() && model.locks().was_asked_by_others(mount.id(), ino))
+    CO_TRY_VOID(co_await wait_for_lock(mount, opened.handle, ino));
   const auto bytes = co_await mount.call(
       [&](FileSystem& files, CallNumber) { return files.read(opened.handle, 0, kAuditedBytesMax); });
   std::ignore = co_await mount.release(opened.handle);

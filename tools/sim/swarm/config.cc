@@ -160,6 +160,8 @@ void Config::set_faults(FaultMode mode) {
     has_disaster = false;
     mounts = std::max<std::size_t>(mounts, 2);
     chaos.duration += 12s;
+    job_bytes = file_bytes_max = 300U << 10;
+    calls.favour({Call::rewrite});
   }
   if (has_one_node_down() && nodes < 3) faults = FaultMode::none;
   if (!has_one_node_down() && faults != FaultMode::busy) return;

@@ -11,6 +11,8 @@ namespace chordfs::swarm {
 namespace {
 constexpr double kSwarmDiskErrors = 0.01;
 constexpr Duration kInFlightMax = 500ms;
+/// What is queued on a slow uplink stays slow after the repair.
+constexpr Duration kUplinkQueueMax = 10s;
 }  // namespace
 
 Faults::Faults(Run& run, Clients& clients, BlockOracle& blocks, Administrator& administrator)
@@ -262,6 +264,7 @@ void Faults::cut_off(Client& client, Mishap mishap, Duration lasts) {
   auto& host = client.host();
   auto cause = Cause::unreachable;
   if (mishap == Mishap::slow_uplink) {
+    lasts += kUplinkQueueMax;
     ring_.world().network().limit_uplink(host, log_uniform(rng_, run_.config.file_bytes_max / 2, 1U << 20));
     repairs_.emplace_back([this, &host] { ring_.world().network().limit_uplink(host, 0); });
   } else if (mishap == Mishap::mount_cut_from_node) {

@@ -122,7 +122,10 @@ awaitable<void> Program::flush(Open& open, Call how) {
   const auto done = co_await invoke([&](FileSystem& files, CallNumber) {
     return how == Call::close ? files.close(open.handle, open.handle) : files.flush(open.handle);
   });
-  if (ok(done)) model_.changes().closed(client_.id(), open.file->ino, begun);
+  if (!ok(done)) co_return;
+  model_.changes().closed(client_.id(), open.file->ino, begun);
+  if (!client_.options().has_delegations && !run_.config.ring.relaxed)
+    model_.changes().synced(client_.id(), open.file->ino, begun);
 }
 
 awaitable<void> Program::flush_pages(const File& file) {
@@ -187,11 +190,12 @@ awaitable<void> Program::write(Open& open, std::uint64_t offset, std::size_t len
   end_write(open, change, done.code());
 }
 
-/// No program hears of an error here, so the mount has to report a loss.
 awaitable<void> Program::write_pages(const Open& open, PageCache::Range range, ChangePtr change) {
+  client_.failures.begin_page_write(open.file->ino, open.opened);
   const auto done = co_await client_.call([&](FileSystem& files, CallNumber call) {
     return files.write(open.handle, range.offset, range.bytes, call, Source::mapping);
   });
+  client_.failures.end_page_write(open.file->ino);
   model_.changes().end(change, done.code() == Errc::cancelled ? Errc::cancelled : Errc::ok);
 }
 

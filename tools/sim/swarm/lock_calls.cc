@@ -3,7 +3,6 @@
 
 #include <algorithm>
 
-#include "proto/wire/posix/lock_ranges.h"
 #include "tools/sim/swarm/program.h"
 
 namespace chordfs::swarm {
@@ -36,11 +35,8 @@ awaitable<void> Program::on_lock(Open& open) {
 }
 
 wire::FileLock Program::draw_lock(const Open& open) {
-  wire::FileLock lock;
-  lock.set_kind(open.file->ino % 2 == 0 ? wire::FileLock::FLOCK : wire::FileLock::RECORD);
-  lock.set_type(rng_.chance(0.8) ? wire::FileLock::EXCLUSIVE : wire::FileLock::SHARED);
-  lock.set_owner(open.handle);
-  lock.set_end(kLockEndMax);
+  auto lock = whole_file_lock(open.file->ino, open.handle);
+  if (rng_.chance(0.2)) lock.set_type(wire::FileLock::SHARED);
   if (lock.kind() == wire::FileLock::RECORD && rng_.chance(0.6)) {
     lock.set_start(rng_.below(kLockedBytes));
     lock.set_end(lock.start() + rng_.below(2));

@@ -26,11 +26,9 @@ class Mount::Worker final : public MountProgram {
   }
 
   awaitable<void> run() override {
-    if (mount_.is_mounted_)
-      co_await resume(mount_.options_.name, mount_.unanswered_);
-    else
-      co_await mount_at_last(mount_.options_.name, kMountAgainAfter);
+    if (!mount_.is_mounted_) co_await mount_at_last(mount_.options_.name, kMountAgainAfter);
     client_.set_timeout(mount_.options_.timeout);
+    if (mount_.is_mounted_) co_await resume(mount_.options_.name, mount_.unanswered_);
     if (mount_.options_.has_page_cache)
       files_.when_pages_are_old([this](Ino ino) { mount_.pages.invalidate(ino); },
                                 [this](Ino ino) -> awaitable<void> {

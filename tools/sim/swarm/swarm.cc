@@ -119,6 +119,7 @@ class Swarm {
   void come_to_rest() {
     require("resuming the rebalancing", administrator_.resume_rebalancing());
     wait_until("W10: a disk stays failed", [this] { return technician_.disk_not_recovered(); });
+    wait_until("W10", [this] { return administrator_.is_upgrading() ? "the upgrade does not end" : ""; });
     wait_until("W10: the ring does not come to rest", [this] { return ring_.unsettled(); });
   }
 
@@ -303,20 +304,22 @@ class Swarm {
     wait_until("W11: space is not back", [&] {
       return blocks_.find_garbage(removes_all ? BlockOracle::Keeps::nothing : BlockOracle::Keeps::needed).value_or("");
     });
-    const bool has_sums = administrator_.has(feature::kAccounting);
+    const Expected expected{.no_other_sessions = config_.times_healing,
+                            .names_known = administrator_.has(feature::kAccounting)};
+    if (expected.no_other_sessions) clients_.power_off_all();
     wait_until("W11: the records are wrong", [&] {
       return text_of(
-          attempt(mount.call([&](FileSystem& files, CallNumber) { return check_records(files, has_sums); })));
+          attempt(mount.call([&](FileSystem& files, CallNumber) { return check_records(files, expected); })));
     });
   }
 
   /// Returns the first thing that the arcs keep or count wrongly.
-  static awaitable<Result<void>> check_records(FileSystem& files, bool has_sums) {
+  static awaitable<Result<void>> check_records(FileSystem& files, Expected expected) {
     CO_TRY(const auto tree, co_await walk_tree(files));
     if (!tree.violations.empty()) co_return Error{Errc::corrupt, tree.violations.front()};
-    CO_TRY(const auto left, co_await left_over(files.client(), tree, {.no_sessions = false, .names_known = has_sums}));
+    CO_TRY(const auto left, co_await left_over(files.client(), tree, expected));
     if (!left.empty()) co_return Error{Errc::corrupt, left};
-    if (!has_sums) co_return Result<void>();
+    if (!expected.names_known) co_return Result<void>();
     CO_TRY(const auto sums, co_await wrong_sums(files.client(), tree));
     co_return sums.empty() ? Result<void>() : Error{Errc::corrupt, sums.front()};
   }

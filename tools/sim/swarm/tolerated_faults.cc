@@ -88,7 +88,7 @@ void ToleratedFaults::slow_uplink_down() {
   const auto* host = clients_.hosts().front();
   auto& network = ring_.world().network();
   ++struck_;
-  network.limit_uplink(*host, run_.config.file_bytes_max / log_uniform(rng_, 6, 32), SimNetwork::Limited::blocks);
+  network.limit_uplink(*host, log_uniform(rng_, 16'000, 32'000), SimNetwork::Limited::blocks);
   repair_ = [&network, host] { network.limit_uplink(*host, 0); };
 }
 

@@ -113,7 +113,6 @@ void Chaos::later(Duration delay, std::move_only_function<void()> action) {
 
 void Chaos::strike(const Fault& fault) {
   ++struck_;
-  ++struck_by_kind_[fault.kind];
   world_.note(fault.text());
 }
 

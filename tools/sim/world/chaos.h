@@ -105,7 +105,6 @@ class Chaos {
   void calm();
   /// How many faults really happened, the rules permitting.
   std::size_t struck() const { return struck_; }
-  const std::map<FaultKind, std::size_t>& struck_by_kind() const { return struck_by_kind_; }
 
  private:
   void begin(const Fault& fault);
@@ -134,7 +133,6 @@ class Chaos {
   std::vector<EventQueue::Id> events_;
   std::size_t events_left_ = 0;
   std::size_t struck_ = 0;
-  std::map<FaultKind, std::size_t> struck_by_kind_;
 };
 
 }  // namespace chordfs

@@ -36,6 +36,8 @@ inline constexpr Clause kPowerCut{"power cut",
 inline constexpr Clause kNoSpace{"no space", "Writers get ENOSPC first for data, and later for new names."};
 inline constexpr Clause kClosedWithoutSpace{
     "close without space", "Dirty data that finds no space stays in the mount while its file is open."};
+inline constexpr Clause kPageRefused{"refused page",
+                                     "A page is refused where a `write` would be, as by a quota or the timeout"};
 inline constexpr Clause kDiskError{"disk error", "A disk's error reaches a program only if no other replica answers."};
 inline constexpr Clause kIdleFile{"idle file",
                                   "descriptors that were open before show the old contents until the mount is back"};

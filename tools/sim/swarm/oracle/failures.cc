@@ -8,6 +8,11 @@
 
 namespace chordfs::swarm {
 
+namespace {
+/// A replay may be interrupted by a further outage.
+constexpr Duration kOneReplayMax = 15s;
+}  // namespace
+
 const Incident* Failures::end_of_session() const {
   return mount_.options().has_long_session ? nullptr : incidents_.silence(mount_.id());
 }
@@ -25,6 +30,11 @@ bool Failures::is_allowed(const FailedCall& call, const Error& error) {
   const auto ino = call.inodes.empty() ? 0 : call.inodes.front();
   const auto first = std::min(call.begun, call.reports_since);
   const auto begun = incidents_.time_of(call.begun), since = incidents_.time_of(first);
+  // A new worker knows only that the call has failed in the last one.
+  const bool is_inherited = mount_.options().has_keeper && error.code == Errc::io_error;
+  if (is_inherited && (is_allowed(call, {Errc::unavailable, {}}) || is_allowed(call, {Errc::disk_full, {}}) ||
+                       is_allowed(call, {Errc::session_closed, {}})))
+    return true;
   if (call.is_killed && error.code == Errc::unavailable) {
     incidents_.excuse(clause::kKilled, mount_.id(), ino, begun);
     return true;
@@ -89,13 +99,16 @@ bool Failures::is_allowed(const std::set<Ino>& inodes, const Error& why) {
   const auto mount = mount_.id();
   const auto ino = *inodes.begin();
   const auto now = ring_.world().now();
-  // Only the write-back of a mapped page is lost with the error of a call.
-  if (why.code == Errc::over_quota) return true;
-  if (why.code == Errc::unavailable && mount_.options().timeout < 60s &&
-      excuse(incidents_.outage(kAnyMount, now), clause::kTimeout, ino))
-    return true;
   // What builds on a lost change is lost with it.
-  if (std::ranges::any_of(inodes, [this](Ino one) { return inodes_[one].lost != 0; })) return true;
+  const auto was_just_lost = [&](Ino one) {
+    return inodes_[one].lost != 0 && now < incidents_.time_of(inodes_[one].lost) + kOneReplayMax;
+  };
+  if (std::ranges::any_of(inodes, was_just_lost)) return true;
+  if (const auto page = pages_.find(ino);
+      page != pages_.end() && (why.code == Errc::over_quota || is_allowed(page->second, why))) {
+    incidents_.excuse(clause::kPageRefused, mount, ino, incidents_.time_of(page->second.begun));
+    return true;
+  }
 
   const auto* outage = incidents_.outage(mount, now);
   const auto* silence = incidents_.silence(mount);
@@ -108,7 +121,8 @@ bool Failures::is_allowed(const std::set<Ino>& inodes, const Error& why) {
   if (why.context.contains("took its lock"))
     return model_.locks().was_asked_by_others(mount, ino) && excuse(silence, clause::kLockRevoked, ino);
   return excuse(end_of_session(), clause::kSessionEnds, ino) ||
-         excuse(incidents_.find(Cause::power_cut, kAnyMount), clause::kPowerCut, ino) ||
+         (why.context.contains("power failure") &&
+          excuse(incidents_.find(Cause::power_cut, kAnyMount), clause::kPowerCut, ino)) ||
          excuse(incidents_.find(Cause::no_space, kAnyMount, now), clause::kClosedWithoutSpace, ino) ||
          excuse(incidents_.find(Cause::blocks_dropped, kAnyMount, now), clause::kConflict, ino) ||
          (mount_.options().timeout == 0s && excuse(incidents_.outage(kAnyMount, now), clause::kSoftClose, ino)) ||

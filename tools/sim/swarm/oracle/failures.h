@@ -28,6 +28,9 @@ class Failures {
 
   void check_error(const FailedCall& call, const Error& error);
   void check_loss(const std::set<Ino>& inodes, const Error& why);
+  /// No program hears the error of such a write, so the mount reports it as a loss.
+  void begin_page_write(Ino ino, Moment opened) { pages_[ino] = {"", model_.now(), {ino}, opened}; }
+  void end_page_write(Ino ino) { pages_.erase(ino); }
   /// Call this after each fsync, with the inode 0 for one of the mount.
   void check_sync(Ino ino, Moment begun, Errc code);
   /// Returns when the last successful fsync began.
@@ -52,6 +55,7 @@ class Failures {
   Incidents& incidents_;
   const Mount& mount_;
   std::map<Ino, InodeState> inodes_;
+  std::map<Ino, FailedCall> pages_;
 };
 
 }  // namespace chordfs::swarm

@@ -60,7 +60,8 @@ const Incident* Incidents::silence(std::size_t mount, Time since) const {
     recovered = std::max(recovered, one.recovered);
     const bool is_relayed = first == &one && one.cause == Cause::one_link;
     if (!is_relayed && recovered > since &&
-        std::min(until + kUntilNextRenewal, world_.now()) >= first->from + kSilenceMin)
+        std::min(until + kUntilNextRenewal, world_.now()) >=
+            std::max(first->from, since - kUntilNextRenewal) + kSilenceMin)
       return first;
   }
   return nullptr;

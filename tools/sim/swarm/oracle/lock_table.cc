@@ -4,6 +4,9 @@
 
 #include <algorithm>
 
+#include "proto/wire/posix/lock_ranges.h"
+#include "proto/wire/settings.h"
+
 namespace chordfs::swarm {
 
 namespace {
@@ -13,6 +16,15 @@ bool exclude_each_other(const LockTable::Lock& one, const LockTable::Lock& other
          (a.type() == wire::FileLock::EXCLUSIVE || b.type() == wire::FileLock::EXCLUSIVE);
 }
 }  // namespace
+
+wire::FileLock whole_file_lock(Ino ino, std::uint64_t owner) {
+  wire::FileLock lock;
+  lock.set_kind(ino % 2 == 0 ? wire::FileLock::FLOCK : wire::FileLock::RECORD);
+  lock.set_type(wire::FileLock::EXCLUSIVE);
+  lock.set_owner(owner);
+  lock.set_end(kLockEndMax);
+  return lock;
+}
 
 LockTable::Lock& LockTable::ask(std::size_t mount, Ino ino, const wire::FileLock& range) {
   return locks_[ino].emplace_back(mount, ino, range, incidents_.now());
@@ -61,7 +73,7 @@ void LockTable::check_blocked(const Lock& lock) {
   };
   const auto may_linger = [&](const Lock& other) {
     const auto* incident = incidents_.find(Cause::death, other.mount);
-    if (incident == nullptr) incident = incidents_.outage(kAnyMount, incidents_.time_of(other.asked));
+    if (incident == nullptr) incident = incidents_.outage(kAnyMount, incidents_.time_of(lock.asked) - kLockTimeout);
     return &other != &lock && incidents_.excuse(incident, clause::kLockLingers, other.mount, lock.ino);
   };
   if (std::ranges::none_of(all, is_in_the_way) && std::ranges::none_of(all, may_linger))

@@ -12,6 +12,9 @@
 
 namespace chordfs::swarm {
 
+/// Returns an exclusive lock. Half of the files are locked by flock(2), and the others by fcntl(2).
+wire::FileLock whole_file_lock(Ino ino, std::uint64_t owner);
+
 class LockTable {
  public:
   /// Pages that a program has made dirty through a mapping.
