@@ -186,5 +186,6 @@ class Log:
         self.number += 1
         self.line({"n": self.number, **op})
 
-    def done(self, done, why="", took=None):
-        self.line({"n": self.number, "done": done, **({"why": why} if why else {}), **({"took": round(took, 2)} if took else {})})
+    def done(self, done, why="", took=None, inodes=()):
+        facts = {"why": why, "took": took and round(took, 2), "inodes": inodes}
+        self.line({"n": self.number, "done": done, **{key: value for key, value in facts.items() if value}})

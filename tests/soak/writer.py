@@ -27,6 +27,7 @@ top, other_top, manifest, reads_path, seed = *sys.argv[1:5], int(sys.argv[5])
 dice = random.Random(seed)
 model, log = Model(), Log(manifest)
 stopping = False
+touched = set()  # The inodes that the present operation has written.
 reads = {"reads": 0, "failed_reads": 0}
 SLOW = 0.5  # A read that takes longer is logged.
 
@@ -59,6 +60,7 @@ def write_synced(path, flags, data, offset=0):
     """The close counts too: it is where an error of what was written may be told."""
     fd = os.open(path, flags, 0o644)
     try:
+        touched.add(os.fstat(fd).st_ino)
         left = memoryview(data)
         while left:
             wrote = os.pwrite(fd, left, offset)
@@ -129,12 +131,13 @@ def change():
         data = contents(op["pieces"])
         op |= {"size": len(data), "sha": digest(data)}
     log.begin(op)
+    touched.clear()
     begun = time.monotonic()
     try:
         perform(op)
     except OSError as e:
         name = errno.errorcode.get(e.errno, str(e.errno))
-        log.done("failed", name, time.monotonic() - begun)
+        log.done("failed", name, time.monotonic() - begun, inodes=sorted(touched))
         model.settle(op, "failed")
         if e.errno != errno.EIO:
             log.done("wrong", f"{op['op']} {op['path']}: {name}")

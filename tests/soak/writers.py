@@ -62,9 +62,10 @@ class Writers:
         self.acked += done == "acked"
         self.failed += done == "failed"
         if done == "failed":
-            paths = (writer.begun[key] for key in ("path", "temp", "to") if key in writer.begun)
-            # While the ring does not answer, the log has only the file's number.
-            writer.mount.may_lose |= {"inode *", *(f"/{writer.name}/{path}" for path in paths)}
+            for path in (writer.begun[key] for key in ("path", "temp", "to") if key in writer.begun):
+                # While the ring does not answer, a path in the log begins at the number of the file or its directory.
+                writer.mount.may_lose |= {f"/{writer.name}/{path}", f"inode */{path.rpartition('/')[2]}"}
+            writer.mount.may_lose |= {f"inode {number:x}" for number in entry.get("inodes", ())}
         self.failed_reads += done == "read" and error is not None
         self.longest = max(self.longest, (took, what))
         if calm:

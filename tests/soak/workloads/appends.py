@@ -33,7 +33,7 @@ class Appends(Workload):
         with worker.turn("audit") as calls:
             calls.facts["labels"] = read_labels(calls, f"{worker.top}/log")
 
-    def losses(self, outage):
+    def losses(self, outage, turns):
         return [f"/{self.name}/log"]
 
     def excuses(self, kind, turn, outages):

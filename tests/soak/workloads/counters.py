@@ -106,7 +106,7 @@ class Counters(Workload):
             for counter in self.roles:
                 calls.facts[counter] = label_of(calls.read_file(f"{worker.top}/{counter}"))
 
-    def losses(self, outage):
+    def losses(self, outage, turns):
         return [f"/{self.name}/{counter}" for counter in self.roles if outage.fences()]
 
     def excuses(self, kind, turn, outages):

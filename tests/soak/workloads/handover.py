@@ -37,7 +37,7 @@ class Handover(Workload):
                 if (data := calls(os.pread, taker, VALUE_BYTES, 0)) != value:
                     calls.anomaly(STALE, f"{excerpt(data)} instead of {calls.label}")
 
-    def losses(self, outage):
+    def losses(self, outage, turns):
         return [f"/{self.name}/{kind}" for kind in self.roles if outage.fences()]
 
     def excuses(self, kind, turn, outages):

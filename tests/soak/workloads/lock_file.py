@@ -25,6 +25,7 @@ class LockFile(Workload):
                     # The opens are spread out so that some meet the holder's unlink.
                     time.sleep(worker.dice.uniform(0, 2 * KERNEL_CACHE_SECONDS))
                     descriptor = calls.open(path, os.O_WRONLY | os.O_CREAT)
+                    calls.turn.facts.setdefault("inodes", []).append(calls(os.fstat, descriptor).st_ino)
                     calls(locks.lock, "flock", descriptor)
                     if self.is_linked(descriptor, calls):
                         calls(os.unlink, path)
@@ -36,9 +37,10 @@ class LockFile(Workload):
         time.sleep(KERNEL_CACHE_SECONDS)
         return calls(os.fstat, descriptor).st_nlink > 0
 
-    def losses(self, outage):
+    def losses(self, outage, turns):
         # The next holder may have removed the name.
-        return [f"/{self.name}/job.lock", "inode *"] if outage.fences() else []
+        unnamed = [f"inode {number:x}" for turn in turns for number in turn.facts.get("inodes", ())]
+        return [f"/{self.name}/job.lock", *unnamed] if outage.fences() else []
 
     def excuses(self, kind, turn, outages):
         if kind == "unlink gives ENOENT":

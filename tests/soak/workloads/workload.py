@@ -28,8 +28,8 @@ class Workload:
     def audit(self, worker):
         """Runs on a fresh mount after all workers have ended."""
 
-    def losses(self, outage):
-        """Globs of the paths whose changes this outage may cost its host."""
+    def losses(self, outage, turns):
+        """Globs of the paths whose changes this outage may cost its host, which made these turns meanwhile."""
         return []
 
     def excuses(self, kind, turn, outages):
