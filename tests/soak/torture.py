@@ -31,7 +31,6 @@ from workloads import WORKLOADS  # noqa: E402
 NODES, HOSTS = 3, 6
 ARCS = 8  # Idle arcs cost CPU time, and the races need only that names lie in different ones.
 # On a slow machine the run is extended until each worker has made so many turns.
-RELEASE_SECONDS = 3  # The release of a closed file may still be on its way when an outage begins.
 TURNS_MIN, TURNS_AFTER_FAULTS_MIN = 6, 2
 
 
@@ -78,8 +77,8 @@ class Torture(Harness):
         for workload in self.workloads:
             turns = history.load(self.outside, workload.name)
             for outage in self.nemesis.outages:
-                own = [turn for turn in turns if turn.host == outage.host and turn.end >= outage.begin - RELEASE_SECONDS]
-                mounts[outage.host].may_lose.update(workload.losses(outage, [turn for turn in own if turn.begin <= outage.end]))
+                touched = [turn for turn in turns if Outages([outage]).silent(turn.host, turn)]
+                mounts[outage.host].may_lose.update(workload.losses(outage, touched))
         self.ring.stop()
 
     def start_ring(self):
