@@ -60,7 +60,10 @@ awaitable<Result<void>> audit(Model& model, Mount& mount, Ino dir, std::optional
   const auto begun = model.now();
   CO_TRY(const auto entries, co_await list_entries(mount, dir, kDirEntriesPerPageMax, false));
   const auto reader = taken ? Reader{std::nullopt, *taken} : Reader{mount.id(), model.since(begun)};
-  for (auto& entry : model.directory(origin).entries) {
+  // A job may add entries meanwhile.
+  auto& known = model.directory(origin).entries;
+  for (std::size_t i = 0; i < known.size(); ++i) {
+    auto& entry = known[i];
     const auto found = std::ranges::find(entries, entry.name, &DirectoryEntry::name);
     CO_TRY(const auto ino, co_await origin_of(mount, found == entries.end() ? 0 : found->ino));
     if (!entry.is_damaged) model.check_entry(entry, ino, reader);

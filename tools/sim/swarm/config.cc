@@ -97,9 +97,8 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
   command_every = rng.between(500ms, 3s);
   mishap_every = Duration(1ms) * log_uniform(rng, 300, 3000);
   // Some seeds have a single kind of mishap, so that the work goes on around it.
-  constexpr std::array kSole{Mishap::mount_dies,         Mishap::mount_cut_off,  Mishap::ring_full,
-                             Mishap::writes_refused,     Mishap::writes_refused, Mishap::node_crashes,
-                             Mishap::mount_cut_from_node};
+  constexpr std::array kSole{Mishap::mount_dies,     Mishap::mount_cut_off,  Mishap::ring_full,
+                             Mishap::writes_refused, Mishap::writes_refused, Mishap::node_crashes};
   const bool has_sole_mishap = rng.chance(0.4);
   if (has_sole_mishap) {
     mishaps.clear();
@@ -121,8 +120,13 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
   has_disaster = nodes >= 3 && ring.replicas == 3 && rng.chance(0.15);
   mishaps[Mishap::mount_away] = 0;
   if (rng.chance(0.15)) turn = rng.between(300ms, 3s);
-  const bool has_absence = rng.chance(0.08);
-  if (has_absence) {
+  const bool has_absence = rng.chance(0.18);
+  calls[Call::build] = 0;
+  if (has_absence && rng.chance(0.45)) {
+    favour_interrupted_jobs();
+  } else if (has_absence && rng.chance(0.3)) {
+    favour_broken_link();
+  } else if (has_absence) {
     // Other faults mostly end the mount or its absence before anybody has taken what it held.
     if (rng.chance(0.6)) keep_only(Mishap::mount_away);
     favour_absence();
@@ -198,12 +202,35 @@ void Config::favour_absence() {
   calls.favour({Call::lock, Call::write});
 }
 
+void Config::favour_interrupted_jobs() {
+  if (rng.chance(0.7)) {
+    keep_only(Mishap::mount_cut_off);
+    mishap_every = 20s;
+  }
+  interrupts_jobs = true;
+  keeps_files_open = false;
+  mounts = std::max<std::size_t>(mounts, 2);
+  names_per_directory = 8;
+  chaos.duration += 6s;
+  calls.favour({Call::build});
+}
+
+void Config::favour_broken_link() {
+  keep_only(Mishap::mount_cut_from_node);
+  mishap_every = 500ms;
+  mounts = std::max<std::size_t>(mounts, 2);
+  directories_max = 1;
+  ring.keep_deleted = 0s;
+  commands[Command::leave] = 0;
+  calls.favour({Call::lock, Call::unlink, Call::create});
+}
+
 void Config::favour_journal() {
   uses_journal = true;
   keeps_files_open = false;
   // Only a new directory is delegated among mounts that share everything.
   directories_max = 40;
-  names_per_directory = ring.entries_max < kEntriesMax ? ring.entries_max + 2 : 2 + rng.below(2);
+  names_per_directory = 2 + rng.below(2);
   calls.favour(
       {Call::create, Call::mkdir, Call::open, Call::close, Call::chmod, Call::xattr, Call::rewrite, Call::rewrite});
   if (rng.chance(0.3)) return calls.favour({Call::unlink});
@@ -214,7 +241,7 @@ void Config::favour_journal() {
 
 bool Config::only_refuses_writes() const {
   return mishaps.has_only(Mishap::writes_refused) && !commands.has(Command::restart_worker) && !has_disaster &&
-         std::ranges::all_of(chaos.per_minute, [](const auto& fault) { return fault.second == 0; });
+         !interrupts_jobs && std::ranges::all_of(chaos.per_minute, [](const auto& fault) { return fault.second == 0; });
 }
 
 bool Config::cuts_power() const {

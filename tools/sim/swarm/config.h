@@ -20,7 +20,7 @@ namespace chordfs::swarm {
 enum class Call : std::uint8_t {
   open, close, write, scatter, stream, read, stat, seek, truncate, allocate, copy, flush, fsync, lock, append, read_log,
   create, create_unnamed, unlink, rename, link, mkdir, list, restore, xattr, chmod, statfs, sync_directory, sync_mount,
-  race, rewrite, replace, count
+  race, rewrite, replace, build, count
 };
 enum class Command : std::uint8_t {
   join, leave, replicas, coding, upgrade, snapshot, schedule, keep_deleted, quota, rebalance, disk, status, verify,
@@ -95,6 +95,9 @@ struct Config {
   void favour_absence();
   /// Makes it likely that changes wait in a mount's journal when a fault strikes.
   void favour_journal();
+  void favour_interrupted_jobs();
+  /// One mount cannot reach one node for long, with locks and unlinked files.
+  void favour_broken_link();
   /// Returns true if Mishap::writes_refused is the only fault.
   bool only_refuses_writes() const;
   bool cuts_power() const;
@@ -118,6 +121,7 @@ struct Config {
   bool keeps_files_open = false;       ///< As a database does: a program closes its files only when it ends.
   bool exits_on_error = false;         ///< A program closes all its files after a call has failed.
   bool contends_for_stranded = false;  ///< All programs turn to the directory of a mount that was cut off.
+  bool interrupts_jobs = false;        ///< Mounts are cut off in the middle of Call::build.
   bool uses_journal = false, has_mirrors = false, has_intruders = false, has_long_sessions = false;
   bool times_healing = false;  ///< No command slows the repair, so I29 and I30 apply.
   Weights<Call> calls;

@@ -44,6 +44,7 @@ Faults::Faults(Run& run, Clients& clients, BlockOracle& blocks, Administrator& a
 
 void Faults::start() {
   chaos_.start();
+  if (run_.config.interrupts_jobs) run_.job_half_done = std::bind_front(&Faults::interrupt_job, this);
   plan_mishap();
 }
 
@@ -210,6 +211,18 @@ void Faults::fire(Client* client, const SimHost* host) {
         if (!is_over_) repairs_[repairs]();
       });
   });
+}
+
+/// The mount goes on acknowledging changes for as long as its lease runs, and others take its delegation after 3 s.
+bool Faults::interrupt_job(Client& client) {
+  auto& world = ring_.world();
+  if (is_over_ || world.now() < job_interrupted_until_ || !client.is_mounted()) return false;
+  const auto lasts = rng_.between(3500ms, 5s);
+  job_interrupted_until_ = world.now() + lasts;
+  ++mishaps_;
+  cut_off(client, Mishap::mount_cut_off, lasts);
+  world.after(lasts, repairs_.back());
+  return true;
 }
 
 void Faults::stop_nodes(Mishap mishap, Duration lasts, const SimHost* host) {

@@ -50,6 +50,7 @@ class Faults {
   bool is_long(Mishap mishap) const;
   void fire(Client* client, const SimHost* host);
   void strike(Mishap mishap, Duration lasts, Client* client, const SimHost* cause);
+  bool interrupt_job(Client& client);
   void stop_nodes(Mishap mishap, Duration lasts, const SimHost* host);
   void cut_off(Client& client, Mishap mishap, Duration lasts);
   void fill_disks(Duration lasts);
@@ -64,6 +65,7 @@ class Faults {
   Administrator& administrator_;
   Rng rng_;
   Chaos chaos_;
+  Time job_interrupted_until_;
   bool has_sent_away_ = false;
   std::vector<std::function<void()>> repairs_;  ///< These end the mishaps, and do no harm if called twice.
   std::vector<std::pair<const CoveragePoint*, std::uint64_t>> hits_at_start_;

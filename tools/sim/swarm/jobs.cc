@@ -9,6 +9,9 @@ namespace {
 constexpr std::int64_t kRestoredMtime = 1'000'000'000;
 /// Each call with an unknown outcome may double the work of the linearizability check.
 constexpr std::size_t kFlagFailuresMax = 6;
+/// These are enough to split a directory in half of the seeds.
+constexpr std::size_t kBuildEntries = 9;
+constexpr int kRedoLookupsMax = 8;
 }  // namespace
 
 /// As `cp -p` does. Each time the file gets new contents, with the same size and mtime.
@@ -41,13 +44,45 @@ awaitable<void> Program::write_new_file(Call call, Entry& entry) {
     co_await rename(entry, file.ino, pick(rng_, entry.directory->entries));
 }
 
-awaitable<void> Program::redo(Entry& entry) {
-  for (const Entry* last = nullptr; &way_to(entry) != &entry;) {
-    auto& next = way_to(entry);
-    if (std::exchange(last, &next) == &next) co_return;
-    co_await look_up(next);
+/// A new directory is delegated even among mounts that share everything.
+awaitable<void> Program::build(Entry& place) {
+  const auto& live = model_.live_directories();
+  const auto* last = live.back();
+  co_await on_entry(Call::build, place);
+  if (live.back() != last && live.back()->made_as == &place && live.back()->known_only_to == client_.id())
+    co_await build_in(*live.back());
+}
+
+awaitable<void> Program::build_in(Directory& directory) {
+  directory.add_entries_up_to(kBuildEntries);
+  auto &output = directory.entries[0], &further = directory.entries[1];
+  const auto others = open_.size();
+  for (const auto call : {Call::create, Call::rewrite}) co_await on_entry(call, output);
+  co_await sleep(rng_.between({}, 100ms));
+  client_.last_entry = &output;
+  if (!run_.job_half_done(client_)) co_return;
+  if (open_.size() > others && rng_.chance(0.7)) {
+    // Without a lease the call waits, until the program is killed.
+    co_await sleep(kLeaseFor);
+    co_return co_await (rng_.chance(0.7) ? write(open_.back(), 0, run_.config.job_bytes) : truncate(open_.back(), 0));
   }
-  co_await on_entry(Call::rewrite, entry);
+  if (rng_.chance(0.6)) co_await on_entry(Call::create, further);
+  constexpr std::array kCalls{Call::rewrite, Call::rewrite, Call::rewrite, Call::unlink, Call::rename};
+  co_await on_entry(pick(rng_, kCalls), output);
+  co_await sync_directory(directory.ino);
+  co_await on_entry(Call::open, output);
+}
+
+awaitable<void> Program::redo(Entry& entry) {
+  for (int lookups = 0;; ++lookups) {
+    if (lookups == kRedoLookupsMax) co_return;
+    auto& next = way_to(entry);
+    if (co_await look_up(next) && &next == &entry) break;
+  }
+  if (rng_.chance(0.8)) co_await on_entry(Call::rewrite, entry);
+  auto& entries = entry.directory->entries;
+  for (auto i = rng_.chance(0.5) ? 2 : entries.size(); i < entries.size(); ++i)
+    co_await on_entry(Call::create, entries[i]);
 }
 
 /// No result is known here. But no call may hang, and `verify` must find the links right.

@@ -141,7 +141,8 @@ awaitable<void> Program::on_entry(Call call, Entry& entry) {
   }
   if (call == Call::create || call == Call::replace) co_await write_new_file(call, entry);
   if (call == Call::create_unnamed) co_await create_unnamed(entry);
-  if (call == Call::mkdir && model_.live_directories().size() < run_.config.directories_max) co_await mkdir(entry);
+  if (call == Call::build || (call == Call::mkdir && model_.live_directories().size() < run_.config.directories_max))
+    co_await mkdir(entry);
   if (call == Call::link && !open_.empty() && !open_.back().file->is_log) co_await link(entry, *open_.back().file);
   if (call == Call::restore) co_await restore(entry);
 }

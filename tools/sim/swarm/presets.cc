@@ -175,6 +175,11 @@ constexpr std::array kPresets{
            [](Config& config) { config.set_faults(FaultMode::cut_off); }},
     Preset{"returning", "the swarm while a mount is away for long, and others take its locks and directories", 0,
            returning},
+    Preset{"redone", "the swarm while a mount is cut off in the middle of a job, and another redoes it", 0,
+           [](Config& config) {
+             config.set_faults(FaultMode::any);
+             config.favour_interrupted_jobs();
+           }},
     Preset{"busy", "the swarm while every process and every disk is slow: no call may fail", 0,
            [](Config& config) { config.set_faults(FaultMode::busy); }},
     Preset{"slow_uplink", "the swarm while one mount stores blocks slowly: the others wait, and nothing is lost", 0,

@@ -93,6 +93,8 @@ awaitable<void> Program::make(Call call) {
       co_return co_await this->sync_directory(any_entry().directory->ino);
     case sync_mount:
       co_return co_await this->sync_directory(0);
+    case build:
+      co_return co_await this->build(any_entry());
     case race:
       co_return co_await this->race();
     case statfs:

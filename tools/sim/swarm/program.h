@@ -26,6 +26,8 @@ struct Run {
   bool has_quota = false;
   /// Call::lock is reported only if the program holds a lock afterwards.
   std::function<void(Call, Client&)> call_ended = [](Call, Client&) {};
+  /// A job holds a delegation, and is about to use it. Returns true if its mount is cut off now.
+  std::function<bool(Client&)> job_half_done = [](Client&) { return false; };
   std::function<void(File&)> file_changed = [](File&) {};
   /// The mount that was cut off last had been working on this entry. Other programs turn to it, and one redoes the job.
   struct Stranded {
@@ -168,6 +170,8 @@ class Program {
   // jobs.cc
   awaitable<void> rewrite(File& file);
   awaitable<void> write_new_file(Call call, Entry& entry);
+  awaitable<void> build(Entry& place);
+  awaitable<void> build_in(Directory& directory);
   awaitable<void> redo(Entry& entry);
   awaitable<void> race();
   awaitable<void> race_for_flag();

@@ -50,6 +50,10 @@ std::string record_bytes(std::size_t number, std::size_t length) {
 
 // ---- Files and directories ----
 
+void Directory::add_entries_up_to(std::size_t count) {
+  while (entries.size() < count) entries.push_back({this, fmt::format("n{}", entries.size())});
+}
+
 File& Model::file(Ino ino) {
   auto& found = files_[ino];
   if (std::exchange(found.ino, ino) == 0) found.creation = creations_[ino];
@@ -62,7 +66,7 @@ Directory& Model::directory(Ino ino) {
   if (!is_new) return directory;
   directory.ino = ino;
   directory.creation = creations_[ino];
-  for (std::size_t i = 0; i < names_; ++i) directory.entries.push_back({&directory, fmt::format("n{}", i)});
+  directory.add_entries_up_to(names_);
   live_.push_back(&directory);
   return directory;
 }

@@ -56,6 +56,8 @@ struct Directory : Inode {
   std::optional<std::size_t> known_only_to;
   Entry* made_as = nullptr;
   ChangePtr removal;
+
+  void add_entries_up_to(std::size_t count);
 };
 
 /// Returns the bytes that a pattern has at these positions of a file. None of them is zero.
