@@ -231,10 +231,16 @@ void Administrator::leave() {
 }
 
 awaitable<Result<void>> Administrator::set_replicas() {
-  const auto wanted = 1 + 2 * static_cast<int>(rng_.below(3));
+  auto wanted = 1 + 2 * static_cast<int>(rng_.below(3));
+  if (run_.config.shrinks_after_crashes) wanted = replicas_ == 5 ? 3 : 5;
   if (!has(feature::kAccounting) || ring_.comes_or_goes() || std::cmp_greater(wanted, ring_.members().size()) ||
       (wanted == 1 && (widest_code_ > 0 || run_.config.has_disaster)))
     co_return Result<void>();
+  if (run_.config.shrinks_after_crashes && wanted == 3) {
+    // Two replicas of five may lack a block, and these may be among the three that stay.
+    for (int i = 0; i < 2; ++i) run_.crash_node(2s);
+    co_await ring_.world().runtime().sleep(2s);
+  }
   ring_.world().note(fmt::format("the ring is to have {} replicas", wanted));
   ring_.expect_replicas(wanted);
   replicas_ = wanted;

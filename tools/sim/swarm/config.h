@@ -122,6 +122,7 @@ struct Config {
   bool exits_on_error = false;         ///< A program closes all its files after a call has failed.
   bool contends_for_stranded = false;  ///< All programs turn to the directory of a mount that was cut off.
   bool interrupts_jobs = false;        ///< Mounts are cut off in the middle of Call::build.
+  bool shrinks_after_crashes = false;  ///< The ring goes from five replicas to three when two nodes have been down.
   bool uses_journal = false, has_mirrors = false, has_intruders = false, has_long_sessions = false;
   bool times_healing = false;  ///< No command slows the repair, so I29 and I30 apply.
   Weights<Call> calls;

@@ -44,6 +44,11 @@ Faults::Faults(Run& run, Clients& clients, BlockOracle& blocks, Administrator& a
 
 void Faults::start() {
   chaos_.start();
+  run_.crash_node = [this](Duration lasts) {
+    if (is_over_) return;
+    stop_nodes(Mishap::node_crashes, lasts, nullptr);
+    ring_.world().after(lasts, repairs_.back());
+  };
   if (run_.config.interrupts_jobs) run_.job_half_done = std::bind_front(&Faults::interrupt_job, this);
   plan_mishap();
 }
@@ -125,7 +130,8 @@ void Faults::mend_disk(RingWorld::Index node) {
 bool Faults::may_destroy(RingWorld::Index node) {
   return !has_destroyed_ && std::min(administrator_.replicas(), ring_.replicas_set_min()) >= 3 &&
          !run_.config.commands.has(Command::replicas) && ring_.serving(node) && !ring_.comes_or_goes() &&
-         !ring_.is_any_lent() && ring_.unsettled().empty() && blocks_.is_fully_redundant();
+         !ring_.is_any_lent() && (run_.config.times_healing ? ring_.arcs().spares(node) : ring_.unsettled().empty()) &&
+         blocks_.is_fully_redundant();
 }
 
 /// What the node has acknowledged may still be on its way. Only afterwards is it known what rests on its disk.
@@ -143,7 +149,12 @@ void Faults::destroy(RingWorld::Index node, std::function<void()> action) {
 void Faults::wipe(RingWorld::Index node) {
   // In a relaxed ring a power cut of one node and the loss of another may stop an arc for good
   // (packaging/manual/guarantees.md).
-  if (!may_destroy(node) || (ring_.options().relaxed && run_.config.cuts_power())) return;
+  if (is_over_ || has_destroyed_ || (ring_.options().relaxed && run_.config.cuts_power())) return;
+  if (!may_destroy(node)) {
+    // Amid many faults the arcs are seldom all whole.
+    if (run_.config.times_healing) ring_.world().after(100ms, [this, node] { wipe(node); });
+    return;
+  }
   const auto disks =
       run_.config.chores.has(Chore::replace_first_disk) ? RingWorld::Disks::first : RingWorld::Disks::all;
   destroy(node, [=, this] { ring_.wipe(node, ring_.serving_nodes().front(), disks); });

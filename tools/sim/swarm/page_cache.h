@@ -70,6 +70,8 @@ class PageCache {
   };
 
   awaitable<void> run(Ino ino, WriteBack write_back) {
+    // The mount may be in the middle of a step when it invalidates pages.
+    co_await world_.runtime().sleep(10us);
     co_await write_back();
     drop_clean(ino);
     files_[ino].is_dirty = false;

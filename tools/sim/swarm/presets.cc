@@ -114,7 +114,9 @@ void long_storm(Config& config, double share) {
   config.layout = {};
   config.mounts = 3;
   config.think = 150ms;
-  config.directories_max = 6;
+  config.turn = {};
+  config.programs_per_mount = 2;
+  config.directories_max = config.names_per_directory = 8;
   config.chaos = {
       .duration = 30s, .per_minute = all_faults(), .lasts_max = 5s, .loss_max = 0.3, .duplication_max = 0.5};
   for (auto& [kind, rate] : config.chaos.per_minute) rate *= share;
@@ -130,6 +132,7 @@ void replicas(Config& config) {
   config.commands.favour({Command::upgrade});
   config.mishaps.favour({Mishap::mount_dies, Mishap::mount_paused, Mishap::node_dies});
   config.mishap_every = 5s;
+  config.chaos.per_minute[FaultKind::echo] = 6;
   config.times_healing = true;
 }
 
@@ -143,7 +146,8 @@ void copies(Config& config) {
   // Until a ring is upgraded, the members of each arc keep its blocks.
   config.ring.level = config.ring.seed % 3 == 0 ? feature::kAccounting.first_level : kLevelCurrent;
   config.ring.further_disks = 0;
-  config.chaos.per_minute[FaultKind::partition] = 12;
+  config.shrinks_after_crashes = true;
+  config.calls.favour({Call::rewrite, Call::stream});
   config.commands[Command::replicas] = 48;
   config.command_every = 2s;
 }

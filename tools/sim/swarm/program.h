@@ -28,6 +28,8 @@ struct Run {
   std::function<void(Call, Client&)> call_ended = [](Call, Client&) {};
   /// A job holds a delegation, and is about to use it. Returns true if its mount is cut off now.
   std::function<bool(Client&)> job_half_done = [](Client&) { return false; };
+  /// This does nothing outside of the time of faults.
+  std::function<void(Duration)> crash_node = [](Duration) {};
   std::function<void(File&)> file_changed = [](File&) {};
   /// The mount that was cut off last had been working on this entry. Other programs turn to it, and one redoes the job.
   struct Stranded {
