@@ -76,7 +76,9 @@ bool writes_in_place(int file) {
 thread_local sigjmp_buf* volatile after_bus_error = nullptr;
 struct sigaction former_bus_action;
 
-void on_bus_error(int signal) {
+void on_bus_error(int signal, siginfo_t* /*info*/, void* context) {
+  // Saving the mask before each store would take a system call. ThreadSanitizer overrides SA_NODEFER.
+  ::pthread_sigmask(SIG_SETMASK, &static_cast<ucontext_t*>(context)->uc_sigmask, nullptr);
   if (after_bus_error != nullptr) siglongjmp(*after_bus_error, 1);
   ::sigaction(signal, &former_bus_action, nullptr);
   std::ignore = std::raise(signal);
@@ -84,8 +86,8 @@ void on_bus_error(int signal) {
 
 bool catch_bus_errors() {
   struct sigaction action{};
-  action.sa_handler = on_bus_error;
-  action.sa_flags = SA_NODEFER;  // So no signal mask has to be saved, which would take a system call.
+  action.sa_sigaction = on_bus_error;
+  action.sa_flags = SA_SIGINFO;
   return ::sigaction(SIGBUS, &action, &former_bus_action) == 0;
 }
 
