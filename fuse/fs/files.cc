@@ -300,7 +300,7 @@ awaitable<Result<void>> Files::flush(Handle handle, WriteBehind::After after) {
   co_return done;
 }
 
-awaitable<Result<void>> Files::sync(Ino ino, std::optional<Handle> handle) {
+awaitable<Result<void>> Files::sync(Ino ino, std::optional<Handle> handle, CallNumber call) {
   std::shared_ptr<OpenFile> file;
   Result<void> done;
   if (handle) {
@@ -310,10 +310,9 @@ awaitable<Result<void>> Files::sync(Ino ino, std::optional<Handle> handle) {
   const auto cursor = core_.errors.cursor();
   if (done && !planted(Defect::fsync_without_names)) done = co_await core_.delegations.flush(ino);
   if (done) done = co_await core_.client.sync(core_.client.arc_of_ino(ino));
-  const auto task = co_await asio::this_coro::cancellation_state;
   // Nobody would hear the report.
-  CO_TRY_VOID(core_.abandoned.check(task));
-  CO_TRY_VOID(core_.errors.check(ino, file.get(), cursor, core_.abandoned.running(task)));
+  CO_TRY_VOID(core_.abandoned.check(co_await asio::this_coro::cancellation_state));
+  CO_TRY_VOID(core_.errors.check(ino, file.get(), cursor, call));
   co_return done;
 }
 

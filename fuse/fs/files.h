@@ -44,7 +44,7 @@ class Files {
   bool try_write(Handle handle, std::uint64_t offset, const Bytes& bytes, Placing placing, CallNumber call);
   awaitable<Result<void>> flush(Handle handle, WriteBehind::After after = WriteBehind::After::goes_on);
   /// fsync(2). A directory has no handle.
-  awaitable<Result<void>> sync(Ino ino, std::optional<Handle> handle);
+  awaitable<Result<void>> sync(Ino ino, std::optional<Handle> handle, CallNumber call);
   awaitable<Result<void>> close(Handle handle, std::uint64_t lock_owner);
   awaitable<Result<void>> allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how,
                                    CallNumber call);

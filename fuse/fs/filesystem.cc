@@ -319,26 +319,25 @@ awaitable<Result<std::optional<wire::FileLock>>> FileSystem::test_lock(Handle ha
 awaitable<Result<void>> FileSystem::close(Handle handle, std::uint64_t lock_owner) {
   return impl_->files.close(handle, lock_owner);
 }
-awaitable<Result<void>> FileSystem::sync(Handle handle, Ino ino) {
-  return impl_->files.sync(ino, handle);
+awaitable<Result<void>> FileSystem::sync(Handle handle, Ino ino, CallNumber call) {
+  return impl_->files.sync(ino, handle, call);
 }
 
-awaitable<Result<void>> FileSystem::sync_all() {
+awaitable<Result<void>> FileSystem::sync_all(CallNumber call) {
   auto done = co_await impl_->writes.send_all();
   if (auto flushed = co_await impl_->core.delegations.flush_all(); done) done = std::move(flushed);
   if (auto synced = co_await client().sync_changes(); done) done = std::move(synced);
   CO_TRY_VOID(std::move(done));
-  const auto task = co_await asio::this_coro::cancellation_state;
-  CO_TRY_VOID(impl_->core.abandoned.check(task));
-  co_return impl_->core.errors.check_mount(impl_->core.abandoned.running(task));
+  CO_TRY_VOID(impl_->core.abandoned.check(co_await asio::this_coro::cancellation_state));
+  co_return impl_->core.errors.check_mount(call);
 }
 
 awaitable<Result<void>> FileSystem::flush_journal() {
   return impl_->core.delegations.flush();
 }
 
-awaitable<Result<void>> FileSystem::sync_directory(Ino ino) {
-  return impl_->files.sync(ino, std::nullopt);
+awaitable<Result<void>> FileSystem::sync_directory(Ino ino, CallNumber call) {
+  return impl_->files.sync(ino, std::nullopt, call);
 }
 awaitable<Result<void>> FileSystem::allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how,
                                              CallNumber call) {

@@ -143,11 +143,11 @@ class FileSystem {
   awaitable<Result<void>> close(Handle handle, std::uint64_t lock_owner);
   /// fsync(2): flush(); then everything that this mount has changed is durable, and what others have changed of this
   /// file as well.
-  awaitable<Result<void>> sync(Handle handle, Ino ino);
-  awaitable<Result<void>> sync_directory(Ino ino);
+  awaitable<Result<void>> sync(Handle handle, Ino ino, CallNumber call = 0);
+  awaitable<Result<void>> sync_directory(Ino ino, CallNumber call = 0);
   /// Makes all that was written through this mount durable, like syncfs(2). It fails once for whatever was lost since
   /// the last call.
-  awaitable<Result<void>> sync_all();
+  awaitable<Result<void>> sync_all(CallNumber call = 0);
   /// Returns when the arcs have all metadata that was written back. Unlike sync(), it leaves losses to be reported.
   awaitable<Result<void>> flush_journal();
   awaitable<Result<void>> allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how,

@@ -28,11 +28,6 @@ bool AbandonedCalls::contains(CallNumber number) const {
   return std::ranges::count(abandoned_, number, &Call::number) > 0;
 }
 
-CallNumber AbandonedCalls::running(const asio::cancellation_state& coroutine) const {
-  const auto call = std::ranges::find(running_, coroutine.slot(), &Call::task);
-  return call == running_.end() ? 0 : call->number;
-}
-
 std::function<bool()> AbandonedCalls::test_for(const asio::cancellation_state& coroutine) const {
   return [this, task = coroutine.slot()] { return std::ranges::count(abandoned_, task, &Call::task) > 0; };
 }

@@ -30,8 +30,6 @@ class AbandonedCalls {
   Time abandon(CallNumber number);
 
   bool contains(CallNumber number) const;
-  /// Returns the call that runs this coroutine, or 0 if that is none or is abandoned.
-  CallNumber running(const asio::cancellation_state& coroutine) const;
   /// Returns a function that tells whether the call that runs this coroutine is abandoned.
   std::function<bool()> test_for(const asio::cancellation_state& coroutine) const;
 

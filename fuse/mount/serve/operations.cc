@@ -414,7 +414,8 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
                   : co_await files_.write(info.fh, offset, std::move(bytes), request.number(), source);
   if (past_pages) co_await invalidator_.drop_pages_from(ino, offset);
   // After a write through its pages the kernel sends a request to sync by itself.
-  if (done && (info.flags & O_DSYNC) && past_pages && rest == 0) done = co_await files_.sync(info.fh, ino);
+  if (done && (info.flags & O_DSYNC) && past_pages && rest == 0)
+    done = co_await files_.sync(info.fh, ino, request.number());
   if (!done) co_return request.fail(done.error());
   if (!info.writepage) co_await invalidator_.settle(ino);
   reply_written(request, size);
@@ -475,15 +476,15 @@ awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::
 }
 
 awaitable<void> Operations::sync(Request request, Handle handle, Ino ino) {
-  auto done = co_await files_.sync(handle, ino);
+  auto done = co_await files_.sync(handle, ino, request.number());
   co_await finish(std::move(request), ino, std::move(done));
 }
 
 awaitable<void> Operations::sync_directory(Request request, Ino ino) {
-  auto done = co_await files_.sync_directory(ino);
+  auto done = co_await files_.sync_directory(ino, request.number());
   // The kernel does not pass syncfs(2) on to a FUSE mount, so `sync MOUNTPOINT` takes its place.
   if (ino == subtree_.top() && done.code() != Errc::unavailable)
-    if (auto all = co_await files_.sync_all(); done) done = std::move(all);
+    if (auto all = co_await files_.sync_all(request.number()); done) done = std::move(all);
   request.finish(done);
 }
 

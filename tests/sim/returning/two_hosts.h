@@ -45,7 +45,9 @@ class TwoHosts {
   static void run(Visitor& host, const Stage::Work& work) {
     EXPECT_EQ(name_of(outcome(host, work)), name_of(Errc::ok));
   }
-  static Errc sync(Visitor& host) { return outcome(host, &FileSystem::sync_all); }
+  static Errc sync(Visitor& host) {
+    return outcome(host, [](FileSystem& files) { return files.sync_all(); });
+  }
   void reconnect() {
     ring.world().network().heal();
     wait(10s);

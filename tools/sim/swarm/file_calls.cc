@@ -370,7 +370,8 @@ awaitable<void> Program::fsync(Open& open) {
   const auto ino = open.file->ino;
   co_await flush_pages(*open.file);
   begin(fmt::format("fsync {:x}", ino), &open);
-  end_sync(ino, co_await invoke([&](FileSystem& files, CallNumber) { return files.sync(open.handle, ino); }));
+  end_sync(ino,
+           co_await invoke([&](FileSystem& files, CallNumber call) { return files.sync(open.handle, ino, call); }));
 }
 
 awaitable<void> Program::set_attribute(Call call, Open& open) {

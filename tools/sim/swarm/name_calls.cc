@@ -313,8 +313,8 @@ awaitable<void> Program::list(Directory& directory) {
 awaitable<void> Program::sync_directory(Ino dir) {
   begin(fmt::format("fsync directory {:x}", dir));
   call_.inodes = {0};
-  end_sync(dir, co_await invoke([&](FileSystem& files, CallNumber) {
-             return dir != 0 ? files.sync_directory(dir) : files.sync_all();
+  end_sync(dir, co_await invoke([&](FileSystem& files, CallNumber call) {
+             return dir != 0 ? files.sync_directory(dir, call) : files.sync_all(call);
            }));
 }
 
