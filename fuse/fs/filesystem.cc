@@ -150,7 +150,7 @@ Result<void> FileSystem::final_flush() const {
   return impl_->final_flush;
 }
 
-void FileSystem::observe_losses(std::function<void(const std::set<Ino>&, const Error&)> observer) {
+void FileSystem::observe_losses(LossObserver observer) {
   impl_->core.errors.observe(std::move(observer));
 }
 

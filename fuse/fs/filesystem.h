@@ -22,6 +22,7 @@
 
 #include "fuse/fs/calls.h"
 #include "fuse/fs/interruption.h"
+#include "fuse/fs/loss.h"
 #include "proto/client/client.h"
 #include "proto/client/whole_ring.h"
 #include "proto/wire/limits.h"
@@ -62,8 +63,8 @@ class FileSystem {
   awaitable<void> stop();
   /// After stop(), this says whether everything that programs were told of has reached the ring.
   Result<void> final_flush() const;
-  /// The observer hears of every loss that the mount logs, with the inodes whose changes were lost.
-  void observe_losses(std::function<void(const std::set<Ino>&, const Error&)> observer);
+  /// The observer hears of every loss that the mount logs.
+  void observe_losses(LossObserver observer);
 
   awaitable<Result<wire::Attr>> lookup(Ino dir, std::string name);
   awaitable<Result<wire::Attr>> get_attributes(Ino ino);

@@ -61,7 +61,7 @@ FLOORS = {
     "tools/cli": (["output", "frame", "files", "reports", "inspect", "access", "admin", "retention", "volumes", "mirror"],
                   set()),
     "tools/csi": (["protocol", "mounter", "node", "controller"], set()),
-    "fuse/fs": (["handoff", "cache", "core", "data", "locks", "entries"], {"calls.h", "ino.h", "interruption.h"}),
+    "fuse/fs": (["handoff", "cache", "core", "data", "locks", "entries"], {"calls.h", "ino.h", "interruption.h", "loss.h"}),
     "tools/sim": (["world", "rings", "load", "swarm", "scenarios", "explorer", "experiments"], set()),
 }
 

@@ -34,7 +34,7 @@ awaitable<Result<void>> MountSession::replace(std::uint64_t expired) {
       state->writer.named(std::nullopt, 0);
       const bool unsent = !state->writing.unsent().empty();
       if (state->locks.lose_all(0))
-        errors_.fence(*state, "the session expired: its locks are lost");
+        errors_.fence(*state, "the session expired: its locks are lost", LossCause::locks_expired);
       else if (unsent && !client_.leases())
         errors_.fence(*state, "the session expired: unsynced data is lost");
       else if (unsent)
@@ -71,7 +71,7 @@ void MountSession::locks_revoked(const wire::Revocations& revoked) {
   const Memos::Together together(memos_);
   if (!inode->locks.lose_all(revoked.count()) || planted(Defect::revoked_holder_writes)) return;
   REACHED("returning mount has lost a lock");
-  errors_.fence(*inode, "another mount took its lock while this one was silent");
+  errors_.fence(*inode, "another mount took its lock while this one was silent", LossCause::lock_revoked);
   inode->writer.stop_keeping();
   inode->forget_version();
 }

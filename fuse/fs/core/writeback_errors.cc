@@ -32,18 +32,18 @@ void WritebackErrors::inherit() {
 
 // ---- Recording ----
 
-void WritebackErrors::record(InodeState& inode, const Error& why) {
+void WritebackErrors::record(InodeState& inode, const Error& why, LossCause cause) {
   const Memos::Together together(memos_);
   inode.failures.add(why);
   inode.failures.lose_data();
-  publish(inode, why);
+  publish(inode, why, cause);
 }
 
-void WritebackErrors::fence(InodeState& inode, std::string_view why) {
+void WritebackErrors::fence(InodeState& inode, std::string_view why, LossCause cause) {
   const Error error{Errc::io_error, fmt::format("inode {:x}: {}", inode.ino, why)};
   const Memos::Together together(memos_);
   inode.failures.fence(epoch_++, error);
-  publish(inode, error);
+  publish(inode, error, cause);
   if (!inode.writing.unsent().empty()) set_incomplete(inode.ino);
   inode.writing.clear();
   dirty_.recount(inode);
@@ -53,7 +53,9 @@ void WritebackErrors::record(const JournalLoss& loss) {
   if (loss.changed.empty()) return;
   const Memos::Together together(memos_);
   spdlog::error("changes in {} directories and files were lost: {}", loss.changed.size(), loss.error.text());
-  log(loss.changed, loss.names, loss.error);
+  auto cause = loss.error.code == Errc::overtaken ? LossCause::conflict : LossCause::write_failed;
+  if (loss.is_rollback) cause = LossCause::rollback;
+  log({loss.changed, cause, loss.error}, loss.names);
   set_for_mount(loss.error);
   for (const auto ino : loss.written) set_incomplete(ino);
   for (const auto ino : loss.directories) set_for_inode(ino, loss.error);
@@ -62,9 +64,9 @@ void WritebackErrors::record(const JournalLoss& loss) {
     inodes_.forget_version(ino);
     const auto inode = inodes_.find(ino);
     if (inode && loss.is_rollback)
-      record(*inode, loss.error);
+      record(*inode, loss.error, cause);
     else if (inode && !loss.is_attribute)
-      fence(*inode, loss.error.text());
+      fence(*inode, loss.error.text(), cause);
   }
   if (loss.is_inherited) inherited_ = loss.error;
   if (!loss.arc) {
@@ -82,19 +84,19 @@ void WritebackErrors::note_new_change() {
   journal_memo_ = {};
 }
 
-void WritebackErrors::log(const std::set<Ino>& changed, const std::vector<LostName>& names, const Error& why) {
-  log_.add(changed, names, why);
-  if (observer_) observer_(changed, why);
+void WritebackErrors::log(const Loss& loss, const std::vector<LostName>& names) {
+  log_.add(loss.inodes, names, loss.error);
+  if (observer_) observer_(loss);
 }
 
-void WritebackErrors::publish(InodeState& inode, const Error& why) {
+void WritebackErrors::publish(InodeState& inode, const Error& why, LossCause cause) {
   memo::Head head;
   auto& loss = *head.mutable_loss() = loss_of(why);
   loss.set_ino(inode.ino);
   loss.set_epoch(inode.failures.fenced_epoch());
   memos_.replace(inode.loss, head);
   set_for_mount(why);
-  log({inode.ino}, {}, why);
+  log({{inode.ino}, cause, why}, {});
   const auto error = why.code == Errc::unavailable ? Error{Errc::io_error, why.context} : why;
   // Any close of a handle takes that handle's error, also the close in a child process that ignores it.
   if (inode.failures.has_lost_data() || !inode.writing.unsent().empty()) set_for_inode(inode.ino, error);

@@ -19,6 +19,7 @@
 #include "fuse/fs/core/dirty_data.h"
 #include "fuse/fs/core/inode/open_file.h"
 #include "fuse/fs/core/loss_log.h"
+#include "fuse/fs/loss.h"
 
 namespace chordfs::fs {
 
@@ -37,8 +38,6 @@ struct JournalLoss {
 
 class WritebackErrors {
  public:
-  using LossObserver = std::function<void(const std::set<Ino>&, const Error&)>;
-
   WritebackErrors(Client& client, TaskGroup& tasks, Memos& memos, InodeTable& inodes, DirtyData& dirty)
       : memos_(memos), inodes_(inodes), dirty_(dirty), log_(client, tasks) {}
 
@@ -52,10 +51,10 @@ class WritebackErrors {
   // ---- Recording ----
 
   /// Data of an open file is lost. Each of its handles reports that once, and can be used afterwards.
-  void record(InodeState& inode, const Error& why);
+  void record(InodeState& inode, const Error& why, LossCause cause = LossCause::write_failed);
   void record(const JournalLoss& loss);
   /// Discards the file's dirty data. Its present handles and calls fail from now on, and later ones work.
-  void fence(InodeState& inode, std::string_view why);
+  void fence(InodeState& inode, std::string_view why, LossCause cause = LossCause::write_failed);
   /// Returns a number that grows with each fence(), also across restarts of the worker.
   std::uint64_t epoch() const { return epoch_; }
   /// A change has entered the journal, and earlier losses say nothing about it.
@@ -88,8 +87,8 @@ class WritebackErrors {
     Memo memo;
   };
 
-  void log(const std::set<Ino>& changed, const std::vector<LostName>& names, const Error& why);
-  void publish(InodeState& inode, const Error& why);
+  void log(const Loss& loss, const std::vector<LostName>& names);
+  void publish(InodeState& inode, const Error& why, LossCause cause);
   void set_for_inode(Ino ino, const Error& why);
   void set_for_mount(const Error& why);
   void set_incomplete(Ino ino);

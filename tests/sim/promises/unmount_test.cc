@@ -21,7 +21,7 @@ TEST(Unmount, Waits30SForTheRing) {
       if (state != "open") bed.far.begin([handle](FileSystem& files) { return files.release(handle); });
       bed.wait(1s);
       std::multiset<Ino> logged;
-      mount.observe_losses([&](std::set<Ino> inodes, const Error&) { logged.merge(inodes); });
+      mount.observe_losses([&](Loss loss) { logged.merge(loss.inodes); });
       bed.heal_after(outage);
       EXPECT_LT(bed.time_of([&] { bed.far.unmount(); }), 90s) << "systemd allows no more";
       EXPECT_EQ(mount.final_flush().has_value(), outage < 30s);

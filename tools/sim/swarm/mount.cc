@@ -20,8 +20,8 @@ class Mount::Worker final : public MountProgram {
         mount_(mount),
         calls_(runtime) {
     if (mount.options_.has_delegations) files_.own_directories();
-    files_.observe_losses([&mount](const std::set<Ino>& inodes, const Error& why) {
-      if (mount.host_.alive()) mount.reports_loss(inodes, why);
+    files_.observe_losses([&mount](const Loss& loss) {
+      if (mount.host_.alive()) mount.reports_loss(loss);
     });
   }
 

@@ -67,7 +67,7 @@ class Mount {
   /// Kills the worker after so many further changes of its handoff records. The next worker goes on from these.
   void restart_worker(std::uint64_t after_changes);
 
-  std::function<void(const std::set<Ino>&, const Error&)> reports_loss = [](const auto&, const auto&) {};
+  LossObserver reports_loss = [](const Loss&) {};
   /// The kernel lets one call at a time change an inode.
   std::set<Ino> changing;
   PageCache pages;

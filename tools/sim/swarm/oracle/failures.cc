@@ -82,20 +82,22 @@ bool Failures::may_be_purged(Ino ino) {
 
 // ---- Losses ----
 
-void Failures::check_loss(const std::set<Ino>& inodes, const Error& why) {
+void Failures::check_loss(const Loss& loss) {
+  const auto& [inodes, cause, why] = loss;
   const auto text = fmt::format("mount {} loses changes of {:x}: {}", mount_.id(), fmt::join(inodes, ", "), why.text());
   spdlog::debug("{}", text);
-  if (!model_.was_recovered() && !is_allowed(inodes, why)) ring_.violation("W16: " + text);
+  if (!model_.was_recovered() && !is_allowed(loss)) ring_.violation("W16: " + text);
   model_.changes().reported_lost(mount_.id(), inodes);
   const auto now = inodes_[0].lost = inodes_[0].unreported = model_.now();
   for (const auto ino : inodes) {
     inodes_[ino].lost = now;
     // A file may lose its locks without any data.
-    if (!why.context.contains(" lock")) inodes_[ino].unreported = now;
+    if (cause != LossCause::lock_revoked && cause != LossCause::locks_expired) inodes_[ino].unreported = now;
   }
 }
 
-bool Failures::is_allowed(const std::set<Ino>& inodes, const Error& why) {
+bool Failures::is_allowed(const Loss& loss) {
+  const auto& [inodes, cause, why] = loss;
   const auto mount = mount_.id();
   const auto ino = *inodes.begin();
   const auto now = ring_.world().now();
@@ -113,15 +115,14 @@ bool Failures::is_allowed(const std::set<Ino>& inodes, const Error& why) {
   const auto* outage = incidents_.outage(mount, now);
   const auto* silence = incidents_.silence(mount);
   const bool is_raced = std::ranges::any_of(inodes, [this](Ino one) { return !model_.knows(one); });
-  const bool is_conflict = why.code == Errc::overtaken || why.context.contains("another mount changed");
-  if (is_conflict)
+  if (cause == LossCause::conflict || why.code == Errc::overtaken)
     return ((is_raced || model_.changes().have_conflict(mount, inodes)) && excuse(outage, clause::kConflict, ino)) ||
            (!supports(ring_.options().level, feature::kChangeCounters) && excuse(outage, clause::kOldConflict, ino)) ||
            excuse(end_of_session(), clause::kSessionEnds, ino);
-  if (why.context.contains("took its lock"))
+  if (cause == LossCause::lock_revoked)
     return model_.locks().was_asked_by_others(mount, ino) && excuse(silence, clause::kLockRevoked, ino);
   return excuse(end_of_session(), clause::kSessionEnds, ino) ||
-         (why.context.contains("power failure") &&
+         (cause == LossCause::rollback &&
           excuse(incidents_.find(Cause::power_cut, kAnyMount), clause::kPowerCut, ino)) ||
          excuse(incidents_.find(Cause::no_space, kAnyMount, now), clause::kClosedWithoutSpace, ino) ||
          excuse(incidents_.find(Cause::blocks_dropped, kAnyMount, now), clause::kConflict, ino) ||

@@ -27,7 +27,7 @@ class Failures {
       : ring_(ring), model_(model), incidents_(model.incidents()), mount_(mount) {}
 
   void check_error(const FailedCall& call, const Error& error);
-  void check_loss(const std::set<Ino>& inodes, const Error& why);
+  void check_loss(const Loss& loss);
   /// No program hears the error of such a write, so the mount reports it as a loss.
   void begin_page_write(Ino ino, Moment opened) { pages_[ino] = {"", model_.now(), {ino}, opened}; }
   void end_page_write(Ino ino) { pages_.erase(ino); }
@@ -44,7 +44,7 @@ class Failures {
 
   bool is_allowed(const FailedCall& call, const Error& error);
   bool may_be_purged(Ino ino);
-  bool is_allowed(const std::set<Ino>& inodes, const Error& why);
+  bool is_allowed(const Loss& loss);
   const Incident* end_of_session() const;
   bool excuse(const Incident* incident, const Clause& clause, Ino ino) {
     return incidents_.excuse(incident, clause, mount_.id(), ino);
