@@ -63,10 +63,7 @@ class Stranger::Door final : public Transport {
 
  private:
   void judge(std::string_view who, const std::string& named, wire::Request::KindCase kind, std::uint32_t error) {
-    if (named.empty()) return;
-    if (is_refusal(error))
-      ++stranger_.refused_;
-    else
+    if (!named.empty() && !is_refusal(error))
       stranger_.ring_.violation(fmt::format("I31: {} answers a request of kind {} of another ring: error {}", who,
                                             static_cast<int>(kind), error));
   }

@@ -22,16 +22,12 @@ class Stranger {
   std::unique_ptr<Program> program(Runtime& runtime, Transport& transport, Endpoint self, std::vector<Endpoint> via);
   void crash(Crash kind) { disk_.crash(kind); }
 
-  /// Times that one ring knocked at the other's door and was refused.
-  std::uint64_t refused() const { return refused_; }
-
  private:
   class Door;
   class NodeProgram;
 
   RingWorld& ring_;
   SimDisk disk_;
-  std::uint64_t refused_ = 0;
 };
 
 }  // namespace chordfs

@@ -28,7 +28,7 @@ void Clients::start(std::size_t machine) {
       return faults == FaultMode::cut_off ? std::max<Duration>(timeout, 60s) : timeout;
     };
     const MountOptions options{.name = fmt::format("machine {}", machine),
-                               .has_delegations = rng_.chance(run_.config.times_healing ? 0.25 : 0.75),
+                               .has_delegations = rng_.chance(run_.config.delegations_chance),
                                .keeps_access_times = rng_.chance(0.3),
                                .has_keeper = machine == 0 && run_.config.commands.has(Command::restart_worker),
                                .has_page_cache = rng_.chance(0.7),

@@ -91,6 +91,7 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
   file_bytes_max = log_uniform(rng, 8U << 10, 128U << 10);
   scattered_bytes_max = log_uniform(rng, 256, file_bytes_max / 4);
   job_bytes = log_uniform(rng, 100, file_bytes_max);
+  rewrite_truncates = Rng::derived(seed, "rewrite").chance(0.5);
   probe_chance = rng.chance(0.3) ? 0.3 : 0;
   contends_for_stranded = rng.chance(0.5);
   think = Duration(1s) * (mounts * programs_per_mount) / kCallsPerSecond;
@@ -245,9 +246,9 @@ bool Config::only_refuses_writes() const {
 }
 
 bool Config::cuts_power() const {
-  constexpr std::array kCuts{FaultKind::power_off, FaultKind::power_loss, FaultKind::stranger};
   return mishaps.has(Mishap::power_cut) || mishaps.has(Mishap::node_powers_off) ||
-         std::ranges::any_of(kCuts, [this](FaultKind kind) { return chaos.per_minute.at(kind) > 0; });
+         std::ranges::any_of(chaos.per_minute,
+                             [](const auto& fault) { return is_power_cut(fault.first) && fault.second > 0; });
 }
 
 std::string Config::text() const {

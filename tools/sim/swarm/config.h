@@ -41,6 +41,10 @@ enum class Chore : std::uint8_t {
 };
 // clang-format on
 
+constexpr bool is_power_cut(FaultKind kind) {
+  return kind == FaultKind::power_off || kind == FaultKind::power_loss || kind == FaultKind::stranger;
+}
+
 enum class FaultMode : std::uint8_t {
   none,
   one_down,     ///< One node at a time is dead, frozen or cut off.
@@ -101,9 +105,12 @@ struct Config {
   /// Returns true if Mishap::writes_refused is the only fault.
   bool only_refuses_writes() const;
   bool cuts_power() const;
-  bool has_long_outages() const {
-    return mishaps.has(Mishap::mount_away) || mishaps.has_only(Mishap::mount_cut_from_node);
+  /// Such a mishap strikes once, for longer than the lock timeout.
+  bool is_long(Mishap mishap) const {
+    return mishap == Mishap::mount_cut_from_node ? mishaps.has_only(mishap)
+                                                 : mishap == Mishap::mount_away && mishaps.has(mishap);
   }
+  bool has_long_outages() const { return is_long(Mishap::mount_away) || is_long(Mishap::mount_cut_from_node); }
   bool has_one_node_down() const { return faults == FaultMode::one_down || faults == FaultMode::maintenance; }
   std::string text() const;
 
@@ -115,6 +122,7 @@ struct Config {
   std::size_t mounts = 0, programs_per_mount = 0, names_per_directory = 0, directories_max = 0;
   std::uint64_t file_bytes_max = 0, scattered_bytes_max = 0, job_bytes = 0;
   double probe_chance = 0;  ///< After a change, each mount that has the file open is asked for its attributes so often.
+  double delegations_chance = 0.75;
   Duration think{}, command_every{}, mishap_every{};
   Duration turn{};         ///< Unless this is zero, one mount at a time works, for so long. It then gets delegations.
   Duration backoff_max{};  ///< After a call has failed, a program pauses for up to so long.
@@ -122,6 +130,8 @@ struct Config {
   bool exits_on_error = false;         ///< A program closes all its files after a call has failed.
   bool contends_for_stranded = false;  ///< All programs turn to the directory of a mount that was cut off.
   bool interrupts_jobs = false;        ///< Mounts are cut off in the middle of Call::build.
+  bool rewrite_truncates = false;
+  bool insists_on_wipe = false;        ///< A wipe waits until the arcs can spare the node.
   bool shrinks_after_crashes = false;  ///< The ring goes from five replicas to three when two nodes have been down.
   bool uses_journal = false, has_mirrors = false, has_intruders = false, has_long_sessions = false;
   bool times_healing = false;  ///< No command slows the repair, so I29 and I30 apply.

@@ -45,9 +45,7 @@ Faults::Faults(Run& run, Clients& clients, BlockOracle& blocks, Administrator& a
 void Faults::start() {
   chaos_.start();
   run_.crash_node = [this](Duration lasts) {
-    if (is_over_) return;
-    stop_nodes(Mishap::node_crashes, lasts, nullptr);
-    ring_.world().after(lasts, repairs_.back());
+    if (!is_over_) strike_and_repair(Mishap::node_crashes, lasts);
   };
   if (run_.config.interrupts_jobs) run_.job_half_done = std::bind_front(&Faults::interrupt_job, this);
   plan_mishap();
@@ -96,8 +94,7 @@ void Faults::note_incident(const Fault& fault) {
   if (kind == disk_error || kind == bit_flip) run_.model.begin_incident(Cause::disk_error, kAnyMount, fault.lasts);
   if (kind == clock_jump || kind == bit_flip || kind == wipe) return;
   auto cause = kind == disk_full ? Cause::no_space : Cause::unreachable;
-  if (ring_.options().relaxed && (kind == power_off || kind == power_loss || kind == stranger))
-    cause = Cause::power_cut;
+  if (ring_.options().relaxed && is_power_cut(kind)) cause = Cause::power_cut;
   // Machines take up to as long again to boot.
   run_.model.begin_incident(cause, kAnyMount, kind == power_loss ? 2 * fault.lasts : fault.lasts);
 }
@@ -130,7 +127,8 @@ void Faults::mend_disk(RingWorld::Index node) {
 bool Faults::may_destroy(RingWorld::Index node) {
   return !has_destroyed_ && std::min(administrator_.replicas(), ring_.replicas_set_min()) >= 3 &&
          !run_.config.commands.has(Command::replicas) && ring_.serving(node) && !ring_.comes_or_goes() &&
-         !ring_.is_any_lent() && (run_.config.times_healing ? ring_.arcs().spares(node) : ring_.unsettled().empty()) &&
+         !ring_.is_any_lent() &&
+         (run_.config.insists_on_wipe ? ring_.arcs().spares(node) : ring_.unsettled().empty()) &&
          blocks_.is_fully_redundant();
 }
 
@@ -152,7 +150,7 @@ void Faults::wipe(RingWorld::Index node) {
   if (is_over_ || has_destroyed_ || (ring_.options().relaxed && run_.config.cuts_power())) return;
   if (!may_destroy(node)) {
     // Amid many faults the arcs are seldom all whole.
-    if (run_.config.times_healing) ring_.world().after(100ms, [this, node] { wipe(node); });
+    if (run_.config.insists_on_wipe) ring_.world().after(100ms, [this, node] { wipe(node); });
     return;
   }
   const auto disks =
@@ -182,7 +180,7 @@ void Faults::plan_mishap() {
       // These are the changes that other mounts are likely to meet.
       constexpr std::array kCalls{Call::chmod, Call::xattr, Call::rewrite, Call::rewrite, Call::create};
       if (*mishap != Mishap::power_cut && rng_.chance(0.8)) armed_->call = pick(rng_, kCalls);
-    } else if (is_long(*mishap) && run_.config.calls.has(Call::lock) && rng_.chance(0.7)) {
+    } else if (run_.config.is_long(*mishap) && run_.config.calls.has(Call::lock) && rng_.chance(0.7)) {
       armed_->call = Call::lock;
     } else if (const auto trigger = rng_.below(5); trigger < 2 && !reached.empty()) {
       armed_->point = pick(rng_, reached);
@@ -196,32 +194,31 @@ void Faults::plan_mishap() {
   });
 }
 
-bool Faults::is_long(Mishap mishap) const {
-  return mishap == Mishap::mount_away ||
-         (mishap == Mishap::mount_cut_from_node && run_.config.mishaps.has_only(mishap));
-}
-
 void Faults::fire(Client* client, const SimHost* host) {
   const auto armed = *std::exchange(armed_, std::nullopt);
   ring_.world().after({}, [this, armed, client, host] {
     if (is_over_) return;
-    const auto repairs = repairs_.size();
     // Programs write in bursts, and short refusals would miss most of them.
     const bool is_short = armed.mishap != Mishap::writes_refused && rng_.chance(0.5);
-    const auto lasts = is_long(armed.mishap) || (armed.mishap == Mishap::mount_cut_from_node && !is_short)
+    const auto lasts = run_.config.is_long(armed.mishap) || (armed.mishap == Mishap::mount_cut_from_node && !is_short)
                            ? rng_.between(kLockTimeout + 1s, kAwayMax)
                            : rng_.between(200ms, is_short ? 1s : run_.config.chaos.lasts_max);
     // Somebody must stay to take what the other has held.
-    if (is_long(armed.mishap) && std::exchange(has_sent_away_, true)) return;
+    if (run_.config.is_long(armed.mishap) && std::exchange(has_sent_away_, true)) return;
     ring_.world().note(fmt::format("mishap {} for {} ms, after: {}", std::to_underlying(armed.mishap), lasts / 1ms,
                                    armed.point != nullptr ? armed.point->name : "a call or a pause"));
-    ++mishaps_;
-    strike(armed.mishap, lasts, client != nullptr ? client : clients_.on(host), host);
-    if (repairs_.size() > repairs)
-      ring_.world().after(lasts, [this, repairs] {
-        if (!is_over_) repairs_[repairs]();
-      });
+    strike_and_repair(armed.mishap, lasts, client != nullptr ? client : clients_.on(host), host);
   });
+}
+
+void Faults::strike_and_repair(Mishap mishap, Duration lasts, Client* client, const SimHost* cause) {
+  const auto repair = repairs_.size();
+  ++mishaps_;
+  strike(mishap, lasts, client, cause);
+  if (repairs_.size() > repair)
+    ring_.world().after(lasts, [this, repair] {
+      if (!is_over_) repairs_[repair]();
+    });
 }
 
 /// The mount goes on acknowledging changes for as long as its lease runs, and others take its delegation after 3 s.
@@ -230,9 +227,7 @@ bool Faults::interrupt_job(Client& client) {
   if (is_over_ || world.now() < job_interrupted_until_ || !client.is_mounted()) return false;
   const auto lasts = rng_.between(3500ms, 5s);
   job_interrupted_until_ = world.now() + lasts;
-  ++mishaps_;
-  cut_off(client, Mishap::mount_cut_off, lasts);
-  world.after(lasts, repairs_.back());
+  strike_and_repair(Mishap::mount_cut_off, lasts, &client);
   return true;
 }
 

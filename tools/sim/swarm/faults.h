@@ -46,9 +46,8 @@ class Faults {
   void destroy(RingWorld::Index node, std::function<void()> action);
   void wipe(RingWorld::Index node);
   void plan_mishap();
-  /// Such a mishap strikes once, for longer than the lock timeout.
-  bool is_long(Mishap mishap) const;
   void fire(Client* client, const SimHost* host);
+  void strike_and_repair(Mishap mishap, Duration lasts, Client* client = nullptr, const SimHost* cause = nullptr);
   void strike(Mishap mishap, Duration lasts, Client* client, const SimHost* cause);
   bool interrupt_job(Client& client);
   void stop_nodes(Mishap mishap, Duration lasts, const SimHost* host);

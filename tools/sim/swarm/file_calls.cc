@@ -123,9 +123,10 @@ awaitable<void> Program::flush(Open& open, Call how) {
     return how == Call::close ? files.close(open.handle, open.handle) : files.flush(open.handle);
   });
   if (!ok(done)) co_return;
-  model_.changes().closed(client_.id(), open.file->ino, begun);
-  if (!client_.options().has_delegations && !run_.config.ring.relaxed)
-    model_.changes().synced(client_.id(), open.file->ino, begun);
+  if (client_.options().has_delegations)
+    model_.changes().closed(client_.id(), open.file->ino, begun);
+  else
+    model_.changes().written_through(client_.id(), open.file->ino, begun);
 }
 
 awaitable<void> Program::flush_pages(const File& file) {

@@ -18,7 +18,7 @@ constexpr int kRedoLookupsMax = 8;
 awaitable<void> Program::rewrite(File& file) {
   auto* handle = co_await open(file);
   if (handle == nullptr) co_return;
-  if (run_.config.job_bytes % 2 == 0) co_await truncate(*handle, 0);
+  if (run_.config.rewrite_truncates) co_await truncate(*handle, 0);
   co_await write(*handle, 0, run_.config.job_bytes);
   // An older ring would miss the conflict.
   if (supports(run_.config.ring.level, feature::kChangeCounters)) {

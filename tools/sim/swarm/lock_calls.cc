@@ -108,8 +108,7 @@ awaitable<void> Program::release_lock(Open& open, wire::FileLock::Type type) {
   held.gone = model_.now();
   open.lock = shared;
   if (shared != nullptr) model_.locks().granted(*shared);
-  model_.changes().closed(client_.id(), held.ino, begun);
-  if (!run_.config.ring.relaxed) model_.changes().synced(client_.id(), held.ino, begun);
+  model_.changes().written_through(client_.id(), held.ino, begun);
 }
 
 }  // namespace chordfs::swarm

@@ -133,7 +133,8 @@ void replicas(Config& config) {
   config.mishaps.favour({Mishap::mount_dies, Mishap::mount_paused, Mishap::node_dies});
   config.mishap_every = 5s;
   config.chaos.per_minute[FaultKind::echo] = 6;
-  config.times_healing = true;
+  config.delegations_chance = 0.25;
+  config.times_healing = config.insists_on_wipe = true;
 }
 
 void owners(Config& config) {

@@ -72,6 +72,11 @@ void Changes::closed(std::size_t mount, Ino ino, Moment begun) {
     if (one->is_acknowledged(mount, begun) && one->covers(ino)) one->closed = std::min(one->closed, incidents_.now());
 }
 
+void Changes::written_through(std::size_t mount, Ino ino, Moment begun) {
+  closed(mount, ino, begun);
+  if (!ring_.options().relaxed) synced(mount, ino, begun);
+}
+
 void Changes::synced(std::size_t mount, Ino ino, Moment begun) {
   for (auto* one : pending_) {
     auto& change = *one->change;

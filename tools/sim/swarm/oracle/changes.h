@@ -5,7 +5,6 @@
 #include <deque>
 #include <initializer_list>
 #include <map>
-#include <optional>
 #include <set>
 #include <vector>
 
@@ -44,6 +43,8 @@ class Changes {
   // In these, `begun` is the start of a call that has succeeded, and the inode 0 stands for all.
   /// The dirty data is in the journal or in the ring.
   void closed(std::size_t mount, Ino ino, Moment begun);
+  /// It is in the ring, and so durable unless that is relaxed.
+  void written_through(std::size_t mount, Ino ino, Moment begun);
   void synced(std::size_t mount, Ino ino, Moment begun);
   /// The rename must not reach the ring without the closed contents of this file.
   void orders_after_contents(const Change& rename, Ino ino);

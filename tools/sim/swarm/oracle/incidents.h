@@ -3,10 +3,9 @@
 // It also keeps the oracle's clock. Owner: Model. Thread: the world's.
 
 #include <deque>
-#include <initializer_list>
 #include <map>
 #include <optional>
-#include <string>
+#include <string_view>
 #include <vector>
 
 #include "fuse/fs/ino.h"
