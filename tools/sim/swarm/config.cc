@@ -121,11 +121,12 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
   has_disaster = nodes >= 3 && ring.replicas == 3 && rng.chance(0.15);
   mishaps[Mishap::mount_away] = 0;
   if (rng.chance(0.15)) turn = rng.between(300ms, 3s);
-  const bool has_absence = rng.chance(0.18);
+  const bool has_absence = rng.chance(preset.draws_everything ? 0.22 : 0.07);
   calls[Call::build] = 0;
-  if (has_absence && rng.chance(0.45)) {
+  // A preset could not undo these two.
+  if (has_absence && preset.draws_everything && rng.chance(0.5)) {
     favour_interrupted_jobs();
-  } else if (has_absence && rng.chance(0.3)) {
+  } else if (has_absence && preset.draws_everything && rng.chance(0.35)) {
     favour_broken_link();
   } else if (has_absence) {
     // Other faults mostly end the mount or its absence before anybody has taken what it held.
@@ -137,7 +138,8 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
   constexpr std::array kTolerated{FaultMode::none, FaultMode::none,     FaultMode::none,
                                   FaultMode::none, FaultMode::one_down, FaultMode::one_down,
                                   FaultMode::busy, FaultMode::cut_off,  FaultMode::slow_uplink};
-  set_faults(!has_absence && rng.chance(0.42) ? pick(rng, kTolerated) : FaultMode::any);
+  const auto mode = !has_absence && rng.chance(0.42) ? pick(rng, kTolerated) : FaultMode::any;
+  set_faults(mode == FaultMode::slow_uplink && !preset.draws_everything ? FaultMode::none : mode);
   exits_on_error = !keeps_files_open && rng.chance(0.3);
   if (preset.draws_everything && !has_absence && nodes >= 3 && chore_rng.chance(0.15))
     set_faults(FaultMode::maintenance);
@@ -207,6 +209,16 @@ void Config::favour_interrupted_jobs() {
   if (rng.chance(0.7)) {
     keep_only(Mishap::mount_cut_off);
     mishap_every = 20s;
+    // Only a small file without an fsync can be closed during the outage, and so reach the journal.
+    job_bytes = log_uniform(rng, 16, 1024);
+    calls[Call::fsync] = 0;
+    delegations_chance = 1;
+    commands[Command::remount] = 0;
+  }
+  // The job's directory splits when it is filled.
+  if (rng.chance(0.5)) {
+    ring.arc_bits = 2;
+    ring.entries_max = 2;
   }
   interrupts_jobs = true;
   keeps_files_open = false;
@@ -221,7 +233,9 @@ void Config::favour_broken_link() {
   mishap_every = 500ms;
   mounts = std::max<std::size_t>(mounts, 2);
   directories_max = 1;
+  ring.arc_bits = 2;
   ring.keep_deleted = 0s;
+  keeps_files_open = rng.chance(0.7);
   commands[Command::leave] = 0;
   calls.favour({Call::lock, Call::unlink, Call::create});
 }
@@ -258,6 +272,8 @@ std::string Config::text() const {
   if (faults == FaultMode::maintenance) kinds.emplace_back("maintenance");
   if (faults == FaultMode::slow_uplink) kinds.emplace_back("a slow uplink");
   if (faults == FaultMode::busy) kinds.emplace_back("busy machines");
+  if (interrupts_jobs) kinds.emplace_back("interrupted jobs");
+  if (is_long(Mishap::mount_cut_from_node)) kinds.emplace_back("a broken link");
   for (const auto& [kind, rate] : chaos.per_minute)
     if (faults == FaultMode::any && rate > 0) kinds.push_back(name_of(kind));
   return fmt::format(

@@ -9,8 +9,8 @@ namespace {
 constexpr std::int64_t kRestoredMtime = 1'000'000'000;
 /// Each call with an unknown outcome may double the work of the linearizability check.
 constexpr std::size_t kFlagFailuresMax = 6;
-/// These are enough to split a directory in half of the seeds.
-constexpr std::size_t kBuildEntries = 9;
+/// The interrupted job makes the first few. The others are enough to split the directory in most seeds.
+constexpr std::size_t kBuildEntries = 12, kInterruptedEntries = 4;
 constexpr int kRedoLookupsMax = 8;
 }  // namespace
 
@@ -44,6 +44,14 @@ awaitable<void> Program::write_new_file(Call call, Entry& entry) {
     co_await rename(entry, file.ino, pick(rng_, entry.directory->entries));
 }
 
+awaitable<void> Program::touch(Entry& entry) {
+  const InodeLock locked(client_, entry.directory->ino);
+  if (!locked || !reserve(entry)) co_return;
+  if (co_await look_up(entry) == Ino{0})
+    if (auto* handle = co_await create(entry)) co_await close(*handle);
+  release_entries();
+}
+
 /// A new directory is delegated even among mounts that share everything.
 awaitable<void> Program::build(Entry& place) {
   const auto& live = model_.live_directories();
@@ -55,9 +63,10 @@ awaitable<void> Program::build(Entry& place) {
 
 awaitable<void> Program::build_in(Directory& directory) {
   directory.add_entries_up_to(kBuildEntries);
-  auto &output = directory.entries[0], &further = directory.entries[1];
+  auto& output = directory.entries[0];
   const auto others = open_.size();
-  for (const auto call : {Call::create, Call::rewrite}) co_await on_entry(call, output);
+  co_await (rng_.chance(0.6) ? on_entry(Call::create, output) : touch(output));
+  co_await on_entry(Call::rewrite, output);
   co_await sleep(rng_.between({}, 100ms));
   client_.last_entry = &output;
   if (!run_.job_half_done(client_)) co_return;
@@ -66,7 +75,7 @@ awaitable<void> Program::build_in(Directory& directory) {
     co_await sleep(kLeaseFor);
     co_return co_await (rng_.chance(0.7) ? write(open_.back(), 0, run_.config.job_bytes) : truncate(open_.back(), 0));
   }
-  if (rng_.chance(0.6)) co_await on_entry(Call::create, further);
+  for (auto i = rng_.below(kInterruptedEntries); i > 0; --i) co_await touch(directory.entries[i]);
   constexpr std::array kCalls{Call::rewrite, Call::rewrite, Call::rewrite, Call::unlink, Call::rename};
   co_await on_entry(pick(rng_, kCalls), output);
   co_await sync_directory(directory.ino);
@@ -81,8 +90,8 @@ awaitable<void> Program::redo(Entry& entry) {
   }
   if (rng_.chance(0.8)) co_await on_entry(Call::rewrite, entry);
   auto& entries = entry.directory->entries;
-  for (auto i = rng_.chance(0.5) ? 2 : entries.size(); i < entries.size(); ++i)
-    co_await on_entry(Call::create, entries[i]);
+  for (auto i = rng_.chance(0.7) ? kInterruptedEntries : entries.size(); i < entries.size(); ++i)
+    co_await touch(entries[i]);
 }
 
 /// No result is known here. But no call may hang, and `verify` must find the links right.

@@ -172,6 +172,7 @@ class Program {
   // jobs.cc
   awaitable<void> rewrite(File& file);
   awaitable<void> write_new_file(Call call, Entry& entry);
+  awaitable<void> touch(Entry& entry);
   awaitable<void> build(Entry& place);
   awaitable<void> build_in(Directory& directory);
   awaitable<void> redo(Entry& entry);
