@@ -25,7 +25,7 @@ def update(root, copy, patched):
 
 
 def enter(root, copy):
-    """From now on this process sees the copy in place of the working tree. With equal paths, ccache has all that is unpatched."""
+    """From now on this process sees the copy in place of the working tree."""
     if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNS) != 0:
         raise OSError(ctypes.get_errno(), "cannot make a mount namespace: run this as root")
     subprocess.run(["mount", "--make-rprivate", "/"], check=True)

@@ -1,6 +1,5 @@
 #pragma once
-// The exceptions that the manual makes to its promises. The oracle excuses nothing without one. A lint checks that the
-// manual has these words.
+// The exceptions that the manual makes to its promises. A lint checks that the manual has these words.
 
 #include <string_view>
 
@@ -20,6 +19,8 @@ inline constexpr Clause kMachineDies{
 inline constexpr Clause kConflict{"conflict", "stays, unless another host has changed the same name or file meanwhile"};
 inline constexpr Clause kOldConflict{"conflict in an old ring",
                                      "Until `chordfs upgrade` to 0.5, sizes and times decide"};
+inline constexpr Clause kDependent{"dependent change", "Cached changes that build on a lost one are lost with it."};
+inline constexpr Clause kRecovered{"lost majority", "What only the lost nodes had is lost"};
 inline constexpr Clause kSessionEnds{"end of a session", "After 24 h of silence the mount's session ends"};
 inline constexpr Clause kLockRevoked{
     "revoked lock", "Once a mount has been silent for 12 s, another one that asks for a conflicting lock gets it"};

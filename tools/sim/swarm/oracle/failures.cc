@@ -17,13 +17,19 @@ const Incident* Failures::end_of_session() const {
   return mount_.options().has_long_session ? nullptr : incidents_.silence(mount_.id());
 }
 
+bool Failures::excuse_after_recovery(Ino ino) {
+  if (model_.was_recovered()) incidents_.excuse(clause::kRecovered, mount_.id(), ino, ring_.world().now());
+  return model_.was_recovered();
+}
+
 // ---- Errors ----
 
 void Failures::check_error(const FailedCall& call, const Error& error) {
   const auto text = fmt::format("mount {}: {} of moment {} fails after {} ms: {}", mount_.id(), call.what, call.begun,
                                 (ring_.world().now() - incidents_.time_of(call.begun)) / 1ms, error.text());
   spdlog::debug("{}", text);
-  if (!model_.was_recovered() && !is_allowed(call, error)) ring_.violation("W4: " + text);
+  if (!excuse_after_recovery(call.inodes.empty() ? 0 : call.inodes.front()) && !is_allowed(call, error))
+    ring_.violation("W4: " + text);
 }
 
 bool Failures::is_allowed(const FailedCall& call, const Error& error) {
@@ -86,7 +92,7 @@ void Failures::check_loss(const Loss& loss) {
   const auto& [inodes, cause, why] = loss;
   const auto text = fmt::format("mount {} loses changes of {:x}: {}", mount_.id(), fmt::join(inodes, ", "), why.text());
   spdlog::debug("{}", text);
-  if (!model_.was_recovered() && !is_allowed(loss)) ring_.violation("W16: " + text);
+  if (!excuse_after_recovery(*inodes.begin()) && !is_allowed(loss)) ring_.violation("W16: " + text);
   model_.changes().reported_lost(mount_.id(), inodes);
   const auto now = inodes_[0].lost = inodes_[0].unreported = model_.now();
   for (const auto ino : inodes) {
@@ -101,11 +107,13 @@ bool Failures::is_allowed(const Loss& loss) {
   const auto mount = mount_.id();
   const auto ino = *inodes.begin();
   const auto now = ring_.world().now();
-  // What builds on a lost change is lost with it.
   const auto was_just_lost = [&](Ino one) {
     return inodes_[one].lost != 0 && now < incidents_.time_of(inodes_[one].lost) + kOneReplayMax;
   };
-  if (std::ranges::any_of(inodes, was_just_lost)) return true;
+  if (const auto first = std::ranges::find_if(inodes, was_just_lost); first != inodes.end()) {
+    incidents_.excuse(clause::kDependent, mount, *first, incidents_.time_of(inodes_[*first].lost));
+    return true;
+  }
   if (const auto page = pages_.find(ino);
       page != pages_.end() && (why.code == Errc::over_quota || is_allowed(page->second, why))) {
     incidents_.excuse(clause::kPageRefused, mount, ino, incidents_.time_of(page->second.begun));

@@ -43,6 +43,7 @@ class Failures {
   };
 
   bool is_allowed(const FailedCall& call, const Error& error);
+  bool excuse_after_recovery(Ino ino);
   bool may_be_purged(Ino ino);
   bool is_allowed(const Loss& loss);
   const Incident* end_of_session() const;
