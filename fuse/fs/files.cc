@@ -269,9 +269,11 @@ awaitable<Result<void>> Files::append(Handle handle, std::uint64_t expected, Byt
                                       CallNumber call, Source source) {
   CO_TRY(auto file, co_await usable(handle));
   const WriteInProgress writing(core_.runtime(), file->inode->writer);
-  CO_TRY(const auto charged, co_await charge(file->inode, std::nullopt, bytes.size(), call));
-  auto done = co_await writes_.append(file, expected, std::move(bytes), rest, call, source);
-  coherence_.cover(*file->inode);
+  const auto charged = co_await charge(file->inode, std::nullopt, bytes.size(), call);
+  auto done = charged ? co_await writes_.append(file, expected, std::move(bytes), rest, call, source) : charged.error();
+  // The kernel sends no further part. After an abandoned call, the next write(2) may have begun.
+  if (!done && !core_.abandoned.contains(call)) file->inode->appending.part_came();
+  if (charged) coherence_.cover(*file->inode);
   co_return done;
 }
 

@@ -32,7 +32,7 @@ chordfs_test(returning_test
 chordfs_test(promises_test
   SOURCES promises/conflicts_test.cc promises/durability_test.cc promises/failover_test.cc promises/idle_files_test.cc
     promises/outages_test.cc promises/sessions_test.cc promises/times_test.cc promises/unmount_test.cc
-    promises/write_back_test.cc
+    promises/write_back_test.cc promises/appends_test.cc
   DEPENDS chordfs_scenarios
   LABEL sim)
 

@@ -16,11 +16,12 @@ constexpr std::uint64_t kCommitsAlone = 8;
 }  // namespace
 
 awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, After after, Unlock* unlock) {
-  co_await inode->appending.wait_for_rest(core_.runtime());
   co_await compactor_.keep_pace(inode->ino, after != After::goes_on);
   const auto at_first = inode->failures.mark();
   const auto since = core_.runtime().now();
   auto turn = co_await inode->committing.acquire();
+  // Not earlier, because another write(2) may have begun while this commit was queued.
+  co_await inode->appending.wait_for_rest(core_.runtime());
   if (after == After::recall ? !inode->writing.unsent().owes() : inode->writing.unsent().empty())
     co_return Result<void>();
   // While this commit waited for its turn, the one before it got no answer, for as long as a call may take. Another

@@ -26,7 +26,9 @@ inline constexpr Duration kRoomWaitMax = 10s;
 static_assert(kSlowLinkRememberedFor <= kRoomWaitMax, "an outdated upload rate fails no write");
 /// How long a commit waits for the next part of what one write(2) appends; the kernel sends it as soon as it has the
 /// answer to the last one. An arc's leader must wait longer than this for a mount that gives a lease back.
-inline constexpr Duration kRestWaitMax = 200ms;
+inline constexpr Duration kRestWaitMax = 2s;
+/// The wait is shorter if no further part may come, or if it needs the commit to make room.
+inline constexpr Duration kDoubtfulRestWaitMax = 200ms;
 inline constexpr std::size_t kBlocksInFlight = 8;
 /// Under a delegation a close does not wait for blocks of up to this size together.
 TUNABLE(std::size_t, kPendingBytesMax, 1U << 20, 8192);
