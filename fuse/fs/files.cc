@@ -198,6 +198,8 @@ awaitable<Result<void>> Files::close(Handle handle, std::uint64_t lock_owner) {
     done = (*found)->usable();
   else
     done = co_await flush(handle, last ? WriteBehind::After::done : WriteBehind::After::goes_on);
+  // Its program may have been killed in the middle of an append.
+  if (found && !(*found)->inode->appending.expects_rest(core_.runtime().now())) prepaid_.erase(handle);
   if (auto file = find(handle)) co_await locks_.closed_by((*file)->inode, lock_owner);
   co_return done;
 }
@@ -269,8 +271,14 @@ awaitable<Result<void>> Files::append(Handle handle, std::uint64_t expected, Byt
                                       CallNumber call, Source source) {
   CO_TRY(auto file, co_await usable(handle));
   const WriteInProgress writing(core_.runtime(), file->inode->writer);
-  const auto charged = co_await charge(file->inode, std::nullopt, bytes.size(), call);
+  // The first part pays for all, because a later charge could need a commit, which would tear the write apart.
+  const auto known_rest = rest == kRestUnknown ? 0 : rest;
+  auto paid = prepaid_.extract(handle);
+  if (paid && paid.mapped().bytes != bytes.size() + known_rest) paid = {};
+  auto charged = paid ? Result<Quotas::Charge>(std::move(paid.mapped().charge))
+                      : co_await charge(file->inode, std::nullopt, bytes.size() + known_rest, call);
   auto done = charged ? co_await writes_.append(file, expected, std::move(bytes), rest, call, source) : charged.error();
+  if (done && known_rest > 0 && is_open(handle)) prepaid_.try_emplace(handle, std::move(*charged), known_rest);
   // The kernel sends no further part. After an abandoned call, the next write(2) may have begun.
   if (!done && !core_.abandoned.contains(call)) file->inode->appending.part_came();
   if (charged) coherence_.cover(*file->inode);
@@ -350,6 +358,7 @@ awaitable<void> Files::release(Handle handle) {
   auto file = found->second;
   auto inode = file->inode;
   handles_.erase(found);
+  prepaid_.erase(handle);
   std::optional<PendingReleases::Release> pending;
   if (!inode->locks.none()) pending.emplace(locks_.releases(), inode->ino);
   if (!file->is_read_only) --inode->write_handles;

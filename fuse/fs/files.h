@@ -92,6 +92,12 @@ class Files {
   Coherence& coherence_;
   Quotas& quotas_;
   std::map<Handle, std::shared_ptr<OpenFile>> handles_;
+  /// The parts of an append that are still to come.
+  struct Prepaid {
+    Quotas::Charge charge;
+    std::uint64_t bytes = 0;
+  };
+  std::map<Handle, Prepaid> prepaid_;
   int releases_waiting_ = 0;
   bool has_final_flush_ended_ = false, is_confirming_session_ = false;
   std::uint64_t unsaved_ = 0;  ///< So many files were closed with dirty data that could not be committed.

@@ -19,7 +19,12 @@ awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, A
   co_await compactor_.keep_pace(inode->ino, after != After::goes_on);
   const auto at_first = inode->failures.mark();
   const auto since = core_.runtime().now();
+  const auto last_change = inode->writing.last_change();
   auto turn = co_await inode->committing.acquire();
+  // The commit before this one has done its work, and a stream of appends could hold it up for long.
+  if (after == After::goes_on && unlock == nullptr && inode->writing.first_unsent() > last_change &&
+      inode->appending.expects_rest(core_.runtime().now()))
+    co_return Result<void>();
   // Not earlier, because another write(2) may have begun while this commit was queued.
   co_await inode->appending.wait_for_rest(core_.runtime());
   if (after == After::recall ? !inode->writing.unsent().owes() : inode->writing.unsent().empty())

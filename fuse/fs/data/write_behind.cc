@@ -95,7 +95,7 @@ Result<std::uint64_t> WriteBehind::take_append(const OpenFile& file, std::uint64
   if (inode->writing.unsent().bytes() == 0) inode->appending.committed();
   const auto end = inode->writing.unsent().bytes() == 0 ? inode->attr.size() : inode->writing.unsent().end();
   TRY_VOID(check_end(end, bytes));
-  const bool fits = rest != kRestUnknown && core_.dirty.bytes() + bytes.size() < core_.sizes.dirty_bytes;
+  const bool fits = rest != kRestUnknown && inode->writing.unsent().bytes() + bytes.size() < core_.sizes.dirty_bytes;
   const auto wait = fits ? kRestWaitMax : kDoubtfulRestWaitMax;
   // All at once: what one call appends is not torn apart.
   inode->appending.part_came(rest > 0 ? core_.runtime().now() + wait : Time{});

@@ -87,7 +87,7 @@ class WriteBehind {
   /// `call` hears of each commit after which this mount has the write delegation of a file that others want.
   void on_contended(std::function<void(std::shared_ptr<InodeState>)> call) { on_contended_ = std::move(call); }
   bool makes_progress(const InodeState& inode, Time now) const {
-    return inode.progress.is_advancing(progress_at_, now);
+    return inode.progress.is_advancing(progress_at_, now) || inode.appending.expects_rest(now);
   }
   /// The journal last waited for blocks on a slow link then.
   Time pending_moved_at() const { return pending_moved_at_; }

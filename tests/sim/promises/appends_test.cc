@@ -2,7 +2,10 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <string_view>
 
+#include "fuse/fs/core/transactions.h"
+#include "proto/wire/posix/amount.h"
 #include "tests/sim/promises/bed.h"
 
 namespace chordfs {
@@ -46,6 +49,38 @@ TEST_F(Appends, DoNotWaitForEverForAKilledProgram) {
   EXPECT_LT(time_of([&] { EXPECT_EQ(read(near), "111ab-"); }), 100ms);
 }
 
+TEST_F(Appends, CountAsProgressOfARecall) {
+  append_part("a", 0);
+  append_part("b", 10);
+  begin_other_append();
+  for (std::uint64_t rest = 10; rest > 0; --rest) {
+    wait(1500ms);
+    append_part("c", rest - 1);
+  }
+  wait(1s);
+  EXPECT_EQ(read(near), "111abcccccccccc-");
+}
+
+TEST_F(Appends, AreChargedToAQuotaAsAWhole) {
+  const std::string part(1000, 'a');
+  configure([](wire::RingSettings& settings) { settings.set_quotas(true); });
+  wire::Step step;
+  step.mutable_set_quota()->set_dir(dir);
+  *step.mutable_set_quota()->mutable_limit() = wire::amount_of(5500, 0);
+  ASSERT_TRUE(call(near, [&](FileSystem& files) {
+    return files.client().transact(fs::transaction_of(files.client(), dir, step), 0);
+  }));
+  wait(15s);
+  append_part(part, 3000);
+  EXPECT_LT(time_of([&] {
+              for (const std::uint64_t rest : {2000U, 1000U, 0U}) append_part(part, rest);
+            }),
+            1s);
+  EXPECT_EQ(outcome(far, [&](FileSystem& files) { return files.append(handle_, 0, Bytes::copy(part), 1000); }),
+            Errc::over_quota);
+  EXPECT_EQ(stat().size(), 4003U);
+}
+
 TEST_F(Appends, AreNotSplitByACommitThatWasQueued) {
   int flushes = 0;
   const auto flush = [&](FileSystem& files) -> awaitable<void> {
@@ -54,20 +89,22 @@ TEST_F(Appends, AreNotSplitByACommitThatWasQueued) {
   };
   far.begin([&](FileSystem& files) -> awaitable<void> {
     auto& runtime = files.client().runtime();
-    EXPECT_TRUE(co_await files.append(handle_, 0, Bytes::copy("a"), 0));
     TaskGroup tasks(runtime);
-    for (int i = 0; i < 2; ++i) tasks.spawn("flush", flush(files));
-    co_await runtime.sleep(10us);
-    EXPECT_TRUE(co_await files.append(handle_, 0, Bytes::copy("b"), 1));
+    for (const std::string_view record : {"a", "", "b"}) {
+      if (!record.empty()) EXPECT_TRUE(co_await files.append(handle_, 0, Bytes::copy(record), 0));
+      tasks.spawn("flush", flush(files));
+      co_await runtime.sleep(10us);
+    }
+    EXPECT_TRUE(co_await files.append(handle_, 0, Bytes::copy("c"), 1));
     EXPECT_EQ(flushes, 0);
     co_await tasks.join();
   });
   wait(1s);
-  EXPECT_EQ(flushes, 1);
-  append_part("c", 0);
+  EXPECT_EQ(flushes, 2) << "only the last one has anything left to commit";
+  append_part("d", 0);
   wait(1s);
-  EXPECT_EQ(flushes, 2);
-  EXPECT_EQ(read(near), "111abc");
+  EXPECT_EQ(flushes, 3);
+  EXPECT_EQ(read(near), "111abcd");
 }
 
 }  // namespace
