@@ -225,7 +225,7 @@ void Faults::strike_and_repair(Mishap mishap, Duration lasts, Client* client, co
 /// The mount goes on acknowledging changes for as long as its lease runs, and others take its delegation after 3 s.
 bool Faults::interrupt_job(Client& client) {
   auto& world = ring_.world();
-  if (is_over_ || world.now() < job_interrupted_until_ || !client.is_mounted()) return false;
+  if (is_over_ || world.now() < job_interrupted_until_ || !client.is_mounted() || client.is_closing) return false;
   const auto lasts = rng_.between(3500ms, 6s);
   job_interrupted_until_ = world.now() + lasts;
   strike_and_repair(Mishap::mount_cut_off, lasts, &client);
