@@ -256,7 +256,8 @@ unmount_ring() {
 server_of() { pgrep -n -P "${mount_pid[$1]}"; }
 # A killed worker can deadlock in the kernel until its connection is aborted (fuse/mount/restart/KEEPER.md).
 gone_or_aborted() {  # gone_or_aborted PID MOUNT ABORT-AT
-  gone "$1" && return
+  # The main thread is a zombie while another one is stuck.
+  grep -qs '^State:.[^ZX]' /proc/"$1"/task/*/status || return 0
   [ "$SECONDS" -lt "$3" ] || umount -c -f "$(at "$2")" 2>/dev/null || true
   return 1
 }
