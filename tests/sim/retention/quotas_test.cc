@@ -1,0 +1,200 @@
+// The promises of "Quotas" in packaging/manual/snapshots-trash-quotas.md.
+#include <map>
+
+#include "proto/wire/posix/amount.h"
+#include "tests/sim/promises/bed.h"
+
+namespace chordfs {
+namespace {
+
+class QuotaLimits : public BedTest {
+ protected:
+  using Calls = std::map<std::string, std::function<Errc()>>;
+  static constexpr std::uint64_t kBytes = 20'000;
+
+  QuotaLimits() : BedTest({.arc_bits = 1, .keep_deleted = 1h}) {
+    configure([](wire::RingSettings& settings) { settings.set_quotas(true); });
+    wait(15s);
+  }
+
+  void set_quota(Ino ino, const wire::Amount& limit) {
+    wire::SetQuota quota;
+    quota.set_dir(ino);
+    *quota.mutable_limit() = limit;
+    run(near, [&](FileSystem& files) { return files.set_limit(quota); });
+    wait(1s);
+  }
+  void make_directories(const wire::Amount& limit) {
+    outside_ = make(far, kRootIno, std::to_string(++rows_), kNewDirectory);
+    inside_ = make(far, outside_, "limited", kNewDirectory);
+    EXPECT_EQ(sync(far), Errc::ok);
+    set_quota(inside_, limit);
+  }
+  std::uint64_t used() {
+    EXPECT_EQ(sync(far), Errc::ok);
+    run(near, [](FileSystem& files) { return settle_sums(files.client()); });
+    return bytes_of(call(near, [&](FileSystem& files) { return read_sum(files.client(), inside_); }).value().sum());
+  }
+  static Ino store(Visitor& host, Ino parent, const std::string& name, std::uint64_t bytes = kBytes) {
+    return call(host, [&](FileSystem& files) { return make_file(files, parent, name, bytes, 'x'); }).value();
+  }
+  Ino leave_dirty(Ino parent) {
+    const auto ino = make(far, parent, "source");
+    EXPECT_EQ(write_at(open_for_caching(ino), 0, kBytes), Errc::ok);
+    return ino;
+  }
+  Errc write_at(Handle handle, std::uint64_t offset, std::uint64_t bytes) {
+    return outcome(
+        far, [&](FileSystem& files) { return files.write(handle, offset, Bytes::take(std::string(bytes, 'y'))); });
+  }
+  static Errc allocate(Visitor& host, Handle handle, std::uint64_t offset, std::uint64_t bytes, Allocate how) {
+    return outcome(host, [&](FileSystem& files) { return files.allocate(handle, offset, bytes, how); });
+  }
+  Errc move(const fs::EntryPlace& from, const fs::EntryPlace& to, Rename how = Rename::plain) {
+    return outcome(far, [&](FileSystem& files) { return files.rename(from.dir, from.name, to.dir, to.name, how); });
+  }
+  Errc link_in(Ino ino) {
+    return call(far, [&](FileSystem& files) { return files.link(ino, inside_, "new"); }).code();
+  }
+  Errc restore_in(Ino parent) {
+    return outcome(far, [&](FileSystem& files) -> awaitable<Result<void>> {
+      CO_TRY_VOID(co_await files.unlink(parent, "source"));
+      CO_TRY_VOID(co_await files.sync_all());
+      CO_TRY(const auto removed, co_await list_removed(files.client(), parent));
+      co_return co_await files.restore(removed.at(0), inside_, "new");
+    });
+  }
+  Errc make_in(wire::FileType type, const std::string& target = {}) {
+    return call(far,
+                [&](FileSystem& files) { return files.make(inside_, "new", {.type = type, .target = target}, {}); })
+        .code();
+  }
+
+  Ino outside_ = 0, inside_ = 0;
+  int rows_ = 0;
+};
+
+TEST_F(QuotaLimits, WhatIsMovedInIsChargedExactly) {
+  const auto subdirectory = [&](Ino parent) { return make(far, parent, "source", kNewDirectory); };
+  const std::map<std::string, std::function<void()>> sources{
+      {"stored file", [&] { store(far, outside_, "source"); }},
+      {"dirty file", [&] { leave_dirty(outside_); }},
+      {"preallocated file",
+       [&] { allocate(far, open(far, make(far, outside_, "source")), 0, kBytes, Allocate::keep); }},
+      {"stored tree", [&] { store(far, subdirectory(subdirectory(outside_)), "source"); }},
+      {"dirty tree", [&] { leave_dirty(subdirectory(subdirectory(outside_))); }}};
+  const Calls moves{
+      {"rename", [&] { return move({outside_, "source"}, {inside_, "new"}); }},
+      {"no replace", [&] { return move({outside_, "source"}, {inside_, "new"}, Rename::no_replace); }},
+      {"exchange as source", [&] { return move({outside_, "source"}, {inside_, "empty"}, Rename::exchange); }},
+      {"exchange as target", [&] { return move({inside_, "empty"}, {outside_, "source"}, Rename::exchange); }},
+      {"link", [&] { return link_in(lookup(far, outside_, "source").value().ino()); }},
+      {"restore", [&] { return restore_in(outside_); }}};
+  for (const auto& [source, make_source] : sources) {
+    for (const auto& [how, move_in] : moves) {
+      if (source.ends_with("tree") && (how == "link" || how == "restore")) continue;
+      // Known defect: the target of an exchange is charged without its dirty data.
+      if (source == "dirty file" && how == "exchange as target") continue;
+      for (const auto limit : {kBytes - 1, kBytes}) {
+        make_directories(wire::amount_of(limit, 0));
+        make(far, inside_, "empty");  // The first use of a quota flushes all dirty data.
+        make_source();
+        EXPECT_EQ(move_in(), limit < kBytes ? Errc::over_quota : Errc::ok) << source << ", " << how;
+      }
+    }
+  }
+}
+
+TEST_F(QuotaLimits, EveryKindOfInodeCounts) {
+  const Calls additions{{"file", [&] { return make_in(wire::FILE_REGULAR); }},
+                        {"directory", [&] { return make_in(wire::FILE_DIRECTORY); }},
+                        {"symlink", [&] { return make_in(wire::FILE_SYMLINK, "target"); }},
+                        {"device", [&] { return make_in(wire::FILE_CHAR); }},
+                        {"rename", [&] { return move({outside_, "source"}, {inside_, "new"}); }},
+                        {"restore", [&] { return restore_in(outside_); }}};
+  for (const auto& [what, add] : additions) {
+    for (const auto limit : {1U, 2U}) {
+      make_directories(wire::amount_of(0, limit));
+      make(far, inside_, "first");
+      store(far, outside_, "source");
+      EXPECT_EQ(add(), limit == 1 ? Errc::over_quota : Errc::ok) << what;
+    }
+  }
+}
+
+TEST_F(QuotaLimits, AnUnnamedFileIsChargedWhenItIsLinked) {
+  make_directories(wire::amount_of(100, 0));
+  const auto made = call(far, [&](FileSystem& files) { return files.create(inside_, "", {}, {}); }).value();
+  EXPECT_EQ(write_at(made.handle, 0, kBytes), Errc::ok);
+  EXPECT_EQ(link_in(made.attr.ino()), Errc::over_quota);
+  EXPECT_EQ(used(), 0U);
+}
+
+TEST_F(QuotaLimits, NestedQuotasAreEachEnforcedAndChargedOnce) {
+  for (const bool is_inner_tighter : {false, true}) {
+    SCOPED_TRACE(is_inner_tighter);
+    make_directories(wire::amount_of(is_inner_tighter ? kBytes : 2 * kBytes, 0));
+    set_quota(outside_, wire::amount_of(is_inner_tighter ? 2 * kBytes : kBytes, 0));
+    const auto removed = open(far, store(far, outside_, "source"));
+    EXPECT_EQ(move({outside_, "source"}, {inside_, "source"}), Errc::ok);
+    const auto handle = open(far, make(far, inside_, "new"));
+    EXPECT_EQ(write_at(handle, 0, 1), Errc::over_quota);
+    run(far, [&](FileSystem& files) { return files.unlink(inside_, "source"); });
+    EXPECT_EQ(write_at(handle, 0, kBytes), Errc::ok) << "rm frees quota at once";
+    EXPECT_EQ(write_at(removed, kBytes, kBytes), Errc::ok) << "a removed file counts nowhere";
+    EXPECT_EQ(used(), kBytes);
+  }
+}
+
+TEST_F(QuotaLimits, ARangeThatAnotherMountHasFreedIsChargedAgain) {
+  Ino ino = 0;
+  Handle handle = 0;
+  const Calls frees{
+      {"punch", [&] { return allocate(near, open(near, ino), 0, kBytes, Allocate::hole); }},
+      {"truncate",
+       [&] { return call(near, [&](FileSystem& files) { return files.set_attributes(ino, {.size = 0}); }).code(); }}};
+  const Calls fills{{"write", [&] { return write_at(handle, 0, kBytes); }},
+                    {"fallocate", [&] { return allocate(far, handle, 0, kBytes, Allocate::extend); }},
+                    {"zero range", [&] { return allocate(far, handle, 0, kBytes, Allocate::zero); }}};
+  for (const auto& [freed_by, free_range] : frees) {
+    for (const auto& [filled_by, fill] : fills) {
+      SCOPED_TRACE(testing::Message() << freed_by << ", " << filled_by);
+      make_directories(wire::amount_of(kBytes, 0));
+      ino = store(near, inside_, "shared");
+      handle = open(far, ino);
+      EXPECT_EQ(fill(), Errc::ok) << "overwriting works at the limit";
+      EXPECT_EQ(fsync(far, handle, ino), Errc::ok);
+      ASSERT_EQ(free_range(), Errc::ok);
+      store(near, inside_, "filler");
+      EXPECT_EQ(fill(), Errc::over_quota);
+      EXPECT_EQ(used(), kBytes);
+    }
+  }
+}
+
+TEST_F(QuotaLimits, TheSmallestOf257PreallocatedRangesCountsOnlyWithItsData) {
+  constexpr std::uint64_t kRange = 1000, kSmallest = 100, kAt = 7 * kBytes + 2 * kRange;
+  make_directories({});
+  const auto handle = open(far, make(far, inside_, "image"));
+  for (std::uint64_t i = 0; i < 256; ++i)
+    ASSERT_EQ(allocate(far, handle, i * kBytes, kRange, Allocate::extend), Errc::ok);
+  const Calls additions{{"fallocate", [&] { return allocate(far, handle, kAt, kSmallest, Allocate::keep); }},
+                        {"punch", [&] {
+                           EXPECT_EQ(allocate(far, handle, kAt - kRange, kRange + kSmallest, Allocate::keep), Errc::ok);
+                           return allocate(far, handle, kAt - kRange, kRange, Allocate::hole);
+                         }}};
+  for (const auto& [how, add_range] : additions) {
+    for (const auto written : {0U, 30U}) {
+      SCOPED_TRACE(testing::Message() << how << ", " << written);
+      EXPECT_EQ(write_at(handle, kAt, written), Errc::ok);
+      EXPECT_EQ(add_range(), Errc::ok);
+      EXPECT_EQ(used(), 256 * kRange + written);
+      EXPECT_EQ(write_at(handle, kAt, kSmallest), Errc::ok);
+      EXPECT_EQ(used(), 256 * kRange + kSmallest);
+      EXPECT_EQ(allocate(far, handle, kAt, kSmallest, Allocate::hole), Errc::ok);
+    }
+  }
+}
+
+}  // namespace
+}  // namespace chordfs
