@@ -81,6 +81,55 @@ TEST_F(WritebackErrorsTest, TheNextProcessRepeatsAReportThatWasNotAnswered) {
   }
 }
 
+TEST_F(WritebackErrorsTest, FencesAndUnreportedLossesSurviveEveryRestart) {
+  enum Event { fence, failed_write, conflict, rollback, restart };
+  const std::vector<std::vector<Event>> histories{{fence},
+                                                  {conflict},
+                                                  {failed_write},
+                                                  {rollback},
+                                                  {fence, fence},
+                                                  {fence, failed_write},
+                                                  {fence, restart, failed_write},
+                                                  {fence, restart, fence}};
+  for (auto history : histories) {
+    SCOPED_TRACE(testing::PrintToString(history));
+    history.insert(history.end(), 3, restart);
+    std::vector<char> left(memory.size());
+    std::vector<std::uint64_t> handles;  // One is opened before each event, in this epoch.
+    std::size_t fenced = 0;
+    for (auto event = history.begin(); event != history.end(); ++event) {
+      auto copy = left;
+      Memos inherited(copy);
+      InodeTable table{1};
+      const auto inode = table.insert(kFile, false), other = table.insert(kOther, false);
+      inode->attr.set_parent(kParent);
+      WritebackErrors worker(client, tasks, inherited, table, dirty);
+      worker.inherit();
+      for (handles.push_back(worker.epoch()); *event != restart; ++event) {
+        auto loss = lost_write();
+        loss.is_rollback = *event == rollback;
+        if (*event == fence) worker.fence(*inode, "its lock is lost");
+        if (*event == failed_write) worker.record(*inode, loss.error);
+        if (*event == conflict || *event == rollback) worker.record(loss);
+        if (*event == fence || *event == conflict) fenced = handles.size();
+        handles.push_back(worker.epoch());
+      }
+      left = copy;
+
+      for (std::size_t i = 0; i < handles.size(); ++i) {
+        EXPECT_EQ((OpenFile{.inode = inode, .epoch = handles[i]}.usable().code()),
+                  i < fenced ? Errc::io_error : Errc::ok)
+            << i;
+        EXPECT_TRUE((OpenFile{.inode = other, .epoch = handles[i]}.usable()));
+      }
+      EXPECT_FALSE(OpenFile{.inode = inode}.take_error());
+      EXPECT_FALSE(worker.check(kParent, nullptr, worker.cursor()));
+      EXPECT_TRUE(worker.check(kOther, nullptr, worker.cursor()));
+      EXPECT_FALSE(worker.check_mount());
+    }
+  }
+}
+
 TEST_F(WritebackErrorsTest, EachHandleReportsALossOnce) {
   const auto inode = inodes.insert(kFile, false);
   OpenFile first{.inode = inode}, second{.inode = inode};
