@@ -1,6 +1,6 @@
 chordfs_test(scenarios_test
   SOURCES files_scenarios_test.cc full_leader_test.cc leases_test.cc new_addresses_test.cc replicas_scenarios_test.cc
-    damaged_metadata_test.cc partition_repair_test.cc record_gap_test.cc
+    administration_test.cc damaged_metadata_test.cc partition_repair_test.cc record_gap_test.cc
     snapshot_failover_test.cc swarm_test.cc trash_space_test.cc
   DEPENDS chordfs_scenarios
   LABEL sim asan
@@ -33,6 +33,11 @@ chordfs_test(promises_test
   SOURCES promises/conflicts_test.cc promises/durability_test.cc promises/failover_test.cc promises/idle_files_test.cc
     promises/outages_test.cc promises/sessions_test.cc promises/times_test.cc promises/unmount_test.cc
     promises/write_back_test.cc promises/appends_test.cc
+  DEPENDS chordfs_scenarios
+  LABEL sim)
+
+chordfs_test(retention_promises_test
+  SOURCES retention/quotas_test.cc retention/snapshots_test.cc retention/trash_test.cc
   DEPENDS chordfs_scenarios
   LABEL sim)
 
