@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "proto/wire/posix/acl.h"
 #include "tests/sim/promises/bed.h"
 
 namespace chordfs {
@@ -119,7 +120,7 @@ TEST(Conflicts, DirtyDataThatWillLoseDoesNotHideTheWinnersSize) {
 }
 
 TEST(Conflicts, DirtyDataYieldsToEachKindOfChangeOfTheContents) {
-  for (const std::string kind : {"write", "truncate", "hole"}) {
+  for (const std::string kind : {"write", "truncate", "hole", "extend"}) {
     SCOPED_TRACE(kind);
     Bed bed;
     bed.set_dirsync();
@@ -128,6 +129,8 @@ TEST(Conflicts, DirtyDataYieldsToEachKindOfChangeOfTheContents) {
     ASSERT_EQ(Bed::pwrite(bed.far, handle, "222"), Errc::ok);
     if (kind == "write") EXPECT_EQ(Bed::pwrite(bed.near, rival, "3"), Errc::ok);
     if (kind == "truncate") bed.set(bed.near, {.size = 1});
+    if (kind == "extend")
+      Bed::run(bed.near, [&](FileSystem& files) { return files.allocate(rival, 0, 9, Allocate::extend); });
     if (kind == "hole")
       Bed::run(bed.near, [&](FileSystem& files) { return files.allocate(rival, 0, 1, Allocate::hole); });
     EXPECT_TRUE(returns_with_loss(bed));
@@ -174,6 +177,72 @@ TEST(Conflicts, ARemovalYieldsOnlyToNewContentsAndANewMtime) {
     EXPECT_EQ(returns_with_loss(bed), conflicts);
     for (auto* host : {&bed.far, &bed.near}) EXPECT_EQ(Bed::lookup(*host, bed.dir, "file").has_value(), conflicts);
   }
+}
+
+TEST(Conflicts, ARenameYieldsToNewContentsOnlyIfItReplacesOrExchanges) {
+  struct Move {
+    std::string from, to;
+    Rename how = Rename::plain;
+  };
+  const auto fields = file_fields();
+  for (const auto& move : {Move{"file", "new"},
+                           {"new", "file"},
+                           {"file", "new", Rename::exchange},
+                           {"new", "file", Rename::exchange},
+                           {"file", "unused"}})
+    for (const auto& other : std::span(fields).first(3)) {
+      SCOPED_TRACE(testing::Message() << move.from << (move.how == Rename::plain ? " to " : " with ") << move.to
+                                      << " against " << other.name);
+      Bed bed;
+      const auto moved = Bed::lookup(bed.far, bed.dir, move.from).value().ino();
+      bed.far.cut_off();
+      Bed::run(bed.far,
+               [&](FileSystem& files) { return files.rename(bed.dir, move.from, bed.dir, move.to, move.how); });
+      other.set(bed, bed.near, 3);
+      const bool removes = move.to == "file" && move.how == Rename::plain;
+      const bool conflicts = (other.name == "contents" && move.to != "unused") || (other.name == "mtime" && removes);
+      EXPECT_EQ(returns_with_loss(bed), conflicts);
+      for (auto* host : {&bed.far, &bed.near})
+        EXPECT_EQ(Bed::lookup(*host, bed.dir, conflicts ? move.from : move.to).value_or(wire::Attr()).ino(), moved);
+    }
+}
+
+TEST(Conflicts, EachWayToSetTheModeYieldsToEachOther) {
+  for (const std::string cached : {"chmod", "fchmod", "setfacl"})
+    for (const std::string other : {"chmod", "fchmod", "setfacl"}) {
+      SCOPED_TRACE(testing::Message() << cached << " against " << other);
+      Bed bed;
+      const auto set_mode = [&](Visitor& host, const std::string& how, unsigned mode) {
+        if (how != "setfacl")
+          bed.set(host, {.mode = mode});
+        else
+          Bed::run(host, [&](FileSystem& files) {
+            return files.set_xattr(bed.file, std::string(kAccessAcl), Acl::from_mode(mode).value(), SetXattr::any);
+          });
+      };
+      if (cached == "fchmod") {
+        bed.set_dirsync();
+        bed.open_for_caching(bed.file);
+      }
+      bed.far.cut_off();
+      set_mode(bed.far, cached, 0666);
+      if (other == "fchmod") {
+        const auto handle = Bed::open(bed.near, bed.file);
+        for (int i = 0; i < 3; ++i) ASSERT_EQ(Bed::pwrite(bed.near, handle, "333"), Errc::ok);
+      }
+      set_mode(bed.near, other, 0600);
+      EXPECT_EQ(returns_with_loss(bed), cached != "fchmod");
+      for (auto* host : {&bed.far, &bed.near}) EXPECT_EQ(Bed::lookup(*host, bed.dir, "file").value().mode(), 0600U);
+    }
+}
+
+TEST(Conflicts, ACachedMtimeYieldsToTouch) {
+  Bed bed;
+  bed.far.cut_off();
+  bed.set(bed.far, {.mtime = 2});
+  bed.set(bed.near, {.mtime_now = true});
+  EXPECT_TRUE(returns_with_loss(bed));
+  EXPECT_NE(bed.stat().mtime(), 2);
 }
 
 using Losses = BedTest;
@@ -226,6 +295,31 @@ TEST_F(Losses, ALostAttributeLeavesDescriptorsUsable) {
   EXPECT_EQ(lookup(far, dir, "file").value().mode(), 0600U);
   EXPECT_NE(fsync(far, handle, file), Errc::ok);
   EXPECT_EQ(fsync(far, handle, file), Errc::ok);
+}
+
+TEST(LostContents, OfAFencedFileReplaceNoOtherAtTheFirstRename) {
+  for (const std::string cause : {"lock", "session"})
+    for (const bool is_dirty : {false, true}) {
+      SCOPED_TRACE(testing::Message() << cause << ", dirty: " << is_dirty);
+      Bed bed;
+      if (cause == "session") bed.configure([](auto& settings) { settings.set_session_timeout_seconds(100); });
+      bed.set_dirsync();
+      const auto handle = bed.open_for_caching(bed.file);
+      ASSERT_EQ(Bed::lock(bed.far, handle), Errc::ok);
+      bed.far.cut_off();
+      if (is_dirty) ASSERT_EQ(Bed::pwrite(bed.far, handle, "444"), Errc::ok);
+      bed.wait(cause == "session" ? 120s : 13s);
+      if (cause == "lock") ASSERT_EQ(Bed::lock(bed.near, Bed::open(bed.near, bed.file)), Errc::ok);
+      bed.reconnect();
+      bed.far.run([&](FileSystem& files) { return files.release(handle); });
+      EXPECT_EQ(bed.read(bed.near), "111");
+      ASSERT_EQ(bed.rename(bed.far, "file", "unused"), Errc::ok);
+      if (is_dirty) {
+        EXPECT_EQ(bed.rename(bed.far, "unused", "new"), Errc::io_error);
+        EXPECT_EQ(bed.read(bed.near, "new"), "222");
+      }
+      EXPECT_EQ(bed.rename(bed.far, "unused", "new"), Errc::ok);
+    }
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// How long the loss of a node delays calls, and when its replicas are rebuilt.
+// How long the loss of a node delays calls, what caches show after it, and when its replicas are rebuilt.
 #include <algorithm>
 
 #include "tests/sim/promises/bed.h"
@@ -31,6 +31,41 @@ TEST(Failover, AReplicaIsRebuiltAfter60S) {
   EXPECT_EQ(replicas(), 2);
   bed.wait(15s);
   EXPECT_EQ(replicas(), 3);
+}
+
+TEST(Failover, ANewLeaderChangesNothingThatIsStillLeased) {
+  struct Change {
+    const char* name;
+    void (*make)(Bed&);
+    bool (*is_seen)(Bed&);
+  };
+  for (const auto& change :
+       {Change{"chmod", [](Bed& bed) { bed.set(bed.near, {.mode = 0600}); },
+               [](Bed& bed) { return Bed::lookup(bed.far, bed.dir, "file").value().mode() == 0600; }},
+        {"write", [](Bed& bed) { bed.write(bed.near, "333"); }, [](Bed& bed) { return bed.read(bed.far) == "333"; }},
+        {"create", [](Bed& bed) { Bed::make(bed.near, bed.dir, "made"); },
+         [](Bed& bed) { return Bed::lookup(bed.far, bed.dir, "made").has_value(); }},
+        {"unlink", [](Bed& bed) { bed.unlink(bed.near); },
+         [](Bed& bed) { return !Bed::lookup(bed.far, bed.dir, "file"); }}})
+    for (const auto fault : {&SimHost::crash, &SimHost::pause})
+      for (const auto phase : {0ms, 100ms}) {
+        SCOPED_TRACE(testing::Message() << change.name << ", phase: " << phase.count());
+        Bed bed;
+        bed.set_dirsync();
+        ASSERT_EQ(bed.read(bed.near), "111");
+        bed.wait(2s + phase);
+        for (int i = 0; i < 3; ++i) {
+          ASSERT_FALSE(change.is_seen(bed));
+          bed.wait(phase + 10ms);
+        }
+        // So the mount does not hear of its leader's end.
+        bed.far.cut_off();
+        ASSERT_EQ(bed.time_of([&] { change.is_seen(bed); }), 0s);
+        (bed.ring.host(bed.ring.holders(ArcNumber{0}).front()).*fault)();
+        EXPECT_LT(bed.time_of([&] { change.make(bed); }), 3s);
+        bed.network().heal();
+        EXPECT_TRUE(change.is_seen(bed));
+      }
 }
 
 }  // namespace

@@ -1,4 +1,8 @@
-// When a silent mount loses its locks and its session.
+// When a silent mount loses its locks and its session, and what the release of a lock does.
+#include <string>
+#include <utility>
+
+#include "proto/wire/posix/lock_ranges.h"
 #include "tests/sim/promises/bed.h"
 
 namespace chordfs {
@@ -123,6 +127,67 @@ TEST(SessionTimeout, Is24HOrAsSetAndEndsLocksCachedChangesAndUnlinkedFiles) {
     EXPECT_EQ(getlk_finds_lock(bed, Bed::open(bed.near, bed.file)), lives);
     EXPECT_EQ(Bed::pread(bed.far, unlinked) == "111", lives);
   }
+}
+
+wire::FileLock file_lock(wire::FileLock::Kind kind, wire::FileLock::Type type = wire::FileLock::EXCLUSIVE) {
+  auto lock = Bed::byte_lock(0, type);
+  lock.set_kind(kind);
+  lock.set_end(kLockEndMax);
+  return lock;
+}
+
+TEST(LockRelease, ByACloseInAnOutageIsRetriedUntilTheMountIsBack) {
+  for (const std::string how : {"fcntl", "ofd", "flock"})
+    for (const bool is_contended : {false, true})
+      for (const auto outage : {0s, 90s}) {
+        SCOPED_TRACE(testing::Message() << how << ", contended: " << is_contended << ", seconds: " << outage.count());
+        Bed bed;
+        const auto lock = file_lock(how == "flock" ? wire::FileLock::FLOCK : wire::FileLock::RECORD);
+        const auto rival = Bed::open(bed.near, bed.file);
+        const auto closed = Bed::open(bed.far, bed.file), kept = Bed::open(bed.far, bed.file);
+        ASSERT_EQ(Bed::lock(bed.far, closed, lock), Errc::ok);
+        if (is_contended) ASSERT_EQ(Bed::lock(bed.near, rival, lock), Errc::would_block);
+        Bed::files_of(bed.far).client().set_timeout(0s);
+        bed.far.cut_off();
+        if (how == "fcntl")
+          Bed::run(bed.far, [&](FileSystem& files) { return files.close(closed, lock.owner()); });
+        else
+          bed.far.run([&](FileSystem& files) { return files.release(closed); });
+        bed.wait(outage);
+        bed.reconnect();
+        EXPECT_EQ(Bed::lock(bed.near, rival, lock), Errc::ok);
+        EXPECT_EQ(Bed::pread(bed.far, kept), "111");
+      }
+}
+
+TEST(LockRelease, OfEachKindWritesMappedPagesBackForTheNextHolder) {
+  using Lock = wire::FileLock;
+  for (const auto type : {Lock::NONE, Lock::SHARED})
+    for (const auto& release : {file_lock(Lock::RECORD, type), file_lock(Lock::FLOCK, type), Bed::byte_lock(0, type)})
+      for (const bool is_contended : {false, true}) {
+        SCOPED_TRACE(testing::Message() << "type " << type << ", kind " << release.kind() << ", end " << release.end()
+                                        << ", contended: " << is_contended);
+        bool is_dirty = false;
+        Bed bed;
+        const auto rival = Bed::open(bed.near, bed.file), handle = Bed::open(bed.far, bed.file);
+        auto& files = Bed::files_of(bed.far);
+        files.when_pages_are_old(
+            [](Ino) {},
+            [&](Ino) -> awaitable<void> {
+              if (std::exchange(is_dirty, false))
+                EXPECT_TRUE(co_await files.write(handle, 0, Bytes::copy("222"), 0, Source::mapping));
+            });
+        auto wanted = release;
+        wanted.set_type(Lock::SHARED);
+        ASSERT_EQ(Bed::lock(bed.far, handle, file_lock(release.kind())), Errc::ok);
+        if (is_contended) ASSERT_EQ(Bed::lock(bed.near, rival, wanted), Errc::would_block);
+        is_dirty = true;
+        ASSERT_EQ(Bed::lock(bed.far, handle, release), Errc::ok);
+        // Any lock that remains on a file with mapped writes keeps other mounts out.
+        const bool is_free = type == Lock::NONE && release.end() == kLockEndMax;
+        EXPECT_EQ(Bed::lock(bed.near, rival, wanted), is_free ? Errc::ok : Errc::would_block);
+        EXPECT_EQ(Bed::pread(bed.near, rival), "222");
+      }
 }
 
 }  // namespace
