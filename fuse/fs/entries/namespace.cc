@@ -393,6 +393,7 @@ awaitable<Result<void>> Namespace::rename(RenameAsk ask, Caller remover, std::op
     CO_TRY(auto source, co_await believe(ask.from, attempts.trust()));
     if (!planted(Defect::commit_after_rename)) CO_TRY_VOID(co_await send_contents(source.ino));
     CO_TRY(auto target, co_await believe(ask.to, attempts.trust()));
+    if (ask.how == Rename::exchange) CO_TRY_VOID(co_await send_contents(target.ino));
     if (auto verdict = attempts.saw(ask.from, source.ino, target.ino)) co_return *std::move(verdict);
     if (ask.leaves)
       ask.leaves->mutable_attr()->set_ino(core_.client.new_ino(arc_for(ask.from, ask.leaves->attr().type())));
@@ -412,6 +413,9 @@ awaitable<Result<void>> Namespace::rename(RenameAsk ask, Caller remover, std::op
     CO_TRY(const auto there, co_await quotas_.charge_move(source.ino, from, ask.to.dir));
     CO_TRY(const auto back,
            co_await quotas_.charge_move(target.ino, ask.how == Rename::exchange ? ask.to.dir : from, from));
+    const bool adds_inode = plan && whiteout;
+    CO_TRY(const auto added,
+           adds_inode ? co_await quotas_.charge_name(ask.from.dir) : Result<Quotas::Charge>(Quotas::Charge()));
     auto outcome =
         co_await carry_out(std::move(plan), target.ino, {.call = call, .write_through = ask.how == Rename::no_replace});
     // Another program has made the target since it was looked for: it is replaced like any other.

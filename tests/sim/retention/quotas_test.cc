@@ -93,8 +93,6 @@ TEST_F(QuotaLimits, WhatIsMovedInIsChargedExactly) {
   for (const auto& [source, make_source] : sources) {
     for (const auto& [how, move_in] : moves) {
       if (source.ends_with("tree") && (how == "link" || how == "restore")) continue;
-      // Known defect: the target of an exchange is charged without its dirty data.
-      if (source == "dirty file" && how == "exchange as target") continue;
       for (const auto limit : {kBytes - 1, kBytes}) {
         make_directories(wire::amount_of(limit, 0));
         make(far, inside_, "empty");  // The first use of a quota flushes all dirty data.
@@ -106,11 +104,15 @@ TEST_F(QuotaLimits, WhatIsMovedInIsChargedExactly) {
 }
 
 TEST_F(QuotaLimits, EveryKindOfInodeCounts) {
+  const auto leave_whiteout = [&](FileSystem& files) {
+    return files.rename(inside_, "first", inside_, "new", Rename::plain, Caller());
+  };
   const Calls additions{{"file", [&] { return make_in(wire::FILE_REGULAR); }},
                         {"directory", [&] { return make_in(wire::FILE_DIRECTORY); }},
                         {"symlink", [&] { return make_in(wire::FILE_SYMLINK, "target"); }},
                         {"device", [&] { return make_in(wire::FILE_CHAR); }},
                         {"rename", [&] { return move({outside_, "source"}, {inside_, "new"}); }},
+                        {"whiteout", [&] { return outcome(far, leave_whiteout); }},
                         {"restore", [&] { return restore_in(outside_); }}};
   for (const auto& [what, add] : additions) {
     for (const auto limit : {1U, 2U}) {
