@@ -182,8 +182,8 @@ std::shared_ptr<const wire::QueryAnswer> Answers::about(Ino ino, Duration ahead)
     query.mutable_get_inode()->set_ino(ino);
     return delegated_.is_leased(ino, ahead) ? delegated_.answer(query) : nullptr;
   }
-  auto* kept = kept_.find({ino, "o"});
-  if (auto answer = valid(kept ? kept : kept_.find({ino, "i"}), ahead)) return answer;
+  for (const auto* what : {"o", "i"})
+    if (auto answer = valid(kept_.find({ino, what}), ahead)) return answer;
   return attributes_from_listing(ino, ahead);
 }
 

@@ -59,8 +59,6 @@ TEST(IdleFiles, LoseTheirPagesAfterAnOutageExactlyIfTheyHaveChanged) {
                                                 cached.erase(ino);
                                                 co_return;
                                               });
-    // As after a path walk, the open finds the attributes in the cache.
-    ASSERT_TRUE(Bed::call(bed.far, [&](FileSystem& files) { return files.get_attributes(bed.file); }));
     const auto handle = Bed::open(bed.far, bed.file, Access::execute);
     bed.wait(100ms);
     ASSERT_EQ(Bed::pread(bed.far, handle), "111");
