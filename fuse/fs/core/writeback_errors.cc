@@ -44,7 +44,6 @@ void WritebackErrors::fence(InodeState& inode, std::string_view why, LossCause c
   const Memos::Together together(memos_);
   inode.failures.fence(epoch_++, error);
   publish(inode, error, cause);
-  if (!inode.writing.unsent().empty()) set_incomplete(inode.ino);
   inode.writing.clear();
   dirty_.recount(inode);
 }
@@ -98,8 +97,11 @@ void WritebackErrors::publish(InodeState& inode, const Error& why, LossCause cau
   set_for_mount(why);
   log({{inode.ino}, cause, why}, {});
   const auto error = why.code == Errc::unavailable ? Error{Errc::io_error, why.context} : why;
-  // Any close of a handle takes that handle's error, also the close in a child process that ignores it.
-  if (inode.failures.has_lost_data() || !inode.writing.unsent().empty()) set_for_inode(inode.ino, error);
+  if (inode.failures.has_lost_data() || !inode.writing.unsent().empty()) {
+    // Any close of a handle takes that handle's error, also the close in a child process that ignores it.
+    set_for_inode(inode.ino, error);
+    set_incomplete(inode.ino);
+  }
   if (inode.attr.parent() != 0) set_for_inode(inode.attr.parent(), error);
   inodes_.discard_pages(inode.ino);
 }

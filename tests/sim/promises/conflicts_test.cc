@@ -297,21 +297,25 @@ TEST_F(Losses, ALostAttributeLeavesDescriptorsUsable) {
   EXPECT_EQ(fsync(far, handle, file), Errc::ok);
 }
 
-TEST(LostContents, OfAFencedFileReplaceNoOtherAtTheFirstRename) {
-  for (const std::string cause : {"lock", "session"})
+TEST(LostContents, ReplaceNoOtherFileAtTheFirstRename) {
+  for (const std::string cause : {"lock", "session", "conflict", "soft close"})
     for (const bool is_dirty : {false, true}) {
       SCOPED_TRACE(testing::Message() << cause << ", dirty: " << is_dirty);
       Bed bed;
       if (cause == "session") bed.configure([](auto& settings) { settings.set_session_timeout_seconds(100); });
       bed.set_dirsync();
       const auto handle = bed.open_for_caching(bed.file);
-      ASSERT_EQ(Bed::lock(bed.far, handle), Errc::ok);
+      if (cause == "lock" || cause == "session") ASSERT_EQ(Bed::lock(bed.far, handle), Errc::ok);
+      if (cause == "soft close") Bed::files_of(bed.far).client().set_timeout(0s);
+      const auto close = [&] { bed.far.run([&](FileSystem& files) { return files.release(handle); }); };
       bed.far.cut_off();
       if (is_dirty) ASSERT_EQ(Bed::pwrite(bed.far, handle, "444"), Errc::ok);
       bed.wait(cause == "session" ? 120s : 13s);
       if (cause == "lock") ASSERT_EQ(Bed::lock(bed.near, Bed::open(bed.near, bed.file)), Errc::ok);
+      if (cause == "conflict") bed.write(bed.near, "111");
+      if (cause == "soft close") close();
       bed.reconnect();
-      bed.far.run([&](FileSystem& files) { return files.release(handle); });
+      close();
       EXPECT_EQ(bed.read(bed.near), "111");
       ASSERT_EQ(bed.rename(bed.far, "file", "unused"), Errc::ok);
       if (is_dirty) {
