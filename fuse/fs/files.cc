@@ -272,9 +272,11 @@ awaitable<Result<void>> Files::append(Handle handle, std::uint64_t expected, Byt
   CO_TRY(auto file, co_await usable(handle));
   const WriteInProgress writing(core_.runtime(), file->inode->writer);
   // The first part pays for all, because a later charge could need a commit, which would tear the write apart.
-  const auto known_rest = rest == kRestUnknown ? 0 : rest;
+  const auto known_rest = rest < core_.sizes.dirty_bytes ? rest : 0;
   auto paid = prepaid_.extract(handle);
-  if (paid && paid.mapped().bytes != bytes.size() + known_rest) paid = {};
+  if (paid &&
+      (paid.mapped().bytes != bytes.size() + known_rest || !file->inode->appending.expects_rest(core_.runtime().now())))
+    paid = {};
   auto charged = paid ? Result<Quotas::Charge>(std::move(paid.mapped().charge))
                       : co_await charge(file->inode, std::nullopt, bytes.size() + known_rest, call);
   auto done = charged ? co_await writes_.append(file, expected, std::move(bytes), rest, call, source) : charged.error();

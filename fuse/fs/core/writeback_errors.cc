@@ -100,7 +100,8 @@ void WritebackErrors::publish(InodeState& inode, const Error& why, LossCause cau
   if (inode.failures.has_lost_data() || !inode.writing.unsent().empty()) {
     // Any close of a handle takes that handle's error, also the close in a child process that ignores it.
     set_for_inode(inode.ino, error);
-    set_incomplete(inode.ino);
+    // A rollback may have taken only attributes, and says which files have lost contents.
+    if (cause != LossCause::rollback) set_incomplete(inode.ino);
   }
   if (inode.attr.parent() != 0) set_for_inode(inode.attr.parent(), error);
   inodes_.discard_pages(inode.ino);

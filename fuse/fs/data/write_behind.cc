@@ -37,6 +37,15 @@ Result<void> check_end(std::uint64_t offset, const Bytes& bytes) {
   if (offset <= kFileBytesMax && bytes.size() <= kFileBytesMax - offset) return {};
   return Error{Errc::file_too_large, "the write ends beyond 2^63 bytes"};
 }
+
+/// Returns true if after this part only the commit of an unfinished append can make room.
+bool appends_fill_cache(Core& core, const InodeState& appended, std::size_t bytes) {
+  if (core.dirty.bytes() + bytes < core.sizes.dirty_bytes) return false;
+  for (const auto& [ino, inode] : core.inodes.all())
+    if (ino == appended.ino || inode->appending.expects_rest(core.runtime().now()))
+      bytes += inode->writing.unsent().bytes();
+  return bytes >= core.sizes.dirty_bytes;
+}
 }  // namespace
 
 // ---- Writing ----
@@ -95,7 +104,7 @@ Result<std::uint64_t> WriteBehind::take_append(const OpenFile& file, std::uint64
   if (inode->writing.unsent().bytes() == 0) inode->appending.committed();
   const auto end = inode->writing.unsent().bytes() == 0 ? inode->attr.size() : inode->writing.unsent().end();
   TRY_VOID(check_end(end, bytes));
-  const bool fits = rest != kRestUnknown && inode->writing.unsent().bytes() + bytes.size() < core_.sizes.dirty_bytes;
+  const bool fits = rest != kRestUnknown && !appends_fill_cache(core_, *inode, bytes.size());
   const auto wait = fits ? kRestWaitMax : kDoubtfulRestWaitMax;
   // All at once: what one call appends is not torn apart.
   inode->appending.part_came(rest > 0 ? core_.runtime().now() + wait : Time{});

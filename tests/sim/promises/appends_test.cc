@@ -81,6 +81,22 @@ TEST_F(Appends, AreChargedToAQuotaAsAWhole) {
   EXPECT_EQ(stat().size(), 4003U);
 }
 
+TEST_F(Appends, ThatFillTheCacheTogetherDoNotWaitForEachOther) {
+  const auto other = open(far, make(far, dir, "other"));
+  const auto part = Bytes::take(std::string(1U << 20, 'a'));
+  Duration longest{};
+  run(far, [&](FileSystem& files) -> awaitable<Result<void>> {
+    for (std::uint64_t left = 108; left-- > 0;) {
+      const auto began = ring.world().now();
+      CO_TRY_VOID(co_await files.append(left % 2 == 0 ? handle_ : other, 0, part, left / 2 * part.size()));
+      longest = std::max(longest, ring.world().now() - began);
+    }
+    co_return Result<void>();
+  });
+  EXPECT_GT(longest, 100ms) << "the cache was never full";
+  EXPECT_LT(longest, 1s);
+}
+
 TEST_F(Appends, AreNotSplitByACommitThatWasQueued) {
   int flushes = 0;
   const auto flush = [&](FileSystem& files) -> awaitable<void> {
