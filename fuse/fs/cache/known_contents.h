@@ -86,9 +86,11 @@ class KnownContents {
 
   // ---- Reads that no node answered ----
 
-  void read_failed(const Error& error, Time now);
-  /// Null: ask. Otherwise the last read had no answer, and another would have none either.
-  const Error* unanswered(Time now) const;
+  void read_failed(const Error& error, Time now, std::uint64_t from, std::uint64_t to);
+  /// Returns the error of a read of this offset that has just timed out, or null.
+  const Error* unanswered(Time now, std::uint64_t offset) const;
+  /// Returns the error of any read that has timed out after that time, or null.
+  const Error* unanswered_after(Time time) const;
 
   // ---- Extended attributes that the file does not have ----
 
@@ -105,6 +107,7 @@ class KnownContents {
   Semaphore asking_{1};
   std::optional<Error> unanswered_;
   Time unanswered_at_{};
+  std::uint64_t unanswered_from_ = 0, unanswered_to_ = 0;
   std::set<std::string> absent_xattrs_;
 };
 

@@ -55,12 +55,12 @@ awaitable<Result<Bytes>> Reader::read(std::shared_ptr<OpenFile> file, std::uint6
 }
 
 awaitable<Result<Bytes>> Reader::read_committed(std::shared_ptr<InodeState> inode, Range range) {
-  if (const auto* error = inode->contents.unanswered(core_.runtime().now())) co_return *error;
+  if (const auto* error = inode->contents.unanswered(core_.runtime().now(), range.from)) co_return *error;
   auto version = inode->attr.version();
   for (int attempt = 1;; ++attempt) {
     CO_TRY_VOID(co_await core_.delegations.flush_pending_blocks(inode->ino));
     auto bytes = co_await read_with_map(inode, range);
-    if (!bytes) inode->contents.read_failed(bytes.error(), core_.runtime().now());
+    if (!bytes) inode->contents.read_failed(bytes.error(), core_.runtime().now(), range.from, range.to);
     if (bytes.code() != Errc::no_block && bytes.code() != Errc::corrupt) co_return bytes;
     // While other mounts keep replacing the blocks, no attempt counts.
     if (std::exchange(version, inode->attr.version()) < inode->attr.version()) attempt = 1;
@@ -76,14 +76,15 @@ awaitable<Result<Bytes>> Reader::read_committed(std::shared_ptr<InodeState> inod
 
 awaitable<Result<std::shared_ptr<const MapPiece>>> Reader::map_piece(std::shared_ptr<InodeState> inode, Range range) {
   auto& contents = inode->contents;
+  const auto queued = core_.runtime().now();
   auto turn = co_await contents.turn_to_ask();
   // Only a long piece tells which blocks are worth fetching whole.
   if (auto known = contents.piece(range.from, inode->attr.size()); known && !(range.whole_blocks && known->is_short))
     co_return known;
   // If the read that had the turn before this one got no answer, this one does not wait for as long again.
-  if (const auto* error = contents.unanswered(core_.runtime().now())) co_return *error;
+  if (const auto* error = contents.unanswered_after(queued)) co_return *error;
   auto piece = co_await ask_for_piece(inode, range);
-  if (!piece) contents.read_failed(piece.error(), core_.runtime().now());
+  if (!piece) contents.read_failed(piece.error(), core_.runtime().now(), range.from, range.to);
   co_return piece;
 }
 

@@ -72,6 +72,7 @@ awaitable<void> Program::on_log(Call call, Open& open) {
       co_return co_await append(open);
     case Call::read_log: {
       const auto begun = begin(fmt::format("read log {:x}", open.file->ino), &open);
+      call_.read_to = kLogBytesMax;
       const auto bytes =
           co_await invoke([&](FileSystem& files, CallNumber) { return files.read(open.handle, 0, kLogBytesMax); });
       if (ok(bytes)) model_.check_log(*open.file, bytes->view(), reader(begun));
@@ -257,6 +258,8 @@ awaitable<void> Program::read(Open& open) {
   auto [offset, length] = rng_.chance(0.3) ? std::pair(std::uint64_t{0}, run_.config.file_bytes_max) : draw_range();
   for (auto left = rng_.chance(0.2) ? 6 : 1; left > 0; --left, offset += length) {
     const auto begun = begin(fmt::format("read {:x} from {} to {}", open.file->ino, offset, offset + length), &open);
+    call_.read_from = offset;
+    call_.read_to = offset + length;
     const auto generation = client_.pages.generation(open.file->ino);
     const bool is_changing = client_.changing.contains(open.file->ino);
     const auto bytes =

@@ -11,6 +11,7 @@ struct Clause {
 
 namespace clause {
 inline constexpr Clause kTimeout{"timeout", "A call fails with EIO after 60 s, or as the"};
+inline constexpr Clause kRepeatedRead{"repeated read", "for 0.2 s a read of the same bytes fails at once"};
 inline constexpr Clause kKilled{"killed program", "A signal that kills the program ends the wait."};
 inline constexpr Clause kUnsent{"unsent change", "do not see what the mount has not sent"};
 inline constexpr Clause kMachineDies{

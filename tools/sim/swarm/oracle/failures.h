@@ -19,6 +19,7 @@ struct FailedCall {
   std::vector<Ino> inodes = {};
   Moment reports_since = kNever;
   bool is_killed = false;
+  std::uint64_t read_from = 0, read_to = 0;
 };
 
 class Failures {
@@ -44,6 +45,7 @@ class Failures {
 
   bool is_allowed(const FailedCall& call, const Error& error);
   bool excuse_after_recovery(Ino ino);
+  bool repeats_failed_read(const FailedCall& call);
   bool may_be_purged(Ino ino);
   bool is_allowed(const Loss& loss);
   const Incident* end_of_session() const;
@@ -57,6 +59,7 @@ class Failures {
   const Mount& mount_;
   std::map<Ino, InodeState> inodes_;
   std::map<Ino, FailedCall> pages_;
+  std::multimap<Time, FailedCall> failed_reads_;
 };
 
 }  // namespace chordfs::swarm
