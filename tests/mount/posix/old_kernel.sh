@@ -20,6 +20,7 @@ if [ "${1-}" = --inside ]; then
   mount -t proc proc /proc
   mount -t sysfs sys /sys
   mount -t devtmpfs dev /dev 2>/dev/null || true  # The kernel may have done it.
+  ln -sfn /proc/self/fd /dev/fd  # Process substitution needs it.
   mkdir -p /dev/shm
   mount -t tmpfs shm /dev/shm
   mount -t tmpfs -o size=1500M writable /mnt
