@@ -1,0 +1,128 @@
+#pragma once
+// A Cluster is a simulated ring without mounts, and a machine from which commands are run.
+
+#include <gmock/gmock.h>
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+
+#include "proto/client/position.h"
+#include "proto/client/whole_ring.h"
+#include "proto/overview/health.h"
+#include "tools/sim/rings/ring_world.h"
+
+namespace chordfs {
+
+struct Cluster {
+  using Index = RingWorld::Index;
+
+  struct Command : Program {
+    Command(Runtime& runtime, Transport& transport, const std::vector<Endpoint>& via)
+        : client(runtime, transport, via) {}
+    awaitable<void> stop() override { return client.stop(); }
+    RingClient client;
+  };
+
+  explicit Cluster(Index nodes, RingWorldOptions options = {.arc_bits = 0}) : ring(std::move(options)) {
+    spdlog::set_level(spdlog::level::off);
+    ring.found();
+    while (ring.node_count() < nodes) ring.add_node({0});
+    EXPECT_EQ(ring.settle(60s), "");
+    wait(5s);
+    order = ring.holders(0);
+    for (Index node = 0; node < nodes; ++node) {
+      if (std::ranges::count(order, node) == 0) order.push_back(node);
+      peers.push_back(ring.node(node)->self());
+    }
+    console.start();
+  }
+
+  void wait(Duration time) { world.run_for(time); }
+  /// Advances the time while all nodes are suspended, which is cheaper than simulating it.
+  void suspend(Duration time) {
+    std::ranges::for_each(ring.members(), &SimHost::pause);
+    wait(time);
+    std::ranges::for_each(ring.members(), &SimHost::resume);
+  }
+  void power_off_all() {
+    for (auto* host : ring.members())
+      if (host->alive()) host->power_off();
+    wait(1ms);
+  }
+  void reboot(const std::vector<Index>& nodes) {
+    for (const auto node : nodes)
+      if (ring.host(node).alive()) ring.host(node).power_off();
+    wait(1ms);
+    for (const auto node : nodes) ring.restart(node);
+    wait(8s);
+  }
+  void isolate(Index node) { world.network().partition({{&ring.host(node)}}); }
+  void refuse(std::function<bool(const wire::Request&)> is_refused) {
+    world.network().options().refuse = [is_refused = std::move(is_refused)](const SimHost&, const Request& request) {
+      return is_refused && is_refused(request.header) ? Error{Errc::busy, "refused"} : Result<void>();
+    };
+  }
+  void drain(Index node) { world.run(const_cast<Node*>(ring.node(node))->drain()); }
+
+  /// Starts a new command, and ends the one before.
+  RingClient& client() {
+    console.crash();
+    wait(1us);
+    console.start();
+    auto& fresh = console.program_as<Command>().client;
+    EXPECT_TRUE(world.run(fresh.connect()));
+    return fresh;
+  }
+  Result<Reply> call(Index node, const wire::Request& header, Sender sender = {.role = Role::node}) {
+    console.set_sender(std::move(sender));
+    auto reply = answered(world.run(console.transport().call(at(node), {.header = header}, 30s)));
+    console.set_sender({.role = Role::node});
+    return reply;
+  }
+  Health health() { return world.run(look_at_health(client())).value(); }
+  wire::Status status(Index node) {
+    wire::Request request;
+    request.mutable_status()->set_placement(true);
+    return call(node, request).value().header.status();
+  }
+  void forget(Index lost, bool fence = false) {
+    wire::Request request;
+    request.mutable_forget_node()->set_node(peers[lost].node());
+    request.mutable_forget_node()->set_fence(fence);
+    for (const auto node : ring.serving_nodes()) EXPECT_TRUE(call(node, request));
+  }
+
+  Endpoint at(Index node) { return ring.host(node).endpoint(); }
+  /// These four describe arc 0.
+  Index leader() {
+    std::vector<Index> leaders;
+    const auto has_one = [&] {
+      leaders = ring.serving_nodes();
+      std::erase_if(leaders, [&](Index node) { return !ring.node(node)->arcs()->leads(0); });
+      return leaders.size() == 1;
+    };
+    EXPECT_TRUE(has_one() || world.run_until(has_one, 20s));
+    return leaders.at(0);
+  }
+  bool is_voter(Index node) {
+    return std::ranges::any_of(ring.node(leader())->arcs()->find(0)->raft->view().voters,
+                               [&](const Replica& voter) { return voter.node.bytes() == peers[node].node(); });
+  }
+  wire::Roster roster() { return ring.node(leader())->block_service()->roster().known(); }
+  wire::Roster::Node listed(Index node) {
+    const auto known = roster();
+    const auto* entry = find_in_roster(known, peers[node].node());
+    EXPECT_NE(entry, nullptr);
+    return entry != nullptr ? *entry : wire::Roster::Node();
+  }
+
+  RingWorld ring;
+  World& world = ring.world();
+  SimHost& console = world.add_host({.program = [this](Runtime& runtime, Transport& transport) {
+    return std::make_unique<Command>(runtime, transport, ring.endpoints());
+  }});
+  std::vector<Index> order;  ///< The first leader of arc 0 is followed by its other voters, and then by the rest.
+  std::vector<wire::Peer> peers;
+};
+
+}  // namespace chordfs

@@ -1,0 +1,175 @@
+// The promises of packaging/manual/recover.md about lost majorities and replaced databases.
+#include <fstream>
+
+#include "daemon/main/note_keeper.h"
+#include "daemon/main/store_replacement.h"
+#include "proto/overview/recovery.h"
+#include "tests/proto/keys/keys_of.h"
+#include "tests/sim/cluster/cluster.h"
+
+namespace chordfs {
+namespace {
+
+class LostMajority : public testing::Test, public Cluster {
+ protected:
+  LostMajority() : Cluster(3) { ring.stop_watching_arcs(); }
+
+  void lose_two() {
+    for (const auto node : {1U, 2U}) ring.host(node).crash();
+  }
+  Result<Recovery> look(const std::set<Endpoint>& lost) { return world.run(look_for_recovery(client(), lost)); }
+  Errc recover(const Recovery& recovery) {
+    return world.run(carry_out(client(), recovery, {at(1), at(2)}, [](std::size_t) {})).code();
+  }
+  /// Returns true if `node` answers a Raft frame of `sender` by telling it to stop.
+  bool turns_away(Index node, Index sender) {
+    const auto& told = world.network().counters().request_kinds.at(wire::Request::kForgetNode).messages;
+    const auto before = told;
+    wire::Request request;
+    *request.mutable_raft()->mutable_from() = peers[sender];
+    EXPECT_TRUE(call(node, request));
+    return told > before;
+  }
+};
+
+TEST_F(LostMajority, IsNotGivenUpWhileANamedNodeLivesOrASilentOneIsNotNamed) {
+  EXPECT_EQ(look({at(1), at(2)}).code(), Errc::invalid);
+  world.network().cut_both(console, ring.host(2));
+  EXPECT_EQ(look({at(2)}).code(), Errc::invalid);
+  world.network().heal();
+  lose_two();
+  wait(5s);
+  EXPECT_EQ(look({at(1)}).code(), Errc::unavailable);
+  const auto recovery = look({at(1), at(2)}).value();
+  ASSERT_EQ(recovery.steps.size(), 1U);
+  reboot({1});
+  EXPECT_EQ(recover(recovery), Errc::invalid);
+  EXPECT_FALSE(turns_away(0, 2));
+}
+
+TEST_F(LostMajority, AReplicaTakesOverOnlyWithoutALeaderAndWithTheLogOfThePlan) {
+  const auto take_over = [&](Index node, std::uint64_t more_entries, std::uint64_t more_terms) {
+    const auto& log = ring.node(node)->arcs()->find(0)->raft->log();
+    wire::Request request;
+    request.mutable_take_over()->set_term(5000);
+    request.mutable_take_over()->set_last(log.last() + more_entries);
+    request.mutable_take_over()->set_last_term(log.last_term() + more_terms);
+    return call(node, request).code();
+  };
+  for (const auto node : order) EXPECT_EQ(take_over(node, 0, 0), Errc::busy);
+  lose_two();
+  wait(5s);
+  EXPECT_EQ(take_over(0, 1, 0), Errc::stale);
+  EXPECT_EQ(take_over(0, 0, 1), Errc::stale);
+  EXPECT_EQ(take_over(0, 0, 0), Errc::ok);
+}
+
+TEST_F(LostMajority, AFenceSurvivesAPowerLossBeforeArc0KnowsIt) {
+  lose_two();
+  forget(1, true);
+  reboot({0});
+  EXPECT_TRUE(turns_away(0, 1));
+  EXPECT_FALSE(turns_away(0, 2));
+}
+
+TEST_F(LostMajority, DISABLED_IsNamedUntilItIsForgotten) {
+  lose_two();
+  ASSERT_EQ(recover(look({at(1), at(2)}).value()), Errc::ok);
+  wait(15s);
+  EXPECT_EQ(std::ranges::count_if(health().lost, &LostNode::fenced), 2);
+  forget(1);
+  wait(5s);
+  EXPECT_EQ(health().lost.size(), 1U);
+}
+
+TEST_F(LostMajority, StaysFencedOnLaterNodesAndAfterItIsForgotten) {
+  lose_two();
+  ASSERT_EQ(recover(look({at(1), at(2)}).value()), Errc::ok);
+  wait(15s);
+  forget(1);
+  const auto later = ring.add_node({0});
+  wait(15s);
+  for (const auto lost : {1U, 2U}) EXPECT_TRUE(turns_away(later, lost));
+  ring.restart(1);
+  ASSERT_TRUE(world.run_until([&] { return !ring.violations().empty(); }, 60s));
+  EXPECT_THAT(ring.violations().front(), testing::HasSubstr("declared this node lost"));
+}
+
+TEST(ReplacedDatabase, IsKeptUntilTheRingIsHealthyAndReportedForADay) {
+  std::optional<ReplacedStore> replaced;
+  bool is_removed = false;
+  Cluster bed(3, {.arc_bits = 0,
+                  .configure = [&](auto, NodeConfig& config) { config.replaced_store = std::exchange(replaced, {}); }});
+  replaced = {"a table is missing", [&] { is_removed = true; }};
+  bed.ring.host(2).crash();
+  bed.reboot({1});
+  bed.wait(10s);
+  EXPECT_FALSE(is_removed);
+  bed.ring.restart(2);
+  EXPECT_TRUE(bed.world.run_until([&] { return is_removed; }, 90s));
+  bed.suspend(23h);
+  EXPECT_THAT(bed.status(1).metadata_damage().latest(), testing::HasSubstr("a table is missing"));
+  bed.suspend(1h);
+  EXPECT_EQ(bed.status(1).metadata_damage().latest(), "");
+}
+
+TEST(ReplacedDatabase, IsSetAsideOnlyIfItsOwnRingCanRefillIt) {
+  Cluster bed(3);
+  const TestDirectory top;
+  const Served served{.ring = bed.ring.node(0)->ring_id(), .peers = {bed.at(0)}, .disks = {top.path() / "disk"}};
+  NodeOptions options{.self = bed.at(2), .peers = {bed.at(0)}, .data = top.path() / "data"};
+  const auto is_set_aside = [&](const std::optional<Served>& noted) {
+    std::filesystem::create_directories(options.data / "records");
+    std::ofstream(options.data / "records/table") << "damaged";
+    const auto done = bed.world.run(
+        replace_store(bed.console.runtime(), bed.console.transport(), options, noted, {Errc::corrupt, "damaged"}));
+    EXPECT_NE(std::filesystem::exists(options.data / "records"), done.has_value());
+    return done.has_value();
+  };
+  bed.ring.host(2).crash();
+  bed.wait(10s);
+  EXPECT_FALSE(is_set_aside(Served{.ring = kOtherRing}));
+  EXPECT_FALSE(is_set_aside(Served{.ring = served.ring, .left = true}));
+  EXPECT_TRUE(is_set_aside({}));
+  options.self.port = 1;
+  EXPECT_FALSE(is_set_aside({}));
+  options.ring = kOtherRing.brief();
+  EXPECT_FALSE(is_set_aside({}));
+  options.ring = served.ring.brief();
+  EXPECT_TRUE(is_set_aside({}));
+  options.peers.clear();
+  EXPECT_TRUE(is_set_aside(served));
+
+  NodeOptions successor{.data = options.data, .new_ring = true};
+  EXPECT_EQ(inherit_from_replaced_store(successor), served.disks) << "the disk is not mounted";
+  EXPECT_FALSE(successor.new_ring);
+  EXPECT_EQ(successor.ring, served.ring.hex());
+  EXPECT_EQ(successor.peers, (std::vector{bed.at(0), bed.at(1)}));
+  EXPECT_EQ(successor.further_disks, served.disks);
+  bed.ring.host(1).crash();
+  bed.wait(5s);
+  EXPECT_FALSE(is_set_aside(served));
+}
+
+TEST(ReplacedDatabase, FindsLaterPeersAndFailedDisksInTheNote) {
+  Cluster bed(1, {.arc_bits = 0, .further_disks = 2});
+  const TestDirectory top;
+  const IdentityNote note(top.path() / "notes", top.path());
+  NoteKeeper keeper(bed.world.runtime(), *bed.ring.node(0), note);
+  keeper.write();
+  TaskGroup tasks(bed.world.runtime());
+  tasks.spawn("keep the note", keeper.keep());
+  bed.ring.add_node({0});
+  bed.wait(5s);
+  EXPECT_EQ(note.read().value()->served.peers, std::vector{bed.at(1)});
+  bed.ring.disk(0).set_state(further_disk(1), VolumeState::unmounted);
+  bed.wait(60s);
+  EXPECT_EQ(note.read().value()->served.disks, std::vector{further_disk(0)});
+  EXPECT_EQ(note.read().value()->served.lost_disks, std::vector{further_disk(1)});
+  EXPECT_TRUE(bed.listed(0).has_failed_disk());
+  tasks.stop();
+  bed.world.run(tasks.join());
+}
+
+}  // namespace
+}  // namespace chordfs
