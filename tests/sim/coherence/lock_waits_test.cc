@@ -1,0 +1,109 @@
+// Blocking lock requests: their order, their end, and deadlocks.
+#include <memory>
+
+#include "tests/sim/coherence/lock_bed.h"
+
+namespace chordfs {
+namespace {
+
+using LockWaiter = LockBedTest;
+
+TEST_F(LockWaiter, OutlastsAnOutageAndItsLeader) {
+  files_of(far).client().set_timeout(5s);
+  ASSERT_EQ(lock(near, rival), Errc::ok);
+  const auto waiter = setlkw(far, held, byte_lock(0));
+  ASSERT_FALSE(within(1s, waiter));
+  far.cut_off();
+  ASSERT_FALSE(within(20s, waiter));
+  restart_nodes();
+  reconnect();
+  ASSERT_FALSE(*waiter);
+  ASSERT_EQ(lock(near, rival, posix_lock(kUnlck)), Errc::ok);
+  EXPECT_EQ(within(100ms, waiter), Errc::ok);
+}
+
+TEST_F(LockWaiter, KeepsNoLockOnAClosedFile) {
+  ASSERT_EQ(lock(near, rival), Errc::ok);
+  const auto waiter = setlkw(far, held, byte_lock(0));
+  ASSERT_FALSE(within(1s, waiter));
+  far.begin([&](FileSystem& files) { return files.release(held); });
+  wait(100ms);
+  ASSERT_EQ(lock(near, rival, posix_lock(kUnlck)), Errc::ok);
+  ASSERT_EQ(within(1s, waiter), Errc::ok);
+  EXPECT_EQ(lock(near, rival), Errc::ok);
+}
+
+TEST_F(LockWaiter, IsPassedOnlyByReadersThatDoNotBlock) {
+  ASSERT_EQ(lock(near, rival, byte_lock(0, kRdlck)), Errc::ok);
+  const auto writer = setlkw(far, held, byte_lock(0));
+  ASSERT_FALSE(within(1s, writer));
+  for (const auto type : {kRdlck, kUnlck}) EXPECT_EQ(lock(near, rival, posix_lock(type, 0, 0, 2)), Errc::ok);
+  const auto reader = setlkw(near, rival, posix_lock(kRdlck, 0, 0, 3));
+  EXPECT_FALSE(within(300ms, reader));
+  setlkw(near, rival, posix_lock(kUnlck));
+  ASSERT_EQ(within(100ms, writer), Errc::ok);
+  ASSERT_EQ(lock(far, held, posix_lock(kUnlck)), Errc::ok);
+  EXPECT_EQ(within(100ms, reader), Errc::ok);
+}
+
+/// Each mount holds a lock on one of two files in different arcs.
+class CrossedLocks : public testing::Test, public LockBed {
+ protected:
+  CrossedLocks() : LockBed(2) {}
+  void hold(const wire::FileLock& wanted) {
+    const auto other = make(far, directory_apart_from(file), "other");
+    other_ = open(far, other);
+    ASSERT_EQ(lock(far, held, wanted), Errc::ok);
+    ASSERT_EQ(lock(near, open(near, other), wanted), Errc::ok);
+    ASSERT_EQ(lock(far, other_, wanted), Errc::would_block);
+    ASSERT_EQ(lock(near, rival, wanted), Errc::would_block);
+  }
+  Handle other_ = 0;
+};
+
+TEST_F(CrossedLocks, FailTheRequestThatClosesTheCycleAlsoUnderNewLeaders) {
+  hold(byte_lock(0));
+  const auto first = setlkw(far, other_, byte_lock(0));
+  for (int round = 0; round < 2; ++round) {
+    ASSERT_FALSE(within(6s, first));
+    ASSERT_EQ(within(1s, setlkw(near, rival, byte_lock(0))), Errc::deadlock);
+    restart_nodes();
+  }
+}
+
+TEST_F(CrossedLocks, FailExactlyOneOfTwoSimultaneousRequests) {
+  hold(byte_lock(0));
+  // Over slow links neither mount can tell which request is the later one.
+  network().options().latency = [](const SimHost&, const SimHost&) -> Duration { return 5ms; };
+  const auto one = setlkw(far, other_, byte_lock(0)), other = setlkw(near, rival, byte_lock(0));
+  wait(8s);
+  ASSERT_NE(one->has_value(), other->has_value());
+  EXPECT_EQ(*one ? *one : *other, Errc::deadlock);
+}
+
+TEST_F(CrossedLocks, AreNoDeadlockAfterASignal) {
+  hold(byte_lock(0));
+  const auto signal = std::make_shared<Interruption>();
+  const auto first = setlkw(far, other_, byte_lock(0), signal);
+  ASSERT_FALSE(within(1s, first));
+  signal->request();
+  ASSERT_EQ(within(100ms, first), Errc::interrupted);
+  EXPECT_FALSE(within(4s, setlkw(near, rival, byte_lock(0))));
+}
+
+TEST_F(CrossedLocks, AreNoDeadlockIfAnotherProcessWaits) {
+  hold(byte_lock(0));
+  const auto first = setlkw(far, other_, posix_lock(kWrlck, 0, 0, 2));
+  EXPECT_FALSE(within(4s, setlkw(near, rival, byte_lock(0))));
+  EXPECT_FALSE(*first);
+}
+
+TEST_F(CrossedLocks, AreNoDeadlockWithFlock) {
+  hold(bsd_lock(kWrlck));
+  const auto first = setlkw(far, other_, bsd_lock(kWrlck));
+  EXPECT_FALSE(within(4s, setlkw(near, rival, bsd_lock(kWrlck))));
+  EXPECT_FALSE(*first);
+}
+
+}  // namespace
+}  // namespace chordfs

@@ -1,0 +1,218 @@
+// Locks behave the same under a delegation as at the arc, also where a request fails.
+#include <cstdint>
+#include <tuple>
+#include <utility>
+
+#include "tests/sim/coherence/lock_bed.h"
+
+namespace chordfs {
+namespace {
+
+class AnyLock : public testing::TestWithParam<bool>, public LockBed {
+ protected:
+  void SetUp() override {
+    if (!GetParam()) contend();
+    ASSERT_EQ(lock(far, held), Errc::ok);
+    ASSERT_EQ(time_of([&] { lock(far, held, posix_lock(kUnlck)); }) == 0s, GetParam());
+  }
+  Errc write_mapped() {
+    return outcome(far,
+                   [&](FileSystem& files) { return files.write(held, 0, Bytes::copy("222"), 0, Source::mapping); });
+  }
+};
+INSTANTIATE_TEST_SUITE_P(Delegated, AnyLock, testing::Bool(), testing::PrintToStringParamName());
+
+TEST_P(AnyLock, ConflictsOnlyWithOtherOwnersOfItsKind) {
+  ASSERT_EQ(lock(far, held, posix_lock(kWrlck, 0, 9)), Errc::ok);
+  EXPECT_EQ(lock(far, held, posix_lock(kWrlck, 5, 9)), Errc::ok);
+  EXPECT_EQ(lock(far, held, posix_lock(kWrlck, 9, 19, 2)), Errc::would_block);
+  EXPECT_EQ(lock(far, held, posix_lock(kWrlck, 10, 19, 2)), Errc::ok);
+  EXPECT_EQ(lock(far, held, bsd_lock(kWrlck, 3)), Errc::ok);
+  EXPECT_EQ(lock(far, held, bsd_lock(kWrlck, 4)), Errc::would_block);
+  for (const auto& wanted : {byte_lock(0), byte_lock(19), bsd_lock(kRdlck)})
+    EXPECT_EQ(lock(near, rival, wanted), Errc::would_block);
+  EXPECT_EQ(lock(near, rival, byte_lock(20)), Errc::ok);
+}
+
+TEST_P(AnyLock, IsDescribedByGetlkExceptToItsOwner) {
+  auto first = posix_lock(kRdlck, 3, 7, 2);
+  first.set_pid(42);
+  ASSERT_EQ(lock(far, held, posix_lock(kWrlck, 10, 19)), Errc::ok);
+  ASSERT_EQ(lock(far, held, first), Errc::ok);
+  EXPECT_FALSE(getlk(far, held, byte_lock(10)));
+  for (const auto& [host, handle] : {std::pair(&far, held), {&near, rival}}) {
+    const auto found = getlk(*host, handle, posix_lock(kWrlck, 0, kLockEndMax, 3));
+    ASSERT_TRUE(found);
+    EXPECT_EQ(std::tuple(found->type(), found->start(), found->end(), found->pid()), std::tuple(kRdlck, 3U, 7U, 42U));
+    EXPECT_FALSE(getlk(*host, handle, posix_lock(kRdlck, 0, 9, 3)));
+  }
+}
+
+TEST_P(AnyLock, SplitsIntoManyRangesThatEndWithTheClose) {
+  ASSERT_EQ(lock(far, held, posix_lock(kWrlck)), Errc::ok);
+  for (std::uint64_t byte = 1; byte < 300; byte += 2) ASSERT_EQ(lock(far, held, byte_lock(byte, kUnlck)), Errc::ok);
+  EXPECT_EQ(lock(near, rival, byte_lock(299)), Errc::ok);
+  EXPECT_EQ(lock(near, rival, byte_lock(298)), Errc::would_block);
+  ASSERT_EQ(close_held(), Errc::ok);
+  EXPECT_EQ(lock(near, rival, posix_lock(kWrlck)), Errc::ok);
+}
+
+TEST_P(AnyLock, IsDroppedByARefusedUpgradeOnlyWithFlock) {
+  for (const auto owner : {1U, 2U})
+    for (const auto& shared : {bsd_lock(kRdlck, owner), posix_lock(kRdlck, 0, 0, owner)})
+      ASSERT_EQ(lock(far, held, shared), Errc::ok);
+  EXPECT_EQ(lock(far, held, bsd_lock(kWrlck, 1)), Errc::would_block);
+  EXPECT_EQ(lock(far, held, bsd_lock(kWrlck, 2)), Errc::ok);
+  for (const auto owner : {1U, 2U}) EXPECT_EQ(lock(far, held, posix_lock(kWrlck, 0, 0, owner)), Errc::would_block);
+}
+
+TEST_P(AnyLock, StaysIfTheFlushOfItsReleaseFails) {
+  for (const auto& wanted : {posix_lock(kWrlck), bsd_lock(kWrlck)}) ASSERT_EQ(lock(far, held, wanted), Errc::ok);
+  write_dirty(file);
+  refuse(Errc::disk_full, &wire::Step::has_commit);
+  for (const auto type : {kUnlck, kRdlck})
+    for (auto wanted : {posix_lock(type), byte_lock(0, type), bsd_lock(type)}) {
+      EXPECT_NE(lock(far, held, wanted), Errc::ok);
+      wanted.set_owner(2);
+      wanted.set_type(kRdlck);
+      EXPECT_TRUE(getlk(far, held, wanted));
+    }
+  EXPECT_NE(close_held(), Errc::ok);
+  EXPECT_TRUE(getlk(far, held, posix_lock(kRdlck, 0, 0, 2)));
+  refuse_nothing();
+  wait(3s);
+  EXPECT_EQ(lock(near, rival), Errc::ok);
+  EXPECT_EQ(pread(near, rival), "22222");
+}
+
+TEST_P(AnyLock, FlushesWhenTheCloseOfAReaderReleasesIt) {
+  ASSERT_EQ(lock(far, held), Errc::ok);
+  const auto reader = open(far, file, Access::read_only);
+  write_dirty(file);
+  run(far, [&](FileSystem& files) { return files.close(reader, 1); });
+  far.die();
+  EXPECT_EQ(pread(near, rival), "22222");
+}
+
+TEST_P(AnyLock, ReportsALostMappedPageAtItsRelease) {
+  ASSERT_EQ(lock(far, held), Errc::ok);
+  set(far, {.flags = kFlagImmutable});
+  ASSERT_NE(write_mapped(), Errc::ok);
+  set(far, {.flags = 0});
+  EXPECT_NE(lock(far, held, posix_lock(kUnlck)), Errc::ok);
+  EXPECT_NE(fsync(far, held, file), Errc::ok);
+  EXPECT_EQ(lock(near, rival), Errc::ok);
+}
+
+TEST_P(AnyLock, IsNotRefusedBecauseOfAQueuedRelease) {
+  for (const auto& [host, handle] : {std::pair(&far, held), {&near, rival}}) {
+    auto closed = open(far, file);
+    auto& holder = files_of(far);
+    holder.before_confirming_releases([&]() -> awaitable<void> { co_await holder.release(std::exchange(closed, 0)); });
+    ASSERT_EQ(lock(far, closed, bsd_lock(kWrlck, 2)), Errc::ok);
+    ASSERT_EQ(lock(*host, handle, bsd_lock(kWrlck)), Errc::would_block);
+    wait(30s);  // The leases of an idle mount have ended by then.
+    EXPECT_TRUE(call(*host, [&](FileSystem& files) { return files.lock_after_releases(handle, bsd_lock(kWrlck)); }));
+    holder.before_confirming_releases({});
+    ASSERT_EQ(lock(*host, handle, bsd_lock(kUnlck)), Errc::ok);
+  }
+}
+
+TEST_P(AnyLock, OutlastsARestartOfAllNodesAndCoversNoMore) {
+  ASSERT_EQ(lock(far, held), Errc::ok);
+  restart_nodes();
+  EXPECT_EQ(lock(near, rival, byte_lock(1)), Errc::ok);
+  EXPECT_EQ(lock(near, rival), Errc::would_block);
+  EXPECT_EQ(lock(far, held, byte_lock(1)), Errc::would_block);
+}
+
+TEST_P(AnyLock, PassesToAWaiterOfTheSameMount) {
+  ASSERT_EQ(lock(far, held), Errc::ok);
+  const auto waiter = setlkw(far, held, posix_lock(kWrlck, 0, 0, 2));
+  ASSERT_FALSE(within(1s, waiter));
+  setlkw(far, held, posix_lock(kUnlck));
+  EXPECT_EQ(within(100ms, waiter), Errc::ok);
+}
+
+using LockRequest = LockBedTest;
+
+TEST_F(LockRequest, ThatBringsADelegationInvalidatesOldPages) {
+  write(near, "333");
+  const auto invalidates = [&] {
+    return call(far, [&](FileSystem& files) { return files.lock(held, byte_lock(0), nullptr); }).value();
+  };
+  EXPECT_TRUE(invalidates());
+  EXPECT_EQ(time_of([&] { EXPECT_FALSE(invalidates()); }), 0s);
+}
+
+TEST_F(LockRequest, OfAMappedWriterConflictsWithAnyLockOfAnotherMount) {
+  ASSERT_EQ(lock(near, rival, byte_lock(5, kRdlck)), Errc::ok);
+  ASSERT_FALSE(getlk(far, held, byte_lock(0)));
+  run(far, [&](FileSystem& files) { return files.write(held, 0, Bytes::copy("222"), 0, Source::mapping); });
+  EXPECT_TRUE(getlk(far, held, byte_lock(0)));
+  for (const auto type : {kWrlck, kRdlck}) EXPECT_EQ(lock(far, held, byte_lock(0, type)), Errc::would_block);
+}
+
+TEST_F(LockRequest, WhoseReplyIsLostLeavesNoLockAfterTheClose) {
+  contend();
+  files_of(far).client().set_timeout(0s);
+  network().options().serves_refused = true;
+  refuse(Errc::timed_out, &wire::Step::has_set_lock);
+  ASSERT_NE(lock(far, held), Errc::ok);
+  refuse_nothing();
+  ASSERT_EQ(lock(near, rival), Errc::would_block);
+  ASSERT_EQ(close_held(), Errc::ok);
+  EXPECT_EQ(lock(near, rival), Errc::ok);
+}
+
+TEST_F(LockRequest, IsNotUndoneByTheRetryOfAnEarlierRelease) {
+  contend();
+  ASSERT_EQ(lock(far, held), Errc::ok);
+  files_of(far).client().set_timeout(0s);
+  refuse(Errc::timed_out, &wire::Step::has_set_lock);
+  close_held();
+  refuse_nothing();
+  ASSERT_EQ(lock(near, rival), Errc::would_block);
+  ASSERT_EQ(lock(far, held), Errc::ok);
+  wait(3s);
+  EXPECT_EQ(lock(near, rival), Errc::would_block);
+}
+
+class SharedDelegation : public LockBedTest {
+ protected:
+  void SetUp() override {
+    contend();
+    ASSERT_EQ(lock(far, held, byte_lock(0, kRdlck)), Errc::ok);
+    ASSERT_EQ(lock(near, rival, byte_lock(5, kRdlck)), Errc::ok);
+    ASSERT_EQ(time_of([&] { lock(far, held, byte_lock(1, kRdlck)); }), 0s);
+  }
+};
+
+TEST_F(SharedDelegation, DoesNotHideTheReadersOfOtherMounts) {
+  EXPECT_TRUE(getlk(far, held, byte_lock(5)));
+  EXPECT_EQ(lock(far, held, byte_lock(5)), Errc::would_block);
+  EXPECT_EQ(lock(near, rival, byte_lock(1)), Errc::would_block);
+}
+
+TEST_F(SharedDelegation, EndsASecondAfterItsLastUse) {
+  ASSERT_EQ(lock(far, held, posix_lock(kUnlck)), Errc::ok);
+  wait(1200ms);
+  far.die();
+  EXPECT_EQ(lock(near, rival), Errc::ok);
+}
+
+TEST_F(SharedDelegation, EndsWhenAnUnlockFindsMappedWrites) {
+  ASSERT_EQ(lock(near, rival, posix_lock(kUnlck)), Errc::ok);
+  auto& files = files_of(far);
+  files.when_pages_are_old([](Ino) {},
+                           [&files, handle = held, is_dirty = true](Ino) mutable -> awaitable<void> {
+                             if (std::exchange(is_dirty, false))
+                               EXPECT_TRUE(co_await files.write(handle, 0, Bytes::copy("222"), 0, Source::mapping));
+                           });
+  ASSERT_EQ(lock(far, held, byte_lock(1, kUnlck)), Errc::ok);
+  EXPECT_EQ(lock(near, rival, byte_lock(5, kRdlck)), Errc::would_block);
+  EXPECT_EQ(pread(near, rival), "222");
+}
+
+}  // namespace
+}  // namespace chordfs
