@@ -1,0 +1,5 @@
+chordfs_test(blocks_promises_test
+  SOURCES disks_test.cc real_files_test.cc repair_test.cc requests_test.cc scrub_test.cc survey_test.cc
+  DEPENDS chordfs_scenarios
+  LABEL sim
+  UNOPTIMIZED)

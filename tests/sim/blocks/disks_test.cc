@@ -1,0 +1,330 @@
+// What packaging/manual/capacity.md promises of the disks of one node.
+#include "tests/sim/blocks/store_bed.h"
+
+namespace chordfs {
+namespace {
+
+using DiskCommands = StoreBed;
+using DiskFailures = StoreBed;
+using DiskRoom = StoreBed;
+
+TEST_F(DiskCommands, EachSurvivesAPowerLoss) {
+  const auto expect_durable = [&](Errc outcome, const std::string& state) {
+    EXPECT_EQ(outcome, Errc::ok) << state;
+    reboot({"/a", "/b"});
+    EXPECT_EQ(ls("/b").state(), state);
+  };
+  expect_durable(drain("/b"), "drained");
+  expect_durable(add("/b"), "active");
+  expect_durable(drain("/b"), "drained");
+  expect_durable(forget("/b"), "");
+  set_state("/b", VolumeState::unmounted);
+  expect_durable(Errc::ok, "");
+  platter.attach("/b", kDiskBytes);
+  expect_durable(add("/b"), "active");
+}
+
+TEST_F(DiskCommands, AWorkingDiskIsForgottenOnlyOnceItIsDrained) {
+  put_on(kA, 1);
+  EXPECT_EQ(drain("/data"), Errc::not_permitted);
+  EXPECT_EQ(drain("/c"), Errc::not_found);
+  ASSERT_EQ(drain("/a"), Errc::ok);
+  EXPECT_EQ(ls("/a").state(), "draining");
+  for (const auto* path : {"/data", "/a", "/b"})
+    for (const bool force : {false, true}) EXPECT_EQ(forget(path, force), Errc::not_permitted) << path;
+  damage(1);
+  EXPECT_EQ(get(1), Errc::corrupt);
+  EXPECT_EQ(forget("/a"), Errc::not_permitted);
+  EXPECT_EQ(forget("/a", true), Errc::ok);
+}
+
+TEST_F(DiskCommands, AnEmptyDirectoryDoesNotPassForAMissingDisk) {
+  EXPECT_EQ(add("/a"), Errc::exists);
+  EXPECT_EQ(add("c"), Errc::invalid);
+  platter.attach("/c", kDiskBytes);
+  set_state("/c", VolumeState::unmounted);
+  EXPECT_EQ(add("/c"), Errc::invalid) << "it is on the first disk's filesystem";
+  power_off();
+  platter.attach("/a", kDiskBytes);
+  reboot({"/a"});
+  runtime.advance(10s);
+  EXPECT_EQ(ls("/a").state(), "failed");
+  EXPECT_EQ(add("/a"), Errc::not_permitted);
+  EXPECT_EQ(drain("/a"), Errc::io_error);
+  EXPECT_EQ(forget("/a"), Errc::ok);
+  EXPECT_EQ(add("/a"), Errc::ok);
+}
+
+TEST_F(DiskCommands, ADiskIsKnownAtAnotherMountPointButNotAtTwo) {
+  put_on(kA, 0);
+  const auto marker = disks().find(kA)->marker();
+  for (const auto* path : {"/c", "/d"}) {
+    platter.attach(path, kDiskBytes);
+    ASSERT_TRUE(runtime.run(records->extra_volume(path)->open(marker)));
+  }
+  EXPECT_EQ(add("/c"), Errc::exists);
+  set_state("/a", VolumeState::unmounted);
+  EXPECT_EQ(add("/c"), Errc::ok);
+  EXPECT_EQ(ls("/c").blocks(), 1U);
+  set_state("/c", VolumeState::unmounted);
+  reboot({"/d"});
+  reboot();
+  EXPECT_EQ(ls("/d").state(), "active");
+  set_state("/a", VolumeState::mounted);
+  BlockStore next_start(runtime, *records);
+  EXPECT_EQ(runtime.run(next_start.open({"/a"})).code(), Errc::invalid);
+  runtime.run(next_start.stop());
+}
+
+TEST_F(DiskCommands, ADrainNeedsSpaceForAllDrainingDisksAndTheirDamagedBlocks) {
+  put_on(kA, 0, 25);
+  put_on(kB, 25, 25);
+  damage(0);
+  ASSERT_EQ(get(0), Errc::corrupt);
+  fill(Room::blocks, 4'950'000);
+  EXPECT_EQ(drain("/a"), Errc::ok);
+  EXPECT_EQ(drain("/b"), Errc::disk_full);
+  EXPECT_EQ(ls("/b").state(), "active");
+}
+
+TEST_F(DiskCommands, ADrainGoesOnAfterARestartAndDuringAPause) {
+  put_on(kA, 0, 5);
+  ASSERT_EQ(drain("/a"), Errc::ok);
+  reboot();
+  for (unsigned number = 5; number < 25; ++number) EXPECT_EQ(put(number), Errc::ok);
+  EXPECT_EQ(ls("/a").blocks(), 5U);
+  balancer->set_paused(true);
+  balancer->start();
+  runtime.advance(5s);
+  EXPECT_EQ(ls("/a").state(), "drained");
+  EXPECT_EQ(platter.files().size(), 25U);
+  set_state("/a", VolumeState::broken);
+  reboot();
+  for (unsigned number = 0; number < 25; ++number) EXPECT_EQ(get(number), Errc::ok);
+}
+
+TEST_F(DiskCommands, AnAdoptionOutlastsRestartsAndReadsEveryBlock) {
+  put_on(kA, 0, 20);
+  damage(7);
+  power_off();
+  platter.wipe_first();
+  const auto lost = std::exchange(owner.node, Uuid(2, 2));
+  reboot();
+  EXPECT_EQ(add("/a"), Errc::not_permitted);
+  const auto marked = *runtime.run(disks().read_marker("/a")).value();
+  EXPECT_EQ(runtime.run(disks().adopt("/b", marked)).code(), Errc::stale);
+  // The marker keeps its old owner.
+  set_state("/a", VolumeState::read_only);
+  ASSERT_TRUE(runtime.run(disks().adopt("/a", marked)));
+  reboot();
+  EXPECT_EQ(disks().adopted_from(), lost.bytes());
+  EXPECT_EQ(drain("/a"), Errc::busy);
+  scrubber->start();
+  for (int i = 0; i < 5000 && disks().is_indexing(); ++i) runtime.advance(1ms);
+  runtime.advance(5ms);
+  reboot();
+  EXPECT_TRUE(disks().is_adopting());
+  scrubber->start();
+  runtime.advance(5s);
+  EXPECT_FALSE(disks().is_adopting());
+  EXPECT_EQ(ls("/a").blocks(), 19U);
+  EXPECT_EQ(ls("/a").damaged(), 1U);
+}
+
+TEST_F(DiskCommands, ADiskOfAnotherNodeOrRingIsNotUsed) {
+  EXPECT_EQ(disks().set_owner({.ring = Uuid(1, 2), .node = owner.node}).code(), Errc::not_permitted);
+  runtime.run(disks().find(kA)->write_owner({.ring = owner.ring, .node = Uuid(2, 2)}));
+  reboot();
+  runtime.advance(10s);
+  EXPECT_TRUE(ls("/a").failure().contains("has adopted it"));
+  EXPECT_EQ(add("/a"), Errc::not_permitted);
+  EXPECT_TRUE(runtime.run(disks().adopt("/a", *runtime.run(disks().read_marker("/a")).value())));
+  EXPECT_EQ(runtime.run(disks().read_marker("/a")).value()->owner, owner);
+}
+
+TEST_F(DiskFailures, AReadOnlyDiskFailsNoWriteAndIsStillReadAndDrained) {
+  put_on(kA, 0);
+  set_state("/a", VolumeState::read_only);
+  for (unsigned number = 1; number < 20; ++number) EXPECT_EQ(put(number), Errc::ok);
+  runtime.advance(20s);
+  EXPECT_EQ(ls("/a").state(), "failed");
+  EXPECT_EQ(ls("/a").free(), 0U);
+  EXPECT_EQ(get(0), Errc::ok);
+  EXPECT_EQ(forget("/a"), Errc::not_permitted);
+  EXPECT_EQ(drain("/a"), Errc::ok);
+  balancer->start();
+  runtime.advance(5s);
+  EXPECT_EQ(forget("/a"), Errc::ok);
+  EXPECT_EQ(get(0), Errc::ok);
+}
+
+TEST_F(DiskFailures, AnUnmountedDiskComesBackWithItsBlocks) {
+  put_on(kA, 0);
+  for (const bool restarts : {false, true}) {
+    platter.set_state("/a", VolumeState::unmounted);
+    if (restarts) reboot();
+    EXPECT_EQ(get(0), Errc::io_error);
+    EXPECT_EQ(df().total, 2 * kDiskBytes);
+    EXPECT_EQ(store->usage().missing, 1U);
+    const auto surveys = std::make_shared<int>();
+    store->on_change([surveys](ArcNumber) { ++*surveys; });
+    set_state("/a", VolumeState::mounted);
+    EXPECT_EQ(store->usage().blocks, 1U);
+    EXPECT_GT(*surveys, 0);
+  }
+}
+
+TEST_F(DiskFailures, AHungDiskIsAvoidedAfter1sAndFailsAfter30s) {
+  put_on(kB, 0);
+  platter.set_state("/a", VolumeState::hung);
+  begin(store->relocate(name(0), kA, Priority::user));
+  runtime.advance(1100ms);
+  for (unsigned number = 1; number < 20; ++number) EXPECT_EQ(put(number), Errc::ok);
+  runtime.advance(28s);
+  EXPECT_EQ(ls("/a").state(), "active");
+  runtime.advance(2s);
+  EXPECT_EQ(ls("/a").state(), "failed");
+  EXPECT_EQ(get(0), Errc::ok);
+  platter.set_state("/a", VolumeState::mounted);
+  runtime.advance(15s);
+  EXPECT_EQ(ls("/a").state(), "active");
+}
+
+TEST_F(DiskFailures, AHungDiskThatIsRemountedReadOnlyIsReadAgain) {
+  put_on(kA, 0);
+  platter.set_state("/a", VolumeState::hung);
+  EXPECT_EQ(get(0), Errc::io_error);
+  platter.set_state("/a", VolumeState::read_only);
+  runtime.advance(15s);
+  EXPECT_TRUE(ls("/a").read_only());
+  EXPECT_EQ(get(0), Errc::ok);
+}
+
+TEST_F(DiskFailures, EachRelapseDoublesTheWait) {
+  for (const auto pause : {5s, 10s, 20s}) {
+    put_on(kA, 0);
+    platter.set_state("/a", VolumeState::read_only);
+    erase(0);
+    platter.set_state("/a", VolumeState::mounted);
+    runtime.advance(pause - 1s);
+    EXPECT_EQ(ls("/a").state(), "failed");
+    runtime.advance(5s);
+    EXPECT_EQ(ls("/a").state(), "active");
+  }
+}
+
+TEST_F(DiskFailures, OnlyReadErrorsOfManyFilesInARowFailADisk) {
+  put_on(kA, 0);
+  const auto fail_read = [&](unsigned number) {
+    platter.set_state("/a", VolumeState::broken);
+    EXPECT_FALSE(runtime.run(disks().find(kA)->read_file(name(number).file(), 0, 1)));
+    platter.set_state("/a", VolumeState::mounted);
+  };
+  for (unsigned number = 1; number < 10; ++number) {
+    for (int again = 0; again < 10; ++again) fail_read(number);
+    EXPECT_EQ(get(0), Errc::ok);
+  }
+  for (unsigned number = 1; number < 10; ++number) fail_read(number);
+  EXPECT_EQ(ls("/a").state(), "failed");
+}
+
+TEST_F(DiskRoom, ASmallFirstDiskStandsInForFailedOnesAndKeepsHalfFree) {
+  constexpr std::uint64_t kSmall = 12U << 20;
+  platter.options().capacity_bytes = kSmall;
+  EXPECT_EQ(df().total, 2 * kDiskBytes);
+  EXPECT_EQ(ls("/data").state(), "records");
+  for (const auto* path : {"/a", "/b"}) set_state(path, VolumeState::unmounted);
+  reboot();
+  for (unsigned number = 0; number < 100 && put(number) == Errc::ok;) ++number;
+  EXPECT_GT(ls("/data").blocks(), 0U);
+  EXPECT_LE(ls("/data").block_bytes(), kSmall / 2);
+  balancer->start();
+  set_state("/a", VolumeState::mounted);
+  runtime.advance(5s);
+  EXPECT_EQ(ls("/data").blocks(), 0U);
+}
+
+TEST_F(DiskRoom, OnlyRepairsAndConversionsToACodeUseTheReserve) {
+  fill(Room::blocks, 0);
+  EXPECT_EQ(df().free, 0U);
+  for (const auto priority : {Priority::user, Priority::move}) EXPECT_EQ(put(0, priority), Errc::disk_full);
+  for (const auto priority : {Priority::urgent, Priority::repair, Priority::encode})
+    EXPECT_EQ(put(std::to_underlying(priority), priority), Errc::ok);
+}
+
+TEST_F(DiskRoom, OnlyAConversionToACodePassesTheCapacityAndOnlyByALittle) {
+  constexpr std::uint64_t kLimit = 5'000'000;
+  disks().set_limit(kLimit);
+  EXPECT_EQ(df().total, kLimit);
+  EXPECT_EQ(df().free, kLimit);
+  EXPECT_EQ(disks().capacity(), kLimit);
+  put_on(kA, 0, 50);
+  reboot();
+  disks().set_limit(kLimit);
+  for (const auto priority : {Priority::user, Priority::urgent, Priority::repair, Priority::move})
+    EXPECT_EQ(put(50, priority), Errc::disk_full);
+  for (unsigned number = 50; number < 95; ++number) EXPECT_EQ(put(number, Priority::encode) == Errc::ok, number <= 91);
+  set_state("/a", VolumeState::broken);
+  EXPECT_EQ(put(0, Priority::repair), Errc::ok) << "the blocks of a failed disk do not count";
+}
+
+TEST_F(DiskRoom, AWriteNeedsOneDiskWithSpaceAndRoomInTheIndex) {
+  for (const auto left : {Room::copies, Room::growth}) {
+    const bool fits = left == Room::copies;
+    const auto* path = fits ? "/c" : "/d";
+    platter.attach(path, kDiskBytes);
+    platter.set_state(path, VolumeState::broken);
+    platter.fill(left, 2U << 20);
+    platter.set_state(path, VolumeState::mounted);
+    ASSERT_EQ(add(path), Errc::ok);
+    // The node has not yet seen that its other disks are full.
+    for (unsigned number = 1; fits && number < 10; ++number) EXPECT_EQ(put(number), Errc::ok);
+    EXPECT_EQ(df().free > 0, fits);
+  }
+  EXPECT_EQ(put(0), Errc::disk_full);
+}
+
+TEST_F(DiskRoom, DisksAreEvenedOutUnlessRebalancingIsPaused) {
+  const auto weight = static_cast<double>(df().free);
+  put_on(kA, 0, 60);
+  balancer->set_paused(true);
+  balancer->start();
+  df();
+  EXPECT_NEAR(static_cast<double>(disks().capacity()), weight, kLength);
+  EXPECT_EQ(ls("/a").blocks(), 60U);
+  balancer->set_paused(false);
+  runtime.advance(10s);
+  EXPECT_LE(ls("/a").blocks(), 36U);
+}
+
+TEST_F(DiskRoom, TheRepairRateCapsBackgroundReadsAndWritesButNoUser) {
+  using enum Priority;
+  store->rate_limit().set(kLength);
+  for (const auto priority : {urgent, repair, move, encode, user}) {
+    const auto began = runtime.now();
+    for (int i = 0; i < 3; ++i) {
+      EXPECT_EQ(put(0, priority), Errc::ok);
+      EXPECT_EQ(get(0, kLength, priority), Errc::ok);
+    }
+    EXPECT_TRUE(priority == user ? runtime.now() < began + 100ms : runtime.now() > began + 4500ms);
+  }
+}
+
+TEST_F(DiskRoom, BackgroundReadsAndWritesKeepTheirShareOfABusyDisk) {
+  for (const auto* path : {"/a", "/b"}) ASSERT_EQ(drain(path), Errc::ok);
+  platter.options().latency.put_file = platter.options().latency.read_file = 10ms;
+  unsigned last = 0;
+  for (const int nodes : {1, 3})
+    for (const bool writes : {true, false}) {
+      disks().first().scheduler().set_nodes(nodes);
+      const auto began = runtime.now();
+      for (int i = 0; i < 10; ++i) {
+        disks().first().scheduler().note_use();
+        EXPECT_EQ(writes ? put(++last, Priority::move) : get(last, kLength, Priority::scrub), Errc::ok);
+      }
+      EXPECT_GT(runtime.now() - began, nodes * 700ms);
+    }
+}
+
+}  // namespace
+}  // namespace chordfs

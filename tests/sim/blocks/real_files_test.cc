@@ -1,0 +1,120 @@
+// What the stores promise of real directories. This program has its own fsync(2), which counts calls and can fail.
+#include <gtest/gtest.h>
+#include <unistd.h>
+
+#include <atomic>
+#include <cerrno>
+#include <filesystem>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "daemon/store/files/damaged_records.h"
+#include "daemon/store/files/data_directory.h"
+#include "daemon/store/files/real_volume.h"
+#include "daemon/store/real_disk.h"
+#include "tests/daemon/store/temporary_directory.h"
+#include "tests/daemon/store/test_runtime.h"
+
+namespace {
+std::atomic<int> syncs_made = 0, failing_sync = 0;
+}
+
+extern "C" int fsync(int) {
+  if (++syncs_made != failing_sync) return 0;
+  errno = EIO;
+  return -1;
+}
+extern "C" int fdatasync(int file) {
+  return fsync(file);
+}
+
+namespace chordfs {
+namespace {
+
+struct RealDirectory {
+  Result<void> open() { return runtime.run(volume.open("marker")); }
+  Result<void> put() { return runtime.run(volume.put_file("00", {Bytes::copy("x")}, Room::upkeep)); }
+  VolumeProbe probe() { return runtime.run(volume.probe()).value(); }
+
+  TemporaryDirectory directory;
+  const std::filesystem::path path = directory.path();
+  TestRuntime runtime;
+  RealVolume volume{runtime.executor(), path};
+};
+
+/// The call syncs so many files and directories, and fails if any of these syncs does.
+void expect_syncs(int count, bool is_open, const std::function<Result<void>(RealDirectory&)>& call) {
+  for (int failing = 0; failing <= count; ++failing) {
+    RealDirectory disk;
+    if (is_open) ASSERT_TRUE(disk.open());
+    failing_sync = syncs_made + failing;
+    EXPECT_EQ(call(disk).code(), failing == 0 ? Errc::ok : Errc::io_error) << failing << " of " << count;
+    failing_sync = 0;
+  }
+}
+
+TEST(RealFiles, ContentsAndNamesAreSyncedBeforeACallReturns) {
+  expect_syncs(4, false, &RealDirectory::open);
+  expect_syncs(2, true, &RealDirectory::put);
+  expect_syncs(2, true, [](RealDirectory& disk) { return disk.runtime.run(disk.volume.set_owner("owner")); });
+  expect_syncs(5, false, [](RealDirectory& disk) {
+    std::filesystem::create_directories(disk.path / "records" / "table");
+    return DamagedRecords(disk.path).set_aside("reason");
+  });
+}
+
+TEST(RealFiles, AListingSyncsTheNamesThatAKilledProcessHasLeft) {
+  RealDirectory disk;
+  ASSERT_TRUE(disk.open() && disk.put());
+  const int before = syncs_made;
+  EXPECT_EQ(disk.runtime.run(disk.volume.list_files(""))->names.size(), 1U);
+  EXPECT_GT(syncs_made, before);
+}
+
+TEST(RealFiles, ASyncedCommitAmongUnsyncedOnesReportsAFailedSync) {
+  for (const bool is_empty : {false, true}) {
+    RealDirectory place;
+    const auto disk = RealDisk::open(place.runtime, place.path, {.memtable_bytes = 1U << 20}).value();
+    Batch batch;
+    batch.put("key", "value");
+    ASSERT_TRUE(place.runtime.run(disk->commit(batch, Sync::yes)));
+    ASSERT_TRUE(place.runtime.run(disk->commit(batch, Sync::no)));
+    failing_sync = syncs_made + 1;
+    std::vector<awaitable<Result<void>>> commits;
+    for (int i = 0; i < 20; ++i)
+      commits.push_back(disk->commit(is_empty ? Batch() : batch, i == 10 ? Sync::yes : Sync::no));
+    EXPECT_EQ(place.runtime.run(std::move(commits[10])).code(), Errc::io_error);
+    EXPECT_FALSE(place.runtime.run(disk->commit(batch, Sync::yes))) << "a later sync would not cover what was lost";
+    failing_sync = 0;
+  }
+}
+
+TEST(RealFiles, ADiskThatIsUnmountedOrAdoptedElsewhereIsNotChanged) {
+  for (const bool is_adopted : {false, true}) {
+    RealDirectory disk;
+    ASSERT_TRUE(disk.open() && disk.runtime.run(disk.volume.set_owner("this node")) && disk.put());
+    EXPECT_EQ(disk.probe().owner, "this node");
+    if (is_adopted)
+      ASSERT_TRUE(write_durably(disk.path / kDiskMarker, "marker\nanother node\n"));
+    else
+      std::filesystem::remove(disk.path / kDiskMarker);
+    EXPECT_EQ(disk.put().code(), Errc::io_error);
+    EXPECT_EQ(disk.runtime.run(disk.volume.erase_file("00")).code(), Errc::io_error);
+    EXPECT_EQ(disk.runtime.run(disk.volume.sizes_of({"01"})).code(), Errc::io_error);
+    EXPECT_EQ(disk.runtime.run(disk.volume.space()).code(), Errc::io_error);
+  }
+}
+
+TEST(RealFiles, OnlyANewFilesystemCountsAsEmpty) {
+  RealDirectory disk;
+  for (const std::string name : {"lost+found", "photos"}) {
+    std::filesystem::create_directory(disk.path / name);
+    EXPECT_EQ(disk.probe().is_empty, name == "lost+found");
+  }
+  ASSERT_TRUE(disk.open());
+  EXPECT_EQ(disk.runtime.run(disk.volume.open("another marker")).code(), Errc::not_permitted);
+}
+
+}  // namespace
+}  // namespace chordfs

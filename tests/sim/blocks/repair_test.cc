@@ -1,0 +1,191 @@
+// What the manual promises of repair, rebalancing, conversion and adoption in a ring.
+#include "tests/sim/blocks/block_bed.h"
+
+namespace chordfs {
+namespace {
+
+RingWorldOptions with_further_disk() {
+  auto options = BlockBed::defaults();
+  options.further_disks = 1;
+  return options;
+}
+
+void pause_rebalancing(BlockBed& bed, bool paused) {
+  bed.configure([&](wire::RingSettings& settings) { settings.set_rebalance_paused(paused); });
+  bed.wait(10s);
+}
+
+TEST(Repair, WaitsForAFailedDiskUnlessItIsForgottenOrABlockIsAtRisk) {
+  enum Event { timeout, forget, second_failure };
+  for (const auto event : {timeout, forget, second_failure}) {
+    SCOPED_TRACE(event);
+    BlockBed bed({}, with_further_disk());
+    bed.ring.disk(0).options().capacity_bytes /= 100;
+    bed.wait(10s);
+    bed.write_file();
+    const auto weight = [&] {
+      return find_in_roster(bed.ring.node(1)->block_service()->roster().known(), bed.ring.node(0)->self().node())
+          ->weight();
+    };
+    const auto before = weight();
+    bed.ring.disk(0).set_state(further_disk(0), VolumeState::unmounted);
+    if (event == forget) bed.reboot(0);
+    bed.wait(event == timeout ? 55s : 15s);
+    EXPECT_EQ(bed.status(0).missing(), 1U);
+    EXPECT_EQ(bed.status(0).repair_bytes(), BlockBed::kLength);
+    EXPECT_TRUE(bed.status(0).stalled().contains("failed disk"));
+    EXPECT_GT(weight(), before / 2);
+    if (event == forget) EXPECT_EQ(bed.disk_command(0, wire::DiskRequest::FORGET, further_disk(0)), Errc::ok);
+    if (event == second_failure) bed.ring.host(2).crash();
+    bed.wait(20s);
+    EXPECT_EQ(bed.status(0).blocks(), 1U);
+    EXPECT_EQ(weight() < before / 2, event != second_failure);
+  }
+}
+
+TEST(Repair, LeavesFivePercentToWritersWhileADiskIsMissingAndHalfOfThatForALastReplica) {
+  struct Row {
+    unsigned spare_percent;
+    bool lacks_disk, is_last, is_repaired;
+  };
+  for (const auto& row : std::vector<Row>{{2, false, false, true},
+                                          {6, true, false, true},
+                                          {4, true, false, false},
+                                          {3, true, true, true},
+                                          {2, true, true, false}}) {
+    SCOPED_TRACE(testing::Message() << row.spare_percent << row.lacks_disk << row.is_last);
+    auto options = with_further_disk();
+    options.configure = [&](std::size_t node, NodeConfig& config) {
+      if (node == 0) config.capacity = kBlockBytesMax * 100 / (100 - row.spare_percent);
+    };
+    BlockBed bed({}, options);
+    if (row.lacks_disk) bed.ring.disk(1).set_state(further_disk(0), VolumeState::unmounted);
+    bed.wait(10s);
+    ASSERT_EQ(bed.upload(), Errc::ok);
+    if (row.is_last) bed.ring.host(2).crash();
+    bed.damage(0);
+    EXPECT_EQ(bed.get_from(0), Errc::ok);
+    bed.wait(10s);
+    EXPECT_EQ(bed.status(0).missing() == 0, row.is_repaired);
+  }
+}
+
+TEST(Repair, APauseOutlastsARestartAndStopsOnlyConversionsAndMoves) {
+  BlockBed bed;
+  bed.write_file();
+  pause_rebalancing(bed, true);
+  bed.set_layout(BlockBed::kCode);
+  const auto added = bed.ring.add_node({0});
+  bed.wait(10s);
+  bed.reboot_all();
+  bed.damage(0);
+  EXPECT_EQ(bed.get_from(0), Errc::ok);
+  bed.wait(5s);
+  EXPECT_EQ(bed.shards(), "rrr");
+  EXPECT_EQ(bed.status(added).blocks(), 0U);
+  bed.ring.leave(1);
+  bed.wait(20s);
+  EXPECT_TRUE(bed.ring.gone(1));
+  EXPECT_EQ(bed.status(added).bytes(), BlockBed::kLength);
+  pause_rebalancing(bed, false);
+  EXPECT_EQ(bed.shards(), "fff");
+}
+
+TEST(Repair, AConversionObeysTheRateAfterARestartAndAPauseInItsMiddle) {
+  BlockBed bed;
+  for (int i = 0; i < 40; ++i) ASSERT_EQ(bed.upload(), Errc::ok);
+  bed.configure([](wire::RingSettings& settings) { settings.set_repair_rate(BlockBed::kLength); });
+  bed.wait(5s);
+  bed.reboot_all();
+  bed.set_layout(BlockBed::kCode);
+  EXPECT_GT(bed.status(0).bytes_per_second(), 0U);
+  pause_rebalancing(bed, true);
+  bed.wait(60s);
+  EXPECT_TRUE(bed.shards().contains("fr"));
+  EXPECT_GT(bed.status(0).convert_bytes(), 0U);
+  bed.configure([](wire::RingSettings& settings) { settings.set_repair_rate(0); });
+  pause_rebalancing(bed, false);
+  EXPECT_EQ(bed.shards(), std::string(120, 'f'));
+}
+
+TEST(Repair, AFullRingIsConvertedToACodeButNotBack) {
+  BlockBed bed;
+  bed.write_file();
+  bed.ring.disk(1).fill(Room::copies, 10U << 20);
+  bed.set_layout(BlockBed::kCode);
+  EXPECT_EQ(bed.shards(), "fff");
+  bed.set_layout({});
+  bed.wait(15s);
+  EXPECT_TRUE(bed.shards().starts_with("fff"));
+  const auto reasons = bed.status(0).stalled() + bed.status(1).stalled() + bed.status(2).stalled();
+  EXPECT_TRUE(reasons.contains(bed.ring.host(1).endpoint().text())) << reasons;
+  bed.ring.disk(1).unfill();
+  bed.wait(15s);
+  EXPECT_EQ(bed.shards(), "rrr");
+}
+
+TEST(Repair, ANodeDoesNotLeaveWithTheRemainsOfALostBlockOfAFile) {
+  for (const bool has_remains : {true, false}) {
+    BlockBed bed;
+    bed.write_file();
+    for (const auto node : bed.ring.serving_nodes()) bed.damage(node);
+    if (!has_remains) ASSERT_TRUE(bed.ring.disk(1).flip_file(BlockName{0, bed.block}.file(), 0));
+    EXPECT_EQ(bed.get_from(0), Errc::corrupt);
+    bed.ring.add_node({0});
+    bed.wait(10s);
+    bed.ring.leave(1);
+    bed.wait(30s);
+    EXPECT_EQ(bed.ring.gone(1), !has_remains);
+    bed.write(bed.far, "restored");
+    EXPECT_TRUE(bed.ring.world().run_until([&] { return bed.ring.gone(1); }, 120s));
+  }
+}
+
+/// Mounts a disk that another node has used.
+void attach_used_disk(BlockBed& bed, BlockBed::Index node, const std::string& path, const std::string& identity,
+                      const Uuid& ring) {
+  bed.ring.disk(node).attach(path, 1U << 30);
+  const auto volume = const_cast<BlockStore*>(bed.ring.node(node)->blocks())->records().extra_volume(path);
+  EXPECT_TRUE(bed.ring.world().run(volume->open(marker_of(identity))));
+  if (!ring.empty()) EXPECT_TRUE(bed.ring.world().run(volume->set_owner(DiskOwner{ring, Uuid(2, 2)}.text())));
+}
+
+TEST(Adoption, IsRefusedForADiskOfAnotherRingOrOfARunningNode) {
+  BlockBed bed({}, with_further_disk());
+  const auto adopt = [&](const std::string& path, bool force) {
+    return bed.disk_command(0, wire::DiskRequest::ADOPT, path, force);
+  };
+  bed.ring.disk(0).attach("/empty", 1U << 30);
+  attach_used_disk(bed, 0, "/foreign", Uuid(3, 1).bytes(), Uuid(1, 1));
+  attach_used_disk(bed, 0, "/old", Uuid(3, 2).bytes(), {});
+  attach_used_disk(bed, 0, "/used", bed.status(1).disks(1).identity(), bed.ring.node(0)->ring_id());
+  for (const bool force : {false, true}) {
+    for (const auto* path : {"/empty", "/foreign", "/used"}) EXPECT_EQ(adopt(path, force), Errc::not_permitted) << path;
+    EXPECT_EQ(adopt("/old", force), force ? Errc::ok : Errc::not_permitted);
+  }
+  bed.ring.disk(1).set_state(further_disk(0), VolumeState::read_only);
+  for (int i = 0; i < 20; ++i) ASSERT_EQ(bed.upload(), Errc::ok);
+  ASSERT_TRUE(bed.status(1).disks(1).read_only());
+  EXPECT_EQ(adopt("/used", false), Errc::not_permitted);
+  bed.ring.disk(1).set_state(further_disk(0), VolumeState::unmounted);
+  bed.wait(5s);
+  EXPECT_EQ(adopt("/used", false), Errc::ok);
+}
+
+TEST(Adoption, NoShardIsReleasedUntilTheDiskIsChecked) {
+  BlockBed bed;
+  bed.write_file();
+  auto& latency = bed.ring.disk(0).options().latency;
+  latency.list_files = 19s;
+  attach_used_disk(bed, 0, "/slow", Uuid(3, 1).bytes(), bed.ring.node(0)->ring_id());
+  latency = {};
+  ASSERT_EQ(bed.disk_command(0, wire::DiskRequest::ADOPT, "/slow"), Errc::ok);
+  bed.set_layout(BlockBed::kCode);
+  ASSERT_NE(bed.status(0).disks(1).adoption(), wire::DiskRecord::DONE);
+  EXPECT_EQ(bed.shards(), "fffrrr");
+  bed.wait(30s);
+  EXPECT_EQ(bed.shards(), "fff");
+}
+
+}  // namespace
+}  // namespace chordfs
