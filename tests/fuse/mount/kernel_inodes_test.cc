@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "fuse/mount/kernel/moved_names.h"
 #include "tests/fuse/fs/mounts.h"
 
 namespace chordfs::mount {
@@ -95,6 +96,72 @@ TEST_F(KernelInodesTest, AnotherThatStandsThereByNowIsLeftAlone) {
   EXPECT_TRUE(removed.empty());
   a.close(opened);
   EXPECT_TRUE(is_there());
+}
+
+TEST_F(KernelInodesTest, NamesFollowAnExchangeButNotARenameBetweenLinks) {
+  const auto other = a.make_file(root, "g").ino();
+  inodes.looked_up(other, root, "g");
+  inodes.looked_up(file, root, "link");
+  inodes.exchanged({root, "f"}, {root, "g"});
+  inodes.renamed({root, "g"}, {root, "link"});
+  EXPECT_EQ(inodes.at({root, "f"}), other);
+  EXPECT_EQ(inodes.at({root, "g"}), file);
+}
+
+TEST_F(KernelInodesTest, ALaterWorkerPrunesAndKeepsWhatTheKernelHasFromAnEarlierOne) {
+  inodes.forgotten(file, 1);
+  std::vector<char> left(3 * fs::kSlabBytes);
+  for (const bool is_first : {true, false}) {
+    auto memory = left;
+    fs::Memos kept(memory);
+    KernelInodes worker(b.client(), kept);
+    if (is_first) worker.looked_up(file, root, "f");
+    left = memory;
+  }
+  fs::Memos kept(left);
+  KernelInodes later(b.client(), kept);
+  later.start(
+      [this](Removed names) -> awaitable<void> {
+        removed = std::move(names);
+        co_return;
+      },
+      [this](Ino ino) { return ino == file; });
+  remove();
+  EXPECT_EQ(removed, (Removed{{file, {}}}));
+  a.close(opened);
+  EXPECT_TRUE(is_there());
+  later.forgotten(file, 1);
+  world.run(later.stop());
+  EXPECT_FALSE(is_there());
+}
+
+// Thread 0 is one that /proc does not show, so any of its lookups may belong to a rename.
+TEST_F(KernelInodesTest, ANameThatAnotherMountHasJustMovedIsStaleOnceUnlikeAHardLink) {
+  MovedNames names(b.files(), inodes);
+  const auto look_up = [&](const char* name) { return world.run(names.check(b.attr(file), {root, name}, 0)); };
+  EXPECT_TRUE(a.run(a.files().link(file, root, "link")));
+  EXPECT_EQ(look_up("link"), MovedNames::Answer::entry);
+  EXPECT_EQ(a.rename(root, "f", root, "g"), Errc::ok);
+  EXPECT_TRUE(names.may_have_moved(b.attr(file), root, "g"));
+  inodes.looked_up(a.make_file(root, "replaced").ino(), root, "g");
+  EXPECT_EQ(look_up("g"), MovedNames::Answer::entry_without_name);
+  EXPECT_EQ(look_up("g"), MovedNames::Answer::stale);
+  EXPECT_EQ(look_up("g"), MovedNames::Answer::entry);
+}
+
+TEST_F(KernelInodesTest, TheOldDentryOfAMovedDirectoryIsInvalidatedAtAnyAge) {
+  const auto moved = a.make_directory(root, "moved"), parent = a.make_directory(root, "parent");
+  inodes.looked_up(moved.ino(), root, "moved");
+  world.run_for(2min);
+  MovedNames names(b.files(), inodes);
+  std::string invalidated;
+  names.start([&](MovedNames::Name place) -> awaitable<void> {
+    invalidated = place.name;
+    co_return;
+  });
+  EXPECT_EQ(world.run(names.check(moved, {parent.ino(), "new"}, 0)), MovedNames::Answer::entry);
+  EXPECT_EQ(invalidated, "moved");
+  world.run(names.stop());
 }
 
 }  // namespace chordfs::mount

@@ -145,5 +145,28 @@ TEST(MountOptions, HelpSaysTheExitCodes) {
   EXPECT_THAT(testing::internal::GetCapturedStdout(), HasSubstr("5  no peer answered"));
 }
 
+TEST(MountOptions, OursAndThoseOfNfsDoNotReachTheKernel) {
+  const auto options = parsed({"/mnt", "--via", "6001", "-o", "subdir=a/b/,wait=10min,plain,verbose,nodirsync", "-o",
+                               "acl,user_xattr,strictatime,lazytime,intr,tcp,fg,rsize=1,wsize=1,timeo=1,retrans=1"});
+  EXPECT_THAT(options.fuse, ElementsAre());
+  EXPECT_EQ(options.subdir, "/a/b");
+  EXPECT_EQ(options.wait, 600s);
+  EXPECT_EQ(options.timeout, 60s);
+  EXPECT_EQ(options.write_back, true);
+  EXPECT_TRUE(options.plain);
+  EXPECT_TRUE(options.verbose);
+}
+
+TEST(MountOptions, EachFlagIsSetAndClearedAndThoseOfFuseArePassedOn) {
+  const auto passed = [](const std::string& list) {
+    return parsed({"/mnt", "--via", "6001", "-o", list.c_str()}).fuse;
+  };
+  const std::string all = "ro,nosuid,nodev,noexec,sync,dirsync";
+  EXPECT_EQ(mount_flags(passed(all)), MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC | MS_SYNCHRONOUS | MS_DIRSYNC);
+  EXPECT_EQ(mount_flags(passed(all + ",rw,suid,dev,exec,async")), MS_DIRSYNC);
+  for (const auto* option : {"allow_other", "auto_unmount", "subtype=x", "max_read=4096"})
+    EXPECT_THAT(passed(option), ElementsAre(option));
+}
+
 }  // namespace
 }  // namespace chordfs::mount

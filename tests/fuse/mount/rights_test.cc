@@ -60,5 +60,13 @@ TEST(Rights, ThisProcessIsSomebodyAndNobodyIsNot) {
   EXPECT_EQ(rights_of(0, 0).capabilities, 0U);
 }
 
+TEST(Rights, OnlyTheCapabilityInTheFirstNamespaceOverridesPermissions) {
+  auto rights = user(7, 1ULL << CAP_DAC_OVERRIDE);
+  EXPECT_TRUE(overrides_permissions(rights));
+  rights.first_namespace = false;
+  EXPECT_FALSE(overrides_permissions(rights));
+  EXPECT_FALSE(overrides_permissions(user(0, kOverOwners)));
+}
+
 }  // namespace
 }  // namespace chordfs::mount

@@ -19,6 +19,9 @@ echo roots >"$m/roots"
 echo his >"$m/his"
 chown $user:$user "$m/his"
 touch "$m/listed"
+mkdir -m 777 "$m/open"
+setfacl -d -m o::rwx "$m/open"
+install -m 666 /dev/null "$m/shared"
 setfacl -m "u:$user:rw,u:77:r" "$m/listed"
 
 cat >"$work/inside.sh" <<'INSIDE'
@@ -29,10 +32,15 @@ trap 'umount m' EXIT
 [ "$(stat -c %u:%g m/his)" = 0:0 ] || { echo "his own file belongs to $(stat -c %u:%g m/his)"; exit 1; }
 echo made >m/made
 mkdir m/directory
+chown 0:0 m/made
+setfacl -m u:0:r m/made
+setfattr -n user.any m/shared
 echo more >>m/his
 rm m/his
 getfacl -cn m/listed 2>/dev/null | grep -q '^user:0:rw-' || { echo "the list says $(getfacl -cn m/listed)"; exit 1; }
-for forbidden in 'rm -f m/roots' 'mv m/roots m/taken' 'mv m/made m/roots' 'chmod 777 m/roots' 'chmod 700 m' 'touch -d yesterday m'; do
+for forbidden in 'rm -f m/roots' 'mv m/roots m/taken' 'mv m/made m/roots' 'chmod 777 m/roots' 'chmod 700 m' 'touch -d yesterday m' \
+  'rm -f m/shared' 'mv m/shared m/taken' 'mv m/made m/shared' 'rmdir m/open' 'chown 0 m/shared' 'chgrp 0 m/shared' \
+  'touch -a -d yesterday m' 'touch -m -d yesterday m' 'setfacl -m u:0:r m/shared' 'setfacl -k m/open'; do
   if $forbidden 2>/dev/null; then echo "went well: $forbidden"; exit 1; fi
 done
 INSIDE
@@ -52,6 +60,7 @@ if grep -q 'unshare.*Operation not permitted' "$work/log/inside"; then skip "use
 for name in made directory; do
   [ "$(stat -c %u:%g "$m/$name")" = $user:$user ] || fail "$name belongs to $(stat -c %u:%g "$m/$name")"
 done
+getfacl -pcn "$m/made" | contains "^user:$user:r--" || fail "the ACL names another user"
 [ "$(cat "$m/roots")" = roots ] || fail "root's file was changed"
 [ "$(stat -c %a:%u "$m")" = 1777:0 ] || fail "the directory of all was changed"
 step "what is made in a user namespace belongs to its user outside, and others' files stay theirs"

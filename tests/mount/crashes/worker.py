@@ -1,0 +1,248 @@
+"""worker.py TOP OTHER NODE KEEPER LOG FUNCTION...: the checks of worker.sh, each in a directory of its own below TOP.
+
+OTHER is TOP through another mount. On a slow machine a pause may let a check miss its moment, but not fail.
+"""
+import concurrent.futures
+import contextlib
+import fcntl
+import mmap
+import os
+import signal
+import struct
+import subprocess
+import sys
+import time
+
+from posix_calls import (EXCHANGE, GET_FLAGS, GET_XFLAGS, NOBODY, SET_FLAGS, SET_XFLAGS, attempt, read, renameat2, write)
+
+top, other_top, node, keeper, log = sys.argv[1:6]
+begin = concurrent.futures.ThreadPoolExecutor().submit
+descriptors = contextlib.ExitStack()
+
+
+def opened(path, flags):
+    fd = os.open(path, flags)
+    descriptors.callback(attempt, os.close, fd)
+    return fd
+
+
+def other(name):
+    return f"{other_top}/{directory}/{name}"
+
+
+def worker():
+    return int(subprocess.check_output(["pgrep", "-n", "-P", keeper], cwd="/"))
+
+
+def restart(how=signal.SIGKILL):
+    starts = read(log).count(b"serving")
+    os.kill(worker(), how)
+    while read(log).count(b"serving") == starts:
+        time.sleep(0.01)
+
+
+@contextlib.contextmanager
+def frozen(pid):
+    os.kill(int(pid), signal.SIGSTOP)
+    try:
+        while b") T " not in read(f"/proc/{pid}/stat"):
+            time.sleep(0.001)
+        yield
+    finally:
+        os.kill(int(pid), signal.SIGCONT)
+
+
+def waits_for_ring(call, *arguments):
+    with frozen(node):
+        job = begin(call, *arguments)
+        time.sleep(0.1)
+        waits = not job.done()
+    job.result()
+    return waits
+
+
+def writer(name, flags=os.O_WRONLY):
+    """Returns a descriptor for which the mount has a write delegation, and all that its fast path needs."""
+    fd = opened(name, os.O_CREAT | flags)
+    for _ in range(5):
+        os.write(fd, b"old")
+        os.fsync(fd)
+    os.write(fd, b"old")
+    return fd
+
+
+def synchronous_writes_wait(how=os.O_DSYNC):
+    for flags in os.O_WRONLY, os.O_WRONLY | os.O_APPEND, os.O_RDWR, os.O_RDWR | os.O_APPEND:
+        assert waits_for_ring(os.write, writer(str(flags), flags | how), b"new"), flags
+
+
+def all_writes_wait():
+    synchronous_writes_wait(0)
+
+
+def directory_changes_wait():
+    for number in range(10):
+        os.mknod(str(number))
+    assert waits_for_ring(os.unlink, "9")
+
+
+def cached_writes_drop_privileges():
+    for mode in 0o4777, 0o2777, 0o2767:
+        write(str(mode))
+        os.chown(str(mode), 5, 5)
+        os.chmod(str(mode), mode)
+        fd = writer(str(mode))
+        assert os.fstat(fd).st_mode & 0o7777 == mode
+        os.seteuid(NOBODY)
+        os.write(fd, b"new")
+        os.seteuid(0)
+        assert os.stat(other(mode)).st_mode & 0o7777 == mode & 0o777, oct(mode)
+    fd = writer("capable")
+    os.setxattr(fd, "security.capability", struct.pack("<5I", 0x02000001, 1 << 10, 0, 0, 0))
+    os.write(fd, b"new")
+    assert attempt(os.getxattr, other("capable"), "security.capability") == "ENODATA"
+
+
+def racing_creates_check_permissions():
+    """Both kernels find no such name, so the loser's mount must check what its kernel would have."""
+    os.chmod(".", 0o777)
+    os.mkdir("acl")
+    subprocess.run(["setfacl", "-m", "o::rwx,d:o::rw,d:u:11:-,d:u:12:-", "acl"], check=True)
+    for name, flags, mode, winners in (("write", os.O_WRONLY, 0o644, 1), ("read", os.O_RDWR, 0o622, 1),
+                                       ("truncate", os.O_TRUNC, 0o644, 1), ("exclusive", os.O_EXCL, 0o666, 1),
+                                       ("acl/denied", os.O_RDWR, 0o666, 1), ("allowed", os.O_RDWR, 0o666, 2)):
+        places = {11: opened(".", os.O_PATH), 12: opened(other("."), os.O_PATH)}
+        children = []
+        for place in 3 * list(places.values()):
+            assert not os.access(name, os.F_OK, dir_fd=place)
+        with frozen(node):
+            for user, place in places.items():
+                children.append(os.fork())
+                if children[-1] == 0:
+                    os.umask(0)
+                    os.setgid(user)
+                    os.setuid(user)
+                    os._exit(isinstance(attempt(os.open, name, os.O_CREAT | flags, mode, dir_fd=place), str))
+            time.sleep(0.05)
+        assert [os.waitpid(child, 0)[1] for child in children].count(0) == winners, name
+
+
+def flags_count():
+    dirsync = struct.pack("Q", 0x10000)
+    here = opened(".", os.O_RDONLY)
+    fcntl.ioctl(here, SET_FLAGS, dirsync)
+    fcntl.ioctl(here, SET_XFLAGS, fcntl.ioctl(here, GET_XFLAGS, bytes(28)))
+    assert fcntl.ioctl(here, GET_FLAGS, bytes(8)) == dirsync
+    write(other("file"))
+    os.utime(other("file"), (1, 2))
+    for flags in os.O_NOATIME, os.O_NOATIME, 0:
+        os.read(opened("file", flags), 1)
+        time.sleep(0.02)
+        assert (os.stat("file").st_atime == 1) == bool(flags)
+    sparse = opened("sparse", os.O_CREAT | os.O_RDWR)
+    os.ftruncate(sparse, 2 << 20)
+    with mmap.mmap(sparse, 0) as memory:
+        memory[1 << 20] = 1
+        assert os.lseek(sparse, 0, os.SEEK_DATA) <= 1 << 20
+
+
+def fenced_descriptors_fail():
+    pid = worker()
+    # The write may have been committed before the worker stood still.
+    for name in map(str, range(20)):
+        write(other(name), b"")
+        fd = writer(name, os.O_RDWR)
+        with frozen(pid):
+            write(other(name), b"theirs")
+        if attempt(os.fsync, fd) != "ok":
+            break
+    assert attempt(os.ftruncate, fd, 0) == attempt(os.pread, fd, 1, 1000) == attempt(os.write, fd, b"new") == "EIO"
+    assert read(name) == b"theirs"
+    assert [attempt(os.fsync, opened(top, os.O_RDONLY)) for _ in range(2)] == ["EIO", "ok"]
+
+
+def handles_outlast_the_worker():
+    write("file", b"old")
+    write_only = opened("file", os.O_WRONLY)
+    names, listings = {}, {}
+    for name in "a", "b":
+        os.makedirs(f"{name}/in {name}")
+        restart()
+        listings[name] = opened(name, os.O_RDONLY)
+    for name, listing in listings.items():
+        names[name] = os.listdir(listing)
+    assert names == {"a": ["in a"], "b": ["in b"]}
+    cached = opened("file", os.O_RDWR)
+    for text in b"one", b"two", b"six":
+        os.setxattr(cached, "security.capability", struct.pack("<5I", 0x02000001, 1 << 10, 0, 0, 0))
+        os.pwrite(write_only, text, 0)
+        assert os.pread(cached, 3, 0) == text
+        assert os.listxattr(cached) == []
+
+
+def lock_waiters_outlast_crashes():
+    holder, waiter = (opened("file", os.O_CREAT | os.O_RDWR) for _ in range(2))
+    fcntl.flock(holder, fcntl.LOCK_EX)
+    job = begin(fcntl.flock, waiter, fcntl.LOCK_EX)
+    time.sleep(0.1)
+    for _ in range(2):
+        restart(signal.SIGSEGV)
+    assert not job.done()
+    fcntl.flock(holder, fcntl.LOCK_UN)
+    job.result()
+
+
+def a_killed_writer_ends_in_an_outage():
+    write(other("file"), b"")
+    child = os.fork()
+    if child == 0:
+        writer("file")
+        os.kill(os.getpid(), signal.SIGSTOP)
+    os.waitpid(child, os.WUNTRACED)
+    with frozen(node):
+        os.kill(child, signal.SIGKILL)
+        os.waitpid(child, 0)
+    os.fsync(opened("file", os.O_WRONLY))
+    assert read(other("file")) == 6 * b"old"
+
+
+def only_two_crashes_fail_a_call():
+    with frozen(node):
+        restart()
+        job = begin(attempt, os.stat, "absent")
+        for how in 5 * [signal.SIGKILL] + [signal.SIGSEGV]:
+            restart(how)
+        assert not job.done()
+        # Crashes that are over 2 s apart do not add up.
+        while b"two crashes" not in read(log):
+            restart(signal.SIGSEGV)
+        assert job.result() == "EIO"
+
+
+def calls_in_flight_happen_once():
+    write("log", b"")
+    appender = opened("log", os.O_WRONLY | os.O_APPEND | os.O_DSYNC)
+    for call in ((os.mkdir, "a"), (os.rmdir, "a"), (opened, "a", os.O_CREAT | os.O_EXCL), (os.link, "a", "b"),
+                 (os.unlink, "b"), (os.setxattr, "a", "user.a", b"", os.XATTR_CREATE), (os.removexattr, "a", "user.a"),
+                 (os.write, appender, b"once"), (renameat2, "a", "log", EXCHANGE)):
+        pid = worker()
+        # Under a lease the call gets as far as sending its change.
+        for name in 4 * ["a", "b", "log"]:
+            attempt(os.getxattr, name, "security.capability")
+            time.sleep(0.005)
+        with frozen(node):
+            job = begin(*call)
+            time.sleep(0.05)
+            os.kill(pid, signal.SIGKILL)
+        job.result()
+        os.statvfs(".")
+    assert read(other("a")) == b"once"
+
+
+for function in sys.argv[6:]:
+    directory = f"{function}.{os.path.basename(top)}"
+    os.mkdir(f"{top}/{directory}")
+    os.chdir(f"{top}/{directory}")
+    with descriptors:
+        globals()[function]()
+    print("      ", function.replace("_", " "), flush=True)
