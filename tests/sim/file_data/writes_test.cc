@@ -1,0 +1,231 @@
+// A write that has succeeded is stored once or reported as lost, and one that has failed is never stored.
+#include "proto/wire/limits.h"
+#include "tests/sim/file_data/scripted_mount.h"
+
+namespace chordfs {
+namespace {
+
+using FileWrites = ScriptedTest;
+
+TEST_F(FileWrites, AppendsAndOverwritesKeepTheirPlaces) {
+  leave_dirty(0, "O");
+  if (!try_write(3, "e", Placing::at_end)) ASSERT_EQ(append("e"), Errc::ok);
+  ASSERT_TRUE(try_write(0, "r", Placing::at_end));
+  if (!try_write(1, "L")) ASSERT_EQ(write(1, "L"), Errc::ok);
+  expect_contents("OLder");
+}
+
+TEST_F(FileWrites, ASynchronousOneIsStoredOrDroppedWithoutTheDirtyDataBeforeIt) {
+  std::string expected = "old";
+  delegate();
+  for (const bool appends : {false, true}) {
+    const auto add = [&](const std::string& bytes, Source how) {
+      const auto code = appends ? append(bytes, how) : write(expected.size(), bytes, how);
+      if (code == Errc::ok) expected += bytes;
+      return code;
+    };
+    ASSERT_EQ(add("sync", Source::synchronous_call), Errc::ok);
+    EXPECT_EQ(stored(), expected);
+    ASSERT_EQ(add("dirty", Source::call), Errc::ok);
+    ASSERT_NE(stored(), expected);
+    fail("put_block", Errc::disk_full);
+    EXPECT_EQ(add(std::string(17 * kUnit, 'x'), Source::synchronous_call), Errc::disk_full);
+    heal();
+    expect_contents(expected);
+  }
+}
+
+TEST_F(FileWrites, ThatWaitTogetherFailTogetherAndLeaveThePageCache) {
+  ASSERT_TRUE(run(files.open(file)).value().unchanged);
+  fail("put_block", Errc::disk_full);
+  int failed = 0;
+  const auto write_unit = [&](std::uint64_t at) -> awaitable<void> {
+    if (!co_await files.write(handle, at * kUnit, Bytes::copy(unit))) ++failed;
+  };
+  for (std::uint64_t at = 0; at < 3; ++at) world.spawn("write", write_unit(at));
+  world.run_for(500ms);
+  EXPECT_EQ(failed, 3);
+  heal();
+  EXPECT_FALSE(run(files.open(file)).value().unchanged);
+  expect_contents("old");
+}
+
+TEST_F(FileWrites, OfAKilledProgramAreNotCached) {
+  constexpr CallNumber kCall = 7;
+  delegate();
+  for (const std::string_view kind : {"write", "append", "chmod"}) {
+    const auto killed = [&]() -> awaitable<void> {
+      files.abandon(kCall);
+      if (kind == "write") EXPECT_FALSE(co_await files.write(handle, 0, Bytes::copy("new"), kCall));
+      if (kind == "append") EXPECT_FALSE(co_await files.append(handle, 3, Bytes::copy("new"), 0, kCall));
+      if (kind == "chmod") EXPECT_FALSE(co_await files.set_attributes(file, {.mode = 0600}, kCall));
+    };
+    run(files.serve(kCall, killed()));
+  }
+  expect_contents("old");
+  EXPECT_EQ(other.attr(file).mode(), 0644U);
+}
+
+TEST_F(FileWrites, AnAppendWhoseAnswerIsLostHappensOnceAndHidesNoLaterOne) {
+  std::string expected = "old";
+  delegate();
+  for (const auto& record : {std::string("small"), unit}) {
+    ASSERT_EQ(append(record), Errc::ok);
+    client.loses_answer = true;
+    ASSERT_EQ(fsync(), Errc::unavailable);
+    ASSERT_TRUE(stored() == (expected += record));
+    ASSERT_EQ(append("later"), Errc::ok);
+    EXPECT_EQ(fsync(), Errc::ok);
+    expect_contents(expected += "later");
+  }
+}
+
+TEST_F(FileWrites, AnAppendDoesNotOverwriteAFailedOneThatWasApplied) {
+  delegate();
+  client.loses_answer = true;
+  ASSERT_EQ(append("first", Source::synchronous_call), Errc::unavailable);
+  ASSERT_EQ(stored(), "oldfirst");
+  ASSERT_EQ(append("2"), Errc::ok);
+  expect_contents("oldfirst2");
+}
+
+TEST_F(FileWrites, AnAppendThatLandsElsewhereInvalidatesThePageCache) {
+  delegate();
+  ASSERT_EQ(append("x"), Errc::ok);
+  int invalidations = 0;
+  files.when_pages_are_old([&](Ino) { ++invalidations; }, [](Ino) -> awaitable<void> { co_return; });
+  std::uint64_t end = 4;
+  for (const bool is_direct : {false, true}) {
+    if (is_direct) files.note_direct_io(handle);
+    for (const int error : {-1, 0, 1}) {
+      invalidations = 0;
+      EXPECT_TRUE(try_write(end++ + error, "x", Placing::at_end));
+      EXPECT_EQ(invalidations > 0, is_direct ? error > 0 : error != 0) << is_direct << error;
+    }
+  }
+  files.when_pages_are_old([](Ino) {}, nullptr);
+}
+
+TEST_F(FileWrites, APackedBlockOutlastsALostAnswer) {
+  std::string expected = "old";
+  while (other.attr(file).loose() <= kLooseMax) {
+    ASSERT_EQ(write(expected.size(), unit.substr(0, 16'000), Source::synchronous_call), Errc::ok);
+    expected += unit.substr(0, 16'000);
+  }
+  client.loses_answer = true;
+  ASSERT_EQ(write(0, "old", Source::synchronous_call), Errc::unavailable);
+  ASSERT_LT(other.attr(file).loose(), kUnit);
+  run(files.release(handle));
+  world.run_for(1s);
+  EXPECT_TRUE(stored() == expected);
+}
+
+TEST(BlockHolders, ThatAreFullOrDownFailNoWriteWhileOthersHaveRoom) {
+  for (const auto code : {Errc::disk_full, Errc::unavailable}) {
+    ScriptedMount mount;
+    mount.client.next_holders_error = code;
+    EXPECT_EQ(mount.write(0, mount.unit), Errc::ok);
+    mount.expect_contents(mount.unit);
+  }
+}
+
+TEST_F(FileWrites, AFullCacheOnAFullRingGivesEnospcEvenOnAHardMount) {
+  delegate();
+  client.set_timeout(kNoTimeout);
+  fail("put_block", Errc::disk_full);
+  const auto began = world.now();
+  std::uint64_t cached = 0;
+  // Pages of a mapping do not fail for the errors of earlier uploads.
+  while (cached < kCacheBytesMin && write(cached, unit, Source::mapping) == Errc::ok) cached += kUnit;
+  EXPECT_GT(cached, kCacheBytesMin / 4);
+  EXPECT_LT(cached, kCacheBytesMin / 2);
+  handle = open(file);
+  EXPECT_FALSE(try_write(cached, unit));
+  EXPECT_EQ(write(cached, unit), Errc::disk_full);
+  handle = open(save("log", ""));
+  EXPECT_EQ(append("x"), Errc::disk_full);
+  EXPECT_LT(world.now() - began, 60s);
+}
+
+TEST(BackgroundErrors, FailTheNextChangeOnceUnlessTheMountWaitsForTheRing) {
+  const ScriptedMount::Calls calls{
+      {"write", [](auto& mount) { return mount.try_write(0, "x") ? Errc::ok : mount.write(0, "x"); }},
+      {"append", [](auto& mount) { return mount.append("x"); }},
+      {"copy", [](auto& mount) { return mount.copy().code(); }}};
+  for (const auto& [name, call] : calls)
+    for (const auto code : {Errc::disk_full, Errc::unavailable})
+      for (const auto timeout : {0s, 60s}) {
+        SCOPED_TRACE(testing::Message() << name << ", " << name_of(code) << ", " << timeout.count());
+        ScriptedMount mount;
+        mount.leave_dirty(0, mount.unit);
+        mount.fail("put_block", code);
+        mount.world.run_for(1500ms);
+        mount.heal();
+        mount.client.set_timeout(timeout);
+        EXPECT_EQ(call(mount), code == Errc::unavailable && timeout > 0s ? Errc::ok : code);
+        EXPECT_EQ(call(mount), Errc::ok);
+        EXPECT_EQ(mount.fsync(), Errc::ok);
+      }
+}
+
+TEST(BackgroundErrors, EitherKeepTheDataOrAreReportedEverywhere) {
+  const std::map<Errc, bool> is_final{
+      {Errc::bad_handle, true}, {Errc::not_found, true},    {Errc::invalid, true},  {Errc::file_too_large, true},
+      {Errc::disk_full, false}, {Errc::unavailable, false}, {Errc::io_error, false}};
+  for (const auto& [code, is_lost] : is_final) {
+    SCOPED_TRACE(name_of(code));
+    ScriptedMount mount;
+    const auto second = mount.open(mount.file);
+    mount.leave_dirty(0, "new");
+    mount.fail("transact", code);
+    mount.world.run_for(1500ms);
+    mount.heal();
+    mount.world.run_for(10s);
+    EXPECT_EQ(mount.stored(), is_lost ? "old" : "new");
+    EXPECT_TRUE(mount.run(mount.files.close(mount.open(mount.file), 1))) << "it was opened after the loss";
+    for (const bool fails : {is_lost, false}) {
+      EXPECT_EQ(mount.fsync() != Errc::ok, fails);
+      EXPECT_EQ(mount.write(3, "er", Source::synchronous_call), Errc::ok);
+      EXPECT_EQ(!mount.run(mount.files.close(second, 1)), fails);
+      EXPECT_EQ(!mount.run(mount.files.sync_directory(mount.dir)), fails);
+      EXPECT_EQ(!mount.run(mount.files.sync_all()), fails);
+    }
+  }
+}
+
+TEST_F(FileWrites, ARefusedPageIsReportedAlthoughLaterOnesAreStored) {
+  ASSERT_EQ(write(kFileBytesMax, "x", Source::mapping), Errc::file_too_large);
+  EXPECT_EQ(write(0, "new", Source::mapping), Errc::ok);
+  EXPECT_EQ(stored(), "new");
+  EXPECT_FALSE(run(files.close(handle, 1)));
+  EXPECT_FALSE(run(files.sync_all()));
+}
+
+TEST_F(FileWrites, OutlastTheFailedCloseOfAnotherDescriptor) {
+  leave_dirty(0, unit);
+  const auto second = open(file);
+  fail("put_block", Errc::disk_full);
+  EXPECT_EQ(run(files.close(second, 1)).code(), Errc::disk_full);
+  run(files.release(second));
+  heal();
+  expect_contents(unit);
+  EXPECT_TRUE(run(files.sync_all()));
+}
+
+TEST_F(FileWrites, ToAnUnlinkedFileAreNoLossAtItsRelease) {
+  ASSERT_TRUE(run(files.unlink(dir, "file")));
+  leave_dirty(0, unit);
+  fail("put_block", Errc::disk_full);
+  run(files.release(handle));
+  EXPECT_TRUE(run(files.sync_all()));
+}
+
+TEST_F(FileWrites, EachSyncFailsIfTheNodesCannotSync) {
+  client.synced = Error{Errc::unavailable, "injected"};
+  EXPECT_EQ(fsync(), Errc::unavailable);
+  EXPECT_EQ(run(files.sync_directory(dir)).code(), Errc::unavailable);
+  EXPECT_EQ(run(files.sync_all()).code(), Errc::unavailable);
+}
+
+}  // namespace
+}  // namespace chordfs
