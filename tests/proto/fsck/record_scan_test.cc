@@ -166,6 +166,40 @@ TEST_P(ScanRecords, FindsDirectoriesThatLieBelowEachOther) {
   EXPECT_THAT(found(), Contains("directory_loop "));
 }
 
+TEST_P(ScanRecords, FindsEachFieldThatContradictsOtherRecords) {
+  const auto small = a.ino(dir, "small");
+  const auto retype = [&](Ino parent, const std::string& name) {
+    const auto key = tree::entry_key(parent, name);
+    auto value = records_of(parent).get(key).value();
+    value.back() = static_cast<char>(wire::FILE_SYMLINK);
+    records_of(parent).put(key, value);
+  };
+  const std::vector<std::pair<std::string, std::function<void()>>> rows{
+      {"bad_link /dir/file", [&] { retype(dir, "file"); }},
+      {"bad_link /far/link", [&] { retype(far, "link"); }},
+      {"bad_link /far/link", [&] { records_of(file).erase(first_key("a", file)); }},
+      {"bad_link /dir/small", [&] { edit(small, [](wire::Attr& attr) { attr.set_name_hash(1); }); }},
+      {"bad_map /dir/file", [&] { edit(file, [](wire::Attr& attr) { attr.set_size(1U << 20); }); }},
+      {"bad_map /dir/file", [&] { edit(file, [](wire::Attr& attr) { attr.set_loose(1); }); }},
+      {"bad_map /dir/file", [&] { records_of(file).put(tree::loose_key(file, 10), "stray"); }},
+      {"bad_orphan", [&] { edit(small, [](wire::Attr& attr) { attr.set_nlink(0); }); }},
+      {"bad_record", [&] { edit(far, [](wire::Attr& attr) { attr.set_nlink(0); }); }},
+      {"bad_record", [&] { records_of(file).erase(tree::inode_key(file)); }},
+      {"bad_record", [&] { records_of(far).erase(tree::inode_key(far)); }},
+      {"link_count", [&] { edit(far, [](wire::Attr& attr) { attr.clear_name_hash(); }); }},
+      {"block_count",
+       [&] { tree::put_number(records_of(file), tree::old_block_key(first_key("B", file).substr(1)), 1); }}};
+  const auto sound_dir = records_of(dir), sound_far = records_of(far);
+  for (int row = 0; const auto& [finding, damage] : rows) {
+    SCOPED_TRACE(row++);
+    damage();
+    EXPECT_THAT(found(), Contains(testing::StartsWith(finding)));
+    records_of(dir) = sound_dir;
+    records_of(far) = sound_far;
+    EXPECT_THAT(found(), IsEmpty());
+  }
+}
+
 TEST_P(ScanRecords, IgnoresRecordsOfUnknownKinds) {
   std::string key = "~";
   append_u64(key, file);

@@ -87,4 +87,18 @@ TEST_F(SumRecords, SessionsShareTheRoomOfAQuota) {
   EXPECT_TRUE(ask(two, 0, 10).is_full());
 }
 
+TEST_F(SumRecords, AChangeWhileANoteIsUnderWayIsCarriedToo) {
+  wire::Operation acknowledgement;
+  for (const auto& note : settle())
+    if (note.from() == 3) *acknowledgement.mutable_carry()->add_told() = note;
+  for (const std::uint64_t megabytes : {2, 3}) {
+    grow(file_, megabytes * kMegabyte, megabytes);
+    wire::Operation lost;
+    lost.mutable_carry()->set_after(0);
+    if (megabytes == 3) world_.apply(3, lost);
+    world_.apply(3, acknowledgement);
+    EXPECT_EQ(sum(top_), of(megabytes, 2));
+  }
+}
+
 }  // namespace chordfs::tree_test

@@ -81,6 +81,38 @@ TEST_F(TrashRecords, OfOneNameTheLastFewAreKept) {
   EXPECT_FALSE(exists(files[0]));
 }
 
+TEST_F(TrashRecords, APreparedRestoreKeepsItsInode) {
+  for (const std::string threat : {"purge", "expiry", "later removals"}) {
+    const auto file = make(0, kRootIno, threat);
+    remove_name(kRootIno, threat);
+    if (threat != "purge") purge(file, 0);
+    auto revival = link(file);
+    *revival.mutable_link()->mutable_place() = place_of(kRootIno, threat + " back");
+    revival.mutable_link()->set_revives(true);
+    const auto id = world_.number(1);
+    ASSERT_EQ(error_of(world_.prepare(0, id, {revival, insert(kRootIno, threat + " back", file)})), Errc::ok);
+    if (threat == "purge") purge(file, world_.now + 1000);
+    if (threat == "expiry") expire(world_.now + 1000);
+    for (int i = 0; i < 4 && threat == "later removals"; ++i) {
+      make(0, kRootIno, threat);
+      remove_name(kRootIno, threat);
+    }
+    world_.finish(0, id, true);
+    EXPECT_EQ(world_.attr(file).nlink(), 1U) << threat;
+  }
+}
+
+TEST_F(TrashRecords, TwoRemovalsOfANameAtOneTimeBothExpire) {
+  for (int i = 0; i < 2; ++i) {
+    world_.now = 1000;
+    make(0, kRootIno, "f");
+    remove_name(kRootIno, "f");
+  }
+  ASSERT_EQ(removals().size(), 2U);
+  expire(2000);
+  EXPECT_TRUE(removals().empty());
+}
+
 // Members of the released version apply the same entries, and know none of the new fields.
 TEST(FirstLevel, KeepsNoBooksAndRefusesTheNewOperations) {
   World plain(0, kLevelFirst), named(0, kLevelFirst);

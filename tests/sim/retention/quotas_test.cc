@@ -3,6 +3,7 @@
 
 #include "proto/wire/posix/amount.h"
 #include "tests/sim/promises/bed.h"
+#include "tests/sim/snapshots/shell_bed.h"
 
 namespace chordfs {
 namespace {
@@ -195,6 +196,103 @@ TEST_F(QuotaLimits, TheSmallestOf257PreallocatedRangesCountsOnlyWithItsData) {
       EXPECT_EQ(used(), 256 * kRange + kSmallest);
       EXPECT_EQ(allocate(far, handle, kAt, kSmallest, Allocate::hole), Errc::ok);
     }
+  }
+}
+
+TEST_F(QuotaLimits, AChangedLimitReachesAMountWithAGrantWithinASecond) {
+  make_directories(wire::amount_of(100 * kBytes, 0));
+  const auto handle = open(far, store(far, inside_, "file"));
+  set_quota(inside_, wire::amount_of(1, 0));
+  EXPECT_EQ(write_at(handle, kBytes, 1), Errc::over_quota);
+  EXPECT_EQ(write_at(handle, 0, kBytes), Errc::ok) << "overwriting works above the limit";
+  EXPECT_EQ(make_in(wire::FILE_REGULAR), Errc::ok);
+  set_quota(inside_, wire::amount_of(2 * kBytes, 0));
+  EXPECT_EQ(write_at(handle, kBytes, kBytes), Errc::ok);
+  EXPECT_EQ(write_at(handle, 2 * kBytes, 1), Errc::over_quota);
+  set_quota(inside_, {});
+  EXPECT_EQ(write_at(handle, 2 * kBytes, kBytes), Errc::ok);
+  EXPECT_TRUE(call(near, [](FileSystem& files) { return list_quotas(files.client()); }).value().empty());
+  set_quota(inside_, wire::amount_of(3 * kBytes, 0));
+  EXPECT_EQ(write_at(handle, 3 * kBytes, 1), Errc::over_quota);
+}
+
+TEST_F(QuotaLimits, AMovedDirectoryIsNoticedAtOnceByItsMoverAndWithinASecondByOthers) {
+  for (auto* mover : {&far, &near}) {
+    make_directories(wire::amount_of(kBytes, 0));
+    const auto handle = open(far, store(far, make(far, outside_, "moved", kNewDirectory), "file"));
+    run(*mover, [&](FileSystem& files) { return files.rename(outside_, "moved", inside_, "moved", Rename::plain); });
+    if (mover == &near) wait(1s);
+    EXPECT_EQ(write_at(handle, kBytes, 1), Errc::over_quota);
+  }
+}
+
+TEST_F(QuotaLimits, TheGrantOfASilentMountEndsWithin25SecondsAndStaysVoid) {
+  make_directories(wire::amount_of(10 * kBytes, 0));
+  const auto handle = open(far, store(far, inside_, "first"));
+  const auto other = open(near, store(near, inside_, "second"));
+  far.host().pause();
+  const auto took = time_of([&] { EXPECT_EQ(allocate(near, other, 0, 9 * kBytes, Allocate::extend), Errc::ok); });
+  EXPECT_GT(took, 5s);
+  EXPECT_LT(took, 25s);
+  far.host().resume();
+  EXPECT_EQ(write_at(handle, kBytes, 1), Errc::over_quota);
+}
+
+TEST_F(QuotaLimits, ARefusedMountNoticesAnotherMountsRemovalWithinASecond) {
+  make_directories(wire::amount_of(kBytes, 0));
+  const auto below = make(near, inside_, "below", kNewDirectory);
+  const auto handle = open(far, make(far, inside_, "file"));
+  store(near, below, "filler");
+  EXPECT_LT(time_of([&] { EXPECT_EQ(write_at(handle, 0, kBytes), Errc::over_quota); }), 2s);
+  run(near, [&](FileSystem& files) { return files.unlink(below, "filler"); });
+  wait(1s);
+  EXPECT_EQ(write_at(handle, 0, kBytes), Errc::ok);
+}
+
+TEST_F(QuotaLimits, DfShowsTheInnermostLimitAndTheLeastRoom) {
+  make_directories(wire::amount_of(20 * kBytes, 100));
+  set_quota(outside_, wire::amount_of(10 * kBytes, 0));
+  const auto df = [](Visitor& host, Ino ino) {
+    return call(host, [&](FileSystem& files) { return files.usage(ino); }).value();
+  };
+  const auto below = make(far, inside_, "below", kNewDirectory), stored = store(far, below, "first");
+  for (const auto ino : {inside_, below, stored}) {
+    EXPECT_EQ(df(far, ino).bytes_total, 20 * kBytes);
+    EXPECT_EQ(df(far, ino).bytes_free, 9 * kBytes);
+    EXPECT_EQ(df(far, ino).inodes_free, 98U);
+  }
+  store(far, below, "second");
+  wait(3100ms);
+  EXPECT_EQ(df(near, inside_).bytes_free, 8 * kBytes);
+}
+
+TEST_F(QuotaLimits, AQuotaGoesIntoTheTrashAndComesBackWithItsDirectory) {
+  make_directories(wire::amount_of(0, 1));
+  const auto listed = [&] {
+    return call(near, [](FileSystem& files) { return list_quotas(files.client()); }).value().size();
+  };
+  run(far, [&](FileSystem& files) { return files.remove_directory(outside_, "limited"); });
+  wait(20s);
+  EXPECT_EQ(listed(), 0U);
+  const auto removed = call(far, [&](FileSystem& files) { return list_removed(files.client(), outside_); }).value();
+  run(far, [&](FileSystem& files) { return files.restore(removed.at(0), outside_, "limited"); });
+  make(far, inside_, "first");
+  EXPECT_EQ(listed(), 1U) << "a grant is no quota";
+  EXPECT_EQ(make_in(wire::FILE_REGULAR), Errc::over_quota);
+}
+
+TEST(DirectoryUsage, ReachesTheTopUnaskedAfterARestartOrAnUpgrade) {
+  for (const std::string event : {"sync", "restart", "upgrade"}) {
+    ShellBed bed({.arc_bits = 1, .level = event == "upgrade" ? kLevelFirst : kLevelCurrent});
+    ShellBed::shrink_pages();
+    std::string path = "dir";
+    for (int depth = 0; depth < 8; ++depth) bed.sh(fmt::format("mkdir a; mv a {0}; write {0}/f 100", path += "/a"));
+    bed.sh("ln dir/file dir/a/link; " + event);
+    bed.wait(event == "sync" ? 4s : 10s);
+    const auto sum =
+        ShellBed::must(bed.near, [&](FileSystem& files) { return read_sum(files.client(), bed.dir); }).sum();
+    EXPECT_EQ(sum.bytes(), 806) << event;
+    EXPECT_EQ(sum.files(), 18) << event;
   }
 }
 

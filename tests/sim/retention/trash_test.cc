@@ -2,7 +2,9 @@
 #include <map>
 #include <vector>
 
+#include "proto/fsck/ring_check.h"
 #include "tests/sim/promises/bed.h"
+#include "tests/sim/snapshots/shell_bed.h"
 
 namespace chordfs {
 namespace {
@@ -108,6 +110,123 @@ TEST(TrashRetention, IsCutShortOnlyWhileProgramsWriteToANearlyFullRing) {
     bed.wait(40s);
     EXPECT_EQ(bed.restore("file"), stays ? Errc::ok : Errc::not_found);
   }
+}
+
+TEST(TrashRetention, TheSettingAppliesToEarlierRemovalsAndOutlastsARestart) {
+  for (const auto keep : {0h, 1h, 168h}) {
+    SCOPED_TRACE(keep.count());
+    ShellBed bed({.arc_bits = 1, .keep_deleted = 24h});
+    ShellBed::shrink_pages();
+    bed.sh("write dir/f; fragment dir/f; rm dir/f; rm dir/file; rm dir/new; sweep");
+    ASSERT_EQ(bed.blocks(), 1U);
+    bed.configure([&](wire::RingSettings& settings) { settings.set_keep_deleted_seconds(keep / 1s); });
+    if (keep > 0h) {
+      bed.skip(keep - 5min);
+      bed.sh("restart; sweep");
+      EXPECT_EQ(bed.trash(bed.dir).size(), 3U);
+      EXPECT_EQ(bed.blocks(), 1U);
+      bed.skip(10min + keep / 50);
+    }
+    bed.sh("sweep");
+    EXPECT_EQ(bed.trash(bed.dir).size(), 0U);
+    EXPECT_EQ(bed.blocks(), 0U);
+  }
+}
+
+TEST(TrashRetention, RunsFromTheLastRemoval) {
+  for (const auto* script : {"rm f; sweep; restore f", "rm f; restore f", "ln f g; rm g"}) {
+    SCOPED_TRACE(script);
+    ShellBed bed({.arc_bits = 0, .keep_deleted = 24h});
+    bed.sh("write f");
+    const auto then = bed.picture("f");
+    bed.sh(script);
+    bed.skip(20h);
+    bed.sh("rm f; sweep");
+    bed.skip(20h);
+    bed.sh("restore f");
+    bed.skip(20h);
+    EXPECT_EQ(bed.picture("f"), then);
+  }
+}
+
+TEST(TrashRetention, AnOpenFileOutlastsIt) {
+  ShellBed bed({.arc_bits = 0, .keep_deleted = 14s});
+  bed.sh("write f");
+  const auto handle = Bed::open(bed.near, ShellBed::resolve(bed.near, "f"));
+  bed.sh("rm f; sweep; sweep");
+  EXPECT_EQ(Bed::pread(bed.near, handle).size(), 100U);
+  EXPECT_EQ(bed.blocks(), 1U);
+  bed.near.run([&](FileSystem& files) { return files.release(handle); });
+  bed.sh("sweep");
+  EXPECT_EQ(bed.blocks(), 0U);
+}
+
+TEST(TrashRetention, AWriterAtFullDisksWaitsWhileTheOldestFilesArePurged) {
+  ShellBed bed({.arc_bits = 1, .keep_deleted = 24h});
+  bed.sh("write old 4000000; rm old; sweep");
+  bed.skip(20h);
+  bed.sh("rm dir/file; sweep");
+  for (const auto node : bed.ring.serving_nodes()) bed.ring.disk(node).fill(Room::blocks, 0);
+  bed.sh("write f; restore dir/file");
+  EXPECT_EQ(bed.attempt("restore old"), Errc::not_found);
+}
+
+TEST(TrashRetention, APurgeGoesOnAfterARestartAndBehindManyOpenFiles) {
+  ShellBed bed({.arc_bits = 0, .keep_deleted = 0s});
+  ShellBed::shrink_pages();
+  bed.set_dirsync();
+  for (int i = 0; i < 40; ++i) {
+    Bed::open(bed.far, Bed::make(bed.far, bed.dir, "open"));
+    bed.unlink(bed.far, "open");
+  }
+  bed.sh("write dir/f; fragment dir/f; rm dir/f; restart");
+  EXPECT_EQ(bed.blocks(), 1U);
+  bed.sh("sweep; sweep");
+  EXPECT_EQ(bed.blocks(), 0U);
+}
+
+TEST(TrashContents, ASplitDirectoryComesBackWithAllItsNames) {
+  ShellBed bed({.arc_bits = 2, .entries_max = 4, .keep_deleted = 24h});
+  ShellBed::shrink_pages();
+  bed.sh("crowd dir; chown dir; setfattr dir user.a");
+  const auto then = bed.picture("dir");
+  const auto names = ShellBed::ls(bed.far, "dir");
+  for (const auto& name : names) bed.sh("rm dir/" + name);
+  bed.sh("rmdir dir; sweep; restore dir; rmdir dir; restore dir");
+  EXPECT_EQ(bed.trash(bed.dir).size(), names.size());
+  for (const auto& name : names) bed.sh("restore dir/" + name);
+  EXPECT_EQ(bed.picture("dir"), then);
+  const auto report =
+      ShellBed::must(bed.near, [](FileSystem& files) { return fsck::check_ring(ring_client_of(files)); });
+  for (const auto& finding : report.findings) ADD_FAILURE() << describe(finding);
+  EXPECT_EQ(bed.trash(bed.dir).size(), 0U);
+}
+
+TEST(TrashContents, ARemovalNotesItsUserAndWhetherTheCreatorMadeIt) {
+  ShellBed bed({.arc_bits = 0, .keep_deleted = 24h});
+  std::set<std::uint64_t> processes;
+  for (const std::string how : {"unlink", "rmdir", "rename"}) {
+    for (const auto process : {1U, 2U}) {
+      const auto name = how + std::to_string(process);
+      const Caller remover{.uid = 7, .process = process};
+      bed.sh("write dir/new 1");
+      Bed::run(bed.far, [&](FileSystem& files) -> awaitable<Result<void>> {
+        CO_TRY_VOID(co_await files.make(bed.dir, name, how == "rmdir" ? kNewDirectory : NewObject(), {.process = 1}));
+        CO_TRY_VOID(co_await files.sync_all());
+        if (how == "unlink") co_return co_await files.unlink(bed.dir, name, 0, remover);
+        if (how == "rmdir") co_return co_await files.remove_directory(bed.dir, name, 0, remover);
+        co_return co_await files.rename(bed.dir, "new", bed.dir, name, Rename::plain, std::nullopt, 0, remover);
+      });
+      const auto removal = bed.trash(bed.dir, name).at(0).what;
+      EXPECT_EQ(removal.uid(), 7U) << name;
+      EXPECT_EQ(removal.by_creator(), process == 1) << name;
+      processes.insert(removal.process());
+    }
+  }
+  Bed::run(bed.near, [&](FileSystem& files) { return files.unlink(bed.dir, "file", 0, {.process = 1}); });
+  EXPECT_EQ(Bed::sync(bed.near), Errc::ok);
+  processes.insert(bed.trash(bed.dir, "file").at(0).what.process());
+  EXPECT_EQ(processes.size(), 3U);
 }
 
 }  // namespace

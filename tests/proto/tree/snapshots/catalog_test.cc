@@ -41,18 +41,20 @@ class Catalog : public testing::Test {
     return edit(dir, change);
   }
   /// Does what the leader of arc 0 does around a cut.
-  void take() {
+  void take() { ASSERT_EQ(apply(begin_attempt()), Errc::ok); }
+  /// Returns the change that finishes it.
+  wire::ChangeSnapshots begin_attempt() {
     wire::ChangeSnapshots change;
     change.mutable_begin()->set_cut_step(1);
     change.mutable_begin()->set_first_id(static_cast<std::uint64_t>(now));
-    ASSERT_EQ(apply(change), Errc::ok);
+    EXPECT_EQ(apply(change), Errc::ok);
     wire::SnapshotQuery query;
     query.mutable_work();
     const auto work = query_catalog(records, query);
     for (const auto& snapshot : work.snapshots()) change.mutable_finish()->add_ids(snapshot.id());
     change.mutable_finish()->set_cut(settings().last_cut());
     change.mutable_finish()->set_at(now);
-    ASSERT_EQ(apply(change), Errc::ok);
+    return change;
   }
   std::vector<wire::Snapshot> list(std::uint64_t dir) const {
     std::vector<wire::Snapshot> all;
@@ -232,6 +234,108 @@ TEST_F(Catalog, TakesOverTheListsOfOlderSettings) {
   const auto kept = list(10);
   ASSERT_EQ(kept.size(), 2);
   EXPECT_EQ(kept[0].name(), "2");
+}
+
+TEST_F(Catalog, GivesACutOnlyToRequestsFromBeforeItsAttempt) {
+  EXPECT_EQ(add(1, 10, "early"), Errc::ok);
+  const auto superseded = begin_attempt(), current = begin_attempt();
+  EXPECT_EQ(add(2, 11, "late"), Errc::ok);
+  EXPECT_EQ(apply(superseded), Errc::ok);
+  EXPECT_EQ(list(10).at(0).cut(), 0);
+  EXPECT_EQ(apply(current), Errc::ok);
+  EXPECT_EQ(list(10).at(0).cut(), 2);
+  EXPECT_EQ(list(11).at(0).cut(), 0);
+}
+
+TEST_F(Catalog, DoesNotRemoveANamesake) {
+  EXPECT_EQ(add(2, 10, "a"), Errc::ok);
+  take();
+  wire::ChangeSnapshots removal;
+  *removal.mutable_remove() = addition(1, 10, "a").add();
+  EXPECT_EQ(edit(10, removal), Errc::ok);
+  EXPECT_EQ(list(10).size(), 1);
+}
+
+TEST_F(Catalog, RetriesAScheduleAtOnceAndReportsItAfterTwoMinutes) {
+  EXPECT_EQ(schedule_hourly(10, 1), Errc::ok);
+  take();
+  const auto due = now + kHour;
+  for (const int late : {0, 61, 119, 122}) {
+    now = due + late * kSecond;
+    begin_attempt();
+    EXPECT_EQ(settings().totals().pending(), 1) << late;
+    EXPECT_EQ(list(10).back().cut(), 1) << "the old one stays";
+    EXPECT_EQ(overdue_by(settings().totals(), now).count(), late > 120 ? late : 0);
+  }
+}
+
+TEST_F(Catalog, ResumesAScheduleAfterTheClockWasSetBack) {
+  EXPECT_EQ(schedule_hourly(10, 2), Errc::ok);
+  take();
+  now -= 1000 * kHour;
+  for (int hour = 0; hour < 2; ++hour, now += kHour) {
+    take();
+    EXPECT_EQ(list(10).back().at(), now);
+  }
+}
+
+TEST_F(Catalog, AChangedScheduleDropsOnlyItsSurplusAndAnEndedOneNothing) {
+  EXPECT_EQ(schedule_hourly(10, 3), Errc::ok);
+  for (int hour = 0; hour < 3; ++hour) {
+    now += kHour;
+    take();
+  }
+  EXPECT_EQ(add(1, 10, "by hand"), Errc::ok);
+  take();
+  EXPECT_EQ(schedule_hourly(10, 0), Errc::invalid);
+  EXPECT_EQ(schedule_hourly(10, 2), Errc::ok);
+  now += kSecond;
+  take();
+  wire::ChangeSnapshots end;
+  end.mutable_schedule()->set_dir(10);
+  EXPECT_EQ(edit(10, end), Errc::ok);
+  now += kHour - kSecond;
+  take();
+  ASSERT_EQ(list(10).size(), 3);
+  EXPECT_EQ(list(10).front().at(), now - 2 * kHour);
+  EXPECT_EQ(settings().totals().reserved(), 3);
+  EXPECT_EQ(settings().totals().schedules(), 0);
+}
+
+TEST_F(Catalog, LetsSchedulesChangeAtTheLimits) {
+  auto nearly_full = settings();
+  nearly_full.mutable_totals()->set_schedules(9'999);
+  records.put(ring_settings_key(), serialize(nearly_full));
+  EXPECT_EQ(schedule_hourly(10, 200'000), Errc::ok);
+  EXPECT_EQ(schedule_hourly(10, 200'001), Errc::invalid);
+  EXPECT_EQ(schedule_hourly(10, 199'999), Errc::ok);
+  EXPECT_EQ(schedule_hourly(11, 1), Errc::invalid);
+  EXPECT_EQ(add(1, 11, "a"), Errc::ok);
+}
+
+TEST_F(Holds, EndWithTheirDirectoryAndAreRefusedToARevokedKey) {
+  EXPECT_EQ(edit(10, by_mirror(addition(1, 10, "a"))), Errc::ok);
+  auto finish = begin_attempt();
+  finish.mutable_finish()->add_gone(10);
+  EXPECT_EQ(apply(finish), Errc::ok);
+  EXPECT_THAT(list(10), testing::IsEmpty());
+  EXPECT_EQ(settings().holds_size(), 0);
+  wire::Member member;
+  member.set_mirror_of(10);
+  member.set_revoked(now);
+  records.put(member_key(key), serialize(member));
+  EXPECT_EQ(edit(10, by_mirror(addition(2, 10, "b"))), Errc::not_permitted);
+}
+
+TEST_F(Holds, OneForTheFailbackIsReleasedWithoutItsSnapshot) {
+  EXPECT_EQ(edit(10, by_mirror(addition(1, 10, "a"))), Errc::ok);
+  take();
+  auto promoted = settings();
+  promoted.mutable_holds(0)->clear_owner();
+  records.put(ring_settings_key(), serialize(promoted));
+  EXPECT_EQ(edit(10, by_mirror(removal_of_first(), "other")), Errc::ok);
+  EXPECT_EQ(settings().holds_size(), 0);
+  EXPECT_EQ(list(10).size(), 1);
 }
 
 }  // namespace

@@ -43,6 +43,28 @@ class HistoryRecords : public NamedWorld {
   static constexpr std::uint64_t kLastCut = 9;
 };
 
+TEST_F(HistoryRecords, ALateUnmarkLeavesADirectoryItsSnapshots) {
+  for (const std::uint64_t as_of : {2, 1}) {
+    wire::Step step;
+    step.mutable_mark_directory()->set_dir(kRootIno);
+    step.mutable_mark_directory()->set_as_of(as_of);
+    step.mutable_mark_directory()->set_has_snapshots(as_of == 2);
+    EXPECT_EQ(world_.refused({step}), Errc::ok);
+    EXPECT_TRUE(world_.attr(kRootIno).has_snapshots());
+  }
+}
+
+TEST_F(HistoryRecords, ALateCutOrTrimDoesNotHarmANewerSnapshot) {
+  EXPECT_EQ(cut(9), Errc::ok);
+  for (const std::uint64_t number : {9, 8}) EXPECT_EQ(cut(number), Errc::stale);
+  wire::Operation operation;
+  for (const std::uint64_t number : {8, 9}) {
+    operation.mutable_trim()->set_unneeded_to(number);
+    world_.apply(0, operation);
+    EXPECT_EQ(usage(0).keeps_history(), number == 8);
+  }
+}
+
 TEST_F(HistoryRecords, EachCutKeepsItsBlocksUntilItIsTrimmed) {
   const auto file = make(0, kRootIno, "f");
   for (std::uint64_t number = 1; number <= 2; ++number) {

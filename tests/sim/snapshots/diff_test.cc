@@ -1,0 +1,94 @@
+// The index and the walk of `snapshot diff` give the lines that the manual describes.
+#include "proto/snapshots/tree_diff.h"
+#include "tests/sim/snapshots/shell_bed.h"
+
+namespace chordfs {
+namespace {
+
+struct DiffRow {
+  std::string before, after, lines;
+};
+
+/// An unchanged hard link has the letter L.
+std::string diff_lines(ShellBed& bed, const DiffOptions& options) {
+  std::string lines;
+  for (const auto& one :
+       ShellBed::must(bed.near, [&](FileSystem& files) { return diff_trees(files.client(), options); }))
+    lines += fmt::format("{}{}{}{}{}", lines.empty() ? "" : " ", "+M-RL"[std::to_underlying(one.kind)], one.from,
+                         one.from.empty() ? "" : ">", one.path);
+  return lines;
+}
+
+void expect_diffs(DiffOptions options, const std::vector<DiffRow>& rows) {
+  for (const auto& [before, after, lines] : rows) {
+    SCOPED_TRACE(after);
+    ShellBed bed;
+    ShellBed::shrink_pages();
+    bed.sh(fmt::format("{}; snapshot dir old; {}", before, after));
+    options.dir = bed.dir;
+    options.older = bed.taken.at("old").cut();
+    options.newer = 0;
+    options.walks = false;
+    EXPECT_EQ(diff_lines(bed, options), lines) << "live";
+    bed.sh("snapshot dir new; mv dir/new dir/later");
+    bed.wait(7s);
+    options.newer = bed.taken.at("new").cut();
+    EXPECT_EQ(diff_lines(bed, options), lines) << "after the sweep";
+    options.walks = true;
+    EXPECT_EQ(diff_lines(bed, options), lines) << "walk";
+  }
+}
+
+TEST(SnapshotDiff, ListsEachChangedPathOnce) {
+  expect_diffs(
+      {}, {{"write f 1", "write f 2; mkdir a", ""},
+           {"backdate dir/file", "write dir/file 3; backdate dir/file; setfattr dir/new user.a", "Mfile Mnew"},
+           {"write f 1; ln f dir/f; ln f dir/g", "write f 2", "Mf Mg"},
+           {"mkdir a; mkdir a/b; write a/b/f 1", "mv a dir/a; write dir/a/b/f 2", "M. +a +a/b +a/b/f"},
+           {"mkdir dir/a; write dir/a/f 1", "mv dir/a a; write a/f 2", "M. -a"},
+           {"mkdir dir/a; write dir/a/f 1", "mv dir/a dir/b; write dir/b/f 2", "M. -a +b +b/f"},
+           {"mkdir dir/a; write dir/a/f 1; mkdir b; write b/g 1", "mv dir/a a; mv b dir/a", "M. Ma -a/f +a/g"},
+           {"mkdir dir/a; write dir/a/f 1", "mv dir/a a; snapshot dir between; write a/f 2; sweep; mv a dir/a",
+            "M. Ma Ma/f"},
+           {"write dir/f 1", "chmod dir/f; snapshot dir between; chmod dir/file; sweep; expire between", "Mf Mfile"},
+           {"crowd dir", "chmod dir/1; chmod dir/2; chmod dir/3; chmod dir/4; chmod dir/5", "M1 M2 M3 M4 M5"}});
+}
+
+TEST(SnapshotDiff, ARenameIsOneLineAndHidesNoChange) {
+  std::vector<DiffRow> rows{
+      {"mkdir dir/a; write dir/a/f 1; write dir/a/g 1", "mv dir/a dir/b; chmod dir/b/f", "M. Ra>b Mb/f"},
+      {"mkdir dir/a; write dir/a/f 1", "mkdir dir/b; mv dir/a/f dir/b/f; rmdir dir/a", "M. -a +b Ra/f>b/f"},
+      {"write f 1", "mv f dir/f; mv dir/file g", "M. +f -file"},
+      {"write dir/f 1", "ln dir/f dir/g", "M. Mf +g"},
+      {"write dir/f 1; ln dir/f dir/g", "mv dir/f dir/x; mv dir/g dir/y", "M. Rf>x Rg>y"},
+      {"fragment dir/f; backdate dir/f", "mv dir/f dir/g; patch dir/g 70000; backdate dir/g", "M. Rf>g Mg"},
+      {"backdate dir/file", "mv dir/file dir/g; extend dir/g; backdate dir/g", "M. Rfile>g Mg"}};
+  for (const std::string change : {"chmod", "chown", "chgrp", "chattr", "backdate"})
+    rows.push_back({"write dir/f 1", change + " dir/f; mv dir/f dir/g", "M. Rf>g Mg"});
+  expect_diffs({.renames = true}, rows);
+}
+
+TEST(SnapshotDiff, AddsTheUnchangedHardLinksOfListedFiles) {
+  expect_diffs({.links = true}, {{"mkdir a; ln dir/file a/f; ln dir/new dir/g", "mv a dir/a", "M. +a +a/f Lfile"},
+                                 {"ln dir/file dir/g", "chmod dir/g", "Mfile Mg"},
+                                 {"mkdir dir/a; ln dir/file dir/a/f", "chmod dir", "M. La/f Lfile"}});
+}
+
+TEST(SnapshotDiff, WorksInBothDirectionsAndAcrossAnUpgradeUntilASnapshotIsRemoved) {
+  for (const auto level : {7U, kLevelCurrent}) {
+    ShellBed bed({.arc_bits = 1, .level = level});
+    bed.sh("snapshot dir old; rm dir/file; sync; upgrade; snapshot dir new");
+    const auto older = bed.taken.at("old").cut(), newer = bed.taken.at("new").cut();
+    const DiffOptions forward{.dir = bed.dir, .older = older, .newer = newer},
+        back{.dir = bed.dir, .older = newer, .newer = older};
+    EXPECT_EQ(diff_lines(bed, forward), "M. -file");
+    EXPECT_EQ(diff_lines(bed, back), "M. +file");
+    bed.sh("expire old; sweep");
+    for (const auto& options : {forward, back})
+      EXPECT_EQ(Bed::call(bed.near, [&](FileSystem& files) { return diff_trees(files.client(), options); }).code(),
+                Errc::bad_handle);
+  }
+}
+
+}  // namespace
+}  // namespace chordfs

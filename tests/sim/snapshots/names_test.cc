@@ -1,0 +1,129 @@
+// How snapshots come and go in .snapshots, by hand and by schedule.
+#include "tests/sim/snapshots/shell_bed.h"
+
+namespace chordfs {
+namespace {
+
+void schedule_hourly(ShellBed& bed, Ino dir, std::uint32_t keep) {
+  wire::Schedule schedule;
+  schedule.set_dir(dir);
+  schedule.set_every_seconds(3600);
+  schedule.set_keep(keep);
+  Bed::run(bed.near, [&](FileSystem& files) { return set_schedule(ring_client_of(files), schedule); });
+  bed.wait(5s);
+}
+
+TEST(SnapshotNames, ADirectoryIsProtectedUntilItsLastSnapshotIsRemoved) {
+  for (const auto level : {7U, kLevelCurrent}) {
+    SCOPED_TRACE(level);
+    ShellBed bed({.arc_bits = 1, .level = level, .keep_deleted = 1h});
+    bed.sh("mkdir a; mkdir b; rm dir/new; sync; snapshot a 1; snapshot a 2; expire 1; sweep");
+    for (const auto* script : {"rmdir a", "mv b a"}) EXPECT_EQ(bed.attempt(script), Errc::not_empty) << script;
+    for (const auto* script :
+         {"mkdir a/.snapshots", "symlink a/.snapshots x", "ln dir/file a/.snapshots", "restore dir/new a/.snapshots"})
+      EXPECT_EQ(bed.attempt(script), Errc::read_only) << script;
+    bed.sh("mv a c");
+    EXPECT_THAT(ShellBed::ls(bed.far, "c/.snapshots"), testing::ElementsAre("2"));
+    bed.sh("expire 2");
+    Bed::run(bed.far, [&](FileSystem& files) { return wait_until_unmarked(files.client(), bed.taken.at("2").dir()); });
+    EXPECT_EQ(ShellBed::resolve(bed.far, "c/.snapshots"), 0U);
+    bed.sh("mkdir c/.snapshots; rmdir c/.snapshots; rmdir c; sync");
+  }
+}
+
+TEST(SnapshotNames, AreListedOnceAndOnlyInTheirDirectory) {
+  ShellBed bed;
+  bed.sh("mkdir dir/a; sync; snapshot dir/a inner; snapshot dir 5; snapshot dir 4; snapshot dir 3; snapshot dir 2");
+  for (int pass = 0; pass < 2; ++pass, ShellBed::shrink_pages()) {
+    EXPECT_THAT(ShellBed::ls(bed.far, "dir/.snapshots"), testing::ElementsAre("2", "3", "4", "5"));
+    std::string oldest_first;
+    for (const auto& one : ShellBed::must(bed.far, [](FileSystem& files) { return list_snapshots(files.client()); }))
+      oldest_first += one.name();
+    EXPECT_EQ(oldest_first, "inner5432");
+  }
+  for (const auto* path : {"dir/.snapshots/inner", "dir/.snapshots/2/.snapshots", "dir/.snapshots/2/a/.snapshots"})
+    EXPECT_EQ(ShellBed::resolve(bed.far, path), 0U) << path;
+}
+
+TEST(SnapshotNames, DotDotLeadsBackAndInodeNumbersDiffer) {
+  ShellBed bed;
+  bed.sh("mkdir dir/a; sync; snapshot dir/a s; snapshot dir s");
+  auto parent = bed.dir;
+  for (const auto* name : {".snapshots", "s", "a"}) {
+    const auto attr = Bed::lookup(bed.far, parent, name).value();
+    EXPECT_EQ(attr.parent(), std::exchange(parent, attr.ino())) << name;
+  }
+  std::set<Ino> numbers;
+  for (const auto* path : {"dir/a", "dir/a/.snapshots", "dir/a/.snapshots/s", "dir/.snapshots/s/a", "dir/.snapshots/s"})
+    EXPECT_TRUE(numbers.insert(Bed::files_of(bed.far).st_ino_of(ShellBed::resolve(bed.far, path))).second) << path;
+}
+
+TEST(SnapshotNames, AnInodeIsRememberedWhileItIsOpenOrTheKernelHasIt) {
+  ShellBed bed;
+  bed.sh("snapshot dir s; write dir/file");
+  const auto top = ShellBed::resolve(bed.far, "dir/.snapshots/s"),
+             unused = ShellBed::resolve(bed.far, "dir/.snapshots/s/new");
+  const auto handle = Bed::open(bed.far, ShellBed::resolve(bed.far, "dir/.snapshots/s/file"), Access::read_only);
+  bed.far.run([top](FileSystem& files) -> awaitable<void> {
+    files.forget_snapshots_unless([top](Ino ino) { return ino == top; });
+    co_return;
+  });
+  bed.wait(35s);
+  EXPECT_FALSE(Bed::files_of(bed.far).is_in_snapshot(unused));
+  EXPECT_EQ(Bed::pread(bed.far, handle), "111");
+  EXPECT_TRUE(Bed::lookup(bed.far, top, "new"));
+}
+
+TEST(SnapshotNames, OneThatWaitsForAnArcIsHiddenAndTimesOutAfterAMinute) {
+  ShellBed bed({.arc_bits = 3, .replicas = 1, .evict_after = 1h});
+  bed.sh("snapshot dir first");
+  const auto list = ShellBed::resolve(bed.far, "dir/.snapshots");
+  auto victim = bed.ring.holders(0).front();
+  for (ArcNumber arc = 1; arc < 8; ++arc)
+    if (bed.ring.holders(arc) != bed.ring.holders(0)) victim = bed.ring.holders(arc).front();
+  bed.ring.host(victim).pause();
+  const auto took = bed.time_of([&] {
+    bed.near.begin([&](FileSystem& files) -> awaitable<void> {
+      EXPECT_EQ((co_await take_snapshot(ring_client_of(files), bed.dir, "second")).code(), Errc::busy);
+    });
+    bed.wait(10s);
+    EXPECT_EQ(Bed::lookup(bed.far, list, "second").code(), Errc::not_found);
+    EXPECT_EQ(ShellBed::must(bed.far, [](FileSystem& files) { return list_snapshots(files.client()); }).size(), 1U);
+    bed.near.wait();
+  });
+  EXPECT_GE(took, 60s);
+  EXPECT_LT(took, 75s);
+  bed.ring.host(victim).resume();
+  bed.sh("sweep; snapshot dir second");
+}
+
+TEST(SnapshotSchedules, OutlastARestartAndAnUpgradeAndEndWithTheirDirectory) {
+  ShellBed bed({.arc_bits = 1, .level = 7});
+  bed.sh("mkdir gone; sync");
+  const auto gone = ShellBed::resolve(bed.far, "gone");
+  bed.sh("rmdir gone; sync");
+  for (const auto dir : {gone, bed.dir}) schedule_hourly(bed, dir, 2);
+  for (const auto* event : {"restart", "upgrade", "restart"}) {
+    const auto before = ShellBed::ls(bed.far, "dir/.snapshots");
+    ASSERT_FALSE(before.empty());
+    bed.sh(event);
+    bed.skip(1h);
+    EXPECT_THAT(ShellBed::ls(bed.far, "dir/.snapshots"), testing::ElementsAre(before.back(), testing::_)) << event;
+  }
+  EXPECT_EQ(ShellBed::must(bed.far, [](FileSystem& files) { return list_schedules(files.client()); }).size(), 1U);
+}
+
+TEST(SnapshotSchedules, OneWrongClockRemovesNoSnapshot) {
+  for (const int replicas : {1, 3}) {
+    ShellBed bed({.arc_bits = 0, .replicas = replicas});
+    schedule_hourly(bed, bed.dir, 1);
+    const auto before = ShellBed::ls(bed.far, "dir/.snapshots");
+    ASSERT_EQ(before.size(), 1U);
+    bed.ring.host(bed.ring.holders(0).front()).set_wall_error(48h);
+    bed.wait(15s);
+    EXPECT_THAT(ShellBed::ls(bed.far, "dir/.snapshots"), testing::Contains(before.front())) << replicas;
+  }
+}
+
+}  // namespace
+}  // namespace chordfs
