@@ -1,0 +1,119 @@
+// A directory that is split over several arcs behaves like any other.
+#include "fuse/fs/core/transactions.h"
+#include "proto/wire/posix/names.h"
+#include "tests/sim/namespace/name_bed.h"
+
+namespace chordfs {
+namespace {
+
+class Splits : public NameTest {
+ protected:
+  Splits() : NameTest({.arc_bits = 2, .entries_max = 8}) { set_dirsync(); }
+  void grow() {
+    for (int i = 0; i < 30; ++i) make(near, dir, fresh_name());
+    wait(2s);
+  }
+  /// Returns a free name outside of the inode's arc, or an empty one.
+  std::string remote_name() {
+    wire::Query query;
+    query.mutable_lookup()->set_dir(dir);
+    for (int i = 0; i < 50; ++i) {
+      query.mutable_lookup()->set_name(fresh_name());
+      const auto found =
+          call(near, [&](FileSystem& files) { return files.client().query(files.client().arc_of_ino(dir), query); });
+      if (found.code() == Errc::elsewhere) return query.lookup().name();
+    }
+    return {};
+  }
+};
+
+TEST_F(Splits, AnyCallMayBeTheFirstToMeetOne) {
+  grow();
+  for (const std::string how : {"create", "link", "rename"}) {
+    Visitor host(ring);
+    const Place place{dir, remote_name()};
+    if (how == "create") EXPECT_TRUE(mknod(host, place));
+    if (how == "link") EXPECT_EQ(link(host, file, place), Errc::ok);
+    if (how == "rename") EXPECT_EQ(move(host, {dir, "new"}, place), Errc::ok);
+    EXPECT_NE(ino_at(near, place), 0U) << how;
+    host.unmount();
+  }
+}
+
+TEST_F(Splits, LinksAndTimesReachTheInodeAfterAnErrorOrARestart) {
+  grow();
+  for (const bool restarts : {false, true}) {
+    SCOPED_TRACE(restarts);
+    // Without this, the next name could cause a split, which also tells the inode.
+    for (const auto& [name, entry] : readdir(near, dir))
+      if (entry.type == wire::FILE_REGULAR) unlink(near, name);
+    wait(2s);
+    const auto before = getattr(far, dir).value();
+    hold([](const wire::Request& request) { return request.operation().operation().has_execute(); }, Errc::disk_full);
+    make(near, dir, remote_name(), kNewDirectory);
+    wait(2s);
+    ASSERT_EQ(getattr(far, dir).value().nlink(), before.nlink());
+    if (restarts) restart_nodes();
+    let_pass();
+    wait(5s);
+    const auto after = getattr(far, dir).value();
+    EXPECT_EQ(after.nlink(), before.nlink() + 1);
+    EXPECT_GT(after.mtime(), before.mtime());
+    EXPECT_GT(after.ctime(), before.ctime());
+  }
+}
+
+TEST_F(Splits, OneThatFailedIsTriedAgain) {
+  hold([](const wire::Request& request) { return request.operation().operation().has_prepare(); }, Errc::disk_full);
+  grow();
+  ASSERT_EQ(remote_name(), "");
+  let_pass();
+  grow();
+  EXPECT_NE(remote_name(), "");
+  EXPECT_EQ(readdir(far, dir).size(), 62U);
+}
+
+TEST_F(Splits, TheDirectoryAndAllItsFilesComeBackFromTheTrash) {
+  const auto restore_all = [&](Ino parent) {
+    run(far, [&](FileSystem& files) -> awaitable<Result<void>> {
+      CO_TRY(const auto all, co_await list_removed(files.client(), parent));
+      for (const auto& removed : all) CO_TRY_VOID(co_await files.restore(removed, parent, removed.what.name()));
+      CO_TRY(const auto left, co_await list_removed(files.client(), parent));
+      EXPECT_TRUE(left.empty());
+      co_return Result<void>();
+    });
+  };
+  grow();
+  ASSERT_NE(remote_name(), "");
+  for (const auto& [name, entry] : readdir(near, dir)) unlink(near, name);
+  ASSERT_EQ(rmdir(near, {kRootIno, "dir"}), Errc::ok);
+  restore_all(kRootIno);
+  restore_all(dir);
+  wait(30s);
+  EXPECT_EQ(readdir(near, dir).size(), 32U);
+  EXPECT_EQ(getattr(near, dir).value().nlink(), 2U);
+  EXPECT_EQ(read(near), "111");
+}
+
+TEST_F(Splits, APartitionThatReplacesALostOneIsImmutableToo) {
+  wire::Step step;
+  const auto take_step = [&] {
+    return call(near, [&](FileSystem& files) {
+      return files.client().transact(fs::transaction_of(files.client(), dir, step));
+    });
+  };
+  step.mutable_partition_directory()->set_dir(dir);
+  ASSERT_TRUE(take_step());
+  setattr(far, dir, {.flags = kFlagImmutable});
+  auto& split = *step.mutable_split_partition();
+  split.set_dir(dir);
+  split.set_end(kNameHashMax);
+  while (arc_of_partition(ring.map(), dir, split.at()) == arc_of_partition(ring.map(), dir, 0))
+    split.set_at(split.at() + 1);
+  ASSERT_TRUE(take_step());
+  ASSERT_TRUE(readdir(far, dir).empty());
+  EXPECT_EQ(mknod(far, {dir, "made"}).code(), Errc::not_permitted);
+}
+
+}  // namespace
+}  // namespace chordfs
