@@ -75,6 +75,8 @@ TEST_F(NameCalls, ATmpfileStaysOnlyIfItIsLinkedAndIsLinkedOnlyOnce) {
 }
 
 TEST_F(NameCalls, OpenFilesWithoutANameOutlastAnOutageThatBeginsAtOnce) {
+  wait(15s);
+  ASSERT_TRUE(gets_delegation(dir));
   const auto replaced = open(far, file);
   const auto unnamed = tmpfile(dir).value();
   ASSERT_EQ(pwrite(far, unnamed.handle, "tmp"), Errc::ok);

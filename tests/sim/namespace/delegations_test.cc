@@ -22,6 +22,7 @@ TEST(RevokedDelegation, AnswersNoCall) {
     for (const auto until_lease : {0s, 2s}) {
       SCOPED_TRACE(testing::Message() << name << " after " << until_lease.count());
       NameBed bed;
+      bed.wait(3s);  // Calls would wait behind the last returns of write delegations.
       bed.far.cut_off();
       ASSERT_GT(bed.time_of([&] { bed.set(bed.near, {.mode = 0600}); }), 500ms);
       ASSERT_EQ(bed.rename(bed.near, "file", "moved"), Errc::ok);
@@ -112,6 +113,13 @@ TEST_F(Delegated, ACachedChangeOutlastsFullDisksAndKeepsTheTimeOfItsCall) {
   ASSERT_EQ(sync(far), Errc::ok);
   EXPECT_EQ(lookup(near, dir, "made").value().mtime(), made.mtime());
   EXPECT_EQ(getattr(near, dir).value().mtime(), made.mtime());
+}
+
+TEST_F(Delegated, DISABLED_TheJournalPausesBetweenAttemptsAtFullDisks) {
+  hold_journal(1s, Errc::disk_full);
+  make(far, dir, "made");
+  wait(2s);
+  EXPECT_LT(held, 20);
 }
 
 TEST_F(Delegated, ADirectoryOfSeveralPagesIsLoadedWhole) {

@@ -91,6 +91,9 @@ TEST_F(AcrossArcs, WhatWasUndecidedAtARestartIsAborted) {
 }
 
 TEST_F(AcrossArcs, AKilledRenameIsNotDecidedLater) {
+  // The return of a delegation would tell the arcs that the rename was given up.
+  ASSERT_EQ(read(near), "111");
+  wait(3s);
   auto& files = files_of(far);
   hold(is_prepare_of_inode);
   start_rename();
