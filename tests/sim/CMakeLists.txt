@@ -41,6 +41,8 @@ chordfs_test(retention_promises_test
   DEPENDS chordfs_scenarios
   LABEL sim)
 
+chordfs_folders(coherence handoff file_data namespace blocks cluster snapshots)
+
 chordfs_test(growth_test
   SOURCES growth_test.cc large_ring_test.cc outage_test.cc
   DEPENDS chordfs_mount chordfs_scenarios

@@ -1,6 +1,7 @@
 # chordfs_library(NAME SOURCES a.cc … DEPENDS lib …): one static library per folder, named after it.
 # chordfs_program(NAME SOURCES … DEPENDS …): a program in build/bin.
-# chordfs_test(NAME SOURCES … DEPENDS … LABEL … [FILTER …] [SHARDS n]): a GoogleTest program and its ctest entry.
+# chordfs_test(NAME SOURCES … DEPENDS … LABEL … [FILTER …] [SHARDS n] [UNOPTIMIZED]): a GoogleTest program and its ctest entry.
+#   UNOPTIMIZED compiles it like a unit test, which suits short simulations.
 #   tests/README.md explains the labels. The target tests_LABEL builds all programs of a label.
 # chordfs_test_entry(NAME PROGRAM … LABEL … [FILTER …] [SHARDS n]): a further entry for some tests of such a program.
 #   FILTER is GoogleTest's. SHARDS divides the tests among n entries, so that a long program uses several cores.
@@ -33,11 +34,11 @@ function(chordfs_program name)
 endfunction()
 
 function(chordfs_test name)
-  cmake_parse_arguments(arg "" "SHARDS;FILTER" "SOURCES;DEPENDS;LABEL" ${ARGN})
+  cmake_parse_arguments(arg "UNOPTIMIZED" "SHARDS;FILTER" "SOURCES;DEPENDS;LABEL" ${ARGN})
   add_executable(${name} ${arg_SOURCES})
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
   target_link_libraries(${name} PRIVATE chordfs_options ${arg_DEPENDS} GTest::gtest GTest::gmock GTest::gtest_main)
-  if("unit" IN_LIST arg_LABEL)
+  if(arg_UNOPTIMIZED OR "unit" IN_LIST arg_LABEL)
     set(chordfs_precompiled chordfs_unit_test_headers)
     target_compile_options(${name} PRIVATE ${chordfs_unit_test_options})
   endif()
