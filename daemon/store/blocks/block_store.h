@@ -168,6 +168,7 @@ class BlockStore {
   /// Returns true if these very bytes are held. The caller has the lock. Errors: exists.
   awaitable<Result<bool>> is_written(BlockName name, BlockHeader header, Priority priority);
   awaitable<Result<void>> write(BlockName name, Bytes contents, BlockHeader header, Priority priority);
+  awaitable<void> adopt_later(DiskNumber number, std::string file);
   awaitable<Result<void>> write_to(BlockDisk& disk, BlockName name, Bytes contents, BlockHeader header,
                                    Priority priority);
   awaitable<Result<void>> remove(std::vector<BlockName> names, Tombstone tombstone, Disposal disposal);

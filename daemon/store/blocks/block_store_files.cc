@@ -15,7 +15,7 @@ namespace {
 
 constexpr std::size_t kErasuresAtOnce = 64;
 constexpr int kChecksPerReadMax = 2;
-constexpr Duration kEraseStaleEntriesEvery = 500ms;
+constexpr Duration kRetryOnFullDiskEvery = 500ms;
 
 Result<void> check_id(std::string_view id) {
   if (id.size() == kBlockIdBytes) return {};
@@ -147,7 +147,10 @@ awaitable<Result<void>> BlockStore::write_to(BlockDisk& disk, BlockName name, By
     reader_.forget(name);
     CO_TRY_VOID(co_await disk.put_file(name.file(), {std::move(head), std::move(contents)}, purpose_of(priority)));
     reader_.forget(name);
-    CO_TRY_VOID(co_await edit(enter, Sync::yes));
+    if (const auto entered = co_await edit(enter, Sync::yes); !entered) {
+      if (!tasks_.stopping()) tasks_.spawn("index a block file later", adopt_later(disk.number(), name.file()));
+      co_return entered;
+    }
     forget_stale_entry(name);
   }
   traffic_.written += entry.length;
@@ -261,7 +264,7 @@ void BlockStore::forget_stale_entry(const BlockName& name) {
 
 awaitable<void> BlockStore::erase_stale_entries() {
   while (!stale_entries_.empty()) {
-    co_await runtime_.sleep(kEraseStaleEntriesEvery);
+    co_await runtime_.sleep(kRetryOnFullDiskEvery);
     std::vector<BlockName> names;
     for (auto at = stale_entries_.begin(); at != stale_entries_.end() && names.size() < kPageMax; ++at)
       names.push_back(at->second.name);
@@ -375,6 +378,15 @@ awaitable<Result<std::size_t>> BlockStore::adopt(DiskNumber number, std::vector<
   }));
   if (!names->empty()) CO_TRY_VOID(co_await to_the_end(enter(number, std::move(*names), entered)));
   co_return *entered;
+}
+
+/// Garbage collection walks the index, so a file without an entry would stay until the next start.
+awaitable<void> BlockStore::adopt_later(DiskNumber number, std::string file) {
+  for (auto code = Errc::disk_full; code == Errc::disk_full;) {
+    co_await runtime_.sleep(kRetryOnFullDiskEvery);
+    if (!disks_.is_readable(number)) co_return;
+    code = (co_await adopt(number, std::vector(1, file))).code();
+  }
 }
 
 /// The index alone is no proof: it may have lost the record of a move.

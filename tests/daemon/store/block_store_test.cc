@@ -337,6 +337,19 @@ TEST_F(BlockStoreTest, ABlockErasedOnAFullDiskIsNotHeldAnyMore) {
   EXPECT_EQ(missing(), 0U);
 }
 
+TEST_F(BlockStoreTest, AFileWhoseEntryAFullDiskHasRefusedIsIndexedLater) {
+  auto& options = platter.options();
+  const auto capacity = options.capacity_bytes;
+  options.watch = [&](FileEvent, const std::string&, const Bytes&) { options.capacity_bytes = 1; };
+  EXPECT_EQ(put(1, pattern(1000)).code(), Errc::disk_full);
+  runtime.run(runtime.sleep(5s));
+  ASSERT_TRUE(platter.has_file(file(1)));
+  EXPECT_EQ(held(), 0U);
+  options.capacity_bytes = capacity;
+  runtime.run(runtime.sleep(1s));
+  EXPECT_EQ(held(), 1U);
+}
+
 TEST_F(BlockStoreTest, CancelledPutGoesOnToItsEnd) {
   TaskGroup tasks(runtime);
   auto putting = [](BlockStore& store) -> awaitable<void> {
