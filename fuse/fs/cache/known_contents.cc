@@ -142,19 +142,19 @@ void KnownContents::are(Layout layout) {
   layout_ = layout;
 }
 
-void KnownContents::read_failed(const Error& error, Time now, std::uint64_t from, std::uint64_t to) {
+void KnownContents::read_failed(const Error& error, Time now, RangeSet::Range bytes) {
   if (error.code != Errc::unavailable && error.code != Errc::unreachable && error.code != Errc::timed_out) return;
   REACHED("read gets no answer");
   // The requests of one read-ahead fail together.
-  const bool extends = unanswered_after(now - kUnansweredFor) != nullptr;
-  unanswered_from_ = extends ? std::min(unanswered_from_, from) : from;
-  unanswered_to_ = extends ? std::max(unanswered_to_, to) : to;
+  if (unanswered_after(now - kUnansweredFor) == nullptr) unanswered_bytes_.clear();
+  unanswered_bytes_.add(bytes);
   unanswered_ = error;
   unanswered_at_ = now;
 }
 
 const Error* KnownContents::unanswered(Time now, std::uint64_t offset) const {
-  return offset >= unanswered_from_ && offset < unanswered_to_ ? unanswered_after(now - kUnansweredFor) : nullptr;
+  const auto* error = unanswered_after(now - kUnansweredFor);
+  return error != nullptr && unanswered_bytes_.without({offset, offset + 1}).empty() ? error : nullptr;
 }
 
 const Error* KnownContents::unanswered_after(Time time) const {

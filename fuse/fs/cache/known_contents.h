@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "proto/base/range_set.h"
 #include "proto/base/result.h"
 #include "proto/base/task.h"
 #include "proto/base/tunable.h"
@@ -86,7 +87,7 @@ class KnownContents {
 
   // ---- Reads that no node answered ----
 
-  void read_failed(const Error& error, Time now, std::uint64_t from, std::uint64_t to);
+  void read_failed(const Error& error, Time now, RangeSet::Range bytes = {});
   /// Returns the error of a read of this offset that has just timed out, or null.
   const Error* unanswered(Time now, std::uint64_t offset) const;
   /// Returns the error of any read that has timed out after that time, or null.
@@ -107,7 +108,7 @@ class KnownContents {
   Semaphore asking_{1};
   std::optional<Error> unanswered_;
   Time unanswered_at_{};
-  std::uint64_t unanswered_from_ = 0, unanswered_to_ = 0;
+  RangeSet unanswered_bytes_;
   std::set<std::string> absent_xattrs_;
 };
 

@@ -10,6 +10,8 @@
 namespace chordfs::fs {
 
 namespace {
+constexpr Duration kRetryPause = 10ms;
+
 void lay_over(Buffer& buffer, std::uint64_t from, const std::vector<Unsent::Patch>& patches) {
   for (const auto& patch : patches)
     std::memcpy(buffer.data() + (patch.offset - from), patch.bytes.data(), patch.bytes.size());
@@ -57,10 +59,16 @@ awaitable<Result<Bytes>> Reader::read(std::shared_ptr<OpenFile> file, std::uint6
 awaitable<Result<Bytes>> Reader::read_committed(std::shared_ptr<InodeState> inode, Range range) {
   if (const auto* error = inode->contents.unanswered(core_.runtime().now(), range.from)) co_return *error;
   auto version = inode->attr.version();
+  const auto deadline = core_.runtime().now() + core_.client.timeout();
   for (int attempt = 1;; ++attempt) {
     CO_TRY_VOID(co_await core_.delegations.flush_pending_blocks(inode->ino));
     auto bytes = co_await read_with_map(inode, range);
-    if (!bytes) inode->contents.read_failed(bytes.error(), core_.runtime().now(), range.from, range.to);
+    // It has shared the request of an earlier read or of read-ahead, whose timeout is not its own.
+    while (bytes.code() == Errc::unavailable && core_.runtime().now() < deadline) {
+      co_await core_.runtime().sleep(kRetryPause);
+      bytes = co_await read_with_map(inode, range, deadline);
+    }
+    if (!bytes) inode->contents.read_failed(bytes.error(), core_.runtime().now(), {range.from, range.to});
     if (bytes.code() != Errc::no_block && bytes.code() != Errc::corrupt) co_return bytes;
     // While other mounts keep replacing the blocks, no attempt counts.
     if (std::exchange(version, inode->attr.version()) < inode->attr.version()) attempt = 1;
@@ -84,7 +92,7 @@ awaitable<Result<std::shared_ptr<const MapPiece>>> Reader::map_piece(std::shared
   // If the read that had the turn before this one got no answer, this one does not wait for as long again.
   if (const auto* error = contents.unanswered_after(queued)) co_return *error;
   auto piece = co_await ask_for_piece(inode, range);
-  if (!piece) contents.read_failed(piece.error(), core_.runtime().now(), range.from, range.to);
+  if (!piece) contents.read_failed(piece.error(), core_.runtime().now());
   co_return piece;
 }
 
@@ -150,6 +158,7 @@ struct Reader::Job {
   std::size_t left = 0;
   Signal changed;
   std::optional<Error> error;
+  std::optional<Time> deadline;
 };
 
 /// One fetch's part in a job: the job hears of its end however it ends, even if it never begins.
@@ -176,7 +185,8 @@ class Reader::Share {
   bool ended_ = false;
 };
 
-awaitable<Result<Bytes>> Reader::read_with_map(std::shared_ptr<InodeState> inode, Range range) {
+awaitable<Result<Bytes>> Reader::read_with_map(std::shared_ptr<InodeState> inode, Range range,
+                                               std::optional<Time> deadline) {
   std::vector<Fetch> fetches;
   std::shared_ptr<const std::string> record;
   auto version = inode->attr.version();
@@ -203,8 +213,9 @@ awaitable<Result<Bytes>> Reader::read_with_map(std::shared_ptr<InodeState> inode
     start = end;
   }
   const auto size = range.to - range.from;
-  if (fetches.size() == 1 && fetches[0].length == size) co_return co_await fetch(fetches[0]);
+  if (fetches.size() == 1 && fetches[0].length == size && !deadline) co_return co_await fetch(fetches[0]);
   auto job = std::make_shared<Job>(range.from, size);
+  job->deadline = deadline;
   std::memset(job->buffer.data(), 0, size);
   if (record && range.from < record->size() && range.from < range.to) {
     auto length = std::min<std::uint64_t>(record->size(), range.to) - range.from;
@@ -215,7 +226,11 @@ awaitable<Result<Bytes>> Reader::read_with_map(std::shared_ptr<InodeState> inode
 
 awaitable<Result<Bytes>> Reader::fetch_all(std::vector<Fetch> fetches, std::shared_ptr<Job> job) {
   for (auto& what : fetches) core_.tasks.spawn("read", fetch_share(Share(job), std::move(what)));
-  while (job->left > 0) co_await job->changed.wait();
+  auto& runtime = core_.runtime();
+  while (job->left > 0 && !job->deadline) co_await job->changed.wait();
+  while (job->left > 0 && job->deadline && runtime.now() < *job->deadline)
+    co_await job->changed.wait_for(runtime, *job->deadline - runtime.now());
+  if (job->left > 0) co_return Error{Errc::unavailable, "no holder of a block answered within the timeout"};
   if (job->error) co_return *job->error;
   co_return std::move(job->buffer).freeze();
 }

@@ -63,7 +63,8 @@ class Reader {
   class Share;
 
   awaitable<Result<Bytes>> read_committed(std::shared_ptr<InodeState> inode, Range range);
-  awaitable<Result<Bytes>> read_with_map(std::shared_ptr<InodeState> inode, Range range);
+  awaitable<Result<Bytes>> read_with_map(std::shared_ptr<InodeState> inode, Range range,
+                                         std::optional<Time> deadline = {});
   /// These two return a piece of the map that covers the start of the range.
   awaitable<Result<std::shared_ptr<const MapPiece>>> map_piece(std::shared_ptr<InodeState> inode, Range range);
   awaitable<Result<std::shared_ptr<const MapPiece>>> ask_for_piece(std::shared_ptr<InodeState> inode, Range range);

@@ -59,6 +59,28 @@ TEST(WaitingCalls, OutlastItOnAHardMount) {
   expect_calls_wait(100s, kNoTimeout);
 }
 
+TEST(WaitingCalls, AReadThatJoinsAnEarlierOneHasItsOwnTimeout) {
+  for (const auto outage : {80s, 200s}) {
+    Bed bed;
+    const auto file =
+        Bed::call(bed.near, [&](FileSystem& files) { return make_file(files, bed.dir, "large", 8U << 20, 'x'); });
+    const auto handle = Bed::open(bed.far, file.value());
+    auto& world = bed.ring.world();
+    bed.network().options().refuse = [&world, until = world.now() + outage](const SimHost&,
+                                                                            const Request& request) -> Result<void> {
+      if (request.header.has_get_block() && world.now() < until) return Error{Errc::busy, "not yet"};
+      return {};
+    };
+    bed.far.begin(
+        [handle](FileSystem& files) -> awaitable<void> { EXPECT_FALSE(co_await files.read(handle, 0, 1U << 20)); });
+    bed.wait(40s);
+    const auto took = bed.time_of(
+        [&] { EXPECT_EQ(Bed::pread(bed.far, handle), outage == 80s ? std::string(100, 'x') : "unavailable"); });
+    EXPECT_GE(took, std::min(outage - 40s, 60s));
+    EXPECT_LT(took, 65s);
+  }
+}
+
 TEST(WaitingCalls, QueuedStatfsCallsShareOneTimeout) {
   Bed bed;
   bed.far.cut_off();
