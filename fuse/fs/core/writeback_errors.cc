@@ -10,6 +10,13 @@
 
 namespace chordfs::fs {
 
+namespace {
+/// Callers retry a timeout.
+Error as_final(const Error& why) {
+  return why.code == Errc::unavailable ? Error{Errc::io_error, why.context} : why;
+}
+}  // namespace
+
 void WritebackErrors::inherit() {
   for (const auto& memo : memos_.inherit(memo::Head::kMountLoss)) set_for_mount(error_in(memo.head().mount_loss()));
   for (const auto& memo : memos_.inherit(memo::Head::kIncomplete)) set_incomplete(memo.head().incomplete());
@@ -32,11 +39,10 @@ void WritebackErrors::inherit() {
 
 // ---- Recording ----
 
-void WritebackErrors::record(InodeState& inode, const Error& why, LossCause cause) {
+void WritebackErrors::record(InodeState& inode, const Error& why) {
   const Memos::Together together(memos_);
-  inode.failures.add(why);
-  inode.failures.lose_data();
-  publish(inode, why, cause);
+  set_for_handles(inode, why, cause_of(why));
+  set_for_contents(inode.ino, why);
 }
 
 void WritebackErrors::fence(InodeState& inode, std::string_view why, LossCause cause) {
@@ -44,17 +50,23 @@ void WritebackErrors::fence(InodeState& inode, std::string_view why, LossCause c
   const Memos::Together together(memos_);
   inode.failures.fence(epoch_++, error);
   publish(inode, error, cause);
+  if (!inode.writing.unsent().empty()) set_for_contents(inode.ino, error);
   inode.writing.clear();
   dirty_.recount(inode);
+}
+
+void WritebackErrors::record_conflict(InodeState& inode) {
+  const Error why{Errc::io_error, "another mount changed the file while this one was silent"};
+  const Memos::Together together(memos_);
+  fence(inode, why.context, LossCause::conflict);
+  set_for_contents(inode.ino, why);
 }
 
 void WritebackErrors::record(const JournalLoss& loss) {
   if (loss.changed.empty()) return;
   const Memos::Together together(memos_);
   spdlog::error("changes in {} directories and files were lost: {}", loss.changed.size(), loss.error.text());
-  auto cause = loss.error.code == Errc::overtaken ? LossCause::conflict : LossCause::write_failed;
-  if (loss.is_rollback) cause = LossCause::rollback;
-  log({loss.changed, cause, loss.error}, loss.names);
+  log({loss.changed, loss.cause, loss.error}, loss.names);
   set_for_mount(loss.error);
   for (const auto ino : loss.written) set_incomplete(ino);
   for (const auto ino : loss.directories) set_for_inode(ino, loss.error);
@@ -62,10 +74,10 @@ void WritebackErrors::record(const JournalLoss& loss) {
     set_for_inode(ino, loss.error);
     inodes_.forget_version(ino);
     const auto inode = inodes_.find(ino);
-    if (inode && loss.is_rollback)
-      record(*inode, loss.error, cause);
+    if (inode && loss.cause == LossCause::rollback)
+      set_for_handles(*inode, loss.error, loss.cause);
     else if (inode && !loss.is_attribute)
-      fence(*inode, loss.error.text(), cause);
+      fence(*inode, loss.error.text(), loss.cause);
   }
   if (loss.is_inherited) inherited_ = loss.error;
   if (!loss.arc) {
@@ -96,15 +108,20 @@ void WritebackErrors::publish(InodeState& inode, const Error& why, LossCause cau
   memos_.replace(inode.loss, head);
   set_for_mount(why);
   log({{inode.ino}, cause, why}, {});
-  const auto error = why.code == Errc::unavailable ? Error{Errc::io_error, why.context} : why;
-  if (inode.failures.has_lost_data() || !inode.writing.unsent().empty()) {
-    // Any close of a handle takes that handle's error, also the close in a child process that ignores it.
-    set_for_inode(inode.ino, error);
-    // A rollback may have taken only attributes, and says which files have lost contents.
-    if (cause != LossCause::rollback) set_incomplete(inode.ino);
-  }
-  if (inode.attr.parent() != 0) set_for_inode(inode.attr.parent(), error);
+  if (inode.attr.parent() != 0) set_for_inode(inode.attr.parent(), as_final(why));
   inodes_.discard_pages(inode.ino);
+}
+
+void WritebackErrors::set_for_handles(InodeState& inode, const Error& why, LossCause cause) {
+  inode.failures.add(why);
+  inode.failures.lose_data();
+  publish(inode, why, cause);
+}
+
+void WritebackErrors::set_for_contents(Ino ino, const Error& why) {
+  // Any close of a handle takes that handle's error, also the close in a child process that ignores it.
+  set_for_inode(ino, as_final(why));
+  set_incomplete(ino);
 }
 
 void WritebackErrors::set_for_inode(Ino ino, const Error& why) {

@@ -23,6 +23,10 @@
 
 namespace chordfs::fs {
 
+inline LossCause cause_of(const Error& refusal) {
+  return refusal.code == Errc::overtaken ? LossCause::conflict : LossCause::write_failed;
+}
+
 /// Changes that were made under directory delegations, and that the arcs will not get.
 struct JournalLoss {
   Error error;
@@ -31,9 +35,9 @@ struct JournalLoss {
   std::set<Ino> directories;     ///< in these delegated directories.
   std::set<Ino> written;         ///< These files have lost contents.
   std::vector<LostName> names;   ///< These entries were to be made or removed.
-  bool is_rollback = false;      ///< A power cut has taken them, or changes on which they build.
-  bool is_attribute = false;     ///< Only an attribute is lost, so handles and dirty data stay valid.
-  bool is_inherited = false;     ///< An earlier worker has made some of them.
+  LossCause cause = cause_of(error);
+  bool is_attribute = false;  ///< Only an attribute is lost, so handles and dirty data stay valid.
+  bool is_inherited = false;  ///< An earlier worker has made some of them.
 };
 
 class WritebackErrors {
@@ -51,10 +55,12 @@ class WritebackErrors {
   // ---- Recording ----
 
   /// Data of an open file is lost. Each of its handles reports that once, and can be used afterwards.
-  void record(InodeState& inode, const Error& why, LossCause cause = LossCause::write_failed);
+  void record(InodeState& inode, const Error& why);
   void record(const JournalLoss& loss);
   /// Discards the file's dirty data. Its present handles and calls fail from now on, and later ones work.
   void fence(InodeState& inode, std::string_view why, LossCause cause = LossCause::write_failed);
+  /// The data of a commit has lost to another mount's change. This also fences the file.
+  void record_conflict(InodeState& inode);
   /// Returns a number that grows with each fence(), also across restarts of the worker.
   std::uint64_t epoch() const { return epoch_; }
   /// A change has entered the journal, and earlier losses say nothing about it.
@@ -88,6 +94,8 @@ class WritebackErrors {
   };
 
   void log(const Loss& loss, const std::vector<LostName>& names);
+  void set_for_handles(InodeState& inode, const Error& why, LossCause cause);
+  void set_for_contents(Ino ino, const Error& why);
   void publish(InodeState& inode, const Error& why, LossCause cause);
   void set_for_inode(Ino ino, const Error& why);
   void set_for_mount(const Error& why);

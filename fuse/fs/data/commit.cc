@@ -216,7 +216,7 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
       co_return Progress::plan_again;
     if (outcome != CommitOutcome::impossible) co_return answer.error();
     if (is_conflict || inode->writer.former() != 0) {
-      core_.errors.fence(*inode, "another mount changed the file while this one was silent", LossCause::conflict);
+      core_.errors.record_conflict(*inode);
     } else {
       core_.errors.record(*inode, answer.error());
       core_.dirty.recount(*inode);

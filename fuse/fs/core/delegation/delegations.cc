@@ -388,7 +388,7 @@ void Delegations::handle_loss(const JournalLoss& loss) {
     has_forgotten_ = true;
   }
   // The arc may have lost the return of a delegation.
-  if (loss.is_rollback) has_forgotten_ = true;
+  if (loss.cause == LossCause::rollback) has_forgotten_ = true;
   for (const auto ino : loss.changed) answers_.forget(ino);
   errors_.record(loss);
 }

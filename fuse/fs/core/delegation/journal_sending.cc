@@ -361,7 +361,7 @@ void Journal::roll_back(const Rollback& rollback) {
                          .arc = rollback.arc,
                          .changed = rollback.changed,
                          .written = rollback.written,
-                         .is_rollback = true};
+                         .cause = LossCause::rollback};
   if (const auto queue = queues_.find(rollback.arc); queue != queues_.end()) queue->second.lost_until = end_;
   hooks_.lost(loss);
 }
@@ -370,7 +370,7 @@ void Journal::lose_rolled_back(ArcNumber arc) {
   REACHED("journal drops changes after a rollback");
   const Memos::Together together(memos_);
   auto& queue = queues_.at(arc);
-  JournalLoss loss{.error = lost_in_power_cut(arc), .arc = arc, .is_rollback = true};
+  JournalLoss loss{.error = lost_in_power_cut(arc), .arc = arc, .cause = LossCause::rollback};
   for (; queue.begins_with_lost(); queue.changes.pop_front()) {
     note_lost(queue.changes.front(), loss);
     queue.bytes -= queue.changes.front().bytes;

@@ -107,7 +107,7 @@ TEST_F(WritebackErrorsTest, FencesAndUnreportedLossesSurviveEveryRestart) {
       worker.inherit();
       for (handles.push_back(worker.epoch()); *event != restart; ++event) {
         auto loss = lost_write();
-        loss.is_rollback = *event == rollback;
+        if (*event == rollback) loss.cause = LossCause::rollback;
         if (*event == fence) worker.fence(*inode, "its lock is lost");
         if (*event == failed_write) worker.record(*inode, loss.error);
         if (*event == conflict || *event == rollback) worker.record(loss);
@@ -128,6 +128,20 @@ TEST_F(WritebackErrorsTest, FencesAndUnreportedLossesSurviveEveryRestart) {
       EXPECT_FALSE(worker.check_mount());
     }
   }
+}
+
+TEST_F(WritebackErrorsTest, OnlyLostContentsKeepAFileFromReplacingAnother) {
+  const auto inode = inodes.insert(kFile, false);
+  wire::Transaction rename;
+  auto& insert = *rename.add_parts()->add_steps()->mutable_insert();
+  insert.set_ino(kFile);
+  insert.set_expected(kOther);
+  errors.record(*inode, {Errc::disk_full, "full"});
+  EXPECT_EQ(errors.check_replacing(rename).code(), Errc::io_error);
+  errors.fence(*inode, "its lock is lost", LossCause::lock_revoked);
+  EXPECT_TRUE(errors.check_replacing(rename));
+  errors.record({.error = {Errc::io_error, "power cut"}, .arc = 0, .changed = {kFile}, .cause = LossCause::rollback});
+  EXPECT_TRUE(errors.check_replacing(rename));
 }
 
 TEST_F(WritebackErrorsTest, EachHandleReportsALossOnce) {

@@ -30,14 +30,15 @@ void Failures::check_error(const FailedCall& call, const Error& error) {
   spdlog::debug("{}", text);
   if (!excuse_after_recovery(call.inodes.empty() ? 0 : call.inodes.front()) && !is_allowed(call, error))
     ring_.violation("W4: " + text);
-  if (call.read_to > 0) failed_reads_.emplace(ring_.world().now(), call);
 }
 
 bool Failures::repeats_failed_read(const FailedCall& call) {
   constexpr Duration kOnASlowClock = 250ms;
   for (auto one = failed_reads_.lower_bound(ring_.world().now() - kOnASlowClock); one != failed_reads_.end(); ++one) {
     const auto& [at, failed] = *one;
-    if (failed.inodes != call.inodes || call.read_to <= failed.read_from || call.read_from >= failed.read_to) continue;
+    if (failed.inodes != call.inodes || call.read_to == 0 || call.read_from < failed.read_from ||
+        call.read_from >= failed.read_to)
+      continue;
     incidents_.excuse(clause::kRepeatedRead, mount_.id(), call.inodes.front(), at);
     return true;
   }
@@ -69,6 +70,7 @@ bool Failures::is_allowed(const FailedCall& call, const Error& error) {
   switch (error.code) {
     case Errc::unavailable:
     case Errc::timed_out:
+      if (has_waited && call.read_to > 0) failed_reads_.emplace(ring_.world().now(), call);
       return has_waited ? excuse(outage, clause::kTimeout, ino) : repeats_failed_read(call);
     case Errc::disk_full:
       return excuse(incidents_.find(Cause::no_space, kAnyMount, since), clause::kNoSpace, ino);
@@ -135,7 +137,7 @@ bool Failures::is_allowed(const Loss& loss) {
   const auto* outage = incidents_.outage(mount, now);
   const auto* silence = incidents_.silence(mount);
   const bool is_raced = std::ranges::any_of(inodes, [this](Ino one) { return !model_.knows(one); });
-  if (cause == LossCause::conflict || why.code == Errc::overtaken)
+  if (cause == LossCause::conflict)
     return ((is_raced || model_.changes().have_conflict(mount, inodes)) && excuse(outage, clause::kConflict, ino)) ||
            (!supports(ring_.options().level, feature::kChangeCounters) && excuse(outage, clause::kOldConflict, ino)) ||
            excuse(end_of_session(), clause::kSessionEnds, ino);
