@@ -104,7 +104,7 @@ Result<std::uint64_t> WriteBehind::take_append(const OpenFile& file, std::uint64
   if (inode->writing.unsent().bytes() == 0) inode->appending.committed();
   const auto end = inode->writing.unsent().bytes() == 0 ? inode->attr.size() : inode->writing.unsent().end();
   TRY_VOID(check_end(end, bytes));
-  const bool fits = rest != kRestUnknown && !appends_fill_cache(core_, *inode, bytes.size());
+  const bool fits = rest > 0 && rest != kRestUnknown && !appends_fill_cache(core_, *inode, bytes.size());
   const auto wait = fits ? kRestWaitMax : kDoubtfulRestWaitMax;
   // All at once: what one call appends is not torn apart.
   inode->appending.part_came(rest > 0 ? core_.runtime().now() + wait : Time{});
