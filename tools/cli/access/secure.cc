@@ -1,5 +1,6 @@
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <set>
 
 #include "proto/keys/membership.h"
@@ -13,7 +14,7 @@
 namespace chordfs::cli {
 
 namespace {
-constexpr Duration kSecureTimeout = 10s;
+constexpr Duration kSecureTimeout = 10s, kReconnectTimeout = 60s;
 /// What was connected without a key connects anew within a moment once there is one.
 constexpr Duration kPatience = 15s, kSecurePollEvery = 200ms;
 using Step = wire::SecureRequest;
@@ -124,11 +125,32 @@ awaitable<Result<void>> hand_out(RingClient& client, Guard& guard, const std::ve
   co_return Result<void>();
 }
 
+/// A node closes an unencrypted connection only when its requests there have ended.
+awaitable<Result<void>> wait_for_encryption(RingClient& client, const std::vector<NodeToSecure>& nodes) {
+  const auto is_node = [](const std::string& program) { return program.starts_with("chordfs-node "); };
+  const auto until = client.runtime().now() + kReconnectTimeout;
+  for (auto node = nodes.begin(); node != nodes.end();) {
+    CO_TRY(const auto progress, co_await ask(client, node->at, step(Step::LOOK)));
+    const auto plain = std::ranges::find_if(progress.plain_programs(), is_node);
+    if (plain == progress.plain_programs().end())
+      ++node;
+    else if (client.runtime().now() < until)
+      co_await client.runtime().sleep(kSecurePollEvery);
+    else
+      co_return Error{
+          Errc::timed_out,
+          fmt::format("all nodes have keys, but {} still has an unencrypted connection to {}: restart the former",
+                      printable(*plain), node->at.text())};
+  }
+  co_return Result<void>();
+}
+
 awaitable<Result<int>> secure(RingClient& client, Guard& guard) {
   CO_TRY(const auto nodes, co_await look(client));
   auto handed_out = co_await hand_out(client, guard, nodes);
   show_status("");
   CO_TRY_VOID(std::move(handed_out));
+  CO_TRY_VOID(co_await wait_for_encryption(client, nodes));
   fmt::print("the nodes of ring {} have keys, and encrypt the traffic between them\n", client.ring().brief());
   fmt::print(
       "programs without a key are still admitted; to refuse them:\n"
