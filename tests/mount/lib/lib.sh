@@ -106,8 +106,12 @@ free_port() { python3 "$here/lib/free_port.py" "${node_port[@]}"; }
 peer() { case $1 in *[!0-9]*) if [ -n "${node_port[$1]-}" ]; then echo "${node_host[$1]:-127.0.0.1}:${node_port[$1]}"; else echo "$1"; fi ;; *) echo "$1" ;; esac; }
 # A zombie is no longer running, though its number still exists.
 running() {
-  local state
-  { read -r _ _ state _ <"/proc/$1/stat"; } 2>/dev/null && [[ $state != [ZX] ]]
+  local state thread
+  # The main thread may be a zombie while another one is stuck.
+  for thread in /proc/"$1"/task/*/stat; do
+    if { read -r state <"$thread"; } 2>/dev/null && [[ ${state##*) } != [ZX]* ]]; then return 0; fi
+  done
+  return 1
 }
 gone() { ! running "$1"; }
 marked() {  # Every process that a program started by this test is, was forked from, or left in the background.
@@ -256,8 +260,7 @@ unmount_ring() {
 server_of() { pgrep -n -P "${mount_pid[$1]}"; }
 # A killed worker can deadlock in the kernel until its connection is aborted (fuse/mount/restart/KEEPER.md).
 gone_or_aborted() {  # gone_or_aborted PID MOUNT ABORT-AT
-  # The main thread is a zombie while another one is stuck.
-  grep -qs '^State:.[^ZX]' /proc/"$1"/task/*/status || return 0
+  running "$1" || return 0
   [ "$SECONDS" -lt "$3" ] || umount -c -f "$(at "$2")" 2>/dev/null || true
   return 1
 }
