@@ -20,7 +20,7 @@ class UnheardMount : public TwoMounts {
       auto& client = files.client();
       home_ = client.arc_of_ino(client.last_session());
       arc_ = home_;
-      for (int i = 0; i < 100 && &leader_of(arc_) == &leader_of(home_); ++i) {
+      for (int i = 0; i < 100 && ring_.leader_of(arc_) == ring_.leader_of(home_); ++i) {
         dir_ = (co_await files.make(kRootIno, std::to_string(i), kNewDirectory, {}))->ino();
         arc_ = client.arc_of_ino(dir_);
       }
@@ -30,16 +30,10 @@ class UnheardMount : public TwoMounts {
       EXPECT_TRUE(co_await files.write(handle_, 0, Bytes::copy("synced")));
       EXPECT_TRUE(co_await files.sync(handle_, ino_));
     });
-    ASSERT_NE(&leader_of(arc_), &leader_of(home_));
+    ASSERT_NE(ring_.leader_of(arc_), ring_.leader_of(home_));
     ring_.world().run_for(kSessionRenewEvery + 1s);
   }
 
-  SimHost& leader_of(ArcNumber arc) {
-    for (const auto node : ring_.serving_nodes())
-      if (ring_.node(node)->arcs()->leads(arc)) return ring_.host(node);
-    ADD_FAILURE() << "no leader";
-    return ring_.host(0);
-  }
   void unlink_on(Visitor& mount) {
     mount.run([&](FileSystem& files) -> awaitable<void> {
       EXPECT_TRUE(co_await files.unlink(dir_, "file"));
@@ -102,7 +96,7 @@ TEST_P(UnheardMount, KeepsItsDirtyDataWhileANewLeaderChecksItsKey) {
 
 TEST_P(UnheardMount, KeepsItsOrphanAtAnUnreachableNode) {
   unlink_on(*far_);
-  network().cut_both(far_->host(), leader_of(arc_));
+  network().cut_both(far_->host(), *ring_.leader_of(arc_));
   EXPECT_TRUE(exists_after(kLong));
 }
 
@@ -117,7 +111,7 @@ TEST_P(UnheardMount, KeepsItsOrphanUntilItsHomeHearsOfTheClose) {
 TEST_P(UnheardMount, KeepsItsOrphanUnderALeaderThatNeverHeardIt) {
   unlink_on(*far_);
   drop_lists_of_opens();
-  leader_of(arc_).crash();
+  ring_.leader_of(arc_)->crash();
   EXPECT_TRUE(exists_after(kLong));
   close_file();
   EXPECT_FALSE(exists_after(2 * kSessionTtl));
@@ -134,7 +128,7 @@ TEST_P(UnheardMount, KeepsAFileThatIsUnlinkedElsewhereUntilItsSessionEnds) {
 
 TEST_P(UnheardMount, KeepsItsLockWhileItReachesAnyNode) {
   far_->run([&](FileSystem& files) -> awaitable<void> { EXPECT_TRUE(co_await try_lock(files, handle_, 0)); });
-  network().cut_both(far_->host(), leader_of(arc_));
+  network().cut_both(far_->host(), *ring_.leader_of(arc_));
   ring_.world().run_for(2 * kLockTimeout);
   EXPECT_FALSE(can_lock_nearby());
   far_->cut_off();
@@ -145,7 +139,7 @@ TEST_P(UnheardMount, KeepsItsLockWhileItReachesAnyNode) {
 // With the session go its uncommitted blocks, its locks and its orphans in all arcs.
 TEST_P(UnheardMount, KeepsItsSessionAtAnUnreachableHome) {
   kSessionTimeoutSeconds = kLockTimeout.count();
-  network().cut_both(far_->host(), leader_of(home_));
+  network().cut_both(far_->host(), *ring_.leader_of(home_));
   ring_.world().run_for(kLong);
   network().heal();
   far_->run([&](FileSystem& files) -> awaitable<void> {

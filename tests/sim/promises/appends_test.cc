@@ -64,12 +64,10 @@ TEST_F(Appends, CountAsProgressOfARecall) {
 TEST_F(Appends, AreChargedToAQuotaAsAWhole) {
   const std::string part(1000, 'a');
   configure([](wire::RingSettings& settings) { settings.set_quotas(true); });
-  wire::Step step;
-  step.mutable_set_quota()->set_dir(dir);
-  *step.mutable_set_quota()->mutable_limit() = wire::amount_of(5500, 0);
-  ASSERT_TRUE(call(near, [&](FileSystem& files) {
-    return files.client().transact(fs::transaction_of(files.client(), dir, step), 0);
-  }));
+  wire::SetQuota quota;
+  quota.set_dir(dir);
+  *quota.mutable_limit() = wire::amount_of(5500, 0);
+  run(near, [&](FileSystem& files) { return files.set_limit(quota); });
   wait(15s);
   append_part(part, 3000);
   EXPECT_LT(time_of([&] {

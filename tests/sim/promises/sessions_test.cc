@@ -2,6 +2,7 @@
 #include <string>
 #include <utility>
 
+#include "fuse/fs/locks/lock_notes.h"
 #include "proto/wire/posix/lock_ranges.h"
 #include "tests/sim/promises/bed.h"
 
@@ -130,10 +131,7 @@ TEST(SessionTimeout, Is24HOrAsSetAndEndsLocksCachedChangesAndUnlinkedFiles) {
 }
 
 wire::FileLock file_lock(wire::FileLock::Kind kind, wire::FileLock::Type type = wire::FileLock::EXCLUSIVE) {
-  auto lock = Bed::byte_lock(0, type);
-  lock.set_kind(kind);
-  lock.set_end(kLockEndMax);
-  return lock;
+  return fs::whole_file(0, {kind, 1}, type).lock();
 }
 
 TEST(LockRelease, ByACloseInAnOutageIsRetriedUntilTheMountIsBack) {

@@ -399,6 +399,12 @@ std::vector<RingWorld::Index> RingWorld::serving_nodes() const {
   return nodes;
 }
 
+SimHost* RingWorld::leader_of(ArcNumber arc) {
+  for (const auto i : serving_nodes())
+    if (const auto replica = node(i)->arcs()->find(arc); replica && replica->leads()) return &host(i);
+  return nullptr;
+}
+
 std::vector<Endpoint> RingWorld::endpoints() const {
   std::vector<Endpoint> all;
   for (const auto& slot : slots_)

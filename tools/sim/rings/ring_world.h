@@ -151,6 +151,7 @@ class RingWorld {
   /// Those that have not left: whom faults may strike.
   std::vector<SimHost*> members();
   std::vector<Index> serving_nodes() const;
+  SimHost* leader_of(ArcNumber arc);
   /// Of our ring.
   std::vector<Endpoint> endpoints() const;
   /// A client that does not know yet which ring it is for holds this.

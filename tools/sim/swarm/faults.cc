@@ -79,14 +79,8 @@ ChaosRules Faults::rules() {
     if (ring_.lent(ring_.index_of(host))) host.power_off();
   };
   rules.wipe = [this](SimHost& host) { wipe(ring_.index_of(host)); };
-  rules.leader = [this](std::uint64_t choice) { return leader_of(choice % ring_.map().count()); };
+  rules.leader = [this](std::uint64_t choice) { return ring_.leader_of(choice % ring_.map().count()); };
   return rules;
-}
-
-SimHost* Faults::leader_of(ArcNumber number) {
-  for (const auto node : ring_.serving_nodes())
-    if (const auto arc = ring_.node(node)->arcs()->find(number); arc && arc->leads()) return &ring_.host(node);
-  return nullptr;
 }
 
 void Faults::note_incident(const Fault& fault) {
@@ -289,7 +283,7 @@ void Faults::cut_off(Client& client, Mishap mishap, Duration lasts) {
     repairs_.emplace_back([this, &host] { ring_.world().network().limit_uplink(host, 0); });
   } else if (mishap == Mishap::mount_cut_from_node) {
     const auto nodes = ring_.members();
-    const auto* node = leader_of(ring_.map().arc_of(Id::from_top(run_.top)));
+    const auto* node = ring_.leader_of(ring_.map().arc_of(Id::from_top(run_.top)));
     if (node == nullptr || rng_.chance(0.3)) node = pick(rng_, nodes);
     if (run_.config.nodes > 1 && !run_.config.commands.has(Command::leave)) cause = Cause::one_link;
     ring_.world().network().cut_both(host, *node);

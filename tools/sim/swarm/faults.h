@@ -39,7 +39,6 @@ class Faults {
   };
 
   ChaosRules rules();
-  SimHost* leader_of(ArcNumber number);
   void note_incident(const Fault& fault);
   void harm_disk(RingWorld::Index node, const Fault& fault);
   void mend_disk(RingWorld::Index node);

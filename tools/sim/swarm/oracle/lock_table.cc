@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "fuse/fs/locks/lock_notes.h"
 #include "proto/wire/posix/lock_ranges.h"
 #include "proto/wire/settings.h"
 
@@ -18,12 +19,8 @@ bool exclude_each_other(const LockTable::Lock& one, const LockTable::Lock& other
 }  // namespace
 
 wire::FileLock whole_file_lock(Ino ino, std::uint64_t owner) {
-  wire::FileLock lock;
-  lock.set_kind(ino % 2 == 0 ? wire::FileLock::FLOCK : wire::FileLock::RECORD);
-  lock.set_type(wire::FileLock::EXCLUSIVE);
-  lock.set_owner(owner);
-  lock.set_end(kLockEndMax);
-  return lock;
+  const auto kind = ino % 2 == 0 ? wire::FileLock::FLOCK : wire::FileLock::RECORD;
+  return fs::whole_file(ino, {kind, owner}, wire::FileLock::EXCLUSIVE).lock();
 }
 
 LockTable::Lock& LockTable::ask(std::size_t mount, Ino ino, const wire::FileLock& range) {
