@@ -152,8 +152,13 @@ awaitable<Result<Opened>> Files::open(Ino ino, CallNumber call, Access access) {
 
 // ---- Working with a handle ----
 
-awaitable<Result<std::shared_ptr<OpenFile>>> Files::usable(Handle handle) {
+awaitable<Result<std::shared_ptr<OpenFile>>> Files::usable(Handle handle, CallNumber call) {
   CO_TRY(auto file, find(handle));
+  // An earlier worker has taken this write. Only its commit may time out, because that drops the bytes.
+  if (core_.outcomes.has(call)) {
+    CO_TRY_VOID(file->usable());
+    co_return file;
+  }
   if (!file->inode->locks.none()) CO_TRY_VOID(co_await core_.session.confirm_locks(file->inode));
   CO_TRY_VOID(file->usable());
   if (core_.lacks_attr(*file->inode)) CO_TRY_VOID(co_await core_.metadata.get_attr(file->inode->ino));
@@ -258,7 +263,7 @@ awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes 
   CO_TRY(const auto file, find(handle));
   const WriteInProgress writing(core_.runtime(), file->inode->writer);
   if (source == Source::mapping) file->inode->locks.note_mapped_write();
-  const auto ready = co_await usable(handle);
+  const auto ready = co_await usable(handle, call);
   const auto charged = ready ? co_await charge(file->inode, offset, bytes.size(), call) : ready.error();
   auto done = charged ? co_await writes_.write(file, offset, std::move(bytes), call, source) : charged.error();
   // No program hears this error, and an unlock must not pass the file on as if it had these bytes.
@@ -269,7 +274,7 @@ awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes 
 
 awaitable<Result<void>> Files::append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest,
                                       CallNumber call, Source source) {
-  CO_TRY(auto file, co_await usable(handle));
+  CO_TRY(auto file, co_await usable(handle, call));
   const WriteInProgress writing(core_.runtime(), file->inode->writer);
   // The first part pays for all, because a later charge could need a commit, which would tear the write apart.
   const auto known_rest = rest < core_.sizes.dirty_bytes ? rest : 0;

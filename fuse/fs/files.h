@@ -61,7 +61,7 @@ class Files {
   void note_direct_io(Handle handle) { handles_.at(handle)->is_direct = true; }
   bool is_open(Handle handle) const { return handles_.contains(handle); }
   /// The open file; an error if something that its program wrote or locked was lost.
-  awaitable<Result<std::shared_ptr<OpenFile>>> usable(Handle handle);
+  awaitable<Result<std::shared_ptr<OpenFile>>> usable(Handle handle, CallNumber call = 0);
 
  private:
   /// Returns true if a quota or a read-only directory might refuse a write.

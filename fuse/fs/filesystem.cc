@@ -119,6 +119,10 @@ Time FileSystem::abandon(CallNumber call) {
   return impl_->core.abandoned.abandon(call);
 }
 
+bool FileSystem::has_happened(CallNumber call) const {
+  return impl_->has_happened(call);
+}
+
 void FileSystem::answered(CallNumber call) {
   impl_->core.outcomes.forget(call);
   impl_->core.errors.answered(call);

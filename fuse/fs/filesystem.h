@@ -57,6 +57,8 @@ class FileSystem {
   Time abandon(CallNumber call);
   /// The program has the answer to this call, so it will not be made again.
   void answered(CallNumber call);
+  /// An earlier worker has carried this call out.
+  bool has_happened(CallNumber call) const;
   /// Commits what is unsent, closes every handle and the session, joins background work. Operations that are still
   /// under way end soon (those on handles with bad_handle or cancelled); the owner waits for them before it destroys
   /// this.

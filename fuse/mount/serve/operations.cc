@@ -397,9 +397,9 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
   // A write takes set-id bits and capabilities from the file. If it goes past the kernel's pages, all that is left to
   // the mount. Otherwise the kernel does it, except for set-id bits that another mount has set, of which it does not
   // know.
-  auto taken = past_pages        ? co_await take_privileges(request, ino)
-               : !info.writepage ? co_await clear_set_id(request, ino)
-                                 : Result<void>();
+  Result<void> taken;
+  if ((past_pages || !info.writepage) && !files_.has_happened(request.number()))
+    taken = co_await (past_pages ? take_privileges(request, ino) : clear_set_id(request, ino));
   if (!taken) co_return request.fail(taken.error());
   // O_APPEND counts as it is set now: fcntl(F_SETFL) may have changed it since the file was opened.
   auto rest = past_pages && info.flags & O_APPEND ? rest_of_call(request, info.fh, offset, size) : 0;

@@ -164,7 +164,7 @@ TEST_P(CallInFlight, DoesNotHappenOnceTheNextWorkerHasFailedIt) {
 
 INSTANTIATE_TEST_SUITE_P(Sim, CallInFlight, testing::Values(Supervised::Mode::write_back, Supervised::Mode::dirsync));
 
-TEST_F(RestartWithDirsync, DISABLED_AWriteThatTheNextWorkerHasFailedDoesNotHappen) {
+TEST_F(RestartWithDirsync, AWriteThatTheNextWorkerHasFailedDoesNotHappen) {
   for (const bool appends : {false, true}) {
     enter_new_directory();
     const auto handle = open_as_writer();
