@@ -87,6 +87,7 @@ void Files::add(std::shared_ptr<InodeState> inode, const memo::Handle& what, Mem
   file->memo = std::move(memo);
   file->epoch = what.epoch();
   file->is_read_only = what.read_only();
+  inode->is_executed |= what.executes();
   if (!what.read_only()) ++inode->write_handles;
   file->reported = inode->failures.mark();
   file->inode = std::move(inode);
@@ -102,7 +103,7 @@ Handle Files::add(std::shared_ptr<InodeState> inode, CallNumber call, Access acc
   what.set_ino(inode->ino);
   what.set_epoch(core_.errors.epoch());
   what.set_read_only(access != Access::read_write);
-  inode->is_executed |= access == Access::execute;
+  what.set_executes(access == Access::execute);
   add(std::move(inode), what, core_.memos.put(head));
   return what.handle();
 }
@@ -110,6 +111,7 @@ Handle Files::add(std::shared_ptr<InodeState> inode, CallNumber call, Access acc
 void Files::inherit(Memo memo) {
   const auto what = memo.head().handle();
   add(acquire(what.ino()), what, std::move(memo));
+  core_.inodes.find(what.ino())->is_inherited = true;
 }
 
 // ---- Opening ----
@@ -162,6 +164,9 @@ awaitable<Result<std::shared_ptr<OpenFile>>> Files::usable(Handle handle, CallNu
   if (!file->inode->locks.none()) CO_TRY_VOID(co_await core_.session.confirm_locks(file->inode));
   CO_TRY_VOID(file->usable());
   if (core_.lacks_attr(*file->inode)) CO_TRY_VOID(co_await core_.metadata.get_attr(file->inode->ino));
+  // The kernel has dropped its pages at the restart, so all that it gets are of this version or a later one.
+  if (auto& inode = *file->inode; std::exchange(inode.is_inherited, false) && inode.pages.version() == 0 && !inode.loss)
+    inode.pages.seen_at(inode.attr.version());
   co_return file;
 }
 

@@ -54,7 +54,7 @@ TEST_F(RestartWithDirsync, AReadersCloseDoesNotWaitForTheDirtyDataOfAWriter) {
   EXPECT_FALSE(syscall([&] { return files().close(writer, 1); }));
 }
 
-TEST_F(RestartWithDirsync, DISABLED_AnIdleFileKeepsItsPagesInALaterOutage) {
+TEST_F(RestartWithDirsync, AnIdleFileKeepsItsPagesInALaterOutage) {
   for (const bool is_restarted : {false, true})
     for (const auto access : {Access::execute, Access::read_only}) {
       enter_new_directory();

@@ -32,6 +32,7 @@ struct InodeState {
   int write_handles = 0;
   int closing_handles = 0;  ///< These are being released, and no longer try to store dirty data.
   bool is_executed = false;
+  bool is_inherited = false;  ///< No call has used it since an earlier worker did.
 
   wire::Attr attr;  ///< The newest seen; version 0: none yet.
   bool was_rolled_back = false;
