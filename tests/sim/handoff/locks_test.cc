@@ -106,7 +106,7 @@ TEST_P(InheritedLocks, FenceTheirHolderIfTheSessionHasExpired) {
 
 INSTANTIATE_TEST_SUITE_P(Sim, InheritedLocks, testing::Bool());
 
-TEST_F(RestartWithDirsync, DISABLED_LocksOnAFileWithMappedWritesStillKeepOtherMountsOut) {
+TEST_F(RestartWithDirsync, LocksOnAFileWithMappedWritesStillKeepOtherMountsOut) {
   for (const bool is_restarted : {false, true}) {
     enter_new_directory();
     const auto handle = open(file);

@@ -22,6 +22,8 @@ void InodeLocks::write_memo(LockOwner owner) {
   noted.set_kind(owner.kind);
   noted.set_number(owner.number);
   noted.set_revocations(revocations_);
+  noted.set_mapped(mapped_);
+  noted.set_keeps_only_shared(keeps_only_shared());
   noted.mutable_handles()->Add(held->second.through.begin(), held->second.through.end());
   if (kept_)
     for (auto& lock : kept_->of(owner)) *noted.add_kept() = std::move(lock);
@@ -35,9 +37,10 @@ void InodeLocks::inherit(Memo memo, std::set<Handle> through) {
           .second)
     ++owners_everywhere_;
   revocations_ = std::max(revocations_, head.lock_owner().revocations());
+  mapped_ |= head.lock_owner().mapped();
   if (!may_have(kKeeper)) return;
   for (const auto& lock : head.lock_owner().kept()) {
-    if (!kept_) keep(0);
+    if (!kept_) keep(0, head.lock_owner().keeps_only_shared() ? wire::FileLock::SHARED : wire::FileLock::EXCLUSIVE);
     kept_->set(lock);
   }
 }

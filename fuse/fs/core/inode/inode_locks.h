@@ -61,7 +61,11 @@ class InodeLocks {
   std::optional<std::uint64_t> take_exclusive() { return std::exchange(exclusive_after_, {}); }
 
   /// Programs here write the file through a shared mapping. That holds until its last handle is closed.
-  void note_mapped_write() { mapped_ = true; }
+  void note_mapped_write() {
+    if (mapped_) return;
+    mapped_ = true;
+    for (const auto& [owner, held] : owners_) write_memo(owner);
+  }
   bool is_mapped() const { return mapped_; }
 
   // ---- Kept here ----
