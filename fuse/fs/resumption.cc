@@ -70,7 +70,7 @@ awaitable<void> Resumption::send_again(Memo memo) {
   memo = {};
   if (answer && answer->error() == 0)
     core_.dirty.settle({head.call(), sent.ino(), sent.written()}, memo::Outcome::DONE);
-  if (!may_have_happened(answer.code())) co_return;
+  if (!may_have_happened(answer.code()) && answer.code() != Errc::io_error) co_return;
   core_.outcomes.note(head.call(), memo::Outcome::UNKNOWN);
   if (auto inode = core_.inodes.find(sent.ino())) inode->appending.unanswered(transaction.parts(0).steps(0).commit());
 }

@@ -99,7 +99,7 @@ awaitable<Result<wire::Answer>> MetadataStore::change_once(const wire::Transacti
     if (auto local = co_await delegations_.apply(transaction, purpose, at_arcs)) co_return *std::move(local);
   if (purpose.pending) co_await purpose.pending->wait();
   if (session_.has_expired(present)) co_return Error{Errc::session_closed, "the session has expired"};
-  CO_TRY_VOID(errors_.check_after_rollback(transaction));
+  CO_TRY_VOID(errors_.check_after_rollback(transaction, purpose.call));
   const auto asked = answers_.asking();
   // Unlike a block, a transaction that met a full disk is not sent again: an earlier try may have been carried out.
   std::optional<wire::Transaction> loose;
@@ -127,7 +127,7 @@ awaitable<Result<wire::Answer>> MetadataStore::send(const wire::Transaction& tra
     sent.set_written(purpose.written);
     memo = memos_.put(head, transaction);
   };
-  const auto check = [&] { return errors_.check_after_rollback(transaction); };
+  const auto check = [&] { return errors_.check_after_rollback(transaction, purpose.call); };
   Attempts attempts{[&](const wire::Transaction&) { return purpose.was_withdrawn() ? withdrawn() : Result<void>(); }};
   const AbandonedCalls::Waiting waiting(abandoned_, [&] {
     if (!purpose.was_withdrawn()) return Time::min();

@@ -165,20 +165,21 @@ Result<void> WritebackErrors::check_mount(CallNumber call) {
   return lost ? report(*lost, call) : Result<void>();
 }
 
-Result<void> WritebackErrors::check_after_rollback(const wire::Transaction& transaction) {
+Result<void> WritebackErrors::check_after_rollback(const wire::Transaction& transaction, CallNumber call) {
   for (const auto& step : transaction.parts(0).steps())
     if (const auto inode = step.has_commit() ? inodes_.find(step.commit().ino()) : nullptr;
         inode && inode->appending.is_placed_by_forgotten_end(step.commit()))
       return Error{Errc::stale, "the file's size changed during the append"};
-  return check_replacing(transaction);
+  return check_replacing(transaction, call);
 }
 
-Result<void> WritebackErrors::check_replacing(const wire::Transaction& transaction) {
+Result<void> WritebackErrors::check_replacing(const wire::Transaction& transaction, CallNumber call) {
   if (planted(Defect::lost_contents_forgotten)) return {};
   for (const auto& part : transaction.parts())
     for (const auto& step : part.steps()) {
       const auto ino = step.insert().ino();
       if (step.insert().expected() == 0 || !incomplete_.contains(ino)) continue;
+      if (call != 0) being_reported_.emplace(call, std::move(*incomplete_.find(ino)));
       incomplete_.erase(ino);
       return Error{
           Errc::io_error,

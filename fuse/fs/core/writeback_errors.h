@@ -79,9 +79,9 @@ class WritebackErrors {
   void answered(CallNumber call) { being_reported_.erase(call); }
   /// A program that has closed a file never learns that its contents were lost, and may go on to rename it over the
   /// good one. This check makes the first such rename fail.
-  Result<void> check_replacing(const wire::Transaction& transaction);
+  Result<void> check_replacing(const wire::Transaction& transaction, CallNumber call = 0);
   /// Does what check_replacing() does, and also refuses as stale an append that was planned before a rollback.
-  Result<void> check_after_rollback(const wire::Transaction& transaction);
+  Result<void> check_after_rollback(const wire::Transaction& transaction, CallNumber call = 0);
   /// Fails every time if the journal of an earlier worker has lost changes.
   Result<void> check_inherited() const { return inherited_; }
 

@@ -125,7 +125,7 @@ TEST_F(RestartAfterConflict, TheFirstRenameOverAnotherFileFails) {
   EXPECT_EQ(rename("file", "new"), Errc::ok);
 }
 
-TEST_F(RestartAfterConflict, DISABLED_TheFirstRenameFailsThoughItsAnswerIsLost) {
+TEST_F(RestartAfterConflict, TheFirstRenameFailsThoughItsAnswerIsLost) {
   release(handle_);
   EXPECT_FALSE(repeated([&] { return files().rename(dir, "file", dir, "new", Rename::plain, {}, number); }));
   EXPECT_EQ(read(near, "new"), "222");

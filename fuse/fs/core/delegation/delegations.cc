@@ -144,7 +144,7 @@ awaitable<std::optional<Result<wire::Answer>>> Delegations::apply_locally(const 
   // An arc may not have heard yet that the session is over. The journal would be lost with it.
   if (!client_.is_session_sure()) co_return std::nullopt;
   if (purpose.was_withdrawn()) co_return withdrawn();
-  CO_TRY_VOID(errors_.check_after_rollback(wanted));
+  CO_TRY_VOID(errors_.check_after_rollback(wanted, purpose.call));
   const bool leased = records_.is_arc_leased(arc);
   // The journal would end the memos of dirty data, which is still dirty if the change is withdrawn.
   if ((!leased || purpose.write_through) && purpose.is_withdrawn && purpose.written != 0) co_return std::nullopt;
