@@ -80,6 +80,7 @@ awaitable<Result<void>> WriteBehind::append(std::shared_ptr<OpenFile> file, std:
   auto inode = file->inode;
   if (core_.outcomes.has(call)) co_return co_await end_repeated_write(inode, call, source);
   CO_TRY_VOID(take_error(*file));
+  if (inode->attr.flags() & kFlagImmutable) co_return Error{Errc::not_permitted, "the file is immutable"};
   // Of bytes that meet the end of a session it may not be known whether they were appended.
   if (!core_.writers.may_write_behind(*inode)) CO_TRY_VOID(co_await core_.session.confirm());
   CO_TRY_VOID(co_await wait_for_room(*inode));

@@ -132,7 +132,7 @@ TEST_F(FileRefusals, AnImmutableFileKeepsEarlierDirtyDataAndCachesNoMore) {
   expect_contents("dirty");
 }
 
-TEST_F(FileRefusals, DISABLED_AnImmutableFileCachesNoAppend) {
+TEST_F(FileRefusals, AnImmutableFileCachesNoAppend) {
   delegate();
   ASSERT_EQ(set({.flags = kFlagImmutable}), Errc::ok);
   EXPECT_EQ(append("new"), Errc::not_permitted);
