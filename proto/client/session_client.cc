@@ -15,7 +15,7 @@ namespace {
 /// While a transaction waits, arcs remember what they answered to all later ones of its session: at most so many.
 constexpr std::uint64_t kLaterOnesMax = 500'000;
 
-constexpr Duration kConfirmAgainAfter = 100ms;
+constexpr Duration kConfirmAgainAfter = 100ms, kResendRefusedAfter = 100ms;
 
 /// This is enough for an election. With a deadline of its own, the call does not wait for the mount's timeout.
 constexpr Duration kFindLeaderWithin = 3s;
@@ -208,6 +208,7 @@ awaitable<Result<wire::Answer>> SessionClient::send(wire::Transaction transactio
       REACHED("transaction is sent again");
       if (how.in_vain) how.in_vain();
       place = {};  // Others may have to do with arcs that answer.
+      if (reply.code() != Errc::unavailable) co_await runtime_.sleep(kResendRefusedAfter);
       place = co_await places_.acquire();
     }
     reply = co_await router_.try_arc(arc, *again, kClientDeadline, how.in_vain ? runtime_.now() : asked, attempts);

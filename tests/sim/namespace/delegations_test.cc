@@ -115,7 +115,7 @@ TEST_F(Delegated, ACachedChangeOutlastsFullDisksAndKeepsTheTimeOfItsCall) {
   EXPECT_EQ(getattr(near, dir).value().mtime(), made.mtime());
 }
 
-TEST_F(Delegated, DISABLED_TheJournalPausesBetweenAttemptsAtFullDisks) {
+TEST_F(Delegated, TheJournalPausesBetweenAttemptsAtFullDisks) {
   hold_journal(1s, Errc::disk_full);
   make(far, dir, "made");
   wait(2s);
