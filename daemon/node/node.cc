@@ -559,7 +559,11 @@ awaitable<Result<void>> Node::forget(wire::ForgetNode request) {
   Uuid node;
   if (!Uuid::parse(request.node(), node))
     co_return Error{Errc::bad_message, "malformed request: it names no node to forget"};
-  if (request.node() != self_.node()) block_service_->roster().forget(node);
+  // Heartbeats report a fence by themselves, and `status` names the node until it is forgotten.
+  if (request.fence())
+    block_service_->roster().hurry();
+  else if (request.node() != self_.node())
+    block_service_->roster().forget(node);
   if (!request.fence()) co_return co_await lost_.forget(node);
 
   if (config_.fence)

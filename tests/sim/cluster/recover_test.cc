@@ -72,7 +72,7 @@ TEST_F(LostMajority, AFenceSurvivesAPowerLossBeforeArc0KnowsIt) {
   EXPECT_FALSE(turns_away(0, 2));
 }
 
-TEST_F(LostMajority, DISABLED_IsNamedUntilItIsForgotten) {
+TEST_F(LostMajority, IsNamedUntilItIsForgotten) {
   lose_two();
   ASSERT_EQ(recover(look({at(1), at(2)}).value()), Errc::ok);
   wait(15s);
