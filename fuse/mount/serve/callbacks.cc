@@ -101,6 +101,7 @@ Request removing(fuse_req_t request, const char* name, fuse_ino_t dir, const cha
 void init(void* userdata, fuse_conn_info* connection) {
   connection->want = connection->capable & kCapabilities;
   connection->max_write = kWriteBytesMax;
+  connection->max_read = static_cast<Target*>(userdata)->max_read;
   connection->max_background = kBackgroundMax;
   connection->congestion_threshold = kCongestionThreshold;
   connection->time_gran = 1;

@@ -25,6 +25,7 @@ struct Target {
   Kept& kept;
   Subtree subtree;
   int device = -1;
+  unsigned max_read = 0;     ///< libfuse wants this mount option repeated at INIT.
   bool initialised = false;  ///< The kernel and libfuse have agreed on the protocol.
 };
 

@@ -28,7 +28,7 @@ fails_saying 'Read-only' python3 -c 'import sys; open(sys.argv[1], "r+")' "$(at 
 mount_top dirsync hard,dirsync,noatime
 check dirsync only_two_crashes_fail_a_call directory_changes_wait calls_in_flight_happen_once
 
-mount_top sync hard,sync,auto_unmount
+mount_top sync hard,sync,auto_unmount,max_read=65536
 check sync directory_changes_wait all_writes_wait handles_outlast_the_worker
 kill -s KILL "${mount_pid[sync]}"
 wait "${mount_pid[sync]}" 2>/dev/null || true
