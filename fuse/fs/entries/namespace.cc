@@ -288,7 +288,18 @@ awaitable<Result<wire::Attr>> Namespace::make_unnamed(Ino dir, wire::Inode inode
   if (core_.metadata.is_read_only(dir)) co_return Error{Errc::read_only, "a snapshot cannot be changed"};
   CO_TRY(const auto parent, co_await core_.metadata.get_attr(dir));
   if (parent.flags() & kFlagImmutable) co_return Error{Errc::not_permitted, "the directory is immutable"};
-  const auto ino = core_.client.new_ino(core_.client.arc_of_ino(dir));
+  const auto arc = core_.client.arc_of_ino(dir);
+  // Delegated records have every feature, so only the arc knows whether it could link the file.
+  if (!links_unnamed_.contains(arc)) {
+    wire::Query query;
+    query.mutable_arc_usage();
+    CO_TRY(const auto usage, co_await core_.client.query(arc, std::move(query)));
+    // Programs fall back to a named file at this error.
+    if (!supports(usage.level(), feature::kUnnamedFiles))
+      co_return Error{Errc::not_supported, "O_TMPFILE needs a newer feature version: run `chordfs upgrade`"};
+    links_unnamed_.insert(arc);
+  }
+  const auto ino = core_.client.new_ino(arc);
   inode.mutable_attr()->set_ino(ino);
   inode.mutable_attr()->set_nlink(0);
   inode.set_linkable(true);
@@ -299,9 +310,7 @@ awaitable<Result<wire::Attr>> Namespace::make_unnamed(Ino dir, wire::Inode inode
   CO_TRY(const auto answer,
          co_await core_.metadata.transact(transaction_of(core_.client, ino, std::move(step)), ino, {call, ino}));
   const auto* made = attr_in(answer, ino);
-  // An arc that gives no birth time could not link the file. Programs fall back to a named one at this error.
-  if (made == nullptr || made->born() == 0)
-    co_return Error{Errc::not_supported, "O_TMPFILE needs a newer feature version: run `chordfs upgrade`"};
+  if (made == nullptr) co_return Error{Errc::bad_message, "the answer to a create has no attributes"};
   core_.attrs.note_change(answer);
   co_return *made;
 }

@@ -73,6 +73,7 @@ class Namespace {
   Attributes& attributes_;
   Quotas& quotas_;
   bool uses_trash_ = true;
+  std::set<ArcNumber> links_unnamed_;  ///< These arcs are known to support O_TMPFILE.
 };
 
 }  // namespace chordfs::fs

@@ -205,7 +205,7 @@ class NameCallsBeforeAnUpgrade : public NameCalls {
   NameCallsBeforeAnUpgrade() : NameCalls({.arc_bits = 0, .level = feature::kDelegations.first_level}) {}
 };
 
-TEST_F(NameCallsBeforeAnUpgrade, DISABLED_TmpfileIsUnsupportedUnderADelegation) {
+TEST_F(NameCallsBeforeAnUpgrade, TmpfileIsUnsupportedUnderADelegation) {
   const auto opened = tmpfile(dir);
   EXPECT_EQ(opened.code(), Errc::not_supported);
   if (opened) EXPECT_EQ(name_of(link(far, opened->attr.ino(), {dir, "named"})), "ok");
