@@ -183,7 +183,7 @@ TEST(Compaction, IsRetriedEveryFiveMinutesAndLeavesTheTimes) {
     image.world.run_for(5min + 1s);
     image.expect_compacted();
     EXPECT_EQ(image.other.attr(image.file).mtime(), before.mtime());
-    EXPECT_LE(image.other.attr(image.file).ctime(), before.ctime() + 1);
+    EXPECT_EQ(image.other.attr(image.file).ctime(), before.ctime());
   }
 }
 
