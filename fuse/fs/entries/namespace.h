@@ -4,6 +4,8 @@
 // the names are looked up and the operation is planned anew, for as long as other mounts keep changing them.
 // Owner: FileSystem. Thread: the Runtime's. Errors: those of POSIX, decided by what stood there at one moment.
 
+#include <set>
+
 #include "fuse/fs/core/core.h"
 #include "fuse/fs/data/attributes.h"
 #include "fuse/fs/data/quotas.h"
