@@ -1,5 +1,5 @@
 chordfs_test(coherence_promises_test
-  SOURCES answers_test.cc caches_test.cc lock_waits_test.cc locks_test.cc silence_test.cc
+  SOURCES answers_test.cc caches_test.cc grants_test.cc lock_waits_test.cc locks_test.cc pages_test.cc silence_test.cc
   DEPENDS chordfs_scenarios
   LABEL sim
   UNOPTIMIZED)

@@ -7,7 +7,10 @@
 #include <string>
 #include <utility>
 
+#include "daemon/node/sessions/leases.h"
 #include "proto/snapshots/catalog.h"
+#include "proto/wire/posix/acl.h"
+#include "proto/wire/posix/amount.h"
 #include "tests/sim/coherence/lock_bed.h"
 
 namespace chordfs {
@@ -205,6 +208,168 @@ TEST(KernelDentry, NeverOutlastsItsLease) {
   bed.far.cut_off();
   while (files.client().holds(0, stamp, 20ms)) bed.wait(1ms);
   EXPECT_EQ(files.believable(attr, bed.dir, "file"), 0s);
+}
+
+TEST(KernelDentry, IsNotGrantedForAnAnswerThatHasBecomeOld) {
+  for (const bool is_replaced : {false, true}) {
+    LockBed bed;
+    auto attr = Bed::lookup(bed.far, bed.dir, "file").value();
+    bed.set(bed.near, {.mode = 0600});
+    if (is_replaced) {
+      Bed::run(bed.near,
+               [&](FileSystem& files) { return files.rename(bed.dir, "file", bed.dir, "new", Rename::exchange); });
+      attr = Bed::lookup(bed.far, bed.dir, "new").value();
+    }
+    const auto current = Bed::lookup(bed.far, bed.dir, "file").value();
+    EXPECT_EQ(Bed::files_of(bed.far).believable(attr, bed.dir, "file"), 0s);
+    EXPECT_EQ(Bed::files_of(bed.far).believable(current, bed.dir, "file"), 4ms);
+  }
+}
+
+TEST(LateReply, BringsNeitherALeaseNorADelegationThatWasRecalledMeanwhile) {
+  for (const std::string how : {"chmod", "create", "write", "second write"}) {
+    SCOPED_TRACE(how);
+    ViewBed bed;
+    if (how == "second write") ASSERT_EQ(Bed::pwrite(bed.far, bed.held, "222"), Errc::ok);
+    bed.network().options().latency = [host = &bed.far.host(), delay = Duration(150ms)](const SimHost&,
+                                                                                        const SimHost& to) mutable {
+      return &to == host ? std::exchange(delay, {}) : Duration();
+    };
+    const auto late = LockBed::start(bed.far, [&](FileSystem& files) -> awaitable<Result<void>> {
+      if (how == "chmod") CO_TRY_VOID(co_await files.set_attributes(bed.file, {.mode = 0600}));
+      if (how == "create") CO_TRY_VOID(co_await files.create(bed.dir, "name", {}, {}));
+      if (how.ends_with("write")) CO_TRY_VOID(co_await files.write(bed.held, 0, Bytes::copy("222")));
+      co_return Result<void>();
+    });
+    bed.wait(30ms);
+    if (how == "create") bed.unlink(bed.near, "name");
+    bed.set(bed.near, {.size = 1});
+    ASSERT_FALSE(*late);
+    ASSERT_EQ(bed.within(1s, late), Errc::ok);
+    for (const auto* view : {"lookup name", "read", "stat"})
+      EXPECT_EQ(bed.show(bed.far, view), bed.show(bed.near, view));
+    ASSERT_EQ(Bed::pwrite(bed.far, bed.held, "444"), Errc::ok);
+    EXPECT_EQ(bed.read(bed.near), "444");
+  }
+}
+
+TEST_F(CachedAttributes, FollowAChangeThatCommitsAfterItsRequestHasTimedOut) {
+  const auto is_set = [&] {
+    return call(far, [&](FileSystem& files) { return files.get_xattr(file, "user.a"); }).has_value();
+  };
+  network().limit_uplink(*ring.leader_of(0), 20'000);
+  start(near,
+        [&](FileSystem& files) { return files.set_xattr(file, "user.a", std::string(65'536, 'x'), SetXattr::any); });
+  wait(20ms);
+  near.die();
+  wait(2s);
+  ASSERT_FALSE(is_set());
+  network().limit_uplink(*ring.leader_of(0), 0);
+  wait(2s);
+  EXPECT_TRUE(is_set());
+}
+
+TEST_F(CachedAttributes, StayCurrentAndCachedWhenTheLeasesOverflow) {
+  kLeasesMax = 16;
+  const AtEnd restore([] { kLeasesMax = kLeasesMaxTunable.usual; });
+  const auto owner = [&](Ino ino) {
+    return call(far, [&](FileSystem& files) { return files.get_attributes(ino); }).value().uid();
+  };
+  const auto stamp = files_of(far).client().lease_stamp(0);
+  for (std::uint32_t uid = 1; uid < 40; ++uid) {
+    owner(make(near, dir, std::to_string(uid)));
+    set(near, {.uid = uid});
+    EXPECT_EQ(owner(file), uid);
+  }
+  EXPECT_NE(files_of(far).client().lease_stamp(0), stamp);
+  wait(1s);
+  owner(file);
+  EXPECT_EQ(time_of([&] { owner(file); }), 0s);
+}
+
+TEST_F(CachedAttributes, DoNotHideANewAcl) {
+  auto acl = Acl::from_mode(0775).value();
+  acl.insert(acl.size() - 8, std::string("\x10\0\5\0\xff\xff\xff\xff", 8));  // mask::r-x
+  const std::string name(kAccessAcl);
+  for (const std::string how : {"own", "after a lookup", "later"}) {
+    const auto ino = make(far, dir, how);
+    const auto get = [&](FileSystem& files) { return files.get_xattr(ino, name); };
+    ASSERT_EQ(call(far, get).code(), Errc::no_attribute);
+    run(how == "own" ? far : near, [&](FileSystem& files) { return files.set_xattr(ino, name, acl, SetXattr::any); });
+    if (how == "after a lookup") ASSERT_TRUE(lookup(far, dir, how));
+    if (how == "later") wait(50ms);
+    EXPECT_TRUE(call(far, get)) << how;
+  }
+}
+
+TEST(CachedName, OfADelegatedDirectoryFollowsItsRemoval) {
+  for (const bool lists : {false, true}) {
+    ViewBed bed;
+    const auto inner = Bed::make(bed.far, kRootIno, "name", kNewDirectory);
+    if (lists) ViewBed::show(bed.far, "readdirplus", kRootIno, 0);
+    ASSERT_TRUE(Bed::lookup(bed.far, kRootIno, "name"));
+    Bed::run(bed.near,
+             [&](FileSystem& files) { return files.rename(kRootIno, "name", kRootIno, "moved", Rename::plain); });
+    for (int i = 0; bed.time_of([&] { Bed::make(bed.far, inner, std::to_string(i)); }) > 0s; ++i) {
+      ASSERT_LT(i, 500) << "no delegation";
+      bed.wait(50ms);
+    }
+    EXPECT_FALSE(Bed::lookup(bed.far, kRootIno, "name")) << lists;
+  }
+}
+
+TEST(CachedViews, OfADirectoryStayCurrentWhileItSplits) {
+  for (const bool plus : {false, true}) {
+    Bed bed({.arc_bits = 2, .entries_max = 8});
+    bed.set_dirsync();
+    const auto count = [&] {
+      std::size_t names = 0;
+      for (std::uint64_t cookie = 0;;) {
+        const auto page = Bed::call(bed.far, [&](FileSystem& files) {
+                            return files.read_directory(bed.dir, cookie, 5, plus);
+                          }).value();
+        if (page.empty()) return names;
+        names += page.size();
+        cookie = page.back().cookie;
+      }
+    };
+    for (unsigned i = 0; i < 60; ++i) {
+      const auto name = std::to_string(i % 30);
+      auto& host = i % 3 == 0 ? bed.far : bed.near;
+      const bool grows = i < 30;
+      bed.wait(150ms);
+      const auto before = count();
+      ASSERT_EQ(Bed::lookup(bed.far, bed.dir, name).has_value(), !grows);
+      if (grows)
+        Bed::make(host, bed.dir, name);
+      else
+        bed.unlink(host, name);
+      ASSERT_EQ(Bed::lookup(bed.far, bed.dir, name).has_value(), grows) << i;
+      ASSERT_EQ(count(), grows ? before + 1 : before - 1) << i;
+    }
+  }
+}
+
+TEST(CachedAncestors, FollowAMoveIntoAndOutOfAQuotaAtOnce) {
+  LockBed bed;
+  const auto inside = Bed::make(bed.far, bed.dir, "inside", kNewDirectory);
+  const auto outside = Bed::make(bed.far, kRootIno, "outside", kNewDirectory);
+  const auto leaving = Bed::open(bed.far, Bed::make(bed.far, inside, "file"));
+  const auto entering = Bed::open(bed.far, Bed::make(bed.far, outside, "file"));
+  bed.configure([](auto& settings) { settings.set_quotas(true); });
+  bed.wait(15s);
+  wire::SetQuota quota;
+  quota.set_dir(bed.dir);
+  *quota.mutable_limit() = wire::amount_of(100'000, 0);
+  Bed::run(bed.near, [&](FileSystem& files) { return files.set_limit(quota); });
+  bed.wait(5s);
+  const std::string large(200'000, 'x');
+  ASSERT_NE(Bed::pwrite(bed.far, leaving, large), Errc::ok);
+  ASSERT_EQ(Bed::pwrite(bed.far, entering, "1"), Errc::ok);
+  Bed::run(bed.far,
+           [&](FileSystem& files) { return files.rename(kRootIno, "outside", bed.dir, "inside", Rename::exchange); });
+  EXPECT_EQ(Bed::pwrite(bed.far, leaving, large), Errc::ok);
+  EXPECT_NE(Bed::pwrite(bed.far, entering, large), Errc::ok);
 }
 
 }  // namespace

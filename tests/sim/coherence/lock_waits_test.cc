@@ -105,5 +105,15 @@ TEST_F(CrossedLocks, AreNoDeadlockWithFlock) {
   EXPECT_FALSE(*first);
 }
 
+TEST_F(LockWaiter, HoldsUpNobodyAfterASignal) {
+  ASSERT_EQ(lock(near, rival, byte_lock(0, kRdlck)), Errc::ok);
+  const auto signal = std::make_shared<Interruption>();
+  ASSERT_FALSE(within(1s, setlkw(far, held, byte_lock(0), signal)));
+  const auto reader = setlkw(near, rival, posix_lock(kRdlck, 0, 0, 2));
+  ASSERT_FALSE(within(200ms, reader));
+  signal->request();
+  EXPECT_EQ(within(100ms, reader), Errc::ok);
+}
+
 }  // namespace
 }  // namespace chordfs

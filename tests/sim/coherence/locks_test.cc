@@ -214,5 +214,38 @@ TEST_F(SharedDelegation, EndsWhenAnUnlockFindsMappedWrites) {
   EXPECT_EQ(pread(near, rival), "222");
 }
 
+TEST_P(AnyLock, ExcludesOtherMountsOnceAMappingHasWritten) {
+  ASSERT_EQ(lock(far, held, posix_lock(kWrlck, 0, 1)), Errc::ok);
+  ASSERT_EQ(write_mapped(), Errc::ok);
+  ASSERT_EQ(lock(far, held, byte_lock(1, kUnlck)), Errc::ok);
+  EXPECT_EQ(lock(near, rival, byte_lock(9)), Errc::would_block);
+  ASSERT_EQ(lock(far, held, byte_lock(0, kUnlck)), Errc::ok);
+  EXPECT_EQ(lock(near, rival, byte_lock(9)), Errc::ok);
+}
+
+TEST_F(LockRequest, IsNotGrantedLocallyAfterAHandOverOfUnknownOutcome) {
+  ASSERT_EQ(lock(far, held), Errc::ok);
+  network().options().serves_refused = true;
+  refuse(Errc::io_error, &wire::Step::has_set_lock);
+  ASSERT_EQ(lock(near, rival, byte_lock(1)), Errc::ok);
+  refuse_nothing();
+  EXPECT_EQ(lock(far, held, byte_lock(1)), Errc::would_block);
+  EXPECT_EQ(lock(near, rival), Errc::would_block);
+}
+
+TEST_F(LockRequest, BehindAFailingReleaseEndsWithASignalOrTheTimeout) {
+  contend();
+  ASSERT_EQ(lock(far, held), Errc::ok);
+  files_of(far).client().set_timeout(0s);
+  refuse(Errc::io_error, &wire::Step::has_set_lock);
+  close_held();
+  const auto signal = std::make_shared<Interruption>();
+  const auto waiter = setlkw(far, held, byte_lock(0), signal);
+  EXPECT_EQ(within(20s, setlkw(far, held, byte_lock(0), nullptr)), Errc::unavailable);
+  ASSERT_FALSE(within(1s, waiter));
+  signal->request();
+  EXPECT_EQ(within(100ms, waiter), Errc::interrupted);
+}
+
 }  // namespace
 }  // namespace chordfs

@@ -264,5 +264,69 @@ TEST(UnlinkedFile, StaysUntilItsLastDescriptorIsClosed) {
   }
 }
 
+TEST(LateGrant, OfARevokedLockDoesNotReachItsProgram) {
+  for (const bool is_contended : {false, true})
+    for (const bool is_frozen : {false, true}) {
+      SCOPED_TRACE(testing::Message() << "contended: " << is_contended << ", frozen: " << is_frozen);
+      LockBed bed;
+      if (is_contended) bed.contend();
+      const auto asked = LockBed::setlkw(bed.far, bed.held, Bed::byte_lock(0), nullptr);
+      if (!is_frozen) bed.network().cut(bed.ring.members(), {&bed.far.host()});
+      bed.wait(is_frozen ? 50us : 20ms);
+      if (is_frozen)
+        bed.far.host().pause();
+      else
+        bed.far.cut_off();
+      bed.wait(1s);
+      ASSERT_EQ(Bed::lock(bed.near, bed.rival), Errc::would_block);
+      bed.wait(13s);
+      ASSERT_EQ(Bed::lock(bed.near, bed.rival), Errc::ok);
+      if (is_frozen) bed.far.host().resume();
+      bed.network().heal();
+      EXPECT_NE(bed.within(10s, asked).value_or(Errc::ok), Errc::ok);
+    }
+}
+
+TEST_F(Revocation, FencesAChangeThatWasAlreadyWaitingForTheRing) {
+  for (const std::string how : {"write", "append", "truncate", "hole"}) {
+    SCOPED_TRACE(how);
+    const auto handle = open(far, file);
+    ASSERT_EQ(lock(far, handle), Errc::ok);
+    ASSERT_EQ(pread(far, handle), "111");
+    far.cut_off();
+    const auto change = start(far, [&](FileSystem& files) -> awaitable<Result<void>> {
+      if (how == "write") co_return co_await files.write(handle, 0, Bytes::copy("2"), 0, Source::synchronous_call);
+      if (how == "append") co_return co_await files.append(handle, 3, Bytes::copy("2"), 0, 0, Source::synchronous_call);
+      if (how == "hole") co_return co_await files.allocate(handle, 0, 1, Allocate::hole);
+      CO_TRY_VOID(co_await files.set_attributes(file, {.size = 1}));
+      co_return Result<void>();
+    });
+    ASSERT_FALSE(within(13s, change));
+    ASSERT_EQ(lock(near, rival), Errc::ok);
+    reconnect();
+    EXPECT_EQ(*change, Errc::io_error);
+    ASSERT_EQ(pread(near, rival), "111");
+    ASSERT_EQ(lock(near, rival, posix_lock(kUnlck)), Errc::ok);
+  }
+}
+
+TEST_F(Revocation, DoesNotFenceALockThatIsTakenAfterIt) {
+  ASSERT_EQ(lock(far, held), Errc::ok);
+  far.cut_off();
+  wait(13s);
+  ASSERT_FALSE(getlk(near, rival, byte_lock(0)));
+  reconnect();
+  // The second time the mount has forgotten the revocation, and the arc has not.
+  for (int round = 0; round < 2; ++round) {
+    const auto handle = open(far, file);
+    ASSERT_EQ(lock(far, handle), Errc::ok);
+    release(far, held);
+    wait(15s);
+    EXPECT_EQ(pwrite(far, handle, "222"), Errc::ok);
+    EXPECT_EQ(lock(near, rival), Errc::would_block);
+    release(far, handle);
+  }
+}
+
 }  // namespace
 }  // namespace chordfs
