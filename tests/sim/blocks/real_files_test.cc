@@ -116,5 +116,44 @@ TEST(RealFiles, OnlyANewFilesystemCountsAsEmpty) {
   EXPECT_EQ(disk.runtime.run(disk.volume.open("another marker")).code(), Errc::not_permitted);
 }
 
+TEST(RealFiles, AreHiddenFromOtherUsers) {
+  for (const bool is_first : {true, false}) {
+    RealDirectory disk;
+    std::filesystem::permissions(disk.path, std::filesystem::perms::all);
+    ASSERT_EQ(is_first ? RealDisk::open(disk.runtime, disk.path, {}).code() : disk.open().code(), Errc::ok);
+    EXPECT_EQ(std::filesystem::status(disk.path).permissions(), std::filesystem::perms::owner_all);
+  }
+}
+
+TEST(RealFiles, AFurtherDiskIsKnownByItsMarker) {
+  RealDirectory disk;
+  EXPECT_FALSE(has_usable_marker(disk.path));
+  ASSERT_TRUE(disk.open());
+  EXPECT_TRUE(has_usable_marker(disk.path));
+  const auto as_first = look_at_data_directory(disk.path);
+  EXPECT_TRUE(!as_first && as_first.error().context.contains("additional disk"));
+  ASSERT_TRUE(write_durably(disk.path / kDiskMarker, "\n"));
+  EXPECT_FALSE(has_usable_marker(disk.path));
+}
+
+TEST(RealFiles, ADatabaseIsSetAsideOnlyWhenClosedAndAnEmptyOneDoesNotReplaceIt) {
+  RealDirectory place;
+  const DamagedRecords damaged(place.path);
+  for (const std::string reason : {"first", "second"}) {
+    auto disk = RealDisk::open(place.runtime, place.path, {.memtable_bytes = 1U << 20}).value();
+    Batch batch;
+    batch.put("key", "value");
+    ASSERT_TRUE(place.runtime.run(disk->commit(batch, Sync::yes)));
+    EXPECT_FALSE(damaged.set_aside(reason));
+    disk.reset();
+    ASSERT_TRUE(damaged.set_aside(reason));
+    // A start was cut short.
+    ASSERT_TRUE(std::filesystem::create_directory(place.path / "records"));
+    ASSERT_TRUE(damaged.set_aside(reason));
+    EXPECT_EQ(damaged.reason(), reason);
+    EXPECT_TRUE(std::filesystem::exists(damaged.path() / "records" / "CURRENT"));
+  }
+}
+
 }  // namespace
 }  // namespace chordfs

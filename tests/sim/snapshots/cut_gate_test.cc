@@ -1,4 +1,5 @@
 // A leader's part in a cut, when the taker is late or dies.
+#include "proto/snapshots/catalog.h"
 #include "tests/sim/promises/bed.h"
 
 namespace chordfs {
@@ -10,15 +11,15 @@ class CutSteps : public BedTest {
 
   CutSteps() { set_dirsync(); }
 
-  Errc step(Cut::Step which, std::uint64_t number) {
+  Errc step(Cut::Step which, std::uint64_t number, std::size_t member = 0) {
     Request request;
     auto& cut = *request.header.mutable_cut();
     cut.set_step(which);
     cut.set_number(number);
     cut.add_arcs(0);
     cut.set_milliseconds(1000);
-    const auto leader = ring.endpoints().at(ring.holders(0).front());
-    return answered(call(near, [&](FileSystem& files) { return ring_client_of(files).call(leader, request, 5s); }))
+    const auto node = ring.endpoints().at(ring.holders(0).at(member));
+    return answered(call(near, [&](FileSystem& files) { return ring_client_of(files).call(node, request, 5s); }))
         .code();
   }
   Duration time_of_change() {
@@ -46,6 +47,24 @@ TEST_F(CutSteps, CountOnlyInTheirOrder) {
     EXPECT_EQ(step(which, 3), Errc::ok);
   }
   EXPECT_LT(time_of_change(), 500ms);
+}
+
+TEST_F(CutSteps, AreRefusedByAFollower) {
+  EXPECT_EQ(step(Cut::QUIET, 1, 1), Errc::not_owner);
+}
+
+TEST_F(CutSteps, FailOnALeaderThatIsCutOffAndDoesNotKnowItYet) {
+  for (const auto which : {Cut::QUIET, Cut::CUT}) ASSERT_EQ(step(which, 1), Errc::ok);
+  network().partition({{ring.leader_of(0), &near.host()}});
+  EXPECT_NE(step(Cut::RELEASE, 1), Errc::ok);
+}
+
+TEST_F(CutSteps, ThatArc0HasLostInARecoveryPreventNoSnapshot) {
+  for (const auto which : {Cut::QUIET, Cut::CUT, Cut::RELEASE}) ASSERT_EQ(step(which, 200'000), Errc::ok);
+  const auto snapshot =
+      call(near, [this](FileSystem& files) { return take_snapshot(ring_client_of(files), dir, "s"); });
+  ASSERT_TRUE(snapshot);
+  EXPECT_GT(snapshot->cut(), 200'000U);
 }
 
 }  // namespace

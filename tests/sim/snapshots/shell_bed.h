@@ -99,6 +99,16 @@ class ShellBed : public Bed {
     EXPECT_EQ(sync(far), Errc::ok);
     return must(near, [&](FileSystem& files) { return list_removed(files.client(), parent, name); });
   }
+  /// Changes the records of every node behind its back.
+  void edit_records(const std::function<void(const RecordView&, Batch&)>& edit) {
+    wait(10s);
+    for (const auto node : ring.serving_nodes()) {
+      Batch batch;
+      edit(*ring.disk(node).visible(), batch);
+      ring.disk(node).set_records(std::move(batch));
+    }
+    restart_nodes(*this);
+  }
   static void restart_nodes(Bed& bed) {
     const auto nodes = bed.ring.serving_nodes();
     for (const auto node : nodes) bed.ring.host(node).crash();

@@ -87,5 +87,26 @@ TEST(Verify, RatesEachFindingByWhetherItHeals) {
     EXPECT_EQ(severity_of(kind), fsck::Severity::damaged) << name_of(kind);
 }
 
+TEST(Verify, FindsAMissingPartOfASplitDirectoryAndAnUnlistedOne) {
+  for (const bool is_listed : {true, false}) {
+    ShellBed bed;
+    bed.sh("crowd dir; sync");
+    const auto home = arc_of_partition(bed.ring.map(), bed.dir, 0);
+    const ArcNumber arc = is_listed ? 1 - home : home;
+    const auto lost = is_listed ? tree::partition_keys(bed.dir) : tree::noted_partition_keys(bed.dir);
+    bed.edit_records([&](const RecordView& view, Batch& batch) {
+      view.scan(keys::record(arc, lost.from), keys::record(arc, lost.to), [&](std::string_view key, std::string_view) {
+        batch.erase(std::string(key));
+        return true;
+      });
+    });
+    const auto report =
+        ShellBed::must(bed.near, [](FileSystem& files) { return fsck::check_ring(ring_client_of(files)); });
+    std::string lines;
+    for (const auto& finding : report.findings) lines += describe(finding) + '\n';
+    EXPECT_THAT(lines, testing::HasSubstr(is_listed ? "parts, is missing" : "parts, is not listed"));
+  }
+}
+
 }  // namespace
 }  // namespace chordfs
