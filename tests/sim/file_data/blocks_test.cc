@@ -216,5 +216,48 @@ TEST(Compaction, FollowsOverwrites) {
   mount.expect_contents(expected);
 }
 
+TEST(Compaction, YieldsToAnotherWriterAndFollowsIt) {
+  PunchedImage image;
+  image.fail("put_block", Errc::disk_full);
+  image.punch();
+  image.world.run_for(1s);
+  image.heal();
+  LocalClient local(image.world.runtime(), image.ring);
+  LeasedClient leased(local);
+  FileSystem rival(leased, kCacheBytesMin);
+  ASSERT_TRUE(image.run(rival.start("rival")));
+  const auto handle = image.run(rival.open(image.file)).value().handle;
+  for (int i = 0; i < 3; ++i) EXPECT_TRUE(image.run(rival.write(handle, image.contents.size(), Bytes::copy("x"))));
+  image.contents += 'x';
+  image.world.run_for(10s);
+  EXPECT_EQ(image.other.attr(image.file).writer(), local.session());
+  EXPECT_EQ(image.block_bytes(), 9 * ScriptedMount::kUnit);
+  image.run(rival.stop());
+  image.world.run_for(1min);
+  image.expect_compacted();
+}
+
+TEST(Compaction, DoesNotCopyAShortReply) {
+  PunchedImage image;
+  image.client.reads_short = true;
+  const auto reads = image.ring.calls["get_block"];
+  image.punch();
+  image.world.run_for(1s);
+  EXPECT_GT(image.ring.calls["get_block"], reads);
+  EXPECT_EQ(image.block_bytes(), 9 * ScriptedMount::kUnit);
+}
+
+TEST(Compaction, FollowsTheTruncationOfAnOpenOrClosedFile) {
+  for (const bool is_open : {false, true}) {
+    PunchedImage image;
+    if (!is_open) image.run(image.files.release(image.handle));
+    image.contents.resize(2 * ScriptedMount::kUnit);
+    ASSERT_EQ(image.set({.size = image.contents.size()}), Errc::ok);
+    image.world.run_for(1s);
+    image.handle = image.open(image.file);
+    image.expect_compacted();
+  }
+}
+
 }  // namespace
 }  // namespace chordfs

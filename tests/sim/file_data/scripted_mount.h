@@ -53,6 +53,7 @@ class ScriptedClient final : public ForwardingClient {
   awaitable<Result<std::vector<wire::Status>>> walk(bool with_blocks) override {
     auto nodes = co_await ForwardingClient::walk(with_blocks);
     if (free_bytes) nodes->front().set_disk_free(*free_bytes);
+    nodes->front().set_trash_gives_way(purges_trash);
     co_return nodes;
   }
   awaitable<Result<void>> sync(ArcNumber /*arc*/) override { co_return synced; }
@@ -60,7 +61,7 @@ class ScriptedClient final : public ForwardingClient {
   bool has_mirrors() const override { return knows_mirrors; }
 
   Hook before;  ///< The request fails with its error.
-  bool loses_answer = false, reads_short = false, copies_short = false, knows_mirrors = false;
+  bool loses_answer = false, reads_short = false, copies_short = false, knows_mirrors = false, purges_trash = false;
   std::uint32_t extents_per_page = 0;
   Errc next_holders_error = Errc::ok;  ///< The holders of the next block keep refusing it.
   std::optional<std::uint64_t> free_bytes;

@@ -227,5 +227,27 @@ TEST_F(FileWrites, EachSyncFailsIfTheNodesCannotSync) {
   EXPECT_EQ(run(files.sync_all()).code(), Errc::unavailable);
 }
 
+TEST_F(FileWrites, WaitWhileTheTrashGivesWayAlsoWithAFullCache) {
+  delegate();
+  client.purges_trash = true;
+  fail("put_block", Errc::disk_full);
+  const auto began = world.now();
+  world.after(28s, [this] { heal(); });
+  for (std::uint64_t at = 0; at < kCacheBytesMin / 2; at += kUnit) ASSERT_EQ(write(at, unit), Errc::ok);
+  EXPECT_GE(world.now() - began, 28s);
+  EXPECT_EQ(fsync(), Errc::ok);
+}
+
+TEST_F(FileWrites, WaitOnlyOnceForATrashThatFreesNothing) {
+  client.purges_trash = true;
+  fail("put_block", Errc::disk_full);
+  const auto began = world.now();
+  world.after(40s, [this] { heal(); });
+  for (int i = 0; i < 2; ++i) EXPECT_EQ(write(0, unit, Source::synchronous_call), Errc::disk_full);
+  EXPECT_GE(world.now() - began, 30s);
+  world.run_for(10s);
+  expect_contents("old");
+}
+
 }  // namespace
 }  // namespace chordfs

@@ -157,9 +157,12 @@ TEST_F(RestartBelowQuota, WhatTheLastWorkerHasJustWrittenInAnotherArcCounts) {
   const auto limited = dir;
   while (files().client().arc_of_ino(dir) == files().client().arc_of_ino(limited))
     dir = syscall([&] { return files().make(limited, std::to_string(number), kNewDirectory, {}); }).value().ino();
-  store("far", over_half_.size());
+  wait(500ms);
+  // A larger write would make the worker settle its usage itself.
+  store("far", 1000);
   restart();
-  EXPECT_EQ(append(handle, over_half_), Errc::over_quota);
+  EXPECT_EQ(append(handle, std::string(99'500, 'x')), Errc::over_quota);
+  EXPECT_EQ(append(handle, std::string(98'500, 'x')), Errc::ok);
 }
 
 }  // namespace

@@ -216,5 +216,55 @@ TEST(RestartOnARelaxedRing, WhatTheLastWorkerWroteIsSyncedOrItsLossIsReported) {
   EXPECT_GT(losses, 0);
 }
 
+TEST_F(RestartWithDirsync, TheRestOfASplitCommitStaysDirty) {
+  constexpr std::uint64_t kPieces = 1100, kStride = 100;
+  const auto handle = open_as_writer();
+  for (std::uint64_t i = 1; i <= kPieces; ++i)
+    ASSERT_TRUE(files().try_write(handle, i * kStride, Bytes::copy("x"), Placing::at_offset));
+  // A second commit that is on its way would be sent again, so the worker dies during the first.
+  int extents = 0;
+  network().options().refuse = [&](const SimHost&, const Request& request) {
+    for (const auto& part : request.header.transaction().transaction().parts())
+      for (const auto& step : part.steps()) extents += step.commit().extents_size();
+    return Result<void>();
+  };
+  EXPECT_TRUE(ring.world().run_until([&] { return extents > 0; }, 5s));
+  network().options().refuse = {};
+  ASSERT_LT(static_cast<std::uint64_t>(extents), kPieces);
+  restart();
+  EXPECT_EQ(fsync(handle), Errc::ok);
+  EXPECT_EQ(stat().size(), kPieces * kStride + 1);
+}
+
+TEST_F(RestartWithDirsync, DirtyDataThatWasTruncatedDoesNotComeBack) {
+  for (int step = 0;; ++step) {
+    enter_new_directory();
+    const auto handle = open_as_writer();
+    ASSERT_EQ(time_of([&] { pwrite(handle, "dirty"); }), 0s);
+    const auto before = restarts();
+    kill_worker_at(step);
+    ASSERT_TRUE(syscall([&] { return files().set_attributes(file, {.size = 0}, number); }));
+    kill_worker_at({});
+    EXPECT_EQ(fsync(handle), Errc::ok);
+    EXPECT_EQ(read(near), "") << step;
+    if (restarts() > before) continue;
+    EXPECT_GT(step, 2);
+    break;
+  }
+}
+
+TEST(ForgottenDelegation, DoesNotHoldUpARenameAcrossArcs) {
+  Supervised bed(Supervised::Mode::write_back, {.arc_bits = 1});
+  const auto from = bed.dir;
+  while (bed.files().client().arc_of_ino(bed.dir) == bed.files().client().arc_of_ino(from)) bed.enter_new_directory();
+  ASSERT_EQ(bed.time_of([&] { bed.store("cached"); }), 0s);
+  bed.restart();
+  const auto took = bed.time_of([&] {
+    EXPECT_TRUE(bed.syscall([&] { return bed.files().rename(from, "file", bed.dir, "moved", Rename::plain); }));
+  });
+  EXPECT_LT(took, 200ms);
+  EXPECT_EQ(bed.read(bed.near, "moved"), "111");
+}
+
 }  // namespace
 }  // namespace chordfs

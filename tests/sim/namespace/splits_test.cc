@@ -115,5 +115,21 @@ TEST_F(Splits, APartitionThatReplacesALostOneIsImmutableToo) {
   EXPECT_EQ(mknod(far, {dir, "made"}).code(), Errc::not_permitted);
 }
 
+TEST_F(Splits, FlagsHoldInEachPartitionAndInLaterOnesUntilTheyAreCleared) {
+  const auto remove_all = [&](Errc expected) {
+    for (const auto& [name, entry] : readdir(near, dir)) EXPECT_EQ(remove(near, {dir, name}), expected) << name;
+  };
+  grow();
+  ASSERT_NE(remote_name(), "");
+  setattr(far, dir, {.flags = kFlagImmutable});
+  EXPECT_EQ(mknod(near, {dir, remote_name()}).code(), Errc::not_permitted);
+  remove_all(Errc::not_permitted);
+  setattr(far, dir, {.flags = kFlagAppend});
+  grow();
+  remove_all(Errc::not_permitted);
+  setattr(far, dir, {.flags = 0});
+  remove_all(Errc::ok);
+}
+
 }  // namespace
 }  // namespace chordfs

@@ -160,5 +160,26 @@ TEST_F(AcrossArcs, TwoDirectoriesAreNotMovedIntoEachOther) {
   }
 }
 
+// At some of these moments the decision times out, and is committed afterwards.
+TEST_F(AcrossArcs, ARenameIsWholeWheneverTheDisksStall) {
+  const auto set_sync_time = [&](Duration time) {
+    for (RingWorld::Index node = 0; node < ring.node_count(); ++node) ring.disk(node).options().latency.sync = time;
+  };
+  for (auto after = 1000us; after < 6ms; after += 500us) {
+    SCOPED_TRACE(after.count());
+    start_rename();
+    wait(after);
+    set_sync_time(3s);
+    wait(1s);
+    set_sync_time(1ms);
+    if (code == Errc::cancelled) ++held;
+    far.wait();
+    ASSERT_EQ(code, Errc::ok);
+    expect_moved(true);
+    ASSERT_EQ(move(far, to, from), Errc::ok);
+    wait(5s);
+  }
+}
+
 }  // namespace
 }  // namespace chordfs
