@@ -394,15 +394,30 @@ void Node::post_to_others(const Request& request) {
 void Node::heard_of_roster(std::uint64_t number) {
   if (number == 0 || !serving_) return;
   block_service_->roster().heard(number);
-  if (!block_service_->is_upgraded() && !std::exchange(adopts_placement_, true))
-    tasks_.spawn("adopt the ring's level", adopt_placement());
+  check_level(number);
 }
 
-awaitable<void> Node::adopt_placement() {
-  if (auto adopted = co_await level_.adopt(feature::kPlacement.first_level); !adopted) fail(adopted.error());
+/// A node that was evicted may have missed an upgrade. Its return changes the roster.
+void Node::check_level(std::uint64_t roster) {
+  if (serving_ && level_.level() < kLevelCurrent && roster > level_checked_at_ && !std::exchange(checks_level_, true))
+    tasks_.spawn("adopt the ring's level", adopt_level(roster));
+}
+
+awaitable<void> Node::adopt_level(std::uint64_t roster) {
+  // Only such a ring has a roster.
+  auto adopted = co_await level_.adopt(feature::kPlacement.first_level);
+  wire::Query query;
+  query.mutable_arc_usage();
+  if (const auto answer = co_await client_->query(0, std::move(query)); adopted && answer) {
+    adopted = co_await level_.adopt(std::max(answer->level(), level_.level()));
+    level_checked_at_ = roster;
+  }
+  if (!adopted) fail(adopted.error());
+  checks_level_ = false;
 }
 
 void Node::roster_changed() {
+  check_level(block_service_->roster().known().number());
   for (const auto& listed : block_service_->roster().known().nodes())
     if (Uuid node; listed.fenced() && Uuid::parse(listed.peer().node(), node)) fenced_by_roster_.insert(node);
   arcs_->ring_changed();

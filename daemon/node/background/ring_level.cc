@@ -22,6 +22,7 @@ awaitable<Result<void>> RingLevel::adopt(std::uint32_t level) {
         fmt::format("the ring has feature version {}, and this chordfs-node ({}) supports up to {}: install the "
                     "version that the other nodes run",
                     level, CHORDFS_VERSION, kLevelCurrent)};
+  const auto turn = co_await adopting_.acquire();
   if (level <= level_) co_return Result<void>();
   CO_TRY_VOID(co_await keep_(level));
   level_ = level;

@@ -47,6 +47,7 @@ class RingLevel {
   Arcs* arcs_ = nullptr;  ///< Once started.
   std::uint32_t level_ = kLevelFirst;
   bool begun_ = false;
+  Semaphore adopting_{1};
   Signal begin_;
   TaskGroup tasks_;
 };

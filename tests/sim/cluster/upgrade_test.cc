@@ -25,20 +25,26 @@ struct OldRing {
     return reply.header.upgrade();
   }
   void ask_all(Step::Step step) {
-    for (const auto node : bed.ring.serving_nodes()) EXPECT_TRUE(ask(node, step));
+    for (const auto node : bed.ring.serving_nodes()) EXPECT_TRUE(node == absent || ask(node, step));
   }
-  void upgrade_without(Cluster::Index node) {
-    bed.ring.host(node).crash();
+  void upgrade_without(Cluster::Index node, bool is_cut_off = false) {
+    auto& network = bed.ring.world().network();
+    absent = node;
+    if (!is_cut_off) bed.ring.host(node).crash();
+    for (auto* other : bed.ring.members())
+      if (other != &bed.ring.host(node)) network.cut_both(*other, bed.ring.host(node));
     bed.wait(20s);
     ask_all(Step::PREPARE);
     ask_all(Step::BEGIN);
     bed.wait(5s);
     EXPECT_EQ(ask(bed.leader()).value().arcs_left(), 0U);
-    bed.reboot({node});
+    network.heal();
+    if (!is_cut_off) bed.reboot({node});
     EXPECT_EQ(bed.ring.settle(60s), "");
   }
 
   std::map<Cluster::Index, std::uint32_t> formats;  ///< Programs of lower levels cannot open these data directories.
+  std::optional<Cluster::Index> absent;
   bool is_read_only = false;
   Cluster bed;
 };
@@ -94,10 +100,11 @@ TEST(Upgrade, ANodeThatHasMissedItTakesPartInPlacement) {
   EXPECT_TRUE(old.bed.health().well());
 }
 
-TEST(Upgrade, DISABLED_ANodeThatHasMissedItRefusesOlderProgramsToo) {
+TEST(Upgrade, ANodeThatHasMissedItRefusesOlderProgramsToo) {
   for (const auto node : {0U, 3U}) {
     OldRing old(4, 8);
-    old.upgrade_without(node);
+    old.upgrade_without(node, node == 3);
+    old.bed.wait(10s);
     EXPECT_EQ(old.ask(node).value().level(), kLevelCurrent);
     EXPECT_EQ(old.formats[node], kLevelCurrent);
   }
