@@ -5,12 +5,17 @@
 #include <algorithm>
 #include <cstring>
 
+#include "proto/base/activity.h"
 #include "proto/base/reached.h"
 
 namespace chordfs::fs {
 
 namespace {
-constexpr Duration kRetryPause = 10ms;
+constexpr Duration kCheckTimeoutEvery = 100ms;
+
+awaitable<void> deliver(awaitable<Result<Bytes>> read, OneShot<Result<Bytes>> to) {
+  to.set(co_await std::move(read));
+}
 
 void lay_over(Buffer& buffer, std::uint64_t from, const std::vector<Unsent::Patch>& patches) {
   for (const auto& patch : patches)
@@ -59,15 +64,11 @@ awaitable<Result<Bytes>> Reader::read(std::shared_ptr<OpenFile> file, std::uint6
 awaitable<Result<Bytes>> Reader::read_committed(std::shared_ptr<InodeState> inode, Range range) {
   if (const auto* error = inode->contents.unanswered(core_.runtime().now(), range.from)) co_return *error;
   auto version = inode->attr.version();
-  const auto deadline = core_.runtime().now() + core_.client.timeout();
+  const auto since = core_.runtime().now();
   for (int attempt = 1;; ++attempt) {
     CO_TRY_VOID(co_await core_.delegations.flush_pending_blocks(inode->ino));
     auto bytes = co_await read_with_map(inode, range);
-    // It has shared the request of an earlier read or of read-ahead, whose timeout is not its own.
-    while (bytes.code() == Errc::unavailable && core_.runtime().now() < deadline) {
-      co_await core_.runtime().sleep(kRetryPause);
-      bytes = co_await read_with_map(inode, range, deadline);
-    }
+    if (bytes.code() == Errc::unavailable) bytes = co_await retry_until_timeout(inode, range, since, bytes.error());
     if (!bytes) inode->contents.read_failed(bytes.error(), core_.runtime().now(), {range.from, range.to});
     if (bytes.code() != Errc::no_block && bytes.code() != Errc::corrupt) co_return bytes;
     // While other mounts keep replacing the blocks, no attempt counts.
@@ -78,6 +79,25 @@ awaitable<Result<Bytes>> Reader::read_committed(std::shared_ptr<InodeState> inod
     REACHED("read is repeated with a new map");
     inode->contents.forget_map();
   }
+}
+
+/// A read may have shared the request of an earlier read or of read-ahead, whose timeout is not its own. The retry
+/// may join a later one, so it runs as a task that the read can leave behind.
+awaitable<Result<Bytes>> Reader::retry_until_timeout(std::shared_ptr<InodeState> inode, Range range, Time since,
+                                                     Error error) {
+  auto& runtime = core_.runtime();
+  const auto begun = task_begun(runtime, co_await asio::this_coro::cancellation_state).value_or(since);
+  // An unmount shortens the timeout.
+  const auto has_time = [&] { return runtime.now() < begun + core_.client.timeout() && !core_.tasks.stopping(); };
+  while (has_time()) {
+    const OneShot<Result<Bytes>> retry;
+    core_.tasks.spawn("retry a read", deliver(read_with_map(inode, range), retry));
+    std::optional<Result<Bytes>> bytes;
+    while (!bytes && has_time()) bytes = co_await retry.wait_for(runtime, kCheckTimeoutEvery);
+    if (bytes && bytes->code() != Errc::unavailable) co_return *std::move(bytes);
+    if (bytes) co_await runtime.sleep(kCheckTimeoutEvery);
+  }
+  co_return error;
 }
 
 // ---- The map ----
@@ -158,7 +178,6 @@ struct Reader::Job {
   std::size_t left = 0;
   Signal changed;
   std::optional<Error> error;
-  std::optional<Time> deadline;
 };
 
 /// One fetch's part in a job: the job hears of its end however it ends, even if it never begins.
@@ -185,8 +204,7 @@ class Reader::Share {
   bool ended_ = false;
 };
 
-awaitable<Result<Bytes>> Reader::read_with_map(std::shared_ptr<InodeState> inode, Range range,
-                                               std::optional<Time> deadline) {
+awaitable<Result<Bytes>> Reader::read_with_map(std::shared_ptr<InodeState> inode, Range range) {
   std::vector<Fetch> fetches;
   std::shared_ptr<const std::string> record;
   auto version = inode->attr.version();
@@ -213,9 +231,8 @@ awaitable<Result<Bytes>> Reader::read_with_map(std::shared_ptr<InodeState> inode
     start = end;
   }
   const auto size = range.to - range.from;
-  if (fetches.size() == 1 && fetches[0].length == size && !deadline) co_return co_await fetch(fetches[0]);
+  if (fetches.size() == 1 && fetches[0].length == size) co_return co_await fetch(fetches[0]);
   auto job = std::make_shared<Job>(range.from, size);
-  job->deadline = deadline;
   std::memset(job->buffer.data(), 0, size);
   if (record && range.from < record->size() && range.from < range.to) {
     auto length = std::min<std::uint64_t>(record->size(), range.to) - range.from;
@@ -226,11 +243,7 @@ awaitable<Result<Bytes>> Reader::read_with_map(std::shared_ptr<InodeState> inode
 
 awaitable<Result<Bytes>> Reader::fetch_all(std::vector<Fetch> fetches, std::shared_ptr<Job> job) {
   for (auto& what : fetches) core_.tasks.spawn("read", fetch_share(Share(job), std::move(what)));
-  auto& runtime = core_.runtime();
-  while (job->left > 0 && !job->deadline) co_await job->changed.wait();
-  while (job->left > 0 && job->deadline && runtime.now() < *job->deadline)
-    co_await job->changed.wait_for(runtime, *job->deadline - runtime.now());
-  if (job->left > 0) co_return Error{Errc::unavailable, "no holder of a block answered within the timeout"};
+  while (job->left > 0) co_await job->changed.wait();
   if (job->error) co_return *job->error;
   co_return std::move(job->buffer).freeze();
 }

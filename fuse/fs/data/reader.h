@@ -63,8 +63,8 @@ class Reader {
   class Share;
 
   awaitable<Result<Bytes>> read_committed(std::shared_ptr<InodeState> inode, Range range);
-  awaitable<Result<Bytes>> read_with_map(std::shared_ptr<InodeState> inode, Range range,
-                                         std::optional<Time> deadline = {});
+  awaitable<Result<Bytes>> retry_until_timeout(std::shared_ptr<InodeState> inode, Range range, Time since, Error error);
+  awaitable<Result<Bytes>> read_with_map(std::shared_ptr<InodeState> inode, Range range);
   /// These two return a piece of the map that covers the start of the range.
   awaitable<Result<std::shared_ptr<const MapPiece>>> map_piece(std::shared_ptr<InodeState> inode, Range range);
   awaitable<Result<std::shared_ptr<const MapPiece>>> ask_for_piece(std::shared_ptr<InodeState> inode, Range range);

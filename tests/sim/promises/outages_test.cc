@@ -60,7 +60,7 @@ TEST(WaitingCalls, OutlastItOnAHardMount) {
 }
 
 TEST(WaitingCalls, AReadThatJoinsAnEarlierOneHasItsOwnTimeout) {
-  for (const auto outage : {80s, 200s}) {
+  for (const auto outage : {80s, 200s, 300s}) {
     Bed bed;
     const auto file =
         Bed::call(bed.near, [&](FileSystem& files) { return make_file(files, bed.dir, "large", 8U << 20, 'x'); });
@@ -74,10 +74,13 @@ TEST(WaitingCalls, AReadThatJoinsAnEarlierOneHasItsOwnTimeout) {
     bed.far.begin(
         [handle](FileSystem& files) -> awaitable<void> { EXPECT_FALSE(co_await files.read(handle, 0, 1U << 20)); });
     bed.wait(40s);
+    // An unmount shortens the timeout of calls that wait.
+    const auto timeout = outage == 300s ? 30s : 60s;
+    world.after(25s, [&client = Bed::files_of(bed.far).client(), timeout] { client.set_timeout(timeout); });
     const auto took = bed.time_of(
         [&] { EXPECT_EQ(Bed::pread(bed.far, handle), outage == 80s ? std::string(100, 'x') : "unavailable"); });
-    EXPECT_GE(took, std::min(outage - 40s, 60s));
-    EXPECT_LT(took, 65s);
+    EXPECT_GE(took, std::min(outage - 40s, timeout));
+    EXPECT_LT(took, timeout + 5s);
   }
 }
 
