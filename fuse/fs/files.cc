@@ -10,6 +10,7 @@
 #include "proto/base/at_once.h"
 #include "proto/base/reached.h"
 #include "proto/state/defects.h"
+#include "proto/wire/posix/inode_flags.h"
 
 namespace chordfs::fs {
 
@@ -255,6 +256,9 @@ bool Files::has_write_limits() const {
 awaitable<Result<Quotas::Charge>> Files::charge(std::shared_ptr<InodeState> inode, std::optional<std::uint64_t> offset,
                                                 std::uint64_t bytes, CallNumber call) {
   if (inode->read_only) co_return Error{Errc::read_only, "a snapshot cannot be changed"};
+  // Another mount may have cleared the flag, and nothing else would tell a handle whose writes are all refused.
+  if (inode->attr.flags() & kFlagImmutable && !core_.outcomes.has(call))
+    CO_TRY_VOID(co_await coherence_.refresh(inode));
   if (!has_write_limits() || core_.outcomes.has(call)) co_return Quotas::Charge();
   // An earlier worker has charged and taken these bytes, so a refusal would be wrong.
   if (const auto& taken = inode->written.all();

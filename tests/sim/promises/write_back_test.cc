@@ -80,5 +80,14 @@ TEST_F(WriteBack, MountsThatAreOverTenMinutesApartShareNothing) {
   EXPECT_TRUE(gets_delegation());
 }
 
+TEST(ImmutableFile, TakesWritesAgainWhenAnotherMountHasClearedTheFlag) {
+  Bed bed;
+  const auto handle = Bed::open(bed.far, bed.file);
+  bed.set(bed.far, {.flags = kFlagImmutable});
+  EXPECT_EQ(Bed::pwrite(bed.far, handle, "222"), Errc::not_permitted);
+  bed.set(bed.near, {.flags = 0});
+  EXPECT_EQ(Bed::pwrite(bed.far, handle, "222"), Errc::ok);
+}
+
 }  // namespace
 }  // namespace chordfs
