@@ -203,5 +203,26 @@ TEST_F(StatusPage, ListsTheTwentyFullestQuotas) {
   EXPECT_TRUE(page.at("fullest").at(0).at("path") == "/11");
 }
 
+TEST_F(StatusPage, FollowsTheQuotasAndKeepsThemDuringAnOutage) {
+  QuotaList list(files_of(near).client());
+  const auto count = [&] { return ring.world().run(list.get()).at("count").to_number<int>(); };
+  EXPECT_EQ(count(), 0);
+  configure([](wire::RingSettings& settings) { settings.set_quotas(true); });
+  wait(15s);
+  wire::SetQuota quota;
+  quota.set_dir(dir);
+  *quota.mutable_limit() = wire::amount_of(0, 10);
+  run(near, [&](FileSystem& files) { return files.set_limit(quota); });
+  EXPECT_EQ(count(), 0);
+  wait(30s);
+  EXPECT_EQ(count(), 1);
+  std::ranges::for_each(ring.members(), &SimHost::power_off);
+  for (int i = 0; i < 2; ++i) {
+    wait(100s);
+    EXPECT_LT(time_of([&] { EXPECT_EQ(count(), 1); }), 1s);
+  }
+  ring.world().run(list.stop());
+}
+
 }  // namespace
 }  // namespace chordfs

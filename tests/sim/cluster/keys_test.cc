@@ -1,6 +1,9 @@
 // The promises of packaging/manual/security.md. The simulated transport states who sends, in place of TLS.
 #include <deque>
+#include <fstream>
 
+#include "proto/keys/key_file.h"
+#include "proto/overview/recovery.h"
 #include "tests/proto/keys/keys_of.h"
 #include "tests/sim/cluster/cluster.h"
 
@@ -241,6 +244,152 @@ TEST_F(Securing, TheAuditLogNamesTheSender) {
   request.mutable_take_over();
   std::ignore = bed_.call(0, request, admin);
   EXPECT_THAT(bed_.last_event(), testing::MatchesRegex("host1 .* chordfs recover"));
+}
+
+TEST_F(Securing, AnUnknownTokenAddsNothingToTheLog) {
+  secure();
+  wire::Request request;
+  request.mutable_enrol()->set_secret("mistyped");
+  request.mutable_enrol()->set_name("db2");
+  request.mutable_enrol()->set_public_key(public_part(make_private_key()));
+  const auto& log = bed_.ring.node(0)->arcs()->find(0)->raft->log();
+  const auto before = log.last();
+  EXPECT_EQ(bed_.call(0, request, {}).code(), Errc::not_permitted);
+  EXPECT_EQ(log.last(), before);
+}
+
+/// Arc 0 goes on from a replica that has missed a revocation, which the fourth node knows.
+void lose_revocation(KeyedRing& bed, const Sender& first) {
+  bed.ring.stop_watching_arcs();
+  bed.world.network().options().latency = [](const SimHost&, const SimHost&) { return Duration(10ms); };
+  const auto behind = bed.order[2];
+  bed.wait(1s);
+  bed.ring.host(behind).crash();
+  ASSERT_EQ(bed.revoke(first), Errc::ok);
+  bed.wait(5s);
+  for (const auto node : {bed.order[0], bed.order[1]}) bed.ring.host(node).crash();
+  bed.reboot({behind});
+  const std::set lost{bed.at(bed.order[0]), bed.at(bed.order[1])};
+  const auto recovery = bed.world.run(look_for_recovery(bed.client(), lost)).value();
+  ASSERT_TRUE(bed.world.run(carry_out(bed.client(), recovery, lost, [](std::size_t) {})));
+  bed.wait(15s);
+}
+
+TEST(Revocation, DISABLED_ThatRecoverHasLostLeavesTheRingIdle) {
+  KeyedRing bed(4, {.arc_bits = 0, .evict_after = 1h});
+  lose_revocation(bed, bed.add(Role::rw, 1));
+  const auto& frames = bed.world.network().counters().request_kinds.at(wire::Request::kRaft).messages;
+  const auto before = frames;
+  bed.wait(10s);
+  EXPECT_LT(frames - before, 400U);
+}
+
+TEST(Revocation, DISABLED_AfterRecoverReachesANodeThatKnowsALostOne) {
+  KeyedRing bed(4, {.arc_bits = 0, .evict_after = 1h});
+  const auto first = bed.add(Role::rw, 1), second = bed.add(Role::rw, 2);
+  lose_revocation(bed, first);
+  ASSERT_EQ(bed.revoke(second), Errc::ok);
+  bed.wait(61s);
+  for (const auto& member : {first, second}) EXPECT_EQ(bed.ping(bed.order[3], member), Errc::not_permitted);
+}
+
+TEST(Revocation, OfANodeLetsALaterKeyInAlsoAfterAPowerLossWithoutArc0) {
+  KeyedRing bed(3);
+  ASSERT_EQ(bed.revoke(bed.add(Role::node, 0)), Errc::ok);
+  bed.wait(5s);
+  const auto member = bed.add(Role::rw, 1);
+  ASSERT_EQ(bed.ping(0, member), Errc::ok);
+  bed.power_off_all();
+  bed.reboot({0});
+  EXPECT_EQ(bed.ping(0, member), Errc::ok);
+}
+
+TEST(Invitation, IsNotRenewedByARetryNorUsedUpByARefusal) {
+  KeyedRing bed(1);
+  const auto admin = key_holder(Role::admin, 9);
+  const auto join = [&](const char* secret, std::uint64_t key, const std::string& name) {
+    wire::KeyChange keys;
+    keys.mutable_enrol()->set_hash(sha256(secret));
+    keys.mutable_enrol()->set_key(Uuid(1, key).bytes());
+    keys.mutable_enrol()->set_name(name);
+    return bed.change(keys);
+  };
+  for (const auto role : {Role::rw, Role::ro}) ASSERT_EQ(bed.invite(role, admin), Errc::ok);
+  const std::string longest(64, 'n');
+  EXPECT_EQ(join("rw", 1, "two words"), Errc::invalid);
+  EXPECT_EQ(join("rw", 1, longest), Errc::ok);
+  EXPECT_EQ(bed.last_event(), longest + " joined with role rw, invited by host9");
+  ASSERT_EQ(bed.invite(Role::rw, admin), Errc::ok);
+  EXPECT_EQ(join("rw", 2, longest), Errc::not_permitted);
+  EXPECT_EQ(join("ro", 2, longest), Errc::ok);
+  EXPECT_THAT(bed.last_event(), testing::MatchesRegex("n{1,62}-2 joined.*"));
+}
+
+TEST(AuditLog, HasEveryEventOnceOverSeveralPages) {
+  KeyedRing bed(1);
+  ASSERT_EQ(bed.invite(Role::rw, key_holder(Role::admin, 1)), Errc::ok);
+  wire::KeyChange keys;
+  keys.set_withdraw(sha256("rw"));
+  for (int i = 0; i < 2; ++i) ASSERT_EQ(bed.change(keys, key_holder(Role::admin, 2)), Errc::ok);
+  EXPECT_EQ(bed.last_event(), "host2 withdrew a token of host1");
+  keys.set_event("anything");
+  for (int i = 0; i < 500; ++i) ASSERT_EQ(bed.change(keys), Errc::ok);
+  std::uint64_t seen = 0;
+  for (const bool is_last : {false, true}) {
+    wire::Query query;
+    query.mutable_list_key_events()->set_after(seen);
+    const auto page = bed.world.run(bed.client().query(0, query)).value();
+    for (const auto& event : page.key_events()) ASSERT_EQ(event.number(), ++seen);
+    EXPECT_EQ(page.end(), is_last);
+  }
+  EXPECT_EQ(seen, 502U);
+}
+
+TEST(Roles, DependOnTheFieldsOfARequest) {
+  wire::Request request;
+  auto& change = *request.mutable_operation()->mutable_operation()->mutable_change_snapshots();
+  for (const bool has_holder : {false, true}) {
+    if (has_holder) change.mutable_holder();
+    change.mutable_add();
+    EXPECT_EQ(needed(request), has_holder ? Role::ro : Role::admin);
+    change.mutable_remove();
+    EXPECT_EQ(needed(request), has_holder ? Role::ro : Role::admin);
+    change.mutable_begin();
+    EXPECT_EQ(needed(request), Role::node);
+    change.mutable_finish();
+    EXPECT_EQ(needed(request), Role::node);
+  }
+  request.mutable_transaction()->mutable_transaction()->set_moved(1);
+  EXPECT_EQ(needed(request), Role::rw);
+  auto* part = request.mutable_transaction()->mutable_transaction()->add_parts();
+  part->add_steps()->mutable_set_quota();
+  part->add_steps()->mutable_set_lock();
+  EXPECT_EQ(needed(request), Role::admin);
+}
+
+TEST(KeyFile, IsCheckedAgainAfterAChangeInPlace) {
+  const TestDirectory top;
+  Keyring keyring(top.path());
+  const TestRing issuer(kRing);
+  ASSERT_TRUE(keyring.keep_first(issuer.member(Role::rw, "anna")));
+  const auto file = keyring.file_of(kRing);
+  EXPECT_EQ(std::filesystem::hard_link_count(file), 1U) << "no temporary name stays";
+  std::filesystem::permissions(file, std::filesystem::perms(0604));
+  EXPECT_EQ(keyring.find(kRing).code(), Errc::not_permitted);
+  std::filesystem::permissions(file, std::filesystem::perms(0600));
+  const auto find_as = [&](const MemberKey& key) {
+    const auto before = std::filesystem::last_write_time(file);
+    std::ofstream(file) << to_pem(key);
+    std::filesystem::last_write_time(file, before + 1s);
+    return keyring.find(kRing);
+  };
+  auto key = issuer.member(Role::rw, "bert");
+  EXPECT_EQ(find_as(key).value()->says.name, "bert");
+  EXPECT_EQ(find_as(TestRing(kOtherRing).founder()).code(), Errc::corrupt);
+  key.ring = TestRing(kRing).founder().ring;
+  EXPECT_EQ(find_as(key).code(), Errc::corrupt) << "it was issued before --new-ring-key";
+  std::filesystem::rename(file, top.path() / (kRing.hex() + ".bak"));
+  EXPECT_TRUE(keyring.empty());
 }
 
 }  // namespace

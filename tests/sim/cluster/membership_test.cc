@@ -1,4 +1,5 @@
 // Eviction, maintenance and leaves, as packaging/manual/operate.md promises them.
+#include "daemon/node/shared/propose.h"
 #include "tests/sim/cluster/cluster.h"
 
 namespace chordfs {
@@ -285,6 +286,98 @@ TEST(FirstDisk, ThatHangsWithdrawsItsNodeUnlessThatIsTheOnlyVoter) {
     EXPECT_EQ(bed.ring.settle(300s), "");
     EXPECT_TRUE(bed.health().well());
   }
+}
+
+TEST(Maintenance, LastsAtMostSevenDaysAndExpiresWithoutArc0) {
+  Cluster bed(3);
+  EXPECT_EQ(maintain(bed, 1, 7 * 24h + 1s), Errc::invalid);
+  ASSERT_EQ(maintain(bed, 1, 7 * 24h), Errc::ok);
+  bed.wait(3s);
+  for (const auto node : {1U, 2U}) bed.ring.host(node).crash();
+  Uuid away;
+  ASSERT_TRUE(Uuid::parse(bed.peers[1].node(), away));
+  for (const bool lasts : {true, false}) {
+    EXPECT_EQ(bed.ring.node(0)->block_service()->roster().is_in_maintenance(away), lasts);
+    bed.ring.host(0).set_wall_error(7 * 24h);
+  }
+}
+
+/// The test sends the heartbeats of a node that has stopped.
+class Heartbeats : public testing::Test, public Cluster {
+ protected:
+  Heartbeats() : Cluster(5, {.arc_bits = 0, .evict_after = 1h}) { ring.host(node_).crash(); }
+
+  void send_for(Duration time) {
+    wire::Request request;
+    *request.mutable_heartbeat()->mutable_self() = report_;
+    for (const auto until = world.now() + time; world.now() < until; wait(1s)) ASSERT_TRUE(call(leader(), request));
+  }
+
+  const Index node_ = order[4], other_ = order[3];
+  wire::Roster::Node report_ = listed(node_);
+};
+
+TEST_F(Heartbeats, AnAdoptedNodeIsNotWaitedForUnlessItWasHeardAfterwards) {
+  report_.set_replaces(peers[other_].node());
+  for (const auto state : {wire::Roster::OUT, wire::Roster::IN}) {
+    ring.host(other_).crash();
+    send_for(15s);
+    EXPECT_EQ(listed(other_).state(), state);
+    ring.restart(other_);
+    send_for(8s);
+    EXPECT_EQ(listed(other_).state(), wire::Roster::IN);
+    EXPECT_EQ(listed(other_).heard(), 0);
+    EXPECT_EQ(listed(node_).replaces(), "");
+  }
+}
+
+TEST_F(Heartbeats, AFencedNodeStaysOutAndListedWhileAForgottenOneMayReturn) {
+  for (const bool fence : {false, true}) {
+    forget(node_, fence);
+    wait(8s);
+    ASSERT_EQ(listed(node_).state(), wire::Roster::FORGOTTEN);
+    const auto before = roster().number();
+    send_for(3s);
+    EXPECT_EQ(listed(node_).state(), fence ? wire::Roster::FORGOTTEN : wire::Roster::IN);
+    EXPECT_EQ(roster().number() == before, fence);
+  }
+  ring.host(other_).crash();
+  forget(other_);
+  wait(5s);
+  for (const auto& [days, nodes] : {std::pair(6, 5), {8, 4}}) {
+    for (auto* host : ring.members()) host->set_wall_error(days * 24h);
+    wait(2s);
+    EXPECT_EQ(roster().nodes_size(), nodes);
+  }
+}
+
+TEST_F(Heartbeats, SmallChangesOfWeightMoveNoBlocks) {
+  const auto first = report_.weight();
+  for (const auto& [percent, counts] : {std::pair(98U, false), {95U, true}, {105U, true}}) {
+    report_.set_weight(first / 100 * percent);
+    send_for(7s);
+    EXPECT_EQ(listed(node_).weight(), counts ? report_.weight() : first);
+  }
+}
+
+TEST(RingRecords, AnOutdatedWriterChangesNothing) {
+  Cluster bed(1);
+  std::vector<wire::Operation> writes(3);
+  auto& table = *writes[0].mutable_put_placement();
+  *table.mutable_placement() = bed.ring.table(0)->to_wire();
+  table.set_replaces(table.placement().version());
+  table.mutable_placement()->set_version(table.replaces() + 1);
+  auto& roster = *writes[1].mutable_put_roster();
+  *roster.mutable_roster() = bed.roster();
+  roster.set_replaces(roster.roster().number());
+  roster.mutable_roster()->set_number(roster.replaces() + 1);
+  *writes[2].mutable_put_settings()->mutable_settings() = bed.world.run(read_settings(bed.client())).value();
+  auto& arcs = *const_cast<Arcs*>(bed.ring.node(0)->arcs());
+  for (const auto& write : writes)
+    for (const auto code : {Errc::ok, Errc::stale})
+      EXPECT_EQ(static_cast<Errc>(bed.world.run(propose(bed.ring.host(0).runtime(), arcs, 0, write)).value().error()),
+                code)
+          << write.kind_case();
 }
 
 }  // namespace

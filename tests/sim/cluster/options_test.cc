@@ -8,11 +8,15 @@
 namespace chordfs {
 namespace {
 
-NodeOptions options_from(std::vector<std::string> words) {
+std::expected<NodeOptions, int> parse_words(std::vector<std::string> words) {
   words.insert(words.begin(), {"chordfs-node", "6000", "--data=/data"});
   std::vector<char*> argv;
   for (auto& word : words) argv.push_back(word.data());
-  return parse_options(static_cast<int>(argv.size()), argv.data()).value();
+  return parse_options(static_cast<int>(argv.size()), argv.data());
+}
+
+NodeOptions options_from(std::vector<std::string> words) {
+  return parse_words(std::move(words)).value();
 }
 
 TEST(NodeToml, HasTheDefaultsOfTheManualAndTakesOtherValues) {
@@ -34,6 +38,39 @@ TEST(NodeToml, HasTheDefaultsOfTheManualAndTakesOtherValues) {
   EXPECT_EQ(shared.peers.size(), 1U);
   EXPECT_EQ(shared.web.value().text(), "127.0.0.1:16000");
   for (const auto* off : {"--web=off", "--web=false"}) EXPECT_FALSE(options_from({off}).web);
+}
+
+TEST(NodeToml, RefusesValuesJustBeyondEachLimit) {
+  const std::string label(64, 'x');
+  const std::vector<std::array<std::string, 3>> rows{{"--capacity=", "16M", "15M"},
+                                                     {"--memory=", "256M", "255M"},
+                                                     {"--zone=", label, label + "x"},
+                                                     {"--host=", label, label + "x"},
+                                                     {"--split-at=", "2", "1"},
+                                                     {"--split-at=", "8192", "8193"},
+                                                     {"--arcs=", "65536", "131072"},
+                                                     {"--arcs=", "1", "3"},
+                                                     {"--positions=", "16", "17"},
+                                                     {"--replicas=", "7", "9"},
+                                                     {"--replicas=", "1", "2"},
+                                                     {"--evict-after=", "1", "0"},
+                                                     {"--sweep-every=", "1", "0"},
+                                                     {"--quarantine=", "0", "367d"},
+                                                     {"--maintenance-on-stop=", "7d", "8d"},
+                                                     {"--data=", "/other", "/other/../data/"},
+                                                     {"--advertise=", "10.0.0.8", "0.0.0.0"},
+                                                     {"--web-name=", "a.example", "a b"},
+                                                     {"--peer=", "6001", "6000"}};
+  for (const auto& [option, good, bad] : rows) {
+    EXPECT_TRUE(parse_words({option + good}).has_value()) << option;
+    EXPECT_TRUE(parse_words({option + bad}) == std::unexpected(2)) << option;
+  }
+  for (const auto* other : {"--peer=6001", "--ring=fd5045a9"})
+    EXPECT_TRUE(parse_words({"--new-ring", other}) == std::unexpected(2));
+  EXPECT_EQ(options_from({"--arcs=65536"}).arc_bits, 16);
+  const auto mapped = options_from({"--advertise=203.0.113.8:7000"});
+  EXPECT_EQ(mapped.listen.text(), "0.0.0.0:6000");
+  EXPECT_EQ(mapped.web.value().text(), "127.0.0.1:16000");
 }
 
 }  // namespace

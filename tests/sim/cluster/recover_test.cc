@@ -4,6 +4,7 @@
 #include "daemon/main/note_keeper.h"
 #include "daemon/main/store_replacement.h"
 #include "proto/overview/recovery.h"
+#include "tests/daemon/web/statuses.h"
 #include "tests/proto/keys/keys_of.h"
 #include "tests/sim/cluster/cluster.h"
 
@@ -169,6 +170,57 @@ TEST(ReplacedDatabase, FindsLaterPeersAndFailedDisksInTheNote) {
   EXPECT_TRUE(bed.listed(0).has_failed_disk());
   tasks.stop();
   bed.world.run(tasks.join());
+}
+
+/// Returns the statuses of the first nodes of an arc without a leader. The other voters are at `lost`.
+std::vector<wire::Status> survivors_of(std::uint32_t voters, std::size_t left, std::set<Endpoint>& lost) {
+  const auto all = statuses(voters);
+  std::vector<wire::Status> survivors(left);
+  for (std::size_t i = 0; i < left; ++i) {
+    *survivors[i].mutable_peer() = all[i].peer();
+    survivors[i].add_arcs()->set_whole(true);
+    for (const auto& voter : all) *survivors[i].mutable_arcs(0)->add_voters() = voter.peer();
+  }
+  for (auto i = left; i < voters; ++i) lost.insert(endpoint_of(all[i].peer()));
+  return survivors;
+}
+
+TEST(RecoveryPlan, TakesTheLongestLogAndTheHighestTermOfHalfTheVoters) {
+  for (const auto best : {0U, 1U}) {
+    std::set<Endpoint> lost;
+    auto nodes = survivors_of(4, 2, lost);
+    nodes[best].mutable_arcs(0)->set_last(9);
+    nodes[1 - best].mutable_arcs(0)->set_term(100'000);
+    const auto recovery = plan_recovery(ArcMap(0), nodes, lost);
+    ASSERT_EQ(recovery.steps.size(), 1U);
+    EXPECT_EQ(recovery.steps[0].at, endpoint_of(nodes[best].peer()));
+    EXPECT_GT(recovery.steps[0].order.term(), 100'000U);
+    EXPECT_EQ(recovery.given_up.size(), 2U);
+  }
+}
+
+TEST(RecoveryPlan, TellsNewNodesAtTheAddressesOfLostOnesFromThese) {
+  std::set<Endpoint> lost;
+  auto nodes = survivors_of(3, 1, lost);
+  *nodes.emplace_back().mutable_peer() = to_peer(Uuid(2, 2), *lost.begin());
+  nodes[1].add_arcs()->set_arc(1);
+  *nodes[1].mutable_arcs(0)->mutable_leader() = nodes[1].peer();
+  const auto recovery = plan_recovery(ArcMap(1), nodes, lost);
+  EXPECT_EQ(recovery.undecided, 0U);
+  EXPECT_EQ(recovery.steps.size(), 1U);
+  EXPECT_EQ(recovery.given_up.size(), 2U);
+  EXPECT_EQ(absent_nodes(nodes).size(), 2U);
+}
+
+TEST(DirectoryNote, KeepsFencesAndALeaveWhenOldNotesGiveWay) {
+  const TestDirectory top;
+  const IdentityNote note(top.path(), top.path());
+  ASSERT_TRUE(note.fence(Uuid(1, 1)));
+  for (std::size_t i = 0; i < kNotesMax; ++i) std::ofstream(top.path() / std::to_string(i)).close();
+  ASSERT_TRUE(note.write({.ring = kRing, .left = true}));
+  EXPECT_TRUE(note.read().value()->served.left);
+  EXPECT_EQ(note.check_not_fenced(Uuid(1, 1)).code(), Errc::not_permitted);
+  EXPECT_TRUE(note.check_not_fenced(Uuid(1, 2)));
 }
 
 }  // namespace

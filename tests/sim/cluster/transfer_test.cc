@@ -1,0 +1,136 @@
+// A follower that has missed more than the leader's log holds is refilled by a Raft snapshot.
+#include "daemon/arc/keys.h"
+#include "proto/base/tunable.h"
+#include "tests/sim/cluster/cluster.h"
+
+namespace chordfs {
+namespace {
+
+class SnapshotTransfer : public testing::Test, public Cluster {
+ protected:
+  SnapshotTransfer() : Cluster(3, {.arc_bits = 0, .evict_after = 1h}) {
+    tune(&Tunable::least);
+    fall_behind();
+  }
+  ~SnapshotTransfer() override { tune(&Tunable::usual); }
+
+  static void tune(std::uint64_t Tunable::* size) {
+    for (const auto* one = Tunable::first; one != nullptr; one = one->next)
+      if (one->name == "kPageBytesMax" || one->name == "kLogEntriesMax" || one->name == "kKeptLogBytesMax")
+        one->set(one->*size);
+  }
+  wire::Answer operate(const wire::Operation& operation) {
+    wire::Request request;
+    *request.mutable_operation()->mutable_operation() = operation;
+    return call(leader(), request).value().header.answer();
+  }
+  void append() {
+    wire::Operation operation;
+    operation.mutable_keys()->set_event(std::string(200, 'x'));
+    EXPECT_EQ(operate(operation).error(), 0U);
+    wait(50ms);
+  }
+  /// The follower misses new records, and the removal of one that it has.
+  void fall_behind() {
+    wire::Operation operation;
+    operation.mutable_open_session();
+    const auto session = operate(operation).session();
+    wait(1s);
+    ring.host(follower_).crash();
+    const auto& log = ring.node(leader())->arcs()->find(0)->raft->log();
+    const auto last = log.last();
+    operation.mutable_close_session()->set_session(session);
+    operate(operation);
+    for (int i = 0; i < 60; ++i) append();
+    EXPECT_TRUE(world.run_until([&] { return log.base() > last; }, 120s));
+  }
+  std::map<std::string, std::string> records(Index node, char kind = 'a') {
+    std::map<std::string, std::string> found;
+    ring.disk(node).visible()->scan(keys::of_arc(kind, 0), keys::end_of_arc(kind, 0),
+                                    [&](std::string_view key, std::string_view value) {
+                                      return found.emplace(key.substr(keys::kPrefixBytes), value).second;
+                                    });
+    return found;
+  }
+  bool is_staging() { return !records(follower_, 'g').empty(); }
+  bool restart_until(const std::function<bool()>& moment) {
+    ring.restart(follower_);
+    return world.run_until(moment, 20s);
+  }
+  Result<Reply> first_page(Index node, const std::string& from = "") {
+    wire::Request request;
+    request.mutable_arc_page()->set_from_key(from);
+    return call(node, request);
+  }
+  void expect_refilled() {
+    wait(8s);
+    EXPECT_TRUE(records(follower_) == records(order[0]));
+    EXPECT_FALSE(is_staging());
+    EXPECT_TRUE(records(follower_, 'h').empty());
+    EXPECT_TRUE(health().well());
+    EXPECT_THAT(ring.violations(), testing::IsEmpty());
+  }
+
+  const Index follower_ = order[2];
+};
+
+TEST_F(SnapshotTransfer, ReplacesAllRecordsAfterAPowerLossInEachPhase) {
+  bool was_erased = false;
+  const std::vector<std::function<bool()>> moments{
+      [&] { return is_staging(); }, [&] { return !records(follower_, 'h').empty(); },
+      [&] { return records(follower_).empty(); },
+      [&] { return std::exchange(was_erased, records(follower_).empty()) && !was_erased; }};
+  for (const auto& moment : moments) {
+    if (ring.host(follower_).alive()) fall_behind();
+    ASSERT_TRUE(restart_until(moment));
+    reboot({follower_});
+    expect_refilled();
+  }
+}
+
+TEST_F(SnapshotTransfer, KeepsTheOldRecordsIfTheLeaderIsLost) {
+  const auto before = records(follower_);
+  ASSERT_TRUE(restart_until([&] { return is_staging(); }));
+  isolate(follower_);
+  wait(10s);
+  EXPECT_TRUE(records(follower_) == before);
+  EXPECT_FALSE(is_staging());
+  world.network().heal();
+  expect_refilled();
+}
+
+TEST_F(SnapshotTransfer, IsFinishedAloneOnceTheOldRecordsAreErased) {
+  ASSERT_TRUE(restart_until([&] { return records(follower_).empty(); }));
+  const auto staged = records(follower_, 'g');
+  std::ranges::for_each(ring.members(), &SimHost::crash);
+  reboot({follower_});
+  EXPECT_TRUE(records(follower_) == staged);
+  EXPECT_FALSE(is_staging());
+  EXPECT_TRUE(first_page(follower_));
+}
+
+TEST_F(SnapshotTransfer, IsNotOutrunByTheLog) {
+  const auto begun = std::make_shared<int>(0);
+  refuse([begun](const wire::Request& request) {
+    if (request.has_arc_page() && request.arc_page().snapshot() == 0) ++*begun;
+    return false;
+  });
+  ASSERT_TRUE(restart_until([&] { return is_staging(); }));
+  ring.host(follower_).pause();
+  for (int i = 0; i < 80; ++i) append();
+  ring.host(follower_).resume();
+  expect_refilled();
+  EXPECT_EQ(*begun, 1);
+}
+
+TEST_F(SnapshotTransfer, FreesItsPlaceWhenItIsFinishedOrAbandoned) {
+  for (int i = 0; i < 70; ++i) ASSERT_TRUE(first_page(leader(), "\xff").value().header.arc_page().last());
+  for (int i = 0; i < 64; ++i) ASSERT_FALSE(first_page(leader()).value().header.arc_page().last());
+  EXPECT_EQ(first_page(leader()).code(), Errc::busy);
+  wait(20s);
+  ring.restart(follower_);
+  expect_refilled();
+}
+
+}  // namespace
+}  // namespace chordfs
