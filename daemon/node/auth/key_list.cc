@@ -99,7 +99,12 @@ awaitable<void> KeyList::learn(RingClient& client) {
     while (!doubtful_)
       if (!co_await doubt_.wait_for(runtime_, kAskAnywayEvery) && !revoked_.empty()) doubtful_ = true;
     doubtful_ = false;
-    if (co_await ask(client)) continue;
+    const auto known = revoked_.size();
+    if (co_await ask(client)) {
+      // A node that counts a revocation which arc 0 has lost raises the doubt again with each message.
+      if (revoked_.size() == known) co_await runtime_.sleep(kAskAgainAfter);
+      continue;
+    }
     doubtful_ = true;
     co_await runtime_.sleep(runtime_.jitter(kAskAgainAfter));
   }

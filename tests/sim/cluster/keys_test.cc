@@ -275,7 +275,7 @@ void lose_revocation(KeyedRing& bed, const Sender& first) {
   bed.wait(15s);
 }
 
-TEST(Revocation, DISABLED_ThatRecoverHasLostLeavesTheRingIdle) {
+TEST(Revocation, ThatRecoverHasLostLeavesTheRingIdle) {
   KeyedRing bed(4, {.arc_bits = 0, .evict_after = 1h});
   lose_revocation(bed, bed.add(Role::rw, 1));
   const auto& frames = bed.world.network().counters().request_kinds.at(wire::Request::kRaft).messages;
@@ -284,7 +284,7 @@ TEST(Revocation, DISABLED_ThatRecoverHasLostLeavesTheRingIdle) {
   EXPECT_LT(frames - before, 400U);
 }
 
-TEST(Revocation, DISABLED_AfterRecoverReachesANodeThatKnowsALostOne) {
+TEST(Revocation, AfterRecoverReachesANodeThatKnowsALostOne) {
   KeyedRing bed(4, {.arc_bits = 0, .evict_after = 1h});
   const auto first = bed.add(Role::rw, 1), second = bed.add(Role::rw, 2);
   lose_revocation(bed, first);
