@@ -148,7 +148,8 @@ awaitable<Result<void>> BlockStore::write_to(BlockDisk& disk, BlockName name, By
     CO_TRY_VOID(co_await disk.put_file(name.file(), {std::move(head), std::move(contents)}, purpose_of(priority)));
     reader_.forget(name);
     if (const auto entered = co_await edit(enter, Sync::yes); !entered) {
-      if (!tasks_.stopping()) tasks_.spawn("index a block file later", adopt_later(disk.number(), name.file()));
+      if (entered.code() == Errc::disk_full && !tasks_.stopping())
+        tasks_.spawn("index a block file later", adopt_later(disk.number(), name.file()));
       co_return entered;
     }
     forget_stale_entry(name);
