@@ -65,6 +65,7 @@ TEST(WaitingCalls, AReadThatJoinsAnEarlierOneHasItsOwnTimeout) {
     const auto file =
         Bed::call(bed.near, [&](FileSystem& files) { return make_file(files, bed.dir, "large", 8U << 20, 'x'); });
     const auto handle = Bed::open(bed.far, file.value());
+    auto& client = Bed::files_of(bed.far).client();
     auto& world = bed.ring.world();
     bed.network().options().refuse = [&world, until = world.now() + outage](const SimHost&,
                                                                             const Request& request) -> Result<void> {
@@ -76,7 +77,7 @@ TEST(WaitingCalls, AReadThatJoinsAnEarlierOneHasItsOwnTimeout) {
     bed.wait(40s);
     // An unmount shortens the timeout of calls that wait.
     const auto timeout = outage == 300s ? 30s : 60s;
-    world.after(25s, [&client = Bed::files_of(bed.far).client(), timeout] { client.set_timeout(timeout); });
+    world.after(25s, [&client, timeout] { client.set_timeout(timeout); });
     const auto took = bed.time_of(
         [&] { EXPECT_EQ(Bed::pread(bed.far, handle), outage == 80s ? std::string(100, 'x') : "unavailable"); });
     EXPECT_GE(took, std::min(outage - 40s, timeout));
