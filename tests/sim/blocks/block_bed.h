@@ -41,7 +41,9 @@ class BlockBed : public Bed {
   }
   wire::BlockStatus status(Index node) const {
     wire::Status all;
-    ring.node(node)->block_service()->add_status(all, {}, ArcRange{0, 0});
+    wire::StatusRequest request;
+    request.set_placement(true);
+    ring.node(node)->block_service()->add_status(all, request, ArcRange());
     return all.blocks();
   }
   Result<Reply> ask(Index node, const wire::Request& header, const Bytes& payload = {}) {

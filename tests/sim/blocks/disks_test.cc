@@ -142,6 +142,65 @@ TEST_F(DiskCommands, ADiskOfAnotherNodeOrRingIsNotUsed) {
   EXPECT_EQ(runtime.run(disks().read_marker("/a")).value()->owner, owner);
 }
 
+TEST_F(DiskCommands, AnAdoptionIsRefusedForAnOwnDiskAndAtThePathOfAMissingOne) {
+  const auto adopt = [&](const std::string& path) {
+    const auto marked = runtime.run(disks().read_marker(path));
+    return marked ? runtime.run(disks().adopt(path, **marked)).code() : marked.code();
+  };
+  EXPECT_EQ(adopt("/a"), Errc::exists);
+  power_off();
+  for (const auto* path : {"/a", "/c"}) platter.attach(path, kDiskBytes);
+  reboot();
+  ASSERT_TRUE(runtime.run(records->extra_volume("/a")->open(marker_of(Uuid(3, 1).bytes()))));
+  ASSERT_TRUE(runtime.run(records->extra_volume("/c")->open("ChordFS disk 12")));
+  EXPECT_EQ(adopt("/c"), Errc::corrupt);
+  EXPECT_EQ(adopt("/a"), Errc::not_permitted);
+  ASSERT_EQ(forget("/a"), Errc::ok);
+  EXPECT_EQ(adopt("/a"), Errc::ok);
+}
+
+TEST_F(DiskCommands, AStartRefusesAForeignDiskUnlessTheNodeIsNewAndTwoPathsOnOneFilesystem) {
+  const auto start = [&](const Uuid& ring, std::vector<std::string> paths) {
+    BlockStore next(runtime, *records);
+    EXPECT_TRUE(next.disks().set_owner({ring, owner.node}));
+    const auto code = runtime.run(next.open(std::move(paths))).code();
+    runtime.run(next.stop());
+    return code;
+  };
+  platter.attach("/c", kDiskBytes);
+  EXPECT_EQ(start(owner.ring, {"/c"}), Errc::ok);
+  EXPECT_EQ(start(owner.ring, {"/c", "/c"}), Errc::invalid);
+  EXPECT_EQ(start(owner.ring, {"/typo"}), Errc::not_found);
+  ASSERT_TRUE(runtime.run(records->extra_volume("/c")->open(marker_of(Uuid(3, 1).bytes()))));
+  EXPECT_EQ(start(owner.ring, {"/c"}), Errc::not_permitted);
+  EXPECT_EQ(start({}, {"/c"}), Errc::ok);
+}
+
+TEST_F(DiskCommands, ANodeHasAtMost128DisksThatAreNotForgotten) {
+  for (int count = 4; count <= 129; ++count) {
+    const auto path = "/" + std::to_string(count);
+    platter.attach(path, kDiskBytes);
+    ASSERT_EQ(add(path), count <= 128 ? Errc::ok : Errc::invalid);
+  }
+  ASSERT_EQ(drain("/a"), Errc::ok);
+  ASSERT_EQ(forget("/a"), Errc::ok);
+  EXPECT_EQ(add("/129"), Errc::ok);
+}
+
+TEST_F(DiskCommands, ASecondDrainMovesEverySoundBlockToo) {
+  balancer->start();
+  for (const auto& [disk, path] : {std::pair(kA, "/a"), std::pair(kB, "/b")}) {
+    const unsigned first = 10U * disk;
+    put_on(disk, first, 10);
+    damage(first);
+    ASSERT_EQ(drain(path), Errc::ok);
+    runtime.advance(10s);
+    EXPECT_EQ(ls(path).blocks(), 0U);
+    EXPECT_EQ(ls(path).state(), "draining");
+  }
+  EXPECT_EQ(ls("/data").blocks(), 18U);
+}
+
 TEST_F(DiskFailures, AReadOnlyDiskFailsNoWriteAndIsStillReadAndDrained) {
   put_on(kA, 0);
   set_state("/a", VolumeState::read_only);
@@ -324,6 +383,41 @@ TEST_F(DiskRoom, BackgroundReadsAndWritesKeepTheirShareOfABusyDisk) {
       }
       EXPECT_GT(runtime.now() - began, nodes * 700ms);
     }
+}
+
+TEST_F(DiskRoom, ASmallFirstDiskTakesBlocksOnceTheLargeOneIsDrainedOrReplaced) {
+  platter.attach("/large", 20 * kDiskBytes);
+  ASSERT_EQ(add("/large"), Errc::ok);
+  ASSERT_EQ(drain("/large"), Errc::ok);
+  EXPECT_EQ(ls("/data").state(), "active");
+  ASSERT_EQ(add("/large"), Errc::ok);
+  set_state("/large", VolumeState::broken);
+  ASSERT_EQ(forget("/large"), Errc::ok);
+  reboot();
+  EXPECT_EQ(ls("/data").state(), "records");
+  platter.attach("/c", kDiskBytes);
+  ASSERT_EQ(add("/c"), Errc::ok);
+  EXPECT_EQ(ls("/data").state(), "active");
+}
+
+TEST_F(DiskRoom, SharedSpaceCountsOnce) {
+  const auto apart = df().free, of_one = ls("/a").free();
+  // Simulated disks have no pool. This lasts until their next statfs.
+  for (const auto disk : {kA, kB}) const_cast<DiskSpace&>(disks().find(disk)->last_space()).pool = 7;
+  EXPECT_EQ(ls("/a").total(), kDiskBytes / 2);
+  EXPECT_EQ(ls("/a").free(), of_one / 2);
+  EXPECT_EQ(disks().free(), apart - of_one - (of_one % 2));
+  EXPECT_EQ(runtime.run(disks().space())->total, 2 * kDiskBytes);
+  ASSERT_EQ(drain("/b"), Errc::ok);
+  EXPECT_EQ(ls("/a").total(), kDiskBytes);
+}
+
+TEST_F(DiskRoom, NothingCountsAsFreeOnceTheLargestBlockWouldPassTheCapacity) {
+  disks().set_limit(kBlockBytesMax);
+  EXPECT_EQ(df().free, kBlockBytesMax);
+  ASSERT_EQ(put(0), Errc::ok);
+  EXPECT_EQ(df().free, 0U);
+  EXPECT_EQ(df().room, Room::copies);
 }
 
 }  // namespace

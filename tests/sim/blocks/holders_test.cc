@@ -110,15 +110,22 @@ TEST(SlowHolders, ReplicasStandInForFragments) {
   EXPECT_EQ(bed.shards(), "fff");
 }
 
+/// A deletion locks only the kinds of shards that the bucket has, so it overtakes the first fragment.
 TEST(SlowHolders, ABlockThatIsDeletedWhileItIsStoredLeavesNothing) {
-  BlockBed bed;
+  BlockBed bed(BlockBed::kCode);
   bed.ring.disk(2).options().latency.put_file = 600ms;
-  ASSERT_EQ(bed.upload(), Errc::ok);
-  ASSERT_EQ(bed.shards(), "rr");
+  bed.block = block_id(bed.file, Bed::files_of(bed.far).client().last_session(), 1000);
+  bed.far.begin([&](FileSystem& files) -> awaitable<void> {
+    const auto stored = co_await files.client().put_block(bed.block, bed.contents.bytes);
+    EXPECT_EQ(stored.code(), Errc::stale);
+  });
+  bed.wait(100ms);
+  EXPECT_EQ(bed.shards(), "ff");
   Bed::run(bed.near, [&](FileSystem& files) {
     return delete_dead_blocks(ring_client_of(files), 0, {bed.block}, Disposal::erase);
   });
-  bed.wait(2s);
+  bed.far.wait();
+  bed.wait(1s);
   EXPECT_TRUE(bed.ring.disk(2).files().empty());
 }
 

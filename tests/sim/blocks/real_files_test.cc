@@ -5,6 +5,7 @@
 #include <atomic>
 #include <cerrno>
 #include <filesystem>
+#include <fstream>
 #include <functional>
 #include <string>
 #include <vector>
@@ -13,6 +14,7 @@
 #include "daemon/store/files/data_directory.h"
 #include "daemon/store/files/real_volume.h"
 #include "daemon/store/real_disk.h"
+#include "daemon/store/records/record_engine.h"
 #include "tests/daemon/store/temporary_directory.h"
 #include "tests/daemon/store/test_runtime.h"
 
@@ -153,6 +155,37 @@ TEST(RealFiles, ADatabaseIsSetAsideOnlyWhenClosedAndAnEmptyOneDoesNotReplaceIt) 
     EXPECT_EQ(damaged.reason(), reason);
     EXPECT_TRUE(std::filesystem::exists(damaged.path() / "records" / "CURRENT"));
   }
+}
+
+std::unique_ptr<RecordEngine> open_engine(const TemporaryDirectory& directory) {
+  std::filesystem::create_directory(directory.path() / "records");
+  return RecordEngine::open(directory.path() / "records",
+                            {.block_cache_bytes = 1U << 20, .memtable_bytes = 1U << 20, .table_bytes = 1U << 20})
+      .value();
+}
+
+TEST(RealFiles, ASmallFileIsSyncedWithTheLog) {
+  const TemporaryDirectory directory;
+  const auto engine = open_engine(directory);
+  ASSERT_TRUE(engine->put_file("00", {}));
+  failing_sync = syncs_made + 1;
+  EXPECT_EQ(engine->put_file("01", {}).code(), Errc::io_error);
+  failing_sync = 0;
+}
+
+TEST(RealFiles, ASmallFileInADamagedTableDoesNotPassForAbsent) {
+  const TemporaryDirectory directory;
+  ASSERT_TRUE(open_engine(directory)->put_file("00", {}));
+  // A start turns the log into a table.
+  ASSERT_TRUE(open_engine(directory)->read_file("00", 0, 1));
+  for (const auto& entry : std::filesystem::directory_iterator(directory.path() / "records"))
+    if (entry.path().extension() == ".sst") std::fstream(entry.path()) << "damage";
+  const auto engine = open_engine(directory);
+  EXPECT_EQ(engine->read_file("00", 0, 1).code(), Errc::corrupt);
+  EXPECT_TRUE(engine->damage());
+  EXPECT_EQ(engine->size_of_file("00").code(), Errc::corrupt);
+  EXPECT_EQ(engine->list_files("", 1).code(), Errc::corrupt);
+  EXPECT_EQ(engine->erase_file("00").code(), Errc::corrupt);
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 // What the manual promises of repair, rebalancing, conversion and adoption in a ring.
 #include "tests/sim/blocks/block_bed.h"
+#include "tests/sim/blocks/refusal.h"
 
 namespace chordfs {
 namespace {
@@ -141,6 +142,76 @@ TEST(Repair, ANodeDoesNotLeaveWithTheRemainsOfALostBlockOfAFile) {
   }
 }
 
+TEST(Repair, OutlastsLostComparisonsAndReads) {
+  const std::vector<std::pair<Refusal::Choice, Errc>> rows{
+      {&wire::Request::has_buckets, Errc::stale},
+      {&wire::Request::has_buckets, Errc::io_error},
+      {[](const auto& request) { return request.buckets().list(); }, Errc::io_error},
+      {[](const auto& request) { return request.get_block().priority() != 0; }, Errc::io_error}};
+  BlockBed bed;
+  bed.write_file();
+  for (int row = 0; const auto& [choice, code] : rows) {
+    SCOPED_TRACE(row++);
+    {
+      const Refusal refusal(bed, choice, code);
+      bed.damage(0);
+      EXPECT_EQ(bed.get_from(0), Errc::ok);
+      bed.wait(5s);
+      EXPECT_EQ(bed.shards(), "rr");
+    }
+    bed.wait(10s);
+    ASSERT_EQ(bed.shards(), "rrr");
+  }
+}
+
+TEST(Repair, ALeaveOutlastsLostReportsAndTables) {
+  for (const auto& choice : std::vector<Refusal::Choice>{&wire::Request::has_placement_report, [](const auto& request) {
+                                                           return request.query().query().has_get_placement();
+                                                         }}) {
+    BlockBed bed;
+    bed.write_file();
+    const auto leaver = bed.ring.holders(0).back();
+    {
+      const Refusal refusal(bed, choice);
+      bed.ring.leave(leaver);
+      bed.wait(20s);
+      ASSERT_FALSE(bed.ring.gone(leaver));
+    }
+    EXPECT_TRUE(bed.ring.world().run_until([&] { return bed.ring.gone(leaver); }, 30s));
+  }
+}
+
+TEST(DiskRequests, ReachTheDisksOfARunningNode) {
+  auto options = BlockBed::defaults();
+  options.disk.capacity_bytes = 64U << 20;
+  BlockBed bed({}, options);
+  for (int i = 0; i < 60; ++i) ASSERT_EQ(bed.upload(), Errc::ok);
+  pause_rebalancing(bed, true);
+  bed.ring.disk(0).attach("/new", options.disk.capacity_bytes);
+  ASSERT_EQ(bed.disk_command(0, wire::DiskRequest::ADD, "/new"), Errc::ok);
+  bed.wait(5s);
+  EXPECT_EQ(bed.status(0).disks(1).blocks(), 0U);
+  pause_rebalancing(bed, false);
+  EXPECT_GT(bed.status(0).disks(1).blocks(), 0U);
+
+  bed.ring.disk(0).set_state("/new", VolumeState::read_only);
+  for (int i = 0; i < 20; ++i) ASSERT_EQ(bed.upload(), Errc::ok);
+  ASSERT_TRUE(bed.status(0).disks(1).read_only());
+  for (const bool force : {false, true})
+    EXPECT_EQ(bed.disk_command(0, wire::DiskRequest::FORGET, "/new", force), force ? Errc::ok : Errc::not_permitted);
+  bed.wait(10s);
+  EXPECT_EQ(bed.status(0).disks(0).blocks(), 80U);
+}
+
+TEST(DiskRequests, NeedAnUpgradedRing) {
+  BlockBed bed({}, {.arc_bits = 0, .level = kLevelFirst});
+  bed.ring.disk(0).attach("/new", 1U << 30);
+  EXPECT_EQ(bed.disk_command(0, wire::DiskRequest::ADD, "/new"), Errc::not_supported);
+  bed.ring.upgrade();
+  ASSERT_TRUE(bed.ring.world().run_until([&] { return bed.ring.upgraded(); }, 60s));
+  EXPECT_EQ(bed.disk_command(0, wire::DiskRequest::ADD, "/new"), Errc::ok);
+}
+
 /// Mounts a disk that another node has used.
 void attach_used_disk(BlockBed& bed, BlockBed::Index node, const std::string& path, const std::string& identity,
                       const Uuid& ring) {
@@ -185,6 +256,23 @@ TEST(Adoption, NoShardIsReleasedUntilTheDiskIsChecked) {
   EXPECT_EQ(bed.shards(), "fffrrr");
   bed.wait(30s);
   EXPECT_EQ(bed.shards(), "fff");
+}
+
+TEST(Adoption, ANewNodeAdoptsItsConfiguredDisksAndFetchesNothing) {
+  BlockBed bed({}, with_further_disk());
+  bed.ring.disk(2).options().capacity_bytes /= 100;
+  bed.wait(5s);
+  bed.write_file();
+  const auto lost = bed.ring.node(2)->self().node();
+  bed.ring.host(2).crash();
+  bed.wait(1s);
+  bed.ring.wipe(2, 0, RingWorld::Disks::first);
+  bed.wait(30s);
+  ASSERT_TRUE(bed.ring.serving(2));
+  EXPECT_EQ(bed.status(2).blocks(), 1U);
+  EXPECT_EQ(bed.status(2).bytes_fetched(), 0U);
+  const auto& roster = bed.ring.node(0)->block_service()->roster().known();
+  EXPECT_EQ(find_in_roster(roster, bed.ring.node(2)->self().node())->replaces(), lost);
 }
 
 }  // namespace

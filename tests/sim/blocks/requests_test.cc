@@ -102,6 +102,48 @@ TEST(BlockWrites, NeedAMajorityWithSpaceAndAreCompletedLater) {
   }
 }
 
+TEST(BlockWrites, OfTwoHoldersOnlyTheSoleVoterIsEnough) {
+  BlockBed bed;
+  bed.ring.leave(2);
+  bed.wait(20s);
+  ASSERT_TRUE(bed.ring.gone(2));
+  const auto voter = bed.ring.index_of(*bed.ring.leader_of(0)), other = 1 - voter;
+  for (const auto full : {other, voter}) {
+    bed.ring.disk(full).fill(Room::blocks, 0);
+    EXPECT_EQ(bed.upload(), full == voter ? Errc::disk_full : Errc::ok);
+    bed.ring.disk(full).unfill();
+    bed.wait(10s);
+  }
+  bed.ring.disk(voter).options().latency.put_file = 3s;
+  ASSERT_EQ(bed.upload(), Errc::ok);
+  EXPECT_TRUE(bed.ring.disk(voter).has_file(BlockName{0, bed.block}.file()));
+  bed.ring.disk(voter).options().latency = {};
+  bed.ring.host(other).crash();
+  EXPECT_EQ(bed.upload(), Errc::ok);
+}
+
+TEST(BlockWrites, OneFullAndOneDownIsALackOfSpace) {
+  BlockBed bed;
+  bed.ring.host(2).crash();
+  ASSERT_EQ(bed.upload(), Errc::ok);
+  bed.wait(10s);
+  bed.ring.disk(1).fill(Room::blocks, 0);
+  EXPECT_EQ(bed.upload(), Errc::disk_full);
+}
+
+TEST(BlockWrites, WarnOfTheCapacityWhileTheyStillFit) {
+  auto options = BlockBed::defaults();
+  options.configure = [](std::size_t, NodeConfig& config) { config.capacity = kBlockBytesMax + 150'000; };
+  BlockBed bed({}, options);
+  for (const unsigned number : {1, 2}) {
+    wire::Request request;
+    request.mutable_put_block()->set_block(block_id(bed.file, 1, number));
+    request.mutable_put_block()->set_crc(bed.contents.block_crc);
+    request.mutable_put_block()->set_direct(true);
+    EXPECT_EQ(bed.ask(0, request, bed.contents.bytes).value().header.full().empty(), number == 1);
+  }
+}
+
 TEST(BlockWrites, AHolderThatHasMissedOneGetsItSoon) {
   for (const auto layout : {Layout(), BlockBed::kCode})
     for (const auto outage : {0s, 10s}) {

@@ -116,6 +116,41 @@ TEST_F(Scrub, ComparesFilesAndIndexAfterAStartAndWhenADiskIsBack) {
   }
 }
 
+TEST_F(Scrub, BeginsAgainAfterItsLastBlock) {
+  put_on(kA, 0, 20);
+  const auto first = runtime.run(store->list_all("", 1))->blocks.front().name;
+  disks().first().contents().sound.blocks = 7 * 24h / 1s;
+  scrubber->start();
+  runtime.advance(40s);
+  ASSERT_TRUE(platter.flip_file(first.file(), kLength));
+  runtime.advance(95min);
+  EXPECT_EQ(ls("/a").damaged(), 1U);
+}
+
+TEST_F(Scrub, FindsVanishedAndAdoptedFilesBeyondTheFirstPage) {
+  put_on(kA, 0, 260);
+  const auto all = runtime.run(store->list_all("", 260)).value().blocks;
+  ASSERT_TRUE(runtime.run(disks().find(kA)->erase_file(all.at(258).name.file())));
+  ASSERT_TRUE(platter.flip_file(all.at(259).name.file(), kLength));
+  scrubber->start();
+  runtime.advance(3s);
+  EXPECT_EQ(ls("/a").damaged(), 1U);
+  ASSERT_TRUE(runtime.run(disks().set_adoption(kA, wire::DiskRecord::CHECKING)));
+  runtime.advance(5s);
+  EXPECT_EQ(ls("/a").damaged(), 2U);
+}
+
+TEST_F(Scrub, AFailedListingIsRepeatedSoon) {
+  put_on(kFirst, 0);
+  ASSERT_TRUE(runtime.run(records->erase_file(name(0).file())));
+  platter.fail_next(DiskOperation::list_files, Errc::io_error);
+  scrubber->start();
+  runtime.advance(3s);
+  ASSERT_EQ(ls("/data").damaged(), 0U);
+  runtime.advance(15s);
+  EXPECT_EQ(ls("/data").damaged(), 1U);
+}
+
 TEST_F(Scrub, ASecondFileIsErasedOnlyIfTheIndexedOneIsSound) {
   put_on(kA, 0, 3);
   put_on(kB, 3);

@@ -157,5 +157,42 @@ TEST(Surveys, AHolderReportsWhatItCannotVouchFor) {
   }
 }
 
+TEST(Surveys, SilentFormerHoldersCountUnlessTheyCannotHaveAcknowledgedABlockAlone) {
+  struct Row {
+    std::string nodes;
+    std::vector<NodeIndex> holders, formers;
+    std::size_t min_copies;
+    bool share_address, is_settled;
+  };
+  for (const auto& row : std::vector<Row>{{"---o", {0, 1}, {3}, 1, false, true},
+                                          {"---s", {0, 1}, {3}, 1, false, false},
+                                          {"---o", {0, 1, 2}, {3}, 1, false, false},
+                                          {"--oo", {0, 1}, {2, 3}, 2, false, false},
+                                          {"--oo", {0, 1}, {2, 3}, 2, true, true},
+                                          {"--so", {0, 1}, {2, 3}, 2, true, false}}) {
+    Survey survey({"----", row.nodes});
+    auto& table = survey.table;
+    table.rows[0] = BucketRow(row.holders, row.formers, {}, row.min_copies);
+    for (const auto node : row.formers) {
+      auto peer = table.nodes[node].peer();
+      if (row.share_address) peer.set_port(table.nodes[1].peer().port());
+      table.nodes.put(node, peer, table.nodes[node].state());
+    }
+    Findings found;
+    found.finish(table, 0, *survey.comparison, Buckets(1));
+    EXPECT_EQ(found.settled.any(), row.is_settled);
+  }
+}
+
+TEST(Surveys, AnEmptyHolderMayHaveAcknowledgedACodedBlock) {
+  for (const bool is_coded : {false, true}) {
+    const Survey survey({"----", "--s-", is_coded});
+    Findings found;
+    found.finish(survey.table, 0, *survey.comparison, Buckets());
+    EXPECT_EQ(found.owed.contains("2"), is_coded);
+    EXPECT_FALSE(found.is_at_risk);
+  }
+}
+
 }  // namespace
 }  // namespace chordfs

@@ -51,13 +51,25 @@ TEST(VerifyBlocks, FindsABlockThatAllHoldersHaveForgotten) {
 }
 
 TEST(VerifyBlocks, NamesTheHolderOfOtherContents) {
-  BlockBed bed;
-  bed.write_file();
-  const std::string other(BlockBed::kLength, 'x');
-  replace_shard(bed.ring.disk(1), BlockPart::whole(Bytes::copy(other), crc32c(other)));
-  const auto report = report_on(bed);
-  ASSERT_THAT(kinds_in(report), testing::ElementsAre("block_wrong"));
-  EXPECT_EQ(report.findings[0].node, bed.ring.host(1).endpoint().text());
+  enum State { replicated, coded, to_be_converted };
+  for (const auto state : {replicated, coded, to_be_converted}) {
+    SCOPED_TRACE(state);
+    BlockBed bed(state == coded ? BlockBed::kCode : Layout());
+    bed.write_file();
+    if (state == to_be_converted) {
+      bed.configure([](wire::RingSettings& settings) { settings.set_rebalance_paused(true); });
+      bed.wait(10s);
+      bed.set_layout(BlockBed::kCode);
+    }
+    const BlockBed::Index node = stored_blocks(bed.ring.disk(1)).at(0).shard.is_parity() ? 0 : 1;
+    const auto shard = stored_blocks(bed.ring.disk(node)).at(0).shard;
+    const std::string other(BlockBed::kLength, 'x');
+    replace_shard(bed.ring.disk(node),
+                  encode_block(shard.layout, BlockPart::whole(Bytes::copy(other), crc32c(other)))->at(shard.slot));
+    const auto report = report_on(bed);
+    ASSERT_THAT(kinds_in(report), testing::ElementsAre("block_wrong"));
+    EXPECT_EQ(report.findings[0].node, bed.ring.host(node).endpoint().text());
+  }
 }
 
 TEST(VerifyBlocks, RebuildsWrongParity) {
@@ -74,6 +86,7 @@ TEST(VerifyBlocks, RebuildsWrongParity) {
 
 TEST(VerifyBlocks, SaysWhatItCouldNotExamine) {
   const std::vector<std::tuple<Refusal::Choice, Errc, std::string>> rows{
+      {&wire::Request::has_arc_hash, Errc::io_error, "no_answer"},
       {&wire::Request::has_scrub, Errc::io_error, "no_answer"},
       {&wire::Request::has_buckets, Errc::io_error, "no_answer"},
       {&wire::Request::has_buckets, Errc::stale, "changing"},
@@ -145,6 +158,120 @@ TEST(VerifyBlocks, IgnoresABlockThatIsFreedMeanwhile) {
   bed.write(bed.far, "short");
   bed.near.wait();
   EXPECT_EQ(bed.shards(), "");
+}
+
+void add_files(BlockBed& bed, int count) {
+  Bed::run(bed.far, [&](FileSystem& files) -> awaitable<Result<void>> {
+    for (int i = 0; i < count; ++i)
+      CO_TRY_VOID(co_await make_file(files, bed.dir, std::to_string(i), BlockBed::kLength, 'x'));
+    co_return co_await files.sync_all();
+  });
+  bed.wait(1s);
+}
+
+void damage_all(SimDisk& disk) {
+  for (const auto& file : disk.files()) EXPECT_TRUE(disk.flip_file(file.name, file.size - 1));
+}
+
+TEST(VerifyBlocks, NamesEachFileThatHasLostABlock) {
+  for (const auto layout : {Layout(), BlockBed::kCode}) {
+    BlockBed bed(layout);
+    add_files(bed, 8);
+    for (const auto node : bed.ring.serving_nodes()) damage_all(bed.ring.disk(node));
+    EXPECT_THAT(kinds_in(report_on(bed)), testing::Contains("block_lost").Times(8));
+    if (layout.is_coded())
+      EXPECT_THAT(kinds_in(report_on(bed, fsck::Depth::metadata)), testing::Contains("block_lost").Times(8));
+  }
+}
+
+TEST(VerifyBlocks, ScrubsASlowDiskToItsEnd) {
+  BlockBed bed;
+  add_files(bed, 10);
+  damage_all(bed.ring.disk(0));
+  bed.ring.disk(0).options().latency.read_file = 400ms;
+  EXPECT_THAT(kinds_in(report_on(bed)), testing::Contains("block_bad").Times(10));
+}
+
+TEST(VerifyBlocks, ScrubsANodeThatReturnsMeanwhile) {
+  BlockBed bed;
+  bed.write_file();
+  bed.damage(2);
+  bed.network().partition({{&bed.ring.host(2)}});
+  bed.wait(5s);
+  std::optional<Time> began;
+  const Refusal refusal(
+      bed,
+      [&](const auto& request) {
+        if (!request.has_scrub()) return false;
+        if (!began) bed.heal_after(1ms);
+        began = began.value_or(bed.ring.world().now());
+        return bed.ring.world().now() < *began + 15s;
+      },
+      Errc::busy);
+  EXPECT_THAT(kinds_in(report_on(bed)), testing::ElementsAre("block_bad"));
+}
+
+TEST(VerifyBlocks, IgnoresAReplicaThatIsStillOnItsWay) {
+  BlockBed bed;
+  bed.ring.disk(2).options().latency.put_file = 1s;
+  bed.write(bed.far, std::string(bed.contents.bytes.view()));
+  ASSERT_EQ(Bed::sync(bed.far), Errc::ok);
+  ASSERT_EQ(bed.shards(), "rr");
+  EXPECT_THAT(kinds_in(report_on(bed, fsck::Depth::metadata)), testing::IsEmpty());
+}
+
+TEST(VerifyBlocks, IgnoresAnEvictedNodeThatOthersHaveReplaced) {
+  BlockBed bed({}, {.arc_bits = 0});
+  bed.write_file();
+  bed.ring.add_node({0});
+  bed.wait(10s);
+  bed.ring.host(2).crash();
+  bed.wait(25s);
+  EXPECT_THAT(kinds_in(report_on(bed)), testing::IsEmpty());
+}
+
+TEST(VerifyBlocks, AQuickRunFindsAMissingFragment) {
+  BlockBed bed(BlockBed::kCode);
+  bed.write_file();
+  bed.ring.disk(0).fill(Room::copies, 0);
+  bed.damage(0);
+  EXPECT_THAT(kinds_in(report_on(bed)), testing::ElementsAre("block_bad"));
+  EXPECT_THAT(kinds_in(report_on(bed, fsck::Depth::metadata)), testing::ElementsAre("block_missing"));
+}
+
+TEST(VerifyBlocks, AQuickRunFindsAReplicaOfAnotherLength) {
+  BlockBed bed;
+  bed.write_file();
+  auto& store = *const_cast<BlockStore*>(bed.ring.node(0)->blocks());
+  const BlockName name{0, bed.block};
+  ASSERT_TRUE(bed.ring.world().run(store.erase_shards({name})));
+  ASSERT_TRUE(bed.ring.world().run(store.put(name, counting_block(90'000), Priority::repair)));
+  EXPECT_THAT(kinds_in(report_on(bed, fsck::Depth::metadata)), testing::Contains("block_differs"));
+}
+
+TEST(VerifyBlocks, WalksTheTreeIfNodesAreTooOldToCheckTheirRecords) {
+  BlockBed bed;
+  bed.write_file();
+  drop_everywhere(bed, Disposal::erase);
+  for (const auto code : {Errc::bad_message, Errc::not_permitted}) {
+    const Refusal refusal(bed, [](const auto& request) { return request.query().query().has_check_records(); }, code);
+    const auto report = report_on(bed);
+    EXPECT_THAT(kinds_in(report), testing::ElementsAre("block_lost"));
+    EXPECT_THAT(report.unchecked, testing::Contains(testing::HasSubstr("older than")));
+  }
+}
+
+TEST(VerifyBlocks, FindsMissingAndLostBlocksBeforeAnUpgrade) {
+  BlockBed bed({}, {.arc_bits = 0, .level = kLevelFirst});
+  bed.ring.disk(2).fill(Room::copies, 0);
+  bed.write_file();
+  EXPECT_THAT(kinds_in(report_on(bed)), testing::ElementsAre("block_missing"));
+  drop_everywhere(bed, Disposal::erase);
+  bed.wait(1s);
+  const auto report = report_on(bed);
+  ASSERT_THAT(kinds_in(report), testing::ElementsAre("block_lost"));
+  EXPECT_EQ(report.findings[0].place.path, "/dir/file");
+  EXPECT_THAT(report.unchecked, testing::Contains(testing::HasSubstr("link counts")));
 }
 
 }  // namespace

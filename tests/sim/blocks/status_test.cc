@@ -1,0 +1,81 @@
+// What nodes say of their blocks. The alerts and the check before a maintenance rest on it.
+#include "tests/sim/blocks/block_bed.h"
+#include "tests/sim/blocks/refusal.h"
+
+namespace chordfs {
+namespace {
+
+TEST(BlockReport, CountsArcsThatLackFragmentsUntilTheRepair) {
+  BlockBed bed(BlockBed::kCode);
+  bed.write_file();
+  const BlockBed::Index node = stored_blocks(bed.ring.disk(0)).at(0).shard.is_parity() ? 1 : 0;
+  const auto expect_arcs = [&](unsigned count) {
+    bed.wait(10s);
+    const auto status = bed.status(node);
+    EXPECT_EQ(status.arcs_degraded(), count);
+    EXPECT_EQ(status.arcs_at_risk(), count);
+    EXPECT_EQ(status.arcs_lacking(), count);
+    EXPECT_EQ(status.arcs_moving(), count);
+    EXPECT_EQ(status.arcs(0).margins().empty(), count == 0);
+    EXPECT_EQ(buckets_in(status.arcs(0).lacking()).count(), count);
+    EXPECT_FALSE(status.arcs(0).has_lost_blocks());
+  };
+  bed.ring.disk(node).fill(Room::copies, 0);
+  bed.damage(node);
+  EXPECT_EQ(bed.get_from(node), Errc::ok);
+  expect_arcs(1);
+  bed.ring.disk(node).unfill();
+  expect_arcs(0);
+
+  for (const auto each : bed.ring.serving_nodes()) bed.damage(each);
+  EXPECT_EQ(bed.get_from(node), Errc::corrupt);
+  bed.wait(10s);
+  EXPECT_TRUE(std::ranges::any_of(bed.ring.serving_nodes(),
+                                  [&](auto each) { return bed.status(each).arcs(0).has_lost_blocks(); }));
+}
+
+TEST(BlockReport, VouchesForNothingBetweenDamageAndTheNextSurvey) {
+  BlockBed bed;
+  bed.write_file();
+  EXPECT_EQ(bed.status(0).arcs(0).epoch(), bed.ring.table(0)->epoch);
+  const Refusal refusal(bed, &wire::Request::has_buckets, Errc::stale);
+  bed.damage(0);
+  EXPECT_EQ(bed.get_from(0), Errc::ok);
+  bed.wait(2s);
+  EXPECT_EQ(bed.status(0).arcs(0).epoch(), 0U);
+  EXPECT_EQ(bed.status(0).arcs_lacking(), 1U);
+}
+
+TEST(BlockReport, AMissedPutIsOwedThroughSurveysAndARestart) {
+  BlockBed bed;
+  bed.write_file();
+  const auto owed = [&] {
+    Buckets buckets;
+    for (const auto& status : {bed.status(0), bed.status(1)})
+      for (const auto& one : status.arcs(0).owed()) buckets |= buckets_in(one.buckets());
+    return buckets;
+  };
+  const auto survey = [&] {
+    wire::PlacementNews news;
+    news.add_compare(0);
+    for (const auto node : {0U, 1U}) const_cast<BlockService*>(bed.ring.node(node)->block_service())->receive(news);
+    bed.wait(5s);
+  };
+  bed.network().partition({{&bed.ring.host(2)}});
+  survey();
+  EXPECT_EQ(owed().count(), 0U);
+  ASSERT_EQ(bed.upload(), Errc::ok);
+  bed.wait(1s);
+  for (int surveys = 0; surveys < 3; ++surveys) {
+    EXPECT_TRUE(owed()[bucket_of(bed.block)]) << surveys;
+    survey();
+  }
+  bed.reboot_all();
+  EXPECT_TRUE(owed()[bucket_of(bed.block)]);
+  bed.reconnect();
+  bed.wait(5s);
+  EXPECT_EQ(owed().count(), 0U);
+}
+
+}  // namespace
+}  // namespace chordfs
