@@ -84,6 +84,29 @@ TEST(Acl, ANewObjectAllowsWhatBothAllow) {
   EXPECT_EQ(inherited.create_with(02666), 02664U);
   EXPECT_EQ(inherited.value(), list({{owner, 6}, {user, 7, 1}, {group, 5}, {mask, 6}, {others, 4}}));
 }
+TEST(Acl, TheMaskLimitsGroupsButNeitherTheOwnerNorOthers) {
+  const auto masked = acl({{owner, 6}, {user, 0, 2}, {group, 6}, {named_group, 6, 11}, {mask, 4}, {others, 6}});
+  const auto permits = [&](std::uint32_t wanted, std::uint32_t uid, std::uint32_t own) {
+    return masked.permits(wanted, {.uid = 1, .gid = 10}, uid, [=](std::uint32_t gid) { return gid == own; });
+  };
+  for (const auto gid : {10U, 11U}) {
+    EXPECT_TRUE(permits(4, 3, gid));
+    EXPECT_FALSE(permits(2, 3, gid));
+    EXPECT_FALSE(permits(4, 2, gid)) << "the user's own entry decides";
+  }
+  EXPECT_TRUE(permits(2, 1, 10));
+  EXPECT_TRUE(permits(2, 11, 2)) << "a uid is no gid";
+  EXPECT_FALSE(whole({{owner, 7}, {group, 5}, {named_group, 6, 1}, {others, 0}}));
+}
+
+TEST(Acl, UsersAndGroupsAreMappedApartAndUnmappedOnesLeftOut) {
+  auto mapped = acl({{owner, 7}, {user, 6, 1}, {user, 6, 2}, {group, 5}, {named_group, 4, 1}, {mask, 7}, {others, 0}});
+  mapped.renumber([](Acl::Named kind, std::uint32_t id) {
+    return id == 1 ? std::optional(kind == Acl::Named::user ? 0U : 20U) : std::nullopt;
+  });
+  EXPECT_EQ(mapped.value(), list({{owner, 7}, {user, 6, 0}, {group, 5}, {named_group, 4, 20}, {mask, 7}, {others, 0}}));
+}
+
 }  // namespace
 
 }  // namespace chordfs

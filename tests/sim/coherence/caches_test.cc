@@ -372,5 +372,26 @@ TEST(CachedAncestors, FollowAMoveIntoAndOutOfAQuotaAtOnce) {
   EXPECT_NE(Bed::pwrite(bed.far, entering, large), Errc::ok);
 }
 
+TEST(SnapshotGate, HoldsAChangeOfTwoArcsAndNoneOfOne) {
+  LockBed bed(1);
+  const auto apart = bed.directory_apart_from(bed.dir), other = Bed::make(bed.near, apart, "other");
+  for (const ArcNumber arc : {0U, 1U}) {
+    Request request;
+    auto& cut = *request.header.mutable_cut();
+    cut.set_step(wire::CutRequest::QUIET);
+    cut.set_number(arc + 1);
+    cut.add_arcs(arc);
+    cut.set_milliseconds(200);
+    ASSERT_TRUE(Bed::call(bed.near, [&](FileSystem& files) { return ring_client_of(files).call_arc(arc, request); }));
+  }
+  const auto moved = LockBed::start(
+      bed.near, [&](FileSystem& files) { return files.rename(bed.dir, "file", apart, "file", Rename::plain); });
+  const auto changed =
+      LockBed::start(bed.far, [&](FileSystem& files) { return files.set_attributes(other, {.mode = 0600}); });
+  EXPECT_FALSE(bed.within(1s, moved));
+  EXPECT_EQ(*changed, Errc::ok);
+  EXPECT_EQ(bed.within(3s, moved), Errc::ok);
+}
+
 }  // namespace
 }  // namespace chordfs

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "daemon/node/sessions/leases.h"
+#include "daemon/node/sessions/shared_flushes.h"
 #include "tests/sim/coherence/lock_bed.h"
 
 namespace chordfs {
@@ -66,7 +67,8 @@ TEST_F(LeaseTable, GrantsNothingForAReadThatAChangeHasCrossed) {
 }
 
 TEST_F(LeaseTable, GrantsNothingForAChangeWhoseAnswerMayBeOld) {
-  for (const std::string event : {"nothing", "second change", "change of another inode", "unsettled", "recall"}) {
+  for (const std::string event :
+       {"nothing", "second change", "change of another inode", "unsettled", "recall", "writer", "refusal"}) {
     ++ino_;
     const Leases::Change change(leases_, 0, Inos{event.ends_with("inode") ? 1 : ino_});
     std::optional<Leases::Change> second;
@@ -74,6 +76,8 @@ TEST_F(LeaseTable, GrantsNothingForAChangeWhoseAnswerMayBeOld) {
     if (event == "recall") recall_writes();
     wire::Answer answer;
     answer.add_attrs()->set_ino(ino_);
+    if (event == "writer") answer.mutable_attrs(0)->set_writer(kOther);
+    if (event == "refusal") answer.set_error(1);
     answer.set_unsettled(event == "unsettled");
     leases_.grant(change, mark(), incarnation_, answer);
     EXPECT_EQ(answer.lease() != 0, event == "nothing") << event;
@@ -150,6 +154,69 @@ TEST_F(LeaseTable, WaitsForTheKernelOfARecalledWriterUntilItsFlushHasStalledFor1
   }
   EXPECT_EQ(rounds, 20);
   EXPECT_TRUE(may_change());
+}
+
+TEST_F(LeaseTable, GivesUpOnLocksAfter10SWithoutProgressOnTheirFile) {
+  for (const std::string event : {"empty answer", "other flush", "flush", "hand-over"}) {
+    const Recall locks{RecallKind::locks, ++ino_};
+    int rounds = 0;
+    for (; rounds < 30 && leases_.recall(kHolder, locks) != Recalled::overdue; ++rounds) {
+      wait(500ms);
+      wire::RenewLeases request;
+      if (event.ends_with("flush")) request.add_flushing(event == "flush" ? ino_ : ino_ - 1);
+      const auto number = renew(request).recall();
+      if (event == "empty answer") answer_recall(number);
+      if (event == "hand-over") leases_.note_locks_changed(kHolder, ino_);
+    }
+    EXPECT_EQ(rounds, event == "flush" || event == "hand-over" ? 30 : 20) << event;
+  }
+}
+
+TEST_F(LeaseTable, WaitsForALapsedMountOnlyWhileItFlushesOrIsHeldUpHere) {
+  for (const std::string state : {"idle", "flushing", "held up"}) {
+    SCOPED_TRACE(state);
+    wire::RenewLeases request;
+    if (state == "flushing") request.add_flushing(0);
+    if (state == "held up") sessions_.update(kHolder).held_up = ring.world().runtime().now();
+    renew(request);
+    wait(2s);
+    EXPECT_TRUE(leases_.holders(2s).contains(kHolder));
+    leases_.expire();
+    EXPECT_EQ(leases_.holders(0s).contains(kHolder), state == "flushing");
+    const auto recall = [&](RecallKind kind) { return leases_.recall(kHolder, {kind}, 0, {.silence = 0s}); };
+    EXPECT_EQ(recall(RecallKind::all_dirty), state == "idle" ? Recalled::silent : Recalled::pending);
+    EXPECT_EQ(recall(RecallKind::releases), Recalled::silent);
+    wait(1s);
+    EXPECT_EQ(recall(RecallKind::all_dirty), Recalled::silent);
+  }
+}
+
+TEST_F(LeaseTable, AsksAMountOnlyForWhatItKnowsOrWatches) {
+  EXPECT_EQ(leases_.recall(kHolder, {RecallKind::releases}, 0, {.silence = 0s}), Recalled::silent) << "before 0.4";
+  for (const Ino watched : {1U, 2U}) leases_.watch_quota(incarnation_, watched);
+  for (const Ino changed : {3U, 2U, 1U}) {
+    leases_.recall_grants(changed);
+    EXPECT_EQ(renew().inos_size(), changed == 3 ? 0 : 1);
+    answer_recall(renew().recall());
+  }
+}
+
+TEST_F(LeaseTable, SharesAFlushBetweenRetriesButNotAcrossAnElection) {
+  auto& world = ring.world();
+  TaskGroup tasks(world.runtime());
+  SharedFlushes flushes(world.runtime(), leases_, tasks);
+  const auto flush = [&](Time known_from) { return world.run(flushes.wait(1, known_from, {}, 100ms)).code(); };
+  EXPECT_EQ(flush(Time::min()), Errc::busy);
+  answer_recall(renew().recall());
+  EXPECT_EQ(flush(Time::min()), Errc::ok);
+  const auto later = world.runtime().now() + 150ms;
+  for (const int recalls : {0, 1}) {
+    EXPECT_EQ(flush(later), Errc::busy);
+    EXPECT_EQ(renew().inos_size(), recalls);
+  }
+  answer_recall(renew().recall());
+  EXPECT_EQ(flush(later), Errc::ok);
+  world.run(tasks.join());
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 // Blocking lock requests: their order, their end, and deadlocks.
 #include <memory>
+#include <vector>
 
 #include "tests/sim/coherence/lock_bed.h"
 
@@ -113,6 +114,58 @@ TEST_F(LockWaiter, HoldsUpNobodyAfterASignal) {
   ASSERT_FALSE(within(200ms, reader));
   signal->request();
   EXPECT_EQ(within(100ms, reader), Errc::ok);
+}
+
+TEST(BlockingLock, IsGrantedWhenItsHolderHasBeenSilentFor12S) {
+  for (const auto& holding : {posix_lock(kWrlck), posix_lock(kRdlck), bsd_lock(kRdlck)}) {
+    LockBed bed;
+    ASSERT_EQ(Bed::lock(bed.far, bed.held, holding), Errc::ok);
+    auto wanted = holding;
+    wanted.set_type(kWrlck);
+    const auto waiter = LockBed::setlkw(bed.near, bed.rival, wanted);
+    bed.wait(100ms);
+    bed.far.die();
+    EXPECT_FALSE(bed.within(11s, waiter));
+    EXPECT_EQ(bed.within(3s, waiter), Errc::ok);
+  }
+}
+
+TEST_F(LockWaiter, FindsTheDeadlockOfTwoUpgradesBehindAnIdleReader) {
+  ASSERT_EQ(lock(far, held, posix_lock(kRdlck, 0, 0, 2)), Errc::ok);
+  ASSERT_EQ(lock(far, held, posix_lock(kRdlck)), Errc::ok);
+  ASSERT_EQ(lock(near, rival, posix_lock(kRdlck)), Errc::ok);
+  const auto first = setlkw(far, held, posix_lock(kWrlck));
+  ASSERT_FALSE(within(1s, first));
+  EXPECT_EQ(within(1s, setlkw(near, rival, posix_lock(kWrlck))), Errc::deadlock);
+  EXPECT_FALSE(within(2s, first));
+}
+
+TEST_F(CrossedLocks, AreADeadlockAlsoAfterAnotherThreadHasStoppedWaiting) {
+  hold(byte_lock(0));
+  const auto signal = std::make_shared<Interruption>();
+  const auto stays = setlkw(far, other_, byte_lock(0)), leaves = setlkw(far, other_, byte_lock(0), signal);
+  wait(1300ms);
+  signal->request();
+  ASSERT_EQ(within(100ms, leaves), Errc::interrupted);
+  EXPECT_EQ(within(400ms, setlkw(near, rival, byte_lock(0))), Errc::deadlock);
+  EXPECT_FALSE(*stays);
+}
+
+TEST_F(LockWaiter, KeepsItsPlaceHoweverLongItWaits) {
+  for (const auto pause : {1600ms, 2000ms, 2400ms}) {
+    ASSERT_EQ(lock(near, rival), Errc::ok);
+    std::vector<Pending> waiters;
+    for (std::uint64_t owner = 0; owner < 4; ++owner) {
+      waiters.push_back(setlkw(far, held, posix_lock(kWrlck, 0, 0, owner)));
+      wait(300ms);
+    }
+    wait(pause);
+    ASSERT_EQ(lock(near, rival, posix_lock(kUnlck)), Errc::ok);
+    for (std::uint64_t owner = 0; owner < 4; ++owner) {
+      ASSERT_EQ(within(100ms, waiters[owner]), Errc::ok) << owner;
+      ASSERT_EQ(within(100ms, setlkw(far, held, posix_lock(kUnlck, 0, kLockEndMax, owner))), Errc::ok);
+    }
+  }
 }
 
 }  // namespace

@@ -105,17 +105,19 @@ TEST_P(AnyLock, ReportsALostMappedPageAtItsRelease) {
 }
 
 TEST_P(AnyLock, IsNotRefusedBecauseOfAQueuedRelease) {
-  for (const auto& [host, handle] : {std::pair(&far, held), {&near, rival}}) {
-    auto closed = open(far, file);
-    auto& holder = files_of(far);
-    holder.before_confirming_releases([&]() -> awaitable<void> { co_await holder.release(std::exchange(closed, 0)); });
-    ASSERT_EQ(lock(far, closed, bsd_lock(kWrlck, 2)), Errc::ok);
-    ASSERT_EQ(lock(*host, handle, bsd_lock(kWrlck)), Errc::would_block);
-    wait(30s);  // The leases of an idle mount have ended by then.
-    EXPECT_TRUE(call(*host, [&](FileSystem& files) { return files.lock_after_releases(handle, bsd_lock(kWrlck)); }));
-    holder.before_confirming_releases({});
-    ASSERT_EQ(lock(*host, handle, bsd_lock(kUnlck)), Errc::ok);
-  }
+  for (const auto type : {kWrlck, kRdlck})
+    for (const auto& [host, handle] : {std::pair(&far, held), {&near, rival}}) {
+      auto closed = open(far, file);
+      auto& holder = files_of(far);
+      holder.before_confirming_releases(
+          [&]() -> awaitable<void> { co_await holder.release(std::exchange(closed, 0)); });
+      ASSERT_EQ(lock(far, closed, bsd_lock(type, 2)), Errc::ok);
+      ASSERT_EQ(lock(*host, handle, bsd_lock(kWrlck)), Errc::would_block);
+      wait(30s);  // The leases of an idle mount have ended by then.
+      EXPECT_TRUE(call(*host, [&](FileSystem& files) { return files.lock_after_releases(handle, bsd_lock(kWrlck)); }));
+      holder.before_confirming_releases({});
+      ASSERT_EQ(lock(*host, handle, bsd_lock(kUnlck)), Errc::ok);
+    }
 }
 
 TEST_P(AnyLock, OutlastsARestartOfAllNodesAndCoversNoMore) {
@@ -150,6 +152,7 @@ TEST_F(LockRequest, OfAMappedWriterConflictsWithAnyLockOfAnotherMount) {
   ASSERT_FALSE(getlk(far, held, byte_lock(0)));
   run(far, [&](FileSystem& files) { return files.write(held, 0, Bytes::copy("222"), 0, Source::mapping); });
   EXPECT_TRUE(getlk(far, held, byte_lock(0)));
+  EXPECT_EQ(lock(far, held, bsd_lock(kRdlck)), Errc::would_block);
   for (const auto type : {kWrlck, kRdlck}) EXPECT_EQ(lock(far, held, byte_lock(0, type)), Errc::would_block);
 }
 
@@ -245,6 +248,82 @@ TEST_F(LockRequest, BehindAFailingReleaseEndsWithASignalOrTheTimeout) {
   ASSERT_FALSE(within(1s, waiter));
   signal->request();
   EXPECT_EQ(within(100ms, waiter), Errc::interrupted);
+}
+
+TEST_P(AnyLock, EndsWithTheCloseAfterAnUnlockOfItsHeadOrTail) {
+  for (const auto& part : {posix_lock(kUnlck, 100), posix_lock(kUnlck, 0, 98)}) {
+    ASSERT_EQ(lock(far, held, posix_lock(kWrlck)), Errc::ok);
+    ASSERT_EQ(lock(far, held, part), Errc::ok);
+    EXPECT_TRUE(getlk(near, rival, byte_lock(99)));
+    ASSERT_EQ(close_held(), Errc::ok);
+    EXPECT_FALSE(getlk(near, rival, byte_lock(99)));
+  }
+}
+
+TEST_P(AnyLock, FlushesCachedChangesOfOtherDirectoriesAtItsRelease) {
+  ASSERT_EQ(lock(far, held), Errc::ok);
+  const auto delegated = make(far, kRootIno, "delegated", kNewDirectory);
+  ASSERT_EQ(time_of([&] {
+              for (const auto* name : {"a", "b", "last"}) make(far, delegated, name);
+            }),
+            0s);
+  ASSERT_EQ(lock(far, held, posix_lock(kUnlck)), Errc::ok);
+  far.die();
+  EXPECT_TRUE(lookup(near, delegated, "last"));
+}
+
+TEST(FirstLock, IsNotGrantedBeforeEarlierWritesAreCommitted) {
+  for (const bool is_contended : {false, true}) {
+    LockBed bed;
+    if (is_contended) bed.contend();
+    bed.write_dirty(bed.file);
+    bed.refuse(Errc::disk_full, &wire::Step::has_commit);
+    EXPECT_EQ(Bed::lock(bed.far, bed.held), Errc::disk_full);
+    bed.refuse_nothing();
+    EXPECT_EQ(Bed::lock(bed.near, bed.rival), Errc::ok);
+  }
+}
+
+TEST_F(SharedDelegation, EndsWhenIdleAlsoTheSecondTime) {
+  for (int round = 0; round < 2; ++round) {
+    ASSERT_EQ(lock(far, held, byte_lock(0, kRdlck)), Errc::ok);
+    ASSERT_EQ(time_of([&] { lock(far, held, posix_lock(kUnlck)); }), 0s);
+    wait(1200ms);
+  }
+  far.die();
+  EXPECT_EQ(lock(near, rival), Errc::ok);
+}
+
+TEST_F(SharedDelegation, OfALiveReaderDoesNotShieldASilentOne) {
+  ASSERT_EQ(lock(far, held, posix_lock(kUnlck)), Errc::ok);
+  near.die();
+  for (int i = 0; i < 26; ++i) {
+    wait(500ms);
+    ASSERT_EQ(time_of([&] {
+                for (const auto type : {kRdlck, kUnlck}) lock(far, held, byte_lock(0, type));
+              }),
+              0s);
+  }
+  Visitor writer(ring);
+  EXPECT_EQ(lock(writer, open(writer, file), posix_lock(kWrlck)), Errc::ok);
+}
+
+TEST_F(LockRequest, KnowsReleasesAsDoneOnlyIfEachHolderHasAnswered) {
+  wire::Query query;
+  auto& find = *query.mutable_find_locks();
+  find.set_ino(file);
+  find.set_awaits_releases(true);
+  *find.mutable_lock() = posix_lock(kWrlck);
+  const auto are_done = [&] {
+    return call(near, [&](FileSystem& files) { return files.client().query(0, query); }).value().releases_done();
+  };
+  contend();
+  for (std::uint64_t i = 0; i < 20; ++i) ASSERT_EQ(lock(far, held, byte_lock(2 * i)), Errc::ok);
+  EXPECT_FALSE(are_done()) << "the leader looks at 16 locks";
+  ASSERT_EQ(lock(far, held, posix_lock(kUnlck, 1)), Errc::ok);
+  EXPECT_TRUE(are_done());
+  far.cut_off();
+  for (int i = 0; i < 3; ++i) EXPECT_FALSE(are_done());
 }
 
 }  // namespace

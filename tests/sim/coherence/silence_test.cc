@@ -1,7 +1,9 @@
 // What a silent mount loses, and what does not count as its silence.
 #include <spdlog/sinks/ringbuffer_sink.h>
 
+#include <algorithm>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -326,6 +328,44 @@ TEST_F(Revocation, DoesNotFenceALockThatIsTakenAfterIt) {
     EXPECT_EQ(lock(near, rival), Errc::would_block);
     release(far, handle);
   }
+}
+
+TEST_F(SessionExpiry, FencesEachTimeAndAlsoReaders) {
+  for (const auto& wanted : {posix_lock(kRdlck), bsd_lock(kRdlck)}) {
+    const auto handle = open(far, file, Access::read_only);
+    ASSERT_EQ(lock(far, handle, wanted), Errc::ok);
+    expire();
+    reconnect();
+    EXPECT_EQ(pread(far, handle), "io_error");
+  }
+}
+
+TEST_F(SilentWriter, LogsEachLossOfAFileByAsMuchOfItsPathAsIsKnown) {
+  const auto sink = std::make_shared<spdlog::sinks::ringbuffer_sink_mt>(100);
+  const AtEnd restore([logger = spdlog::default_logger()] { spdlog::set_default_logger(logger); });
+  spdlog::set_default_logger(std::make_shared<spdlog::logger>("losses", sink));
+  const std::vector<fs::LostName> names{{dir, "a", 10}, {10, "b", 11}, {0x99, "c\n", 12}};
+  const std::set<Ino> changed{dir, file, 10, 11};
+  const Error why{Errc::io_error, "conflict"};
+  far.run([&](FileSystem& files) -> awaitable<void> {
+    auto& runtime = files.client().runtime();
+    TaskGroup tasks(runtime);
+    fs::LossLog log(files.client(), tasks);
+    for (unsigned round = 1; round <= 3; ++round) {
+      if (round == 3) tasks.stop();  // As at an unmount.
+      log.add(changed, names, why);
+      co_await log.flush();
+      EXPECT_EQ(runtime.counts().of(fs::kLosses), 4 * round);
+      co_await runtime.sleep(2s);
+    }
+    co_await tasks.join();
+  });
+  const auto lines_of = [&](const std::string& path) {
+    return std::ranges::count_if(sink->last_formatted(),
+                                 [&](const std::string& line) { return line.contains(path + " has lost"); });
+  };
+  for (const auto* path : {" /dir/file", " /dir/a", " /dir/a/b"}) EXPECT_EQ(lines_of(path), 2) << path;
+  EXPECT_EQ(lines_of("inode 99/c\\x0a"), 3);
 }
 
 }  // namespace
