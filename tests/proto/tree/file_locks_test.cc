@@ -134,6 +134,26 @@ TEST_F(FileLocks, AMappedLockBesideASilentReaderCanBeReleased) {
   EXPECT_EQ(set(one, lock(kRead, 0, 1)), Errc::ok);
 }
 
+TEST_F(FileLocks, AMappedWriterAndOtherSessionsExcludeEachOtherUntilTheLastUnlock) {
+  auto mapped = lock(kRead, 0, 0), flock = lock(kRead, 0, kLockEndMax);
+  mapped.set_mapped(true);
+  flock.set_kind(wire::FileLock::FLOCK);
+  for (const auto& other : {lock(kRead, 50, 50), flock}) {
+    auto unlock = other;
+    unlock.set_type(kNone);
+    EXPECT_EQ(set(two, other), Errc::ok);
+    EXPECT_EQ(set(one, mapped), Errc::would_block);
+    EXPECT_EQ(set(two, unlock), Errc::ok);
+    EXPECT_EQ(set(one, other), Errc::ok);
+    for (int again = 0; again < 2; ++again) EXPECT_EQ(set(one, mapped), Errc::ok);
+    for (const auto& release : {lock(kNone, 0, 0), unlock}) {
+      EXPECT_EQ(set(two, other), Errc::would_block);
+      EXPECT_EQ(set(one, release), Errc::ok);
+    }
+    EXPECT_EQ(held(), 0U);
+  }
+}
+
 TEST_F(FileLocks, WhoIsInTheWayIsTold) {
   EXPECT_EQ(set(one, lock(kRead, 3, 7)), Errc::ok);
   auto found = in_the_way(two, lock(kWrite, 0, 3));
@@ -167,6 +187,8 @@ TEST_F(FileLocks, YieldingRefusesOnlyWhoHasNothing) {
   EXPECT_EQ(error_of(world.execute(0, {yielding}, identity(one, ++seq))), Errc::would_block);
   EXPECT_EQ(set(one, lock(kWrite, 0, 9)), Errc::ok);
   EXPECT_EQ(error_of(world.execute(0, {yielding}, identity(one, ++seq))), Errc::ok);
+  yielding.mutable_set_lock()->mutable_lock()->set_type(kNone);
+  EXPECT_EQ(error_of(world.execute(0, {yielding}, identity(two, ++seq))), Errc::ok) << "an unlock never yields";
 }
 
 TEST_F(FileLocks, ARevocationFencesWhatWasSentBeforeTheMountKnewOfIt) {

@@ -83,4 +83,14 @@ TEST_F(Housekeeping, AFileOfVeryManyExtentsGoesInSeveralPurges) {
   EXPECT_EQ(error_of(world.get_inode(10)), Errc::bad_handle);
 }
 
+TEST(StoredSettings, LoseNoConcurrentChangeAndRepeatNoNumberAfterARecovery) {
+  World lost, recovered;
+  wire::Operation operation;
+  operation.mutable_put_settings()->mutable_settings()->set_quotas(true);
+  const auto known = lost.apply(0, operation).settings().number();
+  EXPECT_EQ(error_of(lost.apply(0, operation)), Errc::stale);
+  recovered.now += 1000;
+  EXPECT_GT(recovered.apply(0, operation).settings().number(), known);
+}
+
 }  // namespace chordfs::tree_test

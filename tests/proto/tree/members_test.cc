@@ -236,4 +236,27 @@ TEST_F(Members, OnceANodeWasRevokedOnlyListedKeysCount) {
   EXPECT_TRUE(revoked().listed_only());
 }
 
+TEST_F(Members, ATokenIsNeitherSpentByARefusalNorRenewedByADuplicate) {
+  ASSERT_EQ(error_of(invite('t', Role::rw)), Errc::ok);
+  EXPECT_EQ(error_of(enrol('t', 'a', "two words")), Errc::invalid);
+  EXPECT_EQ(error_of(enrol('t', 'b', "b")), Errc::ok);
+  EXPECT_EQ(error_of(invite('t', Role::rw)), Errc::ok);
+  EXPECT_EQ(error_of(enrol('t', 'c', "c")), Errc::not_permitted);
+}
+
+TEST_F(Members, ATokenHasLimits) {
+  for (const auto uses : {0U, 10'001U}) EXPECT_EQ(error_of(invite('t', Role::rw, uses)), Errc::invalid);
+  for (const auto days : {0U, 367U}) EXPECT_EQ(error_of(invite('t', Role::rw, 1, days * 86400)), Errc::invalid);
+  EXPECT_EQ(error_of(invite('t', Role::none)), Errc::invalid);
+  EXPECT_EQ(error_of(invite('t', Role::rw, 10'000, 366 * 86400)), Errc::ok);
+}
+
+TEST_F(Members, NamesakesOfTheLongestNameGetValidNamesOfTheirOwn) {
+  std::set<std::string> names;
+  for (const char letter : {'a', 'b', 'c', 'a'})
+    names.insert(add(letter, std::string(kMemberNameBytesMax, 'x')).member().name());
+  EXPECT_EQ(names.size(), 3U);
+  for (const auto& name : names) EXPECT_TRUE(is_member_name(name)) << name;
+}
+
 }  // namespace chordfs::tree_test

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "proto/tree/lifetime/file_locks.h"
 #include "proto/tree/lifetime/sessions.h"
 #include "proto/tree/records/keys.h"
 #include "tests/proto/tree/world.h"
@@ -187,6 +188,9 @@ TEST_F(Sessions, WhatOneHeldOfVeryManyFilesGoesInPortions) {
   fence(1, session);
   for (const std::uint32_t arc : {0, 1}) {
     EXPECT_EQ(lock(arc, world.ino(arc, 100), session), Errc::session_closed);
+    wire::FileLock wanted;
+    wanted.set_type(wire::FileLock::SHARED);
+    EXPECT_TRUE(tree::blockers(world.records(arc), world.ino(arc, 99 + kFiles), wanted).empty());
     EXPECT_EQ(lock(arc, world.ino(arc, 99 + kFiles), other), Errc::ok) << "what is left is in nobody's way";
     int portions = 1;
     for (auto before = held(arc); std::ranges::count(listed(arc), session) > 0; before = held(arc), ++portions) {
@@ -197,6 +201,84 @@ TEST_F(Sessions, WhatOneHeldOfVeryManyFilesGoesInPortions) {
     EXPECT_EQ(held(arc), 1) << "the other session's lock";
   }
   EXPECT_EQ(world.strange_records(), "");
+}
+
+TEST_F(Sessions, WatermarksInAnyOrderFenceExactlyTheClosedOnes) {
+  for (int i = 0; i < 300; ++i) world.open_session(0);
+  std::vector<wire::Operation> fences;
+  for (const auto closed : {1U, 3U, 5U}) {
+    close(0, closed);
+    wire::Query query;
+    query.mutable_session_state()->set_session(closed);
+    auto& told = *fences.emplace_back().mutable_fence_session();
+    told.set_session(closed);
+    *told.mutable_closed() = world.query(0, query).closed_sessions();
+  }
+  for (const auto i : {1U, 2U, 0U}) world.apply(1, fences[i]);
+  for (std::uint64_t one = 1; one <= 301; ++one)
+    EXPECT_EQ(error_of(world.execute(1, {create(world.ino(1, one))}, identity(one, 1))),
+              one <= 5 && one % 2 == 1 ? Errc::session_closed : Errc::ok)
+        << one;
+}
+
+TEST_F(Sessions, ARemountSucceedsOnlyTheNewestSessionOfItsNameAndKey) {
+  const auto mount = [&](const char* name, char key) {
+    wire::Operation operation;
+    operation.mutable_open_session()->set_name(name);
+    operation.mutable_open_session()->set_key(std::string(16, key));
+    return world.apply(0, operation);
+  };
+  mount("host:/mnt", 'a');
+  const auto newest = mount("host:/mnt", 'a').session();
+  for (const auto* other : {"host:/mnt2", "host:/m"}) EXPECT_EQ(mount(other, 'a').found(), 0U);
+  EXPECT_EQ(mount("host:/mnt", 'a').found(), newest);
+  EXPECT_EQ(mount("host:/mnt", 'b').found(), 0U);
+}
+
+TEST_F(Sessions, AnOlderWatermarkReopensNone) {
+  const auto end = [&](std::uint64_t number) {
+    close(0, number);
+    wire::Operation operation;
+    operation.mutable_fence_session()->set_session(number);
+    *operation.mutable_fence_session()->mutable_closed() = tree::closed_sessions({ArcMap(1), 0}, world.records(0));
+    return operation;
+  };
+  std::uint64_t seq = 0;
+  const auto commit = [&](std::uint64_t number) {
+    ++seq;
+    return error_of(world.execute(1, {create(world.ino(1, seq))}, identity(number, seq)));
+  };
+  const auto first = world.open_session(0), second = world.open_session(0), third = world.open_session(0);
+  const auto early = end(first);
+  const auto fourth = world.open_session(0);
+  close(0, second);
+  std::vector<std::uint64_t> alive{session};
+  for (int i = 0; i <= tree::kOpenBelowWatermarkMax; ++i) alive.push_back(world.open_session(0));
+  const auto late = end(fourth);
+  close(0, third);
+  fence(1, third);
+  for (const auto& operation : {early, late, early}) ASSERT_EQ(error_of(world.apply(1, operation)), Errc::ok);
+  for (const auto number : {first, second, third, fourth}) EXPECT_EQ(commit(number), Errc::session_closed) << number;
+  for (const auto number : alive) ASSERT_EQ(commit(number), Errc::ok) << number;
+}
+
+TEST_F(Sessions, NothingIsPreparedForARequestThatNobodyWaitsFor) {
+  for (const std::uint32_t arc : {0, 1}) {
+    const auto who = world.open_session(0);
+    const auto prepare = [&](std::uint64_t seq) {
+      return error_of(
+          world.prepare(arc, world.number(1 - arc), {create(world.ino(arc, 20 + seq))}, identity(who, seq)));
+    };
+    auto newest = identity(who, 4, 2);
+    newest.add_given_up(3);
+    ASSERT_EQ(error_of(world.execute(arc, {create(world.ino(arc, 20))}, newest)), Errc::ok);
+    EXPECT_EQ(prepare(1), Errc::invalid);
+    EXPECT_EQ(prepare(2), Errc::ok);
+    EXPECT_EQ(prepare(3), Errc::invalid);
+    close(0, who);
+    fence(1, who);
+    EXPECT_EQ(prepare(5), Errc::invalid);
+  }
 }
 
 }  // namespace chordfs::tree_test

@@ -1,4 +1,5 @@
 // Sums, and the quotas that are granted by them.
+#include "proto/tree/lifetime/quotas.h"
 #include "tests/proto/tree/named_world.h"
 
 namespace chordfs::tree_test {
@@ -99,6 +100,39 @@ TEST_F(SumRecords, AChangeWhileANoteIsUnderWayIsCarriedToo) {
     world_.apply(3, acknowledgement);
     EXPECT_EQ(sum(top_), of(megabytes, 2));
   }
+}
+
+TEST_F(SumRecords, TheGrantsOfAllOpenSessionsCountOnce) {
+  limit_top(10);
+  const auto one = world_.open_session(1), two = world_.open_session(1), three = world_.open_session(1);
+  for (const auto session : {one, two, three}) ASSERT_FALSE(ask(session, 0, 2).is_short());
+  EXPECT_TRUE(ask(three, 2, 4).is_short());
+  EXPECT_FALSE(ask(three, 2, 3).is_short());
+  EXPECT_TRUE(ask(two, 2, 1).is_short());
+  wire::Operation close;
+  close.mutable_close_session()->set_session(one);
+  world_.apply(1, close);
+  EXPECT_FALSE(ask(two, 2, 2).is_short());
+  ask(two, 0, 0);
+  EXPECT_FALSE(ask(three, 5, 4).is_short());
+}
+
+TEST_F(SumRecords, QuotasAreListedInPagesWithTheirUsage) {
+  limit_top(10);
+  for (int i = 0; i < tree::kQuotasPerPage; ++i) {
+    wire::Step step;
+    step.mutable_set_quota()->set_dir(make(1, other_, std::to_string(i), wire::FILE_DIRECTORY));
+    *step.mutable_set_quota()->mutable_limit() = wire::amount_of(0, 1);
+    ASSERT_EQ(error_of(world_.execute(1, {step})), Errc::ok);
+  }
+  wire::ListQuotas query;
+  const auto first = tree::list_quotas(world_.records(1), query);
+  ASSERT_FALSE(first.end());
+  EXPECT_EQ(bytes_of(first.quota_usage(0).sum()), kMegabyte);
+  query.set_after(*first.quotas().rbegin());
+  const auto second = tree::list_quotas(world_.records(1), query);
+  EXPECT_TRUE(second.end());
+  EXPECT_EQ(second.quotas_size(), 1);
 }
 
 }  // namespace chordfs::tree_test

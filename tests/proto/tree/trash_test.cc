@@ -113,6 +113,28 @@ TEST_F(TrashRecords, TwoRemovalsOfANameAtOneTimeBothExpire) {
   EXPECT_TRUE(removals().empty());
 }
 
+TEST_F(TrashRecords, ARemovalNotesTheMtimeThatItsDirectoryHad) {
+  make(1, kRootIno, "f");
+  const auto before = world_.attr(kRootIno).mtime();
+  remove_name(kRootIno, "f");
+  ASSERT_NE(world_.attr(kRootIno).mtime(), before);
+  EXPECT_EQ(removals().at(0).dir_mtime(), before);
+}
+
+TEST_F(TrashRecords, EachDirectoryWithRemovalsIsListedOnce) {
+  std::vector<std::uint64_t> dirs;
+  for (const auto* dir : {"a", "b", "c"}) {
+    dirs.push_back(make(0, kRootIno, dir, wire::FILE_DIRECTORY));
+    for (const auto* name : {"f", "g"}) {
+      make(0, dirs.back(), name);
+      remove_name(dirs.back(), name);
+    }
+  }
+  const auto page = tree::list_trash_directories(world_.records(0), dirs[0]);
+  EXPECT_TRUE(std::ranges::equal(page.directories(), std::vector{dirs[1], dirs[2]}));
+  EXPECT_TRUE(page.end());
+}
+
 // Members of the released version apply the same entries, and know none of the new fields.
 TEST(FirstLevel, KeepsNoBooksAndRefusesTheNewOperations) {
   World plain(0, kLevelFirst), named(0, kLevelFirst);

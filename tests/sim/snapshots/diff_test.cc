@@ -1,5 +1,6 @@
 // The index and the walk of `snapshot diff` give the lines that the manual describes.
 #include "proto/snapshots/tree_diff.h"
+#include "tests/sim/blocks/refusal.h"
 #include "tests/sim/snapshots/shell_bed.h"
 
 namespace chordfs {
@@ -51,6 +52,7 @@ TEST(SnapshotDiff, ListsEachChangedPathOnce) {
            {"mkdir dir/a; write dir/a/f 1", "mv dir/a a; snapshot dir between; write a/f 2; sweep; mv a dir/a",
             "M. Ma Ma/f"},
            {"write dir/f 1", "chmod dir/f; snapshot dir between; chmod dir/file; sweep; expire between", "Mf Mfile"},
+           {"mkdir a; write a/f 1", "rm dir/file; mv a dir/file", "M. Mfile +file/f"},
            {"crowd dir", "chmod dir/1; chmod dir/2; chmod dir/3; chmod dir/4; chmod dir/5", "M1 M2 M3 M4 M5"}});
 }
 
@@ -61,6 +63,9 @@ TEST(SnapshotDiff, ARenameIsOneLineAndHidesNoChange) {
       {"write f 1", "mv f dir/f; mv dir/file g", "M. +f -file"},
       {"write dir/f 1", "ln dir/f dir/g", "M. Mf +g"},
       {"write dir/f 1; ln dir/f dir/g", "mv dir/f dir/x; mv dir/g dir/y", "M. Rf>x Rg>y"},
+      {"mkdir dir/a", "setfattr dir/a user.a; mv dir/a dir/b", "M. Ra>b Mb"},
+      {"write dir/f 1", "setfattr dir/f user.a; mv dir/f dir/file", "M. -file Rf>file Mfile"},
+      {"backdate dir/file", "mv dir/file dir/g; write dir/g 3; backdate dir/g", "M. Rfile>g Mg"},
       {"fragment dir/f; backdate dir/f", "mv dir/f dir/g; patch dir/g 70000; backdate dir/g", "M. Rf>g Mg"},
       {"backdate dir/file", "mv dir/file dir/g; extend dir/g; backdate dir/g", "M. Rfile>g Mg"}};
   for (const std::string change : {"chmod", "chown", "chgrp", "chattr", "backdate"})
@@ -87,6 +92,40 @@ TEST(SnapshotDiff, WorksInBothDirectionsAndAcrossAnUpgradeUntilASnapshotIsRemove
     for (const auto& options : {forward, back})
       EXPECT_EQ(Bed::call(bed.near, [&](FileSystem& files) { return diff_trees(files.client(), options); }).code(),
                 Errc::bad_handle);
+  }
+}
+
+TEST(SnapshotDiff, FailsRatherThanOmitWhatItCannotRead) {
+  ShellBed bed;
+  bed.sh("mkdir dir/a; write dir/a/f 1; snapshot dir old; chmod dir/a/f");
+  const auto below = ShellBed::resolve(bed.far, "dir/a");
+  const DiffOptions options{.dir = bed.dir, .older = bed.taken.at("old").cut()};
+  ASSERT_EQ(diff_lines(bed, options), "Ma/f");
+  for (const bool is_live : {false, true})
+    for (const bool is_listing : {false, true}) {
+      const Refusal refusal(bed, [&](const wire::Request& request) {
+        const auto& query = request.query().query();
+        return (query.at() == 0) == is_live && (is_listing ? query.read_dir().dir() : query.get_inode().ino()) == below;
+      });
+      EXPECT_FALSE(Bed::call(bed.near, [&](FileSystem& files) { return diff_trees(files.client(), options); }))
+          << is_live << is_listing;
+    }
+}
+
+TEST(SnapshotDiff, WalksOnlyWhileTheRingNeedsAVerify) {
+  ShellBed bed;
+  bed.sh("mkdir dir/idle; snapshot dir old; chmod dir/file");
+  const auto idle = ShellBed::resolve(bed.far, "dir/idle");
+  for (const bool needs_verify : {true, false}) {
+    bed.configure([&](wire::RingSettings& settings) { settings.set_needs_verify(needs_verify); });
+    bool has_walked = false;
+    bed.network().options().refuse = [&](const SimHost&, const Request& request) {
+      has_walked = has_walked || request.header.query().query().read_dir().dir() == idle;
+      return Result<void>();
+    };
+    EXPECT_EQ(diff_lines(bed, {.dir = bed.dir, .older = bed.taken.at("old").cut()}), "Mfile");
+    bed.network().options().refuse = nullptr;
+    EXPECT_EQ(has_walked, needs_verify);
   }
 }
 

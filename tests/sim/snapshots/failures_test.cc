@@ -66,28 +66,40 @@ TEST(SnapshotFailures, TheNextOneRestoresAMarkThatRecoveryHasTakenBack) {
 TEST(SnapshotFailures, ASweepThatGetsNoAnswerDropsNothingAndIsRepeated) {
   const std::vector<Refusal::Choice> choices{
       [](const auto& request) { return request.query().query().has_list_parents(); },
-      [](const auto& request) { return request.query().query().snapshots().has_find_cuts(); }};
-  for (int row = 0; const auto& choice : choices)
-    for (const auto code : {Errc::io_error, Errc::busy}) {
-      SCOPED_TRACE(row++);
-      ShellBed bed({.arc_bits = 1, .sweep_every = 10min, .keep_deleted = 0s});
-      bed.sh("mkdir dir/a; write dir/a/f; snapshot dir old");
-      const auto older = bed.picture("dir");
-      bed.sh("write dir/a/g; snapshot dir gone; truncate dir/a/f; truncate dir/a/g; snapshot dir empty; write dir/a/h");
-      const auto newer = bed.picture("dir");
-      bed.wait(5s);
-      {
-        const Refusal refusal(bed, choice, code);
-        bed.sh("expire gone");
-        bed.wait(3s);
-        bed.sh("snapshot dir new; truncate dir/a/h");
-        EXPECT_EQ(bed.blocks(), 3U);
-      }
+      [](const auto& request) { return request.query().query().snapshots().has_removals(); },
+      [](const auto& request) { return request.query().query().snapshots().find_cuts().up_to_size() > 0; }};
+  for (int row = 0; const auto& choice : choices) {
+    SCOPED_TRACE(row++);
+    ShellBed bed({.arc_bits = 2, .sweep_every = 10min, .keep_deleted = 0s});
+    bed.sh("apart home; write home/f; apart dir/a home/f; mv home/f dir/a/f; snapshot dir old");
+    const auto then = bed.picture("dir");
+    bed.sh(
+        "write home/g; mv home/g dir/a/g; snapshot dir gone; truncate dir/a/f; truncate dir/a/g; snapshot dir empty");
+    bed.wait(5s);
+    {
+      const Refusal refusal(bed, choice);
+      bed.sh("expire gone");
       bed.wait(10s);
       EXPECT_EQ(bed.blocks(), 2U);
-      EXPECT_EQ(bed.picture("dir/.snapshots/old"), older);
-      EXPECT_EQ(bed.picture("dir/.snapshots/new"), newer);
     }
+    bed.wait(10s);
+    EXPECT_EQ(bed.blocks(), 1U);
+    EXPECT_EQ(bed.picture("dir/.snapshots/old"), then);
+  }
+}
+
+TEST(SnapshotFailures, ALeaderAsksUntilItLearnsOfARemoval) {
+  ShellBed bed({.arc_bits = 2});
+  bed.sh("apart a; snapshot a stays; snapshot a s");
+  const auto top = ShellBed::resolve(bed.far, "a/.snapshots/s");
+  ASSERT_EQ(Bed::lookup(bed.far, top, "absent").code(), Errc::not_found);
+  bed.wait(3s);
+  {
+    const Refusal refusal(bed, [](const auto& request) { return request.query().query().has_get_settings(); });
+    bed.sh("expire s");
+    bed.wait(3s);
+  }
+  EXPECT_EQ(Bed::lookup(bed.far, top, "uncached").code(), Errc::bad_handle);
 }
 
 }  // namespace

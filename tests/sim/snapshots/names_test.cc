@@ -125,5 +125,41 @@ TEST(SnapshotSchedules, OneWrongClockRemovesNoSnapshot) {
   }
 }
 
+TEST(SnapshotSchedules, ALoneNodeRemovesNoSnapshotWhenItsClockJumps) {
+  spdlog::set_level(spdlog::level::off);
+  RingWorld ring({.arc_bits = 0, .replicas = 1});
+  found_calmly(ring, 1);
+  Visitor host(ring);
+  wire::Schedule schedule;
+  schedule.set_dir(kRootIno);
+  schedule.set_every_seconds(30);
+  schedule.set_keep(2);
+  Bed::run(host, [&](FileSystem& files) { return set_schedule(ring_client_of(files), schedule); });
+  ring.world().run_for(95s);
+  const auto before = ShellBed::ls(host, ".snapshots");
+  ASSERT_EQ(before.size(), 2U);
+  ring.host(0).set_wall_error(24h);
+  ring.world().run_for(3s);
+  EXPECT_THAT(ShellBed::ls(host, ".snapshots"), testing::ElementsAre(before[0], before[1], testing::_));
+}
+
+TEST(SnapshotSchedules, OfTwoSnapshotsThatShareACutOnlyTheRemovedOneIsStale) {
+  for (const auto level : {7U, kLevelCurrent}) {
+    SCOPED_TRACE(level);
+    ShellBed bed({.arc_bits = 0, .level = level});
+    for (const Ino dir : {kRootIno, bed.dir}) schedule_hourly(bed, dir, 1);
+    bed.skip(1h);
+    const auto both = ShellBed::must(bed.far, [](FileSystem& files) { return list_snapshots(files.client()); });
+    ASSERT_EQ(both.at(0).cut(), both.at(1).cut());
+    const auto stays = ShellBed::resolve(bed.far, ".snapshots/" + both[0].name()),
+               goes = ShellBed::resolve(bed.far, "dir/.snapshots/" + both[1].name());
+    ASSERT_TRUE(Bed::lookup(bed.far, goes, "new"));
+    bed.taken["inner"] = both[1];
+    bed.sh("expire inner");
+    EXPECT_TRUE(Bed::lookup(bed.far, stays, "dir"));
+    EXPECT_EQ(Bed::lookup(bed.far, goes, "file").code(), Errc::bad_handle);
+  }
+}
+
 }  // namespace
 }  // namespace chordfs

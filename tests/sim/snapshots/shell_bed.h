@@ -152,6 +152,18 @@ class ShellBed : public Bed {
     }
     ADD_FAILURE() << path << " is not split";
   }
+  /// Makes a directory with another leader than `other`, so that requests between the two cross the network.
+  void make_apart(const std::string& path, const std::string& other) {
+    const auto leader = [this](Ino ino) { return ring.leader_of(arc_of_partition(ring.map(), ino, 0)); };
+    const auto* avoided = leader(resolve(far, other));
+    for (int i = 0; i < 90; ++i) {
+      const auto name = fmt::format("spare{}", ++spares_);
+      if (leader(make(i % 2 == 0 ? near : far, kRootIno, name, kNewDirectory)) != avoided)
+        return sh(fmt::format("mv {} {}; sync", name, path));
+    }
+    ADD_FAILURE() << "one node leads all directories";
+  }
+
   /// Each write has other bytes.
   Errc write_range(const std::string& path, std::uint64_t offset, std::size_t size) {
     const auto at = entry_of(path);
@@ -179,6 +191,8 @@ class ShellBed : public Bed {
       EXPECT_TRUE(ring.world().run_until([this] { return ring.upgraded(); }, 60s));
     } else if (verb == "crowd") {
       crowd(path);
+    } else if (verb == "apart") {
+      make_apart(path, argument);
     } else if (verb == "fragment") {
       for (int i = 0; i < 8; ++i) sh(fmt::format("patch {} {}", path, i * 10'000));
     } else {
@@ -224,6 +238,7 @@ class ShellBed : public Bed {
   }
 
   char byte_ = 0;
+  int spares_ = 0;
 };
 
 }  // namespace chordfs

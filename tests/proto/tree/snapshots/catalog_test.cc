@@ -1,6 +1,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "proto/tree/admin/catalog_records.h"
 #include "proto/tree/admin/ring_settings.h"
 #include "proto/tree/admin/snapshot_catalog.h"
 #include "proto/tree/records/keys.h"
@@ -336,6 +337,133 @@ TEST_F(Holds, OneForTheFailbackIsReleasedWithoutItsSnapshot) {
   EXPECT_EQ(edit(10, by_mirror(removal_of_first(), "other")), Errc::ok);
   EXPECT_EQ(settings().holds_size(), 0);
   EXPECT_EQ(list(10).size(), 1);
+}
+
+TEST_F(Holds, ANewOneExcusesOnlyTheOlderOnesOfItsOwner) {
+  EXPECT_EQ(edit(10, by_mirror(addition(1, 10, "a"))), Errc::ok);
+  now += kHour;
+  EXPECT_EQ(edit(10, by_mirror(addition(2, 10, "b"), "other")), Errc::ok);
+  EXPECT_EQ(worst_lag(settings(), now).hold_late_seconds(), 3000);
+  EXPECT_EQ(edit(10, by_mirror(addition(3, 10, "c"))), Errc::ok);
+  EXPECT_EQ(worst_lag(settings(), now).hold_late_seconds(), 0);
+}
+
+TEST_F(Holds, AreForOneSnapshotAndAnAdministratorMayReleaseThem) {
+  for (int again = 0; again < 2; ++again) EXPECT_EQ(edit(10, by_mirror(addition(1, 10, "a"))), Errc::ok);
+  EXPECT_EQ(settings().holds_size(), 1);
+  EXPECT_EQ(edit(10, by_mirror(addition(1, 10, "b"))), Errc::not_permitted);
+  take();
+  auto release = removal_of_first();
+  release.mutable_holder();
+  EXPECT_EQ(edit(10, release), Errc::ok);
+  EXPECT_THAT(list(10), testing::IsEmpty());
+}
+
+TEST_F(Holds, AreLimitedInTheRing) {
+  auto nearly_full = settings();
+  for (int i = 1; i < kHoldsMax; ++i)
+    *nearly_full.add_holds()->mutable_snapshot() = addition(100 + i, 100 + i, "a").add();
+  records.put(ring_settings_key(), serialize(nearly_full));
+  EXPECT_EQ(edit(10, by_mirror(addition(1, 10, "a"))), Errc::ok);
+  EXPECT_EQ(edit(10, by_mirror(addition(2, 10, "b"))), Errc::invalid);
+}
+
+TEST_F(Catalog, ReservesTheNameLatestForTheLastCommitOfAMirror) {
+  wire::RingSettings mirrored;
+  auto& mirror = *mirrored.add_mirrors();
+  mirror.set_dir(10);
+  *mirror.mutable_base() = addition(1, 10, "base").add();
+  wire::SnapshotQuery query;
+  query.mutable_list()->set_dir(10);
+  query.mutable_list()->set_name("latest");
+  for (const int commits : {0, 1}) {
+    mirror.mutable_committed()->set_at(commits * now);
+    records.put(ring_settings_key(), serialize(mirrored));
+    EXPECT_EQ(query_catalog(records, query).snapshots_size(), commits);
+  }
+  EXPECT_EQ(add(2, 10, "latest"), Errc::exists);
+  EXPECT_EQ(add(3, 11, "latest"), Errc::ok);
+}
+
+TEST_F(Catalog, RunsAndWatchesEachScheduleAtItsOwnInterval) {
+  EXPECT_EQ(schedule_hourly(10, 5), Errc::ok);
+  for (const std::uint64_t dir : {9, 11}) {
+    wire::ChangeSnapshots slower;
+    slower.mutable_schedule()->set_dir(dir);
+    slower.mutable_schedule()->set_every_seconds(36'000);
+    slower.mutable_schedule()->set_keep(5);
+    EXPECT_EQ(edit(dir, slower), Errc::ok);
+  }
+  EXPECT_EQ(overdue_by(settings().totals(), now + kHour).count(), 3600) << "the first snapshot is owed too";
+  take();
+  now += 2 * kHour;
+  EXPECT_EQ(overdue_by(settings().totals(), now).count(), 3600);
+  take();
+  EXPECT_EQ(list(10).size(), 2);
+  EXPECT_EQ(list(0).size(), 4);
+}
+
+TEST_F(Catalog, GivesUpAPendingSnapshotAfterTheClockWasSetBack) {
+  EXPECT_EQ(add(1, 10, "a"), Errc::ok);
+  begin_attempt();
+  now -= kHour;
+  begin_attempt();
+  EXPECT_THAT(list(10), testing::IsEmpty());
+}
+
+TEST_F(Catalog, ReplacesNoSnapshotWhenATimeRecurs) {
+  EXPECT_EQ(schedule_hourly(10, 5), Errc::ok);
+  for (int hour = 0; hour < 2; ++hour, now += kHour) take();
+  now -= 2 * kHour;
+  take();
+  EXPECT_EQ(list(10).at(0).cut(), 1);
+  EXPECT_EQ(overdue_by(settings().totals(), now + kHour).count(), 0);
+}
+
+TEST_F(Catalog, KeepsTwiceAsManyOfAScheduleWhileTheClockIsInDoubt) {
+  EXPECT_EQ(schedule_hourly(10, 2), Errc::ok);
+  for (int hour = 0; hour < 5; ++hour) {
+    now += kHour;
+    auto finish = begin_attempt();
+    finish.mutable_finish()->add_unmeasured_seconds(3600);
+    EXPECT_EQ(apply(finish), Errc::ok);
+  }
+  EXPECT_EQ(add(1, 10, "by hand"), Errc::ok);
+  take();
+  EXPECT_EQ(list(10).size(), 5);
+  now += kHour;
+  take();
+  EXPECT_EQ(list(10).size(), 3);
+}
+
+TEST_F(Catalog, LeavesAScheduleOfAnOlderRingRoomForItsNextSnapshot) {
+  wire::ChangeSnapshots change;
+  change.mutable_schedule()->set_dir(10);
+  change.mutable_schedule()->set_every_seconds(3600);
+  change.mutable_schedule()->set_keep(4096);
+  EXPECT_EQ(ListedCatalog(settings()).change(change, now).code(), Errc::invalid);
+  change.mutable_schedule()->set_keep(4095);
+  const auto full = ListedCatalog(settings()).change(change, now).value();
+  EXPECT_EQ(ListedCatalog(full).change(addition(1, 11, "a"), now).code(), Errc::invalid);
+}
+
+TEST_F(Catalog, HasOnlyRecordsThatAnotherReplicaAccepts) {
+  EXPECT_EQ(schedule_hourly(10, 1), Errc::ok);
+  EXPECT_EQ(add(1, 11, "removed"), Errc::ok);
+  take();
+  wire::ChangeSnapshots removal;
+  *removal.mutable_remove() = list(11).at(0);
+  EXPECT_EQ(edit(11, removal), Errc::ok);
+  EXPECT_EQ(add(2, 12, "pending"), Errc::ok);
+  records.erase(ring_settings_key());
+  std::set<char> tables;
+  for (const auto& [key, value] : records.map()) {
+    tables.insert(key[1]);
+    EXPECT_TRUE(is_catalog_record(key, value)) << key[1];
+    EXPECT_FALSE(is_catalog_record(key + "x", value)) << key[1];
+    EXPECT_FALSE(is_catalog_record(key, "/")) << key[1];
+  }
+  EXPECT_EQ(tables.size(), 8U);
 }
 
 }  // namespace
