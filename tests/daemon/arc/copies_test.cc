@@ -230,6 +230,13 @@ TEST_F(CopiesTest, MissingCopyIsReadElsewhereAndMended) {
   EXPECT_TRUE(it->wait_until_holds(2, 1, 1s));
 }
 
+TEST_F(CopiesTest, RangeOfAMissingCopyIsCutFromAnother) {
+  begin(3, 3);
+  it->place(0, 1);
+  const auto part = it->world().run(it->copies(2).get(kArc, CopiesWorld::id(1), 10, 20, Copies::Look::anywhere));
+  EXPECT_EQ(part.value().bytes.view(), CopiesWorld::contents(1).substr(10, 20));
+}
+
 TEST_F(CopiesTest, FlippedBitIsReadElsewhereAndMended) {
   begin(3, 3);
   ASSERT_TRUE(it->put(0, 1, 50'000));
@@ -432,16 +439,55 @@ TEST_F(CopiesTest, LearnerThatMissedAPutGetsItOnceItVotes) {
   EXPECT_TRUE(it->copies(0).owes_nothing(kArc, CopiesWorld::replica(3)));
 }
 
-TEST_F(CopiesTest, ChangeOfTheViewEndsCompleting) {
+TEST_F(CopiesTest, ChangeOfTheViewOrTermEndsCompleting) {
+  for (const auto counter : {&CopiesWorld::Known::index, &CopiesWorld::Known::term}) {
+    begin(4, 3);
+    it->known.learners = {3};
+    it->host(1).pause();
+    it->host(2).pause();
+    auto completing = complete(3);
+    it->world().run_for(3s);
+    it->known.*counter = 2;
+    ASSERT_TRUE(wait_for(completing));
+    EXPECT_EQ(completing->result->code(), Errc::stale);
+  }
+}
+
+TEST_F(CopiesTest, LearnerIsNotCompleteWithoutRoomForTheLeadersBlocks) {
   begin(4, 3);
   it->known.learners = {3};
-  it->host(1).pause();
-  it->host(2).pause();
+  it->place(0, 1);
+  it->disk(3).options().capacity_bytes = 1;
   auto completing = complete(3);
-  it->world().run_for(3s);
-  it->known.index = 2;
+  EXPECT_FALSE(wait_for(completing, 10s));
+  it->disk(3).options().capacity_bytes = SimDiskOptions().capacity_bytes;
   ASSERT_TRUE(wait_for(completing));
-  EXPECT_EQ(completing->result->code(), Errc::stale);
+  EXPECT_TRUE(it->holds(3, 1));
+}
+
+TEST_F(CopiesTest, VoterMayLackBlocksInANewTermAndWhileItIsFull) {
+  begin(3, 3);
+  ++it->known.term;
+  EXPECT_TRUE(it->copies(2).may_lack_blocks(kArc));
+  it->changed();
+  it->world().run_for(2s);
+  EXPECT_FALSE(it->copies(2).may_lack_blocks(kArc));
+  it->place(0, 1);
+  it->disk(2).options().capacity_bytes = 1;
+  it->copies(2).changed(kArc);
+  it->world().run_for(2s);
+  EXPECT_TRUE(it->copies(2).may_lack_blocks(kArc));
+}
+
+TEST_F(CopiesTest, HandingBackSkipsADamagedBlockAndEndsForAMember) {
+  begin(4, 3);
+  for (int block : {1, 2}) it->place(3, block, 50'000);
+  ASSERT_TRUE(it->disk(3).flip_file(BlockName{kArc, CopiesWorld::id(1)}.file(), 20'000));
+  const auto members = CopiesWorld::view(it->known);
+  EXPECT_TRUE(it->world().run(it->copies(3).hand_back(kArc, members)).value_or(false));
+  EXPECT_EQ(holders(2, 3), 3);
+  it->known.learners = {3};
+  EXPECT_FALSE(it->world().run(it->copies(3).hand_back(kArc, members)).value_or(true));
 }
 
 TEST_F(CopiesTest, RemovedReplicaHandsBackWhatMembersLack) {

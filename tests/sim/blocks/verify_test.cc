@@ -222,11 +222,14 @@ TEST(VerifyBlocks, IgnoresAReplicaThatIsStillOnItsWay) {
 
 TEST(VerifyBlocks, IgnoresAnEvictedNodeThatOthersHaveReplaced) {
   BlockBed bed({}, {.arc_bits = 0});
-  bed.write_file();
+  // The node stays listed for a bucket whose repair does not end.
+  ASSERT_EQ(bed.upload(), Errc::ok);
+  const Refusal refusal(bed, &wire::Request::has_get_block);
   bed.ring.add_node({0});
   bed.wait(10s);
   bed.ring.host(2).crash();
   bed.wait(25s);
+  ASSERT_FALSE(bed.ring.table(0)->row_of(bed.block).formers().empty());
   EXPECT_THAT(kinds_in(report_on(bed)), testing::IsEmpty());
 }
 
