@@ -174,7 +174,31 @@ TEST_P(ScanRecords, FindsEachFieldThatContradictsOtherRecords) {
     value.back() = static_cast<char>(wire::FILE_SYMLINK);
     records_of(parent).put(key, value);
   };
+  const auto shift_extent = [&](unsigned in_file, char in_block) {
+    const auto key = first_key("M", file);
+    auto value = records_of(file).get(key).value();
+    value.at(sizeof(std::uint64_t) + kBlockIdBytes + 3) = in_block;
+    records_of(file).erase(key);
+    records_of(file).put(tree::extent_key(file, tree::extent_end_in(key) + in_file), value);
+  };
+  const auto add_partition = [&](unsigned entries, int links) {
+    wire::Partition partition;
+    partition.set_entries(entries);
+    partition.set_links(links);
+    records_of(dir).put(tree::partition_key(far, 1), partition.SerializeAsString());
+  };
+  const auto put_in_trash = [&] {
+    wire::Inode inode;
+    ASSERT_TRUE(tree::load_inode(records_of(file), file, inode));
+    inode.set_kept_since(1);
+    records_of(file).put(tree::inode_key(file), inode.SerializeAsString());
+  };
   const std::vector<std::pair<std::string, std::function<void()>>> rows{
+      {"bad_map /dir/file", [&] { shift_extent(1, 0); }},
+      {"bad_map /dir/file", [&] { shift_extent(0, 1); }},
+      {"link_count", [&] { add_partition(1, 0); }},
+      {"link_count", [&] { add_partition(0, 1); }},
+      {"bad_orphan /dir/file", put_in_trash},
       {"bad_link /dir/file", [&] { retype(dir, "file"); }},
       {"bad_link /far/link", [&] { retype(far, "link"); }},
       {"bad_link /far/link", [&] { records_of(file).erase(first_key("a", file)); }},

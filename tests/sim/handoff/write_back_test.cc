@@ -253,18 +253,5 @@ TEST_F(RestartWithDirsync, DirtyDataThatWasTruncatedDoesNotComeBack) {
   }
 }
 
-TEST(ForgottenDelegation, DoesNotHoldUpARenameAcrossArcs) {
-  Supervised bed(Supervised::Mode::write_back, {.arc_bits = 1});
-  const auto from = bed.dir;
-  while (bed.files().client().arc_of_ino(bed.dir) == bed.files().client().arc_of_ino(from)) bed.enter_new_directory();
-  ASSERT_EQ(bed.time_of([&] { bed.store("cached"); }), 0s);
-  bed.restart();
-  const auto took = bed.time_of([&] {
-    EXPECT_TRUE(bed.syscall([&] { return bed.files().rename(from, "file", bed.dir, "moved", Rename::plain); }));
-  });
-  EXPECT_LT(took, 200ms);
-  EXPECT_EQ(bed.read(bed.near, "moved"), "111");
-}
-
 }  // namespace
 }  // namespace chordfs

@@ -92,6 +92,8 @@ TEST_F(NameCalls, OpenFilesWithoutANameOutlastAnOutageThatBeginsAtOnce) {
 }
 
 TEST_F(NameCalls, NoTmpfileIsMadeInAnImmutableDirectory) {
+  setattr(near, dir, {.flags = kFlagAppend});
+  EXPECT_TRUE(tmpfile(dir));
   setattr(near, dir, {.flags = kFlagImmutable});
   EXPECT_EQ(tmpfile(dir).code(), Errc::not_permitted);
 }
@@ -198,6 +200,99 @@ TEST_F(NameCalls, AnAccessTimeThatIsSetAfterAReadStays) {
   set(far, {.atime = 5});
   wait(2s);
   for (auto* host : {&far, &near}) EXPECT_EQ(getattr(*host, file).value().atime(), 5);
+}
+
+TEST_F(NameCalls, AnUnmountSendsTheAccessTimesOfAllButImmutableInodes) {
+  const auto symlink = make(far, dir, "symlink", {.type = wire::FILE_SYMLINK, .target = "t"});
+  set(far, {.flags = kFlagImmutable});
+  set_dirsync();
+  wait(2s);
+  files_of(far).keep_access_times();
+  for (const auto ino : {dir, symlink, file}) {
+    ASSERT_TRUE(getattr(far, ino));
+    files_of(far).accessed(ino);
+  }
+  far.unmount();
+  for (const auto ino : {dir, symlink, file}) {
+    const auto attr = getattr(near, ino).value();
+    EXPECT_EQ(attr.atime() > attr.ctime(), ino != file) << attr.type();
+  }
+}
+
+TEST_F(NameCalls, EachChangeOfAnInodeSetsItsCtimeAndLeavesItsMtime) {
+  const std::vector<std::function<Errc()>> changes{
+      [&] { return setxattr(far, file, "user.a", "1"); },
+      [&] { return setxattr(far, file, "user.a", "2"); },
+      [&] { return outcome(far, [&](FileSystem& files) { return files.remove_xattr(file, "user.a"); }); },
+      [&] { return setxattr(far, file, kAccessAcl, Acl::from_mode(0600).value()); },
+      [&] { return link(far, file, {dir, "link"}); },
+      [&] { return remove(far, {dir, "link"}); },
+      [&] { return move(far, {dir, "new"}, {dir, "file"}, Rename::exchange); },
+      [&] { return rename(far, "new", "file"); }};
+  for (int row = 0; const auto& change : changes) {
+    SCOPED_TRACE(row++);
+    const auto before = stat().ctime();
+    wait(1s);
+    ASSERT_EQ(change(), Errc::ok);
+    EXPECT_GT(Duration(stat().ctime() - before), 900ms);
+    EXPECT_EQ(stat().mtime(), kFirstMtime);
+  }
+}
+
+TEST_F(NameCalls, ASnapshotLeavesTheCtimeAndHidesAnEarlierEntryOfItsName) {
+  const auto entry = make(far, dir, ".snapshots", kNewDirectory);
+  const auto before = getattr(near, dir).value().ctime();
+  ASSERT_EQ(ino_at(near, {dir, ".snapshots"}), entry);
+  ASSERT_TRUE(call(near, [&](FileSystem& files) { return take_snapshot(ring_client_of(files), dir, "s"); }));
+  EXPECT_EQ(getattr(far, dir).value().ctime(), before);
+  EXPECT_FALSE(readdir(far, dir)[".snapshots"].attr);
+  EXPECT_NE(ino_at(far, {ino_at(far, {dir, ".snapshots"}), "s"}), 0U);
+}
+
+TEST_F(NameCalls, LocksInASnapshotDoNotMeetThoseOfTheLiveFile) {
+  ASSERT_TRUE(call(near, [&](FileSystem& files) { return take_snapshot(ring_client_of(files), dir, "s"); }));
+  ASSERT_EQ(lock(near, open(near, file)), Errc::ok);
+  auto ino = dir;
+  for (const auto* name : {".snapshots", "s", "file"}) ino = ino_at(far, {ino, name});
+  const auto handle = open(far, ino, Access::read_only);
+  const auto blocker = call(far, [&](FileSystem& files) { return files.test_lock(handle, byte_lock(0)); });
+  EXPECT_TRUE(blocker && !*blocker);
+  for (const auto type : {wire::FileLock::SHARED, wire::FileLock::EXCLUSIVE})
+    EXPECT_EQ(lock(far, handle, byte_lock(0, type)), Errc::ok);
+}
+
+TEST_F(NameCalls, AMinimalDefaultAclIsKeptAndLeavesTheModeOfItsDirectory) {
+  setattr(far, dir, {.mode = 0711});
+  ASSERT_EQ(setxattr(near, dir, kDefaultAcl, Acl::from_mode(0750).value()), Errc::ok);
+  EXPECT_EQ(getattr(far, dir).value().mode(), 0711U);
+  for (const auto type : {wire::FILE_REGULAR, wire::FILE_DIRECTORY}) {
+    const auto made = make_with_umask(type);
+    EXPECT_EQ(made.mode(), 0750U);
+    EXPECT_FALSE(made.acl());
+    EXPECT_EQ(made.default_acl(), type == wire::FILE_DIRECTORY);
+  }
+}
+
+TEST_F(NameCalls, AFileRefusesReservedXattrsAndTheFlagOfDirectories) {
+  for (const auto& row : std::map<std::string, Errc>{{"user.chordfs.location", Errc::not_permitted},
+                                                     {"system.nfs4_acl", Errc::not_supported},
+                                                     {std::string(256, 'n'), Errc::out_of_range}}) {
+    EXPECT_EQ(setxattr(far, file, row.first, ""), row.second);
+    EXPECT_EQ(outcome(far, [&](FileSystem& files) { return files.remove_xattr(file, row.first); }), row.second);
+  }
+  EXPECT_EQ(call(far, [&](FileSystem& files) { return files.set_attributes(file, {.flags = kFlagDirSync}); }).code(),
+            Errc::not_supported);
+}
+
+TEST_F(NameCalls, AnUnmountInAnOutageDoesNotMissTheDataOfAnUnlinkedFile) {
+  set_dirsync();
+  const auto& mount = files_of(far);
+  const auto handle = open_for_caching(file);
+  unlink(far);
+  far.cut_off();
+  ASSERT_EQ(pwrite(far, handle, "222"), Errc::ok);
+  far.unmount();
+  EXPECT_TRUE(mount.final_flush());
 }
 
 class NameCallsBeforeAnUpgrade : public NameCalls {

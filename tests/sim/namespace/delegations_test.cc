@@ -154,5 +154,14 @@ TEST(SharedDirectory, ComesFromEachChangeOfANameAndNoOther) {
   }
 }
 
+TEST(SharedDirectory, GoesByTheLatestChangeOfEachMount) {
+  NameBed bed;
+  for (int round = 0; round < 2; ++round) {
+    for (auto* host : {&bed.far, &bed.near}) Bed::make(*host, bed.dir, bed.fresh_name());
+    bed.skip(std::chrono::days(6));
+    EXPECT_GT(NameBed::getattr(bed.far, bed.dir).value().shared_until(), bed.far.host().runtime().wall_now()) << round;
+  }
+}
+
 }  // namespace
 }  // namespace chordfs

@@ -1,4 +1,5 @@
 // What a prepared transaction and a delegation each keep out of an arc.
+#include "proto/tree/data/cuts.h"
 #include "proto/tree/names/replay.h"
 #include "tests/proto/tree/named_world.h"
 
@@ -34,6 +35,12 @@ class Exclusion : public NamedWorld {
     check();
     world_.finish(0, id, false);
   }
+  wire::DelegatedPage delegated_page() const {
+    wire::Query query;
+    query.mutable_read_delegated()->add_dirs(dir_);
+    query.mutable_read_delegated()->set_entries_max(100);
+    return world_.query(0, query).pages(0);
+  }
   void begin_writing(std::uint64_t session) {
     ASSERT_EQ(by(session, step_of([&](auto& step) { step.mutable_reserve()->set_ino(file_); })), Errc::ok);
   }
@@ -47,11 +54,12 @@ class Exclusion : public NamedWorld {
 
 TEST_F(Exclusion, ADelegationKeepsOutEachStepOfAnotherSession) {
   ASSERT_EQ(by(holder_, request()), Errc::ok);
-  for (const auto& change :
-       {insert(dir_, "a", file_), remove(dir_, "file", file_), link(file_), unlink(file_), moved(file_), moved(dir_),
-        unlink(dir_), partition(), step_of([&](auto& step) { step.mutable_own()->set_dir(dir_); }),
-        step_of([&](auto& step) { step.mutable_set_quota()->set_dir(dir_); }),
-        step_of([&](auto& step) { step.mutable_mark_directory()->set_dir(dir_); })})
+  for (const auto& change : {insert(dir_, "a", file_), remove(dir_, "file", file_), link(file_), unlink(file_),
+                             moved(file_), moved(dir_), chmod(file_, 0), chmod(dir_, 0), write_piece(file_, 0, "x"),
+                             make_hole(file_, 0, 1), set_xattr(file_, "user.a", ""), remove_xattr(file_, "user.a"),
+                             unlink(dir_), partition(), step_of([&](auto& step) { step.mutable_own()->set_dir(dir_); }),
+                             step_of([&](auto& step) { step.mutable_set_quota()->set_dir(dir_); }),
+                             step_of([&](auto& step) { step.mutable_mark_directory()->set_dir(dir_); })})
     EXPECT_EQ(by(other_, change), Errc::being_written) << change.ShortDebugString();
   by(other_, request());
   EXPECT_EQ(world_.attr(dir_).writer(), holder_);
@@ -92,12 +100,8 @@ TEST_F(Exclusion, ADelegationCoversNoFileThatOthersCanChange) {
   begin_writing(other_);
   while_prepared(link(make(0, dir_, "prepared")), [&] {
     ASSERT_EQ(by(holder_, request()), Errc::ok);
-    wire::Query query;
-    query.mutable_read_delegated()->add_dirs(dir_);
-    query.mutable_read_delegated()->set_entries_max(100);
-    const auto answer = world_.query(0, query);
-    ASSERT_EQ(answer.pages(0).files_size(), 1);
-    EXPECT_EQ(answer.pages(0).files(0).inode().attr().ino(), plain);
+    ASSERT_EQ(delegated_page().files_size(), 1);
+    EXPECT_EQ(delegated_page().files(0).inode().attr().ino(), plain);
   });
 }
 
@@ -151,6 +155,60 @@ TEST_F(Exclusion, AnAbortBehindTheLowWaterMarkStillUnlocks) {
     world_.finish(0, later, false, later.number());
   });
   EXPECT_EQ(error_of(world_.get_inode(file_)), Errc::ok);
+}
+
+TEST_F(Exclusion, ALookupInADelegatedDirectoryNamesTheHolderOfTheFilesFirstName) {
+  add_link(file_, kRootIno, "link");
+  auto of_root = request();
+  of_root.mutable_own()->set_dir(kRootIno);
+  ASSERT_EQ(by(other_, of_root), Errc::ok);
+  ASSERT_EQ(world_.lookup(kRootIno, "link").owner().writer(), other_);
+  ASSERT_EQ(by(holder_, request()), Errc::ok);
+  EXPECT_EQ(world_.lookup(kRootIno, "link").owner().writer(), holder_);
+}
+
+TEST_F(Exclusion, APreparedRestoreKeepsOutASecondOne) {
+  remove_name(dir_, "file");
+  auto restore = link(file_);
+  restore.mutable_link()->set_revives(true);
+  *restore.mutable_link()->mutable_place() = place_of(dir_, "file");
+  while_prepared(restore, [&] { EXPECT_EQ(by(other_, restore), Errc::locked); });
+}
+
+TEST_F(Exclusion, LateAttributesDoNotBringBackARevokedWriteDelegation) {
+  auto late = write_piece(file_, 0, "late");
+  ASSERT_EQ(by(holder_, late), Errc::ok);
+  wire::Step attributes;
+  auto& commit = *attributes.mutable_commit();
+  commit.set_ino(file_);
+  commit.set_uid(7);
+  commit.set_cached_at(world_.attr(file_).version());
+  commit.set_behind(true);
+  commit.set_goes_on(true);
+  ASSERT_EQ(by(other_, write_piece(file_, 0, "theirs")), Errc::ok);
+  ASSERT_EQ(by(holder_, attributes), Errc::ok);
+  late.mutable_commit()->set_behind(true);
+  EXPECT_EQ(by(holder_, late), Errc::overtaken);
+}
+
+TEST_F(Exclusion, TruncatedExtentsComeBackNeitherWithANameNorWithADelegation) {
+  const auto tmpfile = world_.ino(0, 50);
+  auto unnamed = create(tmpfile);
+  unnamed.mutable_create()->mutable_inode()->set_linkable(true);
+  unnamed.mutable_create()->mutable_inode()->mutable_attr()->set_nlink(0);
+  ASSERT_EQ(world_.refused({unnamed}), Errc::ok);
+  remove_name(dir_, "file");
+  tree::kExtentsPerPortion = 2;
+  for (const auto ino : {file_, tmpfile}) {
+    for (std::uint64_t i = 0; i < 9; ++i) grow(ino, i * kMegabyte, i + 1);
+    EXPECT_EQ(world_.refused({resize(ino, 0), resize(ino, 9 * kMegabyte)}), Errc::ok);
+    EXPECT_GT(world_.attr(ino).allocated(), 0U);
+    add_link(ino, dir_, std::to_string(ino), ino == file_);
+    EXPECT_EQ(world_.read_map(ino).extents_size(), 0);
+  }
+  tree::kExtentsPerPortion = tree::kExtentsPerPortionTunable.usual;
+  ASSERT_EQ(by(holder_, request()), Errc::ok);
+  EXPECT_EQ(delegated_page().files_size(), 0);
 }
 
 }  // namespace

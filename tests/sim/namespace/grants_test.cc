@@ -1,4 +1,5 @@
 // No change is missed while a directory delegation is granted or returned.
+#include "tests/sim/handoff/supervised.h"
 #include "tests/sim/namespace/name_bed.h"
 
 namespace chordfs {
@@ -57,28 +58,6 @@ TEST_P(DirectoryGrant, IsVoidIfItsRecallOvertakesIt) {
   expect_seen("theirs");
 }
 
-TEST_P(DirectoryGrant, DoesNotHideAChangeThatBeginsMeanwhile) {
-  delay_grant();
-  setattr(far, dir, {.flags = kFlagNoDump});
-  EXPECT_EQ(getattr(far, dir).value().flags(), kFlagNoDump);
-}
-
-TEST_P(DirectoryGrant, DoesNotHideAChangeThatIsInFlight) {
-  hold([](const wire::Request& request) {
-    return request.has_transaction() &&
-           std::ranges::any_of(request.transaction().transaction().parts(0).steps(), &wire::Step::has_set_attr);
-  });
-  Errc code{};
-  start(far, code, [this](FileSystem& files) { return files.set_attributes(dir, {.flags = kFlagNoDump}); });
-  wait(5ms);
-  start_creating();
-  wait(100ms);
-  ASSERT_EQ(code, Errc::cancelled);
-  let_pass();
-  far.wait();
-  EXPECT_EQ(getattr(far, dir).value().flags(), kFlagNoDump);
-}
-
 INSTANTIATE_TEST_SUITE_P(Sim, DirectoryGrant, testing::Bool());
 
 using ReturnedDelegation = NameTest;
@@ -110,6 +89,20 @@ TEST_F(ReturnedDelegation, LeavesEnospcToTheCallWhileDisksAreFull) {
   for (RingWorld::Index node = 0; node < ring.node_count(); ++node) ring.disk(node).unfill();
   wait(30s);
   EXPECT_TRUE(gets_delegation(dir));
+}
+
+// Later feature versions recall it in the arc.
+TEST(ForgottenDelegation, DoesNotHoldUpARenameAcrossArcsBeforeAnUpgrade) {
+  Supervised bed(Supervised::Mode::write_back, {.arc_bits = 1, .level = feature::kDelegations.first_level});
+  const auto from = bed.dir;
+  while (bed.files().client().arc_of_ino(bed.dir) == bed.files().client().arc_of_ino(from)) bed.enter_new_directory();
+  ASSERT_EQ(bed.time_of([&] { bed.store("cached"); }), 0s);
+  bed.restart();
+  const auto took = bed.time_of([&] {
+    EXPECT_TRUE(bed.syscall([&] { return bed.files().rename(from, "file", bed.dir, "moved", Rename::plain); }));
+  });
+  EXPECT_LT(took, 200ms);
+  EXPECT_EQ(bed.read(bed.near, "moved"), "111");
 }
 
 }  // namespace

@@ -140,5 +140,50 @@ TEST(ReplayBeforeTheCounters, IsDecidedByTheOverwrittenValues) {
   }
 }
 
+TEST(ReplayedChange, OfEachKindYieldsToNewContentsAndIsReportedByEachSync) {
+  for (const auto level : {feature::kReplay.first_level, kLevelCurrent})
+    for (const std::string how : {"truncate", "punch", "utimes", "unlink", "replace", "exchange", "append"}) {
+      SCOPED_TRACE(testing::Message() << how << " at level " << level);
+      ReplayBed bed({.arc_bits = 0, .level = level});
+      bed.far.cut_off();
+      if (how == "utimes") bed.set(bed.far, {.mtime = 2});
+      const auto handle = Bed::open(bed.far, bed.file);
+      if (how == "truncate") bed.set(bed.far, {.size = 1});
+      if (how == "punch")
+        Bed::run(bed.far, [&](FileSystem& files) { return files.allocate(handle, 0, 9, Allocate::hole); });
+      if (how == "unlink") bed.unlink(bed.far);
+      if (how == "replace" || how == "exchange")
+        ASSERT_EQ(NameBed::move(bed.far, {bed.dir, "file"}, {bed.dir, "new"},
+                                how == "replace" ? Rename::plain : Rename::exchange),
+                  Errc::ok);
+      if (how == "append") bed.append_and_close("+");
+      bed.write(bed.near, "333");
+      const bool is_lost = how != "append";
+      EXPECT_EQ(bed.returns_with_loss(), is_lost);
+      EXPECT_EQ(bed.read(bed.far), is_lost ? "333" : "333+");
+      EXPECT_EQ(Bed::pread(bed.far, handle) == "io_error", is_lost && how != "utimes");
+      EXPECT_EQ(Bed::fsync(bed.far, Bed::open(bed.far, bed.file), bed.file) != Errc::ok, is_lost);
+      EXPECT_EQ(Bed::outcome(bed.far, [&](FileSystem& files) { return files.sync_directory(bed.dir); }) != Errc::ok,
+                is_lost);
+    }
+}
+
+TEST(ReplayedChange, OfADirectoryYieldsToANewEntryOrTheSameAttribute) {
+  for (const std::string cached : {"rmdir", "chmod"})
+    for (const std::string other : {"create", "chmod", "utimes"}) {
+      SCOPED_TRACE(testing::Message() << cached << " against " << other);
+      ReplayBed bed;
+      const auto inner = Bed::make(bed.far, bed.dir, "inner", kNewDirectory);
+      ASSERT_EQ(Bed::sync(bed.far), Errc::ok);
+      bed.far.cut_off();
+      if (cached == "rmdir") ASSERT_EQ(NameBed::rmdir(bed.far, {bed.dir, "inner"}), Errc::ok);
+      if (cached == "chmod") NameBed::setattr(bed.far, inner, {.mode = 0777});
+      if (other == "create") Bed::make(bed.near, inner, "theirs");
+      if (other == "chmod") NameBed::setattr(bed.near, inner, {.mode = 0700});
+      if (other == "utimes") NameBed::setattr(bed.near, inner, {.mtime = 3});
+      EXPECT_EQ(bed.returns_with_loss(), other == (cached == "rmdir" ? "create" : "chmod"));
+    }
+}
+
 }  // namespace
 }  // namespace chordfs

@@ -95,6 +95,18 @@ TEST_F(Splits, TheDirectoryAndAllItsFilesComeBackFromTheTrash) {
   EXPECT_EQ(read(near), "111");
 }
 
+TEST_F(Splits, ARestoredDirectoryIsSplitAndRemovedAgain) {
+  for (const int entries : {40, 10}) {
+    for (int i = 0; i < entries; ++i) make(near, dir, fresh_name());
+    wait(2s);
+    EXPECT_TRUE(getxattr(far, dir, "user.chordfs.location").contains(" partitions in ")) << entries;
+    for (const auto& [name, entry] : readdir(near, dir)) unlink(near, name);
+    ASSERT_EQ(rmdir(near, {kRootIno, "dir"}), Errc::ok) << entries;
+    const auto removed = call(near, [](FileSystem& files) { return list_removed(files.client(), kRootIno); }).value();
+    run(near, [&](FileSystem& files) { return files.restore(removed.at(0), kRootIno, "dir"); });
+  }
+}
+
 TEST_F(Splits, APartitionThatReplacesALostOneIsImmutableToo) {
   wire::Step step;
   const auto take_step = [&] {
