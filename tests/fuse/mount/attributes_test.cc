@@ -1,5 +1,6 @@
 #include "fuse/mount/kernel/attributes.h"
 
+#include <fcntl.h>
 #include <gtest/gtest.h>
 
 #include <limits>
@@ -66,6 +67,9 @@ TEST(MountAttributes, SetGroupIdStaysWhereOnlyTimesAreSet) {
   const auto times = changes_of(wanted, FUSE_SET_ATTR_ATIME | FUSE_SET_ATTR_MTIME_NOW);
   const auto nothing = changes_of(wanted, FUSE_SET_ATTR_CTIME);
   EXPECT_FALSE(drops_set_gid(times, file));
+  for (const int time : {FUSE_SET_ATTR_ATIME, FUSE_SET_ATTR_MTIME, FUSE_SET_ATTR_ATIME_NOW, FUSE_SET_ATTR_MTIME_NOW})
+    for (const int other : {0, FUSE_SET_ATTR_SIZE, FUSE_SET_ATTR_UID, FUSE_SET_ATTR_GID})
+      EXPECT_EQ(drops_set_gid(changes_of(wanted, time | other), file), other != 0) << time << " " << other;
   EXPECT_TRUE(drops_set_gid(nothing, file));
   EXPECT_TRUE(drops_set_gid(changes_of(wanted, FUSE_SET_ATTR_SIZE), file));
   EXPECT_TRUE(drops_set_gid(changes_of(wanted, FUSE_SET_ATTR_GID), file));
@@ -85,6 +89,28 @@ TEST(MountAttributes, SetGroupIdStaysWhereTheGroupMayNotExecute) {
   EXPECT_EQ(without_set_id(06755), 0755U);
   EXPECT_EQ(without_set_id(06745), 02745U);
   EXPECT_EQ(without_set_id(01777), 01777U);
+}
+
+TEST(MountAttributes, ARestoredInodeHasAnotherGeneration) {
+  auto restored = file();
+  restored.set_revivals(1);
+  EXPECT_NE(entry_of(restored).generation, entry_of(file()).generation);
+}
+
+TEST(MountAttributes, LocksGoThereAndBack) {
+  for (const short type : {short{F_RDLCK}, short{F_WRLCK}})
+    for (const off_t length : {0, 1, 10}) {
+      const auto back = flock_of(lock_of({.l_type = type, .l_start = 5, .l_len = length, .l_pid = 9}, 1));
+      EXPECT_EQ(std::tuple(back.l_type, back.l_start, back.l_len, back.l_pid), std::tuple(type, off_t{5}, length, 9));
+    }
+}
+
+TEST(MountAttributes, EachModeOfFallocateHasItsMeaning) {
+  EXPECT_EQ(allocate_of(FALLOC_FL_KEEP_SIZE), Allocate::keep);
+  EXPECT_EQ(allocate_of(FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE), Allocate::hole);
+  EXPECT_EQ(allocate_of(FALLOC_FL_ZERO_RANGE | FALLOC_FL_KEEP_SIZE), Allocate::zero_keep);
+  EXPECT_EQ(allocate_of(FALLOC_FL_ZERO_RANGE), Allocate::zero);
+  EXPECT_FALSE(allocate_of(FALLOC_FL_COLLAPSE_RANGE));
 }
 
 }  // namespace

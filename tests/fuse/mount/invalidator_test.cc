@@ -306,6 +306,36 @@ TEST_F(InvalidatorTest, AReadUnderWayIsOldOnceSomethingWasWrittenPastItsPages) {
   EXPECT_FALSE(last.is_old());
 }
 
+TEST_F(InvalidatorTest, PagesThatADropLeftOutGoWithTheNext) {
+  for (const bool is_write : {true, false}) {
+    {
+      const auto read = invalidator.reading(kFile, 0, kPage);
+      pages.fill(kFile, 0, 1);
+      run(is_write ? invalidator.drop_pages_from(kFile, 0) : invalidator.drop_pages(kFile));
+    }
+    invalidator.note_new_file(kFile);
+    EXPECT_EQ(pages.of(kFile), Left({0}));
+    run(invalidator.drop_pages_from(kFile, 0));
+    EXPECT_EQ(pages.of(kFile), Left());
+  }
+}
+
+TEST_F(InvalidatorTest, APageThatIsFilledDuringADropIsRemembered) {
+  pages.set_locked(kFile, 4, 1, true);
+  drop_once([&] {
+    std::ignore = invalidator.writing(kFile, 0, kPage, false);
+    pages.set_locked(kFile, 4, 1, false);
+  });
+  EXPECT_FALSE(invalidator.is_settled_from(kFile, 0));
+}
+
+TEST_F(InvalidatorTest, AFileThatGrowsToTheSameSizeAgainIsRaisedAgain) {
+  for (const int round : {1, 2}) {
+    run(invalidator.raise_size(kFile, kPage));
+    EXPECT_EQ(raises, round);
+  }
+}
+
 TEST(WaitsUninterruptibly, NotThisThreadNorOneThatIsNoMore) {
   EXPECT_FALSE(waits_uninterruptibly(gettid()));
   EXPECT_FALSE(waits_uninterruptibly(0));

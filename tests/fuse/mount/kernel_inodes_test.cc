@@ -135,6 +135,61 @@ TEST_F(KernelInodesTest, ALaterWorkerPrunesAndKeepsWhatTheKernelHasFromAnEarlier
   EXPECT_FALSE(is_there());
 }
 
+TEST_F(KernelInodesTest, OrphansBeyondTheFirstPageAreFound) {
+  std::map<ArcNumber, std::set<Ino>> orphans;
+  const std::set<Ino>* most = nullptr;
+  std::vector<std::string> names;
+  while (most == nullptr || most->size() <= 500) {
+    const auto ino = a.make_file(root, names.emplace_back(std::to_string(names.size()))).ino();
+    a.client().opened(ino);
+    auto& of_arc = orphans[a.client().arc_of_ino(ino)];
+    of_arc.insert(ino);
+    most = &of_arc;
+  }
+  for (const auto& name : names) ASSERT_EQ(a.unlink(root, name), Errc::ok);
+  inodes.looked_up(*most->rbegin(), root, "last");
+  world.run_for(3 * kLookForOrphansEvery);
+  EXPECT_EQ(removed, (Removed{{*most->rbegin(), {root, "last"}}}));
+}
+
+TEST_F(KernelInodesTest, AnAnnouncedOrphanIsPursuedUntilTheKernelForgetsIt) {
+  struct Announcing : LocalClient {
+    using LocalClient::LocalClient;
+    void watch_orphans(const OrphanWatch& call) override { announce = call; }
+    OrphanWatch announce;
+  } client(world.runtime(), ring);
+  remove();
+  wire::LeaderNews by_inode, by_arc;
+  by_inode.add_orphans(file);
+  by_arc.add_orphan_arcs(client.arc_of_ino(file));
+  for (const auto& news : {by_inode, by_arc}) {
+    KernelInodes told(client, memos);
+    int removals = 0;
+    told.start(
+        [&](Removed) -> awaitable<void> {
+          if (++removals == 2) told.forgotten(file, 1);
+          co_return;
+        },
+        [](Ino) { return false; });
+    told.looked_up(file, root, "f");
+    const auto hear_nothing_new = [&] {
+      for (int second = 0; second < 12; ++second) {
+        client.announce({});
+        world.run_for(1s);
+      }
+    };
+    hear_nothing_new();
+    EXPECT_EQ(removals, 0);
+    ring.fault = [](std::string_view) -> Result<void> { return Error{Errc::unavailable, "no leader"}; };
+    client.announce(news);
+    hear_nothing_new();
+    ring.fault = nullptr;
+    hear_nothing_new();
+    EXPECT_EQ(removals, 2);
+    world.run(told.stop());
+  }
+}
+
 // Thread 0 is one that /proc does not show, so any of its lookups may belong to a rename.
 TEST_F(KernelInodesTest, ANameThatAnotherMountHasJustMovedIsStaleOnceUnlikeAHardLink) {
   MovedNames names(b.files(), inodes);

@@ -168,5 +168,15 @@ TEST(MountOptions, EachFlagIsSetAndClearedAndThoseOfFuseArePassedOn) {
     EXPECT_THAT(passed(option), ElementsAre(option));
 }
 
+TEST(MountOptions, TheSourceNamesTheSubdirectoryOnce) {
+  for (const auto& [source, option] : {std::pair{"n:/d", "rw"}, {"n", "subdir=d"}, {"n:/d", "subdir=/d/"}}) {
+    const std::vector<const char*> arguments = {"mount.chordfs", source, "/mnt", "-f", "-o", option};
+    const auto options = std::get<Options>(parse_command_line(static_cast<int>(arguments.size()), arguments.data()));
+    EXPECT_EQ(options.subdir, "/d");
+    EXPECT_TRUE(options.nothing);
+    EXPECT_THAT(libfuse_options(options, true), testing::Contains("fsname=n:/d"));
+  }
+}
+
 }  // namespace
 }  // namespace chordfs::mount

@@ -70,5 +70,24 @@ TEST(Owners, TranslatesAccessControlLists) {
   EXPECT_EQ(owners.acl_here("no list"), "no list");
 }
 
+TEST(Owners, UsersAndGroupsHaveTheirOwnMaps) {
+  const Owners owners{IdMap("10 1000 2\n"), IdMap("20 2000 2\n")};
+  EXPECT_EQ(owners.users.outside(12), kNobody);
+  for (const auto& [uid, gid, mode, shown_uid, shown_gid] :
+       std::vector<std::array<std::uint32_t, 5>>{{1001, 2001, 0666, 11, 21},
+                                                 {1001, 1001, 0664, 11, kNobody},
+                                                 {2001, 2001, 0664, kNobody, 21},
+                                                 {0, 0, 0666, 10, 20}}) {
+    wire::Attr attr;
+    attr.set_uid(uid);
+    attr.set_gid(gid);
+    attr.set_mode(mode);
+    EXPECT_EQ(owners.shown(attr).uid, shown_uid);
+    EXPECT_EQ(owners.shown(attr).gid, shown_gid);
+    EXPECT_EQ(owners.know(attr), uid == 1001 && gid == 2001);
+  }
+  EXPECT_FALSE(IdMap("0 0 1\n").same());
+}
+
 }  // namespace
 }  // namespace chordfs::mount

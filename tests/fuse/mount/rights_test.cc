@@ -4,6 +4,8 @@
 #include <linux/capability.h>
 #include <unistd.h>
 
+#include <thread>
+
 #include "proto/wire/posix/inode_flags.h"
 
 namespace chordfs::mount {
@@ -44,6 +46,7 @@ TEST(Rights, RootOfAUserNamespaceCountsForItsOwnUsersOnly) {
                 .gid_map = "0 1000 1\n1 100000 65536\n"};
   EXPECT_TRUE(may_change_flags(rights, file_of(100005, 100005), kFlagNoDump));
   EXPECT_FALSE(may_change_flags(rights, file_of(100005, 5), kFlagNoDump));
+  EXPECT_FALSE(may_change_flags(rights, file_of(1001, 100005), kFlagNoDump));
   EXPECT_FALSE(may_change_flags(rights, file_of(0, 0), kFlagNoDump));
   EXPECT_FALSE(may_change_flags(rights, file_of(1000, 1000), kFlagImmutable));
 }
@@ -66,6 +69,10 @@ TEST(Rights, OnlyTheCapabilityInTheFirstNamespaceOverridesPermissions) {
   rights.first_namespace = false;
   EXPECT_FALSE(overrides_permissions(rights));
   EXPECT_FALSE(overrides_permissions(user(0, kOverOwners)));
+}
+
+TEST(Rights, AThreadBelongsToItsProcess) {
+  std::thread([] { EXPECT_EQ(process_of(gettid()), getpid()); }).join();
 }
 
 }  // namespace

@@ -29,5 +29,14 @@ TEST_F(SubtreeTest, EveryLaterWorkerShowsTheSameTop) {
   }
 }
 
+TEST_F(SubtreeTest, OnlyADirectoryCanBeTheTop) {
+  a.make_file(root, "file");
+  a.make(root, "link", wire::FILE_SYMLINK);
+  fs::Memos memos;
+  fs::Memo memo;
+  for (const auto* path : {"/file", "/link", "/link/below"})
+    EXPECT_EQ(a.run(find_subtree(a.files(), memos, path, memo)).code(), Errc::not_directory) << path;
+}
+
 }  // namespace
 }  // namespace chordfs::mount

@@ -20,6 +20,11 @@ TEST(WholeWrite, OrItIsNotKnown) {
   EXPECT_EQ(bytes_of_write(system_call_of(0)), 0U);
 }
 
+TEST(SystemCalls, BothFormsOfRenameatAreRenames) {
+  for (const long call : {SYS_renameat, SYS_renameat2, SYS_linkat})
+    EXPECT_EQ(parse_system_call(fmt::format("{} 0 0 0 0 0 0", call))->is_rename(), call != SYS_linkat);
+}
+
 }  // namespace
 }  // namespace chordfs::mount
 

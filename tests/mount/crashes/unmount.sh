@@ -35,6 +35,38 @@ wait_until "umount" 60 umount "$point"
 kill -s KILL "$keeper" "$server" 2>/dev/null || true
 is_stored helper
 
+step "umount -l does not wait for the ring, and the end of that mount leaves the next one at its place alone"
+fstab_mount "$point" "$(peer a)" hard
+keeper=$(keeper_at "$point")
+exec {busy}<"$point"
+kill -s STOP "${node_pid[a]}"
+sleep 1  # The lease ends, so that calls need the ring.
+timeout -s KILL 60 umount -l "$point" && code=0 || code=$?
+kill -s CONT "${node_pid[a]}"
+is "the exit code of umount -l" "$code" 0
+mount -t tmpfs none "$point"
+kill "$keeper"
+wait_until "the mount ends" 60 gone "$keeper"
+exec {busy}<&-
+umount "$point" || fail "the next mount is gone"
+
+step "relative paths outlast --replace, and SIGTERM outlasts the worker that got it"
+CHORDFS_TEST=$work CHORDFS_KEYS=keys "$bin/chordfs-mount" mnt/fstab --via "$(peer a)" --log-file relative.log
+keeper=$(keeper_at mnt/fstab)
+for round in 1 2; do
+  "$bin/chordfs-mount" --replace "$point"
+  mkdir "$point/replaced$round"
+done
+is "the workers in the log" "$(grep -c "serving $point" relative.log)" 3
+server=$(pgrep -n -P "$keeper")
+kill -s STOP "$server"
+wait_until "the worker stands still" 60 grep -q '^State:.T' "/proc/$server/status"
+kill "$keeper"
+wait_until "SIGTERM is passed on" 60 grep -q '^ShdPnd:.*4000$' "/proc/$server/status"
+kill -s KILL "$server"
+wait_until "the mount ends" 60 gone "$keeper"
+not_mounted "$point" || fail "it is mounted still"
+
 step "a node that is stopped right after fusermount3 -u lets the mount flush first"
 for round in 1 2 3; do
   mount_ring m a

@@ -192,6 +192,16 @@ def lock_waiters_outlast_crashes():
     job.result()
 
 
+def only_five_quick_crashes_end_the_mount():
+    for how in [signal.SIGKILL] + 4 * [signal.SIGSEGV]:
+        restart(how)
+    for pause in 2.1, 0.05, 0:
+        os.statvfs(".")
+        time.sleep(pause)
+    os.kill(worker(), signal.SIGSEGV)
+    os.mkdir("served")
+
+
 def a_killed_writer_ends_in_an_outage():
     write(other("file"), b"")
     child = os.fork()

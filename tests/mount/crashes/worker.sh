@@ -21,7 +21,8 @@ mkdir "$(at other)/top"
 mount_top cached hard
 may_lose cached '/top/fenced*' 'inode *'
 check cached synchronous_writes_wait cached_writes_drop_privileges racing_creates_check_permissions flags_count \
-  fenced_descriptors_fail handles_outlast_the_worker lock_waiters_outlast_crashes a_killed_writer_ends_in_an_outage
+  fenced_descriptors_fail handles_outlast_the_worker lock_waiters_outlast_crashes a_killed_writer_ends_in_an_outage \
+  only_five_quick_crashes_end_the_mount
 chordfs snapshot "$(at cached)" taken >/dev/null
 fails_saying 'Read-only' python3 -c 'import sys; open(sys.argv[1], "r+")' "$(at cached)/.snapshots/taken/flags_count.cached/file"
 

@@ -5,10 +5,10 @@
 
 [ "$(id -u)" -eq 0 ] || skip "only root can act as another user"
 mknod -m 666 "$work/fuse" c 10 229 2>/dev/null || skip "making a device is not permitted here"
-user=5101
+user=5101 group=5202
 chmod 755 "$work" "$work/mnt"
 mkdir "$work/home" "$work/home/m"
-chown -R $user:$user "$work/home"
+chown -R $user:$group "$work/home"
 install -D -m 755 -t "$work/programs" "$bin/chordfs-mount"  # The build may be in a folder that he must not enter.
 
 start_node a
@@ -17,12 +17,16 @@ m=$(at m)
 chmod 1777 "$m"
 echo roots >"$m/roots"
 echo his >"$m/his"
-chown $user:$user "$m/his"
+chown $user:$group "$m/his"
 touch "$m/listed"
 mkdir -m 777 "$m/open"
 setfacl -d -m o::rwx "$m/open"
 install -m 666 /dev/null "$m/shared"
 setfacl -m "u:$user:rw,u:77:r" "$m/listed"
+setfacl -d -m "g:$group:rwx" "$m/open"
+install -d -m 1777 -o $user -g $group "$m/sticky"
+install -m 666 /dev/null "$m/sticky/roots"
+install -m 666 /dev/null "$m/open/roots"
 
 cat >"$work/inside.sh" <<'INSIDE'
 set -eu
@@ -34,7 +38,14 @@ echo made >m/made
 mkdir m/directory
 chown 0:0 m/made
 setfacl -m u:0:r m/made
+setfacl -d -m g:0:r m/directory
 setfattr -n user.any m/shared
+setfattr -x user.any m/shared
+touch m/shared
+rm m/sticky/roots m/open/roots
+getfacl -cn m/open | grep -q '^default:group:0:rwx'
+# The kernel leaves the checks for FS_IOC32_SETFLAGS to the mount.
+python3 -c 'import fcntl; fcntl.ioctl(open("m/made"), 0x40046602, bytes(8))'
 echo more >>m/his
 rm m/his
 getfacl -cn m/listed 2>/dev/null | grep -q '^user:0:rw-' || { echo "the list says $(getfacl -cn m/listed)"; exit 1; }
@@ -49,18 +60,19 @@ chmod 755 "$work/programs" "$work/inside.sh"
 keys=$work/home/keys
 join=$(chordfs invite mount --via "$(peer a)" 2>/dev/null)
 CHORDFS_KEYS=$keys $join
-chown -R $user:$user "$keys"
+chown -R $user:$group "$keys"
 # unshare, because the machine's own /dev/fuse may be for root alone.
 code=0
 unshare -m bash -c 'mount --bind "$0/fuse" /dev/fuse && exec "$@"' "$work" \
-  setpriv --reuid $user --regid $user --clear-groups env HOME="$work/home" CHORDFS_KEYS="$keys" PATH="$work/programs:$PATH" \
+  setpriv --reuid $user --regid $group --clear-groups env HOME="$work/home" CHORDFS_KEYS="$keys" PATH="$work/programs:$PATH" \
   unshare -Urm bash "$work/inside.sh" "$work/home" "$(peer a)" >"$work/log/inside" 2>&1 || code=$?
 if grep -q 'unshare.*Operation not permitted' "$work/log/inside"; then skip "user namespaces are not permitted here"; fi
 [ $code -eq 0 ] || fail "in the user namespace: $(cat "$work/log/inside")"
 for name in made directory; do
-  [ "$(stat -c %u:%g "$m/$name")" = $user:$user ] || fail "$name belongs to $(stat -c %u:%g "$m/$name")"
+  [ "$(stat -c %u:%g "$m/$name")" = $user:$group ] || fail "$name belongs to $(stat -c %u:%g "$m/$name")"
 done
 getfacl -pcn "$m/made" | contains "^user:$user:r--" || fail "the ACL names another user"
+getfacl -pcn "$m/directory" | contains "^default:group:$group:r--" || fail "the default ACL names another group"
 [ "$(cat "$m/roots")" = roots ] || fail "root's file was changed"
 [ "$(stat -c %a:%u "$m")" = 1777:0 ] || fail "the directory of all was changed"
 step "what is made in a user namespace belongs to its user outside, and others' files stay theirs"

@@ -1,0 +1,173 @@
+#pragma once
+// A mount's worker with a socket in place of /dev/fuse: the test sends what a kernel would, and reads the replies.
+// There is no page cache. Callers are thread 0, which /proc does not show.
+
+#include <fcntl.h>
+#include <gtest/gtest.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <array>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "fuse/mount/kernel/owners.h"
+#include "fuse/mount/serve/callbacks.h"
+#include "tests/fuse/fs/mounts.h"
+
+namespace chordfs::mount {
+
+/// Lays out the arguments of a request. A C string is a name, and keeps its final zero.
+template <class... Arguments>
+std::string packed(Arguments... arguments) {
+  std::string bytes;
+  [[maybe_unused]] const auto add = [&]<class T>(const T& one) {
+    if constexpr (std::is_same_v<T, const char*>)
+      bytes.append(one).push_back('\0');
+    else if constexpr (std::is_same_v<T, std::string>)
+      bytes.append(one);
+    else
+      bytes.append(reinterpret_cast<const char*>(&one), sizeof one);
+  };
+  (add(arguments), ...);
+  return bytes;
+}
+
+struct FuseReply {
+  int error = 0;
+  std::string body;
+
+  template <class T>
+  T as(std::size_t offset = 0) const {
+    T value{};
+    EXPECT_EQ(error, 0);
+    if (error == 0) body.copy(reinterpret_cast<char*>(&value), sizeof value, offset);
+    return value;
+  }
+};
+
+struct Worker {
+  Worker(World& in, FileSystem& served, Kept& kept, fs::Memos& memos, Subtree subtree)
+      : world(in),
+        inodes(served.client(), memos),
+        names(served, inodes),
+        operations(served, invalidator, names, memos, subtree),
+        buffer(memos, subtree),
+        target{in.runtime(), calls, operations, buffer, inodes, served, kept, subtree} {
+    std::array<int, 2> ends{};
+    EXPECT_EQ(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK, 0, ends.data()), 0);
+    kernel = ends[0];
+    target.device = ends[1];
+    fuse_args arguments{};
+    fuse_opt_add_arg(&arguments, "test");
+    session = fuse_session_new(&arguments, &callbacks(), sizeof(fuse_lowlevel_ops), &target);
+    fuse_opt_free_args(&arguments);
+    EXPECT_EQ(fuse_session_mount(session, ("/dev/fd/" + std::to_string(target.device)).c_str()), 0);
+  }
+  ~Worker() {
+    calls.stop();
+    world.run(calls.join());
+    fuse_session_destroy(session);
+    ::close(kernel);
+  }
+
+  FuseReply reply() {
+    EXPECT_TRUE(world.run_until([this] { return calls.size() == 0; }, 5min));
+    struct {
+      fuse_out_header header;
+      std::array<char, 4096> body;
+    } out{};
+    if (::read(kernel, &out, sizeof out) < 0) return {ENOMSG, ""};
+    return {-out.header.error, std::string(out.body.data(), out.header.len - sizeof out.header)};
+  }
+
+  World& world;
+  TaskGroup calls{world.runtime()};
+  Invalidator invalidator{world.runtime()};
+  KernelInodes inodes;
+  MovedNames names;
+  Operations operations;
+  ReceiveBuffer buffer;
+  Target target;
+  fuse_session* session = nullptr;
+  int kernel = -1;
+};
+
+/// This outlives the mounts, whose caches share the bytes of large writes.
+struct WorkerMemory {
+  MemoryFile shared = MemoryFile::create(0);
+  Line line;
+  Kept kept{shared, line, -1, 0};
+};
+
+/// The worker serves mount `a`.
+class WorkerTest : protected WorkerMemory, public FileSystemTest {
+ protected:
+  static constexpr std::uint32_t kDirectMappings = 1U << 4U;
+
+  void SetUp() override {
+    if (!owners().same()) GTEST_SKIP() << "owners are translated in this user namespace";
+    start(root, kept.memos());
+  }
+  void TearDown() override {
+    worker.reset();
+    FileSystemTest::TearDown();
+  }
+
+  fuse_init_out start(Ino top, fs::Memos& memos, std::uint32_t flags2 = kDirectMappings) {
+    worker.emplace(world, a.files(), kept, memos, Subtree(top));
+    const auto init =
+        request(FUSE_INIT, 0, packed(fuse_init_in{.major = 7, .minor = 38, .flags = FUSE_INIT_EXT, .flags2 = flags2}));
+    EXPECT_GT(::write(worker->kernel, init.data(), init.size()), 0);
+    int error = 0;
+    EXPECT_EQ(worker->buffer.serve_one(worker->session, error), ReceiveBuffer::Served::one);
+    return worker->reply().as<fuse_init_out>();
+  }
+
+  std::string request(std::uint32_t opcode, Ino node, const std::string& body) {
+    const auto length = static_cast<std::uint32_t>(sizeof(fuse_in_header) + body.size());
+    unique += 2;
+    return packed(
+        fuse_in_header{.len = length, .opcode = opcode, .unique = unique, .nodeid = node, .uid = uid, .gid = gid},
+        body);
+  }
+
+  /// The request goes through a memo, because a socket has no room for a large write.
+  template <class... Arguments>
+  FuseReply call(std::uint32_t opcode, Ino node, Arguments... arguments) {
+    memo::Head head;
+    head.mutable_request();
+    Unanswered one;
+    one[0] = kept.memos().put(head, request(opcode, node, packed(arguments...)));
+    worker->buffer.serve_again(worker->session, std::move(one));
+    return worker->reply();
+  }
+
+  fuse_entry_out lookup(Ino dir, const char* name) { return call(FUSE_LOOKUP, dir, name).as<fuse_entry_out>(); }
+  fuse_open_out open(Ino ino, std::uint32_t flags) {
+    return call(FUSE_OPEN, ino, fuse_open_in{.flags = flags}).as<fuse_open_out>();
+  }
+  /// Returns the handle, which stays open.
+  Handle write(Ino ino, std::uint32_t flags, const std::string& bytes = "new", std::uint32_t write_flags = 0) {
+    const fuse_write_in in{.fh = open(ino, flags).fh,
+                           .size = static_cast<std::uint32_t>(bytes.size()),
+                           .write_flags = write_flags,
+                           .flags = flags};
+    EXPECT_EQ(call(FUSE_WRITE, ino, in, bytes).as<fuse_write_out>().size, bytes.size());
+    return in.fh;
+  }
+  /// The other mount makes this file, for user and group 1000.
+  Ino remote(const std::string& name, const SetAttributes& set = {.mode = 0666}, Ino dir = root) {
+    b.save(dir, name, "old");
+    const auto ino = b.ino(dir, name);
+    EXPECT_TRUE(b.run(b.files().set_attributes(ino, set)));
+    return ino;
+  }
+
+  std::optional<Worker> worker;
+  std::uint32_t uid = 7, gid = 8;
+  CallNumber unique = 0;
+};
+
+}  // namespace chordfs::mount
