@@ -399,7 +399,8 @@ void Node::heard_of_roster(std::uint64_t number) {
 
 /// A node that was evicted may have missed an upgrade. Its return changes the roster.
 void Node::check_level(std::uint64_t roster) {
-  if (serving_ && level_.level() < kLevelCurrent && roster > level_checked_at_ && !std::exchange(checks_level_, true))
+  const bool may_be_behind = is_known_level(level_.level() + 1);
+  if (serving_ && may_be_behind && roster > level_checked_at_ && !std::exchange(checks_level_, true))
     tasks_.spawn("adopt the ring's level", adopt_level(roster));
 }
 

@@ -1,4 +1,4 @@
-// Where replicas go, and how much fits (packaging/manual/deploy.md and capacity.md).
+// Where replicas go, and how much fits (packaging/manual/deploy.md and packaging/manual/capacity.md).
 #include "daemon/node/cluster/eviction.h"
 #include "daemon/node/placement/arc_members.h"
 #include "daemon/node/planner/planner.h"
