@@ -82,7 +82,8 @@ for round in $(seq "$rounds"); do
   running "$unpacker" || { tail -3 "$work/log/tar-$round" >&2; fail "tar was over before the nodes were killed"; }
   kill_all_nodes
   # It must stop by itself: what is acknowledged while nobody is there would be a lie.
-  wait_until "the writer gets an error, after the timeout of 60 s" 75 gone "$writer"
+  # Its fsync waits for the timeout of the mount, and then its close does.
+  wait_until "the writer gets an error" 150 gone "$writer"
   code=0
   wait "$writer" || code=$?
   [ $code -eq 3 ] || { cat "$work/log/writer-$round" >&2; fail "the writer ended with code $code, not by an error of the mount"; }
