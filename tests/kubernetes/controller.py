@@ -248,7 +248,10 @@ def a_frozen_controller_is_fenced():
         for path in (VOLUMES / "copy").glob("[0-9]*/*"):
             path.write_text("a pod's")
         used = contents("copy")
-    assert cloning.result() == copy and contents("copy") == used
+    assert cloning.result() == copy
+    after = contents("copy")
+    assert after == used, {path: (used.get(path), after.get(path)) for path in after | used
+                           if after.get(path) != used.get(path)}
     delete_all(volume, copy)
 
 

@@ -63,6 +63,24 @@ TEST_F(SilentMount, LosesAllLocksAndDirtyDataOfOneFileAndNothingOfAnother) {
   EXPECT_EQ(lock(near, open(near, other)), Errc::would_block);
 }
 
+TEST(FenceAtLapse, StopsCallsThatHaveBegunAndLaterOnes) {
+  for (const auto outage : {4s, 13s, 45s}) {
+    SCOPED_TRACE(outage.count());
+    Bed bed;
+    bed.configure([](auto& settings) { settings.set_session_timeout_seconds(30); });
+    bed.set_dirsync();
+    Bed::files_of(bed.far).fence_at_lapse();
+    bed.far.cut_off();
+    bed.heal_after(outage);
+    for (const std::string name : {"begun", "later"}) {
+      const auto made = Bed::call(bed.far, [&](FileSystem& files) { return files.make(bed.dir, name, {}, {}); });
+      bed.wait(outage + 5s);
+      EXPECT_EQ(made.code(), outage == 4s ? Errc::ok : Errc::unavailable);
+      EXPECT_EQ(Bed::lookup(bed.near, bed.dir, name).has_value(), made.has_value());
+    }
+  }
+}
+
 TEST_F(SilentMount, KeepsALockWithWhichNoRequestConflicts) {
   const auto held = open(far, file), rival = open(near, file);
   ASSERT_EQ(lock(far, held), Errc::ok);

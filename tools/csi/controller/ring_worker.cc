@@ -27,6 +27,8 @@ constexpr Duration kPurgePauseMin = 1s, kPurgePauseMax = 5min;
 
 awaitable<Result<std::string>> work_in(VolumeDirectory directory, RingWorker::Work work) {
   CO_TRY_VOID(co_await directory.files().start(member_name() + ":chordfs-csi"));
+  // A check of the locks is not enough: the process may be frozen between the check and the change.
+  directory.files().fence_at_lapse();
   CO_TRY_VOID(co_await directory.open());
   CO_TRY(auto response, co_await work(directory));
   // A ring with relaxed durability could still lose the change.
