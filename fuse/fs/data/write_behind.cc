@@ -234,10 +234,8 @@ awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode) {
   while (full(inode)) {
     const auto now = core_.runtime().now();
     const auto until = since + (disks_full_ ? kRoomWaitMax : std::max(kRoomWaitMax, core_.client.timeout()));
-    if (now >= until && !disks_full_ && !needs_commit(inode, now))
-      co_return Error{Errc::unavailable, "no node has accepted a block within the timeout"};
     if (now >= until)
-      co_return Error{disks_full_ ? Errc::disk_full : Errc::io_error,
+      co_return Error{disks_full_ ? Errc::disk_full : Errc::unavailable,
                       fmt::format("{} bytes of cached writes cannot be stored in the ring", least)};
     // The queue of blocks empties without a commit, which would cut the blocks of other writers short.
     if (needs_commit(inode, now)) hurry_.notify_all();
