@@ -155,13 +155,8 @@ awaitable<Result<Opened>> Files::open(Ino ino, CallNumber call, Access access) {
 
 // ---- Working with a handle ----
 
-awaitable<Result<std::shared_ptr<OpenFile>>> Files::usable(Handle handle, CallNumber call) {
+awaitable<Result<std::shared_ptr<OpenFile>>> Files::usable(Handle handle) {
   CO_TRY(auto file, find(handle));
-  // An earlier worker has taken this write. Only its commit may time out, because that drops the bytes.
-  if (core_.outcomes.has(call)) {
-    CO_TRY_VOID(file->usable());
-    co_return file;
-  }
   if (!file->inode->locks.none()) CO_TRY_VOID(co_await core_.session.confirm_locks(file->inode));
   CO_TRY_VOID(file->usable());
   if (core_.lacks_attr(*file->inode)) CO_TRY_VOID(co_await core_.metadata.get_attr(file->inode->ino));
@@ -257,9 +252,9 @@ awaitable<Result<Quotas::Charge>> Files::charge(std::shared_ptr<InodeState> inod
                                                 std::uint64_t bytes, CallNumber call) {
   if (inode->read_only) co_return Error{Errc::read_only, "a snapshot cannot be changed"};
   // Another mount may have cleared the flag, and nothing else would tell a handle whose writes are all refused.
-  if (inode->attr.flags() & kFlagImmutable && !core_.outcomes.has(call))
-    CO_TRY_VOID(co_await coherence_.refresh(inode));
-  if (!has_write_limits() || core_.outcomes.has(call)) co_return Quotas::Charge();
+  if (inode->attr.flags() & kFlagImmutable) CO_TRY_VOID(co_await coherence_.refresh(inode));
+  if (inode->attr.flags() & kFlagImmutable) co_return Error{Errc::not_permitted, "the file is immutable"};
+  if (!has_write_limits()) co_return Quotas::Charge();
   // An earlier worker has charged and taken these bytes, so a refusal would be wrong.
   if (const auto& taken = inode->written.all();
       call != 0 && core_.memos.generation() > 0 && !taken.empty() && taken.back().head().call() == call)
@@ -268,11 +263,23 @@ awaitable<Result<Quotas::Charge>> Files::charge(std::shared_ptr<InodeState> inod
   co_return co_await quotas_.charge_bytes(std::move(inode), offset, bytes);
 }
 
+/// An earlier worker has checked this write and taken its bytes. Only its commit may time out, because that drops them.
+awaitable<Result<void>> Files::end_repeated_write(Handle handle, CallNumber call, Source source) {
+  CO_TRY(const auto file, find(handle));
+  CO_TRY_VOID(file->usable());
+  const WriteInProgress writing(core_.runtime(), file->inode->writer);
+  if (source == Source::mapping) file->inode->locks.note_mapped_write();
+  auto done = co_await writes_.end_repeated_write(file->inode, call, source);
+  coherence_.cover(*file->inode);
+  co_return done;
+}
+
 awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call, Source source) {
+  if (core_.outcomes.has(call)) co_return co_await end_repeated_write(handle, call, source);
   CO_TRY(const auto file, find(handle));
   const WriteInProgress writing(core_.runtime(), file->inode->writer);
   if (source == Source::mapping) file->inode->locks.note_mapped_write();
-  const auto ready = co_await usable(handle, call);
+  const auto ready = co_await usable(handle);
   const auto charged = ready ? co_await charge(file->inode, offset, bytes.size(), call) : ready.error();
   auto done = charged ? co_await writes_.write(file, offset, std::move(bytes), call, source) : charged.error();
   // No program hears this error, and an unlock must not pass the file on as if it had these bytes.
@@ -283,7 +290,8 @@ awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes 
 
 awaitable<Result<void>> Files::append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest,
                                       CallNumber call, Source source) {
-  CO_TRY(auto file, co_await usable(handle, call));
+  if (core_.outcomes.has(call)) co_return co_await end_repeated_write(handle, call, source);
+  CO_TRY(auto file, co_await usable(handle));
   const WriteInProgress writing(core_.runtime(), file->inode->writer);
   // The first part pays for all, because a later charge could need a commit, which would tear the write apart.
   const auto known_rest = rest < core_.sizes.dirty_bytes ? rest : 0;

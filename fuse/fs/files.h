@@ -61,13 +61,14 @@ class Files {
   void note_direct_io(Handle handle) { handles_.at(handle)->is_direct = true; }
   bool is_open(Handle handle) const { return handles_.contains(handle); }
   /// The open file; an error if something that its program wrote or locked was lost.
-  awaitable<Result<std::shared_ptr<OpenFile>>> usable(Handle handle, CallNumber call = 0);
+  awaitable<Result<std::shared_ptr<OpenFile>>> usable(Handle handle);
 
  private:
   /// Returns true if a quota or a read-only directory might refuse a write.
   bool has_write_limits() const;
   awaitable<Result<void>> check_writable(const InodeState& inode);
   Result<std::shared_ptr<OpenFile>> find(Handle handle) const;
+  awaitable<Result<void>> end_repeated_write(Handle handle, CallNumber call, Source source);
   /// Before a write. `offset`: nothing if it appends.
   awaitable<Result<Quotas::Charge>> charge(std::shared_ptr<InodeState> inode, std::optional<std::uint64_t> offset,
                                            std::uint64_t bytes, CallNumber call);

@@ -53,13 +53,9 @@ bool appends_fill_cache(Core& core, const InodeState& appended, std::size_t byte
 awaitable<Result<void>> WriteBehind::write(std::shared_ptr<OpenFile> file, std::uint64_t offset, Bytes bytes,
                                            CallNumber call, Source source) {
   CO_TRY_VOID(check_end(offset, bytes));
-  if (file->inode->attr.flags() & kFlagImmutable) co_return Error{Errc::not_permitted, "the file is immutable"};
-  const bool is_mapped = source == Source::mapping;
-  const bool is_repeated = core_.outcomes.has(call);
-  if (is_repeated && !is_mapped) co_return co_await end_repeated_write(file->inode, call, source);
-  if (!is_mapped) CO_TRY_VOID(take_error(*file));
+  if (source != Source::mapping) CO_TRY_VOID(take_error(*file));
   std::uint64_t first = 0;
-  if (!is_repeated && !bytes.empty()) {
+  if (!bytes.empty()) {
     CO_TRY_VOID(co_await wait_for_room(*file->inode));
     CO_TRY_VOID(co_await commit_earlier_calls(file->inode, source));
     CO_TRY_VOID(co_await make_uniform(file->inode, false));
@@ -68,9 +64,13 @@ awaitable<Result<void>> WriteBehind::write(std::shared_ptr<OpenFile> file, std::
     first = file->inode->writing.last_change() + 1;
     take(file->inode, offset, bytes, call);
   }
-  if (!is_mapped) co_return co_await end_write(file->inode, {first, offset, bytes.size(), source}, call);
-  // The kernel never sends a page again. So it stays dirty here, and the next flush reports it if it cannot be stored.
-  const auto committed = co_await keep_or_commit(file->inode, source);
+  if (source == Source::mapping) co_return co_await end_mapped_write(file->inode);
+  co_return co_await end_write(file->inode, {first, offset, bytes.size(), source}, call);
+}
+
+/// The kernel never sends a page again. So it stays dirty here, and the next flush reports it if it cannot be stored.
+awaitable<Result<void>> WriteBehind::end_mapped_write(std::shared_ptr<InodeState> inode) {
+  const auto committed = co_await keep_or_commit(std::move(inode), Source::mapping);
   REACHED_IF(!committed, "mapped pages stay dirty after a failed commit");
   co_return Result<void>();
 }
@@ -78,9 +78,7 @@ awaitable<Result<void>> WriteBehind::write(std::shared_ptr<OpenFile> file, std::
 awaitable<Result<void>> WriteBehind::append(std::shared_ptr<OpenFile> file, std::uint64_t expected, Bytes bytes,
                                             std::uint64_t rest, CallNumber call, Source source) {
   auto inode = file->inode;
-  if (core_.outcomes.has(call)) co_return co_await end_repeated_write(inode, call, source);
   CO_TRY_VOID(take_error(*file));
-  if (inode->attr.flags() & kFlagImmutable) co_return Error{Errc::not_permitted, "the file is immutable"};
   // Of bytes that meet the end of a session it may not be known whether they were appended.
   if (!core_.writers.may_write_behind(*inode)) CO_TRY_VOID(co_await core_.session.confirm());
   CO_TRY_VOID(co_await wait_for_room(*inode));
@@ -175,6 +173,7 @@ void WriteBehind::keep(InodeState& inode) {
 awaitable<Result<void>> WriteBehind::end_repeated_write(std::shared_ptr<InodeState> inode, CallNumber call,
                                                         Source source) {
   REACHED("write was taken by an earlier worker");
+  if (source == Source::mapping) co_return co_await end_mapped_write(std::move(inode));
   if (core_.outcomes.of(call).kind() == memo::Outcome::UNKNOWN)
     co_return Error{Errc::io_error, "the write failed before the mount process restarted"};
   Taken taken{.first_change = inode->writing.last_change() + 1, .source = source};

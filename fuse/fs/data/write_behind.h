@@ -55,6 +55,8 @@ class WriteBehind {
   /// part, so that what one call appends stands together. More than CacheSizes::dirty_bytes does not stay together.
   awaitable<Result<void>> append(std::shared_ptr<OpenFile> file, std::uint64_t expected, Bytes bytes,
                                  std::uint64_t rest, CallNumber call, Source source);
+  /// Ends a call whose bytes an earlier process has taken.
+  awaitable<Result<void>> end_repeated_write(std::shared_ptr<InodeState> inode, CallNumber call, Source source);
   /// Does write() or append() if that needs no waiting and cannot fail. Otherwise it does nothing and returns false.
   bool try_write(const OpenFile& file, std::uint64_t offset, const Bytes& bytes, Placing placing, CallNumber call);
   /// Does again what the file's memos say that an earlier process took. Programs were told of all but the `waiting`
@@ -120,8 +122,7 @@ class WriteBehind {
                                     std::uint64_t rest, CallNumber call);
   void keep(InodeState& inode);
   bool may_keep(const InodeState& inode, Source source);
-  /// Ends a call whose bytes an earlier process has taken.
-  awaitable<Result<void>> end_repeated_write(std::shared_ptr<InodeState> inode, CallNumber call, Source source);
+  awaitable<Result<void>> end_mapped_write(std::shared_ptr<InodeState> inode);
 
   // Writes that wait (write_through.cc).
   /// A write that is committed at once must not mix with cached data, or it could not be dropped if that fails.
