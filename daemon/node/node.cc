@@ -399,22 +399,7 @@ void Node::heard_of_roster(std::uint64_t number) {
 
 /// A node that was evicted may have missed an upgrade. Its return changes the roster.
 void Node::check_level(std::uint64_t roster) {
-  const bool may_be_behind = is_known_level(level_.level() + 1);
-  if (serving_ && may_be_behind && roster > level_checked_at_ && !std::exchange(checks_level_, true))
-    tasks_.spawn("adopt the ring's level", adopt_level(roster));
-}
-
-awaitable<void> Node::adopt_level(std::uint64_t roster) {
-  // Only such a ring has a roster.
-  auto adopted = co_await level_.adopt(feature::kPlacement.first_level);
-  wire::Query query;
-  query.mutable_arc_usage();
-  if (const auto answer = co_await client_->query(0, std::move(query)); adopted && answer) {
-    adopted = co_await level_.adopt(std::max(answer->level(), level_.level()));
-    level_checked_at_ = roster;
-  }
-  if (!adopted) fail(adopted.error());
-  checks_level_ = false;
+  if (serving_) level_.catch_up(*client_, roster, [this](const Error& why) { fail(why); });
 }
 
 void Node::roster_changed() {

@@ -133,7 +133,6 @@ class Node {
   /// Another node has a roster, so the ring was upgraded, perhaps while this node was away.
   void heard_of_roster(std::uint64_t number);
   void check_level(std::uint64_t roster);
-  awaitable<void> adopt_level(std::uint64_t roster);
   /// Adds the page of the lists by arc that the request asks for.
   void add_arcs(wire::Status& status, const wire::StatusRequest& request) const;
   void add_lost_nodes(wire::Status& status) const;
@@ -176,8 +175,6 @@ class Node {
   Identities identities_{runtime_};
   bool serving_ = false;
   bool boot_noted_ = false;
-  bool checks_level_ = false;
-  std::uint64_t level_checked_at_ = 0;  ///< The number of a roster.
   OneShot<Result<void>> ended_;
   TaskGroup tasks_;
 };

@@ -51,6 +51,13 @@ awaitable<Result<wire::QueryAnswer>> Client::query(ArcNumber arc, wire::Query qu
   co_return answer;
 }
 
+awaitable<Result<std::uint32_t>> Client::level_of(ArcNumber arc) {
+  wire::Query usage;
+  usage.mutable_arc_usage();
+  CO_TRY(const auto answer, co_await query(arc, std::move(usage)));
+  co_return answer.level();
+}
+
 bool Client::may_name(std::string_view block) const {
   return session_of_block(block) == last_session();
 }

@@ -233,6 +233,8 @@ class Client {
   virtual awaitable<Result<wire::QueryAnswer>> look(ArcNumber arc, wire::Query query) = 0;
   /// Calls look(), and returns an error of the tree as an Error.
   awaitable<Result<wire::QueryAnswer>> query(ArcNumber arc, wire::Query query);
+  /// Asks the arc's leader for its feature level. Every version answers this, so it also serves as a ping.
+  awaitable<Result<std::uint32_t>> level_of(ArcNumber arc);
 
   /// Turns leases on. The holder is called before another client changes what is leased, or reads what this one writes.
   virtual void lease(LeaseHolder& holder) = 0;

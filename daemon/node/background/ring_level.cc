@@ -30,6 +30,24 @@ awaitable<Result<void>> RingLevel::adopt(std::uint32_t level) {
   co_return Result<void>();
 }
 
+void RingLevel::catch_up(Client& client, std::uint64_t roster, OnFailure on_failure) {
+  const bool may_be_behind = is_known_level(level_ + 1);
+  if (may_be_behind && roster > checked_roster_ && !std::exchange(is_catching_up_, true))
+    tasks_.spawn("adopt the ring's level", ask_and_adopt(client, roster, std::move(on_failure)));
+}
+
+awaitable<void> RingLevel::ask_and_adopt(Client& client, std::uint64_t roster, OnFailure on_failure) {
+  // Only such a ring has a roster.
+  auto adopted = co_await adopt(feature::kPlacement.first_level);
+  if (!adopted) co_return on_failure(adopted.error());
+  if (const auto level = co_await client.level_of(0)) {
+    if (*level > level_) adopted = co_await adopt(*level);
+    checked_roster_ = roster;
+  }
+  if (!adopted) on_failure(adopted.error());
+  is_catching_up_ = false;
+}
+
 void RingLevel::start(Arcs& arcs) {
   arcs_ = &arcs;
   tasks_.spawn("raise the level of arcs", raise());

@@ -11,6 +11,7 @@
 
 #include "daemon/arc/arcs.h"
 #include "proto/base/task.h"
+#include "proto/client/client.h"
 #include "proto/rpc/transport.h"
 
 namespace chordfs {
@@ -26,6 +27,9 @@ class RingLevel {
   /// What the ring that this node founded, joined or comes back to says. Older programs are refused from now on.
   awaitable<Result<void>> adopt(std::uint32_t level);
   std::uint32_t level() const { return level_; }
+  /// Adopts the level of arc 0 in the background, once for each roster number.
+  using OnFailure = std::function<void(const Error&)>;
+  void catch_up(Client& client, std::uint64_t roster, OnFailure on_failure);
 
   void start(Arcs& arcs);
   awaitable<void> stop();
@@ -39,6 +43,7 @@ class RingLevel {
   };
   awaitable<Result<Found>> look(std::uint32_t level) const;
   awaitable<void> raise();
+  awaitable<void> ask_and_adopt(Client& client, std::uint64_t roster, OnFailure on_failure);
 
   Runtime& runtime_;
   Transport& transport_;
@@ -47,6 +52,8 @@ class RingLevel {
   Arcs* arcs_ = nullptr;  ///< Once started.
   std::uint32_t level_ = kLevelFirst;
   bool begun_ = false;
+  bool is_catching_up_ = false;
+  std::uint64_t checked_roster_ = 0;
   Semaphore adopting_{1};
   Signal begin_;
   TaskGroup tasks_;

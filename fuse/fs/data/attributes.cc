@@ -387,9 +387,7 @@ awaitable<Result<Usage>> Attributes::usage(SlowNodes slow) {
     walk_failed_at_ = core_.runtime().now();
     if (walk_failed_at_ >= until) co_return Error{Errc::unavailable, walked.error().context};
     co_await core_.runtime().sleep(kWalkAgainAfter);
-    wire::Query query;
-    query.mutable_arc_usage();
-    CO_TRY_VOID(co_await core_.client.query(0, std::move(query)));
+    CO_TRY_VOID(co_await core_.client.level_of(0));
     walked = co_await walk();
   }
   CO_TRY(const auto space, std::move(walked));

@@ -26,9 +26,7 @@ constexpr std::size_t kQueuedBeforePendingMax = 4 * kBlocksInFlight;
 constexpr int kLookupRoundTrips = 4;
 
 awaitable<void> probe_link(Client& client, std::shared_ptr<InodeState> inode, std::shared_ptr<Time> ends_by) {
-  wire::Query query;
-  query.mutable_arc_usage();
-  for (int left = kLookupRoundTrips; left > 0 && co_await client.query(client.arc_of_ino(inode->ino), query);) --left;
+  for (int left = kLookupRoundTrips; left > 0 && co_await client.level_of(client.arc_of_ino(inode->ino));) --left;
   *ends_by = client.runtime().now();
   inode->stored.notify_all();
 }

@@ -291,11 +291,9 @@ awaitable<Result<wire::Attr>> Namespace::make_unnamed(Ino dir, wire::Inode inode
   const auto arc = core_.client.arc_of_ino(dir);
   // Delegated records have every feature, so only the arc knows whether it could link the file.
   if (!links_unnamed_.contains(arc)) {
-    wire::Query query;
-    query.mutable_arc_usage();
-    CO_TRY(const auto usage, co_await core_.client.query(arc, std::move(query)));
+    CO_TRY(const auto level, co_await core_.client.level_of(arc));
     // Programs fall back to a named file at this error.
-    if (!supports(usage.level(), feature::kUnnamedFiles))
+    if (!supports(level, feature::kUnnamedFiles))
       co_return Error{Errc::not_supported, "O_TMPFILE needs a newer feature version: run `chordfs upgrade`"};
     links_unnamed_.insert(arc);
   }

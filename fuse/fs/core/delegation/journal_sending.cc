@@ -277,12 +277,10 @@ awaitable<bool> Journal::follow_split(Queue& queue) {
   const auto timer = runtime.schedule(runtime.now() + kClientDeadline, [&] { stall(queue); });
   const AtEnd cancel([&] { runtime.cancel(timer); });
   if (change.splits_followed > 1) co_await runtime.sleep(kResendAfter);
-  wire::Query query;
-  query.mutable_arc_usage();
   for (;; stall(queue)) {
-    const auto arc = co_await client_.query(change.transaction.parts(0).arc(), query);
-    const auto learnt = arc ? co_await partitions_.learn(change.transaction) : arc.error();
-    if (learnt.code() != Errc::unavailable) co_return learnt&& supports(arc->level(), feature::kChangeCounters);
+    const auto level = co_await client_.level_of(change.transaction.parts(0).arc());
+    const auto learnt = level ? co_await partitions_.learn(change.transaction) : level.error();
+    if (learnt.code() != Errc::unavailable) co_return learnt.has_value() && supports(*level, feature::kChangeCounters);
   }
 }
 
