@@ -142,23 +142,23 @@ void KnownContents::are(Layout layout) {
   layout_ = layout;
 }
 
-void KnownContents::read_failed(const Error& error, Time now, RangeSet::Range bytes) {
+void KnownContents::read_failed(const Error& error, Time now, std::uint64_t from, std::uint64_t to) {
   if (error.code != Errc::unavailable && error.code != Errc::unreachable && error.code != Errc::timed_out) return;
   REACHED("read gets no answer");
   // The requests of one read-ahead fail together.
-  if (unanswered_after(now - kUnansweredFor) == nullptr) unanswered_bytes_.clear();
-  unanswered_bytes_.add(bytes);
+  std::erase_if(failed_reads_, [&](const FailedRead& read) { return read.at + kUnansweredFor <= now; });
+  failed_reads_.push_back({now, from, to});
   unanswered_ = error;
-  unanswered_at_ = now;
 }
 
 const Error* KnownContents::unanswered(Time now, std::uint64_t offset) const {
-  const auto* error = unanswered_after(now - kUnansweredFor);
-  return error != nullptr && unanswered_bytes_.without({offset, offset + 1}).empty() ? error : nullptr;
+  for (const auto& read : failed_reads_)
+    if (now < read.at + kUnansweredFor && read.from <= offset && offset < read.to) return &unanswered_;
+  return nullptr;
 }
 
 const Error* KnownContents::unanswered_after(Time time) const {
-  return unanswered_ && unanswered_at_ > time ? &*unanswered_ : nullptr;
+  return !failed_reads_.empty() && failed_reads_.back().at > time ? &unanswered_ : nullptr;
 }
 
 }  // namespace chordfs::fs

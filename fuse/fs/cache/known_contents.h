@@ -12,7 +12,6 @@
 #include <string>
 #include <vector>
 
-#include "proto/base/range_set.h"
 #include "proto/base/result.h"
 #include "proto/base/task.h"
 #include "proto/base/tunable.h"
@@ -87,7 +86,7 @@ class KnownContents {
 
   // ---- Reads that no node answered ----
 
-  void read_failed(const Error& error, Time now, RangeSet::Range bytes = {});
+  void read_failed(const Error& error, Time now, std::uint64_t from = 0, std::uint64_t to = 0);
   /// Returns the error of a read of this offset that has just timed out, or null.
   const Error* unanswered(Time now, std::uint64_t offset) const;
   /// Returns the error of any read that has timed out after that time, or null.
@@ -106,9 +105,12 @@ class KnownContents {
   std::size_t sweep_at_ = 0;                   ///< At so many pieces, those are removed that Core has let go of.
   bool is_fragmented_ = false, is_volatile_ = false;
   Semaphore asking_{1};
-  std::optional<Error> unanswered_;
-  Time unanswered_at_{};
-  RangeSet unanswered_bytes_;
+  struct FailedRead {
+    Time at;
+    std::uint64_t from, to;
+  };
+  std::vector<FailedRead> failed_reads_;
+  Error unanswered_{};  ///< The error of the last of them.
   std::set<std::string> absent_xattrs_;
 };
 

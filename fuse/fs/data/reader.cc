@@ -69,7 +69,7 @@ awaitable<Result<Bytes>> Reader::read_committed(std::shared_ptr<InodeState> inod
     CO_TRY_VOID(co_await core_.delegations.flush_pending_blocks(inode->ino));
     auto bytes = co_await read_with_map(inode, range);
     if (bytes.code() == Errc::unavailable) bytes = co_await retry_until_timeout(inode, range, since, bytes.error());
-    if (!bytes) inode->contents.read_failed(bytes.error(), core_.runtime().now(), {range.from, range.to});
+    if (!bytes) inode->contents.read_failed(bytes.error(), core_.runtime().now(), range.from, range.to);
     if (bytes.code() != Errc::no_block && bytes.code() != Errc::corrupt) co_return bytes;
     // While other mounts keep replacing the blocks, no attempt counts.
     if (std::exchange(version, inode->attr.version()) < inode->attr.version()) attempt = 1;

@@ -102,15 +102,17 @@ TEST(KnownContents, ALayoutThatWasRefusedTakesTheMapAlong) {
 
 TEST(KnownContents, NobodyIsAskedRightAfterAReadWithoutAnswer) {
   KnownContents known;
-  known.read_failed({Errc::no_block, "it was written over"}, Time{}, {10, 20});
+  known.read_failed({Errc::no_block, "it was written over"}, Time{}, 10, 20);
   EXPECT_EQ(known.unanswered(Time{}, 10), nullptr) << "that was an answer";
-  known.read_failed({Errc::timed_out, "no node"}, Time{}, {10, 20});
+  known.read_failed({Errc::timed_out, "no node"}, Time{}, 10, 20);
   ASSERT_NE(known.unanswered(Time{} + kUnansweredFor / 2, 10), nullptr);
   EXPECT_EQ(known.unanswered(Time{} + kUnansweredFor / 2, 10)->code, Errc::timed_out);
   EXPECT_EQ(known.unanswered(Time{} + kUnansweredFor, 10), nullptr);
   for (const auto other : {9U, 20U}) EXPECT_EQ(known.unanswered(Time{}, other), nullptr);
-  known.read_failed({Errc::timed_out, "no node"}, Time{}, {20, 30});
+  known.read_failed({Errc::timed_out, "no node"}, Time{}, 20, 30);
   for (const auto failed : {10U, 29U}) EXPECT_NE(known.unanswered(Time{}, failed), nullptr);
+  known.read_failed({Errc::timed_out, "no node"}, Time{} + kUnansweredFor / 2);
+  EXPECT_EQ(known.unanswered(Time{} + kUnansweredFor, 10), nullptr) << "a later failure prolongs nothing";
 }
 }  // namespace
 

@@ -30,6 +30,8 @@ void Failures::check_error(const FailedCall& call, const Error& error) {
   spdlog::debug("{}", text);
   if (!excuse_after_recovery(call.inodes.empty() ? 0 : call.inodes.front()) && !is_allowed(call, error))
     ring_.violation("W4: " + text);
+  if (call.read_to > 0 && ring_.world().now() - incidents_.time_of(call.begun) >= mount_.options().timeout)
+    failed_reads_.emplace(ring_.world().now(), call);
 }
 
 bool Failures::repeats_failed_read(const FailedCall& call) {
@@ -70,7 +72,6 @@ bool Failures::is_allowed(const FailedCall& call, const Error& error) {
   switch (error.code) {
     case Errc::unavailable:
     case Errc::timed_out:
-      if (has_waited && call.read_to > 0) failed_reads_.emplace(ring_.world().now(), call);
       return has_waited ? excuse(outage, clause::kTimeout, ino) : repeats_failed_read(call);
     case Errc::disk_full:
       return excuse(incidents_.find(Cause::no_space, kAnyMount, since), clause::kNoSpace, ino);
