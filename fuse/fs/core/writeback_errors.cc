@@ -113,7 +113,7 @@ void WritebackErrors::publish(InodeState& inode, const Error& why, LossCause cau
 }
 
 void WritebackErrors::set_for_handles(InodeState& inode, const Error& why, LossCause cause) {
-  inode.failures.add(why);
+  inode.failures.add(as_final(why));
   inode.failures.lose_data();
   publish(inode, why, cause);
 }
