@@ -101,10 +101,6 @@ awaitable<Result<void>> FileSystem::start(std::string name) {
   co_return Result<void>();
 }
 
-void FileSystem::fence_at_lapse() {
-  impl_->core.session.fence_at_lapse();
-}
-
 awaitable<void> FileSystem::resume(std::string name, std::set<CallNumber> waiting) {
   co_await impl_->resumption.resume(std::move(name), std::move(waiting));
   // The earlier process may have used write-back. Without delegations no call would wait for its journal.

@@ -48,9 +48,6 @@ class FileSystem {
   void work_for_mirror();
   /// Opens the session. Call once, first.
   awaitable<Result<void>> start(std::string name);
-  /// For a program without delegations whose lock guards other files: once a renewal of the session is late, no call
-  /// changes names or attributes any more, not even one that has begun. Call this after start().
-  void fence_at_lapse();
   /// Instead of start(), with the memos of a process that has died: its handles, locks and all that it had not sent are
   /// here then. The calls that are `waiting` for an answer are to be made again, with their numbers: each happens once.
   awaitable<void> resume(std::string name, std::set<CallNumber> waiting);

@@ -217,6 +217,10 @@ class Client {
   /// Call this before open_session() in a command. If that is killed, its session ends after kSessionTtl.
   void make_transient() { is_transient_ = true; }
   bool is_transient() const { return is_transient_; }
+  /// For a command whose lock guards other files. Once a renewal of its session is so late that the lock may be gone,
+  /// all changes except write-back fail as `unavailable`, also transactions that are being retried.
+  void fence_at_lapse() { is_fenced_at_lapse_ = true; }
+  bool is_fenced_at_lapse() const { return is_fenced_at_lapse_; }
 
   /// Applies the transaction exactly once, or fails; after `unavailable` it is in a log, or never will be. A single
   /// part is one log entry, and several parts are a two-phase commit. The client retries on `locked` and `busy` until
@@ -295,6 +299,7 @@ class Client {
   std::deque<std::weak_ptr<const std::uint64_t>> block_holds_;  ///< Their numbers rise.
   Duration timeout_{};
   bool is_transient_ = false;
+  bool is_fenced_at_lapse_ = false;
 };
 
 }  // namespace chordfs

@@ -122,7 +122,13 @@ void SessionClient::lease(LeaseHolder& holder) {
                                      .holder = &holder});
 }
 
+Result<void> SessionClient::check_no_lapse() const {
+  if (!client_.is_fenced_at_lapse() || last_session_ == 0 || (lapses_ == 0 && is_sure())) return {};
+  return Error{Errc::unavailable, "this process was stopped or cut off, and may have lost its locks: try again"};
+}
+
 awaitable<Result<wire::Answer>> SessionClient::operate(ArcNumber arc, wire::Operation operation) {
+  if (!operation.has_open_session() && !operation.has_close_session()) CO_TRY_VOID(check_no_lapse());
   Request request;
   request.header.mutable_operation()->set_arc(arc);
   *request.header.mutable_operation()->mutable_operation() = std::move(operation);
@@ -190,6 +196,11 @@ awaitable<Result<wire::Answer>> SessionClient::send(wire::Transaction transactio
   auto again = may_go_on || verifies() ? std::optional(request) : std::nullopt;
   Attempts own_attempts;
   auto* attempts = how.is_write_back ? nullptr : how.attempts != nullptr ? how.attempts : &own_attempts;
+  if (attempts != nullptr && client_.is_fenced_at_lapse())
+    attempts->before_each = [this, then = std::move(attempts->before_each)](wire::Transaction& next) -> Result<void> {
+      TRY_VOID(check_no_lapse());
+      return then ? then(next) : Result<void>();
+    };
   auto reply = co_await router_.try_arc(arc, std::move(request), kClientDeadline, asked, attempts);
   // Each attempt has the same number, so it happens at most once.
   while (again) {
@@ -244,11 +255,13 @@ awaitable<Result<void>> SessionClient::open_session(std::string name) {
     opened = co_await operate(client_.random_arc(), std::move(operation));
   CO_TRY(const auto answer, std::move(opened));
   if (answer.error() != 0) co_return Error{static_cast<Errc>(answer.error()), answer.context()};
+  if (last_session_ != 0) ++lapses_;
   session_ = last_session_ = answer.session();
   renewed_ = asked;
   facts_changed();
+  const bool is_due = runtime_.now() >= asked + kSessionRenewEvery;
   if (!std::exchange(renewing_, true))
-    tasks_.spawn("renew the session", renew(runtime_.jitter(kSessionRenewEvery, 0.1)));
+    tasks_.spawn("renew the session", renew(is_due ? 1ms : runtime_.jitter(kSessionRenewEvery, 0.1)));
   co_return Result<void>();
 }
 

@@ -64,6 +64,7 @@ class SessionClient {
   struct Outstanding;
 
   std::uint64_t take_seq();
+  Result<void> check_no_lapse() const;
   /// Replaces the lease in the answer by the stamp with which holds() can be asked.
   template <class Answer>
   void stamp(ArcNumber arc, std::uint64_t session, Time asked, Answer& answer);

@@ -128,8 +128,7 @@ awaitable<Result<wire::Answer>> MetadataStore::send(const wire::Transaction& tra
     memo = memos_.put(head, transaction);
   };
   const auto check = [&] { return errors_.check_after_rollback(transaction, purpose.call); };
-  Attempts attempts{
-      [&](const wire::Transaction&) { return purpose.was_withdrawn() ? withdrawn() : session_.check_no_lapse(); }};
+  Attempts attempts{[&](const wire::Transaction&) { return purpose.was_withdrawn() ? withdrawn() : Result<void>(); }};
   const AbandonedCalls::Waiting waiting(abandoned_, [&] {
     if (!purpose.was_withdrawn()) return Time::min();
     // The next worker must not send it either, nor make the call anew.

@@ -50,11 +50,6 @@ awaitable<Result<void>> MountSession::replace(std::uint64_t expired) {
   co_return Result<void>();
 }
 
-Result<void> MountSession::check_no_lapse() const {
-  if (!only_tenure_ || (only_tenure_ == tenure() && client_.is_session_sure())) return {};
-  return Error{Errc::unavailable, "this process was stopped or cut off, and may have lost its locks: try again"};
-}
-
 awaitable<Result<void>> MountSession::confirm_locks() {
   if (!inodes_.has_locks() && !is_final_) co_return Result<void>();
   co_return co_await confirm();

@@ -9,7 +9,6 @@
 // Owner: Core. Thread: the Runtime's.
 
 #include <functional>
-#include <optional>
 #include <string>
 #include <utility>
 
@@ -31,9 +30,6 @@ class MountSession {
   void resume(std::string name);
   /// From now on the session is not replaced, so its expiry fences this process.
   void make_final() { is_final_ = true; }
-  void fence_at_lapse() { only_tenure_ = tenure(); }
-  /// After fence_at_lapse() this fails for good once a renewal is so late that the locks may be gone.
-  Result<void> check_no_lapse() const;
 
   /// Returns a number that grows with each new session of this mount.
   std::uint64_t number() const { return number_; }
@@ -71,7 +67,6 @@ class MountSession {
   std::uint64_t number_ = 0;
   std::uint64_t expired_ = 0;  ///< This is the last session whose losses have been handled.
   bool is_final_ = false;
-  std::optional<std::uint64_t> only_tenure_;
   Semaphore replacing_{1};
 };
 

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "fuse/fs/locks/lock_notes.h"
+#include "proto/snapshots/catalog.h"
 #include "proto/wire/posix/lock_ranges.h"
 #include "tests/sim/promises/bed.h"
 
@@ -69,7 +70,7 @@ TEST(FenceAtLapse, StopsCallsThatHaveBegunAndLaterOnes) {
     Bed bed;
     bed.configure([](auto& settings) { settings.set_session_timeout_seconds(30); });
     bed.set_dirsync();
-    Bed::files_of(bed.far).fence_at_lapse();
+    Bed::files_of(bed.far).client().fence_at_lapse();
     bed.far.cut_off();
     bed.heal_after(outage);
     for (const std::string name : {"begun", "later"}) {
@@ -78,7 +79,22 @@ TEST(FenceAtLapse, StopsCallsThatHaveBegunAndLaterOnes) {
       EXPECT_EQ(made.code(), outage == 4s ? Errc::ok : Errc::unavailable);
       EXPECT_EQ(Bed::lookup(bed.near, bed.dir, name).has_value(), made.has_value());
     }
+    const auto snapshot =
+        Bed::call(bed.far, [&](FileSystem& files) { return take_snapshot(ring_client_of(files), bed.dir, "s"); });
+    EXPECT_EQ(snapshot.has_value(), outage == 4s);
   }
+}
+
+TEST_F(SilentMount, ReportsAMappedPageThatHasTimedOutToTheNextWrite) {
+  const auto handle = open(far, file);
+  ASSERT_EQ(lock(far, handle), Errc::ok);
+  far.cut_off();
+  wait(13s);
+  ASSERT_FALSE(
+      call(far, [&](FileSystem& files) { return files.write(handle, 0, Bytes::copy("M"), 0, Source::mapping); }));
+  reconnect();
+  EXPECT_EQ(pwrite(far, handle, "222"), Errc::io_error);
+  EXPECT_EQ(pwrite(far, handle, "222"), Errc::ok);
 }
 
 TEST_F(SilentMount, KeepsALockWithWhichNoRequestConflicts) {

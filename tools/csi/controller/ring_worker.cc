@@ -27,8 +27,6 @@ constexpr Duration kPurgePauseMin = 1s, kPurgePauseMax = 5min;
 
 awaitable<Result<std::string>> work_in(VolumeDirectory directory, RingWorker::Work work) {
   CO_TRY_VOID(co_await directory.files().start(member_name() + ":chordfs-csi"));
-  // A check of the locks is not enough: the process may be frozen between the check and the change.
-  directory.files().fence_at_lapse();
   CO_TRY_VOID(co_await directory.open());
   CO_TRY(auto response, co_await work(directory));
   // A ring with relaxed durability could still lose the change.
@@ -95,6 +93,8 @@ awaitable<Result<std::string>> RingWorker::in_session(Work work) {
   cli::Connection ring(runtime_, via_);
   auto& client = ring.client;
   client.make_transient();
+  // A check of the locks is not enough: the process may be frozen between the check and the change.
+  client.fence_at_lapse();
   Result<std::string> result;
   if (const auto connected = co_await client.connect()) {
     client.set_timeout(kOutageTimeout);
