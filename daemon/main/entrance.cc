@@ -55,7 +55,7 @@ Result<std::vector<Endpoint>> join(const Wishes& wishes, const std::optional<Not
   if (named.code() == Errc::wrong_ring) return named.error();
   if (!named) {
     // The same command has led into that ring before: another of its nodes will do.
-    if (before)
+    if (before && before->served.ring.hex().starts_with(wishes.ring))
       if (auto alive = living(before->served.ring, answers.earlier)) return std::vector{*alive};
     // Whoever comes to listen there in the next moment may belong to any ring.
     if (!wishes.ring.empty())
