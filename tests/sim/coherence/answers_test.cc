@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "fuse/fs/cache/believed.h"
 #include "fuse/fs/core/transactions.h"
 #include "tests/fuse/fs/leased_client.h"
 #include "tests/sim/coherence/lock_bed.h"
@@ -104,6 +105,58 @@ TEST_F(LeasedAnswers, DenyNoNameOnAPageThatWasNotListed) {
     ASSERT_TRUE(cache.find(page));
     EXPECT_FALSE(cache.find(query_for(all.entries(1).name())));
   }
+}
+
+TEST_F(LeasedAnswers, EndAPageNeitherBetweenNamesOfOneCookieNorAsTheLastOne) {
+  make(far, dir, "third");
+  for (const bool is_last : {false, true}) {
+    auto query = query_for("readdirplus");
+    auto page = answer_to(query);
+    page.mutable_entries(1)->set_cookie(page.entries(0).cookie());
+    page.set_end(is_last);
+    auto cache = new_cache();
+    cache.keep(query, page, cache.asking(), 0);
+    query.mutable_read_dir()->set_entries_max(1);
+    for (const int names : {2, 1}) {
+      const auto served = cache.find(query);
+      ASSERT_TRUE(served);
+      ASSERT_EQ(served->entries_size(), names);
+      EXPECT_EQ(served->end(), is_last && names == 1);
+      query.mutable_read_dir()->set_after(served->entries(0).cookie());
+    }
+    if (!is_last) EXPECT_FALSE(cache.find(query));
+  }
+}
+
+TEST_F(LeasedAnswers, ServeNoQueryThatAsksForMore) {
+  auto parent = query_for("stat"), xattrs = parent;
+  parent.mutable_get_inode()->set_parent_only(true);
+  xattrs.mutable_get_inode()->set_with_xattrs(true);
+  for (const auto& [less, more] : {std::pair(parent, query_for("stat")),
+                                   {query_for("stat"), xattrs},
+                                   {query_for("readdir"), query_for("readdirplus")}}) {
+    auto cache = new_cache();
+    cache.keep(less, answer_to(less), cache.asking(), 0);
+    EXPECT_FALSE(cache.find(more));
+  }
+}
+
+TEST_F(LeasedAnswers, HoldUpEachRecallAndEachUnleasedMoveUntilTheLastDentryHasExpired) {
+  auto cache = new_cache();
+  const auto found = answer_to(query_for("file"));
+  cache.keep(query_for("file"), found, cache.asking(), 0);
+  fs::Believed kernel(client_, cache);
+  for (int i = 0; i < 3; ++i) {
+    ASSERT_EQ(kernel.tell(found.attr(), dir, "file"), 4ms);
+    wait(20ms);
+    kernel.tidy();
+  }
+  EXPECT_TRUE(kernel.holds(file));
+  EXPECT_FALSE(kernel.follow_move(file, {kRootIno, "moved"}));
+  for (const auto ino : {dir, dir, file, file}) EXPECT_FALSE(kernel.recalled(ino));
+  EXPECT_FALSE(kernel.holds(file));
+  far.run([&](FileSystem&) { return kernel.wait_after_move(file, dir); });
+  for (const auto ino : {dir, file}) EXPECT_TRUE(kernel.recalled(ino));
 }
 
 }  // namespace

@@ -16,10 +16,13 @@ class LeaseTable : public BedTest {
   static constexpr Session kHolder = 7, kOther = 8;
   using Inos = std::set<std::uint64_t>;
 
-  wire::Leases renew(wire::RenewLeases request = {}) {
+  wire::RenewLeases renewal(wire::RenewLeases request = {}) const {
     request.set_session(kHolder);
     request.set_incarnation(incarnation_);
-    auto reply = ring.world().run(leases_.renew(request)).value().header.leases();
+    return request;
+  }
+  wire::Leases renew(const wire::RenewLeases& request = {}) {
+    auto reply = ring.world().run(leases_.renew(renewal(request))).value().header.leases();
     incarnation_ = reply.incarnation();
     return reply;
   }
@@ -45,8 +48,8 @@ class LeaseTable : public BedTest {
 
   SessionTable sessions_;
   OpenFiles opens_;
-  Leases leases_{ring.world().runtime(), const_cast<Arcs&>(*ring.node(ring.index_of(*ring.leader_of(0)))->arcs()),
-                 files_of(far).client(), sessions_, opens_};
+  Leases leases_{ring.world().runtime(), arcs_at(ring, ring.index_of(*ring.leader_of(0))), files_of(far).client(),
+                 sessions_, opens_};
   Leases::Incarnation incarnation_ = 0;
   Ino ino_ = 10;
 };
@@ -217,6 +220,33 @@ TEST_F(LeaseTable, SharesAFlushBetweenRetriesButNotAcrossAnElection) {
   answer_recall(renew().recall());
   EXPECT_EQ(flush(later), Errc::ok);
   world.run(tasks.join());
+}
+
+TEST_F(LeaseTable, GivesASilentWriterItsGraceAgainInANewTermOrMuchLater) {
+  wait(1s);
+  for (const std::string event : {"first", "election", "much later"}) {
+    if (event == "election") leases_.began_to_lead(0);
+    if (event == "much later") wait(30s);
+    for (const auto outcome : {Recalled::pending, Recalled::pending, Recalled::silent}) {
+      EXPECT_EQ(recall_writes(), outcome) << event;
+      wait(1s);
+    }
+  }
+}
+
+TEST_F(LeaseTable, FlushesEachMountAndReportsTheWorstOutcome) {
+  for (const Session silent : {kHolder - 1, kHolder + 1}) {
+    ring.world().spawn("answer", [](Leases& leases, Runtime& runtime, wire::RenewLeases request) -> awaitable<void> {
+      co_await runtime.sleep(100ms);
+      request.add_done((co_await leases.renew(request)).value().header.leases().recall());
+      std::ignore = co_await leases.renew(request);
+    }(leases_, ring.world().runtime(), renewal()));
+    const auto until = ring.world().now() + 500ms;
+    EXPECT_EQ(
+        ring.world().run(leases_.recall_from_all({kHolder, silent}, RecallKind::all_dirty, {.silence = 0s}, until)),
+        Recalled::silent);
+    EXPECT_EQ(renew().inos_size(), 0);
+  }
 }
 
 }  // namespace

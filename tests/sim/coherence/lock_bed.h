@@ -30,6 +30,10 @@ inline wire::FileLock bsd_lock(wire::FileLock::Type type, std::uint64_t owner = 
   return lock;
 }
 
+inline Arcs& arcs_at(const RingWorld& ring, RingWorld::Index node) {
+  return const_cast<Arcs&>(*ring.node(node)->arcs());
+}
+
 class LockBed : public Bed {
  public:
   /// It is empty while its call runs.
@@ -97,6 +101,10 @@ class LockBed : public Bed {
   }
   Errc close_held() {
     return outcome(far, [&](FileSystem& files) { return files.close(held, 1); });
+  }
+  Errc write_mapped() {
+    return outcome(far,
+                   [&](FileSystem& files) { return files.write(held, 0, Bytes::copy("222"), 0, Source::mapping); });
   }
   /// Leaves "22222" in the cache of `far`.
   void write_dirty(Ino ino) {

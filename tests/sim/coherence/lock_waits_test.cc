@@ -168,5 +168,32 @@ TEST_F(LockWaiter, KeepsItsPlaceHoweverLongItWaits) {
   }
 }
 
+TEST_F(CrossedLocks, AreADeadlockThatALaterSearchFindsIfEarlierOnesFail) {
+  hold(byte_lock(0));
+  const auto first = setlkw(far, other_, byte_lock(0));
+  ASSERT_FALSE(within(1s, first));
+  for (const auto kind : {wire::Query::kTellWait, wire::Query::kWaitsOf, wire::Query::kFindLocks}) {
+    network().options().refuse = [kind](const SimHost&, const Request& request) -> Result<void> {
+      if (request.header.query().query().kind_case() != kind) return {};
+      return Error{Errc::io_error, "refused by the test"};
+    };
+    const auto second = setlkw(near, rival, byte_lock(0));
+    ASSERT_FALSE(within(3s, second));
+    refuse_nothing();
+    ASSERT_EQ(within(2s, second), Errc::deadlock);
+  }
+}
+
+TEST_F(LockWaiter, GetsItsTurnAtADowngradeAndBehindADeadWaiter) {
+  Visitor third(ring);
+  ASSERT_EQ(lock(near, rival), Errc::ok);
+  ASSERT_FALSE(within(1s, setlkw(third, open(third, file), byte_lock(0))));
+  const auto reader = setlkw(far, held, byte_lock(0, kRdlck));
+  third.die();
+  ASSERT_FALSE(within(2300ms, reader));
+  ASSERT_EQ(lock(near, rival, byte_lock(0, kRdlck)), Errc::ok);
+  EXPECT_EQ(within(50ms, reader), Errc::ok);
+}
+
 }  // namespace
 }  // namespace chordfs

@@ -15,10 +15,6 @@ class AnyLock : public testing::TestWithParam<bool>, public LockBed {
     ASSERT_EQ(lock(far, held), Errc::ok);
     ASSERT_EQ(time_of([&] { lock(far, held, posix_lock(kUnlck)); }) == 0s, GetParam());
   }
-  Errc write_mapped() {
-    return outcome(far,
-                   [&](FileSystem& files) { return files.write(held, 0, Bytes::copy("222"), 0, Source::mapping); });
-  }
 };
 INSTANTIATE_TEST_SUITE_P(Delegated, AnyLock, testing::Bool(), testing::PrintToStringParamName());
 
@@ -100,6 +96,7 @@ TEST_P(AnyLock, ReportsALostMappedPageAtItsRelease) {
   ASSERT_NE(write_mapped(), Errc::ok);
   set(far, {.flags = 0});
   EXPECT_NE(lock(far, held, posix_lock(kUnlck)), Errc::ok);
+  EXPECT_EQ(lock(far, held, posix_lock(kUnlck)), Errc::ok) << "only once";
   EXPECT_NE(fsync(far, held, file), Errc::ok);
   EXPECT_EQ(lock(near, rival), Errc::ok);
 }
@@ -150,7 +147,7 @@ TEST_F(LockRequest, ThatBringsADelegationInvalidatesOldPages) {
 TEST_F(LockRequest, OfAMappedWriterConflictsWithAnyLockOfAnotherMount) {
   ASSERT_EQ(lock(near, rival, byte_lock(5, kRdlck)), Errc::ok);
   ASSERT_FALSE(getlk(far, held, byte_lock(0)));
-  run(far, [&](FileSystem& files) { return files.write(held, 0, Bytes::copy("222"), 0, Source::mapping); });
+  ASSERT_EQ(write_mapped(), Errc::ok);
   EXPECT_TRUE(getlk(far, held, byte_lock(0)));
   EXPECT_EQ(lock(far, held, bsd_lock(kRdlck)), Errc::would_block);
   for (const auto type : {kWrlck, kRdlck}) EXPECT_EQ(lock(far, held, byte_lock(0, type)), Errc::would_block);
@@ -324,6 +321,82 @@ TEST_F(LockRequest, KnowsReleasesAsDoneOnlyIfEachHolderHasAnswered) {
   EXPECT_TRUE(are_done());
   far.cut_off();
   for (int i = 0; i < 3; ++i) EXPECT_FALSE(are_done());
+}
+
+TEST_P(AnyLock, OfEachOwnerEndsWithTheLastCloseOfItsDescription) {
+  open(far, file);
+  for (const auto& wanted : {posix_lock(kWrlck), bsd_lock(kWrlck)}) ASSERT_EQ(lock(far, held, wanted), Errc::ok);
+  release(far, held);
+  for (const auto& wanted : {posix_lock(kWrlck), bsd_lock(kWrlck)}) EXPECT_EQ(lock(near, rival, wanted), Errc::ok);
+}
+
+TEST_P(AnyLock, FlushesWhenARefusedFlockUpgradeReleasesIt) {
+  for (const auto owner : {1U, 2U}) ASSERT_EQ(lock(far, held, bsd_lock(kRdlck, owner)), Errc::ok);
+  write_dirty(file);
+  ASSERT_EQ(lock(far, held, bsd_lock(kWrlck)), Errc::would_block);
+  far.die();
+  EXPECT_EQ(pread(near, rival), "22222");
+}
+
+TEST(KilledProgram, GetsNoLockAfterAnOutageButLosesTheOneThatItReleased) {
+  for (const auto type : {kWrlck, kRdlck, kUnlck}) {
+    LockBed bed;
+    bed.contend();
+    if (type == kUnlck) ASSERT_EQ(Bed::lock(bed.far, bed.held), Errc::ok);
+    bed.far.cut_off();
+    const auto request = [&](FileSystem& files) -> awaitable<void> {
+      std::ignore = co_await files.lock(bed.held, posix_lock(type), nullptr);
+    };
+    auto& mount = Bed::files_of(bed.far);
+    bed.far.begin([&](FileSystem& files) { return files.serve(1, request(files)); });
+    bed.wait(500ms);
+    mount.abandon(1);
+    bed.wait(2s);
+    bed.reconnect();
+    EXPECT_FALSE(LockBed::getlk(bed.near, bed.rival, Bed::byte_lock(0))) << type;
+  }
+}
+
+TEST_F(LockRequest, ToUnlockFailsWithItsTransactionAndIsMadeUpForByTheClose) {
+  contend();
+  ASSERT_EQ(lock(far, held), Errc::ok);
+  refuse(Errc::io_error, &wire::Step::has_set_lock);
+  EXPECT_NE(lock(far, held, posix_lock(kUnlck)), Errc::ok);
+  close_held();
+  wait(5s);
+  ASSERT_EQ(lock(near, rival), Errc::would_block);
+  refuse_nothing();
+  wait(2s);
+  EXPECT_EQ(lock(near, rival), Errc::ok);
+}
+
+TEST(StuckHandOver, LocksTheWholeFileAfter10SAndUntilThereIsSpace) {
+  for (const bool only_tests : {false, true})
+    for (const auto shortage : {4s, 20s}) {
+      SCOPED_TRACE(testing::Message() << "F_GETLK: " << only_tests << ", seconds: " << shortage.count());
+      LockBed bed;
+      ASSERT_EQ(Bed::lock(bed.far, bed.held), Errc::ok);
+      bed.write_dirty(bed.file);
+      bed.refuse(Errc::disk_full, &wire::Step::has_commit);
+      bed.ring.world().after(shortage, [&] { bed.refuse_nothing(); });
+      const auto is_locked = [&](std::uint64_t byte) {
+        if (only_tests) return LockBed::getlk(bed.near, bed.rival, Bed::byte_lock(byte)).has_value();
+        return Bed::lock(bed.near, bed.rival, Bed::byte_lock(byte)) == Errc::would_block;
+      };
+      EXPECT_LT(bed.time_of([&] { EXPECT_EQ(is_locked(9), shortage > 10s); }), shortage > 10s ? 13s : 5s);
+      bed.wait(shortage);
+      EXPECT_FALSE(is_locked(9));
+      EXPECT_TRUE(is_locked(0));
+      EXPECT_EQ(Bed::pread(bed.near, bed.rival), "22222");
+    }
+}
+
+TEST_F(SharedDelegation, GrantsNothingAfterAMappedWriteAndKeepsEarlierLocks) {
+  ASSERT_EQ(write_mapped(), Errc::ok);
+  EXPECT_EQ(lock(far, held, byte_lock(2, kRdlck)), Errc::would_block);
+  EXPECT_EQ(lock(near, rival, byte_lock(1)), Errc::would_block);
+  EXPECT_EQ(lock(far, held, posix_lock(kUnlck)), Errc::ok);
+  EXPECT_EQ(lock(near, rival, byte_lock(1)), Errc::ok);
 }
 
 }  // namespace

@@ -12,7 +12,7 @@ class NewsOfLeaders : public BedTest {
  protected:
   LeaderNews news_at(RingWorld::Index node) {
     return {files_of(far).client(),
-            const_cast<Arcs&>(*ring.node(node % 3)->arcs()),
+            arcs_at(ring, node % 3),
             {.is_on = [] { return true; },
              .post_to_others =
                  [this](const Request& post) {

@@ -1,6 +1,7 @@
 // The kernel has no page of a file that another mount has changed, or whose change a power cut has taken back.
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "tests/sim/coherence/lock_bed.h"
@@ -157,6 +158,53 @@ TEST(RolledBackChange, IsReportedOnceToEachDescriptorItsDirectoryAndTheMount) {
         Bed::run(bed.far, [&](FileSystem& files) { return files.append(writer, 5, Bytes::copy("4")); });
         EXPECT_EQ(bed.read(fresh), "1114");
       });
+}
+
+TEST(RolledBackChange, LeavesThePagesOfAnIdleFile) {
+  std::shared_ptr<bool> has_pages;
+  with_rollback(
+      [&](Bed& bed) {
+        has_pages = connect_kernel(bed.far);
+        bed.set(bed.near, {.size = 1});
+        ASSERT_EQ(Bed::pread(bed.far, Bed::open(bed.far, bed.file, Access::execute)), "1");
+        *has_pages = true;
+        bed.far.cut_off();
+      },
+      [&](Bed& bed, Visitor& fresh) {
+        bed.set(fresh, {.size = 2});
+        ASSERT_TRUE(*has_pages);
+        bed.reconnect();
+        EXPECT_FALSE(*has_pages);
+      });
+}
+
+TEST(CachedPages, OfManyFilesAreEachKeptOrDroppedInEachOutage) {
+  std::set<Ino> cached, programs;
+  LockBed bed;
+  Bed::files_of(bed.far).when_pages_are_old([&](Ino ino) { cached.erase(ino); },
+                                            [&](Ino ino) -> awaitable<void> {
+                                              cached.erase(ino);
+                                              co_return;
+                                            });
+  Bed::files_of(bed.far).client().set_timeout(0s);
+  for (int i = 0; i < 24; ++i) {
+    const auto ino = Bed::make(bed.far, bed.dir, std::to_string(i));
+    ASSERT_EQ(Bed::pread(bed.far, Bed::open(bed.far, ino, i % 6 == 0 ? Access::read_only : Access::execute)), "");
+    cached.insert(ino);
+    if (i % 6 != 0) programs.insert(ino);
+  }
+  ASSERT_EQ(Bed::pread(bed.far, bed.held), "111");
+  LockBed::release(bed.far, bed.held);
+  for (int outage = 0; outage < 2; ++outage) {
+    bed.far.cut_off();
+    bed.wait(30s);
+    EXPECT_EQ(cached, programs);
+    const auto changed = *programs.rbegin();
+    Bed::run(bed.near, [&](FileSystem& files) { return rewrite(files, changed, "333"); });
+    programs.erase(changed);
+    bed.reconnect();
+    EXPECT_EQ(cached, programs);
+  }
 }
 
 }  // namespace

@@ -368,5 +368,32 @@ TEST_F(SilentWriter, LogsEachLossOfAFileByAsMuchOfItsPathAsIsKnown) {
   EXPECT_EQ(lines_of("inode 99/c\\x0a"), 3);
 }
 
+TEST_F(SilentWriter, DoesNotReadDirtyDataThatHasLost) {
+  write_dirty(file);
+  far.cut_off();
+  write(near, "333");
+  network().heal();
+  EXPECT_NE(pread(far, held), "22222");
+  EXPECT_EQ(pread(far, held), "io_error");
+}
+
+TEST(WaitingRead, DISABLED_FailsIfItsFileIsFencedMeanwhile) {
+  for (const bool is_locked : {false, true}) {
+    LockBed bed;
+    if (is_locked)
+      ASSERT_EQ(Bed::lock(bed.far, bed.held), Errc::ok);
+    else
+      bed.write_dirty(bed.file);
+    bed.far.cut_off();
+    bed.wait(2s);
+    const auto reading = LockBed::start(bed.far, [&](FileSystem& files) { return files.read(bed.held, 0, 3); });
+    ASSERT_FALSE(bed.within(12s, reading));
+    ASSERT_EQ(Bed::lock(bed.near, bed.rival), Errc::ok);
+    bed.write(bed.near, "333");
+    bed.reconnect();
+    EXPECT_EQ(*reading, Errc::io_error) << "locked: " << is_locked;
+  }
+}
+
 }  // namespace
 }  // namespace chordfs
