@@ -210,12 +210,21 @@ awaitable<Result<void>> Files::close(Handle handle, std::uint64_t lock_owner) {
   co_return done;
 }
 
+/// A read that has waited through an outage may have the bytes of the host that has taken the file meanwhile.
+awaitable<Result<Bytes>> Files::read_unless_fenced(std::shared_ptr<OpenFile> file, std::uint64_t offset,
+                                                   std::size_t size, Destination to) {
+  CO_TRY(auto bytes, co_await reader_.read(file, offset, size, to));
+  if (!file->inode->locks.none()) CO_TRY_VOID(co_await core_.session.confirm_locks(file->inode));
+  CO_TRY_VOID(file->usable());
+  co_return bytes;
+}
+
 awaitable<Result<Bytes>> Files::read(Handle handle, std::uint64_t offset, std::size_t size, Destination to) {
   CO_TRY(auto file, co_await usable(handle));
   if (offset == 0) read_ahead_.note_read(file->inode->attr);
   if (to == Destination::program) {
     CO_TRY_VOID(co_await coherence_.refresh(file->inode));
-    co_return co_await reader_.read(file, offset, size, to);
+    co_return co_await read_unless_fenced(file, offset, size, to);
   }
   auto& pages = file->inode->pages;
   const auto at_first = pages.recalls();
@@ -227,7 +236,7 @@ awaitable<Result<Bytes>> Files::read(Handle handle, std::uint64_t offset, std::s
     const auto before = pages.recalls();
     pages.leased_read_begins();
     const AtEnd end([&] { pages.leased_read_ends(); });
-    auto bytes = co_await reader_.read(file, offset, size, to);
+    auto bytes = co_await read_unless_fenced(file, offset, size, to);
     const bool is_awaited = pages.recalls() == before + 1 && core_.runtime().now() < pages.recall_waits_until();
     if (is_awaited) co_return bytes;
     if ((pages.recalls() != before || !coherence_.is_leased(*file->inode)) && !is_last) continue;
@@ -360,7 +369,9 @@ awaitable<Result<void>> Files::allocate(Handle handle, std::uint64_t offset, std
 awaitable<Result<std::optional<std::uint64_t>>> Files::seek(Handle handle, std::uint64_t offset, Seek what) {
   CO_TRY(auto file, co_await usable(handle));
   CO_TRY_VOID(co_await coherence_.refresh(file->inode));
-  co_return co_await holes_.seek(file->inode, offset, what);
+  CO_TRY(const auto found, co_await holes_.seek(file->inode, offset, what));
+  CO_TRY_VOID(co_await usable(handle));
+  co_return found;
 }
 
 awaitable<Result<std::uint64_t>> Files::copy(Handle from, std::uint64_t from_offset, Handle to, std::uint64_t to_offset,
@@ -370,6 +381,7 @@ awaitable<Result<std::uint64_t>> Files::copy(Handle from, std::uint64_t from_off
   CO_TRY_VOID(co_await check_writable(*target->inode));
   CO_TRY_VOID(writes_.take_error(*target));
   CO_TRY_VOID(co_await coherence_.refresh(source->inode));
+  CO_TRY_VOID(co_await usable(from));
   CO_TRY_VOID(target->usable());
   co_return co_await copying_.copy(source->inode, from_offset, target->inode, to_offset, length);
 }

@@ -69,6 +69,8 @@ class Files {
   awaitable<Result<void>> check_writable(const InodeState& inode);
   Result<std::shared_ptr<OpenFile>> find(Handle handle) const;
   awaitable<Result<void>> end_repeated_write(Handle handle, CallNumber call, Source source);
+  awaitable<Result<Bytes>> read_unless_fenced(std::shared_ptr<OpenFile> file, std::uint64_t offset, std::size_t size,
+                                              Destination to);
   /// Before a write. `offset`: nothing if it appends.
   awaitable<Result<Quotas::Charge>> charge(std::shared_ptr<InodeState> inode, std::optional<std::uint64_t> offset,
                                            std::uint64_t bytes, CallNumber call);

@@ -377,7 +377,7 @@ TEST_F(SilentWriter, DoesNotReadDirtyDataThatHasLost) {
   EXPECT_EQ(pread(far, held), "io_error");
 }
 
-TEST(WaitingRead, DISABLED_FailsIfItsFileIsFencedMeanwhile) {
+TEST(WaitingRead, FailsIfItsFileIsFencedMeanwhile) {
   for (const bool is_locked : {false, true}) {
     LockBed bed;
     if (is_locked)
