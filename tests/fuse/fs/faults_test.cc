@@ -251,12 +251,13 @@ TEST_F(Faults, WriterWaitsForRoomAndGivesUpInTheEnd) {
   auto part = pattern(1 << 20);
   std::uint64_t written = 0;
   auto code = Errc::ok;
+  const auto until = world.now() + 10s;
   // Each failure in the background is reported, too, and does not keep the program from trying again.
-  for (int attempt = 0; attempt < 1000 && code != Errc::io_error; ++attempt) {
+  for (int attempt = 0; attempt < 1000 && world.now() < until; ++attempt) {
     code = write(handle, written << 20, part);
     if (code == Errc::ok) ++written;
   }
-  EXPECT_EQ(code, Errc::io_error);
+  EXPECT_EQ(code, Errc::unavailable);
   EXPECT_GE(written << 20, fs::CacheSizes(kCacheBytesDefault).dirty_bytes / 2);
   EXPECT_LE(written << 20, fs::CacheSizes(kCacheBytesDefault).dirty_bytes);
   mend();

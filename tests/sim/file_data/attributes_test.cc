@@ -7,10 +7,10 @@
 namespace chordfs {
 namespace {
 
-using CachedAttributes = ScriptedTest;
+using DirtyAttributes = ScriptedTest;
 using Fallocate = ScriptedTest;
 
-TEST_F(CachedAttributes, AreShownByEachCallAndWrittenBack) {
+TEST_F(DirtyAttributes, AreShownByEachCallAndWrittenBack) {
   leave_dirty(0, "longer");
   for (const auto& change : {SetAttributes{.mode = 04711}, {.uid = 1}, {.gid = 2}, {.atime = 3}, {.mtime = 4}})
     ASSERT_EQ(set(change), Errc::ok);
@@ -35,7 +35,7 @@ TEST_F(CachedAttributes, AreShownByEachCallAndWrittenBack) {
   }
 }
 
-TEST_F(CachedAttributes, AreWrittenBackAloneWithTheTimeOfTheirCall) {
+TEST_F(DirtyAttributes, AreWrittenBackAloneWithTheTimeOfTheirCall) {
   delegate();
   ASSERT_EQ(set({.size = 3, .mtime = 4}), Errc::ok);
   world.run_for(2s);
@@ -50,7 +50,7 @@ TEST_F(CachedAttributes, AreWrittenBackAloneWithTheTimeOfTheirCall) {
   }
 }
 
-TEST_F(CachedAttributes, DoNotUndoALaterChangeInTheRing) {
+TEST_F(DirtyAttributes, DoNotUndoALaterChangeInTheRing) {
   delegate();
   for (const bool by_acl : {true, false}) {
     ASSERT_EQ(set({.mode = 0666}), Errc::ok);
@@ -64,7 +64,7 @@ TEST_F(CachedAttributes, DoNotUndoALaterChangeInTheRing) {
   }
 }
 
-TEST_F(CachedAttributes, AChmodChangesTheAclAtOnce) {
+TEST_F(DirtyAttributes, AChmodChangesTheAclAtOnce) {
   const std::string name(kAccessAcl);
   auto with_mask = Acl::from_mode(0666).value();
   with_mask.insert(with_mask.size() - 8, "\x10\0\6\0\xff\xff\xff\xff", 8);
@@ -101,7 +101,7 @@ TEST(Mtime, IsThatOfTheLastCall) {
     }
 }
 
-TEST_F(CachedAttributes, ATruncationToZeroNeedsNeitherSpaceNorADelegation) {
+TEST_F(DirtyAttributes, ATruncationToZeroNeedsNeitherSpaceNorADelegation) {
   leave_dirty(0, unit);
   fail("put_block", Errc::disk_full);
   leased.end_lease();
@@ -112,10 +112,7 @@ TEST_F(CachedAttributes, ATruncationToZeroNeedsNeitherSpaceNorADelegation) {
 TEST(CommitInFlight, DoesNotUndoATruncation) {
   ScriptedMount mount;
   mount.leave_dirty(0, "dirty");
-  mount.step_in_after(0, [&](std::string_view) -> awaitable<Result<void>> {
-    co_await mount.world.runtime().sleep(1s);
-    co_return Result<void>();
-  });
+  mount.step_in_after(0, [&](std::string_view) { return mount.pause(1s); });
   ASSERT_TRUE(mount.world.run_until([&] { return mount.has_stepped_in; }, 5s));
   EXPECT_EQ(mount.set({.size = 0}), Errc::ok);
   mount.world.run_for(2s);
@@ -174,6 +171,91 @@ TEST_F(Fallocate, CountsEachByteOnceUntilATruncationFreesIt) {
     ASSERT_EQ(set({.size = size * kUnit}), Errc::ok);
     EXPECT_EQ(used(), left * kUnit) << size;
   }
+}
+
+TEST_F(Fallocate, CountsTheUnionOfDataAndPreallocatedRanges) {
+  constexpr std::uint64_t kCell = 5000, kCells = 12;
+  ASSERT_EQ(allocate(1, 9, Allocate::keep), Errc::ok);
+  EXPECT_EQ(used_bytes(other.attr(file)), 10U) << "the range overlaps inline data";
+  ASSERT_EQ(set({.size = 0}), Errc::ok);
+  Rng rng(1);
+  std::set<std::uint64_t> used;
+  for (int step = 0; step < 200; ++step) {
+    const auto first = rng.below(kCells), count = 1 + rng.below(4);
+    const auto how = std::array{Allocate::keep, Allocate::zero, Allocate::hole, Allocate::hole}[rng.below(4)];
+    const bool writes = rng.chance(0.3);
+    ASSERT_EQ(writes ? write(first * kCell, unit.substr(0, count * kCell), Source::synchronous_call)
+                     : allocate(first * kCell, count * kCell, how),
+              Errc::ok);
+    for (auto cell = first; cell < first + count; ++cell) {
+      used.insert(cell);
+      if (!writes && how == Allocate::hole) used.erase(cell);
+    }
+    ASSERT_EQ(used_bytes(other.attr(file)), used.size() * kCell) << step;
+  }
+}
+
+TEST(CommitInFlight, LeavesEachAttributeThatIsSetMeanwhileDirty) {
+  const SetAttributes ones{.mode = 1, .uid = 1, .gid = 1, .atime = 1, .mtime = 1};
+  for (const auto& later : {SetAttributes{.mode = 0}, {.uid = 0}, {.gid = 0}, {.atime = 0}, {.mtime = 0}})
+    for (const auto& sent : {ones, SetAttributes{.mode = 1}, SetAttributes{.uid = 1}}) {
+      ScriptedMount mount;
+      ASSERT_EQ(mount.set(ones), Errc::ok);
+      mount.delegate();
+      ASSERT_EQ(mount.set(sent), Errc::ok);
+      mount.cross_answer([&](std::string_view) -> awaitable<Result<void>> {
+        EXPECT_TRUE(co_await mount.files.set_attributes(mount.file, later));
+        co_return Result<void>();
+      });
+      mount.world.run_for(3s);
+      const auto attr = mount.other.attr(mount.file);
+      EXPECT_EQ(std::tuple(attr.mode(), attr.uid(), attr.gid(), attr.atime(), attr.mtime() == 0),
+                std::tuple(later.mode.value_or(1), later.uid.value_or(1), later.gid.value_or(1),
+                           later.atime.value_or(1), later.mtime.has_value()));
+    }
+}
+
+TEST_F(DirtyAttributes, ATruncationKeepsADirtyAppendThatLandsBeforeIt) {
+  delegate();
+  ASSERT_EQ(append("appended"), Errc::ok);
+  leased.end_lease();
+  revoke_delegation();
+  ASSERT_TRUE(other.resize(file, 0));
+  EXPECT_EQ(set({.size = 3}), Errc::ok);
+  expect_contents("app");
+}
+
+TEST_F(DirtyAttributes, TheKernelLearnsOfForeignChangesAndLocksButOfNoWaitingWrite) {
+  client.put_takes = 10ms;
+  start(files.write(handle, 0, Bytes::copy(unit)));
+  for (const auto size : {std::uint64_t{3}, kUnit}) {
+    world.run_for(6ms);
+    EXPECT_EQ(files.open_state(file)->size, size);
+  }
+  for (const bool has_happened : {false, true}) {
+    EXPECT_EQ(files.open_state(file)->has_changed, has_happened);
+    ASSERT_TRUE(other.resize(file, 1));
+    ASSERT_TRUE(run(files.get_attributes(file)));
+  }
+  EXPECT_FALSE(files.open_state(file)->has_locks);
+  ASSERT_EQ(lock(), Errc::ok);
+  EXPECT_TRUE(files.open_state(file)->has_locks);
+}
+
+TEST(LookupAcrossArcs, OutlastsAMountThatKeepsReplacingTheFile) {
+  ScriptedMount mount("old", 1);
+  const auto spool = mount.directory_in_other_arc();
+  int left = 40;
+  for (int i = 0; i <= left; ++i) mount.other.make_file(spool, std::to_string(i));
+  const auto last = mount.other.ino(spool, "1"), exchanged = mount.other.ino(spool, "0");
+  mount.client.before = [&](std::string_view) -> awaitable<Result<void>> {
+    if (left == 0) co_return Result<void>();
+    co_return co_await mount.other.files().rename(spool, std::to_string(left--), mount.dir, "name", Rename::plain);
+  };
+  const auto lookup = [&] { return mount.run(mount.files.lookup(mount.dir, "name")).value_or(wire::Attr()).ino(); };
+  EXPECT_EQ(lookup(), last);
+  ASSERT_EQ(mount.other.rename(spool, "0", mount.dir, "name", Rename::exchange), Errc::ok);
+  EXPECT_EQ(lookup(), exchanged);
 }
 
 }  // namespace

@@ -1,4 +1,5 @@
 // Copies, reads and compaction meet holes, paged maps, bad blocks and concurrent writes.
+#include "proto/base/bytes.h"
 #include "tests/sim/file_data/scripted_mount.h"
 
 namespace chordfs {
@@ -99,6 +100,7 @@ TEST_F(FileReads, DoNotTakeAShortReplyForTheEndOfTheFile) {
   ASSERT_TRUE(run(write_elsewhere(0, std::string(16 * kUnit, 'x'))));
   client.reads_short = true;
   EXPECT_EQ(read(9 * kUnit, 10), "io_error");
+  EXPECT_EQ(run(files.read(source, 0, 10)).code(), Errc::io_error) << "a small block is fetched whole";
 }
 
 TEST_F(FileReads, OutlastAWriterThatKeepsReplacingTheBlock) {
@@ -119,10 +121,8 @@ TEST(PagedMap, ShowsAReadNeitherHalfOfAWriteNorBytesBeyondATruncation) {
       ScriptedMount mount("");
       for (std::uint64_t i = 0; i < 4; ++i) ASSERT_TRUE(mount.run(mount.write_elsewhere(kAt + i, "a")));
       mount.client.extents_per_page = 1;
-      mount.step_in_after(requests, [&](std::string_view) -> awaitable<Result<void>> {
-        if (!truncates) co_return co_await mount.write_elsewhere(kAt, "bbbb");
-        EXPECT_TRUE(co_await mount.other.files().set_attributes(mount.file, {.size = kAt + 1}));
-        co_return Result<void>();
+      mount.step_in_after(requests, [&](std::string_view) {
+        return truncates ? mount.resize_elsewhere(kAt + 1) : mount.write_elsewhere(kAt, "bbbb");
       });
       EXPECT_EQ(mount.read(kAt, 4), truncates ? "a" : "bbbb") << requests;
     }
@@ -139,6 +139,80 @@ TEST_F(FileReads, SeekFindsDataBeyondAPageOfTheMapAndBeyondAHugeHole) {
     EXPECT_EQ(run(files.seek(handle, start, Seek::hole)).value(), at);
   }
   EXPECT_FALSE(run(files.seek(handle, at, Seek::data)).value());
+}
+
+TEST(PagedMap, DoesNotLetASeekMixTwoVersions) {
+  constexpr auto kUnit = ScriptedMount::kUnit;
+  for (const bool truncates : {false, true}) {
+    ScriptedMount mount("");
+    for (std::uint64_t i = 1; i < 4; ++i) ASSERT_TRUE(mount.run(mount.write_elsewhere(i * kUnit, mount.unit)));
+    const auto seek = [&](std::uint64_t from, Seek what) {
+      return mount.run(mount.files.seek(mount.handle, from, what)).value();
+    };
+    mount.client.extents_per_page = 1;
+    ASSERT_EQ(seek(0, Seek::data), kUnit);
+    mount.step_in_after(1, [&](std::string_view) {
+      return truncates ? mount.resize_elsewhere(kUnit + 9) : mount.write_elsewhere(0, "x");
+    });
+    EXPECT_EQ(seek(kUnit, Seek::hole), truncates ? kUnit + 9 : 4 * kUnit);
+    EXPECT_EQ(seek(0, Seek::data), truncates ? kUnit : 0);
+  }
+}
+
+TEST(CachedMap, IsNotTakenFromAnAnswerThatACommitHasOvertaken) {
+  for (const bool opens : {false, true}) {
+    ScriptedMount mount;
+    mount.delegate();
+    mount.cross_answer([&](std::string_view) {
+      return mount.files.write(mount.handle, 0, Bytes::copy("new"), 0, Source::synchronous_call);
+    });
+    opens ? void(mount.open(mount.file)) : void(mount.read());
+    mount.expect_contents("new");
+  }
+}
+
+TEST(CachedMap, IsNotPatchedAcrossTheWriteOfAnotherMount) {
+  ScriptedMount mount(std::string(ScriptedMount::kUnit, 'o'));
+  ASSERT_EQ(mount.read(0, 3), "ooo");
+  ASSERT_TRUE(mount.run(mount.write_elsewhere(0, "a")));
+  ASSERT_EQ(mount.write(1, "b"), Errc::ok);
+  EXPECT_EQ(mount.read(0, 3), "abo");
+}
+
+TEST_F(FileReads, ThatBypassThePageCacheGetTheirOwnRangeOfTheLatestBlock) {
+  for (const auto seed : {1U, 2U}) {
+    const auto contents = pattern(4 * kUnit, seed);
+    ASSERT_TRUE(run(write_elsewhere(0, contents)));
+    for (const auto& [from, size] : {std::pair{9000U, 10U}, {5000U, 10U}, {9000U, 20U}, {5000U, 5U}, {9000U, 10U}})
+      EXPECT_EQ(run(files.read(handle, from, size, Destination::program)).value().view(), contents.substr(from, size));
+  }
+}
+
+TEST_F(FileReads, FailAtOnceFor200MsOnlyWhereOneHasTimedOut) {
+  handle = source;
+  fail("get_block", Errc::unavailable);
+  ASSERT_EQ(read(10, 10), "unavailable");
+  heal();
+  world.run_for(199ms);
+  for (const auto at : {9U, 10U, 19U, 20U}) EXPECT_EQ(read(at, 1), at / 10 == 1 ? "unavailable" : unit.substr(at, 1));
+  world.run_for(1ms);
+  EXPECT_EQ(read(10, 1), unit.substr(10, 1));
+}
+
+TEST_F(FileReads, FindTheFirstByteOfTheLargestExtent) {
+  const auto contents = Bytes::take(std::string(kBlockBytesMax, 'x'));
+  wire::Step step;
+  step.mutable_commit()->set_ino(file);
+  step.mutable_commit()->set_size_at_least(kBlockBytesMax);
+  auto& extent = *step.mutable_commit()->add_extents();
+  extent.set_block(other.client().new_block(file));
+  extent.set_length(kBlockBytesMax);
+  extent.set_block_length(kBlockBytesMax);
+  extent.set_block_crc(crc32c(contents.view()));
+  ASSERT_TRUE(run(other.client().put_block(extent.block(), contents)));
+  ASSERT_TRUE(run(other.client().transact(fs::transaction_of(local, file, step))));
+  ASSERT_EQ(allocate(0, 1, Allocate::hole), Errc::ok);
+  EXPECT_EQ(read(0, 2), std::string("\0x", 2));
 }
 
 /// A hole leaves only the two ends of the file's block alive.
@@ -257,6 +331,59 @@ TEST(Compaction, FollowsTheTruncationOfAnOpenOrClosedFile) {
     image.handle = image.open(image.file);
     image.expect_compacted();
   }
+}
+
+TEST(Compaction, KeepsATruncationThatComesAtAnyOfItsRequestsAndLeavesNoBlock) {
+  for (int requests = 1; requests < 7; ++requests) {
+    SCOPED_TRACE(requests);
+    PunchedImage image;
+    image.step_in_after(requests, [&](std::string_view) { return image.resize_elsewhere(0); });
+    image.punch();
+    image.world.run_for(1s);
+    EXPECT_EQ(image.block_bytes(), image.unit.size());
+    image.expect_contents("");
+  }
+}
+
+TEST(Compaction, EndsBeforeACloseAndCoversWhatHasDiedMeanwhile) {
+  constexpr auto kUnit = ScriptedMount::kUnit;
+  PunchedImage image;
+  image.client.put_takes = 400ms;
+  image.punch();
+  image.world.run_for(100ms);
+  ASSERT_EQ(image.set({.size = kUnit / 2}), Errc::ok);
+  image.run(image.files.release(image.handle));
+  EXPECT_EQ(image.block_bytes(), kUnit / 2 + image.unit.size());
+  EXPECT_TRUE(image.stored() == image.contents.substr(0, kUnit / 2));
+}
+
+TEST(Compaction, LeavesASmallFileAtMost256KiBOverwrittenOr16KiBTruncated) {
+  for (const bool truncates : {false, true}) {
+    const std::uint64_t kept = 10'000, dead = ((truncates ? 16U : 256U) << 10) + 1;
+    ScriptedMount mount(std::string(kept + dead, 'o'));
+    ASSERT_EQ(truncates ? mount.set({.size = kept}) : mount.write(kept, std::string(dead, 'n')), Errc::ok);
+    mount.world.run_for(1s);
+    EXPECT_EQ(mount.block_bytes(), mount.other.attr(mount.file).size() + mount.unit.size()) << truncates;
+  }
+}
+
+TEST(Compaction, AndACopyKeepALargeImageBelowTwiceItsData) {
+  constexpr std::uint64_t kSize = 16U << 20, kHole = 512U << 10;
+  std::string contents(kSize, 'x');
+  ScriptedMount mount(contents);
+  mount.fail("put_block", Errc::disk_full);
+  for (std::uint64_t at = 0; at < kSize; at += 2 * kHole) {
+    ASSERT_EQ(mount.allocate(at, kHole, Allocate::hole), Errc::ok);
+    contents.replace(at, kHole, kHole, '\0');
+  }
+  mount.world.run_for(1s);
+  mount.heal();
+  const auto copy = mount.other.ino(mount.dir, "source");
+  ASSERT_EQ(mount.run(mount.files.copy(mount.handle, 0, mount.source, 0, kSize)).value_or(0), kSize);
+  EXPECT_EQ(mount.block_bytes(), kSize + kSize / 2);
+  mount.world.run_for(10s);
+  EXPECT_LT(mount.block_bytes(), kSize / 4 * 3 + kSize / 2);
+  for (const auto ino : {mount.file, copy}) EXPECT_TRUE(mount.other.load(ino) == contents);
 }
 
 }  // namespace

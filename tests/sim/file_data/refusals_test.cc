@@ -18,11 +18,13 @@ ScriptedMount::Calls data_changes() {
           {"copy", [](auto& mount) { return mount.copy().code(); }}};
 }
 
-void lock_first_byte(ScriptedMount& mount) {
-  wire::FileLock lock;
-  lock.set_type(wire::FileLock::EXCLUSIVE);
-  lock.set_owner(1);
-  ASSERT_TRUE(mount.run(mount.files.lock(mount.handle, lock, nullptr)));
+void set_read_only(ScriptedMount& mount, Ino dir, bool is_read_only) {
+  wire::SetQuota limit;
+  limit.set_dir(dir);
+  limit.set_read_only(is_read_only);
+  mount.client.knows_mirrors = true;
+  ASSERT_TRUE(mount.run(mount.other.files().set_limit(limit)));
+  mount.world.run_for(1s);
 }
 
 TEST(Fencing, FailsEachCallOfAnOldDescriptor) {
@@ -33,13 +35,14 @@ TEST(Fencing, FailsEachCallOfAnOldDescriptor) {
     return mount.run(mount.files.copy(mount.handle, 0, mount.source, 0, 3)).code();
   };
   calls["F_GETLK"] = [](auto& mount) { return mount.run(mount.files.test_lock(mount.handle, {})).code(); };
+  calls["F_SETLK"] = [](auto& mount) { return mount.lock(); };
   calls["ftruncate"] = [](auto& mount) { return mount.run(mount.files.check_usable(mount.handle)).code(); };
   for (const auto& [name, call] : calls) {
     SCOPED_TRACE(name);
     ScriptedMount mount;
     const auto old = mount.handle, reader = mount.open(mount.file, Access::read_only);
     mount.delegate();
-    lock_first_byte(mount);
+    ASSERT_EQ(mount.lock(), Errc::ok);
     ASSERT_EQ(mount.write(0, "dirty"), Errc::ok);
     mount.ring.expire(mount.local.session());
     EXPECT_FALSE(mount.try_write(0, "new"));
@@ -64,7 +67,7 @@ TEST(Fencing, StopsACallAtEachOfItsRequests) {
       SCOPED_TRACE(testing::Message() << name << ", " << requests);
       ScriptedMount mount;
       mount.leased.end_lease();
-      lock_first_byte(mount);
+      ASSERT_EQ(mount.lock(), Errc::ok);
       mount.step_in_after(requests, [&](std::string_view request) -> awaitable<Result<void>> {
         mount.ring.expire(mount.local.session());
         if (request != "transact") EXPECT_FALSE(co_await mount.files.check_usable(mount.handle));
@@ -106,13 +109,8 @@ TEST(ReadOnlyDirectory, RefusesEachChangeUntilItIsPromoted) {
     mount.other.make_directory(mount.dir, "empty");
     ASSERT_TRUE(mount.run(mount.files.set_xattr(mount.file, "user.a", "1", SetXattr::any)));
     mount.delegate();
-    mount.client.knows_mirrors = true;
     for (const bool is_read_only : {true, false}) {
-      wire::SetQuota limit;
-      limit.set_dir(mount.dir);
-      limit.set_read_only(is_read_only);
-      ASSERT_TRUE(mount.run(mount.other.files().set_limit(limit)));
-      mount.world.run_for(1s);
+      set_read_only(mount, mount.dir, is_read_only);
       if (is_read_only) {
         EXPECT_FALSE(mount.try_write(0, "new"));
         EXPECT_EQ(mount.run(mount.files.restore({}, mount.dir, "new")).code(), Errc::read_only);
@@ -183,6 +181,33 @@ TEST(SizeLimit, EachCallReachesItAndNonePassesIt) {
     EXPECT_EQ(mount.other.attr(mount.file).size(), kLimit);
     EXPECT_EQ(mount.read(kLimit - 1).size(), 1U);
   }
+}
+
+TEST_F(FileRefusals, AReadOnlyAncestorHoldsInAnOutageButNotForAnUnlinkedFile) {
+  const auto top = other.make_directory(kRootIno, "top").ino();
+  ASSERT_EQ(other.rename(kRootIno, "dir", top, "dir"), Errc::ok);
+  ASSERT_TRUE(run(files.unlink(dir, "source")));
+  set_read_only(*this, top, true);
+  fail("query", Errc::unavailable);
+  EXPECT_EQ(write(0, "new"), Errc::unavailable);
+  heal();
+  EXPECT_EQ(write(0, "new"), Errc::read_only);
+  EXPECT_TRUE(run(files.write(source, 0, Bytes::copy("new"))));
+  EXPECT_TRUE(run(files.sync_all()));
+  EXPECT_EQ(write(0, "new", Source::mapping), Errc::read_only);
+  EXPECT_FALSE(run(files.sync_all())) << "no program has heard that the page is lost";
+}
+
+TEST_F(FileRefusals, TheWorkerOfAMirrorWritesItOnlyUntilItsSessionEnds) {
+  set_read_only(*this, dir, true);
+  files.work_for_mirror();
+  EXPECT_EQ(write(0, "new"), Errc::ok);
+  ring.expire(local.session());
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_EQ(set({.size = 0}), Errc::session_closed);
+    EXPECT_EQ(write(0, "bad"), Errc::session_closed);
+  }
+  EXPECT_EQ(stored(), "new");
 }
 
 }  // namespace

@@ -6,12 +6,17 @@
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "fuse/fs/core/transactions.h"
+#include "proto/wire/limits.h"
+#include "proto/wire/posix/lock_ranges.h"
+#include "proto/wire/steps.h"
 #include "tests/fuse/fs/leased_client.h"
 #include "tests/fuse/fs/mounts.h"
 
@@ -24,14 +29,18 @@ class ScriptedClient final : public ForwardingClient {
 
   awaitable<Result<wire::Answer>> send(wire::Transaction transaction, Sending how) override {
     if (before) CO_TRY_VOID(co_await before("transact"));
+    if (transaction.parts(0).arc() == arc_down) co_return Error{Errc::unavailable, "injected"};
     auto answer = co_await ForwardingClient::send(std::move(transaction), std::move(how));
+    if (after) CO_TRY_VOID(co_await after("transact"));
     if (std::exchange(loses_answer, false)) co_return Error{Errc::unavailable, "the answer is lost"};
     co_return answer;
   }
   awaitable<Result<wire::QueryAnswer>> look(ArcNumber arc, wire::Query query) override {
     if (before) CO_TRY_VOID(co_await before("query"));
     if (query.has_read_map() && extents_per_page > 0) query.mutable_read_map()->set_extents_max(extents_per_page);
-    co_return co_await ForwardingClient::look(arc, std::move(query));
+    auto answer = co_await ForwardingClient::look(arc, std::move(query));
+    if (after) CO_TRY_VOID(co_await after("query"));
+    co_return answer;
   }
   awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length,
                                      BlockFacts known) override {
@@ -43,6 +52,7 @@ class ScriptedClient final : public ForwardingClient {
     return ForwardingClient::copy_block(std::move(block), std::move(from), offset, length - (copies_short ? 1 : 0));
   }
   awaitable<Result<void>> put_block(std::string block, Bytes contents, KnownCrc crc) override {
+    if (put_takes > 0s) co_await runtime().sleep(put_takes);
     if (next_holders_error != Errc::ok && (refused_block_.empty() || refused_block_ == block)) {
       refused_block_ = block;
       co_return Error{next_holders_error, "injected"};
@@ -53,14 +63,16 @@ class ScriptedClient final : public ForwardingClient {
   awaitable<Result<std::vector<wire::Status>>> walk(bool with_blocks) override {
     auto nodes = co_await ForwardingClient::walk(with_blocks);
     if (free_bytes) nodes->front().set_disk_free(*free_bytes);
-    nodes->front().set_trash_gives_way(purges_trash);
+    if (purges_trash) nodes->emplace_back().set_trash_gives_way(true);
     co_return nodes;
   }
   awaitable<Result<void>> sync(ArcNumber /*arc*/) override { co_return synced; }
   awaitable<Result<void>> sync_changes() override { co_return synced; }
   bool has_mirrors() const override { return knows_mirrors; }
 
-  Hook before;  ///< The request fails with its error.
+  Hook before, after;  ///< The request fails with their error.
+  Duration put_takes{};
+  std::optional<ArcNumber> arc_down;
   bool loses_answer = false, reads_short = false, copies_short = false, knows_mirrors = false, purges_trash = false;
   std::uint32_t extents_per_page = 0;
   Errc next_holders_error = Errc::ok;  ///< The holders of the next block keep refusing it.
@@ -77,7 +89,7 @@ class ScriptedMount {
   /// So many bytes need a block, and are worth a server-side copy.
   static constexpr std::uint64_t kUnit = 1U << 16;
 
-  explicit ScriptedMount(const std::string& contents = "old") {
+  explicit ScriptedMount(const std::string& contents = "old", int arc_bits = 0) : ring(ArcMap(arc_bits)) {
     spdlog::set_level(spdlog::level::off);
     EXPECT_TRUE(run(files.start("scripted")));
     file = save("file", contents);
@@ -93,6 +105,21 @@ class ScriptedMount {
   template <class T>
   T run(awaitable<T> call) {
     return world.run(std::move(call));
+  }
+  /// The code is `cancelled` until the call ends.
+  template <class T>
+  std::shared_ptr<Errc> start(awaitable<T> call) {
+    auto code = std::make_shared<Errc>(Errc::cancelled);
+    world.spawn("call", [](awaitable<T> work, std::shared_ptr<Errc> to) -> awaitable<void> {
+      *to = (co_await std::move(work)).code();
+    }(std::move(call), code));
+    return code;
+  }
+  Ino directory_in_other_arc() {
+    for (int i = 0;; ++i)
+      if (const auto ino = other.make_directory(kRootIno, std::to_string(i)).ino();
+          local.arc_of_ino(ino) != local.arc_of_ino(dir))
+        return ino;
   }
   Ino save(const std::string& name, const std::string& contents) {
     other.save(dir, name, contents);
@@ -112,7 +139,26 @@ class ScriptedMount {
     EXPECT_EQ(write(offset, bytes), Errc::ok);
     EXPECT_EQ(other.attr(file).version(), version);
   }
+  /// The mount does not hear of it.
+  void revoke_delegation() {
+    const auto step = end_of_writing(file, local.session(), other.attr(file).written_as());
+    EXPECT_TRUE(run(other.client().transact(fs::transaction_of(local, file, step))));
+  }
+  void connect_kernel() {
+    files.when_pages_are_old([this](Ino ino) { invalidations += ino == file ? 1 : 0; },
+                             [](Ino) -> awaitable<void> { co_return; });
+  }
 
+  static wire::FileLock whole_file(wire::FileLock::Type type = wire::FileLock::EXCLUSIVE) {
+    wire::FileLock wanted;
+    wanted.set_type(type);
+    wanted.set_owner(1);
+    wanted.set_end(kLockEndMax);
+    return wanted;
+  }
+  Errc lock(wire::FileLock::Type type = wire::FileLock::EXCLUSIVE) {
+    return run(files.lock(handle, whole_file(type), nullptr)).code();
+  }
   Errc write(std::uint64_t offset, const std::string& bytes, Source how = Source::call) {
     return run(files.write(handle, offset, Bytes::copy(bytes), 0, how)).code();
   }
@@ -153,7 +199,14 @@ class ScriptedMount {
   }
   void heal() {
     ring.fault = nullptr;
-    client.before = nullptr;
+    client.before = client.after = nullptr;
+  }
+  void delay_requests(Duration time) {
+    client.before = [this, time](std::string_view) { return pause(time); };
+  }
+  awaitable<Result<void>> pause(Duration time) {
+    co_await world.runtime().sleep(time);
+    co_return Result<void>();
   }
   /// Runs `hook` once, after so many further requests have passed.
   void step_in_after(int requests, ScriptedClient::Hook hook) {
@@ -164,6 +217,15 @@ class ScriptedMount {
       co_return co_await hook(request);
     };
   }
+  /// Runs `hook` once, while the next answer is on its way.
+  void cross_answer(ScriptedClient::Hook hook) {
+    step_in_after(0, std::move(hook));
+    client.after = std::exchange(client.before, nullptr);
+  }
+  awaitable<Result<void>> resize_elsewhere(std::uint64_t size) {
+    CO_TRY_VOID(co_await other.files().set_attributes(file, {.size = size}));
+    co_return Result<void>();
+  }
   awaitable<Result<void>> write_elsewhere(std::uint64_t offset, std::string bytes) {
     CO_TRY(const auto opened, co_await other.files().open(file));
     CO_TRY_VOID(co_await other.files().write(opened.handle, offset, Bytes::take(std::move(bytes))));
@@ -171,7 +233,7 @@ class ScriptedMount {
   }
 
   World world{1};
-  LocalRing ring{ArcMap(0)};
+  LocalRing ring;
   Mount other{world, ring, "other"};
   LocalClient local{world.runtime(), ring};
   LeasedClient leased{local};
@@ -181,6 +243,7 @@ class ScriptedMount {
   Ino dir = other.make_directory(kRootIno, "dir").ino(), file = 0;
   Handle handle = 0, source = 0;  ///< The source of copies contains `unit`.
   bool has_stepped_in = false;
+  int invalidations = 0;
 };
 
 class ScriptedTest : public testing::Test, public ScriptedMount {};

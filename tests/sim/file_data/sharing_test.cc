@@ -1,6 +1,6 @@
 // Dirty data and quota grants between two mounts.
 #include "proto/wire/posix/amount.h"
-#include "tests/sim/promises/bed.h"
+#include "tests/sim/namespace/name_bed.h"
 
 namespace chordfs {
 namespace {
@@ -103,11 +103,25 @@ TEST_F(SharedFile, NeitherASetUidBitNorACapabilityIsHiddenFromTheNextWrite) {
   EXPECT_FALSE(mount.cached_mode_without(file, name));
 }
 
-class QuotaGrants : public BedTest {
+TEST_F(SharedFile, ThatIsExecutedKeepsItsPagesInAnOutageAfterOtherDescriptorsHaveComeAndGone) {
+  const auto has_pages = std::make_shared<bool>();
+  set_dirsync();
+  files_of(far).when_pages_are_old([has_pages](Ino) { *has_pages = false; }, [](Ino) -> awaitable<void> { co_return; });
+  const auto handle = open(far, file, Access::execute);
+  for (const auto access : {Access::read_write, Access::read_only}) NameBed::close(far, open(far, file, access));
+  wait(100ms);
+  ASSERT_EQ(pread(far, handle), "111");
+  *has_pages = true;
+  far.cut_off();
+  wait(5s);
+  EXPECT_TRUE(*has_pages);
+}
+
+class QuotaGrants : public NameTest {
  protected:
   static constexpr std::uint64_t kLimit = 100'000;
 
-  QuotaGrants() : BedTest({.arc_bits = 1, .keep_deleted = 0s}) {
+  QuotaGrants() : NameTest({.arc_bits = 1, .keep_deleted = 0s}) {
     configure([](wire::RingSettings& settings) { settings.set_quotas(true); });
     set_dirsync();
     wait(15s);
@@ -130,6 +144,17 @@ class QuotaGrants : public BedTest {
   static void expect_room(Visitor& host, Handle handle, std::uint64_t bytes) {
     EXPECT_EQ(append(host, handle, bytes + 1), Errc::over_quota);
     EXPECT_EQ(append(host, handle, bytes), Errc::ok);
+  }
+  /// Its usage reaches the quota's directory only every few seconds.
+  Ino subdirectory_in_other_arc() {
+    const auto& client = files_of(far).client();
+    for (;;) {
+      const auto name = fresh_name();
+      const auto ino = make(near, kRootIno, name, kNewDirectory);
+      if (client.arc_of_ino(ino) == client.arc_of_ino(limited_)) continue;
+      EXPECT_EQ(move(far, {kRootIno, name}, {limited_, name}), Errc::ok);
+      return ino;
+    }
   }
   static std::string df(Visitor& host, Ino ino) {
     const auto usage = call(host, [&](FileSystem& files) { return files.usage(ino); }).value();
@@ -192,16 +217,7 @@ TEST_F(QuotaGrants, FollowANewLimitWithinASecond) {
 
 TEST_F(QuotaGrants, ARefusedMountNoticesItsOwnRmAtOnceAndAnothersWithinASecond) {
   const auto handle = create(far, "file");
-  // The usage in another arc reaches the quota's directory only every few seconds.
-  const auto& client = files_of(far).client();
-  auto below = limited_;
-  int names = 0;
-  while (names < 500 && client.arc_of_ino(below) == client.arc_of_ino(limited_))
-    below = make(near, kRootIno, std::to_string(++names), kNewDirectory);
-  ASSERT_NE(client.arc_of_ino(below), client.arc_of_ino(limited_));
-  run(far, [&](FileSystem& files) {
-    return files.rename(kRootIno, std::to_string(names), limited_, "below", Rename::plain);
-  });
+  const auto below = subdirectory_in_other_arc();
   for (auto room = kLimit; auto* remover : {&far, &near, &near}) {
     ASSERT_TRUE(call(far, [&](FileSystem& files) { return make_file(files, below, "filler", room--, 'x'); }));
     ASSERT_EQ(append(far, handle, 1), Errc::over_quota);
@@ -234,6 +250,92 @@ TEST_F(QuotaGrants, ACopyThatDoesNotFitFallsBackToWrites) {
   EXPECT_EQ(call(far, [&](FileSystem& files) { return files.copy(source, 0, target, 0, kCopied); }).code(),
             Errc::not_supported);
   expect_room(far, target, kLimit - kCopied);
+}
+
+TEST_F(QuotaGrants, APrepaidAppendCoversNoOtherAndEndsWithItsHandle) {
+  const auto ours = create(far, "ours"), theirs = create(near, "theirs");
+  EXPECT_EQ(append(far, ours, kLimit + 1, kRestUnknown), Errc::over_quota);
+  ASSERT_EQ(append(far, ours, 5000, 1000), Errc::ok);
+  EXPECT_EQ(append(far, ours, kLimit), Errc::over_quota);
+  ASSERT_EQ(append(far, ours, 5000, 50'000), Errc::ok);
+  close(far, ours);
+  expect_room(near, theirs, kLimit - 10'000);
+}
+
+TEST_F(QuotaGrants, OfTwoSteadyWritersAddUpToAnOuterLimit) {
+  set_quota(dir, kLimit / 2 + 6, 9);
+  wait(1s);
+  const auto ours = create(far, "ours"), theirs = create(near, "theirs");
+  int writes = 0, names = 0;
+  for (int i = 0; i < 70; ++i) {
+    writes += (i % 7 < 4 ? append(far, ours, 1000) : append(near, theirs, 1000)) == Errc::ok ? 1 : 0;
+    wait(20ms);
+  }
+  for (int i = 0; i < 8; ++i) names += mknod(i % 2 == 0 ? far : near, {limited_, fresh_name()}) ? 1 : 0;
+  EXPECT_EQ(writes, 50);
+  EXPECT_EQ(names, 4) << "beside five that were there";
+}
+
+TEST_F(QuotaGrants, FollowALowerLimitOfFilesAlsoUnderANewLeader) {
+  for (const bool restarts : {false, true}) {
+    set_quota(limited_, kLimit, 1000);
+    create(far, fresh_name());
+    wait(1s);
+    if (restarts) far.cut_off();
+    if (restarts) restart_nodes();
+    set_quota(limited_, kLimit, 1);
+    network().heal();
+    wait(restarts ? 3s : 1s);
+    EXPECT_EQ(mknod(far, {limited_, fresh_name()}).code(), Errc::over_quota) << restarts;
+  }
+}
+
+TEST_F(QuotaGrants, CoverDirtyDataThatCannotBeStored) {
+  const auto theirs = create(near, "theirs"), ours = create(far, "ours");
+  hold([](const wire::Request& request) { return request.has_put_block(); }, Errc::disk_full);
+  ASSERT_EQ(append(far, ours, 30'000), Errc::ok);
+  const auto allocate = [&](FileSystem& files) { return files.allocate(theirs, 0, 70'001, Allocate::keep); };
+  EXPECT_LT(time_of([&] { EXPECT_EQ(outcome(near, allocate), Errc::over_quota); }), 26s);
+  let_pass();
+  expect_room(near, theirs, 70'000);
+}
+
+TEST_F(QuotaGrants, OfAnIdleMountAreReturnedAndTakenAgain) {
+  const auto ours = create(far, "ours"), theirs = create(near, "theirs");
+  wait(11s);
+  far.cut_off();
+  EXPECT_LT(time_of([&] { EXPECT_EQ(append(near, theirs, kLimit - 5000), Errc::ok); }), 2s);
+  reconnect();
+  ASSERT_EQ(append(far, ours, 1), Errc::ok);
+  EXPECT_LT(time_of([&] { expect_room(near, theirs, 4999); }), 2s);
+}
+
+TEST_F(QuotaGrants, OfOthersAreWaitedForAfterALongOutage) {
+  const auto ours = create(far, "ours");
+  ASSERT_EQ(append(far, ours, 5000), Errc::ok);
+  far.cut_off();
+  Errc code{};
+  start(far, code,
+        [&](FileSystem& files) { return files.append(ours, 0, Bytes::take(std::string(kLimit - 5000, 'x'))); });
+  wait(30s);
+  create(near, "theirs");
+  reconnect();
+  EXPECT_EQ(code, Errc::ok);
+}
+
+TEST_F(QuotaGrants, DfShowsOwnChangesInAnotherArcAlsoAfterItCouldNotSettleThem) {
+  const auto below = subdirectory_in_other_arc();
+  ASSERT_TRUE(call(far, [&](FileSystem& files) { return make_file(files, below, "file", 1000, 'x'); }));
+  hold([](const wire::Request& request) { return request.query().query().has_settle(); }, Errc::invalid);
+  EXPECT_TRUE(df(far, limited_).starts_with("100000 bytes"));
+  EXPECT_GT(held, 0);
+  let_pass();
+  EXPECT_EQ(df(far, limited_), "100000 bytes, 99000 unused, 99000 free; 2 inodes, 8 free");
+}
+
+TEST_F(QuotaGrants, AreNotNeededByTheWorkerOfAMirror) {
+  files_of(near).work_for_mirror();
+  EXPECT_EQ(append(near, create(near, "copy"), kLimit + 1), Errc::ok);
 }
 
 }  // namespace

@@ -53,12 +53,14 @@ TEST_F(FileWrites, ThatWaitTogetherFailTogetherAndLeaveThePageCache) {
 TEST_F(FileWrites, OfAKilledProgramAreNotCached) {
   constexpr CallNumber kCall = 7;
   delegate();
-  for (const std::string_view kind : {"write", "append", "chmod"}) {
+  for (const std::string_view kind : {"write", "append", "chmod", "copy", "setxattr"}) {
     const auto killed = [&]() -> awaitable<void> {
       files.abandon(kCall);
       if (kind == "write") EXPECT_FALSE(co_await files.write(handle, 0, Bytes::copy("new"), kCall));
       if (kind == "append") EXPECT_FALSE(co_await files.append(handle, 3, Bytes::copy("new"), 0, kCall));
       if (kind == "chmod") EXPECT_FALSE(co_await files.set_attributes(file, {.mode = 0600}, kCall));
+      if (kind == "copy") EXPECT_FALSE(co_await files.copy(source, 0, handle, 0, kUnit));
+      if (kind == "setxattr") EXPECT_FALSE(co_await files.set_xattr(file, "user.a", "", SetXattr::any, kCall));
     };
     run(files.serve(kCall, killed()));
   }
@@ -92,8 +94,8 @@ TEST_F(FileWrites, AnAppendDoesNotOverwriteAFailedOneThatWasApplied) {
 TEST_F(FileWrites, AnAppendThatLandsElsewhereInvalidatesThePageCache) {
   delegate();
   ASSERT_EQ(append("x"), Errc::ok);
-  int invalidations = 0;
-  files.when_pages_are_old([&](Ino) { ++invalidations; }, [](Ino) -> awaitable<void> { co_return; });
+  connect_kernel();
+  EXPECT_EQ(invalidations, 1) << "an earlier worker may have left pages";
   std::uint64_t end = 4;
   for (const bool is_direct : {false, true}) {
     if (is_direct) files.note_direct_io(handle);
@@ -103,7 +105,12 @@ TEST_F(FileWrites, AnAppendThatLandsElsewhereInvalidatesThePageCache) {
       EXPECT_EQ(invalidations > 0, is_direct ? error > 0 : error != 0) << is_direct << error;
     }
   }
-  files.when_pages_are_old([](Ino) {}, nullptr);
+  revoke_delegation();
+  ASSERT_TRUE(run(write_elsewhere(3, "-")));
+  invalidations = 0;
+  world.run_for(2s);
+  EXPECT_EQ(invalidations, 1);
+  expect_contents("old-xxxxxxx");
 }
 
 TEST_F(FileWrites, APackedBlockOutlastsALostAnswer) {
@@ -245,8 +252,120 @@ TEST_F(FileWrites, WaitOnlyOnceForATrashThatFreesNothing) {
   world.after(40s, [this] { heal(); });
   for (int i = 0; i < 2; ++i) EXPECT_EQ(write(0, unit, Source::synchronous_call), Errc::disk_full);
   EXPECT_GE(world.now() - began, 30s);
-  world.run_for(10s);
+  world.run_for(31s);
   expect_contents("old");
+  fail("put_block", Errc::disk_full);
+  world.after(5s, [this] { heal(); });
+  EXPECT_EQ(write(0, unit, Source::synchronous_call), Errc::ok) << "a later shortage is waited for again";
+}
+
+TEST(FullCache, FailsAWriteAsUnavailableAtTheTimeoutOrAfter10SOnASoftMount) {
+  for (const auto timeout : {0s, 60s}) {
+    ScriptedMount mount;
+    mount.fail("put_block", Errc::disk_full);
+    ASSERT_EQ(mount.write(0, mount.unit), Errc::disk_full) << "this shortage must be forgotten";
+    mount.delegate();
+    mount.client.set_timeout(timeout);
+    mount.fail("put_block", Errc::unavailable);
+    ASSERT_EQ(mount.write(0, std::string(kCacheBytesMin / 2, 'x')), Errc::ok);
+    // This file has no failed upload to report.
+    mount.handle = mount.open(mount.save("log", ""));
+    for (const bool appends : {false, true}) {
+      const auto began = mount.world.now();
+      EXPECT_EQ(appends ? mount.append("x") : mount.write(0, "x"), Errc::unavailable);
+      EXPECT_EQ(mount.world.now() - began, std::max(timeout, 10s));
+    }
+    mount.world.after(3s, [&] { mount.heal(); });
+    EXPECT_EQ(mount.append("y"), Errc::ok);
+    EXPECT_EQ(mount.read(), "y");
+    EXPECT_TRUE(mount.run(mount.files.sync_all()));
+  }
+}
+
+TEST_F(FileWrites, WaitForAFullCacheAsLongAsBlocksAreStored) {
+  delegate();
+  client.put_takes = 7s;
+  ASSERT_EQ(write(0, std::string(9U << 20, 'x')), Errc::ok);
+  const auto began = world.now();
+  EXPECT_EQ(write(0, "y"), Errc::ok);
+  EXPECT_GT(world.now() - began, 10s);
+}
+
+TEST_F(FileWrites, AnAppendOfTwoFifthsOfTheCacheStaysInOnePieceOnASlowLink) {
+  const auto parts = kCacheBytesMin / 5 * 2 / kUnit;
+  delegate();
+  client.put_takes = 3s;
+  const auto version = other.attr(file).version();
+  for (auto left = parts; left-- > 0;) ASSERT_TRUE(run(files.append(handle, 0, Bytes::copy(unit), left * kUnit)));
+  EXPECT_EQ(fsync(), Errc::ok);
+  EXPECT_EQ(other.attr(file).size(), 3 + parts * kUnit);
+  EXPECT_EQ(other.attr(file).version(), version + 1);
+}
+
+TEST_F(FileWrites, NoCommitWaitsForTheRestOfAnAppendThatHasFailed) {
+  ASSERT_EQ(set({.size = kFileBytesMax - 1}), Errc::ok);
+  ASSERT_TRUE(run(files.append(handle, 0, Bytes::copy("a"), 2)));
+  ASSERT_FALSE(run(files.append(handle, 0, Bytes::copy("b"), 1)));
+  const auto began = world.now();
+  EXPECT_EQ(fsync(), Errc::ok);
+  EXPECT_EQ(world.now(), began);
+}
+
+TEST(SynchronousWrite, ThatFailsDoesNotTakeAConcurrentCachedOneAlong) {
+  for (const auto placing : {Placing::at_offset, Placing::at_end}) {
+    ScriptedMount mount;
+    mount.delegate();
+    mount.step_in_after(0, [&](std::string_view) -> awaitable<Result<void>> {
+      EXPECT_TRUE(mount.try_write(4, "B", placing));
+      co_return Error{Errc::disk_full, "injected"};
+    });
+    EXPECT_EQ(placing == Placing::at_end ? mount.append("A", Source::synchronous_call)
+                                         : mount.write(3, "A", Source::synchronous_call),
+              Errc::disk_full);
+    mount.expect_contents("oldAB");
+  }
+}
+
+TEST_F(FileWrites, ThatAreKilledDuringTheirUploadAreNotCommittedAndFailNoLaterOne) {
+  client.put_takes = 100ms;
+  const auto killed = [&]() -> awaitable<void> { EXPECT_FALSE(co_await files.write(handle, 0, Bytes::copy(unit), 7)); };
+  world.spawn("write", files.serve(7, killed()));
+  world.run_for(10ms);
+  files.abandon(7);
+  EXPECT_EQ(write(0, "O"), Errc::ok);
+  world.run_for(1s);
+  expect_contents("Old");
+}
+
+TEST(RepeatedAppend, DoesNotUndoATruncationThatFollowedItsFirstAttempt) {
+  for (const auto size : {std::uint64_t{5}, ScriptedMount::kUnit}) {
+    ScriptedMount mount;
+    mount.delegate();
+    ASSERT_EQ(mount.append(std::string(size, 'x')), Errc::ok);
+    mount.client.loses_answer = true;
+    ASSERT_EQ(mount.fsync(), Errc::unavailable);
+    mount.revoke_delegation();
+    mount.save("file", "rotated");
+    EXPECT_EQ(mount.fsync(), Errc::ok);
+    mount.expect_contents("rotated");
+  }
+}
+
+TEST(UnansweredResize, DISABLED_IsSeenByTheNextAppend) {
+  const ScriptedMount::Calls calls{{"truncate", [](auto& mount) { return mount.set({.size = 0}); }},
+                                   {"fallocate", [](auto& mount) { return mount.allocate(0, 9, Allocate::extend); }},
+                                   {"copy", [](auto& mount) { return mount.copy().code(); }}};
+  for (const auto& [name, call] : calls) {
+    SCOPED_TRACE(name);
+    ScriptedMount mount;
+    mount.delegate();
+    mount.client.loses_answer = true;
+    ASSERT_EQ(call(mount), Errc::unavailable);
+    const auto applied = mount.stored();
+    ASSERT_NE(applied.size(), 3U);
+    EXPECT_EQ(mount.append("x"), Errc::ok);
+    mount.expect_contents(applied + "x");
+  }
 }
 
 }  // namespace

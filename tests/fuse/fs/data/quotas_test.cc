@@ -24,13 +24,14 @@ class QuotaClient final : public ForwardingClient {
   }
   /// The only arc has nothing to settle.
   awaitable<Result<wire::QueryAnswer>> look(ArcNumber arc, wire::Query query) override {
+    if (query.has_read_map() && has_short_pages) query.mutable_read_map()->set_extents_max(2);
     if (!query.has_settle()) co_return co_await ForwardingClient::look(arc, std::move(query));
     wire::QueryAnswer answer;
     answer.add_led(arc);
     co_return answer;
   }
 
-  bool is_before_level_8 = false, takes_grants = false;
+  bool is_before_level_8 = false, takes_grants = false, has_short_pages = false;
 };
 
 class QuotaCharges : public testing::Test {
@@ -136,6 +137,18 @@ TEST_F(QuotaCharges, DirtyDataIsNotChargedTwice) {
   EXPECT_EQ(write(file, 100, 10), Errc::ok);
   EXPECT_EQ(write(file, 4005, 6), Errc::over_quota);
   EXPECT_EQ(used(file), 4010);
+}
+
+TEST_F(QuotaCharges, AnOverwriteAtTheLimitFindsItsBytesOnEachPageOfTheMap) {
+  const auto file = create(dir, "file");
+  set_limit(50'000);
+  for (std::uint64_t i = 1; i <= 5; ++i) {
+    ASSERT_EQ(write(file, i * 10'000, 10'000), Errc::ok);
+    ASSERT_EQ(used(file), i * 10'000);
+  }
+  client.has_short_pages = true;
+  EXPECT_EQ(write(file, 9'999, 50'001), Errc::over_quota);
+  EXPECT_EQ(write(file, 10'000, 50'000), Errc::ok);
 }
 
 TEST_F(QuotaCharges, AWriteIntoAPreallocatedRangeIsNeverRefused) {
