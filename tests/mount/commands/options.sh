@@ -95,7 +95,8 @@ PY
 end_mount "$(at m)"
 step "read-only refuses with EROFS, and reads"
 
-mount_with 'rw,ro,rw,suid,dev,exec,nonempty,log-file='"$work/log/mount-m.1.log"
+touch "$(at m)/covered"
+mount_with 'rw,ro,rw,suid,dev,exec,nonempty,verbose,log-file='"$work/log/mount-m.1.log"
 shows "$(at m)" rw "chordfs:$(peer a)"
 if [ "$(id -u)" -eq 0 ]; then
   [[ $(facts_of "$(at m)") != *nosuid* ]] || fail "suid is not as asked: $(facts_of "$(at m)")"
@@ -107,10 +108,12 @@ kill -s HUP "$(pgrep -o -f "chordfs-mount $(at m) --via")"
 wait_until "a new log file after SIGHUP" 60 test -e "$work/log/mount-m.1.log"
 [ "$(cat "$(at m)/written")" = x ] || fail "SIGHUP has ended the mount"
 end_mount "$(at m)"
+rm "$(at m)/covered"
+grep -q 'debug.*lookup: ' "$work/log/rotated" || fail "verbose does not log a failed call"
 grep -q unmounted "$work/log/mount-m.1.log" || fail "the new log file is not written to"
 step "of options that stand against each other the last counts"
 
-for options in noatime rw; do
+for options in noatime ro rw; do
   mount_with "$options"
   python3 - "$(at m)" $options <<'PY' >"$work/read-at" || fail "times of access with -o $options"
 import os, sys
@@ -127,7 +130,9 @@ def read():
 before, first = times(), read()
 assert read() == first, "changed by reading again"
 changed = [then < now for then, now in zip(before, first)]
-assert changed == [sys.argv[2] != "noatime"] * 3, changed
+assert changed == [sys.argv[2] == "rw"] * 3, changed
+if sys.argv[2] == "ro":
+    sys.exit()
 os.utime("full", ns=(5, 6))
 assert os.stat("full").st_atime_ns == 5
 print(os.stat("file").st_atime_ns)
@@ -136,7 +141,7 @@ PY
 done
 [ "$(python3 -c 'import os, sys; print(os.stat(sys.argv[1]).st_atime_ns)' "$(at rw)/file")" = "$(cat "$work/read-at")" ] ||
   fail "another mount does not know when a file was read"
-step "times of access: once after a change, everywhere; with noatime never"
+step "times of access: once after a change, everywhere; with noatime or ro never"
 
 # ---- Where a mount in the background logs ----
 
@@ -168,6 +173,9 @@ refused 2 "unknown mount option 'frob=1'" "${command[@]}" frob=1,ro
 refused 2 "'fsname' needs a value" "${command[@]}" fsname
 refused 2 "'ro' takes no value" "${command[@]}" ro=yes
 refused 2 "unknown mount option 'nouser_xattr'" "${command[@]}" nouser_xattr
+refused 6 'not to 01234567' "${command[@]}" ring=01234567,wait=10min
+refused 1 'has no directory' "${command[@]}" subdir=/absent,wait=10min
+refused 1 'key' "${command[@]}" plain,wait=10min
 step "options that are not known, or not so, are refused in one line"
 
 if [ "$(id -u)" -eq 0 ]; then
@@ -218,6 +226,8 @@ if [ "$(id -u)" -eq 0 ]; then
 
   refused 1 "unknown mount option 'frobnicate'" mount -t fuse.chordfs "$source" "$(at m)" -o frobnicate
   refused 32 'no node answered' mount -t fuse.chordfs "$(free_port)" "$(at m)"
+  mount -f -t fuse.chordfs "$source" "$(at m)"
+  not_mounted "$(at m)" || fail "mount -f has mounted"
   mount -s -t fuse.chordfs "$source" "$(at m)" -o frobnicate,ro
   shows "$(at m)" ro
   end_mount "$(at m)"

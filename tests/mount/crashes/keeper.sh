@@ -88,6 +88,9 @@ refused() {  # refused PATH WORDS
   grep -q "$2" "$work/log/must_fail.out" || fail "--replace says: $(cat "$work/log/must_fail.out")"
 }
 refused "$work" 'no ChordFS is mounted here'
+code=0
+"$bin/chordfs-mount" --reads-memory-format 0 || code=$?
+is "the answer for another memory format" $code 1
 install_program /bin/true
 refused "$m" 'cannot take over a mount of version'
 echo still >"$m/still"
@@ -105,6 +108,7 @@ kill -s KILL "${mount_pid[m]}"
 wait "${mount_pid[m]}" 2>/dev/null || true
 unset 'mount_pid[m]'
 refused "$m" 'its supervisor process was killed'
+wait_until "the mount logs that it is unprotected" 60 grep -q 'will not survive a crash' "$work/log/mount-m.1.log"
 echo alone >"$m/still"
 wait_until "fusermount3 -u m" 60 unmounted m
 wait_until "the server ends" 60 gone "$server"

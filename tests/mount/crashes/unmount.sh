@@ -45,18 +45,26 @@ timeout -s KILL 60 umount -l "$point" && code=0 || code=$?
 kill -s CONT "${node_pid[a]}"
 is "the exit code of umount -l" "$code" 0
 mount -t tmpfs none "$point"
+fails_saying 'no ChordFS is mounted' "$bin/chordfs-mount" --replace "$point"
+fails_saying 'no ChordFS is mounted' "$bin/chordfs-mount" "$point" --via "$(peer a)" -o remount,ro
 kill "$keeper"
 wait_until "the mount ends" 60 gone "$keeper"
 exec {busy}<&-
 umount "$point" || fail "the next mount is gone"
 
 step "relative paths outlast --replace, and SIGTERM outlasts the worker that got it"
-CHORDFS_TEST=$work CHORDFS_KEYS=keys "$bin/chordfs-mount" mnt/fstab --via "$(peer a)" --log-file relative.log
+ln -s "$bin" current
+install -D -t upgraded "$bin/chordfs-mount"
+CHORDFS_TEST=$work CHORDFS_KEYS=keys current/chordfs-mount mnt/fstab --via "$(peer a)" --log-file relative.log
 keeper=$(keeper_at mnt/fstab)
 for round in 1 2; do
   "$bin/chordfs-mount" --replace "$point"
   mkdir "$point/replaced$round"
+  ln -sfn upgraded current
 done
+[ "/proc/$keeper/exe" -ef upgraded/chordfs-mount ] || fail "--replace does not follow the symbolic link anew"
+is "the supervisor's directory" "$(readlink "/proc/$keeper/cwd")" /
+is "the worker's name" "$(ps -o comm= -p "$(pgrep -n -P "$keeper")")" chordfs-mount
 is "the workers in the log" "$(grep -c "serving $point" relative.log)" 3
 server=$(pgrep -n -P "$keeper")
 kill -s STOP "$server"
@@ -120,6 +128,28 @@ if [ -n "$is_cached" ]; then
 else
   skip_part "no change was cached while the node stood still"
 fi
+
+step "-o wait mounts once the ring is back, and SIGHUP leaves a mount with a log file in the foreground"
+ring=$(chordfs ring --via "$(peer a)" --no-drawing | sed -n 's/^ring \([0-9a-f]*\):.*/\1/p')
+kill_node a
+for option in rw "ring=$ring"; do
+  mkdir "$(at "$option")"
+  CHORDFS_TEST=$work "$bin/chordfs-mount" "$(at "$option")" -f --via "$(peer a)" -o "wait=10min,$option,log-file=$option.log" &
+  mount_pid[$option]=$!
+done
+sleep 4
+restart_node a
+for option in rw "ring=$ring"; do
+  wait_until "the mount serves" 60 serving_or_dead "${mount_pid[$option]}" "$option.log"
+  for round in 1 2; do
+    rm "$option.log"
+    kill -s HUP "${mount_pid[$option]}"
+    wait_until "a new log file" 60 test -e "$option.log"
+  done
+  kill -s KILL "$(server_of "$option")"
+  mkdir "$(at "$option")/$option"
+  unmount_ring "$option"
+done
 
 step "umount(8) warns if the flush fails, or if an outage keeps it from opening the mount point"
 warns() {

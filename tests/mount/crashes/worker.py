@@ -13,7 +13,7 @@ import subprocess
 import sys
 import time
 
-from posix_calls import (EXCHANGE, GET_FLAGS, GET_XFLAGS, NOBODY, SET_FLAGS, SET_XFLAGS, attempt, read, renameat2, write)
+from posix_calls import (EXCHANGE, GET_FLAGS, GET_XFLAGS, NOBODY, SET_FLAGS, SET_XFLAGS, attempt, libc, read, renameat2, write)
 
 top, other_top, node, keeper, log = sys.argv[1:6]
 begin = concurrent.futures.ThreadPoolExecutor().submit
@@ -86,6 +86,14 @@ def directory_changes_wait():
     assert waits_for_ring(os.unlink, "9")
 
 
+def directory_changes_are_cached():
+    for number in range(300):
+        os.mknod(str(number))
+        if number % 10 == 9 and not waits_for_ring(os.mknod, f"{number}+"):
+            return
+    raise AssertionError("all changes have waited")
+
+
 def cached_writes_drop_privileges():
     for mode in 0o4777, 0o2777, 0o2767:
         write(str(mode))
@@ -97,6 +105,9 @@ def cached_writes_drop_privileges():
         os.write(fd, b"new")
         os.seteuid(0)
         assert os.stat(other(mode)).st_mode & 0o7777 == mode & 0o777, oct(mode)
+    os.fchmod(fd, 0o2767)
+    subprocess.run(["echo"], stdout=fd, user=NOBODY, group=NOBODY, extra_groups=[4, 5], check=True)
+    assert os.fstat(fd).st_mode & 0o7777 == 0o2767
     fd = writer("capable")
     os.setxattr(fd, "security.capability", struct.pack("<5I", 0x02000001, 1 << 10, 0, 0, 0))
     os.write(fd, b"new")
@@ -214,6 +225,83 @@ def a_killed_writer_ends_in_an_outage():
         os.waitpid(child, 0)
     os.fsync(opened("file", os.O_WRONLY))
     assert read(other("file")) == 6 * b"old"
+
+
+def only_a_fatal_signal_ends_a_wait():
+    # While a caught signal is pending, Linux acts on no other but SIGKILL.
+    for signals in [signal.SIGTERM], [signal.SIGUSR1, signal.SIGKILL]:
+        child = os.fork()
+        if child == 0:
+            signal.signal(signal.SIGUSR1, lambda *_: None)
+            os.kill(os.getpid(), signal.SIGSTOP)
+            attempt(os.mkdir, "lock")
+            os._exit(0)
+        os.waitpid(child, os.WUNTRACED)
+        with frozen(node):
+            os.kill(child, signal.SIGCONT)
+            for how in signals:
+                time.sleep(0.8)
+                os.kill(child, how)
+            assert os.waitpid(child, 0)[1] == signals[-1]
+        assert not os.path.exists("lock")
+
+
+def a_close_waits_out_an_outage_across_a_restart():
+    pid = worker()  # Its child process would flush an open file.
+    fd = writer("file")
+    with frozen(node):
+        job = begin(libc.close, os.dup(fd))
+        time.sleep(6)
+        os.kill(pid, signal.SIGKILL)
+    assert job.result() == 0
+    assert read(other("file")) == 6 * b"old"
+
+
+def a_resent_call_waits_out_an_outage():
+    pid = worker()
+    for _ in range(10):
+        attempt(os.stat, "made")
+        time.sleep(0.005)
+    with frozen(node):
+        job = begin(os.mkdir, "made")
+        time.sleep(0.05)
+        os.kill(pid, signal.SIGKILL)
+        time.sleep(15)
+    job.result()
+
+
+def a_small_cache_does_not_hold_a_file():
+    write(other("file"), b"x" * (20 << 20))
+    fd = opened("file", os.O_DIRECT)
+    while os.read(fd, 1 << 20):
+        pass
+    assert waits_for_ring(os.pread, fd, 4096, 0)
+
+
+def sigterm_writes_a_busy_mapping_back():
+    write("file", b"old")
+    with mmap.mmap(opened("file", os.O_RDWR), 0) as memory:
+        memory[:] = b"new"
+        os.kill(int(keeper), signal.SIGTERM)
+        while attempt(os.statvfs, ".") != "ENOTCONN":
+            time.sleep(0.05)
+    assert read(other("file")) == b"new"
+
+
+def the_fifth_quick_crash_ends_the_mount():
+    times = []
+    for how in [signal.SIGKILL] + 4 * [signal.SIGSEGV]:
+        times.append(time.monotonic())
+        restart(how)
+    while True:
+        pid = worker()
+        os.kill(pid, signal.SIGSEGV)
+        while os.path.exists(f"/proc/{pid}/exe"):
+            time.sleep(0.01)
+        if attempt(os.statvfs, ".") in ("ENOTCONN", "ECONNABORTED"):
+            return
+        times += 2 * [time.monotonic()]
+        assert any(end > start + 2 for start, end in zip(times, times[2:])), "no worker has lived for 2 s"
 
 
 def only_two_crashes_fail_a_call():

@@ -46,6 +46,9 @@ rm m/sticky/roots m/open/roots
 getfacl -cn m/open | grep -q '^default:group:0:rwx'
 # The kernel leaves the checks for FS_IOC32_SETFLAGS to the mount.
 python3 -c 'import fcntl; fcntl.ioctl(open("m/made"), 0x40046602, bytes(8))'
+if python3 -c 'import fcntl; fcntl.ioctl(open("m/shared"), 0x40046602, bytes(8))' 2>/dev/null; then exit 1; fi
+chmod 2755 m/made
+test -g m/made
 echo more >>m/his
 rm m/his
 getfacl -cn m/listed 2>/dev/null | grep -q '^user:0:rw-' || { echo "the list says $(getfacl -cn m/listed)"; exit 1; }
