@@ -37,5 +37,17 @@ TEST(DirectIo, WrittenBackPagesGetTheBytesOfWritesInProgress) {
   EXPECT_EQ(writes.applied_to(7, {10, Bytes::copy("......")}).view(), ".....x");
 }
 
+TEST(DirectIo, EachRemoteChangeCountsFor5SFromItsMtime) {
+  World world(1);
+  DirectReads reads(world.runtime());
+  for (const Duration age : {4900ms, 5100ms, 4900ms, -5100ms}) {
+    world.run_for(3s);
+    Opened opened;
+    opened.attr.set_mtime(world.runtime().wall_now() - std::chrono::nanoseconds(age).count());
+    reads.opened(opened);
+    EXPECT_EQ(reads.is_needed(opened.attr, O_RDONLY), age == 4900ms);
+  }
+}
+
 }  // namespace
 }  // namespace chordfs::mount

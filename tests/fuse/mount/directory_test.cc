@@ -152,6 +152,8 @@ TEST_F(DirectoryTest, RewindReadsAnew) {
   EXPECT_EQ(read(directory, kCookieStart).size(), 2U);
   make(kRootIno, "new");
   EXPECT_EQ(read(directory, kCookieStart).size(), 3U);
+  make(kRootIno, "newer");
+  EXPECT_EQ(read(directory, kCookieStart).size(), 4U);
 }
 
 TEST_F(DirectoryTest, AttributesAreNeverFromAnEarlierCall) {
@@ -177,6 +179,17 @@ TEST(EntryBuffer, RefusesWhatDoesNotFit) {
   EXPECT_TRUE(buffer.add({.name = "x", .ino = 7, .cookie = 16}));
   EXPECT_FALSE(buffer.add({.name = "y", .ino = 8, .cookie = 17}));
   EXPECT_EQ(entries_of(std::move(buffer).take(), Listing::names).size(), 1U);
+}
+
+TEST(EntryBuffer, AttributesHaveTheWholeMode) {
+  wire::Attr attr;
+  attr.set_ino(7);
+  attr.set_mode(07750);
+  EntryBuffer buffer(Listing::attributes, 4096);
+  ASSERT_TRUE(buffer.add({.name = "x", .ino = 7, .type = wire::FILE_FIFO, .cookie = 16, .attr = attr}));
+  fuse_entry_out out{};
+  std::memcpy(&out, std::move(buffer).take().data(), sizeof out);
+  EXPECT_EQ(out.attr.mode, S_IFIFO | 07750U);
 }
 
 }  // namespace

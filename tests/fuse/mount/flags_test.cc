@@ -18,10 +18,10 @@ TEST(Flags, BothFormatsTellTheSame) {
 TEST(Flags, WhatIsNotKeptIsNotSupported) {
   EXPECT_EQ(decode_flags(FlagsFormat::flags, encode_flags(FlagsFormat::flags, FS_COMPR_FL)).code(),
             Errc::not_supported);
-  fsxattr project{};
-  project.fsx_projid = 1;
-  EXPECT_EQ(decode_flags(FlagsFormat::fsxattr, {reinterpret_cast<const char*>(&project), sizeof project}).code(),
-            Errc::not_supported);
+  for (const auto& other : {fsxattr{.fsx_xflags = FS_XFLAG_SYNC}, fsxattr{.fsx_extsize = 1}, fsxattr{.fsx_projid = 1},
+                            fsxattr{.fsx_cowextsize = 1}})
+    EXPECT_EQ(decode_flags(FlagsFormat::fsxattr, {reinterpret_cast<const char*>(&other), sizeof other}).code(),
+              Errc::not_supported);
   EXPECT_EQ(decode_flags(FlagsFormat::flags, "abc").code(), Errc::invalid);
 }
 
@@ -35,10 +35,10 @@ TEST(Flags, HowAFileMayBeOpened) {
   EXPECT_TRUE(may_open(0, O_RDWR | O_TRUNC));
   EXPECT_TRUE(may_open(kFlagImmutable, O_RDONLY));
   EXPECT_FALSE(may_open(kFlagImmutable, O_WRONLY | O_APPEND));
-  EXPECT_FALSE(may_open(kFlagImmutable, O_RDONLY | O_TRUNC));
   EXPECT_TRUE(may_open(kFlagAppend, O_RDONLY));
   EXPECT_TRUE(may_open(kFlagAppend, O_RDWR | O_APPEND));
-  EXPECT_FALSE(may_open(kFlagAppend, O_WRONLY));
+  for (const auto flag : {kFlagAppend, kFlagImmutable})
+    for (const int how : {O_WRONLY, O_RDWR, O_TRUNC}) EXPECT_FALSE(may_open(flag, how)) << flag << " " << how;
   EXPECT_FALSE(may_open(kFlagAppend, O_WRONLY | O_APPEND | O_TRUNC));
 }
 

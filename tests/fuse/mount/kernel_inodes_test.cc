@@ -12,6 +12,18 @@ namespace chordfs::mount {
 class KernelInodesTest : public FileSystemTest {
  protected:
   using Removed = std::vector<KernelInodes::Removed>;
+  struct Announcing : LocalClient {
+    using LocalClient::LocalClient;
+    void watch_orphans(const OrphanWatch& call) override { announce = call; }
+    OrphanWatch announce;
+  };
+  void hear_nothing_new(Announcing& client) {
+    for (int second = 0; second < 12; ++second) {
+      client.announce({});
+      world.run_for(1s);
+    }
+  }
+
   void SetUp() override {
     a.save(root, "f", "contents");
     file = a.ino(root, "f");
@@ -67,6 +79,13 @@ TEST_F(KernelInodesTest, WhatIsOnlyRememberedGoes) {
   EXPECT_FALSE(inodes.refers_to(file));
   a.close(opened);
   EXPECT_FALSE(is_there());
+}
+
+TEST_F(KernelInodesTest, EveryKnownNameIsRemoved) {
+  inodes.looked_up(file, root, "link");
+  remove();
+  EXPECT_EQ(removed.size(), 2);
+  EXPECT_FALSE(inodes.refers_to(file));
 }
 
 TEST_F(KernelInodesTest, WhatIsInUseStaysUntilTheKernelForgetsIt) {
@@ -153,11 +172,7 @@ TEST_F(KernelInodesTest, OrphansBeyondTheFirstPageAreFound) {
 }
 
 TEST_F(KernelInodesTest, AnAnnouncedOrphanIsPursuedUntilTheKernelForgetsIt) {
-  struct Announcing : LocalClient {
-    using LocalClient::LocalClient;
-    void watch_orphans(const OrphanWatch& call) override { announce = call; }
-    OrphanWatch announce;
-  } client(world.runtime(), ring);
+  Announcing client(world.runtime(), ring);
   remove();
   wire::LeaderNews by_inode, by_arc;
   by_inode.add_orphans(file);
@@ -172,22 +187,47 @@ TEST_F(KernelInodesTest, AnAnnouncedOrphanIsPursuedUntilTheKernelForgetsIt) {
         },
         [](Ino) { return false; });
     told.looked_up(file, root, "f");
-    const auto hear_nothing_new = [&] {
-      for (int second = 0; second < 12; ++second) {
-        client.announce({});
-        world.run_for(1s);
-      }
-    };
-    hear_nothing_new();
+    hear_nothing_new(client);
     EXPECT_EQ(removals, 0);
     ring.fault = [](std::string_view) -> Result<void> { return Error{Errc::unavailable, "no leader"}; };
     client.announce(news);
-    hear_nothing_new();
+    hear_nothing_new(client);
     ring.fault = nullptr;
-    hear_nothing_new();
+    hear_nothing_new(client);
     EXPECT_EQ(removals, 2);
     world.run(told.stop());
   }
+}
+
+TEST_F(KernelInodesTest, ALaterWorkerPollsAtItsStartAfterAGapInTheNewsAndForUnknownOrphans) {
+  Announcing client(world.runtime(), ring);
+  remove();
+  std::vector<char> memory(3 * fs::kSlabBytes);
+  fs::Memos first(memory);
+  KernelInodes earlier(client, first);
+  earlier.looked_up(file, root, "f");
+  auto left = memory;
+  fs::Memos kept(left);
+  KernelInodes later(client, kept);
+  bool is_found = false;
+  later.start({}, [&](Ino) {
+    is_found = true;
+    return false;
+  });
+  const auto finds = [&] {
+    is_found = false;
+    hear_nothing_new(client);
+    return is_found;
+  };
+  EXPECT_TRUE(finds());
+  EXPECT_FALSE(finds());
+  world.run_for(10s);
+  EXPECT_TRUE(finds());
+  wire::LeaderNews news;
+  news.add_orphans(file);
+  client.announce(news);
+  EXPECT_TRUE(finds());
+  world.run(later.stop());
 }
 
 // Thread 0 is one that /proc does not show, so any of its lookups may belong to a rename.
@@ -197,6 +237,7 @@ TEST_F(KernelInodesTest, ANameThatAnotherMountHasJustMovedIsStaleOnceUnlikeAHard
   EXPECT_TRUE(a.run(a.files().link(file, root, "link")));
   EXPECT_EQ(look_up("link"), MovedNames::Answer::entry);
   EXPECT_EQ(a.rename(root, "f", root, "g"), Errc::ok);
+  a.make_file(root, "f");
   EXPECT_TRUE(names.may_have_moved(b.attr(file), root, "g"));
   inodes.looked_up(a.make_file(root, "replaced").ino(), root, "g");
   EXPECT_EQ(look_up("g"), MovedNames::Answer::entry_without_name);

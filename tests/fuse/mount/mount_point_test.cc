@@ -69,7 +69,7 @@ TEST_F(MountPoint, FileIsRefused) {
 }
 
 TEST_F(MountPoint, DirectoryThatIsNotEmptyNeedsNonempty) {
-  std::ofstream(folder_ + "/file") << "x";
+  std::ofstream(folder_ + "/..hidden") << "x";
   EXPECT_THAT(refusal(folder_), HasSubstr("-o nonempty"));
   EXPECT_EQ(refusal(folder_, Contents::may_be_anything), "");
 }

@@ -41,6 +41,8 @@ TEST(MountOptions, TheTimeoutIs60SUnlessAnOptionSetsIt) {
   EXPECT_EQ(timeout_with("rw"), 60s);
   EXPECT_EQ(timeout_with("timeout=7"), 7s);
   EXPECT_EQ(timeout_with("soft"), 0s);
+  EXPECT_EQ(timeout_with("hard,timeout=2h,wait=1"), 2h);
+  EXPECT_EQ(timeout_with("timeout=7,soft"), 0s);
   EXPECT_GT(timeout_with("hard"), 365 * 24h);
 }
 
@@ -78,7 +80,8 @@ TEST(MountOptions, SizesHaveUnitsAndALeast) {
   EXPECT_EQ(parsed({"/mnt", "--via", "6001", "--cache-size", "64M"}).cache_bytes, 64U << 20);
   EXPECT_EQ(parsed({"/mnt", "--via", "6001", "-o", "ro,cache-size=1GiB"}).cache_bytes, 1U << 30);
   EXPECT_EQ(parse_cache_size("20000000").value(), 20'000'000U);
-  for (const char* wrong : {"1M", "-1", "64X", "99999999999999999999G", ""})
+  EXPECT_TRUE(parse_cache_size("16M"));
+  for (const char* wrong : {"16777215", "-1", "64X", "99999999999999999999G", ""})
     EXPECT_FALSE(parse_cache_size(wrong)) << wrong;
 }
 
@@ -170,12 +173,21 @@ TEST(MountOptions, EachFlagIsSetAndClearedAndThoseOfFuseArePassedOn) {
 
 TEST(MountOptions, TheSourceNamesTheSubdirectoryOnce) {
   for (const auto& [source, option] : {std::pair{"n:/d", "rw"}, {"n", "subdir=d"}, {"n:/d", "subdir=/d/"}}) {
-    const std::vector<const char*> arguments = {"mount.chordfs", source, "/mnt", "-f", "-o", option};
+    const std::vector<const char*> arguments = {"mount.chordfs", source, "/mnt", "-f", "-n", "-v", "-t",
+                                                "chordfs",       "-o",   option};
     const auto options = std::get<Options>(parse_command_line(static_cast<int>(arguments.size()), arguments.data()));
     EXPECT_EQ(options.subdir, "/d");
     EXPECT_TRUE(options.nothing);
     EXPECT_THAT(libfuse_options(options, true), testing::Contains("fsname=n:/d"));
   }
+}
+
+TEST(MountOptions, FlagsAreCheckedLikeTheirOptions) {
+  EXPECT_TRUE(parsed({"/mnt", "--via", "6001", "--plain"}).plain);
+  EXPECT_TRUE(parsed({"/mnt", "--via", "6001", "--verbose"}).verbose);
+  for (const auto* wrong : {"--cache-size=15M", "-ocache-size=15M", "-otimeout", "-ofsname=", "-osoft=0", "-oplain=0",
+                            "-ononempty=0", "-onodirsync=0", "-oallow_other=0", "-osubdir", "-oring", "--replace"})
+    EXPECT_EQ(ended({"/mnt", "--via", "6001", wrong}), Exit::usage) << wrong;
 }
 
 }  // namespace

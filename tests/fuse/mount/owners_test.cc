@@ -87,6 +87,8 @@ TEST(Owners, UsersAndGroupsHaveTheirOwnMaps) {
     EXPECT_EQ(owners.know(attr), uid == 1001 && gid == 2001);
   }
   EXPECT_FALSE(IdMap("0 0 1\n").same());
+  EXPECT_FALSE((Owners{IdMap(""), owners.groups}.same()));
+  EXPECT_FALSE((Owners{owners.users, IdMap("")}.same()));
 }
 
 }  // namespace

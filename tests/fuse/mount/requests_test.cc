@@ -2,14 +2,41 @@
 #include <gtest/gtest.h>
 #include <sys/sysmacros.h>
 
+#include "fuse/fs/cache/block_cache.h"
 #include "fuse/fs/core/loss_log.h"
 #include "fuse/mount/serve/work.h"
+#include "proto/client/block_client.h"
 #include "proto/wire/posix/acl.h"
 #include "proto/wire/posix/inode_flags.h"
+#include "tests/fuse/fs/mounts.h"
 #include "tests/fuse/mount/worker.h"
 
 namespace chordfs::mount {
 namespace {
+
+/// The worker serves mount `a`.
+class WorkerTest : protected FuseKernel, public FileSystemTest {
+ protected:
+  void SetUp() override {
+    if (!owners().same()) GTEST_SKIP() << "owners are translated in this user namespace";
+    start(root, kept.memos());
+  }
+  void TearDown() override {
+    worker.reset();
+    FileSystemTest::TearDown();
+  }
+  fuse_init_out start(Ino top, fs::Memos& memos, std::uint32_t flags2 = kDirectMappings) {
+    worker.emplace(world, a.files(), kept, memos, Subtree(top));
+    return initialise(flags2);
+  }
+  /// The other mount makes this file, for user and group 1000.
+  Ino remote(const std::string& name, const SetAttributes& set = {.mode = 0666}, Ino dir = root) {
+    b.save(dir, name, "old");
+    const auto ino = b.ino(dir, name);
+    EXPECT_TRUE(b.run(b.files().set_attributes(ino, set)));
+    return ino;
+  }
+};
 
 // At ESTALE the kernel looks the name up again, and does the checks itself.
 TEST_F(WorkerTest, ACreateThatLostARaceOpensOnlyWhatTheKernelSurelyWould) {
@@ -43,6 +70,7 @@ TEST_F(WorkerTest, ACreateThatLostARaceOpensOnlyWhatTheKernelSurelyWould) {
     const auto ino = remote(row.name, row.set, row.dir);
     const auto reply = call(FUSE_CREATE, row.dir, fuse_create_in{.flags = row.flags}, row.name);
     EXPECT_EQ(reply.error, row.error);
+    EXPECT_EQ(a.files().open_state(ino).has_value(), row.error == 0);
     const std::string left = row.error == 0 && (row.flags & O_TRUNC) ? "" : "old";
     EXPECT_EQ(a.load(ino), left);
     if (row.error == 0) EXPECT_EQ(reply.as<fuse_entry_out>().attr.size, left.size());
@@ -219,7 +247,6 @@ TEST_F(WorkerTest, ASynchronousAppendOfUnknownLengthIsCommittedBeforeItsReply) {
 }
 
 TEST_F(WorkerTest, ReadersOfATruncatedFileBypassThePageCacheButProgramsDoNot) {
-  constexpr std::uint32_t kToExecute = 0x20;
   const auto ino = remote("f");
   const auto is_direct = [&](std::uint32_t flags) { return (open(ino, flags).open_flags & FOPEN_DIRECT_IO) != 0; };
   EXPECT_TRUE(is_direct(O_RDONLY));
@@ -229,6 +256,10 @@ TEST_F(WorkerTest, ReadersOfATruncatedFileBypassThePageCacheButProgramsDoNot) {
   EXPECT_TRUE(is_direct(O_RDONLY));
   EXPECT_FALSE(is_direct(kToExecute));
   EXPECT_FALSE(is_direct(O_RDWR));
+  world.run_for(6s);
+  const auto emptied = call(FUSE_CREATE, root, fuse_create_in{.flags = O_RDWR | O_TRUNC}, "f");
+  EXPECT_FALSE(emptied.as<fuse_open_out>(sizeof(fuse_entry_out)).open_flags & FOPEN_KEEP_CACHE);
+  EXPECT_TRUE(is_direct(O_RDONLY));
 }
 
 TEST_F(WorkerTest, EveryWorkerReadsDirectlyOnlyIfTheKernelCanMapSuchFiles) {
@@ -283,6 +314,8 @@ TEST_F(WorkerTest, StatxHasEveryFieldAndABirthTimeOnlyIfItIsKnown) {
   attr.set_atime(7);
   attr.set_mtime(8);
   attr.set_ctime(9);
+  attr.set_mode(04750);
+  attr.set_allocated(1024);
   attr.set_rdev(makedev(10, 11));
   for (const int born : {0, 12}) {
     reply_statx(worker->target.device, 2, stat_of(attr), born, 0);
@@ -291,6 +324,8 @@ TEST_F(WorkerTest, StatxHasEveryFieldAndABirthTimeOnlyIfItIsKnown) {
                                           out.stx_atime.tv_nsec, out.stx_mtime.tv_nsec, out.stx_ctime.tv_nsec,
                                           out.stx_rdev_major, out.stx_rdev_minor}),
               (std::vector<std::uint64_t>{2, 3, 4, 5, 6, 7, 8, 9, 10, 11}));
+    EXPECT_EQ(out.stx_mode, 04750);
+    EXPECT_EQ(out.stx_blocks, 2);
     EXPECT_EQ(out.stx_btime.tv_nsec, born);
     EXPECT_EQ((out.stx_mask & STATX_BTIME) != 0, born != 0);
   }
@@ -301,10 +336,50 @@ TEST_F(WorkerTest, TheMetricsCountBytesAndLosses) {
   const auto handle = write(ino, O_RDWR, "longer");
   EXPECT_EQ(call(FUSE_READ, ino, fuse_read_in{.fh = handle, .offset = 2, .size = 100}).body, "nger");
   world.runtime().counts().of(fs::kLosses) += 2;
+  world.runtime().counts().of(fs::kBlocksFound) = 3;
+  world.runtime().counts().of(kBlocksAskedFor) = 5;
   const auto work = work_of(world.runtime().counts(), "a");
   EXPECT_EQ(work.bytes_written(), 6);
   EXPECT_EQ(work.bytes_read(), 4);
   EXPECT_EQ(work.losses(), 2);
+  EXPECT_EQ(work.blocks_cached(), 3);
+  EXPECT_EQ(work.blocks_fetched(), 5);
+  for (const std::uint32_t kind : {0, FUSE_LK_FLOCK})
+    for (const auto opcode : {FUSE_SETLK, FUSE_SETLKW}) call(opcode, ino, fuse_lk_in{.fh = handle, .lk_flags = kind});
+  const auto later = work_of(world.runtime().counts(), "a");
+  std::map<std::string, std::uint64_t> timed;
+  for (const auto& one : later.calls()) timed[one.what()] = one.count();
+  for (const auto* name : {"open", "read", "write", "setlk", "flock"}) EXPECT_EQ(timed[name], 1) << name;
+}
+
+TEST_F(WorkerTest, AWrittenBackPageLeavesSetIdBits) {
+  const auto ino = remote("f", {.mode = 06777});
+  write(ino, O_RDWR, "page", FUSE_WRITE_CACHE);
+  EXPECT_EQ(a.attr(ino).mode(), 06777);
+}
+
+TEST_F(WorkerTest, TmpfilesAndFileHandlesAreReferencesWithoutAName) {
+  const auto made = call(FUSE_TMPFILE, root, fuse_create_in{.mode = 0666, .umask = 027}, "/").as<fuse_entry_out>();
+  EXPECT_EQ(std::tuple(made.attr.mode, made.attr.uid, made.attr.gid), std::tuple(S_IFREG | 0640U, uid, gid));
+  const auto inner = b.make_directory(b.make_directory(root, "outer").ino(), "inner").ino();
+  for (const auto ino : {made.nodeid, lookup(inner, ".").nodeid, lookup(inner, "..").nodeid}) {
+    EXPECT_TRUE(worker->inodes.refers_to(ino));
+    EXPECT_TRUE(worker->inodes.names_of(ino, 1).empty());
+  }
+}
+
+TEST_F(WorkerTest, AReplyThatTheKernelRefusesLeavesNoHandleAndNoReference) {
+  const auto old = remote("old");
+  while (answer_with_error(worker->target.device, 0, 0) == 0) continue;
+  send(FUSE_OPEN, old, fuse_open_in{});
+  send(FUSE_LOOKUP, root, "old");
+  send(FUSE_READDIRPLUS, root, fuse_read_in{.size = 4096});
+  call(FUSE_CREATE, root, fuse_create_in{}, "new");
+  ASSERT_NE(b.ino(root, "new"), 0);
+  for (const auto ino : {old, b.ino(root, "new")}) {
+    EXPECT_FALSE(a.files().open_state(ino));
+    EXPECT_FALSE(worker->inodes.refers_to(ino));
+  }
 }
 
 }  // namespace

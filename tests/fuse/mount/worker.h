@@ -1,6 +1,6 @@
 #pragma once
 // A mount's worker with a socket in place of /dev/fuse: the test sends what a kernel would, and reads the replies.
-// There is no page cache. Callers are thread 0, which /proc does not show.
+// There is no page cache. By default callers are thread 0, which /proc does not show.
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
@@ -8,13 +8,16 @@
 #include <unistd.h>
 
 #include <array>
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/executor_work_guard.hpp>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "fuse/mount/kernel/owners.h"
 #include "fuse/mount/serve/callbacks.h"
-#include "tests/fuse/fs/mounts.h"
+#include "tests/proto/rpc/manual_runtime.h"
+#include "tools/sim/world/world.h"
 
 namespace chordfs::mount {
 
@@ -48,13 +51,16 @@ struct FuseReply {
 };
 
 struct Worker {
-  Worker(World& in, FileSystem& served, Kept& kept, fs::Memos& memos, Subtree subtree)
+  /// If `told` is another filesystem, `served` does not hear of answers, as if the worker had died before each.
+  Worker(World& in, FileSystem& served, Kept& kept, fs::Memos& memos, Subtree subtree, FileSystem* told = nullptr)
       : world(in),
+        calls(served.client().runtime()),
         inodes(served.client(), memos),
         names(served, inodes),
         operations(served, invalidator, names, memos, subtree),
         buffer(memos, subtree),
-        target{in.runtime(), calls, operations, buffer, inodes, served, kept, subtree} {
+        target{served.client().runtime(),        calls, operations, buffer, inodes,
+               told != nullptr ? *told : served, kept,  subtree} {
     std::array<int, 2> ends{};
     EXPECT_EQ(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK, 0, ends.data()), 0);
     kernel = ends[0];
@@ -68,12 +74,24 @@ struct Worker {
   ~Worker() {
     calls.stop();
     world.run(calls.join());
+    bool is_stopped = false;
+    asio::co_spawn(io, invalidator.stop(), [&](const std::exception_ptr&) { is_stopped = true; });
+    while (!is_stopped) io.run_one();
     fuse_session_destroy(session);
     ::close(kernel);
   }
 
+  /// Runs the calls until they end, or one waits for the invalidator, whose threads are heard only in reply().
+  bool waits_for_kernel() {
+    EXPECT_TRUE(world.run_until([this] { return calls.size() == 0 || clock.until_next_timer() > 0s; }, 5min));
+    return clock.until_next_timer() > 0s;
+  }
   FuseReply reply() {
-    EXPECT_TRUE(world.run_until([this] { return calls.size() == 0; }, 5min));
+    while (waits_for_kernel()) io.run_one();
+    return received();
+  }
+  /// ENOMSG stands for no reply.
+  FuseReply received() const {
     struct {
       fuse_out_header header;
       std::array<char, 4096> body;
@@ -83,8 +101,11 @@ struct Worker {
   }
 
   World& world;
-  TaskGroup calls{world.runtime()};
-  Invalidator invalidator{world.runtime()};
+  TaskGroup calls;
+  asio::io_context io;
+  asio::executor_work_guard<asio::io_context::executor_type> busy{io.get_executor()};
+  ManualRuntime clock{io};
+  Invalidator invalidator{clock};
   KernelInodes inodes;
   MovedNames names;
   Operations operations;
@@ -94,29 +115,12 @@ struct Worker {
   int kernel = -1;
 };
 
-/// This outlives the mounts, whose caches share the bytes of large writes.
-struct WorkerMemory {
-  MemoryFile shared = MemoryFile::create(0);
-  Line line;
-  Kept kept{shared, line, -1, 0};
-};
-
-/// The worker serves mount `a`.
-class WorkerTest : protected WorkerMemory, public FileSystemTest {
+/// This must outlive the mounts, whose caches share the bytes of large writes.
+class FuseKernel {
  protected:
-  static constexpr std::uint32_t kDirectMappings = 1U << 4U;
+  static constexpr std::uint32_t kDirectMappings = 1U << 4U, kToExecute = 0x20;
 
-  void SetUp() override {
-    if (!owners().same()) GTEST_SKIP() << "owners are translated in this user namespace";
-    start(root, kept.memos());
-  }
-  void TearDown() override {
-    worker.reset();
-    FileSystemTest::TearDown();
-  }
-
-  fuse_init_out start(Ino top, fs::Memos& memos, std::uint32_t flags2 = kDirectMappings) {
-    worker.emplace(world, a.files(), kept, memos, Subtree(top));
+  fuse_init_out initialise(std::uint32_t flags2 = kDirectMappings) {
     const auto init =
         request(FUSE_INIT, 0, packed(fuse_init_in{.major = 7, .minor = 38, .flags = FUSE_INIT_EXT, .flags2 = flags2}));
     EXPECT_GT(::write(worker->kernel, init.data(), init.size()), 0);
@@ -128,19 +132,28 @@ class WorkerTest : protected WorkerMemory, public FileSystemTest {
   std::string request(std::uint32_t opcode, Ino node, const std::string& body) {
     const auto length = static_cast<std::uint32_t>(sizeof(fuse_in_header) + body.size());
     unique += 2;
-    return packed(
-        fuse_in_header{.len = length, .opcode = opcode, .unique = unique, .nodeid = node, .uid = uid, .gid = gid},
-        body);
+    return packed(fuse_in_header{.len = length,
+                                 .opcode = opcode,
+                                 .unique = unique,
+                                 .nodeid = node,
+                                 .uid = uid,
+                                 .gid = gid,
+                                 .pid = static_cast<std::uint32_t>(thread)},
+                  body);
   }
 
   /// The request goes through a memo, because a socket has no room for a large write.
   template <class... Arguments>
-  FuseReply call(std::uint32_t opcode, Ino node, Arguments... arguments) {
+  void send(std::uint32_t opcode, Ino node, Arguments... arguments) {
     memo::Head head;
     head.mutable_request();
     Unanswered one;
     one[0] = kept.memos().put(head, request(opcode, node, packed(arguments...)));
     worker->buffer.serve_again(worker->session, std::move(one));
+  }
+  template <class... Arguments>
+  FuseReply call(std::uint32_t opcode, Ino node, Arguments... arguments) {
+    send(opcode, node, arguments...);
     return worker->reply();
   }
 
@@ -157,16 +170,13 @@ class WorkerTest : protected WorkerMemory, public FileSystemTest {
     EXPECT_EQ(call(FUSE_WRITE, ino, in, bytes).as<fuse_write_out>().size, bytes.size());
     return in.fh;
   }
-  /// The other mount makes this file, for user and group 1000.
-  Ino remote(const std::string& name, const SetAttributes& set = {.mode = 0666}, Ino dir = root) {
-    b.save(dir, name, "old");
-    const auto ino = b.ino(dir, name);
-    EXPECT_TRUE(b.run(b.files().set_attributes(ino, set)));
-    return ino;
-  }
 
+  MemoryFile shared = MemoryFile::create(0);
+  Line line;
+  Kept kept{shared, line, -1, 0};
   std::optional<Worker> worker;
   std::uint32_t uid = 7, gid = 8;
+  pid_t thread = 0;
   CallNumber unique = 0;
 };
 

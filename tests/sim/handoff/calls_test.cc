@@ -182,6 +182,51 @@ TEST_F(RestartWithDirsync, AWriteThatTheNextWorkerHasFailedDoesNotHappen) {
   }
 }
 
+TEST_F(RestartWithDirsync, ARepeatedWriteThatWasLostInAConflictFails) {
+  for (const auto source : {Source::call, Source::mapping}) {
+    enter_new_directory();
+    const auto handle = open_as_writer();
+    ASSERT_EQ(pwrite(handle, "old"), Errc::ok);
+    const auto result = begin([&] { return files().write(handle, 0, Bytes::copy("X"), number, source); });
+    ASSERT_TRUE(runs_to_its_end(0s));
+    kill_worker();
+    write(near, "theirs");
+    restart();
+    wait(5s);
+    answer();
+    EXPECT_EQ(result->code(), Errc::io_error);
+    EXPECT_EQ(read(near), "theirs");
+    EXPECT_NE(sync(), Errc::ok);
+  }
+}
+
+TEST_F(RestartWithDirsync, ThePagesOfARepeatedWriteDoNotOutlastTheLease) {
+  const auto handle = open_as_writer();
+  begin([&] { return files().write(handle, 0, Bytes::copy("X"), number); });
+  ASSERT_TRUE(runs_to_its_end());
+  restart();
+  wait(5s);
+  const auto dropped = watch_pages();
+  answer();
+  cut_off();
+  wait(5s);
+  EXPECT_TRUE(dropped->contains(file));
+}
+
+TEST_F(RestartWithDirsync, ACallIsNotMadeAgainAfterItsSessionHasExpired) {
+  configure([](auto& settings) { settings.set_session_timeout_seconds(100); });
+  for (const auto* name : {"file", "new"}) ASSERT_TRUE(syscall([&] { return files().lookup(dir, name); }));
+  lose_replies();
+  begin([&] { return files().rename(dir, "new", dir, "file", Rename::exchange, {}, number); });
+  ASSERT_FALSE(runs_to_its_end(100ms));
+  kill_worker();
+  wait(120s);
+  ASSERT_EQ(read(near), "222");
+  network().heal();
+  answer();
+  EXPECT_EQ(read(near), "222");
+}
+
 TEST_F(RestartWithDirsync, ACallOfUnknownOutcomeFailsWithEioAndIsNotMadeAgain) {
   lose_replies();
   const auto result = begin([&] { return files().rename(dir, "new", dir, "file", Rename::exchange, {}, number); });

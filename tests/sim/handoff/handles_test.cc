@@ -61,9 +61,7 @@ TEST_F(RestartWithDirsync, AnIdleFileKeepsItsPagesInALaterOutage) {
       if (access == Access::read_only) wait(61s);
       const auto handle = open(file, access);
       if (is_restarted) restart();
-      const auto dropped = std::make_shared<std::set<Ino>>();
-      files().when_pages_are_old([dropped](Ino ino) { dropped->insert(ino); },
-                                 [](Ino) -> awaitable<void> { co_return; });
+      const auto dropped = watch_pages();
       for (int i = 0; i < 2; ++i, wait(300ms)) ASSERT_EQ(pread(handle), "111");
       dropped->clear();
       cut_off();

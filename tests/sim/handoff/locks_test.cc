@@ -117,5 +117,12 @@ TEST_F(RestartWithDirsync, LocksOnAFileWithMappedWritesStillKeepOtherMountsOut) 
   }
 }
 
+TEST_F(RestartWithDirsync, ARepeatedMappedWriteCountsForALaterLock) {
+  const auto handle = open(file);
+  ASSERT_TRUE(repeated([&] { return files().write(handle, 0, Bytes::copy("M"), number, Source::mapping); }));
+  ASSERT_EQ(lock(handle), Errc::ok);
+  EXPECT_EQ(lock(near, open(near, file), byte_lock(5)), Errc::would_block);
+}
+
 }  // namespace
 }  // namespace chordfs

@@ -79,6 +79,14 @@ class Supervised : public Bed {
 
   /// The call of a killed worker may use this until it is cancelled.
   FileSystem& files() { return *last_files_; }
+  /// Collects the files whose pages this worker declares old from now on.
+  std::shared_ptr<std::set<Ino>> watch_pages() {
+    auto dropped = std::make_shared<std::set<Ino>>();
+    files().when_pages_are_old([dropped](Ino ino) { dropped->insert(ino); }, [](Ino) -> awaitable<void> { co_return; });
+    dropped->clear();
+    return dropped;
+  }
+
   /// Each worker runs `work`, until the call is answered.
   template <class Work>
   auto begin(Work work) {

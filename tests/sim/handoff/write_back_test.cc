@@ -204,12 +204,15 @@ TEST(RestartOnARelaxedRing, WhatTheLastWorkerWroteIsSyncedOrItsLossIsReported) {
     const bool syncs = seed % 2 == 0;
     Supervised bed(Supervised::Mode::dirsync, {.seed = seed, .arc_bits = 0, .replicas = 1, .relaxed = true});
     ASSERT_TRUE(bed.syscall([&] { return rewrite(bed.files(), bed.file, "unstable"); }));
+    const auto changed = bed.syscall([&] { return bed.files().set_attributes(kRootIno, {.mode = 0700}); });
+    ASSERT_TRUE(changed);
     bed.restart();
     if (syncs) ASSERT_EQ(bed.sync(), Errc::ok);
     cut_power_of_nodes(bed);
     if (bed.read(bed.near) == "unstable") continue;
     ++losses;
     EXPECT_FALSE(syncs);
+    EXPECT_FALSE(bed.syscall([&] { return bed.files().sync_directory(changed->ino(), bed.number); }));
     EXPECT_EQ(bed.fsync(bed.open(bed.file)), Errc::io_error);
     EXPECT_EQ(bed.rename("file", "new"), Errc::io_error);
   }
