@@ -1,5 +1,4 @@
 // What new inodes inherit, and the rarer forms and refusals of calls on names and attributes.
-#include "proto/snapshots/catalog.h"
 #include "proto/wire/posix/acl.h"
 #include "tests/sim/namespace/name_bed.h"
 
@@ -101,7 +100,7 @@ TEST_F(NameCalls, NoTmpfileIsMadeInAnImmutableDirectory) {
 TEST_F(NameCalls, SnapshotsKeepTheirNameAndTheirDirectory) {
   const auto top = make(far, dir, "top", kNewDirectory);
   make(far, dir, "other", kNewDirectory);
-  ASSERT_TRUE(call(near, [&](FileSystem& files) { return take_snapshot(ring_client_of(files), top, "s"); }));
+  ASSERT_TRUE(snapshot(top));
   EXPECT_EQ(mknod(far, {top, ".snapshots"}).code(), Errc::read_only);
   EXPECT_EQ(link(far, file, {top, ".snapshots"}), Errc::read_only);
   EXPECT_EQ(tmpfile(ino_at(far, {ino_at(far, {top, ".snapshots"}), "s"})).code(), Errc::read_only);
@@ -120,6 +119,7 @@ TEST_F(NameCalls, AWhiteoutTakesTheOldName) {
   const auto left = lookup(near, dir, "new").value();
   EXPECT_EQ(left.type(), wire::FILE_CHAR);
   EXPECT_EQ(left.uid(), 5U);
+  EXPECT_EQ(left.mode() | left.rdev(), 0U);
   EXPECT_EQ(read(near), "222");
 }
 
@@ -243,14 +243,14 @@ TEST_F(NameCalls, ASnapshotLeavesTheCtimeAndHidesAnEarlierEntryOfItsName) {
   const auto entry = make(far, dir, ".snapshots", kNewDirectory);
   const auto before = getattr(near, dir).value().ctime();
   ASSERT_EQ(ino_at(near, {dir, ".snapshots"}), entry);
-  ASSERT_TRUE(call(near, [&](FileSystem& files) { return take_snapshot(ring_client_of(files), dir, "s"); }));
+  ASSERT_TRUE(snapshot(dir));
   EXPECT_EQ(getattr(far, dir).value().ctime(), before);
   EXPECT_FALSE(readdir(far, dir)[".snapshots"].attr);
   EXPECT_NE(ino_at(far, {ino_at(far, {dir, ".snapshots"}), "s"}), 0U);
 }
 
 TEST_F(NameCalls, LocksInASnapshotDoNotMeetThoseOfTheLiveFile) {
-  ASSERT_TRUE(call(near, [&](FileSystem& files) { return take_snapshot(ring_client_of(files), dir, "s"); }));
+  ASSERT_TRUE(snapshot(dir));
   ASSERT_EQ(lock(near, open(near, file)), Errc::ok);
   auto ino = dir;
   for (const auto* name : {".snapshots", "s", "file"}) ino = ino_at(far, {ino, name});
@@ -295,6 +295,88 @@ TEST_F(NameCalls, AnUnmountInAnOutageDoesNotMissTheDataOfAnUnlinkedFile) {
   EXPECT_TRUE(mount.final_flush());
 }
 
+TEST_F(NameCalls, EachReadSetsTheAccessTimeWhileTheMtimeIsAheadExceptWithNoatime) {
+  set(near, {.mtime = far.host().runtime().wall_now() + Duration(1h).count()});
+  open(far, file, Access::read_only);
+  for (const int round : {0, 1, 2}) {
+    if (round == 1) files_of(far).keep_access_times();
+    const auto before = getattr(far, file).value().atime();
+    files_of(far).accessed(file);
+    wait(2s);
+    EXPECT_EQ(getattr(far, file).value().atime() > before, round > 0) << round;
+  }
+}
+
+TEST_F(NameCalls, AReadAfterACachedWriteSetsTheAccessTimeAgain) {
+  set_dirsync();
+  files_of(far).keep_access_times();
+  const auto handle = open_for_caching(file);
+  for (int round = 0; round < 2; ++round) {
+    wait(1ms);
+    ASSERT_EQ(time_of([&] { EXPECT_EQ(pwrite(far, handle, "222"), Errc::ok); }), 0s);
+    files_of(far).accessed(file);
+    const auto attr = getattr(far, file).value();
+    EXPECT_GT(attr.atime(), attr.mtime());
+    ASSERT_EQ(fsync(far, handle, file), Errc::ok);
+  }
+}
+
+TEST_F(NameCalls, ACtimeAdvancesUnderAClockThatIsBehind) {
+  const auto before = getattr(far, file).value().ctime();
+  far.host().set_wall_error(-30s);
+  ASSERT_EQ(time_of([&] { set(far, {.mode = 0600}); }), 0s);
+  EXPECT_GT(stat().ctime(), before);
+}
+
+TEST_F(NameCalls, AnXattrHasANameOf255BytesAndAValueOf64KiB) {
+  const std::string name = "user." + std::string(250, 'n'), value(65'536, 'v');
+  EXPECT_EQ(setxattr(far, file, name, value + 'v'), Errc::too_big);
+  EXPECT_EQ(setxattr(far, file, name, value), Errc::ok);
+  EXPECT_EQ(setxattr(far, file, "user.second", value), Errc::disk_full);
+  EXPECT_EQ(getxattr(near, file, name).size(), value.size());
+  EXPECT_EQ(getxattr(near, file, name + 'n'), "out_of_range");
+  EXPECT_EQ(getxattr(near, file, "system.nfs4_acl"), "not_supported");
+}
+
+TEST(AccessTimes, ReachEachArcAndLeaveSnapshotsAlone) {
+  NameBed bed({.arc_bits = 1});
+  const std::array live{bed.directory_in(0), bed.directory_in(1)};
+  ASSERT_TRUE(bed.snapshot(bed.dir));
+  auto old = bed.dir;
+  for (const auto* name : {".snapshots", "s", "file"}) old = NameBed::ino_at(bed.far, {old, name});
+  const auto before = NameBed::getattr(bed.far, old).value().atime();
+  Bed::open(bed.far, old, Access::read_only);
+  bed.wait(2s);
+  Bed::files_of(bed.far).keep_access_times();
+  for (const auto ino : {old, live[0], live[1]}) {
+    ASSERT_TRUE(NameBed::getattr(bed.far, ino));
+    Bed::files_of(bed.far).accessed(ino);
+  }
+  bed.wait(1100ms);
+  EXPECT_EQ(NameBed::getattr(bed.far, old).value().atime(), before);
+  for (const auto ino : live) {
+    const auto attr = NameBed::getattr(bed.near, ino).value();
+    EXPECT_GT(attr.atime(), attr.ctime());
+  }
+}
+
+TEST(LocationXattr, NamesTheArcOfTheInodeAndCountsBlocksBehindAHole) {
+  NameBed bed({.arc_bits = 1});
+  const auto ino = Bed::make(bed.far, bed.directory_in(1), "file");
+  ASSERT_EQ(NameBed::move(bed.far, {NameBed::getattr(bed.far, ino).value().parent(), "file"}, {kRootIno, "file"}),
+            Errc::ok);
+  const auto location = [&] { return NameBed::getxattr(bed.near, ino, "user.chordfs.location"); };
+  EXPECT_TRUE(location().contains(bed.ring.map().point(1).hex() + " arc 1 node "));
+  EXPECT_TRUE(location().contains("blocks: none"));
+  const auto handle = Bed::open(bed.far, ino);
+  for (const auto& row : std::map<std::uint64_t, std::string>{{900, "blocks: 1 in"}, {2000, "blocks: at least 1 in"}}) {
+    Bed::run(bed.far, [&](FileSystem& files) {
+      return files.write(handle, row.first << 20, Bytes::copy(std::string(100'000, 'x')));
+    });
+    EXPECT_TRUE(location().contains(row.second)) << location();
+  }
+}
+
 class NameCallsBeforeAnUpgrade : public NameCalls {
  protected:
   NameCallsBeforeAnUpgrade() : NameCalls({.arc_bits = 0, .level = feature::kDelegations.first_level}) {}
@@ -308,7 +390,10 @@ TEST_F(NameCallsBeforeAnUpgrade, TmpfileIsUnsupportedUnderADelegation) {
 
 TEST_F(NameCallsBeforeAnUpgrade, TmpfileIsUnsupported) {
   ASSERT_EQ(read(near), "111");
-  EXPECT_EQ(tmpfile(dir).code(), Errc::not_supported);
+  for (int i = 0; i < 2; ++i) EXPECT_EQ(tmpfile(dir).code(), Errc::not_supported);
+  ring.upgrade();
+  ASSERT_TRUE(ring.world().run_until([&] { return ring.upgraded(); }, 60s));
+  EXPECT_TRUE(tmpfile(dir));
 }
 
 TEST(Removers, AreToldApartByUserProcessAndHost) {
@@ -330,6 +415,9 @@ TEST(Removers, AreToldApartByUserProcessAndHost) {
   const auto own = replace(bed.far, creator);
   EXPECT_TRUE(own.by_creator());
   EXPECT_EQ(own.uid(), 5U);
+  const auto unknown = replace(bed.far, {.uid = 7});
+  EXPECT_EQ(unknown.uid(), 7U);
+  EXPECT_EQ(unknown.process(), 0U);
   EXPECT_EQ(replace(bed.far, creator).process(), own.process());
   for (const auto& removal : {replace(bed.far, other), replace(bed.near, creator)}) {
     EXPECT_FALSE(removal.by_creator());

@@ -17,6 +17,7 @@ TEST(RevokedDelegation, AnswersNoCall) {
        [](NameBed& bed) {
          Bed::run(bed.far, [&](FileSystem& files) { return files.remove_xattr(bed.file, "user.a"); });
        }},
+      {"rename", [](NameBed& bed) { EXPECT_EQ(bed.rename(bed.far, "file", "new"), Errc::not_found); }},
       {"chmod", [](NameBed& bed) { bed.set(bed.far, {.mode = 0640}); }}};
   for (const auto& [name, check] : checks)
     for (const auto until_lease : {0s, 2s}) {
@@ -160,6 +161,78 @@ TEST(SharedDirectory, GoesByTheLatestChangeOfEachMount) {
     for (auto* host : {&bed.far, &bed.near}) Bed::make(*host, bed.dir, bed.fresh_name());
     bed.skip(std::chrono::days(6));
     EXPECT_GT(NameBed::getattr(bed.far, bed.dir).value().shared_until(), bed.far.host().runtime().wall_now()) << round;
+  }
+}
+
+TEST_F(Delegated, AWriteAfterARevocationIsNeitherLostNorRefused) {
+  const auto handle = open(far, file);
+  wait(3s);
+  far.cut_off();
+  write(near, "3333");
+  network().heal();
+  EXPECT_EQ(pwrite(far, handle, "22"), Errc::ok);
+  EXPECT_EQ(sync(far), Errc::ok);
+  EXPECT_EQ(read(near), "2233");
+}
+
+TEST_F(Delegated, CallsAreCachedAgainAfterEachShortOutage) {
+  for (int round = 0; round < 2; ++round) {
+    far.cut_off();
+    wait(700ms);
+    network().heal();
+    for (int i = 0; i < 3; ++i) {
+      wait(700ms);
+      ASSERT_TRUE(lookup(far, dir, "file"));
+    }
+    EXPECT_EQ(time_of([&] { make(far, dir, fresh_name()); }), 0s) << round;
+  }
+}
+
+TEST_F(Delegated, AnUnmountThatCannotReturnThemHasLostNothing) {
+  const auto& mount = files_of(far);
+  far.cut_off();
+  far.unmount();
+  EXPECT_TRUE(mount.final_flush());
+}
+
+TEST_F(Delegated, OnlyANewNameThatEndsLikeALockWaits) {
+  for (const auto* name : {"locks", "a.lck.tmp", "rapid", ".pid~"})
+    EXPECT_EQ(time_of([&] { make(far, dir, name); }), 0s) << name;
+  EXPECT_GT(time_of([&] { make(far, dir, "lock"); }), 0s);
+  EXPECT_EQ(time_of([&] { EXPECT_EQ(rename(far, "file", "lock"), Errc::ok); }), 0s);
+  EXPECT_EQ(time_of([&] { EXPECT_EQ(move(far, {dir, "new"}, {dir, "lock"}, Rename::exchange), Errc::ok); }), 0s);
+}
+
+TEST(ExistingDirectory, IsDelegatedSoonAfterAnUpgrade) {
+  for (const auto level : {kLevelFirst, feature::kDelegations.first_level}) {
+    NameBed bed({.arc_bits = 0, .level = level});
+    ASSERT_EQ(bed.read(bed.near), "111");
+    EXPECT_FALSE(bed.gets_delegation(bed.dir));
+    bed.ring.upgrade();
+    bed.wait(61s);
+    EXPECT_TRUE(bed.gets_delegation(bed.dir)) << level;
+  }
+}
+
+TEST(ExistingDirectory, IsDelegatedForChangesOfXattrsWhichReachAnotherMountsCache) {
+  for (const bool removes : {false, true}) {
+    NameBed bed;
+    for (int i = 0; i < 20; ++i)
+      ASSERT_EQ(NameBed::setxattr(bed.far, bed.file, "user." + std::to_string(i), "old"), Errc::ok);
+    ASSERT_EQ(NameBed::getxattr(bed.near, bed.file, "user.19"), "old");
+    bed.wait(3s);
+    Duration took{};
+    for (int i = 0; i < 20; ++i) {
+      ASSERT_TRUE(Bed::lookup(bed.far, bed.dir, "file"));
+      took = bed.time_of([&] {
+        Bed::run(bed.far, [&](FileSystem& files) {
+          const auto name = "user." + std::to_string(i);
+          return removes ? files.remove_xattr(bed.file, name) : files.set_xattr(bed.file, name, "new", SetXattr::any);
+        });
+      });
+    }
+    EXPECT_EQ(took, 0s);
+    EXPECT_EQ(NameBed::getxattr(bed.near, bed.file, "user.19"), removes ? "no_attribute" : "new");
   }
 }
 

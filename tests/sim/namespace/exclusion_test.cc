@@ -32,6 +32,7 @@ class Exclusion : public NamedWorld {
   void while_prepared(const wire::Step& step, const std::function<void()>& check) {
     const auto id = world_.number(1);
     ASSERT_EQ(error_of(world_.prepare(0, id, {step})), Errc::ok);
+    EXPECT_EQ(world_.strange_records(), "");
     check();
     world_.finish(0, id, false);
   }

@@ -35,6 +35,21 @@ class DirectoryGrant : public testing::TestWithParam<bool>, public NameBed {
     wait(8ms);
     network().options().latency = {};
   }
+  void change_beside_creates(Ino ino) {
+    Errc code{};
+    hold([](const wire::Request& request) {
+      return request.has_transaction() && request.transaction().transaction().parts(0).steps(0).has_set_attr();
+    });
+    start(far, code, [ino](FileSystem& files) { return files.set_attributes(ino, {.flags = kFlagNoDump}); });
+    wait(10ms);
+    ASSERT_GT(held, 0);
+    start_creating();
+    wait(100ms);
+    let_pass();
+    far.wait();
+    ASSERT_EQ(code, Errc::ok);
+    EXPECT_EQ(getattr(far, ino).value().flags(), kFlagNoDump);
+  }
   void expect_seen(const std::string& name) {
     far.wait();
     EXPECT_EQ(mknod(far, {dir, name}).code(), Errc::exists);
@@ -56,6 +71,26 @@ TEST_P(DirectoryGrant, IsVoidIfItsRecallOvertakesIt) {
   delay_grant();
   EXPECT_LT(time_of([&] { make(near, dir, "theirs"); }), 190ms);
   expect_seen("theirs");
+}
+
+TEST_P(DirectoryGrant, MissesNoChangeOfTheDirectoryThatIsInFlight) {
+  change_beside_creates(dir);
+}
+
+TEST_P(DirectoryGrant, MissesNoChangeOfAFileThatIsInFlight) {
+  change_beside_creates(file);
+}
+
+TEST_P(DirectoryGrant, MissesNoChangeOfAFileThatOvertakesIt) {
+  delay_grant();
+  set(far, {.flags = kFlagNoDump});
+  EXPECT_EQ(getattr(far, file).value().flags(), kFlagNoDump);
+}
+
+TEST_P(DirectoryGrant, DoesNotOutlastAChattrThatIsCalledMeanwhile) {
+  delay_grant();
+  set_dirsync();
+  EXPECT_FALSE(gets_delegation(dir));
 }
 
 INSTANTIATE_TEST_SUITE_P(Sim, DirectoryGrant, testing::Bool());
@@ -103,6 +138,35 @@ TEST(ForgottenDelegation, DoesNotHoldUpARenameAcrossArcsBeforeAnUpgrade) {
   });
   EXPECT_LT(took, 200ms);
   EXPECT_EQ(bed.read(bed.near, "moved"), "111");
+}
+
+TEST(EndOfDelegation, LeavesNoPageAndNoAttributeCachedWithoutALease) {
+  for (const std::string how : {"recall", "idle", "link"}) {
+    NameBed bed;
+    const auto outside = bed.directory_in(0);
+    const auto has_pages = std::make_shared<bool>();
+    const auto drop = [has_pages](Ino) { *has_pages = false; };
+    Bed::files_of(bed.far).when_pages_are_old(drop, [drop](Ino ino) -> awaitable<void> { co_return drop(ino); });
+    const auto handle = Bed::open(bed.far, bed.file);
+    ASSERT_EQ(bed.time_of([&] { EXPECT_EQ(Bed::pread(bed.far, handle), "111"); }), 0s);
+    *has_pages = true;
+    if (how == "idle") bed.wait(12s);
+    if (how == "link") ASSERT_EQ(NameBed::link(bed.far, bed.file, {outside, "link"}), Errc::ok);
+    bed.set(bed.near, {.size = 1});
+    EXPECT_FALSE(*has_pages) << how;
+    EXPECT_EQ(Bed::pread(bed.far, handle), "1") << how;
+  }
+}
+
+TEST_F(ReturnedDelegation, OfAnExpiredSessionShowsNoLostChange) {
+  configure([](auto& settings) { settings.set_session_timeout_seconds(100); });
+  far.cut_off();
+  ASSERT_EQ(rename(far, "file", "moved"), Errc::ok);
+  wait(120s);
+  network().heal();
+  EXPECT_EQ(read(far, "moved"), "not_found");
+  EXPECT_NE(sync(far), Errc::ok);
+  EXPECT_TRUE(gets_delegation(dir));
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "proto/snapshots/catalog.h"
 #include "tests/sim/promises/bed.h"
 
 namespace chordfs {
@@ -81,6 +82,10 @@ class NameBed : public Bed {
       return ino;
     }
   }
+  /// Its name is "s".
+  bool snapshot(Ino top) {
+    return call(near, [&](FileSystem& files) { return take_snapshot(ring_client_of(files), top, "s"); }).has_value();
+  }
   std::string fresh_name() { return "n" + std::to_string(++names_); }
   bool gets_delegation(Ino parent) {
     for (int i = 0; i < 40; ++i)
@@ -89,15 +94,21 @@ class NameBed : public Bed {
   }
 
   /// With the default error, the sender repeats the request until let_pass().
-  void hold(Filter filter, Errc error = Errc::timed_out) {
-    network().options().refuse = [this, filter = std::move(filter), error](const SimHost&,
-                                                                           const Request& request) -> Result<void> {
-      if (!filter(request.header)) return {};
+  void hold(Filter filter, Errc error = Errc::timed_out, const SimHost* only = nullptr) {
+    network().options().refuse = [this, filter = std::move(filter), error, only](
+                                     const SimHost& sender, const Request& request) -> Result<void> {
+      if ((only != nullptr && only != &sender) || !filter(request.header)) return {};
       ++held;
       return Error{error, "held up"};
     };
   }
   void let_pass() { network().options().refuse = {}; }
+  /// Returns once a request of `far` is held.
+  void stop_at(Filter filter) {
+    held = 0;
+    hold(std::move(filter), Errc::timed_out, &far.host());
+    EXPECT_TRUE(ring.world().run_until([this] { return held > 0; }, 5s));
+  }
   void hold_journal(Duration time, Errc error = Errc::timed_out) {
     hold(
         [](const wire::Request& request) {

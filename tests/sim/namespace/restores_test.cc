@@ -79,6 +79,22 @@ TEST_F(Restores, AMirrorLeavesNothingToRestore) {
   for (const auto ino : {file, other, inner}) EXPECT_EQ(getattr(far, ino).code(), Errc::bad_handle);
 }
 
+TEST_F(Restores, ARenameLeavesOnlyWhatItReplacesInTheTrash) {
+  const auto other = directory_in(0), theirs = make(far, other, "file");
+  ASSERT_EQ(move(far, {dir, "file"}, {other, "file"}, Rename::exchange), Errc::ok);
+  EXPECT_EQ(stat().parent(), other);
+  EXPECT_EQ(getattr(near, theirs).value().parent(), dir);
+  ASSERT_EQ(rename(far, "file", "moved"), Errc::ok);
+  run(far, [&](FileSystem& files) { return files.rename(dir, "moved", other, "file", Rename::plain, Caller()); });
+  EXPECT_TRUE(trash_of(dir).empty());
+  ASSERT_EQ(trash_of(other).size(), 1U);
+  EXPECT_EQ(restore({other, "file"}), Errc::exists);
+  const auto removed_at = stat().ctime();
+  EXPECT_EQ(restore(trash_of(other).at(0), {directory_in(1), "back"}), Errc::ok);
+  EXPECT_TRUE(trash_of(other).empty());
+  EXPECT_GT(stat().ctime(), removed_at);
+}
+
 class InodeQuota : public Restores {
  protected:
   InodeQuota() {

@@ -1,6 +1,8 @@
 // A directory that is split over several arcs behaves like any other.
+#include "daemon/node/transactions/partition_repair.h"
 #include "fuse/fs/core/transactions.h"
 #include "proto/wire/posix/names.h"
+#include "proto/wire/steps.h"
 #include "tests/sim/namespace/name_bed.h"
 
 namespace chordfs {
@@ -141,6 +143,55 @@ TEST_F(Splits, FlagsHoldInEachPartitionAndInLaterOnesUntilTheyAreCleared) {
   remove_all(Errc::not_permitted);
   setattr(far, dir, {.flags = 0});
   remove_all(Errc::ok);
+}
+
+TEST_F(Splits, BeginAboveTheLimitAndMuchLaterUnderADelegation) {
+  for (const int limit : {8, 128}) {
+    dir = limit == 8 ? directory_in(1) : make(far, kRootIno, "delegated", kNewDirectory);
+    for (const int more : {limit, 1}) {
+      for (int i = 0; i < more; ++i) make(far, dir, fresh_name());
+      wait(2s);
+      EXPECT_EQ(getxattr(far, dir, "user.chordfs.location").contains(" partitions in "), more == 1) << limit;
+    }
+  }
+}
+
+TEST_F(Splits, ASnapshotKeepsThePartitionsOfItsTime) {
+  grow();
+  ASSERT_TRUE(snapshot(dir));
+  grow();
+  const auto old = ino_at(far, {ino_at(far, {dir, ".snapshots"}), "s"});
+  int found = 0;
+  for (const auto& [name, entry] : readdir(near, dir)) found += ino_at(far, {old, name}) != 0 ? 1 : 0;
+  EXPECT_EQ(found, 32);
+}
+
+TEST_F(Splits, ARepairReplacesNoPartitionThatIsSilentAndOnlyTheRangeOfALostOne) {
+  grow();
+  for (const auto& [name, entry] : readdir(near, dir)) unlink(near, name);
+  auto& client = files_of(far).client();
+  client.set_timeout(1s);
+  wire::Query query;
+  query.mutable_read_partitions()->set_dir(dir);
+  const auto froms =
+      call(far, [&](FileSystem&) { return client.query(client.arc_of_ino(dir), query); }).value().partitions();
+  ASSERT_GE(froms.size(), 3);
+  const auto plan = [&] {
+    return call(far, [&](FileSystem&) { return plan_partition_repair(client, dir, froms[1] + 1); });
+  };
+  EXPECT_FALSE(plan().value());
+  hold([](const wire::Request& request) { return request.query().query().has_read_dir(); }, Errc::disk_full);
+  EXPECT_FALSE(plan());
+  let_pass();
+
+  wire::Transaction loss;
+  auto& lost = *step_in(loss, arc_of_partition(ring.map(), dir, froms[1])).mutable_remove_partition();
+  lost.set_dir(dir);
+  lost.set_from(froms[1]);
+  lost.set_end(froms[2] - 1);
+  ASSERT_TRUE(call(far, [&](FileSystem&) { return client.transact(loss); }));
+  EXPECT_TRUE(readdir(near, dir).empty());
+  EXPECT_EQ(rmdir(near, {kRootIno, "dir"}), Errc::ok);
 }
 
 }  // namespace

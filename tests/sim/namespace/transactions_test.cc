@@ -181,5 +181,54 @@ TEST_F(AcrossArcs, ARenameIsWholeWheneverTheDisksStall) {
   }
 }
 
+TEST_F(AcrossArcs, ARenameOutlastsAnUnreachableParticipantAndALaterTransaction) {
+  const auto last = directory_in(3);
+  make(near, from.dir, "later");
+  hold([this](const wire::Request& request) {
+    return is_prepare_of_inode(request) && request.operation().operation().prepare().steps(0).moved().ino() == file;
+  });
+  start_rename();
+  wait(10s);
+  ASSERT_EQ(move(near, {from.dir, "later"}, {last, "later"}), Errc::ok);
+  wait(20ms);
+  let_pass();
+  far.wait();
+  EXPECT_EQ(code, Errc::ok);
+  expect_moved(true);
+}
+
+TEST_F(AcrossArcs, NoDirectoryMovesWhileItsNewAncestorsAreUnknown) {
+  for (const ArcNumber coordinator : {0U, 1U}) {
+    const Place top{directory_in(coordinator), "top"};
+    // The coordinator does not lead all of these arcs.
+    auto inner = make(far, top.dir, top.name, kNewDirectory);
+    for (ArcNumber arc = 0; arc < 4; ++arc) {
+      const Place made{directory_in(arc), "inner"}, below{inner, "inner"};
+      inner = make(far, made.dir, made.name, kNewDirectory);
+      ASSERT_EQ(move(far, made, below), Errc::ok);
+    }
+    hold([](const wire::Request& request) { return request.query().query().get_inode().parent_only(); });
+    ring.world().after(10s, [this] { let_pass(); });
+    EXPECT_GE(time_of([&] { EXPECT_EQ(move(far, top, {inner, "loop"}), Errc::invalid); }), 10s);
+    const auto took = time_of([&] {
+      EXPECT_EQ(move(far, top, {inner, "loop"}), Errc::invalid);
+      EXPECT_EQ(move(far, top, {to.dir, fresh_name()}), Errc::ok);
+    });
+    EXPECT_LT(took, 200ms);
+  }
+}
+
+TEST_F(AcrossArcs, ARefusalByTheCoordinatorHoldsUpNeitherCallsNorSnapshots) {
+  EXPECT_EQ(link(far, file, from), Errc::exists);
+  EXPECT_LT(time_of([&] { EXPECT_EQ(stat().nlink(), 1U); }), 200ms);
+  EXPECT_TRUE(snapshot(kRootIno));
+}
+
+TEST_F(AcrossArcs, ASnapshotWaitsForTheParticipants) {
+  commit_unfinished();
+  ring.world().after(1s, [this] { let_pass(); });
+  EXPECT_GE(time_of([&] { EXPECT_TRUE(snapshot(kRootIno)); }), 1s);
+}
+
 }  // namespace
 }  // namespace chordfs
