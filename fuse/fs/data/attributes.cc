@@ -230,6 +230,7 @@ awaitable<Result<wire::Attr>> Attributes::resize(std::shared_ptr<InodeState> ino
   const auto asked = core_.writers.begin_request(*inode);
   const auto written = inode->writing.unsent().begins_at_or_after(size) ? inode->written.last() : 0;
   auto attr = co_await send(std::move(set), {.call = call, .ino = inode->ino, .written = written, .epoch = epoch});
+  inode->resize_ended(attr.code());
   if (!attr) co_return attr;
   core_.writers.note_writer(*inode, *attr, asked);
   inode->writing.truncate(size);

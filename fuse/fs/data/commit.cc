@@ -203,7 +203,7 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
     inode->progress.note_refusal();
     // The uploads are used again, so their state must be final.
     if (pending) co_await abandon_pending(inode, uploads_of(sent.pieces));
-    if (is_withdrawn()) distrust_attributes(*inode);
+    if (is_withdrawn()) inode->distrust_attributes();
     // What is dirty now was written after the bytes of this commit were dropped.
     if (is_withdrawn() && inode->writing.last_dropped() != goal.dropped) co_return Progress::plan_again;
     const bool is_conflict = answer.code() == Errc::overtaken && !sent.appended;

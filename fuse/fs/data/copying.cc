@@ -162,7 +162,9 @@ awaitable<Result<void>> Copying::commit(std::shared_ptr<InodeState> inode, Conte
   }
   const bool in_blocks = commit.extents_size() > 0;
   const auto asked = core_.writers.begin_request();
-  CO_TRY(auto answer, co_await core_.metadata.transact_data(std::move(transaction), {.epoch = epoch}));
+  auto sent = co_await core_.metadata.transact_data(std::move(transaction), {.epoch = epoch});
+  inode->resize_ended(sent.code());
+  CO_TRY(auto answer, std::move(sent));
   // Stale: this mount's session was replaced meanwhile, and the blocks belong to the old one.
   if (static_cast<Errc>(answer.error()) == Errc::stale) co_return kElsewise;
   core_.attrs.note_change(answer);

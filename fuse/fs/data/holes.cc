@@ -42,7 +42,9 @@ awaitable<Result<void>> Holes::allocate(std::shared_ptr<InodeState> inode, std::
   allocate.set_hole(how != Allocate::extend && how != Allocate::keep);
   allocate.set_preallocate(how != Allocate::hole);
   const auto before = inode->attr;
-  CO_TRY(auto answer, co_await core_.metadata.transact_step(std::move(step), inode->ino, purpose));
+  auto sent = co_await core_.metadata.transact_step(std::move(step), inode->ino, purpose);
+  inode->resize_ended(sent.code());
+  CO_TRY(auto answer, std::move(sent));
   core_.attrs.note_change(answer);
   writes_.compactor().note_cut(before, inode->attr, {offset, offset + length});
   co_return Result<void>();

@@ -133,8 +133,6 @@ class WriteBehind {
   awaitable<Result<void>> write_through(std::shared_ptr<InodeState> inode, WaitingWrites::Write taken);
   /// Makes the write fail unless it is committed. A commit may be in flight.
   void withdraw(InodeState& inode, WaitingWrites::Write& write, const Error& why);
-  /// A withdrawn write may have been applied.
-  static void distrust_attributes(InodeState& inode);
 
   // Blocks (write_behind.cc).
   void store(const std::shared_ptr<InodeState>& inode, const std::shared_ptr<Upload>& upload);

@@ -87,16 +87,10 @@ void WriteBehind::withdraw(InodeState& inode, WaitingWrites::Write& write, const
     // A later write was cached under a delegation, and these bytes with it. They cannot overwrite another mount's.
     writing.acknowledged();
   }
-  distrust_attributes(inode);
+  inode.distrust_attributes();
   core_.dirty.recount(inode);
   // A read may have cached the bytes meanwhile.
   core_.inodes.discard_pages(inode.ino);
-}
-
-void WriteBehind::distrust_attributes(InodeState& inode) {
-  inode.writer.stop_keeping();
-  // The next append must not insist on the end that is known here.
-  inode.attr.clear_alone_since();
 }
 
 }  // namespace chordfs::fs

@@ -351,7 +351,7 @@ TEST(RepeatedAppend, DoesNotUndoATruncationThatFollowedItsFirstAttempt) {
   }
 }
 
-TEST(UnansweredResize, DISABLED_IsSeenByTheNextAppend) {
+TEST(UnansweredResize, IsSeenByTheNextAppend) {
   const ScriptedMount::Calls calls{{"truncate", [](auto& mount) { return mount.set({.size = 0}); }},
                                    {"fallocate", [](auto& mount) { return mount.allocate(0, 9, Allocate::extend); }},
                                    {"copy", [](auto& mount) { return mount.copy().code(); }}};
@@ -364,6 +364,7 @@ TEST(UnansweredResize, DISABLED_IsSeenByTheNextAppend) {
     const auto applied = mount.stored();
     ASSERT_NE(applied.size(), 3U);
     EXPECT_EQ(mount.append("x"), Errc::ok);
+    EXPECT_EQ(mount.fsync(), Errc::ok);
     mount.expect_contents(applied + "x");
   }
 }

@@ -75,6 +75,14 @@ struct InodeState {
     pages.are_wrong();
     pages.recalled();
   }
+  /// A change that has failed may have been applied, so the next append must not insist on the known end.
+  void distrust_attributes() {
+    writer.stop_keeping();
+    attr.clear_alone_since();
+  }
+  void resize_ended(Errc code) {
+    if (code != Errc::ok && code != Errc::not_permitted) distrust_attributes();
+  }
   std::uint64_t shown_size() const { return std::max(attr.size(), writing.unsent().end()); }
 
   /// These hold before each commit, and after each close.
