@@ -17,12 +17,21 @@ namespace {
 /// A call is answered when it is seen for the second time. Most end by themselves before that.
 constexpr Duration kLookEvery = 250ms;
 
-/// The kernel gives SIGKILL to every thread of a process that a signal ends, whichever that was.
+/// The kernel turns a fatal signal into SIGKILL for every thread, unless it dumps core or another signal is pending.
 bool is_killed(pid_t thread) {
+  std::uint64_t pending = 0, harmless = 0;
+  for (const int signal : {SIGCHLD, SIGCONT, SIGSTOP, SIGTSTP, SIGTTIN, SIGTTOU, SIGURG, SIGWINCH})
+    harmless |= std::uint64_t{1} << (signal - 1);
   std::ifstream status(fmt::format("/proc/{}/status", thread));
-  for (std::string line; std::getline(status, line);)
-    if (line.starts_with("SigPnd:")) return std::stoull(line.substr(7), nullptr, 16) >> (SIGKILL - 1) & 1U;
-  return false;
+  for (std::string line; std::getline(status, line);) {
+    const auto field = line.substr(0, line.find(':'));
+    const auto value = [&] { return std::stoull(line.substr(field.size() + 1), nullptr, 16); };
+    if (field == "SigPnd" || field == "ShdPnd") pending |= value();
+    if (field == "SigBlk" || field == "SigIgn" || field == "SigCgt") harmless |= value();
+    // A debugger may discard any other signal.
+    if (field == "TracerPid" && value() != 0) harmless |= ~(std::uint64_t{1} << (SIGKILL - 1));
+  }
+  return (pending & ~harmless) != 0;
 }
 
 /// A process that closes its files as it exits has no signal pending any more.

@@ -228,8 +228,8 @@ def a_killed_writer_ends_in_an_outage():
 
 
 def only_a_fatal_signal_ends_a_wait():
-    # While a caught signal is pending, Linux acts on no other but SIGKILL.
-    for signals in [signal.SIGTERM], [signal.SIGUSR1, signal.SIGKILL]:
+    # While a caught signal is pending, Linux does not turn SIGTERM into SIGKILL.
+    for signals in [signal.SIGTERM], [signal.SIGUSR1, signal.SIGTERM]:
         child = os.fork()
         if child == 0:
             signal.signal(signal.SIGUSR1, lambda *_: None)
