@@ -48,8 +48,13 @@ TEST_F(IoSchedulerTest, AnIdleDiskIsAllForBackgroundWork) {
 TEST_F(IoSchedulerTest, EachKindKeepsItsShareBesideUsers) {
   TaskGroup users(runtime);
   users.spawn("use the disk", use_now_and_then());
-  for (const auto priority : {Priority::urgent, Priority::repair, Priority::move})
-    EXPECT_NEAR(share_of_first({priority, priority, priority}), share_of_time(priority), 1);
+  for (const auto& [priority, share] : std::map<Priority, int>{{Priority::urgent, 50},
+                                                               {Priority::repair, 15},
+                                                               {Priority::move, 10},
+                                                               {Priority::encode, 10},
+                                                               {Priority::scrub, 10}})
+    EXPECT_NEAR(share_of_first({priority, priority, priority}), share, 1);
+  EXPECT_NEAR(share_of_first({Priority::urgent, Priority::move}), 50, 2);
   scheduler.set_nodes(5);
   EXPECT_NEAR(share_of_first({Priority::repair}), share_of_time(Priority::repair) / 5.0, 1);
   users.stop();
@@ -67,6 +72,17 @@ TEST_F(IoSchedulerTest, TheRateLimitHolds) {
   const auto began = runtime.now();
   for (int block = 0; block < 200; ++block) ASSERT_TRUE(runtime.run(limit.take(100'000)));
   EXPECT_NEAR((runtime.now() - began) / 1ms, 20'000, 300);
+}
+
+TEST_F(IoSchedulerTest, OnlyANewRateEndsTheWaitAndIdleTimeEarnsNoBurst) {
+  RateLimit limit(runtime);
+  limit.set(1000);
+  runtime.advance(1000s);
+  ASSERT_TRUE(runtime.run(limit.take(100'000)));
+  limit.set(1000);
+  EXPECT_EQ(runtime.run(limit.take(1)).code(), Errc::busy);
+  limit.set(1'000'000);
+  EXPECT_TRUE(runtime.run(limit.take(1)));
 }
 
 }  // namespace

@@ -324,4 +324,12 @@ TEST_F(RealDiskTest, RecordsOutgrowTheMemtable) {
   EXPECT_EQ(contents(runtime, *disk).size(), 2000U);
 }
 
+TEST(MemoryBudget, BoundsTheCachesOfTheDatabase) {
+  const auto least = disk_options_from_environment({256U << 20}).value();
+  EXPECT_LE(least.block_cache_bytes + 6 * least.memtable_bytes, 80U << 20);
+  EXPECT_EQ(least.retry_for / 1s, 10);
+  EXPECT_EQ(MemoryBudget().total, 2048U << 20);
+  EXPECT_EQ(MemoryBudget::needed_for(1024), 160U << 20);
+}
+
 }  // namespace chordfs

@@ -12,6 +12,7 @@
 #include <system_error>
 
 #include "daemon/store/records/record_engine.h"
+#include "daemon/store/records/retrying_files.h"
 #include "tests/daemon/store/disk_contract.h"
 #include "tests/daemon/store/temporary_directory.h"
 
@@ -23,7 +24,7 @@ using rocksdb::IODebugContext;
 using rocksdb::IOOptions;
 using rocksdb::IOStatus;
 
-/// While `error` is set, one in `period` of each thread's opens, reads and appends fails with it.
+/// While `error` is set, one in `period` of each thread's lookups, opens, reads and appends fails with it.
 class FlakyFiles final : public rocksdb::FileSystemWrapper {
  public:
   FlakyFiles() : FileSystemWrapper(rocksdb::FileSystem::Default()) {}
@@ -41,8 +42,24 @@ class FlakyFiles final : public rocksdb::FileSystemWrapper {
     if (status.ok()) *file = std::make_unique<Writer>(std::move(*file), *this);
     return status;
   }
+  IOStatus NewDirectory(const std::string& name, const IOOptions& options,
+                        std::unique_ptr<rocksdb::FSDirectory>* directory, IODebugContext* debug) override {
+    return fails() ? failure() : target()->NewDirectory(name, options, directory, debug);
+  }
+  IOStatus FileExists(const std::string& name, const IOOptions& options, IODebugContext* debug) override {
+    return fails() ? failure() : target()->FileExists(name, options, debug);
+  }
+  IOStatus GetChildren(const std::string& name, const IOOptions& options, std::vector<std::string>* children,
+                       IODebugContext* debug) override {
+    return fails() ? failure() : target()->GetChildren(name, options, children, debug);
+  }
+  IOStatus GetFileSize(const std::string& name, const IOOptions& options, std::uint64_t* size,
+                       IODebugContext* debug) override {
+    return fails() ? failure() : target()->GetFileSize(name, options, size, debug);
+  }
 
   std::atomic<int> error = 0, period = 2;
+  mutable std::atomic<int> failures = 0;
 
  private:
   struct Reader final : rocksdb::FSRandomAccessFileOwnerWrapper {
@@ -71,6 +88,7 @@ class FlakyFiles final : public rocksdb::FileSystemWrapper {
     return error != 0 && ++calls % period == 0;
   }
   IOStatus failure() const {
+    ++failures;
     const auto text = std::generic_category().message(error);
     return error == ENOSPC ? IOStatus::NoSpace(text) : IOStatus::IOError(text);
   }
@@ -212,11 +230,25 @@ TEST_F(RecordDamage, CompactionReportsItAndWritingGoesOn) {
 }
 
 TEST_F(RecordDamage, TransientErrorsAreNotSeen) {
-  for (const int error : {EIO, ENOSPC, ENOMEM, EMFILE}) {
+  for (const int error : {EIO, ENOSPC, ENOMEM, EMFILE, ENFILE}) {
     flaky_->error = error;
     add(20, true);
     EXPECT_TRUE(read_all(*open(sound_).value())) << error;
   }
+}
+
+TEST_F(RecordDamage, OnlyTheLogWaitsLongForSpace) {
+  flaky_->period = 1;
+  const auto attempts = [&](const char* name, int error) {
+    flaky_->error = error;
+    std::unique_ptr<rocksdb::WritableFile> file;
+    EXPECT_FALSE(
+        with_retries(*env_, 200ms)->NewWritableFile((sound_ / name).string(), &file, rocksdb::EnvOptions()).ok());
+    return flaky_->failures.exchange(0);
+  };
+  const int all = attempts("1.sst", EIO);
+  EXPECT_EQ(attempts("1.log", ENOSPC), all);
+  EXPECT_LT(attempts("1.sst", ENOSPC), all);
 }
 
 TEST_F(RecordDamage, OfLastingErrorsOnlyAnUnreadableSectorIsDamage) {

@@ -6,6 +6,7 @@
 
 #include "daemon/store/files/os_error.h"
 #include "daemon/store/files/room_cache.h"
+#include "daemon/store/volume.h"
 
 namespace chordfs {
 namespace {
@@ -71,7 +72,20 @@ TEST(RoomCache, AsksADiskWithMuchSpaceOnlyFromTimeToTime) {
 TEST(Room, AQuotaIsAFullDiskToo) {
   EXPECT_EQ(os_error(EDQUOT, "write x").code, Errc::disk_full);
   EXPECT_EQ(os_error(ENOSPC, "write x").code, Errc::disk_full);
+  for (const int number : {EMFILE, ENFILE, ENOMEM, ENOBUFS}) EXPECT_EQ(os_error(number, "open x").code, Errc::busy);
   EXPECT_EQ(os_error(EIO, "write x").code, Errc::io_error);
+}
+
+TEST(Room, TheReserveAndNearlyFullAreAsInTheManual) {
+  constexpr std::uint64_t kGiB = 1U << 30;
+  EXPECT_EQ(kept_free(Room::blocks, {kGB}), kGB / 4);
+  EXPECT_EQ(kept_free(Room::blocks, {1000 * kGB}) / kGB, 4U);
+  EXPECT_EQ(kept_free(Room::blocks, {20'000 * kGB, 0, 9 * kGB}), 8 * kGiB + (768U << 20));
+  const auto is_nearly_full = [](std::uint64_t free, std::uint64_t used) {
+    return DiskSpace{9000 * kGiB, free * kGiB, used * kGiB}.is_nearly_full();
+  };
+  EXPECT_TRUE(is_nearly_full(9, 91) && is_nearly_full(15, 8000));
+  EXPECT_FALSE(is_nearly_full(11, 89) || is_nearly_full(17, 8000));
 }
 
 }  // namespace

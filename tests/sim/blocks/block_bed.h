@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "daemon/node/blocks/block_service.h"
+#include "daemon/node/shared/delete_blocks.h"
 #include "proto/wire/block_id.h"
 #include "tests/daemon/store/counting_block.h"
 #include "tests/sim/promises/bed.h"
@@ -30,6 +31,16 @@ class BlockBed : public Bed {
     configure([&](wire::RingSettings& settings) { settings.set_layout(layout.number()); });
     wait(10s);
   }
+  void set_paused(bool paused) {
+    configure([&](wire::RingSettings& settings) { settings.set_rebalance_paused(paused); });
+    wait(10s);
+  }
+  void add_node() {
+    ring.add_node({0});
+    wait(15s);
+  }
+  BlockStore& store(Index node) { return *const_cast<BlockStore*>(ring.node(node)->blocks()); }
+  BlockService& service(Index node) { return *const_cast<BlockService*>(ring.node(node)->block_service()); }
   void reboot(Index node) {
     if (ring.host(node).alive()) ring.host(node).crash();
     wait(1ms);
@@ -59,9 +70,10 @@ class BlockBed : public Bed {
     return ask(node, request).code();
   }
 
+  std::string new_block(Visitor& host) { return block_id(file, files_of(host).client().last_session(), ++uploads_); }
   /// Stores a block that no file names.
   Errc upload() {
-    block = block_id(file, files_of(far).client().last_session(), ++uploads_);
+    block = new_block(far);
     return put(contents.bytes);
   }
   Errc put(const Bytes& bytes) {
@@ -83,6 +95,18 @@ class BlockBed : public Bed {
     const auto reply = ask(node, request);
     EXPECT_TRUE(!reply || reply->payload == contents.bytes);
     return reply.code();
+  }
+  void drop(Disposal disposal) {
+    run(near, [&](FileSystem& files) { return delete_dead_blocks(ring_client_of(files), 0, {block}, disposal); });
+  }
+  /// Makes the nodes believe that files name all their blocks.
+  void confirm_blocks() {
+    for (const auto node : ring.serving_nodes()) {
+      const auto view = ring.disk(node).visible();
+      IndexEdit index(*view);
+      for (const auto& name : stored_blocks(ring.disk(node))) index.set_unconfirmed(name, false);
+      ring.disk(node).set_records(index.take());
+    }
   }
   void damage(Index node) {
     const auto shard = ring.disk(node).files().at(0);

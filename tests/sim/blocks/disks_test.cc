@@ -1,4 +1,6 @@
 // What packaging/manual/capacity.md promises of the disks of one node.
+#include "daemon/store/blocks/forgotten_disks.h"
+#include "daemon/store/blocks/reed_solomon.h"
 #include "tests/sim/blocks/store_bed.h"
 
 namespace chordfs {
@@ -182,6 +184,9 @@ TEST_F(DiskCommands, ANodeHasAtMost128DisksThatAreNotForgotten) {
     platter.attach(path, kDiskBytes);
     ASSERT_EQ(add(path), count <= 128 ? Errc::ok : Errc::invalid);
   }
+  platter.attach("/used", kDiskBytes);
+  ASSERT_TRUE(runtime.run(records->extra_volume("/used")->open(marker_of(Uuid(3, 1).bytes()))));
+  EXPECT_EQ(runtime.run(disks().adopt("/used", {Uuid(3, 1), {}})).code(), Errc::invalid);
   ASSERT_EQ(drain("/a"), Errc::ok);
   ASSERT_EQ(forget("/a"), Errc::ok);
   EXPECT_EQ(add("/129"), Errc::ok);
@@ -199,6 +204,129 @@ TEST_F(DiskCommands, ASecondDrainMovesEverySoundBlockToo) {
     EXPECT_EQ(ls(path).state(), "draining");
   }
   EXPECT_EQ(ls("/data").blocks(), 18U);
+}
+
+TEST_F(DiskCommands, ANewDatabaseLeavesOutLostDisksButKeepsItsOwnList) {
+  power_off();
+  platter.wipe_records();
+  platter.set_state("/b", VolumeState::broken);
+  for (const bool is_new : {true, false}) {
+    power_off();
+    records = platter.open(runtime);
+    ASSERT_TRUE(runtime.run(begin_with_forgotten_disks(runtime, *records, {"/a", "/b"})));
+    ASSERT_TRUE(runtime.run(records->commit({}, Sync::yes)));
+    reboot({"/a", "/b"});
+    EXPECT_EQ(ls("/a").state() + ls("/b").state(), "");
+    if (is_new) platter.attach("/c", kDiskBytes);
+    EXPECT_EQ(add("/c"), is_new ? Errc::ok : Errc::exists);
+  }
+}
+
+TEST_F(DiskCommands, MarkersAreStampedWithTheRingAtAStartAndAfterAJoin) {
+  for (const bool restarts : {false, true}) {
+    runtime.run(disks().find(kB)->write_owner({}));
+    ASSERT_TRUE(runtime.run(disks().read_marker("/b")).value()->owner.ring.empty());
+    restarts ? reboot() : runtime.run(disks().write_owner());
+    EXPECT_EQ(runtime.run(disks().read_marker("/b")).value()->owner, owner);
+  }
+}
+
+TEST_F(DiskCommands, ARepairEndsADrainWhateverTheDamagedFileHeld) {
+  put_on(kA, 0);
+  damage(0);
+  ASSERT_EQ(get(0), Errc::corrupt);
+  ASSERT_EQ(drain("/a"), Errc::ok);
+  reboot();
+  EXPECT_EQ(ls("/a").damaged(), 1U);
+  contents = counting_block(kLength + 1);
+  EXPECT_EQ(put(0, Priority::repair), Errc::ok);
+  EXPECT_EQ(ls("/a").state(), "drained");
+  EXPECT_EQ(platter.files().size(), 1U);
+}
+
+TEST_F(DiskCommands, ADrainMovesFragmentsWithTheShareOfARepair) {
+  const Shard parity{{2, 1}, 2};
+  const auto part = encode_block(parity.layout, contents)->back();
+  for (unsigned number = 0; number < 80; ++number) {
+    const BlockName fragment{number % 2, name(number).id, parity};
+    ASSERT_TRUE(runtime.run(store->put(fragment, part, Priority::user)));
+    ASSERT_TRUE(runtime.run(store->relocate(fragment, kA, Priority::user)));
+  }
+  for (const auto* path : {"/a", "/b"}) ASSERT_EQ(drain(path), Errc::ok);
+  platter.options().latency.put_file = 9ms;
+  balancer->start();
+  for (int i = 0; i < 8; ++i) {
+    disks().first().scheduler().note_use();
+    runtime.advance(500ms);
+  }
+  EXPECT_NEAR(static_cast<double>(ls("/data").blocks()), 60, 10);
+  runtime.advance(5s);
+  EXPECT_EQ(ls("/a").state(), "drained");
+  EXPECT_EQ(runtime.run(store->get({1, name(1).id, parity}, 0, 1, Priority::user)).value().block_crc,
+            contents.block_crc);
+}
+
+TEST_F(DiskFailures, AStartDoesWithoutADiskAlsoIfItRebuildsTheIndex) {
+  put_on(kA, 0);
+  put_on(kB, 1);
+  for (const auto state : {VolumeState::unmounted, VolumeState::broken, VolumeState::hung}) {
+    Batch batch;
+    block_index::clear(batch);
+    platter.set_records(batch);
+    platter.set_state("/a", state);
+    reboot({"/a", "/b"});
+    EXPECT_EQ(ls("/a").state(), "failed");
+    EXPECT_EQ(get(1), Errc::ok);
+    scrubber->start();
+    set_state("/a", VolumeState::mounted);
+    runtime.advance(3s);
+    EXPECT_EQ(get(0), Errc::ok);
+  }
+}
+
+TEST_F(DiskFailures, AReadOnlyDiskThatGetsWorseIsNotAwaitedAnew) {
+  put_on(kA, 0, 2);
+  set_state("/a", VolumeState::read_only);
+  erase(0);
+  skip(1min);
+  ASSERT_TRUE(ls("/a").read_only());
+  const auto surveys = std::make_shared<int>();
+  store->on_change([surveys](ArcNumber) { ++*surveys; });
+  set_state("/a", VolumeState::broken);
+  EXPECT_EQ(store->usage().missing, 1U);
+  EXPECT_GT(*surveys, 0);
+  EXPECT_FALSE(disks().has_just_failed(kA, 1min));
+}
+
+TEST_F(DiskFailures, AReadOnlyDiskNeitherBringsBackNorDisplacesAFile) {
+  put_on(kA, 0, 2);
+  ASSERT_TRUE(runtime.run(records->put_file(name(1).file(), {platter.file(name(1).file())})));
+  set_state("/a", VolumeState::read_only);
+  erase(0);
+  scrubber->start();
+  runtime.advance(3s);
+  EXPECT_EQ(get(0), Errc::no_block);
+  set_state("/a", VolumeState::broken);
+  EXPECT_EQ(get(1), Errc::ok);
+}
+
+TEST_F(DiskFailures, RereadsOfMarkedBlocksFailNoDisk) {
+  put_on(kA, 0, 10);
+  for (unsigned number = 0; number < 10; ++number) {
+    damage(number);
+    ASSERT_EQ(get(number), Errc::corrupt);
+  }
+  platter.set_state("/a", VolumeState::broken);
+  for (unsigned number = 0; number < 10; ++number) EXPECT_EQ(get(number), Errc::io_error);
+  EXPECT_EQ(ls("/a").state(), "active");
+}
+
+TEST_F(DiskFailures, AFailedDiskHoldsUpNothingWithItsAdoption) {
+  ASSERT_TRUE(runtime.run(disks().set_adoption(kA, wire::DiskRecord::INDEXING)));
+  ASSERT_TRUE(disks().is_indexing() && disks().is_adopting());
+  set_state("/a", VolumeState::broken);
+  EXPECT_FALSE(disks().is_indexing() || disks().is_adopting());
+  EXPECT_EQ(forget("/a"), Errc::ok);
 }
 
 TEST_F(DiskFailures, AReadOnlyDiskFailsNoWriteAndIsStillReadAndDrained) {
@@ -259,13 +387,13 @@ TEST_F(DiskFailures, AHungDiskThatIsRemountedReadOnlyIsReadAgain) {
   EXPECT_EQ(get(0), Errc::ok);
 }
 
-TEST_F(DiskFailures, EachRelapseDoublesTheWait) {
-  for (const auto pause : {5s, 10s, 20s}) {
+TEST_F(DiskFailures, EachRelapseDoublesTheWaitUpToAnHour) {
+  for (auto pause = 5s; pause < 3h; pause *= 2) {
     put_on(kA, 0);
     platter.set_state("/a", VolumeState::read_only);
     erase(0);
     platter.set_state("/a", VolumeState::mounted);
-    runtime.advance(pause - 1s);
+    skip(std::min(pause, 3600s) - 4s);
     EXPECT_EQ(ls("/a").state(), "failed");
     runtime.advance(5s);
     EXPECT_EQ(ls("/a").state(), "active");
@@ -297,6 +425,7 @@ TEST_F(DiskRoom, ASmallFirstDiskStandsInForFailedOnesAndKeepsHalfFree) {
   for (unsigned number = 0; number < 100 && put(number) == Errc::ok;) ++number;
   EXPECT_GT(ls("/data").blocks(), 0U);
   EXPECT_LE(ls("/data").block_bytes(), kSmall / 2);
+  EXPECT_EQ(df().total, kSmall / 2);
   balancer->start();
   set_state("/a", VolumeState::mounted);
   runtime.advance(5s);
@@ -359,13 +488,13 @@ TEST_F(DiskRoom, DisksAreEvenedOutUnlessRebalancingIsPaused) {
 TEST_F(DiskRoom, TheRepairRateCapsBackgroundReadsAndWritesButNoUser) {
   using enum Priority;
   store->rate_limit().set(kLength);
-  for (const auto priority : {urgent, repair, move, encode, user}) {
+  for (const auto priority : {urgent, repair, move, encode, scrub, user}) {
     const auto began = runtime.now();
     for (int i = 0; i < 3; ++i) {
       EXPECT_EQ(put(0, priority), Errc::ok);
       EXPECT_EQ(get(0, kLength, priority), Errc::ok);
     }
-    EXPECT_TRUE(priority == user ? runtime.now() < began + 100ms : runtime.now() > began + 4500ms);
+    EXPECT_TRUE(priority == user || priority == scrub ? runtime.now() < began + 100ms : runtime.now() > began + 4500ms);
   }
 }
 
@@ -418,6 +547,32 @@ TEST_F(DiskRoom, NothingCountsAsFreeOnceTheLargestBlockWouldPassTheCapacity) {
   ASSERT_EQ(put(0), Errc::ok);
   EXPECT_EQ(df().free, 0U);
   EXPECT_EQ(df().room, Room::copies);
+}
+
+TEST_F(DiskRoom, AStartWritesNothingToAFullDisk) {
+  put_on(kFirst, 0);
+  fill(Room::none, 0);
+  EXPECT_TRUE(runtime.run(store->trust_index()));
+  EXPECT_EQ(df().room, Room::none);
+  EXPECT_EQ(get(0), Errc::ok);
+}
+
+TEST_F(DiskRoom, UnderATenthTheFirstDiskKeepsOnlySmallBlocks) {
+  put_on(kFirst, 0);
+  balancer->set_paused(true);
+  balancer->start();
+  for (const unsigned mebibytes : {15, 14}) {
+    platter.options().capacity_bytes = mebibytes << 20;
+    EXPECT_GT(df().used, kLength);
+    EXPECT_EQ(ls("/data").state(), mebibytes == 15 ? "active" : "records");
+  }
+  contents = counting_block(100);
+  ASSERT_EQ(put(1), Errc::ok);
+  for (const bool paused : {true, false}) {
+    balancer->set_paused(paused);
+    runtime.advance(5s);
+    EXPECT_EQ(ls("/data").block_bytes(), paused ? kLength + 100 : 100);
+  }
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
 // Space comes back whatever fails in between, and never before it is certain that no file needs it.
 
-#include "daemon/node/shared/delete_blocks.h"
+#include "daemon/node/background/garbage.h"
+
 #include "tests/sim/blocks/block_bed.h"
 #include "tests/sim/blocks/refusal.h"
 
@@ -69,12 +70,7 @@ TEST(GarbageCollection, FindsConfirmedBlocksInANewEpoch) {
     bed.block = block_id(bed.file, Bed::files_of(bed.far).client().last_session(), ~std::uint64_t{0} / 2);
     ASSERT_EQ(bed.put(Bytes::copy("small")), Errc::ok);
     bed.wait(20s);
-    for (const auto node : bed.ring.serving_nodes()) {
-      const auto view = bed.ring.disk(node).visible();
-      IndexEdit index(*view);
-      index.set_unconfirmed(BlockName{0, bed.block}, false);
-      bed.ring.disk(node).set_records(index.take());
-    }
+    bed.confirm_blocks();
     if (obstacle != live_session) bed.far.unmount();
     bed.wait(30s);
     ASSERT_EQ(bed.shards(), "rrr");
@@ -99,9 +95,7 @@ TEST(GarbageCollection, DecidesNothingWhileTheFilesArcDoesNotAnswer) {
     {
       const Refusal refusal(bed, Refusal::asks_for_garbage);
       if (was_away) bed.network().partition({{&bed.ring.host(nodes[2])}});
-      Bed::run(bed.near, [&](FileSystem& files) {
-        return delete_dead_blocks(ring_client_of(files), 0, {bed.block}, Disposal::quarantine);
-      });
+      bed.drop(Disposal::quarantine);
       // The leader would get an answer from itself.
       bed.network().cut_both(bed.ring.host(nodes[0]), bed.ring.host(nodes[2]));
       bed.network().heal_partition();
@@ -113,6 +107,28 @@ TEST(GarbageCollection, DecidesNothingWhileTheFilesArcDoesNotAnswer) {
     if (!was_away) EXPECT_EQ(bed.get_from(nodes[1]), Errc::ok);
     bed.wait(15s);
     EXPECT_EQ(bed.shards(), "rrr");
+  }
+}
+
+TEST(GarbageCollection, FindsEveryBlockBehindLiveUploadsAlsoBeforeAnUpgrade) {
+  const AtEnd restore([asked = std::exchange(kBlocksAsked, 2), collected = std::exchange(kBlocksCollected, 3)] {
+    kBlocksAsked = asked;
+    kBlocksCollected = collected;
+  });
+  for (const auto& [level, restarts] : {std::pair(kLevelFirst, false), {kLevelCurrent, false}, {kLevelCurrent, true}}) {
+    BlockBed bed({}, {.arc_bits = 0, .level = level, .evict_after = 60s});
+    for (int i = 0; i < 16; ++i) {
+      bed.block = bed.new_block(i % 2 == 0 ? bed.far : bed.near);
+      ASSERT_EQ(bed.put(Bytes::copy("small")), Errc::ok);
+    }
+    if (restarts) {
+      bed.confirm_blocks();
+      bed.reboot_all();
+    }
+    bed.wait(15s);
+    bed.far.unmount();
+    bed.wait(30s);
+    EXPECT_EQ(bed.shards().size(), 3U * 8);
   }
 }
 

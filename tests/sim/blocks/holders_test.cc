@@ -1,6 +1,5 @@
 // Holders that are slow or frozen, and bytes that change on their way.
 
-#include "daemon/node/shared/delete_blocks.h"
 #include "tests/sim/blocks/block_bed.h"
 
 namespace chordfs {
@@ -90,6 +89,23 @@ TEST(CodedReads, ThePaddingOfTheLastFragmentIsNoData) {
     EXPECT_EQ(bed.ask(node, request).value().payload.view(), odd.view().substr(99'990));
 }
 
+TEST(CodedReads, ASmallOneTouchesOneDiskOrKIfThatHasFailed) {
+  BlockBed bed(BlockBed::kCode);
+  bed.write_file();
+  for (const unsigned decodings : {0, 1}) {
+    const auto read = read_range(bed, 60'000, 10, {BlockBed::kLength, bed.contents.crc});
+    EXPECT_EQ(read.value().view(), bed.contents.bytes.view().substr(60'000, 10));
+    std::uint64_t decoded = 0;
+    for (const auto node : bed.ring.serving_nodes()) {
+      const bool has_range = stored_blocks(bed.ring.disk(node)).at(0).shard.slot == 1;
+      EXPECT_EQ(bed.store(node).traffic().read, has_range || decodings > 0 ? 10U : 0U);
+      decoded += bed.status(node).decodings();
+      if (has_range) bed.ring.host(node).crash();
+    }
+    EXPECT_EQ(decoded, decodings);
+  }
+}
+
 TEST(SlowHolders, OneDelaysNoWriteAndGetsEveryBlock) {
   BlockBed bed;
   bed.ring.disk(2).options().latency.put_file = 600ms;
@@ -121,9 +137,7 @@ TEST(SlowHolders, ABlockThatIsDeletedWhileItIsStoredLeavesNothing) {
   });
   bed.wait(100ms);
   EXPECT_EQ(bed.shards(), "ff");
-  Bed::run(bed.near, [&](FileSystem& files) {
-    return delete_dead_blocks(ring_client_of(files), 0, {bed.block}, Disposal::erase);
-  });
+  bed.drop(Disposal::erase);
   bed.far.wait();
   bed.wait(1s);
   EXPECT_TRUE(bed.ring.disk(2).files().empty());

@@ -8,21 +8,22 @@
 #include <fstream>
 #include <functional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "daemon/store/files/damaged_records.h"
 #include "daemon/store/files/data_directory.h"
-#include "daemon/store/files/real_volume.h"
-#include "daemon/store/real_disk.h"
 #include "daemon/store/records/record_engine.h"
-#include "tests/daemon/store/temporary_directory.h"
-#include "tests/daemon/store/test_runtime.h"
+#include "tests/daemon/store/all_files.h"
+#include "tests/sim/blocks/real_directory.h"
 
 namespace {
 std::atomic<int> syncs_made = 0, failing_sync = 0;
-}
+thread_local std::function<void()> at_next_sync;
+}  // namespace
 
 extern "C" int fsync(int) {
+  if (const auto call = std::exchange(at_next_sync, nullptr)) call();
   if (++syncs_made != failing_sync) return 0;
   errno = EIO;
   return -1;
@@ -33,17 +34,6 @@ extern "C" int fdatasync(int file) {
 
 namespace chordfs {
 namespace {
-
-struct RealDirectory {
-  Result<void> open() { return runtime.run(volume.open("marker")); }
-  Result<void> put() { return runtime.run(volume.put_file("00", {Bytes::copy("x")}, Room::upkeep)); }
-  VolumeProbe probe() { return runtime.run(volume.probe()).value(); }
-
-  TemporaryDirectory directory;
-  const std::filesystem::path path = directory.path();
-  TestRuntime runtime;
-  RealVolume volume{runtime.executor(), path};
-};
 
 /// The call syncs so many files and directories, and fails if any of these syncs does.
 void expect_syncs(int count, bool is_open, const std::function<Result<void>(RealDirectory&)>& call) {
@@ -77,7 +67,7 @@ TEST(RealFiles, AListingSyncsTheNamesThatAKilledProcessHasLeft) {
 TEST(RealFiles, ASyncedCommitAmongUnsyncedOnesReportsAFailedSync) {
   for (const bool is_empty : {false, true}) {
     RealDirectory place;
-    const auto disk = RealDisk::open(place.runtime, place.path, {.memtable_bytes = 1U << 20}).value();
+    const auto disk = place.open_as_first().value();
     Batch batch;
     batch.put("key", "value");
     ASSERT_TRUE(place.runtime.run(disk->commit(batch, Sync::yes)));
@@ -122,7 +112,7 @@ TEST(RealFiles, AreHiddenFromOtherUsers) {
   for (const bool is_first : {true, false}) {
     RealDirectory disk;
     std::filesystem::permissions(disk.path, std::filesystem::perms::all);
-    ASSERT_EQ(is_first ? RealDisk::open(disk.runtime, disk.path, {}).code() : disk.open().code(), Errc::ok);
+    ASSERT_EQ(is_first ? disk.open_as_first().code() : disk.open().code(), Errc::ok);
     EXPECT_EQ(std::filesystem::status(disk.path).permissions(), std::filesystem::perms::owner_all);
   }
 }
@@ -142,7 +132,7 @@ TEST(RealFiles, ADatabaseIsSetAsideOnlyWhenClosedAndAnEmptyOneDoesNotReplaceIt) 
   RealDirectory place;
   const DamagedRecords damaged(place.path);
   for (const std::string reason : {"first", "second"}) {
-    auto disk = RealDisk::open(place.runtime, place.path, {.memtable_bytes = 1U << 20}).value();
+    auto disk = place.open_as_first().value();
     Batch batch;
     batch.put("key", "value");
     ASSERT_TRUE(place.runtime.run(disk->commit(batch, Sync::yes)));
@@ -186,6 +176,78 @@ TEST(RealFiles, ASmallFileInADamagedTableDoesNotPassForAbsent) {
   EXPECT_EQ(engine->size_of_file("00").code(), Errc::corrupt);
   EXPECT_EQ(engine->list_files("", 1).code(), Errc::corrupt);
   EXPECT_EQ(engine->erase_file("00").code(), Errc::corrupt);
+}
+
+TEST(RealFiles, SkipGapCheckOpensADatabaseWithAGapOnce) {
+  for (const std::string lost : {".log", "records.synced", "CURRENT"}) {
+    SCOPED_TRACE(lost);
+    RealDirectory place;
+    const auto write_and_lose = [&] {
+      Batch batch;
+      batch.put("key", "value");
+      ASSERT_TRUE(place.runtime.run(place.open_as_first().value()->commit(batch, Sync::yes)));
+      for (const auto& folder : {place.path, place.path / "records"})
+        for (const auto& entry : std::filesystem::directory_iterator(folder))
+          if (entry.path().string().ends_with(lost)) std::filesystem::remove(entry);
+      EXPECT_EQ(place.open_as_first().code(), Errc::corrupt);
+    };
+    ASSERT_TRUE(place.open_as_first());
+    ASSERT_EQ(look_at_data_directory(place.path).value(), DirectoryState::marked);
+    ASSERT_TRUE(mark_data_directory(place.path, kFormat));
+    write_and_lose();
+    ASSERT_TRUE(write_durably(place.path / "skip-gap-check", ""));
+    ASSERT_EQ(place.open_as_first().has_value(), lost != "CURRENT");
+    if (lost != "CURRENT") write_and_lose();
+    ASSERT_TRUE(DamagedRecords(place.path).set_aside("a gap"));
+    EXPECT_TRUE(place.open_as_first());
+    const int before = syncs_made;
+    EXPECT_TRUE(mark_data_directory(place.path, kFormat));
+    EXPECT_EQ(syncs_made, before) << "a node must start on a full disk";
+  }
+}
+
+TEST(RealFiles, ADamagedDatabaseGoesAtOnceIfSpaceIsShort) {
+  const TemporaryDirectory directory;
+  const auto table = directory.path() / "records" / "sparse";
+  ASSERT_TRUE(create_directories_durably(table.parent_path()) && write_durably(table, ""));
+  std::filesystem::resize_file(table, std::filesystem::space(table).available / 10 * 9);
+  const DamagedRecords damaged(directory.path());
+  ASSERT_TRUE(damaged.set_aside("reason"));
+  EXPECT_FALSE(std::filesystem::exists(damaged.path() / "records"));
+  EXPECT_EQ(damaged.reason(), "reason");
+  std::filesystem::create_directory(directory.path() / "keys");
+  EXPECT_EQ(look_at_data_directory(directory.path()).code(), Errc::ok);
+  damaged.remove();
+  EXPECT_FALSE(std::filesystem::exists(damaged.path()));
+}
+
+TEST(RealFiles, AllSmallFilesAreListed) {
+  RealDirectory place;
+  auto engine = open_engine(place.directory);
+  for (int i = 0; i <= 10'000; ++i) ASSERT_TRUE(engine->put_file(std::to_string(10 + i), {}));
+  engine.reset();
+  EXPECT_EQ(all_files(place.runtime, *place.open_as_first().value()).size(), 10'001U);
+}
+
+TEST(RealFiles, ATemporaryFileOutlastsAListingButNotItsFailedPut) {
+  const TemporaryDirectory directory;
+  FileDirectory files(directory.path());
+  ASSERT_TRUE(files.create_folders());
+  failing_sync = syncs_made + 1;
+  EXPECT_FALSE(files.put("00", {}));
+  EXPECT_TRUE(std::filesystem::is_empty(directory.path() / "00"));
+  at_next_sync = [&] { EXPECT_TRUE(files.list("").value().names.empty()); };
+  EXPECT_TRUE(files.put("00", {}));
+  EXPECT_FALSE(std::exchange(at_next_sync, nullptr));
+}
+
+TEST(RealFiles, ABadFolderDoesNotPassForAnEmptyOne) {
+  const TemporaryDirectory directory;
+  FileDirectory files(directory.path());
+  ASSERT_TRUE(write_durably(directory.path() / "00", ""));
+  EXPECT_EQ((std::vector{files.list("").code(), files.size_of("00").code(), files.read("00", 0, 1).code(),
+                         files.erase("00").code()}),
+            std::vector(4, Errc::io_error));
 }
 
 }  // namespace

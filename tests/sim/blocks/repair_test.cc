@@ -1,4 +1,5 @@
 // What the manual promises of repair, rebalancing, conversion and adoption in a ring.
+#include "daemon/node/cluster/store_watch.h"
 #include "tests/sim/blocks/block_bed.h"
 #include "tests/sim/blocks/refusal.h"
 
@@ -9,11 +10,6 @@ RingWorldOptions with_further_disk() {
   auto options = BlockBed::defaults();
   options.further_disks = 1;
   return options;
-}
-
-void pause_rebalancing(BlockBed& bed, bool paused) {
-  bed.configure([&](wire::RingSettings& settings) { settings.set_rebalance_paused(paused); });
-  bed.wait(10s);
 }
 
 TEST(Repair, WaitsForAFailedDiskUnlessItIsForgottenOrABlockIsAtRisk) {
@@ -71,10 +67,36 @@ TEST(Repair, LeavesFivePercentToWritersWhileADiskIsMissingAndHalfOfThatForALastR
   }
 }
 
+TEST(Repair, ALeaveMayUseTheSpaceThatIsLeftToWriters) {
+  auto options = with_further_disk();
+  options.configure = [](std::size_t node, NodeConfig& config) {
+    if (node == 3) config.capacity = kBlockBytesMax;
+  };
+  BlockBed bed({}, options);
+  bed.ring.disk(1).set_state(further_disk(0), VolumeState::unmounted);
+  bed.add_node();
+  bed.write_file();
+  ASSERT_TRUE(bed.service(3).roster().lacks_capacity());
+  bed.ring.leave(2);
+  bed.wait(20s);
+  EXPECT_TRUE(bed.ring.gone(2));
+}
+
+TEST(Repair, OneBlockThatFailsHoldsUpNoOther) {
+  BlockBed bed;
+  bed.ring.host(2).crash();
+  for (int i = 0; i < 40; ++i) ASSERT_EQ(bed.upload(), Errc::ok);
+  const auto first = stored_blocks(bed.ring.disk(0)).at(0).id;
+  const Refusal refusal(bed, [&](const auto& request) { return request.get_block().block() == first; });
+  bed.reboot(2);
+  bed.wait(10s);
+  EXPECT_EQ(bed.status(2).blocks(), 39U);
+}
+
 TEST(Repair, APauseOutlastsARestartAndStopsOnlyConversionsAndMoves) {
   BlockBed bed;
   bed.write_file();
-  pause_rebalancing(bed, true);
+  bed.set_paused(true);
   bed.set_layout(BlockBed::kCode);
   const auto added = bed.ring.add_node({0});
   bed.wait(10s);
@@ -88,7 +110,7 @@ TEST(Repair, APauseOutlastsARestartAndStopsOnlyConversionsAndMoves) {
   bed.wait(20s);
   EXPECT_TRUE(bed.ring.gone(1));
   EXPECT_EQ(bed.status(added).bytes(), BlockBed::kLength);
-  pause_rebalancing(bed, false);
+  bed.set_paused(false);
   EXPECT_EQ(bed.shards(), "fff");
 }
 
@@ -100,12 +122,12 @@ TEST(Repair, AConversionObeysTheRateAfterARestartAndAPauseInItsMiddle) {
   bed.reboot_all();
   bed.set_layout(BlockBed::kCode);
   EXPECT_GT(bed.status(0).bytes_per_second(), 0U);
-  pause_rebalancing(bed, true);
+  bed.set_paused(true);
   bed.wait(60s);
   EXPECT_TRUE(bed.shards().contains("fr"));
   EXPECT_GT(bed.status(0).convert_bytes(), 0U);
   bed.configure([](wire::RingSettings& settings) { settings.set_repair_rate(0); });
-  pause_rebalancing(bed, false);
+  bed.set_paused(false);
   EXPECT_EQ(bed.shards(), std::string(120, 'f'));
 }
 
@@ -181,17 +203,102 @@ TEST(Repair, ALeaveOutlastsLostReportsAndTables) {
   }
 }
 
+TEST(Repair, AStartFindsAShardThatIsGoneWithoutATrace) {
+  for (const auto layout : {Layout(), BlockBed::kCode}) {
+    BlockBed bed(layout);
+    bed.write_file();
+    ASSERT_TRUE(bed.ring.world().run(bed.store(0).erase(0, {bed.block})));
+    bed.reboot(0);
+    bed.wait(10s);
+    EXPECT_EQ(bed.shards().size(), 3U);
+  }
+}
+
+TEST(Repair, EachKindOfTransferHasItsPriorityAndCountsItsBytes) {
+  enum Cause { join, leave, damage, last_replica };
+  for (const auto& [cause, priority] : std::map<Cause, Priority>{{join, Priority::move},
+                                                                 {leave, Priority::repair},
+                                                                 {damage, Priority::repair},
+                                                                 {last_replica, Priority::urgent}}) {
+    SCOPED_TRACE(cause);
+    BlockBed bed;
+    for (int i = 0; i < 4; ++i) ASSERT_EQ(bed.upload(), Errc::ok);
+    const bool moves = cause == join || cause == leave;
+    const BlockBed::Index node = moves ? 3 : 0;
+    std::set<Priority> seen;
+    wire::BlockStatus waiting;
+    {
+      const Refusal refusal(bed, [&](const auto& request) {
+        if (request.has_get_block()) seen.insert(priority_from_number(request.get_block().priority()));
+        return request.has_get_block();
+      });
+      if (cause == leave) bed.set_paused(true);
+      if (moves) bed.add_node();
+      if (cause == leave) bed.ring.leave(2);
+      if (cause == last_replica) bed.ring.host(2).crash();
+      if (!moves) bed.damage(0);
+      bed.ring.world().run(bed.store(0).check(BlockName::parse(bed.ring.disk(0).files().at(0).name).value()));
+      bed.wait(10s);
+      waiting = bed.status(node);
+    }
+    EXPECT_EQ(seen, std::set{priority});
+    EXPECT_EQ(waiting.paused(), cause == leave);
+    EXPECT_EQ(waiting.move_bytes() > 0, moves);
+    EXPECT_EQ(buckets_in(waiting.arcs(0).moving()).any(), moves);
+    EXPECT_NE(waiting.stalled(), "");
+    bed.wait(10s);
+    EXPECT_EQ(bed.status(node).bytes_fetched(), waiting.move_bytes() + waiting.repair_bytes());
+  }
+}
+
+TEST(Repair, ADamagedNodeIsNotSpareWhileABlockOrALogEntryRestsOnIt) {
+  enum Burden { nothing, block, entry };
+  for (const auto need : {nothing, block, entry}) {
+    SCOPED_TRACE(need);
+    BlockBed bed(BlockBed::kCode);
+    bed.write_file();
+    const auto nodes = bed.ring.holders(0);
+    auto& other = bed.ring.disk(nodes[1]);
+    if (need == block) {
+      other.fill(Room::copies, 0);
+      bed.damage(nodes[1]);
+      bed.ring.world().run(bed.store(nodes[1]).check(stored_blocks(other).at(0)));
+    }
+    bed.wait(15s);
+    if (need == entry) other.options().latency.sync = 6s;
+    bed.set(bed.near, {.mode = 0600});
+    ASSERT_EQ(Bed::sync(bed.near), Errc::ok);
+    other.options().latency = {};
+    const auto syncs = other.syncs();
+    bed.ring.host(nodes[2]).crash();
+    const auto spare = Bed::call(bed.near, [](FileSystem& files) { return await_spare(ring_client_of(files)); });
+    EXPECT_EQ(spare.code(), need == block ? Errc::unavailable : Errc::ok);
+    if (need == entry) EXPECT_GT(other.syncs(), syncs);
+  }
+}
+
+TEST(Repair, ARingIsNearlyFullOnlyWhileNoDiskIsMissing) {
+  BlockBed bed({}, with_further_disk());
+  bed.write_file();
+  for (const auto node : bed.ring.serving_nodes()) bed.ring.disk(node).fill(Room::blocks, 0);
+  for (const auto state : {VolumeState::unmounted, VolumeState::mounted}) {
+    bed.ring.disk(1).set_state(further_disk(0), state);
+    bed.wait(20s);
+    EXPECT_EQ(bed.service(0).is_ring_nearly_full(), state == VolumeState::mounted);
+  }
+}
+
 TEST(DiskRequests, ReachTheDisksOfARunningNode) {
   auto options = BlockBed::defaults();
   options.disk.capacity_bytes = 64U << 20;
   BlockBed bed({}, options);
   for (int i = 0; i < 60; ++i) ASSERT_EQ(bed.upload(), Errc::ok);
-  pause_rebalancing(bed, true);
+  bed.set_paused(true);
   bed.ring.disk(0).attach("/new", options.disk.capacity_bytes);
   ASSERT_EQ(bed.disk_command(0, wire::DiskRequest::ADD, "/new"), Errc::ok);
   bed.wait(5s);
   EXPECT_EQ(bed.status(0).disks(1).blocks(), 0U);
-  pause_rebalancing(bed, false);
+  bed.set_paused(false);
   EXPECT_GT(bed.status(0).disks(1).blocks(), 0U);
 
   bed.ring.disk(0).set_state("/new", VolumeState::read_only);
@@ -216,7 +323,7 @@ TEST(DiskRequests, NeedAnUpgradedRing) {
 void attach_used_disk(BlockBed& bed, BlockBed::Index node, const std::string& path, const std::string& identity,
                       const Uuid& ring) {
   bed.ring.disk(node).attach(path, 1U << 30);
-  const auto volume = const_cast<BlockStore*>(bed.ring.node(node)->blocks())->records().extra_volume(path);
+  const auto volume = bed.store(node).records().extra_volume(path);
   EXPECT_TRUE(bed.ring.world().run(volume->open(marker_of(identity))));
   if (!ring.empty()) EXPECT_TRUE(bed.ring.world().run(volume->set_owner(DiskOwner{ring, Uuid(2, 2)}.text())));
 }
@@ -243,14 +350,30 @@ TEST(Adoption, IsRefusedForADiskOfAnotherRingOrOfARunningNode) {
   EXPECT_EQ(adopt("/used", false), Errc::ok);
 }
 
-TEST(Adoption, NoShardIsReleasedUntilTheDiskIsChecked) {
-  BlockBed bed;
-  bed.write_file();
+void adopt_slow_disk(BlockBed& bed) {
   auto& latency = bed.ring.disk(0).options().latency;
   latency.list_files = 19s;
   attach_used_disk(bed, 0, "/slow", Uuid(3, 1).bytes(), bed.ring.node(0)->ring_id());
   latency = {};
   ASSERT_EQ(bed.disk_command(0, wire::DiskRequest::ADOPT, "/slow"), Errc::ok);
+}
+
+TEST(Adoption, ARepairWaitsForTheIndexOfTheDisk) {
+  BlockBed bed;
+  bed.write_file();
+  adopt_slow_disk(bed);
+  bed.damage(0);
+  EXPECT_EQ(bed.get_from(0), Errc::ok);
+  bed.wait(5s);
+  EXPECT_TRUE(bed.status(0).stalled().contains("adopted disk"));
+  bed.wait(35s);
+  EXPECT_EQ(bed.shards(), "rrr");
+}
+
+TEST(Adoption, NoShardIsReleasedUntilTheDiskIsChecked) {
+  BlockBed bed;
+  bed.write_file();
+  adopt_slow_disk(bed);
   bed.set_layout(BlockBed::kCode);
   ASSERT_NE(bed.status(0).disks(1).adoption(), wire::DiskRecord::DONE);
   EXPECT_EQ(bed.shards(), "fffrrr");

@@ -1,15 +1,10 @@
 // Reads, writes and deletions of blocks while holders are damaged, full or away.
-#include "daemon/node/shared/delete_blocks.h"
 #include "daemon/store/blocks/reed_solomon.h"
 #include "tests/sim/blocks/block_bed.h"
+#include "tests/sim/blocks/refusal.h"
 
 namespace chordfs {
 namespace {
-
-void delete_block(BlockBed& bed, Disposal disposal) {
-  Bed::run(bed.near,
-           [&](FileSystem& files) { return delete_dead_blocks(ring_client_of(files), 0, {bed.block}, disposal); });
-}
 
 TEST(BlockReads, AHolderThatCannotReadItsReplicaTurnsToAnother) {
   BlockBed bed;
@@ -158,9 +153,10 @@ TEST(BlockWrites, AHolderThatHasMissedOneGetsItSoon) {
     }
 }
 
-TEST(BlockWrites, ANodeRefusesRequestsForAnotherNodeOrAnEarlierEpoch) {
+TEST(BlockWrites, ANodeRefusesRequestsForAnotherNodeOrAnEarlierEpochOrOnceItHasLeft) {
   BlockBed bed;
   bed.write_file();
+  const auto node = bed.ring.holders(0).back();
   const auto epoch = bed.ring.table(0)->epoch;
   const auto outcomes = [&](BlockBed::Index addressee, std::uint64_t version) {
     const auto to = bed.ring.node(addressee)->self().node();
@@ -178,12 +174,78 @@ TEST(BlockWrites, ANodeRefusesRequestsForAnotherNodeOrAnEarlierEpoch) {
     drop.mutable_drop_block()->add_blocks(block_id(1, 1, 1));
     drop.mutable_drop_block()->set_passed_on(true);
     drop.mutable_drop_block()->set_to(to);
-    return std::vector{bed.ask(0, put, bed.contents.bytes).code(), bed.ask(0, compare).code(), bed.ask(0, get).code(),
-                       bed.ask(0, drop).code()};
+    return std::vector{bed.ask(node, put, bed.contents.bytes).code(), bed.ask(node, compare).code(),
+                       bed.ask(node, get).code(), bed.ask(node, drop).code()};
   };
-  EXPECT_EQ(outcomes(0, epoch), std::vector(4, Errc::ok));
-  EXPECT_EQ(outcomes(1, epoch), std::vector(4, Errc::unreachable));
-  EXPECT_EQ(outcomes(0, epoch - 1), (std::vector{Errc::not_owner, Errc::stale, Errc::ok, Errc::ok}));
+  EXPECT_EQ(outcomes(node, epoch), std::vector(4, Errc::ok));
+  EXPECT_EQ(outcomes((node + 1) % 3, epoch), std::vector(4, Errc::unreachable));
+  EXPECT_EQ(outcomes(node, epoch - 1), (std::vector{Errc::not_owner, Errc::stale, Errc::ok, Errc::ok}));
+  const Refusal refusal(bed, &wire::Request::has_heartbeat);
+  bed.ring.world().run(bed.service(node).say_farewell());
+  EXPECT_EQ(outcomes(node, epoch), (std::vector{Errc::not_owner, Errc::unreachable, Errc::ok, Errc::ok}));
+}
+
+TEST(BlockWrites, ALeaderForwardsOnePastADeadHolderAndPassesOnALackOfSpace) {
+  BlockBed bed;
+  bed.add_node();
+  const auto leader = bed.ring.index_of(*bed.ring.leader_of(0));
+  std::vector holders{leader};
+  while (std::ranges::count(holders, leader) > 0) {
+    bed.block = bed.new_block(bed.far);
+    holders = bed.ring.holders(BlockName{0, bed.block});
+  }
+  wire::Request request;
+  request.mutable_put_block()->set_block(bed.block);
+  request.mutable_put_block()->set_crc(bed.contents.block_crc);
+  for (const auto node : holders) bed.ring.disk(node).fill(Room::blocks, 0);
+  EXPECT_EQ(bed.ask(leader, request, bed.contents.bytes).code(), Errc::disk_full);
+  for (const auto node : holders) bed.ring.disk(node).unfill();
+  bed.ring.host(holders[0]).crash();
+  bed.wait(10ms);
+  EXPECT_EQ(bed.ask(leader, request, bed.contents.bytes).code(), Errc::ok);
+  EXPECT_EQ(bed.shards(), "rr");
+  request.mutable_put_block()->set_direct(true);
+  EXPECT_EQ(bed.ask(leader, request, bed.contents.bytes).code(), Errc::not_owner);
+}
+
+TEST(BlockWrites, AMountAvoidsAFullHolderForAWhileAndASilentOne) {
+  for (const auto layout : {Layout(), BlockBed::kCode}) {
+    BlockBed bed;
+    bed.add_node();
+    bed.set_layout(layout);
+    bed.set_paused(true);
+    auto& client = Bed::files_of(bed.far).client();
+    const auto expect_avoided = [&](bool is_avoided) {
+      for (int i = 0; i < 16; ++i) ASSERT_EQ(bed.upload(), Errc::ok);
+      const auto table = bed.ring.table(0);
+      const auto held = table->held_by(table->index_of(bed.ring.node(3)->self().node()));
+      for (unsigned number = 0; number < 100; ++number) {
+        const auto block = block_id(bed.file, 1, number);
+        ASSERT_EQ(client.placement_cost(block) > 0, is_avoided && held[bucket_of(block)]);
+      }
+    };
+    bed.ring.disk(3).fill(Room::blocks, 0);
+    expect_avoided(true);
+    EXPECT_EQ(client.is_erasure_coded(), layout.is_coded());
+    bed.ring.disk(3).unfill();
+    bed.wait(11s);
+    expect_avoided(false);
+    bed.network().cut_both(bed.far.host(), bed.ring.host(3));
+    expect_avoided(true);
+  }
+}
+
+TEST(BlockWrites, ACopyTakesItsRangeFromWhereverTheSourceIs) {
+  for (const auto layout : {Layout(), BlockBed::kCode}) {
+    BlockBed bed(layout);
+    bed.write_file();
+    const auto copy = bed.new_block(bed.far);
+    const auto crc =
+        Bed::call(bed.far, [&](FileSystem& files) { return files.client().copy_block(copy, bed.block, 7, 80'000); });
+    EXPECT_EQ(crc.value(), crc32c(bed.contents.bytes.view().substr(7, 80'000)));
+    EXPECT_TRUE(Bed::call(
+        bed.far, [&](FileSystem& files) { return files.client().get_block(copy, 0, 80'000, {80'000, *crc}); }));
+  }
 }
 
 TEST(BlockDeletions, ALatePutDoesNotBringTheBlockBack) {
@@ -192,7 +254,7 @@ TEST(BlockDeletions, ALatePutDoesNotBringTheBlockBack) {
   Bed::run(bed.far, [&](FileSystem& files) { return files.client().drop_blocks(0, {bed.block}); });
   EXPECT_EQ(bed.shards(), "rrr") << "a client only proposes a deletion";
   ASSERT_EQ(bed.upload(), Errc::ok);
-  delete_block(bed, Disposal::erase);
+  bed.drop(Disposal::erase);
   EXPECT_EQ(bed.put(bed.contents.bytes), Errc::stale);
   EXPECT_EQ(bed.shards(), "rrr");
 }
@@ -206,7 +268,7 @@ TEST(BlockDeletions, ANodeThatWasAwayFollowsTheTombstonesUnlessAFileNamesTheBloc
         if (is_named) bed.write_file();
         if (!is_named) ASSERT_EQ(bed.upload(), Errc::ok);
         bed.network().partition({{&bed.ring.host(2)}});
-        delete_block(bed, disposal);
+        bed.drop(disposal);
         ASSERT_EQ(bed.shards(), "r");
         if (restarts) bed.reboot_all();
         bed.reconnect();
@@ -221,7 +283,7 @@ TEST(BlockDeletions, AReadRestoresFromTheQuarantineOnlyWhatAFileNames) {
     bed.write_file();
     for (const auto expected : {Errc::ok, Errc::no_block}) {
       for (const bool restarts : {false, true}) {
-        delete_block(bed, Disposal::quarantine);
+        bed.drop(Disposal::quarantine);
         if (restarts) bed.reboot_all();
         EXPECT_EQ(bed.shards().empty(), expected == Errc::ok);
         EXPECT_EQ(bed.get_from(0), expected);
@@ -240,12 +302,7 @@ TEST(BlockDeletions, GarbageIsQuarantinedOnAllHoldersOnceItsSessionHasEnded) {
     BlockBed bed(BlockBed::kCode, options);
     ASSERT_EQ(bed.upload(), Errc::ok);
     if (was_confirmed) {
-      for (const auto node : bed.ring.serving_nodes()) {
-        const auto view = bed.ring.disk(node).visible();
-        IndexEdit index(*view);
-        index.set_unconfirmed(stored_blocks(bed.ring.disk(node)).at(0), false);
-        bed.ring.disk(node).set_records(index.take());
-      }
+      bed.confirm_blocks();
       bed.reboot_all();
     }
     bed.wait(15s);

@@ -47,6 +47,7 @@ TEST_F(BlockIndex, AListingDoesNotVouchForAnEntryBeforeItsSync) {
   platter.options().latency.sync = 1s;
   begin(store->put(name(1), contents, Priority::user));
   runtime.advance(100ms);
+  EXPECT_FALSE(disks().first().writes().empty()) << "a node withdraws if this hangs";
   const auto page = runtime.run(store->list_all("", 10)).value();
   EXPECT_EQ(page.blocks.size(), 2U);
   for (const auto& block : page.blocks) EXPECT_EQ(block.is_held, block.name.id == name(0).id);
@@ -238,6 +239,103 @@ TEST_F(Scrub, TombstonesAndTheQuarantineLastSevenDays) {
   EXPECT_TRUE(has_tombstone(0));
   EXPECT_FALSE(has_tombstone(1));
   for (const unsigned number : {0, 1, 2}) EXPECT_EQ(platter.has_file(name(number).file()), number == 0);
+}
+
+TEST_F(Scrub, KeepsTo8MBPerSecondForEachDisk) {
+  contents = counting_block(400'000);
+  put_on(kFirst, 0, 40);
+  for (const int used_disks : {1, 2}) {
+    if (used_disks == 2) put_on(kA, 0);
+    reboot();
+    disks().first().contents().sound.blocks = 1U << 30;
+    scrubber->start();
+    runtime.advance(600ms);
+    EXPECT_NEAR(static_cast<double>(store->traffic().read), used_disks * 4.8e6, 1e6);
+  }
+}
+
+TEST_F(Scrub, ComparesFilesWeeklyAndGoesOnExpiringTombstones) {
+  put_on(kA, 0);
+  erase(1);
+  scrubber->start();
+  runtime.advance(3s);
+  ASSERT_TRUE(runtime.run(disks().find(kA)->erase_file(name(0).file())));
+  skip(6 * 24h);
+  EXPECT_EQ(ls("/a").damaged(), 0U);
+  EXPECT_TRUE(has_tombstone(1));
+  skip(25h);
+  EXPECT_EQ(ls("/a").damaged(), 1U);
+  EXPECT_FALSE(has_tombstone(1));
+}
+
+TEST_F(Scrub, RereadsAMarkedBlockHourlyInTheEnd) {
+  put_on(kFirst, 0);
+  const auto sound = platter.file(name(0).file());
+  damage(0);
+  ASSERT_EQ(get(0), Errc::corrupt);
+  scrubber->start();
+  for (int i = 0; i < 16; ++i) skip(24h);
+  platter.set_file(name(0).file(), sound);
+  skip(59min);
+  EXPECT_EQ(ls("/data").damaged(), 1U);
+  const auto surveys = std::make_shared<int>();
+  store->on_change([surveys](ArcNumber) { ++*surveys; });
+  skip(1min);
+  EXPECT_EQ(ls("/data").damaged(), 0U);
+  EXPECT_GT(*surveys, 0);
+}
+
+TEST_F(Scrub, FindsTheFileOfAnotherFragment) {
+  const BlockName first{0, name(0).id, {{2, 1}, 0}}, second{0, name(0).id, {{2, 1}, 1}};
+  for (const auto& one : {first, second})
+    ASSERT_TRUE(
+        runtime.run(store->put(one, encode_block(one.shard.layout, contents)->at(one.shard.slot), Priority::user)));
+  platter.set_file(first.file(), platter.file(second.file()));
+  EXPECT_EQ(runtime.run(scrubber->scrub_some("", nullptr)).value().damaged_size(), 1);
+}
+
+TEST_F(Quarantine, ExpiresAndGivesWayBehindTheFirstPageEachTimeItFills) {
+  store->set_quarantine_time(1h);
+  contents = counting_block(17'000);
+  for (const auto& [disk, path] : {std::pair(kA, "/a"), std::pair(kB, "/b")}) {
+    put_on(kFirst, 0, 260);
+    const auto all = runtime.run(store->list_all("", 260)).value().blocks;
+    const auto &old = all.at(258).name, &drained = all.at(259).name;
+    ASSERT_TRUE(runtime.run(store->relocate(drained, disk, Priority::user)));
+    ASSERT_TRUE(runtime.run(store->erase(0, {old.id}, BlockStore::Tombstone::no, Disposal::quarantine)));
+    skip(30min);
+    for (unsigned number = 0; number < 260; ++number) erase(number, Disposal::quarantine);
+    ASSERT_EQ(drain(path), Errc::ok);
+    skip(31min);
+    EXPECT_EQ(platter.files().size(), 258U);
+    skip(31min);
+    EXPECT_EQ(platter.files().size(), 0U);
+  }
+}
+
+TEST_F(Quarantine, CountsAsFreeAndGivesWayBelowOneGiBOfALargeDisk) {
+  platter.options().capacity_bytes = std::uint64_t{1} << 40;
+  store->set_quarantine_time(1h);
+  put_on(kFirst, 0);
+  erase(0, Disposal::quarantine);
+  fill(Room::blocks, 1025U << 20);
+  EXPECT_EQ(ls("/data").free(), (1025U << 20) + kLength);
+  runtime.advance(1s);
+  EXPECT_EQ(ls("/data").quarantined_blocks(), 1U);
+  fill(Room::blocks, 1023U << 20);
+  runtime.advance(1s);
+  EXPECT_EQ(ls("/data").quarantined_blocks(), 0U);
+}
+
+TEST_F(Quarantine, SparesABlockThatIsStoredAgainAsItExpires) {
+  store->set_quarantine_time(1s);
+  contents = counting_block(100);
+  put_on(kFirst, 0);
+  erase(0, Disposal::quarantine);
+  platter.options().latency.put_file = 4s;
+  ASSERT_EQ(put(0), Errc::ok);
+  runtime.advance(1s);
+  EXPECT_EQ(get(0), Errc::ok);
 }
 
 TEST_F(Quarantine, GivesWayOnlyOnTheDiskThatIsDrainedOrShort) {

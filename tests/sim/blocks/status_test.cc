@@ -1,4 +1,5 @@
 // What nodes say of their blocks. The alerts and the check before a maintenance rest on it.
+#include "proto/client/routing/holders.h"
 #include "tests/sim/blocks/block_bed.h"
 #include "tests/sim/blocks/refusal.h"
 
@@ -58,7 +59,7 @@ TEST(BlockReport, AMissedPutIsOwedThroughSurveysAndARestart) {
   const auto survey = [&] {
     wire::PlacementNews news;
     news.add_compare(0);
-    for (const auto node : {0U, 1U}) const_cast<BlockService*>(bed.ring.node(node)->block_service())->receive(news);
+    for (const auto node : {0U, 1U}) bed.service(node).receive(news);
     bed.wait(5s);
   };
   bed.network().partition({{&bed.ring.host(2)}});
@@ -75,6 +76,64 @@ TEST(BlockReport, AMissedPutIsOwedThroughSurveysAndARestart) {
   bed.reconnect();
   bed.wait(5s);
   EXPECT_EQ(owed().count(), 0U);
+}
+
+TEST(BlockReport, LocatesABlockInItsPresentLayoutAndCountsItsBytes) {
+  BlockBed bed;
+  bed.write_file();
+  wire::Extent extent;
+  extent.set_block(bed.block);
+  extent.set_block_length(BlockBed::kLength);
+  EXPECT_EQ(bed.store(0).traffic().written, BlockBed::kLength);
+  const auto expect_layout = [&](Layout layout) {
+    Holders holders(Bed::files_of(bed.near).client());
+    const auto found =
+        Bed::call(bed.near, [&](FileSystem& files) { return holders.ask(ring_client_of(files), extent); }).value();
+    ASSERT_EQ(found.layout, layout);
+    ASSERT_EQ(found.nodes.size(), 3U);
+    for (std::size_t slot = 0; slot < 3 && layout.is_coded(); ++slot) {
+      const auto node = bed.ring.index_of(found.nodes[slot]).value();
+      EXPECT_EQ(stored_blocks(bed.ring.disk(node)).at(0).shard.slot, slot);
+      EXPECT_EQ(bed.status(node).fragments().at(0).bytes(), layout.fragment_length(BlockBed::kLength));
+    }
+  };
+  for (Layout before; const auto layout : {BlockBed::kCode, Layout()}) {
+    bed.set_paused(true);
+    bed.set_layout(layout);
+    EXPECT_EQ(bed.status(0).layout(), layout.number());
+    expect_layout(std::exchange(before, layout));
+    bed.set_paused(false);
+    expect_layout(layout);
+  }
+}
+
+TEST(BlockReport, ALongListingComesInPages) {
+  BlockBed bed;
+  ASSERT_TRUE(bed.ring.world().run(bed.store(0).annotate([](IndexEdit& index) {
+    for (unsigned number = 0; number <= BlockStore::kPageMax; ++number)
+      index.set({0, block_id(1, 1, number)}, BlockEntry{1});
+  })));
+  wire::Request request;
+  auto& wanted = *request.mutable_buckets();
+  wanted.set_version(bed.ring.table(0)->version);
+  wanted.set_buckets(bitmap_of(~Buckets()));
+  wanted.set_list(true);
+  const auto first = bed.ask(0, request).value().header.buckets();
+  ASSERT_TRUE(first.more());
+  wanted.set_after(position_in_arc(first.blocks().rbegin()->id()));
+  EXPECT_EQ(bed.ask(0, request).value().header.buckets().blocks_size(), 1);
+}
+
+TEST(BlockReport, ALeaderVouchesForBlocksOnlyWithATableOfItsTerm) {
+  BlockBed bed;
+  wire::StatusRequest request;
+  request.set_placement(true);
+  for (const auto node : bed.ring.serving_nodes()) {
+    wire::Status status;
+    status.add_arcs()->add_members();
+    bed.service(node).add_status(status, request, ArcRange());
+    EXPECT_EQ(status.arcs(0).lacks_blocks(), &bed.ring.host(node) != bed.ring.leader_of(0));
+  }
 }
 
 }  // namespace

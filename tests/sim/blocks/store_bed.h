@@ -20,6 +20,22 @@
 
 namespace chordfs {
 
+/// Its clocks can skip days, which would take too long to simulate. Timers keep their remaining time.
+struct SkippingRuntime final : Runtime {
+  explicit SkippingRuntime(Runtime& below) : base(below) {}
+  asio::any_io_executor executor() override { return base.executor(); }
+  Time now() const override { return base.now() + skipped; }
+  std::int64_t wall_now() const override { return base.wall_now() + skipped / 1ns; }
+  std::uint64_t random() override { return base.random(); }
+  TimerId schedule(Time when, std::move_only_function<void()> callback) override {
+    return base.schedule(when - skipped, std::move(callback));
+  }
+  void cancel(TimerId timer) override { base.cancel(timer); }
+
+  Runtime& base;
+  Duration skipped{};
+};
+
 class StoreBed : public testing::Test {
  protected:
   static constexpr std::uint64_t kDiskBytes = 64U << 20;
@@ -52,14 +68,19 @@ class StoreBed : public testing::Test {
   void reboot(std::vector<std::string> paths = {}) {
     power_off();
     records = platter.open(runtime);
-    store.emplace(runtime, *records);
-    scrubber.emplace(runtime, *store);
-    balancer.emplace(runtime, *store);
+    store.emplace(clock, *records);
+    scrubber.emplace(clock, *store);
+    balancer.emplace(clock, *store);
     EXPECT_TRUE(disks().set_owner(owner));
     const auto fresh = runtime.run(store->open(std::move(paths)));
     EXPECT_TRUE(fresh && fresh->empty());
     EXPECT_TRUE(runtime.run(store->trust_index()));
     disks().start();
+  }
+
+  void skip(Duration time) {
+    clock.skipped += time;
+    runtime.advance(3s);
   }
 
   Disks& disks() { return store->disks(); }
@@ -111,9 +132,10 @@ class StoreBed : public testing::Test {
     asio::co_spawn(runtime.executor(), std::move(call), [](const std::exception_ptr&, const Result<void>&) {});
   }
 
-  const BlockPart contents = counting_block(kLength);
+  BlockPart contents = counting_block(kLength);
   DiskOwner owner{.ring = Uuid(1, 1), .node = Uuid(2, 1)};
   TestRuntime runtime;
+  SkippingRuntime clock{runtime};
   SimDisk platter{runtime, {.capacity_bytes = kDiskBytes}};
   std::unique_ptr<Disk> records;
   std::optional<BlockStore> store;

@@ -194,5 +194,24 @@ TEST(Surveys, AnEmptyHolderMayHaveAcknowledgedACodedBlock) {
   }
 }
 
+TEST(Surveys, ABlockWithASpareFragmentIsDegradedButNotAtRisk) {
+  for (const auto& given :
+       std::vector<Situation>{{"012-", "----", true}, {"012-", "---s", true}, {"01--", "--ss", true}}) {
+    Survey survey(given);
+    const std::vector<NodeIndex> slots{0, 1, 2, 3};
+    survey.table.layout = {2, 2};
+    survey.table.rows[0] = BucketRow(std::span(slots).first(3), {}, {}, 2, slots);
+    for (auto& stored : survey.block.shards) stored.shard.layout = survey.table.layout;
+    Findings found;
+    found.add(survey.table, 0, *survey.comparison, survey.block);
+    found.finish(survey.table, 0, *survey.comparison, Buckets(1));
+    const auto spare = survey.block.shards.size() - 2;
+    EXPECT_TRUE(found.lacks_fragments);
+    EXPECT_EQ(found.is_at_risk, spare == 0);
+    EXPECT_EQ(found.margins.size(), spare + 1);
+    EXPECT_EQ(std::ssize(found.silent), std::ranges::count(given.nodes, 's'));
+  }
+}
+
 }  // namespace
 }  // namespace chordfs

@@ -2,16 +2,18 @@
 
 #include <gmock/gmock.h>
 
-#include "daemon/node/shared/delete_blocks.h"
+#include "daemon/arc/keys.h"
 #include "daemon/store/blocks/reed_solomon.h"
 #include "proto/fsck/ring_check.h"
+#include "proto/tree/records/keys.h"
 #include "tests/sim/blocks/block_bed.h"
 #include "tests/sim/blocks/refusal.h"
+#include "tests/sim/snapshots/shell_bed.h"
 
 namespace chordfs {
 namespace {
 
-fsck::Report report_on(BlockBed& bed, fsck::Depth depth = fsck::Depth::blocks) {
+fsck::Report report_on(Bed& bed, fsck::Depth depth = fsck::Depth::blocks) {
   return Bed::call(bed.near,
                    [&](FileSystem& files) { return fsck::check_ring(ring_client_of(files), {.depth = depth}); })
       .value();
@@ -21,11 +23,6 @@ std::vector<std::string_view> kinds_in(const fsck::Report& report) {
   std::vector<std::string_view> kinds;
   for (const auto& finding : report.findings) kinds.push_back(name_of(finding.kind));
   return kinds;
-}
-
-void drop_everywhere(BlockBed& bed, Disposal disposal) {
-  Bed::run(bed.near,
-           [&](FileSystem& files) { return delete_dead_blocks(ring_client_of(files), 0, {bed.block}, disposal); });
 }
 
 void replace_shard(SimDisk& disk, const BlockPart& part) {
@@ -45,7 +42,7 @@ TEST(VerifyBlocks, FindsABlockThatAllHoldersHaveForgotten) {
   for (const auto layout : {Layout(), BlockBed::kCode}) {
     BlockBed bed(layout);
     bed.write_file();
-    drop_everywhere(bed, Disposal::erase);
+    bed.drop(Disposal::erase);
     EXPECT_THAT(kinds_in(report_on(bed)), testing::ElementsAre("block_lost"));
   }
 }
@@ -57,8 +54,7 @@ TEST(VerifyBlocks, NamesTheHolderOfOtherContents) {
     BlockBed bed(state == coded ? BlockBed::kCode : Layout());
     bed.write_file();
     if (state == to_be_converted) {
-      bed.configure([](wire::RingSettings& settings) { settings.set_rebalance_paused(true); });
-      bed.wait(10s);
+      bed.set_paused(true);
       bed.set_layout(BlockBed::kCode);
     }
     const BlockBed::Index node = stored_blocks(bed.ring.disk(1)).at(0).shard.is_parity() ? 0 : 1;
@@ -115,14 +111,15 @@ TEST(VerifyBlocks, WaitsForABusyDisk) {
 TEST(VerifyBlocks, RestoresFromTheQuarantineOrSaysThatItCouldNot) {
   BlockBed bed;
   bed.write_file();
-  drop_everywhere(bed, Disposal::quarantine);
+  bed.drop(Disposal::quarantine);
   const auto report = report_on(bed);
   EXPECT_GT(report.restored, 0U);
   EXPECT_TRUE(report.findings.empty() && report.unchecked.empty());
   ASSERT_EQ(bed.upload(), Errc::ok);
-  drop_everywhere(bed, Disposal::quarantine);
+  bed.drop(Disposal::quarantine);
   for (const auto& choice : std::vector<Refusal::Choice>{
-           Refusal::asks_for_garbage, [](const auto& request) { return request.scrub().quarantine(); }}) {
+           Refusal::asks_for_garbage, [](const auto& request) { return request.scrub().quarantine(); },
+           [](const auto& request) { return request.scrub().quarantine() && !request.scrub().after().empty(); }}) {
     const Refusal refusal(bed, choice);
     EXPECT_THAT(report_on(bed).unchecked, testing::Contains(testing::HasSubstr("quarantine")));
   }
@@ -245,7 +242,7 @@ TEST(VerifyBlocks, AQuickRunFindsAMissingFragment) {
 TEST(VerifyBlocks, AQuickRunFindsAReplicaOfAnotherLength) {
   BlockBed bed;
   bed.write_file();
-  auto& store = *const_cast<BlockStore*>(bed.ring.node(0)->blocks());
+  auto& store = bed.store(0);
   const BlockName name{0, bed.block};
   ASSERT_TRUE(bed.ring.world().run(store.erase_shards({name})));
   ASSERT_TRUE(bed.ring.world().run(store.put(name, counting_block(90'000), Priority::repair)));
@@ -255,7 +252,7 @@ TEST(VerifyBlocks, AQuickRunFindsAReplicaOfAnotherLength) {
 TEST(VerifyBlocks, WalksTheTreeIfNodesAreTooOldToCheckTheirRecords) {
   BlockBed bed;
   bed.write_file();
-  drop_everywhere(bed, Disposal::erase);
+  bed.drop(Disposal::erase);
   for (const auto code : {Errc::bad_message, Errc::not_permitted}) {
     const Refusal refusal(bed, [](const auto& request) { return request.query().query().has_check_records(); }, code);
     const auto report = report_on(bed);
@@ -269,12 +266,39 @@ TEST(VerifyBlocks, FindsMissingAndLostBlocksBeforeAnUpgrade) {
   bed.ring.disk(2).fill(Room::copies, 0);
   bed.write_file();
   EXPECT_THAT(kinds_in(report_on(bed)), testing::ElementsAre("block_missing"));
-  drop_everywhere(bed, Disposal::erase);
+  bed.drop(Disposal::erase);
   bed.wait(1s);
   const auto report = report_on(bed);
   ASSERT_THAT(kinds_in(report), testing::ElementsAre("block_lost"));
   EXPECT_EQ(report.findings[0].place.path, "/dir/file");
   EXPECT_THAT(report.unchecked, testing::Contains(testing::HasSubstr("link counts")));
+}
+
+TEST(VerifyBlocks, NamesAFileAndItsSnapshotAlsoFarIntoAFile) {
+  ShellBed bed;
+  bed.sh("write dir/f; snapshot dir s; mkdir other; snapshot other t; truncate dir/f");
+  const auto ino = Bed::lookup(bed.far, bed.dir, "f").value().ino();
+  const auto handle = Bed::open(bed.far, ino);
+  Bed::run(bed.far, [&](FileSystem& files) { return files.write(handle, 1U << 30, counting_block(100'000).bytes); });
+  ASSERT_EQ(Bed::fsync(bed.far, handle, ino), Errc::ok);
+  bed.wait(1s);
+  const auto sound = report_on(bed);
+  EXPECT_EQ((std::vector{sound.copies, sound.blocks, sound.block_bytes}), (std::vector<std::uint64_t>{6, 6, 600'000}));
+  for (const auto node : bed.ring.serving_nodes()) damage_all(bed.ring.disk(node));
+  const auto report = report_on(bed);
+  std::vector<std::string> lost;
+  for (const auto& finding : report.findings)
+    if (finding.kind == fsck::Finding::Kind::block_lost) lost.push_back(finding.place.path);
+  EXPECT_THAT(lost, testing::UnorderedElementsAre("/dir/f", "/dir/.snapshots/s/f"));
+}
+
+TEST(VerifyBlocks, ComparesTheLearnerInARingOfTwo) {
+  BlockBed bed;
+  bed.ring.leave(2);
+  bed.wait(20s);
+  ASSERT_TRUE(bed.ring.gone(2));
+  bed.ring.rot(0, keys::record(0, tree::inode_key(bed.file)), RingWorld::Rot::extra_record);
+  EXPECT_THAT(kinds_in(report_on(bed)), testing::Contains("records_differ").Times(2));
 }
 
 }  // namespace
