@@ -53,6 +53,34 @@ TEST(SnapshotContents, SharedDataStaysUntilTheLastSnapshotIsRemoved) {
   }
 }
 
+TEST(SnapshotContents, OfAMovedFileOrTreeStayForEachPlaceThatItHad) {
+  for (const std::string moved : {"a", "a/f"})
+    for (const std::string stays : {"x", "y", "z"}) {
+      SCOPED_TRACE(fmt::format("{} in {}", moved, stays));
+      ShellBed bed;
+      bed.sh("mkdir x; mkdir y; mkdir z; mkdir x/a; mkdir y/a; mkdir z/a; write x/a/f");
+      const auto then = bed.picture("x");
+      bed.sh(fmt::format("snapshot x x; mv x/{0} y/{0}; snapshot y y; mv y/{0} z/{0}; snapshot z z; truncate z/a/f",
+                         moved));
+      bed.wait(7s);
+      for (const std::string name : {"x", "y", "z"})
+        if (name != stays) bed.sh("expire " + name);
+      bed.wait(7s);
+      EXPECT_EQ(bed.picture(fmt::format("{0}/.snapshots/{0}", stays)), then);
+    }
+}
+
+TEST(SnapshotContents, OneMountReadsADirectoryFromBeforeAndAfterItsSplit) {
+  ShellBed bed;
+  bed.sh("snapshot dir whole; crowd dir; snapshot dir split");
+  EXPECT_THAT(ShellBed::ls(bed.near, "dir/.snapshots/whole"), testing::ElementsAre("file", "new"));
+  for (const auto& name : ShellBed::ls(bed.far, "dir")) {
+    EXPECT_NE(ShellBed::resolve(bed.near, "dir/.snapshots/split/" + name), 0U) << name;
+    EXPECT_EQ(Bed::lookup(bed.near, ShellBed::resolve(bed.near, "dir/.snapshots/whole"), name).code(),
+              name.size() > 2 ? Errc::ok : Errc::not_found);
+  }
+}
+
 TEST(SnapshotContents, EachOfManyVersionsGoesWithItsSnapshot) {
   ShellBed bed;
   ShellBed::shrink_pages();
@@ -88,7 +116,10 @@ TEST(SnapshotSpace, IsOnlyThatOfWhatTheDirectoryHeld) {
         "write dir/f; rm dir/f; snapshot dir s", "mkdir a; snapshot dir s; write dir/f; snapshot a t; rm dir/f",
         "snapshot dir s; write dir/f; snapshot dir t; rm dir/f; sweep; expire t; restart",
         "snapshot dir s; write f; ln f g; ln f dir/f; snapshot dir t; truncate f; sweep; expire t",
-        "write dir/f; snapshot dir s; expire s; sweep; rm dir/f"}) {
+        "write dir/f; snapshot dir s; expire s; sweep; rm dir/f",
+        "mkdir dir/a; snapshot dir s; write dir/a/f; mv dir/a a; snapshot dir t; rm a/f",
+        "mkdir a; write a/f; snapshot dir s; mv a dir/a; truncate dir/a/f; snapshot dir t",
+        "mkdir dir/a; write dir/f; snapshot dir/a s; rm dir/f"}) {
     ShellBed bed;
     ShellBed::shrink_pages();
     bed.sh(script + "; write live; sweep");
@@ -102,9 +133,25 @@ TEST(SnapshotSpace, IsFreedSoonerWhenDisksAreNearlyFull) {
   const auto before = bed.blocks();
   bed.sh("rm f; sweep");
   ASSERT_EQ(bed.blocks(), before);
-  for (const auto node : bed.ring.serving_nodes()) bed.ring.disk(node).fill(Room::blocks, 0);
+  bed.fill_disks();
   bed.sh("write small 1; sweep");
   EXPECT_EQ(bed.blocks(), before - 1);
+}
+
+TEST(SnapshotSpace, IsFreedAgainAndAgain) {
+  for (const auto level : {7U, kLevelCurrent}) {
+    ShellBed bed({.arc_bits = 0, .level = level, .keep_deleted = 0s});
+    bed.sh("snapshot dir stays; write f; write g; write dir/f; snapshot dir 1");
+    ShellBed::shrink_pages();
+    bed.sh("write dir/f; fragment dir/f; snapshot dir 2; write dir/f");
+    bed.sh("snapshot dir 3; write dir/f; snapshot dir 4; truncate dir/f; sweep");
+    for (const auto& [script, left] : std::vector<std::pair<std::string, std::size_t>>{
+             {"truncate f", 5}, {"truncate g", 4}, {"expire 1", 3}, {"expire 2; expire 4; expire 3", 0}}) {
+      bed.sh(script);
+      bed.wait(10s);
+      EXPECT_EQ(bed.blocks(), left) << level << ": " << script;
+    }
+  }
 }
 
 }  // namespace

@@ -1,15 +1,17 @@
 // A leader's part in a cut, when the taker is late or dies.
-#include "proto/snapshots/catalog.h"
-#include "tests/sim/promises/bed.h"
+#include "tests/sim/snapshots/shell_bed.h"
 
 namespace chordfs {
 namespace {
 
-class CutSteps : public BedTest {
+class CutSteps : public testing::Test, public ShellBed {
  protected:
   using Cut = wire::CutRequest;
 
-  CutSteps() { set_dirsync(); }
+  explicit CutSteps(std::uint32_t level = kLevelCurrent)
+      : ShellBed({.arc_bits = 0, .level = level, .keep_deleted = 0s}) {
+    set_dirsync();
+  }
 
   Errc step(Cut::Step which, std::uint64_t number, std::size_t member = 0) {
     Request request;
@@ -66,6 +68,36 @@ TEST_F(CutSteps, ThatArc0HasLostInARecoveryPreventNoSnapshot) {
   ASSERT_TRUE(snapshot);
   EXPECT_GT(snapshot->cut(), 200'000U);
 }
+
+TEST_F(CutSteps, HoldReadsTooAndNoLongerThanUntilTheRelease) {
+  for (const std::uint64_t number : {1, 2}) {
+    for (const auto which : {Cut::QUIET, Cut::CUT}) ASSERT_EQ(step(which, number), Errc::ok);
+    bool is_answered = false;
+    far.begin([&](FileSystem& files) -> awaitable<void> {
+      is_answered = (co_await read_sum(files.client(), dir)).has_value();
+    });
+    wait(200ms);
+    EXPECT_FALSE(is_answered);
+    EXPECT_EQ(step(Cut::RELEASE, number), Errc::ok);
+    EXPECT_LT(time_of([&] { far.wait(); }), 20ms);
+    EXPECT_TRUE(is_answered);
+  }
+}
+
+class UndecidedCut : public CutSteps, public testing::WithParamInterface<std::uint32_t> {
+ protected:
+  UndecidedCut() : CutSteps(GetParam()) {}
+};
+
+TEST_P(UndecidedCut, KeepsItsDataThroughSweepsAndTheRemovalOfTheLastSnapshot) {
+  sh("snapshot dir earlier; write dir/f; write dir/g");
+  for (const auto which : {Cut::QUIET, Cut::CUT, Cut::RELEASE}) ASSERT_EQ(step(which, 2), Errc::ok);
+  sh("truncate dir/f; sweep; expire earlier; sweep; truncate dir/g; sweep");
+  EXPECT_EQ(blocks(), 2U);
+  sh("snapshot dir later; sweep");
+  EXPECT_EQ(blocks(), 0U);
+}
+INSTANTIATE_TEST_SUITE_P(Levels, UndecidedCut, testing::Values(7U, kLevelCurrent));
 
 }  // namespace
 }  // namespace chordfs

@@ -53,6 +53,10 @@ TEST(SnapshotDiff, ListsEachChangedPathOnce) {
             "M. Ma Ma/f"},
            {"write dir/f 1", "chmod dir/f; snapshot dir between; chmod dir/file; sweep; expire between", "Mf Mfile"},
            {"mkdir a; write a/f 1", "rm dir/file; mv a dir/file", "M. Mfile +file/f"},
+           {"mkdir dir/a; write dir/a/f 1", "mv dir/a a; mv dir/file dir/a", "M. Ma -file"},
+           {"mkdir dir/a; write dir/a/f 1", "snapshot dir/a inner; chmod dir/a/f; sweep", "Ma/f"},
+           {"mkdir dir/a; ln dir/file dir/a/f; ln dir/file g", "rm g", "Ma/f Mfile"},
+           {"crowd dir", "rm dir/1; rm dir/2; rm dir/3; symlink dir/l x", "M. -1 -2 -3 +l"},
            {"crowd dir", "chmod dir/1; chmod dir/2; chmod dir/3; chmod dir/4; chmod dir/5", "M1 M2 M3 M4 M5"}});
 }
 
@@ -61,6 +65,12 @@ TEST(SnapshotDiff, ARenameIsOneLineAndHidesNoChange) {
       {"mkdir dir/a; write dir/a/f 1; write dir/a/g 1", "mv dir/a dir/b; chmod dir/b/f", "M. Ra>b Mb/f"},
       {"mkdir dir/a; write dir/a/f 1", "mkdir dir/b; mv dir/a/f dir/b/f; rmdir dir/a", "M. -a +b Ra/f>b/f"},
       {"write f 1", "mv f dir/f; mv dir/file g", "M. +f -file"},
+      {"fragment dir/f; symlink dir/l x", "mv dir/f dir/g; mv dir/l dir/m", "M. Rf>g Rl>m"},
+      {"write dir/f 1", "mv dir/f f; mv dir/file dir/f; mv f dir/file", "M. Rfile>f Rf>file"},
+      {"mkdir dir/a; write dir/a/f 1; write dir/a/h 1", "mv dir/a dir/b; mv dir/b/f dir/b/g; rm dir/b/h",
+       "M. Ra>b Mb Ra/f>b/g -b/h"},
+      {"mkdir dir/a; write dir/a/f 1", "mv dir/a a; ln a/f dir/g", "M. -a Ra/f>g"},
+      {"write f 1; ln f dir/f", "mv dir/f dir/g", "M. Rf>g"},
       {"write dir/f 1", "ln dir/f dir/g", "M. Mf +g"},
       {"write dir/f 1; ln dir/f dir/g", "mv dir/f dir/x; mv dir/g dir/y", "M. Rf>x Rg>y"},
       {"mkdir dir/a", "setfattr dir/a user.a; mv dir/a dir/b", "M. Ra>b Mb"},
@@ -126,6 +136,72 @@ TEST(SnapshotDiff, WalksOnlyWhileTheRingNeedsAVerify) {
     EXPECT_EQ(diff_lines(bed, {.dir = bed.dir, .older = bed.taken.at("old").cut()}), "Mfile");
     bed.network().options().refuse = nullptr;
     EXPECT_EQ(has_walked, needs_verify);
+  }
+}
+
+TEST(SnapshotDiff, HasTheDirtyDataOfOtherMountsEachTimeAndNoAccessTime) {
+  ShellBed bed;
+  bed.set_dirsync();
+  const auto other = ShellBed::resolve(bed.far, "dir/new");
+  const auto first = bed.open_for_caching(bed.file);
+  bed.sh("snapshot dir old");
+  const DiffOptions options{.dir = bed.dir, .older = bed.taken.at("old").cut()};
+  const auto atime = Bed::lookup(bed.far, bed.dir, "new").value().atime();
+  bed.far.run([other](FileSystem& files) -> awaitable<void> {
+    files.keep_access_times();
+    files.accessed(other);
+    co_return;
+  });
+  EXPECT_EQ(diff_lines(bed, options), "");
+  ASSERT_EQ(bed.time_of([&] { EXPECT_EQ(Bed::pwrite(bed.far, first, "dirty"), Errc::ok); }), 0s);
+  EXPECT_EQ(diff_lines(bed, options), "Mfile");
+  bed.sh("sweep");
+  ASSERT_NE(Bed::lookup(bed.near, bed.dir, "new").value().atime(), atime);
+  EXPECT_EQ(diff_lines(bed, options), "Mfile");
+}
+
+TEST(SnapshotDiff, FailsIfASnapshotIsRemovedHalfWay) {
+  for (const std::string removed : {"old", "new"}) {
+    ShellBed bed;
+    bed.sh("mkdir dir/a; write dir/a/f 1; snapshot dir old; chmod dir/a/f; snapshot dir new");
+    const DiffOptions options{.dir = bed.dir, .older = bed.taken.at("old").cut(), .newer = bed.taken.at("new").cut()};
+    {
+      const Refusal refusal(
+          bed, [](const auto& request) { return request.query().query().has_list_changes(); }, Errc::busy);
+      bed.near.begin([&](FileSystem& files) -> awaitable<void> {
+        EXPECT_EQ((co_await diff_trees(files.client(), options)).code(), Errc::bad_handle) << removed;
+      });
+      bed.wait(1s);
+      bed.sh("expire " + removed);
+      bed.wait(3s);
+    }
+    bed.near.wait();
+  }
+}
+
+TEST(SnapshotDiff, WalksForOlderNodesAndForTooManyNames) {
+  ShellBed bed;
+  bed.sh("mkdir dir/a; write dir/a/f 1; snapshot dir old; chmod dir; chmod dir/a/f");
+  DiffOptions options{.dir = bed.dir, .older = bed.taken.at("old").cut(), .enough = 2};
+  for (const auto code : {Errc::bad_message, Errc::not_permitted}) {
+    const Refusal refusal(bed, [](const auto& request) { return request.query().query().has_list_changes(); }, code);
+    EXPECT_EQ(diff_lines(bed, options), "M. Ma/f");
+  }
+  options.names_max = 1;
+  EXPECT_EQ(Bed::call(bed.near, [&](FileSystem& files) { return list_changed_names(files.client(), options); }).code(),
+            Errc::not_supported);
+  EXPECT_EQ(diff_lines(bed, options), "M. Ma/f");
+}
+
+TEST(SnapshotDiff, MissesNothingWhileAnUpgradeStillNamesTheInodes) {
+  ShellBed bed({.arc_bits = 2, .level = kLevelFirst});
+  bed.sh("apart dir/a dir; mv dir/file dir/a/file; sync");
+  const Refusal refusal(bed, ShellBed::names_an_inode);
+  bed.sh("upgrade; write dir/a/f 1; sweep");
+  for (const std::string path : {"a/f", "a", "a/file"}) {
+    bed.sh("snapshot dir old; chmod dir/" + path);
+    EXPECT_EQ(diff_lines(bed, {.dir = bed.dir, .older = bed.taken.at("old").cut()}), "M" + path);
+    bed.sh("expire old");
   }
 }
 

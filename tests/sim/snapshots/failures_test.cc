@@ -24,9 +24,7 @@ TEST(SnapshotFailures, NoneIsTakenUntilEveryStepIsConfirmedAndProgramsGoOn) {
     bed.network().options().serves_refused = true;
     {
       const Refusal refusal(bed, choice);
-      bed.near.begin([&](FileSystem& files) -> awaitable<void> {
-        EXPECT_TRUE(co_await take_snapshot(ring_client_of(files), bed.dir, "s"));
-      });
+      bed.begin_snapshot(bed.dir, "s");
       bed.wait(5s);
       EXPECT_LT(bed.time_of([&] { bed.sh("write dir/late 1"); }), 500ms);
     }
@@ -100,6 +98,112 @@ TEST(SnapshotFailures, ALeaderAsksUntilItLearnsOfARemoval) {
     bed.wait(3s);
   }
   EXPECT_EQ(Bed::lookup(bed.far, top, "uncached").code(), Errc::bad_handle);
+}
+
+TEST(SnapshotFailures, ACutWaitsForBothHalvesOfARename) {
+  ShellBed bed({.arc_bits = 3});
+  bed.set_dirsync();
+  bed.sh("apart dir/a dir; snapshot dir first");
+  for (const auto* script : {"mv dir/file dir/a/file", "mv dir/a/file dir/file"}) {
+    {
+      const Refusal refusal(bed, [](const auto& request) { return request.operation().operation().has_finish(); });
+      bed.sh(script);
+      bed.begin_snapshot(kRootIno, "s");
+      bed.wait(3s);
+      EXPECT_FALSE(bed.taken.contains("s")) << script;
+    }
+    bed.near.wait();
+    EXPECT_EQ(bed.picture(".snapshots/s/dir"), bed.picture("dir"));
+    bed.sh("expire s");
+    bed.taken.erase("s");
+  }
+}
+
+TEST(SnapshotFailures, LaterAttemptsAllowForSlowLinks) {
+  ShellBed bed({.arc_bits = 2, .evict_after = 1h});
+  bed.network().options().latency = [](const SimHost&, const SimHost&) -> Duration { return 110ms; };
+  bed.sh("snapshot dir s");
+  EXPECT_GT(bed.taken.at("s").cut(), 1U);
+}
+
+TEST(SnapshotFailures, TheNextLeaderTakesAllThatArePendingAndEachStandsAlone) {
+  ShellBed bed({.arc_bits = 2, .evict_after = 1h, .keep_deleted = 0s});
+  bed.sh("mkdir a; write dir/f; ln dir/f dir/g; sync");
+  ShellBed::shrink_pages();
+  const auto then = bed.picture("dir");
+  {
+    const Refusal refusal(bed, [](const auto& request) { return request.has_cut(); });
+    bed.begin_snapshot(ShellBed::resolve(bed.far, "a"), "other");
+    for (const auto* name : {"1", "2", "3"}) bed.begin_snapshot(bed.dir, name);
+    bed.wait(2s);
+    bed.sh("restart");
+  }
+  bed.near.wait();
+  for (const auto& [name, snapshot] : bed.taken) EXPECT_EQ(snapshot.cut(), bed.taken.at("other").cut()) << name;
+  EXPECT_EQ(bed.attempt("rmdir a"), Errc::not_empty);
+  bed.sh("write dir/f; rm dir/file; sweep; expire 1; expire 3; expire other; sweep");
+  EXPECT_EQ(bed.picture("dir/.snapshots/2"), then);
+}
+
+TEST(SnapshotFailures, PendingOnesHideNoOtherFromTheList) {
+  ShellBed bed({.arc_bits = 2});
+  ShellBed::shrink_pages();
+  bed.sh("snapshot dir a; snapshot dir b; snapshot dir c");
+  {
+    const Refusal refusal(bed, [](const auto& request) { return request.has_cut(); });
+    for (const auto* name : {"1", "2", "3", "4"}) bed.begin_snapshot(bed.dir, name);
+    bed.wait(2s);
+    EXPECT_THAT(ShellBed::ls(bed.far, "dir/.snapshots"), testing::ElementsAre("a", "b", "c"));
+  }
+  bed.near.wait();
+}
+
+TEST(SnapshotFailures, ASweepAsksAnOlderNodeForTheParentsAtEachCut) {
+  ShellBed bed({.arc_bits = 2, .level = 7, .keep_deleted = 0s});
+  const Refusal refusal(
+      bed, [](const auto& request) { return request.query().query().has_list_parents(); }, Errc::bad_message);
+  bed.sh("apart home; write home/f; write home/g; apart dir/a home; apart b home; mv home/f dir/a/f; mv home/g b/g");
+  const auto then = bed.picture("dir");
+  bed.sh("snapshot dir s; mv dir/a a; mv b dir/b; truncate a/f; truncate dir/b/g; snapshot dir later; sweep");
+  EXPECT_EQ(bed.blocks(), 1U);
+  EXPECT_EQ(bed.picture("dir/.snapshots/s"), then);
+}
+
+TEST(SnapshotFailures, OneThatRecoveryHasLostIsFreedWithin144Sweeps) {
+  ShellBed bed({.arc_bits = 0, .sweep_every = 1s, .keep_deleted = 0s});
+  bed.sh("write dir/f; snapshot dir lost; truncate dir/f; sweep");
+  const auto catalog = tree::keys_with_prefix("v");
+  for (const auto node : bed.ring.serving_nodes()) {
+    Batch loss;
+    bed.ring.disk(node).visible()->scan(keys::record(0, catalog.from), keys::record(0, catalog.to),
+                                        [&](auto key, auto) {
+                                          loss.erase(std::string(key));
+                                          return true;
+                                        });
+    bed.ring.disk(node).set_records(std::move(loss));
+  }
+  ASSERT_EQ(bed.blocks(), 1U);
+  bed.wait(150s);
+  EXPECT_EQ(bed.blocks(), 0U);
+}
+
+TEST(RelaxedLog, ALockOutlastsAPowerCut) {
+  Bed bed({.arc_bits = 0, .replicas = 1, .relaxed = true});
+  bed.set_dirsync();
+  const auto held = Bed::open(bed.far, bed.file), rival = Bed::open(bed.near, bed.file);
+  bed.wait(3s);
+  const auto node = bed.ring.holders(0).front();
+  // The locks of a contended file are not delegated.
+  ASSERT_EQ(Bed::lock(bed.near, rival, Bed::byte_lock(1)), Errc::ok);
+  ASSERT_EQ(Bed::lock(bed.far, held, Bed::byte_lock(2)), Errc::ok);
+  bed.wait(500ms);
+  ASSERT_EQ(Bed::lock(bed.far, held), Errc::ok);
+  const auto drop_unsynced = bed.ring.disk(node).save_first();
+  bed.ring.host(node).power_off();
+  drop_unsynced();
+  bed.wait(100ms);
+  bed.ring.restart(node);
+  EXPECT_EQ(Bed::lock(bed.near, rival), Errc::would_block);
 }
 
 }  // namespace

@@ -58,6 +58,65 @@ TEST(SnapshotNames, DotDotLeadsBackAndInodeNumbersDiffer) {
     EXPECT_TRUE(numbers.insert(Bed::files_of(bed.far).st_ino_of(ShellBed::resolve(bed.far, path))).second) << path;
 }
 
+TEST(SnapshotNames, AFileKeepsItsInodeNumberOnlyInANamesake) {
+  ShellBed bed;
+  const auto number = [&](const std::string& path) {
+    return Bed::files_of(bed.far).st_ino_of(ShellBed::resolve(bed.far, "dir/.snapshots/" + path));
+  };
+  bed.sh("snapshot dir backup; snapshot dir other");
+  const auto before = number("backup/file");
+  EXPECT_NE(number("other/file"), before);
+  bed.sh("expire backup; snapshot dir backup");
+  EXPECT_EQ(number("backup/file"), before);
+}
+
+TEST(SnapshotNames, AListingAgreesWithLookupsAndEverybodyMayReadIt) {
+  ShellBed bed;
+  bed.sh("snapshot dir s");
+  EXPECT_EQ(Bed::lookup(bed.far, bed.dir, ".snapshots").value().mode(), 0555U);
+  for (const auto* path : {"dir/.snapshots", "dir/.snapshots/s"})
+    for (const bool plus : {false, true}) {
+      const auto ino = ShellBed::resolve(bed.far, path);
+      const auto entry =
+          ShellBed::must(bed.far, [&](FileSystem& files) { return files.read_directory(ino, 0, 9, plus); }).at(0);
+      const auto attr = Bed::lookup(bed.near, ShellBed::resolve(bed.near, path), entry.name).value();
+      EXPECT_EQ(entry.ino, attr.ino()) << path;
+      EXPECT_EQ(entry.type, attr.type()) << path;
+      EXPECT_EQ(entry.attr.value_or(attr).ino(), attr.ino()) << path;
+    }
+}
+
+TEST(SnapshotNames, LatestIsAnUnlistedLinkThatFollowsTheCommitsOfAMirror) {
+  ShellBed bed;
+  bed.sh("snapshot dir one; snapshot dir two; snapshot dir three");
+  const auto list = ShellBed::resolve(bed.far, "dir/.snapshots");
+  const auto target = [&](Ino link) {
+    return Bed::call(bed.far, [&](FileSystem& files) { return files.read_link(link); });
+  };
+  std::map<std::uint64_t, std::pair<std::string, Ino>> links;
+  for (const auto& [name, snapshot] : bed.taken) {
+    bed.configure([&](wire::RingSettings& settings) {
+      settings.clear_mirrors();
+      auto& mirror = *settings.add_mirrors();
+      mirror.set_dir(bed.dir);
+      *mirror.mutable_base() = snapshot;
+      mirror.mutable_committed()->set_at(snapshot.at());
+    });
+    const auto link = Bed::lookup(bed.far, list, "latest").value();
+    EXPECT_EQ(link.size(), name.size());
+    EXPECT_EQ(target(link.ino()).value_or(""), name);
+    EXPECT_NE(ShellBed::resolve(bed.far, "dir/.snapshots/" + name + "/file"), 0U);
+    EXPECT_EQ(ShellBed::ls(bed.far, "dir/.snapshots").size(), 3U);
+    EXPECT_EQ(bed.attempt("expire " + name), Errc::not_permitted);
+    links[name_hash(name)] = {name, link.ino()};
+  }
+  bed.configure([](wire::RingSettings& settings) { settings.clear_mirrors(); });
+  EXPECT_EQ(Bed::lookup(bed.far, list, "latest").code(), Errc::not_found);
+  const auto& [name, link] = links.begin()->second;
+  bed.sh("expire " + name);
+  EXPECT_EQ(target(link).code(), Errc::bad_handle);
+}
+
 TEST(SnapshotNames, AnInodeIsRememberedWhileItIsOpenOrTheKernelHasIt) {
   ShellBed bed;
   bed.sh("snapshot dir s; write dir/file");
@@ -99,10 +158,10 @@ TEST(SnapshotNames, OneThatWaitsForAnArcIsHiddenAndTimesOutAfterAMinute) {
 
 TEST(SnapshotSchedules, OutlastARestartAndAnUpgradeAndEndWithTheirDirectory) {
   ShellBed bed({.arc_bits = 1, .level = 7});
-  bed.sh("mkdir gone; sync");
-  const auto gone = ShellBed::resolve(bed.far, "gone");
-  bed.sh("rmdir gone; sync");
-  for (const auto dir : {gone, bed.dir}) schedule_hourly(bed, dir, 2);
+  bed.sh("mkdir gone; mkdir purged; sync");
+  const auto gone = ShellBed::resolve(bed.far, "gone"), purged = ShellBed::resolve(bed.far, "purged");
+  bed.sh("rmdir purged; sweep; rmdir gone; sync");
+  for (const auto dir : {gone, purged, bed.dir}) schedule_hourly(bed, dir, 2);
   for (const auto* event : {"restart", "upgrade", "restart"}) {
     const auto before = ShellBed::ls(bed.far, "dir/.snapshots");
     ASSERT_FALSE(before.empty());
@@ -158,6 +217,23 @@ TEST(SnapshotSchedules, OfTwoSnapshotsThatShareACutOnlyTheRemovedOneIsStale) {
     bed.sh("expire inner");
     EXPECT_TRUE(Bed::lookup(bed.far, stays, "dir"));
     EXPECT_EQ(Bed::lookup(bed.far, goes, "file").code(), Errc::bad_handle);
+  }
+}
+
+TEST(SnapshotSchedules, KeepToTheHourOfMostClocks) {
+  for (const auto error : {-90min, 90min}) {
+    ShellBed bed({.arc_bits = 0});
+    bed.ring.leader_of(0)->set_wall_error(error);
+    bed.wait(11s);
+    schedule_hourly(bed, bed.dir, 5);
+    const auto now = Duration(Bed::files_of(bed.far).client().runtime().wall_now());
+    const auto hour = std::chrono::ceil<std::chrono::hours>(now);
+    bed.skip(hour - now - 2s);
+    bed.wait(5s);
+    const auto all = ShellBed::must(bed.far, [](FileSystem& files) { return list_snapshots(files.client()); });
+    ASSERT_EQ(all.size(), 2U) << error.count();
+    EXPECT_THAT(all[1].name(), testing::EndsWith(".00.00Z"));
+    EXPECT_LT(std::chrono::abs(Duration(all[1].at()) - hour), 1s);
   }
 }
 

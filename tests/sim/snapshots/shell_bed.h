@@ -95,6 +95,27 @@ class ShellBed : public Bed {
     return seen;
   }
   std::size_t blocks() { return stored_blocks(ring.disk(0)).size(); }
+  /// Returns the usage of a directory as its arc knows it, without settling.
+  wire::Amount sum(Ino ino) {
+    return must(far, [&](FileSystem& files) { return read_sum(files.client(), ino); }).sum();
+  }
+  void fill_disks(Room purpose = Room::blocks, std::uint64_t free_bytes = 0) {
+    for (const auto node : ring.serving_nodes()) ring.disk(node).fill(purpose, free_bytes);
+  }
+  void unfill_disks() {
+    for (const auto node : ring.serving_nodes()) ring.disk(node).unfill();
+  }
+  /// `near.wait()` waits until it is among `taken`.
+  void begin_snapshot(Ino ino, const std::string& name) {
+    near.begin([this, ino, name](FileSystem& files) -> awaitable<void> {
+      const auto snapshot = co_await take_snapshot(ring_client_of(files), ino, name);
+      EXPECT_TRUE(snapshot) << name;
+      if (snapshot) taken[name] = *snapshot;
+    });
+  }
+  static bool names_an_inode(const wire::Request& request) {
+    return std::ranges::any_of(request.operation().operation().prepare().steps(), &wire::Step::has_name_inode);
+  }
   std::vector<Removed> trash(Ino parent, const std::string& name = {}) {
     EXPECT_EQ(sync(far), Errc::ok);
     return must(near, [&](FileSystem& files) { return list_removed(files.client(), parent, name); });
@@ -122,10 +143,11 @@ class ShellBed : public Bed {
  private:
   static void set_pages(std::uint64_t Tunable::* size) {
     const std::set<std::string_view> names{
-        "kRemovalsJournaled", "kSnapshotsPerPage",   "kChangesPerPage",   "kCarriedAtOnce",      "kCarryVisitsMax",
-        "kExpiredAtOnce",     "kRemovalsPerPage",    "kNamesFollowedMax", "kVersionsScannedMax", "kTrimmedAtOnce",
-        "kTrimLooksMax",      "kCutsAskedAtOnce",    "kPinBytesPerEntry", "kExtentsPerPortion",  "kExtentsPerAnswerMax",
-        "kCheckedPerPage",    "kOutboxEntriesAtOnce"};
+        "kRemovalsJournaled",   "kSnapshotsPerPage",  "kChangesPerPage",      "kCarriedAtOnce",
+        "kCarryVisitsMax",      "kExpiredAtOnce",     "kRemovalsPerPage",     "kNamesFollowedMax",
+        "kVersionsScannedMax",  "kTrimmedAtOnce",     "kTrimLooksMax",        "kCutsAskedAtOnce",
+        "kPinBytesPerEntry",    "kExtentsPerPortion", "kExtentsPerAnswerMax", "kCheckedPerPage",
+        "kOutboxEntriesAtOnce", "kUnnamedAtOnce",     "kWalkedAtOnce",        "kPurgedAtOnce"};
     for (const auto* one = Tunable::first; one != nullptr; one = one->next)
       if (names.contains(one->name)) one->set(one->*size);
   }

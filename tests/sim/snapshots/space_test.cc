@@ -9,11 +9,6 @@ TEST(SpaceUpkeep, UsageArrivesAfterAnOutageAndDuWaitsForIt) {
   for (const bool runs_du : {false, true}) {
     SCOPED_TRACE(runs_du);
     ShellBed bed({.arc_bits = 2});
-    const auto used = [&] {
-      return ShellBed::must(bed.far, [&](FileSystem& files) { return read_sum(files.client(), bed.dir); })
-          .sum()
-          .bytes();
-    };
     bed.sh("apart dir/a dir");
     bed.wait(7s);
     {
@@ -22,13 +17,13 @@ TEST(SpaceUpkeep, UsageArrivesAfterAnOutageAndDuWaitsForIt) {
       if (runs_du)
         bed.near.begin([](FileSystem& files) -> awaitable<void> { EXPECT_TRUE(co_await settle_sums(files.client())); });
       bed.wait(15s);
-      EXPECT_EQ(used(), 6);
+      EXPECT_EQ(bed.sum(bed.dir).bytes(), 6);
     }
     if (runs_du)
       bed.near.wait();
     else
       bed.wait(3100ms);
-    EXPECT_EQ(used(), 106);
+    EXPECT_EQ(bed.sum(bed.dir).bytes(), 106);
   }
 }
 
@@ -56,7 +51,7 @@ TEST(SpaceUpkeep, TheTrashYieldsToAShortageOnOtherNodesButNotToAPastOne) {
   bed.sh("write f");
   ASSERT_EQ(bed.attempt("restore old"), Errc::not_found);
 
-  for (const auto node : bed.ring.serving_nodes()) bed.ring.disk(node).unfill();
+  bed.unfill_disks();
   bed.sh("sweep; rm dir/file; sweep");
   bed.skip(20h);
   bed.ring.host(leader).crash();
@@ -72,7 +67,7 @@ TEST(SpaceUpkeep, TheReserveOfAFullDiskIsOnlyForCallsThatAddNothing) {
   bed.set_dirsync();
   bed.sh("apart a dir; write dir/f; sweep");
   const auto handle = Bed::open(bed.far, ShellBed::resolve(bed.far, "dir/f"));
-  for (const auto node : bed.ring.serving_nodes()) bed.ring.disk(node).fill(Room::upkeep, 1U << 20);
+  bed.fill_disks(Room::upkeep, 1U << 20);
   bed.wait(3s);
   for (const auto* script : {"mkdir a/b", "ln dir/f dir/g", "ln dir/f a/g", "setfattr dir/f user.a"})
     EXPECT_EQ(bed.attempt(script), Errc::disk_full) << script;
@@ -80,6 +75,76 @@ TEST(SpaceUpkeep, TheReserveOfAFullDiskIsOnlyForCallsThatAddNothing) {
     EXPECT_EQ(Bed::outcome(bed.far, [&](FileSystem& files) { return files.allocate(handle, 90'000, 20'000, how); }),
               how == Allocate::hole ? Errc::ok : Errc::disk_full);
   bed.sh("chmod dir/f; truncate dir/f; mv dir/f a/f; rm a/f; rmdir a; sync");
+}
+
+TEST(SpaceUpkeep, TheReserveTakesNoNewContentsButWhatAMountHasCached) {
+  for (const auto* script : {"write dir/file 10", "patch dir/f 100000"}) {
+    ShellBed bed({.arc_bits = 0, .keep_deleted = 0s});
+    bed.sh("write dir/f");
+    bed.far.cut_off();
+    ASSERT_EQ(bed.time_of([&] { Bed::make(bed.far, bed.dir, "cached"); }), 0s);
+    bed.fill_disks(Room::upkeep, 1U << 20);
+    bed.wait(1500ms);
+    bed.reconnect();
+    bed.sh("sync");
+    EXPECT_TRUE(Bed::lookup(bed.near, bed.dir, "cached"));
+    EXPECT_EQ(bed.attempt(script), Errc::disk_full) << script;
+  }
+}
+
+TEST(SpaceUpkeep, AnOrphanStaysForTheLastOfTwoMountsThatHaveItOpen) {
+  for (const bool unmounts : {false, true}) {
+    ShellBed bed({.arc_bits = 0, .keep_deleted = 0s});
+    bed.sh("write f; sweep");
+    const auto ino = ShellBed::resolve(bed.near, "f");
+    const auto first = Bed::open(bed.far, ino), last = Bed::open(bed.near, ino);
+    bed.sh("rm f; sweep");
+    bed.near.cut_off();
+    bed.far.run([&](FileSystem& files) { return files.release(first); });
+    if (unmounts) bed.far.unmount();
+    bed.wait(40s);
+    bed.reconnect();
+    EXPECT_EQ(Bed::pread(bed.near, last).size(), 100U) << unmounts;
+  }
+}
+
+TEST(SpaceUpkeep, EachNewLeaderKeepsAllOrphansOfAnAbsentMount) {
+  ShellBed bed({.arc_bits = 0, .evict_after = 1h, .keep_deleted = 0s});
+  ShellBed::shrink_pages();
+  bed.set_dirsync();
+  std::vector<Ino> orphans;
+  for (int i = 0; i < 40; ++i) {
+    Bed::open(bed.far, orphans.emplace_back(Bed::make(bed.far, bed.dir, "open")));
+    bed.unlink(bed.far, "open");
+  }
+  bed.sh("sweep");
+  bed.far.cut_off();
+  auto* first = bed.ring.leader_of(0);
+  first->pause();
+  bed.sh("sweep");
+  first->resume();
+  bed.sh("sweep; sweep");
+  ASSERT_EQ(bed.ring.leader_of(0), first);
+  for (const auto ino : orphans) {
+    wire::Query query;
+    query.mutable_get_inode()->set_ino(ino);
+    ASSERT_TRUE(Bed::call(bed.near, [&](FileSystem& files) { return files.client().query(0, query); }));
+  }
+}
+
+TEST(SpaceUpkeep, TheRestOfATruncationIsFreedAndLeavesEveryCache) {
+  ShellBed bed({.arc_bits = 0});
+  ShellBed::shrink_pages();
+  bed.set_dirsync();
+  bed.sh("write dir/file; fragment dir/file; sweep");
+  bed.stat();  // The first answer comes without a lease.
+  bed.sh("truncate dir/file; sync");
+  ASSERT_GT(bed.stat().allocated(), 0U);
+  bed.wait(1500ms);
+  EXPECT_EQ(bed.stat().allocated(), 0U);
+  EXPECT_EQ(bed.blocks(), 0U);
+  bed.wait(3s);
+  EXPECT_EQ(bed.sum(bed.dir).bytes(), 3);
 }
 
 }  // namespace

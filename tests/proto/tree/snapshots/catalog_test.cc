@@ -34,10 +34,11 @@ class Catalog : public testing::Test {
     return change;
   }
   Errc add(std::uint64_t id, std::uint64_t dir, const std::string& name) { return edit(dir, addition(id, dir, name)); }
-  Errc schedule_hourly(std::uint64_t dir, std::uint32_t keep) {
+  Errc schedule_hourly(std::uint64_t dir, std::uint32_t keep) { return schedule_every(3600, dir, keep); }
+  Errc schedule_every(std::uint64_t seconds, std::uint64_t dir, std::uint32_t keep) {
     wire::ChangeSnapshots change;
     change.mutable_schedule()->set_dir(dir);
-    change.mutable_schedule()->set_every_seconds(3600);
+    change.mutable_schedule()->set_every_seconds(seconds);
     change.mutable_schedule()->set_keep(keep);
     return edit(dir, change);
   }
@@ -167,6 +168,12 @@ TEST_F(Catalog, GivesSchedulesOfOneIntervalOneCut) {
   const auto all = list(0);
   ASSERT_EQ(all.size(), 10);
   EXPECT_EQ(all.front().cut(), all.back().cut());
+  std::set<std::uint64_t> ids;
+  for (const auto& snapshot : all) EXPECT_TRUE(ids.insert(snapshot.id()).second);
+  EXPECT_EQ(all.front().name(), "2027-01-15T09.00.00Z");
+  wire::SnapshotQuery query;
+  query.mutable_schedules()->set_dir(15);
+  EXPECT_EQ(query_catalog(records, query).schedules_size(), 1);
 }
 
 TEST_F(Catalog, RefusesAScheduleThatCannotBeKept) {
@@ -223,14 +230,14 @@ TEST_F(Catalog, TakesOverTheListsOfOlderSettings) {
   schedule.set_every_seconds(3600);
   schedule.set_keep(2);
   schedule.set_last(now - kHour);
-  listed.add_marked(10);
+  for (const std::uint64_t dir : {10, 11}) listed.add_marked(dir);
   records.put(ring_settings_key(), listed.SerializeAsString());
   EXPECT_EQ(list(10).size(), 2);
 
   move_snapshots_to_catalog(records);
   EXPECT_FALSE(lists_snapshots(settings()));
   EXPECT_EQ(list(10).size(), 2);
-  EXPECT_EQ(settings().totals().to_unmark(), 0);
+  EXPECT_THAT(CatalogReader(records).to_unmark(), testing::ElementsAre(11));
   take();
   const auto kept = list(10);
   ASSERT_EQ(kept.size(), 2);
@@ -292,9 +299,7 @@ TEST_F(Catalog, AChangedScheduleDropsOnlyItsSurplusAndAnEndedOneNothing) {
   EXPECT_EQ(schedule_hourly(10, 2), Errc::ok);
   now += kSecond;
   take();
-  wire::ChangeSnapshots end;
-  end.mutable_schedule()->set_dir(10);
-  EXPECT_EQ(edit(10, end), Errc::ok);
+  EXPECT_EQ(schedule_every(0, 10, 0), Errc::ok);
   now += kHour - kSecond;
   take();
   ASSERT_EQ(list(10).size(), 3);
@@ -387,13 +392,7 @@ TEST_F(Catalog, ReservesTheNameLatestForTheLastCommitOfAMirror) {
 
 TEST_F(Catalog, RunsAndWatchesEachScheduleAtItsOwnInterval) {
   EXPECT_EQ(schedule_hourly(10, 5), Errc::ok);
-  for (const std::uint64_t dir : {9, 11}) {
-    wire::ChangeSnapshots slower;
-    slower.mutable_schedule()->set_dir(dir);
-    slower.mutable_schedule()->set_every_seconds(36'000);
-    slower.mutable_schedule()->set_keep(5);
-    EXPECT_EQ(edit(dir, slower), Errc::ok);
-  }
+  for (const std::uint64_t dir : {9, 11}) EXPECT_EQ(schedule_every(36'000, dir, 5), Errc::ok);
   EXPECT_EQ(overdue_by(settings().totals(), now + kHour).count(), 3600) << "the first snapshot is owed too";
   take();
   now += 2 * kHour;
@@ -464,6 +463,87 @@ TEST_F(Catalog, HasOnlyRecordsThatAnotherReplicaAccepts) {
     EXPECT_FALSE(is_catalog_record(key, "/")) << key[1];
   }
   EXPECT_EQ(tables.size(), 8U);
+}
+
+TEST_F(Catalog, ALateScheduleQueuesOneSnapshotAndStaysOverdueWhenItIsSetAgain) {
+  EXPECT_EQ(schedule_every(10, 10, 5), Errc::ok);
+  for (int turn = 0; turn < 15; ++turn, now += 10 * kSecond) {
+    begin_attempt();
+    EXPECT_EQ(settings().totals().pending(), 1) << turn;
+  }
+  EXPECT_EQ(schedule_every(10, 10, 6), Errc::ok);
+  EXPECT_EQ(overdue_by(settings().totals(), now).count(), 150);
+}
+
+TEST_F(Catalog, AScheduleFollowsANewIntervalAndIsNotOverdueBeforeItsTurn) {
+  EXPECT_EQ(schedule_hourly(10, 5), Errc::ok);
+  take();
+  EXPECT_EQ(schedule_every(7200, 10, 5), Errc::ok);
+  for (const std::size_t count : {1, 2}) {
+    now += kHour;
+    EXPECT_EQ(overdue_by(settings().totals(), now).count(), 0);
+    take();
+    EXPECT_EQ(list(10).size(), count);
+  }
+  EXPECT_EQ(schedule_every(0, 10, 0), Errc::ok);
+  EXPECT_EQ(overdue_by(settings().totals(), now + 9 * kHour).count(), 0);
+}
+
+TEST_F(Catalog, ASnapshotByHandNeitherCausesNorReplacesAScheduledOne) {
+  EXPECT_EQ(schedule_hourly(10, 5), Errc::ok);
+  take();
+  EXPECT_EQ(add(3, 10, "given up"), Errc::ok);
+  begin_attempt();
+  now += 61 * kSecond;
+  take();
+  EXPECT_EQ(list(10).size(), 1);
+  now += kHour;
+  EXPECT_EQ(add(5, 10, "pending"), Errc::ok);
+  take();
+  EXPECT_EQ(list(10).size(), 3);
+}
+
+TEST_F(Catalog, CountsEachSnapshotOnceAgainstTheLimit) {
+  EXPECT_EQ(add(3, 10, "by hand"), Errc::ok);
+  EXPECT_EQ(schedule_hourly(10, 199'999), Errc::ok);
+  take();
+  EXPECT_EQ(add(5, 11, "a"), Errc::invalid);
+  EXPECT_EQ(schedule_every(0, 10, 0), Errc::ok);
+  EXPECT_EQ(schedule_hourly(10, 199'999), Errc::ok);
+  wire::ChangeSnapshots removal;
+  *removal.mutable_remove() = addition(3, 10, "by hand").add();
+  EXPECT_EQ(edit(10, removal), Errc::ok);
+  EXPECT_EQ(add(5, 11, "a"), Errc::ok);
+}
+
+TEST_F(Catalog, AFullListOfAnOlderRingReportsItsSchedulesAndDoesNotOverflow) {
+  wire::RingSettings full;
+  for (int i = 1; i <= 4096; ++i) {
+    auto& snapshot = *full.add_snapshots() = addition(i, 10, std::to_string(i)).add();
+    snapshot.set_cut(i);
+    snapshot.set_scheduled(i == 1);
+    snapshot.set_at(now - 2 * kHour);
+  }
+  auto& schedule = *full.add_schedules();
+  schedule.set_dir(10);
+  schedule.set_every_seconds(3600);
+  schedule.set_keep(2);
+  wire::ChangeSnapshots attempt;
+  attempt.mutable_begin()->set_cut_step(1);
+  full = ListedCatalog(full).change(attempt, now).value();
+  EXPECT_EQ(full.snapshots_size(), 4096);
+  EXPECT_EQ(overdue_by(ListedCatalog(full).totals(), now).count(), 3600);
+}
+
+TEST_F(Holds, EndOneByOne) {
+  for (const std::uint64_t id : {1, 2, 3}) {
+    EXPECT_EQ(edit(10, by_mirror(addition(id, 10, std::to_string(id)))), Errc::ok);
+    if (id < 3) take();
+  }
+  for (int hour = 0; hour < 2; ++hour, now += kHour) begin_attempt();
+  EXPECT_EQ(edit(10, by_mirror(removal_of_first())), Errc::ok);
+  ASSERT_EQ(list(10).size(), 1);
+  EXPECT_EQ(edit(10, removal_of_first()), Errc::not_permitted);
 }
 
 }  // namespace
