@@ -56,9 +56,13 @@ start_node d a
 leave_node d a
 # shellcheck disable=SC2046
 refuses "a node that has left" "has left ring $ours.*--new-ring" $(again d)
-restart_node d a
+# shellcheck disable=SC2046
+refuses "the same on a machine without its note" "has left ring $ours" $(again d) --notes "$work/no-notes"
+node_options=(--peers "$(free_port),$(peer a)")
+restart_node d
+node_options=()
 [ "$(ring_of d)" = "$ours" ] || fail "joined another ring"
-step "a node that has left joins again"
+step "a node that has left joins again, through the one of its peers that answers"
 
 mkdir "$work/data/disk"
 if mount -t tmpfs none "$work/data/disk" 2>/dev/null; then
@@ -79,6 +83,8 @@ stop_node other
 refuses "--new-ring where there is one" "holds files of ring $theirs" $(again other) --new-ring
 # shellcheck disable=SC2046
 refuses "the wrong disk" "belongs to ring $theirs, not to $ours" $(again other) --ring "$ours"
+# shellcheck disable=SC2046
+refuses "--new-ring-key where no key is lost" "a key for ring $theirs still exists" $(again other) --new-ring-key
 start_node other
 
 # ---- Mounts ----
@@ -112,11 +118,42 @@ node_options=()
 must_fail "a mount goes on in another ring" timeout 120 ls "$(at lonely)"
 step "a mount does not go on in the ring that came after its own: $(tail -n 1 "$work/log/must_fail.out")"
 
+if root_for "failing a sync with strace"; then
+  strace -f -qq --detach-on=execve -o /dev/null -e trace=fdatasync -e inject=fdatasync:error=EIO -p "${node_pid[other]}" &
+  background+=("$!")
+  has_restarted() {
+    timeout 3 "$bin/chordfs" keep-deleted 0 --via "$(peer other)" >/dev/null 2>&1 || true
+    grep -q 'back in its ring' "${node_log[other]}"
+  }
+  wait_until "the node restarts" 60 has_restarted
+  step "--new-ring does not count again when a node restarts itself"
+fi
+
 # ---- What must ask nothing ----
 
 stop_node other
 rm -r "$work/data"
 mkdir "$work/data"
+node_options=(--positions 3 --zone attic --web-name a.example --sweep-every 1 --quarantine 1h)
 start_node other
 step "where all around was deleted, too, a ring is founded as in any new place"
+
+ask_other() { chordfs "$@" --via "$(peer other)"; }
+is "positions and zone" "$(ask_other ring --json | field "[(len(n['positions']), n['zone']) for n in j['nodes']]")" "[(3, 'attic')]"
+for name in a.example "$(uname -n)"; do
+  printf 'HEAD / HTTP/1.1\r\nHost: %s\r\n\r\n' "$name" | socat -t 60 - "TCP:127.0.0.1:$((node_port[other] + 10000))" |
+    contains ' 200 OK' || fail "the status page does not answer as $name"
+done
+head -c 100K /dev/urandom >"$work/file"
+ask_other keep-deleted 0
+ask_other put "$work/file" /file
+cp -a "$work/data/other/blocks" "$work/garbage"
+ask_other rm /file
+disk_has() { [ "$(ask_other disk ls --json | field "j['disks'][0]['$2']")" = "$1" ]; }
+wait_until "the block is deleted" 60 disk_has 0 blocks
+stop_node other
+cp -a "$work/garbage/." "$work/data/other/blocks"
+restart_node other
+wait_until "garbage is quarantined" 60 disk_has 1 quarantined_blocks
+step "its options take effect"
 finish

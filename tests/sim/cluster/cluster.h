@@ -2,16 +2,41 @@
 // A Cluster is a simulated ring without mounts, and a machine from which commands are run.
 
 #include <gmock/gmock.h>
+#include <google/protobuf/text_format.h>
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
 
+#include "daemon/arc/keys.h"
+#include "proto/base/tunable.h"
 #include "proto/client/position.h"
 #include "proto/client/whole_ring.h"
 #include "proto/overview/health.h"
+#include "proto/overview/recovery.h"
 #include "tools/sim/rings/ring_world.h"
 
 namespace chordfs {
+
+/// Returns the message with further fields, which are given in protobuf's text format.
+template <class Message = wire::Request>
+Message with_fields(const std::string& text, Message message = {}) {
+  EXPECT_TRUE(google::protobuf::TextFormat::MergeFromString(text, &message)) << text;
+  return message;
+}
+
+/// These tunables have their least values while it lives.
+class LeastSizes {
+ public:
+  explicit LeastSizes(std::initializer_list<std::string_view> names) : names_(names) { tune(&Tunable::least); }
+  ~LeastSizes() { tune(&Tunable::usual); }
+
+ private:
+  void tune(std::uint64_t Tunable::* size) const {
+    for (const auto* one = Tunable::first; one != nullptr; one = one->next)
+      if (names_.contains(one->name)) one->set(one->*size);
+  }
+  std::set<std::string_view> names_;
+};
 
 struct Cluster {
   using Index = RingWorld::Index;
@@ -64,11 +89,14 @@ struct Cluster {
   }
   void drain(Index node) { world.run(const_cast<Node*>(ring.node(node))->drain()); }
 
-  /// Starts a new command, and ends the one before.
-  RingClient& client() {
+  void restart_console() {
     console.crash();
     wait(1us);
     console.start();
+  }
+  /// Starts a new command, and ends the one before.
+  RingClient& client() {
+    restart_console();
     auto& fresh = console.program_as<Command>().client;
     EXPECT_TRUE(world.run(fresh.connect()));
     return fresh;
@@ -92,20 +120,42 @@ struct Cluster {
     for (const auto node : ring.serving_nodes()) EXPECT_TRUE(call(node, request));
   }
 
+  void configure(const std::string& fields) {
+    EXPECT_TRUE(world.run(change_settings(client(), [&](wire::RingSettings& settings) {
+      settings = with_fields(fields, settings);
+      return Result<void>();
+    })));
+  }
+  /// Commits an entry that adds a record to arc 0.
+  Errc log_event() {
+    return world.run(client().operate(0, with_fields<wire::Operation>("keys { event: 'anything' }"))).code();
+  }
+  /// Does what `chordfs recover --yes` does.
+  Errc give_up(const std::set<Endpoint>& lost) {
+    const auto recovery = world.run(look_for_recovery(client(), lost)).value();
+    return world.run(carry_out(client(), recovery, lost, [](std::size_t) {})).code();
+  }
+
+  /// Returns what the node stores of arc 0 under this kind of key.
+  std::map<std::string, std::string> records(Index node, char kind = 'a') {
+    std::map<std::string, std::string> found;
+    ring.disk(node).visible()->scan(keys::of_arc(kind, 0), keys::end_of_arc(kind, 0),
+                                    [&](std::string_view key, std::string_view value) {
+                                      return found.emplace(key.substr(keys::kPrefixBytes), value).second;
+                                    });
+    return found;
+  }
+  Arcs& arcs(Index node) { return *const_cast<Arcs*>(ring.node(node)->arcs()); }
+  const Raft& raft(Index node) { return *arcs(node).find(0)->raft; }
   Endpoint at(Index node) { return ring.host(node).endpoint(); }
   /// These four describe arc 0.
   Index leader() {
-    std::vector<Index> leaders;
-    const auto has_one = [&] {
-      leaders = ring.serving_nodes();
-      std::erase_if(leaders, [&](Index node) { return !ring.node(node)->arcs()->leads(0); });
-      return leaders.size() == 1;
-    };
-    EXPECT_TRUE(has_one() || world.run_until(has_one, 20s));
-    return leaders.at(0);
+    const auto is_led = [&] { return ring.leader_of(0) != nullptr; };
+    if (!is_led() && !world.run_until(is_led, 20s)) throw World::TimedOut("arc 0 has no leader");
+    return ring.index_of(*ring.leader_of(0));
   }
   bool is_voter(Index node) {
-    return std::ranges::any_of(ring.node(leader())->arcs()->find(0)->raft->view().voters,
+    return std::ranges::any_of(raft(leader()).view().voters,
                                [&](const Replica& voter) { return voter.node.bytes() == peers[node].node(); });
   }
   wire::Roster roster() { return ring.node(leader())->block_service()->roster().known(); }

@@ -3,6 +3,9 @@
 
 #include "daemon/web/metrics.h"
 #include "daemon/web/quota_list.h"
+#include "daemon/web/ring_json.h"
+#include "proto/overview/nodes.h"
+#include "proto/snapshots/catalog.h"
 #include "proto/wire/posix/amount.h"
 #include "tests/daemon/web/statuses.h"
 #include "tests/proto/cluster/maps.h"
@@ -14,10 +17,11 @@ namespace {
 
 using Status = wire::Status;
 
-/// Returns the JSON of `chordfs status`, the ring's metrics, and those of the last node.
+/// Returns the JSON of the status page and of `chordfs ring`, the ring's metrics, and those of the last node.
 std::string all_reports(const std::vector<Status>& nodes) {
   const auto health = health_of(Uuid(1, 2), ArcMap(0), nodes);
-  return boost::json::serialize(to_json(health, Filling())) + metrics_of(health) +
+  return boost::json::serialize(ring_json({nodes, health}, Filling())) +
+         boost::json::serialize(to_json(view_of({nodes, health}, ArcMap(0)))) + metrics_of(health) +
          metrics_of(nodes.back(), Uuid(1, 2), ArcMap(0), 0);
 }
 
@@ -108,6 +112,7 @@ TEST(Reports, SayWhichFailuresTheRingSurvives) {
         expect_reports(nodes, {fmt::format(R"({}{{of="{}"}} {})", name, of, count)});
     EXPECT_EQ(all_reports(nodes).contains("lose any one zone"), service.zones == 1);
     EXPECT_EQ(all_reports(nodes).contains("losing host a"), hosts == "aac");
+    EXPECT_EQ(all_reports(nodes).contains("all nodes are on one machine"), hosts == "aaa");
   }
 }
 
@@ -130,6 +135,8 @@ TEST(Reports, CountAHolderOnlyIfItHasAllItsBlocks) {
     SCOPED_TRACE(i);
     const auto health = health_with(surveys[i]);
     EXPECT_EQ(health.has_all(3), i == 0);
+    EXPECT_FALSE(health.has_all(5));
+    EXPECT_FALSE(health.needs({hex(id(3))}));
     EXPECT_EQ(health.tolerance_without({}), i == 0 ? 1 : 0);
     EXPECT_EQ(health.margin_without({}), i == 0 ? 2 : 1);
     EXPECT_EQ(health.needs({hex(id(2))}), i != 0);
@@ -158,6 +165,228 @@ TEST(Reports, TheSlowestNodeDecidesTheTimeLeft) {
   EXPECT_EQ(transfers_of(nodes).time_left, 20s);
   slow.set_paused(true);
   EXPECT_EQ(transfers_of(nodes).time_left, 10s);
+}
+
+TEST(Reports, ShowEachFigureOfANodeAndItsSumOverTheRing) {
+  const std::vector<std::pair<std::string, std::vector<std::string>>> rows{
+      {"snapshots: 7",
+       {"chordfs_snapshots 7\n", "disk_size_bytes 1000\n", R"("usable":{"bytes_total":1000,"bytes_free":600})",
+        R"("store_bytes":102,"free_bytes":600,"disk_bytes":1000)",
+        R"("store_bytes":102,"free_bytes":600,"full":false)"}},
+      {"disk_free: 0 zone: 'z' host: 'h'", {R"("full":true,"zone":"z","host":"h")"}},
+      {"schedule_overdue_seconds: 7 mirror_lag { seconds: 8 late_seconds: 1 }",
+       {R"(overdue_seconds":7,"mirror_lag_seconds":8)", "a mirror is late"}},
+      {"work { log_entries: 2 block_bytes_read: 3 block_bytes_written: 4 elections: 5 sessions: 6 leases: 7 }",
+       {"entries_total 2\n", "block_read_bytes_total 3\n", "block_written_bytes_total 4\n", "won_total 5\n",
+        "sessions 6\n", "leases 7\n"}},
+      {"work { mounts { bytes_read: 2 bytes_written: 3 blocks_cached: 4 blocks_fetched: 5 calls { count: 6 } } }",
+       {R"(written_bytes_total{mount=""} 3)", R"(hits_total{mount=""} 4)", R"(fetches_total{mount=""} 5)",
+        R"(count{mount="",call=""} 6)", R"("bytes_read":2,"bytes_written":3,"blocks_cached":4,"blocks_fetched":5)"}},
+      {"work { history { number: 9 calls: 2 microseconds: 1000000 bytes_read: 3 bytes_written: 4 } history {} }",
+       {R"("minute":9,"calls":6,"seconds":3E0,"bytes_read":9,"bytes_written":12)"}},
+      {"blocks { blocks: 2 bytes: 3 weight: 4 bytes_fetched: 5 decodings: 6 arcs_moving: 7 }",
+       {"chordfs_blocks 2\n", "weight_bytes 4\n", "fetched_bytes_total 5\n", "decodings_total 6\n",
+        R"("arcs_moving":7,"blocks":2)", R"("weight":4,"block_bytes":3)"}},
+      {"blocks { repair_bytes: 2 move_bytes: 3 convert_bytes: 5 bytes_per_second: 2 lost: 1 }",
+       {R"("bytes_left":30,"bytes_per_second":6E0,"seconds_left":5E0)", R"("repair_bytes":6,"rebalance_bytes":9)",
+        R"("convert_bytes":15)", R"("lost_blocks":3)"}},
+      {"blocks { disks { total: 2 free: 3 blocks: 4 block_bytes: 5 damaged: 6 quarantined_blocks: 7 quarantined_bytes: "
+       "8 read_only: true } }",
+       {R"(free_bytes{path=""} 3)", R"(block_bytes{path=""} 5)", R"(quarantined_bytes{path=""} 8)", "18 block files",
+        R"(failed{path=""} 0)", R"("total_bytes":2,"free_bytes":3,"blocks":4,"block_bytes":5,"damaged_blocks":6)",
+        R"("quarantined_blocks":7,"quarantined_bytes":8,"read_only":true)"}},
+      {"blocks { disks {} disks { failure: 'EROFS' read_only: true } }", {R"(failed{path=""} 1)", "ring_healthy 0\n"}},
+      {fmt::format("blocks {{ layout: {0} fragments {{ layout: {0} bytes: 2 }} fragments {{ layout: {1} bytes: 3 }} }}",
+                   Layout{2, 1}.number(), Layout{4, 2}.number()),
+       {R"({coding="2+1"} 1)", "fragment_bytes 5\n", "unconverted_bytes 3\n", R"("unconverted_bytes":9)",
+        R"("coding":"2+1","data_survives":2)", "loss of 2 nodes; files stay available through the loss of 1,"}}};
+  for (const auto& [fields, phrases] : rows) {
+    auto nodes = statuses(3);
+    for (auto& node : nodes) node = with_fields(fields, node);
+    expect_reports(nodes, phrases);
+  }
+}
+
+TEST(Reports, FollowTheNewestRosterAboutANodeWithoutReplicas) {
+  const std::vector<std::pair<std::string, std::vector<std::string>>> rows{
+      {"state: IN", {"ring_healthy 0\n", R"({state="down"} 1)", R"("state":"down","zone")"}},
+      {"state: LEAVING", {"ring_healthy 0\n", R"("leaving":true)"}},
+      {"maintenance_until: 9000000000", {"ring_healthy 0\n", "in_maintenance 1\n", R"("maintenance_left":4E0)"}},
+      {"state: OUT since: 2000000000 zone: 'z'",
+       {"ring_healthy 1\n", R"({state="lost"} 1)", R"("state":"lost","zone":"z")", R"("silent_for":3E0)"}},
+      {"state: OUT is_replaced: true", {R"("lost":[])", R"("down":[])"}},
+      {"state: OUT peer { host: '127.0.0.1' port: 6000 }", {R"("lost":[])", R"("down":[])"}},
+      {"state: FORGOTTEN is_reported: true fenced: true", {R"("fenced":true)"}}};
+  for (const auto& [fields, phrases] : rows) {
+    auto nodes = statuses(3);
+    nodes[1] =
+        with_fields("clock: 5000000000 roster { number: 2 nodes { peer { node: 'absent' } " + fields + "} }", nodes[1]);
+    expect_reports(nodes, phrases);
+  }
+}
+
+TEST(Reports, CountNoLearnerAsAVoterAndBothSetsOfAJointView) {
+  using Copies = ArcHealth::Copies;
+  const auto arc_with = [](const std::vector<std::string>& members) {
+    auto nodes = statuses(4);
+    auto member = nodes[0].mutable_arcs(0)->mutable_members()->begin();
+    for (const auto& fields : members) {
+      ++member;
+      *member = with_fields(fields, *member);
+    }
+    return health_of(Uuid(1, 2), ArcMap(0), nodes).arcs[0];
+  };
+  EXPECT_EQ(arc_with({"learner: true", "complete: false"}).copies(3), Copies::majority);
+  EXPECT_EQ(arc_with({"learner: true complete: false"}).copies(3), Copies::all);
+  EXPECT_EQ(arc_with({"learner: true", "live: false", "live: false"}).copies(3), Copies::no_majority);
+  EXPECT_EQ(arc_with({"incoming: true", "outgoing: true live: false"}).tolerance(), 0);
+  for (const auto& [fields, elects] : {std::pair("state: 'voter'", true),
+                                       {"state: 'learner'", false},
+                                       {"state: 'voter' voters: [{}, {}, {}, {}, {}]", false}}) {
+    auto nodes = statuses(3, 1);
+    for (auto& node : nodes) *node.mutable_arcs(0) = with_fields<Status::Arc>(fields);
+    EXPECT_EQ(health_of(Uuid(1, 2), ArcMap(0), nodes).arcs[0].choosing, elects) << fields;
+  }
+}
+
+TEST(Reports, AdviseRecoverAfterAMinuteAlsoIfNoReplicaIsLeft) {
+  for (const int seconds : {59, 60}) {
+    const auto node = with_fields<Status>(fmt::format("suspected: '10.0.0.9:6000' suspected_for: {}000", seconds));
+    EXPECT_EQ(all_reports({node}).contains("run chordfs recover"), seconds == 60);
+  }
+}
+
+/// The nodes 0 to 2 have the metadata and the replicas, and 3 to 5 the fragments under 2+1.
+class CodedReports : public testing::Test {
+ protected:
+  CodedReports() {
+    nodes_[0].mutable_arcs(0)->mutable_members()->DeleteSubrange(3, 4);
+    for (auto& node : nodes_) {
+      node.mutable_arcs()->DeleteSubrange(1, 6);
+      node = with_fields("replicas: 3 blocks { roster: 1 arcs { epoch: 1 } }", node);
+      node.mutable_blocks()->set_layout(table_.layout.number());
+      table_.nodes.add(node.peer());
+    }
+    set_formers({});
+  }
+  void set_formers(const std::vector<NodeIndex>& formers) {
+    table_.rows.fill(BucketRow(std::vector<NodeIndex>{0, 1, 2}, formers, {}, 2, std::vector<NodeIndex>{3, 4, 5}));
+  }
+  wire::BlockStatus::Arc& survey(std::size_t node) { return *nodes_[node].mutable_blocks()->mutable_arcs(0); }
+  Health health() const {
+    auto nodes = nodes_;
+    *nodes[0].mutable_blocks()->add_tables() = table_.to_wire();
+    return health_of(Uuid(1, 2), ArcMap(0), nodes);
+  }
+  int margin() const { return health().arcs[0].margin_without({}); }
+  bool needs(std::size_t node) const { return health().arcs[0].blocks->needs({hex(nodes_[node].peer().node())}); }
+
+  std::vector<Status> nodes_ = statuses(7);
+  PlacementTable table_{.version = 1, .epoch = 1, .roster = 1, .layout = {2, 1}};
+  const std::string bucket_ = bitmap_of(Buckets().set(255));
+};
+
+TEST_F(CodedReports, AMissingFragmentUsesUpTheParity) {
+  for (const bool is_whole : {true, false}) {
+    EXPECT_EQ(health().well(), is_whole);
+    EXPECT_EQ(health().can_lose(), is_whole ? 1 : 0);
+    EXPECT_EQ(health().arcs_at_risk(), is_whole ? 0U : 1U);
+    EXPECT_NE(needs(4), is_whole);
+    EXPECT_FALSE(needs(3));
+    survey(3).set_lacking(bucket_);
+  }
+  for (const auto answering : {2U, 1U}) {
+    nodes_.resize(answering);
+    EXPECT_EQ(health().arcs[0].blocks->is_unreachable(), answering == 1);
+  }
+}
+
+TEST_F(CodedReports, FragmentsOfAnEarlierCodeCountWithTheirOwnMargin) {
+  survey(3).add_margins("");
+  survey(3).add_margins(bucket_);
+  EXPECT_EQ(margin(), 1);
+  survey(1).set_epoch(0);
+  EXPECT_EQ(margin(), 0) << "the survey has counted on that node";
+  survey(3).add_silent(nodes_[1].peer().node());
+  EXPECT_EQ(margin(), 1);
+  survey(3).set_margins(0, bucket_);
+  EXPECT_EQ(margin(), 0);
+}
+
+TEST_F(CodedReports, AConversionEndsOnlyWithAllTablesBlocksAndNodes) {
+  EXPECT_TRUE(health().is_converted());
+  const auto converted = nodes_;
+  for (const auto* fields :
+       {"blocks { codable_bytes: [0, 0, 1] }", "settings: 1 blocks { layout: 0 }", "stalled_milliseconds: 1"}) {
+    nodes_[6] = with_fields(fields, converted[6]);
+    EXPECT_FALSE(health().is_converted()) << fields;
+  }
+}
+
+TEST_F(CodedReports, RebalancingLastsUntilTheTableIsCurrentAndHasNoFormerHolder) {
+  for (const auto roster : {0U, 2U, 1U}) {
+    nodes_[3].mutable_blocks()->set_roster(roster);
+    EXPECT_EQ(health().with_surplus(), roster == 1 ? 0U : 1U);
+  }
+  set_formers({6});
+  EXPECT_EQ(health().with_surplus(), 1U);
+  EXPECT_TRUE(health().well());
+  survey(6).set_lacking(bucket_);
+  EXPECT_FALSE(health().well());
+}
+
+TEST_F(CodedReports, AReplacedNodeIsNamedWhileItsBlocksAreAwaited) {
+  auto& listed = *nodes_[0].mutable_roster()->add_nodes() =
+      with_fields<wire::Roster::Node>("state: OUT is_replaced: true");
+  *listed.mutable_peer() = nodes_[6].peer();
+  table_.nodes.put(6, listed.peer(), wire::Roster::OUT);
+  nodes_.pop_back();
+  EXPECT_TRUE(health().lost.empty());
+  set_formers({6});
+  for (const bool is_replaced : {true, false}) {
+    listed.set_is_replaced(is_replaced);
+    ASSERT_EQ(health().lost.size(), 1U);
+    EXPECT_TRUE(health().lost[0].is_awaited);
+    EXPECT_EQ(view_of({nodes_, health()}, ArcMap(0)).down.size(), 1U);
+  }
+}
+
+TEST(NodeStatus, HasTheFindingsOfTheRingOnEveryNode) {
+  Cluster bed(4);
+  auto schedule = with_fields<wire::Schedule>("every_seconds: 3600 keep: 2");
+  schedule.set_dir(kRootIno);
+  ASSERT_TRUE(bed.world.run(set_schedule(bed.client(), schedule)));
+  bed.wait(5s);
+  bed.configure("lost_blocks: 7 mirrors { dir: 99 state: SECONDARY added: 1 } holds { owner: 1 late_at: 1 }");
+  bed.wait(5s);
+  for (std::size_t i = 0; i < RecentTimes::kCount; ++i) ASSERT_EQ(bed.log_event(), Errc::ok);
+  const auto work = bed.status(bed.leader()).work();
+  EXPECT_GT(work.elections(), 0U);
+  EXPECT_GT(work.log_entries(), 0U);
+  EXPECT_GT(work.recent_sync_microseconds(), 0U);
+  EXPECT_GT(work.requests_size(), 0);
+  EXPECT_EQ(bed.status(bed.order[3]).schedule_overdue_seconds(), 0U);
+  for (const auto node : bed.ring.holders(0)) bed.ring.host(node).crash();
+  bed.ring.host(bed.order[3]).pause();
+  bed.wait(2h);
+  bed.ring.host(bed.order[3]).resume();
+  const auto status = bed.status(bed.order[3]);
+  EXPECT_GT(status.settings(), 0U);
+  EXPECT_EQ(status.verified_lost_blocks(), 7U);
+  EXPECT_EQ(status.snapshots(), 1U);
+  EXPECT_GE(status.schedule_overdue_seconds(), 3600U);
+  EXPECT_GT(status.mirror_lag().late_seconds(), 0U);
+  EXPECT_GT(status.mirror_lag().hold_late_seconds(), 0U);
+}
+
+TEST(NodeStatus, HasEachArcOnceOverSeveralPages) {
+  Cluster bed(1, {.arc_bits = 2});
+  const LeastSizes sizes{"kArcsPerStatusMax"};
+  EXPECT_EQ(bed.call(0, with_fields("status { from_arc: 0 }")).value().header.status().next_arc(), 1U);
+  const auto look = bed.world.run(look_at_ring(bed.client())).value();
+  EXPECT_EQ(look.statuses.at(0).arcs_size(), 4);
+  EXPECT_EQ(look.statuses.at(0).blocks().tables_size(), 4);
+  EXPECT_TRUE(look.health.well());
 }
 
 TEST(Capacity, IsLackingOnlyWhileWhatIsMissingMayReturn) {
@@ -189,8 +418,9 @@ TEST_F(StatusPage, ListsTheTwentyFullestQuotas) {
   for (std::uint64_t limit = 31; limit > 10; --limit) {
     wire::SetQuota quota;
     quota.set_dir(make(near, kRootIno, std::to_string(limit), kNewDirectory));
-    *quota.mutable_limit() = wire::amount_of(0, limit);
-    make(near, quota.dir(), "file");
+    *quota.mutable_limit() = wire::amount_of(limit == 31 ? 10 : 0, limit);
+    const auto ino = make(near, quota.dir(), "file");
+    if (limit == 31) run(near, [&](FileSystem& files) { return rewrite(files, ino, "12345"); });
     ASSERT_EQ(sync(near), Errc::ok);
     run(near, [&](FileSystem& files) { return files.set_limit(quota); });
   }
@@ -200,7 +430,9 @@ TEST_F(StatusPage, ListsTheTwentyFullestQuotas) {
   ring.world().run(list.stop());
   EXPECT_EQ(page.at("count").to_number<int>(), 21);
   ASSERT_EQ(page.at("fullest").as_array().size(), 20U);
-  EXPECT_TRUE(page.at("fullest").at(0).at("path") == "/11");
+  EXPECT_THAT(
+      boost::json::serialize(page.at("fullest")),
+      testing::StartsWith(R"([{"path":"/31","bytes":5,"bytes_max":10,"files":1,"files_max":31},{"path":"/11")"));
 }
 
 TEST_F(StatusPage, FollowsTheQuotasAndKeepsThemDuringAnOutage) {

@@ -104,10 +104,15 @@ TEST(Revocation, APeerVouchesForANewKeyWhileArc0IsSilent) {
   ASSERT_EQ(bed.ping(bed.order[1], member), Errc::ok);
   bed.refuse([](const wire::Request& request) { return request.query().query().has_find_key(); });
   EXPECT_EQ(bed.ping(bed.order[2], member), Errc::ok);
+  EXPECT_EQ(bed.call(bed.order[2], with_fields("leave { step: CANCEL }"), key_holder(Role::admin, 1)).code(),
+            Errc::not_permitted);
   EXPECT_THAT(bed.ping(bed.order[2], key_holder(Role::rw, 2)), testing::AnyOf(Errc::busy, Errc::timed_out));
   ASSERT_EQ(bed.revoke(member), Errc::ok);
   bed.wait(5s);
   EXPECT_EQ(bed.ping(bed.order[2], member), Errc::not_permitted);
+  wire::Request request;
+  request.mutable_vouch()->set_key(member.key.bytes());
+  EXPECT_EQ(bed.call(bed.order[1], request).value().header.vouch().role(), 0U);
 }
 
 TEST(SessionOwner, IsCheckedForEveryRequestAfterAFailover) {
@@ -252,7 +257,7 @@ TEST_F(Securing, AnUnknownTokenAddsNothingToTheLog) {
   request.mutable_enrol()->set_secret("mistyped");
   request.mutable_enrol()->set_name("db2");
   request.mutable_enrol()->set_public_key(public_part(make_private_key()));
-  const auto& log = bed_.ring.node(0)->arcs()->find(0)->raft->log();
+  const auto& log = bed_.raft(0).log();
   const auto before = log.last();
   EXPECT_EQ(bed_.call(0, request, {}).code(), Errc::not_permitted);
   EXPECT_EQ(log.last(), before);
@@ -269,9 +274,7 @@ void lose_revocation(KeyedRing& bed, const Sender& first) {
   bed.wait(5s);
   for (const auto node : {bed.order[0], bed.order[1]}) bed.ring.host(node).crash();
   bed.reboot({behind});
-  const std::set lost{bed.at(bed.order[0]), bed.at(bed.order[1])};
-  const auto recovery = bed.world.run(look_for_recovery(bed.client(), lost)).value();
-  ASSERT_TRUE(bed.world.run(carry_out(bed.client(), recovery, lost, [](std::size_t) {})));
+  ASSERT_EQ(bed.give_up({bed.at(bed.order[0]), bed.at(bed.order[1])}), Errc::ok);
   bed.wait(15s);
 }
 
@@ -390,6 +393,43 @@ TEST(KeyFile, IsCheckedAgainAfterAChangeInPlace) {
   EXPECT_EQ(find_as(key).code(), Errc::corrupt) << "it was issued before --new-ring-key";
   std::filesystem::rename(file, top.path() / (kRing.hex() + ".bak"));
   EXPECT_TRUE(keyring.empty());
+}
+
+TEST(SessionOwner, IsAnyKeyIfItHadNoneButIsNeverGuessed) {
+  KeyedRing bed(3);
+  const auto open = with_fields("operation { operation { open_session {} } }");
+  wire::Request renew;
+  renew.mutable_renew_leases()->set_session(bed.call(bed.leader(), open).value().header.answer().session());
+  bed.refuse([](const wire::Request& request) { return request.query().query().has_session_state(); });
+  EXPECT_FALSE(bed.call(bed.order[1], renew, key_holder(Role::rw, 1)));
+  bed.refuse({});
+  EXPECT_TRUE(bed.call(bed.order[1], renew, key_holder(Role::rw, 1)));
+}
+
+TEST(Roles, OnlyAnAdministratorHoldsSnapshotsWithoutAMirrorsKey) {
+  KeyedRing bed(1);
+  auto request =
+      with_fields("operation { operation { change_snapshots { add { id: 7 name: 'a' } holder { secret: 's' } } } }");
+  request.mutable_operation()->mutable_operation()->mutable_change_snapshots()->mutable_add()->set_dir(kRootIno);
+  for (const auto role : {Role::ro, Role::rw, Role::admin}) {
+    const auto reply = bed.call(0, request, bed.add(role, std::to_underlying(role))).value();
+    EXPECT_EQ(static_cast<Errc>(reply.header.answer().error()), role == Role::admin ? Errc::ok : Errc::not_permitted);
+  }
+}
+
+TEST_F(Securing, ANodeConnectsOnlyToListedNodesOnceOneIsRevoked) {
+  secure();
+  const auto revoked = bed_.add(Role::node, 1), writer = bed_.add(Role::rw, 2), later = key_holder(Role::node, 3);
+  const auto& guard = guards_.back();
+  EXPECT_TRUE(guard.counts(revoked));
+  ASSERT_EQ(bed_.revoke(revoked), Errc::ok);
+  bed_.wait(2s);
+  for (const auto& one : {revoked, writer, later}) EXPECT_FALSE(guard.counts(one)) << one.name;
+  bed_.wait(6s);
+  bed_.add(Role::node, 3);
+  std::ignore = guard.counts(later);  // This begins a second lookup.
+  bed_.wait(1s);
+  EXPECT_TRUE(guard.counts(later));
 }
 
 }  // namespace

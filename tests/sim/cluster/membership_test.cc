@@ -1,4 +1,5 @@
 // Eviction, maintenance and leaves, as packaging/manual/operate.md promises them.
+#include "daemon/node/cluster/lost_nodes.h"
 #include "daemon/node/shared/propose.h"
 #include "tests/sim/cluster/cluster.h"
 
@@ -85,10 +86,11 @@ TEST(Maintenance, EndsWhenTheNodeIsBackOrItsTimeIsOver) {
     bed.isolate(node);
     bed.wait(time);
     EXPECT_TRUE(bed.is_voter(node));
+    EXPECT_EQ(bed.status(bed.leader()).work().nodes_lost(), 0U);
     bed.world.network().heal();
   };
   const std::vector<std::tuple<std::string, bool, std::function<void()>>> rows{
-      {"long silence", true, [&] { cut_off_for(12s); }},
+      {"long silence", true, [&] { cut_off_for(13s); }},
       {"short silence", false, [&] { cut_off_for(4s); }},
       {"restart", true, [&] { bed.reboot({node}); }},
       {"restart of the leader", false, [&] { bed.reboot({bed.leader()}); }},
@@ -144,6 +146,7 @@ TEST(Leaving, TwoNodesThatAskTogetherDoNotCountOnEachOther) {
   bed.ring.disk(1).options().latency.sync = bed.ring.disk(2).options().latency.sync = 50ms;
   bed.console.transport().post(bed.at(1), {.header = leave_step(wire::LeaveRequest::BEGIN)});
   EXPECT_EQ(bed.call(2, leave_step(wire::LeaveRequest::BEGIN)).code(), Errc::not_permitted);
+  EXPECT_FALSE(bed.status(2).leaving());
 }
 
 TEST(Leaving, ACancellationOvertakesTheCheck) {
@@ -171,6 +174,7 @@ TEST(Leaving, ANodeThatHasLeftCannotStayAndIsNotLost) {
   const auto directory = bed.world.run(read_belongs(*bed.ring.disk(node).open(bed.world.runtime()))).value();
   EXPECT_TRUE(directory.node.empty());
   EXPECT_FALSE(directory.ring);
+  for (const char kind : {'a', 'b', 'l', 'p', 'v'}) EXPECT_TRUE(bed.records(node, kind).empty()) << kind;
 }
 
 TEST(Leaving, BeginsOnAFullDiskAndIsStoredLater) {
@@ -181,6 +185,8 @@ TEST(Leaving, BeginsOnAFullDiskAndIsStoredLater) {
   ASSERT_TRUE(bed.call(node, leave_step(wire::LeaveRequest::BEGIN)));
   bed.ring.disk(node).unfill();
   bed.wait(1s);
+  bed.ring.disk(node).fail_next(DiskOperation::commit, Errc::disk_full);
+  EXPECT_EQ(bed.call(node, leave_step(wire::LeaveRequest::CANCEL)).code(), Errc::disk_full);
   bed.reboot({node});
   EXPECT_FALSE(leave_progress(bed, node).stays());
 }
@@ -192,6 +198,9 @@ TEST(Restart, PublishesTheNewAddressLabelsAndCapacity) {
                     config.zone = "rack 4";
                     config.host = "server 7";
                     config.capacity = 1U << 30U;
+                    config.arc_bits = config.positions = config.replicas = 1;
+                    config.relaxed = true;
+                    config.open_files_max = 77;
                   }});
   is_changed = true;
   bed.ring.host(2).crash();
@@ -203,14 +212,16 @@ TEST(Restart, PublishesTheNewAddressLabelsAndCapacity) {
   EXPECT_EQ(entry.zone(), "rack 4");
   EXPECT_EQ(entry.host(), "server 7");
   EXPECT_EQ(entry.weight(), 1U << 30U);
+  const auto status = bed.status(2);
+  EXPECT_EQ(status.open_files_max(), 77U);
+  EXPECT_EQ(std::tuple(status.positions_size(), status.replicas(), status.relaxed()), std::tuple(2, 3U, false))
+      << "these options count only for a new ring";
+  EXPECT_EQ(bed.raft(bed.leader()).view().find(bed.raft(2).self().node)->at, bed.at(2));
 }
 
 TEST(Restart, KnowsAllNodesAndTheReplicationFactorWithoutArc0) {
   Cluster bed(5);
-  ASSERT_TRUE(bed.world.run(change_settings(bed.client(), [](wire::RingSettings& settings) {
-    settings.set_replicas(5);
-    return Result<void>();
-  })));
+  bed.configure("replicas: 5");
   bed.wait(20s);
   EXPECT_EQ(bed.health().can_lose(), 2);
   std::ranges::for_each(bed.ring.members(), &SimHost::crash);
@@ -231,6 +242,11 @@ TEST(Restart, OfARelaxedRingAfterACleanStopNeedsOnlyAMajority) {
     boot = "second";
     bed.reboot({1});
     EXPECT_EQ(bed.health().arcs[0].led, is_clean);
+    bed.reboot({1});
+    EXPECT_EQ(bed.health().arcs[0].led, is_clean) << "only the process has ended";
+    boot = "third";
+    bed.reboot({1});
+    EXPECT_FALSE(bed.health().arcs[0].led);
   }
 }
 
@@ -253,9 +269,7 @@ TEST(FirstDisk, CostsLeadershipOnlyWhileItIsSlowAndTenTimesSlowerThanTheOthers) 
     Cluster bed(3);
     const auto node = bed.leader();
     for (const auto one : bed.order) bed.ring.disk(one).options().latency.sync = one == node ? own : others;
-    wire::Operation operation;
-    operation.mutable_keys()->set_event("anything");
-    for (int i = 0; i < 40; ++i) ASSERT_TRUE(bed.world.run(bed.client().operate(0, operation)));
+    for (int i = 0; i < 40; ++i) ASSERT_EQ(bed.log_event(), Errc::ok);
     bed.wait(5s);
     EXPECT_EQ(bed.leader() == node, leads);
     bed.ring.disk(node).options().latency.sync = 1ms;
@@ -275,6 +289,7 @@ TEST(FirstDisk, ThatHangsWithdrawsItsNodeUnlessThatIsTheOnlyVoter) {
     bed.console.transport().post(bed.at(node), {.header = write});
     bed.wait(8s);
     EXPECT_TRUE(bed.call(node, ping));
+    EXPECT_EQ(bed.arcs(node).leads(0), nodes == 1);
     bed.wait(4s);
     EXPECT_EQ(bed.call(node, ping).has_value(), nodes == 1);
     if (nodes == 1) continue;
@@ -307,9 +322,10 @@ class Heartbeats : public testing::Test, public Cluster {
  protected:
   Heartbeats() : Cluster(5, {.arc_bits = 0, .evict_after = 1h}) { ring.host(node_).crash(); }
 
-  void send_for(Duration time) {
+  void send_for(Duration time, Duration period = 0s) {
     wire::Request request;
     *request.mutable_heartbeat()->mutable_self() = report_;
+    request.mutable_heartbeat()->set_period(static_cast<std::uint32_t>(period / 1ms));
     for (const auto until = world.now() + time; world.now() < until; wait(1s)) ASSERT_TRUE(call(leader(), request));
   }
 
@@ -372,12 +388,184 @@ TEST(RingRecords, AnOutdatedWriterChangesNothing) {
   roster.set_replaces(roster.roster().number());
   roster.mutable_roster()->set_number(roster.replaces() + 1);
   *writes[2].mutable_put_settings()->mutable_settings() = bed.world.run(read_settings(bed.client())).value();
-  auto& arcs = *const_cast<Arcs*>(bed.ring.node(0)->arcs());
+  auto& arcs = bed.arcs(0);
   for (const auto& write : writes)
     for (const auto code : {Errc::ok, Errc::stale})
       EXPECT_EQ(static_cast<Errc>(bed.world.run(propose(bed.ring.host(0).runtime(), arcs, 0, write)).value().error()),
                 code)
           << write.kind_case();
+}
+
+TEST_F(Heartbeats, ARepairedDiskAndACancelledLeaveArePublishedToo) {
+  for (const bool is_on : {true, false}) {
+    report_.set_has_failed_disk(is_on);
+    report_.set_filesystem(is_on ? 7 : 8);
+    report_.set_state(is_on ? wire::Roster::LEAVING : wire::Roster::IN);
+    send_for(2s);
+    const auto entry = listed(node_);
+    EXPECT_EQ(std::tuple(entry.has_failed_disk(), entry.filesystem(), entry.state()),
+              std::tuple(is_on, report_.filesystem(), report_.state()));
+  }
+}
+
+TEST_F(Heartbeats, ALeavingNodeIsEvictedOnceItHasMissedThree) {
+  ASSERT_EQ(maintain(*this, other_, 1h), Errc::ok);
+  ring.host(other_).crash();
+  report_.set_state(wire::Roster::LEAVING);
+  send_for(2s, 6s);
+  for (const auto state : {wire::Roster::LEAVING, wire::Roster::OUT}) {
+    wait(13s);
+    EXPECT_EQ(listed(node_).state(), state);
+  }
+}
+
+TEST_F(Heartbeats, ANodeWhoseAddressWasTakenMayReturnElsewhere) {
+  const auto own = report_;
+  report_.mutable_peer()->set_node(Uuid(7, 7).bytes());
+  send_for(1s);
+  EXPECT_TRUE(listed(node_).is_replaced());
+  report_ = own;
+  report_.mutable_peer()->set_port(7);
+  send_for(1s);
+  EXPECT_FALSE(listed(node_).is_replaced());
+}
+
+TEST(Maintenance, OfTwoNodesEndsForOneWithItsEviction) {
+  Cluster bed(5, {.arc_bits = 0, .evict_after = 20s});
+  const auto first = bed.order[3], second = bed.order[4];
+  auto request = with_fields("maintenance { seconds: 3600 }");
+  for (const auto node : {first, second}) request.mutable_maintenance()->add_nodes(bed.peers[node].node());
+  ASSERT_TRUE(bed.call(bed.leader(), request));
+  bed.ring.host(first).crash();
+  bed.wait(5s);
+  bed.ring.host(second).crash();
+  for (const auto state : {wire::Roster::IN, wire::Roster::OUT}) {
+    bed.wait(14s);
+    EXPECT_EQ(bed.listed(first).state(), wire::Roster::IN);
+    EXPECT_EQ(bed.listed(second).state(), state);
+    EXPECT_EQ(bed.listed(second).maintenance_until() != 0, state == wire::Roster::IN);
+  }
+}
+
+TEST(Maintenance, KeepsAReplicaWhoseHostNoRunningNodeHasHeard) {
+  Cluster bed(4,
+              {.arc_bits = 0, .configure = [](auto node, NodeConfig& config) { config.host = std::to_string(node); }});
+  const auto away = bed.order[1];
+  ASSERT_EQ(maintain(bed, away, 1h), Errc::ok);
+  bed.wait(2s);
+  bed.power_off_all();
+  bed.reboot({bed.order[0], bed.order[2], bed.order[3]});
+  bed.wait(10s);
+  EXPECT_TRUE(bed.is_voter(away));
+}
+
+TEST(Eviction, ALeaderThatReturnsCountsSilenceAnew) {
+  Cluster bed(4, {.arc_bits = 0, .evict_after = 20s});
+  const auto first = bed.leader(), silent = bed.order[3];
+  ASSERT_EQ(maintain(bed, first, 30s), Errc::ok);
+  bed.wait(28s);
+  ASSERT_NE(bed.leader(), first);
+  bed.ring.host(silent).crash();
+  bed.wait(12s);
+  ASSERT_EQ(bed.leader(), first);
+  EXPECT_EQ(bed.listed(silent).state(), wire::Roster::IN);
+}
+
+TEST(Eviction, WithoutARosterANodeIsNamedUntilItOrItsAddressAnswers) {
+  World world(1);
+  SimDisk platter(world.runtime());
+  const auto disk = platter.open(world.runtime());
+  LostNodes lost(world.runtime(), *disk, {});
+  const Uuid node(1, 1);
+  const Endpoint at{"a", 1};
+  ASSERT_TRUE(world.run(lost.forget(node)));
+  lost.add(node, at, 0s);
+  EXPECT_EQ(lost.list().nodes_size(), 0);
+  lost.met(node, at);
+  for (const auto& [who, where] : {std::pair(Uuid(2, 2), at), {node, {"b", 1}}}) {
+    lost.add(node, at, 0s);
+    EXPECT_EQ(lost.list().nodes_size(), 1);
+    lost.met(who, where);
+    EXPECT_EQ(lost.list().nodes_size(), 0);
+  }
+}
+
+TEST(UsableSpace, FollowsDomainsSharedDisksTheTrashAndTheCode) {
+  Cluster bed(1, {.arc_bits = 0, .evict_after = 1h});
+  // Beside the leader's large disk, two nodes with these fields have 600 bytes each, and another has 900.
+  const auto space_with = [&](const std::string& fields) {
+    for (std::uint16_t i = 1; i <= 3; ++i) {
+      wire::Request request;
+      auto& beat = *request.mutable_heartbeat();
+      beat = with_fields<wire::Heartbeat>(i == 3 ? "space { total: 900 free: 90 }"
+                                                 : "space { total: 600 free: 60 } " + fields);
+      *beat.mutable_self()->mutable_peer() = to_peer(Uuid(7, i), {"10.0.0.99", i});
+      EXPECT_TRUE(bed.call(0, request));
+    }
+    bed.wait(1s);
+    const auto reply = bed.call(0, with_fields("space {}"));
+    return reply ? fmt::format("{} of {}", reply->header.ring_space().free(), reply->header.ring_space().total()) : "";
+  };
+  EXPECT_EQ(space_with("space { total: 0 }"), "") << "older nodes do not report it";
+  EXPECT_EQ(space_with(""), "105 of 1050");
+  EXPECT_EQ(space_with("self { zone: 'z' }"), "90 of 900");
+  EXPECT_EQ(space_with("self { host: 'h' }"), "90 of 900");
+  for (const int pool : {0, 7})
+    EXPECT_EQ(space_with("self { host: 'h' } space { disks { state: 'drained' total: 600 free: 60 } "
+                         "disks { state: 'active' total: 600 free: 60 pool: " +
+                         std::to_string(pool) + "} }"),
+              pool == 0 ? "90 of 900" : "60 of 600");
+  EXPECT_EQ(space_with("space { trash_bytes: 5 }"), "115 of 1050");
+  EXPECT_EQ(space_with("space { trash_bytes: 5000 }"), "1050 of 1050");
+  bed.configure(fmt::format("layout: {}", Layout{2, 1}.number()));
+  EXPECT_EQ(space_with(""), "210 of 2100");
+}
+
+TEST(FirstDisk, ThatIsFullOnMostVotersStopsGrowthAndIsLoggedOnceEachTime) {
+  Cluster bed(3, {.arc_bits = 0, .evict_after = 1h});
+  const auto propose_for = [&](Room purpose) {
+    return bed.world.run(bed.arcs(bed.order[0]).propose(0, "", EntryKind::nothing, {}, 1s, purpose)).code();
+  };
+  const auto lines = [&](Cluster::Index node, const char* words) {
+    return std::ranges::count_if(bed.status(node).work().news(),
+                                 [&](const auto& line) { return line.text().contains(words); });
+  };
+  for (const int round : {1, 2}) {
+    for (const auto node : {bed.order[1], bed.order[2]}) {
+      EXPECT_EQ(propose_for(Room::growth), Errc::ok);
+      bed.ring.disk(node).fill(Room::upkeep, 100'000);
+      bed.wait(3s);
+    }
+    EXPECT_EQ(propose_for(Room::growth), Errc::disk_full);
+    EXPECT_EQ(propose_for(Room::upkeep), Errc::ok);
+    EXPECT_FALSE(bed.arcs(bed.order[0]).has_room(0));
+    EXPECT_EQ(lines(bed.order[0], "has a full disk"), 2 * round);
+    for (const auto node : bed.order) bed.ring.disk(node).unfill();
+    bed.wait(65s);
+    for (const auto* words : {"node's disk is full", "node's disk has free space"})
+      EXPECT_EQ(lines(bed.order[1], words), round);
+  }
+}
+
+TEST(FirstDisk, ThatFailsAWriteRestartsItsNode) {
+  for (const auto operation : {DiskOperation::commit, DiskOperation::update}) {
+    Cluster bed(3, {.arc_bits = 0, .evict_after = 1h});
+    bed.ring.disk(bed.order[1]).fail_next(operation, Errc::io_error);
+    EXPECT_EQ(bed.log_event(), Errc::ok);
+    bed.wait(500ms);
+    EXPECT_THAT(bed.ring.violations(), testing::ElementsAre(testing::HasSubstr("stopped by itself")));
+    EXPECT_EQ(bed.ring.settle(30s), "");
+  }
+}
+
+TEST(RingRecords, AnEntryThatIsTooLargeOrOfAnEarlierTermIsRefused) {
+  Cluster bed(1);
+  const auto propose_in = [&](std::uint64_t term, std::size_t bytes) {
+    return bed.world.run(bed.arcs(0).propose(0, std::string(bytes, 'x'), EntryKind::nothing, term)).code();
+  };
+  EXPECT_EQ(propose_in(bed.raft(0).term(), kFrameHeaderBytesMax), Errc::too_big);
+  EXPECT_EQ(propose_in(bed.raft(0).term() - 1, 0), Errc::not_owner);
+  EXPECT_EQ(propose_in(bed.raft(0).term(), 0), Errc::ok);
 }
 
 }  // namespace

@@ -1,5 +1,8 @@
 // Where replicas go, and how much fits (packaging/manual/deploy.md and packaging/manual/capacity.md).
+#include <cmath>
+
 #include "daemon/node/cluster/eviction.h"
+#include "daemon/node/cluster/identities.h"
 #include "daemon/node/placement/arc_members.h"
 #include "daemon/node/planner/planner.h"
 #include "tests/proto/cluster/maps.h"
@@ -175,10 +178,10 @@ TEST(OtherDomains, AFarHostGetsAReplicaAndKeepsItThroughAFailover) {
   bed.reboot({*far});
   bed.wait(30s);
   ASSERT_TRUE(bed.is_voter(*far));
-  const auto replica = bed.ring.node(*far)->arcs()->find(0)->raft->self();
+  const auto replica = bed.raft(*far).self();
   bed.reboot({bed.leader()});
   ASSERT_TRUE(bed.is_voter(*far));
-  EXPECT_TRUE(bed.ring.node(*far)->arcs()->find(0)->raft->self() == replica);
+  EXPECT_TRUE(bed.raft(*far).self() == replica);
 }
 
 TEST(Capacity, CountsEachBlockOnceDuringAConversion) {
@@ -207,6 +210,80 @@ TEST(Capacity, FallsBackToReplicasWithoutTheWriteQuorumOfACode) {
   EXPECT_EQ(map_of("....").what_fits({4, 2}, &ClusterNode::weight), 133U);
   EXPECT_TRUE(has_space_without(map_of("...."), {"0"}));
   EXPECT_FALSE(has_space_without(map_of("abbcc"), {"0"}));
+}
+
+TEST(Capacity, OfASharedFilesystemIsSplitForChecksToo) {
+  const std::vector nodes(
+      2, with_fields<wire::Status>(
+             "host: 'h' blocks { weight: 700 disks { state: 'active' pool: 7 free: 600 block_bytes: 100 } }"));
+  EXPECT_EQ(ClusterMap::of(nodes).nodes.at(1).weight, 400U);
+}
+
+TEST(Tolerances, AreThoseOfTheWeakerOfReplicasAndCode) {
+  auto map = map_of("......");
+  map.replicas = 5;
+  const auto replicated = safety_of(map);
+  EXPECT_TRUE(may_wait_for(map, {"0", "1", "2"}));
+  map.layout = {2, 1};
+  EXPECT_FALSE(may_wait_for(map, {"0", "1"}));
+  EXPECT_THAT(given_up(replicated, safety_of(map)),
+              testing::ElementsAre("the data would survive the loss of 1 node instead of 4",
+                                   "service would survive the loss of 1 node instead of 2"));
+  EXPECT_FALSE(exposes_data(replicated, safety_of(map)));
+  EXPECT_TRUE(exposes_data({.data = {1, 1, 0}}, {.data = {1, 0, 0}}));
+  EXPECT_TRUE(exposes_data({.data = {1, 0, 0}}, {}));
+  EXPECT_FALSE(exposes_data({}, {}));
+}
+
+TEST(Tolerances, AFailedNodeIsEvictedAtOnceAlsoIfItWasAwayBeforeTheMaintenance) {
+  auto map = map_of(".....");
+  map.nodes[0].maintenance_left = 1h;
+  EXPECT_THAT(nodes_to_evict(map, {{"0", 10s}, {"1", 30s}}, 60s), testing::ElementsAre("1"));
+  EXPECT_THAT(nodes_to_evict(map, {{"2", 10s}, {"1", 30s}}, 60s), testing::IsEmpty());
+}
+
+TEST(NewIdentities, EvenOutTheCircleAmongMembersAndOtherNewcomers) {
+  World world(1);
+  Identities identities(world.runtime());
+  wire::Roster roster;
+  // One node stays, one is about to be replaced, and the others are out.
+  for (std::uint16_t port = 1; port < 9; ++port) {
+    auto& node = *roster.add_nodes();
+    *node.mutable_peer() = to_peer(Uuid(1, port), {"h", port});
+    if (port > 2) node.set_state(wire::Roster::OUT);
+  }
+  const auto first = position_id(Uuid(1, 1), 0);
+  std::set<long> sixteenths;
+  for (std::uint16_t port = 2; port < 5; ++port) {
+    wire::IdentityRequest request;
+    *request.mutable_at() = to_peer(Uuid(), {"h", port});
+    Uuid chosen;
+    ASSERT_TRUE(Uuid::parse(
+        world.run(identities.choose(request, roster, {ArcMap(8), 1, 1})).value().header.identity().node(), chosen));
+    sixteenths.insert(std::lround(static_cast<double>((position_id(chosen, 0) - first).top()) / 0x1p60));
+  }
+  EXPECT_THAT(sixteenths, testing::ElementsAre(4, 8, 12));
+}
+
+TEST(NewIdentities, AreAwaitedForAWhileAndThenDrawn) {
+  for (const bool is_chosen : {true, false}) {
+    std::string labels;
+    Cluster bed(1, {.arc_bits = 4, .positions = 1, .replicas = 1, .configure = [](auto, NodeConfig& config) {
+                      config.zone = "z";
+                      config.host = "h";
+                    }});
+    bed.refuse([&](const wire::Request& request) {
+      if (request.has_identity()) labels = request.identity().zone() + request.identity().host();
+      return request.has_identity();
+    });
+    bed.ring.add_node({0});
+    bed.wait(20s);
+    EXPECT_FALSE(bed.ring.serving(1));
+    EXPECT_EQ(labels, "zh");
+    if (is_chosen) bed.refuse({});
+    ASSERT_EQ(bed.ring.settle(60s), "");
+    if (is_chosen) EXPECT_EQ(bed.status(1).arcs_size(), 8);
+  }
 }
 
 }  // namespace

@@ -50,7 +50,7 @@ TEST_F(LostMajority, IsNotGivenUpWhileANamedNodeLivesOrASilentOneIsNotNamed) {
 
 TEST_F(LostMajority, AReplicaTakesOverOnlyWithoutALeaderAndWithTheLogOfThePlan) {
   const auto take_over = [&](Index node, std::uint64_t more_entries, std::uint64_t more_terms) {
-    const auto& log = ring.node(node)->arcs()->find(0)->raft->log();
+    const auto& log = raft(node).log();
     wire::Request request;
     request.mutable_take_over()->set_term(5000);
     request.mutable_take_over()->set_last(log.last() + more_entries);
@@ -75,7 +75,7 @@ TEST_F(LostMajority, AFenceSurvivesAPowerLossBeforeArc0KnowsIt) {
 
 TEST_F(LostMajority, IsNamedUntilItIsForgotten) {
   lose_two();
-  ASSERT_EQ(recover(look({at(1), at(2)}).value()), Errc::ok);
+  ASSERT_EQ(give_up({at(1), at(2)}), Errc::ok);
   wait(15s);
   EXPECT_EQ(std::ranges::count_if(health().lost, &LostNode::fenced), 2);
   forget(1);
@@ -85,7 +85,7 @@ TEST_F(LostMajority, IsNamedUntilItIsForgotten) {
 
 TEST_F(LostMajority, StaysFencedOnLaterNodesAndAfterItIsForgotten) {
   lose_two();
-  ASSERT_EQ(recover(look({at(1), at(2)}).value()), Errc::ok);
+  ASSERT_EQ(give_up({at(1), at(2)}), Errc::ok);
   wait(15s);
   forget(1);
   const auto later = ring.add_node({0});
@@ -217,10 +217,44 @@ TEST(DirectoryNote, KeepsFencesAndALeaveWhenOldNotesGiveWay) {
   const IdentityNote note(top.path(), top.path());
   ASSERT_TRUE(note.fence(Uuid(1, 1)));
   for (std::size_t i = 0; i < kNotesMax; ++i) std::ofstream(top.path() / std::to_string(i)).close();
+  const auto oldest = top.path() / "500";
+  std::filesystem::last_write_time(oldest, std::filesystem::last_write_time(oldest) - 1h);
   ASSERT_TRUE(note.write({.ring = kRing, .left = true}));
+  EXPECT_FALSE(std::filesystem::exists(oldest));
   EXPECT_TRUE(note.read().value()->served.left);
   EXPECT_EQ(note.check_not_fenced(Uuid(1, 1)).code(), Errc::not_permitted);
   EXPECT_TRUE(note.check_not_fenced(Uuid(1, 2)));
+}
+
+TEST_F(LostMajority, StaysUnavailableIfAFenceOrATakeOverIsRefused) {
+  lose_two();
+  for (const auto kind : {&wire::Request::has_forget_node, &wire::Request::has_take_over}) {
+    refuse(kind);
+    EXPECT_EQ(give_up({at(1), at(2)}), Errc::busy);
+    EXPECT_FALSE(health().arcs[0].led);
+  }
+}
+
+TEST(RecoveryPlan, FencesAllLostNodesOnEverySurvivorFirst) {
+  Cluster bed(4, {.arc_bits = 0, .evict_after = 1h});
+  for (const auto node : {bed.order[0], bed.order[1]}) bed.ring.host(node).crash();
+  bed.refuse(&wire::Request::has_take_over);
+  EXPECT_EQ(bed.give_up({bed.at(bed.order[0]), bed.at(bed.order[1])}), Errc::busy);
+  EXPECT_EQ(bed.world.network().counters().request_kinds.at(wire::Request::kForgetNode).messages, 4U);
+}
+
+TEST(RecoveryPlan, GoesOnFromTheLearnerOfARingOfTwo) {
+  Cluster bed(2);
+  bed.ring.stop_watching_arcs();
+  const auto voter = bed.leader();
+  bed.ring.host(1 - voter).crash();
+  EXPECT_TRUE(bed.world.run(look_for_recovery(bed.client(), {bed.at(1 - voter)})).value().steps.empty());
+  bed.reboot({1 - voter});
+  ASSERT_EQ(bed.ring.settle(30s), "");
+  const auto lost = bed.leader();
+  bed.ring.host(lost).crash();
+  EXPECT_EQ(bed.give_up({bed.at(lost)}), Errc::ok);
+  EXPECT_EQ(bed.log_event(), Errc::ok);
 }
 
 }  // namespace

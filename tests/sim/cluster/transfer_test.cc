@@ -1,6 +1,5 @@
 // A follower that has missed more than the leader's log holds is refilled by a Raft snapshot.
 #include "daemon/arc/keys.h"
-#include "proto/base/tunable.h"
 #include "tests/sim/cluster/cluster.h"
 
 namespace chordfs {
@@ -8,17 +7,7 @@ namespace {
 
 class SnapshotTransfer : public testing::Test, public Cluster {
  protected:
-  SnapshotTransfer() : Cluster(3, {.arc_bits = 0, .evict_after = 1h}) {
-    tune(&Tunable::least);
-    fall_behind();
-  }
-  ~SnapshotTransfer() override { tune(&Tunable::usual); }
-
-  static void tune(std::uint64_t Tunable::* size) {
-    for (const auto* one = Tunable::first; one != nullptr; one = one->next)
-      if (one->name == "kPageBytesMax" || one->name == "kLogEntriesMax" || one->name == "kKeptLogBytesMax")
-        one->set(one->*size);
-  }
+  SnapshotTransfer() : Cluster(3, {.arc_bits = 0, .evict_after = 1h}) { fall_behind(); }
   wire::Answer operate(const wire::Operation& operation) {
     wire::Request request;
     *request.mutable_operation()->mutable_operation() = operation;
@@ -37,20 +26,12 @@ class SnapshotTransfer : public testing::Test, public Cluster {
     const auto session = operate(operation).session();
     wait(1s);
     ring.host(follower_).crash();
-    const auto& log = ring.node(leader())->arcs()->find(0)->raft->log();
+    const auto& log = raft(leader()).log();
     const auto last = log.last();
     operation.mutable_close_session()->set_session(session);
     operate(operation);
     for (int i = 0; i < 60; ++i) append();
     EXPECT_TRUE(world.run_until([&] { return log.base() > last; }, 120s));
-  }
-  std::map<std::string, std::string> records(Index node, char kind = 'a') {
-    std::map<std::string, std::string> found;
-    ring.disk(node).visible()->scan(keys::of_arc(kind, 0), keys::end_of_arc(kind, 0),
-                                    [&](std::string_view key, std::string_view value) {
-                                      return found.emplace(key.substr(keys::kPrefixBytes), value).second;
-                                    });
-    return found;
   }
   bool is_staging() { return !records(follower_, 'g').empty(); }
   bool restart_until(const std::function<bool()>& moment) {
@@ -67,10 +48,12 @@ class SnapshotTransfer : public testing::Test, public Cluster {
     EXPECT_TRUE(records(follower_) == records(order[0]));
     EXPECT_FALSE(is_staging());
     EXPECT_TRUE(records(follower_, 'h').empty());
+    for (const auto node : order) EXPECT_EQ(records(node, 'l').size(), raft(node).log().size());
     EXPECT_TRUE(health().well());
     EXPECT_THAT(ring.violations(), testing::IsEmpty());
   }
 
+  const LeastSizes sizes_{"kPageBytesMax", "kLogEntriesMax", "kKeptLogBytesMax"};
   const Index follower_ = order[2];
 };
 
@@ -130,6 +113,25 @@ TEST_F(SnapshotTransfer, FreesItsPlaceWhenItIsFinishedOrAbandoned) {
   wait(20s);
   ring.restart(follower_);
   expect_refilled();
+}
+
+TEST_F(SnapshotTransfer, TellsTheWriteVerifierWhereEarlierTermsEnded) {
+  ring.restart(follower_);
+  expect_refilled();
+  reboot(order);
+  for (const auto node : order) EXPECT_EQ(raft(node).log().end_of_term(1), 1U);
+  const auto verify = [&](const std::string& seen) {
+    return world.run(arcs(leader()).verify(0, with_fields<wire::Verify>(seen)));
+  };
+  auto verified = verify("seen { term: 1 index: 1 }").value();
+  EXPECT_FALSE(verified.refused());
+  EXPECT_TRUE(
+      verify(fmt::format("seen: [{{ term: {} }}, {{ term: 1 index: 2 }}, {{ term: 2 }}]", verified.commit().term()))
+          .value()
+          .refused());
+  EXPECT_EQ(verify("seen { term: 999 }").code(), Errc::not_owner);
+  reboot(order);
+  EXPECT_EQ(arcs(leader()).update_commit(0, verified).code(), Errc::timed_out);
 }
 
 }  // namespace

@@ -110,5 +110,26 @@ TEST(Upgrade, ANodeThatHasMissedItRefusesOlderProgramsToo) {
   }
 }
 
+TEST(Upgrade, RaisesAllArcsAlsoTheSecondTime) {
+  OldRing old(1, 7);
+  for (const auto level : {8U, kLevelCurrent}) {
+    ASSERT_TRUE(old.ask(0, OldRing::Step::PREPARE, level));
+    old.bed.wait(2s);
+    EXPECT_EQ(old.ask(0, OldRing::Step::LOOK, level).value().arcs_left(), 4U);
+    ASSERT_TRUE(old.ask(0, OldRing::Step::BEGIN, level));
+    old.bed.wait(2s);
+    EXPECT_EQ(old.ask(0, OldRing::Step::LOOK, level).value().arcs_left(), 0U);
+    EXPECT_EQ(old.bed.arcs(0).can_cross_check(), level == kLevelCurrent);
+  }
+}
+
+TEST(Upgrade, ListsAVoterThatIsDownInTheFirstRoster) {
+  Cluster bed(3, {.arc_bits = 0, .level = 6, .evict_after = 1h});
+  bed.ring.host(2).crash();
+  for (const auto node : {0U, 1U}) ASSERT_TRUE(bed.call(node, with_fields("upgrade { step: BEGIN level: 7 }")));
+  bed.wait(15s);
+  EXPECT_EQ(bed.roster().nodes_size(), 3);
+}
+
 }  // namespace
 }  // namespace chordfs

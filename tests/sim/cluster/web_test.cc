@@ -87,6 +87,9 @@ TEST_F(WebPages, OneNodeExportsTheVerdictsWhileTheyAreRecent) {
   const auto of_leader = std::exchange(status_, status(order[1]));
   EXPECT_FALSE(get("/metrics").contains("ring_healthy"));
   status_ = of_leader;
+  status_->mutable_arcs(0)->set_arc(1);
+  EXPECT_FALSE(get("/metrics").contains("ring_healthy"));
+  status_ = of_leader;
   EXPECT_TRUE(get("/metrics").contains("\nchordfs_ring_healthy 1\n"));
   ring.host(order[2]).crash();
   wait(5s);
@@ -113,6 +116,27 @@ TEST_F(WebPages, AsksTheRingOnceASecondAndHidesNoFailure) {
   looks_ = 0;
   EXPECT_TRUE(get("/status.json", 3).starts_with("HTTP/1.1 200"));
   EXPECT_EQ(looks_, 1);
+}
+
+TEST_F(WebPages, ShowsTheLatestNews) {
+  for (int i = 0; i < 30; ++i) arcs(0).report_damage(fmt::format("finding {}", i));
+  status_ = status(0);
+  const auto page = get("/status.json");
+  EXPECT_TRUE(page.contains(R"("warns":true,"text":"finding 29.)"));
+  EXPECT_FALSE(page.contains("finding 0."));
+}
+
+TEST(WebNames, MatchOnlyAsAWhole) {
+  for (const auto& [host, is_ours] : {std::pair("a.example.:80", true),
+                                      {"ba.example", false},
+                                      {"b.a.example", false},
+                                      {"a", false},
+                                      {"10.0.0.8", true},
+                                      {"10.0.0.8.example", false}})
+    EXPECT_EQ(
+        parse_web_request(fmt::format("GET / HTTP/1.1\r\nHost: {}\r\n\r\n", host), {"first", "a.example"}).has_value(),
+        is_ours)
+        << host;
 }
 
 }  // namespace
