@@ -9,6 +9,8 @@
 #include <csignal>
 #include <deque>
 
+#include "fuse/fs/handoff/written.h"
+
 namespace chordfs::fs {
 namespace {
 
@@ -89,6 +91,22 @@ TEST_F(MemosTest, MemoryThatStaysUnusedIsGivenBackOnce) {
     });
   EXPECT_THAT(released, ElementsAre(0, kSlabBytes, 0));
   EXPECT_THAT(left(), ElementsAre("stays"));
+}
+
+TEST_F(MemosTest, OfWritesEndUpToACommitOrAfterAFailedWrite) {
+  WrittenMemos written;
+  for (std::uint64_t offset = 0; offset < 6; offset += 2) {
+    memo::Head head;
+    head.mutable_written()->set_offset(offset);
+    written.add(memos.put(head, "ab"));
+  }
+  const auto each = written.grown() / 3;
+  written.forget_after(written.last_before(4));
+  EXPECT_EQ(written.grown(), -each);
+  written.forget_up_to(written.last_before(3));
+  EXPECT_EQ(written.grown(), -each);
+  ASSERT_EQ(written.all().size(), 1);
+  EXPECT_EQ(written.all().front().head().written().offset(), 2);
 }
 
 constexpr std::size_t kInARow = 20;
