@@ -5,7 +5,10 @@
 #include "fuse/fs/cache/partitions.h"
 #include "fuse/fs/core/transactions.h"
 #include "fuse/fs/entries/plan.h"
+#include "proto/tree/data/cuts.h"
+#include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/posix/names.h"
+#include "proto/wire/steps.h"
 #include "tests/local_client.h"
 #include "tools/sim/world/world.h"
 
@@ -82,7 +85,8 @@ class DelegatedRecordsTest : public testing::Test {
   LocalRing ring;
   LocalClient client{world.runtime(), ring};
   Partitions partitions{client};
-  DelegatedRecords records{client, kBytesMax, [](Ino) { return false; }};
+  Ino opened = 0;
+  DelegatedRecords records{client, kBytesMax, [this](Ino ino) { return ino == opened; }};
   Ino top = 0;
   wire::Transaction last;  ///< This is what the arc would be sent.
 };
@@ -158,6 +162,82 @@ TEST_F(DelegatedRecordsTest, ARecallLeavesTheSubdirectoriesThatAreInUse) {
   EXPECT_EQ(records.drop_tree(top, world.runtime().now() - 1s).steps.at(kArc).size(), 2);
   EXPECT_FALSE(records.holds(idle));
   EXPECT_TRUE(records.holds(busy));
+}
+
+TEST_F(DelegatedRecordsTest, MissingContentsAreNeitherReadNorChangedAlsoAfterARefusedTruncation) {
+  auto file = old_file();
+  file.set_short_map(true);
+  file.mutable_inode()->mutable_attr()->set_flags(kFlagAppend);
+  const auto ino = file.inode().attr().ino();
+  records.add_file(file);
+  ASSERT_FALSE(truncate(ino, 0));
+  wire::Step write, allocate;
+  write.mutable_commit()->set_ino(ino);
+  allocate.mutable_allocate()->set_ino(ino);
+  for (const auto& step : {write, allocate}) EXPECT_FALSE(records.apply(last = transaction_of(client, ino, step)));
+  wire::Query open, map, listing;
+  open.mutable_get_inode()->set_ino(ino);
+  EXPECT_EQ(records.answer(open, DelegatedRecords::Valid::by_arc)->inode().attr().allocated(), 30'000);
+  open.mutable_get_inode()->set_open(true);
+  map.mutable_read_map()->set_ino(ino);
+  listing.mutable_read_dir()->set_dir(file.inode().attr().parent());
+  listing.mutable_read_dir()->set_maps(true);
+  for (const auto& query : {open, map, listing}) EXPECT_FALSE(records.answer(query, DelegatedRecords::Valid::by_arc));
+}
+
+TEST_F(DelegatedRecordsTest, AnUnlinkedFileGoesWithItsHandleItsDelegationOrItsDirectory) {
+  for (const std::string event : {"close", "recall", "rmdir"}) {
+    const auto dir = make(top, event, wire::FILE_DIRECTORY);
+    opened = make(dir, "file", wire::FILE_REGULAR);
+    ASSERT_TRUE(unlink(dir, "file", opened));
+    ASSERT_TRUE(records.has(opened));
+    if (event == "close") records.note_closed(opened);
+    if (event == "recall") EXPECT_EQ(records.drop(dir).files, std::vector<Ino>{opened});
+    if (event == "rmdir") ASSERT_TRUE(unlink(top, event, dir));
+    EXPECT_FALSE(records.has(opened)) << event;
+    EXPECT_EQ(records.holds(dir), event == "close");
+  }
+}
+
+TEST_F(DelegatedRecordsTest, ARenameAndARevalidationDependOnEachDelegation) {
+  const auto other = add_directory({}), file = make(top, "file", wire::FILE_REGULAR);
+  ASSERT_TRUE(apply(plan_rename(partitions, {{top, "file"}, {other, "file"}}, {file, wire::FILE_REGULAR}, {}).value()));
+  EXPECT_EQ(last.parts(0).owned_size(), 2);
+  EXPECT_EQ(records.check_for(kArc).owned_size(), 2);
+  const auto across = plan_link(partitions, {kRootIno, "link"}, {file, wire::FILE_REGULAR});
+  ASSERT_EQ(across.parts_size(), 2);
+  EXPECT_EQ(records.touched_by(across), std::vector<Ino>{file});
+  EXPECT_TRUE(records.drop_arc(0).directories.empty());
+  EXPECT_EQ(records.drop_arc(kArc).directories.size(), 2);
+}
+
+TEST_F(DelegatedRecordsTest, ALookupOrAStatKeepsADelegationInUse) {
+  wire::Query lookup, stat;
+  lookup.mutable_lookup()->set_dir(top);
+  stat.mutable_get_inode()->set_ino(make(top, "file", wire::FILE_REGULAR));
+  for (const auto& query : {lookup, stat}) {
+    world.run_for(2s);
+    ASSERT_TRUE(records.answer(query, DelegatedRecords::Valid::by_arc));
+    EXPECT_TRUE(records.drop_unused(world.runtime().now() - 1s).directories.empty());
+  }
+}
+
+TEST_F(DelegatedRecordsTest, ATruncationOrHoleOfSeveralLogEntriesIsLeftToTheArc) {
+  const auto file = make(top, "file", wire::FILE_REGULAR);
+  const std::uint64_t size = 2 * (tree::kExtentsPerPortion + 10);
+  wire::Step step;
+  step.mutable_commit()->set_ino(file);
+  step.mutable_commit()->set_size_at_least(size);
+  for (std::uint64_t at = 0; at < size; at += 2) add_loose_extents(*step.mutable_commit(), at, "x");
+  ASSERT_TRUE(apply(transaction_of(client, file, step)));
+  auto& hole = *step.mutable_allocate();
+  hole.set_ino(file);
+  hole.set_hole(true);
+  hole.set_keep_size(true);
+  hole.set_length(size);
+  EXPECT_FALSE(apply(transaction_of(client, file, step)));
+  EXPECT_FALSE(truncate(file, 1));
+  EXPECT_TRUE(truncate(file, size / 2));
 }
 
 }  // namespace
