@@ -166,7 +166,8 @@ awaitable<void> Outboxes::purge_orphans(ArcNumber number, const wire::QueryAnswe
     const bool due = orphans_.is_due(number, entry.orphan(), now) &&
                      orphans_.first_seen(number, entry.orphan()) + news_.orphan_grace() <= now;
     if (orphans_.first_seen(number, entry.orphan()) == now) news_.announce_orphan(entry.orphan());
-    if (!certain || !due) trash_.expect_room();
+    // A file that was closed just before its removal counts as open for longer than the grace.
+    if (!certain || !due || now < orphans_.first_seen(number, entry.orphan()) + kSessionTtl) trash_.expect_room();
     if (!certain || !due) continue;
     if (co_await may_have_unknown_opens(number, entry.orphan())) continue;
     if (sessions_.may_be_open(number, entry.orphan())) continue;
@@ -177,6 +178,7 @@ awaitable<void> Outboxes::purge_orphans(ArcNumber number, const wire::QueryAnswe
 }
 
 awaitable<void> Outboxes::purge(ArcNumber arc, wire::Operation operation, int& portions) {
+  trash_.expect_room();
   operation.mutable_purge()->set_keep_after(trash_.keep_after());
   // A session may open one of the orphans between two portions.
   const auto is_open = [&](auto ino) { return sessions_.may_be_open(arc, ino); };

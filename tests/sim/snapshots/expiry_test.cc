@@ -120,7 +120,7 @@ TEST_F(TrashExpiry, AnswersEachShortageAndLogsOnlyThose) {
   EXPECT_TRUE(log.has("from the trash early"));
 }
 
-TEST_F(TrashExpiry, DISABLED_AWriterAtFullDisksWaitsOnlyIfSomethingWasJustRemoved) {
+TEST_F(TrashExpiry, AWriterAtFullDisksWaitsOnlyIfSomethingWasJustRemoved) {
   for (const auto keep : {24h, 0h}) {
     SCOPED_TRACE(keep.count());
     keep_for(keep);
