@@ -43,9 +43,6 @@ set(lived_in across_mounts append append_whole coherence fallocate fio git locks
   restore rsync sqlite two_mounts vim every_step kill_one many_entries snapshots_postgres split still_referred backups
   sharing)
 
-# timeout(1) ends a test that takes too long, because ctest would kill the script and leave its mounts and nodes behind.
-set(seconds 1500)
-math(EXPR seconds_at_most "${seconds} + 120")
 set(folders posix coherence apps crashes membership space security commands containers mirrors)
 foreach(test ${long} ${short})
   set(script ${test})
@@ -84,6 +81,12 @@ foreach(test ${long} ${short})
   if(test IN_LIST threaded)
     list(APPEND environment CHORDFS_IO_THREADS=2)
   endif()
+  # timeout(1) ends a test that hangs, because ctest would kill the script and leave its mounts and nodes behind.
+  set(seconds 1500)
+  if(test STREQUAL damage)
+    set(seconds 3000)  # Its 300 rounds take 40 minutes on a busy machine.
+  endif()
+  math(EXPR seconds_at_most "${seconds} + 120")
   add_test(NAME mount_${test} COMMAND timeout -k 60 ${seconds} ${command})
   set_tests_properties(mount_${test} PROPERTIES
     LABELS "${labels}" COST ${cost} SKIP_RETURN_CODE 77 TIMEOUT ${seconds_at_most}
