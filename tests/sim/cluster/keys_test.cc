@@ -400,10 +400,9 @@ TEST(SessionOwner, IsAnyKeyIfItHadNoneButIsNeverGuessed) {
   const auto open = with_fields("operation { operation { open_session {} } }");
   wire::Request renew;
   renew.mutable_renew_leases()->set_session(bed.call(bed.leader(), open).value().header.answer().session());
+  EXPECT_TRUE(bed.call(bed.leader(), renew, key_holder(Role::rw, 1)));
   bed.refuse([](const wire::Request& request) { return request.query().query().has_session_state(); });
   EXPECT_FALSE(bed.call(bed.order[1], renew, key_holder(Role::rw, 1)));
-  bed.refuse({});
-  EXPECT_TRUE(bed.call(bed.order[1], renew, key_holder(Role::rw, 1)));
 }
 
 TEST(Roles, OnlyAnAdministratorHoldsSnapshotsWithoutAMirrorsKey) {

@@ -244,7 +244,7 @@ TEST(RecoveryPlan, FencesAllLostNodesOnEverySurvivorFirst) {
 }
 
 TEST(RecoveryPlan, GoesOnFromTheLearnerOfARingOfTwo) {
-  Cluster bed(2);
+  Cluster bed(2, {.arc_bits = 0, .evict_after = 1h});
   bed.ring.stop_watching_arcs();
   const auto voter = bed.leader();
   bed.ring.host(1 - voter).crash();

@@ -119,7 +119,7 @@ TEST(Upgrade, RaisesAllArcsAlsoTheSecondTime) {
     ASSERT_TRUE(old.ask(0, OldRing::Step::BEGIN, level));
     old.bed.wait(2s);
     EXPECT_EQ(old.ask(0, OldRing::Step::LOOK, level).value().arcs_left(), 0U);
-    EXPECT_EQ(old.bed.arcs(0).can_cross_check(), level == kLevelCurrent);
+    EXPECT_EQ(old.bed.arcs(0).can_cross_check(), level > 8);
   }
 }
 

@@ -63,7 +63,7 @@ TEST_F(ArcRecords, NoOperationIsKnownBeforeItsFeatureVersion) {
 }
 
 TEST_F(ArcRecords, NoFieldIsStoredBeforeItsFeatureVersion) {
-  for (auto level = kLevelFirst; level <= kLevelCurrent; ++level) {
+  for (auto level = kLevelFirst; is_known_level(level); ++level) {
     SCOPED_TRACE(level);
     start_at(level);
     ASSERT_EQ(run("at: 5 create { inode { attr { ino: 9 type: FILE_DIRECTORY nlink: 2 flags: 0x10000 } } place { dir: "
