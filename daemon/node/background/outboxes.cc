@@ -178,12 +178,12 @@ awaitable<void> Outboxes::purge_orphans(ArcNumber number, const wire::QueryAnswe
 }
 
 awaitable<void> Outboxes::purge(ArcNumber arc, wire::Operation operation, int& portions) {
-  trash_.expect_room();
   operation.mutable_purge()->set_keep_after(trash_.keep_after());
   // A session may open one of the orphans between two portions.
   const auto is_open = [&](auto ino) { return sessions_.may_be_open(arc, ino); };
   for (;;) {
     const auto answer = co_await propose_(arc, operation);
+    if (answer) trash_.expect_room();
     if (!answer || answer->found() == 0 || portions <= 0) co_return;
     --portions;
     if (std::ranges::any_of(operation.purge().inos(), is_open)) co_return;

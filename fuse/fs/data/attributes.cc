@@ -217,6 +217,9 @@ awaitable<Result<wire::Attr>> Attributes::set(Ino ino, SetAttributes set, CallNu
                         (*set.size == 0 || core_.writers.may_write_behind(*inode));
   const bool before_writes = set.flags || (!cuts_all && (set.mtime || set.mtime_now || set.size));
   if (inode && before_writes) CO_TRY_VOID(co_await writes_.commit(inode));
+  // After a truncation without an answer, nobody would know where dirty appends belong.
+  if (cuts_all && inode->appending.is_on() && !writes_.are_disks_full())
+    if (const auto stored = co_await writes_.commit(inode); stored.code() != Errc::disk_full) CO_TRY_VOID(stored);
   if (inode && set.size) co_return co_await resize(inode, std::move(step), call, epoch);
   CO_TRY(auto attr, co_await send(std::move(step), {call, ino}));
   co_return core_.attrs.with_dirty_data(attr);

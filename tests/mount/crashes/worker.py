@@ -289,7 +289,7 @@ def sigterm_writes_a_busy_mapping_back():
 
 
 def the_fifth_quick_crash_ends_the_mount():
-    times = []
+    times, logged = [], len(read(log))
     for how in [signal.SIGKILL] + 4 * [signal.SIGSEGV]:
         times.append(time.monotonic())
         restart(how)
@@ -301,6 +301,9 @@ def the_fifth_quick_crash_ends_the_mount():
         if attempt(os.statvfs, ".") in ("ENOTCONN", "ECONNABORTED"):
             return
         times += 2 * [time.monotonic()]
+        # The keeper counts anew if a busy machine does not let it learn in time how a worker has ended.
+        if b"has ended suddenly" in read(log)[logged:]:
+            continue
         assert any(end > start + 2 for start, end in zip(times, times[2:])), "no worker has lived for 2 s"
 
 

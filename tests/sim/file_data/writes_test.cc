@@ -351,6 +351,23 @@ TEST(RepeatedAppend, DoesNotUndoATruncationThatFollowedItsFirstAttempt) {
   }
 }
 
+TEST(UnansweredResize, NeitherLosesNorMisplacesDirtyAppends) {
+  for (const bool is_delivered : {false, true}) {
+    SCOPED_TRACE(is_delivered);
+    ScriptedMount mount;
+    mount.delegate();
+    ASSERT_EQ(mount.append("x"), Errc::ok);
+    ASSERT_EQ(mount.stored(), "old");
+    mount.client.loses_answer = is_delivered;
+    if (!is_delivered) mount.fail("transact", Errc::unavailable);
+    ASSERT_EQ(mount.set({.size = 0}), Errc::unavailable);
+    if (!is_delivered) mount.ring.expire(mount.local.session());
+    mount.heal();
+    mount.world.run_for(5s);
+    EXPECT_EQ(mount.stored(), "oldx");
+  }
+}
+
 TEST(UnansweredResize, IsSeenByTheNextAppend) {
   const ScriptedMount::Calls calls{{"truncate", [](auto& mount) { return mount.set({.size = 0}); }},
                                    {"fallocate", [](auto& mount) { return mount.allocate(0, 9, Allocate::extend); }},

@@ -81,7 +81,7 @@ struct InodeState {
     attr.clear_alone_since();
   }
   void resize_ended(Errc code) {
-    if (code != Errc::ok && code != Errc::not_permitted) distrust_attributes();
+    if (code == Errc::unavailable || code == Errc::timed_out) distrust_attributes();
   }
   std::uint64_t shown_size() const { return std::max(attr.size(), writing.unsent().end()); }
 
