@@ -210,6 +210,9 @@ awaitable<Result<wire::Answer>> SessionClient::send(wire::Transaction transactio
       if (how.check) CO_TRY_VOID(how.check());
       verifier_.prepare(arc, again->header);
     } else {
+      // The next attempt would get this answer, at which the caller opens a new session.
+      if (may_go_on && session_ != session && reply.code() == Errc::unavailable)
+        reply = Error{Errc::session_closed, "the session has expired"};
       if (!may_go_on || reply.code() == Errc::cancelled || reply.code() == Errc::session_closed || session_ != session)
         break;
       if (!how.in_vain && (reply.code() != Errc::unavailable || next_seq_ - number.seq >= kLaterOnesMax ||

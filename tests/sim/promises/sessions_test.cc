@@ -85,6 +85,20 @@ TEST(FenceAtLapse, StopsCallsThatHaveBegunAndLaterOnes) {
   }
 }
 
+TEST(HardMount, CompletesACallWhoseSessionEndsWhileItWaits) {
+  // The end of the outage meets each phase of an attempt.
+  for (Duration outage = 40s; outage < 46s; outage += 300ms) {
+    Bed bed;
+    bed.configure([](auto& settings) { settings.set_session_timeout_seconds(30); });
+    bed.set_dirsync();
+    Bed::files_of(bed.far).client().set_timeout(kNoTimeout);
+    bed.far.cut_off();
+    bed.heal_after(outage);
+    bed.set(bed.far, {.mode = 0600});
+    EXPECT_EQ(bed.stat().mode(), 0600U);
+  }
+}
+
 TEST_F(SilentMount, ReportsAMappedPageThatHasTimedOutToTheNextWrite) {
   const auto handle = open(far, file);
   ASSERT_EQ(lock(far, handle), Errc::ok);
