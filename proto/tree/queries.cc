@@ -55,8 +55,9 @@ wire::QueryAnswer query_missing(const Records& records, std::uint64_t ino) {
 wire::QueryAnswer check_directory(const Records& records, std::uint64_t dir, wire::Inode& inode) {
   if (!load_inode(records, dir, inode)) return query_missing(records, dir);
   if (inode.attr().type() != wire::FILE_DIRECTORY) return query_refusal(Errc::not_directory, "not a directory");
-  if (inode.attr().nlink() == 0) return query_refusal(Errc::not_found, "the directory was removed");
-  return {};
+  if (inode.attr().nlink() > 0) return {};
+  const auto restoring = inode_lock(records, dir);
+  return restoring ? query_locked(restoring->holder) : query_refusal(Errc::not_found, "the directory was removed");
 }
 
 /// This arc has the names with hashes in [from, end]: `entries` of them.

@@ -178,6 +178,8 @@ Outcome StepRunner::check_directory(std::uint64_t dir) {
   TRY_VOID(check_present(dir));
   const auto& attr = state_.bare_inode(dir)->attr();
   if (attr.type() != wire::FILE_DIRECTORY) return refusal(Errc::not_directory, "the parent is not a directory");
+  // Its restore from the trash may be acknowledged, and not yet finished in this arc.
+  if (attr.nlink() == 0 && supports(state_.level(), feature::kChangeCounters)) TRY_VOID(check_unlocked(dir));
   if (attr.nlink() == 0) return refusal(Errc::not_found, "the directory was removed");
   return {};
 }
