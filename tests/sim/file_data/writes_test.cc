@@ -351,12 +351,12 @@ TEST(RepeatedAppend, DoesNotUndoATruncationThatFollowedItsFirstAttempt) {
   }
 }
 
-TEST(UnansweredResize, NeitherLosesNorMisplacesDirtyAppends) {
-  for (const bool is_delivered : {false, true}) {
+TEST(UnansweredResize, NeitherLosesNorMisplacesDirtyData) {
+  for (const auto& [appends, is_delivered] : {std::pair(true, false), {true, true}, {false, true}}) {
     SCOPED_TRACE(is_delivered);
     ScriptedMount mount;
     mount.delegate();
-    ASSERT_EQ(mount.append("x"), Errc::ok);
+    ASSERT_EQ(appends ? mount.append("x") : mount.write(3, "x"), Errc::ok);
     ASSERT_EQ(mount.stored(), "old");
     mount.client.loses_answer = is_delivered;
     if (!is_delivered) mount.fail("transact", Errc::unavailable);
