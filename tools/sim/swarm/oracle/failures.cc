@@ -139,7 +139,10 @@ bool Failures::is_allowed(const Loss& loss) {
   const auto* silence = incidents_.silence(mount);
   const bool is_raced = std::ranges::any_of(inodes, [this](Ino one) { return !model_.knows(one); });
   if (cause == LossCause::conflict)
-    return ((is_raced || model_.changes().have_conflict(mount, inodes)) && excuse(outage, clause::kConflict, ino)) ||
+    // A real conflict may come out late, because its commit waits for a recall or for the timeout of an attempt.
+    return (model_.changes().have_conflict(mount, inodes) &&
+            excuse(incidents_.outage(mount, now - kOneReplayMax), clause::kConflict, ino)) ||
+           (is_raced && excuse(outage, clause::kConflict, ino)) ||
            (!supports(ring_.options().level, feature::kChangeCounters) && excuse(outage, clause::kOldConflict, ino)) ||
            excuse(end_of_session(), clause::kSessionEnds, ino);
   if (cause == LossCause::lock_revoked)
