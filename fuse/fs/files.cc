@@ -115,6 +115,12 @@ void Files::inherit(Memo memo) {
   core_.inodes.find(what.ino())->is_inherited = true;
 }
 
+void Files::skip_earlier_losses() {
+  for (const auto& [handle, file] : handles_)
+    if (const auto& loss = file->inode->loss; loss && loss.number() < file->memo.number())
+      file->reported = file->inode->failures.mark();
+}
+
 // ---- Opening ----
 
 awaitable<Result<Opened>> Files::create(EntryPlace place, NewObject object, Caller caller, CallNumber call) {

@@ -58,6 +58,8 @@ class Files {
 
   /// Opens a handle as an earlier process has left it.
   void inherit(Memo memo);
+  /// An inherited loss does not concern handles that were opened after it.
+  void skip_earlier_losses();
   void note_direct_io(Handle handle) { handles_.at(handle)->is_direct = true; }
   bool is_open(Handle handle) const { return handles_.contains(handle); }
   /// The open file; an error if something that its program wrote or locked was lost.

@@ -23,6 +23,7 @@ awaitable<void> Resumption::resume(std::string name, std::set<CallNumber> waitin
     if (const auto sent = memo.head().sent(); sent.session() == core_.client.last_session())
       core_.client.expect_again(sent.seq());
   core_.resume(std::move(name));
+  files_.skip_earlier_losses();
   TaskGroup sending(core_.runtime());
   for (auto& memo : unanswered) sending.spawn("send a transaction again", send_again(std::move(memo)));
   co_await sending.join();

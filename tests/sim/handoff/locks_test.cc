@@ -87,6 +87,7 @@ TEST_P(InheritedLocks, FenceTheirHolderIfRevokedButNotALaterOne) {
   restart();
   wait(4s);
   EXPECT_EQ(pread(later), "111");
+  EXPECT_EQ(pwrite(later, "222"), Errc::ok);
   EXPECT_FALSE(is_free());
 }
 
