@@ -85,11 +85,12 @@ TEST_F(Members, WhoWasInvitedJoinsOnce) {
 }
 
 TEST_F(Members, TokenEndsByTheLogsTime) {
-  ASSERT_EQ(error_of(invite('t', Role::node, 1, 60)), Errc::ok);
+  ASSERT_EQ(error_of(invite('t', Role::node, 2, 60)), Errc::ok);
   const auto late = enrol('t', 'a', "db2", 60 + 3 * kHour);
   EXPECT_EQ(error_of(late), Errc::not_permitted);
   EXPECT_EQ(late.context(), "this token expired 3 h ago: ask for another");
   EXPECT_EQ(error_of(enrol('t', 'a', "db2", 59)), Errc::ok);
+  EXPECT_EQ(error_of(enrol('t', 'b', "db3", 60)), Errc::not_permitted);
 }
 
 TEST_F(Members, WithdrawnTokenAdmitsNobodyWhateverTheClock) {

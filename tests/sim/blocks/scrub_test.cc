@@ -354,6 +354,16 @@ TEST_F(Quarantine, GivesWayOnlyOnTheDiskThatIsDrainedOrShort) {
   EXPECT_EQ(ls("/b").quarantined_bytes(), 0U);
 }
 
+TEST_F(Quarantine, OfAllDisksTogetherStaysBelowTheCapacity) {
+  put_on(kA, 0);
+  put_on(kB, 1);
+  for (const auto number : {0U, 1U}) erase(number, Disposal::quarantine);
+  disks().set_limit(3 * kLength / 2);
+  std::uint64_t wanted = 0;
+  for (const auto* disk : disks().all()) wanted += disks().wanted_from_quarantine(*disk);
+  EXPECT_GE(wanted, kLength / 2);
+}
+
 TEST_F(Quarantine, AWriteDoesNotWaitForItsNextPurge) {
   store->set_quarantine_time(1h);
   put_on(kA, 0, 3);

@@ -94,6 +94,10 @@ TEST_F(WebPages, OneNodeExportsTheVerdictsWhileTheyAreRecent) {
   ring.host(order[2]).crash();
   wait(5s);
   EXPECT_TRUE(get("/metrics").contains("\nchordfs_ring_healthy 0\n"));
+  status_->mutable_arcs(0)->set_arc(1);
+  wait(1s);
+  EXPECT_FALSE(get("/metrics").contains("ring_healthy")) << "a former leader";
+  status_ = of_leader;
   power_off_all();
   for (const auto age : {1min, 3min}) {
     wait(age);
