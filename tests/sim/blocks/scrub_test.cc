@@ -355,6 +355,7 @@ TEST_F(Quarantine, GivesWayOnlyOnTheDiskThatIsDrainedOrShort) {
 }
 
 TEST_F(Quarantine, OfAllDisksTogetherStaysBelowTheCapacity) {
+  store->set_quarantine_time(1h);
   put_on(kA, 0);
   put_on(kB, 1);
   for (const auto number : {0U, 1U}) erase(number, Disposal::quarantine);

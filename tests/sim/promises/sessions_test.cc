@@ -85,18 +85,18 @@ TEST(FenceAtLapse, StopsCallsThatHaveBegunAndLaterOnes) {
   }
 }
 
-TEST(HardMount, CompletesACallWhoseSessionEndsWhileItWaits) {
-  // The end of the outage meets each phase of an attempt.
-  for (Duration outage = 40s; outage < 46s; outage += 300ms) {
-    Bed bed;
-    bed.configure([](auto& settings) { settings.set_session_timeout_seconds(30); });
-    bed.set_dirsync();
-    Bed::files_of(bed.far).client().set_timeout(kNoTimeout);
-    bed.far.cut_off();
-    bed.heal_after(outage);
-    bed.set(bed.far, {.mode = 0600});
-    EXPECT_EQ(bed.stat().mode(), 0600U);
-  }
+TEST_F(SilentMount, CompletesAWaitingCallAfterARenewalHasFoundItsSessionExpired) {
+  configure([](auto& settings) { settings.set_session_timeout_seconds(30); });
+  set_dirsync();
+  const auto first = files_of(far).client().last_session();
+  network().options().refuse = [first](const SimHost&, const Request& request) -> Result<void> {
+    if (request.header.transaction().identity().session() != first) return {};
+    return Error{Errc::timed_out, "the attempt is lost"};
+  };
+  far.cut_off();
+  heal_after(45s);
+  set(far, {.mode = 0600});
+  EXPECT_EQ(stat().mode(), 0600U);
 }
 
 TEST_F(SilentMount, ReportsAMappedPageThatHasTimedOutToTheNextWrite) {
