@@ -237,6 +237,8 @@ awaitable<Result<wire::Attr>> Attributes::resize(std::shared_ptr<InodeState> ino
   if (!attr) co_return attr;
   core_.writers.note_writer(*inode, *attr, asked);
   inode->writing.truncate(size);
+  // What could not be stored is cut off, so there is nothing left to report.
+  if (inode->writing.unsent().empty()) inode->failures.commit_ended(inode->failures.mark(), {});
   core_.dirty.recount(*inode);
   co_return inode->writing.shown(*attr);
 }
