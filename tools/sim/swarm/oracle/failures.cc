@@ -30,7 +30,9 @@ void Failures::check_error(const FailedCall& call, const Error& error) {
   spdlog::debug("{}", text);
   if (!excuse_after_recovery(call.inodes.empty() ? 0 : call.inodes.front()) && !is_allowed(call, error))
     ring_.violation("W4: " + text);
-  if (call.read_to > 0 && ring_.world().now() - incidents_.time_of(call.begun) >= mount_.options().timeout)
+  const bool is_timeout = error.code == Errc::unavailable || error.code == Errc::timed_out;
+  if (is_timeout && call.read_to > 0 &&
+      ring_.world().now() - incidents_.time_of(call.begun) >= mount_.options().timeout)
     failed_reads_.emplace(ring_.world().now(), call);
 }
 
