@@ -281,7 +281,10 @@ awaitable<Result<Quotas::Charge>> Files::charge(std::shared_ptr<InodeState> inod
 /// An earlier worker has checked this write and taken its bytes. Only its commit may time out, because that drops them.
 awaitable<Result<void>> Files::end_repeated_write(Handle handle, CallNumber call, Source source) {
   CO_TRY(const auto file, find(handle));
-  CO_TRY_VOID(file->usable());
+  if (const auto ready = file->usable(); !ready) {
+    if (source == Source::mapping) core_.errors.record(*file->inode, ready.error());
+    co_return ready;
+  }
   const WriteInProgress writing(core_.runtime(), file->inode->writer);
   if (source == Source::mapping) file->inode->locks.note_mapped_write();
   auto done = co_await writes_.end_repeated_write(file->inode, call, source);
