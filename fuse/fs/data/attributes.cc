@@ -210,16 +210,15 @@ awaitable<Result<wire::Attr>> Attributes::set(Ino ino, SetAttributes set, CallNu
   if (inode && writes_.set(inode, step)) co_return inode->writing.shown(inode->attr);
   CO_TRY_VOID(co_await writes_.settle(ino));
   // Earlier writes are committed first. Otherwise a later commit would put their time, or their bytes, over what is set
-  // here, or would come too late because the file has become immutable.
-  // Dirty data that is all cut off is dropped if a full ring cannot store it. Without the write delegation
-  // the offsets of appended bytes are not final.
-  const bool cuts_all = inode && set.size && inode->writing.unsent().begins_at_or_after(*set.size) &&
-                        (*set.size == 0 || core_.writers.may_write_behind(*inode));
-  const bool before_writes = set.flags || (!cuts_all && (set.mtime || set.mtime_now || set.size));
-  if (inode && before_writes) CO_TRY_VOID(co_await writes_.commit(inode));
-  // After a truncation without an answer, nobody would know whether the dirty data is cut off.
-  if (cuts_all && !inode->writing.unsent().empty() && !writes_.are_disks_full())
-    if (const auto stored = co_await writes_.commit(inode); stored.code() != Errc::disk_full) CO_TRY_VOID(stored);
+  // here, or would come too late because the file has become immutable. That includes bytes that are cut off, because
+  // the truncation may get no answer.
+  if (inode && (set.flags || set.mtime || set.mtime_now || set.size)) {
+    const auto stored = co_await writes_.commit(inode);
+    // A full ring must not prevent a truncation. Without the write delegation the offsets of appends are not final.
+    const bool cuts_all = set.size && inode->writing.unsent().begins_at_or_after(*set.size) &&
+                          (*set.size == 0 || core_.writers.may_write_behind(*inode));
+    if (!cuts_all || stored.code() != Errc::disk_full) CO_TRY_VOID(stored);
+  }
   if (inode && set.size) co_return co_await resize(inode, std::move(step), call, epoch);
   CO_TRY(auto attr, co_await send(std::move(step), {call, ino}));
   co_return core_.attrs.with_dirty_data(attr);

@@ -93,7 +93,6 @@ class WriteBehind {
   }
   /// The journal last waited for blocks on a slow link then.
   Time pending_moved_at() const { return pending_moved_at_; }
-  bool are_disks_full() const { return disks_full_; }
   Compactor& compactor() { return compactor_; }
 
  private:
