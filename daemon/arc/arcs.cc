@@ -38,9 +38,10 @@ awaitable<void> store_outvoted(Runtime& runtime, Disk& disk, ArcPtr arc, std::fu
 }
 }  // namespace
 
-Arcs::Arcs(Runtime& runtime, Disk& disk, BlockStore& blocks, std::shared_ptr<const StateMachine> machine,
-           Options options, Hooks hooks)
+Arcs::Arcs(Runtime& runtime, PeerHealth& health, Disk& disk, BlockStore& blocks,
+           std::shared_ptr<const StateMachine> machine, Options options, Hooks hooks)
     : runtime_(runtime),
+      health_(health),
       disk_(disk),
       blocks_(blocks),
       machine_(std::move(machine)),
@@ -81,7 +82,7 @@ Arcs::Arcs(Runtime& runtime, Disk& disk, BlockStore& blocks, std::shared_ptr<con
                 .evicts = [this](const Replica& member) { note_eviction(member); },
                 .touch = [this](const ArcPtr& arc) { touch(arc); },
                 .is_in_maintenance = hooks_.is_in_maintenance,
-                .is_out = hooks_.is_out}),
+                .is_evicted = hooks_.is_evicted}),
       checker_(runtime, {.call = std::bind_front(&Arcs::call_replica, this),
                          .find = [this](ArcNumber arc) { return find(arc); },
                          .outvoted =
@@ -261,6 +262,16 @@ awaitable<void> Arcs::stop() {
 void Arcs::leave(Leave how) {
   messenger_.leave(how);
   changer_.nudge();
+}
+
+void Arcs::set_slow(bool is_slow) {
+  messenger_.set_slow(is_slow);
+  changer_.nudge();
+  if (is_slow)
+    news_log_.warn(
+        "this node is far slower than the others, and hands its arcs over to them. `chordfs status` says why");
+  else
+    news_log_.inform("this node is no longer slow");
 }
 
 void Arcs::ring_changed() {

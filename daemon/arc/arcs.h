@@ -33,6 +33,7 @@
 #include "daemon/store/blocks/block_store.h"
 #include "daemon/store/memory_budget.h"
 #include "proto/rpc/endpoint.h"
+#include "proto/rpc/health/peer_health.h"
 #include "proto/rpc/transport.h"
 #include "proto/state/state_machine.h"
 
@@ -62,8 +63,6 @@ class Arcs {
     std::function<awaitable<void>(Uuid)> find;
     /// This node began to lead an arc and is ready.
     std::function<void(ArcNumber)> began_to_lead;
-    /// Called before `began_to_lead` for each member that was silent during the election: this node then asks it last.
-    std::function<void(const Endpoint&)> silent;
     /// An operation of an arc led here was applied after its proposer had given up.
     std::function<void(ArcNumber)> answer_lost;
     /// A node was lost, and others have made the copies that it shared with this one.
@@ -77,8 +76,8 @@ class Arcs {
     std::function<void(Error)> fatal;
     /// Such a node leads no arc that another can lead, and is not replaced while it is silent.
     std::function<bool(const Uuid&)> is_in_maintenance = [](const Uuid&) { return false; };
-    /// The roster has evicted the node, perhaps before `evict_after` is over.
-    std::function<bool(const Uuid&)> is_out = [](const Uuid&) { return false; };
+    /// Returns true if the silent member is to be replaced. `is_overdue`: it has been silent here for `evict_after`.
+    std::function<bool(const Uuid&, bool is_overdue)> is_evicted;
     /// The first disk has hung, or works again.
     std::function<void(bool)> set_offline = [](bool) {};
   };
@@ -90,8 +89,8 @@ class Arcs {
     Duration compare_every = kCompareReplicasEvery;
   };
 
-  Arcs(Runtime& runtime, Disk& disk, BlockStore& blocks, std::shared_ptr<const StateMachine> machine, Options options,
-       Hooks hooks);
+  Arcs(Runtime& runtime, PeerHealth& health, Disk& disk, BlockStore& blocks,
+       std::shared_ptr<const StateMachine> machine, Options options, Hooks hooks);
   ~Arcs();
 
   /// A new ring: every arc begins here, with what the state machine puts into it.
@@ -108,6 +107,8 @@ class Arcs {
   /// Returns for how long a write to the first disk has hung, once this node has withdrawn from the ring for it.
   Duration offline_for() const { return is_offline_ ? stalls_.stall() : Duration(); }
   void ring_changed();
+  /// A slow node leads no arc that another can lead.
+  void set_slow(bool is_slow);
 
   ArcPtr find(ArcNumber arc) const;
   bool leads(ArcNumber arc) const;
@@ -178,8 +179,6 @@ class Arcs {
   wire::Peer latest_address(wire::Peer peer) const { return messenger_.now(std::move(peer)); }
   /// When a Raft message last came from the node.
   Time last_heard(const Uuid& node) const { return messenger_.last_heard(node); }
-  /// These followers of arcs that this node leads have not answered for a second.
-  const std::set<Uuid>& unheard_followers() const { return unheard_followers_; }
   /// The process there has died: what Transport::on_death tells.
   void died(const Endpoint& at);
   awaitable<Result<Reply>> page(wire::ArcPageRequest request) { return snapshots_.page(std::move(request)); }
@@ -258,6 +257,7 @@ class Arcs {
   void watch_first_disk();
 
   Runtime& runtime_;
+  PeerHealth& health_;
   Disk& disk_;
   BlockStore& blocks_;
   std::shared_ptr<const StateMachine> machine_;
@@ -277,7 +277,6 @@ class Arcs {
   ViewChanger changer_;
   ConsistencyChecker checker_;
   NodeNews news_;
-  std::set<Uuid> unheard_followers_;
   std::set<Uuid> silent_before_;  ///< At the last look for news.
   ConditionNews conditions_;
   std::uint64_t elections_ = 0;  ///< In which this node became a leader.

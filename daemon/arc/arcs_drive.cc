@@ -35,7 +35,6 @@ awaitable<void> Arcs::tick() {
     if (is_full()) messenger_.greet_all();
     applier_.set_short_logs(room_.room() > Room::blocks);
     if (ticks % kTicksPerTrim == 0) applier_.trim_logs(arcs_);
-    unheard_followers_.clear();
     greets_ = quiescence_.tick();
     if (greets_) queue_.notify_all();
     for (const auto& [number, arc] : arcs_) {
@@ -70,8 +69,12 @@ void Arcs::watch_first_disk() {
 
 void Arcs::note_unheard_followers(const Raft& raft) {
   const auto since = runtime_.now() - kLiveTicks * kRaftTick;
-  for (const auto& voter : raft.view().voters)
-    if (voter.node != self_ && messenger_.last_heard(voter.node) < since) unheard_followers_.insert(voter.node);
+  for (const auto* members : {&raft.view().voters, &raft.view().learners})
+    for (const auto& member : *members) {
+      if (member.node == self_ || messenger_.last_heard(member.node) >= since) continue;
+      if (members == &raft.view().voters) health_.note_unheard(member.node.bytes(), 2 * kRaftTick);
+      health_.check(messenger_.address_of(member));
+    }
 }
 
 void Arcs::touch(const ArcPtr& arc) {
@@ -185,7 +188,7 @@ void Arcs::look_at_role(const ArcPtr& arc) {
   arc->changed.notify_all();
   for (const auto& member : arc->raft->view().everybody())
     if (member.node != self_ && messenger_.last_heard(member.node) + kSilentSince < runtime_.now())
-      hooks_.silent(messenger_.address_of(member));
+      health_.timed_out(messenger_.address_of(member), runtime_.now() - kSilentSince);
   hooks_.began_to_lead(arc->number);
 }
 

@@ -36,6 +36,7 @@ void Arcs::receive(const wire::RaftFrame& frame) {
   // A frame for another node, which listened at this address before, is ignored.
   if (!Uuid::parse(frame.from().node(), from) || from == self_ || frame.to() != options_.self.node()) return;
   quiescence_.heard(from, frame, messenger_.heard(from, frame, runtime_.now()));
+  if (frame.is_slow()) health_.note_slow(endpoint_of(frame.from()), true);
   for (const auto& message : frame.messages())
     if (message.arc() < map_.count()) step(from, message);
 }
@@ -292,6 +293,8 @@ void Arcs::tell_news() {
         members[member.node] = {messenger_.address_of(member),
                                 std::max(started_at_, messenger_.last_heard(member.node)), silent.contains(member.node),
                                 messenger_.is_leaving(member.node) || hooks_.is_in_maintenance(member.node)};
+  for (const auto& [node, member] : members)
+    if (member.silent) health_.check(member.at);
   for (auto& line : news_.look(members, now)) news_log_.tell(line.warns, std::move(line.text));
   for (const auto& [node, lost] : news_.take_replaced()) hooks_.lost(node, lost.at, now - lost.since);
 }

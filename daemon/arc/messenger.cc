@@ -1,5 +1,6 @@
 #include "daemon/arc/messenger.h"
 
+#include "daemon/arc/arc.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/wire/times.h"
 
@@ -26,6 +27,7 @@ void Messenger::send(const Uuid& to, Waiting& waiting) {
   waiting.frame.set_to(to.bytes());
   waiting.frame.set_leaving(leaving_);
   waiting.frame.set_keeps_voters(keeps_voters_);
+  waiting.frame.set_is_slow(is_slow_);
   waiting.frame.set_full(room_ == Room::none);
   waiting.frame.set_no_growth(room_ > Room::growth);
   waiting.frame.set_sync_milliseconds(wire::milliseconds_of(sync_time_));
@@ -64,6 +66,8 @@ bool Messenger::heard(const Uuid& node, const wire::RaftFrame& frame, Time now) 
   known.keeps_voters = frame.keeps_voters();
   known.room = frame.full() ? Room::none : frame.no_growth() ? Room::upkeep : Room::growth;
   known.sync_time = wire::from_milliseconds(frame.sync_milliseconds());
+  known.is_slow = frame.is_slow();
+  if (now - known.heard >= RaftOptions().election * kRaftTick) known.steady_since = now;
   known.heard = now;
   return std::exchange(known.sequence, frame.sequence()) + 1 == frame.sequence() || frame.sequence() == 0;
 }
@@ -112,6 +116,17 @@ Duration Messenger::sync_time_of(const Uuid& node) const {
   if (node.bytes() == self_.node()) return sync_time_;
   const auto known = nodes_.find(node);
   return known == nodes_.end() ? Duration() : known->second.sync_time;
+}
+
+bool Messenger::is_slow(const Uuid& node) const {
+  if (node.bytes() == self_.node()) return is_slow_;
+  const auto known = nodes_.find(node);
+  return known != nodes_.end() && known->second.is_slow;
+}
+
+Duration Messenger::steady_for(const Uuid& node) const {
+  const auto known = nodes_.find(node);
+  return known == nodes_.end() ? Duration() : known->second.heard - known->second.steady_since;
 }
 
 Time Messenger::last_heard(const Uuid& node) const {

@@ -35,6 +35,7 @@ class Messenger {
   /// From now on every frame says that this node's disk takes so long for a sync.
   void set_sync_time(Duration time) { sync_time_ = time; }
 
+  void set_slow(bool is_slow) { is_slow_ = is_slow; }
   /// Sends a frame to every known node, an empty one if there is nothing to say: it shows that this node lives.
   void greet_all();
   /// The next flush sends such a frame to this node.
@@ -58,15 +59,18 @@ class Messenger {
   Room room_of(const Uuid& node) const;
   /// As it said last, or 0.
   Duration sync_time_of(const Uuid& node) const;
+  bool is_slow(const Uuid& node) const;
+  /// Returns for how long the frames of another node have come without a pause.
+  Duration steady_for(const Uuid& node) const;
   /// The beginning of the clock if never.
   Time last_heard(const Uuid& node) const;
 
   struct Node {
     Endpoint at;
-    bool moved = false, leaving = false, keeps_voters = false;
+    bool moved = false, leaving = false, keeps_voters = false, is_slow = false;
     Room room = Room::growth;
     Duration sync_time{};
-    Time heard{};
+    Time heard{}, steady_since{};
     std::uint64_t sequence = 0;
   };
   /// What each has said of itself last.
@@ -84,7 +88,7 @@ class Messenger {
   Post post_;
   std::uint64_t first_sequence_;
   std::map<Uuid, std::uint64_t> sequences_;  ///< Of the next frame to each node.
-  bool leaving_ = false, keeps_voters_ = false;
+  bool leaving_ = false, keeps_voters_ = false, is_slow_ = false;
   Room room_ = Room::growth;
   Duration sync_time_{};
   std::map<Uuid, Node> nodes_;

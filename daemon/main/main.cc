@@ -207,6 +207,7 @@ int serve(NodeOptions options, Outcome& outcome) {
   const Inspection inspection(runtime);
   auto limits = raised_limits();  // Raises the limit on open files, before the disk takes its share of them.
   limits.bytes_all = options.memory.connections();
+  limits.bytes_to_send = options.memory.send_queues();
   Keyring keyring(directory_of_keys(options.data));
   Guard guard(runtime, keyring);
   TcpTransport transport(runtime, "chordfs-node " CHORDFS_VERSION, &guard, limits);

@@ -1,6 +1,6 @@
 # A library of its own, so that the simulator can use it without a whole node.
 chordfs_library(chordfs_order
-  SOURCES placement/arc_members.cc placement/identity_search.cc placement/order.cc
+  SOURCES placement/arc_members.cc placement/identity_search.cc placement/order.cc placement/roster_order.cc
   DEPENDS chordfs_cluster chordfs_ring)
 
 chordfs_library(chordfs_planner
@@ -8,7 +8,7 @@ chordfs_library(chordfs_planner
   DEPENDS chordfs_cluster chordfs_state chordfs_wire)
 
 chordfs_library(chordfs_node
-  SOURCES belongs.cc decommission.cc node.cc node_requests.cc
+  SOURCES belongs.cc decommission.cc node.cc node_placement.cc node_relay.cc node_requests.cc
     auth/key_list.cc auth/key_service.cc auth/session_owners.cc
     background/garbage.cc background/name_walk.cc background/outboxes.cc background/ring_level.cc
     background/sum_carrier.cc background/trash.cc
@@ -17,7 +17,7 @@ chordfs_library(chordfs_node
     blocks/surveyor.cc blocks/table_cache.cc blocks/table_keeper.cc
     blocks/transfer_rules.cc
     cluster/eviction.cc cluster/identities.cc cluster/lost_nodes.cc cluster/roster_keeper.cc cluster/roster_watch.cc
-    cluster/store_watch.cc
+    cluster/self_check.cc cluster/store_watch.cc
     metadata/tree_delegations.cc metadata/tree_queries.cc metadata/tree_service.cc metadata/tree_waits.cc
     sessions/inode_queue.cc sessions/leader_news.cc sessions/leases.cc sessions/lock_queue.cc sessions/lock_revoker.cc
     sessions/lock_service.cc sessions/mount_reports.cc sessions/recalls.cc sessions/session_table.cc

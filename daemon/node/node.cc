@@ -6,6 +6,7 @@
 
 #include "daemon/arc/keys.h"
 #include "daemon/node/blocks/adoption.h"
+#include "daemon/node/cluster/self_check.h"
 #include "daemon/store/records/log_record.h"
 #include "proto/base/at_once.h"
 #include "proto/cluster/cluster_map.h"
@@ -27,7 +28,8 @@ constexpr std::string_view kStoppedWell = "stopped";
 
 Node::Node(Runtime& runtime, Transport& transport, Disk& disk, NodeConfig config)
     : runtime_(runtime),
-      transport_(transport, config.self),
+      routing_(runtime, transport),
+      transport_(routing_, config.self),
       disk_(disk),
       config_(std::move(config)),
       level_(runtime, transport_, disk, [this](std::uint32_t level) { return keep_level(level); }),
@@ -123,6 +125,7 @@ awaitable<Result<void>> Node::start(std::function<bool()> is_interrupted) {
   store_watch_->start(config_.replaced_store);
   tasks_.spawn("save peers", save_peers());
   serving_ = true;
+  start_roster();
   co_return Result<void>();
 }
 
@@ -161,6 +164,7 @@ awaitable<Result<void>> Node::keep_level(std::uint32_t level) {
   if (supports(level, feature::kPlacement)) {
     CO_TRY_VOID(co_await blocks_->trust_index());
     if (block_service_) block_service_->upgrade();
+    start_roster();
   }
   if (supports(level, feature::kQuarantine)) blocks_->set_quarantine_time(config_.quarantine);
   ring_->set_level(level);
@@ -208,7 +212,7 @@ awaitable<Result<void>> Node::enter_ring(const Belongs& identity, std::function<
     CO_TRY_VOID(co_await level_.adopt(info.level()));
     // What this node holds is served whether or not the ring has formed around it yet: custody is in the logs.
     make_layers();
-    co_await block_service_->roster().load();
+    co_await roster_->load();
     CO_TRY_VOID(co_await decommission_->load());
     CO_TRY_VOID(co_await look_at_boot(identity));
     CO_TRY_VOID(co_await arcs_->recover(map_));
@@ -277,6 +281,7 @@ void Node::make_ring(const wire::RingInfo& info) {
   config.on_met = [this](const Uuid& node, const Endpoint& at) {
     if (turn_away_fenced(node, at)) return;
     if (arcs_) arcs_->met(node, at);
+    if (at != config_.self) routing_.health().know(at);
     lost_.met(node, at);
   };
   ring_ = std::make_unique<Ring>(runtime_, transport_, std::move(config));
@@ -287,103 +292,119 @@ void Node::make_layers() {
     spdlog::error("this node will exceed its memory budget: a ring with {} arcs needs --memory {}M", map_.count(),
                   (needed >> 20U) + 1);
   client_ = make_client();
+  routing_.health().set_own_zone(config_.zone);
   keys_.start_lookups(*client_, [this] { return ring_->known_peers(); });
   order_ = std::make_unique<Order>(runtime_, transport_, *ring_);
   arcs_ = std::make_unique<Arcs>(
-      runtime_, disk_, *blocks_, std::make_shared<const Tree>(map_, config_.level, config_.founder),
+      runtime_, routing_.health(), disk_, *blocks_, std::make_shared<const Tree>(map_, config_.level, config_.founder),
       Arcs::Options{.self = self_,
                     .evict_after = config_.evict_after,
                     .raft = {.relaxed = ring_->relaxed()},
                     .log_memory = config_.memory.logs(),
                     .compare_every = config_.compare_every},
-      Arcs::Hooks{
-          .call = [this](wire::Peer to, Request request,
-                         Duration timeout) { return call(std::move(to), std::move(request), timeout); },
-          .post =
-              [this](Endpoint to, Request request) {
-                request.header.set_ring(ring_id_.bytes());
-                if (request.header.has_raft()) {
-                  request.header.mutable_raft()->set_clock(runtime_.wall_now());
-                  request.header.mutable_raft()->set_roster(block_service_->roster().known().number());
-                }
-                transport_.post(std::move(to), std::move(request));
-              },
-          .desired = [this](ArcNumber arc, Replicas members) { return desired(arc, std::move(members)); },
-          .find = [this](Uuid node) -> awaitable<void> { std::ignore = co_await ring_->find_node(node); },
-          .began_to_lead =
-              [this](ArcNumber arc) {
-                trees_->began_to_lead(arc);
-                // The leader before may have logged that a key was revoked, or new settings, and told nobody.
-                if (arc == 0) keys_.look();
-                if (arc == 0) settings_->look();
-              },
-          .silent = [this](const Endpoint& node) { client_->was_silent(node); },
-          .answer_lost = [this](ArcNumber arc) { trees_->answer_lost(arc); },
-          .lost =
-              [this](const Uuid& node, const Endpoint& at, Duration silent_for) {
-                if (!block_service_->is_upgraded()) lost_.add(node, at, silent_for);
-              },
-          .custody = [this](ArcNumber arc) { return block_service_->legacy().custody(arc); },
-          .may_have_tables = [this] { return block_service_->is_upgraded(); },
-          .can_cross_check = [this] { return supports(level_.level(), feature::kCrossChecks); },
-          .fatal = [this](Error error) { fail(std::move(error)); },
-          .is_in_maintenance = [this](const Uuid& node) { return block_service_->roster().is_in_maintenance(node); },
-          .is_out = [this](const Uuid& node) { return block_service_->roster().is_out(node); },
-          .set_offline = [this](bool is_offline) { transport_.set_offline(is_offline); }});
+      Arcs::Hooks{.call = [this](wire::Peer to, Request request,
+                                 Duration timeout) { return call(std::move(to), std::move(request), timeout); },
+                  .post =
+                      [this](Endpoint to, Request request) {
+                        request.header.set_ring(ring_id_.bytes());
+                        if (request.header.has_raft()) {
+                          request.header.mutable_raft()->set_clock(runtime_.wall_now());
+                          request.header.mutable_raft()->set_roster(roster_->known().number());
+                        }
+                        transport_.post(std::move(to), std::move(request));
+                      },
+                  .desired = [this](ArcNumber arc, Replicas members) { return desired(arc, std::move(members)); },
+                  .find = [this](Uuid node) -> awaitable<void> { std::ignore = co_await ring_->find_node(node); },
+                  .began_to_lead =
+                      [this](ArcNumber arc) {
+                        trees_->began_to_lead(arc);
+                        // The leader before may have logged that a key was revoked, or new settings, and told nobody.
+                        if (arc == 0) keys_.look();
+                        if (arc == 0) settings_->look();
+                      },
+                  .answer_lost = [this](ArcNumber arc) { trees_->answer_lost(arc); },
+                  .lost =
+                      [this](const Uuid& node, const Endpoint& at, Duration silent_for) {
+                        if (!block_service_->is_upgraded()) lost_.add(node, at, silent_for);
+                      },
+                  .custody = [this](ArcNumber arc) { return block_service_->legacy().custody(arc); },
+                  .may_have_tables = [this] { return block_service_->is_upgraded(); },
+                  .can_cross_check = [this] { return supports(level_.level(), feature::kCrossChecks); },
+                  .fatal = [this](Error error) { fail(std::move(error)); },
+                  .is_in_maintenance = [this](const Uuid& node) { return roster_->is_in_maintenance(node); },
+                  .is_evicted = std::bind_front(&Node::is_evicted, this),
+                  .set_offline = [this](bool is_offline) { transport_.set_offline(is_offline); }});
   // Where they were last: perhaps not where they were when they became members.
   for (const auto& peer : ring_->known_peers())
     if (Uuid node; Uuid::parse(peer.node(), node)) arcs_->met(node, endpoint_of(peer));
   settings_ = std::make_unique<SettingsWatch>(*client_, [this] { settings_changed(); });
   store_watch_ = std::make_unique<StoreWatch>(*client_, disk_, *arcs_, std::bind_front(&Node::fail, this));
+  make_roster();
   make_block_service();
   decommission_ =
       std::make_unique<Decommission>(Decommission::Parts{*client_, *blocks_, *ring_, *arcs_, *block_service_}, self_,
                                      [this] { ended_.set(Result<void>()); });
   trees_ = std::make_unique<TreeService>(
       runtime_, *arcs_, *client_, *settings_, clock_,
-      TreeService::Options{
-          .self = self_,
-          .entries_max = config_.entries_max,
-          .trim_every = config_.sweep_every,
-          .trash = {.keep = config_.keep_deleted,
-                    .tell = [this](std::uint64_t count) { transport_.tell_shortages(count); },
-                    .is_ring_nearly_full = [this] { return block_service_->is_ring_nearly_full(); }},
-          .news = {.is_on = [this] { return supports(level_.level(), feature::kLeaderNews); },
-                   .post_to_others = std::bind_front(&Node::post_to_others, this),
-                   .announce_period = [this] { return announce_period(block_service_->roster().known()); }}});
+      TreeService::Options{.self = self_,
+                           .entries_max = config_.entries_max,
+                           .trim_every = config_.sweep_every,
+                           .trash = {.keep = config_.keep_deleted,
+                                     .tell = [this](std::uint64_t count) { transport_.tell_shortages(count); },
+                                     .is_ring_nearly_full = [this] { return block_service_->is_ring_nearly_full(); }},
+                           .news = {.is_on = [this] { return supports(level_.level(), feature::kLeaderNews); },
+                                    .post_to_others = std::bind_front(&Node::post_to_others, this),
+                                    .announce_period = [this] { return announce_period(roster_->known()); }}});
   garbage_ = std::make_unique<Garbage>(runtime_, *blocks_, *client_, config_.sweep_every, [this](ArcNumber arc) {
     const auto& tables = block_service_->tables();
     return arc < tables.arcs() && tables.known(arc) ? tables.known(arc)->epoch : 0;
   });
 }
 
+void Node::make_roster() {
+  roster_ = std::make_unique<RosterWatch>(
+      *client_, clock_, disk_, config_.evict_after,
+      RosterWatch::Hooks{.self = [this] { return block_service_->describe_self(); },
+                         .is_fenced = [this](const Uuid& node) { return lost_.is_fenced(node); },
+                         .is_nearly_full = [this] { return block_service_->report_nearly_full(); },
+                         .space = [this] { return block_service_->describe_space(); },
+                         .changed = [this] { roster_changed(); }});
+  roster_keeper_ = std::make_unique<RosterKeeper>(
+      runtime_, clock_, *arcs_, *settings_, [this] { return ring_->replicas(); }, config_.evict_after,
+      [this](const wire::Roster& roster) { roster_->take(roster); });
+  self_check_ = std::make_unique<SelfCheck>(*client_, routing_, *roster_, config_.self,
+                                            [this](bool is_slow) { arcs_->set_slow(is_slow); });
+}
+
+void Node::start_roster() {
+  if (!serving_ || !block_service_->is_upgraded() || std::exchange(is_roster_started_, true)) return;
+  roster_keeper_->start();
+  roster_->start();
+  self_check_->start();
+}
+
 void Node::make_block_service() {
-  BlockPeers::Hooks network{
-      .call = std::bind_front(&RingClient::call, client_.get()),
-      .post =
-          [this](Endpoint to, Request request) {
-            request.header.set_ring(ring_id_.bytes());
-            transport_.post(std::move(to), std::move(request));
-          },
-      .latest = std::bind_front(&Arcs::latest_address, arcs_.get()),
-      .last_heard = std::bind_front(&Arcs::last_heard, arcs_.get()),
-      .is_unheard = [this](const Uuid& node) { return arcs_->unheard_followers().contains(node); }};
-  block_service_ = std::make_unique<BlockService>(
-      *client_, *arcs_, *blocks_, *settings_,
-      BlockService::Options{.self = self_,
-                            .zone = config_.zone,
-                            .host = config_.host,
-                            .evict_after = config_.evict_after,
-                            .is_upgraded = supports(level_.level(), feature::kPlacement),
-                            .replicas = [this] { return ring_->replicas(); },
-                            .is_fenced = [this](const Uuid& node) { return lost_.is_fenced(node); },
-                            .roster_changed = [this] { roster_changed(); },
-                            .trash_bytes = [this] { return trees_->trash().bytes(); },
-                            .network = std::move(network)});
+  BlockPeers::Hooks network{.call = std::bind_front(&RingClient::call_holder, client_.get()),
+                            .post =
+                                [this](Endpoint to, Request request) {
+                                  request.header.set_ring(ring_id_.bytes());
+                                  transport_.post(std::move(to), std::move(request));
+                                },
+                            .latest = std::bind_front(&Arcs::latest_address, arcs_.get()),
+                            .last_heard = std::bind_front(&Arcs::last_heard, arcs_.get())};
+  block_service_ =
+      std::make_unique<BlockService>(*client_, *arcs_, *blocks_, *settings_, *roster_,
+                                     BlockService::Options{.self = self_,
+                                                           .zone = config_.zone,
+                                                           .host = config_.host,
+                                                           .evict_after = config_.evict_after,
+                                                           .is_upgraded = supports(level_.level(), feature::kPlacement),
+                                                           .trash_bytes = [this] { return trees_->trash().bytes(); },
+                                                           .network = std::move(network)});
 }
 
 void Node::post_to_others(const Request& request) {
-  for (const auto& node : block_service_->roster().known().nodes()) {
+  for (const auto& node : roster_->known().nodes()) {
     if (node.state() > wire::Roster::LEAVING || node.peer().node() == self_.node()) continue;
     auto copy = request;
     copy.header.set_ring(ring_id_.bytes());
@@ -393,7 +414,7 @@ void Node::post_to_others(const Request& request) {
 
 void Node::heard_of_roster(std::uint64_t number) {
   if (number == 0 || !serving_) return;
-  block_service_->roster().heard(number);
+  roster_->heard(number);
   check_level(number);
 }
 
@@ -403,8 +424,10 @@ void Node::check_level(std::uint64_t roster) {
 }
 
 void Node::roster_changed() {
-  check_level(block_service_->roster().known().number());
-  for (const auto& listed : block_service_->roster().known().nodes())
+  roster_order_.reset();
+  block_service_->roster_changed();
+  check_level(roster_->known().number());
+  for (const auto& listed : roster_->known().nodes())
     if (Uuid node; listed.fenced() && Uuid::parse(listed.peer().node(), node)) fenced_by_roster_.insert(node);
   arcs_->ring_changed();
 }
@@ -432,7 +455,7 @@ std::unique_ptr<RingClient> Node::make_client() {
 awaitable<void> Node::hand_over_for_stop() {
   if (config_.maintenance_on_stop == 0s || !supports(level_.level(), feature::kMaintenance) || ring_->is_alone())
     co_return;
-  auto& roster = block_service_->roster();
+  auto& roster = *roster_;
   if (const auto begun = co_await roster.begin_maintenance(config_.maintenance_on_stop, kHandOverTime); !begun) {
     spdlog::warn("this node stops without maintenance, and is evicted as usual: {}", begun.error().text());
     co_return;
@@ -481,11 +504,16 @@ awaitable<void> Node::stop() {
   co_await lost_.stop();
   if (trees_) co_await trees_->stop();
   if (block_service_) co_await block_service_->stop();
+  if (self_check_) co_await self_check_->stop();
+  if (roster_) co_await roster_->stop();
+  if (roster_keeper_) co_await roster_keeper_->stop();
   if (settings_) co_await settings_->stop();
   if (client_) co_await client_->stop();
   if (joining_client_) co_await joining_client_->stop();
   if (arcs_) co_await arcs_->stop();
   if (order_) co_await order_->stop();
+  routing_.cancel();
+  co_await routing_.join();
   if (blocks_) co_await blocks_->stop();
   if (boot_noted_ && !has_left()) std::ignore = co_await put_boot(std::string(kStoppedWell));
 }
@@ -505,47 +533,6 @@ awaitable<Result<Reply>> Node::call(wire::Peer to, Request request, Duration tim
   return transport_.call(endpoint_of(to), std::move(request), timeout);
 }
 
-/// Clockwise from the arc's point: the ring's nodes, and among them members that it does not see at this moment.
-awaitable<std::optional<Arcs::Desired>> Node::desired(ArcNumber arc, Replicas members) {
-  auto found = co_await order_->of(arc);
-  if (!found) co_return std::nullopt;
-  std::vector<Position> nodes;
-  for (const auto& member : members) nodes.push_back({.id = {}, .node = member.node, .index = 0, .at = member.at});
-  auto described = co_await order_->describe(std::move(nodes));
-  const auto point = map_.point(arc);
-  auto distance = [&](const Candidate& candidate) {
-    Uuid node;
-    Uuid::parse(candidate.peer.node(), node);
-    std::optional<Id> nearest;
-    for (int i = 0; i < ring_->positions(); ++i)
-      if (auto far = position_id(node, static_cast<std::uint32_t>(i)) - point; !nearest || far < *nearest)
-        nearest = far;
-    return *nearest;
-  };
-  Arcs::Desired desired;
-  std::map<Id, Candidate> candidates;
-  auto replica_of = [](const wire::Peer& peer) {
-    Replica replica{.at = endpoint_of(peer)};
-    Uuid::parse(peer.node(), replica.node);
-    return replica;
-  };
-  for (auto& candidate : *found) {
-    desired.listed.push_back(replica_of(candidate.peer));
-    if (candidate.peer.node() == self_.node()) candidate.leaving = decommission_->is_leaving();
-    const auto far = distance(candidate);
-    candidates.emplace(far, std::move(candidate));
-  }
-  for (auto& member : described) {
-    const auto far = distance(member);
-    candidates.emplace(far, std::move(member)).first->second.is_member = true;
-  }
-  std::vector<Candidate> in_order;
-  for (auto& [far, candidate] : candidates) in_order.push_back(std::move(candidate));
-  for (const auto& peer : choose(in_order, ring_->replicas())) desired.chosen.push_back(replica_of(peer));
-  if (settings_->is_sure()) desired.promised = settings_->known().replicas();
-  co_return desired;
-}
-
 bool Node::turn_away_fenced(const Uuid& node, const Endpoint& at) {
   if (!is_fenced(node)) return false;
   Request request;
@@ -562,9 +549,9 @@ awaitable<Result<void>> Node::forget(wire::ForgetNode request) {
     co_return Error{Errc::bad_message, "malformed request: it names no node to forget"};
   // Heartbeats report a fence by themselves, and `status` names the node until it is forgotten.
   if (request.fence())
-    block_service_->roster().hurry();
+    roster_->hurry();
   else if (request.node() != self_.node())
-    block_service_->roster().forget(node);
+    roster_->forget(node);
   if (!request.fence()) co_return co_await lost_.forget(node);
 
   if (config_.fence)

@@ -19,10 +19,13 @@
 #include "daemon/node/blocks/block_service.h"
 #include "daemon/node/cluster/identities.h"
 #include "daemon/node/cluster/lost_nodes.h"
+#include "daemon/node/cluster/roster_keeper.h"
+#include "daemon/node/cluster/roster_watch.h"
 #include "daemon/node/cluster/store_watch.h"
 #include "daemon/node/decommission.h"
 #include "daemon/node/metadata/tree_service.h"
 #include "daemon/node/placement/order.h"
+#include "daemon/node/placement/roster_order.h"
 #include "daemon/node/shared/ring_clock.h"
 #include "daemon/ring/ring.h"
 #include "proto/client/ring_client.h"
@@ -31,6 +34,8 @@
 #include "proto/wire/settings.h"
 
 namespace chordfs {
+
+class SelfCheck;
 
 struct NodeConfig {
   Endpoint self;               ///< Where others reach this node.
@@ -95,6 +100,7 @@ class Node {
   const Arcs* arcs() const { return arcs_.get(); }
   const BlockStore* blocks() const { return blocks_.get(); }
   const BlockService* block_service() const { return block_service_.get(); }
+  const RosterWatch& roster() const { return *roster_; }
   const wire::Peer& self() const { return self_; }
   const Uuid& ring_id() const { return ring_id_; }
   /// Began this run by making a ring, by joining one, or by coming back to one.
@@ -114,6 +120,9 @@ class Node {
   void make_ring(const wire::RingInfo& info);
   void make_layers();
   void make_block_service();
+  void make_roster();
+  /// Does nothing until the node serves, and its ring has feature::kPlacement.
+  void start_roster();
   /// Returns the paths that are no disks of other nodes.
   awaitable<Result<std::vector<std::string>>> adopt_named_disks(std::vector<std::string> paths, Uuid self);
   awaitable<Result<void>> add_disks(std::vector<std::string> paths);
@@ -124,6 +133,10 @@ class Node {
   bool has_left() const { return decommission_ && decommission_->has_left(); }
 
   awaitable<Reply> handle(Request request, Sender sender);
+  /// Passes a wire::Relay on, or carries it out if it has been passed on.
+  awaitable<Reply> relay(Request request, Sender sender);
+  bool is_in_ring(const Endpoint& node) const;
+  awaitable<Reply> ping(Request request);
   awaitable<Result<Reply>> dispatch(Request request, Sender sender);
   /// Carries out the request only if the arc's log still has what the client relies on.
   awaitable<Result<Reply>> dispatch_verified(ArcNumber arc, Request request, Sender sender);
@@ -142,12 +155,19 @@ class Node {
   /// Returns true, and tells the node to stop, if `chordfs recover` has given it up.
   bool turn_away_fenced(const Uuid& node, const Endpoint& at);
   awaitable<std::optional<Arcs::Desired>> desired(ArcNumber arc, Replicas members);
+  bool follows_roster() const { return supports(level_.level(), feature::kRosterPlacement) && roster_->is_current(); }
+  std::optional<std::vector<Candidate>> candidates_by_roster(ArcNumber arc, const Replicas& members);
+  /// Adds the nodes that Chord names to `listed`.
+  awaitable<std::optional<std::vector<Candidate>>> candidates_by_chord(ArcNumber arc, Replicas members,
+                                                                       Replicas& listed);
+  bool is_evicted(const Uuid& node, bool is_overdue) const;
   awaitable<Result<Reply>> call(wire::Peer to, Request request, Duration timeout);
   void post_to_others(const Request& request);
   awaitable<void> save_peers();
   void fail(Error error);
 
   Runtime& runtime_;
+  RoutingTransport routing_;
   LocalTransport transport_;
   Disk& disk_;
   NodeConfig config_;
@@ -162,6 +182,10 @@ class Node {
   std::unique_ptr<Arcs> arcs_;
   std::unique_ptr<Order> order_;
   std::unique_ptr<SettingsWatch> settings_;
+  std::unique_ptr<RosterWatch> roster_;
+  std::unique_ptr<RosterKeeper> roster_keeper_;
+  std::optional<RosterOrder> roster_order_;  ///< This is made from each roster when it is first needed.
+  std::unique_ptr<SelfCheck> self_check_;
   std::unique_ptr<BlockService> block_service_;
   std::unique_ptr<TreeService> trees_;
   std::unique_ptr<Garbage> garbage_;
@@ -174,7 +198,7 @@ class Node {
   RingClock clock_{runtime_};
   Identities identities_{runtime_};
   bool serving_ = false;
-  bool boot_noted_ = false;
+  bool boot_noted_ = false, is_roster_started_ = false;
   OneShot<Result<void>> ended_;
   TaskGroup tasks_;
 };

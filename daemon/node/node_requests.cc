@@ -4,6 +4,7 @@
 #include <boost/asio/this_coro.hpp>
 #include <optional>
 
+#include "daemon/node/cluster/self_check.h"
 #include "daemon/node/node.h"
 #include "daemon/node/shared/propose.h"
 #include "proto/base/at_once.h"
@@ -43,8 +44,7 @@ std::optional<ArcNumber> led_arc(const wire::Request& request) {
     case wire::Request::kQuery:
       return request.query().arc();
     case wire::Request::kAssertOpens:
-      // Any node relays, and must check who owns the session.
-      return request.assert_opens().relay() ? std::nullopt : std::optional(request.assert_opens().arc());
+      return request.assert_opens().arc();
     case wire::Request::kSyncArc:
       return request.sync_arc().arc();
     case wire::Request::kHeartbeat:
@@ -88,6 +88,7 @@ std::optional<ArcNumber> led_arc(const wire::Request& request) {
     case wire::Request::kCut:
     case wire::Request::kLeaderNews:
     case wire::Request::kVouch:
+    case wire::Request::kRelay:
     case wire::Request::KIND_NOT_SET:
       break;
   }
@@ -168,6 +169,7 @@ awaitable<Reply> Node::handle(Request request, Sender sender) {
     settings_->heard(request.header.settings());
     trees_->trash().heard(request.header.shortages());
   }
+  if (request.header.has_relay()) co_return co_await relay(std::move(request), std::move(sender));
   const auto arc = led_arc(request.header).value_or(map_.count());
   const auto kind = request.header.kind_case();
   const auto answer = waits_for(runtime_, co_await asio::this_coro::cancellation_state, [this, arc, kind] {
@@ -188,6 +190,7 @@ awaitable<Reply> Node::handle(Request request, Sender sender) {
   if (result && settings_ && !settings_->known().mirrors().empty()) result->header.set_mirrors(true);
   runtime_.counts().answers(wire::name_of(kind)).add(runtime_.now() - answer.begun());
   auto reply = result ? std::move(*result) : error_reply(result.error());
+  reply.header.set_is_slow(self_check_ && self_check_->is_slow());
   if (trees_ && shows_clock(kind)) trees_->deadlines().show_clock(reply.header);
   if (result && !reply.header.has_arc_view()) co_return reply;
   if (arcs_)
@@ -207,6 +210,7 @@ awaitable<Result<Reply>> Node::dispatch(Request request, Sender sender) {
     case wire::Request::kLeaveNotice:
     case wire::Request::kRingInfo:
       if (!ring_) co_return Error{Errc::busy, "this node is starting"};
+      if (header.has_ping()) co_return co_await ping(std::move(request));
       co_return co_await ring_->handle(header);
     case wire::Request::kTransaction:
     case wire::Request::kOperation:
@@ -242,6 +246,7 @@ awaitable<Result<Reply>> Node::dispatch(Request request, Sender sender) {
     case wire::Request::kForgetNode:
     case wire::Request::kCut:
     case wire::Request::kVouch:
+    case wire::Request::kRelay:
     case wire::Request::KIND_NOT_SET:
       break;
   }
@@ -267,7 +272,7 @@ awaitable<Result<Reply>> Node::dispatch_verified(ArcNumber arc, Request request,
 awaitable<Result<Reply>> Node::renew_leases(wire::RenewLeases request) {
   CO_TRY(auto reply, co_await trees_->renew_leases(std::move(request)));
   reply.header.mutable_leases()->set_peers(ring_->peer_changes());
-  for (const auto& node : arcs_->unheard_followers()) reply.header.mutable_leases()->add_unheard(node.bytes());
+  for (const auto& node : routing_.health().unheard()) reply.header.mutable_leases()->add_unheard(node);
   co_return reply;
 }
 
@@ -311,23 +316,23 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
     case wire::Request::kDropBlock:
       co_return co_await block_service_->drop(std::move(*header.mutable_drop_block()));
     case wire::Request::kHeartbeat:
-      co_return co_await block_service_->heartbeat(std::move(*header.mutable_heartbeat()));
+      co_return co_await roster_keeper_->heartbeat(std::move(*header.mutable_heartbeat()));
     case wire::Request::kIdentity: {
       if (!arcs_->leads(0)) co_return arcs_->not_owner(0);
-      auto roster = block_service_->roster().known();
+      auto roster = roster_->known();
       // Only arc 0 knows whether a roster will come: an upgrade that has prepared the nodes may wait for this very
       // join.
       if (roster.nodes().empty()) {
         REACHED("join finds no roster");
-        CO_TRY(roster, co_await block_service_->read_roster());
+        CO_TRY(roster, co_await roster_keeper_->read());
       }
       co_return co_await identities_.choose(std::move(*header.mutable_identity()), std::move(roster),
                                             {map_, ring_->positions(), ring_->replicas()});
     }
     case wire::Request::kSpace:
-      co_return block_service_->space();
+      co_return roster_keeper_->space();
     case wire::Request::kMaintenance:
-      co_return co_await block_service_->set_maintenance(std::move(*header.mutable_maintenance()));
+      co_return co_await roster_keeper_->set_maintenance(std::move(*header.mutable_maintenance()));
     case wire::Request::kPlacementReport:
       CO_TRY_VOID(block_service_->report(std::move(*header.mutable_placement_report())));
       co_return reply;
@@ -390,6 +395,7 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
     case wire::Request::kFind:
     case wire::Request::kLeaveNotice:
     case wire::Request::kRingInfo:
+    case wire::Request::kRelay:
     case wire::Request::KIND_NOT_SET:
       break;
   }
@@ -476,7 +482,7 @@ void Node::add_arcs(wire::Status& status, const wire::StatusRequest& request) co
 
 /// Programs before version 0.4 read this instead of the roster.
 void Node::add_lost_nodes(wire::Status& status) const {
-  const auto& roster = block_service_->roster().known();
+  const auto& roster = roster_->known();
   if (roster.number() == 0) *status.mutable_lost() = lost_.list().nodes();
   for (const auto& node : roster.nodes()) {
     if (node.state() != wire::Roster::OUT && !node.is_reported()) continue;
@@ -492,6 +498,8 @@ void Node::add_work(wire::NodeWork& work) const {
     *work.add_requests() = wire::to_wire(kind, latencies, wire::Parts::all);
   arcs_->add_work(work);
   trees_->add_work(work);
+  routing_.health().add_faults(*work.mutable_link_faults());
+  self_check_->add_work(work);
 }
 
 }  // namespace chordfs

@@ -1,6 +1,6 @@
 #pragma once
-// MemoryBudget divides the memory of a node (--memory) among its parts. What the shares leave, two fifths, is for the
-// program, for blocks on their way to and from the disks, and for the state of each arc. Pure.
+// MemoryBudget divides the memory of a node (--memory) among its parts. What the shares leave, three eighths, is for
+// the program, for blocks on their way to and from the disks, and for the state of each arc. Pure.
 
 #include <cstddef>
 
@@ -14,6 +14,7 @@ struct MemoryBudget {
   std::size_t memtable() const { return total / 32; }
   /// Requests that have arrived, and replies that are not sent yet.
   std::size_t connections() const { return total / 4; }
+  std::size_t send_queues() const { return total / 32; }
   std::size_t logs() const { return total / 32; }
 
   /// Returns the least budget for a ring with so many arcs. A node keeps the placement table and a short log of each.

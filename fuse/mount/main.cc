@@ -144,6 +144,7 @@ awaitable<Problem> run_client(Server server, Transport& transport, Guard& guard,
     via = *std::move(doors);
   }
   RingClient client(runtime, transport, std::move(via));
+  client.health().set_own_zone(options.zone);
   client.tell_work([&runtime, name = session_name(options)] { return work_of(runtime.counts(), name); });
   client.when_shut_out([&options](const Error& error) {
     spdlog::error("{}: the ring refuses this mount, and all its calls fail: {}", options.mount_point, error.context);

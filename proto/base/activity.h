@@ -9,6 +9,7 @@
 #include <boost/asio/cancellation_state.hpp>
 #include <boost/intrusive/list.hpp>
 #include <concepts>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -42,6 +43,7 @@ class Activity : public boost::intrusive::list_base_hook<boost::intrusive::link_
   // Asio gives each task a slot of its own, by which it cancels what the task waits for: so tasks are told apart.
   /// False in a coroutine that no TaskGroup runs.
   bool has_coroutine() const { return coroutine_.is_connected(); }
+  const boost::asio::cancellation_slot& coroutine() const { return coroutine_; }
   bool same_coroutine(const Activity& other) const { return has_coroutine() && coroutine_ == other.coroutine_; }
 
   /// It has been logged as one that takes long.
@@ -50,8 +52,13 @@ class Activity : public boost::intrusive::list_base_hook<boost::intrusive::link_
 
  protected:
   ~Activity() = default;
+  /// Call this while words() still works.
+  void tell_end() const {
+    if (on_end_) on_end_(*this);
+  }
 
  private:
+  const std::function<void(const Activity&)>& on_end_;
   const boost::asio::cancellation_slot coroutine_;
   const Kind kind_;
   bool told_ = false;
@@ -72,6 +79,7 @@ class ActivityOf final : public Activity {
   ActivityOf(Runtime& runtime, const boost::asio::cancellation_state& coroutine, Kind kind, std::string_view name,
              Words words)
       : Activity(runtime, coroutine, kind, name), words_(std::move(words)) {}
+  ~ActivityOf() { tell_end(); }
   std::string words() const override { return words_(); }
 
  private:

@@ -27,6 +27,8 @@ class Runtime {
   virtual Time now() const = 0;
   /// Nanoseconds since 1970, for timestamps that people read. Never for protocol decisions.
   virtual std::int64_t wall_now() const = 0;
+  /// Returns how much CPU time this thread has used.
+  virtual Duration cpu_time() const { return {}; }
   /// 64 uniform bits; cryptographic in the real world, seeded in the simulated one.
   virtual std::uint64_t random() = 0;
   /// Calls `callback` once at `when` (or at once, if past) from the executor. Equal times fire in order of scheduling.
@@ -36,6 +38,8 @@ class Runtime {
 
   /// What its coroutines do and wait for, for people who look into the program.
   Activities& activities() { return activities_; }
+  /// If this is set, it is called for each Activity that ends.
+  std::function<void(const Activity&)>& on_activity_end() { return on_activity_end_; }
   Counts& counts() { return counts_; }
 
   /// Throws boost::system::system_error(operation_aborted) when the coroutine is cancelled.
@@ -47,6 +51,7 @@ class Runtime {
 
  private:
   Activities activities_;
+  std::function<void(const Activity&)> on_activity_end_;
   Counts counts_;
 };
 

@@ -109,6 +109,8 @@ ArcCall::Then ArcCall::take(const Asked& asked, Time now) {
     met_silence_ = true;
     patience_->too_short_for(asked.node);
   }
+  // The request has expired on a slow link.
+  if (asked.code == Errc::busy && asked.took > asked.timeout) patience_->needs(2 * asked.took);
   switch (asked.code) {
     case Errc::not_owner:
       note(asked);

@@ -3,8 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <boost/asio/this_coro.hpp>
 #include <utility>
 
+#include "proto/base/at_end.h"
 #include "proto/base/at_once.h"
 #include "proto/base/reached.h"
 #include "proto/base/tunable.h"
@@ -27,7 +29,9 @@ wire::GetBlock part_of(ArcNumber arc, const std::string& block, std::uint32_t of
 constexpr std::size_t kHoldersTried = 2;
 /// A call must outlast the ping beside it. Otherwise a frozen holder passes for a slow one, and the request waits for
 /// it again at the arc's leader.
-constexpr Duration kHolderTimeoutMin = Suspects::kPingAfter + Suspects::kPingPatience + 250ms;
+constexpr Duration kHolderTimeoutMin = kSlowCallAfter + kPingPatience + 250ms;
+constexpr Duration kHedgeAfterMin = 30ms;
+constexpr int kHedgeAfterTimes = 4;
 /// A read of this size is cheaper with a second request than through a leader that has to fetch it.
 TUNABLE(std::uint32_t, kReferredBytesMin, 256U << 10, 2048);
 constexpr Duration kFullNodeAvoidedFor = 10s, kUnheardNodeAvoidedFor = 1s;
@@ -47,12 +51,11 @@ bool describes_another_block(const wire::BlockReply& reply, const BlockFacts& kn
 }  // namespace
 
 BlockClient::BlockClient(const Client& client, Router& router)
-    : client_(client), router_(router), suspects_(router.runtime(), std::bind_front(&Router::call, &router)) {}
+    : client_(client), router_(router), health_(router.health()), reads_(router.runtime()) {}
 
 void BlockClient::learn(const wire::Reply& reply) {
   for (const auto& node : reply.full()) full_until_[node.node()] = router_.runtime().now() + kFullNodeAvoidedFor;
-  for (const auto& node : reply.leases().unheard())
-    unheard_until_[node] = router_.runtime().now() + kUnheardNodeAvoidedFor;
+  for (const auto& node : reply.leases().unheard()) health_.note_unheard(node, kUnheardNodeAvoidedFor);
   if (!reply.has_placement()) return;
   auto table = PlacementTable::parse(reply.placement());
   if (!table) return;
@@ -71,12 +74,12 @@ BlockClient::Table BlockClient::table_of(ArcNumber arc) {
 
 int BlockClient::placement_cost(std::string_view block) {
   std::erase_if(full_until_, [now = router_.runtime().now()](const auto& one) { return one.second <= now; });
-  if (full_until_.empty() && suspects_.empty()) return 0;
+  if (full_until_.empty() && health_.suspects().empty()) return 0;
   const auto table = table_of(client_.arc_of_block(block));
   if (!table) return 1;
   const auto is_in_the_way = [&](NodeIndex node) {
     const auto& peer = table->nodes[node].peer();
-    return full_until_.contains(peer.node()) || suspects_.has(peer);
+    return full_until_.contains(peer.node()) || health_.silent_for(peer);
   };
   const auto& row = table->row_of(block);
   // If every node has a fragment of each block, no identifier avoids any of them.
@@ -84,9 +87,8 @@ int BlockClient::placement_cost(std::string_view block) {
   return 2 * static_cast<int>(std::ranges::count_if(row.holders(), is_in_the_way) + slots);
 }
 
-/// The Router and the Suspects share what they learn, so that a frozen node costs a call one wait and not two.
-bool BlockClient::is_silent(const wire::Peer& node) {
-  return suspects_.has(node) || router_.is_silent(endpoint_of(node));
+bool BlockClient::is_avoided(const wire::Peer& node) {
+  return health_.has_faults() && (health_.is_suspect(node) || health_.is_slow(endpoint_of(node)));
 }
 
 BlockClient::Route BlockClient::route_for(ArcNumber arc, std::string_view block, std::size_t block_length) {
@@ -101,31 +103,86 @@ BlockClient::Route BlockClient::route_for(ArcNumber arc, std::string_view block,
   return route;
 }
 
+BlockClient::Route BlockClient::ranked(Route route, PeerHealth::Transfer kind, std::size_t bytes) {
+  if (route.table) rank_holders(router_, *route.table, route.nodes, kind, bytes);
+  return route;
+}
+
+awaitable<Result<Reply>> BlockClient::call_holder(wire::Peer holder, Request request) {
+  auto& runtime = router_.runtime();
+  ++runtime.counts().of("requests to arcs");
+  const auto kind = request.header.has_put_block() ? PeerHealth::Transfer::put : PeerHealth::Transfer::read;
+  const auto sent = request.payload.size() + request.header.put_block().from().length();
+  const auto began = runtime.now();
+  auto reply = co_await router_.call_holder(holder, std::move(request), std::max(timeout_.get(), kHolderTimeoutMin));
+  if (reply || reply.code() == Errc::timed_out) {
+    const auto now = runtime.now();
+    timeout_.observe(now - began);
+    health_.times(endpoint_of(holder), kind).add(sent + (reply ? reply->payload.size() : 0), now - began, now);
+  }
+  co_return reply;
+}
+
+/// The first reply wins. An error counts once no other read is left.
+struct BlockClient::Race {
+  int running = 0;
+  OneShot<Result<Reply>> done;
+};
+
+awaitable<void> BlockClient::run_in(std::shared_ptr<Race> race, wire::Peer holder, Request request) {
+  Result<Reply> reply = Error{Errc::cancelled, "the program is stopping"};
+  ++race->running;
+  const AtEnd end([&] {
+    if (--race->running == 0 || reply) race->done.set(std::move(reply));
+  });
+  reply = co_await call_holder(std::move(holder), std::move(request));
+}
+
+awaitable<Result<Reply>> BlockClient::read_hedged(const wire::Peer& first, const wire::Peer& second,
+                                                  const Request& request) {
+  auto& runtime = router_.runtime();
+  const auto times_of = [this](const wire::Peer& node) -> auto& {
+    return health_.times(endpoint_of(node), PeerHealth::Transfer::read);
+  };
+  const auto bytes = std::min<std::size_t>(request.header.get_block().length(), kBlockBytesMax);
+  hedges_.earn(bytes);
+  const auto race = std::make_shared<Race>();
+  const auto waiting = waits_for(runtime, co_await asio::this_coro::cancellation_state,
+                                 [&] { return "a block from node " + endpoint_of(first).text(); });
+  reads_.spawn("read a block", run_in(race, first, request));
+  for (auto wait = kHedgeAfterMin; !reads_.stopping(); wait = std::min(2 * wait, kSlowCallAfter)) {
+    if (auto reply = co_await race->done.wait_for(runtime, wait)) co_return *std::move(reply);
+    const auto now = runtime.now();
+    const auto waited = now - waiting.begun();
+    // If the other holder's speed is unknown, this node's past stands in for it.
+    const auto usual =
+        times_of(second).expected(bytes, now).or_else([&] { return times_of(first).expected(bytes, now); });
+    // If the other holder is late too, the bottleneck is here.
+    if (!usual || waited < kHedgeAfterTimes * *usual || health_.is_moving(endpoint_of(second)) || !hedges_.spend(bytes))
+      continue;
+    REACHED("slow read is hedged");
+    ++runtime.counts().of("hedged reads");
+    times_of(first).add(bytes, waited, now);
+    reads_.spawn("read a block", run_in(race, second, request));
+    co_return co_await race->done.wait();
+  }
+  co_return Error{Errc::cancelled, "the program is stopping"};
+}
+
 template <class Wanted>
 awaitable<Result<Reply>> BlockClient::call(Request& request, Wanted& wanted, Route route) {
   wanted.set_version(route.table ? route.table->version : 0);
   wanted.set_direct(true);
-  // Mounts that write one file wait for one another, so each must not find a dead node by a timeout of its own.
-  std::erase_if(unheard_until_, [now = router_.runtime().now()](const auto& one) { return one.second <= now; });
-  const auto is_heard = [&](NodeIndex node) {
-    return !unheard_until_.contains(route.table->nodes[node].peer().node());
-  };
-  if (!unheard_until_.empty()) {
-    REACHED("block request avoids a node that a leader does not hear");
-    std::ranges::rotate(route.nodes, std::ranges::find_if(route.nodes, is_heard));
-  }
+  const auto peer_at = [&](std::size_t i) -> const wire::Peer& { return route.table->nodes[route.nodes[i]].peer(); };
   for (std::size_t i = 0, tried = 0; i < route.nodes.size() && tried < kHoldersTried; ++i) {
-    const auto& holder = route.table->nodes[route.nodes[i]].peer();
-    if (is_silent(holder)) continue;
+    const auto& holder = peer_at(i);
+    if (health_.is_suspect(holder)) continue;
     ++tried;
-    ++router_.runtime().counts().of("requests to arcs");
-    const auto began = router_.runtime().now();
-    auto reply = co_await suspects_.call(holder, request, std::max(timeout_.get(), kHolderTimeoutMin));
-    if (reply || reply.code() == Errc::timed_out) timeout_.observe(router_.runtime().now() - began);
+    const bool may_hedge = request.header.has_get_block() && i + 1 < route.nodes.size();
+    auto reply = co_await (may_hedge ? read_hedged(holder, peer_at(i + 1), request) : call_holder(holder, request));
     if (reply || is_verdict(reply.code())) co_return reply;
-    if (reply.code() != Errc::unreachable) break;
+    if (reply.code() != Errc::unreachable && !is_avoided(holder)) break;
     REACHED("block request tries the next holder");
-    router_.was_silent(endpoint_of(holder));
   }
   REACHED_IF(route.table, "block request falls back to the leader");
   wanted.set_direct(false);
@@ -140,7 +197,9 @@ awaitable<Result<void>> BlockClient::put_block(std::string block, Bytes contents
   put.set_crc(crc ? *crc : crc32c(contents.view()));
   put.set_block(std::move(block));
   request.payload = std::move(contents);
-  CO_TRY_VOID(co_await call(request, put, route_for(arc, put.block(), request.payload.size())));
+  const auto bytes = request.payload.size();
+  CO_TRY_VOID(
+      co_await call(request, put, ranked(route_for(arc, put.block(), bytes), PeerHealth::Transfer::put, bytes)));
   co_return Result<void>();
 }
 
@@ -149,12 +208,7 @@ awaitable<Result<Bytes>> BlockClient::get_block(std::string block, std::uint32_t
   auto arc = client_.arc_of_block(block);
   ++router_.runtime().counts().of(kBlocksAskedFor);
   const auto attempt = [&](bool may_be_referred) {
-    auto route = route_for(arc, block, known.length);
-    // A node on this machine is read without the network.
-    const auto is_local = [&](NodeIndex node) {
-      return router_.is_local(endpoint_of(route.table->nodes[node].peer()));
-    };
-    std::ranges::rotate(route.nodes, std::ranges::find_if(route.nodes, is_local));
+    auto route = ranked(route_for(arc, block, known.length), PeerHealth::Transfer::read, length);
     const bool is_coded = route.table && route.table->layout.codes(known.length) && length > 0 && offset < known.length;
     auto get = part_of(arc, block, offset, length);
     get.set_may_refer(may_be_referred);
@@ -205,7 +259,7 @@ awaitable<Result<BlockClient::Checked>> BlockClient::read_fragments(wire::GetBlo
   const auto holders = table.row_of(get.block()).slots().subspan(first, (end - 1) / each - first + 1);
   // A node that decodes reads a whole stripe anyway, so it is asked for all of it.
   if (end - get.offset() > each &&
-      std::ranges::any_of(holders, [&](NodeIndex node) { return is_silent(table.nodes[node].peer()); }))
+      std::ranges::any_of(holders, [&](NodeIndex node) { return is_avoided(table.nodes[node].peer()); }))
     co_return co_await read(std::move(get), std::move(route), known);
   std::vector<Bytes> runs(holders.size());
   std::vector<std::uint32_t> crcs(holders.size());
@@ -213,7 +267,9 @@ awaitable<Result<BlockClient::Checked>> BlockClient::read_fragments(wire::GetBlo
   const auto read_one = [&](std::size_t i) -> awaitable<Result<void>> {
     const auto begin = static_cast<std::uint32_t>(first + i) * each, from = std::max(begin, get.offset());
     auto own = route;
-    std::ranges::iter_swap(own.nodes.begin(), std::ranges::find(own.nodes, holders[i]));
+    if (const auto holder = std::ranges::find(own.nodes, holders[i]);
+        holder != own.nodes.end() && !is_avoided(table.nodes[*holder].peer()))
+      std::rotate(own.nodes.begin(), holder, holder + 1);
     CO_TRY(auto part, co_await read(part_of(get.arc(), get.block(), from, std::min(begin + each, end) - from),
                                     std::move(own), known));
     is_foreign = is_foreign || part.is_foreign;
@@ -236,7 +292,8 @@ awaitable<Result<std::uint32_t>> BlockClient::copy_block(std::string block, std:
   put.set_arc(arc);
   put.set_block(std::move(block));
   *put.mutable_from() = part_of(client_.arc_of_block(from), from, offset, length);
-  CO_TRY(auto reply, co_await call(request, put, route_for(arc, put.block(), length)));
+  CO_TRY(auto reply,
+         co_await call(request, put, ranked(route_for(arc, put.block(), length), PeerHealth::Transfer::put, length)));
   co_return reply.header.block().crc();
 }
 

@@ -10,7 +10,7 @@
 
 #include "proto/base/lru.h"
 #include "proto/client/router.h"
-#include "proto/client/suspects.h"
+#include "proto/client/routing/holder_choice.h"
 #include "proto/rpc/adaptive_timeout.h"
 #include "proto/wire/placement_table.h"
 
@@ -22,8 +22,8 @@ inline constexpr std::string_view kBlocksAskedFor = "blocks asked for";
 class BlockClient {
  public:
   BlockClient(const Client& client, Router& router);
-  void cancel() { suspects_.cancel(); }
-  awaitable<void> join() { return suspects_.join(); }
+  void cancel() { reads_.stop(); }
+  awaitable<void> join() { return reads_.join(); }
 
   /// Takes the placement table and the full nodes from a reply.
   void learn(const wire::Reply& reply);
@@ -51,9 +51,16 @@ class BlockClient {
   static constexpr std::size_t kTablesBytesMax = 32U << 20;
 
   Table table_of(ArcNumber arc);
-  bool is_silent(const wire::Peer& node);
-  /// Returns the holders in the order in which they are tried.
+  /// Returns true if a fragment is sooner rebuilt from parity than read from this node.
+  bool is_avoided(const wire::Peer& node);
   Route route_for(ArcNumber arc, std::string_view block, std::size_t block_length);
+  /// Puts the holders in the order in which they are tried.
+  Route ranked(Route route, PeerHealth::Transfer kind, std::size_t bytes);
+  awaitable<Result<Reply>> call_holder(wire::Peer holder, Request request);
+  /// Also asks `second` if `first` takes far longer than that one should.
+  awaitable<Result<Reply>> read_hedged(const wire::Peer& first, const wire::Peer& second, const Request& request);
+  struct Race;
+  awaitable<void> run_in(std::shared_ptr<Race> race, wire::Peer holder, Request request);
   /// `wanted` is the part of `request` that names the block.
   template <class Wanted>
   awaitable<Result<Reply>> call(Request& request, Wanted& wanted, Route route);
@@ -64,14 +71,15 @@ class BlockClient {
 
   const Client& client_;
   Router& router_;
-  Suspects suspects_;
+  PeerHealth& health_;
+  HedgeBudget hedges_;
   /// A holder that answers pings gets so long. Then the request goes through the arc's leader.
   AdaptiveTimeout timeout_{1s, 8s};
   Lru<ArcNumber, Table> tables_{kTablesBytesMax};
   TableNodePool table_nodes_;
   std::map<std::string, Time> full_until_;
-  std::map<std::string, Time> unheard_until_;  ///< Leaders do not hear these nodes, so they are asked last.
   bool is_erasure_coded_ = false;
+  TaskGroup reads_;  ///< The loser of a hedged read outlasts its caller.
 };
 
 }  // namespace chordfs

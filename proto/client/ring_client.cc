@@ -29,7 +29,7 @@ awaitable<Result<std::vector<wire::Status>>> RingClient::walk(bool with_blocks) 
 awaitable<Result<RingSpace>> RingClient::recent_space() {
   // The same call may also wait for a new leader, and a node's failure must delay it by less than 3 s in all.
   constexpr Duration kLeaderWaitMax = 500ms, kStragglerWaitMax = 1s;
-  if (const auto leader = space_from_ ? space_from_ : router_.leader_of(0); leader && !router_.is_silent(*leader)) {
+  if (const auto leader = space_from_ ? space_from_ : router_.leader_of(0); leader && !health().is_suspect(*leader)) {
     Request request;
     request.header.mutable_space();
     const auto reply = answered(co_await router_.call(*leader, std::move(request), kLeaderWaitMax));

@@ -22,11 +22,14 @@ class RingClient : public Client {
   void adopt(Uuid ring, ArcMap arcs) { router_.adopt(ring, arcs); }
   void add_peer(Endpoint peer) { router_.add_peer(std::move(peer)); }
   std::vector<Endpoint> peers() const { return router_.peers(); }
-  void was_silent(const Endpoint& node) { router_.was_silent(node); }
+  PeerHealth& health() { return router_.health(); }
   const Uuid& ring() const { return router_.ring(); }
   const Router::Counters& counters() const { return router_.counters(); }
   awaitable<Result<Reply>> call(Endpoint to, Request request, Duration timeout) {
     return router_.call(std::move(to), std::move(request), timeout);
+  }
+  awaitable<Result<Reply>> call_holder(wire::Peer to, Request request, Duration timeout) {
+    return router_.call_holder(std::move(to), std::move(request), timeout);
   }
   awaitable<Result<Reply>> call_arc(ArcNumber arc, Request request, Duration deadline = kClientDeadline) {
     return router_.call_arc(arc, std::move(request), deadline);

@@ -25,14 +25,6 @@ constexpr std::size_t kViaMax = 32;
 /// short that, if the node is frozen, enough of the call's time is left for the leader that follows it.
 constexpr Duration kPerMegabyte = 125ms;
 
-/// A node that did not answer is asked last for so long, or until it answers something. If it leads the arc all the
-/// same, other nodes name it as the leader, and it is asked at once.
-constexpr Duration kSilentFor = 10s;
-
-/// If an attempt to connect fails within this time, the machine has refused it: no process listens there. If it fails
-/// later, the node counts as silent.
-constexpr Duration kRefusedWithin = 500ms;
-
 /// How often nodes are asked whether an arc's majority lives, and how long each may take to answer.
 constexpr Duration kAskAroundEvery = 400ms, kAskAroundTime = 5s;
 /// All calls share this budget for those questions. Without it they multiply the load of a ring that is slow, until
@@ -84,10 +76,30 @@ awaitable<void> ask_last(Router& router, ArcNumber arc, Endpoint node, std::weak
 
 }  // namespace
 
+Router::Router(Runtime& runtime, Transport& transport, const std::vector<Endpoint>& via, Hooks hooks)
+    : runtime_(runtime),
+      own_routing_(transport.routing() != nullptr ? nullptr : std::make_unique<RoutingTransport>(runtime, transport)),
+      transport_(own_routing_ ? *own_routing_ : transport),
+      health_(transport_.routing()->health()),
+      hooks_(std::move(hooks)),
+      via_(via.begin(), via.end()),
+      asks_(runtime) {}
+
+void Router::cancel() {
+  asks_.stop();
+  if (own_routing_) own_routing_->cancel();
+}
+
+awaitable<void> Router::join() {
+  co_await asks_.join();
+  if (own_routing_) co_await own_routing_->join();
+}
+
 void Router::resume(const SessionFacts& facts) {
   adopt(facts.ring, ArcMap(facts.arc_bits));
   relaxed_ = facts.relaxed;
   via_.assign(facts.peers.begin(), facts.peers.end());
+  for (const auto& peer : via_) health_.know(peer);
 }
 
 std::optional<Endpoint> Router::leader_of(ArcNumber arc) const {
@@ -98,6 +110,7 @@ std::optional<Endpoint> Router::leader_of(ArcNumber arc) const {
 void Router::adopt(Uuid ring, ArcMap arcs) {
   ring_ = ring;
   arcs_ = arcs;
+  transport_.routing()->set_ring(ring);
 }
 
 awaitable<Result<void>> Router::connect() {
@@ -105,7 +118,7 @@ awaitable<Result<void>> Router::connect() {
       co_await ask_for_rings(runtime_, transport_, asks_, std::vector<Endpoint>(via_.begin(), via_.end()));
   CO_TRY(auto info, agreed(introductions, ""));
   Uuid::parse(info.ring(), ring_);
-  arcs_ = ArcMap(static_cast<int>(info.arc_bits()));
+  adopt(ring_, ArcMap(static_cast<int>(info.arc_bits())));
   relaxed_ = info.relaxed();
   for (const auto& peer : info.peers()) add_peer(endpoint_of(peer));
   co_return Result<void>();
@@ -116,6 +129,7 @@ void Router::add_peer(Endpoint peer) {
   // The first half of the list stays, because it begins with the nodes that a person named: a host name may lead to
   // another machine tomorrow. From the second half the oldest goes, because nodes move.
   if (via_.size() >= kViaMax) via_.erase(via_.begin() + kViaMax / 2);
+  health_.know(peer);
   via_.push_back(std::move(peer));
   hooks_.peers_changed();
 }
@@ -128,13 +142,17 @@ awaitable<void> Router::meet_nodes(Endpoint node) {
   for (const auto& peer : reply->header.ring_info().peers()) add_peer(endpoint_of(peer));
 }
 
-void Router::was_silent(const Endpoint& node) {
-  silent_until_[node] = runtime_.now() + kSilentFor;
-}
-
-bool Router::is_silent(const Endpoint& node) const {
-  const auto found = silent_until_.find(node);
-  return found != silent_until_.end() && runtime_.now() < found->second;
+awaitable<Result<Reply>> Router::call_holder(wire::Peer to, Request request, Duration timeout) {
+  if (!health_.silent_for(to)) {
+    auto called = co_await call(endpoint_of(to), std::move(request), timeout);
+    const bool has_replied = called.has_value();
+    auto reply = answered(std::move(called));
+    if (has_replied && (reply.code() == Errc::unreachable || reply.code() == Errc::wrong_ring))
+      health_.note_absent(to);
+    else if (has_replied || reply.code() != Errc::timed_out || !health_.silent_for(to))
+      co_return reply;
+  }
+  co_return Error{Errc::unreachable, endpoint_of(to).text() + " does not answer"};
 }
 
 awaitable<Result<Reply>> Router::call(Endpoint to, Request request, Duration timeout) {
@@ -203,8 +221,7 @@ void Router::count_guess() {
 std::optional<Position> Router::begin(ArcCall& call) {
   // Nodes that were silent lately are asked last. So a frozen node costs one timeout, and not one for each arc that it
   // led.
-  std::erase_if(silent_until_, [now = runtime_.now()](const auto& one) { return one.second <= now; });
-  for (const auto& [silent, until] : silent_until_) call.doubt(silent);
+  for (const auto& node : health_.suspects()) call.doubt(node);
   call.know(via_);
   if (auto known = cache_.find(call.arc()); known != cache_.end()) {
     call.begin(known->second);
@@ -272,10 +289,7 @@ awaitable<Result<void>> Router::find_nodes(ArcCall& call) {
   if (call.begins_to_watch())
     for (const auto& one : call.known())
       asks_.spawn("watch a majority", watch_majority(call.arc(), one, call.patience()));
-  for (const auto& answering : call.patience()->take_answering()) {
-    call.answers(answering);
-    silent_until_.erase(answering);
-  }
+  for (const auto& answering : call.patience()->take_answering()) call.answers(answering);
   if (nodes.code() == Errc::cancelled || nodes.code() == Errc::not_permitted) co_return nodes.error();
   call.found(std::move(nodes), runtime_.now());
   co_return Result<void>();
@@ -312,7 +326,6 @@ awaitable<Result<Reply>> Router::ask(const ArcCall& call, Endpoint node, Request
 
 /// What is remembered of nodes, beyond this call.
 void Router::learn(ArcNumber arc, const ArcCall::Asked& asked, const std::optional<Position>& guess) {
-  if (asked.replied) silent_until_.erase(asked.node);
   switch (asked.code) {
     case Errc::not_owner:
       ++counters_.redirects;
@@ -328,7 +341,6 @@ void Router::learn(ArcNumber arc, const ArcCall::Asked& asked, const std::option
       if (asked.heard()) return;
       // The node was silent, or this process already has too much waiting to be sent to it (`busy` without a reply).
       cache_.erase(arc);
-      if (asked.code != Errc::unreachable || asked.took > kRefusedWithin) was_silent(asked.node);
       if (!asked.gone()) return;
       counters_.lookups.stale += locations_.forget(asked.node);
       std::erase_if(cache_, [&asked](const auto& known) { return known.second == asked.node; });

@@ -19,6 +19,7 @@
 #include "proto/client/lookup.h"
 #include "proto/client/routing/outages.h"
 #include "proto/client/routing/request_expiry.h"
+#include "proto/rpc/health/routing_transport.h"
 #include "proto/rpc/transport.h"
 
 namespace chordfs {
@@ -38,12 +39,8 @@ class Router {
     std::function<Duration()> timeout;
   };
 
-  Router(Runtime& runtime, Transport& transport, const std::vector<Endpoint>& via, Hooks hooks)
-      : runtime_(runtime),
-        transport_(transport),
-        hooks_(std::move(hooks)),
-        via_(via.begin(), via.end()),
-        asks_(runtime) {}
+  /// The clients of a node share its RoutingTransport. Any other transport gets one here.
+  Router(Runtime& runtime, Transport& transport, const std::vector<Endpoint>& via, Hooks hooks);
 
   /// Learns the ring's identity and its arcs from the nodes in `via`. All that answer must be of one ring.
   awaitable<Result<void>> connect();
@@ -51,9 +48,10 @@ class Router {
   void adopt(Uuid ring, ArcMap arcs);
   /// A restarted mount calls this instead of connect().
   void resume(const SessionFacts& facts);
-  void cancel() { asks_.stop(); }
-  awaitable<void> join() { return asks_.join(); }
+  void cancel();
+  awaitable<void> join();
 
+  PeerHealth& health() { return health_; }
   Runtime& runtime() { return runtime_; }
   const Uuid& ring() const { return ring_; }
   const ArcMap& arcs() const { return arcs_; }
@@ -69,13 +67,13 @@ class Router {
   void add_peer(Endpoint peer);
   /// Adds the peers that this node knows, so that the ring is found even after all its nodes have changed addresses.
   awaitable<void> meet_nodes(Endpoint node);
-  /// The node has timed out for another caller, so it is asked last for a while.
-  void was_silent(const Endpoint& node);
-  bool is_silent(const Endpoint& node) const;
   bool is_local(const Endpoint& node) const { return transport_.is_local(node); }
 
   /// Sends one request to one node, without a retry.
   awaitable<Result<Reply>> call(Endpoint to, Request request, Duration timeout);
+  /// Does the same for a holder of blocks, and returns the error in a reply. unreachable: the node is silent, or has
+  /// fallen silent during the call, so the request may have been executed.
+  awaitable<Result<Reply>> call_holder(wire::Peer to, Request request, Duration timeout);
   /// Sends the request to the arc's leader. With the default deadline, attempts are repeated until the timeout.
   awaitable<Result<Reply>> call_arc(ArcNumber arc, Request request, Duration deadline = kClientDeadline);
   /// Sends the request to the arc's leader, in one attempt. If no node answers at all, that takes longer than the
@@ -110,7 +108,9 @@ class Router {
   awaitable<void> visit(std::shared_ptr<Walk> walk, Endpoint node);
 
   Runtime& runtime_;
+  const std::unique_ptr<RoutingTransport> own_routing_;
   Transport& transport_;
+  PeerHealth& health_;
   const Hooks hooks_;
   std::deque<Endpoint> via_;
   Uuid ring_;
@@ -118,7 +118,6 @@ class Router {
   bool relaxed_ = false;
   bool quotas_ = false, mirrors_ = false;
   std::map<ArcNumber, Endpoint> cache_;
-  std::map<Endpoint, Time> silent_until_;
   Time probes_paid_at_ = Time::min();  ///< The token bucket of watch_majority() is full again then.
   Outages outages_;
   RequestExpiry expiry_;

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "proto/base/reached.h"
-#include "proto/client/session/relay.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/steps.h"
 
@@ -76,22 +75,6 @@ void SessionClient::name_lease(Request& request, const Endpoint& node) const {
 }
 
 namespace {
-awaitable<void> check_node(Router& router, Endpoint node) {
-  Request ping;
-  ping.header.mutable_ping();
-  if ((co_await router.call(node, std::move(ping), kClientCallTimeout)).code() == Errc::timed_out)
-    router.was_silent(node);
-}
-
-/// An idle mount learns from its renewals that a leader is down, which spares its next call a timeout.
-awaitable<Result<Reply>> renew_leases(Router& router, TaskGroup& tasks, Endpoint node, Request request,
-                                      Duration timeout) {
-  auto reply = co_await router.call(node, std::move(request), timeout);
-  if (reply.code() == Errc::timed_out && !router.is_silent(node) && !tasks.stopping())
-    tasks.spawn("check a node", check_node(router, std::move(node)));
-  co_return reply;
-}
-
 /// Every version answers this query. It names the arc's last inode number, which is as good as never in use.
 awaitable<std::optional<Endpoint>> find_leader(Router& router, ArcNumber arc) {
   Request request;
@@ -110,8 +93,7 @@ void SessionClient::lease(LeaseHolder& holder) {
                   LeaseKeeper::Hooks{.call =
                                          [this](Endpoint node, Request request, Duration timeout) {
                                            request.header.mutable_renew_leases()->set_generation(generation_);
-                                           return renew_leases(router_, tasks_, std::move(node), std::move(request),
-                                                               timeout);
+                                           return router_.call(std::move(node), std::move(request), timeout);
                                          },
                                      .is_open = [this](std::uint64_t ino) { return opens_.contains(ino); },
                                      .knows_others =
@@ -349,14 +331,17 @@ awaitable<void> SessionClient::assert_opens(ArcNumber arc, std::vector<std::uint
   opens.set_has_locks(has_locks);
   opens.set_transient(client_.is_transient());
   opens.mutable_inos()->Add(inos.begin(), inos.end());
-  if (work_ && arc == client_.arc_of_ino(session)) *opens.mutable_work() = work_();
+  if (work_ && arc == client_.arc_of_ino(session)) {
+    *opens.mutable_work() = work_();
+    router_.health().add_faults(*opens.mutable_work()->mutable_link_faults());
+  }
   if (low_water_mark_ && arc == client_.arc_of_ino(session)) opens.set_low_water_mark(low_water_mark_());
   if (arc == client_.arc_of_ino(session)) {
     std::set<ArcNumber> open_arcs;
     for (const auto& [ino, count] : opens_) open_arcs.insert(client_.arc_of_ino(ino));
     opens.mutable_open_arcs()->Add(open_arcs.begin(), open_arcs.end());
   }
-  auto reply = co_await send_renewal(router_, tasks_, std::move(request));
+  auto reply = co_await router_.call_arc(arc, std::move(request), kSessionRenewEvery);
   if (reply && session_ == session && arc == client_.arc_of_ino(session)) {
     if (!is_sure()) ++lapses_;
     renewed_ = std::max(renewed_, asked);

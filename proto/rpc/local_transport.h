@@ -26,6 +26,7 @@ class LocalTransport : public Transport {
     network_.serve(std::move(handler));
   }
   bool is_local(const Endpoint& node) const override { return node == self_ || network_.is_local(node); }
+  RoutingTransport* routing() override { return network_.routing(); }
   void on_death(DeathWatch watch) override { network_.on_death(std::move(watch)); }
   void cut(const Uuid& key) override { network_.cut(key); }
   void require_version(std::uint32_t version) override { network_.require_version(version); }

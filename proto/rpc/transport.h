@@ -25,6 +25,11 @@ struct Endpoint {
 /// The number of a call that wants no reply.
 inline constexpr std::uint64_t kOneWay = 0;
 
+/// A call is watched after this time. In a LAN, TCP has found by then that a dead peer acknowledges nothing.
+inline constexpr Duration kSlowCallAfter = 300ms;
+/// This counter in Counts keeps rising during a slow upload, so a program can tell a slow link from a dead one.
+inline constexpr std::string_view kSlowUploadWaits = "waits for slow uploads";
+
 /// A header and raw bytes beside it that protobuf never touches.
 template <class Header>
 struct Message {
@@ -34,9 +39,26 @@ struct Message {
 using Request = Message<wire::Request>;
 using Reply = Message<wire::Reply>;
 
+/// What has become of a call since the transport last looked.
+enum class CallState : std::uint8_t {
+  unknown,
+  held,       ///< No bytes have moved, but the connection stands, so the peer has the request or will get it.
+  sending,    ///< The peer has acknowledged more of the request, or of those ahead of it.
+  receiving,  ///< More of a reply has arrived, perhaps of one ahead of this call's.
+};
+
+/// These bytes went to other machines and came from them. Link tests do not count.
+struct NetworkTraffic {
+  std::uint64_t sent = 0, received = 0;
+};
+
+class RoutingTransport;
+
 class Transport {
  public:
   using Handler = std::function<awaitable<Reply>(Request, Sender)>;
+  /// Returns when to look at the call again, or 0 to let it time out.
+  using KeepWaiting = std::function<Duration(CallState)>;
   using DeathWatch = std::function<void(const Endpoint&)>;
 
   virtual ~Transport() = default;
@@ -46,6 +68,13 @@ class Transport {
   /// reports is a Reply with header.error set, turned into an Error here only by `answered` below.
   virtual awaitable<Result<Reply>> call(Endpoint to, Request request, Duration timeout) = 0;
 
+  /// Like call(), but `keep` decides from kSlowCallAfter on how long it lasts, if this transport can watch calls.
+  virtual awaitable<Result<Reply>> call_while(Endpoint to, Request request, Duration timeout, KeepWaiting /*keep*/) {
+    return call(std::move(to), std::move(request), timeout);
+  }
+  virtual NetworkTraffic traffic() const { return {}; }
+  /// Returns the RoutingTransport that this one is or wraps, if any.
+  virtual RoutingTransport* routing() { return nullptr; }
   /// One-way: no reply, no error, perhaps it never arrives. What is posted to one node and does arrive does so in
   /// order, as long as the connection holds.
   virtual void post(Endpoint to, Request request) = 0;
@@ -72,6 +101,10 @@ class Transport {
   virtual std::vector<std::string> plain_programs() const { return {}; }
 };
 
+/// Returns the request that a Relay carries, or else the request itself.
+inline const wire::Request& carried_by(const wire::Request& request) {
+  return request.has_relay() ? request.relay().request() : request;
+}
 /// The reply itself, or the error that it carries.
 Result<Reply> answered(Result<Reply> reply);
 /// A reply that says `error`.

@@ -214,6 +214,8 @@ Role needed(const wire::Request& request) {
     case wire::Request::kArcView:
     case wire::Request::KIND_NOT_SET:
       return Role::ro;
+    case wire::Request::kRelay:
+      return request.relay().has_origin() ? Role::node : std::max(Role::ro, needed(request.relay().request()));
     case wire::Request::kRingInfo:
       return request.ring_info().has_joiner() ? Role::node : Role::ro;
     case wire::Request::kTransaction:

@@ -73,7 +73,7 @@ struct AdministeredRing {
   }
   /// Returns the node's entry in the roster of node 0.
   wire::Roster::Node listed(Index node) const {
-    for (const auto& entry : ring.node(0)->block_service()->roster().known().nodes())
+    for (const auto& entry : ring.node(0)->roster().known().nodes())
       if (ring.index_of(entry.peer()) == node) return entry;
     ADD_FAILURE() << "node " << node << " is not in the roster";
     return {};

@@ -51,7 +51,7 @@ LIBRARIES |= {"chordfs_startup": "daemon/main", "chordfs_sim": "tools"}
 FLOORS = {
     "proto/base": (["text", "process"], {"result.h", "runtime.h", "task.h"}),
     "proto/wire": (["posix"], {"limits.h", "tree.pb.h"}),
-    "proto/rpc": (["os", "stream", "tcp"], {"endpoint.h", "slow_uploads.h", "transport.h"}),
+    "proto/rpc": (["os", "stream", "tcp", "health"], {"endpoint.h", "transport.h"}),
     "proto/tree": (["records", "data", "names", "lifetime", "admin", "steps"], set()),
     "daemon/store": (["files", "records", "blocks", "upkeep"], {"disk.h", "file_name.h", "pending_requests.h", "volume.h"}),
     "daemon/arc": (["raft", "copies", "news", "membership"], {"arc.h", "messenger.h"}),
@@ -90,7 +90,7 @@ DOORS = [
     ("entropy", r"proto/(rpc|keys)/", r"\b(random_device|arc4random)\b"
      r"|(?<![\w.>])(s?rand|random_r|rand_r|drand48|getrandom|getentropy|RAND_(priv_)?bytes)\s*\(|/dev/u?random",
      "chance comes from Runtime: random(), below(n)"),
-    ("thread", rf"fuse/mount/|tools/csi/|{REAL_DISK}|proto/rpc/os/io_threads\.cc|tests/",
+    ("thread", rf"fuse/mount/|tools/csi/|{REAL_DISK}|proto/rpc/(os/io_threads|stream/resolver)\.cc|tests/",
      r'#include\s*[<"](thread|mutex|shared_mutex|condition_variable|future|semaphore|latch|barrier|stop_token|pthread\.h'
      r"|boost/asio/thread_pool\.hpp|boost/thread)"
      r"|\bstd::(jthread|thread|async|mutex|shared_mutex|recursive_mutex|condition_variable)\b|\bpthread_\w+\s*\("

@@ -84,7 +84,7 @@ bool ViewChanger::should_not_lead(const Raft& raft, const Uuid& node) const {
   const auto* member = raft.view().find(node);
   if (const auto* known = member != nullptr ? raft.progress(*member) : nullptr; known != nullptr && known->damaged)
     return true;
-  return is_full(node) || hooks_.is_in_maintenance(node) || is_slow(raft, node);
+  return is_full(node) || hooks_.is_in_maintenance(node) || is_slow(raft, node) || messenger_.is_slow(node);
 }
 
 /// This waits for no change of members, and for no answer of the ring. A full node that serves is left to round(). One
@@ -128,7 +128,7 @@ awaitable<void> ViewChanger::round(ArcPtr arc) {
   auto silent = [&](const Replica& one) {
     const auto* known = raft->progress(one);
     if (one == raft->self() || known == nullptr || raft->live(one)) return false;
-    return hooks_.is_out(one.node) || (known->silent >= evict_ticks_ && !hooks_.is_in_maintenance(one.node));
+    return hooks_.is_evicted(one.node, known->silent >= evict_ticks_);
   };
   auto leaving = [&](const Uuid& node) { return messenger_.is_leaving(node); };
   Replicas alive;

@@ -38,7 +38,8 @@ class ViewChanger {
     std::function<void(const Replica&)> evicts;
     /// The arc's replica has something to write or to send.
     std::function<void(const ArcPtr&)> touch;
-    std::function<bool(const Uuid&)> is_in_maintenance, is_out;
+    std::function<bool(const Uuid&)> is_in_maintenance;
+    std::function<bool(const Uuid&, bool is_overdue)> is_evicted;
   };
   /// `evict_after`: for how long a member may be silent before it is replaced.
   ViewChanger(Runtime& runtime, const Messenger& messenger, Copies& copies, Duration evict_after, Hooks hooks);
@@ -68,6 +69,8 @@ class ViewChanger {
   awaitable<void> round(ArcPtr arc);
   /// The view with the addresses that its members have now, if it names others.
   std::optional<ArcView> readdressed(const Raft& raft) const;
+  /// Returns true if the step only improves the balance, and too many such steps are under way.
+  bool must_wait(const ArcPtr& arc, const ViewStep& step);
   bool take(const ArcPtr& arc, ViewStep step);
   awaitable<void> make_whole(ArcPtr arc, Replica member, std::uint64_t term);
 
@@ -77,7 +80,8 @@ class ViewChanger {
   const int evict_ticks_;
   const Hooks hooks_;
   std::uint64_t news_ = 0;
-  Time had_space_at_ = Time::min();  ///< This node's disk was last seen to have space for the log then.
+  Time had_space_at_ = Time::min();              ///< This node's disk was last seen to have space for the log then.
+  std::map<ArcNumber, Time> joins_, handovers_;  ///< These are under way, and began then.
   Semaphore looks_;
   Signal wake_;
   Duration calm_{};

@@ -76,7 +76,13 @@ awaitable<void> BlockFinder::read_shard(std::shared_ptr<Search> search, RangeRea
 
 awaitable<std::shared_ptr<BlockFinder::Search>> BlockFinder::search_once(TablePtr table, wire::GetBlock get) {
   const auto search = std::make_shared<Search>(table, get, RangeRead(get.offset(), get.length()));
-  for (const auto node : table->row_of(get.block()).listed()) tasks_.spawn("look for a block", ask_node(search, node));
+  // Slow nodes are asked only if the others do not suffice.
+  std::vector<NodeIndex> slow;
+  for (const auto node : table->row_of(get.block()).listed())
+    if (peers_.is_slow(*table, node))
+      slow.push_back(node);
+    else
+      tasks_.spawn("look for a block", ask_node(search, node));
   for (const auto began = runtime_.now(); !search->found && !tasks_.stopping();) {
     const auto now = runtime_.now();
     const auto means =
@@ -85,6 +91,10 @@ awaitable<std::shared_ptr<BlockFinder::Search>> BlockFinder::search_once(TablePt
     const auto steps = search->range.next(means, now, get.priority() == 0 ? now + kHedgeAfter : Time::max());
     for (const auto& step : steps) tasks_.spawn("read a shard", read_shard(search, step));
     if (!steps.empty()) continue;
+    if (search->reading == 0 && means == RangeRead::Means::any && !slow.empty()) {
+      for (const auto node : std::exchange(slow, {})) tasks_.spawn("look for a block", ask_node(search, node));
+      continue;
+    }
     if (search->asking + search->reading == 0) break;
     co_await search->changed.wait_for(runtime_, kHedgeAfter);
   }

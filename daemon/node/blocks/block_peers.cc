@@ -19,11 +19,6 @@ wire::GetBlock whole_block(ArcNumber arc, std::string block, Priority priority) 
   return get;
 }
 
-awaitable<void> BlockPeers::stop() {
-  suspects_.cancel();
-  co_await suspects_.join();
-}
-
 Result<void> BlockPeers::check_addressee(std::string_view to) const {
   if (to.empty() || to == self_.node()) return {};
   return {Errc::unreachable,
@@ -34,20 +29,27 @@ wire::Peer BlockPeers::address_of(const wire::Peer& listed) {
   if (listed.node() == self_.node()) return self_;
   // Either address may be the older one: a node that shares no arc with this one is seldom heard.
   auto heard = hooks_.latest(listed);
-  return suspects_.has(heard) ? listed : heard;
+  return health_.silent_for(heard) ? listed : heard;
 }
 
 std::optional<Duration> BlockPeers::silent_for(const PlacementTable& table, NodeIndex node) {
-  return suspects_.empty() ? std::nullopt : suspects_.silent_for(address_of(table.nodes[node].peer()));
+  return health_.has_faults() ? health_.silent_for(address_of(table.nodes[node].peer())) : std::nullopt;
 }
 
 std::optional<Duration> BlockPeers::pinged_for(const PlacementTable& table, NodeIndex node) {
-  return suspects_.pinged_for(address_of(table.nodes[node].peer()));
+  return health_.pinged_for(endpoint_of(address_of(table.nodes[node].peer())));
+}
+
+bool BlockPeers::is_slow(const PlacementTable& table, NodeIndex node) {
+  return health_.has_faults() && health_.is_slow(endpoint_of(address_of(table.nodes[node].peer())));
+}
+
+bool BlockPeers::is_moving(const PlacementTable& table, NodeIndex node) {
+  return health_.is_moving(endpoint_of(address_of(table.nodes[node].peer())));
 }
 
 bool BlockPeers::is_unheard(const PlacementTable& table, NodeIndex node) const {
-  Uuid id;
-  return Uuid::parse(table.nodes[node].peer().node(), id) && hooks_.is_unheard(id);
+  return health_.is_unheard(table.nodes[node].peer().node());
 }
 
 bool BlockPeers::is_down(const PlacementTable& table, NodeIndex node) {
@@ -60,7 +62,7 @@ bool BlockPeers::is_down(const PlacementTable& table, NodeIndex node) {
 
 awaitable<Result<Reply>> BlockPeers::call(const PlacementTable& table, NodeIndex node, Request request,
                                           Duration timeout) {
-  return suspects_.call(address_of(table.nodes[node].peer()), std::move(request), timeout);
+  return hooks_.call(address_of(table.nodes[node].peer()), std::move(request), timeout);
 }
 
 awaitable<Result<BlockPart>> BlockPeers::read(TablePtr table, NodeIndex node, wire::GetBlock get, Duration timeout) {

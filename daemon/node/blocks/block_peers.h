@@ -1,6 +1,6 @@
 #pragma once
 // BlockPeers is how this node reaches the nodes that a placement table names, itself included.
-// Owner: BlockService. Thread: the Runtime's. Call stop() before destruction. Errors: those of Suspects::call().
+// Owner: BlockService. Thread: the Runtime's. Errors: those of Router::call_holder().
 
 #include <functional>
 #include <map>
@@ -11,7 +11,7 @@
 #include "daemon/store/blocks/block_file.h"
 #include "daemon/store/blocks/io_scheduler.h"
 #include "proto/client/bucket_comparison.h"
-#include "proto/client/suspects.h"
+#include "proto/rpc/health/peer_health.h"
 
 namespace chordfs {
 
@@ -22,17 +22,15 @@ class BlockPeers {
  public:
   struct Hooks {
     /// These two fill in the ring's identity.
-    Suspects::Call call;
+    std::function<awaitable<Result<Reply>>(wire::Peer, Request, Duration)> call;
     std::function<void(Endpoint, Request)> post;
     /// Returns the same node with the address that it has given last.
     std::function<wire::Peer(wire::Peer)> latest;
     std::function<Time(const Uuid&)> last_heard;
-    std::function<bool(const Uuid&)> is_unheard;
   };
 
-  BlockPeers(Runtime& runtime, wire::Peer self, Hooks hooks)
-      : runtime_(runtime), self_(std::move(self)), hooks_(std::move(hooks)), suspects_(runtime, hooks_.call) {}
-  awaitable<void> stop();
+  BlockPeers(Runtime& runtime, PeerHealth& health, wire::Peer self, Hooks hooks)
+      : runtime_(runtime), health_(health), self_(std::move(self)), hooks_(std::move(hooks)) {}
 
   const wire::Peer& self() const { return self_; }
   NodeIndex self_in(const PlacementTable& table) const { return table.index_of(self_.node()); }
@@ -42,6 +40,8 @@ class BlockPeers {
   std::optional<Duration> silent_for(const PlacementTable& table, NodeIndex node);
   bool is_suspect(const PlacementTable& table, NodeIndex node) { return silent_for(table, node).has_value(); }
   std::optional<Duration> pinged_for(const PlacementTable& table, NodeIndex node);
+  bool is_slow(const PlacementTable& table, NodeIndex node);
+  bool is_moving(const PlacementTable& table, NodeIndex node);
   /// Returns true if the node follows an arc that is led here, and has stopped answering its Raft messages.
   bool is_unheard(const PlacementTable& table, NodeIndex node) const;
   /// Returns true if the node has been silent for so long that a program should get an error instead of waiting.
@@ -60,9 +60,9 @@ class BlockPeers {
   wire::Peer address_of(const wire::Peer& listed);
 
   Runtime& runtime_;
+  PeerHealth& health_;
   const wire::Peer self_;
   const Hooks hooks_;
-  Suspects suspects_;
 };
 
 }  // namespace chordfs

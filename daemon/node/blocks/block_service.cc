@@ -16,7 +16,7 @@ std::string sole_voter_of(const Arcs& arcs, ArcNumber number) {
 }  // namespace
 
 BlockService::BlockService(RingClient& client, Arcs& arcs, BlockStore& store, const SettingsWatch& settings,
-                           Options options)
+                           RosterWatch& roster, Options options)
     : runtime_(client.runtime()),
       client_(client),
       arcs_(arcs),
@@ -24,23 +24,8 @@ BlockService::BlockService(RingClient& client, Arcs& arcs, BlockStore& store, co
       settings_(settings),
       options_(std::move(options)),
       tables_(client, options_.is_upgraded, std::bind_front(&BlockService::table_changed, this)),
-      peers_(runtime_, options_.self, options_.network),
-      roster_(client, store.records(), options_.evict_after,
-              {.self =
-                   [this] {
-                     count_nodes_on_disk();
-                     return describe_self();
-                   },
-               .is_fenced = options_.is_fenced,
-               .is_nearly_full = [this] { return has_said_nearly_full_ = is_nearly_full(); },
-               .space = [this] { return describe_space(); },
-               .changed =
-                   [this] {
-                     fetcher_.set_spares_writers(roster_.lacks_capacity());
-                     options_.roster_changed();
-                   }}),
-      roster_keeper_(runtime_, arcs, settings, options_.replicas, options_.evict_after,
-                     [this](const wire::Roster& roster) { roster_.take(roster); }),
+      peers_(runtime_, client.health(), options_.self, options_.network),
+      roster_(roster),
       table_keeper_(runtime_, arcs, tables_, roster_, peers_),
       finder_(runtime_, tables_, peers_),
       deleter_(client, store, peers_),
@@ -71,8 +56,6 @@ void BlockService::upgrade() {
 }
 
 void BlockService::start_placement() {
-  roster_keeper_.start();
-  roster_.start();
   table_keeper_.start();
   surveyor_.start();
   fetcher_.start();
@@ -85,11 +68,8 @@ awaitable<void> BlockService::stop() {
   co_await fetcher_.stop();
   co_await surveyor_.stop();
   co_await table_keeper_.stop();
-  co_await roster_.stop();
-  co_await roster_keeper_.stop();
   co_await finder_.stop();
   co_await writer_.stop();
-  co_await peers_.stop();
   co_await tables_.stop();
 }
 
@@ -117,6 +97,7 @@ void BlockService::receive(const wire::PlacementNews& news) {
 }
 
 wire::Roster::Node BlockService::describe_self() {
+  count_nodes_on_disk();
   const auto& disks = store_.disks();
   // Nothing moves to other nodes for a disk that may be back in a moment.
   const bool waits = std::ranges::any_of(
@@ -180,6 +161,7 @@ void BlockService::add_status(wire::Status& status, const wire::StatusRequest& r
   blocks.set_layout(settings_.known().layout());
   blocks.set_decodings(finder_.decodings());
   surveyor_.add_status(blocks, with_placement ? range : ArcRange{0, 0});
+  writer_.add_status(blocks);
   fetcher_.add_status(blocks);
   if (const auto* listed = find_in_roster(roster_.known(), options_.self.node());
       listed != nullptr && listed->state() == state_ && listed->weight() != 0)

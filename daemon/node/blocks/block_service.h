@@ -14,7 +14,7 @@
 #include "daemon/node/blocks/fetcher.h"
 #include "daemon/node/blocks/legacy_blocks.h"
 #include "daemon/node/blocks/table_keeper.h"
-#include "daemon/node/cluster/roster_keeper.h"
+#include "daemon/node/shared/settings_watch.h"
 #include "daemon/store/upkeep/disk_balancer.h"
 #include "daemon/store/upkeep/scrubber.h"
 
@@ -27,25 +27,27 @@ class BlockService {
     std::string zone, host;
     Duration evict_after{};
     bool is_upgraded = false;  ///< The ring's level has feature::kPlacement.
-    std::function<int()> replicas;
-    std::function<bool(const Uuid&)> is_fenced;
-    std::function<void()> roster_changed;
     std::function<std::uint64_t()> trash_bytes;
     BlockPeers::Hooks network;
   };
 
-  BlockService(RingClient& client, Arcs& arcs, BlockStore& store, const SettingsWatch& settings, Options options);
+  BlockService(RingClient& client, Arcs& arcs, BlockStore& store, const SettingsWatch& settings, RosterWatch& roster,
+               Options options);
   void start();
   awaitable<void> stop();
   /// The ring's level has reached feature::kPlacement.
   void upgrade();
   void settings_changed();
+  void roster_changed() { fetcher_.set_spares_writers(roster_.lacks_capacity()); }
+
+  /// These are for the node's heartbeats.
+  wire::Roster::Node describe_self();
+  wire::NodeSpace describe_space() const;
+  bool report_nearly_full() { return has_said_nearly_full_ = is_nearly_full(); }
 
   LegacyBlocks& legacy() { return legacy_; }
   bool is_upgraded() const { return options_.is_upgraded; }
   const TableCache& tables() const { return tables_; }
-  RosterWatch& roster() { return roster_; }
-  const RosterWatch& roster() const { return roster_; }
   bool is_just_deleted(ArcNumber arc, const std::string& block) const;
 
   // ---- Requests (block_requests.cc) ----
@@ -56,12 +58,6 @@ class BlockService {
   awaitable<Result<Reply>> buckets(wire::BucketsRequest request);
   awaitable<Result<Reply>> scrub(wire::ScrubRequest request);
   awaitable<Result<Reply>> change_disk(wire::DiskRequest request);
-  awaitable<Result<Reply>> heartbeat(wire::Heartbeat beat) { return roster_keeper_.heartbeat(std::move(beat)); }
-  awaitable<Result<Reply>> set_maintenance(wire::MaintenanceRequest request) {
-    return roster_keeper_.set_maintenance(std::move(request));
-  }
-  awaitable<Result<wire::Roster>> read_roster() { return roster_keeper_.read(); }
-  Result<Reply> space() const { return roster_keeper_.space(); }
   Result<void> report(wire::PlacementReport report) { return table_keeper_.report(std::move(report)); }
   void receive(const wire::PlacementNews& news);
 
@@ -80,8 +76,6 @@ class BlockService {
   awaitable<void> say_farewell();
 
  private:
-  wire::Roster::Node describe_self();
-  wire::NodeSpace describe_space() const;
   bool is_nearly_full() const;
   void count_nodes_on_disk();
   void start_placement();
@@ -114,8 +108,7 @@ class BlockService {
   TableCache tables_;
   LegacyBlocks legacy_{arcs_, tables_, options_.is_upgraded};
   BlockPeers peers_;
-  RosterWatch roster_;
-  RosterKeeper roster_keeper_;
+  RosterWatch& roster_;
   TableKeeper table_keeper_;
   BlockFinder finder_;
   Deleter deleter_;

@@ -47,8 +47,28 @@ awaitable<void> BlockWriter::wait_for_stragglers() {
   for (const auto& [block, running] : running_)
     if (running->outcome) acknowledged.push_back(running);
   REACHED_IF(!acknowledged.empty(), "status waits for the last holder of a put");
+  const auto until = runtime_.now() + kStragglerWait;
   for (const auto& running : acknowledged)
-    while (!running->has_ended && !tasks_.stopping()) co_await running->changed.wait();
+    while (!running->has_ended && !tasks_.stopping() && runtime_.now() < until)
+      co_await running->changed.wait_for(runtime_, until - runtime_.now());
+}
+
+/// A put that began a moment ago is left out, or a ring would never look whole while it is written to.
+void BlockWriter::add_status(wire::BlockStatus& status) const {
+  for (const auto& [block, running] : running_) {
+    if (!running->outcome || runtime_.now() < running->attempt->began + kStragglerWait) continue;
+    const auto& table = *running->attempt->table;
+    const auto row = std::ranges::find(*status.mutable_arcs(), table.arc, &wire::BlockStatus::Arc::arc);
+    if (row == status.mutable_arcs()->end()) continue;
+    auto lacking = running->missed;
+    for (const auto& [holder, state] : running->attempt->states)
+      if (state != State::stored) lacking.insert(holder);
+    for (const auto holder : lacking) {
+      auto& owed = *row->add_owed();
+      owed.set_node(table.nodes[holder].peer().node());
+      owed.set_buckets(bitmap_of(Buckets().set(bucket_of(block))));
+    }
+  }
 }
 
 awaitable<void> BlockWriter::coordinate(std::shared_ptr<Running> running, TablePtr table, std::string block,
@@ -59,11 +79,13 @@ awaitable<void> BlockWriter::coordinate(std::shared_ptr<Running> running, TableP
     running->changed.notify_all();
   });
   Outcome outcome;
-  std::set<NodeIndex> missed;
+  auto& missed = running->missed;
   // Both attempts share one wait for stragglers.
   const auto began = runtime_.now();
   for (const auto layout : {table->layout_for(whole.block_length), Layout()}) {
     const auto put = std::make_shared<Put>(table, block, layout, began);
+    put->moved_at = running->attempt ? running->attempt->moved_at : began;
+    running->attempt = put;
     outcome.result = co_await store(put, whole, *running);
     std::ranges::copy(put->full, std::back_inserter(outcome.full));
     for (const auto& [holder, state] : put->states)
@@ -79,7 +101,9 @@ awaitable<void> BlockWriter::coordinate(std::shared_ptr<Running> running, TableP
 awaitable<Result<void>> BlockWriter::store(std::shared_ptr<Put> put, BlockPart whole, Running& running) {
   const auto places = put->table->places(bucket_of(put->block), put->layout);
   for (const auto& place : places) put->states[place.node] = State::waiting;
-  const auto answers = [&](NodeIndex node, State) { return !peers_.is_suspect(*put->table, node); };
+  const auto answers = [&](NodeIndex node, State) {
+    return !peers_.is_suspect(*put->table, node) && !peers_.is_slow(*put->table, node);
+  };
   if (put->layout.is_coded() && !is_quorum(*put, answers)) {
     std::erase_if(put->states, [&](const auto& one) { return answers(one.first, one.second); });
     co_return Error{Errc::unavailable, "too few nodes answer to store the block's fragments"};
@@ -117,17 +141,25 @@ std::optional<Result<void>> BlockWriter::verdict(Put& put) {
     return Result<void>(code, fmt::format("most holders of block {} {}", hex(put.block), why));
   };
   const auto waited = runtime_.now() - put.began;
+  const auto is_moving = [&](const auto& one) {
+    return one.second == State::waiting && peers_.is_moving(*put.table, one.first);
+  };
+  if (waited >= kSlowCallAfter && std::ranges::any_of(put.states, is_moving)) put.moved_at = runtime_.now();
   if (planted(Defect::put_acknowledged_early) && put.count(State::stored) > 0) return Result<void>();
   if (is_quorum(put, [](NodeIndex, State state) { return state == State::stored; })) {
     put.quorum_at = put.quorum_at.value_or(runtime_.now());
     // An earlier put may have waited for the same holder already.
     const auto is_worth_waiting = [&](const auto& one) {
-      const auto lags = lags_.find(put.table->nodes[one.first].peer().node());
-      return one.second == State::waiting && (lags == lags_.end() || lags->second < kLagsMax) &&
-             !peers_.is_unheard(*put.table, one.first) &&
-             peers_.pinged_for(*put.table, one.first).value_or(0s) < kStragglerWait - Suspects::kPingAfter;
+      if (one.second != State::waiting || is_lagging(put, one.first)) return false;
+      return is_moving(one) ||
+             (waited < kStragglerWait && !peers_.is_unheard(*put.table, one.first) &&
+              peers_.pinged_for(*put.table, one.first).value_or(0s) < kStragglerWait - kSlowCallAfter);
     };
-    if (waited >= kStragglerWait || std::ranges::none_of(put.states, is_worth_waiting)) return Result<void>();
+    // A holder whose disk hangs would show its lag only when the call times out.
+    for (const auto& one : put.states)
+      if (one.second == State::waiting && waited >= kStragglerWait && !is_moving(one))
+        note_lag(put, put.table->nodes[one.first].peer().node());
+    if (std::ranges::none_of(put.states, is_worth_waiting)) return Result<void>();
     return std::nullopt;
   }
   if (!is_quorum(put, [](NodeIndex, State state) { return state != State::full; }))
@@ -141,9 +173,25 @@ std::optional<Result<void>> BlockWriter::verdict(Put& put) {
            (state == State::waiting && !(put.layout.is_coded() && peers_.pinged_for(*put.table, node)));
   };
   if (waited >= kStragglerWait && !is_quorum(put, may_store)) return refusal(Errc::busy, "do not answer");
-  if (waited >= (put.layout.is_coded() ? kCodedPutTimeout : kPutTimeout))
+  if (runtime_.now() - put.moved_at >= (put.layout.is_coded() ? kCodedPutTimeout : kPutTimeout))
     return refusal(Errc::timed_out, "are too slow");
   return std::nullopt;
+}
+
+bool BlockWriter::is_lagging(const Put& put, NodeIndex node) {
+  const auto lags = lags_.find(put.table->nodes[node].peer().node());
+  return (lags != lags_.end() && lags->second >= kLagsMax) || peers_.is_slow(*put.table, node);
+}
+
+bool BlockWriter::is_spared(const Put& put, NodeIndex node) {
+  const auto is_in_time = [&](NodeIndex other, State state) {
+    return state == State::stored ||
+           (state == State::waiting && !is_lagging(put, other) &&
+            (runtime_.now() < put.began + kStragglerWait || peers_.is_moving(*put.table, other)));
+  };
+  // After a restart only this node's own replica would show that others lack the block.
+  return is_lagging(put, node) && node != peers_.self_in(*put.table) &&
+         sending_.contains(put.table->nodes[node].peer().node()) && is_quorum(put, is_in_time);
 }
 
 void BlockWriter::note_lag(const Put& put, const std::string& node) {
@@ -161,6 +209,11 @@ awaitable<void> BlockWriter::send(std::shared_ptr<Put> put, ShardPlace place, Bl
   const auto& peer = put->table->nodes[place.node].peer();
   auto& state = put->states[place.node];
   for (auto timeout = kReplicaTimeoutFirst; !put->result; co_await runtime_.sleep(kReplicaRetry)) {
+    if (is_spared(*put, place.node)) {
+      REACHED("put spares a slow holder");
+      continue;
+    }
+    const AtEnd sent([this, entry = sending_.insert(peer.node())] { sending_.erase(entry); });
     const auto reply = co_await peers_.write(*put->table, place, put->block, shard, Priority::user, timeout);
     const auto code = reply.code();
     if (reply || code == Errc::timed_out) note_lag(*put, peer.node());
@@ -172,7 +225,7 @@ awaitable<void> BlockWriter::send(std::shared_ptr<Put> put, ShardPlace place, Bl
       timeout *= 2;
     else if (code == Errc::disk_full)
       state = State::full;
-    else
+    else if (code != Errc::unreachable || !peers_.is_moving(*put->table, place.node))
       state = reply ? State::stored : State::failing;
     put->changed.notify_all();
     if (state == State::stored || state == State::full) co_return;

@@ -1,8 +1,9 @@
 #pragma once
 // The BlockWriter stores a client's block on all of its holders. It acknowledges the block once a quorum has synced it,
-// and goes on until the other holders have answered, are silent, or have had kStragglerWait. Beyond kBacklogBytesMax of
-// such blocks the client waits for that too, except for a holder that keeps lagging. A large block is stored in the
-// table's code, or as replicas while the quorum of that is out of reach.
+// and goes on until the other holders have answered, are silent, or have had kStragglerWait without progress. Beyond
+// kBacklogBytesMax of such blocks the client waits for that too. A holder that is slow or keeps lagging is not waited
+// for: it gets one block at a time, and fetches the others later. A large block is stored in the table's code, or as
+// replicas while the quorum of that is out of reach.
 //
 // Owner: BlockService. Thread: the Runtime's. Call stop() before destruction.
 // Errors: not_owner (a holder knows a later epoch), stale (the block was deleted), disk_full (no quorum has space),
@@ -12,6 +13,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 
 #include "daemon/node/blocks/block_peers.h"
 
@@ -40,8 +42,10 @@ class BlockWriter {
   /// This node must be a holder in the block's bucket. A request that repeats a running one shares its work.
   awaitable<Outcome> put(TablePtr table, std::string block, Bytes contents, std::uint32_t crc);
   /// Waits until each put that is acknowledged already has reached all its holders, or has reported those that missed
-  /// it. That takes little more than kStragglerWait.
+  /// it, but at most kStragglerWait.
   awaitable<void> wait_for_stragglers();
+  /// Adds what is acknowledged and still on its way to the rows of `status`.
+  void add_status(wire::BlockStatus& status) const;
 
  private:
   enum class State : std::uint8_t { waiting, failing, full, stored };
@@ -55,12 +59,15 @@ class BlockWriter {
     std::optional<Result<void>> result = {};
     Signal changed = {};
     std::optional<Time> quorum_at = {};
+    Time moved_at = began;  ///< Bytes last moved to one of its holders then.
 
     std::size_t count(State state) const;
   };
 
   struct Running {
     std::optional<Outcome> outcome;
+    std::shared_ptr<const Put> attempt;
+    std::set<NodeIndex> missed;
     bool has_ended = false;
     Signal changed;
   };
@@ -71,14 +78,18 @@ class BlockWriter {
   /// Returns true if a quorum of the holders is among those that `counts` accepts.
   bool is_quorum(const Put& put, const std::function<bool(NodeIndex, State)>& counts) const;
   std::optional<Result<void>> verdict(Put& put);
+  bool is_lagging(const Put& put, NodeIndex node);
+  /// Returns true if the holder lags, is busy with another block, and is not needed for the quorum.
+  bool is_spared(const Put& put, NodeIndex node);
   void note_lag(const Put& put, const std::string& node);
 
   Runtime& runtime_;
   BlockPeers& peers_;
   const Hooks hooks_;
   std::map<std::string, std::shared_ptr<Running>> running_;
-  std::map<std::string, int> lags_;  ///< These nodes have answered so many puts in a row long after the quorum.
-  std::size_t backlog_bytes_ = 0;    ///< These are acknowledged, and still on their way to a holder.
+  std::map<std::string, int> lags_;     ///< These nodes have answered so many puts in a row long after the quorum.
+  std::multiset<std::string> sending_;  ///< This has a node once for each shard that is on its way there.
+  std::size_t backlog_bytes_ = 0;       ///< These are acknowledged, and still on their way to a holder.
   TaskGroup tasks_;
 };
 

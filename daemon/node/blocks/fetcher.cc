@@ -167,7 +167,8 @@ awaitable<Result<BlockPart>> Fetcher::read_from_any(TablePtr table, const BlockS
   for (const auto& stored : block.shards)
     if (stored.is_sound && (stored.shard == what.shard || !get.here())) sources.push_back(stored.node);
   Result<BlockPart> failure;
-  const auto first = runtime_.below(sources.size());
+  auto first = runtime_.below(sources.size());
+  if (peers_.is_slow(*table, sources[first])) ++first;
   for (std::size_t i = 0; i < sources.size(); ++i) {
     const auto began = runtime_.now();
     auto shard = co_await peers_.read(table, sources[(first + i) % sources.size()], get, timeout_.get());

@@ -35,9 +35,11 @@ bool is_present(const wire::Roster::Node& node) {
 }
 }  // namespace
 
-RosterKeeper::RosterKeeper(Runtime& runtime, Arcs& arcs, const SettingsWatch& settings, std::function<int()> replicas,
-                           Duration evict_after, std::function<void(const wire::Roster&)> changed)
+RosterKeeper::RosterKeeper(Runtime& runtime, RingClock& clock, Arcs& arcs, const SettingsWatch& settings,
+                           std::function<int()> replicas, Duration evict_after,
+                           std::function<void(const wire::Roster&)> changed)
     : runtime_(runtime),
+      clock_(clock),
       arcs_(arcs),
       settings_(settings),
       replicas_(std::move(replicas)),
@@ -93,7 +95,7 @@ awaitable<Result<Reply>> RosterKeeper::set_maintenance(wire::MaintenanceRequest 
 
   auto next = *roster_;
   const auto until =
-      request.seconds() == 0 ? 0 : runtime_.wall_now() + Duration(std::chrono::seconds(request.seconds())).count();
+      request.seconds() == 0 ? 0 : clock_.latest() + Duration(std::chrono::seconds(request.seconds())).count();
   for (const auto& identity : request.nodes()) {
     const auto node = std::ranges::find_if(*next.mutable_nodes(),
                                            [&](const auto& listed) { return listed.peer().node() == identity; });
@@ -183,7 +185,7 @@ void RosterKeeper::look_at_space() {
   std::set<std::string> nearly_full;
   for (const auto& [node, heard] : heard_)
     if (heard.is_nearly_full) nearly_full.insert(node);
-  has_space_ = nearly_full.empty() || has_space_without(ClusterMap::of(*roster_, runtime_.wall_now()), nearly_full);
+  has_space_ = nearly_full.empty() || has_space_without(ClusterMap::of(*roster_, clock_.earliest()), nearly_full);
 }
 
 awaitable<Result<void>> RosterKeeper::commit(wire::Roster next) {
@@ -219,7 +221,7 @@ wire::Roster RosterKeeper::next_roster() const {
   for (auto& node : *roster.mutable_nodes()) update(node, evicted.contains(node.peer().node()));
   add_new_nodes(roster);
   update_weights(roster);
-  const auto long_ago = runtime_.wall_now() - std::chrono::nanoseconds(kForgottenKeptFor).count();
+  const auto long_ago = clock_.at_least_ago(kForgottenKeptFor);
   erase_where(*roster.mutable_nodes(), [&](const auto& node) {
     return node.state() == wire::Roster::FORGOTTEN && !node.is_reported() && node.since() < long_ago;
   });
@@ -229,7 +231,7 @@ wire::Roster RosterKeeper::next_roster() const {
 void RosterKeeper::set_state(wire::Roster::Node& node, wire::Roster::State state) const {
   if (node.state() == state) return;
   node.set_state(state);
-  node.set_since(runtime_.wall_now());
+  node.set_since(clock_.latest());
   if (is_present(node)) {
     node.clear_heard();
     node.clear_is_replaced();
@@ -237,7 +239,7 @@ void RosterKeeper::set_state(wire::Roster::Node& node, wire::Roster::State state
   }
   node.clear_maintenance_until();
   if (const auto heard = heard_.find(node.peer().node()); heard != heard_.end() && node.heard() == 0)
-    node.set_heard(runtime_.wall_now() - heard->second.silence.count());
+    node.set_heard(clock_.now() - heard->second.silence.count());
 }
 
 std::set<std::string> RosterKeeper::find_evicted(const wire::Roster& roster) const {
@@ -247,7 +249,7 @@ std::set<std::string> RosterKeeper::find_evicted(const wire::Roster& roster) con
         is_present(node) && heard.silence >= std::max(3 * heard.period, std::min(kAwayAfter, evict_after_)))
       silences.emplace(node.peer().node(), heard.silence);
   if (silences.empty()) return {};
-  auto evicted = nodes_to_evict(ClusterMap::of(roster, runtime_.wall_now()), silences, evict_after_);
+  auto evicted = nodes_to_evict(ClusterMap::of(roster, clock_.earliest()), silences, evict_after_);
   // There is no reason to wait for a node whose disks another one has.
   for (const auto& node : roster.nodes())
     if (silences.contains(node.replaces())) evicted.insert(node.replaces());
@@ -258,7 +260,11 @@ void RosterKeeper::update(wire::Roster::Node& node, bool is_evicted) const {
   const auto& identity = node.peer().node();
   const auto* report = report_of(node);
   const bool is_back = report != nullptr && (report->run() != node.run() || heard_.at(identity).has_returned);
-  if (is_back || node.maintenance_until() <= runtime_.wall_now()) node.clear_maintenance_until();
+  if (is_back || node.maintenance_until() <= clock_.earliest()) node.clear_maintenance_until();
+  // A clock that was far ahead has set this.
+  if (const auto most = clock_.latest() + Duration(kMaintenanceMax).count();
+      node.maintenance_until() > most + Duration(1h).count())
+    node.set_maintenance_until(most);
   if (to_forget_.contains(identity)) {
     node.set_is_reported(to_fence_.contains(identity) && (!node.fenced() || node.is_reported()));
     node.set_fenced(node.fenced() || to_fence_.contains(identity));
@@ -294,13 +300,13 @@ void RosterKeeper::add_new_nodes(wire::Roster& roster) const {
       other.set_is_replaced(true);
     }
     auto& node = *roster.add_nodes() = *heard.report;
-    node.set_since(runtime_.wall_now());
+    node.set_since(clock_.latest());
   }
   for (const auto& [identity, peer] : mentioned_) {
     if (!may_add(identity)) continue;
     auto& node = *roster.add_nodes();
     *node.mutable_peer() = peer;
-    node.set_since(runtime_.wall_now());
+    node.set_since(clock_.latest());
   }
 }
 

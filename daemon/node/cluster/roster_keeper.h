@@ -2,7 +2,7 @@
 // The RosterKeeper maintains the roster while this node leads arc 0. It enters nodes from their heartbeats, and marks
 // those as out that have been silent for too long (eviction.h). Heartbeats that change nothing cost no log entry.
 //
-// Owner: BlockService. Thread: the Runtime's. Call stop() before destruction. Errors stay inside.
+// Owner: Node. Thread: the Runtime's. Call stop() before destruction. Errors stay inside.
 // Limits: kRosterNodesMax.
 
 #include <functional>
@@ -11,6 +11,7 @@
 #include <string>
 
 #include "daemon/arc/arcs.h"
+#include "daemon/node/shared/ring_clock.h"
 #include "daemon/node/shared/settings_watch.h"
 #include "proto/wire/placement.pb.h"
 
@@ -28,8 +29,8 @@ class RosterKeeper {
  public:
   /// `replicas` returns how many replicas the ring is to have, once the settings are known for sure. `changed` gets
   /// each new roster.
-  RosterKeeper(Runtime& runtime, Arcs& arcs, const SettingsWatch& settings, std::function<int()> replicas,
-               Duration evict_after, std::function<void(const wire::Roster&)> changed);
+  RosterKeeper(Runtime& runtime, RingClock& clock, Arcs& arcs, const SettingsWatch& settings,
+               std::function<int()> replicas, Duration evict_after, std::function<void(const wire::Roster&)> changed);
   void start() { tasks_.spawn("keep the roster", run()); }
   awaitable<void> stop();
 
@@ -68,6 +69,7 @@ class RosterKeeper {
   const wire::Roster::Node* report_of(const wire::Roster::Node& node) const;
 
   Runtime& runtime_;
+  RingClock& clock_;
   Arcs& arcs_;
   const SettingsWatch& settings_;
   const std::function<int()> replicas_;

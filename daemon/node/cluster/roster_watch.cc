@@ -16,8 +16,9 @@ constexpr Duration kSpaceLookEvery = 400ms, kSpaceLookPerNode = 10ms;
 constexpr std::uint64_t kSpaceToleranceMin = 1U << 20, kSpaceToleranceShare = 100'000;
 }  // namespace
 
-RosterWatch::RosterWatch(RingClient& client, Disk& disk, Duration evict_after, Hooks hooks)
+RosterWatch::RosterWatch(RingClient& client, RingClock& clock, Disk& disk, Duration evict_after, Hooks hooks)
     : client_(client),
+      clock_(clock),
       disk_(disk),
       period_(std::min(evict_after / 3, kHeartbeatPeriodMax)),
       hooks_(std::move(hooks)),
@@ -66,10 +67,14 @@ void RosterWatch::take(wire::Roster roster) {
   hooks_.changed();
 }
 
+bool RosterWatch::is_current() const {
+  return roster_.number() != 0 && client_.runtime().now() < answered_at_ + 3 * kHeartbeatPeriodMax;
+}
+
 bool RosterWatch::is_in_maintenance(const Uuid& node) const {
   const auto found = maintenance_until_.find(node);
   // Without arc 0 nobody would take it out of the roster.
-  return found != maintenance_until_.end() && client_.runtime().wall_now() < found->second;
+  return found != maintenance_until_.end() && clock_.earliest() < found->second;
 }
 
 bool RosterWatch::is_out(const Uuid& node) const {
@@ -168,6 +173,7 @@ awaitable<void> RosterWatch::run() {
     if (reply && reply->header.has_heartbeat() &&
         (roster_.number() == known || reply->header.heartbeat().number() > roster_.number()))
       take(std::move(*reply->header.mutable_heartbeat()));
+    if (reply) answered_at_ = runtime.now();
     // Silence says nothing about space, and must not have the trash purged.
     if (reply) has_space_ = reply->header.has_space();
     if (std::exchange(saved_, roster_.number()) != roster_.number()) tasks_.spawn("store the roster", save());

@@ -1,13 +1,14 @@
 #pragma once
 // The RosterWatch sends this node's heartbeats to the leader of arc 0, and keeps the roster that the replies bring.
 // It also stores the roster, so that `chordfs status` knows all nodes after a restart without arc 0.
-// Owner: BlockService. Thread: the Runtime's. Call stop() before destruction. Errors stay inside.
+// Owner: Node. Thread: the Runtime's. Call stop() before destruction. Errors stay inside.
 
 #include <functional>
 #include <map>
 #include <set>
 #include <string>
 
+#include "daemon/node/shared/ring_clock.h"
 #include "daemon/store/disk.h"
 #include "proto/client/ring_client.h"
 #include "proto/cluster/cluster_map.h"
@@ -27,7 +28,7 @@ class RosterWatch {
     std::function<void()> changed;
   };
 
-  RosterWatch(RingClient& client, Disk& disk, Duration evict_after, Hooks hooks);
+  RosterWatch(RingClient& client, RingClock& clock, Disk& disk, Duration evict_after, Hooks hooks);
 
   /// Reads the stored roster. One that cannot be read is fetched again.
   awaitable<void> load();
@@ -38,6 +39,8 @@ class RosterWatch {
   const wire::Roster& known() const { return roster_; }
   void take(wire::Roster roster);
 
+  /// Returns true while arc 0 answers the heartbeats.
+  bool is_current() const;
   bool is_in_maintenance(const Uuid& node) const;
   bool is_out(const Uuid& node) const;
 
@@ -71,6 +74,7 @@ class RosterWatch {
   awaitable<void> save();
 
   RingClient& client_;
+  RingClock& clock_;
   Disk& disk_;
   const Duration period_;
   const Hooks hooks_;
@@ -82,6 +86,7 @@ class RosterWatch {
   std::map<std::string, wire::Peer> mentioned_;
   std::set<std::string> to_forget_;
   wire::NodeSpace told_space_;
+  Time answered_at_ = Time::min();
   bool is_hurried_ = false;
   Signal wake_;
   AdaptiveTimeout timeout_{3s, 60s};

@@ -405,19 +405,10 @@ void TreeService::add_work(wire::NodeWork& work) const {
   mounts_.add_to(work, runtime_.now());
 }
 
-awaitable<Result<Reply>> TreeService::relay(wire::AssertOpens renewal) {
-  const auto arc = renewal.arc();
-  renewal.clear_relay();
-  Request request;
-  *request.header.mutable_assert_opens() = std::move(renewal);
-  co_return co_await client_.call_arc(arc, std::move(request), kAnswerWithin);
-}
-
 awaitable<Result<Reply>> TreeService::assert_opens(wire::AssertOpens request, Duration within) {
   auto arc = request.arc();
   const auto is_arc = [this](ArcNumber number) { return number < client_.arcs().count(); };
   if (!std::ranges::all_of(request.open_arcs(), is_arc)) co_return Error{Errc::bad_message, "no such arc"};
-  if (request.relay() && is_arc(arc) && !arcs_.leads(arc)) co_return co_await relay(std::move(request));
   if (!arcs_.leads(arc)) co_return arcs_.not_owner(arc);
   auto session = request.session();
   if (client_.arc_of_ino(session) == arc) {

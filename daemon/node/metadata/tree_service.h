@@ -86,7 +86,6 @@ class TreeService {
  private:
   void do_chores();
   /// Passes a renewal on to the arc's leader, which its client does not reach.
-  awaitable<Result<Reply>> relay(wire::AssertOpens renewal);
   /// Looks what former leaders of the arc left to do.
   awaitable<void> look_around(ArcNumber arc);
   /// Commits an entry in the log of an arc led here, and starts the work that the answer says is left to do.

@@ -1,6 +1,7 @@
 #pragma once
 // Order: which nodes should hold an arc: the distinct nodes clockwise from its point (Chord's and DHash's rule), with
-// what matters for the choice among them: their zones, and whether they leave.
+// what matters for the choice among them: their zones, and whether they leave. It asks Chord and the nodes, and is the
+// fallback for the RosterOrder: in rings without feature::kRosterPlacement, and while arc 0 is unavailable.
 //
 // Owner: the node; outlived by its Ring, whose on_change calls changed(). Thread: the Runtime's. Destroy it only after
 // stop(), and when no of() runs any more.

@@ -24,6 +24,10 @@ class RingClock {
 
   /// Returns this node's time, unless most clocks agree that it is wrong. All times are nanoseconds since 1970.
   std::int64_t now();
+  /// With an even number of clocks nobody knows which is right. So a period begins by the later and ends by the
+  /// earlier.
+  std::int64_t earliest() { return median().early; }
+  std::int64_t latest() { return median().late; }
   /// Returns a time that lies at least `age` back by most clocks, or 0 if that is unknown. A node that hears no other
   /// clock trusts its own once that has run for `age` without a jump.
   std::int64_t at_least_ago(Duration age);

@@ -8,7 +8,6 @@
 
 #include "proto/base/at_end.h"
 #include "proto/base/reached.h"
-#include "proto/rpc/slow_uploads.h"
 #include "proto/state/defects.h"
 #include "proto/wire/posix/inode_flags.h"
 

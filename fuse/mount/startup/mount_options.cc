@@ -151,6 +151,11 @@ Result<void> add_one(std::string_view option, Unknown unknown, Options& out) {
       out.timeout = std::min<std::chrono::seconds>(*time, std::chrono::duration_cast<std::chrono::seconds>(kNoTimeout));
     return {};
   }
+  if (name == "zone") {
+    out.zone = value.value_or("");
+    if (!out.zone.empty()) return {};
+    return Error{Errc::invalid, "the mount option 'zone' needs the --zone of the nearest nodes, as in zone=rack1"};
+  }
   if (name == "ring" && value) {
     TRY(out.ring, parse_ring(*value));
     return {};

@@ -45,7 +45,7 @@ constexpr const char* kOptionHelp =
     "Mount options as in mount(8) and mount.fuse3(8); also timeout=SECONDS (calls wait so long for unavailable nodes; "
     "default 60), hard (they wait for ever), soft (they fail within seconds), wait=SECONDS (for a ring that is still "
     "starting), nonempty, verbose, log-file=FILE, "
-    "cache-size=SIZE, ring=ID, plain, nodirsync";
+    "cache-size=SIZE, ring=ID, zone=NAME (prefer the replicas there), plain, nodirsync";
 
 /// Under a name that begins so (mount.fuse.chordfs) the program is called by mount(8), with the arguments that it gives
 /// to every helper: /sbin/mount.TYPE SOURCE DIRECTORY [-sfnv] [-o …].

@@ -27,13 +27,10 @@ awaitable<Result<Holders::Found>> Holders::ask(RingClient& client, wire::Extent 
   BlockShards block{.id = extent.block(), .bucket = bucket_of(extent.block())};
   for (const auto node : table->row_of(block.id).listed()) {
     const auto& peer = table->nodes[node].peer();
-    if (table->is_out(node) || silent_.contains(peer.node())) continue;
+    if (table->is_out(node) || client.health().is_suspect(peer)) continue;
     const auto reply =
         co_await client.call(endpoint_of(peer), {inventory_request(*table, node, block.id), {}}, kClientCallTimeout);
-    if (reply)
-      std::ranges::copy(inventory_in(reply->header, node), std::back_inserter(block.shards));
-    else
-      silent_.insert(peer.node());
+    if (reply) std::ranges::copy(inventory_in(reply->header, node), std::back_inserter(block.shards));
   }
   Found found{block.present_layout(*table)};
   if (found.layout == wanted.layout || block.margin() < 0) co_return wanted;

@@ -26,7 +26,6 @@ class Holders {
   awaitable<Result<Found>> ask(RingClient& client, wire::Extent extent);
 
  private:
-  std::set<std::string> silent_;
   Client& client_;
   std::map<ArcNumber, std::shared_ptr<const PlacementTable>> tables_;
 };

@@ -41,15 +41,16 @@ inline constexpr Duration kAbsentAfter = 2 * kSessionRenewEvery + 1s;
 inline constexpr Duration kSessionTtl = 12s;
 /// Renewed so lately, a session cannot have been closed; afterwards it may have been.
 inline constexpr Duration kSessionSureFor = kSessionTtl - 3s;
-/// A renewal that has no answer after so long is also sent through another node.
-inline constexpr Duration kRelayAfter = 1250ms;
+/// A renewal over a broken link has timed out, and has found a relay, within so long.
+inline constexpr Duration kRelayFoundWithin = 3s;
 /// How long an inode that has lost its last name stays, though no session has said that it has it open: kernels may
 /// refer to it (a working directory, a bind mount), and their mounts look for that every few seconds.
 inline constexpr Duration kOrphanGrace = 10s;
 static_assert(kSessionSureFor < kSessionTtl && kSessionTtl <= kLockTimeout, "a mount doubts a lock before it loses it");
-static_assert(kSessionRenewEvery + 2 * kRelayAfter < kAbsentAfter, "a relayed renewal is in time");
+static_assert(kSessionRenewEvery + kRelayFoundWithin < kAbsentAfter, "a relayed renewal is in time");
 static_assert(kAbsentAfter + kSessionRenewEvery < kSessionTtl,
               "a session that is not absent has sent a renewal after it opened a file that is kSessionTtl old");
-static_assert(2 * kSessionRenewEvery + kRelayAfter < kOrphanGrace, "an open orphan is named twice before it is due");
+static_assert(2 * kSessionRenewEvery + kRelayFoundWithin < kOrphanGrace,
+              "an open orphan is named twice before it is due");
 
 }  // namespace chordfs

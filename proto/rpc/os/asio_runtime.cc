@@ -25,6 +25,12 @@ std::int64_t AsioRuntime::wall_now() const {
   return std::chrono::duration_cast<Duration>(std::chrono::system_clock::now().time_since_epoch()).count();
 }
 
+Duration AsioRuntime::cpu_time() const {
+  timespec used{};
+  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+  return used.tv_sec * 1s + used.tv_nsec * 1ns;
+}
+
 std::uint64_t AsioRuntime::random() {
   if (entropy_left_ == 0) {
     auto* bytes = reinterpret_cast<unsigned char*>(entropy_.data());

@@ -26,6 +26,7 @@ class AsioRuntime final : public Runtime {
   asio::any_io_executor executor() override { return executor_; }
   Time now() const override;
   std::int64_t wall_now() const override;
+  Duration cpu_time() const override;
   std::uint64_t random() override;
   TimerId schedule(Time when, std::move_only_function<void()> callback) override;
   void cancel(TimerId timer) override { timers_.cancel(timer); }

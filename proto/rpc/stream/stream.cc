@@ -61,6 +61,18 @@ void set(asio::ip::tcp::socket& socket, int level, int option, Value value) {
 }
 }  // namespace
 
+void tolerate_pauses(int socket) {
+  constexpr unsigned kPauseMillisecondsMax = 120'000;
+  (void)::setsockopt(socket, IPPROTO_TCP, TCP_USER_TIMEOUT, &kPauseMillisecondsMax, sizeof kPauseMillisecondsMax);
+}
+
+/// Linux connects to one of its own addresses from that same address.
+bool ends_on_this_machine(const asio::ip::tcp::socket& socket) {
+  boost::system::error_code error;
+  const auto remote = socket.remote_endpoint(error).address();
+  return !error && (remote.is_loopback() || remote == socket.local_endpoint(error).address());
+}
+
 std::unique_ptr<Stream> tcp_stream(asio::ip::tcp::socket socket) {
   set(socket, IPPROTO_TCP, TCP_NODELAY, 1);
   set(socket, IPPROTO_TCP, TCP_USER_TIMEOUT, kUnacknowledgedMillisecondsMax);

@@ -47,5 +47,8 @@ inline constexpr std::size_t kGatherBuffersMax = 64;
 
 /// Sets the socket's options: no delay, keep-alive, give up on a peer that acknowledges nothing.
 std::unique_ptr<Stream> tcp_stream(asio::ip::tcp::socket socket);
+/// Lets the connection outlast the pauses of a full link, and of a peer that waits for memory.
+void tolerate_pauses(int socket);
+bool ends_on_this_machine(const asio::ip::tcp::socket& socket);
 
 }  // namespace chordfs

@@ -29,8 +29,12 @@ Incoming::RequestAccount::~RequestAccount() {
   if (was_full) connection_->link_.progress().notify_all();
 }
 
-Incoming::Incoming(Shared& shared, std::unique_ptr<Stream> stream, std::string peer)
-    : shared_(shared), link_(std::move(stream), std::move(peer)), last_heard_(shared.runtime.now()) {
+Incoming::Incoming(Shared& shared, std::unique_ptr<Stream> stream, std::string peer, int descriptor, bool is_local)
+    : shared_(shared),
+      link_(std::move(stream), std::move(peer)),
+      descriptor_(descriptor),
+      is_local_(is_local),
+      last_heard_(shared.runtime.now()) {
   ++shared_.connections;
   link_.ask_above(kLargeSectionBytes);
 }
@@ -79,15 +83,22 @@ awaitable<Result<void>> Incoming::serve(std::shared_ptr<Incoming> self, TaskGrou
     progress_ = {};
     if (!frame->header.has_request())
       co_return Error{Errc::bad_message, peer() + " sent a message that is not a request"};
-    // A peer sends only large calls over a bulk connection, so the first request tells which kind this one is.
-    if (!std::exchange(has_asked_, true) && !is_stranger() && is_bulk(frame->header.request(), frame->payload.size()))
-      link_.use_io_thread(shared_.runtime);
+    // The first request tells the connection's lane.
+    if (!std::exchange(has_asked_, true) && !is_stranger())
+      enter(lane_of(frame->header.request(), frame->payload.size()));
     Request request{std::move(*frame->header.mutable_request()), std::move(frame->payload)};
     RequestAccount account(self, request_bytes(request.header, frame->header_bytes, request.payload.size()));
     tasks.spawn(
         Activity::Kind::call, "request", [self] { return "from " + self->peer(); },
         answer(self, frame->header.call(), std::move(request), std::move(account)));
   }
+}
+
+void Incoming::enter(Lane lane) {
+  if (!is_local_ && lane != Lane::link_test) link_.count_in(shared_.traffic);
+  if (lane != Lane::bulk || link_.closed()) return;
+  tolerate_pauses(descriptor_);
+  link_.use_io_thread(shared_.runtime);
 }
 
 awaitable<Result<void>> Incoming::fill() {

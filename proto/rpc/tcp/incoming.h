@@ -25,13 +25,14 @@ class Incoming {
     const Transport::Handler& handler;
     const IncomingLimits limits;
     ConnectionLog& log;
+    NetworkTraffic& traffic;
     Budget budget{limits.bytes_all};
     std::size_t connections = 0;
     std::size_t granted = 0;  ///< Large frames that are being received.
     Signal freed = {};        ///< Memory was given back.
   };
 
-  Incoming(Shared& shared, std::unique_ptr<Stream> stream, std::string peer);
+  Incoming(Shared& shared, std::unique_ptr<Stream> stream, std::string peer, int descriptor, bool is_local);
   ~Incoming();
 
   /// The connection's whole life, to be awaited once. `tasks` also gets its writer and its requests.
@@ -72,6 +73,7 @@ class Incoming {
 
   awaitable<Result<void>> serve(std::shared_ptr<Incoming> self, TaskGroup& tasks);
   awaitable<Result<void>> fill();
+  void enter(Lane lane);
   /// Waits until there is memory for the large frame that has begun.
   awaitable<void> take_room();
   void leave_room();
@@ -86,6 +88,8 @@ class Incoming {
 
   Shared& shared_;
   Link link_;
+  const int descriptor_;  ///< This is the link's socket, until the link is closed.
+  const bool is_local_;
   bool greeted_ = false;
   bool has_asked_ = false;
   bool paused_ = false;

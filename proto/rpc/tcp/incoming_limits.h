@@ -22,6 +22,8 @@ struct IncomingLimits {
   /// Of all connections, with frames that have come in part. Above it those that hold more than their share are not
   /// read from, and the greediest is cut.
   std::size_t bytes_all = 512U << 20;
+  /// The send queues of the connections that this program has opened share so much.
+  std::size_t bytes_to_send = 128U << 20;
   Duration hello_time = kHelloTimeMax;
   /// In each stretch of this length, from a frame's beginning on, so many bytes a second must come on average.
   Duration frame_patience = 10s;

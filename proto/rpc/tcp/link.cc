@@ -17,6 +17,9 @@ constexpr std::size_t kGatherBytesMax = 1U << 20;
 /// A run of small frames is cut here, so that its memory is given back in time.
 constexpr std::size_t kTextBytesMax = 64U << 10;
 
+/// While slow links have spent a budget, each of the others still gets one of so many shares.
+constexpr std::size_t kLinksPerBudget = 128;
+
 /// Fills `out` with what remains from `skip` bytes into pieces[first]; gives the number of bytes.
 template <class Pieces>
 std::size_t gather(const Pieces& pieces, std::size_t first, std::size_t skip, std::vector<asio::const_buffer>& out) {
@@ -39,13 +42,24 @@ std::size_t gather(const Pieces& pieces, std::size_t first, std::size_t skip, st
 }
 }  // namespace
 
-Link::Link(std::unique_ptr<Stream> stream, std::string peer) : stream_(std::move(stream)), peer_(std::move(peer)) {}
+Link::Link(std::unique_ptr<Stream> stream, std::string peer, Budget* budget)
+    : stream_(std::move(stream)), peer_(std::move(peer)), budget_(budget) {}
+
+Link::~Link() {
+  set_copied(0);
+}
+
+void Link::set_copied(std::size_t bytes) {
+  if (budget_ != nullptr) budget_->change(copied_, bytes);
+  copied_ = bytes;
+}
 
 awaitable<Result<void>> Link::greet(Greeting greeting) {
   CO_TRY(other_, co_await stream_->open());
   std::vector<Piece> hello(1);
   CO_TRY_VOID(append_frame(hello[0].text, hello_of(std::move(greeting.program), greeting.version_min), 0));
   handed_over_ = queued_ = hello[0].text.size();
+  set_copied(hello[0].text.size());
   CO_TRY_VOID(co_await write(std::move(hello)));
   for (;;) {
     auto first = decoder_.next();
@@ -80,6 +94,7 @@ awaitable<Result<void>> Link::fill() {
   auto [error, bytes] = co_await stream_->read_expected(buffers, decoder_.missing_bytes());
   if (error) co_return lost(error);
   decoder_.filled(bytes);
+  if (traffic_ != nullptr) traffic_->received += bytes;
   co_return Result<void>();
 }
 
@@ -94,7 +109,7 @@ Result<std::uint64_t> Link::send(std::uint64_t call, wire::Reply& header, Bytes 
 template <class Header>
 Result<std::uint64_t> Link::queue(std::uint64_t call, Header& header, Bytes payload) {
   if (closed_) return {Errc::unreachable, peer_ + ": the connection is closed"};
-  if (queued_bytes() > kQueuedBytesMax)
+  if (copied_ > (budget_ != nullptr && budget_->over() ? budget_->share(kLinksPerBudget) : kQueuedBytesMax))
     return {Errc::busy, fmt::format("{}: the send queue is full, with {} bytes", peer_, queued_bytes())};
   const bool idle = queue_.empty();
   if (idle || !queue_.back().payload.empty() || queue_.back().text.size() > kTextBytesMax) queue_.emplace_back();
@@ -110,6 +125,7 @@ Result<std::uint64_t> Link::queue(std::uint64_t call, Header& header, Bytes payl
   } else {
     piece.payload = std::move(payload);
   }
+  set_copied(copied_ + piece.text.size() - before);
   if (idle) work_.notify_all();
   return queued_;
 }
@@ -134,9 +150,11 @@ awaitable<Result<void>> Link::write(std::vector<Piece> pieces) {
     auto [error, bytes] = co_await stream_->write_some(buffers);
     if (error) co_return lost(error);
     written_ += bytes;
+    if (traffic_ != nullptr) traffic_->sent += bytes;
     skip += bytes;
     while (first < pieces.size() && skip >= pieces[first].text.size() + pieces[first].payload.size()) {
       skip -= pieces[first].text.size() + pieces[first].payload.size();
+      set_copied(copied_ - pieces[first].text.size());
       pieces[first++] = {};  // Its memory is not needed any more.
     }
     progress_.notify_all();
@@ -158,8 +176,19 @@ void Link::close() {
 }
 
 std::size_t data_bytes(const wire::Request& request, std::size_t payload_bytes) {
-  const std::size_t asked = request.has_get_block() ? request.get_block().length() : 0;
+  const auto& carried = carried_by(request);
+  const std::size_t asked = std::max(carried.get_block().length(), carried.ping().reply_bytes());
   return payload_bytes + std::min(asked, kBlockBytesMax);
+}
+
+Lane lane_of(const wire::Request& request, std::size_t payload_bytes) {
+  const auto& carried = carried_by(request);
+  const auto bytes = data_bytes(request, payload_bytes);
+  if (carried.has_ping()) return bytes > 0 ? Lane::link_test : Lane::control;
+  if (bytes >= kBulkBytesMin) return Lane::bulk;
+  const bool is_control = carried.has_renew_leases() || carried.has_assert_opens() || carried.has_heartbeat() ||
+                          carried.has_neighbours() || carried.has_notify();
+  return is_control ? Lane::control : Lane::calls;
 }
 
 }  // namespace chordfs

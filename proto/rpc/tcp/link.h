@@ -3,7 +3,8 @@
 // requests (Incoming) it does not know.
 // Owner: an Outgoing or Incoming, which also reads from it and runs its write_loop(). Thread: the Runtime's.
 // Errors: unreachable when the stream ends, bad_message and wrong_version from frame.h; each names the peer.
-// Limits: send() refuses with busy when kQueuedBytesMax wait to be written.
+// Limits: send() refuses with busy when kQueuedBytesMax of headers wait to be written, or more than this link's share
+// of a Budget that is spent. Large payloads are not copied, and count for their owners.
 
 #include <memory>
 #include <string>
@@ -13,6 +14,8 @@
 #include "proto/base/result.h"
 #include "proto/base/task.h"
 #include "proto/rpc/stream/stream.h"
+#include "proto/rpc/tcp/incoming_limits.h"
+#include "proto/rpc/transport.h"
 #include "proto/wire/frame.h"
 
 namespace chordfs {
@@ -23,7 +26,12 @@ inline constexpr std::size_t kBulkBytesMin = 64U << 10;
 
 class Link {
  public:
-  Link(std::unique_ptr<Stream> stream, std::string peer);
+  /// The budget is for the send queues of all links that share it, and outlives them.
+  Link(std::unique_ptr<Stream> stream, std::string peer, Budget* budget = nullptr);
+  Link(const Link&) = delete;
+  ~Link();
+  /// Adds this link's bytes to `traffic` from now on.
+  void count_in(NetworkTraffic& traffic) { traffic_ = &traffic; }
 
   const std::string& peer() const { return peer_; }
   bool closed() const { return closed_; }
@@ -77,10 +85,14 @@ class Link {
   template <class Header>
   Result<std::uint64_t> queue(std::uint64_t call, Header& header, Bytes payload);
   awaitable<Result<void>> write(std::vector<Piece> pieces);
+  void set_copied(std::size_t bytes);
   Error lost(boost::system::error_code error) const;
 
   std::unique_ptr<Stream> stream_;
   std::string peer_;
+  Budget* const budget_;
+  std::size_t copied_ = 0;  ///< The texts of the unwritten pieces have so many bytes.
+  NetworkTraffic* traffic_ = nullptr;
   wire::Hello hello_;
   Sender other_;
   bool closed_ = false;
@@ -97,9 +109,16 @@ class Link {
 
 /// Bytes of data that the request brings or asks for: what a connection keeps an account of.
 std::size_t data_bytes(const wire::Request& request, std::size_t payload_bytes);
-/// Both ends of a connection must agree on which calls belong on a bulk connection.
-inline bool is_bulk(const wire::Request& request, std::size_t payload_bytes) {
-  return data_bytes(request, payload_bytes) >= kBulkBytesMin;
-}
+
+/// Each lane has connections of its own, so that no message waits behind much larger ones.
+enum class Lane : std::uint8_t {
+  control,  ///< Pings, heartbeats, and the renewals of leases and sessions.
+  one_way,  ///< Mainly Raft.
+  calls,
+  link_test,
+  bulk,
+};
+/// Both ends of a connection must agree on which calls are bulk.
+Lane lane_of(const wire::Request& request, std::size_t payload_bytes);
 
 }  // namespace chordfs

@@ -1,45 +1,34 @@
 #include "proto/rpc/tcp/outgoing.h"
 
 #include <fmt/format.h>
-#include <linux/sockios.h>
-#include <netinet/tcp.h>
-#include <sys/ioctl.h>
 
 #include <boost/asio/this_coro.hpp>
 
 #include "proto/base/at_end.h"
 #include "proto/base/text/printable.h"
-#include "proto/rpc/slow_uploads.h"
+#include "proto/rpc/tcp/send_queue.h"
 #include "proto/wire/request_words.h"
 
 namespace chordfs {
 
 namespace {
-constexpr Duration kLookAgainAfter = 100ms, kAskAgainAfter = 500ms, kBulkTimeMax = 20s;
-constexpr Duration kAcknowledgedWithin = 1s;
-/// A saturated link drops packets, also of pings, and TCP pauses until it retransmits.
-constexpr Duration kUploadPauseMax = 3s;
+constexpr Duration kLookAgainAfter = 100ms;
+/// Less than this passes any link at once, so its progress is not worth a system call.
+constexpr std::size_t kWatchedBytesMin = 8192;
 
 long long milliseconds(Duration duration) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
 }
 
-/// Linux connects to one of its own addresses from that same address.
-bool ends_on_this_machine(const asio::ip::tcp::socket& socket) {
-  boost::system::error_code error;
-  const auto remote = socket.remote_endpoint(error).address();
-  return !error && (remote.is_loopback() || remote == socket.local_endpoint(error).address());
-}
 }  // namespace
 
-Outgoing::Outgoing(Runtime& runtime, ConnectionLog& log, Guard* guard, Endpoint to, bool is_bulk)
-    : runtime_(runtime),
-      log_(log),
-      guard_(guard),
+Outgoing::Outgoing(Shared& shared, Endpoint to, Lane lane)
+    : shared_(shared),
+      runtime_(shared.runtime),
+      guard_(shared.guard),
       to_(std::move(to)),
-      is_bulk_(is_bulk),
-      resolver_(runtime.executor()),
-      connector_(runtime) {}
+      lane_(lane),
+      connector_(runtime_) {}
 
 auto Outgoing::end_unless(const std::shared_ptr<Outgoing>& self, Duration limit, bool (*is_done)(const Outgoing&)) {
   return self->runtime_.schedule(self->runtime_.now() + limit, [weak = std::weak_ptr(self), limit, is_done] {
@@ -50,18 +39,22 @@ auto Outgoing::end_unless(const std::shared_ptr<Outgoing>& self, Duration limit,
 }
 
 awaitable<void> Outgoing::run(std::shared_ptr<Outgoing> self, TaskGroup& tasks, Greeting greeting) {
-  // Timed from outside: a resolver at work cannot be interrupted.
+  auto addresses = co_await self->shared_.resolver.resolve(self->to_);
+  if (!addresses) self->end(addresses.error());
+  if (self->has_ended()) co_return;
+  self->state_ = State::opening;
+  self->settled_.notify_all();
   const auto connecting =
       end_unless(self, kConnectTimeMax, [](const Outgoing& late) { return late.link_.has_value(); });
   const auto greeting_ends = end_unless(self, kGreetingTimeMax, [](const Outgoing& late) { return late.is_open(); });
-  auto result = co_await self->open(tasks, std::move(greeting));
+  auto result = co_await self->open(tasks, *std::move(addresses), std::move(greeting));
   self->runtime_.cancel(connecting);
   self->runtime_.cancel(greeting_ends);
   // The key may have been revoked since it was checked. From here on TcpTransport::cut() finds this connection.
   if (result && self->guard_ && !self->guard_->counts(self->link_->other()))
     result = Error{Errc::unreachable, self->peer() + ": its key was revoked"};
   if (result && !self->has_ended()) {
-    if (self->is_bulk_) self->link_->use_io_thread(self->runtime_);
+    if (self->lane_ == Lane::bulk) self->link_->use_io_thread(self->runtime_);
     self->state_ = State::open;
     self->settled_.notify_all();
     tasks.spawn("send calls", write(self));
@@ -70,9 +63,7 @@ awaitable<void> Outgoing::run(std::shared_ptr<Outgoing> self, TaskGroup& tasks, 
   if (!result) self->end(std::move(result).error());
 }
 
-awaitable<Result<void>> Outgoing::open(TaskGroup& tasks, Greeting greeting) {
-  CO_TRY(auto addresses, co_await resolve());
-  if (has_ended()) co_return Error{why_};
+awaitable<Result<void>> Outgoing::open(TaskGroup& tasks, Addresses addresses, Greeting greeting) {
   auto socket = co_await connector_.connect(tasks, std::move(addresses));
   if (has_ended()) co_return Error{why_};
   if (!socket)
@@ -81,28 +72,25 @@ awaitable<Result<void>> Outgoing::open(TaskGroup& tasks, Greeting greeting) {
   descriptor_ = socket->native_handle();
   auto stream = tcp_stream(*std::move(socket));
   if (guard_) stream = guard_->outgoing(std::move(stream), peer());
-  link_.emplace(std::move(stream), to_.text());
+  if (lane_ == Lane::bulk) tolerate_pauses(descriptor_);
+  link_.emplace(std::move(stream), to_.text(), &shared_.send_queues);
+  if (!is_local_ && lane_ != Lane::link_test) link_->count_in(shared_.traffic);
   co_return co_await link_->greet(std::move(greeting));
 }
 
-awaitable<Result<Addresses>> Outgoing::resolve() {
-  boost::system::error_code not_numeric;
-  const auto address = asio::ip::make_address(to_.host, not_numeric);
-  if (!not_numeric) co_return Addresses{{address, to_.port}};
-  auto [error, found] = co_await resolver_.async_resolve(to_.host, std::to_string(to_.port), kNoThrow);
-  if (error) co_return Error{Errc::unreachable, fmt::format("cannot resolve host {}: {}", to_.host, error.message())};
-  Addresses addresses;
-  for (const auto& one : found) addresses.push_back(one.endpoint());
-  if (addresses.empty()) co_return Error{Errc::unreachable, fmt::format("host {} has no address", to_.host)};
-  co_return addresses;
+awaitable<void> Outgoing::resolved() {
+  if (state_ != State::resolving) co_return;
+  const auto lookup =
+      waits_for(runtime_, co_await asio::this_coro::cancellation_state, [this] { return "the address of " + peer(); });
+  while (state_ == State::resolving) co_await settled_.wait();
 }
 
 awaitable<Result<void>> Outgoing::opened(Duration limit) {
   const Time deadline = runtime_.now() + limit;
   const auto connection =
       waits_for(runtime_, co_await asio::this_coro::cancellation_state, [this] { return "a connection to " + peer(); });
-  while (state_ == State::opening) {
-    if (!co_await settled_.wait_for(runtime_, deadline - runtime_.now()) && state_ == State::opening)
+  while (state_ < State::open) {
+    if (!co_await settled_.wait_for(runtime_, deadline - runtime_.now()) && state_ < State::open)
       co_return Error{Errc::unreachable,
                       fmt::format("cannot connect to {}: no answer within {} ms", to_.text(), milliseconds(limit))};
   }
@@ -114,55 +102,45 @@ std::string Outgoing::peer() const {
   return printable(to_.text());
 }
 
-awaitable<Result<Reply>> Outgoing::exchange(Request request, Duration timeout, StillThere still_there) {
+awaitable<Result<Reply>> Outgoing::exchange(Request request, Duration wait, const Transport::KeepWaiting& keep) {
   const auto call = next_call_++;
   last_used_ = runtime_.now();
-  const bool has_payload = !request.payload.empty();
+  const auto queued_before = link_->queued_bytes();
   CO_TRY(const auto frame_end, link_->send(call, request.header, std::move(request.payload)));
   OneShot<Result<Reply>> answer;
   pending_.emplace_hint(pending_.end(), call, Pending{answer, frame_end});
   const AtEnd forget([&] { pending_.erase(call); });
   const auto node = waits_for(runtime_, co_await asio::this_coro::cancellation_state,
                               [&] { return fmt::format("node {} to answer: {}", peer(), words_of(request.header)); });
-  const bool is_upload = has_payload && still_there;
-  const auto begun = runtime_.now(), deadline = begun + timeout;
-  auto reply = co_await answer.wait_for(runtime_, is_upload ? std::min(timeout, kUploadSlowAfter) : timeout);
-  auto patience_ends = std::max(deadline, runtime_.now()) + kBulkTimeMax, uploads_until = Time::min();
-  while (!reply && still_there && runtime_.now() < patience_ends) {
-    const auto now = runtime_.now();
-    // A retry would queue behind this request, and time out in its turn.
-    if (is_upload && is_uploading(frame_end, now - begun)) {
-      ++runtime_.counts().of(kSlowUploadWaits);
-      patience_ends = std::max(deadline, now) + kBulkTimeMax;
-      if (now >= deadline) uploads_until = now + kUploadPauseMax;
-    }
-    if (now < deadline) {
-      reply = co_await answer.wait_for(runtime_, std::min(deadline - now, kLookAgainAfter));
-      continue;
-    }
-    // The time is over. The call still goes on while answers come in over a slow network, or `still_there` finds the
-    // node at work.
-    if (runtime_.now() >= uploads_until && !answers_come() && !co_await still_there()) break;
-    reply = co_await answer.wait_for(runtime_, kAskAgainAfter);
+  const bool is_large = link_->queued_bytes() - queued_before >= kBulkBytesMin;
+  Seen seen{frame_end, fills_};
+  if (keep && link_->queued_bytes() >= kWatchedBytesMin) look(seen);
+  while (wait > 0s) {
+    if (auto reply = co_await answer.wait_for(runtime_, wait)) co_return std::move(*reply);
+    const auto state = look(seen);
+    wait = keep ? keep(state) : 0s;
   }
-  if (reply) co_return std::move(*reply);
-  co_return Error{Errc::timed_out, fmt::format("{} did not answer within {} ms", to_.text(), milliseconds(timeout))};
+  Error late{Errc::timed_out,
+             fmt::format("{} did not answer within {} ms", to_.text(), milliseconds(runtime_.now() - node.begun()))};
+  // TCP cannot take one frame back. A retry must not queue behind its original, nor on a connection that is stuck.
+  const bool is_stuck =
+      lane_ >= Lane::link_test ? seen.is_unsent || link_->midway() || pending_.size() == 1 : seen.is_unsent && is_large;
+  if (is_stuck && !link_->closed()) {
+    discard_on_close(descriptor_);
+    end({Errc::unreachable, fmt::format("the connection to {} stalled", to_.text())});
+  }
+  co_return late;
 }
 
-bool Outgoing::is_uploading(std::uint64_t place, Duration age) const {
-  tcp_info info{};
-  socklen_t size = sizeof info;
-  int unacknowledged = 0;
-  if (link_->closed() || getsockopt(descriptor_, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 ||
-      ioctl(descriptor_, SIOCOUTQ, &unacknowledged) != 0)
-    return false;
-  const auto silence = info.tcpi_last_ack_recv * 1ms;
-  // A traffic shaper passes a burst and drops what follows, so TCP retransmits. A dead peer has not acknowledged even
-  // the burst.
-  const bool is_heard = info.tcpi_retransmits == 0 || silence < age;
-  // A peer that has stopped reading answers window probes, but then no segment is in flight.
-  return place + static_cast<std::uint64_t>(unacknowledged) > link_->written() && info.tcpi_unacked > 0 && is_heard &&
-         silence < kAcknowledgedWithin;
+CallState Outgoing::look(Seen& seen) const {
+  if (link_->closed()) return CallState::unknown;
+  const auto queue = send_queue_of(descriptor_);
+  const auto before = std::exchange(seen.acknowledged, queue.acknowledged).value_or(queue.acknowledged);
+  const bool has_received = std::exchange(seen.fills, fills_) != fills_;
+  seen.is_unsent = seen.frame_end + queue.unacknowledged > link_->written();
+  // The kernel of a frozen peer acknowledges bytes too, until its window closes.
+  if (seen.is_unsent && queue.is_window_open && queue.acknowledged > before) return CallState::sending;
+  return has_received && link_->midway() ? CallState::receiving : CallState::held;
 }
 
 void Outgoing::post(Request request) {
@@ -177,7 +155,7 @@ awaitable<Result<void>> Outgoing::read_replies() {
       CO_TRY_VOID(deliver(std::move(*frame)));
     } else {
       CO_TRY_VOID(co_await link_->fill());
-      last_filled_ = runtime_.now();
+      ++fills_;
     }
   }
 }
@@ -206,10 +184,9 @@ awaitable<void> Outgoing::retire(std::shared_ptr<Outgoing> self) {
 
 void Outgoing::end(Error why) {
   if (has_ended()) return;
-  log_.ended(why);
+  shared_.log.ended(why);
   state_ = State::ended;
   why_ = std::move(why);
-  resolver_.cancel();
   connector_.cancel();
   if (link_) link_->close();
   settled_.notify_all();

@@ -13,6 +13,7 @@
 #include "proto/base/task.h"
 #include "proto/rpc/stream/connector.h"
 #include "proto/rpc/stream/guard.h"
+#include "proto/rpc/stream/resolver.h"
 #include "proto/rpc/tcp/connection_log.h"
 #include "proto/rpc/tcp/link.h"
 #include "proto/rpc/transport.h"
@@ -23,18 +24,28 @@ namespace chordfs {
 inline constexpr Duration kConnectTimeMax = 1s;
 /// TLS and Hello need the other program, which may be slow on a loaded machine. A caller may give up earlier.
 inline constexpr Duration kGreetingTimeMax = 10s;
-inline constexpr Duration kMovesWithin = 250ms;
 
 class Outgoing {
  public:
-  /// `log` and `guard`, which may be none, outlive the connection.
-  Outgoing(Runtime& runtime, ConnectionLog& log, Guard* guard, Endpoint to, bool is_bulk);
+  /// What all outgoing connections of a transport have in common; outlives them.
+  struct Shared {
+    Runtime& runtime;
+    ConnectionLog& log;
+    Guard* guard;  ///< This may be null.
+    NetworkTraffic& traffic;
+    Budget send_queues;
+    Resolver resolver{runtime};
+  };
+
+  Outgoing(Shared& shared, Endpoint to, Lane lane);
 
   /// The connection's whole life, to be spawned once. `tasks` also gets its writer.
   static awaitable<void> run(std::shared_ptr<Outgoing> self, TaskGroup& tasks, Greeting greeting);
 
   /// HOST:PORT, fit for a log.
   std::string peer() const;
+  /// Returns once the name lookup has ended, which has timeouts of its own.
+  awaitable<void> resolved();
   /// Ready for exchange(), or the error why not.
   awaitable<Result<void>> opened(Duration limit);
   bool is_open() const { return state_ == State::open; }
@@ -54,11 +65,8 @@ class Outgoing {
   Time last_used() const { return last_used_; }
 
   /// One call; is_open(). The caller holds a shared_ptr to this for as long.
-  /// `still_there`: asked once the time is over. The call goes on waiting as long as it returns true, other answers
-  /// come, or its request is being uploaded.
-  using StillThere = std::function<awaitable<bool>()>;
-  awaitable<Result<Reply>> exchange(Request request, Duration timeout, StillThere still_there = nullptr);
-
+  /// It first waits for `wait`, and then as `keep` says, which may be null.
+  awaitable<Result<Reply>> exchange(Request request, Duration wait, const Transport::KeepWaiting& keep);
   /// One-way; is_open(). Dropped if too much waits to be sent already.
   void post(Request request);
 
@@ -75,38 +83,40 @@ class Outgoing {
   void end(Error why);
 
  private:
-  enum class State { opening, open, ended };
+  enum class State { resolving, opening, open, ended };
   struct Pending {
     OneShot<Result<Reply>> answer;
     std::uint64_t frame_end;
   };
 
-  awaitable<Result<void>> open(TaskGroup& tasks, Greeting greeting);
-  awaitable<Result<Addresses>> resolve();
+  awaitable<Result<void>> open(TaskGroup& tasks, Addresses addresses, Greeting greeting);
   /// Ends the connection after `limit` unless `is_done` holds by then.
   static auto end_unless(const std::shared_ptr<Outgoing>& self, Duration limit, bool (*is_done)(const Outgoing&));
   awaitable<Result<void>> read_replies();
   static awaitable<void> write(std::shared_ptr<Outgoing> self);
   Result<void> deliver(Frame frame);
   Error ending_of(const Pending& pending) const;
-  /// A frame has begun to come, and more of it has just come.
-  bool answers_come() const { return link_->midway() && last_filled_ + kMovesWithin > runtime_.now(); }
-  /// The frame that ends at `place` has not arrived whole after `age`, and the peer's TCP keeps acknowledging bytes.
-  bool is_uploading(std::uint64_t place, Duration age) const;
+  /// What a call saw at its last look.
+  struct Seen {
+    std::uint64_t frame_end = 0, fills = 0;
+    std::optional<std::uint64_t> acknowledged = {};
+    bool is_unsent = false;
+  };
+  CallState look(Seen& seen) const;
 
+  Shared& shared_;
   Runtime& runtime_;
-  ConnectionLog& log_;
   Guard* const guard_;
   const Endpoint to_;
-  const bool is_bulk_;
+  const Lane lane_;
   bool is_local_ = false;
-  State state_ = State::opening;
+  State state_ = State::resolving;
   int probes_ = 0;
-  Time last_used_{}, last_filled_{};
+  Time last_used_{};
+  std::uint64_t fills_ = 0;
   Error why_;       ///< When ended.
-  Signal settled_;  ///< No longer opening.
+  Signal settled_;  ///< The state has changed.
   // Kept here while connecting, so that end() can break it off.
-  asio::ip::tcp::resolver resolver_;
   Connector connector_;
   std::optional<Link> link_;  ///< Once there is a connection.
   int descriptor_ = -1;       ///< This is the link's socket, until the link is closed.

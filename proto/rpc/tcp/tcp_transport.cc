@@ -20,8 +20,6 @@ constexpr Duration kAcceptPause = 100ms;
 /// A connection that ends so soon after it was used was not closed for being idle.
 constexpr Duration kLatelyUsed = 2s;
 constexpr int kProbes = 3;
-/// A node that has not answered a large call in time is pinged, and has so long to show that it lives.
-constexpr Duration kPingTime = 500ms;
 }  // namespace
 
 TcpTransport::TcpTransport(Runtime& runtime, std::string program, Guard* guard, IncomingLimits limits)
@@ -29,7 +27,8 @@ TcpTransport::TcpTransport(Runtime& runtime, std::string program, Guard* guard, 
       guard_(guard),
       greeting_{std::move(program)},
       log_(runtime),
-      shared_{.runtime = runtime, .handler = handler_, .limits = limits, .log = log_},
+      shared_{.runtime = runtime, .handler = handler_, .limits = limits, .log = log_, .traffic = traffic_},
+      shared_out_{runtime, log_, guard, traffic_, Budget(limits.bytes_to_send)},
       acceptor_(runtime.executor()),
       tasks_(runtime) {}
 
@@ -52,37 +51,39 @@ void TcpTransport::serve(Handler handler) {
 }
 
 awaitable<Result<Reply>> TcpTransport::call(Endpoint to, Request request, Duration timeout) {
+  return call_while(std::move(to), std::move(request), timeout, nullptr);
+}
+
+awaitable<Result<Reply>> TcpTransport::call_while(Endpoint to, Request request, Duration timeout, KeepWaiting keep) {
   if (stopping_) co_return Error{Errc::cancelled, "this program is stopping"};
   ++calls_;
   ++runtime_.counts().of("requests to programs");
   const AtEnd ended([this] {
     if (--calls_ == 0) call_ended_.notify_all();
   });
-  const bool bulk = is_bulk(request.header, request.payload.size());
-  auto connection = connection_to({to, bulk ? least_busy_bulk(to) : kSmall});
+  const auto lane = lane_of(request.header, request.payload.size());
+  auto connection = connection_to({to, lane, lane == Lane::bulk ? least_busy_bulk(to) : 0});
+  auto wait = keep ? std::min(timeout, kSlowCallAfter) : timeout;
   if (!connection->is_open()) {
-    const Time begun = runtime_.now();
-    CO_TRY_VOID(co_await connection->opened(timeout));
-    timeout -= runtime_.now() - begun;
-    if (timeout <= Duration::zero())
-      co_return Error{Errc::unreachable, fmt::format("{}: the call timed out while connecting", to.text())};
+    co_await connection->resolved();
+    for (const auto begun = runtime_.now(); wait > 0s && !connection->is_open();) {
+      const auto until = runtime_.now() + wait;
+      if (const auto open = co_await connection->opened(wait); connection->has_ended()) co_return open.error();
+      wait = until - runtime_.now();
+      if (wait <= 0s && keep) wait = keep(CallState::unknown);
+      if (wait <= 0s)
+        co_return Error{Errc::unreachable, fmt::format("cannot connect to {}: no answer within {} ms", to.text(),
+                                                       (runtime_.now() - begun) / 1ms)};
+    }
   }
-  if (!bulk) co_return co_await connection->exchange(std::move(request), timeout);
-  // Data that the call asks for may be had from another node, so the call ends in time. Data that it brings has to be
-  // stored by this node, which is waited for while it answers pings.
-  const bool brings = !request.payload.empty();
-  co_return co_await connection->exchange(std::move(request), timeout, [this, to, brings]() -> awaitable<bool> {
-    if (!brings) co_return false;
-    Request ping;
-    ping.header.mutable_ping();
-    co_return (co_await call(to, std::move(ping), kPingTime)).has_value();
-  });
+  if (wait <= 0s) co_return Error{Errc::timed_out, fmt::format("no time was left to call {}", to.text())};
+  co_return co_await connection->exchange(std::move(request), wait, keep);
 }
 
 void TcpTransport::post(Endpoint to, Request request) {
   if (stopping_) return;
   ++runtime_.counts().of("messages to programs");
-  auto connection = connection_to({std::move(to), kSmall});
+  auto connection = connection_to({std::move(to), Lane::one_way});
   if (connection->is_open())
     connection->post(std::move(request));
   else
@@ -99,11 +100,10 @@ std::shared_ptr<Outgoing> TcpTransport::connection_to(const Key& key) {
     retire_plain();
   }
   std::erase_if(outgoing_, [](const auto& entry) { return entry.second->has_ended(); });
-  auto connection = std::make_shared<Outgoing>(runtime_, log_, guard_, key.first, key.second != kSmall);
+  auto connection = std::make_shared<Outgoing>(shared_out_, key.to, key.lane);
   outgoing_.emplace(key, connection);
   tasks_.spawn(
-      Activity::Kind::task, "connection", [connection] { return "to " + connection->peer(); },
-      run(connection, key.first));
+      Activity::Kind::task, "connection", [connection] { return "to " + connection->peer(); }, run(connection, key.to));
   return connection;
 }
 
@@ -111,19 +111,19 @@ std::size_t TcpTransport::least_busy_bulk(const Endpoint& to) {
   // A connection that does not exist yet counts as this busy, because it costs a handshake.
   constexpr std::size_t kCallsWorthAnother = 2;
   const auto load_of = [&](std::size_t number) {
-    const auto found = outgoing_.find({to, number});
+    const auto found = outgoing_.find({to, Lane::bulk, number});
     return found == outgoing_.end() || !found->second->is_open() ? kCallsWorthAnother
                                                                  : found->second->calls_in_flight();
   };
   const auto connections = std::min(IoThreads::of(runtime_).count(), kBulkConnectionsMax);
-  std::size_t best = kSmall + 1;
-  for (auto number = best + 1; number <= connections; ++number)
+  std::size_t best = 0;
+  for (auto number = best + 1; number < connections; ++number)
     if (load_of(number) < load_of(best)) best = number;
   return best;
 }
 
 bool TcpTransport::is_local(const Endpoint& node) const {
-  for (auto at = outgoing_.lower_bound({node, kSmall}); at != outgoing_.end() && at->first.first == node; ++at)
+  for (auto at = outgoing_.lower_bound({node}); at != outgoing_.end() && at->first.to == node; ++at)
     if (at->second->is_local()) return true;
   return false;
 }
@@ -192,7 +192,7 @@ awaitable<void> TcpTransport::run(std::shared_ptr<Outgoing> connection, Endpoint
   // accepts connections for a moment longer.
   const bool used = connection->last_used() + kLatelyUsed > runtime_.now();
   const int probes = used ? kProbes : connection->probes();
-  if (probes > 0) connection_to({std::move(to), kSmall})->set_probes(probes - 1);
+  if (probes > 0) connection_to({std::move(to), Lane::control})->set_probes(probes - 1);
 }
 
 awaitable<void> TcpTransport::accept_loop() {
@@ -224,9 +224,11 @@ void TcpTransport::take(asio::ip::tcp::socket socket) {
     return;
   }
   const auto number = next_incoming_++;
+  const int descriptor = socket.native_handle();
+  const bool is_local = ends_on_this_machine(socket);
   auto stream = tcp_stream(std::move(socket));
   if (guard_) stream = guard_->incoming(std::move(stream), peer);
-  auto connection = std::make_shared<Incoming>(shared_, std::move(stream), peer);
+  auto connection = std::make_shared<Incoming>(shared_, std::move(stream), peer, descriptor, is_local);
   incoming_.emplace(number, connection);
   strangers_.push_back(connection);
   tasks_.spawn(

@@ -1,6 +1,6 @@
 #pragma once
-// TcpTransport: the real Transport. Connections to an endpoint are opened when first needed: one for small frames, and
-// bulk connections for blocks, so that a small call never queues behind megabytes. Bulk connections run on I/O threads.
+// TcpTransport: the real Transport. Connections to an endpoint are opened when first needed, one for each Lane. Bulk
+// connections run on I/O threads. The first lookup of a host's name does not count against a call's timeout.
 // Owner: the program; after listen() or call() it must be stopped before it is destroyed. Thread: the Runtime's.
 // Errors: as Transport says; besides, busy when too much waits to be sent to that endpoint already.
 // Limits: on connections from others those of incoming_limits.h; on each that of link.h. Where a limit is reached, who
@@ -37,6 +37,8 @@ class TcpTransport final : public Transport {
 
   void serve(Handler handler) override;
   awaitable<Result<Reply>> call(Endpoint to, Request request, Duration timeout) override;
+  awaitable<Result<Reply>> call_while(Endpoint to, Request request, Duration timeout, KeepWaiting keep) override;
+  NetworkTraffic traffic() const override { return traffic_; }
   void post(Endpoint to, Request request) override;
   bool is_local(const Endpoint& node) const override;
   void on_death(DeathWatch watch) override;
@@ -50,9 +52,12 @@ class TcpTransport final : public Transport {
   awaitable<void> stop();
 
  private:
-  /// The connections to one endpoint are numbered. The bulk connections follow the one for small frames.
-  static constexpr std::size_t kSmall = 0;
-  using Key = std::pair<Endpoint, std::size_t>;
+  struct Key {
+    Endpoint to;
+    Lane lane{};
+    std::size_t number = 0;  ///< Only the bulk lane has several connections.
+    friend auto operator<=>(const Key&, const Key&) = default;
+  };
 
   std::vector<std::string> programs_where(const std::function<bool(const Incoming&)>& wanted) const;
   std::shared_ptr<Outgoing> connection_to(const Key& key);
@@ -76,7 +81,9 @@ class TcpTransport final : public Transport {
   Handler handler_;
   DeathWatch death_watch_;
   ConnectionLog log_;
+  NetworkTraffic traffic_;
   Incoming::Shared shared_;
+  Outgoing::Shared shared_out_;
   bool stopping_ = false;
   std::uint16_t port_ = 0;
   asio::ip::tcp::acceptor acceptor_;

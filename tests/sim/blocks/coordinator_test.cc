@@ -4,17 +4,19 @@
 #include "daemon/node/blocks/block_finder.h"
 #include "daemon/node/blocks/block_writer.h"
 #include "daemon/node/blocks/deleter.h"
+#include "proto/client/ring_client.h"
 #include "tests/sim/blocks/scripted_arc.h"
 #include "tests/sim/blocks/store_bed.h"
 
 namespace chordfs {
 namespace {
 
-class MockHolders : public StoreBed {
+class MockHolders : public StoreBed, public Transport {
  protected:
   using Nodes = std::vector<NodeIndex>;
 
   MockHolders() {
+    client.adopt(Uuid(1, 1), ArcMap(0));
     arc.script = [this](const wire::Query&, wire::QueryAnswer& answer) {
       *answer.mutable_placement() = table->to_wire();
     };
@@ -23,7 +25,7 @@ class MockHolders : public StoreBed {
     runtime.run(writer.stop());
     runtime.run(finder.stop());
     runtime.run(tables.stop());
-    runtime.run(peers.stop());
+    runtime.run(client.stop());
   }
 
   /// Each new node has a letter. f: full, o: out and down, e: fails once, l: lags, s: slow, -: sound.
@@ -37,13 +39,17 @@ class MockHolders : public StoreBed {
     for (const auto node : all) {
       wire::Peer peer;
       peer.set_node(Uuid(versions, node).bytes());
+      peer.set_host(std::to_string(versions));
       peer.set_port(node);
       table->nodes.add(peer, letters[node] == 'o' ? wire::Roster::OUT : wire::Roster::IN);
     }
     const auto holders = std::span(all).first(layout.is_coded() ? 3 : all.size());
     table->rows.fill(BucketRow(holders, {}, {}, write_quorum(holders.size()), layout.is_coded() ? all : Nodes()));
   }
-  awaitable<Result<Reply>> serve(Endpoint to, Request request, Duration timeout) {
+  void post(Endpoint, Request) override {}
+  void serve(Handler) override {}
+  awaitable<Result<Reply>> call(Endpoint to, Request request, Duration timeout) override {
+    if (request.header.has_relay()) co_return Error{Errc::unreachable, "down"};
     const char state = to.port < states.size() ? states[to.port] : 'o';
     if (state == 'o') co_return Error{Errc::unreachable, "down"};
     Reply reply;
@@ -56,7 +62,8 @@ class MockHolders : public StoreBed {
     co_await runtime.sleep(std::min(delay, timeout));
     if (delay > timeout) co_return Error{Errc::timed_out, "slow"};
     if (state == 'e') states[to.port] = '-';
-    if (state == 'e' || state == 'f') co_return Error{state == 'f' ? Errc::disk_full : Errc::io_error, "injected"};
+    if (state == 'e' || state == 'f')
+      co_return error_reply({state == 'f' ? Errc::disk_full : Errc::io_error, "injected"});
     script(to.port, request.header, reply);
     co_return reply;
   }
@@ -74,13 +81,14 @@ class MockHolders : public StoreBed {
   std::shared_ptr<PlacementTable> table;
   ScriptedArc arc{runtime};
   TableCache tables{arc, true, [](ArcNumber, const TablePtr&) {}};
+  RingClient client{runtime, *this, {}};
   BlockPeers peers{runtime,
+                   client.health(),
                    {},
-                   {.call = std::bind_front(&MockHolders::serve, this),
+                   {.call = std::bind_front(&RingClient::call_holder, &client),
                     .post = {},
                     .latest = [](wire::Peer peer) { return peer; },
-                    .last_heard = [](const Uuid&) { return Time() - 1h; },
-                    .is_unheard = [](const Uuid&) { return false; }}};
+                    .last_heard = [](const Uuid&) { return Time() - 1h; }}};
   BlockWriter writer{runtime,
                      peers,
                      {.missed = [this](const PlacementTable&, NodeIndex node, Bucket) { missed.push_back(node); },

@@ -21,7 +21,7 @@ TEST(Repair, WaitsForAFailedDiskUnlessItIsForgottenOrABlockIsAtRisk) {
     bed.wait(10s);
     bed.write_file();
     const auto weight = [&] {
-      return find_in_roster(bed.ring.node(1)->block_service()->roster().known(), bed.ring.node(0)->self().node())
+      return find_in_roster(bed.ring.node(1)->roster().known(), bed.ring.node(0)->self().node())
           ->weight();
     };
     const auto before = weight();
@@ -76,7 +76,7 @@ TEST(Repair, ALeaveMayUseTheSpaceThatIsLeftToWriters) {
   bed.ring.disk(1).set_state(further_disk(0), VolumeState::unmounted);
   bed.add_node();
   bed.write_file();
-  ASSERT_TRUE(bed.service(3).roster().lacks_capacity());
+  ASSERT_TRUE(bed.ring.node(3)->roster().lacks_capacity());
   bed.ring.leave(2);
   bed.wait(20s);
   EXPECT_TRUE(bed.ring.gone(2));
@@ -394,7 +394,7 @@ TEST(Adoption, ANewNodeAdoptsItsConfiguredDisksAndFetchesNothing) {
   ASSERT_TRUE(bed.ring.serving(2));
   EXPECT_EQ(bed.status(2).blocks(), 1U);
   EXPECT_EQ(bed.status(2).bytes_fetched(), 0U);
-  const auto& roster = bed.ring.node(0)->block_service()->roster().known();
+  const auto& roster = bed.ring.node(0)->roster().known();
   EXPECT_EQ(find_in_roster(roster, bed.ring.node(2)->self().node())->replaces(), lost);
 }
 

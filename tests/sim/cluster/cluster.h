@@ -158,7 +158,7 @@ struct Cluster {
     return std::ranges::any_of(raft(leader()).view().voters,
                                [&](const Replica& voter) { return voter.node.bytes() == peers[node].node(); });
   }
-  wire::Roster roster() { return ring.node(leader())->block_service()->roster().known(); }
+  wire::Roster roster() { return ring.node(leader())->roster().known(); }
   wire::Roster::Node listed(Index node) {
     const auto known = roster();
     const auto* entry = find_in_roster(known, peers[node].node());

@@ -4,6 +4,7 @@
 
 #include "proto/keys/key_file.h"
 #include "proto/overview/recovery.h"
+#include "proto/rpc/health/relay.h"
 #include "tests/proto/keys/keys_of.h"
 #include "tests/sim/cluster/cluster.h"
 
@@ -126,8 +127,7 @@ TEST(SessionOwner, IsCheckedForEveryRequestAfterAFailover) {
   bed.wait(3s);
   std::vector<wire::Request> requests(5);
   requests[0].mutable_assert_opens()->set_session(session);
-  requests[1] = requests[0];
-  requests[1].mutable_assert_opens()->set_relay(true);
+  requests[1] = wrap_for_relay(bed.ring.host(bed.leader()).endpoint(), {requests[0], {}}, 1s).header;
   requests[2].mutable_renew_leases()->set_session(session);
   requests[3].mutable_query()->mutable_query()->mutable_tell_wait()->mutable_wait()->mutable_lock()->set_session(
       session);

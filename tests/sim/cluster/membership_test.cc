@@ -312,7 +312,7 @@ TEST(Maintenance, LastsAtMostSevenDaysAndExpiresWithoutArc0) {
   Uuid away;
   ASSERT_TRUE(Uuid::parse(bed.peers[1].node(), away));
   for (const bool lasts : {true, false}) {
-    EXPECT_EQ(bed.ring.node(0)->block_service()->roster().is_in_maintenance(away), lasts);
+    EXPECT_EQ(bed.ring.node(0)->roster().is_in_maintenance(away), lasts);
     bed.ring.host(0).set_wall_error(7 * 24h);
   }
 }

@@ -220,16 +220,18 @@ TEST_F(ScriptedClient, RelaysARenewalPastANodeThatIsFrozenOrOld) {
   for (int round = 0; round < 8; ++round) {
     nodes_.script = [round, is_first = true](Rpc& rpc) mutable {
       if (rpc.node == 0) return rpc.lose();
+      if (rpc.request.has_relay()) {
+        if (!std::exchange(is_first, false)) return rpc.reply.set_is_relayed(true);
+        return round % 2 == 0 ? rpc.lose() : rpc.fail(Errc::bad_message);
+      }
       if (!rpc.request.assert_opens().has_locks()) return;
-      if (rpc.request.assert_opens().relay() && !std::exchange(is_first, false)) return;
-      if (rpc.request.assert_opens().relay() && round % 2 == 0) rpc.lose();
       rpc.fail(Errc::not_owner);
       rpc.reply.set_majority_heard(0);
       *rpc.reply.mutable_hint() = ScriptedNodes::peer(0);
     };
     lap();
     EXPECT_TRUE(world_.run(client_.confirm_locks(1))) << round;
-    EXPECT_EQ(lap(), round % 2 == 0 ? 2 : 1);
+    EXPECT_LT(lap(), kRelayFoundWithin / 1s);
     nodes_.script = nullptr;
     world_.run_for(15s);
   }

@@ -31,6 +31,9 @@ class ScriptedNodes final : public Transport {
   static wire::Peer peer(unsigned node) { return to_peer(Uuid(7, node + 1), address(node)); }
 
   awaitable<Result<Reply>> call(Endpoint to, Request request, Duration timeout) override {
+    return call_while(std::move(to), std::move(request), timeout, nullptr);
+  }
+  awaitable<Result<Reply>> call_while(Endpoint to, Request request, Duration timeout, KeepWaiting keep) override {
     Rpc rpc{.node = to.port - 1U, .request = std::move(request.header)};
     rpc.reply.set_clock_id(1);
     rpc.reply.set_clock(runtime_.now().time_since_epoch().count());
@@ -42,8 +45,13 @@ class ScriptedNodes final : public Transport {
     if (rpc.request.operation().operation().has_open_session()) rpc.reply.mutable_answer()->set_session(++sessions_);
     if (script) script(rpc);
     log.push_back(rpc);
-    co_await runtime_.sleep(std::min(rpc.delay, timeout));
-    if (rpc.delay >= timeout || rpc.is_reset) co_return Error{Errc::timed_out, "no reply"};
+    auto wait = keep ? std::min(timeout, kSlowCallAfter) : timeout;
+    for (; wait > 0s && rpc.delay >= wait; wait = keep ? keep(CallState::unknown) : 0s) {
+      co_await runtime_.sleep(wait);
+      rpc.delay -= wait;
+    }
+    if (wait > 0s) co_await runtime_.sleep(rpc.delay);
+    if (wait <= 0s || rpc.is_reset) co_return Error{Errc::timed_out, "no reply"};
     Reply reply;
     reply.header = std::move(rpc.reply);
     co_return reply;

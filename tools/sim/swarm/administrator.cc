@@ -75,9 +75,11 @@ Administrator::Administrator(Run& run, Clients& clients, BlockOracle& blocks)
 
 Mount& Administrator::fresh_mount() {
   if (!mounts_.empty()) mounts_.back().power_off();
-  return mounts_.emplace_back(
-      ring_,
-      MountOptions{.name = "administrator", .timeout = run_.config.faults == FaultMode::slow_uplink ? kNoTimeout : 0s});
+  return mounts_.emplace_back(ring_, MountOptions{.name = "administrator",
+                                                  .timeout = run_.config.faults == FaultMode::slow_uplink ||
+                                                                     run_.config.faults == FaultMode::partial
+                                                                 ? kNoTimeout
+                                                                 : 0s});
 }
 
 void Administrator::power_off() {

@@ -25,7 +25,7 @@ void Clients::start(std::size_t machine) {
       // One round trip between busy machines may take longer than a second.
       if (faults == FaultMode::busy && timeout == 1s) return 5s;
       if (faults == FaultMode::slow_uplink) return kNoTimeout;
-      return faults == FaultMode::cut_off ? std::max<Duration>(timeout, 60s) : timeout;
+      return faults == FaultMode::cut_off || faults == FaultMode::partial ? std::max<Duration>(timeout, 60s) : timeout;
     };
     const MountOptions options{.name = fmt::format("machine {}", machine),
                                .has_delegations = rng_.chance(run_.config.delegations_chance),

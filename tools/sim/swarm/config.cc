@@ -143,6 +143,9 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
   exits_on_error = !keeps_files_open && rng.chance(0.3);
   if (preset.draws_everything && !has_absence && nodes >= 3 && chore_rng.chance(0.15))
     set_faults(FaultMode::maintenance);
+  else if (preset.draws_everything && !has_absence && nodes >= 3 && mode != FaultMode::slow_uplink &&
+           chore_rng.chance(0.15))
+    set_faults(FaultMode::partial);
   preset.adjust(*this);
   if (faults != FaultMode::maintenance && (!preset.draws_everything || has_sole_mishap || chore_rng.chance(0.7)))
     chores.clear();
@@ -181,6 +184,7 @@ void Config::set_faults(FaultMode mode) {
   ring.replicas = std::max(ring.replicas, 3);
   // A call that a new worker repeats may wait for the node twice.
   for (const auto command : {Command::replicas, Command::leave, Command::restart_worker}) commands[command] = 0;
+  if (faults == FaultMode::partial) chaos.duration += 6s;
   if (faults != FaultMode::maintenance) return;
   ring.level = kLevelCurrent;
   if (ring.further_disks == 0) ring.further_disks = chore_rng.below(3);
@@ -271,6 +275,7 @@ std::string Config::text() const {
   if (faults == FaultMode::cut_off) kinds.emplace_back("the mount is cut off");
   if (faults == FaultMode::maintenance) kinds.emplace_back("maintenance");
   if (faults == FaultMode::slow_uplink) kinds.emplace_back("a slow uplink");
+  if (faults == FaultMode::partial) kinds.emplace_back("a lasting partial fault");
   if (faults == FaultMode::busy) kinds.emplace_back("busy machines");
   if (interrupts_jobs) kinds.emplace_back("interrupted jobs");
   if (is_long(Mishap::mount_cut_from_node)) kinds.emplace_back("a broken link");

@@ -52,6 +52,7 @@ enum class FaultMode : std::uint8_t {
   cut_off,      ///< The only mount is cut off or frozen, for less than its timeout.
   maintenance,  ///< The Technician works on one node at a time.
   slow_uplink,  ///< One mount needs many seconds to store the blocks of a file.
+  partial,      ///< One link or node is sick, and stays so until all files have been checked.
   any,          ///< Only in this mode may calls fail.
 };
 /// The manual promises that the death of a node delays no call for longer.
@@ -111,7 +112,9 @@ struct Config {
                                                  : mishap == Mishap::mount_away && mishaps.has(mishap);
   }
   bool has_long_outages() const { return is_long(Mishap::mount_away) || is_long(Mishap::mount_cut_from_node); }
-  bool has_one_node_down() const { return faults == FaultMode::one_down || faults == FaultMode::maintenance; }
+  bool has_one_node_down() const {
+    return faults == FaultMode::one_down || faults == FaultMode::maintenance || faults == FaultMode::partial;
+  }
   std::string text() const;
 
   Rng rng;

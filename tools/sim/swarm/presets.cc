@@ -189,6 +189,8 @@ constexpr std::array kPresets{
            [](Config& config) { config.set_faults(FaultMode::busy); }},
     Preset{"slow_uplink", "the swarm while one mount stores blocks slowly: the others wait, and nothing is lost", 0,
            [](Config& config) { config.set_faults(FaultMode::slow_uplink); }},
+    Preset{"partial", "the swarm while one link or node stays sick: no call may fail", 3,
+           [](Config& config) { config.set_faults(FaultMode::partial); }},
     Preset{"shared_file", "the swarm on one file that several mounts write, without a fault", 0, shared_file},
     Preset{"locked_file", "the swarm on one file that many mounts lock and write, without a fault", 0, locked_file},
     Preset{"mixed", "the swarm with hard links, trash, snapshots and quotas, amid faults", 3, mixed},

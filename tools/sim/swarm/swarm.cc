@@ -149,6 +149,11 @@ class Swarm {
     if (config_.faults != FaultMode::any) {
       tolerated_.start();
       run_for(config_.chaos.duration);
+      // The liveness phase: nothing may wait for the repair.
+      if (config_.faults == FaultMode::partial) {
+        stop_work();
+        require("reading everything during the fault", audit(model_, administrator_.fresh_mount(), run_.top));
+      }
       tolerated_.end();
       return stop_work();
     }

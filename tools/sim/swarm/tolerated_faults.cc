@@ -20,6 +20,7 @@ void ToleratedFaults::start() {
   if (run_.config.faults == FaultMode::one_down) return plan_outage();
   if (run_.config.faults == FaultMode::cut_off) return cut_mount_off();
   if (run_.config.faults == FaultMode::slow_uplink) return slow_uplink_down();
+  if (run_.config.faults == FaultMode::partial) return make_sick();
   auto& world = ring_.world();
   wait_max_ = rng_.between(kTurnWaitMin, kTurnWaitMax);
   world.note(fmt::format("turns come up to {} ms late", wait_max_ / 1ms));
@@ -90,6 +91,48 @@ void ToleratedFaults::slow_uplink_down() {
   ++struck_;
   network.limit_uplink(*host, log_uniform(rng_, 16'000, 32'000), SimNetwork::Limited::blocks);
   repair_ = [&network, host] { network.limit_uplink(*host, 0); };
+}
+
+void ToleratedFaults::make_sick() {
+  auto nodes = ring_.serving_nodes();
+  const auto node = pick(rng_, nodes);
+  std::erase(nodes, node);
+  auto& host = ring_.host(node);
+  auto& network = ring_.world().network();
+  auto& latency = ring_.disk(node).options().latency;
+  const auto note = [&](std::string_view what) { ring_.world().note(fmt::format("node {} is sick: {}", node, what)); };
+  // 0: outwards, 1: inwards, else both.
+  const auto directions = rng_.below(4), kind = rng_.below(6);
+  if (kind <= 1) {
+    const auto mounts = clients_.hosts();
+    const auto& other = kind == 0 ? ring_.host(pick(rng_, nodes)) : *pick(rng_, mounts);
+    note("it is cut off from " + other.endpoint().text());
+    if (directions != 1) network.cut(host, other);
+    if (directions != 0) network.cut(other, host);
+  } else if (kind == 2) {
+    note("its port drops large packets");
+    network.drop_large(host, true);
+  } else if (kind == 3) {
+    const auto rate = log_uniform(rng_, 125'000, 4'000'000);
+    note(fmt::format("its link carries {} bytes a second", rate));
+    if (directions != 1) network.limit_uplink(host, rate);
+    if (directions != 0) network.limit_downlink(host, rate);
+  } else if (kind == 4) {
+    note("its disk is slow");
+    latency.put_file = 2 * (latency.sync = rng_.between(25ms, 400ms));
+  } else {
+    note("it lacks a CPU");
+    wait_max_ = rng_.between(kTurnWaitMin, kTurnWaitMax);
+    give_turn(host);
+  }
+  ++struck_;
+  repair_ = [&network, &host, &latency] {
+    network.heal();
+    network.drop_large(host, false);
+    network.limit_uplink(host, 0);
+    network.limit_downlink(host, 0);
+    latency = {};
+  };
 }
 
 void ToleratedFaults::take_down(RingWorld::Index node) {

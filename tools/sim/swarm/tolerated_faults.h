@@ -1,7 +1,7 @@
 #pragma once
 // ToleratedFaults strikes with what the ring promises to hide: one node at a time is down, all machines are
-// overloaded, an uplink is slow, or the only mount is cut off. The Model is not told, so no call may fail and nothing
-// may be lost. Owner: the swarm, until the world ends. Thread: the world's.
+// overloaded, an uplink is slow, one link or node is sick, or the only mount is cut off. The Model is not told, so no
+// call may fail and nothing may be lost. Owner: the swarm, until the world ends. Thread: the world's.
 
 #include <functional>
 
@@ -23,6 +23,7 @@ class ToleratedFaults {
   void take_down(RingWorld::Index node);
   void cut_mount_off();
   void slow_uplink_down();
+  void make_sick();
   void give_turn(SimHost& host);
 
   Run& run_;

@@ -5,5 +5,5 @@ chordfs_library(chordfs_sim_disk
 
 # The virtual world: time, hosts and the network between them.
 chordfs_library(chordfs_sim
-  SOURCES chaos.cc events.cc executor.cc host.cc network.cc runtime.cc trace.cc transport.cc world.cc
+  SOURCES chaos.cc events.cc executor.cc host.cc network.cc port.cc runtime.cc trace.cc transport.cc world.cc
   DEPENDS chordfs_rpc)

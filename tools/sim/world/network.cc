@@ -98,28 +98,102 @@ void SimNetwork::post(LetterSlot slot, Duration later) {
   auto& letter = letters_[slot];
   count(letter);
   const bool loopback = letter.from == letter.to;
-  if (!loopback && (!connected(*letter.from, *letter.to) || rng_.chance(options_.loss))) {
+  if (!loopback && (!connected(*letter.from, *letter.to) || rng_.chance(options_.loss) || is_too_large(letter))) {
     lose(slot);
     return;
   }
-  const Duration late = loopback ? kLoopbackDelay : later + queue_on_uplink(letter) + delay(*letter.from, *letter.to);
+  letter.later = later;
+  if (!queue_at(*letter.from, &HostLink::up, slot)) leave_uplink(slot);
+}
+
+void SimNetwork::leave_uplink(LetterSlot slot) {
+  if (!queue_at(*letters_[slot].to, &HostLink::down, slot)) leave_downlink(slot);
+}
+
+void SimNetwork::leave_downlink(LetterSlot slot) {
+  const auto& letter = letters_[slot];
+  const Duration late = letter.from == letter.to ? kLoopbackDelay : letter.later + delay(*letter.from, *letter.to);
+  if (letter.from != letter.to && letter.caller.kind != wire::Request::kPing) {
+    if (auto* sender = letter.from->listening_transport()) sender->traffic_.sent += letter.bytes();
+    if (auto* receiver = letter.to->listening_transport()) receiver->traffic_.received += letter.bytes();
+  }
   world_.events_.add(world_.now() + late, {.host = letter.to}, [this, slot] { arrive(slot); });
 }
 
-void SimNetwork::limit_uplink(const SimHost& host, std::uint64_t bytes_per_second, Limited limited) {
-  uplinks_[host.index()].limited = limited;
-  uplinks_[host.index()].bytes_per_second = bytes_per_second;
-  if (bytes_per_second == 0) uplinks_.erase(host.index());
+SimNetwork::HostLink& SimNetwork::link_of(const SimHost& host) {
+  return links_
+      .try_emplace(host.index(), SimPort(world_, [this](LetterSlot slot) { leave_uplink(slot); }),
+                   SimPort(world_, [this](LetterSlot slot) { leave_downlink(slot); }))
+      .first->second;
 }
 
-Duration SimNetwork::queue_on_uplink(const Letter& letter) {
-  const auto found = uplinks_.find(letter.from->index());
-  const auto bytes = letter.header.size() + letter.payload.size();
-  if (found == uplinks_.end() || bytes <= kSmallMessageBytes) return {};
-  auto& [rate, limited, busy_until] = found->second;
-  if (limited == Limited::blocks && letter.payload.empty()) return {};
-  busy_until = std::max(busy_until, world_.now()) + Duration(Duration(1s) * bytes / rate);
-  return busy_until - world_.now();
+void SimNetwork::limit_uplink(const SimHost& host, std::uint64_t bytes_per_second, Limited limited) {
+  link_of(host).limited = limited;
+  link_of(host).up.set_rate(bytes_per_second);
+}
+
+void SimNetwork::limit_downlink(const SimHost& host, std::uint64_t bytes_per_second) {
+  link_of(host).down.set_rate(bytes_per_second);
+}
+
+std::uint64_t SimNetwork::bytes_passed(const SimHost& host) {
+  return std::max(link_of(host).up.bytes_passed(), link_of(host).down.bytes_passed());
+}
+
+void SimNetwork::drop_large(const SimHost& host, bool drops) {
+  link_of(host).drops_large = drops;
+}
+
+bool SimNetwork::is_too_large(const Letter& letter) {
+  constexpr Duration kUserTimeout = 5s;
+  const auto drops = [this](const SimHost* host) {
+    return links_.contains(host->index()) && links_.at(host->index()).drops_large;
+  };
+  if (!drops(letter.from) && !drops(letter.to)) return false;
+  const bool is_large = letter.bytes() > kSmallMessageBytes;
+  if (letter.type != Type::request || letter.caller.call != kOneWay) return is_large;
+  auto& until = stuck_until_[{letter.from->index(), letter.to->index()}];
+  if (is_large && world_.now() >= until) until = world_.now() + kUserTimeout;
+  return world_.now() < until;
+}
+
+bool SimNetwork::queue_at(const SimHost& host, SimPort HostLink::* port, LetterSlot slot) {
+  const auto& letter = letters_[slot];
+  const auto found = links_.find(host.index());
+  if (found == links_.end() || letter.from == letter.to || letter.bytes() <= kSmallMessageBytes) return false;
+  auto& link = found->second;
+  if (!(link.*port).is_limited() || (link.limited == Limited::blocks && letter.payload.empty())) return false;
+  const std::uint64_t peer = letter.from->index() ^ letter.to->index();
+  (link.*port).add(peer * NetworkCounters::kKindsMax + letter.caller.kind, slot, letter.bytes());
+  return true;
+}
+
+std::pair<SimPort*, SimNetwork::LetterSlot> SimNetwork::find_queued(const SimTransport::Caller& caller) {
+  for (auto& [host, link] : links_)
+    for (auto* port : {&link.up, &link.down})
+      if (const auto slot = port->find([&](LetterSlot one) { return letters_[one].caller == caller; }))
+        return {port, *slot};
+  return {};
+}
+
+CallState SimNetwork::state_of(const SimTransport::Caller& caller, const Endpoint& to) {
+  const auto found = hosts_.find(to);
+  const auto* receiver = found == hosts_.end() ? nullptr : found->second->listening_transport();
+  if (receiver == nullptr) return CallState::unknown;
+  const auto& peer = *found->second;
+  if (const auto [port, slot] = find_queued(caller); port != nullptr) {
+    if (peer.paused() || !connected(peer, *caller.host) || !connected(*caller.host, peer)) return CallState::held;
+    return letters_[slot].type == Type::request ? CallState::sending : CallState::receiving;
+  }
+  const auto is_this_call = [&](const SimTransport::Serving& one) { return one.caller == caller; };
+  return std::ranges::any_of(receiver->serving_, is_this_call) ? CallState::held : CallState::unknown;
+}
+
+void SimNetwork::withdraw(const SimTransport::Caller& caller) {
+  const auto [port, slot] = find_queued(caller);
+  if (port == nullptr || letters_[slot].payload.empty()) return;
+  port->remove(slot);
+  lose(slot);
 }
 
 Duration SimNetwork::delay(const SimHost& from, const SimHost& to) {
@@ -182,7 +256,9 @@ void SimNetwork::deliver_request(Letter& letter) {
   Request request;
   CHECK(request.header.ParseFromString(letter.header));
   request.payload = std::move(letter.payload);
-  if (watch_ != nullptr) watch_->request_arrived(*letter.to, request);
+  if (watch_ != nullptr && !request.header.has_relay()) watch_->request_arrived(*letter.to, request);
+  if (watch_ != nullptr && request.header.relay().has_origin())
+    watch_->request_arrived(*letter.to, {carried_by(request.header), request.payload});
   receiver->receive(letter.caller, std::move(request));
 }
 

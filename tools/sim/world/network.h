@@ -25,6 +25,7 @@
 #include "proto/base/task.h"
 #include "proto/rpc/transport.h"
 #include "tools/sim/world/host.h"
+#include "tools/sim/world/port.h"
 #include "tools/sim/world/rng.h"
 #include "tools/sim/world/trace.h"
 
@@ -49,6 +50,7 @@ struct NetworkOptions {
   /// If this is set and returns an error, the caller gets that as the reply.
   std::function<Result<void>(const SimHost& from, const Request&)> refuse = {};
   bool serves_refused = false;  ///< Such a request is served all the same, as if its retry had been refused.
+  bool relays = true;           ///< Without this, nodes refuse to relay, as versions before 0.5 do.
 };
 
 struct NetworkCounters {
@@ -90,6 +92,8 @@ class SimTransport final : public Transport {
   ~SimTransport() override;
 
   awaitable<Result<Reply>> call(Endpoint to, Request request, Duration timeout) override;
+  awaitable<Result<Reply>> call_while(Endpoint to, Request request, Duration timeout, KeepWaiting keep) override;
+  NetworkTraffic traffic() const override { return traffic_; }
   void post(Endpoint to, Request request) override;
   void serve(Handler handler) override;
   void on_death(DeathWatch watch) override { death_watch_ = std::move(watch); }
@@ -103,6 +107,7 @@ class SimTransport final : public Transport {
     std::uint64_t incarnation = 0;
     std::uint64_t call = 0;
     std::uint32_t kind = 0;
+    bool operator==(const Caller&) const = default;
   };
   struct Serving : boost::intrusive::list_base_hook<> {
     Caller caller;
@@ -123,6 +128,7 @@ class SimTransport final : public Transport {
   const std::uint64_t incarnation_;
   Handler handler_;
   DeathWatch death_watch_;
+  NetworkTraffic traffic_;
   std::map<std::uint32_t, Caller> callers_;  ///< By host: who had a connection to this process, and sees it end.
   bool closed_ = false;
   std::uint64_t calls_ = 0;
@@ -155,9 +161,13 @@ class SimNetwork {
   /// Ends all cuts and the partition.
   void heal();
   enum class Limited : bool { large_messages, blocks };
-  /// The host's large messages leave one after the other at this rate; 0 ends the limit. Small ones overtake them, as
-  /// on a connection of their own.
+  /// The host's large messages share this rate; 0 ends the limit. Those of one packet overtake them.
   void limit_uplink(const SimHost& host, std::uint64_t bytes_per_second, Limited limited = Limited::large_messages);
+  void limit_downlink(const SimHost& host, std::uint64_t bytes_per_second);
+  /// Returns how much has passed the host's limited link, in the busier direction.
+  std::uint64_t bytes_passed(const SimHost& host);
+  /// Messages of more than one packet vanish on their way to and from the host, as behind a wrong MTU.
+  void drop_large(const SimHost& host, bool drops);
   bool connected(const SimHost& from, const SimHost& to) const;
 
  private:
@@ -173,6 +183,8 @@ class SimNetwork {
     SimTransport::Caller caller;
     std::string header;
     Bytes payload;
+    Duration later{};
+    std::size_t bytes() const { return header.size() + payload.size(); }
   };
   using LetterSlot = std::uint32_t;
 
@@ -197,7 +209,21 @@ class SimNetwork {
   void record(Trace::What what, const Letter& letter);
   void count(const Letter& letter);
   Duration delay(const SimHost& from, const SimHost& to);
-  Duration queue_on_uplink(const Letter& letter);
+  struct HostLink {
+    SimPort up, down;
+    Limited limited{};
+    bool drops_large = false;
+  };
+  HostLink& link_of(const SimHost& host);
+  bool is_too_large(const Letter& letter);
+  /// Returns false if the letter does not have to wait at this port.
+  bool queue_at(const SimHost& host, SimPort HostLink::* port, LetterSlot slot);
+  void leave_uplink(LetterSlot slot);
+  void leave_downlink(LetterSlot slot);
+  CallState state_of(const SimTransport::Caller& caller, const Endpoint& to);
+  /// Drops what is still queued of a call that has ended.
+  void withdraw(const SimTransport::Caller& caller);
+  std::pair<SimPort*, LetterSlot> find_queued(const SimTransport::Caller& caller);
   std::uint32_t group_of(const SimHost& host) const;
   void set_cut(const SimHost& from, const SimHost& to, bool is_cut);
 
@@ -208,13 +234,10 @@ class SimNetwork {
   NetworkWatch* watch_ = nullptr;
   std::map<Endpoint, SimHost*> hosts_;
   std::set<std::pair<std::uint32_t, std::uint32_t>> cuts_;
-  std::vector<std::uint32_t> groups_;  ///< By host index; 0 and beyond the end: the group of the rest.
-  struct Uplink {
-    std::uint64_t bytes_per_second = 0;
-    Limited limited{};
-    Time busy_until{};
-  };
-  std::map<std::uint32_t, Uplink> uplinks_;  ///< By host index.
+  std::vector<std::uint32_t> groups_;        ///< By host index; 0 and beyond the end: the group of the rest.
+  std::map<std::uint32_t, HostLink> links_;  ///< By host index.
+  /// The one-way messages between these two hosts are stuck behind a large one.
+  std::map<std::pair<std::uint32_t, std::uint32_t>, Time> stuck_until_;
   std::vector<Letter> letters_;
   std::vector<LetterSlot> free_;
 };

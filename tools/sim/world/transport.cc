@@ -4,7 +4,6 @@
 
 #include "proto/base/at_end.h"
 #include "proto/base/check.h"
-#include "proto/rpc/slow_uploads.h"
 #include "proto/wire/limits.h"
 #include "tools/sim/world/network.h"
 #include "tools/sim/world/world.h"
@@ -20,11 +19,16 @@ SimTransport::~SimTransport() {
 }
 
 awaitable<Result<Reply>> SimTransport::call(Endpoint to, Request request, Duration timeout) {
+  return call_while(std::move(to), std::move(request), timeout, nullptr);
+}
+
+awaitable<Result<Reply>> SimTransport::call_while(Endpoint to, Request request, Duration timeout, KeepWaiting keep) {
   if (closed_) co_return Error{Errc::cancelled, "the process is dead"};
   if (request.header.ByteSizeLong() > kFrameHeaderBytesMax || request.payload.size() > kFramePayloadBytesMax)
     co_return Error{Errc::bad_message, "request over the cap"};
 
   const auto& options = world_.network().options();
+  if (!options.relays && request.header.has_relay()) co_return error_reply({Errc::bad_message, "unknown request"});
   const auto passed = options.refuse ? options.refuse(host_, request) : Result<void>();
   if (!passed && !options.serves_refused) {
     co_await runtime_.sleep(2 * options.delay_mean);
@@ -41,21 +45,19 @@ awaitable<Result<Reply>> SimTransport::call(Endpoint to, Request request, Durati
     if (auto* observer = world_.network().watch_; observer != nullptr && !closed_) observer->call_ended(host_, kind);
   });
   if (auto* watch = world_.network().watch_) watch->called(host_, to, request);
-  world_.network().send_request(host_, to, {&host_, incarnation_, call, kind}, request);
-  const auto& uplinks = world_.network().uplinks_;
-  const auto uplink = uplinks.find(host_.index());
-  const auto uploaded = request.payload.empty() || uplink == uplinks.end() ? Time::min() : uplink->second.busy_until;
+  const Caller caller{&host_, incarnation_, call, kind};
+  world_.network().send_request(host_, to, caller, request);
   request = {};
-
-  // As over TCP, the call goes on while its payload is being delivered.
-  const auto deadline = world_.now() + timeout;
-  std::optional<Result<Reply>> waited;
-  while (!waited && world_.now() + kUploadSlowAfter < uploaded) {
-    waited = co_await answer.wait_for(runtime_, kUploadSlowAfter);
-    ++runtime_.counts().of(kSlowUploadWaits);
-    timeout = std::max(deadline, uploaded + 1s) - world_.now();
+  auto waited = co_await answer.wait_for(runtime_, keep ? std::min(timeout, kSlowCallAfter) : timeout);
+  for (auto seen = CallState::unknown; !waited && keep;) {
+    const auto state = world_.network().state_of(caller, to);
+    // The reply may be on its way.
+    const bool has_just_left = std::exchange(seen, state) != CallState::unknown && state == CallState::unknown;
+    const auto wait = keep(has_just_left ? CallState::held : state);
+    if (wait <= 0s) break;
+    waited = co_await answer.wait_for(runtime_, wait);
   }
-  if (!waited) waited = co_await answer.wait_for(runtime_, timeout);
+  if (!waited) world_.network().withdraw(caller);
   Result<Reply> result =
       waited ? std::move(*waited) : Error{Errc::timed_out, request_kind_name(kind) + " to " + to.text()};
   if (result.code() == Errc::unreachable) result = Error{Errc::unreachable, to.text() + ": connection refused"};
@@ -100,8 +102,10 @@ awaitable<void> SimTransport::serve_one(Caller caller, Request request) {
   entry.caller = caller;
 
   auto* watch = world_.network().watch_;
-  const bool watched = watch != nullptr && watch->wants_reply_to(request);
-  const wire::Request asked = watched ? request.header : wire::Request();
+  const bool watched = watch != nullptr && (request.header.relay().has_origin()
+                                                ? watch->wants_reply_to({carried_by(request.header), request.payload})
+                                                : watch->wants_reply_to(request));
+  const wire::Request asked = watched ? carried_by(request.header) : wire::Request();
   Reply reply = co_await handler_(std::move(request), caller.host->sender());
   if (closed_) co_return;
   if (watched) watch->served(host_, asked, reply);

@@ -104,7 +104,7 @@ awaitable<bool> Technician::begin_maintenance(Index node, std::chrono::seconds t
 
 bool Technician::is_evicted(Index node) const {
   return std::ranges::any_of(ring_.serving_nodes(), [&](Index other) {
-    return std::ranges::any_of(ring_.node(other)->block_service()->roster().known().nodes(), [&](const auto& listed) {
+    return std::ranges::any_of(ring_.node(other)->roster().known().nodes(), [&](const auto& listed) {
       return listed.state() == wire::Roster::OUT && ring_.index_of(listed.peer()) == node;
     });
   });

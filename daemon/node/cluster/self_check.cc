@@ -1,0 +1,231 @@
+#include "daemon/node/cluster/self_check.h"
+
+#include <algorithm>
+
+#include "proto/base/reached.h"
+#include "proto/base/tunable.h"
+
+namespace chordfs {
+
+namespace {
+constexpr Duration kLagSampleEvery = 200ms, kSelfCheckEvery = 500ms, kTestEvery = 2s, kTestTimeout = 2s,
+                   kRateKeptFor = 60s;
+/// A port that has fallen back to 100 Mbit/s stays below this, in bytes a second.
+constexpr std::uint64_t kFastRate = 16'000'000, kRateMax = 1'000'000'000;
+/// A link with less traffic is idle, and is not tested.
+TUNABLE(std::uint64_t, kLinkInUseRate, 64'000, 4000);
+constexpr int kSlowFactor = 6;
+constexpr Duration kStarvedLagMin = 15ms;
+constexpr std::size_t kTestBytesFirst = 32U << 10, kTestBytesMax = 512U << 10;
+/// A transfer of this length is long enough to be timed.
+constexpr Duration kTimedMin = 60ms;
+/// TCP's slow start needs about so many round trips for the last step.
+constexpr int kSlowStartRounds = 4;
+constexpr std::size_t kPeersComparedMin = 2, kPeersComparedMax = 3;
+constexpr int kRoundsForSlowNode = 2, kTestsForSlowLink = 3;
+/// Tests take at most one of so many parts of a thin link's time.
+constexpr int kTestShare = 40;
+/// A node that is slow only under load would otherwise take its arcs back again and again.
+constexpr Duration kHoldMin = 10s, kHoldMax = 160s;
+
+std::uint64_t rate_of(std::uint64_t bytes, Duration took) {
+  return std::min(static_cast<std::uint64_t>(static_cast<double>(bytes) / (std::max<Duration>(took, 1us) / 1.0s)),
+                  kRateMax);
+}
+
+bool is_far_below(std::uint64_t rate, std::uint64_t other) {
+  return rate < kFastRate && rate * kSlowFactor < other;
+}
+}  // namespace
+
+SelfCheck::SelfCheck(RingClient& client, Transport& transport, const RosterWatch& roster, Endpoint self,
+                     std::function<void(bool)> changed)
+    : runtime_(client.runtime()),
+      client_(client),
+      transport_(transport),
+      roster_(roster),
+      self_(std::move(self)),
+      changed_(std::move(changed)),
+      tasks_(runtime_) {}
+
+void SelfCheck::start() {
+  samples_.fill({runtime_.now(), 0s, transport_.traffic()});
+  tasks_.spawn("sample lag and traffic", take_samples());
+  tasks_.spawn("test this node", run());
+}
+
+awaitable<void> SelfCheck::stop() {
+  tasks_.stop();
+  co_await tasks_.join();
+}
+
+awaitable<void> SelfCheck::take_samples() {
+  for (;;) {
+    // A fixed period could fall in step with that of a CPU quota.
+    const auto pause = runtime_.jitter(kLagSampleEvery);
+    const auto due = runtime_.now() + pause;
+    const auto used = runtime_.cpu_time();
+    co_await runtime_.sleep(pause);
+    const auto lag = std::max<Duration>(runtime_.now() - due - (runtime_.cpu_time() - used), 0s);
+    samples_.at(sampled_++ % kSamples) = {runtime_.now(), lag, transport_.traffic()};
+  }
+}
+
+Duration SelfCheck::lag() const {
+  auto samples = samples_;
+  std::ranges::sort(samples, {}, &Sample::lag);
+  return samples[kSamples / 2].lag;
+}
+
+NetworkTraffic SelfCheck::traffic_rates() const {
+  const auto& earlier = samples_.at((sampled_ + kSamples / 2) % kSamples);
+  const auto now = transport_.traffic();
+  const auto passed = runtime_.now() - earlier.at;
+  return {rate_of(now.sent - earlier.traffic.sent, passed), rate_of(now.received - earlier.traffic.received, passed)};
+}
+
+awaitable<void> SelfCheck::run() {
+  for (;;) {
+    co_await runtime_.sleep(runtime_.jitter(kSelfCheckEvery));
+    co_await test_cpu();
+    const auto rates = traffic_rates();
+    const bool is_in_doubt =
+        slow_rounds_ > 0 || std::ranges::any_of(links_, [](const auto& one) { return one.second.slow_tests > 0; });
+    if (runtime_.now() >= test_at_ &&
+        (is_in_doubt || is_asked_for_rate_ || std::max(rates.sent, rates.received) >= kLinkInUseRate))
+      co_await test_links();
+    update_verdict();
+  }
+}
+
+/// Returns the other nodes that answer directly, beginning with another one each time.
+std::vector<Endpoint> SelfCheck::next_peers() {
+  std::vector<Endpoint> peers;
+  for (const auto& node : roster_.known().nodes())
+    if (auto at = endpoint_of(node.peer()); node.state() <= wire::Roster::LEAVING && at != self_ &&
+                                            !client_.health().is_link_broken(at) && !client_.health().is_slow(at))
+      peers.push_back(std::move(at));
+  if (!peers.empty()) std::ranges::rotate(peers, peers.begin() + static_cast<std::ptrdiff_t>(++turn_ % peers.size()));
+  return peers;
+}
+
+awaitable<void> SelfCheck::test_cpu() {
+  found_.clear_lag_microseconds();
+  const auto own = lag();
+  if (own < kStarvedLagMin) co_return;
+  std::size_t better = 0;
+  for (const auto& peer : next_peers()) {
+    const auto reply = co_await client_.call(peer, ping_request(client_.ring()), kTestTimeout);
+    if (!reply || !reply->header.ping().has_lag_microseconds() ||
+        reply->header.ping().lag_microseconds() >= static_cast<std::uint64_t>(own / kSlowFactor / 1us))
+      break;
+    if (++better == kPeersComparedMax) break;
+  }
+  if (better >= kPeersComparedMin) found_.set_lag_microseconds(static_cast<std::uint64_t>(own / 1us));
+}
+
+awaitable<void> SelfCheck::test_links() {
+  auto peers = next_peers();
+  std::erase_if(peers, [this](const Endpoint& peer) { return transport_.is_local(peer); });
+  std::erase_if(links_, [&](const auto& one) { return std::ranges::count(peers, one.first) == 0; });
+  const auto doubted =
+      std::ranges::find_if(peers, [this](const Endpoint& peer) { return links_[peer].slow_tests > 0; });
+  if (doubted != peers.end()) std::rotate(peers.begin(), doubted, doubted + 1);
+  peers.resize(std::min(peers.size(), kPeersComparedMax));
+  const auto began = runtime_.now();
+  std::vector<Measured> all;
+  for (const auto& peer : peers) {
+    if (auto one = co_await measure(peer)) all.push_back(*std::move(one));
+    if (!all.empty() && all.back().rate >= kFastRate) break;
+  }
+  const bool is_first_slow = best_rate_ == 0 || best_rate_ >= kFastRate;
+  judge_links(all);
+  is_asked_for_rate_ = false;
+  tested_at_ = runtime_.now();
+  const auto pause =
+      std::clamp<Duration>(kTestShare * (tested_at_ - began), kTestEvery, is_slow_ ? kHoldMin : kRateKeptFor);
+  // The peers may have had no result yet, or only one from before they were busy.
+  const bool is_unsure =
+      (is_first_slow && best_rate_ < kFastRate) || (slow_rounds_ > 0 && slow_rounds_ < kRoundsForSlowNode);
+  test_at_ = tested_at_ + (is_unsure && !all.empty() ? kSelfCheckEvery
+                           : best_rate_ >= kFastRate ? std::min(pause, kHoldMin)
+                                                     : pause);
+}
+
+awaitable<Result<SelfCheck::Measured>> SelfCheck::measure(Endpoint peer) {
+  // The first ping may have to connect.
+  CO_TRY_VOID(answered(co_await client_.call(peer, ping_request(client_.ring(), 1), kTestTimeout)));
+  const auto sent = runtime_.now();
+  CO_TRY(const auto reply, answered(co_await client_.call(peer, ping_request(client_.ring(), 1), kTestTimeout)));
+  if (!reply.header.ping().has_lag_microseconds()) co_return Error{Errc::not_supported, "the node is older than 0.5"};
+  const auto took = runtime_.now() - sent;
+  const auto round_trip = links_[peer].round_trip = std::min(links_[peer].round_trip, took);
+  Measured measured{.peer = peer, .rate = kRateMax, .peers_rate = reply.header.ping().link_bytes_per_second()};
+  for (const bool is_inbound : {false, true}) {
+    CO_TRY(const auto rate, co_await measure_one_way(peer, is_inbound, std::max(took, kSlowStartRounds * round_trip)));
+    measured.rate = std::min(measured.rate, rate);
+    measured.is_inbound = is_inbound;
+    if (rate < kFastRate) break;
+  }
+  co_return measured;
+}
+
+awaitable<Result<std::uint64_t>> SelfCheck::measure_one_way(Endpoint peer, bool is_inbound, Duration overhead) {
+  for (auto bytes = kTestBytesFirst;; bytes *= 4) {
+    auto request = ping_request(client_.ring(), is_inbound ? 0 : bytes, is_inbound ? bytes : 0);
+    const auto sent = runtime_.now();
+    CO_TRY_VOID(answered(co_await client_.call(peer, std::move(request), kTestTimeout)));
+    const auto took = runtime_.now() - sent - overhead;
+    if (took >= kTimedMin || bytes >= kTestBytesMax) co_return rate_of(bytes, took);
+  }
+}
+
+void SelfCheck::judge_links(const std::vector<Measured>& all) {
+  const auto best = all.empty() ? Measured() : std::ranges::max(all, {}, &Measured::rate);
+  const auto peers_rate = all.empty() ? 0 : std::ranges::min(all, {}, &Measured::peers_rate).peers_rate;
+  best_rate_ = best.rate;
+  for (const auto& one : all) {
+    auto& link = links_[one.peer];
+    link.rate = one.rate;
+    link.slow_tests = is_far_below(one.rate, std::min(best.rate, one.peers_rate)) ? link.slow_tests + 1 : 0;
+  }
+  const auto traffic = traffic_rates();
+  const auto rate = std::max(best.rate, best.is_inbound ? traffic.received : traffic.sent);
+  // A process without a CPU cannot time its link.
+  const bool is_slow = all.size() >= kPeersComparedMin && is_far_below(rate, peers_rate) && lag() < kStarvedLagMin;
+  slow_rounds_ = is_slow ? std::min(slow_rounds_ + 1, kRoundsForSlowNode) : 0;
+  found_.set_link_bytes_per_second(slow_rounds_ == kRoundsForSlowNode ? std::max<std::uint64_t>(rate, 1) : 0);
+  found_.set_peers_bytes_per_second(slow_rounds_ == kRoundsForSlowNode ? peers_rate : 0);
+}
+
+void SelfCheck::update_verdict() {
+  const auto now = runtime_.now();
+  if (found_.link_bytes_per_second() > 0 || found_.lag_microseconds() > 0) {
+    if (!is_slow_) hold_ = now < found_at_ + 2 * kHoldMax ? std::min(2 * hold_, kHoldMax) : kHoldMin;
+    found_at_ = now;
+    cause_ = found_;
+  }
+  const bool is_slow = now < found_at_ + hold_;
+  REACHED_IF(is_slow, "node declares itself slow");
+  if (std::exchange(is_slow_, is_slow) != is_slow) changed_(is_slow);
+}
+
+void SelfCheck::answer(wire::PingReply& reply, bool is_link_test) {
+  const bool is_recent = runtime_.now() < tested_at_ + 2 * kRateKeptFor;
+  is_asked_for_rate_ = is_asked_for_rate_ || (is_link_test && runtime_.now() >= tested_at_ + kRateKeptFor);
+  reply.set_link_bytes_per_second(is_recent ? best_rate_ : 0);
+  reply.set_lag_microseconds(static_cast<std::uint64_t>(lag() / 1us));
+}
+
+void SelfCheck::add_work(wire::NodeWork& work) const {
+  if (is_slow_) *work.mutable_slowness() = cause_;
+  for (const auto& [peer, link] : links_) {
+    if (link.slow_tests < kTestsForSlowLink) continue;
+    auto& fault = *work.add_link_faults();
+    fault.set_kind(wire::LinkFault::SLOW);
+    fault.set_to(peer.text());
+    fault.set_bytes_per_second(link.rate);
+  }
+}
+
+}  // namespace chordfs

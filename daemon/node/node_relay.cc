@@ -1,0 +1,57 @@
+// This part of the Node helps others to test their links, and to get around a broken one.
+#include "daemon/node/cluster/self_check.h"
+#include "daemon/node/node.h"
+#include "proto/base/reached.h"
+#include "proto/rpc/health/relay.h"
+#include "proto/wire/times.h"
+
+namespace chordfs {
+
+awaitable<Reply> Node::ping(Request request) {
+  auto reply = co_await ring_->handle(request.header);
+  if (!reply.header.has_ping()) co_return reply;
+  reply.payload = ping_payload(request.header.ping().reply_bytes());
+  reply.header.mutable_ping()->set_is_uploading(routing_.health().is_uploading());
+  // A test of the packet size has a payload in both directions.
+  if (self_check_) self_check_->answer(*reply.header.mutable_ping(), request.payload.empty() != reply.payload.empty());
+  co_return reply;
+}
+
+bool Node::is_in_ring(const Endpoint& node) const {
+  const auto is_it = [&](const wire::Peer& peer) { return peer.port() == node.port && peer.host() == node.host; };
+  return std::ranges::any_of(roster_->known().nodes(), is_it, &wire::Roster::Node::peer) ||
+         std::ranges::any_of(ring_->known_peers(), is_it);
+}
+
+awaitable<Reply> Node::relay(Request request, Sender sender) {
+  auto& relay = *request.header.mutable_relay();
+  const auto& carried = relay.request();
+  if (!serving_) co_return error_reply({Errc::busy, "this node is starting"});
+  // Keys travel only over a connection whose other end the sender has checked itself.
+  if (carried.has_relay() || carried.has_enrol() || carried.has_secure())
+    co_return error_reply({Errc::bad_message, "this request cannot be relayed"});
+  if (relay.has_origin()) {
+    // Raft's messages have no replies, so nothing else would show that the way back is broken too.
+    if (carried.has_raft() && origin_of(relay, sender).role == Role::node)
+      routing_.health().check(endpoint_of(carried.raft().from()));
+    auto reply =
+        co_await handle({std::move(*relay.mutable_request()), std::move(request.payload)}, origin_of(relay, sender));
+    reply.header.set_is_relayed(true);
+    co_return reply;
+  }
+  auto to = endpoint_of(relay.to());
+  if (!is_in_ring(to)) co_return error_reply({Errc::not_found, to.text() + " is no node of this ring"});
+  REACHED("request is relayed");
+  ++runtime_.counts().of("relayed requests");
+  set_origin(relay, sender);
+  request.header.set_ring(ring_id_.bytes());
+  const auto timeout = wire::from_milliseconds(relay.timeout_milliseconds());
+  if (timeout == 0s) {
+    transport_.post(std::move(to), std::move(request));
+    co_return Reply();
+  }
+  auto reply = co_await transport_.call(std::move(to), std::move(request), timeout);
+  co_return reply ? *std::move(reply) : error_reply(reply.error());
+}
+
+}  // namespace chordfs
