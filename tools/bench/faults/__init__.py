@@ -1,0 +1,1 @@
+"""The measurements of partial_failures.py."""
