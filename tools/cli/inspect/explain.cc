@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "proto/base/text/utf8.h"
+#include "proto/client/routing/holders.h"
 #include "proto/overview/health.h"
 #include "proto/wire/work.h"
 #include "tools/cli/frame/session.h"
@@ -23,12 +24,17 @@ namespace chordfs::cli {
 namespace {
 constexpr std::size_t kReadBytes = 64U << 10;
 constexpr int kTries = 5;
+constexpr std::uint32_t kBlockSampleBytes = 1U << 20, kExtentsSearched = 64;
+constexpr Duration kBlockReadUsual = 100ms, kBlockReadTimeout = 5s;
 
 struct Part {
   std::string what;
   Duration took{};
   Duration usual{};  ///< On an idle ring in one building it takes no longer.
   std::string who;   ///< Where to look if it does.
+  bool has_failed = false;
+
+  std::pair<bool, Duration::rep> severity() const { return {has_failed, took / usual}; }
 };
 
 /// The fastest of some tries: what the way costs, without what else happens on it.
@@ -88,12 +94,56 @@ void add_disks(const RingLook& look, ArcNumber arc, std::vector<Part>& parts) {
   }
 }
 
+/// Reads only once, because a second read would come from the node's page cache. Without a holder it asks the leader.
+awaitable<Part> time_block_read(RingClient& client, wire::GetBlock get, std::optional<wire::Peer> holder) {
+  get.set_direct(holder.has_value());
+  Request request;
+  *request.header.mutable_get_block() = get;
+  auto call = holder ? client.call_holder(*holder, request, kBlockReadTimeout) : client.call_arc(get.arc(), request);
+  Result<Reply> reply = Error{};
+  const auto took = co_await timed(client.runtime(), std::move(call), reply);
+  const auto from = holder ? address(*holder) : fmt::format("the leader of arc {}", get.arc());
+  co_return Part{.what = fmt::format("reading {} of the file's first block from {}{}", human(get.length()), from,
+                                     reply ? "" : " failed: " + reply.error().text()),
+                 .took = took,
+                 .usual = kBlockReadUsual,
+                 .who = from + ": its data disks, and the network connection to that node",
+                 .has_failed = !reply};
+}
+
+/// Asks each holder of a replica or data fragment, because a mount may read from any of them.
+awaitable<void> add_block_reads(RingClient& client, wire::Attr attr, std::vector<Part>& parts) {
+  if (attr.type() != wire::FILE_REGULAR) co_return;
+  wire::Query query;
+  query.mutable_read_map()->set_ino(attr.ino());
+  query.mutable_read_map()->set_length(attr.size());
+  query.mutable_read_map()->set_extents_max(kExtentsSearched);
+  const auto map = co_await client.query(client.arc_of_ino(attr.ino()), std::move(query));
+  if (!map) co_return;  // A file in a snapshot has another number than its records.
+  const auto extent = std::ranges::find_if(map->extents(), [](const auto& one) { return !one.block().empty(); });
+  if (extent == map->extents().end()) co_return;
+  Holders holders(client);
+  const auto found = (co_await holders.of(*extent)).value_or(Holders::Found());
+  const bool is_coded = found.layout.is_coded();
+  const std::uint32_t each = is_coded ? found.layout.fragment_length(extent->block_length()) : extent->block_length();
+  wire::GetBlock get;
+  get.set_arc(client.arc_of_block(extent->block()));
+  get.set_block(extent->block());
+  for (std::uint32_t i = 0; i < std::max<std::size_t>(found.nodes.size(), 1); ++i) {
+    get.set_offset(is_coded ? i * each : 0);
+    if (get.offset() >= extent->block_length()) break;
+    get.set_length(std::min({each, kBlockSampleBytes, extent->block_length() - get.offset()}));
+    const auto holder = found.nodes.empty() ? std::nullopt : std::optional(found.nodes[i]);
+    parts.push_back(co_await time_block_read(client, get, holder));
+  }
+}
+
 int show(const std::string& path, const std::vector<Part>& parts, const std::string& copies, bool as_json) {
   boost::json::array rows;
   const Part* slowest = nullptr;
   for (const auto& part : parts) {
-    const bool unusual = part.took > part.usual;
-    if (unusual && (!slowest || part.took / part.usual > slowest->took / slowest->usual)) slowest = &part;
+    const bool unusual = part.has_failed || part.took > part.usual;
+    if (unusual && (!slowest || part.severity() > slowest->severity())) slowest = &part;
     if (as_json)
       rows.push_back(boost::json::object{
           {"what", utf8(part.what)}, {"milliseconds", milliseconds(part.took)}, {"unusual", unusual}});
@@ -140,6 +190,7 @@ awaitable<Result<int>> explain(FileSystem& files, std::string path, std::string 
                    .usual = 10ms,
                    .who = leader + " and the network connection to that node"});
   CO_TRY(const auto look, co_await look_at_ring(client));
+  co_await add_block_reads(client, attr, parts);
   add_disks(look, arc, parts);
   const auto copies =
       look.health.arcs.size() > arc ? look.health.arcs[arc].copies(look.health.wanted()) : ArcHealth::Copies::all;
