@@ -11,6 +11,7 @@ _chordfs_options() {  # The options of a subcommand.
     top) echo --help --via --plain --json ;;
     doctor) echo --help --via --plain --json ;;
     explain) echo --help --via --plain --json ;;
+    trace) echo --help --via --plain --json --for --slower-than --summary ;;
     fingers) echo --help --via --plain --json ;;
     files) echo --help --via --plain --json --below ;;
     locate) echo --help --via --plain --json --trace ;;
@@ -50,7 +51,7 @@ _chordfs_options() {  # The options of a subcommand.
     '') echo --help --version ;;
   esac
 }
-_chordfs_subcommands='ring status watch top doctor explain fingers files locate verify can-stop maintenance leave forget recover upgrade invite join setup keys revoke secure ls cat put get mkdir mv rm trash restore keep-deleted snapshot mirror du quota replicas timeouts coding disk repair-rate rebalance volume-plugin csi'
+_chordfs_subcommands='ring status watch top doctor explain trace fingers files locate verify can-stop maintenance leave forget recover upgrade invite join setup keys revoke secure ls cat put get mkdir mv rm trash restore keep-deleted snapshot mirror du quota replicas timeouts coding disk repair-rate rebalance volume-plugin csi'
 
 # What a typed word means once the shell has read it: "two\ words" is "two words". Sets `plain`. Never eval: the word may
 # hold whatever the names in the ring hold.
@@ -105,13 +106,13 @@ _chordfs() {
   for ((i = 1; i < COMP_CWORD; ++i)); do
     case ${COMP_WORDS[i]} in
       --via) via=${COMP_WORDS[++i]} ;;
-      --limit | --count | --below | --uses | --for | --at | --to | --from | --rate | --every | --keep | --size | --files | --lock | --session) ((++i)) ;;
+      --limit | --count | --below | --uses | --for | --at | --to | --from | --rate | --every | --keep | --size | --files | --lock | --session | --slower-than) ((++i)) ;;
       -?*) ;;
       *) if [[ -z $subcommand ]]; then subcommand=${COMP_WORDS[i]}; else ((++place)); fi ;;
     esac
   done
   case $previous in
-    --via | --limit | --count | --uses | --for | --at | --from | --rate | --every | --keep | --size | --files | --lock | --session) return ;;
+    --via | --limit | --count | --uses | --for | --at | --from | --rate | --every | --keep | --size | --files | --lock | --session | --slower-than) return ;;
     --below | --to) _chordfs_paths "$current"; return ;;
   esac
   if [[ $current == -?* ]]; then
@@ -120,7 +121,7 @@ _chordfs() {
   fi
   case $subcommand:$place in
     :* | help:0) mapfile -t COMPREPLY < <(compgen -W "$_chordfs_subcommands" -- "$current") ;;
-    put:0 | get:1 | volume-plugin:0) _chordfs_local "$current" ;;
+    put:0 | get:1 | trace:0 | volume-plugin:0) _chordfs_local "$current" ;;
     put:1 | get:0 | ls:0 | locate:0 | explain:0 | mv:[01] | cat:* | rm:* | mkdir:*) _chordfs_paths "$current" ;;
     trash:0 | restore:0 | du:0 | quota:1 | csi:1 | snapshot:1 | mirror:1 | invite:1) _chordfs_paths "$current" ;;
     snapshot:0)

@@ -13,7 +13,7 @@ set(short addresses append append_whole bad_input basic beginnings bench big_fil
   unmount quick_start backups image machine_keys nat subdir tmpfile typed volumes overwritten bench_round_trip lock_files
   local_reads system_calls docker mirror interfaces flushes write_verifier leave_keeps_voters foreign_blocks garbage_mounted
   forget_disk last_replica verify verify_lost verify_old recover_behind no_space returning adopt repair_limits sharing
-  mirror_refusals drain_damaged narrow_uplink worker)
+  mirror_refusals drain_damaged narrow_uplink worker trace)
 
 # These tests do noticeably more with CHORDFS_TEST_FULL=1. For full_ring, lost_node, memory, new_addresses and ring_gone
 # that is only the default number of arcs.
@@ -31,7 +31,7 @@ set(deep busy churn coding_convert coding_disks every_step full_ring hostile los
 # busy and old_kernel need that too: one overloads the machine, and the other is some ten times slower than the machine.
 set(timed busy counts kill_all kill_one locks many_pieces new_addresses old_kernel split system_calls upgrade web)
 # These tests also run against programs that were built with sanitizers.
-set(sanitized basic keeper kill_one two_mounts append cli trash disks overwritten coding_small)
+set(sanitized basic keeper kill_one two_mounts append cli trash disks overwritten coding_small trace)
 
 # These tests run with I/O threads, which a machine with two processors would not start by itself.
 set(threaded basic big_file coherence disks fio hostile keeper kill_one memory paused two_mounts upgrade_0e667dd coding_convert

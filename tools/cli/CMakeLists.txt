@@ -9,7 +9,8 @@ chordfs_library(chordfs_cli_frame
 chordfs_library(chordfs_cli_inspect
   SOURCES files/cat.cc files/get.cc files/ls.cc files/mkdir.cc files/mv.cc files/put.cc files/rm.cc
     inspect/doctor.cc inspect/explain.cc inspect/files.cc inspect/fingers.cc inspect/locate.cc inspect/ring.cc
-    inspect/status.cc inspect/top.cc inspect/verify.cc inspect/watch.cc
+    inspect/status.cc inspect/top.cc inspect/trace.cc inspect/trace_socket.cc inspect/trace_summary.cc
+    inspect/verify.cc inspect/watch.cc
   DEPENDS chordfs_cli_frame chordfs_fsck)
 
 chordfs_library(chordfs_cli_admin

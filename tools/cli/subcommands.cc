@@ -2,6 +2,7 @@
 #include <initializer_list>
 
 #include "tools/cli/frame/subcommand.h"
+#include "tools/cli/inspect/trace.h"
 
 namespace chordfs::cli {
 
@@ -18,7 +19,7 @@ void add_all(Program& program) {
   group("Snapshot, trash and quota commands",
         {add_snapshot, add_mirror, add_trash, add_restore, add_keep_deleted, add_quota, add_du});
   group("File commands", {add_ls, add_cat, add_put, add_get, add_mkdir, add_mv, add_rm});
-  group("Diagnostic commands", {add_explain, add_locate, add_files, add_fingers});
+  group("Diagnostic commands", {add_explain, add_trace, add_locate, add_files, add_fingers});
 }
 
 }  // namespace chordfs::cli

@@ -20,7 +20,7 @@ constexpr int kGroupsMax = 65536;  // NGROUPS_MAX
 }  // namespace
 
 Request::~Request() {
-  if (request_) fuse_reply_err(take(), EIO);
+  if (request_) finish(EIO);
   if (answered_) answered_(number_);
 }
 
@@ -102,7 +102,7 @@ awaitable<void> Request::data_from(asio::any_io_executor thread, Bytes bytes) {
   };
   // Nothing may throw between take() and the reply, or the program would wait for ever.
   co_await asio::this_coro::throw_if_cancelled(false);
-  co_await IoThreads::run(std::move(thread), reply(take(), bytes.view()));
+  co_await IoThreads::run(std::move(thread), reply(take({0, bytes.size()}), bytes.view()));
 }
 
 void Request::usage(const Usage& usage) {

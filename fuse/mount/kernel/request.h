@@ -4,6 +4,7 @@
 // Owner: the coroutine that serves it. Thread: the Runtime's.
 
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -23,6 +24,19 @@ namespace chordfs::mount {
 
 class Request {
  public:
+  struct Outcome {
+    int error;
+    std::size_t bytes;  ///< So much of a file's contents was read or written.
+  };
+  class Observer {
+   public:
+    /// This comes just before the reply, so the calling process still waits.
+    virtual void replying(Outcome outcome) = 0;
+
+   protected:
+    ~Observer() = default;
+  };
+
   /// `name`: a string literal, for logs.
   Request(fuse_req_t request, const char* name) : request_(request), name_(name) {}
   /// For a request whose answer tells the kernel of inodes in `dir`: of the one named `entry`, or of all in a listing.
@@ -43,8 +57,11 @@ class Request {
         done_(std::move(other.done_)),
         statx_device_(other.statx_device_),
         number_(other.number_),
-        answered_(std::exchange(other.answered_, nullptr)) {}
+        answered_(std::exchange(other.answered_, nullptr)),
+        observer_(std::move(other.observer_)) {}
   ~Request();
+
+  void set_observer(std::shared_ptr<Observer> observer) { observer_ = std::move(observer); }
 
   /// Counts how long the answer takes from here on.
   void count_time(Runtime& runtime) {
@@ -58,10 +75,13 @@ class Request {
     answered_ = std::move(answered);
   }
 
+  /// This is zero without count_time().
+  Time begun() const { return begun_; }
   CallNumber number() const { return number_; }
   const char* name() const { return name_; }
   /// The process that made the call; 0 if the kernel made it by itself.
   pid_t process() const { return fuse_req_ctx(request_)->pid; }
+  uid_t local_uid() const { return fuse_req_ctx(request_)->uid; }
   /// The user and the group that made the call, as the ring numbers them.
   Caller caller() const;
   /// The call was made by root of the mount's user namespace.
@@ -81,7 +101,7 @@ class Request {
   void fail(const Error& error);
   /// `number`: an errno, or 0 for success.
   void finish(int number = 0) {
-    fuse_reply_err(take(), number);
+    fuse_reply_err(take({number, 0}), number);
     if (number == 0 && done_) done_();
   }
   /// Success, or the error.
@@ -96,9 +116,10 @@ class Request {
   bool opened(const fuse_file_info& info) { return fuse_reply_open(take(), &info) == 0; }
   bool created(const wire::Attr& attr, const fuse_file_info& info);
   void data(std::string_view bytes);
+  void contents(std::string_view bytes) { fuse_reply_buf(take({0, bytes.size()}), bytes.data(), bytes.size()); }
   /// Does the same on an I/O thread, because the kernel copies the bytes during the reply.
   awaitable<void> data_from(asio::any_io_executor thread, Bytes bytes);
-  void written(std::size_t size) { fuse_reply_write(take(), size); }
+  void written(std::size_t size) { fuse_reply_write(take({0, size}), size); }
   void offset(std::uint64_t offset) { fuse_reply_lseek(take(), static_cast<off_t>(offset)); }
   void ioctl(std::string_view answer) { fuse_reply_ioctl(take(), 0, answer.data(), answer.size()); }
   void usage(const Usage& usage);
@@ -110,8 +131,9 @@ class Request {
  private:
   friend class Interruptible;
   /// For the reply.
-  fuse_req_t take() {
+  fuse_req_t take(Outcome outcome = {}) {
     if (auto* runtime = std::exchange(runtime_, nullptr)) runtime->counts().answers(name_).add(runtime->now() - begun_);
+    if (observer_) observer_->replying(outcome);
     return std::exchange(request_, nullptr);
   }
 
@@ -126,6 +148,7 @@ class Request {
   int statx_device_ = -1;
   CallNumber number_ = 0;
   std::function<void(CallNumber)> answered_;
+  std::shared_ptr<Observer> observer_;
 };
 
 }  // namespace chordfs::mount

@@ -1,7 +1,6 @@
 #include "fuse/mount/serve/callbacks.h"
 
 #include <fcntl.h>
-#include <fmt/format.h>
 #include <sys/file.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -15,7 +14,6 @@
 #include "fuse/mount/kernel/attributes.h"
 #include "fuse/mount/restart/replace.h"
 #include "proto/base/process/flush_ioctl.h"
-#include "proto/base/text/printable.h"
 #include "proto/wire/posix/acl.h"
 
 namespace chordfs::mount {
@@ -51,10 +49,17 @@ std::string name_among(const Arguments&... arguments) {
   return std::string(name);
 }
 
-/// Says in logs and reports which inode a call is about, and which process made it.
-std::string words_of(Ino ino, pid_t process, const std::string& name) {
-  const auto named = name.empty() ? std::string() : fmt::format("\"{}\" in ", printable(name));
-  return fmt::format("of {}inode {} for process {}", named, ino, process);
+std::shared_ptr<CallTrace::Call> observe(Target& target, Request& request, std::string name = {}) {
+  auto call = std::make_shared<CallTrace::Call>(target.trace, request, target.buffer.ino(), std::move(name));
+  request.set_observer(call);
+  return call;
+}
+
+/// Fails a call for its arguments alone.
+void reject(fuse_req_t request, const char* name, int error) {
+  Request call(request, name);
+  if (auto& target = target_of(request); target.trace.is_on()) observe(target, call);
+  call.finish(error);
 }
 
 /// Begins `member` of Operations, with the Request first and then copies of the arguments.
@@ -64,9 +69,8 @@ void begin(Activity::Kind kind, Target& target, Request request,
   const char* name = request.name();
   // A call that waits for a lock takes as long as others keep it.
   if (kind == Activity::Kind::call) request.count_time(target.runtime);
-  auto words = [ino = target.buffer.ino(), process = request.process(), named = name_among(arguments...)] {
-    return words_of(ino, process, named);
-  };
+  const auto traced = observe(target, request, name_among(arguments...));
+  auto words = [traced] { return traced->words(); };
   target.buffer.answers_later();
   request.set_number(target.buffer.number(), [&target](CallNumber call) {
     target.buffer.answered(call);
@@ -74,6 +78,7 @@ void begin(Activity::Kind kind, Target& target, Request request,
   });
   auto call = (target.operations.*member)(std::move(request), Parameters(std::forward<Arguments>(arguments))...);
   target.calls.spawn(kind, name, std::move(words), target.files.serve(target.buffer.number(), std::move(call)));
+  traced->note_task();
 }
 
 template <class... Parameters, class... Arguments>
@@ -151,7 +156,7 @@ NewObject new_object(mode_t mode) {
 void mknod(fuse_req_t request, fuse_ino_t dir, const char* name, mode_t mode, dev_t rdev) {
   auto object = new_object(mode);
   object.rdev = rdev;
-  if (object.type == wire::FILE_NONE) return (void)fuse_reply_err(request, EINVAL);
+  if (object.type == wire::FILE_NONE) return reject(request, "mknod", EINVAL);
   begin(target_of(request), naming(request, "mknod", dir, name), &Operations::make, dir, name, std::move(object));
 }
 
@@ -189,7 +194,7 @@ void rename(fuse_req_t request, fuse_ino_t dir, const char* name, fuse_ino_t to_
       how = Rename::exchange;
       break;
     default:
-      return (void)fuse_reply_err(request, EINVAL);
+      return reject(request, "rename", EINVAL);
   }
   const auto leaves = flags & RENAME_WHITEOUT ? Leaves::whiteout : Leaves::nothing;
   auto& inodes = target_of(request).inodes;
@@ -226,6 +231,7 @@ void write_buf(fuse_req_t request, fuse_ino_t ino, fuse_bufvec* bytes, off_t off
   auto& target = target_of(request);
   Request write(request, "write");
   write.count_time(target.runtime);
+  if (target.trace.is_on()) observe(target, write);
   auto data = target.buffer.written(*bytes);
   const auto at = static_cast<std::uint64_t>(offset);
   const auto tried = target.operations.try_write(write, ino, *info, at, data, target.buffer.number());
@@ -295,7 +301,7 @@ bool kept(std::string_view xattr) {
 
 void getxattr(fuse_req_t request, fuse_ino_t ino, const char* name, size_t room) {
   // Never ENOSYS, or the kernel stops asking for any attribute.
-  if (!kept(name)) return (void)fuse_reply_err(request, EOPNOTSUPP);
+  if (!kept(name)) return reject(request, "getxattr", EOPNOTSUPP);
   begin(request, "getxattr", &Operations::get_xattr, ino, name, room);
 }
 
@@ -304,20 +310,20 @@ void listxattr(fuse_req_t request, fuse_ino_t ino, size_t room) {
 }
 
 void setxattr(fuse_req_t request, fuse_ino_t ino, const char* name, const char* value, size_t size, int flags) {
-  if (!kept(name)) return (void)fuse_reply_err(request, EOPNOTSUPP);
-  if (std::string_view(name).ends_with('.')) return (void)fuse_reply_err(request, EINVAL);
+  if (!kept(name)) return reject(request, "setxattr", EOPNOTSUPP);
+  if (std::string_view(name).ends_with('.')) return reject(request, "setxattr", EINVAL);
   auto how = flags & XATTR_CREATE ? SetXattr::create : flags & XATTR_REPLACE ? SetXattr::replace : SetXattr::any;
   begin(request, "setxattr", &Operations::set_xattr, ino, name, std::string_view(value, size), how);
 }
 
 void removexattr(fuse_req_t request, fuse_ino_t ino, const char* name) {
-  if (!kept(name)) return (void)fuse_reply_err(request, EOPNOTSUPP);
+  if (!kept(name)) return reject(request, "removexattr", EOPNOTSUPP);
   begin(request, "removexattr", &Operations::remove_xattr, ino, name);
 }
 
 void replace(fuse_req_t request, unsigned command) {
   if (const auto user = fuse_req_ctx(request)->uid; user != 0 && user != geteuid())
-    return (void)fuse_reply_err(request, EPERM);
+    return reject(request, "ioctl", EPERM);
   auto& target = target_of(request);
   ReplaceAnswer answer{};
   const auto text = command == kReplaceIoctl ? target.kept.replace(target.buffer.number()) : running_program();
@@ -330,7 +336,7 @@ void ioctl(fuse_req_t request, fuse_ino_t ino, unsigned command, void* argument,
   if (command == kReplaceIoctl || command == kProgramIoctl) return replace(request, command);
   if (command == kFlushIoctl) return begin(request, "ioctl", &Operations::flush_journal, ino);
   const auto asked = flags_ioctl(command);
-  if (!asked) return (void)fuse_reply_err(request, ENOTTY);
+  if (!asked) return reject(request, "ioctl", ENOTTY);
   if (asked->sets)
     // A request with a pointer is the ioctl(2) of a program, and nobody has checked its rights. Without one it comes
     // from the kernel, which has.
@@ -338,20 +344,20 @@ void ioctl(fuse_req_t request, fuse_ino_t ino, unsigned command, void* argument,
           std::string_view(static_cast<const char*>(bytes), size),
           argument ? FlagsChecked::not_yet : FlagsChecked::by_kernel);
   else if (room < encode_flags(asked->format, 0).size())
-    fuse_reply_err(request, EINVAL);
+    reject(request, "ioctl", EINVAL);
   else
     begin(request, "ioctl", &Operations::get_flags, ino, asked->format);
 }
 
 void fallocate(fuse_req_t request, fuse_ino_t ino, int mode, off_t offset, off_t length, fuse_file_info* info) {
   auto how = allocate_of(mode);
-  if (!how) return (void)fuse_reply_err(request, EOPNOTSUPP);
+  if (!how) return reject(request, "fallocate", EOPNOTSUPP);
   begin(request, "fallocate", &Operations::allocate, ino, info->fh, static_cast<std::uint64_t>(offset),
         static_cast<std::uint64_t>(length), *how);
 }
 
 void lseek(fuse_req_t request, fuse_ino_t ino, off_t offset, int whence, fuse_file_info* info) {
-  if (whence != SEEK_DATA && whence != SEEK_HOLE) return (void)fuse_reply_err(request, EINVAL);
+  if (whence != SEEK_DATA && whence != SEEK_HOLE) return reject(request, "lseek", EINVAL);
   begin(request, "lseek", &Operations::seek, ino, info->fh, static_cast<std::uint64_t>(offset),
         whence == SEEK_DATA ? Seek::data : Seek::hole);
 }

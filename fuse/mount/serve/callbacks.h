@@ -6,6 +6,7 @@
 #include "fuse/mount/kernel/libfuse.h"
 #include "fuse/mount/restart/kept.h"
 #include "fuse/mount/restart/receive_buffer.h"
+#include "fuse/mount/serve/call_trace.h"
 #include "fuse/mount/serve/operations.h"
 #include "proto/base/task.h"
 
@@ -24,6 +25,7 @@ struct Target {
   FileSystem& files;
   Kept& kept;
   Subtree subtree;
+  CallTrace trace{runtime, inodes, subtree};
   int device = -1;
   unsigned max_read = 0;     ///< libfuse wants this mount option repeated at INIT.
   bool initialised = false;  ///< The kernel and libfuse have agreed on the protocol.

@@ -332,7 +332,7 @@ awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, 
   files_.client().runtime().counts().of(kBytesRead) += bytes->size();
   constexpr std::size_t kWorthAThreadBytes = 128U << 10;
   auto* threads = bytes->size() < kWorthAThreadBytes ? nullptr : &IoThreads::of(files_.client().runtime());
-  if (threads == nullptr || threads->count() == 0) co_return request.data(bytes->view());
+  if (threads == nullptr || threads->count() == 0) co_return request.contents(bytes->view());
   // The bytes are final, so a recall must not leave their pages out any more. It waits for the reply in the kernel.
   locked.release();
   co_await request.data_from(threads->next(), *std::move(bytes));

@@ -171,6 +171,7 @@ Problem Session::mount(const std::string& path, const std::vector<std::string>& 
   fcntl(device, F_SETFL, fcntl(device, F_GETFL) | O_NONBLOCK);
   requests_.emplace(runtime_.executor(), dup(device));
   target_.device = device;
+  target_.trace.start(device_);
   files_.before_confirming_releases([this] { return wait_for_queued_requests(); });
   if (files_.client().timeout() > 0s) killed_.start(device);
   if (kept_.resumes()) {
@@ -264,6 +265,8 @@ awaitable<Unmounted> Session::unmount() {
 
 awaitable<void> Session::stop() {
   if (!session_) co_return;
+  // This is first, because the next mount may get the same device number.
+  co_await target_.trace.stop();
   files_.when_pages_are_old([](Ino) {}, {});
   files_.before_confirming_releases({});
   co_await moved_names_.stop();
