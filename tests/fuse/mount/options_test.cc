@@ -96,6 +96,18 @@ TEST(MountOptions, ARingCanBeNamed) {
   EXPECT_THAT(testing::internal::GetCapturedStderr(), HasSubstr("'6000' is not a ring ID"));
 }
 
+TEST(MountOptions, AZoneCanBeNamed) {
+  EXPECT_EQ(parsed({"/mnt", "--via", "6001"}).zone, "");
+  auto options = parsed({"/mnt", "--via", "6001", "-o", "ro,zone=rack1"});
+  EXPECT_EQ(options.zone, "rack1");
+  EXPECT_THAT(options.fuse, ElementsAre("ro"));
+  for (const auto* option : {"zone", "zone="}) {
+    testing::internal::CaptureStderr();
+    EXPECT_EQ(ended({"/mnt", "--via", "6001", "-o", option}), Exit::usage);
+    EXPECT_THAT(testing::internal::GetCapturedStderr(), HasSubstr("as in zone=rack1"));
+  }
+}
+
 TEST(MountOptions, FlagsOfARemount) {
   EXPECT_EQ(mount_flags({"rw", "nosuid", "allow_other", "ro", "suid", "noatime"}), MS_RDONLY | MS_NOATIME);
 }
