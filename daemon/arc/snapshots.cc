@@ -2,6 +2,7 @@
 
 #include <spdlog/spdlog.h>
 
+#include <algorithm>
 #include <limits>
 
 #include "daemon/arc/arc_records.h"
@@ -19,6 +20,7 @@ namespace chordfs {
 
 namespace {
 constexpr std::size_t kOpenMax = 64;
+/// A transfer that is idle for so long gives up its place if there is no other.
 constexpr Duration kIdleMax = 20s;
 TUNABLE(std::size_t, kPageBytesMax, 512U << 10, 2048);
 constexpr std::size_t kFetchesMax = 8;
@@ -29,6 +31,12 @@ constexpr Duration kPause = 200ms;
 constexpr Duration kDamagedSourcePause = 30s;
 TUNABLE(int, kStableWaitMilliseconds, 1000, 10);
 constexpr Duration kStablePoll = 50ms;
+
+/// Returns how long a page may take, when it shares the link with the sender's or the receiver's other transfers.
+Duration page_time_max(std::size_t transfers) {
+  constexpr Duration kAlone = 10s;  // This is less than half of 1 Mbit/s.
+  return kAlone * static_cast<int>(std::max(transfers, kFetchesMax));
+}
 
 void fill_page(wire::ArcPage& page, const RecordView& view, std::string_view from, std::string_view to) {
   std::size_t bytes = 0;
@@ -85,7 +93,8 @@ awaitable<void> Snapshots::stop() {
 // ---- The node that has the records ----
 
 void Snapshots::close_idle() {
-  std::erase_if(open_, [&](const auto& one) { return one.second->touched + kIdleMax < runtime_.now(); });
+  const auto idle_max = open_.size() >= kOpenMax ? kIdleMax : page_time_max(open_.size());
+  std::erase_if(open_, [&](const auto& one) { return one.second->touched + idle_max < runtime_.now(); });
 }
 
 awaitable<Result<std::uint64_t>> Snapshots::open(ArcPtr arc) {
@@ -136,7 +145,7 @@ awaitable<Result<Reply>> Snapshots::page(wire::ArcPageRequest request) {
   auto one = found->second;
   one->touched = runtime_.now();
   arc->keep_log_from = one->index;
-  arc->keep_log_until = runtime_.now() + 2 * kIdleMax;
+  arc->keep_log_until = runtime_.now() + page_time_max(open_.size());
   Reply reply;
   auto page = std::make_shared<wire::ArcPage>();
   const auto raft = arc->raft;

@@ -115,6 +115,17 @@ TEST_F(SnapshotTransfer, FreesItsPlaceWhenItIsFinishedOrAbandoned) {
   expect_refilled();
 }
 
+TEST_F(SnapshotTransfer, OutlastsAPageThatSharesASlowLink) {
+  const auto page = first_page(leader()).value().header.arc_page();
+  wait(60s);
+  for (int i = 0; i < 80; ++i) append();
+  EXPECT_LE(raft(leader()).log().base(), page.index());
+  ASSERT_TRUE(first_page(leader()));
+  wire::Request next;
+  next.mutable_arc_page()->set_snapshot(page.snapshot());
+  EXPECT_TRUE(call(leader(), next));
+}
+
 TEST_F(SnapshotTransfer, TellsTheWriteVerifierWhereEarlierTermsEnded) {
   ring.restart(follower_);
   expect_refilled();
