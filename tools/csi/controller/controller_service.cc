@@ -22,6 +22,17 @@ std::string line_of(const google::protobuf::Message& request) {
   return request.GetDescriptor()->name() + " { " + fields + "}";
 }
 
+template <class Asked>
+std::string subject_of(const Asked& request) {
+  const auto last_name = [](const std::string& id) { return id.substr(id.rfind('/') + 1); };
+  if constexpr (requires { request.name(); })
+    return request.name();
+  else if constexpr (requires { request.volume_id(); })
+    return last_name(request.volume_id());
+  else
+    return last_name(request.snapshot_id());
+}
+
 class ControllerService final : public v1::Controller::Service {
  public:
   ControllerService(std::vector<Endpoint> via, std::string directory) : worker_(std::move(via), std::move(directory)) {}
@@ -31,11 +42,11 @@ class ControllerService final : public v1::Controller::Service {
   grpc::Status answer(awaitable<Result<Response>> (*call)(VolumeDirectory&, Asked), const Asked& request,
                       Response& response, RingWorker::Queue queue = RingWorker::Queue::calls) {
     const auto line = line_of(request);
-    const auto result =
-        worker_.run(line, queue, [call, request](VolumeDirectory& directory) -> awaitable<Result<std::string>> {
-          CO_TRY(const auto made, co_await call(directory, request));
-          co_return made.SerializeAsString();
-        });
+    const auto result = worker_.run({line, subject_of(request)}, queue,
+                                    [call, request](VolumeDirectory& directory) -> awaitable<Result<std::string>> {
+                                      CO_TRY(const auto made, co_await call(directory, request));
+                                      co_return made.SerializeAsString();
+                                    });
     if (!result) return failure(line, result.error());
     spdlog::info("{}: done", line);
     response.ParseFromString(*result);

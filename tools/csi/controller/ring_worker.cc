@@ -22,7 +22,7 @@ constexpr auto kAnswerWithin = 25s;
 /// This outlasts a failover.
 constexpr Duration kOutageTimeout = 10s;
 /// The sidecars wait up to five minutes between attempts.
-constexpr Duration kErrorKeptFor = 10min;
+constexpr Duration kResultKeptFor = 10min;
 constexpr Duration kPurgePauseMin = 1s, kPurgePauseMax = 5min;
 
 awaitable<Result<std::string>> work_in(VolumeDirectory directory, RingWorker::Work work) {
@@ -47,21 +47,27 @@ RingWorker::RingWorker(std::vector<Endpoint> via, std::string directory)
         io_.run();
       }) {}
 
-Result<std::string> RingWorker::run(const std::string& key, Queue queue, Work work) {
+Result<std::string> RingWorker::run(const Call& call, Queue queue, Work work) {
+  const auto& key = call.key;
   std::unique_lock lock(mutex_);
   auto& known = outcomes_[key];
-  if (!known) {
+  if (!known || (known->is_outdated && known->result && known->result->has_value())) {
     known = std::make_shared<Outcome>();
+    known->subject = call.subject;
     asio::post(io_, [this, key, queue, work = std::move(work), outcome = known] {
       tasks_.spawn("CSI call", finish(key, queue, work, outcome));
     });
   }
   const auto outcome = known;
-  if (!finished_.wait_for(lock, kAnswerWithin, [&] { return outcome->has_value(); }))
+  const auto& result = outcome->result;
+  finished_.wait_for(lock, kAnswerWithin, [&] { return result.has_value(); });
+  if (!result) {
+    outcome->is_late = true;
     return {Errc::busy, queue == Queue::copies ? "the volume is still being copied from its source"
                                                : "the call is still waiting for the ring: see chordfs status"};
+  }
   forget(key, outcome);
-  return **outcome;
+  return *result;
 }
 
 void RingWorker::forget(const std::string& key, const std::shared_ptr<Outcome>& outcome) {
@@ -76,13 +82,13 @@ awaitable<void> RingWorker::finish(std::string key, Queue queue, Work work, std:
   purge_wanted_.notify_all();
   {
     const std::lock_guard lock(mutex_);
-    *outcome = result;
-    // A success is not kept, because the volume may be deleted before the next attempt.
-    if (result) forget(key, outcome);
+    outcome->result = result;
+    for (const auto& [other_key, other] : outcomes_)
+      if (other != outcome && (other->subject.empty() || other->subject == outcome->subject)) other->is_outdated = true;
+    finished_.notify_all();
+    if (!outcome->is_late) co_return;
   }
-  finished_.notify_all();
-  if (result) co_return;
-  co_await runtime_.sleep(kErrorKeptFor);
+  co_await runtime_.sleep(kResultKeptFor);
   const std::lock_guard lock(mutex_);
   forget(key, outcome);
 }

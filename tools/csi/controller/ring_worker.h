@@ -23,15 +23,24 @@ class RingWorker {
   using Work = std::function<awaitable<Result<std::string>>(VolumeDirectory&)>;
   /// Copies have a queue of their own, so that they hold up no other call.
   enum class Queue { calls, copies };
+  struct Call {
+    std::string key;
+    std::string subject;  ///< The name of its volume or snapshot. A listing has none.
+  };
 
   RingWorker(std::vector<Endpoint> via, std::string directory);
 
   /// Fails with `busy` if the work takes long. It then goes on, and a call with the same key waits for it again, or
-  /// gets its error.
-  Result<std::string> run(const std::string& key, Queue queue, Work work);
+  /// gets its result.
+  Result<std::string> run(const Call& call, Queue queue, Work work);
 
  private:
-  using Outcome = std::optional<Result<std::string>>;
+  struct Outcome {
+    std::string subject;
+    std::optional<Result<std::string>> result;
+    bool is_late = false;      ///< A caller has stopped waiting for it.
+    bool is_outdated = false;  ///< Another call may have undone its success.
+  };
 
   awaitable<void> finish(std::string key, Queue queue, Work work, std::shared_ptr<Outcome> outcome);
   void forget(const std::string& key, const std::shared_ptr<Outcome>& outcome);
