@@ -10,6 +10,7 @@
 #include "proto/base/text/printable.h"
 #include "proto/id/random_uuid.h"
 #include "proto/snapshots/catalog.h"
+#include "proto/snapshots/ring_time.h"
 #include "proto/snapshots/tree_view.h"
 #include "proto/wire/mirrors.h"
 #include "proto/wire/settings.h"
@@ -150,6 +151,7 @@ awaitable<Result<wire::Mirror>> add(Site& site, RingClient& source, wire::Mirror
   wanted.mutable_source()->set_path((co_await known_path(source, wanted.source().dir())).value_or(wanted.path()));
   if (auto changed = co_await reconfigure(client, wanted); changed.code() != Errc::not_found) co_return changed;
 
+  CO_TRY(const auto now, co_await ring_time(client));
   CO_TRY(const auto failback, co_await find_failback(client, *of_source, wanted));
   CO_TRY_VOID(co_await begin_demotion(site, dir, wanted.path()));
   if (failback) {
@@ -169,7 +171,7 @@ awaitable<Result<wire::Mirror>> add(Site& site, RingClient& source, wire::Mirror
   }
   wanted.set_state(wire::Mirror::SECONDARY);
   wanted.set_secret(random_uuid(runtime).bytes());
-  wanted.set_added(runtime.wall_now());
+  wanted.set_added(now.latest);
   CO_TRY_VOID(co_await edit_settings(client, [&](wire::RingSettings& settings) -> Result<void> {
     auto* mirror = mutable_mirror(settings, dir);
     if (mirror != nullptr && mirror->secret() == wanted.secret()) return {};

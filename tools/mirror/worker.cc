@@ -10,6 +10,7 @@
 #include "proto/base/at_once.h"
 #include "proto/base/text/printable.h"
 #include "proto/snapshots/catalog.h"
+#include "proto/snapshots/ring_time.h"
 #include "proto/wire/mirrors.h"
 
 namespace chordfs::mirror {
@@ -160,8 +161,9 @@ awaitable<Result<wire::Mirror::Point>> Worker::take_source_snapshot(RingClient& 
   };
   CO_TRY_VOID(co_await release_source_snapshots(source));
   CO_TRY_VOID(co_await check());
+  CO_TRY(const auto now, co_await ring_time(client_));
   wire::Mirror::Point point;
-  point.set_at(runtime_.wall_now());
+  point.set_at(now.latest);
   CO_TRY(*point.mutable_snapshot(),
          co_await take_snapshot(source, dir, snapshot_name(runtime_, kMirrored, point.at()), holder_of(record_)));
   // It may have become a secondary meanwhile.

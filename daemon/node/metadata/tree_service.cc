@@ -74,7 +74,7 @@ TreeService::TreeService(Runtime& runtime, Arcs& arcs, RingClient& client, Setti
       splitter_(runtime, arcs, client, options.entries_max, changer()),
       sums_(runtime, arcs, client, proposer()),
       name_walk_(runtime, arcs, client, proposer(), changer()),
-      gate_(runtime, arcs, leases_, flushes_, transactions_, proposer()),
+      gate_(runtime, arcs, leases_, flushes_, transactions_, std::bind_front(&TreeService::propose, this)),
       taker_(runtime, arcs, client, settings, clock),
       trimmer_(runtime, arcs, client, settings, trash_, options.trim_every, proposer()) {}
 
@@ -147,7 +147,8 @@ awaitable<Result<wire::Answer>> TreeService::propose(ArcNumber arc, wire::Operat
     if (step.has_set_quota()) limited.push_back(step.set_quota().dir());
     if (step.has_set_ceiling()) asked_for_room.push_back(step.set_ceiling().dir());
   }
-  operation.set_now(clock_.now());
+  // By a clock that is ahead, old tokens would be refused or erased, and new ones would last too long.
+  operation.set_now(operation.has_keys() ? clock_.earliest() : clock_.now());
   const auto expires = deadlines_.of(operation.identity());
   auto answer = co_await chordfs::propose(runtime_, arcs_, arc, std::move(operation), within, expires);
   if (answer && answer->error() == 0) note_writers(*answer, ends);

@@ -26,10 +26,8 @@ RingClock::Median RingClock::median() {
 }
 
 std::int64_t RingClock::now() {
-  const auto middle = median();
-  const auto own = runtime_.wall_now();
-  const auto nearest = std::clamp(own, middle.early, middle.late);
-  return std::chrono::abs(Duration(own - nearest)) > kTolerance ? nearest : own;
+  const auto late = latest(), own = runtime_.wall_now();
+  return std::chrono::abs(Duration(own - late)) > kTolerance ? late : own;
 }
 
 std::int64_t RingClock::at_least_ago(Duration age) {

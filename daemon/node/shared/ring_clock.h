@@ -22,7 +22,7 @@ class RingClock {
   /// Another node has just said what its clock shows.
   void heard(const Uuid& node, std::int64_t clock);
 
-  /// Returns this node's time, unless most clocks agree that it is wrong. All times are nanoseconds since 1970.
+  /// Returns latest(), or this node's own time if that agrees with it. All times are nanoseconds since 1970.
   std::int64_t now();
   /// With an even number of clocks nobody knows which is right. So a period begins by the later and ends by the
   /// earlier.

@@ -82,11 +82,12 @@ awaitable<Result<void>> CutGate::quiet(wire::CutRequest request) {
 awaitable<Result<void>> CutGate::cut(std::uint64_t number) {
   CO_TRY_VOID(check_closed(number));
   if (std::exchange(cut_, true)) co_return Error{Errc::stale, "the same snapshot was requested twice"};
+  const auto within = until_ - runtime_.now();
   const auto terms = terms_;
   co_return co_await at_once(runtime_, terms.size(), terms.size(), [&](std::size_t i) -> awaitable<Result<void>> {
     wire::Operation operation;
     operation.mutable_cut()->set_number(number);
-    CO_TRY_VOID(accepted(co_await propose_(terms[i].first, std::move(operation))));
+    CO_TRY_VOID(accepted(co_await propose_(terms[i].first, std::move(operation), within)));
     co_return Result<void>();
   });
 }
@@ -104,7 +105,7 @@ awaitable<Result<void>> CutGate::release(std::uint64_t number) {
     const auto [arc, term] = terms[i];
     wire::Query query;
     query.mutable_find_leader();
-    CO_TRY_VOID(co_await ask(arcs_, arc, std::move(query)));
+    CO_TRY_VOID(co_await ask(arcs_, arc, std::move(query), kGateClosedMax));
     co_return leases_.term_of(arc) == term ? Result<void>() : arcs_.not_owner(arc);
   });
 }

@@ -12,6 +12,7 @@
 // Owner: TreeService. Thread: the Runtime's. Errors: stale, busy, not_owner: the attempt has failed.
 // Limits: the gate opens by itself after ten times the request's time, and after kGateClosedMax.
 
+#include <functional>
 #include <utility>
 #include <vector>
 
@@ -29,8 +30,10 @@ inline constexpr Duration kGateClosedMax = 2s;
 
 class CutGate {
  public:
+  using ProposeWithin = std::function<awaitable<Result<wire::Answer>>(ArcNumber, wire::Operation, Duration)>;
+
   CutGate(Runtime& runtime, Arcs& arcs, Leases& leases, SharedFlushes& flushes, Transactions& transactions,
-          Propose propose)
+          ProposeWithin propose)
       : runtime_(runtime),
         arcs_(arcs),
         leases_(leases),
@@ -58,7 +61,7 @@ class CutGate {
   Leases& leases_;
   SharedFlushes& flushes_;
   Transactions& transactions_;
-  const Propose propose_;
+  const ProposeWithin propose_;
   std::uint64_t number_ = 0;  ///< Of the last attempt.
   std::vector<std::pair<ArcNumber, std::uint64_t>> terms_;
   Time until_ = Time::min();

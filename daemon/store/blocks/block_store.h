@@ -54,6 +54,11 @@ class BlockStore {
   struct Traffic {
     std::uint64_t read = 0, written = 0;
   };
+  /// The quarantine and the tombstones age by this clock. Times are nanoseconds since 1970.
+  struct AgeClock {
+    std::function<std::int64_t()> now;
+    std::function<std::int64_t(Duration)> at_least_ago;  ///< Returns 0 if that is unknown.
+  };
   static constexpr std::size_t kPageMax = 4096;
 
   BlockStore(Runtime& runtime, Disk& disk);
@@ -69,6 +74,10 @@ class BlockStore {
 
   /// `call` hears that the index cannot be written. The records take no write after that, until they are opened again.
   void on_fatal(std::function<void(Error)> call) { fatal_ = std::move(call); }
+
+  /// Before this call the store trusts the machine's clock.
+  void set_clock(AgeClock clock) { clock_ = std::move(clock); }
+  const AgeClock& clock() const { return clock_; }
 
   /// The block is durable when this returns. A block is written once: only a damaged shard is replaced. Only a repair
   /// may use the space that is kept for repairs. corrupt: the bytes do not match their checksum. exists: another block
@@ -191,12 +200,15 @@ class BlockStore {
   void count_quarantined(const Tallies& changes);
   awaitable<void> watch_quarantine();
   awaitable<Result<void>> purge_expired();
+  awaitable<Result<void>> restart_quarantine(std::vector<BlockName> names, std::int64_t now);
   /// Purges until no disk is short of space.
   awaitable<Result<void>> give_way();
   awaitable<Result<void>> purge(std::vector<BlockName> names);
   awaitable<Result<void>> readmit(std::vector<BlockName> names);
 
   Runtime& runtime_;
+  AgeClock clock_{[this] { return runtime_.wall_now(); },
+                  [this](Duration age) { return runtime_.wall_now() - age.count(); }};
   Disk& disk_;
   Disks disks_;
   RateLimit rate_limit_;

@@ -213,7 +213,7 @@ awaitable<Result<std::vector<BlockStore::Listed>>> BlockStore::erase_files(std::
 awaitable<Result<void>> BlockStore::remove(std::vector<BlockName> names, Tombstone tombstone, Disposal disposal) {
   const auto locked = co_await lock(names);
   const auto files = std::make_shared<std::vector<Listed>>();
-  const auto dropped_at = tombstone == Tombstone::yes ? std::optional(runtime_.wall_now()) : std::nullopt;
+  const auto dropped_at = tombstone == Tombstone::yes ? std::optional(clock_.now()) : std::nullopt;
   const auto change = [names, files, dropped_at](IndexEdit& index) {
     files->clear();
     for (const auto& name : names) {
@@ -223,7 +223,7 @@ awaitable<Result<void>> BlockStore::remove(std::vector<BlockName> names, Tombsto
     }
   };
   const auto removed = co_await edit(
-      [change, files, disposal, now = runtime_.wall_now()](IndexEdit& index) {
+      [change, files, disposal, now = clock_.now()](IndexEdit& index) {
         change(index);
         if (disposal == Disposal::quarantine)
           for (const auto& block : *files) index.quarantine({block.name, block.entry, now});

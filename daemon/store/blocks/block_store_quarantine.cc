@@ -119,14 +119,29 @@ awaitable<Result<void>> BlockStore::purge_expired() {
     CO_TRY(const auto page, co_await list_quarantine(after));
     if (page.empty()) co_return Result<void>();
     after = block_index::position_of(page.back().name);
-    std::vector<BlockName> expired;
-    // A clock that was far ahead must not keep files for ever.
-    for (const auto& block : page)
-      if (std::chrono::abs(std::chrono::nanoseconds(runtime_.wall_now() - block.since)) >= *quarantine_time_)
-        expired.push_back(block.name);
+    const auto now = clock_.now(), before = clock_.at_least_ago(*quarantine_time_);
+    if (before == 0) co_return Result<void>();
+    std::vector<BlockName> expired, postdated;
+    for (const auto& block : page) {
+      if (block.since <= before) expired.push_back(block.name);
+      if (block.since > now + quarantine_time_->count()) postdated.push_back(block.name);
+    }
+    if (!postdated.empty()) CO_TRY_VOID(co_await restart_quarantine(std::move(postdated), now));
     REACHED_IF(!expired.empty(), "quarantine expires");
     CO_TRY_VOID(co_await purge(std::move(expired)));
   }
+}
+
+/// A clock that was far ahead must not keep files for ever, and their true age is unknown.
+awaitable<Result<void>> BlockStore::restart_quarantine(std::vector<BlockName> names, std::int64_t now) {
+  const auto locked = co_await lock(names);
+  const auto change = [names, now](IndexEdit& index) {
+    for (const auto& name : names) {
+      if (index.find(name)) continue;
+      if (const auto entry = index.end_quarantine(name)) index.quarantine({name, *entry, now});
+    }
+  };
+  co_return co_await edit(change, Sync::no);
 }
 
 awaitable<Result<void>> BlockStore::give_way() {

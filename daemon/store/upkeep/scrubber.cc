@@ -258,7 +258,7 @@ awaitable<Result<void>> Scrubber::expire_tombstones() {
     std::string after;
     std::size_t seen = 0;
   };
-  const auto before = runtime_.wall_now() - std::chrono::nanoseconds(kTombstoneKeptFor).count();
+  const auto before = blocks_.clock().at_least_ago(kTombstoneKeptFor);
   for (auto found = std::make_shared<Found>();; co_await runtime_.sleep(kScrubPauseMin)) {
     *found = {.expired = {}, .after = found->after};
     CO_TRY_VOID(co_await blocks_.records().read([found, before](const RecordView& view) {

@@ -18,6 +18,8 @@ namespace {
 constexpr std::int64_t kSecond = 1'000'000'000;
 /// So long after its end a token is still known, so that whoever shows it hears why it does not count.
 constexpr std::int64_t kEndedInvitesKept = 86400 * kSecond * 30;
+/// A token is valid for so long before its date, which covers a wrong time zone.
+constexpr std::int64_t kInviteBackdated = 86400 * kSecond;
 constexpr std::size_t kPerPage = 500, kRevokedPerPage = 10'000;
 constexpr std::size_t kHashBytes = 32;
 
@@ -112,6 +114,7 @@ wire::Answer invite(MutableRecords& records, std::int64_t now, const std::string
   kept.set_role(asked.role());
   kept.set_uses(asked.uses());
   kept.set_ends(now + asked.seconds() * kSecond);
+  if (supports(level_of(records), feature::kRingTime)) kept.set_seconds(asked.seconds());
   kept.set_invited_by(by);
   if (supports(level_of(records), feature::kMirrors)) kept.set_mirror_of(asked.mirror_of());
   records.put(invite_key(asked.hash()), serialize(kept));
@@ -140,6 +143,10 @@ wire::Answer enrol(MutableRecords& records, std::int64_t now, const wire::Enrolm
   if (invite->ends() <= now)
     return refusal(Errc::not_permitted,
                    fmt::format("this token expired {}: ask for another", ago(invite->ends(), now)));
+  // Otherwise a clock that was ahead would make a token last for years, and one that is behind would revive it.
+  if (invite->seconds() != 0 && now < invite->ends() - invite->seconds() * kSecond - kInviteBackdated)
+    return refusal(Errc::not_permitted,
+                   "this token is dated in the future: check the clocks with \"chordfs doctor\", and ask for another");
   wire::Member member;
   member.set_key(asked.key());
   member.set_name(asked.name());

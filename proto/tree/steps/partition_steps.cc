@@ -6,6 +6,7 @@
 #include "proto/tree/records/keys.h"
 #include "proto/tree/steps/steps.h"
 #include "proto/wire/limits.h"
+#include "proto/wire/posix/ctime.h"
 #include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/posix/names.h"
 
@@ -52,7 +53,7 @@ void StepRunner::directory_changed(std::uint64_t dir, std::optional<PartitionRec
     attr->set_mtime(state_.now());
     if (!partition) inode.set_entries(plus(inode.entries(), more));
     if (origin_ != 0 && supports(state_.level(), feature::kAnyDelegation))
-      note_name_change(inode, origin_, state_.now());
+      note_name_change(inode, origin_, sharing_time());
     state_.changed(inode, state_.now());
     changed.set_end(kNameHashMax);
     changed.set_entries(inode.entries());
@@ -168,9 +169,15 @@ Outcome StepRunner::note_partition(const wire::NotePartition& step) {
   if (known && known->version >= step.version()) return {};
   auto* attr = inode.mutable_attr();
   attr->set_nlink(with_more(attr->nlink(), step.links()) - static_cast<std::uint32_t>(known ? known->links : 0));
+  // Notes come in any order, so the latest time wins. But one in the future would hide all changes until then.
+  const auto merged = [&](std::int64_t time) {
+    const bool is_future = time > 0 && time - static_cast<std::int64_t>(kClocksDiffer) > proposed_at_;
+    const bool is_replaced = is_future && step.changed() != 0 && supports(state_.level(), feature::kRingTime);
+    return is_replaced ? step.changed() : std::max(time, step.changed());
+  };
   if (step.changed() > inode.mtime_set_at() || !supports(state_.level(), feature::kSetMtimeStays))
-    attr->set_mtime(std::max(attr->mtime(), step.changed()));
-  attr->set_ctime(std::max(attr->ctime(), step.changed()));
+    attr->set_mtime(merged(attr->mtime()));
+  attr->set_ctime(merged(attr->ctime()));
   state_.changed(inode);
   put_noted_partition(state_.records(), step.dir(), {step.from(), step.links(), step.version()});
   return {};

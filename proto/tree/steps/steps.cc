@@ -34,9 +34,8 @@ wire::Answer found_instead(Errc code, const Entry& found) {
 
 Outcome StepRunner::run(const Steps& steps, int steps_max) {
   if (steps.size() > steps_max) return refusal(Errc::invalid, "malformed request: it has too many changes");
-  const auto now = state_.now();
   for (const auto& step : steps) {
-    state_.set_now(step.at() != 0 && supports(state_.level(), feature::kDelegations) ? step.at() : now);
+    state_.set_now(step.at() != 0 && supports(state_.level(), feature::kDelegations) ? step.at() : proposed_at_);
     if (step.has_revocations() && writer_) TRY_VOID(check_not_revoked(state_.records(), *writer_, step));
     TRY_VOID(is_replay_ && !planted(Defect::replay_ignores_conflicts) ? replay(step) : run(step));
   }
@@ -204,10 +203,15 @@ Outcome StepRunner::check_no_locks_in(std::uint64_t dir) {
   return {};
 }
 
+std::int64_t StepRunner::sharing_time() const {
+  return supports(state_.level(), feature::kRingTime) ? proposed_at_ : state_.now();
+}
+
 Outcome StepRunner::request_delegation(const wire::Own& step) {
   auto* inode = state_.bare_inode(step.dir());
-  if (!inode || !may_be_delegated(inode->attr(), state_.now()) || is_named_by_other(*inode, origin_, state_.now()) ||
-      inode->partitioned() || inode->entries() > step.entries_max())
+  if (!inode || !may_be_delegated(inode->attr(), sharing_time()) ||
+      is_named_by_other(*inode, origin_, sharing_time()) || inode->partitioned() ||
+      inode->entries() > step.entries_max())
     return {};
   if (inode->attr().writer() != 0 && inode->attr().writer() != writer_) return {};
   if (auto unlocked = check_no_locks_in(step.dir()); !unlocked) return step.if_idle() ? Outcome() : unlocked;

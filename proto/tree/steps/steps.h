@@ -116,8 +116,11 @@ class StepRunner {
   void make_hole(wire::Inode& inode, std::uint64_t from, std::uint64_t to);
   void write_inline(wire::Inode& inode, const wire::Commit& step);
   void write_extents(wire::Inode& inode, const wire::Commit& step, std::uint64_t size_before);
+  /// Returns the time by which the name changes of different mounts are compared.
+  std::int64_t sharing_time() const;
 
   State& state_;
+  std::int64_t proposed_at_ = state_.now();  ///< By the leader's clock. A delegated step has its mount's time.
   Locks locks_;
   Writer writer_;
   bool is_replay_ = false, has_delegated_ = false;

@@ -238,7 +238,10 @@ TEST_F(Scrub, TombstonesAndTheQuarantineLastSevenDays) {
   runtime.advance(2s);
   EXPECT_TRUE(has_tombstone(0));
   EXPECT_FALSE(has_tombstone(1));
-  for (const unsigned number : {0, 1, 2}) EXPECT_EQ(platter.has_file(name(number).file()), number == 0);
+  for (const unsigned number : {0, 1, 2}) EXPECT_EQ(platter.has_file(name(number).file()), number != 1);
+  const auto kept = runtime.run(store->list_quarantine({})).value();
+  EXPECT_EQ(kept.size(), 2U);
+  for (const auto& block : kept) EXPECT_LE(block.since, store->clock().now());
 }
 
 TEST_F(Scrub, KeepsTo8MBPerSecondForEachDisk) {

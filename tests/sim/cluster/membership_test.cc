@@ -314,6 +314,7 @@ TEST(Maintenance, LastsAtMostSevenDaysAndExpiresWithoutArc0) {
   for (const bool lasts : {true, false}) {
     EXPECT_EQ(bed.ring.node(0)->roster().is_in_maintenance(away), lasts);
     bed.ring.host(0).set_wall_error(7 * 24h);
+    bed.wait(11s);  // The clocks of the dead nodes count for so long.
   }
 }
 

@@ -51,6 +51,12 @@ TEST_F(CutSteps, CountOnlyInTheirOrder) {
   EXPECT_LT(time_of_change(), 500ms);
 }
 
+TEST_F(CutSteps, WaitForASlowCommitWhileTheGateIsClosed) {
+  wait(2s);
+  for (const auto node : ring.serving_nodes()) ring.disk(node).options().latency.sync = 900ms;
+  for (const auto which : {Cut::QUIET, Cut::CUT, Cut::RELEASE}) EXPECT_EQ(step(which, 1), Errc::ok) << which;
+}
+
 TEST_F(CutSteps, AreRefusedByAFollower) {
   EXPECT_EQ(step(Cut::QUIET, 1, 1), Errc::not_owner);
 }

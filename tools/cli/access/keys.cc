@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "proto/base/text/utf8.h"
+#include "proto/snapshots/ring_time.h"
 #include "proto/wire/rights.h"
 #include "tools/cli/access/members.h"
 #include "tools/cli/frame/session.h"
@@ -31,7 +32,8 @@ json::object to_json(const wire::Member& member) {
 awaitable<Result<int>> show_members(RingClient& client, bool as_json) {
   CO_TRY(auto all, co_await list_members(client));
   std::ranges::sort(all.members, {}, [](const auto& one) { return std::pair(one.revoked() != 0, one.since()); });
-  std::erase_if(all.invites, [now = client.runtime().wall_now()](const auto& one) { return one.ends() <= now; });
+  CO_TRY(const auto now, co_await ring_time(client));
+  std::erase_if(all.invites, [&](const auto& one) { return one.ends() <= now.earliest; });
   std::ranges::sort(all.invites, {}, &wire::Invite::ends);
   if (as_json) {
     json::array members, invites;

@@ -87,9 +87,10 @@ awaitable<Result<int>> revoke_keys(RingClient& client, RevokeAsked asked) {
   for (const auto& name : spared)
     fmt::print("{} is still a member. If it is on the machine that you meant to revoke, run `chordfs revoke {}`\n",
                printable(name), shell_word(name));
-  // A revoked member could otherwise join again with a token that it has made.
+  // A revoked member could otherwise join again with a token that it has made. Expired ones go too, so that
+  // this depends on no clock.
   for (const auto& invite : all.invites) {
-    if (std::ranges::count(chosen, invite.invited_by()) == 0 || invite.ends() <= client.runtime().wall_now()) continue;
+    if (std::ranges::count(chosen, invite.invited_by()) == 0) continue;
     if (const auto done = co_await withdraw(client, invite); !done)
       fmt::print(stderr, "chordfs revoke: could not withdraw token {}, created by {}, so it stays valid until {}: {}\n",
                  id_of(invite), printable(invite.invited_by()), date(invite.ends()), done.error().context);

@@ -6,6 +6,7 @@
 #include <boost/json/object.hpp>
 
 #include "proto/base/text/utf8.h"
+#include "proto/snapshots/ring_time.h"
 #include "proto/wire/mirrors.h"
 #include "tools/cli/mirror/sites.h"
 #include "tools/cli/output/text.h"
@@ -100,7 +101,8 @@ std::string progress_text(const wire::Mirror::Progress& progress) {
 
 awaitable<Result<int>> show_mirrors(RingClient& client, Ino dir, bool as_json) {
   CO_TRY(const auto settings, co_await read_settings(client));
-  MirrorReport report{.now = client.runtime().wall_now()};
+  CO_TRY(const auto now, co_await ring_time(client));
+  MirrorReport report{.now = now.latest};
   for (const auto& mirror : settings.mirrors()) {
     if (dir != 0 && dir != mirror.dir()) continue;
     const auto path = (co_await known_path(client, mirror.dir())).value_or(mirror.path());

@@ -5,7 +5,9 @@
 #include <algorithm>
 #include <map>
 #include <utility>
+#include <vector>
 
+#include "proto/snapshots/ring_time.h"
 #include "tools/cli/mirror/sites.h"
 #include "tools/cli/output/text.h"
 #include "tools/mirror/worker.h"
@@ -13,13 +15,14 @@
 namespace chordfs::cli {
 
 namespace {
-constexpr Duration kDueLookEvery = 1s, kRetryFirst = 2s, kRetryMax = 1min;
+constexpr Duration kDueLookEvery = 1s, kRetryFirst = 2s, kRetryMax = 1min, kRingTimeEvery = 1min;
 
 /// Intervals are aligned to the clock, so that mirrors which are due together share one cut at the primary.
 bool is_due(const wire::Mirror& mirror, std::int64_t now) {
   if (mirror.state() != wire::Mirror::SECONDARY || mirror.paused()) return false;
   const auto every = Duration(std::chrono::seconds(std::max<std::uint64_t>(mirror.every_seconds(), 1))).count();
-  const bool is_unfinished = mirror.dirty() || !mirror.error().empty() || mirror.committed().at() < mirror.added();
+  const bool is_new = mirror.committed().at() < mirror.added() && mirror.added() <= now;
+  const bool is_unfinished = mirror.dirty() || !mirror.error().empty() || is_new;
   return is_unfinished || now / every != mirror.committed().at() / every;
 }
 
@@ -33,9 +36,14 @@ class MirrorService {
       if (std::exchange(was_reachable, settings.has_value()) && !settings)
         spdlog::warn("cannot read the mirrors of this ring: {}", settings.error().context);
       if (!settings) continue;
-      for (const auto& mirror : settings->mirrors()) {
+      // A round that ends during the next wait would seem due by these settings.
+      std::vector<wire::Mirror> idle;
+      for (const auto& mirror : settings->mirrors())
+        if (runtime_.now() >= states_[mirror.dir()].not_before) idle.push_back(mirror);
+      if (!co_await update_time(idle)) continue;
+      for (const auto& mirror : idle) {
+        if (!is_due(mirror, ring_now())) continue;
         auto& state = states_[mirror.dir()];
-        if (runtime_.now() < state.not_before || !is_due(mirror, runtime_.wall_now())) continue;
         state.not_before = Time::max();
         rounds_.spawn("round of a mirror", round(mirror, state));
       }
@@ -52,6 +60,20 @@ class MirrorService {
     Duration backoff{};
     std::string last_error;
   };
+
+  std::int64_t ring_now() const { return (runtime_.now().time_since_epoch() + ring_offset_).count(); }
+
+  /// Asks the ring before each round, because its time may have jumped.
+  awaitable<Result<void>> update_time(const std::vector<wire::Mirror>& mirrors) {
+    const auto needs_time = [this](const auto& one) {
+      return runtime_.now() >= ask_time_at_ || is_due(one, ring_now());
+    };
+    if (std::ranges::none_of(mirrors, needs_time)) co_return Result<void>();
+    CO_TRY(const auto now, co_await ring_time(client_));
+    ring_offset_ = Duration(now.latest) - runtime_.now().time_since_epoch();
+    ask_time_at_ = runtime_.now() + kRingTimeEvery;
+    co_return Result<void>();
+  }
 
   awaitable<Result<void>> sync(const wire::Mirror& mirror) {
     // Another machine may have the key, so this error does not go into the mirror's record.
@@ -82,6 +104,8 @@ class MirrorService {
   Runtime& runtime_ = client_.runtime();
   const Shared shared_;
   std::map<Ino, State> states_;
+  Duration ring_offset_{};  ///< The ring's time is so far ahead of the monotonic clock.
+  Time ask_time_at_ = Time::min();
   TaskGroup rounds_{runtime_};
 };
 }  // namespace

@@ -10,6 +10,7 @@
 
 #include "proto/base/at_once.h"
 #include "proto/base/text/utf8.h"
+#include "proto/snapshots/ring_time.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/frame/tree.h"
 #include "tools/cli/frame/where.h"
@@ -243,7 +244,8 @@ int report(const Restorer& restorer, const RestoreAsked& asked, std::int64_t mom
 awaitable<Result<int>> restore(FileSystem& files, RestoreAsked asked, bool as_json) {
   std::optional<std::int64_t> at;
   if (!asked.at.empty()) {
-    CO_TRY(at, parse_moment(asked.at, files.client().runtime().wall_now()));
+    CO_TRY(const auto now, co_await ring_time(dynamic_cast<RingClient&>(files.client())));
+    CO_TRY(at, parse_moment(asked.at, now.latest));
   }
   CO_TRY(auto way, co_await find_way(files, asked.path));
   auto items = std::move(way.ends);

@@ -8,6 +8,7 @@
 
 #include "proto/base/at_once.h"
 #include "proto/snapshots/catalog.h"
+#include "proto/snapshots/ring_time.h"
 #include "proto/wire/posix/amount.h"
 #include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/settings.h"
@@ -307,8 +308,8 @@ awaitable<Result<void>> discard_abandoned_volumes(VolumeDirectory& directory) {
         if (!entry.name.starts_with(prefix)) co_return Result<void>();
         const auto name = entry.name.substr(prefix.size());
         const auto attr = co_await directory.files().get_attributes(entry.ino);
-        if (!attr || Duration(directory.client().runtime().wall_now() - attr->ctime()) < kAbandonedAfter)
-          co_return Result<void>();
+        CO_TRY(const auto now, co_await ring_time(directory.client()));
+        if (!attr || Duration(now.earliest - attr->ctime()) < kAbandonedAfter) co_return Result<void>();
         if (!co_await directory.lock_volume(name, wire::FileLock::EXCLUSIVE)) co_return Result<void>();
         CO_TRY(const auto finished, co_await cli::look_at(directory.files(), {directory.ino(), name}));
         if (!finished) CO_TRY_VOID(co_await discard_state(directory, name));
