@@ -5,18 +5,21 @@
 #include <cstdint>
 
 #include "proto/base/tunable.h"
+#include "proto/tree/records/state.h"
 #include "proto/wire/tree.pb.h"
 
 namespace chordfs::tree {
 
+/// The latest appenders are always remembered. From level 9 on, so are the others while their sessions are open.
 TUNABLE(int, kAppendersMax, 16, 1);
+inline constexpr int kOpenAppendersMax = 2048;
 
 enum class EarlierAttempt { not_applied, applied, forgotten };
 
 /// Returns what became of the earlier attempts of this commit.
-EarlierAttempt find_append(const wire::Inode& inode, const wire::Commit& commit);
+EarlierAttempt find_append(State& state, const wire::Inode& inode, const wire::Commit& commit);
 /// Call this after the commit has given the inode its new version.
-void remember_append(wire::Inode& inode, std::uint64_t session, std::uint64_t id);
+void remember_append(State& state, wire::Inode& inode, std::uint64_t session, std::uint64_t id);
 /// Returns a commit that only sets the attributes, and the writer, as this one does.
 wire::Commit without_contents(wire::Commit commit);
 

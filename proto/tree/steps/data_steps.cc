@@ -302,7 +302,7 @@ Outcome StepRunner::commit(const wire::Commit& step) {
   TRY_VOID(check_writer(step.ino()));
   auto& inode = *state_.inode(step.ino());
   const bool has_append_id = step.has_append() && writer_ && supports(state_.level(), feature::kAppendOnce);
-  const auto earlier = has_append_id ? find_append(inode, step) : EarlierAttempt::not_applied;
+  const auto earlier = has_append_id ? find_append(state_, inode, step) : EarlierAttempt::not_applied;
   REACHED_IF(earlier == EarlierAttempt::applied, "repeated append is recognized");
   if (earlier == EarlierAttempt::applied) return commit(without_contents(step));
   if (earlier == EarlierAttempt::forgotten)
@@ -339,7 +339,7 @@ Outcome StepRunner::commit(const wire::Commit& step) {
     if (!moved) return refusal(Errc::file_too_large, "the appended data ends beyond 2^63 bytes");
     moved->clear_append();
     TRY_VOID(commit(*moved));
-    if (has_append_id) remember_append(inode, *writer_, step.append().id());
+    if (has_append_id) remember_append(state_, inode, *writer_, step.append().id());
     return {};
   }
   TRY_VOID(check_data(inode, step));

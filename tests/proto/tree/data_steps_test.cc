@@ -114,9 +114,10 @@ TEST_F(DataSteps, WhatIsCopiedMustBeWhatIsThere) {
 
 TEST_F(DataSteps, ARepeatedAppendHappensOnce) {
   std::uint64_t seq = 0;
-  const auto append = [&](std::uint64_t session, std::uint64_t id, bool is_repeated) {
+  const auto append = [&](std::uint64_t session, std::uint64_t id, bool is_repeated, bool has_expired = false) {
     auto step = write_extents(10, {loose(0, "abc")});
     step.mutable_commit()->set_append_at(0);
+    step.mutable_commit()->set_behind(has_expired);
     step.mutable_commit()->mutable_append()->set_id(id);
     step.mutable_commit()->mutable_append()->set_is_repeated(is_repeated);
     return error_of(world.execute(0, {step}, identity(session, ++seq)));
@@ -130,7 +131,16 @@ TEST_F(DataSteps, ARepeatedAppendHappensOnce) {
   EXPECT_EQ(world.attr(10).size(), 9U);
 
   for (int i = 0; i < tree::kAppendersMax; ++i) ASSERT_EQ(append(world.open_session(), 100 + seq, false), Errc::ok);
-  EXPECT_EQ(append(first, 3, true), Errc::overtaken) << "the inode no longer tells";
+  const auto size = world.attr(10).size();
+  EXPECT_EQ(append(first, 3, true), Errc::ok) << "its session is open";
+  EXPECT_EQ(world.attr(10).size(), size);
+
+  wire::Operation close;
+  close.mutable_close_session()->set_session(first);
+  world.apply(0, close);
+  const auto next = world.open_session();
+  ASSERT_EQ(append(next, 4, false), Errc::ok);
+  EXPECT_EQ(append(next, 3, true, true), Errc::overtaken) << "the inode no longer tells";
 }
 
 TEST_F(DataSteps, ABlockGoesWhenItsLastExtentGoes) {
