@@ -21,6 +21,11 @@ constexpr std::size_t kLooksAtOnce = 16;
 constexpr std::uint64_t kNearly = 5;
 /// Disks often fill up together, and news of the others takes some ticks. So a full node keeps its arcs for this long.
 constexpr Duration kFullLeaderGrace = 1s;
+/// So many arcs change members or leaders at once. The window doubles in each round, and halves if the node is late.
+TUNABLE(std::size_t, kMovingArcsFirst, 16, 2);
+constexpr Duration kRoundGap = 20ms, kRoundLateAfter = 30ms, kJoinCountsFor = 5s, kHandoverCountsFor = 500ms;
+/// A node that keeps falling silent would lose each arc again by an election.
+constexpr Duration kSteadyBeforeLeading = 1500ms;
 }  // namespace
 
 ViewChanger::ViewChanger(Runtime& runtime, const Messenger& messenger, Copies& copies, Duration evict_after,
@@ -30,6 +35,7 @@ ViewChanger::ViewChanger(Runtime& runtime, const Messenger& messenger, Copies& c
       copies_(copies),
       evict_ticks_(static_cast<int>(evict_after / kRaftTick)),
       hooks_(std::move(hooks)),
+      window_(kMovingArcsFirst),
       looks_(kLooksAtOnce),
       tasks_(runtime) {}
 
@@ -45,6 +51,16 @@ awaitable<void> ViewChanger::stop() {
 awaitable<void> ViewChanger::rounds() {
   for (;;) {
     co_await wake_.wait_for(runtime_, runtime_.jitter(kRoundEvery));
+    // The gap gathers the nudges of many arcs, and its lateness shows how long heartbeats wait here.
+    const auto due = runtime_.now() + kRoundGap;
+    co_await runtime_.sleep(kRoundGap);
+    if (const auto late = runtime_.now() - due; late > kRoundLateAfter) {
+      window_ = std::max(window_, kMovingArcsFirst) / 2;
+      co_await runtime_.sleep(std::min(late, kRoundEvery));
+    } else {
+      window_ = std::max(kMovingArcsFirst, 2 * std::min(window_, moving_until_.size()));
+    }
+    std::erase_if(moving_until_, [this](const auto& one) { return one.second <= runtime_.now(); });
     const auto arcs = hooks_.arcs();
     calm_ = std::max<Duration>(kCalm, std::ssize(arcs) * kCalmPerArc);
     for (const auto& arc : arcs) {
@@ -177,6 +193,7 @@ awaitable<void> ViewChanger::round(ArcPtr arc) {
                     .should_not_lead = [&](const Uuid& node) { return should_not_lead(*raft, node); },
                 }));
   if (!settled) co_return;
+  moving_until_.erase(arc->number);
   if (auto view = readdressed(*raft)) {
     take(arc, {.propose = std::move(view)});
     co_return;
@@ -206,8 +223,30 @@ std::optional<ArcView> ViewChanger::readdressed(const Raft& raft) const {
   return view;
 }
 
+bool ViewChanger::must_wait(const ArcPtr& arc, const ViewStep& step) {
+  const auto& raft = *arc->raft;
+  const bool joins = step.propose && step.propose->everybody().size() > raft.view().everybody().size();
+  const bool rebalances =
+      step.hand_over_to && !should_not_lead(raft, raft.self().node) && !messenger_.is_leaving(raft.self().node);
+  if (rebalances && messenger_.steady_for(*step.hand_over_to) < kSteadyBeforeLeading) {
+    moving_until_.erase(arc->number);
+    return true;
+  }
+  if (!joins && !rebalances) return false;
+  if (moving_until_.size() >= window_ && !moving_until_.contains(arc->number)) {
+    REACHED("join or handover is paced");
+    return true;
+  }
+  // A handover that keeps failing gives its place up now and then.
+  const auto until = runtime_.now() + (joins ? kJoinCountsFor : kHandoverCountsFor);
+  auto& counts_until = moving_until_.try_emplace(arc->number, until).first->second;
+  counts_until = std::min(counts_until, until);
+  return false;
+}
+
 /// Does what the step says. True if there was nothing to do.
 bool ViewChanger::take(const ArcPtr& arc, ViewStep step) {
+  if (must_wait(arc, step)) return false;
   auto& raft = *arc->raft;
   if (step.propose) {
     if (raft.propose_view(std::move(*step.propose))) {

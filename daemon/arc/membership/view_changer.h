@@ -69,7 +69,7 @@ class ViewChanger {
   awaitable<void> round(ArcPtr arc);
   /// The view with the addresses that its members have now, if it names others.
   std::optional<ArcView> readdressed(const Raft& raft) const;
-  /// Returns true if the step only improves the balance, and too many such steps are under way.
+  /// Returns true if the step would begin a join or a handover that can wait, and should.
   bool must_wait(const ArcPtr& arc, const ViewStep& step);
   bool take(const ArcPtr& arc, ViewStep step);
   awaitable<void> make_whole(ArcPtr arc, Replica member, std::uint64_t term);
@@ -80,8 +80,9 @@ class ViewChanger {
   const int evict_ticks_;
   const Hooks hooks_;
   std::uint64_t news_ = 0;
-  Time had_space_at_ = Time::min();              ///< This node's disk was last seen to have space for the log then.
-  std::map<ArcNumber, Time> joins_, handovers_;  ///< These are under way, and began then.
+  Time had_space_at_ = Time::min();         ///< This node's disk was last seen to have space for the log then.
+  std::map<ArcNumber, Time> moving_until_;  ///< These arcs count against the window until they settle, or until then.
+  std::size_t window_;
   Semaphore looks_;
   Signal wake_;
   Duration calm_{};
