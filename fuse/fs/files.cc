@@ -447,9 +447,11 @@ awaitable<void> Files::release(Handle handle) {
 awaitable<Result<void>> Files::flush_finally(std::shared_ptr<InodeState> inode, Time until) {
   // A file whose turn comes late may first get the old error of an upload in the background.
   until = std::max(until, core_.runtime().now() + kClientDeadline);
+  auto dirty_before = core_.dirty.bytes();
   auto done = co_await writes_.commit(inode, WriteBehind::After::done);
   while (done.code() == Errc::unavailable) {
-    if (core_.runtime().now() >= until) co_return done;
+    if (core_.runtime().now() >= until && core_.dirty.bytes() >= dirty_before) co_return done;
+    dirty_before = core_.dirty.bytes();
     co_await core_.runtime().sleep(kFinalFlushPause);
     done = co_await writes_.commit(inode, WriteBehind::After::done);
   }

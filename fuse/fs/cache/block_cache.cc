@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <boost/asio/this_coro.hpp>
+
 #include "proto/base/at_end.h"
 #include "proto/base/reached.h"
 
@@ -54,6 +56,8 @@ awaitable<Result<Bytes>> BlockCache::fetch(std::string block, std::uint32_t leng
     if (under_way == flights_.end()) break;
     auto flight = under_way->second;
     REACHED("read joins a fetch in flight");
+    const auto waiting = waits_for(client_.runtime(), co_await asio::this_coro::cancellation_state,
+                                   [] { return "a block that is being fetched"; });
     co_await flight->over.wait();
     if (flight->result) co_return *flight->result;
   }

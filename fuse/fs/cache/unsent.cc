@@ -115,7 +115,7 @@ void Unsent::note_contention(bool is_contended) {
 std::size_t Unsent::block_bytes() const {
   // Small writes would not fill a whole block within a turn at a contended file.
   if (seals_early_for_ > 0 && last_write_bytes_ < kSmallWriteBytes) return stream_block_bytes_ / 8;
-  return stream_bytes_ > kLongStreamBytes ? stream_block_bytes_ : kWriteBlockBytes;
+  return stream_bytes_ > kLongStreamBytes ? stream_block_bytes_ : std::min(stream_block_bytes_, kWriteBlockBytes);
 }
 
 std::vector<std::shared_ptr<Upload>> Unsent::seal_full() {

@@ -2,6 +2,8 @@
 // decided in commit_plan.h.
 #include <fmt/format.h>
 
+#include <boost/asio/this_coro.hpp>
+
 #include "fuse/fs/data/write_behind.h"
 #include "proto/base/at_end.h"
 #include "proto/base/at_once.h"
@@ -13,6 +15,12 @@ namespace chordfs::fs {
 namespace {
 /// After so many commits in a row by one session, no other one is likely to write next.
 constexpr std::uint64_t kCommitsAlone = 8;
+
+awaitable<Semaphore::Hold> queue_for_commit(Runtime& runtime, InodeState& inode) {
+  const auto waiting =
+      waits_for(runtime, co_await asio::this_coro::cancellation_state, [] { return "an earlier commit of the file"; });
+  co_return co_await inode.committing.acquire();
+}
 }  // namespace
 
 awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, After after, Unlock* unlock) {
@@ -20,7 +28,8 @@ awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, A
   const auto at_first = inode->failures.mark();
   const auto since = core_.runtime().now();
   const auto last_change = inode->writing.last_change();
-  auto turn = co_await inode->committing.acquire();
+  auto turn =
+      co_await (inode->committing.is_free() ? inode->committing.acquire() : queue_for_commit(core_.runtime(), *inode));
   // The commit before this one has done its work, and a stream of appends could hold it up for long.
   if (after == After::goes_on && unlock == nullptr && inode->writing.first_unsent() > last_change &&
       inode->appending.expects_rest(core_.runtime().now()))

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <boost/asio/this_coro.hpp>
 #include <cstring>
 
 #include "proto/base/activity.h"
@@ -243,6 +244,8 @@ awaitable<Result<Bytes>> Reader::read_with_map(std::shared_ptr<InodeState> inode
 
 awaitable<Result<Bytes>> Reader::fetch_all(std::vector<Fetch> fetches, std::shared_ptr<Job> job) {
   for (auto& what : fetches) core_.tasks.spawn("read", fetch_share(Share(job), std::move(what)));
+  const auto waiting =
+      waits_for(core_.runtime(), co_await asio::this_coro::cancellation_state, [] { return "several blocks"; });
   while (job->left > 0) co_await job->changed.wait();
   if (job->error) co_return *job->error;
   co_return std::move(job->buffer).freeze();

@@ -5,6 +5,7 @@
 // Pure: time comes in. Owner: WriteBehind.
 
 #include <algorithm>
+#include <bit>
 #include <cstdint>
 
 #include "proto/base/clock.h"
@@ -17,8 +18,8 @@ inline constexpr Duration kUploadQueueTime = 2s;
 TUNABLE(std::uint64_t, kUploadWindowMin, 2U << 20, 16384);
 /// Dirty data that cannot be stored gives no samples, and must not keep writers out for good.
 inline constexpr Duration kSlowLinkRememberedFor = 10s;
-/// In bytes a second. This is a quarter of 256 kbit/s, because a full link makes the mount send some blocks again.
-inline constexpr std::uint64_t kUploadRateMin = 8000;
+/// In bytes a second. This is a mount's share of 1 Mbit/s among 16, which two further replicas cross too.
+inline constexpr std::uint64_t kUploadRateMin = 2000;
 
 class UploadWindow {
  public:
@@ -47,6 +48,8 @@ class UploadWindow {
 
   /// Even the slowest link carries the queued blocks within this time.
   Duration drain_time_max() const { return std::chrono::seconds(queued_ / kUploadRateMin); }
+  /// A node passes a block on only when it has all of it. So the window must hold several, or links stand idle.
+  std::uint64_t block_bytes_max() const { return std::bit_floor(window_ / 8); }
   bool is_full() const { return queued_ >= window_; }
   /// Dirty data also includes what is no block yet, and what is stored and waits for its commit.
   bool allows_dirty(std::uint64_t bytes, Time now) const { return now >= slow_until_ || bytes < 4 * window_; }

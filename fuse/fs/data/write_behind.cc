@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <spdlog/spdlog.h>
 
+#include <boost/asio/this_coro.hpp>
 #include <map>
 #include <ranges>
 
@@ -235,6 +236,8 @@ awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode) {
                       fmt::format("{} bytes of cached writes cannot be stored in the ring", least)};
     // The queue of blocks empties without a commit, which would cut the blocks of other writers short.
     if (needs_commit(inode, now)) hurry_.notify_all();
+    const auto waiting = waits_for(core_.runtime(), co_await asio::this_coro::cancellation_state,
+                                   [] { return "dirty data to be written back"; });
     co_await core_.dirty.changed().wait_for(core_.runtime(), std::min(until - now, kRoomWaitMax));
     if (core_.dirty.bytes() >= least && progress_at_ <= since) continue;
     least = std::min(least, core_.dirty.bytes());
@@ -258,12 +261,18 @@ void WriteBehind::take(const std::shared_ptr<InodeState>& inode, std::uint64_t o
   const Writing::Moment moment{core_.runtime().now(), core_.runtime().wall_now()};
   auto head = head_of(*inode, moment.wall);
   head.set_call(call);
-  inode->writing.set_stream_block_bytes(core_.client.is_erasure_coded() ? kCodedStreamBlockBytes : kStreamBlockBytes);
+  const bool is_coded = core_.client.is_erasure_coded();
+  auto block_bytes = is_coded ? kCodedStreamBlockBytes : kStreamBlockBytes;
+  // Only a slow link gets smaller blocks. A slow disk would have more to sync.
+  if (moving_at_ > Time() && core_.runtime().now() < moving_at_ + kSlowLinkRememberedFor)
+    block_bytes = std::min(block_bytes, std::max(window_.block_bytes_max(), kWriteBlockBytes / (is_coded ? 1 : 4)));
+  inode->writing.set_stream_block_bytes(block_bytes);
+  const auto part_bytes = std::min(block_bytes, kWriteBlockBytes);
   std::vector<std::shared_ptr<Upload>> full_blocks;
   {
     const Memos::Together together(core_.memos);
-    for (std::size_t done = 0; done < bytes.size(); done += kWriteBlockBytes) {
-      const auto part = bytes.view().substr(done, kWriteBlockBytes);
+    for (std::size_t done = 0; done < bytes.size(); done += part_bytes) {
+      const auto part = bytes.view().substr(done, part_bytes);
       head.mutable_written()->set_offset(offset + done);
       inode->written.add(core_.memos.put(head, part));
       inode->writing.write(offset + done, part, moment);
@@ -440,6 +449,8 @@ awaitable<Result<void>> WriteBehind::stored(std::shared_ptr<InodeState> inode,
       const auto until = std::max(since, progress_at_) + core_.client.timeout() + kLastPutWithin;
       if (runtime.now() >= until && core_.client.has_outage())
         co_return Error{Errc::unavailable, "no node has accepted a block within the timeout"};
+      const auto waiting =
+          waits_for(runtime, co_await asio::this_coro::cancellation_state, [] { return "its blocks to be stored"; });
       co_await inode->stored.wait_for(runtime, std::clamp<Duration>(until - runtime.now(), kLookEvery, kLastPutWithin));
     }
     if (upload->state == Upload::State::kept)

@@ -32,7 +32,7 @@ awaitable<Result<void>> WriteBehind::commit_earlier_calls(std::shared_ptr<InodeS
 
 awaitable<Result<void>> WriteBehind::end_write(std::shared_ptr<InodeState> inode, Taken taken, CallNumber call) {
   if (taken.bytes == 0 || may_keep(*inode, taken.source)) return keep_or_commit(std::move(inode), taken.source);
-  const auto last = taken.first_change + (taken.bytes - 1) / kWriteBlockBytes;
+  const auto last = inode->writing.last_change();
   return write_through(std::move(inode),
                        {call, taken.first_change, last, taken.offset, taken.source == Source::synchronous_call});
 }
