@@ -92,6 +92,7 @@ awaitable<Result<void>> Node::save_ring() {
 
 awaitable<Result<void>> Node::start(std::function<bool()> is_interrupted) {
   blocks_ = std::make_unique<BlockStore>(runtime_, disk_);
+  blocks_->set_clock({[this] { return clock_.now(); }, [this](Duration age) { return clock_.at_least_ago(age); }});
   blocks_->on_fatal([this](Error error) { fail(std::move(error)); });
   blocks_->disks().set_limit(config_.capacity);
   CO_TRY(auto identity, co_await load_identity(is_interrupted));

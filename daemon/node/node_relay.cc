@@ -12,8 +12,7 @@ awaitable<Reply> Node::ping(Request request) {
   if (!reply.header.has_ping()) co_return reply;
   reply.payload = ping_payload(request.header.ping().reply_bytes());
   reply.header.mutable_ping()->set_is_uploading(routing_.health().is_uploading());
-  // A test of the packet size has a payload in both directions.
-  if (self_check_) self_check_->answer(*reply.header.mutable_ping(), request.payload.empty() != reply.payload.empty());
+  if (self_check_) self_check_->answer(*reply.header.mutable_ping(), request.payload.size());
   co_return reply;
 }
 
@@ -47,6 +46,9 @@ awaitable<Reply> Node::relay(Request request, Sender sender) {
   request.header.set_ring(ring_id_.bytes());
   const auto timeout = wire::from_milliseconds(relay.timeout_milliseconds());
   if (timeout == 0s) {
+    // No call would account for its memory.
+    if (sender.role != Role::node || !request.payload.empty())
+      co_return error_reply({Errc::bad_message, "only the one-way messages of nodes are relayed"});
     transport_.post(std::move(to), std::move(request));
     co_return Reply();
   }

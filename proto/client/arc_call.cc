@@ -110,7 +110,7 @@ ArcCall::Then ArcCall::take(const Asked& asked, Time now) {
     patience_->too_short_for(asked.node);
   }
   // The request has expired on a slow link.
-  if (asked.code == Errc::busy && asked.took > asked.timeout) patience_->needs(2 * asked.took);
+  if (asked.code == Errc::busy && asked.took > asked.timeout) patience_->too_short_for(asked.node);
   switch (asked.code) {
     case Errc::not_owner:
       note(asked);

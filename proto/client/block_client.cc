@@ -32,7 +32,7 @@ constexpr std::size_t kHoldersTried = 2;
 constexpr Duration kHolderTimeoutMin = kSlowCallAfter + kPingPatience + 250ms;
 constexpr Duration kHedgeAfterMin = 30ms;
 constexpr int kHedgeAfterTimes = 4;
-/// A read of this size is cheaper with a second request than through a leader that has to fetch it.
+/// A transfer of this size is cheaper with a second request than through a leader that lacks the block.
 TUNABLE(std::uint32_t, kReferredBytesMin, 256U << 10, 2048);
 constexpr Duration kFullNodeAvoidedFor = 10s, kUnheardNodeAvoidedFor = 1s;
 constexpr std::size_t kTableBytesPerNode = sizeof(std::shared_ptr<void>);
@@ -191,6 +191,18 @@ awaitable<Result<Reply>> BlockClient::call(Request& request, Wanted& wanted, Rou
 
 awaitable<Result<void>> BlockClient::put_block(std::string block, Bytes contents, KnownCrc crc) {
   auto arc = client_.arc_of_block(block);
+  if (contents.size() >= kReferredBytesMin && !table_of(arc)) {
+    // Otherwise the block might go to a former leader first, and from the leader to a holder.
+    Request question;
+    question.header.mutable_query()->set_arc(arc);
+    question.header.mutable_query()->mutable_query()->mutable_get_placement();
+    auto reply = co_await router_.call_arc(arc, std::move(question));
+    if (reply.code() == Errc::unavailable) co_return reply.error();
+    if (reply && reply->header.query().has_placement()) {
+      *reply->header.mutable_placement() = reply->header.query().placement();
+      learn(reply->header);
+    }
+  }
   Request request;
   auto& put = *request.header.mutable_put_block();
   put.set_arc(arc);

@@ -242,6 +242,9 @@ awaitable<bool> Router::goes_on(const ArcCall& call, Time begun, std::optional<T
                  printable(call.given_up().context));
   auto limit = Time::max();
   if (since && timeout > 0s) limit = co_await give_up_at(call.arc(), *since);
+  // The majority has lived during this attempt, so its answers may merely be late.
+  if (call.until() > begun + kClientDeadline + kClientCallTimeout)
+    limit = std::max(limit, runtime_.now() + kLastAnswer);
   const auto question = std::make_shared<LastQuestion>();
   const auto ask_all = [&] {
     for (const auto& node : call.known())

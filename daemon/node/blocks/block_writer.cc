@@ -216,7 +216,11 @@ awaitable<void> BlockWriter::send(std::shared_ptr<Put> put, ShardPlace place, Bl
     const AtEnd sent([this, entry = sending_.insert(peer.node())] { sending_.erase(entry); });
     const auto reply = co_await peers_.write(*put->table, place, put->block, shard, Priority::user, timeout);
     const auto code = reply.code();
-    if (reply || code == Errc::timed_out) note_lag(*put, peer.node());
+    // On full links any holder may be the last. A node whose own link is slow says so.
+    if (reply && peers_.is_moving(*put->table, place.node))
+      lags_.erase(peer.node());
+    else if (reply || code == Errc::timed_out)
+      note_lag(*put, peer.node());
     if (code == Errc::disk_full || (reply && !reply->header.full().empty())) put->full.push_back(peer);
     if (!put->result &&
         (code == Errc::not_owner || code == Errc::stale || code == Errc::corrupt || code == Errc::exists))

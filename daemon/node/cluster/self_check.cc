@@ -15,6 +15,10 @@ constexpr std::uint64_t kFastRate = 16'000'000, kRateMax = 1'000'000'000;
 /// A link with less traffic is idle, and is not tested.
 TUNABLE(std::uint64_t, kLinkInUseRate, 64'000, 4000);
 constexpr int kSlowFactor = 6;
+/// Among links that are all slower than this, the results differ mostly by chance.
+constexpr std::uint64_t kComparedRateMin = 4'000'000;
+/// A ping with the first payload uses the connection of the tests. The second also asks the peer to test its own link.
+constexpr std::size_t kEmptyTestBytes = 1, kAskForTestBytes = 2;
 constexpr Duration kStarvedLagMin = 15ms;
 constexpr std::size_t kTestBytesFirst = 32U << 10, kTestBytesMax = 512U << 10;
 /// A transfer of this length is long enough to be timed.
@@ -22,7 +26,7 @@ constexpr Duration kTimedMin = 60ms;
 /// TCP's slow start needs about so many round trips for the last step.
 constexpr int kSlowStartRounds = 4;
 constexpr std::size_t kPeersComparedMin = 2, kPeersComparedMax = 3;
-constexpr int kRoundsForSlowNode = 2, kTestsForSlowLink = 3;
+constexpr int kRoundsForSlowNode = 2, kUnsureRoundsMax = 3, kTestsForSlowLink = 3;
 /// Tests take at most one of so many parts of a thin link's time.
 constexpr int kTestShare = 40;
 /// A node that is slow only under load would otherwise take its arcs back again and again.
@@ -34,7 +38,7 @@ std::uint64_t rate_of(std::uint64_t bytes, Duration took) {
 }
 
 bool is_far_below(std::uint64_t rate, std::uint64_t other) {
-  return rate < kFastRate && rate * kSlowFactor < other;
+  return rate < kFastRate && std::max(rate * kSlowFactor, kComparedRateMin) < other;
 }
 }  // namespace
 
@@ -98,12 +102,13 @@ awaitable<void> SelfCheck::run() {
   }
 }
 
-/// Returns the other nodes that answer directly, beginning with another one each time.
+/// Returns the nodes of other machines that answer directly, beginning with another one each time.
 std::vector<Endpoint> SelfCheck::next_peers() {
   std::vector<Endpoint> peers;
   for (const auto& node : roster_.known().nodes())
     if (auto at = endpoint_of(node.peer()); node.state() <= wire::Roster::LEAVING && at != self_ &&
-                                            !client_.health().is_link_broken(at) && !client_.health().is_slow(at))
+                                            !transport_.is_local(at) && !client_.health().is_link_broken(at) &&
+                                            !client_.health().is_slow(at))
       peers.push_back(std::move(at));
   if (!peers.empty()) std::ranges::rotate(peers, peers.begin() + static_cast<std::ptrdiff_t>(++turn_ % peers.size()));
   return peers;
@@ -126,7 +131,6 @@ awaitable<void> SelfCheck::test_cpu() {
 
 awaitable<void> SelfCheck::test_links() {
   auto peers = next_peers();
-  std::erase_if(peers, [this](const Endpoint& peer) { return transport_.is_local(peer); });
   std::erase_if(links_, [&](const auto& one) { return std::ranges::count(peers, one.first) == 0; });
   const auto doubted =
       std::ranges::find_if(peers, [this](const Endpoint& peer) { return links_[peer].slow_tests > 0; });
@@ -138,25 +142,24 @@ awaitable<void> SelfCheck::test_links() {
     if (auto one = co_await measure(peer)) all.push_back(*std::move(one));
     if (!all.empty() && all.back().rate >= kFastRate) break;
   }
-  const bool is_first_slow = best_rate_ == 0 || best_rate_ >= kFastRate;
   judge_links(all);
-  is_asked_for_rate_ = false;
   tested_at_ = runtime_.now();
-  const auto pause =
-      std::clamp<Duration>(kTestShare * (tested_at_ - began), kTestEvery, is_slow_ ? kHoldMin : kRateKeptFor);
-  // The peers may have had no result yet, or only one from before they were busy.
-  const bool is_unsure =
-      (is_first_slow && best_rate_ < kFastRate) || (slow_rounds_ > 0 && slow_rounds_ < kRoundsForSlowNode);
-  test_at_ = tested_at_ + (is_unsure && !all.empty() ? kSelfCheckEvery
-                           : best_rate_ >= kFastRate ? std::min(pause, kHoldMin)
-                                                     : pause);
+  const auto pause = std::clamp<Duration>(kTestShare * (tested_at_ - began), kTestEvery,
+                                          is_slow_ || best_rate_ >= kFastRate ? kHoldMin : kRateKeptFor);
+  // A peer may have had no result yet, or only one from before it was busy.
+  const bool is_unsure = best_rate_ < kFastRate && (std::ranges::count(all, 0U, &Measured::peers_rate) > 0 ||
+                                                    (slow_rounds_ > 0 && slow_rounds_ < kRoundsForSlowNode));
+  unsure_rounds_ = is_unsure ? unsure_rounds_ + 1 : 0;
+  is_asked_for_rate_ = is_unsure && unsure_rounds_ <= kUnsureRoundsMax;
+  test_at_ = tested_at_ + (is_asked_for_rate_ ? kSelfCheckEvery : pause);
 }
 
 awaitable<Result<SelfCheck::Measured>> SelfCheck::measure(Endpoint peer) {
   // The first ping may have to connect.
-  CO_TRY_VOID(answered(co_await client_.call(peer, ping_request(client_.ring(), 1), kTestTimeout)));
+  CO_TRY_VOID(answered(co_await client_.call(peer, ping_request(client_.ring(), kEmptyTestBytes), kTestTimeout)));
   const auto sent = runtime_.now();
-  CO_TRY(const auto reply, answered(co_await client_.call(peer, ping_request(client_.ring(), 1), kTestTimeout)));
+  CO_TRY(const auto reply,
+         answered(co_await client_.call(peer, ping_request(client_.ring(), kEmptyTestBytes), kTestTimeout)));
   if (!reply.header.ping().has_lag_microseconds()) co_return Error{Errc::not_supported, "the node is older than 0.5"};
   const auto took = runtime_.now() - sent;
   const auto round_trip = links_[peer].round_trip = std::min(links_[peer].round_trip, took);
@@ -167,6 +170,8 @@ awaitable<Result<SelfCheck::Measured>> SelfCheck::measure(Endpoint peer) {
     measured.is_inbound = is_inbound;
     if (rate < kFastRate) break;
   }
+  if (measured.rate < kFastRate)
+    std::ignore = co_await client_.call(peer, ping_request(client_.ring(), kAskForTestBytes), kTestTimeout);
   co_return measured;
 }
 
@@ -175,7 +180,8 @@ awaitable<Result<std::uint64_t>> SelfCheck::measure_one_way(Endpoint peer, bool 
     auto request = ping_request(client_.ring(), is_inbound ? 0 : bytes, is_inbound ? bytes : 0);
     const auto sent = runtime_.now();
     CO_TRY_VOID(answered(co_await client_.call(peer, std::move(request), kTestTimeout)));
-    const auto took = runtime_.now() - sent - overhead;
+    // The overhead may be that of a lost packet.
+    const auto took = std::max(runtime_.now() - sent - overhead, (runtime_.now() - sent) / 8);
     if (took >= kTimedMin || bytes >= kTestBytesMax) co_return rate_of(bytes, took);
   }
 }
@@ -187,8 +193,11 @@ void SelfCheck::judge_links(const std::vector<Measured>& all) {
   for (const auto& one : all) {
     auto& link = links_[one.peer];
     link.rate = one.rate;
+    if (one.peers_rate == 0 && one.rate < kFastRate) continue;
     link.slow_tests = is_far_below(one.rate, std::min(best.rate, one.peers_rate)) ? link.slow_tests + 1 : 0;
   }
+  if (best.rate < kFastRate && peers_rate == 0 && all.size() >= kPeersComparedMin && unsure_rounds_ < kUnsureRoundsMax)
+    return;
   const auto traffic = traffic_rates();
   const auto rate = std::max(best.rate, best.is_inbound ? traffic.received : traffic.sent);
   // A process without a CPU cannot time its link.
@@ -210,10 +219,16 @@ void SelfCheck::update_verdict() {
   if (std::exchange(is_slow_, is_slow) != is_slow) changed_(is_slow);
 }
 
-void SelfCheck::answer(wire::PingReply& reply, bool is_link_test) {
-  const bool is_recent = runtime_.now() < tested_at_ + 2 * kRateKeptFor;
-  is_asked_for_rate_ = is_asked_for_rate_ || (is_link_test && runtime_.now() >= tested_at_ + kRateKeptFor);
-  reply.set_link_bytes_per_second(is_recent ? best_rate_ : 0);
+void SelfCheck::answer(wire::PingReply& reply, std::size_t payload_bytes) {
+  const auto now = runtime_.now();
+  // Only a fast result can put the asker in the wrong, so a slow one stays for long.
+  if (payload_bytes == kAskForTestBytes &&
+      now >= tested_at_ + (best_rate_ > kComparedRateMin ? 2 * kTestEvery : 10 * kRateKeptFor)) {
+    best_rate_ = 0;
+    is_asked_for_rate_ = true;
+    test_at_ = now;
+  }
+  reply.set_link_bytes_per_second(best_rate_);
   reply.set_lag_microseconds(static_cast<std::uint64_t>(lag() / 1us));
 }
 

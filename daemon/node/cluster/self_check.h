@@ -24,8 +24,8 @@ class SelfCheck {
   awaitable<void> stop();
 
   bool is_slow() const { return is_slow_; }
-  /// Adds this node's results to its reply. `is_link_test`: the asker wants to compare its link with this one.
-  void answer(wire::PingReply& reply, bool is_link_test);
+  /// Adds this node's results to its reply to a ping with a payload of this size.
+  void answer(wire::PingReply& reply, std::size_t payload_bytes);
   void add_work(wire::NodeWork& work) const;
 
  private:
@@ -72,7 +72,7 @@ class SelfCheck {
   std::uint64_t best_rate_ = 0;
   bool is_asked_for_rate_ = false;
   Time tested_at_ = Time::min(), test_at_{};
-  int slow_rounds_ = 0;
+  int slow_rounds_ = 0, unsure_rounds_ = 0;
   wire::Slowness found_, cause_;  ///< The latest findings, and those that the verdict rests on.
   bool is_slow_ = false;
   Time found_at_ = Time::min();

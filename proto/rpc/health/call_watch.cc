@@ -30,6 +30,8 @@ CallWatch::CallWatch(Runtime& runtime, PeerHealth& health, const Endpoint& to, c
       is_put_(carried_by(request).has_put_block()),
       is_get_(carried_by(request).has_get_block()),
       is_ping_(carried_by(request).has_ping()),
+      is_passed_on_(is_put_ && !request.put_block().passed_on() &&
+                    !(request.relay().has_origin() && carried_by(request).put_block().passed_on())),
       has_other_holders_(is_for_holder(carried_by(request))),
       leaves_slow_node_(request.put_block().direct() && !health.is_slow(to)),
       begun_(runtime.now()) {}
@@ -43,6 +45,11 @@ Duration CallWatch::look(CallState state) {
   }
   note_progress(state);
   if (has_better_way()) return 0s;
+  if (now - moved_at_ >= timeout_ && now < until_ && !is_ping_) {
+    // Only a node that answers pings may use up a long pause.
+    health_.check(to_);
+    if (health_.is_link_broken(to_)) return 0s;
+  }
   if (!is_put_ && !is_get_ && !has_other_holders_) return std::clamp<Duration>(until_ - now, 0s, kLookAtCallEvery);
   health_.check(to_);
   if (state != CallState::unknown) {
@@ -56,8 +63,8 @@ Duration CallWatch::look(CallState state) {
 void CallWatch::note_progress(CallState state) {
   const auto now = runtime_.now();
   const auto age = now - begun_;
-  const bool is_passed_on = is_put_ && state == CallState::held && health_.uploading_at(to_) > moved_at_;
-  const bool is_upload = state == CallState::sending || is_passed_on;
+  const bool moves_on = is_passed_on_ && state == CallState::held && health_.uploading_at(to_) > moved_at_;
+  const bool is_upload = state == CallState::sending || moves_on;
   if (!is_upload && (state != CallState::receiving || age > kReceivingMax)) return;
   REACHED_IF(age > timeout_, "call outlasts its timeout while its bytes move");
   if (is_put_ && is_upload) ++runtime_.counts().of(kSlowUploadWaits);

@@ -31,6 +31,7 @@ class CallWatch {
   const Endpoint& to_;
   const Duration timeout_;
   const bool is_put_, is_get_, is_ping_;
+  const bool is_passed_on_;  ///< The peer answers only when it has sent the block to others.
   const bool has_other_holders_;
   const bool leaves_slow_node_;
   Time begun_, moved_at_{}, until_{};

@@ -1,5 +1,7 @@
 #include "proto/rpc/health/peer_health.h"
 
+#include <spdlog/spdlog.h>
+
 #include <algorithm>
 
 #include "proto/base/reached.h"
@@ -13,9 +15,10 @@ constexpr Duration kTimesKeptFor = 30s, kGapMin = 1ms, kRetryAfterMin = 1s;
 constexpr int kFarBehindFactor = 3, kRetryAfterTimes = 20;
 
 constexpr Duration kCheckEvery = 700ms, kSizeTestEvery = 2s, kProbedAfterUseFor = 30s;
-constexpr int kSizeTestsForVerdict = 3;
+constexpr int kSizeTestsForVerdict = 3, kSizeTestShare = 200;
 /// A node that was frozen for a moment may answer a relay first. That is no fault of the link.
 constexpr Duration kReportedAfter = 5s;
+constexpr Duration kSlowLinkSilenceMax = 3s, kSlowNodeSizeTestEvery = 5min;
 constexpr int kFaultsReportedMax = 16;
 
 double scale_of(std::size_t bytes) {
@@ -95,9 +98,10 @@ void PeerHealth::failed(const Endpoint& node, Time asked) {
   auto& peer = at(node);
   if (peer.heard_at > asked) return check(node);
   peer.unanswered_since = peer.unanswered_since.value_or(asked);
-  peer.has_failed = true;
-  // A refusal comes at once, and no slow link explains it.
-  if (runtime_.now() - asked < kSlowCallAfter) peer.moving_until = Time::min();
+  if (!std::exchange(peer.has_failed, true)) spdlog::debug("{} does not answer", node.text());
+  // No slow link explains a refusal, which comes at once, or seconds without any byte.
+  if (runtime_.now() - asked < kSlowCallAfter || runtime_.now() - *peer.unanswered_since >= kSlowLinkSilenceMax)
+    peer.moving_until = Time::min();
   if (!probed_.contains(node)) probe(node);
 }
 
@@ -109,6 +113,7 @@ void PeerHealth::note_absent(const wire::Peer& node) {
 void PeerHealth::note_progress(const Endpoint& node, Time until, CallState direction) {
   auto& peer = at(node);
   peer.moving_until = std::max(peer.moving_until, until);
+  if (peer.unanswered_since) peer.unanswered_since = runtime_.now();
   if (direction == CallState::sending) uploading_until_ = std::max(uploading_until_, until);
 }
 
@@ -220,7 +225,10 @@ void PeerHealth::ping_sent(const Endpoint& node) {
 bool PeerHealth::needs_size_test(const Endpoint& node) const {
   const auto& peer = of(node);
   const auto now = runtime_.now();
-  return peer.failed_size_tests > 0 || (now >= peer.moving_until && now >= peer.size_tested_at + kSizeTestEvery);
+  // On a thin link the tests must not take the place of the data.
+  const auto pause = std::max(peer.is_slow ? kSlowNodeSizeTestEvery : kSizeTestEvery,
+                              kSizeTestShare * (peer.heard_at - peer.pinged_at));
+  return peer.failed_size_tests > 0 || (now >= peer.moving_until && now >= peer.size_tested_at + pause);
 }
 
 void PeerHealth::size_test_ended(const Endpoint& node, bool has_passed) {
@@ -232,6 +240,7 @@ void PeerHealth::size_test_ended(const Endpoint& node, bool has_passed) {
     peer.relay.reset();
   } else if (!peer.drops_large_since && ++peer.failed_size_tests == kSizeTestsForVerdict) {
     REACHED("link drops large messages");
+    spdlog::debug("only small packets reach {}", node.text());
     peer.drops_large_since = dropped_large_at_ = now;
   }
 }

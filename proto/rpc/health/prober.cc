@@ -13,8 +13,10 @@ namespace {
 constexpr Duration kPingPatienceMax = 2s, kRelayPatience = 1s, kProbePauseFirst = 100ms, kProbePauseMax = 1s;
 /// This fills a jumbo frame.
 constexpr std::size_t kFullSizeBytes = 9216;
-/// A full-sized ping may have to connect first.
-constexpr int kRoundTripsPerSizeTest = 8;
+/// A long round trip may mean a full queue, which drops large packets more often than small ones.
+constexpr int kRoundTripsPerSizeTest = 100;
+/// TCP has connected or failed by the first of these.
+constexpr Duration kSizeTestTimeoutMin = 1200ms, kSizeTestTimeoutMax = 8s;
 constexpr std::size_t kRelaysTriedFirst = 3;
 }  // namespace
 
@@ -62,9 +64,12 @@ awaitable<void> Prober::test_link(Endpoint node, Duration patience) {
   // A node that refuses pings closes the connection on a payload.
   if (!reply->header.has_ping()) health_.size_test_ended(node, true);
   if (!health_.needs_size_test(node)) co_return;
-  const auto timeout = kPingPatience + kRoundTripsPerSizeTest * std::min(runtime_.now() - sent, patience);
+  const auto timeout =
+      std::min(kSizeTestTimeoutMin + kRoundTripsPerSizeTest * (runtime_.now() - sent), kSizeTestTimeoutMax);
+  const auto began = runtime_.now();
   const auto large = co_await call(node, ping_request(ring_, kFullSizeBytes, kFullSizeBytes), timeout);
-  health_.size_test_ended(node, large.has_value());
+  // An earlier failure has another cause, such as a lack of descriptors.
+  if (large || runtime_.now() - began >= kSizeTestTimeoutMin) health_.size_test_ended(node, large.has_value());
 }
 
 /// Most silent nodes are dead, so only the first round tries several relays.

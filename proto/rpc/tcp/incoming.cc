@@ -176,6 +176,9 @@ void Incoming::look(Duration passed) {
     if (!full()) link_.progress().notify_all();
     return;
   }
+  // On a full link, TCP may leave one connection of a member without a turn for a minute.
+  constexpr int kPatienceWithMembers = 12;
+  if (!other().key.empty() && other().role != Role::none && !shared_.budget.over()) passed /= kPatienceWithMembers;
   if (!link_.midway() || !progress_.too_slow(passed, shared_.limits)) return;
   end(Complaint::slow, fmt::format("closed a connection: {} sent only {} bytes of a message in {} s", peer(),
                                    link_.half_received(), progress_.waited() / 1s));

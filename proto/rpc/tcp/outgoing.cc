@@ -15,6 +15,7 @@ namespace {
 constexpr Duration kLookAgainAfter = 100ms;
 /// Less than this passes any link at once, so its progress is not worth a system call.
 constexpr std::size_t kWatchedBytesMin = 8192;
+constexpr std::size_t kOvertakenByMax = 32;
 
 long long milliseconds(Duration duration) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
@@ -117,7 +118,9 @@ awaitable<Result<Reply>> Outgoing::exchange(Request request, Duration wait, cons
   if (keep && link_->queued_bytes() >= kWatchedBytesMin) look(seen);
   while (wait > 0s) {
     if (auto reply = co_await answer.wait_for(runtime_, wait)) co_return std::move(*reply);
-    const auto state = look(seen);
+    auto state = look(seen);
+    // If so many later calls have their replies, this one does not wait for the link.
+    if (state == CallState::receiving && next_call_ - call > pending_.size() + kOvertakenByMax) state = CallState::held;
     wait = keep ? keep(state) : 0s;
   }
   Error late{Errc::timed_out,

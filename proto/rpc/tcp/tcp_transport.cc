@@ -65,12 +65,16 @@ awaitable<Result<Reply>> TcpTransport::call_while(Endpoint to, Request request, 
   auto connection = connection_to({to, lane, lane == Lane::bulk ? least_busy_bulk(to) : 0});
   auto wait = keep ? std::min(timeout, kSlowCallAfter) : timeout;
   if (!connection->is_open()) {
-    co_await connection->resolved();
+    // Programs wait for these requests, and another node may answer sooner.
+    const auto& header = request.header;
+    if (!header.has_transaction() && !header.has_query() && !header.put_block().direct() &&
+        !header.get_block().direct())
+      co_await connection->resolved();
     for (const auto begun = runtime_.now(); wait > 0s && !connection->is_open();) {
       const auto until = runtime_.now() + wait;
       if (const auto open = co_await connection->opened(wait); connection->has_ended()) co_return open.error();
       wait = until - runtime_.now();
-      if (wait <= 0s && keep) wait = keep(CallState::unknown);
+      if (wait <= 0s && keep) wait = keep(CallState::held);
       if (wait <= 0s)
         co_return Error{Errc::unreachable, fmt::format("cannot connect to {}: no answer within {} ms", to.text(),
                                                        (runtime_.now() - begun) / 1ms)};

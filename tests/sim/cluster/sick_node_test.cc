@@ -1,0 +1,218 @@
+// A link or a node is sick, and stays so.
+#include "proto/base/at_once.h"
+#include "proto/rpc/health/relay.h"
+#include "tests/sim/cluster/cluster.h"
+
+namespace chordfs {
+namespace {
+
+/// The sick node is the first leader of the ring's only arc.
+class SickNode : public testing::Test, protected Cluster {
+ protected:
+  static constexpr std::size_t kBlock = 256U << 10, kMegabit = 125'000;
+
+  explicit SickNode(Index nodes = 3) : Cluster(nodes, {.arc_bits = 0, .zones = 3}) {
+    user.set_timeout(60s);
+    EXPECT_TRUE(world.run(user.open_session("user")));
+    put(1);
+  }
+  void TearDown() override { EXPECT_EQ(ring.violations(), std::vector<std::string>()); }
+
+  Duration timed(std::size_t count, const std::function<awaitable<Result<void>>(std::size_t)>& one) {
+    const auto began = world.now();
+    const auto done = world.run(at_once(user.runtime(), count, 8, one), 1h);
+    EXPECT_TRUE(done) << done.error().text();
+    return world.now() - began;
+  }
+  Duration put(std::size_t count) {
+    return timed(
+        count, [this](std::size_t) { return user.put_block(blocks.emplace_back(user.new_block(kRootIno)), contents); });
+  }
+  Duration read_all() {
+    return timed(blocks.size(), [this](std::size_t i) -> awaitable<Result<void>> {
+      CO_TRY_VOID(co_await user.get_block(blocks[i], 0, kBlock, {.length = kBlock}));
+      co_return Result<void>();
+    });
+  }
+  void use_for(Duration time) {
+    for (const auto until = world.now() + time; world.now() < until; wait(500ms)) put(2);
+  }
+  Errc change(std::size_t padding = 0) {
+    auto operation = with_fields<wire::Operation>("keys { event: 'anything' }");
+    wire::Operation::GetReflection()
+        ->MutableUnknownFields(&operation)
+        ->AddLengthDelimited(999, std::string(padding, 'x'));
+    return world.run(user.operate(0, operation)).code();
+  }
+  void limit(const SimHost& host, std::uint64_t rate) {
+    network.limit_uplink(host, rate);
+    network.limit_downlink(host, rate);
+  }
+  std::uint64_t sent_by(Index node) { return ring.host(node).traffic().bytes_sent; }
+  std::vector<wire::LinkFault::Kind> faults_at(Index node) {
+    std::vector<wire::LinkFault::Kind> kinds;
+    const auto said = status(node);
+    for (const auto& fault : said.work().link_faults()) kinds.push_back(fault.kind());
+    return kinds;
+  }
+  void expect_no_alarm() {
+    for (const auto node : order) {
+      EXPECT_TRUE(faults_at(node).empty());
+      EXPECT_FALSE(status(node).work().has_slowness());
+    }
+  }
+
+  SimNetwork& network = world.network();
+  RingClient& user = client();
+  const Index sick = order[0];
+  const Bytes contents = Bytes::take(std::string(kBlock, 'x'));
+  std::vector<std::string> blocks;
+};
+
+TEST_F(SickNode, AClientReachesItsLeaderThroughWhicheverNodeIsLeft) {
+  network.cut_both(console, ring.host(sick));
+  ASSERT_EQ(change(), Errc::ok);
+  const auto relay = user.health().relay_for(at(sick));
+  ASSERT_TRUE(relay);
+  ring.host(relay == at(order[1]) ? order[1] : order[2]).power_off();
+  EXPECT_EQ(change(), Errc::ok);
+  EXPECT_EQ(leader(), sick);
+  network.heal();
+  wait(5s);
+  EXPECT_FALSE(user.health().relay_for(at(sick)));
+}
+
+TEST_F(SickNode, ALinkThatIsCutInOneDirectionCostsNoReplica) {
+  for (const auto& [from, to] : {std::pair(sick, order[1]), std::pair(order[1], sick)}) {
+    network.cut(ring.host(from), ring.host(to));
+    use_for(12s);
+    ASSERT_EQ(change(), Errc::ok);
+    wait(1s);
+    EXPECT_EQ(raft(order[1]).commit(), raft(sick).commit());
+    EXPECT_TRUE(world.run(look_at_health(user))->well());
+    EXPECT_EQ(faults_at(sick), std::vector{wire::LinkFault::BROKEN});
+    network.heal();
+    wait(5s);
+    expect_no_alarm();
+  }
+}
+
+TEST_F(SickNode, ARelayLendsNoRightsAndReachesOnlyNodes) {
+  const auto relayed = [&](const Endpoint& to, const wire::Request& request) {
+    return wrap_for_relay(to, {request, {}}, 1s).header;
+  };
+  const auto ping = with_fields("ping {}");
+  const Sender reader{.role = Role::ro};
+  EXPECT_TRUE(call(order[1], relayed(at(sick), ping), reader)->header.is_relayed());
+  EXPECT_EQ(call(order[1], relayed(at(sick), with_fields("leave {}")), reader).code(), Errc::not_permitted);
+  EXPECT_EQ(call(order[1], relayed(console.endpoint(), ping), reader).code(), Errc::not_found);
+  EXPECT_EQ(call(order[1], relayed(at(sick), relayed(at(order[2]), ping)), reader).code(), Errc::bad_message);
+  auto passed_on = relayed(at(sick), with_fields("leave {}"));
+  set_origin(*passed_on.mutable_relay(), reader);
+  EXPECT_EQ(call(sick, passed_on).code(), Errc::not_permitted);
+  set_origin(*passed_on.mutable_relay(), {.role = Role::node});
+  EXPECT_EQ(call(sick, passed_on, {.role = Role::admin}).code(), Errc::not_permitted);
+}
+
+TEST_F(SickNode, ALeaderWithoutLargePacketsLosesItsArcUntilTheyPass) {
+  network.drop_large(ring.host(sick), true);
+  ASSERT_EQ(change(8192), Errc::ok);
+  use_for(15s);
+  EXPECT_NE(leader(), sick);
+  EXPECT_LT(put(16), 300ms);
+  EXPECT_EQ(faults_at(leader()), std::vector{wire::LinkFault::DROPS_LARGE});
+  network.drop_large(ring.host(sick), false);
+  EXPECT_EQ(ring.settle(60s), "");
+  EXPECT_EQ(leader(), sick);
+}
+
+TEST_F(SickNode, ALeaderWithASlowLinkIsSparedUntilItIsWell) {
+  limit(ring.host(sick), 10 * kMegabit);
+  use_for(10s);
+  EXPECT_NE(leader(), sick);
+  EXPECT_GT(status(sick).work().slowness().link_bytes_per_second(), 0U);
+  EXPECT_LT(put(100), 1s);
+  EXPECT_LT(read_all(), 1s);
+  limit(ring.host(sick), 0);
+  wait(30s);
+  EXPECT_EQ(ring.settle(60s), "");
+  EXPECT_EQ(leader(), sick);
+  expect_no_alarm();
+}
+
+TEST_F(SickNode, AStarvedLeaderHandsOverUnlessAllAreStarved) {
+  const auto starve = [&](const std::vector<SimHost*>& hosts) {
+    for (int turn = 0; turn < 100; ++turn) {
+      std::ranges::for_each(hosts, &SimHost::pause);
+      wait(95ms);
+      std::ranges::for_each(hosts, &SimHost::resume);
+      wait(5ms);
+    }
+  };
+  starve(ring.members());
+  expect_no_alarm();
+  starve({&ring.host(sick)});
+  EXPECT_GT(status(sick).work().slowness().lag_microseconds(), 0U);
+  EXPECT_NE(leader(), sick);
+}
+
+TEST_F(SickNode, ReadsLeaveASlowHolderAtOnceAndReturnToIt) {
+  put(120);
+  read_all();
+  const auto gets = [&] { return network.counters().request_kinds[wire::Request::kGetBlock].messages; };
+  const auto before = gets();
+  network.options().latency = [&](const SimHost& from, const SimHost& to) {
+    return &from == &ring.host(sick) && &to == &console ? 250ms : 0ms;
+  };
+  EXPECT_LT(read_all(), 250ms);
+  EXPECT_LT(gets() - before, blocks.size() + 16);
+  network.options().latency = nullptr;
+  wait(10s);
+  const auto sent = sent_by(sick);
+  read_all();
+  EXPECT_GT(sent_by(sick) - sent, 15 * kBlock);
+}
+
+TEST_F(SickNode, ReadsStayInTheClientsZone) {
+  user.health().set_own_zone("zone1");
+  put(30);
+  const auto sent = sent_by(1);
+  read_all();
+  EXPECT_GE(sent_by(1) - sent, blocks.size() * kBlock);
+}
+
+TEST_F(SickNode, FullLinksCarryEachBlockOnceAndRaiseNoAlarm) {
+  constexpr std::size_t kCount = 48;
+  for (const auto& hosts : {std::vector{&console}, ring.members()}) {
+    for (const auto* host : hosts) limit(*host, kMegabit);
+    const auto puts = [&] { return network.counters().request_kinds[wire::Request::kPutBlock].messages; };
+    const auto before = puts();
+    EXPECT_LT(put(kCount), 1250ms * kCount * kBlock / kMegabit);
+    wait(30s);
+    EXPECT_EQ(puts() - before, 3 * kCount);
+    for (const auto* host : hosts) EXPECT_LT(network.bytes_passed(*host), kCount * kBlock / 10 * 11);
+    expect_no_alarm();
+    for (const auto* host : hosts) limit(*host, 0);
+  }
+}
+
+TEST_F(SickNode, ALargeRequestCrossesAThinLinkOnce) {
+  limit(console, kMegabit / 4);
+  EXPECT_EQ(change(400'000), Errc::ok);
+  EXPECT_LT(network.bytes_passed(console), 440'000U);
+}
+
+class SickNodeOfFour : public SickNode {
+ protected:
+  SickNodeOfFour() : SickNode(4) {}
+};
+
+TEST_F(SickNodeOfFour, ANodeWithoutLargePacketsIsReplacedLikeADeadOne) {
+  network.drop_large(ring.host(sick), true);
+  use_for(90s);
+  EXPECT_EQ(listed(sick).state(), wire::Roster::OUT);
+  EXPECT_FALSE(is_voter(sick));
+}
+
+}  // namespace
+}  // namespace chordfs
