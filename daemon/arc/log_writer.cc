@@ -12,6 +12,7 @@
 #include "daemon/store/records/log_record.h"
 #include "proto/base/reached.h"
 #include "proto/base/tunable.h"
+#include "proto/wire/tree.pb.h"
 
 namespace chordfs {
 
@@ -64,11 +65,12 @@ void put_applied(Batch& batch, ArcNumber arc, std::uint64_t index) {
   batch.put(keys::applied(arc), std::move(value));
 }
 
-LogWriter::LogWriter(Runtime& runtime, Disk& disk, PendingRequests& pending, Hooks hooks)
-    : runtime_(runtime), disk_(disk), pending_(pending), hooks_(std::move(hooks)), tasks_(runtime) {}
+LogWriter::LogWriter(Runtime& runtime, Disk& disk, DiskWrites& writes, Hooks hooks)
+    : runtime_(runtime), disk_(disk), writes_(writes), hooks_(std::move(hooks)), tasks_(runtime) {}
 
 void LogWriter::start() {
   tasks_.spawn("log", write_loop());
+  tasks_.spawn("measure the first disk", writes_.keep_measuring([this] { return measure_sync(); }));
 }
 
 awaitable<void> LogWriter::stop() {
@@ -125,24 +127,45 @@ std::vector<LogWriter::Job> LogWriter::take_group(Batch& batch) {
   return group;
 }
 
-/// Without this, an idle node would count as slow for ever.
-awaitable<void> LogWriter::measure_sync() {
+awaitable<Result<Duration>> LogWriter::measure_sync() {
   Batch batch;
   batch.put(keys::node("sync"), "");
   const auto begun = runtime_.now();
-  const auto noted = pending_.begin();
+  const auto noted = writes_.begin();
   const auto written = co_await disk_.commit(std::move(batch), Sync::yes);
-  if (written) recent_syncs_.add(runtime_.now() - begun);
   if (written.code() == Errc::io_error) hooks_.fatal(written.error());
+  CO_TRY_VOID(written);
+  const auto took = runtime_.now() - begun;
+  recent_syncs_.add(took);
+  if (is_median_stale()) added_.notify_all();
+  co_return took;
+}
+
+/// Without further syncs an idle node would count as slow for ever, and one that is hardly used as fast.
+bool LogWriter::is_median_stale() const {
+  const auto median = recent_sync();
+  return median > kSyncTooSlowToLead || is_slow_disk(writes_.sync_time(), median);
+}
+
+/// Returns a session in the group that streams should yield to, or 0.
+std::uint64_t LogWriter::interactive_session(const std::vector<Job>& group) const {
+  if (!writes_.throttle().has_streams()) return 0;
+  wire::Operation operation;
+  for (const auto& job : group)
+    for (const auto& entry : job.write.entries)
+      if (is_operation(entry.kind) && operation.ParseFromString(entry.payload) &&
+          writes_.throttle().is_interactive(operation.identity().session()))
+        return operation.identity().session();
+  return 0;
 }
 
 awaitable<void> LogWriter::write_loop() {
   for (;;) {
     while (queue_.empty()) {
-      if (recent_sync() <= kSyncTooSlowToLead)
+      if (!is_median_stale())
         co_await added_.wait();
       else if (!co_await added_.wait_for(runtime_, kMeasureEvery))
-        co_await measure_sync();
+        std::ignore = co_await measure_sync();
     }
     Batch batch;
     auto group = take_group(batch);
@@ -154,7 +177,8 @@ awaitable<void> LogWriter::write_loop() {
     const bool late = relaxed_ && std::ranges::all_of(group, [](const Job& job) { return job.write.may_be_late(); });
     REACHED_IF(late, "log is written without a sync");
     const auto begun = runtime_.now();
-    const auto noted = pending_.begin();
+    const auto noted = writes_.begin();
+    const auto running = writes_.throttle().write_log(late ? 0 : interactive_session(group));
     auto written = co_await commit_when_room(
         runtime_, disk_, std::move(batch), late ? Sync::no : Sync::yes, hooks_.fatal, [this](const Error& error) {
           if (!std::exchange(full_, true))
@@ -165,6 +189,7 @@ awaitable<void> LogWriter::write_loop() {
     if (!late) {
       const auto took = runtime_.now() - begun;
       syncs_.add(took);
+      writes_.note_sync(took);
       recent_syncs_.add(took);
     }
     if (std::exchange(full_, false))

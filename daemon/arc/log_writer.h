@@ -10,8 +10,8 @@
 #include <functional>
 
 #include "daemon/arc/arc.h"
+#include "daemon/store/blocks/disk_writes.h"
 #include "daemon/store/disk.h"
-#include "daemon/store/pending_requests.h"
 #include "proto/base/recent_times.h"
 
 namespace chordfs {
@@ -22,7 +22,7 @@ class LogWriter {
     std::function<void(const ArcPtr&)> written;
     std::function<void(Error)> fatal;
   };
-  LogWriter(Runtime& runtime, Disk& disk, PendingRequests& pending, Hooks hooks);
+  LogWriter(Runtime& runtime, Disk& disk, DiskWrites& writes, Hooks hooks);
   void set_relaxed(bool relaxed) { relaxed_ = relaxed; }
 
   void start();
@@ -44,12 +44,14 @@ class LogWriter {
     Raft::Write write;
   };
   awaitable<void> write_loop();
-  awaitable<void> measure_sync();
+  awaitable<Result<Duration>> measure_sync();
+  bool is_median_stale() const;
+  std::uint64_t interactive_session(const std::vector<Job>& group) const;
   std::vector<Job> take_group(Batch& batch);
 
   Runtime& runtime_;
   Disk& disk_;
-  PendingRequests& pending_;
+  DiskWrites& writes_;
   Hooks hooks_;
   std::deque<Job> queue_;
   Signal added_;

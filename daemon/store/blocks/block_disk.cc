@@ -8,6 +8,7 @@
 #include "daemon/store/blocks/block_file.h"
 #include "proto/base/reached.h"
 #include "proto/base/text/printable.h"
+#include "proto/wire/block_id.h"
 
 namespace chordfs {
 namespace {
@@ -18,6 +19,8 @@ constexpr std::string_view kNotMounted = "its marker file is missing: the disk i
 constexpr auto kTestFile = "00";
 constexpr Duration kTestPauseMin = 5s, kTestPauseMax = std::chrono::hours(1);
 constexpr std::size_t kReadErrorsMax = 8;
+/// The file and its directory.
+constexpr int kSyncsPerFile = 2;
 
 template <class T>
 awaitable<Result<T>> while_pending(PendingRequests& pending, awaitable<Result<T>> request) {
@@ -176,13 +179,36 @@ awaitable<Result<void>> BlockDisk::note_write(Result<void> written) {
   co_return written;
 }
 
+awaitable<Result<Duration>> BlockDisk::time_sync() {
+  // A drained disk may be unmounted at any moment.
+  if (!is_active()) co_return Error{Errc::unavailable, "the disk takes no blocks"};
+  const auto noted = writes_.begin();
+  const auto began = runtime_.now();
+  CO_TRY_VOID(co_await test_write());
+  co_return (runtime_.now() - began) / kSyncsPerFile;
+}
+
+awaitable<Result<void>> BlockDisk::put_now(std::string name, std::vector<Bytes> pieces, Room purpose) {
+  const auto noted = writes_.begin();
+  const auto began = runtime_.now();
+  CO_TRY_VOID(
+      co_await unless_failed<void>([&] { return volume_.put_file(std::move(name), std::move(pieces), purpose); }));
+  // The LogWriter measures the first disk.
+  if (!extra_) co_return Result<void>();
+  writes_.note_sync((runtime_.now() - began) / kSyncsPerFile);
+  if (!std::exchange(is_measured_, true))
+    tasks_.spawn("measure a disk", writes_.keep_measuring([this] { return time_sync(); }));
+  co_return Result<void>();
+}
+
 awaitable<Result<void>> BlockDisk::put_file(std::string name, std::vector<Bytes> pieces, Room purpose) {
   if (is_read_only()) co_return Error{Errc::io_error, fmt::format("{}: {}", record_.path(), failure_->why)};
   std::uint64_t size = 0;
   for (const auto& piece : pieces) size += piece.size();
-  const auto noted = writes_.begin();
-  auto put =
-      co_await unless_failed<void>([&] { return volume_.put_file(std::move(name), std::move(pieces), purpose); });
+  const auto block = purpose == Room::blocks ? BlockName::parse(name) : std::nullopt;
+  const WriteThrottle::Write write{
+      .session = block ? session_of_block(block->id) : 0, .bytes = size, .syncs = kSyncsPerFile};
+  auto put = co_await writes_.throttle().write_block(write, put_now(std::move(name), std::move(pieces), purpose));
   if (put) space_.free -= std::min(space_.free, size);
   if (put.code() == Errc::disk_full) space_.free = 0;
   co_return co_await note_write(std::move(put));

@@ -12,8 +12,8 @@
 
 #include "daemon/store/blocks/block_index.h"
 #include "daemon/store/blocks/disk_marker.h"
+#include "daemon/store/blocks/disk_writes.h"
 #include "daemon/store/blocks/io_scheduler.h"
-#include "daemon/store/pending_requests.h"
 #include "daemon/store/volume.h"
 #include "proto/wire/placement.pb.h"
 
@@ -48,7 +48,8 @@ class BlockDisk final : public Volume {
   IoScheduler& scheduler() { return scheduler_; }
 
   /// The node adds the writes of its records to those of the first disk.
-  PendingRequests& writes() { return writes_; }
+  DiskWrites& writes() { return writes_; }
+  Duration sync_time() const { return failure_ ? Duration() : writes_.sync_time(); }
   bool is_stalled() const { return writes_.oldest() > kStalledAfter; }
 
   /// Returns true while any request to a further disk is running, even if it has timed out.
@@ -103,6 +104,8 @@ class BlockDisk final : public Volume {
   template <class T, class Start>
   awaitable<Result<T>> unless_failed(Start start);
   awaitable<Result<void>> attach(Opens what, DiskOwner owner);
+  awaitable<Result<void>> put_now(std::string name, std::vector<Bytes> pieces, Room purpose);
+  awaitable<Result<Duration>> time_sync();
   awaitable<Result<void>> test_write();
   awaitable<Result<void>> test_read();
   awaitable<Result<void>> note_write(Result<void> written);
@@ -116,11 +119,13 @@ class BlockDisk final : public Volume {
   Volume& volume_;
   std::function<void()> failed_;
   IoScheduler scheduler_{runtime_};
-  PendingRequests pending_{runtime_}, writes_{runtime_};
+  PendingRequests pending_{runtime_};
+  DiskWrites writes_{runtime_};
   std::optional<Failure> failure_;
   DiskOwner owner_;
   std::set<std::string> unreadable_;  ///< Reads of these files have failed since the last one that worked.
   std::uint64_t opens_ = 0;
+  bool is_measured_ = false;
   Duration test_pause_{};
   Time test_at_{};
   std::string test_cursor_;

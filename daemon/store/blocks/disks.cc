@@ -9,6 +9,7 @@
 #include "daemon/store/blocks/forgotten_disks.h"
 #include "daemon/store/records/log_record.h"
 #include "proto/base/at_once.h"
+#include "proto/base/recent_times.h"
 #include "proto/base/text/printable.h"
 #include "proto/id/id.h"
 #include "proto/id/random_uuid.h"
@@ -19,6 +20,19 @@ namespace {
 constexpr std::string_view kDisksKey = "z";
 constexpr Duration kWatchSpaceEvery = 250ms, kLookForDiskEvery = 2s;
 constexpr std::uint64_t kQuarantineMarginMax = std::uint64_t{1} << 30;
+/// A sound hard disk stays below this, and gets its share of the blocks also beside an SSD.
+constexpr Duration kAvoidedSyncMin = 50ms;
+
+void drop_slow_disks(std::vector<BlockDisk*>& disks) {
+  std::optional<Duration> best;
+  for (const auto* disk : disks)
+    if (const auto& space = disk->last_space();
+        space.free > std::max<std::uint64_t>(space.total / 20, 2 * kBlockBytesMax))
+      best = std::min(best.value_or(Duration::max()), disk->sync_time());
+  std::erase_if(disks, [best](const BlockDisk* disk) {
+    return best && disk->sync_time() > kAvoidedSyncMin && is_slow_disk(disk->sync_time(), *best);
+  });
+}
 
 }  // namespace
 
@@ -286,6 +300,7 @@ std::vector<BlockDisk*> Disks::targets() const {
   if (disks.size() < 2) return disks;
   const auto is_prompt = [](const BlockDisk* disk) { return !disk->is_stalled() && disk->last_space().free > 0; };
   if (std::ranges::any_of(disks, is_prompt)) std::erase_if(disks, std::mem_fn(&BlockDisk::is_stalled));
+  drop_slow_disks(disks);
 
   std::ranges::sort(disks, std::greater(),
                     [](const BlockDisk* disk) { return std::pair(disk->last_space().free, disk->number()); });
@@ -373,6 +388,7 @@ void Disks::add_status(wire::BlockStatus& status) const {
     row.set_blocks(disk->stored().blocks);
     row.set_block_bytes(disk->stored().bytes);
     row.set_damaged(disk->contents().damaged.blocks);
+    row.set_recent_sync_microseconds(static_cast<std::uint64_t>(disk->sync_time() / 1us));
   }
 }
 

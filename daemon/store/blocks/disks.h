@@ -76,8 +76,8 @@ class Disks {
   /// Quarantined files count as free space. Returns how many bytes of them must go now for that to stay true.
   std::uint64_t wanted_from_quarantine(const BlockDisk& disk) const;
 
-  /// Returns the disks that take blocks, without stalled ones if there are others. The first is drawn in proportion to
-  /// free space, and the emptiest follows.
+  /// Returns the disks that take blocks, without stalled and slow ones if there are others. The first is drawn in
+  /// proportion to free space, and the emptiest follows.
   std::vector<BlockDisk*> targets() const;
   /// The node stores at most so many bytes of blocks. Zero lifts the limit.
   void set_limit(std::uint64_t bytes) { limit_ = bytes == 0 ? std::numeric_limits<std::uint64_t>::max() : bytes; }
