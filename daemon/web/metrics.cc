@@ -130,6 +130,8 @@ void add_blocks(Page& page, const wire::BlockStatus& blocks) {
   };
   for_each_disk("chordfs_data_disk_failed", "1 if the disk has failed.",
                 [](const auto& disk) { return !disk.failure().empty(); });
+  for_each_disk("chordfs_data_disk_sync_seconds", "What a sync takes on the disk without a queue, or 0 if unknown.",
+                [](const auto& disk) { return static_cast<double>(disk.recent_sync_microseconds()) / 1e6; });
   for_each_disk("chordfs_data_disk_free_bytes", "Free space for blocks on the disk, in bytes.",
                 &wire::DiskStatus::free);
   for_each_disk("chordfs_data_disk_block_bytes", "The bytes of blocks on the disk.", &wire::DiskStatus::block_bytes);
@@ -186,6 +188,13 @@ std::string metrics_of(const Health& health) {
   page.gauge(
       "chordfs_ring_nodes_in_maintenance", "Nodes for which the ring holds off repair.",
       std::ranges::count_if(health.nodes, [](const NodeHealth& node) { return node.maintenance_left.has_value(); }));
+  page.family(MetricType::Gauge, "chordfs_ring_partial_failure",
+              "1 for each broken or slow link, slow node and slow disk.");
+  for (const auto& one : health.partial_failures)
+    page.row(1, {{"kind", std::string(name_of(one.kind))},
+                 {"endpoint", one.node},
+                 {"peer", one.mounts.empty() ? one.peer : "mounts"},
+                 {"path", one.disk}});
   return page.text();
 }
 

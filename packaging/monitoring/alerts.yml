@@ -41,6 +41,16 @@ groups:
           summary: "{{ $value }} node(s) of the ring do not answer"
           description: Restart or replace them. Their replicas are rebuilt on other nodes, if there are enough.
 
+      - alert: ChordfsPartialFailure
+        expr: max by (job, kind, endpoint, peer, path) (chordfs_ring_partial_failure) > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.kind }}: {{ $labels.endpoint }}{{ with $labels.peer }} and {{ . }}{{ end }}{{ with $labels.path }}, {{ . }}{{ end }}
+          description: A link, node or disk works badly. `chordfs doctor` says what to check.
+
       - alert: ChordfsCopiesMissing
         expr: >-
           sum by (job) (chordfs_led_arcs{copies="majority"}) > 0

@@ -14,6 +14,7 @@
 #include "proto/cluster/cluster_map.h"
 #include "proto/cluster/safety.h"
 #include "proto/overview/block_health.h"
+#include "proto/overview/partial_failures.h"
 
 namespace chordfs {
 
@@ -105,6 +106,7 @@ struct Health {
   wire::MirrorLag mirror_lag = {};
   std::size_t leaderless_voters =
       0;  ///< An arc without a leader has so many voters, of which not all may be listed yet.
+  std::vector<PartialFailure> partial_failures = {};  ///< These do not count against well().
 
   bool has_late_mirror() const { return mirror_lag.late_seconds() > 0 || mirror_lag.hold_late_seconds() > 0; }
   std::size_t count(NodeHealth::State state) const;

@@ -320,6 +320,10 @@ Health health_of(const Uuid& ring, const ArcMap& arcs, std::vector<wire::Status>
   }
   add_lacking_blocks(health, statuses);
   add_placement(health, statuses);
+  std::set<std::string> addresses;
+  for (const auto& node : health.nodes) addresses.insert(node.at.text());
+  for (const auto& node : health.lost) addresses.insert(node.at.text());
+  health.partial_failures = partial_failures_of(statuses, addresses);
   return health;
 }
 

@@ -68,6 +68,13 @@ std::vector<std::string> of_a_small_ring(const Health& health) {
           "if either node is down, the arcs that it leads are unavailable; add a third node to avoid that"};
 }
 
+void add_partial_failures(const Health& health, std::vector<std::string>& lines) {
+  constexpr std::size_t kShownMax = 10;
+  const auto& all = health.partial_failures;
+  for (std::size_t i = 0; i < std::min(all.size(), kShownMax); ++i) lines.push_back(all[i].text + ": " + all[i].advice);
+  if (all.size() > kShownMax) lines.push_back(fmt::format("chordfs doctor lists all {} such faults", all.size()));
+}
+
 void add_coding(const Health& health, std::vector<std::string>& lines) {
   const auto layout = health.layout;
   if (!layout.is_coded()) return;
@@ -107,6 +114,7 @@ std::vector<std::string> what_may_be_lost(const Health& health) {
                                 arcs_text(static_cast<std::size_t>(bare)), quorum_text(health)));
   }
   add_coding(health, lines);
+  add_partial_failures(health, lines);
   if (const auto lost = health.transfers.lost_blocks; lost > 0)
     lines.push_back(fmt::format("{} block{} no intact replica{}: chordfs verify lists the affected files", lost,
                                 lost == 1 ? " has" : "s have",
@@ -159,7 +167,8 @@ json::value seconds_or_null(const std::optional<Duration>& time) {
 
 json::object to_json(const Health& health, const Filling& filling) {
   using Copies = ArcHealth::Copies;
-  json::array nodes, lost, notes;
+  json::array nodes, lost, notes, partial_failures;
+  for (const auto& failure : health.partial_failures) partial_failures.push_back(to_json(failure));
   for (const auto& node : health.lost)
     lost.push_back(json::object{{"node", node.node},
                                 {"endpoint", utf8(node.at.text())},
@@ -203,6 +212,7 @@ json::object to_json(const Health& health, const Filling& filling) {
                       {"seconds_left", nullptr},
                       {"can_lose", health.can_lose()},
                       {"notes", std::move(notes)},
+                      {"partial_failures", std::move(partial_failures)},
                       {"hosts", domains_json(health, DomainKind::host)},
                       {"zones", domains_json(health, DomainKind::zone)},
                       {"repair_bytes", health.transfers.repair_bytes},

@@ -82,6 +82,19 @@ tests:
         eval_time: 20m
         exp_samples: [{labels: '{alertname="ChordfsSnapshotOverdue"}', value: 1}]
 
+  - name: a link breaks
+    interval: 1m
+    input_series:
+      - {series: 'chordfs_ring_partial_failure{job="storage",instance="a",kind="broken_link",endpoint="b:1",peer="c:1"}', values: 1x5}
+    alert_rule_test:
+      - alertname: ChordfsPartialFailure
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: storage, kind: broken_link, endpoint: "b:1", peer: "c:1"}
+            exp_annotations:
+              summary: "broken_link: b:1 and c:1"
+              description: A link, node or disk works badly. `chordfs doctor` says what to check.
+
   - name: a mirror stops
     interval: 1m
     input_series:

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "proto/base/text/printable.h"
+#include "proto/rpc/endpoint.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/work.h"
 
@@ -19,7 +20,21 @@ bool is_kind(std::string_view name) {
          std::ranges::all_of(name, [](char c) { return c == '_' || (c >= 'a' && c <= 'z'); });
 }
 
+void bound_link_faults(wire::MountWork& work) {
+  constexpr int kLinkFaultsMax = 16;
+  auto& faults = *work.mutable_link_faults();
+  if (faults.size() > kLinkFaultsMax) faults.DeleteSubrange(kLinkFaultsMax, faults.size() - kLinkFaultsMax);
+  for (auto& fault : faults) {
+    fault.DiscardUnknownFields();
+    for (auto* address : {fault.mutable_to(), fault.mutable_relay()}) {
+      const auto at = parse_endpoint(*address);
+      *address = at && at->host.size() <= kHostBytesMax && is_host(at->host) ? at->text() : "";
+    }
+  }
+}
+
 void make_fit(wire::MountWork& work) {
+  bound_link_faults(work);
   work.set_name(printable(work.name(), kNameBytesMax));
   auto& calls = *work.mutable_calls();
   std::set<std::string> kinds;

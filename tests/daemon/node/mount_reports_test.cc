@@ -73,5 +73,18 @@ TEST(MountReports, TakeOnlyWhatCanBeAKindOfCall) {
   EXPECT_EQ(shown(reports).mounts(0).name(), "a\\x0ab");
 }
 
+TEST(MountReports, KeepFewLinkFaultsAndOnlyAddresses) {
+  MountReports reports;
+  auto work = work_of("m");
+  work.add_link_faults()->set_to("[::1]:6000");
+  work.add_link_faults()->set_to("a\x1b:1");
+  for (int i = 0; i < 100; ++i) work.add_link_faults()->set_relay(std::string(1000, 'a'));
+  reports.take(1, work, kNow);
+  const auto faults = shown(reports).mounts(0).link_faults();
+  ASSERT_EQ(faults.size(), 16);
+  EXPECT_EQ(faults[0].to(), "[::1]:6000");
+  EXPECT_EQ(faults[1].to() + faults[2].relay(), "");
+}
+
 }  // namespace
 }  // namespace chordfs

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "tools/cli/reports/health.h"
+
 namespace chordfs::cli {
 namespace {
 
@@ -22,6 +24,7 @@ wire::Status node(const std::string& host, std::uint64_t sync_microseconds) {
 /// What is not fine.
 std::vector<std::string> complaints(std::vector<wire::Status> statuses) {
   RingLook look{.statuses = std::move(statuses), .health = {}};
+  look.health.partial_failures = health_of(Uuid(1, 2), ArcMap(0), look.statuses).partial_failures;
   std::vector<std::string> texts;
   for (const auto& one : examine(look)) {
     EXPECT_EQ(one.fine, one.advice.empty()) << one.what;
@@ -39,6 +42,50 @@ TEST(ExaminationTest, OneSlowDiskIsNamedAndSlowOnesThatAreAlikeAreNot) {
   ASSERT_EQ(found.size(), 1);
   EXPECT_EQ(found[0], "10.0.0.2:6000: its disk takes 84 ms for a sync, those of the other nodes 2.0 ms");
   EXPECT_TRUE(complaints({node("10.0.0.1", 80'000), node("10.0.0.2", 84'000), node("10.0.0.3", 90'000)}).empty());
+}
+
+using Complaints = std::vector<std::string>;
+
+TEST(ExaminationTest, DisksAreComparedWithTheirOwnKindAndWithoutTheirQueues) {
+  std::vector nodes{node("a", 500), node("b", 300'000), node("c", 500)};
+  for (auto& one : nodes)
+    for (const auto time : {500U, 25'000U}) one.mutable_blocks()->add_disks()->set_recent_sync_microseconds(time);
+  EXPECT_EQ(complaints(nodes), Complaints());
+  auto& disk = *nodes[2].mutable_blocks()->mutable_disks(1);
+  disk.set_path("/d\n");
+  disk.set_recent_sync_microseconds(200'000);
+  EXPECT_EQ(complaints(nodes),
+            Complaints{"c:6000: its disk /d\\x0a takes 200 ms for a sync, other data disks 25.0 ms"});
+  nodes[2].mutable_work()->mutable_slowness()->set_lag_microseconds(90'000);
+  EXPECT_EQ(complaints(nodes), Complaints{"c:6000 is slow: it waits 90 ms for a CPU"});
+}
+
+TEST(ExaminationTest, ReportsOfOneLinkAreMerged) {
+  std::vector nodes{node("a", 500), node("b", 500), node("c", 500)};
+  const auto report = [](auto* work, wire::LinkFault::Kind kind, const char* to) {
+    auto& fault = *work->add_link_faults();
+    fault.set_kind(kind);
+    fault.set_to(to);
+    fault.set_bytes_per_second(125'000);
+  };
+  report(nodes[0].mutable_work(), wire::LinkFault::BROKEN, "b:6000");
+  report(nodes[1].mutable_work(), wire::LinkFault::DROPS_LARGE, "a:6000");
+  report(nodes[2].mutable_work(), wire::LinkFault::SLOW, "b:6000");
+  for (auto& one : nodes) {
+    auto* mount = one.mutable_work()->add_mounts();
+    mount->set_name(one.peer().host() + ":/\n");
+    for (const auto* to : {"c:6000", "stranger:1"}) report(mount, wire::LinkFault::BROKEN, to);
+  }
+  EXPECT_EQ(complaints(nodes), (Complaints{"the link between a:6000 and b:6000 drops large packets",
+                                           "the link between c:6000 and the mount a:/\\x0a (and 2 more) is broken",
+                                           "the link between b:6000 and c:6000 carries only 1.0 Mbit/s"}));
+}
+
+TEST(ExaminationTest, APartialFailureChangesTheVerdictAndNotTheExitCode) {
+  Health health;
+  health.partial_failures.push_back({.node = "a:1", .text = "a:1 is slow"});
+  EXPECT_EQ(verdict_line(health), "IMPAIRED: a:1 is slow; all replicas exist");
+  EXPECT_TRUE(health.well());
 }
 
 TEST(ExaminationTest, FullDisksOtherVersionsAndAddressesOfOneMachine) {

@@ -61,7 +61,7 @@ awaitable<Result<int>> watch_on_screen(RingClient& client) {
   }
 }
 
-/// Time that passes is no news, nor is space that programs use.
+/// Time that passes is no news, nor is space that programs use, nor a new measurement of the same fault.
 std::string news_of(Health health, const Filling& filling) {
   for (auto& node : health.nodes) {
     node.silent_for.reset();
@@ -70,6 +70,8 @@ std::string news_of(Health health, const Filling& filling) {
   }
   for (auto& node : health.lost) node.silent_for = {};
   health.space = {};
+  for (auto& one : health.partial_failures)
+    one.text = fmt::format("{} {} {} {}", one.node, one.peer, one.disk, one.mounts.size());
   return text_of(health, filling);
 }
 
@@ -115,7 +117,9 @@ void add_status(Program& program) {
                "coding (off, or K+M), data_survives (lost nodes; files stay available up to can_lose), "
                "unconverted_bytes (on disks),\n"
                "repair_bytes, rebalance_bytes, convert_bytes (parts of bytes_left), rebalance_paused, "
-               "lost_blocks,\nneeds_verify (bool), schedule_overdue_seconds, mirror_lag_seconds, mirror_late (bool);\n"
+               "lost_blocks,\nneeds_verify (bool), schedule_overdue_seconds, mirror_lag_seconds, mirror_late (bool),\n"
+               "partial_failures[kind (broken_link, drops_large_packets, slow_link, slow_node, slow_disk), node,\n"
+               "ends[] (the nodes of a link), mounts[] (at its other end), disk, text, advice];\n"
                "with --watch one line at the start and after each change.\n"
                "Also exits with 1 if a replica, a node or a disk is missing"},
       [watch, wait](const Shared& shared) {

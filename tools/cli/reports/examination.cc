@@ -8,11 +8,9 @@
 #include <numeric>
 #include <utility>
 
-#include "proto/base/recent_times.h"
 #include "proto/cluster/cluster_map.h"
 #include "proto/overview/domains.h"
 #include "proto/rpc/endpoint.h"
-#include "proto/wire/work.h"
 #include "tools/cli/output/text.h"
 #include "tools/cli/reports/health.h"
 
@@ -33,17 +31,8 @@ std::string name_of_node(const wire::Status& status) {
   return printable(endpoint_of(status.peer()).text());
 }
 
-Duration sync_time(const wire::Status& status) {
-  return wire::mean(1, status.work().recent_sync_microseconds());
-}
-
 void look_at_disks(const RingLook& look, std::vector<Symptom>& found) {
   const auto& statuses = look.statuses;
-  std::vector<Duration> times;
-  for (const auto& status : statuses)
-    if (const auto time = sync_time(status); time > Duration()) times.push_back(time);
-  std::ranges::sort(times);
-  const auto usual = times.empty() ? Duration() : times[(times.size() - 1) / 2];
   const auto before = found.size();
   for (const auto& node : look.health.map.nodes)
     if (node.stalled_for)
@@ -52,20 +41,15 @@ void look_at_disks(const RingLook& look, std::vector<Symptom>& found) {
                                    human(*node.stalled_for)),
                        "the node rejoins once the disk responds: check it with dmesg and smartctl -a on that machine"});
   for (const auto& status : statuses) {
-    const auto time = sync_time(status);
-    if (is_slow_disk(time, usual))
-      found.push_back(
-          {false,
-           fmt::format("{}: its disk takes {:.0f} ms for a sync, those of the other nodes {:.1f} ms",
-                       name_of_node(status), milliseconds(time), milliseconds(usual)),
-           "this slow disk may delay all writes: check the disk with dmesg and smartctl -a on that machine"});
     if (status.disk_total() > 0 && status.disk_free() < status.disk_total() / kFreeOneIn)
       found.push_back({false,
                        fmt::format("{}: only {} of {} are free on its disk", name_of_node(status),
                                    human(status.disk_free()), human(status.disk_total())),
                        "delete files, or add a node: chordfs invite node"});
   }
-  if (found.size() == before)
+  const auto slow =
+      std::ranges::count(look.health.partial_failures, PartialFailure::Kind::slow_disk, &PartialFailure::kind);
+  if (found.size() == before && slow == 0)
     found.push_back(
         {true, "the disks of the nodes that answer have free space, and none is much slower than the others", {}});
 }
@@ -168,6 +152,7 @@ std::vector<Symptom> examine(const RingLook& look) {
          {}});
   for (auto& fault : faults_of(look.health))
     found.push_back({false, std::move(fault), "chordfs status shows the consequences, and what to do"});
+  for (const auto& failure : look.health.partial_failures) found.push_back({false, failure.text, failure.advice});
   if (look.health.schedule_overdue > 0s)
     found.push_back({false, "a scheduled snapshot is overdue", "chordfs snapshot ls names its directory"});
   if (look.health.has_late_mirror()) found.push_back({false, "a mirror is late", "chordfs mirror status says why"});

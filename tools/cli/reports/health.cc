@@ -27,6 +27,10 @@ std::string count_text(std::size_t count, std::string_view noun) {
   return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
 }
 
+std::string more_faults_text(std::size_t faults) {
+  return faults > 1 ? fmt::format(" (and {})", count_text(faults - 1, "more fault")) : "";
+}
+
 std::string down_text(const NodeHealth& node) {
   if (node.stalled_for) return "the first disk of " + printable(node.at.text()) + " hangs";
   return printable(node.at.text()) + (node.maintenance_left ? " is down for maintenance" : " is down");
@@ -98,12 +102,13 @@ std::string verdict_line(const Health& health) {
     const bool is_available = health.full() == 0 && std::ranges::all_of(health.arcs, [](const ArcHealth& arc) {
                                 return arc.tolerance() >= 0;
                               });
-    return fmt::format("DEGRADED: {}{}{}", faults.front(),
-                       faults.size() > 1 ? fmt::format(" (and {})", count_text(faults.size() - 1, "more fault")) : "",
+    return fmt::format("DEGRADED: {}{}{}", faults.front(), more_faults_text(faults.size()),
                        is_available ? "; all files remain available" : "");
   }
   if (health.full() > 0)
     return fmt::format("FULL: all replicas exist, but there is no free space on {}", count_text(health.full(), "node"));
+  if (const auto& failures = health.partial_failures; !failures.empty())
+    return fmt::format("IMPAIRED: {}{}; all replicas exist", failures.front().text, more_faults_text(failures.size()));
   if (health.has_late_mirror()) return "HEALTHY, but a mirror is late: all replicas exist";
   if (health.schedule_overdue > 0s) return "HEALTHY, but a scheduled snapshot is overdue: all replicas exist";
   if (health.transfers.needs_verify)

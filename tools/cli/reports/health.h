@@ -8,7 +8,8 @@
 
 namespace chordfs::cli {
 
-/// Returns one line that begins with HEALTHY, FULL, DEGRADED, DAMAGED or UNAVAILABLE. The first two are `well()`.
+/// Returns one line that begins with HEALTHY, IMPAIRED, FULL, DEGRADED, DAMAGED or UNAVAILABLE. The first three are
+/// `well()`.
 std::string verdict_line(const Health& health);
 /// Returns what keeps a ring from being `well()`, one phrase each, such as "10.0.0.7:6000 is down".
 std::vector<std::string> faults_of(const Health& health);
