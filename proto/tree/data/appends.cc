@@ -2,39 +2,28 @@
 
 #include <algorithm>
 
-#include "proto/tree/records/session_headers.h"
-#include "proto/wire/features.h"
-
-namespace chordfs::feature {
-inline constexpr Feature kOpenAppenders{9};
-}
-
 namespace chordfs::tree {
 
-EarlierAttempt find_append(State& state, const wire::Inode& inode, const wire::Commit& commit) {
+EarlierAttempt find_append(const IsClosed& is_closed, const wire::Inode& inode, const wire::Commit& commit) {
   if (!commit.append().is_repeated()) return EarlierAttempt::not_applied;
   if (std::ranges::count(inode.appends(), commit.append().id(), &wire::LastAppend::id) > 0)
     return EarlierAttempt::applied;
   // With `behind` the attempt was made in a session that has ended since.
   const auto is_later = [&](const wire::LastAppend& one) { return one.version() > commit.append().after(); };
-  if (supports(state.level(), feature::kOpenAppenders) && commit.behind() &&
-      std::ranges::count_if(inode.appends(), is_later) >= kAppendersMax)
+  if (is_closed && commit.behind() && std::ranges::count_if(inode.appends(), is_later) >= kAppendersMax)
     return EarlierAttempt::forgotten;
   return inode.appends_forgotten() > commit.append().after() ? EarlierAttempt::forgotten : EarlierAttempt::not_applied;
 }
 
-void remember_append(State& state, wire::Inode& inode, std::uint64_t session, std::uint64_t id) {
+void remember_append(const IsClosed& is_closed, wire::Inode& inode, std::uint64_t session, std::uint64_t id) {
   auto& appends = *inode.mutable_appends();
   if (const auto own = std::ranges::find(appends, session, &wire::LastAppend::session); own != appends.end()) {
     appends.erase(own);
   } else if (appends.size() >= kAppendersMax) {
-    const bool keeps_open = supports(state.level(), feature::kOpenAppenders);
-    const auto has_ended = [&](const wire::LastAppend& one) {
-      return is_closed(state.own_arc(), state.records(), one.session());
-    };
+    const auto has_ended = [&](const wire::LastAppend& one) { return is_closed(one.session()); };
     const auto latest = appends.end() - (kAppendersMax - 1);
-    if (keeps_open) appends.erase(std::remove_if(appends.begin(), latest, has_ended), latest);
-    if (!keeps_open || appends.size() >= kOpenAppendersMax) {
+    if (is_closed) appends.erase(std::remove_if(appends.begin(), latest, has_ended), latest);
+    if (!is_closed || appends.size() >= kOpenAppendersMax) {
       inode.set_appends_forgotten(appends[0].version());
       appends.erase(appends.begin());
     }

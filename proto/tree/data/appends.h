@@ -3,9 +3,9 @@
 // with the same identifier, and the bytes are appended once. Pure; any thread.
 
 #include <cstdint>
+#include <functional>
 
 #include "proto/base/tunable.h"
-#include "proto/tree/records/state.h"
 #include "proto/wire/tree.pb.h"
 
 namespace chordfs::tree {
@@ -14,12 +14,15 @@ namespace chordfs::tree {
 TUNABLE(int, kAppendersMax, 16, 1);
 inline constexpr int kOpenAppendersMax = 2048;
 
+/// Returns true if the session has ended. It is null before feature::kOpenAppenders.
+using IsClosed = std::function<bool(std::uint64_t)>;
+
 enum class EarlierAttempt { not_applied, applied, forgotten };
 
 /// Returns what became of the earlier attempts of this commit.
-EarlierAttempt find_append(State& state, const wire::Inode& inode, const wire::Commit& commit);
+EarlierAttempt find_append(const IsClosed& is_closed, const wire::Inode& inode, const wire::Commit& commit);
 /// Call this after the commit has given the inode its new version.
-void remember_append(State& state, wire::Inode& inode, std::uint64_t session, std::uint64_t id);
+void remember_append(const IsClosed& is_closed, wire::Inode& inode, std::uint64_t session, std::uint64_t id);
 /// Returns a commit that only sets the attributes, and the writer, as this one does.
 wire::Commit without_contents(wire::Commit commit);
 

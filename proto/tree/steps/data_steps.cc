@@ -17,6 +17,7 @@
 #include "proto/tree/names/inode_names.h"
 #include "proto/tree/names/replay.h"
 #include "proto/tree/records/keys.h"
+#include "proto/tree/records/session_headers.h"
 #include "proto/tree/steps/steps.h"
 #include "proto/wire/block_id.h"
 #include "proto/wire/limits.h"
@@ -302,7 +303,10 @@ Outcome StepRunner::commit(const wire::Commit& step) {
   TRY_VOID(check_writer(step.ino()));
   auto& inode = *state_.inode(step.ino());
   const bool has_append_id = step.has_append() && writer_ && supports(state_.level(), feature::kAppendOnce);
-  const auto earlier = has_append_id ? find_append(state_, inode, step) : EarlierAttempt::not_applied;
+  IsClosed has_ended;
+  if (has_append_id && supports(state_.level(), Feature{9}))
+    has_ended = [this](std::uint64_t session) { return is_closed(state_.own_arc(), state_.records(), session); };
+  const auto earlier = has_append_id ? find_append(has_ended, inode, step) : EarlierAttempt::not_applied;
   REACHED_IF(earlier == EarlierAttempt::applied, "repeated append is recognized");
   if (earlier == EarlierAttempt::applied) return commit(without_contents(step));
   if (earlier == EarlierAttempt::forgotten)
@@ -339,7 +343,7 @@ Outcome StepRunner::commit(const wire::Commit& step) {
     if (!moved) return refusal(Errc::file_too_large, "the appended data ends beyond 2^63 bytes");
     moved->clear_append();
     TRY_VOID(commit(*moved));
-    if (has_append_id) remember_append(state_, inode, *writer_, step.append().id());
+    if (has_append_id) remember_append(has_ended, inode, *writer_, step.append().id());
     return {};
   }
   TRY_VOID(check_data(inode, step));

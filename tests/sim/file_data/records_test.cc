@@ -63,14 +63,14 @@ TEST(LastAppends, OfTheLatest16SessionsAreKnownHoweverBusyOneIs) {
   // The identifier of each append is the version that it makes.
   const auto append = [&](std::uint64_t session) {
     inode.mutable_attr()->set_version(inode.attr().version() + 1);
-    tree::remember_append(inode, session, inode.attr().version());
+    tree::remember_append({}, inode, session, inode.attr().version());
   };
   const auto find = [&](std::uint64_t id, std::uint64_t after, bool is_repeated = true) {
     wire::Commit commit;
     commit.mutable_append()->set_id(id);
     commit.mutable_append()->set_after(after);
     commit.mutable_append()->set_is_repeated(is_repeated);
-    return tree::find_append(inode, commit);
+    return tree::find_append({}, inode, commit);
   };
   for (std::uint64_t i = 1; i < 50; ++i) append(std::min<std::uint64_t>(i, 16));
   for (std::uint64_t oldest = 1; oldest < 3; ++oldest) {
