@@ -269,13 +269,6 @@ awaitable<Result<Reply>> Node::dispatch_verified(ArcNumber arc, Request request,
   co_return reply;
 }
 
-awaitable<Result<Reply>> Node::renew_leases(wire::RenewLeases request) {
-  CO_TRY(auto reply, co_await trees_->renew_leases(std::move(request)));
-  reply.header.mutable_leases()->set_peers(ring_->peer_changes());
-  for (const auto& node : routing_.health().unheard()) reply.header.mutable_leases()->add_unheard(node);
-  co_return reply;
-}
-
 void Node::receive(const wire::RaftFrame& frame) {
   Uuid from;
   if (!Uuid::parse(frame.from().node(), from) || turn_away_fenced(from, endpoint_of(frame.from()))) return;
@@ -304,8 +297,14 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
       co_return co_await trees_->query(std::move(*header.mutable_query()), answer_within(header));
     case wire::Request::kAssertOpens:
       co_return co_await trees_->assert_opens(std::move(*header.mutable_assert_opens()), answer_within(header));
-    case wire::Request::kRenewLeases:
-      co_return co_await renew_leases(std::move(*header.mutable_renew_leases()));
+    case wire::Request::kRenewLeases: {
+      const auto hold = header.has_patience() ? wire::from_milliseconds(header.patience()) : kLeaseRound;
+      CO_TRY(reply,
+             co_await trees_->renew_leases(std::move(*header.mutable_renew_leases()), std::min(hold, kLeaseRound)));
+      reply.header.mutable_leases()->set_peers(ring_->peer_changes());
+      for (const auto& node : routing_.health().unheard()) reply.header.mutable_leases()->add_unheard(node);
+      co_return reply;
+    }
     case wire::Request::kSyncArc:
       if (!header.sync_arc().verify_only()) CO_TRY_VOID(co_await arcs_->sync(header.sync_arc().arc()));
       co_return reply;

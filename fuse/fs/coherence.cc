@@ -17,8 +17,9 @@ constexpr Duration kCommitAgainAfter = 200ms;
 constexpr int kEndAttempts = 5;
 /// A file that has not changed for so long is unlikely to change during an outage.
 TUNABLE(std::int64_t, kIdleFileSeconds, 60, 0);
-/// If the arc answers but grants no lease, the file may be changing.
-constexpr int kRevalidationsMax = 3;
+/// If the arc answers but grants no lease, the file may be changing. After an outage a lost renewal may delay the
+/// lease for 0.75 s.
+constexpr int kRevalidationsMax = 10;
 constexpr std::size_t kRevalidationsAtOnce = 16;
 /// The arc keeps others out until it has the locks, so the lease need not wait long for them.
 constexpr Duration kRecallHandOverMax = 200ms;

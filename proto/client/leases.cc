@@ -6,6 +6,7 @@
 
 #include "proto/base/reached.h"
 #include "proto/client/client.h"
+#include "proto/wire/times.h"
 
 namespace chordfs {
 
@@ -150,6 +151,8 @@ awaitable<void> LeaseKeeper::end() {
 }
 
 awaitable<void> LeaseKeeper::renew(Endpoint node) {
+  constexpr Duration kRenewalTakesMax = (kLeaseFor - kRenewalMargin) / 2;
+  Duration hold = kLeaseRound;
   for (auto sent = runtime_.now(), flushed_at = Time::min();;) {
     auto& state = nodes_[node];
     // A process that was stopped gets one round to show which arcs it uses.
@@ -169,8 +172,11 @@ awaitable<void> LeaseKeeper::renew(Endpoint node) {
         tasks_.spawn("find an arc's leader", find_leader(arc, node));
       }
     }
-    // The node holds each renewal for kLeaseRound. With a long round trip the lease would end between two replies.
-    const bool overlaps = state.incarnation != 0 && state.took > (kLeaseFor - kRenewalMargin) / 2;
+    // The node holds each renewal for kLeaseRound. With a long round trip the lease would end between two replies. A
+    // shorter hold comes first, because overlapping renewals would add to the queue of a full link.
+    hold = std::clamp<Duration>(hold - (state.took - kRenewalTakesMax) / 4, 0s, kLeaseRound);
+    if (hold < kLeaseRound) request.header.set_patience(wire::milliseconds_of(hold));
+    const bool overlaps = state.incarnation != 0 && state.took > kRenewalTakesMax;
     const auto next_after = std::max(kLeaseFor - kRenewalMargin - state.took, kRenewalMargin);
     const OneShot<bool> answered;
     if (overlaps) {

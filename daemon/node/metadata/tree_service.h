@@ -65,7 +65,9 @@ class TreeService {
     const bool evicts = sender.role >= Role::admin && request.operation().operation().has_close_session();
     return owners_.check(sender, evicts ? std::vector<std::uint64_t>() : sessions_of(request));
   }
-  awaitable<Result<Reply>> renew_leases(wire::RenewLeases request) { return leases_.renew(std::move(request)); }
+  awaitable<Result<Reply>> renew_leases(wire::RenewLeases request, Duration hold) {
+    return leases_.renew(std::move(request), hold);
+  }
 
   /// Its steps, and whether answers have to wait for it.
   CutGate& cut_gate() { return gate_; }

@@ -37,7 +37,7 @@ void Leases::end(Incarnation incarnation) {
   let_go_.notify_all();
 }
 
-awaitable<Result<Reply>> Leases::renew(wire::RenewLeases request) {
+awaitable<Result<Reply>> Leases::renew(wire::RenewLeases request, Duration hold) {
   const auto came = runtime_.now();
   auto incarnation = request.incarnation();
   auto told = request.told();
@@ -95,16 +95,21 @@ awaitable<Result<Reply>> Leases::renew(wire::RenewLeases request) {
            std::ranges::any_of(holder->recalled, [&](const auto& one) { return one.second.number > told; });
   };
   // A mount without leases must ask for every answer. So its first renewal is answered as soon as a majority has
-  // confirmed that this node leads; later ones wait for news.
+  // confirmed that this node leads; later ones wait for news, for as long as the mount asks.
   const bool first = incarnation != request.incarnation();
   auto is_confirmed = [](const Asked& one) { return one.raft->confirmed_round() >= one.round; };
-  if (first)
+  if (first) hold = {};
+  if (hold < kLeaseRound)
     for (const auto& one : asked) arcs_.hurry(one.arc);
   while (!request.arcs().empty() && !news() && runtime_.now() < came + kLeaseRound) {
     const auto missing = std::ranges::find_if_not(asked, is_confirmed);
-    if (first && missing == asked.end()) break;
-    co_await (first ? missing->arc->changed : holder->news)
-        .wait_for(runtime_, std::min<Duration>(first ? kFirstLook : kLeaseRound, came + kLeaseRound - runtime_.now()));
+    const auto now = runtime_.now();
+    if (now < came + hold)
+      co_await holder->news.wait_for(runtime_, came + hold - now);
+    else if (missing != asked.end())
+      co_await missing->arc->changed.wait_for(runtime_, std::min<Duration>(kFirstLook, came + kLeaseRound - now));
+    else
+      break;
   }
 
   Reply reply;

@@ -67,7 +67,7 @@ class Leases {
   Leases(Runtime& runtime, Arcs& arcs, const Client& client, SessionTable& sessions, OpenFiles& open_files)
       : runtime_(runtime), arcs_(arcs), client_(client), sessions_(sessions), opens_(open_files) {}
 
-  awaitable<Result<Reply>> renew(wire::RenewLeases request);
+  awaitable<Result<Reply>> renew(wire::RenewLeases request, Duration hold = kLeaseRound);
 
   /// Taken before a read, or before a change is proposed: by it grant() knows whether anything has changed since. From
   /// then on this leader's messages say that it grants leases. The members that confirm the read or log the change hear

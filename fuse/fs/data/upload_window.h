@@ -18,8 +18,8 @@ inline constexpr Duration kUploadQueueTime = 2s;
 TUNABLE(std::uint64_t, kUploadWindowMin, 2U << 20, 16384);
 /// Dirty data that cannot be stored gives no samples, and must not keep writers out for good.
 inline constexpr Duration kSlowLinkRememberedFor = 10s;
-/// In bytes a second. This is a mount's share of 1 Mbit/s among 16, which two further replicas cross too.
-inline constexpr std::uint64_t kUploadRateMin = 2000;
+/// In bytes a second. This is a mount's share of 1 Mbit/s among 16.
+inline constexpr std::uint64_t kUploadRateMin = 8000;
 
 class UploadWindow {
  public:
