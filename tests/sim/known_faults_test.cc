@@ -111,7 +111,10 @@ TEST_F(KnownFaults, AFormerHolderKeepsItsReplicaWhileAHolderIsOut) {
 }
 
 TEST_F(KnownFaults, AnEmptyNodeDoesNotLeaveWhileItIsAHolder) {
-  RingWorld ring({.arc_bits = 1, .evict_after = 10min});
+  // Only before feature::kRosterPlacement do the arcs let a node go that the roster still counts on.
+  RingWorldOptions options{.arc_bits = 1, .evict_after = 10min};
+  options.level = feature::kRosterPlacement.first_level - 1;
+  RingWorld ring(options);
   found_calmly(ring, 4);
   const RingWorld::Index leaver = ring.holders(ArcNumber{0}).back();
   auto& refuse = ring.world().network().options().refuse;

@@ -19,6 +19,7 @@ const std::map<std::string, Role> kTable = {
     {"find", Role::ro},
     {"leave_notice", Role::node},
     {"ring_info", Role::ro},
+    {"relay", Role::ro},
     {"identity", Role::node},
     {"assert_opens", Role::ro},
     {"sync_arc", Role::ro},

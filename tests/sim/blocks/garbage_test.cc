@@ -97,6 +97,7 @@ TEST(GarbageCollection, DecidesNothingWhileTheFilesArcDoesNotAnswer) {
       if (was_away) bed.network().partition({{&bed.ring.host(nodes[2])}});
       bed.drop(Disposal::quarantine);
       // The leader would get an answer from itself.
+      bed.network().options().relays = false;
       bed.network().cut_both(bed.ring.host(nodes[0]), bed.ring.host(nodes[2]));
       bed.network().heal_partition();
       bed.wait(10s);

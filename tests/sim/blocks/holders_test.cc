@@ -183,6 +183,8 @@ TEST(SlowHolders, AFrozenOneDelaysOnlyTheFirstRead) {
         const auto read = read_range(bed, 0, BlockBed::kLength, {BlockBed::kLength, bed.contents.crc});
         EXPECT_TRUE(read && *read == bed.contents.bytes);
         EXPECT_LT(bed.ring.world().now() - began, limit) << frozen;
+        // A hedged read ends before the ping beside it.
+        bed.wait(kPingPatience);
       }
     }
 }

@@ -230,6 +230,7 @@ TEST(BlockWrites, AMountAvoidsAFullHolderForAWhileAndASilentOne) {
     bed.ring.disk(3).unfill();
     bed.wait(11s);
     expect_avoided(false);
+    bed.network().options().relays = false;
     bed.network().cut_both(bed.far.host(), bed.ring.host(3));
     expect_avoided(true);
   }

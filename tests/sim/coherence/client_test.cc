@@ -231,7 +231,7 @@ TEST_F(ScriptedClient, RelaysARenewalPastANodeThatIsFrozenOrOld) {
     };
     lap();
     EXPECT_TRUE(world_.run(client_.confirm_locks(1))) << round;
-    EXPECT_LT(lap(), kRelayFoundWithin / 1s);
+    EXPECT_LT(lap(), (round % 2 == 0 ? kAbsentAfter - kSessionRenewEvery : kRelayFoundWithin) / 1s);
     nodes_.script = nullptr;
     world_.run_for(15s);
   }
@@ -438,7 +438,7 @@ TEST_F(ScriptedClient, GivesACallOneTimeoutForEachOutage) {
 TEST_F(ScriptedClient, WaitsForAFrozenNodeOnceAndNotForEachArc) {
   for (const ArcNumber arc : {1U, 2U, 3U}) EXPECT_TRUE(world_.run(client_.operate(arc, {})));
   nodes_.script = [](Rpc& rpc) {
-    if (rpc.node == 0 && !rpc.request.has_find()) rpc.lose();
+    if (rpc.node == 0) rpc.lose();
   };
   lap();
   for (const ArcNumber arc : {1U, 2U, 3U}) EXPECT_TRUE(world_.run(client_.operate(arc, {})));

@@ -91,8 +91,9 @@ TEST_F(Restores, ARenameLeavesOnlyWhatItReplacesInTheTrash) {
   EXPECT_EQ(restore({other, "file"}), Errc::exists);
   const auto removed_at = stat().ctime();
   EXPECT_EQ(restore(trash_of(other).at(0), {directory_in(1), "back"}), Errc::ok);
-  EXPECT_TRUE(trash_of(other).empty());
   EXPECT_GT(stat().ctime(), removed_at);
+  wait(100ms);  // The other arcs finish the transaction after its answer.
+  EXPECT_TRUE(trash_of(other).empty());
 }
 
 class InodeQuota : public Restores {

@@ -10,7 +10,11 @@ namespace {
 
 class Splits : public NameTest {
  protected:
-  Splits() : NameTest({.arc_bits = 2, .entries_max = 8}) { set_dirsync(); }
+  static RingWorldOptions options() {
+    static const auto kFound = with_lone_leader({.arc_bits = 2, .entries_max = 8});
+    return kFound;
+  }
+  Splits() : NameTest(options()) { set_dirsync(); }
   void grow() {
     for (int i = 0; i < 30; ++i) make(near, dir, fresh_name());
     wait(2s);

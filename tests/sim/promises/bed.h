@@ -23,6 +23,19 @@ class Bed : public TwoHosts {
     for (auto* host : {&far, &near}) files_of(*host).client().set_timeout(60s);
   }
 
+  /// Returns the options with a seed at which the leader of `dir` leads no other arc. A test can refuse only requests
+  /// that cross the network.
+  static RingWorldOptions with_lone_leader(RingWorldOptions options) {
+    for (;; ++options.seed) {
+      Bed bed(options);
+      const auto home = files_of(bed.far).client().arc_of_ino(bed.dir);
+      int led = 0;
+      for (ArcNumber arc = 0; arc < bed.ring.map().count(); ++arc)
+        led += bed.ring.leader_of(arc) == bed.ring.leader_of(home) ? 1 : 0;
+      if (led == 1) return options;
+    }
+  }
+
   static FileSystem& files_of(Visitor& host) {
     FileSystem* found = nullptr;
     host.run([&](FileSystem& files) -> awaitable<void> {

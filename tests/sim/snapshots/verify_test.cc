@@ -43,7 +43,7 @@ TEST(Verify, CallsABadReplicaRepairedOnlyOnceItIs) {
     ShellBed bed;
     bed.sh("write f; sweep");
     damage_blocks(bed.ring.disk(1));
-    if (!can_write) bed.ring.disk(1).options().capacity_bytes = 1;
+    if (!can_write) bed.ring.disk(1).fill(Room::copies, 0);
     EXPECT_THAT(verify(bed, fsck::Depth::metadata), testing::IsEmpty());
     EXPECT_THAT(verify(bed), testing::ElementsAre(can_write ? "block_bad /f repaired" : "block_bad /f"));
   }
