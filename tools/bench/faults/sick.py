@@ -8,7 +8,7 @@ import pathlib
 import signal
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator
 
 from faults.machines import CLIENT, NODES, Machines, address
 from processes import start
@@ -17,7 +17,7 @@ _MIB = 1 << 20
 _DIRECTORIES, _READ_MIB, _WRITTEN_MIB = 16, 192, 32
 _ADAPTING, _MEASURED, _NAMED_WITHIN = 10, 6, 60
 # Each step of a load yields how much it has done.
-Load = Iterator[float]
+Load = Generator[float, None, None]
 
 
 def _write(top: pathlib.Path) -> Load:
@@ -115,4 +115,6 @@ def measure(fault: str) -> dict[str, object]:
             since = time.monotonic()
         while watcher and not watcher.done():
             run_all(1)
+        for load in loads.values():
+            load.close()
     return found
