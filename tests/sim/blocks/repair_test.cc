@@ -21,8 +21,7 @@ TEST(Repair, WaitsForAFailedDiskUnlessItIsForgottenOrABlockIsAtRisk) {
     bed.wait(10s);
     bed.write_file();
     const auto weight = [&] {
-      return find_in_roster(bed.ring.node(1)->roster().known(), bed.ring.node(0)->self().node())
-          ->weight();
+      return find_in_roster(bed.ring.node(1)->roster().known(), bed.ring.node(0)->self().node())->weight();
     };
     const auto before = weight();
     bed.ring.disk(0).set_state(further_disk(0), VolumeState::unmounted);

@@ -162,7 +162,8 @@ TEST(SnapshotFailures, ASweepAsksAnOlderNodeForTheParentsAtEachCut) {
   ShellBed bed({.arc_bits = 2, .level = 7, .keep_deleted = 0s});
   const Refusal refusal(
       bed, [](const auto& request) { return request.query().query().has_list_parents(); }, Errc::bad_message);
-  bed.sh("apart home; write home/f; write home/g; apart dir/a home; apart b home; mv home/f dir/a/f; mv home/g b/g");
+  // b and g share an arc. If another arc trimmed b's old parent first, g would count as part of the snapshot.
+  bed.sh("apart home; write home/f; apart dir/a home; apart b home; mv home/f dir/a/f; write b/g");
   const auto then = bed.picture("dir");
   bed.sh("snapshot dir s; mv dir/a a; mv b dir/b; truncate a/f; truncate dir/b/g; snapshot dir later; sweep");
   EXPECT_EQ(bed.blocks(), 1U);
