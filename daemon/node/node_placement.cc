@@ -75,7 +75,11 @@ awaitable<std::optional<std::vector<Candidate>>> Node::candidates_by_chord(ArcNu
 
 bool Node::is_evicted(const Uuid& node, bool is_overdue) const {
   const auto* listed = find_in_roster(roster_->known(), node.bytes());
-  if (listed != nullptr && follows_roster()) return listed->state() >= wire::Roster::OUT;
+  if (listed != nullptr && follows_roster()) {
+    if (listed->state() >= wire::Roster::OUT) return true;
+    // Behind a firewall a node's heartbeats keep it in the roster, though no message reaches it.
+    if (!routing_.health().is_suspect(endpoint_of(listed->peer()))) return false;
+  }
   return roster_->is_out(node) || (is_overdue && !roster_->is_in_maintenance(node));
 }
 

@@ -214,5 +214,11 @@ TEST_F(SickNodeOfFour, ANodeWithoutLargePacketsIsReplacedLikeADeadOne) {
   EXPECT_FALSE(is_voter(sick));
 }
 
+TEST_F(SickNodeOfFour, ANodeThatOnlyCallsOutLosesItsArcs) {
+  ring.host(sick).transport().serve(nullptr);
+  use_for(90s);
+  EXPECT_FALSE(is_voter(sick));
+}
+
 }  // namespace
 }  // namespace chordfs

@@ -73,7 +73,8 @@ void SimTransport::post(Endpoint to, Request request) {
 }
 
 void SimTransport::serve(Handler handler) {
-  CHECK(handler_ == nullptr, "host {} serves already", host_.index());
+  // Without a handler the host refuses connections, and can still make its own.
+  CHECK(handler_ == nullptr || handler == nullptr, "host {} serves already", host_.index());
   handler_ = std::move(handler);
   world_.record(Trace::What::listen, host_.index());
 }
