@@ -27,7 +27,10 @@ awaitable<Result<Reply>> RoutingTransport::call(Endpoint to, Request request, Du
   CO_TRY(const auto relay, route(to, request.header));
   if (relay) {
     auto outer = wrap_for_relay(to, std::move(request), std::max<Duration>(timeout, 1ms));
-    auto reply = unwrap_reply(to, co_await call(*relay, std::move(outer), timeout));
+    auto called = co_await call(*relay, std::move(outer), timeout);
+    // A full send queue says nothing about the path.
+    if (called.code() == Errc::busy) co_return called;
+    auto reply = unwrap_reply(to, std::move(called));
     if (reply) health_.heard(to, reply->header);
     if (reply.code() == Errc::unreachable && health_.relay_for(to) == relay) health_.set_relay(to, std::nullopt);
     co_return reply;

@@ -116,18 +116,20 @@ awaitable<Result<Reply>> Outgoing::exchange(Request request, Duration wait, cons
   const bool is_large = link_->queued_bytes() - queued_before >= kBulkBytesMin;
   Seen seen{frame_end, fills_};
   if (keep && link_->queued_bytes() >= kWatchedBytesMin) look(seen);
+  // If so many later calls have their replies, this one does not wait for the link.
+  const auto is_overtaken = [&] { return next_call_ - call > pending_.size() + kOvertakenByMax; };
   while (wait > 0s) {
     if (auto reply = co_await answer.wait_for(runtime_, wait)) co_return std::move(*reply);
     auto state = look(seen);
-    // If so many later calls have their replies, this one does not wait for the link.
-    if (state == CallState::receiving && next_call_ - call > pending_.size() + kOvertakenByMax) state = CallState::held;
+    if (state == CallState::receiving && is_overtaken()) state = CallState::held;
     wait = keep ? keep(state) : 0s;
   }
   Error late{Errc::timed_out,
              fmt::format("{} did not answer within {} ms", to_.text(), milliseconds(runtime_.now() - node.begun()))};
   // TCP cannot take one frame back. A retry must not queue behind its original, nor on a connection that is stuck.
-  const bool is_stuck =
-      lane_ >= Lane::link_test ? seen.is_unsent || link_->midway() || pending_.size() == 1 : seen.is_unsent && is_large;
+  const bool is_stuck = lane_ >= Lane::link_test
+                            ? seen.is_unsent || (link_->midway() && !is_overtaken()) || pending_.size() == 1
+                            : seen.is_unsent && is_large;
   if (is_stuck && !link_->closed()) {
     discard_on_close(descriptor_);
     end({Errc::unreachable, fmt::format("the connection to {} stalled", to_.text())});
