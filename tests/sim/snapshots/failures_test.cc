@@ -20,7 +20,7 @@ TEST(SnapshotFailures, NoneIsTakenUntilEveryStepIsConfirmedAndProgramsGoOn) {
     choices.emplace_back([step](const auto& request) { return request.has_cut() && request.cut().step() == step; });
   for (int row = 0; const auto& choice : choices) {
     SCOPED_TRACE(row++);
-    ShellBed bed({.arc_bits = 2});
+    ShellBed bed(Bed::with_lone_leader({.arc_bits = 2}));
     bed.network().options().serves_refused = true;
     {
       const Refusal refusal(bed, choice);
@@ -35,7 +35,7 @@ TEST(SnapshotFailures, NoneIsTakenUntilEveryStepIsConfirmedAndProgramsGoOn) {
 }
 
 TEST(SnapshotFailures, AFailedUnmarkingIsRepeatedAndHoldsUpNoOtherSnapshot) {
-  ShellBed bed({.arc_bits = 2});
+  ShellBed bed(Bed::with_lone_leader({.arc_bits = 2}));
   bed.sh("rm dir/file; rm dir/new; mkdir a; sync; snapshot dir s; snapshot a first");
   {
     const Refusal refusal(bed, marks_a_directory);
