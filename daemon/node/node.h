@@ -142,7 +142,6 @@ class Node {
   awaitable<Result<Reply>> dispatch_verified(ArcNumber arc, Request request, Sender sender);
   awaitable<Result<Reply>> dispatch_arcs(Request request, Sender sender);
   awaitable<Result<Reply>> operation(wire::ArcOperation request, Sender sender, Duration within);
-  awaitable<Result<Reply>> renew_leases(wire::RenewLeases request);
   /// Another node has a roster, so the ring was upgraded, perhaps while this node was away.
   void heard_of_roster(std::uint64_t number);
   void check_level(std::uint64_t roster);

@@ -43,15 +43,10 @@ class Patience {
   /// The node did not answer in time, or says that it needs more.
   void too_short_for(const Endpoint& node) { ++slow_[node]; }
 
-  /// The request needs so long to reach any node.
-  void needs(Duration time) {
-    upload_ = std::min(time, kCallMax);
-    lasts_until(std::min(until_ + upload_, last_moment_));
-  }
   /// How long to wait for this node now: longer each time, for what it began it may have to begin again. `more`: what
   /// this request takes beyond others.
   Duration for_node(const Endpoint& node, Time now, Duration more = {}) const {
-    auto patience = node_ + more + upload_;
+    auto patience = node_ + more;
     if (auto slow = slow_.find(node); slow != slow_.end())
       for (int i = 0; i < slow->second && patience < kNodeMax; ++i) patience *= 2;
     // Beyond the end of the call only on fresh news: the majority may be gone since.
@@ -63,7 +58,6 @@ class Patience {
   const Duration deadline_, node_;
   Time until_, last_moment_;
   Time lived_{};
-  Duration upload_{};
   std::map<Endpoint, int> slow_;  ///< How often.
   std::vector<Endpoint> answering_;
 };

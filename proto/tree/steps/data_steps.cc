@@ -304,7 +304,7 @@ Outcome StepRunner::commit(const wire::Commit& step) {
   auto& inode = *state_.inode(step.ino());
   const bool has_append_id = step.has_append() && writer_ && supports(state_.level(), feature::kAppendOnce);
   IsClosed has_ended;
-  if (has_append_id && supports(state_.level(), Feature{9}))
+  if (has_append_id && supports(state_.level(), feature::kOpenAppenders))
     has_ended = [this](std::uint64_t session) { return is_closed(state_.own_arc(), state_.records(), session); };
   const auto earlier = has_append_id ? find_append(has_ended, inode, step) : EarlierAttempt::not_applied;
   REACHED_IF(earlier == EarlierAttempt::applied, "repeated append is recognized");
