@@ -199,7 +199,7 @@ class BlockStore {
   awaitable<Result<void>> load_quarantine();
   void count_quarantined(const Tallies& changes);
   awaitable<void> watch_quarantine();
-  awaitable<Result<void>> purge_expired();
+  awaitable<Result<void>> purge_expired(std::int64_t before);
   awaitable<Result<void>> restart_quarantine(std::vector<BlockName> names, std::int64_t now);
   /// Purges until no disk is short of space.
   awaitable<Result<void>> give_way();

@@ -105,22 +105,30 @@ void BlockStore::set_quarantine_time(Duration time) {
 }
 
 awaitable<void> BlockStore::watch_quarantine() {
+  // While clocks disagree, only the monotonic one tells an age: a date below all of a whole period is older than that.
+  auto period_began = runtime_.now();
+  auto lowest = clock_.now();
   for (Time search_at{};;) {
     while (quarantined_ == 0) co_await quarantine_filled_.wait();
     co_await runtime_.sleep(kWatchQuarantineEvery);
     std::ignore = co_await give_way();
-    if (runtime_.now() >= search_at && co_await purge_expired())
-      search_at = runtime_.now() + *quarantine_time_ / kExpirySearches;
+    lowest = std::min(lowest, clock_.now());
+    if (runtime_.now() < search_at) continue;
+    auto before = clock_.at_least_ago(*quarantine_time_);
+    if (runtime_.now() >= period_began + *quarantine_time_) {
+      period_began = runtime_.now();
+      before = std::max(before, std::exchange(lowest, clock_.now()) - (2 * kWatchQuarantineEvery).count());
+    }
+    if (before == 0 || co_await purge_expired(before)) search_at = runtime_.now() + *quarantine_time_ / kExpirySearches;
   }
 }
 
-awaitable<Result<void>> BlockStore::purge_expired() {
+awaitable<Result<void>> BlockStore::purge_expired(std::int64_t before) {
   for (std::string after;;) {
     CO_TRY(const auto page, co_await list_quarantine(after));
     if (page.empty()) co_return Result<void>();
     after = block_index::position_of(page.back().name);
-    const auto now = clock_.now(), before = clock_.at_least_ago(*quarantine_time_);
-    if (before == 0) co_return Result<void>();
+    const auto now = clock_.now();
     std::vector<BlockName> expired, postdated;
     for (const auto& block : page) {
       if (block.since <= before) expired.push_back(block.name);
