@@ -464,6 +464,10 @@ wire::QueryAnswer answer_from(const OwnArc& own_arc, const Records& records, con
       list_outbox(records, query.list_outbox(), answer);
       return answer;
     case wire::Query::kListSessions:
+      if (const auto since = query.list_sessions().superseded_since(); since > 0) {
+        for (const auto session : superseded_sessions(own_arc, records, since)) answer.add_sessions(session);
+        return answer;
+      }
       for (auto session : list_sessions(records)) {
         answer.add_sessions(session);
         // The others are fenced, and listed only until all that they held is cleaned up.

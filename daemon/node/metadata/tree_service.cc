@@ -117,6 +117,7 @@ void TreeService::began_to_lead(ArcNumber arc) {
 awaitable<void> TreeService::look_around(ArcNumber arc) {
   co_await outboxes_.look_for_entries(arc);
   co_await sessions_.look_for_sessions(arc);
+  co_await sessions_.look_for_superseded(arc, clock_.now());
   co_await sums_.look_for_news(arc);
   co_await name_walk_.look_at(arc);
 }
@@ -391,10 +392,7 @@ awaitable<Result<Reply>> TreeService::operation(wire::ArcOperation request, Dura
                    : operation.has_execute() ? propose_when_recalled(arc, std::move(operation), {.within = within})
                                              : propose(arc, std::move(operation), within)));
   if (opening && answer.session() != 0) sessions_.heard(answer.session(), runtime_.now(), is_transient);
-  // As with NFSv4's client ID, a new mount of the same host and directory shows that the earlier one will not return.
-  // If that one lives after all, its next renewal undoes this.
-  if (opening && answer.found() != 0)
-    sessions_.heard(answer.found(), std::min(sessions_.listening_since(arc), runtime_.now()), true);
+  if (opening && answer.found() != 0) sessions_.supersede(answer.found());
   if (closing != 0) locks_.ended(arc, closing);
   if (finished) transactions_.finished(arc, *finished);
   co_return reply_with(std::move(answer));

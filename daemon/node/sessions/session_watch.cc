@@ -24,6 +24,8 @@ TUNABLE(int, kIdleSessionSeconds, 600, 5);
 constexpr Duration kDoubtEvery = 1s;
 /// Unless a file is an orphan, only memory depends on whether it is still open. So its session's home is asked late.
 constexpr Duration kOpenDoubtedAfter = 3 * kSessionTtl;
+/// A session that has outlived a later one's opening by so long belongs to a second mount of the same name.
+constexpr Duration kSupersededFor = 3 * kSessionTtl;
 }  // namespace
 
 SessionWatch::SessionWatch(Runtime& runtime, Arcs& arcs, RingClient& client, const Chores& chores, SessionTable& table,
@@ -55,6 +57,20 @@ awaitable<void> SessionWatch::look_for_sessions(ArcNumber arc) {
   query.mutable_list_sessions();
   auto listed = co_await ask(arcs_, arc, std::move(query));
   if (!listed || listed->sessions_size() > 0) expect(arc);
+}
+
+awaitable<void> SessionWatch::look_for_superseded(ArcNumber arc, std::int64_t now) {
+  if (!watched_.contains(arc)) co_return;
+  wire::Query query;
+  query.mutable_list_sessions()->set_superseded_since(std::max<std::int64_t>(now - kSupersededFor.count(), 1));
+  const auto listed = co_await ask(arcs_, arc, std::move(query));
+  if (!listed) co_return;
+  for (const auto session : listed->sessions())
+    if (table_.of(session).renewals.last < listening_since(arc)) supersede(session);
+}
+
+void SessionWatch::supersede(Session session) {
+  heard(session, std::min(listening_since(client_.arc_of_ino(session)), runtime_.now()), true);
 }
 
 void SessionWatch::expect(ArcNumber arc, Session session) {

@@ -48,6 +48,12 @@ class SessionWatch final : public LeaderJob {
   }
   /// Looks whether the arc has any sessions, which are then watched.
   awaitable<void> look_for_sessions(ArcNumber arc);
+  /// As with NFSv4's client ID, a new mount of the same host and directory shows that the earlier one will not return,
+  /// so its session expires like a command's. If it lives after all, its next renewal undoes this.
+  void supersede(Session session);
+  /// Does so again for a former leader that may not have seen them expire. Call it after look_for_sessions(), with the
+  /// ring's time.
+  awaitable<void> look_for_superseded(ArcNumber arc, std::int64_t now);
   /// A session begins, ends or does something in the arc.
   void expect(ArcNumber arc, Session session = 0);
   /// The mount of a session whose home is led here lives: it said so at that time.

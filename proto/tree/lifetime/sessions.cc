@@ -149,6 +149,10 @@ void raise_watermark(const OwnArc& own_arc, MutableRecords& records, std::uint64
   for (const auto& key : fences) records.erase(key);
 }
 
+std::uint64_t session_number_at(std::int64_t time) {
+  return static_cast<std::uint64_t>(time) / 1'000'000;
+}
+
 /// Returns the newest open session with this name, or 0.
 std::uint64_t find_predecessor(const Records& records, std::string_view name) {
   std::uint64_t found = 0;
@@ -185,7 +189,7 @@ wire::Answer open_session(const OwnArc& own_arc, MutableRecords& records, const 
   // `chordfs recover` may take the counter back, and block identifiers contain the number. Milliseconds since 1970 are
   // above all numbers that were lost, and fit below the arc's bits.
   if (supports(level_of(records), feature::kFinalBlockDeath) && now > 0 && !planted(Defect::block_ids_repeat))
-    number = std::max(number, static_cast<std::uint64_t>(now) / 1'000'000);
+    number = std::max(number, session_number_at(now));
   std::string value;
   append_u64(value, number);
   records.put(session_counter_key(), std::move(value));
@@ -225,6 +229,20 @@ wire::Answer fence_session(const OwnArc& own_arc, MutableRecords& records, const
   if (!home && supports(level_of(records), feature::kSessionWatermark))
     raise_watermark(own_arc, records, session, operation.closed());
   return {};
+}
+
+std::vector<std::uint64_t> superseded_sessions(const OwnArc& own_arc, const Records& records, std::int64_t since) {
+  const auto first = own_arc.map.point(own_arc.number).top() + session_number_at(since);
+  std::map<std::pair<std::string, std::string>, std::uint64_t> latest;
+  std::vector<std::uint64_t> superseded;
+  records.scan(open_session_key(0), keys_with_prefix("N").to, [&](std::string_view key, std::string_view name) {
+    const auto session = number_in(key);
+    const auto earlier =
+        std::exchange(latest[{std::string(name), records.get(session_owner_key(session)).value_or("")}], session);
+    if (earlier != 0 && session >= first) superseded.push_back(earlier);
+    return true;
+  });
+  return superseded;
 }
 
 std::vector<std::uint64_t> list_sessions(const Records& records) {

@@ -52,5 +52,7 @@ wire::ClosedSessions closed_sessions(const OwnArc& own_arc, const Records& recor
 /// In order: sessions of this arc that are open, and those of any arc that did something here and are not fenced, or
 /// are ending.
 std::vector<std::uint64_t> list_sessions(const Records& records);
+/// Returns the open sessions whose name and key a later one has, which was opened at `since` or afterwards.
+std::vector<std::uint64_t> superseded_sessions(const OwnArc& own_arc, const Records& records, std::int64_t since);
 
 }  // namespace chordfs::tree

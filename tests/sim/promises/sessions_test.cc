@@ -139,6 +139,20 @@ TEST_F(SilentMount, FreesItsUnlinkedFilesWhenItsHostMountsAgain) {
   EXPECT_FALSE(exists_later());
 }
 
+TEST_F(SilentMount, FreesItsUnlinkedFilesAlsoIfTheLeaderChangesJustAfterTheNewMount) {
+  Visitor first(ring, 1.0, "host:/mnt");
+  const auto& client = files_of(first).client();
+  const auto home = client.arc_of_ino(client.last_session());
+  open(first, file);
+  unlink(first);
+  wait(4s);
+  first.die();
+  const Visitor again(ring, 1.0, "host:/mnt");
+  ring.leader_of(home)->crash();
+  wait(2min);
+  EXPECT_EQ(call(near, [&](FileSystem& files) { return files.get_attributes(file); }).code(), Errc::bad_handle);
+}
+
 TEST(SessionTimeout, AMountThatOnlyReadsAfterwardsSeesDirtyDataAndKeepsItsOpenFiles) {
   Bed bed;
   bed.configure([](auto& settings) { settings.set_session_timeout_seconds(100); });
