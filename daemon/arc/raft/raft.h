@@ -87,7 +87,8 @@ class Raft {
     bool snapshot = false;
     bool damaged = false;
     std::uint64_t round = 0;
-    int silent = 0;  ///< Ticks since it was heard.
+    int silent = 0;   ///< Ticks since it was heard.
+    int rewinds = 0;  ///< Its refusals since it had the whole log, less one for each tick.
     std::size_t in_flight = 0;
     std::deque<std::pair<std::uint64_t, std::size_t>> sent;  ///< Last index and bytes of what is in flight.
   };

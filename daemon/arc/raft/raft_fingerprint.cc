@@ -57,7 +57,7 @@ std::string Raft::fingerprint() const {
     all(progress_.size());
     for (const auto& [member, known] : progress_) {
       all(member.first, member.second, known.match, known.next, known.probing, known.waiting, known.snapshot,
-          known.damaged);
+          known.damaged, known.rewinds);
       all(known.round, std::min(known.silent, std::max(kLiveTicks, options_.election + 1)), known.in_flight,
           known.sent.size());
       for (const auto& [last, bytes] : known.sent) all(last, bytes);

@@ -9,6 +9,9 @@ namespace chordfs {
 
 namespace {
 constexpr std::size_t kInFlightMax = 4U << 20;
+/// Where small messages overtake large ones, entries are refused and sent again without end. So from half as many
+/// rewinds on one message of entries is in flight, and at so many the next one waits for a tick.
+constexpr int kRewindsMax = 8;
 /// The longest pause between two offers of leadership, in election timeouts.
 constexpr int kOfferPauseMax = 5;
 /// A damaged leader waits so long for a sound voter that is silent, and then serves what it can.
@@ -56,7 +59,10 @@ bool Raft::may_contact(const Replica& member) const {
 }
 
 void Raft::tick_leader() {
-  for (auto& [member, progress] : progress_) ++progress.silent;
+  for (auto& [member, progress] : progress_) {
+    ++progress.silent;
+    progress.rewinds = std::max(progress.rewinds - 1, 0);
+  }
   if (options_.relaxed && !transfer_) {
     // The last change is not synced yet. An empty entry that must be synced follows it, and takes it along.
     if (log_.last() > log_.base() && may_be_late(log_.at(log_.last()).kind)) propose_sync();
@@ -147,7 +153,11 @@ void Raft::send_append(const Replica& to, Progress& progress, bool heartbeat) {
   progress.snapshot = false;
   message.set_log_index(previous);
   message.set_log_term(*previous_term);
-  const bool paused = progress.probing ? progress.waiting && !heartbeat : progress.in_flight >= kInFlightMax;
+  const bool is_held_back =
+      progress.rewinds >= kRewindsMax || (progress.rewinds >= kRewindsMax / 2 && !progress.sent.empty());
+  REACHED_IF(is_held_back, "leader backs off from a member that refuses entries");
+  const bool paused =
+      progress.probing ? progress.waiting && !heartbeat : progress.in_flight >= kInFlightMax || is_held_back;
   std::size_t bytes = 0;
   // A learner gets committed entries only. Otherwise it could be the only live member with some entry. Once a joint
   // view asks for its vote, it would refuse all others, and nobody could be elected (M12).
@@ -198,7 +208,7 @@ void Raft::on_append_reply(const Replica& from, const wire::RaftMessage& message
     if (refused <= progress.match || (progress.probing && refused != progress.next - 1)) return;
     REACHED("leader probes an earlier entry");
     progress.next = std::max(progress.match + 1, std::min(message.log_index() + 1, refused));
-    progress.probing = true;
+    if (!std::exchange(progress.probing, true)) progress.rewinds = std::min(progress.rewinds + 1, kRewindsMax);
     // Only now may the next message go: if each answer led to one, duplicates would breed (M3).
     progress.waiting = false;
     progress.in_flight = 0;
@@ -207,6 +217,7 @@ void Raft::on_append_reply(const Replica& from, const wire::RaftMessage& message
   }
   const auto index = message.log_index();
   if (index > progress.match) progress.match = index;
+  if (progress.match == log_.last()) progress.rewinds = 0;
   while (!progress.sent.empty() && progress.sent.front().first <= progress.match) {
     progress.in_flight -= progress.sent.front().second;
     progress.sent.pop_front();

@@ -48,6 +48,26 @@ TEST(Raft, LoneVoterCommitsWhatIsDurable) {
   EXPECT_EQ(group[1].committed_here(), *index);
 }
 
+TEST(Raft, EntriesThatAreOvertakenAreSentAgainOnceATick) {
+  RaftGroup group({1, 2});
+  ASSERT_TRUE(group.elect(1));
+  const auto index = group[1].propose("x");
+  int copies = 0;
+  for (int trip = 1; trip <= 1000; ++trip) {
+    if (trip % 100 == 0) group[1].tick();
+    group.write(1);
+    for (const auto& out : group[1].take_messages()) {
+      copies += out.message.entries_size();
+      const auto next_heartbeat = message(RaftMessage::APPEND, group[1].term(), *index, group[1].term());
+      group[2].step(RaftGroup::uuid(1), out.message.entries().empty() ? out.message : next_heartbeat);
+    }
+    for (const auto& out : group[2].take_messages()) group[1].step(RaftGroup::uuid(2), out.message);
+  }
+  EXPECT_LT(copies, 25);
+  group.tick(1, 4);
+  EXPECT_EQ(group[1].commit(), *index);
+}
+
 TEST(Raft, MajorityCommitsWithoutTheThird) {
   RaftGroup group({1, 2, 3});
   group.alone = {3};
