@@ -105,6 +105,10 @@ class Transport {
 inline const wire::Request& carried_by(const wire::Request& request) {
   return request.has_relay() ? request.relay().request() : request;
 }
+/// A mount's leases, locks and open files depend on these requests.
+inline bool is_renewal(const wire::Request& request) {
+  return request.has_renew_leases() || request.has_assert_opens();
+}
 /// The reply itself, or the error that it carries.
 Result<Reply> answered(Result<Reply> reply);
 /// A reply that says `error`.

@@ -17,7 +17,7 @@ Result<std::optional<Endpoint>> RoutingTransport::route(const Endpoint& to, cons
   if (auto relay = health_.relay_for(to); relay && !request.has_relay()) return relay;
   // If heartbeats went on, a node that cannot work would keep its arcs. While it still has them, a mount that stopped
   // renewing would lose its delegations.
-  if (health_.drops_large(to) && !request.has_renew_leases() && !request.has_assert_opens())
+  if (health_.drops_large(to) && !is_renewal(request))
     return {Errc::unreachable,
             "only small packets reach " + to.text() + ": check the MTU of both machines and switch ports"};
   if (request.has_relay() && health_.is_link_broken(to)) return {Errc::unreachable, to.text() + " does not answer"};

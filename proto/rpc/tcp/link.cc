@@ -186,8 +186,8 @@ Lane lane_of(const wire::Request& request, std::size_t payload_bytes) {
   const auto bytes = data_bytes(request, payload_bytes);
   if (carried.has_ping()) return bytes > 0 ? Lane::link_test : Lane::control;
   if (bytes >= kBulkBytesMin) return Lane::bulk;
-  const bool is_control = carried.has_renew_leases() || carried.has_assert_opens() || carried.has_heartbeat() ||
-                          carried.has_neighbours() || carried.has_notify();
+  const bool is_control =
+      is_renewal(carried) || carried.has_heartbeat() || carried.has_neighbours() || carried.has_notify();
   return is_control ? Lane::control : Lane::calls;
 }
 
