@@ -27,6 +27,11 @@ struct BusyWhile {
   bool& busy;
 };
 
+constexpr int kCongestedRoundsOneIn = 16, kCongestedTimeoutFactor = 6;
+
+bool is_congested(const RingConfig& config) {
+  return config.is_congested && config.is_congested();
+}
 }  // namespace
 
 awaitable<void> Ring::maintain(Slot& slot) {
@@ -42,6 +47,7 @@ awaitable<void> Ring::maintain(Slot& slot) {
     } else {
       // Set first: a poke during the operation brings it nearer again.
       slot.due = runtime_.now() + runtime_.jitter(config_.stabilize_every);
+      if (!std::exchange(slot.is_poked, false) && skips_round()) continue;
       slot.answered.clear();
       Progress progress = co_await stabilize(slot);
       if (progress == Progress::changed) poke(slot);
@@ -200,7 +206,8 @@ awaitable<Ring::Heard> Ring::query(Position position) {
   for (int attempt = 0; attempt < kTimeoutsUntilDead; ++attempt) {
     Request message{request(), {}};
     message.header.mutable_neighbours()->set_index(position.index);
-    auto called = co_await transport_.call(position.at, std::move(message), config_.call_timeout);
+    const auto timeout = config_.call_timeout * (is_congested(config_) ? kCongestedTimeoutFactor : 1);
+    auto called = co_await transport_.call(position.at, std::move(message), timeout);
     auto reply = answered(std::move(called));
     if (reply) co_return read(reply->header.neighbours(), position);
     if (reply.code() == Errc::busy || reply.code() == Errc::cancelled) co_return Heard{Heard::Kind::busy, {}};
@@ -261,11 +268,16 @@ void Ring::push(Slot& slot, Notice notice) {
   slot.wake.notify_all();
 }
 
+bool Ring::skips_round() {
+  return is_congested(config_) && runtime_.below(kCongestedRoundsOneIn) != 0;
+}
+
 void Ring::poke(Slot& slot) {
   poke_in(slot, std::min(config_.stabilize_every / 50, kAtOnce));
 }
 
 void Ring::poke_in(Slot& slot, Duration delay) {
+  slot.is_poked = true;
   slot.due = std::min(slot.due, runtime_.now() + runtime_.jitter(delay));
   slot.wake.notify_all();
 }
@@ -316,6 +328,7 @@ awaitable<void> Ring::refresh_fingers() {
   for (std::size_t turn = 0;;) {
     co_await runtime_.sleep(runtime_.jitter(config_.fingers_every));
     peers_.clear_old_suspicions(runtime_.now());
+    if (skips_round()) continue;
     for (int i = 0; i < kFingersPerPeriod && !slots_.empty(); ++i) {
       Slot& slot = *slots_[turn++ % slots_.size()];
       // A new position fills its whole table at once; afterwards a few per period keep it fresh.
@@ -340,7 +353,7 @@ awaitable<void> Ring::merge() {
   for (;;) {
     // A position that has lost all others has nothing better to do than to look for them.
     co_await runtime_.sleep(runtime_.jitter(lonely() ? config_.stabilize_every : config_.merge_every));
-    if (members().empty()) continue;
+    if (members().empty() || (!lonely() && skips_round())) continue;
     co_await try_doors();
     compare_positions();
     std::vector<Uuid> tried;

@@ -56,6 +56,8 @@ struct RingConfig {
   std::function<void()> on_change;
   /// A node has said where it listens.
   std::function<void(const Uuid&, const Endpoint&)> on_met;
+  /// While this returns true, most periodic rounds are skipped. Those that follow a change are not.
+  std::function<bool()> is_congested;
 };
 
 /// Answer of find_successor: the owner's position, then those after it clockwise.
@@ -153,6 +155,7 @@ class Ring {
     bool busy = false;         ///< Waits for an answer that may change the state (Zave's atomicity).
     std::vector<Id> answered;  ///< Who has, in the operation that runs now (C12).
     Time due{};                ///< Next stabilize.
+    bool is_poked = false;     ///< That one follows a change.
     std::deque<Notice> inbox;
     Signal wake;
   };
@@ -210,6 +213,7 @@ class Ring {
   void died(const Position& position);
   void met(const Uuid& node, const Endpoint& at);
   void push(Slot& slot, Notice notice);
+  bool skips_round();
   void poke(Slot& slot);
   void poke_in(Slot& slot, Duration delay);
   void successors_changed(Slot& slot);

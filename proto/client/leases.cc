@@ -14,6 +14,8 @@ namespace {
 constexpr Duration kPauseAfterFailure = 200ms, kFindLeaderAgainAfter = 1s;
 /// A renewal is sent so that its reply is expected this long before the lease ends, but not more often than this.
 constexpr Duration kRenewalMargin = 60ms;
+/// At this pace the leases lapse, but the leader still waits for the mount when it recalls something.
+constexpr Duration kBackedOffRenewalEvery = kLeaseHold - kLeaseRound;
 }  // namespace
 
 std::uint64_t LeaseKeeper::incarnation(const Endpoint& node) const {
@@ -46,7 +48,8 @@ std::uint64_t LeaseKeeper::answered(ArcNumber arc, const Endpoint& node, std::ui
   auto& held = held_[arc];
   const auto now = runtime_.now();
   held.used = now;
-  const auto& state = renew_at(arc, node, session);
+  auto& state = renew_at(arc, node, session);
+  state.answered_at = now;
   if (grant.lease == 0) return 0;
   held.number = grant.lease == held.lease ? std::max(held.number, grant.number) : grant.number;
   held.lease = grant.lease;
@@ -153,6 +156,7 @@ awaitable<void> LeaseKeeper::end() {
 awaitable<void> LeaseKeeper::renew(Endpoint node) {
   constexpr Duration kRenewalTakesMax = (kLeaseFor - kRenewalMargin) / 2;
   Duration hold = kLeaseRound;
+  bool has_backed_off = false;
   for (auto sent = runtime_.now(), flushed_at = Time::min();;) {
     auto& state = nodes_[node];
     // A process that was stopped gets one round to show which arcs it uses.
@@ -162,16 +166,19 @@ awaitable<void> LeaseKeeper::renew(Endpoint node) {
       return std::max(held.used, flushed_at) + kLeaseIdle < last_sent || held.node != node;
     });
     if (state.arcs.empty() || tasks_.stopping()) break;
+    find_leaders(node, state);
+    has_backed_off = backs_off(state, has_backed_off);
+    if (has_backed_off) {
+      REACHED("renewals back off on a full link");
+      co_await runtime_.sleep(std::max<Duration>(last_sent + kBackedOffRenewalEvery - sent, 0s));
+      if (held_.empty()) break;
+      sent = runtime_.now();
+      state.took = {};
+    }
     auto request = request_to(state);
     // A long flush uses no lease, but the leader would take the mount for dead without its renewals.
     if (!request.header.renew_leases().flushing().empty()) flushed_at = sent;
-    for (auto arc : state.arcs) {
-      request.header.mutable_renew_leases()->add_arcs(arc);
-      if (auto& held = held_[arc]; sent >= held.find_leader_at) {
-        held.find_leader_at = Time::max();
-        tasks_.spawn("find an arc's leader", find_leader(arc, node));
-      }
-    }
+    request.header.mutable_renew_leases()->mutable_arcs()->Add(state.arcs.begin(), state.arcs.end());
     // The node holds each renewal for kLeaseRound. With a long round trip the lease would end between two replies. A
     // shorter hold comes first, because overlapping renewals would add to the queue of a full link.
     hold = std::clamp<Duration>(hold - (state.took - kRenewalTakesMax) / 4, 0s, kLeaseRound);
@@ -188,6 +195,21 @@ awaitable<void> LeaseKeeper::renew(Endpoint node) {
       co_await runtime_.sleep(runtime_.jitter(kPauseAfterFailure));
   }
   nodes_.erase(node);
+}
+
+bool LeaseKeeper::backs_off(const NodeState& state, bool has_backed_off) const {
+  const auto now = runtime_.now();
+  // Without a lease every call asks the leader, which ends the backoff.
+  if (now < state.answered_at + 2 * kLeaseFor || !state.done.empty() || !hooks_.is_congested()) return false;
+  return has_backed_off || std::ranges::all_of(state.arcs, [&](ArcNumber arc) { return now >= held_.at(arc).until; });
+}
+
+void LeaseKeeper::find_leaders(const Endpoint& node, const NodeState& state) {
+  for (const auto arc : state.arcs)
+    if (auto& held = held_[arc]; runtime_.now() >= held.find_leader_at) {
+      held.find_leader_at = Time::max();
+      tasks_.spawn("find an arc's leader", find_leader(arc, node));
+    }
 }
 
 /// A lookup is no use of the arc, so the lookups end when it has been idle for kLeaseIdle.

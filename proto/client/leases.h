@@ -35,6 +35,7 @@ class LeaseKeeper {
     std::function<bool(std::uint64_t ino)> is_open;
     std::function<void(const Endpoint&)> knows_others;  ///< The node has heard of new addresses.
     std::function<awaitable<std::optional<Endpoint>>(ArcNumber)> find_leader;
+    std::function<bool()> is_congested = [] { return false; };
     LeaseHolder* holder = nullptr;  ///< Outlives this.
   };
   LeaseKeeper(Runtime& runtime, TaskGroup& tasks, Hooks hooks)
@@ -75,12 +76,16 @@ class LeaseKeeper {
     std::set<ArcNumber> arcs;
     std::uint64_t told = 0;
     std::uint64_t peers = 0;
+    Time answered_at{};                           ///< It last answered a program's request then.
     Duration took{};                              ///< The last renewal took so long.
     std::map<std::uint64_t, std::uint64_t> done;  ///< Recalls that it may not have heard yet: number → inode.
   };
   /// Has the arc's lease renewed at this node from now on.
   NodeState& renew_at(ArcNumber arc, const Endpoint& node, std::uint64_t session);
   awaitable<void> renew(Endpoint node);
+  /// Returns true while leases that have lapsed on a full link are not worth the traffic that would keep them.
+  bool backs_off(const NodeState& state, bool has_backed_off) const;
+  void find_leaders(const Endpoint& node, const NodeState& state);
   awaitable<void> find_leader(ArcNumber arc, Endpoint former);
   awaitable<void> renew_once(Endpoint node, Request request, OneShot<bool> answered);
   awaitable<void> give_back(Endpoint node, std::uint64_t incarnation, std::uint64_t number, Recall recall);

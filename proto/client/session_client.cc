@@ -101,6 +101,7 @@ void SessionClient::lease(LeaseHolder& holder) {
                                            if (!tasks_.stopping()) tasks_.spawn("meet nodes", router_.meet_nodes(node));
                                          },
                                      .find_leader = [this](ArcNumber arc) { return find_leader(router_, arc); },
+                                     .is_congested = [this] { return router_.health().is_congested(); },
                                      .holder = &holder});
 }
 
@@ -283,7 +284,7 @@ awaitable<void> SessionClient::renew(Duration first_after) {
     co_await runtime_.sleep(pause);
     for (const auto arc : verifier_.unstable_arcs()) tasks_.spawn("verify writes", verify_arc(arc));
     if (session_ == 0) continue;
-    if (const auto known = router_.leader_of(client_.arc_of_ino(session_)); known)
+    if (const auto known = router_.leader_of(client_.arc_of_ino(session_)); known && !router_.health().is_congested())
       tasks_.spawn("meet nodes", router_.meet_nodes(*known));
     std::map<ArcNumber, std::vector<std::uint64_t>> by_arc;
     by_arc[client_.arc_of_ino(session_)];

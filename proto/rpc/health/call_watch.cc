@@ -7,7 +7,7 @@
 namespace chordfs {
 
 namespace {
-constexpr Duration kLookAtBlockEvery = 100ms, kLookAtCallEvery = 250ms;
+constexpr Duration kLookAtBlockEvery = 100ms, kLookAtCallEvery = 250ms, kStalledAfter = 3s;
 /// On a full link TCP doubles its pause after each loss.
 constexpr Duration kPauseMax = 60s;
 /// The replies that keep arriving may all be those of other calls.
@@ -51,7 +51,9 @@ Duration CallWatch::look(CallState state) {
     if (health_.is_link_broken(to_)) return 0s;
   }
   if (!is_put_ && !is_get_ && !has_other_holders_) return std::clamp<Duration>(until_ - now, 0s, kLookAtCallEvery);
-  health_.check(to_);
+  if (now - moved_at_ >= kStalledAfter) health_.note_stall(to_);
+  // Bytes that move show that the node lives, but not that it has declared itself slow.
+  if (now - moved_at_ >= kSlowCallAfter || leaves_slow_node_) health_.check(to_);
   if (state != CallState::unknown) {
     if (is_put_ && !health_.is_link_broken(to_) && now < moved_at_ + kPutStallMax) return kLookAtBlockEvery;
     // The connections to one node take turns on a full link.

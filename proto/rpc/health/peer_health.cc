@@ -19,6 +19,7 @@ constexpr int kSizeTestsForVerdict = 3, kSizeTestShare = 200;
 /// A node that was frozen for a moment may answer a relay first. That is no fault of the link.
 constexpr Duration kReportedAfter = 5s;
 constexpr Duration kSlowLinkSilenceMax = 3s, kSlowNodeSizeTestEvery = 5min;
+constexpr Duration kCongestedFor = 5s, kCheckWhileMovingEvery = 1500ms, kQueuedRoundTripMin = 50ms;
 constexpr int kFaultsReportedMax = 16;
 
 double scale_of(std::size_t bytes) {
@@ -84,7 +85,7 @@ void PeerHealth::probe(const Endpoint& node) {
 }
 
 void PeerHealth::check(const Endpoint& node) {
-  if (runtime_.now() >= of(node).pinged_at + kCheckEvery) probe(node);
+  if (runtime_.now() >= of(node).pinged_at + (is_moving(node) ? kCheckWhileMovingEvery : kCheckEvery)) probe(node);
 }
 
 void PeerHealth::timed_out(const Endpoint& node, Time asked) {
@@ -114,7 +115,9 @@ void PeerHealth::note_progress(const Endpoint& node, Time until, CallState direc
   auto& peer = at(node);
   peer.moving_until = std::max(peer.moving_until, until);
   if (peer.unanswered_since) peer.unanswered_since = runtime_.now();
-  if (direction == CallState::sending) uploading_until_ = std::max(uploading_until_, until);
+  if (direction != CallState::sending) return;
+  uploading_until_ = std::max(uploading_until_, until);
+  if (!peer.is_slow) congested_until_ = runtime_.now() + kCongestedFor;
 }
 
 void PeerHealth::note_unheard(const std::string& node, Duration holds_for) {
@@ -225,6 +228,9 @@ void PeerHealth::ping_sent(const Endpoint& node) {
 bool PeerHealth::needs_size_test(const Endpoint& node) const {
   const auto& peer = of(node);
   const auto now = runtime_.now();
+  // Behind this process's own queue large packets are late or lost anyway.
+  const bool is_queued = is_congested() && peer.heard_at > peer.pinged_at + kQueuedRoundTripMin;
+  if (is_queued && !peer.has_stalled && !peer.drops_large_since) return false;
   // On a thin link the tests must not take the place of the data.
   const auto pause = std::max(peer.is_slow ? kSlowNodeSizeTestEvery : kSizeTestEvery,
                               kSizeTestShare * (peer.heard_at - peer.pinged_at));

@@ -18,6 +18,8 @@ class TransferTimes {
   void add(std::size_t bytes, Duration took, Time now);
   /// Returns the longest that so many bytes should take, or nothing without a recent transfer.
   std::optional<Duration> expected(std::size_t bytes, Time now) const;
+  void note_success(Time now) { succeeded_at_ = now; }
+  Time succeeded_at() const { return succeeded_at_; }
   /// Returns true if each of these transfers took several times as long as each of the other's.
   bool is_far_behind(const TransferTimes& other, Time now) const;
   /// Returns true now and then, when one transfer should try whether the node has recovered.
@@ -28,7 +30,7 @@ class TransferTimes {
 
   std::array<Duration, 4> times_{};
   std::size_t added_ = 0;
-  Time added_at_{}, retry_at_{};
+  Time added_at_{}, retry_at_{}, succeeded_at_ = Time::min();
 };
 
 class PeerHealth {
@@ -51,6 +53,8 @@ class PeerHealth {
   void timed_out(const Endpoint& node, Time asked);
   /// The same for a ping, or for an attempt to connect.
   void failed(const Endpoint& node, Time asked);
+  /// A block has not moved for seconds.
+  void note_stall(const Endpoint& node) { at(node).has_stalled = true; }
   /// Something answers at the node's address, but not this node.
   void note_absent(const wire::Peer& node);
   /// Bytes are moving over a slow link, which explains any silence until then.
@@ -80,6 +84,8 @@ class PeerHealth {
   bool is_moving(const Endpoint& node) const;
   /// Returns true while requests of this process move over a slow link.
   bool is_uploading() const { return runtime_.now() < uploading_until_; }
+  /// Returns true for some seconds more, unless the slow link is a sick node's. Periodic traffic backs off meanwhile.
+  bool is_congested() const { return runtime_.now() < congested_until_; }
   /// The node last said then that its own uploads move.
   Time uploading_at(const Endpoint& node) const { return of(node).uploading_at; }
   /// Returns true if the node has the zone of this process. The first question has it pinged.
@@ -110,7 +116,7 @@ class PeerHealth {
   /// These last only while the node is probed.
   struct Faults {
     std::optional<Time> unanswered_since, drops_large_since;
-    bool has_timed_out = false, has_failed = false, is_slow = false;
+    bool has_timed_out = false, has_failed = false, has_stalled = false, is_slow = false;
     int failed_size_tests = 0;
     std::optional<Endpoint> relay;
     Time relayed_since{};
@@ -134,7 +140,7 @@ class PeerHealth {
   std::map<Endpoint, Peer> peers_;
   std::set<Endpoint> probed_;
   std::map<std::string, Time> unheard_until_;
-  Time uploading_until_ = Time::min(), dropped_large_at_ = Time::min();
+  Time uploading_until_ = Time::min(), congested_until_ = Time::min(), dropped_large_at_ = Time::min();
 };
 
 }  // namespace chordfs

@@ -28,6 +28,7 @@ class LeaseKeeping : public testing::Test, public LeaseHolder {
   }
   awaitable<void> give_back(Recall) override { co_await world.runtime().sleep(1s); }
   awaitable<Result<Reply>> serve(Request request) {
+    ++renewals;
     is_recall_done = is_recall_done || !request.header.renew_leases().done().empty();
     co_await world.runtime().sleep(100ms);
     Reply reply;
@@ -39,19 +40,36 @@ class LeaseKeeping : public testing::Test, public LeaseHolder {
   TaskGroup tasks{world.runtime()};
   const Endpoint node{"node", 1};
   wire::Leases leases;
-  int recalls = 0;
-  bool is_recall_done = false;
+  int recalls = 0, renewals = 0;
+  bool is_recall_done = false, is_congested = false;
   LeaseKeeper keeper{world.runtime(),
                      tasks,
                      {.call = [this](Endpoint, Request request, Duration) { return serve(std::move(request)); },
                       .is_open = [](std::uint64_t) { return false; },
                       .find_leader = [](ArcNumber) -> awaitable<std::optional<Endpoint>> { co_return std::nullopt; },
+                      .is_congested = [this] { return is_congested; },
                       .holder = this}};
 };
 
 TEST_F(LeaseKeeping, ALeaseCountsFromWhenItsRenewalWasSent) {
   EXPECT_TRUE(keeper.holds(0, keeper.stamp(0), 349ms));
   EXPECT_FALSE(keeper.holds(0, keeper.stamp(0), 351ms));
+}
+
+TEST_F(LeaseKeeping, OnAFullLinkALapsedLeaseIsRenewedSeldomUntilAProgramAsks) {
+  const auto renewals_in_3_s = [&] {
+    renewals = 0;
+    world.run_for(3s);
+    return renewals;
+  };
+  is_congested = true;
+  EXPECT_EQ(renewals_in_3_s(), 30);
+  leases.mutable_held(0)->set_arc(1);
+  world.run_for(600ms);
+  leases.mutable_held(0)->set_arc(0);
+  EXPECT_EQ(renewals_in_3_s(), 5);
+  keeper.answered(0, node, 1, {});
+  EXPECT_GT(renewals_in_3_s(), 20);
 }
 
 TEST_F(LeaseKeeping, NoAnswerOutlastsATermAnIncarnationALapseOrALeader) {
