@@ -43,6 +43,10 @@ bool is_verdict(Errc code) {
          code == Errc::exists || code == Errc::session_closed || code == Errc::cancelled;
 }
 
+PeerHealth::Transfer transfer_of(const Request& request) {
+  return request.header.has_put_block() ? PeerHealth::Transfer::put : PeerHealth::Transfer::read;
+}
+
 bool describes_another_block(const wire::BlockReply& reply, const BlockFacts& known) {
   // Nodes before version 0.3 send only the length.
   return (known.length != 0 && reply.block_length() != known.length) ||
@@ -51,13 +55,16 @@ bool describes_another_block(const wire::BlockReply& reply, const BlockFacts& kn
 }  // namespace
 
 BlockClient::BlockClient(const Client& client, Router& router)
-    : client_(client), router_(router), health_(router.health()), reads_(router.runtime()) {}
+    : client_(client), router_(router), health_(router.health()), calls_(router.runtime()) {}
 
 void BlockClient::learn(const wire::Reply& reply) {
   for (const auto& node : reply.full()) full_until_[node.node()] = router_.runtime().now() + kFullNodeAvoidedFor;
   for (const auto& node : reply.leases().unheard()) health_.note_unheard(node, kUnheardNodeAvoidedFor);
-  if (!reply.has_placement()) return;
-  auto table = PlacementTable::parse(reply.placement());
+  if (reply.has_placement()) take_table(reply.placement());
+}
+
+void BlockClient::take_table(const wire::Placement& placement) {
+  auto table = PlacementTable::parse(placement);
   if (!table) return;
   is_erasure_coded_ = table->layout.is_coded();
   table_nodes_.share(table->nodes);
@@ -104,6 +111,13 @@ BlockClient::Route BlockClient::route_for(ArcNumber arc, std::string_view block,
 }
 
 BlockClient::Route BlockClient::ranked(Route route, PeerHealth::Transfer kind, std::size_t bytes) {
+  if (kind == PeerHealth::Transfer::put && !putting_.empty() && route.table) {
+    // The first holder sends the further replicas, so a stream is as fast as the busiest one's uplink.
+    const auto by_hash = route.nodes;
+    std::ranges::sort(route.nodes, {}, [&](NodeIndex node) {
+      return std::pair(putting_.count(route.table->nodes[node].peer().node()), std::ranges::find(by_hash, node));
+    });
+  }
   if (route.table) rank_holders(router_, *route.table, route.nodes, kind, bytes);
   return route;
 }
@@ -111,19 +125,21 @@ BlockClient::Route BlockClient::ranked(Route route, PeerHealth::Transfer kind, s
 awaitable<Result<Reply>> BlockClient::call_holder(wire::Peer holder, Request request) {
   auto& runtime = router_.runtime();
   ++runtime.counts().of("requests to arcs");
-  const auto kind = request.header.has_put_block() ? PeerHealth::Transfer::put : PeerHealth::Transfer::read;
+  const auto kind = transfer_of(request);
   const auto sent = request.payload.size() + request.header.put_block().from().length();
   const auto began = runtime.now();
   auto reply = co_await router_.call_holder(holder, std::move(request), std::max(timeout_.get(), kHolderTimeoutMin));
   if (reply || reply.code() == Errc::timed_out) {
     const auto now = runtime.now();
     timeout_.observe(now - began);
-    health_.times(endpoint_of(holder), kind).add(sent + (reply ? reply->payload.size() : 0), now - began, now);
+    auto& times = health_.times(endpoint_of(holder), kind);
+    if (reply) times.note_success(now);
+    times.add(sent + (reply ? reply->payload.size() : 0), now - began, now);
   }
   co_return reply;
 }
 
-/// The first reply wins. An error counts once no other read is left.
+/// The first reply wins. An error counts once no other call is left.
 struct BlockClient::Race {
   int running = 0;
   OneShot<Result<Reply>> done;
@@ -132,38 +148,50 @@ struct BlockClient::Race {
 awaitable<void> BlockClient::run_in(std::shared_ptr<Race> race, wire::Peer holder, Request request) {
   Result<Reply> reply = Error{Errc::cancelled, "the program is stopping"};
   ++race->running;
-  const AtEnd end([&] {
-    if (--race->running == 0 || reply) race->done.set(std::move(reply));
+  const AtEnd end([&, is_put = request.header.has_put_block()] {
+    if (is_put) putting_.erase(putting_.find(holder.node()));
+    if (--race->running == 0 || reply || (is_put && is_verdict(reply.code()))) race->done.set(std::move(reply));
   });
-  reply = co_await call_holder(std::move(holder), std::move(request));
+  reply = co_await call_holder(holder, std::move(request));
 }
 
-awaitable<Result<Reply>> BlockClient::read_hedged(const wire::Peer& first, const wire::Peer& second,
+awaitable<Result<Reply>> BlockClient::call_hedged(const wire::Peer& first, const wire::Peer& second,
                                                   const Request& request) {
   auto& runtime = router_.runtime();
-  const auto times_of = [this](const wire::Peer& node) -> auto& {
-    return health_.times(endpoint_of(node), PeerHealth::Transfer::read);
+  const auto times_of = [&](const wire::Peer& node) -> auto& {
+    return health_.times(endpoint_of(node), transfer_of(request));
   };
-  const auto bytes = std::min<std::size_t>(request.header.get_block().length(), kBlockBytesMax);
+  const bool is_put = request.header.has_put_block();
+  const auto bytes =
+      request.payload.size() + std::min<std::size_t>(request.header.get_block().length(), kBlockBytesMax);
   hedges_.earn(bytes);
   const auto race = std::make_shared<Race>();
-  const auto waiting = waits_for(runtime, co_await asio::this_coro::cancellation_state,
-                                 [&] { return "a block from node " + endpoint_of(first).text(); });
-  reads_.spawn("read a block", run_in(race, first, request));
-  for (auto wait = kHedgeAfterMin; !reads_.stopping(); wait = std::min(2 * wait, kSlowCallAfter)) {
+  const auto waiting = waits_for(runtime, co_await asio::this_coro::cancellation_state, [&] {
+    return (is_put ? "a block to reach node " : "a block from node ") + endpoint_of(first).text();
+  });
+  const auto start = [&](const wire::Peer& holder) {
+    if (is_put) putting_.insert(holder.node());
+    calls_.spawn("ask a holder", run_in(race, holder, request));
+  };
+  start(first);
+  for (auto wait = is_put ? kSlowCallAfter : kHedgeAfterMin; !calls_.stopping();
+       wait = std::min(2 * wait, kSlowCallAfter)) {
     if (auto reply = co_await race->done.wait_for(runtime, wait)) co_return *std::move(reply);
     const auto now = runtime.now();
     const auto waited = now - waiting.begun();
+    // A second put loads all holders again, so the other one must have proved faster meanwhile.
+    if (is_put && times_of(second).succeeded_at() < waiting.begun()) continue;
     // If the other holder's speed is unknown, this node's past stands in for it.
     const auto usual =
         times_of(second).expected(bytes, now).or_else([&] { return times_of(first).expected(bytes, now); });
     // If the other holder is late too, the bottleneck is here.
     if (!usual || waited < kHedgeAfterTimes * *usual || health_.is_moving(endpoint_of(second)) || !hedges_.spend(bytes))
       continue;
-    REACHED("slow read is hedged");
-    ++runtime.counts().of("hedged reads");
+    REACHED_IF(!is_put, "slow read is hedged");
+    REACHED_IF(is_put, "slow put is hedged");
+    ++runtime.counts().of(is_put ? "hedged puts" : "hedged reads");
     times_of(first).add(bytes, waited, now);
-    reads_.spawn("read a block", run_in(race, second, request));
+    start(second);
     co_return co_await race->done.wait();
   }
   co_return Error{Errc::cancelled, "the program is stopping"};
@@ -178,8 +206,9 @@ awaitable<Result<Reply>> BlockClient::call(Request& request, Wanted& wanted, Rou
     const auto& holder = peer_at(i);
     if (health_.is_suspect(holder)) continue;
     ++tried;
-    const bool may_hedge = request.header.has_get_block() && i + 1 < route.nodes.size();
-    auto reply = co_await (may_hedge ? read_hedged(holder, peer_at(i + 1), request) : call_holder(holder, request));
+    const bool may_hedge =
+        (request.header.has_get_block() || request.payload.size() >= kReferredBytesMin) && i + 1 < route.nodes.size();
+    auto reply = co_await (may_hedge ? call_hedged(holder, peer_at(i + 1), request) : call_holder(holder, request));
     if (reply || is_verdict(reply.code())) co_return reply;
     if (reply.code() != Errc::unreachable && !is_avoided(holder)) break;
     REACHED("block request tries the next holder");
@@ -198,10 +227,7 @@ awaitable<Result<void>> BlockClient::put_block(std::string block, Bytes contents
     question.header.mutable_query()->mutable_query()->mutable_get_placement();
     auto reply = co_await router_.call_arc(arc, std::move(question));
     if (reply.code() == Errc::unavailable) co_return reply.error();
-    if (reply && reply->header.query().has_placement()) {
-      *reply->header.mutable_placement() = reply->header.query().placement();
-      learn(reply->header);
-    }
+    if (reply && reply->header.query().has_placement()) take_table(reply->header.query().placement());
   }
   Request request;
   auto& put = *request.header.mutable_put_block();

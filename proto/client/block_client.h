@@ -22,8 +22,8 @@ inline constexpr std::string_view kBlocksAskedFor = "blocks asked for";
 class BlockClient {
  public:
   BlockClient(const Client& client, Router& router);
-  void cancel() { reads_.stop(); }
-  awaitable<void> join() { return reads_.join(); }
+  void cancel() { calls_.stop(); }
+  awaitable<void> join() { return calls_.join(); }
 
   /// Takes the placement table and the full nodes from a reply.
   void learn(const wire::Reply& reply);
@@ -50,6 +50,7 @@ class BlockClient {
   };
   static constexpr std::size_t kTablesBytesMax = 32U << 20;
 
+  void take_table(const wire::Placement& placement);
   Table table_of(ArcNumber arc);
   /// Returns true if a fragment is sooner rebuilt from parity than read from this node.
   bool is_avoided(const wire::Peer& node);
@@ -58,7 +59,7 @@ class BlockClient {
   Route ranked(Route route, PeerHealth::Transfer kind, std::size_t bytes);
   awaitable<Result<Reply>> call_holder(wire::Peer holder, Request request);
   /// Also asks `second` if `first` takes far longer than that one should.
-  awaitable<Result<Reply>> read_hedged(const wire::Peer& first, const wire::Peer& second, const Request& request);
+  awaitable<Result<Reply>> call_hedged(const wire::Peer& first, const wire::Peer& second, const Request& request);
   struct Race;
   awaitable<void> run_in(std::shared_ptr<Race> race, wire::Peer holder, Request request);
   /// `wanted` is the part of `request` that names the block.
@@ -78,8 +79,9 @@ class BlockClient {
   Lru<ArcNumber, Table> tables_{kTablesBytesMax};
   TableNodePool table_nodes_;
   std::map<std::string, Time> full_until_;
+  std::multiset<std::string> putting_;  ///< This has a node once for each large put that it has not answered.
   bool is_erasure_coded_ = false;
-  TaskGroup reads_;  ///< The loser of a hedged read outlasts its caller.
+  TaskGroup calls_;  ///< The loser of a hedged call outlasts its caller.
 };
 
 }  // namespace chordfs

@@ -16,6 +16,9 @@ constexpr Duration kReplicaTimeoutFirst = 1s, kReplicaRetry = 100ms, kPutTimeout
 /// A holder lags if it answers so long after the quorum, and has taken several times as long.
 constexpr Duration kLagMin = 100ms;
 constexpr int kLagFactor = 4, kLagsMax = 3;
+/// A holder to which bytes move lags only beside a quick quorum, and by this larger factor.
+constexpr int kSlowLinkFactor = 10;
+constexpr Duration kFastQuorumMax = 150ms;
 
 bool is_lack_of_quorum(Errc code) {
   return code == Errc::busy || code == Errc::unavailable || code == Errc::timed_out || code == Errc::disk_full;
@@ -142,7 +145,7 @@ std::optional<Result<void>> BlockWriter::verdict(Put& put) {
   };
   const auto waited = runtime_.now() - put.began;
   const auto is_moving = [&](const auto& one) {
-    return one.second == State::waiting && peers_.is_moving(*put.table, one.first);
+    return one.second == State::waiting && is_on_full_link(put, one.first);
   };
   if (waited >= kSlowCallAfter && std::ranges::any_of(put.states, is_moving)) put.moved_at = runtime_.now();
   if (planted(Defect::put_acknowledged_early) && put.count(State::stored) > 0) return Result<void>();
@@ -178,7 +181,17 @@ std::optional<Result<void>> BlockWriter::verdict(Put& put) {
   return std::nullopt;
 }
 
+bool BlockWriter::is_on_full_link(const Put& put, NodeIndex node) {
+  const auto for_quorum = put.quorum_at.value_or(Time::max()) - put.began;
+  const bool is_far_behind = for_quorum < kFastQuorumMax &&
+                             runtime_.now() - put.began > std::max(kStragglerWait, kSlowLinkFactor * for_quorum);
+  return !is_far_behind && peers_.is_moving(*put.table, node);
+}
+
 bool BlockWriter::is_lagging(const Put& put, NodeIndex node) {
+  // This node is never spared, because after a restart only its own replica would show that others lack the block. So
+  // its slow disk must delay the client, which then chooses another holder.
+  if (node == peers_.self_in(*put.table)) return false;
   const auto lags = lags_.find(put.table->nodes[node].peer().node());
   return (lags != lags_.end() && lags->second >= kLagsMax) || peers_.is_slow(*put.table, node);
 }
@@ -189,9 +202,7 @@ bool BlockWriter::is_spared(const Put& put, NodeIndex node) {
            (state == State::waiting && !is_lagging(put, other) &&
             (runtime_.now() < put.began + kStragglerWait || peers_.is_moving(*put.table, other)));
   };
-  // After a restart only this node's own replica would show that others lack the block.
-  return is_lagging(put, node) && node != peers_.self_in(*put.table) &&
-         sending_.contains(put.table->nodes[node].peer().node()) && is_quorum(put, is_in_time);
+  return is_lagging(put, node) && sending_.contains(put.table->nodes[node].peer().node()) && is_quorum(put, is_in_time);
 }
 
 void BlockWriter::note_lag(const Put& put, const std::string& node) {
@@ -216,8 +227,7 @@ awaitable<void> BlockWriter::send(std::shared_ptr<Put> put, ShardPlace place, Bl
     const AtEnd sent([this, entry = sending_.insert(peer.node())] { sending_.erase(entry); });
     const auto reply = co_await peers_.write(*put->table, place, put->block, shard, Priority::user, timeout);
     const auto code = reply.code();
-    // On full links any holder may be the last. A node whose own link is slow says so.
-    if (reply && peers_.is_moving(*put->table, place.node))
+    if (reply && is_on_full_link(*put, place.node))
       lags_.erase(peer.node());
     else if (reply || code == Errc::timed_out)
       note_lag(*put, peer.node());

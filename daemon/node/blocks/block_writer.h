@@ -78,6 +78,8 @@ class BlockWriter {
   /// Returns true if a quorum of the holders is among those that `counts` accepts.
   bool is_quorum(const Put& put, const std::function<bool(NodeIndex, State)>& counts) const;
   std::optional<Result<void>> verdict(Put& put);
+  /// Returns true if the holder is late because all links are full, where any may be the last.
+  bool is_on_full_link(const Put& put, NodeIndex node);
   bool is_lagging(const Put& put, NodeIndex node);
   /// Returns true if the holder lags, is busy with another block, and is not needed for the quorum.
   bool is_spared(const Put& put, NodeIndex node);

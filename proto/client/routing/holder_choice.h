@@ -1,5 +1,5 @@
 #pragma once
-// These decide which holder of a block is asked first, and how much may be read twice. Thread: the Runtime's.
+// These decide which holder of a block is asked first, and how much may be transferred twice. Thread: the Runtime's.
 
 #include "proto/client/router.h"
 #include "proto/wire/placement_table.h"
@@ -11,7 +11,7 @@ namespace chordfs {
 void rank_holders(Router& router, const PlacementTable& table, std::vector<NodeIndex>& holders,
                   PeerHealth::Transfer kind, std::size_t bytes);
 
-/// Hedged reads may add a twentieth to the bytes that are read, so they cannot overload a ring that is merely busy.
+/// Hedged calls may add a twentieth to the bytes transferred, so they cannot overload a ring that is merely busy.
 class HedgeBudget {
  public:
   void earn(std::size_t bytes) { left_ = std::min(left_ + cost_of(bytes) / kShare, kBurstBytes); }
