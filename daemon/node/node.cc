@@ -285,6 +285,7 @@ void Node::make_ring(const wire::RingInfo& info) {
     if (at != config_.self) routing_.health().know(at);
     lost_.met(node, at);
   };
+  config.is_congested = [this] { return routing_.health().is_congested(); };
   ring_ = std::make_unique<Ring>(runtime_, transport_, std::move(config));
 }
 
@@ -307,12 +308,11 @@ void Node::make_layers() {
                                  Duration timeout) { return call(std::move(to), std::move(request), timeout); },
                   .post =
                       [this](Endpoint to, Request request) {
-                        request.header.set_ring(ring_id_.bytes());
                         if (request.header.has_raft()) {
                           request.header.mutable_raft()->set_clock(runtime_.wall_now());
                           request.header.mutable_raft()->set_roster(roster_->known().number());
                         }
-                        transport_.post(std::move(to), std::move(request));
+                        post(std::move(to), std::move(request));
                       },
                   .desired = [this](ArcNumber arc, Replicas members) { return desired(arc, std::move(members)); },
                   .find = [this](Uuid node) -> awaitable<void> { std::ignore = co_await ring_->find_node(node); },
@@ -373,8 +373,9 @@ void Node::make_roster() {
   roster_keeper_ = std::make_unique<RosterKeeper>(
       runtime_, clock_, *arcs_, *settings_, [this] { return ring_->replicas(); }, config_.evict_after,
       [this](const wire::Roster& roster) { roster_->take(roster); });
-  self_check_ = std::make_unique<SelfCheck>(*client_, routing_, *roster_, config_.self,
-                                            [this](bool is_slow) { arcs_->set_slow(is_slow); });
+  self_check_ = std::make_unique<SelfCheck>(
+      *client_, routing_, *roster_, config_.self, [this] { return blocks_->disks().first().sync_time(); },
+      [this](bool is_slow) { arcs_->set_slow(is_slow); });
 }
 
 void Node::start_roster() {
@@ -386,11 +387,7 @@ void Node::start_roster() {
 
 void Node::make_block_service() {
   BlockPeers::Hooks network{.call = std::bind_front(&RingClient::call_holder, client_.get()),
-                            .post =
-                                [this](Endpoint to, Request request) {
-                                  request.header.set_ring(ring_id_.bytes());
-                                  transport_.post(std::move(to), std::move(request));
-                                },
+                            .post = std::bind_front(&Node::post, this),
                             .latest = std::bind_front(&Arcs::latest_address, arcs_.get()),
                             .last_heard = std::bind_front(&Arcs::last_heard, arcs_.get())};
   block_service_ =
@@ -404,12 +401,15 @@ void Node::make_block_service() {
                                                            .network = std::move(network)});
 }
 
+void Node::post(Endpoint to, Request request) {
+  request.header.set_ring(ring_id_.bytes());
+  transport_.post(std::move(to), std::move(request));
+}
+
 void Node::post_to_others(const Request& request) {
   for (const auto& node : roster_->known().nodes()) {
     if (node.state() > wire::Roster::LEAVING || node.peer().node() == self_.node()) continue;
-    auto copy = request;
-    copy.header.set_ring(ring_id_.bytes());
-    transport_.post(endpoint_of(node.peer()), std::move(copy));
+    post(endpoint_of(node.peer()), request);
   }
 }
 

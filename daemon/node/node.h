@@ -161,6 +161,7 @@ class Node {
                                                                        Replicas& listed);
   bool is_evicted(const Uuid& node, bool is_overdue) const;
   awaitable<Result<Reply>> call(wire::Peer to, Request request, Duration timeout);
+  void post(Endpoint to, Request request);
   void post_to_others(const Request& request);
   awaitable<void> save_peers();
   void fail(Error error);

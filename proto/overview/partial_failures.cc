@@ -31,8 +31,8 @@ Duration reported_time(std::uint64_t microseconds) {
 // ---- Nodes ----
 
 void add_slow_node(const wire::Status& status, std::vector<PartialFailure>& found) {
-  if (!status.work().has_slowness()) return;
   const auto& cause = status.work().slowness();
+  if (cause.lag_microseconds() == 0 && cause.link_bytes_per_second() == 0) return;
   PartialFailure failure{.kind = FailureKind::slow_node, .node = address_text(status)};
   if (cause.lag_microseconds() > 0) {
     failure.text = fmt::format("{} is slow: it waits {} ms for a CPU", failure.node, cause.lag_microseconds() / 1000);
@@ -94,7 +94,9 @@ void add_slow_disks(const std::vector<wire::Status>& statuses, std::vector<Parti
       if (is_slow_disk(time, usual)) found.push_back(slow_disk_of(status, disk, time, usual));
     };
     // Other programs often share the first disk. The log's median outlasts their bursts.
-    if (const auto time = disk_sync(status, 0); time > 0s)
+    if (const auto found_slow = status.work().slowness().sync_microseconds(); found_slow > 0)
+      judge(0, reported_time(found_slow), of_firsts);
+    else if (const auto time = disk_sync(status, 0); time > 0s)
       judge(0, std::min(time, log_sync(status)), of_firsts);
     else
       judge(0, log_sync(status), of_logs);

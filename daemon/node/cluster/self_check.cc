@@ -20,6 +20,10 @@ constexpr std::uint64_t kComparedRateMin = 4'000'000;
 /// A ping with the first payload uses the connection of the tests. The second also asks the peer to test its own link.
 constexpr std::size_t kEmptyTestBytes = 1, kAskForTestBytes = 2;
 constexpr Duration kStarvedLagMin = 15ms;
+/// A sound hard disk is faster, so it is no fault beside SSDs.
+constexpr Duration kSickSyncMin = 70ms;
+/// Other programs often share the first disk. A quick sync within this time shows that it was only their burst.
+constexpr Duration kDiskBurstMax = 2500ms;
 constexpr std::size_t kTestBytesFirst = 32U << 10, kTestBytesMax = 512U << 10;
 /// A transfer of this length is long enough to be timed.
 constexpr Duration kTimedMin = 60ms;
@@ -37,18 +41,23 @@ std::uint64_t rate_of(std::uint64_t bytes, Duration took) {
                   kRateMax);
 }
 
+std::uint64_t microseconds_in(Duration time) {
+  return static_cast<std::uint64_t>(time / 1us);
+}
+
 bool is_far_below(std::uint64_t rate, std::uint64_t other) {
   return rate < kFastRate && std::max(rate * kSlowFactor, kComparedRateMin) < other;
 }
 }  // namespace
 
 SelfCheck::SelfCheck(RingClient& client, Transport& transport, const RosterWatch& roster, Endpoint self,
-                     std::function<void(bool)> changed)
+                     std::function<Duration()> sync_time, std::function<void(bool)> changed)
     : runtime_(client.runtime()),
       client_(client),
       transport_(transport),
       roster_(roster),
       self_(std::move(self)),
+      sync_time_(std::move(sync_time)),
       changed_(std::move(changed)),
       tasks_(runtime_) {}
 
@@ -91,7 +100,7 @@ NetworkTraffic SelfCheck::traffic_rates() const {
 awaitable<void> SelfCheck::run() {
   for (;;) {
     co_await runtime_.sleep(runtime_.jitter(kSelfCheckEvery));
-    co_await test_cpu();
+    co_await test_cpu_and_disk();
     const auto rates = traffic_rates();
     const bool is_in_doubt =
         slow_rounds_ > 0 || std::ranges::any_of(links_, [](const auto& one) { return one.second.slow_tests > 0; });
@@ -114,19 +123,23 @@ std::vector<Endpoint> SelfCheck::next_peers() {
   return peers;
 }
 
-awaitable<void> SelfCheck::test_cpu() {
-  found_.clear_lag_microseconds();
-  const auto own = lag();
-  if (own < kStarvedLagMin) co_return;
-  std::size_t better = 0;
-  for (const auto& peer : next_peers()) {
+awaitable<void> SelfCheck::test_cpu_and_disk() {
+  if (sync_time_() < kSickSyncMin) disk_sound_at_ = runtime_.now();
+  const auto own_lag = lag() < kStarvedLagMin ? 0 : microseconds_in(lag());
+  const auto own_sync = runtime_.now() < disk_sound_at_ + kDiskBurstMax ? 0 : microseconds_in(sync_time_());
+  auto peers = own_lag + own_sync > 0 ? next_peers() : std::vector<Endpoint>();
+  peers.resize(std::min(peers.size(), kPeersComparedMax));
+  std::size_t better_cpus = 0, better_disks = 0;
+  for (const auto& peer : peers) {
     const auto reply = co_await client_.call(peer, ping_request(client_.ring()), kTestTimeout);
-    if (!reply || !reply->header.ping().has_lag_microseconds() ||
-        reply->header.ping().lag_microseconds() >= static_cast<std::uint64_t>(own / kSlowFactor / 1us))
-      break;
-    if (++better == kPeersComparedMax) break;
+    if (!reply) break;
+    const auto& its = reply->header.ping();
+    if (its.has_lag_microseconds() && its.lag_microseconds() < own_lag / kSlowFactor) ++better_cpus;
+    if (its.has_sync_microseconds() && its.sync_microseconds() < own_sync / kSlowFactor) ++better_disks;
+    if (better_cpus + better_disks == 0) break;
   }
-  if (better >= kPeersComparedMin) found_.set_lag_microseconds(static_cast<std::uint64_t>(own / 1us));
+  found_.set_lag_microseconds(better_cpus < kPeersComparedMin ? 0 : own_lag);
+  found_.set_sync_microseconds(better_disks < kPeersComparedMin ? 0 : own_sync);
 }
 
 awaitable<void> SelfCheck::test_links() {
@@ -210,11 +223,13 @@ void SelfCheck::judge_links(const std::vector<Measured>& all) {
 void SelfCheck::update_verdict() {
   const auto now = runtime_.now();
   if (found_.link_bytes_per_second() > 0 || found_.lag_microseconds() > 0) {
-    if (!is_slow_) hold_ = now < found_at_ + 2 * kHoldMax ? std::min(2 * hold_, kHoldMax) : kHoldMin;
+    if (now >= found_at_ + hold_) hold_ = now < found_at_ + 2 * kHoldMax ? std::min(2 * hold_, kHoldMax) : kHoldMin;
     found_at_ = now;
     cause_ = found_;
   }
-  const bool is_slow = now < found_at_ + hold_;
+  // A disk is timed alone, so its verdict does not depend on the load, and needs no hold.
+  const bool is_held = now < found_at_ + hold_, is_slow = is_held || found_.sync_microseconds() > 0;
+  if (!is_held) cause_ = found_;
   REACHED_IF(is_slow, "node declares itself slow");
   if (std::exchange(is_slow_, is_slow) != is_slow) changed_(is_slow);
 }
@@ -229,7 +244,8 @@ void SelfCheck::answer(wire::PingReply& reply, std::size_t payload_bytes) {
     test_at_ = now;
   }
   reply.set_link_bytes_per_second(best_rate_);
-  reply.set_lag_microseconds(static_cast<std::uint64_t>(lag() / 1us));
+  reply.set_lag_microseconds(microseconds_in(lag()));
+  if (const auto time = sync_time_(); time > 0s) reply.set_sync_microseconds(microseconds_in(time));
 }
 
 void SelfCheck::add_work(wire::NodeWork& work) const {

@@ -1,6 +1,6 @@
 #pragma once
-// The SelfCheck finds out whether this node is far slower than its peers: its link, or its share of a CPU. A slow node
-// says so in all its messages. It then hands its arcs over, and gets requests for blocks last.
+// The SelfCheck finds out whether this node is far slower than its peers: its link, first disk or share of a CPU. A
+// slow node says so in all its messages. It then hands its arcs over, and gets requests for blocks last.
 //
 // The link is tested with pings of growing size while it is in use. Being busy is no fault: a link counts as at least
 // as fast as its traffic, and time that this process spends working is no wait for a CPU.
@@ -19,7 +19,7 @@ class SelfCheck {
  public:
   /// `changed` gets each new verdict.
   SelfCheck(RingClient& client, Transport& transport, const RosterWatch& roster, Endpoint self,
-            std::function<void(bool)> changed);
+            std::function<Duration()> sync_time, std::function<void(bool)> changed);
   void start();
   awaitable<void> stop();
 
@@ -52,7 +52,7 @@ class SelfCheck {
   NetworkTraffic traffic_rates() const;
   awaitable<void> run();
   std::vector<Endpoint> next_peers();
-  awaitable<void> test_cpu();
+  awaitable<void> test_cpu_and_disk();
   awaitable<void> test_links();
   awaitable<Result<Measured>> measure(Endpoint peer);
   awaitable<Result<std::uint64_t>> measure_one_way(Endpoint peer, bool is_inbound, Duration overhead);
@@ -64,6 +64,7 @@ class SelfCheck {
   Transport& transport_;
   const RosterWatch& roster_;
   const Endpoint self_;
+  const std::function<Duration()> sync_time_;
   const std::function<void(bool)> changed_;
 
   std::array<Sample, kSamples> samples_{};
@@ -71,7 +72,7 @@ class SelfCheck {
   std::map<Endpoint, Link> links_;
   std::uint64_t best_rate_ = 0;
   bool is_asked_for_rate_ = false;
-  Time tested_at_ = Time::min(), test_at_{};
+  Time tested_at_ = Time::min(), test_at_{}, disk_sound_at_ = runtime_.now();
   int slow_rounds_ = 0, unsure_rounds_ = 0;
   wire::Slowness found_, cause_;  ///< The latest findings, and those that the verdict rests on.
   bool is_slow_ = false;

@@ -7,7 +7,7 @@
 namespace chordfs {
 namespace {
 
-constexpr Duration kHiccupMax = 300ms, kConfirmRiseAfter = 2s, kSyncTestPauseMax = 20s;
+constexpr Duration kHiccupMax = 300ms, kConfirmRiseAfter = 2s, kSyncTestPauseMax = 15s;
 constexpr int kTestsForRise = 3, kRiseSmoothing = 8;
 /// Tests take at most one of so many parts of the disk's time.
 constexpr int kSyncTestShare = 100;

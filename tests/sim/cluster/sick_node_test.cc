@@ -123,7 +123,7 @@ TEST_F(SickNode, ALeaderWithoutLargePacketsLosesItsArcUntilTheyPass) {
   EXPECT_EQ(faults_at(leader()), std::vector{wire::LinkFault::DROPS_LARGE});
   network.drop_large(ring.host(sick), false);
   EXPECT_EQ(ring.settle(60s), "");
-  EXPECT_EQ(leader(), sick);
+  EXPECT_TRUE(world.run_until([&] { return ring.leader_of(0) == &ring.host(sick); }, 5s));
 }
 
 TEST_F(SickNode, ALeaderWithASlowLinkIsSparedUntilItIsWell) {
@@ -138,6 +138,64 @@ TEST_F(SickNode, ALeaderWithASlowLinkIsSparedUntilItIsWell) {
   EXPECT_EQ(ring.settle(60s), "");
   EXPECT_EQ(leader(), sick);
   expect_no_alarm();
+}
+
+TEST_F(SickNode, PutsLeaveASlowHolderBeforeItKnowsOfItsFault) {
+  put(30);
+  network.limit_downlink(ring.host(sick), kMegabit);
+  EXPECT_LT(put(40), 1s) << "the slow link needs 2 s for one block";
+}
+
+TEST_F(SickNode, AStreamIsSpreadEvenlyOverItsHolders) {
+  int puts = 0;
+  network.options().refuse = [&](const SimHost& from, const Request& request) {
+    if (&from == &ring.host(sick) && request.header.has_put_block()) ++puts;
+    return Result<void>();
+  };
+  for (int round = 0; round < 5; ++round) {
+    put(6);
+    wait(100ms);
+    EXPECT_EQ(std::exchange(puts, 0), 4) << "it passes two blocks on to two holders";
+  }
+  network.options().refuse = nullptr;
+}
+
+TEST_F(SickNode, ALeaderWithASlowDiskHandsOverUnlessAllDisksAreSlow) {
+  const auto set_sync = [&](Index node, Duration time) {
+    auto& latency = ring.disk(node).options().latency;
+    latency.put_file = 2 * (latency.sync = time);
+  };
+  for (const auto node : order) set_sync(node, node == sick ? 200ms : 100ms);
+  ASSERT_EQ(change(), Errc::ok);
+  use_for(20s);
+  expect_no_alarm();
+  for (const auto node : {order[1], order[2]}) set_sync(node, 1ms);
+  ASSERT_EQ(change(), Errc::ok);
+  use_for(5s);
+  EXPECT_NE(leader(), sick);
+  EXPECT_THAT(health().partial_failures,
+              testing::ElementsAre(testing::Field(&PartialFailure::kind, PartialFailure::Kind::slow_disk)));
+  set_sync(sick, 1ms);
+  use_for(40s);
+  EXPECT_EQ(leader(), sick);
+}
+
+TEST_F(SickNode, LeasesAreStillRenewedWithANodeWithoutLargePackets) {
+  network.drop_large(ring.host(sick), true);
+  use_for(15s);
+  ASSERT_TRUE(user.health().drops_large(at(sick)));
+  EXPECT_TRUE(world.run(user.call(at(sick), {.header = with_fields("renew_leases { session: 1 }")}, 1s)));
+  EXPECT_FALSE(world.run(user.call(at(sick), {.header = with_fields("arc_view {}")}, 1s)));
+}
+
+TEST_F(SickNode, TheRingsUpkeepBacksOffWhileLinksAreFull) {
+  const auto asked = [&] { return network.counters().request_kinds[wire::Request::kNeighbours].messages; };
+  for (const auto* host : ring.members()) limit(*host, kMegabit);
+  const auto before = asked();
+  const auto took = put(48);
+  const auto while_full = asked() - before;
+  wait(took);
+  EXPECT_LT(3 * while_full, asked() - before - while_full);
 }
 
 TEST_F(SickNode, AStarvedLeaderHandsOverUnlessAllAreStarved) {
