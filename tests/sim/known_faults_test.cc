@@ -169,7 +169,9 @@ TEST_P(KnownFaultsOfAFile, ALookupThatCrossesTheLastCloseShowsTheNewMode) {
     const auto found = co_await files.lookup(kRootIno, "file");
     EXPECT_EQ(found.value().mode(), 0404U);
   });
-  ring_.world().run_for(20ms);
+  // The delay ends with the lookup's reply, or it might also hold up a recall that the chmod waits for.
+  const auto& replies = network().counters().reply_kinds[wire::Request::kQuery].messages;
+  ring_.world().run_until([&, before = replies] { return replies > before; }, 20ms);
   network().options().latency = nullptr;
   near_->run([this](FileSystem& files) -> awaitable<void> {
     EXPECT_TRUE(co_await files.set_attributes(ino, {.mode = 0404}));

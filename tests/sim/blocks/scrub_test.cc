@@ -330,6 +330,17 @@ TEST_F(Quarantine, CountsAsFreeAndGivesWayBelowOneGiBOfALargeDisk) {
   EXPECT_EQ(ls("/data").quarantined_blocks(), 0U);
 }
 
+TEST_F(Quarantine, ExpiresAlsoWhileNoClockCanBeTrusted) {
+  store->set_clock({[this] { return runtime.wall_now(); }, [](Duration) -> std::int64_t { return 0; }});
+  store->set_quarantine_time(1min);
+  put_on(kFirst, 0);
+  erase(0, Disposal::quarantine);
+  runtime.advance(59s);
+  EXPECT_EQ(ls("/data").quarantined_blocks(), 1U);
+  runtime.advance(70s);
+  EXPECT_EQ(ls("/data").quarantined_blocks(), 0U);
+}
+
 TEST_F(Quarantine, SparesABlockThatIsStoredAgainAsItExpires) {
   store->set_quarantine_time(1s);
   contents = counting_block(100);
