@@ -71,6 +71,7 @@ def _load_cpus(_: Machines) -> None:
 
 
 FAULTS: dict[str, Callable[[Machines], None]] = {
+    "healthy": lambda _: None,
     "dead": lambda machines: machines.nodes[3].kill(),
     "cut-from-node": lambda machines: machines.cut(1, 3),
     "cut-from-mount": lambda machines: machines.cut(CLIENT, 3),
@@ -106,7 +107,7 @@ def measure(fault: str) -> dict[str, object]:
         run_all(4)
         FAULTS[fault](machines)
         began = time.monotonic()
-        watcher = pool.submit(_watch_status, machines, began, found) if fault != "dead" else None
+        watcher = pool.submit(_watch_status, machines, began, found) if fault not in ("healthy", "dead") else None
         run_all(_ADAPTING)
         # A call that still hangs after the time for adapting counts against the first load.
         since = began + _ADAPTING
