@@ -5,6 +5,7 @@
 
 #include "fuse/fs/cache/delegated_records.h"
 #include "proto/base/reached.h"
+#include "proto/tree/data/change_counters.h"
 #include "proto/tree/data/cuts.h"
 #include "proto/tree/data/extents.h"
 #include "proto/tree/names/replay.h"
@@ -47,6 +48,14 @@ void note_overwritten(const Records& records, wire::Part& part, std::uint64_t se
   }
 }
 }  // namespace
+
+std::optional<std::uint64_t> DelegatedRecords::base_version(Ino ino) const {
+  wire::Inode inode;
+  if (!has(ino) || !tree::load_inode(arcs_.at(client_.arc_of_ino(ino)).records, ino, inode)) return std::nullopt;
+  // With a lower one, a change would count as older than the last revocation.
+  return std::min(inode.attr().version(),
+                  std::max(tree::base_version(inode, client_.last_session()), inode.revoked_at() + 1));
+}
 
 bool DelegatedRecords::can_apply(const wire::Step& step, const std::vector<Ino>& made) const {
   const auto is_known = [&](Ino ino) { return std::ranges::count(made, ino) > 0 || has(ino); };

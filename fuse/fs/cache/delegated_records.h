@@ -41,6 +41,9 @@ class DelegatedRecords {
   /// Returns true if the inode's record is here.
   bool has(Ino ino) const;
   bool has_contents(Ino file) const { return has(file) && !without_contents_.contains(file); }
+  /// Returns a version that each later change by another mount exceeds, if the record is here. The record's own version
+  /// also counts changes that the arc does not have yet.
+  std::optional<std::uint64_t> base_version(Ino ino) const;
   /// Returns true if the file's record is here without its data, and a page with contents would bring that.
   bool lacks_inline_data(Ino file) const;
   /// Returns the delegated directory that covers this inode if its record is here, and otherwise 0.

@@ -135,7 +135,7 @@ bool WriteBehind::set(const std::shared_ptr<InodeState>& inode, const wire::SetA
   if (!plain || !fits || !core_.client.leases() || !core_.writers.may_write_behind(*inode)) return false;
   const Writing::Moment moment{core_.runtime().now(), core_.runtime().wall_now()};
   auto set = attributes;
-  set.set_cached_at(known.version());
+  set.set_cached_at(core_.delegations.base_version(inode->ino).value_or(known.version()));
   if (set.atime_now()) set.set_atime(moment.wall);
   if (set.mtime_now()) set.set_mtime(moment.wall);
   auto head = head_of(*inode, moment.wall);

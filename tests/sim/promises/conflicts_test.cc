@@ -150,6 +150,18 @@ TEST(Conflicts, TheRemovalOfAnExtendedAttributeYieldsToANewValue) {
   EXPECT_TRUE(field.has(bed, 3));
 }
 
+TEST(Conflicts, ACachedModeYieldsAlsoBehindChangesInTheJournal) {
+  Bed bed;
+  const auto handle = bed.open_for_caching(bed.file);
+  bed.far.cut_off();
+  for (unsigned value = 0; value < 8; ++value) xattr_field("user.one").set(bed, bed.far, value);
+  bed.set(bed.far, {.mode = 2});
+  bed.set(bed.near, {.mode = 3});
+  returns_with_loss(bed);
+  Bed::fsync(bed.far, handle, bed.file);
+  EXPECT_EQ(bed.stat().mode(), 3U);
+}
+
 TEST(Conflicts, ACachedModeYieldsAfterASecondRevocation) {
   Bed bed;
   bed.set_dirsync();

@@ -64,6 +64,7 @@ class Delegations {
   bool holds(Ino dir) const { return records_.holds(dir); }
   /// Returns true if this mount holds the directory's delegation, or will request it with its next change there.
   bool is_likely_held(Ino dir) { return holds(dir) || (is_on_a_run() && may_acquire() && policy_.may_speculate(dir)); }
+  std::optional<std::uint64_t> base_version(Ino ino) const { return records_.base_version(ino); }
   /// Returns true if a commit of this file would be applied locally.
   bool covers_contents(Ino file) const { return records_.has_contents(file) && records_.is_leased(file); }
   /// Keeps the record of a directory that this mount has just made, for a later acquire_new().
