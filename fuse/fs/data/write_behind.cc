@@ -261,6 +261,7 @@ void WriteBehind::take(const std::shared_ptr<InodeState>& inode, std::uint64_t o
   const Writing::Moment moment{core_.runtime().now(), core_.runtime().wall_now()};
   auto head = head_of(*inode, moment.wall);
   head.set_call(call);
+  head.mutable_written()->set_is_undelegated(!inode->appending.is_on() && !core_.writers.may_write_behind(*inode));
   const bool is_coded = core_.client.is_erasure_coded();
   auto block_bytes = is_coded ? kCodedStreamBlockBytes : kStreamBlockBytes;
   // Only a slow link gets smaller blocks. A slow disk would have more to sync.
@@ -295,7 +296,8 @@ void WriteBehind::take_again(const std::shared_ptr<InodeState>& inode, const std
       inode->writing.set(written.attributes(), moment);
     else
       inode->writing.write(written.offset(), memo.text(), moment);
-    if (!waiting.contains(head.call())) inode->writing.acknowledged();
+    // A mapped page stays dirty after a failed commit. As write-back it would conflict with earlier writes of others.
+    if (!waiting.contains(head.call()) && !written.is_undelegated()) inode->writing.acknowledged();
     for (const auto& upload : inode->writing.seal_full()) store(inode, upload);
     if (inode->writing.unsent().end() == inode->appending.unanswered_end()) inode->writing.seal_all();
   }

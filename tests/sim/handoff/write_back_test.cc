@@ -219,6 +219,24 @@ TEST(RestartOnARelaxedRing, WhatTheLastWorkerWroteIsSyncedOrItsLossIsReported) {
   EXPECT_GT(losses, 0);
 }
 
+TEST_F(RestartWithDirsync, AMappedPageWhoseCommitHasFailedIsNoConflictWithEarlierWrites) {
+  const auto handle = open(file);
+  write(near, "333");
+  ASSERT_EQ(sync(near), Errc::ok);
+  ASSERT_EQ(pread(handle), "333");
+  network().options().refuse = [](const SimHost&, const Request& request) {
+    return request.header.has_put_block() ? Error{Errc::io_error, "refused"} : Result<void>();
+  };
+  const auto pages = Bytes::take(std::string(256U << 10, 'M'));
+  ASSERT_TRUE(syscall([&] { return files().write(handle, 0, pages, number, Source::mapping); }));
+  ASSERT_EQ(stat().size(), 3U);
+  kill_worker();
+  network().options().refuse = {};
+  start_worker();
+  fsync(handle);
+  EXPECT_EQ(stat().size(), pages.size());
+}
+
 TEST_F(RestartWithDirsync, TheRestOfASplitCommitStaysDirty) {
   constexpr std::uint64_t kPieces = 1100, kStride = 100;
   const auto handle = open_as_writer();
