@@ -111,14 +111,7 @@ BlockClient::Route BlockClient::route_for(ArcNumber arc, std::string_view block,
 }
 
 BlockClient::Route BlockClient::ranked(Route route, PeerHealth::Transfer kind, std::size_t bytes) {
-  if (kind == PeerHealth::Transfer::put && !putting_.empty() && route.table) {
-    // The first holder sends the further replicas, so a stream is as fast as the busiest one's uplink.
-    const auto by_hash = route.nodes;
-    std::ranges::sort(route.nodes, {}, [&](NodeIndex node) {
-      return std::pair(putting_.count(route.table->nodes[node].peer().node()), std::ranges::find(by_hash, node));
-    });
-  }
-  if (route.table) rank_holders(router_, *route.table, route.nodes, kind, bytes);
+  if (route.table) rank_holders(router_, *route.table, route.nodes, kind, bytes, putting_);
   return route;
 }
 
@@ -139,7 +132,8 @@ awaitable<Result<Reply>> BlockClient::call_holder(wire::Peer holder, Request req
   co_return reply;
 }
 
-/// The first reply wins. An error counts once no other call is left.
+/// The calls of one hedged request. It succeeds with the first of them, and fails with the last or with a final
+/// refusal.
 struct BlockClient::Race {
   int running = 0;
   OneShot<Result<Reply>> done;

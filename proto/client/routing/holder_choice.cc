@@ -12,7 +12,7 @@ constexpr std::size_t kLocalPutBytesMax = 512U << 10;
 }  // namespace
 
 void rank_holders(Router& router, const PlacementTable& table, std::vector<NodeIndex>& holders,
-                  PeerHealth::Transfer kind, std::size_t bytes) {
+                  PeerHealth::Transfer kind, std::size_t bytes, const std::multiset<std::string>& putting) {
   auto& health = router.health();
   const auto now = router.runtime().now();
   std::erase_if(holders, [&](NodeIndex node) { return health.is_suspect(table.nodes[node].peer()); });
@@ -22,7 +22,7 @@ void rank_holders(Router& router, const PlacementTable& table, std::vector<NodeI
 
   struct Rank {
     bool is_unheard, is_behind, is_remote, is_slow, is_in_other_zone;
-    std::size_t place;
+    std::size_t load, place;
     NodeIndex node;
     auto operator<=>(const Rank&) const = default;
   };
@@ -35,8 +35,10 @@ void rank_holders(Router& router, const PlacementTable& table, std::vector<NodeI
     const bool is_unheard = health.is_unheard(peer.node());
     REACHED_IF(is_unheard, "block request avoids a node that a leader does not hear");
     const bool is_near = (kind == PeerHealth::Transfer::read || bytes <= kLocalPutBytesMax) && router.is_local(at);
+    // The first holder sends the further replicas, so a stream is as fast as the busiest one's uplink.
+    const auto load = kind == PeerHealth::Transfer::put ? putting.count(peer.node()) : 0;
     ranks.push_back({is_unheard || health.relay_for(at), false, !is_near, health.is_slow(at),
-                     !health.is_in_own_zone(at), i, holders[i]});
+                     !health.is_in_own_zone(at), load, i, holders[i]});
   }
   // A retry is spent only on a node that it would reach.
   std::ranges::sort(ranks);

@@ -6,10 +6,10 @@
 
 namespace chordfs {
 
-/// Drops the suspects, and sorts the others: fast before slow, then this machine, then this zone. Equal ones keep their
-/// order.
+/// Drops the suspects, and sorts the others: fast before slow, then this machine, then this zone, then for a put the
+/// one that is least often in `putting`. Equal ones keep their order.
 void rank_holders(Router& router, const PlacementTable& table, std::vector<NodeIndex>& holders,
-                  PeerHealth::Transfer kind, std::size_t bytes);
+                  PeerHealth::Transfer kind, std::size_t bytes, const std::multiset<std::string>& putting);
 
 /// Hedged calls may add a twentieth to the bytes transferred, so they cannot overload a ring that is merely busy.
 class HedgeBudget {
