@@ -28,10 +28,6 @@ struct BusyWhile {
 };
 
 constexpr int kCongestedRoundsOneIn = 16, kCongestedTimeoutFactor = 6;
-
-bool is_congested(const RingConfig& config) {
-  return config.is_congested && config.is_congested();
-}
 }  // namespace
 
 awaitable<void> Ring::maintain(Slot& slot) {
@@ -206,7 +202,7 @@ awaitable<Ring::Heard> Ring::query(Position position) {
   for (int attempt = 0; attempt < kTimeoutsUntilDead; ++attempt) {
     Request message{request(), {}};
     message.header.mutable_neighbours()->set_index(position.index);
-    const auto timeout = config_.call_timeout * (is_congested(config_) ? kCongestedTimeoutFactor : 1);
+    const auto timeout = config_.call_timeout * (config_.is_congested() ? kCongestedTimeoutFactor : 1);
     auto called = co_await transport_.call(position.at, std::move(message), timeout);
     auto reply = answered(std::move(called));
     if (reply) co_return read(reply->header.neighbours(), position);
@@ -269,7 +265,7 @@ void Ring::push(Slot& slot, Notice notice) {
 }
 
 bool Ring::skips_round() {
-  return is_congested(config_) && runtime_.below(kCongestedRoundsOneIn) != 0;
+  return config_.is_congested() && runtime_.below(kCongestedRoundsOneIn) != 0;
 }
 
 void Ring::poke(Slot& slot) {

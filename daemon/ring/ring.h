@@ -57,7 +57,7 @@ struct RingConfig {
   /// A node has said where it listens.
   std::function<void(const Uuid&, const Endpoint&)> on_met;
   /// While this returns true, most periodic rounds are skipped. Those that follow a change are not.
-  std::function<bool()> is_congested;
+  std::function<bool()> is_congested = [] { return false; };
 };
 
 /// Answer of find_successor: the owner's position, then those after it clockwise.

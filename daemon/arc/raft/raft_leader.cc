@@ -9,8 +9,8 @@ namespace chordfs {
 
 namespace {
 constexpr std::size_t kInFlightMax = 4U << 20;
-/// Where small messages overtake large ones, entries are refused and sent again without end. So from half as many
-/// rewinds on one message of entries is in flight, and at so many the next one waits for a tick.
+/// If heartbeats overtake entries, the follower rejects them, and the leader rewinds and resends in a loop. After half
+/// this many rewinds the leader stops pipelining, and after this many it resends only once per tick.
 constexpr int kRewindsMax = 8;
 /// The longest pause between two offers of leadership, in election timeouts.
 constexpr int kOfferPauseMax = 5;
