@@ -132,6 +132,8 @@ awaitable<void> SelfCheck::test_cpu_and_disk() {
   std::size_t better_cpus = 0, better_disks = 0;
   for (const auto& peer : peers) {
     const auto reply = co_await client_.call(peer, ping_request(client_.ring()), kTestTimeout);
+    // A lost ping does not show that this disk has recovered.
+    if (!reply && own_sync > 0 && found_.sync_microseconds() > 0) co_return;
     if (!reply) break;
     const auto& its = reply->header.ping();
     if (its.has_lag_microseconds() && its.lag_microseconds() < own_lag / kSlowFactor) ++better_cpus;
