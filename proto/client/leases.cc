@@ -38,7 +38,10 @@ LeaseKeeper::NodeState& LeaseKeeper::renew_at(ArcNumber arc, const Endpoint& nod
   auto [place, fresh] = nodes_.try_emplace(node);
   auto& state = place->second;
   state.session = session;
-  if (state.arcs.insert(arc).second) held.find_leader_at = runtime_.now() + kLeaseFor;
+  if (state.arcs.insert(arc).second) {
+    held.find_leader_at = runtime_.now() + kLeaseFor;
+    state.leads_all = false;
+  }
   if (fresh && !tasks_.stopping()) tasks_.spawn("renew leases", renew(node));
   return state;
 }
@@ -92,8 +95,13 @@ void LeaseKeeper::take(NodeState& state, const wire::Leases& leases, Time sent) 
     state.done.clear();
     for (auto arc : state.arcs) held_[arc].stamp = 0;
   }
-  for (const auto& one : leases.held())
-    if (state.arcs.contains(one.arc())) renewed(held_[one.arc()], one.term(), sent);
+  std::size_t confirmed = 0;
+  for (const auto& one : leases.held()) {
+    if (!state.arcs.contains(one.arc())) continue;
+    renewed(held_[one.arc()], one.term(), sent);
+    ++confirmed;
+  }
+  state.leads_all = confirmed == state.arcs.size();
 }
 
 Request LeaseKeeper::request_to(const NodeState& state) const {
@@ -166,9 +174,10 @@ awaitable<void> LeaseKeeper::renew(Endpoint node) {
       return std::max(held.used, flushed_at) + kLeaseIdle < last_sent || held.node != node;
     });
     if (state.arcs.empty() || tasks_.stopping()) break;
-    find_leaders(node, state);
     has_backed_off = backs_off(state, has_backed_off);
-    if (has_backed_off) {
+    if (!has_backed_off || !state.leads_all) find_leaders(node, state);
+    // A new leader waits only kWriterGrace for the first renewal.
+    if (has_backed_off && std::ranges::none_of(state.arcs, [this](ArcNumber arc) { return held_[arc].term == 0; })) {
       REACHED("renewals back off on a full link");
       co_await runtime_.sleep(std::max<Duration>(last_sent + kBackedOffRenewalEvery - sent, 0s));
       if (held_.empty()) break;
@@ -241,6 +250,7 @@ awaitable<void> LeaseKeeper::renew_once(Endpoint node, Request request, OneShot<
   if (state == nodes_.end() || state->second.incarnation != incarnation) co_return;
   if (!is_good) {
     state->second.took = {};
+    state->second.leads_all = false;
     co_return;
   }
   const auto& leases = reply->header.leases();

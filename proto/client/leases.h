@@ -77,6 +77,7 @@ class LeaseKeeper {
     std::uint64_t told = 0;
     std::uint64_t peers = 0;
     Time answered_at{};                           ///< It last answered a program's request then.
+    bool leads_all = false;                       ///< The last renewal has confirmed all of `arcs`.
     Duration took{};                              ///< The last renewal took so long.
     std::map<std::uint64_t, std::uint64_t> done;  ///< Recalls that it may not have heard yet: number → inode.
   };

@@ -35,18 +35,23 @@ class LeaseKeeping : public testing::Test, public LeaseHolder {
     *reply.header.mutable_leases() = leases;
     co_return reply;
   }
+  awaitable<std::optional<Endpoint>> find_leader() {
+    ++lookups;
+    co_return leader;
+  }
 
   World world{1};
   TaskGroup tasks{world.runtime()};
   const Endpoint node{"node", 1};
   wire::Leases leases;
-  int recalls = 0, renewals = 0;
+  int recalls = 0, renewals = 0, lookups = 0;
+  std::optional<Endpoint> leader;
   bool is_recall_done = false, is_congested = false;
   LeaseKeeper keeper{world.runtime(),
                      tasks,
                      {.call = [this](Endpoint, Request request, Duration) { return serve(std::move(request)); },
                       .is_open = [](std::uint64_t) { return false; },
-                      .find_leader = [](ArcNumber) -> awaitable<std::optional<Endpoint>> { co_return std::nullopt; },
+                      .find_leader = [this](ArcNumber) { return find_leader(); },
                       .is_congested = [this] { return is_congested; },
                       .holder = this}};
 };
@@ -70,6 +75,21 @@ TEST_F(LeaseKeeping, OnAFullLinkALapsedLeaseIsRenewedSeldomUntilAProgramAsks) {
   EXPECT_EQ(renewals_in_3_s(), 5);
   keeper.answered(0, node, 1, {});
   EXPECT_GT(renewals_in_3_s(), 20);
+}
+
+TEST_F(LeaseKeeping, ABackoffDelaysNoRenewalWithANewLeader) {
+  is_congested = true;
+  leases.mutable_held(0)->set_arc(1);
+  world.run_for(2s);
+  leases.mutable_held(0)->set_arc(0);
+  world.run_for(1s);
+  lookups = 0;
+  world.run_for(3s);
+  EXPECT_EQ(lookups, 0) << "the node confirms that it leads";
+  leader = {"other", 1};
+  leases.mutable_held(0)->set_arc(1);
+  world.run_for(kLeaseHold + 1ms);
+  EXPECT_NE(keeper.incarnation({"other", 1}), 0U);
 }
 
 TEST_F(LeaseKeeping, NoAnswerOutlastsATermAnIncarnationALapseOrALeader) {
