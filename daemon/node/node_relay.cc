@@ -1,4 +1,5 @@
 // This part of the Node helps others to test their links, and to get around a broken one.
+#include "daemon/node/blocks/block_service.h"
 #include "daemon/node/cluster/self_check.h"
 #include "daemon/node/node.h"
 #include "proto/base/reached.h"
@@ -51,6 +52,13 @@ awaitable<Reply> Node::relay(Request request, Sender sender) {
       co_return error_reply({Errc::bad_message, "only the one-way messages of nodes are relayed"});
     transport_.post(std::move(to), std::move(request));
     co_return Reply();
+  }
+  if (const auto& put = carried.put_block(); put.passed_on() && request.payload.empty()) {
+    auto get = whole_block(put.arc(), put.block(), Priority::user);
+    get.set_here(true);
+    auto own = co_await block_service_->get(std::move(get));
+    if (!own) co_return error_reply(own.error());
+    request.payload = std::move(own->payload);
   }
   auto reply = co_await transport_.call(std::move(to), std::move(request), timeout);
   co_return reply ? *std::move(reply) : error_reply(reply.error());

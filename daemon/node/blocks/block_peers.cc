@@ -3,12 +3,32 @@
 #include <fmt/core.h>
 
 #include "proto/rpc/endpoint.h"
+#include "proto/rpc/health/relay.h"
 
 namespace chordfs {
 
 namespace {
 constexpr Duration kDownAfter = 5s, kComparisonTimeout = 3s, kHeardLately = 1s;
+
+Request shard_request(const PlacementTable& table, ShardPlace place, const std::string& block, const BlockPart& shard,
+                      Priority priority) {
+  Request request{.header = {}, .payload = shard.bytes};
+  auto& put = *request.header.mutable_put_block();
+  put.set_arc(table.arc);
+  put.set_block(block);
+  put.set_crc(shard.checksum());
+  put.set_passed_on(true);
+  put.set_version(table.version);
+  put.set_priority(std::to_underlying(priority));
+  put.mutable_to()->mutable_peer()->set_node(table.nodes[place.node].peer().node());
+  if (place.shard.is_fragment()) {
+    put.set_shard(place.shard.number());
+    put.set_block_length(shard.block_length);
+    put.set_block_crc(shard.block_crc);
+  }
+  return request;
 }
+}  // namespace
 
 wire::GetBlock whole_block(ArcNumber arc, std::string block, Priority priority) {
   wire::GetBlock get;
@@ -42,6 +62,10 @@ std::optional<Duration> BlockPeers::pinged_for(const PlacementTable& table, Node
 
 bool BlockPeers::is_slow(const PlacementTable& table, NodeIndex node) {
   return health_.has_faults() && health_.is_slow(endpoint_of(address_of(table.nodes[node].peer())));
+}
+
+bool BlockPeers::is_relayed(const PlacementTable& table, NodeIndex node) {
+  return health_.has_faults() && health_.relay_for(endpoint_of(address_of(table.nodes[node].peer())));
 }
 
 bool BlockPeers::is_moving(const PlacementTable& table, NodeIndex node) {
@@ -80,21 +104,18 @@ awaitable<Result<BlockPart>> BlockPeers::read(TablePtr table, NodeIndex node, wi
 
 awaitable<Result<Reply>> BlockPeers::write(const PlacementTable& table, ShardPlace place, const std::string& block,
                                            const BlockPart& shard, Priority priority, Duration timeout) {
-  Request request{.header = {}, .payload = shard.bytes};
-  auto& put = *request.header.mutable_put_block();
-  put.set_arc(table.arc);
-  put.set_block(block);
-  put.set_crc(shard.checksum());
-  put.set_passed_on(true);
-  put.set_version(table.version);
-  put.set_priority(std::to_underlying(priority));
-  put.mutable_to()->mutable_peer()->set_node(table.nodes[place.node].peer().node());
-  if (place.shard.is_fragment()) {
-    put.set_shard(place.shard.number());
-    put.set_block_length(shard.block_length);
-    put.set_block_crc(shard.block_crc);
-  }
-  return call(table, place.node, std::move(request), timeout);
+  return call(table, place.node, shard_request(table, place, block, shard, priority), timeout);
+}
+
+awaitable<Result<Reply>> BlockPeers::write_from(NodeIndex source, TablePtr table, ShardPlace place, std::string block,
+                                                BlockPart replica, Duration timeout) {
+  auto request = shard_request(*table, place, block, replica, Priority::user);
+  request.header.set_ring(client_.ring().bytes());
+  request.payload = {};
+  const auto to = endpoint_of(address_of(table->nodes[place.node].peer()));
+  const auto relay = endpoint_of(address_of(table->nodes[source].peer()));
+  co_return answered(
+      unwrap_reply(to, co_await client_.call(relay, wrap_for_relay(to, std::move(request), timeout), timeout)));
 }
 
 void BlockPeers::post(const wire::Peer& to, wire::PlacementNews news) {

@@ -11,7 +11,7 @@
 #include "daemon/store/blocks/block_file.h"
 #include "daemon/store/blocks/io_scheduler.h"
 #include "proto/client/bucket_comparison.h"
-#include "proto/rpc/health/peer_health.h"
+#include "proto/client/ring_client.h"
 
 namespace chordfs {
 
@@ -29,8 +29,12 @@ class BlockPeers {
     std::function<Time(const Uuid&)> last_heard;
   };
 
-  BlockPeers(Runtime& runtime, PeerHealth& health, wire::Peer self, Hooks hooks)
-      : runtime_(runtime), health_(health), self_(std::move(self)), hooks_(std::move(hooks)) {}
+  BlockPeers(RingClient& client, wire::Peer self, Hooks hooks)
+      : client_(client),
+        runtime_(client.runtime()),
+        health_(client.health()),
+        self_(std::move(self)),
+        hooks_(std::move(hooks)) {}
 
   const wire::Peer& self() const { return self_; }
   NodeIndex self_in(const PlacementTable& table) const { return table.index_of(self_.node()); }
@@ -41,6 +45,7 @@ class BlockPeers {
   bool is_suspect(const PlacementTable& table, NodeIndex node) { return silent_for(table, node).has_value(); }
   std::optional<Duration> pinged_for(const PlacementTable& table, NodeIndex node);
   bool is_slow(const PlacementTable& table, NodeIndex node);
+  bool is_relayed(const PlacementTable& table, NodeIndex node);
   bool is_moving(const PlacementTable& table, NodeIndex node);
   /// Returns true if the node follows an arc that is led here, and has stopped answering its Raft messages.
   bool is_unheard(const PlacementTable& table, NodeIndex node) const;
@@ -52,6 +57,9 @@ class BlockPeers {
   awaitable<Result<BlockPart>> read(TablePtr table, NodeIndex node, wire::GetBlock get, Duration timeout);
   awaitable<Result<Reply>> write(const PlacementTable& table, ShardPlace place, const std::string& block,
                                  const BlockPart& shard, Priority priority, Duration timeout);
+  /// Has `source` send the replica that it has stored, instead of this node.
+  awaitable<Result<Reply>> write_from(NodeIndex source, TablePtr table, ShardPlace place, std::string block,
+                                      BlockPart replica, Duration timeout);
   void post(const wire::Peer& to, wire::PlacementNews news);
   /// Returns a comparison among the nodes that these buckets list.
   BucketComparison compare(const TablePtr& table, const Buckets& buckets);
@@ -59,6 +67,7 @@ class BlockPeers {
  private:
   wire::Peer address_of(const wire::Peer& listed);
 
+  RingClient& client_;
   Runtime& runtime_;
   PeerHealth& health_;
   const wire::Peer self_;

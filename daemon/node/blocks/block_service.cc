@@ -24,7 +24,7 @@ BlockService::BlockService(RingClient& client, Arcs& arcs, BlockStore& store, co
       settings_(settings),
       options_(std::move(options)),
       tables_(client, options_.is_upgraded, std::bind_front(&BlockService::table_changed, this)),
-      peers_(runtime_, client.health(), options_.self, options_.network),
+      peers_(client, options_.self, options_.network),
       roster_(roster),
       table_keeper_(runtime_, arcs, tables_, roster_, peers_),
       finder_(runtime_, tables_, peers_),

@@ -6,6 +6,7 @@
 
 #include "daemon/store/blocks/reed_solomon.h"
 #include "proto/base/reached.h"
+#include "proto/base/tunable.h"
 #include "proto/state/defects.h"
 
 namespace chordfs {
@@ -19,6 +20,8 @@ constexpr int kLagFactor = 4, kLagsMax = 3;
 /// A holder to which bytes move lags only beside a quick quorum, and by this larger factor.
 constexpr int kSlowLinkFactor = 10;
 constexpr Duration kFastQuorumMax = 150ms;
+/// A smaller replica is sent twice sooner than it is synced twice in a row.
+TUNABLE(std::size_t, kChainedBytesMin, 128U << 10, 1024);
 
 bool is_lack_of_quorum(Errc code) {
   return code == Errc::busy || code == Errc::unavailable || code == Errc::timed_out || code == Errc::disk_full;
@@ -112,6 +115,7 @@ awaitable<Result<void>> BlockWriter::store(std::shared_ptr<Put> put, BlockPart w
     co_return Error{Errc::unavailable, "too few nodes answer to store the block's fragments"};
   }
   CO_TRY(const auto shards, encode_block(put->layout, whole));
+  if (!put->layout.is_coded() && whole.bytes.size() >= kChainedBytesMin) put->chain = choose_chain(*put);
   for (const auto& place : places) tasks_.spawn("send a shard", send(put, place, shards[place.shard.slot]));
   std::size_t in_backlog = 0;
   const AtEnd end([&] { backlog_bytes_ -= in_backlog; });
@@ -144,23 +148,23 @@ std::optional<Result<void>> BlockWriter::verdict(Put& put) {
     return Result<void>(code, fmt::format("most holders of block {} {}", hex(put.block), why));
   };
   const auto waited = runtime_.now() - put.began;
-  const auto is_moving = [&](const auto& one) {
+  const auto is_under_way = [&](const auto& one) {
     return one.second == State::waiting && is_on_full_link(put, one.first);
   };
-  if (waited >= kSlowCallAfter && std::ranges::any_of(put.states, is_moving)) put.moved_at = runtime_.now();
+  if (waited >= kSlowCallAfter && std::ranges::any_of(put.states, is_under_way)) put.moved_at = runtime_.now();
   if (planted(Defect::put_acknowledged_early) && put.count(State::stored) > 0) return Result<void>();
   if (is_quorum(put, [](NodeIndex, State state) { return state == State::stored; })) {
     put.quorum_at = put.quorum_at.value_or(runtime_.now());
     // An earlier put may have waited for the same holder already.
     const auto is_worth_waiting = [&](const auto& one) {
       if (one.second != State::waiting || is_lagging(put, one.first)) return false;
-      return is_moving(one) ||
+      return is_under_way(one) ||
              (waited < kStragglerWait && !peers_.is_unheard(*put.table, one.first) &&
               peers_.pinged_for(*put.table, one.first).value_or(0s) < kStragglerWait - kSlowCallAfter);
     };
     // A holder whose disk hangs would show its lag only when the call times out.
     for (const auto& one : put.states)
-      if (one.second == State::waiting && waited >= kStragglerWait && !is_moving(one))
+      if (one.second == State::waiting && waited >= kStragglerWait && !is_under_way(one))
         note_lag(put, put.table->nodes[one.first].peer().node());
     if (std::ranges::none_of(put.states, is_worth_waiting)) return Result<void>();
     return std::nullopt;
@@ -185,7 +189,7 @@ bool BlockWriter::is_on_full_link(const Put& put, NodeIndex node) {
   const auto for_quorum = put.quorum_at.value_or(Time::max()) - put.began;
   const bool is_far_behind = for_quorum < kFastQuorumMax &&
                              runtime_.now() - put.began > std::max(kStragglerWait, kSlowLinkFactor * for_quorum);
-  return !is_far_behind && peers_.is_moving(*put.table, node);
+  return !is_far_behind && is_moving(put, node);
 }
 
 bool BlockWriter::is_lagging(const Put& put, NodeIndex node) {
@@ -198,9 +202,8 @@ bool BlockWriter::is_lagging(const Put& put, NodeIndex node) {
 
 bool BlockWriter::is_spared(const Put& put, NodeIndex node) {
   const auto is_in_time = [&](NodeIndex other, State state) {
-    return state == State::stored ||
-           (state == State::waiting && !is_lagging(put, other) &&
-            (runtime_.now() < put.began + kStragglerWait || peers_.is_moving(*put.table, other)));
+    return state == State::stored || (state == State::waiting && !is_lagging(put, other) &&
+                                      (runtime_.now() < put.began + kStragglerWait || is_moving(put, other)));
   };
   return is_lagging(put, node) && sending_.contains(put.table->nodes[node].peer().node()) && is_quorum(put, is_in_time);
 }
@@ -216,6 +219,45 @@ void BlockWriter::note_lag(const Put& put, const std::string& node) {
   REACHED_IF(lags == kLagsMax, "puts stop waiting for a slow holder");
 }
 
+bool BlockWriter::is_moving(const Put& put, NodeIndex node) {
+  return peers_.is_moving(*put.table, put.chain && put.chain->tail == node ? put.chain->source : node);
+}
+
+std::optional<BlockWriter::Chain> BlockWriter::choose_chain(const Put& put) {
+  const auto& table = *put.table;
+  std::vector<NodeIndex> others;
+  for (const auto& [node, state] : put.states)
+    if (node != peers_.self_in(table) && !peers_.is_suspect(table, node) && !is_lagging(put, node))
+      others.push_back(node);
+  if (others.size() < 2) return std::nullopt;
+  const auto [source, tail] = std::ranges::minmax(others, {}, [&](NodeIndex node) {
+    return std::pair(peers_.is_relayed(table, node), sending_.count(table.nodes[node].peer().node()));
+  });
+  // If only one transfer is slow, the bottleneck is at its other end.
+  const bool is_uplink_full = is_moving(put, source) && is_moving(put, tail);
+  if (peers_.is_relayed(table, source) || !(is_uplink_full || peers_.is_relayed(table, tail))) return std::nullopt;
+  return Chain{source, tail};
+}
+
+awaitable<Result<Reply>> BlockWriter::write(std::shared_ptr<Put> put, ShardPlace place, BlockPart shard,
+                                            Duration timeout) {
+  if (put->chain && put->chain->tail == place.node) {
+    const auto source = put->chain->source;
+    while (!put->result && put->states[source] == State::waiting && !is_lagging(*put, source) &&
+           (runtime_.now() < put->began + kSlowCallAfter || is_moving(*put, source)))
+      co_await put->changed.wait_for(runtime_, kReplicaRetry);
+    if (put->states[source] == State::stored) {
+      REACHED("replica is sent by another holder");
+      auto reply = co_await peers_.write_from(source, put->table, place, put->block, shard, timeout);
+      if (reply || put->result) co_return reply;
+    }
+    put->chain.reset();
+  }
+  const AtEnd sent(
+      [this, entry = sending_.insert(put->table->nodes[place.node].peer().node())] { sending_.erase(entry); });
+  co_return co_await peers_.write(*put->table, place, put->block, shard, Priority::user, timeout);
+}
+
 awaitable<void> BlockWriter::send(std::shared_ptr<Put> put, ShardPlace place, BlockPart shard) {
   const auto& peer = put->table->nodes[place.node].peer();
   auto& state = put->states[place.node];
@@ -224,8 +266,7 @@ awaitable<void> BlockWriter::send(std::shared_ptr<Put> put, ShardPlace place, Bl
       REACHED("put spares a slow holder");
       continue;
     }
-    const AtEnd sent([this, entry = sending_.insert(peer.node())] { sending_.erase(entry); });
-    const auto reply = co_await peers_.write(*put->table, place, put->block, shard, Priority::user, timeout);
+    const auto reply = co_await write(put, place, shard, timeout);
     const auto code = reply.code();
     if (reply && is_on_full_link(*put, place.node))
       lags_.erase(peer.node());

@@ -3,7 +3,8 @@
 // and goes on until the other holders have answered, are silent, or have had kStragglerWait without progress. Beyond
 // kBacklogBytesMax of such blocks the client waits for that too. A holder that is slow or keeps lagging is not waited
 // for: it gets one block at a time, and fetches the others later. A large block is stored in the table's code, or as
-// replicas while the quorum of that is out of reach.
+// replicas while the quorum of that is out of reach. While this node's uplink is full, or its link to a holder is
+// broken, that holder gets its replica from another one, as in chain replication.
 //
 // Owner: BlockService. Thread: the Runtime's. Call stop() before destruction.
 // Errors: not_owner (a holder knows a later epoch), stale (the block was deleted), disk_full (no quorum has space),
@@ -49,6 +50,9 @@ class BlockWriter {
 
  private:
   enum class State : std::uint8_t { waiting, failing, full, stored };
+  struct Chain {
+    NodeIndex source, tail;
+  };
   struct Put {
     TablePtr table;
     std::string block;
@@ -60,6 +64,7 @@ class BlockWriter {
     Signal changed = {};
     std::optional<Time> quorum_at = {};
     Time moved_at = began;  ///< Bytes last moved to one of its holders then.
+    std::optional<Chain> chain = {};
 
     std::size_t count(State state) const;
   };
@@ -75,6 +80,9 @@ class BlockWriter {
   awaitable<void> coordinate(std::shared_ptr<Running> running, TablePtr table, std::string block, BlockPart whole);
   awaitable<Result<void>> store(std::shared_ptr<Put> put, BlockPart whole, Running& running);
   awaitable<void> send(std::shared_ptr<Put> put, ShardPlace place, BlockPart shard);
+  std::optional<Chain> choose_chain(const Put& put);
+  awaitable<Result<Reply>> write(std::shared_ptr<Put> put, ShardPlace place, BlockPart shard, Duration timeout);
+  bool is_moving(const Put& put, NodeIndex node);
   /// Returns true if a quorum of the holders is among those that `counts` accepts.
   bool is_quorum(const Put& put, const std::function<bool(NodeIndex, State)>& counts) const;
   std::optional<Result<void>> verdict(Put& put);

@@ -82,8 +82,7 @@ class MockHolders : public StoreBed, public Transport {
   ScriptedArc arc{runtime};
   TableCache tables{arc, true, [](ArcNumber, const TablePtr&) {}};
   RingClient client{runtime, *this, {}};
-  BlockPeers peers{runtime,
-                   client.health(),
+  BlockPeers peers{client,
                    {},
                    {.call = std::bind_front(&RingClient::call_holder, &client),
                     .post = {},

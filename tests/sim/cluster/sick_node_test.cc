@@ -97,6 +97,26 @@ TEST_F(SickNode, ALinkThatIsCutInOneDirectionCostsNoReplica) {
   }
 }
 
+TEST_F(SickNode, ARelayThatHoldsABlockReceivesItOnce) {
+  network.cut_both(ring.host(sick), ring.host(order[1]));
+  use_for(12s);
+  const auto sent = [&] { return sent_by(sick) + sent_by(order[1]) + sent_by(order[2]); };
+  const auto before = sent();
+  put(30);
+  wait(1s);
+  EXPECT_EQ((sent() - before) / kBlock, 2U * 30);
+  EXPECT_TRUE(health().well());
+}
+
+TEST_F(SickNode, AHolderWithAFullUplinkSendsMostBlocksOnce) {
+  user.health().set_own_zone("zone1");
+  for (const auto* host : ring.members()) network.limit_uplink(*host, kMegabit);
+  put(8);
+  const auto before = sent_by(1);
+  put(24);
+  EXPECT_LT((sent_by(1) - before) / kBlock, 24U * 3 / 2);
+}
+
 TEST_F(SickNode, ARelayLendsNoRightsAndReachesOnlyNodes) {
   const auto relayed = [&](const Endpoint& to, const wire::Request& request) {
     return wrap_for_relay(to, {request, {}}, 1s).header;
@@ -243,7 +263,10 @@ TEST_F(SickNode, FullLinksCarryEachBlockOnceAndRaiseNoAlarm) {
   constexpr std::size_t kCount = 48;
   for (const auto& hosts : {std::vector{&console}, ring.members()}) {
     for (const auto* host : hosts) limit(*host, kMegabit);
-    const auto puts = [&] { return network.counters().request_kinds[wire::Request::kPutBlock].messages; };
+    const auto puts = [&] {
+      auto& kinds = network.counters().request_kinds;
+      return (kinds[wire::Request::kPutBlock].bytes + kinds[wire::Request::kRelay].bytes) / kBlock;
+    };
     const auto before = puts();
     EXPECT_LT(put(kCount), 1250ms * kCount * kBlock / kMegabit);
     wait(30s);
