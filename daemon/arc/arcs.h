@@ -174,7 +174,7 @@ class Arcs {
 
   void receive(const wire::RaftFrame& frame);
   /// The node has said that it listens there.
-  void met(const Uuid& node, const Endpoint& at) { messenger_.met(node, at); }
+  void met(const Uuid& node, const Endpoint& at) { messenger_.met(node, at, runtime_.now()); }
   /// Returns the same node with the address that it has given last.
   wire::Peer latest_address(wire::Peer peer) const { return messenger_.now(std::move(peer)); }
   /// When a Raft message last came from the node.

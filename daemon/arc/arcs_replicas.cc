@@ -272,7 +272,7 @@ std::set<Uuid> Arcs::silent_members() const {
 
 void Arcs::note_eviction(const Replica& member) {
   // A node that only cannot keep up with the log is replaced, too, but it is not lost.
-  const auto heard = std::max(started_at_, messenger_.last_heard(member.node));
+  const auto heard = messenger_.silent_since(member.node, started_at_);
   if (runtime_.now() - heard >= options_.evict_after / 2)
     news_.evicted(member.node, messenger_.address_of(member), heard);
 }
@@ -290,8 +290,8 @@ void Arcs::tell_news() {
   for (const auto& arc : all())
     for (const auto& member : arc->raft->view().everybody())
       if (member.node != self_ && !members.contains(member.node))
-        members[member.node] = {messenger_.address_of(member),
-                                std::max(started_at_, messenger_.last_heard(member.node)), silent.contains(member.node),
+        members[member.node] = {messenger_.address_of(member), messenger_.silent_since(member.node, started_at_),
+                                silent.contains(member.node),
                                 messenger_.is_leaving(member.node) || hooks_.is_in_maintenance(member.node)};
   for (const auto& [node, member] : members)
     if (member.silent) health_.check(member.at);
@@ -328,7 +328,7 @@ void Arcs::add_status(wire::Status& status, ArcRange range) const {
   for (const auto& [node, at] : silent) {
     // No brackets around an IPv6 address: older tools compare this text with one that they write without.
     status.add_suspected(fmt::format("{}:{}", at.host, at.port));
-    status.add_suspected_for(wire::milliseconds_of(now - std::max(started_at_, messenger_.last_heard(node))));
+    status.add_suspected_for(wire::milliseconds_of(now - messenger_.silent_since(node, started_at_)));
   }
   for (auto next = arcs_.lower_bound(range.from); next != arcs_.end() && next->first < range.to; ++next) {
     const auto& arc = next->second;

@@ -60,7 +60,7 @@ void Messenger::tell_woken(const Uuid& node, ArcNumber arc) {
 
 bool Messenger::heard(const Uuid& node, const wire::RaftFrame& frame, Time now) {
   if (nodes_.size() >= kNodesMax && !nodes_.contains(node)) nodes_.clear();
-  met(node, endpoint_of(frame.from()));
+  met(node, endpoint_of(frame.from()), now);
   auto& known = nodes_[node];
   known.leaving = frame.leaving();
   known.keeps_voters = frame.keeps_voters();
@@ -72,9 +72,10 @@ bool Messenger::heard(const Uuid& node, const wire::RaftFrame& frame, Time now) 
   return std::exchange(known.sequence, frame.sequence()) + 1 == frame.sequence() || frame.sequence() == 0;
 }
 
-void Messenger::met(const Uuid& node, const Endpoint& at) {
+void Messenger::met(const Uuid& node, const Endpoint& at, Time now) {
   if (nodes_.size() >= kNodesMax && !nodes_.contains(node)) return;
   auto& known = nodes_[node];
+  if (known.at.port == 0) known.first_met = now;
   known.moved = known.moved || (known.at.port != 0 && known.at != at);
   known.at = at;
 }
@@ -127,6 +128,11 @@ bool Messenger::is_slow(const Uuid& node) const {
 Duration Messenger::steady_for(const Uuid& node) const {
   const auto known = nodes_.find(node);
   return known == nodes_.end() ? Duration() : known->second.heard - known->second.steady_since;
+}
+
+Time Messenger::silent_since(const Uuid& node, Time started) const {
+  const auto known = nodes_.find(node);
+  return known == nodes_.end() ? started : std::max({started, known->second.first_met, known->second.heard});
 }
 
 Time Messenger::last_heard(const Uuid& node) const {

@@ -44,7 +44,7 @@ class Messenger {
   /// Returns true if no frame of the node was lost since the last one.
   bool heard(const Uuid& node, const wire::RaftFrame& frame, Time now);
   /// The node listens there: it has told the ring so.
-  void met(const Uuid& node, const Endpoint& at);
+  void met(const Uuid& node, const Endpoint& at, Time now);
   /// Where the node is, as far as it has said so; else where it was when it became a member.
   Endpoint address_of(const Replica& replica) const;
   /// The same node with the address that it gave last.
@@ -64,13 +64,15 @@ class Messenger {
   Duration steady_for(const Uuid& node) const;
   /// The beginning of the clock if never.
   Time last_heard(const Uuid& node) const;
+  /// A node that has never sent a frame counts from when it was first met, and none from before `started`.
+  Time silent_since(const Uuid& node, Time started) const;
 
   struct Node {
     Endpoint at;
     bool moved = false, leaving = false, keeps_voters = false, is_slow = false;
     Room room = Room::growth;
     Duration sync_time{};
-    Time heard{}, steady_since{};
+    Time first_met{}, heard{}, steady_since{};
     std::uint64_t sequence = 0;
   };
   /// What each has said of itself last.
