@@ -200,6 +200,8 @@ class Node {
   bool serving_ = false;
   bool boot_noted_ = false, is_roster_started_ = false;
   OneShot<Result<void>> ended_;
+  Semaphore one_status_{1};
+  Time next_status_at_{};
   TaskGroup tasks_;
 };
 

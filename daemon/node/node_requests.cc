@@ -22,6 +22,8 @@ namespace chordfs {
 
 namespace {
 TUNABLE(ArcNumber, kArcsPerStatusMax, 1024, 1);
+constexpr int kStatusRestFactor = 3;
+constexpr Duration kStatusRestMax = 150ms;
 
 /// How long this node may take: as long as the sender waits, less the way there and back.
 Duration answer_within(const wire::Request& request) {
@@ -449,7 +451,14 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   status.mutable_metadata_damage()->set_store(store_watch_->damage().has_value());
   arcs_->add_damage(*status.mutable_metadata_damage());
   add_lost_nodes(status);
-  add_arcs(status, request);
+  {
+    // Otherwise a few monitors take all the time of a node that is short of CPU, and it loses its arcs.
+    const auto turn = co_await one_status_.acquire();
+    if (runtime_.now() < next_status_at_) co_await runtime_.sleep(next_status_at_ - runtime_.now());
+    const auto began = runtime_.now();
+    add_arcs(status, request);
+    next_status_at_ = runtime_.now() + std::min(kStatusRestFactor * (runtime_.now() - began), kStatusRestMax);
+  }
   trees_->trash().add_status(status);
   status.set_settings(settings_->known().number());
   status.set_needs_verify(settings_->known().needs_verify());

@@ -1,5 +1,7 @@
 #include "proto/wire/placement_table.h"
 
+#include <google/protobuf/io/coded_stream.h>
+
 #include <algorithm>
 #include <set>
 
@@ -13,6 +15,34 @@ constexpr std::size_t kRowHead = 4;
 constexpr int kSlotHintNumbers = 3;
 
 using RowNodes = boost::container::small_vector<NodeIndex, kFragmentsMax>;
+
+/// Returns nothing if one is malformed.
+std::vector<std::uint32_t> varints_in(const std::string& packed) {
+  google::protobuf::io::CodedInputStream in(reinterpret_cast<const std::uint8_t*>(packed.data()),
+                                            static_cast<int>(packed.size()));
+  std::vector<std::uint32_t> numbers;
+  numbers.reserve(packed.size());
+  while (!in.ExpectAtEnd())
+    if (!in.ReadVarint32(&numbers.emplace_back())) return {};
+  return numbers;
+}
+
+std::string packed_rows(std::span<const BucketRow> rows) {
+  constexpr std::size_t kNodeIndexBytesMax = 3;
+  std::size_t numbers = 0;
+  for (const auto& row : rows) numbers += kRowHead + row.listed().size() + row.hints().size() + row.slots().size();
+  std::vector<std::uint8_t> packed(numbers * kNodeIndexBytesMax);
+  auto* end = packed.data();
+  const auto add = [&end](std::size_t number) {
+    end = google::protobuf::io::CodedOutputStream::WriteVarint32ToArray(static_cast<NodeIndex>(number), end);
+  };
+  for (const auto& row : rows) {
+    for (const auto count : {row.min_copies(), row.holders().size(), row.formers().size(), row.hints().size()})
+      add(count);
+    for (const auto part : {row.holders(), row.formers(), row.hints(), row.slots()}) std::ranges::for_each(part, add);
+  }
+  return {packed.data(), end};
+}
 
 /// Reads `count` different nodes from the front of `rest`, and removes them there.
 std::optional<RowNodes> take_nodes(std::span<const std::uint32_t>& rest, std::size_t count, std::size_t nodes) {
@@ -86,7 +116,8 @@ Result<PlacementTable> PlacementTable::parse(const wire::Placement& from) {
     if (node.peer().node().size() != Uuid::kBytes || !identities.insert(node.peer().node()).second) return malformed();
     table.nodes.add(node.peer(), node.state());
   }
-  std::span<const std::uint32_t> rest(from.rows().data(), static_cast<std::size_t>(from.rows_size()));
+  const auto numbers = varints_in(from.rows());
+  std::span rest(numbers);
   for (auto& row : table.rows) {
     auto taken = take_row(rest, table.nodes.size(), table.layout);
     if (!taken) return malformed();
@@ -108,12 +139,7 @@ wire::Placement PlacementTable::to_wire() const {
   to.set_epoch(epoch);
   to.set_roster(roster);
   for (const auto& node : nodes) *to.add_nodes() = node;
-  for (const auto& row : rows) {
-    for (const auto count : {row.min_copies(), row.holders().size(), row.formers().size(), row.hints().size()})
-      to.add_rows(static_cast<std::uint32_t>(count));
-    for (const auto part : {row.holders(), row.formers(), row.hints(), row.slots()})
-      for (const auto node : part) to.add_rows(node);
-  }
+  to.set_rows(packed_rows(rows));
   to.set_layout(layout.number());
   for (const auto& hint : slot_hints)
     for (const auto number : std::array<std::uint32_t, kSlotHintNumbers>{hint.bucket, hint.slot, hint.node})

@@ -288,10 +288,10 @@ TEST(PlacementTable, SurvivesTheWireAndRefusesWhatIsMalformed) {
   table.epoch = table.version = 1;
   auto sent = table.to_wire();
   EXPECT_EQ(PlacementTable::parse(sent)->rows, table.rows);
-  sent.set_rows(4, 5);
+  sent.mutable_rows()->at(4) = 5;
   EXPECT_EQ(PlacementTable::parse(sent).code(), Errc::bad_message);
   sent = table.to_wire();
-  sent.mutable_rows()->RemoveLast();
+  sent.mutable_rows()->pop_back();
   EXPECT_EQ(PlacementTable::parse(sent).code(), Errc::bad_message);
 }
 
