@@ -146,6 +146,7 @@ class Node {
   void heard_of_roster(std::uint64_t number);
   void check_level(std::uint64_t roster);
   /// Adds the page of the lists by arc that the request asks for.
+  awaitable<Result<void>> add_arcs_in_turn(wire::Status& status, const wire::StatusRequest& request);
   void add_arcs(wire::Status& status, const wire::StatusRequest& request) const;
   void add_lost_nodes(wire::Status& status) const;
   void add_work(wire::NodeWork& work) const;
@@ -202,6 +203,7 @@ class Node {
   OneShot<Result<void>> ended_;
   Semaphore one_status_{1};
   Time next_status_at_{};
+  std::size_t chained_bytes_ = 0;  ///< This node is sending these for other coordinators.
   TaskGroup tasks_;
 };
 

@@ -8,6 +8,10 @@
 
 namespace chordfs {
 
+namespace {
+constexpr std::size_t kChainedBytesMax = 32U << 20;
+}
+
 awaitable<Reply> Node::ping(Request request) {
   auto reply = co_await ring_->handle(request.header);
   if (!reply.header.has_ping()) co_return reply;
@@ -53,11 +57,16 @@ awaitable<Reply> Node::relay(Request request, Sender sender) {
     transport_.post(std::move(to), std::move(request));
     co_return Reply();
   }
+  std::size_t chained = 0;
+  const AtEnd sent([&] { chained_bytes_ -= chained; });
   if (const auto& put = carried.put_block(); put.passed_on() && request.payload.empty()) {
     auto get = whole_block(put.arc(), put.block(), Priority::user);
     get.set_here(true);
     auto own = co_await block_service_->get(std::move(get));
     if (!own) co_return error_reply(own.error());
+    if (chained_bytes_ >= kChainedBytesMax)
+      co_return error_reply({Errc::busy, "this node is passing on too many blocks"});
+    chained_bytes_ += chained = own->payload.size();
     request.payload = std::move(own->payload);
   }
   auto reply = co_await transport_.call(std::move(to), std::move(request), timeout);

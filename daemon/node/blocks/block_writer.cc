@@ -22,6 +22,8 @@ constexpr int kSlowLinkFactor = 10;
 constexpr Duration kFastQuorumMax = 150ms;
 /// A smaller replica is sent twice sooner than it is synced twice in a row.
 TUNABLE(std::size_t, kChainedBytesMin, 128U << 10, 1024);
+/// A chain fails at a sick holder, or at one of a version before 0.5, so the next one would fail as well.
+constexpr Duration kChainRetryAfter = 30s, kSourceWaitMax = 15s;
 
 bool is_lack_of_quorum(Errc code) {
   return code == Errc::busy || code == Errc::unavailable || code == Errc::timed_out || code == Errc::disk_full;
@@ -149,7 +151,9 @@ std::optional<Result<void>> BlockWriter::verdict(Put& put) {
   };
   const auto waited = runtime_.now() - put.began;
   const auto is_under_way = [&](const auto& one) {
-    return one.second == State::waiting && is_on_full_link(put, one.first);
+    const bool has_just_begun =
+        put.chain && put.chain->tail == one.first && runtime_.now() < put.chain->forwarded_at + kStragglerWait;
+    return one.second == State::waiting && (has_just_begun || is_on_full_link(put, one.first));
   };
   if (waited >= kSlowCallAfter && std::ranges::any_of(put.states, is_under_way)) put.moved_at = runtime_.now();
   if (planted(Defect::put_acknowledged_early) && put.count(State::stored) > 0) return Result<void>();
@@ -224,6 +228,7 @@ bool BlockWriter::is_moving(const Put& put, NodeIndex node) {
 }
 
 std::optional<BlockWriter::Chain> BlockWriter::choose_chain(const Put& put) {
+  if (runtime_.now() < chain_failed_at_ + kChainRetryAfter) return std::nullopt;
   const auto& table = *put.table;
   std::vector<NodeIndex> others;
   for (const auto& [node, state] : put.states)
@@ -239,22 +244,35 @@ std::optional<BlockWriter::Chain> BlockWriter::choose_chain(const Put& put) {
   return Chain{source, tail};
 }
 
+awaitable<bool> BlockWriter::wait_for_source(std::shared_ptr<Put> put, NodeIndex source) {
+  auto uploads = runtime_.counts().of(kSlowUploadWaits);
+  for (auto until = put->began + kStragglerWait;
+       !put->result && put->states[source] == State::waiting && !is_lagging(*put, source) && runtime_.now() < until;) {
+    co_await put->changed.wait_for(runtime_, kReplicaRetry);
+    if (const auto now = runtime_.counts().of(kSlowUploadWaits); std::exchange(uploads, now) != now)
+      until = std::min(runtime_.now() + 2 * kStragglerWait, put->began + kSourceWaitMax);
+  }
+  co_return put->states[source] == State::stored;
+}
+
 awaitable<Result<Reply>> BlockWriter::write(std::shared_ptr<Put> put, ShardPlace place, BlockPart shard,
                                             Duration timeout) {
-  if (put->chain && put->chain->tail == place.node) {
-    const auto source = put->chain->source;
-    while (!put->result && put->states[source] == State::waiting && !is_lagging(*put, source) &&
-           (runtime_.now() < put->began + kSlowCallAfter || is_moving(*put, source)))
-      co_await put->changed.wait_for(runtime_, kReplicaRetry);
-    if (put->states[source] == State::stored) {
-      REACHED("replica is sent by another holder");
-      auto reply = co_await peers_.write_from(source, put->table, place, put->block, shard, timeout);
-      if (reply || put->result) co_return reply;
-    }
-    put->chain.reset();
-  }
+  const auto chain = put->chain && put->chain->tail == place.node ? put->chain : std::nullopt;
+  const bool has_source = chain && co_await wait_for_source(put, chain->source);
   const AtEnd sent(
       [this, entry = sending_.insert(put->table->nodes[place.node].peer().node())] { sending_.erase(entry); });
+  if (chain && has_source) {
+    REACHED("replica is sent by another holder");
+    put->chain = Chain{chain->source, chain->tail, runtime_.now()};
+    auto reply = co_await peers_.write_from(chain->source, put->table, place, put->block, shard, timeout);
+    if (reply) co_return reply;
+    chain_failed_at_ = runtime_.now();
+    put->chain.reset();
+    if (reply.code() != Errc::unreachable) co_return reply;
+  } else if (chain) {
+    chain_failed_at_ = runtime_.now();
+    put->chain.reset();
+  }
   co_return co_await peers_.write(*put->table, place, put->block, shard, Priority::user, timeout);
 }
 

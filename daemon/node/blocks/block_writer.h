@@ -52,6 +52,7 @@ class BlockWriter {
   enum class State : std::uint8_t { waiting, failing, full, stored };
   struct Chain {
     NodeIndex source, tail;
+    Time forwarded_at = Time::min();
   };
   struct Put {
     TablePtr table;
@@ -81,6 +82,8 @@ class BlockWriter {
   awaitable<Result<void>> store(std::shared_ptr<Put> put, BlockPart whole, Running& running);
   awaitable<void> send(std::shared_ptr<Put> put, ShardPlace place, BlockPart shard);
   std::optional<Chain> choose_chain(const Put& put);
+  /// Returns false if the source fails, or takes longer than this node's uplink explains.
+  awaitable<bool> wait_for_source(std::shared_ptr<Put> put, NodeIndex source);
   awaitable<Result<Reply>> write(std::shared_ptr<Put> put, ShardPlace place, BlockPart shard, Duration timeout);
   bool is_moving(const Put& put, NodeIndex node);
   /// Returns true if a quorum of the holders is among those that `counts` accepts.
@@ -100,6 +103,7 @@ class BlockWriter {
   std::map<std::string, int> lags_;     ///< These nodes have answered so many puts in a row long after the quorum.
   std::multiset<std::string> sending_;  ///< This has a node once for each shard that is on its way there.
   std::size_t backlog_bytes_ = 0;       ///< These are acknowledged, and still on their way to a holder.
+  Time chain_failed_at_ = Time::min();
   TaskGroup tasks_;
 };
 
