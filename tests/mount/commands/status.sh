@@ -49,8 +49,8 @@ ask_on() {
   # The questions overlap, because one that waits for a joining node may outlast the copying.
   (
     while [ ! -e "$work/enough" ]; do
-      [ "$(jobs -rp | wc -l)" -lt 4 ] || wait -n || true
-      chordfs status </dev/null >>"$work/answers" 2>&1 &
+      jobs -rp >"$work/asking"
+      if [ "$(wc -l <"$work/asking")" -lt 4 ]; then chordfs status </dev/null >>"$work/answers" 2>&1 & fi
       sleep 0.2
     done
     wait
