@@ -23,7 +23,7 @@ namespace chordfs {
 namespace {
 TUNABLE(ArcNumber, kArcsPerStatusMax, 1024, 1);
 constexpr int kStatusRestFactor = 3;
-constexpr Duration kStatusRestMax = 150ms;
+constexpr Duration kStatusRestMax = 150ms, kStatusQueuedMax = 1s;
 
 /// How long this node may take: as long as the sender waits, less the way there and back.
 Duration answer_within(const wire::Request& request) {
@@ -451,13 +451,10 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   status.mutable_metadata_damage()->set_store(store_watch_->damage().has_value());
   arcs_->add_damage(*status.mutable_metadata_damage());
   add_lost_nodes(status);
-  {
-    // Otherwise a few monitors take all the time of a node that is short of CPU, and it loses its arcs.
-    const auto turn = co_await one_status_.acquire();
-    if (runtime_.now() < next_status_at_) co_await runtime_.sleep(next_status_at_ - runtime_.now());
-    const auto began = runtime_.now();
+  if (request.placement()) {
+    CO_TRY_VOID(co_await add_arcs_in_turn(status, request));
+  } else {
     add_arcs(status, request);
-    next_status_at_ = runtime_.now() + std::min(kStatusRestFactor * (runtime_.now() - began), kStatusRestMax);
   }
   trees_->trash().add_status(status);
   status.set_settings(settings_->known().number());
@@ -470,6 +467,18 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   add_work(*status.mutable_work());
   if (request.blocks() && !transport_.is_offline()) CO_TRY_VOID(co_await add_file_counts(runtime_, *arcs_, status));
   co_return status;
+}
+
+/// Otherwise a few monitors take all the time of a node that is short of CPU, and it loses its arcs.
+awaitable<Result<void>> Node::add_arcs_in_turn(wire::Status& status, const wire::StatusRequest& request) {
+  const auto expires = runtime_.now() + kStatusQueuedMax;
+  const auto turn = co_await one_status_.acquire();
+  if (runtime_.now() > expires) co_return Error{Errc::busy, "this node has too many status requests"};
+  if (runtime_.now() < next_status_at_) co_await runtime_.sleep(next_status_at_ - runtime_.now());
+  const auto began = runtime_.now();
+  add_arcs(status, request);
+  next_status_at_ = runtime_.now() + std::min(kStatusRestFactor * (runtime_.now() - began), kStatusRestMax);
+  co_return Result<void>();
 }
 
 void Node::add_arcs(wire::Status& status, const wire::StatusRequest& request) const {

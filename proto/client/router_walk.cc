@@ -16,6 +16,7 @@ constexpr std::size_t kWalkNodesMax = 10'000;
 constexpr int kWalkParallel = 16;  // So that a few frozen nodes cost one timeout together.
 
 constexpr Duration kVisitTime = 2500ms;  // Enough for a busy node, which must not be reported as dead.
+constexpr Duration kBusyNodeWaitMax = 15s;
 
 }  // namespace
 
@@ -28,6 +29,7 @@ struct Router::Walk {
   std::set<std::string> out = {},
                         linked = {};  ///< The roster has evicted these, and other nodes have those as neighbours.
   int asking = 0;
+  std::optional<Endpoint> overloaded = {};
   Error last{Errc::unreachable, "no node answered"};
   Signal progress = {};
 
@@ -85,7 +87,25 @@ awaitable<Result<wire::Status>> Router::status_of(Endpoint node, wire::StatusReq
 
 awaitable<void> Router::visit(std::shared_ptr<Walk> walk, Endpoint node) {
   UnderWay asking(walk->asking, walk->progress);
-  auto status = co_await status_of(std::move(node), walk->request, kVisitTime);
+  Result<wire::Status> status;
+  bool was_shed = false;
+  for (const auto until = runtime_.now() + kBusyNodeWaitMax;;) {
+    const auto asked = runtime_.now();
+    const bool is_for_health = walk->request.placement();
+    const auto ping = runtime_.schedule(asked + kSlowCallAfter, [&] {
+      if (is_for_health) health_.check(node);
+    });
+    const AtEnd ended([&] { runtime_.cancel(ping); });
+    status = co_await status_of(node, walk->request, kVisitTime);
+    // An overloaded node sheds the request late, or answers only the ping. One that is starting refuses at once.
+    const bool is_late =
+        status.code() == Errc::busy || status.code() == Errc::timed_out || status.code() == Errc::unreachable;
+    const bool lives = !health_.is_suspect(node) && runtime_.now() >= asked + kSlowCallAfter;
+    if (!is_for_health || !is_late || !lives) break;
+    was_shed = was_shed || status.code() == Errc::busy;
+    if (runtime_.now() >= until) break;
+  }
+  if (!status && was_shed) walk->overloaded = node;
   if (status)
     walk->take(*std::move(status));
   else
@@ -111,6 +131,10 @@ awaitable<Result<std::vector<wire::Status>>> Router::walk(wire::StatusRequest re
     }
   }
   if (asks_.stopping()) co_return Error{Errc::cancelled, "cancelled while listing the ring's nodes"};
+  // A list without this node would report it as down.
+  if (walk->overloaded)
+    co_return Error{Errc::busy,
+                    "node " + walk->overloaded->text() + " runs, but is too busy to report its state: try again"};
   if (walk->found.empty() || walk->last.code == Errc::cancelled) co_return walk->last;
   std::vector<wire::Status> nodes;
   // An evicted node that only this client reaches, perhaps a revoked one, is no part of the ring. It may say why it is

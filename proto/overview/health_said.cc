@@ -15,7 +15,7 @@ namespace {
 constexpr std::size_t kNamedMax = 256;
 /// While arcs change hands a look may find nobody who leads them: worth another one.
 constexpr int kLooksMax = 5;
-constexpr Duration kLookAgainAfter = 300ms;
+constexpr Duration kLookAgainAfter = 300ms, kVisitSkewMax = 3s;
 
 /// A node whose first disk hangs has withdrawn from the ring, and what it says of its replicas is out of date.
 void drop_stalled(std::vector<wire::Status>& statuses) {
@@ -176,13 +176,15 @@ void look_for_voters(ArcHealth& arc, ArcNumber number, const Health& health,
   std::set<std::string> there;
   std::size_t voters = static_cast<std::size_t>(std::max(health.replicas, 1));
   std::uint64_t term = 0;
-  std::set<std::string> followed, answer;
+  std::set<std::string> followed, answer, named;
   for (const auto& status : statuses) answer.insert(status.peer().node());
   for (const auto& status : statuses)
     for (const auto& row : status.arcs()) {
       if (row.arc() != number || replica_role(row) == ReplicaRole::learner) continue;
       there.insert(status.peer().node());
       if (row.has_leader()) followed.insert(row.leader().node());
+      for (const auto& voter : row.voters())
+        if (answer.contains(voter.node())) named.insert(voter.node());
       if (row.voters_size() > 0 && row.term() >= term) {
         term = row.term();
         voters = static_cast<std::size_t>(row.voters_size());
@@ -193,6 +195,8 @@ void look_for_voters(ArcHealth& arc, ArcNumber number, const Health& health,
     }
   // Whoever is followed and answers is about to lead, or has just handed over.
   const bool known = std::ranges::any_of(followed, [&](const auto& node) { return answer.contains(node); });
+  // The nodes answer at different moments, so a voter's own answer may be from before its promotion.
+  if (arc.leaderless.value_or(kVisitSkewMax) < kVisitSkewMax) there.merge(named);
   arc.choosing = known || (!there.empty() && static_cast<int>(there.size()) >= majority_among(voters));
 }
 

@@ -252,6 +252,24 @@ TEST(Reports, CountNoLearnerAsAVoterAndBothSetsOfAJointView) {
   }
 }
 
+TEST(Reports, AllowForAnAnswerFromBeforeAPromotion) {
+  for (const unsigned leaderless : {100U, 5000U}) {
+    auto nodes = statuses(3);
+    for (auto& node : nodes) *node.mutable_arcs(0) = with_fields<Status::Arc>("state: 'learner'");
+    auto& row = *nodes[0].mutable_arcs(0);
+    row.set_state("voter");
+    row.set_leaderless(leaderless);
+    for (const auto& node : nodes) *row.add_voters() = node.peer();
+    EXPECT_EQ(health_of(Uuid(1, 2), ArcMap(0), nodes).arcs[0].choosing, leaderless == 100);
+  }
+}
+
+TEST(Reports, ANewNodeIsNotSilentFromBeforeItWasMet) {
+  Messenger messenger({}, {});
+  for (const auto at : {70s, 80s}) messenger.met(Uuid(1, 1), {"new", 1}, Time() + at);
+  EXPECT_EQ(messenger.silent_since(Uuid(1, 1), Time() + 1s), Time() + 70s);
+}
+
 TEST(Reports, AdviseRecoverAfterAMinuteAlsoIfNoReplicaIsLeft) {
   for (const int seconds : {59, 60}) {
     const auto node = with_fields<Status>(fmt::format("suspected: '10.0.0.9:6000' suspected_for: {}000", seconds));

@@ -117,6 +117,34 @@ TEST_F(SickNode, AHolderWithAFullUplinkSendsMostBlocksOnce) {
   EXPECT_LT((sent_by(1) - before) / kBlock, 24U * 3 / 2);
 }
 
+TEST_F(SickNode, AChainDoesNotWaitForASourceWhoseDiskHangs) {
+  user.health().set_own_zone("zone1");
+  for (const Index hung : {0U, 2U}) {
+    for (const auto* host : ring.members()) network.limit_uplink(*host, kMegabit);
+    put(8);
+    for (const auto* host : ring.members()) network.limit_uplink(*host, 0);
+    const auto usual = std::exchange(ring.disk(hung).options().latency.put_file, 20s);
+    EXPECT_LT(put(2), 3s);
+    ring.disk(hung).options().latency.put_file = usual;
+    wait(60s);
+  }
+}
+
+TEST_F(SickNode, ANodeThatShedsStatusRequestsIsAskedAgain) {
+  int shed = 0;
+  network.options().serves_refused = true;
+  network.options().latency = [&](const SimHost& from, const SimHost&) { return &from == &console ? 400ms : 0ms; };
+  network.options().refuse = [&](const SimHost&, const Request& request) -> Result<void> {
+    if (request.header.has_status() && ++shed < 8) return Error{Errc::busy, "too many status requests"};
+    return {};
+  };
+  EXPECT_EQ(world.run(user.walk_with_placement()).value_or(std::vector<wire::Status>()).size(), 3U);
+  shed = -1000;
+  EXPECT_THAT(world.run(user.walk_with_placement()).error().context, testing::HasSubstr("too busy to report"));
+  network.options().refuse = nullptr;
+  network.options().latency = nullptr;
+}
+
 TEST_F(SickNode, ARelayLendsNoRightsAndReachesOnlyNodes) {
   const auto relayed = [&](const Endpoint& to, const wire::Request& request) {
     return wrap_for_relay(to, {request, {}}, 1s).header;
