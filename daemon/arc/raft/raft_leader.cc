@@ -10,12 +10,20 @@ namespace chordfs {
 namespace {
 constexpr std::size_t kInFlightMax = 4U << 20;
 /// If heartbeats overtake entries, the follower rejects them, and the leader rewinds and resends in a loop. After half
-/// this many rewinds the leader stops pipelining, and after this many it resends only once per tick.
-constexpr int kRewindsMax = 8;
+/// this many rewinds the leader stops pipelining, and from this many on it pauses. Each tick takes one rewind off.
+constexpr int kRewindsMax = 8, kRewindPauseTicksMax = 30;
+/// Large entries count as several rewinds, so that their copies cannot fill a slow link.
+constexpr std::size_t kBytesPerRewind = 4096;
 /// The longest pause between two offers of leadership, in election timeouts.
 constexpr int kOfferPauseMax = 5;
 /// A damaged leader waits so long for a sound voter that is silent, and then serves what it can.
 constexpr int kSuccessorSilenceTicks = 100;
+
+/// The first rewind causes no pause, because the entries were probably lost.
+int with_rewind(int rewinds, std::size_t bytes) {
+  return std::min(rewinds + 1 + static_cast<int>(bytes / kBytesPerRewind),
+                  rewinds == 0 ? kRewindsMax - 1 : kRewindsMax + kRewindPauseTicksMax);
+}
 }  // namespace
 
 Raft::Progress& Raft::progress_of(const Replica& member) {
@@ -208,7 +216,7 @@ void Raft::on_append_reply(const Replica& from, const wire::RaftMessage& message
     if (refused <= progress.match || (progress.probing && refused != progress.next - 1)) return;
     REACHED("leader probes an earlier entry");
     progress.next = std::max(progress.match + 1, std::min(message.log_index() + 1, refused));
-    if (!std::exchange(progress.probing, true)) progress.rewinds = std::min(progress.rewinds + 1, kRewindsMax);
+    if (!std::exchange(progress.probing, true)) progress.rewinds = with_rewind(progress.rewinds, progress.in_flight);
     // Only now may the next message go: if each answer led to one, duplicates would breed (M3).
     progress.waiting = false;
     progress.in_flight = 0;
@@ -216,7 +224,10 @@ void Raft::on_append_reply(const Replica& from, const wire::RaftMessage& message
     return;
   }
   const auto index = message.log_index();
-  if (index > progress.match) progress.match = index;
+  if (index > progress.match) {
+    progress.match = index;
+    progress.rewinds = std::min(progress.rewinds, kRewindsMax - 1);
+  }
   if (progress.match == log_.last()) progress.rewinds = 0;
   while (!progress.sent.empty() && progress.sent.front().first <= progress.match) {
     progress.in_flight -= progress.sent.front().second;

@@ -48,10 +48,10 @@ TEST(Raft, LoneVoterCommitsWhatIsDurable) {
   EXPECT_EQ(group[1].committed_here(), *index);
 }
 
-TEST(Raft, EntriesThatAreOvertakenAreSentAgainOnceATick) {
+int copies_of_overtaken_entry(std::size_t bytes) {
   RaftGroup group({1, 2});
-  ASSERT_TRUE(group.elect(1));
-  const auto index = group[1].propose("x");
+  EXPECT_TRUE(group.elect(1));
+  const auto index = group[1].propose(std::string(bytes, 'x'));
   int copies = 0;
   for (int trip = 1; trip <= 1000; ++trip) {
     if (trip % 100 == 0) group[1].tick();
@@ -63,9 +63,14 @@ TEST(Raft, EntriesThatAreOvertakenAreSentAgainOnceATick) {
     }
     for (const auto& out : group[2].take_messages()) group[1].step(RaftGroup::uuid(2), out.message);
   }
-  EXPECT_LT(copies, 25);
-  group.tick(1, 4);
+  group.tick(1, 4 + static_cast<int>(bytes / 3000));
   EXPECT_EQ(group[1].commit(), *index);
+  return copies;
+}
+
+TEST(Raft, EntriesThatAreOvertakenAreSentAgainAtABoundedRate) {
+  EXPECT_LT(copies_of_overtaken_entry(1), 25);
+  EXPECT_LT(copies_of_overtaken_entry(40'000), 4);
 }
 
 TEST(Raft, MajorityCommitsWithoutTheThird) {
