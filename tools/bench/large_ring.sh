@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # This benchmark fills three nodes with many volumes that have quotas and snapshot schedules, and grows them into a large
-# ring on one machine. Then it restarts every node and runs `chordfs verify`, while programs write on all mounts. It prints
+# ring on one machine. Then it restarts every node and runs `chordfs verify`. Programs write on all mounts throughout. It prints
 # what that costs, and fails if a call does. It needs root, 12 GiB of memory and half an hour. CHORDFS_BIN names the folder
 # of the programs.
 #
@@ -72,6 +72,10 @@ step "$files files are written"
 seq -f /v%g "$volumes" | xargs -P 16 -I{} "$bin/chordfs" snapshot {} --every 5m --keep 24 >/dev/null
 step "all volumes have schedules"
 
+start_probe first m1 60
+append_everywhere &
+appender=$!
+background+=("$appender")
 chordfs rebalance pause >/dev/null
 for name in "${names[@]:3}"; do launch_node "$name" n1; done
 for name in "${names[@]:3}"; do node_serves "$name"; done
@@ -81,10 +85,6 @@ has_settled() { sleep 10 && whole n1; }
 wait_until "the ring is rebalanced" 1800 has_settled
 step "they lead $(chordfs ring --json | field "sorted(node['arcs'] for node in j['nodes'])") arcs"
 
-start_probe first m1 60
-append_everywhere &
-appender=$!
-background+=("$appender")
 for name in "${names[@]}"; do
   stop_node "$name"
   restart_node "$name"
