@@ -50,7 +50,10 @@ awaitable<void> Arcs::tick() {
 
 void Arcs::watch_first_disk() {
   stalls_.tick(is_full());
-  messenger_.set_sync_time(std::max(writer_.recent_sync(), stalls_.stall()));
+  // The log's syncs also wait for other writes and for a CPU. The disk's own time is measured alone.
+  const auto alone = blocks_.disks().first().sync_time();
+  messenger_.set_sync_time(
+      std::max(std::min(writer_.recent_sync(), alone > 0s ? alone : Duration::max()), stalls_.stall()));
   // Where no other node could take over, reads at least go on.
   const auto is_only_voter = [](const auto& one) {
     return one.second->raft && one.second->raft->view().all_voters().size() == 1 && one.second->leads();
