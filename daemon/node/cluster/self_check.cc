@@ -4,6 +4,7 @@
 
 #include "proto/base/reached.h"
 #include "proto/base/tunable.h"
+#include "proto/rpc/health/link_tests.h"
 
 namespace chordfs {
 
@@ -17,8 +18,6 @@ TUNABLE(std::uint64_t, kLinkInUseRate, 64'000, 4000);
 constexpr int kSlowFactor = 6;
 /// Among links that are all slower than this, the results differ mostly by chance.
 constexpr std::uint64_t kComparedRateMin = 4'000'000;
-/// A ping with the first payload uses the connection of the tests. The second also asks the peer to test its own link.
-constexpr std::size_t kEmptyTestBytes = 1, kAskForTestBytes = 2;
 constexpr Duration kStarvedLagMin = 15ms;
 /// A sound hard disk is faster, so it is no fault beside SSDs.
 constexpr Duration kSickSyncMin = 70ms;
@@ -238,6 +237,8 @@ void SelfCheck::update_verdict() {
 
 void SelfCheck::answer(wire::PingReply& reply, std::size_t payload_bytes) {
   const auto now = runtime_.now();
+  if (payload_bytes == kAskForSizeTestBytes)
+    for (const auto& peer : next_peers()) client_.health().check(peer);
   // Only a fast result can put the asker in the wrong, so a slow one stays for long.
   if (payload_bytes == kAskForTestBytes &&
       now >= tested_at_ + (best_rate_ > kComparedRateMin ? 2 * kTestEvery : 10 * kRateKeptFor)) {

@@ -5,6 +5,7 @@
 #include "proto/base/at_end.h"
 #include "proto/base/reached.h"
 #include "proto/rpc/health/call_watch.h"
+#include "proto/rpc/health/link_tests.h"
 #include "proto/rpc/health/relay.h"
 
 namespace chordfs {
@@ -17,6 +18,7 @@ constexpr std::size_t kFullSizeBytes = 9216;
 constexpr int kRoundTripsPerSizeTest = 100;
 /// TCP has connected or failed by the first of these.
 constexpr Duration kSizeTestTimeoutMin = 1200ms, kSizeTestTimeoutMax = 8s;
+constexpr Duration kUnqueuedRoundTripMax = 20ms;
 constexpr std::size_t kRelaysTriedFirst = 3;
 }  // namespace
 
@@ -69,7 +71,11 @@ awaitable<void> Prober::test_link(Endpoint node, Duration patience) {
   const auto began = runtime_.now();
   const auto large = co_await call(node, ping_request(ring_, kFullSizeBytes, kFullSizeBytes), timeout);
   // An earlier failure has another cause, such as a lack of descriptors.
-  if (large || runtime_.now() - began >= kSizeTestTimeoutMin) health_.size_test_ended(node, large.has_value());
+  if (!large && runtime_.now() - began < kSizeTestTimeoutMin) co_return;
+  health_.size_test_ended(node, large.has_value());
+  // The node keeps its arcs until it has a verdict too. Two verdicts in a row would take longer than a recall waits.
+  if (!large && !health_.drops_large(node) && began - sent < kUnqueuedRoundTripMax)
+    std::ignore = co_await call(node, ping_request(ring_, kAskForSizeTestBytes), kPingPatience);
 }
 
 /// Most silent nodes are dead, so only the first round tries several relays.

@@ -174,6 +174,14 @@ TEST_F(SickNode, ALeaderWithoutLargePacketsLosesItsArcUntilTheyPass) {
   EXPECT_TRUE(world.run_until([&] { return ring.leader_of(0) == &ring.host(sick); }, 5s));
 }
 
+TEST_F(SickNode, ALeaderWithoutLargePacketsIsReplacedBeforeARecallGivesUp) {
+  wait(10s);
+  network.drop_large(ring.host(sick), true);
+  const auto began = world.now();
+  ASSERT_EQ(change(8192), Errc::ok);
+  EXPECT_LT(world.now() - began, kFlushStallMax - 1s);
+}
+
 TEST_F(SickNode, ALeaderWithASlowLinkIsSparedUntilItIsWell) {
   limit(ring.host(sick), 10 * kMegabit);
   use_for(10s);
