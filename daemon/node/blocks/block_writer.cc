@@ -245,12 +245,17 @@ std::optional<BlockWriter::Chain> BlockWriter::choose_chain(const Put& put) {
 }
 
 awaitable<bool> BlockWriter::wait_for_source(std::shared_ptr<Put> put, NodeIndex source) {
+  auto turn_at = put->began;
   auto uploads = runtime_.counts().of(kSlowUploadWaits);
   for (auto until = put->began + kStragglerWait;
        !put->result && put->states[source] == State::waiting && !is_lagging(*put, source) && runtime_.now() < until;) {
     co_await put->changed.wait_for(runtime_, kReplicaRetry);
+    // This block may be queued behind those of earlier puts.
+    for (const auto& [block, other] : running_)
+      if (other->attempt && other->attempt->began <= put->began)
+        turn_at = std::max(turn_at, other->attempt->quorum_at.value_or(turn_at));
     if (const auto now = runtime_.counts().of(kSlowUploadWaits); std::exchange(uploads, now) != now)
-      until = std::min(runtime_.now() + 2 * kStragglerWait, put->began + kSourceWaitMax);
+      until = std::min(runtime_.now() + 2 * kStragglerWait, turn_at + kSourceWaitMax);
   }
   co_return put->states[source] == State::stored;
 }
