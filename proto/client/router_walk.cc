@@ -16,7 +16,7 @@ constexpr std::size_t kWalkNodesMax = 10'000;
 constexpr int kWalkParallel = 16;  // So that a few frozen nodes cost one timeout together.
 
 constexpr Duration kVisitTime = 2500ms;  // Enough for a busy node, which must not be reported as dead.
-constexpr Duration kBusyNodeWaitMax = 15s;
+constexpr Duration kBusyNodeWaitMax = 15s, kShedAfterMin = 1s;
 
 }  // namespace
 
@@ -98,11 +98,12 @@ awaitable<void> Router::visit(std::shared_ptr<Walk> walk, Endpoint node) {
     const AtEnd ended([&] { runtime_.cancel(ping); });
     status = co_await status_of(node, walk->request, kVisitTime);
     // An overloaded node sheds the request late, or answers only the ping. One that is starting refuses at once.
+    const bool is_busy = status.code() == Errc::busy;
+    const auto took = runtime_.now() - asked;
+    if (is_busy) was_shed = is_for_health && took >= kShedAfterMin;
     const bool is_late =
-        status.code() == Errc::busy || status.code() == Errc::timed_out || status.code() == Errc::unreachable;
-    const bool lives = !health_.is_suspect(node) && runtime_.now() >= asked + kSlowCallAfter;
-    if (!is_for_health || !is_late || !lives) break;
-    was_shed = was_shed || status.code() == Errc::busy;
+        (status.code() == Errc::timed_out || status.code() == Errc::unreachable) && took >= kSlowCallAfter;
+    if (!(is_busy ? was_shed : is_for_health && is_late && !health_.is_suspect(node))) break;
     if (runtime_.now() >= until) break;
   }
   if (!status && was_shed) walk->overloaded = node;

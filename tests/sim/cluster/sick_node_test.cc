@@ -133,7 +133,7 @@ TEST_F(SickNode, AChainDoesNotWaitForASourceWhoseDiskHangs) {
 TEST_F(SickNode, ANodeThatShedsStatusRequestsIsAskedAgain) {
   int shed = 0;
   network.options().serves_refused = true;
-  network.options().latency = [&](const SimHost& from, const SimHost&) { return &from == &console ? 400ms : 0ms; };
+  network.options().latency = [&](const SimHost& from, const SimHost&) { return &from == &console ? 1100ms : 0ms; };
   network.options().refuse = [&](const SimHost&, const Request& request) -> Result<void> {
     if (request.header.has_status() && ++shed < 8) return Error{Errc::busy, "too many status requests"};
     return {};
