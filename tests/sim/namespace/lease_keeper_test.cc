@@ -37,6 +37,7 @@ class LeaseKeeping : public testing::Test, public LeaseHolder {
   }
   awaitable<std::optional<Endpoint>> find_leader() {
     ++lookups;
+    co_await world.runtime().sleep(1ms);
     co_return leader;
   }
 
@@ -88,7 +89,7 @@ TEST_F(LeaseKeeping, ABackoffDelaysNoRenewalWithANewLeader) {
   EXPECT_EQ(lookups, 0) << "the node confirms that it leads";
   leader = {"other", 1};
   leases.mutable_held(0)->set_arc(1);
-  world.run_for(kLeaseHold + 1ms);
+  world.run_for(kLeaseHold + 2ms);
   EXPECT_NE(keeper.incarnation({"other", 1}), 0U);
 }
 
