@@ -24,6 +24,8 @@ constexpr Duration kFastQuorumMax = 150ms;
 TUNABLE(std::size_t, kChainedBytesMin, 128U << 10, 1024);
 /// A chain fails at a sick holder, or at one of a version before 0.5, so the next one would fail as well.
 constexpr Duration kChainRetryAfter = 30s, kSourceWaitMax = 15s;
+/// Only pings of the source show that its transfer to the tail moves, and they are seconds apart.
+constexpr Duration kTailWait = 4s;
 
 bool is_lack_of_quorum(Errc code) {
   return code == Errc::busy || code == Errc::unavailable || code == Errc::timed_out || code == Errc::disk_full;
@@ -152,7 +154,7 @@ std::optional<Result<void>> BlockWriter::verdict(Put& put) {
   const auto waited = runtime_.now() - put.began;
   const auto is_under_way = [&](const auto& one) {
     const bool has_just_begun =
-        put.chain && put.chain->tail == one.first && runtime_.now() < put.chain->forwarded_at + kStragglerWait;
+        put.chain && put.chain->tail == one.first && runtime_.now() < put.chain->forwarded_at + kTailWait;
     return one.second == State::waiting && (has_just_begun || is_on_full_link(put, one.first));
   };
   if (waited >= kSlowCallAfter && std::ranges::any_of(put.states, is_under_way)) put.moved_at = runtime_.now();
