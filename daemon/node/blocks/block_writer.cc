@@ -26,6 +26,8 @@ TUNABLE(std::size_t, kChainedBytesMin, 128U << 10, 1024);
 constexpr Duration kChainRetryAfter = 30s, kSourceWaitMax = 15s;
 /// Only pings of the source show that its transfer to the tail moves, and they are seconds apart.
 constexpr Duration kTailWait = 4s;
+/// With fewer puts under way, a chain's further step leaves links idle.
+constexpr std::size_t kQueuedPutsForChain = 5;
 
 bool is_lack_of_quorum(Errc code) {
   return code == Errc::busy || code == Errc::unavailable || code == Errc::timed_out || code == Errc::disk_full;
@@ -241,21 +243,24 @@ std::optional<BlockWriter::Chain> BlockWriter::choose_chain(const Put& put) {
     return std::pair(peers_.is_relayed(table, node), sending_.count(table.nodes[node].peer().node()));
   });
   // If only one transfer is slow, the bottleneck is at its other end.
-  const bool is_uplink_full = is_moving(put, source) && is_moving(put, tail);
+  const bool is_uplink_full = running_.size() >= kQueuedPutsForChain && is_moving(put, source) && is_moving(put, tail);
   if (peers_.is_relayed(table, source) || !(is_uplink_full || peers_.is_relayed(table, tail))) return std::nullopt;
   return Chain{source, tail};
 }
 
 awaitable<bool> BlockWriter::wait_for_source(std::shared_ptr<Put> put, NodeIndex source) {
   auto turn_at = put->began;
+  std::ptrdiff_t ahead = 0;
   auto uploads = runtime_.counts().of(kSlowUploadWaits);
   for (auto until = put->began + kStragglerWait;
        !put->result && put->states[source] == State::waiting && !is_lagging(*put, source) && runtime_.now() < until;) {
     co_await put->changed.wait_for(runtime_, kReplicaRetry);
     // This block may be queued behind those of earlier puts.
-    for (const auto& [block, other] : running_)
-      if (other->attempt && other->attempt->began <= put->began)
-        turn_at = std::max(turn_at, other->attempt->quorum_at.value_or(turn_at));
+    const auto left = std::ranges::count_if(running_, [&](const auto& one) {
+      const auto& other = one.second->attempt;
+      return other && other->began <= put->began && !other->quorum_at;
+    });
+    if (std::exchange(ahead, left) > left) turn_at = runtime_.now();
     if (const auto now = runtime_.counts().of(kSlowUploadWaits); std::exchange(uploads, now) != now)
       until = std::min(runtime_.now() + 2 * kStragglerWait, turn_at + kSourceWaitMax);
   }

@@ -124,7 +124,7 @@ TEST_F(SickNode, AChainDoesNotWaitForASourceWhoseDiskHangs) {
     put(8);
     for (const auto* host : ring.members()) network.limit_uplink(*host, 0);
     const auto usual = std::exchange(ring.disk(hung).options().latency.put_file, 20s);
-    EXPECT_LT(put(2), 3s);
+    EXPECT_LT(put(8), 3s);
     ring.disk(hung).options().latency.put_file = usual;
     wait(60s);
   }
