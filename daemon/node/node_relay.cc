@@ -17,7 +17,7 @@ awaitable<Reply> Node::ping(Request request) {
   if (!reply.header.has_ping()) co_return reply;
   reply.payload = ping_payload(request.header.ping().reply_bytes());
   reply.header.mutable_ping()->set_is_uploading(routing_.health().is_uploading());
-  if (self_check_) self_check_->answer(*reply.header.mutable_ping(), request.payload.size());
+  if (self_check_) self_check_->answer(*reply.header.mutable_ping(), request.header.ping());
   co_return reply;
 }
 

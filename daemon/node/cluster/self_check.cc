@@ -4,7 +4,6 @@
 
 #include "proto/base/reached.h"
 #include "proto/base/tunable.h"
-#include "proto/rpc/health/link_tests.h"
 
 namespace chordfs {
 
@@ -184,8 +183,11 @@ awaitable<Result<SelfCheck::Measured>> SelfCheck::measure(Endpoint peer) {
     measured.is_inbound = is_inbound;
     if (rate < kFastRate) break;
   }
-  if (measured.rate < kFastRate)
-    std::ignore = co_await client_.call(peer, ping_request(client_.ring(), kAskForTestBytes), kTestTimeout);
+  if (measured.rate < kFastRate) {
+    auto request = ping_request(client_.ring(), kEmptyTestBytes);
+    request.header.mutable_ping()->set_wants_speed_test(true);
+    std::ignore = co_await client_.call(peer, std::move(request), kTestTimeout);
+  }
   co_return measured;
 }
 
@@ -235,12 +237,12 @@ void SelfCheck::update_verdict() {
   if (std::exchange(is_slow_, is_slow) != is_slow) changed_(is_slow);
 }
 
-void SelfCheck::answer(wire::PingReply& reply, std::size_t payload_bytes) {
+void SelfCheck::answer(wire::PingReply& reply, const wire::PingRequest& request) {
   const auto now = runtime_.now();
-  if (payload_bytes == kAskForSizeTestBytes)
+  if (request.wants_size_test())
     for (const auto& peer : next_peers()) client_.health().check(peer);
   // Only a fast result can put the asker in the wrong, so a slow one stays for long.
-  if (payload_bytes == kAskForTestBytes &&
+  if (request.wants_speed_test() &&
       now >= tested_at_ + (best_rate_ > kComparedRateMin ? 2 * kTestEvery : 10 * kRateKeptFor)) {
     best_rate_ = 0;
     is_asked_for_rate_ = true;

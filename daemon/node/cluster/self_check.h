@@ -25,7 +25,7 @@ class SelfCheck {
 
   bool is_slow() const { return is_slow_; }
   /// Adds this node's results to its reply to a ping with a payload of this size.
-  void answer(wire::PingReply& reply, std::size_t payload_bytes);
+  void answer(wire::PingReply& reply, const wire::PingRequest& request);
   void add_work(wire::NodeWork& work) const;
 
  private:

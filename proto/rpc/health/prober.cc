@@ -5,7 +5,6 @@
 #include "proto/base/at_end.h"
 #include "proto/base/reached.h"
 #include "proto/rpc/health/call_watch.h"
-#include "proto/rpc/health/link_tests.h"
 #include "proto/rpc/health/relay.h"
 
 namespace chordfs {
@@ -74,8 +73,10 @@ awaitable<void> Prober::test_link(Endpoint node, Duration patience) {
   if (!large && runtime_.now() - began < kSizeTestTimeoutMin) co_return;
   health_.size_test_ended(node, large.has_value());
   // The node keeps its arcs until it has a verdict too. Two verdicts in a row would take longer than a recall waits.
-  if (!large && !health_.drops_large(node) && began - sent < kUnqueuedRoundTripMax)
-    std::ignore = co_await call(node, ping_request(ring_, kAskForSizeTestBytes), kPingPatience);
+  if (large || health_.drops_large(node) || began - sent >= kUnqueuedRoundTripMax) co_return;
+  auto request = ping_request(ring_, kEmptyTestBytes);
+  request.header.mutable_ping()->set_wants_size_test(true);
+  std::ignore = co_await call(node, std::move(request), kPingPatience);
 }
 
 /// Most silent nodes are dead, so only the first round tries several relays.

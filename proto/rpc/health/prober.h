@@ -8,6 +8,9 @@
 
 namespace chordfs {
 
+/// A ping with any payload uses the connection for link tests.
+inline constexpr std::size_t kEmptyTestBytes = 1;
+
 /// A node that leaves a ping unanswered for so long is silent.
 inline constexpr Duration kPingPatience = 700ms;
 inline constexpr std::size_t kPingBytesMax = 1U << 20;
