@@ -145,8 +145,8 @@ class Node {
   /// Another node has a roster, so the ring was upgraded, perhaps while this node was away.
   void heard_of_roster(std::uint64_t number);
   void check_level(std::uint64_t roster);
-  /// Adds the page of the lists by arc that the request asks for.
   awaitable<Result<void>> add_arcs_in_turn(wire::Status& status, const wire::StatusRequest& request);
+  /// Adds the page of the lists by arc that the request asks for.
   void add_arcs(wire::Status& status, const wire::StatusRequest& request) const;
   void add_lost_nodes(wire::Status& status) const;
   void add_work(wire::NodeWork& work) const;

@@ -273,17 +273,17 @@ awaitable<Result<Reply>> BlockWriter::write(std::shared_ptr<Put> put, ShardPlace
   const bool has_source = chain && co_await wait_for_source(put, chain->source);
   const AtEnd sent(
       [this, entry = sending_.insert(put->table->nodes[place.node].peer().node())] { sending_.erase(entry); });
-  if (chain && has_source) {
-    REACHED("replica is sent by another holder");
-    put->chain = Chain{chain->source, chain->tail, runtime_.now()};
-    auto reply = co_await peers_.write_from(chain->source, put->table, place, put->block, shard, timeout);
+  if (chain) {
+    Result<Reply> reply = Error{Errc::unreachable, "the chain's source has not got the block"};
+    if (has_source) {
+      REACHED("replica is sent by another holder");
+      put->chain = Chain{chain->source, chain->tail, runtime_.now()};
+      reply = co_await peers_.write_from(chain->source, put->table, place, put->block, shard, timeout);
+    }
     if (reply) co_return reply;
     chain_failed_at_ = runtime_.now();
     put->chain.reset();
     if (reply.code() != Errc::unreachable) co_return reply;
-  } else if (chain) {
-    chain_failed_at_ = runtime_.now();
-    put->chain.reset();
   }
   co_return co_await peers_.write(*put->table, place, put->block, shard, Priority::user, timeout);
 }
