@@ -1,16 +1,29 @@
 #include "fuse/fs/core/ancestors.h"
 
+#include "proto/base/reached.h"
 #include "proto/wire/limits.h"
 
 namespace chordfs::fs {
 
-awaitable<Result<std::vector<Ino>>> Ancestors::select(Ino ino, bool Known::* wanted) {
+awaitable<Result<std::vector<Ino>>> Ancestors::select(Ino ino, bool Known::*wanted) {
   std::vector<Ino> dirs;
   if (metadata_.is_read_only(ino)) co_return dirs;
-  for (int level = 0; ino != 0; ++level) {
-    if (level == kLevelsMax)
+  const auto first = ino;
+  // As in Brent's algorithm, a loop leads back to the directory of the last level that is a power of two.
+  Ino mark = 0;
+  for (int level = 0, loops = 0; ino != 0; ++level) {
+    if (level == kLevelsMax || loops == kPlansMax)
       co_return Error{Errc::io_error, "the chain of parent directories is too long or has a loop"};
-    const auto* cached = known_.find(ino);
+    if (ino == mark) {
+      // The parents are of different moments, between which directories have changed places.
+      REACHED("walk to the root is repeated without the cache");
+      ++loops;
+      dirs.clear();
+      ino = first;
+      level = 0;
+    }
+    if ((level & (level - 1)) == 0) mark = ino;
+    const auto* cached = loops == 0 ? known_.find(ino) : nullptr;
     Known known = cached != nullptr ? *cached : Known{};
     if (const auto now = client_.runtime().now(); cached == nullptr || now >= known.asked + kAncestorsKnownFor) {
       const auto attr = co_await metadata_.get_attr(ino);
