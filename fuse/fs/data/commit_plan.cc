@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "proto/base/tunable.h"
+#include "proto/wire/posix/preallocation.h"
 #include "proto/wire/steps.h"
 
 namespace chordfs::fs {
@@ -53,6 +54,8 @@ std::vector<std::shared_ptr<Upload>> uploads_of(const Pieces& pieces) {
 
 bool fits_record(const InodeState& inode, const Pieces& pieces) {
   if (pieces.empty()) return true;
+  // Inline data has no holes, so the zeros before a preallocated range would begin to count in quotas.
+  if (!inode.attr.preallocated().empty() && not_preallocated(inode.attr, 0, pieces.back().end()) > 0) return false;
   const bool may_be_there = inode.contents.layout() != Layout::in_blocks && !inode.appending.beyond_record();
   return may_be_there && pieces.back().end() <= kInlineBytesMax;
 }

@@ -35,12 +35,11 @@ std::uint64_t filled_bytes(const Replacement& change) {
   return bytes;
 }
 
-/// Inline data has no holes, so the zeros before such a write count too. A write into a preallocated range is not
-/// charged for them, because it must never be refused.
+/// Inline data has no holes, so the zeros before such a write count too. A file with preallocated ranges gets
+/// extents instead (fits_record).
 bool pays_for_gap(const InodeState& file, const Replacement& change) {
   return change.kind != Replacement::Kind::other && change.range.to <= kInlineBytesMax &&
-         file.contents.layout() != Layout::in_blocks &&
-         not_preallocated(file.attr, change.range.from, change.range.to) > 0;
+         file.contents.layout() != Layout::in_blocks && file.attr.preallocated().empty() && change.range.length() > 0;
 }
 }  // namespace
 

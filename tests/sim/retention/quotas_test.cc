@@ -84,13 +84,24 @@ TEST_F(QuotaLimits, WhatIsMovedInIsChargedExactly) {
        [&] { allocate(far, open(far, make(far, outside_, "source")), 0, kBytes, Allocate::keep); }},
       {"stored tree", [&] { store(far, subdirectory(subdirectory(outside_)), "source"); }},
       {"dirty tree", [&] { leave_dirty(subdirectory(subdirectory(outside_))); }}};
-  const Calls moves{
-      {"rename", [&] { return move({outside_, "source"}, {inside_, "new"}); }},
-      {"no replace", [&] { return move({outside_, "source"}, {inside_, "new"}, Rename::no_replace); }},
-      {"exchange as source", [&] { return move({outside_, "source"}, {inside_, "empty"}, Rename::exchange); }},
-      {"exchange as target", [&] { return move({inside_, "empty"}, {outside_, "source"}, Rename::exchange); }},
-      {"link", [&] { return link_in(lookup(far, outside_, "source").value().ino()); }},
-      {"restore", [&] { return restore_in(outside_); }}};
+  const Calls moves{{"rename",
+                     [&] {
+                       return move({outside_, "source"}, {inside_, "new"});
+                     }},
+                    {"no replace",
+                     [&] {
+                       return move({outside_, "source"}, {inside_, "new"}, Rename::no_replace);
+                     }},
+                    {"exchange as source",
+                     [&] {
+                       return move({outside_, "source"}, {inside_, "empty"}, Rename::exchange);
+                     }},
+                    {"exchange as target",
+                     [&] {
+                       return move({inside_, "empty"}, {outside_, "source"}, Rename::exchange);
+                     }},
+                    {"link", [&] { return link_in(lookup(far, outside_, "source").value().ino()); }},
+                    {"restore", [&] { return restore_in(outside_); }}};
   for (const auto& [source, make_source] : sources) {
     for (const auto& [how, move_in] : moves) {
       if (source.ends_with("tree") && (how == "link" || how == "restore")) continue;
@@ -112,7 +123,10 @@ TEST_F(QuotaLimits, EveryKindOfInodeCounts) {
                         {"directory", [&] { return make_in(wire::FILE_DIRECTORY); }},
                         {"symlink", [&] { return make_in(wire::FILE_SYMLINK, "target"); }},
                         {"device", [&] { return make_in(wire::FILE_CHAR); }},
-                        {"rename", [&] { return move({outside_, "source"}, {inside_, "new"}); }},
+                        {"rename",
+                         [&] {
+                           return move({outside_, "source"}, {inside_, "new"});
+                         }},
                         {"whiteout", [&] { return outcome(far, leave_whiteout); }},
                         {"restore", [&] { return restore_in(outside_); }}};
   for (const auto& [what, add] : additions) {
@@ -293,6 +307,25 @@ TEST(DirectoryUsage, ReachesTheTopUnaskedAfterARestartOrAnUpgrade) {
         ShellBed::must(bed.near, [&](FileSystem& files) { return read_sum(files.client(), bed.dir); }).sum();
     EXPECT_EQ(sum.bytes(), 806) << event;
     EXPECT_EQ(sum.files(), 18) << event;
+  }
+}
+
+TEST_F(QuotaLimits, ACreateSucceedsAfterTwoMountsHaveSwappedItsAncestors) {
+  const auto outer = make(far, dir, "x", kNewDirectory), inner = make(far, outer, "y", kNewDirectory);
+  make(far, inner, "f");
+  run(near, [&](FileSystem& files) { return files.rename(outer, "y", dir, "y", Rename::plain); });
+  run(far, [&](FileSystem& files) { return files.rename(dir, "x", inner, "x", Rename::plain); });
+  EXPECT_TRUE(call(far, [&](FileSystem& files) { return files.make(outer, "g", {}, {}); }));
+}
+
+TEST_F(QuotaLimits, AWriteIntoAPreallocatedRangeOfASmallFileAddsNothing) {
+  for (const std::uint64_t offset : {0U, 200U, 3900U}) {
+    const auto ino = make(far, dir, std::to_string(offset));
+    const auto handle = open(far, ino);
+    run(far, [&](FileSystem& files) { return files.allocate(handle, offset, 3, Allocate::extend); });
+    run(far, [&](FileSystem& files) { return files.write(handle, offset, Bytes::copy("new")); });
+    const auto attr = lookup(near, dir, std::to_string(offset)).value();
+    EXPECT_EQ(attr.allocated() + attr.unwritten(), 3U) << offset;
   }
 }
 
