@@ -66,6 +66,7 @@ inline constexpr Feature kChangeCounters{9};  ///< Counters decide a replay's co
 inline constexpr Feature kCrossChecks{9};     ///< A majority confirms from its own records what a deletion rests on.
 inline constexpr Feature kQuarantine{9};      ///< Nodes keep the files of garbage while they have space.
 inline constexpr Feature kOpenAppenders{9};   ///< An inode keeps the last append of each open session.
+inline constexpr Feature kAppendedMark{9};    ///< A file's attributes say whether it has been appended to.
 
 inline constexpr Feature kRosterPlacement{9};  ///< The roster alone decides where arcs are, and who is evicted.
 inline constexpr Feature kRingTime{9};         ///< One wrong clock ends nothing early.

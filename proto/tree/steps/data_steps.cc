@@ -343,6 +343,7 @@ Outcome StepRunner::commit(const wire::Commit& step) {
     if (!moved) return refusal(Errc::file_too_large, "the appended data ends beyond 2^63 bytes");
     moved->clear_append();
     TRY_VOID(commit(*moved));
+    if (supports(state_.level(), feature::kAppendedMark)) inode.mutable_attr()->set_appended(true);
     if (has_append_id) remember_append(has_ended, inode, *writer_, step.append().id());
     return {};
   }
