@@ -362,6 +362,7 @@ awaitable<Result<void>> Files::sync(Ino ino, std::optional<Handle> handle, CallN
   const auto cursor = core_.errors.cursor();
   if (done && !planted(Defect::fsync_without_names)) done = co_await core_.delegations.flush(ino);
   if (done) done = co_await core_.client.sync(core_.client.arc_of_ino(ino));
+  if (done) co_await core_.attrs.partition_times().flush(file ? file->inode->attr.parent() : ino, core_.tasks);
   // Nobody would hear the report.
   CO_TRY_VOID(core_.abandoned.check(co_await asio::this_coro::cancellation_state));
   CO_TRY_VOID(core_.errors.check(ino, file.get(), cursor, call));

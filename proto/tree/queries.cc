@@ -63,6 +63,7 @@ wire::QueryAnswer check_directory(const Records& records, std::uint64_t dir, wir
 /// This arc has the names with hashes in [from, end]: `entries` of them.
 struct NamesHere {
   std::uint64_t from = 0, end = kNameHashMax, entries = 0;
+  std::int64_t changed = 0;
   std::optional<wire::Attr> owned = {};  ///< The directory, if a session owns it.
 };
 
@@ -79,7 +80,7 @@ wire::QueryAnswer find_place(const OwnArc& own_arc, const Records& records, std:
   if (auto holder = partition_lock(records, dir, hash, hash)) return query_locked(*holder);
   const auto partition = partition_of(records, dir, hash);
   if (!partition) return query_refusal(Errc::elsewhere, "the name is in another part of this split directory");
-  here = {partition->partition.from(), partition->end, partition->partition.entries()};
+  here = {partition->partition.from(), partition->end, partition->partition.entries(), partition->partition.changed()};
   return {};
 }
 
@@ -137,6 +138,7 @@ wire::QueryAnswer look_up(const OwnArc& own_arc, const Records& records, const w
 wire::QueryAnswer lookup(const OwnArc& own_arc, const Records& records, const wire::Lookup& query) {
   NamesHere here;
   auto answer = look_up(own_arc, records, query, here);
+  answer.set_partition_changed(here.changed);
   // The asker may hold this directory itself, and still have to wait for the holder of the file's other name.
   if (auto other = delegation_over(own_arc, records, answer.attr(), query.dir());
       other && (!here.owned || here.owned->writer() != other->writer()))
@@ -352,6 +354,7 @@ wire::QueryAnswer list(const OwnArc& own_arc, const Records& records, const wire
 wire::QueryAnswer read_dir(const OwnArc& own_arc, const Records& records, const wire::ReadDir& query) {
   NamesHere here;
   auto answer = list(own_arc, records, query, here);
+  answer.set_partition_changed(here.changed);
   if (here.owned) *answer.mutable_owner() = *std::move(here.owned);
   return answer;
 }

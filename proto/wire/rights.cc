@@ -119,7 +119,6 @@ Role needed(const wire::Query& query) {
     case wire::Query::kReadDir:
     case wire::Query::kReadMap:
     case wire::Query::kReadDelegated:
-    case wire::Query::kReadPartitions:
     case wire::Query::kSessionState:
     case wire::Query::kListRevocations:
     case wire::Query::kListOutbox:
@@ -140,6 +139,8 @@ Role needed(const wire::Query& query) {
     case wire::Query::kGetRoster:
     case wire::Query::kCheckRecords:
       return Role::ro;
+    case wire::Query::kReadPartitions:
+      return query.read_partitions().flush_times() ? Role::rw : Role::ro;
     case wire::Query::kFindGarbage:
       return query.find_garbage().only_named() && !query.find_garbage().proposed() ? Role::ro : Role::node;
     case wire::Query::kListSessions:

@@ -179,6 +179,12 @@ awaitable<Result<wire::QueryAnswer>> TreeService::query_of_leader(ArcNumber arc,
     case wire::Query::kSettle:
       co_return co_await sums_.settle(arc, query.settle(), within);
     case wire::Query::kReadPartitions:
+      if (const auto& read = query.read_partitions(); read.flush_times() && read.dir() != 0) {
+        // The client would take another arc's error for one of this arc.
+        if (const auto done = co_await splitter_.flush_times(arc, read.dir()); !done)
+          co_return Error{Errc::busy, done.error().context};
+        co_return wire::QueryAnswer();
+      }
       if (const auto& read = query.read_partitions(); read.has_missing() && client_.arc_of_ino(read.dir()) == arc)
         co_await splitter_.repair(read.dir(), read.missing(), within / 2);
       break;

@@ -145,20 +145,24 @@ void Splitter::tick() {
 
 awaitable<void> Splitter::tell_of(ArcNumber arc, std::uint64_t dir) {
   const AtEnd ended([&] { telling_.erase({arc, dir}); });
+  if (!co_await flush_times(arc, dir) && arcs_.leads(arc)) untold_[arc].insert(dir);
+}
+
+awaitable<Result<void>> Splitter::flush_times(ArcNumber arc, std::uint64_t dir) {
   wire::Query query;
   query.mutable_find_partitions()->set_dir(dir);
-  auto found = co_await ask(arcs_, arc, std::move(query));
+  CO_TRY(auto found, co_await ask(arcs_, arc, std::move(query)));
   std::map<std::uint64_t, wire::Operation> operations;
-  if (found)
-    for (auto& note : *found->mutable_notes()) {
-      auto& part = *operations[note.dir()].mutable_execute();
-      part.set_arc(client_.arc_of_ino(note.dir()));
-      if (part.steps_size() < static_cast<int>(kNotesAtOnce))
-        *part.add_steps()->mutable_note_partition() = std::move(note);
-    }
-  bool all = found.has_value();
-  for (auto& [told, operation] : operations) all &= (co_await tell_home(told, std::move(operation))).has_value();
-  if (!all && arcs_.leads(arc)) untold_[arc].insert(dir);
+  for (auto& note : *found.mutable_notes()) {
+    auto& part = *operations[note.dir()].mutable_execute();
+    part.set_arc(client_.arc_of_ino(note.dir()));
+    if (part.steps_size() < static_cast<int>(kNotesAtOnce))
+      *part.add_steps()->mutable_note_partition() = std::move(note);
+  }
+  Result<void> all;
+  for (auto& [told, operation] : operations)
+    if (auto done = co_await tell_home(told, std::move(operation)); !done) all = std::move(done);
+  co_return all;
 }
 
 awaitable<Result<void>> Splitter::tell_home(std::uint64_t dir, wire::Operation operation) {

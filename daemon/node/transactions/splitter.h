@@ -40,6 +40,8 @@ class Splitter final : public LeaderJob {
   void look_at(ArcNumber arc, bool owned, wire::Answer& answer);
   /// Tells the directories' inodes what has changed in the partitions here. Call now and then.
   void tick() override;
+  /// Does that at once for one directory, or with 0 for all.
+  awaitable<Result<void>> flush_times(ArcNumber arc, std::uint64_t dir);
   /// Closes the gap between the directory's partitions in which the hash lies (partition_repair.h). Its arc is led
   /// here. The work goes on if it takes longer than `within`.
   awaitable<void> repair(std::uint64_t dir, std::uint64_t hash, Duration within);

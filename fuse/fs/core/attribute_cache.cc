@@ -40,7 +40,13 @@ wire::Attr AttributeCache::with_dirty_data(const wire::Attr& attr) {
   auto shown = state ? state->writing.shown(state->attr.version() > attr.version() ? state->attr : attr) : attr;
   if (const auto* read = accessed_.find(attr.ino()); read && *read > shown.ctime())
     shown.set_atime(std::max(shown.atime(), *read));
+  partition_times_.apply_to(shown);
   return shown;
+}
+
+void AttributeCache::note_entries(Ino dir, const wire::QueryAnswer& answer) {
+  // The kernel drops the directory's attributes with its pages.
+  if (partition_times_.note_change(dir, answer.partition_changed())) inodes_.invalidate_pages(dir);
 }
 
 bool AttributeCache::predates_close(const wire::QueryAnswer& answer, std::uint64_t closes) {

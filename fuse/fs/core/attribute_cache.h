@@ -7,6 +7,7 @@
 
 #include "fuse/fs/cache/cache_sizes.h"
 #include "fuse/fs/core/inode_table.h"
+#include "fuse/fs/core/partition_times.h"
 #include "proto/client/client.h"
 
 namespace chordfs::fs {
@@ -38,6 +39,10 @@ class AttributeCache {
   /// Returns the attributes as programs must see them, with the size and times of writes that are not committed yet.
   wire::Attr with_dirty_data(const wire::Attr& attr);
 
+  /// Takes the time of a split directory's last change from an answer about its entries.
+  void note_entries(Ino dir, const wire::QueryAnswer& answer);
+  PartitionTimes& partition_times() { return partition_times_; }
+
   /// The last handle of the inode is gone, and with it what with_dirty_data() has added.
   void note_closed(const InodeState& inode) { closed_.put(inode.ino, {++closes_, inode.attr.version()}); }
   std::uint64_t closes() const { return closes_; }
@@ -62,6 +67,7 @@ class AttributeCache {
 
   Client& client_;
   InodeTable& inodes_;
+  PartitionTimes partition_times_{client_};
   Lru<Ino, DirectoryTraits> directories_;
   Lru<Ino, std::int64_t> accessed_{kAccessedMax};
   Lru<Ino, Time> no_acls_{kNoAclsMax};

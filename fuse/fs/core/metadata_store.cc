@@ -105,6 +105,7 @@ awaitable<Result<wire::Answer>> MetadataStore::change_once(const wire::Transacti
   std::optional<wire::Transaction> loose;
   if (purpose.pending && !purpose.pending->are_stored()) loose = purpose.pending->without_blocks(transaction);
   auto answer = co_await send(loose ? *loose : transaction, opened, purpose);
+  if (answer && answer->error() == 0) attrs_.partition_times().note_own_change(transaction, *answer);
   delegations_.note_answer(transaction, answer);
   const bool alone = answers_.unchanged_since(transaction, asked);
   answers_.changed(transaction);
@@ -209,6 +210,7 @@ awaitable<Result<wire::QueryAnswer>> MetadataStore::ask(Ino ino, wire::Query que
       continue;
     }
     CO_TRY(auto answer, std::move(looked));
+    attrs_.note_entries(ino, answer);
     // The arc does not recall what this mount's own journal is still going to change.
     if (!is_held_up) answers_.keep(query, answer, asked, arc);
     if (error != Errc::ok) co_return Error{error, answer.context()};

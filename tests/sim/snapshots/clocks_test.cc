@@ -130,5 +130,25 @@ TEST(WrongClock, DoesNotFreezeTheMtimeOfASplitDirectory) {
   }
 }
 
+TEST(SplitDirectoryTimes, MoveAtOnceForMountsThatKnowOfAChangeAndAfterASyncForAll) {
+  ShellBed bed({.arc_bits = 1, .entries_max = 8});
+  bed.sh("crowd dir");
+  bed.far.host().set_wall_error(-2s);
+  const auto mtime = [&](auto& host) { return NameBed::getattr(host, bed.dir).value().mtime(); };
+  for (int turn = 0; turn < 40; ++turn) {
+    const auto before = mtime(bed.near), own_before = mtime(bed.far);
+    const auto name = "new" + std::to_string(turn);
+    const auto ino = Bed::make(bed.far, bed.dir, name);
+    EXPECT_GT(mtime(bed.far), own_before) << turn;
+    if (turn % 4 == 0) EXPECT_TRUE(Bed::lookup(bed.near, bed.dir, name));
+    if (turn % 4 == 1) ShellBed::ls(bed.near, "dir");
+    if (turn % 4 == 2) EXPECT_EQ(Bed::fsync(bed.far, Bed::open(bed.far, ino), ino), Errc::ok);
+    if (turn % 4 == 3) Bed::run(bed.far, [&](FileSystem& files) { return files.sync_directory(bed.dir); });
+    EXPECT_GT(mtime(bed.near), before) << turn;
+  }
+  NameBed::setattr(bed.near, bed.dir, {.mtime = 7});
+  EXPECT_EQ(mtime(bed.far), 7);
+}
+
 }  // namespace
 }  // namespace chordfs

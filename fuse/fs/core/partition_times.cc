@@ -1,0 +1,84 @@
+#include "fuse/fs/core/partition_times.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "proto/base/at_once.h"
+#include "proto/base/reached.h"
+#include "proto/wire/posix/ctime.h"
+
+namespace chordfs::fs {
+
+namespace {
+/// This outlasts a failover. A time from a clock that is ahead hides later changes for no longer.
+constexpr Duration kPartitionTimeKeptFor = 5s;
+constexpr Duration kPartitionFlushWaitMax = 1s;
+
+awaitable<void> flush_partitions(Client& client, Ino dir, std::vector<ArcNumber> arcs,
+                                 std::optional<OneShot<Nothing>> earlier, OneShot<Nothing> done) {
+  wire::Query query;
+  query.mutable_read_partitions()->set_dir(dir);
+  query.mutable_read_partitions()->set_flush_times(true);
+  const auto flush_one = [&](std::size_t i) -> awaitable<Result<void>> {
+    // Nodes before version 0.5 refuse this.
+    std::ignore = co_await client.query(arcs[i], query);
+    co_return Result<void>();
+  };
+  std::ignore = co_await at_once(client.runtime(), arcs.size(), arcs.size(), flush_one);
+  if (earlier) co_await earlier->wait_for(client.runtime(), kPartitionFlushWaitMax);
+  done.set({});
+}
+}  // namespace
+
+PartitionTimes::Directory* PartitionTimes::find(Ino dir) {
+  auto* known = directories_.find(dir);
+  return known != nullptr && client_.runtime().now() < known->expires ? known : nullptr;
+}
+
+bool PartitionTimes::note_change(Ino dir, std::int64_t time) {
+  auto& runtime = client_.runtime();
+  if (time == 0 || time > runtime.wall_now() + static_cast<std::int64_t>(kClocksDiffer)) return false;
+  if (find(dir) == nullptr) directories_.put(dir, {});
+  auto& known = *directories_.find(dir);
+  if (time < known.changed) return false;
+  known.expires = runtime.now() + kPartitionTimeKeptFor;
+  return std::exchange(known.changed, time) != time;
+}
+
+void PartitionTimes::note_own_change(const wire::Transaction& transaction, const wire::Answer& answer) {
+  // The inode that has got or lost the name has the time of that by the ring's clock.
+  std::int64_t time = answer.attrs().empty() ? client_.runtime().wall_now() : 0;
+  for (const auto& attr : answer.attrs()) time = std::max(time, attr.ctime());
+  for (const auto& part : transaction.parts())
+    for (const auto& step : part.steps()) {
+      if (step.set_attr().has_mtime()) directories_.erase(step.set_attr().ino());
+      const auto dir = step.has_insert() ? step.insert().dir() : step.remove().dir();
+      if (dir == 0 || client_.arc_of_ino(dir) == part.arc()) continue;
+      note_change(dir, time);
+      if (auto* known = find(dir)) known->unflushed.insert(part.arc());
+    }
+}
+
+void PartitionTimes::apply_to(wire::Attr& attr) {
+  const auto* known = attr.type() == wire::FILE_DIRECTORY ? find(attr.ino()) : nullptr;
+  // A later ctime may be that of utimes(2), whose mtime stays.
+  if (known == nullptr || known->changed <= attr.ctime()) return;
+  attr.set_mtime(known->changed);
+  attr.set_ctime(known->changed);
+}
+
+awaitable<void> PartitionTimes::flush(Ino dir, TaskGroup& tasks) {
+  auto* known = find(dir);
+  if (known == nullptr || tasks.stopping()) co_return;
+  // Another program's sync may have taken these changes along.
+  const auto earlier = known->flushed;
+  if (const auto arcs = std::exchange(known->unflushed, {}); !arcs.empty()) {
+    REACHED("sync flushes the times of a split directory");
+    tasks.spawn("flush a directory's times",
+                flush_partitions(client_, dir, {arcs.begin(), arcs.end()}, earlier, known->flushed.emplace()));
+  }
+  if (const auto last = known->flushed) co_await last->wait_for(client_.runtime(), kPartitionFlushWaitMax);
+}
+
+}  // namespace chordfs::fs
