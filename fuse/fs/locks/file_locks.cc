@@ -129,6 +129,8 @@ awaitable<Result<bool>> FileLocks::set(std::shared_ptr<OpenFile> file, wire::Fil
 
 awaitable<Result<wire::Answer>> FileLocks::lock_or_wait(std::shared_ptr<OpenFile> file, wire::SetLock step,
                                                         std::shared_ptr<Interruption> interruption) {
+  if (interruption && interrupted_.contains(key_of(step)))
+    co_return co_await wait_and_lock(std::move(file), std::move(step), std::move(interruption));
   auto answer = co_await send(file, step);
   if (answer.code() != Errc::would_block) co_return answer;
   const auto owner = owner_of(step.lock());

@@ -12,6 +12,7 @@
 
 #include <memory>
 #include <optional>
+#include <tuple>
 
 #include "fuse/fs/core/inode/open_file.h"
 #include "fuse/fs/data/write_behind.h"
@@ -71,6 +72,10 @@ class FileLocks {
   awaitable<void> watch(std::shared_ptr<Wait> wait);
   awaitable<Result<void>> tell(wire::LockWait wait, bool ended);
   awaitable<void> leave(wire::SetLock step);
+  using WaitKey = std::tuple<Ino, LockOwner, wire::FileLock::Type, std::uint64_t, std::uint64_t>;
+  static WaitKey key_of(const wire::SetLock& step);
+  /// Keeps the waiter's place in the queue for a moment, because most programs repeat a call that a signal has ended.
+  awaitable<void> await_restart(std::shared_ptr<Wait> wait, wire::SetLock step);
 
   // Kept here (keeping.cc).
   enum class Here { locked, pages_old, ask_the_arc };
@@ -103,6 +108,7 @@ class FileLocks {
   PendingReleases releases_;
   LockHistory history_;
   std::uint64_t next_waiter_ = first_number(core_.memos.generation());
+  std::map<WaitKey, std::shared_ptr<Wait>> interrupted_;
   std::set<Ino> handing_over_;                          ///< In the background.
   std::map<std::pair<Ino, LockOwner>, int> giving_up_;  ///< Under way, or tried again until a node answers.
 };

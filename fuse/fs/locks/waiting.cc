@@ -1,9 +1,13 @@
 // How a program waits for a lock: until the arc's leader says that nothing is in the way, or a deadlock is found.
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
 #include <optional>
 #include <utility>
 
 #include "fuse/fs/locks/file_locks.h"
 #include "proto/base/at_end.h"
+#include "proto/base/reached.h"
 
 namespace chordfs::fs {
 
@@ -13,6 +17,9 @@ constexpr Duration kWatchAfter = 100ms;
 constexpr Duration kWatchEvery = 500ms;
 /// Between two questions that were answered at once though a lock is in the way, or not at all.
 constexpr Duration kAskAgainAfter = 50ms;
+/// Those behind a waiter that has given up lose at most this time.
+constexpr Duration kRestartWithin = 100ms;
+constexpr Duration kMappedWaitLoggedAfter = 3s;
 }  // namespace
 
 // ---- Waiting ----
@@ -25,16 +32,28 @@ struct FileLocks::Wait {
   bool ended = false;
   bool free = false;  ///< Nothing was in the way a moment ago.
   bool deadlock = false;
+  bool is_logged = false;
+  std::uint64_t calls = 0;  ///< So many calls have waited in this place, one after the other.
   std::optional<Error> error;
 };
 
+FileLocks::WaitKey FileLocks::key_of(const wire::SetLock& step) {
+  const auto& lock = step.lock();
+  return {step.ino(), owner_of(lock), lock.type(), lock.start(), lock.end()};
+}
+
 awaitable<Result<wire::Answer>> FileLocks::wait_and_lock(std::shared_ptr<OpenFile> file, wire::SetLock step,
                                                          std::shared_ptr<Interruption> interruption) {
-  auto wait = std::make_shared<Wait>();
-  step.set_waiter(next_waiter_++);
+  const auto restarted = interrupted_.extract(key_of(step));
+  REACHED_IF(!restarted.empty(), "restarted wait for a lock keeps its place");
+  const auto wait = restarted ? restarted.mapped() : std::make_shared<Wait>();
+  if (wait->calls++ == 0) {
+    wait->since = core_.runtime().now();
+    wait->told.set_waiter(next_waiter_++);
+  }
+  wait->ended = wait->deadlock = false;
+  step.set_waiter(wait->told.waiter());
   step.clear_may_queue();
-  wait->since = core_.runtime().now();
-  wait->told.set_waiter(step.waiter());
   wait->told.set_ino(step.ino());
   *wait->told.mutable_lock() = step.lock();
   wait->told.mutable_lock()->set_session(core_.client.last_session());
@@ -73,9 +92,19 @@ awaitable<Result<wire::Answer>> FileLocks::wait_and_lock(std::shared_ptr<OpenFil
   // watch() ends once the session's arc no longer believes that this owner waits. If the program went on before, it
   // could be taken for a part of a deadlock.
   while (wait->watching) co_await wait->changed.wait();
-  if (!outcome && !core_.tasks.stopping()) core_.tasks.spawn("wait no longer", leave(std::move(step)));
   if (outcome.code() == Errc::would_block) outcome = Error{Errc::interrupted, "interrupted by a signal"};
+  if (outcome || core_.tasks.stopping()) co_return outcome;
+  const bool may_restart = outcome.code() == Errc::interrupted && interrupted_.emplace(key_of(step), wait).second;
+  core_.tasks.spawn("wait no longer", may_restart ? await_restart(wait, step) : leave(step));
   co_return outcome;
+}
+
+awaitable<void> FileLocks::await_restart(std::shared_ptr<Wait> wait, wire::SetLock step) {
+  const auto calls = wait->calls;
+  co_await core_.runtime().sleep(kRestartWithin);
+  if (wait->calls != calls) co_return;
+  interrupted_.erase(key_of(step));
+  co_await leave(std::move(step));
 }
 
 awaitable<void> FileLocks::poll(std::shared_ptr<Wait> wait) {
@@ -96,6 +125,14 @@ awaitable<void> FileLocks::poll(std::shared_ptr<Wait> wait) {
     wait->free = true;
     co_return;
   }
+  if (answer && core_.runtime().now() >= wait->since + kMappedWaitLoggedAfter &&
+      (wait->told.lock().mapped() ||
+       std::ranges::count(answer->locks(), wire::FileLock::MAPPED, &wire::FileLock::kind) > 0) &&
+      !std::exchange(wait->is_logged, true))
+    spdlog::warn(
+        "process {} waits for a lock on inode {}, which is written through mmap: only one host at a time can hold "
+        "locks on such a file. To read an LMDB data set on several hosts, open it with lock=False or mount with -o ro",
+        wait->told.lock().pid(), wait->told.ino());
   // While no node answers, the program waits on: a signal ends that.
   if (!answer && answer.code() != Errc::unavailable && answer.code() != Errc::timed_out)
     wait->error = answer.error();

@@ -49,9 +49,14 @@ awaitable<void> Program::lock(Open& open) {
   auto& lock = model_.locks().ask(client_.id(), ino, draw_lock(open));
   begin("lock " + lock_text(ino, lock.range), &open);
   const auto interruption = rng_.chance(0.5) ? std::make_shared<Interruption>() : nullptr;
+  // A timer's signal may end the first wait, which the program then restarts.
+  const auto tick = interruption && rng_.chance(0.5) ? std::make_shared<Interruption>() : interruption;
   if (interruption) run_.ring.world().after(kLockWaitMax, [interruption] { interruption->request(); });
+  if (tick != interruption) run_.ring.world().after(rng_.between({}, kLockWaitMax), [tick] { tick->request(); });
   const auto done = co_await invoke([&](FileSystem& files, CallNumber) -> awaitable<Result<bool>> {
-    auto first = co_await files.lock(open.handle, lock.range, interruption);
+    auto first = co_await files.lock(open.handle, lock.range, tick);
+    if (first.code() == Errc::interrupted && !interruption->requested())
+      first = co_await files.lock(open.handle, lock.range, interruption);
     if (first.code() != Errc::would_block || lock.range.kind() != wire::FileLock::FLOCK) co_return first;
     co_return co_await files.lock_after_releases(open.handle, lock.range);
   });
