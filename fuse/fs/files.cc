@@ -172,8 +172,22 @@ awaitable<Result<std::shared_ptr<OpenFile>>> Files::usable(Handle handle) {
   co_return file;
 }
 
+bool Files::has_abandoned_lock_call(Ino ino, std::uint64_t owner) const {
+  const auto [first, last] = lock_calls_.equal_range({ino, owner});
+  return std::any_of(first, last, [](const auto& call) { return call.second(); });
+}
+
 awaitable<Result<bool>> Files::lock(Handle handle, wire::FileLock lock, std::shared_ptr<Interruption> interruption) {
-  CO_TRY(auto file, co_await usable(handle));
+  CO_TRY(auto file, find(handle));
+  const auto is_abandoned = core_.abandoned.test_for(co_await asio::this_coro::cancellation_state);
+  // An unlock or a close runs on after a signal has ended its call, and would release this lock too.
+  while (lock.type() != wire::FileLock::NONE && has_abandoned_lock_call(file->inode->ino, lock.owner())) {
+    if (is_abandoned()) co_return withdrawn();
+    co_await core_.runtime().sleep(kLockAgainAfterMax);
+  }
+  const AtEnd end(
+      [this, call = lock_calls_.insert({{file->inode->ino, lock.owner()}, is_abandoned})] { lock_calls_.erase(call); });
+  CO_TRY_VOID(co_await usable(handle));
   // Nobody can write a file of a snapshot, so no lock of it is in the way of anything.
   if (file->inode->read_only) co_return false;
   const auto owner = owner_of(lock);
@@ -204,6 +218,9 @@ awaitable<Result<std::optional<wire::FileLock>>> Files::test_lock(Handle handle,
 awaitable<Result<void>> Files::close(Handle handle, std::uint64_t lock_owner) {
   const auto found = find(handle);
   const bool last = found && (*found)->inode->handles == 1;
+  const auto call = lock_calls_.insert({{found ? (*found)->inode->ino : 0, lock_owner},
+                                        core_.abandoned.test_for(co_await asio::this_coro::cancellation_state)});
+  const AtEnd end([&] { lock_calls_.erase(call); });
   // As in NFS, a reader's close neither waits for the dirty data of other handles nor reports their errors.
   Result<void> done;
   if (found && (*found)->is_read_only)

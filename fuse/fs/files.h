@@ -82,6 +82,7 @@ class Files {
   Handle add(std::shared_ptr<InodeState> inode, CallNumber call, Access access = Access::read_write);
   void add(std::shared_ptr<InodeState> inode, const memo::Handle& what, Memo memo);
   awaitable<void> confirm_session();
+  bool has_abandoned_lock_call(Ino ino, std::uint64_t owner) const;
   /// Fails only if the ring is still unavailable at that time.
   awaitable<Result<void>> flush_finally(std::shared_ptr<InodeState> inode, Time until);
   void give_up(InodeState& inode, const Error& why);
@@ -103,6 +104,8 @@ class Files {
     std::uint64_t bytes = 0;
   };
   std::map<Handle, Prepaid> prepaid_;
+  /// These calls may still change an owner's locks. Each function tells whether its call is abandoned.
+  std::multimap<std::pair<Ino, std::uint64_t>, std::function<bool()>> lock_calls_;
   int releases_waiting_ = 0;
   bool has_final_flush_ended_ = false, is_confirming_session_ = false;
   std::uint64_t unsaved_ = 0;  ///< So many files were closed with dirty data that could not be committed.

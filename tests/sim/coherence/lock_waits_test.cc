@@ -195,5 +195,47 @@ TEST_F(LockWaiter, GetsItsTurnAtADowngradeAndBehindADeadWaiter) {
   EXPECT_EQ(within(50ms, reader), Errc::ok);
 }
 
+TEST(LockRestart, AnInterruptedWaiterKeepsItsPlaceOnlyIfItReturnsSoon) {
+  for (const auto pause : {50ms, 150ms}) {
+    LockBed bed;
+    bed.contend();
+    ASSERT_EQ(Bed::lock(bed.far, bed.held, bsd_lock(kWrlck)), Errc::ok);
+    const auto signal = std::make_shared<Interruption>();
+    const auto first = LockBed::setlkw(bed.near, bed.rival, bsd_lock(kWrlck), signal);
+    bed.wait(300ms);
+    const auto second = LockBed::setlkw(bed.near, bed.rival, bsd_lock(kWrlck, 2));
+    bed.wait(300ms);
+    signal->request();
+    ASSERT_EQ(bed.within(1s, first), Errc::interrupted);
+    bed.wait(pause);
+    const auto restarted = LockBed::setlkw(bed.near, bed.rival, bsd_lock(kWrlck));
+    bed.wait(300ms);
+    ASSERT_EQ(Bed::lock(bed.far, bed.held, bsd_lock(kUnlck)), Errc::ok);
+    EXPECT_EQ(bed.within(100ms, pause == 50ms ? restarted : second), Errc::ok);
+    EXPECT_EQ(Bed::lock(bed.near, bed.rival, bsd_lock(kUnlck, pause == 50ms ? 1 : 2)), Errc::ok);
+    bed.wait(1s);
+  }
+}
+
+TEST(LockRestart, AnInterruptedUnlockDoesNotReleaseTheNextLock) {
+  LockBed bed;
+  bed.contend();
+  ASSERT_EQ(Bed::lock(bed.far, bed.held), Errc::ok);
+  bed.refuse(Errc::busy,
+             [](const wire::Step& step) { return step.has_set_lock() && step.set_lock().lock().type() == kUnlck; });
+  const auto unlock = [&](FileSystem& files) -> awaitable<void> {
+    std::ignore = co_await files.lock(bed.held, posix_lock(kUnlck), nullptr);
+  };
+  bed.far.begin([&](FileSystem& files) { return files.serve(7, unlock(files)); });
+  bed.wait(1s);
+  Bed::files_of(bed.far).abandon(7);
+  const auto next = LockBed::setlkw(bed.far, bed.held, posix_lock(kWrlck));
+  bed.wait(1s);
+  bed.refuse_nothing();
+  bed.wait(3s);
+  EXPECT_EQ(*next, Errc::ok);
+  EXPECT_EQ(Bed::lock(bed.near, bed.rival), Errc::would_block);
+}
+
 }  // namespace
 }  // namespace chordfs
