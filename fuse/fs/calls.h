@@ -6,8 +6,10 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "fuse/fs/ino.h"
+#include "proto/base/range_set.h"
 #include "proto/base/tunable.h"
 #include "proto/wire/tree.pb.h"
 
@@ -51,6 +53,12 @@ enum class Source {
   call,
   synchronous_call,  ///< With O_DSYNC: the write is committed at once, even under a write delegation.
   mapping,           ///< The kernel writes back a page of a shared mapping (locks/LOCKS.md).
+};
+/// What a mapping has changed in the pages that the kernel writes back.
+struct PageChanges {
+  std::vector<RangeSet::Range> ranges;  ///< These are offsets in the file, in order.
+  /// The kernel got the pages at this FileSystem::OpenState::generation or later. 0 stands for an unknown one.
+  std::uint64_t generation = 0;
 };
 /// Where written bytes go: to their offset, or to the end of the file, as with O_APPEND.
 enum class Placing : std::uint8_t { at_offset, at_end };

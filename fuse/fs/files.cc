@@ -309,14 +309,15 @@ awaitable<Result<void>> Files::end_repeated_write(Handle handle, CallNumber call
   co_return done;
 }
 
-awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call, Source source) {
+awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call, Source source,
+                                     const PageChanges* changes) {
   if (core_.outcomes.has(call)) co_return co_await end_repeated_write(handle, call, source);
   CO_TRY(const auto file, find(handle));
   const WriteInProgress writing(core_.runtime(), file->inode->writer);
   if (source == Source::mapping) file->inode->locks.note_mapped_write();
   const auto ready = co_await usable(handle);
   const auto charged = ready ? co_await charge(file->inode, offset, bytes.size(), call) : ready.error();
-  auto done = charged ? co_await writes_.write(file, offset, std::move(bytes), call, source) : charged.error();
+  auto done = charged ? co_await writes_.write(file, offset, std::move(bytes), call, source, changes) : charged.error();
   // No program hears this error, and an unlock must not pass the file on as if it had these bytes.
   if (!done && source == Source::mapping) core_.errors.record(*file->inode, done.error());
   if (charged) coherence_.cover(*file->inode);

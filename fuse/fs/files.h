@@ -35,7 +35,8 @@ class Files {
   awaitable<Result<Opened>> create(EntryPlace place, NewObject object, Caller caller, CallNumber call);
   awaitable<Result<Opened>> open(Ino ino, CallNumber call, Access access = Access::read_write);
   awaitable<Result<Bytes>> read(Handle handle, std::uint64_t offset, std::size_t size, Destination to);
-  awaitable<Result<void>> write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call, Source source);
+  awaitable<Result<void>> write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call, Source source,
+                                const PageChanges* changes);
   awaitable<Result<void>> append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest,
                                  CallNumber call, Source source);
   awaitable<Result<bool>> lock(Handle handle, wire::FileLock lock, std::shared_ptr<Interruption> interruption);

@@ -119,6 +119,10 @@ Time FileSystem::abandon(CallNumber call) {
   return impl_->core.abandoned.abandon(call);
 }
 
+bool FileSystem::is_abandoned(CallNumber call) const {
+  return impl_->core.abandoned.contains(call);
+}
+
 bool FileSystem::has_happened(CallNumber call) const {
   return impl_->has_happened(call);
 }
@@ -281,11 +285,15 @@ std::optional<FileSystem::OpenState> FileSystem::open_state(Ino ino) const {
       .size = inode->writing.unsent().owes() ? inode->shown_size() : inode->attr.size(),
       .has_changed = inode->pages.recalls() > 0 || inode->pages.version() != version,
       .has_locks = !inode->locks.none(),
-      .has_lapsed_pages = inode->pages.retained() != 0 || (lease != 0 && !client.holds(client.arc_of_ino(ino), lease))};
+      .has_lapsed_pages = inode->pages.retained() != 0 || (lease != 0 && !client.holds(client.arc_of_ino(ino), lease)),
+      .has_lock_delegation = inode->locks.kept() != nullptr && !inode->locks.keeps_only_shared(),
+      .is_writable = inode->write_handles > 0,
+      .mode = inode->writing.unsent().attributes() ? inode->writing.shown(inode->attr).mode() : inode->attr.mode(),
+      .generation = inode->generation};
 }
 awaitable<Result<void>> FileSystem::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call,
-                                          Source source) {
-  return impl_->files.write(handle, offset, std::move(bytes), call, source);
+                                          Source source, const PageChanges* changes) {
+  return impl_->files.write(handle, offset, std::move(bytes), call, source, changes);
 }
 awaitable<Result<void>> FileSystem::append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest,
                                            CallNumber call, Source source) {

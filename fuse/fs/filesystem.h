@@ -55,6 +55,7 @@ class FileSystem {
   awaitable<void> serve(CallNumber call, awaitable<void> task);
   /// The program no longer waits for this call. Returns the time by which it has either happened or never will.
   Time abandon(CallNumber call);
+  bool is_abandoned(CallNumber call) const;
   /// The program has the answer to this call, so it will not be made again.
   void answered(CallNumber call);
   /// An earlier worker has carried this call out.
@@ -109,12 +110,17 @@ class FileSystem {
     std::uint64_t size = 0;    ///< Dirty data counts once it is acknowledged.
     bool has_changed = false;  ///< Another mount may have changed it since it was opened.
     bool has_locks = false;
-    bool has_lapsed_pages = false;  ///< The kernel may have pages whose lease has run out.
+    bool has_lapsed_pages = false;     ///< The kernel may have pages whose lease has run out.
+    bool has_lock_delegation = false;  ///< No other mount gets a lock before the kernel has dropped its pages.
+    bool is_writable = false;
+    std::uint32_t mode = 0;
+    std::uint64_t generation = 0;  ///< This grows whenever another mount may have changed the file.
   };
   /// Returns nothing unless the file is open on this mount.
   std::optional<OpenState> open_state(Ino ino) const;
+  /// With `changes`, which must outlive the call, the other bytes of mapped pages overwrite nothing.
   awaitable<Result<void>> write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call = 0,
-                                Source source = Source::call);
+                                Source source = Source::call, const PageChanges* changes = nullptr);
   /// Writes as with O_APPEND: to where the file ends when this is committed, also if others append meanwhile.
   /// `expected`: where the caller believes that the file ends. `rest`: how many more bytes the same write(2) of a
   /// program will append. If they come soon, other mounts see all bytes of that call together.

@@ -49,7 +49,7 @@ bool appends_fill_cache(Core& core, const InodeState& appended, std::size_t byte
 // ---- Writing ----
 
 awaitable<Result<void>> WriteBehind::write(std::shared_ptr<OpenFile> file, std::uint64_t offset, Bytes bytes,
-                                           CallNumber call, Source source) {
+                                           CallNumber call, Source source, const PageChanges* changes) {
   CO_TRY_VOID(check_end(offset, bytes));
   if (source != Source::mapping) CO_TRY_VOID(take_error(*file));
   std::uint64_t first = 0;
@@ -60,7 +60,10 @@ awaitable<Result<void>> WriteBehind::write(std::shared_ptr<OpenFile> file, std::
     CO_TRY_VOID(file->usable());
     if (core_.abandoned.contains(call)) co_return withdrawn();
     first = file->inode->writing.last_change() + 1;
-    take(file->inode, offset, bytes, call);
+    if (changes != nullptr)
+      take_changes(file->inode, offset, bytes, *changes, call);
+    else
+      take(file->inode, offset, bytes, call);
   }
   if (source == Source::mapping) co_return co_await end_mapped_write(file->inode);
   co_return co_await end_write(file->inode, {first, offset, bytes.size(), source}, call);
@@ -283,6 +286,17 @@ void WriteBehind::take(const std::shared_ptr<InodeState>& inode, std::uint64_t o
   }
   for (const auto& upload : full_blocks) store(inode, upload);
   taken(inode);
+}
+
+void WriteBehind::take_changes(const std::shared_ptr<InodeState>& inode, std::uint64_t offset, const Bytes& pages,
+                               const PageChanges& changes, CallNumber call) {
+  // The other bytes are current, and stay so until the commit. Whole pages make fewer extents.
+  if (changes.generation == inode->generation && may_keep(*inode, Source::mapping))
+    return take(inode, offset, pages, call);
+  REACHED("only the changed bytes of pages are written");
+  const Memos::Together together(core_.memos);
+  for (const auto& range : changes.ranges)
+    take(inode, range.from, pages.slice(range.from - offset, range.length()), call);
 }
 
 void WriteBehind::take_again(const std::shared_ptr<InodeState>& inode, const std::set<CallNumber>& waiting) {

@@ -49,7 +49,7 @@ class WriteBehind {
 
   /// A write from a mapping fails only if its bytes were not taken.
   awaitable<Result<void>> write(std::shared_ptr<OpenFile> file, std::uint64_t offset, Bytes bytes, CallNumber call,
-                                Source source);
+                                Source source, const PageChanges* changes = nullptr);
   /// The same at the end that the file has when this is committed. `expected`: where the kernel put its pages. `rest`:
   /// how many bytes of the same write(2) are still to come. Commits wait for them, for up to kRestWaitMax after each
   /// part, so that what one call appends stands together. More than CacheSizes::dirty_bytes does not stay together.
@@ -112,6 +112,8 @@ class WriteBehind {
   bool needs_commit(const InodeState& inode, Time now) const;
   awaitable<Result<void>> wait_for_room(const InodeState& inode);
   void take(const std::shared_ptr<InodeState>& inode, std::uint64_t offset, const Bytes& bytes, CallNumber call);
+  void take_changes(const std::shared_ptr<InodeState>& inode, std::uint64_t offset, const Bytes& pages,
+                    const PageChanges& changes, CallNumber call);
   memo::Head head_of(const InodeState& inode, std::int64_t at) const;
   /// Call when more is unsent: counts it, and sees to it that a commit follows.
   void taken(const std::shared_ptr<InodeState>& inode);

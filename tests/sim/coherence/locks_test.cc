@@ -399,5 +399,20 @@ TEST_F(SharedDelegation, GrantsNothingAfterAMappedWriteAndKeepsEarlierLocks) {
   EXPECT_EQ(lock(near, rival, byte_lock(1)), Errc::ok);
 }
 
+TEST(MappedPages, AreWrittenWholeOnlyByAWriterThatHasMissedNoChange) {
+  for (const bool is_outdated : {false, true}) {
+    LockBed bed;
+    bed.open_for_caching(bed.file);
+    const PageChanges changes{{{4, 5}},
+                              Bed::files_of(bed.far).open_state(bed.file).value_or(FileSystem::OpenState()).generation};
+    if (is_outdated) EXPECT_EQ(Bed::pwrite(bed.near, bed.rival, "33333"), Errc::ok);
+    bed.open_for_caching(bed.file);
+    Bed::run(bed.far, [&](FileSystem& files) {
+      return files.write(bed.held, 0, Bytes::copy("111?2"), 0, Source::mapping, &changes);
+    });
+    EXPECT_EQ(Bed::pread(bed.near, bed.rival), is_outdated ? "11132" : "111?2");
+  }
+}
+
 }  // namespace
 }  // namespace chordfs

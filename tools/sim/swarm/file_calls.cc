@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <numeric>
 
 #include "tools/sim/swarm/program.h"
 
@@ -194,8 +195,14 @@ awaitable<void> Program::write(Open& open, std::uint64_t offset, std::size_t len
 
 awaitable<void> Program::write_pages(const Open& open, PageCache::Range range, ChangePtr change) {
   client_.failures.begin_page_write(open.file->ino, open.opened);
+  // The pages may begin with outdated bytes, which must not reach the file.
+  const auto outdated = rng_.chance(0.5) ? range.offset % kPageBytes : 0, end = range.offset + range.bytes.size();
+  const auto pages = Bytes::take(std::string(outdated, '?') + std::string(range.bytes.view()));
+  const auto middle = std::midpoint(range.offset, end);
+  const PageChanges changes{{{range.offset, middle}, {middle, end}}};
   const auto done = co_await client_.call([&](FileSystem& files, CallNumber call) {
-    return files.write(open.handle, range.offset, range.bytes, call, Source::mapping);
+    return files.write(open.handle, range.offset - outdated, pages, call, Source::mapping,
+                       outdated > 0 ? &changes : nullptr);
   });
   client_.failures.end_page_write(open.file->ino);
   model_.changes().end(change, done.code() == Errc::cancelled ? Errc::cancelled : Errc::ok);

@@ -36,6 +36,7 @@ struct InodeState {
 
   wire::Attr attr;  ///< The newest seen; version 0: none yet.
   bool was_rolled_back = false;
+  std::uint64_t generation = 1;  ///< This grows whenever another mount may have changed the file.
   KnownContents contents;
   KernelPages pages;
 
@@ -59,6 +60,7 @@ struct InodeState {
     if (seen.version() < attr.version()) return;
     const bool changed = seen.version() != attr.version();
     if (seen.version() > attr.version() + (is_own ? 1 : 0)) {
+      ++generation;
       contents.forget_xattrs();
       if (attr.version() != 0) contents.changed_elsewhere();
     }
@@ -68,6 +70,7 @@ struct InodeState {
   /// The arc may have gone back to an earlier version, and may use the later numbers again for other contents.
   void forget_version() {
     was_rolled_back = true;
+    ++generation;
     attr.set_version(0);
     appending.forget_end();
     contents.are(Layout::unknown);
