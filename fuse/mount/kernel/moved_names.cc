@@ -67,6 +67,7 @@ MovedNames::Answer MovedNames::guard_rename(Ino ino, pid_t thread, Time old_name
 }
 
 awaitable<MovedNames::Answer> MovedNames::check(wire::Attr attr, Name place, pid_t thread) {
+  const auto begun = files_.client().runtime().now();
   const auto old = co_await old_names(attr, place);
   if (old.empty() || tasks_.stopping()) co_return Answer::entry;
   if (inodes_.at(place) != 0) {
@@ -87,6 +88,7 @@ awaitable<MovedNames::Answer> MovedNames::check(wire::Attr attr, Name place, pid
     }
     if (!is_dropped) old_name_at = std::max(old_name_at, looked_up_at);
   }
+  waited(thread, files_.client().runtime().now() - begun);
   co_return old_name_at == Time::min() ? Answer::entry : guard_rename(attr.ino(), thread, old_name_at);
 }
 

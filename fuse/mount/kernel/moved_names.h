@@ -46,6 +46,11 @@ class MovedNames {
   awaitable<Answer> check(wire::Attr attr, Name place, pid_t thread);
   /// Call this for each lookup that the kernel gets an entry for.
   void found(pid_t thread, Ino ino);
+  /// A request of the thread has taken so long. On a slow ring a retry must not pass for a new call, because the
+  /// program would get the second ESTALE.
+  void waited(pid_t thread, Duration time) {
+    if (auto* retry = retries_.find(thread)) retry->since += time;
+  }
   /// The thread's rename has got past its lookups, or has ended.
   void passed(pid_t thread) { retries_.erase(thread); }
 
