@@ -150,6 +150,8 @@ awaitable<void> Invalidator::drop_pages_if_any(Ino ino) {
 awaitable<void> Invalidator::drop(Ino ino, std::uint64_t from) {
   const auto file = files_.try_emplace(ino).first;
   ++file->second.drops;
+  // These pages are left out, and stay cached if msync(2) has sent them.
+  for (auto& range : file->second.locked) range.old |= range.back;
   const AtEnd dropped([this, file] {
     --file->second.drops;
     let_go(file);
