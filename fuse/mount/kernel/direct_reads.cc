@@ -4,10 +4,12 @@
 
 #include <chrono>
 
+#include "fuse/mount/kernel/rights.h"
+
 namespace chordfs::mount {
 
-bool DirectReads::is_recent(const wire::Attr& attr) const {
-  const auto now = runtime_.wall_now(), window = std::chrono::nanoseconds(kChangingFor).count();
+bool DirectReads::is_recent(const wire::Attr& attr, Duration within) const {
+  const auto now = runtime_.wall_now(), window = std::chrono::nanoseconds(within).count();
   // The writer's clock may be ahead.
   return attr.mtime() >= now - window && attr.mtime() <= now + window;
 }
@@ -21,7 +23,13 @@ bool DirectReads::is_changing(Ino ino) {
   return changed != nullptr && runtime_.now() < *changed + kChangingFor;
 }
 
+bool DirectReads::is_follower(const wire::Attr& attr, pid_t thread) {
+  return (attr.appended() || attr.size() == 0) && command_of(thread) == "tail";
+}
+
 bool DirectReads::is_needed(const wire::Attr& attr, int flags) {
+  // After another host's truncation, each local append raises the kernel's size beyond the real one again.
+  if (attr.size() == 0 || (attr.appended() && is_recent(attr, kLogInUseFor))) return true;
   // With O_DIRECT alone, the kernel completes a short read through the page cache.
   return (flags & O_DIRECT) != 0 || (is_recent(attr) && is_changing(attr.ino()));
 }

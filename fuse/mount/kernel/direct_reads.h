@@ -8,6 +8,8 @@
 //
 // Owner: Operations. Thread: the Runtime's.
 
+#include <sys/types.h>
+
 #include <cstddef>
 
 #include "fuse/fs/calls.h"
@@ -18,6 +20,8 @@ namespace chordfs::mount {
 
 /// A file counts as being changed for so long after a change.
 inline constexpr Duration kChangingFor = 5s;
+/// A file that has been appended to within this time may be a log that is still written and rotated.
+inline constexpr Duration kLogInUseFor = 48h;
 
 class DirectReads {
  public:
@@ -29,9 +33,12 @@ class DirectReads {
   bool is_changing(Ino ino);
   /// Returns true if a handle that is opened only for reading is to use direct I/O.
   bool is_needed(const wire::Attr& attr, int flags);
+  /// Before Linux 6.6 direct I/O rules out shared mappings. This returns true for a log that is opened by tail(1),
+  /// which is known to make none.
+  static bool is_follower(const wire::Attr& attr, pid_t thread);
 
  private:
-  bool is_recent(const wire::Attr& attr) const;
+  bool is_recent(const wire::Attr& attr, Duration within = kChangingFor) const;
 
   static constexpr std::size_t kFilesMax = 4096;
 

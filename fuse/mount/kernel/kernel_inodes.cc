@@ -1,6 +1,7 @@
 #include "fuse/mount/kernel/kernel_inodes.h"
 
 #include <linux/fuse.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 #include <boost/asio/bind_cancellation_slot.hpp>
@@ -51,11 +52,12 @@ awaitable<void> KernelInodes::stop() {
 
 // ---- What the kernel refers to ----
 
-void KernelInodes::looked_up(Ino ino, Ino dir, std::string_view name) {
+void KernelInodes::looked_up(Ino ino, Ino dir, std::string_view name, std::uint64_t directory_generation) {
   // The root never loses its name, so it is never an orphan.
   if (ino == kRootIno) return;
   const auto arc = client_.arc_of_ino(ino);
   if (++references_[ino] == 1) ++in_arc_[arc];
+  if (directory_generation != 0) directories_[ino] = directory_generation;
   if (!arc_memos_[arc]) {
     memo::Head head;
     head.set_referred_arc(arc);
@@ -69,7 +71,8 @@ void KernelInodes::listed(Ino dir, std::string_view page) {
   while (page.size() >= FUSE_NAME_OFFSET_DIRENTPLUS) {
     std::memcpy(&entry, page.data(), FUSE_NAME_OFFSET_DIRENTPLUS);
     const auto name = page.substr(FUSE_NAME_OFFSET_DIRENTPLUS, entry.dirent.namelen);
-    if (entry.entry_out.nodeid != 0) looked_up(entry.entry_out.nodeid, dir, name);
+    if (const auto& out = entry.entry_out; out.nodeid != 0)
+      looked_up(out.nodeid, dir, name, S_ISDIR(out.attr.mode) ? out.generation : 0);
     page.remove_prefix(std::min<std::size_t>(page.size(), FUSE_DIRENTPLUS_SIZE(&entry)));
   }
 }
@@ -80,6 +83,7 @@ void KernelInodes::forgotten(Ino ino, std::uint64_t references) {
   found->second -= std::min(found->second, references);
   if (found->second > 0) return;
   references_.erase(found);
+  directories_.erase(ino);
   --in_arc_[client_.arc_of_ino(ino)];
   for (auto one = by_inode_.lower_bound({ino, nullptr}); one != by_inode_.end() && one->first == ino;) {
     names_.erase(names_.find(*one->second));

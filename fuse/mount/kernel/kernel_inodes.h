@@ -66,7 +66,9 @@ class KernelInodes {
   awaitable<void> stop();
 
   /// An answer has told the kernel of this inode, under this name in `dir`. `dir` 0: without a name.
-  void looked_up(Ino ino, Ino dir, std::string_view name);
+  void looked_up(Ino ino, Ino dir, std::string_view name, std::uint64_t directory_generation = 0);
+  /// Returns 0 unless the kernel refers to the inode as a directory.
+  std::uint64_t directory_generation(Ino ino) const { return directories_.contains(ino) ? directories_.at(ino) : 0; }
   /// The same for each entry in a page of a listing with attributes, in the format that the kernel gets.
   void listed(Ino dir, std::string_view page);
   void forgotten(Ino ino, std::uint64_t references);
@@ -103,7 +105,7 @@ class KernelInodes {
   Knows knows_;
   std::vector<fs::Memo> arc_memos_;     ///< Of each arc of which the kernel was ever told.
   std::set<ArcNumber> inherited_arcs_;  ///< Those of which earlier servers have told it.
-  boost::unordered_flat_map<Ino, std::uint64_t> references_;
+  boost::unordered_flat_map<Ino, std::uint64_t> references_, directories_;
   boost::unordered_map<KnownName, Dentry> names_;
   std::set<std::pair<Ino, const KnownName*>> by_inode_;  ///< `names_` the other way round; points to its keys.
   std::vector<std::size_t> in_arc_;                      ///< How many inodes of each arc the kernel refers to.

@@ -13,9 +13,6 @@
 namespace chordfs::mount {
 
 namespace {
-/// This is FUSE_DIRECT_IO_ALLOW_MMAP, bit 36 of the flags.
-constexpr std::uint32_t kDirectMappingsInFlags2 = 1U << 4U;
-
 struct StatxTime {
   std::int64_t seconds = 0;
   std::uint32_t nanoseconds = 0, reserved = 0;
@@ -78,13 +75,13 @@ void reply_statx(int device, std::uint64_t call, const struct stat& stat, std::i
   std::ignore = ::write(device, &reply, sizeof reply);
 }
 
-bool offers_direct_mappings(std::string_view request) {
+std::uint32_t flags2_of(std::string_view request) {
   fuse_init_in init{};
   request.copy(reinterpret_cast<char*>(&init), sizeof init, sizeof(fuse_in_header));
-  return (init.flags & FUSE_INIT_EXT) != 0 && (init.flags2 & kDirectMappingsInFlags2) != 0;
+  return (init.flags & FUSE_INIT_EXT) != 0 ? init.flags2 : 0;
 }
 
-bool initialise_with_direct_mappings(fuse_session* session, const fuse_buf& request) {
+bool initialise_with(fuse_session* session, const fuse_buf& request, std::uint32_t flags2) {
   // libfuse writes its reply into a pipe that has the device's descriptor for the moment.
   const int device = fuse_session_fd(session), saved = ::fcntl(device, F_DUPFD_CLOEXEC, 0);
   std::array<int, 2> pipe{-1, -1};
@@ -102,7 +99,7 @@ bool initialise_with_direct_mappings(fuse_session* session, const fuse_buf& requ
   } reply{};
   const auto size = ::read(pipe[0], &reply, sizeof reply);
   reply.init.flags |= FUSE_INIT_EXT;
-  reply.init.flags2 |= kDirectMappingsInFlags2;
+  reply.init.flags2 |= flags2;
   return size > 0 && ::write(device, &reply, static_cast<std::size_t>(size)) == sizeof reply;
 }
 

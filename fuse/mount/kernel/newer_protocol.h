@@ -20,10 +20,13 @@ bool is_statx(const fuse_in_header& header);
 /// `born` is in nanoseconds since 1970, and 0 if it is unknown. `timeout` is in seconds.
 void reply_statx(int device, std::uint64_t call, const struct stat& stat, std::int64_t born, double timeout);
 
-/// Returns true if the kernel that has sent this FUSE_INIT can map files that were opened with FOPEN_DIRECT_IO.
-bool offers_direct_mappings(std::string_view request);
-/// Has libfuse process that request, and adds to its reply that the kernel is to do so. Returns false if that failed.
-bool initialise_with_direct_mappings(fuse_session* session, const fuse_buf& request);
+/// These are bits of fuse_init_in::flags2: FUSE_DIRECT_IO_ALLOW_MMAP and FUSE_ALLOW_IDMAP.
+inline constexpr std::uint32_t kAllowDirectMappings = 1U << 4U, kAllowIdmap = 1U << 8U;
+
+/// Returns what the kernel offers in this FUSE_INIT.
+std::uint32_t flags2_of(std::string_view request);
+/// Has libfuse process that request, and adds the flags to its reply. Returns false if that failed.
+bool initialise_with(fuse_session* session, const fuse_buf& request, std::uint32_t flags2);
 
 /// Has the kernel drop the inode's dentries that nothing uses (FUSE_NOTIFY_PRUNE). Before Linux 6.18 it does nothing.
 void prune_dentries(int device, std::uint64_t node);

@@ -29,19 +29,24 @@ Caller Request::caller() const {
   return {owners().users.outside(context->uid), owners().groups.outside(context->gid), context->umask};
 }
 
-bool Request::by_root() const {
-  return fuse_req_ctx(request_)->uid == 0;
+Rights Request::rights() const {
+  return rights_of(process(), uid_of(process(), sent_uid()));
 }
 
-Rights Request::rights() const {
+/// Through an ID-mapped mount the caller has other numbers than in /proc.
+bool Request::knows_groups() const {
   const auto* context = fuse_req_ctx(request_);
-  return rights_of(context->pid, context->uid);
+  const auto status = status_of(process());
+  const auto uid = file_id_in(status, "Uid");
+  return uid != kNoId && (context->uid == kNoId || (context->uid == uid && context->gid == file_id_in(status, "Gid")));
 }
 
 bool Request::in_group(std::uint32_t outside) const {
   const auto gid = owners().groups.here(outside);
   if (!gid) return false;
-  if (fuse_req_ctx(request_)->gid == *gid) return true;
+  const auto sent = fuse_req_ctx(request_)->gid;
+  if ((sent != kNoId ? sent : file_id_in(status_of(process()), "Gid")) == *gid) return true;
+  if (!knows_groups()) return false;
   std::vector<gid_t> groups(kGroupsMax);
   const int found = fuse_req_getgroups(request_, kGroupsMax, groups.data());
   if (found < 0) return false;
@@ -66,7 +71,13 @@ void Request::entry(const Result<wire::Attr>& attr, Duration believable, ShownAs
   if (!attr) return fail(attr.error());
   auto entry = entry_of(*attr, believable, as);
   // An answer that nobody waits for any more the kernel does not take.
-  if (fuse_reply_entry(take(), &entry) == 0 && inodes_) inodes_->looked_up(entry.ino, dir_, entry_);
+  if (fuse_reply_entry(take(), &entry) == 0 && inodes_)
+    inodes_->looked_up(entry.ino, dir_, entry_, S_ISDIR(entry.attr.st_mode) ? entry.generation : 0);
+}
+
+void Request::directory_entry(Ino ino, std::uint64_t generation) {
+  const fuse_entry_param entry{.ino = ino, .generation = generation, .attr = {.st_ino = ino, .st_mode = S_IFDIR}};
+  if (fuse_reply_entry(take(), &entry) == 0) inodes_->looked_up(ino, dir_, entry_);
 }
 
 void Request::attributes(const Result<wire::Attr>& attr, Duration believable, ShownAs as) {
@@ -106,7 +117,7 @@ awaitable<void> Request::data_from(asio::any_io_executor thread, Bytes bytes) {
 }
 
 void Request::usage(const Usage& usage) {
-  struct statvfs out{};
+  struct statvfs out {};
   out.f_bsize = out.f_frsize = kUsageBlockBytes;
   out.f_blocks = usage.bytes_total / kUsageBlockBytes;
   out.f_bavail = usage.bytes_free / kUsageBlockBytes;

@@ -81,11 +81,10 @@ class Request {
   const char* name() const { return name_; }
   /// The process that made the call; 0 if the kernel made it by itself.
   pid_t process() const { return fuse_req_ctx(request_)->pid; }
-  uid_t local_uid() const { return fuse_req_ctx(request_)->uid; }
+  /// This may be kNoId.
+  uid_t sent_uid() const { return fuse_req_ctx(request_)->uid; }
   /// The user and the group that made the call, as the ring numbers them.
   Caller caller() const;
-  /// The call was made by root of the mount's user namespace.
-  bool by_root() const;
   Rights rights() const;
   /// How many bytes the caller writes in this one write(2), of which the request may be a part. 0: that is not known.
   std::uint64_t bytes_of_call() const { return bytes_of_write(system_call_of(process())); }
@@ -95,7 +94,7 @@ class Request {
   /// Is this group of the ring one of the caller's, as the kernel tells of the process?
   bool in_group(std::uint32_t outside) const;
   /// Returns false if in_group() can tell only of the caller's primary group.
-  bool knows_groups() const { return fuse_req_getgroups(request_, 0, nullptr) >= 0; }
+  bool knows_groups() const;
 
   // Each of these sends the one reply. That it fails when the kernel has given the call up (a signal) does no harm.
   void fail(const Error& error);
@@ -108,6 +107,8 @@ class Request {
   void finish(const Result<void>& result);
   /// `believable`: as FileSystem::believable() says.
   void entry(const Result<wire::Attr>& attr, Duration believable = {}, ShownAs as = {});
+  /// Confirms a dentry of this directory for one use, without attributes.
+  void directory_entry(Ino ino, std::uint64_t generation);
   void attributes(const Result<wire::Attr>& attr, Duration believable = {}, ShownAs as = {});
   /// attributes() is to reply as to a FUSE_STATX, which libfuse cannot, directly on this device.
   void expect_statx(int device) { statx_device_ = device; }

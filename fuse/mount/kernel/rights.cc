@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <linux/capability.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <fstream>
 #include <iterator>
@@ -15,6 +16,19 @@ namespace chordfs::mount {
 namespace {
 /// PROC_USER_INIT_INO of Linux: /proc/PID/ns/user of whoever is in no other.
 constexpr ino_t kFirstNamespace = 0xEFFFFFFD;
+constexpr ino_t kFirstPidNamespace = 0xEFFFFFFC;
+
+ino_t namespace_at(const std::string& path) {
+  struct stat space {};
+  return stat(path.c_str(), &space) == 0 ? space.st_ino : 0;
+}
+
+std::istringstream fields_in(std::string_view status, std::string_view line) {
+  const auto at = status.find(fmt::format("\n{}:", line));
+  if (at == std::string_view::npos) return {};
+  status.remove_prefix(at + line.size() + 2);
+  return std::istringstream(std::string(status.substr(0, status.find('\n'))));
+}
 
 bool has(const Rights& rights, int capability) {
   return rights.capabilities >> capability & 1;
@@ -34,29 +48,37 @@ std::string text_of(const std::string& path) {
   return {std::istreambuf_iterator<char>(file), {}};
 }
 
+std::string status_of(pid_t thread) {
+  return text_of(fmt::format("/proc/{}/status", thread));
+}
+
+std::string command_of(pid_t thread) {
+  auto name = text_of(fmt::format("/proc/{}/comm", thread));
+  if (name.ends_with('\n')) name.pop_back();
+  return name;
+}
+
+std::uint32_t file_id_in(std::string_view status, std::string_view line) {
+  std::uint32_t real = 0, effective = 0, saved = 0, of_files = 0;
+  if (status.contains("\nKthread:\t1")) return kNoId;
+  return fields_in(status, line) >> real >> effective >> saved >> of_files ? of_files : kNoId;
+}
+
 std::uint64_t capabilities_in(std::string_view status, std::uint32_t uid) {
-  std::istringstream lines{std::string(status)};
   std::uint64_t capabilities = 0;
-  bool same = false;
-  for (std::string line; std::getline(lines, line);) {
-    std::istringstream fields(line);
-    std::string name;
-    fields >> name;
-    if (name == "CapEff:") fields >> std::hex >> capabilities;
-    if (name != "Uid:") continue;
-    // The last is the one that files are used as. Another program may run there by now, with more rights.
-    std::uint32_t real = 0, effective = 0, saved = 0, of_files = 0;
-    same = (fields >> real >> effective >> saved >> of_files) && of_files == uid;
-  }
-  return same ? capabilities : 0;
+  // Another program may run there by now, with more rights.
+  if (uid != kNoId && file_id_in(status, "Uid") == uid) fields_in(status, "CapEff") >> std::hex >> capabilities;
+  return capabilities;
 }
 
 pid_t process_of(pid_t thread) {
-  constexpr std::string_view kField = "\nTgid:";
-  const auto status = text_of(fmt::format("/proc/{}/status", thread));
-  const auto at = status.find(kField);
   pid_t process = 0;
-  return at != std::string::npos && std::istringstream(status.substr(at + kField.size())) >> process ? process : thread;
+  return fields_in(status_of(thread), "Tgid") >> process ? process : thread;
+}
+
+bool sees_all_processes() {
+  const auto own = rights_of(gettid(), geteuid());
+  return own.first_namespace && has(own, CAP_SYS_PTRACE) && namespace_at("/proc/self/ns/pid") == kFirstPidNamespace;
 }
 
 Rights rights_of(pid_t thread, std::uint32_t uid) {
@@ -64,12 +86,21 @@ Rights rights_of(pid_t thread, std::uint32_t uid) {
   // 0: the kernel has no name for it that we would understand.
   if (thread <= 0) return rights;
   const auto process = fmt::format("/proc/{}/", thread);
-  struct stat space{};
-  rights.first_namespace = stat((process + "ns/user").c_str(), &space) == 0 && space.st_ino == kFirstNamespace;
+  const auto space = namespace_at(process + "ns/user");
+  const auto status = status_of(thread);
+  rights.first_namespace = space == kFirstNamespace;
+  rights.mount_namespace = space == namespace_at("/proc/self/ns/user");
+  rights.is_known = space != 0 && uid != kNoId && file_id_in(status, "Uid") == uid;
   rights.uid_map = text_of(process + "uid_map");
   rights.gid_map = text_of(process + "gid_map");
-  rights.capabilities = capabilities_in(text_of(process + "status"), uid);
+  rights.capabilities = capabilities_in(status, uid);
   return rights;
+}
+
+bool is_capable(const Rights& rights, int capability, const wire::Attr* file) {
+  if (!rights.is_known) return rights.uid == 0;
+  return has(rights, capability) && (rights.mount_namespace || (file != nullptr && maps(rights.uid_map, file->uid()) &&
+                                                                maps(rights.gid_map, file->gid())));
 }
 
 bool overrides_permissions(const Rights& rights) {

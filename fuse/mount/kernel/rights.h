@@ -23,7 +23,24 @@ struct Rights {
   std::uint64_t capabilities = 0;  ///< Effective ones, a bit each.
   bool first_namespace = false;    ///< Not in a user namespace that somebody made.
   std::string uid_map, gid_map;    ///< As user_namespaces(7) has them, seen from here.
+  bool is_known = false;           ///< /proc shows the thread with the credentials of the call.
+  bool mount_namespace = false;    ///< It is in the mount's own user namespace.
 };
+
+/// Once ID-mapped mounts are allowed, the kernel names the caller only in requests that create an inode.
+inline constexpr std::uint32_t kNoId = 0xFFFFFFFF;
+
+/// Returns the ID with which a thread uses files, from the line "Uid" or "Gid" of its /proc/TID/status. That of a
+/// kernel thread is kNoId: the NFS server acts for its clients, which /proc does not show.
+std::uint32_t file_id_in(std::string_view status, std::string_view line);
+std::string status_of(pid_t thread);
+std::string command_of(pid_t thread);
+/// Returns the user of a request that has come with `sent`, or kNoId.
+inline std::uint32_t uid_of(pid_t thread, std::uint32_t sent) {
+  return sent != kNoId ? sent : file_id_in(status_of(thread), "Uid");
+}
+/// Returns true if /proc shows this process the credentials of every other one.
+bool sees_all_processes();
 
 /// A file of /proc; empty if it cannot be read.
 std::string text_of(const std::string& path);
@@ -31,6 +48,9 @@ std::string text_of(const std::string& path);
 Rights rights_of(pid_t thread, std::uint32_t uid);
 /// The same from the text of its /proc/PID/status: its effective capabilities, if it is still who called.
 std::uint64_t capabilities_in(std::string_view status, std::uint32_t uid);
+
+/// As capable_wrt_inode_uidgid() of Linux. Without a file, the capability must be one of the mount's namespace.
+bool is_capable(const Rights& rights, int capability, const wire::Attr* file = nullptr);
 
 /// Returns true if no mode or access control list keeps the process from reading and writing a file.
 bool overrides_permissions(const Rights& rights);

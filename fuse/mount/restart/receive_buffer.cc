@@ -89,8 +89,9 @@ void ReceiveBuffer::serve(fuse_session* session, const Text& text) {
   if (header_.opcode == FUSE_INTERRUPT) std::memcpy(&signal, text->body().data() + sizeof header_, sizeof signal);
   interrupted_ = signal.unique;
   const fuse_buf request{.size = header_.len, .mem = text->body().data()};
-  if (header_.opcode == FUSE_INIT && offers_direct_mappings(text->text().substr(0, header_.len)))
-    maps_direct_files_ = initialise_with_direct_mappings(session, request);
+  const auto flags2 = header_.opcode == FUSE_INIT ? flags2_of(text->text().substr(0, header_.len)) & wanted_flags2_ : 0;
+  if (flags2 != 0)
+    maps_direct_files_ = initialise_with(session, request, flags2) && (flags2 & kAllowDirectMappings) != 0;
   else
     fuse_session_process_buf(session, &request);
   text_.reset();

@@ -44,6 +44,8 @@ class ReceiveBuffer {
   ReceiveBuffer(fs::Memos& memos, Subtree subtree) : memos_(memos), subtree_(subtree) {}
   ReceiveBuffer(const ReceiveBuffer&) = delete;
 
+  /// Call this before the first request.
+  void allow_idmap() { wanted_flags2_ |= kAllowIdmap; }
   /// Takes a request, if there is one, and hands it to its callback. `over`: the session has ended, and `error` says
   /// why (0: it was unmounted).
   Served serve_one(fuse_session* session, int& error);
@@ -83,6 +85,7 @@ class ReceiveBuffer {
   std::shared_ptr<Spares> spares_ = std::make_shared<Spares>(memos_);  ///< Shared with every Bytes of a write.
   Text buffer_, init_;
   std::unordered_map<CallNumber, Text> waiting_;
+  std::uint32_t wanted_flags2_ = kAllowDirectMappings;
   bool maps_direct_files_ = false;
   // Of the request that is being served, or was last:
   Text text_;

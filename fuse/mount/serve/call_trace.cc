@@ -33,7 +33,7 @@ CallTrace::Call::Call(CallTrace& trace, const Request& request, Ino ino, std::st
       ino_(ino),
       name_(std::move(name)),
       thread_(request.process()),
-      uid_(request.local_uid()),
+      uid_(request.sent_uid()),
       begun_(request.begun() == Time() ? trace.runtime_.now() : request.begun()) {
   trace.unanswered_.push_back(*this);
 }
@@ -139,8 +139,8 @@ std::string CallTrace::fields_of(Call& call, const std::vector<Wait>& waits) {
   if (!processes_.contains(call.thread_)) processes_.put(call.thread_, process_of(call.thread_));
   const auto process = *processes_.find(call.thread_);
   // The name is read for each call, because execve(2) changes it.
-  if (call.command_.empty() && process > 0) call.command_ = text_of(fmt::format("/proc/{}/comm", process));
-  if (call.command_.ends_with('\n')) call.command_.pop_back();
+  if (call.command_.empty() && process > 0) call.command_ = command_of(process);
+  call.uid_ = uid_of(call.thread_, call.uid_);
   std::string list;
   for (const auto& wait : waits)
     list += fmt::format(R"({}{{"what":{},"milliseconds":{}}})", list.empty() ? "" : ",", json_string(wait.what),

@@ -42,7 +42,7 @@ class CallTrace {
     const Ino ino_;
     const std::string name_;
     const pid_t thread_;
-    const uid_t uid_;
+    uid_t uid_;
     const Time begun_;
     asio::cancellation_slot coroutine_;
     Time report_at_{};

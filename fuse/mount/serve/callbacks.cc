@@ -216,7 +216,7 @@ void create(fuse_req_t request, fuse_ino_t dir, const char* name, mode_t mode, f
     return begin(target_of(request), naming(request, "tmpfile", 0, name), &Operations::create_unnamed, dir,
                  new_object(S_IFREG | (mode & 07777)), *info);
   begin(target_of(request), naming(request, "create", dir, name), &Operations::create, dir, name,
-        new_object(S_IFREG | (mode & 07777)), *info);
+        new_object(S_IFREG | (mode & 07777)), *info, target_of(request).buffer.maps_direct_files());
 }
 
 void open(fuse_req_t request, fuse_ino_t ino, fuse_file_info* info) {
@@ -264,8 +264,8 @@ void fsync(fuse_req_t request, fuse_ino_t ino, int, fuse_file_info* info) {
   begin(request, "fsync", &Operations::sync, info->fh, ino);
 }
 
-void release(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
-  begin(request, "release", &Operations::release, info->fh);
+void release(fuse_req_t request, fuse_ino_t ino, fuse_file_info* info) {
+  begin(request, "release", &Operations::release, ino, info->fh);
 }
 
 void opendir(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
@@ -322,7 +322,7 @@ void removexattr(fuse_req_t request, fuse_ino_t ino, const char* name) {
 }
 
 void replace(fuse_req_t request, unsigned command) {
-  if (const auto user = fuse_req_ctx(request)->uid; user != 0 && user != geteuid())
+  if (const auto user = uid_of(fuse_req_ctx(request)->pid, fuse_req_ctx(request)->uid); user != 0 && user != geteuid())
     return reject(request, "ioctl", EPERM);
   auto& target = target_of(request);
   ReplaceAnswer answer{};

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <linux/capability.h>
 #include <unistd.h>
 
 #include <boost/asio/this_coro.hpp>
@@ -9,6 +10,7 @@
 #include <functional>
 
 #include "fuse/mount/kernel/attributes.h"
+#include "fuse/mount/kernel/caller_mounts.h"
 #include "fuse/mount/kernel/interruptible.h"
 #include "fuse/mount/kernel/owners.h"
 #include "fuse/mount/kernel/rights.h"
@@ -27,13 +29,34 @@ static const std::string kCapability = "security.capability";
 /// A user who may write a file may also set these attributes of it; the others only its owner may set.
 static constexpr std::string_view kUserXattrs = "user.";
 
+/// The kernel takes an error for the end of a known name, and detaches whatever is mounted below it. So a directory is
+/// confirmed without attributes, and the call fails when the kernel asks for these.
+void Operations::fail_lookup(Request& request, const KernelInodes::KnownName& name, const Error& error) {
+  constexpr Duration kNextRequestWithin = 2s;
+  if (errno_of(error.code) != EIO) return request.fail(error);
+  const auto ino = inodes_.at(name);
+  const auto generation = inodes_.directory_generation(ino);
+  if (generation == 0) {
+    // This is a file, or only an earlier worker knew the name. One error leaves it alone.
+    const bool is_mounted_on =
+        leads_to_mount(mounts_seen_by(request.process()), name.name) || leads_to_mount(read_mount_table(), name.name);
+    return is_mounted_on ? request.finish(ENOMEM) : request.fail(error);
+  }
+  failed_lookups_.put(request.process(), {ino, error, files_.client().runtime().now() + kNextRequestWithin});
+  invalidator_.forget_attributes(ino);
+  request.directory_entry(ino, generation);
+}
+
 awaitable<void> Operations::lookup(Request request, Ino dir, std::string name) {
   if (looked_up_in_.insert(dir).second && looked_up_in_.size() > kLookedUpInMax) looked_up_in_ = {dir};
   if (dir == subtree_.top() && name == "..") name = ".";
   auto attr = co_await files_.lookup(dir, name);
   const auto thread = request.process();
+  // The answer may have shown a later mtime of a split directory.
+  if (invalidator_.has_background_drop(dir)) co_await invalidator_.settle(dir);
+  moved_names_.waited(thread, files_.client().runtime().now() - request.begun());
   if (!attr) moved_names_.passed(thread);
-  if (!attr) co_return request.fail(attr.error());
+  if (!attr) co_return fail_lookup(request, {dir, name}, attr.error());
   // A directory that was moved out of the subtree must not lead to the ring's root, whose number is the top's node ID.
   if (attr->ino() == kRootIno && subtree_.top() != kRootIno) co_return request.finish(ESTALE);
   if (request.has_name() && moved_names_.may_have_moved(*attr, dir, name)) {
@@ -46,8 +69,21 @@ awaitable<void> Operations::lookup(Request request, Ino dir, std::string name) {
   request.entry(attr, files_.believable(*attr, dir, name), shown_as(attr->ino()));
 }
 
+/// Reading /proc for each call would take as long as an unlink under a delegation.
+uid_t Operations::recent_uid(const Request& request) {
+  constexpr Duration kUserKnownFor = 2ms;
+  if (request.sent_uid() != kNoId) return request.sent_uid();
+  const auto thread = request.process();
+  const auto now = files_.client().runtime().now();
+  if (const auto* known = users_.find(thread); known == nullptr || now >= known->second)
+    users_.put(thread, {uid_of(thread, kNoId), now + kUserKnownFor});
+  const auto uid = users_.find(thread)->first;
+  return uid != kNoId ? uid : kNobody;
+}
+
 Caller Operations::caller_of(const Request& request) {
   auto caller = request.caller();
+  caller.uid = owners().users.outside(recent_uid(request));
   const auto thread = request.process();
   if (thread <= 0) return caller;
   if (!processes_.contains(thread)) processes_.put(thread, process_of(thread));
@@ -69,13 +105,29 @@ awaitable<void> Operations::raise_size(Ino ino, bool were_pages_dropped) {
   size_raised_at_.put(ino, file->version);
 }
 
+/// A raise makes the kernel ignore the reply, which it needs for a smaller size and for its permission checks.
+bool Operations::has_only_grown(const wire::Attr& attr) {
+  const Told now{attr.size(), {attr.mode(), attr.uid(), attr.gid()}};
+  const auto* before = told_.find(attr.ino());
+  const bool has_grown = before == nullptr || (before->size <= now.size && before->permissions == now.permissions);
+  told_.put(attr.ino(), now);
+  return has_grown;
+}
+
 awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle handle) {
+  auto& runtime = files_.client().runtime();
+  if (auto* failed = failed_lookups_.find(request.process());
+      failed != nullptr && failed->ino == ino && runtime.now() < std::exchange(failed->expires, {}))
+    co_return request.fail(failed->error);
   auto attr = co_await files_.get_attributes(ino);
+  moved_names_.waited(request.process(), runtime.now() - request.begun());
   if (attr && handle != 0) {
     // A read at the end of the file asks for nothing else, and a fenced handle must not get a false end.
     if (auto usable = co_await files_.check_usable(handle); !usable) co_return request.fail(usable.error());
-    co_await raise_size(ino, false);
   }
+  // fstat(2) names no handle, and shows the reply's size also if the kernel ignores it.
+  if (attr && attr->type() == wire::FILE_REGULAR && (handle != 0 || has_only_grown(*attr)))
+    co_await raise_size(ino, false);
   request.attributes(attr, attr ? files_.believable(*attr) : Duration(), shown_as(ino));
 }
 
@@ -107,10 +159,12 @@ awaitable<void> Operations::set_attributes(Request request, Ino ino, SetAttribut
     if (auto may = co_await check_owner(ino); !may) co_return request.fail(may.error());
   auto attr = co_await files_.set_attributes(ino, set, request.number());
   if (attr) {
+    if (set.size) twins_.zeroed(ino, {*set.size, kFileBytesMax});
     auto kept = attr->mode();
     // On a truncation the kernel clears the set-id bits that it knows of, but not those that another mount has just
     // set.
-    if (set.size && !set.mode && !request.by_root()) kept = without_set_id(kept);
+    if (set.size && !set.mode && kept != without_set_id(kept) && !is_capable(request.rights(), CAP_FSETID))
+      kept = without_set_id(kept);
     if (drops_set_gid(set, *attr) && foreign_set_gid(request, *attr)) kept &= ~static_cast<std::uint32_t>(S_ISGID);
     if (kept != attr->mode()) attr = co_await set_mode(ino, kept);
   }
@@ -155,9 +209,10 @@ awaitable<void> Operations::rename(Request request, Ino dir, std::string name, I
 
 /// Write-only handles bypass the page cache. That saves a copy, and a request for security.capability before each
 /// write. The kernel would also split an append at pages that are not cached, and another mount could append in
-/// between.
-static bool writes_past_pages(const fuse_file_info& info) {
-  return (info.flags & O_ACCMODE) == O_WRONLY;
+/// between. So a handle that appends and reads does the same, unless that would keep it from being mapped.
+static bool writes_past_pages(const fuse_file_info& info, bool maps_direct_files) {
+  const auto access = info.flags & O_ACCMODE;
+  return access == O_WRONLY || (access == O_RDWR && (info.flags & O_APPEND) && maps_direct_files);
 }
 
 void Operations::inherit(const Unanswered& requests) {
@@ -166,11 +221,19 @@ void Operations::inherit(const Unanswered& requests) {
       past_pages_[head.past_pages()] = std::move(memo);
 }
 
-void Operations::describe(fuse_file_info& info, const Opened& opened, CallNumber call) {
+static Access access_of(int flags) {
+  constexpr int kOpenedToExecute = 0x20;  // __FMODE_EXEC
+  if ((flags & O_ACCMODE) != O_RDONLY) return Access::read_write;
+  return flags & kOpenedToExecute ? Access::execute : Access::read_only;
+}
+
+void Operations::describe(fuse_file_info& info, const Opened& opened, CallNumber call, bool maps_direct_files) {
   info.fh = opened.handle;
   info.keep_cache = opened.unchanged;
-  info.direct_io = writes_past_pages(info);
-  if (info.direct_io) {
+  const auto access = access_of(info.flags);
+  info.direct_io = writes_past_pages(info, maps_direct_files) || (is_all_direct_ && access != Access::execute);
+  has_only_grown(opened.attr);
+  if (info.direct_io && access == Access::read_write) {
     memo::Head head;
     head.set_call(call);
     head.set_past_pages(opened.handle);
@@ -182,17 +245,20 @@ void Operations::describe(fuse_file_info& info, const Opened& opened, CallNumber
   info.noflush = 0;
 }
 
-awaitable<void> Operations::reply_created(Request request, Opened opened, fuse_file_info info) {
-  describe(info, opened, request.number());
-  if (!request.created(opened.attr, info)) co_await release_handle(opened.handle);
+awaitable<void> Operations::reply_created(Request request, Opened opened, fuse_file_info info, bool maps_direct_files) {
+  describe(info, opened, request.number(), maps_direct_files);
+  // A program that creates a file only to read it waits for others to write it.
+  if (access_of(info.flags) == Access::read_only && maps_direct_files) info.direct_io = 1;
+  if (!request.created(opened.attr, info)) co_await release_handle(opened.attr.ino(), opened.handle);
 }
 
-awaitable<void> Operations::create(Request request, Ino dir, std::string name, NewObject object, fuse_file_info info) {
+awaitable<void> Operations::create(Request request, Ino dir, std::string name, NewObject object, fuse_file_info info,
+                                   bool maps_direct_files) {
   const auto caller = caller_of(request);
   for (;;) {
     auto made = co_await files_.create(dir, name, object, caller, request.number());
     if (made) invalidator_.note_new_file(made->attr.ino());
-    if (made) co_return co_await reply_created(std::move(request), *std::move(made), info);
+    if (made) co_return co_await reply_created(std::move(request), *std::move(made), info, maps_direct_files);
     if (made.code() != Errc::exists || (info.flags & O_EXCL)) co_return request.fail(made.error());
     auto opened = co_await open_existing(request, dir, name, info.flags);
     // Yet another mount has removed it.
@@ -200,7 +266,7 @@ awaitable<void> Operations::create(Request request, Ino dir, std::string name, N
     if (!opened) co_return request.fail(opened.error());
     // At ESTALE the kernel walks the path again, but only once.
     if (!*opened) co_return request.finish(ESTALE);
-    co_return co_await reply_created(std::move(request), **std::move(opened), info);
+    co_return co_await reply_created(std::move(request), **std::move(opened), info, maps_direct_files);
   }
 }
 
@@ -245,13 +311,7 @@ awaitable<Result<std::optional<Opened>>> Operations::open_existing(const Request
 awaitable<void> Operations::create_unnamed(Request request, Ino dir, NewObject object, fuse_file_info info) {
   auto opened = co_await files_.create(dir, {}, std::move(object), caller_of(request), request.number());
   if (!opened) co_return request.fail(opened.error());
-  co_await reply_created(std::move(request), *std::move(opened), info);
-}
-
-static Access access_of(int flags) {
-  constexpr int kOpenedToExecute = 0x20;  // __FMODE_EXEC
-  if ((flags & O_ACCMODE) != O_RDONLY) return Access::read_write;
-  return flags & kOpenedToExecute ? Access::execute : Access::read_only;
+  co_await reply_created(std::move(request), *std::move(opened), info, false);
 }
 
 awaitable<Result<Opened>> Operations::open_file(Ino ino, int flags, CallNumber call) {
@@ -261,27 +321,34 @@ awaitable<Result<Opened>> Operations::open_file(Ino ino, int flags, CallNumber c
   co_return Error{Errc::not_permitted, "the file is immutable or append-only"};
 }
 
-awaitable<void> Operations::open(Request request, Ino ino, fuse_file_info info, bool may_read_directly) {
+awaitable<void> Operations::open(Request request, Ino ino, fuse_file_info info, bool maps_direct_files) {
   const auto access = access_of(info.flags);
   if (access == Access::read_write)
     if (const auto may = co_await files_.check_writable(ino); !may) co_return request.fail(may.error());
   const auto opened = co_await open_file(ino, info.flags, request.number());
   if (!opened) co_return request.fail(opened.error());
-  describe(info, *opened, request.number());
+  describe(info, *opened, request.number(), maps_direct_files);
   direct_reads_.opened(*opened);
-  if (access == Access::read_only && may_read_directly && !files_.is_in_snapshot(ino))
-    info.direct_io = direct_reads_.is_needed(opened->attr, info.flags);
+  if (access == Access::read_only && !is_all_direct_ && !files_.is_in_snapshot(ino))
+    info.direct_io = (maps_direct_files && direct_reads_.is_needed(opened->attr, info.flags)) ||
+                     DirectReads::is_follower(opened->attr, request.process());
   // The kernel answers reads from the pages that it keeps without telling the mount, so the file counts as read here.
   if (opened->unchanged && !(info.flags & (O_ACCMODE | O_NOATIME))) files_.accessed(ino);
   // The kernel got the attributes when it looked the name up, and another mount may have changed them since. From here
   // on this mount hears of such changes.
   if (!files_.is_rightly_believed(ino)) invalidator_.forget_attributes(ino);
   co_await invalidator_.settle(ino);
-  if (!request.opened(info)) co_await release_handle(opened->handle);
+  if (!request.opened(info)) co_await release_handle(ino, opened->handle);
 }
 
 bool Operations::foreign_set_gid(const Request& request, const wire::Attr& attr) {
-  return (attr.mode() & S_ISGID) && !request.by_root() && !request.in_group(attr.gid());
+  if (!(attr.mode() & S_ISGID) || request.in_group(attr.gid())) return false;
+  const auto rights = request.rights();
+  // Behind an ID-mapped mount or the kernel's NFS server the caller's groups are unknown, so the kernel decides alone.
+  if (request.sent_uid() == kNoId &&
+      (!rights.is_known || (!rights.mount_namespace && has_idmapped_ring(mounts_seen_by(request.process())))))
+    return false;
+  return !is_capable(rights, CAP_FSETID, &attr);
 }
 
 awaitable<Result<wire::Attr>> Operations::set_mode(Ino ino, std::uint32_t mode) {
@@ -301,8 +368,12 @@ awaitable<Result<void>> Operations::take_privileges(const Request& request, Ino 
 }
 
 awaitable<Result<void>> Operations::clear_set_id(const Request& request, Ino ino) {
-  if (request.by_root()) co_return Result<void>();
+  constexpr std::uint32_t kSetId = S_ISUID | S_ISGID;
+  // Root hardly ever lacks the capability, so its writes do not wait for a fresh mode.
+  if (const auto file = files_.open_state(ino); file && !(file->mode & kSetId) && recent_uid(request) == 0)
+    co_return Result<void>();
   CO_TRY(auto attr, co_await files_.get_attributes(ino));
+  if (!(attr.mode() & kSetId) || is_capable(request.rights(), CAP_FSETID)) co_return Result<void>();
   auto kept = without_set_id(attr.mode());
   if (foreign_set_gid(request, attr)) kept &= ~static_cast<std::uint32_t>(S_ISGID);
   if (kept != attr.mode()) CO_TRY_VOID(co_await set_mode(ino, kept));
@@ -321,6 +392,7 @@ awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, 
   // Only a direct read names its owner. A page fault goes through the page cache with any handle.
   const auto to = info.lock_owner != 0 ? Destination::program : Destination::page_cache;
   auto locked = to == Destination::program ? Invalidator::Locked() : invalidator_.reading(ino, offset, size);
+  const auto generation = files_.open_state(ino).value_or(FileSystem::OpenState()).generation;
   auto bytes = co_await files_.read(info.fh, offset, size, to);
   for (int attempt = 1; bytes && locked.is_old(); ++attempt) {
     if (attempt == kReadAttempts) invalidator_.drop_pages_later(ino);
@@ -328,6 +400,12 @@ awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, 
     bytes = co_await files_.read(info.fh, offset, size);
   }
   if (!bytes) co_return request.fail(bytes.error());
+  // It is not known whether the kernel would still take these bytes, and the twins have to match its pages.
+  if (files_.is_abandoned(request.number())) co_return request.finish(EINTR);
+  if (!is_writable(ino))
+    twins_.forget(ino);
+  else if (to == Destination::page_cache)
+    twins_.filled(ino, {offset, offset + size}, bytes->view(), generation);
   if (!(info.flags & O_NOATIME)) files_.accessed(ino);
   files_.client().runtime().counts().of(kBytesRead) += bytes->size();
   constexpr std::size_t kWorthAThreadBytes = 128U << 10;
@@ -339,7 +417,10 @@ awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, 
 }
 
 std::uint64_t Operations::rest_of_call(const Request& request, Handle handle, std::uint64_t offset, std::size_t size) {
-  const bool may_go_on = size > whole_bytes_max(static_cast<std::size_t>(getpagesize()));
+  const auto page = static_cast<std::size_t>(getpagesize());
+  // Through the page cache, a request also ends with a partial page that is not cached (fuse_fill_write_pages).
+  const bool may_go_on =
+      size > whole_bytes_max(page) || (!past_pages_.contains(handle) && size < page && (offset + size) % page == 0);
   auto known = rests_.find(handle);
   // Does this request continue the write(2) of the last one? If not, that call ended early (a signal), and this is the
   // first request of another.
@@ -378,12 +459,24 @@ Operations::Tried Operations::try_write(Request& request, Ino ino, const fuse_fi
   return Tried::answered;
 }
 
+awaitable<void> Operations::write_back(Request request, Ino ino, Handle handle, std::uint64_t offset, Bytes pages) {
+  auto locked = invalidator_.writing(ino, offset, pages.size(), true);
+  const auto changes = twins_.changes_in(ino, offset, pages.view());
+  const auto done = co_await files_.write(handle, offset, direct_writes_.applied_to(ino, {offset, pages}),
+                                          request.number(), Source::mapping, &changes);
+  if (locked.is_old()) invalidator_.drop_pages_later(ino);
+  if (!done) co_return request.fail(done.error());
+  for (const auto& range : changes.ranges)
+    twins_.written(ino, range.from, pages.view().substr(range.from - offset, range.length()));
+  reply_written(request, pages.size());
+}
+
 awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info, std::uint64_t offset, Bytes bytes) {
+  if (info.writepage) co_return co_await write_back(std::move(request), ino, info.fh, offset, std::move(bytes));
   auto size = bytes.size();
-  const bool past_pages = past_pages_.contains(info.fh);
-  auto locked = past_pages || info.flags & O_DIRECT ? Invalidator::Locked()
-                                                    : invalidator_.writing(ino, offset, size, info.writepage);
-  if (info.writepage) bytes = direct_writes_.applied_to(ino, {offset, std::move(bytes)});
+  const bool past_pages = past_pages_.contains(info.fh), is_buffered = !past_pages && !(info.flags & O_DIRECT);
+  auto locked = is_buffered ? invalidator_.writing(ino, offset, size, false) : Invalidator::Locked();
+  if (is_buffered) twins_.written(ino, offset, bytes.view());
   std::optional<DirectWrites::Id> direct;
   if (past_pages && !(info.flags & O_APPEND)) {
     // Pages that are dirty already must not get the bytes of a write that may fail.
@@ -398,17 +491,17 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
   // the mount. Otherwise the kernel does it, except for set-id bits that another mount has set, of which it does not
   // know.
   Result<void> taken;
-  if ((past_pages || !info.writepage) && !files_.has_happened(request.number()))
+  if (!files_.has_happened(request.number()))
     taken = co_await (past_pages ? take_privileges(request, ino) : clear_set_id(request, ino));
   if (!taken) co_return request.fail(taken.error());
   // O_APPEND counts as it is set now: fcntl(F_SETFL) may have changed it since the file was opened.
-  auto rest = past_pages && info.flags & O_APPEND ? rest_of_call(request, info.fh, offset, size) : 0;
+  auto rest = info.flags & O_APPEND ? rest_of_call(request, info.fh, offset, size) : 0;
   // Any part may be the last, which must be durable when it is acknowledged.
   if (rest == kRestUnknown && (info.flags & O_DSYNC)) rest = 0;
   // The sync that follows could fail as well, but not drop the bytes: a program that repeats the write would double
   // them.
   const bool is_synchronous = (info.flags & O_DSYNC) && (past_pages || info.flags & O_APPEND);
-  const auto source = info.writepage ? Source::mapping : is_synchronous ? Source::synchronous_call : Source::call;
+  const auto source = is_synchronous ? Source::synchronous_call : Source::call;
   auto done = info.flags & O_APPEND
                   ? co_await files_.append(info.fh, offset, std::move(bytes), rest, request.number(), source)
                   : co_await files_.write(info.fh, offset, std::move(bytes), request.number(), source);
@@ -417,7 +510,7 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
   if (done && (info.flags & O_DSYNC) && past_pages && rest == 0)
     done = co_await files_.sync(info.fh, ino, request.number());
   if (!done) co_return request.fail(done.error());
-  if (!info.writepage) co_await invalidator_.settle(ino);
+  co_await invalidator_.settle(ino);
   reply_written(request, size);
 }
 
@@ -438,6 +531,7 @@ awaitable<void> Operations::finish(Request request, Ino ino, Result<void> done) 
 
 awaitable<void> Operations::flush(Request request, Ino ino, Handle handle, std::uint64_t lock_owner) {
   auto done = co_await files_.close(handle, lock_owner);
+  twins_.unlocked_all(ino, lock_owner);
   co_await finish(std::move(request), ino, std::move(done));
 }
 
@@ -455,7 +549,7 @@ awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::
     const auto others = waits_for(files_.client().runtime(), co_await asio::this_coro::cancellation_state, [ino] {
       return fmt::format("a file lock on inode {}, which another process may hold", ino);
     });
-    old = co_await files_.lock(handle, std::move(lock), signals.interruption());
+    old = co_await files_.lock(handle, lock, signals.interruption());
   } else {
     old = co_await files_.lock(handle, lock, nullptr);
     // A lock of flock(2) or of an open file description ends with the last close(2) of the file, but the kernel tells
@@ -467,6 +561,9 @@ awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::
     };
     if (old.code() == Errc::would_block && ends_at_release()) old = co_await files_.lock_after_releases(handle, lock);
   }
+  const auto file = old ? files_.open_state(ino) : std::nullopt;
+  if (file && !twins_.locked(ino, handle, lock, file->size) && !file->has_lock_delegation && !*old)
+    co_await invalidator_.drop_pages_if_any(ino);
   // With the lock, the program must see what others wrote before they unlocked, and not older pages that the kernel
   // keeps.
   if (old && *old) co_await invalidator_.drop_pages(ino);
@@ -498,6 +595,7 @@ awaitable<void> Operations::allocate(Request request, Ino ino, Handle handle, st
   auto taken = co_await take_privileges(request, ino);
   if (!taken) co_return request.fail(taken.error());
   auto done = co_await files_.allocate(handle, offset, length, how, request.number());
+  if (done && how != Allocate::extend && how != Allocate::keep) twins_.zeroed(ino, {offset, offset + length});
   co_await finish(std::move(request), ino, std::move(done));
 }
 
@@ -522,14 +620,16 @@ awaitable<void> Operations::copy(Request request, Handle from, std::uint64_t fro
   request.written(*copied);
 }
 
-awaitable<void> Operations::release_handle(Handle handle) {
+awaitable<void> Operations::release_handle(Ino ino, Handle handle) {
   past_pages_.erase(handle);
   rests_.erase(handle);
-  return files_.release(handle);
+  twins_.released(ino, handle);
+  co_await files_.release(handle);
+  if (!is_writable(ino)) twins_.forget(ino);
 }
 
-awaitable<void> Operations::release(Request request, Handle handle) {
-  co_await release_handle(handle);
+awaitable<void> Operations::release(Request request, Ino ino, Handle handle) {
+  co_await release_handle(ino, handle);
   request.finish();
 }
 
@@ -550,6 +650,7 @@ awaitable<void> Operations::read_directory(Request request, Ino ino, Handle hand
   const bool looked_up = looked_up_in_.erase(directory->ino()) > 0;
   auto bytes = co_await directory->read(listing, cookie, bytes_max, looked_up);
   if (!bytes) co_return request.fail(bytes.error());
+  if (invalidator_.has_background_drop(ino)) co_await invalidator_.settle(ino);
   files_.accessed(directory->ino());
   request.data(*bytes);
 }
@@ -571,10 +672,11 @@ awaitable<void> Operations::list_xattrs(Request request, Ino ino, std::size_t ro
   auto names = co_await files_.list_xattrs(ino);
   if (!names) co_return request.fail(names.error());
   std::string joined;
-  // Only root may read trusted attributes, so only root gets their names, as on every Linux filesystem.
-  const bool trusted = request.by_root();
-  for (const auto& name : *names)
-    if (trusted || !name.starts_with("trusted.")) joined.append(name).push_back('\0');
+  // As on every Linux filesystem, the names of trusted attributes need the same right as their values.
+  const auto is_trusted = [](const std::string& name) { return name.starts_with("trusted."); };
+  if (std::ranges::any_of(*names, is_trusted) && !is_capable(request.rights(), CAP_SYS_ADMIN))
+    std::erase_if(*names, is_trusted);
+  for (const auto& name : *names) joined.append(name).push_back('\0');
   request.extended(joined, room);
 }
 
@@ -584,7 +686,7 @@ awaitable<void> Operations::set_xattr(Request request, Ino ino, std::string name
   const bool access = name == kAccessAcl;
   if (is_acl(name)) value = owners().acl_outside(std::move(value));
   auto done = co_await files_.set_xattr(ino, std::move(name), std::move(value), how, request.number());
-  if (done && access && !request.by_root()) done = co_await clear_foreign_set_gid(request, ino);
+  if (done && access) done = co_await clear_foreign_set_gid(request, ino);
   request.finish(done);
 }
 
@@ -629,7 +731,7 @@ awaitable<void> Operations::usage(Request request, Ino ino) {
   if (ino == subtree_.top()) {
     std::ignore = co_await files_.flush_journal();
     // With an answer it would take the mount for plain FUSE, and skip the helper that reports losses.
-    if (text_of(fmt::format("/proc/{}/comm", request.process())) == "umount\n") co_return request.finish(ENOSYS);
+    if (command_of(request.process()) == "umount") co_return request.finish(ENOSYS);
   }
   auto usage = co_await files_.usage(ino);
   if (!usage) co_return request.fail(usage.error());

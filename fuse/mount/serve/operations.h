@@ -5,6 +5,7 @@
 // Permissions were checked by the kernel (default_permissions); they are not checked again, because it also sends
 // changes of its own in the name of the user who writes (clearing set-id bits).
 
+#include <array>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -18,6 +19,7 @@
 #include "fuse/mount/kernel/flags.h"
 #include "fuse/mount/kernel/invalidator.h"
 #include "fuse/mount/kernel/moved_names.h"
+#include "fuse/mount/kernel/page_twins.h"
 #include "fuse/mount/kernel/request.h"
 #include "fuse/mount/kernel/subtree.h"
 #include "fuse/mount/restart/unanswered.h"
@@ -32,8 +34,20 @@ enum class Leaves { nothing, whiteout };
 
 class Operations {
  public:
-  Operations(FileSystem& files, Invalidator& invalidator, MovedNames& moved_names, fs::Memos& memos, Subtree subtree)
-      : files_(files), invalidator_(invalidator), moved_names_(moved_names), memos_(memos), subtree_(subtree) {}
+  struct Caching {
+    std::uint64_t cache_bytes = kCacheBytesDefault;
+    bool direct_io = false;
+  };
+  Operations(FileSystem& files, Invalidator& invalidator, KernelInodes& inodes, MovedNames& moved_names,
+             fs::Memos& memos, Subtree subtree, Caching caching)
+      : files_(files),
+        invalidator_(invalidator),
+        inodes_(inodes),
+        moved_names_(moved_names),
+        is_all_direct_(caching.direct_io),
+        twins_(memos, caching.cache_bytes / kCachePerTwinByte),
+        memos_(memos),
+        subtree_(subtree) {}
   Operations(const Operations&) = delete;
 
   /// Takes what earlier servers knew of the handles that the kernel has got.
@@ -52,9 +66,10 @@ class Operations {
   awaitable<void> rename(Request request, Ino dir, std::string name, Ino to_dir, std::string to_name, Rename how,
                          Leaves leaves);
 
-  awaitable<void> create(Request request, Ino dir, std::string name, NewObject object, fuse_file_info info);
+  awaitable<void> create(Request request, Ino dir, std::string name, NewObject object, fuse_file_info info,
+                         bool maps_direct_files);
   awaitable<void> create_unnamed(Request request, Ino dir, NewObject object, fuse_file_info info);
-  awaitable<void> open(Request request, Ino ino, fuse_file_info info, bool may_read_directly);
+  awaitable<void> open(Request request, Ino ino, fuse_file_info info, bool maps_direct_files);
   awaitable<void> read(Request request, Ino ino, fuse_file_info info, std::uint64_t offset, std::size_t size);
   /// After `refused` call write(), and after `unanswered` finish_write().
   enum class Tried : std::uint8_t { refused, unanswered, answered };
@@ -75,7 +90,7 @@ class Operations {
   awaitable<void> copy(Request request, Handle from, std::uint64_t from_offset, Ino to_ino, Handle to,
                        std::uint64_t to_offset, std::uint64_t length);
   awaitable<void> seek(Request request, Ino ino, Handle handle, std::uint64_t offset, Seek what);
-  awaitable<void> release(Request request, Handle handle);
+  awaitable<void> release(Request request, Ino ino, Handle handle);
 
   awaitable<void> open_directory(Request request, fuse_file_info info);
   awaitable<void> read_directory(Request request, Ino ino, Handle handle, Listing listing, std::uint64_t cookie,
@@ -106,7 +121,7 @@ class Operations {
   /// Before contents change in a way of which the kernel, or one before 6.1, leaves this to us: what the file lets its
   /// program do (security.capability) goes, whoever changes it, and set-id bits as above.
   awaitable<Result<void>> take_privileges(const Request& request, Ino ino);
-  /// A set-group-ID bit that this caller may not leave on: not root, and not of that group.
+  /// A set-group-ID bit that this caller may not leave on: it lacks CAP_FSETID, and is not of that group.
   static bool foreign_set_gid(const Request& request, const wire::Attr& attr);
   awaitable<Result<wire::Attr>> set_mode(Ino ino, std::uint32_t mode);
   /// The mode that an access control list gives, like chmod(2), takes set-group-ID from who is not of that group. The
@@ -115,25 +130,47 @@ class Operations {
   /// Opens the file that another mount has created since the kernel looked. Returns nothing if only the kernel can.
   awaitable<Result<std::optional<Opened>>> open_existing(const Request& request, Ino dir, std::string name, int flags);
   awaitable<Result<Opened>> open_file(Ino ino, int flags, CallNumber call);
-  awaitable<void> reply_created(Request request, Opened opened, fuse_file_info info);
+  awaitable<void> reply_created(Request request, Opened opened, fuse_file_info info, bool maps_direct_files);
   /// Raises the kernel's size of a file that other mounts are changing to the one that this mount knows.
   awaitable<void> raise_size(Ino ino, bool were_pages_dropped);
-  awaitable<void> release_handle(Handle handle);
-  void describe(fuse_file_info& info, const Opened& opened, CallNumber call);
+  bool has_only_grown(const wire::Attr& attr);
+  awaitable<void> release_handle(Ino ino, Handle handle);
+  void describe(fuse_file_info& info, const Opened& opened, CallNumber call, bool maps_direct_files);
 
+  bool is_writable(Ino ino) const { return files_.open_state(ino).value_or(FileSystem::OpenState()).is_writable; }
   ShownAs shown_as(Ino ino) const { return {.node = subtree_.node_of(ino), .st_ino = files_.st_ino_of(ino)}; }
   /// Returns the caller with its process, by which the trash tells one `rm -r` from other removals.
   Caller caller_of(const Request& request);
+  /// Returns the caller's user, perhaps as it was a moment ago. No permission may rest on that.
+  uid_t recent_uid(const Request& request);
+  void fail_lookup(Request& request, const KernelInodes::KnownName& name, const Error& error);
+  awaitable<void> write_back(Request request, Ino ino, Handle handle, std::uint64_t offset, Bytes pages);
 
-  static constexpr std::size_t kThreadsMax = 1024;
+  static constexpr std::size_t kThreadsMax = 1024, kCachePerTwinByte = 16;
 
   FileSystem& files_;
   Invalidator& invalidator_;
+  KernelInodes& inodes_;
   MovedNames& moved_names_;
+  const bool is_all_direct_;
+  PageTwins twins_;
+  /// The thread's next request for the attributes of this directory gets the error of its lookup.
+  struct FailedLookup {
+    Ino ino = 0;
+    Error error;
+    Time expires;
+  };
+  Lru<pid_t, FailedLookup> failed_lookups_{kThreadsMax};
   Lru<Ino, std::uint64_t> size_raised_at_{kThreadsMax};  ///< The kernel has got the size of these versions.
+  struct Told {
+    std::uint64_t size = 0;
+    std::array<std::uint32_t, 3> permissions{};
+  };
+  Lru<Ino, Told> told_{kThreadsMax};  ///< The kernel has last got these attributes of open files.
   DirectReads direct_reads_{files_.client().runtime()};
   DirectWrites direct_writes_;
   Lru<pid_t, pid_t> processes_{kThreadsMax};  ///< The kernel names threads, which belong to these processes.
+  Lru<pid_t, std::pair<uid_t, Time>> users_{kThreadsMax};
   fs::Memos& memos_;
   const Subtree subtree_;
   /// Opened so that the kernel writes past its pages, also if O_APPEND is cleared since.

@@ -52,7 +52,7 @@ awaitable<Problem> serve(Runtime& runtime, FileSystem& files, Kept& kept, Unansw
   const auto subtree = kept.resumes() ? Result<Subtree>(inherit_subtree(kept.memos(), top))
                                       : co_await find_subtree(files, kept.memos(), options.subdir, top);
   if (!subtree) co_return Failure{Exit::failed, subtree.error().context, subtree.code() == Errc::unavailable};
-  Session session(runtime, files, kept, *subtree);
+  Session session(runtime, files, kept, *subtree, options);
   Problem problem = session.mount(path, libfuse_options(options, geteuid() == 0), std::move(unanswered));
   if (!problem) problem = co_await session.ready();
   if (!problem) {

@@ -82,7 +82,7 @@ fuse_session* new_session(const std::vector<std::string>& options, Target& targe
 
 }  // namespace
 
-Session::Session(Runtime& runtime, FileSystem& files, Kept& kept, Subtree subtree)
+Session::Session(Runtime& runtime, FileSystem& files, Kept& kept, Subtree subtree, const Options& options)
     : runtime_(runtime),
       reading_(runtime),
       calls_(runtime),
@@ -92,10 +92,13 @@ Session::Session(Runtime& runtime, FileSystem& files, Kept& kept, Subtree subtre
       invalidator_(runtime),
       inodes_(files.client(), kept.memos()),
       moved_names_(files, inodes_),
-      operations_(files, invalidator_, moved_names_, kept.memos(), subtree),
+      operations_(files, invalidator_, inodes_, moved_names_, kept.memos(), subtree,
+                  {options.cache_bytes, options.direct_io}),
       buffer_(kept.memos(), subtree),
-      killed_(files, buffer_),
-      target_{runtime, calls_, operations_, buffer_, inodes_, files, kept, subtree} {}
+      interrupted_calls_(files, buffer_),
+      target_{runtime, calls_, operations_, buffer_, inodes_, files, kept, subtree} {
+  if (options.idmap.value_or(sees_all_processes())) buffer_.allow_idmap();
+}
 
 Session::~Session() {
   CHECK(!session_, "stop() was not called");
@@ -173,7 +176,7 @@ Problem Session::mount(const std::string& path, const std::vector<std::string>& 
   target_.device = device;
   target_.trace.start(device_);
   files_.before_confirming_releases([this] { return wait_for_queued_requests(); });
-  if (files_.client().timeout() > 0s) killed_.start(device);
+  if (files_.client().timeout() > 0s) interrupted_calls_.start(device);
   if (kept_.resumes()) {
     operations_.inherit(unanswered);
     buffer_.serve_again(session_, std::move(unanswered));
@@ -206,7 +209,7 @@ awaitable<void> Session::read_requests() {
     for (int turn = 0; turn < kRequestsPerTurn; ++turn) {
       served = serve_next(served == ReceiveBuffer::Served::one && buffer_.all_answered(), error);
       if (served != ReceiveBuffer::Served::one) break;
-      if (buffer_.interrupted() != 0) killed_.interrupted(buffer_.interrupted());
+      if (buffer_.interrupted() != 0) interrupted_calls_.interrupted(buffer_.interrupted());
       if (buffer_.was_call()) ++requests;
     }
     // The reply to INIT is out now, so that what ready() changes in the kernel stays.
@@ -274,7 +277,7 @@ awaitable<void> Session::stop() {
   co_await invalidator_.stop();
   reading_.stop();
   co_await reading_.join();
-  co_await killed_.stop();
+  co_await interrupted_calls_.stop();
   auto patience = runtime_.schedule(runtime_.now() + kLastCallsLimit, [this] { calls_.stop(); });
   co_await calls_.join();
   runtime_.cancel(patience);

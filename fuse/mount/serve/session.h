@@ -19,10 +19,11 @@
 #include "fuse/mount/kernel/libfuse.h"
 #include "fuse/mount/restart/receive_buffer.h"
 #include "fuse/mount/serve/callbacks.h"
-#include "fuse/mount/serve/killed_calls.h"
+#include "fuse/mount/serve/interrupted_calls.h"
 #include "fuse/mount/serve/operations.h"
 #include "fuse/mount/serve/polling.h"
 #include "fuse/mount/startup/mount_point.h"
+#include "fuse/mount/startup/options.h"
 #include "proto/base/task.h"
 
 namespace chordfs::mount {
@@ -34,7 +35,7 @@ inline constexpr Duration kLastCallsLimit = 5s;
 
 class Session {
  public:
-  Session(Runtime& runtime, FileSystem& files, Kept& kept, Subtree subtree);
+  Session(Runtime& runtime, FileSystem& files, Kept& kept, Subtree subtree, const Options& options);
   ~Session();
   Session(const Session&) = delete;
 
@@ -73,7 +74,7 @@ class Session {
   MovedNames moved_names_;
   Operations operations_;
   ReceiveBuffer buffer_;
-  KilledCalls killed_;
+  InterruptedCalls interrupted_calls_;
   Polling polling_;
   Target target_;
   std::string path_;

@@ -117,6 +117,10 @@ bool add_own(std::string_view name, std::optional<std::string_view> value, Optio
     out.timeout = name == "hard" ? kNoTimeout : Duration();
   else if (name == "nodirsync" && !value)
     out.write_back = true;
+  else if (name == "direct_io" && !value)
+    out.direct_io = true;
+  else if ((name == "idmap" || name == "noidmap") && !value)
+    out.idmap = name == "idmap";
   else if (name == "plain" && !value)
     out.plain = true;
   else if (name == "remount" && !value)

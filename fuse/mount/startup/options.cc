@@ -45,7 +45,8 @@ constexpr const char* kOptionHelp =
     "Mount options as in mount(8) and mount.fuse3(8); also timeout=SECONDS (calls wait so long for unavailable nodes; "
     "default 60), hard (they wait for ever), soft (they fail within seconds), wait=SECONDS (for a ring that is still "
     "starting), nonempty, verbose, log-file=FILE, "
-    "cache-size=SIZE, ring=ID, zone=NAME (prefer the replicas there), plain, nodirsync";
+    "cache-size=SIZE, ring=ID, zone=NAME (prefer the replicas there), plain, nodirsync, direct_io (bypass the page "
+    "cache), idmap, noidmap";
 
 /// Under a name that begins so (mount.fuse.chordfs) the program is called by mount(8), with the arguments that it gives
 /// to every helper: /sbin/mount.TYPE SOURCE DIRECTORY [-sfnv] [-o …].
@@ -97,7 +98,8 @@ void describe_helper(CommandLine& command_line, Given& given) {
   arguments.option("DIRECTORY", options.mount_point, "Where to mount").required();
   arguments.option("-o", given.mount_options, kOptionHelp).value_name("OPTION[,OPTION...]").one_value_each();
   arguments.flag("-f", options.nothing, "Dry run: do everything except the mount itself");
-  arguments.flag("-s", [&given] { given.unknown = Unknown::ignored; }, "Ignore unknown options");
+  arguments.flag(
+      "-s", [&given] { given.unknown = Unknown::ignored; }, "Ignore unknown options");
   arguments.ignored_flag("-n,-v", "Ignored");
   arguments.ignored_option("-t", "Ignored: the type is always fuse.chordfs");
 }

@@ -32,6 +32,8 @@ struct Options {
       kTimeoutDefault;             ///< -o timeout=, soft (zero), hard (kNoTimeout): calls wait so long for the ring.
   std::optional<bool> write_back;  ///< -o nodirsync sets this. Otherwise main() decides.
   std::string zone;                ///< -o zone=: nodes with this label are asked for blocks first.
+  bool direct_io = false;          ///< -o direct_io: reads and writes bypass the page cache.
+  std::optional<bool> idmap;       ///< -o idmap, noidmap: whether ID-mapped mounts can be made of this one.
   bool verbose = false;
   bool plain = false;                              ///< The ring has no keys, though this user has a key of another one.
   std::vector<std::string> fuse;                   ///< -o: each one option, for libfuse and the kernel.

@@ -14,6 +14,7 @@ TEST(DirectIo, ReadsBypassThePageCacheFor5SAfterARemoteChangeOrATruncation) {
     DirectReads reads(world.runtime());
     Opened opened{.unchanged = !is_remote};
     opened.attr.set_ino(7);
+    opened.attr.set_size(1);
     opened.attr.set_mtime(world.runtime().wall_now() + 1'000'000'000);  // The writer's clock is ahead.
     reads.opened(opened);
     EXPECT_EQ(reads.is_needed(opened.attr, O_RDONLY), is_remote);
@@ -43,6 +44,7 @@ TEST(DirectIo, EachRemoteChangeCountsFor5SFromItsMtime) {
   for (const Duration age : {4900ms, 5100ms, 4900ms, -5100ms}) {
     world.run_for(3s);
     Opened opened;
+    opened.attr.set_size(1);
     opened.attr.set_mtime(world.runtime().wall_now() - std::chrono::nanoseconds(age).count());
     reads.opened(opened);
     EXPECT_EQ(reads.is_needed(opened.attr, O_RDONLY), age == 4900ms);

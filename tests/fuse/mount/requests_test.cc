@@ -4,6 +4,7 @@
 
 #include "fuse/fs/cache/block_cache.h"
 #include "fuse/fs/core/loss_log.h"
+#include "fuse/mount/kernel/caller_mounts.h"
 #include "fuse/mount/serve/work.h"
 #include "proto/client/block_client.h"
 #include "proto/wire/posix/acl.h"
@@ -252,7 +253,7 @@ TEST_F(WorkerTest, ReadersOfATruncatedFileBypassThePageCacheButProgramsDoNot) {
   EXPECT_TRUE(is_direct(O_RDONLY));
   world.run_for(6s);
   EXPECT_FALSE(is_direct(O_RDONLY));
-  call(FUSE_SETATTR, ino, fuse_setattr_in{.valid = FATTR_SIZE | FATTR_MTIME | FATTR_MTIME_NOW});
+  call(FUSE_SETATTR, ino, fuse_setattr_in{.valid = FATTR_SIZE | FATTR_MTIME | FATTR_MTIME_NOW, .size = 1});
   EXPECT_TRUE(is_direct(O_RDONLY));
   EXPECT_FALSE(is_direct(kToExecute));
   EXPECT_FALSE(is_direct(O_RDWR));
@@ -380,6 +381,72 @@ TEST_F(WorkerTest, AReplyThatTheKernelRefusesLeavesNoHandleAndNoReference) {
     EXPECT_FALSE(a.files().open_state(ino));
     EXPECT_FALSE(worker->inodes.refers_to(ino));
   }
+}
+
+TEST_F(WorkerTest, ASlowRetryOfARenameGetsNoSecondEstale) {
+  for (const auto* name : {"a", "b"}) remote(name);
+  lookup(root, "a");
+  ASSERT_EQ(b.rename(root, "a", root, "c"), Errc::ok);
+  ASSERT_EQ(call(FUSE_LOOKUP, root, "c").error, ESTALE);
+  world.run_for(3s);
+  worker->names.waited(thread, 3s);
+  lookup(root, "b");
+  ASSERT_EQ(b.rename(root, "b", root, "d"), Errc::ok);
+  EXPECT_EQ(call(FUSE_LOOKUP, root, "d").error, 0);
+}
+
+TEST_F(WorkerTest, AKnownDirectoryKeepsItsNameInAnOutageButIsNotUsed) {
+  b.make_directory(root, "dir");
+  remote("f");
+  lookup(root, "f");
+  const auto known = lookup(root, "dir");
+  ring.fault = [](std::string_view) -> Result<void> { return Error{Errc::unavailable, "down"}; };
+  EXPECT_EQ(call(FUSE_LOOKUP, root, "f").error, EIO);
+  const auto kept = lookup(root, "dir");
+  EXPECT_EQ(std::pair(kept.nodeid, kept.generation), std::pair(known.nodeid, known.generation));
+  EXPECT_EQ(kept.attr_valid + kept.attr_valid_nsec + kept.entry_valid + kept.entry_valid_nsec, 0U);
+  ring.fault = nullptr;
+  for (const int error : {EIO, 0}) EXPECT_EQ(call(FUSE_GETATTR, known.nodeid, fuse_getattr_in{}).error, error);
+}
+
+TEST_F(WorkerTest, FollowersOfALogBypassThePageCacheWithAnyKernel) {
+  const auto log = remote("log"), other = remote("other");
+  call(FUSE_FLUSH, log, fuse_flush_in{.fh = write(log, O_WRONLY | O_APPEND)});
+  world.run_for(1min);
+  const auto is_direct = [&](Ino ino, std::uint32_t flags) {
+    return (open(ino, flags).open_flags & FOPEN_DIRECT_IO) != 0;
+  };
+  for (const auto offered : {0U, kDirectMappings}) {
+    start(root, kept.memos(), offered);
+    const auto own_name = command_of(thread = gettid());
+    pthread_setname_np(pthread_self(), "tail");
+    EXPECT_TRUE(is_direct(log, O_RDONLY));
+    EXPECT_FALSE(is_direct(other, O_RDONLY));
+    pthread_setname_np(pthread_self(), own_name.c_str());
+    EXPECT_EQ(is_direct(log, O_RDONLY), offered != 0);
+    EXPECT_EQ(is_direct(other, O_RDWR | O_APPEND), offered != 0);
+  }
+}
+
+TEST_F(WorkerTest, AChmodByAnOutdatedGroupMakesNoSetGidProgram) {
+  const auto ino = remote("f", {.uid = 7});
+  call(FUSE_SETATTR, ino, fuse_setattr_in{.valid = FATTR_MODE, .mode = 02755});
+  EXPECT_EQ(a.attr(ino).mode(), 0755U);
+}
+
+TEST(CallerMounts, OnlyNamesBetweenARingAndAnInnerMountLeadToIt) {
+  const std::vector<MountEntry> mounts{
+      {.point = "/mnt/dht", .type = "fuse.chordfs"}, {.point = "/mnt/dht/etc/hosts"}, {.point = "/mnt/dht2/x"}};
+  for (const auto* name : {"etc", "hosts"}) EXPECT_TRUE(leads_to_mount(mounts, name));
+  for (const auto* name : {"mnt", "dht", "host", "x"}) EXPECT_FALSE(leads_to_mount(mounts, name));
+}
+
+TEST_F(WorkerTest, ACallerThatNeitherTheKernelNorProcNamesHasNoPrivilege) {
+  uid = gid = kNoId;
+  const auto ino = remote("f", {.mode = 06777});
+  write(ino, O_WRONLY);
+  EXPECT_EQ(a.attr(ino).mode(), 0777U);
+  EXPECT_EQ(file_id_in("Name:\tnfsd\nUid:\t0\t0\t0\t0\nKthread:\t1\n", "Uid"), kNoId);
 }
 
 }  // namespace

@@ -57,7 +57,7 @@ struct Worker {
         calls(served.client().runtime()),
         inodes(served.client(), memos),
         names(served, inodes),
-        operations(served, invalidator, names, memos, subtree),
+        operations(served, invalidator, inodes, names, memos, subtree, {}),
         buffer(memos, subtree),
         target{served.client().runtime(),        calls, operations, buffer, inodes,
                told != nullptr ? *told : served, kept,  subtree} {

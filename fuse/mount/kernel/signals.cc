@@ -1,0 +1,52 @@
+#include "fuse/mount/kernel/signals.h"
+
+#include <fmt/format.h>
+
+#include <csignal>
+#include <fstream>
+#include <initializer_list>
+#include <sstream>
+#include <string>
+
+namespace chordfs::mount {
+
+namespace {
+std::uint64_t signal_set(std::initializer_list<int> signals) {
+  std::uint64_t set = 0;
+  for (const int signal : signals) set |= std::uint64_t{1} << (signal - 1);
+  return set;
+}
+}  // namespace
+
+/// The kernel turns a fatal signal into SIGKILL for every thread, unless it dumps core or another signal is pending.
+PendingSignal pending_signal_in(std::string_view status) {
+  std::uint64_t pending = 0, masked = 0;
+  auto survived = signal_set({SIGCHLD, SIGCONT, SIGSTOP, SIGTSTP, SIGTTIN, SIGTTOU, SIGURG, SIGWINCH});
+  std::istringstream lines{std::string(status)};
+  for (std::string line; std::getline(lines, line);) {
+    const auto field = line.substr(0, line.find(':'));
+    const auto value = [&] { return std::stoull(line.substr(field.size() + 1), nullptr, 16); };
+    if (field == "SigPnd" || field == "ShdPnd") pending |= value();
+    if (field == "SigBlk" || field == "SigIgn") masked |= value();
+    if (field == "SigCgt") survived |= value();
+    // A debugger may discard any other signal.
+    if (field == "TracerPid" && value() != 0) survived |= ~signal_set({SIGKILL});
+  }
+  pending &= ~masked;
+  if ((pending & ~survived) != 0) return PendingSignal::fatal;
+  return (pending & signal_set({SIGINT, SIGQUIT, SIGTERM})) != 0 ? PendingSignal::termination : PendingSignal::other;
+}
+
+bool is_exiting(pid_t thread) {
+  constexpr unsigned kExiting = 4;  // PF_EXITING
+  constexpr int kFieldsBeforeFlags = 6;
+  std::ifstream file(fmt::format("/proc/{}/stat", thread));
+  std::string line;
+  std::getline(file, line);
+  std::istringstream fields(line.substr(line.rfind(')') + 1));
+  for (int i = 0; i < kFieldsBeforeFlags; ++i) fields >> line;
+  unsigned flags = 0;
+  return fields >> flags && (flags & kExiting) != 0;
+}
+
+}  // namespace chordfs::mount
