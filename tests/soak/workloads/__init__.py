@@ -11,6 +11,10 @@ from .program import Program
 from .replace import Replace
 from .results import Results
 from .rewrites import Rewrites
+from .rotation import Rotation
+from .slices import Slices
+from .timed_waiter import TimedWaiter
 
 WORKLOADS = {workload.name: workload for workload in (Appends, Counters, Followers, Handover, HeldLock, Jobs, LockFile,
-                                                      MovingDirectory, Program, Replace, Results, Rewrites)}
+                                                      MovingDirectory, Program, Replace, Results, Rewrites, Rotation, Slices,
+                                                      TimedWaiter)}

@@ -4,11 +4,11 @@ Each holder reads what the last one wrote. A fenced holder's write may be lost, 
 """
 import contextlib
 import functools
-import mmap
 import os
 import time
 
 from . import locks
+from .mapped_access import MappedAccess
 from .records import excerpt, label_of, record
 from .workload import Workload, audited
 
@@ -32,32 +32,6 @@ class PlainAccess:
 
     def close(self):
         pass
-
-
-class MappedAccess:
-    """The kernel copies to and from the mapping, so a failed page fault is an EFAULT instead of a deadly SIGBUS."""
-
-    def __init__(self, calls, descriptor):
-        self.calls = calls
-        self.mapping = calls(mmap.mmap, descriptor, VALUE_BYTES)
-        self.scratch = os.memfd_create("scratch")
-
-    def read(self):
-        self.calls.turn.call = "a load from the mapping"
-        os.pwrite(self.scratch, self.mapping, 0)
-        return os.pread(self.scratch, VALUE_BYTES, 0)
-
-    def write(self, data):
-        self.calls.turn.call = "a store to the mapping"
-        os.pwrite(self.scratch, data, 0)
-        os.preadv(self.scratch, [self.mapping], 0)
-
-    def sync(self):
-        self.calls(self.mapping.flush)
-
-    def close(self):
-        self.mapping.close()
-        os.close(self.scratch)
 
 
 class Counters(Workload):
@@ -85,7 +59,8 @@ class Counters(Workload):
         descriptor = calls.open(f"{worker.top}/{counter}", os.O_RDWR)
         calls(locks.lock, LOCK_OF[counter], descriptor)
         calls.facts["locked"] = time.monotonic()
-        with contextlib.closing((MappedAccess if counter == "mmap" else PlainAccess)(calls, descriptor)) as access:
+        access = MappedAccess(calls, descriptor, size=VALUE_BYTES) if counter == "mmap" else PlainAccess(calls, descriptor)
+        with contextlib.closing(access):
             data = access.read()
             if not (old := label_of(data)):
                 calls.anomaly("a counter is garbled", excerpt(data))

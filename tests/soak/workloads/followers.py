@@ -1,12 +1,16 @@
 """One host adds a record to a file and then counts it in the header, as HDF5 does for live readers. The others follow.
 
-A record that the header counts must be readable. Nobody else writes the file, so no outage may cost a write.
+A record that the header counts must be readable, and so must the size that fstat gives, by any call.
+Nobody else writes the file, so no outage may cost a write.
 """
+import contextlib
+import mmap
 import multiprocessing
 import os
 import time
 
 from .exact_reader import ExactReader
+from .mapped_access import MappedAccess
 from .records import excerpt, label_of, read_labels, record
 from .workload import Workload
 
@@ -14,6 +18,21 @@ RECORD_BYTES = 400  # The header is record 0, and its label is the count.
 PERIOD_SECONDS = 2
 WRITES_PER_TURN, READS_PER_TURN = 12, 4
 STALE = "the header is older than a write that has returned"
+
+
+def by_mmap(worker, calls, descriptor, size, offset):
+    with contextlib.closing(MappedAccess(calls, descriptor, size=size, offset=offset, protection=mmap.PROT_READ)) as access:
+        return access.read()
+
+
+def by_sendfile(worker, calls, descriptor, size, offset):
+    with open(os.memfd_create("sent"), "rb") as sent:
+        return os.pread(sent.fileno(), calls(os.sendfile, sent.fileno(), descriptor, offset, size), 0)
+
+
+def by_copy_file_range(worker, calls, descriptor, size, offset):
+    copy = calls.open(f"{worker.top}/copy{worker.host}", os.O_RDWR | os.O_CREAT)
+    return calls(os.pread, copy, calls(os.copy_file_range, descriptor, copy, size, offset, 0), 0)
 
 
 class Followers(Workload):
@@ -53,6 +72,7 @@ class Followers(Workload):
                 reader = ExactReader(calls, f"{worker.top}/data", direct=worker.dice.random() < 0.2)
                 for _ in range(READS_PER_TURN):
                     self.read_last(reader, calls)
+                    self.reach_size(worker, calls)
                     worker.await_outage()
 
     @staticmethod
@@ -61,6 +81,16 @@ class Followers(Workload):
         label = label_of(calls(os.pread, descriptor, RECORD_BYTES, 0))
         if label and len(calls(os.pread, descriptor, RECORD_BYTES, int(label) * RECORD_BYTES)) < RECORD_BYTES:
             calls.anomaly("a false end of file", f"through the page cache, record {label}")
+
+    @staticmethod
+    def reach_size(worker, calls):
+        """These calls end at the size that the kernel has, without asking the mount."""
+        fetch = worker.dice.choice((by_mmap, by_sendfile, by_copy_file_range))
+        descriptor = calls.open(f"{worker.top}/data", os.O_RDONLY)
+        if (last := calls(os.fstat, descriptor).st_size // RECORD_BYTES - 1) > 0:
+            if (data := fetch(worker, calls, descriptor, RECORD_BYTES, last * RECORD_BYTES)) != record(last, RECORD_BYTES):
+                calls.anomaly(f"bytes below the size of fstat are missing {fetch.__name__}", f"record {last}: {excerpt(data)}")
+        calls.close(descriptor)
 
     def read_last(self, reader, calls):
         written = self.count.value
