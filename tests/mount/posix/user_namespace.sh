@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Somebody who is no root mounts in a user namespace of his own: what he makes belongs to him, and others' files stay theirs.
+# Then containers use the host's mount: as root of a user namespace, and through an ID-mapped mount.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
 
@@ -79,4 +80,21 @@ getfacl -pcn "$m/directory" | contains "^default:group:$group:r--" || fail "the 
 [ "$(cat "$m/roots")" = roots ] || fail "root's file was changed"
 [ "$(stat -c %a:%u "$m")" = 1777:0 ] || fail "the directory of all was changed"
 step "what is made in a user namespace belongs to its user outside, and others' files stay theirs"
+
+part() { CHORDFS_TEST=$work unshare --mount python3 "$here/posix/user_namespace.py" "$@" || fail "$1"; }
+part root_keeps_set_gid "$m"
+step "root of a user namespace keeps the set-gid bit for its own groups"
+
+if linux_is_at_least 6.12; then
+  for option in idmap noidmap; do
+    mount_options=(-o "$option")
+    mount_ring "$option" a
+  done
+  part idmap_works "$(at idmap)"
+  is "the remover" "$(chordfs trash --json "$(at idmap)/volume" | field "[one['uid'] for one in j['removed']]")" '[300007]'
+  part idmap_is_refused "$(at noidmap)"
+  step "an ID-mapped mount maps owners, clears set-uid bits and names removers; noidmap refuses it"
+else
+  step "this kernel has no ID-mapped mounts of FUSE"
+fi
 finish
