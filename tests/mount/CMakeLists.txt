@@ -5,7 +5,7 @@
 set(long machines upgrade posix_basics ring_gone recover still_referred service split postgres snapshots_postgres snapshots
   status full_ring sqlite coherence kill_one quotas hostile garbage every_step churn locks lost_node redundancy guards power_loss
   damaged_metadata upgrade_0e667dd upgrade_52decf3 upgrade_1938fd8 disks weights coding_convert coding_disks coding_small torture
-  maintenance reboots sick_disks mirror_rounds mirror_drill damage)
+  maintenance reboots sick_disks mirror_rounds mirror_drill damage old_kernel_torture)
 set(short addresses append append_whole bad_input basic beginnings bench big_file busy cli cloned_node killed_calls completion copies counts
   errors fio full_disk git hard keeper keys kill_all make many_entries many_pieces many_tables memory new_addresses old_kernel
   one_full options overlay paused private privileges random_writes relaxed relay restart rsync session soak trash
@@ -13,7 +13,7 @@ set(short addresses append append_whole bad_input basic beginnings bench big_fil
   unmount quick_start backups image machine_keys nat subdir tmpfile typed volumes overwritten bench_round_trip lock_files
   local_reads system_calls docker mirror interfaces flushes write_verifier leave_keeps_voters foreign_blocks garbage_mounted
   forget_disk last_replica verify verify_lost verify_old recover_behind no_space returning adopt repair_limits sharing
-  mirror_refusals drain_damaged narrow_uplink worker trace)
+  mirror_refusals drain_damaged narrow_uplink worker trace stalled_calls page_cache)
 
 # These tests do noticeably more with CHORDFS_TEST_FULL=1. For full_ring, lost_node, memory, new_addresses and ring_gone
 # that is only the default number of arcs.
@@ -22,14 +22,15 @@ set(sized backups append append_whole beginnings big_file busy churn coherence c
   overlay posix_basics postgres power_loss quotas random_writes recover relaxed restart ring_gone snapshots snapshots_postgres
   soak split sqlite trash trash_room tree_copy two_mounts upgrade vim redundancy upgrade_0e667dd weights overwritten lock_files
   system_calls coding_convert coding_disks upgrade_52decf3 upgrade_1938fd8 torture reboots mirror_rounds mirror_drill damage
-  drain_damaged)
+  drain_damaged old_kernel_torture)
 # The quick tier leaves out these sized tests, which take the most CPU time. The deep tier runs them at full size.
 set(deep busy churn coding_convert coding_disks every_step full_ring hostile lost_node many_entries many_tables memory
   old_kernel overwritten postgres power_loss redundancy snapshots_postgres soak split sqlite upgrade upgrade_0e667dd weights
-  reboots mirror_drill)
+  reboots mirror_drill old_kernel_torture)
 # These tests assert limits in seconds with CHORDFS_TEST_TIMED=1, and need the machine for themselves then. At full size
 # busy and old_kernel need that too: one overloads the machine, and the other is some ten times slower than the machine.
-set(timed busy counts kill_all kill_one locks many_pieces new_addresses old_kernel split system_calls upgrade web)
+set(timed busy counts kill_all kill_one locks many_pieces new_addresses old_kernel old_kernel_torture split system_calls
+  upgrade web)
 # These tests also run against programs that were built with sanitizers.
 set(sanitized basic keeper kill_one two_mounts append cli trash disks overwritten coding_small trace)
 
@@ -50,6 +51,9 @@ foreach(test ${long} ${short})
   if(test MATCHES "^upgrade_(.+)$")
     set(script upgrade)
     set(arguments ${CMAKE_MATCH_1})
+  elseif(test STREQUAL old_kernel_torture)
+    set(script old_kernel)
+    set(arguments torture)
   elseif(test STREQUAL quick_start)
     set(script session)
     set(arguments packaging/manual/quick-start.md)
@@ -93,4 +97,4 @@ foreach(test ${long} ${short})
     ENVIRONMENT "${environment}")
 endforeach()
 # These tests keep whole processors busy even at the short size, so fewer tests run beside them.
-set_tests_properties(mount_busy mount_old_kernel PROPERTIES PROCESSORS 2)
+set_tests_properties(mount_busy mount_old_kernel mount_old_kernel_torture PROPERTIES PROCESSORS 2)

@@ -28,7 +28,6 @@ from worker import Board  # noqa: E402
 from workers import Workers  # noqa: E402
 from workloads import WORKLOADS  # noqa: E402
 
-NODES, HOSTS = 3, 6
 ARCS = 8  # Idle arcs cost CPU time, and the races need only that names lie in different ones.
 # On a slow machine the run is extended until each worker has made so many turns.
 TURNS_MIN, TURNS_AFTER_FAULTS_MIN = 6, 2
@@ -38,6 +37,8 @@ def parse_options():
     parser = argparse.ArgumentParser(usage=__doc__)
     add_options(parser)
     parser.add_argument("--seconds", type=float, default=480)
+    parser.add_argument("--nodes", type=int, choices=range(1, 6), default=3)
+    parser.add_argument("--hosts", type=int, choices=range(3, 10), default=6)
     parser.add_argument("--workloads", type=lambda names: names.split(","), default=list(WORKLOADS),
                         help="of: " + ", ".join(WORKLOADS))
     parser.add_argument("--no-faults", action="store_true", help="only the races")
@@ -50,8 +51,8 @@ def parse_options():
 class Torture(Harness):
     def __init__(self, options):
         super().__init__(options)
-        self.workloads = [WORKLOADS[name](HOSTS, options.seed) for name in options.workloads]
-        self.board = Board(HOSTS)
+        self.workloads = [WORKLOADS[name](options.hosts, options.seed) for name in options.workloads]
+        self.board = Board(options.hosts)
         self.workers = Workers(self.board, self.outside, options.seed)
         self.delay_line = self.nemesis = None
 
@@ -82,15 +83,16 @@ class Torture(Harness):
         self.ring.stop()
 
     def start_ring(self):
-        self.network = make_network(NODES + HOSTS, loopback=False)
+        nodes, hosts = self.options.nodes, self.options.hosts
+        self.network = make_network(nodes + hosts, loopback=False)
         if not self.network.can_cut:
             raise Failure(self.network.note)
         os.environ.setdefault("CHORDFS_IO_THREADS", "2")  # A machine with two processors would start none.
         node_options = self.options.node_options.split() or ["--arcs", str(ARCS)]
-        self.ring = Ring(self.network, self.directory, self.options.bin, NODES, node_options)
+        self.ring = Ring(self.network, self.directory, self.options.bin, nodes, node_options)
         self.ring.start()
         self.ring.wait_whole()
-        return [self.ring.mount(f"host{host}", NODES + host) for host in range(HOSTS)]
+        return [self.ring.mount(f"host{host}", nodes + host) for host in range(hosts)]
 
     def run_once(self, method, points):
         for workload in self.workloads:
@@ -102,9 +104,9 @@ class Torture(Harness):
             self.delay_line = DelayLine(self.network)
         else:
             self.say(f"no mount is delayed, because {DEVICE} is missing")
-        faults = [] if self.options.no_faults else plan(self.options.seed, HOSTS, self.options.seconds)
+        faults = [] if self.options.no_faults else plan(self.options.seed, len(mounts), self.options.seconds)
         self.nemesis = ClientNemesis(faults, mounts, self.delay_line, self.board, self.say)
-        self.say(f"{NODES} nodes, {HOSTS} mounts, {len(self.workers.turns())} workers")
+        self.say(f"{self.options.nodes} nodes, {len(mounts)} mounts, {len(self.workers.turns())} workers")
         end = time.monotonic() + self.options.seconds
         while time.monotonic() < end or not self.nemesis.done():
             self.nemesis.step()

@@ -8,14 +8,13 @@
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)  # This is tests/mount.
-seconds=${CHORDFS_OLD_KERNEL_S:-900}
+seconds=${CHORDFS_OLD_KERNEL_S:-1400}
 skip() { echo "skipped: $*"; exit 77; }
 
 # What the kernel runs first, as its process 1.
 if [ "${1-}" = --inside ]; then
-  programs=$2 module=$3
-  export CHORDFS_TEST_FULL=$4 CHORDFS_TEST_TIMED=$5
-  shift 5
+  programs=$2 modules=$3
+  shift 3
   export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/mnt
   mount -t proc proc /proc
   mount -t sysfs sys /sys
@@ -24,8 +23,15 @@ if [ "${1-}" = --inside ]; then
   mkdir -p /dev/shm
   mount -t tmpfs shm /dev/shm
   mount -t tmpfs -o size=1500M writable /mnt
-  # As insmod(8), which would look for the module's kernel in /lib/modules: 313 is finit_module(2).
-  python3 -c 'import ctypes, os, sys; sys.exit(ctypes.CDLL(None).syscall(313, os.open(sys.argv[1], os.O_RDONLY), b"", 0) != 0)' "$module"
+  mount -t tmpfs run /run  # For the names of network namespaces.
+  # As modprobe(8), which would look for the modules in /lib/modules: 313 is finit_module(2).
+  python3 - "$modules" {fuse,veth,bridge,tun}.ko <<'PYTHON'
+import ctypes, os, sys
+os.chdir(sys.argv[1])
+chains = [line.replace(":", "").split() for line in open("modules.dep")]
+for path in dict.fromkeys(path for chain in chains if os.path.basename(chain[0]) in sys.argv[2:] for path in reversed(chain)):
+    assert ctypes.CDLL(None).syscall(313, os.open(path, os.O_RDONLY), b"", 0) == 0, path
+PYTHON
   ip link set lo up
   code=0
   for test in "$@"; do
@@ -39,7 +45,7 @@ fi
 
 if [ $# -eq 0 ]; then
   set -- append
-  [ "${CHORDFS_TEST_FULL-}" != 1 ] || set -- append privileges posix_basics keeper sharing
+  [ "${CHORDFS_TEST_FULL-}" != 1 ] || set -- append privileges posix_basics keeper sharing stalled_calls page_cache user_namespace
 fi
 [ "$(id -u)" -eq 0 ] || skip "only root can mount in it"
 command -v linux.uml >/dev/null || skip "the package user-mode-linux is not installed"
@@ -49,16 +55,17 @@ programs=$(realpath "${CHORDFS_BIN:-$here/../../build-test/bin}")
 
 work=$(mktemp -d "${CHORDFS_TEST_DIR:-/var/tmp}/chordfs-old-kernel.XXXXXX")
 trap 'rm -rf "$work"' EXIT
-set -- --inside "$programs" "$module" "${CHORDFS_TEST_FULL-}" "${CHORDFS_TEST_TIMED-}" "$@"
+set -- "$here/posix/old_kernel.sh" --inside "$programs" "${module%/kernel/*}" "$@"
+for name in CHORDFS_TEST_{FULL,TIMED,SECONDS,SEED,WORKLOADS}; do set -- "$name=${!name-}" "$@"; done
 # The kernel takes no arguments for its first program that have a blank in them.
-printf '#!/bin/bash\nexec %s\n' "$(printf '%q ' "$here/posix/old_kernel.sh" "$@")" >"$work/init"
+printf '#!/bin/bash\nexec /usr/bin/env %s\n' "$(printf '%q ' "$@")" >"$work/init"
 chmod +x "$work/init"
 # A kernel that cannot run here says so at once, and nothing of ours.
 timeout -k 10 "$seconds" "$here/lib/uml.sh" "$work" mem=2500M ${CHORDFS_OLD_KERNEL_DISK:+"ubda=$CHORDFS_OLD_KERNEL_DISK"} \
   init="$work/init" con0=fd:0,fd:1 umid=chordfs </dev/null 2>&1 | tr -d '\r' | tee "$work/said" | grep -av '^epollctl' || true
 code=$(sed -n 's/^old kernel: ended with \([0-9]*\)$/\1/p' "$work/said")
 if [ -z "$code" ]; then
-  grep -qa '[0-9]s  \|^FAILED' "$work/said" || skip "user-mode-linux does not run here"
+  grep -qa '[0-9] \?s  \|^FAILED' "$work/said" || skip "user-mode-linux does not run here"
   echo "FAILED: not done after $seconds s" >&2
   exit 1
 fi
