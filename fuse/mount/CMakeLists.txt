@@ -10,7 +10,7 @@ chordfs_library(chordfs_mount
     restart/fd_passing.cc restart/keeper.cc restart/kept.cc restart/line.cc restart/memory_file.cc restart/receive_buffer.cc
     restart/private_device.cc restart/replace.cc restart/unanswered.cc
     serve/call_trace.cc serve/callbacks.cc serve/interrupted_calls.cc serve/operations.cc serve/serve.cc serve/session.cc
-    serve/tracers.cc serve/work.cc
+    serve/file_io.cc serve/privileges.cc serve/tracers.cc serve/work.cc
     startup/launch.cc startup/mount_options.cc startup/mount_point.cc startup/options.cc startup/unmount_helper.cc
   DEPENDS chordfs_fs chordfs_client chordfs_command_line chordfs_invalidator PkgConfig::FUSE3)
 

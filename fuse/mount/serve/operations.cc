@@ -15,17 +15,11 @@
 #include "fuse/mount/kernel/owners.h"
 #include "fuse/mount/kernel/rights.h"
 #include "fuse/mount/kernel/system_call.h"
-#include "fuse/mount/serve/work.h"
-#include "proto/base/at_end.h"
-#include "proto/rpc/os/io_threads.h"
 #include "proto/wire/posix/acl.h"
 #include "proto/wire/posix/inode_flags.h"
 
 namespace chordfs::mount {
 
-/// How many times a read is done at most, if programs go on writing past the pages that it is to fill (Locked::is_old).
-static constexpr int kReadAttempts = 40;
-static const std::string kCapability = "security.capability";
 /// A user who may write a file may also set these attributes of it; the others only its owner may set.
 static constexpr std::string_view kUserXattrs = "user.";
 
@@ -69,28 +63,6 @@ awaitable<void> Operations::lookup(Request request, Ino dir, std::string name) {
   request.entry(attr, files_.believable(*attr, dir, name), shown_as(attr->ino()));
 }
 
-/// Reading /proc for each call would take as long as an unlink under a delegation.
-uid_t Operations::recent_uid(const Request& request) {
-  constexpr Duration kUserKnownFor = 2ms;
-  if (request.sent_uid() != kNoId) return request.sent_uid();
-  const auto thread = request.process();
-  const auto now = files_.client().runtime().now();
-  if (const auto* known = users_.find(thread); known == nullptr || now >= known->second)
-    users_.put(thread, {uid_of(thread, kNoId), now + kUserKnownFor});
-  const auto uid = users_.find(thread)->first;
-  return uid != kNoId ? uid : kNobody;
-}
-
-Caller Operations::caller_of(const Request& request) {
-  auto caller = request.caller();
-  caller.uid = owners().users.outside(recent_uid(request));
-  const auto thread = request.process();
-  if (thread <= 0) return caller;
-  if (!processes_.contains(thread)) processes_.put(thread, process_of(thread));
-  caller.process = static_cast<std::uint32_t>(*processes_.find(thread));
-  return caller;
-}
-
 awaitable<void> Operations::raise_size(Ino ino, bool were_pages_dropped) {
   co_await invalidator_.throttle_raises(ino);
   auto file = files_.open_state(ino);
@@ -129,26 +101,6 @@ awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle hand
   if (attr && attr->type() == wire::FILE_REGULAR && (handle != 0 || has_only_grown(*attr)))
     co_await raise_size(ino, false);
   request.attributes(attr, attr ? files_.believable(*attr) : Duration(), shown_as(ino));
-}
-
-Result<void> Operations::check_owner(const wire::Attr& attr) {
-  if (owners().know(attr)) return {};
-  return Error{Errc::not_permitted, "the file's owner does not exist in this user namespace"};
-}
-
-awaitable<Result<void>> Operations::check_owner(Ino ino) {
-  if (owners().same()) co_return Result<void>();
-  CO_TRY(auto attr, co_await files_.get_attributes(ino));
-  co_return check_owner(attr);
-}
-
-awaitable<Result<void>> Operations::check_sticky(Ino dir, std::string name) {
-  if (owners().same()) co_return Result<void>();
-  CO_TRY(auto parent, co_await files_.get_attributes(dir));
-  if (!(parent.mode() & S_ISVTX) || owners().know(parent)) co_return Result<void>();
-  auto attr = co_await files_.lookup(dir, std::move(name));
-  if (!attr) co_return Result<void>();  // The operation itself reports it, if it matters.
-  co_return check_owner(*attr);
 }
 
 awaitable<void> Operations::set_attributes(Request request, Ino ino, SetAttributes set, Handle handle) {
@@ -341,189 +293,6 @@ awaitable<void> Operations::open(Request request, Ino ino, fuse_file_info info, 
   if (!request.opened(info)) co_await release_handle(ino, opened->handle);
 }
 
-bool Operations::foreign_set_gid(const Request& request, const wire::Attr& attr) {
-  if (!(attr.mode() & S_ISGID) || request.in_group(attr.gid())) return false;
-  const auto rights = request.rights();
-  // Behind an ID-mapped mount or the kernel's NFS server the caller's groups are unknown, so the kernel decides alone.
-  if (request.sent_uid() == kNoId &&
-      (!rights.is_known || (!rights.mount_namespace && has_idmapped_ring(mounts_seen_by(request.process())))))
-    return false;
-  return !is_capable(rights, CAP_FSETID, &attr);
-}
-
-awaitable<Result<wire::Attr>> Operations::set_mode(Ino ino, std::uint32_t mode) {
-  SetAttributes set;
-  set.mode = mode;
-  co_return co_await files_.set_attributes(ino, set);
-}
-
-awaitable<Result<void>> Operations::take_privileges(const Request& request, Ino ino) {
-  CO_TRY_VOID(co_await clear_set_id(request, ino));
-  auto capability = co_await files_.get_xattr(ino, kCapability);
-  if (capability.code() == Errc::no_attribute) co_return Result<void>();
-  if (!capability) co_return capability.error();
-  auto removed = co_await files_.remove_xattr(ino, kCapability);
-  if (removed.code() == Errc::no_attribute) co_return Result<void>();
-  co_return removed;
-}
-
-awaitable<Result<void>> Operations::clear_set_id(const Request& request, Ino ino) {
-  constexpr std::uint32_t kSetId = S_ISUID | S_ISGID;
-  // Root hardly ever lacks the capability, so its writes do not wait for a fresh mode.
-  if (const auto file = files_.open_state(ino); file && !(file->mode & kSetId) && recent_uid(request) == 0)
-    co_return Result<void>();
-  CO_TRY(auto attr, co_await files_.get_attributes(ino));
-  if (!(attr.mode() & kSetId) || is_capable(request.rights(), CAP_FSETID)) co_return Result<void>();
-  auto kept = without_set_id(attr.mode());
-  if (foreign_set_gid(request, attr)) kept &= ~static_cast<std::uint32_t>(S_ISGID);
-  if (kept != attr.mode()) CO_TRY_VOID(co_await set_mode(ino, kept));
-  co_return Result<void>();
-}
-
-awaitable<Result<void>> Operations::clear_foreign_set_gid(const Request& request, Ino ino) {
-  CO_TRY(auto attr, co_await files_.get_attributes(ino));
-  if (!foreign_set_gid(request, attr)) co_return Result<void>();
-  CO_TRY_VOID(co_await set_mode(ino, attr.mode() & ~static_cast<std::uint32_t>(S_ISGID)));
-  co_return Result<void>();
-}
-
-awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, std::uint64_t offset,
-                                 std::size_t size) {
-  // Only a direct read names its owner. A page fault goes through the page cache with any handle.
-  const auto to = info.lock_owner != 0 ? Destination::program : Destination::page_cache;
-  auto locked = to == Destination::program ? Invalidator::Locked() : invalidator_.reading(ino, offset, size);
-  const auto generation = files_.open_state(ino).value_or(FileSystem::OpenState()).generation;
-  auto bytes = co_await files_.read(info.fh, offset, size, to);
-  for (int attempt = 1; bytes && locked.is_old(); ++attempt) {
-    if (attempt == kReadAttempts) invalidator_.drop_pages_later(ino);
-    if (attempt == kReadAttempts) break;
-    bytes = co_await files_.read(info.fh, offset, size);
-  }
-  if (!bytes) co_return request.fail(bytes.error());
-  // It is not known whether the kernel would still take these bytes, and the twins have to match its pages.
-  if (files_.is_abandoned(request.number())) co_return request.finish(EINTR);
-  if (!is_writable(ino))
-    twins_.forget(ino);
-  else if (to == Destination::page_cache)
-    twins_.filled(ino, {offset, offset + size}, bytes->view(), generation);
-  if (!(info.flags & O_NOATIME)) files_.accessed(ino);
-  files_.client().runtime().counts().of(kBytesRead) += bytes->size();
-  constexpr std::size_t kWorthAThreadBytes = 128U << 10;
-  auto* threads = bytes->size() < kWorthAThreadBytes ? nullptr : &IoThreads::of(files_.client().runtime());
-  if (threads == nullptr || threads->count() == 0) co_return request.contents(bytes->view());
-  // The bytes are final, so a recall must not leave their pages out any more. It waits for the reply in the kernel.
-  locked.release();
-  co_await request.data_from(threads->next(), *std::move(bytes));
-}
-
-std::uint64_t Operations::rest_of_call(const Request& request, Handle handle, std::uint64_t offset, std::size_t size) {
-  const auto page = static_cast<std::size_t>(getpagesize());
-  // Through the page cache, a request also ends with a partial page that is not cached (fuse_fill_write_pages).
-  const bool may_go_on =
-      size > whole_bytes_max(page) || (!past_pages_.contains(handle) && size < page && (offset + size) % page == 0);
-  auto known = rests_.find(handle);
-  // Does this request continue the write(2) of the last one? If not, that call ended early (a signal), and this is the
-  // first request of another.
-  const bool goes_on = known != rests_.end() && known->second.offset == offset &&
-                       (known->second.bytes == size || (may_go_on && known->second.bytes > size));
-  std::uint64_t bytes = size;
-  if (goes_on) {
-    bytes = known->second.bytes;
-  } else if (may_go_on) {
-    const auto of_call = request.bytes_of_call();
-    if (of_call == 0) return kRestUnknown;
-    bytes = std::max<std::uint64_t>(size, of_call);
-  }
-  if (bytes == size)
-    rests_.erase(handle);
-  else
-    rests_[handle] = {offset + size, bytes - size};
-  return bytes - size;
-}
-
-Operations::Tried Operations::try_write(Request& request, Ino ino, const fuse_file_info& info, std::uint64_t offset,
-                                        const Bytes& bytes, CallNumber call) {
-  const bool is_whole_call =
-      bytes.size() <= whole_bytes_max(static_cast<std::size_t>(getpagesize())) && !rests_.contains(info.fh);
-  if (!is_whole_call || !past_pages_.contains(info.fh) || info.writepage || (info.flags & O_DSYNC) ||
-      !invalidator_.is_settled_from(ino, offset))
-    return Tried::refused;
-  const auto mode = files_.cached_mode_without(ino, kCapability);
-  if (!mode || (*mode & (S_ISUID | S_ISGID)) ||
-      !files_.try_write(info.fh, offset, bytes, info.flags & O_APPEND ? Placing::at_end : Placing::at_offset, call))
-    return Tried::refused;
-  // The write may have found the kernel's pages outdated.
-  if (!invalidator_.is_settled_from(ino, offset)) return Tried::unanswered;
-  reply_written(request, bytes.size());
-  files_.answered(call);
-  return Tried::answered;
-}
-
-awaitable<void> Operations::write_back(Request request, Ino ino, Handle handle, std::uint64_t offset, Bytes pages) {
-  auto locked = invalidator_.writing(ino, offset, pages.size(), true);
-  const auto changes = twins_.changes_in(ino, offset, pages.view());
-  const auto done = co_await files_.write(handle, offset, direct_writes_.applied_to(ino, {offset, pages}),
-                                          request.number(), Source::mapping, &changes);
-  if (locked.is_old()) invalidator_.drop_pages_later(ino);
-  if (!done) co_return request.fail(done.error());
-  for (const auto& range : changes.ranges)
-    twins_.written(ino, range.from, pages.view().substr(range.from - offset, range.length()));
-  reply_written(request, pages.size());
-}
-
-awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info, std::uint64_t offset, Bytes bytes) {
-  if (info.writepage) co_return co_await write_back(std::move(request), ino, info.fh, offset, std::move(bytes));
-  auto size = bytes.size();
-  const bool past_pages = past_pages_.contains(info.fh), is_buffered = !past_pages && !(info.flags & O_DIRECT);
-  auto locked = is_buffered ? invalidator_.writing(ino, offset, size, false) : Invalidator::Locked();
-  if (is_buffered) twins_.written(ino, offset, bytes.view());
-  std::optional<DirectWrites::Id> direct;
-  if (past_pages && !(info.flags & O_APPEND)) {
-    // Pages that are dirty already must not get the bytes of a write that may fail.
-    co_await invalidator_.drop_pages_from(ino, offset);
-    direct = direct_writes_.begin(ino, {offset, bytes});
-  }
-  const AtEnd end([&] {
-    if (direct) direct_writes_.end(*direct);
-  });
-  if (past_pages) co_await invalidator_.drop_pages_from(ino, offset);
-  // A write takes set-id bits and capabilities from the file. If it goes past the kernel's pages, all that is left to
-  // the mount. Otherwise the kernel does it, except for set-id bits that another mount has set, of which it does not
-  // know.
-  Result<void> taken;
-  if (!files_.has_happened(request.number()))
-    taken = co_await (past_pages ? take_privileges(request, ino) : clear_set_id(request, ino));
-  if (!taken) co_return request.fail(taken.error());
-  // O_APPEND counts as it is set now: fcntl(F_SETFL) may have changed it since the file was opened.
-  auto rest = info.flags & O_APPEND ? rest_of_call(request, info.fh, offset, size) : 0;
-  // Any part may be the last, which must be durable when it is acknowledged.
-  if (rest == kRestUnknown && (info.flags & O_DSYNC)) rest = 0;
-  // The sync that follows could fail as well, but not drop the bytes: a program that repeats the write would double
-  // them.
-  const bool is_synchronous = (info.flags & O_DSYNC) && (past_pages || info.flags & O_APPEND);
-  const auto source = is_synchronous ? Source::synchronous_call : Source::call;
-  auto done = info.flags & O_APPEND
-                  ? co_await files_.append(info.fh, offset, std::move(bytes), rest, request.number(), source)
-                  : co_await files_.write(info.fh, offset, std::move(bytes), request.number(), source);
-  if (past_pages) co_await invalidator_.drop_pages_from(ino, offset);
-  // After a write through its pages the kernel sends a request to sync by itself.
-  if (done && (info.flags & O_DSYNC) && past_pages && rest == 0)
-    done = co_await files_.sync(info.fh, ino, request.number());
-  if (!done) co_return request.fail(done.error());
-  co_await invalidator_.settle(ino);
-  reply_written(request, size);
-}
-
-awaitable<void> Operations::finish_write(Request request, Ino ino, std::size_t size) {
-  co_await invalidator_.settle(ino);
-  reply_written(request, size);
-}
-
-void Operations::reply_written(Request& request, std::size_t size) {
-  request.written(size);
-  files_.client().runtime().counts().of(kBytesWritten) += size;
-}
-
 awaitable<void> Operations::finish(Request request, Ino ino, Result<void> done) {
   co_await invalidator_.settle(ino);
   request.finish(done);
@@ -588,36 +357,6 @@ awaitable<void> Operations::sync_directory(Request request, Ino ino) {
 awaitable<void> Operations::flush_journal(Request request, Ino /*ino*/) {
   if (const auto done = co_await files_.flush_journal(); !done) co_return request.fail(done.error());
   request.ioctl({});
-}
-
-awaitable<void> Operations::allocate(Request request, Ino ino, Handle handle, std::uint64_t offset,
-                                     std::uint64_t length, Allocate how) {
-  auto taken = co_await take_privileges(request, ino);
-  if (!taken) co_return request.fail(taken.error());
-  auto done = co_await files_.allocate(handle, offset, length, how, request.number());
-  if (done && how != Allocate::extend && how != Allocate::keep) twins_.zeroed(ino, {offset, offset + length});
-  co_await finish(std::move(request), ino, std::move(done));
-}
-
-awaitable<void> Operations::seek(Request request, Ino ino, Handle handle, std::uint64_t offset, Seek what) {
-  // The kernel may still have data that programs wrote through mapped memory. Dropping its pages makes it write them
-  // back first.
-  co_await invalidator_.drop_pages(ino);
-  auto found = co_await files_.seek(handle, offset, what);
-  if (!found) co_return request.fail(found.error());
-  if (!*found) co_return request.finish(ENXIO);
-  request.offset(**found);
-}
-
-awaitable<void> Operations::copy(Request request, Handle from, std::uint64_t from_offset, Ino to_ino, Handle to,
-                                 std::uint64_t to_offset, std::uint64_t length) {
-  auto taken = co_await take_privileges(request, to_ino);
-  if (!taken) co_return request.fail(taken.error());
-  auto copied = co_await files_.copy(from, from_offset, to, to_offset, length);
-  // If the error is not_supported, the kernel copies by reading and writing, and still asks the mount the next time.
-  if (!copied) co_return request.fail(copied.error());
-  co_await invalidator_.settle(to_ino);
-  request.written(*copied);
 }
 
 awaitable<void> Operations::release_handle(Ino ino, Handle handle) {

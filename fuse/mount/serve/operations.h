@@ -28,6 +28,7 @@
 namespace chordfs::mount {
 
 inline constexpr std::size_t kLookedUpInMax = 64;
+inline const std::string kCapability = "security.capability";
 
 /// What rename(2) leaves in the old place.
 enum class Leaves { nothing, whiteout };

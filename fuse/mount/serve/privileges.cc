@@ -1,0 +1,98 @@
+// This part of Operations finds out who calls, and makes the checks that the kernel leaves to the mount.
+#include <linux/capability.h>
+
+#include "fuse/mount/kernel/caller_mounts.h"
+#include "fuse/mount/kernel/owners.h"
+#include "fuse/mount/serve/operations.h"
+
+namespace chordfs::mount {
+
+/// Reading /proc for each call would take as long as an unlink under a delegation.
+uid_t Operations::recent_uid(const Request& request) {
+  constexpr Duration kUserKnownFor = 2ms;
+  if (request.sent_uid() != kNoId) return request.sent_uid();
+  const auto thread = request.process();
+  const auto now = files_.client().runtime().now();
+  if (const auto* known = users_.find(thread); known == nullptr || now >= known->second)
+    users_.put(thread, {uid_of(thread, kNoId), now + kUserKnownFor});
+  const auto uid = users_.find(thread)->first;
+  return uid != kNoId ? uid : kNobody;
+}
+
+Caller Operations::caller_of(const Request& request) {
+  auto caller = request.caller();
+  caller.uid = owners().users.outside(recent_uid(request));
+  const auto thread = request.process();
+  if (thread <= 0) return caller;
+  if (!processes_.contains(thread)) processes_.put(thread, process_of(thread));
+  caller.process = static_cast<std::uint32_t>(*processes_.find(thread));
+  return caller;
+}
+
+Result<void> Operations::check_owner(const wire::Attr& attr) {
+  if (owners().know(attr)) return {};
+  return Error{Errc::not_permitted, "the file's owner does not exist in this user namespace"};
+}
+
+awaitable<Result<void>> Operations::check_owner(Ino ino) {
+  if (owners().same()) co_return Result<void>();
+  CO_TRY(auto attr, co_await files_.get_attributes(ino));
+  co_return check_owner(attr);
+}
+
+awaitable<Result<void>> Operations::check_sticky(Ino dir, std::string name) {
+  if (owners().same()) co_return Result<void>();
+  CO_TRY(auto parent, co_await files_.get_attributes(dir));
+  if (!(parent.mode() & S_ISVTX) || owners().know(parent)) co_return Result<void>();
+  auto attr = co_await files_.lookup(dir, std::move(name));
+  if (!attr) co_return Result<void>();  // The operation itself reports it, if it matters.
+  co_return check_owner(*attr);
+}
+
+bool Operations::foreign_set_gid(const Request& request, const wire::Attr& attr) {
+  if (!(attr.mode() & S_ISGID) || request.in_group(attr.gid())) return false;
+  const auto rights = request.rights();
+  // Behind an ID-mapped mount or the kernel's NFS server the caller's groups are unknown, so the kernel decides alone.
+  if (request.sent_uid() == kNoId &&
+      (!rights.is_known || (!rights.mount_namespace && has_idmapped_ring(mounts_seen_by(request.process())))))
+    return false;
+  return !is_capable(rights, CAP_FSETID, &attr);
+}
+
+awaitable<Result<wire::Attr>> Operations::set_mode(Ino ino, std::uint32_t mode) {
+  SetAttributes set;
+  set.mode = mode;
+  co_return co_await files_.set_attributes(ino, set);
+}
+
+awaitable<Result<void>> Operations::take_privileges(const Request& request, Ino ino) {
+  CO_TRY_VOID(co_await clear_set_id(request, ino));
+  auto capability = co_await files_.get_xattr(ino, kCapability);
+  if (capability.code() == Errc::no_attribute) co_return Result<void>();
+  if (!capability) co_return capability.error();
+  auto removed = co_await files_.remove_xattr(ino, kCapability);
+  if (removed.code() == Errc::no_attribute) co_return Result<void>();
+  co_return removed;
+}
+
+awaitable<Result<void>> Operations::clear_set_id(const Request& request, Ino ino) {
+  constexpr std::uint32_t kSetId = S_ISUID | S_ISGID;
+  // Root hardly ever lacks the capability, so its writes do not wait for a fresh mode.
+  if (const auto file = files_.open_state(ino); file && !(file->mode & kSetId) && recent_uid(request) == 0)
+    co_return Result<void>();
+  CO_TRY(auto attr, co_await files_.get_attributes(ino));
+  if (!(attr.mode() & kSetId) || is_capable(request.rights(), CAP_FSETID)) co_return Result<void>();
+  auto kept = without_set_id(attr.mode());
+  if (foreign_set_gid(request, attr)) kept &= ~static_cast<std::uint32_t>(S_ISGID);
+  if (kept != attr.mode()) CO_TRY_VOID(co_await set_mode(ino, kept));
+  co_return Result<void>();
+}
+
+awaitable<Result<void>> Operations::clear_foreign_set_gid(const Request& request, Ino ino) {
+  CO_TRY(auto attr, co_await files_.get_attributes(ino));
+  if (!foreign_set_gid(request, attr)) co_return Result<void>();
+  CO_TRY_VOID(co_await set_mode(ino, attr.mode() & ~static_cast<std::uint32_t>(S_ISGID)));
+  co_return Result<void>();
+}
+
+}  // namespace chordfs::mount
