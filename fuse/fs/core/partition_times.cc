@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "proto/base/at_end.h"
 #include "proto/base/at_once.h"
 #include "proto/base/reached.h"
 #include "proto/wire/posix/ctime.h"
@@ -14,21 +15,6 @@ namespace {
 /// This outlasts a failover. A time from a clock that is ahead hides later changes for no longer.
 constexpr Duration kPartitionTimeKeptFor = 5s;
 constexpr Duration kPartitionFlushWaitMax = 1s;
-
-awaitable<void> flush_partitions(Client& client, Ino dir, std::vector<ArcNumber> arcs,
-                                 std::optional<OneShot<Nothing>> earlier, OneShot<Nothing> done) {
-  wire::Query query;
-  query.mutable_read_partitions()->set_dir(dir);
-  query.mutable_read_partitions()->set_flush_times(true);
-  const auto flush_one = [&](std::size_t i) -> awaitable<Result<void>> {
-    // Nodes before version 0.5 refuse this.
-    std::ignore = co_await client.query(arcs[i], query);
-    co_return Result<void>();
-  };
-  std::ignore = co_await at_once(client.runtime(), arcs.size(), arcs.size(), flush_one);
-  if (earlier) co_await earlier->wait_for(client.runtime(), kPartitionFlushWaitMax);
-  done.set({});
-}
 }  // namespace
 
 PartitionTimes::Directory* PartitionTimes::find(Ino dir) {
@@ -68,17 +54,34 @@ void PartitionTimes::apply_to(wire::Attr& attr) {
   attr.set_ctime(known->changed);
 }
 
+awaitable<void> PartitionTimes::send_flush(Ino dir, std::vector<ArcNumber> arcs) {
+  REACHED("sync flushes the times of a split directory");
+  const AtEnd end([this, flush = flushes_.emplace(dir, ++last_flush_).first] {
+    flushes_.erase(flush);
+    flushed_.notify_all();
+  });
+  wire::Query query;
+  query.mutable_read_partitions()->set_dir(dir);
+  query.mutable_read_partitions()->set_flush_times(true);
+  const auto flush_one = [&](std::size_t i) -> awaitable<Result<void>> {
+    // Nodes before version 0.5 refuse this.
+    std::ignore = co_await client_.query(arcs[i], query);
+    co_return Result<void>();
+  };
+  std::ignore = co_await at_once(client_.runtime(), arcs.size(), arcs.size(), flush_one);
+}
+
 awaitable<void> PartitionTimes::flush(Ino dir, TaskGroup& tasks) {
   auto* known = find(dir);
   if (known == nullptr || tasks.stopping()) co_return;
-  // Another program's sync may have taken these changes along.
-  const auto earlier = known->flushed;
-  if (const auto arcs = std::exchange(known->unflushed, {}); !arcs.empty()) {
-    REACHED("sync flushes the times of a split directory");
-    tasks.spawn("flush a directory's times",
-                flush_partitions(client_, dir, {arcs.begin(), arcs.end()}, earlier, known->flushed.emplace()));
-  }
-  if (const auto last = known->flushed) co_await last->wait_for(client_.runtime(), kPartitionFlushWaitMax);
+  if (const auto arcs = std::exchange(known->unflushed, {}); !arcs.empty())
+    tasks.spawn("flush a directory's times", send_flush(dir, {arcs.begin(), arcs.end()}));
+  // An earlier sync of another program may have taken this one's changes along.
+  const auto last = last_flush_;
+  auto& runtime = client_.runtime();
+  const auto until = runtime.now() + kPartitionFlushWaitMax;
+  while (flushes_.lower_bound({dir, 0}) != flushes_.upper_bound({dir, last}) && runtime.now() < until)
+    co_await flushed_.wait_for(runtime, until - runtime.now());
 }
 
 }  // namespace chordfs::fs

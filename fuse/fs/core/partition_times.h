@@ -5,8 +5,9 @@
 //
 // Owner: AttributeCache. Thread: the Runtime's. Limits: kDirectoriesMax directories that change at once.
 
-#include <optional>
 #include <set>
+#include <utility>
+#include <vector>
 
 #include "fuse/fs/ino.h"
 #include "proto/base/lru.h"
@@ -31,14 +32,17 @@ class PartitionTimes {
     std::int64_t changed = 0;
     Time expires{};
     std::set<ArcNumber> unflushed = {};
-    std::optional<OneShot<Nothing>> flushed = {};  ///< The last flush and those before it have ended.
   };
   static constexpr std::size_t kDirectoriesMax = 1024;
 
   Directory* find(Ino dir);
+  awaitable<void> send_flush(Ino dir, std::vector<ArcNumber> arcs);
 
   Client& client_;
   Lru<Ino, Directory> directories_{kDirectoriesMax};
+  std::set<std::pair<Ino, std::uint64_t>> flushes_;  ///< These are in flight, and are numbered in order.
+  std::uint64_t last_flush_ = 0;
+  Signal flushed_;
 };
 
 }  // namespace chordfs::fs
