@@ -123,6 +123,9 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
   if (!taken) co_return request.fail(taken.error());
   // O_APPEND counts as it is set now: fcntl(F_SETFL) may have changed it since the file was opened.
   auto rest = info.flags & O_APPEND ? rest_of_call(request, info.fh, offset, size) : 0;
+  // The next fsync would wait for a rest that may not come, which is worth it only where hosts share the file.
+  if (rest == kRestUnknown && is_buffered && !files_.open_state(ino).value_or(FileSystem::OpenState()).has_changed)
+    rest = 0;
   // Any part may be the last, which must be durable when it is acknowledged.
   if (rest == kRestUnknown && (info.flags & O_DSYNC)) rest = 0;
   // The sync that follows could fail as well, but not drop the bytes: a program that repeats the write would double
