@@ -144,33 +144,37 @@ awaitable<Result<std::vector<Finding>>> scrub_nodes(RingClient& client, const Op
   std::uint64_t total = 0, done = 0;
   for (const auto& status : statuses) total += status.blocks().bytes();
   std::vector<Finding> findings;
-  CO_TRY_VOID(co_await at_once(client.runtime(), statuses.size(), statuses.size(),
-                               [&](std::size_t i) -> awaitable<Result<void>> {
-                                 const auto at = endpoint_of(statuses[i].peer());
-                                 Request request;
-                                 request.header.mutable_scrub();
-                                 for (int failures = 0; statuses[i].has_blocks();) {
-                                   const auto reply = answered(co_await client.call(at, request, kScrubStepTimeout));
-                                   if (ends_check(reply.code())) co_return reply.error();
-                                   if (!reply) {
-                                     if (reply.code() != Errc::busy && ++failures == kScrubFailuresMax) {
-                                       findings.push_back({Finding::Kind::no_answer, 0, at.text()});
-                                       break;
-                                     }
-                                     co_await client.runtime().sleep(kCheckAgainAfter);
-                                     continue;
-                                   }
-                                   failures = 0;
-                                   const auto& step = reply->header.scrub();
-                                   for (const auto& block : step.damaged())
-                                     findings.push_back({Finding::Kind::block_bad, block.arc(), at.text(), block.id()});
-                                   done += step.bytes();
-                                   options.progress(Phase::scrub, std::min(done, total), total);
-                                   if (step.after().empty()) break;
-                                   request.header.mutable_scrub()->set_after(step.after());
-                                 }
-                                 co_return Result<void>();
-                               }));
+  CO_TRY_VOID(co_await at_once(
+      client.runtime(), statuses.size(), statuses.size(), [&](std::size_t i) -> awaitable<Result<void>> {
+        const auto at = endpoint_of(statuses[i].peer());
+        Request request;
+        request.header.mutable_scrub();
+        auto progressed = client.runtime().now();
+        for (int failures = 0; statuses[i].has_blocks();) {
+          const auto reply = answered(co_await client.call(at, request, kScrubStepTimeout));
+          if (ends_check(reply.code())) co_return reply.error();
+          if (!reply) {
+            // A node that is cut off from the others stays busy with its parity.
+            if (reply.code() == Errc::busy ? client.runtime().now() >= progressed + kScrubStepTimeout
+                                           : ++failures == kScrubFailuresMax) {
+              findings.push_back({Finding::Kind::no_answer, 0, at.text()});
+              break;
+            }
+            co_await client.runtime().sleep(kCheckAgainAfter);
+            continue;
+          }
+          failures = 0;
+          progressed = client.runtime().now();
+          const auto& step = reply->header.scrub();
+          for (const auto& block : step.damaged())
+            findings.push_back({Finding::Kind::block_bad, block.arc(), at.text(), block.id()});
+          done += step.bytes();
+          options.progress(Phase::scrub, std::min(done, total), total);
+          if (step.after().empty()) break;
+          request.header.mutable_scrub()->set_after(step.after());
+        }
+        co_return Result<void>();
+      }));
   co_return findings;
 }
 

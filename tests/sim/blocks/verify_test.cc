@@ -84,6 +84,7 @@ TEST(VerifyBlocks, SaysWhatItCouldNotExamine) {
   const std::vector<std::tuple<Refusal::Choice, Errc, std::string>> rows{
       {&wire::Request::has_arc_hash, Errc::io_error, "no_answer"},
       {&wire::Request::has_scrub, Errc::io_error, "no_answer"},
+      {&wire::Request::has_scrub, Errc::busy, "no_answer"},
       {&wire::Request::has_buckets, Errc::io_error, "no_answer"},
       {&wire::Request::has_buckets, Errc::stale, "changing"},
       {&wire::Request::has_get_block, Errc::invalid, "files_unchecked"},
@@ -254,7 +255,8 @@ TEST(VerifyBlocks, WalksTheTreeIfNodesAreTooOldToCheckTheirRecords) {
   bed.write_file();
   bed.drop(Disposal::erase);
   for (const auto code : {Errc::bad_message, Errc::not_permitted}) {
-    const Refusal refusal(bed, [](const auto& request) { return request.query().query().has_check_records(); }, code);
+    const Refusal refusal(
+        bed, [](const auto& request) { return request.query().query().has_check_records(); }, code);
     const auto report = report_on(bed);
     EXPECT_THAT(kinds_in(report), testing::ElementsAre("block_lost"));
     EXPECT_THAT(report.unchecked, testing::Contains(testing::HasSubstr("older than")));
