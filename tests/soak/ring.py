@@ -120,7 +120,7 @@ class Node:
 class Mount:
     """`place` is the number of its network namespace. Without one it shares the network of this process."""
 
-    def __init__(self, ring, name, place=None):
+    def __init__(self, ring, name, place, options):
         self.ring, self.name, self.place = ring, name, place
         self.frozen = []  # Process IDs.
         self.may_lose = set()  # Globs of the paths for which its log may report lost changes.
@@ -129,7 +129,7 @@ class Mount:
         self.log = f"{ring.directory}/log/mount-{name}.log"
         # In a container the default is dirsync, which would leave metadata write-back untested.
         option = "dirsync" if os.environ.get("CHORDFS_TEST_DIRSYNC") else "nodirsync"
-        command = [f"{ring.bin}/chordfs-mount", self.at, "--via", ring.via(), "-f", "-o", option]
+        command = [f"{ring.bin}/chordfs-mount", self.at, "--via", ring.via(), "-f", "-o", f"{option},{options}"]
         with open(self.log, "wb") as log:
             self.process = start(command if place is None else ring.network.command(place, command), log)
 
@@ -208,8 +208,8 @@ class Ring:
     def via(self):
         return ",".join(node.endpoint for node in self.nodes)
 
-    def mount(self, name, place=None):
-        mount = Mount(self, name, place)
+    def mount(self, name, place=None, options="defaults"):
+        mount = Mount(self, name, place, options)
         self.mounts.append(mount)  # First: whatever comes now, it is torn down.
         mount.wait()
         return mount

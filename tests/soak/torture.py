@@ -41,6 +41,7 @@ def parse_options():
     parser.add_argument("--hosts", type=int, choices=range(3, 10), default=6)
     parser.add_argument("--workloads", type=lambda names: names.split(","), default=list(WORKLOADS),
                         help="of: " + ", ".join(WORKLOADS))
+    parser.add_argument("--mount-options", default="defaults")
     parser.add_argument("--no-faults", action="store_true", help="only the races")
     options = parser.parse_args()
     if unknown := set(options.workloads) - set(WORKLOADS):
@@ -92,7 +93,7 @@ class Torture(Harness):
         self.ring = Ring(self.network, self.directory, self.options.bin, nodes, node_options)
         self.ring.start()
         self.ring.wait_whole()
-        return [self.ring.mount(f"host{host}", nodes + host) for host in range(hosts)]
+        return [self.ring.mount(f"host{host}", nodes + host, self.options.mount_options) for host in range(hosts)]
 
     def run_once(self, method, points):
         for workload in self.workloads:

@@ -23,8 +23,13 @@ if [ -z "${CHORDFS_TEST_BRIEF-}" ]; then
 else
   # More at a time would overload the old kernel, and cause outages of which the checker does not know.
   failed=()
-  for some in $(xargs -n 2 <<<"${workloads//,/ }" | tr ' ' ,); do
-    torture 33 --nodes 1 --hosts 3 --workloads "$some" "$@" || failed+=("$some")
+  names=${workloads//,/$'\n'}
+  # Before Linux 6.6 the readers of these two are exact only with the mount option direct_io (packaging/manual/programs.md).
+  direct=$(grep -xE 'appends|rewrites' <<<"$names" | paste -sd ,) || true
+  for some in $direct $(grep -vxE 'appends|rewrites' <<<"$names" | xargs -n 2 | tr ' ' ,); do
+    options=defaults
+    [ "$some" != "$direct" ] || options=direct_io
+    torture 33 --nodes 1 --hosts 3 --workloads "$some" --mount-options "$options" "$@" || failed+=("$some")
   done
   [ ${#failed[@]} -eq 0 ] || fail "the torture test has failed with ${failed[*]}"
 fi

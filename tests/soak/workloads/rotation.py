@@ -38,7 +38,10 @@ class Rotation(Workload):
                     calls.write(log, record(calls.label, RECORD_BYTES))
 
     def tail(self, worker):
-        log, offset = os.open(f"{worker.top}/log", os.O_RDONLY | os.O_NONBLOCK), 0
+        # Before Linux 6.6 the mount knows a follower only by its name.
+        with open("/proc/self/comm", "w") as name:
+            name.write("tail")
+        log, offset = os.open(f"{worker.top}/log", os.O_RDONLY), 0
         for _ in worker.ticks(PERIOD_SECONDS):
             with worker.turn("tail") as calls:
                 for _ in burst(0.003):
