@@ -4,7 +4,7 @@
 
 #include <chrono>
 
-#include "fuse/mount/kernel/rights.h"
+#include "fuse/mount/caller/rights.h"
 
 namespace chordfs::mount {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "fuse/mount/kernel/system_call.h"
+#include "fuse/mount/caller/system_call.h"
 
 namespace chordfs::mount {
 namespace {

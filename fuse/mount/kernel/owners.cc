@@ -4,7 +4,7 @@
 
 #include <sstream>
 
-#include "fuse/mount/kernel/rights.h"
+#include "fuse/mount/caller/rights.h"
 #include "proto/wire/posix/acl.h"
 
 namespace chordfs::mount {

@@ -11,10 +11,10 @@
 #include <utility>
 
 #include "fuse/fs/filesystem.h"
+#include "fuse/mount/caller/rights.h"
 #include "fuse/mount/kernel/attributes.h"
 #include "fuse/mount/kernel/kernel_inodes.h"
 #include "fuse/mount/kernel/libfuse.h"
-#include "fuse/mount/kernel/rights.h"
 #include "fuse/mount/kernel/whole_write.h"
 #include "proto/base/bytes.h"
 #include "proto/base/result.h"

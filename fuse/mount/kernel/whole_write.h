@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "fuse/mount/kernel/system_call.h"
+#include "fuse/mount/caller/system_call.h"
 
 namespace chordfs::mount {
 

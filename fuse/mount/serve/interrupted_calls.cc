@@ -5,9 +5,9 @@
 #include <cerrno>
 #include <utility>
 
-#include "fuse/mount/kernel/rights.h"
-#include "fuse/mount/kernel/signals.h"
-#include "fuse/mount/kernel/system_call.h"
+#include "fuse/mount/caller/rights.h"
+#include "fuse/mount/caller/signals.h"
+#include "fuse/mount/caller/system_call.h"
 #include "fuse/mount/restart/unanswered.h"
 
 namespace chordfs::mount {

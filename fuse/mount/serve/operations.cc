@@ -9,12 +9,12 @@
 #include <cerrno>
 #include <functional>
 
+#include "fuse/mount/caller/caller_mounts.h"
+#include "fuse/mount/caller/rights.h"
+#include "fuse/mount/caller/system_call.h"
 #include "fuse/mount/kernel/attributes.h"
-#include "fuse/mount/kernel/caller_mounts.h"
 #include "fuse/mount/kernel/interruptible.h"
 #include "fuse/mount/kernel/owners.h"
-#include "fuse/mount/kernel/rights.h"
-#include "fuse/mount/kernel/system_call.h"
 #include "proto/wire/posix/acl.h"
 #include "proto/wire/posix/inode_flags.h"
 

@@ -1,7 +1,7 @@
 // This part of Operations finds out who calls, and makes the checks that the kernel leaves to the mount.
 #include <linux/capability.h>
 
-#include "fuse/mount/kernel/caller_mounts.h"
+#include "fuse/mount/caller/caller_mounts.h"
 #include "fuse/mount/kernel/owners.h"
 #include "fuse/mount/serve/operations.h"
 

@@ -7,8 +7,8 @@
 #include <cerrno>
 #include <cstring>
 
+#include "fuse/mount/caller/rights.h"
 #include "fuse/mount/kernel/owners.h"
-#include "fuse/mount/kernel/rights.h"
 #include "fuse/mount/serve/trace_protocol.h"
 
 namespace chordfs::mount {

@@ -4,7 +4,7 @@
 
 #include "fuse/fs/cache/block_cache.h"
 #include "fuse/fs/core/loss_log.h"
-#include "fuse/mount/kernel/caller_mounts.h"
+#include "fuse/mount/caller/caller_mounts.h"
 #include "fuse/mount/serve/work.h"
 #include "proto/client/block_client.h"
 #include "proto/wire/posix/acl.h"

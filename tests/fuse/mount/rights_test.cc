@@ -1,4 +1,4 @@
-#include "fuse/mount/kernel/rights.h"
+#include "fuse/mount/caller/rights.h"
 
 #include <gtest/gtest.h>
 #include <linux/capability.h>

@@ -1,4 +1,4 @@
-#include "fuse/mount/kernel/signals.h"
+#include "fuse/mount/caller/signals.h"
 
 #include <gtest/gtest.h>
 

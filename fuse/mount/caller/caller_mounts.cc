@@ -1,10 +1,10 @@
-#include "fuse/mount/kernel/caller_mounts.h"
+#include "fuse/mount/caller/caller_mounts.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 
-#include "fuse/mount/kernel/rights.h"
+#include "fuse/mount/caller/rights.h"
 
 namespace chordfs::mount {
 

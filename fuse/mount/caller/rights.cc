@@ -1,4 +1,4 @@
-#include "fuse/mount/kernel/rights.h"
+#include "fuse/mount/caller/rights.h"
 
 #include <fmt/format.h>
 #include <linux/capability.h>

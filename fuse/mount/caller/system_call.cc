@@ -1,4 +1,4 @@
-#include "fuse/mount/kernel/system_call.h"
+#include "fuse/mount/caller/system_call.h"
 
 #include <fcntl.h>
 #include <fmt/format.h>
