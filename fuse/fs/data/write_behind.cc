@@ -295,6 +295,7 @@ void WriteBehind::take_changes(const std::shared_ptr<InodeState>& inode, std::ui
     return take(inode, offset, pages, call);
   REACHED("only the changed bytes of pages are written");
   const Memos::Together together(core_.memos);
+  if (changes.ranges.empty()) core_.outcomes.note(call);
   for (const auto& range : changes.ranges)
     take(inode, range.from, pages.slice(range.from - offset, range.length()), call);
 }

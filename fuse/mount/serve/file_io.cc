@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <functional>
 
 #include "fuse/mount/serve/operations.h"
 #include "fuse/mount/serve/work.h"
@@ -13,6 +14,7 @@ namespace chordfs::mount {
 
 /// How many times a read is done at most, if programs go on writing past the pages that it is to fill (Locked::is_old).
 static constexpr int kReadAttempts = 40;
+static constexpr Duration kLookAtWriteBackEvery = 50ms;
 
 awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, std::uint64_t offset,
                                  std::size_t size) {
@@ -89,13 +91,28 @@ Operations::Tried Operations::try_write(Request& request, Ino ino, const fuse_fi
 awaitable<void> Operations::write_back(Request request, Ino ino, Handle handle, std::uint64_t offset, Bytes pages) {
   auto locked = invalidator_.writing(ino, offset, pages.size(), true);
   const auto changes = twins_.changes_in(ino, offset, pages.view());
-  const auto done = co_await files_.write(handle, offset, direct_writes_.applied_to(ino, {offset, pages}),
-                                          request.number(), Source::mapping, &changes);
-  if (locked.is_old()) invalidator_.drop_pages_later(ino);
-  if (!done) co_return request.fail(done.error());
-  for (const auto& range : changes.ranges)
-    twins_.written(ino, range.from, pages.view().substr(range.from - offset, range.length()));
-  reply_written(request, pages.size());
+  bool is_answered = false;
+  const auto answer = [&](const Result<void>& done) {
+    if (std::exchange(is_answered, true)) return;
+    if (locked.is_old()) invalidator_.drop_pages_later(ino);
+    locked.release();
+    if (!done) return request.fail(done.error());
+    for (const auto& range : changes.ranges)
+      twins_.written(ino, range.from, pages.view().substr(range.from - offset, range.length()));
+    reply_written(request, pages.size());
+  };
+  // The kernel has few places for write-back, and a recall needs one for each dirty page. If the commits that fill them
+  // wait for a mount in the same state, neither goes on. So the bytes stay dirty here, where msync(2) waits for them.
+  auto& runtime = files_.client().runtime();
+  std::function<void()> look;
+  auto timer = runtime.schedule(runtime.now(), [&] { look(); });
+  look = [&] {
+    if (files_.has_happened(request.number()) && invalidator_.is_held_up(ino)) return answer({});
+    timer = runtime.schedule(runtime.now() + kLookAtWriteBackEvery, [&] { look(); });
+  };
+  const AtEnd end([&] { runtime.cancel(timer); });
+  answer(co_await files_.write(handle, offset, direct_writes_.applied_to(ino, {offset, pages}), request.number(),
+                               Source::mapping, &changes));
 }
 
 awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info, std::uint64_t offset, Bytes bytes) {

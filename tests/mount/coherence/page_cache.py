@@ -14,7 +14,7 @@ import time
 from waiting import wait_until
 
 MIB = 1 << 20
-SLICE_BYTES = 5001
+SLICE_BYTES, LARGE_SLICE_BYTES = 5001, 60_000_001
 REWRITES = 200
 
 
@@ -67,6 +67,26 @@ def slices_outlive_reading(here, there, first):
     with dirty_slices(here, there, 64 * MIB, first) as file:
         while file.read(MIB):
             pass
+
+
+def fill_large_slice(path, number):
+    with open(path, "r+b") as file, mmap.mmap(file.fileno(), 0) as array:
+        start = number * LARGE_SLICE_BYTES
+        fcntl.lockf(file, fcntl.LOCK_EX, LARGE_SLICE_BYTES, start)
+        time.sleep(0.3)  # Once a host has written, the others get no lock.
+        array[start:start + LARGE_SLICE_BYTES] = b"%d" % number * LARGE_SLICE_BYTES
+        array.flush()
+
+
+def large_slices_end(*paths):
+    """Each kernel has more dirty pages than places for their write-back when the other hosts recall them."""
+    with open(paths[0], "wb") as file:
+        file.truncate(len(paths) * LARGE_SLICE_BYTES)
+    with concurrent.futures.ProcessPoolExecutor(len(paths)) as pool:
+        list(pool.map(fill_large_slice, paths, range(len(paths))))
+    with open(paths[0], "rb") as file:
+        for number in range(len(paths)):
+            assert file.read(LARGE_SLICE_BYTES) == b"%d" % number * LARGE_SLICE_BYTES, f"slice {number} differs"
 
 
 def wait_is_explained(here, there, log):

@@ -19,6 +19,11 @@ step "locked slices of one page survive a kill of the worker, and a read of more
 part wait_is_explained m "$work/log/mount-other.1.log"
 step "the log says why a lock on a mapped file is not granted"
 
+mount_options=()
+mount_ring third a
+part large_slices_end m "$(at third)/large_slices_end"
+step "three hosts write large slices of one mapping at once"
+
 mount_options=(-o direct_io)
 mount_ring direct a
 part rewrites_give_no_zeros direct
