@@ -76,6 +76,7 @@ awaitable<Result<wire::Answer>> FileLocks::send(std::shared_ptr<OpenFile> file, 
 awaitable<Result<bool>> FileLocks::set(std::shared_ptr<OpenFile> file, wire::FileLock lock,
                                        std::shared_ptr<Interruption> interruption) {
   auto inode = file->inode;
+  if (lock.mapped()) inode->locks.note_mapped_write();
   CO_TRY_VOID(co_await keep_few(inode));
   if (lock.type() == wire::FileLock::NONE) {
     CO_TRY_VOID(co_await unlock(file, std::move(lock)));

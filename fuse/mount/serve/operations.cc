@@ -310,8 +310,18 @@ awaitable<void> Operations::test_lock(Request request, Handle handle, wire::File
   request.lock(*found);
 }
 
+/// LMDB takes this lock before it uses the file as shared memory. When the first page is written back, several hosts
+/// could have it already.
+static bool is_lmdb_lock(const KernelInodes& inodes, Ino ino, const wire::FileLock& lock) {
+  if (lock.kind() != wire::FileLock::RECORD || lock.type() != wire::FileLock::SHARED || lock.end() != 0) return false;
+  return std::ranges::any_of(inodes.names_of(ino, 1), [](const auto& known) {
+    return known.first.name == "lock.mdb" || known.first.name.ends_with("-lock");
+  });
+}
+
 awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::FileLock lock, bool waits) {
   const bool is_unlock = lock.type() == wire::FileLock::NONE;
+  lock.set_mapped(is_lmdb_lock(inodes_, ino, lock) && is_writable(ino));
   Result<bool> old = false;
   if (waits) {
     Interruptible signals(request);

@@ -441,6 +441,19 @@ TEST(CallerMounts, OnlyNamesBetweenARingAndAnInnerMountLeadToIt) {
   for (const auto* name : {"mnt", "dht", "host", "x"}) EXPECT_FALSE(leads_to_mount(mounts, name));
 }
 
+TEST_F(WorkerTest, TheSharedLockOfLmdbExcludesOtherHostsBeforeAnyPageIsWritten) {
+  for (const std::string name : {"lock.mdb", "set-lock", "other"}) {
+    const auto ino = remote(name);
+    lookup(root, name.c_str());
+    ASSERT_EQ(call(FUSE_SETLK, ino, fuse_lk_in{.fh = open(ino, O_RDWR).fh, .owner = 1, .lk = {.type = F_RDLCK}}).error,
+              0);
+    wire::FileLock shared;
+    shared.set_type(wire::FileLock::SHARED);
+    EXPECT_EQ(b.run(b.files().lock(b.open(ino), shared, nullptr)).code(),
+              name == "other" ? Errc::ok : Errc::would_block);
+  }
+}
+
 TEST_F(WorkerTest, ACallerThatNeitherTheKernelNorProcNamesHasNoPrivilege) {
   uid = gid = kNoId;
   const auto ino = remote("f", {.mode = 06777});
