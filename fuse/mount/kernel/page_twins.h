@@ -24,7 +24,7 @@ namespace chordfs::mount {
 
 /// Fewer unchanged bytes between two changed ones are written too, unless a lock ends there. Otherwise an array of
 /// numbers would get an extent for each element.
-inline constexpr std::uint64_t kUnchangedRunMin = 64;
+inline constexpr std::uint64_t kUnchangedRunMin = 1024;
 
 class PageTwins {
  public:

@@ -53,8 +53,8 @@ TEST_F(PageTwinsTest, ShortGapsAreWrittenUnlessALockEndsThere) {
   read();
   EXPECT_EQ(twins().changes_in(kFile, 0, pages).generation, 5U);
   EXPECT_EQ(changes_after_stores({}), Ranges{});
-  EXPECT_EQ(changes_after_stores({0, 64, 129, page - 1, page + 1}),
-            (Ranges{{0, 65}, {129, 130}, {page - 1, page + 2}}));
+  EXPECT_EQ(changes_after_stores({0, 1024, 2049, page - 1, page + 1}),
+            (Ranges{{0, 1025}, {2049, 2050}, {page - 1, page + 2}}));
   lock({10, 20});
   EXPECT_EQ(changes_after_stores({10, 19}), (Ranges{{10, 20}}));
   lock({14, 15}, wire::FileLock::NONE);
