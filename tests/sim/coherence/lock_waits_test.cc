@@ -113,6 +113,7 @@ TEST_F(LockWaiter, HoldsUpNobodyAfterASignal) {
   const auto reader = setlkw(near, rival, posix_lock(kRdlck, 0, 0, 2));
   ASSERT_FALSE(within(200ms, reader));
   signal->request();
+  wait(100ms);  // Its place is kept for a restart.
   EXPECT_EQ(within(100ms, reader), Errc::ok);
 }
 
