@@ -36,7 +36,9 @@ Node::Node(Runtime& runtime, Transport& transport, Disk& disk, NodeConfig config
       keys_(runtime, transport_, disk, config_.guard,
             [this](wire::Admission admission) { return keep_admission(admission); }),
       lost_(runtime, disk, [this](Uuid node) -> awaitable<void> { std::ignore = co_await ring_->find_node(node); }),
-      tasks_(runtime) {}
+      tasks_(runtime) {
+  routing_.set_self(config_.self);
+}
 
 Node::~Node() = default;
 

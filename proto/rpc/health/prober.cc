@@ -82,6 +82,7 @@ awaitable<void> Prober::test_link(Endpoint node, Duration patience) {
 /// Most silent nodes are dead, so only the first round tries several relays.
 awaitable<void> Prober::find_relay(Endpoint node, bool is_first) {
   auto relays = health_.possible_relays(node);
+  std::erase(relays, self_);
   if (relays.empty()) co_return;
   const auto present = health_.relay_for(node);
   if (!is_first) std::swap(relays.front(), relays[runtime_.below(relays.size())]);

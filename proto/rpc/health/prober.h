@@ -23,6 +23,8 @@ class Prober {
  public:
   Prober(Runtime& runtime, Transport& network, PeerHealth& health)
       : runtime_(runtime), network_(network), health_(health), tasks_(runtime) {}
+  /// A node knows its own address like any other, but is no way around its own broken link.
+  void set_self(Endpoint self) { self_ = std::move(self); }
   void cancel() { tasks_.stop(); }
   awaitable<void> join() { return tasks_.join(); }
 
@@ -40,6 +42,7 @@ class Prober {
   Transport& network_;
   PeerHealth& health_;
   Uuid ring_;
+  Endpoint self_;
   TaskGroup tasks_;
 };
 

@@ -16,6 +16,7 @@ class RoutingTransport final : public Transport {
   awaitable<void> join() { return prober_.join(); }
 
   void set_ring(const Uuid& ring) { prober_.set_ring(ring); }
+  void set_self(Endpoint self) { prober_.set_self(std::move(self)); }
   PeerHealth& health() { return health_; }
   const PeerHealth& health() const { return health_; }
 
