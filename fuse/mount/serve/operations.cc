@@ -329,6 +329,9 @@ awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::
       return fmt::format("a file lock on inode {}, which another process may hold", ino);
     });
     old = co_await files_.lock(handle, lock, signals.interruption());
+    // The withdrawal may end the call before InterruptedCalls does, and a timer's signal must not cause EIO.
+    if (old.code() == Errc::unavailable && signals.interruption()->requested())
+      old = Error{Errc::interrupted, "interrupted by a signal"};
   } else {
     old = co_await files_.lock(handle, lock, nullptr);
     // A lock of flock(2) or of an open file description ends with the last close(2) of the file, but the kernel tells
