@@ -97,7 +97,9 @@ Session::Session(Runtime& runtime, FileSystem& files, Kept& kept, Subtree subtre
       buffer_(kept.memos(), subtree),
       interrupted_calls_(files, buffer_),
       target_{runtime, calls_, operations_, buffer_, inodes_, files, kept, subtree} {
-  if (options.idmap.value_or(sees_all_processes())) buffer_.allow_idmap();
+  // libfuse enforces allow_root by the user of each request.
+  if (options.idmap.value_or(sees_all_processes()) && std::ranges::count(options.fuse, "allow_root") == 0)
+    buffer_.allow_idmap();
 }
 
 Session::~Session() {
