@@ -250,7 +250,7 @@ void fix_place_of_keys() {
 /// umount(2) does not wait for that. Only systemd, or the mount itself, ends in an orderly way as process 1.
 bool ends_with_container() {
   constexpr ino_t kFirstPidNamespace = 0xEFFFFFFC;  // This is PROC_PID_INIT_INO of Linux.
-  struct stat own {};
+  struct stat own{};
   if (::stat("/proc/self/ns/pid", &own) != 0 || own.st_ino == kFirstPidNamespace) return false;
   return getpid() != 1 && text_of("/proc/1/comm") != "systemd\n";
 }

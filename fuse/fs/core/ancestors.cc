@@ -5,7 +5,7 @@
 
 namespace chordfs::fs {
 
-awaitable<Result<std::vector<Ino>>> Ancestors::select(Ino ino, bool Known::*wanted) {
+awaitable<Result<std::vector<Ino>>> Ancestors::select(Ino ino, bool Known::* wanted) {
   std::vector<Ino> dirs;
   if (metadata_.is_read_only(ino)) co_return dirs;
   const auto first = ino;

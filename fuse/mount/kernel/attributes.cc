@@ -84,7 +84,7 @@ wire::FileType type_of(mode_t mode) {
 }
 
 struct stat stat_of(const wire::Attr& attr, ShownAs as) {
-  struct stat out {};
+  struct stat out{};
   out.st_ino = as.st_ino != 0 ? as.st_ino : attr.ino();
   out.st_mode = type_bits(attr.type()) | (attr.mode() & 07777);
   out.st_nlink = attr.nlink();
@@ -173,7 +173,7 @@ wire::FileLock lock_of(const struct flock& lock, std::uint64_t owner) {
 }
 
 struct flock flock_of(const std::optional<wire::FileLock>& lock) {
-  struct flock out {};
+  struct flock out{};
   out.l_type = F_UNLCK;
   out.l_whence = SEEK_SET;
   if (!lock) return out;

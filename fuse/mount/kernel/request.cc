@@ -117,7 +117,7 @@ awaitable<void> Request::data_from(asio::any_io_executor thread, Bytes bytes) {
 }
 
 void Request::usage(const Usage& usage) {
-  struct statvfs out {};
+  struct statvfs out{};
   out.f_bsize = out.f_frsize = kUsageBlockBytes;
   out.f_blocks = usage.bytes_total / kUsageBlockBytes;
   out.f_bavail = usage.bytes_free / kUsageBlockBytes;

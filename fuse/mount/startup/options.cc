@@ -98,8 +98,7 @@ void describe_helper(CommandLine& command_line, Given& given) {
   arguments.option("DIRECTORY", options.mount_point, "Where to mount").required();
   arguments.option("-o", given.mount_options, kOptionHelp).value_name("OPTION[,OPTION...]").one_value_each();
   arguments.flag("-f", options.nothing, "Dry run: do everything except the mount itself");
-  arguments.flag(
-      "-s", [&given] { given.unknown = Unknown::ignored; }, "Ignore unknown options");
+  arguments.flag("-s", [&given] { given.unknown = Unknown::ignored; }, "Ignore unknown options");
   arguments.ignored_flag("-n,-v", "Ignored");
   arguments.ignored_option("-t", "Ignored: the type is always fuse.chordfs");
 }

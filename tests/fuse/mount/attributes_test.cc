@@ -42,7 +42,7 @@ TEST(MountAttributes, TimesBefore1970HaveNoNegativeNanoseconds) {
 }
 
 TEST(MountAttributes, OnlyWhatIsToBeSetIsSet) {
-  struct stat wanted {};
+  struct stat wanted{};
   wanted.st_mode = S_IFREG | 04755;
   wanted.st_size = 7;
   auto set = changes_of(wanted, FUSE_SET_ATTR_MODE);
@@ -51,7 +51,7 @@ TEST(MountAttributes, OnlyWhatIsToBeSetIsSet) {
 }
 
 TEST(MountAttributes, NowWinsOverAGivenTime) {
-  struct stat wanted {};
+  struct stat wanted{};
   auto set = changes_of(wanted, FUSE_SET_ATTR_ATIME | FUSE_SET_ATTR_ATIME_NOW | FUSE_SET_ATTR_MTIME);
   EXPECT_TRUE(set.atime_now);
   EXPECT_FALSE(set.atime);
@@ -63,7 +63,7 @@ TEST(MountAttributes, SetGroupIdStaysWhereOnlyTimesAreSet) {
   wire::Attr file, directory;
   file.set_type(wire::FILE_REGULAR);
   directory.set_type(wire::FILE_DIRECTORY);
-  struct stat wanted {};
+  struct stat wanted{};
   const auto times = changes_of(wanted, FUSE_SET_ATTR_ATIME | FUSE_SET_ATTR_MTIME_NOW);
   const auto nothing = changes_of(wanted, FUSE_SET_ATTR_CTIME);
   EXPECT_FALSE(drops_set_gid(times, file));
@@ -78,7 +78,7 @@ TEST(MountAttributes, SetGroupIdStaysWhereOnlyTimesAreSet) {
 }
 
 TEST(MountAttributes, TimeThatDoesNotFitIsTheNearest) {
-  struct stat wanted {};
+  struct stat wanted{};
   wanted.st_mtim.tv_sec = std::numeric_limits<time_t>::max();
   EXPECT_EQ(changes_of(wanted, FUSE_SET_ATTR_MTIME).mtime, std::numeric_limits<std::int64_t>::max());
   wanted.st_mtim.tv_sec = std::numeric_limits<time_t>::min();

@@ -23,13 +23,13 @@ if [ -z "${CHORDFS_TEST_BRIEF-}" ]; then
 else
   # More at a time would overload the old kernel, and cause outages of which the checker does not know.
   failed=()
-  names=${workloads//,/$'\n'}
+  workload_lines=${workloads//,/$'\n'}
   # Before Linux 6.6 the readers of these two are exact only with the mount option direct_io (packaging/manual/programs.md).
-  direct=$(grep -xE 'appends|rewrites' <<<"$names" | paste -sd ,) || true
-  for some in $direct $(grep -vxE 'appends|rewrites' <<<"$names" | xargs -n 2 | tr ' ' ,); do
-    options=defaults
-    [ "$some" != "$direct" ] || options=direct_io
-    torture 33 --nodes 1 --hosts 3 --workloads "$some" --mount-options "$options" "$@" || failed+=("$some")
+  direct=$(grep -xE 'appends|rewrites' <<<"$workload_lines" | paste -sd ,) || true
+  for some in $direct $(grep -vxE 'appends|rewrites' <<<"$workload_lines" | xargs -n 2 | tr ' ' ,); do
+    caching=defaults
+    [ "$some" != "$direct" ] || caching=direct_io
+    torture 33 --nodes 1 --hosts 3 --workloads "$some" --mount-options "$caching" "$@" || failed+=("$some")
   done
   [ ${#failed[@]} -eq 0 ] || fail "the torture test has failed with ${failed[*]}"
 fi

@@ -67,6 +67,7 @@ CHORDFS_KEYS=$keys $join
 chown -R $user:$group "$keys"
 # unshare, because the machine's own /dev/fuse may be for root alone.
 code=0
+# shellcheck disable=SC2016  # The inner shell expands this.
 unshare -m bash -c 'mount --bind "$0/fuse" /dev/fuse && exec "$@"' "$work" \
   setpriv --reuid $user --regid $group --clear-groups env HOME="$work/home" CHORDFS_KEYS="$keys" PATH="$work/programs:$PATH" \
   unshare -Urm bash "$work/inside.sh" "$work/home" "$(peer a)" >"$work/log/inside" 2>&1 || code=$?

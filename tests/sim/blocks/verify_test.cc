@@ -255,8 +255,7 @@ TEST(VerifyBlocks, WalksTheTreeIfNodesAreTooOldToCheckTheirRecords) {
   bed.write_file();
   bed.drop(Disposal::erase);
   for (const auto code : {Errc::bad_message, Errc::not_permitted}) {
-    const Refusal refusal(
-        bed, [](const auto& request) { return request.query().query().has_check_records(); }, code);
+    const Refusal refusal(bed, [](const auto& request) { return request.query().query().has_check_records(); }, code);
     const auto report = report_on(bed);
     EXPECT_THAT(kinds_in(report), testing::ElementsAre("block_lost"));
     EXPECT_THAT(report.unchecked, testing::Contains(testing::HasSubstr("older than")));

@@ -84,24 +84,13 @@ TEST_F(QuotaLimits, WhatIsMovedInIsChargedExactly) {
        [&] { allocate(far, open(far, make(far, outside_, "source")), 0, kBytes, Allocate::keep); }},
       {"stored tree", [&] { store(far, subdirectory(subdirectory(outside_)), "source"); }},
       {"dirty tree", [&] { leave_dirty(subdirectory(subdirectory(outside_))); }}};
-  const Calls moves{{"rename",
-                     [&] {
-                       return move({outside_, "source"}, {inside_, "new"});
-                     }},
-                    {"no replace",
-                     [&] {
-                       return move({outside_, "source"}, {inside_, "new"}, Rename::no_replace);
-                     }},
-                    {"exchange as source",
-                     [&] {
-                       return move({outside_, "source"}, {inside_, "empty"}, Rename::exchange);
-                     }},
-                    {"exchange as target",
-                     [&] {
-                       return move({inside_, "empty"}, {outside_, "source"}, Rename::exchange);
-                     }},
-                    {"link", [&] { return link_in(lookup(far, outside_, "source").value().ino()); }},
-                    {"restore", [&] { return restore_in(outside_); }}};
+  const Calls moves{
+      {"rename", [&] { return move({outside_, "source"}, {inside_, "new"}); }},
+      {"no replace", [&] { return move({outside_, "source"}, {inside_, "new"}, Rename::no_replace); }},
+      {"exchange as source", [&] { return move({outside_, "source"}, {inside_, "empty"}, Rename::exchange); }},
+      {"exchange as target", [&] { return move({inside_, "empty"}, {outside_, "source"}, Rename::exchange); }},
+      {"link", [&] { return link_in(lookup(far, outside_, "source").value().ino()); }},
+      {"restore", [&] { return restore_in(outside_); }}};
   for (const auto& [source, make_source] : sources) {
     for (const auto& [how, move_in] : moves) {
       if (source.ends_with("tree") && (how == "link" || how == "restore")) continue;
@@ -123,10 +112,7 @@ TEST_F(QuotaLimits, EveryKindOfInodeCounts) {
                         {"directory", [&] { return make_in(wire::FILE_DIRECTORY); }},
                         {"symlink", [&] { return make_in(wire::FILE_SYMLINK, "target"); }},
                         {"device", [&] { return make_in(wire::FILE_CHAR); }},
-                        {"rename",
-                         [&] {
-                           return move({outside_, "source"}, {inside_, "new"});
-                         }},
+                        {"rename", [&] { return move({outside_, "source"}, {inside_, "new"}); }},
                         {"whiteout", [&] { return outcome(far, leave_whiteout); }},
                         {"restore", [&] { return restore_in(outside_); }}};
   for (const auto& [what, add] : additions) {
