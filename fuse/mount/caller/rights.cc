@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include <fstream>
-#include <iterator>
 #include <sstream>
+#include <utility>
 
 #include "proto/wire/posix/inode_flags.h"
 
@@ -44,8 +44,11 @@ bool maps(const std::string& map, std::uint64_t id) {
 }  // namespace
 
 std::string text_of(const std::string& path) {
-  std::ifstream file(path);
-  return {std::istreambuf_iterator<char>(file), {}};
+  // A read fails if the thread has ended since the open. An iterator over the buffer would throw then.
+  const std::ifstream file(path);
+  std::ostringstream text;
+  text << file.rdbuf();
+  return std::move(text).str();
 }
 
 std::string status_of(pid_t thread) {
